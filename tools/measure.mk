@@ -35,6 +35,9 @@ bench/compare: postgres build khatru #: Write and query costs against another co
 bench/counts: postgres build #: SQL statements and stored bytes of this build, in three minutes
 	@bin/bench compare -only new -runs 0 -large 50000 -cpu -1 $(ARGS)
 
+bench/company: postgres web build nats-server #: Everyday operations with 100 members and with 10,000 (ARGS=-reduced, or -data DIR)
+	@chromium=$$(tools/setup/web.sh chromium) && CHROMIUM=$$chromium bin/bench company $(ARGS)
+
 bench/standby: postgres build nats-server #: One community's writes with a synchronous standby (needs pgbouncer)
 	@bin/bench standby $(ARGS)
 

@@ -1,6 +1,7 @@
 // Command bench benchmarks real Apiary processes over real sockets, with durable commits.
 //
 //	bench compare  the cost of writes and queries, compared with another commit and other relays
+//	bench company  what everyday operations cost with 100 members and with 10,000
 //	bench standby  one community's writes with three ingest replicas and a synchronous standby
 //	bench fanout   live delivery, compared with other servers
 //	bench media    media throughput compared with nginx, and memory use for a large file
@@ -26,12 +27,13 @@ import (
 	"os/signal"
 	"syscall"
 
+	"github.com/apiary-relay/apiary/tools/bench/internal/company"
 	"github.com/apiary-relay/apiary/tools/bench/internal/compare"
 	"github.com/apiary-relay/apiary/tools/bench/internal/importer"
 	"github.com/apiary-relay/apiary/tools/bench/internal/search"
 )
 
-const usage = "usage: bench compare|standby|fanout|hostile|search|media|audit|import|slack [flags]"
+const usage = "usage: bench compare|company|standby|fanout|hostile|search|media|audit|import|slack [flags]"
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -71,6 +73,8 @@ func command(ctx context.Context, args []string) error {
 		return m.run(ctx, os.Stdout)
 	case "compare":
 		return compare.Run(ctx, args, os.Stdout)
+	case "company":
+		return company.Run(ctx, args, os.Stdout)
 	case "standby":
 		return runStandby(ctx, args, os.Stdout)
 	case "search":

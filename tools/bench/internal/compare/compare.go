@@ -38,6 +38,8 @@ const (
 	walBytes   = "large ingest, WAL bytes/event"
 
 	loneCPU    = "lone message, CPU µs"
+	crowdRate  = "ingest from 128 connections, events/s"
+	crowdCPU   = "ingest from 128 connections, CPU µs/event"
 	acrossRate = "ingest into 100 communities, events/s"
 	acrossCPU  = "ingest into 100 communities, CPU µs/event"
 	smallRate  = "2,000 private channels, deliveries/s"
@@ -174,7 +176,11 @@ func (c *candidate) measureSpeed(ctx context.Context, r *relay, d *dataset) erro
 	if err != nil {
 		return fmt.Errorf("lone messages: %w", err)
 	}
-	if rate, cpu, err = r.ingestAcross(ctx, d); err != nil {
+	if rate, cpu, err = r.ingestAcross(ctx, d, 1); err != nil {
+		return fmt.Errorf("ingest from many connections: %w", err)
+	}
+	c.record(map[string]float64{crowdRate: rate, crowdCPU: cpu})
+	if rate, cpu, err = r.ingestAcross(ctx, d, 100); err != nil {
 		return fmt.Errorf("ingest into many communities: %w", err)
 	}
 	c.record(map[string]float64{loneCPU: lone, acrossRate: rate, acrossCPU: cpu})
@@ -218,8 +224,9 @@ func report(out io.Writer, all []*candidate, before, after *candidate) error {
 		fmt.Fprint(table, "\t", c.name)
 	}
 	for _, row := range []string{
-		loneStatements, idleStatements, reqStatements, loneCPU, ingestRate, ingestCPU, acrossRate, acrossCPU,
-		queryRate, queryCPU, pointP50, fanoutRate, fanoutCPU, smallRate, smallCPU, largeRate, dbBytes, auditBytes, walBytes,
+		loneStatements, idleStatements, reqStatements, loneCPU, ingestRate, ingestCPU, crowdRate, crowdCPU,
+		acrossRate, acrossCPU, queryRate, queryCPU, pointP50, fanoutRate, fanoutCPU, smallRate, smallCPU,
+		largeRate, dbBytes, auditBytes, walBytes,
 	} {
 		fmt.Fprint(table, "\n", row)
 		for _, c := range all {
@@ -241,7 +248,7 @@ func report(out io.Writer, all []*candidate, before, after *candidate) error {
 	}
 	for key, row := range map[string]string{
 		"wal_bytes": walBytes, "ingest_cpu": ingestCPU, "lone_cpu": loneCPU, "query_cpu": queryCPU,
-		"point_query_p50": pointP50, "small_channels_cpu": smallCPU,
+		"point_query_p50": pointP50, "small_channels_cpu": smallCPU, "connections_cpu": crowdCPU,
 	} {
 		b := median(before.samples[row])
 		a := median(after.samples[row])

@@ -228,12 +228,12 @@ INSERT INTO ingest.channels (community_id, h, name, created_by, snapshot_due)
 SELECT c.community_id, q.h, q.h, sha256(''), false
 FROM ingest.community_hosts c, unnest($1::text[]) AS q (h) WHERE c.host = ANY ($2::text[])`
 
-// ingestAcross is like ingest, but spreads the authors over 100 communities. As many events are in
-// flight as there, so a batch has one to three from each community.
-func (r *relay) ingestAcross(ctx context.Context, d *dataset) (rate, cpu float64, err error) {
-	hosts := make([]string, 100)
+// ingestAcross is like ingest, but gives each author a connection, and spreads the authors over new
+// communities. As many events are in flight as there, which is two per connection.
+func (r *relay) ingestAcross(ctx context.Context, d *dataset, communities int) (rate, cpu float64, err error) {
+	hosts := make([]string, communities)
 	for i := range hosts {
-		hosts[i] = fmt.Sprintf("team-%d.localhost", i)
+		hosts[i] = fmt.Sprintf("team-%d-of-%d.localhost", i, communities)
 		if err := r.server.Command(ctx, "community", "create", hosts[i], "--access", "open"); err != nil {
 			return 0, 0, err
 		}

@@ -1,0 +1,380 @@
+package company
+
+import (
+	"bytes"
+	"context"
+	"crypto/ecdh"
+	crand "crypto/rand"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"sort"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/eventlog"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+)
+
+// A user's number is also their order of joining. The first users have fixed parts.
+const (
+	owner = iota
+	// typical is in 20 channels and 5 conversations at every size, and last read them a day ago.
+	typical
+	// veteran is like typical, but writes 0.4% of all messages and is named in 0.2%.
+	veteran
+	// guest is in one small channel.
+	guest
+	firstOrdinary
+)
+
+const (
+	// spare is the number of users, at the end, who are not in #everyone yet.
+	spare = 20
+	day   = 24 * 60 * 60
+	days  = 10
+	// everyone is the h value of #everyone.
+	everyone = "c0"
+)
+
+func channelID(n int) string { return "c" + strconv.Itoa(n) }
+
+func nameOf(user int) string { return "Person " + strconv.Itoa(user) }
+
+func secretOf(user int) string {
+	sum := sha256.Sum256([]byte("company " + strconv.Itoa(user)))
+	return hex.EncodeToString(sum[:])
+}
+
+func keyOf(user int) *nostr.SecretKey {
+	key, _ := nostr.ParseSecretKey(secretOf(user)) // almost every hash is a valid key
+	return key
+}
+
+// word returns the word with a given rank. All have six letters, so none is a prefix of another.
+func word(rank int) string {
+	var w []byte
+	for n := rank * 7919 % 216_000; len(w) < 6; n /= 60 {
+		w = append(w, "bdfgklmnprst"[n%12], "aeiou"[n/12%5])
+	}
+	return string(w)
+}
+
+// loader writes a company's rows as if they had arrived live over ten days. Signatures are zero.
+type loader struct {
+	size
+	conn      *pgx.Conn
+	random    *rand.Rand
+	community int64
+	salt      eventlog.Salt
+	seq       int64
+	now       int64
+	keys      []nostr.PubKey
+	members   [][]int   // by channel, followed by the conversations
+	weights   []float64 // the channels' cumulative shares of the messages
+
+	tables []string // each is a name and its columns, in the order of the foreign keys
+	rows   map[string][][]any
+}
+
+// load fills the only community of a migrated database, while no server runs.
+func load(ctx context.Context, conn *pgx.Conn, s size) error {
+	l := &loader{
+		size: s, conn: conn, now: time.Now().Unix() - 1200, rows: map[string][][]any{},
+		random: rand.New(rand.NewPCG(1, 1)), //nolint:gosec // every run builds the same company
+	}
+	var salt []byte
+	var textIndex string
+	err := conn.QueryRow(ctx, `
+SELECT id, index_salt, seq, pg_get_indexdef('search.documents_words'::regclass)
+FROM ingest.communities JOIN commitlog.heads ON community_id = id`).Scan(&l.community, &salt, &l.seq, &textIndex)
+	if err != nil {
+		return err
+	}
+	l.salt = eventlog.Salt(salt)
+	_, err = conn.Exec(ctx, `
+SET maintenance_work_mem = '512MB'; DROP INDEX search.documents_words; DELETE FROM ingest.community_members;
+UPDATE ingest.communities SET access = 'closed', members_due_at = now()`)
+	if err != nil {
+		return err
+	}
+	if err := l.addUsers(); err != nil {
+		return err
+	}
+	l.addChannels()
+	if err := l.addMessages(ctx); err != nil {
+		return err
+	}
+	indexed := l.seq
+	l.addProfiles()
+	if err := l.flush(ctx); err != nil {
+		return err
+	}
+	_, err = conn.Exec(ctx, bind(fmt.Sprintf(sqlFinish, l.seq, indexed, textIndex)))
+	return err
+}
+
+// sqlFinish leaves the profiles for search to index. Everybody was provisioned through SCIM, and the
+// group "staff" is linked to #everyone.
+const sqlFinish = `
+UPDATE commitlog.heads SET seq = %[1]d, version = version + 1;
+UPDATE commitlog.cursors SET seq = CASE consumer WHEN 'search' THEN %[2]d ELSE %[1]d END
+WHERE community_id = @community;
+SELECT setval(pg_get_serial_sequence('ingest.channels', 'id'), (SELECT max(id) FROM ingest.channels));
+INSERT INTO ingest.people (community_id, issuer, subject, pubkey, external_id, user_name, scim_id)
+SELECT community_id, 'https://idp.example', k, pubkey, k, k, gen_random_uuid()
+FROM ingest.community_members, encode(pubkey, 'hex') AS k;
+INSERT INTO ingest.leases SELECT community_id, pubkey, now() + interval '365 days' FROM ingest.community_members;
+INSERT INTO ingest.groups (community_id, handle, name, source, scim_id)
+VALUES (@community, 'staff', 'staff', 'scim', gen_random_uuid());
+INSERT INTO ingest.group_members
+SELECT community_id, 'staff', pubkey, NULL, added_at FROM ingest.channel_members WHERE channel_id = 1;
+INSERT INTO ingest.scim_members
+SELECT @community, 'staff', id FROM ingest.people JOIN ingest.group_members USING (pubkey);
+INSERT INTO ingest.group_channels SELECT community_id, 1, 'staff', created_by FROM ingest.channels WHERE id = 1;
+INSERT INTO ingest.group_grants SELECT community_id, 1, pubkey FROM ingest.group_members;
+%[3]s;
+ALTER INDEX search.documents_words ALTER COLUMN 1 SET STATISTICS 0;
+ANALYZE`
+
+// add queues a row. table is a name and the columns other than community_id.
+func (l *loader) add(table string, row ...any) {
+	if _, known := l.rows[table]; !known {
+		l.tables = append(l.tables, table)
+	}
+	l.rows[table] = append(l.rows[table], append([]any{l.community}, row...))
+}
+
+func (l *loader) flush(ctx context.Context) error {
+	for _, table := range l.tables {
+		names := strings.Fields(table)
+		columns := append([]string{"community_id"}, names[1:]...)
+		_, err := l.conn.CopyFrom(ctx, strings.Split(names[0], "."), columns, pgx.CopyFromRows(l.rows[table]))
+		if err != nil {
+			return fmt.Errorf("load %s: %w", names[0], err)
+		}
+		l.rows[table] = nil
+	}
+	return nil
+}
+
+func (l *loader) joined(user int) time.Time { return time.Unix(l.now-(days+1)*day+int64(user), 0) }
+
+// addUsers gives 60% of the users a push device, and 10% three keywords.
+func (l *loader) addUsers() error {
+	pair, err := ecdh.P256().GenerateKey(crand.Reader)
+	if err != nil {
+		return err
+	}
+	encode := base64.RawURLEncoding.EncodeToString
+	public := encode(pair.PublicKey().Bytes())
+	l.add("workflow.notification_settings public_key private_key", public, encode(pair.Bytes()))
+	for u := range l.users {
+		key := keyOf(u).PubKey()
+		l.keys = append(l.keys, key)
+		role := "member"
+		if special, ok := map[int]string{owner: "owner", guest: "guest"}[u]; ok {
+			role = special
+		}
+		l.add("ingest.community_members pubkey role added_at", key[:], role, l.joined(u))
+		if u%10 >= 6 {
+			continue
+		}
+		n := strconv.Itoa(u)
+		keywords := []string{}
+		if u%10 == 5 {
+			keywords = []string{"project" + n, "person" + n, "team" + n}
+		}
+		l.add("workflow.subscribers pubkey base_url keywords terms", key[:], "http://localhost", keywords, keywords)
+		l.add("workflow.devices id pubkey name endpoint p256dh auth",
+			n, key[:], "phone", "", public, encode(make([]byte, 16)))
+	}
+	return nil
+}
+
+func (l *loader) ordinaryUser() int { return firstOrdinary + l.random.IntN(l.users-firstOrdinary) }
+
+// addChannels puts everybody in channel 0, and 0.6 × users / n^0.75 in channel n. Every third is private.
+func (l *loader) addChannels() {
+	for c := range l.channels {
+		in := map[int]bool{}
+		if c == 0 {
+			for u := range l.users - spare {
+				in[u] = u != guest
+			}
+		} else {
+			for n := max(4, int(0.6*float64(l.users)/math.Pow(float64(c), 0.75))); len(in) < n; {
+				in[l.ordinaryUser()] = true
+			}
+			in[typical] = c < 10 || c >= l.channels-10
+			in[veteran] = in[typical]
+			in[guest] = c == l.channels-1
+		}
+		maps.DeleteFunc(in, func(_ int, member bool) bool { return !member })
+		visibility := "open"
+		if c > 0 && c%3 == 0 {
+			visibility = "private"
+		}
+		l.addChannel(slices.Sorted(maps.Keys(in)), visibility, "stream", nil)
+	}
+	for seen := map[[2]int]bool{}; len(seen) < l.conversations; {
+		pair := [2]int{l.ordinaryUser(), l.ordinaryUser()}
+		if len(seen) < 10 {
+			pair[0] = typical + len(seen)%2
+		}
+		if pair[0] >= pair[1] || seen[pair] {
+			continue
+		}
+		seen[pair] = true
+		keys := [][]byte{l.keys[pair[0]][:], l.keys[pair[1]][:]}
+		slices.SortFunc(keys, bytes.Compare)
+		participants := sha256.Sum256(slices.Concat(keys...))
+		l.addChannel(pair[:], "private", "dm", participants[:])
+	}
+}
+
+func (l *loader) addChannel(members []int, visibility, channelType string, participants []byte) {
+	c := len(l.members)
+	name := "channel-" + strconv.Itoa(c)
+	weight := math.Pow(float64(len(members)), 0.7)
+	if c == 0 {
+		name = "everyone"
+	} else {
+		weight += l.weights[c-1]
+	}
+	l.members = append(l.members, members)
+	l.weights = append(l.weights, weight)
+	l.add("ingest.channels id h name visibility type participants created_by",
+		c+1, channelID(c), name, visibility, channelType, participants, l.keys[members[0]][:])
+	for i, u := range members {
+		role := "member"
+		if i == 0 && participants == nil {
+			role = "owner"
+		}
+		l.add("ingest.channel_members channel_id pubkey role added_at", c+1, l.keys[u][:], role, l.joined(u))
+		readAt := l.now - l.random.Int64N(day/6)
+		if u < firstOrdinary {
+			readAt = l.now - day
+		}
+		l.add("ingest.read_positions channel_id arrived_at seq pubkey root_id", c+1, readAt, 0, l.keys[u][:], []byte{})
+	}
+}
+
+func (l *loader) memberOf(channel int) int {
+	return l.members[channel][l.random.IntN(len(l.members[channel]))]
+}
+
+// addMessages makes 25% of the messages replies. 8% name someone, and 40% get a reaction.
+func (l *loader) addMessages(ctx context.Context) error {
+	ranks := rand.NewZipf(l.random, 1.1, 2, 50_000)
+	roots := make([][]nostr.ID, len(l.members))
+	replies := map[nostr.ID]int{}
+	for i := range l.messages {
+		c, author, named := l.pickSpeakers()
+		words := make([]string, 6+l.random.IntN(24))
+		for j := range words {
+			words[j] = word(int(ranks.Uint64()))
+		}
+		ev := &nostr.Event{
+			PubKey: l.keys[author], Kind: nostr.KindChat, Content: strings.Join(words, " "), Tags: nostr.Tags{inChannel(c)},
+			CreatedAt: l.now - days*day + int64(i)*days*day/int64(l.messages),
+		}
+		if named >= 0 {
+			ev.Tags = append(ev.Tags, nostr.Tag{"p", l.keys[named].String()})
+		}
+		if n := len(roots[c]); n > 0 && l.random.IntN(4) == 0 {
+			root := roots[c][n-1-l.random.IntN(min(n, 2))]
+			ev.Tags = append(ev.Tags, nostr.Tag{"e", root.String(), "", "reply"})
+			l.store(ev, c+1, true)
+			l.add("ingest.replies id root_id parent_id depth broadcast pubkey created_at",
+				ev.ID[:], root[:], root[:], 1, false, ev.PubKey[:], ev.CreatedAt)
+			replies[root]++
+		} else {
+			l.store(ev, c+1, false)
+			if l.random.IntN(12) == 0 {
+				roots[c] = append(roots[c], ev.ID)
+			}
+		}
+		l.add("search.documents ord seq channel_id kind author words", eventlog.Ord(ev.CreatedAt, ev.ID), l.seq, c+1,
+			int(ev.Kind), int32(eventlog.AuthorKey(ev.PubKey)>>32), " "+ev.Content+"  ")
+		if l.random.IntN(10) < 4 {
+			l.addReaction(ev, c)
+		}
+		if i%50_000 == 0 {
+			if err := l.flush(ctx); err != nil {
+				return err
+			}
+		}
+	}
+	for id, n := range replies {
+		l.add("ingest.reply_counts id replies descendants summary_at", id[:], n, n, l.now)
+	}
+	return nil
+}
+
+// pickSpeakers returns a message's channel, its author and the user whom it names, or -1.
+func (l *loader) pickSpeakers() (channel, author, named int) {
+	switch n := l.random.IntN(1000); {
+	case n < 2:
+		channel = l.random.IntN(10)
+		return channel, slices.Max(l.members[channel]), veteran
+	case n < 6:
+		return l.random.IntN(10), veteran, -1
+	}
+	channel = sort.SearchFloat64s(l.weights, l.random.Float64()*l.weights[len(l.weights)-1])
+	if l.random.IntN(100) < 8 {
+		return channel, l.memberOf(channel), l.memberOf(channel)
+	}
+	return channel, l.memberOf(channel), -1
+}
+
+func (l *loader) addReaction(target *nostr.Event, channel int) {
+	ev := &nostr.Event{
+		PubKey: l.keys[l.memberOf(channel)], Kind: nostr.KindReaction, CreatedAt: target.CreatedAt, Content: "+",
+		Tags: nostr.Tags{inChannel(channel), {"e", target.ID.String()}},
+	}
+	l.store(ev, channel+1, false)
+	l.add("ingest.reactions target_id pubkey emoji id", target.ID[:], ev.PubKey[:], []byte(ev.Content), ev.ID[:])
+}
+
+func (l *loader) addProfiles() {
+	for u, key := range l.keys {
+		ev := &nostr.Event{
+			PubKey: key, Kind: nostr.KindMetadata, CreatedAt: l.joined(u).Unix(), Tags: nostr.Tags{},
+			Content: fmt.Sprintf(`{"name":%q,"about":"Works here"}`, nameOf(u)),
+		}
+		l.store(ev, nil, false)
+		l.add("ingest.addresses kind pubkey d created_at id", 0, ev.PubKey[:], []byte{}, ev.CreatedAt, ev.ID[:])
+	}
+}
+
+// store sets ev's ID and appends it to the log. channel is a surrogate key, or nil.
+func (l *loader) store(ev *nostr.Event, channel any, inThread bool) {
+	l.seq++
+	ev.ID = ev.ComputeID()
+	raw := ev.AppendJSON(nil)
+	ord := eventlog.Ord(ev.CreatedAt, ev.ID)
+	var tagKeys []int64
+	for _, tag := range ev.Tags {
+		if tag[0] != "h" {
+			key := eventlog.IndexKey(l.salt, tag[0][0], tag[1])
+			tagKeys = append(tagKeys, key)
+			l.add("ingest.event_tags key ord seq kind", key, ord, l.seq, int(ev.Kind))
+		}
+	}
+	l.add("ingest.events seq ord author_key created_at committed_at channel_id kind size in_thread imported id pubkey "+
+		"tag_keys body", l.seq, ord, eventlog.AuthorKey(ev.PubKey), ev.CreatedAt, time.Unix(ev.CreatedAt, 0), channel,
+		int(ev.Kind), len(raw), inThread, false, ev.ID[:], ev.PubKey[:], tagKeys, eventlog.Pack(raw))
+}
+
+func inChannel(n int) nostr.Tag { return nostr.Tag{"h", channelID(n)} }
+
+func naming(user int) nostr.Tag { return nostr.Tag{"p", keyOf(user).PubKey().String()} }

@@ -1,0 +1,313 @@
+package company
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+)
+
+// The operations that a required count refers to.
+const (
+	opStart         = "Start the web app"
+	opWake          = "Wake the web app after a day"
+	opLoneWrite     = "Back-to-back lone write"
+	opConnect       = "Everybody connects, per client"
+	opPost          = "Post in a small channel"
+	opReply         = "Reply in a small channel"
+	opJoin          = "Join #everyone"
+	opLeave         = "Leave #everyone"
+	opHire          = "Join the community"
+	opAfterHire     = "The next post in each of 20 channels"
+	opSCIM          = "SCIM: add one person to staff"
+	opBan           = "Ban a member"
+	opReconnect     = "Everybody reconnects, per client"
+	opReconnectMore = "The same with twice as many online"
+	// searchPrefix starts the name of every search.
+	searchPrefix = "Search"
+)
+
+// smallChannel is one of the typical user's, and has the fewest members.
+func (r *run) smallChannel() int { return r.channels - 2 }
+
+// resumeByCursor gets cursors from a day ago by moving the head back, so nobody else may be connected.
+func (r *run) resumeByCursor(ctx context.Context) {
+	const moveHead = `UPDATE commitlog.heads SET seq = $1 WHERE community_id = @community RETURNING seq`
+	head := one[int64](ctx, r, `SELECT seq FROM commitlog.heads WHERE community_id = @community`)
+	one[int64](ctx, r, moveHead, one[int64](ctx, r, `
+SELECT seq FROM ingest.events WHERE community_id = @community
+    AND ord > (SELECT max(ord) FROM ingest.events WHERE community_id = @community AND kind = 7) - ($1::bigint << 30)
+ORDER BY ord LIMIT 1`, day))
+	a := r.relay.app(typical)
+	a.start(ctx)
+	a.disconnect()
+	one[int64](ctx, r, moveHead, head)
+	r.measure(ctx, "Resume a day by cursor (not the web app)", 1, func() { a.resume(ctx) })
+	a.disconnect()
+}
+
+// reads measures one user, with nobody else online.
+func (r *run) reads(ctx context.Context) {
+	var a *app
+	r.measureEach(ctx, opStart, func(int) {
+		a = r.relay.app(typical)
+		a.start(ctx)
+		a.open(ctx, everyone, "")
+		a.disconnect()
+	})
+	r.measureEach(ctx, opWake, func(int) {
+		a.disconnect()
+		a.wake(ctx, everyone)
+	})
+	defer a.disconnect()
+	v := r.relay.client(veteran)
+	r.measureEach(ctx, "Unread summary", func(int) { get(ctx, a.client, api.GetUnread, api.UnreadQuery{}) })
+	r.measureEach(ctx, "Unread summary, veteran", func(int) { get(ctx, v, api.GetUnread, api.UnreadQuery{}) })
+	messages := a.open(ctx, everyone, "")
+	if len(messages) < r.calls() {
+		r.check(errors.New("#everyone has too few messages"))
+		return
+	}
+	mark := func(c *client) func(int) {
+		return func(i int) {
+			marks := []object{{"channel": everyone, "message": messages[i]}}
+			c.call(ctx, http.MethodPost, "/api/read", object{"marks": marks}, nil)
+		}
+	}
+	r.measureEach(ctx, "Mark read", mark(a.client))
+	r.measureEach(ctx, "Mark read, veteran", mark(v))
+	r.measureEach(ctx, "Open #everyone", func(int) { a.open(ctx, everyone, "") })
+	thread := one[string](ctx, r, `
+SELECT encode(id, 'hex') FROM ingest.reply_counts JOIN ingest.events USING (community_id, id)
+WHERE channel_id = 1 ORDER BY abs(descendants - 8), seq DESC LIMIT 1`)
+	r.measureEach(ctx, "Open a thread", func(int) { a.open(ctx, everyone, thread) })
+	r.measureEach(ctx, "Mentions inbox, veteran", func(int) {
+		v.call(ctx, http.MethodPost, "/query", []object{
+			{"#p": []string{v.me}, "kinds": rowKinds[:5], "limit": 50},
+			{"#p": []string{v.me}, "kinds": []int{46010}, "limit": 50},
+		}, nil)
+	})
+	r.measureEach(ctx, "Canvas of #everyone, which has none", func(int) {
+		a.query(ctx, object{"kinds": []int{40100}, "#h": []string{everyone}, "limit": 1})
+	})
+}
+
+func (r *run) searches(ctx context.Context) {
+	for _, s := range []struct {
+		name       string
+		user, rank int
+	}{
+		{": common word", typical, 1},
+		{": word in 0.5% of messages", typical, 300},
+		{": rare word", typical, 30_000},
+		{" as a guest: word in 3%", guest, 60},
+		{" as a guest: common word", guest, 1},
+	} {
+		c := r.relay.client(s.user)
+		var page struct{ Hits []object }
+		r.measureEach(ctx, searchPrefix+s.name, func(int) {
+			c.call(ctx, http.MethodPost, "/search", object{"query": word(s.rank), "prefix": true, "kinds": rowKinds[:5]}, &page)
+		})
+		if s.rank == 1 && len(page.Hits) == 0 {
+			r.check(fmt.Errorf("%s%s: no results", searchPrefix, s.name))
+		}
+	}
+}
+
+// directory checks that members, from the first to the last, get all their channels and can be found.
+func (r *run) directory(ctx context.Context) {
+	seeker := r.relay.client(typical)
+	find := func(user int) bool {
+		page := get(ctx, seeker, api.FindUsers, api.Paging{Search: nameOf(user)})
+		return slices.ContainsFunc(page.Users, func(u api.User) bool { return u.PubKey == keyOf(user).PubKey() })
+	}
+	r.measureEach(ctx, "Find a person", func(int) { find(r.users - 1) })
+	samples := min(r.repeats(250), r.users)
+	complete := 0
+	found := 0
+	for i := range samples {
+		user := i * (r.users - 1) / (samples - 1)
+		a := r.relay.app(user)
+		a.listChannels(ctx)
+		slices.Sort(a.channels)
+		if slices.Equal(a.channels, r.channelsOf(ctx, user)) {
+			complete++
+		}
+		if find(user) {
+			found++
+		}
+	}
+	r.seeChannels = float64(complete) / float64(samples)
+	r.found = float64(found) / float64(samples)
+}
+
+// channelsOf returns the sorted h values of a user's channels, according to the database.
+func (r *run) channelsOf(ctx context.Context, user int) []string {
+	key := keyOf(user).PubKey()
+	return one[[]string](ctx, r, `
+SELECT ARRAY(SELECT c.h FROM ingest.channel_members m
+    JOIN ingest.channels c ON (c.community_id, c.id) = (m.community_id, m.channel_id)
+    WHERE m.community_id = @community AND m.pubkey = $1 ORDER BY c.h COLLATE "C")`, key[:])
+}
+
+func (r *run) loneWrites(ctx context.Context) {
+	c := r.relay.client(typical)
+	c.connect(ctx)
+	defer c.disconnect()
+	n := r.repeats(2000)
+	r.measure(ctx, opLoneWrite, n, func() {
+		for range n {
+			c.publish(ctx, nostr.KindChat, "hello", inChannel(r.smallChannel()))
+		}
+	})
+}
+
+// recruit returns apps for users who are spread over the company. Different offsets select different users.
+func (r *run) recruit(offset int) (apps []*app) {
+	for i := range r.online {
+		apps = append(apps, r.relay.app(firstOrdinary+offset+i*(r.users-firstOrdinary-spare)/r.online))
+	}
+	return apps
+}
+
+// gather connects the apps that stay online.
+func (r *run) gather(ctx context.Context) {
+	r.crowd = r.recruit(0)
+	r.measure(ctx, opConnect, len(r.crowd), func() { each(r.crowd, 4, func(a *app) { a.start(ctx) }) })
+	if r.costs[opConnect].rechecks == 0 {
+		r.check(fmt.Errorf("no statement contains %q, so access checks cannot be counted", accessCheck))
+	}
+	c := r.relay.client(owner)
+	c.connect(ctx)
+	defer c.disconnect()
+	r.postWidely(ctx, c)
+	// Fanout checks a subscription at its first event, and the global topic has had none.
+	c.publish(ctx, nostr.KindMetadata, fmt.Sprintf(`{"name":%q}`, nameOf(owner)))
+	if !r.reduced || r.size != small {
+		r.settle(ctx)
+		r.awaitRevalidation(ctx)
+	}
+	r.calibrate(ctx)
+}
+
+// postWidely posts in the 20 largest open channels.
+func (r *run) postWidely(ctx context.Context, c *client) {
+	for n := range 30 {
+		if n == 0 || n%3 != 0 && n < 29 {
+			c.publish(ctx, nostr.KindChat, "hello", inChannel(n))
+		}
+	}
+}
+
+func (r *run) writes(ctx context.Context) {
+	c := r.relay.client(typical)
+	c.connect(ctx)
+	defer c.disconnect()
+	post := func(tags ...nostr.Tag) func(int) {
+		return func(int) { c.publish(ctx, nostr.KindChat, "see you at the standup in ten minutes", tags...) }
+	}
+	quiet := inChannel(r.smallChannel())
+	r.measureEach(ctx, "Post in #everyone", post(inChannel(0)))
+	r.measureEach(ctx, opPost, post(quiet))
+	root := c.publish(ctx, nostr.KindChat, "root", quiet)
+	r.settle(ctx)
+	r.measureEach(ctx, opReply, post(quiet, nostr.Tag{"e", root, "", "reply"}))
+	r.measureEach(ctx, "Typing in #everyone", func(int) { c.publish(ctx, nostr.KindTyping, "", inChannel(0)) })
+	r.measureEach(ctx, "One person comes and goes", func(int) {
+		visitor := r.relay.client(r.users - 3)
+		visitor.connect(ctx)
+		visitor.publish(ctx, nostr.KindPresence, "online")
+		visitor.disconnect()
+	})
+}
+
+func (r *run) memberships(ctx context.Context) {
+	admin := r.relay.client(owner)
+	newcomer := r.relay.client(r.users - 1)
+	for _, c := range []*client{admin, newcomer} {
+		c.connect(ctx)
+		defer c.disconnect()
+	}
+	command := func(name string, c *client, kind nostr.Kind, tags ...nostr.Tag) {
+		r.measure(ctx, name, 1, func() { c.publish(ctx, kind, "", tags...) })
+	}
+	// The first commands prepare the statements of the measured ones.
+	newcomer.publish(ctx, nostr.KindJoinRequest, "", inChannel(0))
+	newcomer.publish(ctx, nostr.KindLeaveRequest, "", inChannel(0))
+	admin.publish(ctx, nostr.KindRelayAddMember, "", naming(r.users+1))
+	r.settle(ctx)
+	command(opJoin, newcomer, nostr.KindJoinRequest, inChannel(0))
+	command(opLeave, newcomer, nostr.KindLeaveRequest, inChannel(0))
+	command(opHire, admin, nostr.KindRelayAddMember, naming(r.users))
+	r.measure(ctx, opAfterHire, 1, func() {
+		r.postWidely(ctx, admin)
+		if !r.reduced {
+			r.settle(ctx)
+			r.awaitRevalidation(ctx)
+		}
+	})
+	r.provision(ctx, admin)
+	command(opBan, admin, nostr.KindBan, naming(firstOrdinary+2)) // recruit skips this user
+	command("Create a channel", admin, nostr.KindCreateGroup, nostr.Tag{"h", "new"}, nostr.Tag{"name", "new"})
+	command("Delete a channel", admin, nostr.KindDeleteGroup, inChannel(29))
+}
+
+func (r *run) provision(ctx context.Context, admin *client) {
+	var issued struct{ Token string }
+	admin.call(ctx, http.MethodPost, "/api/tokens", object{"name": "directory", "scopes": []string{"scim"}}, &issued)
+	provider := r.relay.client(owner)
+	provider.bearer = issued.Token
+	key := keyOf(r.users - 2).PubKey()
+	person := one[string](ctx, r, `SELECT scim_id::text FROM ingest.people WHERE pubkey = $1`, key[:])
+	group := one[string](ctx, r, `SELECT scim_id::text FROM ingest.groups WHERE handle = 'staff'`)
+	r.measure(ctx, opSCIM, 1, func() {
+		provider.call(ctx, http.MethodPatch, "/scim/v2/Groups/"+group+"?excludedAttributes=members", object{
+			"schemas":    []string{"urn:ietf:params:scim:api:messages:2.0:PatchOp"},
+			"Operations": []object{{"op": "add", "path": "members", "value": []object{{"value": person}}}},
+		}, nil)
+	})
+	if !slices.Contains(r.channelsOf(ctx, r.users-2), everyone) {
+		r.check(errors.New("the person whom SCIM added to staff is not in #everyone"))
+	}
+}
+
+func (r *run) announce(ctx context.Context) {
+	c := r.relay.client(owner)
+	c.connect(ctx)
+	defer c.disconnect()
+	r.devices = one[int](ctx, r, `
+SELECT count(*) FROM workflow.devices JOIN ingest.channel_members USING (community_id, pubkey)
+WHERE channel_id = 1 AND role <> 'owner'`)
+	r.measure(ctx, "@channel, per device", r.devices, func() {
+		start := time.Now()
+		c.publish(ctx, nostr.KindChat, "@channel the building is closed", inChannel(0), nostr.Tag{"mention", "channel"})
+		for r.pushes.reached() < r.devices && lifecycle.Sleep(ctx, quietTime) {
+			if time.Since(start) > 2*answerTimeout {
+				r.check(fmt.Errorf("@channel reached %d of %d devices", r.pushes.reached(), r.devices))
+			}
+		}
+		r.announcement = time.Since(start)
+	})
+}
+
+func (r *run) storms(ctx context.Context) {
+	storm := func(name string) {
+		r.measure(ctx, name, len(r.crowd), func() {
+			each(r.crowd, 64, (*app).disconnect)
+			each(r.crowd, len(r.crowd), func(a *app) { a.reconnect(ctx) })
+		})
+	}
+	storm(opReconnect)
+	more := r.recruit(1)
+	each(more, 4, func(a *app) { a.start(ctx) })
+	r.crowd = append(r.crowd, more...)
+	r.settle(ctx)
+	storm(opReconnectMore)
+	each(r.crowd, 64, (*app).disconnect)
+}
