@@ -20,7 +20,7 @@ function Row({ event, icon: Icon, children }: PropsWithChildren<{ event: Event; 
       <Icon />
       <div>
         {children}{" "}
-        <Text span size="xs" title={formatDateTime(event.created_at)}>
+        <Text span size="xs" ml={4} display="inline-block" title={formatDateTime(event.created_at)}>
           {formatTime(event.created_at)}
         </Text>
       </div>

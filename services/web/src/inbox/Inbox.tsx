@@ -73,6 +73,7 @@ export default function Inbox() {
   ];
   const result = useSWR(useUnreadLoaded() && ["inbox", ...ids.toSorted()], ([, ...ids]) => fetchItems(ids), {
     keepPreviousData: true,
+    compare: Object.is, // the default takes all maps for equal
   });
   const { data, mutate } = result;
   useEffect(
