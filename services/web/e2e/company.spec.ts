@@ -10,7 +10,18 @@ import { repositoryRoot } from "../demo/server";
 import { Kind } from "../src/relay/events";
 import { check } from "./check";
 import { run } from "./cluster";
-import { button, composer, field, message, openAdmin, openAs, say, submitDialog, test } from "./fixtures";
+import {
+  button,
+  composer,
+  field,
+  link,
+  message,
+  openAdmin,
+  openAs,
+  say,
+  submitDialog,
+  test,
+} from "./fixtures";
 
 const picture = Buffer.from(
   "iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mNk+M9QDwADhgGAWjR9awAAAABJRU5ErkJggg==",

@@ -119,11 +119,18 @@ test("a push message is shown once, and its click opens the message", async ({ o
 
   // An earlier message of the channel arrives late, and joins the notification.
   const push = JSON.parse(data);
-  const late = JSON.stringify({ ...push, tag: "0".repeat(64), body: "earlier", timestamp: push.timestamp - 1 });
+  const late = JSON.stringify({
+    ...push,
+    tag: "0".repeat(64),
+    body: "earlier",
+    timestamp: push.timestamp - 1,
+  });
   await devTools.send("ServiceWorker.deliverPushMessage", { origin: sam.origin, registrationId, data: late });
   await expect.poll(() => worker?.evaluate("results.length")).toBe(3);
   expect(
-    await worker?.evaluate("registration.getNotifications().then((all) => all.map((n) => [n.title, n.body]))"),
+    await worker?.evaluate(
+      "registration.getNotifications().then((all) => all.map((n) => [n.title, n.body]))",
+    ),
   ).toEqual([["Alice in #sales (2 new)", "Größe <b>matters</b>"]]);
 
   // Only a real click may extend the event, or focus a window.

@@ -84,7 +84,7 @@ test("two moderators replace a key, and the channel is told", async ({ owner, ne
   await submitDialog(screen, "Replace key", { "Recovery code": code });
   await expect(screen.getByText("Nothing has changed yet")).toBeVisible();
   const second = await openAs(await newPage(), owner);
-  await link(second, "Members").click();
+  await openAdmin(second, "Members");
   await second.getByText("Approvals", { exact: true }).click();
   await button(second, "Approve").click();
   await submitDialog(second, "Approve");
