@@ -74,7 +74,8 @@ const sqlForgetUser = `DELETE FROM ingest.read_positions WHERE community_id = $1
 // Moves the positions of key $2 to key $3, except where that has its own. Index: read_positions_pkey.
 const sqlMoveUser = `
 WITH moved AS (DELETE FROM ingest.read_positions WHERE community_id = $1 AND pubkey = $2 RETURNING *)
-INSERT INTO ingest.read_positions (community_id, pubkey, channel_id, root_id, arrived_at, seq, rewound_at, unfollowed_seq)
+INSERT INTO ingest.read_positions (
+    community_id, pubkey, channel_id, root_id, arrived_at, seq, rewound_at, unfollowed_seq)
 SELECT $1, $3, channel_id, root_id, arrived_at, seq, rewound_at, unfollowed_seq FROM moved
 ON CONFLICT DO NOTHING`
 

@@ -183,7 +183,8 @@ func TestRoute_NotifiesOfCallsAndOfMentionsInEdits(t *testing.T) {
 	f := newFixture(t)
 	f.subscribe([]string{"outage"}, "member1", "member2")
 	require.Empty(t, f.notified(f.store(nostr.KindHuddleStarted, "author", "outage")))
-	column[bool](f, `UPDATE ingest.channels SET type = 'dm', visibility = 'private', participants = sha256('') RETURNING true`)
+	column[bool](f, `
+UPDATE ingest.channels SET type = 'dm', visibility = 'private', participants = sha256('') RETURNING true`)
 	require.Equal(t, []string{"member2"}, f.notified(f.store(nostr.KindHuddleStarted, "member1", "{}")))
 	require.Empty(t, f.notified(f.store(nostr.KindMessageEdit, "member1", "outage")))
 	require.Equal(t, []string{"member2"}, f.notified(f.store(nostr.KindMessageEdit, "member1", "", "member2")))
