@@ -152,7 +152,7 @@ test("a company account is the same person in a new browser", async ({ owner, ne
     const cli = commandLine(owner.origin, info.outputPath("cli.key"));
     await cli.login(page);
     expect(cli.run("client", "whoami")).toContain(pubkey);
-    cli.run("client", "send", "--channel", "general", "from the terminal");
+    cli.run("client", "send", "general", "from the terminal");
     await page.goto(`${owner.origin}/#/channels/general`);
     await expect(message(page, "from the terminal")).toBeVisible();
     expect(existsSync(info.outputPath("cli.key"))).toBe(false);
@@ -161,7 +161,7 @@ test("a company account is the same person in a new browser", async ({ owner, ne
     await check(page, "sessions", "This browser");
     await button(page.getByRole("row").filter({ hasText: "terminal" }), "Revoke").click();
     await submitDialog(page, "Revoke");
-    expect(() => cli.run("client", "history", "--channel", "general")).toThrow(/run apiary login/);
+    expect(() => cli.run("client", "history", "general")).toThrow(/run apiary login/);
   });
 
   await test.step("the browser has no key", async () => {
