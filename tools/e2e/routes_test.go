@@ -32,7 +32,7 @@ var sampleWildcards = strings.NewReplacer(
 
 var sampleBodies = map[*api.Route]string{
 	api.CreateGroup.Route: `{"handle":"design"}`,
-	api.SetProvider.Route: `{"issuer":"https://id.example","client_id":"apiary","client_secret":"secret","admit_all":true}`,
+	api.SetProvider.Route: `{"issuer":"https://id.example","client_id":"a","client_secret":"b","admit_all":true}`,
 	api.Manage.Route:      `{"method":"listbannedpubkeys","params":[]}`,
 }
 
