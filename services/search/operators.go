@@ -15,9 +15,16 @@ import (
 
 // resolveOperators narrows f to the authors and channels that its search query names with from: and
 // in:. An unknown name matches nothing, like a channel that the reader cannot see.
-func (s *Service) resolveOperators(ctx context.Context, r access.Reader, f *nostr.Filter) error {
+func (s *Service) resolveOperators(ctx context.Context, r access.Reader, f *nostr.Filter) (err error) {
 	if f.Search == "" {
 		return nil
+	}
+	f.Search, err = fulltext.QuoteNames(f.Search, func(name string) (bool, error) {
+		profiles, err := s.store.Profiles(ctx, r.Community, r.Now, fulltext.NameTerm(name))
+		return len(profiles) > 0, err
+	})
+	if err != nil {
+		return err
 	}
 	q := fulltext.Parse(f.Search, false)
 	if len(q.From) > 0 {

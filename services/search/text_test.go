@@ -135,6 +135,8 @@ func TestSearchText_Operators(t *testing.T) {
 		message(1, 3, "c2", "x.c", nostr.Tag{"imeta", "m image/png"}))
 	for query, want := range map[string]string{
 		"from:me": "x.a", "x from:@bob": "x.b x.c", `x from:"bob ray" from:me`: "x.a x.b x.c", "x from:nobody": "",
+		"from:@Bob Ray c": "x.c", "x from:@bob ray": "x.b x.c", "from:@Bob b": "x.b", `"from:@Bob Ray"`: "",
+		"from:@Bob Ray from:@me a":  "x.a",
 		"from:" + users[0].String(): "x.a",
 		"in:#general-chat":          "x.a x.b", "x in:c2": "x.c", "x in:hidden": "", "in:c1 -a": "x.b",
 		"x before:2024-03-02": "x.a", "after:2024-03-02": "x.c", "after:2024-03-01T12:00:00+02:00": "x.b x.c",

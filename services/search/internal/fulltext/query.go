@@ -155,6 +155,51 @@ func (q *Query) parseOperator(c string) bool {
 	return true
 }
 
+// Limits on the work of QuoteNames.
+const (
+	maxMentions     = 3
+	maxMentionWords = 4
+)
+
+var (
+	mention  = regexp.MustCompile(`(?i)^from[:：][\s\pZ]*@`)
+	nameWord = regexp.MustCompile(`^[\pL\pN][\pL\pM\pN.'’-]*$`)
+)
+
+// QuoteNames rewrites from:@Maya Chen to from:"Maya Chen" if isName accepts that name. It prefers the
+// longest name, and leaves the rest of the query unchanged.
+func QuoteNames(query string, isName func(string) (bool, error)) (string, error) {
+	spans := clause.FindAllStringIndex(query, -1)
+	text := func(i int) string { return query[spans[i][0]:spans[i][1]] }
+	var out strings.Builder
+	copied := 0
+	mentions := 0
+	for i := 0; i < len(spans) && mentions < maxMentions; i++ {
+		operator := mention.FindString(text(i))
+		if operator == "" || !nameWord.MatchString(text(i)[len(operator):]) {
+			continue
+		}
+		mentions++
+		last := i
+		for last+1 < min(len(spans), i+maxMentionWords) && nameWord.MatchString(text(last+1)) {
+			last++
+		}
+		for ; last > i; last-- {
+			name := query[spans[i][0]+len(operator) : spans[last][1]]
+			found, err := isName(name)
+			if err != nil {
+				return "", err
+			}
+			if found {
+				out.WriteString(query[copied:spans[i][0]] + `from:"` + name + `"`)
+				copied = spans[last][1]
+				break
+			}
+		}
+	}
+	return out.String() + query[copied:], nil
+}
+
 // parsePeriod returns the first and last second of a UTC date or an RFC 3339 timestamp.
 func parsePeriod(s string) (first, last int64, ok bool) {
 	if day, err := time.Parse(time.DateOnly, s); err == nil {
