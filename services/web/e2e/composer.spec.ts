@@ -175,7 +175,10 @@ test("the composer handles code, input methods, files and emoji", async ({ owner
     await option(page, ":tada:").click();
     await page.keyboard.type(":rocket: ");
     await button(page, "Insert emoji").click();
-    await field(page, "Search emoji").fill("avocado");
+    await button(page, "Change skin tone (Light)").click();
+    await expect(page.getByRole("gridcell", { name: "thumbs up" })).toHaveText("👍🏻");
+    await page.getByRole("searchbox", { name: "Search emoji" }).fill("avocado");
+    await expect(page.getByRole("gridcell", { selected: true })).toHaveText("🥑");
     await page.keyboard.press("Enter");
     await page.keyboard.type(" ");
     await page.keyboard.press("ControlOrMeta+b");

@@ -111,7 +111,7 @@ test("the composer, forums, canvases and repositories are accessible", async ({ 
   await composer(page).fill("**Thanks** :tada: @pri");
   await check(page, "composer", "Show all 30 lines");
   await button(page, "Insert emoji").click();
-  await expect(button(page, "party popper")).toBeVisible();
+  await expect(page.getByRole("gridcell", { name: "party popper" })).toBeVisible();
   await check(page, "emoji", "Popular");
   await page.goto(`${owner.origin}/#/channels/proposals`);
   await check(page, "forum", "No deploys on Fridays");

@@ -50,7 +50,7 @@ test("two users join, chat, approve a run and moderate", async ({ owner, newPage
     await field(alice, "Edit message").fill("Welcome **aboard**");
     await alice.keyboard.press("Enter");
     await act(message(bob, "aboard"), "Add reaction");
-    await button(bob, "party popper").click();
+    await bob.getByRole("gridcell", { name: "party popper" }).click();
     await button(alice, "🎉 1").click();
     await button(bob, "🎉 2").click();
     await act(message(bob, "aboard"), "Reply in thread");
