@@ -36,7 +36,8 @@ WHERE ch.community_id = @community AND ch.h = @h AND ` + access.ReaderAdmitted +
 	// Index: community_members_pkey.
 	sqlTotal = access.ReaderCTE + `
 SELECT count(*) FROM ingest.community_members m
-WHERE m.community_id = @community AND ` + access.ReaderAdmitted + ` AND (NOT ` + isGuest + ` OR m.pubkey = ` + self + `)`
+WHERE m.community_id = @community AND ` + access.ReaderAdmitted + `
+    AND (NOT ` + isGuest + ` OR m.pubkey = ` + self + `)`
 
 	// Index: channel_members_order.
 	sqlChannelMembers = users(`
@@ -86,7 +87,8 @@ ORDER BY n.term, n.pubkey`)
 // the reader may know it.
 func roleOf(key string) string {
 	return `CASE WHEN @channel::bigint <> 0 THEN ` + access.ChannelRole("@community", "@channel", key) + `
-        WHEN NOT ` + isGuest + ` OR ` + key + ` = ` + self + ` THEN ` + access.RoleOf("@community", key) + ` ELSE '' END`
+        WHEN NOT ` + isGuest + ` OR ` + key + ` = ` + self + `
+        THEN ` + access.RoleOf("@community", key) + ` ELSE '' END`
 }
 
 // listed is false for an imported author, except in a conversation, as in kind 39002.
