@@ -198,13 +198,18 @@ func (r *run) measure(ctx context.Context, name string, n int, work func()) {
 	r.record(name, r.take(ctx, n, work))
 }
 
-// calls returns how often measureEach calls an operation.
-func (r *run) calls() int { return max(r.repeats(9), 3) }
+// maxCalls is how often a full run repeats an operation.
+const maxCalls = 9
 
-// measureEach records the call of op that has the median number of buffers, with the mean CPU time. A
-// mean of the buffers would include the catalog reads of each Postgres backend's first call.
+// measureEach is measureMedian with fewer calls in a reduced run.
 func (r *run) measureEach(ctx context.Context, name string, op func(call int)) {
-	costs := make([]cost, r.calls())
+	r.measureMedian(ctx, name, max(r.repeats(maxCalls), 3), op)
+}
+
+// measureMedian records the call of op that has the median number of buffers, with the mean CPU time. A
+// mean of the buffers would include the catalog reads of each Postgres backend that plans a statement.
+func (r *run) measureMedian(ctx context.Context, name string, calls int, op func(call int)) {
+	costs := make([]cost, calls)
 	var cpu float64
 	for i := range costs {
 		costs[i] = r.take(ctx, 1, func() { op(i) })

@@ -70,7 +70,7 @@ func (r *run) reads(ctx context.Context) {
 	r.measureEach(ctx, "Unread summary", func(int) { get(ctx, a.client, api.GetUnread, api.UnreadQuery{}) })
 	r.measureEach(ctx, "Unread summary, veteran", func(int) { get(ctx, v, api.GetUnread, api.UnreadQuery{}) })
 	messages := a.open(ctx, everyone, "")
-	if len(messages) < r.calls() {
+	if len(messages) < maxCalls {
 		r.check(errors.New("#everyone has too few messages"))
 		return
 	}
@@ -213,11 +213,11 @@ func (r *run) writes(ctx context.Context) {
 		return func(int) { c.publish(ctx, nostr.KindChat, "see you at the standup in ten minutes", tags...) }
 	}
 	quiet := inChannel(r.smallChannel())
-	r.measureEach(ctx, "Post in #everyone", post(inChannel(0)))
-	r.measureEach(ctx, opPost, post(quiet))
+	r.measureMedian(ctx, "Post in #everyone", maxCalls, post(inChannel(0)))
+	r.measureMedian(ctx, opPost, maxCalls, post(quiet))
 	root := c.publish(ctx, nostr.KindChat, "root", quiet)
 	r.settle(ctx)
-	r.measureEach(ctx, opReply, post(quiet, nostr.Tag{"e", root, "", "reply"}))
+	r.measureMedian(ctx, opReply, maxCalls, post(quiet, nostr.Tag{"e", root, "", "reply"}))
 	r.measureEach(ctx, "Typing in #everyone", func(int) { c.publish(ctx, nostr.KindTyping, "", inChannel(0)) })
 	r.measureEach(ctx, "One person comes and goes", func(int) {
 		visitor := r.relay.client(r.users - 3)
