@@ -9,6 +9,7 @@ import (
 	"math"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -123,6 +124,7 @@ type Service struct {
 	handler     http.Handler
 	group       *lifecycle.Group
 
+	backlog   atomic.Int64        // submissions without a verdict
 	inFlight  *semaphore.Weighted // bytes of submissions without a verdict
 	draining  <-chan struct{}     // closed when draining begins
 	vanished  lifecycle.Trigger   // a vanish request needs background cleanup
@@ -189,6 +191,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	s.verifier = verify.New(verify.Config{
 		Workers: workers, LargeWorkers: large, Wire: limits, Now: deps.Now, Log: s.sampledLog,
 		Policy:  policy.Limits{Content: cfg.MaxContentSize, Skew: cfg.MaxClockSkew, Commands: commands},
+		Backlog: s.backlog.Load,
 		Observe: func(ctx context.Context, took time.Duration) { x.verify.Record(ctx, took.Seconds()) },
 	})
 	s.presence = presence.New(presence.Config{TTL: cfg.PresenceTTL}, presence.Deps{

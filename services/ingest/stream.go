@@ -166,6 +166,7 @@ func (st *stream) start(ctx context.Context, in *ingestv1.Submission, gateway st
 		return err
 	}
 	sub.size = int64(len(parsed.Raw))
+	svc.backlog.Add(1)
 	st.mu.Lock()
 	st.byClient[parsed.Client()] = append(st.byClient[parsed.Client()], sub)
 	st.mu.Unlock()
@@ -276,6 +277,7 @@ func (s *submission) Complete(v policy.Verdict) {
 	st := s.stream
 	if s.size > 0 {
 		st.svc.inFlight.Release(s.size)
+		st.svc.backlog.Add(-1)
 	}
 	st.svc.metrics.recordVerdict(st.ctx, classOf(s.job.Candidate), v, time.Since(s.received))
 	s.endSpan(v)

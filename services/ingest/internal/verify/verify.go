@@ -32,6 +32,8 @@ type Config struct {
 	Log *slog.Logger
 	// Now is the clock.
 	Now func() time.Time
+	// Backlog, if set, returns the number of submissions that have no verdict yet.
+	Backlog func() int64
 	// Observe, if set, is called for each event with its share of the batch's duration.
 	Observe func(ctx context.Context, took time.Duration)
 }
@@ -120,9 +122,20 @@ func (p *Pool) work(ctx context.Context, q *queue, gather func(first *Job) []*Jo
 	}
 }
 
-// gatherBatch returns first plus this worker's share of the queued jobs. It never waits, so batches
-// grow only under load.
+// Clients that each wait for their OK send events a few at a time, too few for a batch of signatures.
+// While busyBacklog events wait for a commit anyway, a worker gathers for gatherDelay at no cost in
+// throughput.
+const (
+	busyBacklog = 64
+	gatherDelay = 5 * time.Millisecond
+)
+
+// gatherBatch returns first plus this worker's share of the queued jobs. It waits only under load.
 func (p *Pool) gatherBatch(first *Job) []*Job {
+	if queued := int64(len(p.small.queued)); p.cfg.Backlog != nil && queued < busyBacklog/2 &&
+		p.cfg.Backlog()-queued >= busyBacklog {
+		<-time.After(gatherDelay)
+	}
 	batch := []*Job{first}
 	bytes := len(first.Submission.Raw)
 	for share := min(len(p.small.queued)/p.cfg.Workers, maxBatch-1); share > 0 && bytes < maxBatchBytes; share-- {
