@@ -70,7 +70,8 @@ func (a *app) listChannels(ctx context.Context) {
 				}
 			}
 		}
-		if query.Cursor = page.Next; query.Cursor == "" {
+		query.Cursor = page.Next
+		if query.Cursor == "" {
 			return
 		}
 	}

@@ -140,7 +140,8 @@ func measureCompany(ctx context.Context, o options, pg *postgres, s size, out io
 		r.calibrate, r.resumeByCursor, r.reads, r.searches, r.directory, r.browse, r.loneWrites,
 		r.gather, r.writes, r.memberships, r.announce, r.storms,
 	} {
-		if step(steps); steps.Err() != nil {
+		step(steps)
+		if steps.Err() != nil {
 			break
 		}
 	}
