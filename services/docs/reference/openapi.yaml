@@ -1000,7 +1000,7 @@ paths:
       tags: [signin_trial]
       summary: Redeems the provider's code, renews the result once, and reports on both
       description: 'Caller: owner. Maximum body: 4 KiB.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       requestBody:
         content:
           application/json: {schema: {$ref: '#/components/schemas/SignInTestFinish'}}
@@ -1017,7 +1017,7 @@ paths:
       tags: [signin_trial]
       summary: Returns the provider's page
       description: 'Caller: owner.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       responses:
         "200":
           content: {application/json: {schema: {$ref: '#/components/schemas/SignInTest'}}}

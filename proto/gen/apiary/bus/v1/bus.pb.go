@@ -9,13 +9,12 @@
 package busv1
 
 import (
-	reflect "reflect"
-	sync "sync"
-	unsafe "unsafe"
-
 	v1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	reflect "reflect"
+	sync "sync"
+	unsafe "unsafe"
 )
 
 const (
@@ -527,20 +526,17 @@ func file_apiary_bus_v1_bus_proto_rawDescGZIP() []byte {
 	return file_apiary_bus_v1_bus_proto_rawDescData
 }
 
-var (
-	file_apiary_bus_v1_bus_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
-	file_apiary_bus_v1_bus_proto_goTypes  = []any{
-		(*LogBatch)(nil),       // 0: apiary.bus.v1.LogBatch
-		(*AccessChange)(nil),   // 1: apiary.bus.v1.AccessChange
-		(*EnvelopeBatch)(nil),  // 2: apiary.bus.v1.EnvelopeBatch
-		(*Committed)(nil),      // 3: apiary.bus.v1.Committed
-		(*Revocation)(nil),     // 4: apiary.bus.v1.Revocation
-		(*PresenceRecord)(nil), // 5: apiary.bus.v1.PresenceRecord
-		(*v1.Position)(nil),    // 6: apiary.common.v1.Position
-		(*v1.Envelope)(nil),    // 7: apiary.common.v1.Envelope
-	}
-)
-
+var file_apiary_bus_v1_bus_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_apiary_bus_v1_bus_proto_goTypes = []any{
+	(*LogBatch)(nil),       // 0: apiary.bus.v1.LogBatch
+	(*AccessChange)(nil),   // 1: apiary.bus.v1.AccessChange
+	(*EnvelopeBatch)(nil),  // 2: apiary.bus.v1.EnvelopeBatch
+	(*Committed)(nil),      // 3: apiary.bus.v1.Committed
+	(*Revocation)(nil),     // 4: apiary.bus.v1.Revocation
+	(*PresenceRecord)(nil), // 5: apiary.bus.v1.PresenceRecord
+	(*v1.Position)(nil),    // 6: apiary.common.v1.Position
+	(*v1.Envelope)(nil),    // 7: apiary.common.v1.Envelope
+}
 var file_apiary_bus_v1_bus_proto_depIdxs = []int32{
 	6, // 0: apiary.bus.v1.LogBatch.after:type_name -> apiary.common.v1.Position
 	6, // 1: apiary.bus.v1.LogBatch.upto:type_name -> apiary.common.v1.Position
