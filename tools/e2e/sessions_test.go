@@ -29,17 +29,19 @@ func TestSessions(t *testing.T) {
 		c.Workflow.PushAllow = []string{"127.0.0.1"}
 	}))
 	for name, run := range map[string]func(*company){
-		"signs for a session":                  signsForSession,
-		"signs nothing that outlives it":       signsNoAuthentication,
-		"keeps the key on the relay":           keepsKeyOnRelay,
-		"ends what a thief made on logout":     endsWhatThiefMade,
-		"revokes one device alone":             revokesOneDevice,
-		"has a maximum age":                    hasMaximumAge,
-		"signs a device in":                    signsDeviceIn,
-		"hands a self-held key to the device":  handsKeyToDevice,
-		"reads without writing":                readsWithoutWriting,
-		"lets no thief use up the sessions":    evictsSessions,
-		"keeps what a signed-out session made": keepsChildrenOnSignOut,
+		"signs for a session":                   signsForSession,
+		"signs nothing that outlives it":        signsNoAuthentication,
+		"keeps the key on the relay":            keepsKeyOnRelay,
+		"ends what a thief made on logout":      endsWhatThiefMade,
+		"notices a reset at the next sign-in":   noticesReset,
+		"revokes agents whatever the thief did": revokesHiddenAgents,
+		"revokes one device alone":              revokesOneDevice,
+		"has a maximum age":                     hasMaximumAge,
+		"signs a device in":                     signsDeviceIn,
+		"hands a self-held key to the device":   handsKeyToDevice,
+		"reads without writing":                 readsWithoutWriting,
+		"lets no thief use up the sessions":     evictsSessions,
+		"keeps what a signed-out session made":  keepsChildrenOnSignOut,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -130,6 +132,18 @@ func (co *company) deviceOf(approver signedIn) signedIn {
 	return signedIn{co.with(cfg.Issuer, cfg.Token), cfg.Token}
 }
 
+func (co *company) agentOf(owner signedIn, name string) *sdk.Client {
+	co.Helper()
+	attested, err := api.AttestAgent.Call(co.Context(), owner, api.AttestRequest{Agent: co.key(name).PubKey()})
+	require.NoError(co, err)
+	cfg := co.config("http")
+	cfg.Key = co.key(name)
+	cfg.AuthTags = nostr.Tags{attested.Tag}
+	relay := sdk.New(cfg)
+	co.Cleanup(relay.Close)
+	return relay
+}
+
 func (co *company) awaitAudit(action string) {
 	co.await(func() bool {
 		response, err := co.as(co.owner).HTTP().Do(co.Context(), http.MethodGet, "/audit/entries", nil, nil)
@@ -216,18 +230,8 @@ func endsWhatThiefMade(co *company) {
 	cli := co.deviceOf(thief)
 	_, err := api.AddDevice.Call(co.Context(), cli, newDevice(co.T).subscription)
 	require.NoError(co, err)
-	agentOf := func(name string) *sdk.Client {
-		attested, err := api.AttestAgent.Call(co.Context(), thief, api.AttestRequest{Agent: co.key(name).PubKey()})
-		require.NoError(co, err)
-		cfg := co.config("http")
-		cfg.Key = co.key(name)
-		cfg.AuthTags = nostr.Tags{attested.Tag}
-		relay := sdk.New(cfg)
-		co.Cleanup(relay.Close)
-		return relay
-	}
-	used := agentOf("used")
-	unused := agentOf("unused")
+	used := co.agentOf(thief, "used")
+	unused := co.agentOf(thief, "unused")
 	for _, relay := range []*sdk.Client{token, cli.Client, used} {
 		require.NoError(co, co.read(relay))
 	}
@@ -250,6 +254,33 @@ func endsWhatThiefMade(co *company) {
 	require.Equal(co, http.StatusOK, co.logOut(co.provider.LogoutToken(oidctest.Claims{"sub": "vera"})))
 	co.session("vera", "again")
 	require.ErrorContains(co, co.read(own.Client), endedMessage)
+}
+
+func noticesReset(co *company) {
+	const ageSignIn = `UPDATE ingest.people SET renew_at = now() + interval '4 minutes' WHERE community_id = @community`
+	thief := co.session("vera", "thief")
+	co.count(ageSignIn)
+	co.session("vera", "phone")
+	require.NoError(co, co.read(thief.Client), "an ordinary sign-in ends no other session")
+
+	co.count(ageSignIn)
+	co.provider.ResetPassword("vera")
+	require.NoError(co, co.read(co.session("vera", "after the reset").Client))
+	require.ErrorContains(co, co.read(thief.Client), endedMessage)
+}
+
+func revokesHiddenAgents(co *company) {
+	thief := co.session("vera", "thief")
+	agent := co.agentOf(thief, "agent")
+	co.count(`INSERT INTO ingest.revoked_agents (community_id, owner, pubkey)
+	SELECT community_id, pubkey, sha256(n::text::bytea) FROM ingest.people, generate_series(1, 1000) n
+	WHERE community_id = @community`)
+	_, err := thief.Publish(co.Context(), &nostr.Event{Kind: nostr.KindRelayLeaveRequest, Tags: nostr.Tags{{"-"}}})
+	require.NoError(co, err)
+
+	require.Equal(co, http.StatusOK, co.logOut(co.provider.LogoutToken(oidctest.Claims{"sid": "thief"})))
+	co.session("vera", "after the reset")
+	require.ErrorContains(co, co.read(agent), "revoked")
 }
 
 func revokesOneDevice(co *company) {

@@ -39,7 +39,7 @@ const (
 // Codes for sessions.
 const (
 	// CredentialEnded (401) means that the session or API token is unknown, has expired or was revoked.
-	CredentialEnded Code = "credential_ended"
+	CredentialEnded Code = "credential_ended" //nolint:gosec // not a secret
 	// KeyNotHeld (403) means that the relay cannot sign for the caller, because it does not hold the key.
 	KeyNotHeld Code = "key_not_held"
 	// RecentSignInRequired (403) means that the session is too old for the operation. Sign in again.

@@ -148,6 +148,13 @@ func (p *Provider) Secrets() []string {
 	return append(slices.Clone(p.secrets), p.clientSecret)
 }
 
+// ResetPassword revokes the subject's refresh tokens, and sends no logout.
+func (p *Provider) ResetPassword(subject string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	maps.DeleteFunc(p.grants, func(_ string, request url.Values) bool { return request.Get("sub") == subject })
+}
+
 // Approve acts as the person who signs in on page, and returns the URL to which their browser goes next.
 func (p *Provider) Approve(tb testing.TB, page, subject string) *url.URL {
 	tb.Helper()

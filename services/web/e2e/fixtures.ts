@@ -66,8 +66,9 @@ export const composer = (scope: Scope) => scope.getByPlaceholder(/^(Message |Rep
 export async function openAs(page: Page, { pubkey, secret, origin }: Client): Promise<Page> {
   const session = { version: 0, state: { pubkey, credentials: { type: "key", secret: bytesToHex(secret) } } };
   await page.addInitScript(
-    (json) => location.host && localStorage.setItem("session", json),
-    JSON.stringify(session),
+    ({ key, json }) =>
+      location.host && !localStorage.getItem("session")?.includes(key) && localStorage.setItem("session", json),
+    { key: pubkey, json: JSON.stringify(session) },
   );
   await page.goto(origin);
   return page;

@@ -18,7 +18,8 @@ async function jump(page: Page, text: string, option: string) {
 
 test("the sidebar holds a member's own channels, and the rest can be found", async ({ owner, newPage }) => {
   const sam = await owner.addMember("Sam");
-  const people = await Promise.all([..."ABCDEFGHIJKL"].map((letter) => owner.addMember(`Person ${letter}`)));
+  // An I would look like the L, whose name would then be marked as borrowed.
+  const people = await Promise.all([..."ABCDEFGHXJKL"].map((letter) => owner.addMember(`Person ${letter}`)));
   await owner.addMember("Zoë Quinn", "Design");
   for (const h of ["general", "design", "ops", "sales"])
     await owner.publish(Kind.CreateChannel, { h, name: h });

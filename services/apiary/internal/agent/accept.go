@@ -84,11 +84,11 @@ func (r *runner) isNamedIn(ctx context.Context, text string) (bool, error) {
 	if !strings.Contains(text, "@") {
 		return false, nil
 	}
-	names, err := r.relay.Names(ctx, self)
-	if err != nil || names[self] == "" {
+	name, err := r.ownName(ctx)
+	if err != nil || name == "" {
 		return false, err
 	}
-	return regexp.MatchString(`(?i)(?:^|[^\pL\pN])@`+regexp.QuoteMeta(names[self])+`(?:$|[^\pL\pN_-])`, text)
+	return regexp.MatchString(`(?i)(?:^|[^\pL\pN])@`+regexp.QuoteMeta(name)+`(?:$|[^\pL\pN_-])`, text)
 }
 
 // isRepliedToBy reports whether a message replies to one of the agent's. Clients with flat threads
@@ -150,4 +150,13 @@ func (r *runner) verifyWorkflow(ctx context.Context, message sdk.Event) (*workfl
 		}
 	}
 	return nil, errors.New("the message does not match the workflow's definition")
+}
+
+// ownName returns the name in the agent's profile. People type that, even if the relay marks it as borrowed.
+func (r *runner) ownName(ctx context.Context) (string, error) {
+	profiles, err := r.relay.Profiles(ctx, r.relay.PubKey())
+	if err != nil {
+		return "", err
+	}
+	return profiles[0].Label(), nil
 }

@@ -134,11 +134,11 @@ func (r *runner) command(ctx context.Context, content string) string {
 	if name := match[1]; len(strings.Fields(name)) > 1 {
 		ctx, cancel := context.WithTimeout(ctx, noticeTimeout)
 		defer cancel()
-		names, err := r.relay.Names(ctx, r.relay.PubKey())
+		own, err := r.ownName(ctx)
 		if err != nil {
 			r.Log.WarnContext(ctx, "name lookup failed", slog.Any("error", err))
 		}
-		if !strings.EqualFold(name, names[r.relay.PubKey()]) {
+		if !strings.EqualFold(name, own) {
 			return ""
 		}
 	}

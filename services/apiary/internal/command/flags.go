@@ -84,9 +84,7 @@ func (f *ClientFlags) Config(env Env) (client.Config, error) {
 		return cfg, err
 	}
 	if session, ok := sessions[SessionURL(cfg)]; ok {
-		cfg.Issuer = session.PubKey
-		cfg.Token = session.Secret
-		return cfg, nil
+		return session.Apply(cfg)
 	}
 	if cfg.Key, err = f.Load(env); err != nil {
 		return cfg, err

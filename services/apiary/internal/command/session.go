@@ -14,10 +14,22 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 )
 
-// Session is what "apiary login" saves if the relay holds the person's key.
+// Session is what "apiary login" saves. It has either the secret of a session, or the key that the person's
+// browser holds. That key serves only this relay, which could have chosen it.
 type Session struct {
 	PubKey nostr.PubKey `json:"pubkey"`
-	Secret string       `json:"secret"`
+	Secret string       `json:"secret,omitempty"`
+	Key    string       `json:"key,omitempty"`
+}
+
+// Apply returns cfg with the session's identity.
+func (s Session) Apply(cfg client.Config) (_ client.Config, err error) {
+	cfg.Issuer = s.PubKey
+	cfg.Token = s.Secret
+	if s.Key != "" {
+		cfg.Key, err = nostr.ParseSecretKey(s.Key)
+	}
+	return cfg, err
 }
 
 // Sessions holds a Session for each relay, by its HTTP URL. A secret is never sent to another relay.
@@ -60,7 +72,10 @@ func (f *KeyFlag) SaveSession(cfg client.Config) error {
 		return err
 	}
 	delete(sessions, SessionURL(cfg))
-	if cfg.Token != "" {
+	switch {
+	case cfg.Key != nil:
+		sessions[SessionURL(cfg)] = Session{PubKey: cfg.PubKey(), Key: cfg.Key.Hex()}
+	case cfg.Token != "":
 		sessions[SessionURL(cfg)] = Session{PubKey: cfg.Issuer, Secret: cfg.Token}
 	}
 	path, err := f.sessionsPath()

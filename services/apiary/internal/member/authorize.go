@@ -22,19 +22,13 @@ func (c *authorizeCmd) Run(_ context.Context, env command.Env) error {
 	if u, err := url.Parse(c.URL); err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
 		return command.Usagef("%q is not an http:// or https:// URL", c.URL)
 	}
-	sessions, err := c.Sessions()
+	cfg, err := c.identity(env)
 	if err != nil {
 		return err
 	}
-	for relay, session := range sessions {
-		if strings.HasPrefix(c.URL, relay+"/") {
-			header := "Bearer " + session.Secret
-			return env.Print(command.Fields{"authorization": header}, "Authorization: %s", header)
-		}
-	}
-	key, err := c.Load(env)
-	if err != nil {
-		return err
+	if cfg.Token != "" {
+		header := "Bearer " + cfg.Token
+		return env.Print(command.Fields{"authorization": header}, "Authorization: %s", header)
 	}
 	method := c.Method
 	body := []byte(nil)
@@ -48,9 +42,24 @@ func (c *authorizeCmd) Run(_ context.Context, env command.Env) error {
 	default:
 		method = http.MethodGet
 	}
-	header, err := client.Config{Key: key}.Authorization(method, c.URL, body)
+	header, err := cfg.Authorization(method, c.URL, body)
 	if err != nil {
 		return err
 	}
 	return env.Print(command.Fields{"authorization": header}, "Authorization: %s", header)
+}
+
+// identity returns the session for the relay that serves the URL, or else the key.
+func (c *authorizeCmd) identity(env command.Env) (cfg client.Config, err error) {
+	sessions, err := c.Sessions()
+	if err != nil {
+		return cfg, err
+	}
+	for relay, session := range sessions {
+		if strings.HasPrefix(c.URL, relay+"/") {
+			return session.Apply(cfg)
+		}
+	}
+	cfg.Key, err = c.Load(env)
+	return cfg, err
 }

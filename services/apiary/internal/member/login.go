@@ -5,17 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"runtime"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/api"
-	"github.com/apiary-relay/apiary/pkg/datadir"
-	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/sdk/login"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
@@ -46,16 +41,7 @@ func (c *Login) Run(ctx context.Context, env command.Env) error {
 		return c.Explain("sign in", err)
 	}
 	if cfg.Key != nil {
-		path, err := c.Path()
-		if err == nil {
-			err = saveKey(env, path, cfg.Key)
-		}
-		if err != nil {
-			return fmt.Errorf("save key: %w", err)
-		}
-		env.Notef("Your key is in %s.", path)
 		_ = endSession(ctx, cfg) // the key makes it unnecessary, and it expires anyway
-		cfg.Token = ""
 	}
 	if err := c.SaveSession(cfg); err != nil {
 		return fmt.Errorf("save session: %w", err)
@@ -94,6 +80,9 @@ func (c *Logout) Run(ctx context.Context, env command.Env) error {
 }
 
 func endSession(ctx context.Context, cfg client.Config) error {
+	if cfg.Token == "" {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	relay := client.NewHTTP(cfg)
@@ -113,26 +102,4 @@ func openBrowser(ctx context.Context, page string) {
 	if cmd.Start() == nil {
 		go func() { _ = cmd.Wait() }()
 	}
-}
-
-// saveKey writes key to path. Another key in that file may be the only copy, so it is kept beside it.
-func saveKey(env command.Env, path string, key *nostr.SecretKey) error {
-	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
-		old, _, err := command.LoadKey(path)
-		if err != nil || old.PubKey() == key.PubKey() {
-			return err
-		}
-		kept := path + "." + old.PubKey().String()[:16]
-		if _, _, err := datadir.LoadOrCreate(kept, func() ([]byte, error) { return []byte(old.Hex()), nil }); err != nil {
-			return err
-		}
-		env.Notef("Moved the previous key to %s.", kept)
-	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return err
-	}
-	return command.WriteFile(path, func(w io.Writer) error {
-		_, err := fmt.Fprintln(w, key.Hex())
-		return err
-	})
 }

@@ -176,9 +176,9 @@ func (c *markUnfollowedCmd) Run(ctx context.Context, env command.Env) error {
 }
 
 // follow starts or stops following the thread of the target.
-func (c *targetFlags) follow(ctx context.Context, env command.Env, verb string, follow bool) error {
-	return c.Do(ctx, env, verb+" thread", func(ctx context.Context, relay *sdk.Client) error {
-		message, err := relay.Event(ctx, c.Event.ID)
+func (f *targetFlags) follow(ctx context.Context, env command.Env, verb string, follow bool) error {
+	return f.Do(ctx, env, verb+" thread", func(ctx context.Context, relay *sdk.Client) error {
+		message, err := relay.Event(ctx, f.Event.ID)
 		if err != nil {
 			return err
 		}

@@ -64,6 +64,8 @@ var unaudited = map[string]string{
 	api.ExportKey.Pattern:        "covered by e2e.TestSessions",
 	api.ApproveLogin.Pattern:     "the session is audited when the device collects it",
 	api.DenyLogin.Pattern:        "grants nothing",
+	api.AuthorizeDevice.Pattern:  "grants nothing",
+	api.OAuthToken.Pattern:       "starts a session, which is audited like those of StartSession",
 	api.AcceptJoinPolicy.Pattern: "stateless",
 	api.ReconnectClients.Pattern: "stateless",
 	api.PreviewRetention.Pattern: "read-only",

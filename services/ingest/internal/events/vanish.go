@@ -17,9 +17,6 @@ INSERT INTO ingest.vanished (community_id, pubkey, until, request_id) VALUES ($1
 ON CONFLICT (community_id, pubkey) DO UPDATE SET until = excluded.until, request_id = excluded.request_id
 WHERE vanished.until < excluded.until`
 
-	// Index: api_tokens_issuer.
-	sqlDeleteAPITokens = `DELETE FROM ingest.api_tokens WHERE community_id = $1 AND issuer = $2`
-
 	// Returns a user's events, including deletions but not vanish requests. Index: events_author.
 	sqlVanishingEvents = `
 SELECT 1::bigint, community_id, body FROM ingest.events

@@ -91,7 +91,7 @@ func (t *transaction) queueEffects(b *pgx.Batch, e *entry) {
 		}
 	case e.Vanish != nil:
 		queueErase(b, e.erase, true)
-		b.Queue(sqlDeleteAPITokens, e.Community, e.Event.PubKey[:])
+		b.Queue(txn.EndCredentials, e.Community, [][]byte{e.Event.PubKey[:]})
 		b.Queue(sqlInsertVanished, e.Community, e.Event.PubKey[:], e.Event.CreatedAt, e.Event.ID[:])
 		t.audit(e, audit.UserVanished, audit.User(e.Event.PubKey))
 	}

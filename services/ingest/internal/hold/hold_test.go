@@ -96,7 +96,8 @@ func TestHold_KeepsDeletedAndEditedTextForAnAuditedExport(t *testing.T) {
 	f.Moderate(moderation.BanEvent(banned.Event.ID))
 	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.events WHERE kind = 9`), "readers see the deletions")
 
-	require.Equal(t, []string{"-by its author", "-by a moderator", "original", "edit", "-draft", "final"}, export(f, false))
+	require.Equal(t, []string{"-by its author", "-by a moderator", "original", "edit", "-draft", "final"},
+		export(f, false))
 	require.Equal(t, []string{"-by its author", "-by a moderator", "-draft"}, export(f, true))
 	records := f.AuditRecords()
 	require.Equal(t, "hold.exported", records[len(records)-1].GetAction())

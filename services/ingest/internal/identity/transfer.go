@@ -174,7 +174,8 @@ func checkSuccessor(ctx context.Context, tx *txn.Tx, r *request) (policy.Verdict
 	if err := tx.Conn.QueryRow(ctx, sqlHasPast, tx.Community, r.successor[:]).Scan(&hasPast); err != nil {
 		return policy.Verdict{}, fmt.Errorf("read new key: %w", err)
 	}
-	if err := tx.Conn.QueryRow(ctx, sqlServesHost, tx.Community, tenant.Candidates(r.code.Host)).Scan(&ownHost); err != nil {
+	hosts := tenant.Candidates(r.code.Host)
+	if err := tx.Conn.QueryRow(ctx, sqlServesHost, tx.Community, hosts).Scan(&ownHost); err != nil {
 		return policy.Verdict{}, fmt.Errorf("resolve host: %w", err)
 	}
 	switch st, err := readKey(ctx, tx, r.successor); {

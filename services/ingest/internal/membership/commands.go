@@ -236,7 +236,7 @@ func changeRole(ctx context.Context, tx *txn.Tx, r *ChangeRole) (policy.Verdict,
 			return TargetBanned, err
 		}
 	}
-	if err := Put(ctx, tx, r.Target, r.Role); err != nil {
+	if err := Admit(ctx, tx, r.Target, r.Role); err != nil {
 		return policy.Verdict{}, err
 	}
 	return policy.Verdict{}, modlog.Append(ctx, tx,

@@ -40,9 +40,6 @@ WHERE p.community_id = $1 AND p.pubkey = $2 AND m.community_id = $1 AND m.pubkey
 UPDATE ingest.banned_pubkeys SET former_role = '', former_channels = '[]', former_groups = '[]'
 WHERE community_id = $1 AND pubkey = $2`
 
-	// Index: api_tokens_issuer.
-	sqlDeleteTokens = `DELETE FROM ingest.api_tokens WHERE community_id = $1 AND issuer = ANY ($2::bytea[])`
-
 	// Index: agents_pkey.
 	sqlDeleteProvisionalAgent = `DELETE FROM ingest.agents WHERE community_id = $1 AND pubkey = $2 AND provisional`
 
@@ -116,14 +113,15 @@ func Put(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey, role policy.Role)
 	return tx.BumpACL(ctx, pubkey)
 }
 
-// Admit is like Put, and also adds a new member who is not a guest to the default channels. Imports and key
+// Admit is like Put, and also adds a newcomer or a promoted guest to the default channels. Imports and key
 // replacements use Put, because they bring their own channels.
 func Admit(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey, role policy.Role) error {
 	before, err := tx.Role(ctx, pubkey)
 	if err != nil {
 		return err
 	}
-	if err := Put(ctx, tx, pubkey, role); err != nil || before != "" || role == policy.RoleGuest {
+	if err := Put(ctx, tx, pubkey, role); err != nil || before != "" && before != policy.RoleGuest ||
+		role == policy.RoleGuest {
 		return err
 	}
 	return channel.JoinDefaults(ctx, tx, pubkey)
@@ -242,7 +240,7 @@ func deleteCredentials(ctx context.Context, tx *txn.Tx, user nostr.PubKey, depen
 	for _, agent := range dependent {
 		issuers = append(issuers, agent[:])
 	}
-	if err := tx.Exec(ctx, "delete API tokens", sqlDeleteTokens, tx.Community, issuers); err != nil {
+	if err := tx.Exec(ctx, "end credentials", txn.EndCredentials, tx.Community, issuers); err != nil {
 		return err
 	}
 	return tx.Exec(ctx, "end provisional attestations", sqlDeleteProvisionalAgentsOf, tx.Community, user[:])

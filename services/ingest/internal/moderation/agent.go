@@ -41,19 +41,21 @@ func revokeAgent(ctx context.Context, tx *txn.Tx, key nostr.PubKey) (policy.Verd
 	return policy.Response(map[string]any{"banned": owned}), err
 }
 
-// revokeAgents handles txn.Effects.RevokedAgents. It skips an agent that its owner could not revoke.
+// revokeAgents handles txn.Effects.RevokedAgents. It voids an attestation even if its owner's command would
+// be rejected, or a thief could protect an agent by using up the limit on revocations.
 func revokeAgents(ctx context.Context, tx *txn.Tx) error {
 	actor := tx.Actor
 	for _, agent := range tx.Effects.RevokedAgents {
 		tx.Actor = agent.Owner
 		v, err := revokeAgent(ctx, tx, agent.Key)
+		if err == nil && !v.Accepted() {
+			err = membership.RevokeAgent(ctx, tx, agent.Key)
+		}
 		tx.Actor = actor
 		if err != nil {
 			return err
 		}
-		if v.Accepted() {
-			tx.Audit(audit.AgentRevoked, audit.User(agent.Key))
-		}
+		tx.Audit(audit.AgentRevoked, audit.User(agent.Key))
 	}
 	return nil
 }

@@ -55,7 +55,8 @@ UNION ALL
 SELECT p.community_id, p.pubkey, NULL, p.name, p.created_at FROM ingest.people p
 JOIN ingest.communities c ON c.id = p.community_id AND c.archived_at IS NULL
 WHERE p.pubkey IS NOT NULL AND p.name <> '' AND NOT EXISTS (
-    SELECT FROM ingest.names n WHERE n.community_id = p.community_id AND n.pubkey = p.pubkey AND n.from_provider OFFSET 0)
+    SELECT FROM ingest.names n
+    WHERE n.community_id = p.community_id AND n.pubkey = p.pubkey AND n.from_provider OFFSET 0)
 LIMIT $1`
 
 	// Index: names_pkey.

@@ -8,7 +8,10 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
@@ -88,6 +91,24 @@ func queryIssuer(ctx context.Context, r txn.Reader, query, value string) (nostr.
 	return nostr.PubKey(issuer), nil
 }
 
+// revokeAs is Revoke for an actor who may manage the issuer's credentials. An admin must not revoke an
+// owner's agents that way, because that cannot be undone.
+func revokeAs(ctx context.Context, tx *txn.Tx, issuer nostr.PubKey, s Selection) error {
+	if err := Revoke(ctx, tx, issuer, s); err != nil || len(tx.Effects.RevokedAgents) == 0 {
+		return err
+	}
+	own, err := tx.Role(ctx, tx.Actor)
+	if err != nil {
+		return err
+	}
+	theirs, err := tx.Role(ctx, issuer)
+	if err == nil && theirs == access.RoleOwner && own != access.RoleOwner {
+		return fault.New(fault.Restricted, "only an owner can revoke a session with which an owner has attested agents").
+			WithCode(errcode.OwnerRequired)
+	}
+	return err
+}
+
 // RevokeToken implements api.RevokeToken.
 func (s *Server) RevokeToken(ctx context.Context, c httpapi.Caller, in api.TokenRef) (api.Empty, error) {
 	return api.Empty{}, s.modify(ctx, c, func(tx *txn.Tx) error {
@@ -102,7 +123,7 @@ func (s *Server) RevokeToken(ctx context.Context, c httpapi.Caller, in api.Token
 		if err != nil {
 			return err
 		}
-		return Revoke(ctx, tx, issuer, Selection{ID: in.ID})
+		return revokeAs(ctx, tx, issuer, Selection{ID: in.ID})
 	})
 }
 
@@ -113,6 +134,6 @@ func (s *Server) RevokeTokens(ctx context.Context, c httpapi.Caller, in api.Toke
 		if err := checkManages(ctx, tx.Reader, issuer); err != nil {
 			return err
 		}
-		return Revoke(ctx, tx, issuer, Selection{Except: c.Session})
+		return revokeAs(ctx, tx, issuer, Selection{Except: c.Session})
 	})
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/gitrepo"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
@@ -92,7 +93,9 @@ func (c *Catalog) ImportRepository(ctx context.Context, name string, source nost
 		if err := c.checkRepositorySize(ctx, tx, s.Community, s); err != nil {
 			return err
 		}
-		if _, err := tx.Exec(ctx, sqlUpdateRefs, s.Community, name, s.Refs, s.Head, source[:], false); err != nil {
+		noNotices := []gitrepo.Notice{}
+		_, err = tx.Exec(ctx, sqlUpdateRefs, s.Community, name, s.Refs, s.Head, source[:], false, noNotices, 0)
+		if err != nil {
 			return err
 		}
 		return commitlog.AppendAudit(ctx, tx, &busv1.AuditRecord{

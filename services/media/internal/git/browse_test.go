@@ -96,7 +96,8 @@ func (b browser) commits(ref, path string, skip int) api.CommitPage {
 }
 
 func (b browser) tryDiff(base, head string, paths ...string) (api.Diff, error) {
-	return api.GetDiff.Call(b.Context(), b.client, api.DiffQuery{RepositoryRef: site, Base: base, Head: head, Paths: paths})
+	return api.GetDiff.Call(b.Context(), b.client,
+		api.DiffQuery{RepositoryRef: site, Base: base, Head: head, Paths: paths})
 }
 
 func (b browser) diff(base, head string, paths ...string) api.Diff {
@@ -151,7 +152,8 @@ func TestBrowse_ShowsEveryTypeOfEntry(t *testing.T) {
 	require.Equal(t, api.EntrySymlink, link.Entry.Type)
 	require.Equal(t, "/etc/passwd", link.Text)
 	require.Empty(t, b.contents("", "src").Readme, "a symbolic link is not followed")
-	require.Equal(t, api.TreeEntry{Name: "vendor", Type: api.EntrySubmodule, ID: submodule}, b.contents("", "vendor").Entry)
+	require.Equal(t, api.TreeEntry{Name: "vendor", Type: api.EntrySubmodule, ID: submodule},
+		b.contents("", "vendor").Entry)
 	for _, path := range []string{"code/main.go", "vendor/file", "src/main.go/x", "config"} {
 		_, err := b.tryContents("", path)
 		requireReason(t, fault.NotFound, err, path)

@@ -164,7 +164,8 @@ var readerScope = `,
 reader_keys AS MATERIALIZED (SELECT unnest(keys) AS key FROM reader),
 readable AS MATERIALIZED (
     SELECT m.channel_id AS id FROM reader_keys q CROSS JOIN LATERAL (
-        SELECT m.channel_id FROM ingest.channel_members m WHERE m.community_id = @community AND m.pubkey = q.key OFFSET 0
+        SELECT m.channel_id FROM ingest.channel_members m
+        WHERE m.community_id = @community AND m.pubkey = q.key OFFSET 0
     ) AS m
     UNION ALL
     SELECT ch.id FROM ingest.channels ch

@@ -17,7 +17,8 @@ import (
 
 // Limits on the work of one summary.
 const (
-	// maxChannels is the number of joined channels that are counted, most recently joined first.
+	// maxChannels is the number of joined channels that are counted. Those who added the user take turns,
+	// so that one person's conversations cannot displace the other channels.
 	maxChannels = "1000"
 	// maxThreads is the number of followed threads that are counted: those whose last reply is unread, and
 	// then the most recently active.
@@ -130,7 +131,11 @@ joined AS MATERIALIZED (
             WHERE m.community_id = @community AND m.pubkey = ` + user + ` OFFSET 0
         ) AS m
         WHERE ` + access.ReaderAdmitted + ` AND ` + inScope("m.channel_id") + `
-        ORDER BY m.added_at DESC LIMIT ` + maxChannels + `
+        ORDER BY row_number() OVER (
+            PARTITION BY coalesce(m.added_by, (SELECT ch.created_by FROM ingest.channels ch
+                WHERE ch.community_id = @community AND ch.id = m.channel_id))
+            ORDER BY m.added_at DESC), m.added_at DESC
+        LIMIT ` + maxChannels + `
     ) AS m` + positionIn("m.channel_id", "''") + `
     CROSS JOIN LATERAL (SELECT coalesce(p.rewound_at > m.added_at, false) AS rewound) AS r
 ),

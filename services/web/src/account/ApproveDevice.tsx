@@ -24,7 +24,7 @@ async function approve(code: string, { recipient }: Login) {
 function consequence() {
   if (relaySigns()) return "It will be able to do all that you can, until you revoke it under Sessions.";
   if (ownKey()) return "It gets a copy of your secret key, which cannot be taken back.";
-  return "It will be able to read, and to use files and Git. It cannot post, because only your signer has your key.";
+  return "It will be able to do all that you can, including administration, except sign events. You can revoke it under Sessions.";
 }
 
 /** The page on which a user approves "apiary login". The code is never in the URL, which anyone can send. */

@@ -1,6 +1,6 @@
 // The app's WebSocket. The nostr-tools relay client is not used because it cannot resume by cursor.
 
-import type { Filter } from "nostr-tools/filter";
+import { type Filter, matchFilters } from "nostr-tools/filter";
 import { create } from "zustand";
 import { clockOffsetMs, isClockError } from "./clock";
 import { codesProtocol, RelayError } from "./errors";
@@ -196,7 +196,30 @@ export function subscribe(subscription: Subscription) {
   return () => subscriptions.delete(id) && send("CLOSE", id);
 }
 
-/** Like query, but prefers the socket, where a request needs no signature and adds no audit entry. */
+const joining: Subscription[] = [];
+
+/** Like subscribe, for as long as the page is open. Calls in one task share a subscription on the relay. */
+export function subscribeForever(subscription: Subscription) {
+  if (joining.push(subscription) > 1) return;
+  queueMicrotask(() => {
+    const parts = joining.splice(0);
+    const each = (name: "onGap" | "onStart" | "onCaughtUp" | "onRevoked") => () => {
+      for (const part of parts) part[name]?.();
+    };
+    subscribe({
+      filters: parts.flatMap(({ filters }) => filters),
+      onEvent: (event) => {
+        for (const part of parts) if (matchFilters(part.filters, event)) part.onEvent(event);
+      },
+      onGap: each("onGap"),
+      onStart: each("onStart"),
+      onCaughtUp: each("onCaughtUp"),
+      onRevoked: each("onRevoked"),
+    });
+  });
+}
+
+/** Like query, but prefers the socket, where a request needs no authentication of its own. */
 export function queryStored(...filters: Filter[]): Promise<Event[]> {
   if (!isOnline()) return query(...filters);
   return new Promise((resolve) => {

@@ -9,7 +9,7 @@ import { type Event, Kind, tagsNamed, tagValue, tagValues } from "../relay/event
 import { api, isTransient } from "../relay/http";
 import type { Channel as ListedChannel } from "../relay/schema";
 import { me } from "../relay/session";
-import { publish, queryStored, subscribe, useConnection } from "../relay/socket";
+import { publish, queryStored, subscribe, subscribeForever, useConnection } from "../relay/socket";
 import { flagsFilter, receiveFlags } from "./channelFlags";
 import { refreshLists, type Source, useList, useReader } from "./lists";
 import { byName, isManager, useMyRole, useProfiles } from "./people";
@@ -393,7 +393,7 @@ async function startFollowing() {
 
 /** Loads the user's channels and their flags, and keeps them up to date. Call it once. */
 export function syncChannels() {
-  subscribe({
+  subscribeForever({
     filters: [
       flagsFilter(),
       { kinds: [Kind.AddedToChannel, Kind.RemovedFromChannel], "#p": [me()], limit: 0 },

@@ -50,17 +50,23 @@ function receive(id: string, event: Event) {
   }
 }
 
+/** The list of joined channels has just arrived when the first channel is shown. */
+let isFirstChannel = true;
+const startupMs = 60_000;
+
 /** Keeps a channel's member count and the user's role in it up to date while it is on screen. */
 export function useLiveMembership({ id, type, joined }: Channel) {
   useEffect(() => {
     if (type === "direct") return;
+    const isCurrent = isFirstChannel && joined && performance.now() < startupMs;
+    isFirstChannel = false;
     const close = subscribe({
       filters: [
         { kinds: [Kind.SystemMessage], "#h": [id], limit: 0 },
         { kinds: [Kind.AddToChannel, Kind.ChannelAdmins], "#h": [id], "#p": [me()], limit: 0 },
       ],
       onEvent: (event) => receive(id, event),
-      onStart: () => loadStandings([id]).catch(console.warn),
+      onStart: () => isCurrent || loadStandings([id]).catch(console.warn),
     });
     return () => void close();
   }, [id, type, joined]);

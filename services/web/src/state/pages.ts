@@ -9,6 +9,7 @@ import { me } from "../relay/session";
 import { type Anchor, History, type Page } from "./history";
 import { addEvents, attach, cachedHistory, feedOf, useFeed } from "./messages";
 import { useOutbox } from "./outbox";
+import { lookUp } from "./people";
 import { deletedBy, isRowOf, maxHuddleSeconds, placeholder, rowKinds, type Scope } from "./timeline";
 import { unreadIn, useUnreadLoaded } from "./unread";
 
@@ -68,6 +69,7 @@ async function fetchPage({ channel, thread }: Scope, anchor: Anchor): Promise<Pa
   const { messages, related, has_older, has_newer } = await api("POST /api/history", {
     body: { channel, thread, kinds, limit: pageSize, ...anchor },
   });
+  for (const { pubkey } of messages) lookUp(pubkey); // in one request, instead of one for each screenful
   const [outcomes, orphaned] = await Promise.all([
     fetchOutcomes(messages),
     findOrphanedThreads(channel, messages.flatMap(deletedBy)),

@@ -6,7 +6,7 @@ import { type Event, isHex32, Kind, now, parseObject, tagValue } from "../relay/
 import { api, isTransient, query } from "../relay/http";
 import type { Name, User } from "../relay/schema";
 import { me, useSession } from "../relay/session";
-import { onOnline, publish, queryStored, subscribe } from "../relay/socket";
+import { onOnline, publish, queryStored, subscribeForever } from "../relay/socket";
 import { refreshLists, type Source, useList } from "./lists";
 import { qualifiedName, tellApart } from "./namesakes";
 import { type RetiredKeys, succession, withRetired } from "./retired";
@@ -173,9 +173,10 @@ function flushArrived() {
 const requested = new Set<string>();
 const queued: string[] = [];
 const failed: string[] = [];
+const postponed: string[] = [];
 
 /** Loads a user's profile once. Calls in quick succession share a request. */
-function lookUp(pubkey: string) {
+export function lookUp(pubkey: string) {
   if (requested.has(pubkey) || !isHex32(pubkey) || pubkey === usePeople.getState().relayKey) return;
   requested.add(pubkey);
   if (queued.push(pubkey) === 1) setTimeout(flushLookups, batchDelayMs);
@@ -195,12 +196,14 @@ async function fetchPeople(authors: string[]) {
   saveProfiles(authors, usePeople.getState().profiles);
   usePeople.setState({}); // placeholders may have lost their saved names
   // A guest reads neither a replaced key's profile nor its announcement, only the notices in its channels.
-  const { profiles, retired, roles } = usePeople.getState();
+  const { profiles, retired, roles, loaded } = usePeople.getState();
+  if (loaded && roles[me()] !== "guest") return;
   const unknown = authors.filter((pubkey) => !profiles[pubkey] && !retired[pubkey] && !roles[pubkey]);
   if (unknown.length > 0) receive(await queryStored({ kinds: [Kind.SystemMessage], "#p": unknown }));
 }
 
 function flushLookups() {
+  if (queued.length > 0) queued.push(...postponed.splice(0));
   while (queued.length > 0) {
     // A failed lookup is repeated after the next reconnect.
     const keys = queued.splice(0, maxLookupKeys);
@@ -338,11 +341,22 @@ export async function saveProfile(changes: { name: string; about?: string; pictu
 export function syncPeople(relayKey: string) {
   restoreProfiles();
   usePeople.setState({ relayKey });
-  subscribe({
+  // The user's profile comes with the subscription. Its name is confirmed with the first other lookup.
+  requested.add(me());
+  postponed.push(me());
+  let started = false;
+  subscribeForever({
     filters: [
       { kinds: [Kind.Profile, Kind.MemberAdded, Kind.MemberRemoved, Kind.IdentityArchived], limit: 0 },
+      { kinds: [Kind.Profile], authors: [me()], limit: 1 },
     ],
-    onEvent: (event) => arrived.push(event) === 1 && setTimeout(flushArrived, batchDelayMs),
+    onEvent: (event) => {
+      if (!started) receive([event]);
+      else if (arrived.push(event) === 1) setTimeout(flushArrived, batchDelayMs);
+    },
+    onStart: () => {
+      started = true;
+    },
     onGap: () => {
       usePeople.setState(({ roles }) => ({ roles: { [me()]: roles[me()] } }));
       queued.push(...requested);

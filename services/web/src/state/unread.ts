@@ -5,7 +5,7 @@ import { useShallow } from "zustand/shallow";
 import { type Event, Kind, messageKinds, now, parseObject } from "../relay/events";
 import { api, nonceTag } from "../relay/http";
 import { me } from "../relay/session";
-import { isOnline, queryStored, subscribe } from "../relay/socket";
+import { isOnline, queryStored, subscribeForever } from "../relay/socket";
 import type { Channel } from "./channels";
 import { onCaughtUp, onChannelEvent, watch, watchFromLatest } from "./messages";
 import { type Arrival, type Mark, maxUnread, ReadState, type Unread } from "./readState";
@@ -143,7 +143,7 @@ export function syncUnread(onUnread: (event: Event, arrival: Arrival) => void) {
     if (arrival) onUnread(event, arrival);
   });
   onCaughtUp(() => readState.refresh());
-  subscribe({
+  subscribeForever({
     filters: [{ kinds: [Kind.ReadPosition], "#p": [me()], limit: 0 }],
     onEvent: (event) => {
       const saved = parseObject<{ marks: Mark[]; client: string }>(event.content);

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"regexp"
+	"strings"
 	"time"
 	"unicode"
 
@@ -126,6 +127,9 @@ func (p *preview) render(hideText bool) (title, text string) {
 	if edit, err := decode(p.Edit); err == nil {
 		ev.Content = edit.Content
 	}
+	if _, ok := pusherOf(&ev); ok {
+		_, ev.Content, _ = strings.Cut(ev.Content, " ") // it starts with a link to the pusher's profile
+	}
 	switch {
 	case p.isCall():
 		return title, "Called you"
@@ -141,6 +145,16 @@ func (p *preview) render(hideText bool) (title, text string) {
 		ev.Content = ""
 	}
 	return title, cmp.Or(oneLine(withoutMarkup(ev.Content), maxTextLength), "New message")
+}
+
+// pusherOf returns the user whose Git push the relay announces with ev.
+func pusherOf(ev *nostr.Event) (nostr.PubKey, bool) {
+	text, _ := ev.Tags.First("pusher")
+	pusher, err := nostr.ParsePubKey(text)
+	if err != nil || ev.Tags.Count(kind.NoticeTag) == 0 { // only the relay can set that tag
+		return nostr.PubKey{}, false
+	}
+	return pusher, true
 }
 
 // isCall reports whether the message starts a huddle in a conversation.
@@ -171,6 +185,9 @@ func (p *preview) author(ev *nostr.Event) string {
 	}
 	if _, ok := postedFor(ev); ok || ev.Kind == nostr.KindApprovalRequested {
 		return "Workflow"
+	}
+	if _, ok := pusherOf(ev); ok {
+		return "Git"
 	}
 	if p.Author != nil {
 		return api.Name{PubKey: ev.PubKey, Name: oneLine(p.Author.Name, maxNameLength), Borrowed: p.Author.Borrowed}.Label()

@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -324,6 +325,8 @@ func (r *router) payerOf(ctx context.Context, m *message, ev *nostr.Event) (nost
 	var err error
 	if user, ok := postedFor(ev); ok {
 		err = r.db.QueryRow(ctx, sqlPerson, r.community, user[:]).Scan(&person)
+	} else if user, ok := pusherOf(ev); ok {
+		err = r.db.QueryRow(ctx, sqlPerson, r.community, user[:]).Scan(&person)
 	} else if ev.Kind == nostr.KindApprovalRequested {
 		text, _ := ev.Tags.First("run")
 		run, _ := uuid.Parse(text) // a malformed ID matches no run
@@ -389,12 +392,13 @@ func (r *router) routeMessage(ctx context.Context, m *message) error {
 	if err != nil {
 		return fmt.Errorf("find recipients: %w", err)
 	}
+	pusher, _ := pusherOf(ev)
 	for _, to := range recipients {
 		if !to.Joined {
 			to.Reasons &^= usedKeyword | watchesChannel
 		}
 		to.Reasons = to.Reasons.wanted(&to.Preferences, m.Channel)
-		if to.Reasons == 0 || nostr.PubKey(to.PubKey) == ev.PubKey {
+		if to.Reasons == 0 || nostr.PubKey(to.PubKey) == cmp.Or(pusher, ev.PubKey) {
 			continue
 		}
 		if !to.IsMember {

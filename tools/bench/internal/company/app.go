@@ -35,13 +35,12 @@ func (a *app) start(ctx context.Context) {
 	a.connect(ctx)
 	a.listChannels(ctx)
 	me := []string{a.me}
-	a.subscribe(ctx, object{"kinds": []int{0, 8000, 8001, 8002}, "limit": 0})
-	a.subscribe(ctx, object{"kinds": []int{30078}, "authors": me, "#d": []string{"channel-mutes", "channel-stars"}},
-		object{"kinds": []int{44100, 44101}, "#p": me, "limit": 0})
-	a.subscribe(ctx, object{"kinds": []int{20078}, "#p": me, "limit": 0})
+	a.subscribe(ctx, object{"kinds": []int{0, 8000, 8001, 8002}, "limit": 0},
+		object{"kinds": []int{0}, "authors": me, "limit": 1},
+		object{"kinds": []int{30078}, "authors": me, "#d": []string{"channel-mutes", "channel-stars"}},
+		object{"kinds": []int{44100, 44101}, "#p": me, "limit": 0}, object{"kinds": []int{20078}, "#p": me, "limit": 0})
 	for ids := range slices.Chunk(a.channels, 100) {
 		a.subscribe(ctx, object{"kinds": []int{39000, 39005}, "#h": ids, "limit": 0},
-			object{"kinds": []int{9000, 39001}, "#h": ids, "#p": me, "limit": 0},
 			object{"kinds": []int{39000}, "#d": ids, "limit": 1000}, object{"kinds": []int{39005}, "#d": ids, "limit": 1000})
 		a.subscribe(ctx, object{"kinds": liveKinds, "#h": ids, "limit": 0})
 	}
@@ -106,6 +105,7 @@ func (a *app) wake(ctx context.Context, channel string) {
 
 func (a *app) lookUp(ctx context.Context, keys []string) {
 	a.query(ctx, object{"kinds": []int{0}, "authors": keys}, object{"kinds": []int{8002}, "#p": keys})
+	a.call(ctx, http.MethodPost, api.LookUpNames.Path(), object{"pubkeys": keys}, nil)
 }
 
 // open shows a channel, or a thread in it, and returns the IDs of the messages.

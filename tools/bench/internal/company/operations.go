@@ -16,7 +16,7 @@ import (
 // The operations that a required count refers to.
 const (
 	opStart         = "Start the web app"
-	opWake          = "Wake the web app after a day"
+	opWake          = "Wake the web app after a day" //nolint:gosec // not a secret
 	opLoneWrite     = "Back-to-back lone write"
 	opConnect       = "Everybody connects, per client"
 	opPost          = "Post in a small channel"

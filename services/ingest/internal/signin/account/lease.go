@@ -96,6 +96,12 @@ WITH p AS (
 SELECT ` + personColumns + ` FROM p
 WHERE EXISTS (SELECT FROM ingest.communities c WHERE c.id = $1 AND c.archived_at IS NULL)`
 
+	// Like sqlClaimDue for one account, unless a renewal has begun within $5. Index: people_subject.
+	sqlClaimEarly = `
+UPDATE ingest.people p SET renew_at = now() + $4::interval
+WHERE p.community_id = $1 AND p.issuer = $2 AND p.subject = $3 AND p.renew_at < now() + $4::interval - $5::interval
+RETURNING ` + personColumns
+
 	// Index: people_pkey.
 	sqlSaveToken = `UPDATE ingest.people SET refresh_token = $4 WHERE community_id = $1 AND id = $2 AND session = $3`
 
@@ -227,6 +233,18 @@ func (s *Store) ClaimDue(ctx context.Context, community int64, limit int) (due [
 		return err
 	})
 	return due, err
+}
+
+// ClaimEarly is like ClaimDue for one account whose renewal need not be due. It returns ErrNotFound if the
+// account has no refresh token, or if a renewal that began within busy may be using it.
+func (s *Store) ClaimEarly(
+	ctx context.Context, provider Provider, subject string, busy time.Duration,
+) (p Person, err error) {
+	err = s.db.Precheck(ctx, provider.Community, nostr.PubKey{}, func(r txn.Reader) (err error) {
+		p, err = queryPerson(ctx, r, sqlClaimEarly, provider.Issuer, subject, RenewalInterval, busy)
+		return err
+	})
+	return p, err
 }
 
 // RefreshToken decrypts p's refresh token.

@@ -112,6 +112,9 @@ func (s *Server) redeem(
 	if err != nil {
 		return result, s.providerFault(ctx, fault.Restricted, err)
 	}
+	if err := s.checkEarlierSignIn(ctx, c, l.Claims.Subject); err != nil {
+		return result, err
+	}
 	l.Device = cmp.Or(req.Device, "Company sign-in")
 	admitted, err := s.People.SignIn(ctx, l)
 	if err != nil {

@@ -25,6 +25,8 @@ const (
 	renewalBatch = 16
 	// renewalTimeout limits one renewal.
 	renewalTimeout = 12 * time.Second
+	// earlierSignInTimeout limits the extra request to the provider for which a sign-in waits.
+	earlierSignInTimeout = 5 * time.Second
 	// recordTimeout limits storing its outcome.
 	recordTimeout = 2 * time.Second
 	// expiryPage limits the leases that one transaction ends.
@@ -169,4 +171,31 @@ func (c *client) renewedClaims(
 		claims.VerifiedEmail = known.VerifiedEmail
 	}
 	return claims, err
+}
+
+// checkEarlierSignIn tries the refresh token that a new sign-in is about to replace. People sign in right
+// after a password reset, so no renewal would see that the provider has ended the earlier sessions. Only
+// invalid_grant counts, because Dex replaces the token at every sign-in and then sends invalid_request.
+func (s *Server) checkEarlierSignIn(ctx context.Context, c *client, subject string) error {
+	p, err := s.People.ClaimEarly(ctx, c.Provider, subject, renewalTimeout+recordTimeout)
+	if errors.Is(err, account.ErrNotFound) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	token, err := s.People.RefreshToken(p)
+	if err != nil {
+		return err
+	}
+	callCtx, cancel := context.WithTimeout(ctx, earlierSignInTimeout)
+	defer cancel()
+	response, failure := c.refresh(callCtx, token)
+	if e, ok := errors.AsType[*oauth2.RetrieveError](failure); ok && e.ErrorCode == "invalid_grant" {
+		return s.People.End(ctx, p, account.Refused)
+	}
+	if response == nil || response.RefreshToken == token {
+		return nil
+	}
+	return s.People.SaveRefreshToken(ctx, p, response.RefreshToken) // the new sign-in may bring none
 }
