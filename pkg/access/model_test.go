@@ -234,7 +234,9 @@ func differingCommunities() []*community {
 	rearranged.timeouts = nil
 	rearranged.leases = nil
 	rearranged.vanished = map[string]int64{"owner": past}
-	rearranged.channelRoles = map[pair]string{{"lobby", "guest"}: "member", {"team", "guest"}: "member"}
+	rearranged.channelRoles = map[pair]string{
+		{"lobby", "guest"}: "member", {"team", "guest"}: "member", {"project", "lone guest"}: "admin",
+	}
 	list := []*community{rearranged}
 	for i := range 6 {
 		c := newCommunity("partial "+strconv.Itoa(i), "closed")

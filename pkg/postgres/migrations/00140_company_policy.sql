@@ -39,7 +39,7 @@ CREATE INDEX names_skeleton ON ingest.names (community_id, skeleton, from_provid
 
 -- The one row of ingest.names that applies to each key, and the person's current key. That is NULL for
 -- an imported author whom nobody has claimed.
-CREATE VIEW ingest.effective_names AS
+CREATE VIEW ingest.applicable_names AS
 SELECT n.community_id, n.pubkey, n.from_provider, n.name, n.skeleton, n.since,
     CASE WHEN i.imported THEN i.replaced_by ELSE coalesce(i.replaced_by, n.pubkey) END AS person
 FROM ingest.names n
@@ -56,10 +56,10 @@ WHERE n.from_provider = (
 CREATE VIEW ingest.shown_names AS
 SELECT n.community_id, n.pubkey, n.name, n.from_provider,
     coalesce(n.person <> (
-        SELECT first.person FROM ingest.effective_names first
+        SELECT first.person FROM ingest.applicable_names first
         WHERE first.community_id = n.community_id AND first.skeleton = n.skeleton AND first.person IS NOT NULL
         ORDER BY first.from_provider DESC, first.since LIMIT 1), false) AS borrowed
-FROM ingest.effective_names n
+FROM ingest.applicable_names n
 WHERE n.name <> '';
 
 CREATE VIEW workflow.author_names AS

@@ -94,7 +94,7 @@ func (c *Catalog) ImportRepository(ctx context.Context, name string, source nost
 			return err
 		}
 		noNotices := []gitrepo.Notice{}
-		_, err = tx.Exec(ctx, sqlUpdateRefs, s.Community, name, s.Refs, s.Head, source[:], false, noNotices, 0)
+		_, err := tx.Exec(ctx, sqlUpdateRefs, s.Community, name, s.Refs, s.Head, source[:], false, noNotices, 0)
 		if err != nil {
 			return err
 		}
