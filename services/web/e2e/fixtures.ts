@@ -67,7 +67,9 @@ export async function openAs(page: Page, { pubkey, secret, origin }: Client): Pr
   const session = { version: 0, state: { pubkey, credentials: { type: "key", secret: bytesToHex(secret) } } };
   await page.addInitScript(
     ({ key, json }) =>
-      location.host && !localStorage.getItem("session")?.includes(key) && localStorage.setItem("session", json),
+      location.host &&
+      !localStorage.getItem("session")?.includes(key) &&
+      localStorage.setItem("session", json),
     { key: pubkey, json: JSON.stringify(session) },
   );
   await page.goto(origin);

@@ -32,7 +32,8 @@ test("every kind of signer works, and the key never reaches the relay", async ({
   const page = await newPage();
   let traffic = "";
   page.on("request", (request) => {
-    traffic += request.url() + request.postData() + atob(request.headers().authorization?.slice(6) ?? "");
+    const [scheme, value = ""] = request.headers().authorization?.split(" ") ?? [];
+    traffic += request.url() + request.postData() + (scheme === "Nostr" ? atob(value) : value);
   });
   page.on("websocket", (socket) =>
     socket.on("framesent", ({ payload }) => {

@@ -21,9 +21,7 @@ export function RecoveryCode() {
   const [code, setCode] = useState("");
   if (!code) {
     return (
-      <ActionButton variant="subtle" action={() => createRecoveryCode().then(setCode)}>
-        I lost my previous key
-      </ActionButton>
+      <ActionButton action={() => createRecoveryCode().then(setCode)}>I lost my previous key</ActionButton>
     );
   }
   return (

@@ -1,6 +1,12 @@
 import { Group, Input } from "@mantine/core";
 import { useLocalStorage } from "@mantine/hooks";
-import { type EmojiData, EmojiPicker, type SkinTone, useSkinTone } from "frimousse";
+import {
+  type EmojiData,
+  EmojiPicker,
+  type EmojiPickerListComponents,
+  type SkinTone,
+  useSkinTone,
+} from "frimousse";
 import { useEffect } from "react";
 import { gemoji } from "./emojiData";
 
@@ -44,6 +50,18 @@ const data: EmojiData = {
 /** Without this, the library would download its data from a CDN. */
 const resolveEmojiData = () => data;
 
+/** The library counts rows and columns from 0, and ARIA from 1. */
+const fromOne = (index?: number) => (index === undefined ? undefined : index + 1);
+
+const components: Partial<EmojiPickerListComponents> = {
+  Row: (props) => <div {...props} {...{ "aria-rowindex": fromOne(props["aria-rowindex"]) }} />,
+  Emoji: ({ emoji, ...props }) => (
+    <button type="button" {...props} {...{ "aria-colindex": fromOne(props["aria-colindex"]) }}>
+      {emoji.emoji}
+    </button>
+  ),
+};
+
 function ToneButton({ onChange }: { onChange(tone: SkinTone): void }) {
   const [tone] = useSkinTone();
   useEffect(() => onChange(tone), [tone, onChange]);
@@ -76,7 +94,7 @@ export default function EmojiGrid({ onPick }: { onPick(emoji: string): void }) {
       </Group>
       <EmojiPicker.Viewport tabIndex={0}>
         <EmojiPicker.Empty>No emoji found</EmojiPicker.Empty>
-        <EmojiPicker.List aria-label="Emoji" />
+        <EmojiPicker.List aria-label="Emoji" components={components} />
       </EmojiPicker.Viewport>
     </EmojiPicker.Root>
   );
