@@ -1244,6 +1244,41 @@ CREATE TABLE ingest.archived_identities (
     CONSTRAINT archived_identities_pubkey_check CHECK ((octet_length(pubkey) = 32))
 );
 
+CREATE TABLE ingest.names (
+    community_id bigint NOT NULL,
+    pubkey bytea NOT NULL,
+    from_provider boolean NOT NULL,
+    name text NOT NULL,
+    skeleton bytea,
+    since timestamp with time zone DEFAULT now() NOT NULL,
+    CONSTRAINT names_pubkey_check CHECK ((octet_length(pubkey) = 32))
+);
+
+CREATE VIEW ingest.applicable_names AS
+ SELECT n.community_id,
+    n.pubkey,
+    n.from_provider,
+    n.name,
+    n.skeleton,
+    n.since,
+        CASE
+            WHEN i.imported THEN i.replaced_by
+            ELSE COALESCE(i.replaced_by, n.pubkey)
+        END AS person
+   FROM (ingest.names n
+     LEFT JOIN LATERAL ( SELECT i_1.imported,
+            i_1.replaced_by
+           FROM ingest.archived_identities i_1
+          WHERE ((i_1.community_id = n.community_id) AND (i_1.pubkey = n.pubkey))
+         OFFSET 0) i ON (true))
+  WHERE (n.from_provider = ((EXISTS ( SELECT
+           FROM ingest.communities c
+          WHERE ((c.id = n.community_id) AND c.provider_names)
+         OFFSET 0)) AND (EXISTS ( SELECT
+           FROM ingest.names p
+          WHERE ((p.community_id = n.community_id) AND (p.pubkey = n.pubkey) AND p.from_provider)
+         OFFSET 0))));
+
 CREATE TABLE ingest.attachments (
     community_id bigint NOT NULL,
     sha256 bytea NOT NULL,
@@ -1510,41 +1545,6 @@ UNION ALL
            FROM ingest.community_members m
           WHERE ((m.community_id = a.community_id) AND (m.pubkey = a.owner) AND (m.role <> 'guest'::text))
          OFFSET 0)));
-
-CREATE TABLE ingest.names (
-    community_id bigint NOT NULL,
-    pubkey bytea NOT NULL,
-    from_provider boolean NOT NULL,
-    name text NOT NULL,
-    skeleton bytea,
-    since timestamp with time zone DEFAULT now() NOT NULL,
-    CONSTRAINT names_pubkey_check CHECK ((octet_length(pubkey) = 32))
-);
-
-CREATE VIEW ingest.effective_names AS
- SELECT n.community_id,
-    n.pubkey,
-    n.from_provider,
-    n.name,
-    n.skeleton,
-    n.since,
-        CASE
-            WHEN i.imported THEN i.replaced_by
-            ELSE COALESCE(i.replaced_by, n.pubkey)
-        END AS person
-   FROM (ingest.names n
-     LEFT JOIN LATERAL ( SELECT i_1.imported,
-            i_1.replaced_by
-           FROM ingest.archived_identities i_1
-          WHERE ((i_1.community_id = n.community_id) AND (i_1.pubkey = n.pubkey))
-         OFFSET 0) i ON (true))
-  WHERE (n.from_provider = ((EXISTS ( SELECT
-           FROM ingest.communities c
-          WHERE ((c.id = n.community_id) AND c.provider_names)
-         OFFSET 0)) AND (EXISTS ( SELECT
-           FROM ingest.names p
-          WHERE ((p.community_id = n.community_id) AND (p.pubkey = n.pubkey) AND p.from_provider)
-         OFFSET 0))));
 
 CREATE TABLE ingest.timeouts (
     community_id bigint NOT NULL,
@@ -1934,11 +1934,11 @@ CREATE VIEW ingest.shown_names AS
     n.name,
     n.from_provider,
     COALESCE((n.person <> ( SELECT first.person
-           FROM ingest.effective_names first
+           FROM ingest.applicable_names first
           WHERE ((first.community_id = n.community_id) AND (first.skeleton = n.skeleton) AND (first.person IS NOT NULL))
           ORDER BY first.from_provider DESC, first.since
          LIMIT 1)), false) AS borrowed
-   FROM ingest.effective_names n
+   FROM ingest.applicable_names n
   WHERE (n.name <> ''::text);
 
 CREATE TABLE ingest.tombstones (
@@ -3687,6 +3687,8 @@ GRANT SELECT(imported) ON TABLE ingest.archived_identities TO apiary_search;
 
 GRANT SELECT(replaced_by) ON TABLE ingest.archived_identities TO apiary_search;
 
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.names TO apiary_ingest;
+
 GRANT SELECT,INSERT,DELETE ON TABLE ingest.attachments TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.attachments TO apiary_media;
 
@@ -3744,8 +3746,6 @@ GRANT SELECT ON TABLE ingest.effective_bans TO apiary_media;
 GRANT SELECT ON TABLE ingest.effective_members TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.effective_members TO apiary_search;
 GRANT SELECT ON TABLE ingest.effective_members TO apiary_media;
-
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.names TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.timeouts TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.timeouts TO apiary_search;
