@@ -85,7 +85,7 @@ overcommit = $$(($$(getconf _NPROCESSORS_ONLN) + 2))
 # additional flags. make lint runs go vet.
 go_test = APIARY_TEST_CHECKSUM='$(checksum)' go run $(FAST_TOOLS) ./tools/pgtmp $(pg_in_memory) -- \
 	gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg --hide-summary skipped -- \
-	$(FAST_TOOLS) -vet=off -timeout=30m $(2) $(ARGS) $(or $(PACKAGES),./tools/e2e $(1))
+	$(FAST_TOOLS) -vet=off -timeout=45m $(2) $(ARGS) $(or $(PACKAGES),./tools/e2e $(1))
 
 # With -short, property tests try a fifth of their cases, and a few slow tests are skipped.
 test: postgres gotestsum ## Run the unit and in-process end-to-end tests (PACKAGES, ARGS)

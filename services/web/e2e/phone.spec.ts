@@ -111,8 +111,9 @@ test("recent history and names need no request, until access ends", async ({ own
   await page.routeWebSocket(/./, (client) => {
     const server = client.connectToServer();
     client.onMessage((frame) => {
-      if (answersLookups || !String(frame).includes(`"kinds":[${Kind.Profile}],"authors"`))
-        server.send(frame);
+      const filter = JSON.parse(String(frame))[2];
+      const isLookup = filter?.authors && String(filter.kinds) === String(Kind.Profile);
+      if (answersLookups || !isLookup) server.send(frame);
     });
   });
   const read = page.waitForResponse("**/api/read");

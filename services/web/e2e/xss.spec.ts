@@ -79,7 +79,11 @@ test("payloads in user-controlled fields are inert even without the CSP", async 
     page.evaluate((url) => location.assign(url), saved.url()),
   ]);
 
-  await message(page, "needle").locator(".author").click();
+  // A list ignores the pointer while it scrolls.
+  await expect(async () => {
+    await message(page, "needle").locator(".author").click({ timeout: 5000 });
+    await expect(page.getByRole("dialog")).toBeVisible({ timeout: 5000 });
+  }).toPass({ timeout: 30_000 });
   await expectInert(page, "[role=dialog]");
   await page.keyboard.press("Escape");
   for (const name of ["1 member", "1 pinned message", "Jump to…"]) {
