@@ -2,11 +2,14 @@ package api
 
 import "github.com/apiary-relay/apiary/pkg/nostr"
 
-// PostMessage posts a message for a caller that has a credential and signs nothing.
-var PostMessage = define[MessageRequest, PostedMessage](Route{
-	Pattern: "POST /api/messages", Service: Gateway, Caller: Member, Scopes: []string{ScopeMessagesWrite},
-	MaxBody: FrameLimit,
-})
+// Operations for callers that have a credential and sign nothing.
+var (
+	// PostMessage posts a message in a channel.
+	PostMessage = define[MessageRequest, PostedMessage](Route{
+		Pattern: "POST /api/messages", Service: Gateway, Caller: Member, Scopes: []string{ScopeMessagesWrite},
+		MaxBody: FrameLimit,
+	})
+)
 
 // MessageRequest describes a message to post.
 type MessageRequest struct {

@@ -43,6 +43,91 @@ paths:
       responses:
         "200": {content: {application/json: {}}, description: OK}
         default: {$ref: '#/components/responses/Error'}
+  /api/agents:
+    get:
+      operationId: ListAgents
+      tags: [agent]
+      summary: Lists the caller's hosted agents, oldest first
+      description: 'Caller: member.'
+      security: [{nip98: []}, {apiToken: [account]}]
+      parameters:
+        - name: all
+          in: query
+          description: all lists the whole community's. It requires a moderator.
+          schema: {type: boolean}
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/AgentList'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+    post:
+      operationId: CreateAgent
+      tags: [agent]
+      summary: Creates an agent that the caller owns
+      description: 'Its runner credential cannot be retrieved later. Caller: member. Maximum body: 32 KiB.'
+      security: [{nip98: []}, {apiToken: [account]}]
+      requestBody:
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/AgentRequest'}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Agent'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/agents/{agent}:
+    delete:
+      operationId: RevokeAgent
+      tags: [agent]
+      summary: Ends an agent for good
+      description: 'Its owner and moderators may. Caller: member.'
+      security: [{nip98: []}, {apiToken: [account]}]
+      parameters:
+        - name: agent
+          in: path
+          required: true
+          schema: {type: string, pattern: '^[0-9a-f]{64}$'}
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+    put:
+      operationId: UpdateAgent
+      tags: [agent]
+      summary: Replaces an agent's settings
+      description: 'Only its owner may. Caller: member. Maximum body: 32 KiB.'
+      security: [{nip98: []}, {apiToken: [account]}]
+      parameters:
+        - name: agent
+          in: path
+          required: true
+          schema: {type: string, pattern: '^[0-9a-f]{64}$'}
+      requestBody:
+        content: {application/json: {schema: {$ref: '#/components/schemas/AgentUpdate'}}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Agent'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/agents/{agent}/token:
+    post:
+      operationId: ReplaceAgentToken
+      tags: [agent]
+      summary: Revokes an agent's runner credential and returns a new one
+      description: 'Only its owner may. Caller: member.'
+      security: [{nip98: []}, {apiToken: [account]}]
+      parameters:
+        - name: agent
+          in: path
+          required: true
+          schema: {type: string, pattern: '^[0-9a-f]{64}$'}
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Agent'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
   /api/channels:
     get:
       operationId: ListChannels
@@ -539,6 +624,23 @@ paths:
       responses:
         "200":
           content: {application/json: {schema: {$ref: '#/components/schemas/UserPage'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/messages:
+    post:
+      operationId: PostMessage
+      tags: [message]
+      summary: Posts a message in a channel
+      description: 'Caller: member.'
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['messages:write']}]
+      requestBody:
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/MessageRequest'}}
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/PostedMessage'}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
   /api/names:
@@ -1109,6 +1211,99 @@ paths:
           in: path
           required: true
           schema: {type: string, pattern: '^[0-9a-f]{64}$'}
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/turn-approvals:
+    post:
+      operationId: RequestApproval
+      tags: [agent]
+      summary: Asks the agent's owner about a tool that runs outside the relay
+      description: 'Caller: member. Maximum body: 128 KiB.'
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['messages:write']}]
+      requestBody:
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/ToolApprovalRequest'}}
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/TurnApproval'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/turn-approvals/{id}:
+    get:
+      operationId: AwaitApproval
+      tags: [agent]
+      summary: Returns an approval once it is decided, or after MaxTurnWait
+      description: 'Caller: member.'
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['messages:write']}]
+      parameters:
+        - name: id
+          in: path
+          required: true
+          description: id is a TurnApproval's, or the id of an event that the relay holds for approval.
+          schema: {type: string}
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/TurnApproval'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/turns:
+    post:
+      operationId: ClaimTurn
+      tags: [agent]
+      summary: Starts the agent's next turn
+      description: 'It waits up to MaxTurnWait for one. Caller: member.'
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: [agent]}]
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/TurnClaim'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/turns/{turn}/finish:
+    post:
+      operationId: FinishTurn
+      tags: [agent]
+      summary: Posts the reply and ends the turn's credential
+      description: 'Repeating it has no effect. Caller: member. Maximum body: 512 KiB.'
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: [agent]}]
+      parameters: [{name: turn, in: path, required: true, schema: {type: string}}]
+      requestBody:
+        content: {application/json: {schema: {$ref: '#/components/schemas/TurnResult'}}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/turns/{turn}/progress:
+    post:
+      operationId: RenewTurn
+      tags: [agent]
+      summary: Extends a turn by TurnLease, and shows its progress in the thread
+      description: 'Caller: member. Maximum body: 64 KiB.'
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: [agent]}]
+      parameters: [{name: turn, in: path, required: true, schema: {type: string}}]
+      requestBody:
+        content: {application/json: {schema: {$ref: '#/components/schemas/TurnRenewal'}}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/TurnOrder'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/turns/{turn}/stop:
+    post:
+      operationId: StopTurn
+      tags: [agent]
+      summary: Stops a waiting or running turn
+      description: 'The person who asked and the agent''s owner may. Caller: member.'
+      security: [{nip98: []}, {apiToken: [account]}]
+      parameters: [{name: turn, in: path, required: true, schema: {type: string}}]
       responses:
         "200":
           content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
@@ -2495,6 +2690,89 @@ components:
       type: object
       required: [active]
       description: Activity reports whether the user is using the app. An app that is in use must repeat the report every minute, and alert the user itself.
+    Agent:
+      properties:
+        pubkey: {type: string, pattern: '^[0-9a-f]{64}$'}
+        owner: {type: string, pattern: '^[0-9a-f]{64}$'}
+        name: {type: string}
+        anyone:
+          type: boolean
+          description: anyone lets every member who is not a guest prompt the agent.
+        prompters:
+          items: {type: string, pattern: '^[0-9a-f]{64}$'}
+          type: array
+          description: prompters may prompt the agent, in addition to its owner.
+        daily_tokens:
+          type: integer
+          description: daily_tokens limits the model's tokens per UTC day, as the harness reports them. Zero is no limit.
+        token:
+          type: string
+          description: token is the runner credential. The relay returns it only when it creates one.
+        status: {type: string, description: 'status is "offline", "idle" or "working".'}
+        channels:
+          items: {type: string}
+          type: array
+          description: channels are the IDs of the agent's channels that the caller can see.
+        waiting:
+          type: integer
+          description: waiting is the number of turns that have not started.
+        tokens_today: {type: integer, description: tokens_today counts from midnight UTC.}
+        tokens_total: {type: integer}
+      type: object
+      required:
+        - pubkey
+        - owner
+        - name
+        - anyone
+        - prompters
+        - daily_tokens
+        - status
+        - channels
+        - waiting
+        - tokens_today
+        - tokens_total
+      description: Agent describes a hosted agent.
+    AgentList:
+      properties: {agents: {items: {$ref: '#/components/schemas/Agent'}, type: array}}
+      type: object
+      required: [agents]
+      description: AgentList lists agents.
+    AgentRequest:
+      properties:
+        name: {type: string}
+        anyone:
+          type: boolean
+          description: anyone lets every member who is not a guest prompt the agent.
+        prompters:
+          items: {type: string, pattern: '^[0-9a-f]{64}$'}
+          type: array
+          description: prompters may prompt the agent, in addition to its owner.
+        daily_tokens:
+          type: integer
+          description: daily_tokens limits the model's tokens per UTC day, as the harness reports them. Zero is no limit.
+        channels:
+          items: {type: string}
+          type: array
+          description: channels are the IDs of channels to add it to. The caller must be allowed to add members to each.
+      type: object
+      required: [name, anyone, prompters, daily_tokens]
+      description: AgentRequest describes an agent to create.
+    AgentUpdate:
+      properties:
+        name: {type: string}
+        anyone:
+          type: boolean
+          description: anyone lets every member who is not a guest prompt the agent.
+        prompters:
+          items: {type: string, pattern: '^[0-9a-f]{64}$'}
+          type: array
+          description: prompters may prompt the agent, in addition to its owner.
+        daily_tokens:
+          type: integer
+          description: daily_tokens limits the model's tokens per UTC day, as the harness reports them. Zero is no limit.
+      type: object
+      required: [name, anyone, prompters, daily_tokens]
+      description: AgentUpdate has an agent's new settings.
     Alias:
       properties:
         alias: {type: string}
@@ -3553,6 +3831,19 @@ components:
       type: object
       required: [pubkey, role]
       description: MemberRequest gives a key a role.
+    MessageRequest:
+      properties:
+        channel: {type: string, description: channel is a channel's ID or name.}
+        text:
+          type: string
+          description: text is Markdown. The relay tags those whom it mentions as @Name.
+        reply_to:
+          type: string
+          pattern: ^[0-9a-f]{64}$
+          description: reply_to is the ID of a message in the channel.
+      type: object
+      required: [channel, text]
+      description: MessageRequest describes a message to post.
     MirrorRequest:
       properties: {url: {type: string}}
       type: object
@@ -3767,6 +4058,11 @@ components:
       type: object
       required: [receipt]
       description: PolicyReceipt is bound to an invite code, a community and a version of the policy.
+    PostedMessage:
+      properties: {id: {type: string, pattern: '^[0-9a-f]{64}$'}}
+      type: object
+      required: [id]
+      description: PostedMessage identifies a new message.
     Preferences:
       properties:
         channels:
@@ -4531,6 +4827,15 @@ components:
       type: object
       required: [name, scopes]
       description: TokenRequest describes a token to create.
+    ToolApprovalRequest:
+      properties:
+        tool: {type: string}
+        arguments:
+          type: string
+          description: arguments is empty if the agent did not report any.
+      type: object
+      required: [tool, arguments]
+      description: ToolApprovalRequest describes a tool call as the agent reported it.
     TransferList:
       properties:
         transfers: {items: {$ref: '#/components/schemas/PendingTransfer'}, type: array}
@@ -4592,6 +4897,100 @@ components:
       type: object
       required: [run_id, workflow_id, status]
       description: Triggered identifies the run that a request started.
+    Turn:
+      properties:
+        id:
+          type: string
+          description: id differs between the attempts at one prompt.
+        token:
+          type: string
+          description: token is the turn's credential. It reads only what every reader of the thread may read.
+        channel: {type: string}
+        thread:
+          type: string
+          pattern: ^[0-9a-f]{64}$
+          description: thread is the id of the thread's root, which can be the prompt itself.
+        prompt:
+          type: string
+          pattern: ^[0-9a-f]{64}$
+          description: prompt is the id of the message to answer.
+        asker:
+          type: string
+          pattern: ^[0-9a-f]{64}$
+          description: asker is the person who started the chain of handoffs, or who owns the workflow that did.
+        template:
+          type: string
+          description: template is the text that a workflow's owner wrote, if the prompt is from a workflow.
+        channels:
+          items: {type: string}
+          type: array
+          description: channels are the IDs of the channels that the credential can read now.
+      type: object
+      required: [id, token, channel, thread, prompt, asker, channels]
+      description: Turn is an agent's work on one prompt.
+    TurnApproval:
+      properties:
+        id: {type: string}
+        status:
+          type: string
+          description: status is "pending", "granted", "denied" or "expired". A held event is committed before it is "granted".
+      type: object
+      required: [id, status]
+      description: TurnApproval is a question to an agent's owner.
+    TurnClaim:
+      properties:
+        agent: {type: string, pattern: '^[0-9a-f]{64}$'}
+        name: {type: string}
+        turn:
+          $ref: '#/components/schemas/Turn'
+          description: turn is absent if no prompt arrived in time.
+      type: object
+      required: [agent, name]
+      description: TurnClaim is the result of ClaimTurn.
+    TurnOrder:
+      properties:
+        stop:
+          type: boolean
+          description: stop is true if the turn has ended, for example because someone stopped it. The relay has then posted the reason, and the credential no longer works.
+      type: object
+      required: [stop]
+      description: TurnOrder tells a harness whether to go on.
+    TurnRenewal:
+      properties:
+        plan: {items: {$ref: '#/components/schemas/TurnStep'}, type: array}
+        tools: {items: {$ref: '#/components/schemas/TurnStep'}, type: array}
+        text: {type: string, description: text is the end of the reply so far.}
+        tokens:
+          type: integer
+          description: tokens is the number of the model's tokens that the turn has used so far.
+      type: object
+      required: [tokens]
+      description: TurnRenewal reports a turn's progress.
+    TurnResult:
+      properties:
+        text:
+          type: string
+          description: text is the reply. The relay truncates it to 64 KiB, and tags those whom it mentions as @Name.
+        attachments:
+          items: {items: {type: string}, type: array}
+          type: array
+          description: attachments are NIP-92 imeta tags, for files that the turn uploaded.
+        input_tokens:
+          type: integer
+          description: input_tokens and output_tokens are the model's use in the whole turn.
+        output_tokens: {type: integer}
+      type: object
+      required: [text, input_tokens, output_tokens]
+      description: TurnResult is the outcome of a turn.
+    TurnStep:
+      properties:
+        title: {type: string}
+        status:
+          type: string
+          description: status is "pending", "in_progress", "completed" or "failed", as in the Agent Client Protocol.
+      type: object
+      required: [title, status]
+      description: TurnStep is an entry of an agent's plan, or a tool call.
     Unread:
       properties:
         channel: {type: string}

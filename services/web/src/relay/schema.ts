@@ -48,6 +48,74 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/agents": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Lists the caller's hosted agents, oldest first
+         * @description Caller: member.
+         */
+        get: operations["ListAgents"];
+        put?: never;
+        /**
+         * Creates an agent that the caller owns
+         * @description Its runner credential cannot be retrieved later. Caller: member. Maximum body: 32 KiB.
+         */
+        post: operations["CreateAgent"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/agents/{agent}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /**
+         * Replaces an agent's settings
+         * @description Only its owner may. Caller: member. Maximum body: 32 KiB.
+         */
+        put: operations["UpdateAgent"];
+        post?: never;
+        /**
+         * Ends an agent for good
+         * @description Its owner and moderators may. Caller: member.
+         */
+        delete: operations["RevokeAgent"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/agents/{agent}/token": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Revokes an agent's runner credential and returns a new one
+         * @description Only its owner may. Caller: member.
+         */
+        post: operations["ReplaceAgentToken"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/channels": {
         parameters: {
             query?: never;
@@ -534,6 +602,26 @@ export interface paths {
         get: operations["ListMembers"];
         put?: never;
         post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/messages": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Posts a message in a channel
+         * @description Caller: member.
+         */
+        post: operations["PostMessage"];
         delete?: never;
         options?: never;
         head?: never;
@@ -1163,6 +1251,126 @@ export interface paths {
          * @description Caller: moderator.
          */
         delete: operations["WithdrawTransfer"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/turn-approvals": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Asks the agent's owner about a tool that runs outside the relay
+         * @description Caller: member. Maximum body: 128 KiB.
+         */
+        post: operations["RequestApproval"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/turn-approvals/{id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Returns an approval once it is decided, or after MaxTurnWait
+         * @description Caller: member.
+         */
+        get: operations["AwaitApproval"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/turns": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Starts the agent's next turn
+         * @description It waits up to MaxTurnWait for one. Caller: member.
+         */
+        post: operations["ClaimTurn"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/turns/{turn}/finish": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Posts the reply and ends the turn's credential
+         * @description Repeating it has no effect. Caller: member. Maximum body: 512 KiB.
+         */
+        post: operations["FinishTurn"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/turns/{turn}/progress": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Extends a turn by TurnLease, and shows its progress in the thread
+         * @description Caller: member. Maximum body: 64 KiB.
+         */
+        post: operations["RenewTurn"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/turns/{turn}/stop": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Stops a waiting or running turn
+         * @description The person who asked and the agent's owner may. Caller: member.
+         */
+        post: operations["StopTurn"];
+        delete?: never;
         options?: never;
         head?: never;
         patch?: never;
@@ -2653,6 +2861,55 @@ export interface components {
         Activity: {
             active: boolean;
         };
+        /** @description Agent describes a hosted agent. */
+        Agent: {
+            pubkey: string;
+            owner: string;
+            name: string;
+            /** @description anyone lets every member who is not a guest prompt the agent. */
+            anyone: boolean;
+            /** @description prompters may prompt the agent, in addition to its owner. */
+            prompters: string[];
+            /** @description daily_tokens limits the model's tokens per UTC day, as the harness reports them. Zero is no limit. */
+            daily_tokens: number;
+            /** @description token is the runner credential. The relay returns it only when it creates one. */
+            token?: string;
+            /** @description status is "offline", "idle" or "working". */
+            status: string;
+            /** @description channels are the IDs of the agent's channels that the caller can see. */
+            channels: string[];
+            /** @description waiting is the number of turns that have not started. */
+            waiting: number;
+            /** @description tokens_today counts from midnight UTC. */
+            tokens_today: number;
+            tokens_total: number;
+        };
+        /** @description AgentList lists agents. */
+        AgentList: {
+            agents: components["schemas"]["Agent"][];
+        };
+        /** @description AgentRequest describes an agent to create. */
+        AgentRequest: {
+            name: string;
+            /** @description anyone lets every member who is not a guest prompt the agent. */
+            anyone: boolean;
+            /** @description prompters may prompt the agent, in addition to its owner. */
+            prompters: string[];
+            /** @description daily_tokens limits the model's tokens per UTC day, as the harness reports them. Zero is no limit. */
+            daily_tokens: number;
+            /** @description channels are the IDs of channels to add it to. The caller must be allowed to add members to each. */
+            channels?: string[];
+        };
+        /** @description AgentUpdate has an agent's new settings. */
+        AgentUpdate: {
+            name: string;
+            /** @description anyone lets every member who is not a guest prompt the agent. */
+            anyone: boolean;
+            /** @description prompters may prompt the agent, in addition to its owner. */
+            prompters: string[];
+            /** @description daily_tokens limits the model's tokens per UTC day, as the harness reports them. Zero is no limit. */
+            daily_tokens: number;
+        };
         /** @description Alias is the result of adding or removing a hostname. */
         Alias: {
             alias: string;
@@ -3403,6 +3660,15 @@ export interface components {
             /** @description role is owner, admin, member or guest. */
             role: string;
         };
+        /** @description MessageRequest describes a message to post. */
+        MessageRequest: {
+            /** @description channel is a channel's ID or name. */
+            channel: string;
+            /** @description text is Markdown. The relay tags those whom it mentions as @Name. */
+            text: string;
+            /** @description reply_to is the ID of a message in the channel. */
+            reply_to?: string;
+        };
         /** @description MirrorRequest names the file to copy. */
         MirrorRequest: {
             url: string;
@@ -3561,6 +3827,10 @@ export interface components {
         /** @description PolicyReceipt is bound to an invite code, a community and a version of the policy. */
         PolicyReceipt: {
             receipt: string;
+        };
+        /** @description PostedMessage identifies a new message. */
+        PostedMessage: {
+            id: string;
         };
         /** @description Preferences holds a user's choices for all of their devices and their email. */
         Preferences: {
@@ -4072,6 +4342,12 @@ export interface components {
             /** @description ttl_secs is the token's lifetime. Zero selects DefaultTokenTTL. */
             ttl_secs?: number;
         };
+        /** @description ToolApprovalRequest describes a tool call as the agent reported it. */
+        ToolApprovalRequest: {
+            tool: string;
+            /** @description arguments is empty if the agent did not report any. */
+            arguments: string;
+        };
         /** @description TransferList holds the transfers that wait for approval. */
         TransferList: {
             transfers: components["schemas"]["PendingTransfer"][];
@@ -4120,6 +4396,67 @@ export interface components {
             /** Format: uuid */
             workflow_id: string;
             status: components["schemas"]["RunStatus"];
+        };
+        /** @description Turn is an agent's work on one prompt. */
+        Turn: {
+            /** @description id differs between the attempts at one prompt. */
+            id: string;
+            /** @description token is the turn's credential. It reads only what every reader of the thread may read. */
+            token: string;
+            channel: string;
+            /** @description thread is the id of the thread's root, which can be the prompt itself. */
+            thread: string;
+            /** @description prompt is the id of the message to answer. */
+            prompt: string;
+            /** @description asker is the person who started the chain of handoffs, or who owns the workflow that did. */
+            asker: string;
+            /** @description template is the text that a workflow's owner wrote, if the prompt is from a workflow. */
+            template?: string;
+            /** @description channels are the IDs of the channels that the credential can read now. */
+            channels: string[];
+        };
+        /** @description TurnApproval is a question to an agent's owner. */
+        TurnApproval: {
+            id: string;
+            /** @description status is "pending", "granted", "denied" or "expired". A held event is committed before it is "granted". */
+            status: string;
+        };
+        /** @description TurnClaim is the result of ClaimTurn. */
+        TurnClaim: {
+            agent: string;
+            name: string;
+            /** @description turn is absent if no prompt arrived in time. */
+            turn?: components["schemas"]["Turn"];
+        };
+        /** @description TurnOrder tells a harness whether to go on. */
+        TurnOrder: {
+            /** @description stop is true if the turn has ended, for example because someone stopped it. The relay has then posted the reason, and the credential no longer works. */
+            stop: boolean;
+        };
+        /** @description TurnRenewal reports a turn's progress. */
+        TurnRenewal: {
+            plan?: components["schemas"]["TurnStep"][];
+            tools?: components["schemas"]["TurnStep"][];
+            /** @description text is the end of the reply so far. */
+            text?: string;
+            /** @description tokens is the number of the model's tokens that the turn has used so far. */
+            tokens: number;
+        };
+        /** @description TurnResult is the outcome of a turn. */
+        TurnResult: {
+            /** @description text is the reply. The relay truncates it to 64 KiB, and tags those whom it mentions as @Name. */
+            text: string;
+            /** @description attachments are NIP-92 imeta tags, for files that the turn uploaded. */
+            attachments?: string[][];
+            /** @description input_tokens and output_tokens are the model's use in the whole turn. */
+            input_tokens: number;
+            output_tokens: number;
+        };
+        /** @description TurnStep is an entry of an agent's plan, or a tool call. */
+        TurnStep: {
+            title: string;
+            /** @description status is "pending", "in_progress", "completed" or "failed", as in the Agent Client Protocol. */
+            status: string;
         };
         /** @description Unread describes the unread messages of a timeline. */
         Unread: {
@@ -4235,6 +4572,10 @@ export interface components {
 }
 export type Access = components['schemas']['Access'];
 export type Activity = components['schemas']['Activity'];
+export type Agent = components['schemas']['Agent'];
+export type AgentList = components['schemas']['AgentList'];
+export type AgentRequest = components['schemas']['AgentRequest'];
+export type AgentUpdate = components['schemas']['AgentUpdate'];
 export type Alias = components['schemas']['Alias'];
 export type AliasRequest = components['schemas']['AliasRequest'];
 export type Approval = components['schemas']['Approval'];
@@ -4307,6 +4648,7 @@ export type Mark = components['schemas']['Mark'];
 export type MemberPage = components['schemas']['MemberPage'];
 export type MemberRef = components['schemas']['MemberRef'];
 export type MemberRequest = components['schemas']['MemberRequest'];
+export type MessageRequest = components['schemas']['MessageRequest'];
 export type MirrorRequest = components['schemas']['MirrorRequest'];
 export type ModerationAction = components['schemas']['ModerationAction'];
 export type Name = components['schemas']['Name'];
@@ -4325,6 +4667,7 @@ export type People = components['schemas']['People'];
 export type Person = components['schemas']['Person'];
 export type PolicyAcceptance = components['schemas']['PolicyAcceptance'];
 export type PolicyReceipt = components['schemas']['PolicyReceipt'];
+export type PostedMessage = components['schemas']['PostedMessage'];
 export type Preferences = components['schemas']['Preferences'];
 export type PreferencesChange = components['schemas']['PreferencesChange'];
 export type Problem = components['schemas']['Problem'];
@@ -4372,12 +4715,20 @@ export type Text = components['schemas']['Text'];
 export type Token = components['schemas']['Token'];
 export type TokenList = components['schemas']['TokenList'];
 export type TokenRequest = components['schemas']['TokenRequest'];
+export type ToolApprovalRequest = components['schemas']['ToolApprovalRequest'];
 export type TransferList = components['schemas']['TransferList'];
 export type TransferMode = components['schemas']['TransferMode'];
 export type TransferRequest = components['schemas']['TransferRequest'];
 export type Transferred = components['schemas']['Transferred'];
 export type TreeEntry = components['schemas']['TreeEntry'];
 export type Triggered = components['schemas']['Triggered'];
+export type Turn = components['schemas']['Turn'];
+export type TurnApproval = components['schemas']['TurnApproval'];
+export type TurnClaim = components['schemas']['TurnClaim'];
+export type TurnOrder = components['schemas']['TurnOrder'];
+export type TurnRenewal = components['schemas']['TurnRenewal'];
+export type TurnResult = components['schemas']['TurnResult'];
+export type TurnStep = components['schemas']['TurnStep'];
 export type Unread = components['schemas']['Unread'];
 export type UnreadSummary = components['schemas']['UnreadSummary'];
 export type Usage = components['schemas']['Usage'];
@@ -4456,6 +4807,128 @@ export interface operations {
                 };
                 content: {
                     "application/json": unknown;
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    ListAgents: {
+        parameters: {
+            query?: {
+                /** @description all lists the whole community's. It requires a moderator. */
+                all?: boolean;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AgentList"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    CreateAgent: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["AgentRequest"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Agent"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    UpdateAgent: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                agent: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["AgentUpdate"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Agent"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    RevokeAgent: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                agent: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Empty"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    ReplaceAgentToken: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                agent: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Agent"];
                 };
             };
             default: components["responses"]["Error"];
@@ -5218,6 +5691,31 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["UserPage"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    PostMessage: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["MessageRequest"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["PostedMessage"];
                 };
             };
             default: components["responses"]["Error"];
@@ -6086,6 +6584,153 @@ export interface operations {
             header?: never;
             path: {
                 pubkey: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Empty"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    RequestApproval: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ToolApprovalRequest"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TurnApproval"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    AwaitApproval: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                /** @description id is a TurnApproval's, or the id of an event that the relay holds for approval. */
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TurnApproval"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    ClaimTurn: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TurnClaim"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    FinishTurn: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                turn: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["TurnResult"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Empty"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    RenewTurn: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                turn: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["TurnRenewal"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TurnOrder"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    StopTurn: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                turn: string;
             };
             cookie?: never;
         };
