@@ -1,5 +1,5 @@
-// Checks a screen with axe. By default, the screens rotate through the variants. With SCREENSHOTS=dir,
-// each screen is checked in all variants and saved as an image.
+// Checks a screen with axe. By default, the screen's name selects one variant, so that a test does the
+// same whatever ran before it. With SCREENSHOTS=dir, it is checked in all variants and saved as an image.
 
 import AxeBuilder from "@axe-core/playwright";
 import { expect, type Page } from "@playwright/test";
@@ -12,15 +12,12 @@ const variants = [
 ] as const;
 
 const directory = process.env.SCREENSHOTS;
-let screens = 0;
 
 /** Waits for readyText, and then checks the screen. */
 export async function check(page: Page, screen: string, readyText: string) {
   const original = page.viewportSize() ?? desktop;
-  screens++;
-  for (const { name, colorScheme, viewport } of variants.filter(
-    (_, i) => directory || i === screens % variants.length,
-  )) {
+  const selected = Buffer.from(screen).reduce((sum, byte) => sum + byte, 0) % variants.length;
+  for (const { name, colorScheme, viewport } of variants.filter((_, i) => directory || i === selected)) {
     await page.setViewportSize(viewport);
     await page.emulateMedia({ colorScheme });
     await expect(page.locator("html")).toHaveAttribute("data-mantine-color-scheme", colorScheme);

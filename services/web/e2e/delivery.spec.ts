@@ -1,6 +1,6 @@
 import { realpathSync } from "node:fs";
 import { dirname } from "node:path";
-import { expect, type Page } from "@playwright/test";
+import { expect, type Page, type Route } from "@playwright/test";
 import { Client } from "../demo/client";
 import { Kind, now } from "../src/relay/events";
 import { cluster, replica, run } from "./cluster";
@@ -126,20 +126,25 @@ test("a channel with 50,000 messages needs little JavaScript and a bounded DOM",
   expect(scriptBytes).toBeGreaterThan(0);
   expect(scriptBytes).toBeLessThan(300_000);
 
-  for (let oldest = 49; oldest < 500; oldest += 50) {
-    await page.getByRole("log").evaluate((log) => log.scrollTo(0, 0));
-    await expect(
-      texts(page).getByText(String(oldest + 1), { exact: true }),
-      "the next page loads",
-    ).toBeAttached();
-    await expect(
-      texts(page).getByText(String(oldest - 1), { exact: true }),
-      "the position is kept",
-    ).toBeInViewport();
+  // Each page is held back until the list is at rest. Measuring new rows moves the position.
+  const held: Route[] = [];
+  await page.route("**/api/history", (route) => void held.push(route));
+  const row = (n: number) => texts(page).getByText(String(n), { exact: true });
+  // The first page also has the newest message, and the notice that the channel was created.
+  for (let oldest = 48; oldest < 500; oldest += 50) {
+    await expect(async () => {
+      await page.getByRole("log").evaluate((log) => log.scrollTo(0, 0));
+      await expect(row(oldest)).toBeInViewport({ ratio: 1, timeout: 1000 });
+      expect(held).toHaveLength(1);
+    }).toPass({ timeout: 30_000 });
+    await held.pop()?.continue();
+    await expect(row(oldest + 1), "the next page loads").toBeAttached();
+    await expect(row(oldest), "the position is kept").toBeInViewport();
     const shown = (await texts(page).allTextContents()).map(Number);
     expect(shown.length).toBeLessThan(100);
     expect(shown).toEqual(shown.map((_, i) => Math.max(...shown) - i));
   }
+  await page.unroute("**/api/history");
   await button(page, "Jump to latest").click();
   await expect(message(page, "newest")).toBeInViewport();
 });

@@ -86,7 +86,7 @@ const inMenu = ["Copy link", "Mark unread", "Pin", "Unpin", "Report", "Delete"];
 /** Chooses an action from a message's toolbar or from its menu. */
 export async function act(target: Locator, name: string) {
   const trigger = button(target, inMenu.includes(name) ? "More actions" : name);
-  // A list ignores the pointer while it scrolls.
+  // A row that moves loses the hover, and its toolbar with it.
   await expect(async () => {
     await target.hover();
     await trigger.click({ trial: true, timeout: 2000 });

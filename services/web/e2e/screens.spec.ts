@@ -43,7 +43,7 @@ test("the workspace screens are accessible", async ({ owner, newPage }) => {
   for (const { pubkey } of Object.values(team)) await owner.publish(Kind.OpenConversation, { p: pubkey });
   await page.reload();
   await check(page, "channel", "Approval needed");
-  await link(page, "3 replies").click();
+  await link(page, "3 replies").press("Enter"); // the rows can still be moving after the resize
   await check(page, "thread", "Ship it!");
   await button(page, "4 members").click();
   await check(page, "dialog", "Add people");

@@ -79,7 +79,7 @@ test("payloads in user-controlled fields are inert even without the CSP", async 
     page.evaluate((url) => location.assign(url), saved.url()),
   ]);
 
-  // A list ignores the pointer while it scrolls.
+  // The row can move while the images above it load.
   await expect(async () => {
     await message(page, "needle").locator(".author").click({ timeout: 5000 });
     await expect(page.getByRole("dialog")).toBeVisible({ timeout: 5000 });

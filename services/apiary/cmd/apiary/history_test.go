@@ -5,6 +5,7 @@ package main
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
@@ -119,13 +120,28 @@ func (h *historyTest) connect(host, user string) *client.Client {
 // visible returns the contents of the user-signed events that user can read. NIP-77 must list
 // exactly what a REQ returns.
 func (h *historyTest) visible(host, user string) (contents []string) {
-	c, diff := h.connect(host, user), negentropy.NewDiff()
-	events, err := c.Query(h.Context(), nostr.Filter{})
-	require.NoError(h, err)
-	require.NoError(h, c.Reconcile(h.Context(), nostr.Filter{}, nil, diff))
-	require.Len(h, diff.Need, len(events))
+	c := h.connect(host, user)
+	query := func() (events []client.Event, ids map[nostr.ID]bool) {
+		events, err := c.Query(h.Context(), nostr.Filter{})
+		require.NoError(h, err)
+		ids = map[nostr.ID]bool{}
+		for _, ev := range events {
+			ids[ev.ID] = true
+		}
+		return events, ids
+	}
+	var events []client.Event
+	// The relay signs member lists in the background, so compare only while nothing changes.
+	for unchanged := false; !unchanged; {
+		_, before := query()
+		diff := negentropy.NewDiff()
+		require.NoError(h, c.Reconcile(h.Context(), nostr.Filter{}, nil, diff))
+		var after map[nostr.ID]bool
+		events, after = query()
+		unchanged = maps.Equal(before, after)
+		require.True(h, !unchanged || maps.Equal(after, diff.Need), "REQ: %v\nNIP-77: %v", after, diff.Need)
+	}
 	for _, ev := range events {
-		require.True(h, diff.Need[ev.ID])
 		if ev.Content != "" && kind.Of(ev.Kind).Sender != kind.Relay {
 			contents = append(contents, ev.Content)
 		}
