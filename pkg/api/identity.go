@@ -97,6 +97,8 @@ type Name struct {
 	Borrowed bool `json:"borrowed"`
 	// FromProvider is true if the name comes from company sign-in, and the user cannot change it.
 	FromProvider bool `json:"from_provider"`
+	// Owner is set for an agent. A hosted agent's profile has no attestation that would name its owner.
+	Owner nostr.PubKey `json:"owner,omitzero"`
 }
 
 // Label returns the name, followed by the last six characters of the npub if it is borrowed.

@@ -3894,6 +3894,10 @@ components:
         from_provider:
           type: boolean
           description: from_provider is true if the name comes from company sign-in, and the user cannot change it.
+        owner:
+          type: string
+          pattern: ^[0-9a-f]{64}$
+          description: owner is set for an agent. A hosted agent's profile has no attestation that would name its owner.
       type: object
       required: [pubkey, name, borrowed, from_provider]
       description: Name is what to call a key.

@@ -66,9 +66,11 @@ ON CONFLICT DO NOTHING`
 )
 
 // Returns the names of keys $3 whose profiles user $2 can read.
-// Indexes: names_pkey, names_skeleton, and those of package access.
+// Indexes: names_pkey, names_skeleton, agents_pkey, and those of package access.
 var sqlShown = `
-SELECT n.pubkey, n.name, n.borrowed, n.from_provider FROM unnest($3::bytea[]) AS q (pubkey)
+SELECT n.pubkey, n.name, n.borrowed, n.from_provider,
+    (SELECT a.owner FROM ingest.agents a WHERE a.community_id = $1 AND a.pubkey = q.pubkey AND NOT a.provisional)
+FROM unnest($3::bytea[]) AS q (pubkey)
 CROSS JOIN LATERAL (SELECT * FROM ingest.shown_names n WHERE n.community_id = $1 AND n.pubkey = q.pubkey OFFSET 0) AS n
 WHERE ` + access.Admitted("$1", "$2") + `
     AND (q.pubkey = $2 OR NOT ` + access.Guest("$1", "$2") + ` OR ` + access.SharesChannel("$1", "$2", "q.pubkey") + `)`
@@ -137,9 +139,10 @@ func (s *Server) LookUp(ctx context.Context, c httpapi.Caller, in api.NameLookup
 	err = s.DB.Precheck(ctx, int64(c.Community), c.PubKey, func(r txn.Reader) (err error) {
 		rows, _ := r.Conn.Query(ctx, sqlShown, r.Community, r.Actor[:], keys) // rows reports the error
 		list.Names, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (n api.Name, err error) {
-			var key []byte
-			err = row.Scan(&key, &n.Name, &n.Borrowed, &n.FromProvider)
+			var key, owner []byte
+			err = row.Scan(&key, &n.Name, &n.Borrowed, &n.FromProvider, &owner)
 			copy(n.PubKey[:], key)
+			copy(n.Owner[:], owner)
 			return n, err
 		})
 		return err

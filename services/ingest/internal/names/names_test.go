@@ -153,3 +153,13 @@ func TestBackfill_KeepsTheOrderOfOlderProfiles(t *testing.T) {
 	require.False(t, f.borrows("maya"))
 	require.True(t, f.borrows("tom"))
 }
+
+func TestLookUp_NamesAnAgentsOwner(t *testing.T) {
+	f := &fixture{Fixture: storetest.New(t)}
+	f.rename("agent", "Scribe")
+	f.Exec(`INSERT INTO ingest.agents (community_id, pubkey, owner, provisional) VALUES ($1, $2, $3, true)`,
+		storetest.Key("agent"), storetest.Key("maya"))
+	require.Zero(t, f.lookUp("owner", "agent").Owner, "anyone can claim a key provisionally")
+	f.Exec(`UPDATE ingest.agents SET provisional = false WHERE community_id = $1`)
+	require.Equal(t, nostrtest.PubKey("maya"), f.lookUp("owner", "agent").Owner)
+}

@@ -3703,6 +3703,8 @@ export interface components {
             borrowed: boolean;
             /** @description from_provider is true if the name comes from company sign-in, and the user cannot change it. */
             from_provider: boolean;
+            /** @description owner is set for an agent. A hosted agent's profile has no attestation that would name its owner. */
+            owner?: string;
         };
         /** @description NameList holds names in no particular order. */
         NameList: {
