@@ -83,6 +83,8 @@ type SearchPage struct {
 	Hits []SearchHit `json:"hits"`
 	// NextCursor is empty on the last page.
 	NextCursor string `json:"next_cursor,omitempty"`
+	// AnyWord is true if nothing has all of the query's words, so that the hits have only some of them.
+	AnyWord bool `json:"any_word,omitempty"`
 }
 
 // SearchHit is a matching event.

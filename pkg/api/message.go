@@ -4,10 +4,16 @@ import "github.com/apiary-relay/apiary/pkg/nostr"
 
 // Operations for callers that have a credential and sign nothing.
 var (
-	// PostMessage posts a message in a channel.
+	// PostMessage posts a message in a channel. Names, mentions and replies also need the scope messages:read.
 	PostMessage = define[MessageRequest, PostedMessage](Route{
 		Pattern: "POST /api/messages", Service: Gateway, Caller: Member, Scopes: []string{ScopeMessagesWrite},
 		MaxBody: FrameLimit,
+	})
+	// CallMCP serves the Model Context Protocol over streamable HTTP, without sessions. Each tool makes
+	// ordinary requests with the caller's credential.
+	CallMCP = defineRaw[Stream, Stream](Route{
+		Pattern: "POST /mcp", Service: Gateway, Caller: Member, Scopes: []string{ScopeMessagesRead, ScopeMessagesWrite},
+		MaxBody: 1 << 20, Consumes: "application/json", Produces: "application/json",
 	})
 )
 

@@ -35,10 +35,12 @@ type Message struct {
 	// AuthorName is empty if the author has no profile.
 	AuthorName string `json:"author_name,omitempty"`
 	// Webhook is the name of the incoming webhook that posted the message, if one did.
-	Webhook string    `json:"webhook,omitempty"`
-	Time    time.Time `json:"time"`
-	Text    string    `json:"text"`
-	Edited  bool      `json:"edited,omitempty"`
+	Webhook string `json:"webhook,omitempty"`
+	// Assistant is the name that an assistant gave itself, if it posted the message for Author.
+	Assistant string    `json:"assistant,omitempty"`
+	Time      time.Time `json:"time"`
+	Text      string    `json:"text"`
+	Edited    bool      `json:"edited,omitempty"`
 	// ReplyTo is the parent's ID, or zero.
 	ReplyTo nostr.ID `json:"reply_to,omitzero"`
 	// Reactions counts the reactions by emoji.
@@ -57,12 +59,14 @@ type Page struct {
 	Before nostr.ID
 }
 
-// Messages is a page of a channel or thread.
+// Messages is a page of a channel, a thread or a search.
 type Messages struct {
-	// Messages is sorted oldest first.
+	// Messages is sorted oldest first, except in a search.
 	Messages []Message `json:"messages"`
 	// Older is the Page.Before for the previous page, or zero if there is none.
 	Older nostr.ID `json:"older,omitzero"`
+	// AnyWord is true if a search found nothing with all of its words, and matched any of them instead.
+	AnyWord bool `json:"any_word,omitempty"`
 }
 
 // History returns a channel's top-level messages, or ErrNotFound.
@@ -166,7 +170,7 @@ func (w *window) add(events []Event) {
 
 // Search returns up to limit messages, best match first. The query supports "phrases", OR, -word,
 // word*, from:USER, in:CHANNEL, before:DATE, after:DATE and has:link.
-func (c *Client) Search(ctx context.Context, query string, limit int) ([]Message, error) {
+func (c *Client) Search(ctx context.Context, query string, limit int) (result Messages, err error) {
 	var events []Event
 	var snippets []string
 	request := api.SearchRequest{Query: query, Kinds: messageKinds}
@@ -174,24 +178,38 @@ func (c *Client) Search(ctx context.Context, query string, limit int) ([]Message
 		request.Limit = min(limit-len(events), searchPageSize)
 		page, err := api.SearchText.Call(ctx, c, request)
 		if err != nil {
-			return nil, err
+			return result, err
 		}
 		for _, hit := range page.Hits {
 			var event Event
 			if err := event.UnmarshalJSON(hit.Event); err != nil {
-				return nil, err
+				return result, err
 			}
 			events = append(events, event)
 			snippets = append(snippets, strings.Join(convert(hit.Snippet, func(f api.Fragment) string { return f.Text }), ""))
 		}
+		result.AnyWord = result.AnyWord || page.AnyWord
 		request.Cursor = page.NextCursor
 		more = page.NextCursor != ""
 	}
-	messages, err := c.render(ctx, events)
-	for i := range messages {
-		messages[i].Snippet = snippets[i]
+	result.Messages, err = c.render(ctx, events)
+	for i := range result.Messages {
+		result.Messages[i].Snippet = snippets[i]
 	}
-	return messages, err
+	return result, err
+}
+
+// Message returns one message, or ErrNotFound.
+func (c *Client) Message(ctx context.Context, id nostr.ID) (Message, error) {
+	event, err := c.Event(ctx, id)
+	if err != nil {
+		return Message{}, err
+	}
+	messages, err := c.render(ctx, []Event{event})
+	if err != nil {
+		return Message{}, err
+	}
+	return messages[0], nil
 }
 
 // Feed returns up to limit (at most 100) recent items for the user. The types are "mentions",

@@ -223,8 +223,9 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		return nil, err
 	}
 	s.router = router
+	clients.Router = fault.Handler(log, router)
 	s.server = &http.Server{
-		Handler:        fault.Handler(log, router),
+		Handler:        clients.Router,
 		ReadTimeout:    readTimeout,
 		WriteTimeout:   writeTimeout,
 		IdleTimeout:    idleTimeout,

@@ -46,15 +46,24 @@ func (s *Service) SearchText(
 	if err != nil {
 		return nil, err
 	}
+	anyWord, canRelax := fulltext.AnyWord(f.Search)
+	if c.AnyWord && canRelax {
+		f.Search = anyWord
+	}
 	w, err := s.readWindow(ctx, r, f, req, c, limit)
-	if err != nil || len(w.hits) == 0 && !w.more {
+	if err == nil && w.isEmpty() && canRelax && req.GetCursor() == "" {
+		c.AnyWord = true
+		f.Search = anyWord
+		w, err = s.readWindow(ctx, r, f, req, c, limit)
+	}
+	if err != nil || w.isEmpty() {
 		return &searchv1.SearchTextResponse{}, err
 	}
 	page, events, err := s.loadHits(ctx, r, w.hits[:min(limit, len(w.hits))])
 	if err != nil {
 		return nil, err
 	}
-	resp = &searchv1.SearchTextResponse{NextCursor: w.cursorAfter(len(page))}
+	resp = &searchv1.SearchTextResponse{NextCursor: w.cursorAfter(len(page)), AnyWord: c.AnyWord}
 	resp.Hits, err = highlight(fulltext.Parse(f.Search, req.GetPrefix()), page, events)
 	return resp, err
 }

@@ -26,6 +26,8 @@ type textCursor struct {
 	// Oldest is the end of the window, and Last is the last hit returned from it. Both are zero at the
 	// start of a window.
 	Oldest, Last hitKey
+	// AnyWord is true if the first page fell back to matching any word.
+	AnyWord bool
 }
 
 // hitKey is the sort key of a hit.
@@ -66,6 +68,8 @@ type window struct {
 	more   bool        // older matches follow the window
 }
 
+func (w *window) isEmpty() bool { return len(w.hits) == 0 && !w.more }
+
 // newWindow builds a window of up to size hits from the matches after c.After, newest first.
 func newWindow(c textCursor, hits []store.Hit, size int) window {
 	n := min(size, len(hits))
@@ -92,7 +96,7 @@ func (w *window) cursorAfter(n int) string {
 	case n < len(w.hits):
 		c.Last = keyOf(w.hits[n-1])
 	case w.more:
-		c = textCursor{RankedAt: c.RankedAt, After: c.Oldest}
+		c = textCursor{RankedAt: c.RankedAt, After: c.Oldest, AnyWord: c.AnyWord}
 	default:
 		return ""
 	}

@@ -119,6 +119,37 @@ func TestSearchText_FindsEventsOutsideChat(t *testing.T) {
 	}
 }
 
+func TestSearchText_FallsBackToAnyWord(t *testing.T) {
+	c := newCorpus(t)
+	for i, text := range []string{"deploy the relay", "deploy", "the lunch", "relay at https://example.com"} {
+		c.add(t.Context(), t, chatAt(nostrtest.Epoch+int64(i), text))
+	}
+	for query, want := range map[string]struct {
+		hits    int
+		anyWord bool
+	}{
+		"relay deploy":               {1, false},
+		"how to deploy the gateway?": {2, true},
+		"relay gateway has:link":     {1, true},
+		`"relay deploy" lunch`:       {1, true},
+		"deploy gateway -relay":      {0, false},
+		"deploy gateway OR missing":  {0, false},
+		"missing gateway":            {0, false},
+	} {
+		req := c.request(query)
+		req.Filter.Limit = new(uint32(1))
+		hits := 0
+		for more := true; more; more = req.GetCursor() != "" {
+			resp, err := c.s.SearchText(t.Context(), req)
+			require.NoError(t, err)
+			require.Equal(t, want.anyWord, resp.GetAnyWord(), query)
+			hits += len(resp.GetHits())
+			req.Cursor = resp.GetNextCursor()
+		}
+		require.Equal(t, want.hits, hits, query)
+	}
+}
+
 func TestSearchText_Operators(t *testing.T) {
 	c := newCorpus(t)
 	for h, visibility := range map[string]string{"c1": "open", "c2": "open", "hidden": "private"} {

@@ -18,6 +18,7 @@ var matrixRows = slices.Concat(
 	socketReadRows, socketWriteRows, eventRows, fileRows, gitRows, workflowRows, webhookRows, adminRows,
 	groupRows,
 	directoryRows,
+	assistantRows,
 	settingsRows,
 	identityRows,
 	notificationRows,
@@ -28,6 +29,7 @@ var matrixExemptions = map[string][]string{
 	"it only ends the client's own request":            {"CLOSE", "NEG-CLOSE"},
 	"it only compares the IDs that NEG-OPEN selected":  {"NEG-MSG"},
 	"it relays between two devices and stores nothing": {"GET /pair"},
+	"it only calls POST /events, which TestMCP checks": {"POST /api/messages"},
 	"it is public": {
 		"GET /sw.js", "GET /manifest.webmanifest",
 		"GET /{$}", "GET /assets/{file...}", "GET /info", "GET /.well-known/nostr.json", "GET /invite/{code}",

@@ -77,6 +77,8 @@ type row struct {
 	scope string
 	// limitable is set if a token that is limited to the scene's channel can use the row.
 	limitable bool
+	// tokenOnly is set if only API tokens try the row.
+	tokenOnly bool
 	// outlivesSession is set if the row uses something that belongs to the person, whichever session made it.
 	outlivesSession bool
 	// try makes the attempt and reports whether it succeeded. It fails the test on a server error.
@@ -158,6 +160,9 @@ func runColumn(s *scene, col *column) {
 		for _, r := range matrixRows {
 			if h.kind.isToken() && !slices.ContainsFunc(r.covers, isRoute) {
 				continue // a WebSocket has no way to present a token
+			}
+			if r.tokenOnly && !h.kind.isToken() {
+				continue
 			}
 			c := cell{name: string(h.kind) + "/" + r.name, want: col.allows(h.kind, &r)}
 			if r.prepare != nil {

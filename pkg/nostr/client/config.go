@@ -35,6 +35,8 @@ type Config struct {
 	Plaintext bool
 	// DialContext, if set, opens TCP connections in place of a default [net.Dialer].
 	DialContext func(ctx context.Context, network, addr string) (net.Conn, error)
+	// Transport, if set, sends an HTTPClient's requests. Addr, Plaintext and DialContext then do not apply.
+	Transport http.RoundTripper
 
 	// Key signs authentication events. A client without a key is anonymous.
 	Key *nostr.SecretKey

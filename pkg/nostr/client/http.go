@@ -47,8 +47,11 @@ func NewHTTP(cfg Config) *HTTPClient {
 	if rest, ok := strings.CutPrefix(cfg.URL, "ws"); ok {
 		cfg.URL = "http" + rest
 	}
+	if cfg.Transport == nil {
+		cfg.Transport = cfg.transport()
+	}
 	return &HTTPClient{cfg: cfg, http: &http.Client{
-		Transport: cfg.transport(),
+		Transport: cfg.Transport,
 		// A token is valid for one URL and must not leak to another.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}

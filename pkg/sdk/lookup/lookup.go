@@ -46,9 +46,9 @@ type classError struct {
 func (e classError) Error() string { return e.text }
 func (e classError) Unwrap() error { return e.class }
 
-// only returns the single key of matches, whose values describe them. It returns ErrNotFound if there
+// Only returns the single key of matches, whose values describe them. It returns ErrNotFound if there
 // is none, and ErrInvalid if there are several.
-func only[K comparable](noun, text string, matches map[K]string) (match K, err error) {
+func Only[K comparable](noun, text string, matches map[K]string) (match K, err error) {
 	switch len(matches) {
 	case 0:
 		return match, classError{sdk.ErrNotFound, fmt.Sprintf("no %s that you can see matches %q", noun, text)}
@@ -97,7 +97,7 @@ func Channel(ctx context.Context, c *sdk.Client, text string) (string, error) {
 			matches[id] = IDPrefix + id
 		}
 	}
-	return only("channel", text, matches)
+	return Only("channel", text, matches)
 }
 
 // ChannelNames returns the names of channels by ID. It omits conversations, and channels that are
@@ -151,7 +151,7 @@ func User(ctx context.Context, c *sdk.Client, text string) (nostr.PubKey, error)
 			}
 		}
 	}
-	return only("user", text, matches)
+	return Only("user", text, matches)
 }
 
 // candidates returns at least the users who have the name. While all profiles fit in one request, it returns
@@ -232,7 +232,7 @@ func Event(ctx context.Context, c *sdk.Client, prefix string) (nostr.ID, error) 
 	for _, id := range response.IDs {
 		matches[id] = id.String()
 	}
-	return only("event", prefix, matches)
+	return Only("event", prefix, matches)
 }
 
 var inviteLink = regexp.MustCompile(`^http(s?://[^?#]+?)(?:/#)?/invite/([^/?#]+)/?$`)

@@ -631,7 +631,7 @@ paths:
       operationId: PostMessage
       tags: [message]
       summary: Posts a message in a channel
-      description: 'Caller: member.'
+      description: 'Names, mentions and replies also need the scope messages:read. Caller: member.'
       security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['messages:write']}]
       requestBody:
         content:
@@ -1671,6 +1671,21 @@ paths:
       security: []
       responses:
         "200": {content: {application/manifest+json: {}}, description: OK}
+        default: {$ref: '#/components/responses/Error'}
+  /mcp:
+    post:
+      operationId: CallMCP
+      tags: [message]
+      summary: Serves the Model Context Protocol over streamable HTTP, without sessions
+      description: 'Each tool makes ordinary requests with the caller''s credential. Caller: member. Maximum body: 1024 KiB.'
+      security:
+        - {nip98: []}
+        - {apiToken: [account]}
+        - {apiToken: ['messages:read']}
+        - {apiToken: ['messages:write']}
+      requestBody: {content: {application/json: {}}, required: true}
+      responses:
+        "200": {content: {application/json: {}}, description: OK}
         default: {$ref: '#/components/responses/Error'}
   /media:
     head:
@@ -4437,6 +4452,9 @@ components:
       properties:
         hits: {items: {$ref: '#/components/schemas/SearchHit'}, type: array}
         next_cursor: {type: string, description: next_cursor is empty on the last page.}
+        any_word:
+          type: boolean
+          description: any_word is true if nothing has all of the query's words, so that the hits have only some of them.
       type: object
       required: [hits]
       description: SearchPage is a page of matches.

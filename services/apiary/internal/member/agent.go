@@ -3,7 +3,6 @@ package member
 import (
 	"cmp"
 	"context"
-	"errors"
 	"log/slog"
 	"net/url"
 	"os"
@@ -12,32 +11,12 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/modelcontextprotocol/go-sdk/mcp"
-
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/auth"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
-	"github.com/apiary-relay/apiary/services/apiary/internal/mcpserver"
 )
-
-// MCP is the "apiary mcp" command.
-type MCP struct {
-	command.RequestFlags `embed:""`
-	ReadOnly             bool `help:"Offer only the tools that change nothing." env:"-"`
-}
-
-// Run serves one client until it disconnects or ctx is done.
-func (c *MCP) Run(ctx context.Context, env command.Env) error {
-	return c.With(ctx, env, "serve MCP", func(ctx context.Context, relay *sdk.Client) error {
-		server := mcpserver.New(relay, mcpserver.Options{ReadOnly: c.ReadOnly, Timeout: c.Timeout})
-		if err := server.Run(ctx, &mcp.StdioTransport{}); !errors.Is(err, context.Canceled) {
-			return err
-		}
-		return nil
-	})
-}
 
 // Agent are the subcommands of "apiary agent".
 type Agent struct {

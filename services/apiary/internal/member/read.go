@@ -30,6 +30,8 @@ func (f *readFlags) read(
 			return err
 		case !page.Older.IsZero():
 			env.Notef("for older messages, use --before %s", page.Older)
+		case page.AnyWord:
+			env.Notef("no message has all of the words; these have some of them")
 		}
 		return f.print(ctx, env, relay, page.Messages)
 	})
@@ -90,8 +92,7 @@ type searchCmd struct {
 
 func (c *searchCmd) Run(ctx context.Context, env command.Env) error {
 	return c.read(ctx, env, "search", func(ctx context.Context, relay *sdk.Client) (sdk.Messages, error) {
-		messages, err := relay.Search(ctx, strings.Join(c.Query, " "), c.Limit)
-		return sdk.Messages{Messages: messages}, err
+		return relay.Search(ctx, strings.Join(c.Query, " "), c.Limit)
 	})
 }
 

@@ -27,6 +27,9 @@ type Credential struct {
 	secret string
 }
 
+// Secret returns the credential as the client sent it.
+func (c *Credential) Secret() string { return c.secret }
+
 // Verify looks up a credential. connecting is true for a socket. The caller must still check the issuer's
 // access. Unauthenticated clients can cause lookups, so their concurrency is limited.
 func (a *Authorizer) Verify(

@@ -1,5 +1,5 @@
 // Package clientapi authenticates every HTTP request as its route in package api declares, and handles
-// the gateway's own operations: publishing, queries and read positions.
+// the gateway's own operations: publishing, queries, read positions and MCP.
 package clientapi
 
 import (
@@ -11,6 +11,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
@@ -62,10 +63,13 @@ type API struct {
 	Deps
 	// Mux holds the handlers of the gateway's own routes.
 	Mux *httpapi.Mux
+	// Router serves the requests that tools make. The caller must set it before serving.
+	Router http.Handler
 
 	cfg Config
 	// Operators have their own Authenticator, so that the communities' load cannot lock them out.
 	members, operators *httpapi.Authenticator
+	toolCalls          *limit.Shares
 }
 
 // New returns an API. The caller must add the gateway's raw routes to its Mux.
@@ -76,11 +80,12 @@ func New(cfg Config, deps Deps) *API {
 		Deps: deps, cfg: cfg,
 		members:   httpapi.NewAuthenticator(deps.Tokens, cfg.MaxRequests, cfg.Timeout, meter),
 		operators: httpapi.NewAuthenticator(deps.Tokens, cfg.MaxRequests, cfg.Timeout, meter),
+		toolCalls: limit.NewShares(meter, "gateway.tool-calls", toolCalls),
 	}
 	a.members.Observe = deps.AccessLog.HTTP
 	a.operators.Observe = deps.AccessLog.HTTP
 	a.Mux = httpapi.NewMux(httpapi.Config{
-		Service: api.Gateway, Log: deps.Log, Meter: meter, MaxResponses: cfg.MaxRequests, Gate: a.admit,
+		Service: api.Gateway, Log: deps.Log, Meter: meter, MaxResponses: cfg.MaxRequests, Gate: a.gate,
 		Observe: deps.Metrics.HTTPRequest,
 	})
 	httpapi.Handle(a.Mux, api.PublishEvent, a.publish)
@@ -93,6 +98,8 @@ func New(cfg Config, deps Deps) *API {
 	httpapi.Handle(a.Mux, api.MarkRead, a.markRead)
 	httpapi.Handle(a.Mux, api.ReportBlob, a.reportBlob)
 	httpapi.Handle(a.Mux, api.Manage, a.manage)
+	httpapi.Handle(a.Mux, api.PostMessage, postMessage)
+	a.Mux.HandleRaw(a.mcpHandler(), api.CallMCP)
 	a.Mux.HandleRaw(signInCallback, api.SignInCallback)
 	return a
 }

@@ -35,7 +35,7 @@ func (a *API) searchText(
 	if err != nil {
 		return out, err
 	}
-	result := api.SearchPage{Hits: []api.SearchHit{}, NextCursor: resp.GetNextCursor()}
+	result := api.SearchPage{Hits: []api.SearchHit{}, NextCursor: resp.GetNextCursor(), AnyWord: resp.GetAnyWord()}
 	for _, h := range resp.GetHits() {
 		hit := api.SearchHit{Event: h.GetEvent(), Edit: h.GetEdit(), Snippet: []api.Fragment{}}
 		for _, part := range h.GetSnippet() {

@@ -43,6 +43,7 @@ type Metrics struct {
 	links          metric.Int64UpDownCounter
 	ipRejections   metric.Int64Counter
 	httpRequests   metric.Int64Counter
+	toolCalls      metric.Int64Counter
 
 	frameLabels map[wire.Label]metric.AddOption
 	okReasons   map[fault.Reason]metric.AddOption
@@ -117,6 +118,7 @@ func New(m metric.Meter) (*Metrics, error) {
 		links:        b.gauge("apiary_gateway_fanout_streams", "Open streams to fan-out nodes."),
 		ipRejections: b.counter("apiary_gateway_ip_rejections_total", "Requests and connections over a per-IP limit."),
 		httpRequests: b.counter("apiary_gateway_http_requests_total", "HTTP API requests, by outcome."),
+		toolCalls:    b.counter("apiary_gateway_tool_calls_total", "MCP tool calls, by tool and whether they failed."),
 
 		frameLabels: make(map[wire.Label]metric.AddOption),
 		okReasons:   make(map[fault.Reason]metric.AddOption),
@@ -232,6 +234,11 @@ func (x *Metrics) CursorPresented(ctx context.Context, valid bool) {
 // TokenChecked counts a request with an API token.
 func (x *Metrics) TokenChecked(ctx context.Context, r fault.Reason) {
 	x.tokens.Add(ctx, 1, labelsFor(x.okReasons, r))
+}
+
+// ToolCalled counts a call of an MCP tool that ended with err.
+func (x *Metrics) ToolCalled(ctx context.Context, tool string, err error) {
+	x.toolCalls.Add(ctx, 1, set(attribute.String("tool", tool), attribute.Bool("failed", err != nil)))
 }
 
 // Resumed counts n subscriptions that were registered with a fan-out node again.

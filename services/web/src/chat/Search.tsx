@@ -65,11 +65,16 @@ function Results({ query }: { query: string }) {
   const hits = result.data?.flatMap((page) => page.hits) ?? [];
   const empty = (
     <Empty icon={SearchX} title="No results">
-      Check the spelling, or try fewer words.
+      Check the spelling, or try other words.
     </Empty>
   );
   return (
     <>
+      {result.data?.[0]?.any_word && (
+        <Text role="status" size="sm" c="dimmed">
+          No message has all of the words. These have some of them.
+        </Text>
+      )}
       <Async result={result}>
         {() => (hits.length === 0 ? empty : hits.map((hit) => <Result key={hit.event.id} {...hit} />))}
       </Async>

@@ -619,7 +619,7 @@ export interface paths {
         put?: never;
         /**
          * Posts a message in a channel
-         * @description Caller: member.
+         * @description Names, mentions and replies also need the scope messages:read. Caller: member.
          */
         post: operations["PostMessage"];
         delete?: never;
@@ -1774,6 +1774,26 @@ export interface paths {
         get: operations["GetManifest"];
         put?: never;
         post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/mcp": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Serves the Model Context Protocol over streamable HTTP, without sessions
+         * @description Each tool makes ordinary requests with the caller's credential. Caller: member. Maximum body: 1024 KiB.
+         */
+        post: operations["CallMCP"];
         delete?: never;
         options?: never;
         head?: never;
@@ -4071,6 +4091,8 @@ export interface components {
             hits: components["schemas"]["SearchHit"][];
             /** @description next_cursor is empty on the last page. */
             next_cursor?: string;
+            /** @description any_word is true if nothing has all of the query's words, so that the hits have only some of them. */
+            any_word?: boolean;
         };
         /** @description SearchRequest selects a page of matches. */
         SearchRequest: {
@@ -7280,6 +7302,31 @@ export interface operations {
                 };
                 content: {
                     "application/manifest+json": unknown;
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    CallMCP: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": unknown;
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": unknown;
                 };
             };
             default: components["responses"]["Error"];

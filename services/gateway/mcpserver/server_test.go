@@ -6,16 +6,12 @@ import (
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/pkg/sdk"
-	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/services/apiary/internal/mcpserver"
+	"github.com/apiary-relay/apiary/services/gateway/mcpserver"
 )
 
 func TestTools_HavePortableInputSchemas(t *testing.T) {
-	relay := sdk.New(sdk.Config{Key: nostrtest.Key("bot"), URL: "ws://relay.invalid"})
-	t.Cleanup(relay.Close)
 	serverSide, clientSide := mcp.NewInMemoryTransports()
-	_, err := mcpserver.New(relay, mcpserver.Options{}).Connect(t.Context(), serverSide, nil)
+	_, err := mcpserver.New(mcpserver.Options{}).Connect(t.Context(), serverSide, nil)
 	require.NoError(t, err)
 	session, err := mcp.NewClient(&mcp.Implementation{Name: "host"}, nil).Connect(t.Context(), clientSide, nil)
 	require.NoError(t, err)

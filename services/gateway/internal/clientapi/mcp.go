@@ -1,0 +1,145 @@
+package clientapi
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/modelcontextprotocol/go-sdk/mcp"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/pkg/limit"
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
+	"github.com/apiary-relay/apiary/services/gateway/mcpserver"
+)
+
+// toolTimeout allows two waits for an approval, and is below the minute after which MCP clients give up.
+const toolTimeout = 50 * time.Second
+
+// toolCalls limits the requests that call the API themselves. One can last for toolTimeout.
+var toolCalls = limit.Capped(
+	limit.Cap{Per: limit.PerKnownPerson, Max: 16},
+	limit.Cap{Per: limit.PerCommunity, Max: 96},
+	limit.Cap{Per: limit.Total, Max: 128},
+)
+
+var errNeedsCredential = fault.New(fault.AuthRequired, "this endpoint takes a bearer token instead of a signature")
+
+// gate is the httpapi.Gate of the gateway's own operations.
+func (a *API) gate(
+	w http.ResponseWriter, r *http.Request, route *api.Route, serve func(context.Context, []byte) error,
+) error {
+	if route == api.PostMessage.Route {
+		return a.delegate(w, r, route, a.cfg.Timeout, serve)
+	}
+	return a.admit(w, r, route, serve)
+}
+
+// delegate admits a request whose handler calls the API with the request's credential, through
+// [mcpserver.WithClient]. Those calls need request slots, so the handler must not hold one.
+func (a *API) delegate(
+	w http.ResponseWriter, r *http.Request, route *api.Route, timeout time.Duration,
+	serve func(context.Context, []byte) error,
+) error {
+	var caller httpapi.Caller
+	var body []byte
+	err := a.admit(w, r, route, func(ctx context.Context, verified []byte) error {
+		caller = httpapi.CallerFrom(ctx)
+		body = verified
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	credential, ok := r.Context().Value(credentialKey{}).(*authz.Credential)
+	if !ok {
+		return errNeedsCredential
+	}
+	slot, refusal := a.toolCalls.TryAcquire(caller.Payer(), 1)
+	if refusal != nil {
+		return fault.New(fault.RateLimited, "too many concurrent tool calls").After(time.Second)
+	}
+	defer slot.Release()
+	// This fails only if the connection is closed.
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(timeout + a.cfg.Timeout))
+	relay := sdk.New(sdk.Config{
+		URL: caller.BaseURL(), Token: credential.Secret(), Issuer: caller.PubKey, Transport: loopback{a.Router, r},
+	})
+	defer relay.Close()
+	ctx, cancel := context.WithTimeout(r.Context(), timeout)
+	defer cancel()
+	return serve(mcpserver.WithClient(ctx, relay), body)
+}
+
+// mcpHandler returns the handler of api.CallMCP. It keeps no sessions, so any replica can answer.
+func (a *API) mcpHandler() httpapi.RawHandler {
+	opts := mcpserver.Options{Timeout: toolTimeout, Log: a.Log, Observe: a.Metrics.ToolCalled}
+	writer := mcpserver.New(opts)
+	opts.ReadOnly = true
+	reader := mcpserver.New(opts)
+	handler := mcp.NewStreamableHTTPHandler(func(r *http.Request) *mcp.Server {
+		if httpapi.CallerFrom(r.Context()).Grant.HasScope(api.ScopeMessagesWrite) {
+			return writer
+		}
+		return reader
+	}, &mcp.StreamableHTTPOptions{
+		Stateless: true, JSONResponse: true, PropagateRequestCancellation: true,
+		// The router has checked the host, and a proxy on the same machine would fail this check.
+		DisableLocalhostProtection: true,
+	})
+	return func(w http.ResponseWriter, r *http.Request) error {
+		err := a.delegate(w, r, api.CallMCP, toolTimeout, func(ctx context.Context, body []byte) error {
+			if bytes.HasPrefix(bytes.TrimSpace(body), []byte{'['}) { // its calls would share one slot
+				return fault.New(fault.Invalid, "JSON-RPC batches are not supported")
+			}
+			r := r.WithContext(ctx)
+			r.Body = io.NopCloser(bytes.NewReader(body))
+			handler.ServeHTTP(w, r)
+			return nil
+		})
+		a.Metrics.HTTPRequest(r.Context(), err)
+		return err
+	}
+}
+
+func postMessage(ctx context.Context, _ httpapi.Caller, in api.MessageRequest) (out api.PostedMessage, err error) {
+	out.ID, err = mcpserver.Post(ctx, in)
+	return out, asFault(err)
+}
+
+// errorClass pairs one of the SDK's classes of errors with its reason.
+type errorClass struct {
+	class  error
+	reason fault.Reason
+}
+
+var errorClasses = []errorClass{
+	{client.ErrAuth, fault.AuthRequired},
+	{sdk.ErrDenied, fault.Restricted},
+	{sdk.ErrNotFound, fault.NotFound},
+	{sdk.ErrRateLimited, fault.RateLimited},
+	{sdk.ErrInvalid, fault.Invalid},
+}
+
+// asFault passes an error of the SDK on to the client.
+func asFault(err error) error {
+	if err == nil {
+		return nil
+	}
+	i := slices.IndexFunc(errorClasses, func(c errorClass) bool { return errors.Is(err, c.class) })
+	if i < 0 {
+		return fault.Wrap(fault.Overloaded, "", err)
+	}
+	if rejected, ok := errors.AsType[*client.RejectedError](err); ok {
+		return fault.New(errorClasses[i].reason, rejected.Message).WithCode(rejected.Code).After(client.RetryAfter(err))
+	}
+	return fault.New(errorClasses[i].reason, err.Error())
+}

@@ -1,0 +1,169 @@
+package mcpserver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/sdk"
+)
+
+// maxRecipients is the number of other users in a conversation.
+const maxRecipients = 8
+
+type textArg struct {
+	Text string `json:"text" jsonschema:"Markdown text. @Name notifies a member of the channel."`
+}
+
+// Post posts a message with the client of [WithClient].
+func Post(ctx context.Context, in api.MessageRequest) (nostr.ID, error) {
+	w := workspaceFrom(ctx)
+	parent := ""
+	if !in.ReplyTo.IsZero() {
+		parent = in.ReplyTo.String()
+	}
+	event, err := w.compose(ctx, in.Channel, parent, in.Text)
+	if err != nil {
+		return nostr.ID{}, err
+	}
+	receipt, err := w.relay.Publish(ctx, event)
+	return receipt.ID, err
+}
+
+// compose builds a message in a channel, or a reply to the message with the ID parent. Either can be empty.
+func (w workspace) compose(ctx context.Context, channel, parent, text string) (event *nostr.Event, err error) {
+	var c api.Channel
+	if channel != "" || parent == "" {
+		if c, err = w.channel(ctx, channel); err != nil {
+			return nil, err
+		}
+	}
+	switch {
+	case parent != "":
+		target, err := w.message(ctx, parent)
+		if err != nil {
+			return nil, err
+		}
+		if h, ok := target.Channel(); !ok || channel != "" && h != c.ID {
+			return nil, fmt.Errorf("%w: message %s is not in the channel", sdk.ErrInvalid, short(target.ID))
+		}
+		event = sdk.Reply(target.Event, text)
+	case c.Type == "forum":
+		event = sdk.NewForumPost(c.ID, text)
+	default:
+		event = sdk.Mention(sdk.NewMessage(c.ID, text), w.others(&c)...)
+	}
+	return event, w.tagMentions(ctx, event)
+}
+
+// others returns the other participants, if c is a conversation.
+func (w workspace) others(c *api.Channel) []nostr.PubKey {
+	return slices.DeleteFunc(slices.Clone(c.Participants), func(key nostr.PubKey) bool { return key == w.relay.PubKey() })
+}
+
+func (w workspace) publish(ctx context.Context, event *nostr.Event) (string, error) {
+	receipt, err := w.relay.Publish(ctx, event)
+	return w.outcome(ctx, receipt, err)
+}
+
+// outcome describes the result of a write. If the relay holds the write, it waits for the approval.
+func (w workspace) outcome(ctx context.Context, receipt sdk.Receipt, err error) (string, error) {
+	if hasCode(err, "approval_required") {
+		return w.awaitApproval(ctx, approvalArg{receipt.ID.String()})
+	}
+	return "Done: " + short(receipt.ID), err
+}
+
+type approvalArg struct {
+	ID string `json:"id" jsonschema:"The ID that the waiting write gave."`
+}
+
+func (w workspace) awaitApproval(ctx context.Context, in approvalArg) (string, error) {
+	for {
+		approval, err := api.AwaitApproval.Call(ctx, w.relay, api.TurnApprovalRef(in))
+		deadline, _ := ctx.Deadline()
+		switch {
+		case err != nil:
+			return "", err
+		case approval.Status == "granted":
+			return fmt.Sprintf("Approved and done: %.*s", shortIDLength, in.ID), nil
+		case approval.Status != "pending":
+			return "", fmt.Errorf("not done: the request for your owner's approval was %s", approval.Status)
+		case time.Until(deadline) < api.MaxTurnWait+time.Second:
+			return "Not done yet: your owner must approve this. Do not repeat it. Call await_approval with id=" + in.ID, nil
+		}
+	}
+}
+
+type sendMessageArgs struct {
+	channelArg
+	textArg
+}
+
+func (w workspace) sendMessage(ctx context.Context, in sendMessageArgs) (string, error) {
+	event, err := w.compose(ctx, in.Channel, "", in.Text)
+	if err != nil {
+		return "", err
+	}
+	return w.publish(ctx, event)
+}
+
+type messageTextArgs struct {
+	messageArg
+	textArg
+}
+
+func (w workspace) reply(ctx context.Context, in messageTextArgs) (string, error) {
+	event, err := w.compose(ctx, "", in.ID, in.Text)
+	if err != nil {
+		return "", err
+	}
+	return w.publish(ctx, event)
+}
+
+type sendDMArgs struct {
+	Text  string   `json:"text" jsonschema:"Markdown text."`
+	Users []string `json:"users" jsonschema:"Names or public keys of the recipients."`
+}
+
+func (w workspace) sendDM(ctx context.Context, in sendDMArgs) (string, error) {
+	if len(in.Users) == 0 || len(in.Users) > maxRecipients {
+		return "", errors.New("name 1 to 8 users")
+	}
+	var keys []nostr.PubKey
+	for _, text := range in.Users {
+		key, err := w.user(ctx, text)
+		if err != nil {
+			return "", err
+		}
+		keys = append(keys, key)
+	}
+	receipt, err := w.relay.SendDM(ctx, in.Text, keys...)
+	return w.outcome(ctx, receipt, err)
+}
+
+type reactArgs struct {
+	messageArg
+	Emoji string `json:"emoji" jsonschema:"One emoji character, or + for a like."`
+}
+
+func (w workspace) react(ctx context.Context, in reactArgs) (string, error) {
+	target, err := w.message(ctx, in.ID)
+	if err != nil {
+		return "", err
+	}
+	return w.publish(ctx, sdk.React(target.Event, in.Emoji))
+}
+
+func (w workspace) editMessage(ctx context.Context, in messageTextArgs) (string, error) {
+	target, err := w.message(ctx, in.ID)
+	if err != nil {
+		return "", err
+	}
+	receipt, err := w.relay.EditMessage(ctx, target.Event, in.Text)
+	return w.outcome(ctx, receipt, err)
+}
