@@ -39,3 +39,19 @@ func ReadsFile(community, hash, key string) string {
         AND CASE WHEN acl_event.channel_id IS NULL THEN ` + inGuestScope + ` ELSE ` + inVisibleChannel + ` END
     OFFSET 0))`
 }
+
+// ReadsFileIn is like [ReadsFile] for the key's credential with the given ID, which is limited to the channel
+// IDs in a text array. It reads what it has uploaded itself, and what is shared in those channels.
+//
+// Index: uploads_pkey, attachments_pkey, channels_pkey.
+func ReadsFileIn(community, hash, key, credential, channels string) string {
+	return `(EXISTS (SELECT FROM media.live_uploads acl_upload WHERE acl_upload.community_id = ` + community + `
+        AND acl_upload.sha256 = ` + hash + ` AND acl_upload.credential = ` + credential + ` OFFSET 0)
+    OR EXISTS (SELECT FROM ingest.attachments acl_event
+    WHERE acl_event.community_id = ` + community + ` AND acl_event.sha256 = ` + hash + `
+        AND ` + Live(community, "acl_event", DatabaseTime) + `
+        AND EXISTS (SELECT FROM ingest.channels acl_channel
+            WHERE acl_channel.community_id = ` + community + ` AND acl_channel.id = acl_event.channel_id
+                AND acl_channel.h = ANY (` + channels + `) AND ` + SeesChannel(community, "acl_channel", key) + ` OFFSET 0)
+    OFFSET 0))`
+}

@@ -1,6 +1,10 @@
 package api
 
 import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -8,6 +12,15 @@ import (
 
 // ScopeAgent is the only scope of a runner credential, which claims a hosted agent's turns.
 const ScopeAgent = "agent"
+
+// ScopeTurn marks the credential of a turn. It permits nothing itself.
+const ScopeTurn = "turn"
+
+// IsRunner reports whether g is that of a runner credential.
+func (g *Grant) IsRunner() bool { return g != nil && slices.Contains(g.Scopes, ScopeAgent) }
+
+// IsTurn reports whether g is that of a turn's credential. Such a grant always limits channels.
+func (g *Grant) IsTurn() bool { return g != nil && slices.Contains(g.Scopes, ScopeTurn) }
 
 // Operations on hosted agents, whose keys the relay holds. They require the key itself or a session.
 var (
@@ -27,7 +40,7 @@ var (
 	})
 	// RevokeAgent ends an agent for good. Its owner and moderators may.
 	RevokeAgent = define[AgentRef, Empty](Route{Pattern: "DELETE /api/agents/{agent}", Service: Ingest, Caller: Member})
-	// StopTurn stops a waiting or running turn. The person who asked and the agent's owner may.
+	// StopTurn stops a turn that has started. The person who asked and the agent's owner may.
 	StopTurn = define[TurnRef, Empty](Route{Pattern: "POST /api/turns/{turn}/stop", Service: Ingest, Caller: Member})
 )
 
@@ -83,11 +96,39 @@ type AgentSettings struct {
 	DailyTokens int64 `json:"daily_tokens"`
 }
 
+// Limits of an agent's settings.
+const (
+	MaxAgentPrompters = 200
+	MaxAgentChannels  = 32
+)
+
+// Validate returns an error that describes the first invalid field.
+func (s *AgentSettings) Validate() error {
+	switch {
+	case s.Name != strings.TrimSpace(s.Name):
+		return errors.New("name must not start or end with a space")
+	case len(s.Prompters) > MaxAgentPrompters:
+		return fmt.Errorf("too many prompters (maximum %d)", MaxAgentPrompters)
+	case s.DailyTokens < 0:
+		return errors.New("daily_tokens must not be negative")
+	}
+	return CheckTokenName(s.Name)
+}
+
 // AgentRequest describes an agent to create.
 type AgentRequest struct {
 	AgentSettings
 	// Channels are the IDs of channels to add it to. The caller must be allowed to add members to each.
 	Channels []string `json:"channels,omitempty"`
+}
+
+// Validate checks the settings and the channel IDs.
+func (r *AgentRequest) Validate() error {
+	invalid := func(id string) bool { return !nostr.ValidChannelID(id) }
+	if len(r.Channels) > MaxAgentChannels || slices.ContainsFunc(r.Channels, invalid) {
+		return fmt.Errorf("channels must have at most %d channel IDs", MaxAgentChannels)
+	}
+	return r.AgentSettings.Validate()
 }
 
 // AgentUpdate has an agent's new settings.
@@ -221,6 +262,14 @@ type TurnResult struct {
 	OutputTokens int64 `json:"output_tokens"`
 }
 
+// Validate checks that the attachments are imeta tags.
+func (r *TurnResult) Validate() error {
+	if slices.ContainsFunc(r.Attachments, func(tag []string) bool { return nostr.Tag(tag).Key() != "imeta" }) {
+		return errors.New("attachments must be imeta tags")
+	}
+	return nil
+}
+
 // ToolApprovalRequest describes a tool call as the agent reported it.
 type ToolApprovalRequest struct {
 	Tool string `json:"tool"`
@@ -239,4 +288,7 @@ type TurnApproval struct {
 	ID string `json:"id"`
 	// Status is "pending", "granted", "denied" or "expired". A held event is committed before it is "granted".
 	Status string `json:"status"`
+	// Result is the text of a held event's OK message. For a conversation, it has the channel's ID. Publishing
+	// the event again returns it too.
+	Result string `json:"result,omitempty"`
 }

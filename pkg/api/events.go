@@ -27,7 +27,9 @@ var (
 		MaxBody: 16 << 10, ReadOnly: true,
 	})
 	// CompleteID returns the readable events whose IDs have a prefix.
-	CompleteID = define[IDPrefix, IDList](Route{Pattern: "GET /api/ids/{prefix}", Service: Gateway, Caller: Member})
+	CompleteID = define[IDPrefix, IDList](Route{
+		Pattern: "GET /api/ids/{prefix}", Service: Gateway, Caller: Member, Scopes: []string{ScopeMessagesRead},
+	})
 )
 
 // Event is the form of a signed event (NIP-01). Go programs decode one with package wire.

@@ -81,7 +81,7 @@ type Route struct {
 	Service Service
 	Caller  Caller
 	// Scopes lists the API token scopes, any one of which permits the call. Without scopes, the route
-	// rejects API tokens. A route with a messages or repos scope must enforce Grant.Channels.
+	// rejects API tokens. A route with a messages, files or repos scope must enforce Grant.Channels.
 	Scopes []string
 	// MaxBody is the maximum size of the body in bytes. If it is 0, an Operation accepts no body, and
 	// a raw route for an unauthenticated caller streams its body and must limit it.

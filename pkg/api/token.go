@@ -58,10 +58,10 @@ const (
 
 var (
 	// channelScopes are the scopes whose routes enforce Grant.Channels.
-	channelScopes = []string{ScopeMessagesRead, ScopeMessagesWrite, ScopeReposRead, ScopeReposWrite}
-	allScopes     = slices.Concat(channelScopes, []string{
-		ScopeFilesRead, ScopeFilesWrite, ScopeAuditRead, ScopeWorkflowsRead, ScopeSCIM,
-	})
+	channelScopes = []string{
+		ScopeMessagesRead, ScopeMessagesWrite, ScopeReposRead, ScopeReposWrite, ScopeFilesRead, ScopeFilesWrite,
+	}
+	allScopes = slices.Concat(channelScopes, []string{ScopeAuditRead, ScopeWorkflowsRead, ScopeSCIM})
 )
 
 // Grant is the part of its issuer's permissions that a token may use. A nil Grant stands for a
@@ -81,7 +81,7 @@ func (g *Grant) HasScope(scope string) bool {
 func (g *Grant) IsSession() bool { return g != nil && slices.Contains(g.Scopes, ScopeAccount) }
 
 // LimitsChannels reports whether g is limited to specific channels.
-func (g *Grant) LimitsChannels() bool { return g != nil && len(g.Channels) > 0 }
+func (g *Grant) LimitsChannels() bool { return g != nil && (len(g.Channels) > 0 || g.IsTurn()) }
 
 // HasChannel reports whether g includes a channel. Pass "" for data outside any channel.
 func (g *Grant) HasChannel(id string) bool {

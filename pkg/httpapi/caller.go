@@ -45,6 +45,8 @@ type Caller struct {
 	// Grant is set if the request has a valid API token or session instead of a signature. PubKey is then
 	// the credential's issuer, whose own permissions still apply.
 	Grant *api.Grant `json:"grant,omitempty"`
+	// Credential is the public ID of the API token or session, if Grant is set.
+	Credential string `json:"credential,omitempty"`
 	// Session is the ID of the session that the request has, if it has one.
 	Session string `json:"session,omitempty"`
 }

@@ -21,3 +21,10 @@ func ValidChannelID(h string) bool {
 // KindThreadSummary is the kind of a thread summary, which the relay signs but does not store. It
 // equals KindGroupPins, but only a summary has an h tag.
 const KindThreadSummary Kind = 39005
+
+// RevisionTag holds the ID of the version that a canvas or workflow replaces. The relay rejects the event
+// if another version is current.
+const RevisionTag = "expected-revision"
+
+// NoRevision is the value of RevisionTag for a channel's first canvas.
+const NoRevision = "none"

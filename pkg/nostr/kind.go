@@ -69,6 +69,7 @@ const (
 	KindAuth                     Kind = 22242 // NIP-42 client authentication
 	KindPairing                  Kind = 24134 // NIP-AB device pairing
 	KindAgentFrame               Kind = 24200 // NIP-AO encrypted agent telemetry or control
+	KindTurnProgress             Kind = 24201 // progress of a hosted agent's turn
 	KindBlossomAuth              Kind = 24242 // Blossom authorization (BUD-01)
 	KindIdentityBinding          Kind = 24243 // proof that a key belongs to an identity
 	KindHuddleReaction           Kind = 24810 // emoji in a huddle

@@ -24,6 +24,7 @@ func (s *Service) buildHandler(deps Deps) (http.Handler, error) {
 	s.members.Handle(m)
 	s.moderation.Handle(m)
 	s.tokens.Handle(m)
+	s.agents.Handle(m)
 	s.groups.Handle(m)
 	s.login.Handle(m)
 	s.retention.Handle(m)

@@ -25,6 +25,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	importerv1 "github.com/apiary-relay/apiary/proto/gen/apiary/importer/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/ingest/internal/agents"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/commit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
@@ -110,6 +111,7 @@ type Service struct {
 	login       *oidc.Server
 	keyring     *account.Keyring
 	tokens      *tokens.Server
+	agents      *agents.Server
 	huddles     *huddle.Server
 	communities *communities.Store
 	relayKeys   *relaykey.Store
@@ -258,11 +260,11 @@ func (s *Service) assemble(meter metric.Meter) {
 	s.group.Add("publisher", s.publisher)
 	s.group.Add("commits", s.commits, "publisher")
 	s.group.Add("presence", s.presence)
+	s.group.Add("ephemerals", s.ephemerals, "presence")
 	s.group.Add("maintenance", lifecycle.Background(func(ctx context.Context) {
 		lifecycle.RunJobs(ctx, "ingest", s.sampledLog, meter, s.jobs()...)
-	}), "presence", "publisher")
+	}), "ephemerals", "publisher")
 	s.group.Add("leases", s.login, "publisher")
-	s.group.Add("ephemerals", s.ephemerals, "presence")
 	s.group.Add("verifier", s.verifier)
 	s.group.Add("open-streams", lifecycle.OnStop(s.waitStreams), "commits", "ephemerals", "verifier")
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/services/ingest/internal/agents"
 	"github.com/apiary-relay/apiary/services/ingest/internal/hold"
 	"github.com/apiary-relay/apiary/services/ingest/internal/modlog"
 	"github.com/apiary-relay/apiary/services/ingest/internal/retention"
@@ -67,6 +68,7 @@ func (s *Service) jobs() []lifecycle.Job {
 			Name: "reminders", Interval: time.Second,
 			Step: lifecycle.WhileFull(reminderPage, s.olderThan(0, s.publishReminders)),
 		},
+		{Name: "agent-turns", Interval: 5 * time.Second, Wake: s.agents.Due.Fired, Step: s.agents.Work},
 		{Name: "attestations", Interval: time.Second, Step: lifecycle.WhileFull(rowPage, s.members.ExpireAttestations)},
 		{
 			Name: "moderation-log", Interval: time.Hour,
@@ -104,6 +106,7 @@ func (s *Service) jobs() []lifecycle.Job {
 			lifecycle.WhileFull(rowPage, s.olderThan(pruneGrace, s.tokens.Prune)),
 			lifecycle.WhileFull(rowPage, s.olderThan(0, s.tokens.PruneLogins)),
 			lifecycle.WhileFull(rowPage, s.olderThan(pruneGrace, s.channels.PruneInvites)),
+			lifecycle.WhileFull(rowPage, s.olderThan(agents.Retention, s.agents.Prune)),
 			lifecycle.WhileFull(rowPage, s.moderation.ExpireBans),
 		)},
 		{Name: "commit-log", Interval: 5 * time.Second, Step: lifecycle.Sequence(

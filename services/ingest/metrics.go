@@ -79,6 +79,9 @@ type metrics struct {
 	transfers   metric.Int64Counter
 	exported    metric.Int64Counter
 	released    metric.Int64Counter
+	turns       metric.Int64Counter
+	approvals   metric.Int64Counter
+	modelTokens metric.Int64Counter
 	holds       metric.Int64Gauge
 	backupAge   metric.Float64Gauge
 	sweepLag    metric.Float64Gauge
@@ -130,6 +133,9 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 		transfers:   counter("transfers", "Key replacements, claims, takeovers and approvals of them, by audit action."),
 		exported:    counter("hold_exported_events", "Events that exports under a legal hold have returned."),
 		released:    counter("hold_released_events", "Held events that were deleted after their legal hold had ended."),
+		turns:       counter("agent_turns", "Turns of hosted agents that ended, by outcome."),
+		approvals:   counter("agent_approvals", "Approvals of hosted agents that were settled, by status."),
+		modelTokens: counter("agent_model_tokens", "Tokens that the harnesses of hosted agents reported."),
 		backupAge:   age("backup_age", "Age of the latest backup of all communities, or else of the installation."),
 		sweepLag:    age("retention_lag", "Age of the oldest unfinished retention sweep."),
 	}

@@ -33,6 +33,20 @@ type relayItem struct {
 func (it *relayItem) Candidate() *policy.Candidate { return it.candidate }
 func (it *relayItem) Complete(v policy.Verdict)    { it.verdict <- v }
 
+// broadcast delivers an ephemeral event that ingest has signed itself.
+func (s *Service) broadcast(ctx context.Context, c *policy.Candidate) policy.Verdict {
+	it := &relayItem{candidate: c, verdict: make(chan policy.Verdict, 1)}
+	if s.ephemerals.Submit(ctx, it) != nil {
+		return policy.Undelivered
+	}
+	select {
+	case v := <-it.verdict:
+		return v
+	case <-ctx.Done():
+		return policy.Undelivered
+	}
+}
+
 // PublishAsRelay implements ingestv1.RelayServiceServer.
 func (r *relayServer) PublishAsRelay(
 	ctx context.Context, req *ingestv1.PublishAsRelayRequest,

@@ -7,6 +7,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/agents"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
@@ -18,6 +19,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/names"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/reads"
 	"github.com/apiary-relay/apiary/services/ingest/internal/relaykey"
 	"github.com/apiary-relay/apiary/services/ingest/internal/repos"
@@ -35,7 +37,10 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey, meter metr
 	s.store = events.New(db, events.Config{
 		Commands: commands,
 		Key:      key,
-		Publish:  s.publisher.Publish,
+		Publish: func(ctx context.Context, p events.Published) {
+			s.publisher.Publish(ctx, p)
+			s.agents.Committed(p)
+		},
 		OnRevoke: func(ctx context.Context, r txn.Revocation) { _ = s.announce(ctx, r) }, // announce logs failures
 		OnRoster: s.announceRoster,
 		Meter:    meter,
@@ -48,6 +53,13 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey, meter metr
 	s.relayKeys = relaykey.New(s.store, key, previous)
 	s.repos = &repos.Store{DB: s.store, Key: key, MaxPerKey: s.cfg.RepositoriesPerKey}
 	s.tokens = &tokens.Server{DB: s.store, Now: s.now, EscrowedKey: s.people.EscrowedKey}
+	s.agents = agents.New(agents.Config{
+		DB: s.store, Tokens: s.tokens, Keys: s.people, MaxAgents: s.cfg.AgentsPerOwner,
+		Limits:    policy.Limits{Content: s.cfg.MaxContentSize, Skew: s.cfg.MaxClockSkew, Commands: commands},
+		Broadcast: s.broadcast, Draining: s.draining,
+		Turns: s.metrics.turns, Approvals: s.metrics.approvals, ModelTokens: s.metrics.modelTokens,
+	})
+	s.tokens.WriteInTurn = s.agents.Write
 	s.groups = &groups.Store{DB: s.store, Wake: s.regrouped.Fire, Observe: s.metrics.recordGroupSync}
 	s.people.OnClaims(func(ctx context.Context, tx *txn.Tx, p account.Person) error {
 		return s.groups.FollowProvider(ctx, tx, p.PubKey)
@@ -78,5 +90,6 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey, meter metr
 	s.repos.Register(commands)
 	workflows.Register(commands)
 	huddle.Register(commands)
+	s.agents.Register(commands)
 	return commands
 }

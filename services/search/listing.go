@@ -14,7 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/listing"
 )
 
-var errLimitedToken = fault.New(fault.Restricted, "a token that is limited to channels cannot search or list people")
+var errLimitedToken = fault.New(fault.Restricted, "a token that is limited to channels cannot list the community")
 
 // readPage runs one of package listing's functions for the caller, in a query slot.
 func readPage[In, Out any](
@@ -48,7 +48,7 @@ func (s *Service) listChannels(ctx context.Context, c httpapi.Caller, in api.Cha
 	case len(in.IDs) > 0:
 		in.IDs = slices.DeleteFunc(in.IDs, func(id string) bool { return !c.Grant.HasChannel(id) })
 	case c.Grant.LimitsChannels():
-		in.IDs = c.Grant.Channels
+		in.IDs = append([]string{}, c.Grant.Channels...)
 	default:
 		in.IDs = nil
 	}
@@ -58,19 +58,10 @@ func (s *Service) listChannels(ctx context.Context, c httpapi.Caller, in api.Cha
 func (s *Service) listChannelMembers(
 	ctx context.Context, c httpapi.Caller, in api.ChannelMemberQuery,
 ) (api.UserPage, error) {
-	switch {
-	case !c.Grant.HasChannel(in.Channel):
+	if !c.Grant.HasChannel(in.Channel) {
 		return api.UserPage{}, listing.ErrNoChannel
-	case c.Grant.LimitsChannels() && in.Search != "":
-		return api.UserPage{}, errLimitedToken
 	}
-	page, err := readPage(ctx, s, c, in, listing.ChannelMembers)
-	if c.Grant.LimitsChannels() { // profiles are outside any channel
-		for i := range page.Users {
-			page.Users[i].Name = ""
-		}
-	}
-	return page, err
+	return readPage(ctx, s, c, in, listing.ChannelMembers)
 }
 
 func (s *Service) listMembers(ctx context.Context, c httpapi.Caller, in api.UserQuery) (api.UserPage, error) {
@@ -82,7 +73,7 @@ func (s *Service) listMembers(ctx context.Context, c httpapi.Caller, in api.User
 
 func (s *Service) findUsers(ctx context.Context, c httpapi.Caller, in api.Paging) (api.UserPage, error) {
 	if c.Grant.LimitsChannels() {
-		return api.UserPage{}, errLimitedToken
+		return readPage(ctx, s, c, in, listing.PeopleIn(c.Grant.Channels).List)
 	}
 	return readPage(ctx, s, c, in, listing.People)
 }

@@ -71,9 +71,10 @@ func TestAPITokens(t *testing.T) {
 		{limited, "POST", "/query", `[{"#h":["secret"]}]`, 200, `^\[\]`},
 		{limited, "POST", "/query", `[{"#h":["a"],"ids":["` + messages["b"] + `"]}]`, 200, `^\[\]`},
 		{limited, "POST", "/query", `[{"#h":["a"],"#e":["` + messages["b"] + `"],"depth_limit":5}]`, 200, `^\[\]`},
-		{limited, "POST", "/query", `[{"#h":["a"]},{"kinds":[9]}]`, 403, "token's channels"},
+		{limited, "POST", "/query", `[{"ids":["` + messages["b"] + `"]}]`, 200, `^\[\]`},
+		{limited, "POST", "/query", `[{"#h":["a"]},{"#h":["b"]}]`, 403, "token's channels"},
 		{limited, "POST", "/search", `{"query":"in:b","channels":["a"]}`, 200, `"hits":\[\]`},
-		{limited, "POST", "/search", `{"query":"in:b"}`, 403, "token's channels"},
+		{limited, "POST", "/search", `{"query":"in:b"}`, 200, `"hits":\[\]`},
 		{limited, "POST", "/query", `[{"_graph":["` + messages["b"] + `",1,"pe","out"]}]`, 403, "token's channels"},
 		{limited, "POST", "/count", `[{"#h":["a","b"]}]`, 403, "token's channels"},
 		{limited, "POST", "/events", event(bob, 9, "a"), 200, `"accepted":true`},
@@ -95,7 +96,7 @@ func TestAPITokens(t *testing.T) {
 	require.Equal(t, http.StatusUnauthorized, query("localhost", bearer(reader)), "another community")
 
 	for _, fields := range []string{
-		`"scopes":[]`, `"scopes":["admin"]`, `"scopes":["files:read"],"channels":["a"]`,
+		`"scopes":[]`, `"scopes":["admin"]`, `"scopes":["audit:read"],"channels":["a"]`,
 		read + `,"channels":[]`, read + `,"channels":[""]`, read + `,"ttl_secs":-1`, read + `,"ttl_secs":31536001`,
 	} {
 		status, _ := e2e.Post(t, c.Gateway(0), host, "bob", "/api/tokens", `{"name":"x",`+fields+`}`)

@@ -82,6 +82,8 @@ const (
 	ChannelAdminRequired Code = "channel_admin_required"
 	// ScopeRequired (403) means that the API token lacks a scope.
 	ScopeRequired Code = "scope_required"
+	// ApprovalRequired (403) means that the relay holds an agent's event until the agent's owner decides.
+	ApprovalRequired Code = "approval_required"
 	// LimitReached (409) means that there are too many of something. Remove one first.
 	LimitReached Code = "limit_reached"
 )

@@ -289,6 +289,11 @@ var standardKinds = []Info{
 		},
 	},
 	{
+		// The relay signs it with the agent's key.
+		First: nostr.KindTurnProgress, Name: "TurnProgress", Description: "progress of a hosted agent's turn",
+		Rules: Rules{Scope: Channel, Sender: Relay},
+	},
+	{
 		First: nostr.KindBlossomAuth, Name: "BlossomAuth", Description: "Blossom authorization", Source: "BUD-01",
 		Rules: Rules{Class: Unstored, Scope: Global, Sender: AuthToken},
 	},

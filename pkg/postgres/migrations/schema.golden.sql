@@ -1669,6 +1669,24 @@ CREATE TABLE ingest.held_events (
     body bytea NOT NULL
 );
 
+CREATE TABLE ingest.hosted_agents (
+    community_id bigint NOT NULL,
+    pubkey bytea NOT NULL,
+    sealed_key bytea NOT NULL,
+    name text NOT NULL,
+    anyone boolean NOT NULL,
+    prompters bytea[] NOT NULL,
+    daily_tokens bigint NOT NULL,
+    day date DEFAULT '-infinity'::date NOT NULL,
+    day_tokens bigint DEFAULT 0 NOT NULL,
+    total_tokens bigint DEFAULT 0 NOT NULL,
+    profile_at bigint NOT NULL,
+    profile_due boolean DEFAULT true NOT NULL,
+    seen_at timestamp with time zone DEFAULT '-infinity'::timestamp with time zone NOT NULL,
+    created_at timestamp with time zone DEFAULT now() NOT NULL,
+    CONSTRAINT hosted_agents_pubkey_check CHECK ((octet_length(pubkey) = 32))
+);
+
 CREATE TABLE ingest.http_tokens (
     community_id bigint NOT NULL,
     event_id bytea NOT NULL,
@@ -1841,6 +1859,11 @@ CREATE TABLE ingest.people (
     CONSTRAINT people_pubkey_check CHECK ((octet_length(pubkey) = 32))
 );
 
+CREATE TABLE ingest.prompt_cursors (
+    community_id bigint NOT NULL,
+    seq bigint NOT NULL
+);
+
 CREATE TABLE ingest.reactions (
     community_id bigint NOT NULL,
     target_id bytea NOT NULL,
@@ -1961,6 +1984,42 @@ CREATE TABLE ingest.transfer_approvals (
     CONSTRAINT transfer_approvals_successor_check CHECK ((octet_length(successor) = 32))
 );
 
+CREATE TABLE ingest.turn_approvals (
+    community_id bigint NOT NULL,
+    ref bytea NOT NULL,
+    agent bytea NOT NULL,
+    prompt bytea NOT NULL,
+    turn text NOT NULL,
+    id bytea NOT NULL,
+    event bytea,
+    detached boolean DEFAULT false NOT NULL,
+    decision text DEFAULT 'pending'::text NOT NULL,
+    status text DEFAULT 'pending'::text NOT NULL,
+    result text DEFAULT ''::text NOT NULL,
+    recipients text[] DEFAULT '{}'::text[] NOT NULL,
+    expires_at timestamp with time zone NOT NULL
+);
+
+CREATE TABLE ingest.turns (
+    community_id bigint NOT NULL,
+    agent bytea NOT NULL,
+    prompt bytea NOT NULL,
+    channel_id bigint NOT NULL,
+    thread bytea NOT NULL,
+    asker bytea NOT NULL,
+    template text NOT NULL,
+    chain bytea NOT NULL,
+    callers bytea[] NOT NULL,
+    state text NOT NULL,
+    notice text NOT NULL,
+    id text,
+    attempts integer DEFAULT 0 NOT NULL,
+    tokens bigint DEFAULT 0 NOT NULL,
+    all_tokens bigint DEFAULT 0 NOT NULL,
+    created_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
+    CONSTRAINT turns_state_check CHECK ((state = ANY (ARRAY['open'::text, 'ending'::text, 'ended'::text])))
+);
+
 CREATE TABLE ingest.vanished (
     community_id bigint NOT NULL,
     pubkey bytea NOT NULL,
@@ -1999,6 +2058,7 @@ CREATE TABLE media.uploads (
     quota_bytes bigint NOT NULL,
     signed_at bigint NOT NULL,
     uploaded_at timestamp with time zone DEFAULT now() NOT NULL,
+    credential text,
     CONSTRAINT uploads_pubkey_check CHECK ((octet_length(pubkey) = 32))
 );
 
@@ -2046,7 +2106,8 @@ CREATE VIEW media.live_uploads AS
     u.pubkey,
     u.quota_bytes,
     u.signed_at,
-    u.uploaded_at
+    u.uploaded_at,
+    u.credential
    FROM media.uploads u
   WHERE (NOT (EXISTS ( SELECT
            FROM ingest.vanished v
@@ -2797,6 +2858,9 @@ ALTER TABLE ONLY ingest.groups
 ALTER TABLE ONLY ingest.held_events
     ADD CONSTRAINT held_events_pkey PRIMARY KEY (community_id, seq);
 
+ALTER TABLE ONLY ingest.hosted_agents
+    ADD CONSTRAINT hosted_agents_pkey PRIMARY KEY (community_id, pubkey);
+
 ALTER TABLE ONLY ingest.http_tokens
     ADD CONSTRAINT http_tokens_pkey PRIMARY KEY (community_id, event_id);
 
@@ -2839,6 +2903,9 @@ ALTER TABLE ONLY ingest.operator_tokens
 ALTER TABLE ONLY ingest.people
     ADD CONSTRAINT people_pkey PRIMARY KEY (community_id, id);
 
+ALTER TABLE ONLY ingest.prompt_cursors
+    ADD CONSTRAINT prompt_cursors_pkey PRIMARY KEY (community_id);
+
 ALTER TABLE ONLY ingest.reactions
     ADD CONSTRAINT reactions_pkey PRIMARY KEY (community_id, target_id, pubkey, emoji);
 
@@ -2874,6 +2941,15 @@ ALTER TABLE ONLY ingest.tombstones
 
 ALTER TABLE ONLY ingest.transfer_approvals
     ADD CONSTRAINT transfer_approvals_pkey PRIMARY KEY (community_id, pubkey, approver);
+
+ALTER TABLE ONLY ingest.turn_approvals
+    ADD CONSTRAINT turn_approvals_community_id_agent_prompt_turn_id_key UNIQUE (community_id, agent, prompt, turn, id);
+
+ALTER TABLE ONLY ingest.turn_approvals
+    ADD CONSTRAINT turn_approvals_pkey PRIMARY KEY (community_id, ref);
+
+ALTER TABLE ONLY ingest.turns
+    ADD CONSTRAINT turns_pkey PRIMARY KEY (community_id, agent, prompt);
 
 ALTER TABLE ONLY ingest.vanished
     ADD CONSTRAINT vanished_pkey PRIMARY KEY (community_id, pubkey);
@@ -3120,6 +3196,18 @@ CREATE INDEX scim_members_person ON ingest.scim_members USING btree (person, com
 
 CREATE INDEX timeouts_expiry ON ingest.timeouts USING btree (expires_at);
 
+CREATE INDEX turn_approvals_pending ON ingest.turn_approvals USING btree (community_id) WHERE (status = 'pending'::text);
+
+CREATE INDEX turns_age ON ingest.turns USING btree (created_at);
+
+CREATE INDEX turns_asker ON ingest.turns USING btree (asker, community_id, created_at);
+
+CREATE INDEX turns_chain ON ingest.turns USING btree (chain, community_id);
+
+CREATE UNIQUE INDEX turns_id ON ingest.turns USING btree (id, community_id) WHERE (id IS NOT NULL);
+
+CREATE INDEX turns_unfinished ON ingest.turns USING btree (community_id, agent, created_at) WHERE (state <> 'ended'::text);
+
 CREATE INDEX garbage_due ON media.garbage USING btree (due_at);
 
 CREATE INDEX repositories_owner ON media.repositories USING btree (owner, community_id);
@@ -3205,11 +3293,15 @@ CREATE TRIGGER count_removed AFTER DELETE ON ingest.scim_members REFERENCING OLD
 
 CREATE TRIGGER create_log AFTER INSERT ON ingest.communities FOR EACH ROW WHEN ((current_setting('apiary.restoring'::text, true) IS DISTINCT FROM 'on'::text)) EXECUTE FUNCTION commitlog.create_log();
 
+CREATE TRIGGER fence AFTER UPDATE ON ingest.hosted_agents FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
+
 CREATE TRIGGER fence AFTER INSERT ON ingest.http_tokens FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
 
 CREATE TRIGGER fence AFTER UPDATE ON ingest.leases FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
 
 CREATE TRIGGER fence AFTER UPDATE ON ingest.people FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
+
+CREATE TRIGGER fence AFTER UPDATE ON ingest.prompt_cursors FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
 
 CREATE TRIGGER fence AFTER INSERT OR UPDATE ON ingest.read_positions FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
 
@@ -3368,6 +3460,9 @@ ALTER TABLE ONLY ingest.groups
 ALTER TABLE ONLY ingest.held_events
     ADD CONSTRAINT held_events_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
+ALTER TABLE ONLY ingest.hosted_agents
+    ADD CONSTRAINT hosted_agents_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
+
 ALTER TABLE ONLY ingest.http_tokens
     ADD CONSTRAINT http_tokens_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
@@ -3407,6 +3502,9 @@ ALTER TABLE ONLY ingest.names
 ALTER TABLE ONLY ingest.people
     ADD CONSTRAINT people_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
+ALTER TABLE ONLY ingest.prompt_cursors
+    ADD CONSTRAINT prompt_cursors_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
+
 ALTER TABLE ONLY ingest.read_positions
     ADD CONSTRAINT read_positions_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
@@ -3427,6 +3525,12 @@ ALTER TABLE ONLY ingest.timeouts
 
 ALTER TABLE ONLY ingest.transfer_approvals
     ADD CONSTRAINT transfer_approvals_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
+
+ALTER TABLE ONLY ingest.turn_approvals
+    ADD CONSTRAINT turn_approvals_community_id_agent_prompt_fkey FOREIGN KEY (community_id, agent, prompt) REFERENCES ingest.turns(community_id, agent, prompt) ON DELETE CASCADE;
+
+ALTER TABLE ONLY ingest.turns
+    ADD CONSTRAINT turns_community_id_agent_fkey FOREIGN KEY (community_id, agent) REFERENCES ingest.hosted_agents(community_id, pubkey) ON DELETE CASCADE;
 
 ALTER TABLE ONLY ingest.vanished
     ADD CONSTRAINT vanished_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
@@ -3772,6 +3876,8 @@ GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.groups TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.held_events TO apiary_ingest;
 
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.hosted_agents TO apiary_ingest;
+
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.http_tokens TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.huddle_chats TO apiary_ingest;
@@ -3794,6 +3900,8 @@ GRANT SELECT ON TABLE ingest.moderation_actions TO apiary_search;
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.operator_tokens TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.people TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.prompt_cursors TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.reactions TO apiary_ingest;
 
@@ -3822,6 +3930,10 @@ GRANT SELECT ON TABLE ingest.shown_names TO apiary_ingest;
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.tombstones TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.transfer_approvals TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.turn_approvals TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.turns TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.vanished TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.vanished TO apiary_search;

@@ -83,6 +83,7 @@ var tables = slices.Concat(
 		{name: "ingest.groups", key: communityID, omit: []string{"member_count", "scim_count"}},
 	},
 	inSchema("ingest", "group_members", "group_channels", "group_grants", "group_syncs", "scim_members"),
+	inSchema("ingest", "hosted_agents", "prompt_cursors", "turns", "turn_approvals"),
 	inSchema("audit", "logs", "checkpoints", "blocks"),
 	inSchema("media", "blobs", "uploads", "key_usage", "blocked", "repositories", "packs"),
 	inSchema("workflow", "definitions", "webhooks"),
@@ -119,7 +120,10 @@ func inSchema(schema string, names ...string) (list []table) {
 }
 
 // signIn lists the tables whose values are encrypted for one community's UUID, and those that refer to them.
-var signIn = []string{"ingest.identity_providers", "ingest.people", "ingest.scim_members"}
+var signIn = []string{
+	"ingest.identity_providers", "ingest.people", "ingest.scim_members",
+	"ingest.hosted_agents", "ingest.turns", "ingest.turn_approvals",
+}
 
 // exclusive reports whether only one copy of a community may have the table's rows.
 func (t table) exclusive() bool {

@@ -100,3 +100,11 @@ func (a *Authorizer) Sign(
 		&ingestv1.SignEventRequest{Community: community, Secret: []byte(c.secret), Event: raw})
 	return resp.GetEvent(), err
 }
+
+// PublishInTurn passes an event from a turn's credential to ingest, which alone decides on it. It returns
+// the text of the OK message.
+func (a *Authorizer) PublishInTurn(ctx context.Context, community int64, c *Credential, raw []byte) (string, error) {
+	resp, err := a.Tokens.SignEvent(ctx,
+		&ingestv1.SignEventRequest{Community: community, Secret: []byte(c.secret), Event: raw})
+	return resp.GetMessage(), err
+}

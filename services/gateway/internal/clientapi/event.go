@@ -59,6 +59,10 @@ func (a *API) publish(ctx context.Context, c httpapi.Caller, body api.RawEvent) 
 	}
 	req := a.newRequest(ctx, c)
 	credential, _ := ctx.Value(credentialKey{}).(*authz.Credential)
+	if req.Grant.IsTurn() {
+		message, err := a.Authz.PublishInTurn(ctx, req.community.ID, credential, raw)
+		return api.Published{EventID: ev.ID, Accepted: true, Message: message}, withPrefix(err)
+	}
 	if raw, err = a.Authz.Sign(ctx, req.community.ID, credential, ev, raw); err != nil {
 		return out, withPrefix(err)
 	}

@@ -1,6 +1,7 @@
 package clientapi
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -40,7 +41,7 @@ func (a *API) query(
 	}
 	ctx, cancel := a.withWindowTimeout(ctx, exts)
 	defer cancel()
-	events := eventArray{text: []byte{'['}, maxBytes: maxResponse}
+	events := eventArray{text: []byte{'['}, maxBytes: maxResponse, hides: req.hides}
 	for _, run := range parts {
 		if err := events.collect(ctx, run); err != nil {
 			return out, err
@@ -56,6 +57,8 @@ type subquery func(ctx context.Context, each func(raw []byte) error) error
 type eventArray struct {
 	text     []byte
 	maxBytes int
+	// hides, if set, reports whether to leave an event out.
+	hides func(raw []byte) bool
 }
 
 // collect appends the results of a subquery. It retries once if access rights change while it runs.
@@ -70,6 +73,9 @@ func (a *eventArray) collect(ctx context.Context, run subquery) error {
 }
 
 func (a *eventArray) add(raw []byte) error {
+	if a.hides != nil && a.hides(raw) {
+		return nil
+	}
 	if len(a.text)+len(raw)+len(",]") > a.maxBytes {
 		return fault.New(fault.Invalid,
 			fmt.Sprintf("the response is larger than %d bytes; narrow it with limit, since or until", a.maxBytes))
@@ -170,6 +176,10 @@ func (a *API) count(
 	if err != nil {
 		return out, err
 	}
+	unbounded := func(f nostr.Filter) bool { return len(f.Kinds) == 0 || slices.ContainsFunc(f.Kinds, isRestricted) }
+	if req.Grant.IsTurn() && slices.ContainsFunc(filters, unbounded) {
+		return out, fault.New(fault.Restricted, "a turn can count only the public kinds that its filters name")
+	}
 	n, hll, err := a.Queries.Count(ctx, req.queryCaller(), filters)
 	if fault.ReasonOf(err) == fault.Restricted {
 		// The filter is too broad. That is a bad request, not a lack of permission.
@@ -184,6 +194,21 @@ func (a *API) count(
 func (a *API) completeID(ctx context.Context, c httpapi.Caller, in api.IDPrefix) (out api.IDList, err error) {
 	req := a.newRequest(ctx, c)
 	out.IDs, err = a.Queries.CompleteID(ctx, req.queryCaller(), in.Prefix)
+	if err != nil || len(out.IDs) == 0 || !req.Grant.LimitsChannels() {
+		return out, err
+	}
+	f := nostr.Filter{IDs: out.IDs}
+	if err := req.limitFilter(&f); err != nil {
+		return api.IDList{}, err
+	}
+	out.IDs = []nostr.ID{}
+	err = a.Queries.Stored(ctx, req.queryCaller(), []nostr.Filter{f}, func(raw []byte) error {
+		ev, err := wire.DecodeEvent(raw, wire.Limits{})
+		if err == nil && !req.hides(raw) {
+			out.IDs = append(out.IDs, ev.ID)
+		}
+		return err
+	})
 	return out, err
 }
 
@@ -193,7 +218,10 @@ func (a *API) filters(req request, body []byte) ([]nostr.Filter, error) {
 	if err != nil {
 		return nil, fault.Wrap(fault.Invalid, "invalid filters: "+decodeMessage(err), err)
 	}
-	if err = req.checkTokenRead(filters...); err == nil {
+	for i := range filters {
+		err = cmp.Or(err, req.limitFilter(&filters[i]))
+	}
+	if err == nil {
 		err = a.Queries.Validate(req.principal(), filters)
 	}
 	if fault.ReasonOf(err) == fault.Restricted {

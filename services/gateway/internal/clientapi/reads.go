@@ -17,11 +17,18 @@ func (a *API) history(
 	if err := req.checkTokenChannels(page.Channel); err != nil {
 		return out, err
 	}
-	return a.Queries.Timeline(ctx, req.queryCaller(), page)
+	out, err = a.Queries.Timeline(ctx, req.queryCaller(), page)
+	hidden := func(ev api.RawEvent) bool { return req.hides(ev) }
+	out.Messages = slices.DeleteFunc(out.Messages, hidden)
+	out.Related = slices.DeleteFunc(out.Related, hidden)
+	return out, err
 }
 
 func (a *API) unread(ctx context.Context, c httpapi.Caller, in api.UnreadQuery) (out api.UnreadSummary, err error) {
 	req := a.newRequest(ctx, c)
+	if req.Grant.IsTurn() { // the agent's turns share its read positions
+		return out, errNotForTurns
+	}
 	channels := in.Channels
 	if len(channels) == 0 && req.Grant.LimitsChannels() {
 		channels = req.Grant.Channels
@@ -34,6 +41,9 @@ func (a *API) unread(ctx context.Context, c httpapi.Caller, in api.UnreadQuery) 
 
 func (a *API) markRead(ctx context.Context, c httpapi.Caller, update api.ReadUpdate) (out api.Empty, err error) {
 	req := a.newRequest(ctx, c)
+	if req.Grant.IsTurn() {
+		return out, errNotForTurns
+	}
 	if !req.Grant.HasScope(api.ScopeMessagesRead) {
 		return out, lacksScope(api.ScopeMessagesRead)
 	}

@@ -23,7 +23,7 @@ func (a *API) searchText(
 	if err != nil {
 		return out, err
 	}
-	if err := req.checkTokenRead(f); err != nil {
+	if err := req.limitFilter(&f); err != nil {
 		return out, err
 	}
 	if err := a.Queries.Validate(req.principal(), []nostr.Filter{f}); err != nil {

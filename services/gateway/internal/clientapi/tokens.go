@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 )
 
@@ -58,6 +59,7 @@ func lacksScope(scopes ...string) error {
 func useCredential(r *http.Request, caller *httpapi.Caller, c *authz.Credential, scopes []string) error {
 	caller.PubKey = c.Issuer
 	caller.Grant = &c.Grant
+	caller.Credential = c.ID
 	switch {
 	case c.Grant.IsSession():
 		caller.Session = c.ID
@@ -72,20 +74,37 @@ func useCredential(r *http.Request, caller *httpapi.Caller, c *authz.Credential,
 	return nil
 }
 
-// checkTokenRead rejects filters that could match events outside the channels of the request's API
-// token.
-func (r request) checkTokenRead(filters ...nostr.Filter) error {
+var errNotForTurns = fault.New(fault.Restricted, "a turn's credential cannot do this")
+
+// limitFilter confines f to the channels of the request's credential. It adds #h if f has none, and rejects
+// a filter that names another channel.
+func (r request) limitFilter(f *nostr.Filter) error {
 	if !r.Grant.LimitsChannels() {
 		return nil
 	}
-	for i := range filters {
-		channels, _ := filters[i].Tag('h')
-		if len(channels) == 0 || slices.ContainsFunc(channels, func(h string) bool { return !r.Grant.HasChannel(h) }) {
-			return fault.New(fault.Restricted, "every filter must have #h with only the API token's channels")
-		}
+	channels, ok := f.Tag('h')
+	if !ok {
+		channels = r.Grant.Channels
+		f.Tags = append(f.Tags, nostr.TagCondition{Name: 'h', Values: slices.Clone(channels)})
+	}
+	// A graph query ignores #h.
+	if f.Graph != nil || len(channels) == 0 || r.checkTokenChannels(channels...) != nil {
+		return fault.New(fault.Restricted, "#h must have only the API token's channels")
 	}
 	return nil
 }
+
+// hides reports whether a turn must not see an event in its channels. The agent may be in the event's
+// restricted audience, but the thread's readers are not.
+func (r request) hides(raw []byte) bool {
+	if !r.Grant.IsTurn() {
+		return false
+	}
+	ev, err := wire.DecodeEvent(raw, wire.Limits{})
+	return err != nil || isRestricted(ev.Kind)
+}
+
+func isRestricted(k nostr.Kind) bool { return kind.Of(k).Readers != kind.Public }
 
 // checkTokenWrite rejects events that the request's API token may not publish.
 func (r request) checkTokenWrite(ev *nostr.Event) error {
@@ -95,6 +114,8 @@ func (r request) checkTokenWrite(ev *nostr.Event) error {
 		return nil
 	case ev.PubKey != r.PubKey:
 		return fault.New(fault.Restricted, "the event must be signed by the API token's issuer")
+	case r.Grant.IsTurn(): // publish leaves the decision to ingest
+		return nil
 	case rules.Sender != kind.AnyWriter || ev.Kind == nostr.KindVanish:
 		return fault.New(fault.Restricted, "this kind cannot be published with an API token")
 	}

@@ -19,13 +19,15 @@ type Action string
 
 // The actions that ingest records. The audit service derives event creation from envelopes.
 const (
-	AgentAttested Action = "agent.attested"
-	AgentRevoked  Action = "agent.revoked"
+	AgentAttested   Action = "agent.attested"
+	AgentConfigured Action = "agent.configured" // a hosted agent
+	AgentRevoked    Action = "agent.revoked"
 
 	BlobBlocked Action = "blob.blocked"
 
-	ApprovalGranted Action = "approval.granted"
-	ApprovalDenied  Action = "approval.denied"
+	ApprovalRequested Action = "approval.requested" // by a hosted agent
+	ApprovalGranted   Action = "approval.granted"
+	ApprovalDenied    Action = "approval.denied"
 
 	ChannelCreated       Action = "channel.created"
 	ChannelUpdated       Action = "channel.updated"
@@ -117,6 +119,10 @@ const (
 
 	TransferApproved  Action = "transfer.approved" // and waits for another approval
 	TransferWithdrawn Action = "transfer.withdrawn"
+
+	TurnStarted Action = "turn.started"
+	TurnStopped Action = "turn.stopped"
+	TurnEnded   Action = "turn.ended"
 
 	UserAllowed       Action = "user.allowed" // unbanned and added as a member
 	UserBanned        Action = "user.banned"

@@ -64,7 +64,8 @@ func Plain(c *policy.Candidate) bool {
 	_, addressed := c.Addressed()
 	return !addressed && c.Command == nil && c.Deletion == nil && c.Vanish == nil && c.Import == nil &&
 		c.Reaction == nil && c.Reply == nil && c.Reference == nil && c.AgentLink == nil && c.DueAt == 0 &&
-		len(c.Attachments) == 0 && len(c.Files) == 0 && !c.Event.Kind.IsGiftWrap()
+		len(c.Attachments) == 0 && len(c.Files) == 0 && !c.Event.Kind.IsGiftWrap() &&
+		c.Event.Tags.Count(nostr.RevisionTag) == 0
 }
 
 func newState() policy.State {

@@ -212,6 +212,18 @@ func putUsers(ctx context.Context, tx *txn.Tx, list []PutUser) (policy.Verdict, 
 	return policy.Verdict{}, announceMembers(ctx, tx, ch, added...)
 }
 
+// AddBot adds an agent to channel h as if tx.Actor had asked. A rejection is a *txn.RejectedError.
+func AddBot(ctx context.Context, tx *txn.Tx, h string, agent nostr.PubKey) error {
+	tx.Channel = h
+	put := PutUser{Target: agent, Role: RoleBot}
+	v, err := putUsers(ctx, tx, []PutUser{put})
+	if err == nil && !v.Accepted() {
+		return &txn.RejectedError{Verdict: v}
+	}
+	tx.Audit(audit.ChannelMemberSet, put.object(tx))
+	return err
+}
+
 // authorizePuts returns the elements of list that change something. ch must be loaded for the first.
 // Several targets can only be added, because role changes that are allowed one by one could together
 // leave the channel without an owner.

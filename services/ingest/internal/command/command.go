@@ -14,6 +14,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
@@ -53,6 +54,9 @@ type Handler[P any] struct {
 type Registry struct {
 	// RevokeAgents runs at the end of a Tx that has set Effects.RevokedAgents. It may emit events.
 	RevokeAgents func(context.Context, *txn.Tx) error
+	// DecideTurn, if set, executes a decision on an approval that is not a workflow's. It returns the object
+	// for the audit log.
+	DecideTurn func(context.Context, *txn.Tx, nostr.ID, api.RunStatus) (audit.Object, policy.Verdict, error)
 
 	handlers  map[nostr.Kind]handler
 	onVanish  []func(context.Context, *txn.Tx) error

@@ -73,6 +73,7 @@ var purgeStatements = []string{
 	purgeTable("invites"), purgeTable("api_tokens"), purgeTable("device_logins"), purgeTable("archived_identities"),
 	purgeTable("people"), purgeTable("leases"), purgeTable("identity_providers"),
 	purgeTable("imported_records"),
+	purgeTable("turn_approvals"), purgeTable("turns"), purgeTable("hosted_agents"), purgeTable("prompt_cursors"),
 	purgeTable("agents"), purgeTable("revoked_agents"), purgeTable("community_members"),
 }
 

@@ -71,6 +71,7 @@ func (t *transaction) reserve(ctx context.Context, conn *pgx.Conn) error {
 		return err
 	}
 	reactions.queue(b)
+	queueRevisions(b, regular)
 	t.queueReplies(b, regular)
 	queueDeletionTargets(b, deletions, t.cfg.MaxEraseBytes)
 	if b.Len() == 0 {

@@ -199,6 +199,12 @@ func (s *Store) Attest(ctx context.Context, a Attestation, maxAgents int) (uint6
 	return s.db.ModifyActive(ctx, a.Community, a.Agent, func(tx *txn.Tx) error { return attest(ctx, tx, a, maxAgents) })
 }
 
+// AttestHosted makes tx.Actor the owner of a key that the relay holds. Its errors are for the client.
+func AttestHosted(ctx context.Context, tx *txn.Tx, agent nostr.PubKey, maxAgents int) error {
+	err := attest(ctx, tx, Attestation{Community: tx.Community, Agent: agent, Owner: tx.Actor}, maxAgents)
+	return (&AgentServer{MaxAgents: maxAgents}).rpcError(err)
+}
+
 func attest(ctx context.Context, tx *txn.Tx, a Attestation, maxAgents int) error {
 	st, err := readAttestationState(ctx, tx.Conn, a, maxAgents)
 	if err == nil {

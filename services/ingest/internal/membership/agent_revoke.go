@@ -21,7 +21,8 @@ SELECT ` + access.Owns("$1", "$2", "$3") + ` AS owned,
     (SELECT count(*) FROM ingest.revoked_agents WHERE community_id = $1 AND owner = $2) AS revoked`
 
 	// Ends the attestation. The row of an owned key remains, so that the owner can still delete what
-	// was published with it. Returns whether a provisional attestation ended.
+	// was published with it. A hosted agent's key is destroyed. Returns whether a provisional
+	// attestation ended.
 	// Indexes: revoked_agents_pkey, agents_pkey.
 	sqlRevokeAgent = `
 WITH revoked AS (
@@ -29,6 +30,8 @@ WITH revoked AS (
 ), expired AS (
     UPDATE ingest.agents SET until = '-infinity'
     WHERE community_id = $1 AND pubkey = $3 AND owner = $2 AND NOT provisional
+), hosted AS (
+    DELETE FROM ingest.hosted_agents WHERE community_id = $1 AND pubkey = $3 AND ` + access.Owns("$1", "$2", "$3") + `
 ), deleted AS (
     DELETE FROM ingest.agents WHERE community_id = $1 AND pubkey = $3 AND owner = $2 AND provisional RETURNING pubkey
 )

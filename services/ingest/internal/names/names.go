@@ -13,7 +13,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/eventlog"
-	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
@@ -65,7 +64,8 @@ INSERT INTO ingest.names (community_id, pubkey, from_provider, name, skeleton, s
 ON CONFLICT DO NOTHING`
 )
 
-// Returns the names of keys $3 whose profiles user $2 can read.
+// Returns the names of keys $3 whose profiles user $2 can read. Unless $4 is NULL, they must be members of
+// one of those channels, or have written there recently.
 // Indexes: names_pkey, names_skeleton, agents_pkey, and those of package access.
 var sqlShown = `
 SELECT n.pubkey, n.name, n.borrowed, n.from_provider,
@@ -73,7 +73,14 @@ SELECT n.pubkey, n.name, n.borrowed, n.from_provider,
 FROM unnest($3::bytea[]) AS q (pubkey)
 CROSS JOIN LATERAL (SELECT * FROM ingest.shown_names n WHERE n.community_id = $1 AND n.pubkey = q.pubkey OFFSET 0) AS n
 WHERE ` + access.Admitted("$1", "$2") + `
-    AND (q.pubkey = $2 OR NOT ` + access.Guest("$1", "$2") + ` OR ` + access.SharesChannel("$1", "$2", "q.pubkey") + `)`
+    AND (q.pubkey = $2 OR NOT ` + access.Guest("$1", "$2") + ` OR ` + access.SharesChannel("$1", "$2", "q.pubkey") + `)
+    AND ($4::text[] IS NULL OR q.pubkey = $2 OR EXISTS (
+        SELECT FROM ingest.channels ch WHERE ch.community_id = $1 AND ch.h = ANY ($4)
+            AND ` + access.SeesChannel("$1", "ch", "$2") + `
+            AND (` + access.InChannel("$1", "ch.id", "q.pubkey") + ` OR ch.id IN (
+                SELECT e.channel_id FROM ingest.events e
+                WHERE e.community_id = $1 AND e.author_key = ingest.author_key(q.pubkey) AND e.pubkey = q.pubkey
+                ORDER BY e.ord DESC LIMIT 200)) OFFSET 0))`
 
 // QueueCheck calls reject if the community takes names from its provider, and a profile has another.
 func QueueCheck(b *pgx.Batch, community int64, profile *nostr.Event, reject func(policy.Verdict)) {
@@ -129,15 +136,16 @@ func (s *Server) Handle(m *httpapi.Mux) { httpapi.Handle(m, api.LookUpNames, s.L
 
 // LookUp implements api.LookUpNames.
 func (s *Server) LookUp(ctx context.Context, c httpapi.Caller, in api.NameLookup) (list api.NameList, err error) {
+	var channels []string
 	if c.Grant.LimitsChannels() {
-		return list, fault.New(fault.Restricted, "a token that is limited to channels cannot look up names")
+		channels = append([]string{}, c.Grant.Channels...)
 	}
 	keys := make([][]byte, len(in.PubKeys))
 	for i := range keys {
 		keys[i] = in.PubKeys[i][:]
 	}
 	err = s.DB.Precheck(ctx, int64(c.Community), c.PubKey, func(r txn.Reader) (err error) {
-		rows, _ := r.Conn.Query(ctx, sqlShown, r.Community, r.Actor[:], keys) // rows reports the error
+		rows, _ := r.Conn.Query(ctx, sqlShown, r.Community, r.Actor[:], keys, channels) // rows reports the error
 		list.Names, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (n api.Name, err error) {
 			var key, owner []byte
 			err = row.Scan(&key, &n.Name, &n.Borrowed, &n.FromProvider, &owner)

@@ -88,6 +88,13 @@ func (c *Candidate) parseReply() Verdict {
 	return Verdict{}
 }
 
+// ReplyOf returns the unverified position that a message's tags name, or nil if they name none.
+func ReplyOf(ev *nostr.Event) *Reply {
+	c := Candidate{Event: ev}
+	c.parseReply()
+	return c.Reply
+}
+
 // threadPosition computes a reply's root and depth.
 func (c *Candidate) threadPosition(st *State) (Reply, Verdict) {
 	r, v := c.positionUnderParent(st)

@@ -81,17 +81,26 @@ func (s *Server) SignEvent(ctx context.Context, req *ingestv1.SignEventRequest) 
 		return nil, fault.New(fault.Restricted, "the relay does not sign authentication events")
 	}
 	var key *nostr.SecretKey
-	err = s.DB.Precheck(ctx, req.GetCommunity(), nostr.PubKey{}, func(r txn.Reader) error {
-		credential, err := verify(ctx, r, req.GetSecret(), false)
-		if err != nil {
+	var credential api.Token
+	err = s.DB.Precheck(ctx, req.GetCommunity(), nostr.PubKey{}, func(r txn.Reader) (err error) {
+		if credential, err = verify(ctx, r, req.GetSecret(), false); err != nil {
 			return err
 		}
 		if credential.Issuer != event.PubKey {
 			return fault.New(fault.Restricted, "an unsigned event must have the credential's key as its author")
 		}
-		key, err = s.heldKey(ctx, r, credential.Issuer)
-		return err
+		if credential.IsTurn() {
+			return nil
+		}
+		if key, err = s.heldKey(ctx, r, credential.Issuer); err != nil {
+			return err
+		}
+		return CheckFiles(ctx, r, credential, event)
 	})
+	if err == nil && credential.IsTurn() {
+		message, err := s.WriteInTurn(ctx, req.GetCommunity(), credential.ID, event)
+		return &ingestv1.SignEventResponse{Message: message}, txn.RPCError(err, "publish the event")
+	}
 	if err == nil {
 		err = event.Sign(key)
 	}
@@ -120,20 +129,28 @@ func (s *Server) attest(ctx context.Context, c httpapi.Caller, in api.AttestRequ
 		if out.Tag, err = auth.Attest(key, in.Agent, in.Conditions); err != nil {
 			return fault.New(fault.Invalid, err.Error())
 		}
-		if err := tx.Exec(ctx, "forget revoked agents", sqlForgetAgents, tx.Community, c.PubKey[:]); err != nil {
+		if err := recordAgent(ctx, tx, c.Session, in.Agent); err != nil {
 			return err
-		}
-		tag, err := tx.Conn.Exec(ctx, sqlRecordAgent, tx.Community, c.Session, c.PubKey[:], in.Agent[:], maxAttested)
-		if err != nil {
-			return fmt.Errorf("record agent: %w", err)
-		}
-		if tag.RowsAffected() == 0 {
-			return errTooManyAgents
 		}
 		tx.Audit(audit.AgentAttested, audit.User(in.Agent).With("owner", c.PubKey.String()).With("session", c.Session))
 		return nil
 	})
 	return out, err
+}
+
+// recordAgent makes the revocation of a session of tx.Actor revoke an agent too.
+func recordAgent(ctx context.Context, tx *txn.Tx, session string, agent nostr.PubKey) error {
+	if err := tx.Exec(ctx, "forget revoked agents", sqlForgetAgents, tx.Community, tx.Actor[:]); err != nil {
+		return err
+	}
+	tag, err := tx.Conn.Exec(ctx, sqlRecordAgent, tx.Community, session, tx.Actor[:], agent[:], maxAttested)
+	if err != nil {
+		return fmt.Errorf("record agent: %w", err)
+	}
+	if tag.RowsAffected() == 0 {
+		return errTooManyAgents
+	}
+	return nil
 }
 
 // cipher returns the handler that applies a NIP-44 function between the caller's key and itself.

@@ -117,6 +117,8 @@ type Server struct {
 	Limits wire.Limits
 	// EscrowedKey returns the key that the relay holds for a user, or nil if it holds none.
 	EscrowedKey func(context.Context, txn.Reader, nostr.PubKey) (*nostr.SecretKey, error)
+	// WriteInTurn commits, holds or rejects an unsigned event from the turn with the given ID.
+	WriteInTurn func(ctx context.Context, community int64, turn string, ev *nostr.Event) (message string, err error)
 }
 
 // Handle registers the operations on credentials.
@@ -278,6 +280,9 @@ func verify(ctx context.Context, r txn.Reader, secret []byte, connecting bool) (
 	t, err := scan(r.Conn.QueryRow(ctx, sqlVerify, r.Community, id, hash, connecting))
 	if errors.Is(err, pgx.ErrNoRows) {
 		return t, errEnded
+	}
+	if err == nil && t.IsTurn() {
+		t.Channels, err = TurnChannels(ctx, r, id)
 	}
 	return t, err
 }

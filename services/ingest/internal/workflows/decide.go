@@ -21,6 +21,8 @@ import (
 
 const maxNoteBytes = 4096
 
+var noApproval = policy.Invalid("approval not found")
+
 var (
 	// Locks an approval that user $3 can see. An exclusion extends to the user's owner, agents
 	// and replacement key. Only those who were in a group before the request count as its members, or a
@@ -50,18 +52,25 @@ type decision struct {
 	ref     nostr.ID
 	outcome api.RunStatus
 
-	run, channel string // set during execution for the audit record
+	object audit.Object // set during execution
 }
 
-func decideHandler(kind nostr.Kind, outcome api.RunStatus, action audit.Action) command.Handler[*decision] {
+func decideHandler(
+	r *command.Registry, kind nostr.Kind, outcome api.RunStatus, action audit.Action,
+) command.Handler[*decision] {
 	return command.Handler[*decision]{
-		Kind:    kind,
-		Rules:   rules,
-		Parse:   func(c *policy.Candidate) (*decision, policy.Verdict) { return parseDecision(c.Event, outcome) },
-		Execute: decide,
-		Action:  action,
+		Kind:  kind,
+		Rules: rules,
+		Parse: func(c *policy.Candidate) (*decision, policy.Verdict) { return parseDecision(c.Event, outcome) },
+		Execute: func(ctx context.Context, tx *txn.Tx, d *decision) (v policy.Verdict, err error) {
+			if v, err = decide(ctx, tx, d); v == noApproval && r.DecideTurn != nil {
+				d.object, v, err = r.DecideTurn(ctx, tx, d.ref, d.outcome)
+			}
+			return v, err
+		},
+		Action: action,
 		Object: func(_ *txn.Tx, d *decision) audit.Object {
-			return audit.Object{Type: "workflow_run", ID: d.run}.In(d.channel).With("approval_ref", d.ref.String())
+			return d.object.With("approval_ref", d.ref.String())
 		},
 	}
 }
@@ -79,6 +88,7 @@ func parseDecision(ev *nostr.Event, outcome api.RunStatus) (*decision, policy.Ve
 
 func decide(ctx context.Context, tx *txn.Tx, d *decision) (policy.Verdict, error) {
 	var (
+		run, h   string
 		approver workflow.Approver
 		role     string
 		status   api.RunStatus
@@ -86,10 +96,10 @@ func decide(ctx context.Context, tx *txn.Tx, d *decision) (policy.Verdict, error
 		inGroup  bool
 	)
 	err := tx.Conn.QueryRow(ctx, sqlLockApproval, tx.Community, d.ref[:], tx.Actor[:]).
-		Scan(&d.run, &d.channel, &approver, &role, &status, &excluded, &inGroup)
+		Scan(&run, &h, &approver, &role, &status, &excluded, &inGroup)
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
-		return policy.Invalid("approval not found"), nil
+		return noApproval, nil
 	case err != nil:
 		return policy.Verdict{}, fmt.Errorf("read approval: %w", err)
 	case !approver.Allows(tx.Actor, role), approver.Group() != "" && !inGroup:
@@ -99,6 +109,7 @@ func decide(ctx context.Context, tx *txn.Tx, d *decision) (policy.Verdict, error
 	case excluded && d.outcome == api.StatusGranted: // denying it withdraws the request
 		return policy.Restricted("you started this run, so someone else must approve it"), nil
 	}
-	return policy.Response(map[string]any{"status": d.outcome, "run_id": d.run}),
+	d.object = audit.Object{Type: "workflow_run", ID: run}.In(h)
+	return policy.Response(map[string]any{"status": d.outcome, "run_id": run}),
 		tx.Exec(ctx, "record decision", sqlDecide, d.ref[:], d.outcome, tx.Actor[:], tx.Event.Content)
 }

@@ -20,8 +20,8 @@ var rules = policy.CommandRules{Scope: ":workflow", NeedsKey: true}
 func Register(r *command.Registry) {
 	command.Register(r, saveHandler)
 	command.Register(r, triggerHandler)
-	command.Register(r, decideHandler(nostr.KindGrantApproval, api.StatusGranted, audit.ApprovalGranted))
-	command.Register(r, decideHandler(nostr.KindDenyApproval, api.StatusDenied, audit.ApprovalDenied))
+	command.Register(r, decideHandler(r, nostr.KindGrantApproval, api.StatusGranted, audit.ApprovalGranted))
+	command.Register(r, decideHandler(r, nostr.KindDenyApproval, api.StatusDenied, audit.ApprovalDenied))
 }
 
 // parseID accepts only the canonical form, so that one workflow cannot have two addresses.

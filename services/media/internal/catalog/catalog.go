@@ -55,6 +55,9 @@ type User struct {
 
 // Blob is the metadata of a stored blob.
 type Blob struct {
+	// Credential is the ID of the API token that uploads the blob, if one does. Only Commit uses it.
+	Credential string
+
 	inspect.Info
 	Hash      blossom.Hash
 	Size      int64
@@ -88,6 +91,10 @@ var sqlFindReadable = `
 SELECT ` + blobColumns + `, ` + access.ChannelFile("$1", "$2") + ` AS in_channel FROM media.live_blobs
 WHERE community_id = $1 AND sha256 = $2 AND ` + access.ReadsFile("$1", "$2", "$3::bytea")
 
+var sqlFindIn = `
+SELECT ` + blobColumns + ` FROM media.live_blobs
+WHERE community_id = $1 AND sha256 = $2 AND ` + access.ReadsFileIn("$1", "$2", "$3", "$4", "$5::text[]")
+
 // scan reads blobColumns, followed by extra.
 func (b *Blob) scan(row pgx.Row, extra ...any) error {
 	var hash []byte
@@ -112,6 +119,14 @@ func (c *Catalog) FindReadable(ctx context.Context, u User, hash blossom.Hash) (
 		reader = u.PubKey[:]
 	}
 	err = b.scan(c.DB.QueryRow(ctx, sqlFindReadable, u.Community, hash[:], reader), &b.InChannel)
+	return b, err
+}
+
+// FindIn is like FindReadable for a credential of u that is limited to channels.
+func (c *Catalog) FindIn(
+	ctx context.Context, u User, hash blossom.Hash, credential string, channels []string,
+) (b Blob, err error) {
+	err = b.scan(c.DB.QueryRow(ctx, sqlFindIn, u.Community, hash[:], u.PubKey[:], credential, channels))
 	return b, err
 }
 

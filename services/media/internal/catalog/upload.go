@@ -66,8 +66,10 @@ SELECT FROM reserved
 UNION ALL SELECT FROM media.blobs WHERE community_id = $1 AND sha256 = $3 AND object_key = $4`
 
 	sqlCommitUpload = `
-INSERT INTO media.uploads AS u (community_id, pubkey, sha256, quota_bytes, signed_at) VALUES ($1, $2, $3, $4, $5)
-ON CONFLICT (community_id, sha256, pubkey) DO UPDATE SET signed_at = greatest(u.signed_at, $5)
+INSERT INTO media.uploads AS u (community_id, pubkey, sha256, quota_bytes, signed_at, credential)
+VALUES ($1, $2, $3, $4, $5, nullif($6, ''))
+ON CONFLICT (community_id, sha256, pubkey) DO UPDATE
+SET signed_at = greatest(u.signed_at, $5), credential = excluded.credential
 RETURNING uploaded_at`
 )
 
@@ -189,7 +191,7 @@ func commitUpload(ctx context.Context, tx pgx.Tx, u User, b *Blob, signedAt int6
 	if tag.RowsAffected() == 0 {
 		return fault.New(fault.Overloaded, "the upload expired before it was committed, try again")
 	}
-	return tx.QueryRow(ctx, sqlCommitUpload, u.Community, u.PubKey[:], b.Hash[:], quotaBytes, signedAt).
+	return tx.QueryRow(ctx, sqlCommitUpload, u.Community, u.PubKey[:], b.Hash[:], quotaBytes, signedAt, b.Credential).
 		Scan(&b.UploadedAt)
 }
 

@@ -26,6 +26,9 @@ func (s *server) authenticate(r *http.Request, verb blossom.Verb) (*client, erro
 	ctx := r.Context()
 	caller := httpapi.CallerFrom(ctx)
 	if caller.Grant != nil { // the gateway has checked the route's scope
+		if caller.Grant.LimitsChannels() && (verb == blossom.List || verb == blossom.Delete) {
+			return nil, errLimited
+		}
 		user := catalog.User{Community: caller.Community, PubKey: caller.PubKey}
 		access, err := s.Catalog.Access(ctx, user)
 		if err != nil {
@@ -57,6 +60,8 @@ func (s *server) authenticateBlob(r *http.Request, verb blossom.Verb, hash bloss
 	}
 	return c, err
 }
+
+var errLimited = fault.New(fault.Restricted, "a token that is limited to channels can only upload and download files")
 
 var errWrongBlob = fault.New(fault.AuthRequired, "token must have an x tag with the blob's SHA-256")
 

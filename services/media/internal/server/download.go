@@ -60,6 +60,10 @@ func (s *server) findReadable(r *http.Request, hash blossom.Hash) (b catalog.Blo
 	if err != nil {
 		return b, false, err
 	}
+	if caller.Grant.LimitsChannels() {
+		b, err = s.Catalog.FindIn(ctx, c.User, hash, caller.Credential, caller.Grant.Channels)
+		return b, true, err
+	}
 	b, err = s.Catalog.FindReadable(ctx, c.User, hash)
 	return b, b.InChannel, err
 }

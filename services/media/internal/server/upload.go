@@ -55,6 +55,9 @@ func (s *server) authorizeUpload(r *http.Request, rt route, size int64) (*upload
 	if err != nil {
 		return nil, err
 	}
+	if rt == mirrorRoute && httpapi.CallerFrom(r.Context()).Grant.LimitsChannels() { // a URL can carry text out
+		return nil, errLimited
+	}
 	if err := c.access.CheckUpload(c.signedAt); err != nil {
 		return nil, err
 	}
@@ -204,6 +207,7 @@ func (s *server) store(ctx context.Context, u *upload, file *spool.File) (b cata
 	if err != nil {
 		return b, err
 	}
+	b.Credential = httpapi.CallerFrom(ctx).Credential
 	if err = s.Catalog.Commit(ctx, u.User, &b, u.signedAt); err != nil && created {
 		s.Catalog.Discard(ctx, b.ObjectKey)
 	}

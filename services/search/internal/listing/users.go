@@ -69,6 +69,10 @@ SELECT n.pubkey, n.role, n.pubkey || convert_to(n.term, 'UTF8') FROM (
         AND n.term < @prefix || chr(1114111)
         AND CASE WHEN @prefix = '' THEN n.whole ELSE NOT starts_with(n.previous, @prefix) END
         AND (@wanted::bytea[] IS NULL OR n.pubkey = ANY (@wanted))
+        AND (@within::text[] IS NULL OR n.pubkey IN (
+            SELECT peer.pubkey FROM ingest.channels ch
+            CROSS JOIN LATERAL (SELECT m.pubkey ` + membersOf("ch.id") + ` OFFSET 0) AS peer
+            WHERE ch.community_id = @community AND ch.h = ANY (@within) AND ` + access.ReadableChannel + `))
         AND (NOT ` + isGuest + ` OR n.pubkey = ` + self + ` OR n.pubkey IN (
             SELECT peer.pubkey FROM ingest.channel_members own
             CROSS JOIN LATERAL (SELECT m.pubkey ` + membersOf("own.channel_id") + ` OFFSET 0) AS peer
@@ -120,6 +124,22 @@ type scope struct {
 	members bool
 	channel int64
 	direct  bool
+	// within, unless it is nil, limits a list by name to the members of these channels.
+	within []string
+}
+
+// PeopleIn holds the IDs of the channels that a credential is limited to.
+type PeopleIn []string
+
+// List is like People for the members of the channels. It omits their roles in the community.
+func (channels PeopleIn) List(
+	ctx context.Context, conn *pgx.Conn, r access.Reader, p api.Paging,
+) (api.UserPage, error) {
+	page, err := scope{within: append([]string{}, channels...)}.list(ctx, conn, r, api.UserQuery{Paging: p})
+	for i := range page.Users {
+		page.Users[i].Role = ""
+	}
+	return page, err
 }
 
 // People implements api.FindUsers.
@@ -176,6 +196,7 @@ func (s scope) list(ctx context.Context, conn *pgx.Conn, r access.Reader, q api.
 	args["members"] = s.members
 	args["channel"] = s.channel
 	args["direct"] = s.direct
+	args["within"] = s.within
 	var statement string
 	switch {
 	case q.Search != "" || !s.members:

@@ -8,6 +8,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/mention"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 )
@@ -118,7 +119,7 @@ func (e *Engine) runStep(ctx context.Context, r *run) error {
 		r.failStep(errStepTimeout)
 	case step.Action == workflow.RequestApproval:
 		return e.requestApproval(ctx, r, args)
-	case step.Action == workflow.SendMessage && r.Mentions == nil && hasMentions(args.Text):
+	case step.Action == workflow.SendMessage && r.Mentions == nil && mention.Any(args.Text):
 		// Commit the mentions first. Otherwise a rename between attempts would change the event's ID.
 		return e.resolveMentions(ctx, r, args.Text)
 	default:

@@ -283,17 +283,3 @@ func TestPrune_KeepsUnfinishedAndRecentRuns(t *testing.T) {
 	f.pruneAt(time.Now().Add(2 * time.Hour))
 	require.Equal(t, []uuid.UUID{unfinished}, f.runIDs())
 }
-
-func TestFindMentions_MatchesWholeUniqueNames(t *testing.T) {
-	names := map[string][]string{"ada": {"1"}, "ada l": {"2"}, "bo": {"3", "4"}}
-	require.Equal(t, []string{"2", "1"}, findMentions("@ada l, (@ada) @ada", names))
-	require.Equal(t, []string{}, findMentions("@adam x@ada @bo", names))
-}
-
-func TestFindMentions_AcceptsEmphasisAndUnspacedScripts(t *testing.T) {
-	names := map[string][]string{"kim doe": {"1"}}
-	for _, text := range []string{"_@kim doe_ look", "**__@kim doe__**", "请@kim doe看", "＠kim doeさん"} {
-		require.Equal(t, []string{"1"}, findMentions(text, names), text)
-	}
-	require.Empty(t, findMentions("a_@kim doe @kim doe_bot", names))
-}

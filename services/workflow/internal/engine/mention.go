@@ -5,13 +5,13 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/eventlog"
+	"github.com/apiary-relay/apiary/pkg/mention"
 )
 
 // maxNotified limits the p tags of a message or approval request.
@@ -20,17 +20,6 @@ const maxNotified = 50
 const sqlProfiles = `
 SELECT encode(pubkey, 'hex'), profile FROM workflow.channel_members
 WHERE community_id = $1 AND channel_id = $2 ORDER BY added_at LIMIT 5000`
-
-// boundary matches a character that does not continue a word. That includes the letters of scripts
-// that are written without spaces. Underscores between it and a mention are Markdown emphasis.
-const boundary = `[^\pL\pM\pN_]|[\p{Han}\p{Hiragana}\p{Katakana}\p{Hangul}\p{Thai}]`
-
-var (
-	mentionStart = regexp.MustCompile(`(?:^|` + boundary + `)_*[@＠]`)
-	mentionEnd   = regexp.MustCompile(`^_*(?:$|` + boundary + `)`)
-)
-
-func hasMentions(text string) bool { return mentionStart.MatchString(text) }
 
 // resolveMentions sets r.Mentions to the channel members that text names as @Name. Clients and
 // agents are notified only by p tags. It also sets r.Prompts.
@@ -48,8 +37,8 @@ func (e *Engine) resolveMentions(ctx context.Context, r *run, text string) error
 	if err != nil {
 		return fmt.Errorf("read member profiles: %w", err)
 	}
-	r.Mentions = findMentions(strings.ToLower(text), keysByName)
-	written := findMentions(strings.ToLower(r.step().Source()), keysByName)
+	r.Mentions = mention.Find(strings.ToLower(text), keysByName)
+	written := mention.Find(strings.ToLower(r.step().Source()), keysByName)
 	r.Prompts = slices.DeleteFunc(written, func(key string) bool { return !slices.Contains(r.Mentions, key) })
 	return nil
 }
@@ -66,23 +55,4 @@ func displayName(rawEvent []byte) string {
 	_ = json.Unmarshal(rawEvent, &event)
 	_ = json.Unmarshal([]byte(event.Content), &profile)
 	return strings.TrimSpace(cmp.Or(profile.DisplayName, profile.Name))
-}
-
-// findMentions matches the longest whole name after each @, and ignores a name that several members
-// share. The result is never nil.
-func findMentions(text string, keysByName map[string][]string) []string {
-	found := []string{}
-	for _, at := range mentionStart.FindAllStringIndex(text, maxNotified) {
-		longest := ""
-		for name := range keysByName {
-			rest, ok := strings.CutPrefix(text[at[1]:], name)
-			if ok && len(name) > len(longest) && mentionEnd.MatchString(rest) {
-				longest = name
-			}
-		}
-		if keys := keysByName[longest]; len(keys) == 1 && !slices.Contains(found, keys[0]) {
-			found = append(found, keys[0])
-		}
-	}
-	return found
 }

@@ -157,6 +157,13 @@ func pusherOf(ev *nostr.Event) (nostr.PubKey, bool) {
 	return pusher, true
 }
 
+// askingAgent returns the hosted agent for which the relay requests an approval with ev.
+func askingAgent(ev *nostr.Event) (nostr.PubKey, bool) {
+	text, _ := ev.Tags.First("agent")
+	agent, err := nostr.ParsePubKey(text)
+	return agent, err == nil && ev.Kind == nostr.KindApprovalRequested
+}
+
 // isCall reports whether the message starts a huddle in a conversation.
 func (p *preview) isCall() bool {
 	if !p.InConversation {
@@ -182,6 +189,9 @@ func withoutMarkup(text string) string {
 func (p *preview) author(ev *nostr.Event) string {
 	if name, ok := ev.Tags.First(kind.WebhookTag); ok {
 		return oneLine(name, maxNameLength) + " (bot)"
+	}
+	if _, ok := askingAgent(ev); ok {
+		return "Agent"
 	}
 	if _, ok := postedFor(ev); ok || ev.Kind == nostr.KindApprovalRequested {
 		return "Workflow"

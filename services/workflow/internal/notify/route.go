@@ -327,6 +327,8 @@ func (r *router) payerOf(ctx context.Context, m *message, ev *nostr.Event) (nost
 		err = r.db.QueryRow(ctx, sqlPerson, r.community, user[:]).Scan(&person)
 	} else if user, ok := pusherOf(ev); ok {
 		err = r.db.QueryRow(ctx, sqlPerson, r.community, user[:]).Scan(&person)
+	} else if agent, ok := askingAgent(ev); ok {
+		err = r.db.QueryRow(ctx, sqlPerson, r.community, agent[:]).Scan(&person)
 	} else if ev.Kind == nostr.KindApprovalRequested {
 		text, _ := ev.Tags.First("run")
 		run, _ := uuid.Parse(text) // a malformed ID matches no run

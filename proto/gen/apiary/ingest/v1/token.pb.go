@@ -7,12 +7,13 @@
 package ingestv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
-	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 )
 
 const (
@@ -328,8 +329,10 @@ func (x *SignEventRequest) GetEvent() []byte {
 // SignEventResponse is the response for SignEvent.
 type SignEventResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// event is the JSON of the signed event.
-	Event         []byte `protobuf:"bytes,1,opt,name=event,proto3" json:"event,omitempty"`
+	// event is the JSON of the signed event. It is empty for a turn's credential.
+	Event []byte `protobuf:"bytes,1,opt,name=event,proto3" json:"event,omitempty"`
+	// message is the text of the OK message for a turn's credential.
+	Message       string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -369,6 +372,13 @@ func (x *SignEventResponse) GetEvent() []byte {
 		return x.Event
 	}
 	return nil
+}
+
+func (x *SignEventResponse) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
 }
 
 // ConsumeTokenRequest is the request for ConsumeToken.
@@ -506,9 +516,10 @@ const file_apiary_ingest_v1_token_proto_rawDesc = "" +
 	"\x10SignEventRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x16\n" +
 	"\x06secret\x18\x02 \x01(\fR\x06secret\x12\x14\n" +
-	"\x05event\x18\x03 \x01(\fR\x05event\")\n" +
+	"\x05event\x18\x03 \x01(\fR\x05event\"C\n" +
 	"\x11SignEventResponse\x12\x14\n" +
-	"\x05event\x18\x01 \x01(\fR\x05event\"\xa8\x01\n" +
+	"\x05event\x18\x01 \x01(\fR\x05event\x12\x18\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\"\xa8\x01\n" +
 	"\x13ConsumeTokenRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x19\n" +
 	"\bevent_id\x18\x02 \x01(\fR\aeventId\x129\n" +

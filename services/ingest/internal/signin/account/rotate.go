@@ -25,6 +25,7 @@ FROM (
     SELECT substr(client_secret, 1, 4) FROM ingest.identity_providers
     UNION SELECT substr(escrowed_key, 1, 4) FROM ingest.people WHERE escrowed_key IS NOT NULL
     UNION SELECT substr(refresh_token, 1, 4) FROM ingest.people WHERE refresh_token IS NOT NULL
+    UNION SELECT substr(sealed_key, 1, 4) FROM ingest.hosted_agents
 ) AS used (id)`
 )
 
@@ -44,7 +45,7 @@ UPDATE ingest.identity_providers SET client_secret = $3 WHERE community_id = $1 
 // previous returns the IDs of all secrets but the current one.
 func (k *Keyring) previous() [][]byte { return append([][]byte{}, k.ids[min(len(k.ids), 1):]...) }
 
-// Reseal encrypts up to limit people and limit providers again, if they depend on a previous secret.
+// Reseal encrypts up to limit each of people, providers and agents again, if they depend on a previous secret.
 // It returns how many it has changed.
 func (s *Store) Reseal(ctx context.Context, limit int) (changed int, err error) {
 	if len(s.keyring.previous()) == 0 {
@@ -59,6 +60,11 @@ func (s *Store) Reseal(ctx context.Context, limit int) (changed int, err error) 
 	providers, err := pgx.CollectRows(rows, scanProvider)
 	if err != nil {
 		return 0, fmt.Errorf("find providers to encrypt again: %w", err)
+	}
+	rows, _ = s.db.Pool.Query(ctx, sqlStaleAgents, s.keyring.previous(), limit)
+	agents, err := pgx.CollectRows(rows, pgx.RowToStructByPos[agentKey])
+	if err != nil {
+		return 0, fmt.Errorf("find agents to encrypt again: %w", err)
 	}
 	// One damaged row must not keep the others under the old secret.
 	update := func(sealErr error, query string, args ...any) {
@@ -79,6 +85,10 @@ func (s *Store) Reseal(ctx context.Context, limit int) (changed int, err error) 
 	for _, p := range providers {
 		secret, sealErr := s.keyring.reseal(p.sealedSecret, p.label()...)
 		update(sealErr, sqlResealProvider, p.Community, p.sealedSecret, secret)
+	}
+	for _, k := range agents {
+		key, sealErr := s.keyring.reseal(k.Sealed, k.label()...)
+		update(sealErr, sqlResealAgent, k.Community, k.PubKey, key)
 	}
 	return changed, err
 }

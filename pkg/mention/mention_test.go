@@ -1,0 +1,21 @@
+package mention
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestFind_MatchesWholeUniqueNames(t *testing.T) {
+	names := map[string][]string{"ada": {"1"}, "ada l": {"2"}, "bo": {"3", "4"}}
+	require.Equal(t, []string{"2", "1"}, Find("@ada l, (@ada) @ada", names))
+	require.Equal(t, []string{}, Find("@adam x@ada @bo", names))
+}
+
+func TestFind_AcceptsEmphasisAndUnspacedScripts(t *testing.T) {
+	names := map[string][]string{"kim doe": {"1"}}
+	for _, text := range []string{"_@kim doe_ look", "**__@kim doe__**", "请@kim doe看", "＠kim doeさん"} {
+		require.Equal(t, []string{"1"}, Find(text, names), text)
+	}
+	require.Empty(t, Find("a_@kim doe @kim doe_bot", names))
+}

@@ -1,0 +1,347 @@
+// Package agents hosts agents (ADR 114). It holds their keys, finds their prompts, leases each prompt to a
+// harness as a turn, and decides what a turn may write (ADR 115). Package tokens decides what it may read.
+//
+// Only write.go signs what a harness or a model has chosen. Changes of a turn's state hold the community
+// lock, and a turn ends in the transaction that stores its reply.
+package agents
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"strconv"
+	"sync/atomic"
+
+	"github.com/jackc/pgx/v5"
+	"go.opentelemetry.io/otel/metric"
+
+	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
+	"github.com/apiary-relay/apiary/services/ingest/internal/command"
+	"github.com/apiary-relay/apiary/services/ingest/internal/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/signin/account"
+	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+// onlineFor is how long after its last request a harness counts as online.
+const onlineFor = `interval '1 minute'`
+
+const (
+	today = `(now() AT TIME ZONE 'UTC')::date`
+	// tokensToday is that of hosted agent a.
+	tokensToday = `CASE WHEN a.day = ` + today + ` THEN a.day_tokens ELSE 0 END`
+
+	// A new cursor starts at the end of the log. Indexes: hosted_agents_pkey, prompt_cursors_pkey.
+	sqlInsertAgent = `
+WITH cursor AS (
+    INSERT INTO ingest.prompt_cursors SELECT community_id, seq FROM commitlog.heads WHERE community_id = $1
+    ON CONFLICT (community_id) DO UPDATE SET seq = excluded.seq
+    WHERE NOT EXISTS (SELECT FROM ingest.hosted_agents WHERE community_id = $1))
+INSERT INTO ingest.hosted_agents (community_id, pubkey, name, anyone, prompters, daily_tokens, profile_at, sealed_key)
+VALUES ($1, $2, $3, $4, $5, $6, $7, $8)`
+
+	// Index: hosted_agents_pkey.
+	sqlUpdateAgent = `
+UPDATE ingest.hosted_agents SET name = $3, anyone = $4, prompters = $5, daily_tokens = $6,
+    profile_at = greatest($7, profile_at + 1), profile_due = true
+WHERE community_id = $1 AND pubkey = $2`
+
+	// Removes user $2 from the lists of prompters, or puts $3 in their place. Index: hosted_agents_pkey.
+	sqlReplacePrompter = `
+UPDATE ingest.hosted_agents SET prompters = array_remove(array_replace(prompters, $2, $3), NULL),
+    profile_at = profile_at + 1, profile_due = true
+WHERE community_id = $1 AND $2 = ANY (prompters)`
+
+	// Deletes the turns that user $2 asked for, and the user's agents. Indexes: turns_asker, hosted_agents_pkey.
+	sqlForgetUser = `
+WITH asked AS (DELETE FROM ingest.turns WHERE asker = $2 AND community_id = $1), owned AS (
+    DELETE FROM ingest.hosted_agents WHERE community_id = $1 AND pubkey = ANY (ARRAY(
+        SELECT pubkey FROM ingest.agents WHERE owner = $2 AND community_id = $1))
+    RETURNING pubkey)
+DELETE FROM ingest.api_tokens WHERE community_id = $1 AND issuer = ANY (ARRAY(SELECT pubkey FROM owned))`
+)
+
+var (
+	// Index: hosted_agents_pkey.
+	sqlOwner = `
+SELECT ` + access.OwnerOf("$1", "$2") + ` FROM ingest.hosted_agents WHERE community_id = $1 AND pubkey = $2`
+
+	sqlAdmitted = `SELECT ` + access.Admitted("$1", "$2")
+
+	// Describes to user $2 the agent $3 or, if that is NULL, the user's own agents, or all if $4.
+	// Indexes: hosted_agents_pkey, channel_members_pubkey, turns_unfinished.
+	sqlList = `
+SELECT a.pubkey, own.owner, a.name, a.anyone, a.prompters, a.daily_tokens, ` + tokensToday + `, a.total_tokens,
+    CASE WHEN load.running > 0 THEN '` + api.AgentWorking + `'
+        WHEN a.seen_at > now() - ` + onlineFor + ` THEN '` + api.AgentIdle + `' ELSE '` + api.AgentOffline + `' END,
+    load.waiting,
+    ARRAY(SELECT ch.h FROM ingest.channel_members m
+        JOIN ingest.channels ch ON ch.community_id = $1 AND ch.id = m.channel_id
+        WHERE m.community_id = $1 AND m.pubkey = a.pubkey AND ch.type <> 'dm'
+            AND ` + access.SeesChannel("$1", "ch", "$2") + ` ORDER BY ch.h)
+FROM ingest.hosted_agents a
+CROSS JOIN LATERAL (SELECT ` + access.OwnerOf("$1", "a.pubkey") + ` AS owner) AS own
+CROSS JOIN LATERAL (
+    SELECT count(*) FILTER (WHERE ` + isLeased("t.id") + `) AS running,
+        count(*) FILTER (WHERE NOT ` + isLeased("t.id") + `) AS waiting
+    FROM ingest.turns t WHERE t.community_id = $1 AND t.agent = a.pubkey AND t.state = 'open') AS load
+WHERE a.community_id = $1 AND coalesce(a.pubkey = $3, $4 OR own.owner = $2)
+ORDER BY a.created_at, a.pubkey`
+)
+
+var (
+	errNoAgent     = fault.New(fault.NotFound, "agent not found")
+	errNotAdmitted = fault.New(fault.Restricted,
+		"this community does not admit agents; an owner can set agents to admit")
+	errNotModerator = fault.New(fault.Restricted, "only owners and admins may list every agent").
+			WithCode(errcode.ModeratorRequired)
+)
+
+// Config holds the dependencies of a Server. All but Draining are required.
+type Config struct {
+	DB     *events.Store
+	Tokens *tokens.Server
+	Keys   *account.Store
+	// Limits applies to the agents' events.
+	Limits policy.Limits
+	// MaxAgents is the maximum number of agents per owner.
+	MaxAgents int
+	// Broadcast delivers an ephemeral event, if it can.
+	Broadcast func(context.Context, *policy.Candidate) policy.Verdict
+	// Draining is closed to end the requests that wait.
+	Draining <-chan struct{}
+	// Turns counts ended turns, Approvals settled approvals, and ModelTokens the reported tokens.
+	Turns, Approvals, ModelTokens metric.Int64Counter
+}
+
+// Server serves the operations on hosted agents. It is safe for concurrent use.
+type Server struct {
+	Config
+	// Due fires when Work has something to do.
+	Due lifecycle.Trigger
+
+	hosting atomic.Pointer[map[int64]bool] // the communities that Work last found hosted agents in
+	changed atomic.Pointer[chan struct{}]  // closed and replaced to wake the requests that wait
+}
+
+// New returns a Server. The caller must run Work.
+func New(cfg Config) *Server {
+	s := &Server{Config: cfg, Due: lifecycle.NewTrigger()}
+	s.hosting.Store(&map[int64]bool{})
+	s.changed.Store(new(make(chan struct{})))
+	return s
+}
+
+// Handle registers the operations.
+func (s *Server) Handle(m *httpapi.Mux) {
+	httpapi.Handle(m, api.CreateAgent, s.create)
+	httpapi.Handle(m, api.ListAgents, s.list)
+	httpapi.Handle(m, api.UpdateAgent, s.update)
+	httpapi.Handle(m, api.ReplaceAgentToken, s.replaceToken)
+	httpapi.Handle(m, api.RevokeAgent, s.revoke)
+	httpapi.Handle(m, api.StopTurn, s.stop)
+	httpapi.Handle(m, api.ClaimTurn, s.claim)
+	httpapi.Handle(m, api.RenewTurn, s.renew)
+	httpapi.Handle(m, api.FinishTurn, s.finish)
+	httpapi.Handle(m, api.RequestApproval, s.requestApproval)
+	httpapi.Handle(m, api.AwaitApproval, s.awaitApproval)
+}
+
+// Register makes r pass on decisions, requests to vanish and key replacements.
+func (s *Server) Register(r *command.Registry) {
+	r.DecideTurn = s.decide
+	r.OnVanish(func(ctx context.Context, tx *txn.Tx) error {
+		if err := tx.Exec(ctx, "delete hosted agents", sqlForgetUser, tx.Community, tx.Actor[:]); err != nil {
+			return err
+		}
+		return tx.Exec(ctx, "remove prompter", sqlReplacePrompter, tx.Community, tx.Actor[:], nil)
+	})
+	r.OnReplace(func(ctx context.Context, tx *txn.Tx, k command.Replacement) error {
+		return tx.Exec(ctx, "replace prompter", sqlReplacePrompter, tx.Community, k.Old[:], k.New[:])
+	})
+}
+
+func settingsOf(tx *txn.Tx, agent nostr.PubKey, in api.AgentSettings) []any {
+	return []any{tx.Community, agent[:], in.Name, in.Anyone, bytesOf(in.Prompters), in.DailyTokens, tx.Now}
+}
+
+func bytesOf(keys []nostr.PubKey) [][]byte {
+	list := make([][]byte, len(keys))
+	for i := range keys {
+		list[i] = keys[i][:]
+	}
+	return list
+}
+
+func keysOf(list [][]byte) []nostr.PubKey {
+	keys := make([]nostr.PubKey, len(list))
+	for i, key := range list {
+		keys[i] = nostr.PubKey(key)
+	}
+	return keys
+}
+
+func (s *Server) create(ctx context.Context, c httpapi.Caller, in api.AgentRequest) (api.Agent, error) {
+	key, err := nostr.GenerateSecretKey()
+	if err != nil {
+		return api.Agent{}, err
+	}
+	agent := key.PubKey()
+	return s.change(ctx, c, agent, func(tx *txn.Tx) (string, error) {
+		sealed, err := s.Keys.SealAgentKey(ctx, tx.Reader, key)
+		if err != nil {
+			return "", err
+		}
+		secret, err := s.authorize(ctx, tx, c, agent)
+		if err != nil {
+			return "", err
+		}
+		err = tx.Exec(ctx, "store agent", sqlInsertAgent, append(settingsOf(tx, agent, in.AgentSettings), sealed)...)
+		if err != nil {
+			return "", err
+		}
+		for _, h := range in.Channels {
+			if err := channel.AddBot(ctx, tx, h, agent); err != nil {
+				return "", err
+			}
+		}
+		tx.Audit(audit.AgentConfigured, settingsObject(agent, in.AgentSettings))
+		return secret, nil
+	})
+}
+
+func settingsObject(agent nostr.PubKey, in api.AgentSettings) audit.Object {
+	return audit.User(agent).With("anyone", strconv.FormatBool(in.Anyone)).
+		With("prompters", strconv.Itoa(len(in.Prompters))).With("daily_tokens", strconv.FormatInt(in.DailyTokens, 10))
+}
+
+// authorize attests an agent for tx.Actor, and returns its new runner credential.
+func (s *Server) authorize(ctx context.Context, tx *txn.Tx, c httpapi.Caller, agent nostr.PubKey) (string, error) {
+	if err := membership.AttestHosted(ctx, tx, agent, s.MaxAgents); err != nil {
+		return "", err
+	}
+	var admitted bool
+	if err := tx.Conn.QueryRow(ctx, sqlAdmitted, tx.Community, agent[:]).Scan(&admitted); err != nil || !admitted {
+		return "", cmp.Or(err, error(errNotAdmitted))
+	}
+	return tokens.ReplaceRunner(ctx, tx, agent, c.Session)
+}
+
+// change calls fn, which may return a runner credential, and describes the agent afterward.
+func (s *Server) change(
+	ctx context.Context, c httpapi.Caller, agent nostr.PubKey, fn func(*txn.Tx) (string, error),
+) (out api.Agent, err error) {
+	err = s.Tokens.Modify(ctx, c, func(tx *txn.Tx) error {
+		secret, err := fn(tx)
+		if err != nil {
+			return err
+		}
+		list, err := describe(ctx, tx.Reader, agent[:], false)
+		if err != nil {
+			return err
+		}
+		out = list[0]
+		out.Token = secret
+		return nil
+	})
+	if err == nil {
+		_ = s.publishProfiles(ctx, int64(c.Community)) // Work tries again, and the secret must not be lost
+		s.Due.Fire()
+	}
+	return out, err
+}
+
+func describe(ctx context.Context, r txn.Reader, agent []byte, all bool) ([]api.Agent, error) {
+	rows, _ := r.Conn.Query(ctx, sqlList, r.Community, r.Actor[:], agent, all) // CollectRows returns the error
+	return pgx.CollectRows(rows, func(row pgx.CollectableRow) (a api.Agent, err error) {
+		var key, owner []byte
+		var prompters [][]byte
+		err = row.Scan(&key, &owner, &a.Name, &a.Anyone, &prompters, &a.DailyTokens, &a.TokensToday, &a.TokensTotal,
+			&a.Status, &a.Waiting, &a.Channels)
+		copy(a.PubKey[:], key)
+		copy(a.Owner[:], owner)
+		a.Prompters = keysOf(prompters)
+		return a, err
+	})
+}
+
+func (s *Server) list(ctx context.Context, c httpapi.Caller, in api.AgentQuery) (out api.AgentList, err error) {
+	err = s.DB.Precheck(ctx, int64(c.Community), c.PubKey, func(r txn.Reader) error {
+		role, err := r.Role(ctx, r.Actor)
+		if err != nil {
+			return err
+		}
+		if in.All && !role.Moderates() {
+			return errNotModerator
+		}
+		out.Agents, err = describe(ctx, r, nil, in.All)
+		return err
+	})
+	return out, err
+}
+
+// ownerOf returns the owner of a hosted agent, or errNoAgent.
+func ownerOf(ctx context.Context, r txn.Reader, agent nostr.PubKey) (owner nostr.PubKey, err error) {
+	var key []byte
+	err = r.Conn.QueryRow(ctx, sqlOwner, r.Community, agent[:]).Scan(&key)
+	if errors.Is(err, pgx.ErrNoRows) {
+		return owner, errNoAgent
+	}
+	copy(owner[:], key)
+	return owner, err
+}
+
+func checkOwner(ctx context.Context, r txn.Reader, agent nostr.PubKey) error {
+	owner, err := ownerOf(ctx, r, agent)
+	if err == nil && owner != r.Actor {
+		return errNoAgent
+	}
+	return err
+}
+
+func (s *Server) update(ctx context.Context, c httpapi.Caller, in api.AgentUpdate) (api.Agent, error) {
+	return s.change(ctx, c, in.Agent, func(tx *txn.Tx) (string, error) {
+		if err := checkOwner(ctx, tx.Reader, in.Agent); err != nil {
+			return "", err
+		}
+		tx.Audit(audit.AgentConfigured, settingsObject(in.Agent, in.AgentSettings))
+		return "", tx.Exec(ctx, "update agent", sqlUpdateAgent, settingsOf(tx, in.Agent, in.AgentSettings)...)
+	})
+}
+
+func (s *Server) replaceToken(ctx context.Context, c httpapi.Caller, in api.AgentRef) (api.Agent, error) {
+	return s.change(ctx, c, in.Agent, func(tx *txn.Tx) (string, error) {
+		if err := checkOwner(ctx, tx.Reader, in.Agent); err != nil {
+			return "", err
+		}
+		return s.authorize(ctx, tx, c, in.Agent)
+	})
+}
+
+func (s *Server) revoke(ctx context.Context, c httpapi.Caller, in api.AgentRef) (api.Empty, error) {
+	return api.Empty{}, s.Tokens.Modify(ctx, c, func(tx *txn.Tx) error {
+		owner, err := ownerOf(ctx, tx.Reader, in.Agent)
+		if err != nil {
+			return err
+		}
+		role, err := tx.Role(ctx, tx.Actor)
+		if err != nil {
+			return err
+		}
+		if owner != tx.Actor && !role.Moderates() {
+			return errNoAgent
+		}
+		tx.Effects.RevokedAgents = append(tx.Effects.RevokedAgents, txn.Agent{Key: in.Agent, Owner: owner})
+		return nil
+	})
+}

@@ -1,0 +1,421 @@
+package agents
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/metric"
+
+	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	// approvalTTL is how long the owner has to decide.
+	approvalTTL = time.Hour
+	// maxApprovals limits the cards of one turn.
+	maxApprovals = 100
+
+	// Indexes: turn_approvals_community_id_agent_prompt_turn_id_key.
+	ofTurn = ` FROM ingest.turn_approvals WHERE community_id = $1 AND agent = $2 AND prompt = $3 AND turn = $4`
+
+	sqlApproval       = `SELECT status, result` + ofTurn + ` AND id = $5`
+	sqlCountApprovals = `SELECT count(*)` + ofTurn
+	// Returns the result and the participants of the conversations that the turn has opened.
+	sqlOpened = `SELECT result, recipients` + ofTurn + ` AND status = 'granted' AND recipients <> '{}'`
+
+	sqlInsertApproval = `
+INSERT INTO ingest.turn_approvals (community_id, agent, prompt, turn, id, ref, event, recipients, expires_at)
+VALUES ($1, $2, $3, $4, $5, $6, $7, $8, to_timestamp($9::bigint))`
+
+	// Index: turn_approvals_pkey.
+	sqlDecide = `UPDATE ingest.turn_approvals SET decision = $3 WHERE community_id = $1 AND ref = $2`
+
+	// Index: turn_approvals_pkey.
+	sqlSettle = `
+UPDATE ingest.turn_approvals SET decision = $3, result = $4, event = NULL
+WHERE community_id = $1 AND ref = $2 AND decision = 'granted' AND event IS NOT NULL`
+
+	// Index: turn_approvals_pkey.
+	sqlAnnounce = `
+UPDATE ingest.turn_approvals SET status = $3, decision = $3, event = NULL
+WHERE community_id = $1 AND ref = $2 AND status = 'pending' AND decision = $4`
+)
+
+var (
+	// decision is that of approval t, taking expiry into account.
+	decision = `CASE WHEN t.decision = 'pending' AND (t.expires_at <= now() OR NOT t.detached AND NOT ` +
+		isLeased("t.turn") + `) THEN 'expired' ELSE t.decision END`
+
+	fromApprovals = `
+FROM ingest.turn_approvals t JOIN ingest.turns turn USING (community_id, agent, prompt)
+LEFT JOIN ingest.channels ch ON ch.community_id = t.community_id AND ch.id = turn.channel_id
+WHERE t.community_id = $1 AND `
+
+	// Reads an approval that user $3 can see. Indexes: turn_approvals_pkey, turns_pkey, channels_pkey.
+	sqlVisibleApproval = `
+SELECT t.turn, ch.h, ` + decision + `, ` + access.Owns("$1", "$3", "t.agent") + fromApprovals + `t.ref = $2
+    AND ch.id IS NOT NULL AND ` + access.SeesChannel("$1", "ch", "$3")
+
+	// Index: turn_approvals_pending.
+	sqlDecided = `
+SELECT t.ref, t.agent, ` + access.OwnerOf("$1", "t.agent") + `, turn.thread, coalesce(ch.h, ''), t.event,
+    t.decision, ` + decision + `, t.result` + fromApprovals + `t.status = 'pending' AND ` + decision + ` <> 'pending'
+LIMIT $2`
+
+	sqlOwnerReads = `
+SELECT EXISTS (SELECT FROM ingest.channels ch WHERE ch.community_id = $1 AND ch.id = $2
+    AND ` + access.SeesChannel("$1", "ch", "$3") + `)`
+)
+
+// Values of api.TurnApproval.Status.
+const (
+	pending = string(api.StatusPending)
+	granted = string(api.StatusGranted)
+	denied  = string(api.StatusDenied)
+)
+
+var (
+	errNoApproval = fault.New(fault.NotFound, "approval not found")
+	errNotTurn    = fault.New(fault.Restricted, "this operation requires a turn's credential").
+			WithCode(errcode.ScopeRequired)
+	errNoApprover = fault.New(fault.Restricted,
+		"this needs the approval of the agent's owner, who cannot read this thread")
+	errTooManyApprovals = fault.New(fault.Restricted,
+		fmt.Sprintf("too many approvals in one turn (maximum %d)", maxApprovals))
+)
+
+// request is a question to an agent's owner.
+type request struct {
+	id              nostr.ID
+	tool, arguments string
+	// summary describes it in Markdown.
+	summary string
+	// event is the JSON of the held event, or nil if the agent only reports what it will do.
+	event      []byte
+	recipients []string
+}
+
+// heldWrite is the arguments of a held event's card.
+type heldWrite struct {
+	Channel     string     `json:"channel,omitempty"`
+	ChannelName string     `json:"channel_name,omitempty"`
+	To          []string   `json:"to,omitempty"`
+	Text        string     `json:"text"`
+	Kind        nostr.Kind `json:"kind"`
+	Tags        nostr.Tags `json:"tags"`
+}
+
+func (t *turn) args(more ...any) []any {
+	return append([]any{t.community, t.agent[:], t.id[:], t.credential}, more...)
+}
+
+// hold stores ev until the owner decides, and returns errHeld. For an event that is no longer pending, it
+// returns the outcome.
+func (s *Server) hold(ctx context.Context, t *turn, ev *nostr.Event) (result string, err error) {
+	ev.Sig = nostr.Sig{}
+	q := request{id: ev.ID, tool: heldKinds[ev.Kind], event: ev.AppendJSON(nil), recipients: []string{}}
+	if len(q.event) > maxHeldBytes {
+		return "", fault.New(fault.Invalid, fmt.Sprintf("too large for an approval (maximum %d bytes)", maxHeldBytes))
+	}
+	// Only its form is checked now. Anything else would tell the turn about channels that it cannot read.
+	sub := policy.Submission{Community: t.community, Principal: []nostr.PubKey{t.agent}}
+	c, v := policy.Check(sub, ev, s.Limits, time.Now())
+	if v.Accepted() {
+		v = c.CheckStrict(false)
+	}
+	if !v.Accepted() {
+		return "", v.Fault(nil)
+	}
+	var status string
+	_, err = s.DB.ModifyActive(ctx, t.community, t.agent, func(tx *txn.Tx) error {
+		channels, err := t.permit(ctx, tx, ev)
+		if err != nil {
+			return err
+		}
+		err = tx.Conn.QueryRow(ctx, sqlApproval, t.args(ev.ID[:])...).Scan(&status, &result)
+		if !errors.Is(err, pgx.ErrNoRows) {
+			return err
+		}
+		if result, err = q.describe(ctx, tx, t, c, channels); err != nil || result != "" {
+			status = granted
+			return err
+		}
+		status = pending
+		return ask(ctx, tx, t, q)
+	})
+	switch {
+	case err != nil:
+		return "", err
+	case status == pending:
+		return "", errHeld
+	case status != granted:
+		return "", fault.New(fault.Restricted, strings.TrimSpace("the approval was "+status+". "+result))
+	}
+	return result, nil
+}
+
+// describe fills in what the card says about c. If c opens a conversation that the owner has already let t
+// open, it returns the response to that instead.
+func (q *request) describe(
+	ctx context.Context, tx *txn.Tx, t *turn, c *policy.Candidate, channels []string,
+) (string, error) {
+	w := heldWrite{Channel: c.Channel, Text: c.Event.Content, Kind: c.Event.Kind, Tags: c.Event.Tags}
+	if c.Event.Kind == nostr.KindOpenConversation {
+		for _, key := range taggedKeys(c.Event, "p") {
+			w.To = append(w.To, key.String())
+		}
+		q.recipients = w.To
+	}
+	var result, opened string
+	var recipients []string
+	rows, _ := tx.Conn.Query(ctx, sqlOpened, t.args()...) // ForEachRow returns the error
+	_, err := pgx.ForEachRow(rows, []any{&result, &recipients}, func() error {
+		if slices.Equal(recipients, q.recipients) {
+			opened = result
+		}
+		if c.Channel != "" && strings.Contains(result, `"channel_id":"`+c.Channel+`"`) {
+			w.To = slices.Clone(recipients)
+		}
+		return nil
+	})
+	if err != nil || opened != "" {
+		return opened, err
+	}
+	// The thread's readers see the card, so it names only a channel that they can read.
+	if slices.Contains(channels, c.Channel) {
+		ch, err := channel.Read(ctx, tx.Reader, c.Channel)
+		if err != nil {
+			return "", err
+		}
+		w.ChannelName = ch.Name
+	}
+	destination := "channel " + c.Channel
+	switch {
+	case w.To != nil:
+		destination = "a conversation with " + strings.Join(w.To, ", ")
+	case w.ChannelName != "":
+		destination = "#" + w.ChannelName
+	}
+	q.summary = fmt.Sprintf("An agent asks to %s: %s.", strings.ReplaceAll(q.tool, "_", " "), destination)
+	q.arguments = encode(w)
+	return "", nil
+}
+
+// encode returns v as JSON that people can read.
+func encode(v any) string {
+	var text strings.Builder
+	encoder := json.NewEncoder(&text)
+	encoder.SetEscapeHTML(false)
+	_ = encoder.Encode(v) //nolint:errchkjson // the values are strings, numbers and lists of them
+	return strings.TrimSuffix(text.String(), "\n")
+}
+
+// ask stores q and posts its card in t's thread.
+func ask(ctx context.Context, tx *txn.Tx, t *turn, q request) error {
+	var reads bool
+	if err := tx.Conn.QueryRow(ctx, sqlOwnerReads, tx.Community, t.channel, t.owner[:]).Scan(&reads); err != nil {
+		return err
+	}
+	var count int
+	switch err := tx.Conn.QueryRow(ctx, sqlCountApprovals, t.args()...).Scan(&count); {
+	case err != nil:
+		return err
+	case tx.Key == nil:
+		return policy.NoKey.Fault(nil)
+	case !reads:
+		return errNoApprover
+	case count >= maxApprovals:
+		return errTooManyApprovals
+	}
+	if _, err := channel.Load(ctx, tx, t.h, t.agent); err != nil { // the card's envelope needs its state
+		return err
+	}
+	token := uuid.New()
+	ref := api.ApprovalRef(token)
+	expires := tx.Now + int64(approvalTTL.Seconds())
+	tx.Emit(txn.Draft{
+		Kind: nostr.KindApprovalRequested, Channel: t.h,
+		Tags: nostr.Tags{
+			{"d", ref.String()}, {"p", t.owner.String()}, {"h", t.h}, {"e", t.thread.String()}, {"agent", t.agent.String()},
+		},
+		Content: encode(map[string]any{
+			"token": token, "message": q.summary, "step_id": q.tool, "approver_spec": t.owner.String(),
+			"expires_at": expires, "requested_by": t.asker.String(),
+			"agent": t.agent.String(), "tool": q.tool, "arguments": q.arguments, "verified": q.event != nil,
+		}),
+	})
+	tx.Audit(audit.ApprovalRequested, t.object().With("approval_ref", ref.String()))
+	return tx.Exec(ctx, "store approval", sqlInsertApproval, t.args(q.id[:], ref[:], q.event, q.recipients, expires)...)
+}
+
+func (s *Server) requestApproval(
+	ctx context.Context, c httpapi.Caller, in api.ToolApprovalRequest,
+) (api.TurnApproval, error) {
+	if !c.Grant.IsTurn() {
+		return api.TurnApproval{}, errNotTurn
+	}
+	q := request{tool: in.Tool, arguments: in.Arguments, recipients: []string{}}
+	_, _ = rand.Read(q.id[:]) // never fails
+	q.summary = "An agent asks to run a tool. The agent reported the arguments, and the relay cannot verify them."
+	if in.Arguments == "" {
+		q.summary = "An agent asks to run a tool. Its arguments are unknown."
+	}
+	_, err := s.DB.ModifyActive(ctx, int64(c.Community), c.PubKey, func(tx *txn.Tx) error {
+		if _, err := tokens.TurnChannels(ctx, tx.Reader, c.Credential); err != nil {
+			return err
+		}
+		t, err := findTurn(ctx, tx.Reader, c.Credential)
+		if err != nil {
+			return err
+		}
+		return ask(ctx, tx, t, q)
+	})
+	return api.TurnApproval{ID: q.id.String(), Status: pending}, err
+}
+
+func (s *Server) awaitApproval(
+	ctx context.Context, c httpapi.Caller, in api.TurnApprovalRef,
+) (out api.TurnApproval, err error) {
+	if !c.Grant.IsTurn() {
+		return out, errNotTurn
+	}
+	id, err := nostr.ParseID(in.ID)
+	if err != nil {
+		return out, errNoApproval
+	}
+	out.ID = in.ID
+	err = s.await(ctx, func() (bool, error) {
+		err := s.DB.Precheck(ctx, int64(c.Community), c.PubKey, func(r txn.Reader) error {
+			t, err := findTurn(ctx, r, c.Credential)
+			if err != nil {
+				return err
+			}
+			return r.Conn.QueryRow(ctx, sqlApproval, t.args(id[:])...).Scan(&out.Status, &out.Result)
+		})
+		return out.Status != pending, err
+	})
+	if errors.Is(err, pgx.ErrNoRows) {
+		return out, errNoApproval
+	}
+	return out, err
+}
+
+// decide records the decision of tx.Actor on an approval, which Work then applies.
+func (s *Server) decide(
+	ctx context.Context, tx *txn.Tx, ref nostr.ID, outcome api.RunStatus,
+) (o audit.Object, v policy.Verdict, err error) {
+	var id, h, status string
+	var isOwner bool
+	err = tx.Conn.QueryRow(ctx, sqlVisibleApproval, tx.Community, ref[:], tx.Actor[:]).Scan(&id, &h, &status, &isOwner)
+	switch {
+	case errors.Is(err, pgx.ErrNoRows):
+		return o, policy.Invalid("approval not found"), nil
+	case err != nil:
+		return o, v, fmt.Errorf("read approval: %w", err)
+	case !isOwner:
+		return o, policy.Restricted("only the agent's owner can decide this").WithCode(errcode.ApproverRequired), nil
+	case status != pending:
+		return o, policy.Invalid("approval already " + status), nil
+	}
+	tx.Effects.Committed = append(tx.Effects.Committed, s.Due.Fire)
+	return audit.Object{Type: "turn", ID: id}.In(h), policy.Response(map[string]any{"status": outcome}),
+		tx.Exec(ctx, "record decision", sqlDecide, tx.Community, ref[:], outcome)
+}
+
+// decided is a row of sqlDecided.
+type decided struct {
+	Ref, Agent, Owner, Thread []byte
+	H                         string
+	Event                     []byte
+	// Stored is the decision in the row, and Outcome also reflects expiry.
+	Stored, Outcome, Result string
+}
+
+// apply commits a granted event, exactly as it was held. If the relay rejects it, the approval is denied.
+func (s *Server) apply(ctx context.Context, community int64, d *decided) error {
+	ev, err := wire.DecodeEvent(d.Event, wire.Limits{})
+	if err != nil {
+		return fmt.Errorf("decode held event: %w", err)
+	}
+	record := func(tx *txn.Tx, outcome, result string) error {
+		tag, err := tx.Conn.Exec(ctx, sqlSettle, community, d.Ref, outcome, result)
+		if err == nil && tag.RowsAffected() == 0 {
+			return errMoved
+		}
+		return err
+	}
+	limits := s.Limits
+	limits.Skew = 0 // hold has checked its time
+	committed := false
+	result, err := s.commit(ctx, community, nostr.PubKey(d.Agent), ev, limits, func(tx *txn.Tx, v policy.Verdict) error {
+		committed = true
+		return record(tx, granted, v.Message)
+	})
+	outcome := granted
+	switch {
+	case isRejection(err):
+		outcome = denied
+		result = "The owner approved it, but the relay rejected it: " + fault.Message(err)
+	case err != nil, committed:
+		return err
+	}
+	_, err = s.DB.ModifyActive(ctx, community, nostr.PubKey{}, func(tx *txn.Tx) error {
+		return record(tx, outcome, result)
+	})
+	return err
+}
+
+// announce closes the card of an approval that has nothing left to apply.
+func (s *Server) announce(ctx context.Context, community int64, d *decided) error {
+	_, err := s.DB.ModifyActive(ctx, community, nostr.PubKey{}, func(tx *txn.Tx) error {
+		tag, err := tx.Conn.Exec(ctx, sqlAnnounce, community, d.Ref, d.Outcome, d.Stored)
+		if err != nil || tag.RowsAffected() == 0 {
+			return err
+		}
+		tx.Effects.Committed = append(tx.Effects.Committed, s.wake, func() {
+			s.Approvals.Add(ctx, 1, metric.WithAttributes(attribute.String("status", d.Outcome)))
+		})
+		if ch, err := channel.Load(ctx, tx, d.H, nostr.PubKey{}); err != nil || !ch.Exists {
+			return err
+		}
+		// Expiry is announced as a denial, as for workflows.
+		draft := txn.Draft{Kind: nostr.KindApprovalDenied, Channel: d.H, Tags: nostr.Tags{
+			{"d", hex.EncodeToString(d.Ref)}, {"h", d.H}, {"e", hex.EncodeToString(d.Thread)},
+		}}
+		content := map[string]string{"status": d.Outcome, "agent": hex.EncodeToString(d.Agent)}
+		if d.Stored != pending {
+			content["approver"] = hex.EncodeToString(d.Owner)
+		}
+		switch d.Outcome {
+		case granted:
+			draft.Kind = nostr.KindApprovalGranted
+		case denied:
+			content["note"] = d.Result
+		}
+		draft.Content = encode(content)
+		tx.Emit(draft)
+		return nil
+	})
+	return err
+}

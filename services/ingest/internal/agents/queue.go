@@ -1,0 +1,188 @@
+package agents
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+// Limits of the queue.
+const (
+	// maxHandoffs and maxChainTokens limit all that follows from one prompt by a person.
+	maxHandoffs    = 8
+	maxChainTokens = 2_000_000
+	// maxWaiting and maxHourly limit one person's prompts to one agent. The second also ends a loop through
+	// workflows or other bots, which is not one chain.
+	maxWaiting = 20
+	maxHourly  = 300
+	// maxRefusals is how many refusals per minute one person gets from one agent.
+	maxRefusals = 5
+	// maxRunning limits an agent's concurrent turns.
+	maxRunning  = 16
+	maxAttempts = 3
+)
+
+// A notice is a reason to end a turn without the agent's reply. It is a value of the metrics' outcome label.
+type notice string
+
+const (
+	notAllowed   notice = "not_allowed"
+	overBudget   notice = "over_budget"
+	overHops     notice = "hop_limit"
+	overChain    notice = "chain_budget"
+	tooMany      notice = "too_many_prompts"
+	stopped      notice = "stopped"
+	abandoned    notice = "abandoned"
+	undelivered  notice = "reply_rejected"
+	outOfChannel notice = "left_channel"
+)
+
+var noticeTexts = map[notice]string{
+	notAllowed:   "You are not allowed to prompt me. Ask my owner to add you.",
+	overBudget:   "I have used up my token budget for today. My owner can raise it.",
+	overHops:     fmt.Sprintf("I stopped, because this request has reached the limit of %d handoffs.", maxHandoffs),
+	overChain:    "I stopped, because this request has used up the token budget for handoffs.",
+	tooMany:      "You have sent me too many prompts. Try again later.",
+	stopped:      "Stopped.",
+	abandoned:    fmt.Sprintf("I gave up after %d attempts. Ask my owner to check on me.", maxAttempts),
+	undelivered:  "The relay rejected my reply.",
+	outOfChannel: "I was removed from this channel before I could answer.",
+}
+
+// isLeased is true while the turn credential with the given ID is valid. Index: api_tokens_pkey.
+func isLeased(id string) string {
+	return `EXISTS (SELECT FROM ingest.api_tokens lease
+    WHERE lease.community_id = t.community_id AND lease.id = ` + id + ` AND lease.expires_at > now() OFFSET 0)`
+}
+
+var (
+	// Returns the standing of person $3 and chain $4 with agent $2. Indexes: hosted_agents_pkey, turns_chain.
+	sqlStanding = `
+SELECT ` + access.Admitted("$1", "$3") + ` AND (` + access.Owns("$1", "$3", "$2") + ` OR $3 = ANY (a.prompters)
+        OR a.anyone AND NOT ` + access.Guest("$1", "$3") + `),
+    a.daily_tokens > 0 AND ` + tokensToday + ` >= a.daily_tokens, chain.handoffs, chain.tokens
+FROM ingest.hosted_agents a, (
+    SELECT count(*) FILTER (WHERE prompt <> chain) AS handoffs, coalesce(sum(all_tokens), 0)::bigint AS tokens
+    FROM ingest.turns WHERE chain = $4 AND community_id = $1) AS chain
+WHERE a.community_id = $1 AND a.pubkey = $2`
+
+	// Counts the recent prompts of person $3 to agent $2. Also returns the notices that thread $4 has had, and
+	// whether a handoff in chain $5 is waiting. Index: turns_asker.
+	sqlRecent = `
+SELECT count(*), count(*) FILTER (WHERE state = 'open'),
+    count(*) FILTER (WHERE attempts = 0 AND notice <> '' AND created_at > now() - interval '1 minute'),
+    coalesce(array_agg(DISTINCT notice) FILTER (WHERE thread = $4 AND created_at > now() - interval '10 minutes'
+        AND (chain = prompt OR chain = $5)), '{}'),
+    count(*) FILTER (WHERE chain = $5 AND state = 'open' AND attempts = 0) > 0
+FROM ingest.turns WHERE asker = $3 AND community_id = $1 AND agent = $2 AND created_at > now() - interval '1 hour'`
+
+	// Index: hosted_agents_pkey.
+	sqlHostedIn = `
+SELECT ARRAY(SELECT pubkey FROM ingest.hosted_agents a WHERE community_id = $1 AND pubkey = ANY ($3::bytea[])
+    AND ` + access.InChannel("$1", "$2", "a.pubkey") + `)`
+)
+
+const sqlInsertTurn = `
+INSERT INTO ingest.turns
+    (community_id, agent, prompt, channel_id, thread, asker, template, chain, callers, notice, state)
+VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, CASE $10 WHEN '' THEN 'open' ELSE 'ending' END)
+ON CONFLICT DO NOTHING`
+
+// prompt is a message that addresses an agent.
+type prompt struct {
+	id, thread, chain nostr.ID
+	channel           int64
+	agent, asker      nostr.PubKey
+	callers           []nostr.PubKey
+	template          string
+	// implicit is set if the message only follows the agent's. A refusal is then not told.
+	implicit bool
+}
+
+// refusal returns the reason why p's agent must not work on it now, or "". isNew is true if p has no turn.
+func (p *prompt) refusal(ctx context.Context, r txn.Reader, isNew bool) (notice, error) {
+	var allowed, spent bool
+	var handoffs, used int64
+	err := r.Conn.QueryRow(ctx, sqlStanding, r.Community, p.agent[:], p.asker[:], p.chain[:]).
+		Scan(&allowed, &spent, &handoffs, &used)
+	isHandoff := p.id != p.chain
+	switch {
+	case err != nil:
+		return "", fmt.Errorf("check prompt: %w", err)
+	case !allowed:
+		return notAllowed, nil
+	case spent:
+		return overBudget, nil
+	case isHandoff && isNew && handoffs >= maxHandoffs:
+		return overHops, nil
+	case isHandoff && used >= maxChainTokens:
+		return overChain, nil
+	}
+	return "", nil
+}
+
+// enqueue adds a turn for p, or one that only tells why there is none.
+func (s *Server) enqueue(ctx context.Context, tx *txn.Tx, p prompt) error {
+	reason, err := p.refusal(ctx, tx.Reader, true)
+	if errors.Is(err, pgx.ErrNoRows) { // the agent was revoked
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	var hourly, waiting, refusals int
+	var told []string
+	var queued bool
+	err = tx.Conn.QueryRow(ctx, sqlRecent, tx.Community, p.agent[:], p.asker[:], p.thread[:], p.chain[:]).
+		Scan(&hourly, &waiting, &refusals, &told, &queued)
+	if err != nil {
+		return fmt.Errorf("count prompts: %w", err)
+	}
+	if reason == "" && (hourly >= maxHourly || waiting >= maxWaiting) {
+		reason = tooMany
+	}
+	silent := p.implicit && reason == notAllowed || refusals >= maxRefusals || slices.Contains(told, string(reason))
+	if queued || reason != "" && silent {
+		return nil
+	}
+	tx.Effects.Committed = append(tx.Effects.Committed, s.wake, s.Due.Fire)
+	return tx.Exec(ctx, "queue turn", sqlInsertTurn, tx.Community, p.agent[:], p.id[:], p.channel, p.thread[:],
+		p.asker[:], p.template, p.chain[:], bytesOf(p.callers), string(reason))
+}
+
+// handOff prompts the hosted agents among named, whom t's message mentions. If that is the reply and it hands
+// nothing on, it prompts the agent that waits for it. Each prompt has the authority of t's asker.
+func (s *Server) handOff(
+	ctx context.Context, tx *txn.Tx, t *turn, id nostr.ID, named []nostr.PubKey, isReply bool,
+) error {
+	var caller nostr.PubKey
+	if n := len(t.callers); n > 0 {
+		caller = t.callers[n-1]
+	}
+	var hosted [][]byte
+	if err := tx.Conn.QueryRow(ctx, sqlHostedIn, tx.Community, t.channel, bytesOf(named)).Scan(&hosted); err != nil {
+		return fmt.Errorf("find mentioned agents: %w", err)
+	}
+	targets := slices.DeleteFunc(keysOf(hosted), func(key nostr.PubKey) bool { return key == t.agent })
+	if isReply && len(targets) == 0 && !caller.IsZero() {
+		targets = append(targets, caller)
+	}
+	for _, agent := range targets {
+		p := prompt{id: id, thread: t.thread, chain: t.chain, channel: t.channel, agent: agent, asker: t.asker}
+		p.callers = append(slices.Clone(t.callers), t.agent)
+		if agent == caller {
+			p.callers = t.callers[:len(t.callers)-1]
+		}
+		if err := s.enqueue(ctx, tx, p); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,166 @@
+package agents
+
+import (
+	"context"
+	"encoding/hex"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/nostr/nip44"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+// maxReplyDepth is the depth in a thread from which an agent replies to the root instead of the prompt.
+const maxReplyDepth = policy.MaxDepth / 2
+
+var (
+	// Index: hosted_agents_pkey.
+	sqlDueProfiles = `
+SELECT a.pubkey, ` + access.OwnerOf("$1", "a.pubkey") + `, a.name, a.anyone, a.prompters, a.profile_at
+FROM ingest.hosted_agents a WHERE a.community_id = $1 AND ` + isProfileDue
+
+	// isProfileDue is true if hosted agent a can and should publish its profile.
+	isProfileDue = `a.profile_due AND ` + access.Admitted("a.community_id", "a.pubkey")
+)
+
+// Index: hosted_agents_pkey.
+const sqlProfilePublished = `
+UPDATE ingest.hosted_agents SET profile_due = false WHERE community_id = $1 AND pubkey = $2 AND profile_at = $3`
+
+func unconditional(*txn.Tx, policy.Verdict) error { return nil }
+
+// reply returns the answer to t's prompt, which also tags named.
+func (t *turn) reply(text string, named []nostr.PubKey) *nostr.Event {
+	ev := &nostr.Event{Kind: nostr.KindChat, CreatedAt: time.Now().Unix(), Content: text, Tags: nostr.Tags{{"h", t.h}}}
+	if t.forum {
+		ev.Kind = nostr.KindForumComment
+	}
+	parent := t.thread
+	if t.id != t.thread && t.stored && t.depth < maxReplyDepth {
+		parent = t.id
+		ev.Tags = append(ev.Tags, nostr.Tag{"e", t.thread.String(), "", "root"})
+	}
+	ev.Tags = append(ev.Tags, nostr.Tag{"e", parent.String(), "", "reply"}, nostr.Tag{"p", t.asker.String()})
+	for _, key := range named {
+		if key != t.asker && key != t.agent {
+			ev.Tags = append(ev.Tags, nostr.Tag{"p", key.String()})
+		}
+	}
+	if t.previousRequired {
+		ev.Tags = append(ev.Tags, nostr.Tag{"previous", hex.EncodeToString(parent[:len(policy.Reference{})])})
+	}
+	ev.Tags = append(ev.Tags, nostr.Tag{kind.AgentReplyTag, t.id.String()})
+	return ev
+}
+
+// postNotice tells t's thread why the turn has ended, if the agent can still post there.
+func (s *Server) postNotice(ctx context.Context, t *turn) error {
+	ended := false
+	end := func(tx *txn.Tx) error {
+		ended = true
+		return s.end(ctx, tx, t, stateEnded, t.notice)
+	}
+	_, err := s.commit(ctx, t.community, t.agent, t.reply(noticeTexts[t.notice], nil), s.Limits,
+		func(tx *txn.Tx, _ policy.Verdict) error { return end(tx) })
+	if isRejection(err) || err == nil && !ended {
+		_, err = s.DB.ModifyActive(ctx, t.community, t.agent, end)
+	}
+	if err == nil && t.credential != "" {
+		s.showProgress(ctx, t, api.TurnProgress{}, true)
+	}
+	return ignoreMoved(err)
+}
+
+// showProgress sends a snapshot of t to its channel's readers. A lost one is replaced by the next.
+func (s *Server) showProgress(ctx context.Context, t *turn, progress api.TurnProgress, done bool) policy.Verdict {
+	status := api.TurnStatus{Turn: t.credential, Asker: t.asker, Owner: t.owner, TurnProgress: progress, Done: done}
+	if t.h == "" {
+		return policy.NotChannelMember
+	}
+	c, err := s.sign(ctx, t.community, t.agent, &nostr.Event{
+		Kind: nostr.KindTurnProgress, CreatedAt: time.Now().Unix(), Content: encode(status),
+		Tags: nostr.Tags{{"h", t.h}, {"e", t.thread.String()}},
+	}, s.Limits)
+	if err != nil {
+		return policy.Undelivered
+	}
+	return s.Broadcast(ctx, c)
+}
+
+// publishMetric tells the owner what a turn has used (NIP-AM). The agent's totals do not depend on it.
+func (s *Server) publishMetric(ctx context.Context, t *turn, in api.TurnResult) {
+	key, err := s.key(ctx, t.community, t.agent)
+	if err != nil {
+		return
+	}
+	now := time.Now()
+	input := clamp(in.InputTokens)
+	output := clamp(in.OutputTokens)
+	content, err := nip44.Encrypt(key, t.owner, encode(map[string]any{
+		"harness": "apiary", "turnId": t.credential, "timestamp": now.UTC().Format(time.RFC3339),
+		"turn": map[string]int64{"inputTokens": input, "outputTokens": output, "totalTokens": input + output},
+	}))
+	if err != nil {
+		return
+	}
+	_, _ = s.commit(ctx, t.community, t.agent, &nostr.Event{
+		Kind: nostr.KindTurnMetric, CreatedAt: now.Unix(), Content: content,
+		Tags: nostr.Tags{{"p", t.owner.String()}, {"agent", t.agent.String()}},
+	}, s.Limits, unconditional)
+}
+
+// profile is a row of sqlDueProfiles.
+type profile struct {
+	Agent, Owner []byte
+	Name         string
+	Anyone       bool
+	Prompters    [][]byte
+	At           int64
+}
+
+// events returns the agent's profile, and the record from which Buzz's clients list agents.
+func (p profile) events() []*nostr.Event {
+	respondTo := "owner-only"
+	if p.Anyone {
+		respondTo = "anyone"
+	} else if len(p.Prompters) > 0 {
+		respondTo = "allowlist"
+	}
+	return []*nostr.Event{
+		{Kind: nostr.KindMetadata, CreatedAt: p.At, Content: encode(map[string]any{
+			"name": p.Name, "display_name": p.Name, "bot": true,
+		})},
+		{Kind: nostr.KindAgentProfile, CreatedAt: p.At, Content: encode(map[string]any{
+			"name": p.Name, "display_name": p.Name, "agent_type": "agent", "channel_add_policy": policy.AddAnyone,
+			"respond_to": respondTo, "respond_to_allowlist": keysOf(p.Prompters), "owner": hex.EncodeToString(p.Owner),
+		})},
+	}
+}
+
+// publishProfiles publishes the profiles of a community's agents whose settings have changed.
+func (s *Server) publishProfiles(ctx context.Context, community int64) error {
+	rows, _ := s.DB.Pool.Query(ctx, sqlDueProfiles, community) // CollectRows returns the error
+	profiles, err := pgx.CollectRows(rows, pgx.RowToStructByPos[profile])
+	if err != nil {
+		return fmt.Errorf("find changed agents: %w", err)
+	}
+	for _, p := range profiles {
+		for _, ev := range p.events() {
+			_, err := s.commit(ctx, community, nostr.PubKey(p.Agent), ev, s.Limits, unconditional)
+			if err != nil && !isRejection(err) {
+				return fmt.Errorf("publish agent's profile: %w", err)
+			}
+		}
+		if _, err := s.DB.Pool.Exec(ctx, sqlProfilePublished, community, p.Agent, p.At); err != nil {
+			return fmt.Errorf("record agent's profile: %w", err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,418 @@
+package agents
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/metric"
+
+	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	// pollInterval is how soon a waiting request notices a change that another replica made.
+	pollInterval = time.Second
+	// maxReportedTokens keeps a harness's figures from overflowing the sums.
+	maxReportedTokens = 1 << 32
+	// maxReplyBytes is the size at which a reply is cut.
+	maxReplyBytes = 64 << 10
+)
+
+// selectTurns reads turns t of community $1 for scanTurn. Indexes: channels_pkey, agents_pkey, events_id,
+// replies_pkey.
+var selectTurns = `
+SELECT t.agent, t.prompt, t.channel_id, t.thread, t.asker, t.template, t.chain, t.callers, t.state, t.notice,
+    coalesce(t.id, ''), t.attempts, ` + isLeased("t.id") + `, ` + access.OwnerOf("$1", "t.agent") + `,
+    coalesce(ch.h, ''), coalesce(ch.type = 'forum', false), coalesce(ch.previous_required, false),
+    coalesce((SELECT depth FROM ingest.replies WHERE community_id = $1 AND id = t.prompt), 0),
+    EXISTS (SELECT FROM ingest.events e WHERE e.community_id = $1 AND e.id = t.prompt OFFSET 0)
+FROM ingest.turns t LEFT JOIN ingest.channels ch ON ch.community_id = $1 AND ch.id = t.channel_id
+WHERE t.community_id = $1 AND `
+
+var (
+	// Index: turns_id.
+	sqlTurn = selectTurns + `t.id = $2`
+
+	// Returns the oldest turn of agent $2 in a thread where it has none running, unless it has $3 running.
+	// Index: turns_unfinished.
+	sqlNextTurn = `
+WITH running AS MATERIALIZED (
+    SELECT thread FROM ingest.turns t
+    WHERE community_id = $1 AND agent = $2 AND state = 'open' AND ` + isLeased("t.id") + `)` + selectTurns + `
+    t.agent = $2 AND t.state = 'open' AND t.thread NOT IN (SELECT thread FROM running)
+    AND (SELECT count(*) FROM running) < $3
+ORDER BY t.created_at LIMIT 1`
+)
+
+const (
+	// Index: hosted_agents_pkey.
+	sqlSeen = `UPDATE ingest.hosted_agents SET seen_at = now() WHERE community_id = $1 AND pubkey = $2 RETURNING name`
+
+	// Index: turns_pkey.
+	sqlStartTurn = `
+UPDATE ingest.turns SET id = $4, attempts = attempts + 1, tokens = 0
+WHERE community_id = $1 AND agent = $2 AND prompt = $3`
+
+	// Index: api_tokens_pkey.
+	sqlExtendLease = `
+UPDATE ingest.api_tokens SET expires_at = now() + $3::interval
+WHERE community_id = $1 AND id = $2 AND expires_at > now()`
+
+	// Raises the tokens of turn $2 to $3, and returns the increase. Indexes: turns_id, hosted_agents_pkey.
+	sqlCharge = `
+WITH charged AS (
+    UPDATE ingest.turns t SET tokens = $3, all_tokens = t.all_tokens + $3 - t.tokens
+    FROM (SELECT tokens FROM ingest.turns WHERE community_id = $1 AND id = $2 FOR NO KEY UPDATE) AS old
+    WHERE t.community_id = $1 AND t.id = $2 AND old.tokens < $3
+    RETURNING t.agent, $3 - old.tokens AS added
+), total AS (
+    UPDATE ingest.hosted_agents a SET day_tokens = ` + tokensToday + ` + charged.added, day = ` + today + `,
+        total_tokens = a.total_tokens + charged.added
+    FROM charged WHERE a.community_id = $1 AND a.pubkey = charged.agent)
+SELECT coalesce((SELECT added FROM charged), 0)`
+
+	// Moves a turn from state $4 to $5, and deletes its credential. Indexes: turns_pkey, api_tokens_pkey.
+	sqlEndTurn = `
+WITH ended AS (
+    UPDATE ingest.turns SET state = $5, notice = $6, template = ''
+    WHERE community_id = $1 AND agent = $2 AND prompt = $3 AND state = $4 RETURNING id
+), revoked AS (DELETE FROM ingest.api_tokens WHERE community_id = $1 AND id = (SELECT id FROM ended))
+SELECT EXISTS (SELECT FROM ended)`
+
+	// Index: turn_approvals_pending.
+	sqlDetachApprovals = `
+UPDATE ingest.turn_approvals SET detached = true
+WHERE community_id = $1 AND turn = $2 AND status = 'pending' AND event IS NOT NULL`
+)
+
+// States of a turn. The migration describes them.
+const (
+	stateOpen   = "open"
+	stateEnding = "ending"
+	stateEnded  = "ended"
+)
+
+var (
+	errNoTurn    = fault.New(fault.NotFound, "turn not found")
+	errNotRunner = fault.New(fault.Restricted, "this operation requires an agent's runner credential").
+			WithCode(errcode.ScopeRequired)
+	// errMoved rolls back a transaction that has lost a race for a turn or an approval.
+	errMoved = errors.New("the turn has changed")
+)
+
+// turn is a row of selectTurns.
+type turn struct {
+	prompt
+	community int64
+	state     string
+	notice    notice
+	// credential is the ID of the latest attempt, and leased is true while it is valid.
+	credential string
+	attempts   int
+	leased     bool
+	owner      nostr.PubKey
+	// h is empty if the channel was deleted.
+	h                       string
+	forum, previousRequired bool
+	// depth is that of the prompt in its thread, and stored is false if the prompt was deleted.
+	depth  int
+	stored bool
+}
+
+func queryTurns(ctx context.Context, r txn.Reader, query string, args ...any) ([]*turn, error) {
+	rows, _ := r.Conn.Query(ctx, query, append([]any{r.Community}, args...)...) // CollectRows returns the error
+	return pgx.CollectRows(rows, func(row pgx.CollectableRow) (*turn, error) {
+		t := &turn{community: r.Community}
+		var agent, id, thread, asker, chain, owner []byte
+		var callers [][]byte
+		err := row.Scan(&agent, &id, &t.channel, &thread, &asker, &t.template, &chain, &callers, &t.state, &t.notice,
+			&t.credential, &t.attempts, &t.leased, &owner, &t.h, &t.forum, &t.previousRequired, &t.depth, &t.stored)
+		copy(t.agent[:], agent)
+		copy(t.id[:], id)
+		copy(t.thread[:], thread)
+		copy(t.asker[:], asker)
+		copy(t.chain[:], chain)
+		copy(t.owner[:], owner)
+		t.callers = keysOf(callers)
+		return t, err
+	})
+}
+
+// findTurn returns the turn whose latest attempt has the given ID, or errNoTurn.
+func findTurn(ctx context.Context, r txn.Reader, id string) (*turn, error) {
+	if _, err := hex.DecodeString(id); err != nil {
+		return nil, errNoTurn
+	}
+	list, err := queryTurns(ctx, r, sqlTurn, id)
+	if err != nil || len(list) == 0 {
+		return nil, cmp.Or(err, error(errNoTurn))
+	}
+	return list[0], nil
+}
+
+// runnersTurn is like findTurn for the turns of the agent whose runner credential made a request.
+func runnersTurn(ctx context.Context, r txn.Reader, c httpapi.Caller, id string) (*turn, error) {
+	if !c.Grant.IsRunner() {
+		return nil, errNotRunner
+	}
+	t, err := findTurn(ctx, r, id)
+	if err == nil && t.agent != c.PubKey {
+		return nil, errNoTurn
+	}
+	return t, err
+}
+
+func (t *turn) isRunning() bool { return t.state == stateOpen && t.leased }
+
+func (t *turn) object() audit.Object {
+	return audit.Event(t.id).In(t.h).With("agent", t.agent.String()).With("asker", t.asker.String()).
+		With("turn", t.credential)
+}
+
+// end moves t to a later state and ends its credential. It returns errMoved if t's state is out of date.
+func (s *Server) end(ctx context.Context, tx *txn.Tx, t *turn, state string, reason notice) error {
+	var moved bool
+	err := tx.Conn.QueryRow(ctx, sqlEndTurn, tx.Community, t.agent[:], t.id[:], t.state, state, string(reason)).
+		Scan(&moved)
+	if err != nil || !moved {
+		return cmp.Or(err, errMoved)
+	}
+	tx.Effects.Committed = append(tx.Effects.Committed, s.wake, s.Due.Fire)
+	if state == stateEnded {
+		outcome := cmp.Or(string(reason), "replied")
+		tx.Audit(audit.TurnEnded, t.object().With("outcome", outcome))
+		tx.Effects.Committed = append(tx.Effects.Committed, func() {
+			s.Turns.Add(ctx, 1, metric.WithAttributes(attribute.String("outcome", outcome)))
+		})
+	}
+	return nil
+}
+
+// wake makes the requests that wait on this replica look again.
+func (s *Server) wake() { close(*s.changed.Swap(new(make(chan struct{})))) }
+
+// await calls try until it is done or fails, for up to api.MaxTurnWait.
+func (s *Server) await(ctx context.Context, try func() (done bool, err error)) error {
+	timeout := time.After(api.MaxTurnWait)
+	for {
+		changed := *s.changed.Load()
+		if done, err := try(); done || err != nil {
+			return err
+		}
+		select {
+		case <-changed:
+		case <-time.After(pollInterval):
+		case <-timeout:
+			return nil
+		case <-s.Draining:
+			return fault.New(fault.Overloaded, "shutting down, try again")
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
+func (s *Server) claim(ctx context.Context, c httpapi.Caller, _ api.Empty) (out api.TurnClaim, err error) {
+	if !c.Grant.IsRunner() {
+		return out, errNotRunner
+	}
+	community := int64(c.Community)
+	out.Agent = c.PubKey
+	err = s.DB.Precheck(ctx, community, c.PubKey, func(r txn.Reader) error {
+		return r.Conn.QueryRow(ctx, sqlSeen, community, c.PubKey[:]).Scan(&out.Name)
+	})
+	if errors.Is(err, pgx.ErrNoRows) {
+		return out, errNoAgent
+	}
+	if err != nil {
+		return out, err
+	}
+	err = s.await(ctx, func() (bool, error) {
+		var next []*turn
+		err := s.DB.Precheck(ctx, community, c.PubKey, func(r txn.Reader) (err error) {
+			next, err = queryTurns(ctx, r, sqlNextTurn, c.PubKey[:], maxRunning)
+			return err
+		})
+		if err != nil || len(next) == 0 {
+			return false, err
+		}
+		_, err = s.DB.ModifyActive(ctx, community, c.PubKey, func(tx *txn.Tx) (err error) {
+			out.Turn, err = s.start(ctx, tx, c.Credential)
+			return err
+		})
+		return out.Turn != nil, err
+	})
+	return out, err
+}
+
+// start leases the next turn of agent tx.Actor to a runner. If that turn must not run, it ends it instead.
+func (s *Server) start(ctx context.Context, tx *txn.Tx, runner string) (*api.Turn, error) {
+	next, err := queryTurns(ctx, tx.Reader, sqlNextTurn, tx.Actor[:], maxRunning)
+	if err != nil || len(next) == 0 {
+		return nil, err
+	}
+	t := next[0]
+	reason, err := t.refusal(ctx, tx.Reader, false)
+	switch {
+	case err != nil:
+		return nil, err
+	case !t.stored:
+		return nil, s.end(ctx, tx, t, stateEnded, stopped)
+	case t.attempts >= maxAttempts:
+		return nil, s.end(ctx, tx, t, stateEnding, abandoned)
+	case reason != "":
+		return nil, s.end(ctx, tx, t, stateEnding, reason)
+	}
+	token, err := tokens.StartTurn(ctx, tx, t.agent, runner, t.channel)
+	if err != nil {
+		return nil, err
+	}
+	if token.ID == "" {
+		return nil, s.end(ctx, tx, t, stateEnded, outOfChannel)
+	}
+	t.credential = token.ID
+	tx.Audit(audit.TurnStarted, t.object())
+	return &api.Turn{
+		ID: token.ID, Token: token.Secret, Channel: t.h, Thread: t.thread, Prompt: t.id, Asker: t.asker,
+		Template: t.template, Channels: token.Channels,
+	}, tx.Exec(ctx, "start turn", sqlStartTurn, tx.Community, t.agent[:], t.id[:], token.ID)
+}
+
+// charge records that t has used a number of the model's tokens so far.
+func (s *Server) charge(ctx context.Context, r txn.Reader, t *turn, used int64) error {
+	var added int64
+	err := r.Conn.QueryRow(ctx, sqlCharge, r.Community, t.credential, clamp(used)).Scan(&added)
+	s.ModelTokens.Add(ctx, added)
+	return err
+}
+
+func clamp(used int64) int64 { return min(max(used, 0), maxReportedTokens) }
+
+func (s *Server) renew(ctx context.Context, c httpapi.Caller, in api.TurnRenewal) (out api.TurnOrder, err error) {
+	var t *turn
+	var reason notice
+	err = s.DB.Precheck(ctx, int64(c.Community), c.PubKey, func(r txn.Reader) (err error) {
+		if t, err = runnersTurn(ctx, r, c, in.Turn); err != nil {
+			return err
+		}
+		if err := s.charge(ctx, r, t, in.Tokens); err != nil || !t.isRunning() {
+			return err
+		}
+		if _, err := r.Conn.Exec(ctx, sqlExtendLease, r.Community, t.credential, api.TurnLease); err != nil {
+			return err
+		}
+		reason, err = t.refusal(ctx, r, false)
+		return err
+	})
+	switch {
+	case errors.Is(err, errNoTurn): // another attempt has begun
+		return api.TurnOrder{Stop: true}, nil
+	case err != nil:
+		return out, err
+	case !t.isRunning():
+		return api.TurnOrder{Stop: true}, nil
+	case reason != "":
+		return api.TurnOrder{Stop: true}, s.interrupt(ctx, c, t, reason)
+	}
+	if v := s.showProgress(ctx, t, in.TurnProgress, false); v.Code == errcode.ChannelMembershipRequired {
+		return api.TurnOrder{Stop: true}, s.interrupt(ctx, c, t, outOfChannel)
+	}
+	return out, nil
+}
+
+// interrupt ends t, unless it has ended, and posts the reason.
+func (s *Server) interrupt(ctx context.Context, c httpapi.Caller, t *turn, reason notice) error {
+	if t.state != stateOpen {
+		return nil
+	}
+	_, err := s.DB.ModifyActive(ctx, t.community, c.PubKey, func(tx *txn.Tx) error {
+		if reason == stopped {
+			tx.Audit(audit.TurnStopped, t.object())
+		}
+		return s.end(ctx, tx, t, stateEnding, reason)
+	})
+	if err != nil {
+		return ignoreMoved(err)
+	}
+	t.state = stateEnding
+	t.notice = reason
+	return s.postNotice(ctx, t)
+}
+
+func ignoreMoved(err error) error {
+	if errors.Is(err, errMoved) {
+		return nil
+	}
+	return err
+}
+
+func (s *Server) stop(ctx context.Context, c httpapi.Caller, in api.TurnRef) (api.Empty, error) {
+	var t *turn
+	err := s.DB.Precheck(ctx, int64(c.Community), c.PubKey, func(r txn.Reader) (err error) {
+		t, err = findTurn(ctx, r, in.Turn)
+		return err
+	})
+	if err != nil {
+		return api.Empty{}, err
+	}
+	if c.PubKey != t.asker && c.PubKey != t.owner {
+		return api.Empty{}, errNoTurn
+	}
+	return api.Empty{}, s.interrupt(ctx, c, t, stopped)
+}
+
+func (s *Server) finish(ctx context.Context, c httpapi.Caller, in api.TurnResult) (api.Empty, error) {
+	var t *turn
+	var named []nostr.PubKey
+	text := in.Text
+	if len(text) > maxReplyBytes {
+		text = strings.ToValidUTF8(text[:maxReplyBytes], "")
+	}
+	err := s.DB.Precheck(ctx, int64(c.Community), c.PubKey, func(r txn.Reader) (err error) {
+		if t, err = runnersTurn(ctx, r, c, in.Turn); err != nil {
+			return err
+		}
+		if named, err = mentions(ctx, r, t.channel, text); err != nil {
+			return err
+		}
+		return s.charge(ctx, r, t, clamp(in.InputTokens)+clamp(in.OutputTokens))
+	})
+	if err != nil || !t.isRunning() {
+		return api.Empty{}, err
+	}
+	reply := t.reply(text, named)
+	for _, tag := range in.Attachments {
+		reply.Tags = append(reply.Tags, tag)
+	}
+	_, err = s.commitInTurn(ctx, t, reply, func(tx *txn.Tx) error {
+		if err := tx.Exec(ctx, "keep held events", sqlDetachApprovals, tx.Community, t.credential); err != nil {
+			return err
+		}
+		if err := s.end(ctx, tx, t, stateEnded, ""); err != nil {
+			return err
+		}
+		return s.handOff(ctx, tx, t, reply.ID, named, true)
+	})
+	if isRejection(err) {
+		return api.Empty{}, s.interrupt(ctx, c, t, undelivered)
+	}
+	if err == nil {
+		s.showProgress(ctx, t, api.TurnProgress{}, true)
+		s.publishMetric(ctx, t, in)
+	}
+	return api.Empty{}, ignoreMoved(err)
+}

@@ -1,0 +1,138 @@
+package agents
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	// workPage limits the notices and the approvals that one step handles in a community.
+	workPage = 32
+	// workPause keeps a busy community from making Work run once per commit.
+	workPause = 25 * time.Millisecond
+	// Retention is how long a turn is kept. A prompt that has waited so long is dropped.
+	Retention = 7 * 24 * time.Hour
+
+	// Indexes: turns_age, turns_pkey.
+	sqlPrune = `
+DELETE FROM ingest.turns t
+USING (
+    SELECT community_id, agent, prompt FROM ingest.turns WHERE created_at < $1 ORDER BY created_at LIMIT $2
+    FOR UPDATE SKIP LOCKED) AS q
+WHERE t.community_id = q.community_id AND t.agent = q.agent AND t.prompt = q.prompt`
+)
+
+var (
+	// isOverdue is true if turn t has a notice to post, or has lost its last attempt.
+	isOverdue = `t.state <> 'ended' AND (t.state = 'ending' OR t.attempts >= ` + strconv.Itoa(maxAttempts) +
+		` AND NOT ` + isLeased("t.id") + `)`
+
+	// Returns each community that has hosted agents, with what is due there.
+	// Indexes: heads_pkey, hosted_agents_pkey, turns_unfinished, turn_approvals_pending.
+	sqlDue = `
+SELECT c.community_id,
+    c.seq < (SELECT h.seq FROM commitlog.heads h WHERE h.community_id = c.community_id),
+    EXISTS (SELECT FROM ingest.hosted_agents a WHERE a.community_id = c.community_id AND ` + isProfileDue + ` OFFSET 0),
+    EXISTS (SELECT FROM ingest.turns t WHERE t.community_id = c.community_id AND ` + isOverdue + ` OFFSET 0),
+    EXISTS (SELECT FROM ingest.turn_approvals t
+        WHERE t.community_id = c.community_id AND t.status = 'pending' AND ` + decision + ` <> 'pending' OFFSET 0)
+FROM ingest.prompt_cursors c
+WHERE EXISTS (SELECT FROM ingest.hosted_agents a WHERE a.community_id = c.community_id OFFSET 0)
+    AND EXISTS (SELECT FROM ingest.communities WHERE id = c.community_id AND archived_at IS NULL OFFSET 0)`
+
+	// Index: turns_unfinished.
+	sqlOverdue = selectTurns + isOverdue + ` LIMIT $2`
+)
+
+// due is a row of sqlDue.
+type due struct {
+	Community                              int64
+	Messages, Profiles, Notices, Approvals bool
+}
+
+// Committed fires Due if this replica has added to the log of a community with hosted agents. It does not
+// block.
+func (s *Server) Committed(published events.Published) {
+	hosting := *s.hosting.Load()
+	for community := range published {
+		if hosting[community] {
+			s.Due.Fire()
+		}
+	}
+}
+
+// Work is a lifecycle.Step. It queues new prompts, and publishes what the relay owes to threads. Every
+// replica can run it.
+func (s *Server) Work(ctx context.Context) (more bool, err error) {
+	rows, _ := s.DB.Pool.Query(ctx, sqlDue) // CollectRows returns the error
+	list, err := pgx.CollectRows(rows, pgx.RowToStructByPos[due])
+	if err != nil {
+		return false, fmt.Errorf("find agents' work: %w", err)
+	}
+	hosting := map[int64]bool{}
+	for _, d := range list {
+		hosting[d.Community] = true
+	}
+	s.hosting.Store(&hosting)
+	for _, d := range list {
+		for _, step := range []struct {
+			isDue bool
+			run   func(context.Context, int64) error
+		}{
+			{d.Profiles, s.publishProfiles}, {d.Messages, s.scan}, {d.Notices, s.postNotices}, {d.Approvals, s.settle},
+		} {
+			if step.isDue {
+				failure := step.run(ctx, d.Community) // a community that is moving must not delay the others
+				more = more || failure == nil
+				err = errors.Join(err, failure)
+			}
+		}
+	}
+	if len(list) > 0 {
+		lifecycle.Sleep(ctx, workPause)
+	}
+	return more, err
+}
+
+func (s *Server) postNotices(ctx context.Context, community int64) error {
+	var list []*turn
+	err := s.DB.Precheck(ctx, community, nostr.PubKey{}, func(r txn.Reader) (err error) {
+		list, err = queryTurns(ctx, r, sqlOverdue, workPage)
+		return err
+	})
+	for _, t := range list {
+		t.notice = cmp.Or(t.notice, abandoned)
+		err = errors.Join(err, s.postNotice(ctx, t))
+	}
+	return err
+}
+
+// settle takes each decided approval one step further.
+func (s *Server) settle(ctx context.Context, community int64) error {
+	rows, _ := s.DB.Pool.Query(ctx, sqlDecided, community, workPage) // CollectRows returns the error
+	list, err := pgx.CollectRows(rows, pgx.RowToAddrOfStructByPos[decided])
+	for _, d := range list {
+		step := s.announce
+		if d.Outcome == granted && d.Event != nil {
+			step = s.apply
+		}
+		err = errors.Join(err, ignoreMoved(step(ctx, community, d)))
+	}
+	return err
+}
+
+// Prune deletes up to limit turns that began before the given time, and returns their number.
+func (s *Server) Prune(ctx context.Context, before time.Time, limit int) (int, error) {
+	return s.DB.Prune(ctx, "prune turns", sqlPrune, before, limit)
+}

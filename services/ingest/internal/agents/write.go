@@ -1,0 +1,191 @@
+package agents
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+// maxHeldBytes limits a held event, which its card must show in full.
+const maxHeldBytes = 64 << 10
+
+// Index: replies_pkey.
+const sqlThreadOf = `SELECT coalesce((SELECT root_id FROM ingest.replies WHERE community_id = $1 AND id = $2), $2)`
+
+// heldKinds names what a turn may write outside its thread, once the owner approves.
+var heldKinds = map[nostr.Kind]string{
+	nostr.KindChat:             "send_message",
+	nostr.KindForumPost:        "send_message",
+	nostr.KindForumComment:     "send_message",
+	nostr.KindReaction:         "add_reaction",
+	nostr.KindCanvas:           "set_canvas",
+	nostr.KindOpenConversation: "open_conversation",
+}
+
+var (
+	errForbidden = fault.New(fault.Restricted,
+		"a turn can publish only messages, reactions and canvases with one h tag, edit in its thread, and open DMs")
+	errHeld = fault.New(fault.Restricted, "this is outside the turn's thread, so the agent's owner must approve it").
+		WithCode(errcode.ApprovalRequired)
+)
+
+// Write handles an unsigned event from a turn's credential. It commits one that is in the turn's thread,
+// holds one of heldKinds for approval, and rejects any other. It returns the text of the OK message.
+func (s *Server) Write(ctx context.Context, community int64, credential string, ev *nostr.Event) (string, error) {
+	var t *turn
+	var inThread bool
+	named := taggedKeys(ev, "p")
+	err := s.DB.Precheck(ctx, community, ev.PubKey, func(r txn.Reader) (err error) {
+		if t, err = findTurn(ctx, r, credential); err != nil {
+			return err
+		}
+		if inThread, err = t.contains(ctx, r, ev); err != nil || !inThread {
+			return err
+		}
+		mentioned, err := mentions(ctx, r, t.channel, ev.Content)
+		named = append(named, mentioned...)
+		return err
+	})
+	channels := 1
+	if ev.Kind == nostr.KindOpenConversation {
+		channels = 0
+	}
+	switch {
+	case err != nil:
+		return "", err
+	case ev.PubKey != t.agent, ev.Tags.Count("h") != channels:
+		return "", errForbidden
+	case inThread:
+		return s.commitInTurn(ctx, t, ev, func(tx *txn.Tx) error {
+			if !policy.IsMessage(ev.Kind) {
+				return nil
+			}
+			return s.handOff(ctx, tx, t, ev.ID, named, false)
+		})
+	case heldKinds[ev.Kind] == "":
+		return "", errForbidden
+	}
+	return s.hold(ctx, t, ev)
+}
+
+// contains reports whether ev is a message, reaction or edit that only the readers of t's thread will see.
+func (t *turn) contains(ctx context.Context, r txn.Reader, ev *nostr.Event) (bool, error) {
+	if h, _ := ev.Tags.First("h"); h != t.h || t.h == "" {
+		return false, nil
+	}
+	var target *nostr.ID
+	switch {
+	case ev.Kind == nostr.KindMessageEdit:
+		target = policy.FirstReference(ev)
+	case ev.Kind == nostr.KindReaction:
+		if reaction, ok := policy.ReactionOf(ev); ok {
+			target = &reaction.Target
+		}
+	case policy.IsMessage(ev.Kind):
+		if reply := policy.ReplyOf(ev); reply != nil && !reply.Broadcast && cmp.Or(reply.Root, t.thread) == t.thread {
+			target = &reply.Parent
+		}
+	}
+	if target == nil {
+		return false, nil
+	}
+	var root []byte
+	err := r.Conn.QueryRow(ctx, sqlThreadOf, r.Community, target[:]).Scan(&root)
+	return bytes.Equal(root, t.thread[:]), err
+}
+
+// permit checks, under the community lock, that t still runs and that ev shares no file from beyond its
+// channels, which it returns.
+func (t *turn) permit(ctx context.Context, tx *txn.Tx, ev *nostr.Event) ([]string, error) {
+	channels, err := tokens.TurnChannels(ctx, tx.Reader, t.credential)
+	if err != nil {
+		return nil, err
+	}
+	credential := api.Token{ID: t.credential, Issuer: t.agent, Grant: api.Grant{Channels: channels}}
+	return channels, tokens.CheckFiles(ctx, tx.Reader, credential, ev)
+}
+
+// commitInTurn stores ev and fn's changes if t permits it.
+func (s *Server) commitInTurn(ctx context.Context, t *turn, ev *nostr.Event, fn func(*txn.Tx) error) (string, error) {
+	return s.commit(ctx, t.community, t.agent, ev, s.Limits, func(tx *txn.Tx, _ policy.Verdict) error {
+		// The ID of a deleted channel can be given to another.
+		if tx.State.Channels[policy.ChannelKey{Community: t.community, H: t.h}].ID != t.channel {
+			return errForbidden
+		}
+		if _, err := t.permit(ctx, tx, ev); err != nil {
+			return err
+		}
+		return fn(tx)
+	})
+}
+
+// commit signs ev with an agent's key, and stores it and fn's changes together. The agent's ordinary
+// permissions apply. A duplicate succeeds without calling fn. It returns the text of the OK message.
+func (s *Server) commit(
+	ctx context.Context, community int64, agent nostr.PubKey, ev *nostr.Event, limits policy.Limits,
+	fn func(*txn.Tx, policy.Verdict) error,
+) (string, error) {
+	c, err := s.sign(ctx, community, agent, ev, limits)
+	if err != nil {
+		return "", err
+	}
+	v, err := s.DB.CommitWith(ctx, c, fn)
+	if err == nil && !fault.Succeeded(v.Reason) {
+		return "", v.Fault(nil)
+	}
+	return fault.FrameText(v.Reason, v.Message), err
+}
+
+func (s *Server) key(ctx context.Context, community int64, agent nostr.PubKey) (key *nostr.SecretKey, err error) {
+	err = s.DB.Precheck(ctx, community, agent, func(r txn.Reader) (err error) {
+		key, err = s.Keys.AgentKey(ctx, r, agent)
+		return err
+	})
+	if errors.Is(err, pgx.ErrNoRows) {
+		return nil, errNoAgent
+	}
+	return key, err
+}
+
+func (s *Server) sign(
+	ctx context.Context, community int64, agent nostr.PubKey, ev *nostr.Event, limits policy.Limits,
+) (*policy.Candidate, error) {
+	key, err := s.key(ctx, community, agent)
+	if err != nil {
+		return nil, err
+	}
+	if err := ev.Sign(key); err != nil {
+		return nil, fault.New(fault.Invalid, err.Error())
+	}
+	sub := policy.Submission{Community: community, Principal: []nostr.PubKey{agent}, Raw: ev.AppendJSON(nil)}
+	if _, err := wire.DecodeEvent(sub.Raw, wire.DefaultLimits()); err != nil { // clients must be able to read it
+		return nil, fault.New(fault.Invalid, err.Error())
+	}
+	c, v := policy.Check(sub, ev, limits, time.Now())
+	if !v.Accepted() {
+		return nil, v.Fault(nil)
+	}
+	return c, nil
+}
+
+// isRejection reports whether err is the relay's final answer to an event.
+func isRejection(err error) bool {
+	if _, ok := errors.AsType[*txn.RejectedError](err); ok {
+		return true
+	}
+	e, ok := errors.AsType[*fault.Error](err)
+	return ok && !fault.Retryable(e.Reason) && e.Reason != fault.InternalFault && e.Reason != fault.Canceled
+}

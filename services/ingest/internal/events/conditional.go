@@ -1,0 +1,51 @@
+package events
+
+import (
+	"context"
+	"errors"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+// CommitWith stores one event, and fn's changes, in one transaction. fn runs under the community lock once
+// the event is authorized, and can be called again after a conflict. Nothing is stored unless the verdict is
+// accepted and the error is nil.
+func (s *Store) CommitWith(
+	ctx context.Context, c *policy.Candidate, fn func(*txn.Tx, policy.Verdict) error,
+) (policy.Verdict, error) {
+	var t *transaction
+	err := s.withSlot(ctx, func(conn *pgx.Conn) error {
+		t = s.newTransaction([]*policy.Candidate{c})
+		e := t.entries[0]
+		if err := t.authorize(ctx, conn); err != nil {
+			return err
+		}
+		if err := t.execute(ctx, conn); err != nil || !e.verdict.Accepted() {
+			return err
+		}
+		if err := t.reserve(ctx, conn); err != nil || !e.verdict.Accepted() {
+			return err
+		}
+		tx := t.newTx(conn)
+		tx.Community = c.Community
+		tx.Actor = c.Actor()
+		if err := fn(tx, e.verdict); err != nil {
+			return err
+		}
+		if len(tx.Effects.Drafts) > 0 {
+			return errors.New("commit event: its companion must not emit events")
+		}
+		if err := t.applyEffects(ctx, tx, "", 0); err != nil {
+			return err
+		}
+		return t.write(ctx, conn)
+	})
+	if err != nil {
+		return policy.Verdict{}, err
+	}
+	t.announce(ctx)
+	return t.result(1).Verdicts[0], nil
+}

@@ -1,0 +1,73 @@
+package account
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	purposeAgentKey = "agent key"
+
+	sqlAgentKeys = `
+SELECT a.community_id, c.uuid::text, a.pubkey, a.sealed_key
+FROM ingest.hosted_agents a JOIN ingest.communities c ON c.id = a.community_id`
+
+	// Indexes: hosted_agents_pkey, communities_pkey.
+	sqlAgentKey = sqlAgentKeys + ` WHERE a.community_id = $1 AND a.pubkey = $2`
+
+	sqlStaleAgents = sqlAgentKeys + ` WHERE substr(a.sealed_key, 1, 4) = ANY ($1::bytea[]) LIMIT $2`
+
+	// Index: hosted_agents_pkey.
+	sqlResealAgent = `UPDATE ingest.hosted_agents SET sealed_key = $3 WHERE community_id = $1 AND pubkey = $2`
+)
+
+var errNoAgentSecret = fault.New(fault.Restricted,
+	"hosted agents are disabled; the operator must set --ingest.escrow-secret")
+
+// agentKey is a row of sqlAgentKeys.
+type agentKey struct {
+	Community      int64
+	CommunityUUID  string
+	PubKey, Sealed []byte
+}
+
+func (k agentKey) label() []string {
+	return []string{purposeAgentKey, k.CommunityUUID, hex.EncodeToString(k.PubKey)}
+}
+
+// SealAgentKey encrypts a hosted agent's key for its row.
+func (s *Store) SealAgentKey(ctx context.Context, r txn.Reader, key *nostr.SecretKey) ([]byte, error) {
+	public := key.PubKey()
+	k := agentKey{PubKey: public[:]}
+	if err := r.Conn.QueryRow(ctx, sqlCommunityUUID, r.Community).Scan(&k.CommunityUUID); err != nil {
+		return nil, fmt.Errorf("read community: %w", err)
+	}
+	sealed, err := s.keyring.Seal(key.Hex(), k.label()...)
+	if errors.Is(err, ErrNoSecret) {
+		return nil, errNoAgentSecret
+	}
+	return sealed, err
+}
+
+// AgentKey returns a hosted agent's key, or an error that wraps pgx.ErrNoRows. EscrowedKey never returns
+// it, so no ordinary credential can sign with it or export it.
+func (s *Store) AgentKey(ctx context.Context, r txn.Reader, agent nostr.PubKey) (*nostr.SecretKey, error) {
+	rows, _ := r.Conn.Query(ctx, sqlAgentKey, r.Community, agent[:]) // CollectOneRow returns the error
+	k, err := pgx.CollectOneRow(rows, pgx.RowToStructByPos[agentKey])
+	if err != nil {
+		return nil, fmt.Errorf("read agent's key: %w", err)
+	}
+	text, err := s.keyring.Open(k.Sealed, k.label()...)
+	if err != nil {
+		return nil, err
+	}
+	return nostr.ParseSecretKey(text)
+}
