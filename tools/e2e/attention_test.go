@@ -71,6 +71,46 @@ func testUnreadFloods(t *testing.T, c *e2e.Cluster) {
 	f.requireUnread(f.unread(notJoined, elsewhere), f.unread(f.top, plain, everyone), f.unread(f.thread(root), inThread))
 }
 
+// The summary covers 1,000 channels. SQL copies a real conversation, because opening as many would take
+// minutes within the rate limits.
+func testUnreadEmptyConversations(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
+	f := newReadFixture(t, c)
+	want := f.unread(f.top, f.say())
+	opened, err := f.client("mallory").Publish(t.Context(), sdk.OpenDM(f.sam.PubKey()))
+	require.NoError(t, err)
+	db := f.database()
+	defer db.Close(t.Context())
+	exec := func(statement string) {
+		_, err := db.Exec(t.Context(), statement, opened.Channel)
+		require.NoError(t, err)
+	}
+	const isCopy = `starts_with(h, $1 || '_')`
+	defer exec(`DELETE FROM ingest.channels WHERE ` + isCopy)
+	exec(`
+WITH original AS (SELECT * FROM ingest.channels WHERE h = $1),
+copies AS (
+    INSERT INTO ingest.channels (community_id, h, type, visibility, created_by, participants, snapshot_due)
+    SELECT community_id, h || '_' || n, type, visibility, created_by, sha256(participants || int4send(n)), false
+    FROM original, generate_series(1, 1000) AS n
+    RETURNING id
+)
+INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role, added_by)
+SELECT m.community_id, copies.id, m.pubkey, m.role, m.added_by
+FROM original JOIN ingest.channel_members m ON m.channel_id = original.id, copies`)
+	f.requireUnread(want)
+
+	// Now another of Mallory's agents has opened each one.
+	defer exec(`DELETE FROM ingest.agents WHERE pubkey IN (SELECT created_by FROM ingest.channels WHERE ` + isCopy + `)`)
+	exec(`
+WITH agents AS (
+    INSERT INTO ingest.agents (community_id, pubkey, owner)
+    SELECT community_id, participants, created_by FROM ingest.channels WHERE ` + isCopy + `
+)
+UPDATE ingest.channels SET created_by = participants WHERE ` + isCopy)
+	f.requireUnread(want)
+}
+
 func testUnreadEditsAndCalls(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	f := newReadFixture(t, c)

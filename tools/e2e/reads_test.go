@@ -24,6 +24,7 @@ var readCases = []testCase{
 	{"unread threads and mentions", testUnreadThreads},
 	{"unread counts are capped", testUnreadCap},
 	{"floods hide nothing unread", testUnreadFloods},
+	{"empty conversations hide nothing unread", testUnreadEmptyConversations},
 	{"edits and calls are unread", testUnreadEditsAndCalls},
 	{"threads are followed and unfollowed", testFollow},
 	{"read positions sync privately", testReadSync},

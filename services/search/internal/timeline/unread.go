@@ -18,7 +18,7 @@ import (
 // Limits on the work of one summary.
 const (
 	// maxChannels is the number of joined channels that are counted. Those who added the user take turns,
-	// so that one person's conversations cannot displace the other channels.
+	// so that one person's conversations cannot displace the other channels. An agent counts as its owner.
 	maxChannels = "1000"
 	// maxThreads is the number of followed threads that are counted: those whose last reply is unread, and
 	// then the most recently active.
@@ -116,7 +116,7 @@ func unreadIn(relation, counts, newest string, oldest ...string) string {
 // so does following a thread. Unfollowing one discards the earlier messages and mentions as reasons.
 //
 // Index: channels_h_key, channel_members_pubkey, channels_pkey, event_tags_key, events_pkey, events_id,
-// events_author, replies_pkey, replies_newest, read_positions_rewound, and those of the scans.
+// agents_pkey, events_author, replies_pkey, replies_newest, read_positions_rewound, and those of the scans.
 var sqlUnread = statement(`,
 scope AS MATERIALIZED (
     SELECT ARRAY(SELECT ch.id FROM unnest($4::text[]) AS q (h) CROSS JOIN LATERAL (
@@ -127,14 +127,16 @@ joined AS MATERIALIZED (
         greatest(p.arrived_at, CASE WHEN NOT r.rewound THEN floor(date_part('epoch', m.added_at))::bigint END) AS since
     FROM (
         SELECT m.channel_id, m.added_at FROM (
-            SELECT * FROM ingest.channel_members m
+            SELECT m.channel_id, m.added_at, coalesce(m.added_by, (SELECT ch.created_by FROM ingest.channels ch
+                WHERE ch.community_id = @community AND ch.id = m.channel_id)) AS adder
+            FROM ingest.channel_members m
             WHERE m.community_id = @community AND m.pubkey = ` + user + ` OFFSET 0
         ) AS m
+        LEFT JOIN LATERAL (
+            SELECT a.owner FROM ingest.agents a WHERE a.community_id = @community AND a.pubkey = m.adder OFFSET 0
+        ) AS a ON true
         WHERE ` + access.ReaderAdmitted + ` AND ` + inScope("m.channel_id") + `
-        ORDER BY row_number() OVER (
-            PARTITION BY coalesce(m.added_by, (SELECT ch.created_by FROM ingest.channels ch
-                WHERE ch.community_id = @community AND ch.id = m.channel_id))
-            ORDER BY m.added_at DESC), m.added_at DESC
+        ORDER BY row_number() OVER (PARTITION BY coalesce(a.owner, m.adder) ORDER BY m.added_at DESC), m.added_at DESC
         LIMIT ` + maxChannels + `
     ) AS m` + positionIn("m.channel_id", "''") + `
     CROSS JOIN LATERAL (SELECT coalesce(p.rewound_at > m.added_at, false) AS rewound) AS r
