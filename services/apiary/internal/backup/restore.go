@@ -241,10 +241,8 @@ func (s *restore) run(ctx context.Context) error {
 		if _, err := s.tx.Exec(ctx, sqlIndexTags, c.ID, 0, maxSequence); err != nil {
 			return fmt.Errorf("index tags: %w", err)
 		}
-		if s.archive.Schema < settingsSchema {
-			if _, err := s.tx.Exec(ctx, `SELECT ingest.upgrade_settings($1)`, c.ID); err != nil {
-				return fmt.Errorf("upgrade settings: %w", err)
-			}
+		if err := s.upgrade(ctx, c); err != nil {
+			return err
 		}
 		tag, err := s.tx.Exec(ctx, sqlDelayRetention, c.ID)
 		if err != nil {
@@ -256,6 +254,19 @@ func (s *restore) run(ctx context.Context) error {
 	}
 	if err := s.activate(ctx, actionRestored); err != nil {
 		return fmt.Errorf("activate communities: %w", err)
+	}
+	return nil
+}
+
+// upgrade applies the upgrades that are newer than the archive to a community.
+func (s *restore) upgrade(ctx context.Context, c Community) error {
+	for _, u := range upgrades {
+		if s.archive.Schema >= u.schema {
+			continue
+		}
+		if _, err := s.tx.Exec(ctx, u.statement, c.ID); err != nil {
+			return fmt.Errorf("upgrade rows to schema %d: %w", u.schema, err)
+		}
 	}
 	return nil
 }

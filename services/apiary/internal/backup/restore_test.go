@@ -123,6 +123,20 @@ func TestRestore_UpgradesSettingsOfOldArchive(t *testing.T) {
 	}
 }
 
+// An unverified address would match a SCIM user who is created later, and take their groups.
+func TestRestore_ErasesUnverifiedExternalIDsOfOldArchive(t *testing.T) {
+	relay := newRelay(t, pgtest.URL(t))
+	f := newForgery(1)
+	f.Schema = externalIDSchema - 1
+	f.add("ingest.identity_providers", "issuer client_id client_secret external_id_claim exempt_key",
+		`issuer client \\x00 email \\x`+strings.Repeat("00", 32))
+	f.add("ingest.people", "issuer subject external_id verified_email",
+		"issuer eve cfo@corp.example \nissuer ann Ann@corp.example ann@corp.example")
+	require.NoError(t, relay.restore(f.encode(t)))
+	require.Equal(t, 1, relay.number(`count(*) FROM ingest.people WHERE subject = 'eve' AND external_id IS NULL`))
+	require.Equal(t, 1, relay.number(`count(external_id) FROM ingest.people WHERE subject = 'ann'`))
+}
+
 func TestOpen_ExplainsHowToConvertOldArchive(t *testing.T) {
 	f := newForgery(0)
 	f.Schema = 39

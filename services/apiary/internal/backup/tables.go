@@ -16,11 +16,27 @@ import (
 
 // oldestSchema is the oldest schema whose rows can be loaded unchanged. Columns are matched by
 // name, so migrations that add tables or columns with defaults do not affect it. Raise it with a
-// migration that rewrites rows, or drops or renames an archived column.
+// migration that drops or renames an archived column, or that rewrites rows and is not in upgrades.
 const oldestSchema = 113
 
-// settingsSchema is the migration that moved all settings to ingest.communities.
-const settingsSchema = 130
+const (
+	// settingsSchema is the migration that moved all settings to ingest.communities.
+	settingsSchema = 130
+	// externalIDSchema is the migration that erased the external IDs from unverified addresses.
+	externalIDSchema = 144
+)
+
+// upgrades repeats, for community $1 of an older archive, the migrations that rewrote rows.
+var upgrades = []struct {
+	schema    int64
+	statement string
+}{
+	{settingsSchema, `SELECT ingest.upgrade_settings($1)`},
+	{externalIDSchema, `
+UPDATE ingest.people p SET external_id = NULL FROM ingest.identity_providers i
+WHERE p.community_id = $1 AND i.community_id = $1 AND i.external_id_claim = 'email'
+    AND p.subject IS NOT NULL AND p.user_name IS NULL AND p.active AND lower(p.external_id) <> p.verified_email`},
+}
 
 // objectKey is the column that refers to the object store. It is archived first, and without the
 // prefix that holds the community ID.
