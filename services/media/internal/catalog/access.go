@@ -18,7 +18,7 @@ FROM ingest.communities c WHERE c.id = $1 AND c.archived_at IS NULL`
 	sqlAccess = `
 SELECT c.access = 'closed' AS closed, ` + access.RoleOf("$1", "$2") + ` AS role,
     ` + access.Member("$1", "$2") + ` AS member,
-    ` + access.Banned("$1", "$2") + ` AS banned,
+    ` + access.Banned("$1", "$2") + ` AS banned, ` + access.Lapsed("$1", "$2") + ` AS lapsed,
     ` + access.OwnerOf("$1", "$2") + ` AS owner,
     ` + access.TimedOutUntil("$1", "$2") + ` IS NOT NULL AS timed_out,
     ` + access.VanishedUntil("$1", "$2") + ` AS vanished_until
@@ -35,8 +35,8 @@ type Access struct {
 	// Person is whom the user's work is charged to: an agent's owner, or else the user.
 	Person User
 
-	banned, timedOut bool
-	vanishedUntil    *int64
+	banned, lapsed, timedOut bool
+	vanishedUntil            *int64
 }
 
 // Access returns the user's status, or ErrNotFound if the community is archived or deleted.
@@ -49,7 +49,7 @@ func readAccess(ctx context.Context, db querier, u User) (a Access, err error) {
 	var user access.User
 	var owner []byte
 	err = db.QueryRow(ctx, sqlAccess, u.Community, u.PubKey[:]).
-		Scan(&community.Closed, &user.Role, &user.Member, &user.Banned, &owner, &a.timedOut, &a.vanishedUntil)
+		Scan(&community.Closed, &user.Role, &user.Member, &user.Banned, &a.lapsed, &owner, &a.timedOut, &a.vanishedUntil)
 	if err != nil {
 		return Access{}, notFound(err)
 	}
@@ -69,9 +69,11 @@ func (c *Catalog) IsPublic(ctx context.Context, community tenant.ID) (public boo
 	return public, notFound(err)
 }
 
-// CheckRead returns an error if the user is banned or not a member.
+// CheckRead returns an error if the user is banned, must sign in again or is not a member.
 func (a Access) CheckRead() error {
 	switch {
+	case a.lapsed:
+		return fault.New(fault.Blocked, "sign in with your company account to continue").WithCode(errcode.SignInRequired)
 	case a.banned:
 		return fault.New(fault.Blocked, "you are banned from this community").WithCode(errcode.Banned)
 	case !a.Member:

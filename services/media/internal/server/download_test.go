@@ -98,6 +98,8 @@ func TestDownload_FollowsAccessChangesImmediately(t *testing.T) {
 		key("bob"))
 	bob.get("data").is(200)
 	bob.put("more").fails(403, "timed out")
+	f.exec(`INSERT INTO ingest.leases VALUES (2, $1, '-infinity')`, key("bob"))
+	bob.get("data").fails(403, "sign in with your company account")
 	f.exec(`INSERT INTO ingest.banned_pubkeys (community_id, pubkey, decided_by) VALUES (2, $1, $1)`, key("bob"))
 	bob.get("data").fails(403, "banned")
 
