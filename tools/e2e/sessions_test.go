@@ -1,7 +1,9 @@
 package e2e_test
 
 import (
+	"encoding/json"
 	"net/http"
+	"net/url"
 	"strings"
 	"testing"
 	"time"
@@ -152,6 +154,15 @@ func (co *company) awaitAudit(action string) {
 	})
 }
 
+func (co *company) awaitClose(conn *client.Client) {
+	co.Helper()
+	select {
+	case <-conn.Done():
+	case <-time.After(time.Minute):
+		require.Fail(co, "the socket is still open")
+	}
+}
+
 func note(text string) *nostr.Event { return &nostr.Event{Kind: nostr.KindText, Content: text} }
 
 func signsForSession(co *company) {
@@ -204,6 +215,11 @@ func signsNoAuthentication(co *company) {
 }
 
 func keepsKeyOnRelay(co *company) {
+	once := co.key("once")
+	var response json.RawMessage
+	finish := co.begin(once, false, "ada")
+	require.NoError(co, co.call(once, http.MethodPost, api.FinishSignIn.Path(), finish, &response))
+
 	ada := co.session("ada", "laptop")
 	_, err := co.export(ada.Client)
 	require.ErrorContains(co, err, "does not allow exporting")
@@ -216,6 +232,8 @@ func keepsKeyOnRelay(co *company) {
 	key, err := co.export(ada.Client)
 	require.NoError(co, err)
 	require.Equal(co, ada.PubKey(), key.PubKey())
+	require.NotContains(co, string(response), key.Hex(), "a sign-in must not release the key")
+	require.NotContains(co, string(response), "nsec1")
 	co.awaitAudit("key.released")
 
 	co.count(`UPDATE ingest.api_tokens SET created_at = now() - interval '11 minutes' WHERE community_id = @community`)
@@ -297,8 +315,8 @@ func revokesOneDevice(co *company) {
 	require.ErrorContains(co, err, "not found")
 	_, err = api.RevokeToken.Call(co.Context(), laptop, ref)
 	require.NoError(co, err)
-	<-lostConn.Done()
 	require.ErrorContains(co, co.read(lost.Client), endedMessage)
+	co.awaitClose(lostConn)
 	require.ErrorContains(co, co.read(token), endedMessage)
 	_, err = co.dialSession(lost)
 	require.ErrorIs(co, err, client.ErrAuth)
@@ -331,6 +349,7 @@ func signsDeviceIn(co *company) {
 	ada := co.session("ada", "laptop")
 	cli := co.deviceOf(ada)
 	require.Equal(co, ada.PubKey(), cli.PubKey())
+	requireDeviceCode(co, ada)
 	_, err := cli.Publish(co.Context(), note("from the CLI"))
 	require.NoError(co, err)
 
@@ -352,6 +371,29 @@ func signsDeviceIn(co *company) {
 		require.NoError(co, err)
 	})
 	require.ErrorContains(co, err, "denied", "an approval must end with its session")
+}
+
+// requireDeviceCode checks that a session goes only to the device that asked, and only after an approval.
+func requireDeviceCode(co *company, approver signedIn) {
+	post := func(path string, form url.Values) string {
+		_, body := e2e.HTTP(co, http.MethodPost, co.c.Gateway(0), co.host, path,
+			http.Header{"Content-Type": {"application/x-www-form-urlencoded"}}, form.Encode())
+		return body
+	}
+	redeem := func(code string) string {
+		return post(api.OAuthToken.Path(),
+			url.Values{"grant_type": {"urn:ietf:params:oauth:grant-type:device_code"}, "device_code": {code}})
+	}
+	var started api.DeviceAuthorization
+	recipient := co.key("once").PubKey().String()
+	body := post(api.AuthorizeDevice.Path(), url.Values{"name": {"laptop"}, "recipient": {recipient}})
+	require.NoError(co, json.Unmarshal([]byte(body), &started))
+	require.NotContains(co, started.VerificationURI, started.UserCode, "a link must not approve a device")
+	require.Contains(co, redeem(started.DeviceCode), "authorization_pending")
+	require.NoError(co, errOf(api.ApproveLogin.Call(co.Context(), approver, api.LoginApproval{Code: started.UserCode})))
+	require.Contains(co, redeem(started.UserCode), "access_denied", "someone who has seen the code")
+	require.Contains(co, redeem(started.DeviceCode), "access_token")
+	require.Contains(co, redeem(started.DeviceCode), "access_denied", "a second time")
 }
 
 func handsKeyToDevice(co *company) {
@@ -404,8 +446,8 @@ func keepsChildrenOnSignOut(co *company) {
 	require.NoError(co, err)
 	_, err = api.EndSession.Call(co.Context(), ada, api.Empty{})
 	require.NoError(co, err)
-	<-conn.Done()
 	require.ErrorContains(co, co.read(ada.Client), endedMessage)
+	co.awaitClose(conn)
 	require.NoError(co, co.read(token))
 	co.awaitAudit("signed_out")
 }

@@ -43,6 +43,31 @@ INSERT INTO workflow.digest_items (community_id, pubkey, message, reasons) VALUE
 	require.True(t, isDue())
 }
 
+func TestPush_EndsWithTheSession(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.subscribe(nil, "member")
+	f.post("author", "a secret")
+	user := keyOf("member")
+	message := nostr.ID{1}
+	column[bool](f, `
+WITH s AS (INSERT INTO workflow.notification_settings (community_id, public_key, private_key) VALUES ($1, '', '')),
+t AS (INSERT INTO ingest.api_tokens
+    (community_id, id, secret_hash, issuer, name, scopes, channel_ids, expires_at, signed_in)
+    VALUES ($1, 'phone', sha256(''), $2, '', '{}', '{}', 'infinity', true))
+UPDATE workflow.devices SET session = 'phone' RETURNING true`, f.community, user[:])
+	isFound := func() bool {
+		tag, err := f.db.Exec(t.Context(), sqlPush, f.community, user[:], "member", message[:], maxAge)
+		require.NoError(t, err)
+		return tag.RowsAffected() > 0
+	}
+	require.True(t, isFound())
+	column[bool](f, `UPDATE ingest.api_tokens SET expires_at = now() RETURNING true`)
+	require.False(t, isFound(), "signed out")
+	column[bool](f, `DELETE FROM ingest.api_tokens RETURNING true`)
+	require.False(t, isFound(), "revoked")
+}
+
 func TestPreview_MarksABorrowedName(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
