@@ -15,6 +15,7 @@ import { Page } from "../ui/layout";
 import { Author } from "../ui/people";
 import { Async, Empty } from "../ui/states";
 import { ChannelLabel } from "./ChannelLabel";
+import { linesOf, type Snippet, textOf } from "./snippet";
 
 /** The query is part of the address, in a form that the router leaves alone. */
 const pathOf = (query: string) => (query ? `/search/${new URLSearchParams({ q: query })}` : "/search");
@@ -101,12 +102,18 @@ const stripFiles = (text: string) =>
     "",
   );
 
+const highlight = (snippet: Snippet, clean = (text: string) => text) =>
+  snippet.map(({ text, match }, i) => (match ? <mark key={i}>{text}</mark> : clean(text)));
+
 function Result({ event, snippet }: SearchHit) {
   const channel = tagValue(event, "h");
   const files = attachmentsOf(event);
-  const parts = snippet.map(({ text, match }, i) =>
-    match ? <mark key={i}>{text}</mark> : stripMarkers(files.length > 0 ? stripFiles(text) : text),
-  );
+  const lines = linesOf(snippet);
+  const body = lines
+    .filter((line) => !files.some((file) => nameOf(file) === textOf(line)))
+    .flatMap((line) => [...line, { text: " ", match: false }]);
+  const markedName = (name: string) =>
+    highlight(lines.find((line) => textOf(line) === name) ?? [{ text: name, match: false }]);
   return (
     <Link className="card" to={contextPath(event)}>
       <Group gap="xs" mb={6}>
@@ -115,11 +122,11 @@ function Result({ event, snippet }: SearchHit) {
           <ChannelLabel id={channel} /> · {formatDateTime(event.created_at)}
         </Text>
       </Group>
-      {parts}
+      {highlight(body, (text) => stripMarkers(files.length > 0 ? stripFiles(text) : text))}
       {files.map((file) => (
         <Group key={file.x} gap={6} mt={4} c="dimmed" wrap="nowrap">
           <Paperclip />
-          <bdi>{nameOf(file)}</bdi>
+          <bdi>{markedName(nameOf(file))}</bdi>
         </Group>
       ))}
     </Link>

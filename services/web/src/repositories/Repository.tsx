@@ -65,7 +65,7 @@ function Clone({ at }: { at: Repo }) {
       <Popover.Dropdown>
         <CopyField label="Clone URL" value={cloneUrl(at)} />
         <Text size="xs" c="dimmed" mt="xs">
-          Run <Code>apiary git setup</Code> once, so that git can sign in.
+          Run <Code>apiary login</Code> and <Code>apiary git setup</Code> once, so that git acts as you.
         </Text>
       </Popover.Dropdown>
     </Popover>
@@ -73,8 +73,10 @@ function Clone({ at }: { at: Repo }) {
 }
 
 function FirstPush({ at, branch }: { at: Repo; branch: string }) {
+  const relay = relayUrl().replace(/\/$/, "");
   const commands = [
-    `apiary git setup --relay ${relayUrl().replace(/\/$/, "")}`,
+    `apiary login --relay ${relay}`,
+    `apiary git setup --relay ${relay}`,
     `git remote add origin ${cloneUrl(at)}`,
     "git push -u origin HEAD",
   ];
