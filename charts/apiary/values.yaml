@@ -255,6 +255,12 @@ email:
 # aliases and access (open or closed; default closed). Existing communities are never modified.
 communities: []
 
+# -- Agents to run, one pod each. Fields: name, relay (the community's URL), existingSecret, image and
+# command, and optionally flags, resources, extraEnv, extraVolumes, extraVolumeMounts, podAnnotations,
+# nodeSelector and tolerations. The Secret's entries become environment variables, and must include
+# APIARY_TOKEN.
+agents: []
+
 migrations:
   # -- Run apiary migrate up in a Job.
   enabled: true
@@ -390,6 +396,9 @@ networkPolicy:
   mediaEgress: [{ports: [{port: 80}, {port: 443}]}]
   # -- Egress rules that let ingest, workflow, media and backups reach outgoing.proxy, if it is set.
   proxyEgress: [{ports: [{port: 3128}, {port: 8080}]}]
+  # -- Egress rules that let agents reach their model providers and the relay's URL. If your network
+  # plugin routes that URL to an ingress pod, add the pod's port.
+  agentEgress: [{ports: [{port: 443}]}]
   # -- Container port of the cluster's DNS pods.
   dnsPort: 53
   # -- Additional egress rules for components, Jobs and helm test, such as for a trace collector.

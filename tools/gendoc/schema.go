@@ -60,6 +60,19 @@ var (
 			"required": []string{"access"}, "properties": object{"access": object{"enum": []string{"open", "public"}}},
 		},
 	}, "then": object{"required": []string{"owner"}}})
+	agent = typed("object", object{
+		"additionalProperties": false, "required": []string{"name", "relay", "existingSecret", "image", "command"},
+		"properties": object{
+			"name":           typed("string", label, object{"minLength": 1, "maxLength": 16}),
+			"relay":          typed("string", object{"pattern": "^(http|ws)s?://"}),
+			"existingSecret": typed("string", secret, object{"minLength": 1}),
+			"command":        typed("array", object{"items": name, "minItems": 1}),
+
+			"image": name, "flags": listOf(name), "resources": resources, "podAnnotations": stringMap,
+			"extraEnv": objectList, "extraVolumes": objectList, "extraVolumeMounts": objectList,
+			"nodeSelector": stringMap, "tolerations": objectList,
+		},
+	})
 )
 
 // overrides holds the schemas that cannot be inferred from a default value. The prefix "*." matches
@@ -97,6 +110,8 @@ var overrides = map[string]object{
 
 	"outgoing.proxySecret": secret, "outgoing.noProxy": listOf(typed("string", object{})),
 	"networkPolicy.proxyEgress": objectList,
+
+	"agents": listOf(agent), "networkPolicy.agentEgress": objectList,
 
 	"email.existingSecret": secret, "networkPolicy.smtpEgress": objectList,
 	"media.s3.existingSecret": secret, "networkPolicy.mediaEgress": objectList,

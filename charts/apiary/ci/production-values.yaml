@@ -13,6 +13,13 @@ auditKey: {existingSecret: apiary-audit-key}
 communities:
   - {host: team.example, owner: 79be667ef9dcbbac55a06295ce870b07029bfcdb2dce28d959f2815b16f81798, name: The team, aliases: [chat.example]}
   - {host: open.example, access: open}
+agents:
+  - name: scout
+    relay: https://team.example
+    existingSecret: scout
+    image: registry.example/opencode:1
+    command: [opencode, acp]
+    flags: ["--allow=read,search"]
 defaults:
   config: {log.level: warn}
   autoscaling: {enabled: true, minReplicas: 3, targetMemory: 80}

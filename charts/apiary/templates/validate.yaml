@@ -64,6 +64,13 @@
 {{- if and $v.serviceMonitor.enabled $v.networkPolicy.enabled (not $v.networkPolicy.metricsFrom) -}}
 {{- $errors = append $errors "networkPolicy.metricsFrom must select your Prometheus when serviceMonitor.enabled is set" -}}
 {{- end -}}
+{{- $agents := dict -}}
+{{- range $v.agents -}}
+{{- if hasKey $agents .name -}}
+{{- $errors = append $errors (printf "agents: the name %s is used twice" .name) -}}
+{{- end -}}
+{{- $_ := set $agents .name true -}}
+{{- end -}}
 {{- with $errors -}}
 {{- fail (printf "invalid values:\n- %s" (join "\n- " .)) -}}
 {{- end -}}

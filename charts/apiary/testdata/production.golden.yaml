@@ -1,4 +1,33 @@
 ---
+# Source: apiary/templates/agents.yaml
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: apiary-agent-scout
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: agent-scout
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.1.0
+    team: chat
+  annotations:
+    owner: platform
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: "apiary"
+      app.kubernetes.io/instance: "apiary"
+      app.kubernetes.io/component: agent-scout
+  policyTypes: [Ingress, Egress]
+  egress:
+    - ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}]
+    - ports:
+      - port: 443
+---
 # Source: apiary/templates/networkpolicy.yaml
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -1273,6 +1302,103 @@ spec:
   ports:
     - {name: grpc, port: 7405, targetPort: grpc, appProtocol: kubernetes.io/h2c}
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
+---
+# Source: apiary/templates/agents.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: apiary-agent-scout
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: agent-scout
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.1.0
+    team: chat
+  annotations:
+    owner: platform
+spec:
+  replicas: 1
+  strategy: {type: Recreate}
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: "apiary"
+      app.kubernetes.io/instance: "apiary"
+      app.kubernetes.io/component: agent-scout
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/component: agent-scout
+        app.kubernetes.io/instance: apiary
+        app.kubernetes.io/name: apiary
+        app.kubernetes.io/part-of: apiary
+        team: chat
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      imagePullSecrets:
+        - name: "pull"
+      # The pause container then reaps the processes that the agent leaves behind.
+      shareProcessNamespace: true
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      # The agent's image needs no copy of apiary.
+      initContainers:
+        - name: install
+          image: registry.example/apiary/apiary:1.2.3
+          imagePullPolicy: IfNotPresent
+          command: [cp, /service, /apiary/apiary]
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          resources:
+            requests: {cpu: 10m, memory: 32Mi}
+            limits: {memory: 256Mi}
+          volumeMounts:
+            - {name: apiary, mountPath: /apiary}
+      containers:
+        - name: agent
+          image: "registry.example/opencode:1"
+          command: [/apiary/apiary, agent, run]
+          args:
+            - --relay=https://team.example
+            - --allow=read,search
+            - --
+            - opencode
+            - acp
+          # The agent could read a mounted token, but not the harness's environment.
+          envFrom:
+            - secretRef: {name: "scout"}
+          env:
+            - name: HOME
+              value: /home/agent
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          resources:
+            limits:
+              memory: 4Gi
+            requests:
+              cpu: 100m
+              memory: 512Mi
+          volumeMounts:
+            - {name: apiary, mountPath: /apiary, readOnly: true}
+            - {name: home, mountPath: /home/agent}
+            - {name: tmp, mountPath: /tmp}
+      volumes:
+        - {name: apiary, emptyDir: {}}
+        - {name: home, emptyDir: {}}
+        - {name: tmp, emptyDir: {}}
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: apps/v1
