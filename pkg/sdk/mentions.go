@@ -26,8 +26,6 @@ type MentionOptions struct {
 	// Inbox, if set, is where the iteration continues. In the loop body, it includes the current
 	// message and no later one.
 	Inbox *Inbox
-	// Owner, unless zero, is a user whose every message is delivered, whether or not it is a mention.
-	Owner nostr.PubKey
 }
 
 // Mentions iterates over other users' messages that mention the user or arrive in a direct message
@@ -35,15 +33,14 @@ type MentionOptions struct {
 // with one subscription each. Delivery and errors are as for [Client.Subscribe].
 //
 // Anyone can add the user to channels, so there can be more of them than the relay allows
-// subscriptions. The rest then wait for a free one. A channel in which opts.Owner posts or has a
-// workflow takes the place of another within seconds, and misses no message.
+// subscriptions. The rest then wait for a free one.
 func (c *Client) Mentions(ctx context.Context, opts MentionOptions) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)
 		m := &mentions{
-			client: c, inbox: cmp.Or(opts.Inbox, &Inbox{}), owner: opts.Owner, yield: yield,
+			client: c, inbox: cmp.Or(opts.Inbox, &Inbox{}), yield: yield,
 			steps: make(chan func() error), watched: map[string]context.CancelFunc{},
-			waiting: map[string]bool{}, ownerActiveAt: map[string]int64{},
+			waiting: map[string]bool{},
 		}
 		defer m.running.Wait()
 		defer cancel()
@@ -53,11 +50,11 @@ func (c *Client) Mentions(ctx context.Context, opts MentionOptions) iter.Seq2[Ev
 		}
 		err := m.readCapacity(ctx)
 		m.running.Go(func() { m.followMemberships(ctx) })
-		m.running.Go(func() { m.keepRebalancing(ctx) })
 		for err == nil {
 			select {
 			case step := <-m.steps:
 				err = step()
+				m.watchWaiting(ctx)
 			case <-ctx.Done():
 				return
 			}
@@ -69,7 +66,7 @@ func (c *Client) Mentions(ctx context.Context, opts MentionOptions) iter.Seq2[Ev
 }
 
 // mentions merges subscriptions. Their goroutines send steps to the iterating goroutine, which owns
-// all fields except client, owner, steps and running.
+// all fields except client, steps and running.
 type mentions struct {
 	client  *Client
 	inbox   *Inbox
@@ -78,12 +75,8 @@ type mentions struct {
 	steps   chan func() error
 	running sync.WaitGroup
 
-	owner    nostr.PubKey
 	capacity int             // maximum size of watched
 	waiting  map[string]bool // joined channels that are not watched
-	// ownerActiveAt holds the time of the owner's latest event in each channel, as of polledAt.
-	ownerActiveAt map[string]int64
-	polledAt      int64
 }
 
 // do runs step on the iterating goroutine, unless ctx is done by then.
@@ -174,11 +167,6 @@ func (m *mentions) followChannel(ctx context.Context, id string, position *Posit
 	filters := []nostr.Filter{Tagged('h', []string{id}, messageKinds...)}
 	if !channel.IsDM() {
 		filters[0].Tags = append(filters[0].Tags, m.client.addressedToUser().Tags...)
-	}
-	if !channel.IsDM() && !m.owner.IsZero() {
-		fromOwner := Tagged('h', []string{id}, messageKinds...)
-		fromOwner.Authors = []nostr.PubKey{m.owner}
-		filters = append(filters, fromOwner)
 	}
 	for event, err := range m.client.subscribe(ctx, filters, SubscribeOptions{Position: position}) {
 		if err != nil {

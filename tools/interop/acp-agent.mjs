@@ -1,17 +1,22 @@
 // A scripted agent on the official TypeScript ACP SDK. The first word of a message selects its behavior.
+import { readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { Readable, Writable } from 'node:stream'
 import * as acp from '@agentclientprotocol/sdk'
 
 const { agent, client } = acp.methods
-let mcpServer, onCancel, busy
+let mcpServer, cwd, onCancel, busy
+let turns = 0
 
 async function turn({ params: { sessionId, prompt }, client: peer }) {
   const update = (update) => peer.notify(client.session.update, { sessionId, update })
   const say = (text) => update({ sessionUpdate: 'agent_message_chunk', content: { type: 'text', text } })
   const [background, message] = prompt.map((block) => block.text)
   const [verb, argument] = message.split(' ')
-  if (verb === 'wait' || message === process.env.STALL_ON) {
-    console.error('waiting:', message)
+  turns++
+  if (verb === 'wait') {
+    await update({ sessionUpdate: 'plan', entries: [{ content: 'Think', priority: 'high', status: 'in_progress' }] })
+    await update({ sessionUpdate: 'tool_call', toolCallId: '1', title: 'sleep', status: 'in_progress' })
+    await say('so far')
     await new Promise((resolve) => (onCancel = resolve))
     return { stopReason: 'cancelled' }
   }
@@ -23,11 +28,24 @@ async function turn({ params: { sessionId, prompt }, client: peer }) {
     case 'context':
       await say(background)
       break
+    case 'turns':
+      await say(String(turns))
+      break
+    case 'env':
+      await say(JSON.stringify(Object.keys(process.env).filter((name) => name.startsWith('APIARY_'))))
+      break
+    case 'files': {
+      const link = prompt.find((block) => block.type === 'resource_link')
+      writeFileSync(`${cwd}/outbox/upper.txt`, readFileSync(new URL(link.uri), 'utf8').toUpperCase())
+      symlinkSync('/proc/self/environ', `${cwd}/outbox/environ`)
+      await say(link.name)
+      break
+    }
     case 'flood':
       await Promise.all(Array.from({ length: 3000 }, () => say('x')))
       break
     case 'permission': {
-      await update({ sessionUpdate: 'tool_call', toolCallId: '1', title: 'tool', kind: argument })
+      await update({ sessionUpdate: 'tool_call', toolCallId: '1', title: 'tool', kind: argument, rawInput: { run: 'ls' } })
       const options = ['allow_always', 'allow_once', 'reject_once'].map((kind) => ({ kind, name: kind, optionId: kind }))
       const request = { sessionId, options, toolCall: { toolCallId: '1' } }
       await say((await peer.request(client.session.requestPermission, request)).outcome.optionId)
@@ -37,7 +55,8 @@ async function turn({ params: { sessionId, prompt }, client: peer }) {
       const { Client } = await import('@modelcontextprotocol/sdk/client/index.js')
       const { StdioClientTransport } = await import('@modelcontextprotocol/sdk/client/stdio.js')
       const mcp = new Client({ name: 'agent', version: '1' })
-      await mcp.connect(new StdioClientTransport({ command: mcpServer.command, args: mcpServer.args }))
+      const env = Object.fromEntries(mcpServer.env.map(({ name, value }) => [name, value]))
+      await mcp.connect(new StdioClientTransport({ command: mcpServer.command, args: mcpServer.args, env }))
       await say((await mcp.callTool({ name: 'list_channels' })).content[0].text)
       await mcp.close()
       break
@@ -46,7 +65,7 @@ async function turn({ params: { sessionId, prompt }, client: peer }) {
       await say('echo: ')
       await say(message)
   }
-  return { stopReason: 'end_turn' }
+  return { stopReason: 'end_turn', usage: { inputTokens: 7, outputTokens: 3, totalTokens: 10 } }
 }
 
 acp
@@ -54,6 +73,7 @@ acp
   .onRequest(agent.initialize, () => ({ protocolVersion: acp.PROTOCOL_VERSION }))
   .onRequest(agent.session.new, ({ params }) => {
     mcpServer = params.mcpServers[0]
+    cwd = params.cwd
     return { sessionId: 'session' }
   })
   .onRequest(agent.session.prompt, (request) => {

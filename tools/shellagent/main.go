@@ -1,7 +1,7 @@
 // Command shellagent is an Agent Client Protocol (ACP) agent that needs no model. For each prompt,
 // it runs a command with the message on standard input, and responds with the command's output:
 //
-//	apiary agent run --owner PUBKEY -- shellagent sh runbook.sh
+//	APIARY_TOKEN=TOKEN apiary agent run -- shellagent sh runbook.sh
 package main
 
 import (
@@ -41,7 +41,7 @@ func main() {
 	<-conn.Done()
 }
 
-// answer runs one turn. The last block of a prompt is the message, and earlier ones are its context.
+// answer runs one turn. The last text block of a prompt is the message.
 func answer(ctx context.Context, conn *acp.Connection, params json.RawMessage) error {
 	var request acp.PromptRequest
 	if err := json.Unmarshal(params, &request); err != nil {

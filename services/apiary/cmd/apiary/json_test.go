@@ -42,6 +42,7 @@ var testedElsewhere = map[string]string{
 	"client identity take-over":          "it needs two moderators with a week's tenure; see ingest's identity package",
 	"git setup":                          "the script runs it with exec, to isolate the Git configuration",
 	"agent run":                          "it has no output; see tools/interop",
+	"agent stop":                         "it needs a running turn; see tools/interop",
 }
 
 // TestCommands_SupportJSON runs testdata/json.txtar, which must cover every command.

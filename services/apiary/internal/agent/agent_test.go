@@ -6,96 +6,117 @@ import (
 	"encoding/json"
 	"io"
 	"log/slog"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/coder/acp-go-sdk"
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/sdk"
-	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/pkg/testkit/relaytest"
 )
 
-// TestRun and the interop suite test the runner with a real relay. These tests cover what they
-// cannot trigger reliably.
+// tools/interop tests the harness with a real relay. These tests cover what it cannot trigger reliably.
 
 var discard = slog.New(slog.DiscardHandler)
 
-func TestAnswer_PublishesSavedReplyAfterRestart(t *testing.T) {
-	t.Parallel()
-	for name, stored := range map[string]bool{"already stored": true, "too old to store": false} {
-		file := filepath.Join(t.TempDir(), "queue.json")
-		q, inbox, err := openQueue(file)
-		require.NoError(t, err)
-		j := &job{Message: sdk.Event{Event: nostrtest.Event(t, "alice")}}
-		_, err = q.push(j, inbox)
-		require.NoError(t, err)
-		reply := nostrtest.Event(t, "bot", nostrtest.Content("<saved>"), nostrtest.CreatedAt(1))
-		require.NoError(t, q.setReply(j, reply))
-
-		received := make(chan nostr.ID, 2)
-		relay := sdk.New(sdk.Config{Key: nostrtest.Key("bot"), URL: relaytest.Start(t, func(r relaytest.Conn) {
-			r.Authenticate()
-			for frame := r.Read(); frame.Label == wire.LabelEvent; frame = r.Read() {
-				received <- frame.EventID
-				r.Send(wire.AppendOK(nil, frame.EventID, stored || frame.EventID != reply.ID, "invalid: too old"))
-			}
-		})})
-		t.Cleanup(relay.Close)
-		r := &runner{Config: Config{Log: discard}, relay: relay} // it has no agent to run a second turn
-		r.queue, _, err = openQueue(file)
-		require.NoError(t, err)
-		require.NoError(t, r.answer(t.Context(), r.queue.heads()[0]), name)
-
-		require.Equal(t, reply.ID, <-received, name)
-		if !stored {
-			q, _, err = openQueue(file)
-			require.NoError(t, err)
-			require.Equal(t, q.heads()[0].Reply.ID, <-received)
-			require.Equal(t, reply.Content, q.heads()[0].Reply.Content)
-		}
-		require.Empty(t, received, name)
-	}
-}
-
-func TestOpenQueue_RejectsDamagedFile(t *testing.T) {
-	t.Parallel()
-	file := filepath.Join(t.TempDir(), "queue.json")
-	require.NoError(t, os.WriteFile(file, []byte(`{"inbox":`), 0o600))
-	_, _, err := openQueue(file)
-	require.ErrorContains(t, err, "remove the file")
+// startScript starts an agent that responds to initialize, and then runs a shell script.
+func startScript(t *testing.T, script string, stderr io.Writer) *process {
+	t.Helper()
+	command := []string{"sh", "-c", `read _; echo '{"id":1,"result":{"protocolVersion":1}}'; ` + script}
+	p, err := startProcess(t.Context(), Config{Command: command, Stderr: stderr, Log: discard})
+	require.NoError(t, err)
+	t.Cleanup(p.stop)
+	return p
 }
 
 func TestPrompt_KillsAgentThatIgnoresCancel(t *testing.T) {
 	t.Parallel()
-	const script = `read _; echo '{"id":1,"result":{"protocolVersion":1}}'
-		read _; echo '{"id":2,"result":{"sessionId":"s"}}'
-		read _; echo >&2; cat >/dev/null`
 	prompted, stderr := io.Pipe()
-	cfg := ProcessConfig{Command: []string{"sh", "-c", script}, MCPCommand: []string{"apiary", "mcp"}, Stderr: stderr}
-	a, err := startAgent(t.Context(), cfg, discard)
-	require.NoError(t, err)
+	p := startScript(t, `read _; echo >&2; cat >/dev/null`, stderr)
 	ctx, cancel := context.WithCancelCause(t.Context())
 	go func() {
 		_, _ = prompted.Read(make([]byte, 1))
-		cancel(errCanceled)
+		cancel(errStopped)
 	}()
-	_, err = a.prompt(ctx, "background", "hello", nil)
-	require.ErrorIs(t, err, errCanceled)
-	require.True(t, a.hasExited())
+	require.ErrorIs(t, p.prompt(ctx, []acp.ContentBlock{acp.TextBlock("hello")}, &work{}), errStopped)
+	require.True(t, p.hasExited())
+	require.NoDirExists(t, p.dir)
 }
 
-func TestSession_TruncatesLongResponse(t *testing.T) {
+func TestPool_ContinuesSessionOnlyInItsThreadAndWithItsChannels(t *testing.T) {
 	t.Parallel()
-	s := newSession(nil, discard)
-	s.apply(acp.UpdateAgentMessageText(strings.Repeat("€", maxReplyBytes)))
-	require.Equal(t, strings.Repeat("€", maxReplyBytes/3)+"\n\n(The response was truncated.)", s.end())
+	turn := func(thread byte, channels ...string) *api.Turn {
+		return &api.Turn{Channel: channels[0], Thread: nostr.ID{thread}, Channels: channels}
+	}
+	p := startScript(t, "cat >/dev/null", nil)
+	p.last = turn(1, "team", "hr")
+	idle := pool{limit: 1}
+	idle.put(p)
+	require.Nil(t, idle.take(turn(2, "team", "hr")))
+	require.Nil(t, idle.take(turn(1, "hr", "team")))
+	require.Same(t, p, idle.take(turn(1, "team", "hr", "sales")))
+
+	idle.put(p)
+	require.Nil(t, idle.take(turn(1, "team", "sales")))
+	require.True(t, p.hasExited())
+}
+
+func TestPermit_ExemptsOnlyTheRelaysTools(t *testing.T) {
+	t.Parallel()
+	relay := sdk.New(sdk.Config{})
+	relay.Close() // asking the owner fails
+	for _, tt := range []struct {
+		title string
+		kind  acp.ToolKind
+		want  bool
+	}{
+		{"apiary_send_dm", acp.ToolKindOther, true},
+		{"mcp__apiary__reply", acp.ToolKindOther, true},
+		{"cat", acp.ToolKindRead, true},
+		{"apiary_reply", acp.ToolKindExecute, false},
+		{"apiary_reply; rm -r /", acp.ToolKindOther, false},
+	} {
+		granted, _ := permit(t.Context(), relay, []string{"read"}, toolCall{title: tt.title, kind: tt.kind})
+		require.Equal(t, tt.want, granted, tt.title)
+	}
+}
+
+func TestSession_GrantsPermissionOnlyDuringTurn(t *testing.T) {
+	t.Parallel()
+	request := acp.RequestPermissionRequest{Options: []acp.PermissionOption{{Kind: acp.PermissionOptionKindAllowOnce}}}
+	s := &session{log: discard}
+	require.Nil(t, s.decide(t.Context(), request).Selected)
+	ctx, cancel := context.WithCancel(t.Context())
+	s.work.Store(&work{permit: func(tool toolCall) (bool, error) { return permit(ctx, nil, []string{"all"}, tool) }})
+	require.NotNil(t, s.decide(t.Context(), request).Selected)
+	cancel()
+	require.Nil(t, s.decide(t.Context(), request).Selected)
+}
+
+func TestWork_TruncatesLongResponse(t *testing.T) {
+	t.Parallel()
+	var w work
+	w.apply(acp.UpdateAgentMessageText("a" + strings.Repeat("€", maxReplyBytes)))
+	result, _ := w.result()
+	require.Equal(t, "a"+strings.Repeat("€", maxReplyBytes/3-1)+"\n\n(The response was truncated.)", result.Text)
+}
+
+func TestWork_KeepsSnapshotWithinTheRelaysLimit(t *testing.T) {
+	t.Parallel()
+	var w work
+	escaped := strings.Repeat("<", 10_000)
+	plan := &acp.SessionUpdatePlan{}
+	for i := range 10 * maxSteps {
+		plan.Entries = append(plan.Entries, acp.PlanEntry{Content: escaped})
+		w.apply(acp.StartToolCall(acp.ToolCallId(escaped[:i]), escaped))
+	}
+	w.apply(acp.SessionUpdate{Plan: plan})
+	w.apply(acp.UpdateAgentMessageText(escaped))
+	body, err := json.Marshal(w.snapshot())
+	require.NoError(t, err)
+	require.Less(t, len(body), api.RenewTurn.MaxBody)
 }
 
 func TestReadUpdates_SurvivesLargeMessages(t *testing.T) {
@@ -120,93 +141,14 @@ func TestReadUpdates_SurvivesLargeMessages(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newSession(nil, discard)
+			s := &session{log: discard}
+			w := &work{}
+			s.work.Store(w)
 			var rest bytes.Buffer
 			require.NoError(t, s.readUpdates(strings.NewReader(tc.line+answer), &rest))
-			require.Equal(t, "done", strings.TrimSpace(s.end()))
-			require.Equal(t, tc.kind, s.tools["t"].Kind)
+			require.Equal(t, "done", w.snapshot().Text)
+			require.Equal(t, tc.kind, w.tool("t").kind)
 			require.Equal(t, tc.forwarded, json.Valid(rest.Bytes()))
 		})
 	}
-}
-
-func TestSession_GrantsPermissionOnlyDuringTurn(t *testing.T) {
-	t.Parallel()
-	request := acp.RequestPermissionRequest{Options: []acp.PermissionOption{{Kind: acp.PermissionOptionKindAllowOnce}}}
-	s, canceled := newSession([]string{"all"}, discard), make(chan struct{})
-	require.Nil(t, s.decide(t.Context(), request).Selected)
-	s.begin(canceled, nil)
-	require.NotNil(t, s.decide(t.Context(), request).Selected)
-	close(canceled)
-	require.Nil(t, s.decide(t.Context(), request).Selected)
-}
-
-func TestCommand_AllowsOnlyMentionAsPrefix(t *testing.T) {
-	t.Parallel()
-	profile := nostrtest.Event(t, "bot", nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(`{"name":"Code Helper"}`))
-	relay := sdk.New(sdk.Config{Key: nostrtest.Key("bot"), URL: relaytest.Start(t, func(r relaytest.Conn) {
-		r.Authenticate()
-		for frame := r.Read(); frame.Label != wire.LabelUnknown; frame = r.Read() {
-			if frame.Label == wire.LabelReq {
-				r.SendEvents(frame.SubID, profile)
-				r.Send(wire.AppendEOSE(nil, frame.SubID))
-			}
-		}
-	})})
-	t.Cleanup(relay.Close)
-	r := &runner{Config: Config{Log: discard}, relay: relay}
-	for _, tt := range []struct{ content, want string }{
-		{"!shutdown", "!shutdown"},
-		{" @Helper  !cancel\n", "!cancel"},
-		{"nostr:npub1x !cancel", "!cancel"},
-		{"@Helper please explain !shutdown", ""},
-		{"@Code Helper explain !shutdown", ""},
-		{"nostr:npub1x explain !shutdown", ""},
-		{"@Helper !shutdown means what?", ""},
-		{"@Code Helper !shutdown", "!shutdown"},
-		{"@Helper !approve AB12", "!approve AB12"},
-		{"@Helper do not !approve AB12", ""},
-	} {
-		require.Equal(t, tt.want, r.command(t.Context(), tt.content), tt.content)
-	}
-}
-
-func TestReceive_DoesNotSaveForIgnoredMessage(t *testing.T) {
-	t.Parallel()
-	r := &runner{
-		Config: Config{Log: discard, RespondsTo: func(nostr.PubKey) bool { return false }},
-		queue:  &queue{path: filepath.Join(t.TempDir(), "queue.json")},
-	}
-	require.NoError(t, r.receive(t.Context(), sdk.Event{Event: nostrtest.Event(t, "alice")}, &sdk.Inbox{}))
-	require.NoFileExists(t, r.queue.path)
-}
-
-func TestSpendTurn_SurvivesRestartAndRenewsDaily(t *testing.T) {
-	t.Parallel()
-	file := filepath.Join(t.TempDir(), "queue.json")
-	spend := func(now time.Time) bool {
-		q, _, err := openQueue(file)
-		require.NoError(t, err)
-		ok, err := q.spendTurn(now, 1)
-		require.NoError(t, err)
-		return ok
-	}
-	midnight := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
-	require.True(t, spend(midnight))
-	require.False(t, spend(midnight.Add(23*time.Hour)))
-	require.True(t, spend(midnight.Add(24*time.Hour)))
-}
-
-func TestDescribe_ShowsEveryCharacterInOneCodeBlock(t *testing.T) {
-	t.Parallel()
-	text, ok := describe(toolCall{Title: "ls\n```\nharmless", Arguments: json.RawMessage("\"a && b\u202e\"")})
-	require.True(t, ok)
-	require.NotContains(t, text, "\n```")
-	require.Contains(t, text, `"a && b\u202e"`)
-}
-
-func TestDescribe_RefusesToTruncate(t *testing.T) {
-	t.Parallel()
-	_, ok := describe(toolCall{Arguments: json.RawMessage(`"` + strings.Repeat("x", maxReplyBytes) + `"`)})
-	require.False(t, ok)
 }

@@ -5,14 +5,14 @@ import (
 	"errors"
 )
 
-// maxStringBytes is the length to which strings in an agent's messages are cut. JSON escapes take up
-// to six bytes per byte, so a cut reply still exceeds maxReplyBytes and is marked as truncated.
-const maxStringBytes = 8 * maxReplyBytes
+// maxStringBytes is the length to which strings in an agent's messages are cut. It has room for an
+// image of 3 MiB in base64.
+const maxStringBytes = 4 << 20
 
 var errLineTooLong = errors.New("the agent sent a message that exceeds 10 MiB")
 
 // readLine returns the next line with its long JSON strings shortened. Tool output can have any
-// size, but the runner needs only the fields around it. If the line still reaches maxLineBytes,
+// size, but the harness needs only the fields around it. If the line still reaches maxLineBytes,
 // readLine consumes it and returns its start with errLineTooLong.
 func readLine(r *bufio.Reader) (line []byte, err error) {
 	var (

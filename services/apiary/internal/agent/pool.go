@@ -1,62 +1,63 @@
 package agent
 
 import (
-	"context"
-	"fmt"
-	"log/slog"
 	"slices"
 	"sync"
+
+	"github.com/apiary-relay/apiary/pkg/api"
 )
 
-// maxIdleAgents is the number of agent processes kept between turns.
-const maxIdleAgents = 8
-
-// pool keeps one agent process per recently active channel. Channels do not share a process, so a
-// crash or a forced stop affects only one turn. It is safe for concurrent use.
+// pool keeps the processes of recently active threads between turns. It is safe for concurrent use.
 type pool struct {
-	cfg ProcessConfig
-	log *slog.Logger
+	limit int
 
 	mu   sync.Mutex
-	idle []*agent // least recently used first
+	idle []*process // least recently used first
 }
 
-// get takes the channel's agent or an unused one out of the pool, or starts a new one.
-func (p *pool) get(ctx context.Context, channel string) (a *agent, err error) {
-	p.mu.Lock()
-	p.idle = slices.DeleteFunc(p.idle, (*agent).hasExited)
-	if i := slices.IndexFunc(p.idle, func(a *agent) bool { return a.channel == channel || a.channel == "" }); i >= 0 {
-		a = p.idle[i]
-		p.idle = slices.Delete(p.idle, i, i+1)
+// take removes the process of a turn's thread, and returns it if the turn may continue its session. It may
+// not if it lost a channel, because the model could repeat what it has read there to a wider audience.
+func (p *pool) take(turn *api.Turn) *process {
+	found := p.remove(func(c *process) bool { return c.last.Channel == turn.Channel && c.last.Thread == turn.Thread })
+	if found == nil {
+		return nil
 	}
-	p.mu.Unlock()
-	if a == nil {
-		if a, err = startAgent(ctx, p.cfg, p.log); err != nil {
-			return nil, fmt.Errorf("start agent: %w", err)
-		}
+	lost := func(channel string) bool { return !slices.Contains(turn.Channels, channel) }
+	if found.hasExited() || slices.ContainsFunc(found.last.Channels, lost) {
+		found.stop()
+		return nil
 	}
-	a.channel = channel
-	return a, nil
+	return found
 }
 
-func (p *pool) put(a *agent) {
-	var evicted *agent
+// put keeps a process that has run a turn, and stops the least recently used one if there are too many.
+func (p *pool) put(c *process) {
 	p.mu.Lock()
-	if p.idle = append(p.idle, a); len(p.idle) > maxIdleAgents {
-		evicted = p.idle[0]
-		p.idle = p.idle[1:]
-	}
+	p.idle = append(p.idle, c)
 	p.mu.Unlock()
-	if evicted != nil {
+	if evicted := p.remove(func(*process) bool { return len(p.idle) > p.limit }); evicted != nil {
 		evicted.stop()
 	}
 }
 
-// close stops all agents. None may be in use.
+// remove returns the first process that matches, or nil. It calls match with p.mu held.
+func (p *pool) remove(match func(*process) bool) *process {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	i := slices.IndexFunc(p.idle, match)
+	if i < 0 {
+		return nil
+	}
+	found := p.idle[i]
+	p.idle = slices.Delete(p.idle, i, i+1)
+	return found
+}
+
+// close stops all processes. None may be in use.
 func (p *pool) close() {
 	var stopping sync.WaitGroup
-	for _, a := range p.idle {
-		stopping.Go(a.stop)
+	for _, c := range p.idle {
+		stopping.Go(c.stop)
 	}
 	stopping.Wait()
 }

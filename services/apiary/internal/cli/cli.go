@@ -28,7 +28,7 @@ type Commands struct {
 	Logout    member.Logout      `cmd:"" group:"Work in a community" help:"End the session that login started."`
 	SignIn    member.SignIn      `cmd:"" group:"Administer a community" name:"sign-in" help:"Manage a community's company sign-in."`
 	MCP       member.MCP         `cmd:"" group:"Work in a community" name:"mcp" help:"Serve workspace tools to a Model Context Protocol (MCP) client on standard input and output."`
-	Agent     member.Agent       `cmd:"" group:"Work in a community" help:"Run an AI agent as a workspace member."`
+	Agent     member.Agent       `cmd:"" group:"Work in a community" help:"Add, run and manage AI agents."`
 	Configure member.Settings    `cmd:"" name:"settings" group:"Administer a community" help:"Show or change a community's settings."`
 	Audit     member.Audit       `cmd:"" group:"Administer a community" help:"Read, export and verify a community's audit log."`
 	Workflow  member.Workflow    `cmd:"" group:"Work in a community" help:"Validate, deploy and operate workflows."`

@@ -144,12 +144,3 @@ func (p *PubKey) UnmarshalText(text []byte) (err error) {
 	p.Key, err = ParsePubKey(p.Text)
 	return err
 }
-
-// Keys returns the parsed keys.
-func Keys(args []PubKey) []nostr.PubKey {
-	keys := make([]nostr.PubKey, len(args))
-	for i, arg := range args {
-		keys[i] = arg.Key
-	}
-	return keys
-}

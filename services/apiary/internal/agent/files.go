@@ -1,0 +1,141 @@
+package agent
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/coder/acp-go-sdk"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
+	"github.com/apiary-relay/apiary/pkg/sdk"
+)
+
+const (
+	// outboxDir is the subdirectory of a process's directory whose files are attached to the reply.
+	outboxDir = "outbox"
+	// maxFiles and maxFileBytes limit the files of a turn, in each direction.
+	maxFiles     = 10
+	maxFileBytes = 25 << 20
+	// maxImageBytes limits the images that are part of one prompt. The others are only files.
+	maxImageBytes = 5 << 20
+)
+
+var errFileTooLarge = errors.New("the file exceeds 25 MiB")
+
+// receiveFiles saves the attachments in tags (NIP-92) for a process. It returns blocks that refer to them,
+// and a line for each that it could not get. It downloads only from the relay.
+func receiveFiles(
+	ctx context.Context, relay *sdk.Client, p *process, tags nostr.Tags,
+) (blocks []acp.ContentBlock, failures string) {
+	attachments := slices.Collect(tags.All("imeta"))
+	imageBudget := maxImageBytes
+	for _, tag := range attachments[:min(len(attachments), maxFiles)] {
+		name := filepath.Base(cmp.Or(field(tag, "filename"), field(tag, "url")))
+		path, data, err := download(ctx, relay, field(tag, "x"), p.dir, name)
+		if err != nil {
+			failures += fmt.Sprintf("Its attachment %q is not available: %v\n", name, err)
+			continue
+		}
+		blocks = append(blocks, acp.ResourceLinkBlock(name, (&url.URL{Scheme: "file", Path: path}).String()))
+		mimeType := http.DetectContentType(data)
+		if p.supports.PromptCapabilities.Image && strings.HasPrefix(mimeType, "image/") && len(data) <= imageBudget {
+			imageBudget -= len(data)
+			blocks = append(blocks, acp.ImageBlock(base64.StdEncoding.EncodeToString(data), mimeType))
+		}
+	}
+	return blocks, failures
+}
+
+func field(imeta nostr.Tag, name string) string {
+	for _, entry := range imeta {
+		if value, ok := strings.CutPrefix(entry, name+" "); ok {
+			return value
+		}
+	}
+	return ""
+}
+
+// download saves a blob in dir. The file's name starts with the hash, so that a sender cannot plant a file
+// that configures the agent.
+func download(ctx context.Context, relay *sdk.Client, hash, dir, name string) (path string, data []byte, err error) {
+	parsed, _, err := blossom.ParseName(hash)
+	if err != nil {
+		return "", nil, err
+	}
+	body, _, err := relay.Download(ctx, parsed.String())
+	if err != nil {
+		return "", nil, err
+	}
+	defer body.Close()
+	if data, err = readFile(body); err != nil {
+		return "", nil, err
+	}
+	path = filepath.Join(dir, parsed.String()[:8]+"-"+name)
+	return path, data, os.WriteFile(path, data, 0o600)
+}
+
+func readFile(r io.Reader) ([]byte, error) {
+	data, err := io.ReadAll(io.LimitReader(r, maxFileBytes+1))
+	if len(data) > maxFileBytes {
+		return nil, errFileTooLarge
+	}
+	return data, err
+}
+
+// sendFiles uploads the images and the regular files in the outbox of dir, and attaches them to result.
+func sendFiles(
+	ctx context.Context, relay *sdk.Client, dir string, images []acp.ContentBlockImage, result *api.TurnResult,
+) error {
+	attach := func(name string, content io.Reader) error {
+		if len(result.Attachments) == maxFiles {
+			return fmt.Errorf("attach %s: a reply can have %d files", name, maxFiles)
+		}
+		data, err := readFile(content)
+		var blob blossom.Descriptor
+		if err == nil {
+			blob, err = relay.Upload(ctx, bytes.NewReader(data), int64(len(data)), sdk.UploadOptions{})
+		}
+		if err != nil {
+			return fmt.Errorf("attach %s: %w", name, err)
+		}
+		reply := nostr.Event{Content: result.Text}
+		sdk.Attach(&reply, blob, name)
+		result.Text = reply.Content
+		result.Attachments = append(result.Attachments, reply.Tags[0])
+		return nil
+	}
+	for _, image := range images {
+		name := "image." + strings.TrimPrefix(image.MimeType, "image/")
+		if err := attach(name, base64.NewDecoder(base64.StdEncoding, strings.NewReader(image.Data))); err != nil {
+			return err
+		}
+	}
+	entries, _ := os.ReadDir(filepath.Join(dir, outboxDir)) // the agent may have removed it
+	for _, entry := range entries {
+		if !entry.Type().IsRegular() {
+			continue
+		}
+		// A link must not make the harness read what only it can, such as its own environment.
+		file, err := os.OpenInRoot(dir, filepath.Join(outboxDir, entry.Name()))
+		if err != nil {
+			return err
+		}
+		if err := errors.Join(attach(entry.Name(), file), file.Close()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
