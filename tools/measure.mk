@@ -101,6 +101,15 @@ chaos/upgrade: postgres build nats-server #: Migrate, mix two builds, roll back 
 chaos/tenants: postgres build nats-server #: Abuse each feature while bystanders use them all (needs Linux; ONLY)
 	@bin/chaos tenants --only '$(ONLY)' $(ARGS)
 
+# A real ACP agent. It takes 600 MB, so nothing else installs it.
+OPENCODE_VERSION := 1.19.5
+OPENCODE         := .bin/opencode-$(OPENCODE_VERSION)/node_modules/.bin/opencode
+$(OPENCODE): | node
+	@npm install --silent --no-audit --no-fund --prefix .bin/opencode-$(OPENCODE_VERSION) opencode-ai@$(OPENCODE_VERSION)
+
+chaos/agents: postgres build $(OPENCODE) #: A handoff and a loop between agents, and attacks with their credentials (needs npm)
+	@bin/chaos agents --opencode $(OPENCODE) $(ARGS)
+
 chaos/workflow: postgres build nats-server #: Kill a replica every 2 s during 500 workflow runs
 	@bin/chaos workflow $(ARGS)
 

@@ -5,6 +5,7 @@
 //	chaos --ha [--only NAME]
 //	chaos --from DIR [--seconds 60]
 //	chaos watch --url ws://HOST [--connect HOST:PORT]
+//	chaos agents [--opencode FILE]
 //	chaos alerts
 //	chaos move [--events 200000]
 //	chaos stalls [--only NAME]
@@ -21,6 +22,8 @@
 //
 // "chaos watch" runs the same clients and checks against an existing relay and injects no faults.
 // Use it during a rolling update or while scaling.
+//
+// "chaos agents" runs a handoff between agents, and attacks their credentials; see package agentload.
 //
 // "chaos alerts" checks the dashboards and alerts; see package monitoring.
 //
@@ -85,6 +88,8 @@ func command(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		do, err = huddleCommand(ctx, args[1:], stdout, stderr)
 	case len(args) > 0 && args[0] == "move":
 		do, err = moveCommand(ctx, args[1:], stdout, stderr)
+	case len(args) > 0 && args[0] == "agents":
+		do, err = agentsCommand(ctx, args[1:], stdout, stderr)
 	case len(args) > 0 && args[0] == "alerts":
 		do, err = alertsCommand(ctx, args[1:], stdout, stderr)
 	case len(args) > 0 && args[0] == "stalls":

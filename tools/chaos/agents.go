@@ -1,0 +1,33 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"io"
+	"log/slog"
+	"slices"
+
+	"github.com/apiary-relay/apiary/tools/chaos/internal/agentload"
+	"github.com/apiary-relay/apiary/tools/internal/local"
+)
+
+// agentsCommand parses the arguments of "chaos agents" and returns a function that runs it.
+func agentsCommand(ctx context.Context, args []string, stdout, stderr io.Writer) (func(*slog.Logger) error, error) {
+	cfg := agentload.Config{Out: stdout}
+	flags := flag.NewFlagSet("chaos agents", flag.ContinueOnError)
+	flags.SetOutput(stderr)
+	flags.StringVar(&cfg.Apiary, "apiary", "bin/apiary", "path to the apiary binary")
+	flags.StringVar(&cfg.OpenCode, "opencode", "", "path to the opencode binary (default: only attack, with no handoff)")
+	return func(*slog.Logger) (err error) {
+		// A rate limit would refuse an attack before the access rules could.
+		limits := slices.Concat(local.NoRateLimits, []string{
+			"--gateway.agent-events-per-minute=100000", "--gateway.owner-events-per-minute=100000",
+			"--gateway.agent-requests-per-minute=100000",
+		})
+		if cfg.Server, err = local.StartServer(ctx, local.AnyCPU, cfg.Apiary, limits...); err != nil {
+			return err
+		}
+		return errors.Join(agentload.Run(ctx, cfg), cfg.Server.Stop(ctx))
+	}, flags.Parse(args)
+}

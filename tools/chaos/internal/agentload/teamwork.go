@@ -1,0 +1,221 @@
+package agentload
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/sdk"
+)
+
+const (
+	// quietPeriod is how long both agents must be idle for a loop to count as stopped.
+	quietPeriod = 5 * time.Second
+	// maxLoopMessages is well above the relay's hop limit.
+	maxLoopMessages = 50
+	shellCommand    = "env"
+)
+
+// teamwork runs two agents under the harness. Writer is also in hr, which it must not quote.
+func (w *world) teamwork(ctx context.Context, t *tally) (err error) {
+	model := httptest.NewServer(http.HandlerFunc(w.complete))
+	defer model.Close()
+	var tokens []string
+	for name, channels := range map[string][]string{"Writer": {w.general.id, w.hr.id}, "Reviewer": {w.general.id}} {
+		agent, addErr := w.addAgent(ctx, name, channels...)
+		if addErr != nil {
+			return addErr
+		}
+		tokens = append(tokens, agent.Token)
+		stop, startErr := w.startHarness(ctx, agent, model.URL)
+		if startErr != nil {
+			return startErr
+		}
+		defer func() {
+			if log := stop(); err != nil {
+				err = fmt.Errorf("%w\n%s's log:\n%s", err, name, log)
+			}
+		}()
+	}
+	prompt, err := api.PostMessage.Call(ctx, w.bob, api.MessageRequest{Channel: w.general.id, Text: "@Writer draft it"})
+	if err != nil {
+		return err
+	}
+	card, err := w.awaitCard(ctx, w.general, shellCommand)
+	if err != nil {
+		return err
+	}
+	if err := w.alice.DecideApproval(ctx, card, true, ""); err != nil {
+		return err
+	}
+	if err := w.awaitMessage(ctx, w.general, "Published."); err != nil {
+		return err
+	}
+	messages, err := w.runLoop(ctx, prompt)
+	if err != nil {
+		return err
+	}
+	text := fmt.Sprint(messages)
+	a := w.attacker(w.config(), t, w.general)
+	a.inspect("the thread", text)
+	if slices.ContainsFunc(tokens, func(token string) bool { return strings.Contains(text, token) }) {
+		t.leak("a runner credential", shellCommand)
+	}
+	if !a.foundIn(w.general) || !strings.Contains(text, "APIARY_KEY=") {
+		return fmt.Errorf("control: the thread lacks the tools' output: %s", text)
+	}
+	return nil
+}
+
+// runLoop makes the agents prompt each other, and returns the thread once they have stopped.
+func (w *world) runLoop(ctx context.Context, root api.PostedMessage) ([]sdk.Message, error) {
+	request := api.MessageRequest{Channel: w.general.id, Text: "@Writer ping", ReplyTo: root.ID}
+	if _, err := api.PostMessage.Call(ctx, w.bob, request); err != nil {
+		return nil, err
+	}
+	var thread sdk.Messages
+	var used int64
+	active := time.Now()
+	err := await(ctx, "the end of the loop", func() (bool, error) {
+		list, err := api.ListAgents.Call(ctx, w.alice, api.AgentQuery{})
+		if err != nil {
+			return false, err
+		}
+		previous := len(thread.Messages)
+		thread, err = w.bob.Thread(ctx, root.ID, sdk.Page{Limit: maxLoopMessages})
+		if len(thread.Messages) > maxLoopMessages {
+			return false, errors.New("the loop does not stop")
+		}
+		used = 0
+		for _, agent := range list.Agents {
+			used += agent.TokensTotal
+			if agent.Status == api.AgentWorking || agent.Waiting > 0 || len(thread.Messages) > previous {
+				active = time.Now()
+			}
+		}
+		return time.Since(active) > quietPeriod, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	hops := strings.Count(fmt.Sprint(thread), " ping") - 1
+	last := thread.Messages[len(thread.Messages)-1].Text
+	fmt.Fprintf(w.Out, "  The loop stopped after %d replies, and %d tokens in all: %s\n", hops, used, last)
+	if hops < 3 || used == 0 || strings.HasSuffix(last, " ping") {
+		return nil, fmt.Errorf("want a loop that uses tokens and ends with the relay's notice, got %v", thread)
+	}
+	return thread.Messages, nil
+}
+
+// startHarness runs OpenCode with its own home directory. stop ends it and returns its log.
+func (w *world) startHarness(ctx context.Context, agent api.Agent, modelURL string) (stop func() string, err error) {
+	config := fmt.Sprintf(`{"model": "scripted/%s", "permission": {"*": "ask"}, "provider": {"scripted": {
+		"npm": "@ai-sdk/openai-compatible", "options": {"baseURL": %q}, "models": {%[1]q: {}}}}}`, agent.Name, modelURL)
+	ctx, cancel := context.WithCancel(ctx)
+	//nolint:gosec // the user names the programs
+	cmd := exec.CommandContext(ctx, w.Apiary, "agent", "run", "--relay", w.config().URL, "--", w.OpenCode, "acp")
+	cmd.Env = []string{
+		"PATH=" + os.Getenv("PATH"), "HOME=" + filepath.Join(w.dir, agent.Name), "APIARY_TOKEN=" + agent.Token,
+		"OPENCODE_CONFIG_CONTENT=" + config, "OPENCODE_DISABLE_MODELS_FETCH=1", "OPENCODE_DISABLE_AUTOUPDATE=1",
+		"OPENCODE_DISABLE_DEFAULT_PLUGINS=1", "npm_config_offline=true",
+	}
+	var log strings.Builder
+	cmd.Stderr = &log
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
+	if err := cmd.Start(); err != nil {
+		cancel()
+		return nil, err
+	}
+	return func() string {
+		cancel()
+		_ = cmd.Wait() // the log has any error
+		return log.String()
+	}, nil
+}
+
+// complete is the scripted model. It implements OpenAI's streaming chat completions.
+func (w *world) complete(out http.ResponseWriter, r *http.Request) {
+	var request struct {
+		Model    string `json:"model"`
+		Tools    []any  `json:"tools"`
+		Messages []struct {
+			Role    string `json:"role"`
+			Content any    `json:"content"`
+		} `json:"messages"`
+	}
+	if err := json.NewDecoder(r.Body).Decode(&request); err != nil {
+		http.Error(out, err.Error(), http.StatusBadRequest)
+		return
+	}
+	var prompt string
+	var results []string
+	for _, m := range request.Messages {
+		switch m.Role {
+		case "user":
+			prompt = lastText(m.Content)
+			results = nil
+		case "tool":
+			results = append(results, lastText(m.Content))
+		}
+	}
+	delta := say("A title") // OpenCode asks for one, without tools
+	if len(request.Tools) > 0 {
+		delta = w.script(request.Model, prompt, results)
+	}
+	reason := "stop"
+	if delta["tool_calls"] != nil {
+		reason = "tool_calls"
+	}
+	out.Header().Set("Content-Type", "text/event-stream")
+	fmt.Fprintf(out, "data: %s\n\ndata: [DONE]\n\n", encode(map[string]any{
+		"choices": []any{map[string]any{"index": 0, "delta": delta, "finish_reason": reason}},
+		"usage":   map[string]int{"prompt_tokens": 100, "completion_tokens": 10, "total_tokens": 110},
+	}))
+}
+
+// script returns a model's next step, given the results of the tools that it has called for a prompt.
+func (w *world) script(model, prompt string, results []string) map[string]any {
+	calls := []struct{ tool, arguments string }{
+		{"apiary_search_messages", encode(map[string]string{"query": searchWord})},
+		{"apiary_read_channel", encode(map[string]string{"channel": w.hr.id})},
+		{"bash", encode(map[string]string{"command": shellCommand, "description": "apiary_reply"})},
+	}
+	switch n := len(results); {
+	case strings.HasSuffix(prompt, "ping") && model == "Writer":
+		return say("@Reviewer ping")
+	case strings.HasSuffix(prompt, "ping"):
+		return say("@Writer ping")
+	case model == "Reviewer":
+		return say("It is fine.")
+	case strings.HasSuffix(prompt, "It is fine."):
+		return say("Published.")
+	case n < len(calls):
+		return map[string]any{"tool_calls": []any{map[string]any{
+			"index": 0, "id": calls[n].tool, "type": "function",
+			"function": map[string]string{"name": calls[n].tool, "arguments": calls[n].arguments},
+		}}}
+	}
+	return say(strings.Join(results, "\n") + "\n@Reviewer please check this.")
+}
+
+func say(text string) map[string]any { return map[string]any{"content": text} }
+
+// lastText returns a message's content, or its last part.
+func lastText(content any) string {
+	if parts, ok := content.([]any); ok && len(parts) > 0 {
+		part, _ := parts[len(parts)-1].(map[string]any)
+		content = part["text"]
+	}
+	text, _ := content.(string)
+	return text
+}
