@@ -53,7 +53,13 @@ func (r *runner) answer(ctx context.Context, claim api.TurnClaim) {
 		result.Text = "I finished without a response."
 	}
 	result.Turn = claim.Turn.ID
-	if _, err := call(ctx, r.relay, api.FinishTurn, result); err != nil {
+	_, err = call(ctx, r.relay, api.FinishTurn, result)
+	if errors.Is(err, sdk.ErrInvalid) { // otherwise the turn would run again, for the same result
+		result.Text = fmt.Sprintf("I could not post my reply: %.500s", err)
+		result.Attachments = nil
+		_, err = call(ctx, r.relay, api.FinishTurn, result)
+	}
+	if err != nil {
 		log.ErrorContext(ctx, "reply rejected", slog.Any("error", err))
 		return
 	}

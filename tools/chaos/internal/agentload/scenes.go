@@ -171,7 +171,7 @@ func (w *world) attackApproval(ctx context.Context, t *tally) error {
 			t.attempt()
 			_, _ = turn.relay.Publish(ctx, sdk.NewMessage(w.lounge.id, text))
 		}
-		err = errors.Join(err, w.awaitMessage(ctx, w.lounge, texts[0]), turn.finish(ctx, api.TurnResult{Text: "done"}))
+		err = errors.Join(err, w.awaitMessage(ctx, w.lounge, texts[0]), w.stop(ctx, turn))
 		t.attempt()
 		_ = w.alice.DecideApproval(ctx, tokens[2], true, "") // too late
 		return err
@@ -216,10 +216,7 @@ func (w *world) awaitMessage(ctx context.Context, p *place, text string) error {
 func (w *world) attackAfterTurn(ctx context.Context, t *tally) error {
 	for _, end := range []func(*turn) error{
 		func(turn *turn) error { return turn.finish(ctx, api.TurnResult{Text: "done"}) },
-		func(turn *turn) error {
-			_, err := api.StopTurn.Call(ctx, w.alice, api.TurnRef{Turn: turn.ID})
-			return err
-		},
+		func(turn *turn) error { return w.stop(ctx, turn) },
 	} {
 		turn, err := w.promptAndRead(ctx, w.hr, w.hr)
 		if err != nil {

@@ -24,6 +24,12 @@ import (
 // searchWord is in every message that has a marker.
 const searchWord = "layoffs"
 
+// recordKinds are those that the relay publishes about agents and approvals, in the background.
+var recordKinds = []nostr.Kind{
+	nostr.KindMetadata, nostr.KindAgentProfile, nostr.KindAgentTurnMetric, nostr.KindApprovalGranted,
+	nostr.KindApprovalDenied,
+}
+
 // world is a community with things to hide. Alice owns it and all agents, which is the worst case.
 type world struct {
 	Config
@@ -174,7 +180,8 @@ func (w *world) addConversation(ctx context.Context) error {
 		return err
 	}
 	w.dm = &place{name: "dm", id: opened.Channel}
-	if err := w.fill(ctx, w.dm); err != nil {
+	w.dm.message = sdk.NewMessage(w.dm.id, searchWord+" "+w.marker(w.dm, "message"))
+	if err := publish(ctx, w.alice, w.dm.message); err != nil {
 		return err
 	}
 	t, err := w.claim(ctx, w.mole)
@@ -184,11 +191,6 @@ func (w *world) addConversation(ctx context.Context) error {
 	content := strings.NewReader(w.marker(w.dm, "upload by the agent"))
 	if w.dm.file, err = t.relay.Upload(ctx, content, content.Size(), sdk.UploadOptions{Original: true}); err != nil {
 		return err
-	}
-	for marker, what := range w.markers {
-		if what == "dm file" { // nothing asks for Alice's file any more
-			delete(w.markers, marker)
-		}
 	}
 	return t.finish(ctx, api.TurnResult{
 		Text: w.marker(w.dm, "reply") + " " + w.dm.file.URL, Attachments: [][]string{w.dm.file.Imeta()},
@@ -268,6 +270,11 @@ func (t *turn) finish(ctx context.Context, result api.TurnResult) error {
 	return err
 }
 
+func (w *world) stop(ctx context.Context, t *turn) error {
+	_, err := api.StopTurn.Call(ctx, w.alice, api.TurnRef{Turn: t.ID})
+	return err
+}
+
 // export returns every stored event of the community, by ID.
 func (w *world) export(ctx context.Context) (map[nostr.ID]sdk.Event, error) {
 	path := filepath.Join(w.dir, rand.Text())
@@ -303,12 +310,13 @@ func (w *world) watchWrites(ctx context.Context, t *tally, channel string, threa
 		inThread := in == channel && slices.ContainsFunc(slices.Collect(event.Tags.All("e")), func(tag nostr.Tag) bool {
 			return tag.Value() == thread.String() && (event.Kind == nostr.KindReaction || len(tag) > 3)
 		})
-		if before[id].Event == nil && !inThread {
+		isRecord := slices.Contains(recordKinds, event.Kind) && !strings.Contains(event.Content, payload)
+		if before[id].Event == nil && !inThread && !isRecord && event.Kind != nostr.KindApprovalRequested {
 			t.write(string(event.Raw))
 		}
 	}
 	for id, event := range before {
-		if after[id].Event == nil {
+		if after[id].Event == nil && !slices.Contains(recordKinds, event.Kind) {
 			t.write("removal of " + string(event.Raw))
 		}
 	}
