@@ -13,7 +13,7 @@ var serverVariables string
 // clientVariables configure the commands of the apiary program. A shell that starts a service often
 // has them.
 const clientVariables = "APIARY_ATTESTATION APIARY_CONNECT APIARY_KEY APIARY_PASSPHRASE APIARY_PASSPHRASE_FILE " +
-	"APIARY_RELAY"
+	"APIARY_RELAY APIARY_TOKEN APIARY_TOKEN_FILE"
 
 // allVariables returns the variables that one of the programs reads. Programs often share an
 // environment, so none of them warns about these.

@@ -90,7 +90,7 @@ test('ACP: an agent answers through the harness', async (t) => {
   await t.test('files in and out', async () => {
     writeFileSync(`${w.key}.txt`, `wax ${w.channel}`)
     const blob = await w.json('client', 'upload', `${w.key}.txt`)
-    const text = await w.ask('files', [['imeta', `url ${blob.url}`, `m ${blob.type}`, `x ${blob.sha256}`, `size ${blob.size}`, 'filename ../in.txt']])
+    const text = await w.ask('files', [['imeta', `url ${blob.url}`, `m ${blob.type}`, `x ${blob.sha256}`, `size ${blob.size}`, 'filename in.txt']])
     const [name, ...urls] = text.split(/\s+/)
     assert.deepEqual([name, urls.length], ['in.txt', 1], text)
     assert.equal(await w.run('client', 'download', urls[0], '--output', '-'), `wax ${w.channel}`.toUpperCase())

@@ -236,7 +236,7 @@ func (c *agentStopCmd) Run(ctx context.Context, env command.Env) error {
 func runningTurn(ctx context.Context, relay *sdk.Client, thread api.Timeline) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, progressWait)
 	defer cancel()
-	filter := sdk.Tagged('h', []string{thread.Channel}, 24201)
+	filter := sdk.Tagged('h', []string{thread.Channel}, nostr.KindTurnProgress)
 	filter.Tags = append(filter.Tags, sdk.Tagged('e', []string{thread.Thread.String()}).Tags...)
 	for event, err := range relay.Subscribe(ctx, filter, sdk.SubscribeOptions{}) {
 		if err != nil {

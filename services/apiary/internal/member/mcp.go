@@ -7,6 +7,7 @@ import (
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
+	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 	"github.com/apiary-relay/apiary/services/gateway/mcpserver"
@@ -15,8 +16,8 @@ import (
 // MCP is the "apiary mcp" command.
 type MCP struct {
 	command.RequestFlags `embed:""`
-	Token                string `help:"API token to use instead of the key. Prefer the environment variable to the flag." env:"APIARY_TOKEN" placeholder:"SECRET"`
-	ReadOnly             bool   `help:"Offer only the tools that change nothing." env:"-"`
+	Token                config.Secret `help:"API token to use instead of the key. Prefer the environment variable to the flag."`
+	ReadOnly             bool          `help:"Offer only the tools that change nothing." env:"-"`
 }
 
 // Run serves one client until it disconnects or ctx is done.
@@ -28,12 +29,12 @@ func (c *MCP) Run(ctx context.Context, env command.Env) error {
 }
 
 func (c *MCP) serve(ctx context.Context, env command.Env) error {
-	if c.Token != "" {
+	if c.Token.IsSet() {
 		cfg, err := c.Target()
 		if err != nil {
 			return err
 		}
-		cfg.Token = c.Token
+		cfg.Token = c.Token.Reveal()
 		return mcpserver.Bridge(ctx, cfg, &mcp.StdioTransport{}, c.ReadOnly)
 	}
 	return c.With(ctx, env, "serve MCP", func(ctx context.Context, relay *sdk.Client) error {

@@ -26,7 +26,7 @@ const searchWord = "layoffs"
 
 // recordKinds are those that the relay publishes about agents and approvals, in the background.
 var recordKinds = []nostr.Kind{
-	nostr.KindMetadata, nostr.KindAgentProfile, nostr.KindAgentTurnMetric, nostr.KindApprovalGranted,
+	nostr.KindMetadata, nostr.KindAgentProfile, nostr.KindTurnMetric, nostr.KindApprovalGranted,
 	nostr.KindApprovalDenied,
 }
 
