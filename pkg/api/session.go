@@ -50,9 +50,10 @@ var (
 		Pattern: "POST /oauth/device", Service: Ingest, Caller: Anyone, MaxBody: 1 << 10, RateLimit: SignInAttempts,
 		Consumes: "application/x-www-form-urlencoded",
 	})
-	// OAuthToken redeems a device code, once. Its errors have the form of RFC 6749.
+	// OAuthToken redeems a device code, an authorization code or a refresh token, once.
+	// Its errors have the form of RFC 6749.
 	OAuthToken = defineRaw[Stream, OAuthGrant](Route{
-		Pattern: "POST /oauth/token", Service: Ingest, Caller: Anyone, MaxBody: 1 << 10,
+		Pattern: "POST /oauth/token", Service: Ingest, Caller: Anyone, MaxBody: MaxOAuthBody,
 		Consumes: "application/x-www-form-urlencoded",
 	})
 	// GetLogin describes a login that waits for approval.
@@ -139,7 +140,10 @@ type OAuthGrant struct {
 	TokenType   string `json:"token_type"`
 	// ExpiresIn is in seconds.
 	ExpiresIn int64 `json:"expires_in"`
-	// PubKey is the key that the session acts for.
+	// RefreshToken and Scope, which is separated by spaces, are set for an assistant.
+	RefreshToken string `json:"refresh_token,omitempty"`
+	Scope        string `json:"scope,omitempty"`
+	// PubKey is the key that the token acts for.
 	PubKey nostr.PubKey `json:"pubkey"`
 	// Key is LoginApproval.Key.
 	Key string `json:"key,omitempty"`

@@ -152,6 +152,8 @@ type Token struct {
 	LastUsedAt int64 `json:"last_used_at,omitempty"`
 	// Parent is the ID of the session that made this credential, if one did. It may have ended since.
 	Parent string `json:"parent,omitempty"`
+	// Assistant is true for an OAuth grant, whose Name is the client's own claim.
+	Assistant bool `json:"assistant,omitempty"`
 	// Current is true for the session that made the request.
 	Current bool `json:"current,omitempty"`
 }

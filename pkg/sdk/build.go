@@ -63,7 +63,7 @@ func Reply(to *nostr.Event, text string) *nostr.Event {
 	} else if _, isReply := markedEventID(to.Tags, "reply"); !isReply {
 		reply.Tags = append(reply.Tags, nostr.Tag{"e", parent, "", "root"})
 	}
-	reply.Tags = append(reply.Tags, nostr.Tag{"e", parent, "", "reply"}, nostr.Tag{"p", to.PubKey.String()})
+	reply.Tags = append(reply.Tags, nostr.Tag{"e", parent, "", "reply"}, nostr.Tag{"p", Author(to).String()})
 	return reply
 }
 

@@ -190,10 +190,13 @@ func (c *Client) Publish(ctx context.Context, event *nostr.Event) (Receipt, erro
 	})
 	var response struct {
 		Channel string `json:"channel_id"`
+		// StoredAs is set if the relay marked the event as an assistant's, which changes its ID.
+		StoredAs nostr.ID `json:"stored_as"`
 	}
 	response.Channel, _ = event.Channel()
 	receipt.Response(&response)
 	receipt.Channel = response.Channel
+	receipt.ID = cmp.Or(response.StoredAs, receipt.ID)
 	return receipt, err
 }
 

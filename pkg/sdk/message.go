@@ -12,6 +12,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
 
 // The relay's maximum page sizes.
@@ -227,18 +228,20 @@ func (c *Client) Feed(ctx context.Context, limit int, types ...string) ([]Messag
 
 // render converts events to messages, in the same order.
 func (c *Client) render(ctx context.Context, events []Event) ([]Message, error) {
-	authors, err := c.authors(ctx, convert(events, func(e Event) nostr.PubKey { return e.PubKey }))
+	authors, err := c.authors(ctx, convert(events, func(e Event) nostr.PubKey { return Author(e.Event) }))
 	if err != nil {
 		return nil, err
 	}
 	messages := make([]Message, len(events))
 	byID := map[string]*Message{}
 	for i, e := range events {
+		assistant, author := kind.AssistantOf(e.Event)
 		messages[i] = Message{
-			ID: e.ID, Author: e.PubKey, AuthorName: authors[e.PubKey].name, Time: time.Unix(e.CreatedAt, 0).UTC(),
-			Text: textOf(e), ReplyTo: Parent(e.Event), Reactions: map[string]int{}, Webhook: WebhookName(e.Event),
+			ID: e.ID, Author: author, AuthorName: authors[author].name, Time: time.Unix(e.CreatedAt, 0).UTC(),
+			Assistant: assistant,
+			Text:      textOf(e), ReplyTo: Parent(e.Event), Reactions: map[string]int{}, Webhook: WebhookName(e.Event),
 		}
-		if current := authors[e.PubKey].key; current != e.PubKey {
+		if current := authors[author].key; current != author {
 			messages[i].CurrentKey = current
 		}
 		messages[i].Channel, _ = e.Channel()

@@ -11,3 +11,9 @@ func WebhookName(event *nostr.Event) string {
 	name, _ := event.Tags.First(kind.WebhookTag)
 	return name
 }
+
+// Author returns the key that signed an event, or the person for whose assistant the relay signed it.
+func Author(event *nostr.Event) nostr.PubKey {
+	_, person := kind.AssistantOf(event)
+	return person
+}

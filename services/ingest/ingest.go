@@ -203,9 +203,10 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if s.handler, err = s.buildHandler(deps); err != nil {
 		return nil, err
 	}
+	s.tokens.Relay = &relayServer{service: s, key: key, commands: commands}
 	s.register = func(r grpc.ServiceRegistrar) {
 		ingestv1.RegisterIngestServiceServer(r, s)
-		ingestv1.RegisterRelayServiceServer(r, &relayServer{service: s, key: key, commands: commands})
+		ingestv1.RegisterRelayServiceServer(r, s.tokens.Relay)
 		ingestv1.RegisterHistoryServiceServer(r, &importer.HistoryServer{
 			Store: s.store, Communities: s.communities, Verifier: s.verifier, Key: key, Now: s.now,
 			OnPurgePending: s.vanished.Fire, Imported: x.imported, Identities: s.identities,

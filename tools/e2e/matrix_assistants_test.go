@@ -1,6 +1,8 @@
 package e2e_test
 
 import (
+	"crypto/rand"
+	"encoding/base64"
 	"net/http"
 	"strings"
 
@@ -21,4 +23,20 @@ func toolRow(tool string) row {
 	}
 }
 
-var assistantRows = []row{toolRow("get_channel")}
+// matrixAuthorization is a valid authorization request, as JSON.
+var matrixAuthorization = `"request":"` + oauthClient{id: base64.RawURLEncoding.EncodeToString(
+	[]byte(`{"client_name":"matrix","redirect_uris":["` + assistantCallback + `"]}`),
+)}.request().Encode() + `"`
+
+var assistantRows = []row{
+	toolRow("read_channel"),
+	{
+		name: "post without a signature", covers: []string{"POST /api/messages"}, needs: post | writeChannel,
+		scope: api.ScopeMessagesWrite, limitable: true, tokenOnly: true,
+		try: func(h *holder) bool {
+			return h.can(http.MethodPost, "/api/messages", `{"channel":"id:`+sceneChannel+`","text":"`+rand.Text()+`"}`)
+		},
+	},
+	routeRow("POST /api/consents/check", "", `{`+matrixAuthorization+`}`, enter, ""),
+	routeRow("POST /api/consents", "", `{`+matrixAuthorization+`,"scopes":["messages:read"]}`, enter, ""),
+}

@@ -29,11 +29,11 @@ var matrixExemptions = map[string][]string{
 	"it only ends the client's own request":            {"CLOSE", "NEG-CLOSE"},
 	"it only compares the IDs that NEG-OPEN selected":  {"NEG-MSG"},
 	"it relays between two devices and stores nothing": {"GET /pair"},
-	"it only calls POST /events, which TestMCP checks": {"POST /api/messages"},
 	"it is public": {
 		"GET /sw.js", "GET /manifest.webmanifest",
 		"GET /{$}", "GET /assets/{file...}", "GET /info", "GET /.well-known/nostr.json", "GET /invite/{code}",
-		"GET /git/{owner}/{repo}",
+		"GET /git/{owner}/{repo}", "GET /oauth/authorize", "POST /oauth/register",
+		"GET /.well-known/oauth-protected-resource/mcp", "GET /.well-known/oauth-authorization-server",
 		"GET /api/join-policy", "GET /terms", "GET /privacy",
 		"GET /api/join-policy/terms", "GET /api/join-policy/privacy",
 	},
@@ -57,6 +57,7 @@ var matrixExemptions = map[string][]string{
 		"POST /api/key/export",
 	},
 
+	"the grant's token is the credential":         {"POST /oauth/revoke"},
 	"it only signs a receipt for the join policy": {"POST /api/invites/accept-policy"},
 	"the invite's code is the credential":         {"POST /api/invites/check"},
 	"the workflow's secret is the credential":     {"POST /hooks/{id}"},

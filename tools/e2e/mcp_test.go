@@ -167,7 +167,7 @@ func TestMCP(t *testing.T) {
 	})
 
 	t.Run("names and short IDs", func(t *testing.T) {
-		id := shortEventID.FindString(writer.call(t, "send_message", "channel", "General", "text", "@bob stone, honey?"))
+		id := shortEventID.FindString(writer.call(t, "send_message", "channel", "General", "text", "@Bob Stone, honey?"))
 		feed, err := o.bob.Feed(t.Context(), 10)
 		require.NoError(t, err)
 		require.Len(t, feed, 1)
@@ -206,6 +206,11 @@ func TestMCP(t *testing.T) {
 		require.Contains(t, limited.fail(t, "read_file", "file", link), "files:read")
 	})
 
+	t.Run("a held write waits for its approval", func(t *testing.T) { testToolsInTurn(t, o) })
+	t.Run("the official SDK completes OAuth", func(t *testing.T) { testOfficialOAuthClient(t, o) })
+	t.Run("stolen codes and tokens", func(t *testing.T) { testOAuthTheft(t, o) })
+	t.Run("only the relay marks an assistant", func(t *testing.T) { testAssistantMark(t, o) })
+
 	t.Run("the endpoint refuses", func(t *testing.T) {
 		_, err := reader.CallTool(t.Context(), &mcp.CallToolParams{Name: "send_message"})
 		require.ErrorContains(t, err, "unknown tool")
@@ -218,4 +223,34 @@ func TestMCP(t *testing.T) {
 		script := o.connect(t, sdk.Config{Token: o.token(t, api.Grant{Scopes: []string{api.ScopeMessagesRead}})})
 		require.Equal(t, http.StatusBadRequest, post(script.HTTP(), " [{}]"), "a batch")
 	})
+}
+
+func testToolsInTurn(t *testing.T, o *office) {
+	t.Helper()
+	h := hosting{t, o.c, "localhost"}
+	alice := h.person("alice")
+	agent := h.create(alice, api.AgentSettings{Name: "Scout"}, o.general, o.private)
+	turn := h.ask(alice, agent, o.general)
+	tools := o.bridge(t, turn.Token)
+	prompt := turn.Prompt.String()[:8]
+	tools.call(t, "reply", "message_id", prompt, "text", "Looking")
+	require.Regexp(t, `(?s)Alice: .*: Looking`, tools.call(t, "read_thread", "message_id", prompt))
+	require.NotContains(t, tools.call(t, "list_channels"), "private")
+	require.Contains(t, tools.call(t, "search_messages", "query", "honey"), "#general")
+	tools.call(t, "read_feed")
+
+	for _, grant := range []bool{true, false} {
+		text := fmt.Sprint("announcement ", grant)
+		results := make(chan *mcp.CallToolResult, 1)
+		go func() {
+			result, _ := tools.CallTool(t.Context(), // an error leaves it nil
+				&mcp.CallToolParams{Name: "send_message", Arguments: map[string]any{"channel": "general", "text": text}})
+			results <- result
+		}()
+		require.NoError(t, alice.api.DecideApproval(t.Context(), turn.cardToken(alice, text), grant, ""))
+		result := <-results
+		require.NotNil(t, result)
+		require.Equal(t, !grant, result.IsError, result.Content[0])
+		require.Equal(t, grant, strings.Contains(tools.call(t, "read_channel", "channel", "general"), text))
+	}
 }

@@ -33,6 +33,7 @@ func TestSessions(t *testing.T) {
 	for name, run := range map[string]func(*company){
 		"signs for a session":                   signsForSession,
 		"signs nothing that outlives it":        signsNoAuthentication,
+		"marks what it signs for an assistant":  signsForAssistant,
 		"keeps the key on the relay":            keepsKeyOnRelay,
 		"ends what a thief made on logout":      endsWhatThiefMade,
 		"notices a reset at the next sign-in":   noticesReset,

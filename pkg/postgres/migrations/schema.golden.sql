@@ -1229,6 +1229,9 @@ CREATE TABLE ingest.api_tokens (
     sid text,
     agents bytea[] DEFAULT '{}'::bytea[] NOT NULL,
     signed_in boolean DEFAULT false NOT NULL,
+    access_until timestamp with time zone,
+    renewal_hash bytea,
+    family_hash bytea,
     CONSTRAINT api_tokens_issuer_check CHECK ((octet_length(issuer) = 32)),
     CONSTRAINT api_tokens_secret_hash_check CHECK ((octet_length(secret_hash) = 32))
 );

@@ -43,6 +43,32 @@ paths:
       responses:
         "200": {content: {application/json: {}}, description: OK}
         default: {$ref: '#/components/responses/Error'}
+  /.well-known/oauth-authorization-server:
+    get:
+      operationId: GetOAuthMetadata
+      tags: [oauth]
+      summary: Describes the authorization server (RFC 8414)
+      description: 'Caller: anyone.'
+      security: []
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/OAuthMetadata'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /.well-known/oauth-protected-resource/mcp:
+    get:
+      operationId: GetResourceMetadata
+      tags: [oauth]
+      summary: Names the authorization server of CallMCP (RFC 9728)
+      description: 'Caller: anyone.'
+      security: []
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/ResourceMetadata'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
   /api/agents:
     get:
       operationId: ListAgents
@@ -191,6 +217,39 @@ paths:
           content: {application/json: {schema: {$ref: '#/components/schemas/UserPage'}}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
+  /api/consents:
+    post:
+      operationId: GiveConsent
+      tags: [oauth]
+      summary: Approves an authorization request
+      description: 'The grant counts as one of the caller''s API tokens. Caller: member. Maximum body: 16 KiB.'
+      security: [{nip98: []}, {apiToken: [account]}]
+      requestBody:
+        content: {application/json: {schema: {$ref: '#/components/schemas/Consent'}}}
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/ConsentResult'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/consents/check:
+    post:
+      operationId: CheckConsent
+      tags: [oauth]
+      summary: Validates and describes an authorization request
+      description: 'Caller: member. Maximum body: 8 KiB.'
+      security: [{nip98: []}, {apiToken: [account]}]
+      requestBody:
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/ConsentQuery'}}
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/ConsentPrompt'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
   /api/groups:
     get:
       operationId: ListGroups
@@ -316,7 +375,7 @@ paths:
       tags: [events]
       summary: Returns the readable events whose IDs have a prefix
       description: 'Caller: member.'
-      security: [{nip98: []}, {apiToken: [account]}]
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['messages:read']}]
       parameters:
         - name: prefix
           in: path
@@ -1300,7 +1359,7 @@ paths:
     post:
       operationId: StopTurn
       tags: [agent]
-      summary: Stops a waiting or running turn
+      summary: Stops a turn that has started
       description: 'The person who asked and the agent''s owner may. Caller: member.'
       security: [{nip98: []}, {apiToken: [account]}]
       parameters: [{name: turn, in: path, required: true, schema: {type: string}}]
@@ -1809,6 +1868,16 @@ paths:
               schema: {items: {$ref: '#/components/schemas/Restriction'}, type: array}
           description: OK
         default: {$ref: '#/components/responses/Error'}
+  /oauth/authorize:
+    get:
+      operationId: OpenConsent
+      tags: [oauth]
+      summary: Is the authorization endpoint
+      description: 'It redirects to the web app''s consent page. Caller: anyone.'
+      security: []
+      responses:
+        "303": {description: See Other}
+        default: {$ref: '#/components/responses/Error'}
   /oauth/device:
     post:
       operationId: AuthorizeDevice
@@ -1823,12 +1892,41 @@ paths:
             application/json: {schema: {$ref: '#/components/schemas/DeviceAuthorization'}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
+  /oauth/register:
+    post:
+      operationId: RegisterClient
+      tags: [oauth]
+      summary: Registers a public client (RFC 7591)
+      description: 'It stores nothing, because the ID holds the client''s name and redirect URIs. Caller: anyone. Maximum body: 8 KiB.'
+      security: []
+      requestBody:
+        content: {application/json: {schema: {$ref: '#/components/schemas/OAuthClient'}}}
+        required: true
+      responses:
+        "201":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/RegisteredClient'}}
+          description: Created
+        default: {$ref: '#/components/responses/Error'}
+  /oauth/revoke:
+    post:
+      operationId: RevokeGrant
+      tags: [oauth]
+      summary: Ends the grant of the access or refresh token in the form's "token" (RFC 7009)
+      description: 'Caller: anyone. Maximum body: 8 KiB.'
+      security: []
+      requestBody: {content: {application/x-www-form-urlencoded: {}}, required: true}
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
   /oauth/token:
     post:
       operationId: OAuthToken
       tags: [session]
-      summary: Redeems a device code, once
-      description: 'Its errors have the form of RFC 6749. Caller: anyone. Maximum body: 1 KiB.'
+      summary: Redeems a device code, an authorization code or a refresh token, once
+      description: 'Its errors have the form of RFC 6749. Caller: anyone. Maximum body: 8 KiB.'
       security: []
       requestBody: {content: {application/x-www-form-urlencoded: {}}, required: true}
       responses:
@@ -3033,6 +3131,7 @@ components:
         - operator_required
         - channel_admin_required
         - scope_required
+        - approval_required
         - limit_reached
         - invite_invalid
         - invite_expired
@@ -3109,6 +3208,7 @@ components:
         - `operator_required` (403) means that only the relay's operator may do this or allow it.
         - `channel_admin_required` (403) means that only the channel's owners and admins may do this.
         - `scope_required` (403) means that the API token lacks a scope.
+        - `approval_required` (403) means that the relay holds an agent's event until the agent's owner decides.
         - `limit_reached` (409) means that there are too many of something. Remove one first.
         - `invite_invalid` (403) means that the invite is unknown or was revoked.
         - `invite_expired` (403) means that the invite has expired.
@@ -3238,6 +3338,54 @@ components:
       type: object
       required: [host]
       description: 'CommunityRequest describes a community to create. Hostnames must be normalized: lowercase, with no trailing dot or default port.'
+    Consent:
+      properties:
+        request:
+          type: string
+          description: request is the query string that OpenConsent received.
+        scopes: {items: {type: string}, type: array}
+        channels:
+          items: {type: string}
+          type: array
+          description: channels limits the token to these channel IDs, unless it is empty.
+      type: object
+      required: [request, scopes]
+      description: Consent grants some of the scopes that a request asks for.
+    ConsentPrompt:
+      properties:
+        name: {type: string, description: name is the client's own claim.}
+        destination:
+          type: string
+          description: destination receives the access. It is a website's host, or else it is "" for an app on the person's device.
+        redirect_uri:
+          type: string
+          description: redirect_uri is the whole address of the destination.
+        scopes:
+          items: {type: string}
+          type: array
+          description: scopes are those that the client asks for.
+        deny_url:
+          type: string
+          description: deny_url tells the client that the person refused.
+      type: object
+      required: [name, destination, redirect_uri, scopes, deny_url]
+      description: ConsentPrompt describes an assistant that asks for access.
+    ConsentQuery:
+      properties:
+        request:
+          type: string
+          description: request is the query string that OpenConsent received.
+      type: object
+      required: [request]
+      description: ConsentQuery holds an authorization request.
+    ConsentResult:
+      properties:
+        url:
+          type: string
+          description: url is the client's redirect URI with the authorization code.
+      type: object
+      required: [url]
+      description: ConsentResult says where the browser must go next.
     Contents:
       properties:
         commit: {$ref: '#/components/schemas/Commit'}
@@ -3969,19 +4117,64 @@ components:
         - `all` adds every top-level message to Mentions.
         - `mentions` covers mentions, keywords, approval requests and replies in followed threads.
         - `none` mutes the channel.
+    OAuthClient:
+      properties:
+        client_name: {type: string}
+        redirect_uris:
+          items: {type: string}
+          type: array
+          description: redirect_uris use https, http on a loopback address, or an app's own scheme (RFC 8252).
+      type: object
+      required: [redirect_uris]
+      description: OAuthClient is what a client says about itself. Other fields of RFC 7591 are ignored.
     OAuthGrant:
       properties:
         access_token: {type: string}
         token_type: {type: string}
         expires_in: {type: integer, description: expires_in is in seconds.}
+        refresh_token:
+          type: string
+          description: refresh_token and scope, which is separated by spaces, are set for an assistant.
+        scope: {type: string}
         pubkey:
           type: string
           pattern: ^[0-9a-f]{64}$
-          description: pubkey is the key that the session acts for.
+          description: pubkey is the key that the token acts for.
         key: {type: string, description: key is LoginApproval.Key.}
       type: object
       required: [access_token, token_type, expires_in, pubkey]
       description: OAuthGrant is the response of RFC 6749, section 5.1.
+    OAuthMetadata:
+      properties:
+        issuer: {type: string}
+        authorization_endpoint: {type: string}
+        token_endpoint: {type: string}
+        registration_endpoint: {type: string}
+        revocation_endpoint: {type: string}
+        scopes_supported: {items: {type: string}, type: array}
+        response_types_supported: {items: {type: string}, type: array}
+        grant_types_supported: {items: {type: string}, type: array}
+        token_endpoint_auth_methods_supported: {items: {type: string}, type: array}
+        revocation_endpoint_auth_methods_supported: {items: {type: string}, type: array}
+        code_challenge_methods_supported: {items: {type: string}, type: array}
+        authorization_response_iss_parameter_supported:
+          type: boolean
+          description: authorization_response_iss_parameter_supported says that the redirect has the parameter iss (RFC 9207).
+      type: object
+      required:
+        - issuer
+        - authorization_endpoint
+        - token_endpoint
+        - registration_endpoint
+        - revocation_endpoint
+        - scopes_supported
+        - response_types_supported
+        - grant_types_supported
+        - token_endpoint_auth_methods_supported
+        - revocation_endpoint_auth_methods_supported
+        - code_challenge_methods_supported
+        - authorization_response_iss_parameter_supported
+      description: OAuthMetadata is the document of RFC 8414, section 2.
     OwnedCommunities:
       properties:
         owner_pubkey: {type: string, pattern: '^[0-9a-f]{64}$'}
@@ -4235,6 +4428,27 @@ components:
       type: object
       required: [marks]
       description: ReadUpdate moves read positions. It is also the content of a kind 20078 event.
+    RegisteredClient:
+      properties:
+        client_id: {type: string}
+        client_name: {type: string}
+        redirect_uris:
+          items: {type: string}
+          type: array
+          description: redirect_uris use https, http on a loopback address, or an app's own scheme (RFC 8252).
+        token_endpoint_auth_method:
+          type: string
+          description: token_endpoint_auth_method is always "none".
+        grant_types: {items: {type: string}, type: array}
+        response_types: {items: {type: string}, type: array}
+      type: object
+      required:
+        - client_id
+        - redirect_uris
+        - token_endpoint_auth_method
+        - grant_types
+        - response_types
+      description: RegisteredClient is the response of RFC 7591, section 3.2.1.
     ReindexProgress:
       properties: {scanned: {type: integer}, done: {type: boolean}}
       type: object
@@ -4324,6 +4538,14 @@ components:
       type: object
       required: [channel, default_branch, branches, tags]
       description: Repository describes a Git repository.
+    ResourceMetadata:
+      properties:
+        resource: {type: string}
+        authorization_servers: {items: {type: string}, type: array}
+        scopes_supported: {items: {type: string}, type: array}
+      type: object
+      required: [resource, authorization_servers, scopes_supported]
+      description: ResourceMetadata is the document of RFC 9728, section 2.
     Restriction:
       properties:
         pubkey: {type: string, pattern: '^[0-9a-f]{64}$'}
@@ -4822,6 +5044,9 @@ components:
         parent:
           type: string
           description: parent is the id of the session that made this credential, if one did. It may have ended since.
+        assistant:
+          type: boolean
+          description: assistant is true for an OAuth grant, whose name is the client's own claim.
         current:
           type: boolean
           description: current is true for the session that made the request.
@@ -4956,6 +5181,9 @@ components:
         status:
           type: string
           description: status is "pending", "granted", "denied" or "expired". A held event is committed before it is "granted".
+        result:
+          type: string
+          description: result is the text of a held event's OK message. For a conversation, it has the channel's id. Publishing the event again returns it too.
       type: object
       required: [id, status]
       description: TurnApproval is a question to an agent's owner.

@@ -10,9 +10,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/sdk"
 )
 
-// noRevision is the revision of a channel that has no canvas yet.
-const noRevision = "none"
-
 var errStaleCanvas = errors.New("conflict: the canvas has another revision; read it again and repeat your change")
 
 // canvas is the current version of a channel's document.
@@ -30,7 +27,7 @@ func (w workspace) canvas(ctx context.Context, channel string) (canvas, error) {
 	filter.Limit = new(1)
 	events, err := w.relay.Query(ctx, filter)
 	if len(events) == 0 {
-		return canvas{channel: c.ID, revision: noRevision}, err
+		return canvas{channel: c.ID, revision: nostr.NoRevision}, err
 	}
 	return canvas{c.ID, events[0].ID.String(), events[0].Content, events[0].CreatedAt}, nil
 }
@@ -63,7 +60,7 @@ func (w workspace) setCanvas(ctx context.Context, in setCanvasArgs) (string, err
 	}
 	receipt, err := w.relay.Publish(ctx, &nostr.Event{
 		Kind: nostr.KindCanvas, Content: in.Text, CreatedAt: max(time.Now().Unix(), current.createdAt+1),
-		Tags: nostr.Tags{{"h", current.channel}, {"expected-revision", current.revision}},
+		Tags: nostr.Tags{{"h", current.channel}, {nostr.RevisionTag, current.revision}},
 	})
 	return w.outcome(ctx, receipt, err)
 }

@@ -7,20 +7,19 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/google/uuid"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/mention"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/sdk/lookup"
 )
 
-// maxMentions is the number of different @names in one text that are looked up.
+// maxMentions is the number of @names in one text that are looked up.
 const maxMentions = 10
 
 // hasCode reports whether err is a rejection with the given code.
@@ -45,9 +44,6 @@ func (w workspace) channel(ctx context.Context, text string) (api.Channel, error
 	matches := map[string]string{}
 	for _, q := range queries {
 		list, err := api.ListChannels.Call(ctx, w.relay, q)
-		if hasCode(err, errcode.ScopeRequired) && q.IDs != nil { // the credential may still write
-			return api.Channel{ID: id}, nil
-		}
 		if err != nil {
 			return api.Channel{}, err
 		}
@@ -60,6 +56,18 @@ func (w workspace) channel(ctx context.Context, text string) (api.Channel, error
 	}
 	id, err := lookup.Only("channel", text, matches)
 	return found[id], err
+}
+
+// destination is like channel, but also accepts the ID of a channel that the credential cannot read. It may
+// still write there.
+func (w workspace) destination(ctx context.Context, text string) (api.Channel, error) {
+	c, err := w.channel(ctx, text)
+	id, onlyID := strings.CutPrefix(text, lookup.IDPrefix)
+	hidden := errors.Is(err, sdk.ErrNotFound) && (onlyID || uuid.Validate(text) == nil)
+	if (hidden || hasCode(err, errcode.ScopeRequired)) && nostr.ValidChannelID(id) {
+		return api.Channel{ID: id}, nil
+	}
+	return c, err
 }
 
 // channelLabel returns the text by which a model can name c.
@@ -109,44 +117,31 @@ func (w workspace) message(ctx context.Context, text string) (sdk.Event, error) 
 }
 
 // atName matches the first word of a mention.
-var atName = regexp.MustCompile(`(?:^|[^\pL\pN])@([\pL\pN]{1,32})`)
+var atName = regexp.MustCompile(`[@＠]([\pL\pN]{1,32})`)
 
 // tagMentions tags the members of an event's channel whom its text names as @Name.
 func (w workspace) tagMentions(ctx context.Context, event *nostr.Event) error {
+	if !mention.Any(event.Content) {
+		return nil
+	}
 	var q api.ChannelMemberQuery
 	q.Channel, _ = event.Channel()
-	members := map[string][]api.User{} // by first word
-	for _, match := range atName.FindAllStringSubmatchIndex(event.Content, 10*maxMentions) {
-		q.Search = event.Content[match[2]:match[3]]
-		if _, known := members[q.Search]; !known && len(members) < maxMentions {
-			list, err := api.ListChannelMembers.Call(ctx, w.relay, q)
-			if errors.Is(err, sdk.ErrDenied) || errors.Is(err, sdk.ErrNotFound) { // the write may still be allowed
-				return nil
-			}
-			if err != nil {
-				return err
-			}
-			members[q.Search] = list.Users
+	keysByName := map[string][]nostr.PubKey{}
+	for _, match := range atName.FindAllStringSubmatch(event.Content, maxMentions) {
+		q.Search = match[1]
+		list, err := api.ListChannelMembers.Call(ctx, w.relay, q)
+		if errors.Is(err, sdk.ErrDenied) || errors.Is(err, sdk.ErrNotFound) { // the write may still be allowed
+			return nil
 		}
-		if key, ok := named(event.Content[match[2]:], members[q.Search]); ok {
-			sdk.Mention(event, key)
+		if err != nil {
+			return err
+		}
+		for _, u := range list.Users {
+			if !slices.Contains(keysByName[u.Name], u.PubKey) {
+				keysByName[u.Name] = append(keysByName[u.Name], u.PubKey)
+			}
 		}
 	}
+	sdk.Mention(event, mention.Find(event.Content, keysByName)...)
 	return nil
-}
-
-// named returns the user with the longest name that starts text, unless two users have that name.
-func named(text string, users []api.User) (nostr.PubKey, bool) {
-	users = slices.DeleteFunc(slices.Clone(users), func(u api.User) bool {
-		if u.Name == "" || len(u.Name) > len(text) || !strings.EqualFold(text[:len(u.Name)], u.Name) {
-			return true
-		}
-		next, _ := utf8.DecodeRuneInString(text[len(u.Name):])
-		return unicode.IsLetter(next) || unicode.IsDigit(next)
-	})
-	slices.SortFunc(users, func(a, b api.User) int { return len(b.Name) - len(a.Name) })
-	if len(users) == 0 || len(users) > 1 && len(users[0].Name) == len(users[1].Name) {
-		return nostr.PubKey{}, false
-	}
-	return users[0].PubKey, true
 }

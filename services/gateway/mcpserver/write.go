@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/pkg/sdk/lookup"
 )
 
 // maxRecipients is the number of other users in a conversation.
@@ -38,7 +40,7 @@ func Post(ctx context.Context, in api.MessageRequest) (nostr.ID, error) {
 func (w workspace) compose(ctx context.Context, channel, parent, text string) (event *nostr.Event, err error) {
 	var c api.Channel
 	if channel != "" || parent == "" {
-		if c, err = w.channel(ctx, channel); err != nil {
+		if c, err = w.destination(ctx, channel); err != nil {
 			return nil, err
 		}
 	}
@@ -72,7 +74,7 @@ func (w workspace) publish(ctx context.Context, event *nostr.Event) (string, err
 
 // outcome describes the result of a write. If the relay holds the write, it waits for the approval.
 func (w workspace) outcome(ctx context.Context, receipt sdk.Receipt, err error) (string, error) {
-	if hasCode(err, "approval_required") {
+	if hasCode(err, errcode.ApprovalRequired) {
 		return w.awaitApproval(ctx, approvalArg{receipt.ID.String()})
 	}
 	return "Done: " + short(receipt.ID), err
@@ -83,20 +85,45 @@ type approvalArg struct {
 }
 
 func (w workspace) awaitApproval(ctx context.Context, in approvalArg) (string, error) {
-	for {
-		approval, err := api.AwaitApproval.Call(ctx, w.relay, api.TurnApprovalRef(in))
-		deadline, _ := ctx.Deadline()
-		switch {
-		case err != nil:
-			return "", err
-		case approval.Status == "granted":
-			return fmt.Sprintf("Approved and done: %.*s", shortIDLength, in.ID), nil
-		case approval.Status != "pending":
-			return "", fmt.Errorf("not done: the request for your owner's approval was %s", approval.Status)
-		case time.Until(deadline) < api.MaxTurnWait+time.Second:
-			return "Not done yet: your owner must approve this. Do not repeat it. Call await_approval with id=" + in.ID, nil
+	approval, err := w.await(ctx, in.ID)
+	switch channel := openedChannel(approval); {
+	case err != nil:
+		return "", err
+	case approval.Status == "pending":
+		return waiting(in.ID), nil
+	case channel != "":
+		return "Opened the conversation, but sent nothing. Use send_message with channel=" + lookup.IDPrefix + channel, nil
+	}
+	return fmt.Sprintf("Approved and done: %.*s", shortIDLength, in.ID), nil
+}
+
+func waiting(id string) string {
+	return "Not done yet: your owner must approve this. Do not repeat it. Call await_approval with id=" + id
+}
+
+// await returns a granted approval, or a pending one shortly before ctx's deadline. Any other is an error.
+func (w workspace) await(ctx context.Context, id string) (api.TurnApproval, error) {
+	approval := api.TurnApproval{Status: "pending"}
+	deadline, _ := ctx.Deadline()
+	for approval.Status == "pending" && time.Until(deadline) > api.MaxTurnWait+time.Second {
+		var err error
+		if approval, err = api.AwaitApproval.Call(ctx, w.relay, api.TurnApprovalRef{ID: id}); err != nil {
+			return approval, err
 		}
 	}
+	if approval.Status != "pending" && approval.Status != "granted" {
+		return approval, fmt.Errorf("not done: the request for your owner's approval ended as %s", approval.Status)
+	}
+	return approval, nil
+}
+
+// openedChannel returns the ID of the conversation that an approved command opened, or "".
+func openedChannel(approval api.TurnApproval) string {
+	var response struct {
+		Channel string `json:"channel_id"`
+	}
+	sdk.Receipt{Message: approval.Result}.Response(&response)
+	return response.Channel
 }
 
 type sendMessageArgs struct {
@@ -142,8 +169,39 @@ func (w workspace) sendDM(ctx context.Context, in sendDMArgs) (string, error) {
 		}
 		keys = append(keys, key)
 	}
-	receipt, err := w.relay.SendDM(ctx, in.Text, keys...)
-	return w.outcome(ctx, receipt, err)
+	channel, err := w.conversation(ctx, keys)
+	if err != nil {
+		return "", err
+	}
+	if channel == "" {
+		opened, err := w.relay.Publish(ctx, sdk.OpenDM(keys...))
+		channel = opened.Channel
+		if hasCode(err, errcode.ApprovalRequired) {
+			var approval api.TurnApproval
+			approval, err = w.await(ctx, opened.ID.String())
+			channel = openedChannel(approval)
+		}
+		if err != nil || channel == "" {
+			return waiting(opened.ID.String()), err
+		}
+	}
+	return w.publish(ctx, sdk.Mention(sdk.NewMessage(channel, in.Text), keys...))
+}
+
+// conversation returns the ID of the conversation with exactly these users, or "". An API token can write to
+// one, but cannot open it.
+func (w workspace) conversation(ctx context.Context, users []nostr.PubKey) (string, error) {
+	for c, err := range w.relay.ListChannels(ctx, api.ChannelQuery{Joined: true}) {
+		if err != nil {
+			return "", err
+		}
+		others := w.others(&c)
+		isUnnamed := func(key nostr.PubKey) bool { return !slices.Contains(users, key) }
+		if len(others) == len(users) && !slices.ContainsFunc(others, isUnnamed) {
+			return c.ID, nil
+		}
+	}
+	return "", nil
 }
 
 type reactArgs struct {

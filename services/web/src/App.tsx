@@ -9,6 +9,7 @@ import { type Community, useCommunity } from "./state/community";
 import { Async } from "./ui/states";
 import { Workspace } from "./workspace/Workspace";
 
+const ApproveAssistant = lazy(() => import("./account/ApproveAssistant"));
 const ApproveDevice = lazy(() => import("./account/ApproveDevice"));
 const Operator = lazy(() => import("./operator/Operator"));
 
@@ -24,6 +25,7 @@ function Screen({ community }: { community: Community | null }) {
   const [pairing] = useRoute("/pair/*");
   const [invited, invite] = useRoute("/invite/:code");
   const [approving] = useRoute("/device");
+  const [consenting] = useRoute("/authorize/*");
   if (!signedIn && pairing) return <PairingPage />;
   if (!signedIn) {
     const screen = <SignIn community={community} invited={invited} />;
@@ -32,5 +34,6 @@ function Screen({ community }: { community: Community | null }) {
   if (!community) return <Operator />;
   if (invite) return <Join code={invite.code} />;
   if (approving) return <ApproveDevice />;
+  if (consenting) return <ApproveAssistant />;
   return <Workspace relayKey={community.self ?? ""} />;
 }

@@ -90,7 +90,7 @@ var tables = slices.Concat(
 		"banned_pubkeys", "timeouts", "archived_identities", "banned_events", "decided_reports", "report_decisions",
 		"allowed_kinds", "blocked_networks", "moderation_actions", "http_tokens"),
 	[]table{
-		{name: "ingest.api_tokens", key: communityID, session: []string{"signed_in"}},
+		{name: "ingest.api_tokens", key: communityID, session: []string{"signed_in", "renewal_hash"}},
 		{name: "ingest.identity_providers", key: communityID, omit: []string{"test_answer"}},
 		// A restore ends every lease, because accounts may have been disabled since the backup. Using a
 		// refresh token from a backup could also end the session that the original relay still holds.

@@ -53,7 +53,7 @@ func (p *eventPrinter) print(ctx context.Context, events ...sdk.Event) error {
 		p.loadNames(ctx, events)
 	}
 	for _, event := range events {
-		name, _ := p.names.Get(event.PubKey)
+		name, _ := p.names.Get(sdk.Author(event.Event))
 		channel, _ := p.channels.Get(channelOf(event.Event))
 		if err := p.env.Print(event, "%s", formatEvent(event.Event, name, channel, p.showIDs, time.Now())); err != nil {
 			return err
@@ -70,8 +70,8 @@ func (p *eventPrinter) loadNames(ctx context.Context, events []sdk.Event) {
 		if id := channelOf(event.Event); id != "" && (!p.channels.Contains(id) || event.Kind == nostr.KindGroupMetadata) {
 			channels = append(channels, id)
 		}
-		if !p.names.Contains(event.PubKey) || event.Kind == nostr.KindMetadata {
-			missing = append(missing, event.PubKey)
+		if author := sdk.Author(event.Event); !p.names.Contains(author) || event.Kind == nostr.KindMetadata {
+			missing = append(missing, author)
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, nameTimeout)
@@ -88,9 +88,10 @@ func (p *eventPrinter) loadNames(ctx context.Context, events []sdk.Event) {
 
 func formatEvent(e *nostr.Event, author, channel string, showID bool, now time.Time) string {
 	m := sdk.Message{
-		ID: e.ID, Channel: cmp.Or(channel, channelOf(e)), Author: e.PubKey, AuthorName: author,
+		ID: e.ID, Channel: cmp.Or(channel, channelOf(e)), AuthorName: author,
 		Time: time.Unix(e.CreatedAt, 0), Text: e.Content, Webhook: sdk.WebhookName(e),
 	}
+	m.Assistant, m.Author = kind.AssistantOf(e)
 	return formatMessage(m, label(e), showID, now)
 }
 
@@ -207,10 +208,14 @@ func formatTime(createdAt int64, now time.Time) string {
 	return at.Format(time.DateTime)
 }
 
-// formatAuthor names a message's author, or the incoming webhook that posted it.
+// formatAuthor names a message's author, or the incoming webhook that posted it. It marks an assistant.
 func formatAuthor(m sdk.Message) string {
 	if m.Webhook != "" {
 		return "[bot] " + abbreviate(m.Webhook)
 	}
-	return formatUser(cmp.Or(m.CurrentKey, m.Author), m.AuthorName)
+	user := formatUser(cmp.Or(m.CurrentKey, m.Author), m.AuthorName)
+	if m.Assistant != "" {
+		return "[assistant] " + user
+	}
+	return user
 }

@@ -96,15 +96,14 @@ func (a *Authorizer) Sign(
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, a.timeout, fault.New(fault.Overloaded, ""))
 	defer cancel()
-	resp, err := a.Tokens.SignEvent(ctx,
-		&ingestv1.SignEventRequest{Community: community, Secret: []byte(c.secret), Event: raw})
+	resp, err := a.Entrust(ctx, community, c, raw)
 	return resp.GetEvent(), err
 }
 
-// PublishInTurn passes an event from a turn's credential to ingest, which alone decides on it. It returns
-// the text of the OK message.
-func (a *Authorizer) PublishInTurn(ctx context.Context, community int64, c *Credential, raw []byte) (string, error) {
-	resp, err := a.Tokens.SignEvent(ctx,
-		&ingestv1.SignEventRequest{Community: community, Secret: []byte(c.secret), Event: raw})
-	return resp.GetMessage(), err
+// Entrust passes an event from c to ingest, which either signs it or commits it itself. The response has an
+// event only in the first case.
+func (a *Authorizer) Entrust(
+	ctx context.Context, community int64, c *Credential, raw []byte,
+) (*ingestv1.SignEventResponse, error) {
+	return a.Tokens.SignEvent(ctx, &ingestv1.SignEventRequest{Community: community, Secret: []byte(c.secret), Event: raw})
 }

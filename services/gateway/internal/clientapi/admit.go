@@ -38,8 +38,11 @@ func (a *API) Handler(route *api.Route) http.Handler {
 	if h != nil && route.AcceptsSessions() {
 		h = a.allowToken(h, route.Scopes)
 	}
-	if route == api.Manage.Route {
+	switch route {
+	case api.Manage.Route:
 		h = requireManagementType(h)
+	case api.CallMCP:
+		h = challengeBearer(h)
 	}
 	return h
 }

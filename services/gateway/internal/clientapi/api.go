@@ -100,6 +100,9 @@ func New(cfg Config, deps Deps) *API {
 	httpapi.Handle(a.Mux, api.Manage, a.manage)
 	httpapi.Handle(a.Mux, api.PostMessage, postMessage)
 	a.Mux.HandleRaw(a.mcpHandler(), api.CallMCP)
+	httpapi.Handle(a.Mux, api.GetResourceMetadata, resourceMetadata)
+	httpapi.Handle(a.Mux, api.GetOAuthMetadata, oauthMetadata)
+	a.Mux.HandleRaw(openConsent, api.OpenConsent)
 	a.Mux.HandleRaw(signInCallback, api.SignInCallback)
 	return a
 }

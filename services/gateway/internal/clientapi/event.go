@@ -2,6 +2,7 @@ package clientapi
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"time"
 
@@ -59,15 +60,21 @@ func (a *API) publish(ctx context.Context, c httpapi.Caller, body api.RawEvent) 
 	}
 	req := a.newRequest(ctx, c)
 	credential, _ := ctx.Value(credentialKey{}).(*authz.Credential)
-	if req.Grant.IsTurn() {
-		message, err := a.Authz.PublishInTurn(ctx, req.community.ID, credential, raw)
-		return api.Published{EventID: ev.ID, Accepted: true, Message: message}, withPrefix(err)
-	}
-	if raw, err = a.Authz.Sign(ctx, req.community.ID, credential, ev, raw); err != nil {
-		return out, withPrefix(err)
+	out = api.Published{EventID: ev.ID, Accepted: true}
+	if req.Grant.IsTurn() || credential != nil && ev.Sig == (nostr.Sig{}) {
+		signed, err := a.Authz.Entrust(ctx, req.community.ID, credential, raw)
+		out.Message = signed.GetMessage()
+		if id := api.IDOf(signed.GetId()); !id.IsZero() && id != ev.ID {
+			out.EventID = id
+			out.Message = `response:{"stored_as":"` + id.String() + `"}`
+		}
+		raw = signed.GetEvent()
+		if len(raw) == 0 {
+			return out, withPrefix(err)
+		}
 	}
 	v := a.Publisher.Publish(ctx, submit.Event{
-		Community: req.community.ID, Principal: req.principal(), Person: req.Person(), ID: ev.ID, Raw: raw,
+		Community: req.community.ID, Principal: req.principal(), Person: req.Person(), ID: out.EventID, Raw: raw,
 	})
 	text := fault.FrameText(v.Reason, v.Message)
 	switch {
@@ -77,7 +84,9 @@ func (a *API) publish(ctx context.Context, c httpapi.Caller, body api.RawEvent) 
 	case !fault.Succeeded(v.Reason) && v.Reason != fault.Exists:
 		return out, withPrefix(v.Err())
 	}
-	return api.Published{EventID: ev.ID, Accepted: fault.Succeeded(v.Reason), Message: text}, nil
+	out.Accepted = fault.Succeeded(v.Reason)
+	out.Message = cmp.Or(text, out.Message)
+	return out, nil
 }
 
 // attestationFor returns the attestation of a request that publishes ev. Buzz's clients sign their

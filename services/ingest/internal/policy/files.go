@@ -79,7 +79,8 @@ func (c *Candidate) FileReader() (nostr.PubKey, bool) {
 	if c.Import == nil && c.Forwarded && c.Channel != "" {
 		return nostr.PubKey{}, false
 	}
-	return c.Event.PubKey, true
+	_, person := kind.AssistantOf(c.Event) // an assistant attaches only what its person can
+	return person, true
 }
 
 // SharedFiles returns the files that the readers of an accepted event may download.

@@ -27,11 +27,16 @@ func RelayMaySign(ev *nostr.Event, onBehalfOf nostr.PubKey) bool {
 func (c *Candidate) Actor() nostr.PubKey { return cmp.Or(c.OnBehalfOf, c.Event.PubKey) }
 
 // checkWorkflowTag stops clients from posing as a workflow, which would let them evade triggers, or
-// as an incoming webhook or a notice.
+// as an incoming webhook, a notice or another person's assistant.
 func (c *Candidate) checkWorkflowTag() Verdict {
 	for _, name := range []string{kind.WebhookTag, kind.NoticeTag} {
 		if !c.RelaySigned && c.Event.Tags.Count(name) > 0 {
 			return Restricted("only the relay may set the " + name + " tag")
+		}
+	}
+	for tag := range c.Event.Tags.All(kind.AssistantTag) {
+		if !c.RelaySigned && (len(tag) != 3 || tag[2] != c.Event.PubKey.String()) {
+			return Restricted("the " + kind.AssistantTag + " tag must name the event's author")
 		}
 	}
 	if kind.Of(c.Event.Kind).Triggers && !c.RelaySigned && c.Event.Tags.Count(kind.WorkflowTag) > 0 {

@@ -24,8 +24,6 @@ const (
 	userCodeLength = 8
 	// pollSeconds is how long a device waits between requests for its token.
 	pollSeconds = 1
-	// maxFormBytes limits the body of an OAuth request.
-	maxFormBytes = 1 << 10
 
 	deviceGrant = "urn:ietf:params:oauth:grant-type:device_code"
 )
@@ -74,13 +72,13 @@ func (e *oauthError) Error() string { return e.Description }
 var (
 	errPending    = &oauthError{"authorization_pending", "the login has not been approved yet"}
 	errDeviceCode = &oauthError{"access_denied", "the login was denied or has expired"}
-	errGrantType  = &oauthError{"unsupported_grant_type", "grant_type must be " + deviceGrant}
+	errGrantType  = &oauthError{"unsupported_grant_type", "grant_type must be authorization_code, refresh_token or that of RFC 8628"}
 )
 
 // oauthEndpoint adapts a handler that takes a form.
 func oauthEndpoint[Out any](m *httpapi.Mux, handle httpapi.Handler[url.Values, Out]) httpapi.RawHandler {
 	return func(w http.ResponseWriter, r *http.Request) error {
-		r.Body = http.MaxBytesReader(w, r.Body, maxFormBytes)
+		r.Body = http.MaxBytesReader(w, r.Body, api.MaxOAuthBody)
 		if r.ParseForm() != nil {
 			return fault.New(fault.Invalid, "the body is not a valid form")
 		}
@@ -189,9 +187,6 @@ func decideLogin(ctx context.Context, r txn.Reader, statement string, args ...an
 func (s *Server) redeemDeviceCode(
 	ctx context.Context, c httpapi.Caller, form url.Values,
 ) (out api.OAuthGrant, err error) {
-	if form.Get("grant_type") != deviceGrant {
-		return out, errGrantType
-	}
 	prefix, _, _ := strings.Cut(form.Get("device_code"), ".")
 	_, hash := digest(form.Get("device_code"))
 	device := []any{int64(c.Community), userCode(prefix), hash}

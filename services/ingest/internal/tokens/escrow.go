@@ -92,14 +92,20 @@ func (s *Server) SignEvent(ctx context.Context, req *ingestv1.SignEventRequest) 
 		if credential.IsTurn() {
 			return nil
 		}
-		if key, err = s.heldKey(ctx, r, credential.Issuer); err != nil {
+		if key, err = s.EscrowedKey(ctx, r, credential.Issuer); err != nil {
 			return err
 		}
 		return CheckFiles(ctx, r, credential, event)
 	})
-	if err == nil && credential.IsTurn() {
+	switch {
+	case err != nil:
+	case credential.IsTurn():
 		message, err := s.WriteInTurn(ctx, req.GetCommunity(), credential.ID, event)
 		return &ingestv1.SignEventResponse{Message: message}, txn.RPCError(err, "publish the event")
+	case key == nil:
+		return s.postAsRelay(ctx, req.GetCommunity(), &credential, event)
+	case credential.Assistant:
+		err = markAssistant(&credential, event)
 	}
 	if err == nil {
 		err = event.Sign(key)
@@ -107,7 +113,7 @@ func (s *Server) SignEvent(ctx context.Context, req *ingestv1.SignEventRequest) 
 	if err != nil {
 		return nil, txn.RPCError(err, "sign the event")
 	}
-	return &ingestv1.SignEventResponse{Event: event.AppendJSON(nil)}, nil
+	return &ingestv1.SignEventResponse{Event: event.AppendJSON(nil), Id: event.ID[:]}, nil
 }
 
 // withKey calls fn with the escrowed key of the caller's session, under the community lock.

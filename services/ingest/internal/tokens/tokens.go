@@ -1,6 +1,6 @@
-// Package tokens stores credentials, which are sessions and API tokens (ADR 105), and the IDs of used
-// NIP-98 tokens. Nothing is cached and every lookup reads the primary, so a revocation applies to the next
-// request on every gateway.
+// Package tokens stores credentials, which are sessions, API tokens (ADR 105) and OAuth grants (ADR 116),
+// and the IDs of used NIP-98 tokens. Nothing is cached and every lookup reads the primary, so a revocation
+// applies to the next request on every gateway.
 package tokens
 
 import (
@@ -45,7 +45,8 @@ const (
 
 	// The columns that scan reads.
 	tokenColumns = `t.id, t.name, t.issuer, t.scopes, ARRAY(SELECT ch.h ` + fromChannels + ` ORDER BY ch.h) AS channels,
-    t.created_at, t.expires_at, coalesce(t.last_used_at, 'epoch') AS last_used_at, coalesce(t.parent, '') AS parent`
+    t.created_at, t.expires_at, coalesce(t.last_used_at, 'epoch') AS last_used_at, coalesce(t.parent, '') AS parent,
+    t.access_until IS NOT NULL AS assistant`
 
 	isSession = `(t.scopes = '{` + api.ScopeAccount + `}')`
 
@@ -84,7 +85,8 @@ WITH touched AS (
     WHERE community_id = $1 AND id = $2 AND secret_hash = $3 AND ($4 OR NOT ` + isSession + `)
         AND coalesce(last_used_at, 'epoch') < now() - interval '1 minute')
 SELECT ` + tokenColumns + `
-FROM ingest.api_tokens t WHERE t.community_id = $1 AND t.id = $2 AND t.secret_hash = $3 AND ` + isUsable
+FROM ingest.api_tokens t WHERE t.community_id = $1 AND t.id = $2 AND t.secret_hash = $3
+    AND coalesce(t.access_until, 'infinity') > now() AND ` + isUsable
 
 	// Indexes: api_tokens_expiry, api_tokens_pkey.
 	sqlPrune = `
@@ -119,6 +121,8 @@ type Server struct {
 	EscrowedKey func(context.Context, txn.Reader, nostr.PubKey) (*nostr.SecretKey, error)
 	// WriteInTurn commits, holds or rejects an unsigned event from the turn with the given ID.
 	WriteInTurn func(ctx context.Context, community int64, turn string, ev *nostr.Event) (message string, err error)
+	// Relay commits an assistant's message for a user whose key the relay does not hold.
+	Relay ingestv1.RelayServiceServer
 }
 
 // Handle registers the operations on credentials.
@@ -137,14 +141,19 @@ func (s *Server) Handle(m *httpapi.Mux) {
 	httpapi.Handle(m, api.ApproveLogin, s.approveLogin)
 	httpapi.Handle(m, api.DenyLogin, s.denyLogin)
 	m.HandleRaw(oauthEndpoint(m, s.authorizeDevice), api.AuthorizeDevice)
-	m.HandleRaw(oauthEndpoint(m, s.redeemDeviceCode), api.OAuthToken)
+	m.HandleRaw(oauthEndpoint(m, s.issueToken), api.OAuthToken)
+	m.HandleRaw(oauthEndpoint(m, s.revokeGrant), api.RevokeGrant)
+	m.HandleRaw(registerClient, api.RegisterClient)
+	httpapi.Handle(m, api.CheckConsent, checkConsent)
+	httpapi.Handle(m, api.GiveConsent, s.giveConsent)
 }
 
 // digest returns a secret's public ID and its hash. Secrets have 128 random bits, so a fast hash is
 // sufficient.
 func digest(secret string) (id string, hash []byte) {
 	sum := sha256.Sum256([]byte(secret))
-	return hex.EncodeToString(sum[:8]), sum[:]
+	id, _ = splitSecret(secret)
+	return cmp.Or(id, hex.EncodeToString(sum[:8])), sum[:]
 }
 
 func object(id string) audit.Object { return audit.Object{Type: "token", ID: id} }
@@ -152,7 +161,7 @@ func object(id string) audit.Object { return audit.Object{Type: "token", ID: id}
 func scan(row pgx.Row) (t api.Token, err error) {
 	var issuer []byte
 	var created, expires, used time.Time
-	err = row.Scan(&t.ID, &t.Name, &issuer, &t.Scopes, &t.Channels, &created, &expires, &used, &t.Parent)
+	err = row.Scan(&t.ID, &t.Name, &issuer, &t.Scopes, &t.Channels, &created, &expires, &used, &t.Parent, &t.Assistant)
 	copy(t.Issuer[:], issuer)
 	t.CreatedAt = created.Unix()
 	t.ExpiresAt = expires.Unix()

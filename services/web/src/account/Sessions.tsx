@@ -2,7 +2,7 @@ import { Group, Stack, Text } from "@mantine/core";
 import { decrypt, getConversationKey } from "nostr-tools/nip44";
 import { generateSecretKey, getPublicKey } from "nostr-tools/pure";
 import { codeOf } from "../relay/errors";
-import { api, useApi } from "../relay/http";
+import { api, relayUrl, useApi } from "../relay/http";
 import type { Token } from "../relay/schema";
 import { me, relaySigns } from "../relay/session";
 import { ActionButton, openDialog, openForm } from "../ui/actions";
@@ -63,7 +63,8 @@ export default function Sessions() {
     <Page title="Sessions">
       <Stack>
         <Text>
-          These devices and scripts can act as you. To add the command line, run <code>apiary login</code>.
+          These devices, assistants and scripts can act as you. To add the command line, run{" "}
+          <code>apiary login</code>. To add an assistant, give it <code>{relayUrl("mcp")}</code>.
           {!relaySigns() && " A device that has your secret key can always start a new session."}
         </Text>
         <Async result={result}>
@@ -72,7 +73,7 @@ export default function Sessions() {
               rows={tokens ?? []}
               rowKey={({ id }) => id}
               columns={{
-                Name: ({ name }) => name,
+                Name: ({ name, assistant }) => (assistant ? `${name} (assistant)` : name),
                 Access: (token) => (isSession(token) ? "Session" : token.scopes.join(", ")),
                 "Last active": (token) => formatDateTime(token.last_used_at || token.created_at),
                 Expires: ({ expires_at }) => formatDateTime(expires_at),

@@ -3,7 +3,7 @@ import { Button, Group, Text, UnstyledButton } from "@mantine/core";
 import { memo, useState } from "react";
 import { Link } from "wouter";
 import { openProfile } from "../account/profile";
-import { type Event, Kind, parseObject, tagValue, tagValues, webhookName } from "../relay/events";
+import { authorOf, type Event, Kind, parseObject, tagValue, tagValues, webhookName } from "../relay/events";
 import { attachmentsOf } from "../relay/media";
 import { me } from "../relay/session";
 import { isPushNotice, PushNotice } from "../repositories/PushNotice";
@@ -14,7 +14,7 @@ import { discard, resend, useOutbox } from "../state/outbox";
 import { usePeople } from "../state/people";
 import { ActionButton } from "../ui/actions";
 import { describeError, formatDateTime, formatRecent, formatTime, plural } from "../ui/format";
-import { AgentBadge, Avatar, Name, OriginBadges } from "../ui/people";
+import { AgentBadge, AssistantBadge, Avatar, Name, OriginBadges } from "../ui/people";
 import { Status } from "../ui/states";
 import { ApprovalCard } from "./Approval";
 import { AttachmentView, withoutAttachmentLinks } from "./Attachment";
@@ -43,7 +43,8 @@ const mentionsMe = (event: Event) =>
 export const Message = memo(function Message({ event, channel, inThread, continued }: MessageProps) {
   const annotations = useAnnotations(channel.id, event.id);
   const unsent = useOutbox(({ events }) => events.some(({ id }) => id === event.id));
-  const fromRelay = usePeople(({ relayKey }) => relayKey === event.pubkey);
+  const author = authorOf(event);
+  const fromRelay = usePeople(({ relayKey }) => relayKey === author);
   const edit = annotations.findLast(({ kind }) => kind === Kind.Edit);
   const summary = annotations.findLast(({ kind }) => kind === Kind.ThreadSummary);
   const reactions = annotations.filter(({ kind }) => kind === Kind.Reaction);
@@ -84,7 +85,7 @@ export const Message = memo(function Message({ event, channel, inThread, continu
             {formatTime(event.created_at)}
           </time>
         ) : (
-          <Avatar pubkey={event.pubkey} />
+          <Avatar pubkey={author} />
         )}
       </div>
       <div>
@@ -93,8 +94,8 @@ export const Message = memo(function Message({ event, channel, inThread, continu
             {webhook ? (
               <bdi className="author">{webhook}</bdi>
             ) : (
-              <UnstyledButton className="author" onClick={() => openProfile(event.pubkey)}>
-                <Name pubkey={event.pubkey} />
+              <UnstyledButton className="author" onClick={() => openProfile(author)}>
+                <Name pubkey={author} />
               </UnstyledButton>
             )}
             {webhook && <Status>Bot</Status>}
@@ -102,6 +103,7 @@ export const Message = memo(function Message({ event, channel, inThread, continu
               <Status>{tagValue(event, "apiary:notice") ? "Notice" : "Workflow"}</Status>
             )}
             <AgentBadge pubkey={event.pubkey} withOwner />
+            <AssistantBadge message={event} />
             <OriginBadges message={event} />
             {pinned && <Status tone="info">Pinned</Status>}
             <Text span size="xs" c="dimmed" title={formatDateTime(event.created_at)}>

@@ -4,7 +4,7 @@ import { ArrowDown, MessagesSquare, Trash2 } from "lucide-react";
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "react";
 import { Virtualizer, type VirtualizerHandle } from "virtua";
 import { Link } from "wouter";
-import { type Event, Kind, webhookName } from "../relay/events";
+import { assistantName, authorOf, type Event, Kind, webhookName } from "../relay/events";
 import { me } from "../relay/session";
 import { type Channel, channelPath } from "../state/channels";
 import { useHistory } from "../state/pages";
@@ -89,7 +89,8 @@ function layOut(rows: Event[], headings: Set<string>, thread?: string, divider?:
     const firstReply = Boolean(previous && previous.id === thread);
     const continued =
       !(newDay || firstReply || headings.has(row.id) || row.id === divider) &&
-      first.pubkey === row.pubkey &&
+      authorOf(first) === authorOf(row) &&
+      assistantName(first) === assistantName(row) &&
       !noticeFor(first) &&
       !noticeFor(row) &&
       webhookName(first) === webhookName(row) &&

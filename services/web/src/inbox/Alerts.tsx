@@ -8,7 +8,7 @@ import { refreshPreferences } from "../notifications";
 import { isActive } from "../notifications/activity";
 import { isEnabled } from "../notifications/device";
 import { hasPush, permission } from "../notifications/push";
-import { type Event, messageKinds, now, webhookName } from "../relay/events";
+import { assistantName, authorOf, type Event, messageKinds, now, webhookName } from "../relay/events";
 import { attentionIn, useAttentionScopes } from "../state/attention";
 import { joinedChannels } from "../state/channels";
 import { contextPath } from "../state/links";
@@ -76,8 +76,9 @@ function notify(title: string, { event, arrival }: Pending, count: number) {
 
 /** It is a component so that the names load during the grace period. */
 function Alert({ event, arrival }: Pending) {
-  const { name } = useProfile(event.pubkey);
-  const author = webhookName(event) ? `${webhookName(event)} (bot)` : name;
+  const { name } = useProfile(authorOf(event));
+  const person = assistantName(event) ? `${name} (assistant)` : name;
+  const author = webhookName(event) ? `${webhookName(event)} (bot)` : person;
   const place = useChannelLabel(arrival.channel);
   const raise = useEffectEvent(() => {
     usePending.setState(({ alerts }) => ({ alerts: alerts.filter((alert) => alert.arrival !== arrival) }));

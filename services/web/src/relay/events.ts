@@ -96,6 +96,12 @@ export const tagValue = (event: Event, name: string) => tagValues(event, name)[0
 /** Returns the name of the incoming webhook that posted the event, or "". Only the relay can set the tag. */
 export const webhookName = (event: Event) => tagValue(event, "apiary:webhook");
 
+/** Returns the name that an assistant gave itself, if it posted the event, or "". */
+export const assistantName = (event: Event) => tagValue(event, "apiary:assistant");
+
+/** Returns the event's signer, or the person for whose assistant the relay signed it. */
+export const authorOf = (event: Event) => tagsNamed(event, "apiary:assistant")[0]?.[2] ?? event.pubkey;
+
 /** Reports whether text has the form of a public key, event ID or SHA-256 hash. */
 export const isHex32 = (text: string) => /^[0-9a-f]{64}$/.test(text);
 

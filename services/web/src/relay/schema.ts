@@ -48,6 +48,46 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/.well-known/oauth-authorization-server": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Describes the authorization server (RFC 8414)
+         * @description Caller: anyone.
+         */
+        get: operations["GetOAuthMetadata"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/.well-known/oauth-protected-resource/mcp": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Names the authorization server of CallMCP (RFC 9728)
+         * @description Caller: anyone.
+         */
+        get: operations["GetResourceMetadata"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/agents": {
         parameters: {
             query?: never;
@@ -150,6 +190,46 @@ export interface paths {
         get: operations["ListChannelMembers"];
         put?: never;
         post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/consents": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Approves an authorization request
+         * @description The grant counts as one of the caller's API tokens. Caller: member. Maximum body: 16 KiB.
+         */
+        post: operations["GiveConsent"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/consents/check": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Validates and describes an authorization request
+         * @description Caller: member. Maximum body: 8 KiB.
+         */
+        post: operations["CheckConsent"];
         delete?: never;
         options?: never;
         head?: never;
@@ -1366,7 +1446,7 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Stops a waiting or running turn
+         * Stops a turn that has started
          * @description The person who asked and the agent's owner may. Caller: member.
          */
         post: operations["StopTurn"];
@@ -1944,6 +2024,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/oauth/authorize": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Is the authorization endpoint
+         * @description It redirects to the web app's consent page. Caller: anyone.
+         */
+        get: operations["OpenConsent"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/oauth/device": {
         parameters: {
             query?: never;
@@ -1964,6 +2064,46 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/oauth/register": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Registers a public client (RFC 7591)
+         * @description It stores nothing, because the ID holds the client's name and redirect URIs. Caller: anyone. Maximum body: 8 KiB.
+         */
+        post: operations["RegisterClient"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/oauth/revoke": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Ends the grant of the access or refresh token in the form's "token" (RFC 7009)
+         * @description Caller: anyone. Maximum body: 8 KiB.
+         */
+        post: operations["RevokeGrant"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/oauth/token": {
         parameters: {
             query?: never;
@@ -1974,8 +2114,8 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Redeems a device code, once
-         * @description Its errors have the form of RFC 6749. Caller: anyone. Maximum body: 1 KiB.
+         * Redeems a device code, an authorization code or a refresh token, once
+         * @description Its errors have the form of RFC 6749. Caller: anyone. Maximum body: 8 KiB.
          */
         post: operations["OAuthToken"];
         delete?: never;
@@ -3121,6 +3261,7 @@ export interface components {
          *     - `operator_required` (403) means that only the relay's operator may do this or allow it.
          *     - `channel_admin_required` (403) means that only the channel's owners and admins may do this.
          *     - `scope_required` (403) means that the API token lacks a scope.
+         *     - `approval_required` (403) means that the relay holds an agent's event until the agent's owner decides.
          *     - `limit_reached` (409) means that there are too many of something. Remove one first.
          *     - `invite_invalid` (403) means that the invite is unknown or was revoked.
          *     - `invite_expired` (403) means that the invite has expired.
@@ -3165,7 +3306,7 @@ export interface components {
          *     - `successor_required` means that the transfer must name the new key.
          * @enum {string}
          */
-        Code: "invalid" | "proof_of_work_required" | "unauthorized" | "forbidden" | "blocked" | "not_found" | "already_exists" | "conflict" | "rate_limited" | "internal" | "unsupported" | "unavailable" | "timeout" | "credential_ended" | "key_not_held" | "recent_sign_in_required" | "unknown_parameter" | "unknown_route" | "method_not_allowed" | "upload_too_slow" | "length_required" | "too_large" | "unsupported_type" | "unprocessable" | "origin_failed" | "relay_membership_required" | "moderator_required" | "owner_required" | "operator_required" | "channel_admin_required" | "scope_required" | "limit_reached" | "invite_invalid" | "invite_expired" | "invite_exhausted" | "join_policy_required" | "join_policy_not_accepted" | "join_policy_not_configured" | "host_taken" | "host_retired" | "owner_conflict" | "not_archived" | "moved" | "deletion_conflict" | "no_members" | "sign_in_enforced" | "clock_skew" | "banned" | "sign_in_required" | "user_timed_out" | "channel_access_revoked" | "timestamp_out_of_range" | "kind_not_accepted" | "stale_version" | "channel_membership_required" | "channel_owner_required" | "channel_invite_required" | "channel_archived" | "last_owner" | "too_many_participants" | "already_member" | "target_not_member" | "target_not_in_channel" | "target_protected" | "target_banned" | "target_owner_banned" | "target_event_not_found" | "parent_not_found" | "reaction_exists" | "agent_not_addable" | "agent_owner_required" | "approver_required" | "successor_required";
+        Code: "invalid" | "proof_of_work_required" | "unauthorized" | "forbidden" | "blocked" | "not_found" | "already_exists" | "conflict" | "rate_limited" | "internal" | "unsupported" | "unavailable" | "timeout" | "credential_ended" | "key_not_held" | "recent_sign_in_required" | "unknown_parameter" | "unknown_route" | "method_not_allowed" | "upload_too_slow" | "length_required" | "too_large" | "unsupported_type" | "unprocessable" | "origin_failed" | "relay_membership_required" | "moderator_required" | "owner_required" | "operator_required" | "channel_admin_required" | "scope_required" | "approval_required" | "limit_reached" | "invite_invalid" | "invite_expired" | "invite_exhausted" | "join_policy_required" | "join_policy_not_accepted" | "join_policy_not_configured" | "host_taken" | "host_retired" | "owner_conflict" | "not_archived" | "moved" | "deletion_conflict" | "no_members" | "sign_in_enforced" | "clock_skew" | "banned" | "sign_in_required" | "user_timed_out" | "channel_access_revoked" | "timestamp_out_of_range" | "kind_not_accepted" | "stale_version" | "channel_membership_required" | "channel_owner_required" | "channel_invite_required" | "channel_archived" | "last_owner" | "too_many_participants" | "already_member" | "target_not_member" | "target_not_in_channel" | "target_protected" | "target_banned" | "target_owner_banned" | "target_event_not_found" | "parent_not_found" | "reaction_exists" | "agent_not_addable" | "agent_owner_required" | "approver_required" | "successor_required";
         /** @description Commit is a Git commit. Whoever wrote it chose its author and time, and the relay does not verify them. */
         Commit: {
             id: string;
@@ -3230,6 +3371,37 @@ export interface components {
             access?: components["schemas"]["Access"];
             name?: string;
             description?: string;
+        };
+        /** @description Consent grants some of the scopes that a request asks for. */
+        Consent: {
+            /** @description request is the query string that OpenConsent received. */
+            request: string;
+            scopes: string[];
+            /** @description channels limits the token to these channel IDs, unless it is empty. */
+            channels?: string[];
+        };
+        /** @description ConsentPrompt describes an assistant that asks for access. */
+        ConsentPrompt: {
+            /** @description name is the client's own claim. */
+            name: string;
+            /** @description destination receives the access. It is a website's host, or else it is "" for an app on the person's device. */
+            destination: string;
+            /** @description redirect_uri is the whole address of the destination. */
+            redirect_uri: string;
+            /** @description scopes are those that the client asks for. */
+            scopes: string[];
+            /** @description deny_url tells the client that the person refused. */
+            deny_url: string;
+        };
+        /** @description ConsentQuery holds an authorization request. */
+        ConsentQuery: {
+            /** @description request is the query string that OpenConsent received. */
+            request: string;
+        };
+        /** @description ConsentResult says where the browser must go next. */
+        ConsentResult: {
+            /** @description url is the client's redirect URI with the authorization code. */
+            url: string;
         };
         /** @description Contents is a directory or a file at one commit. */
         Contents: {
@@ -3766,16 +3938,41 @@ export interface components {
          * @enum {string}
          */
         NotificationLevel: "default" | "all" | "mentions" | "none";
+        /** @description OAuthClient is what a client says about itself. Other fields of RFC 7591 are ignored. */
+        OAuthClient: {
+            client_name?: string;
+            /** @description redirect_uris use https, http on a loopback address, or an app's own scheme (RFC 8252). */
+            redirect_uris: string[];
+        };
         /** @description OAuthGrant is the response of RFC 6749, section 5.1. */
         OAuthGrant: {
             access_token: string;
             token_type: string;
             /** @description expires_in is in seconds. */
             expires_in: number;
-            /** @description pubkey is the key that the session acts for. */
+            /** @description refresh_token and scope, which is separated by spaces, are set for an assistant. */
+            refresh_token?: string;
+            scope?: string;
+            /** @description pubkey is the key that the token acts for. */
             pubkey: string;
             /** @description key is LoginApproval.Key. */
             key?: string;
+        };
+        /** @description OAuthMetadata is the document of RFC 8414, section 2. */
+        OAuthMetadata: {
+            issuer: string;
+            authorization_endpoint: string;
+            token_endpoint: string;
+            registration_endpoint: string;
+            revocation_endpoint: string;
+            scopes_supported: string[];
+            response_types_supported: string[];
+            grant_types_supported: string[];
+            token_endpoint_auth_methods_supported: string[];
+            revocation_endpoint_auth_methods_supported: string[];
+            code_challenge_methods_supported: string[];
+            /** @description authorization_response_iss_parameter_supported says that the redirect has the parameter iss (RFC 9207). */
+            authorization_response_iss_parameter_supported: boolean;
         };
         /** @description OwnedCommunities lists the communities of one owner, except those that are being deleted. */
         OwnedCommunities: {
@@ -3954,6 +4151,17 @@ export interface components {
             /** @description client lets a device recognize its own updates. */
             client?: string;
         };
+        /** @description RegisteredClient is the response of RFC 7591, section 3.2.1. */
+        RegisteredClient: {
+            client_id: string;
+            client_name?: string;
+            /** @description redirect_uris use https, http on a loopback address, or an app's own scheme (RFC 8252). */
+            redirect_uris: string[];
+            /** @description token_endpoint_auth_method is always "none". */
+            token_endpoint_auth_method: string;
+            grant_types: string[];
+            response_types: string[];
+        };
         /** @description ReindexProgress describes the latest rebuild. */
         ReindexProgress: {
             scanned: number;
@@ -4008,6 +4216,12 @@ export interface components {
             /** @description branches and tags are sorted short names. */
             branches: string[];
             tags: string[];
+        };
+        /** @description ResourceMetadata is the document of RFC 9728, section 2. */
+        ResourceMetadata: {
+            resource: string;
+            authorization_servers: string[];
+            scopes_supported: string[];
         };
         /** @description Restriction holds one user's ban, timeout or both. */
         Restriction: {
@@ -4349,6 +4563,8 @@ export interface components {
             last_used_at?: number;
             /** @description parent is the id of the session that made this credential, if one did. It may have ended since. */
             parent?: string;
+            /** @description assistant is true for an OAuth grant, whose name is the client's own claim. */
+            assistant?: boolean;
             /** @description current is true for the session that made the request. */
             current?: boolean;
         };
@@ -4444,6 +4660,8 @@ export interface components {
             id: string;
             /** @description status is "pending", "granted", "denied" or "expired". A held event is committed before it is "granted". */
             status: string;
+            /** @description result is the text of a held event's OK message. For a conversation, it has the channel's id. Publishing the event again returns it too. */
+            result?: string;
         };
         /** @description TurnClaim is the result of ClaimTurn. */
         TurnClaim: {
@@ -4625,6 +4843,10 @@ export type CommunityMember = components['schemas']['CommunityMember'];
 export type CommunityPage = components['schemas']['CommunityPage'];
 export type CommunityRef = components['schemas']['CommunityRef'];
 export type CommunityRequest = components['schemas']['CommunityRequest'];
+export type Consent = components['schemas']['Consent'];
+export type ConsentPrompt = components['schemas']['ConsentPrompt'];
+export type ConsentQuery = components['schemas']['ConsentQuery'];
+export type ConsentResult = components['schemas']['ConsentResult'];
 export type Contents = components['schemas']['Contents'];
 export type Count = components['schemas']['Count'];
 export type CreatedCommunity = components['schemas']['CreatedCommunity'];
@@ -4681,7 +4903,9 @@ export type NameLookup = components['schemas']['NameLookup'];
 export type NewInvite = components['schemas']['NewInvite'];
 export type NotificationAccount = components['schemas']['NotificationAccount'];
 export type NotificationLevel = components['schemas']['NotificationLevel'];
+export type OAuthClient = components['schemas']['OAuthClient'];
 export type OAuthGrant = components['schemas']['OAuthGrant'];
+export type OAuthMetadata = components['schemas']['OAuthMetadata'];
 export type OwnedCommunities = components['schemas']['OwnedCommunities'];
 export type OwnedCommunity = components['schemas']['OwnedCommunity'];
 export type OwnedRef = components['schemas']['OwnedRef'];
@@ -4702,12 +4926,14 @@ export type PushSubscription = components['schemas']['PushSubscription'];
 export type QuietHours = components['schemas']['QuietHours'];
 export type Quotas = components['schemas']['Quotas'];
 export type ReadUpdate = components['schemas']['ReadUpdate'];
+export type RegisteredClient = components['schemas']['RegisteredClient'];
 export type ReindexProgress = components['schemas']['ReindexProgress'];
 export type ReindexStarted = components['schemas']['ReindexStarted'];
 export type Released = components['schemas']['Released'];
 export type Removal = components['schemas']['Removal'];
 export type Report = components['schemas']['Report'];
 export type Repository = components['schemas']['Repository'];
+export type ResourceMetadata = components['schemas']['ResourceMetadata'];
 export type Restriction = components['schemas']['Restriction'];
 export type Retention = components['schemas']['Retention'];
 export type RetentionChange = components['schemas']['RetentionChange'];
@@ -4831,6 +5057,48 @@ export interface operations {
                 };
                 content: {
                     "application/json": unknown;
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    GetOAuthMetadata: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["OAuthMetadata"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    GetResourceMetadata: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ResourceMetadata"];
                 };
             };
             default: components["responses"]["Error"];
@@ -5017,6 +5285,56 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["UserPage"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    GiveConsent: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["Consent"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ConsentResult"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    CheckConsent: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ConsentQuery"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ConsentPrompt"];
                 };
             };
             default: components["responses"]["Error"];
@@ -7523,6 +7841,25 @@ export interface operations {
             default: components["responses"]["Error"];
         };
     };
+    OpenConsent: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description See Other */
+            303: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: components["responses"]["Error"];
+        };
+    };
     AuthorizeDevice: {
         parameters: {
             query?: never;
@@ -7543,6 +7880,56 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["DeviceAuthorization"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    RegisterClient: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["OAuthClient"];
+            };
+        };
+        responses: {
+            /** @description Created */
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RegisteredClient"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    RevokeGrant: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/x-www-form-urlencoded": unknown;
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Empty"];
                 };
             };
             default: components["responses"]["Error"];

@@ -1,7 +1,7 @@
 import { Group, MultiSelect, Text } from "@mantine/core";
 import { useState } from "react";
 import { useImage } from "../relay/blobs";
-import { type Event, tagValue, webhookName } from "../relay/events";
+import { assistantName, authorOf, type Event, tagValue, webhookName } from "../relay/events";
 import { me } from "../relay/session";
 import { useOwner } from "../state/agents";
 import { everybody, usePeople, useProfile } from "../state/people";
@@ -87,9 +87,29 @@ export function Person({ pubkey, name }: { pubkey: string; name?: string }) {
   );
 }
 
-/** Like Person, for a message outside its channel. It marks the message of an incoming webhook. */
+/** Marks a message that its author's assistant posted. */
+export function AssistantBadge({ message }: { message: Event }) {
+  const name = assistantName(message);
+  return (
+    name && (
+      <span title={`Posted by “${name}”`}>
+        <Status>Assistant</Status>
+      </span>
+    )
+  );
+}
+
+/** Like Person, for a message outside its channel. It marks the message of a webhook or an assistant. */
 export function Author({ message }: { message: Event }) {
   const webhook = webhookName(message);
+  if (assistantName(message)) {
+    return (
+      <Group gap="xs" wrap="nowrap" miw={0}>
+        <Person pubkey={authorOf(message)} />
+        <AssistantBadge message={message} />
+      </Group>
+    );
+  }
   if (!webhook) return <Person pubkey={message.pubkey} />;
   return (
     <Group gap="xs" wrap="nowrap" miw={0}>

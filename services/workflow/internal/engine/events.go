@@ -324,6 +324,9 @@ func (s *starter) eventTrigger(ctx context.Context, src source, ev *nostr.Event)
 			t.PostedFor = tag[4]
 		}
 	}
+	if _, person := kind.AssistantOf(ev); person != ev.PubKey {
+		t.PostedFor = person.String()
+	}
 	repliedTo, _ := ev.Tags.First(kind.AgentReplyTag)
 	if id, err := nostr.ParseID(repliedTo); err == nil {
 		t.AgentReply = id.String()

@@ -81,8 +81,12 @@ func mentionsChannel(ev *nostr.Event) bool {
 	return false
 }
 
-// postedFor returns the user whose webhook or workflow posted ev. Clients cannot set these tags.
+// postedFor returns the user whose webhook, workflow or assistant posted ev as the relay.
+// Clients cannot set these tags.
 func postedFor(ev *nostr.Event) (key nostr.PubKey, ok bool) {
+	if _, person := kind.AssistantOf(ev); person != ev.PubKey {
+		return person, true
+	}
 	var text string
 	for tag := range ev.Tags.All(kind.WebhookTag) {
 		text = tag[len(tag)-1]
@@ -192,6 +196,9 @@ func (p *preview) author(ev *nostr.Event) string {
 	}
 	if _, ok := askingAgent(ev); ok {
 		return "Agent"
+	}
+	if ev.Tags.Count(kind.AssistantTag) > 0 {
+		return "Assistant" // its name is its own claim
 	}
 	if _, ok := postedFor(ev); ok || ev.Kind == nostr.KindApprovalRequested {
 		return "Workflow"

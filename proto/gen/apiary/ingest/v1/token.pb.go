@@ -7,13 +7,12 @@
 package ingestv1
 
 import (
-	reflect "reflect"
-	sync "sync"
-	unsafe "unsafe"
-
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
+	reflect "reflect"
+	sync "sync"
+	unsafe "unsafe"
 )
 
 const (
@@ -329,10 +328,12 @@ func (x *SignEventRequest) GetEvent() []byte {
 // SignEventResponse is the response for SignEvent.
 type SignEventResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// event is the JSON of the signed event. It is empty for a turn's credential.
+	// event is the JSON of the signed event. It is empty if ingest has committed the event.
 	Event []byte `protobuf:"bytes,1,opt,name=event,proto3" json:"event,omitempty"`
 	// message is the text of the OK message for a turn's credential.
-	Message       string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	// id is the event's ID, which changes when it is marked as an assistant's. It is empty for a turn.
+	Id            []byte `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -379,6 +380,13 @@ func (x *SignEventResponse) GetMessage() string {
 		return x.Message
 	}
 	return ""
+}
+
+func (x *SignEventResponse) GetId() []byte {
+	if x != nil {
+		return x.Id
+	}
+	return nil
 }
 
 // ConsumeTokenRequest is the request for ConsumeToken.
@@ -516,10 +524,11 @@ const file_apiary_ingest_v1_token_proto_rawDesc = "" +
 	"\x10SignEventRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x16\n" +
 	"\x06secret\x18\x02 \x01(\fR\x06secret\x12\x14\n" +
-	"\x05event\x18\x03 \x01(\fR\x05event\"C\n" +
+	"\x05event\x18\x03 \x01(\fR\x05event\"S\n" +
 	"\x11SignEventResponse\x12\x14\n" +
 	"\x05event\x18\x01 \x01(\fR\x05event\x12\x18\n" +
-	"\amessage\x18\x02 \x01(\tR\amessage\"\xa8\x01\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\x12\x0e\n" +
+	"\x02id\x18\x03 \x01(\fR\x02id\"\xa8\x01\n" +
 	"\x13ConsumeTokenRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x19\n" +
 	"\bevent_id\x18\x02 \x01(\fR\aeventId\x129\n" +

@@ -8,7 +8,6 @@ package ingestv1
 
 import (
 	context "context"
-
 	grpc "google.golang.org/grpc"
 	codes "google.golang.org/grpc/codes"
 	status "google.golang.org/grpc/status"
@@ -39,7 +38,8 @@ type TokenServiceClient interface {
 	CheckSessions(ctx context.Context, in *CheckSessionsRequest, opts ...grpc.CallOption) (*CheckSessionsResponse, error)
 	// SignEvent signs an event with the escrowed key that a credential acts for. The caller checks the
 	// credential's scopes, and must not give the signature to the client before the event is accepted.
-	// For a turn's credential, it decides on the event and commits it instead (ADR 115).
+	// For a turn's credential, it decides on the event and commits it instead (ADR 115). It also commits
+	// an API token's message if it does not hold the key (ADR 116).
 	SignEvent(ctx context.Context, in *SignEventRequest, opts ...grpc.CallOption) (*SignEventResponse, error)
 	// ConsumeToken marks a NIP-98 token as used. It returns RESTRICTED if another request used it.
 	ConsumeToken(ctx context.Context, in *ConsumeTokenRequest, opts ...grpc.CallOption) (*ConsumeTokenResponse, error)
@@ -106,7 +106,8 @@ type TokenServiceServer interface {
 	CheckSessions(context.Context, *CheckSessionsRequest) (*CheckSessionsResponse, error)
 	// SignEvent signs an event with the escrowed key that a credential acts for. The caller checks the
 	// credential's scopes, and must not give the signature to the client before the event is accepted.
-	// For a turn's credential, it decides on the event and commits it instead (ADR 115).
+	// For a turn's credential, it decides on the event and commits it instead (ADR 115). It also commits
+	// an API token's message if it does not hold the key (ADR 116).
 	SignEvent(context.Context, *SignEventRequest) (*SignEventResponse, error)
 	// ConsumeToken marks a NIP-98 token as used. It returns RESTRICTED if another request used it.
 	ConsumeToken(context.Context, *ConsumeTokenRequest) (*ConsumeTokenResponse, error)
