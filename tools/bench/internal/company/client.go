@@ -105,7 +105,8 @@ func (c *client) retry(ctx context.Context, method, path string, request, result
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	status, body, err := c.send(ctx, method, path, request)
-	for status == http.StatusServiceUnavailable && lifecycle.Sleep(ctx, retryDelay) {
+	overloaded := []int{http.StatusServiceUnavailable, http.StatusGatewayTimeout}
+	for slices.Contains(overloaded, status) && lifecycle.Sleep(ctx, retryDelay) {
 		status, body, err = c.send(ctx, method, path, request)
 	}
 	if err == nil && status >= http.StatusMultipleChoices {
