@@ -71,6 +71,9 @@ test("agents, diffs, recordings, the canvas and repositories are shown", async (
     await owner.publish(Kind.RemoveMember, { p: agent.pubkey });
     await page.goto(`${owner.origin}/#/admin/members`);
     await expect(page.getByRole("row", { name: "Scout" })).toContainText("Agent of Bob");
+    await link(page, "Agents").click();
+    await page.getByLabel("Show everyone's agents").check();
+    await expect(page.getByRole("row", { name: "Scout" })).toContainText("Bob");
     await link(page, "general").click();
   });
 
@@ -113,6 +116,26 @@ test("agents, diffs, recordings, the canvas and repositories are shown", async (
     await expect(page.getByText("Notes from Bob")).toBeVisible();
     await button(page, "Replace their version").click();
     await expect(page.getByRole("heading", { name: "Our plan" })).toBeVisible();
+  });
+
+  await test.step("a save that loses a race is refused, and keeps its text", async () => {
+    const slow = await newPage();
+    await slow.routeWebSocket(/./, (socket) => {
+      const server = socket.connectToServer();
+      socket.onMessage(async (frame) => {
+        const [label, event] = JSON.parse(String(frame));
+        if (label === "EVENT" && event.content === "Too late")
+          await owner.publish(Kind.Canvas, general, "Just in time", event.created_at);
+        server.send(frame);
+      });
+    });
+    await button(await openAs(slow, bob), "Canvas").click();
+    await button(slow, "Edit canvas").click();
+    await field(slow, "Canvas").fill("Too late");
+    await button(slow, "Save").click();
+    await expect(slow.getByText("Your text is still here")).toBeVisible();
+    await expect(slow.getByText("Just in time")).toBeVisible();
+    await expect(field(slow, "Canvas")).toHaveValue("Too late");
   });
 
   await test.step("a repository", async () => {

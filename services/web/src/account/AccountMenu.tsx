@@ -1,7 +1,6 @@
 import { Menu, UnstyledButton, useComputedColorScheme, useMantineColorScheme } from "@mantine/core";
 import {
   Bell,
-  BotOff,
   Building2,
   ChevronsUpDown,
   KeyRound,
@@ -20,7 +19,6 @@ import { signOut, useSession } from "../relay/session";
 import { openDialog, openForm, showError } from "../ui/actions";
 import { startSignIn, useSignInInfo } from "./company";
 import { KeyBackup } from "./KeyBackup";
-import { openRevokeAgent } from "./revokeAgent";
 
 export function confirmSignOut() {
   const { credentials, escrowed } = useSession.getState();
@@ -69,11 +67,6 @@ export function AccountMenu({ onEditProfile, children }: PropsWithChildren<{ onE
         {onEditProfile && (
           <Menu.Item leftSection={<Bell />} onClick={openNotificationSettings}>
             Notifications
-          </Menu.Item>
-        )}
-        {onEditProfile && (
-          <Menu.Item leftSection={<BotOff />} onClick={openRevokeAgent}>
-            Revoke an agent
           </Menu.Item>
         )}
         {onEditProfile && (

@@ -7,14 +7,20 @@ import { useChannelLabel } from "../chat/ChannelLabel";
 import { RichText } from "../chat/RichText";
 import { maxTextLength, TextEditor } from "../chat/TextEditor";
 import { emptyDraft, useDraft } from "../chat/useDraft";
+import { codeOf } from "../relay/errors";
 import { type Event, Kind, now, oldestFirst } from "../relay/events";
-import { publish, subscribe } from "../relay/socket";
+import { nonceTag, query } from "../relay/http";
+import { sign } from "../relay/session";
+import { submit, subscribe } from "../relay/socket";
 import { type Channel, channelPath, ensureJoined, useChannel, useChannelLoading } from "../state/channels";
-import { openForm, showError } from "../ui/actions";
+import { openForm, showError, showWarning } from "../ui/actions";
 import { formatDateTime } from "../ui/format";
 import { Page } from "../ui/layout";
 import { Name } from "../ui/people";
 import { Empty, Loading } from "../ui/states";
+
+const newer = (shown: Event | null | undefined, event: Event) =>
+  shown && oldestFirst(shown, event) > 0 ? shown : event;
 
 /** Follows the newest version of a canvas. It is undefined while loading, and null if there is none. */
 function useCanvas(channel: string) {
@@ -22,13 +28,17 @@ function useCanvas(channel: string) {
   useEffect(() => {
     const close = subscribe({
       filters: [{ kinds: [Kind.Canvas], "#h": [channel], limit: 1 }],
-      onEvent: (event) => setCanvas((shown) => (shown && oldestFirst(shown, event) > 0 ? shown : event)),
+      onEvent: (event) => setCanvas((shown) => newer(shown, event)),
       onStart: () => setCanvas((shown) => shown ?? null),
       onRevoked: () => setCanvas(null),
     });
     return () => void close();
   }, [channel]);
-  return canvas;
+  const reload = async () => {
+    const [newest] = await query({ kinds: [Kind.Canvas], "#h": [channel], limit: 1 });
+    setCanvas(newest ?? null);
+  };
+  return { canvas, setCanvas, reload };
 }
 
 /** A channel's shared Markdown document (kind 40100). */
@@ -45,7 +55,7 @@ export default function Canvas({ id }: { id: string }) {
 
 function Document({ channel }: { channel: Channel }) {
   const input = useRef<HTMLTextAreaElement>(null);
-  const canvas = useCanvas(channel.id);
+  const { canvas, setCanvas, reload } = useCanvas(channel.id);
   const label = useChannelLabel(channel.id);
   const [draft, update] = useDraft(`canvas:${channel.id}`);
   const [busy, setBusy] = useState(false);
@@ -53,13 +63,25 @@ function Document({ channel }: { channel: Channel }) {
   const outdated = draft.base !== version;
   const close = () => update(() => emptyDraft);
 
+  const replace = async () => {
+    const tags = [["h", channel.id], ["expected-revision", version], nonceTag()];
+    const saved = await sign(Kind.Canvas, tags, draft.text, Math.max(now(), (canvas?.created_at ?? 0) + 1));
+    await submit(saved);
+    setCanvas((shown) => newer(shown, saved));
+    // The user may have typed more in the meantime.
+    update(({ text }) => (text === saved.content ? emptyDraft : { base: saved.id }));
+  };
+  const explain = (error: unknown) => {
+    if (codeOf(error) !== "stale_version") return showError(error);
+    showWarning("The canvas changed while you were editing. Your text is still here, but it is not saved.");
+    return reload().catch(showError);
+  };
   const save = async () => {
     if (busy) return;
     if (draft.text.length > maxTextLength) return showError("This canvas is too long.");
     setBusy(true);
     await ensureJoined(channel).catch(console.warn); // most open channels also accept non-members' events
-    const createdAt = Math.max(now(), (canvas?.created_at ?? 0) + 1);
-    await publish(Kind.Canvas, [["h", channel.id]], draft.text, createdAt).then(close, showError);
+    await replace().catch(explain);
     setBusy(false);
   };
   const cancel = () => {

@@ -1,14 +1,14 @@
 import { Anchor, Group, Stack, Text } from "@mantine/core";
 import { Check, X } from "lucide-react";
 import { Link } from "wouter";
-import { type Event, isHex32, Kind, parseObject, tagValue } from "../relay/events";
+import { type Event, isHex32, Kind, now, parseObject, tagValue } from "../relay/events";
 import type { Approval as ApprovalRecord } from "../relay/schema";
 import { me } from "../relay/session";
 import { publish } from "../relay/socket";
 import { ensureJoined, useChannel } from "../state/channels";
 import { useAnnotations } from "../state/messages";
 import { ActionButton } from "../ui/actions";
-import { formatDateTime } from "../ui/format";
+import { formatDateTime, showInvisible } from "../ui/format";
 import { Markdown } from "../ui/Markdown";
 import { Name } from "../ui/people";
 import { Status } from "../ui/states";
@@ -23,22 +23,32 @@ interface ApprovalRequest {
   run_id: string;
   approver_spec: string;
   expires_at: number;
+  /** The agent that asks. The request then has the fields below, and no workflow or run. */
+  agent?: string;
+  tool?: string;
+  arguments?: string;
+  /** Whether the relay holds the write, and so knows the arguments. Otherwise the agent reported them. */
+  verified?: boolean;
 }
 
-/** A workflow's approval request, with its outcome or the buttons to decide it. */
+/** A workflow's or an agent's approval request, with its outcome or the buttons to decide it. */
 export function ApprovalCard({ request }: { request: Event }) {
   const details: ApprovalRequest = JSON.parse(request.content);
   const channel = tagValue(request, "h");
   const [decision] = useAnnotations(channel, tagValue(request, "d"));
   const [runEnd] = useAnnotations(channel, details.run_id);
   const outcome = decision ?? runEnd;
+  const isForOthers = details.agent && details.approver_spec !== me();
+  const pending = !outcome && details.expires_at > now();
   return (
-    <Stack className="card" gap="xs" mt={6} maw={480}>
+    <Stack className="card" gap="xs" mt={6} maw={details.agent ? 720 : 480}>
       <Group justify="space-between">
-        {outcome ? <Outcome event={outcome} /> : <Status tone="warn">Approval needed</Status>}
-        <Anchor component={Link} size="xs" to={`/workflows/${details.workflow_id}/runs/${details.run_id}`}>
-          View run
-        </Anchor>
+        {pending ? <Status tone="warn">Approval needed</Status> : <Outcome event={outcome} />}
+        {!details.agent && (
+          <Anchor component={Link} size="xs" to={`/workflows/${details.workflow_id}/runs/${details.run_id}`}>
+            View run
+          </Anchor>
+        )}
       </Group>
       {details.workflow_name && (
         <Text size="xs" c="dimmed">
@@ -50,15 +60,39 @@ export function ApprovalCard({ request }: { request: Event }) {
           )}
         </Text>
       )}
-      <Markdown text={details.message} />
-      {!outcome && (
+      {details.agent ? <ToolCall {...details} /> : <Markdown text={details.message} />}
+      {pending && isForOthers && (
+        <Text size="xs" c="dimmed">
+          Waiting for <Name pubkey={details.approver_spec} />, who owns the agent.
+        </Text>
+      )}
+      {pending && !isForOthers && (
         <Decision channel={channel} approval={{ ...details, approval_ref: tagValue(request, "d") }} />
       )}
     </Stack>
   );
 }
 
-function Outcome({ event }: { event: Event }) {
+/** The agent chose the tool and its arguments, so they are never rendered as Markdown. */
+function ToolCall({ agent = "", tool = "", arguments: input, verified }: ApprovalRequest) {
+  const unchecked = input
+    ? "Reported by the agent. The relay cannot check what it will really run."
+    : "The agent did not report its arguments. You cannot tell what it will run.";
+  return (
+    <>
+      <Text>
+        <Name pubkey={agent} /> asks for approval: <b>{showInvisible(tool)}</b>
+      </Text>
+      {input && <pre className="verbatim">{showInvisible(input)}</pre>}
+      <Text size="xs" data-tone={verified ? "good" : "warn"}>
+        {verified ? "Verified by the relay. An approval allows exactly this." : unchecked}
+      </Text>
+    </>
+  );
+}
+
+function Outcome({ event }: { event?: Event }) {
+  if (!event) return <Status>Expired</Status>;
   const { approver, status } = parseObject<{ approver: string; status: string }>(event.content);
   if (!approver) return <Status>{status === "expired" ? "Expired" : "Canceled"}</Status>;
   const granted = event.kind === Kind.ApprovalGranted;

@@ -3,6 +3,8 @@ import { Button, Text } from "@mantine/core";
 import { Bell, BellOff, Lock, X } from "lucide-react";
 import { useEffect, useState } from "react";
 import { navigate } from "wouter/use-hash-location";
+import { AgentWork } from "../agents";
+import { watchActivity } from "../state/activity";
 import { type Channel, channelPath, useChannel, useChannelLoading } from "../state/channels";
 import { watch } from "../state/messages";
 import { setFollowing, useFollows } from "../state/unread";
@@ -26,6 +28,8 @@ export function ChannelView({ id, thread, message }: ChannelViewProps) {
   const channel = useChannel(id);
   const loading = useChannelLoading(id);
   useEffect(() => channel && watch(channel.id), [channel]);
+  const available = Boolean(channel);
+  useEffect(() => (available ? watchActivity(id) : undefined), [available, id]);
 
   if (loading) return <Loading />;
   if (!channel) {
@@ -64,6 +68,7 @@ function Thread({ channel, thread, message }: { channel: Channel; thread: string
         <IconButton icon={X} label="Close thread" onClick={() => navigate(channelPath(channel.id))} />
       </header>
       <MessageList channel={channel} thread={thread} target={message} onReplies={setHasReplies} />
+      <AgentWork channel={channel.id} thread={thread} />
       <Composer channel={channel} thread={thread} />
     </section>
   );

@@ -3,6 +3,7 @@ import { Button, Group, Text, UnstyledButton } from "@mantine/core";
 import { memo, useState } from "react";
 import { Link } from "wouter";
 import { openProfile } from "../account/profile";
+import { AgentWork } from "../agents";
 import { authorOf, type Event, Kind, parseObject, tagValue, tagValues, webhookName } from "../relay/events";
 import { attachmentsOf } from "../relay/media";
 import { me } from "../relay/session";
@@ -121,6 +122,7 @@ export const Message = memo(function Message({ event, channel, inThread, continu
         ) : (
           replies
         )}
+        {!inThread && <AgentWork channel={channel.id} thread={event.id} brief />}
         {unsent && <DeliveryState event={event} />}
       </div>
       {hasActions && (

@@ -1,10 +1,10 @@
 // The events that start and end a huddle. See services/docs/reference/huddles.md.
 
-import { useEffect, useState } from "react";
-import { type Event, Kind, now, parseObject, tagValue } from "../relay/events";
-import { publish, subscribe } from "../relay/socket";
+import { useMemo } from "react";
+import { type Event, Kind, parseObject, tagValue } from "../relay/events";
+import { publish } from "../relay/socket";
+import { useHuddleEvents } from "../state/activity";
 import { backingChannelTtl } from "../state/channels";
-import { maxHuddleSeconds } from "../state/timeline";
 
 const { HuddleStarted: Started, HuddleJoined: Joined, HuddleLeft: Left, HuddleEnded: Ended } = Kind;
 
@@ -33,35 +33,10 @@ function currentHuddle(events: Event[]): Huddle | undefined {
     .sort((a, b) => b.participants.length - a.participants.length || a.id.localeCompare(b.id))[0];
 }
 
-/** Follows the huddle of a channel. loaded is false until it is known whether there is one. */
+/** Returns the huddle of the open channel. loaded is false until it is known whether there is one. */
 export function useHuddle(channel: string) {
-  const [state, setState] = useState<{ loaded: boolean; huddle?: Huddle }>({ loaded: false });
-  useEffect(() => {
-    const events = new Map<string, Event>();
-    let loaded = false;
-    const update = () => setState({ loaded, huddle: currentHuddle([...events.values()]) });
-    const close = subscribe({
-      filters: [
-        {
-          kinds: [Started, Joined, Left, Ended],
-          "#h": [channel],
-          since: now() - maxHuddleSeconds,
-          limit: 500,
-        },
-      ],
-      onEvent: (event) => {
-        events.set(event.id, event);
-        if (loaded) update();
-      },
-      onGap: () => events.clear(),
-      onStart: () => {
-        loaded = true;
-        update();
-      },
-    });
-    return () => void close();
-  }, [channel]);
-  return state;
+  const events = useHuddleEvents((channels) => channels[channel]);
+  return useMemo(() => ({ loaded: Boolean(events), huddle: events && currentHuddle(events) }), [events]);
 }
 
 const announce = (kind: number, channel: string, id: string) =>

@@ -38,6 +38,7 @@ export const Kind = {
   ReadPosition: 20078,
   SocketAuth: 22242,
   Pairing: 24134,
+  TurnProgress: 24201,
   MediaAuth: 24242,
   HttpAuth: 27235,
   AppData: 30078,

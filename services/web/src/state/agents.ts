@@ -2,7 +2,7 @@ import { schnorr } from "@noble/curves/secp256k1.js";
 import { sha256 } from "@noble/hashes/sha2.js";
 import { hexToBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import { type Event, isHex32, tagsNamed } from "../relay/events";
-import { useProfile } from "./people";
+import { type Profile, useProfile } from "./people";
 
 /** Like the relay, the app does not enforce kind conditions. */
 function satisfies(profile: Event, clause: string): boolean {
@@ -26,8 +26,10 @@ export function attestedOwner(profile: Event): string | undefined {
 const owners = new WeakMap<Event, string | undefined>();
 
 /** Returns the public key of an agent's owner, or undefined for any other user. */
-export function useOwner(pubkey: string): string | undefined {
-  const { event } = useProfile(pubkey);
+export function ownerOf({ event, shown }: Profile): string | undefined {
+  if (shown?.owner) return shown.owner;
   if (event && !owners.has(event)) owners.set(event, attestedOwner(event));
   return event && owners.get(event);
 }
+
+export const useOwner = (pubkey: string) => ownerOf(useProfile(pubkey));

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RelayError } from "../relay/errors";
-import { describeError, formatDateTime } from "./format";
+import { describeError, formatDateTime, showInvisible } from "./format";
 
 test("describeError goes by the code, whatever the text", () => {
   assert.match(describeError(new RelayError("invalid: reworded", "last_owner")), /needs an owner/);
@@ -14,4 +14,8 @@ test("describeError goes by the code, whatever the text", () => {
     describeError(new RelayError("restricted: reworded 1900000000", "user_timed_out")),
     `An admin has timed you out until ${formatDateTime(1_900_000_000)}.`,
   );
+});
+
+test("showInvisible escapes what could hide part of a command", () => {
+  assert.equal(showInvisible("é\n\tls\r\u202e\u{e0041}\u3164"), "é\n\tls\\u{d}\\u{202e}\\u{e0041}\\u{3164}");
 });

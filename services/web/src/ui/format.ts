@@ -56,5 +56,12 @@ export function describeError(error: unknown): string {
   return (code && explanations[code]) ?? capitalize(message);
 }
 
+/** Writes invisible and reordering characters as escapes, so that a text cannot hide any part of itself. */
+export const showInvisible = (text: string) =>
+  text.replace(
+    /(?![\n\t])[\p{Cc}\p{Cf}\p{DI}]/gu,
+    (character) => `\\u{${character.codePointAt(0)?.toString(16)}}`,
+  );
+
 /** Formats the number on a badge. */
 export const formatCount = (count: number) => (count > 99 ? "99+" : String(count));

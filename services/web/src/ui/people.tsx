@@ -43,7 +43,7 @@ export function Avatar({
 
 export const Name = ({ pubkey }: { pubkey: string }) => <bdi>{useProfile(pubkey).name}</bdi>;
 
-/** Marks a user whose profile proves that it is someone's agent. */
+/** Marks a user who is someone's agent. */
 export function AgentBadge({ pubkey, withOwner }: { pubkey: string; withOwner?: boolean }) {
   const owner = useOwner(pubkey);
   if (!owner) return null;
@@ -123,10 +123,10 @@ export function Author({ message }: { message: Event }) {
 }
 
 /** A form field named "people" whose value is a comma-separated list of public keys. */
-export function PeopleField({ exclude = [me()] }: { exclude?: string[] }) {
+export function PeopleField({ exclude = [me()], initial = [] }: { exclude?: string[]; initial?: string[] }) {
   const [open, setOpen] = useState(false); // closed after each pick, because it covers the submit button
   const [search, setSearch] = useState("");
-  const [picked, setPicked] = useState<string[]>([]);
+  const [picked, setPicked] = useState(initial);
   const options = usePersonOptions(everybody, search, picked, exclude);
   return (
     <MultiSelect
@@ -135,6 +135,7 @@ export function PeopleField({ exclude = [me()] }: { exclude?: string[] }) {
       placeholder="Search by name"
       nothingFoundMessage="No matches"
       data={options}
+      value={picked}
       filter={({ options }) => options}
       onSearchChange={setSearch}
       dropdownOpened={open}

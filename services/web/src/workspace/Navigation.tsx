@@ -4,6 +4,7 @@ import {
   Archive,
   BellOff,
   BookUser,
+  Bot,
   ChevronDown,
   Compass,
   FolderGit2,
@@ -67,6 +68,7 @@ export function Navigation() {
       <InboxLink />
       <NavItem to="/search" icon={<Search />} label="Search" />
       <NavItem to="/people" icon={<BookUser />} label="People" />
+      {!isGuest && <NavItem to="/agents" icon={<Bot />} label="Agents" />}
       <NavItem to="/workflows" icon={<Workflow />} label="Workflows" />
       <NavItem to="/repositories" icon={<FolderGit2 />} label="Repositories" />
       {isAdmin && <AdminLink />}

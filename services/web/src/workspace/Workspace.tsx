@@ -35,6 +35,7 @@ import { useCurrentChannelId, useLastChannel, useSetup } from "./sidebar";
 import { watchForUpdates } from "./updates";
 
 const Admin = lazy(() => import("../admin/Admin"));
+const Agents = lazy(() => import("../agents/Agents"));
 const Browse = lazy(() => import("./Browse"));
 const Inbox = lazy(() => import("../inbox/Inbox"));
 const People = lazy(() => import("./People"));
@@ -106,6 +107,7 @@ function Screens({ channels }: { channels: Channel[] }) {
         <Route path={/^\/repositories(?:\/|$)/} component={Repositories} />
         <Route path="/search/*?" component={Search} />
         <Route path="/sessions" component={Sessions} />
+        <Route path="/agents" component={Agents} />
         <Route path="/workflows/*?" component={Workflows} />
         <Route path="/admin/*?" component={Admin} />
         <Route path="/browse">{() => <Browse />}</Route>

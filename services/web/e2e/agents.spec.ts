@@ -1,0 +1,135 @@
+// A hosted agent under the real harness. Its owner uses only the browser and the command that it shows.
+
+import { spawn } from "node:child_process";
+import { randomUUID } from "node:crypto";
+import { once } from "node:events";
+import { expect, type Page } from "@playwright/test";
+import { repositoryRoot } from "../demo/server";
+import { check } from "./check";
+import { replica, run } from "./cluster";
+import {
+  button,
+  chooseFromMenu,
+  field,
+  join,
+  link,
+  message,
+  originOf,
+  say,
+  submitDialog,
+  test,
+} from "./fixtures";
+
+const stops: (() => Promise<unknown>)[] = [];
+
+test.afterEach(() => Promise.all(stops.splice(0).map((stop) => stop())));
+
+/** Runs the command of the Agents page with the scripted agent. Not every system resolves the test's host. */
+function startHarness(command: string, origin: string) {
+  const agent = `"${process.execPath}" "${import.meta.dirname}/acpAgent.js"`;
+  const line = command.replace("-- opencode acp", `--connect 127.0.0.1:${new URL(origin).port} -- ${agent}`);
+  const child = spawn("sh", ["-c", `exec env ${line}`], {
+    env: { ...process.env, PATH: `${repositoryRoot}/bin:${process.env.PATH}` },
+    stdio: ["ignore", "ignore", "inherit"],
+  });
+  const exited = once(child, "exit");
+  stops.push(() => {
+    child.kill();
+    return exited;
+  });
+}
+
+const go = (page: Page, name: string) => link(page.getByRole("navigation"), name).click();
+const thread = (page: Page) => page.getByRole("region", { name: "Thread", exact: true });
+const progress = (page: Page) => page.getByRole("region", { name: "Agent's progress" });
+const openWork = (page: Page, root: string) => link(message(page, root), "Helper is working").click();
+
+test("an owner goes from the owner link to an approved tool call", async ({ operator, newPage }) => {
+  const origin = originOf(randomUUID().slice(0, 8));
+  const host = new URL(origin).hostname;
+  await operator.post("/operator/communities", { host, initial_owner_pubkey: operator.pubkey });
+  const code = run("bin/apiary", "community", "invite-owner", host, "--ingest", replica("ingest").address);
+  const maya = await newPage();
+  const sam = await newPage();
+  await join(maya, `${origin}/invite/${code}`, "Maya");
+  await field(maya, "Workspace name").fill("Acme");
+  await button(maya, "Save and invite people").click();
+  await join(sam, await field(maya, "Invite link").inputValue(), "Sam");
+  const card = maya.getByRole("article", { name: "Helper" });
+  const manage = (action: string) => chooseFromMenu(button(card, "Manage Helper"), action);
+  const pick = async (label: string, option: string) => {
+    await field(maya.getByRole("dialog"), label).click();
+    await maya.getByRole("option", { name: option }).click();
+  };
+
+  await test.step("one command starts a new agent", async () => {
+    await go(maya, "Agents");
+    await button(maya, "Add an agent").click();
+    await pick("Channels", "#general");
+    await check(maya, "agent-add", "Who may prompt it");
+    await submitDialog(maya, "Add agent", { Name: "Helper" });
+    await expect(card).toContainText("Offline");
+    const command = await card.locator("pre").innerText();
+    expect(command).toMatch(RegExp(`^APIARY_TOKEN=\\S+ apiary agent run --relay ${origin} -- opencode acp$`));
+    startHarness(command, origin);
+    await check(maya, "agents", "Idle");
+  });
+
+  await test.step("everyone sees the work, and the owner approves a tool call", async () => {
+    await go(maya, "general");
+    await say(maya, "@Helper please deploy");
+    for (const page of [maya, sam]) {
+      await openWork(page, "please deploy");
+      await expect(progress(page)).toContainText(/Run the tests.*Roll out.*Shell.*The tests pass/);
+      await expect(message(thread(page), "Approval needed")).toContainText("Reported by the agent");
+    }
+    await expect(button(progress(maya), "Stop")).toBeVisible();
+    await expect(button(progress(sam), "Stop")).toBeHidden();
+    await expect(button(sam, "Approve")).toBeHidden();
+    const input = thread(maya).locator("pre");
+    await expect(input).toContainText(/<img src=x> \*\*now\*\*.* f{128} \\u\{?202e.*echo done/);
+    expect(await input.evaluate((pre) => pre.scrollWidth - pre.clientWidth)).toBe(0);
+    await check(maya, "agent-working", "Roll out");
+
+    await go(maya, "Inbox");
+    await check(maya, "agent-approval", "Reported by the agent");
+    await button(maya.getByRole("region", { name: "Approvals" }), "Approve").click();
+    await expect(message(thread(sam), "Approved by Maya")).toBeVisible();
+    await expect(message(thread(sam), "It is live")).toContainText("Agent of Maya");
+    await expect(progress(sam)).toBeHidden();
+    await button(sam, "Close thread").click();
+  });
+
+  await test.step("a person whom the owner chooses can prompt the agent and stop it", async () => {
+    await go(maya, "Agents");
+    await expect(card).toContainText("Tokens today1,200");
+    await manage("Settings");
+    await maya.getByLabel("Who may prompt it").selectOption("some");
+    await pick("People", "Sam");
+    await maya.getByLabel("Daily budget").fill("50000");
+    await submitDialog(maya, "Save");
+    await expect(card).toContainText(/Maya, Sam.*1,200 of 50,000/);
+    await say(sam, "@Helper please ponder");
+    await openWork(sam, "please ponder");
+    await expect(progress(sam)).toContainText("Let me think");
+    await button(progress(sam), "Stop").click();
+    await expect(thread(sam)).toContainText(/stopped/i);
+    await expect(progress(sam)).toBeHidden();
+  });
+
+  await test.step("the owner changes its channels and its token, and revokes it", async () => {
+    await button(card, "Remove from #general").click();
+    await expect(card).toContainText("ChannelsNone");
+    await manage("Add to channels");
+    await pick("Channels", "#general");
+    await submitDialog(maya, "Add");
+    await expect(card).toContainText("#general");
+    await manage("New token");
+    await submitDialog(maya, "Replace token");
+    await expect(card).toContainText("APIARY_TOKEN=");
+    await maya.getByLabel("Show everyone's agents").check();
+    await manage("Revoke");
+    await submitDialog(maya, "Revoke agent");
+    await expect(maya.getByText("No agents yet")).toBeVisible();
+  });
+});
