@@ -255,9 +255,13 @@ func ask(ctx context.Context, tx *txn.Tx, t *turn, q request) error {
 	ref := api.ApprovalRef(token)
 	expires := tx.Now + int64(approvalTTL.Seconds())
 	tx.Emit(txn.Draft{
-		Kind: nostr.KindApprovalRequested, Channel: t.h,
+		Kind: nostr.KindApprovalRequested, Channel: t.h, Thread: t.thread,
 		Tags: nostr.Tags{
-			{"d", ref.String()}, {"p", t.owner.String()}, {"h", t.h}, {"e", t.thread.String()}, {"agent", t.agent.String()},
+			{"d", ref.String()},
+			{"p", t.owner.String()},
+			{"h", t.h},
+			{"e", t.thread.String(), "", "reply"},
+			{"agent", t.agent.String()},
 		},
 		Content: encode(map[string]any{
 			"token": token, "message": q.summary, "step_id": q.tool, "approver_spec": t.owner.String(),

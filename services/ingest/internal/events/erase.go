@@ -72,7 +72,7 @@ type storedEvent struct {
 
 func newStoredEvent(community int64, ev *nostr.Event) storedEvent {
 	st := storedEvent{
-		community: community, createdAt: ev.CreatedAt, id: ev.ID, message: policy.IsMessage(ev.Kind),
+		community: community, createdAt: ev.CreatedAt, id: ev.ID, message: policy.CanReply(ev.Kind),
 		pubkey: ev.PubKey, mentionsFiles: len(policy.MentionedFiles(ev)) > 0,
 	}
 	if h, ok := ev.Channel(); ok && kind.Of(ev.Kind).Scope != kind.Global {

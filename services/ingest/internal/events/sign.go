@@ -74,6 +74,10 @@ func (t *transaction) sign(ctx context.Context, tx *txn.Tx, traceparent string, 
 		}
 		e.Raw = e.Event.AppendJSON(nil)
 		size += len(e.Raw) + policy.EnvelopeOverhead
+		if !d.Thread.IsZero() {
+			e.Reply = &policy.Reply{Parent: d.Thread, Root: d.Thread, Depth: 1}
+			size += policy.SummaryBytes + policy.EnvelopeOverhead
+		}
 		if size > budget {
 			return &txn.RejectedError{Verdict: policy.EmitTooLarge}
 		}

@@ -203,7 +203,7 @@ func (c *Candidate) checkKindRules(now time.Time) Verdict {
 		}
 		return c.parseReply()
 	default:
-		if IsMessage(c.Event.Kind) {
+		if CanReply(c.Event.Kind) {
 			return c.parseReply()
 		}
 		return c.parseReference()

@@ -56,6 +56,9 @@ func IsMessage(k nostr.Kind) bool {
 	}
 }
 
+// CanReply reports whether an event of kind k can be a reply: a message, or an agent's approval request.
+func CanReply(k nostr.Kind) bool { return IsMessage(k) || k == nostr.KindApprovalRequested }
+
 // markedTag returns the value of the first e tag with the given marker.
 func markedTag(tags nostr.Tags, marker string) (string, bool) {
 	for t := range tags.All("e") {
