@@ -3,6 +3,8 @@
 import { createInterface } from "node:readline";
 
 const awaited = new Map();
+/** Apiary's MCP server for each session. */
+const servers = new Map();
 let lastId = 0;
 
 const send = (message) => console.log(JSON.stringify({ jsonrpc: "2.0", ...message }));
@@ -32,6 +34,21 @@ const scripts = {
     say(sessionId, outcome.optionId === "allow_once" ? "It is live." : "I was not allowed.");
     return "end_turn";
   },
+  async announce(sessionId) {
+    const { url, headers } = servers.get(sessionId);
+    const params = { name: "send_message", arguments: { channel: "general", text: "Version 2 is **out**" } };
+    const response = await fetch(url, {
+      method: "POST",
+      headers: {
+        ...Object.fromEntries(headers.map(({ name, value }) => [name, value])),
+        "Content-Type": "application/json",
+        Accept: "application/json, text/event-stream",
+      },
+      body: JSON.stringify({ jsonrpc: "2.0", id: 1, method: "tools/call", params }),
+    });
+    say(sessionId, `The tool said: ${await response.text()}`);
+    return "end_turn";
+  },
   async ponder(sessionId) {
     say(sessionId, "Let me think.");
     await receive(sessionId);
@@ -41,7 +58,11 @@ const scripts = {
 
 const methods = {
   initialize: () => ({ protocolVersion: 1, agentCapabilities: { mcpCapabilities: { http: true } } }),
-  "session/new": () => ({ sessionId: `session-${++lastId}` }),
+  "session/new": ({ mcpServers }) => {
+    const sessionId = `session-${++lastId}`;
+    servers.set(sessionId, mcpServers[0]);
+    return { sessionId };
+  },
   "session/cancel": ({ sessionId }) => awaited.get(sessionId)?.(),
   "session/prompt": async ({ sessionId, prompt }) => {
     const name = JSON.stringify(prompt)

@@ -100,20 +100,33 @@ test("an owner goes from the owner link to an approved tool call", async ({ oper
     await button(sam, "Close thread").click();
   });
 
+  await test.step("a write outside the thread waits for the owner, who sees its real text", async () => {
+    await go(maya, "general");
+    await say(maya, "@Helper please announce");
+    await link(message(maya, "please announce"), "1 reply").click();
+    const request = message(thread(maya), "Verified by the relay");
+    await expect(request).toContainText(/To #general.*Version 2 is \*\*out\*\*/);
+    await check(maya, "agent-write", "Verified by the relay");
+    await expect(message(sam, "Version 2")).toBeHidden();
+    await button(request, "Approve").click();
+    await expect(message(sam, "Version 2 is out")).toBeVisible();
+    await expect(message(thread(maya), "The tool said")).toBeVisible();
+  });
+
   await test.step("a person whom the owner chooses can prompt the agent and stop it", async () => {
     await go(maya, "Agents");
-    await expect(card).toContainText("Tokens today1,200");
+    await expect(card).toContainText("Tokens today2,400");
     await manage("Settings");
     await maya.getByLabel("Who may prompt it").selectOption("some");
     await pick("People", "Sam");
     await maya.getByLabel("Daily budget").fill("50000");
     await submitDialog(maya, "Save");
-    await expect(card).toContainText(/Maya, Sam.*1,200 of 50,000/);
+    await expect(card).toContainText(/Maya, Sam.*2,400 of 50,000/);
     await say(sam, "@Helper please ponder");
     await openWork(sam, "please ponder");
     await expect(progress(sam)).toContainText("Let me think");
     await button(progress(sam), "Stop").click();
-    await expect(thread(sam)).toContainText(/stopped/i);
+    await expect(thread(sam)).toContainText("Stopped.");
     await expect(progress(sam)).toBeHidden();
   });
 

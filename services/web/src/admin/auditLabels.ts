@@ -10,6 +10,8 @@ const actionLabels = new Map(
     "auth.failed": "Sign-in failed",
     "auth.succeeded": "Signed in",
     "agent.attested": "Agent linked to its owner",
+    "agent.configured": "Agent added or changed",
+    "agent.revoked": "Agent revoked",
     "blob.blocked": "File blocked",
     "blob.deleted": "File deleted",
     "blob.unblocked": "File unblocked",

@@ -120,7 +120,7 @@ export function openAddChannels({ name, pubkey, channels }: Agent) {
     submit: "Add",
     onSubmit: (field) => {
       if (!field("channels")) throw new Error("Select at least one channel.");
-      const add = (id: string) => changeChannel(Kind.AddToChannel, ["h", id], ["p", pubkey]);
+      const add = (id: string) => changeChannel(Kind.AddToChannel, ["h", id], ["p", pubkey], ["role", "bot"]);
       return Promise.all(split(field("channels")).map(add)).finally(refresh);
     },
   });

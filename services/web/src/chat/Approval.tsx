@@ -1,6 +1,7 @@
 import { Anchor, Group, Stack, Text } from "@mantine/core";
 import { Check, X } from "lucide-react";
 import { Link } from "wouter";
+import { ToolCall } from "../agents/ToolCall";
 import { type Event, isHex32, Kind, now, parseObject, tagValue } from "../relay/events";
 import type { Approval as ApprovalRecord } from "../relay/schema";
 import { me } from "../relay/session";
@@ -8,7 +9,7 @@ import { publish } from "../relay/socket";
 import { ensureJoined, useChannel } from "../state/channels";
 import { useAnnotations } from "../state/messages";
 import { ActionButton } from "../ui/actions";
-import { formatDateTime, showInvisible } from "../ui/format";
+import { formatDateTime } from "../ui/format";
 import { Markdown } from "../ui/Markdown";
 import { Name } from "../ui/people";
 import { Status } from "../ui/states";
@@ -23,12 +24,8 @@ interface ApprovalRequest {
   run_id: string;
   approver_spec: string;
   expires_at: number;
-  /** The agent that asks. The request then has the fields below, and no workflow or run. */
+  /** The agent that asks. The request then describes a tool call, and has no workflow or run. */
   agent?: string;
-  tool?: string;
-  arguments?: string;
-  /** Whether the relay holds the write, and so knows the arguments. Otherwise the agent reported them. */
-  verified?: boolean;
 }
 
 /** A workflow's or an agent's approval request, with its outcome or the buttons to decide it. */
@@ -60,7 +57,7 @@ export function ApprovalCard({ request }: { request: Event }) {
           )}
         </Text>
       )}
-      {details.agent ? <ToolCall {...details} /> : <Markdown text={details.message} />}
+      {details.agent ? <ToolCall {...details} agent={details.agent} /> : <Markdown text={details.message} />}
       {pending && isForOthers && (
         <Text size="xs" c="dimmed">
           Waiting for <Name pubkey={details.approver_spec} />, who owns the agent.
@@ -70,24 +67,6 @@ export function ApprovalCard({ request }: { request: Event }) {
         <Decision channel={channel} approval={{ ...details, approval_ref: tagValue(request, "d") }} />
       )}
     </Stack>
-  );
-}
-
-/** The agent chose the tool and its arguments, so they are never rendered as Markdown. */
-function ToolCall({ agent = "", tool = "", arguments: input, verified }: ApprovalRequest) {
-  const unchecked = input
-    ? "Reported by the agent. The relay cannot check what it will really run."
-    : "The agent did not report its arguments. You cannot tell what it will run.";
-  return (
-    <>
-      <Text>
-        <Name pubkey={agent} /> asks for approval: <b>{showInvisible(tool)}</b>
-      </Text>
-      {input && <pre className="verbatim">{showInvisible(input)}</pre>}
-      <Text size="xs" data-tone={verified ? "good" : "warn"}>
-        {verified ? "Verified by the relay. An approval allows exactly this." : unchecked}
-      </Text>
-    </>
   );
 }
 

@@ -101,7 +101,9 @@ export const Message = memo(function Message({ event, channel, inThread, continu
             )}
             {webhook && <Status>Bot</Status>}
             {!webhook && fromRelay && (
-              <Status>{tagValue(event, "apiary:notice") ? "Notice" : "Workflow"}</Status>
+              <Status>
+                {tagValue(event, "apiary:notice") || tagValue(event, "agent") ? "Notice" : "Workflow"}
+              </Status>
             )}
             <AgentBadge pubkey={event.pubkey} withOwner />
             <AssistantBadge message={event} />
