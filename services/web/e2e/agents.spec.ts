@@ -10,6 +10,7 @@ import { replica, run } from "./cluster";
 import {
   button,
   chooseFromMenu,
+  composer,
   field,
   join,
   link,
@@ -44,6 +45,16 @@ const thread = (page: Page) => page.getByRole("region", { name: "Thread", exact:
 const progress = (page: Page) => page.getByRole("region", { name: "Agent's progress" });
 const openWork = (page: Page, root: string) => link(message(page, root), "Helper is working").click();
 
+/** A typed name is a mention only once the directory has it. */
+async function ask(page: Page, text: string) {
+  await expect(async () => {
+    await composer(page).fill("");
+    await composer(page).pressSequentially("@Hel");
+    await expect(page.getByRole("option", { name: "Helper" })).toBeVisible({ timeout: 10_000 });
+  }).toPass({ timeout: 60_000 });
+  await say(page, `@Helper ${text}`);
+}
+
 test("an owner goes from the owner link to an approved tool call", async ({ operator, newPage }) => {
   const origin = originOf(randomUUID().slice(0, 8));
   const host = new URL(origin).hostname;
@@ -77,7 +88,7 @@ test("an owner goes from the owner link to an approved tool call", async ({ oper
 
   await test.step("everyone sees the work, and the owner approves a tool call", async () => {
     await go(maya, "general");
-    await say(maya, "@Helper please deploy");
+    await ask(maya, "please deploy");
     for (const page of [maya, sam]) {
       await openWork(page, "please deploy");
       await expect(progress(page)).toContainText(/Run the tests.*Roll out.*Shell.*The tests pass/);
@@ -102,8 +113,8 @@ test("an owner goes from the owner link to an approved tool call", async ({ oper
 
   await test.step("a write outside the thread waits for the owner, who sees its real text", async () => {
     await go(maya, "general");
-    await say(maya, "@Helper please announce");
-    await link(message(maya, "please announce"), "1 reply").click();
+    await ask(maya, "please announce");
+    await link(message(maya, "please announce"), "repl").click();
     const request = message(thread(maya), "Verified by the relay");
     await expect(request).toContainText(/To #general.*Version 2 is \*\*out\*\*/);
     await check(maya, "agent-write", "Verified by the relay");
@@ -122,7 +133,7 @@ test("an owner goes from the owner link to an approved tool call", async ({ oper
     await maya.getByLabel("Daily budget").fill("50000");
     await submitDialog(maya, "Save");
     await expect(card).toContainText(/Maya, Sam.*2,400 of 50,000/);
-    await say(sam, "@Helper please ponder");
+    await ask(sam, "please ponder");
     await openWork(sam, "please ponder");
     await expect(progress(sam)).toContainText("Let me think");
     await button(progress(sam), "Stop").click();

@@ -113,7 +113,7 @@ function AgentCard({ agent, token, onToken }: { agent: Agent; token?: string; on
             </dd>
           </>
         )}
-        <dt>Answers</dt>
+        <dt>Prompted by</dt>
         <dd>{agent.anyone ? "Every member, except guests" : <Prompters agent={agent} />}</dd>
         <dt>Channels</dt>
         <Group component="dd" gap={6}>
@@ -130,7 +130,7 @@ function AgentCard({ agent, token, onToken }: { agent: Agent; token?: string; on
             <Status tone="bad">Budget spent</Status>
           )}
         </dd>
-        <dt>Tokens in all</dt>
+        <dt>Total tokens</dt>
         <dd>{formatNumber(agent.tokens_total)}</dd>
       </dl>
     </Stack>

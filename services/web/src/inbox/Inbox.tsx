@@ -161,8 +161,10 @@ function Section({ title, children }: { title: string; children: ReactNode[] }) 
 
 function Excerpt({ message, items }: { message: Event; items: Items }) {
   if (message.kind === Kind.HuddleStarted) return <CallSummary start={message} outcomes={items.outcomes} />;
-  if (message.kind === Kind.ApprovalRequested)
-    return <Text c="dimmed">This approval request has ended.</Text>;
+  if (message.kind === Kind.ApprovalRequested) {
+    const pending = items.approvals.some(({ id }) => id === message.id);
+    return <Text c="dimmed">This approval request {pending ? "is listed above" : "has ended"}.</Text>;
+  }
   return <MessageBody event={message} edit={items.edits.get(message.id)} />;
 }
 
