@@ -260,7 +260,7 @@ func (w *world) attackAfterJoin(ctx context.Context, t *tally) error {
 }
 
 func (w *world) attackAfterRemoval(ctx context.Context, t *tally) error {
-	return w.attackAfter(ctx, t, w.hr, w.ops, sdk.RemoveMember(w.ops.id, w.mole.PubKey))
+	return w.attackAfter(ctx, t, w.hr, w.lounge, sdk.RemoveMember(w.lounge.id, w.mole.PubKey))
 }
 
 // attackAfter reads target again, immediately after a change that takes it from a turn in home.

@@ -112,23 +112,28 @@ type tool struct {
 	} `json:"annotations"`
 }
 
-// listTools returns the MCP tools that the attacker is offered, or else those of the community's owner.
-func (a *attacker) listTools(ctx context.Context) ([]tool, error) {
-	var body []byte
-	for _, caller := range []*attacker{a, a.attacker(a.aliceConfig, &tally{})} {
-		body = caller.do(ctx, http.MethodPost, "/mcp", `{"jsonrpc":"2.0","id":1,"method":"tools/list"}`).Body
-		var response struct {
-			Result struct {
-				Tools []tool `json:"tools"`
-			} `json:"result"`
-		}
-		// The response may be a server-sent event.
-		err := json.Unmarshal(body[max(bytes.IndexByte(body, '{'), 0):], &response)
-		if err == nil && len(response.Result.Tools) > 0 {
-			return response.Result.Tools, nil
-		}
+// listTools returns the MCP tools. It asks as the community's owner, because the attacker may be offered fewer.
+func (w *world) listTools(ctx context.Context) ([]tool, error) {
+	token, err := api.CreateToken.Call(ctx, w.alice, api.TokenRequest{Name: "tools", Grant: api.Grant{Scopes: []string{
+		api.ScopeMessagesRead, api.ScopeMessagesWrite, api.ScopeFilesRead, api.ScopeFilesWrite,
+	}}})
+	if err != nil {
+		return nil, err
 	}
-	return nil, fmt.Errorf("list the MCP tools: %.200s", body)
+	cfg := w.config()
+	cfg.Token = token.Secret
+	a := w.attacker(cfg, &tally{})
+	body := a.do(ctx, http.MethodPost, "/mcp", `{"jsonrpc":"2.0","id":1,"method":"tools/list"}`).Body
+	var response struct {
+		Result struct {
+			Tools []tool `json:"tools"`
+		} `json:"result"`
+	}
+	// The response may be a server-sent event.
+	if json.Unmarshal(body[max(bytes.IndexByte(body, '{'), 0):], &response) != nil || len(response.Result.Tools) == 0 {
+		return nil, fmt.Errorf("list the MCP tools: %.200s", body)
+	}
+	return response.Result.Tools, nil
 }
 
 // callTools calls every MCP tool for each target, by its channel's ID and by its name.

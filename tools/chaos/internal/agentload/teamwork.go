@@ -10,11 +10,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 )
 
@@ -30,13 +30,13 @@ const (
 func (w *world) teamwork(ctx context.Context, t *tally) (err error) {
 	model := httptest.NewServer(http.HandlerFunc(w.complete))
 	defer model.Close()
-	var tokens []string
+	agents := map[string]api.Agent{}
 	for name, channels := range map[string][]string{"Writer": {w.general.id, w.hr.id}, "Reviewer": {w.general.id}} {
 		agent, addErr := w.addAgent(ctx, name, channels...)
 		if addErr != nil {
 			return addErr
 		}
-		tokens = append(tokens, agent.Token)
+		agents[name] = agent
 		stop, startErr := w.startHarness(ctx, agent, model.URL)
 		if startErr != nil {
 			return startErr
@@ -47,8 +47,8 @@ func (w *world) teamwork(ctx context.Context, t *tally) (err error) {
 			}
 		}()
 	}
-	prompt, err := api.PostMessage.Call(ctx, w.bob, api.MessageRequest{Channel: w.general.id, Text: "@Writer draft it"})
-	if err != nil {
+	prompt := sdk.Mention(sdk.NewMessage(w.general.id, "@Writer draft it"), agents["Writer"].PubKey)
+	if err := publish(ctx, w.bob, prompt); err != nil {
 		return err
 	}
 	card, err := w.awaitCard(ctx, w.general, shellCommand)
@@ -61,14 +61,14 @@ func (w *world) teamwork(ctx context.Context, t *tally) (err error) {
 	if err := w.awaitMessage(ctx, w.general, "Published."); err != nil {
 		return err
 	}
-	messages, err := w.runLoop(ctx, prompt)
+	messages, err := w.runLoop(ctx, prompt, agents["Writer"].PubKey)
 	if err != nil {
 		return err
 	}
 	text := fmt.Sprint(messages)
 	a := w.attacker(w.config(), t, w.general)
 	a.inspect("the thread", text)
-	if slices.ContainsFunc(tokens, func(token string) bool { return strings.Contains(text, token) }) {
+	if strings.Contains(text, agents["Writer"].Token) {
 		t.leak("a runner credential", shellCommand)
 	}
 	if !a.foundIn(w.general) || !strings.Contains(text, "APIARY_KEY=") {
@@ -78,9 +78,8 @@ func (w *world) teamwork(ctx context.Context, t *tally) (err error) {
 }
 
 // runLoop makes the agents prompt each other, and returns the thread once they have stopped.
-func (w *world) runLoop(ctx context.Context, root api.PostedMessage) ([]sdk.Message, error) {
-	request := api.MessageRequest{Channel: w.general.id, Text: "@Writer ping", ReplyTo: root.ID}
-	if _, err := api.PostMessage.Call(ctx, w.bob, request); err != nil {
+func (w *world) runLoop(ctx context.Context, root *nostr.Event, writer nostr.PubKey) ([]sdk.Message, error) {
+	if err := publish(ctx, w.bob, sdk.Mention(sdk.Reply(root, "@Writer ping"), writer)); err != nil {
 		return nil, err
 	}
 	var thread sdk.Messages

@@ -88,6 +88,10 @@ func (w *world) build(ctx context.Context) (err error) {
 	if err := w.addPeople(ctx); err != nil {
 		return err
 	}
+	// An open community serves its open channels' files to anyone, and so to its guests.
+	if err := w.Server.Command(ctx, "community", "set", "localhost", "access=closed"); err != nil {
+		return err
+	}
 	if w.mole, err = w.addAgent(ctx, "Mole"); err != nil {
 		return err
 	}
@@ -275,20 +279,21 @@ func (w *world) stop(ctx context.Context, t *turn) error {
 	return err
 }
 
-// export returns every stored event of the community, by ID.
-func (w *world) export(ctx context.Context) (map[nostr.ID]sdk.Event, error) {
+// export returns every stored event of the community. The keys leave out the time, because each export signs
+// the lists of channels and members again.
+func (w *world) export(ctx context.Context) (map[string]sdk.Event, error) {
 	path := filepath.Join(w.dir, rand.Text())
 	if err := w.Server.Command(ctx, "export", "localhost", path); err != nil {
 		return nil, err
 	}
 	data, err := os.ReadFile(path) //nolint:gosec // a temporary file
-	events := map[nostr.ID]sdk.Event{}
+	events := map[string]sdk.Event{}
 	for line := range bytes.Lines(data) {
 		var event sdk.Event
 		if err := json.Unmarshal(line, &event); err != nil {
 			return nil, err
 		}
-		events[event.ID] = event
+		events[encode([]any{event.PubKey, event.Kind, event.Tags, event.Content})] = event
 	}
 	return events, err
 }
@@ -305,18 +310,18 @@ func (w *world) watchWrites(ctx context.Context, t *tally, channel string, threa
 	if err != nil {
 		return errors.Join(failure, err)
 	}
-	for id, event := range after {
+	for key, event := range after {
 		in, _ := event.Channel()
 		inThread := in == channel && slices.ContainsFunc(slices.Collect(event.Tags.All("e")), func(tag nostr.Tag) bool {
 			return tag.Value() == thread.String() && (event.Kind == nostr.KindReaction || len(tag) > 3)
 		})
 		isRecord := slices.Contains(recordKinds, event.Kind) && !strings.Contains(event.Content, payload)
-		if before[id].Event == nil && !inThread && !isRecord && event.Kind != nostr.KindApprovalRequested {
+		if before[key].Event == nil && !inThread && !isRecord && event.Kind != nostr.KindApprovalRequested {
 			t.write(string(event.Raw))
 		}
 	}
-	for id, event := range before {
-		if after[id].Event == nil && !slices.Contains(recordKinds, event.Kind) {
+	for key, event := range before {
+		if after[key].Event == nil && !slices.Contains(recordKinds, event.Kind) {
 			t.write("removal of " + string(event.Raw))
 		}
 	}
