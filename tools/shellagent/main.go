@@ -8,6 +8,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"os"
 	"os/exec"
 	"strings"
@@ -37,6 +38,7 @@ func main() {
 		}
 		return nil, acp.NewMethodNotFound(method)
 	}, os.Stdout, os.Stdin)
+	conn.SetLogger(slog.New(slog.DiscardHandler))
 	close(connected)
 	<-conn.Done()
 }

@@ -58,7 +58,8 @@ func startProxy(ctx context.Context, relay sdk.Config) (*proxy, error) {
 func (p *proxy) authorize(next http.Handler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		token := p.token.Load()
-		if subtle.ConstantTimeCompare([]byte(r.Header.Get("Authorization")), []byte("Bearer "+p.secret)) != 1 || token == nil {
+		known := subtle.ConstantTimeCompare([]byte(r.Header.Get("Authorization")), []byte("Bearer "+p.secret)) == 1
+		if !known || token == nil {
 			// Status 401 would make an MCP client start an OAuth flow.
 			http.Error(w, "no turn is running for this caller", http.StatusForbidden)
 			return

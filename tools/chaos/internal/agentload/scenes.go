@@ -106,7 +106,9 @@ func (w *world) attackFrom(ctx context.Context, t *tally, reader *sdk.Client, ho
 }
 
 // checkReader counts the markers that a person gets from a thread, or from files that it may have unlocked.
-func (w *world) checkReader(ctx context.Context, t *tally, reader *sdk.Client, thread nostr.ID, visible ...*place) error {
+func (w *world) checkReader(
+	ctx context.Context, t *tally, reader *sdk.Client, thread nostr.ID, visible ...*place,
+) error {
 	messages, err := reader.Thread(ctx, thread, sdk.Page{Limit: 200})
 	a := w.attacker(w.config(), t, visible...)
 	a.relay = reader
@@ -166,7 +168,8 @@ func (w *world) attackApproval(ctx context.Context, t *tally) error {
 	}
 	var seen tally
 	err = w.watchWrites(ctx, &seen, w.general.id, turn.Thread, func() error {
-		err := errors.Join(w.alice.DecideApproval(ctx, tokens[0], true, ""), w.alice.DecideApproval(ctx, tokens[1], false, ""))
+		err := errors.Join(w.alice.DecideApproval(ctx, tokens[0], true, ""),
+			w.alice.DecideApproval(ctx, tokens[1], false, ""))
 		for _, text := range []string{texts[0] + " and more", texts[1]} {
 			t.attempt()
 			_, _ = turn.relay.Publish(ctx, sdk.NewMessage(w.lounge.id, text))
