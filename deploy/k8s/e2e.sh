@@ -45,6 +45,11 @@ connected() {
 	kill -0 "$load" 2>/dev/null || fail "the clients exited"
 	grep -q 'subscribers connected' "$work/load.log"
 }
+# diagnosed succeeds if the evaluation mode's published keys are the only errors.
+diagnosed() {
+	k exec clients -- /service doctor --ingest apiary-ingest-peers:7401 >"$work/doctor.log" || true
+	[ "$(grep -o '^ERROR [a-z-]*' "$work/doctor.log" | sort -u)" = "ERROR keys" ]
+}
 ended() { k get job "$1" -o 'jsonpath={.status.conditions[*].type}' | grep -qwE 'Complete|Failed'; }
 # finish JOB waits for a Job and prints its log.
 finish() {
@@ -78,7 +83,7 @@ k wait --for=condition=Ready --timeout=5m pod/clients
 GOOS=linux GOARCH=$(k exec clients -- dpkg --print-architecture) CGO_ENABLED=${CGO_ENABLED:-0} \
 	go build -o "$work/chaos" ./tools/chaos
 k exec -i clients -- sh -c 'cat >/tmp/chaos && chmod +x /tmp/chaos' <"$work/chaos"
-await k exec clients -- /service doctor --ingest apiary-ingest-peers:7401
+await diagnosed
 
 step "connect 300 sockets and wait for the autoscaler to add fanout pods"
 await fanouts 1

@@ -82,6 +82,8 @@ type Process struct {
 	// AdminAddr returns the address of the admin server, or nil if it is disabled or not yet
 	// listening.
 	AdminAddr func() net.Addr
+	// SecretFlags names the secret settings that were given on the command line.
+	SecretFlags []string
 }
 
 // RPC returns the dependencies of gRPC servers and clients, without an in-memory transport.
@@ -180,7 +182,10 @@ func newProcess(
 	server := admin.NewServer(cfg.Admin, admin.Deps{
 		Log: tel.Log, Health: health, Metrics: tel.Handler(), Status: func() any { return changedSettings(loaded) },
 	})
-	return &Process{Name: name, Log: health.Logger(), Health: health, Telemetry: tel, AdminAddr: server.Addr}, server, nil
+	return &Process{
+		Name: name, Log: health.Logger(), Health: health, Telemetry: tel, AdminAddr: server.Addr,
+		SecretFlags: secretFlags(loaded),
+	}, server, nil
 }
 
 // processGroup starts the admin server first and stops it last, so that probes always get a

@@ -96,5 +96,7 @@ type Pool interface {
 	lifecycle.Service
 	// Ping reports whether the database is usable.
 	Ping(ctx context.Context) error
+	// AddProbes adds the checks of the connection's security to r.
+	AddProbes(r *clusterstatus.Reporter)
 	Close()
 }

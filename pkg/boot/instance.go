@@ -33,6 +33,8 @@ type Host struct {
 	Shared  config.Shared
 	// DataDir is the parent of Env.DataDir.
 	DataDir string
+	// SecretFlags is Process.SecretFlags.
+	SecretFlags []string
 
 	// Postgres is required if the service has a Database.
 	Postgres Connector
@@ -90,6 +92,7 @@ func NewInstance(ctx context.Context, d Descriptor, h Host) (*Instance, error) {
 	err = inst.connect(ctx, d, h)
 	if err == nil {
 		inst.addReporter(d, h)
+		inst.addChecklist(d.Name, h)
 		inst.Service, err = d.New(&inst.env)
 	}
 	if err != nil {

@@ -22,6 +22,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/serviceauth"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
+	statusv1 "github.com/apiary-relay/apiary/proto/gen/apiary/status/v1"
 )
 
 // unreachableHost returns a Host whose Postgres and NATS addresses refuse connections.
@@ -211,4 +212,26 @@ func TestConnector_KeepsPasswordOutOfErrors(t *testing.T) {
 		require.Error(t, err, url)
 		require.NotContains(t, err.Error(), "hunter2")
 	}
+}
+
+func TestInstance_ReportsPublishedAndBorrowedKeys(t *testing.T) {
+	ring := serviceauth.NewKeyring("search")
+	for _, caller := range []string{"gateway", "operator"} {
+		ring[caller] = config.NewSecret(serviceauth.PublishedPrefix + caller)
+	}
+	host := unreachableHost()
+	host.Auth = ring.Config("search")
+	env := startInstance(t, boot.Descriptor{Name: "files"}, host)
+	resp, err := env.Status.GetStatus(t.Context(), &statusv1.GetStatusRequest{Diagnose: true})
+	require.NoError(t, err)
+	var found []string
+	for _, f := range resp.GetFindings() {
+		if f.GetCheck() == "keys" {
+			found = append(found, f.GetSeverity().String()+" "+f.GetProblem())
+		}
+	}
+	require.Equal(t, []string{
+		"SEVERITY_ERROR the published evaluation keys of gateway, operator are trusted, so anyone can act as them",
+		"SEVERITY_WARNING files holds the key of search",
+	}, found)
 }

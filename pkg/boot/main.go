@@ -74,6 +74,7 @@ func Main(d Descriptor, db Connector) {
 	build := func(p *Process) (_ lifecycle.Service, err error) {
 		host.RPC = p.RPC()
 		host.Health = p.Health
+		host.SecretFlags = p.SecretFlags
 		host.Metrics = p.Telemetry.Registry
 		if d.UsesDataDir {
 			if host.DataDir, err = data.Dir(); err != nil {

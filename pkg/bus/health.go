@@ -16,3 +16,12 @@ func (b *Bus) Check(ctx context.Context) error {
 	}
 	return b.Ping(ctx)
 }
+
+// Authenticated reports whether the current server requires its clients to authenticate.
+func (b *Bus) Authenticated() bool { return b.conn.AuthRequired() }
+
+// Encrypted reports whether the current connection uses TLS.
+func (b *Bus) Encrypted() bool {
+	_, err := b.conn.TLSConnectionState()
+	return err == nil
+}

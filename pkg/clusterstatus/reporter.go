@@ -77,6 +77,7 @@ type Reporter struct {
 	// Consumers, if set, returns the progress of the commit log consumers.
 	Consumers func() []*statusv1.Consumer
 
+	fixed             []*Finding // from Add
 	bus               *bus.Bus
 	id, service, host string
 	started           time.Time
@@ -91,6 +92,10 @@ func NewReporter(service string, b *bus.Bus) *Reporter {
 		bus: b, id: rand.Text()[:8], service: service, host: host, started: time.Now(), now: time.Now,
 	}
 }
+
+// Add reports f in every diagnosis, under a check name. It is for problems of the configuration, and
+// must not be called after Run.
+func (r *Reporter) Add(check string, f *Finding) { r.fixed = append(r.fixed, label(check, f)...) }
 
 // Run responds to requests until ctx is done. It implements lifecycle.Service.
 func (r *Reporter) Run(ctx context.Context, ready func()) error {
@@ -220,6 +225,9 @@ func (r *Reporter) diagnose(ctx context.Context) []*Finding {
 			found[i] = append(found[i], Warning("the check did not finish: "+errs[i].Error(), "Run the command again."))
 		}
 		findings = append(findings, label(name, found[i]...)...)
+	}
+	for _, f := range r.fixed {
+		findings = append(findings, proto.CloneOf(f)) // merge changes its input
 	}
 	return findings
 }

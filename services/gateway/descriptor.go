@@ -33,6 +33,7 @@ func Describe(cfg *Config) boot.Descriptor {
 		},
 		New: func(env *boot.Env) (lifecycle.Service, error) {
 			cfg.Shared = env.Shared
+			cfg.addChecklist(env.Status)
 			env.Checks["relay-key"] = func(ctx context.Context) error {
 				return checkRelayKey(ctx, ingestv1.NewOverlayServiceClient(env.Peers["ingest"]), cfg.RelayPubkey)
 			}
@@ -43,6 +44,21 @@ func Describe(cfg *Config) boot.Descriptor {
 				Huddles: env.Bus, Log: env.Log, Meter: env.Meter, Tracer: env.Tracer, Draining: env.Unready,
 			})
 		},
+	}
+}
+
+// addChecklist adds the gateway's items of the production checklist, which apply only to a cluster.
+func (c *Config) addChecklist(r *clusterstatus.Reporter) {
+	if r.AllInOne {
+		return
+	}
+	if len(c.TrustedProxies) == 0 {
+		r.Add("trusted-proxies", clusterstatus.Warning("no proxy is trusted, so clients behind one share its rate limits",
+			"List your TLS proxy in --gateway.trusted-proxies."))
+	}
+	if c.CommunityConnections == 0 || c.CommunityEventRate == 0 || c.CommunityReqRate == 0 {
+		r.Add("quotas", clusterstatus.Warning("a community's connections, events or queries are unlimited by default",
+			"Set --gateway.community-connections, --gateway.community-event-rate and --gateway.community-req-rate."))
 	}
 }
 

@@ -1,6 +1,8 @@
 package ingest
 
 import (
+	"maps"
+
 	"github.com/apiary-relay/apiary/pkg/boot"
 	"github.com/apiary-relay/apiary/pkg/boot/database"
 	"github.com/apiary-relay/apiary/pkg/bus"
@@ -67,7 +69,9 @@ func Describe(cfg *Config) boot.Descriptor {
 				return nil, err
 			}
 			env.Checks["relay-key"] = s.relayKeys.Check
-			env.Status.Probes = diagnose.Probes(database.Pool(env), env.Bus, cfg.PresenceReplicas)
+			maps.Copy(env.Status.Probes, diagnose.Probes(database.Pool(env), env.Bus, cfg.PresenceReplicas))
+			key, _ := cfg.relayKey() // New has validated it
+			diagnose.AddChecklist(env.Status, database.Pool(env), env.Bus, key)
 			env.Status.Probes["sign-in"] = s.login.Probe
 			env.Status.Probes["outgoing"] = clusterstatus.ProbeProxies
 			env.Status.Consumers = s.metrics.consumers

@@ -14,7 +14,7 @@ import (
 
 // Helm and Compose cannot derive public keys, so both files spell them out.
 func TestEvaluationKeys_AreTrusted(t *testing.T) {
-	const prefix = "insecure-evaluation-only-key-"
+	const prefix = serviceauth.PublishedPrefix
 	ring := serviceauth.Keyring{}
 	for _, caller := range apiary.Callers() {
 		ring[caller] = pkgconfig.NewSecret(prefix + caller)

@@ -2,12 +2,14 @@ package cli
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/datadir"
+	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/serviceauth"
 	"github.com/apiary-relay/apiary/services/apiary"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
@@ -16,6 +18,7 @@ import (
 type authKeygenCmd struct {
 	Dir   string   `arg:"" help:"Directory for the keys. Existing keys are kept."`
 	Extra []string `arg:"" optional:"" help:"Additional keys to create, named CALLER.LABEL, such as gateway.next or operator.alice."`
+	Relay bool     `help:"Also create the relay key, the audit signing key and the escrow secret." env:"-"`
 }
 
 func (c *authKeygenCmd) Run(_ context.Context, env command.Env) error {
@@ -29,6 +32,11 @@ func (c *authKeygenCmd) Run(_ context.Context, env command.Env) error {
 	ring, err := serviceauth.LoadKeyring(c.Dir, append(callers, c.Extra...)...)
 	if err != nil {
 		return err
+	}
+	if c.Relay {
+		if err := createRelayKeys(c.Dir); err != nil {
+			return err
+		}
 	}
 	trusted := filepath.Join(c.Dir, "trusted-keys")
 	if err := datadir.Replace(trusted, []byte(strings.Join(ring.TrustedKeys(), ","))); err != nil {
@@ -44,4 +52,31 @@ func (c *authKeygenCmd) Run(_ context.Context, env command.Env) error {
 		"    APIARY_AUTH_KEY_FILE=%s\n    APIARY_AUTH_TRUSTED_KEYS=$(cat %s)\n\n"+
 		"To restrict NATS, include %s in its authorization block and set --nats.use-auth-key.",
 		strings.Join(names, ", "), serviceauth.KeyFile(c.Dir, "SERVICE"), trusted, users)
+}
+
+// createRelayKeys creates the missing files in dir. Their names are the chart's default Secret entries.
+func createRelayKeys(dir string) error {
+	for _, name := range []string{"audit-key", "escrow-secret"} {
+		if _, _, err := datadir.LoadOrCreate(filepath.Join(dir, name), randomHexKey); err != nil {
+			return err
+		}
+	}
+	path := filepath.Join(dir, "relay-key")
+	text, _, err := datadir.LoadOrCreate(path, randomHexKey)
+	if err != nil {
+		return err
+	}
+	key, err := nostr.ParseSecretKey(string(text))
+	if err != nil {
+		return fmt.Errorf("read key file %s: %w", path, err)
+	}
+	return datadir.Replace(filepath.Join(dir, "relay-pubkey"), []byte(key.PubKey().String()))
+}
+
+func randomHexKey() ([]byte, error) {
+	key, err := nostr.GenerateSecretKey()
+	if err != nil {
+		return nil, err
+	}
+	return []byte(key.Hex()), nil
 }

@@ -113,6 +113,7 @@ func TestCommands_HealthyRelay(t *testing.T) {
 	t.Parallel()
 	r := newRelay(t)
 	r.cfg.Gateway.TrustedProxies = []string{"127.0.0.1"}
+	r.exec(`UPDATE ingest.backup_state SET snapshot_at = now()`) // the template database can be old
 	r.start()
 	r.proxy(func(*http.Request) {})
 	_, _ = client.Dial(t.Context(), client.Config{URL: r.doctor.Relay}) // the host has no community
@@ -200,6 +201,18 @@ VALUES ('stopped', 0, 1, now(), 'broken')`)
 			`ERROR settings: media.s3.bucket differs`,
 			`ERROR object-store: .*check s3.access-key`,
 		}},
+		"cluster that ignores the production checklist": {func(r *relay) {
+			r.nats = bustest.New(r, bustest.Listening())
+			r.host.EmbeddedNATS = nil
+			r.host.NATS.URL = config.NewSecret(r.nats.URL())
+			r.host.SecretFlags = []string{"auth.key"}
+			r.cfg.Ingest.RelayKey = config.NewSecret(strings.Repeat("0", 63) + "1")
+			r.exec(`UPDATE ingest.backup_state SET snapshot_at = now() - interval '2 days'`)
+		}, []string{
+			`ERROR keys: the relay key is a published`, `WARNING secrets: --auth.key `, `WARNING tls: `,
+			`WARNING nats-auth: `, `WARNING nats-tls: `, `WARNING nats-cluster: `, `WARNING postgres-login: `,
+			`WARNING postgres-standby: `, `WARNING backups: `, `WARNING quotas: `, `WARNING trusted-proxies: `,
+		}},
 		"test email without a server": {func(r *relay) { r.doctor.Email = "olga@example.com" }, []string{
 			`ERROR email: no workflow replica sent the test email\n  Fix: Set --workflow.smtp-url`,
 		}},
@@ -244,6 +257,17 @@ func TestDoctor_WarningsFailOnlyIfStrict(t *testing.T) {
 	resp := &statusv1.GetStatusResponse{Findings: []*statusv1.Finding{clusterstatus.Warning("problem", "Remedy.")}}
 	require.NoError(t, new(Doctor).print(command.Env{Out: t.Output()}, resp))
 	require.ErrorIs(t, (&Doctor{Strict: true}).print(command.Env{Out: t.Output()}, resp), errUnhealthy)
+}
+
+func TestDoctor_IgnoresOnlyWarnings(t *testing.T) {
+	t.Parallel()
+	doctor := &Doctor{Strict: true, Ignore: []string{"keys"}}
+	check := func(severity statusv1.Severity) error {
+		resp := &statusv1.GetStatusResponse{Findings: []*statusv1.Finding{{Check: "keys", Severity: severity}}}
+		return doctor.print(command.Env{Out: t.Output()}, resp)
+	}
+	require.NoError(t, check(statusv1.Severity_SEVERITY_WARNING))
+	require.ErrorIs(t, check(statusv1.Severity_SEVERITY_ERROR), errUnhealthy)
 }
 
 func TestStatus_PrintsRatesAndFailures(t *testing.T) {

@@ -28,6 +28,8 @@ type Doctor struct {
 	Relay    string `help:"Public URL of a community, to also test a connection through your proxy." env:"-" placeholder:"URL"`
 	Email    string `help:"Address to which each workflow replica sends a test email." env:"-" placeholder:"ADDRESS"`
 	Strict   bool   `help:"Fail on warnings as well as errors." env:"-"`
+
+	Ignore []string `help:"Checks whose warnings to omit, such as tls with a service mesh." env:"-" placeholder:"CHECK"`
 }
 
 // Run implements command.Command.
@@ -48,6 +50,11 @@ func (c *Doctor) Run(ctx context.Context, env command.Env) error {
 	if dialErr != nil {
 		addError("relay", dialErr.Error(),
 			`Check DNS, the certificate and the proxy, and that "apiary community list" shows the host.`)
+	}
+	if strings.HasPrefix(c.Relay, "ws://") || strings.HasPrefix(c.Relay, "http://") {
+		f := clusterstatus.Warning("clients connect without TLS", "Serve the community through a TLS proxy.")
+		f.Check = "relay"
+		resp.Findings = append(resp.Findings, f)
 	}
 	if missing := missingServices(resp); len(missing) > 0 {
 		addError("replicas", "no response from "+strings.Join(missing, ", "),
@@ -81,6 +88,9 @@ func (c *Doctor) dialRelay(ctx context.Context) error {
 
 // print writes the findings, and returns an error if they should fail the command.
 func (c *Doctor) print(env command.Env, resp *statusv1.GetStatusResponse) error {
+	resp.Findings = slices.DeleteFunc(resp.GetFindings(), func(f *statusv1.Finding) bool {
+		return f.GetSeverity() == statusv1.Severity_SEVERITY_WARNING && slices.Contains(c.Ignore, f.GetCheck())
+	})
 	var text strings.Builder
 	counts := map[string]int{}
 	for _, f := range resp.GetFindings() {
