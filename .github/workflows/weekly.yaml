@@ -1,0 +1,53 @@
+name: Weekly
+on:
+  schedule: [{cron: "23 2 * * 0"}]
+  workflow_dispatch:
+permissions: {contents: read}
+
+jobs:
+  # The suites that take too long for every change. Each has its own machine, because they measure pauses.
+  suite:
+    name: ${{ matrix.suite }}
+    strategy:
+      fail-fast: false
+      matrix:
+        suite:
+          - chaos NAME=delivery
+          - chaos NAME=ha
+          - chaos NAME=stalls
+          - chaos NAME=move
+          - chaos NAME=tenants
+          - chaos NAME=agents
+          - chaos NAME=workflow
+          - chaos NAME=notify
+          - chaos NAME=huddle
+          - chaos NAME=audit
+          - chaos NAME=alerts
+          - bench NAME=company
+    runs-on: ubuntu-24.04
+    # The stalls and alerts suites mount a file system in order to fill it.
+    container: {image: "golang:1.26-bookworm", options: --init --privileged --shm-size=1g}
+    timeout-minutes: 180
+    env: {GOFLAGS: -buildvcs=false}
+    steps:
+      - uses: actions/checkout@v5
+        with: {persist-credentials: false}
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/setup-node@v5
+        with: {node-version: 24}
+      - uses: actions/cache/restore@v4
+        with:
+          path: |
+            /go/pkg/mod
+            ~/.cache/go-build
+            ~/.cache/apiary
+          key: go-${{ hashFiles('**/go.sum') }}
+          restore-keys: go-
+      - run: apt-get update -qq && apt-get install -y -qq pgbouncer prometheus prometheus-alertmanager
+        env: {DEBIAN_FRONTEND: noninteractive}
+      - name: Run the suite
+        shell: bash # for pipefail
+        run: make ${{ matrix.suite }} 2>&1 | tee /tmp/suite.log
+      - name: Summarize
+        if: ${{ !cancelled() }}
+        run: tail -n 100 /tmp/suite.log | sed 's/^/    /' >>"$GITHUB_STEP_SUMMARY"
