@@ -41,6 +41,8 @@ postgres:
   urlKey: url
   # -- Read each service's URL from the Secret key named after it, such as ingest. Required with PgBouncer.
   perServiceLogins: false
+  # -- Secret whose entry ca.crt verifies the server. It sets sslmode=verify-full, unless a URL has its own.
+  caSecret: ""
   migration:
     # -- Secret with the schema owner's URL, for migrations. Defaults to postgres.existingSecret.
     existingSecret: ""
@@ -62,6 +64,14 @@ nats:
 auth:
   # -- Secret with the files from apiary auth keygen. Required unless evaluation.enabled is set.
   existingSecret: ""
+
+internalTLS:
+  # -- cert-manager issuer that signs a certificate for each service. It must fill in ca.crt. Empty disables TLS.
+  issuer: ""
+  # -- Kind of the issuer: Issuer or ClusterIssuer.
+  issuerKind: Issuer
+  # -- Also verify the NATS servers with that issuer's CA.
+  nats: false
 
 relayKey:
   # -- Secret with the relay's signing key pair. Without it, relay-signed events are unavailable.

@@ -111,6 +111,8 @@ var overrides = map[string]object{
 	"outgoing.proxySecret": secret, "outgoing.noProxy": listOf(typed("string", object{})),
 	"networkPolicy.proxyEgress": objectList,
 
+	"postgres.caSecret": secret, "internalTLS.issuerKind": {"enum": []string{"Issuer", "ClusterIssuer"}},
+
 	"agents": listOf(agent), "networkPolicy.agentEgress": objectList,
 
 	"email.existingSecret": secret, "networkPolicy.smtpEgress": objectList,

@@ -1,45 +1,48 @@
-# Values for this chart that match the other files in this directory.
+# Values for this chart that match the other files in this directory. Edit the first part.
 image: {registry: registry.example}
-postgres: {existingSecret: apiary-db-app, urlKey: uri}
-nats: {existingSecret: apiary-nats}
-auth: {existingSecret: apiary-auth}
-relayKey: {existingSecret: apiary-relay-key}
-auditKey: {existingSecret: apiary-audit-key}
-
-defaults:
-  config: {nats.use-auth-key: true}
-gateway:
-  config: {gateway.trusted-proxies: [10.0.0.0/8]}
-  autoscaling:
-    enabled: true
-    targetGauges: {apiary_gateway_connections: 5000}
-fanout:
-  autoscaling:
-    enabled: true
-    targetGauges: {apiary_fanout_subscriptions: 100000}
+communities: [{host: team.example, owner: OWNER_PUBKEY}]
+backup:
+  enabled: true
+  recipients: [AGE_RECIPIENT]
+  s3: {bucket: apiary-backups, region: us-west-2}
 media:
   s3: {bucket: apiary-media, region: us-east-1}
-  # The role needs s3-policy.json. Outside EKS, set s3.existingSecret instead.
+  # The role needs s3-policy.json. Outside EKS, set both s3.existingSecret values instead.
   serviceAccount:
     annotations: {eks.amazonaws.com/role-arn: "arn:aws:iam::111122223333:role/apiary-media"}
-
-ingress:
+httpRoute:
   enabled: true
-  className: nginx
-  hosts: [team.example]
-  tls: [{hosts: [team.example], secretName: team-example-tls}]
-  annotations:
-    cert-manager.io/issuer: letsencrypt
-    # Apiary enforces its own limits on uploads and Git pushes.
-    nginx.ingress.kubernetes.io/proxy-body-size: "0"
-    nginx.ingress.kubernetes.io/proxy-request-buffering: "off"
-
-serviceMonitor: {enabled: true, labels: {release: prometheus}}
-prometheusRule: {enabled: true, labels: {release: prometheus}}
-dashboards: {enabled: true}
-
+  parentRefs: [{name: apiary, sectionName: team.example}]
+gateway:
+  autoscaling: {enabled: true}
+  config:
+    # The address range of the Gateway's proxy pods.
+    gateway.trusted-proxies: [10.0.0.0/8]
+    gateway.community-connections: 30000
+    gateway.community-event-rate: 2000
+    gateway.community-req-rate: 10000
 networkPolicy:
-  clientsFrom: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: ingress-nginx}}}]
+  clientsFrom: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: envoy-gateway-system}}}]
   metricsFrom: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}]
   postgresTo: [{podSelector: {matchLabels: {cnpg.io/cluster: apiary-db}}}]
   natsTo: [{podSelector: {matchLabels: {app.kubernetes.io/name: nats}}}]
+serviceMonitor: {enabled: true, labels: {release: prometheus}}
+prometheusRule: {enabled: true, labels: {release: prometheus}}
+
+# The rest needs no changes.
+auth: {existingSecret: apiary-keys}
+relayKey: {existingSecret: apiary-keys}
+auditKey: {existingSecret: apiary-keys}
+escrowSecret: {existingSecret: apiary-keys}
+postgres:
+  existingSecret: apiary-db-logins
+  perServiceLogins: true
+  caSecret: apiary-db-ca
+  migration: {existingSecret: apiary-db-app, urlKey: uri}
+nats: {existingSecret: apiary-nats}
+internalTLS: {issuer: apiary-ca, nats: true}
+defaults:
+  config: {nats.use-auth-key: true}
+fanout:
+  autoscaling: {enabled: true}
+dashboards: {enabled: true}

@@ -1,24 +1,23 @@
-# One Ingress in front of two cells: the releases cell-a and cell-b in the same namespace. Install each
-# with apiary-values.yaml, cell-a.yaml and its own database, NATS and bucket.
+# The routes of one Gateway to two cells: the releases cell-a and cell-b in the same namespace. Install
+# each with apiary-values.yaml, cell-a.yaml and its own database, NATS and bucket.
 #
-# To send a community to another cell, change the Service in its rule. See the how-to page on cells.
-apiVersion: networking.k8s.io/v1
-kind: Ingress
+# To send a community to another cell, change the Service in its route. See the how-to page on cells.
+apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
 metadata:
-  name: apiary
-  annotations:
-    cert-manager.io/issuer: letsencrypt
-    nginx.ingress.kubernetes.io/proxy-body-size: "0"
-    nginx.ingress.kubernetes.io/proxy-request-buffering: "off"
+  name: team.example
 spec:
-  ingressClassName: nginx
-  tls: [{hosts: [team.example, other.example], secretName: apiary-tls}]
+  parentRefs: [{name: apiary, sectionName: team.example}]
   rules:
-    - host: team.example
-      http:
-        paths:
-          - {path: /, pathType: Prefix, backend: {service: {name: cell-a-apiary-gateway, port: {name: http}}}}
-    - host: other.example
-      http:
-        paths:
-          - {path: /, pathType: Prefix, backend: {service: {name: cell-b-apiary-gateway, port: {name: http}}}}
+    - backendRefs: [{name: cell-a-apiary-gateway, port: 80}]
+      timeouts: {request: 0s}
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
+metadata:
+  name: other.example
+spec:
+  parentRefs: [{name: apiary, sectionName: other.example}]
+  rules:
+    - backendRefs: [{name: cell-b-apiary-gateway, port: 80}]
+      timeouts: {request: 0s}

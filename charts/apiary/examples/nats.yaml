@@ -1,6 +1,12 @@
-# Values for the official NATS chart. The ConfigMap nats-users holds keys/nats-users.conf.
+# Values for the official NATS chart. The infrastructure chart requests the certificate.
+tlsCA: {enabled: true, secretName: nats-tls}
 config:
-  cluster: {enabled: true, replicas: 3}
+  nats:
+    tls: {enabled: true, secretName: nats-tls}
+  cluster:
+    enabled: true
+    replicas: 3
+    tls: {enabled: true, secretName: nats-tls}
   jetstream:
     enabled: true
     # Only the cluster's metadata is on disk, and a new pod gets it from the others.
@@ -16,7 +22,11 @@ podTemplate:
   topologySpreadConstraints:
     kubernetes.io/hostname: {maxSkew: 1, whenUnsatisfiable: ScheduleAnyway}
   patch:
-    - {op: add, path: /spec/volumes/-, value: {name: users, configMap: {name: nats-users}}}
+    - op: add
+      path: /spec/volumes/-
+      value:
+        name: users
+        secret: {secretName: apiary-keys, items: [{key: nats-users.conf, path: nats-users.conf}]}
 container:
   patch:
     - {op: add, path: /volumeMounts/-, value: {name: users, mountPath: /etc/nats-users}}

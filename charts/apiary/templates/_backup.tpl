@@ -15,6 +15,7 @@ Secret with the age key. Both have the labels of the backup, so that the same ne
 {{- $separateSecret := and $v.postgres.migration.existingSecret (not $v.evaluation.enabled) | empty | not }}
 {{- $jobs := deepCopy $v.jobs }}
 {{- include "apiary.outgoing" (dict "root" .root "settings" $jobs) }}
+{{- include "apiary.postgresTLS" (dict "root" .root "settings" $jobs) }}
 {{- if not $s3.bucket }}
 {{- /* Media's ReadWriteOnce volume can be mounted only on its node. */}}
 {{- $media := dict "matchLabels" (include "apiary.selector" (dict "root" .root "name" "media") | fromYaml) }}

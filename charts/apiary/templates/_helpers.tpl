@@ -35,6 +35,8 @@ media: {port: 7406, protocol: grpc, postgres: true, nats: true, calls: [ingest],
 {{- $s := mergeOverwrite (deepCopy .root.Values.defaults) (deepCopy (index .root.Values .name)) -}}
 {{- if eq .name "media" }}{{ include "apiary.mediaStorage" (dict "root" .root "settings" $s) }}{{ end -}}
 {{- if has .name (list "ingest" "workflow" "media") }}{{ include "apiary.outgoing" (dict "root" .root "settings" $s) }}{{ end -}}
+{{- include "apiary.internalTLS" (dict "root" .root "name" .name "settings" $s) -}}
+{{- if index (include "apiary.components" . | fromYaml) .name "postgres" }}{{ include "apiary.postgresTLS" (dict "root" .root "settings" $s) }}{{ end -}}
 {{- toYaml $s -}}
 {{- end -}}
 
@@ -269,8 +271,9 @@ imagePullSecrets:
 
 {{- /* Renders apiary.jobContainer with the operator's key. */ -}}
 {{- define "apiary.operatorContainer" -}}
-{{- $env := concat (include "apiary.authKey" (dict "root" . "name" "operator") | fromYamlArray) (default list .Values.jobs.extraEnv) -}}
-{{- include "apiary.jobContainer" (dict "extraEnv" $env "extraVolumeMounts" .Values.jobs.extraVolumeMounts) -}}
+{{- $jobs := include "apiary.operatorSettings" . | fromYaml -}}
+{{- $env := concat (include "apiary.authKey" (dict "root" . "name" "operator") | fromYamlArray) (default list $jobs.extraEnv) -}}
+{{- include "apiary.jobContainer" (dict "extraEnv" $env "extraVolumeMounts" $jobs.extraVolumeMounts) -}}
 {{- end -}}
 
 {{- /* Selects a component's pods. Arguments: root, name. */ -}}

@@ -55,5 +55,7 @@ spec:
   rules:
     - backendRefs:
         - {name: {{ $service }}, port: {{ $s.service.port }}}
+      # Some proxies would otherwise end uploads, downloads and Git transfers after 15 seconds.
+      timeouts: {request: 0s}
 {{- end }}
 {{- end }}

@@ -29,7 +29,7 @@ spec:
   {{- with include "apiary.scheduling" $v.jobs }}
   {{- . | nindent 2 }}
   {{- end }}
-  {{- with $v.jobs.extraVolumes }}
+  {{- with (include "apiary.operatorSettings" .root | fromYaml).extraVolumes }}
   volumes:
     {{- toYaml . | nindent 4 }}
   {{- end }}

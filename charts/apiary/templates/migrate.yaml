@@ -41,6 +41,8 @@ spec:
 
 {{- define "apiary.migratePod" -}}
 {{- $v := .root.Values -}}
+{{- $jobs := deepCopy $v.jobs -}}
+{{- include "apiary.postgresTLS" (dict "root" .root "settings" $jobs) -}}
 metadata:
   labels:
     {{- include "apiary.podLabels" (merge (dict "labels" $v.jobs.podLabels) .ctx) | nindent 4 }}
@@ -53,7 +55,7 @@ spec:
   {{- with include "apiary.scheduling" $v.jobs }}
   {{- . | nindent 2 }}
   {{- end }}
-  {{- with $v.jobs.extraVolumes }}
+  {{- with $jobs.extraVolumes }}
   volumes:
     {{- toYaml . | nindent 4 }}
   {{- end }}
@@ -74,10 +76,10 @@ spec:
             secretKeyRef:
               name: {{ .separateSecret | ternary $v.postgres.migration.existingSecret (include "apiary.postgresSecret" .root) | quote }}
               key: {{ .separateSecret | ternary $v.postgres.migration.urlKey (include "apiary.postgresKey" .root) | quote }}
-        {{- with $v.jobs.extraEnv }}
+        {{- with $jobs.extraEnv }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
-      {{- with $v.jobs.extraVolumeMounts }}
+      {{- with $jobs.extraVolumeMounts }}
       volumeMounts:
         {{- toYaml . | nindent 8 }}
       {{- end }}

@@ -47,6 +47,9 @@
 {{- if not (or $v.evaluation.enabled $v.auth.existingSecret) -}}
 {{- $errors = append $errors "auth.existingSecret is required: create a Secret from the output of apiary auth keygen, or set evaluation.enabled" -}}
 {{- end -}}
+{{- if and $v.internalTLS.nats (or (not $v.internalTLS.issuer) $v.nats.caKey) -}}
+{{- $errors = append $errors "internalTLS.nats requires internalTLS.issuer, and conflicts with nats.caKey" -}}
+{{- end -}}
 {{- if and $v.ingress.enabled (not $v.ingress.hosts) -}}
 {{- $errors = append $errors "ingress.hosts is required: list your community hostnames" -}}
 {{- end -}}

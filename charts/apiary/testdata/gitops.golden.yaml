@@ -1440,6 +1440,8 @@ spec:
   rules:
     - backendRefs:
         - {name: apiary-gateway, port: 80}
+      # Some proxies would otherwise end uploads, downloads and Git transfers after 15 seconds.
+      timeouts: {request: 0s}
 ---
 # Source: apiary/templates/monitoring.yaml
 apiVersion: monitoring.coreos.com/v1

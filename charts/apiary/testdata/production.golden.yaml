@@ -1494,6 +1494,12 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: audit.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
+            - name: APIARY_AUTH_TLS_CA
+              value: /etc/apiary/tls/ca.crt
+            - name: APIARY_AUTH_TLS_CERT
+              value: /etc/apiary/tls/tls.crt
+            - name: APIARY_AUTH_TLS_KEY
+              value: /etc/apiary/tls/tls.key
           ports:
             - {name: grpc, containerPort: 7404}
             - {name: admin, containerPort: 9090}
@@ -1523,6 +1529,9 @@ spec:
               memory: 128Mi
           volumeMounts:
             - {name: nats, mountPath: /etc/apiary/nats, readOnly: true}
+            - mountPath: /etc/apiary/tls
+              name: tls
+              readOnly: true
       volumes:
         - name: nats
           secret:
@@ -1530,6 +1539,16 @@ spec:
             items:
               - {key: "user.creds", path: "user.creds"}
               - {key: "ca.crt", path: "ca.crt"}
+        - name: tls
+          secret:
+            items:
+            - key: ca.crt
+              path: ca.crt
+            - key: tls.crt
+              path: tls.crt
+            - key: tls.key
+              path: tls.key
+            secretName: apiary-audit-tls
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: apps/v1
@@ -1622,6 +1641,12 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: fanout.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
+            - name: APIARY_AUTH_TLS_CA
+              value: /etc/apiary/tls/ca.crt
+            - name: APIARY_AUTH_TLS_CERT
+              value: /etc/apiary/tls/tls.crt
+            - name: APIARY_AUTH_TLS_KEY
+              value: /etc/apiary/tls/tls.key
           ports:
             - {name: grpc, containerPort: 7402}
             - {name: admin, containerPort: 9090}
@@ -1651,6 +1676,9 @@ spec:
               memory: 256Mi
           volumeMounts:
             - {name: nats, mountPath: /etc/apiary/nats, readOnly: true}
+            - mountPath: /etc/apiary/tls
+              name: tls
+              readOnly: true
       volumes:
         - name: nats
           secret:
@@ -1658,6 +1686,16 @@ spec:
             items:
               - {key: "user.creds", path: "user.creds"}
               - {key: "ca.crt", path: "ca.crt"}
+        - name: tls
+          secret:
+            items:
+            - key: ca.crt
+              path: ca.crt
+            - key: tls.crt
+              path: tls.crt
+            - key: tls.key
+              path: tls.key
+            secretName: apiary-fanout-tls
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: apps/v1
@@ -1751,6 +1789,8 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
             - name: APIARY_GATEWAY_RELAY_PUBKEY
               valueFrom: {secretKeyRef: {name: "apiary-relay-key", key: "relay-pubkey"}}
+            - name: APIARY_AUTH_TLS_CA
+              value: /etc/apiary/tls/ca.crt
           ports:
             - {name: http, containerPort: 3000}
             - {name: admin, containerPort: 9090}
@@ -1780,6 +1820,9 @@ spec:
               memory: 256Mi
           volumeMounts:
             - {name: nats, mountPath: /etc/apiary/nats, readOnly: true}
+            - mountPath: /etc/apiary/tls
+              name: tls
+              readOnly: true
       volumes:
         - name: nats
           secret:
@@ -1787,6 +1830,12 @@ spec:
             items:
               - {key: "user.creds", path: "user.creds"}
               - {key: "ca.crt", path: "ca.crt"}
+        - name: tls
+          secret:
+            items:
+            - key: ca.crt
+              path: ca.crt
+            secretName: apiary-ingest-tls
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: apps/v1
@@ -1884,6 +1933,12 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
             - name: APIARY_INGEST_RELAY_KEY
               valueFrom: {secretKeyRef: {name: "apiary-relay-key", key: "relay-key"}}
+            - name: APIARY_AUTH_TLS_CA
+              value: /etc/apiary/tls/ca.crt
+            - name: APIARY_AUTH_TLS_CERT
+              value: /etc/apiary/tls/tls.crt
+            - name: APIARY_AUTH_TLS_KEY
+              value: /etc/apiary/tls/tls.key
           ports:
             - {name: grpc, containerPort: 7401}
             - {name: admin, containerPort: 9090}
@@ -1913,6 +1968,9 @@ spec:
               memory: 256Mi
           volumeMounts:
             - {name: nats, mountPath: /etc/apiary/nats, readOnly: true}
+            - mountPath: /etc/apiary/tls
+              name: tls
+              readOnly: true
       volumes:
         - name: nats
           secret:
@@ -1920,6 +1978,16 @@ spec:
             items:
               - {key: "user.creds", path: "user.creds"}
               - {key: "ca.crt", path: "ca.crt"}
+        - name: tls
+          secret:
+            items:
+            - key: ca.crt
+              path: ca.crt
+            - key: tls.crt
+              path: tls.crt
+            - key: tls.key
+              path: tls.key
+            secretName: apiary-ingest-tls
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: apps/v1
@@ -2017,6 +2085,12 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: media.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
+            - name: APIARY_AUTH_TLS_CA
+              value: /etc/apiary/tls/ca.crt
+            - name: APIARY_AUTH_TLS_CERT
+              value: /etc/apiary/tls/tls.crt
+            - name: APIARY_AUTH_TLS_KEY
+              value: /etc/apiary/tls/tls.key
           ports:
             - {name: grpc, containerPort: 7406}
             - {name: admin, containerPort: 9090}
@@ -2048,6 +2122,9 @@ spec:
             - {name: nats, mountPath: /etc/apiary/nats, readOnly: true}
             - mountPath: /data
               name: data
+            - mountPath: /etc/apiary/tls
+              name: tls
+              readOnly: true
       volumes:
         - name: nats
           secret:
@@ -2057,6 +2134,16 @@ spec:
               - {key: "ca.crt", path: "ca.crt"}
         - emptyDir: {}
           name: data
+        - name: tls
+          secret:
+            items:
+            - key: ca.crt
+              path: ca.crt
+            - key: tls.crt
+              path: tls.crt
+            - key: tls.key
+              path: tls.key
+            secretName: apiary-media-tls
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: apps/v1
@@ -2152,6 +2239,12 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: search.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
+            - name: APIARY_AUTH_TLS_CA
+              value: /etc/apiary/tls/ca.crt
+            - name: APIARY_AUTH_TLS_CERT
+              value: /etc/apiary/tls/tls.crt
+            - name: APIARY_AUTH_TLS_KEY
+              value: /etc/apiary/tls/tls.key
             - name: GODEBUG
               value: madvdontneed=1
           ports:
@@ -2185,6 +2278,9 @@ spec:
             - {name: nats, mountPath: /etc/apiary/nats, readOnly: true}
             - mountPath: /scratch
               name: scratch
+            - mountPath: /etc/apiary/tls
+              name: tls
+              readOnly: true
       volumes:
         - name: nats
           secret:
@@ -2194,6 +2290,16 @@ spec:
               - {key: "ca.crt", path: "ca.crt"}
         - emptyDir: {}
           name: scratch
+        - name: tls
+          secret:
+            items:
+            - key: ca.crt
+              path: ca.crt
+            - key: tls.crt
+              path: tls.crt
+            - key: tls.key
+              path: tls.key
+            secretName: apiary-search-tls
       nodeSelector:
         pool: general
       tolerations:
@@ -2292,6 +2398,12 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: workflow.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
+            - name: APIARY_AUTH_TLS_CA
+              value: /etc/apiary/tls/ca.crt
+            - name: APIARY_AUTH_TLS_CERT
+              value: /etc/apiary/tls/tls.crt
+            - name: APIARY_AUTH_TLS_KEY
+              value: /etc/apiary/tls/tls.key
           ports:
             - {name: grpc, containerPort: 7405}
             - {name: admin, containerPort: 9090}
@@ -2321,6 +2433,9 @@ spec:
               memory: 128Mi
           volumeMounts:
             - {name: nats, mountPath: /etc/apiary/nats, readOnly: true}
+            - mountPath: /etc/apiary/tls
+              name: tls
+              readOnly: true
       volumes:
         - name: nats
           secret:
@@ -2328,6 +2443,16 @@ spec:
             items:
               - {key: "user.creds", path: "user.creds"}
               - {key: "ca.crt", path: "ca.crt"}
+        - name: tls
+          secret:
+            items:
+            - key: ca.crt
+              path: ca.crt
+            - key: tls.crt
+              path: tls.crt
+            - key: tls.key
+              path: tls.key
+            secretName: apiary-workflow-tls
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: autoscaling/v2
@@ -2554,6 +2679,150 @@ spec:
         paths:
           - {path: /, pathType: Prefix, backend: {service: {name: apiary-gateway, port: {name: http}}}}
 ---
+# Source: apiary/templates/certificates.yaml
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  name: apiary-audit
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: audit
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.1.0
+    team: chat
+  annotations:
+    owner: platform
+spec:
+  secretName: apiary-audit-tls
+  dnsNames: [audit.apiary.internal]
+  usages: [digital signature, server auth]
+  privateKey: {algorithm: ECDSA, rotationPolicy: Always}
+  issuerRef: {name: "internal", kind: Issuer}
+---
+# Source: apiary/templates/certificates.yaml
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  name: apiary-fanout
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: fanout
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.1.0
+    team: chat
+  annotations:
+    owner: platform
+spec:
+  secretName: apiary-fanout-tls
+  dnsNames: [fanout.apiary.internal]
+  usages: [digital signature, server auth]
+  privateKey: {algorithm: ECDSA, rotationPolicy: Always}
+  issuerRef: {name: "internal", kind: Issuer}
+---
+# Source: apiary/templates/certificates.yaml
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  name: apiary-ingest
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: ingest
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.1.0
+    team: chat
+  annotations:
+    owner: platform
+spec:
+  secretName: apiary-ingest-tls
+  dnsNames: [ingest.apiary.internal]
+  usages: [digital signature, server auth]
+  privateKey: {algorithm: ECDSA, rotationPolicy: Always}
+  issuerRef: {name: "internal", kind: Issuer}
+---
+# Source: apiary/templates/certificates.yaml
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  name: apiary-media
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: media
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.1.0
+    team: chat
+  annotations:
+    owner: platform
+spec:
+  secretName: apiary-media-tls
+  dnsNames: [media.apiary.internal]
+  usages: [digital signature, server auth]
+  privateKey: {algorithm: ECDSA, rotationPolicy: Always}
+  issuerRef: {name: "internal", kind: Issuer}
+---
+# Source: apiary/templates/certificates.yaml
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  name: apiary-search
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: search
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.1.0
+    team: chat
+  annotations:
+    owner: platform
+spec:
+  secretName: apiary-search-tls
+  dnsNames: [search.apiary.internal]
+  usages: [digital signature, server auth]
+  privateKey: {algorithm: ECDSA, rotationPolicy: Always}
+  issuerRef: {name: "internal", kind: Issuer}
+---
+# Source: apiary/templates/certificates.yaml
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  name: apiary-workflow
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: workflow
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.1.0
+    team: chat
+  annotations:
+    owner: platform
+spec:
+  secretName: apiary-workflow-tls
+  dnsNames: [workflow.apiary.internal]
+  usages: [digital signature, server auth]
+  privateKey: {algorithm: ECDSA, rotationPolicy: Always}
+  issuerRef: {name: "internal", kind: Issuer}
+---
 # Source: apiary/templates/migrate.yaml
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -2646,11 +2915,16 @@ spec:
           secretKeyRef:
             key: operator.key
             name: apiary-auth
+      - name: APIARY_AUTH_TLS_CA
+        value: /etc/apiary/tls/ca.crt
       - name: PGSSLROOTCERT
         value: /etc/postgres/ca.crt
       volumeMounts:
       - mountPath: /etc/postgres
         name: ca
+        readOnly: true
+      - mountPath: /etc/apiary/tls
+        name: tls
         readOnly: true
       resources:
         requests: {cpu: 10m, memory: 32Mi}
@@ -2659,6 +2933,12 @@ spec:
     - configMap:
         name: postgres-ca
       name: ca
+    - name: tls
+      secret:
+        items:
+        - key: ca.crt
+          path: ca.crt
+        secretName: apiary-ingest-tls
 ---
 # Source: apiary/templates/communities.yaml
 apiVersion: batch/v1
@@ -2705,6 +2985,12 @@ spec:
         - configMap:
             name: postgres-ca
           name: ca
+        - name: tls
+          secret:
+            items:
+            - key: ca.crt
+              path: ca.crt
+            secretName: apiary-ingest-tls
       restartPolicy: Never
       securityContext:
         runAsNonRoot: true
@@ -2739,11 +3025,16 @@ spec:
               secretKeyRef:
                 key: operator.key
                 name: apiary-auth
+          - name: APIARY_AUTH_TLS_CA
+            value: /etc/apiary/tls/ca.crt
           - name: PGSSLROOTCERT
             value: /etc/postgres/ca.crt
           volumeMounts:
           - mountPath: /etc/postgres
             name: ca
+            readOnly: true
+          - mountPath: /etc/apiary/tls
+            name: tls
             readOnly: true
           resources:
             requests: {cpu: 10m, memory: 32Mi}
@@ -2770,11 +3061,16 @@ spec:
               secretKeyRef:
                 key: operator.key
                 name: apiary-auth
+          - name: APIARY_AUTH_TLS_CA
+            value: /etc/apiary/tls/ca.crt
           - name: PGSSLROOTCERT
             value: /etc/postgres/ca.crt
           volumeMounts:
           - mountPath: /etc/postgres
             name: ca
+            readOnly: true
+          - mountPath: /etc/apiary/tls
+            name: tls
             readOnly: true
           resources:
             requests: {cpu: 10m, memory: 32Mi}

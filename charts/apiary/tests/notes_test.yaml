@@ -25,6 +25,14 @@ tests:
     asserts:
       - matchRegexRaw: {pattern: "^Verify the installation[^\n]*\n\n  helm test chat -n team\n\nCommunities: a.example, b.example\\."}
       - matchRegexRaw: {pattern: "on port 80 through your HTTPRoute\\.\n*$"}
+  - it: says how the owner gets in
+    set:
+      internalTLS.issuer: internal
+      communities: [{host: a.example, access: open}]
+      httpRoute: {enabled: true, parentRefs: [{name: public}]}
+    asserts:
+      - matchRegexRaw: {pattern: "get secret chat-apiary-ingest-tls [^\n]*>ca.crt\n  export APIARY_AUTH_TLS_CA=ca.crt\n"}
+      - matchRegexRaw: {pattern: "invite-owner a.example --ingest localhost:7401 --link https://a.example\n"}
   - it: warns about an Ingress without trusted proxies
     set: {ingress: {enabled: true, hosts: [a.example]}}
     asserts:

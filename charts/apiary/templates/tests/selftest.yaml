@@ -34,7 +34,7 @@ spec:
       resources:
         requests: {cpu: 10m, memory: 32Mi}
         limits: {memory: 128Mi}
-  {{- with .Values.jobs.extraVolumes }}
+  {{- with (include "apiary.operatorSettings" . | fromYaml).extraVolumes }}
   volumes:
     {{- toYaml . | nindent 4 }}
   {{- end }}

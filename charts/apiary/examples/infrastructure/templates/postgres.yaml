@@ -1,0 +1,53 @@
+{{- /* Passwords are generated once, and then read back from their Secrets. */ -}}
+{{- $services := list "ingest" "search" "audit" "workflow" "media" }}
+{{- $urls := dict }}
+{{- range $services }}
+{{- $secret := printf "apiary-db-%s" . }}
+{{- $password := lookup "v1" "Secret" $.Release.Namespace $secret | dig "data" "password" "" | b64dec | default (randAlphaNum 32) }}
+{{- $_ := set $urls . (printf "postgres://apiary_%s:%s@apiary-db-rw:5432/apiary" . $password) }}
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ $secret }}
+  labels: {cnpg.io/reload: "true"}
+type: kubernetes.io/basic-auth
+stringData: {username: apiary_{{ . }}, password: {{ $password | quote }}}
+{{- end }}
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  name: apiary-db-logins
+stringData:
+  {{- toYaml $urls | nindent 2 }}
+---
+# For CloudNativePG 1.24 or newer, which creates the Secrets apiary-db-app and apiary-db-ca.
+apiVersion: postgresql.cnpg.io/v1
+kind: Cluster
+metadata:
+  name: apiary-db
+  # Deleting the cluster deletes its volumes.
+  annotations: {helm.sh/resource-policy: keep}
+spec:
+  instances: 3
+  storage: {size: {{ .Values.storage }}}
+  postgresql:
+    # Each replica of ingest, search, audit, workflow and media opens up to 10 connections.
+    parameters: {max_connections: "300", wal_compression: lz4}
+    # Without a synchronous standby, a failover can lose acknowledged events.
+    synchronous: {method: any, number: 1}
+  bootstrap:
+    initdb:
+      database: apiary
+      owner: apiary
+      # The owner has no CREATEROLE privilege.
+      postInitApplicationSQL:
+        {{- range $services }}
+        - CREATE ROLE apiary_{{ . }} ROLE apiary
+        {{- end }}
+  managed:
+    roles:
+      {{- range $services }}
+      - {name: apiary_{{ . }}, login: true, passwordSecret: {name: apiary-db-{{ . }}}}
+      {{- end }}

@@ -1,0 +1,2 @@
+# wants: internalTLS.nats requires internalTLS.issuer
+internalTLS: {nats: true}
