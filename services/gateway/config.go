@@ -47,7 +47,7 @@ type Config struct {
 	MaxQueries         int64    `help:"Maximum number of concurrent stored-event queries. One person may run a quarter of them, but at least 4. Additional queries wait." default:"16" advanced:""`
 	MaxHTTPRequests    int      `help:"Maximum number of concurrent signed (NIP-98) HTTP requests. Further requests wait in a fair queue for up to 10 seconds." default:"32" advanced:""`
 
-	MaxConnections          int `help:"Maximum number of WebSocket connections. 0 disables the limit." default:"10000" min:"0" group:"Client limits"`
+	MaxConnections          int `help:"Maximum number of WebSocket connections. The last 5% are reserved for communities that hold less than 1%. 0 disables the limit." default:"10000" min:"0" group:"Client limits"`
 	MaxConnectionsPerIP     int `help:"Maximum number of WebSocket connections per client IP address, and of its concurrent HTTP requests. 0 disables the limit." default:"2000" min:"0" group:"Client limits"`
 	MaxUnauthenticatedPerIP int `help:"Maximum number of WebSocket connections per client IP address that have not authenticated. 0 disables the limit." default:"256" min:"0" advanced:"" group:"Client limits"`
 	// The upper bound keeps an event well within rpc.MaxMessageBytes.

@@ -139,7 +139,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	s := &Service{
 		cfg: cfg, log: deps.Log, metrics: m,
 		search: searchv1.NewSearchServiceClient(deps.Search),
-		conns:  hub.NewConns(cfg.MaxConnections),
+		conns:  hub.NewConns(),
 		submit: submit.New(cfg.submit(id), deps.Ingest, log, m),
 		roster: presence.New(cfg.presence(id), presenceClient, log),
 		live:   live.New(cfg.live(), deps.Fanout, log, m),
@@ -198,6 +198,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	s.relay = &edge.Relay{
 		App: app,
 		Log: log, Metrics: m, Limiter: limiter, Directory: s.directory, Conns: s.conns, Sessions: s.sessions,
+		Slots:    edge.NewSlots(m.Meter(), int64(cfg.MaxConnections)),
 		Upgrader: conn.Upgrader{Config: cfg.conn(), Log: log, Metrics: m},
 		Info: edge.Info{
 			Software: software, Version: deps.Version, PubKey: cfg.Contact, Self: cfg.RelayPubkey,

@@ -12,6 +12,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/conn"
@@ -30,6 +31,7 @@ type Relay struct {
 	Limiter   *ratelimit.Limiter
 	Directory *Directory
 	Conns     *hub.Conns
+	Slots     *limit.Shares // see NewSlots
 	Sessions  *session.Server
 	Log       *slog.Logger
 	Metrics   *metrics.Metrics
@@ -77,30 +79,35 @@ func (rl *Relay) ServeWebSocket(w http.ResponseWriter, r *http.Request, upgrader
 func (rl *Relay) upgrade(
 	w http.ResponseWriter, r *http.Request, upgrader *conn.Upgrader, start Starter,
 ) (outcome string) {
-	switch rl.Conns.Reserve() {
-	case hub.Full:
-		unavailable(w)
-		return metrics.OutcomeFull
-	case hub.Draining:
+	if !rl.Conns.Reserve() {
 		w.Header().Set("Connection", "close")
 		unavailable(w)
 		return metrics.OutcomeDraining
-	case hub.Admitted:
 	}
 	caller := httpapi.CallerFrom(r.Context())
+	slot, refusal := rl.Slots.TryAcquire(limit.Payer{Community: caller.Community}, 1)
+	release := func() {
+		slot.Release()
+		rl.Conns.Release()
+	}
+	if refusal != nil {
+		release()
+		unavailable(w)
+		return metrics.OutcomeFull
+	}
 	resolved := r.Context().Value(lookupKey{}).(lookup)
 	ctx := tenant.With(context.Background(), caller.Community)
 	client := rl.Limiter.Client(caller.IP, time.Now())
 	if err := client.Connect(); err != nil {
 		rl.Metrics.IPRejected(ctx)
-		rl.Conns.Release()
+		release()
 		httpapi.Fail(w, err)
 		return metrics.OutcomeIPLimit
 	}
 	socket, err := upgrader.Upgrade(ctx, w, r, func(n int) time.Duration { return client.Read(n, time.Now()) })
 	if err != nil {
 		client.Disconnect()
-		rl.Conns.Release()
+		release()
 		return metrics.OutcomeHandshake
 	}
 	rl.open.Add(1)
@@ -117,7 +124,7 @@ func (rl *Relay) upgrade(
 		rl.Conns.Leave(m)
 		rl.Metrics.Connected(ctx, -1)
 		rl.Metrics.Closed(ctx, socket.Cause())
-		rl.Conns.Release()
+		release()
 		rl.open.Done()
 	})
 	return metrics.OutcomeAccepted

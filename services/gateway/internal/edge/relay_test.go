@@ -2,6 +2,7 @@ package edge_test
 
 import (
 	"context"
+	"net/http"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -52,4 +53,18 @@ func TestUpgrade_DistinguishesIPLimitFromFullGateway(t *testing.T) {
 			require.Equal(t, want, <-outcomes)
 		})
 	}
+}
+
+func TestUpgrade_LeavesConnectionsForOtherCommunities(t *testing.T) {
+	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) {
+		c.MaxConnections = 20
+		c.AuthTimeout = 0
+		c.PingInterval = 0
+	}))
+	for range 19 {
+		gw.Dial(gatewaytest.OpenHost)
+	}
+	require.Equal(t, http.StatusServiceUnavailable, gw.DialRejected(gatewaytest.OpenHost).StatusCode)
+	gw.Dial(gatewaytest.ClosedHost)
+	require.Equal(t, http.StatusServiceUnavailable, gw.DialRejected(gatewaytest.ClosedHost).StatusCode)
 }

@@ -16,20 +16,8 @@ type Member interface {
 	Kill()
 }
 
-// Admission is the result of Conns.Reserve.
-type Admission uint8
-
-// Results of Conns.Reserve.
-const (
-	Admitted Admission = iota
-	Full
-	Draining
-)
-
-// Conns is a size-limited set of open connections. It is safe for concurrent use.
+// Conns is the set of open connections. It is safe for concurrent use.
 type Conns struct {
-	limit int
-
 	mu       sync.Mutex
 	draining bool
 	reserved int // slots in use, including those of members
@@ -37,23 +25,21 @@ type Conns struct {
 	empty    chan struct{} // closed when draining and reserved is 0
 }
 
-// NewConns returns a set for at most limit connections. Zero means no limit.
-func NewConns(limit int) *Conns {
-	return &Conns{limit: limit, members: make(map[Member]struct{}), empty: make(chan struct{})}
+// NewConns returns an empty set.
+func NewConns() *Conns {
+	return &Conns{members: make(map[Member]struct{}), empty: make(chan struct{})}
 }
 
-// Reserve acquires a slot before the upgrade. If it returns Admitted, the caller must call Release.
-func (c *Conns) Reserve() Admission {
+// Reserve acquires a slot before the upgrade. It returns false during a drain. Otherwise the caller must
+// call Release.
+func (c *Conns) Reserve() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	switch {
-	case c.draining:
-		return Draining
-	case c.limit > 0 && c.reserved >= c.limit:
-		return Full
+	if c.draining {
+		return false
 	}
 	c.reserved++
-	return Admitted
+	return true
 }
 
 // Release frees a slot.

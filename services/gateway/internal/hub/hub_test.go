@@ -89,7 +89,7 @@ func fill(t *testing.T, c *hub.Conns, n int, wg *sync.WaitGroup) []*member {
 	t.Helper()
 	var all []*member
 	for range n {
-		require.Equal(t, hub.Admitted, c.Reserve())
+		require.True(t, c.Reserve())
 		m := &member{conns: c, closeDelay: time.Second, wg: wg}
 		require.True(t, c.Join(m))
 		all = append(all, m)
@@ -97,15 +97,12 @@ func fill(t *testing.T, c *hub.Conns, n int, wg *sync.WaitGroup) []*member {
 	return all
 }
 
-func TestConns_LimitsSlots(t *testing.T) {
-	c := hub.NewConns(2)
-	require.Equal(t, hub.Admitted, c.Reserve())
-	require.Equal(t, hub.Admitted, c.Reserve())
-	require.Equal(t, hub.Full, c.Reserve())
-	c.Release()
-	require.Equal(t, hub.Admitted, c.Reserve())
+func TestConns_IsEmptyAfterLastRelease(t *testing.T) {
+	c := hub.NewConns()
+	require.True(t, c.Reserve())
+	require.True(t, c.Reserve())
 	c.Refuse()
-	require.Equal(t, hub.Draining, c.Reserve())
+	require.False(t, c.Reserve())
 	require.False(t, c.Join(&member{}))
 	c.Release()
 	select {
@@ -119,12 +116,12 @@ func TestConns_LimitsSlots(t *testing.T) {
 
 func TestDrain_SpreadsRestartsOverWindow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := hub.NewConns(0)
+		c := hub.NewConns()
 		var wg sync.WaitGroup
 		all := fill(t, c, 1000, &wg)
 		start := time.Now()
 		c.Drain(t.Context(), 20*time.Second, time.Time{})
-		require.Equal(t, hub.Draining, c.Reserve())
+		require.False(t, c.Reserve())
 		perSecond := make(map[int]int)
 		for _, m := range all {
 			perSecond[int(m.restartedAt.Sub(start)/time.Second)]++
@@ -141,7 +138,7 @@ func TestDrain_SpreadsRestartsOverWindow(t *testing.T) {
 
 func TestDrain_StopsWhenContextIsDone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := hub.NewConns(0)
+		c := hub.NewConns()
 		var wg sync.WaitGroup
 		fill(t, c, 100, &wg)
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
@@ -154,7 +151,7 @@ func TestDrain_StopsWhenContextIsDone(t *testing.T) {
 }
 
 func TestDrain_NoConnections(t *testing.T) {
-	c := hub.NewConns(0)
+	c := hub.NewConns()
 	c.Drain(t.Context(), time.Hour, time.Time{})
 	<-c.Empty()
 }
