@@ -20,6 +20,8 @@ const (
 	ReqRate = "req-rate"
 	// HTTPRate limits all HTTP requests except relay WebSocket upgrades, per second.
 	HTTPRate = "http-rate"
+	// EventSize limits the total size of stored events, in bytes.
+	EventSize = "event-size"
 	// MediaSize limits the total size of stored files, in bytes.
 	MediaSize = "media-size"
 )
@@ -27,11 +29,16 @@ const (
 // Default is the value that removes an override.
 const Default = -1
 
-// maxCount is the maximum of all quotas except MediaSize.
+// maxCount is the maximum of the quotas that are not sizes.
 const maxCount = 100_000_000
 
 // Names returns all quota names in display order.
-func Names() []string { return []string{Connections, EventRate, ReqRate, HTTPRate, MediaSize} }
+func Names() []string {
+	return []string{Connections, EventRate, ReqRate, HTTPRate, EventSize, MediaSize}
+}
+
+// IsSize reports whether the named quota is in bytes.
+func IsSize(name string) bool { return name == EventSize || name == MediaSize }
 
 // Check returns an error unless the named quota can be set to value.
 func Check(name string, value int64) error {
@@ -40,7 +47,7 @@ func Check(name string, value int64) error {
 		return fmt.Errorf("unknown quota %q; use one of %s", name, strings.Join(Names(), ", "))
 	case value < Default:
 		return fmt.Errorf("%s must not be negative", name)
-	case name != MediaSize && value > maxCount:
+	case !IsSize(name) && value > maxCount:
 		return fmt.Errorf("%s must be at most %d", name, maxCount)
 	}
 	return nil

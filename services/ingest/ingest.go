@@ -47,6 +47,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/retention"
 	"github.com/apiary-relay/apiary/services/ingest/internal/signin/account"
 	"github.com/apiary-relay/apiary/services/ingest/internal/signin/oidc"
+	"github.com/apiary-relay/apiary/services/ingest/internal/storage"
 	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
 	"github.com/apiary-relay/apiary/services/ingest/internal/verify"
 )
@@ -105,6 +106,7 @@ type Service struct {
 	identities  *identity.Store
 	names       *names.Server
 	holds       *hold.Server
+	storage     *storage.Counter
 	groups      *groups.Store
 	moderation  *moderation.Store
 	people      *account.Store
@@ -178,6 +180,9 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	}
 	s.publisher = commit.NewPublisher(deps.Bus, func(ctx context.Context) { x.unpublished.Add(ctx, 1) })
 	commands := s.buildStores(deps.DB, key, deps.Meter)
+	if err := s.storage.Observe(deps.Meter); err != nil {
+		return nil, fmt.Errorf("create storage metrics: %w", err)
+	}
 	s.login, err = oidc.New(oidc.Deps{
 		People: s.people, Keyring: s.keyring, Allow: cfg.SignInAllow, Log: s.sampledLog,
 		SignIns: x.signIns, Renewals: x.renewals,

@@ -51,6 +51,7 @@ func (s *Service) jobs() []lifecycle.Job {
 		{Name: "escrow-secret", Interval: time.Hour, Step: lifecycle.UntilEmpty(expiryPage, s.people.Reseal)},
 		{Name: "channel-tags", Interval: time.Hour, Step: lifecycle.WhileFull(rowPage, s.store.IndexChannelTags)},
 		{Name: "retention", Interval: time.Minute, Timeout: retention.Lease, Step: s.applyRetention},
+		{Name: "storage-quotas", Interval: 5 * time.Second, Step: s.storage.Step},
 		{Name: "names", Interval: 10 * time.Minute, Step: lifecycle.WhileFull(rowPage, s.names.Backfill)},
 		{Name: "legal-holds", Interval: time.Minute, Step: lifecycle.Sequence(
 			s.countHolds,

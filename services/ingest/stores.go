@@ -26,6 +26,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/retention"
 	"github.com/apiary-relay/apiary/services/ingest/internal/settings"
 	"github.com/apiary-relay/apiary/services/ingest/internal/signin/account"
+	"github.com/apiary-relay/apiary/services/ingest/internal/storage"
 	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 	"github.com/apiary-relay/apiary/services/ingest/internal/workflows"
@@ -74,6 +75,7 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey, meter metr
 	s.moderation = moderation.New(s.store)
 	s.communities = communities.New(s.store, s.cfg.CommunitiesPerOwner)
 	s.retention = &retention.Server{DB: s.store, Communities: s.communities}
+	s.storage = &storage.Counter{DB: s.store, DefaultQuota: s.cfg.CommunityQuota}
 	s.holds = &hold.Server{DB: s.store, Communities: s.communities, OnExport: s.metrics.recordHoldExport}
 
 	s.channels.Register(commands)

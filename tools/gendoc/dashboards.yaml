@@ -34,10 +34,11 @@ overview:
       rate: apiary_pool_refusals_total
       by: pool, scope
     - title: Quota usage
-      help: The ten fullest quotas. Empty unless a community has a connection or rate quota.
+      help: The ten fullest quotas. Empty unless a community has a connection, rate or event-size quota.
       expr: >-
         topk(10, sum by (host, quota) (rate(apiary_gateway_quota_admitted_total{}[]) or apiary_gateway_quota_connections{})
-        / max by (host, quota) (apiary_gateway_quota_limit{}))
+        / max by (host, quota) (apiary_gateway_quota_limit{})
+        or max by (host, quota) (apiary_ingest_quota_used_bytes{} / apiary_ingest_quota_limit_bytes{}))
       by: host, quota
       unit: percentunit
 writes:

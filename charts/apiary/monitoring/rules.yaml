@@ -213,6 +213,13 @@ groups:
         annotations:
           summary: "{{ $labels.host }} keeps exceeding its {{ $labels.quota }} quota."
           runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiaryquotareached
+      - alert: ApiaryStorageQuotaAlmostFull
+        expr: max by (relay, host) (apiary_ingest_quota_used_bytes{relay!=""} / apiary_ingest_quota_limit_bytes{relay!=""}) > 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.host }} has used over 90% of its event-size quota."
+          runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiarystoragequotaalmostfull
       - alert: ApiaryAuditLogCorrupt
         expr: max by (relay) (apiary_audit_corrupt_logs{relay!=""}) > 0
         labels: {severity: critical}

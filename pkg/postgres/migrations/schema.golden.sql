@@ -596,6 +596,10 @@ CREATE FUNCTION ingest.ord(created_at bigint, id bytea) RETURNS bigint
     LANGUAGE sql IMMUTABLE STRICT PARALLEL SAFE
     RETURN ((created_at << 30) | (((~ ingest.author_key(id)) >> 34) & (1073741823)::bigint));
 
+CREATE FUNCTION ingest.quota_bytes(size integer) RETURNS bigint
+    LANGUAGE sql IMMUTABLE STRICT PARALLEL SAFE
+    RETURN ((size)::bigint + 512);
+
 CREATE FUNCTION ingest.require_sign_in() RETURNS trigger
     LANGUAGE plpgsql
     SET enable_seqscan TO 'off'
@@ -623,6 +627,29 @@ BEGIN
     RETURN (SELECT e.channel_id FROM ingest.events e WHERE e.community_id = community AND e.id = (
         SELECT r.id FROM ingest.replies r
         WHERE r.community_id = community AND r.root_id = root ORDER BY r.created_at, r.id LIMIT 1));
+END
+$$;
+
+CREATE FUNCTION ingest.uncount_events() RETURNS trigger
+    LANGUAGE plpgsql
+    SET enable_seqscan TO 'off'
+    AS $$
+DECLARE
+    counted record;
+BEGIN
+    -- The lock keeps the job from counting a row whose deletion has not committed yet.
+    FOR counted IN
+        SELECT u.community_id, u.seq FROM ingest.event_usage u
+        WHERE u.community_id = ANY (ARRAY(SELECT DISTINCT r.community_id FROM removed r))
+        ORDER BY u.community_id FOR NO KEY UPDATE
+    LOOP
+        UPDATE ingest.event_usage u SET bytes = u.bytes - (
+            SELECT coalesce(sum(ingest.quota_bytes(r.size)), 0) FROM removed r
+            WHERE r.community_id = counted.community_id AND r.seq <= counted.seq AND NOT EXISTS (
+                SELECT FROM ingest.held_events h WHERE h.community_id = r.community_id AND h.seq = r.seq OFFSET 0))
+        WHERE u.community_id = counted.community_id;
+    END LOOP;
+    RETURN NULL;
 END
 $$;
 
@@ -1615,6 +1642,14 @@ CREATE TABLE ingest.event_tags (
     seq bigint NOT NULL,
     kind integer NOT NULL
 );
+
+CREATE TABLE ingest.event_usage (
+    community_id bigint NOT NULL,
+    seq bigint DEFAULT 0 NOT NULL,
+    bytes bigint DEFAULT 0 NOT NULL,
+    is_full boolean DEFAULT false NOT NULL
+)
+WITH (fillfactor='50');
 
 CREATE TABLE ingest.group_channels (
     community_id bigint NOT NULL,
@@ -2840,6 +2875,9 @@ ALTER TABLE ONLY ingest.deleted_channels
 ALTER TABLE ONLY ingest.device_logins
     ADD CONSTRAINT device_logins_pkey PRIMARY KEY (community_id, user_code);
 
+ALTER TABLE ONLY ingest.event_usage
+    ADD CONSTRAINT event_usage_pkey PRIMARY KEY (community_id);
+
 ALTER TABLE ONLY ingest.events
     ADD CONSTRAINT events_pkey PRIMARY KEY (community_id, seq);
 
@@ -3318,6 +3356,10 @@ CREATE TRIGGER remove_event AFTER DELETE ON ingest.events FOR EACH ROW EXECUTE F
 
 CREATE TRIGGER require_sign_in AFTER INSERT ON ingest.community_members FOR EACH ROW WHEN (((new.role <> 'owner'::text) AND (current_setting('apiary.restoring'::text, true) IS DISTINCT FROM 'on'::text))) EXECUTE FUNCTION ingest.require_sign_in();
 
+CREATE TRIGGER uncount AFTER DELETE ON ingest.events REFERENCING OLD TABLE AS removed FOR EACH STATEMENT EXECUTE FUNCTION ingest.uncount_events();
+
+CREATE TRIGGER uncount AFTER DELETE ON ingest.held_events REFERENCING OLD TABLE AS removed FOR EACH STATEMENT EXECUTE FUNCTION ingest.uncount_events();
+
 CREATE TRIGGER changed AFTER INSERT OR DELETE OR UPDATE OF object_key ON media.blobs FOR EACH ROW WHEN ((current_setting('apiary.restoring'::text, true) IS DISTINCT FROM 'on'::text)) EXECUTE FUNCTION media.blob_changed();
 
 CREATE TRIGGER changed AFTER INSERT OR DELETE ON media.packs FOR EACH ROW WHEN ((current_setting('apiary.restoring'::text, true) IS DISTINCT FROM 'on'::text)) EXECUTE FUNCTION media.pack_changed();
@@ -3435,6 +3477,9 @@ ALTER TABLE ONLY ingest.deleted_channels
 
 ALTER TABLE ONLY ingest.device_logins
     ADD CONSTRAINT device_logins_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
+
+ALTER TABLE ONLY ingest.event_usage
+    ADD CONSTRAINT event_usage_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
 ALTER TABLE ONLY ingest.group_channels
     ADD CONSTRAINT group_channels_community_id_channel_id_fkey FOREIGN KEY (community_id, channel_id) REFERENCES ingest.channels(community_id, id) ON DELETE CASCADE;
@@ -3865,6 +3910,8 @@ GRANT SELECT ON TABLE ingest.events TO apiary_search;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.event_tags TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.event_tags TO apiary_search;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.event_usage TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.group_channels TO apiary_ingest;
 

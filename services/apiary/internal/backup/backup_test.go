@@ -33,6 +33,7 @@ import (
 var excluded = map[string]string{
 	"stored in the manifest":       "ingest.community_hosts ingest.relay_keys",
 	"rebuilt from the events":      "ingest.event_tags search.documents search.names search.deletions search.rebuilds",
+	"counted again":                "ingest.event_usage",
 	"written by migrations":        "public.apiary_migrations workflow.river_migration commitlog.consumers",
 	"only serves live delivery":    "commitlog.histories",
 	"coordinates running replicas": "workflow.river_leader workflow.river_notification workflow.river_queue",

@@ -17,7 +17,7 @@ import (
 
 type quotaCmd struct {
 	communityFlags `embed:""`
-	Changes        []string `arg:"" optional:"" name:"name=value" help:"Quotas to set: connections, event-rate, req-rate, http-rate (all rates are per second) or media-size. A value is a limit, unlimited or default."`
+	Changes        []string `arg:"" optional:"" name:"name=value" help:"Quotas to set: connections, event-rate, req-rate, http-rate (all rates are per second), event-size or media-size. A value is a limit, unlimited or default."`
 }
 
 func (c *quotaCmd) Run(ctx context.Context, env command.Env) error {
@@ -56,7 +56,7 @@ func parseQuota(name, text string) (int64, error) {
 		return quota.Default, nil
 	case text == "unlimited":
 		return 0, nil
-	case name == quota.MediaSize:
+	case quota.IsSize(name):
 		value, err = humanize.ParseBytes(text)
 		example = "50GiB"
 	}
@@ -71,7 +71,7 @@ func formatQuota(name string, value int64) string {
 	switch {
 	case value == 0:
 		return "unlimited"
-	case name == quota.MediaSize:
+	case quota.IsSize(name):
 		return humanize.IBytes(uint64(value))
 	}
 	return strconv.FormatInt(value, 10)

@@ -17,16 +17,17 @@ const communityColumns = `(SELECT ` + postgres.HistoryID + `) AS history,
     (SELECT h.version FROM commitlog.heads h WHERE h.community_id = c.id) AS version, c.acl_version, c.index_salt,
     c.access = 'closed' AS closed, c.access = 'public' AS public, c.min_pow,
     c.unknown_kinds = 'registry-only' AS registry_only, c.archived_at IS NOT NULL AS archived,
-    c.deleting_at IS NOT NULL AS deleting, c.forbid_vanishing OR c.legal_hold AS forbids_vanishing`
+    c.deleting_at IS NOT NULL AS deleting, c.forbid_vanishing OR c.legal_hold AS forbids_vanishing,
+    coalesce((SELECT u.is_full FROM ingest.event_usage u WHERE u.community_id = c.id), false) AS is_full`
 
 var (
-	// Indexes: communities_pkey, heads_pkey.
+	// Indexes: communities_pkey, heads_pkey, event_usage_pkey.
 	sqlCommunity = `SELECT ` + communityColumns + ` FROM ingest.communities c WHERE c.id = $1`
 
 	// Returns a standingRow for each key whose community exists. Membership matters only in a closed
 	// community, and one with an empty allow-list accepts every kind.
-	// Indexes: communities_pkey, heads_pkey, channels_h_key, allowed_kinds_pkey, agents_pkey, and those
-	// of package access.
+	// Indexes: communities_pkey, heads_pkey, channels_h_key, allowed_kinds_pkey, agents_pkey,
+	// event_usage_pkey, and those of package access.
 	sqlStandings = `
 SELECT q.n, ` + communityColumns + `,
     (SELECT (extract(epoch FROM clock_timestamp()) * 1000000)::bigint) AS read_at,
@@ -91,7 +92,7 @@ type communityRow struct {
 	IndexSalt                                        []byte
 	MinPow                                           int
 	Closed, Public, RegistryOnly, Archived, Deleting bool
-	ForbidsVanishing                                 bool
+	ForbidsVanishing, IsFull                         bool
 }
 
 func (r *communityRow) apply(community int64, st *policy.State) {
@@ -99,7 +100,7 @@ func (r *communityRow) apply(community int64, st *policy.State) {
 	st.Communities[community] = policy.Community{
 		Closed: r.Closed, Public: r.Public, MinPow: r.MinPow, RegistryOnly: r.RegistryOnly, Archived: r.Archived,
 		Deleting: r.Deleting, ACLVersion: r.ACLVersion, Version: r.Version, Salt: eventlog.Salt(r.IndexSalt),
-		ForbidsVanishing: r.ForbidsVanishing,
+		ForbidsVanishing: r.ForbidsVanishing, Full: r.IsFull,
 	}
 }
 

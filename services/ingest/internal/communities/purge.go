@@ -55,7 +55,7 @@ RETURNING community_id`
 // ones, to avoid unbounded cascades.
 var purgeStatements = []string{
 	sqlPurgeEntries,
-	purgeTable("read_positions"),
+	purgeTable("read_positions"), purgeTable("event_usage"),
 	purgeTable("events"), purgeTable("addresses"),
 	purgeTable("tombstones"), purgeTable("address_tombstones"),
 	purgeTable("reactions"), purgeTable("replies"), purgeTable("reply_counts"),

@@ -182,7 +182,7 @@ func TestPurgeCommunity_EmptiesEveryTable(t *testing.T) {
 			switch table {
 			case "ingest.channels", "ingest.events", "ingest.huddles", "ingest.groups":
 			case "ingest.community_hosts": // already has a row
-			case "ingest.identity_providers":
+			case "ingest.identity_providers", "ingest.event_usage":
 				require.NoError(t, fillTable(f, table, community, 1))
 			default:
 				require.NoError(t, fillTable(f, table, community, rows), table)

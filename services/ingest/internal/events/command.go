@@ -75,6 +75,10 @@ func (t *transaction) executeDeletions(ctx context.Context, conn *pgx.Conn) (err
 		if e.Deletion == nil || !e.verdict.Accepted() {
 			continue
 		}
+		if len(e.erase) == 0 && e.Import == nil && t.state.Communities[e.Community].Full {
+			e.verdict = policy.StorageFull // it would only add to the log
+			continue
+		}
 		var targets []command.Address
 		for _, st := range e.erase {
 			if at := st.address; at != nil {

@@ -86,6 +86,8 @@ type Community struct {
 	RegistryOnly bool
 	// ForbidsVanishing rejects requests to vanish (NIP-62).
 	ForbidsVanishing bool
+	// Full is true while the community has reached its event-size quota.
+	Full bool
 	// Archived makes the community indistinguishable from one that does not exist.
 	Archived bool
 	// Deleting is true while an archived community is being purged.
@@ -151,6 +153,14 @@ func (c *Candidate) ChannelKey() ChannelKey { return ChannelKey{c.Community, c.C
 // Authorize makes the decisions that depend on st. Hidden objects get the same verdict as missing
 // ones, and visibility is checked before anything that could reveal more.
 func Authorize(c *Candidate, st *State) Verdict {
+	v := authorizeAccess(c, st)
+	if v.Accepted() && st.Communities[c.Community].Full && !allowedWhenFull(c, st) {
+		return StorageFull
+	}
+	return v
+}
+
+func authorizeAccess(c *Candidate, st *State) Verdict {
 	community, ok := st.Communities[c.Community]
 	if ok && !community.Deleting && c.Import != nil {
 		return authorizeImport(c, st, community)

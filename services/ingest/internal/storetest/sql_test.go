@@ -143,6 +143,7 @@ var allowedSeqScans = map[string]string{
 	// These periodic jobs visit each community.
 	"names.sqlUnrecorded": "Seq Scan communities",
 	"hold.sqlRelease":     "Seq Scan communities",
+	"storage.sqlUsage":    "Seq Scan communities",
 	"hold.sqlCount":       "Seq Scan communities",
 	// pg_stat_activity joins this small catalog.
 	"diagnose.sqlSettings": "Seq Scan pg_database",

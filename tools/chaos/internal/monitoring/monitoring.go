@@ -68,6 +68,7 @@ func Run(ctx context.Context, cfg local.Config, out io.Writer) (err error) {
 	cfg.Environment = []string{
 		"APIARY_AUDIT_VERIFY_INTERVAL=20s",
 		// Unlimited quotas have no metrics.
+		"APIARY_INGEST_COMMUNITY_QUOTA=100GiB",
 		"APIARY_GATEWAY_COMMUNITY_CONNECTIONS=10000", "APIARY_GATEWAY_COMMUNITY_EVENT_RATE=10000",
 	}
 	if t.Cluster, err = local.Start(ctx, cfg); err != nil {
