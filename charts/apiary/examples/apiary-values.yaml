@@ -21,6 +21,9 @@ gateway:
     gateway.community-connections: 30000
     gateway.community-event-rate: 2000
     gateway.community-req-rate: 10000
+ingest:
+  # Stored events per community. Keep the sum well below the size of the database's volume.
+  config: {ingest.community-quota: 50GiB}
 networkPolicy:
   clientsFrom: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: envoy-gateway-system}}}]
   metricsFrom: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}]
