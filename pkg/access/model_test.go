@@ -100,16 +100,22 @@ type event struct {
 
 // events are stored in every community. One with a public audience attaches a file of its own name.
 var events = map[string]event{
-	"note":               {kind: nostr.KindText, author: "member"},
-	"guest's note":       {kind: nostr.KindText, author: "guest"},
-	"member's profile":   {kind: nostr.KindMetadata, author: "member"},
-	"admin's profile":    {kind: nostr.KindMetadata, author: "admin"},
-	"in lobby":           {kind: nostr.KindChat, author: "admin", channel: "lobby"},
-	"guest's in lobby":   {kind: nostr.KindChat, author: "guest", channel: "lobby"},
-	"in project":         {kind: nostr.KindChat, author: "admin", channel: "project"},
-	"in team":            {kind: nostr.KindChat, author: "member", channel: "team"},
-	"in board":           {kind: nostr.KindChat, author: "owner", channel: "board"},
-	"in deleted":         {kind: nostr.KindChat, author: "member", channel: "deleted"},
+	"note":             {kind: nostr.KindText, author: "member"},
+	"guest's note":     {kind: nostr.KindText, author: "guest"},
+	"member's profile": {kind: nostr.KindMetadata, author: "member"},
+	"admin's profile":  {kind: nostr.KindMetadata, author: "admin"},
+	"in lobby":         {kind: nostr.KindChat, author: "admin", channel: "lobby"},
+	"guest's in lobby": {kind: nostr.KindChat, author: "guest", channel: "lobby"},
+	"in project":       {kind: nostr.KindChat, author: "admin", channel: "project"},
+	"in team":          {kind: nostr.KindChat, author: "member", channel: "team"},
+	"in board":         {kind: nostr.KindChat, author: "owner", channel: "board"},
+	"in deleted":       {kind: nostr.KindChat, author: "member", channel: "deleted"},
+
+	"expired in lobby":          {kind: nostr.KindChat, channel: "lobby", author: "member", expires: now},
+	"expiring in lobby":         {kind: nostr.KindChat, channel: "lobby", author: "member", age: 1, expires: future},
+	"before vanishing in lobby": {kind: nostr.KindChat, channel: "lobby", author: "vanished", age: 1},
+	"after vanishing in lobby":  {kind: nostr.KindChat, channel: "lobby", author: "vanished"},
+
 	"expired":            {kind: nostr.KindText, author: "member", expires: now},
 	"expiring":           {kind: nostr.KindText, author: "member", expires: future},
 	"before vanishing":   {kind: nostr.KindText, author: "vanished", age: 1},

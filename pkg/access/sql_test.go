@@ -151,6 +151,13 @@ var keyProbes = []probe{
 		func(c *community, _, file string) any { return c.channelFiles[file] }),
 	userProbe("ReadsFile", access.ReadsFile("mc.id", "f.sha256", "mu.key"), allFiles,
 		func(c *community, user, file string) any { return c.readsFile(user, file) }),
+	// Each user has one credential, whose ID is their name.
+	userProbe("ReadsFileIn", access.ReadsFileIn("mc.id", "f.sha256", "mu.key", "mu.name", "'{lobby,team,board}'::text[]"),
+		allFiles, func(c *community, user, file string) any {
+			e := events[file]
+			listed := slices.Contains([]string{"lobby", "team", "board"}, e.channel)
+			return c.uploaded(user, file) || listed && c.attached[file] && c.isLive(e) && c.sees(user, e.channel)
+		}),
 }
 
 func isMember(c *community, user, _ string) any      { return c.user(user).Member }

@@ -151,8 +151,8 @@ func insertMedia(b *pgx.Batch, c *community) {
 		}
 	}
 	for upload, signedAt := range c.uploads {
-		b.Queue(`INSERT INTO media.uploads (community_id, sha256, pubkey, quota_bytes, signed_at)
-			VALUES ($1, $2, $3, 1, $4)`, c.id, bytesOf(upload.object), bytesOf(upload.user), signedAt)
+		b.Queue(`INSERT INTO media.uploads (community_id, sha256, pubkey, quota_bytes, signed_at, credential)
+			VALUES ($1, $2, $3, 1, $4, $5)`, c.id, bytesOf(upload.object), bytesOf(upload.user), signedAt, upload.user)
 	}
 	for file := range c.channelFiles {
 		b.Queue(`INSERT INTO ingest.channel_files (community_id, sha256) VALUES ($1, $2)`, c.id, bytesOf(file))

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
 // Max is the number of mentions in a text that Find examines.
@@ -21,6 +22,26 @@ var (
 
 // Any reports whether text can contain a mention.
 func Any(text string) bool { return start.MatchString(text) }
+
+// Candidates returns the texts after each @ that could be a name, so that the caller can look up only those.
+// It omits names that are longer than 80 characters or have more than 16 words and marks.
+func Candidates(text string) (list []string) {
+	const maxLength, maxEnds = 80, 16
+	for _, at := range start.FindAllStringIndex(text, Max) {
+		rest := text[at[1]:]
+		size := 0
+		for length, ends := 0, 0; size < len(rest) && length < maxLength && ends < maxEnds; length++ {
+			_, width := utf8.DecodeRuneInString(rest[size:])
+			size += width
+			if end.MatchString(rest[size:]) {
+				list = append(list, rest[:size])
+				ends++
+			}
+		}
+	}
+	slices.Sort(list)
+	return slices.Compact(list)
+}
 
 // Find returns the keys that text mentions. It matches the longest whole name after each @, with case, and
 // ignores a name that several keys share. The result is never nil.

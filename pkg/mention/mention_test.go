@@ -19,3 +19,7 @@ func TestFind_AcceptsEmphasisAndUnspacedScripts(t *testing.T) {
 	}
 	require.Empty(t, Find("a_@kim doe @kim doe_bot", names))
 }
+
+func TestCandidates_EndAtWordBoundaries(t *testing.T) {
+	require.Equal(t, []string{"Kim", "Kim Doe", "Kim Doe,", "Kim Doe, hi"}, Candidates("x@y @Kim Doe, hi"))
+}

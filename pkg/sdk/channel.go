@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
@@ -175,22 +176,35 @@ func (c *Client) Channel(ctx context.Context, id string) (Channel, error) {
 	return parseChannel(event), nil
 }
 
-// Canvas returns a channel's shared Markdown document, which is initially empty, or ErrNotFound.
-func (c *Client) Canvas(ctx context.Context, channel string) (string, error) {
+// Canvas is a version of a channel's shared Markdown document.
+type Canvas struct {
+	Channel string `json:"channel"`
+	Text    string `json:"text"`
+	// Revision is the ID of the event, or nostr.NoRevision if the channel has no canvas yet.
+	Revision string `json:"revision"`
+
+	createdAt int64
+}
+
+// Canvas returns a channel's shared document, which is initially empty, or ErrNotFound.
+func (c *Client) Canvas(ctx context.Context, channel string) (Canvas, error) {
 	event, found, err := c.latest(ctx, Tagged('h', []string{channel}, nostr.KindCanvas))
 	if found {
-		return event.Content, nil
+		return Canvas{channel, event.Content, event.ID.String(), event.CreatedAt}, nil
 	}
 	if err == nil {
 		_, err = c.Channel(ctx, channel)
 	}
-	return "", err
+	return Canvas{Channel: channel, Revision: nostr.NoRevision}, err
 }
 
-// SetCanvas replaces a channel's shared document. The last write wins.
-func (c *Client) SetCanvas(ctx context.Context, channel, markdown string) (Receipt, error) {
-	event := &nostr.Event{Kind: nostr.KindCanvas, Tags: nostr.Tags{{"h", channel}}, Content: markdown}
-	return c.supersede(ctx, Tagged('h', []string{channel}, nostr.KindCanvas), event)
+// Edit returns the event that replaces the document's text. The relay rejects it with the code
+// stale_version if the canvas has another revision by then.
+func (c Canvas) Edit(markdown string) *nostr.Event {
+	return &nostr.Event{
+		Kind: nostr.KindCanvas, Content: markdown, CreatedAt: max(time.Now().Unix(), c.createdAt+1),
+		Tags: nostr.Tags{{"h", c.Channel}, {nostr.RevisionTag, c.Revision}},
+	}
 }
 
 func convert[From, To any](values []From, fn func(From) To) []To {

@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
 
@@ -316,11 +318,23 @@ func (c *Client) Unreact(ctx context.Context, to *nostr.Event, reaction string) 
 	return Receipt{}, c.notFound("reaction", reaction)
 }
 
-// SendDM opens the conversation with 1 to 8 other users and posts a message that notifies them.
+// SendDM opens the conversation with 1 to 8 other users and posts a message that notifies them. With a
+// turn's credential, it waits until the agent's owner has approved the conversation.
 func (c *Client) SendDM(ctx context.Context, text string, users ...nostr.PubKey) (Receipt, error) {
-	opened, err := c.Publish(ctx, OpenDM(users...))
+	open := OpenDM(users...)
+	opened, err := c.Publish(ctx, open)
+	for isHeld(err) {
+		if _, err = api.AwaitApproval.Call(ctx, c, api.TurnApprovalRef{ID: open.ID.String()}); err == nil {
+			opened, err = c.Publish(ctx, open) // the relay answers with the outcome
+		}
+	}
 	if err != nil {
 		return Receipt{}, err
 	}
 	return c.Publish(ctx, Mention(NewMessage(opened.Channel, text), users...))
+}
+
+func isHeld(err error) bool {
+	rejected, ok := errors.AsType[*client.RejectedError](err)
+	return ok && rejected.Code == errcode.ApprovalRequired
 }

@@ -106,7 +106,7 @@ func (c *Client) ApplyWorkflow(
 			// An update in the same second could lose to the stored version (NIP-01).
 			result.ID = s.ID
 			event.CreatedAt = max(time.Now().Unix(), s.UpdatedAt+1)
-			event.Tags = nostr.Tags{{"expected-revision", s.Version.String()}}
+			event.Tags = nostr.Tags{{nostr.RevisionTag, s.Version.String()}}
 			break
 		}
 	}

@@ -167,6 +167,11 @@ func TestListChannels_ShowsOnlyWhatTheCallerSees(t *testing.T) {
 		_, err := api.ListChannelMembers.Call(t.Context(), client, api.ChannelMemberQuery{Channel: "ops-secret"})
 		require.Equal(t, fault.NotFound, fault.ReasonOf(err))
 	}
-	_, err := api.FindUsers.Call(t.Context(), token, api.Paging{})
+	_, err := api.ListMembers.Call(t.Context(), token, api.UserQuery{})
 	require.Equal(t, fault.Restricted, fault.ReasonOf(err))
+	for name, found := range map[string]int{"Ann": 1, "Gus": 0} {
+		page, err := api.FindUsers.Call(t.Context(), token, api.Paging{Search: name})
+		require.NoError(t, err)
+		require.Len(t, page.Users, found, name)
+	}
 }

@@ -11,7 +11,12 @@ import (
 
 var matrixColumns = []column{
 	{name: "admin of the community and the channel", short: true},
-	{name: "signed in", session: true},
+	{name: "signed in", session: true, turn: true},
+	{
+		name: "turn finished", turn: true,
+		revoke:    func(s *scene) { s.turn.finish("done", 0) },
+		turnLacks: allRights,
+	},
 	{
 		name: "session revoked", session: true,
 		revoke:       (*scene).revokeSession,
@@ -52,7 +57,7 @@ var matrixColumns = []column{
 		lacks: sameCommunity | sameChannel,
 	},
 	{
-		name: "removed from the channel", short: true, session: true,
+		name: "removed from the channel", short: true, session: true, turn: true, turnLacks: allRights,
 		revoke: func(s *scene) {
 			s.demote()
 			s.command(s.owner, nostr.KindRemoveUser, s.inChannel(), pTag(s.key("person")))
@@ -65,7 +70,7 @@ var matrixColumns = []column{
 		lacks:  channelRights,
 	},
 	{
-		name: "removed from the community", session: true,
+		name: "removed from the community", session: true, turn: true,
 		revoke: func(s *scene) { s.command(s.owner, nostr.KindRelayRemoveMember, pTag(s.key("person"))) },
 		lacks:  allRights,
 	},
@@ -95,7 +100,7 @@ var matrixColumns = []column{
 		lacks:      channelRights | roam | moderate,
 		agentLacks: allRights,
 	},
-	{name: "banned", short: true, session: true, revoke: (*scene).ban, lacks: allRights},
+	{name: "banned", short: true, session: true, turn: true, revoke: (*scene).ban, lacks: allRights},
 	{
 		name: "banned from an open community",
 		revoke: func(s *scene) {
@@ -104,7 +109,7 @@ var matrixColumns = []column{
 		},
 		lacks: allRights,
 	},
-	{name: "key replaced", session: true, revoke: (*scene).replaceKey, lacks: allRights},
+	{name: "key replaced", session: true, turn: true, revoke: (*scene).replaceKey, lacks: allRights},
 	{
 		name: "key replaced in an open community",
 		revoke: func(s *scene) {
@@ -114,7 +119,7 @@ var matrixColumns = []column{
 		lacks: allRights,
 	},
 	{name: "leased", revoke: func(s *scene) { s.leasePerson() }},
-	{name: "expired lease", session: true, revoke: (*scene).expireLease, lacks: allRights},
+	{name: "expired lease", session: true, turn: true, revoke: (*scene).expireLease, lacks: allRights},
 	{name: "logged out of an open community", revoke: (*scene).logOutOfOpenCommunity, lacks: allRights},
 	{
 		name: "timed out",
@@ -128,7 +133,7 @@ var matrixColumns = []column{
 	{
 		// A request to vanish erases data, revokes tokens and removes agents from channels. It does not
 		// end the person's memberships.
-		name: "vanished",
+		name: "vanished", turn: true, turnLacks: allRights,
 		revoke: func(s *scene) {
 			// The request covers its own second, in which the rows must still be able to publish.
 			s.command(s.dialPerson(), nostr.KindVanish, nostrtest.Tag("relay", "ALL_RELAYS"), aged(time.Minute))
@@ -143,7 +148,7 @@ var matrixColumns = []column{
 		agentLacks: allRights,
 	},
 	{
-		name: "channel recreated by its owner",
+		name: "channel recreated by its owner", turn: true, turnLacks: allRights,
 		revoke: func(s *scene) {
 			s.command(s.owner, nostr.KindDeleteGroup, s.inChannel())
 			s.createChannel(s.owner)

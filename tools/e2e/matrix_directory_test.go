@@ -24,7 +24,7 @@ var directoryRows = []row{
 	},
 	{
 		// Search's own tests check whom a guest finds.
-		name: "find users", covers: []string{"GET /api/users"}, scope: api.ScopeMessagesRead,
+		name: "find users", covers: []string{"GET /api/users"}, scope: api.ScopeMessagesRead, limitable: true,
 		try: func(h *holder) bool { return h.can(http.MethodGet, "/api/users", "") },
 	},
 }

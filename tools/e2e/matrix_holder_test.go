@@ -37,9 +37,11 @@ const (
 	fullToken holderKind = "token"
 	// limitedToken is the person's API token for the scene's channel.
 	limitedToken holderKind = "limited token"
+	// turnToken is the credential of a turn of the person's hosted agent, in the scene's channel.
+	turnToken holderKind = "turn"
 )
 
-func (k holderKind) isToken() bool { return k == fullToken || k == limitedToken }
+func (k holderKind) isToken() bool { return k == fullToken || k == limitedToken || k == turnToken }
 
 // holder sends requests with one credential. Its methods report a refusal as false or as an empty
 // result, and fail the test on any other error.
@@ -57,7 +59,7 @@ type holder struct {
 func (s *scene) holders() []*holder {
 	key := nostrtest.Key(s.key("person"))
 	attestation := e2e.Attestation(s, s.key("person"), s.key("agent"), "")
-	scopes := []string{api.ScopeMessagesRead, api.ScopeMessagesWrite, api.ScopeReposRead, api.ScopeReposWrite}
+	scopes := slices.Concat(turnScopes, []string{api.ScopeReposRead, api.ScopeReposWrite})
 	all := api.Grant{}
 	for _, r := range matrixRows {
 		if r.scope != "" && !slices.Contains(all.Scopes, r.scope) {
@@ -76,6 +78,9 @@ func (s *scene) holders() []*holder {
 	if s.joins { // a token can name only channels that its issuer can read
 		limited := s.issueToken(api.Grant{Scopes: scopes, Channels: []string{sceneChannel}})
 		holders = append(holders, s.newHolder(limitedToken, s.target, client.Config{Key: key, Token: limited}))
+	}
+	if s.withTurn {
+		holders = append(holders, s.startTurn())
 	}
 	return holders
 }

@@ -13,7 +13,11 @@ var identityRows = []row{
 		name: "withdraw an approval", covers: []string{api.WithdrawTransfer.Pattern}, needs: moderate,
 		try: func(h *holder) bool { return h.can(http.MethodDelete, "/api/transfers/"+strings.Repeat("a", 64), "") },
 	},
-	routeRow(api.LookUpNames.Pattern, "", `{"pubkeys":[]}`, enter, api.ScopeMessagesRead),
+	{
+		// TestHostedAgents checks whose names a limited credential gets.
+		name: "look up names", covers: []string{api.LookUpNames.Pattern}, scope: api.ScopeMessagesRead, limitable: true,
+		try: func(h *holder) bool { return h.can(http.MethodPost, api.LookUpNames.Path(), `{"pubkeys":[]}`) },
+	},
 	settingRow("lift a legal hold", `{"legal_hold":false}`, own),
 	settingRow("allow takeovers", `{"allow_takeover":true}`, operate),
 }

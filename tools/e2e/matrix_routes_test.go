@@ -47,6 +47,7 @@ var eventRows = []row{
 	},
 	{
 		name: "complete a short ID", covers: []string{"GET /api/ids/{prefix}"}, needs: readData,
+		scope: api.ScopeMessagesRead, limitable: true,
 		try: func(h *holder) bool {
 			id := h.message.ID.String()
 			return h.sees(id, http.MethodGet, "/api/ids/"+id[:9], "")
@@ -54,7 +55,7 @@ var eventRows = []row{
 	},
 	{
 		name: "unread messages", covers: []string{"GET /api/unread"}, needs: readData,
-		scope: api.ScopeMessagesRead, limitable: true,
+		scope: api.ScopeMessagesRead, limitable: true, notInTurn: true,
 		prepare: func(h *holder) func() bool {
 			h.markUnread()
 			return func() bool {
@@ -65,7 +66,7 @@ var eventRows = []row{
 	},
 	{
 		name: "mark unread", covers: []string{"POST /api/read"}, needs: readData,
-		scope: api.ScopeMessagesWrite, limitable: true, try: (*holder).markUnread,
+		scope: api.ScopeMessagesWrite, limitable: true, notInTurn: true, try: (*holder).markUnread,
 	},
 	{
 		name: "channel window", covers: []string{"POST /query"}, needs: readData,
@@ -77,12 +78,13 @@ var eventRows = []row{
 	{
 		name: "HTTP count", covers: []string{"POST /count"}, needs: readData, scope: api.ScopeMessagesRead, limitable: true,
 		try: func(h *holder) bool {
-			return h.sees(`"count":1`, http.MethodPost, "/count", `[{`+channelFilter+`,"ids":["`+h.message.ID.String()+`"]}]`)
+			return h.sees(`"count":1`, http.MethodPost, "/count",
+				`[{`+channelFilter+`,"kinds":[9],"ids":["`+h.message.ID.String()+`"]}]`)
 		},
 	},
 	{
 		name: "HTTP message", covers: []string{"POST /events"}, needs: post | writeChannel,
-		scope: api.ScopeMessagesWrite, limitable: true,
+		scope: api.ScopeMessagesWrite, limitable: true, notInTurn: true,
 		try: func(h *holder) bool {
 			return h.sees(`"accepted":true`, http.MethodPost, "/events", h.sign(nostr.KindChat, h.inChannel()))
 		},
@@ -101,6 +103,7 @@ func (h *holder) markUnread() bool {
 func downloadRow(name, prefix, suffix string) row {
 	return row{
 		name: name, covers: []string{"GET " + prefix + "{blob}"}, needs: readData, scope: api.ScopeFilesRead,
+		limitable: true,
 		try: func(h *holder) bool {
 			_, ok := h.send(http.MethodGet, prefix+h.file.SHA256.String()+suffix, h.authorized(blossom.Get, h.file.SHA256), "")
 			return ok
@@ -112,7 +115,7 @@ func downloadRow(name, prefix, suffix string) row {
 func uploadRow(method, path string, verb blossom.Verb) row {
 	route := method + " " + path
 	return row{
-		name: route, covers: []string{route}, needs: post, scope: api.ScopeFilesWrite,
+		name: route, covers: []string{route}, needs: post, scope: api.ScopeFilesWrite, limitable: true,
 		try: func(h *holder) bool {
 			file := newImage(h.T)
 			header := h.authorized(verb, sha256.Sum256([]byte(file)))

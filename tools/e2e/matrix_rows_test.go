@@ -18,6 +18,7 @@ var matrixRows = slices.Concat(
 	socketReadRows, socketWriteRows, eventRows, fileRows, gitRows, workflowRows, webhookRows, adminRows,
 	groupRows,
 	directoryRows,
+	hostedAgentRows,
 	assistantRows,
 	settingsRows,
 	identityRows,
@@ -29,6 +30,10 @@ var matrixExemptions = map[string][]string{
 	"it only ends the client's own request":            {"CLOSE", "NEG-CLOSE"},
 	"it only compares the IDs that NEG-OPEN selected":  {"NEG-MSG"},
 	"it relays between two devices and stores nothing": {"GET /pair"},
+	"it acts only on the caller's own turn, which TestHostedAgents checks": {
+		"POST /api/turns/{turn}/progress", "POST /api/turns/{turn}/finish", "POST /api/turns/{turn}/stop",
+		"POST /api/turn-approvals", "GET /api/turn-approvals/{id}",
+	},
 	"it is public": {
 		"GET /sw.js", "GET /manifest.webmanifest",
 		"GET /{$}", "GET /assets/{file...}", "GET /info", "GET /.well-known/nostr.json", "GET /invite/{code}",

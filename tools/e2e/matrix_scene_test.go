@@ -38,6 +38,9 @@ type scene struct {
 	// withSession adds a holder that has session.
 	withSession bool
 	session     api.Token
+	// withTurn adds a holder that has the credential of turn.
+	withTurn bool
+	turn     runningTurn
 
 	c *e2e.Cluster
 

@@ -77,6 +77,8 @@ type row struct {
 	scope string
 	// limitable is set if a token that is limited to the scene's channel can use the row.
 	limitable bool
+	// notInTurn is set if a turn's credential cannot use the row, although it is limitable.
+	notInTurn bool
 	// tokenOnly is set if only API tokens try the row.
 	tokenOnly bool
 	// outlivesSession is set if the row uses something that belongs to the person, whichever session made it.
@@ -106,6 +108,9 @@ type column struct {
 	// others would only repeat the person's checks.
 	session      bool
 	sessionLacks rights
+	// turn is set if the column is also tried with a turn's credential, which then lacks turnLacks too.
+	turn      bool
+	turnLacks rights
 }
 
 func TestAccessMatrix_AllInOne(t *testing.T) {
@@ -156,6 +161,7 @@ func runColumn(s *scene, col *column) {
 	}
 	var cells []cell
 	s.withSession = col.session
+	s.withTurn = col.turn
 	for _, h := range s.holders() {
 		for _, r := range matrixRows {
 			if h.kind.isToken() && !slices.ContainsFunc(r.covers, isRoute) {
@@ -202,6 +208,11 @@ func (col *column) allows(kind holderKind, r *row) bool {
 		lacks |= col.tokenLacks
 	case limitedToken:
 		lacks |= col.tokenLacks | col.limitedLacks
+	case turnToken:
+		lacks |= col.agentLacks | col.turnLacks
+		if !r.limitable || r.notInTurn || !slices.Contains(turnScopes, r.scope) {
+			return false
+		}
 	}
 	if kind.isToken() && r.scope == "" || kind == limitedToken && !r.limitable {
 		return false

@@ -28,6 +28,7 @@ var sampleWildcards = strings.NewReplacer(
 	"{id}", uuid.NewString(), "{run}", uuid.NewString(), "{blob}", strings.Repeat("a", 64), "{prefix}", "01234567",
 	"{handle}", "design", "{channel}", "general", "{name}", "KEY", "{method}", "listbannedpubkeys", "{path}", "Users",
 	"{pubkey}", strings.Repeat("a", 64), "{owner}", strings.Repeat("a", 64), "{repo}", "tools", "{code}", "BCDFGHJK",
+	"{agent}", strings.Repeat("a", 64), "{turn}", "0123456789abcdef",
 )
 
 var sampleBodies = map[*api.Route]string{
@@ -85,7 +86,8 @@ func TestRoutes(t *testing.T) {
 		})
 	}
 
-	isTyped := func(r *api.Route) bool { return !r.Raw && r.Caller != api.Internal }
+	// PostMessage takes no signature.
+	isTyped := func(r *api.Route) bool { return !r.Raw && r.Caller != api.Internal && r != api.PostMessage.Route }
 	each("reject an unknown parameter", isTyped, func(t *testing.T, route *api.Route) {
 		t.Helper()
 		target := host

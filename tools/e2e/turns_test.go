@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -89,7 +90,13 @@ func (h hosting) claim(agent api.Agent) runningTurn {
 		}
 	}
 	require.NotNil(h.t, r.Turn)
-	r.model = h.connect(sdk.Config{Token: r.Token})
+	// Nothing renews the lease, which must outlast a test on a slow machine.
+	conn, err := pgx.Connect(h.t.Context(), h.cluster.DatabaseURL())
+	require.NoError(h.t, err)
+	defer conn.Close(h.t.Context())
+	_, err = conn.Exec(h.t.Context(), `UPDATE ingest.api_tokens SET expires_at = now() + '1 day' WHERE id = $1`, r.ID)
+	require.NoError(h.t, err)
+	r.model = h.connect(sdk.Config{Token: r.Token, Issuer: agent.PubKey})
 	return r
 }
 
@@ -151,18 +158,20 @@ func (r runningTurn) decide(owner teammate, text, id string, grant bool) (approv
 
 func (r runningTurn) cardToken(reader teammate, text string) uuid.UUID {
 	var card struct{ Token uuid.UUID }
-	require.NoError(r.t, json.Unmarshal([]byte(r.await(reader, r.Channel, nostr.KindApprovalRequested, text).Content), &card))
+	ev := r.await(reader, r.Channel, nostr.KindApprovalRequested, text)
+	require.NoError(r.t, json.Unmarshal([]byte(ev.Content), &card))
 	return card.Token
 }
 
 func TestHostedAgents(t *testing.T) {
 	t.Parallel()
-	c := e2e.New(t)
+	c := e2e.New(t, e2e.Ingests(2))
 	for name, test := range map[string]func(*testing.T, hosting){
 		"reads only what the audience reads": testTurnReads,
 		"holds writes outside the thread":    testTurnWrites,
 		"replies once to each prompt":        testTurnQueue,
 		"limits handoffs":                    testTurnHandoffs,
+		"takes prompts from workflows":       testTurnWorkflows,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -184,6 +193,8 @@ func testTurnReads(t *testing.T, h hosting) {
 	h.channel(alice, "hr", "private")
 	h.channel(alice, "elsewhere", "public")
 	agent := h.create(alice, api.AgentSettings{Name: "Helper"}, "general", "lobby", "team", "hr")
+	carol := h.person("carol")
+	carol.MustPublish(nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(`{"name":"layoffs consultant"}`))
 	secret := h.publish(alice, sdk.NewMessage("hr", "layoffs planned"))
 	public := h.publish(alice, sdk.NewMessage("general", "lunch planned"))
 	whisper := alice.MustPublish(nostrtest.Kind(nostr.KindDirectMessage), nostrtest.Channel("general"),
@@ -231,7 +242,7 @@ func testTurnReads(t *testing.T, h hosting) {
 		{"GET", "/api/channels/hr/members", "", 404, "not found"},
 		{"GET", "/api/channels/general/members", "", 200, "Helper"},
 		{"GET", "/api/users?q=help", "", 200, "users"},
-		{"POST", "/api/names", `{"pubkeys":[` + key + `]}`, 200, "Helper"},
+		{"POST", "/api/names", `{"pubkeys":[` + key + `,"` + carol.api.PubKey().String() + `"]}`, 200, "Helper"},
 		{"GET", "/api/unread", "", 403, "turn"},
 		{"GET", blob, "", 404, ""},
 		{"DELETE", blob, "", 403, "limited"},
@@ -304,6 +315,10 @@ func testTurnWrites(t *testing.T, h hosting) {
 
 	open := requireWrite(sdk.OpenDM(nostrtest.PubKey("carol")), 403, held)
 	require.Contains(t, r.decide(alice, "open_conversation", open.ID.String(), true).Result, "channel_id")
+	_, err = r.model.SendDM(ctx, "a private word", nostrtest.PubKey("carol"))
+	require.ErrorContains(t, err, "owner must approve")
+	require.Contains(t, h.await(alice, "hr", nostr.KindApprovalRequested, "a private word").Content,
+		"a conversation with "+nostrtest.PubKey("carol").String())
 
 	canvas := func(text, revision string) *nostr.Event {
 		tags := nostr.Tags{{"h", "hr"}, {nostr.RevisionTag, revision}}
@@ -339,15 +354,28 @@ func testTurnQueue(t *testing.T, h hosting) {
 	bob := h.person("bob")
 	h.channel(alice, "general", "public")
 	agent := h.create(alice, api.AgentSettings{Name: "Helper", DailyTokens: 100}, "general")
+	dm, err := alice.api.SendDM(ctx, "hello", agent.PubKey)
+	require.NoError(t, err)
+	direct := h.claim(agent)
+	require.Equal(t, dm.ID, direct.Prompt)
+	direct.finish("hi", 0)
 	h.publish(bob, sdk.NewMessage("general", "@helper hello"))
 	h.await(bob, "general", nostr.KindChat, "not allowed")
 
 	first := h.ask(alice, agent, "general")
 	progress := bob.Subscribe(sdk.Tagged('h', []string{"general"}, nostr.KindTurnProgress))
 	renewal := api.TurnRenewal{Turn: first.ID, TurnProgress: api.TurnProgress{Text: "thinking"}, Tokens: 10}
-	_, err := api.RenewTurn.Call(ctx, first.runner, renewal)
+	_, err = api.RenewTurn.Call(ctx, first.runner, renewal)
 	require.NoError(t, err)
 	require.Contains(t, progress.Next().Content, "thinking")
+
+	other := h.connect(sdk.Config{Token: h.create(bob, api.AgentSettings{Name: "Other"}).Token})
+	for _, stranger := range []*sdk.Client{other, alice.api, first.model} {
+		_, err = api.FinishTurn.Call(ctx, stranger, api.TurnResult{Turn: first.ID, Text: "forged"})
+		require.Error(t, err)
+	}
+	_, err = api.QueryEvents.Call(ctx, first.runner, []byte(`[{}]`))
+	require.ErrorIs(t, err, sdk.ErrDenied, "a runner credential reads nothing")
 
 	// A new runner credential ends the lease, as a crash of the harness would.
 	agent, err = api.ReplaceAgentToken.Call(ctx, alice.api, api.AgentRef{Agent: agent.PubKey})
@@ -364,12 +392,13 @@ func testTurnQueue(t *testing.T, h hosting) {
 	h.publish(alice, followUp)
 	third := h.claim(agent)
 	require.Equal(t, followUp.ID, third.Prompt)
-	third.finish("more", 70)
-	h.publish(alice, sdk.NewMessage("general", "@Helper again"))
+	order, err := api.RenewTurn.Call(ctx, third.runner, api.TurnRenewal{Turn: third.ID, Tokens: 100})
+	require.NoError(t, err)
+	require.True(t, order.Stop)
 	h.await(alice, "general", nostr.KindChat, "token budget")
 	list, err := api.ListAgents.Call(ctx, alice.api, api.AgentQuery{})
 	require.NoError(t, err)
-	require.EqualValues(t, 100, list.Agents[0].TokensTotal)
+	require.EqualValues(t, 130, list.Agents[0].TokensTotal)
 	require.NotEmpty(t, alice.Query(sdk.Tagged('p', []string{alice.api.PubKey().String()}, nostr.KindTurnMetric)))
 
 	_, err = api.RevokeAgent.Call(ctx, bob.api, api.AgentRef{Agent: agent.PubKey})
@@ -380,7 +409,8 @@ func testTurnQueue(t *testing.T, h hosting) {
 	require.Error(t, err)
 	list, err = api.ListAgents.Call(ctx, alice.api, api.AgentQuery{All: true})
 	require.NoError(t, err)
-	require.Empty(t, list.Agents)
+	require.Len(t, list.Agents, 1)
+	require.Equal(t, "Other", list.Agents[0].Name)
 }
 
 func testTurnHandoffs(t *testing.T, h hosting) {
@@ -403,4 +433,19 @@ func testTurnHandoffs(t *testing.T, h hosting) {
 	}
 	turn.finish("@Reviewer once more", 1)
 	h.await(alice, "general", nostr.KindChat, "limit of 8 handoffs")
+}
+
+func testTurnWorkflows(t *testing.T, h hosting) {
+	t.Helper()
+	alice := h.person("alice")
+	h.channel(alice, "general", "public")
+	agent := h.create(alice, api.AgentSettings{Name: "Helper"}, "general")
+	const text = "@Helper triage {{trigger.text}}"
+	alice.MustPublish(nostrtest.Kind(nostr.KindWorkflow), nostrtest.Channel("general"),
+		nostrtest.Tag("d", uuid.NewString()), nostrtest.Content(`{"name":"triage","trigger":{"on":"message_posted"},`+
+			`"steps":[{"id":"ask","action":"send_message","text":"`+text+`"}]}`))
+	h.publish(h.person("bob"), sdk.NewMessage("general", "the build is red"))
+	turn := h.claim(agent)
+	require.Equal(t, text, turn.Template)
+	require.Equal(t, alice.api.PubKey(), turn.Asker)
 }

@@ -22,6 +22,7 @@ CREATE TABLE ingest.hosted_agents (
     created_at   timestamptz NOT NULL DEFAULT now(),
     PRIMARY KEY (community_id, pubkey)
 );
+CREATE INDEX hosted_agents_due ON ingest.hosted_agents (community_id) WHERE profile_due;
 
 -- The position up to which a community's messages have been searched for prompts.
 CREATE TABLE ingest.prompt_cursors (
@@ -60,6 +61,7 @@ CREATE TABLE ingest.turns (
 );
 CREATE UNIQUE INDEX turns_id ON ingest.turns (id, community_id) WHERE id IS NOT NULL;
 CREATE INDEX turns_unfinished ON ingest.turns (community_id, agent, created_at) WHERE state <> 'ended';
+CREATE INDEX turns_overdue ON ingest.turns (community_id) WHERE state = 'ending' OR state = 'open' AND attempts >= 3;
 CREATE INDEX turns_chain ON ingest.turns (chain, community_id);
 CREATE INDEX turns_asker ON ingest.turns (asker, community_id, created_at);
 CREATE INDEX turns_age ON ingest.turns (created_at);
@@ -94,6 +96,7 @@ CREATE INDEX turn_approvals_pending ON ingest.turn_approvals (community_id) WHER
 -- These are also updated without the community lock.
 CREATE TRIGGER fence AFTER UPDATE ON ingest.prompt_cursors FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
 CREATE TRIGGER fence AFTER UPDATE ON ingest.hosted_agents FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
+CREATE TRIGGER fence AFTER UPDATE ON ingest.turns FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
 
 GRANT SELECT, INSERT, UPDATE, DELETE
     ON ingest.hosted_agents, ingest.prompt_cursors, ingest.turns, ingest.turn_approvals TO apiary_ingest;

@@ -3189,6 +3189,8 @@ CREATE INDEX group_grants_pubkey ON ingest.group_grants USING btree (pubkey, com
 
 CREATE INDEX group_members_pubkey ON ingest.group_members USING btree (pubkey, community_id);
 
+CREATE INDEX hosted_agents_due ON ingest.hosted_agents USING btree (community_id) WHERE profile_due;
+
 CREATE INDEX http_tokens_expiry ON ingest.http_tokens USING btree (expires_at);
 
 CREATE INDEX huddle_chats_parent ON ingest.huddle_chats USING btree (parent_id) WHERE (parent_id IS NOT NULL);
@@ -3246,6 +3248,8 @@ CREATE INDEX turns_asker ON ingest.turns USING btree (asker, community_id, creat
 CREATE INDEX turns_chain ON ingest.turns USING btree (chain, community_id);
 
 CREATE UNIQUE INDEX turns_id ON ingest.turns USING btree (id, community_id) WHERE (id IS NOT NULL);
+
+CREATE INDEX turns_overdue ON ingest.turns USING btree (community_id) WHERE ((state = 'ending'::text) OR ((state = 'open'::text) AND (attempts >= 3)));
 
 CREATE INDEX turns_unfinished ON ingest.turns USING btree (community_id, agent, created_at) WHERE (state <> 'ended'::text);
 
@@ -3345,6 +3349,8 @@ CREATE TRIGGER fence AFTER UPDATE ON ingest.people FOR EACH ROW EXECUTE FUNCTION
 CREATE TRIGGER fence AFTER UPDATE ON ingest.prompt_cursors FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
 
 CREATE TRIGGER fence AFTER INSERT OR UPDATE ON ingest.read_positions FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
+
+CREATE TRIGGER fence AFTER UPDATE ON ingest.turns FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
 
 CREATE TRIGGER forget_thread AFTER DELETE ON ingest.reply_counts FOR EACH ROW EXECUTE FUNCTION ingest.forget_thread();
 

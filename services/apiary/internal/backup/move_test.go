@@ -198,7 +198,7 @@ ingest.reminders ingest.commands ingest.attachments ingest.channel_files ingest.
 ingest.archived_identities ingest.banned_events ingest.decided_reports ingest.report_decisions ingest.allowed_kinds
 ingest.blocked_networks ingest.moderation_actions ingest.identity_providers ingest.groups ingest.group_members
 ingest.group_channels ingest.group_grants ingest.group_syncs ingest.scim_members workflow.versions
-ingest.transfer_approvals ingest.held_events ingest.names ingest.huddle_chats`,
+ingest.transfer_approvals ingest.held_events ingest.names ingest.huddle_chats ingest.turn_approvals`,
 	"written together with a fenced row": `
 media.communities workflow.approvals workflow.secrets workflow.webhook_deliveries workflow.river_job`,
 	"written together with a cursor, apart from access records": "audit.logs audit.checkpoints audit.blocks",

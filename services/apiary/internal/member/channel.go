@@ -191,17 +191,18 @@ type canvasGetCmd struct {
 
 func (c *canvasGetCmd) Run(ctx context.Context, env command.Env) error {
 	return c.Do(ctx, env, "read canvas", func(ctx context.Context, relay *sdk.Client) error {
-		text, err := relay.Canvas(ctx, c.Channel.ID)
+		canvas, err := relay.Canvas(ctx, c.Channel.ID)
 		if err != nil {
 			return err
 		}
-		return env.Print(command.Fields{"channel": c.Channel.ID, "text": text}, "%s", printableLines(text, ""))
+		return env.Print(canvas, "%s", printableLines(canvas.Text, ""))
 	})
 }
 
 type canvasSetCmd struct {
 	channelFlags `embed:""`
 	Text         string `arg:"" help:"Markdown text, or - to read standard input."`
+	Revision     string `help:"Fail unless this is the current revision, as canvas get --json prints it." placeholder:"ID"`
 }
 
 func (c *canvasSetCmd) Run(ctx context.Context, env command.Env) error {
@@ -210,6 +211,11 @@ func (c *canvasSetCmd) Run(ctx context.Context, env command.Env) error {
 		return err
 	}
 	return c.send(ctx, env, func(ctx context.Context, relay *sdk.Client) (sdk.Receipt, error) {
-		return relay.SetCanvas(ctx, c.Channel.ID, text)
+		canvas, err := relay.Canvas(ctx, c.Channel.ID)
+		if err != nil {
+			return sdk.Receipt{}, err
+		}
+		canvas.Revision = cmp.Or(c.Revision, canvas.Revision)
+		return relay.Publish(ctx, canvas.Edit(text))
 	})
 }

@@ -1,16 +1,16 @@
 // Package agents hosts agents (ADR 114). It holds their keys, finds their prompts, leases each prompt to a
 // harness as a turn, and decides what a turn may write (ADR 115). Package tokens decides what it may read.
 //
-// Only write.go signs what a harness or a model has chosen. Changes of a turn's state hold the community
-// lock, and a turn ends in the transaction that stores its reply.
+// Every event that a harness or a model has chosen goes through write.go. Changes of a turn's state hold
+// the community lock, and a turn ends in the transaction that stores its reply.
 package agents
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"strconv"
 	"sync/atomic"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"go.opentelemetry.io/otel/metric"
@@ -76,7 +76,7 @@ var (
 	sqlOwner = `
 SELECT ` + access.OwnerOf("$1", "$2") + ` FROM ingest.hosted_agents WHERE community_id = $1 AND pubkey = $2`
 
-	sqlAdmitted = `SELECT ` + access.Admitted("$1", "$2")
+	sqlAdmitted = `SELECT ` + access.Admitted("$1", "$2") + `, ` + access.TimedOutUntil("$1", "$2")
 
 	// Describes to user $2 the agent $3 or, if that is NULL, the user's own agents, or all if $4.
 	// Indexes: hosted_agents_pkey, channel_members_pubkey, turns_unfinished.
@@ -131,14 +131,13 @@ type Server struct {
 	Due lifecycle.Trigger
 
 	hosting atomic.Pointer[map[int64]bool] // the communities that Work last found hosted agents in
-	changed atomic.Pointer[chan struct{}]  // closed and replaced to wake the requests that wait
+	signals signals
 }
 
-// New returns a Server. The caller must run Work.
+// New returns a Server. The caller must run Work and WakeClaims.
 func New(cfg Config) *Server {
 	s := &Server{Config: cfg, Due: lifecycle.NewTrigger()}
 	s.hosting.Store(&map[int64]bool{})
-	s.changed.Store(new(make(chan struct{})))
 	return s
 }
 
@@ -231,8 +230,14 @@ func (s *Server) authorize(ctx context.Context, tx *txn.Tx, c httpapi.Caller, ag
 		return "", err
 	}
 	var admitted bool
-	if err := tx.Conn.QueryRow(ctx, sqlAdmitted, tx.Community, agent[:]).Scan(&admitted); err != nil || !admitted {
-		return "", cmp.Or(err, error(errNotAdmitted))
+	var timeout *time.Time
+	switch err := tx.Conn.QueryRow(ctx, sqlAdmitted, tx.Community, agent[:]).Scan(&admitted, &timeout); {
+	case err != nil:
+		return "", err
+	case !admitted:
+		return "", errNotAdmitted
+	case timeout != nil:
+		return "", policy.TimedOut(timeout.Unix()).Fault(nil)
 	}
 	return tokens.ReplaceRunner(ctx, tx, agent, c.Session)
 }

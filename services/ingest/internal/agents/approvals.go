@@ -309,7 +309,9 @@ func (s *Server) awaitApproval(
 		return out, errNoApproval
 	}
 	out.ID = in.ID
-	err = s.await(ctx, func() (bool, error) {
+	poll := time.NewTicker(time.Second) // another replica may settle it
+	defer poll.Stop()
+	err = s.await(ctx, c.PubKey, poll.C, func() (bool, error) {
 		err := s.DB.Precheck(ctx, int64(c.Community), c.PubKey, func(r txn.Reader) error {
 			t, err := findTurn(ctx, r, c.Credential)
 			if err != nil {
@@ -397,7 +399,8 @@ func (s *Server) announce(ctx context.Context, community int64, d *decided) erro
 		if err != nil || tag.RowsAffected() == 0 {
 			return err
 		}
-		tx.Effects.Committed = append(tx.Effects.Committed, s.wake, func() {
+		s.notify(tx, nostr.PubKey(d.Agent))
+		tx.Effects.Committed = append(tx.Effects.Committed, func() {
 			s.Approvals.Add(ctx, 1, metric.WithAttributes(attribute.String("status", d.Outcome)))
 		})
 		if ch, err := channel.Load(ctx, tx, d.H, nostr.PubKey{}); err != nil || !ch.Exists {

@@ -82,11 +82,6 @@ SELECT count(*), count(*) FILTER (WHERE state = 'open'),
         AND (chain = prompt OR chain = $5)), '{}'),
     count(*) FILTER (WHERE chain = $5 AND state = 'open' AND attempts = 0) > 0
 FROM ingest.turns WHERE asker = $3 AND community_id = $1 AND agent = $2 AND created_at > now() - interval '1 hour'`
-
-	// Index: hosted_agents_pkey.
-	sqlHostedIn = `
-SELECT ARRAY(SELECT pubkey FROM ingest.hosted_agents a WHERE community_id = $1 AND pubkey = ANY ($3::bytea[])
-    AND ` + access.InChannel("$1", "$2", "a.pubkey") + `)`
 )
 
 const sqlInsertTurn = `
@@ -152,7 +147,7 @@ func (s *Server) enqueue(ctx context.Context, tx *txn.Tx, p prompt) error {
 	if queued || reason != "" && silent {
 		return nil
 	}
-	tx.Effects.Committed = append(tx.Effects.Committed, s.wake, s.Due.Fire)
+	s.notify(tx, p.agent)
 	return tx.Exec(ctx, "queue turn", sqlInsertTurn, tx.Community, p.agent[:], p.id[:], p.channel, p.thread[:],
 		p.asker[:], p.template, p.chain[:], bytesOf(p.callers), string(reason))
 }
@@ -166,18 +161,18 @@ func (s *Server) handOff(
 	if n := len(t.callers); n > 0 {
 		caller = t.callers[n-1]
 	}
-	var hosted [][]byte
-	if err := tx.Conn.QueryRow(ctx, sqlHostedIn, tx.Community, t.channel, bytesOf(named)).Scan(&hosted); err != nil {
+	next := prompt{id: id, thread: t.thread, chain: t.chain, channel: t.channel, asker: t.asker}
+	targets, err := keepHosted(ctx, tx.Reader, next.to(named))
+	if err != nil {
 		return fmt.Errorf("find mentioned agents: %w", err)
 	}
-	targets := slices.DeleteFunc(keysOf(hosted), func(key nostr.PubKey) bool { return key == t.agent })
+	targets = slices.DeleteFunc(targets, func(p prompt) bool { return p.agent == t.agent })
 	if isReply && len(targets) == 0 && !caller.IsZero() {
-		targets = append(targets, caller)
+		targets = next.to([]nostr.PubKey{caller})
 	}
-	for _, agent := range targets {
-		p := prompt{id: id, thread: t.thread, chain: t.chain, channel: t.channel, agent: agent, asker: t.asker}
+	for _, p := range targets {
 		p.callers = append(slices.Clone(t.callers), t.agent)
-		if agent == caller {
+		if p.agent == caller {
 			p.callers = t.callers[:len(t.callers)-1]
 		}
 		if err := s.enqueue(ctx, tx, p); err != nil {

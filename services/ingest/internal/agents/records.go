@@ -21,13 +21,14 @@ import (
 const maxReplyDepth = policy.MaxDepth / 2
 
 var (
-	// Index: hosted_agents_pkey.
+	// Index: hosted_agents_due.
 	sqlDueProfiles = `
 SELECT a.pubkey, ` + access.OwnerOf("$1", "a.pubkey") + `, a.name, a.anyone, a.prompters, a.profile_at
 FROM ingest.hosted_agents a WHERE a.community_id = $1 AND ` + isProfileDue
 
 	// isProfileDue is true if hosted agent a can and should publish its profile.
-	isProfileDue = `a.profile_due AND ` + access.Admitted("a.community_id", "a.pubkey")
+	isProfileDue = `a.profile_due AND ` + access.Admitted("a.community_id", "a.pubkey") + ` AND ` +
+		access.TimedOutUntil("a.community_id", "a.pubkey") + ` IS NULL`
 )
 
 // Index: hosted_agents_pkey.

@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"strings"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 	"go.opentelemetry.io/otel/attribute"
@@ -19,13 +18,12 @@ import (
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/names"
 	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
 const (
-	// pollInterval is how soon a waiting request notices a change that another replica made.
-	pollInterval = time.Second
 	// maxReportedTokens keeps a harness's figures from overflowing the sums.
 	maxReportedTokens = 1 << 32
 	// maxReplyBytes is the size at which a reply is cut.
@@ -85,11 +83,12 @@ WITH charged AS (
     FROM charged WHERE a.community_id = $1 AND a.pubkey = charged.agent)
 SELECT coalesce((SELECT added FROM charged), 0)`
 
-	// Moves a turn from state $4 to $5, and deletes its credential. Indexes: turns_pkey, api_tokens_pkey.
+	// Moves a turn from state $4 to $5, and deletes its credential $7. Indexes: turns_pkey, api_tokens_pkey.
 	sqlEndTurn = `
 WITH ended AS (
     UPDATE ingest.turns SET state = $5, notice = $6, template = ''
-    WHERE community_id = $1 AND agent = $2 AND prompt = $3 AND state = $4 RETURNING id
+    WHERE community_id = $1 AND agent = $2 AND prompt = $3 AND state = $4 AND coalesce(id, '') = $7
+    RETURNING id
 ), revoked AS (DELETE FROM ingest.api_tokens WHERE community_id = $1 AND id = (SELECT id FROM ended))
 SELECT EXISTS (SELECT FROM ended)`
 
@@ -186,12 +185,12 @@ func (t *turn) object() audit.Object {
 // end moves t to a later state and ends its credential. It returns errMoved if t's state is out of date.
 func (s *Server) end(ctx context.Context, tx *txn.Tx, t *turn, state string, reason notice) error {
 	var moved bool
-	err := tx.Conn.QueryRow(ctx, sqlEndTurn, tx.Community, t.agent[:], t.id[:], t.state, state, string(reason)).
-		Scan(&moved)
+	err := tx.Conn.QueryRow(ctx, sqlEndTurn,
+		tx.Community, t.agent[:], t.id[:], t.state, state, string(reason), t.credential).Scan(&moved)
 	if err != nil || !moved {
 		return cmp.Or(err, errMoved)
 	}
-	tx.Effects.Committed = append(tx.Effects.Committed, s.wake, s.Due.Fire)
+	s.notify(tx, t.agent)
 	if state == stateEnded {
 		outcome := cmp.Or(string(reason), "replied")
 		tx.Audit(audit.TurnEnded, t.object().With("outcome", outcome))
@@ -200,30 +199,6 @@ func (s *Server) end(ctx context.Context, tx *txn.Tx, t *turn, state string, rea
 		})
 	}
 	return nil
-}
-
-// wake makes the requests that wait on this replica look again.
-func (s *Server) wake() { close(*s.changed.Swap(new(make(chan struct{})))) }
-
-// await calls try until it is done or fails, for up to api.MaxTurnWait.
-func (s *Server) await(ctx context.Context, try func() (done bool, err error)) error {
-	timeout := time.After(api.MaxTurnWait)
-	for {
-		changed := *s.changed.Load()
-		if done, err := try(); done || err != nil {
-			return err
-		}
-		select {
-		case <-changed:
-		case <-time.After(pollInterval):
-		case <-timeout:
-			return nil
-		case <-s.Draining:
-			return fault.New(fault.Overloaded, "shutting down, try again")
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-	}
 }
 
 func (s *Server) claim(ctx context.Context, c httpapi.Caller, _ api.Empty) (out api.TurnClaim, err error) {
@@ -241,7 +216,7 @@ func (s *Server) claim(ctx context.Context, c httpapi.Caller, _ api.Empty) (out 
 	if err != nil {
 		return out, err
 	}
-	err = s.await(ctx, func() (bool, error) {
+	err = s.await(ctx, c.PubKey, nil, func() (bool, error) {
 		var next []*turn
 		err := s.DB.Precheck(ctx, community, c.PubKey, func(r txn.Reader) (err error) {
 			next, err = queryTurns(ctx, r, sqlNextTurn, c.PubKey[:], maxRunning)
@@ -386,7 +361,7 @@ func (s *Server) finish(ctx context.Context, c httpapi.Caller, in api.TurnResult
 		if t, err = runnersTurn(ctx, r, c, in.Turn); err != nil {
 			return err
 		}
-		if named, err = mentions(ctx, r, t.channel, text); err != nil {
+		if named, err = names.Mentioned(ctx, r, t.channel, text); err != nil {
 			return err
 		}
 		return s.charge(ctx, r, t, clamp(in.InputTokens)+clamp(in.OutputTokens))
@@ -407,6 +382,9 @@ func (s *Server) finish(ctx context.Context, c httpapi.Caller, in api.TurnResult
 		}
 		return s.handOff(ctx, tx, t, reply.ID, named, true)
 	})
+	if e, ok := errors.AsType[*fault.Error](err); ok && e.Code == errcode.CredentialEnded {
+		return api.Empty{}, nil // it was finished or stopped meanwhile
+	}
 	if isRejection(err) {
 		return api.Empty{}, s.interrupt(ctx, c, t, undelivered)
 	}

@@ -34,12 +34,13 @@ WHERE t.community_id = q.community_id AND t.agent = q.agent AND t.prompt = q.pro
 )
 
 var (
-	// isOverdue is true if turn t has a notice to post, or has lost its last attempt.
-	isOverdue = `t.state <> 'ended' AND (t.state = 'ending' OR t.attempts >= ` + strconv.Itoa(maxAttempts) +
+	// isOverdue is true if turn t has a notice to post, or has lost its last attempt. The index turns_overdue
+	// repeats maxAttempts.
+	isOverdue = `(t.state = 'ending' OR t.state = 'open' AND t.attempts >= ` + strconv.Itoa(maxAttempts) +
 		` AND NOT ` + isLeased("t.id") + `)`
 
 	// Returns each community that has hosted agents, with what is due there.
-	// Indexes: heads_pkey, hosted_agents_pkey, turns_unfinished, turn_approvals_pending.
+	// Indexes: heads_pkey, hosted_agents_due, turns_overdue, turn_approvals_pending.
 	sqlDue = `
 SELECT c.community_id,
     c.seq < (SELECT h.seq FROM commitlog.heads h WHERE h.community_id = c.community_id),
@@ -51,7 +52,7 @@ FROM ingest.prompt_cursors c
 WHERE EXISTS (SELECT FROM ingest.hosted_agents a WHERE a.community_id = c.community_id OFFSET 0)
     AND EXISTS (SELECT FROM ingest.communities WHERE id = c.community_id AND archived_at IS NULL OFFSET 0)`
 
-	// Index: turns_unfinished.
+	// Index: turns_overdue.
 	sqlOverdue = selectTurns + isOverdue + ` LIMIT $2`
 )
 

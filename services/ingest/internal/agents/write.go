@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/services/ingest/internal/names"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -55,7 +56,7 @@ func (s *Server) Write(ctx context.Context, community int64, credential string, 
 		if inThread, err = t.contains(ctx, r, ev); err != nil || !inThread {
 			return err
 		}
-		mentioned, err := mentions(ctx, r, t.channel, ev.Content)
+		mentioned, err := names.Mentioned(ctx, r, t.channel, ev.Content)
 		named = append(named, mentioned...)
 		return err
 	})

@@ -11,8 +11,8 @@ import (
 )
 
 // CommitWith stores one event, and fn's changes, in one transaction. fn runs under the community lock once
-// the event is authorized, and can be called again after a conflict. Nothing is stored unless the verdict is
-// accepted and the error is nil.
+// the event is accepted, and can be called again after a conflict. It must not emit events. Nothing is stored
+// unless the verdict is accepted and the error is nil. The event must not be a deletion or a vanish request.
 func (s *Store) CommitWith(
 	ctx context.Context, c *policy.Candidate, fn func(*txn.Tx, policy.Verdict) error,
 ) (policy.Verdict, error) {

@@ -126,7 +126,7 @@ func saveWorkflow(ctx context.Context, tx *txn.Tx, s save) (policy.Verdict, erro
 	if errors.Is(err, pgx.ErrNoRows) {
 		err = tx.Conn.QueryRow(ctx, sqlCountOthers, tx.Community, ch.ID).Scan(&others)
 	}
-	expected, conditional := tx.Event.Tags.First("expected-revision")
+	expected, conditional := tx.Event.Tags.First(nostr.RevisionTag)
 	switch {
 	case err != nil:
 		return policy.Verdict{}, fmt.Errorf("read workflow: %w", err)
