@@ -51,4 +51,6 @@ func TestCheck_NamesConnectionFailure(t *testing.T) {
 	b := server.ConnectWith(t, valid)
 	awaitConnected(t, b)
 	require.NoError(t, b.Check(t.Context()))
+	require.True(t, b.Authenticated())
+	require.True(t, b.Encrypted())
 }

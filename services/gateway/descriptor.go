@@ -53,7 +53,7 @@ func (c *Config) addChecklist(r *clusterstatus.Reporter) {
 		return
 	}
 	if len(c.TrustedProxies) == 0 {
-		r.Add("trusted-proxies", clusterstatus.Warning("no proxy is trusted, so clients behind one share its rate limits",
+		r.Add("trusted-proxies", clusterstatus.Warning("no proxy is trusted, so proxied clients share one rate limit",
 			"List your TLS proxy in --gateway.trusted-proxies."))
 	}
 	if c.CommunityConnections == 0 || c.CommunityEventRate == 0 || c.CommunityReqRate == 0 {

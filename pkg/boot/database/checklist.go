@@ -20,7 +20,7 @@ SELECT EXISTS (SELECT FROM pg_catalog.pg_roles
 // AddProbes implements boot.Pool.
 func (p *checkedPool) AddProbes(r *clusterstatus.Reporter) {
 	if !verifiesServers(&p.Config().ConnConfig.Config) {
-		r.Add("postgres-tls", clusterstatus.Warning("the connection to Postgres does not verify the server's certificate",
+		r.Add("postgres-tls", clusterstatus.Warning("the certificate of the Postgres server is not verified",
 			"Add sslmode=verify-full and sslrootcert=PATH to --postgres.url."))
 	}
 	if !r.AllInOne { // one process holds every login anyway
