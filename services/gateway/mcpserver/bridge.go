@@ -25,7 +25,7 @@ func Bridge(ctx context.Context, cfg sdk.Config, local mcp.Transport, readOnly b
 	if err != nil {
 		return fmt.Errorf("connect to %s: %w; check the token", relay.URL(api.CallMCP.Path()), err)
 	}
-	defer remote.Close()
+	defer func() { _ = remote.Close() }()
 	s := newServer()
 	for tool, err := range remote.Tools(ctx, nil) {
 		if err != nil {

@@ -42,7 +42,8 @@ func (w workspace) readFile(ctx context.Context, in readFileArgs) (mcp.Content, 
 	if err == nil && len(data) > maxFile && slices.Contains(imageTypes, http.DetectContentType(data)) {
 		data, err = w.download(ctx, hash+"."+blossom.ThumbnailExt)
 	}
-	switch mediaType := http.DetectContentType(data); {
+	mediaType := http.DetectContentType(data)
+	switch {
 	case err != nil:
 		return nil, err
 	case len(data) > maxFile:

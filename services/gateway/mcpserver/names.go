@@ -99,7 +99,10 @@ func (w workspace) user(ctx context.Context, text string) (nostr.PubKey, error) 
 
 // messageID completes a short ID. It returns the zero ID for "".
 func (w workspace) messageID(ctx context.Context, text string) (nostr.ID, error) {
-	if id, err := nostr.ParseID(text); err == nil || text == "" {
+	if text == "" {
+		return nostr.ID{}, nil
+	}
+	if id, err := nostr.ParseID(text); err == nil {
 		return id, nil
 	}
 	if !lookup.IsShortID(text) {

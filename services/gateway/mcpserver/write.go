@@ -86,7 +86,8 @@ type approvalArg struct {
 
 func (w workspace) awaitApproval(ctx context.Context, in approvalArg) (string, error) {
 	approval, err := w.await(ctx, in.ID)
-	switch channel := openedChannel(approval); {
+	channel := openedChannel(approval)
+	switch {
 	case err != nil:
 		return "", err
 	case approval.Status == "pending":

@@ -27,16 +27,16 @@ func (l loopback) RoundTrip(out *http.Request) (*http.Response, error) {
 		in.Header[name] = l.origin.Header[name]
 	}
 	body, pipe := io.Pipe()
-	stop := context.AfterFunc(ctx, func() { pipe.CloseWithError(ctx.Err()) })
+	stop := context.AfterFunc(ctx, func() { _ = pipe.CloseWithError(ctx.Err()) })
 	w := &pipedResponse{PipeWriter: pipe, header: http.Header{}, body: body, started: make(chan *http.Response, 1)}
 	go func() {
 		defer stop()
 		defer func() {
 			if recover() != nil { // the router has logged it, unless it only aborts the response
-				pipe.CloseWithError(io.ErrUnexpectedEOF)
+				_ = pipe.CloseWithError(io.ErrUnexpectedEOF)
 			}
 			w.WriteHeader(http.StatusOK)
-			pipe.CloseWithError(nil)
+			_ = pipe.Close() // it keeps an earlier error
 		}()
 		l.router.ServeHTTP(w, in)
 	}()

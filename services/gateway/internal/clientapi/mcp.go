@@ -44,7 +44,8 @@ func (a *API) gate(
 }
 
 // delegate admits a request whose handler calls the API with the request's credential, through
-// [mcpserver.WithClient]. Those calls need request slots, so the handler must not hold one.
+// [mcpserver.WithClient]. Those calls need request slots, so the handler must not hold one. They are
+// anonymous if the request has only a signature.
 func (a *API) delegate(
 	w http.ResponseWriter, r *http.Request, route *api.Route, timeout time.Duration,
 	serve func(context.Context, []byte) error,
@@ -59,10 +60,6 @@ func (a *API) delegate(
 	if err != nil {
 		return err
 	}
-	credential, ok := r.Context().Value(credentialKey{}).(*authz.Credential)
-	if !ok {
-		return errNeedsCredential
-	}
 	slot, refusal := a.toolCalls.TryAcquire(caller.Payer(), 1)
 	if refusal != nil {
 		return fault.New(fault.RateLimited, "too many concurrent tool calls").After(time.Second)
@@ -70,9 +67,11 @@ func (a *API) delegate(
 	defer slot.Release()
 	// This fails only if the connection is closed.
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(timeout + a.cfg.Timeout))
-	relay := sdk.New(sdk.Config{
-		URL: caller.BaseURL(), Token: credential.Secret(), Issuer: caller.PubKey, Transport: loopback{a.Router, r},
-	})
+	cfg := sdk.Config{URL: caller.BaseURL(), Issuer: caller.PubKey, Transport: loopback{a.Router, r}}
+	if credential, ok := r.Context().Value(credentialKey{}).(*authz.Credential); ok {
+		cfg.Token = credential.Secret()
+	}
+	relay := sdk.New(cfg)
 	defer relay.Close()
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
@@ -97,7 +96,10 @@ func (a *API) mcpHandler() httpapi.RawHandler {
 	})
 	return func(w http.ResponseWriter, r *http.Request) error {
 		err := a.delegate(w, r, api.CallMCP, toolTimeout, func(ctx context.Context, body []byte) error {
-			if bytes.HasPrefix(bytes.TrimSpace(body), []byte{'['}) { // its calls would share one slot
+			switch {
+			case httpapi.CallerFrom(ctx).Grant == nil:
+				return errNeedsCredential
+			case bytes.HasPrefix(bytes.TrimSpace(body), []byte{'['}): // its calls would share one slot
 				return fault.New(fault.Invalid, "JSON-RPC batches are not supported")
 			}
 			r := r.WithContext(ctx)
@@ -110,7 +112,10 @@ func (a *API) mcpHandler() httpapi.RawHandler {
 	}
 }
 
-func postMessage(ctx context.Context, _ httpapi.Caller, in api.MessageRequest) (out api.PostedMessage, err error) {
+func postMessage(ctx context.Context, c httpapi.Caller, in api.MessageRequest) (out api.PostedMessage, err error) {
+	if c.Grant == nil {
+		return out, errNeedsCredential
+	}
 	out.ID, err = mcpserver.Post(ctx, in)
 	return out, asFault(err)
 }
