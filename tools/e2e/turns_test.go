@@ -172,6 +172,9 @@ func TestHostedAgents(t *testing.T) {
 		"replies once to each prompt":        testTurnQueue,
 		"limits handoffs":                    testTurnHandoffs,
 		"takes prompts from workflows":       testTurnWorkflows,
+		"refuses handoffs of strangers":      testForeignHandoff,
+		"drops prompts of absent askers":     testAbsentAsker,
+		"ignores assistants":                 testAssistantPrompt,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -174,6 +174,7 @@ func (m message) prompts(ctx context.Context, r txn.Reader) (list []prompt, err 
 	var addressed []nostr.PubKey
 	switch {
 	case m.Tags.Count(kind.AgentReplyTag) > 0:
+	case m.Tags.Count(kind.AssistantTag) > 0: // the agent would read and do more than the assistant was granted
 	case m.byRelay: // of the relay's messages, only a workflow's have a person's authority
 		addressed, err = m.fromWorkflow(ctx, r, &p)
 	case len(m.participants) == 2:

@@ -34,6 +34,7 @@ type notice string
 
 const (
 	notAllowed   notice = "not_allowed"
+	badHandoff   notice = "handoff_not_allowed"
 	overBudget   notice = "over_budget"
 	overHops     notice = "hop_limit"
 	overChain    notice = "chain_budget"
@@ -46,6 +47,7 @@ const (
 
 var noticeTexts = map[notice]string{
 	notAllowed:   "You are not allowed to prompt me. Ask my owner to add you.",
+	badHandoff:   "I take handoffs only from agents whose owners may prompt me.",
 	overBudget:   "I have used up my token budget for today. My owner can raise it.",
 	overHops:     fmt.Sprintf("I stopped, because this request has reached the limit of %d handoffs.", maxHandoffs),
 	overChain:    "I stopped, because this request has used up the token budget for handoffs.",
@@ -62,11 +64,23 @@ func isLeased(id string) string {
     WHERE lease.community_id = t.community_id AND lease.id = ` + id + ` AND lease.expires_at > now() OFFSET 0)`
 }
 
+// mayPrompt is true if the key may prompt hosted agent a of community $1.
+func mayPrompt(key string) string {
+	return `(` + access.Admitted("$1", key) + ` AND (` + access.Owns("$1", key, "a.pubkey") + `
+        OR ` + key + ` = ANY (a.prompters) OR a.anyone AND NOT ` + access.Guest("$1", key) + `))`
+}
+
 var (
-	// Returns the standing of person $3 and chain $4 with agent $2. Indexes: hosted_agents_pkey, turns_chain.
+	// Returns the standing with agent $2 of person $3 in channel $5, of the agents $6 that have handed the work
+	// on, and of chain $4. A person who has left the channel no longer limits what the turn reads, but could
+	// return for the reply. An agent's owner can choose what it says, and so must be allowed too.
+	// Indexes: hosted_agents_pkey, channels_pkey, agents_pkey, turns_chain.
 	sqlStanding = `
-SELECT ` + access.Admitted("$1", "$3") + ` AND (` + access.Owns("$1", "$3", "$2") + ` OR $3 = ANY (a.prompters)
-        OR a.anyone AND NOT ` + access.Guest("$1", "$3") + `),
+SELECT ` + mayPrompt("$3") + ` AND NOT EXISTS (SELECT FROM ingest.channels ch
+        WHERE ch.community_id = $1 AND ch.id = $5 AND NOT ` + access.SeesChannel("$1", "ch", "$3") + ` OFFSET 0),
+    NOT EXISTS (SELECT FROM unnest($6::bytea[]) AS caller (pubkey)
+        CROSS JOIN LATERAL (SELECT ` + access.OwnerOf("$1", "caller.pubkey") + ` AS owner OFFSET 0) AS own
+        WHERE caller.pubkey <> ALL (a.prompters) AND ` + mayPrompt("own.owner") + ` IS NOT TRUE),
     a.daily_tokens > 0 AND ` + tokensToday + ` >= a.daily_tokens, chain.handoffs, chain.tokens
 FROM ingest.hosted_agents a, (
     SELECT count(*) FILTER (WHERE prompt <> chain) AS handoffs, coalesce(sum(all_tokens), 0)::bigint AS tokens
@@ -103,16 +117,18 @@ type prompt struct {
 
 // refusal returns the reason why p's agent must not work on it now, or "". isNew is true if p has no turn.
 func (p *prompt) refusal(ctx context.Context, r txn.Reader, isNew bool) (notice, error) {
-	var allowed, spent bool
+	var allowed, callersAllowed, spent bool
 	var handoffs, used int64
-	err := r.Conn.QueryRow(ctx, sqlStanding, r.Community, p.agent[:], p.asker[:], p.chain[:]).
-		Scan(&allowed, &spent, &handoffs, &used)
+	err := r.Conn.QueryRow(ctx, sqlStanding, r.Community, p.agent[:], p.asker[:], p.chain[:], p.channel,
+		bytesOf(p.callers)).Scan(&allowed, &callersAllowed, &spent, &handoffs, &used)
 	isHandoff := p.id != p.chain
 	switch {
 	case err != nil:
 		return "", fmt.Errorf("check prompt: %w", err)
 	case !allowed:
 		return notAllowed, nil
+	case !callersAllowed:
+		return badHandoff, nil
 	case spent:
 		return overBudget, nil
 	case isHandoff && isNew && handoffs >= maxHandoffs:
