@@ -52,6 +52,7 @@ func ReadsFileIn(community, hash, key, credential, channels string) string {
         AND ` + Live(community, "acl_event", DatabaseTime) + `
         AND EXISTS (SELECT FROM ingest.channels acl_channel
             WHERE acl_channel.community_id = ` + community + ` AND acl_channel.id = acl_event.channel_id
-                AND acl_channel.h = ANY (` + channels + `) AND ` + SeesChannel(community, "acl_channel", key) + ` OFFSET 0)
+                AND acl_channel.h = ANY (` + channels + `)
+                AND ` + SeesChannel(community, "acl_channel", key) + ` OFFSET 0)
     OFFSET 0))`
 }
