@@ -86,8 +86,7 @@ func TestRoutes(t *testing.T) {
 		})
 	}
 
-	// PostMessage takes no signature.
-	isTyped := func(r *api.Route) bool { return !r.Raw && r.Caller != api.Internal && r != api.PostMessage.Route }
+	isTyped := func(r *api.Route) bool { return !r.Raw && r.Caller != api.Internal }
 	each("reject an unknown parameter", isTyped, func(t *testing.T, route *api.Route) {
 		t.Helper()
 		target := host

@@ -65,6 +65,10 @@ func (c column) value(f *storetest.Fixture, community int64, n int) any {
 		require.NoError(f.T, f.Admin.QueryRow(f.T.Context(),
 			`SELECT id::text FROM ingest.people WHERE community_id = $1 LIMIT 1`, community).Scan(&id))
 		return id
+	case "agent":
+		return column{"pubkey", c.kind}.value(f, community, n)
+	case "state":
+		return "open"
 	case "role":
 		return "member"
 	case "source":
@@ -178,11 +182,13 @@ func TestPurgeCommunity_EmptiesEveryTable(t *testing.T) {
 		require.NoError(t, fillTable(f, "ingest.events", community, rows))
 		require.NoError(t, fillTable(f, "ingest.huddles", community, rows))
 		require.NoError(t, fillTable(f, "ingest.groups", community, rows))
+		require.NoError(t, fillTable(f, "ingest.hosted_agents", community, rows))
+		require.NoError(t, fillTable(f, "ingest.turns", community, rows))
 		for _, table := range communityTables(f) {
 			switch table {
-			case "ingest.channels", "ingest.events", "ingest.huddles", "ingest.groups":
+			case "ingest.channels", "ingest.events", "ingest.huddles", "ingest.groups", "ingest.hosted_agents", "ingest.turns":
 			case "ingest.community_hosts": // already has a row
-			case "ingest.identity_providers", "ingest.event_usage":
+			case "ingest.identity_providers", "ingest.event_usage", "ingest.prompt_cursors":
 				require.NoError(t, fillTable(f, table, community, 1))
 			default:
 				require.NoError(t, fillTable(f, table, community, rows), table)
