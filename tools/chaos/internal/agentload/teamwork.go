@@ -42,7 +42,8 @@ func (w *world) teamwork(ctx context.Context, t *tally) (err error) {
 			return startErr
 		}
 		defer func() {
-			if log := stop(); err != nil {
+			log := stop()
+			if err != nil {
 				err = fmt.Errorf("%w\n%s's log:\n%s", err, name, log)
 			}
 		}()
@@ -189,7 +190,8 @@ func (w *world) script(model, prompt string, results []string) map[string]any {
 		{"apiary_read_channel", encode(map[string]string{"channel": w.hr.id})},
 		{"bash", encode(map[string]string{"command": shellCommand, "description": "apiary_reply"})},
 	}
-	switch n := len(results); {
+	n := len(results)
+	switch {
 	case strings.HasSuffix(prompt, "ping") && model == "Writer":
 		return say("@Reviewer ping")
 	case strings.HasSuffix(prompt, "ping"):
