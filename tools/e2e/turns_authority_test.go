@@ -61,3 +61,16 @@ func testAssistantPrompt(t *testing.T, h hosting) {
 	h.publish(alice, marked)
 	h.ask(alice, agent, "notes") // fails if the assistant's message is claimed first
 }
+
+// Revocation destroys the key, so an admin must not have that power over an owner.
+func testRevocationRanks(t *testing.T, h hosting) {
+	t.Helper()
+	h.cluster.SetRole(t, h.host, "bob", "admin")
+	revoke := func(owner string) error {
+		agent := h.create(h.person(owner), api.AgentSettings{Name: "Helper of " + owner})
+		_, err := api.RevokeAgent.Call(t.Context(), h.person("bob").api, api.AgentRef{Agent: agent.PubKey})
+		return err
+	}
+	require.NoError(t, revoke("carol"))
+	require.ErrorIs(t, revoke("alice"), sdk.ErrDenied)
+}

@@ -175,6 +175,7 @@ func TestHostedAgents(t *testing.T) {
 		"refuses handoffs of strangers":      testForeignHandoff,
 		"drops prompts of absent askers":     testAbsentAsker,
 		"ignores assistants":                 testAssistantPrompt,
+		"protects agents of owners":          testRevocationRanks,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -105,6 +105,8 @@ var (
 		"this community does not admit agents; an owner can set agents to admit")
 	errNotModerator = fault.New(fault.Restricted, "only owners and admins may list every agent").
 			WithCode(errcode.ModeratorRequired)
+	errOwnersAgent = fault.New(fault.Restricted,
+		"only an owner of the community can revoke an owner's agent; ban it instead").WithCode(errcode.OwnerRequired)
 )
 
 // Config holds the dependencies of a Server. All but Draining are required.
@@ -345,6 +347,13 @@ func (s *Server) revoke(ctx context.Context, c httpapi.Caller, in api.AgentRef) 
 		}
 		if owner != tx.Actor && !role.Moderates() {
 			return errNoAgent
+		}
+		theirs, err := tx.Role(ctx, owner)
+		if err != nil {
+			return err
+		}
+		if theirs == access.RoleOwner && role != access.RoleOwner {
+			return errOwnersAgent
 		}
 		tx.Effects.RevokedAgents = append(tx.Effects.RevokedAgents, txn.Agent{Key: in.Agent, Owner: owner})
 		return nil
