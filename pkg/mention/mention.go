@@ -26,11 +26,13 @@ func Any(text string) bool { return start.MatchString(text) }
 // Candidates returns the texts after each @ that could be a name, so that the caller can look up only those.
 // It omits names that are longer than 80 characters or have more than 16 words and marks.
 func Candidates(text string) (list []string) {
-	const maxLength, maxEnds = 80, 16
+	const maxLength = 80
+	const maxEnds = 16
 	for _, at := range start.FindAllStringIndex(text, Max) {
 		rest := text[at[1]:]
 		size := 0
-		for length, ends := 0, 0; size < len(rest) && length < maxLength && ends < maxEnds; length++ {
+		ends := 0
+		for length := 0; size < len(rest) && length < maxLength && ends < maxEnds; length++ {
 			_, width := utf8.DecodeRuneInString(rest[size:])
 			size += width
 			if end.MatchString(rest[size:]) {
