@@ -32,7 +32,7 @@ var assistantRows = []row{
 	toolRow("read_channel"),
 	{
 		name: "post without a signature", covers: []string{"POST /api/messages"}, needs: post | writeChannel,
-		scope: api.ScopeMessagesWrite, limitable: true, tokenOnly: true,
+		scope: api.ScopeMessagesWrite, limitable: true, notInTurn: true, tokenOnly: true,
 		try: func(h *holder) bool {
 			return h.can(http.MethodPost, "/api/messages", `{"channel":"id:`+sceneChannel+`","text":"`+rand.Text()+`"}`)
 		},
