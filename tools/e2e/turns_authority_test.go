@@ -1,6 +1,7 @@
 package e2e_test
 
 import (
+	"net/http"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -73,4 +74,24 @@ func testRevocationRanks(t *testing.T, h hosting) {
 	}
 	require.NoError(t, revoke("carol"))
 	require.ErrorIs(t, revoke("alice"), sdk.ErrDenied)
+}
+
+// Otherwise one prompt would let a harness read the channel for good.
+func testEndlessTurn(t *testing.T, h hosting) {
+	t.Helper()
+	alice := h.person("alice")
+	h.channel(alice, "hr", "private")
+	agent := h.create(alice, api.AgentSettings{Name: "Helper"}, "hr")
+	turn := h.ask(alice, agent, "hr")
+	for attempt := range 3 {
+		if attempt > 0 {
+			turn = h.claim(agent)
+		}
+		turn.setCredential(`created_at = now() - interval '4 hours'`)
+		_, err := api.RenewTurn.Call(t.Context(), turn.runner, api.TurnRenewal{Turn: turn.ID})
+		require.NoError(t, err)
+		status, body := turn.do(http.MethodPost, "/query", `[{}]`)
+		require.Equal(t, http.StatusUnauthorized, status, body)
+	}
+	h.await(alice, "hr", nostr.KindChat, "I gave up after 3 attempts")
 }

@@ -91,13 +91,19 @@ func (h hosting) claim(agent api.Agent) runningTurn {
 	}
 	require.NotNil(h.t, r.Turn)
 	// Nothing renews the lease, which must outlast a test on a slow machine.
-	conn, err := pgx.Connect(h.t.Context(), h.cluster.DatabaseURL())
-	require.NoError(h.t, err)
-	defer conn.Close(h.t.Context())
-	_, err = conn.Exec(h.t.Context(), `UPDATE ingest.api_tokens SET expires_at = now() + '1 day' WHERE id = $1`, r.ID)
-	require.NoError(h.t, err)
+	r.setCredential(`expires_at = now() + '1 day'`)
 	r.model = h.connect(sdk.Config{Token: r.Token, Issuer: agent.PubKey})
 	return r
+}
+
+// setCredential applies an SQL assignment to the turn's credential.
+func (r runningTurn) setCredential(assignment string) {
+	r.t.Helper()
+	conn, err := pgx.Connect(r.t.Context(), r.cluster.DatabaseURL())
+	require.NoError(r.t, err)
+	defer conn.Close(r.t.Context())
+	_, err = conn.Exec(r.t.Context(), `UPDATE ingest.api_tokens SET `+assignment+` WHERE id = $1`, r.ID)
+	require.NoError(r.t, err)
 }
 
 // ask prompts an agent in a new thread, and claims the turn.
@@ -176,6 +182,7 @@ func TestHostedAgents(t *testing.T) {
 		"drops prompts of absent askers":     testAbsentAsker,
 		"ignores assistants":                 testAssistantPrompt,
 		"protects agents of owners":          testRevocationRanks,
+		"ends turns that never finish":       testEndlessTurn,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

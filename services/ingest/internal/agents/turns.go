@@ -26,6 +26,8 @@ import (
 const (
 	// maxReportedTokens keeps a harness's figures from overflowing the sums.
 	maxReportedTokens = 1 << 32
+	// maxTurnTime is the age at which a credential ends, however often its turn is renewed.
+	maxTurnTime = 4 * time.Hour
 	// maxReplyBytes is the size at which a reply is cut.
 	maxReplyBytes = 64 << 10
 )
@@ -67,7 +69,7 @@ WHERE community_id = $1 AND agent = $2 AND prompt = $3`
 
 	// Index: api_tokens_pkey.
 	sqlExtendLease = `
-UPDATE ingest.api_tokens SET expires_at = now() + $3::interval
+UPDATE ingest.api_tokens SET expires_at = least(now() + $3::interval, created_at + $4::interval)
 WHERE community_id = $1 AND id = $2 AND expires_at > now()`
 
 	// Raises the tokens of turn $2 to $3, and returns the increase. Indexes: turns_id, hosted_agents_pkey.
@@ -287,7 +289,8 @@ func (s *Server) renew(ctx context.Context, c httpapi.Caller, in api.TurnRenewal
 		if err := s.charge(ctx, r, t, in.Tokens); err != nil || !t.isRunning() {
 			return err
 		}
-		if _, err := r.Conn.Exec(ctx, sqlExtendLease, r.Community, t.credential, api.TurnLease); err != nil {
+		_, err = r.Conn.Exec(ctx, sqlExtendLease, r.Community, t.credential, api.TurnLease, maxTurnTime)
+		if err != nil {
 			return err
 		}
 		reason, err = t.refusal(ctx, r, false)
