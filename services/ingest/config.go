@@ -25,7 +25,7 @@ type Config struct {
 	// CommitTimeout is a flag only so that the failover tests can shorten it in a separate process.
 	CommitTimeout time.Duration `help:"Maximum time to commit a batch, including retries." default:"10s" hidden:""`
 
-	CommunityQuota int64 `help:"Default quota for the total size of a community's stored events. 0 disables the limit." default:"0" type:"size" min:"0" group:"Quotas"`
+	CommunityQuota int64 `help:"Default quota for the total size of a community's stored events. 0 disables the limit." default:"0" type:"size" min:"0" group:"Quotas" advanced:""`
 
 	// The upper bound limits the cost of removing a member, which also removes the member's agents.
 	AgentsPerOwner            int `help:"Maximum number of agents (NIP-OA) per owner in a community." default:"100" max:"10000" advanced:"" group:"Quotas"`

@@ -36,7 +36,9 @@ var fragments = map[string]any{
 	"ReadsFile": access.ReadsFile, "OwnerOf": access.OwnerOf, "Owns": access.Owns,
 	"Lapsed": access.Lapsed, "LeasedUntil": access.LeasedUntil,
 	"Retired": access.Retired, "CurrentKey": access.CurrentKey,
-	"api.ScopeAccount": api.ScopeAccount,
+	"ReadsFileIn": access.ReadsFileIn, "api.ScopeAccount": api.ScopeAccount,
+	"api.AgentWorking": api.AgentWorking, "api.AgentIdle": api.AgentIdle, "api.AgentOffline": api.AgentOffline,
+	"strconv.Itoa": func(digits string) string { return digits },
 }
 
 // declarations maps qualified names, such as "events.sqlThreads", to their values.
@@ -92,6 +94,9 @@ func (d declarations) evaluate(t *testing.T, pkg string, expr ast.Expr) string {
 	t.Helper()
 	switch e := expr.(type) {
 	case *ast.BasicLit:
+		if e.Kind == token.INT {
+			return e.Value
+		}
 		text, err := strconv.Unquote(e.Value)
 		require.NoError(t, err)
 		return text
@@ -139,12 +144,14 @@ var allowedSeqScans = map[string]string{
 	// These run only while the escrow secret is rotated, or for "apiary doctor".
 	"account.sqlStalePeople":    "Seq Scan people",
 	"account.sqlStaleProviders": "Seq Scan identity_providers",
-	"account.sqlSecretsInUse":   "Seq Scan identity_providers, Seq Scan people, Seq Scan people",
+	"account.sqlSecretsInUse":   "Seq Scan identity_providers, Seq Scan people, Seq Scan people, Seq Scan hosted_agents",
 	// These periodic jobs visit each community.
 	"names.sqlUnrecorded": "Seq Scan communities",
 	"hold.sqlRelease":     "Seq Scan communities",
 	"storage.sqlUsage":    "Seq Scan communities",
 	"hold.sqlCount":       "Seq Scan communities",
+	// One row per community that has had a hosted agent.
+	"agents.sqlDue": "Seq Scan prompt_cursors",
 	// pg_stat_activity joins this small catalog.
 	"diagnose.sqlSettings": "Seq Scan pg_database",
 }
