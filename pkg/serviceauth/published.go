@@ -8,8 +8,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/config"
 )
 
-// PublishedPrefix, followed by a caller's name, is that caller's key in the Compose file and in the
-// chart's evaluation mode.
+// PublishedPrefix starts each caller's key in the Compose file and in the chart's evaluation mode. The
+// caller's name follows it.
 const PublishedPrefix = "insecure-evaluation-only-key-"
 
 // PublishedCallers returns the sorted names of the callers that are trusted with a key that anyone

@@ -42,11 +42,12 @@ func receiveFiles(
 ) (blocks []acp.ContentBlock, failures string) {
 	attachments := slices.Collect(tags.All("imeta"))
 	imageBudget := maxImageBytes
+	var lines strings.Builder
 	for _, tag := range attachments[:min(len(attachments), maxFiles)] {
 		name := filepath.Base(cmp.Or(field(tag, "filename"), field(tag, "url")))
 		path, data, err := download(ctx, relay, field(tag, "x"), p.dir, name)
 		if err != nil {
-			failures += fmt.Sprintf("Its attachment %q is not available: %v\n", name, err)
+			fmt.Fprintf(&lines, "Its attachment %q is not available: %v\n", name, err)
 			continue
 		}
 		blocks = append(blocks, acp.ResourceLinkBlock(name, (&url.URL{Scheme: "file", Path: path}).String()))
@@ -56,7 +57,7 @@ func receiveFiles(
 			blocks = append(blocks, acp.ImageBlock(base64.StdEncoding.EncodeToString(data), mimeType))
 		}
 	}
-	return blocks, failures
+	return blocks, lines.String()
 }
 
 func field(imeta nostr.Tag, name string) string {

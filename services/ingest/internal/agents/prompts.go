@@ -217,8 +217,8 @@ func (m message) fromWorkflow(ctx context.Context, r txn.Reader, p *prompt) ([]n
 	steps := slices.Collect(m.Tags.All(kind.WorkflowTag)) // name, workflow, run, step and depth
 	owners := taggedKeys(m.Event, "p")
 	addressed := taggedKeys(m.Event, kind.PromptTag)
-	if len(steps) != 1 || len(steps[0]) < 4 || uuid.Validate(steps[0][1]) != nil || len(owners) == 0 ||
-		len(addressed) == 0 {
+	isStep := len(steps) == 1 && len(steps[0]) >= 4 && uuid.Validate(steps[0][1]) == nil
+	if !isStep || len(owners) == 0 || len(addressed) == 0 {
 		return nil, nil
 	}
 	p.asker = owners[0]

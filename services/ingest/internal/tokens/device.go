@@ -72,7 +72,7 @@ func (e *oauthError) Error() string { return e.Description }
 var (
 	errPending    = &oauthError{"authorization_pending", "the login has not been approved yet"}
 	errDeviceCode = &oauthError{"access_denied", "the login was denied or has expired"}
-	errGrantType  = &oauthError{"unsupported_grant_type", "grant_type must be authorization_code, refresh_token or that of RFC 8628"}
+	errGrantType  = &oauthError{"unsupported_grant_type", "grant_type must name a code, refresh or device grant"}
 )
 
 // oauthEndpoint adapts a handler that takes a form.
