@@ -9,16 +9,17 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 )
 
-// toolRow looks for the scene's word in the result of an MCP tool that takes the scene's channel.
-func toolRow(tool string) row {
+// toolRow looks for the scene's message in the result of an MCP tool. It looks for the short ID,
+// because other rows post the scene's word in a recreated channel.
+func toolRow(tool string, arguments func(h *holder) string) row {
 	return row{
 		name: "MCP " + tool, covers: []string{"POST /mcp"}, needs: readData,
 		scope: api.ScopeMessagesRead, limitable: true, tokenOnly: true,
 		try: func(h *holder) bool {
 			header := http.Header{"Content-Type": {"application/json"}, "Accept": {"application/json, text/event-stream"}}
 			response, _ := h.send(http.MethodPost, "/mcp", header, `{"jsonrpc":"2.0","id":1,"method":"tools/call",`+
-				`"params":{"name":"`+tool+`","arguments":{"channel":"`+sceneChannel+`"}}}`)
-			return strings.Contains(response, sceneWord)
+				`"params":{"name":"`+tool+`","arguments":{`+arguments(h)+`}}}`)
+			return strings.Contains(response, h.message.ID.String()[:8]+" ") && strings.Contains(response, sceneWord)
 		},
 	}
 }
@@ -29,7 +30,8 @@ var matrixAuthorization = `"request":"` + oauthClient{id: base64.RawURLEncoding.
 )}.request().Encode() + `"`
 
 var assistantRows = []row{
-	toolRow("read_channel"),
+	toolRow("read_channel", func(*holder) string { return `"channel":"` + sceneChannel + `","limit":50` }),
+	toolRow("read_thread", func(h *holder) string { return `"message_id":"` + h.message.ID.String() + `"` }),
 	{
 		name: "post without a signature", covers: []string{"POST /api/messages"}, needs: post | writeChannel,
 		scope: api.ScopeMessagesWrite, limitable: true, notInTurn: true, tokenOnly: true,
