@@ -3115,7 +3115,7 @@ CREATE INDEX agents_until ON ingest.agents USING btree (until) WHERE (until > '-
 
 CREATE INDEX api_tokens_expiry ON ingest.api_tokens USING btree (expires_at);
 
-CREATE INDEX api_tokens_issuer ON ingest.api_tokens USING btree (community_id, issuer);
+CREATE INDEX api_tokens_issuer ON ingest.api_tokens USING btree (issuer);
 
 CREATE INDEX api_tokens_sid ON ingest.api_tokens USING btree (sid, community_id) WHERE (sid IS NOT NULL);
 

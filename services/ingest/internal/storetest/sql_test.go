@@ -176,7 +176,7 @@ func TestStatements_Prepare(t *testing.T) {
 }
 
 // A plan that is cached while the table is empty is still in use when it fills.
-func TestStatements_LookUpEventsByKeyOnEmptyTables(t *testing.T) {
+func TestStatements_LookUpByKeyOnEmptyTables(t *testing.T) {
 	tx, err := pgtest.New(t).Begin(t.Context())
 	require.NoError(t, err)
 	defer tx.Rollback(context.WithoutCancel(t.Context()))
@@ -191,6 +191,12 @@ func TestStatements_LookUpEventsByKeyOnEmptyTables(t *testing.T) {
 	} {
 		require.Contains(t, pgtest.Scans(t, tx, all[name]),
 			pgtest.Scan{Node: "Index Scan", Table: "events", Index: "events_id"}, name)
+	}
+	// Every request with a session runs this.
+	for _, scan := range pgtest.Scans(t, tx, all["tokens.sqlVerify"]) {
+		if scan.Table == "api_tokens" && scan.Node != "ModifyTable" {
+			require.Equal(t, "api_tokens_pkey", scan.Index)
+		}
 	}
 }
 
