@@ -8,8 +8,8 @@ permissions: {contents: read}
 jobs:
   test:
     runs-on: ubuntu-24.04
-    # .ci/run installs its dependencies, which requires root on Debian.
-    container: {image: "golang:1.26-bookworm", options: --init --shm-size=1g}
+    # .ci/run installs its dependencies, which requires root on Debian. Debian 13 has the chart's Postgres.
+    container: {image: "golang:1.26-trixie", options: --init --shm-size=1g}
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5

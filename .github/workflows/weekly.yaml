@@ -26,7 +26,7 @@ jobs:
           - bench NAME=company
     runs-on: ubuntu-24.04
     # The stalls and alerts suites mount a file system in order to fill it.
-    container: {image: "golang:1.26-bookworm", options: --init --privileged --shm-size=1g}
+    container: {image: "golang:1.26-trixie", options: --init --privileged --shm-size=1g}
     timeout-minutes: 180
     env: {GOFLAGS: -buildvcs=false}
     steps:
@@ -45,6 +45,7 @@ jobs:
           restore-keys: go-
       - run: apt-get update -qq && apt-get install -y -qq pgbouncer prometheus prometheus-alertmanager
         env: {DEBIAN_FRONTEND: noninteractive}
+      - run: tools/setup/postgres.sh --chart >>"$GITHUB_PATH"
       - name: Run the suite
         shell: bash # for pipefail
         run: make ${{ matrix.suite }} 2>&1 | tee /tmp/suite.log

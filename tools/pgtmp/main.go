@@ -2,9 +2,9 @@
 //
 //	pgtmp [-v] [-dir directory] [-- command arguments...]
 //
-// It passes the server's URL in APIARY_TEST_POSTGRES and exits with the command's exit code.
-// Without a command, it prints the URL and waits for a signal. The server's data is deleted on
-// exit.
+// It passes the server's URL in APIARY_TEST_POSTGRES and its major version in
+// APIARY_TEST_POSTGRES_MAJOR, and exits with the command's exit code. Without a command, it prints
+// the URL and waits for a signal. The server's data is deleted on exit.
 package main
 
 import (
@@ -17,6 +17,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"strconv"
 	"syscall"
 	"time"
 
@@ -24,7 +25,8 @@ import (
 )
 
 const (
-	envURL = "APIARY_TEST_POSTGRES"
+	envURL   = "APIARY_TEST_POSTGRES"
+	envMajor = "APIARY_TEST_POSTGRES_MAJOR"
 	// maxConns allows several test packages to run concurrently.
 	maxConns = 500
 	// stopTimeout limits Postgres's fast shutdown, after which it is stopped immediately.
@@ -120,16 +122,16 @@ func withServer(
 			return 1, cluster.Err()
 		}
 	}
-	return runCommand(ctx, command, cluster.URL(), signals, stdout, stderr)
+	return runCommand(ctx, command, cluster, signals, stdout, stderr)
 }
 
 // runCommand runs the command, forwards signals to it and returns its exit code. The command
 // receives a terminal's Ctrl-C twice, which is harmless for tests.
 func runCommand(
-	ctx context.Context, command []string, url string, signals <-chan os.Signal, stdout, stderr io.Writer,
+	ctx context.Context, command []string, cluster *local.Cluster, signals <-chan os.Signal, stdout, stderr io.Writer,
 ) (int, error) {
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...) //nolint:gosec // the user chooses the command
-	cmd.Env = append(os.Environ(), envURL+"="+url)
+	cmd.Env = append(os.Environ(), envURL+"="+cluster.URL(), envMajor+"="+strconv.Itoa(cluster.Major()))
 	cmd.Stdin = os.Stdin
 	cmd.Stdout = stdout
 	cmd.Stderr = stderr

@@ -3,7 +3,9 @@
 # `make cluster`. Does nothing if they are present or DATABASE_URL is set. Installation requires root
 # or passwordless sudo; otherwise the script prints the command to run. It never starts a server.
 #
-# usage: postgres.sh [--check]     --check prints the binary directory, or exits 1 if there is none
+# usage: postgres.sh [--check | --chart]
+#   --check  prints the binary directory, or exits 1 if there is none
+#   --chart  prints the binary directory of the Helm chart's major version, and installs it if necessary
 set -eu
 
 minimum=15
@@ -56,6 +58,7 @@ give_up() {
     exit 1
 }
 
+# install_apt PACKAGE installs Postgres.
 # Debian's package creates and starts a cluster on port 5432. A temporary drop-in prevents that.
 install_apt() {
     dropin=/etc/postgresql-common/createcluster.d/apiary-setup.conf
@@ -64,7 +67,7 @@ install_apt() {
     status=0
     as_root env DEBIAN_FRONTEND=noninteractive apt-get update -qq || status=$?
     [ "$status" -ne 0 ] ||
-        as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends postgresql || status=$?
+        as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "$1" || status=$?
     as_root rm -f "$dropin"
     return "$status"
 }
@@ -88,8 +91,45 @@ install_apk() {
     return 1
 }
 
+# find_major MAJOR PREFIX prints the first directory with that version, also looking in PREFIX, or fails.
+find_major() {
+    { candidates && echo "$2/bin"; } | while IFS= read -r dir; do
+        [ "$(major_of "$dir")" != "$1" ] || echo "$dir"
+    done | sed -n 1p | grep .
+}
+
+apt_has() {
+    command -v apt-get >/dev/null 2>&1 && can_be_root && as_root apt-get update -qq &&
+        LC_ALL=C apt-cache policy "$1" | grep -q 'Candidate: [0-9]'
+}
+
+chart_postgres() {
+    values=$(dirname "$0")/../../charts/apiary/values.yaml
+    wanted=$(sed -n 's/^ *image: postgres:\([0-9][0-9]*\).*/\1/p' "$values" | grep .) ||
+        { echo "postgres.sh: $values names no Postgres image" >&2 && exit 1; }
+    prefix=${XDG_CACHE_HOME:-$HOME/.cache}/apiary/postgres-$wanted
+    # Root runs Postgres as another user, who cannot enter root's home directory.
+    [ "$(id -u)" -ne 0 ] || prefix=/opt/apiary-postgres-$wanted
+    ! find_major "$wanted" "$prefix" || return 0
+
+    if apt_has "postgresql-$wanted" >&2; then
+        install_apt "postgresql-$wanted" >&2
+    elif command -v micromamba >/dev/null 2>&1; then
+        umask 022
+        micromamba create --yes --quiet --prefix "$prefix" --channel conda-forge "postgresql=$wanted" >&2
+    fi
+    ! find_major "$wanted" "$prefix" || return 0
+    echo "postgres.sh: the chart's Postgres $wanted was not found: install it from" \
+        "https://www.postgresql.org/download/ and add its bin directory to the PATH, or install micromamba" >&2
+    exit 1
+}
+
 # Package manager output goes to stderr because callers parse stdout.
 main() {
+    if [ "${1-}" = --chart ]; then
+        chart_postgres
+        return 0
+    fi
     if found=$(find_postgres); then
         [ "${1-}" != --check ] || echo "$found"
         return 0
@@ -100,7 +140,7 @@ main() {
     if command -v apt-get >/dev/null 2>&1; then
         can_be_root || give_up 'run "sudo apt-get install postgresql"'
         echo 'postgres.sh: installing Postgres with apt-get' >&2
-        install_apt >&2 || give_up 'apt-get could not install the package "postgresql"'
+        install_apt postgresql >&2 || give_up 'apt-get could not install the package "postgresql"'
     elif command -v dnf >/dev/null 2>&1; then
         can_be_root || give_up 'run "sudo dnf install postgresql-server"'
         echo 'postgres.sh: installing Postgres with dnf' >&2

@@ -56,6 +56,7 @@ type Config struct {
 // Cluster is a running Postgres.
 type Cluster struct {
 	url        string
+	major      int
 	dir        *datadir.Dir
 	cleanup    func() error
 	supervisor *supervisor
@@ -146,7 +147,7 @@ func start(ctx context.Context, cfg Config, dir *datadir.Dir, installed []Binari
 		restart = nil
 	}
 	return &Cluster{
-		url: socketURL(socketDir, cfg.Database), dir: dir, cleanup: cleanup,
+		url: socketURL(socketDir, cfg.Database), major: bin.Major, dir: dir, cleanup: cleanup,
 		supervisor: supervise(ctx, server, pgdata, restart, cfg.Log),
 	}, nil
 }
@@ -350,6 +351,9 @@ func RunningURL(dataDir string) (string, error) {
 
 // URL returns a superuser connection URL. Only the current OS user and root can use it.
 func (c *Cluster) URL() string { return c.url }
+
+// Major returns the server's major version.
+func (c *Cluster) Major() int { return c.major }
 
 // Done returns a channel that is closed once Postgres has exited and will not be restarted.
 func (c *Cluster) Done() <-chan struct{} { return c.supervisor.done }

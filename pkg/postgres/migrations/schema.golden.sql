@@ -1625,14 +1625,14 @@ CREATE TABLE ingest.events (
 );
 
 CREATE VIEW ingest.event_json AS
- SELECT events.community_id,
-    events.seq,
-    events.id,
-    events.pubkey,
-    events.kind,
-    events.created_at,
-    events.channel_id,
-    ingest.unpack(events.body) AS json
+ SELECT community_id,
+    seq,
+    id,
+    pubkey,
+    kind,
+    created_at,
+    channel_id,
+    ingest.unpack(body) AS "json"
    FROM ingest.events;
 
 CREATE TABLE ingest.event_tags (
@@ -1990,17 +1990,17 @@ CREATE TABLE ingest.scim_members (
 );
 
 CREATE VIEW ingest.shown_names AS
- SELECT n.community_id,
-    n.pubkey,
-    n.name,
-    n.from_provider,
-    COALESCE((n.person <> ( SELECT first.person
+ SELECT community_id,
+    pubkey,
+    name,
+    from_provider,
+    COALESCE((person <> ( SELECT first.person
            FROM ingest.applicable_names first
           WHERE ((first.community_id = n.community_id) AND (first.skeleton = n.skeleton) AND (first.person IS NOT NULL))
           ORDER BY first.from_provider DESC, first.since
          LIMIT 1)), false) AS borrowed
    FROM ingest.applicable_names n
-  WHERE (n.name <> ''::text);
+  WHERE (name <> ''::text);
 
 CREATE TABLE ingest.tombstones (
     community_id bigint NOT NULL,
@@ -2101,9 +2101,9 @@ CREATE TABLE media.uploads (
 );
 
 CREATE VIEW media.blob_ages AS
- SELECT b.community_id,
-    b.sha256,
-    b.size,
+ SELECT community_id,
+    sha256,
+    size,
     ( SELECT max(GREATEST(u.signed_at, (EXTRACT(epoch FROM u.uploaded_at))::bigint)) AS max
            FROM media.uploads u
           WHERE ((u.community_id = b.community_id) AND (u.sha256 = b.sha256))) AS signed_at
@@ -2139,13 +2139,13 @@ CREATE TABLE media.key_usage (
 );
 
 CREATE VIEW media.live_uploads AS
- SELECT u.community_id,
-    u.sha256,
-    u.pubkey,
-    u.quota_bytes,
-    u.signed_at,
-    u.uploaded_at,
-    u.credential
+ SELECT community_id,
+    sha256,
+    pubkey,
+    quota_bytes,
+    signed_at,
+    uploaded_at,
+    credential
    FROM media.uploads u
   WHERE (NOT (EXISTS ( SELECT
            FROM ingest.vanished v
@@ -2153,17 +2153,17 @@ CREATE VIEW media.live_uploads AS
          OFFSET 0)));
 
 CREATE VIEW media.live_blobs AS
- SELECT b.community_id,
-    b.sha256,
-    b.object_key,
-    b.size,
-    b.quota_bytes,
-    b.type,
-    b.ext,
-    b.width,
-    b.height,
-    b.duration,
-    b.blurhash
+ SELECT community_id,
+    sha256,
+    object_key,
+    size,
+    quota_bytes,
+    type,
+    ext,
+    width,
+    height,
+    duration,
+    blurhash
    FROM media.blobs b
   WHERE (EXISTS ( SELECT
            FROM media.live_uploads u
@@ -2303,11 +2303,11 @@ CREATE VIEW workflow.author_names AS
          OFFSET 0) n);
 
 CREATE VIEW workflow.channel_members AS
- SELECT m.community_id,
-    m.channel_id,
-    m.pubkey,
-    m.role,
-    m.added_at,
+ SELECT community_id,
+    channel_id,
+    pubkey,
+    role,
+    added_at,
     ( SELECT e.body
            FROM (ingest.addresses a
              JOIN ingest.events e ON (((e.community_id = a.community_id) AND (e.created_at = a.created_at) AND (e.id = a.id))))
@@ -2323,10 +2323,10 @@ CREATE VIEW workflow.channel_moderators AS
   WHERE (ch.type <> 'dm'::text);
 
 CREATE VIEW workflow.communities AS
- SELECT communities.id,
-    communities.outgoing_webhooks,
-    communities.hide_notification_text,
-    communities.provider_email
+ SELECT id,
+    outgoing_webhooks,
+    hide_notification_text,
+    provider_email
    FROM ingest.communities;
 
 CREATE TABLE workflow.definitions (
@@ -2392,10 +2392,10 @@ CREATE TABLE workflow.email_codes (
 );
 
 CREATE VIEW workflow.group_members AS
- SELECT group_members.community_id,
-    group_members.handle,
-    group_members.pubkey,
-    group_members.added_at
+ SELECT community_id,
+    handle,
+    pubkey,
+    added_at
    FROM ingest.group_members;
 
 CREATE VIEW workflow.live_definitions AS
@@ -2423,18 +2423,18 @@ CREATE VIEW workflow.live_definitions AS
          OFFSET 0));
 
 CREATE VIEW workflow.live_events AS
- SELECT e.community_id,
-    e.seq,
-    e.id,
-    e.pubkey,
-    e.kind,
-    e.channel_id,
-    e.committed_at,
-    e.in_thread,
-    e.imported,
-    e.body
+ SELECT community_id,
+    seq,
+    id,
+    pubkey,
+    kind,
+    channel_id,
+    committed_at,
+    in_thread,
+    imported,
+    body
    FROM ingest.events e
-  WHERE (((e.expires_at IS NULL) OR ((e.expires_at)::numeric > EXTRACT(epoch FROM now()))) AND (NOT (EXISTS ( SELECT
+  WHERE (((expires_at IS NULL) OR ((expires_at)::numeric > EXTRACT(epoch FROM now()))) AND (NOT (EXISTS ( SELECT
            FROM ingest.vanished v
           WHERE ((v.community_id = e.community_id) AND (v.pubkey = e.pubkey) AND (v.until >= e.created_at))
          OFFSET 0))));
@@ -2480,21 +2480,21 @@ CREATE TABLE workflow.notification_settings (
 );
 
 CREATE VIEW workflow.overdue_leases AS
- SELECT leases.community_id,
-    leases.pubkey
+ SELECT community_id,
+    pubkey
    FROM ingest.leases
-  WHERE ((leases.until >= (now() - '7 days'::interval)) AND (leases.until <= now()));
+  WHERE ((until >= (now() - '7 days'::interval)) AND (until <= now()));
 
 CREATE VIEW workflow.provider_addresses AS
- SELECT people.community_id,
-    people.pubkey,
-    people.verified_email AS address
+ SELECT community_id,
+    pubkey,
+    verified_email AS address
    FROM ingest.people
-  WHERE (people.verified_email <> ''::text);
+  WHERE (verified_email <> ''::text);
 
 CREATE VIEW workflow.quotas AS
- SELECT communities.id AS community_id,
-    communities.quotas AS overrides
+ SELECT id AS community_id,
+    quotas AS overrides
    FROM ingest.communities;
 
 CREATE TABLE workflow.subscribers (
@@ -2513,11 +2513,11 @@ CREATE TABLE workflow.subscribers (
 WITH (fillfactor='70');
 
 CREATE VIEW workflow.reachable_subscribers AS
- SELECT s.community_id,
-    s.pubkey,
-    s.preferences,
-    s.keywords,
-    s.watched,
+ SELECT community_id,
+    pubkey,
+    preferences,
+    keywords,
+    watched,
     (EXISTS ( SELECT
            FROM ingest.community_members m
           WHERE ((m.community_id = s.community_id) AND (m.pubkey = s.pubkey))
@@ -2618,10 +2618,10 @@ CREATE VIEW workflow.recent_messages AS
   WHERE (((e.kind + 0) = ANY (ARRAY[9, 40002, 40008, 45001, 45003, 46010, 48100, 40003])) AND (NOT e.imported) AND (e.committed_at > (now() - '7 days'::interval)));
 
 CREATE VIEW workflow.replies AS
- SELECT replies.community_id,
-    replies.id,
-    replies.root_id,
-    replies.parent_id
+ SELECT community_id,
+    id,
+    root_id,
+    parent_id
    FROM ingest.replies;
 
 CREATE TABLE workflow.river_job (
@@ -2710,10 +2710,10 @@ CREATE TABLE workflow.secrets (
 );
 
 CREATE VIEW workflow.sessions AS
- SELECT api_tokens.community_id,
-    api_tokens.id
+ SELECT community_id,
+    id
    FROM ingest.api_tokens
-  WHERE (api_tokens.signed_in AND (api_tokens.expires_at > now()));
+  WHERE (signed_in AND (expires_at > now()));
 
 CREATE TABLE workflow.skips (
     definition uuid NOT NULL,
@@ -2732,12 +2732,12 @@ CREATE TABLE workflow.versions (
 );
 
 CREATE VIEW workflow.webhook_channels AS
- SELECT channels.community_id,
-    channels.id,
-    channels.h,
-    (channels.archived_at IS NOT NULL) AS archived
+ SELECT community_id,
+    id,
+    h,
+    (archived_at IS NOT NULL) AS archived
    FROM ingest.channels
-  WHERE (channels.type <> 'dm'::text);
+  WHERE (type <> 'dm'::text);
 
 CREATE TABLE workflow.webhook_deliveries (
     webhook uuid NOT NULL,

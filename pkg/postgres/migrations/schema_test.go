@@ -28,9 +28,9 @@ const goldenHead = `-- The schema after all migrations, from pg_dump --schema-on
 func TestSchema_MatchesGoldenFile(t *testing.T) {
 	t.Parallel()
 	version := selectTexts(t, `SELECT (current_setting('server_version_num')::int / 10000)::text`)[0]
-	if version != strconv.Itoa(local.MinMajor) {
-		require.False(t, *update, "put Postgres %d first on the PATH to update the golden file", local.MinMajor)
-		t.Skipf("the golden file is from Postgres %d, and %s prints views differently", local.MinMajor, version)
+	if version != strconv.Itoa(pgtest.ChartMajor) {
+		require.False(t, *update, "put Postgres %d first on the PATH to update the golden file", pgtest.ChartMajor)
+		t.Skipf("the golden file is from Postgres %d, and %s prints views differently", pgtest.ChartMajor, version)
 	}
 	got := goldenHead + dump(t, pgtest.URL(t))
 	if *update {

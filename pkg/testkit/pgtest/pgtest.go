@@ -11,6 +11,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"net/url"
+	"os"
 	"strings"
 	"sync"
 	"syscall"
@@ -25,8 +26,15 @@ import (
 	"github.com/apiary-relay/apiary/pkg/postgres/migrations"
 )
 
-// envURL is the environment variable that holds a superuser URL for the server.
-const envURL = "APIARY_TEST_POSTGRES"
+// ChartMajor is the major version of Postgres in the Helm chart. CI runs on it, and the golden
+// schema and plans are from it.
+const ChartMajor = 17
+
+// These environment variables hold a superuser URL for the server, and its major version.
+const (
+	envURL   = "APIARY_TEST_POSTGRES"
+	envMajor = "APIARY_TEST_POSTGRES_MAJOR"
+)
 
 const (
 	// adminTimeout limits the time to create or drop a database.
@@ -176,6 +184,7 @@ func serverURL(tb testing.TB) *url.URL {
 	tb.Helper()
 	// The URL differs in each run. Go's test cache tracks os.Getenv, and would never reuse a result.
 	text, _ := syscall.Getenv(envURL)
+	_ = os.Getenv(envMajor) //nolint:forbidigo // another version must not reuse a result
 	if text == "" {
 		tb.Fatalf("%s is not set: run the tests with `make test`, or `go run ./tools/pgtmp -- go test ...`", envURL)
 	}

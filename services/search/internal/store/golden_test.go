@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/pkg/postgres/local"
+	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden plans")
@@ -18,8 +18,8 @@ var update = flag.Bool("update", false, "rewrite the golden plans")
 // largeTables lists the tables that grow with the number of events.
 var largeTables = []string{"events", "event_tags", "addresses", "documents", "replies"}
 
-// planComparer compares rendered plans. The golden plans are from the oldest supported Postgres.
-// Newer versions break ties on small tables and print expressions differently, so only their scans
+// planComparer compares rendered plans. The golden plans are from the chart's Postgres.
+// Other versions break ties on small tables and print expressions differently, so only their scans
 // of largeTables must match.
 type planComparer struct{ version int }
 
@@ -33,7 +33,7 @@ func (s *Store) planComparer(t *testing.T) planComparer {
 
 func (c planComparer) requireEqual(t *testing.T, want, got, message string) {
 	t.Helper()
-	if c.version != local.MinMajor {
+	if c.version != pgtest.ChartMajor {
 		want = largeScans(want)
 		got = largeScans(got)
 	}
@@ -44,7 +44,7 @@ func (c planComparer) requireGolden(t *testing.T, name, got string) {
 	t.Helper()
 	path := filepath.Join("testdata", "plans", name+".txt")
 	if *update {
-		require.Equal(t, local.MinMajor, c.version, "put this version of Postgres first on the PATH to update")
+		require.Equal(t, pgtest.ChartMajor, c.version, "put this version of Postgres first on the PATH to update")
 		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o755))
 		require.NoError(t, os.WriteFile(path, []byte(got), 0o600))
 	}
