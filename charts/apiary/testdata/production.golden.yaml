@@ -12,7 +12,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -41,7 +41,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -100,7 +100,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -155,7 +155,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -248,7 +248,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -314,7 +314,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -377,7 +377,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -441,7 +441,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -504,7 +504,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -564,7 +564,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -591,7 +591,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -618,7 +618,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -645,7 +645,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -672,7 +672,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -699,7 +699,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -726,7 +726,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -753,7 +753,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -772,7 +772,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -791,7 +791,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -810,7 +810,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -829,7 +829,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -848,7 +848,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -867,7 +867,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -886,7 +886,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -913,7 +913,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -940,7 +940,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -974,7 +974,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -1001,7 +1001,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -1032,7 +1032,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -1058,7 +1058,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -1085,7 +1085,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     lb.example/kind: tcp
@@ -1114,7 +1114,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -1143,7 +1143,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -1172,7 +1172,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -1201,7 +1201,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -1230,7 +1230,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -1259,7 +1259,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -1288,7 +1288,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -1316,7 +1316,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -1413,7 +1413,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -1563,7 +1563,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -1710,7 +1710,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -1850,7 +1850,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -2002,7 +2002,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -2158,7 +2158,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -2319,7 +2319,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -2467,7 +2467,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -2499,7 +2499,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -2531,7 +2531,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -2563,7 +2563,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -2595,7 +2595,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -2627,7 +2627,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -2659,7 +2659,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -2692,7 +2692,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -2716,7 +2716,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -2740,7 +2740,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -2764,7 +2764,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -2788,7 +2788,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -2812,7 +2812,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     owner: platform
@@ -2836,7 +2836,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     helm.sh/hook: pre-install,pre-upgrade
@@ -2874,7 +2874,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
     tier: jobs
   annotations:
@@ -2953,7 +2953,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     helm.sh/hook: post-install,post-upgrade
@@ -3089,7 +3089,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.1.0
+    helm.sh/chart: apiary-0.2.0
     team: chat
   annotations:
     helm.sh/hook: pre-install,pre-upgrade

@@ -15,7 +15,7 @@ import (
 )
 
 // released is the newest migration of the latest release. Later ones run while that release serves clients.
-const released = 129
+const released = 158
 
 func connect(t *testing.T, url string) *pgx.Conn {
 	t.Helper()
