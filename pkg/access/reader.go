@@ -64,11 +64,12 @@ var (
     ) AS r
     WHERE c.id = @community AND c.archived_at IS NULL)`
 
-	// ReadableChannel is true if the reader can read ch, a row of ingest.channels.
+	// ReadableChannel is true if the reader can read ch, a row of ingest.channels. It probes each
+	// key separately. With "= ANY", Postgres 15 scans all of the channel's members.
 	//
-	// Index: channel_members_pkey.
-	ReadableChannel = `(ch.visibility = 'open' AND NOT ` + readerGuest + ` OR ` +
-		InChannel("@community", "ch.id", "ANY ("+readerKeys+")") + `)`
+	// Index: channel_members_pubkey.
+	ReadableChannel = `(ch.visibility = 'open' AND NOT ` + readerGuest + ` OR EXISTS (
+        SELECT FROM unnest(` + readerKeys + `) AS own (key) WHERE ` + InChannel("@community", "ch.id", "own.key") + `))`
 
 	// ReadableEvent is true if event e has no channel or is in a readable one. It needs only
 	// e.channel_id.
@@ -78,12 +79,13 @@ var (
         SELECT FROM ingest.channels ch
         WHERE ch.community_id = @community AND ch.id = e.channel_id AND ` + ReadableChannel + ` OFFSET 0))`
 
-	// ReadableInChannels is true if event e is in a readable channel whose ID is in @channels.
+	// ReadableInChannels is true if event e is in a readable channel whose ID is in @channels. The
+	// concatenation keeps Postgres 17 from probing channels_h_key once for each of those IDs.
 	//
 	// Index: channels_pkey.
 	ReadableInChannels = `EXISTS (
         SELECT FROM ingest.channels ch
-        WHERE ch.community_id = @community AND ch.id = e.channel_id AND ch.h = ANY (@channels::text[])
+        WHERE ch.community_id = @community AND ch.id = e.channel_id AND ch.h || '' = ANY (@channels::text[])
             AND ` + ReadableChannel + ` OFFSET 0)`
 
 	// InGuestScope is true unless the reader is a guest and e is an event outside any channel that

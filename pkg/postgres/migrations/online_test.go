@@ -15,7 +15,7 @@ import (
 )
 
 // released is the newest migration of the latest release. Later ones run while that release serves clients.
-const released = 158
+const released = 159
 
 func connect(t *testing.T, url string) *pgx.Conn {
 	t.Helper()

@@ -3133,7 +3133,7 @@ CREATE INDEX channel_members_hidden ON ingest.channel_members USING btree (commu
 
 CREATE INDEX channel_members_order ON ingest.channel_members USING btree (((community_id + 0)), ((channel_id + 0)), ingest.list_position(role, added_at, pubkey));
 
-CREATE INDEX channel_members_pubkey ON ingest.channel_members USING btree (community_id, pubkey);
+CREATE INDEX channel_members_pubkey ON ingest.channel_members USING btree (community_id, pubkey, channel_id);
 
 CREATE INDEX channels_creator ON ingest.channels USING btree (type, community_id, created_by) WHERE (type IS NOT NULL);
 

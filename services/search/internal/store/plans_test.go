@@ -388,6 +388,7 @@ func (n *node) rowsRead() float64 {
 // scanning every row with the same index prefix.
 var keyColumns = map[string]string{
 	"event_tags": "key", "replies": "root_id", "community_members": "pubkey", "banned_pubkeys": "pubkey",
+	"channel_members": "channel_id",
 }
 
 // filteredKeys returns the plan's filters on keyColumns.
