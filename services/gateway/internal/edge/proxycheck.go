@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/netip"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -29,8 +30,11 @@ var proxyMistakes = [...]struct {
 	"sends X-Forwarded-For but is not trusted, so its clients share one rate limit",
 	"If that is your HTTP proxy, add it to --gateway.trusted-proxies.",
 }, {
-	func(r *http.Request, trusted, _ bool) bool { // ignores the proxy's own health checks
-		return trusted && r.Header.Get("X-Forwarded-For") == "" && r.Header.Get("Sec-Websocket-Key") != ""
+	// The proxy's own health checks open no WebSocket. A name under .invalid, as in apiary selftest, never
+	// resolves to a proxy (RFC 6761).
+	func(r *http.Request, trusted, _ bool) bool {
+		proxied := r.Header.Get("Sec-Websocket-Key") != "" && !strings.HasSuffix(r.Host, ".invalid")
+		return trusted && proxied && r.Header.Get("X-Forwarded-For") == ""
 	},
 	"is a trusted proxy but omits X-Forwarded-For, so its clients share one rate limit",
 	"Make the proxy append the client's address to X-Forwarded-For.",

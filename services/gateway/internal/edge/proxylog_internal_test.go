@@ -3,6 +3,7 @@ package edge
 import (
 	"log/slog"
 	"net/http"
+	"net/netip"
 	"strings"
 	"testing"
 
@@ -29,4 +30,17 @@ func TestDiagnoseProxy_DoesNotRecommendTrustingForgedHost(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, found, 1)
 	require.NotContains(t, found[0].GetRemedy(), "trust-forwarded-host")
+}
+
+// helm test connects from a pod, and operators usually trust the whole pod network.
+func TestDiagnoseProxy_IgnoresSelftest(t *testing.T) {
+	for host, want := range map[string]int{"selftest-0123.invalid": 0, "team.example": 1} {
+		rt := &Router{Log: slog.New(slog.DiscardHandler)}
+		rt.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}
+		upgrade := http.Header{"Sec-Websocket-Key": {"key"}, "Upgrade": {"websocket"}}
+		rt.inspectProxy(&http.Request{RemoteAddr: "10.0.0.1:1", Host: host, Header: upgrade})
+		found, err := rt.DiagnoseProxy(t.Context())
+		require.NoError(t, err)
+		require.Len(t, found, want, host)
+	}
 }
