@@ -1,17 +1,22 @@
 #!/usr/bin/env bash
-# Installs, tests, autoscales and upgrades the chart under load, and then recovers from its loss, in a
-# temporary namespace of the current kubectl context. See verify.md.
+# Installs the production example, checks it, autoscales and upgrades it under load, and then recovers
+# from its loss, in a temporary namespace of the current kubectl context. See verify.md.
 #
-# usage: [REGISTRY=HOST] [TAG=dev] [KEEP=1] e2e.sh [HELM FLAGS...]
+# usage: [REGISTRY=HOST] [TAG=dev] [GATEWAY_CLASS=envoy] [NATS_CHART=PATH] [KEEP=1] e2e.sh [HELM FLAGS...]
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 namespace=apiary-e2e-$RANDOM
+example=charts/apiary/examples
 image=${REGISTRY:+$REGISTRY/}apiary/apiary:${TAG:=dev}
-release=(apiary charts/apiary -n "$namespace" --wait --timeout 10m
-	-f charts/apiary/ci/evaluation-values.yaml -f deploy/k8s/e2e-values.yaml
-	--set-string "image.registry=${REGISTRY:-},image.tag=$TAG" "$@")
+chart=(apiary charts/apiary -n "$namespace" --wait --timeout 20m --set-string "image.registry=${REGISTRY:-},image.tag=$TAG")
+# No public authority issues a certificate for team.example.
+infrastructure=(infrastructure "$example/infrastructure" -n "$namespace"
+	--set "gatewayClassName=${GATEWAY_CLASS:-envoy},issuer=apiary-ca,storage=2Gi")
+read -ra nats_chart <<<"${NATS_CHART:-nats --repo https://nats-io.github.io/k8s/helm/charts --version 2.14.2}"
 
 k() { kubectl -n "$namespace" "$@"; }
+client() { k exec clients -- /service client "$@" --relay wss://team.example; }
+operator() { k exec clients -- /service "$@" --ingest apiary-ingest-peers:7401; }
 step() { printf '\n== %s (at %d s)\n' "$1" "$SECONDS"; }
 fail() {
 	echo "k8s-e2e: $*" >&2
@@ -45,11 +50,14 @@ connected() {
 	kill -0 "$load" 2>/dev/null || fail "the clients exited"
 	grep -q 'subscribers connected' "$work/load.log"
 }
-# diagnosed succeeds if the evaluation mode's published keys are the only errors.
-diagnosed() {
-	k exec clients -- /service doctor --ingest apiary-ingest-peers:7401 >"$work/doctor.log" || true
-	[ "$(grep -o '^ERROR [a-z-]*' "$work/doctor.log" | sort -u)" = "ERROR keys" ]
+selftest() { helm test apiary -n "$namespace" --logs | sed -n '/^POD LOGS/,$p'; }
+doctor() { operator doctor --strict --relay wss://team.example >"$work/doctor.log" 2>&1; }
+# rejected succeeds if doctor fails, and its only errors are the evaluation mode's published keys.
+rejected() {
+	! k exec operator -- /service doctor --strict --ingest apiary-ingest-peers:7401 >"$work/doctor.log" 2>&1 &&
+		[ "$(grep -o '^ERROR [a-z-]*' "$work/doctor.log" | sort -u)" = "ERROR keys" ]
 }
+no_volumes() { [ -z "$(k get pvc -o name)" ]; }
 ended() { k get job "$1" -o 'jsonpath={.status.conditions[*].type}' | grep -qwE 'Complete|Failed'; }
 # finish JOB waits for a Job and prints its log.
 finish() {
@@ -60,8 +68,7 @@ finish() {
 # events FILE writes the sorted events. It omits the state at the end of an export, which each export signs again.
 events() {
 	local count
-	count=$(k exec clients -- /service export chat.example /tmp/events.jsonl --ingest apiary-ingest-peers:7401 |
-		awk '$1 == "exported" {print $2}') &&
+	count=$(operator export chat.example /tmp/events.jsonl | awk '$1 == "exported" {print $2}') &&
 		k exec clients -- head -n "$count" /tmp/events.jsonl | sort >"$1"
 }
 
@@ -71,21 +78,48 @@ work=$(mktemp -d)
 trap cleanup EXIT
 kubectl label namespace "$namespace" pod-security.kubernetes.io/{enforce,warn}=restricted
 
-step install
-k apply -f deploy/k8s/e2e-backups.yaml
+step "install the evaluation mode, which doctor must reject"
+helm install "${chart[@]}" -f charts/apiary/ci/evaluation-values.yaml >/dev/null
+selftest
+sed "s|IMAGE|$image|" deploy/k8s/e2e-operator.yaml | k apply -f -
+await rejected
+grep -E '^(ERROR|WARNING|Checked)' "$work/doctor.log"
+helm uninstall apiary -n "$namespace" --wait >/dev/null
+k delete job,pod,networkpolicy,pvc -l app.kubernetes.io/instance=apiary --grace-period=1
+await no_volumes
+
+step "install the production example"
+go build -o "$work/apiary" ./services/apiary/cmd/apiary
+owner=$("$work/apiary" client whoami --key "$work/owner.key" | tail -n 1)
+communities='[{"host":"team.example","owner":"'$owner'"},{"host":"chat.example","access":"open"}]'
+release=("${chart[@]}" -f "$example/apiary-values.yaml" -f deploy/k8s/e2e-values.yaml --set-json "communities=$communities" "$@")
+k apply -f deploy/k8s/e2e-s3.yaml
+# These are the five commands of the example's README.
+"$work/apiary" auth keygen "$work/keys" --relay >/dev/null
+helm install "${infrastructure[@]}" >/dev/null
+k create secret generic apiary-keys --from-file="$work/keys"
+helm install nats "${nats_chart[@]}" -n "$namespace" -f "$example/nats.yaml" >/dev/null
 helm install "${release[@]}" >/dev/null
-helm test apiary -n "$namespace" --logs | sed -n '/^POD LOGS/,$p'
+selftest
 
 # The clients run in the cluster, because a port forward would end when its gateway is replaced.
-step "start the client pod"
-sed "s|IMAGE|$image|" deploy/k8s/e2e-clients.yaml | k apply -f -
+step "run doctor --strict, and sign in through the Gateway"
+k wait --for=condition=Programmed --timeout=5m gateway/apiary
+address=$(k get gateway apiary -o 'jsonpath={.status.addresses[0].value}')
+sed "s|IMAGE|$image|; s|GATEWAY_ADDRESS|$address|" deploy/k8s/e2e-clients.yaml | k apply -f -
 k wait --for=condition=Ready --timeout=5m pod/clients
+k wait --for=condition=Ready --timeout=5m clusters.postgresql.cnpg.io/apiary-db
+doctor || fail "doctor --strict failed"
+cat "$work/doctor.log"
+link=$(operator community invite-owner team.example --link https://team.example | grep -o 'https://[^ ]*')
+client join "$link"
+client channel create welcome
+client send welcome "hello, hive"
+
+step "connect 300 sockets and wait for the autoscaler to add fanout pods"
 GOOS=linux GOARCH=$(k exec clients -- dpkg --print-architecture) CGO_ENABLED=${CGO_ENABLED:-0} \
 	go build -o "$work/chaos" ./tools/chaos
 k exec -i clients -- sh -c 'cat >/tmp/chaos && chmod +x /tmp/chaos' <"$work/chaos"
-await diagnosed
-
-step "connect 300 sockets and wait for the autoscaler to add fanout pods"
 await fanouts 1
 k exec clients -- sh -c 'echo $$ >/tmp/pid; exec /tmp/chaos watch --url ws://chat.example \
 	--connect apiary-gateway:80 --subscribers 300 --private 2 --mixed --seconds 1800' >"$work/load.log" 2>&1 &
@@ -98,7 +132,7 @@ if [ -n "$(k get hpa apiary-fanout -o 'jsonpath={.spec.metrics[*].resource.name}
 fi
 await fanouts 3
 k get hpa
-await k exec clients -- /service status --ingest apiary-ingest-peers:7401
+await operator status
 
 step "upgrade all seven services"
 services=gateway,ingest,fanout,search,audit,workflow,media
@@ -115,7 +149,7 @@ k patch hpa apiary-fanout --type merge --patch "{\"spec\":{\"metrics\":$metrics}
 await fanouts 1
 
 step verify
-helm test apiary -n "$namespace" --logs | sed -n '/^POD LOGS/,$p'
+selftest
 if pods $services -o 'jsonpath={..restartCount}' | grep -q '[1-9]'; then fail "a container restarted"; fi
 k exec clients -- sh -c 'kill -USR1 $(cat /tmp/pid)'
 wait "$load" || fail "the clients found a problem"
@@ -127,14 +161,16 @@ k create job backup-now --from cronjob/apiary-backup
 finish backup-now | tee "$work/backup.log"
 archive=$(grep -o 'all_communities-[^ ]*' "$work/backup.log")
 
-step "delete the release and its volumes"
+step "delete the release and its database"
 k delete job backup-now --cascade=foreground
 helm uninstall apiary -n "$namespace" --wait >/dev/null
-k delete pvc -l app.kubernetes.io/instance=apiary
-[ "$(k get pvc -o name)" = persistentvolumeclaim/backups ] || fail "a volume of the release remains"
+k delete clusters.postgresql.cnpg.io/apiary-db --cascade=foreground
+await no_volumes
 
-step restore
-helm install "${release[@]}" --set-json 'communities=[]' >/dev/null
+step "restore into a new database and an empty bucket"
+helm upgrade "${infrastructure[@]}" >/dev/null
+release+=(--set-json 'communities=[]' --set media.s3.bucket=apiary-restored)
+helm install "${release[@]}" >/dev/null
 # A Helm that was built from source assumes a version of Kubernetes that the chart rejects.
 helm template "${release[@]}" --kube-version 1.30.0 --set "restore.archive=$archive" \
 	--show-only templates/restore.yaml | k create -f -
@@ -142,3 +178,7 @@ finish apiary-restore
 await events "$work/after.jsonl"
 [ -s "$work/before.jsonl" ] && [ -z "$(comm -23 "$work/before.jsonl" "$work/after.jsonl")" ] || fail "events are missing"
 k exec clients -- /tmp/chaos watch --url ws://chat.example --connect apiary-gateway:80 --subscribers 30 --mixed --seconds 5
+client history welcome | grep "hello, hive" || fail "the owner's message is missing"
+await doctor
+cat "$work/doctor.log"
+step passed

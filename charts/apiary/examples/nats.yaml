@@ -19,6 +19,10 @@ config:
     authorization:
       users$include: ../nats-users/nats-users.conf
 podTemplate:
+  # The restricted Pod Security Standard, which the NATS chart does not meet by default.
+  merge:
+    spec:
+      securityContext: {runAsNonRoot: true, runAsUser: 65532, seccompProfile: {type: RuntimeDefault}}
   topologySpreadConstraints:
     kubernetes.io/hostname: {maxSkew: 1, whenUnsatisfiable: ScheduleAnyway}
   patch:
@@ -27,7 +31,12 @@ podTemplate:
       value:
         name: users
         secret: {secretName: apiary-keys, items: [{key: nats-users.conf, path: nats-users.conf}]}
+    - {op: add, path: /spec/volumes/-, value: {name: data, emptyDir: {}}}
 container:
+  merge: &restricted
+    securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
   patch:
+    - {op: add, path: /volumeMounts/-, value: {name: data, mountPath: /data}}
     - {op: add, path: /volumeMounts/-, value: {name: users, mountPath: /etc/nats-users}}
+reloader: {merge: *restricted}
 natsBox: {enabled: false}

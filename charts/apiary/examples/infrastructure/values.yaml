@@ -1,5 +1,7 @@
-# The hostnames of the communities. Each gets a listener and a certificate from Let's Encrypt.
+# The hostnames of the communities. Each gets a listener and a certificate.
 hosts: [team.example]
+# The cert-manager Issuer of those certificates. This chart creates letsencrypt if you choose it.
+issuer: letsencrypt
 # A GatewayClass of your controller.
 gatewayClassName: envoy
 # The volume size of each Postgres server.

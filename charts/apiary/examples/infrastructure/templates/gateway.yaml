@@ -2,7 +2,7 @@ apiVersion: gateway.networking.k8s.io/v1
 kind: Gateway
 metadata:
   name: apiary
-  annotations: {cert-manager.io/issuer: letsencrypt}
+  annotations: {cert-manager.io/issuer: {{ .Values.issuer | quote }}}
 spec:
   gatewayClassName: {{ .Values.gatewayClassName }}
   listeners:
@@ -24,6 +24,7 @@ spec:
   parentRefs: [{name: apiary, sectionName: http}]
   rules:
     - filters: [{type: RequestRedirect, requestRedirect: {scheme: https, statusCode: 301}}]
+{{- if eq .Values.issuer "letsencrypt" }}
 ---
 apiVersion: cert-manager.io/v1
 kind: Issuer
@@ -37,3 +38,4 @@ spec:
       - http01:
           gatewayHTTPRoute:
             parentRefs: [{kind: Gateway, name: apiary, sectionName: http}]
+{{- end }}

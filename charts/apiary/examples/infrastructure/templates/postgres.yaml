@@ -31,6 +31,8 @@ metadata:
   annotations: {helm.sh/resource-policy: keep}
 spec:
   instances: 3
+  # The major version that Apiary is tested with. The operator's default is the newest one.
+  imageName: ghcr.io/cloudnative-pg/postgresql:17-minimal-trixie
   storage: {size: {{ .Values.storage }}}
   postgresql:
     # Each replica of ingest, search, audit, workflow and media opens up to 10 connections.
