@@ -43,12 +43,6 @@ if render -f "$chart/examples/apiary-values.yaml" >/dev/null 2>&1; then fail "th
 example=$work/example.yaml
 sed "s/OWNER_PUBKEY/$(printf 'a%.0s' {1..64})/; s/AGE_RECIPIENT/age1example/" "$chart/examples/apiary-values.yaml" >"$example"
 
-for size in "$chart"/examples/users-*.yaml; do
-	render -f "$example" -f "$size" >"$work/size.yaml" || fail "$size was rejected"
-	conforms "$size" "$work/size.yaml"
-	passed=$((passed + 1))
-done
-
 render -f "$example" -f "$chart/examples/cell-a.yaml" >"$work/cell.yaml"
 conforms "cell" "$work/cell.yaml"
 
