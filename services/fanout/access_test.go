@@ -346,9 +346,7 @@ func TestDelivery_TracesSampledEnvelopes(t *testing.T) {
 	c := newCluster(t)
 	spans := tracetest.NewSpanRecorder()
 	provider := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans))
-	g := c.startNode(func(_ *Config, d *Deps) { d.Tracer = provider.Tracer("fanout") }).attach()
-	g.send(subscribe(1, "hive", chats))
-	g.requireAttached(1)
+	g := c.follow(func(_ *Config, d *Deps) { d.Tracer = provider.Tracer("fanout") })
 	const parent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 	e, plain := c.event("hive", traced(parent)), c.event("hive")
 	c.publish(e, plain)
