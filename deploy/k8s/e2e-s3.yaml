@@ -36,9 +36,11 @@ spec:
           valueFrom: {secretKeyRef: {name: s3, key: access-key}}
         - name: ROOT_SECRET_KEY
           valueFrom: {secretKeyRef: {name: s3, key: secret-key}}
+      resources: {requests: {cpu: 25m}}
       securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
       # Each directory is a bucket.
       volumeMounts:
+        - {name: buckets, subPath: root, mountPath: /buckets}
         - {name: buckets, subPath: backups, mountPath: /buckets/apiary-backups}
         - {name: buckets, subPath: media, mountPath: /buckets/apiary-media}
         - {name: buckets, subPath: restored, mountPath: /buckets/apiary-restored}

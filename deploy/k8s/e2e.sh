@@ -11,7 +11,8 @@ image=${REGISTRY:+$REGISTRY/}apiary/apiary:${TAG:=dev}
 chart=(apiary charts/apiary -n "$namespace" --wait --timeout 20m --set-string "image.registry=${REGISTRY:-},image.tag=$TAG")
 # No public authority issues a certificate for team.example.
 infrastructure=(infrastructure "$example/infrastructure" -n "$namespace"
-	--set "gatewayClassName=${GATEWAY_CLASS:-envoy},issuer=apiary-ca,storage=2Gi")
+	--set "gatewayClassName=${GATEWAY_CLASS:-envoy},issuer=apiary-ca,storage=2Gi"
+	--set resources.requests.cpu=150m,resources.requests.memory=256Mi)
 read -ra nats_chart <<<"${NATS_CHART:-nats --repo https://nats-io.github.io/k8s/helm/charts --version 2.14.2}"
 
 k() { kubectl -n "$namespace" "$@"; }
@@ -85,7 +86,7 @@ sed "s|IMAGE|$image|" deploy/k8s/e2e-operator.yaml | k apply -f -
 await rejected
 grep -E '^(ERROR|WARNING|Checked)' "$work/doctor.log"
 helm uninstall apiary -n "$namespace" --wait >/dev/null
-k delete job,pod,networkpolicy,pvc -l app.kubernetes.io/instance=apiary --grace-period=1
+k delete job,pod,networkpolicy,pvc -l app.kubernetes.io/instance=apiary --grace-period=1 >/dev/null
 await no_volumes
 
 step "install the production example"
@@ -98,7 +99,7 @@ k apply -f deploy/k8s/e2e-s3.yaml
 "$work/apiary" auth keygen "$work/keys" --relay >/dev/null
 helm install "${infrastructure[@]}" >/dev/null
 k create secret generic apiary-keys --from-file="$work/keys"
-helm install nats "${nats_chart[@]}" -n "$namespace" -f "$example/nats.yaml" >/dev/null
+helm install nats "${nats_chart[@]}" -n "$namespace" -f "$example/nats.yaml" --set container.resources.requests.cpu=50m >/dev/null
 helm install "${release[@]}" >/dev/null
 selftest
 
@@ -108,8 +109,7 @@ k wait --for=condition=Programmed --timeout=5m gateway/apiary
 address=$(k get gateway apiary -o 'jsonpath={.status.addresses[0].value}')
 sed "s|IMAGE|$image|; s|GATEWAY_ADDRESS|$address|" deploy/k8s/e2e-clients.yaml | k apply -f -
 k wait --for=condition=Ready --timeout=5m pod/clients
-k wait --for=condition=Ready --timeout=5m clusters.postgresql.cnpg.io/apiary-db
-doctor || fail "doctor --strict failed"
+await doctor
 cat "$work/doctor.log"
 link=$(operator community invite-owner team.example --link https://team.example | grep -o 'https://[^ ]*')
 client join "$link"

@@ -33,6 +33,8 @@ podTemplate:
         secret: {secretName: apiary-keys, items: [{key: nats-users.conf, path: nats-users.conf}]}
     - {op: add, path: /spec/volumes/-, value: {name: data, emptyDir: {}}}
 container:
+  resources:
+    requests: {cpu: 250m, memory: 512Mi}
   merge: &restricted
     securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
   patch:

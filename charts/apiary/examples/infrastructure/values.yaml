@@ -6,3 +6,6 @@ issuer: letsencrypt
 gatewayClassName: envoy
 # The volume size of each Postgres server.
 storage: 100Gi
+# The resources of each Postgres server. A pod without requests is the first to be starved or evicted.
+resources:
+  requests: {cpu: "1", memory: 2Gi}

@@ -34,6 +34,7 @@ spec:
   # The major version that Apiary is tested with. The operator's default is the newest one.
   imageName: ghcr.io/cloudnative-pg/postgresql:17-minimal-trixie
   storage: {size: {{ .Values.storage }}}
+  resources: {{ toJson .Values.resources }}
   postgresql:
     # Each replica of ingest, search, audit, workflow and media opens up to 10 connections.
     parameters: {max_connections: "300", wal_compression: lz4}
