@@ -117,7 +117,7 @@ walkthrough: postgres ## Run the commands in the walkthrough and check their out
 chart-test: $(CHART_STAMP) ## Lint, render, validate and unit-test the Helm chart
 	@tools/setup/chart-test.sh
 
-k8s-e2e: $(CHART_STAMP) ## Install, scale and upgrade the chart in the current kubectl context (REGISTRY, TAG, ARGS for Helm)
+k8s-e2e: $(CHART_STAMP) ## Test the production example in the current kubectl context (REGISTRY, TAG, GATEWAY_CLASS, ARGS)
 	@REGISTRY=$(REGISTRY) TAG=$(TAG) deploy/k8s/e2e.sh $(ARGS)
 
 fuzz: go ## Run every fuzz target (FUZZTIME)
