@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/hex"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/boot"
 	"github.com/apiary-relay/apiary/pkg/buildinfo"
@@ -47,8 +49,12 @@ func Describe(cfg *Config) boot.Descriptor {
 	}
 }
 
-// addChecklist adds the gateway's items of the production checklist, which apply only to a cluster.
+// addChecklist adds the gateway's items of the production checklist. Most apply only to a cluster.
 func (c *Config) addChecklist(r *clusterstatus.Reporter) {
+	if slices.ContainsFunc(c.TrustedProxies, func(cidr string) bool { return strings.HasSuffix(cidr, "/0") }) {
+		r.Add("trusted-proxies", clusterstatus.Warning("every address is a trusted proxy, so clients can forge theirs",
+			"List only your TLS proxy in --gateway.trusted-proxies."))
+	}
 	if r.AllInOne {
 		return
 	}

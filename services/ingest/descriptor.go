@@ -71,7 +71,7 @@ func Describe(cfg *Config) boot.Descriptor {
 			env.Checks["relay-key"] = s.relayKeys.Check
 			maps.Copy(env.Status.Probes, diagnose.Probes(database.Pool(env), env.Bus, cfg.PresenceReplicas))
 			key, _ := cfg.relayKey() // New has validated it
-			diagnose.AddChecklist(env.Status, database.Pool(env), env.Bus, key)
+			diagnose.AddChecklist(env.Status, database.Pool(env), env.Bus, key, cfg.CommunityQuota)
 			env.Status.Probes["sign-in"] = s.login.Probe
 			env.Status.Probes["outgoing"] = clusterstatus.ProbeProxies
 			env.Status.Consumers = s.metrics.consumers

@@ -211,7 +211,8 @@ VALUES ('stopped', 0, 1, now(), 'broken')`)
 		}, []string{
 			`ERROR keys: the relay key is a published`, `WARNING secrets: --auth.key `, `WARNING tls: `,
 			`WARNING nats-auth: `, `WARNING nats-tls: `, `WARNING nats-cluster: `, `WARNING postgres-login: `,
-			`WARNING postgres-standby: `, `WARNING backups: `, `WARNING quotas: `, `WARNING trusted-proxies: `,
+			`WARNING postgres-standby: `, `WARNING backups: `, `WARNING trusted-proxies: `,
+			`WARNING quotas: .*connections`, `WARNING quotas: .*\n  Fix: Set --ingest.community-quota`,
 		}},
 		"test email without a server": {func(r *relay) { r.doctor.Email = "olga@example.com" }, []string{
 			`ERROR email: no workflow replica sent the test email\n  Fix: Set --workflow.smtp-url`,
@@ -228,10 +229,13 @@ VALUES ('stopped', 0, 1, now(), 'broken')`)
 			`ERROR relay: `,
 		}},
 		"trusted proxy and no database": {func(r *relay) {
-			r.cfg.Gateway.TrustedProxies = []string{"127.0.0.1"}
+			r.cfg.Gateway.TrustedProxies = []string{"0.0.0.0/0"}
 			r.proxy(func(out *http.Request) { out.Header.Del("X-Forwarded-For") })
 			r.useDatabase("postgres://" + config.Loopback(1))
-		}, []string{`proxy: .*omits X-Forwarded-For`, `ERROR postgres: .*refused.*\n  Fix: .*--postgres.url`}},
+		}, []string{
+			`WARNING trusted-proxies: every address`, `proxy: .*omits X-Forwarded-For`,
+			`ERROR postgres: .*refused.*\n  Fix: .*--postgres.url`,
+		}},
 		"no NATS": {func(r *relay) { r.nats.Stop(r) }, []string{
 			`ERROR nats: .*--nats.url`, `ERROR replicas: no response from audit, fanout, gateway, media, search, workflow`,
 		}},

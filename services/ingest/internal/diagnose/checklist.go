@@ -32,8 +32,9 @@ var publishedRelayPubkeys = []string{
 	"dff1d77f2a671c5f36183726db2341be58feae1da2deced843240f7b502ba659",
 }
 
-// AddChecklist adds ingest's items of the production checklist to r. relayKey may be nil.
-func AddChecklist(r *clusterstatus.Reporter, db *pgxpool.Pool, b *bus.Bus, relayKey *nostr.SecretKey) {
+// AddChecklist adds ingest's items of the production checklist to r. relayKey may be nil. quota is the
+// default event-size quota, in bytes.
+func AddChecklist(r *clusterstatus.Reporter, db *pgxpool.Pool, b *bus.Bus, relayKey *nostr.SecretKey, quota int64) {
 	switch {
 	case relayKey == nil:
 		r.Add("keys", clusterstatus.Warning("the relay has no key, so member lists and workflows are unavailable",
@@ -43,9 +44,14 @@ func AddChecklist(r *clusterstatus.Reporter, db *pgxpool.Pool, b *bus.Bus, relay
 			`Create one with "apiary auth keygen --relay", and rotate to it with --ingest.previous-relay-pubkey.`))
 	}
 	r.Probes["backups"] = query(db, sqlBackups)
-	if !r.AllInOne {
-		r.Probes["postgres-standby"] = query(db, sqlStandby)
-		r.Probes["nats-cluster"] = func(ctx context.Context) (findings, error) { return checkCluster(ctx, b) }
+	if r.AllInOne {
+		return
+	}
+	r.Probes["postgres-standby"] = query(db, sqlStandby)
+	r.Probes["nats-cluster"] = func(ctx context.Context) (findings, error) { return checkCluster(ctx, b) }
+	if quota == 0 {
+		r.Add("quotas", clusterstatus.Warning("stored events are unlimited by default, so one community can fill Postgres",
+			"Set --ingest.community-quota."))
 	}
 }
 
