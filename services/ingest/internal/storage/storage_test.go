@@ -61,6 +61,8 @@ func TestCounter_FullCommunityAcceptsOnlyRemovalAndModeration(t *testing.T) {
 	require.Equal(t, policy.StorageFull, f.Submit(report(strings.Repeat("x", 4096))))
 	require.Equal(t, policy.StorageFull, f.Submit(f.Candidate("bob", storetest.Deletion(storetest.E(rejected))...)),
 		"a deletion that removes nothing only adds to the log")
+	padded := storetest.Deletion(storetest.E(spam), nostrtest.Content(strings.Repeat("x", 4096)))
+	require.Equal(t, policy.StorageFull, f.Submit(f.Candidate("carol", padded...)))
 	for _, c := range []*policy.Candidate{
 		report("spam"),
 		f.Command(f.Community, "owner", nostr.KindDeleteEvent, hall, storetest.E(spam)),
