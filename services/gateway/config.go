@@ -306,8 +306,17 @@ func (c *Config) rateLimits(u *usage.Tracker, meter metric.Meter) ratelimit.Conf
 
 		AgentEvents: c.AgentEventsPerMinute, OwnerEvents: c.OwnerEventsPerMinute, AgentRequests: c.AgentRequestsPerMinute,
 		Unauthenticated: c.MaxUnauthenticatedPerIP, Connections: c.MaxConnectionsPerIP, Usage: u,
-		Meter: meter,
+		PendingLogins: c.maxPendingLogins(), Meter: meter,
 	}
+}
+
+// maxPendingLogins leaves three quarters of the connections to clients that have authenticated. It is never
+// stricter than the limit for one address, so a load test that lifts that limit also lifts this one.
+func (c *Config) maxPendingLogins() int {
+	if c.MaxConnections == 0 || c.MaxUnauthenticatedPerIP == 0 {
+		return 0
+	}
+	return max(c.MaxConnections/4, c.MaxUnauthenticatedPerIP)
 }
 
 func (c *Config) live() live.Config {

@@ -37,6 +37,9 @@ func (c *Conn) Abort(code websocket.StatusCode, reason, cause string) {
 // Kill closes the socket immediately, without a closing handshake.
 func (c *Conn) Kill() { c.kill(metrics.OutcomeRestart) }
 
+// Preempt is like Kill, for a connection that must make room before it has authenticated.
+func (c *Conn) Preempt() { c.kill(metrics.OutcomeAuth) }
+
 // recoverPanic logs a panic and closes the connection with status 1011. It must be deferred
 // directly.
 func (c *Conn) recoverPanic() {

@@ -110,6 +110,9 @@ func (rl *Relay) upgrade(
 		release()
 		return metrics.OutcomeHandshake
 	}
+	if !resolved.community.Public {
+		client.AwaitLogin(caller.Community, socket.Preempt)
+	}
 	rl.open.Add(1)
 	rl.Metrics.Connected(ctx, 1)
 	join := func(m hub.Member) bool {

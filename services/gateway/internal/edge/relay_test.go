@@ -2,9 +2,11 @@ package edge_test
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"testing"
 
+	"github.com/coder/websocket"
 	"github.com/stretchr/testify/require"
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/metric/noop"
@@ -67,4 +69,41 @@ func TestUpgrade_LeavesConnectionsForOtherCommunities(t *testing.T) {
 	require.Equal(t, http.StatusServiceUnavailable, gw.DialRejected(gatewaytest.OpenHost).StatusCode)
 	gw.Dial(gatewaytest.ClosedHost)
 	require.Equal(t, http.StatusServiceUnavailable, gw.DialRejected(gatewaytest.ClosedHost).StatusCode)
+}
+
+func TestUpgrade_SilentConnectionsDoNotLockOutMembers(t *testing.T) {
+	const size, perIP = 40, 10
+	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) {
+		c.MaxConnections = size
+		c.MaxUnauthenticatedPerIP = perIP
+		c.TrustedProxies = []string{"127.0.0.1"}
+		c.AuthTimeout = 0
+		c.PingInterval = 0
+	}))
+	var members []*gatewaytest.Client
+	for range perIP {
+		members = append(members, gw.Login(gatewaytest.OpenHost, "alice"))
+	}
+	ended := make(chan struct{}, size)
+	for i := range size {
+		header := http.Header{"X-Forwarded-For": {fmt.Sprintf("192.0.2.%d", i/perIP)}}
+		options := &websocket.DialOptions{Host: gatewaytest.OpenHost, HTTPHeader: header}
+		silent, _, err := websocket.Dial(t.Context(), "ws://"+gw.Addr, options) //nolint:bodyclose // the library closes it
+		go func() {
+			for err == nil {
+				_, _, err = silent.Read(t.Context())
+			}
+			if silent != nil {
+				_ = silent.CloseNow()
+			}
+			ended <- struct{}{}
+		}()
+		if i >= size/4 {
+			gatewaytest.Receive(t, ended)
+		}
+	}
+	gw.Login(gatewaytest.OpenHost, "bob").ExpectOpen()
+	for _, member := range members {
+		member.ExpectOpen()
+	}
 }

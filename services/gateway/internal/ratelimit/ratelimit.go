@@ -28,6 +28,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/quota/usage"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
 // Rate is a sustained rate and a burst size. A PerSecond of zero disables the limit.
@@ -46,6 +47,8 @@ type Config struct {
 	AgentEvents, AgentRequests, OwnerEvents int
 	// Unauthenticated limits the unauthenticated connections per IP address. Zero disables the limit.
 	Unauthenticated int
+	// PendingLogins limits the connections of all addresses that must still authenticate. Zero disables the limit.
+	PendingLogins int
 	// Connections limits the WebSocket connections per IP address and, separately, its concurrent HTTP
 	// requests. Zero disables the limit.
 	Connections int
@@ -119,6 +122,7 @@ type Limiter struct {
 
 	ipRequests                             *limit.Keyed[netip.Prefix]
 	connections, unauthenticated, inFlight *limit.Shares
+	pendingLogins                          *limit.Pool
 }
 
 // Agent identifies a NIP-OA agent and its owner within a community.
@@ -163,6 +167,7 @@ func New(cfg Config) *Limiter {
 		connections:     perAddress("gateway.connections", cfg.Connections),
 		unauthenticated: perAddress("gateway.unauthenticated-connections", cfg.Unauthenticated),
 		inFlight:        perAddress("gateway.http-in-flight", cfg.Connections),
+		pendingLogins:   limit.NewPool(cfg.Meter, "gateway.pending-logins", cfg.PendingLogins),
 	}
 }
 
@@ -229,6 +234,7 @@ type Client struct {
 	committed                   *limit.Bucket
 	penalty                     atomic.Int64 // time.Duration to add to the next read
 	connection, unauthenticated *limit.Grant // set by Connect
+	releaseLogin                func()       // set by AwaitLogin
 	community                   int64        // set by Admit
 }
 
@@ -268,8 +274,28 @@ func (c *Client) Connect() error {
 	return nil
 }
 
+// AwaitLogin counts the connection against Config.PendingLogins. At that limit, the busiest community and
+// address loses a connection, which may be this one. preempt must close it without blocking. Call AwaitLogin
+// before the connection's read loop starts.
+func (c *Client) AwaitLogin(community tenant.ID, preempt func()) {
+	if c.limiter.cfg.PendingLogins == 0 {
+		return
+	}
+	release, ok := c.limiter.pendingLogins.Acquire(limit.Payer{Community: community, Network: c.network}, preempt)
+	if !ok {
+		preempt()
+		return
+	}
+	c.releaseLogin = release
+}
+
 // ReleaseUnauthenticated stops counting the connection as unauthenticated. It is idempotent.
-func (c *Client) ReleaseUnauthenticated() { c.unauthenticated.Release() }
+func (c *Client) ReleaseUnauthenticated() {
+	c.unauthenticated.Release()
+	if c.releaseLogin != nil {
+		c.releaseLogin()
+	}
+}
 
 // Admit counts the connection against its community's quota. It is idempotent. Only the
 // connection's read loop may call it.
