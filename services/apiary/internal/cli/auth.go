@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -29,6 +30,9 @@ func (c *authKeygenCmd) Run(_ context.Context, env command.Env) error {
 				name, strings.Join(callers, ", "))
 		}
 	}
+	if err := rejectRestoredKeys(c.Dir); err != nil {
+		return err
+	}
 	ring, err := serviceauth.LoadKeyring(c.Dir, append(callers, c.Extra...)...)
 	if err != nil {
 		return err
@@ -52,6 +56,19 @@ func (c *authKeygenCmd) Run(_ context.Context, env command.Env) error {
 		"    APIARY_AUTH_KEY_FILE=%s\n    APIARY_AUTH_TRUSTED_KEYS=$(cat %s)\n\n"+
 		"To restrict NATS, include %s in its authorization block and set --nats.use-auth-key.",
 		strings.Join(names, ", "), serviceauth.KeyFile(c.Dir, "SERVICE"), trusted, users)
+}
+
+// rejectRestoredKeys fails if dir holds the keys of a backup or of a data directory. They would be taken
+// for service keys, and --relay would create new ones that cannot decrypt the relay's data.
+func rejectRestoredKeys(dir string) error {
+	for _, name := range []string{"relay.key", "escrow.key"} {
+		path := filepath.Join(dir, name)
+		if _, err := os.Stat(path); err == nil {
+			return fmt.Errorf("%s is not a service key; use a new directory, and copy relay.key, audit.key and "+
+				"escrow.key there as relay-key, audit-key and escrow-secret", path)
+		}
+	}
+	return nil
 }
 
 // createRelayKeys creates the missing files in dir. Their names are the chart's default Secret entries.
