@@ -12,11 +12,13 @@ media:
     annotations: {eks.amazonaws.com/role-arn: "arn:aws:iam::111122223333:role/apiary-media"}
 httpRoute:
   enabled: true
+  # One entry for each of the hosts in infrastructure/values.yaml.
   parentRefs: [{name: apiary, sectionName: team.example}]
 gateway:
+  # Idle connections use no CPU, so set minReplicas to one per 5,000 users, plus one.
   autoscaling: {enabled: true}
   config:
-    # The address range of the Gateway's proxy pods.
+    # The address range of the Gateway's proxy pods. Narrow it: a client in it can forge its address.
     gateway.trusted-proxies: [10.0.0.0/8]
     gateway.community-connections: 30000
     gateway.community-event-rate: 2000
