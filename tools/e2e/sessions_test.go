@@ -34,6 +34,8 @@ func TestSessions(t *testing.T) {
 		"signs for a session":                   signsForSession,
 		"signs nothing that outlives it":        signsNoAuthentication,
 		"marks what it signs for an assistant":  signsForAssistant,
+		"signs only messages for a token":       signsOnlyMessagesForToken,
+		"hides join requests from a token":      hidesJoinRequestsFromToken,
 		"keeps the key on the relay":            keepsKeyOnRelay,
 		"ends what a thief made on logout":      endsWhatThiefMade,
 		"notices a reset at the next sign-in":   noticesReset,
@@ -177,12 +179,12 @@ func signsForSession(co *company) {
 	_, err = ada.Publish(co.Context(), note("HTTP"))
 	require.NoError(co, err)
 	_, err = co.tokenOf(ada).Publish(co.Context(), note("token"))
-	require.NoError(co, err)
+	require.ErrorIs(co, err, sdk.ErrDenied)
 	// The SDK drops events whose signatures are invalid.
 	stored, err := co.as(co.owner).Query(co.Context(),
 		nostr.Filter{Authors: []nostr.PubKey{ada.PubKey()}, Kinds: []nostr.Kind{nostr.KindText}})
 	require.NoError(co, err)
-	require.Len(co, stored, 3)
+	require.Len(co, stored, 2)
 
 	bob := co.session("bob", "phone")
 	_, err = co.with(bob.PubKey(), ada.secret).Publish(co.Context(), note("forged"))

@@ -79,7 +79,7 @@ func TestAPITokens(t *testing.T) {
 		{limited, "POST", "/count", `[{"#h":["a","b"]}]`, 403, "token's channels"},
 		{limited, "POST", "/events", event(bob, 9, "a"), 200, `"accepted":true`},
 		{limited, "POST", "/events", event(bob, 9, "b"), 403, "token's channels"},
-		{limited, "POST", "/events", event(bob, 0, "a"), 403, "token's channels"},
+		{limited, "POST", "/events", event(bob, 0, "a"), 403, "cannot be published"},
 		{limited, "POST", "/events", event(bob, nostr.KindDeleteGroup, "a"), 403, "cannot be published"},
 		{limited, "POST", "/events", event(alice, 9, "a"), 403, "signed by"},
 		{other, "PUT", "/upload", "report", 200, blob},

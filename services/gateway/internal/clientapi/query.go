@@ -176,9 +176,10 @@ func (a *API) count(
 	if err != nil {
 		return out, err
 	}
-	unbounded := func(f nostr.Filter) bool { return len(f.Kinds) == 0 || slices.ContainsFunc(f.Kinds, isRestricted) }
-	if req.Grant.IsTurn() && slices.ContainsFunc(filters, unbounded) {
-		return out, fault.New(fault.Restricted, "a turn can count only the public kinds that its filters name")
+	isHidden := func(k nostr.Kind) bool { return !req.Grant.MayRead(k) }
+	unbounded := func(f nostr.Filter) bool { return len(f.Kinds) == 0 || slices.ContainsFunc(f.Kinds, isHidden) }
+	if !req.Grant.HasScope(api.ScopeAccount) && slices.ContainsFunc(filters, unbounded) {
+		return out, fault.New(fault.Restricted, "this credential can count only the public kinds that its filters name")
 	}
 	n, hll, err := a.Queries.Count(ctx, req.queryCaller(), filters)
 	if fault.ReasonOf(err) == fault.Restricted {

@@ -11,7 +11,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 )
@@ -94,21 +93,17 @@ func (r request) limitFilter(f *nostr.Filter) error {
 	return nil
 }
 
-// hides reports whether a turn must not see an event in its channels. The agent may be in the event's
-// restricted audience, but the thread's readers are not.
+// hides reports whether the request's credential must not see an event that its issuer can read.
 func (r request) hides(raw []byte) bool {
-	if !r.Grant.IsTurn() {
+	if r.Grant.HasScope(api.ScopeAccount) {
 		return false
 	}
 	ev, err := wire.DecodeEvent(raw, wire.Limits{})
-	return err != nil || isRestricted(ev.Kind)
+	return err != nil || !r.Grant.MayRead(ev.Kind)
 }
-
-func isRestricted(k nostr.Kind) bool { return kind.Of(k).Readers != kind.Public }
 
 // checkTokenWrite rejects events that the request's API token may not publish.
 func (r request) checkTokenWrite(ev *nostr.Event) error {
-	rules := kind.Of(ev.Kind)
 	switch {
 	case r.Grant == nil, r.Grant.IsSession():
 		return nil
@@ -116,12 +111,11 @@ func (r request) checkTokenWrite(ev *nostr.Event) error {
 		return fault.New(fault.Restricted, "the event must be signed by the API token's issuer")
 	case r.Grant.IsTurn(): // publish leaves the decision to ingest
 		return nil
-	case rules.Sender != kind.AnyWriter || ev.Kind == nostr.KindVanish:
+	case !r.Grant.MayPublish(ev.Kind):
 		return fault.New(fault.Restricted, "this kind cannot be published with an API token")
 	}
 	channel, _ := ev.Tags.First("h")
-	// A deletion can have targets in any channel.
-	if rules.Scope == kind.Global || ev.Kind == nostr.KindDeletion || ev.Tags.Count("h") != 1 {
+	if ev.Tags.Count("h") != 1 {
 		channel = ""
 	}
 	if !r.Grant.HasChannel(channel) {

@@ -16,18 +16,12 @@ import (
 // same ID.
 const maxMessageAge = 60
 
-var (
-	// assistantKinds omits edits and deletions, which could change the person's own words.
-	assistantKinds = []nostr.Kind{
-		nostr.KindChat, nostr.KindForumPost, nostr.KindForumComment, nostr.KindReaction, nostr.KindCanvas,
-	}
-	// assistantTags omits all that clients and services believe because the relay signed it.
-	assistantTags = []string{"h", "e", "p", "k", "imeta", nostr.RevisionTag}
-)
+// assistantTags omits all that clients and services believe because the relay signed it.
+var assistantTags = []string{"h", "e", "p", "k", "imeta", nostr.RevisionTag}
 
 var (
 	errAssistantKind = fault.New(fault.Restricted,
-		"an assistant can post messages, react and edit canvases, with only the tags that those need")
+		"an assistant or script can post messages, react and edit canvases, with only the tags that those need")
 	errAssistantKey = fault.New(fault.Restricted,
 		"the relay does not hold your key, so an assistant or script can post only chat messages").
 		WithCode(errcode.KeyNotHeld)
@@ -36,7 +30,7 @@ var (
 // markAssistant checks that an assistant may publish ev, and adds the tag that says who did.
 func markAssistant(t *api.Token, ev *nostr.Event) error {
 	forbidden := func(tag nostr.Tag) bool { return !slices.Contains(assistantTags, tag.Key()) }
-	if !slices.Contains(assistantKinds, ev.Kind) || slices.ContainsFunc(ev.Tags, forbidden) {
+	if !t.MayPublish(ev.Kind) || slices.ContainsFunc(ev.Tags, forbidden) {
 		return errAssistantKind
 	}
 	ev.Tags = append(ev.Tags, nostr.Tag{kind.AssistantTag, t.Name, t.Issuer.String()})

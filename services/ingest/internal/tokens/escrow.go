@@ -104,7 +104,7 @@ func (s *Server) SignEvent(ctx context.Context, req *ingestv1.SignEventRequest) 
 		return &ingestv1.SignEventResponse{Message: message}, txn.RPCError(err, "publish the event")
 	case key == nil:
 		return s.postAsRelay(ctx, req.GetCommunity(), &credential, event)
-	case credential.Assistant:
+	case !credential.IsSession():
 		err = markAssistant(&credential, event)
 	}
 	if err == nil {
