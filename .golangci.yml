@@ -175,7 +175,7 @@ linters:
         linters: [forbidigo]
         text: fmt\.Print
       # Examples are complete programs for users to copy.
-      - path: (example_test\.go|tools/echobot/)
+      - path: (example_test\.go|tools/examples/echobot/)
         linters: [forbidigo]
         text: log\.
       # SQL statements that mention tokens or secrets are not credentials.

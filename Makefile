@@ -89,7 +89,7 @@ go_test = APIARY_TEST_CHECKSUM='$(checksum)' go run $(FAST_TOOLS) ./tools/pgtmp 
 
 # With -short, property tests try a fifth of their cases, and a few slow tests are skipped.
 test: postgres gotestsum ## Run the unit and in-process end-to-end tests (PACKAGES, ARGS)
-	@$(call go_test,./services/... ./pkg/... ./tools/codecheck ./tools/doccheck ./tools/genapi,-short -p $(overcommit))
+	@$(call go_test,./services/... ./pkg/... ./tools/check/codecheck ./tools/check/doccheck ./tools/gen/genapi,-short -p $(overcommit))
 
 test-all: ## Run every suite: Go with -race and real processes, interop and web (ONLY, PACKAGES, ARGS, SPECS)
 	@tools/setup/suites.sh $(or $(ONLY),go interop web)
@@ -108,11 +108,11 @@ conformance: $(if $(URL),go,postgres build nats-server) ## Check the NIPs on bot
 
 walkthrough: postgres ## Run the commands in the walkthrough and check their output
 	@$(MAKE) -s bin/apiary
-	@go run ./tools/walk --bin bin services/docs/getting-started/walkthrough.md
-	@go build -o bin/ ./tools/echobot ./tools/shellagent
-	@go run ./tools/walk --bin bin services/docs/getting-started/bot.md
-	@go run ./tools/walk --bin bin services/docs/how-to/git.md
-	@go run ./tools/walk --bin bin services/docs/getting-started/incident.md
+	@go run ./tools/check/walk --bin bin services/docs/getting-started/walkthrough.md
+	@go build -o bin/ ./tools/examples/echobot ./tools/examples/shellagent
+	@go run ./tools/check/walk --bin bin services/docs/getting-started/bot.md
+	@go run ./tools/check/walk --bin bin services/docs/how-to/git.md
+	@go run ./tools/check/walk --bin bin services/docs/getting-started/incident.md
 
 chart-test: $(CHART_STAMP) ## Lint, render, validate and unit-test the Helm chart
 	@tools/setup/chart-test.sh
@@ -135,7 +135,7 @@ lint: $(TOOLS_STAMP) $(WEB_MODULES) ## Lint the protos, the web app and all Go m
 	@if tag=$$(git describe --tags --abbrev=0 --match 'v[0-9]*' 2>/dev/null); then \
 		cd proto && buf breaking --against "../.git#tag=$$tag,subdir=proto"; fi
 	@$(NPM) run lint
-	@go test -count=1 ./tools/codecheck
+	@go test -count=1 ./tools/check/codecheck
 	@golangci-lint run $(foreach m,$(MODULES),./$(m)/...)
 
 gen: $(TOOLS_STAMP) ## Regenerate protobuf code, API files and reference pages
@@ -143,19 +143,19 @@ gen: $(TOOLS_STAMP) ## Regenerate protobuf code, API files and reference pages
 	@$(MAKE) gen-api doc
 
 gen-api: $(API_MODULES) ## Regenerate the OpenAPI file and the web app's API types from pkg/api
-	@go run ./tools/genapi
+	@go run ./tools/gen/genapi
 	@npm --silent --prefix tools/dev/openapi run generate
 
 doc: build ## Regenerate the reference pages and the chart's README and schema
-	@go run ./tools/gendoc --bin bin
+	@go run ./tools/gen/gendoc --bin bin
 	@go run ./tools/conformance/cmd/conformance list -o services/docs/reference/conformance-cases.md
 
 chart-golden: $(CHART_STAMP) ## Update the chart's golden files, then test the chart
 	@tools/setup/chart-test.sh --update
 
 kube-schemas: go ## Regenerate the Kubernetes schemas used by chart-test
-	@dir=$$(GOWORK=off GOFLAGS= go mod download -json k8s.io/kubernetes@$(KUBERNETES) | sed -n 's/^\t"Dir": "\(.*\)",*$$/\1/p') && rm -rf tools/kubeschema/schemas && \
-		go run ./tools/kubeschema -swagger "$$dir/api/openapi-spec/swagger.json" -o tools/kubeschema/schemas ConfigMap CronJob Deployment HorizontalPodAutoscaler \
+	@dir=$$(GOWORK=off GOFLAGS= go mod download -json k8s.io/kubernetes@$(KUBERNETES) | sed -n 's/^\t"Dir": "\(.*\)",*$$/\1/p') && rm -rf tools/gen/kubeschema/schemas && \
+		go run ./tools/gen/kubeschema -swagger "$$dir/api/openapi-spec/swagger.json" -o tools/gen/kubeschema/schemas ConfigMap CronJob Deployment HorizontalPodAutoscaler \
 		Ingress Job NetworkPolicy PersistentVolumeClaim Pod PodDisruptionBudget Secret Service ServiceAccount StatefulSet
 
 tidy: ## Tidy every module and the workspace

@@ -39,7 +39,7 @@ func TestRoles_SearchIsReadOnly(t *testing.T) {
 		"UPDATE ingest.events SET body = ''", "UPDATE ingest.channel_members SET role = 'owner'",
 		"CREATE TABLE ingest.mine (x int)",
 		"CREATE TABLE public.mine (x int)", "CREATE SCHEMA mine", "UPDATE commitlog.heads SET seq = 0",
-		"SELECT * FROM ingest.api_tokens", "SELECT * FROM commitlog.audit_records",
+		"SELECT * FROM ingest.credentials", "SELECT * FROM commitlog.audit_records",
 		"DELETE FROM public.apiary_migrations", "SELECT nextval('ingest.channel_versions')",
 		"SELECT * FROM ingest.community_hosts FOR UPDATE",
 	} {

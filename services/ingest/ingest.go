@@ -29,12 +29,14 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/commit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
+	"github.com/apiary-relay/apiary/services/ingest/internal/credential"
+	"github.com/apiary-relay/apiary/services/ingest/internal/eventquota"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/groups"
 	"github.com/apiary-relay/apiary/services/ingest/internal/hold"
 	"github.com/apiary-relay/apiary/services/ingest/internal/huddle"
-	"github.com/apiary-relay/apiary/services/ingest/internal/identity"
 	"github.com/apiary-relay/apiary/services/ingest/internal/importer"
+	"github.com/apiary-relay/apiary/services/ingest/internal/keytransfer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/names"
@@ -47,8 +49,6 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/retention"
 	"github.com/apiary-relay/apiary/services/ingest/internal/signin/account"
 	"github.com/apiary-relay/apiary/services/ingest/internal/signin/oidc"
-	"github.com/apiary-relay/apiary/services/ingest/internal/storage"
-	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
 	"github.com/apiary-relay/apiary/services/ingest/internal/verify"
 )
 
@@ -103,16 +103,16 @@ type Service struct {
 	store       *events.Store
 	channels    *channel.Store
 	members     *membership.Store
-	identities  *identity.Store
+	identities  *keytransfer.Store
 	names       *names.Server
 	holds       *hold.Server
-	storage     *storage.Counter
+	storage     *eventquota.Counter
 	groups      *groups.Store
 	moderation  *moderation.Store
 	people      *account.Store
 	login       *oidc.Server
 	keyring     *account.Keyring
-	tokens      *tokens.Server
+	tokens      *credential.Server
 	agents      *agents.Server
 	huddles     *huddle.Server
 	communities *communities.Store
@@ -216,7 +216,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 			Store: s.store, Communities: s.communities, Verifier: s.verifier, Key: key, Now: s.now,
 			OnPurgePending: s.vanished.Fire, Imported: x.imported, Identities: s.identities,
 		})
-		ingestv1.RegisterIdentityServiceServer(r, &identity.Server{Store: s.identities})
+		ingestv1.RegisterIdentityServiceServer(r, &keytransfer.Server{Store: s.identities})
 		importerv1.RegisterStateServiceServer(r, &importer.Server{DB: s.store})
 		ingestv1.RegisterPresenceServiceServer(r, s.presence)
 		ingestv1.RegisterHuddleServiceServer(r, s.huddles)

@@ -11,11 +11,13 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
+	"github.com/apiary-relay/apiary/services/ingest/internal/credential"
+	"github.com/apiary-relay/apiary/services/ingest/internal/eventquota"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/groups"
 	"github.com/apiary-relay/apiary/services/ingest/internal/hold"
 	"github.com/apiary-relay/apiary/services/ingest/internal/huddle"
-	"github.com/apiary-relay/apiary/services/ingest/internal/identity"
+	"github.com/apiary-relay/apiary/services/ingest/internal/keytransfer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/names"
@@ -26,8 +28,6 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/retention"
 	"github.com/apiary-relay/apiary/services/ingest/internal/settings"
 	"github.com/apiary-relay/apiary/services/ingest/internal/signin/account"
-	"github.com/apiary-relay/apiary/services/ingest/internal/storage"
-	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 	"github.com/apiary-relay/apiary/services/ingest/internal/workflows"
 )
@@ -53,7 +53,7 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey, meter metr
 	previous, _ := nostr.ParsePubKey(s.cfg.PreviousRelayPubkey) // zero if unset
 	s.relayKeys = relaykey.New(s.store, key, previous)
 	s.repos = &repos.Store{DB: s.store, Key: key, MaxPerKey: s.cfg.RepositoriesPerKey}
-	s.tokens = &tokens.Server{DB: s.store, Now: s.now, EscrowedKey: s.people.EscrowedKey}
+	s.tokens = &credential.Server{DB: s.store, Now: s.now, EscrowedKey: s.people.EscrowedKey}
 	s.agents = agents.New(agents.Config{
 		DB: s.store, Tokens: s.tokens, Keys: s.people, MaxAgents: s.cfg.AgentsPerOwner,
 		Limits:    policy.Limits{Content: s.cfg.MaxContentSize, Skew: s.cfg.MaxClockSkew, Commands: commands},
@@ -70,12 +70,12 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey, meter metr
 	})
 	s.names = &names.Server{DB: s.store}
 	s.huddles = &huddle.Server{DB: s.store}
-	s.identities = identity.New(s.store, s.people, commands)
+	s.identities = keytransfer.New(s.store, s.people, commands)
 	s.identities.Observe = s.metrics.recordTransfer
 	s.moderation = moderation.New(s.store)
 	s.communities = communities.New(s.store, s.cfg.CommunitiesPerOwner)
 	s.retention = &retention.Server{DB: s.store, Communities: s.communities}
-	s.storage = &storage.Counter{DB: s.store, DefaultQuota: s.cfg.CommunityQuota}
+	s.storage = &eventquota.Counter{DB: s.store, DefaultQuota: s.cfg.CommunityQuota}
 	s.holds = &hold.Server{DB: s.store, Communities: s.communities, OnExport: s.metrics.recordHoldExport}
 
 	s.channels.Register(commands)

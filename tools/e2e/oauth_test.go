@@ -209,7 +209,7 @@ func testOAuthTheft(t *testing.T, o *office) {
 	db, err := pgx.Connect(t.Context(), o.c.DatabaseURL())
 	require.NoError(t, err)
 	defer db.Close(t.Context())
-	_, err = db.Exec(t.Context(), `UPDATE ingest.api_tokens SET access_until = now() WHERE secret_hash = sha256($1)`,
+	_, err = db.Exec(t.Context(), `UPDATE ingest.credentials SET access_until = now() WHERE secret_hash = sha256($1)`,
 		[]byte(first.AccessToken))
 	require.NoError(t, err)
 	require.False(t, o.works(t, first.AccessToken), "expired")

@@ -239,7 +239,7 @@ func keepsKeyOnRelay(co *company) {
 	require.NotContains(co, string(response), "nsec1")
 	co.awaitAudit("key.released")
 
-	co.count(`UPDATE ingest.api_tokens SET created_at = now() - interval '11 minutes' WHERE community_id = @community`)
+	co.count(`UPDATE ingest.credentials SET created_at = now() - interval '11 minutes' WHERE community_id = @community`)
 	_, err = co.export(ada.Client)
 	require.ErrorContains(co, err, "sign in again")
 }
@@ -335,7 +335,7 @@ func revokesOneDevice(co *company) {
 
 func hasMaximumAge(co *company) {
 	ada := co.session("ada", "laptop")
-	co.count(`UPDATE ingest.api_tokens SET created_at = now() - interval '2 days', expires_at = now() + interval '1 hour'
+	co.count(`UPDATE ingest.credentials SET created_at = now() - interval '2 days', expires_at = now() + interval '1 hour'
 		WHERE community_id = @community`)
 	cli := co.deviceOf(ada)
 	list, err := api.ListTokens.Call(co.Context(), cli, api.TokenQuery{})
@@ -420,7 +420,7 @@ func readsWithoutWriting(co *company) {
 	session, err := api.StartSession.Call(co.Context(), co.as(co.owner), api.SessionRequest{Name: "browser"})
 	require.NoError(co, err)
 	co.awaitAudit("token.created")
-	const signatures = `SELECT FROM ingest.http_tokens WHERE community_id = @community`
+	const signatures = `SELECT FROM ingest.used_auth_events WHERE community_id = @community`
 	before := co.count(signatures)
 	relay := co.with(co.owner.PubKey(), session.Secret)
 	require.NoError(co, co.read(relay))
@@ -428,15 +428,15 @@ func readsWithoutWriting(co *company) {
 	require.NoError(co, err)
 	require.Equal(co, before, co.count(signatures))
 	require.Zero(co, co.count(
-		`SELECT FROM ingest.api_tokens WHERE community_id = @community AND last_used_at IS NOT NULL`))
+		`SELECT FROM ingest.credentials WHERE community_id = @community AND last_used_at IS NOT NULL`))
 }
 
 func evictsSessions(co *company) {
 	first := co.session("ada", "first")
-	co.count(`INSERT INTO ingest.api_tokens
+	co.count(`INSERT INTO ingest.credentials
 		(community_id, id, secret_hash, issuer, name, scopes, channel_ids, expires_at, signed_in)
 	SELECT community_id, n::text, secret_hash, issuer, name, scopes, channel_ids, expires_at, true
-	FROM ingest.api_tokens, generate_series(1, 49) n WHERE community_id = @community`)
+	FROM ingest.credentials, generate_series(1, 49) n WHERE community_id = @community`)
 	latest := co.session("ada", "latest")
 	require.NoError(co, co.read(co.tokenOf(latest)))
 	require.ErrorContains(co, co.read(first.Client), endedMessage)

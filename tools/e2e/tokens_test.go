@@ -130,7 +130,7 @@ func TestAPITokens(t *testing.T) {
 	db, err := pgx.Connect(t.Context(), c.DatabaseURL())
 	require.NoError(t, err)
 	defer func() { require.NoError(t, db.Close(t.Context())) }()
-	_, err = db.Exec(t.Context(), `UPDATE ingest.api_tokens SET expires_at = now() WHERE secret_hash = sha256($1)`,
+	_, err = db.Exec(t.Context(), `UPDATE ingest.credentials SET expires_at = now() WHERE secret_hash = sha256($1)`,
 		[]byte(limited.Secret))
 	require.NoError(t, err)
 	require.Equal(t, http.StatusUnauthorized, query(host, bearer(limited)), "expired")

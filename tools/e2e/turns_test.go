@@ -102,7 +102,7 @@ func (r runningTurn) setCredential(assignment string) {
 	conn, err := pgx.Connect(r.t.Context(), r.cluster.DatabaseURL())
 	require.NoError(r.t, err)
 	defer conn.Close(r.t.Context())
-	_, err = conn.Exec(r.t.Context(), `UPDATE ingest.api_tokens SET `+assignment+` WHERE id = $1`, r.ID)
+	_, err = conn.Exec(r.t.Context(), `UPDATE ingest.credentials SET `+assignment+` WHERE id = $1`, r.ID)
 	require.NoError(r.t, err)
 }
 

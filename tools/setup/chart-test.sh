@@ -16,7 +16,7 @@ fail() {
 render() { helm template apiary "$chart" --namespace apiary --kube-version "$kube" "$@"; }
 # conforms VALUES RENDER checks that RENDER matches the Kubernetes schemas and has no blank lines.
 conforms() {
-	kubeconform -strict -summary -skip Certificate,Cluster,Gateway,Issuer,HTTPRoute,ServiceMonitor,PrometheusRule,ScaledObject -schema-location 'tools/kubeschema/schemas/{{.ResourceKind}}{{.KindSuffix}}.json' "$2" ||
+	kubeconform -strict -summary -skip Certificate,Cluster,Gateway,Issuer,HTTPRoute,ServiceMonitor,PrometheusRule,ScaledObject -schema-location 'tools/gen/kubeschema/schemas/{{.ResourceKind}}{{.KindSuffix}}.json' "$2" ||
 		fail "$1: rendered resources are invalid for Kubernetes $kube"
 	if grep -nE '^[[:space:]]*$' "$2"; then fail "$1: the render has empty lines"; fi
 }

@@ -1,6 +1,7 @@
 package migrations_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
@@ -34,10 +35,11 @@ VALUES (1, 'https://id.example', 'eve', 'cfo@corp.example')`)
 	_, err = provider.Up(t.Context())
 	require.NoError(t, err)
 
+	renamed := strings.ReplaceAll(stored, "api_tokens", "credentials")
 	texts := func(query string) []string { return collect(t, conn, pgx.RowTo[string], query) }
-	require.Empty(t, texts(`SELECT r::text FROM earlier e WHERE NOT e.r <@ ANY (`+stored+`)`))
+	require.Empty(t, texts(`SELECT r::text FROM earlier e WHERE NOT e.r <@ ANY (`+renamed+`)`))
 	require.Equal(t, []string{"all", "one"},
-		texts(`SELECT id FROM ingest.api_tokens WHERE NOT signed_in AND parent IS NULL ORDER BY id`))
+		texts(`SELECT id FROM ingest.credentials WHERE NOT signed_in AND parent IS NULL ORDER BY id`))
 	require.Equal(t, []string{"ann"},
 		texts(`SELECT subject FROM ingest.people WHERE client_id IS NULL AND role_limit = '' AND external_id IS NOT NULL`),
 		"only an unverified address loses its external ID")

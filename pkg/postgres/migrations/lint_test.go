@@ -126,7 +126,7 @@ func lint(t *testing.T, conn *pgx.Conn, script string) (problems []string) {
 			break
 		}
 		if _, err := conn.Exec(t.Context(), unit); err != nil {
-			problems = append(problems, "cannot be repeated after an interruption: "+err.Error())
+			problems = append(problems, notRepeatable+err.Error())
 		}
 	}
 	stillOffered, nowDemanded, nowOldest := describe()

@@ -17,6 +17,9 @@ import (
 // released is the newest migration of the latest release. Later ones run while that release serves clients.
 const released = 159
 
+// notRepeatable starts the only finding that also applies to an upgrade with a stop.
+const notRepeatable = "cannot be repeated after an interruption: "
+
 func connect(t *testing.T, url string) *pgx.Conn {
 	t.Helper()
 	conn, err := pgx.Connect(t.Context(), url)
@@ -55,7 +58,12 @@ func TestMigrations_RunBesidePreviousRelease(t *testing.T) {
 		require.Equal(t, goose.TypeSQL, source.Type, "only SQL migrations can be checked")
 		script, err := fs.ReadFile(migrations.FS(), source.Path)
 		require.NoError(t, err)
+		// Once the schema has shut the previous release out, there is nobody to block or to break.
+		stopped := collect(t, conn, pgx.RowTo[int64], `SELECT migration FROM public.apiary_oldest_version()`)[0] > released
 		for _, problem := range lint(t, conn, string(script)) {
+			if stopped && !strings.HasPrefix(problem, notRepeatable) {
+				continue
+			}
 			t.Errorf(`%s %s; see "Add a migration" in services/docs/extending.md`, source.Path, problem)
 		}
 	}

@@ -41,7 +41,7 @@ var excluded = map[string]string{
 	"cannot be processed":          "commitlog.dead_letters",
 	"describes this database":      "ingest.backup_state commitlog.arrivals commitlog.departures",
 	"only serves retries":          "audit.recent_keys",
-	"expires within minutes":       "ingest.operator_tokens ingest.huddle_peers ingest.device_logins",
+	"expires within minutes":       "ingest.used_operator_auth_events ingest.huddle_peers ingest.device_logins",
 	"would be sent late or twice":  "workflow.digest_items workflow.email_codes",
 }
 

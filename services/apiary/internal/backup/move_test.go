@@ -191,7 +191,7 @@ func TestMove_KeepsSourceReadOnlyUntilRerouted(t *testing.T) {
 var unfenced = map[string]string{
 	"written under the community lock, apart from pruning and the times of sweeps and token use": `
 ingest.communities ingest.channels ingest.huddles ingest.events commitlog.entries ingest.community_members
-ingest.invites ingest.agents ingest.revoked_agents ingest.api_tokens ingest.channel_members ingest.channel_invites
+ingest.invites ingest.agents ingest.revoked_agents ingest.credentials ingest.channel_members ingest.channel_invites
 ingest.deleted_channels ingest.key_notices ingest.verified_emails ingest.addresses ingest.tombstones
 ingest.address_tombstones ingest.vanished ingest.imported_records ingest.reactions ingest.replies ingest.reply_counts
 ingest.reminders ingest.commands ingest.attachments ingest.channel_files ingest.banned_pubkeys ingest.timeouts

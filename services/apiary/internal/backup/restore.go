@@ -215,7 +215,7 @@ func (s *restore) run(ctx context.Context) error {
 		return err
 	}
 	for _, t := range tables {
-		if err := t.checkColumns(ctx, s.tx, s.archive.Columns[t.name]); err != nil {
+		if err := t.checkColumns(ctx, s.tx, s.archive.Columns[s.archive.nameOf(t)]); err != nil {
 			return err
 		}
 	}
@@ -274,7 +274,7 @@ func (s *restore) upgrade(ctx context.Context, c Community) error {
 func (s *restore) load(ctx context.Context, e entry) error {
 	c, selected := s.targets[e.uuid]
 	group := path.Dir(e.name)
-	i := slices.IndexFunc(tables, func(t table) bool { return t.name == group })
+	i := slices.IndexFunc(tables, func(t table) bool { return s.archive.nameOf(t) == group })
 	switch {
 	case !selected:
 		return nil
@@ -303,7 +303,7 @@ func (s *restore) load(ctx context.Context, e entry) error {
 
 func (s *restore) verify(ctx context.Context, c Community) error {
 	for _, t := range tables {
-		columns := s.archive.Columns[t.name]
+		columns := s.archive.Columns[s.archive.nameOf(t)]
 		if len(columns) == 0 { // a table that is newer than the archive has no columns
 			continue
 		}
@@ -317,7 +317,7 @@ func (s *restore) verify(ctx context.Context, c Community) error {
 		if err := t.dump(ctx, s.tx, c, columns, &got); err != nil {
 			return err
 		}
-		if want := s.archive.digests[path.Join(c.UUID, rowsDir, t.name)]; got != want {
+		if want := s.archive.digests[path.Join(c.UUID, rowsDir, s.archive.nameOf(t))]; got != want {
 			return fmt.Errorf("%s has %d rows with checksum %x, but the archive has %d with checksum %x",
 				t.name, got.Rows, got.Sum, want.Rows, want.Sum)
 		}

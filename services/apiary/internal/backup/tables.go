@@ -24,7 +24,23 @@ const (
 	settingsSchema = 130
 	// externalIDSchema is the migration that erased the external IDs from unverified addresses.
 	externalIDSchema = 144
+	// renamedSchema is the migration that renamed the tables in formerNames.
+	renamedSchema = 160
 )
+
+// formerNames maps a table to its name in the archives from before renamedSchema.
+var formerNames = map[string]string{
+	"ingest.credentials":      "ingest.api_tokens",
+	"ingest.used_auth_events": "ingest.http_tokens",
+}
+
+// nameOf returns the name that t has in the archive.
+func (m *Manifest) nameOf(t table) string {
+	if m.Schema < renamedSchema {
+		return cmp.Or(formerNames[t.name], t.name)
+	}
+	return t.name
+}
 
 // upgrades repeats, for community $1 of an older archive, the migrations that rewrote rows.
 var upgrades = []struct {
@@ -88,9 +104,9 @@ var tables = slices.Concat(
 		"addresses", "tombstones", "address_tombstones", "vanished", "imported_records",
 		"reactions", "replies", "reply_counts", "reminders", "commands", "attachments", "channel_files",
 		"banned_pubkeys", "timeouts", "archived_identities", "banned_events", "decided_reports", "report_decisions",
-		"allowed_kinds", "blocked_networks", "moderation_actions", "http_tokens"),
+		"allowed_kinds", "blocked_networks", "moderation_actions", "used_auth_events"),
 	[]table{
-		{name: "ingest.api_tokens", key: communityID, session: []string{"signed_in", "renewal_hash"}},
+		{name: "ingest.credentials", key: communityID, session: []string{"signed_in", "renewal_hash"}},
 		{name: "ingest.identity_providers", key: communityID, omit: []string{"test_answer"}},
 		// A restore ends every lease, because accounts may have been disabled since the backup. Using a
 		// refresh token from a backup could also end the session that the original relay still holds.

@@ -25,11 +25,11 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
+	"github.com/apiary-relay/apiary/services/ingest/internal/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/signin/account"
-	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -68,7 +68,7 @@ WITH asked AS (DELETE FROM ingest.turns WHERE asker = $2 AND community_id = $1),
     DELETE FROM ingest.hosted_agents WHERE community_id = $1 AND pubkey = ANY (ARRAY(
         SELECT pubkey FROM ingest.agents WHERE owner = $2 AND community_id = $1))
     RETURNING pubkey)
-DELETE FROM ingest.api_tokens WHERE community_id = $1 AND issuer = ANY (ARRAY(SELECT pubkey FROM owned))`
+DELETE FROM ingest.credentials WHERE community_id = $1 AND issuer = ANY (ARRAY(SELECT pubkey FROM owned))`
 )
 
 var (
@@ -112,7 +112,7 @@ var (
 // Config holds the dependencies of a Server. All but Draining are required.
 type Config struct {
 	DB     *events.Store
-	Tokens *tokens.Server
+	Tokens *credential.Server
 	Keys   *account.Store
 	// Limits applies to the agents' events.
 	Limits policy.Limits
@@ -241,7 +241,7 @@ func (s *Server) authorize(ctx context.Context, tx *txn.Tx, c httpapi.Caller, ag
 	case timeout != nil:
 		return "", policy.TimedOut(timeout.Unix()).Fault(nil)
 	}
-	return tokens.ReplaceRunner(ctx, tx, agent, c.Session)
+	return credential.ReplaceRunner(ctx, tx, agent, c.Session)
 }
 
 // change calls fn, which may return a runner credential, and describes the agent afterward.

@@ -25,8 +25,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
+	"github.com/apiary-relay/apiary/services/ingest/internal/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
-	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -286,7 +286,7 @@ func (s *Server) requestApproval(
 		q.summary = "An agent asks to run a tool. Its arguments are unknown."
 	}
 	_, err := s.DB.ModifyActive(ctx, int64(c.Community), c.PubKey, func(tx *txn.Tx) error {
-		if _, err := tokens.TurnChannels(ctx, tx.Reader, c.Credential); err != nil {
+		if _, err := credential.TurnChannels(ctx, tx.Reader, c.Credential); err != nil {
 			return err
 		}
 		t, err := findTurn(ctx, tx.Reader, c.Credential)

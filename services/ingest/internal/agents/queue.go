@@ -58,9 +58,9 @@ var noticeTexts = map[notice]string{
 	outOfChannel: "I was removed from this channel before I could answer.",
 }
 
-// isLeased is true while the turn credential with the given ID is valid. Index: api_tokens_pkey.
+// isLeased is true while the turn credential with the given ID is valid. Index: credentials_pkey.
 func isLeased(id string) string {
-	return `EXISTS (SELECT FROM ingest.api_tokens lease
+	return `EXISTS (SELECT FROM ingest.credentials lease
     WHERE lease.community_id = t.community_id AND lease.id = ` + id + ` AND lease.expires_at > now() OFFSET 0)`
 }
 

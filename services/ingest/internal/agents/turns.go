@@ -19,8 +19,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/names"
-	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -68,9 +68,9 @@ const (
 UPDATE ingest.turns SET id = $4, attempts = attempts + 1, tokens = 0
 WHERE community_id = $1 AND agent = $2 AND prompt = $3`
 
-	// Index: api_tokens_pkey.
+	// Index: credentials_pkey.
 	sqlExtendLease = `
-UPDATE ingest.api_tokens SET expires_at = least(now() + $3::interval, created_at + $4::interval)
+UPDATE ingest.credentials SET expires_at = least(now() + $3::interval, created_at + $4::interval)
 WHERE community_id = $1 AND id = $2 AND expires_at > now()`
 
 	// Raises the tokens of turn $2 to $3, and returns the increase. Indexes: turns_id, hosted_agents_pkey.
@@ -86,13 +86,13 @@ WITH charged AS (
     FROM charged WHERE a.community_id = $1 AND a.pubkey = charged.agent)
 SELECT coalesce((SELECT added FROM charged), 0)`
 
-	// Moves a turn from state $4 to $5, and deletes its credential $7. Indexes: turns_pkey, api_tokens_pkey.
+	// Moves a turn from state $4 to $5, and deletes its credential $7. Indexes: turns_pkey, credentials_pkey.
 	sqlEndTurn = `
 WITH ended AS (
     UPDATE ingest.turns SET state = $5, notice = $6, template = ''
     WHERE community_id = $1 AND agent = $2 AND prompt = $3 AND state = $4 AND coalesce(id, '') = $7
     RETURNING id
-), revoked AS (DELETE FROM ingest.api_tokens WHERE community_id = $1 AND id = (SELECT id FROM ended))
+), revoked AS (DELETE FROM ingest.credentials WHERE community_id = $1 AND id = (SELECT id FROM ended))
 SELECT EXISTS (SELECT FROM ended)`
 
 	// Index: turn_approvals_pending.
@@ -255,7 +255,7 @@ func (s *Server) start(ctx context.Context, tx *txn.Tx, runner string) (*api.Tur
 	case reason != "":
 		return nil, s.end(ctx, tx, t, stateEnding, reason)
 	}
-	token, err := tokens.StartTurn(ctx, tx, t.agent, runner, t.channel)
+	token, err := credential.StartTurn(ctx, tx, t.agent, runner, t.channel)
 	if err != nil {
 		return nil, err
 	}

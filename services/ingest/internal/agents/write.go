@@ -14,9 +14,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/services/ingest/internal/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/names"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
-	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -111,12 +111,12 @@ func (t *turn) contains(ctx context.Context, r txn.Reader, ev *nostr.Event) (boo
 // permit checks, under the community lock, that t still runs and that ev shares no file from beyond its
 // channels, which it returns.
 func (t *turn) permit(ctx context.Context, tx *txn.Tx, ev *nostr.Event) ([]string, error) {
-	channels, err := tokens.TurnChannels(ctx, tx.Reader, t.credential)
+	channels, err := credential.TurnChannels(ctx, tx.Reader, t.credential)
 	if err != nil {
 		return nil, err
 	}
-	credential := api.Token{ID: t.credential, Issuer: t.agent, Grant: api.Grant{Channels: channels}}
-	return channels, tokens.CheckFiles(ctx, tx.Reader, credential, ev)
+	token := api.Token{ID: t.credential, Issuer: t.agent, Grant: api.Grant{Channels: channels}}
+	return channels, credential.CheckFiles(ctx, tx.Reader, token, ev)
 }
 
 // commitInTurn stores ev and fn's changes if t permits it.

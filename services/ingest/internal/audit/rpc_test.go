@@ -21,14 +21,14 @@ import (
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
-	"github.com/apiary-relay/apiary/services/ingest/internal/identity"
+	"github.com/apiary-relay/apiary/services/ingest/internal/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/importer"
+	"github.com/apiary-relay/apiary/services/ingest/internal/keytransfer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/retention"
 	"github.com/apiary-relay/apiary/services/ingest/internal/settings"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -98,7 +98,7 @@ func (r *recorder) mux() *httpapi.Mux {
 	m := httpapi.NewMux(httpapi.Config{Service: api.Ingest, Log: slog.New(slog.NewTextHandler(r.T.Output(), nil))})
 	r.Members.Handle(m)
 	r.Moderation.Handle(m)
-	(&tokens.Server{DB: r.Events}).Handle(m)
+	(&credential.Server{DB: r.Events}).Handle(m)
 	(&retention.Server{DB: r.Events, Communities: r.Communities}).Handle(m)
 	(&settings.Server{DB: r.Events, Communities: r.Communities}).Handle(m)
 	(&communities.Server{
@@ -211,7 +211,7 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 			"", `identity.imported community authors=1`,
 		},
 		{
-			call((&identity.Server{Store: f.Identities}).ClaimByEmail,
+			call((&keytransfer.Server{Store: f.Identities}).ClaimByEmail,
 				&ingestv1.ClaimByEmailRequest{Community: f.Community, Pubkey: bob, Email: secret}),
 			"bob", `identity.claimed pubkey:\w+ replaced_by=bob`,
 		},

@@ -5,7 +5,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
-	"github.com/apiary-relay/apiary/services/ingest/internal/identity"
+	"github.com/apiary-relay/apiary/services/ingest/internal/keytransfer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -21,9 +21,9 @@ func (s *HistoryServer) ImportAuthors(
 	if err != nil {
 		return nil, err
 	}
-	authors := make([]identity.Author, len(keys))
+	authors := make([]keytransfer.Author, len(keys))
 	for i, key := range keys {
-		authors[i] = identity.Author{PubKey: key, Email: req.GetAuthors()[i].GetEmail()}
+		authors[i] = keytransfer.Author{PubKey: key, Email: req.GetAuthors()[i].GetEmail()}
 	}
 	var added, claimed int
 	_, err = s.Store.Modify(ctx, req.GetCommunity(), nostr.PubKey{}, func(tx *txn.Tx) (err error) {

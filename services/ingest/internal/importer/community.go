@@ -14,7 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	importerv1 "github.com/apiary-relay/apiary/proto/gen/apiary/importer/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
-	"github.com/apiary-relay/apiary/services/ingest/internal/identity"
+	"github.com/apiary-relay/apiary/services/ingest/internal/keytransfer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -163,7 +163,7 @@ func applyInvite(ctx context.Context, c *change) error {
 }
 
 func applyArchived(ctx context.Context, c *change) error {
-	return identity.ImportArchived(ctx, c.tx, c.key, !c.removed())
+	return keytransfer.ImportArchived(ctx, c.tx, c.key, !c.removed())
 }
 
 func applyIcon(ctx context.Context, c *change) error {

@@ -21,7 +21,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
-	"github.com/apiary-relay/apiary/services/ingest/internal/identity"
+	"github.com/apiary-relay/apiary/services/ingest/internal/keytransfer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -34,7 +34,7 @@ type HistoryServer struct {
 
 	Store       *events.Store
 	Communities *communities.Store
-	Identities  *identity.Store
+	Identities  *keytransfer.Store
 	Verifier    *verify.Pool
 	// Key is the relay's signing key.
 	Key *nostr.SecretKey

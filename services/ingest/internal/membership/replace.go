@@ -11,7 +11,7 @@ import (
 )
 
 // Gives the agents of key $2 to key $3, with its revocations, and deletes the agents' API tokens.
-// Indexes: agents_owner, revoked_agents_pkey, api_tokens_issuer.
+// Indexes: agents_owner, revoked_agents_pkey, credentials_issuer.
 const sqlMoveAgents = `
 WITH moved AS (
     UPDATE ingest.agents SET owner = $3, suspended = true, until = '-infinity'
@@ -21,7 +21,7 @@ WITH moved AS (
     SELECT $1, $3, r.pubkey FROM ingest.revoked_agents r WHERE r.community_id = $1 AND r.owner = $2
     ON CONFLICT DO NOTHING
 ), tokens AS (
-    DELETE FROM ingest.api_tokens WHERE community_id = $1 AND issuer = ANY (ARRAY(SELECT pubkey FROM moved))
+    DELETE FROM ingest.credentials WHERE community_id = $1 AND issuer = ANY (ARRAY(SELECT pubkey FROM moved))
 )
 SELECT pubkey FROM moved`
 

@@ -10,7 +10,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
-	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
+	"github.com/apiary-relay/apiary/services/ingest/internal/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -54,7 +54,7 @@ func applyEffects(ctx context.Context, tx *txn.Tx, changed *api.Settings) error 
 		}
 	}
 	if changed.SessionDays != nil {
-		if err := tokens.ShortenSessions(ctx, tx, *changed.SessionDays); err != nil {
+		if err := credential.ShortenSessions(ctx, tx, *changed.SessionDays); err != nil {
 			return err
 		}
 	}

@@ -20,7 +20,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/huddle"
-	"github.com/apiary-relay/apiary/services/ingest/internal/identity"
+	"github.com/apiary-relay/apiary/services/ingest/internal/keytransfer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -52,7 +52,7 @@ type Fixture struct {
 	Events      *events.Store
 	Channels    *channel.Store
 	Members     *membership.Store
-	Identities  *identity.Store
+	Identities  *keytransfer.Store
 	Moderation  *moderation.Store
 	Communities *communities.Store
 	Repos       *repos.Store
@@ -81,7 +81,7 @@ func (f *Fixture) build() {
 	f.Communities = communities.New(f.Events, f.cfg.MaxOwned)
 	f.Repos = &repos.Store{DB: f.Events, Key: f.cfg.Events.Key}
 	register(f.Commands, f.Channels, f.Members, f.Repos)
-	f.Identities = identity.New(f.Events, account.New(f.Events, nil), f.Commands)
+	f.Identities = keytransfer.New(f.Events, account.New(f.Events, nil), f.Commands)
 	f.Identities.Register(f.Commands)
 	channel.RegisterConversations(f.Commands, f.cfg.Conversations)
 }
@@ -100,7 +100,7 @@ func register(r *command.Registry, channels *channel.Store, members *membership.
 func Parser() policy.CommandParser {
 	r := &command.Registry{}
 	register(r, channel.New(nil, channel.Quota{}), membership.New(nil, nil), &repos.Store{})
-	identity.New(nil, account.New(nil, nil), r).Register(r)
+	keytransfer.New(nil, account.New(nil, nil), r).Register(r)
 	channel.RegisterConversations(r, channel.Quota{})
 	return r
 }

@@ -194,8 +194,8 @@ func TestStatements_LookUpByKeyOnEmptyTables(t *testing.T) {
 	}
 	// Every request with a session runs this.
 	for _, scan := range pgtest.Scans(t, tx, all["tokens.sqlVerify"]) {
-		if scan.Table == "api_tokens" && scan.Node != "ModifyTable" {
-			require.Equal(t, "api_tokens_pkey", scan.Index)
+		if scan.Table == "credentials" && scan.Node != "ModifyTable" {
+			require.Equal(t, "credentials_pkey", scan.Index)
 		}
 	}
 }

@@ -3,10 +3,10 @@ package txn
 import "github.com/apiary-relay/apiary/pkg/api"
 
 // EndCredentials is the statement that ends the credentials of keys $2 in community $1. A session only
-// expires, because its row records which agents a later logout must revoke. Index: api_tokens_issuer.
+// expires, because its row records which agents a later logout must revoke. Index: credentials_issuer.
 const EndCredentials = `
 WITH sessions AS (
-    UPDATE ingest.api_tokens SET expires_at = least(expires_at, now()), name = ''
+    UPDATE ingest.credentials SET expires_at = least(expires_at, now()), name = ''
     WHERE community_id = $1 AND issuer = ANY ($2::bytea[]) AND scopes = '{` + api.ScopeAccount + `}')
-DELETE FROM ingest.api_tokens
+DELETE FROM ingest.credentials
 WHERE community_id = $1 AND issuer = ANY ($2::bytea[]) AND scopes <> '{` + api.ScopeAccount + `}'`

@@ -52,7 +52,7 @@ func TestPush_EndsWithTheSession(t *testing.T) {
 	message := nostr.ID{1}
 	column[bool](f, `
 WITH s AS (INSERT INTO workflow.notification_settings (community_id, public_key, private_key) VALUES ($1, '', '')),
-t AS (INSERT INTO ingest.api_tokens
+t AS (INSERT INTO ingest.credentials
     (community_id, id, secret_hash, issuer, name, scopes, channel_ids, expires_at, signed_in)
     VALUES ($1, 'phone', sha256(''), $2, '', '{}', '{}', 'infinity', true))
 UPDATE workflow.devices SET session = 'phone' RETURNING true`, f.community, user[:])
@@ -62,9 +62,9 @@ UPDATE workflow.devices SET session = 'phone' RETURNING true`, f.community, user
 		return tag.RowsAffected() > 0
 	}
 	require.True(t, isFound())
-	column[bool](f, `UPDATE ingest.api_tokens SET expires_at = now() RETURNING true`)
+	column[bool](f, `UPDATE ingest.credentials SET expires_at = now() RETURNING true`)
 	require.False(t, isFound(), "signed out")
-	column[bool](f, `DELETE FROM ingest.api_tokens RETURNING true`)
+	column[bool](f, `DELETE FROM ingest.credentials RETURNING true`)
 	require.False(t, isFound(), "revoked")
 }
 

@@ -13,9 +13,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
-	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -77,9 +77,9 @@ WHERE community_id = $1 AND id = $2`
 	sqlDeactivated = `
 SELECT EXISTS (SELECT FROM ingest.people WHERE community_id = $1 AND external_id = $2 AND NOT active)`
 
-	// Index: http_tokens_pkey.
+	// Index: used_auth_events_pkey.
 	sqlUseOnce = `
-INSERT INTO ingest.http_tokens (community_id, event_id, expires_at) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING`
+INSERT INTO ingest.used_auth_events (community_id, event_id, expires_at) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING`
 )
 
 // Errors of a sign-in. Their messages are meant for clients.
@@ -205,7 +205,7 @@ func (s *Store) signIn(ctx context.Context, tx *txn.Tx, l Login) (a Admission, e
 	}
 	tx.Actor = p.PubKey
 	tx.Audit(audit.PersonSignedIn, p.object().With("escrowed", strconv.FormatBool(p.Escrowed)))
-	session, err := tokens.StartSession(ctx, tx, tokens.Session{Issuer: p.PubKey, Name: l.Device, SID: l.Claims.SessionID})
+	session, err := credential.StartSession(ctx, tx, credential.Session{Issuer: p.PubKey, Name: l.Device, SID: l.Claims.SessionID})
 	if err != nil {
 		return a, err
 	}

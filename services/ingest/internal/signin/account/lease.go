@@ -11,8 +11,8 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
-	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -133,13 +133,13 @@ func leaseFor(key nostr.PubKey) time.Duration {
 // connections. It also revokes the person's credentials, or that sign-in would revive a thief's.
 // Memberships remain.
 func EndLease(ctx context.Context, tx *txn.Tx, p Person, reason Reason) error {
-	return endLease(ctx, tx, p, reason, tokens.Selection{})
+	return endLease(ctx, tx, p, reason, credential.Selection{})
 }
 
 // endLease is like EndLease, but revokes only some credentials.
-func endLease(ctx context.Context, tx *txn.Tx, p Person, reason Reason, credentials tokens.Selection) error {
+func endLease(ctx context.Context, tx *txn.Tx, p Person, reason Reason, credentials credential.Selection) error {
 	if reason != KeyReplaced { // that key never gets a lease again, and its agents pass to the new one
-		if err := tokens.Revoke(ctx, tx, p.PubKey, credentials); err != nil {
+		if err := credential.Revoke(ctx, tx, p.PubKey, credentials); err != nil {
 			return err
 		}
 	}
@@ -320,7 +320,7 @@ func (s *Store) LogOut(ctx context.Context, provider Provider, subject, sid stri
 		if err := token.use(ctx, tx); err != nil {
 			return err
 		}
-		holder, err := tokens.IssuerOfSID(ctx, tx.Reader, sid)
+		holder, err := credential.IssuerOfSID(ctx, tx.Reader, sid)
 		if err != nil {
 			return err
 		}
@@ -339,7 +339,7 @@ func (s *Store) LogOut(ctx context.Context, provider Provider, subject, sid stri
 		case err != nil:
 			return err
 		}
-		return endLease(ctx, tx, p, LoggedOut, tokens.Selection{SID: sid})
+		return endLease(ctx, tx, p, LoggedOut, credential.Selection{SID: sid})
 	})
 	return err
 }
