@@ -765,7 +765,7 @@ $$;
 
 CREATE FUNCTION public.apiary_oldest_version(OUT migration bigint, OUT release text) RETURNS record
     LANGUAGE sql STABLE
-    AS $$ SELECT 130::bigint, '0.2.0' $$;
+    AS $$ SELECT 160::bigint, '0.3.0' $$;
 
 CREATE FUNCTION search.index_name() RETURNS trigger
     LANGUAGE plpgsql
@@ -1241,28 +1241,6 @@ CREATE TABLE ingest.allowed_kinds (
     CONSTRAINT allowed_kinds_kind_check CHECK (((kind >= 0) AND (kind <= 65535)))
 );
 
-CREATE TABLE ingest.api_tokens (
-    community_id bigint NOT NULL,
-    id text NOT NULL,
-    secret_hash bytea NOT NULL,
-    issuer bytea NOT NULL,
-    name text NOT NULL,
-    scopes text[] NOT NULL,
-    created_at timestamp with time zone DEFAULT now() NOT NULL,
-    expires_at timestamp with time zone NOT NULL,
-    last_used_at timestamp with time zone,
-    channel_ids bigint[] NOT NULL,
-    parent text,
-    sid text,
-    agents bytea[] DEFAULT '{}'::bytea[] NOT NULL,
-    signed_in boolean DEFAULT false NOT NULL,
-    access_until timestamp with time zone,
-    renewal_hash bytea,
-    family_hash bytea,
-    CONSTRAINT api_tokens_issuer_check CHECK ((octet_length(issuer) = 32)),
-    CONSTRAINT api_tokens_secret_hash_check CHECK ((octet_length(secret_hash) = 32))
-);
-
 CREATE TABLE ingest.archived_identities (
     community_id bigint NOT NULL,
     pubkey bytea NOT NULL,
@@ -1487,6 +1465,28 @@ CREATE TABLE ingest.community_members (
     role_changed_at timestamp with time zone,
     CONSTRAINT community_members_pubkey_check CHECK ((octet_length(pubkey) = 32)),
     CONSTRAINT community_members_role_check CHECK ((role = ANY (ARRAY['owner'::text, 'admin'::text, 'member'::text, 'guest'::text])))
+);
+
+CREATE TABLE ingest.credentials (
+    community_id bigint NOT NULL,
+    id text NOT NULL,
+    secret_hash bytea NOT NULL,
+    issuer bytea NOT NULL,
+    name text NOT NULL,
+    scopes text[] NOT NULL,
+    created_at timestamp with time zone DEFAULT now() NOT NULL,
+    expires_at timestamp with time zone NOT NULL,
+    last_used_at timestamp with time zone,
+    channel_ids bigint[] NOT NULL,
+    parent text,
+    sid text,
+    agents bytea[] DEFAULT '{}'::bytea[] NOT NULL,
+    signed_in boolean DEFAULT false NOT NULL,
+    access_until timestamp with time zone,
+    renewal_hash bytea,
+    family_hash bytea,
+    CONSTRAINT credentials_issuer_check CHECK ((octet_length(issuer) = 32)),
+    CONSTRAINT credentials_secret_hash_check CHECK ((octet_length(secret_hash) = 32))
 );
 
 CREATE TABLE ingest.decided_reports (
@@ -1725,14 +1725,6 @@ CREATE TABLE ingest.hosted_agents (
     CONSTRAINT hosted_agents_pubkey_check CHECK ((octet_length(pubkey) = 32))
 );
 
-CREATE TABLE ingest.http_tokens (
-    community_id bigint NOT NULL,
-    event_id bytea NOT NULL,
-    expires_at timestamp with time zone NOT NULL,
-    request_id text,
-    CONSTRAINT http_tokens_event_id_check CHECK ((octet_length(event_id) = 32))
-);
-
 CREATE TABLE ingest.huddle_chats (
     community_id bigint NOT NULL,
     channel_id bigint NOT NULL,
@@ -1855,13 +1847,6 @@ ALTER TABLE ingest.moderation_actions ALTER COLUMN id ADD GENERATED ALWAYS AS ID
     NO MINVALUE
     NO MAXVALUE
     CACHE 1
-);
-
-CREATE TABLE ingest.operator_tokens (
-    event_id bytea NOT NULL,
-    expires_at timestamp with time zone NOT NULL,
-    request_id text,
-    CONSTRAINT operator_tokens_event_id_check CHECK ((octet_length(event_id) = 32))
 );
 
 CREATE TABLE ingest.people (
@@ -2056,6 +2041,21 @@ CREATE TABLE ingest.turns (
     all_tokens bigint DEFAULT 0 NOT NULL,
     created_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
     CONSTRAINT turns_state_check CHECK ((state = ANY (ARRAY['open'::text, 'ending'::text, 'ended'::text])))
+);
+
+CREATE TABLE ingest.used_auth_events (
+    community_id bigint NOT NULL,
+    event_id bytea NOT NULL,
+    expires_at timestamp with time zone NOT NULL,
+    request_id text,
+    CONSTRAINT used_auth_events_event_id_check CHECK ((octet_length(event_id) = 32))
+);
+
+CREATE TABLE ingest.used_operator_auth_events (
+    event_id bytea NOT NULL,
+    expires_at timestamp with time zone NOT NULL,
+    request_id text,
+    CONSTRAINT used_operator_auth_events_event_id_check CHECK ((octet_length(event_id) = 32))
 );
 
 CREATE TABLE ingest.vanished (
@@ -2712,7 +2712,7 @@ CREATE TABLE workflow.secrets (
 CREATE VIEW workflow.sessions AS
  SELECT community_id,
     id
-   FROM ingest.api_tokens
+   FROM ingest.credentials
   WHERE (signed_in AND (expires_at > now()));
 
 CREATE TABLE workflow.skips (
@@ -2809,9 +2809,6 @@ ALTER TABLE ONLY ingest.agents
 ALTER TABLE ONLY ingest.allowed_kinds
     ADD CONSTRAINT allowed_kinds_pkey PRIMARY KEY (community_id, kind);
 
-ALTER TABLE ONLY ingest.api_tokens
-    ADD CONSTRAINT api_tokens_pkey PRIMARY KEY (community_id, id);
-
 ALTER TABLE ONLY ingest.archived_identities
     ADD CONSTRAINT archived_identities_pkey PRIMARY KEY (community_id, pubkey);
 
@@ -2866,6 +2863,9 @@ ALTER TABLE ONLY ingest.community_hosts
 ALTER TABLE ONLY ingest.community_members
     ADD CONSTRAINT community_members_pkey PRIMARY KEY (community_id, pubkey);
 
+ALTER TABLE ONLY ingest.credentials
+    ADD CONSTRAINT credentials_pkey PRIMARY KEY (community_id, id);
+
 ALTER TABLE ONLY ingest.decided_reports
     ADD CONSTRAINT decided_reports_pkey PRIMARY KEY (community_id, target_id);
 
@@ -2902,9 +2902,6 @@ ALTER TABLE ONLY ingest.held_events
 ALTER TABLE ONLY ingest.hosted_agents
     ADD CONSTRAINT hosted_agents_pkey PRIMARY KEY (community_id, pubkey);
 
-ALTER TABLE ONLY ingest.http_tokens
-    ADD CONSTRAINT http_tokens_pkey PRIMARY KEY (community_id, event_id);
-
 ALTER TABLE ONLY ingest.huddle_chats
     ADD CONSTRAINT huddle_chats_pkey PRIMARY KEY (community_id, channel_id);
 
@@ -2937,9 +2934,6 @@ ALTER TABLE ONLY ingest.moderation_actions
 
 ALTER TABLE ONLY ingest.names
     ADD CONSTRAINT names_pkey PRIMARY KEY (community_id, pubkey, from_provider);
-
-ALTER TABLE ONLY ingest.operator_tokens
-    ADD CONSTRAINT operator_tokens_pkey PRIMARY KEY (event_id);
 
 ALTER TABLE ONLY ingest.people
     ADD CONSTRAINT people_pkey PRIMARY KEY (community_id, id);
@@ -2991,6 +2985,12 @@ ALTER TABLE ONLY ingest.turn_approvals
 
 ALTER TABLE ONLY ingest.turns
     ADD CONSTRAINT turns_pkey PRIMARY KEY (community_id, agent, prompt);
+
+ALTER TABLE ONLY ingest.used_auth_events
+    ADD CONSTRAINT used_auth_events_pkey PRIMARY KEY (community_id, event_id);
+
+ALTER TABLE ONLY ingest.used_operator_auth_events
+    ADD CONSTRAINT used_operator_auth_events_pkey PRIMARY KEY (event_id);
 
 ALTER TABLE ONLY ingest.vanished
     ADD CONSTRAINT vanished_pkey PRIMARY KEY (community_id, pubkey);
@@ -3113,12 +3113,6 @@ CREATE INDEX agents_owner ON ingest.agents USING btree (owner) INCLUDE (communit
 
 CREATE INDEX agents_until ON ingest.agents USING btree (until) WHERE (until > '-infinity'::timestamp with time zone);
 
-CREATE INDEX api_tokens_expiry ON ingest.api_tokens USING btree (expires_at);
-
-CREATE INDEX api_tokens_issuer ON ingest.api_tokens USING btree (issuer);
-
-CREATE INDEX api_tokens_sid ON ingest.api_tokens USING btree (sid, community_id) WHERE (sid IS NOT NULL);
-
 CREATE INDEX archived_identities_email ON ingest.archived_identities USING btree (email_hash) WHERE (email_hash IS NOT NULL);
 
 CREATE INDEX attachments_edited ON ingest.attachments USING btree (edited_id) WHERE (edited_id IS NOT NULL);
@@ -3161,6 +3155,12 @@ CREATE INDEX community_members_order ON ingest.community_members USING btree (((
 
 CREATE INDEX community_members_owner ON ingest.community_members USING btree (pubkey) WHERE (role = 'owner'::text);
 
+CREATE INDEX credentials_expiry ON ingest.credentials USING btree (expires_at);
+
+CREATE INDEX credentials_issuer ON ingest.credentials USING btree (issuer);
+
+CREATE INDEX credentials_sid ON ingest.credentials USING btree (sid, community_id) WHERE (sid IS NOT NULL);
+
 CREATE INDEX deleted_channels_time ON ingest.deleted_channels USING btree (deleted_at);
 
 CREATE INDEX device_logins_expiry ON ingest.device_logins USING btree (expires_at);
@@ -3191,8 +3191,6 @@ CREATE INDEX group_members_pubkey ON ingest.group_members USING btree (pubkey, c
 
 CREATE INDEX hosted_agents_due ON ingest.hosted_agents USING btree (community_id) WHERE profile_due;
 
-CREATE INDEX http_tokens_expiry ON ingest.http_tokens USING btree (expires_at);
-
 CREATE INDEX huddle_chats_parent ON ingest.huddle_chats USING btree (parent_id) WHERE (parent_id IS NOT NULL);
 
 CREATE INDEX huddles_ends_at ON ingest.huddles USING btree (ends_at);
@@ -3202,8 +3200,6 @@ CREATE INDEX invites_expiry ON ingest.invites USING btree (expires_at);
 CREATE INDEX leases_until ON ingest.leases USING btree (until) WHERE (until > '-infinity'::timestamp with time zone);
 
 CREATE INDEX names_skeleton ON ingest.names USING btree (community_id, skeleton, from_provider DESC, since) WHERE (skeleton IS NOT NULL);
-
-CREATE INDEX operator_tokens_expiry ON ingest.operator_tokens USING btree (expires_at);
 
 CREATE UNIQUE INDEX people_external_id ON ingest.people USING btree (external_id, community_id);
 
@@ -3252,6 +3248,10 @@ CREATE UNIQUE INDEX turns_id ON ingest.turns USING btree (id, community_id) WHER
 CREATE INDEX turns_overdue ON ingest.turns USING btree (community_id) WHERE ((state = 'ending'::text) OR ((state = 'open'::text) AND (attempts >= 3)));
 
 CREATE INDEX turns_unfinished ON ingest.turns USING btree (community_id, agent, created_at) WHERE (state <> 'ended'::text);
+
+CREATE INDEX used_auth_events_expiry ON ingest.used_auth_events USING btree (expires_at);
+
+CREATE INDEX used_operator_auth_events_expiry ON ingest.used_operator_auth_events USING btree (expires_at);
 
 CREATE INDEX garbage_due ON media.garbage USING btree (due_at);
 
@@ -3340,8 +3340,6 @@ CREATE TRIGGER create_log AFTER INSERT ON ingest.communities FOR EACH ROW WHEN (
 
 CREATE TRIGGER fence AFTER UPDATE ON ingest.hosted_agents FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
 
-CREATE TRIGGER fence AFTER INSERT ON ingest.http_tokens FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
-
 CREATE TRIGGER fence AFTER UPDATE ON ingest.leases FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
 
 CREATE TRIGGER fence AFTER UPDATE ON ingest.people FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
@@ -3351,6 +3349,8 @@ CREATE TRIGGER fence AFTER UPDATE ON ingest.prompt_cursors FOR EACH ROW EXECUTE 
 CREATE TRIGGER fence AFTER INSERT OR UPDATE ON ingest.read_positions FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
 
 CREATE TRIGGER fence AFTER UPDATE ON ingest.turns FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
+
+CREATE TRIGGER fence AFTER INSERT ON ingest.used_auth_events FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
 
 CREATE TRIGGER forget_thread AFTER DELETE ON ingest.reply_counts FOR EACH ROW EXECUTE FUNCTION ingest.forget_thread();
 
@@ -3442,9 +3442,6 @@ ALTER TABLE ONLY ingest.agents
 ALTER TABLE ONLY ingest.allowed_kinds
     ADD CONSTRAINT allowed_kinds_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
-ALTER TABLE ONLY ingest.api_tokens
-    ADD CONSTRAINT api_tokens_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
-
 ALTER TABLE ONLY ingest.archived_identities
     ADD CONSTRAINT archived_identities_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
@@ -3474,6 +3471,9 @@ ALTER TABLE ONLY ingest.community_hosts
 
 ALTER TABLE ONLY ingest.community_members
     ADD CONSTRAINT community_members_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
+
+ALTER TABLE ONLY ingest.credentials
+    ADD CONSTRAINT credentials_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
 ALTER TABLE ONLY ingest.decided_reports
     ADD CONSTRAINT decided_reports_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
@@ -3516,9 +3516,6 @@ ALTER TABLE ONLY ingest.held_events
 
 ALTER TABLE ONLY ingest.hosted_agents
     ADD CONSTRAINT hosted_agents_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
-
-ALTER TABLE ONLY ingest.http_tokens
-    ADD CONSTRAINT http_tokens_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
 ALTER TABLE ONLY ingest.huddle_chats
     ADD CONSTRAINT huddle_chats_community_id_channel_id_fkey FOREIGN KEY (community_id, channel_id) REFERENCES ingest.channels(community_id, id) ON DELETE CASCADE;
@@ -3585,6 +3582,9 @@ ALTER TABLE ONLY ingest.turn_approvals
 
 ALTER TABLE ONLY ingest.turns
     ADD CONSTRAINT turns_community_id_agent_fkey FOREIGN KEY (community_id, agent) REFERENCES ingest.hosted_agents(community_id, pubkey) ON DELETE CASCADE;
+
+ALTER TABLE ONLY ingest.used_auth_events
+    ADD CONSTRAINT used_auth_events_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
 ALTER TABLE ONLY ingest.vanished
     ADD CONSTRAINT vanished_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
@@ -3833,8 +3833,6 @@ GRANT SELECT ON TABLE ingest.agents TO apiary_media;
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.allowed_kinds TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.allowed_kinds TO apiary_search;
 
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.api_tokens TO apiary_ingest;
-
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.archived_identities TO apiary_ingest;
 
 GRANT SELECT(community_id) ON TABLE ingest.archived_identities TO apiary_search;
@@ -3887,6 +3885,8 @@ GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.community_members TO apiary_in
 GRANT SELECT ON TABLE ingest.community_members TO apiary_search;
 GRANT SELECT ON TABLE ingest.community_members TO apiary_media;
 
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.credentials TO apiary_ingest;
+
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.decided_reports TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.decided_reports TO apiary_search;
 
@@ -3934,8 +3934,6 @@ GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.held_events TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.hosted_agents TO apiary_ingest;
 
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.http_tokens TO apiary_ingest;
-
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.huddle_chats TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.huddle_peers TO apiary_ingest;
@@ -3952,8 +3950,6 @@ GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.key_notices TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE ON TABLE ingest.moderation_actions TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.moderation_actions TO apiary_search;
-
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.operator_tokens TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.people TO apiary_ingest;
 
@@ -3990,6 +3986,10 @@ GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.transfer_approvals TO apiary_i
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.turn_approvals TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.turns TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.used_auth_events TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.used_operator_auth_events TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.vanished TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.vanished TO apiary_search;
