@@ -80,7 +80,7 @@ func TestNIPs_LinkToConformanceCases(t *testing.T) {
 func TestServiceMap_ListsEveryTable(t *testing.T) {
 	t.Parallel()
 	text := readFile(t, "services/README.md")
-	tables := captures(`^CREATE TABLE (\w+\.\w+) \(`, readAll(t, productionFiles(t, ".sql", "pkg/postgres/migrations")))
+	tables := captures(`^CREATE TABLE (\w+\.\w+) \(`, readFile(t, "pkg/postgres/migrations/schema.golden.sql"))
 	require.NotEmpty(t, tables)
 	for _, table := range tables {
 		schema, name, _ := strings.Cut(table, ".")
