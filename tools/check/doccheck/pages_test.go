@@ -84,6 +84,9 @@ func TestServiceMap_ListsEveryTable(t *testing.T) {
 	require.NotEmpty(t, tables)
 	for _, table := range tables {
 		schema, name, _ := strings.Cut(table, ".")
+		if schema == "public" || strings.HasPrefix(name, "river_") { // goose and River own these tables
+			continue
+		}
 		if len(captures(`^\| `+schema+" .*`("+name+")`", text)) == 0 {
 			t.Errorf("services/README.md does not list the table %s", table)
 		}

@@ -112,7 +112,7 @@ func (r request) checkTokenWrite(ev *nostr.Event) error {
 	case r.Grant.IsTurn(): // publish leaves the decision to ingest
 		return nil
 	case !r.Grant.MayPublish(ev.Kind):
-		return fault.New(fault.Restricted, "this kind cannot be published with an API token")
+		return fault.New(fault.Restricted, "this kind cannot be published by an assistant or with an API token")
 	}
 	channel, _ := ev.Tags.First("h")
 	if ev.Tags.Count("h") != 1 {
