@@ -24,12 +24,15 @@ var (
 	plainHost = regexp.MustCompile(`^[0-9A-Za-z.-]{1,253}$`)
 
 	loopbackHosts = []string{"127.0.0.1", "::1", "localhost"}
-	// appSchemes are those of editors that do not use a reversed domain name.
-	appSchemes = []string{"cursor", "vscode", "vscode-insiders"}
+	// browserScheme matches the schemes that run a script, show local content or lead to a website. The consent
+	// page must not call those an app on the person's device.
+	browserScheme = regexp.MustCompile(`^(javascript|vbscript|data|blob|file|filesystem|about|view-source|` +
+		`s?ftps?|wss?|smb|mailto|intent|android-app|search-ms|(.*-)?https?|` +
+		`(web\+|ms-|microsoft-edge|googlechrome|firefox|brave).*)$`)
 )
 
 var errRedirectURI = errors.New("a redirect URI must use https, http on a loopback address, " +
-	"or a scheme such as com.example.app, and must have no fragment")
+	"or an app's scheme as in myapp://callback, and must have no fragment")
 
 // parseRedirect validates a redirect URI. The web app navigates to it, so it must never run a script.
 func parseRedirect(text string) (*url.URL, error) {
@@ -37,11 +40,19 @@ func parseRedirect(text string) (*url.URL, error) {
 	switch {
 	case err != nil || !plainURI.MatchString(text):
 		return nil, errRedirectURI
-	case u.Scheme == "https" && plainHost.MatchString(u.Hostname()), isLoopback(u),
-		strings.Contains(u.Scheme, "."), slices.Contains(appSchemes, u.Scheme):
+	case u.Scheme == "https" && plainHost.MatchString(u.Hostname()), isLoopback(u), isApp(u):
 		return u, nil
 	}
 	return nil, errRedirectURI
+}
+
+// isApp reports whether u has a private-use scheme. RFC 8252, section 7.1, asks for a reversed domain name, but
+// most editors use their own name, as in cursor://.
+func isApp(u *url.URL) bool {
+	if u.Scheme == "" || browserScheme.MatchString(u.Scheme) {
+		return false
+	}
+	return u.Opaque == "" || strings.Contains(u.Scheme, ".")
 }
 
 func isLoopback(u *url.URL) bool {

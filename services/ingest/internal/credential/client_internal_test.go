@@ -20,6 +20,15 @@ func TestRedirectOf_AllowsOnlySafeRegisteredURIs(t *testing.T) {
 	}{
 		{"https://a.example/cb?x=1", "", true},
 		{"com.example.app:/cb", "", true},
+		{"windsurf://oauth/callback", "", true},
+		{"zed:/cb", "", true},
+		{"javascript://a.example/%0Aalert(1)", "", false},
+		{"file:///etc/passwd", "", false},
+		{"blob:https://a.example/x", "", false},
+		{"microsoft-edge:https://a.example/", "", false},
+		{"x-safari-https://a.example/", "", false},
+		{"googlechromes://a.example/", "", false},
+		{"web+app://cb", "", false},
 		{"cursor://editor/cb", "", true},
 		{"http://127.0.0.1/cb", "http://127.0.0.1:8123/cb", true},
 		{"http://127.0.0.1/cb", "http://127.0.0.1:8123/other", false},
@@ -55,8 +64,9 @@ func FuzzParseAuthorization(f *testing.F) {
 			"response_type": {"code"}, "code_challenge_method": {"S256"}, "code_challenge": {strings.Repeat("a", 43)},
 		}.Encode()+rest)
 		if err == nil {
-			require.Regexp(t, `^(https?://|cursor:|vscode(-insiders)?:|[a-z][a-z0-9+-]*\.[a-z0-9+.-]*:)`,
-				a.answer(caller, "code", "x"))
+			answer := a.answer(caller, "code", "x")
+			require.Regexp(t, `^[a-z][a-z0-9+.-]*:`, answer)
+			require.NotRegexp(t, `^(javascript|vbscript|data|blob|file):`, answer)
 		}
 	})
 }

@@ -82,6 +82,10 @@ func oauthEndpoint[Out any](m *httpapi.Mux, handle httpapi.Handler[url.Values, O
 		if r.ParseForm() != nil {
 			return fault.New(fault.Invalid, "the body is not a valid form")
 		}
+		// Some public clients send their ID as if they had a password (RFC 6749, section 2.3.1).
+		if id, _, ok := r.BasicAuth(); ok && r.PostForm.Get("client_id") == "" {
+			r.PostForm.Set("client_id", id)
+		}
 		var out Out
 		err := m.Limit(r.Context(), func(ctx context.Context) (err error) {
 			out, err = handle(ctx, httpapi.CallerFrom(ctx), r.PostForm)
