@@ -50,7 +50,7 @@ var (
 		Pattern: "POST /oauth/device", Service: Ingest, Caller: Anyone, MaxBody: 1 << 10, RateLimit: SignInAttempts,
 		Consumes: "application/x-www-form-urlencoded",
 	})
-	// OAuthToken redeems a device code, an authorization code or a refresh token, once.
+	// OAuthToken redeems a device code, an authorization code or a refresh token.
 	// Its errors have the form of RFC 6749.
 	OAuthToken = defineRaw[Stream, OAuthGrant](Route{
 		Pattern: "POST /oauth/token", Service: Ingest, Caller: Anyone, MaxBody: MaxOAuthBody,

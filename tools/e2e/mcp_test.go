@@ -208,6 +208,8 @@ func TestMCP(t *testing.T) {
 
 	t.Run("a held write waits for its approval", func(t *testing.T) { testToolsInTurn(t, o) })
 	t.Run("the official SDK completes OAuth", func(t *testing.T) { testOfficialOAuthClient(t, o) })
+	t.Run("clients share a refresh token", func(t *testing.T) { testSharedRefreshToken(t, o) })
+	t.Run("the client ID can be in a header", func(t *testing.T) { testBasicClientID(t, o) })
 	t.Run("stolen codes and tokens", func(t *testing.T) { testOAuthTheft(t, o) })
 	t.Run("only the relay marks an assistant", func(t *testing.T) { testAssistantMark(t, o) })
 

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
@@ -150,7 +151,7 @@ func testOfficialOAuthClient(t *testing.T, o *office) {
 	first := latest.AccessToken
 	expired = true
 	tools.call(t, "list_channels")
-	require.False(t, o.works(t, first), "a refresh ends the previous access token")
+	require.NotEqual(t, first, latest.AccessToken)
 	require.True(t, o.works(t, latest.AccessToken))
 
 	metadata, err := auth.GetAuthServerMetadata(t.Context(), web.URL(""), web.Unauthenticated())
@@ -217,14 +218,63 @@ func testOAuthTheft(t *testing.T, o *office) {
 	id, _, _ := strings.Cut(second.AccessToken, ".")
 	refused(refresh(id + ".GUESS.GUESS"))
 	require.True(t, o.works(t, second.AccessToken), "the public ID must not be enough to revoke a grant")
-	refused(refresh(first.RefreshToken))
-	require.False(t, o.works(t, second.AccessToken), "reuse revokes the grant")
+	require.False(t, o.works(t, first.AccessToken), "a refresh revives no access token")
+	latest, _ := refresh(first.RefreshToken)
+	_, err = db.Exec(t.Context(), `UPDATE ingest.credentials
+		SET earlier_secrets = (SELECT jsonb_object_agg(key, now()) FROM jsonb_each(earlier_secrets))
+		WHERE secret_hash = sha256($1)`, []byte(latest.AccessToken))
+	require.NoError(t, err)
+	require.False(t, o.works(t, second.AccessToken), "an earlier access token expires too")
 
 	session, err := api.StartSession.Call(t.Context(), o.alice, api.SessionRequest{Name: "stolen"})
 	require.NoError(t, err)
 	third := client.grant(t, o.connect(t, sdk.Config{Token: session.Secret}), read)
 	require.NoError(t, errOf(api.RevokeToken.Call(t.Context(), o.alice, api.TokenRef{ID: session.ID})))
 	refused(refresh(third.RefreshToken))
+}
+
+// An MCP client refreshes once for each of its concurrent calls, and its windows share stored tokens.
+func testSharedRefreshToken(t *testing.T, o *office) {
+	t.Helper()
+	client := registerAssistant(t, o.connect(t, sdk.Config{}))
+	first := client.grant(t, o.alice, api.Grant{Scopes: api.AssistantScopes()})
+	grants := make([]api.OAuthGrant, 4)
+	refresh := func(i int) {
+		grants[i], _ = client.post(t, api.OAuthToken, "grant_type", "refresh_token", "refresh_token", first.RefreshToken)
+	}
+	var calls sync.WaitGroup
+	for i := range 3 {
+		calls.Go(func() { refresh(i) })
+	}
+	calls.Wait()
+	refresh(3)
+	for _, grant := range grants {
+		require.NotEmpty(t, grant.AccessToken)
+		require.True(t, o.works(t, grant.AccessToken))
+	}
+	client.post(t, api.RevokeGrant, "token", first.AccessToken)
+	for _, grant := range grants {
+		require.False(t, o.works(t, grant.AccessToken), "any access token revokes the whole grant")
+	}
+}
+
+func testBasicClientID(t *testing.T, o *office) {
+	t.Helper()
+	client := registerAssistant(t, o.connect(t, sdk.Config{}))
+	web := client.relay.HTTP()
+	ctx := context.WithValue(t.Context(), oauth2.HTTPClient, web.Unauthenticated())
+	for _, secret := range []string{"", "undefined"} {
+		cfg := oauth2.Config{
+			ClientID: client.id, ClientSecret: secret, RedirectURL: assistantCallback,
+			Endpoint: oauth2.Endpoint{TokenURL: web.URL(api.OAuthToken.Path()), AuthStyle: oauth2.AuthStyleInHeader},
+		}
+		code := consent(t, o.alice, client.request().Encode(), api.Grant{Scopes: api.AssistantScopes()}).Get("code")
+		token, err := cfg.Exchange(ctx, code, oauth2.VerifierOption("verifier"))
+		require.NoError(t, err)
+		token, err = cfg.TokenSource(ctx, &oauth2.Token{RefreshToken: token.RefreshToken}).Token()
+		require.NoError(t, err)
+		require.True(t, o.works(t, token.AccessToken))
+	}
 }
 
 func testAssistantMark(t *testing.T, o *office) {

@@ -1925,7 +1925,7 @@ paths:
     post:
       operationId: OAuthToken
       tags: [session]
-      summary: Redeems a device code, an authorization code or a refresh token, once
+      summary: Redeems a device code, an authorization code or a refresh token
       description: 'Its errors have the form of RFC 6749. Caller: anyone. Maximum body: 8 KiB.'
       security: []
       requestBody: {content: {application/x-www-form-urlencoded: {}}, required: true}

@@ -54,6 +54,10 @@ const (
 	isUsable = `(t.expires_at > now() AND (t.signed_in OR NOT ` + isSession + `)
     AND (t.channel_ids = '{}' OR EXISTS (SELECT ` + fromChannels + `)))`
 
+	// When the secret with the hash $3 expires. It is null if credential t has no such secret.
+	secretExpiry = `(CASE WHEN t.secret_hash = $3 THEN coalesce(t.access_until, 'infinity')
+    ELSE (t.earlier_secrets ->> encode($3, 'hex'))::timestamptz END)`
+
 	// Nothing that credential t has made remains. Index: credentials_issuer.
 	isLeaf = `(t.agents = '{}' AND NOT EXISTS (SELECT FROM ingest.credentials child
     WHERE child.community_id = t.community_id AND child.issuer = t.issuer AND child.parent = t.id))`
@@ -82,11 +86,10 @@ FROM ingest.credentials t WHERE t.community_id = $1 AND t.id = $2 AND ` + isUsab
 	sqlVerify = `
 WITH touched AS (
     UPDATE ingest.credentials t SET last_used_at = now()
-    WHERE community_id = $1 AND id = $2 AND secret_hash = $3 AND ($4 OR NOT ` + isSession + `)
+    WHERE community_id = $1 AND id = $2 AND ` + secretExpiry + ` > now() AND ($4 OR NOT ` + isSession + `)
         AND coalesce(last_used_at, 'epoch') < now() - interval '1 minute')
 SELECT ` + tokenColumns + `
-FROM ingest.credentials t WHERE t.community_id = $1 AND t.id = $2 AND t.secret_hash = $3
-    AND coalesce(t.access_until, 'infinity') > now() AND ` + isUsable
+FROM ingest.credentials t WHERE t.community_id = $1 AND t.id = $2 AND ` + secretExpiry + ` > now() AND ` + isUsable
 
 	// Indexes: credentials_expiry, credentials_pkey.
 	sqlPrune = `

@@ -25,18 +25,27 @@ const (
 	refreshGrant = "refresh_token"
 )
 
+// maxAccessTokens limits the valid access tokens of one grant. A further refresh ends the oldest.
+const maxAccessTokens = 64
+
 const (
-	// Replaces all secrets of a grant. Of two concurrent requests, only one matches. Index: credentials_pkey.
+	// Gives a grant a new access token, and keeps up to $9 earlier ones. A code works once, because the hash of the
+	// refresh token replaces it. Index: credentials_pkey.
 	sqlRenewGrant = `
 UPDATE ingest.credentials t SET secret_hash = $4, renewal_hash = $5, family_hash = $6,
-    access_until = now() + $7::interval, expires_at = created_at + $8::interval
+    access_until = now() + $7::interval, expires_at = created_at + $8::interval,
+    earlier_secrets = (SELECT jsonb_object_agg(hash, until) FROM (
+        SELECT key AS hash, value::timestamptz AS until FROM jsonb_each_text(t.earlier_secrets)
+        UNION ALL SELECT encode(t.secret_hash, 'hex'), t.access_until
+        ORDER BY until DESC LIMIT $9) AS latest WHERE until > now())
 WHERE community_id = $1 AND id = $2 AND renewal_hash = $3 AND ` + isUsable + `
 RETURNING issuer, scopes`
 
 	// Index: credentials_pkey.
 	sqlGrantIssuer = `
-SELECT issuer FROM ingest.credentials
-WHERE community_id = $1 AND id = $2 AND family_hash IS NOT NULL AND (secret_hash = $3 OR family_hash = $4)`
+SELECT issuer FROM ingest.credentials t
+WHERE community_id = $1 AND id = $2 AND family_hash IS NOT NULL
+    AND (` + secretExpiry + ` IS NOT NULL OR family_hash = $4)`
 )
 
 var (
@@ -45,13 +54,13 @@ var (
 )
 
 // grantSecretForm captures the ID in a secret of a grant, and the first random part. In a refresh token, that
-// part is the family, which stays the same for the grant's life.
+// part is the family, which identifies the token in a revocation that names no client.
 var grantSecretForm = regexp.MustCompile(`^` + api.TokenPrefix + `([0-9a-f]{16})\.([A-Z2-7]+)`)
 
 // grantSecret returns a code or a token. It contains the grant's ID, which must not change, or a thief could
 // evade a revocation by refreshing.
-func grantSecret(id string, random ...string) string {
-	return api.TokenPrefix + id + "." + strings.Join(random, ".")
+func grantSecret(id, random string) string {
+	return api.TokenPrefix + id + "." + random
 }
 
 // splitSecret returns the parts that grantSecretForm captures, or empty strings.
@@ -83,28 +92,22 @@ func (s *Server) issueToken(ctx context.Context, c httpapi.Caller, form url.Valu
 		verifier := sha256.Sum256([]byte(form.Get("code_verifier")))
 		challenge := base64.RawURLEncoding.EncodeToString(verifier[:])
 		proof := renewalHash(client, form.Get("code"), form.Get("redirect_uri"), challenge)
-		return s.renewGrant(ctx, c, id, rand.Text(), client, proof)
+		return s.renewGrant(ctx, c, grantSecret(id, rand.Text()), client, proof)
 	case refreshGrant:
 		token := form.Get("refresh_token")
-		id, family := splitSecret(token)
-		out, err := s.renewGrant(ctx, c, id, family, client, renewalHash(client, token))
-		// If this is an earlier token of the family, either its sender or the holder of the latest is a thief.
-		if errors.Is(err, errGrant) {
-			if err := s.endGrant(ctx, c, token); err != nil {
-				return out, err
-			}
-		}
-		return out, err
+		// The token does not rotate, because a client's concurrent calls and windows share it (ADR 131).
+		return s.renewGrant(ctx, c, token, client, renewalHash(client, token))
 	}
 	return api.OAuthGrant{}, errGrantType
 }
 
-// renewGrant returns new tokens if proof is the grant's renewal hash.
+// renewGrant returns a new access token and refreshToken if proof is the grant's renewal hash.
 func (s *Server) renewGrant(
-	ctx context.Context, c httpapi.Caller, id, family, client string, proof []byte,
+	ctx context.Context, c httpapi.Caller, refreshToken, client string, proof []byte,
 ) (api.OAuthGrant, error) {
+	id, family := splitSecret(refreshToken)
 	out := api.OAuthGrant{
-		AccessToken: grantSecret(id, rand.Text()), RefreshToken: grantSecret(id, family, rand.Text()),
+		AccessToken: grantSecret(id, rand.Text()), RefreshToken: refreshToken,
 		TokenType: "Bearer", ExpiresIn: int64(api.AccessTokenTTL.Seconds()),
 	}
 	_, accessHash := digest(out.AccessToken)
@@ -112,7 +115,7 @@ func (s *Server) renewGrant(
 	var scopes []string
 	err := s.DB.Precheck(ctx, int64(c.Community), nostr.PubKey{}, func(r txn.Reader) error {
 		return r.Conn.QueryRow(ctx, sqlRenewGrant, r.Community, id, proof, accessHash,
-			renewalHash(client, out.RefreshToken), renewalHash(family), api.AccessTokenTTL, api.GrantTTL,
+			renewalHash(client, out.RefreshToken), renewalHash(family), api.AccessTokenTTL, api.GrantTTL, maxAccessTokens-1,
 		).Scan(&issuer, &scopes)
 	})
 	if errors.Is(err, pgx.ErrNoRows) {
@@ -131,7 +134,7 @@ func (s *Server) revokeGrant(ctx context.Context, c httpapi.Caller, form url.Val
 	return api.Empty{}, s.endGrant(ctx, c, form.Get("token"))
 }
 
-// endGrant revokes the grant, if any, that has token as its access token or as any of its refresh tokens.
+// endGrant revokes the grant, if any, that has token as an access token or as its refresh token.
 func (s *Server) endGrant(ctx context.Context, c httpapi.Caller, token string) error {
 	id, family := splitSecret(token)
 	_, hash := digest(token)

@@ -2114,7 +2114,7 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Redeems a device code, an authorization code or a refresh token, once
+         * Redeems a device code, an authorization code or a refresh token
          * @description Its errors have the form of RFC 6749. Caller: anyone. Maximum body: 8 KiB.
          */
         post: operations["OAuthToken"];
