@@ -2,11 +2,13 @@ package e2e_test
 
 import (
 	"net/http"
+	"net/http/httptest"
 	"strconv"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/testkit/oidctest"
 )
 
@@ -110,5 +112,35 @@ func outlastsThrottling(co *company) {
 	co.provider.Refuse("ada", http.StatusTooManyRequests, "access_denied")
 	co.renewFully(1)
 	co.renewFully(2)
+	require.NoError(co, co.enter(co.key("ada")))
+}
+
+// joinWithBareRenewals signs Ada in at a provider whose renewals have no ID token, and whose UserInfo has
+// only the subject. OpenID Connect Core allows both (sections 12.2 and 5.3.2).
+func (co *company) joinWithBareRenewals(claims oidctest.Claims, rule func(*api.Provider)) {
+	userInfo := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		httpapi.WriteJSON(w, http.StatusOK, oidctest.Claims{"sub": "ada"})
+	}))
+	co.Cleanup(userInfo.Close)
+	co.provider = oidctest.New(co)
+	co.provider.Advertise("userinfo_endpoint", userInfo.URL)
+	co.configure(rule)
+	co.mustJoin("ada", claims)
+	co.provider.Forge(func(oidctest.Claims) string { return "" })
+}
+
+func outlastsRenewalWithoutGroups(co *company) {
+	co.joinWithBareRenewals(oidctest.Claims{"groups": "staff"}, func(p *api.Provider) {
+		p.MemberGroups = []string{"staff"}
+	})
+	co.renewFully(1)
+	co.renewFully(2)
+	require.NoError(co, co.enter(co.key("ada")))
+	require.Less(co, co.leaseLeft(co.key("ada")).Hours(), 21.0, "unconfirmed groups extend no lease")
+}
+
+func renewsWithoutAddress(co *company) {
+	co.joinWithBareRenewals(verified("ada@example.com"), func(p *api.Provider) { p.Domains = []string{"example.com"} })
+	co.renewFully(0)
 	require.NoError(co, co.enter(co.key("ada")))
 }

@@ -44,6 +44,8 @@ func TestProvider(t *testing.T) {
 		"one person's errors end their lease":    endsAccessOnUnclearRefusals,
 		"a sign-in then revives no session":      revivesNoSuspendedSession,
 		"most people's errors are an outage":     outlastsPartialOutage,
+		"a bare renewal keeps the groups":        outlastsRenewalWithoutGroups,
+		"a bare renewal keeps the address":       renewsWithoutAddress,
 		"throttling ends no lease":               outlastsThrottling,
 		"a test reports claims and errors":       reportsOnSignIn,
 		"a test needs the browser's cooperation": keepsTestFromPhishing,

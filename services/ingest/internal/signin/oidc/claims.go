@@ -157,14 +157,23 @@ func (s sources) unknown(name string) error {
 		return errOverage
 	case s.failure != nil:
 		return describedError{s.failure}
+	case s.token == nil: // many providers put a claim only in the ID token
+		return errNoIDToken
 	}
 	return nil
+}
+
+// name returns the best name among the standard claims (OpenID Connect Core, section 5.1), or "".
+func (s sources) name() string {
+	value := func(claim string) string { return strings.TrimSpace(text(s.find(claim), maxClaimBytes)) }
+	joined := strings.TrimSpace(value("given_name") + " " + value("family_name"))
+	return cmp.Or(value("name"), text(joined, maxClaimBytes), value("preferred_username"), value("nickname"))
 }
 
 func (s sources) parse(p account.Provider) account.Claims {
 	value := func(name string) string { return text(s.find(name), maxClaimBytes) }
 	return account.Claims{
-		Subject: value("sub"), SessionID: value("sid"), Name: cmp.Or(value("name"), value("preferred_username")),
+		Subject: value("sub"), SessionID: value("sid"), Name: s.name(),
 		Picture:       text(s.find("picture"), maxURLBytes),
 		ExternalID:    identifier(s.vouched(p.ExternalIDClaim).find(p.ExternalIDClaim)),
 		VerifiedEmail: cmp.Or(s.token.verifiedEmail(), s.userInfo.verifiedEmail()),

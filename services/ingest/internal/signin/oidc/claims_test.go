@@ -38,6 +38,19 @@ func TestParse_KeepsRoleGroupsBeyondLimit(t *testing.T) {
 	require.Contains(t, c.Groups, "staff")
 }
 
+func TestParse_FindsAName(t *testing.T) {
+	for want, token := range map[string]claimSet{
+		"Dr. Lee": {"name": "Dr. Lee", "given_name": "Ann"},
+		"Ann Lee": {"given_name": "Ann", "family_name": "Lee", "preferred_username": "alee"},
+		"Ann":     {"name": " ", "given_name": "Ann"},
+		"Lee":     {"family_name": "Lee"},
+		"alee":    {"preferred_username": "alee", "nickname": "Annie"},
+		"Annie":   {"nickname": "Annie"},
+	} {
+		require.Equal(t, want, sources{token: token}.parse(account.Provider{}).Name)
+	}
+}
+
 // FuzzClaims checks that Postgres can store whatever a provider asserts. Any owner can choose one.
 func FuzzClaims(f *testing.F) {
 	f.Add(`{"sub":"a","sid":"b","email":"A@a.test","email_verified":"true","realm":{"roles":["x","x",1]}}`,

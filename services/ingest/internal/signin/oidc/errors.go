@@ -25,6 +25,7 @@ var (
 	errAlgorithm = errors.New("give the client an asymmetric signing key, such as RS256, at the provider")
 	errBadToken  = errors.New("the provider's ID token is not valid")
 	errNoKeys    = errors.New("the provider's signing keys cannot be fetched from its jwks_uri")
+	errNoIDToken = errors.New("the provider sent no ID token, and UserInfo lacks the claim; add the groups to UserInfo")
 	errOverage   = errors.New("the provider left out your groups, because there are too many; " +
 		"its administrator must send only the groups that are assigned to this application")
 )
@@ -64,7 +65,7 @@ func describe(err error) string {
 	_, userInfo := errors.AsType[userInfoError](err)
 	_, mismatch := errors.AsType[*oidc.IssuerMismatchError](err)
 	_, unreachable := errors.AsType[*url.Error](err)
-	safe := slices.ContainsFunc([]error{errInsecure, errAlgorithm, errBadToken, errNoKeys, errOverage},
+	safe := slices.ContainsFunc([]error{errInsecure, errAlgorithm, errBadToken, errNoKeys, errNoIDToken, errOverage},
 		func(target error) bool { return errors.Is(err, target) })
 	switch {
 	case errors.Is(err, safehttp.ErrBlocked):
