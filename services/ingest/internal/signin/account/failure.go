@@ -45,7 +45,8 @@ SELECT p.failures >= $3 AND p.failures < $4
 FROM ingest.people p WHERE p.community_id = $1 AND p.id = $2`
 
 	// Index: people_pkey.
-	sqlClearFailures = `UPDATE ingest.people SET failures = 0 WHERE community_id = $1 AND id = $2 AND failures > 0`
+	sqlClearFailures = `
+UPDATE ingest.people SET failures = 0 WHERE community_id = $1 AND id = $2 AND session = $3 AND failures > 0`
 )
 
 // RenewalFailed records a failure that says nothing about p, such as a timeout. The lease runs on.
@@ -98,7 +99,7 @@ func settleSuspension(ctx context.Context, tx *txn.Tx, p Person) error {
 // RenewalSucceeded forgets p's failures.
 func (s *Store) RenewalSucceeded(ctx context.Context, p Person) error {
 	return s.db.Precheck(ctx, p.community, nostr.PubKey{}, func(r txn.Reader) error {
-		_, err := r.Conn.Exec(ctx, sqlClearFailures, p.community, p.ID)
+		_, err := r.Conn.Exec(ctx, sqlClearFailures, p.community, p.ID, p.session)
 		return err
 	})
 }

@@ -49,10 +49,15 @@ INSERT INTO ingest.leases (community_id, pubkey, until) VALUES ($1, $2, now() + 
 ON CONFLICT (community_id, pubkey) DO UPDATE SET until = excluded.until`
 
 	// Extends a lease that no reader can have seen as ended, so no cached denial needs to be dropped.
-	// That makes it safe without the community lock. Index: leases_pkey.
+	// Index: leases_pkey.
 	sqlExtendLease = `
 UPDATE ingest.leases SET until = now() + $3::interval
 WHERE community_id = $1 AND pubkey = $2 AND until > now() + interval '1 minute'`
+
+	// Is sqlExtendLease for use without the community lock, if person $4 is still in session $5. Whatever ends a
+	// session updates the person before the lease, so the row lock orders the two. Indexes: leases_pkey, people_pkey.
+	sqlRenewLease = sqlExtendLease + `
+    AND EXISTS (SELECT FROM ingest.people p WHERE p.community_id = $1 AND p.id = $4 AND p.session = $5 FOR SHARE)`
 
 	// Cached decisions can outlast the new end, until Expire drops them. Index: leases_pkey.
 	sqlShortenLease = `
@@ -275,7 +280,7 @@ func (s *Store) Renew(ctx context.Context, provider Provider, p Person, claims C
 		(claims.ExternalID == "" || claims.ExternalID == p.ExternalID) {
 		var extended bool
 		err := s.db.Precheck(ctx, p.community, nostr.PubKey{}, func(r txn.Reader) error {
-			tag, err := r.Conn.Exec(ctx, sqlExtendLease, p.community, p.PubKey[:], leaseFor(p.PubKey))
+			tag, err := r.Conn.Exec(ctx, sqlRenewLease, p.community, p.PubKey[:], leaseFor(p.PubKey), p.ID, p.session)
 			extended = tag.RowsAffected() > 0
 			return err
 		})
