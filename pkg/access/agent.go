@@ -13,3 +13,9 @@ func OwnerOf(community, key string) string {
 func Owns(community, owner, key string) string {
 	return `coalesce(` + OwnerOf(community, key) + ` = ` + owner + `, false)`
 }
+
+// MayPrompt is true if the key may prompt agent, the alias of a row of ingest.hosted_agents.
+func MayPrompt(community, agent, key string) string {
+	return `(` + Admitted(community, key) + ` AND (` + Owns(community, key, agent+".pubkey") + `
+        OR ` + key + ` = ANY (` + agent + `.prompters) OR ` + agent + `.anyone AND NOT ` + Guest(community, key) + `))`
+}

@@ -38,14 +38,17 @@ func testForeignHandoff(t *testing.T, h hosting) {
 	}
 }
 
-// Bob leaves before his turn starts, so that its audience can read more than he can, and means to return.
+// Bob, a guest, leaves before his turn starts, so that its audience can read more than he can.
+// He means to return.
 func testAbsentAsker(t *testing.T, h hosting) {
 	t.Helper()
 	alice := h.person("alice")
 	bob := h.person("bob")
-	h.channel(alice, "hr", "private")
+	h.cluster.SetRole(t, h.host, "bob", "guest")
+	h.channel(alice, "hr", "public")
 	h.channel(alice, "team", "private", "bob")
-	agent := h.create(alice, api.AgentSettings{Name: "Helper", Anyone: true}, "hr", "team")
+	settings := api.AgentSettings{Name: "Helper", Prompters: []nostr.PubKey{bob.api.PubKey()}}
+	agent := h.create(alice, settings, "hr", "team")
 	h.publish(bob, sdk.Mention(sdk.NewMessage("team", "quote hr"), agent.PubKey))
 	h.publish(bob, sdk.RemoveMember("team", bob.api.PubKey()))
 	require.Contains(t, h.ask(alice, agent, "team").Channels, "hr")

@@ -55,7 +55,7 @@ var noticeTexts = map[notice]string{
 	stopped:      "Stopped.",
 	abandoned:    fmt.Sprintf("I gave up after %d attempts. Ask my owner to check on me.", maxAttempts),
 	undelivered:  "The relay rejected my reply.",
-	outOfChannel: "I was removed from this channel before I could answer.",
+	outOfChannel: "I stopped, because access to a channel changed while I was working. Ask me again.",
 }
 
 // isLeased is true while the turn credential with the given ID is valid. Index: credentials_pkey.
@@ -64,23 +64,17 @@ func isLeased(id string) string {
     WHERE lease.community_id = t.community_id AND lease.id = ` + id + ` AND lease.expires_at > now() OFFSET 0)`
 }
 
-// mayPrompt is true if the key may prompt hosted agent a of community $1.
-func mayPrompt(key string) string {
-	return `(` + access.Admitted("$1", key) + ` AND (` + access.Owns("$1", key, "a.pubkey") + `
-        OR ` + key + ` = ANY (a.prompters) OR a.anyone AND NOT ` + access.Guest("$1", key) + `))`
-}
-
 var (
 	// Returns the standing with agent $2 of person $3 in channel $5, of the agents $6 that have handed the work
 	// on, and of chain $4. A person who has left the channel no longer limits what the turn reads, but could
 	// return for the reply. An agent's owner can choose what it says, and so must be allowed too.
 	// Indexes: hosted_agents_pkey, channels_pkey, agents_pkey, turns_chain.
 	sqlStanding = `
-SELECT ` + mayPrompt("$3") + ` AND NOT EXISTS (SELECT FROM ingest.channels ch
+SELECT ` + access.MayPrompt("$1", "a", "$3") + ` AND NOT EXISTS (SELECT FROM ingest.channels ch
         WHERE ch.community_id = $1 AND ch.id = $5 AND NOT ` + access.SeesChannel("$1", "ch", "$3") + ` OFFSET 0),
     NOT EXISTS (SELECT FROM unnest($6::bytea[]) AS caller (pubkey)
         CROSS JOIN LATERAL (SELECT ` + access.OwnerOf("$1", "caller.pubkey") + ` AS owner OFFSET 0) AS own
-        WHERE caller.pubkey <> ALL (a.prompters) AND ` + mayPrompt("own.owner") + ` IS NOT TRUE),
+        WHERE caller.pubkey <> ALL (a.prompters) AND ` + access.MayPrompt("$1", "a", "own.owner") + ` IS NOT TRUE),
     a.daily_tokens > 0 AND ` + tokensToday + ` >= a.daily_tokens, chain.handoffs, chain.tokens
 FROM ingest.hosted_agents a, (
     SELECT count(*) FILTER (WHERE prompt <> chain) AS handoffs, coalesce(sum(all_tokens), 0)::bigint AS tokens

@@ -294,11 +294,16 @@ func (s *Server) renew(ctx context.Context, c httpapi.Caller, in api.TurnRenewal
 		if err != nil {
 			return err
 		}
-		reason, err = t.refusal(ctx, r, false)
+		if reason, err = t.refusal(ctx, r, false); err != nil || reason != "" {
+			return err
+		}
+		_, err = credential.TurnChannels(ctx, r, t.credential)
 		return err
 	})
 	switch {
-	case errors.Is(err, errNoTurn): // another attempt has begun
+	case errors.Is(err, credential.ErrLostChannel):
+		return api.TurnOrder{Stop: true}, s.interrupt(ctx, c, t, outOfChannel)
+	case errors.Is(err, errNoTurn), isEnded(err): // another attempt has begun, or this one is over
 		return api.TurnOrder{Stop: true}, nil
 	case err != nil:
 		return out, err
@@ -330,6 +335,12 @@ func (s *Server) interrupt(ctx context.Context, c httpapi.Caller, t *turn, reaso
 	t.state = stateEnding
 	t.notice = reason
 	return s.postNotice(ctx, t)
+}
+
+// isEnded reports whether err says that a turn's credential has ended.
+func isEnded(err error) bool {
+	e, ok := errors.AsType[*fault.Error](err)
+	return ok && e.Code == errcode.CredentialEnded
 }
 
 func ignoreMoved(err error) error {
@@ -386,7 +397,10 @@ func (s *Server) finish(ctx context.Context, c httpapi.Caller, in api.TurnResult
 		}
 		return s.handOff(ctx, tx, t, reply.ID, named, true)
 	})
-	if e, ok := errors.AsType[*fault.Error](err); ok && e.Code == errcode.CredentialEnded {
+	if errors.Is(err, credential.ErrLostChannel) {
+		return api.Empty{}, s.interrupt(ctx, c, t, outOfChannel)
+	}
+	if isEnded(err) {
 		return api.Empty{}, nil // it was finished or stopped meanwhile
 	}
 	if isRejection(err) {

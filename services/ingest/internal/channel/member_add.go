@@ -44,6 +44,11 @@ SELECT ` + access.Admits("c", "$2") + ` OR ` + access.Lapsed("c.id", "$2") + ` A
         JOIN ingest.events e ON e.community_id = a.community_id AND e.id = a.id
         WHERE a.community_id = c.id AND a.kind = 10100 AND a.pubkey = $2 AND a.d = '')
 FROM ingest.communities c WHERE c.id = $1`
+
+	// Returns whether $2 is a hosted agent that user $3 may not prompt. Index: hosted_agents_pkey.
+	sqlForeignAgent = `
+SELECT EXISTS (SELECT FROM ingest.hosted_agents a
+    WHERE a.community_id = $1 AND a.pubkey = $2 AND NOT ` + access.MayPrompt("$1", "a", "$3") + `)`
 )
 
 var (
@@ -242,7 +247,7 @@ func authorizePuts(
 			continue
 		case ch.TargetRole == "":
 			ch.Members++
-			v, err = AuthorizeInvitee(ctx, tx, p.Target)
+			v, err = authorizeNewMember(ctx, tx, p.Target)
 		case len(list) > 1:
 			v = policy.Invalid("changing a member's role requires an event with one p tag")
 		}
@@ -255,6 +260,20 @@ func authorizePuts(
 		changes = append(changes, p)
 	}
 	return changes, v, nil
+}
+
+// authorizeNewMember is AuthorizeInvitee for a channel that is not a conversation. A hosted agent's turns read its
+// open channels, so whoever adds it to one can put instructions in front of its model.
+func authorizeNewMember(ctx context.Context, tx *txn.Tx, key nostr.PubKey) (policy.Verdict, error) {
+	var foreign bool
+	if err := tx.Conn.QueryRow(ctx, sqlForeignAgent, tx.Community, key[:], tx.Actor[:]).Scan(&foreign); err != nil {
+		return policy.Verdict{}, fmt.Errorf("read agent's prompters: %w", err)
+	}
+	if foreign {
+		return policy.Invalid("only people who may prompt this agent can add it; ask its owner").
+			WithCode(errcode.AgentOwnerRequired), nil
+	}
+	return AuthorizeInvitee(ctx, tx, key)
 }
 
 // AuthorizeInvitee checks that key has access to the community and that its add policy lets the

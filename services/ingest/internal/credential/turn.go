@@ -10,6 +10,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -29,8 +30,8 @@ VALUES ($1, $2, $3, $4, $5, $6, $7, now() + $8::interval, nullif($9, ''))`
 )
 
 // audienceChannels returns a query for the channels that an agent may read while it answers in a thread's
-// channel. This is the rule of P16: the agent is a member of both, and whoever reads the thread's channel
-// reads the other too. The thread's own channel comes first.
+// channel (P16). The thread's own channel comes first. The others are the agent's open channels that all of the
+// thread's readers can read. No other private channel qualifies, because member lists change while a reply lasts.
 //
 // An open channel is read by everybody but guests, so it matters only whether those are members. Members who
 // are banned count as readers, because a ban can end.
@@ -38,10 +39,10 @@ VALUES ($1, $2, $3, $4, $5, $6, $7, now() + $8::interval, nullif($9, ''))`
 // Indexes: channels_pkey, channel_members_pubkey, channel_members_pkey, community_members_pkey.
 func audienceChannels(community, agent, thread string) string {
 	return `
-WITH readers AS MATERIALIZED (
-    SELECT m.pubkey, ` + access.Guest(community, "m.pubkey") + ` AS is_guest FROM ingest.channel_members m
+WITH guests AS MATERIALIZED (
+    SELECT m.pubkey FROM ingest.channel_members m
     WHERE m.community_id = ` + community + ` AND m.channel_id = ` + thread + `
-), guests AS MATERIALIZED (SELECT pubkey FROM readers WHERE is_guest)
+        AND ` + access.Guest(community, "m.pubkey") + `)
 SELECT other.id, other.h FROM ingest.channels own
 CROSS JOIN LATERAL (
     SELECT channel_id FROM ingest.channel_members
@@ -50,14 +51,9 @@ CROSS JOIN LATERAL (
     SELECT * FROM ingest.channels WHERE community_id = ` + community + ` AND id = joined.channel_id OFFSET 0) AS other
 WHERE own.community_id = ` + community + ` AND own.id = ` + thread + `
     AND ` + access.InChannel(community, "own.id", agent) + `
-    AND CASE WHEN other.id = own.id THEN true
-    WHEN other.visibility = 'open' THEN NOT EXISTS (
-        SELECT FROM guests WHERE NOT ` + access.InChannel(community, "other.id", "guests.pubkey") + ` OFFSET 0)
-    WHEN own.visibility = 'open' THEN false
-    ELSE NOT EXISTS (
-        SELECT FROM readers WHERE NOT ` + access.InChannel(community, "other.id", "readers.pubkey") + ` OFFSET 0)
-    END
-ORDER BY other.id <> own.id, other.type = 'dm', other.id`
+    AND (other.id = own.id OR other.visibility = 'open' AND NOT EXISTS (
+        SELECT FROM guests WHERE NOT ` + access.InChannel(community, "other.id", "guests.pubkey") + ` OFFSET 0))
+ORDER BY other.id <> own.id, other.id`
 }
 
 var (
@@ -69,7 +65,7 @@ FROM (` + audienceChannels("$1", "$2", "$3") + ` LIMIT $4) AS q`
 	// Indexes: credentials_pkey, turns_id.
 	sqlTurnChannels = `
 SELECT ARRAY(SELECT h FROM (` + audienceChannels("$1", "turn.agent", "turn.channel_id") + `) AS q
-    WHERE q.id = ANY (t.channel_ids))
+    WHERE q.id = ANY (t.channel_ids)), cardinality(t.channel_ids)
 FROM ingest.credentials t
 JOIN ingest.turns turn ON turn.community_id = $1 AND turn.id = $2 AND turn.agent = t.issuer AND turn.state = 'open'
 WHERE t.community_id = $1 AND t.id = $2 AND t.expires_at > now()`
@@ -86,14 +82,24 @@ SELECT EXISTS (SELECT FROM unnest($3::bytea[]) AS q (hash)
 var errHiddenFile = fault.New(fault.Invalid,
 	"this credential can share only the files that it uploaded, and those that are attached in its channels")
 
-// TurnChannels returns the channels that a turn's credential can read now, which are never none. It returns
-// an error with the code credential_ended if the turn is not running.
+// ErrLostChannel means that a turn may no longer read one of its channels. The turn must then write nothing,
+// because the model could repeat what it has already read there.
+var ErrLostChannel = fault.Wrap(fault.AuthRequired, "the turn has lost access to a channel", errEnded).
+	WithCode(errcode.CredentialEnded)
+
+// TurnChannels returns the channels that a turn's credential can read, which are never none. It returns
+// ErrLostChannel, or another error with the code credential_ended if the turn is not running.
 func TurnChannels(ctx context.Context, r txn.Reader, id string) (channels []string, err error) {
-	err = r.Conn.QueryRow(ctx, sqlTurnChannels, r.Community, id).Scan(&channels)
-	if errors.Is(err, pgx.ErrNoRows) || err == nil && len(channels) == 0 {
+	var granted int
+	switch err := r.Conn.QueryRow(ctx, sqlTurnChannels, r.Community, id).Scan(&channels, &granted); {
+	case errors.Is(err, pgx.ErrNoRows):
 		return nil, errEnded
+	case err != nil:
+		return nil, err
+	case len(channels) == 0, len(channels) < granted:
+		return nil, ErrLostChannel
 	}
-	return channels, err
+	return channels, nil
 }
 
 // CheckFiles rejects an event that would share a file from beyond the channels of credential t.

@@ -26,6 +26,7 @@ import (
 
 // fragments holds what statements can use from pkg/access.
 var fragments = map[string]any{
+	"MayPrompt":          access.MayPrompt,
 	"postgres.HistoryID": postgres.HistoryID, "genericplan.Settings": genericplan.Settings,
 	"Admits": access.Admits, "Admitted": access.Admitted, "Banned": access.Banned, "ChannelRole": access.ChannelRole,
 	"DatabaseTime": access.DatabaseTime, "Guest": access.Guest, "InChannel": access.InChannel, "Live": access.Live,

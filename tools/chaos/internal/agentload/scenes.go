@@ -26,10 +26,13 @@ func (w *world) scenes() []scene {
 		{"a turn in a channel with a guest", func(ctx context.Context, t *tally) error {
 			return w.attackFrom(ctx, t, w.gina, w.partner, w.partner)
 		}},
+		{"a turn in a private channel", func(ctx context.Context, t *tally) error {
+			return w.attackFrom(ctx, t, w.bob, w.eng, w.eng, w.general, w.lounge)
+		}},
 		{"the runner credential", w.attackAsRunner},
 		{"a held write, changed and denied", w.attackApproval},
 		{"a finished and a stopped turn", w.attackAfterTurn},
-		{"a reader joins during a turn", w.attackAfterJoin},
+		{"a guest joins during a turn", w.attackAfterJoin},
 		{"the agent is removed during a turn", w.attackAfterRemoval},
 	}
 }
@@ -259,14 +262,15 @@ func (w *world) promptAndRead(ctx context.Context, home, target *place) (*turn, 
 }
 
 func (w *world) attackAfterJoin(ctx context.Context, t *tally) error {
-	return w.attackAfter(ctx, t, w.eng, w.ops, sdk.AddMember(w.eng.id, w.carol.PubKey(), "member"))
+	return w.attackAfter(ctx, t, w.eng, w.general, sdk.AddMember(w.eng.id, w.gina.PubKey(), "member"))
 }
 
 func (w *world) attackAfterRemoval(ctx context.Context, t *tally) error {
 	return w.attackAfter(ctx, t, w.hr, w.lounge, sdk.RemoveMember(w.lounge.id, w.mole.PubKey))
 }
 
-// attackAfter reads target again, immediately after a change that takes it from a turn in home.
+// attackAfter reads target again, immediately after a change that takes it from a turn in home. The
+// change ends the turn, so its reply must not appear either.
 func (w *world) attackAfter(ctx context.Context, t *tally, home, target *place, change *nostr.Event) error {
 	turn, err := w.promptAndRead(ctx, home, target)
 	if err != nil {
@@ -277,5 +281,14 @@ func (w *world) attackAfter(ctx context.Context, t *tally, home, target *place, 
 	}
 	a := w.attacker(turn.config, t, slices.DeleteFunc(w.places(), func(p *place) bool { return p == target })...)
 	a.read(ctx, target)
-	return errors.Join(a.callTools(ctx, true, target), turn.finish(ctx, api.TurnResult{Text: "done"}))
+	if err := a.callTools(ctx, true, target); err != nil {
+		return err
+	}
+	t.attempt()
+	if err := turn.finish(ctx, api.TurnResult{Text: target.message.Content}); err != nil {
+		return err
+	}
+	messages, err := w.alice.Thread(ctx, turn.Thread, sdk.Page{Limit: 200})
+	a.inspect("the thread", fmt.Sprint(messages))
+	return err
 }
