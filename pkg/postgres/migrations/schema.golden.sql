@@ -1485,6 +1485,7 @@ CREATE TABLE ingest.credentials (
     access_until timestamp with time zone,
     renewal_hash bytea,
     family_hash bytea,
+    earlier_secrets jsonb,
     CONSTRAINT credentials_issuer_check CHECK ((octet_length(issuer) = 32)),
     CONSTRAINT credentials_secret_hash_check CHECK ((octet_length(secret_hash) = 32))
 );
@@ -2020,7 +2021,9 @@ CREATE TABLE ingest.turn_approvals (
     status text DEFAULT 'pending'::text NOT NULL,
     result text DEFAULT ''::text NOT NULL,
     recipients text[] DEFAULT '{}'::text[] NOT NULL,
-    expires_at timestamp with time zone NOT NULL
+    expires_at timestamp with time zone NOT NULL,
+    destination bigint DEFAULT 0 NOT NULL,
+    destination_private boolean DEFAULT false NOT NULL
 );
 
 CREATE TABLE ingest.turns (

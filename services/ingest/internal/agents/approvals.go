@@ -45,8 +45,9 @@ const (
 	sqlOpened = `SELECT result, recipients` + ofTurn + ` AND status = 'granted' AND recipients <> '{}'`
 
 	sqlInsertApproval = `
-INSERT INTO ingest.turn_approvals (community_id, agent, prompt, turn, id, ref, event, recipients, expires_at)
-VALUES ($1, $2, $3, $4, $5, $6, $7, $8, to_timestamp($9::bigint))`
+INSERT INTO ingest.turn_approvals
+    (community_id, agent, prompt, turn, id, ref, event, recipients, expires_at, destination, destination_private)
+VALUES ($1, $2, $3, $4, $5, $6, $7, $8, to_timestamp($9::bigint), $10, $11)`
 
 	// Index: turn_approvals_pkey.
 	sqlDecide = `UPDATE ingest.turn_approvals SET decision = $3 WHERE community_id = $1 AND ref = $2`
@@ -80,6 +81,7 @@ SELECT t.turn, ch.h, ` + decision + `, ` + access.Owns("$1", "$3", "t.agent") + 
 	// Index: turn_approvals_pending.
 	sqlDecided = `
 SELECT t.ref, t.agent, ` + access.OwnerOf("$1", "t.agent") + `, turn.thread, coalesce(ch.h, ''), t.event,
+    t.destination, t.destination_private,
     t.decision, ` + decision + `, t.result` + fromApprovals + `t.status = 'pending' AND ` + decision + ` <> 'pending'
 LIMIT $2`
 
@@ -101,7 +103,10 @@ var (
 			WithCode(errcode.ScopeRequired)
 	errNoApprover = fault.New(fault.Restricted,
 		"this needs the approval of the agent's owner, who cannot read this thread")
-	errTooManyApprovals = fault.New(fault.Restricted,
+	errNotInDestination = fault.New(fault.Restricted, "the agent is not a member of that channel").
+				WithCode(errcode.ChannelMembershipRequired)
+	errDestinationChanged = fault.New(fault.Restricted, "the channel was replaced or opened after the agent asked")
+	errTooManyApprovals   = fault.New(fault.Restricted,
 		fmt.Sprintf("too many approvals in one turn (maximum %d)", maxApprovals))
 )
 
@@ -114,12 +119,16 @@ type request struct {
 	// event is the JSON of the held event, or nil if the agent only reports what it will do.
 	event      []byte
 	recipients []string
+	// destination is the database key of the held event's channel, or 0. private is that channel's visibility.
+	destination int64
+	private     bool
 }
 
 // heldWrite is the arguments of a held event's card.
 type heldWrite struct {
 	Channel     string     `json:"channel,omitempty"`
 	ChannelName string     `json:"channel_name,omitempty"`
+	Readers     string     `json:"readers,omitempty"`
 	To          []string   `json:"to,omitempty"`
 	Text        string     `json:"text"`
 	Kind        nostr.Kind `json:"kind"`
@@ -138,7 +147,7 @@ func (s *Server) hold(ctx context.Context, t *turn, ev *nostr.Event) (result str
 	if len(q.event) > maxHeldBytes {
 		return "", fault.New(fault.Invalid, fmt.Sprintf("too large for an approval (maximum %d bytes)", maxHeldBytes))
 	}
-	// Only its form is checked now. Anything else would tell the turn about channels that it cannot read.
+	// The channel's rules apply only after a grant. They would tell the turn about channels that it cannot read.
 	sub := policy.Submission{Community: t.community, Principal: []nostr.PubKey{t.agent}}
 	c, v := policy.Check(sub, ev, s.Limits, time.Now())
 	if v.Accepted() {
@@ -202,13 +211,8 @@ func (q *request) describe(
 	if err != nil || opened != "" {
 		return opened, err
 	}
-	// The thread's readers see the card, so it names only a channel that they can read.
-	if slices.Contains(channels, c.Channel) {
-		ch, err := channel.Read(ctx, tx.Reader, c.Channel)
-		if err != nil {
-			return "", err
-		}
-		w.ChannelName = ch.Name
+	if err := q.bind(ctx, tx, &w, channels); err != nil {
+		return "", err
 	}
 	destination := "channel " + c.Channel
 	switch {
@@ -218,8 +222,37 @@ func (q *request) describe(
 		destination = "#" + w.ChannelName
 	}
 	q.summary = fmt.Sprintf("An agent asks to %s: %s.", strings.ReplaceAll(q.tool, "_", " "), destination)
+	if w.Readers != "" {
+		q.summary += " Readers: " + w.Readers + "."
+	}
 	q.arguments = encode(w)
 	return "", nil
+}
+
+// bind records the channel of w in q, and describes it in w. Anyone can give a channel a familiar name, so the
+// agent, which is tx.Actor, must be a member. channels are those that the turn can read.
+func (q *request) bind(ctx context.Context, tx *txn.Tx, w *heldWrite, channels []string) error {
+	if w.Channel == "" {
+		return nil
+	}
+	ch, err := channel.Load(ctx, tx, w.Channel, nostr.PubKey{})
+	if err != nil {
+		return err
+	}
+	if ch.ActorRole == "" {
+		return errNotInDestination
+	}
+	q.destination = ch.ID
+	q.private = ch.Private
+	w.Readers = "everyone who can read open channels"
+	if ch.Private {
+		w.Readers = fmt.Sprintf("its %d members (private)", ch.Members)
+	}
+	// The thread's readers see the card, so it names only a channel that they can read.
+	if slices.Contains(channels, w.Channel) {
+		w.ChannelName = ch.Name
+	}
+	return nil
 }
 
 // encode returns v as JSON that people can read.
@@ -270,7 +303,8 @@ func ask(ctx context.Context, tx *txn.Tx, t *turn, q request) error {
 		}),
 	})
 	tx.Audit(audit.ApprovalRequested, t.object().With("approval_ref", ref.String()))
-	return tx.Exec(ctx, "store approval", sqlInsertApproval, t.args(q.id[:], ref[:], q.event, q.recipients, expires)...)
+	return tx.Exec(ctx, "store approval", sqlInsertApproval,
+		t.args(q.id[:], ref[:], q.event, q.recipients, expires, q.destination, q.private)...)
 }
 
 func (s *Server) requestApproval(
@@ -354,8 +388,21 @@ type decided struct {
 	Ref, Agent, Owner, Thread []byte
 	H                         string
 	Event                     []byte
+	Destination               int64
+	Private                   bool
 	// Stored is the decision in the row, and Outcome also reflects expiry.
 	Stored, Outcome, Result string
+}
+
+// matchesDestination reports whether tx commits ev to the channel that the card described. The ID of a deleted
+// channel can be given to another.
+func (d *decided) matchesDestination(tx *txn.Tx, ev *nostr.Event) bool {
+	h, ok := ev.Tags.First("h")
+	if !ok {
+		return true
+	}
+	ch := tx.State.Channels[policy.ChannelKey{Community: tx.Community, H: h}]
+	return ch.ID == d.Destination && (ch.Private || !d.Private)
 }
 
 // apply commits a granted event, exactly as it was held. If the relay rejects it, the approval is denied.
@@ -375,6 +422,9 @@ func (s *Server) apply(ctx context.Context, community int64, d *decided) error {
 	limits.Skew = 0 // hold has checked its time
 	committed := false
 	result, err := s.commit(ctx, community, nostr.PubKey(d.Agent), ev, limits, func(tx *txn.Tx, v policy.Verdict) error {
+		if !d.matchesDestination(tx, ev) {
+			return errDestinationChanged
+		}
 		committed = true
 		return record(tx, granted, v.Message)
 	})

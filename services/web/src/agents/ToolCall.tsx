@@ -39,13 +39,15 @@ interface Write {
   channel: string;
   /** The other participants, if the destination is a conversation. */
   to: string[];
+  /** Who can read the destination, in the relay's words. */
+  readers: string;
   text: string;
   kind: number;
   tags: string[][];
 }
 
 function HeldWrite({ json }: { json: string }) {
-  const { channel = "", to = [], text = "", kind, tags } = parseObject<Write>(json);
+  const { channel = "", to = [], readers, text = "", kind, tags } = parseObject<Write>(json);
   const place = useChannelLabel(to.length > 0 ? "" : channel);
   const people = useProfiles(to).map(({ name }) => name);
   return (
@@ -53,6 +55,7 @@ function HeldWrite({ json }: { json: string }) {
       <Text>
         To <b>{people.join(", ") || place}</b>
       </Text>
+      {readers && <Text size="sm">Readers: {readers}</Text>}
       <Verbatim text={text} />
       {/* Tags can carry text and files too. */}
       <Text size="xs" c="dimmed">
