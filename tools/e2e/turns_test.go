@@ -182,6 +182,12 @@ func TestHostedAgents(t *testing.T) {
 		"drops prompts of absent askers":     testAbsentAsker,
 		"ignores assistants":                 testAssistantPrompt,
 		"protects agents of owners":          testRevocationRanks,
+		"stops a turn that loses a channel":  testLostChannel,
+		"keeps private channels from DMs":    testConversationReads,
+		"lets only prompters add an agent":   testWhoAddsAgents,
+		"says who will read a held write":    testApprovalReaders,
+		"binds an approval to its channel":   testApprovalDestination,
+		"follows a model of the audience":    testAudienceModel,
 		"ends turns that never finish":       testEndlessTurn,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -212,7 +218,7 @@ func testTurnReads(t *testing.T, h hosting) {
 		nostrtest.Tag("p", agent.PubKey.String()), nostrtest.Content("layoffs, in confidence"))
 
 	hr := h.ask(alice, agent, "hr")
-	require.ElementsMatch(t, []string{"hr", "team", "general", "lobby"}, hr.Channels)
+	require.ElementsMatch(t, []string{"hr", "general", "lobby"}, hr.Channels)
 	require.Equal(t, []string{"lobby"}, h.ask(alice, agent, "lobby").Channels, "a guest reads no other open channel")
 	team := h.ask(alice, agent, "team")
 	require.ElementsMatch(t, []string{"team", "general", "lobby"}, team.Channels)
@@ -272,12 +278,6 @@ func testTurnReads(t *testing.T, h hosting) {
 	status, _ = hr.do("GET", blob, "")
 	require.Equal(t, http.StatusOK, status)
 
-	const inTeam = `[{"#h":["team"]}]`
-	status, _ = hr.do("POST", "/query", inTeam)
-	require.Equal(t, http.StatusOK, status)
-	h.publish(alice, sdk.AddMember("hr", nostrtest.PubKey("carol"), ""))
-	status, _ = hr.do("POST", "/query", inTeam)
-	require.Equal(t, http.StatusForbidden, status, "a new reader narrows a running turn")
 	h.publish(alice, sdk.RemoveMember("team", agent.PubKey))
 	status, _ = team.do("POST", "/query", `[{}]`)
 	require.Equal(t, http.StatusUnauthorized, status, "no channels never means all")
