@@ -18,6 +18,7 @@ var identityRows = []row{
 		name: "look up names", covers: []string{api.LookUpNames.Pattern}, scope: api.ScopeMessagesRead, limitable: true,
 		try: func(h *holder) bool { return h.can(http.MethodPost, api.LookUpNames.Path(), `{"pubkeys":[]}`) },
 	},
-	settingRow("lift a legal hold", `{"legal_hold":false}`, own),
+	// The scene has no hold. Ending one needs the operator, which package settings tests.
+	settingRow("leave the legal hold off", `{"legal_hold":false}`, own),
 	settingRow("allow takeovers", `{"allow_takeover":true}`, operate),
 }

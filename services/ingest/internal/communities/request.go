@@ -140,7 +140,7 @@ func explain(err error) error {
 	case errors.Is(err, ErrNotArchived):
 		return conflict(errcode.NotArchived, "archive the community first", err)
 	case errors.Is(err, ErrHeld):
-		return conflict(errcode.Conflict, "the community is under a legal hold; set legal_hold to false first", err)
+		return conflict(errcode.Conflict, "the community is under a legal hold; the operator must end it first", err)
 	case errors.Is(err, ErrMoved):
 		return conflict(errcode.Moved, "another cell serves the community; this copy can only be deleted", err)
 	case errors.Is(err, ErrDeletionConflict):

@@ -19,7 +19,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Grace is how long held events outlast the hold, so that one owner's mistake or malice can be undone.
+// Grace is how long held events outlast the hold, so that an operator's mistake can be undone.
 const Grace = 30 * 24 * time.Hour
 
 const (

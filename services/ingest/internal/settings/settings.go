@@ -134,6 +134,8 @@ func checkLimits(role api.Caller, change, current *api.Settings) error {
 		return fault.New(fault.Invalid,
 			fmt.Sprintf("min_retention_days (%d) must not exceed max_retention_days (%d)", shortest, longest))
 	case role == api.Operator:
+	case change.LegalHold != nil && !*change.LegalHold:
+		return needsOperator("only the relay's operator can end a legal hold")
 	case change.Access != nil && !slices.Contains(*current.AllowedAccess, *change.Access):
 		return needsOperator(fmt.Sprintf("only the relay's operator can make this community %s", *change.Access))
 	case change.Downloads != nil && *change.Downloads == "public" && !mayOpen:

@@ -126,6 +126,13 @@ func TestUpdate_RequiresRoleOfEachField(t *testing.T) {
 	require.Equal(t, api.SettingsView{Settings: want, Editable: []string{}}, f.get("bob"))
 }
 
+func TestUpdate_OnlyTheOperatorEndsALegalHold(t *testing.T) {
+	f := newFixture(t)
+	require.Empty(t, f.update("owner", api.Settings{LegalHold: new(true)}))
+	require.Equal(t, errcode.OperatorRequired, f.update("owner", api.Settings{LegalHold: new(false)}))
+	require.Empty(t, f.update("operator", api.Settings{LegalHold: new(false)}))
+}
+
 func TestUpdate_HoldsOwnerToOperatorsLimits(t *testing.T) {
 	f := newFixture(t)
 	const refused = errcode.OperatorRequired

@@ -11,13 +11,13 @@ export const effectiveChange = (current: SettingsView, values: Settings): Settin
 
 const openness: Record<Access, number> = { closed: 0, open: 1, public: 2 };
 
-/** Returns the dialog for a change that exposes or deletes data, and undefined for any other. */
+/** Returns the dialog for a change that exposes or deletes data or cannot be undone, or else undefined. */
 export function confirmationOf(current: Settings, { access, retention_days: days, legal_hold }: Settings) {
-  if (legal_hold === false) {
+  if (legal_hold) {
     return {
-      title: "End the legal hold?",
-      body: "Retention resumes at once. The text that the hold has kept is deleted permanently after 30 days.",
-      submit: "End hold",
+      title: "Place a legal hold?",
+      body: "Only the relay's operator can end it. Until then, retention is paused and deleted text is kept.",
+      submit: "Place hold",
     };
   }
   if (access && openness[access] > openness[current.access ?? "closed"]) {
