@@ -149,7 +149,7 @@ var allowedSeqScans = map[string]string{
 	// These periodic jobs visit each community.
 	"names.sqlUnrecorded": "Seq Scan communities",
 	"hold.sqlRelease":     "Seq Scan communities",
-	"storage.sqlUsage":    "Seq Scan communities",
+	"eventquota.sqlUsage": "Seq Scan communities",
 	"hold.sqlCount":       "Seq Scan communities",
 	// One row per community that has had a hosted agent.
 	"agents.sqlDue": "Seq Scan prompt_cursors",
@@ -194,7 +194,7 @@ func TestStatements_LookUpByKeyOnEmptyTables(t *testing.T) {
 			pgtest.Scan{Node: "Index Scan", Table: "events", Index: "events_id"}, name)
 	}
 	// Every request with a session runs this.
-	for _, scan := range pgtest.Scans(t, tx, all["tokens.sqlVerify"]) {
+	for _, scan := range pgtest.Scans(t, tx, all["credential.sqlVerify"]) {
 		if scan.Table == "credentials" && scan.Node != "ModifyTable" {
 			require.Equal(t, "credentials_pkey", scan.Index)
 		}
