@@ -27,6 +27,8 @@ import (
 // ErrNotFound is returned alike for blobs that are missing, deleted, hidden or in another community.
 var ErrNotFound = fault.New(fault.NotFound, "")
 
+var errHeld = fault.New(fault.Restricted, "the community is under a legal hold, so attached files cannot be deleted")
+
 var hashPattern = regexp.MustCompile(`([0-9a-f]{16})[0-9a-f]{48}`)
 
 // RedactHashes returns the text of err with abbreviated hashes, for the log. Errors of the object
@@ -95,6 +97,11 @@ var sqlFindIn = `
 SELECT ` + blobColumns + ` FROM media.live_blobs
 WHERE community_id = $1 AND sha256 = $2 AND ` + access.ReadsFileIn("$1", "$2", "$3", "$4", "$5::text[]")
 
+// Returns whether a legal hold covers the upload of blob $3 by user $2.
+var sqlHeld = `
+SELECT EXISTS (SELECT FROM ingest.communities WHERE id = $1 AND legal_hold)
+    AND EXISTS (SELECT FROM media.uploads` + whereUpload + `) AND ` + access.ChannelFile("$1", "$3")
+
 // scan reads blobColumns, followed by extra.
 func (b *Blob) scan(row pgx.Row, extra ...any) error {
 	var hash []byte
@@ -162,8 +169,15 @@ func (c *Catalog) List(ctx context.Context, u User, p Page) ([]Blob, error) {
 }
 
 // Delete removes the user's upload of a blob, or returns ErrNotFound. The blob remains while it has
-// other uploaders.
+// other uploaders. Under a legal hold, Delete refuses a blob that has ever been attached in a channel.
 func (c *Catalog) Delete(ctx context.Context, u User, hash blossom.Hash) error {
+	var held bool
+	if err := c.DB.QueryRow(ctx, sqlHeld, u.Community, u.PubKey[:], hash[:]).Scan(&held); err != nil {
+		return err
+	}
+	if held {
+		return errHeld
+	}
 	return c.change(ctx, u, u.record("blob.deleted", hash),
 		`DELETE FROM media.uploads`+whereUpload, u.Community, u.PubKey[:], hash[:])
 }
