@@ -29,6 +29,7 @@ import (
 )
 
 func TestAppend_RacingWritersAddEachRecordOnce(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	var writers errgroup.Group
 	for w := range 4 {
@@ -57,6 +58,7 @@ func (beforeStatement) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryE
 
 // One replica freezes before each of its statements in turn, while another extends the log.
 func TestAppend_FrozenReplicaNeitherBlocksNorForks(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	f.append(1, records(0, 3))
 	var (
@@ -88,6 +90,7 @@ func TestAppend_FrozenReplicaNeitherBlocksNorForks(t *testing.T) {
 }
 
 func TestAppend_AcceptsAnyText(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	const text = "\x00\xff<\u2028\"\\\n"
 	r := store.NewRecord(text, map[string]string{text: text})
@@ -97,6 +100,7 @@ func TestAppend_AcceptsAnyText(t *testing.T) {
 }
 
 func TestRole_CannotChangeHistory(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	f.append(1, append(records(0, 3), store.NewRecord(auditlog.LogPruned, map[string]string{"before": "3"})))
 	statements := []string{`SELECT audit.purge(1)`, `INSERT INTO audit.checkpoints (created_at) VALUES ('2000-01-01')`}
@@ -113,6 +117,7 @@ func TestRole_CannotChangeHistory(t *testing.T) {
 }
 
 func TestMaintain_DetectsDatabaseTampering(t *testing.T) {
+	t.Parallel()
 	for name, tt := range map[string]struct{ sql, want string }{
 		"change": {
 			`UPDATE audit.blocks SET entries = overlay(entries PLACING 'x' FROM position('\x2a0132' IN entries) + 2)
@@ -154,6 +159,7 @@ const sqlForgeEntry = `INSERT INTO audit.blocks VALUES (1, 5, 6, NULL, NULL, '')
 // An attacker with full database access, but without the signing key, rolls the log back and
 // recomputes its suffix.
 func TestAppend_DoesNotEndorseRewrittenLog(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	f.append(1, records(0, 3))
 	f.append(1, records(3, 6))
@@ -173,6 +179,7 @@ func TestAppend_DoesNotEndorseRewrittenLog(t *testing.T) {
 }
 
 func TestCheckpoint_KeyRotation(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	f.append(1, records(0, 3))
 	saved := f.checkpoint(nil)
@@ -184,6 +191,7 @@ func TestCheckpoint_KeyRotation(t *testing.T) {
 }
 
 func TestMaintain_PrunedLogStaysProvable(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	f.append(1, records(0, 3))
 	saved := f.checkpoint(nil)
@@ -213,6 +221,7 @@ func TestMaintain_PrunedLogStaysProvable(t *testing.T) {
 }
 
 func TestMaintain_BackdatedCheckpointsDoNotPruneRecentEntries(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	f.cfg.Retention = store.MinRetention
 	f.append(1, slices.Insert(records(0, 5), 3, store.NewRecord("community.transferred", nil)))
@@ -223,6 +232,7 @@ func TestMaintain_BackdatedCheckpointsDoNotPruneRecentEntries(t *testing.T) {
 }
 
 func TestEntries_FiltersAndPages(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	all := records(0, 6)
 	all[1].Actor, all[4].Actor, all[4].Channel, all[2].Action = member[:], member[:], "den", auditlog.EventCreated
@@ -254,6 +264,7 @@ func TestEntries_FiltersAndPages(t *testing.T) {
 }
 
 func TestList_LimitsWorkPerPage(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("scans 50,000 blocks")
 	}
@@ -279,6 +290,7 @@ UPDATE audit.checkpoints SET size = 50102 WHERE community_id = 1; ANALYZE audit.
 }
 
 func TestAPI_RejectsBadRequests(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	f.append(1, records(0, 3))
 	for path := range strings.FieldsSeq(`entries?limit=0 entries?limit=5001 entries?cursor=-1 entries?order=up
@@ -313,6 +325,7 @@ func (f *fixture) queue(records ...*busv1.AuditRecord) {
 }
 
 func TestRun_ReplicasAppendEachAuditedEventOnce(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	l := &eventlog.Log{Community: 1}
 	for i, k := range []nostr.Kind{9, 22242, 39006} {
@@ -332,6 +345,7 @@ func TestRun_ReplicasAppendEachAuditedEventOnce(t *testing.T) {
 }
 
 func TestAppend_TakesOneStatementAfterItsOwnAppend(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	var statements int
 	cfg := f.store.DB.Config()
@@ -353,6 +367,7 @@ func TestAppend_TakesOneStatementAfterItsOwnAppend(t *testing.T) {
 }
 
 func TestRun_CorruptLogDelaysOnlyItsOwnRecords(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	f.append(1, records(0, 5))
 	f.exec(sqlForgeEntry)
@@ -369,6 +384,7 @@ func TestRun_CorruptLogDelaysOnlyItsOwnRecords(t *testing.T) {
 }
 
 func TestRun_RecordsGapInTheLogConcerned(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	f.exec(`INSERT INTO commitlog.gaps VALUES ('audit', 1, 7)`)
 	f.run()
@@ -378,6 +394,7 @@ func TestRun_RecordsGapInTheLogConcerned(t *testing.T) {
 }
 
 func TestPurge_DeletesOnlyDeletedCommunities(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	f.append(1, records(0, 3))
 	f.append(2, records(0, 3))
@@ -400,6 +417,7 @@ func TestPurge_DeletesOnlyDeletedCommunities(t *testing.T) {
 }
 
 func TestRecordAccess_IsIdempotent(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	req := &auditv1.RecordAccessRequest{Records: []*auditv1.AccessRecord{{
 		Id: "a", Community: 1, Outcome: auditv1.Outcome_OUTCOME_FAILED, Transport: "http", Network: "192.0.2.1/32",
@@ -417,6 +435,7 @@ func TestRecordAccess_IsIdempotent(t *testing.T) {
 }
 
 func TestMaintain_ForgetsOldKeys(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	f.append(1, records(0, 3))
 	f.exec(`UPDATE audit.recent_keys SET created_at = now() - interval '2 days' WHERE key <> '0'`)
@@ -425,6 +444,7 @@ func TestMaintain_ForgetsOldKeys(t *testing.T) {
 }
 
 func TestConfig_Validate(t *testing.T) {
+	t.Parallel()
 	cfg := config.MustDefault(Config{})
 	require.NoError(t, cfg.Validate())
 	cfg.SigningKey, cfg.Retention = config.NewSecret("abcd"), time.Hour

@@ -33,6 +33,7 @@ func TestStore_WaitsForSynchronousStandby(t *testing.T) {
 }
 
 func TestAppendAll_RecoversFromPanic(t *testing.T) {
+	t.Parallel()
 	s := &Service{log: slog.New(slog.DiscardHandler)} // the missing store causes the panic
 	require.ErrorIs(t, s.appendAll(t.Context(), map[tenant.ID][]store.Record{1: records(0, 1)}), lifecycle.ErrPanicked)
 }

@@ -35,6 +35,7 @@ func TestChannelTTL_ArchivesOnceAcrossReplicas(t *testing.T) {
 }
 
 func TestPublish_EnforcesChannelAndConversationQuotas(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t)
 	r := h.start("one", func(o *options) {
 		o.cfg.RelayKey = config.NewSecret(nostrtest.Key("relay").Hex())
@@ -59,6 +60,7 @@ func TestPublish_EnforcesChannelAndConversationQuotas(t *testing.T) {
 }
 
 func TestCreateChannel_RetryReturnsSameChannelID(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t)
 	r := h.start("one")
 	community := h.createCommunity(r, "one.example", open)

@@ -12,6 +12,7 @@ import (
 )
 
 func TestCommit_IsSynchronousDespiteDatabaseDefault(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t)
 	_, err := h.admin.Exec(t.Context(),
 		`ALTER DATABASE `+pgx.Identifier{h.admin.Config().ConnConfig.Database}.Sanitize()+` SET synchronous_commit = off`)
@@ -32,6 +33,7 @@ CREATE TRIGGER record_setting AFTER INSERT ON ingest.community_hosts FOR EACH RO
 
 // The warning is expected only if the test server has unsafe settings.
 func TestMaintenance_WarnsAboutUnsafePostgresSettings(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t)
 	unsafe := h.count(`SELECT count(*) FROM pg_settings WHERE name IN ('fsync', 'full_page_writes') AND setting = 'off'`)
 	lines, log := io.Pipe()

@@ -64,6 +64,7 @@ func requireOnce(tb testing.TB, got []*commonv1.Envelope, want ...*ingestv1.Subm
 }
 
 func TestPublish_RecoversFromPostgresOutages(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t)
 	proxy, viaProxy := proxyPostgres(t)
 	other := h.start("other") // bypasses the proxy
@@ -97,6 +98,7 @@ func TestPublish_RecoversFromPostgresOutages(t *testing.T) {
 }
 
 func TestPublish_TimesOutWhenPostgresHangs(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t)
 	proxy, viaProxy := proxyPostgres(t)
 	r := h.start("one", viaProxy)
@@ -111,6 +113,7 @@ func TestPublish_TimesOutWhenPostgresHangs(t *testing.T) {
 }
 
 func TestPublish_AcceptsEventsDuringNATSOutages(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t)
 	h.nats.Stop(t)
 	r := h.start("one")
@@ -122,6 +125,7 @@ func TestPublish_AcceptsEventsDuringNATSOutages(t *testing.T) {
 }
 
 func TestDrain_PublishesAllAcceptedEvents(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t)
 	r := h.start("one")
 	community := h.createCommunity(r, "one.example", open)
@@ -154,6 +158,7 @@ func TestDrain_PublishesAllAcceptedEvents(t *testing.T) {
 }
 
 func TestPublish_RetryAfterBrokenStreamStoresOnce(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t)
 	r := h.start("one")
 	community := h.createCommunity(r, "one.example", open)
@@ -180,6 +185,7 @@ func TestPublish_RetryAfterBrokenStreamStoresOnce(t *testing.T) {
 }
 
 func TestPublish_DatabaseErrorRejectsOnlyOffendingEvents(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t)
 	r := h.start("one")
 	community := h.createCommunity(r, "one.example", open)

@@ -52,6 +52,7 @@ SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wai
 }
 
 func TestPublish_SealedCommunityIsReportedAndSparesOthers(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t)
 	r := h.start("one")
 	sealed := h.createCommunity(r, "sealed.example", open)

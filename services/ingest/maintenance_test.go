@@ -37,6 +37,7 @@ func TestMaintenance_DeletesExpiredEvents(t *testing.T) {
 }
 
 func TestMaintenance_RecreatesLostPresenceBucket(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t)
 	h.start("one")
 	h.awaitBucket()
@@ -95,6 +96,7 @@ VALUES (now() - interval '7 hours', now() + interval '1 hour')`)
 }
 
 func TestConfig_RejectsInvalidSettings(t *testing.T) {
+	t.Parallel()
 	cfg := ingest.DefaultConfig()
 	require.NoError(t, cfg.Validate())
 	bad := ingest.Config{PresenceReplicas: 6, ExpiryInterval: -1}

@@ -34,6 +34,7 @@ func claim(t *testing.T, c api.Client, in api.Claim) string {
 }
 
 func TestMemberList_IsPublishedForEveryKindOfChange(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t)
 	one, two := h.start("one", withKey), h.start("two", withKey)
 	h.awaitBucket()
@@ -76,6 +77,7 @@ func TestMemberList_IsPublishedForEveryKindOfChange(t *testing.T) {
 }
 
 func TestInvites_RejectInvalidRequests(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t)
 	r := h.start("one")
 	community := h.createCommunity(r, "team.example", closed)
@@ -114,6 +116,7 @@ func TestInvites_RejectInvalidRequests(t *testing.T) {
 }
 
 func TestJoinPolicy_ReceiptIsValidOnEveryReplica(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t)
 	withPolicy := func(o *options) {
 		withKey(o)

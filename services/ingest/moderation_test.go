@@ -28,6 +28,7 @@ func manage(t *testing.T, c api.Client, method string, params ...any) (api.Manag
 }
 
 func TestManage_AppliesEachChange(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t)
 	r := h.start("one")
 	community := h.createCommunity(r, "one.example", open)
@@ -92,6 +93,7 @@ func TestManage_AppliesEachChange(t *testing.T) {
 }
 
 func TestManage_ReportsOwnerOfRemovedAgent(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t)
 	r := h.start("one")
 	community := h.createCommunity(r, "one.example", closed)
@@ -107,6 +109,7 @@ func TestManage_ReportsOwnerOfRemovedAgent(t *testing.T) {
 }
 
 func TestManage_RejectsInvalidRequests(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t)
 	r := h.start("one")
 	community := h.createCommunity(r, "one.example", open)
@@ -155,6 +158,7 @@ func TestManage_RejectsInvalidRequests(t *testing.T) {
 }
 
 func TestConsumeToken_RejectsReplayOnAnotherReplica(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t)
 	one, two := h.start("one"), h.start("two")
 	community := h.createCommunity(one, "one.example", open)
@@ -186,6 +190,7 @@ func TestConsumeToken_RejectsReplayOnAnotherReplica(t *testing.T) {
 
 // A gateway repeats a call whose response was lost.
 func TestConsumeToken_AcceptsRetryOfSameRequest(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t)
 	r := h.start("one")
 	const operator = 0
@@ -237,6 +242,7 @@ SELECT count(*) FROM commitlog.purges WHERE consumer = 'search' AND community_id
 }
 
 func TestPublish_AcceptsProtectedEventOnlyFromAuthor(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t)
 	r := h.start("one")
 	community := h.createCommunity(r, "one.example", open)
@@ -252,6 +258,7 @@ func TestPublish_AcceptsProtectedEventOnlyFromAuthor(t *testing.T) {
 
 // A replay can make the attacker the signer's owner, so no outage may allow one.
 func TestConsumeToken_RejectsReplayDuringNATSOutage(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t)
 	one, two := h.start("one"), h.start("two")
 	req := &ingestv1.ConsumeTokenRequest{

@@ -18,6 +18,7 @@ func hostSettings(host string, s api.Settings) api.HostSettings {
 }
 
 func TestOperator_ManagesCommunityAndMembers(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t)
 	r := h.start("one")
 	owner := nostrtest.PubKey("owner")
@@ -59,6 +60,7 @@ func TestOperator_ManagesCommunityAndMembers(t *testing.T) {
 }
 
 func TestOperator_RejectsInvalidRequests(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t)
 	r := h.start("one")
 	h.createCommunity(r, "team.example", open)
@@ -91,6 +93,7 @@ func TestOperator_RejectsInvalidRequests(t *testing.T) {
 }
 
 func TestOperator_ListsCommunities(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t)
 	r := h.start("one")
 	for _, in := range []api.CommunityRequest{
@@ -135,6 +138,7 @@ func TestOperator_ListsCommunities(t *testing.T) {
 }
 
 func TestOperator_ListsMembers(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t)
 	r := h.start("one")
 	h.createCommunity(r, "team.example", closed)

@@ -34,6 +34,7 @@ const (
 )
 
 func TestPublish_ReturnsVerdicts(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t)
 	r := h.start("one")
 	h.awaitBucket()
@@ -134,6 +135,7 @@ func TestPublish_ReturnsVerdicts(t *testing.T) {
 }
 
 func TestPublish_AnnouncesEventsInOrder(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t)
 	r := h.start("one")
 	community := h.createCommunity(r, "one.example", open)
@@ -154,6 +156,7 @@ func TestPublish_AnnouncesEventsInOrder(t *testing.T) {
 }
 
 func TestPublish_RespectsNATSMaxPayload(t *testing.T) {
+	t.Parallel()
 	const maxPayload = 64 << 10
 	h := newHarness(t, bustest.MaxPayload(maxPayload))
 	r := h.start("one")
@@ -201,6 +204,7 @@ func TestPublish_AnnouncesOnlyThePositionOfAnOversizedCommit(t *testing.T) {
 }
 
 func TestPublish_AppliesPipelinedEventsInOrder(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t)
 	r := h.start("one")
 	community := h.createCommunity(r, "one.example", open)
@@ -235,6 +239,7 @@ func TestPublish_AppliesPipelinedEventsInOrder(t *testing.T) {
 }
 
 func TestPublish_DeliversEphemeralEventsWithoutStoring(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t)
 	r := h.start("one")
 	h.awaitBucket()
@@ -269,6 +274,7 @@ func TestPublish_DeliversEphemeralEventsWithoutStoring(t *testing.T) {
 }
 
 func TestPublish_RejectsTooManySubmissions(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t)
 	r := h.start("one")
 	c := h.openStream(r)
@@ -282,6 +288,7 @@ func TestPublish_RejectsTooManySubmissions(t *testing.T) {
 }
 
 func TestPublish_AcceptsMoreEventsThanStreamWindow(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t)
 	r := h.start("one", func(o *options) { o.cfg.StreamWindow = 4 })
 	community := h.createCommunity(r, "one.example", open)

@@ -13,6 +13,7 @@ import (
 )
 
 func TestPublishAsRelay_AuthorizesAndDeduplicates(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t)
 	r := h.start("a", func(o *options) { o.cfg.RelayKey = config.NewSecret(nostrtest.Key("relay").Hex()) })
 	community := h.createCommunity(r, "relay.example", open)

@@ -22,6 +22,7 @@ import (
 )
 
 func TestPublish_ConcurrentVersionsKeepNewest(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t)
 	replicas := []*replica{h.start("one"), h.start("two")}
 	community := h.createCommunity(replicas[0], "one.example", open)
@@ -75,6 +76,7 @@ func TestPublish_ConcurrentVersionsKeepNewest(t *testing.T) {
 }
 
 func TestRemoveMember_StopsConcurrentWritesOnAllReplicas(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t)
 	replicas := []*replica{h.start("one"), h.start("two")}
 	community := h.createCommunity(replicas[0], "closed.example", closed)
@@ -126,6 +128,7 @@ func TestRemoveMember_StopsConcurrentWritesOnAllReplicas(t *testing.T) {
 }
 
 func TestPublish_PropagatesSampledTraces(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t)
 	spans := tracetest.NewInMemoryExporter()
 	provider := sdktrace.NewTracerProvider(sdktrace.WithSyncer(spans),

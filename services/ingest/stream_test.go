@@ -13,6 +13,7 @@ import (
 )
 
 func TestPublish_LargeEventDelaysOnlyItsClient(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t)
 	hold, held := make(chan struct{}), make(chan struct{})
 	var armed atomic.Bool

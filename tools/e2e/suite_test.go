@@ -35,6 +35,9 @@ func suite(t *testing.T, c *e2e.Cluster) {
 		selected = slices.Concat(selected, buzzCases, ruleCases, searchCases, acceptance)
 	}
 	for _, tc := range selected {
-		t.Run(tc.name, func(t *testing.T) { tc.run(t, c) })
+		t.Run(tc.name, func(t *testing.T) {
+			t.Parallel()
+			tc.run(t, c)
+		})
 	}
 }

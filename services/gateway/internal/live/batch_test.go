@@ -16,6 +16,7 @@ import (
 )
 
 func TestBatch_IsEquivalentToSingleDeliveries(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t)
 	var clients []*gatewaytest.Client
 	var handles []uint64
@@ -64,6 +65,7 @@ func TestBatch_IsEquivalentToSingleDeliveries(t *testing.T) {
 }
 
 func TestBatch_OverflowDeliversPrefixThenCloses(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.SendQueueFrames = 100 }))
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	c.Send(`["REQ","s",{"limit":0}]`)

@@ -9,6 +9,7 @@ import (
 )
 
 func TestLive_DeliversEphemeralEventOnce(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t, gatewaytest.WithFanouts(2))
 	gw.WaitForLinks()
 	gw.SetHistory(gatewaytest.Position(10))

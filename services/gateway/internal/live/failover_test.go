@@ -102,6 +102,7 @@ func (r *replayer) publish(env *commonv1.Envelope) {
 }
 
 func TestLive_ExactlyOnceInOrderUnderRandomFaults(t *testing.T) {
+	t.Parallel()
 	const subs, events = 5, 3000
 	// Make the send queue large enough that it never overflows.
 	gw := gatewaytest.New(t, gatewaytest.WithFanouts(3), gatewaytest.WithConfig(func(c *gateway.Config) {

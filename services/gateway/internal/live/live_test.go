@@ -22,6 +22,7 @@ func expectNumbered(t *testing.T, c *gatewaytest.Client, sub string, n int) {
 }
 
 func TestLive_ResumesOnAnotherNodeAfterCrash(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t, gatewaytest.WithFanouts(2))
 	gw.WaitForLinks()
 	gw.SetHistory(gatewaytest.Position(10))
@@ -57,6 +58,7 @@ func TestLive_ResumesOnAnotherNodeAfterCrash(t *testing.T) {
 }
 
 func TestLive_IdleSubscriptionResumesFromWatermark(t *testing.T) {
+	t.Parallel()
 	for name, tt := range map[string]struct {
 		advance func(*gatewaytest.Link, *fanoutv1.Subscribe)
 		want    int64
@@ -92,6 +94,7 @@ func TestLive_IdleSubscriptionResumesFromWatermark(t *testing.T) {
 }
 
 func TestLive_InterruptedCatchUpResumesFromLastDelivery(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t)
 	f := gw.Fanouts[0]
 	gw.SetHistory(gatewaytest.Position(10))
@@ -126,6 +129,7 @@ func TestLive_InterruptedCatchUpResumesFromLastDelivery(t *testing.T) {
 }
 
 func TestLive_MovesOffOverloadedNode(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t, gatewaytest.WithFanouts(2))
 	gw.WaitForLinks()
 	c := gw.Login(gatewaytest.OpenHost, "alice")
@@ -143,6 +147,7 @@ func TestLive_MovesOffOverloadedNode(t *testing.T) {
 }
 
 func TestLive_EvacuatesNodeUntilItRegainsBus(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t, gatewaytest.WithFanouts(2))
 	gw.WaitForLinks()
 	c := gw.Login(gatewaytest.OpenHost, "alice")
@@ -220,6 +225,7 @@ func TestLive_AvoidsNodeUntilHeartbeatsResume(t *testing.T) {
 }
 
 func TestLive_UsesPreferredNodeWhenAllLoseBus(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t, gatewaytest.WithFanouts(2))
 	gw.WaitForLinks()
 	c := gw.Login(gatewaytest.OpenHost, "alice")
@@ -236,6 +242,7 @@ func TestLive_UsesPreferredNodeWhenAllLoseBus(t *testing.T) {
 }
 
 func TestLive_RetriesOnlyNodeAfterOverload(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t)
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	c.Send(`["REQ","s",{"limit":0}]`)
@@ -286,6 +293,7 @@ func TestLive_ReportsGapAsLagged(t *testing.T) {
 }
 
 func TestLive_ClosesSubscriptionRejectedAsInvalid(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t)
 	gw.Fanouts[0].OnSubscribe(func(l *gatewaytest.Link, s *fanoutv1.Subscribe) bool {
 		l.SendLost(fault.Invalid, s.GetHandle())
@@ -297,6 +305,7 @@ func TestLive_ClosesSubscriptionRejectedAsInvalid(t *testing.T) {
 }
 
 func TestLive_SurvivesFanoutRestart(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t)
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	c.Send(`["REQ","s",{"limit":0}]`)
@@ -313,6 +322,7 @@ func TestLive_SurvivesFanoutRestart(t *testing.T) {
 }
 
 func TestLive_MovesBackToPreferredNode(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t, gatewaytest.WithFanouts(2))
 	gw.WaitForLinks()
 	c := gw.Login(gatewaytest.OpenHost, "alice")
@@ -333,6 +343,7 @@ func TestLive_MovesBackToPreferredNode(t *testing.T) {
 }
 
 func TestLive_EphemeralEventKeepsPosition(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t)
 	gw.SetHistory(gatewaytest.Position(10))
 	node := gw.Fanouts[0]
@@ -347,6 +358,7 @@ func TestLive_EphemeralEventKeepsPosition(t *testing.T) {
 }
 
 func TestLive_ReportsRevokedChannelAccess(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t)
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	c.Send(`["REQ","s",{"#h":["hive"],"limit":0}]`)

@@ -32,6 +32,7 @@ func (slowSearch) Count(context.Context, *searchv1.CountRequest, ...grpc.CallOpt
 }
 
 func TestExecutor_SharesSlotsFairly(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		reader := sdkmetric.NewManualReader()
 		m, err := metrics.New(sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)).Meter("test"))

@@ -12,6 +12,7 @@ import (
 )
 
 func TestPlan_DerivesTopics(t *testing.T) {
+	t.Parallel()
 	e := &Executor{cfg: Config{MaxChannels: 4, MaxLimit: 500, DefaultLimit: 500}}
 	longestID := strings.Repeat("abcXYZ019_-", nostr.MaxChannelID)[:nostr.MaxChannelID]
 	plan := func(frame string) (*Plan, error) {

@@ -20,6 +20,7 @@ import (
 // A filter for a private kind must be restricted to the caller's own events, over both WebSocket
 // and HTTP. Broader filters are accepted because search hides the private events.
 func TestPlan_RejectsOtherUsersPrivateEvents(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t)
 	gw.SetHistory(gatewaytest.Position(10))
 	c := gw.Login(gatewaytest.OpenHost, "alice")
@@ -56,6 +57,7 @@ func TestPlan_RejectsOtherUsersPrivateEvents(t *testing.T) {
 }
 
 func TestPlan_SearchMatchesOnlyStoredEvents(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t)
 	found := nostrtest.Raw(nostrtest.Event(t, "bob"))
 	gw.Search.WithLock(func() {
@@ -96,6 +98,7 @@ func TestPlan_SearchMatchesOnlyStoredEvents(t *testing.T) {
 }
 
 func TestPlan_DropsUnmatchableFilters(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t)
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	c.Send(`["REQ","s",{"kinds":[]},{"ids":[]}]`)
@@ -112,6 +115,7 @@ func TestPlan_DropsUnmatchableFilters(t *testing.T) {
 }
 
 func TestPlan_ZeroLimitIsLiveOnly(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t)
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	c.Send(`["REQ","s",{"limit":0}]`)
@@ -123,6 +127,7 @@ func TestPlan_ZeroLimitIsLiveOnly(t *testing.T) {
 }
 
 func TestPlan_ClampsLimits(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t)
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	c.Send(`["REQ","s",{"limit":100000},{"kinds":[7]},{"limit":3}]`)
@@ -132,6 +137,7 @@ func TestPlan_ClampsLimits(t *testing.T) {
 }
 
 func TestRun_RetriesBeforeFirstResponse(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t)
 	calls := 0
 	gw.Search.WithLock(func() {
@@ -148,6 +154,7 @@ func TestRun_RetriesBeforeFirstResponse(t *testing.T) {
 }
 
 func TestRun_TimesOut(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.RPCTimeout = time.Second }))
 	release := make(chan struct{})
 	defer close(release)
@@ -163,6 +170,7 @@ func TestRun_TimesOut(t *testing.T) {
 }
 
 func TestCount_ReturnsSearchResult(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t)
 	gw.Search.WithLock(func() {
 		gw.Search.OnCount = func(r *searchv1.CountRequest) (uint64, error) {
@@ -178,6 +186,7 @@ func TestCount_ReturnsSearchResult(t *testing.T) {
 }
 
 func TestCount_IncludesHLLForSingleFilter(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t)
 	registers := bytes.Repeat([]byte{3, 255}, wire.Registers/2)
 	gw.Search.WithLock(func() {

@@ -16,6 +16,7 @@ import (
 
 // The first value is a test vector shared with Buzz clients.
 func TestThreadWindow_BindingCoversAllParameters(t *testing.T) {
+	t.Parallel()
 	id, key := nostr.ID{}, nostr.PubKey{}
 	for i := range id {
 		id[i], key[i] = 0xab, 0xab

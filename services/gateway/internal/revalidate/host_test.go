@@ -31,6 +31,7 @@ func addAlias(gw *gatewaytest.Harness) {
 
 // Only connections made through the removed host close. The others can no longer name it in AUTH.
 func TestHostRemoval_ClosesItsConnections(t *testing.T) {
+	t.Parallel()
 	for name, notify := range map[string]func(*testing.T, *gatewaytest.Control){
 		"revocation": func(t *testing.T, control *gatewaytest.Control) {
 			t.Helper()
@@ -74,6 +75,7 @@ func TestHostRemoval_ClosesItsConnections(t *testing.T) {
 
 // A lagging search replica still maps the removed host to its community.
 func TestHostRemoval_IgnoresLaggingReplica(t *testing.T) {
+	t.Parallel()
 	control, option := gatewaytest.NewControl()
 	gw := gatewaytest.New(t, option, gatewaytest.WithConfig(func(c *gateway.Config) { c.HostCacheTTL = 5 * time.Second }))
 	addAlias(gw)
@@ -93,6 +95,7 @@ func TestHostRemoval_IgnoresLaggingReplica(t *testing.T) {
 }
 
 func TestHostRemoval_ReassignedToOtherCommunity(t *testing.T) {
+	t.Parallel()
 	control, option := gatewaytest.NewControl()
 	gw := gatewaytest.New(t, option, gatewaytest.WithConfig(func(c *gateway.Config) { c.HostCacheTTL = 5 * time.Second }))
 	addAlias(gw)
@@ -110,6 +113,7 @@ func TestHostRemoval_ReassignedToOtherCommunity(t *testing.T) {
 // The host is removed during its lookup. If the response has an older ACL version than the
 // revocation, the gateway discards it. Otherwise the connection opens and is closed immediately.
 func TestHostRemoval_DuringConnect(t *testing.T) {
+	t.Parallel()
 	for name, version := range map[string]uint64{
 		"older": communityChanged.GetAclVersion() - 1, "not older": communityChanged.GetAclVersion(),
 	} {

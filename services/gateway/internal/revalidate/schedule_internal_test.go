@@ -9,6 +9,7 @@ import (
 )
 
 func TestSchedule_MergesDuplicates(t *testing.T) {
+	t.Parallel()
 	r := New(Config{}, Deps{})
 	a, b := new(session.Session), new(session.Session)
 	r.Schedule(a)

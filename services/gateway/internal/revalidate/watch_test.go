@@ -22,6 +22,7 @@ func keyRevocation(key nostr.PubKey) *busv1.Revocation {
 }
 
 func TestRevocation_DisconnectsBannedKey(t *testing.T) {
+	t.Parallel()
 	control, option := gatewaytest.NewControl()
 	gw := gatewaytest.New(t, option)
 	gw.Search.WithLock(func() { gw.Search.Allow = func([]byte) bool { return true } })
@@ -69,6 +70,7 @@ func TestRevocation_DisconnectsBannedKey(t *testing.T) {
 }
 
 func TestRevocation_AsksClientsOfMovedCommunityToReconnect(t *testing.T) {
+	t.Parallel()
 	control, option := gatewaytest.NewControl()
 	gw := gatewaytest.New(t, option)
 	gw.Search.WithLock(func() { gw.Search.Allow = func([]byte) bool { return true } })
@@ -83,6 +85,7 @@ func TestRevocation_AsksClientsOfMovedCommunityToReconnect(t *testing.T) {
 
 // Archiving also closes unauthenticated connections and invalidates the host cache.
 func TestRevocation_DisconnectsArchivedCommunity(t *testing.T) {
+	t.Parallel()
 	control, option := gatewaytest.NewControl()
 	gw := gatewaytest.New(t, option, gatewaytest.WithConfig(func(c *gateway.Config) { c.HostCacheTTL = 5 * time.Second }))
 	gw.Search.WithLock(func() { gw.Search.Allow = func([]byte) bool { return true } })
@@ -125,6 +128,7 @@ func TestRevocation_DisconnectsArchivedCommunity(t *testing.T) {
 }
 
 func TestResync_ChecksAllSessions(t *testing.T) {
+	t.Parallel()
 	control, option := gatewaytest.NewControl()
 	gw := gatewaytest.New(t, option, gatewaytest.WithConfig(func(c *gateway.Config) { c.HostCacheTTL = time.Nanosecond }))
 	gw.Search.WithLock(func() { gw.Search.Allow = func([]byte) bool { return true } })
@@ -145,6 +149,7 @@ func TestResync_ChecksAllSessions(t *testing.T) {
 }
 
 func TestRevocation_DisconnectsBlockedNetwork(t *testing.T) {
+	t.Parallel()
 	control, option := gatewaytest.NewControl()
 	gw := gatewaytest.New(t, option)
 	gw.Search.WithLock(func() { gw.Search.Allow = func([]byte) bool { return true } })
@@ -197,6 +202,7 @@ func allowAllExcept(keys ...string) func([]byte) bool {
 // The ban arrives after the access check but before the key is added to the session. Periodic
 // revalidation is off, so only the revocation log can catch it.
 func TestRevocation_BanDuringAuth(t *testing.T) {
+	t.Parallel()
 	bob := nostrtest.PubKey("bob")
 	for name, notify := range map[string]func(*testing.T, *gatewaytest.Control){
 		"revocation": func(t *testing.T, control *gatewaytest.Control) {
@@ -235,6 +241,7 @@ func TestRevocation_BanDuringAuth(t *testing.T) {
 }
 
 func TestRevocation_UnrelatedBanDuringAuth(t *testing.T) {
+	t.Parallel()
 	control, option := gatewaytest.NewControl()
 	gw := gatewaytest.New(t, option)
 	bob := nostrtest.PubKey("bob")
@@ -251,6 +258,7 @@ func TestRevocation_UnrelatedBanDuringAuth(t *testing.T) {
 
 // The removal arrives after ingest accepts the join but before the gateway sees the verdict.
 func TestRevocation_RemovalDuringJoin(t *testing.T) {
+	t.Parallel()
 	control, option := gatewaytest.NewControl()
 	gw := gatewaytest.New(t, option)
 	bob := nostrtest.PubKey("bob")

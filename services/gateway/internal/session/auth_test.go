@@ -19,6 +19,7 @@ import (
 )
 
 func TestAuth_RequiredForAllRequests(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t)
 	c := gw.Dial(gatewaytest.OpenHost)
 	ev := nostrtest.Event(t, "alice")
@@ -43,6 +44,7 @@ func TestAuth_RequiredForAllRequests(t *testing.T) {
 }
 
 func TestAuth_FirstFailureIsFinal(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.AuthTimeout = 3 * time.Second }))
 	c := gw.Dial(gatewaytest.OpenHost)
 	bad := nostrtest.Auth(t, "alice", "another challenge", "ws://"+gatewaytest.OpenHost, time.Now().Unix())
@@ -66,6 +68,7 @@ func TestAuth_FirstFailureIsFinal(t *testing.T) {
 
 // Once one key has authenticated, the connection tolerates a limited number of failures.
 func TestAuth_FailureKeepsExistingKeys(t *testing.T) {
+	t.Parallel()
 	const maxFailures = 8
 	gw := gatewaytest.New(t)
 	bad := func(c *gatewaytest.Client) string {
@@ -90,6 +93,7 @@ func TestAuth_FailureKeepsExistingKeys(t *testing.T) {
 }
 
 func TestAuth_RejectsOtherRelayURL(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t)
 	c := gw.Dial(gatewaytest.OpenHost)
 	bad := nostrtest.Auth(t, "alice", c.Challenge, "ws://"+gatewaytest.ClosedHost, time.Now().Unix())
@@ -111,6 +115,7 @@ func TestAuth_TimesOut(t *testing.T) {
 }
 
 func TestAuth_SlowAccessCheckExtendsTimeout(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.AuthTimeout = time.Second }))
 	release := make(chan struct{})
 	gw.Search.WithLock(func() { gw.Search.BeforeCheck = func() { <-release } })
@@ -126,6 +131,7 @@ func TestAuth_SlowAccessCheckExtendsTimeout(t *testing.T) {
 }
 
 func TestAuth_NonMemberMayOnlyJoin(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t)
 	gw.Search.WithLock(func() { gw.Search.Allow = func([]byte) bool { return false } })
 	join := func(claim string) *nostr.Event {
@@ -175,6 +181,7 @@ func TestAuth_NonMemberMayOnlyJoin(t *testing.T) {
 }
 
 func TestAuth_MayRetryAfterSearchOutage(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t)
 	gw.Search.WithLock(func() {
 		gw.Search.AccessErr = fault.New(fault.Overloaded, "")
@@ -191,6 +198,7 @@ func TestAuth_MayRetryAfterSearchOutage(t *testing.T) {
 }
 
 func TestAuth_MultipleKeys(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t)
 	seen := make(chan *ingestv1.Submission, 1)
 	gw.Ingests[0].OnSubmit(func(s *ingestv1.Submission) *ingestv1.Verdict {
@@ -228,6 +236,7 @@ func TestAuth_LimitsUnauthenticatedConnectionsPerIP(t *testing.T) {
 }
 
 func TestSession_RepeatsDisconnectAfterLateVerdict(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t)
 	awaitDisconnect := func() {
 		for {

@@ -68,6 +68,7 @@ func (c *rawClient) authenticate(at time.Time) string {
 }
 
 func TestErrorCodes_AreSentOnlyOnRequest(t *testing.T) {
+	t.Parallel()
 	for name, protocols := range map[string][]string{
 		"none": nil, "another": {"chat"}, "codes": {"chat", wire.CodesProtocol},
 	} {
@@ -107,6 +108,7 @@ func TestErrorCodes_AreSentOnlyOnRequest(t *testing.T) {
 }
 
 func TestErrorCodes_ReachHTTPClients(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t)
 	gw.Ingests[0].OnSubmit(func(*ingestv1.Submission) *ingestv1.Verdict {
 		return &ingestv1.Verdict{Reason: fault.Invalid, Message: "channel is archived", Code: "channel_archived"}

@@ -19,6 +19,7 @@ import (
 
 // Pending EVENTs get their OK before any close. Pending reads complete unless access was revoked.
 func TestSession_FinishesInFlightRequestsBeforeClosing(t *testing.T) {
+	t.Parallel()
 	const events = 3
 	for _, tt := range []struct {
 		name string
@@ -100,6 +101,7 @@ func TestSession_FinishesInFlightRequestsBeforeClosing(t *testing.T) {
 }
 
 func TestSession_ClosesAfterDrainTimeout(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.MaxMessageSize = 2000 }))
 	gw.Ingests[0].OnSubmit(func(*ingestv1.Submission) *ingestv1.Verdict { return nil })
 	c := gw.Login(gatewaytest.OpenHost, "alice")

@@ -18,6 +18,7 @@ import (
 )
 
 func TestEvent_MapsVerdictToOK(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		name   string
 		reason fault.Reason
@@ -56,6 +57,7 @@ func TestEvent_MapsVerdictToOK(t *testing.T) {
 }
 
 func TestEvent_ForwardsRawBytes(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t)
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	raw := strings.Replace(string(nostrtest.Raw(nostrtest.Event(t, "alice"))), `"content":""`, `  "content" : ""`, 1)
@@ -65,6 +67,7 @@ func TestEvent_ForwardsRawBytes(t *testing.T) {
 }
 
 func TestEvent_LimitsInFlightPerConnection(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.MaxPendingEvents = 4 }))
 	hold := nostrtest.PubKey("alice")
 	gw.Ingests[0].OnSubmit(func(s *ingestv1.Submission) *ingestv1.Verdict {
@@ -125,6 +128,7 @@ func TestEvent_ProbationLimitsInFlight(t *testing.T) {
 
 // The quota covers all stored events, including gift wraps signed by throwaway keys.
 func TestEvent_AppliesAgentQuota(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.AgentEventsPerMinute = 2 }))
 	bot, wrapper := nostrtest.PubKey("bot"), nostrtest.PubKey("wrapper")
 	gw.Search.WithLock(func() {

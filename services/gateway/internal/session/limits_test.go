@@ -28,6 +28,7 @@ func quotedList(n int, format string) string {
 }
 
 func TestReq_LimitsSubscriptions(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.MaxSubscriptions = 3 }))
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	for i := range 3 {
@@ -48,6 +49,7 @@ func TestReq_LimitsSubscriptions(t *testing.T) {
 // A large REQ on many channels must fit in one gRPC message. An oversized message would break the
 // fanout stream that all clients share.
 func TestReq_HugeFilterKeepsFanoutStreamOpen(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.MaxFilterValues = 0 }))
 	other := gw.Login(gatewaytest.OpenHost, "bob")
 	other.Send(`["REQ","s",{"limit":0}]`)
@@ -64,6 +66,7 @@ func TestReq_HugeFilterKeepsFanoutStreamOpen(t *testing.T) {
 }
 
 func TestReq_LimitsValuesPerConnection(t *testing.T) {
+	t.Parallel()
 	const rejection = "error: too many filter values across all subscriptions (maximum 100)"
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.MaxFilterValues = 100 }))
 	c := gw.Login(gatewaytest.OpenHost, "alice")
@@ -94,6 +97,7 @@ func TestReq_LimitsValuesPerConnection(t *testing.T) {
 }
 
 func TestReq_LimitsValuesPerRequest(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t)
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	part := `{"#e":[` + quotedList(3334, "%x") + `]}`
@@ -134,6 +138,7 @@ func TestReq_LimitsQueriesPerConnection(t *testing.T) {
 }
 
 func TestAttach_ThrottlesOnlyLargeSubscriptions(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t)
 	pending := make(chan func(), 16) // deferred confirmations of large subscriptions
 	gw.Fanouts[0].OnSubscribe(func(l *gatewaytest.Link, s *fanoutv1.Subscribe) bool {
@@ -166,6 +171,7 @@ func TestAttach_ThrottlesOnlyLargeSubscriptions(t *testing.T) {
 
 // An unresponsive node ties up attach slots only until the gateway fails over to another node.
 func TestAttach_FailoverFreesSlots(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t, gatewaytest.WithFanouts(2), gatewaytest.WithConfig(func(c *gateway.Config) {
 		c.AttachTimeout = gatewaytest.Timeout
 	}))
@@ -195,6 +201,7 @@ func TestAttach_FailoverFreesSlots(t *testing.T) {
 
 // The timeout covers both the wait for a slot and the wait for the node.
 func TestAttach_LargeSubscriptionsTimeOut(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.AttachTimeout = time.Second }))
 	gw.Fanouts[0].OnSubscribe(func(*gatewaytest.Link, *fanoutv1.Subscribe) bool { return true })
 	clients := []*gatewaytest.Client{

@@ -14,6 +14,7 @@ import (
 )
 
 func TestEvent_ChargesEveryConnectionAndAgentToOnePerson(t *testing.T) {
+	t.Parallel()
 	const burst = 100
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) {
 		c.EventRate = 1

@@ -19,6 +19,7 @@ import (
 )
 
 func TestReq_SendsHistoryThenEOSEThenLive(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t)
 	old, older := gatewaytest.Envelope(t, "", nostrtest.Content("old")),
 		gatewaytest.Envelope(t, "", nostrtest.Content("older"))
@@ -43,6 +44,7 @@ func TestReq_SendsHistoryThenEOSEThenLive(t *testing.T) {
 }
 
 func TestReq_RegistersOnceAtQueryPosition(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t)
 	gw.Search.WithLock(func() {
 		gw.Search.OnQuery = func(q *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
@@ -80,6 +82,7 @@ func TestReq_WaitsForFanoutOnlyIfLiveEventsAreExpected(t *testing.T) {
 }
 
 func TestReq_DropsEventsOfReplacedSubscription(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t)
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	c.Send(`["REQ","s",{"#h":["old"]}]`)
@@ -101,6 +104,7 @@ func TestReq_DropsEventsOfReplacedSubscription(t *testing.T) {
 }
 
 func TestReq_ReportsSearchErrors(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t)
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	for _, tt := range []struct {
@@ -134,6 +138,7 @@ func TestReq_TimesOutWaitingForFanout(t *testing.T) {
 }
 
 func TestReq_SendsHistoryLargerThanQueue(t *testing.T) {
+	t.Parallel()
 	const n = 3000
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.SendQueueFrames = 20 }))
 	var stored []*commonv1.Envelope
@@ -151,6 +156,7 @@ func TestReq_SendsHistoryLargerThanQueue(t *testing.T) {
 }
 
 func TestReq_QueuesWhenWorkersAreBusy(t *testing.T) {
+	t.Parallel()
 	const n = 200
 	gw := gatewaytest.New(t)
 	c := gw.Login(gatewaytest.OpenHost, "alice")
@@ -172,6 +178,7 @@ func TestReq_QueuesWhenWorkersAreBusy(t *testing.T) {
 }
 
 func TestClose_StopsDelivery(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t)
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	c.Send(`["REQ","a",{"limit":0}]`)
@@ -190,6 +197,7 @@ func TestClose_StopsDelivery(t *testing.T) {
 }
 
 func TestClose_CancelsQuery(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t)
 	started, stopped := make(chan struct{}), make(chan struct{})
 	gw.Search.WithLock(func() {

@@ -23,6 +23,7 @@ func startResumable(t *testing.T, gw *gatewaytest.Harness, c *gatewaytest.Client
 }
 
 func TestResume_PagesMissedEventsThenRegisters(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t)
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	cursor := startResumable(t, gw, c)
@@ -45,6 +46,7 @@ func TestResume_PagesMissedEventsThenRegisters(t *testing.T) {
 }
 
 func TestResume_CursorCoversLiveEvents(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t)
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	startResumable(t, gw, c)
@@ -56,6 +58,7 @@ func TestResume_CursorCoversLiveEvents(t *testing.T) {
 }
 
 func TestResume_UnknownPositionExpiresCursor(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t)
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	cursor := startResumable(t, gw, c)

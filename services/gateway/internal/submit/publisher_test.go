@@ -19,6 +19,7 @@ import (
 )
 
 func TestPublish_RetriesOnAnotherReplica(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t, gatewaytest.WithIngests(2))
 	var first atomic.Bool
 	victim := make(chan *gatewaytest.Ingest, 2)
@@ -43,6 +44,7 @@ func TestPublish_RetriesOnAnotherReplica(t *testing.T) {
 }
 
 func TestPublish_RetriesOnlyOnce(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t)
 	in := gw.Ingests[0]
 	got := make(chan struct{}, 10)
@@ -91,6 +93,7 @@ func TestPublish_FailsWithoutIngest(t *testing.T) {
 }
 
 func TestPublish_WaitsForIngestRestart(t *testing.T) {
+	t.Parallel()
 	gw := gatewaytest.New(t)
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	gw.Stop("ingest-0")
@@ -101,6 +104,7 @@ func TestPublish_WaitsForIngestRestart(t *testing.T) {
 }
 
 func TestPublish_PreservesConnectionOrder(t *testing.T) {
+	t.Parallel()
 	const n = 500
 	gw := gatewaytest.New(t, gatewaytest.WithIngests(2))
 	c := gw.Login(gatewaytest.OpenHost, "alice")

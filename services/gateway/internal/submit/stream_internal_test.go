@@ -22,6 +22,7 @@ func newJob(affinity, ref uint64) *job {
 }
 
 func TestStream_LimitsInFlightEvents(t *testing.T) {
+	t.Parallel()
 	st := newStream("")
 	cfg := Config{BatchEvents: 3, BatchBytes: 1 << 20, Window: 4, CommunityWindow: 4}
 	for range 10 {
@@ -44,6 +45,7 @@ func TestStream_LimitsInFlightEvents(t *testing.T) {
 }
 
 func TestSubmitter_KeepsOrderAcrossStreamFailures(t *testing.T) {
+	t.Parallel()
 	m, err := metrics.New(noop.NewMeterProvider().Meter(""))
 	require.NoError(t, err)
 	s := New(Config{Deadline: time.Hour, ConnectTimeout: time.Hour}, nil, slog.New(slog.DiscardHandler), m)
@@ -82,6 +84,7 @@ func TestSubmitter_KeepsOrderAcrossStreamFailures(t *testing.T) {
 }
 
 func TestStream_StalledCommunityLeavesWindowForOthers(t *testing.T) {
+	t.Parallel()
 	cfg := Config{BatchEvents: 10, BatchBytes: 1 << 20, Window: 10, CommunityWindow: 2}
 	st := newStream("")
 	for i, community := range []int64{1, 1, 1, 1, 2} {
@@ -103,6 +106,7 @@ func TestStream_StalledCommunityLeavesWindowForOthers(t *testing.T) {
 }
 
 func TestPublisher_LimitsUnfinishedEventsPerPerson(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m, err := metrics.New(noop.Meter{})
 		require.NoError(t, err)

@@ -21,6 +21,7 @@ const (
 )
 
 func TestAdvance_FailsOnceOwnerCannotWrite(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	for name, revoke := range map[string]string{
 		"banned": banKey, "timed out": timeOutKey, "not admitted": closeCommunity,
@@ -36,6 +37,7 @@ func TestAdvance_FailsOnceOwnerCannotWrite(t *testing.T) {
 }
 
 func TestOpenHistory_RequiresReadAccess(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	reader := nostrtest.PubKey("reader")
 	for name, tt := range map[string]struct {
@@ -55,6 +57,7 @@ func TestOpenHistory_RequiresReadAccess(t *testing.T) {
 }
 
 func TestSuspend_OnlyDisablesInArchivedChannel(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	hook := f.create("on: webhook", "{id: wait, action: delay, duration: 1h}")
 	run := f.trigger(hook)

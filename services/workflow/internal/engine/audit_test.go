@@ -25,6 +25,7 @@ func (f *fixture) auditActions() (actions []string) {
 }
 
 func TestAudit_RecordsRunOutcomes(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	f.finish(f.trigger(f.create(onWebhook, postStep)))
 	f.finish(f.trigger(f.create(onWebhook, "{id: a, action: call_webhook, url: 'http://127.0.0.2'}")))
@@ -35,6 +36,7 @@ func TestAudit_RecordsRunOutcomes(t *testing.T) {
 }
 
 func TestAudit_RecordsWebhookOfCanceledRun(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	runs := make(chan *run, 1)
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
@@ -54,6 +56,7 @@ func TestAudit_RecordsWebhookOfCanceledRun(t *testing.T) {
 }
 
 func TestAudit_RecordsRetriedHookOnce(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	hook := f.create(onWebhook, postStep)
 	hook.IdempotencyKey = "a"

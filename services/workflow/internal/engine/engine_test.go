@@ -28,6 +28,7 @@ const (
 )
 
 func TestAdvance_RepeatsIdenticalEventAfterUnknownOutcome(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	id := f.trigger(f.create(onWebhook, postStep))
 	f.exec(`UPDATE workflow.runs SET step_started_at = to_timestamp(1000)`)
@@ -48,6 +49,7 @@ func TestAdvance_RepeatsIdenticalEventAfterUnknownOutcome(t *testing.T) {
 }
 
 func TestAdvance_AppliesErrorPolicy(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	keys := make(chan string, 10)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -97,6 +99,7 @@ func TestAdvance_AppliesErrorPolicy(t *testing.T) {
 }
 
 func TestAdmit_LimitsEachCommunity(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	busy := f.create(onWebhook, "{id: a, action: delay, duration: 3d}")
 	first := f.trigger(busy)
@@ -117,6 +120,7 @@ FROM workflow.runs, generate_series(5, 10000) WHERE id = $1`, first)
 }
 
 func TestFireSchedules_FiresEachInstantOnceAcrossDST(t *testing.T) {
+	t.Parallel()
 	newYork, err := time.LoadLocation("America/New_York")
 	require.NoError(t, err)
 	f := newFixture(t)
@@ -147,6 +151,7 @@ SELECT to_char(triggered_at AT TIME ZONE 'America/New_York', 'MM-DD HH24:MI') FR
 }
 
 func TestTick_MergesMissedInstants(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	f.create("on: schedule, interval: 1h", postStep)
 	f.exec(`UPDATE workflow.definitions SET next_fire_at = to_timestamp(3600)`)
@@ -197,6 +202,7 @@ func (f *fixture) batch(community int64, author string, at time.Time, opts ...no
 func (f *fixture) runIDs() []uuid.UUID { return column[uuid.UUID](f, `SELECT id FROM workflow.runs`) }
 
 func TestHandleEvents_StartsOneRunPerNewEvent(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	community := f.create("on: message_posted", postStep).Community
 	f.create("on: message_posted", postStep) // the same channel ID in another community
@@ -207,6 +213,7 @@ func TestHandleEvents_StartsOneRunPerNewEvent(t *testing.T) {
 }
 
 func TestHandleEvents_SkipsStaleAndExpiredEvents(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	community := f.create("on: message_posted", postStep).Community
 	f.exec(`UPDATE workflow.definitions SET created_at = now() - interval '1 year'`)
@@ -220,6 +227,7 @@ func TestHandleEvents_SkipsStaleAndExpiredEvents(t *testing.T) {
 }
 
 func TestHandleEvents_LimitsRunsPerChain(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	f.triggerTime = limit.NewShares(nil, "unlimited", limit.Rated())
 	community := f.create("on: message_posted", postStep).Community
@@ -236,6 +244,7 @@ func TestHandleEvents_LimitsRunsPerChain(t *testing.T) {
 }
 
 func TestHandleEvents_DefersOnlyCommunityOverBudget(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	// One event uses up the budget.
 	f.triggerTime = limit.NewShares(nil, "", limit.Rated(limit.Rate{Per: limit.PerCommunity, PerSecond: 0.01, Burst: 5}))
@@ -251,6 +260,7 @@ func TestHandleEvents_DefersOnlyCommunityOverBudget(t *testing.T) {
 }
 
 func TestPurge_DeletesOnlyItsSubject(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	community, other := f.create(onWebhook, postStep).Community, f.create(onWebhook, postStep).Community
 	f.deliver(community, "alice", time.Now())
@@ -272,6 +282,7 @@ func TestPurge_DeletesOnlyItsSubject(t *testing.T) {
 }
 
 func TestPrune_KeepsUnfinishedAndRecentRuns(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	live, deleted := f.create(onWebhook, postStep), f.create(onWebhook, postStep)
 	finished, unfinished, orphan := f.finish(f.trigger(live)).id, f.trigger(live), f.trigger(deleted)

@@ -48,6 +48,7 @@ WHERE c.consumer = 'workflow' AND c.seq < h.seq`)) == 0
 }
 
 func TestHandleEvents_CommitsRunOnlyWithTheCursor(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	f.post(f.create("on: message_posted", postStep).Community)
 	result := make(chan error, 1)
@@ -61,6 +62,7 @@ func TestHandleEvents_CommitsRunOnlyWithTheCursor(t *testing.T) {
 }
 
 func TestHandleEvents_MovesCursorWithOrWithoutListeners(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	heard := f.create("on: message_posted", postStep).Community
 	unheard := f.create(onWebhook, postStep).Community
@@ -73,6 +75,7 @@ func TestHandleEvents_MovesCursorWithOrWithoutListeners(t *testing.T) {
 }
 
 func TestHandleEvents_SetsAsideEventsOfUnreadableWorkflow(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	f.post(f.create("on: nonsense", postStep).Community)
 	f.consume(f.HandleEvents)
@@ -81,6 +84,7 @@ func TestHandleEvents_SetsAsideEventsOfUnreadableWorkflow(t *testing.T) {
 }
 
 func TestHandleEvents_IgnoresMessageThatWasDeletedFirst(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	f.post(f.create("on: message_posted", postStep).Community)
 	f.exec(`DELETE FROM ingest.events WHERE kind = 9`)
@@ -90,6 +94,7 @@ func TestHandleEvents_IgnoresMessageThatWasDeletedFirst(t *testing.T) {
 }
 
 func TestHandleEvents_IgnoresMessageOfEarlierChannelWithTheSameID(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	community := f.create("on: message_posted", postStep).Community
 	f.post(community, nostrtest.Channel("ops"), nostrtest.Content("in the deleted channel"))

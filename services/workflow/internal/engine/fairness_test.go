@@ -43,6 +43,7 @@ func (f *fixture) runsOf(hook Hook) int {
 }
 
 func TestAdmit_SharesSlotsByPerson(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	busy := f.create(onWebhook, postStep)
 	f.addAgent(busy.Community, "bot")
@@ -63,6 +64,7 @@ func TestAdmit_SharesSlotsByPerson(t *testing.T) {
 }
 
 func TestFireSchedules_TakesTurnsByCommunityAndPerson(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	const hourly = "on: schedule, interval: 1h"
 	busy := f.create(hourly, postStep)
@@ -77,6 +79,7 @@ func TestFireSchedules_TakesTurnsByCommunityAndPerson(t *testing.T) {
 }
 
 func TestHandleEvents_LimitsBacklogOfPerson(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	busy := f.create("on: message_posted", postStep)
 	f.addAgent(busy.Community, "bot")
@@ -92,6 +95,7 @@ func TestHandleEvents_LimitsBacklogOfPerson(t *testing.T) {
 }
 
 func TestCallWebhook_PassesOnAgentReply(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	second := f.create(onWebhook, postStep)
 	first := f.create("on: message_posted", f.hookServer(&second))
@@ -106,6 +110,7 @@ func TestCallWebhook_PassesOnAgentReply(t *testing.T) {
 }
 
 func TestAdvance_WaitsForRateOfPerson(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	busy := f.create(onWebhook, postStep)
 	f.addAgent(busy.Community, "bot")
@@ -135,6 +140,7 @@ func TestAdvance_WaitsForQuotaOfCommunity(t *testing.T) {
 }
 
 func TestHandleEvents_SkipsOnlyPersonWithSlowFilters(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	// One evaluation uses up the budget.
 	f.filterTime = limit.NewShares(nil, "", limit.Rated(limit.Rate{Per: limit.PerPerson, PerSecond: 0.01, Burst: 1}))
@@ -149,6 +155,7 @@ func TestHandleEvents_SkipsOnlyPersonWithSlowFilters(t *testing.T) {
 
 // A batch is handled again if its transaction fails, and it can span hours after an outage.
 func TestHandleEvents_AcceptsEarlierEventsAgain(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	hook := f.create("on: message_posted", postStep)
 	f.deliver(hook.Community, "alice", time.Now().Add(time.Hour))
@@ -158,6 +165,7 @@ func TestHandleEvents_AcceptsEarlierEventsAgain(t *testing.T) {
 
 // A channel's schedules must not cost the community's triggers any time.
 func TestHandleEvents_LoadsOnlyWorkflowsThatListen(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	schedule := f.create("on: schedule, interval: 1h", postStep)
 	f.exec(`UPDATE workflow.definitions SET trigger_type = 'schedule'`)

@@ -37,6 +37,7 @@ func (f *fixture) finishAll() (n int) {
 }
 
 func TestStartHook_RefusesWorkflowThatCallsItself(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	var self Hook
 	self = f.create(onWebhook, f.hookServer(&self))
@@ -45,6 +46,7 @@ func TestStartHook_RefusesWorkflowThatCallsItself(t *testing.T) {
 }
 
 func TestStartHook_LimitsChainAcrossCommunities(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	var ping, pong Hook
 	ping = f.create(onWebhook, f.hookServer(&pong))

@@ -9,6 +9,7 @@ import (
 )
 
 func TestWarnOnly_LogsRiverErrorsAsWarnings(t *testing.T) {
+	t.Parallel()
 	var out strings.Builder
 	log := slog.New(warnOnly{slog.NewTextHandler(&out, nil)})
 	log.InfoContext(t.Context(), "started")

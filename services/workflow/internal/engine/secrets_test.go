@@ -62,6 +62,7 @@ func (f *fixture) createWithSecret(url, origin string) Hook {
 }
 
 func TestSecret_IsNotStoredWhenReflected(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	encoded := base64.StdEncoding.EncodeToString([]byte(secretValue))
 	for name, respond := range map[string]http.HandlerFunc{
@@ -84,6 +85,7 @@ func TestSecret_IsNotStoredWhenReflected(t *testing.T) {
 }
 
 func TestSecret_IsNotSentToOtherOrigin(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	url, received := f.receiver(accept)
 	r := f.finish(f.trigger(f.createWithSecret(url, "https://api.example.com")))
@@ -92,6 +94,7 @@ func TestSecret_IsNotSentToOtherOrigin(t *testing.T) {
 }
 
 func TestSecret_FailsStepOnceDeleted(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	url, received := f.receiver(accept)
 	hook := f.createWithSecret(url, url)
@@ -101,6 +104,7 @@ func TestSecret_FailsStepOnceDeleted(t *testing.T) {
 }
 
 func TestSecret_BelongsToWorkflowOwner(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	hook := f.createWithSecret("https://a.test", "https://a.test")
 	admin := f.open(hook, f.join(hook, "admin"))
@@ -113,6 +117,7 @@ func TestSecret_BelongsToWorkflowOwner(t *testing.T) {
 }
 
 func TestSetSecret_RejectsBadInput(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	h := f.open(f.create(onWebhook, postStep), owner)
 	for _, tc := range []struct{ name, origin, value string }{
@@ -127,6 +132,7 @@ func TestSetSecret_RejectsBadInput(t *testing.T) {
 }
 
 func TestSetSecret_LimitsCount(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	h := f.open(f.create(onWebhook, postStep), owner)
 	secret := api.SecretValue{Origin: "https://a.test", Value: "x"}
@@ -138,6 +144,7 @@ func TestSetSecret_LimitsCount(t *testing.T) {
 }
 
 func TestSecret_IsDeletedWithChannelOrCommunity(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	inChannel := f.createWithSecret("https://a.test", "https://a.test")
 	inCommunity := f.createWithSecret("https://a.test", "https://a.test")
@@ -150,6 +157,7 @@ func TestSecret_IsDeletedWithChannelOrCommunity(t *testing.T) {
 }
 
 func TestCallWebhook_StopsStartedRunWhenCommunityForbidsIt(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	url, received := f.receiver(accept)
 	id := f.trigger(f.create(onWebhook, "{id: a, action: call_webhook, url: '"+url+"'}"))
@@ -159,6 +167,7 @@ func TestCallWebhook_StopsStartedRunWhenCommunityForbidsIt(t *testing.T) {
 }
 
 func TestSuspend_StopsRunsAndTriggers(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	hook := f.create(onWebhook, postStep)
 	started := f.trigger(hook)
@@ -174,6 +183,7 @@ func TestSuspend_StopsRunsAndTriggers(t *testing.T) {
 }
 
 func TestSuspend_RequiresChannelAdmin(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	hook := f.create(onWebhook, postStep)
 	f.exec(`UPDATE ingest.channel_members SET role = 'member'`)
