@@ -4,7 +4,7 @@ SHELL := /bin/bash
 .DEFAULT_GOAL := help
 MAKEFLAGS += --no-print-directory
 
-export PATH := $(CURDIR)/.bin:$(PATH)
+export PATH := $(CURDIR)/.bin:$(CURDIR)/.bin/nodejs/bin:$(PATH)
 # Builds and tests use the same flags so that they share the build cache.
 export GOFLAGS += -trimpath
 MODULES  := proto pkg services tools
@@ -53,15 +53,15 @@ help:
 ##@ Run
 .PHONY: up demo cluster build web
 
-up: postgres web-if-possible ## Build and run the all-in-one server (PORT, DATA, ARGS)
+up: go web-if-possible ## Build and run the all-in-one server (PORT, DATA, ARGS)
 	@$(MAKE) -s bin/apiary
 	@exec bin/apiary serve --owner-link --listen 127.0.0.1:$(PORT) $(data_flag) $(ARGS)
 
-demo: postgres web ## Run the all-in-one with a temporary sample workspace (PORT)
+demo: go web ## Run the all-in-one with a temporary sample workspace (PORT)
 	@$(MAKE) -s bin/apiary
 	@cd services/web && exec node --import tsx demo/main.ts $(PORT)
 
-cluster: postgres web-if-possible build nats-server ## Run each service as a local process (HA=1, GATEWAYS, INGESTS, FANOUTS, SEARCHES, PORT, DATA, ARGS)
+cluster: go web-if-possible build nats-server ## Run each service as a local process (HA=1, GATEWAYS, INGESTS, FANOUTS, SEARCHES, PORT, DATA, ARGS)
 	@exec bin/cluster --bin bin --nats-server .bin/nats-server --port $(PORT) --gateways $(GATEWAYS) --ingests $(INGESTS) \
 		--fanouts $(FANOUTS) --searches $(SEARCHES) $(if $(filter 1,$(HA)),--ha) $(data_flag) $(ARGS)
 
@@ -88,25 +88,25 @@ go_test = APIARY_TEST_CHECKSUM='$(checksum)' go run $(FAST_TOOLS) ./tools/pgtmp 
 	$(FAST_TOOLS) -vet=off -timeout=45m $(2) $(ARGS) $(or $(PACKAGES),./tools/e2e $(1))
 
 # With -short, property tests try a fifth of their cases, and a few slow tests are skipped.
-test: postgres gotestsum ## Run the unit and in-process end-to-end tests (PACKAGES, ARGS)
+test: go gotestsum ## Run the unit and in-process end-to-end tests (PACKAGES, ARGS)
 	@$(call go_test,./services/... ./pkg/... ./tools/check/codecheck ./tools/check/doccheck ./tools/gen/genapi,-short -p $(overcommit))
 
 test-all: ## Run every suite: Go with -race and real processes, interop and web (ONLY, PACKAGES, ARGS, SPECS)
 	@tools/setup/suites.sh $(or $(ONLY),go interop web)
 
-suite/go: postgres web-if-possible build nats-server versitygw dex gotestsum
+suite/go: go web-if-possible build nats-server versitygw dex gotestsum
 	@$(call go_test,work,-tags integration $(RACE) -shuffle=on)
 
-suite/interop: postgres web-if-possible build nats-server
+suite/interop: go web-if-possible build nats-server
 	@tools/interop/run.sh
 
-suite/web: postgres web build nats-server
+suite/web: go web build nats-server
 	@chromium=$$(tools/setup/web.sh chromium) && CHROMIUM=$$chromium $(NPM) test -- $(SPECS)
 
-conformance: $(if $(URL),go,postgres build nats-server) ## Check the NIPs on both topologies, or on any relay (URL, ARGS)
+conformance: $(if $(URL),go,build nats-server) ## Check the NIPs on both topologies, or on any relay (URL, ARGS)
 	@go run ./tools/conformance/cmd/conformance $(if $(URL),run $(ARGS) $(URL),local $(ARGS))
 
-walkthrough: postgres ## Run the commands in the walkthrough and check their output
+walkthrough: go ## Run the commands in the walkthrough and check their output
 	@$(MAKE) -s bin/apiary
 	@go run ./tools/check/walk --bin bin services/docs/getting-started/walkthrough.md
 	@go build -o bin/ ./tools/examples/echobot ./tools/examples/shellagent
@@ -183,16 +183,13 @@ release-check: ## Lint the release configuration (needs goreleaser and actionlin
 include tools/measure.mk
 
 # The remaining targets install or build what the others need.
-.PHONY: go postgres node web-if-possible tools nats-server gotestsum chart-tools versitygw dex FORCE
+.PHONY: go node web-if-possible tools nats-server gotestsum chart-tools versitygw dex FORCE
 FORCE:
 
 go:
 	@command -v go >/dev/null || { echo "go is not on the PATH: install Go $(word 2,$(shell grep '^go ' go.work)) or newer, see https://go.dev/dl/" >&2; exit 1; }
 
-postgres: go
-	@tools/setup/postgres.sh
-
-node:
+node: go
 	@tools/setup/web.sh node >/dev/null
 
 web-if-possible:

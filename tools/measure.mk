@@ -26,79 +26,79 @@ BENCHTIME ?= 1x
 # Prints the output of go test -v with its RESULT line last.
 result_last = awk '/^RESULT /{result=$$0; next} /^ok /{ok=1} !/^=== /{print} END{print result; exit !ok}'
 
-bench/compare: postgres build khatru #: Write and query costs against another commit and other relays (BASE)
+bench/compare: build khatru #: Write and query costs against another commit and other relays (BASE)
 	@dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && \
 		git archive $(or $(BASE),$(error BASE is required; example: make bench NAME=compare BASE=main)) | tar -x -C "$$dir" && \
 		go -C "$$dir" build -o $(CURDIR)/bin/base/ ./services/apiary/cmd/apiary
 	@taskset --cpu-list 1 bin/bench compare $(ARGS)
 
-bench/counts: postgres build #: SQL statements and stored bytes of this build, in three minutes
+bench/counts: build #: SQL statements and stored bytes of this build, in three minutes
 	@bin/bench compare -only new -runs 0 -large 50000 -cpu -1 $(ARGS)
 
-bench/company: postgres web build nats-server #: Everyday operations with 100 members and with 10,000 (ARGS=-reduced, or -data DIR)
+bench/company: go web build nats-server #: Everyday operations with 100 members and with 10,000 (ARGS=-reduced, or -data DIR)
 	@chromium=$$(tools/setup/web.sh chromium) && CHROMIUM=$$chromium bin/bench company $(ARGS)
 
-bench/standby: postgres build nats-server #: One community's writes with a synchronous standby (needs pgbouncer)
+bench/standby: build nats-server #: One community's writes with a synchronous standby (needs pgbouncer)
 	@bin/bench standby $(ARGS)
 
-bench/fanout: postgres build peers #: Live delivery against khatru, rely and Centrifugo
+bench/fanout: build peers #: Live delivery against khatru, rely and Centrifugo
 	@command -v taskset >/dev/null || { echo "taskset is not on the PATH: install util-linux" >&2; exit 1; }
 	@taskset --cpu-list 1 bin/bench fanout $(ARGS)
 
-bench/hostile: postgres build #: The effect of abusive traffic on other clients (MB)
+bench/hostile: build #: The effect of abusive traffic on other clients (MB)
 	@bin/bench hostile -mb $(MB) $(ARGS)
 
-bench/search: postgres build #: Full-text and graph queries on one million messages
+bench/search: build #: Full-text and graph queries on one million messages
 	@bin/bench search $(ARGS)
 
-bench/scale: postgres #: Query plans and latency on five million events
+bench/scale: go #: Query plans and latency on five million events
 	@go run ./tools/pgtmp -- go -C services/search/internal/store test -timeout 1h -run AtScale -scale 5000000 | grep -vE '^(PASS|ok)'
 
-bench/media: postgres build nats-server #: Media throughput against nginx, and memory use for a 1 GiB file
+bench/media: build nats-server #: Media throughput against nginx, and memory use for a 1 GiB file
 	@bin/bench media $(ARGS)
 
-bench/git: postgres #: Git hosting against git http-backend (COMMITS)
+bench/git: go #: Git hosting against git http-backend (COMMITS)
 	@go run ./tools/pgtmp -- go test -count=1 -v ./tools/e2e -run '^TestGit' -git-commits $(or $(COMMITS),2000) | $(result_last)
 
-bench/import: postgres build #: Import a million events with two kills, then verify an export
+bench/import: build #: Import a million events with two kills, then verify an export
 	@bin/bench import $(ARGS)
 
-bench/slack: postgres build #: Import a Slack export of 500,000 messages with one kill
+bench/slack: build #: Import a Slack export of 500,000 messages with one kill
 	@bin/bench slack $(ARGS)
 
-bench/backup: postgres #: Back up a busy community, restore it and compare the two (EVENTS)
+bench/backup: go #: Back up a busy community, restore it and compare the two (EVENTS)
 	@go run ./tools/pgtmp -- go test -tags integration -count=1 -timeout 30m -v ./services/apiary/cmd/apiary \
 		-run '^TestBackup' -backup-events $(or $(EVENTS),200000) | $(result_last)
 
-bench/workflow: postgres build nats-server #: Workflow latency and a burst of 2,000 runs
+bench/workflow: build nats-server #: Workflow latency and a burst of 2,000 runs
 	@bin/chaos workflow --burst --runs 2000 $(ARGS)
 
-bench/audit: postgres build nats-server #: How fast the audit log is appended and verified
+bench/audit: build nats-server #: How fast the audit log is appended and verified
 	@bin/bench audit $(ARGS)
 
-bench/go: postgres #: The Go benchmarks (BENCHTIME; ARGS=-short uses small data sets)
+bench/go: go #: The Go benchmarks (BENCHTIME; ARGS=-short uses small data sets)
 	@go run ./tools/pgtmp -- go test -vet=off -run '^$$' -bench . -benchtime=$(BENCHTIME) $(ARGS) \
 		$$(grep -rl --include='*_test.go' '^func Benchmark' $(MODULES) | xargs -n1 dirname | sort -u | sed 's|^|./|')
 
-chaos/delivery: postgres build nats-server #: The default: kill, freeze and partition each process (SECONDS per scenario, ONLY)
+chaos/delivery: build nats-server #: The default: kill, freeze and partition each process (SECONDS per scenario, ONLY)
 	@bin/chaos --bin bin --nats-server .bin/nats-server --seconds $(SECONDS) --only '$(ONLY)' $(ARGS)
 
-chaos/ha: postgres build nats-server #: Failovers, a restore and a frozen writer (needs pgbouncer; ONLY)
+chaos/ha: build nats-server #: Failovers, a restore and a frozen writer (needs pgbouncer; ONLY)
 	@bin/chaos --ha --bin bin --nats-server .bin/nats-server --gateways 2 --fanouts 2 --audits 1 --spares 0 --only '$(ONLY)' $(ARGS)
 
-chaos/stalls: postgres build nats-server versitygw #: Freeze each dependency and fill the disk (needs root and pgbouncer; ONLY)
+chaos/stalls: build nats-server versitygw #: Freeze each dependency and fill the disk (needs root and pgbouncer; ONLY)
 	@unshare --mount bin/chaos stalls --only '$(ONLY)'
 
-chaos/move: postgres build nats-server #: Move a busy community between two clusters, and kill the move at each stage
+chaos/move: build nats-server #: Move a busy community between two clusters, and kill the move at each stage
 	@bin/chaos move $(ARGS)
 
-chaos/upgrade: postgres build nats-server #: Migrate, mix two builds, roll back and upgrade under load (FROM, SECONDS)
+chaos/upgrade: build nats-server #: Migrate, mix two builds, roll back and upgrade under load (FROM, SECONDS)
 	@dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && \
 		git archive $(or $(FROM),$(error FROM is required; example: make chaos NAME=upgrade FROM=v0.2.0)) | tar -x -C "$$dir" && \
 		go -C "$$dir" build -o $(CURDIR)/bin/base/ $(foreach s,$(SERVICES) apiary,./services/$(s)/cmd/$(s))
 	@bin/chaos --from bin/base --bin bin --nats-server .bin/nats-server --gateways 2 --fanouts 2 --spares 0 --seconds $(SECONDS) $(ARGS)
 
-chaos/tenants: postgres build nats-server #: Abuse each feature while bystanders use them all (needs Linux; ONLY)
+chaos/tenants: build nats-server #: Abuse each feature while bystanders use them all (needs Linux; ONLY)
 	@bin/chaos tenants --only '$(ONLY)' $(ARGS)
 
 # A real ACP agent. It takes 600 MB, so nothing else installs it.
@@ -107,27 +107,27 @@ OPENCODE         := .bin/opencode-$(OPENCODE_VERSION)/node_modules/.bin/opencode
 $(OPENCODE): | node
 	@npm install --silent --no-audit --no-fund --prefix .bin/opencode-$(OPENCODE_VERSION) opencode-ai@$(OPENCODE_VERSION)
 
-chaos/agents: postgres build $(OPENCODE) #: A handoff and a loop between agents, and attacks with their credentials (needs npm)
+chaos/agents: build $(OPENCODE) #: A handoff and a loop between agents, and attacks with their credentials (needs npm)
 	@bin/chaos agents --opencode $(OPENCODE) $(ARGS)
 
-chaos/workflow: postgres build nats-server #: Kill a replica every 2 s during 500 workflow runs
+chaos/workflow: build nats-server #: Kill a replica every 2 s during 500 workflow runs
 	@bin/chaos workflow $(ARGS)
 
-chaos/notify: postgres build nats-server #: Kill replicas and remove members during 1,000 mentions
+chaos/notify: build nats-server #: Kill replicas and remove members during 1,000 mentions
 	@bin/chaos notify $(ARGS)
 
-chaos/huddle: postgres build nats-server #: Kill gateways and remove members in a huddle of 25 (SECONDS)
+chaos/huddle: build nats-server #: Kill gateways and remove members in a huddle of 25 (SECONDS)
 	@bin/chaos huddle --seconds $(SECONDS) $(ARGS)
 
 chaos/audit: FORCE #: Kill, freeze and stop audit for over two minutes each
 	@$(MAKE) chaos/delivery SECONDS=130 ONLY=kill-audit,pause-audit,stop-audit
 
-chaos/alerts: postgres build nats-server #: Dashboards and alerts under faults (needs root, prometheus and pgbouncer)
+chaos/alerts: build nats-server #: Dashboards and alerts under faults (needs root, prometheus and pgbouncer)
 	@unshare --mount bin/chaos alerts
 
 SCENARIOS := tools/loadgen/scenarios
 REPORTS   := .data/loadgen
-LOADGEN   := postgres build nats-server bin/loadgen
+LOADGEN   := build nats-server bin/loadgen
 # The arguments are the scenario and the name of its reports.
 run_scenario = mkdir -p $(REPORTS) && bin/loadgen local $(SCENARIOS)/$(1).toml \
 	--report $(REPORTS)/$(2).json --html $(REPORTS)/$(2).html $(ARGS)

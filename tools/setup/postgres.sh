@@ -1,9 +1,8 @@
 #!/bin/sh
-# Installs the Postgres server binaries (version 15 or newer) for `make up`, `make test` and
-# `make cluster`. Does nothing if they are present or DATABASE_URL is set. Installation requires root
-# or passwordless sudo; otherwise the script prints the command to run. It never starts a server.
+# Finds a full installation of Postgres, for the tests that need client programs such as psql.
+# `make up` and `make test` do not use this script. It never starts a server.
 #
-# usage: postgres.sh [--check | --chart]
+# usage: postgres.sh --check | --chart
 #   --check  prints the binary directory, or exits 1 if there is none
 #   --chart  prints the binary directory of the Helm chart's major version, and installs it if necessary
 set -eu
@@ -39,56 +38,18 @@ find_postgres() {
     done | grep .
 }
 
-# as_root runs a command as root without prompting for a password.
-as_root() {
-    if [ "$(id -u)" -eq 0 ]; then
-        "$@"
-    else
-        sudo -n "$@"
-    fi
-}
-
-can_be_root() {
-    [ "$(id -u)" -eq 0 ] || { command -v sudo >/dev/null 2>&1 && sudo -n true 2>/dev/null; }
-}
-
-# give_up prints the remedy in $1 and exits.
-give_up() {
-    echo "postgres.sh: Postgres $minimum or newer not found: $1, or set DATABASE_URL to use an existing server" >&2
-    exit 1
-}
-
 # install_apt PACKAGE installs Postgres.
 # Debian's package creates and starts a cluster on port 5432. A temporary drop-in prevents that.
 install_apt() {
     dropin=/etc/postgresql-common/createcluster.d/apiary-setup.conf
-    as_root mkdir -p "${dropin%/*}"
-    echo 'create_main_cluster = false' | as_root tee "$dropin" >/dev/null
+    mkdir -p "${dropin%/*}"
+    echo 'create_main_cluster = false' | tee "$dropin" >/dev/null
     status=0
-    as_root env DEBIAN_FRONTEND=noninteractive apt-get update -qq || status=$?
+    env DEBIAN_FRONTEND=noninteractive apt-get update -qq || status=$?
     [ "$status" -ne 0 ] ||
-        as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "$1" || status=$?
-    as_root rm -f "$dropin"
+        env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "$1" || status=$?
+    rm -f "$dropin"
     return "$status"
-}
-
-# install_dnf enables the newest module stream, because the default stream is too old.
-install_dnf() {
-    for stream in 17 16 15; do
-        if as_root dnf -q -y module enable "postgresql:$stream" >/dev/null 2>&1; then
-            break
-        fi
-    done
-    as_root dnf -q -y install postgresql-server
-}
-
-install_apk() {
-    for package in postgresql17 postgresql16 postgresql15; do
-        if as_root apk add --quiet "$package" 2>/dev/null; then
-            return 0
-        fi
-    done
-    return 1
 }
 
 # find_major MAJOR PREFIX prints the first directory with that version, also looking in PREFIX, or fails.
@@ -99,7 +60,7 @@ find_major() {
 }
 
 apt_has() {
-    command -v apt-get >/dev/null 2>&1 && can_be_root && as_root apt-get update -qq &&
+    command -v apt-get >/dev/null 2>&1 && [ "$(id -u)" -eq 0 ] && apt-get update -qq &&
         LC_ALL=C apt-cache policy "$1" | grep -q 'Candidate: [0-9]'
 }
 
@@ -124,38 +85,8 @@ chart_postgres() {
     exit 1
 }
 
-# Package manager output goes to stderr because callers parse stdout.
-main() {
-    if [ "${1-}" = --chart ]; then
-        chart_postgres
-        return 0
-    fi
-    if found=$(find_postgres); then
-        [ "${1-}" != --check ] || echo "$found"
-        return 0
-    fi
-    [ "${1-}" != --check ] || exit 1
-    [ -z "${DATABASE_URL-}" ] || return 0
-
-    if command -v apt-get >/dev/null 2>&1; then
-        can_be_root || give_up 'run "sudo apt-get install postgresql"'
-        echo 'postgres.sh: installing Postgres with apt-get' >&2
-        install_apt postgresql >&2 || give_up 'apt-get could not install the package "postgresql"'
-    elif command -v dnf >/dev/null 2>&1; then
-        can_be_root || give_up 'run "sudo dnf install postgresql-server"'
-        echo 'postgres.sh: installing Postgres with dnf' >&2
-        install_dnf >&2 || give_up 'dnf could not install the package "postgresql-server"'
-    elif command -v apk >/dev/null 2>&1; then
-        can_be_root || give_up 'run "apk add postgresql17" as root'
-        echo 'postgres.sh: installing Postgres with apk' >&2
-        install_apk >&2 || give_up 'apk could not install the package "postgresql17"'
-    elif command -v brew >/dev/null 2>&1; then
-        echo 'postgres.sh: installing Postgres with brew' >&2
-        brew install --quiet postgresql@17 >&2 || give_up 'brew could not install "postgresql@17"'
-    else
-        give_up "install the Postgres server with this system's package manager"
-    fi
-    find_postgres >/dev/null || give_up "the system package is too old; install from https://www.postgresql.org/download/"
-}
-
-main "$@"
+case "${1-}" in
+--chart) chart_postgres ;;
+--check) find_postgres || { echo "postgres.sh: install Postgres $minimum or newer" >&2 && exit 1; } ;;
+*) echo 'usage: postgres.sh --check | --chart' >&2 && exit 2 ;;
+esac

@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,12 +18,14 @@ const MinMajor = 15
 
 // ErrNoBinaries is returned when no supported Postgres is installed. Its text explains how to
 // install one.
-var ErrNoBinaries = errors.New(`no PostgreSQL 15 or newer was found on the PATH, via pg_config, or in standard locations
-On Debian and Ubuntu, run: apt-get install postgresql
+var ErrNoBinaries = errors.New(
+	"no PostgreSQL 15 or newer was found on the PATH, via pg_config, or in standard locations\n" + installHelp)
+
+const installHelp = `On Debian and Ubuntu, run: apt-get install postgresql
 On Fedora and RHEL, run: dnf install postgresql-server
 On Alpine, run: apk add postgresql
 On Arch, run: pacman -S postgresql
-On macOS, run: brew install postgresql@17`)
+On macOS, run: brew install postgresql@17`
 
 // standardDirs are glob patterns for common installation directories outside the PATH.
 var standardDirs = []string{
@@ -49,7 +52,8 @@ func (b Binaries) Command(name string) string { return filepath.Join(b.Dir, name
 
 // Find returns the supported installations in order of preference: the one on the PATH, the one
 // reported by pg_config, and then those in standard locations, newest first. It returns
-// ErrNoBinaries if there are none.
+// ErrNoBinaries if there are none. It ignores the build that Start downloads, which has no client
+// programs.
 func Find(ctx context.Context) ([]Binaries, error) {
 	var dirs []string
 	if path, err := exec.LookPath("postgres"); err == nil {
@@ -148,5 +152,5 @@ func choose(installed []Binaries, dataMajor int, dataDir string) (Binaries, erro
 	}
 	return Binaries{}, fmt.Errorf("%s was created by PostgreSQL %d, but this machine has %s: install PostgreSQL "+
 		"%d; services/docs/how-to/upgrade.md shows how to convert the data with pg_upgrade afterward",
-		dataDir, dataMajor, strings.Join(have, ", "), dataMajor)
+		dataDir, dataMajor, cmp.Or(strings.Join(have, ", "), "none"), dataMajor)
 }

@@ -51,3 +51,13 @@ func TestFind_PrefersPathThenNewest(t *testing.T) {
 	require.ErrorIs(t, err, ErrNoBinaries)
 	require.ErrorContains(t, err, "apt-get install postgresql")
 }
+
+func TestNeedsPinned_KeepsMajorVersionOfData(t *testing.T) {
+	t.Parallel()
+	older := []Binaries{{Major: 15}}
+	require.True(t, needsPinned(nil, 0))
+	require.True(t, needsPinned(older, pinnedMajor))
+	require.False(t, needsPinned(older, 0))
+	require.False(t, needsPinned(nil, 15))
+	require.False(t, needsPinned([]Binaries{{Major: pinnedMajor}}, pinnedMajor))
+}

@@ -63,8 +63,8 @@ type Cluster struct {
 }
 
 // Start initializes the cluster if necessary, starts it, and waits until it accepts connections. It
-// returns ErrNoBinaries if Postgres is not installed, and a *datadir.LockedError if another process
-// is using the directory.
+// downloads Postgres if no suitable version is installed, and reports the progress on stderr. It
+// returns a *datadir.LockedError if another process is using the directory.
 func Start(ctx context.Context, cfg Config) (*Cluster, error) {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
@@ -78,17 +78,11 @@ func Start(ctx context.Context, cfg Config) (*Cluster, error) {
 	if cfg.StartTimeout == 0 {
 		cfg.StartTimeout = defaultStartTimeout
 	}
-	startCtx, cancel := cfg.withStartTimeout(ctx)
-	defer cancel()
-	installed, err := Find(startCtx)
-	if err != nil {
-		return nil, err
-	}
 	dir, err := datadir.Open(cfg.DataDir)
 	if err != nil {
 		return nil, err
 	}
-	c, err := start(startCtx, cfg, dir, installed)
+	c, err := start(ctx, cfg, dir)
 	if err != nil {
 		return nil, errors.Join(err, dir.Discard())
 	}
@@ -99,16 +93,18 @@ func (c *Config) withStartTimeout(ctx context.Context) (context.Context, context
 	return context.WithTimeoutCause(ctx, c.StartTimeout, fmt.Errorf("start postgres: not ready after %s", c.StartTimeout))
 }
 
-func start(ctx context.Context, cfg Config, dir *datadir.Dir, installed []Binaries) (*Cluster, error) {
+func start(ctx context.Context, cfg Config, dir *datadir.Dir) (*Cluster, error) {
 	pgdata := dir.Path("data")
 	dataMajor, err := readMajor(pgdata)
 	if err != nil {
 		return nil, err
 	}
-	bin, err := choose(installed, dataMajor, pgdata)
+	bin, err := findOrDownload(ctx, dataMajor, pgdata)
 	if err != nil {
 		return nil, err
 	}
+	ctx, cancel := cfg.withStartTimeout(ctx) // a download does not count
+	defer cancel()
 	acct, err := chooseAccount(pgdata)
 	if err != nil {
 		return nil, err
@@ -196,6 +192,9 @@ func initData(ctx context.Context, cfg Config, bin Binaries, acct account, dir *
 		program := "initdb"
 		if cfg.PrimaryURL != "" {
 			program = "pg_basebackup"
+			if _, err := os.Stat(bin.Command(program)); err != nil {
+				return fmt.Errorf("a standby needs a full installation of PostgreSQL: %w\n%s", err, installHelp)
+			}
 			args = []string{"-D", staging, "-d", cfg.PrimaryURL, "--write-recovery-conf", "--checkpoint=fast"}
 		}
 		cmd := exec.CommandContext(ctx, bin.Command(program), args...) //nolint:gosec // trusted arguments

@@ -1,4 +1,4 @@
-// Package local runs Postgres as a child process, using the binaries installed on the machine. The
+// Package local runs Postgres as a child process, using installed or downloaded binaries. The
 // server keeps its state in one directory and listens only on a Unix socket. The all-in-one uses it
 // when no database is configured, and tools/pgtmp uses it for temporary servers.
 //

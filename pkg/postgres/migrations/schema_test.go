@@ -1,6 +1,7 @@
 package migrations_test
 
 import (
+	"errors"
 	"flag"
 	"os"
 	"os/exec"
@@ -45,6 +46,9 @@ func TestSchema_MatchesGoldenFile(t *testing.T) {
 func dump(t *testing.T, url string) string {
 	t.Helper()
 	installed, err := local.Find(t.Context())
+	if errors.Is(err, local.ErrNoBinaries) && !*update {
+		t.Skip("the downloaded Postgres has no pg_dump; install Postgres to run this test")
+	}
 	require.NoError(t, err)
 	out, err := exec.CommandContext(t.Context(), installed[0].Command("pg_dump"), "--schema-only", "--no-owner",
 		"--dbname", url).Output()
