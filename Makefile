@@ -73,29 +73,45 @@ build: go ## Build all binaries into bin/
 web: $(WEB_BUNDLE) ## Build the web app, which later Go builds embed
 
 ##@ Test
-.PHONY: test test-all suite/go suite/interop suite/web conformance walkthrough chart-test k8s-e2e fuzz
+.PHONY: test test-all suite/go suite/race test-weekly suite/interop suite/web conformance walkthrough chart-test k8s-e2e fuzz
 
 # Each test copies a database of several hundred files. Keep them in memory if 4 GiB are free.
 pg_in_memory = $(shell df -Pk /dev/shm 2>/dev/null | awk 'NR == 2 && $$4 > 4 * 2^20 {print "-dir /dev/shm"}')
 # Tests that read other modules' files are cached under this checksum; see pkg/testkit/repo.
 checksum = $(shell { git ls-files -z -co --exclude-standard 2>/dev/null || date; } | xargs -0 cksum 2>&1 | cksum)
-# Without the race detector, tests mostly wait for timers and servers, so more packages than cores run.
+# Without the race detector, tests mostly wait for timers and servers, so more tests than cores run.
 overcommit = $$(($$(getconf _NPROCESSORS_ONLN) + 2))
-# tools/e2e is the slowest package, so it starts first. The arguments are the other packages and
-# additional flags. make lint runs go vet.
+# The arguments are the packages and additional flags. Callers list tools/e2e first, because it is
+# the slowest package. make lint runs go vet.
 go_test = APIARY_TEST_CHECKSUM='$(checksum)' go run $(FAST_TOOLS) ./tools/pgtmp $(pg_in_memory) -- \
 	gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg --hide-summary skipped -- \
-	$(FAST_TOOLS) -vet=off -timeout=45m $(2) $(ARGS) $(or $(PACKAGES),./tools/e2e $(1))
+	$(FAST_TOOLS) -vet=off -timeout=45m $(2) $(ARGS) $(or $(PACKAGES),$(1))
 
 # With -short, property tests try a fifth of their cases, and a few slow tests are skipped.
 test: go gotestsum ## Run the unit and in-process end-to-end tests (PACKAGES, ARGS)
-	@$(call go_test,./services/... ./pkg/... ./tools/check/codecheck ./tools/check/doccheck ./tools/gen/genapi,-short -p $(overcommit))
+	@$(call go_test,./tools/e2e ./services/... ./pkg/... ./tools/check/codecheck ./tools/check/doccheck ./tools/gen/genapi,-short -p $(overcommit) -parallel $(overcommit))
 
-test-all: ## Run every suite: Go with -race and real processes, interop and web (ONLY, PACKAGES, ARGS, SPECS)
-	@tools/setup/suites.sh $(or $(ONLY),go interop web)
+test-all: ## Run the suites go, race, interop and web (ONLY, PACKAGES, ARGS, SPECS)
+	@tools/setup/suites.sh $(or $(ONLY),go race interop web)
 
+# The end-to-end cases and the access matrix run on separate services in the race suite, and on the
+# all-in-one in the weekly run.
 suite/go: go web-if-possible build nats-server versitygw dex gotestsum
-	@$(call go_test,work,-tags integration $(RACE) -shuffle=on)
+	@$(call go_test,./tools/e2e work,-tags integration -shuffle=on -skip '^Test(AccessMatrix_)?(Split|AllInOne)$$')
+
+# Packages whose goroutines share memory.
+CONCURRENT := $(patsubst %,./pkg/%/...,bus commitlog eventlog lifecycle limit nostr/client querymux recent rpc sdk) \
+	$(patsubst %,./services/ingest/internal/%,commit presence verify) \
+	./services/gateway/... ./services/fanout/... ./services/ingest ./services/search ./services/workflow/internal/engine
+
+suite/race: go web-if-possible build nats-server gotestsum
+	@$(call go_test,$(CONCURRENT),$(RACE) -shuffle=on)
+	@$(call go_test,./tools/e2e,$(RACE) -run '^Test(AccessMatrix_)?Split$$')
+
+test-weekly: go web-if-possible build nats-server versitygw dex gotestsum ## Run all Go tests with -race, and smoke-test the benchmarks
+	@$(call go_test,./tools/e2e work,-tags integration $(RACE) -shuffle=on)
+	@$(MAKE) bench NAME=go ARGS=-short
+	@$(MAKE) loadgen NAME=smoke ARGS=
 
 suite/interop: go web-if-possible build nats-server
 	@tools/interop/run.sh

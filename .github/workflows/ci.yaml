@@ -10,7 +10,7 @@ jobs:
     runs-on: ubuntu-24.04
     # .ci/run installs its dependencies, which requires root on Debian. Debian 13 has the chart's Postgres.
     container: {image: "golang:1.26-trixie", options: --init --shm-size=1g}
-    timeout-minutes: 60
+    timeout-minutes: 90 # with empty caches
     steps:
       - uses: actions/checkout@v5
         # The protobuf check compares against the latest tag.

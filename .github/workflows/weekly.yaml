@@ -24,6 +24,7 @@ jobs:
           - chaos NAME=audit
           - chaos NAME=alerts
           - bench NAME=company
+          - test-weekly
     runs-on: ubuntu-24.04
     # The stalls and alerts suites mount a file system in order to fill it.
     container: {image: "golang:1.26-trixie", options: --init --privileged --shm-size=1g}
@@ -43,7 +44,7 @@ jobs:
             ~/.cache/apiary
           key: go-${{ hashFiles('**/go.sum') }}
           restore-keys: go-
-      - run: apt-get update -qq && apt-get install -y -qq chromium pgbouncer prometheus prometheus-alertmanager
+      - run: apt-get update -qq && apt-get install -y -qq chromium haproxy nginx python3-aiosmtpd pgbouncer prometheus prometheus-alertmanager
         env: {DEBIAN_FRONTEND: noninteractive}
       - run: tools/setup/postgres.sh --chart >>"$GITHUB_PATH"
       - name: Run the suite

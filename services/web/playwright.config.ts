@@ -4,6 +4,7 @@ export default defineConfig({
   testDir: "e2e",
   globalSetup: "./e2e/cluster.ts",
   workers: 1, // one test kills a gateway
+  retries: process.env.CI ? 1 : 0, // the reporter names a test that needed its retry as flaky
   reporter: "list",
   timeout: 600_000,
   expect: { timeout: 30_000 },

@@ -115,7 +115,7 @@ type column struct {
 
 func TestAccessMatrix_AllInOne(t *testing.T) {
 	if testing.Short() {
-		t.Skip("repeats TestAccessMatrix_Split; run make test-all")
+		t.Skip("repeats TestAccessMatrix_Split; run make test-weekly")
 	}
 	t.Parallel()
 	runMatrix(t, e2e.AllInOne(t, matrixConfig))

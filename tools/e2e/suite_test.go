@@ -15,7 +15,7 @@ func TestMain(m *testing.M) {
 
 func TestAllInOne(t *testing.T) {
 	if testing.Short() {
-		t.Skip("repeats TestSplit; run make test-all")
+		t.Skip("repeats TestSplit; run make test-weekly")
 	}
 	t.Parallel()
 	suite(t, e2e.AllInOne(t))

@@ -18,6 +18,9 @@ function onGateway(index: number, user: Client): Client {
 
 test.beforeEach(({ owner }) => owner.publish(Kind.CreateChannel, { ...general, name: "general" }));
 
+// A message that is lost only sometimes is a bug, which a retry would hide.
+test.describe.configure({ retries: 0 });
+
 test("killing a gateway loses and repeats no message", async ({ owner, newPage }) => {
   const member = onGateway(1, await owner.addMember("Bob"));
   const alice = await openAs(await newPage(), onGateway(0, owner));
