@@ -2,7 +2,6 @@
 
 import { readFileSync } from "node:fs";
 import { hexToBytes } from "nostr-tools/utils";
-import { Kind } from "../src/relay/events";
 import { Client } from "./client";
 import { seedIncident } from "./incident";
 import { checkout, push } from "./repository";
@@ -23,9 +22,6 @@ process.on("SIGTERM", relay.stop);
 const keyFile = `${relay.data}/operator.key`;
 try {
   const owner = new Client(`http://localhost:${port}`, hexToBytes(readFileSync(keyFile, "utf8").trim()));
-  // The sample has a #general of its own.
-  const { default_channels } = await owner.get<{ default_channels: string[] }>("/api/settings");
-  for (const h of default_channels) await owner.publish(Kind.DeleteChannel, { h });
   const team = await seed(owner);
   try {
     push(team.tomas, `/git/${team.tomas.pubkey}/checkout`, checkout, ["main", "fix/jitter"]);

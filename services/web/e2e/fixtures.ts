@@ -116,12 +116,12 @@ export async function openAdmin(page: Page, name: string) {
 }
 
 /** Creates an account through an invite link. */
-export async function join(page: Page, invite: string, name: string) {
+export async function join(page: Page, invite: string, name: string, { backup = true } = {}) {
   await page.goto(invite);
   await field(page, "Your name").fill(name);
   await button(page, "Create account").click();
-  await page.getByLabel("I have saved my key").check();
-  await button(page, "Continue").click();
+  if (backup) await page.getByLabel("I have saved my key").check();
+  await button(page, backup ? "Continue" : "Do this later, from the account menu").click();
   await expect(page.getByText("Be kind")).toBeVisible();
   await page.getByLabel("I accept these terms").check();
   await button(page, "Accept invite").click();

@@ -61,7 +61,7 @@ for (const input of ["mouse", "touch"]) {
       await press(button(maya, "Save and invite people"));
       const invite = await field(maya, "Invite link").inputValue();
       await press(link(maya, "Start chatting"));
-      await join(sam, invite, "Sam");
+      await join(sam, invite, "Sam", { backup: false });
       await send(sam, "Who owns the release?");
       await expect(message(maya, "Who owns")).toBeVisible();
       await go(sam, "Inbox");

@@ -6,12 +6,10 @@ import (
 	"net"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/services/apiary"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
@@ -41,11 +39,6 @@ func (p *process) welcome(ctx context.Context, services *apiary.Service) error {
 	}
 	_, port, _ := net.SplitHostPort(services.Addr().String())
 	url := "ws://" + net.JoinHostPort(localHost, port)
-	if created && p.cfg.OwnerLink {
-		if err := createGeneral(ctx, url, p.operator); err != nil { // it may not listen on loopback
-			p.cmd.Notef("cannot create #general: %s; create it in the web app", fault.Message(err))
-		}
-	}
 	ready := command.Fields{
 		"url": url, "data": p.dir.Path(), "owner_invite": ownerCode,
 	}
@@ -62,20 +55,6 @@ func createCommunity(ctx context.Context, ingest api.Client, operator identity) 
 		return false, fmt.Errorf("create the community for %s: %s", localHost, fault.Message(err))
 	}
 	return out.Status == "created", nil
-}
-
-// createGeneral creates #general as a client would, and makes new members join it.
-func createGeneral(ctx context.Context, url string, owner identity) error {
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
-	defer cancel()
-	relay := sdk.New(sdk.Config{URL: url, Key: owner.key})
-	defer relay.Close()
-	receipt, err := relay.Publish(ctx, sdk.CreateChannel(sdk.ChannelOptions{Name: "general", About: "For everyone"}))
-	if err != nil {
-		return err
-	}
-	_, err = api.UpdateSettings.Call(ctx, relay, api.Settings{DefaultChannels: &[]string{receipt.Channel}})
-	return err
 }
 
 func (p *process) banner(addr, admin net.Addr, created bool, ownerCode string) string {
@@ -121,7 +100,7 @@ func (p *process) banner(addr, admin net.Addr, created bool, ownerCode string) s
 		return b.String()
 	}
 	if ownerCode != "" {
-		fmt.Fprintf(&b, "Post to #general from another terminal:\n")
+		fmt.Fprintf(&b, "After you name the workspace, post to #general from another terminal:\n")
 		fmt.Fprintf(&b, "    %s client send%s general \"hello, hive\"\n", p.cmd.Program, relayFlag)
 		fmt.Fprintf(&b, "\nPress Ctrl-C to stop.\n")
 		return b.String()

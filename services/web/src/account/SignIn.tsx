@@ -25,15 +25,16 @@ export function SignIn({ community, invited }: { community: Community | null; in
     );
   }
   if (account) {
+    const enter = () => signIn({ type: "key", secret: account.secret }, account.name);
     return (
       <Welcome title="Back up your key" subtitle="It takes the place of a password.">
-        <Form
-          submit="Continue"
-          onSubmit={() => signIn({ type: "key", secret: account.secret }, account.name)}
-        >
+        <Form submit="Continue" onSubmit={enter}>
           <KeyBackup secret={account.secret} />
           <Checkbox required label="I have saved my key" />
         </Form>
+        <ActionButton size="sm" action={enter}>
+          Do this later, from the account menu
+        </ActionButton>
       </Welcome>
     );
   }
