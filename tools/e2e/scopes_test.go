@@ -12,9 +12,10 @@ func signsOnlyMessagesForToken(co *company) {
 	channel := mustPost(co.T, vera.Client, sdk.CreateChannel(sdk.ChannelOptions{Name: "plans"})).Channel
 	token := co.tokenOf(vera)
 	mustPost(co.T, token, sdk.NewMessage(channel, "Done"))
+	address := "30617:" + vera.PubKey().String() + ":app"
 	for name, ev := range map[string]*nostr.Event{
 		"move a repository":   {Kind: nostr.KindGitRepository, Tags: nostr.Tags{{"d", "app"}, {"buzz-channel", channel}}},
-		"delete a repository": {Kind: nostr.KindDeletion, Tags: nostr.Tags{{"a", "30617:" + vera.PubKey().String() + ":app"}}},
+		"delete a repository": {Kind: nostr.KindDeletion, Tags: nostr.Tags{{"a", address}}},
 		"replace the profile": {Kind: nostr.KindMetadata, Content: "{}"},
 	} {
 		require.ErrorIs(co, errOf(token.Publish(co.Context(), ev)), sdk.ErrDenied, name)

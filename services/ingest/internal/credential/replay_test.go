@@ -21,7 +21,8 @@ func TestConsume_RejectsReplay(t *testing.T) {
 	for i, community := range []int64{f.Community, second} {
 		require.NoError(t, credential.Consume(t.Context(), f.Events.DB, community, nostr.ID{1},
 			at.Add(time.Duration(i)*time.Minute), ""))
-		require.ErrorIs(t, credential.Consume(t.Context(), f.Events.DB, community, nostr.ID{1}, at, ""), credential.ErrReplayed)
+		require.ErrorIs(t, credential.Consume(t.Context(), f.Events.DB, community, nostr.ID{1}, at, ""),
+			credential.ErrReplayed)
 	}
 	require.ErrorIs(t, credential.Consume(t.Context(), f.Events.DB, 999, nostr.ID{1}, at, ""), txn.ErrNoCommunity)
 	server := &credential.Server{DB: f.Events}

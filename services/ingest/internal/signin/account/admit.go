@@ -205,7 +205,8 @@ func (s *Store) signIn(ctx context.Context, tx *txn.Tx, l Login) (a Admission, e
 	}
 	tx.Actor = p.PubKey
 	tx.Audit(audit.PersonSignedIn, p.object().With("escrowed", strconv.FormatBool(p.Escrowed)))
-	session, err := credential.StartSession(ctx, tx, credential.Session{Issuer: p.PubKey, Name: l.Device, SID: l.Claims.SessionID})
+	session, err := credential.StartSession(ctx, tx,
+		credential.Session{Issuer: p.PubKey, Name: l.Device, SID: l.Claims.SessionID})
 	if err != nil {
 		return a, err
 	}
