@@ -11,6 +11,7 @@ const html = "<!DOCTYPE html><script>alert(1)</script>";
 const markdown = `needle ${payload} @${payload} <script>alert(1)</script> <iframe srcdoc="x"></iframe>
 [a](javascript:alert(1)) [b](JaVa&#115;cript:alert(1)) <javascript:alert(1)> [c](data:text/html,x)
 ![${payload}](http://tracker.localhost/pixel.png) [d](# '" onclick="alert(1)')
+[Sign in again](https://relay.example@evil.example/?q=secret)
 \`\`\`"onclick="alert(1)
 ${payload}
 \`\`\`
@@ -71,6 +72,7 @@ test("payloads in user-controlled fields are inert even without the CSP", async 
   await expect(button(page, "Approve")).toBeVisible();
   await expect(page.locator(".hljs-tag").first()).toBeVisible();
   await expectInert(page, ".reaction");
+  await expect(page.getByRole("link", { name: /Sign in again.*\(evil\.example\)/ }).first()).toBeVisible();
 
   // Opening an attachment's object URL must download it instead of rendering it.
   const [saved] = await Promise.all([page.waitForEvent("download"), page.locator(".file").click()]);

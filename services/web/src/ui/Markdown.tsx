@@ -94,6 +94,8 @@ function render(text: string, references: Reference[], syntax: Syntax, { onPerso
     else if (syntax === "document" && !/^([a-z][a-z0-9+.-]*:|\/\/)/i.test(href))
       redirect(link, resolveLink(href));
     else Object.assign(link, { target: "_blank", rel: "noopener noreferrer" });
+    // A label can hide that the link's address carries private text to another site.
+    if (syntax !== "document" && link.host && link.textContent !== href) link.dataset.host = link.host;
   }
   for (const mark of fragment.querySelectorAll("mark")) {
     const { person, channel } = found[Number(mark.dataset.ref)] ?? {};
