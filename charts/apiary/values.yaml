@@ -8,7 +8,7 @@ commonLabels: {}
 commonAnnotations: {}
 
 image:
-  # -- Registry host. Empty uses the container runtime's default.
+  # -- Registry host. If it is empty, nodes never pull images of the default repository.
   registry: ""
   # -- Repository prefix. Images are named REGISTRY/REPOSITORY/COMPONENT.
   repository: apiary

@@ -60,7 +60,7 @@ spec:
   containers:
     - name: {{ first .args }}
       image: {{ include "apiary.image" (dict "root" .root "name" "apiary") }}
-      imagePullPolicy: {{ $v.image.pullPolicy }}
+      imagePullPolicy: {{ include "apiary.pullPolicy" $v.image }}
       args:
         {{- toYaml .args | nindent 8 }}
         {{- if $b.allowDamaged }}

@@ -122,6 +122,12 @@ annotations:
 {{- with $i.registry }}{{ . }}/{{ end }}{{ $i.repository }}/{{ .name }}:{{ index (default dict $i.tags) .name | default $i.tag | default .root.Chart.AppVersion }}
 {{- end -}}
 
+{{- /* The pull policy of Apiary's own images. Without a registry, the default names resolve to an
+unrelated Docker Hub account, whose images would receive the relay's keys. Argument: .Values.image. */ -}}
+{{- define "apiary.pullPolicy" -}}
+{{- if and (not .registry) (eq .repository "apiary") }}Never{{ else }}{{ .pullPolicy }}{{ end }}
+{{- end -}}
+
 {{- /* The gRPC target of a component's headless Service. The unqualified name resolves on the first
 DNS query, regardless of the cluster domain. Arguments: root, name, port. */ -}}
 {{- define "apiary.target" -}}

@@ -32,7 +32,7 @@ spec:
       initContainers:
         - name: install
           image: {{ include "apiary.image" (dict "root" $ "name" "apiary") }}
-          imagePullPolicy: {{ $.Values.image.pullPolicy }}
+          imagePullPolicy: {{ include "apiary.pullPolicy" $.Values.image }}
           command: [cp, /service, /apiary/apiary]
           securityContext:
             {{- include "apiary.containerSecurity" $ | nindent 12 }}

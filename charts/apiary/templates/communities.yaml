@@ -51,7 +51,7 @@ spec:
 {{- $c := .community -}}
 name: community-{{ .index }}
 image: {{ include "apiary.image" (dict "root" .root "name" "apiary") }}
-imagePullPolicy: {{ .root.Values.image.pullPolicy }}
+imagePullPolicy: {{ include "apiary.pullPolicy" .root.Values.image }}
 args:
   - community
   - create

@@ -66,7 +66,7 @@ spec:
   containers:
     - name: migrate
       image: {{ include "apiary.image" (dict "root" .root "name" "apiary") }}
-      imagePullPolicy: {{ $v.image.pullPolicy }}
+      imagePullPolicy: {{ include "apiary.pullPolicy" $v.image }}
       args: [migrate, up]
       securityContext:
         {{- include "apiary.containerSecurity" . | nindent 8 }}

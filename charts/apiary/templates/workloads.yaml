@@ -67,7 +67,7 @@ spec:
       containers:
         - name: {{ $name }}
           image: {{ include "apiary.image" $ctx }}
-          imagePullPolicy: {{ $.Values.image.pullPolicy }}
+          imagePullPolicy: {{ include "apiary.pullPolicy" $.Values.image }}
           securityContext:
             {{- include "apiary.containerSecurity" . | nindent 12 }}
           envFrom:

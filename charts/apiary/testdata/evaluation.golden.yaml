@@ -1476,7 +1476,7 @@ spec:
       containers:
         - name: audit
           image: apiary/audit:dev
-          imagePullPolicy: IfNotPresent
+          imagePullPolicy: Never
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -1589,7 +1589,7 @@ spec:
       containers:
         - name: fanout
           image: apiary/fanout:dev
-          imagePullPolicy: IfNotPresent
+          imagePullPolicy: Never
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -1700,7 +1700,7 @@ spec:
       containers:
         - name: gateway
           image: apiary/gateway:dev
-          imagePullPolicy: IfNotPresent
+          imagePullPolicy: Never
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -1813,7 +1813,7 @@ spec:
       containers:
         - name: ingest
           image: apiary/ingest:dev
-          imagePullPolicy: IfNotPresent
+          imagePullPolicy: Never
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -1927,7 +1927,7 @@ spec:
       containers:
         - name: media
           image: apiary/media:dev
-          imagePullPolicy: IfNotPresent
+          imagePullPolicy: Never
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -2047,7 +2047,7 @@ spec:
       containers:
         - name: search
           image: apiary/search:dev
-          imagePullPolicy: IfNotPresent
+          imagePullPolicy: Never
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -2160,7 +2160,7 @@ spec:
       containers:
         - name: workflow
           image: apiary/workflow:dev
-          imagePullPolicy: IfNotPresent
+          imagePullPolicy: Never
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -2442,7 +2442,7 @@ spec:
   containers:
     - name: selftest
       image: apiary/apiary:dev
-      imagePullPolicy: IfNotPresent
+      imagePullPolicy: Never
       args:
         - selftest
         - --ingest=apiary-ingest-peers:7401
@@ -2506,7 +2506,7 @@ spec:
         -
           name: community-0
           image: apiary/apiary:dev
-          imagePullPolicy: IfNotPresent
+          imagePullPolicy: Never
           args:
             - community
             - create
@@ -2571,7 +2571,7 @@ spec:
       containers:
         - name: migrate
           image: apiary/apiary:dev
-          imagePullPolicy: IfNotPresent
+          imagePullPolicy: Never
           args: [migrate, up]
           securityContext:
             allowPrivilegeEscalation: false

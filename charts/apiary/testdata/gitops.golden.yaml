@@ -572,7 +572,7 @@ spec:
       containers:
         - name: audit
           image: apiary/audit:dev
-          imagePullPolicy: IfNotPresent
+          imagePullPolicy: Never
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -685,7 +685,7 @@ spec:
       containers:
         - name: fanout
           image: apiary/fanout:dev
-          imagePullPolicy: IfNotPresent
+          imagePullPolicy: Never
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -796,7 +796,7 @@ spec:
       containers:
         - name: gateway
           image: apiary/gateway:dev
-          imagePullPolicy: IfNotPresent
+          imagePullPolicy: Never
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -907,7 +907,7 @@ spec:
       containers:
         - name: ingest
           image: apiary/ingest:dev
-          imagePullPolicy: IfNotPresent
+          imagePullPolicy: Never
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -1019,7 +1019,7 @@ spec:
       containers:
         - name: media
           image: apiary/media:dev
-          imagePullPolicy: IfNotPresent
+          imagePullPolicy: Never
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -1139,7 +1139,7 @@ spec:
       containers:
         - name: search
           image: apiary/search:dev
-          imagePullPolicy: IfNotPresent
+          imagePullPolicy: Never
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -1252,7 +1252,7 @@ spec:
       containers:
         - name: workflow
           image: apiary/workflow:dev
-          imagePullPolicy: IfNotPresent
+          imagePullPolicy: Never
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -1300,7 +1300,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: apiary-communities-88585e2c
+  name: apiary-communities-c21dfcb2
   namespace: "apiary"
   labels:
     app.kubernetes.io/component: communities
@@ -1337,7 +1337,7 @@ spec:
         -
           name: community-0
           image: apiary/apiary:dev
-          imagePullPolicy: IfNotPresent
+          imagePullPolicy: Never
           args:
             - community
             - create
@@ -1363,7 +1363,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: apiary-migrate-bb50c465
+  name: apiary-migrate-48b0605b
   namespace: "apiary"
   labels:
     app.kubernetes.io/component: migrate
@@ -1398,7 +1398,7 @@ spec:
       containers:
         - name: migrate
           image: apiary/apiary:dev
-          imagePullPolicy: IfNotPresent
+          imagePullPolicy: Never
           args: [migrate, up]
           securityContext:
             allowPrivilegeEscalation: false
@@ -1505,7 +1505,7 @@ spec:
   containers:
     - name: selftest
       image: apiary/apiary:dev
-      imagePullPolicy: IfNotPresent
+      imagePullPolicy: Never
       args:
         - selftest
         - --ingest=apiary-ingest-peers:7401

@@ -54,3 +54,18 @@ tests:
     documentSelector: {path: "[?(@.kind == 'Deployment' && @.metadata.name == 'apiary-fanout')].kind", value: Deployment}
     asserts:
       - equal: {path: "spec.template.spec.containers[0].image", value: "apiary/fanout:1.2.4"}
+  - it: never pulls the default image names from Docker Hub
+    set: {image.pullPolicy: Always}
+    documentSelector: {path: kind, value: Deployment, matchMany: true}
+    asserts:
+      - equal: {path: "spec.template.spec.containers[0].imagePullPolicy", value: Never}
+  - it: pulls from the operator's registry
+    set: {image.registry: registry.example}
+    documentSelector: {path: kind, value: Deployment, matchMany: true}
+    asserts:
+      - equal: {path: "spec.template.spec.containers[0].imagePullPolicy", value: IfNotPresent}
+  - it: pulls from the operator's repository
+    set: {image.repository: example}
+    documentSelector: {path: kind, value: Deployment, matchMany: true}
+    asserts:
+      - equal: {path: "spec.template.spec.containers[0].imagePullPolicy", value: IfNotPresent}

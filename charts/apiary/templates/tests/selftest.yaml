@@ -20,7 +20,7 @@ spec:
   containers:
     - name: selftest
       image: {{ $image }}
-      imagePullPolicy: {{ .Values.image.pullPolicy }}
+      imagePullPolicy: {{ include "apiary.pullPolicy" .Values.image }}
       args:
         - selftest
         - --ingest={{ $full }}-ingest-peers:{{ $ingest.port }}
