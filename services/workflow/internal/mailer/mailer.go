@@ -85,8 +85,10 @@ func New(serverURL, from string) (*Mailer, error) {
 	m.options = append(m.options, mail.WithPort(int(port)), mail.WithoutNoop())
 	if u.User != nil {
 		password, _ := u.User.Password()
-		m.options = append(m.options,
-			mail.WithSMTPAuth(mail.SMTPAuthAutoDiscover), mail.WithUsername(u.User.Username()), mail.WithPassword(password))
+		// Servers advertise challenge mechanisms, such as CRAM-MD5, that their stored password hashes cannot
+		// verify. TLS protects the password, so the library tries those only if neither of these is offered.
+		m.options = append(m.options, mail.WithOpportunisticSMTPAuth(mail.SMTPAuthPlain, mail.SMTPAuthLogin),
+			mail.WithUsername(u.User.Username()), mail.WithPassword(password))
 	}
 	return m, nil
 }
