@@ -93,14 +93,16 @@ func (a Archive) installAt(ctx context.Context, dir string, progress io.Writer) 
 }
 
 func (a Archive) fetch(ctx context.Context, progress io.Writer) ([]byte, error) {
+	//nolint:forbidigo // like HTTPS_PROXY, the mirror also applies to tools that have no settings
 	base := strings.TrimSuffix(cmp.Or(os.Getenv(a.MirrorVariable), a.Origin), "/")
+	//nolint:gosec // the user chooses the mirror
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, base+"/"+a.Path, http.NoBody)
 	if err != nil {
 		return nil, err
 	}
 	request.Close = true
 	client := http.Client{Timeout: timeout}
-	response, err := client.Do(request)
+	response, err := client.Do(request) //nolint:gosec // see above
 	if err != nil {
 		return nil, err
 	}

@@ -1,7 +1,6 @@
 package migrations_test
 
 import (
-	"errors"
 	"flag"
 	"os"
 	"os/exec"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/pkg/postgres/local"
 	"github.com/apiary-relay/apiary/pkg/postgres/migrations"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
@@ -45,12 +43,7 @@ func TestSchema_MatchesGoldenFile(t *testing.T) {
 // dump returns the schema without version-specific or machine-specific lines.
 func dump(t *testing.T, url string) string {
 	t.Helper()
-	installed, err := local.Find(t.Context())
-	if errors.Is(err, local.ErrNoBinaries) && !*update {
-		t.Skip("the downloaded Postgres has no pg_dump; install Postgres to run this test")
-	}
-	require.NoError(t, err)
-	out, err := exec.CommandContext(t.Context(), installed[0].Command("pg_dump"), "--schema-only", "--no-owner",
+	out, err := exec.CommandContext(t.Context(), pgtest.Program(t, "pg_dump"), "--schema-only", "--no-owner",
 		"--dbname", url).Output()
 	require.NoError(t, err)
 	var b strings.Builder

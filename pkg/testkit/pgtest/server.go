@@ -2,6 +2,7 @@ package pgtest
 
 import (
 	"context"
+	"errors"
 	"os"
 	"testing"
 	"time"
@@ -17,6 +18,9 @@ import (
 // about a second, so use it only to change server-wide state. cfg.DataDir is ignored.
 func StartServer(tb testing.TB, cfg local.Config) string {
 	tb.Helper()
+	if cfg.PrimaryURL != "" {
+		Program(tb, "pg_basebackup")
+	}
 	dir, err := os.MkdirTemp("", "pgtest-") //nolint:usetesting // Postgres may run as another user
 	require.NoError(tb, err)
 	tb.Cleanup(func() { require.NoError(tb, os.RemoveAll(dir)) })
@@ -26,6 +30,18 @@ func StartServer(tb testing.TB, cfg local.Config) string {
 	require.NoError(tb, err)
 	tb.Cleanup(func() { require.NoError(tb, server.Stop(context.WithoutCancel(tb.Context()))) })
 	return server.URL()
+}
+
+// Program returns the path of a client program, such as pg_dump. It skips the test if Postgres is
+// not installed, because the downloaded build contains only the server.
+func Program(tb testing.TB, name string) string {
+	tb.Helper()
+	installed, err := local.Find(tb.Context())
+	if errors.Is(err, local.ErrNoBinaries) {
+		tb.Skipf("the downloaded Postgres has no %s; install Postgres to run this test", name)
+	}
+	require.NoError(tb, err)
+	return installed[0].Command(name)
 }
 
 // Isolate puts the test's database on its own server. Call it before any other function.
