@@ -79,7 +79,7 @@ web: $(WEB_BUNDLE) ## Build the web app, which later Go builds embed
 pg_in_memory = $(shell df -Pk /dev/shm 2>/dev/null | awk 'NR == 2 && $$4 > 4 * 2^20 {print "-dir /dev/shm"}')
 # Tests that read other modules' files are cached under this checksum; see pkg/testkit/repo.
 checksum = $(shell { git ls-files -z -co --exclude-standard 2>/dev/null || date; } | xargs -0 cksum 2>&1 | cksum)
-# Without the race detector, tests mostly wait for timers and servers, so more tests than cores run.
+# Without the race detector, tests mostly wait for timers and servers, so more packages than cores run.
 overcommit = $$(($$(getconf _NPROCESSORS_ONLN) + 2))
 # The arguments are the packages and additional flags. Callers list tools/e2e first, because it is
 # the slowest package. make lint runs go vet.
@@ -89,7 +89,7 @@ go_test = APIARY_TEST_CHECKSUM='$(checksum)' go run $(FAST_TOOLS) ./tools/pgtmp 
 
 # With -short, property tests try a fifth of their cases, and a few slow tests are skipped.
 test: go gotestsum ## Run the unit and in-process end-to-end tests (PACKAGES, ARGS)
-	@$(call go_test,./tools/e2e ./services/... ./pkg/... ./tools/check/codecheck ./tools/check/doccheck ./tools/gen/genapi,-short -p $(overcommit) -parallel $(overcommit))
+	@$(call go_test,./tools/e2e ./services/... ./pkg/... ./tools/check/codecheck ./tools/check/doccheck ./tools/gen/genapi,-short -p $(overcommit))
 
 test-all: ## Run the suites go, race, interop and web (ONLY, PACKAGES, ARGS, SPECS)
 	@tools/setup/suites.sh $(or $(ONLY),go race interop web)
