@@ -13,6 +13,16 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
+// serialCases need the cluster to themselves, so they run before the parallel cases.
+var serialCases = []string{
+	// These share the pairing slots of the loopback address.
+	"device pairing", "device pairing limits",
+	// These must act before a time that they have signed.
+	"attestation expiry", "due reminders are redelivered to their author",
+	// This one counts the search documents of all communities.
+	"search follows edits and deletions",
+}
+
 func TestAllInOne(t *testing.T) {
 	if testing.Short() {
 		t.Skip("repeats TestSplit; run make test-weekly")
@@ -36,7 +46,9 @@ func suite(t *testing.T, c *e2e.Cluster) {
 	}
 	for _, tc := range selected {
 		t.Run(tc.name, func(t *testing.T) {
-			t.Parallel()
+			if !slices.Contains(serialCases, tc.name) {
+				t.Parallel()
+			}
 			tc.run(t, c)
 		})
 	}

@@ -115,7 +115,6 @@ func TestAuth_TimesOut(t *testing.T) {
 }
 
 func TestAuth_SlowAccessCheckExtendsTimeout(t *testing.T) {
-	t.Parallel()
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.AuthTimeout = time.Second }))
 	release := make(chan struct{})
 	gw.Search.WithLock(func() { gw.Search.BeforeCheck = func() { <-release } })
