@@ -94,7 +94,7 @@ chaos/move: build nats-server #: Move a busy community between two clusters, and
 
 chaos/upgrade: build nats-server #: Migrate, mix two builds, roll back and upgrade under load (FROM, SECONDS)
 	@dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && \
-		git archive $(or $(FROM),$(error FROM is required; example: make chaos NAME=upgrade FROM=v0.2.0)) | tar -x -C "$$dir" && \
+		git archive $(or $(FROM),$(error FROM is required; example: make chaos NAME=upgrade FROM=HEAD~1)) | tar -x -C "$$dir" && \
 		go -C "$$dir" build -o $(CURDIR)/bin/base/ $(foreach s,$(SERVICES) apiary,./services/$(s)/cmd/$(s))
 	@bin/chaos --from bin/base --bin bin --nats-server .bin/nats-server --gateways 2 --fanouts 2 --spares 0 --seconds $(SECONDS) $(ARGS)
 

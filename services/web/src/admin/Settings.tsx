@@ -40,7 +40,7 @@ const policies = [
   {
     name: "legal_hold",
     label: "Legal hold",
-    description: "Keeps deleted and edited text for an export by the relay's operator, and pauses retention.",
+    description: "Keeps deleted and edited text, and pauses retention. Only the relay's operator can end it.",
     off: "Off",
     on: "On",
   },

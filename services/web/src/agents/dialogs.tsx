@@ -69,7 +69,7 @@ function ChannelsField({ exclude = [] }: { exclude?: string[] }) {
     <MultiSelect
       name="channels"
       label="Channels"
-      description="In a thread, it reads only those that all of the thread's readers may read."
+      description="It reads a private channel only when it is prompted there."
       placeholder="Search by name"
       nothingFoundMessage="No matches"
       data={options}
