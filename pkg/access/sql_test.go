@@ -130,6 +130,7 @@ var keyProbes = []probe{
 	},
 	userProbe("Owns", access.Owns("mc.id", "o.key", "mu.key"), allUsers,
 		func(c *community, user, owner string) any { return c.ownerOf(user) == owner }),
+	userProbe("MayPrompt", access.MayPrompt("mc.id", "hosted", "mu.key"), hostedAgents, mayPrompt),
 	userProbe("InChannel", access.InChannel("mc.id", "ch.id", "mu.key"), allChannels,
 		func(c *community, user, h string) any { return c.channel(h, user).Member }),
 	userProbe("ChannelRole", access.ChannelRole("mc.id", "ch.id", "mu.key"), allChannels,
@@ -164,6 +165,21 @@ func isMember(c *community, user, _ string) any      { return c.user(user).Membe
 func isBanned(c *community, user, _ string) any      { return c.user(user).Banned }
 func timedOutUntil(c *community, user, _ string) any { return orNull(c.timedOutUntil(user)) }
 func uploaded(c *community, user, file string) any   { return c.uploaded(user, file) }
+
+// hostedAgents has each agent once for each way to choose its prompters. An object is "AGENT MODE".
+var hostedAgents = objects{"hosted", `(
+	SELECT mc.id AS community_id, u.name || ' ' || mode AS name, u.key AS pubkey, mode = 'anyone' AS anyone,
+		ARRAY[CASE WHEN mode = 'listed' THEN mu.key ELSE '' END] AS prompters
+	FROM public.users u, unnest('{owner,listed,anyone}'::text[]) AS mode
+	WHERE u.key IN (SELECT pubkey FROM ingest.agents))`, `hosted.name`}
+
+func mayPrompt(c *community, user, object string) any {
+	space := strings.LastIndex(object, " ")
+	agent := object[:space]
+	mode := object[space+1:]
+	chosen := c.ownerOf(agent) == user || mode == "listed" || mode == "anyone" && !c.isGuest(user)
+	return c.user(user).Admitted(c.settings()) && chosen
+}
 
 var readerProbes = []probe{
 	{
