@@ -55,7 +55,7 @@ const (
     AND (t.channel_ids = '{}' OR EXISTS (SELECT ` + fromChannels + `)))`
 
 	// When the secret with the hash $3 expires. It is null if credential t has no such secret.
-	secretExpiry = `(CASE WHEN t.secret_hash = $3 THEN coalesce(t.access_until, 'infinity')
+	validUntil = `(CASE WHEN t.secret_hash = $3 THEN coalesce(t.access_until, 'infinity')
     ELSE (t.earlier_secrets ->> encode($3, 'hex'))::timestamptz END)`
 
 	// Nothing that credential t has made remains. Index: credentials_issuer.
@@ -86,10 +86,10 @@ FROM ingest.credentials t WHERE t.community_id = $1 AND t.id = $2 AND ` + isUsab
 	sqlVerify = `
 WITH touched AS (
     UPDATE ingest.credentials t SET last_used_at = now()
-    WHERE community_id = $1 AND id = $2 AND ` + secretExpiry + ` > now() AND ($4 OR NOT ` + isSession + `)
+    WHERE community_id = $1 AND id = $2 AND ` + validUntil + ` > now() AND ($4 OR NOT ` + isSession + `)
         AND coalesce(last_used_at, 'epoch') < now() - interval '1 minute')
 SELECT ` + tokenColumns + `
-FROM ingest.credentials t WHERE t.community_id = $1 AND t.id = $2 AND ` + secretExpiry + ` > now() AND ` + isUsable
+FROM ingest.credentials t WHERE t.community_id = $1 AND t.id = $2 AND ` + validUntil + ` > now() AND ` + isUsable
 
 	// Indexes: credentials_expiry, credentials_pkey.
 	sqlPrune = `

@@ -45,7 +45,7 @@ RETURNING issuer, scopes`
 	sqlGrantIssuer = `
 SELECT issuer FROM ingest.credentials t
 WHERE community_id = $1 AND id = $2 AND family_hash IS NOT NULL
-    AND (` + secretExpiry + ` IS NOT NULL OR family_hash = $4)`
+    AND (` + validUntil + ` IS NOT NULL OR family_hash = $4)`
 )
 
 var (
