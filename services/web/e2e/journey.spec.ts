@@ -137,3 +137,14 @@ for (const input of ["mouse", "touch"]) {
     });
   });
 }
+
+test("an owner who skips the setup still gets #general", async ({ operator, newPage }) => {
+  const origin = originOf(randomUUID().slice(0, 8));
+  const host = new URL(origin).hostname;
+  await operator.post("/operator/communities", { host });
+  const code = run("bin/apiary", "community", "invite-owner", host, "--ingest", replica("ingest").address);
+  const maya = await newPage();
+  await join(maya, `${origin}/invite/${code}`, "Maya");
+  await button(maya, "Skip for now").click();
+  await expect(maya.getByPlaceholder("Message #general")).toBeVisible();
+});

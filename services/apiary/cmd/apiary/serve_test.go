@@ -388,3 +388,13 @@ func publicKey(t *testing.T, dir string) string {
 	key, _, _ := strings.Cut(stdout, "\n")
 	return key
 }
+
+func TestServe_OwnerLinkLeavesOperatorOutOfCommunity(t *testing.T) {
+	t.Parallel()
+	dir := home(t)
+	server := serve(t, dir, "--json", "--owner-link", "--postgres.url", pgtest.URL(t))
+	require.Regexp(t, `"owner_invite":"[^"]+"`, server.banner)
+	stdout, stderr, code := apiary(t, dir, "community", "members", "--data", "data", "--json", "localhost")
+	require.Zero(t, code, stderr)
+	require.NotContains(t, stdout, "pubkey")
+}

@@ -10,7 +10,7 @@
 //	relay.key      the relay's secret key, unless ingest.relay-key is set
 //	audit.key      the secret for audit checkpoints, unless audit.signing-key is set
 //	escrow.key     the secret for people's keys, unless ingest.escrow-secret is set
-//	operator.key   the secret key of the first community's owner
+//	operator.key   the operator's secret key, which owns the first community without --owner-link
 //	admin.addr     the address of the admin server, for "apiary healthcheck"
 //	<service>/     files of a service that sets boot.Descriptor.UsesDataDir
 //

@@ -25,7 +25,7 @@ func (p *process) welcome(ctx context.Context, services *apiary.Service) error {
 	}
 	created := false
 	if !p.cfg.DisableDefaultCommunity {
-		if created, err = createCommunity(ctx, ingest, p.operator); err != nil {
+		if created, err = p.createCommunity(ctx, ingest); err != nil {
 			return err
 		}
 	}
@@ -46,11 +46,14 @@ func (p *process) welcome(ctx context.Context, services *apiary.Service) error {
 	return p.cmd.Print(ready, "%s", strings.TrimSuffix(banner, "\n"))
 }
 
-// createCommunity creates an open community for localhost, unless one exists or was deleted.
-func createCommunity(ctx context.Context, ingest api.Client, operator identity) (created bool, err error) {
-	out, err := api.CreateCommunity.Call(ctx, ingest, api.CommunityRequest{
-		Host: localHost, Name: localHost, Access: api.AccessOpen, Owner: operator.key.PubKey().String(), KeepOwner: true,
-	})
+// createCommunity creates an open community for localhost, unless one exists or was deleted. Its
+// owner is the visitor of the owner link, or the operator's key if there is no link.
+func (p *process) createCommunity(ctx context.Context, ingest api.Client) (created bool, err error) {
+	in := api.CommunityRequest{Host: localHost, Name: localHost, Access: api.AccessOpen, KeepOwner: true}
+	if !p.cfg.OwnerLink {
+		in.Owner = p.operator.key.PubKey().String()
+	}
+	out, err := api.CreateCommunity.Call(ctx, ingest, in)
 	if err != nil && fault.ReasonOf(err) != fault.Exists { // if it exists, the operator has deleted it
 		return false, fmt.Errorf("create the community for %s: %s", localHost, fault.Message(err))
 	}

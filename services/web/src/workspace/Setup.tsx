@@ -1,12 +1,12 @@
 import { Button, Checkbox, Stack, Text, TextInput } from "@mantine/core";
 import { useState } from "react";
-import { Link } from "wouter";
+import { Link, useLocation } from "wouter";
 import { Kind } from "../relay/events";
 import { api } from "../relay/http";
 import type { NewInvite, Settings } from "../relay/schema";
 import { changeChannel, joinedChannels } from "../state/channels";
 import { useCommunity } from "../state/community";
-import { CopyField, type Fields, Form } from "../ui/actions";
+import { ActionButton, CopyField, type Fields, Form } from "../ui/actions";
 import { formatDateTime } from "../ui/format";
 import { Heading, Page } from "../ui/layout";
 import { useSetup } from "./sidebar";
@@ -21,17 +21,25 @@ async function general(): Promise<string> {
   return existing?.id ?? changeChannel(Kind.CreateChannel, ["name", "general"], ["about", "For everyone"]);
 }
 
+/** Saves the settings, with #general as the default channel unless there is one. */
+async function finishSetup(changes: Settings): Promise<Settings> {
+  const current = (await api("GET /api/settings")).default_channels;
+  const body = { ...changes, default_channels: current?.length ? current : [await general()] };
+  const saved = await api("PATCH /api/settings", { body });
+  useSetup.setState({ done: true });
+  return saved;
+}
+
 /** An owner's first screen: it names the workspace, gives it a default channel and invites people. */
 export default function Setup() {
   const community = useCommunity();
   const [invite, setInvite] = useState<NewInvite>();
+  const [, navigate] = useLocation();
   const isOpen = !community.data?.limitation?.restricted_writes;
   const save = async (field: Fields) => {
     const body: Settings = { name: field("name") };
     if (field("close")) body.access = "closed";
-    if (!(await api("GET /api/settings")).default_channels?.length) body.default_channels = [await general()];
-    const { name, access } = await api("PATCH /api/settings", { body });
-    useSetup.setState({ done: true });
+    const { name, access } = await finishSetup(body);
     // Gateways cache the old values briefly.
     const limitation = { restricted_writes: access === "closed" };
     await community.mutate((info) => ({ ...info, name, limitation }), { revalidate: false });
@@ -72,14 +80,9 @@ export default function Setup() {
                 />
               )}
             </Form>
-            <Button
-              component={Link}
-              to="/"
-              variant="default"
-              onClick={() => useSetup.setState({ done: true })}
-            >
+            <ActionButton variant="default" action={() => finishSetup({}).then(() => navigate("/"))}>
               Skip for now
-            </Button>
+            </ActionButton>
           </>
         )}
       </Stack>
