@@ -41,6 +41,7 @@ func TestMonitorBus_ReportsOutageAndRecovery(t *testing.T) {
 			c := newCluster(t, bustest.Listening())
 			proxy := faultproxy.New(t, strings.TrimPrefix(c.server.URL(), "nats://"))
 			cfg := bustest.Config()
+			cfg.PingInterval = 500 * time.Millisecond
 			cfg.URL = config.NewSecret("nats://" + proxy.Addr())
 			n := c.startNode(func(nc *Config, d *Deps) {
 				nc.BusTimeout = 300 * time.Millisecond

@@ -3,7 +3,6 @@ package e2e_test
 import (
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -402,9 +401,8 @@ INSERT INTO ingest.group_members (community_id, handle, pubkey) SELECT community
 		f.host, size, design)
 	require.NoError(f, err)
 	await := func(n int) {
-		require.Eventually(f, func() bool {
-			return f.count(db, "channel_members", "from_group") == n && f.count(db, "group_syncs", "true") == 0
-		}, time.Minute, 20*time.Millisecond, strconv.Itoa(n))
+		f.c.Settle(f, f.host)
+		require.Equal(f, n, f.count(db, "channel_members", "from_group"))
 	}
 	f.link(design)
 	await(size)

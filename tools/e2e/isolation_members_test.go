@@ -134,13 +134,12 @@ func checkIsolatedNames(t *testing.T, x *isolationFixture) {
 	t.Helper()
 	// Publish the same profile in both communities. It claims a name in the first only.
 	x.publishBoth(x.bob, nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(`{"nip05":"bob@`+x.hosts[0]+`"}`))
-	// Once this later profile is indexed, Bob's is too.
 	x.alice[1].MustPublish(nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(`{"nip05":"alice@`+x.hosts[1]+`"}`))
 	const noNames = `{"names":{},"relays":{}}`
 	for side, name := range []string{"bob", "alice"} {
-		require.Eventually(t, func() bool { return lookupName(t, x.c.Gateway(0), x.hosts[side], name) != noNames },
-			time.Minute,
-			20*time.Millisecond)
+		x.c.Settle(t, x.hosts[0])
+		x.c.Settle(t, x.hosts[1])
+		require.NotEqual(t, noNames, lookupName(t, x.c.Gateway(0), x.hosts[side], name))
 		require.JSONEq(t, noNames, lookupName(t, x.c.Gateway(1), x.hosts[1-side], name))
 	}
 }

@@ -59,9 +59,8 @@ var notificationRows = []row{
 			return func() bool {
 				key := h.cfg.Key.PubKey()
 				message := h.say(nostrtest.Tag("p", key.String()))
-				received := func() bool { return slices.Contains(d.tags(), message.ID.String()) }
-				awaitPushes(h.T, h.c, message, received)
-				return received()
+				h.c.Settle(h, h.scene.host)
+				return slices.Contains(d.tags(), message.ID.String())
 			}
 		},
 	},

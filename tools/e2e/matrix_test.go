@@ -131,8 +131,6 @@ var matrixConfig = e2e.Configure(func(c *apiary.Config) {
 	c.Media.MirrorAllow = []string{"127.0.0.1"}
 	c.Workflow.PushAllow = []string{"127.0.0.1"}
 	c.Gateway.TrustedProxies = []string{"127.0.0.1"} // see holder.send
-	// A prepared socket reads nothing until its attempt, so it would not answer pings.
-	c.Gateway.PingInterval = 0
 })
 
 func runMatrix(t *testing.T, c *e2e.Cluster) {

@@ -103,7 +103,7 @@ type emailFixture struct {
 // deliver runs the jobs of a kind, and returns and deletes what the SMTP server has received.
 func (f *emailFixture) deliver(kind string) (emails []email) {
 	f.Helper()
-	awaitPushes(f.T, f.c, f.publish(f.owner, &nostr.Event{Kind: nostr.KindText}), nil)
+	f.c.Settle(f, f.host)
 	f.skipAhead(kind)
 	files, err := filepath.Glob(filepath.Join(f.inbox, "*"))
 	require.NoError(f, err)
@@ -249,7 +249,8 @@ func testEmailDigest(f *emailFixture) {
 	require.Equal(f, http.StatusOK, request(http.MethodGet, f.host))
 	require.Equal(f, http.StatusNotFound, request(http.MethodPost, "localhost"))
 	require.True(f, f.must(api.GetNotifications.Call(f.Context(), f.sam, api.Empty{})).Email.Subscribed)
-	awaitPushes(f.T, f.c, f.mention("waiting"), nil)
+	f.mention("waiting")
+	f.c.Settle(f, f.host)
 	require.Equal(f, http.StatusOK, request(http.MethodPost, f.host))
 	f.mention("unsubscribed")
 	require.Empty(f, f.deliver("digest"))
@@ -260,7 +261,8 @@ func testEmailDigest(f *emailFixture) {
 	f.mention("secret")
 	require.NotContains(f, f.one("digest").body, "secret")
 
-	awaitPushes(f.T, f.c, f.mention("removed"), nil)
+	f.mention("removed")
+	f.c.Settle(f, f.host)
 	f.c.RemoveMember(f, f.host, user(f.T, "sam"))
 	require.Empty(f, f.deliver("digest"))
 }

@@ -82,8 +82,8 @@ func (d *device) take() (texts []string) {
 	return texts
 }
 
-// awaitSQL waits until done, unless it is nil, or a query returns true.
-func awaitSQL(t *testing.T, c *e2e.Cluster, done func() bool, query string, args ...any) {
+// awaitSQL waits until a query returns true.
+func awaitSQL(t *testing.T, c *e2e.Cluster, query string, args ...any) {
 	t.Helper()
 	conn, err := pgx.Connect(t.Context(), c.DatabaseURL())
 	require.NoError(t, err)
@@ -92,23 +92,12 @@ func awaitSQL(t *testing.T, c *e2e.Cluster, done func() bool, query string, args
 	for {
 		var ok bool
 		require.NoError(t, conn.QueryRow(t.Context(), query, args...).Scan(&ok))
-		if ok || done != nil && done() {
+		if ok {
 			return
 		}
 		require.True(t, time.Now().Before(deadline), "timed out waiting for %s", query)
 		lifecycle.Sleep(t.Context(), 50*time.Millisecond)
 	}
-}
-
-// awaitPushes waits until a message has been routed, and its community has no push that is due within
-// a minute.
-func awaitPushes(t *testing.T, c *e2e.Cluster, message *nostr.Event, done func() bool) {
-	t.Helper()
-	awaitSQL(t, c, done, `
-SELECT EXISTS (SELECT FROM ingest.events e JOIN commitlog.cursors c USING (community_id)
-    WHERE e.id = $1 AND c.consumer = 'workflow' AND c.seq >= e.seq AND NOT EXISTS (SELECT FROM workflow.river_job
-        WHERE kind IN ('route', 'push') AND (args ->> 'community')::bigint = e.community_id AND finalized_at IS NULL
-            AND scheduled_at < now() + interval '1 minute'))`, message.ID[:])
 }
 
 // notifyFixture is a private channel in its own community. Its member Sam has a device.
@@ -195,8 +184,7 @@ func (f *notifyFixture) report(active bool) {
 // requirePushes requires that Sam's device gets exactly these notifications for the messages so far.
 func (f *notifyFixture) requirePushes(want ...string) {
 	f.Helper()
-	marker := f.publish(f.owner, &nostr.Event{Kind: nostr.KindText})
-	awaitPushes(f.T, f.c, marker, nil)
+	f.c.Settle(f, f.host)
 	require.ElementsMatch(f, want, f.device.take())
 }
 
@@ -205,7 +193,7 @@ const ofCommunity = `(SELECT community_id FROM ingest.community_hosts WHERE host
 
 func (f *notifyFixture) await(query string, args ...any) {
 	f.Helper()
-	awaitSQL(f.T, f.c, nil, query, append([]any{f.host}, args...)...)
+	awaitSQL(f.T, f.c, query, append([]any{f.host}, args...)...)
 }
 
 // skipAhead ends the community's backoffs and activity, and runs its waiting jobs of a kind.
@@ -289,7 +277,7 @@ func testPushSkipsImports(f *notifyFixture) {
 		Community: community, Events: [][]byte{nostrtest.Raw(message)}, AnyChannel: true, Final: true,
 	})
 	require.NoError(f, err)
-	awaitPushes(f.T, f.c, message, nil) // it is stored
+	awaitSQL(f.T, f.c, `SELECT EXISTS (SELECT FROM ingest.events WHERE id = $1)`, message.ID[:])
 	f.requirePushes()
 }
 

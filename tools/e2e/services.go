@@ -50,6 +50,8 @@ func testConfig() apiary.Config {
 	cfg.Gateway.OperatorKeys = []string{nostrtest.PubKey(OperatorKey).String()}
 	cfg.Audit.SigningKey = config.NewSecret(nostrtest.Key("audit").Hex())
 	cfg.Gateway.AccessLogInterval = time.Second
+	// A socket answers pings only while its test reads from it.
+	cfg.Gateway.PingInterval = 0
 	cfg.Ingest.PresenceTTL = presenceTTL
 	cfg.Ingest.CommitTimeout = slowTimeout
 	cfg.Gateway.SubmitTimeout = slowTimeout + 5*time.Second
@@ -74,15 +76,12 @@ func (c *Cluster) host(name string) boot.Host {
 	db.StatementTimeout = slowTimeout
 	db.IdleTxTimeout = slowTimeout
 	db.ConnectTimeout = slowTimeout
-	// An in-process connection cannot stall, and its failure is noticed without pings.
-	nats := bustest.Config()
-	nats.PingInterval = slowTimeout
 	// Unlike the no-op provider, a real one rejects invalid instruments.
 	meters := sdkmetric.NewMeterProvider(sdkmetric.WithReader(sdkmetric.NewManualReader()))
 	return boot.Host{
 		RPC:    rpc.Deps{Memory: c.memory, Log: c.log(name), MeterProvider: meters, TracerProvider: c.tracers},
 		Shared: c.config.Shared, DataDir: c.dataDir,
-		Postgres: &db, NATS: nats, EmbeddedNATS: c.nats,
+		Postgres: &db, NATS: bustest.Config(), EmbeddedNATS: c.nats,
 	}
 }
 

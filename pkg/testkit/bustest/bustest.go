@@ -60,11 +60,7 @@ func New(tb testing.TB, opts ...Option) *Server {
 // Connect returns a new connection to the server.
 func (s *Server) Connect(tb testing.TB) *bus.Bus {
 	tb.Helper()
-	// An in-process connection fails visibly. Missed pings on a busy machine would only cause
-	// reconnects, which lose notifications.
-	cfg := Config()
-	cfg.PingInterval = time.Minute
-	return s.ConnectWith(tb, cfg)
+	return s.ConnectWith(tb, Config())
 }
 
 // ConnectWith is like Connect but uses cfg. It connects in-process unless cfg.URL is set, for
@@ -83,9 +79,10 @@ func (s *Server) ConnectWith(tb testing.TB, cfg bus.Config) *bus.Bus {
 	return b
 }
 
-// Config returns a configuration whose timeouts are shorter than in production.
+// Config returns a configuration that rarely pings. Missed pings on a busy machine would cause
+// reconnects, which lose notifications. A test of a stalled connection sets its own interval.
 func Config() bus.Config {
-	return bus.Config{PingInterval: 500 * time.Millisecond}
+	return bus.Config{PingInterval: time.Minute}
 }
 
 // InProcessConn implements nats.InProcessConnProvider for the currently running server.

@@ -1,0 +1,46 @@
+package e2e
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/require"
+)
+
+// pendingWork names the unfinished background work of the community at a host. A push that waits
+// for up to a minute counts as due, because pushes are delayed briefly on purpose.
+const pendingWork = `
+WITH community AS (SELECT community_id FROM ingest.community_hosts WHERE host = $1)
+SELECT 'consumer ' || c.consumer
+FROM community JOIN commitlog.heads h USING (community_id) JOIN commitlog.cursors c USING (community_id)
+WHERE c.seq < h.seq
+UNION ALL
+SELECT 'audit record' FROM community JOIN commitlog.audit_records USING (community_id)
+UNION ALL
+SELECT 'group sync' FROM community JOIN ingest.group_syncs USING (community_id)
+UNION ALL
+SELECT 'job ' || kind FROM community JOIN workflow.river_job ON (args ->> 'community')::bigint = community_id
+WHERE finalized_at IS NULL
+    AND scheduled_at < now() + CASE WHEN kind IN ('route', 'push') THEN interval '1 minute' ELSE '0' END`
+
+// Settle waits until the community at host has no background work left: search, audit and workflow
+// have consumed its log, its groups are synchronized, and its due notification jobs have run. Call it
+// before asserting that something did or did not happen. Other tests must not write to the community.
+func (c *Cluster) Settle(tb testing.TB, host string) {
+	tb.Helper()
+	conn, err := pgx.Connect(tb.Context(), c.database)
+	require.NoError(tb, err)
+	defer func() { require.NoError(tb, conn.Close(tb.Context())) }()
+	_, err = poll(tb, func() ([]string, error) {
+		rows, err := conn.Query(tb.Context(), pendingWork, host)
+		require.NoError(tb, err)
+		pending, err := pgx.CollectRows(rows, pgx.RowTo[string])
+		require.NoError(tb, err)
+		if len(pending) > 0 {
+			return pending, fmt.Errorf("%s still has background work: %q", host, pending)
+		}
+		return pending, nil
+	})
+	require.NoError(tb, err)
+}
