@@ -87,17 +87,21 @@ go_test = APIARY_TEST_CHECKSUM='$(checksum)' go run $(FAST_TOOLS) ./tools/pgtmp 
 	gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg --hide-summary skipped -- \
 	$(FAST_TOOLS) -vet=off -timeout=45m $(2) $(ARGS) $(or $(PACKAGES),$(1))
 
+QUICK := ./tools/e2e ./services/... ./pkg/... ./tools/check/codecheck ./tools/check/doccheck ./tools/gen/genapi
+
 # With -short, property tests try a fifth of their cases, and a few slow tests are skipped.
 test: go gotestsum ## Run the unit and in-process end-to-end tests (PACKAGES, ARGS)
-	@$(call go_test,./tools/e2e ./services/... ./pkg/... ./tools/check/codecheck ./tools/check/doccheck ./tools/gen/genapi,-short -p $(overcommit))
+	@$(call go_test,$(QUICK),-short -p $(overcommit))
 
-test-all: ## Run the suites go, race, interop and web (ONLY, PACKAGES, ARGS, SPECS)
+test-all: ## Run what make test leaves out: the suites go, race, interop and web (ONLY, PACKAGES, ARGS, SPECS)
 	@tools/setup/suites.sh $(or $(ONLY),go race interop web)
+
+slow_packages = $(shell tools/setup/slow-packages.sh '$(QUICK)' '$(CONCURRENT) ./tools/bench')
 
 # The end-to-end cases and the access matrix run on separate services in the race suite, and on the
 # all-in-one in the weekly run.
 suite/go: go web-if-possible build nats-server versitygw dex gotestsum
-	@$(call go_test,./tools/e2e work,-tags integration -shuffle=on -skip '^Test(AccessMatrix_)?(Split|AllInOne)$$')
+	@$(call go_test,./tools/e2e ./services/apiary/cmd/apiary $(slow_packages),-tags integration -p 3 -shuffle=on -skip '^Test(AccessMatrix_)?(Split|AllInOne)$$')
 
 # Packages whose goroutines share memory.
 CONCURRENT := $(patsubst %,./pkg/%/...,bus commitlog eventlog lifecycle limit nostr/client querymux recent rpc sdk) \
@@ -105,16 +109,17 @@ CONCURRENT := $(patsubst %,./pkg/%/...,bus commitlog eventlog lifecycle limit no
 	./services/gateway/... ./services/fanout/... ./services/ingest ./services/search ./services/workflow/internal/engine
 
 suite/race: go web-if-possible build nats-server gotestsum
-	@$(call go_test,$(CONCURRENT),$(RACE) -shuffle=on)
+	@$(call go_test,$(CONCURRENT),-tags integration $(RACE) -p 3 -shuffle=on)
 	@$(call go_test,./tools/e2e,$(RACE) -run '^Test(AccessMatrix_)?Split$$')
 
 test-weekly: go web-if-possible build nats-server versitygw dex gotestsum ## Run all Go tests with -race, and smoke-test the benchmarks
 	@$(call go_test,./tools/e2e work,-tags integration $(RACE) -shuffle=on)
+	@tools/interop/run.sh all-in-one
 	@$(MAKE) bench NAME=go ARGS=-short
 	@$(MAKE) loadgen NAME=smoke ARGS=
 
 suite/interop: go web-if-possible build nats-server
-	@tools/interop/run.sh
+	@tools/interop/run.sh cluster
 
 suite/web: go web build nats-server
 	@chromium=$$(tools/setup/web.sh chromium) && CHROMIUM=$$chromium $(NPM) test -- $(SPECS)
@@ -151,7 +156,6 @@ lint: $(TOOLS_STAMP) $(WEB_MODULES) ## Lint the protos, the web app and all Go m
 	@if tag=$$(git describe --tags --abbrev=0 --match 'v[0-9]*' 2>/dev/null); then \
 		cd proto && buf breaking --against "../.git#tag=$$tag,subdir=proto"; fi
 	@$(NPM) run lint
-	@go test -count=1 ./tools/check/codecheck
 	@golangci-lint run $(foreach m,$(MODULES),./$(m)/...)
 
 gen: $(TOOLS_STAMP) ## Regenerate protobuf code, API files and reference pages

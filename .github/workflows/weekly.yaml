@@ -36,6 +36,8 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/setup-node@v5
         with: {node-version: 24}
+      - uses: actions/setup-python@v6
+        with: {python-version: "3.12"}
       - uses: actions/cache/restore@v4
         with:
           path: |

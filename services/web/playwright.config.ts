@@ -2,8 +2,7 @@ import { defineConfig } from "@playwright/test";
 
 export default defineConfig({
   testDir: "e2e",
-  globalSetup: "./e2e/cluster.ts",
-  workers: 1, // one test kills a gateway
+  workers: 2, // each has its own cluster, so a test can kill a gateway
   retries: process.env.CI ? 1 : 0, // the reporter names a test that needed its retry as flaky
   reporter: "list",
   timeout: 600_000,

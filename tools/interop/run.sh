@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
-# Runs the interop suite against the all-in-one server and then against a local cluster. Both start
-# from bin/ with empty data directories and free ports. Missing prerequisites are an error.
+# Runs the interop suite against the all-in-one server or a local cluster, started from bin/ with an
+# empty data directory and free ports. Missing prerequisites are an error.
+#
+# usage: run.sh [cluster | all-in-one]
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 root=$PWD
@@ -62,11 +64,14 @@ export BUZZ_CLIENTS
 
 export APIARY_MEDIA_MIRROR_ALLOW=127.0.0.1 # the mirror test runs its own origin server
 
-echo "== interop: all-in-one"
-port=$(free_port)
-start all-in-one bin/apiary serve --listen "127.0.0.1:$port" --admin.listen "127.0.0.1:$(free_port)" --data "$data/all-in-one"
-run "ws://localhost:$port"
-stop all-in-one
+if [ "${1:-}" = all-in-one ]; then
+	echo "== interop: all-in-one"
+	port=$(free_port)
+	start all-in-one bin/apiary serve --listen "127.0.0.1:$port" --admin.listen "127.0.0.1:$(free_port)" --data "$data/all-in-one"
+	run "ws://localhost:$port"
+	stop all-in-one
+	exit
+fi
 
 echo "== interop: split cluster"
 port=$(free_port)

@@ -38,8 +38,8 @@ async function freePort(): Promise<number> {
   return port;
 }
 
-/** Starts the cluster that all tests share, with two gateways, and returns its teardown function. */
-export default async function setup() {
+/** Starts this worker's cluster, with two gateways, and returns the function that stops it. */
+export async function startCluster() {
   const port = await freePort();
   const args = [`--port=${port}`, "--ingests=1", "--fanouts=1", "--searches=1"];
   const { data, stop } = await startServer("bin/cluster", args, /^ready/m, {

@@ -9,7 +9,7 @@ import {
 } from "@playwright/test";
 import { bytesToHex } from "nostr-tools/utils";
 import { Client } from "../demo/client";
-import { cluster, operatorSecret } from "./cluster";
+import { cluster, operatorSecret, startCluster } from "./cluster";
 
 interface Fixtures {
   operator: Client;
@@ -21,7 +21,17 @@ interface Fixtures {
 
 export const originOf = (subdomain: string) => cluster().url.replace("ws://", `http://${subdomain}.`);
 
-export const test = base.extend<Fixtures>({
+export const test = base.extend<Fixtures, { runningCluster: undefined }>({
+  runningCluster: [
+    // biome-ignore lint/correctness/noEmptyPattern: Playwright reads a fixture's dependencies from the pattern
+    async ({}, use) => {
+      const stop = await startCluster();
+      await use(undefined);
+      await stop();
+    },
+    { scope: "worker", auto: true },
+  ],
+
   // biome-ignore lint/correctness/noEmptyPattern: Playwright reads a fixture's dependencies from the pattern
   operator: ({}, use) => use(new Client(originOf("operator"), operatorSecret)),
 
