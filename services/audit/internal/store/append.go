@@ -15,6 +15,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/auditlog"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
@@ -22,18 +23,29 @@ import (
 // nonceLen is the length of a nonce in base32 characters (80 bits).
 const nonceLen = 16
 
-const (
-	// sqlFinish completes a statement that defines "appended". Its parameters are those of progress.
-	sqlFinish = `, forwarded AS (
+// recordProgress completes a statement that defines "appended". Its parameters are those of progress.
+const recordProgress = `, forwarded AS (
     INSERT INTO commitlog.audit_records (community_id, after_seq, created_at, records)
-    SELECT 0, 0, unnest($2::timestamptz[]), unnest($3::bytea[]) FROM appended WHERE ok)
-SELECT CASE WHEN ok AND $1::jsonb IS NOT NULL THEN commitlog.advance($1) ELSE ok END FROM appended`
+    SELECT 0, 0, unnest(@times::timestamptz[]), unnest(@records::bytea[]) FROM appended WHERE ok)
+SELECT CASE WHEN ok AND @move::jsonb IS NOT NULL THEN commitlog.advance(@move) ELSE ok END FROM appended`
 
-	sqlAppend = `
-WITH appended AS (SELECT audit.append($4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14) AS ok)` + sqlFinish
+type appendArgs struct {
+	progress
+	block
+	Community          tenant.ID
+	PreviousNote, Note string
+	FirstHash          int64
+	Hashes             []byte
+	Keys               []string
+}
 
-	sqlAppendNothing = `WITH appended AS (SELECT true AS ok)` + sqlFinish
-)
+// sqlAppend returns false if the log has changed since the previous note.
+var sqlAppend = stmt.Query[appendArgs, bool](`
+WITH appended AS (
+    SELECT audit.append(@community, @previous_note, @first_hash, @first_seq, @size, @note, @hashes, @pruned_before,
+        @actions, @entries, @keys) AS ok)` + recordProgress)
+
+var sqlAppendNothing = stmt.Exec[progress](`WITH appended AS (SELECT true AS ok)` + recordProgress)
 
 // errOutdated means that a log has changed since it was loaded.
 var errOutdated = errors.New("the log has changed")
@@ -53,10 +65,10 @@ func NewRecord(action string, details map[string]string) Record {
 
 // progress is what commits together with an append. The zero value is nothing.
 type progress struct {
-	move *string // see commitlog.Batch.Move
+	Move *string // see commitlog.Batch.Move
 	// The times and the encodings of the records to queue for the relay-wide log.
-	times   []time.Time
-	records [][]byte
+	Times   []time.Time
+	Records [][]byte
 }
 
 // tip is the end of a log. It is never modified.
@@ -78,18 +90,18 @@ func (s *Store) Append(ctx context.Context, community tenant.ID, records ...Reco
 // Consume appends one or more records without keys, or discards them if the community was deleted.
 // The same statement applies move, a result of commitlog.Batch.Move, and queues forward for RelayLog.
 func (s *Store) Consume(ctx context.Context, community tenant.ID, records, forward []Record, move string) error {
-	p := progress{move: &move}
+	p := progress{Move: &move}
 	for _, r := range forward {
 		data, err := proto.Marshal(&busv1.AuditBatch{Records: []*busv1.AuditRecord{r.AuditRecord}})
 		if err != nil {
 			return fmt.Errorf("encode record: %w", err)
 		}
-		p.times = append(p.times, r.Time)
-		p.records = append(p.records, data)
+		p.Times = append(p.Times, r.Time)
+		p.Records = append(p.Records, data)
 	}
 	err := s.append(ctx, community, records, p)
 	if errors.Is(err, ErrNotFound) {
-		_, err = s.DB.Exec(ctx, sqlAppendNothing, p.move, p.times, p.records)
+		_, err = sqlAppendNothing(p).Exec(ctx, s.DB)
 	}
 	if err != nil {
 		return fmt.Errorf("append to the audit log of community %d: %w", community, err)
@@ -176,9 +188,10 @@ func (s *Store) extend(ctx context.Context, t tip, records []Record, p progress)
 	if t.Size == 0 { // the checkpoint of an empty log is not stored
 		previous = ""
 	}
-	var appended bool
-	err = s.DB.QueryRow(ctx, sqlAppend, p.move, p.times, p.records, t.community, previous, tlog.StoredHashCount(t.Size),
-		b.FirstSeq, b.Size, next.Note, nodes, b.PrunedBefore, b.Actions, b.Entries, keys).Scan(&appended)
+	appended, err := sqlAppend(appendArgs{
+		progress: p, block: b, Community: t.community, PreviousNote: previous, Note: next.Note,
+		FirstHash: tlog.StoredHashCount(t.Size), Hashes: nodes, Keys: keys,
+	}).One(ctx, s.DB)
 	if postgres.IsUniqueViolation(err) || err == nil && !appended {
 		return errOutdated
 	}
@@ -209,7 +222,8 @@ func (l *Log) tip(ctx context.Context) (tree auditlog.Frontier, last tlog.Hash, 
 	return tree, leaf[0], nil
 }
 
-const sqlExistingKeys = `SELECT array_agg(key) FROM audit.recent_keys WHERE community_id = $1 AND key = ANY ($2)`
+var sqlExistingKeys = stmt.Query2[tenant.ID, []string, []string](`
+SELECT array_agg(key) FROM audit.recent_keys WHERE community_id = $1 AND key = ANY ($2)`)
 
 // deduplicate returns a copy of records without the keys that are repeated or already in the log.
 func (l *Log) deduplicate(ctx context.Context, records []Record) ([]Record, error) {
@@ -220,7 +234,7 @@ func (l *Log) deduplicate(ctx context.Context, records []Record) ([]Record, erro
 		}
 	}
 	if len(keys) > 0 {
-		if err := l.db.QueryRow(ctx, sqlExistingKeys, replan, l.community, keys).Scan(&existing); err != nil {
+		if err := sqlExistingKeys(l.community, keys).Scan(ctx, l.db, &existing); err != nil {
 			return nil, fmt.Errorf("look up idempotency keys: %w", err)
 		}
 	}

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/auditlog"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
 const (
@@ -45,13 +45,6 @@ func (q *Query) matches(e *auditlog.Entry) bool {
 		(q.Since.IsZero() || !e.Time.Before(q.Since)) && (q.Until.IsZero() || e.Time.Before(q.Until))
 }
 
-func (q *Query) order() string {
-	if q.Descending {
-		return "DESC"
-	}
-	return "ASC"
-}
-
 // pass narrows q to the entries that come after seq in its order.
 func (q *Query) pass(seq int64) {
 	if q.Descending {
@@ -61,25 +54,51 @@ func (q *Query) pass(seq int64) {
 	}
 }
 
-const (
-	// Selects the blocks that have entries from $2 up to $3.
-	sqlInRange = `
-FROM audit.blocks WHERE community_id = $1 AND first_seq < $3 AND first_seq >= coalesce(
-    (SELECT max(first_seq) FROM audit.blocks WHERE community_id = $1 AND first_seq <= $2), 0)`
+// inRange selects the blocks that have entries from @from up to @to.
+const inRange = `
+FROM audit.blocks WHERE community_id = @community AND first_seq < @to AND first_seq >= coalesce(
+    (SELECT max(first_seq) FROM audit.blocks WHERE community_id = @community AND first_seq <= @from), 0)`
 
-	// Returns the leading blocks that hold $5 entries. The planner removes an unused action filter
-	// because the statement is planned with its arguments.
-	sqlBlocks = `
+type rangeArgs struct {
+	Query
+	Community tenant.ID
+	Count     int
+}
+
+// blockScan selects a variant of sqlBlocks.
+type blockScan struct{ descending, byAction bool }
+
+const hasAction = `actions IS NOT NULL AND @action = ANY (actions)`
+
+// sqlBlocks returns the leading blocks that hold @count entries.
+var sqlBlocks = map[blockScan]func(rangeArgs) stmt.Rows[block]{
+	{}:                                 declareBlocks("ASC", "true"),
+	{descending: true}:                 declareBlocks("DESC", "true"),
+	{byAction: true}:                   declareBlocks("ASC", hasAction, "blocks_actions"),
+	{descending: true, byAction: true}: declareBlocks("DESC", hasAction, "blocks_actions"),
+}
+
+func declareBlocks(order, condition string, indexes ...string) func(rangeArgs) stmt.Rows[block] {
+	return stmt.Query[rangeArgs, block](`
 SELECT first_seq, size, pruned_before, actions, entries FROM (
-    SELECT *, sum(size - first_seq) OVER (ORDER BY first_seq %[1]s) - (size - first_seq) AS earlier FROM (
-        SELECT * ` + sqlInRange + ` AND size > $2 AND ($4 = '' OR actions IS NOT NULL AND $4 = ANY (actions))
-        ORDER BY first_seq %[1]s LIMIT $5::bigint) AS b
-) AS b WHERE earlier < $5::bigint ORDER BY first_seq %[1]s`
+    SELECT *, sum(size - first_seq) OVER (ORDER BY first_seq `+order+`) - (size - first_seq) AS earlier FROM (
+        SELECT * `+inRange+` AND size > @from AND `+condition+`
+        ORDER BY first_seq `+order+` LIMIT @count::bigint) AS b
+) AS b WHERE earlier < @count::bigint ORDER BY first_seq `+order, stmt.Uses("blocks_pkey"), stmt.Uses(indexes...))
+}
 
-	// Returns the start of the block with actions that follows $4 others, or NULL. Index: blocks_actions.
-	sqlActionBound = `SELECT (SELECT first_seq ` + sqlInRange + ` AND actions IS NOT NULL
-ORDER BY first_seq %s OFFSET $4 LIMIT 1)`
-)
+// sqlActionBound returns the start of the block with actions that follows @count others, or NULL. The key
+// is Query.Descending.
+var sqlActionBound = map[bool]func(rangeArgs) stmt.Rows[*int64]{
+	false: declareActionBound("ASC"),
+	true:  declareActionBound("DESC"),
+}
+
+func declareActionBound(order string) func(rangeArgs) stmt.Rows[*int64] {
+	return stmt.Query[rangeArgs, *int64](`
+SELECT (SELECT first_seq `+inRange+` AND actions IS NOT NULL ORDER BY first_seq `+order+` OFFSET @count LIMIT 1)`,
+		stmt.Uses("blocks_pkey", "blocks_actions"))
+}
 
 // List returns a page of matching entries. If there may be more, the page's Next is the From of the
 // next query, or its To if the order is descending. The work per page is limited, so a page can be
@@ -116,9 +135,7 @@ func (l *Log) List(ctx context.Context, q Query) (api.AuditPage, error) {
 
 // boundActions shortens the far end of q's range, so that it has about maxScan blocks with actions.
 func (l *Log) boundActions(ctx context.Context, q *Query) error {
-	var bound *int64
-	err := l.db.QueryRow(ctx, fmt.Sprintf(sqlActionBound, q.order()), replan, l.community, q.From, q.To, maxScan).
-		Scan(&bound)
+	bound, err := sqlActionBound[q.Descending](rangeArgs{Query: *q, Community: l.community, Count: maxScan}).One(ctx, l.db)
 	switch {
 	case err != nil:
 		return fmt.Errorf("limit search for action: %w", err)
@@ -167,12 +184,8 @@ func (l *Log) scan(ctx context.Context, q *Query) (lines []api.AuditLine, err er
 // readBlocks returns, in q's order, all entries of the next blocks that can match it. It stops with
 // the block that reaches the wanted number.
 func (l *Log) readBlocks(ctx context.Context, q *Query, wanted int) ([]auditlog.Entry, error) {
-	var action string
-	if q.byAction() {
-		action = q.Action
-	}
-	rows, _ := l.db.Query(ctx, fmt.Sprintf(sqlBlocks, q.order()), replan, l.community, q.From, q.To, action, wanted)
-	blocks, err := pgx.CollectRows(rows, pgx.RowToStructByName[block]) // also reports the error of Query
+	read := sqlBlocks[blockScan{descending: q.Descending, byAction: q.byAction()}]
+	blocks, err := read(rangeArgs{Query: *q, Community: l.community, Count: wanted}).All(ctx, l.db)
 	if err != nil {
 		return nil, fmt.Errorf("list entries: %w", err)
 	}
@@ -190,12 +203,13 @@ func (l *Log) readBlocks(ctx context.Context, q *Query, wanted int) ([]auditlog.
 	return all, nil
 }
 
+var sqlSizeAt = stmt.Query2[tenant.ID, time.Time, int64](`
+SELECT coalesce((SELECT size FROM audit.checkpoints
+    WHERE community_id = $1 AND created_at < $2 ORDER BY created_at DESC LIMIT 1), 0)`, stmt.Uses("checkpoints_time"))
+
 // sizeAt returns the number of entries that were appended before t.
 func (l *Log) sizeAt(ctx context.Context, t time.Time) (size int64, err error) {
-	const sql = `
-SELECT coalesce((SELECT size FROM audit.checkpoints
-    WHERE community_id = $1 AND created_at < $2 ORDER BY created_at DESC LIMIT 1), 0)`
-	if err := l.db.QueryRow(ctx, sql, replan, l.community, t).Scan(&size); err != nil {
+	if err := sqlSizeAt(l.community, t).Scan(ctx, l.db, &size); err != nil {
 		return 0, fmt.Errorf("find checkpoint by time: %w", err)
 	}
 	return size, nil

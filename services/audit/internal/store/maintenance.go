@@ -14,6 +14,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/auditlog"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
@@ -25,16 +26,22 @@ const (
 )
 
 // A block that overlaps another would be served to some queries, although verification passes over it.
-const sqlOverlap = `
+var sqlOverlap = stmt.Query3[tenant.ID, int64, int64, bool](`
 SELECT coalesce(bool_or(size > next), false) FROM (
     SELECT size, lead(first_seq) OVER (ORDER BY first_seq) AS next FROM audit.blocks
     WHERE community_id = $1 AND first_seq < $3 AND first_seq >= coalesce(
         (SELECT max(first_seq) FROM audit.blocks WHERE community_id = $1 AND first_seq < $2), 0)
-) AS b`
+) AS b`, stmt.Uses("blocks_pkey"))
 
-const sqlExpireKeys = `
-DELETE FROM audit.recent_keys WHERE (community_id, key) IN (
-    SELECT community_id, key FROM audit.recent_keys WHERE created_at < now() - $1::interval LIMIT 10000)`
+var sqlExpireKeys = stmt.Exec1[time.Duration](`
+DELETE FROM audit.recent_keys WHERE ctid = ANY (ARRAY(
+    SELECT ctid FROM audit.recent_keys WHERE created_at < now() - $1::interval LIMIT 10000))`,
+	stmt.Uses("recent_keys_time"))
+
+var (
+	sqlPrune = stmt.Query1[tenant.ID, bool](`SELECT audit.prune($1)`)
+	sqlPurge = stmt.Query1[tenant.ID, bool](`SELECT audit.purge($1)`)
+)
 
 // Verify checks all retained entries of a log against its latest checkpoint and returns the log. It
 // returns ErrCorrupt if they do not match. It accepts auditlog.LogResigned entries, which are
@@ -122,8 +129,8 @@ func (l *Log) verify(ctx context.Context, cutoff time.Time) error {
 
 func (l *Log) checkOverlap(ctx context.Context) error {
 	for from := max(l.First, 0); from < l.Size; from += maxScan {
-		var overlap bool
-		if err := l.db.QueryRow(ctx, sqlOverlap, replan, l.community, from, from+maxScan).Scan(&overlap); err != nil {
+		overlap, err := sqlOverlap(l.community, from, from+maxScan).One(ctx, l.db)
+		if err != nil {
 			return fmt.Errorf("check for overlapping blocks: %w", err)
 		}
 		if overlap {
@@ -152,7 +159,7 @@ func (s *Store) Prune(ctx context.Context, l *Log, cutoff time.Time) error {
 		}
 	}
 	for more := true; more; {
-		if err := s.DB.QueryRow(ctx, `SELECT audit.prune($1)`, l.community).Scan(&more); err != nil {
+		if err := sqlPrune(l.community).Scan(ctx, s.DB, &more); err != nil {
 			return fmt.Errorf("prune entries: %w", err)
 		}
 	}
@@ -162,7 +169,7 @@ func (s *Store) Prune(ctx context.Context, l *Log, cutoff time.Time) error {
 // ExpireKeys forgets the idempotency keys that are older than KeyRetention.
 func (s *Store) ExpireKeys(ctx context.Context) error {
 	for {
-		tag, err := s.DB.Exec(ctx, sqlExpireKeys, replan, KeyRetention)
+		tag, err := sqlExpireKeys(KeyRetention).Exec(ctx, s.DB)
 		if err != nil {
 			return fmt.Errorf("expire idempotency keys: %w", err)
 		}
@@ -174,7 +181,7 @@ func (s *Store) ExpireKeys(ctx context.Context) error {
 
 // Purge deletes part of a deleted community's log and reports whether all of it is gone.
 func (s *Store) Purge(ctx context.Context, community tenant.ID) (done bool, err error) {
-	if err := s.DB.QueryRow(ctx, `SELECT audit.purge($1)`, community).Scan(&done); err != nil {
+	if err := sqlPurge(community).Scan(ctx, s.DB, &done); err != nil {
 		return false, fmt.Errorf("purge audit log: %w", err)
 	}
 	return done, nil

@@ -16,7 +16,6 @@ import (
 
 	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"golang.org/x/mod/sumdb/note"
 	"golang.org/x/mod/sumdb/tlog"
@@ -24,6 +23,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/auditlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
@@ -32,10 +32,6 @@ const RelayLog tenant.ID = 0
 
 // cachedTips is the number of logs whose end a replica remembers.
 const cachedTips = 4096
-
-// replan plans a statement on every execution. The tables start empty and grow quickly, so a cached
-// plan could keep scanning them.
-const replan = pgx.QueryExecModeCacheDescribe
 
 var (
 	// ErrNotFound means that the community does not exist or is being deleted.
@@ -62,20 +58,13 @@ func New(db *pgxpool.Pool, secret []byte) *Store {
 	return &Store{DB: db, Secret: secret, tips: tips}
 }
 
-// database is a pool or a transaction.
-type database interface {
-	postgres.Querier
-	Query(ctx context.Context, sql string, args ...any) (pgx.Rows, error)
-	Exec(ctx context.Context, sql string, args ...any) (pgconn.CommandTag, error)
-}
-
 // Log is one community's log as of its latest checkpoint.
 type Log struct {
 	auditlog.Status
 	Name string
 	Size int64
 
-	db        database
+	db        stmt.DB
 	community tenant.ID
 	signer    note.Signer
 	history   int64 // postgres.HistoryID at load time
@@ -83,42 +72,52 @@ type Log struct {
 	expired   int64 // set by Verify: the entries below it have signed times before the cutoff
 }
 
-const sqlLoad = `
-SELECT c.log_name, l.key_salt, coalesce(head.size, 0), coalesce(head.note, ''),
+type logRow struct {
+	LogName, Note        string
+	KeySalt              []byte // nil if the log has not been created
+	Size, First, History int64
+	Unsigned             bool
+}
+
+var sqlLoad = stmt.Query1[tenant.ID, logRow](`
+SELECT c.log_name, l.key_salt, coalesce(head.size, 0) AS size, coalesce(head.note, '') AS note,
     coalesce((SELECT pruned_before FROM audit.blocks
-        WHERE community_id = $1 AND pruned_before IS NOT NULL ORDER BY first_seq DESC LIMIT 1), 0),
+        WHERE community_id = $1 AND pruned_before IS NOT NULL ORDER BY first_seq DESC LIMIT 1), 0) AS first,
     coalesce((SELECT size FROM audit.blocks WHERE community_id = $1 ORDER BY first_seq DESC LIMIT 1), 0)
-        > coalesce(head.size, 0),
-    ` + postgres.HistoryID + `
+        > coalesce(head.size, 0) AS unsigned,
+    `+postgres.HistoryID+` AS history
 FROM audit.communities c
 LEFT JOIN audit.logs l ON l.community_id = c.id
 LEFT JOIN (SELECT size, note FROM audit.checkpoints WHERE community_id = $1 ORDER BY first_hash DESC LIMIT 1) head
     ON true
-WHERE c.id = $1`
+WHERE c.id = $1`, stmt.Uses("blocks_pkey", "blocks_pruned", "checkpoints_pkey"))
+
+var sqlCreate = stmt.Exec2[tenant.ID, []byte](`
+INSERT INTO audit.logs SELECT id, $2 FROM audit.communities WHERE id = $1 ON CONFLICT DO NOTHING`)
 
 // load reads a log's latest checkpoint without verifying it. It creates the log on first use.
 func (s *Store) load(ctx context.Context, community tenant.ID) (*Log, error) {
 	return loadLog(ctx, s.DB, s.Secret, community)
 }
 
-func loadLog(ctx context.Context, db database, secret []byte, community tenant.ID) (*Log, error) {
-	l := &Log{db: db, community: community}
-	var salt []byte
-	err := db.QueryRow(ctx, sqlLoad, replan, community).
-		Scan(&l.Name, &salt, &l.Size, &l.Note, &l.First, &l.unsigned, &l.history)
+func loadLog(ctx context.Context, db stmt.DB, secret []byte, community tenant.ID) (*Log, error) {
+	row, err := sqlLoad(community).One(ctx, db)
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
 		return nil, ErrNotFound
 	case err != nil:
 		return nil, fmt.Errorf("read checkpoint: %w", err)
-	case salt == nil:
-		const sql = `INSERT INTO audit.logs SELECT id, $2 FROM audit.communities WHERE id = $1 ON CONFLICT DO NOTHING`
-		if _, err := db.Exec(ctx, sql, community, []byte(rand.Text())); err != nil {
+	case row.KeySalt == nil:
+		if _, err := sqlCreate(community, []byte(rand.Text())).Exec(ctx, db); err != nil {
 			return nil, fmt.Errorf("create log: %w", err)
 		}
 		return loadLog(ctx, db, secret, community)
 	}
-	if l.signer, l.Key, err = deriveKey(secret, salt, l.Name); err != nil {
+	l := &Log{Name: row.LogName, Size: row.Size, db: db, community: community, history: row.History}
+	l.Note = row.Note
+	l.First = row.First
+	l.unsigned = row.Unsigned
+	if l.signer, l.Key, err = deriveKey(secret, row.KeySalt, l.Name); err != nil {
 		return nil, fmt.Errorf("derive signing key: %w", err)
 	}
 	if l.Size == 0 {
@@ -163,27 +162,29 @@ func (s *Store) Open(ctx context.Context, community tenant.ID) (*Log, error) {
 	return l, postgres.AwaitReplication(ctx, s.DB, l.history)
 }
 
+var sqlCommunities = stmt.Query0[tenant.ID](`SELECT id FROM audit.communities ORDER BY id`, stmt.Scans("communities"))
+
 // Communities lists the IDs of all logs, including RelayLog.
 func (s *Store) Communities(ctx context.Context) ([]tenant.ID, error) {
-	var ids []tenant.ID
-	if err := s.DB.QueryRow(ctx, `SELECT array_agg(id ORDER BY id) FROM audit.communities`).Scan(&ids); err != nil {
+	ids, err := sqlCommunities().All(ctx, s.DB)
+	if err != nil {
 		return nil, fmt.Errorf("list communities: %w", err)
 	}
 	return ids, nil
 }
 
-const sqlHashes = `
+var sqlHashes = stmt.Query2[tenant.ID, []int64, []byte](`
 SELECT string_agg((
     SELECT substring(hashes FROM (index - first_hash)::integer * 32 + 1 FOR 32) FROM audit.checkpoints
     WHERE community_id = $1 AND first_hash <= index ORDER BY first_hash DESC LIMIT 1), '' ORDER BY n)
-FROM unnest($2::bigint[]) WITH ORDINALITY AS wanted (index, n)`
+FROM unnest($2::bigint[]) WITH ORDINALITY AS wanted (index, n)`, stmt.Uses("checkpoints_pkey"))
 
 // Hashes returns a reader for the nodes of the log's Merkle tree, including those of pruned
 // entries.
 func (l *Log) Hashes(ctx context.Context) tlog.HashReaderFunc {
 	return func(indexes []int64) ([]tlog.Hash, error) {
-		var data []byte
-		if err := l.db.QueryRow(ctx, sqlHashes, replan, l.community, indexes).Scan(&data); err != nil {
+		data, err := sqlHashes(l.community, indexes).One(ctx, l.db)
+		if err != nil {
 			return nil, fmt.Errorf("read tree hashes: %w", err)
 		}
 		if len(data) != len(indexes)*tlog.HashSize {

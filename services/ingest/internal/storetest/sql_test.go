@@ -64,12 +64,15 @@ func statements(t *testing.T) map[string]string {
 	}
 	found := map[string]string{}
 	for name, value := range all {
-		if pkg, local, _ := strings.Cut(name, "."); strings.HasPrefix(local, "sql") {
+		if pkg, local, _ := strings.Cut(name, "."); strings.HasPrefix(local, "sql") && !isDeclared(value) {
 			found[name] = all.evaluate(t, pkg, value)
 		}
 	}
 	return found
 }
+
+// isDeclared reports whether value uses package stmt, whose statements have their own tests.
+func isDeclared(value ast.Expr) bool { return strings.Contains(types.ExprString(value), "stmt.") }
 
 func (d declarations) collect(file *ast.File) {
 	for _, decl := range file.Decls {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/authstate"
@@ -125,6 +126,14 @@ func (tx *Tx) CommunityState() policy.Community { return tx.State.Communities[tx
 // Exec runs a statement and discards its result. op describes the operation in errors.
 func (tx *Tx) Exec(ctx context.Context, op, query string, args ...any) error {
 	if _, err := tx.Conn.Exec(ctx, query, args...); err != nil {
+		return fmt.Errorf("%s: %w", op, err)
+	}
+	return nil
+}
+
+// Run runs a statement and discards its result. op describes the operation in errors.
+func (tx *Tx) Run(ctx context.Context, op string, statement stmt.Command) error {
+	if _, err := statement.Exec(ctx, tx.Conn); err != nil {
 		return fmt.Errorf("%s: %w", op, err)
 	}
 	return nil

@@ -1,0 +1,155 @@
+package stmt
+
+import (
+	"context"
+	"reflect"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// DB is a pool, a connection or a transaction.
+type DB interface {
+	Exec(ctx context.Context, sql string, args ...any) (pgconn.CommandTag, error)
+	Query(ctx context.Context, sql string, args ...any) (pgx.Rows, error)
+}
+
+// Command is a statement with its arguments. Nothing happens until one of its methods is called.
+type Command struct {
+	declaration *Declaration
+	args        []any
+}
+
+func (d *Declaration) with(args ...any) Command { return Command{d, args} }
+
+func (d *Declaration) withFields(args any) Command {
+	value := reflect.ValueOf(args)
+	list := make([]any, len(d.argFields))
+	for i, path := range d.argFields {
+		list[i] = value.FieldByIndex(path).Interface()
+	}
+	return Command{d, list}
+}
+
+// SQL returns the text and the arguments that Postgres receives.
+func (c Command) SQL() (text string, args []any) { return c.declaration.SQL, c.args }
+
+// Exec runs the statement and discards its rows.
+func (c Command) Exec(ctx context.Context, db DB) (pgconn.CommandTag, error) {
+	return db.Exec(ctx, c.declaration.SQL, c.args...)
+}
+
+// Queue adds the statement to a batch.
+func (c Command) Queue(b *pgx.Batch) *pgx.QueuedQuery { return b.Queue(c.declaration.SQL, c.args...) }
+
+// reader consumes the result of a statement.
+type reader func(pgx.Rows) error
+
+func (c Command) query(ctx context.Context, db DB, read reader) error {
+	rows, err := db.Query(ctx, c.declaration.SQL, c.args...)
+	if err != nil {
+		return err
+	}
+	defer rows.Close()
+	return read(rows)
+}
+
+// each returns a reader that scans every row into the same destination, and calls visit after each.
+func (c Command) each(row any, visit func() error) reader {
+	return func(rows pgx.Rows) error {
+		if !rows.Next() {
+			return rows.Err()
+		}
+		targets, err := c.declaration.Targets(row, rows.FieldDescriptions())
+		if err != nil {
+			return err
+		}
+		for more := true; more; more = rows.Next() {
+			if err := rows.Scan(targets...); err != nil {
+				return err
+			}
+			if err := visit(); err != nil {
+				return err
+			}
+		}
+		return rows.Err()
+	}
+}
+
+// first returns a reader that scans the first row.
+func (c Command) first(row any) reader {
+	return func(rows pgx.Rows) error {
+		found := false
+		err := c.each(row, func() error {
+			found = true
+			rows.Close()
+			return nil
+		})(rows)
+		if err == nil && !found {
+			return pgx.ErrNoRows
+		}
+		return err
+	}
+}
+
+// Rows is a [Command] that returns rows of type R.
+type Rows[R any] struct{ Command }
+
+// One returns the first row, or pgx.ErrNoRows.
+func (r Rows[R]) One(ctx context.Context, db DB) (R, error) {
+	var row R
+	err := r.query(ctx, db, r.first(&row))
+	return row, err
+}
+
+// Scan is like One, but stores the row in *row. Fields without a column keep their values.
+func (r Rows[R]) Scan(ctx context.Context, db DB, row *R) error {
+	return r.query(ctx, db, r.first(row))
+}
+
+// All returns all rows. Without rows, the slice is empty but not nil.
+func (r Rows[R]) All(ctx context.Context, db DB) ([]R, error) {
+	all := []R{}
+	if err := r.query(ctx, db, r.appendTo(&all)); err != nil {
+		return nil, err
+	}
+	return all, nil
+}
+
+// Each calls visit for each row, and stops at the first error. The connection is busy meanwhile.
+func (r Rows[R]) Each(ctx context.Context, db DB, visit func(R) error) error {
+	return r.query(ctx, db, r.visitor(visit))
+}
+
+// QueueScan is like Scan within a batch. Without a row, the batch fails with pgx.ErrNoRows.
+func (r Rows[R]) QueueScan(b *pgx.Batch, row *R) { r.Queue(b).Query(r.first(row)) }
+
+// QueueEach is like Each within a batch.
+func (r Rows[R]) QueueEach(b *pgx.Batch, visit func(R) error) { r.Queue(b).Query(r.visitor(visit)) }
+
+// QueueAll is like All within a batch. It calls use once, even if there are no rows.
+func (r Rows[R]) QueueAll(b *pgx.Batch, use func([]R) error) {
+	r.Queue(b).Query(func(rows pgx.Rows) error {
+		all := []R{}
+		if err := r.appendTo(&all)(rows); err != nil {
+			return err
+		}
+		return use(all)
+	})
+}
+
+func (r Rows[R]) appendTo(all *[]R) reader {
+	return r.visitor(func(row R) error {
+		*all = append(*all, row)
+		return nil
+	})
+}
+
+func (r Rows[R]) visitor(visit func(R) error) reader {
+	var row, zero R
+	return r.each(&row, func() error {
+		scanned := row
+		row = zero // or the next row could share maps and slices with this one
+		return visit(scanned)
+	})
+}
