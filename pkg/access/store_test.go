@@ -10,6 +10,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
@@ -85,7 +86,7 @@ func insertSubscribers(b *pgx.Batch, c *community) {
 func insertEvent(b *pgx.Batch, c *community, name string, e event) {
 	ev := e.signed(name)
 	stored := eventlog.Event{Event: ev, JSON: []byte("{}"), ChannelID: channelIDs[e.channel], ExpiresAt: e.expires}
-	(&eventlog.Append{Logs: []*eventlog.Log{{Community: c.id, Events: []eventlog.Event{stored}}}}).Queue(b)
+	(&eventlog.Append{Logs: []*eventlog.Log{{Community: tenant.ID(c.id), Events: []eventlog.Event{stored}}}}).Queue(b)
 	if c.attached[name] {
 		b.Queue(`INSERT INTO ingest.attachments
 			(community_id, sha256, event_id, pubkey, kind, created_at, channel_id, expires_at)

@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
 
@@ -25,9 +26,9 @@ func AppendAudit(ctx context.Context, tx pgx.Tx, records ...*busv1.AuditRecord) 
 
 // QueueAudit is like AppendAudit, but adds its statements to b: one for each community.
 func QueueAudit(b *pgx.Batch, records ...*busv1.AuditRecord) error {
-	byCommunity := map[int64][]*busv1.AuditRecord{}
+	byCommunity := map[tenant.ID][]*busv1.AuditRecord{}
 	for _, r := range records {
-		byCommunity[r.GetCommunity()] = append(byCommunity[r.GetCommunity()], r)
+		byCommunity[tenant.ID(r.GetCommunity())] = append(byCommunity[tenant.ID(r.GetCommunity())], r)
 	}
 	for community, list := range byCommunity {
 		data, err := proto.Marshal(&busv1.AuditBatch{Records: list})

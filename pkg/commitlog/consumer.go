@@ -79,7 +79,7 @@ func (c *Consumer) Run(ctx context.Context, ready func()) error {
 		turns:    turns{states: map[tenant.ID]turn{}},
 		woken:    make(chan []int64, 256),
 		finished: make(chan outcome, maxBusy),
-		purges:   make(chan []int64, 1),
+		purges:   make(chan []tenant.ID, 1),
 		workers:  make(chan struct{}, cmp.Or(c.Workers, defaultWorkers)),
 	}
 	if c.Handle != nil && c.Bus != nil {
@@ -96,10 +96,10 @@ func (c *Consumer) Run(ctx context.Context, ready func()) error {
 type dispatcher struct {
 	*Consumer
 	turns    turns
-	woken    chan []int64  // communities that NATS has announced
-	finished chan outcome  // has room for every batch in progress
-	purges   chan []int64  // the purges that a poll found
-	workers  chan struct{} // limits the calls to Handle
+	woken    chan []int64     // communities that NATS has announced
+	finished chan outcome     // has room for every batch in progress
+	purges   chan []tenant.ID // the purges that a poll found
+	workers  chan struct{}    // limits the calls to Handle
 	running  sync.WaitGroup
 }
 

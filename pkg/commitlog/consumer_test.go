@@ -313,7 +313,7 @@ WITH inserted AS (INSERT INTO commitlog.effects SELECT unnest($2::text[])) SELEC
 	committed, err := proto.Marshal(&busv1.Committed{Communities: []int64{1, 2}})
 	require.NoError(t, err)
 	for i, name := range numbers(20) {
-		f.commit(int64(1+i%2), name)
+		f.commit(tenant.ID(1+i%2), name)
 		require.NoError(t, f.Bus.Notify(t.Context(), subject.Committed, committed))
 	}
 	require.Eventually(t, func() bool { return f.count("cursors WHERE seq = 10") == 2 }, time.Minute, 20*time.Millisecond)

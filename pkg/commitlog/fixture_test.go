@@ -69,7 +69,7 @@ func event(content string) eventlog.Event {
 }
 
 // commit appends one event for each content.
-func (f *fixture) commit(community int64, contents ...string) {
+func (f *fixture) commit(community tenant.ID, contents ...string) {
 	f.t.Helper()
 	l := &eventlog.Log{Community: community}
 	for _, content := range contents {
@@ -80,11 +80,11 @@ func (f *fixture) commit(community int64, contents ...string) {
 }
 
 // audit queues one row with a record for each action.
-func (f *fixture) audit(community int64, actions ...string) {
+func (f *fixture) audit(community tenant.ID, actions ...string) {
 	f.t.Helper()
 	var records []*busv1.AuditRecord
 	for _, action := range actions {
-		records = append(records, &busv1.AuditRecord{Community: community, Action: action})
+		records = append(records, &busv1.AuditRecord{Community: int64(community), Action: action})
 	}
 	f.send(func(b *pgx.Batch) { require.NoError(f.t, QueueAudit(b, records...)) })
 }

@@ -59,13 +59,13 @@ func (p Purge) Queue(b *pgx.Batch) {
 }
 
 // runPurges runs the purges whose IDs arrive on found, until ctx is done. They take turns.
-func (c *Consumer) runPurges(ctx context.Context, found <-chan []int64) {
-	var queue []int64
+func (c *Consumer) runPurges(ctx context.Context, found <-chan []tenant.ID) {
+	var queue []tenant.ID
 	for ctx.Err() == nil {
 		if len(queue) == 0 || len(found) > 0 {
 			select {
 			case ids := <-found:
-				queue = append(queue, slices.DeleteFunc(ids, func(id int64) bool { return slices.Contains(queue, id) })...)
+				queue = append(queue, slices.DeleteFunc(ids, func(id tenant.ID) bool { return slices.Contains(queue, id) })...)
 			case <-ctx.Done():
 				return
 			}
@@ -86,7 +86,7 @@ func (c *Consumer) runPurges(ctx context.Context, found <-chan []int64) {
 }
 
 // purge runs one step of a purge, unless another replica is doing so.
-func (c *Consumer) purge(ctx context.Context, id int64) (more bool, err error) {
+func (c *Consumer) purge(ctx context.Context, id tenant.ID) (more bool, err error) {
 	var (
 		p       Purge
 		pubkey  []byte

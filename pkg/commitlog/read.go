@@ -26,7 +26,7 @@ FROM commitlog.read($1, $2, $3, $4, $5, $6)`
 // row is a result of commitlog.read, which describes the types.
 type row struct {
 	Type        string
-	Community   int64
+	Community   tenant.ID
 	Seq         int64
 	Ref         *int64
 	Letter      int64
@@ -50,7 +50,7 @@ type work struct {
 	// pending lists communities that have entries, and purges the IDs of the purges that can start.
 	// Only a poll sets them.
 	pending []tenant.ID
-	purges  []int64
+	purges  []tenant.ID
 }
 
 // read returns the next batch of each community that has one, using one statement.
@@ -69,12 +69,12 @@ func (c *Consumer) read(ctx context.Context, communities []tenant.ID, poll bool)
 	w := work{batches: map[tenant.ID]*Batch{}}
 	var entries []*entry
 	for _, r := range rows {
-		community := tenant.ID(r.Community)
+		community := r.Community
 		switch r.Type {
 		case "pending":
 			w.pending = append(w.pending, community)
 		case "purge":
-			w.purges = append(w.purges, *r.Ref)
+			w.purges = append(w.purges, tenant.ID(*r.Ref))
 		case "batch":
 			w.batches[community] = newBatch(span{
 				Consumer: c.Name, Replica: c.replica, History: r.History, Community: community,
@@ -101,7 +101,7 @@ func (r *row) auditEntry() *entry {
 		return e
 	}
 	for _, record := range batch.GetRecords() {
-		record.Community = r.Community // a restore can give the community another ID
+		record.Community = int64(r.Community) // a restore can give the community another ID
 		e.messages = append(e.messages, &Message{Time: r.CommittedAt, Audit: record})
 	}
 	return e
@@ -113,7 +113,7 @@ func (r *row) eventEntry() *entry {
 		return e
 	}
 	envelope := &commonv1.Envelope{Header: &commonv1.Header{
-		Id: r.ID, Pubkey: r.PubKey, CreatedAt: r.CreatedAt, Kind: uint32(r.Kind), Community: r.Community,
+		Id: r.ID, Pubkey: r.PubKey, CreatedAt: r.CreatedAt, Kind: uint32(r.Kind), Community: int64(r.Community),
 		Channel: r.Channel, ChannelId: r.ChannelID, Seq: r.Seq, Traceparent: r.Traceparent,
 	}}
 	if r.Body != nil {

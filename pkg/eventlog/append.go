@@ -8,6 +8,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 )
 
@@ -50,7 +51,7 @@ type Event struct {
 
 // Log is one community's part of an [Append].
 type Log struct {
-	Community int64
+	Community tenant.ID
 	Salt      Salt
 	// Events take the next positions, in order.
 	Events []Event
@@ -96,7 +97,7 @@ func (a *Append) Queue(b *pgx.Batch) {
 	communities := make([]int64, len(a.Logs))
 	lengths := make([]int32, len(a.Logs))
 	for i, l := range a.Logs {
-		communities[i] = l.Community
+		communities[i] = int64(l.Community)
 		lengths[i] = int32(len(l.Events) + l.Reserved)
 		for n, e := range l.Events {
 			rows.add(int32(i+1), int32(n+1), l.Salt, e)

@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	fanoutv1 "github.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1"
 	"github.com/apiary-relay/apiary/services/fanout/internal/deliver"
@@ -146,7 +147,7 @@ func (r *receiver) subscribe(m *fanoutv1.Subscribe) {
 		r.link.Reject(m.GetHandle(), fault.Invalid, err.Error())
 		return
 	}
-	c.Handle, err = r.link.Register(m.GetHandle(), m.GetCommunity())
+	c.Handle, err = r.link.Register(m.GetHandle(), tenant.ID(m.GetCommunity()))
 	if err != nil {
 		r.link.Reject(m.GetHandle(), fault.Overloaded, err.Error())
 		return

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
@@ -29,7 +30,7 @@ func (l *fakeLog) head() *commonv1.Position {
 }
 
 // withLog calls f with a community's log locked.
-func (s *fakeSearch) withLog(community int64, f func(*fakeLog)) {
+func (s *fakeSearch) withLog(community tenant.ID, f func(*fakeLog)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.logs[community] == nil {
@@ -38,7 +39,7 @@ func (s *fakeSearch) withLog(community int64, f func(*fakeLog)) {
 	f(s.logs[community])
 }
 
-func (s *fakeSearch) head(community int64) (p *commonv1.Position) {
+func (s *fakeSearch) head(community tenant.ID) (p *commonv1.Position) {
 	s.withLog(community, func(l *fakeLog) { p = l.head() })
 	return p
 }
@@ -46,7 +47,7 @@ func (s *fakeSearch) head(community int64) (p *commonv1.Position) {
 // commit appends events of one community and returns the batch that ingest would publish.
 func (s *fakeSearch) commit(events ...*event) *busv1.LogBatch {
 	batch := &busv1.LogBatch{}
-	s.withLog(events[0].envelope.GetHeader().GetCommunity(), func(l *fakeLog) {
+	s.withLog(tenant.ID(events[0].envelope.GetHeader().GetCommunity()), func(l *fakeLog) {
 		batch.After = l.head()
 		if l.history != l.next {
 			l.ended[l.history] = int64(len(l.entries))
@@ -92,7 +93,7 @@ func (s *fakeSearch) ReadHeads(
 ) (*searchv1.ReadHeadsResponse, error) {
 	out := &searchv1.ReadHeadsResponse{Heads: map[int64]*commonv1.Position{}}
 	for _, community := range in.GetCommunities() {
-		out.Heads[community] = s.head(community)
+		out.Heads[community] = s.head(tenant.ID(community))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -105,7 +106,7 @@ func (s *fakeSearch) ReadHeads(
 func (s *fakeSearch) ReadLog(
 	_ context.Context, in *searchv1.ReadLogRequest, _ ...grpc.CallOption,
 ) (out *searchv1.ReadLogResponse, err error) {
-	s.withLog(in.GetCommunity(), func(l *fakeLog) {
+	s.withLog(tenant.ID(in.GetCommunity()), func(l *fakeLog) {
 		after := in.GetAfter()
 		s.reads = append(s.reads, after.GetSeq())
 		head := int64(len(l.entries))

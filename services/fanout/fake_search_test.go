@@ -8,13 +8,14 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
 // fakeSearch is an in-memory Search. Every key can read every topic by default.
 type fakeSearch struct {
 	mu        sync.Mutex
-	logs      map[int64]*fakeLog
+	logs      map[tenant.ID]*fakeLog
 	logErr    error
 	reads     []int64
 	channelID int64             // of every channel
@@ -38,7 +39,7 @@ type expiry struct {
 func newFakeSearch() *fakeSearch {
 	return &fakeSearch{
 		versions: map[string]uint64{}, denied: map[string]map[nostr.PubKey]bool{}, mods: map[nostr.PubKey]bool{},
-		expiries: map[string]map[nostr.PubKey]expiry{}, logs: map[int64]*fakeLog{},
+		expiries: map[string]map[nostr.PubKey]expiry{}, logs: map[tenant.ID]*fakeLog{},
 	}
 }
 

@@ -22,6 +22,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
 	"github.com/apiary-relay/apiary/pkg/rpc"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/bustest"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
@@ -179,7 +180,7 @@ func (g *gateway) send(commands ...*fanoutv1.Command) {
 	g.t.Helper()
 	for _, c := range commands {
 		if s := c.GetSubscribe(); s != nil && s.GetAfter() == nil {
-			s.After = g.search.head(s.GetCommunity())
+			s.After = g.search.head(tenant.ID(s.GetCommunity()))
 		}
 	}
 	require.NoError(g.t, g.stream.Send(&fanoutv1.AttachRequest{Commands: commands}))
@@ -202,8 +203,8 @@ func readable(channels ...string) subOption {
 	return func(s *fanoutv1.Subscribe) { s.ReadableChannels = channels }
 }
 
-func inCommunity(id int64) subOption {
-	return func(s *fanoutv1.Subscribe) { s.Community = id }
+func inCommunity(id tenant.ID) subOption {
+	return func(s *fanoutv1.Subscribe) { s.Community = int64(id) }
 }
 
 func subscribe(handle uint64, channel string, f nostr.Filter, opts ...subOption) *fanoutv1.Command {
@@ -335,8 +336,8 @@ func traced(parent string) eventOption {
 	return func(e *event) { e.envelope.Header.Traceparent = parent }
 }
 
-func ofCommunity(id int64) eventOption {
-	return func(e *event) { e.envelope.Header.Community = id }
+func ofCommunity(id tenant.ID) eventOption {
+	return func(e *event) { e.envelope.Header.Community = int64(id) }
 }
 
 // event builds an event in channel, or on the global topic if channel is empty.
@@ -371,10 +372,10 @@ func (c *cluster) publish(events ...*event) {
 		}
 	}
 	if len(stored) > 0 {
-		c.notify(subject.Log(id), c.search.commit(stored...))
+		c.notify(subject.Log(tenant.ID(id)), c.search.commit(stored...))
 	}
 	if len(stored) < len(events) {
-		c.notify(subject.Ephemeral(id), ephemeral)
+		c.notify(subject.Ephemeral(tenant.ID(id)), ephemeral)
 	}
 }
 

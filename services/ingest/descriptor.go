@@ -43,7 +43,7 @@ func Describe(cfg *Config) boot.Descriptor {
 			},
 			serviceauth.Operator: {
 				rpc.HTTP,
-				ingestv1.HistoryService_ServiceDesc.ServiceName,
+				ingestv1.ImportService_ServiceDesc.ServiceName,
 				importerv1.StateService_ServiceDesc.ServiceName,
 			},
 		},

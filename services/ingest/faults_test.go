@@ -14,6 +14,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/config"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/faultproxy"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
@@ -39,7 +40,7 @@ func proxyPostgres(tb testing.TB) (*faultproxy.Proxy, option) {
 }
 
 // notes returns n distinct submissions.
-func notes(tb testing.TB, community int64, author, text string, n int) []*ingestv1.Submission {
+func notes(tb testing.TB, community tenant.ID, author, text string, n int) []*ingestv1.Submission {
 	tb.Helper()
 	list := make([]*ingestv1.Submission, n)
 	for i := range list {

@@ -179,23 +179,23 @@ func (h *harness) count(query string, args ...any) int {
 }
 
 // createCommunity creates a community owned by "owner" and returns its ID.
-func (h *harness) createCommunity(r *replica, host string, access api.Access) int64 {
+func (h *harness) createCommunity(r *replica, host string, access api.Access) tenant.ID {
 	h.tb.Helper()
 	got, err := api.CreateCommunity.Call(h.tb.Context(), r.operator,
 		api.CommunityRequest{Host: host, Access: access, Owner: nostrtest.PubKey("owner").String()})
 	require.NoError(h.tb, err)
-	return int64(h.count(`SELECT id FROM ingest.communities WHERE uuid = $1`, got.CommunityID))
+	return tenant.ID(h.count(`SELECT id FROM ingest.communities WHERE uuid = $1`, got.CommunityID))
 }
 
-func (h *harness) aclVersion(community int64) int {
+func (h *harness) aclVersion(community tenant.ID) int {
 	h.tb.Helper()
 	return h.count(`SELECT acl_version FROM ingest.communities WHERE id = $1`, community)
 }
 
 // as returns a client for the named user, whom the gateway has admitted from 203.0.113.9.
-func (r *replica) as(community int64, name string) api.Client {
+func (r *replica) as(community tenant.ID, name string) api.Client {
 	return httpapi.Client{Transport: r.operator.Transport, Caller: httpapi.Caller{
-		Community: tenant.ID(community), PubKey: nostrtest.PubKey(name), IP: netip.MustParseAddr("203.0.113.9"),
+		Community: community, PubKey: nostrtest.PubKey(name), IP: netip.MustParseAddr("203.0.113.9"),
 		Scheme: "https", Host: "team.example",
 	}}
 }
@@ -223,8 +223,8 @@ func event(tb testing.TB, author string, opts ...nostrtest.Option) *nostr.Event 
 }
 
 // submitAs returns a submission from a client authenticated as the named users.
-func submitAs(community int64, ev *nostr.Event, names ...string) *ingestv1.Submission {
-	s := &ingestv1.Submission{Community: community, Raw: nostrtest.Raw(ev), Principal: &commonv1.Principal{}}
+func submitAs(community tenant.ID, ev *nostr.Event, names ...string) *ingestv1.Submission {
+	s := &ingestv1.Submission{Community: int64(community), Raw: nostrtest.Raw(ev), Principal: &commonv1.Principal{}}
 	for _, n := range names {
 		p := nostrtest.PubKey(n)
 		s.Principal.Pubkeys = append(s.Principal.Pubkeys, p[:])

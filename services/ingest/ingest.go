@@ -33,14 +33,12 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/eventquota"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/groups"
-	"github.com/apiary-relay/apiary/services/ingest/internal/hold"
 	"github.com/apiary-relay/apiary/services/ingest/internal/huddle"
 	"github.com/apiary-relay/apiary/services/ingest/internal/importer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/keytransfer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/names"
-	"github.com/apiary-relay/apiary/services/ingest/internal/overlay"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/presence"
 	"github.com/apiary-relay/apiary/services/ingest/internal/reads"
@@ -105,7 +103,7 @@ type Service struct {
 	members     *membership.Store
 	identities  *keytransfer.Store
 	names       *names.Server
-	holds       *hold.Server
+	holds       *retention.Holds
 	storage     *eventquota.Counter
 	groups      *groups.Store
 	moderation  *moderation.Store
@@ -212,7 +210,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	s.register = func(r grpc.ServiceRegistrar) {
 		ingestv1.RegisterIngestServiceServer(r, s)
 		ingestv1.RegisterRelayServiceServer(r, s.tokens.Relay)
-		ingestv1.RegisterHistoryServiceServer(r, &importer.HistoryServer{
+		ingestv1.RegisterImportServiceServer(r, &importer.HistoryServer{
 			Store: s.store, Communities: s.communities, Verifier: s.verifier, Key: key, Now: s.now,
 			OnPurgePending: s.vanished.Fire, Imported: x.imported, Identities: s.identities,
 		})
@@ -225,7 +223,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		ingestv1.RegisterReadServiceServer(r, &reads.Server{
 			DB: s.store, Bus: deps.Bus, Key: key, Now: s.now, Moved: x.readMarks, Log: s.sampledLog,
 		})
-		ingestv1.RegisterOverlayServiceServer(r, overlay.New(key, deps.Now))
+		ingestv1.RegisterOverlayServiceServer(r, relaykey.NewOverlays(key, deps.Now))
 	}
 	if err := x.observePublisher(deps.Meter, s.publisher); err != nil {
 		return nil, fmt.Errorf("create metrics: %w", err)

@@ -13,7 +13,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/agents"
-	"github.com/apiary-relay/apiary/services/ingest/internal/hold"
 	"github.com/apiary-relay/apiary/services/ingest/internal/modlog"
 	"github.com/apiary-relay/apiary/services/ingest/internal/retention"
 )
@@ -55,7 +54,7 @@ func (s *Service) jobs() []lifecycle.Job {
 		{Name: "names", Interval: 10 * time.Minute, Step: lifecycle.WhileFull(rowPage, s.names.Backfill)},
 		{Name: "legal-holds", Interval: time.Minute, Step: lifecycle.Sequence(
 			s.countHolds,
-			lifecycle.WhileFull(rowPage, s.olderThan(hold.Grace, s.releaseHeldEvents)),
+			lifecycle.WhileFull(rowPage, s.olderThan(retention.HoldGrace, s.releaseHeldEvents)),
 		)},
 		{Name: "age-metrics", Interval: time.Minute, Step: lifecycle.Sequence(
 			sample(s.metrics.backupAge, s.store.BackupAge),
@@ -218,7 +217,7 @@ func (s *Service) purgeCommunity(ctx context.Context) (more bool, err error) {
 	if err != nil || page.RequestID == "" {
 		return false, err
 	}
-	ctx = tenant.With(ctx, tenant.ID(page.Community))
+	ctx = tenant.With(ctx, page.Community)
 	s.metrics.purged.Add(ctx, int64(page.Removed))
 	if !page.Empty {
 		lifecycle.Sleep(ctx, time.Since(start)) // limit the load on the database

@@ -165,7 +165,7 @@ func TestConsumeToken_RejectsReplayOnAnotherReplica(t *testing.T) {
 	id := make([]byte, 32)
 	token := func(in time.Duration) *ingestv1.ConsumeTokenRequest {
 		return &ingestv1.ConsumeTokenRequest{
-			Community: community, EventId: id, ExpiresAt: timestamppb.New(time.Now().Add(in)),
+			Community: int64(community), EventId: id, ExpiresAt: timestamppb.New(time.Now().Add(in)),
 		}
 	}
 	_, err := one.tokens.ConsumeToken(t.Context(), token(time.Minute))
@@ -175,8 +175,8 @@ func TestConsumeToken_RejectsReplayOnAnotherReplica(t *testing.T) {
 	require.ErrorContains(t, err, "token was already used")
 
 	for _, req := range []*ingestv1.ConsumeTokenRequest{
-		{Community: community, EventId: id},
-		{Community: community, EventId: id[:5], ExpiresAt: timestamppb.Now()},
+		{Community: int64(community), EventId: id},
+		{Community: int64(community), EventId: id[:5], ExpiresAt: timestamppb.Now()},
 		token(2 * time.Hour),
 	} {
 		_, err := one.tokens.ConsumeToken(t.Context(), req)
@@ -194,7 +194,7 @@ func TestConsumeToken_AcceptsRetryOfSameRequest(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
 	const operator = 0
-	for _, community := range []int64{h.createCommunity(r, "one.example", open), operator} {
+	for _, community := range []int64{int64(h.createCommunity(r, "one.example", open)), operator} {
 		consume := func(requestID string) error {
 			_, err := r.tokens.ConsumeToken(t.Context(), &ingestv1.ConsumeTokenRequest{
 				Community: community, EventId: make([]byte, 32), RequestId: requestID,
@@ -262,7 +262,7 @@ func TestConsumeToken_RejectsReplayDuringNATSOutage(t *testing.T) {
 	h := newHarness(t)
 	one, two := h.start("one"), h.start("two")
 	req := &ingestv1.ConsumeTokenRequest{
-		Community: h.createCommunity(one, "one.example", open), EventId: make([]byte, 32),
+		Community: int64(h.createCommunity(one, "one.example", open)), EventId: make([]byte, 32),
 		ExpiresAt: timestamppb.New(time.Now().Add(2 * time.Minute)),
 	}
 	_, err := one.tokens.ConsumeToken(t.Context(), req)

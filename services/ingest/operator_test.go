@@ -10,6 +10,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 )
 
@@ -38,12 +39,12 @@ func TestOperator_ManagesCommunityAndMembers(t *testing.T) {
 	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.community_hosts WHERE host = 'team.example' AND is_primary`))
 
 	require.NoError(t, r.putMember(t.Context(), "Team.Example.:443", "bob", "member"))
-	require.Equal(t, 2, h.aclVersion(community))
+	require.Equal(t, 2, h.aclVersion(tenant.ID(community)))
 	update := func(s api.Settings) {
 		t.Helper()
 		_, err := api.UpdateCommunitySettings.Call(t.Context(), r.operator, hostSettings("team.example", s))
 		require.NoError(t, err)
-		require.Equal(t, 3, h.aclVersion(community))
+		require.Equal(t, 3, h.aclVersion(tenant.ID(community)))
 	}
 	update(api.Settings{Access: new(open), Name: new("New")})
 	for _, kinds := range []string{"registry-only", "allow"} {
@@ -55,7 +56,7 @@ func TestOperator_ManagesCommunityAndMembers(t *testing.T) {
 	removal, err := api.RemoveCommunityMember.Call(t.Context(), r.operator, memberRef("team.example", "bob"))
 	require.NoError(t, err)
 	require.True(t, removal.Removed)
-	require.Equal(t, 4, h.aclVersion(community))
+	require.Equal(t, 4, h.aclVersion(tenant.ID(community)))
 	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.community_members`))
 }
 

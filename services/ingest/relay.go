@@ -7,6 +7,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
@@ -58,7 +59,7 @@ func (r *relayServer) PublishAsRelay(
 	for _, draft := range req.GetDrafts() {
 		it := &relayItem{verdict: make(chan policy.Verdict, 1)}
 		items = append(items, it)
-		if v := r.prepare(it, req.GetCommunity(), draft); !v.Accepted() {
+		if v := r.prepare(it, tenant.ID(req.GetCommunity()), draft); !v.Accepted() {
 			it.verdict <- v
 		} else if err := r.service.commits.Submit(ctx, it); err != nil {
 			return nil, err
@@ -80,11 +81,12 @@ func (r *relayServer) PublishAsRelay(
 func (r *relayServer) PublishRepositoryState(
 	ctx context.Context, req *ingestv1.PublishRepositoryStateRequest,
 ) (*ingestv1.PublishRepositoryStateResponse, error) {
-	return &ingestv1.PublishRepositoryStateResponse{}, r.service.repos.PublishState(ctx, req.GetCommunity(), req.GetName())
+	return &ingestv1.PublishRepositoryStateResponse{},
+		r.service.repos.PublishState(ctx, tenant.ID(req.GetCommunity()), req.GetName())
 }
 
 // prepare signs and validates a draft, and stores the result in it.
-func (r *relayServer) prepare(it *relayItem, community int64, draft *ingestv1.RelayDraft) (v policy.Verdict) {
+func (r *relayServer) prepare(it *relayItem, community tenant.ID, draft *ingestv1.RelayDraft) (v policy.Verdict) {
 	if r.key == nil {
 		return policy.NoKey
 	}

@@ -33,7 +33,7 @@ func TestPublishAsRelay_AuthorizesAndDeduplicates(t *testing.T) {
 			draft.OnBehalfOf = key[:]
 		}
 		resp, err := r.relay.PublishAsRelay(t.Context(),
-			&ingestv1.PublishAsRelayRequest{Community: community, Drafts: []*ingestv1.RelayDraft{draft}})
+			&ingestv1.PublishAsRelayRequest{Community: int64(community), Drafts: []*ingestv1.RelayDraft{draft}})
 		require.NoError(t, err)
 		require.Equal(t, want, resp.GetResults()[0].GetReason(), resp.String())
 		return resp.GetResults()[0].GetId()

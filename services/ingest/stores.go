@@ -15,7 +15,6 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/eventquota"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/groups"
-	"github.com/apiary-relay/apiary/services/ingest/internal/hold"
 	"github.com/apiary-relay/apiary/services/ingest/internal/huddle"
 	"github.com/apiary-relay/apiary/services/ingest/internal/keytransfer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
@@ -76,7 +75,7 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey, meter metr
 	s.communities = communities.New(s.store, s.cfg.CommunitiesPerOwner)
 	s.retention = &retention.Server{DB: s.store, Communities: s.communities}
 	s.storage = &eventquota.Counter{DB: s.store, DefaultQuota: s.cfg.CommunityQuota}
-	s.holds = &hold.Server{DB: s.store, Communities: s.communities, OnExport: s.metrics.recordHoldExport}
+	s.holds = &retention.Holds{DB: s.store, Communities: s.communities, OnExport: s.metrics.recordHoldExport}
 
 	s.channels.Register(commands)
 	channel.RegisterConversations(commands,

@@ -17,6 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/verify"
@@ -187,7 +188,7 @@ func (st *stream) start(ctx context.Context, in *ingestv1.Submission, gateway st
 // parseSubmission validates a submission's metadata and size without decoding the event.
 func (s *Service) parseSubmission(in *ingestv1.Submission) (policy.Submission, policy.Verdict) {
 	maxEvent := s.maxEventBytes()
-	out := policy.Submission{Community: in.GetCommunity(), Raw: in.GetRaw(), Connection: in.GetConnection()}
+	out := policy.Submission{Community: tenant.ID(in.GetCommunity()), Raw: in.GetRaw(), Connection: in.GetConnection()}
 	keys := in.GetPrincipal().GetPubkeys()
 	switch {
 	case out.Community == 0:
@@ -298,7 +299,7 @@ func (s *submission) endSpan(v policy.Verdict) {
 		return
 	}
 	s.span.SetAttributes(attribute.String(telemetry.KeyReason, fault.Label(v.Reason)),
-		attribute.Int64(telemetry.KeyCommunity, s.job.Submission.Community))
+		attribute.Int64(telemetry.KeyCommunity, int64(s.job.Submission.Community)))
 	if c := s.job.Candidate; c != nil {
 		s.span.SetAttributes(attribute.Int(telemetry.KeyKind, int(c.Event.Kind)))
 	}

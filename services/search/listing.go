@@ -26,7 +26,7 @@ func readPage[In, Out any](
 		return out, err
 	}
 	defer func() { end(err) }()
-	r, err := s.singleReader(int64(c.Community), c.PubKey[:])
+	r, err := s.singleReader(c.Community, c.PubKey[:])
 	if err != nil {
 		return out, err
 	}

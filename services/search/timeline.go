@@ -27,7 +27,7 @@ func (s *Service) ReadTimeline(
 		return nil, err
 	}
 	defer func() { end(err) }()
-	r, err := s.singleReader(req.GetCommunity(), req.GetReader())
+	r, err := s.singleReader(tenant.ID(req.GetCommunity()), req.GetReader())
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +62,7 @@ func (s *Service) CountUnread(
 		return nil, err
 	}
 	defer func() { end(err) }()
-	r, err := s.singleReader(req.GetCommunity(), req.GetReader())
+	r, err := s.singleReader(tenant.ID(req.GetCommunity()), req.GetReader())
 	channels := req.GetChannels()
 	switch {
 	case err != nil:
@@ -91,7 +91,7 @@ func (s *Service) CompleteID(
 		return nil, err
 	}
 	defer func() { end(err) }()
-	r, err := s.singleReader(req.GetCommunity(), req.GetReader())
+	r, err := s.singleReader(tenant.ID(req.GetCommunity()), req.GetReader())
 	if err != nil {
 		return nil, err
 	}
@@ -111,10 +111,10 @@ func (s *Service) CompleteID(
 }
 
 // singleReader returns the reader for a request that has one key.
-func (s *Service) singleReader(community int64, key []byte) (access.Reader, error) {
+func (s *Service) singleReader(community tenant.ID, key []byte) (access.Reader, error) {
 	if community <= 0 || len(key) != len(nostr.PubKey{}) {
 		return access.Reader{}, fault.New(fault.Invalid, "a community and a 32-byte reader are required")
 	}
 	keys := []nostr.PubKey{nostr.PubKey(key)}
-	return access.Reader{Community: tenant.ID(community), Keys: keys, Now: s.now().Unix()}, nil
+	return access.Reader{Community: community, Keys: keys, Now: s.now().Unix()}, nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/oidctest"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
@@ -28,7 +29,7 @@ var accessTopics = []string{"", "lobby", studio}
 // key's socket, and so hide whether fanout still delivers to it.
 type accessWatcher struct {
 	*company
-	community int64
+	community tenant.ID
 	keys      [][]byte // the first is the owner's
 	stream    grpc.BidiStreamingClient[fanoutv1.AttachRequest, fanoutv1.AttachResponse]
 	search    *grpc.ClientConn
@@ -58,7 +59,7 @@ func newAccessWatcher(co *company, names ...string) *accessWatcher {
 	found, err := searchv1.NewSearchServiceClient(gateway).ResolveCommunity(co.Context(),
 		&searchv1.ResolveCommunityRequest{Host: co.host})
 	require.NoError(co, err)
-	w.community = found.GetCommunity()
+	w.community = tenant.ID(found.GetCommunity())
 	w.stream, err = fanoutv1.NewFanoutServiceClient(fanout).Attach(co.Context())
 	require.NoError(co, err)
 	return w
@@ -79,7 +80,7 @@ func (w *accessWatcher) next() *fanoutv1.Item {
 // resubscribe replaces the lost subscriptions, and waits until they have caught up.
 func (w *accessWatcher) resubscribe() {
 	heads, err := searchv1.NewLogServiceClient(w.search).ReadHeads(w.Context(),
-		&searchv1.ReadHeadsRequest{Communities: []int64{w.community}})
+		&searchv1.ReadHeadsRequest{Communities: []int64{int64(w.community)}})
 	require.NoError(w, err)
 	req := &fanoutv1.AttachRequest{}
 	for _, handle := range w.lost {
@@ -89,9 +90,9 @@ func (w *accessWatcher) resubscribe() {
 		}
 		req.Commands = append(req.Commands, &fanoutv1.Command{Command: &fanoutv1.Command_Subscribe{
 			Subscribe: &fanoutv1.Subscribe{
-				Handle: handle, Community: w.community, Filters: []*commonv1.Filter{nostrpb.FilterToProto(&filter)},
+				Handle: handle, Community: int64(w.community), Filters: []*commonv1.Filter{nostrpb.FilterToProto(&filter)},
 				Principal: &commonv1.Principal{Pubkeys: [][]byte{w.keys[int(handle)%len(w.keys)]}},
-				After:     heads.GetHeads()[w.community],
+				After:     heads.GetHeads()[int64(w.community)],
 			},
 		}})
 	}
@@ -117,7 +118,7 @@ func (w *accessWatcher) requireDeliveries(owner *e2e.Client, steps []string) {
 			delivery = w.next().GetDelivery()
 		}
 		truth, err := searchv1.NewSearchServiceClient(w.search).CheckAccess(w.Context(),
-			&searchv1.CheckAccessRequest{Community: w.community, Channel: topic, Pubkeys: w.keys})
+			&searchv1.CheckAccessRequest{Community: int64(w.community), Channel: topic, Pubkeys: w.keys})
 		require.NoError(w, err)
 		got := make([]bool, len(w.keys))
 		for k := range got {

@@ -259,11 +259,11 @@ func testPushReasons(f *notifyFixture) {
 }
 
 // history returns the operator's client for imports, and the community's ID.
-func (f *notifyFixture) history() (ingestv1.HistoryServiceClient, int64) {
+func (f *notifyFixture) history() (ingestv1.ImportServiceClient, int64) {
 	conn, err := f.c.Dial("operator", "ingest")
 	require.NoError(f, err)
 	f.Cleanup(func() { conn.Close() })
-	history := ingestv1.NewHistoryServiceClient(conn)
+	history := ingestv1.NewImportServiceClient(conn)
 	found, err := history.FindCommunity(f.Context(), &ingestv1.FindCommunityRequest{Host: f.host})
 	require.NoError(f, err)
 	return history, found.GetCommunity()

@@ -28,7 +28,7 @@ import (
 func wantCallers(method string) []string {
 	for _, rule := range []struct{ prefix, callers string }{
 		{"ingest.v1.AgentService/Attest", "gateway media"},
-		{"ingest.v1.HistoryService/", "operator"},
+		{"ingest.v1.ImportService/", "operator"},
 		{"ingest.v1.IdentityService/ClaimByEmail", "workflow"},
 		{"ingest.v1.RelayService/PublishAsRelay", "workflow"},
 		{"ingest.v1.RelayService/PublishRepositoryState", "media"},

@@ -68,7 +68,7 @@ func claimsImportedAuthors(co *company) {
 	conn, err := co.c.Dial(serviceauth.Operator, "ingest")
 	require.NoError(co, err)
 	defer conn.Close()
-	history := ingestv1.NewHistoryServiceClient(conn)
+	history := ingestv1.NewImportServiceClient(conn)
 	found, err := history.FindCommunity(co.Context(), &ingestv1.FindCommunityRequest{Host: co.host})
 	require.NoError(co, err)
 	author := co.key("author").PubKey()

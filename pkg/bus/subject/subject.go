@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
 // BucketPresence is the key-value bucket of online users.
@@ -56,15 +58,15 @@ var ErrSubject = errors.New("malformed subject")
 func Inbox(service string) string { return "_INBOX." + service }
 
 // Log returns the subject for a community's committed events, as busv1.LogBatch messages.
-func Log(community int64) string { return logPrefix + strconv.FormatInt(community, 10) }
+func Log(community tenant.ID) string { return logPrefix + community.String() }
 
 // Ephemeral returns the subject for a community's ephemeral events, as busv1.EnvelopeBatch messages.
-func Ephemeral(community int64) string { return ephemeralPrefix + strconv.FormatInt(community, 10) }
+func Ephemeral(community tenant.ID) string { return ephemeralPrefix + community.String() }
 
 // Control returns the subject for a community's revocations. They can be lost, so
 // subscribers must also revalidate periodically.
-func Control(community int64) string {
-	return controlPrefix + strconv.FormatInt(community, 10)
+func Control(community tenant.ID) string {
+	return controlPrefix + community.String()
 }
 
 // Huddle matches HuddleAudio and HuddleRoster of a room. One subscription to both keeps them in order.
@@ -78,8 +80,8 @@ func HuddleAudio(room string) string { return huddlePrefix + room + ".audio" }
 func HuddleRoster(room string) string { return huddlePrefix + room + ".roster" }
 
 // Pairing returns the subject for the device pairing events (NIP-AB) addressed to a key.
-func Pairing(community int64, recipient [32]byte) string {
-	return pairingPrefix + strconv.FormatInt(community, 10) + "." + hex.EncodeToString(recipient[:])
+func Pairing(community tenant.ID, recipient [32]byte) string {
+	return pairingPrefix + community.String() + "." + hex.EncodeToString(recipient[:])
 }
 
 // StatusRequest returns the subject for a status request to all replicas. id is a random token.
@@ -90,8 +92,8 @@ func StatusReply(request string) string { return request + ".reply" }
 
 // PresenceKey returns the BucketPresence key for a user connected to a gateway. The gateway ID must
 // satisfy ParseGateway.
-func PresenceKey(community int64, pubkey [32]byte, gateway string) string {
-	return strconv.FormatInt(community, 10) + "." + hex.EncodeToString(pubkey[:]) + "." + gateway
+func PresenceKey(community tenant.ID, pubkey [32]byte, gateway string) string {
+	return community.String() + "." + hex.EncodeToString(pubkey[:]) + "." + gateway
 }
 
 // DeparturePrefix starts every DepartureKey.
@@ -104,10 +106,11 @@ func DepartureKey(epoch, revision uint64) string {
 }
 
 // ParsePresenceKey is the inverse of PresenceKey.
-func ParsePresenceKey(s string) (community int64, pubkey [32]byte, gateway string, err error) {
+func ParsePresenceKey(s string) (community tenant.ID, pubkey [32]byte, gateway string, err error) {
 	number, rest, _ := strings.Cut(s, ".")
 	digits, gateway, _ := strings.Cut(rest, ".")
-	community, _ = strconv.ParseInt(number, 10, 64)
+	n, _ := strconv.ParseInt(number, 10, 64)
+	community = tenant.ID(n)
 	if len(digits) == hex.EncodedLen(len(pubkey)) {
 		_, _ = hex.Decode(pubkey[:], []byte(digits)) // the comparison below catches invalid hex
 	}
@@ -119,13 +122,13 @@ func ParsePresenceKey(s string) (community int64, pubkey [32]byte, gateway strin
 }
 
 // ParseControl is the inverse of Control.
-func ParseControl(s string) (int64, error) {
+func ParseControl(s string) (tenant.ID, error) {
 	digits, ok := strings.CutPrefix(s, controlPrefix)
 	if ok {
 		n, err := strconv.ParseInt(digits, 10, 64)
 		// Accept only the canonical form of a positive ID.
-		if err == nil && n > 0 && Control(n) == s {
-			return n, nil
+		if err == nil && n > 0 && Control(tenant.ID(n)) == s {
+			return tenant.ID(n), nil
 		}
 	}
 	return 0, fmt.Errorf("parse subject %q: %w", s, ErrSubject)

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
 func TestSubjects_Format(t *testing.T) {
@@ -22,7 +23,7 @@ func TestSubjects_Format(t *testing.T) {
 func TestParse_RoundTrips(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		community := rapid.Int64Range(1, math.MaxInt64).Draw(t, "community")
+		community := tenant.ID(rapid.Int64Range(1, math.MaxInt64).Draw(t, "community"))
 		gotCommunity, err := subject.ParseControl(subject.Control(community))
 		require.NoError(t, err)
 		require.Equal(t, community, gotCommunity)
@@ -67,7 +68,8 @@ func TestParse_RejectsNonCanonicalForms(t *testing.T) {
 func FuzzParse(f *testing.F) {
 	f.Add("apiary.v1.eph.0", int64(math.MinInt64))
 	f.Add("apiary.v1.control.9223372036854775807", int64(math.MaxInt64))
-	f.Fuzz(func(t *testing.T, s string, community int64) {
+	f.Fuzz(func(t *testing.T, s string, n int64) {
+		community := tenant.ID(n)
 		if c, err := subject.ParseControl(s); err == nil {
 			require.Equal(t, s, subject.Control(c))
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/quota"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
 const (
@@ -30,7 +31,7 @@ type Bus interface {
 type report struct {
 	Gateway string `json:"gateway"`
 	// Usage holds open connections, and operations since the last report, by community and quota.
-	Usage map[int64]map[string]int64 `json:"usage"`
+	Usage map[tenant.ID]map[string]int64 `json:"usage"`
 	// Defaults holds a gateway's default quotas. A follower sends none.
 	Defaults map[string]int64 `json:"defaults,omitempty"`
 
@@ -62,14 +63,14 @@ func (t *Tracker) evict() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	maps.DeleteFunc(t.peers, func(_ string, r report) bool { return time.Since(r.received) > peerTTL })
-	maps.DeleteFunc(t.communities, func(_ int64, c *community) bool {
+	maps.DeleteFunc(t.communities, func(_ tenant.ID, c *community) bool {
 		return c.connections == 0 && time.Since(c.updated) > idleTTL
 	})
 }
 
 // nextReport returns an encoded report, or nil if there is no usage.
 func (t *Tracker) nextReport() []byte {
-	r := report{Gateway: t.id, Usage: map[int64]map[string]int64{}}
+	r := report{Gateway: t.id, Usage: map[tenant.ID]map[string]int64{}}
 	t.mu.Lock()
 	if !t.follower {
 		r.Defaults = t.defaults

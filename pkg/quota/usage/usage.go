@@ -20,6 +20,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/quota"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
 const (
@@ -39,7 +40,7 @@ type Tracker struct {
 
 	mu          sync.Mutex
 	defaults    map[string]int64
-	communities map[int64]*community
+	communities map[tenant.ID]*community
 	peers       map[string]report // the latest report of each other gateway
 }
 
@@ -61,7 +62,7 @@ type counter struct {
 // New returns a Tracker for the gateway with the given ID. defaults must have an entry for each
 // quota to enforce.
 func New(id string, defaults map[string]int64) *Tracker {
-	return &Tracker{id: id, defaults: defaults, communities: map[int64]*community{}, peers: map[string]report{}}
+	return &Tracker{id: id, defaults: defaults, communities: map[tenant.ID]*community{}, peers: map[string]report{}}
 }
 
 // NewFollower returns a Tracker of the named rate quota for a process that is not a gateway. It
@@ -75,7 +76,7 @@ func NewFollower(id, name string) *Tracker {
 
 // Configure sets a community's overrides. host labels its metrics. Lowering a quota closes no
 // connections.
-func (t *Tracker) Configure(id int64, host string, overrides map[string]int64) {
+func (t *Tracker) Configure(id tenant.ID, host string, overrides map[string]int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c := t.community(id)
@@ -98,7 +99,7 @@ func (t *Tracker) Configure(id int64, host string, overrides map[string]int64) {
 	}
 }
 
-func (t *Tracker) community(id int64) *community {
+func (t *Tracker) community(id tenant.ID) *community {
 	if t.communities[id] == nil {
 		t.communities[id] = &community{quotas: map[string]*counter{}}
 	}
@@ -106,7 +107,7 @@ func (t *Tracker) community(id int64) *community {
 }
 
 // Charge counts one operation against a rate quota, or returns an error if the quota is exhausted.
-func (t *Tracker) Charge(id int64, name string, now time.Time) error {
+func (t *Tracker) Charge(id tenant.ID, name string, now time.Time) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	q := t.community(id).quotas[name]
@@ -121,7 +122,7 @@ func (t *Tracker) Charge(id int64, name string, now time.Time) error {
 }
 
 // Spend counts n operations that have already happened against a rate quota.
-func (t *Tracker) Spend(id int64, name string, n int, now time.Time) {
+func (t *Tracker) Spend(id tenant.ID, name string, n int, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if q := t.community(id).quotas[name]; q != nil {
@@ -132,7 +133,7 @@ func (t *Tracker) Spend(id int64, name string, n int, now time.Time) {
 
 // Connect counts a connection until Disconnect is called, or returns an error if there are too
 // many.
-func (t *Tracker) Connect(id int64) error {
+func (t *Tracker) Connect(id tenant.ID) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c := t.community(id)
@@ -150,7 +151,7 @@ func (t *Tracker) Connect(id int64) error {
 }
 
 // Disconnect undoes a successful Connect.
-func (t *Tracker) Disconnect(id int64) {
+func (t *Tracker) Disconnect(id tenant.ID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.communities[id].connections--

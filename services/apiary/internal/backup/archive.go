@@ -86,8 +86,8 @@ func KeyNames() []string { return []string{RelayKey, AuditKey, EscrowKey, Operat
 // Community describes one community in an archive.
 type Community struct {
 	// ID is the key in the database that is being read or written. A restore assigns a new one.
-	ID   int64  `json:"-"`
-	UUID string `json:"uuid"`
+	ID   tenant.ID `json:"-"`
+	UUID string    `json:"uuid"`
 	// Hosts holds the primary hostname and then the aliases.
 	Hosts        []string `json:"hosts"`
 	Events       int64    `json:"events"`

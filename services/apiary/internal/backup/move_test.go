@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
@@ -50,7 +51,7 @@ UPDATE commitlog.heads SET version = version WHERE community_id = (SELECT c.id F
 func (r testRelay) digests() map[string]digest {
 	r.t.Helper()
 	ctx := r.t.Context()
-	c := Community{ID: int64(r.number(`community_id FROM ingest.community_hosts WHERE host = 'one.example'`))}
+	c := Community{ID: tenant.ID(r.number(`community_id FROM ingest.community_hosts WHERE host = 'one.example'`))}
 	all := map[string]digest{}
 	require.NoError(r.t, r.inTx(ctx, pgx.TxOptions{}, func(tx pgx.Tx) error {
 		for _, t := range tables {

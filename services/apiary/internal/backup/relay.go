@@ -77,7 +77,7 @@ const (
 
 func auditRecord(c Community, action string, snapshot time.Time) *busv1.AuditRecord {
 	return &busv1.AuditRecord{
-		Community: c.ID, Action: action, ObjectType: "community",
+		Community: int64(c.ID), Action: action, ObjectType: "community",
 		Details: map[string]string{"snapshot": snapshot.UTC().Format(time.RFC3339)},
 	}
 }

@@ -183,7 +183,7 @@ func (s *restore) prepare(ctx context.Context) error {
 }
 
 // newID returns an ID for a community, unless it conflicts with one that the relay has.
-func (r *Relay) newID(ctx context.Context, c Community) (id int64, err error) {
+func (r *Relay) newID(ctx context.Context, c Community) (id tenant.ID, err error) {
 	var exists bool
 	var taken *string
 	switch err := r.DB.QueryRow(ctx, sqlConflicts, c.UUID, c.Hosts).Scan(&id, &exists, &taken); {
@@ -334,7 +334,7 @@ func (s *restore) verify(ctx context.Context, c Community) error {
 		return err
 	}
 	secret, _ := hex.DecodeString(s.archive.Keys[AuditKey]) // a malformed key fails the signature check
-	signed, err := audit.VerifyLog(ctx, s.tx, secret, tenant.ID(c.ID))
+	signed, err := audit.VerifyLog(ctx, s.tx, secret, c.ID)
 	if errors.Is(err, audit.ErrCorrupt) {
 		return s.damaged(err)
 	}

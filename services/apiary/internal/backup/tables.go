@@ -188,7 +188,7 @@ func (t table) checkColumns(ctx context.Context, tx pgx.Tx, columns []string) er
 
 // of returns the condition that selects a community's rows. It has no parameters, which COPY lacks.
 func (t table) of(c Community) string {
-	return strings.ReplaceAll(cmp.Or(t.where, t.key+" = $1"), "$1", strconv.FormatInt(c.ID, 10))
+	return strings.ReplaceAll(cmp.Or(t.where, t.key+" = $1"), "$1", strconv.FormatInt(int64(c.ID), 10))
 }
 
 // filter returns the part of t that meets a condition.

@@ -1,5 +1,5 @@
 // Package importer implements the import, export and sync commands on top of ingest's
-// HistoryService. Commands that import from other systems build on its Destination.
+// ImportService. Commands that import from other systems build on its Destination.
 package importer
 
 import (
@@ -20,6 +20,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/serviceauth"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 	"github.com/apiary-relay/apiary/services/apiary/internal/operator"
@@ -43,8 +44,8 @@ type communityFlags struct {
 // community is a connection to ingest on behalf of one community.
 type community struct {
 	conn         *grpc.ClientConn
-	ingest       ingestv1.HistoryServiceClient
-	id           int64
+	ingest       ingestv1.ImportServiceClient
+	id           tenant.ID
 	host, access string
 	relayKey     []byte
 }
@@ -71,7 +72,7 @@ type creator func(context.Context, *grpc.ClientConn) (*ingestv1.FindCommunityRes
 // withOr is like with, but gets a community that does not exist from create, unless that is nil.
 func (f *communityFlags) withOr(ctx context.Context, create creator, do func(*community) error) error {
 	return f.dial("ingest", f.Ingest, func(conn *grpc.ClientConn) error {
-		ingest := ingestv1.NewHistoryServiceClient(conn)
+		ingest := ingestv1.NewImportServiceClient(conn)
 		ctx, cancel := context.WithTimeout(ctx, retryTimeout)
 		defer cancel()
 		found, err := ingest.FindCommunity(ctx, &ingestv1.FindCommunityRequest{Host: f.Host})
@@ -83,7 +84,7 @@ func (f *communityFlags) withOr(ctx context.Context, create creator, do func(*co
 		if err != nil {
 			return operator.Explain("look up "+f.Host, "ingest", err)
 		}
-		return do(&community{conn, ingest, found.GetCommunity(), f.Host, found.GetAccess(), found.GetRelayKey()})
+		return do(&community{conn, ingest, tenant.ID(found.GetCommunity()), f.Host, found.GetAccess(), found.GetRelayKey()})
 	})
 }
 
@@ -115,7 +116,8 @@ func retry[T any](ctx context.Context, do func(context.Context) (T, error)) (T, 
 // scan calls visit for each event created from since to until, oldest first. A nil bound is open.
 func (c *community) scan(ctx context.Context, since, until *int64, visit func(*ingestv1.ExportedEvent) error) error {
 	req := &ingestv1.ExportEventsRequest{
-		Community: c.id, Since: *cmp.Or(since, new(int64(math.MinInt64))), Until: *cmp.Or(until, new(int64(math.MaxInt64))),
+		Community: int64(c.id), Since: *cmp.Or(since, new(int64(math.MinInt64))),
+		Until: *cmp.Or(until, new(int64(math.MaxInt64))),
 	}
 	for {
 		page, err := Call(ctx, "read events", c.ingest.ExportEvents, req)

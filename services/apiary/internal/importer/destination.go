@@ -43,7 +43,7 @@ type Destination struct {
 	*DestinationFlags
 
 	// Community is the tenant ID, and Access is "closed", "open" or "public".
-	Community int64
+	Community tenant.ID
 	Access    string
 	// RelayKey is the relay's public key, or zero if it has none.
 	RelayKey nostr.PubKey
@@ -87,7 +87,7 @@ func (f *DestinationFlags) OpenOrCreate(
 			return nil, err
 		}
 		env.Notef("created %s as a %s community", f.Host, in.Access)
-		return Call(ctx, "look up "+f.Host, ingestv1.NewHistoryServiceClient(conn).FindCommunity,
+		return Call(ctx, "look up "+f.Host, ingestv1.NewImportServiceClient(conn).FindCommunity,
 			&ingestv1.FindCommunityRequest{Host: f.Host})
 	}, do)
 }
@@ -141,7 +141,7 @@ func (d *Destination) Members(ctx context.Context) (keys []nostr.PubKey, err err
 			return nil, err
 		}
 		return stream.Recv() // the member list comes first
-	}, &ingestv1.ExportStateRequest{Community: d.Community})
+	}, &ingestv1.ExportStateRequest{Community: int64(d.Community)})
 	if err != nil {
 		return nil, err
 	}
@@ -160,7 +160,7 @@ func (d *Destination) Members(ctx context.Context) (keys []nostr.PubKey, err err
 // Stored reports for each of up to 10,000 event IDs whether the community has the event.
 func (d *Destination) Stored(ctx context.Context, ids [][]byte) ([]bool, error) {
 	resp, err := Call(ctx, "look up events", d.to.ingest.FindEvents,
-		&ingestv1.FindEventsRequest{Community: d.Community, Ids: ids})
+		&ingestv1.FindEventsRequest{Community: int64(d.Community), Ids: ids})
 	return resp.GetStored(), err
 }
 
@@ -234,7 +234,7 @@ func (c *community) checkEvents(
 	ctx context.Context, req *ingestv1.ImportEventsRequest, opts ...grpc.CallOption,
 ) (*ingestv1.ImportEventsResponse, error) {
 	resp := &ingestv1.ImportEventsResponse{}
-	find := &ingestv1.FindEventsRequest{Community: c.id}
+	find := &ingestv1.FindEventsRequest{Community: int64(c.id)}
 	var valid []*ingestv1.ImportResult
 	for _, raw := range req.GetEvents() {
 		result := &ingestv1.ImportResult{Outcome: ingestv1.ImportOutcome_IMPORT_OUTCOME_STORED}
@@ -286,7 +286,10 @@ func (d *Destination) PutFile(ctx context.Context, f File, content io.ReadSeeker
 		}
 		hash.Sum(f.Hash[:0])
 	}
-	header := &importerv1.FileHeader{Community: d.Community, Sha256: f.Hash[:], UploadedAt: f.Time, DryRun: d.DryRun}
+	header := &importerv1.FileHeader{
+		Community: int64(d.Community), Sha256: f.Hash[:], UploadedAt: f.Time,
+		DryRun: d.DryRun,
+	}
 	for _, key := range f.Uploaders {
 		header.Uploaders = append(header.Uploaders, key[:])
 	}

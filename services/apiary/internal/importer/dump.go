@@ -139,7 +139,7 @@ func (im *importer) importRestrictions(ctx context.Context) error {
 	if im.dryRun {
 		return nil
 	}
-	source := &importerv1.Source{Community: im.to.id, Name: "events"}
+	source := &importerv1.Source{Community: int64(im.to.id), Name: "events"}
 	for _, key := range im.state.keys {
 		source.Keys = append(source.Keys, key[:])
 	}

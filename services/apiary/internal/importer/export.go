@@ -65,7 +65,7 @@ func (c *Export) write(ctx context.Context, from *community, w io.Writer, bar *p
 		return err
 	}
 	// State comes last, so a channel that turned private during the export is described as private.
-	stream, err := from.ingest.ExportState(ctx, &ingestv1.ExportStateRequest{Community: from.id})
+	stream, err := from.ingest.ExportState(ctx, &ingestv1.ExportStateRequest{Community: int64(from.id)})
 	for err == nil {
 		var state *ingestv1.ExportStateResponse
 		if state, err = stream.Recv(); err == nil {

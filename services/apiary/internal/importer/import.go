@@ -207,7 +207,7 @@ func (im *importer) done() int64 { return im.total - (im.End - im.Next) }
 // send imports the channels and then the queue.
 func (im *importer) send(ctx context.Context) (err error) {
 	req := &ingestv1.ImportEventsRequest{
-		Community: im.to.id, AnyChannel: im.Merge, PublicSource: im.isPublic(),
+		Community: int64(im.to.id), AnyChannel: im.Merge, PublicSource: im.isPublic(),
 		Complete: im.complete,
 	}
 	for _, key := range im.state.keys {

@@ -174,7 +174,7 @@ func (r *run) registerAuthors(ctx context.Context) error {
 	count := r.to.Report.Of("authors")
 	var withEmail, guests, claimed int64
 	for batch := range slices.Chunk(authors, authorsPerCall) {
-		req := &ingestv1.ImportAuthorsRequest{Community: r.to.Community}
+		req := &ingestv1.ImportAuthorsRequest{Community: int64(r.to.Community)}
 		for _, a := range batch {
 			key := r.Key(a.ID)
 			req.Authors = append(req.Authors, &ingestv1.ImportedAuthor{Pubkey: key[:], Email: a.Email})
@@ -189,7 +189,7 @@ func (r *run) registerAuthors(ctx context.Context) error {
 			count.Imported += int64(len(batch))
 			continue
 		}
-		resp, err := Call(ctx, "import authors", ingestv1.NewHistoryServiceClient(r.to.Ingest).ImportAuthors, req)
+		resp, err := Call(ctx, "import authors", ingestv1.NewImportServiceClient(r.to.Ingest).ImportAuthors, req)
 		if err != nil {
 			return err
 		}

@@ -156,7 +156,7 @@ func (im *importer) importChannels(ctx context.Context) (allowed []int64, err er
 	bar := progress.Count(im.env.Progress(), "creating channels", "channels", int64(len(names)))
 	defer func() { _ = bar.Close() }()
 	for _, h := range names {
-		req := &ingestv1.ImportChannelRequest{Community: im.to.id}
+		req := &ingestv1.ImportChannelRequest{Community: int64(im.to.id)}
 		for _, k := range channelKinds {
 			if v, ok := im.state.newest[coordinate{k, h}]; ok {
 				raw, err := im.spool.read(v.record)
@@ -199,7 +199,7 @@ func (im *importer) importMembers(ctx context.Context) error {
 		return nil
 	}
 	for tags := range slices.Chunk(slices.Collect(im.state.members.Tags.All("member")), membersPerCall) {
-		req := &ingestv1.ImportMembersRequest{Community: im.to.id}
+		req := &ingestv1.ImportMembersRequest{Community: int64(im.to.id)}
 		for _, t := range tags {
 			switch key, err := nostr.ParsePubKey(t.Value()); {
 			case err != nil:

@@ -27,7 +27,7 @@ type Checker interface {
 // it changes none of them.
 func (t *Topic) Check(ctx context.Context, c Checker, v Versions, grants []*Grant) error {
 	in := &searchv1.CheckAccessRequest{
-		Community:              t.Community,
+		Community:              int64(t.Community),
 		Channel:                t.Channel,
 		Pubkeys:                make([][]byte, len(grants)),
 		MinCommunityAclVersion: v.Community,

@@ -3,6 +3,7 @@ package access
 import (
 	"github.com/apiary-relay/apiary/pkg/aclchange"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
 // Versions holds the ACL versions of a community and a channel.
@@ -74,7 +75,7 @@ func (g *Grant) IsPeer() bool { return g.peer }
 // Topic holds the grants of the keys that are subscribed to one topic.
 type Topic struct {
 	// Community and Channel identify the topic. Channel is empty for the global topic.
-	Community int64
+	Community tenant.ID
 	Channel   string
 	// Peer, unless it is zero, makes checks report which guests share a channel with that key. No ACL
 	// version covers the answer, so such a Topic must serve only one event.
@@ -86,7 +87,7 @@ type Topic struct {
 }
 
 // NewTopic returns a topic without grants.
-func NewTopic(community int64, channel string) *Topic {
+func NewTopic(community tenant.ID, channel string) *Topic {
 	return &Topic{Community: community, Channel: channel, grants: make(map[nostr.PubKey]*Grant)}
 }
 

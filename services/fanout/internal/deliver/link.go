@@ -8,6 +8,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/rpc"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	fanoutv1 "github.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1"
 )
@@ -48,7 +49,7 @@ type Limits struct {
 type Handle struct {
 	link      *Link
 	id        uint64
-	community int64
+	community tenant.ID
 	alive     bool // guarded by the link's mu
 }
 
@@ -59,7 +60,7 @@ func (h *Handle) Link() *Link { return h.link }
 func (h *Handle) ID() uint64 { return h.id }
 
 // Community returns the community of the subscription.
-func (h *Handle) Community() int64 { return h.community }
+func (h *Handle) Community() tenant.ID { return h.community }
 
 // Link is the outbound side of one gateway's stream. It is safe for concurrent use and never calls
 // into other components while locked.
@@ -103,7 +104,7 @@ func NewLink(limits Limits) *Link {
 }
 
 // Register creates a handle for a subscription in a community. id must not be in use.
-func (l *Link) Register(id uint64, community int64) (*Handle, error) {
+func (l *Link) Register(id uint64, community tenant.ID) (*Handle, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.handles) >= l.limits.Handles {
@@ -203,7 +204,7 @@ func (l *Link) Deliver(d *Delivery, handles []*Handle) (delivered int, ok bool) 
 // Watermark queues a community's position and up to MaxCaughtUp handles that have just reached it.
 // It omits unregistered handles. A full queue skips a watermark without handles, which a later one
 // replaces.
-func (l *Link) Watermark(community int64, position *commonv1.Position, caughtUp ...*Handle) {
+func (l *Link) Watermark(community tenant.ID, position *commonv1.Position, caughtUp ...*Handle) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var ids []uint64
@@ -217,7 +218,7 @@ func (l *Link) Watermark(community int64, position *commonv1.Position, caughtUp 
 	}
 	l.pushLocked(element{size: itemBytes, counted: len(ids) == 0, item: &fanoutv1.Item{
 		Item: &fanoutv1.Item_Watermark{Watermark: &fanoutv1.Watermark{
-			Community: community, Position: position, CaughtUp: ids,
+			Community: int64(community), Position: position, CaughtUp: ids,
 		}},
 	}})
 }

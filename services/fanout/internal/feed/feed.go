@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	"github.com/apiary-relay/apiary/services/fanout/internal/deliver"
@@ -23,7 +24,7 @@ import (
 // feed serves the subscriptions of one community. It exists while there are any.
 type feed struct {
 	set       *Set
-	community int64
+	community tenant.ID
 	wake      chan struct{}
 
 	mu    sync.Mutex
@@ -43,7 +44,7 @@ type feed struct {
 	events     uint64 // the number of the event being dispatched
 }
 
-func newFeed(set *Set, community int64) *feed {
+func newFeed(set *Set, community tenant.ID) *feed {
 	return &feed{
 		set: set, community: community, wake: make(chan struct{}, 1), topics: make(map[string]*topic),
 		channels: make(map[int64]*topic),
@@ -204,5 +205,5 @@ func (f *feed) retry(ctx context.Context, call func(context.Context) error) erro
 func (f *feed) reportMalformed(ctx context.Context, err error) {
 	f.set.Metrics.drop(ctx, dropMalformed, 1)
 	f.set.Log.LogAttrs(ctx, slog.LevelError, "skipping malformed event",
-		slog.Int64(telemetry.KeyCommunity, f.community), slog.Any(telemetry.KeyError, err))
+		slog.Int64(telemetry.KeyCommunity, int64(f.community)), slog.Any(telemetry.KeyError, err))
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/limit"
-	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
@@ -85,12 +84,12 @@ func (f *feed) wants(s *subscription, r *span, seq int64) bool {
 func (f *feed) read(ctx context.Context, p position) (*searchv1.ReadLogResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, f.set.cfg.SearchTimeout)
 	defer cancel()
-	slot, err := f.set.reads.Acquire(ctx, limit.Payer{Community: tenant.ID(f.community)}, 1)
+	slot, err := f.set.reads.Acquire(ctx, limit.Payer{Community: f.community}, 1)
 	if err != nil {
 		return nil, err
 	}
 	defer slot.Release()
-	return f.set.Search.ReadLog(ctx, &searchv1.ReadLogRequest{Community: f.community, After: p.proto()})
+	return f.set.Search.ReadLog(ctx, &searchv1.ReadLogRequest{Community: int64(f.community), After: p.proto()})
 }
 
 // repair moves the feed's own position forward by one page.

@@ -17,6 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/fanout/internal/access"
 	"github.com/apiary-relay/apiary/services/fanout/internal/deliver"
@@ -77,14 +78,14 @@ type Set struct {
 	catchingUp    atomic.Int64
 
 	mu    sync.Mutex
-	feeds map[int64]*feed
+	feeds map[tenant.ID]*feed
 }
 
 // NewSet returns an empty Set. Call Run once.
 func NewSet(cfg Config, deps Deps) *Set {
 	return &Set{
 		cfg: cfg, Deps: deps, reads: limit.NewShares(deps.Meter, "fanout.log-reads", limit.Turns(maxReads)),
-		created: make(chan *feed), done: make(chan struct{}), feeds: make(map[int64]*feed),
+		created: make(chan *feed), done: make(chan struct{}), feeds: make(map[tenant.ID]*feed),
 	}
 }
 
@@ -139,7 +140,7 @@ func (s *Set) Unsubscribe(h *deliver.Handle) {
 	}
 }
 
-func (s *Set) feed(community int64) *feed {
+func (s *Set) feed(community tenant.ID) *feed {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.feeds[community]
@@ -209,12 +210,16 @@ func (s *Set) poll(ctx context.Context) (err error) {
 	for communities := range slices.Chunk(slices.Collect(maps.Keys(feeds)), maxHeads) {
 		var resp *searchv1.ReadHeadsResponse
 		if err == nil {
-			resp, err = s.Search.ReadHeads(ctx, &searchv1.ReadHeadsRequest{Communities: communities})
+			req := &searchv1.ReadHeadsRequest{}
+			for _, community := range communities {
+				req.Communities = append(req.Communities, int64(community))
+			}
+			resp, err = s.Search.ReadHeads(ctx, req)
 		}
 		for _, community := range communities {
 			feeds[community].post(func(in *inbox) {
 				in.tick = true
-				in.head = resp.GetHeads()[community]
+				in.head = resp.GetHeads()[int64(community)]
 			})
 		}
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	auditv1 "github.com/apiary-relay/apiary/proto/gen/apiary/audit/v1"
 )
 
@@ -47,7 +48,7 @@ var outcomes = map[fault.Reason]auditv1.Outcome{
 }
 
 type group struct {
-	community int64
+	community tenant.ID
 	outcome   auditv1.Outcome
 	transport string
 }
@@ -79,7 +80,7 @@ func New(client auditv1.AuditServiceClient, log *slog.Logger) *Recorder {
 
 // WebSocket counts an AUTH message or a rate-limited frame. actor is zero unless its signature was
 // verified. Reasons unrelated to access, such as an outage, are ignored.
-func (r *Recorder) WebSocket(community int64, actor nostr.PubKey, ip netip.Addr, reason fault.Reason) {
+func (r *Recorder) WebSocket(community tenant.ID, actor nostr.PubKey, ip netip.Addr, reason fault.Reason) {
 	r.count(group{community, outcomes[reason], "websocket"}, actor, ip)
 }
 
@@ -89,7 +90,7 @@ func (r *Recorder) HTTP(caller httpapi.Caller, err error) {
 	if err == nil && caller.Session != "" {
 		return
 	}
-	r.count(group{int64(caller.Community), outcomes[fault.ReasonOf(err)], "http"}, caller.PubKey, caller.IP)
+	r.count(group{caller.Community, outcomes[fault.ReasonOf(err)], "http"}, caller.PubKey, caller.IP)
 }
 
 func (r *Recorder) count(g group, actor nostr.PubKey, ip netip.Addr) {
@@ -118,7 +119,7 @@ func (r *Recorder) count(g group, actor nostr.PubKey, ip netip.Addr) {
 
 func (s source) newRecord() *auditv1.AccessRecord {
 	record := &auditv1.AccessRecord{
-		Id: rand.Text(), Community: s.community, Outcome: s.outcome, Transport: s.transport, Time: timestamppb.Now(),
+		Id: rand.Text(), Community: int64(s.community), Outcome: s.outcome, Transport: s.transport, Time: timestamppb.Now(),
 	}
 	if !s.actor.IsZero() {
 		record.Actor = s.actor[:]

@@ -33,7 +33,7 @@ var (
 // Community is an immutable snapshot of the tenant that a request addresses.
 type Community struct {
 	// ID is the internal database key.
-	ID int64
+	ID tenant.ID
 	// UUID is the public identifier.
 	UUID string
 	// Host is the normalized host that resolved to this community.
@@ -160,13 +160,13 @@ func (a *Authorizer) checkAccess(
 ) (agent *searchv1.Agent, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, a.timeout, fault.New(fault.Overloaded, ""))
 	defer cancel()
-	slot, err := a.checks.Acquire(ctx, limit.Payer{Community: tenant.ID(c.ID), Person: key}, 1)
+	slot, err := a.checks.Acquire(ctx, limit.Payer{Community: c.ID, Person: key}, 1)
 	if err != nil {
 		return agent, err
 	}
 	defer slot.Release()
 	resp, err := a.Search.CheckAccess(ctx, &searchv1.CheckAccessRequest{
-		Community: c.ID, Pubkeys: [][]byte{key[:]}, MinCommunityAclVersion: minVersion,
+		Community: int64(c.ID), Pubkeys: [][]byte{key[:]}, MinCommunityAclVersion: minVersion,
 	})
 	if err != nil {
 		return agent, err
@@ -201,7 +201,8 @@ func (a *Authorizer) registerAgent(
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
 	req := &ingestv1.AttestRequest{
-		Community: c.ID, Agent: attestation.Agent[:], Owner: attestation.Owner[:], Provisional: attestation.Provisional,
+		Community: int64(c.ID), Agent: attestation.Agent[:], Owner: attestation.Owner[:],
+		Provisional: attestation.Provisional,
 	}
 	if until := attestation.Until(); !until.IsZero() {
 		req.Until = timestamppb.New(until)

@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/auth"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
 
@@ -89,7 +90,7 @@ func IsOutage(err error) bool {
 // Sign returns raw, the JSON of ev, with a signature. If ev has none, ingest signs it with the key that it
 // holds for c. c may be nil.
 func (a *Authorizer) Sign(
-	ctx context.Context, community int64, c *Credential, ev *nostr.Event, raw []byte,
+	ctx context.Context, community tenant.ID, c *Credential, ev *nostr.Event, raw []byte,
 ) ([]byte, error) {
 	if c == nil || ev.Sig != (nostr.Sig{}) {
 		return raw, nil
@@ -103,7 +104,10 @@ func (a *Authorizer) Sign(
 // Entrust passes an event from c to ingest, which either signs it or commits it itself. The response has an
 // event only in the first case.
 func (a *Authorizer) Entrust(
-	ctx context.Context, community int64, c *Credential, raw []byte,
+	ctx context.Context, community tenant.ID, c *Credential, raw []byte,
 ) (*ingestv1.SignEventResponse, error) {
-	return a.Tokens.SignEvent(ctx, &ingestv1.SignEventRequest{Community: community, Secret: []byte(c.secret), Event: raw})
+	return a.Tokens.SignEvent(ctx, &ingestv1.SignEventRequest{
+		Community: int64(community), Secret: []byte(c.secret),
+		Event: raw,
+	})
 }

@@ -1,6 +1,10 @@
 package authz
 
-import "sync"
+import (
+	"sync"
+
+	"github.com/apiary-relay/apiary/pkg/tenant"
+)
 
 // generationSize is the number of communities in each of a RevocationLog's two generations.
 const generationSize = 16 << 10
@@ -15,14 +19,14 @@ type RevocationLog struct {
 	mu            sync.Mutex
 	seq           uint64 // sequence number of the latest revocation
 	floor         uint64 // revocations up to this number may have been lost or evicted
-	recent, older map[int64]logEntry
+	recent, older map[tenant.ID]logEntry
 }
 
 // logEntry holds a community's latest sequence number and highest ACL version.
 type logEntry struct{ seq, version uint64 }
 
 // NewRevocationLog returns an empty log.
-func NewRevocationLog() *RevocationLog { return &RevocationLog{recent: make(map[int64]logEntry)} }
+func NewRevocationLog() *RevocationLog { return &RevocationLog{recent: make(map[tenant.ID]logEntry)} }
 
 // Mark returns the current position in the log, for use with ChangedSince.
 func (l *RevocationLog) Mark() uint64 {
@@ -32,7 +36,7 @@ func (l *RevocationLog) Mark() uint64 {
 }
 
 // Record logs a revocation. version is the community's ACL version, or zero if unknown.
-func (l *RevocationLog) Record(community int64, version uint64) {
+func (l *RevocationLog) Record(community tenant.ID, version uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.seq++
@@ -41,7 +45,7 @@ func (l *RevocationLog) Record(community int64, version uint64) {
 		last = l.older[community]
 		if len(l.recent) >= generationSize {
 			l.older = l.recent
-			l.recent = make(map[int64]logEntry)
+			l.recent = make(map[tenant.ID]logEntry)
 			l.floor = l.seq
 		}
 	}
@@ -58,7 +62,7 @@ func (l *RevocationLog) RecordGap() {
 
 // ChangedSince reports whether the community may have had a revocation after mark. It can return
 // false positives but no false negatives.
-func (l *RevocationLog) ChangedSince(community int64, mark uint64) bool {
+func (l *RevocationLog) ChangedSince(community tenant.ID, mark uint64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return max(l.lastLocked(community).seq, l.floor) > mark
@@ -66,13 +70,13 @@ func (l *RevocationLog) ChangedSince(community int64, mark uint64) bool {
 
 // Version returns the highest recorded ACL version of a community, or zero. Access checks require
 // at least this version, so that a lagging replica cannot grant revoked access.
-func (l *RevocationLog) Version(community int64) uint64 {
+func (l *RevocationLog) Version(community tenant.ID) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.lastLocked(community).version
 }
 
-func (l *RevocationLog) lastLocked(community int64) logEntry {
+func (l *RevocationLog) lastLocked(community tenant.ID) logEntry {
 	if last, ok := l.recent[community]; ok {
 		return last
 	}

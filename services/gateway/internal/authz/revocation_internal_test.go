@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
 func TestRevocationLog_ChangedSince(t *testing.T) {
@@ -31,7 +33,7 @@ func TestRevocationLog_EvictedCommunitiesCountAsChanged(t *testing.T) {
 	l.Record(-1, 3)
 	mark := l.Mark()
 	for c := range int64(3 * generationSize) {
-		l.Record(c, 1)
+		l.Record(tenant.ID(c), 1)
 		require.LessOrEqual(t, len(l.recent)+len(l.older), 2*generationSize)
 	}
 	require.True(t, l.ChangedSince(-1, mark))

@@ -47,7 +47,7 @@ func (a *API) markRead(ctx context.Context, c httpapi.Caller, update api.ReadUpd
 	if !req.Grant.HasScope(api.ScopeMessagesRead) {
 		return out, lacksScope(api.ScopeMessagesRead)
 	}
-	in := &ingestv1.MarkReadRequest{Community: req.community.ID, Reader: req.PubKey[:], Client: update.Client}
+	in := &ingestv1.MarkReadRequest{Community: int64(req.community.ID), Reader: req.PubKey[:], Client: update.Client}
 	var channels []string
 	for _, m := range update.Marks {
 		channels = append(channels, m.Channel)

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
@@ -50,7 +51,7 @@ type key struct {
 
 // Codec returns the codec for a subscription to the given topics. It waits for ingest only until
 // the key has been fetched once.
-func (i *Issuer) Codec(ctx context.Context, community int64, channels []string) (*Codec, error) {
+func (i *Issuer) Codec(ctx context.Context, community tenant.ID, channels []string) (*Codec, error) {
 	if k := i.key.Load(); k == nil || time.Since(k.fetchedAt) > keyTTL {
 		done := i.fetch.DoChan("", func() (any, error) { return nil, i.fetchKey(context.WithoutCancel(ctx)) })
 		if k == nil {

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/cursor"
@@ -26,7 +27,7 @@ func (f fixedKey) GetCursorKey(
 }
 
 func TestCodec_OpensOnlyItsOwnFreshCursors(t *testing.T) {
-	codec := func(key byte, community int64, channels ...string) *cursor.Codec {
+	codec := func(key byte, community tenant.ID, channels ...string) *cursor.Codec {
 		issuer := &cursor.Issuer{Ingest: fixedKey{key: []byte{31: key}}}
 		c, err := issuer.Codec(t.Context(), community, channels)
 		require.NoError(t, err)

@@ -20,6 +20,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/limit"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 )
@@ -60,7 +61,7 @@ type DirectoryConfig struct {
 	// CallTimeout limits one lookup.
 	CallTimeout time.Duration
 	// OnQuotas, if set, receives a community's primary host and quota overrides after each lookup.
-	OnQuotas func(community int64, host string, quotas map[string]int64)
+	OnQuotas func(community tenant.ID, host string, quotas map[string]int64)
 	// Meter may be nil.
 	Meter metric.Meter
 }
@@ -164,7 +165,7 @@ func (d *Directory) load(ctx context.Context, host string, known *Community) (*C
 		hosts = append(slices.Clip(hosts), host) // it matched without its port
 	}
 	if d.cfg.OnQuotas != nil {
-		d.cfg.OnQuotas(r.GetCommunity(), hosts[0], r.GetQuotas())
+		d.cfg.OnQuotas(tenant.ID(r.GetCommunity()), hosts[0], r.GetQuotas())
 	}
 	blocked, err := ParseNetworks(r.GetBlockedNetworks())
 	if err != nil {
@@ -172,7 +173,8 @@ func (d *Directory) load(ctx context.Context, host string, known *Community) (*C
 	}
 	return &Community{
 		Community: authz.Community{
-			ID: r.GetCommunity(), UUID: r.GetUuid(), Host: host, Hosts: hosts, Closed: r.GetClosed(), Public: r.GetPublic(),
+			ID: tenant.ID(r.GetCommunity()), UUID: r.GetUuid(), Host: host, Hosts: hosts, Closed: r.GetClosed(),
+			Public: r.GetPublic(),
 		},
 		Name: r.GetName(), Description: r.GetDescription(), Icon: r.GetIcon(), Owner: hex.EncodeToString(r.GetOwner()),
 		MinPow: int(r.GetMinPow()), Blocked: blocked, RetentionDays: int64(r.GetRetentionDays()),
@@ -187,7 +189,7 @@ func (d *Directory) queryCurrent(
 ) (*searchv1.ResolveCommunityResponse, error) {
 	req := &searchv1.ResolveCommunityRequest{Host: host}
 	if known != nil {
-		req.Community = known.ID
+		req.Community = int64(known.ID)
 		req.MinAclVersion = d.revocations.Version(known.ID)
 	}
 	for {
@@ -195,7 +197,7 @@ func (d *Directory) queryCurrent(
 		if err != nil {
 			return nil, err
 		}
-		minVersion := d.revocations.Version(r.GetCommunity())
+		minVersion := d.revocations.Version(tenant.ID(r.GetCommunity()))
 		if r.GetAclVersion() >= minVersion ||
 			(req.GetCommunity() == r.GetCommunity() && req.GetMinAclVersion() >= minVersion) {
 			return r, nil
@@ -235,7 +237,7 @@ func (d *Directory) store(host string, c *Community, generation uint64) entry {
 }
 
 // Invalidate expires the hosts of a community. Later calls to Resolve do not join earlier lookups.
-func (d *Directory) Invalidate(community int64) {
+func (d *Directory) Invalidate(community tenant.ID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.generation++

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/edge"
@@ -93,14 +94,14 @@ func TestResolve_CachesUntilTTL(t *testing.T) {
 // A lagging search replica can still map a host to a community that has given it up.
 func TestResolve_RetriesResponsesOlderThanRevocation(t *testing.T) {
 	const host, lost, other = "a.example", 1, 2
-	at := func(community int64, version uint64) *searchv1.ResolveCommunityResponse {
-		return &searchv1.ResolveCommunityResponse{Community: community, AclVersion: version, Hosts: []string{host}}
+	at := func(community tenant.ID, version uint64) *searchv1.ResolveCommunityResponse {
+		return &searchv1.ResolveCommunityResponse{Community: int64(community), AclVersion: version, Hosts: []string{host}}
 	}
 	none := fault.New(fault.NotFound, "")
 	for name, tt := range map[string]struct {
 		known   bool // the host is already cached
 		respond func(*searchv1.ResolveCommunityRequest) (*searchv1.ResolveCommunityResponse, error)
-		want    int64 // 0 for none
+		want    tenant.ID // 0 for none
 		calls   int32
 	}{
 		"uncached host was removed": {

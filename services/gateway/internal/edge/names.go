@@ -12,7 +12,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
-	"github.com/apiary-relay/apiary/pkg/tenant"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
@@ -48,13 +47,14 @@ func (d *Directory) resolveName(ctx context.Context, c *Community, name string) 
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, d.cfg.CallTimeout, fault.New(fault.Overloaded, ""))
 	defer cancel()
-	payer := limit.Payer{Community: tenant.ID(c.ID), Network: httpapi.CallerFrom(ctx).Network()}
+	payer := limit.Payer{Community: c.ID, Network: httpapi.CallerFrom(ctx).Network()}
 	slot, err := d.nameSlots.Acquire(ctx, payer, 1)
 	if err != nil {
 		return "", err
 	}
 	defer slot.Release()
-	resp, err := d.resolver.ResolveName(ctx, &searchv1.ResolveNameRequest{Community: c.ID, Name: name, Host: c.Host})
+	resp, err := d.resolver.ResolveName(ctx,
+		&searchv1.ResolveNameRequest{Community: int64(c.ID), Name: name, Host: c.Host})
 	switch {
 	case fault.ReasonOf(err) == fault.NotFound:
 		return "", nil

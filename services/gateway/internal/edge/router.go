@@ -183,7 +183,7 @@ func (rt *Router) dispatch(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	caller.Community = tenant.ID(c.ID)
+	caller.Community = c.ID
 	caller.CommunityUUID = c.UUID
 	caller.Hosts = c.Hosts
 	caller.Closed = c.Closed

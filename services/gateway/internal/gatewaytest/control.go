@@ -9,6 +9,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	"github.com/apiary-relay/apiary/services/gateway"
 )
@@ -48,7 +49,7 @@ func (c *Control) Listen(
 }
 
 // Revoke delivers a revocation to the gateway.
-func (c *Control) Revoke(t *testing.T, community int64, r *busv1.Revocation) {
+func (c *Control) Revoke(t *testing.T, community tenant.ID, r *busv1.Revocation) {
 	t.Helper()
 	data, err := proto.Marshal(r)
 	require.NoError(t, err)
@@ -56,6 +57,6 @@ func (c *Control) Revoke(t *testing.T, community int64, r *busv1.Revocation) {
 }
 
 // Flush waits until the gateway has processed all earlier messages.
-func (c *Control) Flush(community int64) {
+func (c *Control) Flush(community tenant.ID) {
 	c.messages <- bus.Msg{Subject: subject.Control(community), Data: []byte("nonsense")}
 }

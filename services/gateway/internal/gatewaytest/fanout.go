@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	fanoutv1 "github.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1"
 )
@@ -139,7 +140,7 @@ func (f *Fanout) Publish(sequence uint64, env *commonv1.Envelope) {
 	links := append([]*Link(nil), f.links...)
 	f.mu.Unlock()
 	for _, l := range links {
-		if handles := l.Handles(env.GetHeader().GetCommunity(), env.GetHeader().GetChannel()); len(handles) > 0 {
+		if handles := l.Handles(tenant.ID(env.GetHeader().GetCommunity()), env.GetHeader().GetChannel()); len(handles) > 0 {
 			l.Deliver(sequence, env, handles...)
 		}
 	}
@@ -200,12 +201,12 @@ func (l *Link) NumSubscriptions() int {
 }
 
 // Handles returns the handles on a topic.
-func (l *Link) Handles(community int64, channel string) []uint64 {
+func (l *Link) Handles(community tenant.ID, channel string) []uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var all []uint64
 	for h, s := range l.subs {
-		if s.GetCommunity() == community && slices.ContainsFunc(s.GetFilters(), appliesTo(channel)) {
+		if s.GetCommunity() == int64(community) && slices.ContainsFunc(s.GetFilters(), appliesTo(channel)) {
 			all = append(all, h)
 		}
 	}

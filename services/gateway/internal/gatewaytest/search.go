@@ -10,6 +10,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/querymux"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
@@ -41,7 +42,7 @@ type Search struct {
 	StaleHosts map[string]*searchv1.ResolveCommunityResponse
 	queries    []*searchv1.QueryRequest
 	AccessErr  error
-	Archived   map[int64]bool          // by community ID
+	Archived   map[tenant.ID]bool      // by community ID
 	Owners     map[string]nostr.PubKey // by agent public key
 }
 
@@ -122,7 +123,7 @@ func (s *Search) CheckAccess(
 		return nil, s.AccessErr
 	}
 	s.MinACLVersion = req.GetMinCommunityAclVersion()
-	resp := &searchv1.CheckAccessResponse{CommunityNotFound: s.Archived[req.GetCommunity()]}
+	resp := &searchv1.CheckAccessResponse{CommunityNotFound: s.Archived[tenant.ID(req.GetCommunity())]}
 	if s.ChannelVersion != nil && req.GetChannel() != "" {
 		resp.ChannelAclVersion = s.ChannelVersion()
 	}

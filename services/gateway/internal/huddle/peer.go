@@ -18,7 +18,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/auth"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
-	"github.com/apiary-relay/apiary/pkg/tenant"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
@@ -201,12 +200,12 @@ func (p *peer) admit(req *request) *refusal {
 	case req.Protocol < 1 || req.Protocol > currentProtocol:
 		return unsupportedProtocol(req.Protocol)
 	}
-	p.person = limit.Payer{Community: tenant.ID(p.community.ID), Person: cmp.Or(owner, key)}
+	p.person = limit.Payer{Community: p.community.ID, Person: cmp.Or(owner, key)}
 	if p.srv.joins.Charge(p.person, 1, time.Now()) != nil {
 		return tooFrequent
 	}
 	resp, err := p.srv.Ingest.JoinHuddle(ctx, &ingestv1.JoinHuddleRequest{
-		Community: p.community.ID, Channel: p.channel, Parent: req.Parent, Pubkey: key[:],
+		Community: int64(p.community.ID), Channel: p.channel, Parent: req.Parent, Pubkey: key[:],
 		Admission: p.admission.String(), Protocol: uint32(req.Protocol),
 	})
 	if err != nil {
@@ -238,7 +237,7 @@ func (p *peer) authenticate(ctx context.Context, raw []byte) (key, owner nostr.P
 	mark := p.srv.Revocations.Mark()
 	if err == nil {
 		var session *authz.Credential
-		payer := limit.Payer{Community: tenant.ID(p.community.ID), Network: p.client.Network()}
+		payer := limit.Payer{Community: p.community.ID, Network: p.client.Network()}
 		session, err = p.srv.Authz.Authenticate(ctx, payer, ev,
 			authz.Challenge{Text: p.challenge, Hosts: *p.hosts.Load(), Window: p.srv.cfg.AuthWindow})
 		p.session.Store(session)
@@ -288,7 +287,7 @@ func (p *peer) cleanup() {
 	ctx, cancel := context.WithTimeout(p.ctx, rosterTimeout)
 	defer cancel()
 	_, err := p.srv.Ingest.LeaveHuddle(ctx, &ingestv1.LeaveHuddleRequest{
-		Community: p.community.ID, Room: p.room.id, Admission: p.admission.String(),
+		Community: int64(p.community.ID), Room: p.room.id, Admission: p.admission.String(),
 	})
 	if err != nil {
 		p.srv.Log.LogAttrs(ctx, slog.LevelWarn, "failed to leave huddle, waiting for the lease to expire",

@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
@@ -26,7 +27,7 @@ const retryDelay = 500 * time.Millisecond
 type room struct {
 	srv          *Server
 	id           string
-	community    int64
+	community    tenant.ID
 	audioSubject string
 	cancel       context.CancelFunc
 	running      sync.WaitGroup
@@ -42,7 +43,7 @@ type room struct {
 	gaps, checked int
 }
 
-func startRoom(ctx context.Context, srv *Server, community int64, id string) *room {
+func startRoom(ctx context.Context, srv *Server, community tenant.ID, id string) *room {
 	ctx, cancel := context.WithCancel(ctx)
 	r := &room{
 		srv: srv, id: id, community: community, audioSubject: subject.HuddleAudio(id), cancel: cancel,
@@ -213,7 +214,7 @@ func (r *room) keepRenewing(ctx context.Context) {
 
 // renew extends the leases of the local peers, and recovers any roster that was lost.
 func (r *room) renew(ctx context.Context) error {
-	req := &ingestv1.RenewHuddleRequest{Community: r.community, Room: r.id}
+	req := &ingestv1.RenewHuddleRequest{Community: int64(r.community), Room: r.id}
 	r.mu.Lock()
 	gaps := r.gaps
 	known := r.roster

@@ -12,6 +12,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	fanoutv1 "github.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 )
@@ -48,7 +49,7 @@ type link struct {
 
 	// Guarded by Live.mu.
 	registrations map[uint64]*Registration // by handle
-	progress      map[int64]*progress      // by community
+	progress      map[tenant.ID]*progress  // by community
 	queue         []*fanoutv1.Command
 	leaving       bool      // the node is shutting down
 	busDown       bool      // the node cannot reach NATS
@@ -79,7 +80,7 @@ func (lv *Live) runLink(ctx context.Context, n rpc.Peer, left <-chan struct{}, t
 	}
 	l := &link{
 		name: n.Name, rpc: stream, cancel: cancel, wake: make(chan struct{}, 1),
-		registrations: make(map[uint64]*Registration), progress: make(map[int64]*progress),
+		registrations: make(map[uint64]*Registration), progress: make(map[tenant.ID]*progress),
 	}
 	var wg sync.WaitGroup
 	wg.Go(func() { lv.send(ctx, l) })

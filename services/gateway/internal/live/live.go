@@ -8,6 +8,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/rpc"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 )
 
@@ -38,7 +39,7 @@ type Live struct {
 
 	mu          sync.Mutex
 	links       map[*link]struct{} // those that may get registrations
-	communities map[int64]*community
+	communities map[tenant.ID]*community
 	behind      map[*Registration]struct{} // unbound or catching up
 	lastHandle  uint64
 	lastSerial  uint64
@@ -54,7 +55,7 @@ type Live struct {
 // inbox holds the changes that callers make without Live.mu.
 type inbox struct {
 	mu       sync.Mutex
-	deferred map[int64][]*Registration // by community, oldest first
+	deferred map[tenant.ID][]*Registration // by community, oldest first
 	ended    []*Registration
 	wake     chan struct{}
 }
@@ -63,8 +64,8 @@ type inbox struct {
 func New(cfg Config, nodes *rpc.Peers, log *slog.Logger, m *metrics.Metrics) *Live {
 	return &Live{
 		cfg: cfg, nodes: nodes, log: log, metrics: m,
-		inbox: inbox{deferred: make(map[int64][]*Registration), wake: make(chan struct{}, 1)},
-		links: make(map[*link]struct{}), communities: make(map[int64]*community),
+		inbox: inbox{deferred: make(map[tenant.ID][]*Registration), wake: make(chan struct{}, 1)},
+		links: make(map[*link]struct{}), communities: make(map[tenant.ID]*community),
 		behind: make(map[*Registration]struct{}), lastSample: time.Now(),
 	}
 }
@@ -96,7 +97,7 @@ func (lv *Live) RegisterLater(r *Registration) {
 
 // Expedite ends the delay of a community's deferred registrations. Call it before a write, which
 // they would otherwise have to read from the log.
-func (lv *Live) Expedite(community int64) {
+func (lv *Live) Expedite(community tenant.ID) {
 	lv.inbox.mu.Lock()
 	due := lv.inbox.deferred[community]
 	delete(lv.inbox.deferred, community)

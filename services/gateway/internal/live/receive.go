@@ -9,6 +9,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/failpoint"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	fanoutv1 "github.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
@@ -105,7 +106,7 @@ func (lv *Live) deliver(items []*fanoutv1.Item, recipients []*Registration) {
 }
 
 func (lv *Live) onWatermark(l *link, w *fanoutv1.Watermark) {
-	p := l.progress[w.GetCommunity()]
+	p := l.progress[tenant.ID(w.GetCommunity())]
 	if p == nil {
 		p = &progress{}
 	}
@@ -115,7 +116,7 @@ func (lv *Live) onWatermark(l *link, w *fanoutv1.Watermark) {
 			r.shared = p
 			r.rejections = 0
 			p.registrations++
-			l.progress[w.GetCommunity()] = p
+			l.progress[tenant.ID(w.GetCommunity())] = p
 			delete(lv.behind, r)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	fanoutv1 "github.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
@@ -27,7 +28,7 @@ type Target interface {
 // Spec describes a subscription. What its fields refer to must not be modified.
 type Spec struct {
 	// Community is the tenant.
-	Community int64
+	Community tenant.ID
 	// Connection selects the node if the community is spread over several.
 	Connection uint64
 	// An event is delivered if it matches any of the Filters.
@@ -117,7 +118,7 @@ func (lv *Live) assign(r *Registration, avoid *link) {
 	r.handle = lv.lastHandle
 	l.registrations[r.handle] = r
 	cmd := &fanoutv1.Subscribe{
-		Handle: r.handle, Community: r.spec.Community, Principal: r.spec.Principal, Moved: r.attached,
+		Handle: r.handle, Community: int64(r.spec.Community), Principal: r.spec.Principal, Moved: r.attached,
 		After: &commonv1.Position{History: r.position.history, Seq: r.position.seq},
 	}
 	_ = proto.UnmarshalOptions{Merge: true}.Unmarshal(r.packed, cmd) // cannot fail: pack encoded it

@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/gateway/internal/conn"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
@@ -28,7 +29,7 @@ var (
 type device struct {
 	bus       Bus
 	conn      *conn.Conn
-	community int64
+	community tenant.ID
 
 	received  int
 	subID     string

@@ -95,7 +95,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		socket.Close(websocket.StatusPolicyViolation, "pairing timed out", metrics.OutcomeAuth)
 	})
 	defer expiry.Stop()
-	d := &device{bus: s.bus, conn: socket, community: int64(caller.Community)}
+	d := &device{bus: s.bus, conn: socket, community: caller.Community}
 	closed := make(chan struct{})
 	socket.Start(d, func() { close(closed) }) //nolint:contextcheck // the connection has its own context
 	select {

@@ -9,16 +9,18 @@ import (
 	"encoding/binary"
 
 	"github.com/cespare/xxhash/v2"
+
+	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
 // Compare orders two replicas, given by name, for a community. It returns a negative number if a is
 // preferred. Removing a replica moves only the communities that preferred it.
-func Compare(community int64, a, b string) int {
+func Compare(community tenant.ID, a, b string) int {
 	return cmp.Or(cmp.Compare(score(community, b), score(community, a)), cmp.Compare(a, b))
 }
 
 // score is the weight of a replica for a community; the highest wins.
-func score(community int64, name string) uint64 {
+func score(community tenant.ID, name string) uint64 {
 	var key [8]byte
 	binary.BigEndian.PutUint64(key[:], uint64(community))
 	var d xxhash.Digest

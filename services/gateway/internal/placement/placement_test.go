@@ -6,17 +6,18 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/gateway/internal/placement"
 )
 
-func preferred(community int64, names ...string) string {
+func preferred(community tenant.ID, names ...string) string {
 	return slices.MinFunc(names, func(a, b string) int { return placement.Compare(community, a, b) })
 }
 
 func TestCompare_BalancesCommunities(t *testing.T) {
 	load := make(map[string]int)
 	for community := range int64(3000) {
-		load[preferred(community, "a", "b", "c")]++
+		load[preferred(tenant.ID(community), "a", "b", "c")]++
 	}
 	for _, name := range []string{"a", "b", "c"} {
 		require.InDelta(t, 1000, load[name], 100)
@@ -25,8 +26,8 @@ func TestCompare_BalancesCommunities(t *testing.T) {
 
 func TestCompare_MovesOnlyCommunitiesOfRemovedReplica(t *testing.T) {
 	for community := range int64(100) {
-		if before := preferred(community, "a", "b", "c"); before != "c" {
-			require.Equal(t, before, preferred(community, "b", "a"))
+		if before := preferred(tenant.ID(community), "a", "b", "c"); before != "c" {
+			require.Equal(t, before, preferred(tenant.ID(community), "b", "a"))
 		}
 	}
 }

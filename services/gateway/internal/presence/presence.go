@@ -16,6 +16,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
 
@@ -49,7 +50,7 @@ const refreshesPerTTL = 3
 
 // userKey is a public key in a community.
 type userKey struct {
-	community int64
+	community tenant.ID
 	pubkey    nostr.PubKey
 }
 
@@ -93,7 +94,7 @@ func New(cfg Config, client Client, log *slog.Logger) *Roster {
 }
 
 // Join records that a connection has authenticated pubkey. It does not block.
-func (r *Roster) Join(community int64, pubkey nostr.PubKey) {
+func (r *Roster) Join(community tenant.ID, pubkey nostr.PubKey) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	k := userKey{community, pubkey}
@@ -110,7 +111,7 @@ func (r *Roster) Join(community int64, pubkey nostr.PubKey) {
 }
 
 // Leave undoes one Join after Config.DisconnectDelay. It does not block.
-func (r *Roster) Leave(community int64, pubkey nostr.PubKey) {
+func (r *Roster) Leave(community tenant.ID, pubkey nostr.PubKey) {
 	if r.cfg.DisconnectDelay == 0 {
 		r.leave(community, pubkey)
 		return
@@ -118,7 +119,7 @@ func (r *Roster) Leave(community int64, pubkey nostr.PubKey) {
 	time.AfterFunc(r.cfg.DisconnectDelay, func() { r.leave(community, pubkey) })
 }
 
-func (r *Roster) leave(community int64, pubkey nostr.PubKey) {
+func (r *Roster) leave(community tenant.ID, pubkey nostr.PubKey) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	u := r.users[userKey{community, pubkey}]
@@ -189,7 +190,7 @@ func (r *Roster) report(ctx context.Context) time.Duration {
 	}
 	sessions := make([]*ingestv1.Session, len(batch))
 	for i, e := range batch {
-		sessions[i] = &ingestv1.Session{Community: e.community, Pubkey: e.pubkey[:], Disconnected: e.disconnected}
+		sessions[i] = &ingestv1.Session{Community: int64(e.community), Pubkey: e.pubkey[:], Disconnected: e.disconnected}
 	}
 	callCtx, cancel := context.WithTimeout(ctx, r.cfg.Timeout)
 	defer cancel()

@@ -54,7 +54,7 @@ type Deps struct {
 
 // Caller identifies the client that a query runs for.
 type Caller struct {
-	Community int64
+	Community tenant.ID
 	// Closed is true if the community admits only members and their agents.
 	Closed bool
 	// Network is the client's IP prefix, from ratelimit.Client.Network.
@@ -66,7 +66,7 @@ type Caller struct {
 
 // Payer returns who the caller's work is charged to.
 func (c Caller) Payer() limit.Payer {
-	return limit.Payer{Community: tenant.ID(c.Community), Person: c.Person, Network: c.Network, FreeKeys: !c.Closed}
+	return limit.Payer{Community: c.Community, Person: c.Person, Network: c.Network, FreeKeys: !c.Closed}
 }
 
 // minPersonSlots is the least that a person's quarter of the slots amounts to.
@@ -199,7 +199,7 @@ func (e *Executor) stream(
 	watchdog := time.AfterFunc(e.cfg.RPCTimeout, func() { abort(fault.New(fault.Timeout, "")) })
 	defer watchdog.Stop()
 
-	req.Community = c.Community
+	req.Community = int64(c.Community)
 	req.Principal = c.Principal
 	err = e.Queries.Query(ctx, req, func(resp *searchv1.QueryResponse) error {
 		watchdog.Stop()
@@ -255,7 +255,7 @@ func (e *Executor) RunCount(ctx context.Context, c Caller, plan *Plan) (n uint64
 	ctx, cancelRPC := context.WithTimeout(ctx, e.cfg.RPCTimeout)
 	defer cancelRPC()
 	resp, err := e.Search.Count(ctx, &searchv1.CountRequest{
-		Community: c.Community, Principal: c.Principal, Filters: plan.filters,
+		Community: int64(c.Community), Principal: c.Principal, Filters: plan.filters,
 	})
 	// The client derives the register offset from its filter, so it must have sent exactly one.
 	if len(plan.filters) == 1 && len(plan.presenceFilters) == 0 && !plan.dropped {

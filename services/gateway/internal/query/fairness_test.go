@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
@@ -41,7 +42,7 @@ func TestExecutor_SharesSlotsFairly(t *testing.T) {
 		e := query.New(cfg, query.Deps{Metrics: m, Search: slowSearch{}})
 
 		finished := make(chan string, 6)
-		count := func(community int64, network, user string) {
+		count := func(community tenant.ID, network, user string) {
 			key := nostrtest.PubKey(user)
 			caller := query.Caller{
 				Community: community,

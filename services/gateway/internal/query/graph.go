@@ -25,7 +25,7 @@ func (e *Executor) emitGraph(ctx context.Context, c Caller, f *nostr.Filter, emi
 	var resp *searchv1.QueryGraphResponse
 	err := r.withSlot(ctx, func(ctx context.Context) (err error) {
 		resp, err = e.Search.QueryGraph(ctx, &searchv1.QueryGraphRequest{
-			Community: c.Community, Principal: c.Principal,
+			Community: int64(c.Community), Principal: c.Principal,
 			Seed: g.Seed[:], Depth: uint32(g.Depth), Edge: g.Edge, Direction: g.Direction, Limit: uint32(limit),
 		})
 		return err

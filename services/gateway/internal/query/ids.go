@@ -26,7 +26,7 @@ func (e *Executor) IDs(ctx context.Context, c Caller, f nostr.Filter) (negentrop
 	var set negentropy.Set
 	err = e.newPageReader(c, nil).withSlot(ctx, func(ctx context.Context) error {
 		resp, err := e.Search.ListIDs(ctx, &searchv1.ListIDsRequest{
-			Community: c.Community, Principal: c.Principal, Filters: []*commonv1.Filter{nostrpb.FilterToProto(&f)},
+			Community: int64(c.Community), Principal: c.Principal, Filters: []*commonv1.Filter{nostrpb.FilterToProto(&f)},
 		})
 		items := make([]negentropy.Item, len(resp.GetCreatedAt()))
 		ids := resp.GetIds()

@@ -94,7 +94,7 @@ func (e *Executor) fetchPresence(ctx context.Context, c Caller, keys [][]byte) (
 	ctx, cancel := context.WithTimeoutCause(ctx, e.cfg.RPCTimeout, fault.New(fault.Timeout, ""))
 	defer cancel()
 	checked, err := e.Search.CheckAccess(ctx,
-		&searchv1.CheckAccessRequest{Community: c.Community, Pubkeys: c.Principal.GetPubkeys(), Peers: keys})
+		&searchv1.CheckAccessRequest{Community: int64(c.Community), Pubkeys: c.Principal.GetPubkeys(), Peers: keys})
 	if err != nil {
 		return nil, rpcError(ctx, err)
 	}
@@ -104,7 +104,7 @@ func (e *Executor) fetchPresence(ctx context.Context, c Caller, keys [][]byte) (
 	if len(keys) == 0 {
 		return nil, nil
 	}
-	resp, err := e.Presence.GetPresence(ctx, &ingestv1.GetPresenceRequest{Community: c.Community, Pubkeys: keys})
+	resp, err := e.Presence.GetPresence(ctx, &ingestv1.GetPresenceRequest{Community: int64(c.Community), Pubkeys: keys})
 	if err != nil {
 		return nil, rpcError(ctx, err)
 	}

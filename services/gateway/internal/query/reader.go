@@ -56,7 +56,7 @@ func (r *pageReader) checkAccess(ctx context.Context) (accessState, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, r.exec.cfg.RPCTimeout, fault.New(fault.Overloaded, ""))
 	defer cancel()
 	resp, err := r.exec.Search.CheckAccess(ctx, &searchv1.CheckAccessRequest{
-		Community: r.caller.Community, Channel: r.channel, Pubkeys: r.caller.Principal.GetPubkeys(),
+		Community: int64(r.caller.Community), Channel: r.channel, Pubkeys: r.caller.Principal.GetPubkeys(),
 	})
 	if err != nil {
 		return accessState{}, rpcError(ctx, err)

@@ -11,7 +11,7 @@ import (
 func (e *Executor) SearchText(
 	ctx context.Context, c Caller, req *searchv1.SearchTextRequest,
 ) (resp *searchv1.SearchTextResponse, err error) {
-	req.Community = c.Community
+	req.Community = int64(c.Community)
 	req.Principal = c.Principal
 	err = e.newPageReader(c, nil).withSlot(ctx, func(ctx context.Context) error {
 		resp, err = e.Search.SearchText(ctx, req)

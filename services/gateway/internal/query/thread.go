@@ -87,7 +87,7 @@ func sortedKinds(f *nostr.Filter) []uint32 {
 func (r *pageReader) emitReplies(
 	ctx context.Context, req *searchv1.QueryThreadRequest,
 ) (found []cursor, more bool, err error) {
-	req.Community = r.caller.Community
+	req.Community = int64(r.caller.Community)
 	req.Principal = r.caller.Principal
 	req.Channel = r.channel
 	var resp *searchv1.QueryThreadResponse

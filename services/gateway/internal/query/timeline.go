@@ -64,7 +64,7 @@ func (r *pageReader) readTimeline(
 	ctx context.Context, req api.HistoryRequest,
 ) (resp *searchv1.ReadTimelineResponse, err error) {
 	in := &searchv1.ReadTimelineRequest{
-		Community: r.caller.Community, Reader: r.caller.Principal.GetPubkeys()[0], Channel: req.Channel,
+		Community: int64(r.caller.Community), Reader: r.caller.Principal.GetPubkeys()[0], Channel: req.Channel,
 		Thread: api.IDBytes(req.Thread), Before: api.IDBytes(req.Before), After: api.IDBytes(req.After),
 		Around: api.IDBytes(req.Around), Limit: uint32(req.Limit),
 	}
@@ -90,7 +90,10 @@ func (r *pageReader) emitSummaries(ctx context.Context, rows []cursor) error {
 // Unread summarizes what c, which has one key, has not read. channels, unless empty, limits the
 // result.
 func (e *Executor) Unread(ctx context.Context, c Caller, channels []string) (api.UnreadSummary, error) {
-	req := &searchv1.CountUnreadRequest{Community: c.Community, Reader: c.Principal.GetPubkeys()[0], Channels: channels}
+	req := &searchv1.CountUnreadRequest{
+		Community: int64(c.Community), Reader: c.Principal.GetPubkeys()[0],
+		Channels: channels,
+	}
 	var resp *searchv1.CountUnreadResponse
 	err := e.newPageReader(c, nil).withSlot(ctx, func(ctx context.Context) (err error) {
 		resp, err = e.Timelines.CountUnread(ctx, req)
@@ -117,7 +120,7 @@ func (e *Executor) Unread(ctx context.Context, c Caller, channels []string) (api
 
 // CompleteID returns the IDs that start with a hex prefix and that c, which has one key, can read.
 func (e *Executor) CompleteID(ctx context.Context, c Caller, prefix string) ([]nostr.ID, error) {
-	req := &searchv1.CompleteIDRequest{Community: c.Community, Reader: c.Principal.GetPubkeys()[0], Prefix: prefix}
+	req := &searchv1.CompleteIDRequest{Community: int64(c.Community), Reader: c.Principal.GetPubkeys()[0], Prefix: prefix}
 	var resp *searchv1.CompleteIDResponse
 	err := e.newPageReader(c, nil).withSlot(ctx, func(ctx context.Context) (err error) {
 		resp, err = e.Timelines.CompleteID(ctx, req)

@@ -112,7 +112,7 @@ func (r *pageReader) emitRows(ctx context.Context, w Window) (rows []cursor, mor
 
 // summaries returns unsigned thread summaries in the order of rows.
 func (r *pageReader) summaries(ctx context.Context, rows []cursor) ([]*ingestv1.Overlay, error) {
-	req := &searchv1.DescribeThreadsRequest{Community: r.caller.Community, Principal: r.caller.Principal}
+	req := &searchv1.DescribeThreadsRequest{Community: int64(r.caller.Community), Principal: r.caller.Principal}
 	for i := range rows {
 		req.Roots = append(req.Roots, rows[i].id[:])
 	}

@@ -19,7 +19,7 @@ const (
 // Sender identifies the key that sent a request. Key is zero for an anonymous client, which has no
 // per-person limits. Owner is zero unless the key is an agent.
 type Sender struct {
-	Community  int64
+	Community  tenant.ID
 	Key, Owner nostr.PubKey
 }
 
@@ -27,7 +27,7 @@ type Sender struct {
 func (s Sender) Person() nostr.PubKey { return cmp.Or(s.Owner, s.Key) }
 
 func (s Sender) payer() limit.Payer {
-	p := limit.Payer{Community: tenant.ID(s.Community), Person: s.Person()}
+	p := limit.Payer{Community: s.Community, Person: s.Person()}
 	if !s.Owner.IsZero() {
 		p.Via = string(s.Key[:])
 	}

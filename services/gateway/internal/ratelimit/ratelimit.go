@@ -127,13 +127,13 @@ type Limiter struct {
 
 // Agent identifies a NIP-OA agent and its owner within a community.
 type Agent struct {
-	Community  int64
+	Community  tenant.ID
 	Key, Owner nostr.PubKey
 }
 
 // Caller identifies a public key within a community.
 type Caller struct {
-	Community int64
+	Community tenant.ID
 	Key       nostr.PubKey
 }
 
@@ -197,7 +197,7 @@ func tooMany(noun string, n int) error {
 }
 
 // CheckQuota charges an HTTP request to the named rate quota of a community.
-func (l *Limiter) CheckQuota(community int64, name string, now time.Time) error {
+func (l *Limiter) CheckQuota(community tenant.ID, name string, now time.Time) error {
 	return l.cfg.Usage.Charge(community, name, now)
 }
 
@@ -235,7 +235,7 @@ type Client struct {
 	penalty                     atomic.Int64 // time.Duration to add to the next read
 	connection, unauthenticated *limit.Grant // set by Connect
 	releaseLogin                func()       // set by AwaitLogin
-	community                   int64        // set by Admit
+	community                   tenant.ID    // set by Admit
 }
 
 // Client returns the state for a new connection from addr. All connections with an unknown (zero)
@@ -299,7 +299,7 @@ func (c *Client) ReleaseUnauthenticated() {
 
 // Admit counts the connection against its community's quota. It is idempotent. Only the
 // connection's read loop may call it.
-func (c *Client) Admit(community int64) error {
+func (c *Client) Admit(community tenant.ID) error {
 	if c.community != 0 {
 		return nil
 	}
@@ -318,7 +318,7 @@ func (c *Client) AllowAudio() {
 }
 
 // CheckQuota calls Admit and then charges a message to the named rate quota of the community.
-func (c *Client) CheckQuota(community int64, name string, now time.Time) error {
+func (c *Client) CheckQuota(community tenant.ID, name string, now time.Time) error {
 	if err := c.Admit(community); err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
 )
 
@@ -152,7 +153,7 @@ func TestClient_LimitsClaimsAndAttestationsPerIP(t *testing.T) {
 func TestLimiter_AgentAndOwnerQuotas(t *testing.T) {
 	t.Parallel()
 	l := ratelimit.New(ratelimit.Config{AgentEvents: 2, OwnerEvents: 3, AgentRequests: 1})
-	agent := func(community int64, key, owner byte) ratelimit.Agent {
+	agent := func(community tenant.ID, key, owner byte) ratelimit.Agent {
 		return ratelimit.Agent{Community: community, Key: [32]byte{key}, Owner: [32]byte{owner}}
 	}
 	event := func(a ratelimit.Agent, now time.Time) bool {

@@ -23,7 +23,7 @@ type admission struct {
 }
 
 // recordChange notes an ACL version that concerns only some keys.
-func (r *Revalidator) recordChange(community int64, change *busv1.AccessChange) {
+func (r *Revalidator) recordChange(community tenant.ID, change *busv1.AccessChange) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if log := r.changes[community]; log != nil {
@@ -36,7 +36,7 @@ func (r *Revalidator) recordChange(community int64, change *busv1.AccessChange) 
 // it check every key.
 func (r *Revalidator) checkPeriodically(ctx context.Context) {
 	communities := byCommunity(r.openSessions())
-	changes := make(map[int64]*aclchange.Log, len(communities))
+	changes := make(map[tenant.ID]*aclchange.Log, len(communities))
 	r.mu.Lock()
 	for id := range communities {
 		changes[id] = r.changes[id]
@@ -46,9 +46,9 @@ func (r *Revalidator) checkPeriodically(ctx context.Context) {
 	}
 	r.changes = changes
 	r.mu.Unlock()
-	admitted := make(map[int64]map[string]admission, len(communities))
+	admitted := make(map[tenant.ID]map[string]admission, len(communities))
 	for id, sessions := range communities {
-		ctx := tenant.With(ctx, tenant.ID(id))
+		ctx := tenant.With(ctx, id)
 		admitted[id] = r.checkChanged(ctx, id, r.checkHosts(ctx, id, sessions), r.admitted[id])
 		r.checkCredentials(ctx, id, sessions)
 	}
@@ -58,7 +58,7 @@ func (r *Revalidator) checkPeriodically(ctx context.Context) {
 // checkChanged checks the sessions that have no key whose earlier admission still holds. It returns the
 // current admissions.
 func (r *Revalidator) checkChanged(
-	ctx context.Context, community int64, sessions []Client, earlier map[string]admission,
+	ctx context.Context, community tenant.ID, sessions []Client, earlier map[string]admission,
 ) map[string]admission {
 	version := r.Revocations.Version(community)
 	if len(earlier) == 0 {

@@ -77,11 +77,11 @@ type Revalidator struct {
 	wake chan struct{} // signals that pending has entries
 
 	// admitted holds the results of the last periodic check, by community and key. Run owns it.
-	admitted map[int64]map[string]admission
+	admitted map[tenant.ID]map[string]admission
 
 	mu      sync.Mutex
 	pending map[Client]struct{}
-	changes map[int64]*aclchange.Log // of the communities that had sessions at the last periodic check
+	changes map[tenant.ID]*aclchange.Log // of the communities that had sessions at the last periodic check
 }
 
 // New returns a Revalidator. Call Run to start it.
@@ -132,8 +132,8 @@ func (r *Revalidator) Run(ctx context.Context) {
 	}
 }
 
-func byCommunity(sessions iter.Seq[Client]) map[int64][]Client {
-	groups := make(map[int64][]Client)
+func byCommunity(sessions iter.Seq[Client]) map[tenant.ID][]Client {
+	groups := make(map[tenant.ID][]Client)
 	for sess := range sessions {
 		id := sess.Community().ID
 		groups[id] = append(groups[id], sess)
@@ -143,12 +143,12 @@ func byCommunity(sessions iter.Seq[Client]) map[int64][]Client {
 
 func (r *Revalidator) checkSessions(ctx context.Context, sessions iter.Seq[Client]) {
 	for community, group := range byCommunity(sessions) {
-		r.checkCommunity(tenant.With(ctx, tenant.ID(community)), community, group)
+		r.checkCommunity(tenant.With(ctx, community), community, group)
 	}
 }
 
 // checkCommunity checks the hosts, networks, keys and credentials of sessions in one community.
-func (r *Revalidator) checkCommunity(ctx context.Context, community int64, sessions []Client) {
+func (r *Revalidator) checkCommunity(ctx context.Context, community tenant.ID, sessions []Client) {
 	r.checkKeys(ctx, community, r.checkHosts(ctx, community, sessions), r.Revocations.Version(community))
 	r.checkCredentials(ctx, community, sessions)
 }
@@ -167,7 +167,7 @@ func (r *Revalidator) openSessions() iter.Seq[Client] {
 // blocked. It updates the host list of the remaining sessions and returns them. A failed lookup
 // closes nothing.
 func (r *Revalidator) checkHosts(
-	ctx context.Context, community int64, sessions []Client,
+	ctx context.Context, community tenant.ID, sessions []Client,
 ) (remaining []Client) {
 	type lookup struct {
 		community *edge.Community
@@ -211,7 +211,7 @@ var errNetworkBlocked = fault.New(fault.Blocked, "your network is blocked by thi
 // session stays open if any of its keys has access or if it has no keys yet. If the community is no
 // longer served, all sessions are closed. It returns the keys that have access.
 func (r *Revalidator) checkKeys(
-	ctx context.Context, community int64, sessions []Client, version uint64,
+	ctx context.Context, community tenant.ID, sessions []Client, version uint64,
 ) map[string]admission {
 	admitted := make(map[string]admission)
 	for len(sessions) > 0 {
@@ -275,12 +275,12 @@ func (a *accessResult) denial(sess Client) error {
 }
 
 func (r *Revalidator) fetchAccess(
-	ctx context.Context, community int64, keys [][]byte, version uint64,
+	ctx context.Context, community tenant.ID, keys [][]byte, version uint64,
 ) (*accessResult, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.RPCTimeout)
 	defer cancel()
 	resp, err := r.Search.CheckAccess(ctx, &searchv1.CheckAccessRequest{
-		Community: community, Pubkeys: keys, MinCommunityAclVersion: version,
+		Community: int64(community), Pubkeys: keys, MinCommunityAclVersion: version,
 	})
 	if err != nil {
 		return nil, err

@@ -7,13 +7,14 @@ import (
 	"slices"
 
 	"github.com/apiary-relay/apiary/pkg/telemetry"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 )
 
 // checkCredentials closes the clients whose sessions have expired or were revoked. Call it after
 // checkKeys, because a ban or a lapsed lease is the better explanation.
-func (r *Revalidator) checkCredentials(ctx context.Context, community int64, clients []Client) {
+func (r *Revalidator) checkCredentials(ctx context.Context, community tenant.ID, clients []Client) {
 	byID := map[string][]Client{}
 	for _, client := range clients {
 		if id := client.SessionID(); id != "" {
@@ -22,7 +23,7 @@ func (r *Revalidator) checkCredentials(ctx context.Context, community int64, cli
 	}
 	for ids := range slices.Chunk(slices.Collect(maps.Keys(byID)), maxCheckedKeys) {
 		callCtx, cancel := context.WithTimeout(ctx, r.cfg.RPCTimeout)
-		resp, err := r.Tokens.CheckSessions(callCtx, &ingestv1.CheckSessionsRequest{Community: community, Ids: ids})
+		resp, err := r.Tokens.CheckSessions(callCtx, &ingestv1.CheckSessionsRequest{Community: int64(community), Ids: ids})
 		cancel()
 		if err != nil {
 			// Nothing can be revoked while ingest is down, and the next periodic check tries again.

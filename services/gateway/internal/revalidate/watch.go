@@ -68,7 +68,7 @@ func (r *Revalidator) handleRevocation(ctx context.Context, msg bus.Msg) {
 		r.recordChange(community, change)
 		return
 	}
-	ctx = tenant.With(ctx, tenant.ID(community))
+	ctx = tenant.With(ctx, community)
 	// Record the revocation before scanning sessions (see authz.RevocationLog). Also record it before
 	// invalidating the host cache, or a concurrent lookup could cache stale data.
 	r.Revocations.Record(community, revocation.GetAclVersion())
@@ -105,7 +105,7 @@ func (r *Revalidator) handleRevocation(ctx context.Context, msg bus.Msg) {
 }
 
 // findSessions returns the community's open sessions that satisfy match.
-func (r *Revalidator) findSessions(community int64, match func(Client) bool) []Client {
+func (r *Revalidator) findSessions(community tenant.ID, match func(Client) bool) []Client {
 	var all []Client
 	for sess := range r.openSessions() {
 		if sess.Community().ID == community && match(sess) {

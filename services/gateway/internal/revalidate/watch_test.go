@@ -10,6 +10,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
@@ -98,7 +99,7 @@ func TestRevocation_DisconnectsArchivedCommunity(t *testing.T) {
 	control.Flush(gatewaytest.OpenCommunity)
 	member.ExpectOpen()
 	gw.Search.WithLock(func() {
-		gw.Search.Archived = map[int64]bool{gatewaytest.OpenCommunity: true}
+		gw.Search.Archived = map[tenant.ID]bool{gatewaytest.OpenCommunity: true}
 		delete(gw.Search.Hosts, gatewaytest.OpenHost)
 	})
 	control.Revoke(t, gatewaytest.ClosedCommunity, message)

@@ -21,7 +21,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/auth"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
-	"github.com/apiary-relay/apiary/pkg/tenant"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
@@ -121,7 +120,7 @@ func (s *Session) handleAuth(f *wire.Frame) {
 	defer s.auth.checking.Store(false)
 	var credential *authz.Credential
 	if err == nil {
-		payer := limit.Payer{Community: tenant.ID(s.community.ID), Network: s.client.Network()}
+		payer := limit.Payer{Community: s.community.ID, Network: s.client.Network()}
 		credential, err = s.srv.Authz.Authenticate(context.WithoutCancel(s.ctx), payer, ev,
 			authz.Challenge{Text: s.auth.challenge, Hosts: *s.hosts.Load(), Window: s.srv.cfg.AuthWindow})
 		if authz.IsOutage(err) {

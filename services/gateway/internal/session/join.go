@@ -15,7 +15,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
-	"github.com/apiary-relay/apiary/pkg/tenant"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
@@ -82,7 +81,7 @@ func (s *Session) sendInvite(
 		if !s.client.AllowInviteAttempt(nostr.PubKey(key), time.Now()) {
 			continue
 		}
-		caller := httpapi.Caller{Community: tenant.ID(s.community.ID), PubKey: nostr.PubKey(key)}
+		caller := httpapi.Caller{Community: s.community.ID, PubKey: nostr.PubKey(key)}
 		raw, err := api.CreateInviteEvent.Call(ctx, httpapi.Client{Transport: s.srv.Ingest, Caller: caller}, api.Empty{})
 		if err != nil {
 			s.srv.Log.LogAttrs(ctx, slog.LevelDebug, "invite creation failed", slog.Any(telemetry.KeyError, err))

@@ -22,7 +22,7 @@ import (
 
 // Event is an event received from an authorized client.
 type Event struct {
-	Community int64
+	Community tenant.ID
 	// Principal holds the sender's keys and must have at least one.
 	Principal *commonv1.Principal
 	// Person is the key that the event is charged to. If it is zero, no per-person limit applies.
@@ -62,7 +62,7 @@ func NewPublisher(s *Submitter, maxBytes int64, tracer trace.Tracer, m *metrics.
 //
 //nolint:spancheck // the Done callback ends the span
 func (p *Publisher) PublishAsync(ctx context.Context, affinity uint64, ev Event, done func(Verdict)) error {
-	payer := limit.Payer{Community: tenant.ID(ev.Community), Person: ev.Person}
+	payer := limit.Payer{Community: ev.Community, Person: ev.Person}
 	share, err := p.inFlight.Acquire(ctx, payer, int64(len(ev.Raw)))
 	if err != nil {
 		return err
@@ -70,13 +70,13 @@ func (p *Publisher) PublishAsync(ctx context.Context, affinity uint64, ev Event,
 	ctx, span := p.tracer.Start(ctx, "gateway.event", trace.WithNewRoot(),
 		trace.WithSpanKind(trace.SpanKindServer),
 		trace.WithAttributes(
-			attribute.Int64(telemetry.KeyCommunity, ev.Community),
+			attribute.Int64(telemetry.KeyCommunity, int64(ev.Community)),
 			attribute.String(telemetry.KeyEventID, ev.ID.String()),
 		))
 	p.submitter.Submit(Submission{
 		Affinity: affinity,
 		Event: &ingestv1.Submission{
-			Community:   ev.Community,
+			Community:   int64(ev.Community),
 			Raw:         bytes.Clone(ev.Raw),
 			Principal:   ev.Principal,
 			Connection:  affinity,

@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
 
@@ -31,13 +32,13 @@ type stream struct {
 	lastRef  uint64
 	queue    limit.Queue[*job] // unsent, by community and affinity
 	pending  map[uint64]*job   // sent, by ref
-	inFlight map[int64]int     // the slots of pending, by community; has no zero entries
+	inFlight map[tenant.ID]int // the slots of pending, by community; has no zero entries
 	wake     chan struct{}     // wakes the sender
 }
 
 func newStream(name string) *stream {
 	return &stream{
-		name: name, pending: make(map[uint64]*job), inFlight: make(map[int64]int), wake: make(chan struct{}, 1),
+		name: name, pending: make(map[uint64]*job), inFlight: make(map[tenant.ID]int), wake: make(chan struct{}, 1),
 	}
 }
 
@@ -65,7 +66,7 @@ func (st *stream) nextBatch(cfg Config) *ingestv1.PublishRequest {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	var batch []*job
-	hasRoom := func(j *job) bool { return st.inFlight[j.Event.GetCommunity()] < cfg.CommunityWindow }
+	hasRoom := func(j *job) bool { return st.inFlight[tenant.ID(j.Event.GetCommunity())] < cfg.CommunityWindow }
 	size := min(cfg.BatchEvents, cfg.Window-len(st.pending))
 	bytes := 0
 	for len(batch) < size {
@@ -78,7 +79,7 @@ func (st *stream) nextBatch(cfg Config) *ingestv1.PublishRequest {
 			break
 		}
 		j := st.queue.Pop(next)
-		st.inFlight[j.Event.GetCommunity()] += j.slots()
+		st.inFlight[tenant.ID(j.Event.GetCommunity())] += j.slots()
 		batch = append(batch, j)
 	}
 	n := len(batch)
@@ -112,7 +113,7 @@ func (st *stream) complete(ref uint64) (*job, bool) {
 }
 
 func (st *stream) releaseLocked(j *job) {
-	community := j.Event.GetCommunity()
+	community := tenant.ID(j.Event.GetCommunity())
 	st.inFlight[community] -= j.slots()
 	if st.inFlight[community] == 0 {
 		delete(st.inFlight, community)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 )
@@ -87,19 +88,22 @@ func TestStream_StalledCommunityLeavesWindowForOthers(t *testing.T) {
 	t.Parallel()
 	cfg := Config{BatchEvents: 10, BatchBytes: 1 << 20, Window: 10, CommunityWindow: 2}
 	st := newStream("")
-	for i, community := range []int64{1, 1, 1, 1, 2} {
-		st.enqueue(&job{Submission: Submission{Affinity: uint64(i), Event: &ingestv1.Submission{Community: community}}})
+	for i, community := range []tenant.ID{1, 1, 1, 1, 2} {
+		st.enqueue(&job{Submission: Submission{
+			Affinity: uint64(i),
+			Event:    &ingestv1.Submission{Community: int64(community)},
+		}})
 	}
-	next := func() (communities []int64) {
+	next := func() (communities []tenant.ID) {
 		for _, s := range st.nextBatch(cfg).GetSubmissions() {
-			communities = append(communities, s.GetCommunity())
+			communities = append(communities, tenant.ID(s.GetCommunity()))
 		}
 		return communities
 	}
-	require.Equal(t, []int64{1, 2, 1}, next())
+	require.Equal(t, []tenant.ID{1, 2, 1}, next())
 	require.Empty(t, next())
 	st.complete(1)
-	require.Equal(t, []int64{1}, next())
+	require.Equal(t, []tenant.ID{1}, next())
 	require.Len(t, st.expired(time.Now()), 4)
 	require.Empty(t, st.inFlight)
 	require.True(t, st.queue.Empty())

@@ -10,6 +10,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/rpc"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 	"github.com/apiary-relay/apiary/services/gateway/internal/placement"
@@ -119,7 +120,7 @@ func (s *Submitter) Submit(sub Submission) {
 // has stopped.
 func (s *Submitter) dispatchLocked(j *job) bool {
 	if len(s.streams) > 0 {
-		community := j.Event.GetCommunity()
+		community := tenant.ID(j.Event.GetCommunity())
 		slices.MinFunc(s.streams, func(a, b *stream) int { return placement.Compare(community, a.name, b.name) }).enqueue(j)
 		return true
 	}

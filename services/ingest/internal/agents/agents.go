@@ -22,6 +22,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
@@ -132,14 +133,14 @@ type Server struct {
 	// Due fires when Work has something to do.
 	Due lifecycle.Trigger
 
-	hosting atomic.Pointer[map[int64]bool] // the communities that Work last found hosted agents in
+	hosting atomic.Pointer[map[tenant.ID]bool] // the communities that Work last found hosted agents in
 	signals signals
 }
 
 // New returns a Server. The caller must run Work and WakeClaims.
 func New(cfg Config) *Server {
 	s := &Server{Config: cfg, Due: lifecycle.NewTrigger()}
-	s.hosting.Store(&map[int64]bool{})
+	s.hosting.Store(&map[tenant.ID]bool{})
 	return s
 }
 
@@ -262,7 +263,7 @@ func (s *Server) change(
 		return nil
 	})
 	if err == nil {
-		_ = s.publishProfiles(ctx, int64(c.Community)) // Work tries again, and the secret must not be lost
+		_ = s.publishProfiles(ctx, c.Community) // Work tries again, and the secret must not be lost
 		s.Due.Fire()
 	}
 	return out, err
@@ -283,7 +284,7 @@ func describe(ctx context.Context, r txn.Reader, agent []byte, all bool) ([]api.
 }
 
 func (s *Server) list(ctx context.Context, c httpapi.Caller, in api.AgentQuery) (out api.AgentList, err error) {
-	err = s.DB.Precheck(ctx, int64(c.Community), c.PubKey, func(r txn.Reader) error {
+	err = s.DB.Precheck(ctx, c.Community, c.PubKey, func(r txn.Reader) error {
 		role, err := r.Role(ctx, r.Actor)
 		if err != nil {
 			return err

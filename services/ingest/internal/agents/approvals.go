@@ -23,6 +23,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/credential"
@@ -319,7 +320,7 @@ func (s *Server) requestApproval(
 	if in.Arguments == "" {
 		q.summary = "An agent asks to run a tool. Its arguments are unknown."
 	}
-	_, err := s.DB.ModifyActive(ctx, int64(c.Community), c.PubKey, func(tx *txn.Tx) error {
+	_, err := s.DB.ModifyActive(ctx, c.Community, c.PubKey, func(tx *txn.Tx) error {
 		if _, err := credential.TurnChannels(ctx, tx.Reader, c.Credential); err != nil {
 			return err
 		}
@@ -346,7 +347,7 @@ func (s *Server) awaitApproval(
 	poll := time.NewTicker(time.Second) // another replica may settle it
 	defer poll.Stop()
 	err = s.await(ctx, c.PubKey, poll.C, func() (bool, error) {
-		err := s.DB.Precheck(ctx, int64(c.Community), c.PubKey, func(r txn.Reader) error {
+		err := s.DB.Precheck(ctx, c.Community, c.PubKey, func(r txn.Reader) error {
 			t, err := findTurn(ctx, r, c.Credential)
 			if err != nil {
 				return err
@@ -406,7 +407,7 @@ func (d *decided) matchesDestination(tx *txn.Tx, ev *nostr.Event) bool {
 }
 
 // apply commits a granted event, exactly as it was held. If the relay rejects it, the approval is denied.
-func (s *Server) apply(ctx context.Context, community int64, d *decided) error {
+func (s *Server) apply(ctx context.Context, community tenant.ID, d *decided) error {
 	ev, err := wire.DecodeEvent(d.Event, wire.Limits{})
 	if err != nil {
 		return fmt.Errorf("decode held event: %w", err)
@@ -443,7 +444,7 @@ func (s *Server) apply(ctx context.Context, community int64, d *decided) error {
 }
 
 // announce closes the card of an approval that has nothing left to apply.
-func (s *Server) announce(ctx context.Context, community int64, d *decided) error {
+func (s *Server) announce(ctx context.Context, community tenant.ID, d *decided) error {
 	_, err := s.DB.ModifyActive(ctx, community, nostr.PubKey{}, func(tx *txn.Tx) error {
 		tag, err := tx.Conn.Exec(ctx, sqlAnnounce, community, d.Ref, d.Outcome, d.Stored)
 		if err != nil || tag.RowsAffected() == 0 {

@@ -17,6 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	"github.com/apiary-relay/apiary/services/ingest/internal/names"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -125,7 +126,7 @@ func (p *prompt) to(keys []nostr.PubKey) (list []prompt) {
 
 // scan queues the prompts in the next part of a community's log. It reads the log after the commit, so
 // that hosted agents add nothing to the commit path.
-func (s *Server) scan(ctx context.Context, community int64) error {
+func (s *Server) scan(ctx context.Context, community tenant.ID) error {
 	var from, to int64
 	var prompts []prompt
 	err := s.DB.Precheck(ctx, community, nostr.PubKey{}, func(r txn.Reader) error {

@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip44"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -146,7 +147,7 @@ func (p profile) events() []*nostr.Event {
 }
 
 // publishProfiles publishes the profiles of a community's agents whose settings have changed.
-func (s *Server) publishProfiles(ctx context.Context, community int64) error {
+func (s *Server) publishProfiles(ctx context.Context, community tenant.ID) error {
 	rows, _ := s.DB.Pool.Query(ctx, sqlDueProfiles, community) // CollectRows returns the error
 	profiles, err := pgx.CollectRows(rows, pgx.RowToStructByPos[profile])
 	if err != nil {

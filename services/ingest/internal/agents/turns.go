@@ -18,6 +18,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/names"
@@ -119,7 +120,7 @@ var (
 // turn is a row of selectTurns.
 type turn struct {
 	prompt
-	community int64
+	community tenant.ID
 	state     string
 	notice    notice
 	// credential is the ID of the latest attempt, and leased is true while it is valid.
@@ -208,7 +209,7 @@ func (s *Server) claim(ctx context.Context, c httpapi.Caller, _ api.Empty) (out 
 	if !c.Grant.IsRunner() {
 		return out, errNotRunner
 	}
-	community := int64(c.Community)
+	community := c.Community
 	out.Agent = c.PubKey
 	err = s.DB.Precheck(ctx, community, c.PubKey, func(r txn.Reader) error {
 		return r.Conn.QueryRow(ctx, sqlSeen, community, c.PubKey[:]).Scan(&out.Name)
@@ -283,7 +284,7 @@ func clamp(used int64) int64 { return min(max(used, 0), maxReportedTokens) }
 func (s *Server) renew(ctx context.Context, c httpapi.Caller, in api.TurnRenewal) (out api.TurnOrder, err error) {
 	var t *turn
 	var reason notice
-	err = s.DB.Precheck(ctx, int64(c.Community), c.PubKey, func(r txn.Reader) (err error) {
+	err = s.DB.Precheck(ctx, c.Community, c.PubKey, func(r txn.Reader) (err error) {
 		if t, err = runnersTurn(ctx, r, c, in.Turn); err != nil {
 			return err
 		}
@@ -352,7 +353,7 @@ func ignoreMoved(err error) error {
 
 func (s *Server) stop(ctx context.Context, c httpapi.Caller, in api.TurnRef) (api.Empty, error) {
 	var t *turn
-	err := s.DB.Precheck(ctx, int64(c.Community), c.PubKey, func(r txn.Reader) (err error) {
+	err := s.DB.Precheck(ctx, c.Community, c.PubKey, func(r txn.Reader) (err error) {
 		t, err = findTurn(ctx, r, in.Turn)
 		return err
 	})
@@ -372,7 +373,7 @@ func (s *Server) finish(ctx context.Context, c httpapi.Caller, in api.TurnResult
 	if len(text) > maxReplyBytes {
 		text = strings.ToValidUTF8(text[:maxReplyBytes], "")
 	}
-	err := s.DB.Precheck(ctx, int64(c.Community), c.PubKey, func(r txn.Reader) (err error) {
+	err := s.DB.Precheck(ctx, c.Community, c.PubKey, func(r txn.Reader) (err error) {
 		if t, err = runnersTurn(ctx, r, c, in.Turn); err != nil {
 			return err
 		}

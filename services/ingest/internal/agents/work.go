@@ -12,6 +12,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -58,7 +59,7 @@ WHERE EXISTS (SELECT FROM ingest.hosted_agents a WHERE a.community_id = c.commun
 
 // due is a row of sqlDue.
 type due struct {
-	Community                              int64
+	Community                              tenant.ID
 	Messages, Profiles, Notices, Approvals bool
 }
 
@@ -81,7 +82,7 @@ func (s *Server) Work(ctx context.Context) (more bool, err error) {
 	if err != nil {
 		return false, fmt.Errorf("find agents' work: %w", err)
 	}
-	hosting := map[int64]bool{}
+	hosting := map[tenant.ID]bool{}
 	for _, d := range list {
 		hosting[d.Community] = true
 	}
@@ -89,7 +90,7 @@ func (s *Server) Work(ctx context.Context) (more bool, err error) {
 	for _, d := range list {
 		for _, step := range []struct {
 			isDue bool
-			run   func(context.Context, int64) error
+			run   func(context.Context, tenant.ID) error
 		}{
 			{d.Profiles, s.publishProfiles}, {d.Messages, s.scan}, {d.Notices, s.postNotices}, {d.Approvals, s.settle},
 		} {
@@ -106,7 +107,7 @@ func (s *Server) Work(ctx context.Context) (more bool, err error) {
 	return more, err
 }
 
-func (s *Server) postNotices(ctx context.Context, community int64) error {
+func (s *Server) postNotices(ctx context.Context, community tenant.ID) error {
 	var list []*turn
 	err := s.DB.Precheck(ctx, community, nostr.PubKey{}, func(r txn.Reader) (err error) {
 		list, err = queryTurns(ctx, r, sqlOverdue, workPage)
@@ -120,7 +121,7 @@ func (s *Server) postNotices(ctx context.Context, community int64) error {
 }
 
 // settle takes each decided approval one step further.
-func (s *Server) settle(ctx context.Context, community int64) error {
+func (s *Server) settle(ctx context.Context, community tenant.ID) error {
 	rows, _ := s.DB.Pool.Query(ctx, sqlDecided, community, workPage) // CollectRows returns the error
 	list, err := pgx.CollectRows(rows, pgx.RowToAddrOfStructByPos[decided])
 	for _, d := range list {

@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/names"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -45,7 +46,7 @@ var (
 
 // Write handles an unsigned event from a turn's credential. It commits one that is in the turn's thread,
 // holds one of heldKinds for approval, and rejects any other. It returns the text of the OK message.
-func (s *Server) Write(ctx context.Context, community int64, credential string, ev *nostr.Event) (string, error) {
+func (s *Server) Write(ctx context.Context, community tenant.ID, credential string, ev *nostr.Event) (string, error) {
 	var t *turn
 	var inThread bool
 	named := taggedKeys(ev, "p")
@@ -136,7 +137,7 @@ func (s *Server) commitInTurn(ctx context.Context, t *turn, ev *nostr.Event, fn 
 // commit signs ev with an agent's key, and stores it and fn's changes together. The agent's ordinary
 // permissions apply. A duplicate succeeds without calling fn. It returns the text of the OK message.
 func (s *Server) commit(
-	ctx context.Context, community int64, agent nostr.PubKey, ev *nostr.Event, limits policy.Limits,
+	ctx context.Context, community tenant.ID, agent nostr.PubKey, ev *nostr.Event, limits policy.Limits,
 	fn func(*txn.Tx, policy.Verdict) error,
 ) (string, error) {
 	c, err := s.sign(ctx, community, agent, ev, limits)
@@ -150,7 +151,7 @@ func (s *Server) commit(
 	return fault.FrameText(v.Reason, v.Message), err
 }
 
-func (s *Server) key(ctx context.Context, community int64, agent nostr.PubKey) (key *nostr.SecretKey, err error) {
+func (s *Server) key(ctx context.Context, community tenant.ID, agent nostr.PubKey) (key *nostr.SecretKey, err error) {
 	err = s.DB.Precheck(ctx, community, agent, func(r txn.Reader) (err error) {
 		key, err = s.Keys.AgentKey(ctx, r, agent)
 		return err
@@ -162,7 +163,7 @@ func (s *Server) key(ctx context.Context, community int64, agent nostr.PubKey) (
 }
 
 func (s *Server) sign(
-	ctx context.Context, community int64, agent nostr.PubKey, ev *nostr.Event, limits policy.Limits,
+	ctx context.Context, community tenant.ID, agent nostr.PubKey, ev *nostr.Event, limits policy.Limits,
 ) (*policy.Candidate, error) {
 	key, err := s.key(ctx, community, agent)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"strconv"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
 
@@ -188,9 +189,11 @@ func (o Object) Until(expiresAt int64) Object {
 
 // NewRecord builds a record. actor is zero if no key is responsible for the action, and cause is
 // nil if no event requested it.
-func NewRecord(community int64, actor nostr.PubKey, cause *nostr.Event, action Action, o Object) *busv1.AuditRecord {
+func NewRecord(
+	community tenant.ID, actor nostr.PubKey, cause *nostr.Event, action Action, o Object,
+) *busv1.AuditRecord {
 	r := &busv1.AuditRecord{
-		Community: community, Action: string(action),
+		Community: int64(community), Action: string(action),
 		ObjectType: o.Type, ObjectId: o.ID, Channel: o.channel, Details: o.details,
 	}
 	if actor != (nostr.PubKey{}) {

@@ -201,7 +201,7 @@ func TestAudit_CoversEveryCommand(t *testing.T) {
 		records := f.next()
 		require.Regexp(t, "^"+tt.want+"$", summarize(records), "kind %d", tt.kind)
 		for _, r := range records {
-			require.Equal(t, f.Community, r.GetCommunity())
+			require.Equal(t, int64(f.Community), r.GetCommunity())
 			require.Equal(t, storetest.Key(tt.author), r.GetActor())
 			require.Equal(t, c.Event.ID[:], r.GetEventId())
 		}

@@ -15,7 +15,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/apitest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
@@ -111,7 +110,7 @@ func (r *recorder) mux() *httpapi.Mux {
 func (r *recorder) as(name string) httpapi.Client {
 	caller := httpapi.Caller{Operator: name == "operator", PubKey: nostrtest.PubKey(name)}
 	if !caller.Operator {
-		caller.Community = tenant.ID(r.Community)
+		caller.Community = r.Community
 	}
 	return apitest.Client(apitest.Partial(r.mux()), caller)
 }
@@ -167,7 +166,7 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 			"owner", `token.revoked token:` + token.ID,
 		},
 		{
-			call(agents.Attest, &ingestv1.AttestRequest{Community: f.Community, Agent: storetest.Key("bot"), Owner: bob}),
+			call(agents.Attest, &ingestv1.AttestRequest{Community: int64(f.Community), Agent: storetest.Key("bot"), Owner: bob}),
 			"bot", `agent.attested pubkey:\w+ owner=bob`,
 		},
 		{
@@ -201,28 +200,34 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 			"operator", `member.removed pubkey:bob`,
 		},
 		{
-			call(hist.ImportMembers, &ingestv1.ImportMembersRequest{Community: f.Community, Admins: [][]byte{bob, owner}}),
+			call(hist.ImportMembers, &ingestv1.ImportMembersRequest{
+				Community: int64(f.Community),
+				Admins:    [][]byte{bob, owner},
+			}),
 			"", `member.added pubkey:bob role=admin`,
 		},
 		{
 			call(hist.ImportAuthors, &ingestv1.ImportAuthorsRequest{
-				Community: f.Community, Authors: []*ingestv1.ImportedAuthor{{Pubkey: storetest.Key("author"), Email: secret}},
+				Community: int64(f.Community), Authors: []*ingestv1.ImportedAuthor{{
+					Pubkey: storetest.Key("author"),
+					Email:  secret,
+				}},
 			}),
 			"", `identity.imported community authors=1`,
 		},
 		{
 			call((&keytransfer.Server{Store: f.Identities}).ClaimByEmail,
-				&ingestv1.ClaimByEmailRequest{Community: f.Community, Pubkey: bob, Email: secret}),
+				&ingestv1.ClaimByEmailRequest{Community: int64(f.Community), Pubkey: bob, Email: secret}),
 			"bob", `identity.claimed pubkey:\w+ replaced_by=bob`,
 		},
 		{
 			call(hist.ImportChannel, &ingestv1.ImportChannelRequest{
-				Community: f.Community, State: [][]byte{nostrtest.Raw(metadataEvent)},
+				Community: int64(f.Community), State: [][]byte{nostrtest.Raw(metadataEvent)},
 			}),
 			"", `channel.created channel:c .*visibility=open`,
 		},
 		{
-			call(hist.ExportEvents, &ingestv1.ExportEventsRequest{Community: f.Community}),
+			call(hist.ExportEvents, &ingestv1.ExportEventsRequest{Community: int64(f.Community)}),
 			"", `history.exported community`,
 		},
 		{

@@ -52,7 +52,7 @@ func (q *query) queueAttachments(b *pgx.Batch, st *policy.State) {
 	if !q.hasAttachments {
 		return
 	}
-	st.AnyAttachments = map[int64]bool{}
+	st.AnyAttachments = map[tenant.ID]bool{}
 	b.Queue(sqlAnyAttachments, q.communities.list).
 		Query(forEachOrdinal(func(n int) { st.AnyAttachments[q.communities.list[n]] = true }))
 	q.queueEditedAttachments(b, st)
@@ -61,7 +61,7 @@ func (q *query) queueAttachments(b *pgx.Batch, st *policy.State) {
 // queueBlobs loads the stored files that the candidates mention, and the authors' access to them.
 func (q *query) queueBlobs(b *pgx.Batch, st *policy.State) {
 	var keys []policy.BlobKey
-	var communities []int64
+	var communities []tenant.ID
 	var hashes, readers [][]byte
 	var attached []bool
 	for _, c := range q.all {
@@ -96,7 +96,7 @@ func (q *query) queueBlobs(b *pgx.Batch, st *policy.State) {
 // queueEditedAttachments loads the imeta tags of the messages that edits with attachments refer to.
 func (q *query) queueEditedAttachments(b *pgx.Batch, st *policy.State) {
 	var edits []*policy.Candidate
-	var communities []int64
+	var communities []tenant.ID
 	var ids [][]byte
 	for _, c := range q.all {
 		if c.Event.Kind == nostr.KindMessageEdit && c.Import == nil && len(c.Attachments) > 0 {

@@ -46,7 +46,7 @@ func QueueEphemeral(b *pgx.Batch, st *policy.State, candidates []*policy.Candida
 }
 
 // QueueCommunity resets st and adds a query for the settings of one community.
-func QueueCommunity(b *pgx.Batch, st *policy.State, community int64) {
+func QueueCommunity(b *pgx.Batch, st *policy.State, community tenant.ID) {
 	*st = newState()
 	b.Queue(sqlCommunity, community).Query(func(rows pgx.Rows) error {
 		found, err := pgx.CollectRows(rows, pgx.RowToStructByName[communityRow])
@@ -70,12 +70,12 @@ func Plain(c *policy.Candidate) bool {
 
 func newState() policy.State {
 	return policy.State{
-		Communities:     map[int64]policy.Community{},
+		Communities:     map[tenant.ID]policy.Community{},
 		Channels:        map[policy.ChannelKey]policy.Channel{},
 		Members:         map[policy.MemberKey]bool{},
 		Guests:          map[policy.MemberKey]bool{},
 		ChannelMembers:  map[policy.ChannelMemberKey]bool{},
-		Hosts:           map[string]int64{},
+		Hosts:           map[string]tenant.ID{},
 		DisallowedKinds: map[policy.KindKey]bool{},
 		Lapsed:          map[policy.MemberKey]bool{},
 		Banned:          map[policy.MemberKey]bool{},
@@ -92,7 +92,7 @@ func newState() policy.State {
 // query holds the distinct keys to look up for a batch.
 type query struct {
 	all            []*policy.Candidate
-	communities    orderedSet[int64]
+	communities    orderedSet[tenant.ID]
 	hosts          orderedSet[string]
 	hasAttachments bool
 }
@@ -116,7 +116,7 @@ func newQuery(candidates []*policy.Candidate) *query {
 // queueEvents finds the candidates that are stored, banned or covered by a deletion of their ID.
 func (q *query) queueEvents(b *pgx.Batch, st *policy.State) {
 	var keys []policy.EventKey
-	var communities []int64
+	var communities []tenant.ID
 	var ids, deleters [][]byte
 	var commands []bool
 	for _, c := range q.all {
@@ -152,7 +152,7 @@ func (q *query) queueHosts(b *pgx.Batch, st *policy.State) {
 	}
 	b.Queue(sqlHosts, q.hosts.list).Query(func(rows pgx.Rows) error {
 		var host string
-		var community int64
+		var community tenant.ID
 		_, err := pgx.ForEachRow(rows, []any{&host, &community}, func() error {
 			st.Hosts[host] = community
 			return nil
@@ -171,7 +171,7 @@ func (q *query) queueVanishedRecipients(b *pgx.Batch, st *policy.State) {
 		for _, key := range c.VanishKeys() {
 			if key != c.Event.PubKey {
 				keys = append(keys, c.Key())
-				communities = append(communities, c.Community)
+				communities = append(communities, int64(c.Community))
 				pubkeys = append(pubkeys, bytesOf(key))
 				created = append(created, c.Event.CreatedAt)
 			}
@@ -211,7 +211,7 @@ func (q *query) queueAddresses(b *pgx.Batch, st *policy.State) {
 // versionColumns returns the candidates' addresses and creation times as array parameters.
 func versionColumns(candidates []*policy.Candidate) []any {
 	n := len(candidates)
-	communities := make([]int64, n)
+	communities := make([]tenant.ID, n)
 	kinds := make([]int32, n)
 	created := make([]int64, n)
 	pubkeys := make([][]byte, n)

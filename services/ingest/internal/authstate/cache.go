@@ -11,6 +11,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
@@ -32,14 +33,14 @@ SELECT ` + postgres.HistoryID + `, (extract(epoch FROM clock_timestamp()) * 1000
 // transaction that could change a standing raises the version of the community's head, and whoever
 // uses a cached state must check that version in the database. It is safe for concurrent use.
 type Cache struct {
-	stamps    *lru.Cache[int64, stamp] // the latest known for each community
+	stamps    *lru.Cache[tenant.ID, stamp] // the latest known for each community
 	standings *lru.Cache[standingKey, *standingRow]
 }
 
 // NewCache returns an empty cache.
 func NewCache() *Cache {
 	// Both fail only if the size is not positive.
-	stamps, _ := lru.New[int64, stamp](cachedCommunities)
+	stamps, _ := lru.New[tenant.ID, stamp](cachedCommunities)
 	standings, _ := lru.New[standingKey, *standingRow](cachedStandings)
 	return &Cache{stamps: stamps, standings: standings}
 }
@@ -55,7 +56,7 @@ func (c *Cache) add(key standingKey, row *standingRow) {
 }
 
 // Forget drops a community's standings. It only saves a later attempt that would find them outdated.
-func (c *Cache) Forget(community int64) { c.stamps.Remove(community) }
+func (c *Cache) Forget(community tenant.ID) { c.stamps.Remove(community) }
 
 // Cached is a state that was built from cached standings. It holds only if the database still has its
 // History, and the Version of each of its Communities.
@@ -64,12 +65,12 @@ type Cached struct {
 	// ValidUntil is when the first attestation or lease ends, in Unix microseconds, or 0 if none does.
 	ValidUntil int64
 	// Missing holds the communities for which a standing was not cached.
-	Missing map[int64]bool
+	Missing map[tenant.ID]bool
 }
 
 // Load returns the cached state for candidates that are [Plain] or ephemeral.
 func (c *Cache) Load(candidates []*policy.Candidate) *Cached {
-	cached := &Cached{State: newState(), Missing: map[int64]bool{}}
+	cached := &Cached{State: newState(), Missing: map[tenant.ID]bool{}}
 	for _, candidate := range candidates {
 		for _, key := range standingKeys(candidate) {
 			row, ok := c.standings.Get(key)
@@ -87,7 +88,7 @@ func (c *Cache) Load(candidates []*policy.Candidate) *Cached {
 }
 
 // matches reports whether a standing with stamp s can be added to st.
-func (c *Cache) matches(community int64, s stamp, st *policy.State) bool {
+func (c *Cache) matches(community tenant.ID, s stamp, st *policy.State) bool {
 	if loaded, ok := st.Communities[community]; ok {
 		return s == stamp{History: st.History, Version: loaded.Version}
 	}
@@ -103,7 +104,7 @@ func (c *Cached) Validate(ctx context.Context, db postgres.Querier) (bool, error
 	if err := db.QueryRow(ctx, sqlStamps, communities).Scan(&history, &c.ReadAt, &versions); err != nil {
 		return false, fmt.Errorf("read head versions: %w", err)
 	}
-	current := slices.EqualFunc(communities, versions, func(community, version int64) bool {
+	current := slices.EqualFunc(communities, versions, func(community tenant.ID, version int64) bool {
 		return c.Communities[community].Version == version
 	})
 	return current && history == c.History && (c.ValidUntil == 0 || c.ReadAt < c.ValidUntil), nil

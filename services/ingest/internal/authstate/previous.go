@@ -4,6 +4,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
@@ -44,7 +45,7 @@ func (q *query) queueReferences(b *pgx.Batch, st *policy.State) {
 	}
 	st.Referenced = make(map[policy.ReferenceKey]bool, len(refs.list))
 	n := len(refs.list)
-	communities := make([]int64, n)
+	communities := make([]tenant.ID, n)
 	hs := make([]string, n)
 	lows := make([][]byte, n)
 	highs := make([][]byte, n)

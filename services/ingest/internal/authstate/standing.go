@@ -9,6 +9,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
@@ -95,7 +96,7 @@ type communityRow struct {
 	ForbidsVanishing, IsFull                         bool
 }
 
-func (r *communityRow) apply(community int64, st *policy.State) {
+func (r *communityRow) apply(community tenant.ID, st *policy.State) {
 	st.History = r.History
 	st.Communities[community] = policy.Community{
 		Closed: r.Closed, Public: r.Public, MinPow: r.MinPow, RegistryOnly: r.RegistryOnly, Archived: r.Archived,
@@ -168,7 +169,7 @@ func (r *standingRow) apply(key standingKey, c *policy.Candidate, st *policy.Sta
 // that is read with them.
 func queueStandings(b *pgx.Batch, st *policy.State, candidates []*policy.Candidate, cache *Cache) {
 	var keys []standingKey
-	var communities []int64
+	var communities []tenant.ID
 	var channels []string
 	var pubkeys [][]byte
 	var kinds []int32

@@ -6,6 +6,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
@@ -70,7 +71,7 @@ func (q *query) queueTargets(b *pgx.Batch, st *policy.State) {
 	st.RootNamed = map[policy.EventKey]bool{}
 	st.Relations = map[policy.EventKey]policy.Relation{}
 	var candidates []*policy.Candidate
-	var communities []int64
+	var communities []tenant.ID
 	var ids, writers, roots, authors [][]byte
 	var parents []bool
 	for _, c := range q.all {

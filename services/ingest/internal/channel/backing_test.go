@@ -76,7 +76,8 @@ func (f *huddles) start(author string) string {
 
 func (f *huddles) join(name, id, admission string) *busv1.HuddleRoster {
 	resp, err := f.server.JoinHuddle(f.T.Context(), &ingestv1.JoinHuddleRequest{
-		Community: f.Community, Channel: id, Parent: "hall", Pubkey: storetest.Key(name), Admission: admission, Protocol: 3,
+		Community: int64(f.Community), Channel: id, Parent: "hall", Pubkey: storetest.Key(name), Admission: admission,
+		Protocol: 3,
 	})
 	require.NoError(f.T, err)
 	require.Zero(f.T, resp.GetRefusal())
@@ -85,7 +86,7 @@ func (f *huddles) join(name, id, admission string) *busv1.HuddleRoster {
 
 func (f *huddles) renew(room string, admissions ...string) *busv1.HuddleRoster {
 	resp, err := f.server.RenewHuddle(f.T.Context(),
-		&ingestv1.RenewHuddleRequest{Community: f.Community, Room: room, Admissions: admissions})
+		&ingestv1.RenewHuddleRequest{Community: int64(f.Community), Room: room, Admissions: admissions})
 	require.NoError(f.T, err)
 	return resp.GetRoster()
 }
@@ -233,7 +234,7 @@ func TestHuddle_GuestCannotBringOutsiders(t *testing.T) {
 
 	f.put("guest", id, "eve", "bot")
 	resp, err := f.server.JoinHuddle(t.Context(), &ingestv1.JoinHuddleRequest{
-		Community: f.Community, Channel: id, Parent: "hall", Pubkey: storetest.Key("eve"), Admission: uuid.NewString(),
+		Community: int64(f.Community), Channel: id, Parent: "hall", Pubkey: storetest.Key("eve"), Admission: uuid.NewString(),
 		Protocol: 3,
 	})
 	require.NoError(t, err)

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -214,7 +215,7 @@ func (s *Store) SweepDeleted(ctx context.Context, before time.Time, limit int) (
 	channels, err := pgx.CollectRows(rows, pgx.RowToStructByPos[struct{ Community, ID int64 }])
 	removed := 0
 	for _, ch := range channels {
-		n, sweepErr := s.sweep(ctx, ch.Community, ch.ID, limit)
+		n, sweepErr := s.sweep(ctx, tenant.ID(ch.Community), ch.ID, limit)
 		removed += max(n, 1)
 		err = errors.Join(err, sweepErr)
 	}
@@ -224,7 +225,7 @@ func (s *Store) SweepDeleted(ctx context.Context, before time.Time, limit int) (
 	return removed, nil
 }
 
-func (s *Store) sweep(ctx context.Context, community, channel int64, limit int) (int, error) {
+func (s *Store) sweep(ctx context.Context, community tenant.ID, channel int64, limit int) (int, error) {
 	removed, err := s.db.EraseSelected(ctx, community, sqlChannelEvents, community, channel, limit)
 	if err == nil && removed < limit {
 		var positions int

@@ -9,6 +9,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -211,7 +212,7 @@ func TestParse_ConversationCommands(t *testing.T) {
 		require.False(t, got.AffectsCommunity(), c.name)
 		key, ok := got.Scope()
 		require.True(t, ok, c.name)
-		require.Equal(t, int64(1), key.Community)
+		require.Equal(t, tenant.ID(1), key.Community)
 		require.False(t, nostr.ValidChannelID(key.H), "the lock name must not collide with a channel")
 	}
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -285,7 +286,7 @@ func TestFlush_IsolatesPersistentConflict(t *testing.T) {
 // TryCommit skips community 2 in batches that start with item 0.
 func (r *failingStore) TryCommit(ctx context.Context, batch []*policy.Candidate) (events.Result, error) {
 	result, err := r.Commit(ctx, batch)
-	result.Skipped = map[int64]bool{2: r.items[batch[0]].n == 0}
+	result.Skipped = map[tenant.ID]bool{2: r.items[batch[0]].n == 0}
 	return result, err
 }
 
@@ -332,7 +333,7 @@ func TestQueue_IsolatesSlowCommunities(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error)
 		go func() { done <- q.Run(ctx, func() {}) }()
-		submit := func(n int, community int64, k nostr.Kind) *item {
+		submit := func(n int, community tenant.ID, k nostr.Kind) *item {
 			it := makeItem(n, 1, 1, nostr.Event{Kind: k})
 			it.candidate.Community = community
 			require.NoError(t, q.Submit(ctx, it))

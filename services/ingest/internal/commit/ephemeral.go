@@ -10,6 +10,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
@@ -83,7 +84,7 @@ func (e *Ephemeral) flush(ctx context.Context, batch []Item) {
 		completeAll(batch, policy.Overloaded)
 		return
 	}
-	authorized := make(map[int64][]Item)
+	authorized := make(map[tenant.ID][]Item)
 	for i, it := range batch {
 		v := verdicts[i]
 		if v.Accepted() {
@@ -107,7 +108,7 @@ func (e *Ephemeral) flush(ctx context.Context, batch []Item) {
 }
 
 // publish sends one community's events in one message.
-func (e *Ephemeral) publish(ctx context.Context, community int64, items []Item, state *policy.State) error {
+func (e *Ephemeral) publish(ctx context.Context, community tenant.ID, items []Item, state *policy.State) error {
 	batch := &busv1.EnvelopeBatch{}
 	for _, it := range items {
 		c := it.Candidate()

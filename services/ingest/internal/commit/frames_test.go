@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
@@ -14,7 +15,7 @@ import (
 func TestFrameLimiter_LimitsEachAgent(t *testing.T) {
 	now := time.Unix(nostrtest.Epoch, 0)
 	frames := NewFrameLimiter(2, func() time.Time { return now })
-	send := func(community int64, author, agent string) policy.Verdict {
+	send := func(community tenant.ID, author, agent string) policy.Verdict {
 		return frames.allow(&policy.Candidate{
 			Submission: policy.Submission{Community: community}, Event: &nostr.Event{PubKey: nostrtest.PubKey(author)},
 			AgentLink: &policy.AgentLink{Agent: nostrtest.PubKey(agent), Frame: true},

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
@@ -34,12 +35,12 @@ type picker struct {
 	reservedScopes      map[policy.ChannelKey]bool // scopes reserved for a command
 	authors             map[policy.Client]bool     // authors with an event in the batch
 	deleters            map[policy.Client]bool     // authors whose deletion is in the batch
-	deletions           map[int64]bool             // communities with a deletion in the batch
-	dependents          map[int64]bool             // communities with an event that dependsOnDeletions
+	deletions           map[tenant.ID]bool         // communities with a deletion in the batch
+	dependents          map[tenant.ID]bool         // communities with an event that dependsOnDeletions
 	topics              map[policy.ChannelKey]bool
-	inheritors          map[int64]bool         // communities with an event that inherits its channel
-	channelCommands     map[int64]bool         // communities with a channel command
-	reservedCommunities map[int64]bool         // communities reserved for a single event
+	inheritors          map[tenant.ID]bool     // communities with an event that inherits its channel
+	channelCommands     map[tenant.ID]bool     // communities with a channel command
+	reservedCommunities map[tenant.ID]bool     // communities reserved for a single event
 	blocked             map[policy.Client]bool // clients whose later events must wait
 }
 
@@ -64,9 +65,9 @@ func pick(waiting []Item, limits Limits) (batch, rest []Item) {
 	p := &picker{
 		limits: limits, ids: map[policy.EventKey]bool{}, addresses: map[address]bool{},
 		reservedScopes: map[policy.ChannelKey]bool{}, authors: map[policy.Client]bool{}, deleters: map[policy.Client]bool{},
-		deletions: map[int64]bool{}, dependents: map[int64]bool{},
-		topics: map[policy.ChannelKey]bool{}, inheritors: map[int64]bool{},
-		channelCommands: map[int64]bool{}, reservedCommunities: map[int64]bool{}, blocked: map[policy.Client]bool{},
+		deletions: map[tenant.ID]bool{}, dependents: map[tenant.ID]bool{},
+		topics: map[policy.ChannelKey]bool{}, inheritors: map[tenant.ID]bool{},
+		channelCommands: map[tenant.ID]bool{}, reservedCommunities: map[tenant.ID]bool{}, blocked: map[policy.Client]bool{},
 	}
 	for i, it := range waiting {
 		c := it.Candidate()

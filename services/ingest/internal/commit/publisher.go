@@ -60,7 +60,7 @@ func (p *Publisher) send(ctx context.Context, published events.Published) error 
 	wake := &busv1.Committed{}
 	var errs []error
 	for community, batch := range published {
-		wake.Communities = append(wake.Communities, community)
+		wake.Communities = append(wake.Communities, int64(community))
 		if batch == nil {
 			continue
 		}

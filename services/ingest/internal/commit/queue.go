@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
@@ -32,16 +33,16 @@ type Queue struct {
 	// flushShared flushes a shared batch and returns the items that it deferred.
 	flushShared func(ctx context.Context, batch []Item) []Item
 	lanes       int
-	finished    chan int64 // communities whose isolated batch has ended
+	finished    chan tenant.ID // communities whose isolated batch has ended
 	// interval is the minimum time between the starts of two shared batches, unless there is a
 	// backlog.
 	interval time.Duration
 
 	// The remaining fields are owned by the Run goroutine.
-	waiting  []Item           // for the next shared batches
-	isolated map[int64][]Item // waiting items of each community that has or awaits a lane
-	needLane []int64          // oldest first
-	running  int              // lanes in use
+	waiting  []Item               // for the next shared batches
+	isolated map[tenant.ID][]Item // waiting items of each community that has or awaits a lane
+	needLane []tenant.ID          // oldest first
+	running  int                  // lanes in use
 }
 
 // NewQueue returns a queue that holds up to size new items and size deferred items. It calls limits
@@ -50,7 +51,7 @@ type Queue struct {
 func NewQueue(size int, limits func() Limits, flush func(ctx context.Context, batch []Item)) *Queue {
 	return &Queue{
 		in: make(chan Item, max(size, 1)), limits: limits, flush: flush,
-		finished: make(chan int64), isolated: make(map[int64][]Item),
+		finished: make(chan tenant.ID), isolated: make(map[tenant.ID][]Item),
 		flushShared: func(ctx context.Context, batch []Item) []Item {
 			flush(ctx, batch)
 			return nil
@@ -193,7 +194,7 @@ func (q *Queue) add(it Item) {
 }
 
 // isolate takes a community out of the shared batches and queues it for a lane. It is idempotent.
-func (q *Queue) isolate(community int64) {
+func (q *Queue) isolate(community tenant.ID) {
 	if _, ok := q.isolated[community]; ok {
 		return
 	}
@@ -210,7 +211,7 @@ func (q *Queue) isolate(community int64) {
 }
 
 // releaseLane requeues a community's remaining items, which may isolate it again.
-func (q *Queue) releaseLane(community int64) {
+func (q *Queue) releaseLane(community tenant.ID) {
 	q.running--
 	items := q.isolated[community]
 	delete(q.isolated, community)

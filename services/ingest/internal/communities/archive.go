@@ -10,6 +10,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -31,7 +32,7 @@ var ErrMoved = errors.New("the community has moved to another cell")
 // ArchiveCommunity stops serving a community and returns it with its new ACL version. If owner is
 // not nil, it must own the community. Archiving is idempotent.
 func (s *Store) ArchiveCommunity(
-	ctx context.Context, id int64, owner *nostr.PubKey,
+	ctx context.Context, id tenant.ID, owner *nostr.PubKey,
 ) (c Community, version uint64, err error) {
 	version, err = s.db.Modify(ctx, id, httpapi.CallerFrom(ctx).PubKey, func(tx *txn.Tx) error {
 		if err := requireOwner(ctx, tx, owner); err != nil {
@@ -56,7 +57,7 @@ func (s *Store) ArchiveCommunity(
 }
 
 // UnarchiveCommunity undoes ArchiveCommunity. It can return ErrMoved.
-func (s *Store) UnarchiveCommunity(ctx context.Context, id int64, owner *nostr.PubKey) (Community, error) {
+func (s *Store) UnarchiveCommunity(ctx context.Context, id tenant.ID, owner *nostr.PubKey) (Community, error) {
 	if _, err := s.db.Modify(ctx, id, httpapi.CallerFrom(ctx).PubKey, func(tx *txn.Tx) error {
 		if err := requireOwner(ctx, tx, owner); err != nil || !tx.CommunityState().Archived {
 			return err

@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -112,7 +113,7 @@ func (s *Store) CreateCommunity(ctx context.Context, c Spec) (CreateResult, erro
 	}
 }
 
-func (s *Store) insertCommunity(ctx context.Context, c Spec, hosts []string) (id int64, err error) {
+func (s *Store) insertCommunity(ctx context.Context, c Spec, hosts []string) (id tenant.ID, err error) {
 	err = s.db.Transact(ctx, func(tx *txn.Tx) error {
 		if c.Owner != nil {
 			if err := s.checkOwnerQuota(ctx, tx, *c.Owner); err != nil {
@@ -146,7 +147,7 @@ func (s *Store) insertCommunity(ctx context.Context, c Spec, hosts []string) (id
 }
 
 // reconcile applies c.Existing to an existing community and reports how it differs from c.
-func (s *Store) reconcile(ctx context.Context, id int64, c Spec) (CreateResult, error) {
+func (s *Store) reconcile(ctx context.Context, id tenant.ID, c Spec) (CreateResult, error) {
 	if c.Existing == RejectExisting {
 		return CreateResult{}, ErrCommunityExists
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -54,7 +55,7 @@ var (
 // Deletion is the progress of a community's deletion.
 type Deletion struct {
 	RequestID string
-	community int64
+	community tenant.ID
 	// UUID and Hosts identify the community.
 	UUID  string
 	Hosts []string
@@ -72,7 +73,7 @@ func (d *Deletion) Host() string { return primaryHost(d.Hosts) }
 
 // matches reports whether d is for the community identified by ref. id is the community that ref
 // resolves to now, or 0. It takes precedence because a released host can belong to a new community.
-func (d *Deletion) matches(ref Ref, id int64) bool {
+func (d *Deletion) matches(ref Ref, id tenant.ID) bool {
 	if id != 0 {
 		return d.community == id
 	}
@@ -116,7 +117,7 @@ func (s *Store) DeleteCommunity(
 }
 
 // deletion looks up a deletion by request ID, or else by community.
-func (s *Store) deletion(ctx context.Context, requestID string, community int64) (d Deletion, ok bool, err error) {
+func (s *Store) deletion(ctx context.Context, requestID string, community tenant.ID) (d Deletion, ok bool, err error) {
 	err = s.db.Retry(ctx, func(conn *pgx.Conn) error {
 		var owner []byte
 		var removed int64
@@ -139,7 +140,7 @@ func (s *Store) deletion(ctx context.Context, requestID string, community int64)
 
 // requestDeletion records the deletion. It returns txn.ErrConflict if a concurrent call took the
 // community or the request ID.
-func (s *Store) requestDeletion(ctx context.Context, id int64, owner nostr.PubKey, requestID string) error {
+func (s *Store) requestDeletion(ctx context.Context, id tenant.ID, owner nostr.PubKey, requestID string) error {
 	_, err := s.db.Modify(ctx, id, httpapi.CallerFrom(ctx).PubKey, func(tx *txn.Tx) error {
 		if err := requireOwner(ctx, tx, &owner); err != nil {
 			return err

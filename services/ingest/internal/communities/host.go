@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -63,7 +64,7 @@ func (e *HostError) Error() string {
 }
 
 type hostRecord struct {
-	community int64 // 0 if the host is retired
+	community tenant.ID // 0 if the host is retired
 	primary   bool
 }
 
@@ -90,7 +91,7 @@ func (s *Store) lookUpHosts(ctx context.Context, hosts []string) (records map[st
 }
 
 // CommunityByHost returns the ID of a host's community, or txn.ErrNoCommunity.
-func (s *Store) CommunityByHost(ctx context.Context, host string) (int64, error) {
+func (s *Store) CommunityByHost(ctx context.Context, host string) (tenant.ID, error) {
 	records, err := s.lookUpHosts(ctx, []string{host})
 	if err != nil {
 		return 0, err
@@ -117,7 +118,7 @@ func (s *Store) Host(ctx context.Context, host string) (c *Community, retired bo
 
 // AddHost adds an alias and reports whether it was new. It can return a *HostError and
 // ErrTooManyHosts.
-func (s *Store) AddHost(ctx context.Context, community int64, host string) (added bool, err error) {
+func (s *Store) AddHost(ctx context.Context, community tenant.ID, host string) (added bool, err error) {
 	_, err = s.db.Modify(ctx, community, httpapi.CallerFrom(ctx).PubKey, func(tx *txn.Tx) error {
 		var hosts int
 		if err := tx.Conn.QueryRow(ctx, sqlCountHosts, community).Scan(&hosts); err != nil {
@@ -149,7 +150,7 @@ func (s *Store) AddHost(ctx context.Context, community int64, host string) (adde
 // RemoveHost removes an alias. It bumps the ACL version so that gateways disregard stale lookups of
 // the host. It returns ErrPrimaryHost for the primary host, and txn.ErrNoCommunity if the community
 // does not have the host.
-func (s *Store) RemoveHost(ctx context.Context, community int64, host string) error {
+func (s *Store) RemoveHost(ctx context.Context, community tenant.ID, host string) error {
 	records, err := s.lookUpHosts(ctx, []string{host})
 	switch {
 	case err != nil:

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -73,7 +74,7 @@ func TestCreateCommunity_ConcurrentRequestsCreateOnce(t *testing.T) {
 	f := storetest.New(t)
 	var group errgroup.Group
 	var mu sync.Mutex
-	ids, created := map[int64]bool{}, 0
+	ids, created := map[tenant.ID]bool{}, 0
 	for range 8 {
 		group.Go(func() error {
 			c, err := f.Communities.CreateCommunity(t.Context(),

@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -58,11 +59,11 @@ func (s *Server) list(ctx context.Context, in api.PageQuery) (page api.Community
 		// The extra row detects a next page. CollectRows reports the error.
 		rows, _ := r.Conn.Query(ctx, sqlListCommunities, after, size+1, api.MaxMemberCount)
 		page.Communities, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (c api.Community, err error) {
-			var id int64
+			var id tenant.ID
 			var created time.Time
 			var archived *time.Time
 			err = row.Scan(&id, &c.CommunityID, &c.Name, &c.Access, &created, &archived, &c.Deleting, &c.Hosts, &c.Members)
-			ids = append(ids, id)
+			ids = append(ids, int64(id))
 			c.CreatedAt = created.Unix()
 			c.ArchivedAt = unixSeconds(archived)
 			return c, err

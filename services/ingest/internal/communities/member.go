@@ -5,6 +5,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -14,7 +15,9 @@ import (
 
 // PutMember adds a member or changes a member's role, and returns the resulting ACL version. It can
 // return membership.ErrBanned and an *OwnerQuotaError.
-func (s *Store) PutMember(ctx context.Context, community int64, pubkey nostr.PubKey, role policy.Role) (uint64, error) {
+func (s *Store) PutMember(
+	ctx context.Context, community tenant.ID, pubkey nostr.PubKey, role policy.Role,
+) (uint64, error) {
 	return s.db.Modify(ctx, community, httpapi.CallerFrom(ctx).PubKey, func(tx *txn.Tx) error {
 		before, err := tx.Role(ctx, pubkey)
 		if err != nil {
@@ -49,7 +52,7 @@ func changeRole(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey, before, af
 }
 
 // InviteOwner returns a single-use invite code that makes its claimant an owner.
-func (s *Store) InviteOwner(ctx context.Context, community int64) (code string, err error) {
+func (s *Store) InviteOwner(ctx context.Context, community tenant.ID) (code string, err error) {
 	_, err = s.db.Modify(ctx, community, httpapi.CallerFrom(ctx).PubKey, func(tx *txn.Tx) (err error) {
 		code, err = membership.InviteOwner(ctx, tx)
 		return err
@@ -68,7 +71,9 @@ type Removal struct {
 }
 
 // RemoveMember removes a user from the community and its channels.
-func (s *Store) RemoveMember(ctx context.Context, community int64, pubkey nostr.PubKey) (result Removal, err error) {
+func (s *Store) RemoveMember(
+	ctx context.Context, community tenant.ID, pubkey nostr.PubKey,
+) (result Removal, err error) {
 	result.ACLVersion, err = s.db.Modify(ctx, community, httpapi.CallerFrom(ctx).PubKey, func(tx *txn.Tx) error {
 		role, err := tx.Role(ctx, pubkey)
 		if err != nil {

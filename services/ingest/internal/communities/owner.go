@@ -9,6 +9,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -56,7 +57,7 @@ type Transfer struct {
 // demotes the longest-serving owner. It can return ErrNoOwner, ErrOwnerConflict,
 // membership.ErrBanned and an *OwnerQuotaError.
 func (s *Store) TransferCommunity(
-	ctx context.Context, id int64, newOwner nostr.PubKey, oldOwner *nostr.PubKey,
+	ctx context.Context, id tenant.ID, newOwner nostr.PubKey, oldOwner *nostr.PubKey,
 ) (result Transfer, err error) {
 	if result, err = s.transfer(ctx, id, newOwner, oldOwner, policy.RoleMember); err != nil {
 		return Transfer{}, err
@@ -67,7 +68,7 @@ func (s *Store) TransferCommunity(
 
 // transfer implements TransferCommunity. It does not fill in the result's Community.
 func (s *Store) transfer(
-	ctx context.Context, id int64, newOwner nostr.PubKey, oldOwner *nostr.PubKey, demoteTo policy.Role,
+	ctx context.Context, id tenant.ID, newOwner nostr.PubKey, oldOwner *nostr.PubKey, demoteTo policy.Role,
 ) (result Transfer, err error) {
 	_, err = s.db.Modify(ctx, id, httpapi.CallerFrom(ctx).PubKey, func(tx *txn.Tx) error {
 		result = Transfer{}
@@ -157,7 +158,7 @@ func requireOwner(ctx context.Context, tx *txn.Tx, owner *nostr.PubKey) error {
 	return err
 }
 
-func (s *Store) owns(ctx context.Context, id int64, pubkey nostr.PubKey) (owns bool, err error) {
+func (s *Store) owns(ctx context.Context, id tenant.ID, pubkey nostr.PubKey) (owns bool, err error) {
 	err = s.db.Retry(ctx, func(conn *pgx.Conn) error {
 		role, err := txn.Reader{Conn: conn, Community: id}.Role(ctx, pubkey)
 		owns = role == policy.RoleOwner

@@ -88,7 +88,7 @@ func purgeTable(table string) string {
 type PurgeStep struct {
 	// RequestID identifies the deletion. It is empty if there was no work.
 	RequestID string
-	Community int64
+	Community tenant.ID
 	// Removed is the number of rows deleted.
 	Removed int
 	// Empty is true if no rows remain, so the caller should call FinishDeletion.
@@ -125,7 +125,7 @@ func (s *Store) PurgeCommunity(
 	return step, nil
 }
 
-func purgeRows(ctx context.Context, conn *pgx.Conn, community int64, limit int) (removed int, err error) {
+func purgeRows(ctx context.Context, conn *pgx.Conn, community tenant.ID, limit int) (removed int, err error) {
 	for _, statement := range purgeStatements {
 		if removed >= limit {
 			break
@@ -145,7 +145,7 @@ func (s *Store) FinishDeletion(ctx context.Context, requestID, replica string) (
 	finished := false
 	err := s.db.InTx(ctx, func(conn *pgx.Conn) error {
 		finished = false
-		var community int64
+		var community tenant.ID
 		switch err := conn.QueryRow(ctx, sqlFinishDeletion, requestID, replica).Scan(&community); {
 		case errors.Is(err, pgx.ErrNoRows):
 			return nil
@@ -155,7 +155,7 @@ func (s *Store) FinishDeletion(ctx context.Context, requestID, replica string) (
 		finished = true
 		b := &pgx.Batch{}
 		b.Queue(sqlDropCommunity, community)
-		commitlog.Purge{Community: tenant.ID(community)}.Queue(b)
+		commitlog.Purge{Community: community}.Queue(b)
 		return conn.SendBatch(ctx, b).Close()
 	})
 	if err != nil {

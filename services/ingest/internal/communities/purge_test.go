@@ -13,6 +13,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -47,7 +48,7 @@ ORDER BY 1`)
 type column struct{ name, kind string }
 
 // value returns a valid value for the column in row n.
-func (c column) value(f *storetest.Fixture, community int64, n int) any {
+func (c column) value(f *storetest.Fixture, community tenant.ID, n int) any {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s/%d/%d", c.name, community, n))
 	switch c.name {
 	case "community_id":
@@ -101,7 +102,7 @@ func (c column) value(f *storetest.Fixture, community int64, n int) any {
 }
 
 // fillTable inserts generated rows for a community.
-func fillTable(f *storetest.Fixture, table string, community int64, rows int) error {
+func fillTable(f *storetest.Fixture, table string, community tenant.ID, rows int) error {
 	if table == "ingest.event_tags" { // a tag exists only with its event, which it is deleted with
 		_, err := f.Admin.Exec(f.T.Context(), `
 WITH tagged AS (UPDATE ingest.events SET tag_keys = '{1}' WHERE community_id = $1 AND tag_keys IS NULL RETURNING *)
@@ -134,7 +135,7 @@ WHERE table_schema = $1 AND table_name = $2 AND is_nullable = 'NO' AND column_de
 }
 
 // rowCounts returns a community's row count per table.
-func rowCounts(f *storetest.Fixture, community int64) map[string]int {
+func rowCounts(f *storetest.Fixture, community tenant.ID) map[string]int {
 	f.T.Helper()
 	counts := map[string]int{}
 	for _, table := range communityTables(f) {
@@ -143,7 +144,7 @@ func rowCounts(f *storetest.Fixture, community int64) map[string]int {
 	return counts
 }
 
-func archiveAndDelete(f *storetest.Fixture, community int64, host, request string) {
+func archiveAndDelete(f *storetest.Fixture, community tenant.ID, host, request string) {
 	f.T.Helper()
 	_, _, err := f.Communities.ArchiveCommunity(f.T.Context(), community, nil)
 	require.NoError(f.T, err)
@@ -176,7 +177,7 @@ func TestPurgeCommunity_EmptiesEveryTable(t *testing.T) {
 	f := storetest.New(t)
 	other := f.NewCommunity("other.example", api.AccessClosed)
 	const rows = 5
-	for _, community := range []int64{f.Community, other} {
+	for _, community := range []tenant.ID{f.Community, other} {
 		// Other tables refer to these.
 		require.NoError(t, fillTable(f, "ingest.channels", community, rows))
 		require.NoError(t, fillTable(f, "ingest.events", community, rows))

@@ -57,7 +57,7 @@ func parseSpec(ctx context.Context, in api.CommunityRequest) (c Spec, err error)
 
 // Resolve returns the ID of the community that an operator's request names. It can return a
 // fault.Invalid error and txn.ErrNoCommunity.
-func (s *Store) Resolve(ctx context.Context, ref api.CommunityRef) (int64, error) {
+func (s *Store) Resolve(ctx context.Context, ref api.CommunityRef) (tenant.ID, error) {
 	r, err := parseRef(ref)
 	if err != nil {
 		return 0, err

@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -111,7 +112,7 @@ func unixSeconds(t *time.Time) *int64 {
 }
 
 // resolveOwned returns a community and its expected owner, which is nil if any owner will do.
-func (s *Server) resolveOwned(ctx context.Context, in api.OwnedRef) (int64, *nostr.PubKey, error) {
+func (s *Server) resolveOwned(ctx context.Context, in api.OwnedRef) (tenant.ID, *nostr.PubKey, error) {
 	owner, err := parseExpectedOwner(in.Owner, "owner_pubkey", in.AnyOwner)
 	if err != nil {
 		return 0, nil, err
@@ -247,7 +248,7 @@ func (s *Server) release(ctx context.Context, in api.HostRequest) (out api.Relea
 	return api.Released{Host: in.Host, Status: either(released, "released", "free")}, err
 }
 
-func (s *Server) resolveMember(ctx context.Context, in api.MemberRef) (int64, nostr.PubKey, error) {
+func (s *Server) resolveMember(ctx context.Context, in api.MemberRef) (tenant.ID, nostr.PubKey, error) {
 	key, err := parseKey(in.PubKey, "pubkey")
 	if err != nil {
 		return 0, key, err

@@ -12,6 +12,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -55,7 +56,7 @@ func New(db *events.Store, maxOwned int) *Store { return &Store{db: db, maxOwned
 // Community is the operator's view of a community.
 type Community struct {
 	// ID is the database key and UUID is the public identifier.
-	ID                int64
+	ID                tenant.ID
 	UUID              string
 	Name, Description string
 	Access            api.Access
@@ -85,11 +86,11 @@ func primaryHost(hosts []string) string {
 type Ref struct{ Host, UUID string }
 
 // Find returns a community's ID, or txn.ErrNoCommunity.
-func (s *Store) Find(ctx context.Context, ref Ref) (int64, error) {
+func (s *Store) Find(ctx context.Context, ref Ref) (tenant.ID, error) {
 	if ref.UUID == "" {
 		return s.CommunityByHost(ctx, ref.Host)
 	}
-	var id int64
+	var id tenant.ID
 	err := s.db.Retry(ctx, func(conn *pgx.Conn) error {
 		return conn.QueryRow(ctx, sqlCommunityByUUID, ref.UUID).Scan(&id)
 	})
@@ -117,7 +118,7 @@ func scanCommunity(row pgx.CollectableRow) (c Community, err error) {
 	return c, err
 }
 
-func (s *Store) community(ctx context.Context, id int64) (c Community, err error) {
+func (s *Store) community(ctx context.Context, id tenant.ID) (c Community, err error) {
 	err = s.db.Retry(ctx, func(conn *pgx.Conn) error {
 		rows, err := conn.Query(ctx, sqlCommunity, id)
 		if err != nil {

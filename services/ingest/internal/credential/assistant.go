@@ -9,6 +9,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
 
@@ -39,7 +40,7 @@ func markAssistant(t *api.Token, ev *nostr.Event) error {
 
 // postAsRelay commits a message under the relay's key, with the permissions of t's issuer.
 func (s *Server) postAsRelay(
-	ctx context.Context, community int64, t *api.Token, ev *nostr.Event,
+	ctx context.Context, community tenant.ID, t *api.Token, ev *nostr.Event,
 ) (*ingestv1.SignEventResponse, error) {
 	switch {
 	case t.IsSession():
@@ -60,7 +61,7 @@ func (s *Server) postAsRelay(
 		draft.Tags = append(draft.Tags, &ingestv1.OverlayTag{Values: tag})
 	}
 	resp, err := s.Relay.PublishAsRelay(ctx,
-		&ingestv1.PublishAsRelayRequest{Community: community, Drafts: []*ingestv1.RelayDraft{draft}})
+		&ingestv1.PublishAsRelayRequest{Community: int64(community), Drafts: []*ingestv1.RelayDraft{draft}})
 	if err != nil {
 		return nil, err
 	}

@@ -130,7 +130,7 @@ func (s *Server) giveConsent(ctx context.Context, c httpapi.Caller, in api.Conse
 	}
 	code := grantSecret(token.ID, rand.Text())
 	proof := renewalHash(a.params.Get("client_id"), code, a.params.Get("redirect_uri"), a.params.Get("code_challenge"))
-	err = s.DB.Precheck(ctx, int64(c.Community), c.PubKey, func(r txn.Reader) error {
+	err = s.DB.Precheck(ctx, c.Community, c.PubKey, func(r txn.Reader) error {
 		_, err := r.Conn.Exec(ctx, sqlAwaitCode, r.Community, token.ID, proof, codeTTL)
 		return err
 	})

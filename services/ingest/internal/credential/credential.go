@@ -25,6 +25,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip44"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
@@ -123,7 +124,7 @@ type Server struct {
 	// EscrowedKey returns the key that the relay holds for a user, or nil if it holds none.
 	EscrowedKey func(context.Context, txn.Reader, nostr.PubKey) (*nostr.SecretKey, error)
 	// WriteInTurn commits, holds or rejects an unsigned event from the turn with the given ID.
-	WriteInTurn func(ctx context.Context, community int64, turn string, ev *nostr.Event) (message string, err error)
+	WriteInTurn func(ctx context.Context, community tenant.ID, turn string, ev *nostr.Event) (message string, err error)
 	// Relay commits an assistant's message for a user whose key the relay does not hold.
 	Relay ingestv1.RelayServiceServer
 }
@@ -186,7 +187,7 @@ func usable(ctx context.Context, r txn.Reader, id string) (api.Token, error) {
 // modify calls fn under the community lock. It checks the caller's session again there, because what a
 // session made just after its revocation would otherwise survive.
 func (s *Server) modify(ctx context.Context, c httpapi.Caller, fn func(*txn.Tx) error) error {
-	_, err := s.DB.Modify(ctx, int64(c.Community), c.PubKey, func(tx *txn.Tx) error {
+	_, err := s.DB.Modify(ctx, c.Community, c.PubKey, func(tx *txn.Tx) error {
 		if c.Session == "" {
 			return fn(tx)
 		}
@@ -252,7 +253,7 @@ func resolveChannels(ctx context.Context, tx *txn.Tx, names []string) (keys []in
 // ListTokens implements api.ListTokens.
 func (s *Server) ListTokens(ctx context.Context, c httpapi.Caller, in api.TokenQuery) (list api.TokenList, err error) {
 	issuer := cmp.Or(in.Issuer, c.PubKey)
-	err = s.DB.Precheck(ctx, int64(c.Community), c.PubKey, func(r txn.Reader) error {
+	err = s.DB.Precheck(ctx, c.Community, c.PubKey, func(r txn.Reader) error {
 		if err := checkManages(ctx, r, issuer); err != nil {
 			return err
 		}
@@ -275,7 +276,7 @@ func (s *Server) VerifyToken(
 	ctx context.Context, req *ingestv1.VerifyTokenRequest,
 ) (*ingestv1.VerifyTokenResponse, error) {
 	var t api.Token
-	err := s.DB.Precheck(ctx, req.GetCommunity(), nostr.PubKey{}, func(r txn.Reader) (err error) {
+	err := s.DB.Precheck(ctx, tenant.ID(req.GetCommunity()), nostr.PubKey{}, func(r txn.Reader) (err error) {
 		t, err = verify(ctx, r, req.GetSecret(), req.GetConnecting())
 		return err
 	})

@@ -26,7 +26,7 @@ func issue(
 	require.NoError(t, err)
 	return func() (*ingestv1.VerifyTokenResponse, error) {
 		return s.VerifyToken(t.Context(),
-			&ingestv1.VerifyTokenRequest{Community: f.Community, Secret: []byte(created.Secret)})
+			&ingestv1.VerifyTokenRequest{Community: int64(f.Community), Secret: []byte(created.Secret)})
 	}
 }
 

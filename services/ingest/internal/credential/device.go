@@ -132,7 +132,7 @@ func (s *Server) authorizeDevice(
 		VerificationURI: c.BaseURL() + "/#/device", ExpiresIn: int64(api.LoginTTL.Seconds()), Interval: pollSeconds,
 	}
 	_, hash := digest(out.DeviceCode)
-	return out, s.DB.Precheck(ctx, int64(c.Community), nostr.PubKey{}, func(r txn.Reader) error {
+	return out, s.DB.Precheck(ctx, c.Community, nostr.PubKey{}, func(r txn.Reader) error {
 		_, err := r.Conn.Exec(ctx, sqlInsertLogin,
 			r.Community, code, hash, name, c.Network().String(), recipient[:], api.LoginTTL)
 		return err
@@ -141,7 +141,7 @@ func (s *Server) authorizeDevice(
 
 func (s *Server) getLogin(ctx context.Context, c httpapi.Caller, in api.LoginRef) (out api.Login, err error) {
 	var recipient []byte
-	err = s.DB.Precheck(ctx, int64(c.Community), c.PubKey, func(r txn.Reader) error {
+	err = s.DB.Precheck(ctx, c.Community, c.PubKey, func(r txn.Reader) error {
 		return r.Conn.QueryRow(ctx, sqlGetLogin, r.Community, userCode(in.Code)).Scan(&out.Name, &out.Network, &recipient)
 	})
 	if errors.Is(err, pgx.ErrNoRows) {
@@ -157,7 +157,7 @@ func (s *Server) approveLogin(ctx context.Context, c httpapi.Caller, in api.Logi
 	if strings.ContainsRune(in.Key, 0) {
 		return api.Empty{}, fault.New(fault.Invalid, "key must be a NIP-44 payload")
 	}
-	return api.Empty{}, s.DB.Precheck(ctx, int64(c.Community), c.PubKey, func(r txn.Reader) error {
+	return api.Empty{}, s.DB.Precheck(ctx, c.Community, c.PubKey, func(r txn.Reader) error {
 		if c.Session != "" {
 			session, err := usable(ctx, r, c.Session)
 			if err != nil {
@@ -172,7 +172,7 @@ func (s *Server) approveLogin(ctx context.Context, c httpapi.Caller, in api.Logi
 }
 
 func (s *Server) denyLogin(ctx context.Context, c httpapi.Caller, in api.LoginRef) (api.Empty, error) {
-	return api.Empty{}, s.DB.Precheck(ctx, int64(c.Community), c.PubKey, func(r txn.Reader) error {
+	return api.Empty{}, s.DB.Precheck(ctx, c.Community, c.PubKey, func(r txn.Reader) error {
 		return decideLogin(ctx, r, sqlDenyLogin, r.Community, userCode(in.Code))
 	})
 }
@@ -196,14 +196,14 @@ func (s *Server) redeemDeviceCode(
 	device := []any{int64(c.Community), userCode(prefix), hash}
 	// Anyone can poll, so that must not take the community lock.
 	var approved bool
-	err = s.DB.Precheck(ctx, int64(c.Community), nostr.PubKey{}, func(r txn.Reader) error {
+	err = s.DB.Precheck(ctx, c.Community, nostr.PubKey{}, func(r txn.Reader) error {
 		return r.Conn.QueryRow(ctx, sqlIsApproved, device...).Scan(&approved)
 	})
 	if err == nil && !approved {
 		return out, errPending
 	}
 	if err == nil {
-		_, err = s.DB.ModifyActive(ctx, int64(c.Community), nostr.PubKey{}, func(tx *txn.Tx) (err error) {
+		_, err = s.DB.ModifyActive(ctx, c.Community, nostr.PubKey{}, func(tx *txn.Tx) (err error) {
 			out, err = redeem(ctx, tx, device)
 			return err
 		})

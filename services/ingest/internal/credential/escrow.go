@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/auth"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip44"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -82,7 +83,7 @@ func (s *Server) SignEvent(ctx context.Context, req *ingestv1.SignEventRequest) 
 	}
 	var key *nostr.SecretKey
 	var credential api.Token
-	err = s.DB.Precheck(ctx, req.GetCommunity(), nostr.PubKey{}, func(r txn.Reader) (err error) {
+	err = s.DB.Precheck(ctx, tenant.ID(req.GetCommunity()), nostr.PubKey{}, func(r txn.Reader) (err error) {
 		if credential, err = verify(ctx, r, req.GetSecret(), false); err != nil {
 			return err
 		}
@@ -100,10 +101,10 @@ func (s *Server) SignEvent(ctx context.Context, req *ingestv1.SignEventRequest) 
 	switch {
 	case err != nil:
 	case credential.IsTurn():
-		message, err := s.WriteInTurn(ctx, req.GetCommunity(), credential.ID, event)
+		message, err := s.WriteInTurn(ctx, tenant.ID(req.GetCommunity()), credential.ID, event)
 		return &ingestv1.SignEventResponse{Message: message}, txn.RPCError(err, "publish the event")
 	case key == nil:
-		return s.postAsRelay(ctx, req.GetCommunity(), &credential, event)
+		return s.postAsRelay(ctx, tenant.ID(req.GetCommunity()), &credential, event)
 	case !credential.IsSession():
 		err = markAssistant(&credential, event)
 	}
@@ -168,7 +169,7 @@ func (s *Server) cipher(
 			return out, errNeedsSession
 		}
 		var key *nostr.SecretKey
-		err = s.DB.Precheck(ctx, int64(c.Community), c.PubKey, func(r txn.Reader) (err error) {
+		err = s.DB.Precheck(ctx, c.Community, c.PubKey, func(r txn.Reader) (err error) {
 			key, err = s.heldKey(ctx, r, c.PubKey)
 			return err
 		})

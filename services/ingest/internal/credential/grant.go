@@ -113,7 +113,7 @@ func (s *Server) renewGrant(
 	_, accessHash := digest(out.AccessToken)
 	var issuer []byte
 	var scopes []string
-	err := s.DB.Precheck(ctx, int64(c.Community), nostr.PubKey{}, func(r txn.Reader) error {
+	err := s.DB.Precheck(ctx, c.Community, nostr.PubKey{}, func(r txn.Reader) error {
 		return r.Conn.QueryRow(ctx, sqlRenewGrant, r.Community, id, proof, accessHash,
 			renewalHash(client, out.RefreshToken), renewalHash(family), api.AccessTokenTTL, api.GrantTTL, maxAccessTokens-1,
 		).Scan(&issuer, &scopes)
@@ -140,7 +140,7 @@ func (s *Server) endGrant(ctx context.Context, c httpapi.Caller, token string) e
 	_, hash := digest(token)
 	// Anyone can ask, so a wrong token must not take the community lock.
 	var issuer []byte
-	err := s.DB.Precheck(ctx, int64(c.Community), nostr.PubKey{}, func(r txn.Reader) error {
+	err := s.DB.Precheck(ctx, c.Community, nostr.PubKey{}, func(r txn.Reader) error {
 		return r.Conn.QueryRow(ctx, sqlGrantIssuer, r.Community, id, hash, renewalHash(family)).Scan(&issuer)
 	})
 	if errors.Is(err, pgx.ErrNoRows) {
@@ -149,7 +149,7 @@ func (s *Server) endGrant(ctx context.Context, c httpapi.Caller, token string) e
 	if err != nil {
 		return err
 	}
-	_, err = s.DB.ModifyActive(ctx, int64(c.Community), nostr.PubKey{}, func(tx *txn.Tx) error {
+	_, err = s.DB.ModifyActive(ctx, c.Community, nostr.PubKey{}, func(tx *txn.Tx) error {
 		tx.Actor = nostr.PubKey(issuer)
 		return Revoke(ctx, tx, tx.Actor, Selection{ID: id})
 	})

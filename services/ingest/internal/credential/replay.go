@@ -10,6 +10,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -50,7 +51,9 @@ var ErrReplayed = errors.New("token already used")
 
 // Consume records a NIP-98 token's ID until it expires, or returns ErrReplayed. Operator
 // requests use community 0. It is idempotent for a requestID that is not empty.
-func Consume(ctx context.Context, db txn.DB, community int64, id nostr.ID, expires time.Time, requestID string) error {
+func Consume(
+	ctx context.Context, db txn.DB, community tenant.ID, id nostr.ID, expires time.Time, requestID string,
+) error {
 	query := sqlConsumeToken
 	args := []any{community, id[:], expires, requestID}
 	if community == 0 {
@@ -101,7 +104,7 @@ func (s *Server) ConsumeToken(
 	if len(req.GetRequestId()) > maxRequestIDBytes {
 		return nil, fault.New(fault.Invalid, "request_id is too long")
 	}
-	switch err := Consume(ctx, s.DB.DB, req.GetCommunity(), id, expires.AsTime(), req.GetRequestId()); {
+	switch err := Consume(ctx, s.DB.DB, tenant.ID(req.GetCommunity()), id, expires.AsTime(), req.GetRequestId()); {
 	case errors.Is(err, ErrReplayed):
 		return nil, fault.Wrap(fault.Restricted, "token was already used", err)
 	case errors.Is(err, txn.ErrNoCommunity):

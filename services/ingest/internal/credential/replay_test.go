@@ -8,6 +8,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
@@ -18,7 +19,7 @@ func TestConsume_RejectsReplay(t *testing.T) {
 	f := storetest.New(t)
 	second := f.NewCommunity("two.example", api.AccessOpen)
 	at := time.Unix(nostrtest.Epoch, 0)
-	for i, community := range []int64{f.Community, second} {
+	for i, community := range []tenant.ID{f.Community, second} {
 		require.NoError(t, credential.Consume(t.Context(), f.Events.DB, community, nostr.ID{1},
 			at.Add(time.Duration(i)*time.Minute), ""))
 		require.ErrorIs(t, credential.Consume(t.Context(), f.Events.DB, community, nostr.ID{1}, at, ""),

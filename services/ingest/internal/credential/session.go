@@ -9,6 +9,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -119,7 +120,7 @@ func (s *Server) CheckSessions(
 		return nil, fault.New(fault.Invalid, fmt.Sprintf("too many sessions (maximum %d)", maxCheckedSessions))
 	}
 	resp := &ingestv1.CheckSessionsResponse{}
-	err := s.DB.Precheck(ctx, req.GetCommunity(), nostr.PubKey{}, func(r txn.Reader) error {
+	err := s.DB.Precheck(ctx, tenant.ID(req.GetCommunity()), nostr.PubKey{}, func(r txn.Reader) error {
 		return r.Conn.QueryRow(ctx, sqlEndedSessions, r.Community, req.GetIds()).Scan(&resp.Ended)
 	})
 	return resp, txn.RPCError(err, "check the sessions")

@@ -16,6 +16,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/quota"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -63,7 +64,7 @@ ON CONFLICT (community_id) DO UPDATE SET is_full = u.bytes >= $2`
 
 // usage is a row of sqlUsage.
 type usage struct {
-	Community    int64
+	Community    tenant.ID
 	Host         string
 	Quota, Bytes int64
 	Backlog      int64 // log positions that are not counted yet
@@ -133,7 +134,7 @@ func (c *Counter) count(ctx context.Context, u *usage) (more bool, err error) {
 
 // modify runs a statement under the community lock. That invalidates cached standings, and ensures that
 // every deletion either sees a new row of ingest.event_usage or has committed before it.
-func (c *Counter) modify(ctx context.Context, community int64, statement string, args ...any) error {
+func (c *Counter) modify(ctx context.Context, community tenant.ID, statement string, args ...any) error {
 	_, err := c.DB.ModifyActive(ctx, community, nostr.PubKey{}, func(tx *txn.Tx) error {
 		return tx.Exec(ctx, "update usage", statement, args...)
 	})

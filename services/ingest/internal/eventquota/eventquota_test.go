@@ -15,8 +15,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/quota"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/eventquota"
-	"github.com/apiary-relay/apiary/services/ingest/internal/hold"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/retention"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
 
@@ -144,7 +144,7 @@ SELECT sum(size + 512) FROM (SELECT size FROM ingest.events UNION ALL SELECT siz
 	requireExact("legal hold")
 
 	f.Set(`{"legal_hold":false}`)
-	_, err = (&hold.Server{DB: f.Events}).Release(t.Context(), time.Now().Add(time.Hour), 10)
+	_, err = (&retention.Holds{DB: f.Events}).Release(t.Context(), time.Now().Add(time.Hour), 10)
 	require.NoError(t, err)
 	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.held_events`))
 	requireExact("release")

@@ -5,36 +5,37 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
 // address is the primary key of ingest.addresses. d is the postgres.TagKey of the d tag.
 type address struct {
-	community int64
+	community tenant.ID
 	kind      nostr.Kind
 	pubkey    nostr.PubKey
 	d         string
 }
 
-func addressOf(community int64, ev *nostr.Event) address {
+func addressOf(community tenant.ID, ev *nostr.Event) address {
 	at, _ := policy.CoordinateOf(ev)
 	return addressAt(community, ev.PubKey, at)
 }
 
-func addressAt(community int64, author nostr.PubKey, at policy.Coordinate) address {
+func addressAt(community tenant.ID, author nostr.PubKey, at policy.Coordinate) address {
 	return address{community, at.Kind, author, string(postgres.TagKey(at.D))}
 }
 
 // addressColumns holds addresses as array parameters.
 type addressColumns struct {
-	communities []int64
+	communities []tenant.ID
 	kinds       []int32
 	pubkeys     [][]byte
 	ds          [][]byte
 }
 
 func newAddressColumns(n int) *addressColumns {
-	return &addressColumns{make([]int64, 0, n), make([]int32, 0, n), make([][]byte, 0, n), make([][]byte, 0, n)}
+	return &addressColumns{make([]tenant.ID, 0, n), make([]int32, 0, n), make([][]byte, 0, n), make([][]byte, 0, n)}
 }
 
 func (c *addressColumns) add(a address) {

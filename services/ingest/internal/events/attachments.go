@@ -4,6 +4,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
@@ -47,7 +48,7 @@ func queueAttachments(b *pgx.Batch, entries []*entry, st *policy.State) {
 			target = e.Reference[:]
 		}
 		for _, hash := range e.SharedFiles(st) {
-			communities = append(communities, e.Community)
+			communities = append(communities, int64(e.Community))
 			hashes = append(hashes, hash[:])
 			ids = append(ids, e.Event.ID[:])
 			edited = append(edited, target)
@@ -67,7 +68,7 @@ func queueAttachments(b *pgx.Batch, entries []*entry, st *policy.State) {
 
 // queueEraseAttachments withdraws the files that the events or their edits share.
 func queueEraseAttachments(b *pgx.Batch, list []storedEvent) {
-	var communities []int64
+	var communities []tenant.ID
 	var ids [][]byte
 	for _, st := range list {
 		if st.message || st.mentionsFiles {

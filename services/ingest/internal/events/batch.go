@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/authstate"
 	"github.com/apiary-relay/apiary/services/ingest/internal/genericplan"
@@ -39,7 +40,7 @@ type Result struct {
 	// CleanupPending is true if a vanish request left events for SweepVanished.
 	CleanupPending bool
 	// Skipped holds the communities whose candidates were not processed, and have no verdicts.
-	Skipped map[int64]bool
+	Skipped map[tenant.ID]bool
 }
 
 // entry tracks one event through a transaction.
@@ -68,12 +69,12 @@ type transaction struct {
 
 	imported    bool
 	noWait      bool                        // skip communities whose locks are unavailable
-	skipped     map[int64]bool              // those communities
+	skipped     map[tenant.ID]bool          // those communities
 	threads     map[policy.EventKey]*thread // changed threads by root; empty without a relay key
 	due         []*entry                    // stored reminders to republish
 	records     []*busv1.AuditRecord
 	revocations []txn.Revocation
-	changes     map[int64][]*busv1.AccessChange // by community
+	changes     map[tenant.ID][]*busv1.AccessChange // by community
 	rosters     []*busv1.HuddleRoster
 	committed   []func()
 	published   Published // set after the commit
@@ -148,7 +149,7 @@ func (s *Store) CommitCached(ctx context.Context, batch []*policy.Candidate) (Re
 }
 
 func (s *Store) newTransaction(batch []*policy.Candidate) *transaction {
-	t := &transaction{cfg: &s.cfg, cache: s.cache, skipped: map[int64]bool{}, entries: make([]*entry, len(batch))}
+	t := &transaction{cfg: &s.cfg, cache: s.cache, skipped: map[tenant.ID]bool{}, entries: make([]*entry, len(batch))}
 	for i, c := range batch {
 		t.entries[i] = &entry{Candidate: c}
 		t.imported = c.Import != nil
@@ -215,7 +216,7 @@ func (t *transaction) accepted() []*entry {
 // Under READ COMMITTED, each query takes its snapshot after the locks are granted.
 func (t *transaction) authorize(ctx context.Context, conn *pgx.Conn) error {
 	candidates := make([]*policy.Candidate, len(t.entries))
-	communities := make([]int64, len(t.entries))
+	communities := make([]tenant.ID, len(t.entries))
 	for i, e := range t.entries {
 		candidates[i] = e.Candidate
 		communities[i] = e.Community
@@ -225,7 +226,7 @@ func (t *transaction) authorize(ctx context.Context, conn *pgx.Conn) error {
 	if t.noWait {
 		lock = sqlTryLock
 	}
-	var locked []int64
+	var locked []tenant.ID
 	b := &pgx.Batch{}
 	b.Queue(txn.Begin)
 	b.Queue(lock, slices.Compact(communities)).QueryRow(func(row pgx.Row) error {

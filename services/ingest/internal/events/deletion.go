@@ -8,6 +8,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/genericplan"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -163,7 +164,7 @@ func (e *entry) bypassesRestriction(st *policy.State) bool {
 		!slices.ContainsFunc(e.erase, func(target storedEvent) bool { return target.channel == e.Channel })
 }
 
-func deletionColumns(e *entry) (communities []int64, ids, pubkeys [][]byte) {
+func deletionColumns(e *entry) (communities []tenant.ID, ids, pubkeys [][]byte) {
 	for _, id := range e.Deletion.IDs {
 		communities = append(communities, e.Community)
 		ids = append(ids, bytesOf(id))

@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/names"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
@@ -56,7 +57,7 @@ WHERE a.community_id = q.community_id AND a.kind = q.kind AND a.pubkey = q.pubke
 // storedEvent holds what is needed to erase an event. It does not retain the event's JSON, because
 // one transaction can erase many large events.
 type storedEvent struct {
-	community int64
+	community tenant.ID
 	createdAt int64
 	id        nostr.ID
 	pubkey    nostr.PubKey
@@ -70,7 +71,7 @@ type storedEvent struct {
 	mentionsFiles bool
 }
 
-func newStoredEvent(community int64, ev *nostr.Event) storedEvent {
+func newStoredEvent(community tenant.ID, ev *nostr.Event) storedEvent {
 	st := storedEvent{
 		community: community, createdAt: ev.CreatedAt, id: ev.ID, message: policy.CanReply(ev.Kind),
 		pubkey: ev.PubKey, mentionsFiles: len(policy.MentionedFiles(ev)) > 0,
@@ -104,7 +105,7 @@ func collectStored(found func(i int, st storedEvent)) func(pgx.Rows) error {
 // collectWithinLimit is like collectStored but calls skipped for rows whose body is NULL.
 func collectWithinLimit(found func(i int, st storedEvent), skipped func()) func(pgx.Rows) error {
 	return func(rows pgx.Rows) error {
-		var n, community int64
+		var n, community tenant.ID
 		var raw eventlog.JSON
 		_, err := pgx.ForEachRow(rows, []any{&n, &community, &raw}, func() error {
 			if raw == nil {
@@ -136,7 +137,7 @@ func queueErase(b *pgx.Batch, list []storedEvent, withAddresses bool) {
 	if len(list) == 0 {
 		return
 	}
-	communities := make([]int64, len(list))
+	communities := make([]tenant.ID, len(list))
 	ids := make([][]byte, len(list))
 	a := newAddressColumns(0)
 	var addressed [][]byte
@@ -167,7 +168,7 @@ func queueErase(b *pgx.Batch, list []storedEvent, withAddresses bool) {
 // queueExpireDependents expires the dependents of erased events, and the siblings of erased dependents
 // whose target is gone.
 func queueExpireDependents(b *pgx.Batch, erased []storedEvent) {
-	var communities []int64
+	var communities []tenant.ID
 	var ids [][]byte
 	seen := map[policy.EventKey]bool{}
 	for _, st := range erased {

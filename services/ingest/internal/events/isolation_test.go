@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
@@ -17,7 +18,7 @@ func TestTryCommit_SkipsLockedCommunity(t *testing.T) {
 	release := f.HoldLock(f.Community)
 	result, err := f.Events.TryCommit(t.Context(), batch)
 	require.NoError(t, err)
-	require.Equal(t, map[int64]bool{f.Community: true}, result.Skipped)
+	require.Equal(t, map[tenant.ID]bool{f.Community: true}, result.Skipped)
 	release()
 	result, err = f.Events.TryCommit(t.Context(), batch)
 	require.NoError(t, err)

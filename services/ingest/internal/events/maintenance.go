@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -82,7 +83,7 @@ func (s *Store) SweepExpired(ctx context.Context, now time.Time, limit int) (int
 
 // EraseSelected erases the events that query returns as (ordinal, community_id, body) rows, and
 // returns their number. It holds the community lock, so query should have a small LIMIT.
-func (s *Store) EraseSelected(ctx context.Context, community int64, query string, args ...any) (int, error) {
+func (s *Store) EraseSelected(ctx context.Context, community tenant.ID, query string, args ...any) (int, error) {
 	return s.eraseLocked(ctx, community, func(b *pgx.Batch, found func(storedEvent)) {
 		b.Queue(query, args...).Query(collectStored(func(_ int, st storedEvent) { found(st) }))
 	})
@@ -90,7 +91,7 @@ func (s *Store) EraseSelected(ctx context.Context, community int64, query string
 
 // eraseLocked takes the community lock, and erases the events that the queries of find report.
 func (s *Store) eraseLocked(
-	ctx context.Context, community int64, find func(b *pgx.Batch, found func(storedEvent)),
+	ctx context.Context, community tenant.ID, find func(b *pgx.Batch, found func(storedEvent)),
 ) (int, error) {
 	var list []storedEvent
 	err := s.InTx(ctx, func(conn *pgx.Conn) error {

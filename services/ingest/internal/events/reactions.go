@@ -4,6 +4,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
@@ -27,13 +28,13 @@ WHERE r.community_id = q.community_id AND r.target_id = q.target_id AND r.pubkey
 // reactionRow is a row of ingest.reactions.
 type reactionRow struct {
 	policy.Reaction
-	community int64
+	community tenant.ID
 	pubkey    nostr.PubKey
 	id        nostr.ID
 }
 
 func reactionColumns(list []reactionRow) []any {
-	communities := make([]int64, len(list))
+	communities := make([]tenant.ID, len(list))
 	targets := make([][]byte, len(list))
 	pubkeys := make([][]byte, len(list))
 	emojis := make([][]byte, len(list))
@@ -65,7 +66,7 @@ func (c *reactionReservations) queue(b *pgx.Batch) {
 	}
 	c.inserted = make(map[policy.EventKey]bool, len(list))
 	b.Queue(sqlReserveReactions, reactionColumns(list)...).Query(func(rows pgx.Rows) error {
-		var community int64
+		var community tenant.ID
 		var id []byte
 		_, err := pgx.ForEachRow(rows, []any{&community, &id}, func() error {
 			c.inserted[policy.EventKey{Community: community, ID: nostr.ID(id)}] = true

@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -64,8 +65,8 @@ type reminderColumns struct {
 	ids                [][]byte
 }
 
-func (c *reminderColumns) add(community, dueAt int64, id []byte) {
-	c.communities = append(c.communities, community)
+func (c *reminderColumns) add(community tenant.ID, dueAt int64, id []byte) {
+	c.communities = append(c.communities, int64(community))
 	c.dueAt = append(c.dueAt, dueAt)
 	c.ids = append(c.ids, id)
 }
@@ -120,7 +121,7 @@ func (s *Store) Remind(ctx context.Context, now time.Time, limit int) (published
 
 // remind publishes one batch of a community's reminders.
 func (s *Store) remind(
-	ctx context.Context, community int64, now time.Time, limit int,
+	ctx context.Context, community tenant.ID, now time.Time, limit int,
 ) (published, found int, err error) {
 	err = s.transact(ctx, func(t *transaction, tx *txn.Tx) error {
 		published = 0
@@ -164,7 +165,7 @@ func (s *Store) remind(
 	return published, found, nil
 }
 
-func (t *transaction) addDue(community int64, raw []byte, dueAt int64) error {
+func (t *transaction) addDue(community tenant.ID, raw []byte, dueAt int64) error {
 	ev, err := wire.DecodeEvent(raw, wire.Limits{})
 	if err != nil {
 		return fmt.Errorf("decode reminder: %w", err)

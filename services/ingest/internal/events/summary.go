@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/genericplan"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
@@ -69,7 +70,7 @@ func (t *transaction) recordThread(root policy.EventKey, replies, descendants in
 
 // queueThreads loads the remaining summary fields of the recorded threads among roots.
 func (t *transaction) queueThreads(b *pgx.Batch, roots []policy.EventKey) {
-	communities := make([]int64, len(roots))
+	communities := make([]tenant.ID, len(roots))
 	ids := make([][]byte, len(roots))
 	for i, r := range roots {
 		communities[i] = r.Community

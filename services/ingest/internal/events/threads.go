@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
@@ -79,7 +80,7 @@ WHERE c.community_id = q.community_id AND c.id = q.id AND c.replies = 0 AND c.de
 
 // replyCount is a row returned by sqlInsertReplies or sqlEraseReplies. Only the latter sets root.
 type replyCount struct {
-	community            int64
+	community            tenant.ID
 	id                   []byte
 	replies, descendants int
 	at                   int64
@@ -106,7 +107,7 @@ func (t *transaction) queueReplies(b *pgx.Batch, entries []*entry) {
 		return
 	}
 	n := len(replies)
-	communities := make([]int64, n)
+	communities := make([]tenant.ID, n)
 	ids := make([][]byte, n)
 	roots := make([][]byte, n)
 	parents := make([][]byte, n)
@@ -157,7 +158,7 @@ func queueEraseReplies(b *pgx.Batch, list []storedEvent) {
 }
 
 // messageColumns returns the keys of the events that can be part of a thread.
-func messageColumns(list []storedEvent) (communities []int64, ids [][]byte) {
+func messageColumns(list []storedEvent) (communities []tenant.ID, ids [][]byte) {
 	for _, st := range list {
 		if st.message {
 			communities = append(communities, st.community)

@@ -56,9 +56,9 @@ func (s *Store) transact(ctx context.Context, fn func(*transaction, *txn.Tx) err
 // Modify runs fn on behalf of actor, holding the community lock. It returns the community's resulting
 // ACL version. See Transact.
 func (s *Store) Modify(
-	ctx context.Context, community int64, actor nostr.PubKey, fn func(*txn.Tx) error,
+	ctx context.Context, community tenant.ID, actor nostr.PubKey, fn func(*txn.Tx) error,
 ) (uint64, error) {
-	turn, err := s.modifying.Acquire(ctx, limit.Payer{Community: tenant.ID(community)}, 1)
+	turn, err := s.modifying.Acquire(ctx, limit.Payer{Community: community}, 1)
 	if err != nil {
 		return 0, fmt.Errorf("modify community: %w", err)
 	}
@@ -82,7 +82,7 @@ func (s *Store) Modify(
 // ModifyActive is like Modify but returns txn.ErrNoCommunity for an archived community. Use it for
 // requests from the community's users.
 func (s *Store) ModifyActive(
-	ctx context.Context, community int64, actor nostr.PubKey, fn func(*txn.Tx) error,
+	ctx context.Context, community tenant.ID, actor nostr.PubKey, fn func(*txn.Tx) error,
 ) (uint64, error) {
 	return s.Modify(ctx, community, actor, func(tx *txn.Tx) error {
 		if tx.CommunityState().Archived {
@@ -94,7 +94,9 @@ func (s *Store) ModifyActive(
 
 // Precheck runs fn without locks, so that an RPC can reject unauthorized callers before it calls
 // Modify.
-func (s *Store) Precheck(ctx context.Context, community int64, actor nostr.PubKey, fn func(txn.Reader) error) error {
+func (s *Store) Precheck(
+	ctx context.Context, community tenant.ID, actor nostr.PubKey, fn func(txn.Reader) error,
+) error {
 	return s.withSlot(ctx, func(conn *pgx.Conn) error {
 		return fn(txn.Reader{Conn: conn, Community: community, Actor: actor})
 	})
@@ -136,7 +138,7 @@ func (t *transaction) applyEffects(ctx context.Context, tx *txn.Tx, traceparent 
 	}
 	if len(changes) > 0 {
 		if t.changes == nil {
-			t.changes = map[int64][]*busv1.AccessChange{}
+			t.changes = map[tenant.ID][]*busv1.AccessChange{}
 		}
 		t.changes[tx.Community] = append(t.changes[tx.Community], changes...)
 	}

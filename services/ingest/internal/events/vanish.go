@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
 const (
@@ -54,7 +55,7 @@ const vanishPage = 500
 
 // vanishRequest covers a user's events up to a time in Unix seconds.
 type vanishRequest struct {
-	community int64
+	community tenant.ID
 	pubkey    nostr.PubKey
 	until     int64
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
@@ -69,7 +70,7 @@ func TestVanish_ErasesAndBlocksEvents(t *testing.T) {
 func TestVanish_RequiresMatchingRelay(t *testing.T) {
 	f := storetest.New(t)
 	second := f.NewCommunity("one.example:3000", api.AccessOpen)
-	request := func(community int64, relays ...string) *policy.Candidate {
+	request := func(community tenant.ID, relays ...string) *policy.Candidate {
 		opts := []nostrtest.Option{nostrtest.Kind(62)}
 		for _, r := range relays {
 			opts = append(opts, nostrtest.Tag("relay", r))
@@ -78,7 +79,7 @@ func TestVanish_RequiresMatchingRelay(t *testing.T) {
 	}
 	for _, c := range []struct {
 		name      string
-		community int64
+		community tenant.ID
 		relays    []string
 		want      policy.Verdict
 	}{

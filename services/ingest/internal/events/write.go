@@ -29,7 +29,7 @@ FROM commitlog.heads WHERE community_id = $1`
 
 // Published holds what a transaction added to the log of each community. The batch is nil if it added
 // only audit records, and has no range if it added only those and changes of access.
-type Published map[int64]*busv1.LogBatch
+type Published map[tenant.ID]*busv1.LogBatch
 
 // write appends the accepted entries to the log and commits.
 func (t *transaction) write(ctx context.Context, conn *pgx.Conn) error {
@@ -107,7 +107,7 @@ func (t *transaction) audit(e *entry, action audit.Action, object audit.Object) 
 func (t *transaction) queueRecords(b *pgx.Batch, stored []*entry) error {
 	for _, e := range stored {
 		if e.Vanish != nil {
-			commitlog.Purge{Community: tenant.ID(e.Community), PubKey: &e.Event.PubKey, Until: e.Event.CreatedAt}.Queue(b)
+			commitlog.Purge{Community: e.Community, PubKey: &e.Event.PubKey, Until: e.Event.CreatedAt}.Queue(b)
 		}
 	}
 	if len(stored) == 0 { // the transaction may be a retry that found nothing to change
@@ -120,7 +120,7 @@ func (t *transaction) queueRecords(b *pgx.Batch, stored []*entry) error {
 // It sets each entry's seq, relative to the start of the append.
 func (t *transaction) queueAppend(b *pgx.Batch, stored, unstored []*entry, cached *eventlog.Cached) *eventlog.Append {
 	a := &eventlog.Append{Imported: t.imported, Cached: cached}
-	logs := map[int64]*eventlog.Log{}
+	logs := map[tenant.ID]*eventlog.Log{}
 	for i, e := range slices.Concat(stored, unstored) {
 		l := logs[e.Community]
 		if l == nil {
@@ -160,7 +160,7 @@ func (t *transaction) queueAppend(b *pgx.Batch, stored, unstored []*entry, cache
 func (t *transaction) collect(a *eventlog.Append, entries []*entry) {
 	t.published = Published{}
 	for _, r := range t.records {
-		t.published[r.GetCommunity()] = nil
+		t.published[tenant.ID(r.GetCommunity())] = nil
 	}
 	for _, l := range a.Logs {
 		if l.Appended {
@@ -197,7 +197,7 @@ func NewHeader(c *policy.Candidate, st *policy.State, channel policy.Channel) *c
 		Pubkey:              c.Event.PubKey[:],
 		CreatedAt:           c.Event.CreatedAt,
 		Kind:                uint32(c.Event.Kind),
-		Community:           c.Community,
+		Community:           int64(c.Community),
 		Channel:             c.Channel,
 		ChannelId:           channel.ID,
 		CommunityAclVersion: st.Communities[c.Community].ACLVersion,

@@ -86,7 +86,7 @@ func (s *Store) Unlink(ctx context.Context, c httpapi.Caller, in api.GroupLink) 
 func (s *Store) manage(
 	ctx context.Context, c httpapi.Caller, handle, h string, fn func(*txn.Tx, *channel.Channel) error,
 ) error {
-	_, err := s.DB.ModifyActive(ctx, int64(c.Community), c.PubKey, func(tx *txn.Tx) error {
+	_, err := s.DB.ModifyActive(ctx, c.Community, c.PubKey, func(tx *txn.Tx) error {
 		var allowed bool
 		if err := tx.Conn.QueryRow(ctx, sqlMayLink, tx.Community, tx.Actor[:]).Scan(&allowed); err != nil {
 			return fmt.Errorf("check caller: %w", err)
@@ -113,5 +113,5 @@ func (s *Store) manage(
 	if err != nil {
 		return err
 	}
-	return s.Settle(ctx, int64(c.Community))
+	return s.Settle(ctx, c.Community)
 }

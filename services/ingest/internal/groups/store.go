@@ -74,7 +74,7 @@ type Store struct {
 
 // List implements api.ListGroups.
 func (s *Store) List(ctx context.Context, c httpapi.Caller, in api.GroupQuery) (list api.GroupList, err error) {
-	err = s.DB.Precheck(ctx, int64(c.Community), c.PubKey, func(r txn.Reader) (err error) {
+	err = s.DB.Precheck(ctx, c.Community, c.PubKey, func(r txn.Reader) (err error) {
 		list.Groups, err = listGroups(ctx, r, "", in.Channel)
 		return err
 	})
@@ -93,7 +93,7 @@ func listGroups(ctx context.Context, r txn.Reader, handle, channel string) ([]ap
 // Get returns a group with its members and channels. It refuses guests.
 func (s *Store) Get(ctx context.Context, c httpapi.Caller, in api.GroupRef) (d api.GroupDetails, err error) {
 	handle := in.Handle
-	err = s.DB.Precheck(ctx, int64(c.Community), c.PubKey, func(r txn.Reader) error {
+	err = s.DB.Precheck(ctx, c.Community, c.PubKey, func(r txn.Reader) error {
 		if role, err := r.Role(ctx, r.Actor); err != nil || role == policy.RoleGuest {
 			return cmp.Or[error](err, errGuest)
 		}
@@ -189,8 +189,8 @@ func (s *Store) Delete(ctx context.Context, c httpapi.Caller, in api.GroupRef) (
 // moderate runs fn under the community lock if the caller is a moderator, and then updates the
 // channels.
 func (s *Store) moderate(ctx context.Context, c httpapi.Caller, fn func(*txn.Tx) error) error {
-	if _, err := membership.AsModerator(ctx, s.DB, int64(c.Community), c.PubKey, fn); err != nil {
+	if _, err := membership.AsModerator(ctx, s.DB, c.Community, c.PubKey, fn); err != nil {
 		return err
 	}
-	return s.Settle(ctx, int64(c.Community))
+	return s.Settle(ctx, c.Community)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -110,7 +111,7 @@ SELECT pubkey, handle, actor FROM fresh`
 
 // Settle updates a community's queued channels. They take turns, so a large addition does not delay
 // a removal. After settleTime, or after an error, it leaves the rest to Sweep.
-func (s *Store) Settle(ctx context.Context, community int64) error {
+func (s *Store) Settle(ctx context.Context, community tenant.ID) error {
 	deadline := time.Now().Add(settleTime)
 	for {
 		var queued bool
@@ -141,7 +142,7 @@ func (s *Store) Sweep(ctx context.Context, limit int) (int, error) {
 }
 
 // syncNext updates one page of the community's next queued channel, if there is one.
-func (s *Store) syncNext(ctx context.Context, community int64) error {
+func (s *Store) syncNext(ctx context.Context, community tenant.ID) error {
 	var added, removed int
 	_, err := s.DB.Modify(ctx, community, nostr.PubKey{}, func(tx *txn.Tx) error {
 		var h string

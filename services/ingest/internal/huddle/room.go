@@ -13,6 +13,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
@@ -90,7 +91,7 @@ type peer struct {
 // room is a huddle as one statement saw it. Its methods change the copy, and save writes it back.
 type room struct {
 	id        uuid.UUID
-	community int64
+	community tenant.ID
 	// backing and parent are channel IDs. parent is empty if that channel was deleted.
 	backing, parent string
 	hasBacking      bool

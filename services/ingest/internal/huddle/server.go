@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
@@ -81,12 +82,12 @@ func (s *Server) JoinHuddle(
 		return notMember, nil
 	}
 	resp := &ingestv1.JoinHuddleResponse{}
-	err = s.DB.Precheck(ctx, req.GetCommunity(), key, func(db txn.Reader) error {
+	err = s.DB.Precheck(ctx, tenant.ID(req.GetCommunity()), key, func(db txn.Reader) error {
 		_, err := findJoinable(ctx, db, req)
 		return err
 	})
 	if err == nil {
-		_, err = s.DB.ModifyActive(ctx, req.GetCommunity(), key, func(tx *txn.Tx) error {
+		_, err = s.DB.ModifyActive(ctx, tenant.ID(req.GetCommunity()), key, func(tx *txn.Tx) error {
 			return join(ctx, tx, req, admission, resp)
 		})
 	}
@@ -181,7 +182,7 @@ func (s *Server) RenewHuddle(
 		}
 	}
 	var r *room
-	err = s.DB.Precheck(ctx, req.GetCommunity(), nostr.PubKey{}, func(db txn.Reader) (err error) {
+	err = s.DB.Precheck(ctx, tenant.ID(req.GetCommunity()), nostr.PubKey{}, func(db txn.Reader) (err error) {
 		if _, err := db.Conn.Exec(ctx, sqlRenew, db.Community, id, admissions, lease.Seconds()); err != nil {
 			return fmt.Errorf("renew leases: %w", err)
 		}
@@ -189,7 +190,7 @@ func (s *Server) RenewHuddle(
 		return err
 	})
 	if err == nil && r != nil && r.needsSettling() {
-		r, err = s.settle(ctx, req.GetCommunity(), id, uuid.Nil)
+		r, err = s.settle(ctx, tenant.ID(req.GetCommunity()), id, uuid.Nil)
 	}
 	if err != nil {
 		return nil, txn.RPCError(err, "renew the huddle")
@@ -212,7 +213,7 @@ func (s *Server) LeaveHuddle(
 	if err != nil {
 		return nil, err
 	}
-	if _, err := s.settle(ctx, req.GetCommunity(), id, admission); err != nil {
+	if _, err := s.settle(ctx, tenant.ID(req.GetCommunity()), id, admission); err != nil {
 		return nil, txn.RPCError(err, "leave the huddle")
 	}
 	return &ingestv1.LeaveHuddleResponse{}, nil
@@ -220,7 +221,7 @@ func (s *Server) LeaveHuddle(
 
 // settle brings a room up to date, without the peer that has the admission leaving, if any. It returns
 // nil if the room or its community does not exist.
-func (s *Server) settle(ctx context.Context, community int64, id, leaving uuid.UUID) (r *room, err error) {
+func (s *Server) settle(ctx context.Context, community tenant.ID, id, leaving uuid.UUID) (r *room, err error) {
 	_, err = s.DB.Modify(ctx, community, nostr.PubKey{}, func(tx *txn.Tx) (err error) {
 		if r, err = load(ctx, tx.Reader, id); err != nil || r == nil {
 			return err
@@ -241,7 +242,7 @@ func (s *Server) settle(ctx context.Context, community int64, id, leaving uuid.U
 // leases have just expired gets its grace period, so that a database outage does not end it.
 func (s *Server) Sweep(ctx context.Context, limit int) (int, error) {
 	type key struct {
-		Community int64
+		Community tenant.ID
 		ID        uuid.UUID
 	}
 	rows, err := s.DB.Pool.Query(ctx, sqlAbandoned, limit)

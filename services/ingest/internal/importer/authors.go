@@ -4,12 +4,13 @@ import (
 	"context"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/keytransfer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// ImportAuthors implements ingestv1.HistoryServiceServer.
+// ImportAuthors implements ingestv1.ImportServiceServer.
 func (s *HistoryServer) ImportAuthors(
 	ctx context.Context, req *ingestv1.ImportAuthorsRequest,
 ) (*ingestv1.ImportAuthorsResponse, error) {
@@ -26,7 +27,7 @@ func (s *HistoryServer) ImportAuthors(
 		authors[i] = keytransfer.Author{PubKey: key, Email: req.GetAuthors()[i].GetEmail()}
 	}
 	var added, claimed int
-	_, err = s.Store.Modify(ctx, req.GetCommunity(), nostr.PubKey{}, func(tx *txn.Tx) (err error) {
+	_, err = s.Store.Modify(ctx, tenant.ID(req.GetCommunity()), nostr.PubKey{}, func(tx *txn.Tx) (err error) {
 		added, claimed, err = s.Identities.Import(ctx, tx, authors)
 		return err
 	})

@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
@@ -78,12 +79,12 @@ WHERE m.community_id = $1 AND m.channel_id = $2 AND ($3 OR NOT ` + access.Banned
 
 var stateKinds = kind.List(func(r kind.Rules) bool { return r.Sender == kind.Relay && r.Class != kind.Regular })
 
-// ExportEvents implements ingestv1.HistoryServiceServer.
+// ExportEvents implements ingestv1.ImportServiceServer.
 func (s *HistoryServer) ExportEvents(
 	ctx context.Context, req *ingestv1.ExportEventsRequest,
 ) (*ingestv1.ExportEventsResponse, error) {
 	if len(req.GetAfterId()) == 0 {
-		if _, err := s.Store.Modify(ctx, req.GetCommunity(), nostr.PubKey{}, func(tx *txn.Tx) error {
+		if _, err := s.Store.Modify(ctx, tenant.ID(req.GetCommunity()), nostr.PubKey{}, func(tx *txn.Tx) error {
 			tx.Audit(audit.HistoryExported, audit.Community())
 			return nil
 		}); err != nil {
@@ -113,7 +114,7 @@ func (s *HistoryServer) ExportEvents(
 	return resp, historyError(s.Store.Pool.SendBatch(ctx, b).Close())
 }
 
-// ExportState implements ingestv1.HistoryServiceServer. It does not use the stored member lists,
+// ExportState implements ingestv1.ImportServiceServer. It does not use the stored member lists,
 // which can be truncated or out of date.
 func (s *HistoryServer) ExportState(
 	req *ingestv1.ExportStateRequest, stream grpc.ServerStreamingServer[ingestv1.ExportStateResponse],
@@ -124,16 +125,19 @@ func (s *HistoryServer) ExportState(
 			return err
 		}
 	}
-	return historyError(s.eachState(stream.Context(), req.GetCommunity(), func(k nostr.Kind, tags nostr.Tags) error {
-		ev := &nostr.Event{Kind: k, Tags: tags, CreatedAt: s.Now().Unix()}
-		if err := ev.Sign(key); err != nil {
-			return err
-		}
-		return stream.Send(&ingestv1.ExportStateResponse{Raw: ev.AppendJSON(nil), Pubkey: ev.PubKey[:]})
-	}))
+	return historyError(s.eachState(stream.Context(), tenant.ID(req.GetCommunity()),
+		func(k nostr.Kind, tags nostr.Tags) error {
+			ev := &nostr.Event{Kind: k, Tags: tags, CreatedAt: s.Now().Unix()}
+			if err := ev.Sign(key); err != nil {
+				return err
+			}
+			return stream.Send(&ingestv1.ExportStateResponse{Raw: ev.AppendJSON(nil), Pubkey: ev.PubKey[:]})
+		}))
 }
 
-func (s *HistoryServer) eachState(ctx context.Context, community int64, emit func(nostr.Kind, nostr.Tags) error) error {
+func (s *HistoryServer) eachState(
+	ctx context.Context, community tenant.ID, emit func(nostr.Kind, nostr.Tags) error,
+) error {
 	emitList := func(k nostr.Kind, first nostr.Tag, query string, args ...any) error {
 		rows, _ := s.Store.Pool.Query(ctx, query, args...) // rows reports the error
 		tags, err := pgx.AppendRows(nostr.Tags{first}, rows, pgx.RowTo[nostr.Tag])

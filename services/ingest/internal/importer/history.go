@@ -28,9 +28,9 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/verify"
 )
 
-// HistoryServer implements ingestv1.HistoryServiceServer. All fields except Key are required.
+// HistoryServer implements ingestv1.ImportServiceServer. All fields except Key are required.
 type HistoryServer struct {
-	ingestv1.UnimplementedHistoryServiceServer
+	ingestv1.UnimplementedImportServiceServer
 
 	Store       *events.Store
 	Communities *communities.Store
@@ -49,7 +49,7 @@ type HistoryServer struct {
 // Index: communities_pkey.
 const sqlAccess = `SELECT access FROM ingest.communities WHERE id = $1 AND deleting_at IS NULL`
 
-// FindCommunity implements ingestv1.HistoryServiceServer.
+// FindCommunity implements ingestv1.ImportServiceServer.
 func (s *HistoryServer) FindCommunity(
 	ctx context.Context, req *ingestv1.FindCommunityRequest,
 ) (*ingestv1.FindCommunityResponse, error) {
@@ -62,14 +62,16 @@ func (s *HistoryServer) FindCommunity(
 		key := s.Key.PubKey()
 		resp.RelayKey = key[:]
 	}
-	if resp.Community, err = s.Communities.CommunityByHost(ctx, host); err == nil {
-		resp.Access, err = s.access(ctx, resp.GetCommunity())
+	community, err := s.Communities.CommunityByHost(ctx, host)
+	if err == nil {
+		resp.Community = int64(community)
+		resp.Access, err = s.access(ctx, tenant.ID(resp.GetCommunity()))
 	}
 	return resp, historyError(err)
 }
 
 // access returns a community's access policy, or txn.ErrNoCommunity.
-func (s *HistoryServer) access(ctx context.Context, community int64) (access string, err error) {
+func (s *HistoryServer) access(ctx context.Context, community tenant.ID) (access string, err error) {
 	err = s.Store.Pool.QueryRow(ctx, sqlAccess, community).Scan(&access)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return "", txn.ErrNoCommunity
@@ -77,7 +79,7 @@ func (s *HistoryServer) access(ctx context.Context, community int64) (access str
 	return access, err
 }
 
-// ImportChannel implements ingestv1.HistoryServiceServer.
+// ImportChannel implements ingestv1.ImportServiceServer.
 func (s *HistoryServer) ImportChannel(
 	ctx context.Context, req *ingestv1.ImportChannelRequest,
 ) (resp *ingestv1.ImportChannelResponse, err error) {
@@ -91,7 +93,7 @@ func (s *HistoryServer) ImportChannel(
 	if !v.Accepted() {
 		return &ingestv1.ImportChannelResponse{Rejection: v.Message}, nil
 	}
-	_, err = s.Store.Modify(ctx, req.GetCommunity(), nostr.PubKey{}, func(tx *txn.Tx) (err error) {
+	_, err = s.Store.Modify(ctx, tenant.ID(req.GetCommunity()), nostr.PubKey{}, func(tx *txn.Tx) (err error) {
 		resp = &ingestv1.ImportChannelResponse{}
 		resp.Channel, resp.Created, err = source.Import(ctx, tx)
 		if err != nil || !resp.GetCreated() {
@@ -134,7 +136,7 @@ func createOnce(ctx context.Context, tx *txn.Tx, metadata *nostr.Event) error {
 // maxMembers keeps the events that ImportMembers emits within one bus message.
 const maxMembers = 100
 
-// ImportMembers implements ingestv1.HistoryServiceServer.
+// ImportMembers implements ingestv1.ImportServiceServer.
 func (s *HistoryServer) ImportMembers(
 	ctx context.Context, req *ingestv1.ImportMembersRequest,
 ) (resp *ingestv1.ImportMembersResponse, err error) {
@@ -142,7 +144,7 @@ func (s *HistoryServer) ImportMembers(
 	if err != nil {
 		return nil, err
 	}
-	_, err = s.Store.Modify(ctx, req.GetCommunity(), nostr.PubKey{}, func(tx *txn.Tx) error {
+	_, err = s.Store.Modify(ctx, tenant.ID(req.GetCommunity()), nostr.PubKey{}, func(tx *txn.Tx) error {
 		resp = &ingestv1.ImportMembersResponse{}
 		for i, key := range keys {
 			role, roleErr := tx.Role(ctx, key)

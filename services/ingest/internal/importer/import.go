@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -39,7 +40,7 @@ var deferred = policy.Invalid("deferred")
 
 var errTooManyEvents = fault.New(fault.Invalid, fmt.Sprintf("too many events (maximum %d)", maxEvents))
 
-// FindEvents implements ingestv1.HistoryServiceServer.
+// FindEvents implements ingestv1.ImportServiceServer.
 func (s *HistoryServer) FindEvents(
 	ctx context.Context, req *ingestv1.FindEventsRequest,
 ) (*ingestv1.FindEventsResponse, error) {
@@ -54,7 +55,7 @@ func (s *HistoryServer) FindEvents(
 		}
 		ids[i] = id
 	}
-	missing, err := s.missing(ctx, req.GetCommunity(), req.GetIds())
+	missing, err := s.missing(ctx, tenant.ID(req.GetCommunity()), req.GetIds())
 	resp := &ingestv1.FindEventsResponse{}
 	for _, id := range ids {
 		resp.Stored = append(resp.Stored, !missing[id])
@@ -62,7 +63,7 @@ func (s *HistoryServer) FindEvents(
 	return resp, historyError(err)
 }
 
-// ImportEvents implements ingestv1.HistoryServiceServer.
+// ImportEvents implements ingestv1.ImportServiceServer.
 func (s *HistoryServer) ImportEvents(
 	ctx context.Context, req *ingestv1.ImportEventsRequest,
 ) (*ingestv1.ImportEventsResponse, error) {
@@ -70,7 +71,7 @@ func (s *HistoryServer) ImportEvents(
 	if err != nil {
 		return nil, err
 	}
-	if err := s.store(ctx, req.GetCommunity(), pending(jobs), req.GetFinal()); err != nil {
+	if err := s.store(ctx, tenant.ID(req.GetCommunity()), pending(jobs), req.GetFinal()); err != nil {
 		return nil, historyError(err)
 	}
 	resp := &ingestv1.ImportEventsResponse{Results: make([]*ingestv1.ImportResult, len(jobs))}
@@ -117,10 +118,13 @@ func (s *HistoryServer) verify(ctx context.Context, req *ingestv1.ImportEventsRe
 	if err != nil {
 		return nil, historyError(err)
 	}
-	sub := policy.Submission{Community: req.GetCommunity(), Principal: []nostr.PubKey{{}}, Import: &policy.Import{
-		SourceKeys: keys, Channels: channels, AnyChannel: req.GetAnyChannel(), PublicSource: req.GetPublicSource(),
-		Complete: req.GetComplete(),
-	}}
+	sub := policy.Submission{
+		Community: tenant.ID(req.GetCommunity()), Principal: []nostr.PubKey{{}},
+		Import: &policy.Import{
+			SourceKeys: keys, Channels: channels, AnyChannel: req.GetAnyChannel(), PublicSource: req.GetPublicSource(),
+			Complete: req.GetComplete(),
+		},
+	}
 	jobs := make([]*verify.Job, len(req.GetEvents()))
 	done := make(chan struct{}, len(jobs))
 	for i, raw := range req.GetEvents() {
@@ -160,7 +164,7 @@ func pending(jobs []*verify.Job) []*verify.Job {
 }
 
 // store commits verified events in dependency order and sets their verdicts.
-func (s *HistoryServer) store(ctx context.Context, community int64, jobs []*verify.Job, final bool) (err error) {
+func (s *HistoryServer) store(ctx context.Context, community tenant.ID, jobs []*verify.Job, final bool) (err error) {
 	var missing map[nostr.ID]bool
 	if !final {
 		if missing, err = s.missingTargets(ctx, community, jobs); err != nil {
@@ -186,7 +190,7 @@ func (s *HistoryServer) store(ctx context.Context, community int64, jobs []*veri
 
 // missingTargets returns the jobs' targets that are not stored.
 func (s *HistoryServer) missingTargets(
-	ctx context.Context, community int64, jobs []*verify.Job,
+	ctx context.Context, community tenant.ID, jobs []*verify.Job,
 ) (map[nostr.ID]bool, error) {
 	var ids [][]byte
 	for _, j := range jobs {
@@ -198,7 +202,7 @@ func (s *HistoryServer) missingTargets(
 }
 
 // missing returns the IDs that are not stored.
-func (s *HistoryServer) missing(ctx context.Context, community int64, ids [][]byte) (map[nostr.ID]bool, error) {
+func (s *HistoryServer) missing(ctx context.Context, community tenant.ID, ids [][]byte) (map[nostr.ID]bool, error) {
 	missing := map[nostr.ID]bool{}
 	rows, _ := s.Store.Pool.Query(ctx, sqlMissing, community, ids) // rows reports the error
 	var id []byte
@@ -212,7 +216,7 @@ func (s *HistoryServer) missing(ctx context.Context, community int64, ids [][]by
 }
 
 // commitRemovals commits a batch of events for which isRemoval is true.
-func (s *HistoryServer) commitRemovals(ctx context.Context, community int64, batch []*verify.Job) error {
+func (s *HistoryServer) commitRemovals(ctx context.Context, community tenant.ID, batch []*verify.Job) error {
 	missing, err := s.missingTargets(ctx, community, batch)
 	if err != nil {
 		return err

@@ -17,6 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	importerv1 "github.com/apiary-relay/apiary/proto/gen/apiary/importer/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
@@ -60,7 +61,7 @@ type Server struct {
 
 // source is a validated importerv1.Source.
 type source struct {
-	community int64
+	community tenant.ID
 	name      string
 	keys      []nostr.PubKey
 	origins   [][]byte // the created_by values of its channels
@@ -74,7 +75,7 @@ func parseSource(s *importerv1.Source, items int) (*source, error) {
 	case items > maxItems:
 		return nil, fault.New(fault.Invalid, fmt.Sprintf("too many items (maximum %d)", maxItems))
 	}
-	parsed := &source{community: s.GetCommunity(), name: s.GetName()}
+	parsed := &source{community: tenant.ID(s.GetCommunity()), name: s.GetName()}
 	for _, b := range s.GetKeys() {
 		key, err := nostrpb.Fixed[nostr.PubKey](b, "key")
 		if err != nil {

@@ -168,7 +168,7 @@ func (s *Store) Handle(m *httpapi.Mux) {
 
 // ListTransfers implements api.ListTransfers.
 func (s *Store) ListTransfers(ctx context.Context, c httpapi.Caller, _ api.Empty) (list api.TransferList, err error) {
-	err = s.db.Precheck(ctx, int64(c.Community), c.PubKey, func(r txn.Reader) (err error) {
+	err = s.db.Precheck(ctx, c.Community, c.PubKey, func(r txn.Reader) (err error) {
 		var moderates bool
 		if err := r.Conn.QueryRow(ctx, sqlIsModerator, r.Community, r.Actor[:]).Scan(&moderates); err != nil {
 			return err
@@ -200,7 +200,7 @@ func scanPendingTransfer(row pgx.CollectableRow) (t api.PendingTransfer, err err
 // WithdrawTransfer implements api.WithdrawTransfer. Nobody can withdraw another's approval, or the
 // thief of a moderator's key could block its replacement.
 func (s *Store) WithdrawTransfer(ctx context.Context, c httpapi.Caller, in api.TransferRef) (api.Empty, error) {
-	_, err := membership.AsModerator(ctx, s.db, int64(c.Community), c.PubKey, func(tx *txn.Tx) error {
+	_, err := membership.AsModerator(ctx, s.db, c.Community, c.PubKey, func(tx *txn.Tx) error {
 		tag, err := tx.Conn.Exec(ctx, sqlWithdraw, tx.Community, in.PubKey[:], tx.Actor[:])
 		if tag.RowsAffected() > 0 {
 			s.record(ctx, tx, audit.TransferWithdrawn, audit.User(in.PubKey))

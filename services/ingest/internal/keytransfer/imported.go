@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
@@ -184,7 +185,7 @@ func (s *Server) ClaimByEmail(
 		return nil, err
 	}
 	var claimed int
-	_, err = s.Store.db.ModifyActive(ctx, req.GetCommunity(), user, func(tx *txn.Tx) (err error) {
+	_, err = s.Store.db.ModifyActive(ctx, tenant.ID(req.GetCommunity()), user, func(tx *txn.Tx) (err error) {
 		claimed, err = s.Store.ClaimByEmail(ctx, tx, user, req.GetEmail())
 		return err
 	})

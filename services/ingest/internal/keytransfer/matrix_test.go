@@ -149,7 +149,7 @@ var identityCommands = []identityCommand{
 			f.Exec(`UPDATE ingest.archived_identities SET email_hash = $3 WHERE community_id = $1 AND pubkey = $2 AND imported`,
 				storetest.Key(b), hash[:])
 			_, err := (&keytransfer.Server{Store: f.Identities}).ClaimByEmail(f.T.Context(),
-				&ingestv1.ClaimByEmailRequest{Community: f.Community, Pubkey: storetest.Key(a), Email: address})
+				&ingestv1.ClaimByEmailRequest{Community: int64(f.Community), Pubkey: storetest.Key(a), Email: address})
 			require.NoError(f.T, err)
 			return f.isReplacedBy(b, a)
 		},

@@ -188,7 +188,7 @@ func TestTransfer_ClaimsImportedAuthors(t *testing.T) {
 	f := newTeam(t)
 	server := &importer.HistoryServer{Store: f.Events, Identities: f.Identities}
 	register := func(emails map[string]string) (*ingestv1.ImportAuthorsResponse, error) {
-		req := &ingestv1.ImportAuthorsRequest{Community: f.Community}
+		req := &ingestv1.ImportAuthorsRequest{Community: int64(f.Community)}
 		for name, email := range emails {
 			req.Authors = append(req.Authors, &ingestv1.ImportedAuthor{Pubkey: storetest.Key(name), Email: email})
 		}
@@ -196,7 +196,7 @@ func TestTransfer_ClaimsImportedAuthors(t *testing.T) {
 	}
 	verify := func(name, email string) int64 {
 		resp, err := (&keytransfer.Server{Store: f.Identities}).ClaimByEmail(t.Context(),
-			&ingestv1.ClaimByEmailRequest{Community: f.Community, Pubkey: storetest.Key(name), Email: email})
+			&ingestv1.ClaimByEmailRequest{Community: int64(f.Community), Pubkey: storetest.Key(name), Email: email})
 		require.NoError(t, err)
 		return resp.GetClaimed()
 	}
@@ -208,7 +208,7 @@ func TestTransfer_ClaimsImportedAuthors(t *testing.T) {
 		metadata := nostrtest.Event(t, "source", nostrtest.Kind(nostr.KindGroupMetadata),
 			nostrtest.Tag("d", h), nostrtest.Tag("private"), nostrtest.Tag("t", channelType))
 		resp, err := server.ImportChannel(t.Context(), &ingestv1.ImportChannelRequest{
-			Community: f.Community,
+			Community: int64(f.Community),
 			State:     [][]byte{nostrtest.Raw(metadata), nostrtest.Raw(nostrtest.Event(t, "source", list...))},
 		})
 		require.NoError(t, err)

@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -95,7 +96,7 @@ var (
 
 // Attestation is an owner's verified statement that a key belongs to one of their agents (NIP-OA).
 type Attestation struct {
-	Community int64
+	Community tenant.ID
 	// Agent and Owner must differ.
 	Agent, Owner nostr.PubKey
 	// Until is the expiration, or the zero Time for none.
@@ -282,7 +283,7 @@ func collectKeys(rows pgx.Rows) ([]nostr.PubKey, error) {
 // and returns the number of communities. In a closed community it revokes the agents' connections
 // and bumps the ACL version to invalidate cached access.
 func (s *Store) ExpireAttestations(ctx context.Context, limit int) (int, error) {
-	var communities []int64
+	var communities []tenant.ID
 	var leaseDue bool
 	if err := s.db.Pool.QueryRow(ctx, sqlExpiredAttestations, limit).Scan(&communities, &leaseDue); err != nil {
 		return 0, fmt.Errorf("find expired attestations: %w", err)

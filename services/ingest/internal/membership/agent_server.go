@@ -8,6 +8,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -39,7 +40,10 @@ func (s *AgentServer) Attest(ctx context.Context, req *ingestv1.AttestRequest) (
 	if owner == agent {
 		return nil, fault.New(fault.Invalid, "owner and agent must be different keys")
 	}
-	a := Attestation{Community: req.GetCommunity(), Agent: agent, Owner: owner, Provisional: req.GetProvisional()}
+	a := Attestation{
+		Community: tenant.ID(req.GetCommunity()), Agent: agent, Owner: owner,
+		Provisional: req.GetProvisional(),
+	}
 	if until := req.GetUntil(); until != nil {
 		if err := until.CheckValid(); err != nil {
 			return nil, fault.Wrap(fault.Invalid, "until is not a valid timestamp", err)

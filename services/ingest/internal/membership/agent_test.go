@@ -9,6 +9,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
@@ -48,15 +49,15 @@ func TestAttest_EnforcesOwnershipRules(t *testing.T) {
 }
 
 func TestAgent_LosesAccessWithOwner(t *testing.T) {
-	for name, revoke := range map[string]func(f *storetest.Fixture, community int64){
-		"banned": func(f *storetest.Fixture, community int64) {
+	for name, revoke := range map[string]func(f *storetest.Fixture, community tenant.ID){
+		"banned": func(f *storetest.Fixture, community tenant.ID) {
 			f.ModerateIn(community, moderation.BanPubKey(nostrtest.PubKey("bob")))
 		},
-		"removed": func(f *storetest.Fixture, community int64) {
+		"removed": func(f *storetest.Fixture, community tenant.ID) {
 			_, err := f.Communities.RemoveMember(f.T.Context(), community, nostrtest.PubKey("bob"))
 			require.NoError(f.T, err)
 		},
-		"left": func(f *storetest.Fixture, community int64) {
+		"left": func(f *storetest.Fixture, community tenant.ID) {
 			v := f.Submit(f.Command(community, "bob", nostr.KindRelayLeaveRequest, nostrtest.Tag("-")))
 			require.Equal(f.T, membership.Left, v)
 		},
@@ -256,11 +257,11 @@ func TestRemoveMember_ReportsAdmittingOwner(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	closed := f.NewClosedCommunity()
 	bob := nostrtest.PubKey("bob")
-	for _, community := range []int64{closed, f.Community} {
+	for _, community := range []tenant.ID{closed, f.Community} {
 		require.NoError(t, f.Attest(community, "bot", "bob", time.Time{}))
 	}
 	n := 0
-	remove := func(community int64) policy.Verdict {
+	remove := func(community tenant.ID) policy.Verdict {
 		n++
 		f.PutMember(community, "bot", policy.RoleMember)
 		v := f.Submit(f.Command(community, "owner", nostr.KindRelayRemoveMember, storetest.P("bot"),
@@ -290,7 +291,7 @@ func TestRemoveMember_ReportsAdmittingOwner(t *testing.T) {
 func TestExpireAttestations_ContinuesAfterMovingCommunity(t *testing.T) {
 	f := storetest.New(t)
 	closed := f.NewClosedCommunity()
-	for _, community := range []int64{f.Community, closed} {
+	for _, community := range []tenant.ID{f.Community, closed} {
 		require.NoError(t, f.Attest(community, "bot", "bob", time.Now().Add(time.Hour)))
 		_, err := f.Admin.Exec(t.Context(), `UPDATE ingest.agents SET until = now() WHERE community_id = $1`, community)
 		require.NoError(t, err)

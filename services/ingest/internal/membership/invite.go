@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -102,7 +103,7 @@ func inviteObject(code string) audit.Object { return InviteObject(policy.HashInv
 // MintInvite creates an invite to the given role that is valid for ttl and for the given number of
 // uses; 0 means unlimited uses. It can return ErrNotModerator and ErrTooManyInvites.
 func (s *Store) MintInvite(
-	ctx context.Context, community int64, actor nostr.PubKey, role policy.Role, ttl time.Duration, uses int,
+	ctx context.Context, community tenant.ID, actor nostr.PubKey, role policy.Role, ttl time.Duration, uses int,
 ) (Invite, error) {
 	invite := Invite{Code: newInviteCode()}
 	_, err := AsModerator(ctx, s.db, community, actor, func(tx *txn.Tx) error {
@@ -154,7 +155,7 @@ func InviteOwner(ctx context.Context, tx *txn.Tx) (string, error) {
 
 // Claim is a user's request to join with an invite.
 type Claim struct {
-	Community int64
+	Community tenant.ID
 	PubKey    nostr.PubKey
 	// Code is the invite code. Receipt is the result of JoinPolicy.Accept, if any.
 	Code, Receipt string

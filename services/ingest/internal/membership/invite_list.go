@@ -41,7 +41,7 @@ var errNoSuchInvite = fault.New(fault.NotFound, "invite not found")
 
 // ListInvites implements api.ListInvites.
 func (s *Store) ListInvites(ctx context.Context, c httpapi.Caller, _ api.Empty) (list api.InviteList, err error) {
-	err = s.db.Precheck(ctx, int64(c.Community), c.PubKey, func(r txn.Reader) error {
+	err = s.db.Precheck(ctx, c.Community, c.PubKey, func(r txn.Reader) error {
 		err := requireModerator(ctx, r)
 		if err != nil {
 			return err
@@ -71,7 +71,7 @@ func (s *Store) RevokeInvite(ctx context.Context, c httpapi.Caller, in api.Invit
 	if err != nil || len(id) != inviteIDBytes {
 		return out, fault.New(fault.Invalid, fmt.Sprintf("an invite ID has %d hex digits", 2*inviteIDBytes))
 	}
-	_, err = AsModerator(ctx, s.db, int64(c.Community), c.PubKey, func(tx *txn.Tx) error {
+	_, err = AsModerator(ctx, s.db, c.Community, c.PubKey, func(tx *txn.Tx) error {
 		tag, err := tx.Conn.Exec(ctx, sqlRevokeInvite, tx.Community, id)
 		if err != nil {
 			return fmt.Errorf("revoke invite: %w", err)

@@ -35,8 +35,8 @@ func TestInvite_ListAndRevoke(t *testing.T) {
 		out, err := f.Members.ListInvites(t.Context(), f.Caller(actor), api.Empty{})
 		return out.Invites, err
 	}
-	revoke := func(community int64, actor, id string) error {
-		caller := httpapi.Caller{Community: tenant.ID(community), PubKey: nostrtest.PubKey(actor)}
+	revoke := func(community tenant.ID, actor, id string) error {
+		caller := httpapi.Caller{Community: community, PubKey: nostrtest.PubKey(actor)}
 		_, err := f.Members.RevokeInvite(t.Context(), caller, api.InviteRef{ID: id})
 		return err
 	}

@@ -57,7 +57,7 @@ func (s *Store) createInvite(ctx context.Context, c httpapi.Caller, in api.Invit
 		uses = int(*in.MaxUses)
 	}
 	role := cmp.Or(policy.Role(in.Role), policy.RoleMember)
-	invite, err := s.MintInvite(ctx, int64(c.Community), c.PubKey, role, ttl, uses)
+	invite, err := s.MintInvite(ctx, c.Community, c.PubKey, role, ttl, uses)
 	if errors.Is(err, ErrNotModerator) { // the text is that of Buzz
 		err = fault.New(fault.Restricted, "only relay owners and admins can create invites").WithCode(ErrNotModerator.Code)
 	}
@@ -68,7 +68,7 @@ func (s *Store) createInvite(ctx context.Context, c httpapi.Caller, in api.Invit
 }
 
 func (s *Store) createInviteEvent(ctx context.Context, c httpapi.Caller, _ api.Empty) (api.RawEvent, error) {
-	invite, err := s.MintInvite(ctx, int64(c.Community), c.PubKey, policy.RoleMember, api.DefaultInviteTTL, 0)
+	invite, err := s.MintInvite(ctx, c.Community, c.PubKey, policy.RoleMember, api.DefaultInviteTTL, 0)
 	switch {
 	case err != nil:
 		return nil, err
@@ -84,7 +84,7 @@ func (s *Store) claimInvite(ctx context.Context, c httpapi.Caller, in api.Claim)
 		return out, buzzError(fault.Restricted, errcode.InviteInvalid)
 	}
 	role, err := s.ClaimInvite(ctx,
-		Claim{Community: int64(c.Community), PubKey: c.PubKey, Code: in.Code, Receipt: in.Receipt})
+		Claim{Community: c.Community, PubKey: c.PubKey, Code: in.Code, Receipt: in.Receipt})
 	out.Role = string(role)
 	if errors.Is(err, ErrAlreadyMember) {
 		out.Status = "already_member"
@@ -95,7 +95,7 @@ func (s *Store) claimInvite(ctx context.Context, c httpapi.Caller, in api.Claim)
 
 func (s *Store) checkInvite(ctx context.Context, c httpapi.Caller, in api.InviteCode) (api.Empty, error) {
 	var nobody nostr.PubKey
-	err := s.db.Precheck(ctx, int64(c.Community), nobody, func(r txn.Reader) error {
+	err := s.db.Precheck(ctx, c.Community, nobody, func(r txn.Reader) error {
 		_, err := s.checkClaim(ctx, r, in.Code, "")
 		return err
 	})
@@ -139,7 +139,7 @@ func (s *Store) acceptJoinPolicy(
 	case in.Code == "" || len(in.Code) > maxCodeBytes:
 		return out, fault.New(fault.Invalid, fmt.Sprintf("code must have 1 to %d bytes", maxCodeBytes))
 	}
-	receipt, problem := s.joinPolicy.Accept(int64(c.Community), in.Code, in.Version, in.AgeConfirmed)
+	receipt, problem := s.joinPolicy.Accept(c.Community, in.Code, in.Version, in.AgeConfirmed)
 	if problem != "" {
 		return out, &httpapi.DetailedError{
 			Cause: buzzError(fault.Invalid, errcode.JoinPolicyNotAccepted), Details: api.ErrorDetails{Reason: problem},

@@ -12,6 +12,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
@@ -34,7 +35,7 @@ func TestInvite_Lifecycle(t *testing.T) {
 		_, err := f.Members.MintInvite(t.Context(), closed, nostrtest.PubKey(name), policy.RoleMember, time.Hour, 0)
 		require.ErrorIs(t, err, membership.ErrNotModerator)
 	}
-	claim := func(community int64, name, code string) (policy.Role, error) {
+	claim := func(community tenant.ID, name, code string) (policy.Role, error) {
 		return f.Members.ClaimInvite(t.Context(),
 			membership.Claim{Community: community, PubKey: nostrtest.PubKey(name), Code: code})
 	}

@@ -7,6 +7,8 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
+
+	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
 // JoinPolicy holds the terms that a user must accept before claiming an invite. It is immutable.
@@ -47,7 +49,7 @@ const (
 
 // Accept returns a receipt for claiming code in community. If the acceptance is invalid, it instead
 // returns VersionMismatch or AgeUnconfirmed as the problem.
-func (p *JoinPolicy) Accept(community int64, code, version string, ageConfirmed bool) (receipt, problem string) {
+func (p *JoinPolicy) Accept(community tenant.ID, code, version string, ageConfirmed bool) (receipt, problem string) {
 	switch {
 	case version != p.version:
 		return "", VersionMismatch
@@ -58,12 +60,12 @@ func (p *JoinPolicy) Accept(community int64, code, version string, ageConfirmed 
 }
 
 // Verify reports whether receipt was issued under this policy for the given community and code.
-func (p *JoinPolicy) Verify(community int64, code, receipt string) bool {
+func (p *JoinPolicy) Verify(community tenant.ID, code, receipt string) bool {
 	return hmac.Equal([]byte(p.receipt(community, code)), []byte(receipt))
 }
 
 // receipt computes the MAC. Only the last input varies in length, so no separators are needed.
-func (p *JoinPolicy) receipt(community int64, code string) string {
+func (p *JoinPolicy) receipt(community tenant.ID, code string) string {
 	mac := hmac.New(sha256.New, p.key)
 	mac.Write(binary.BigEndian.AppendUint64(nil, uint64(community)))
 	mac.Write([]byte(p.version))

@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -69,7 +70,7 @@ var (
 // returns ErrNotModerator unless actor is an owner or admin. It also checks this before locking, so
 // unauthorized callers cannot stall the community.
 func AsModerator(
-	ctx context.Context, db *events.Store, community int64, actor nostr.PubKey, fn func(*txn.Tx) error,
+	ctx context.Context, db *events.Store, community tenant.ID, actor nostr.PubKey, fn func(*txn.Tx) error,
 ) (uint64, error) {
 	err := db.Precheck(ctx, community, actor, func(r txn.Reader) error { return requireModerator(ctx, r) })
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
@@ -70,7 +71,7 @@ var OwnerBanned = policy.Invalid("target's owner is banned: lift that ban first"
 
 // Request identifies the caller of a NIP-86 method.
 type Request struct {
-	Community int64
+	Community tenant.ID
 	Actor     nostr.PubKey
 	// Reason is optional. It appears in the moderation log and in ban lists.
 	Reason string

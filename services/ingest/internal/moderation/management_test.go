@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
@@ -50,7 +51,7 @@ func TestModerate_RequiresModerator(t *testing.T) {
 	}
 	for _, c := range []struct {
 		name      string
-		community int64
+		community tenant.ID
 		allowed   bool
 	}{
 		{"owner", f.Community, true},
@@ -232,7 +233,7 @@ WHERE c.h = 'hive' AND ingest.unpack(e.body)::jsonb ->> 'content' = $1`,
 func TestAllowKind_ExcludesOtherKinds(t *testing.T) {
 	f := storetest.New(t)
 	second := f.NewCommunity("two.example", api.AccessOpen)
-	reaction := func(community int64, content string) *policy.Candidate {
+	reaction := func(community tenant.ID, content string) *policy.Candidate {
 		return f.CandidateIn(community, "bob", nostrtest.Kind(7), nostrtest.Content(content))
 	}
 	f.Moderate(moderation.AllowKind(1))

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
@@ -224,7 +225,7 @@ func TestBan_Expires(t *testing.T) {
 func TestExpireBans_ContinuesAfterMovingCommunity(t *testing.T) {
 	f := storetest.New(t)
 	closed := f.NewClosedCommunity()
-	for _, community := range []int64{f.Community, closed} {
+	for _, community := range []tenant.ID{f.Community, closed} {
 		f.ModerateIn(community, moderation.BanPubKey(nostrtest.PubKey("bob")))
 		_, err := f.Admin.Exec(t.Context(),
 			`UPDATE ingest.banned_pubkeys SET expires_at = now() WHERE community_id = $1`, community)
@@ -278,7 +279,7 @@ func TestRemoval_RevokesOnlyLostAccess(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	revocations, closed := f.RecordRevocations(), f.NewClosedCommunity()
 	bob, network := nostrtest.PubKey("bob"), netip.MustParsePrefix("192.0.2.0/24")
-	for _, community := range []int64{f.Community, closed} {
+	for _, community := range []tenant.ID{f.Community, closed} {
 		f.PutMember(community, "bob", policy.RoleMember)
 		f.ModerateIn(community, moderation.UnallowPubKey(bob))
 		f.PutMember(community, "bob", policy.RoleMember)

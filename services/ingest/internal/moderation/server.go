@@ -31,7 +31,7 @@ func (s *Store) manage(
 	if p.err != nil {
 		return out, p.err
 	}
-	result, err := s.Moderate(ctx, Request{Community: int64(c.Community), Actor: c.PubKey, Reason: reason}, change)
+	result, err := s.Moderate(ctx, Request{Community: c.Community, Actor: c.PubKey, Reason: reason}, change)
 	return api.ManagementResult{Result: json.RawMessage("true"), AdmittedBy: result.AdmittedBy}, err
 }
 

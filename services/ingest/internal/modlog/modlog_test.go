@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/modlog"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
@@ -14,12 +15,12 @@ import (
 func TestPrune_KeepsRecentAndNewestEntries(t *testing.T) {
 	f := storetest.New(t)
 	other := f.NewCommunity("two.example", api.AccessOpen)
-	write := func(community int64, n int, age string) {
+	write := func(community tenant.ID, n int, age string) {
 		_, err := f.Admin.Exec(t.Context(), `INSERT INTO ingest.moderation_actions (community_id, action, actor, decided_at)
 SELECT $1, 'ban', $2, now() - $4::interval FROM generate_series(1, $3)`, community, storetest.Key("owner"), n, age)
 		require.NoError(t, err)
 	}
-	remaining := func(community int64) int {
+	remaining := func(community tenant.ID) int {
 		return f.Count(`SELECT count(*) FROM ingest.moderation_actions WHERE community_id = $1`, community)
 	}
 	write(f.Community, 30, "3 years")

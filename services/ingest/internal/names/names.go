@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -83,7 +84,7 @@ WHERE ` + access.Admitted("$1", "$2") + `
                 ORDER BY e.ord DESC LIMIT 200)) OFFSET 0))`
 
 // QueueCheck calls reject if the community takes names from its provider, and a profile has another.
-func QueueCheck(b *pgx.Batch, community int64, profile *nostr.Event, reject func(policy.Verdict)) {
+func QueueCheck(b *pgx.Batch, community tenant.ID, profile *nostr.Event, reject func(policy.Verdict)) {
 	b.Queue(sqlRequiredName, community, profile.PubKey[:]).QueryRow(func(row pgx.Row) error {
 		var required string
 		err := row.Scan(&required)
@@ -97,13 +98,13 @@ func QueueCheck(b *pgx.Batch, community int64, profile *nostr.Event, reject func
 }
 
 // QueuePut records the name in a profile that is being stored.
-func QueuePut(b *pgx.Batch, community int64, profile *nostr.Event) {
+func QueuePut(b *pgx.Batch, community tenant.ID, profile *nostr.Event) {
 	name := ofProfile(profile.Content)
 	b.Queue(sqlPut, community, profile.PubKey[:], false, name, skeleton(name))
 }
 
 // QueueForget removes the name of a profile that is being deleted.
-func QueueForget(b *pgx.Batch, community int64, key nostr.PubKey) {
+func QueueForget(b *pgx.Batch, community tenant.ID, key nostr.PubKey) {
 	b.Queue(sqlForget, community, key[:], false)
 }
 
@@ -125,7 +126,7 @@ func Register(r *command.Registry) {
 
 // Database is the part of events.Store that a Server needs.
 type Database interface {
-	Precheck(ctx context.Context, community int64, actor nostr.PubKey, fn func(txn.Reader) error) error
+	Precheck(ctx context.Context, community tenant.ID, actor nostr.PubKey, fn func(txn.Reader) error) error
 }
 
 // Server serves names. It is safe for concurrent use.
@@ -144,7 +145,7 @@ func (s *Server) LookUp(ctx context.Context, c httpapi.Caller, in api.NameLookup
 	for i := range keys {
 		keys[i] = in.PubKeys[i][:]
 	}
-	err = s.DB.Precheck(ctx, int64(c.Community), c.PubKey, func(r txn.Reader) (err error) {
+	err = s.DB.Precheck(ctx, c.Community, c.PubKey, func(r txn.Reader) (err error) {
 		rows, _ := r.Conn.Query(ctx, sqlShown, r.Community, r.Actor[:], keys, channels) // rows reports the error
 		list.Names, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (n api.Name, err error) {
 			var key, owner []byte
@@ -162,7 +163,7 @@ func (s *Server) LookUp(ctx context.Context, c httpapi.Caller, in api.NameLookup
 // one. It returns their number.
 func (s *Server) Backfill(ctx context.Context, limit int) (found int, err error) {
 	err = s.DB.Precheck(ctx, 0, nostr.PubKey{}, func(r txn.Reader) error {
-		var community int64
+		var community tenant.ID
 		var key []byte
 		var body eventlog.JSON
 		var name string

@@ -8,13 +8,14 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
 func TestAuthorizeAttachments(t *testing.T) {
 	video, poster, foreign := blossom.Hash{1}, blossom.Hash{2}, blossom.Hash{3}
 	hashes := strings.NewReplacer("VIDEO", video.String(), "POSTER", poster.String(), "FOREIGN", foreign.String())
 	st := &State{
-		Hosts: map[string]int64{"ours.test": 1, "theirs.test": 2},
+		Hosts: map[string]tenant.ID{"ours.test": 1, "theirs.test": 2},
 		Blobs: map[BlobKey]Blob{
 			{EventKey{Community: 1}, video}:   {Type: "video/mp4", Size: 10, Duration: 1.5, Readable: true},
 			{EventKey{Community: 1}, poster}:  {Type: "image/png", Size: 5, HasThumbnail: true, Readable: true},
@@ -55,6 +56,6 @@ func TestAuthorizeAttachments(t *testing.T) {
 		v := authorizeAttachments(c, st)
 		require.Equal(t, tc.wantErr == "", v.Accepted(), "%s: %s", tag, v.Message)
 		require.Contains(t, v.Message, tc.wantErr)
-		require.True(t, authorizeAttachments(c, &State{AnyAttachments: map[int64]bool{1: true}}).Accepted())
+		require.True(t, authorizeAttachments(c, &State{AnyAttachments: map[tenant.ID]bool{1: true}}).Accepted())
 	}
 }

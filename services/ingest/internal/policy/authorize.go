@@ -22,11 +22,11 @@ type State struct {
 	// for ephemeral events.
 	ReadAt int64
 	// Communities omits communities that do not exist.
-	Communities map[int64]Community
+	Communities map[tenant.ID]Community
 	// Channels omits channels that do not exist.
 	Channels map[ChannelKey]Channel
 	// Hosts maps the known hosts in vanish requests and attachments to their communities.
-	Hosts map[string]int64
+	Hosts map[string]tenant.ID
 	// DisallowedKinds holds the kinds that a community's allow-list excludes.
 	DisallowedKinds map[KindKey]bool
 	// Banned holds the users who are banned, directly or through their owner.
@@ -71,7 +71,7 @@ type State struct {
 	// EditedAttachments maps an edit with attachments to the imeta tags of its message.
 	EditedAttachments map[EventKey][]nostr.Tag
 	// AnyAttachments holds the communities that do not validate attachments.
-	AnyAttachments map[int64]bool
+	AnyAttachments map[tenant.ID]bool
 }
 
 // Community holds the community settings that affect authorization.
@@ -116,19 +116,19 @@ type Channel struct {
 
 // ChannelKey identifies a channel.
 type ChannelKey struct {
-	Community int64
+	Community tenant.ID
 	H         string
 }
 
 // MemberKey identifies a member of a community.
 type MemberKey struct {
-	Community int64
+	Community tenant.ID
 	PubKey    nostr.PubKey
 }
 
 // KindKey identifies a kind in a community.
 type KindKey struct {
-	Community int64
+	Community tenant.ID
 	Kind      nostr.Kind
 }
 
@@ -140,7 +140,7 @@ type ChannelMemberKey struct {
 
 // EventKey identifies an event.
 type EventKey struct {
-	Community int64
+	Community tenant.ID
 	ID        nostr.ID
 }
 
@@ -210,7 +210,7 @@ func authorizeAccess(c *Candidate, st *State) Verdict {
 }
 
 // user returns the facts about a writer.
-func (st *State) user(community int64, key nostr.PubKey) access.User {
+func (st *State) user(community tenant.ID, key nostr.PubKey) access.User {
 	member := MemberKey{community, key}
 	user := access.User{Member: st.Members[member], Banned: st.Banned[member]}
 	if st.Guests[member] {
@@ -284,7 +284,7 @@ func authorizeVanish(c *Candidate, st *State) Verdict {
 }
 
 // resolvesTo reports whether host resolves to community, using the same precedence as connections.
-func (st *State) resolvesTo(host string, community int64) bool {
+func (st *State) resolvesTo(host string, community tenant.ID) bool {
 	for _, h := range tenant.Candidates(host) {
 		if id, ok := st.Hosts[h]; ok {
 			return id == community

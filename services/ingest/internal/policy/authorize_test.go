@@ -8,6 +8,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
@@ -23,7 +24,7 @@ func TestAuthorize_Verdicts(t *testing.T) {
 	channel := func(h string) policy.ChannelKey { return policy.ChannelKey{Community: open, H: h} }
 	state := func() *policy.State {
 		return &policy.State{
-			Communities: map[int64]policy.Community{open: {}, closed: {Closed: true}},
+			Communities: map[tenant.ID]policy.Community{open: {}, closed: {Closed: true}},
 			Channels: map[policy.ChannelKey]policy.Channel{
 				channel("open"): {ID: 1}, channel("private"): {ID: 2, Private: true},
 				channel("archived"): {ID: 3, Archived: true}, channel("gone"): {ID: 4, Private: true, Archived: true},
@@ -32,7 +33,7 @@ func TestAuthorize_Verdicts(t *testing.T) {
 			ChannelMembers: map[policy.ChannelMemberKey]bool{{ChannelKey: channel("mine"), PubKey: alice}: true},
 		}
 	}
-	in := func(community int64) policy.Submission {
+	in := func(community tenant.ID) policy.Submission {
 		s := submission("alice", "bob")
 		s.Community = community
 		return s

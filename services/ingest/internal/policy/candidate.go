@@ -8,12 +8,13 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
 // Submission is a raw event and the identity of the client that sent it.
 type Submission struct {
 	// Community is the tenant selected by the Host header. It is never 0.
-	Community int64
+	Community tenant.ID
 	// Raw is the event's JSON as received. The candidate retains it.
 	Raw []byte
 	// Principal holds the connection's authenticated keys, from 1 to MaxPrincipal. An anonymous client
@@ -36,7 +37,7 @@ type Submission struct {
 // Client is the unit of ordering and fair queueing. A non-member's join request counts as a
 // separate client from the members on the same connection.
 type Client struct {
-	Community int64
+	Community tenant.ID
 	Key       nostr.PubKey
 	// Connection is set only for anonymous clients, which all have the zero key.
 	Connection uint64

@@ -6,6 +6,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
 // Target is a stored event that a candidate reacts, replies or refers to.
@@ -80,7 +81,7 @@ func ResolveTargets(c *Candidate, st *State) *Candidate {
 
 // target looks up a target. Kinds with restricted readers count as missing, so that their existence
 // is not revealed.
-func (st *State) target(community int64, id nostr.ID) (Target, bool) {
+func (st *State) target(community tenant.ID, id nostr.ID) (Target, bool) {
 	t, ok := st.Targets[EventKey{community, id}]
 	return t, ok && kind.Of(t.Kind).Readers == kind.Public
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -234,7 +235,7 @@ func (s *Service) Announce(ctx context.Context, announcements []*policy.Candidat
 }
 
 // Purge deletes all records of a deleted community.
-func (s *Service) Purge(ctx context.Context, community int64) error {
+func (s *Service) Purge(ctx context.Context, community tenant.ID) error {
 	if err := s.sync(ctx); err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/bustest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
@@ -32,7 +33,7 @@ type fakeStore struct{}
 const noCommunity = 404
 
 func (fakeStore) ReadState(_ context.Context, candidates []*policy.Candidate) (*policy.State, error) {
-	state := &policy.State{Communities: map[int64]policy.Community{}}
+	state := &policy.State{Communities: map[tenant.ID]policy.Community{}}
 	for _, c := range candidates {
 		if c.Community != noCommunity {
 			state.Communities[c.Community] = policy.Community{}

@@ -5,12 +5,13 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
 
 // userKey is a public key in a community.
 type userKey struct {
-	community int64
+	community tenant.ID
 	pubkey    nostr.PubKey
 }
 

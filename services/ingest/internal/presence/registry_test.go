@@ -10,6 +10,7 @@ import (
 	"go.uber.org/goleak"
 	"pgregory.net/rapid"
 
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
 
@@ -131,7 +132,8 @@ func TestRegistry_ReplicasConverge(t *testing.T) {
 		sessions := make(map[userKey]map[string]bool)
 		for i := range uint64(rapid.IntRange(0, 50).Draw(t, "entries")) {
 			k := userKey{
-				community: rapid.Int64Range(1, 2).Draw(t, "community"), pubkey: [32]byte{rapid.Byte().Draw(t, "key") % 3},
+				community: tenant.ID(rapid.Int64Range(1, 2).Draw(t, "community")),
+				pubkey:    [32]byte{rapid.Byte().Draw(t, "key") % 3},
 			}
 			gateway := rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "gateway")
 			if rapid.Bool().Draw(t, "deleted") {

@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
@@ -39,7 +40,7 @@ func (s *Service) ReportSessions(
 	reports := make([]sessionReport, len(req.GetSessions()))
 	for i, r := range req.GetSessions() {
 		reports[i].disconnected = r.GetDisconnected()
-		if reports[i].key, err = parseKey(r.GetCommunity(), r.GetPubkey()); err != nil {
+		if reports[i].key, err = parseKey(tenant.ID(r.GetCommunity()), r.GetPubkey()); err != nil {
 			return nil, err
 		}
 	}
@@ -110,7 +111,7 @@ func (s *Service) GetPresence(
 	keys := make([]userKey, len(req.GetPubkeys()))
 	for i, p := range req.GetPubkeys() {
 		var err error
-		if keys[i], err = parseKey(req.GetCommunity(), p); err != nil {
+		if keys[i], err = parseKey(tenant.ID(req.GetCommunity()), p); err != nil {
 			return nil, err
 		}
 	}
@@ -170,7 +171,7 @@ func (s *Service) sign(k userKey, status string, at int64) (*nostr.Event, error)
 	return ev, nil
 }
 
-func parseKey(community int64, pubkey []byte) (userKey, error) {
+func parseKey(community tenant.ID, pubkey []byte) (userKey, error) {
 	if community <= 0 || len(pubkey) != len(nostr.PubKey{}) {
 		return userKey{}, fault.New(fault.Invalid, "malformed community or key")
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
@@ -122,11 +123,11 @@ func (s *Server) MarkRead(ctx context.Context, req *ingestv1.MarkReadRequest) (*
 	if err != nil {
 		return nil, fault.Wrap(fault.Invalid, err.Error(), err)
 	}
-	if update.Marks, err = s.apply(ctx, req.GetCommunity(), reader, update.Marks); err != nil {
+	if update.Marks, err = s.apply(ctx, tenant.ID(req.GetCommunity()), reader, update.Marks); err != nil {
 		return nil, txn.RPCError(fmt.Errorf("move read positions: %w", err), "save read positions")
 	}
 	s.Moved.Add(ctx, int64(len(update.Marks)))
-	if err := s.notify(ctx, req.GetCommunity(), reader, update); err != nil {
+	if err := s.notify(ctx, tenant.ID(req.GetCommunity()), reader, update); err != nil {
 		s.Log.LogAttrs(ctx, slog.LevelWarn, "failed to announce read positions", slog.Any(telemetry.KeyError, err))
 	}
 	return &ingestv1.MarkReadResponse{}, nil
@@ -134,7 +135,7 @@ func (s *Server) MarkRead(ctx context.Context, req *ingestv1.MarkReadRequest) (*
 
 // apply returns the marks that moved a position.
 func (s *Server) apply(
-	ctx context.Context, community int64, reader nostr.PubKey, marks []api.Mark,
+	ctx context.Context, community tenant.ID, reader nostr.PubKey, marks []api.Mark,
 ) (moved []api.Mark, err error) {
 	var channels []string
 	var roots, ids [][]byte
@@ -165,7 +166,7 @@ func (s *Server) apply(
 }
 
 // notify sends an ephemeral event that only reader can receive.
-func (s *Server) notify(ctx context.Context, community int64, reader nostr.PubKey, update api.ReadUpdate) error {
+func (s *Server) notify(ctx context.Context, community tenant.ID, reader nostr.PubKey, update api.ReadUpdate) error {
 	if s.Key == nil || len(update.Marks) == 0 {
 		return nil
 	}

@@ -1,5 +1,5 @@
 // Package relaykey records which relay key is current, detects replicas that use another one, and
-// re-signs the relay's state events after a rotation.
+// re-signs the relay's state events after a rotation. It also signs overlays with that key.
 //
 // A replica with a non-current key keeps serving, so that a rotation is an ordinary rolling
 // restart. Replicas with the current key re-sign the state that it writes.

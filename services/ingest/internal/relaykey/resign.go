@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -52,7 +53,7 @@ WHERE active_until < now() AND EXISTS (SELECT FROM ingest.relay_keys WHERE pubke
 var relayKinds = kind.List(func(r kind.Rules) bool { return r.Sender == kind.Relay })
 
 type coordinate struct {
-	Community int64
+	Community tenant.ID
 	Kind      int32
 	D         []byte
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/gitrepo"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -48,13 +49,13 @@ RETURNING head, CASE WHEN orphaned_at IS NULL THEN refs END, encode(pusher, 'hex
 )
 
 type location struct {
-	Community     int64
+	Community     tenant.ID
 	Name, Channel string
 }
 
 // PublishState publishes a repository's refs as kind 30618, unless that event is up to date. It also posts
 // the notices of the pushes since the last one.
-func (s *Store) PublishState(ctx context.Context, community int64, name string) error {
+func (s *Store) PublishState(ctx context.Context, community tenant.ID, name string) error {
 	if s.Key == nil {
 		return nil
 	}

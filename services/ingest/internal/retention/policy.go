@@ -1,4 +1,5 @@
 // Package retention stores retention policies and deletes the events and files that outlive them.
+// It also exports and releases the events that a legal hold has kept.
 package retention
 
 import (
@@ -16,6 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/retention"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/settings"
@@ -46,7 +48,7 @@ type Server struct {
 
 // policy holds a community's retention periods.
 type policy struct {
-	community int64
+	community tenant.ID
 	now       int64 // by the database's clock, in Unix seconds
 	days      int32
 	channels  map[int64]*struct {
@@ -55,7 +57,7 @@ type policy struct {
 	}
 }
 
-func readPolicy(ctx context.Context, db postgres.Querier, community int64, channel string) (*policy, error) {
+func readPolicy(ctx context.Context, db postgres.Querier, community tenant.ID, channel string) (*policy, error) {
 	p := &policy{community: community}
 	switch err := db.QueryRow(ctx, sqlPolicy, community, channel).Scan(&p.now, &p.days, &p.channels); {
 	case errors.Is(err, pgx.ErrNoRows):

@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -98,7 +99,7 @@ func (s *Server) Lag(ctx context.Context) (lag time.Duration, err error) {
 
 func (s *Server) begin(ctx context.Context) (*sweep, error) {
 	w := &sweep{Server: s}
-	var community int64
+	var community tenant.ID
 	if err := s.DB.Pool.QueryRow(ctx, sqlLease, Lease).Scan(&community, &w.lease); err != nil {
 		return nil, err
 	}

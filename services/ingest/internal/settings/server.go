@@ -5,6 +5,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
@@ -29,7 +30,7 @@ func (s *Server) Handle(m *httpapi.Mux) {
 }
 
 func (s *Server) get(ctx context.Context, c httpapi.Caller, _ api.Empty) (v api.SettingsView, err error) {
-	err = s.DB.Precheck(ctx, int64(c.Community), c.PubKey, func(r txn.Reader) error {
+	err = s.DB.Precheck(ctx, c.Community, c.PubKey, func(r txn.Reader) error {
 		role, err := RoleOf(ctx, r)
 		if err == nil {
 			v, err = view(ctx, r, role)
@@ -40,7 +41,7 @@ func (s *Server) get(ctx context.Context, c httpapi.Caller, _ api.Empty) (v api.
 }
 
 func (s *Server) update(ctx context.Context, c httpapi.Caller, change api.Settings) (api.SettingsView, error) {
-	_, err := membership.AsModerator(ctx, s.DB, int64(c.Community), c.PubKey, func(tx *txn.Tx) error {
+	_, err := membership.AsModerator(ctx, s.DB, c.Community, c.PubKey, func(tx *txn.Tx) error {
 		role, err := RoleOf(ctx, tx.Reader)
 		if err != nil || len(change.Present()) == 0 {
 			return err
@@ -85,7 +86,7 @@ func (s *Server) updateForOperator(
 }
 
 // UpdateAsOperator applies and audits a change, and returns the resulting ACL version.
-func (s *Server) UpdateAsOperator(ctx context.Context, community int64, change api.Settings) (uint64, error) {
+func (s *Server) UpdateAsOperator(ctx context.Context, community tenant.ID, change api.Settings) (uint64, error) {
 	return s.DB.Modify(ctx, community, httpapi.CallerFrom(ctx).PubKey, func(tx *txn.Tx) error {
 		tx.Audit(audit.CommunityUpdated, Object(change))
 		return Apply(ctx, tx, api.Operator, change)

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -45,7 +46,7 @@ func (f *Fixture) Candidate(author string, opts ...nostrtest.Option) *policy.Can
 
 // CandidateIn signs an event and checks it as of nostrtest.Epoch, without size or clock skew
 // limits.
-func (f *Fixture) CandidateIn(community int64, author string, opts ...nostrtest.Option) *policy.Candidate {
+func (f *Fixture) CandidateIn(community tenant.ID, author string, opts ...nostrtest.Option) *policy.Candidate {
 	f.T.Helper()
 	ev := nostrtest.Event(f.T, author, opts...)
 	c, v := policy.Check(policy.Submission{
@@ -56,7 +57,9 @@ func (f *Fixture) CandidateIn(community int64, author string, opts ...nostrtest.
 }
 
 // Command signs and checks an event created now, as unstored commands require.
-func (f *Fixture) Command(community int64, author string, kind nostr.Kind, opts ...nostrtest.Option) *policy.Candidate {
+func (f *Fixture) Command(
+	community tenant.ID, author string, kind nostr.Kind, opts ...nostrtest.Option,
+) *policy.Candidate {
 	f.T.Helper()
 	now := time.Now()
 	ev := nostrtest.Event(f.T, author,

@@ -46,7 +46,7 @@ type Fixture struct {
 	// Admin is a connection pool with unrestricted access.
 	Admin *pgxpool.Pool
 	// Community is the default community for helpers.
-	Community int64
+	Community tenant.ID
 
 	Commands    *command.Registry
 	Events      *events.Store
@@ -153,5 +153,5 @@ func Key(name string) []byte {
 
 // Caller returns a user of the default community, as the gateway describes them.
 func (f *Fixture) Caller(name string) httpapi.Caller {
-	return httpapi.Caller{Community: tenant.ID(f.Community), PubKey: nostrtest.PubKey(name)}
+	return httpapi.Caller{Community: f.Community, PubKey: nostrtest.PubKey(name)}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
@@ -30,7 +31,7 @@ func (f *Fixture) Count(query string, args ...any) int {
 func (f *Fixture) LogLength() int { return f.Count(`SELECT sum(seq) FROM commitlog.heads`) }
 
 // ACLVersion returns a community's ACL version.
-func (f *Fixture) ACLVersion(community int64) uint64 {
+func (f *Fixture) ACLVersion(community tenant.ID) uint64 {
 	f.T.Helper()
 	var v uint64
 	require.NoError(f.T, f.Admin.QueryRow(f.T.Context(), `SELECT acl_version FROM ingest.communities WHERE id = $1`,
@@ -39,7 +40,7 @@ func (f *Fixture) ACLVersion(community int64) uint64 {
 }
 
 // MemberList returns the roles in a community's signed member list, by hex public key.
-func (f *Fixture) MemberList(community int64) map[string]string {
+func (f *Fixture) MemberList(community tenant.ID) map[string]string {
 	f.T.Helper()
 	var raw eventlog.JSON
 	require.NoError(f.T, f.Admin.QueryRow(f.T.Context(),

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
@@ -22,7 +23,7 @@ import (
 )
 
 // NewCommunity creates a community owned by "owner" and returns its ID.
-func (f *Fixture) NewCommunity(host string, access api.Access) int64 {
+func (f *Fixture) NewCommunity(host string, access api.Access) tenant.ID {
 	f.T.Helper()
 	owner := nostrtest.PubKey("owner")
 	c, err := f.Communities.CreateCommunity(f.T.Context(),
@@ -34,7 +35,7 @@ func (f *Fixture) NewCommunity(host string, access api.Access) int64 {
 
 // NewClosedCommunity creates a closed community with the admins "admin" and "second" and the
 // members "bob" and "carol".
-func (f *Fixture) NewClosedCommunity() int64 {
+func (f *Fixture) NewClosedCommunity() tenant.ID {
 	f.T.Helper()
 	closed := f.NewCommunity("closed.example", api.AccessClosed)
 	f.PutMember(closed, "admin", policy.RoleAdmin)
@@ -51,14 +52,14 @@ func (f *Fixture) CreateChannel(h string, opts ...nostrtest.Option) {
 }
 
 // PutMember adds a member or changes a member's role.
-func (f *Fixture) PutMember(community int64, name string, role policy.Role) {
+func (f *Fixture) PutMember(community tenant.ID, name string, role policy.Role) {
 	f.T.Helper()
 	_, err := f.Communities.PutMember(f.T.Context(), community, nostrtest.PubKey(name), role)
 	require.NoError(f.T, err)
 }
 
 // UpdateSettings changes a community's settings as the operator, and returns the ACL version.
-func (f *Fixture) UpdateSettings(community int64, change api.Settings) (uint64, error) {
+func (f *Fixture) UpdateSettings(community tenant.ID, change api.Settings) (uint64, error) {
 	return (&settings.Server{DB: f.Events}).UpdateAsOperator(f.T.Context(), community, change)
 }
 
@@ -80,7 +81,7 @@ SELECT $1, sha256(n::text::bytea), $3 FROM generate_series(1, $2) AS n`,
 }
 
 // Attest records an attestation that expires at end, with a limit of two agents per owner.
-func (f *Fixture) Attest(community int64, agent, owner string, end time.Time) error {
+func (f *Fixture) Attest(community tenant.ID, agent, owner string, end time.Time) error {
 	f.T.Helper()
 	_, err := f.Members.Attest(f.T.Context(), membership.Attestation{
 		Community: community, Agent: nostrtest.PubKey(agent), Owner: nostrtest.PubKey(owner), Until: end,
@@ -96,7 +97,7 @@ func (f *Fixture) Moderate(change moderation.Change) uint64 {
 }
 
 // ModerateIn applies a NIP-86 change as "owner" and returns the ACL version.
-func (f *Fixture) ModerateIn(community int64, change moderation.Change) uint64 {
+func (f *Fixture) ModerateIn(community tenant.ID, change moderation.Change) uint64 {
 	f.T.Helper()
 	done, err := f.Moderation.Moderate(f.T.Context(),
 		moderation.Request{Community: community, Actor: nostrtest.PubKey("owner"), Reason: "because"}, change)
@@ -105,14 +106,14 @@ func (f *Fixture) ModerateIn(community int64, change moderation.Change) uint64 {
 }
 
 // Seal makes writes to a community fail, as during the handover of a move.
-func (f *Fixture) Seal(community int64) {
+func (f *Fixture) Seal(community tenant.ID) {
 	f.T.Helper()
 	_, err := f.Admin.Exec(f.T.Context(), `INSERT INTO commitlog.departures VALUES ($1, 1, 'sealed')`, community)
 	require.NoError(f.T, err)
 }
 
 // HoldLock holds a community's lock until release is called or the test ends.
-func (f *Fixture) HoldLock(community int64) (release func()) {
+func (f *Fixture) HoldLock(community tenant.ID) (release func()) {
 	f.T.Helper()
 	tx, err := f.Admin.Begin(f.T.Context())
 	require.NoError(f.T, err)

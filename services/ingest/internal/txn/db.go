@@ -12,6 +12,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
 // Transaction control statements. Callers queue them in a pgx.Batch with other statements, which
@@ -115,11 +116,11 @@ func (db DB) Prune(ctx context.Context, op, query string, args ...any) (int, err
 	return int(tag.RowsAffected()), nil
 }
 
-// QueryIDs runs a query that returns one bigint column.
-func (db DB) QueryIDs(ctx context.Context, query string, args ...any) ([]int64, error) {
+// QueryIDs runs a query that returns one column of community IDs.
+func (db DB) QueryIDs(ctx context.Context, query string, args ...any) ([]tenant.ID, error) {
 	rows, err := db.Pool.Query(ctx, query, args...)
 	if err != nil {
 		return nil, err
 	}
-	return pgx.CollectRows(rows, pgx.RowTo[int64])
+	return pgx.CollectRows(rows, pgx.RowTo[tenant.ID])
 }

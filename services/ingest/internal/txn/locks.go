@@ -6,6 +6,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
 const (
@@ -18,7 +19,7 @@ const (
 
 // QueueLock adds a statement to b that takes the community lock, and declares that the transaction
 // may change who can write to the community.
-func QueueLock(b *pgx.Batch, community int64) { b.Queue(sqlRaiseVersion, community) }
+func QueueLock(b *pgx.Batch, community tenant.ID) { b.Queue(sqlRaiseVersion, community) }
 
 // LockOwner serializes the checks of how many communities a user owns, until the commit.
 func (tx *Tx) LockOwner(ctx context.Context, owner nostr.PubKey) error {

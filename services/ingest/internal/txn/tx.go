@@ -10,6 +10,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/authstate"
@@ -31,7 +32,7 @@ var (
 // no locks: its results can be stale and it must not be used to write.
 type Reader struct {
 	Conn      *pgx.Conn
-	Community int64
+	Community tenant.ID
 	// Actor is the command's author or the RPC's caller. It is zero for background jobs and for
 	// operator calls made without a key.
 	Actor nostr.PubKey
@@ -105,7 +106,7 @@ type Agent struct{ Key, Owner nostr.PubKey }
 // It returns ErrNoCommunity if the community is being deleted, so that no rows are added
 // during the purge. A nonexistent community is not an error: it has no members, so authorization
 // fails instead.
-func (tx *Tx) Enter(ctx context.Context, community int64) error {
+func (tx *Tx) Enter(ctx context.Context, community tenant.ID) error {
 	tx.Community = community
 	b := &pgx.Batch{}
 	QueueLock(b, community)
@@ -151,7 +152,7 @@ func (tx *Tx) Erase(ev *nostr.Event) { tx.Effects.Erased = append(tx.Effects.Era
 // Revocation tells gateways which connections to revalidate after a commit. Exactly one of PubKey,
 // Network, All and Reconnect is set.
 type Revocation struct {
-	Community int64
+	Community tenant.ID
 	// PubKey selects one user's connections.
 	PubKey *nostr.PubKey
 	// Network selects connections from a blocked network.

@@ -86,9 +86,9 @@ func (s *Store) Heads(ctx context.Context, communities []int64) (heads map[int64
 			return fmt.Errorf("read heads: %w", err)
 		}
 		var h head
-		var community int64
+		var community tenant.ID
 		_, err = pgx.ForEachRow(rows, []any{&h.standby, &community, &h.History, &h.Seq}, func() error {
-			heads[community] = h.Proto()
+			heads[int64(community)] = h.Proto()
 			return h.requirePrimary()
 		})
 		return err

@@ -28,8 +28,8 @@ const (
 )
 
 // Payer returns the payer for a person's key as the database holds it, which is empty if it is unknown.
-func Payer(community int64, person []byte) limit.Payer {
-	p := limit.Payer{Community: tenant.ID(community)}
+func Payer(community tenant.ID, person []byte) limit.Payer {
+	p := limit.Payer{Community: community}
 	copy(p.Person[:], person)
 	return p
 }
@@ -69,13 +69,13 @@ func (b *Budget) Admit(a Account, now time.Time) error {
 			personRate)
 		return fault.New(fault.RateLimited, message).After(max(refusal.Wait, time.Second))
 	}
-	b.communities.Configure(int64(a.Community), "", a.Quotas)
-	return b.communities.Charge(int64(a.Community), quota.EventRate, now)
+	b.communities.Configure(a.Community, "", a.Quotas)
+	return b.communities.Charge(a.Community, quota.EventRate, now)
 }
 
 // Spend charges what was published beyond the one event of Admit: a number of further events, and the
 // content of all of them in bytes. Later calls to Admit fail until the debt is repaid.
 func (b *Budget) Spend(a Account, events, size int, now time.Time) {
 	b.people.Spend(a.Payer, events+size/bytesPerEvent, now)
-	b.communities.Spend(int64(a.Community), quota.EventRate, events, now)
+	b.communities.Spend(a.Community, quota.EventRate, events, now)
 }

@@ -33,6 +33,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/safehttp"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/workflow/internal/budget"
@@ -86,7 +87,7 @@ type Engine struct {
 	// catching up after an outage does not exhaust it.
 	filterTime *limit.Shares
 	// eventClocks holds that clock for each community. It does not go back when events are read again.
-	eventClocks *lru.Cache[int64, time.Time]
+	eventClocks *lru.Cache[tenant.ID, time.Time]
 	// connections limits the loads and saves of runs to half of the pool. Triggers, schedules and requests
 	// would otherwise queue behind every executing run for each of their statements.
 	connections *limit.Shares
@@ -118,7 +119,7 @@ func New(cfg Config, deps Deps) (*Engine, error) {
 	if e.versions, err = lru.New[string, *workflow.Definition](cachedVersions); err != nil {
 		return nil, err
 	}
-	if e.eventClocks, err = lru.New[int64, time.Time](trackedCommunities); err != nil {
+	if e.eventClocks, err = lru.New[tenant.ID, time.Time](trackedCommunities); err != nil {
 		return nil, err
 	}
 	if e.metrics, err = newMetrics(deps.Meter, deps.DB); err != nil {

@@ -183,20 +183,20 @@ func TestTick_FiresOnlyOnTheElectedReplica(t *testing.T) {
 }
 
 // deliver passes a chat message, committed at the given time, to the engine.
-func (f *fixture) deliver(community int64, author string, at time.Time, opts ...nostrtest.Option) {
+func (f *fixture) deliver(community tenant.ID, author string, at time.Time, opts ...nostrtest.Option) {
 	f.Helper()
 	require.NoError(f, f.HandleEvents(f.Context(), f.batch(community, author, at, opts...)))
 }
 
-func (f *fixture) batch(community int64, author string, at time.Time, opts ...nostrtest.Option) *commitlog.Batch {
+func (f *fixture) batch(community tenant.ID, author string, at time.Time, opts ...nostrtest.Option) *commitlog.Batch {
 	f.Helper()
 	channel := column[int64](f, `SELECT id FROM ingest.channels WHERE community_id = $1`, community)[0]
 	envelope := &commonv1.Envelope{
-		Header: &commonv1.Header{Community: community, Channel: "ops", ChannelId: channel, Kind: 9},
+		Header: &commonv1.Header{Community: int64(community), Channel: "ops", ChannelId: channel, Kind: 9},
 		Raw:    nostrtest.Raw(nostrtest.Event(f, author, append(opts, nostrtest.CreatedAt(1000))...)),
 	}
 	messages := []*commitlog.Message{{Time: at, Envelope: envelope}}
-	return &commitlog.Batch{Community: tenant.ID(community), Messages: messages}
+	return &commitlog.Batch{Community: community, Messages: messages}
 }
 
 func (f *fixture) runIDs() []uuid.UUID { return column[uuid.UUID](f, `SELECT id FROM workflow.runs`) }
@@ -252,7 +252,7 @@ func TestHandleEvents_DefersOnlyCommunityOverBudget(t *testing.T) {
 	f.deliver(busy, "alice", time.Now())
 	require.ErrorIs(t, f.HandleEvents(t.Context(), f.batch(busy, "bob", time.Now())), errOverShare)
 	f.deliver(quiet, "alice", time.Now())
-	require.ElementsMatch(t, []int64{busy, quiet}, column[int64](f, `SELECT community_id FROM workflow.runs`))
+	require.ElementsMatch(t, []tenant.ID{busy, quiet}, column[tenant.ID](f, `SELECT community_id FROM workflow.runs`))
 
 	f.Engine = f.newReplica()
 	f.deliver(busy, "bob", time.Now())
@@ -268,10 +268,10 @@ func TestPurge_DeletesOnlyItsSubject(t *testing.T) {
 	f.deliver(other, "alice", time.Now())
 	alice := nostrtest.PubKey("alice")
 	for i, p := range []commitlog.Purge{
-		{Community: tenant.ID(community), PubKey: &alice, Until: 999},
-		{Community: tenant.ID(community), PubKey: &alice, Until: 1000},
-		{Community: tenant.ID(community), PubKey: &owner, Until: time.Now().Unix()},
-		{Community: tenant.ID(other)},
+		{Community: community, PubKey: &alice, Until: 999},
+		{Community: community, PubKey: &alice, Until: 1000},
+		{Community: community, PubKey: &owner, Until: time.Now().Unix()},
+		{Community: other},
 	} {
 		done, err := f.Purge(t.Context(), p)
 		require.NoError(t, err)

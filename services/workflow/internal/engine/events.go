@@ -84,14 +84,14 @@ var triggerTypes = map[nostr.Kind]workflow.TriggerType{
 // source is a type of event in one channel. It holds the surrogate key, because a channel that reuses
 // a deleted one's h value must not get its events.
 type source struct {
-	community int64
+	community tenant.ID
 	channelID int64
 	channel   string
 	on        workflow.TriggerType
 }
 
 func sourceOf(h *commonv1.Header) source {
-	return source{h.GetCommunity(), h.GetChannelId(), h.GetChannel(), triggerTypes[nostr.Kind(h.GetKind())]}
+	return source{tenant.ID(h.GetCommunity()), h.GetChannelId(), h.GetChannel(), triggerTypes[nostr.Kind(h.GetKind())]}
 }
 
 var errOverShare = errors.New("the community exceeded its share of trigger processing time")
@@ -212,7 +212,7 @@ func (e *Engine) findListeners(ctx context.Context, messages []*commitlog.Messag
 		src := sourceOf(m.Envelope.GetHeader())
 		if _, seen := listeners[src]; !seen && src.on != "" && src.channelID != 0 {
 			listeners[src] = nil
-			communities = append(communities, src.community)
+			communities = append(communities, int64(src.community))
 			channels = append(channels, src.channelID)
 			types = append(types, string(src.on))
 		}
@@ -258,7 +258,7 @@ func (s *starter) handle(ctx context.Context, m *commitlog.Message, listeners []
 	if at, ok := ev.Expiration(); ok && at <= start.Unix() { // hidden, but not yet deleted
 		return nil
 	}
-	payer := limit.Payer{Community: tenant.ID(src.community)}
+	payer := limit.Payer{Community: src.community}
 	if s.triggerTime.Charge(payer, 1, start) != nil {
 		return errOverShare
 	}
@@ -296,7 +296,9 @@ func (s *starter) handle(ctx context.Context, m *commitlog.Message, listeners []
 
 // joinChain sets t.Chain and t.Depth. If a run published ev, it returns the number of runs in that
 // run's chain. Any other event starts a new chain.
-func (s *starter) joinChain(ctx context.Context, community int64, ev *nostr.Event, t *workflow.Trigger) (int, error) {
+func (s *starter) joinChain(
+	ctx context.Context, community tenant.ID, ev *nostr.Event, t *workflow.Trigger,
+) (int, error) {
 	t.Chain = new(uuid.NewSHA1(uuid.Nil, fmt.Appendf(nil, "%d:%s", community, ev.ID)))
 	var runs int
 	for tag := range ev.Tags.All(kind.WorkflowTag) {

@@ -13,11 +13,12 @@ import (
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 )
 
 // post commits a chat message to the community's only channel.
-func (f *fixture) post(community int64, opts ...nostrtest.Option) {
+func (f *fixture) post(community tenant.ID, opts ...nostrtest.Option) {
 	f.Helper()
 	e := nostrtest.Event(f, "alice", opts...)
 	e.Kind = nostr.KindChat
@@ -71,7 +72,8 @@ func TestHandleEvents_MovesCursorWithOrWithoutListeners(t *testing.T) {
 	f.post(unheard)
 	f.consume(f.HandleEvents)
 	f.awaitCursors()
-	require.Equal(t, []int64{heard}, column[int64](f, `SELECT community_id FROM workflow.runs WHERE status = 'running'`))
+	require.Equal(t, []tenant.ID{heard},
+		column[tenant.ID](f, `SELECT community_id FROM workflow.runs WHERE status = 'running'`))
 }
 
 func TestHandleEvents_SetsAsideEventsOfUnreadableWorkflow(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/workflow/internal/budget"
 )
@@ -33,7 +34,7 @@ RETURNING id`, hook.Workflow, user[:], n)
 }
 
 // addAgent makes the named key an agent of the owner of the fixture's workflows.
-func (f *fixture) addAgent(community int64, name string) {
+func (f *fixture) addAgent(community tenant.ID, name string) {
 	agent := nostrtest.PubKey(name)
 	f.exec(`INSERT INTO ingest.agents (community_id, pubkey, owner) VALUES ($1, $2, $3)`, community, agent[:], owner[:])
 }

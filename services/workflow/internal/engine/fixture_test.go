@@ -16,6 +16,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
@@ -101,7 +102,7 @@ func (f *fixture) create(trigger, steps string) Hook {
 	f.Helper()
 	id := uuid.New()
 	version := sha256.Sum256(id[:])
-	return Hook{Workflow: id, Community: column[int64](f, `
+	return Hook{Workflow: id, Community: column[tenant.ID](f, `
 WITH c AS (INSERT INTO ingest.communities (access, outgoing_webhooks) VALUES ('open', true) RETURNING id),
 ch AS (INSERT INTO ingest.channels (community_id, h, created_by) SELECT id, 'ops', $2 FROM c RETURNING *),
 m AS (INSERT INTO ingest.channel_members SELECT community_id, id, $2, 'owner' FROM ch),

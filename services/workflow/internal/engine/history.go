@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 )
 
@@ -61,7 +62,7 @@ type History struct {
 	engine    *Engine
 	key, id   uuid.UUID
 	user      nostr.PubKey
-	community int64
+	community tenant.ID
 	channel   string
 	suspended bool
 	isOwner   bool // of the workflow
@@ -71,7 +72,9 @@ type History struct {
 }
 
 // OpenHistory returns ErrNotFound unless user can read the workflow's channel.
-func (e *Engine) OpenHistory(ctx context.Context, community int64, id uuid.UUID, user nostr.PubKey) (*History, error) {
+func (e *Engine) OpenHistory(
+	ctx context.Context, community tenant.ID, id uuid.UUID, user nostr.PubKey,
+) (*History, error) {
 	h := &History{engine: e, id: id, user: user, community: community}
 	var role string
 	var canWrite, archived, moderates bool

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/commitlog"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/workflow/internal/sweep"
 )
 
@@ -57,7 +58,7 @@ func (e *Engine) Tick(ctx context.Context) error {
 func (e *Engine) tick(ctx context.Context, now time.Time) error {
 	errs := []error{e.fireSchedules(ctx, now)}
 	rows, _ := e.db.Query(ctx, `SELECT DISTINCT community_id FROM workflow.runs WHERE status = 'pending'`)
-	communities, err := pgx.CollectRows(rows, pgx.RowTo[int64])
+	communities, err := pgx.CollectRows(rows, pgx.RowTo[tenant.ID])
 	for _, community := range communities {
 		errs = append(errs, e.admit(ctx, community))
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
@@ -66,9 +67,9 @@ func (e *Engine) flushOutbox(ctx context.Context, r *run) error {
 
 // publish returns one result per draft, or an error if any outcome is not final.
 func (e *Engine) publish(
-	ctx context.Context, community int64, onBehalfOf []byte, drafts ...draft,
+	ctx context.Context, community tenant.ID, onBehalfOf []byte, drafts ...draft,
 ) ([]*ingestv1.RelayResult, error) {
-	req := &ingestv1.PublishAsRelayRequest{Community: community}
+	req := &ingestv1.PublishAsRelayRequest{Community: int64(community)}
 	for _, d := range drafts {
 		pb := &ingestv1.RelayDraft{Kind: uint32(d.Kind), CreatedAt: d.CreatedAt, Content: d.Content, OnBehalfOf: onBehalfOf}
 		for _, tag := range d.Tags {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	"github.com/apiary-relay/apiary/services/workflow/internal/budget"
@@ -24,7 +25,7 @@ type run struct {
 	stepStartedAt *time.Time // nil until the current step is admitted
 	outbox        []draft
 
-	community  int64
+	community  tenant.ID
 	channelID  int64
 	key        uuid.UUID // of the definition
 	workflowID uuid.UUID
@@ -208,7 +209,7 @@ func (r *run) end(status api.RunStatus, f *failure) {
 
 func (r *run) auditRecord(action string) *busv1.AuditRecord {
 	return &busv1.AuditRecord{
-		Community: r.community, Action: action, Channel: r.trigger.Channel,
+		Community: int64(r.community), Action: action, Channel: r.trigger.Channel,
 		ObjectType: "workflow_run", ObjectId: r.id.String(),
 		Details: map[string]string{"workflow_id": r.workflowID.String(), "trigger": string(r.trigger.Type)},
 	}

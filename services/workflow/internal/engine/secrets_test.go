@@ -15,7 +15,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 )
@@ -151,7 +150,7 @@ func TestSecret_IsDeletedWithChannelOrCommunity(t *testing.T) {
 	f.exec(`DELETE FROM ingest.channels WHERE community_id = $1`, inChannel.Community)
 	f.pruneAt(time.Now())
 	require.Len(t, column[string](f, `SELECT name FROM workflow.secrets`), 1)
-	_, err := f.Purge(t.Context(), commitlog.Purge{Community: tenant.ID(inCommunity.Community)})
+	_, err := f.Purge(t.Context(), commitlog.Purge{Community: inCommunity.Community})
 	require.NoError(t, err)
 	require.Empty(t, column[string](f, `SELECT name FROM workflow.secrets`))
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	"github.com/apiary-relay/apiary/services/workflow/internal/budget"
@@ -72,7 +73,7 @@ const (
 // liveWorkflow is a row of sqlSelectWorkflows.
 type liveWorkflow struct {
 	Key, ID    uuid.UUID
-	Community  int64
+	Community  tenant.ID
 	ChannelID  int64
 	Channel    string
 	Version    []byte
@@ -113,9 +114,9 @@ var (
 // that they cost one write per batch.
 type starter struct {
 	*Engine
-	tx          pgx.Tx         // of the cursor move, if the triggers are events
-	eventTime   time.Time      // the community's event clock, if the triggers are events
-	communities map[int64]bool // have new pending runs
+	tx          pgx.Tx             // of the cursor move, if the triggers are events
+	eventTime   time.Time          // the community's event clock, if the triggers are events
+	communities map[tenant.ID]bool // have new pending runs
 	skips       map[skipKey]api.Skip
 	backlogs    map[limit.Payer]int // the weight of pending runs, once it has been read
 }
@@ -127,7 +128,7 @@ type skipKey struct {
 
 func (e *Engine) newStarter() *starter {
 	return &starter{
-		Engine: e, communities: map[int64]bool{}, skips: map[skipKey]api.Skip{}, backlogs: map[limit.Payer]int{},
+		Engine: e, communities: map[tenant.ID]bool{}, skips: map[skipKey]api.Skip{}, backlogs: map[limit.Payer]int{},
 	}
 }
 
@@ -231,7 +232,7 @@ func (s *starter) insertRun(
 			return err
 		}
 		return commitlog.AppendAudit(ctx, tx, &busv1.AuditRecord{
-			Community: w.Community, Action: "workflow.triggered", Channel: w.Channel,
+			Community: int64(w.Community), Action: "workflow.triggered", Channel: w.Channel,
 			ObjectType: "workflow", ObjectId: w.ID.String(),
 			Details: map[string]string{"run_id": id.String(), "trigger": string(t.Type)},
 		})
@@ -266,7 +267,7 @@ func (s *starter) skipReason(w *liveWorkflow, d *workflow.Definition, t *workflo
 func (s *starter) flush(ctx context.Context) error {
 	admit := s.admit
 	if s.tx != nil {
-		admit = func(ctx context.Context, community int64) error { return s.admitIn(ctx, s.tx, community) }
+		admit = func(ctx context.Context, community tenant.ID) error { return s.admitIn(ctx, s.tx, community) }
 	}
 	for community := range s.communities {
 		if err := admit(ctx, community); err != nil {
@@ -286,7 +287,7 @@ func (s *starter) flush(ctx context.Context) error {
 
 // Hook is an incoming webhook request.
 type Hook struct {
-	Community int64
+	Community tenant.ID
 	Workflow  uuid.UUID
 	Secret    string
 	// IdempotencyKey is optional. Requests with the same key share one run for as long as it is

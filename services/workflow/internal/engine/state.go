@@ -50,7 +50,7 @@ func (h *History) Suspend(ctx context.Context, suspended bool) error {
 
 func (h *History) auditRecord(action string) *busv1.AuditRecord {
 	return &busv1.AuditRecord{
-		Community: h.community, Actor: h.user[:], Action: action, Channel: h.channel,
+		Community: int64(h.community), Actor: h.user[:], Action: action, Channel: h.channel,
 		ObjectType: "workflow", ObjectId: h.id.String(),
 	}
 }

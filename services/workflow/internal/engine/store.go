@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	"github.com/apiary-relay/apiary/services/workflow/internal/budget"
 )
@@ -159,11 +160,11 @@ func queueSave(b *pgx.Batch, r *run) {
 }
 
 // admit starts a community's pending runs, up to its concurrency limit.
-func (e *Engine) admit(ctx context.Context, community int64) error {
+func (e *Engine) admit(ctx context.Context, community tenant.ID) error {
 	return postgres.InTx(ctx, e.db, pgx.TxOptions{}, func(tx pgx.Tx) error { return e.admitIn(ctx, tx, community) })
 }
 
-func (e *Engine) admitIn(ctx context.Context, tx pgx.Tx, community int64) error {
+func (e *Engine) admitIn(ctx context.Context, tx pgx.Tx, community tenant.ID) error {
 	var b pgx.Batch
 	var jobs []river.InsertManyParams
 	b.Queue(sqlLockSlots, community)
@@ -175,7 +176,7 @@ func (e *Engine) admitIn(ctx context.Context, tx pgx.Tx, community int64) error 
 }
 
 // queueAdmit queues sqlAdmit. Sending the batch appends one job per admitted run to jobs.
-func (e *Engine) queueAdmit(b *pgx.Batch, community int64, jobs *[]river.InsertManyParams) {
+func (e *Engine) queueAdmit(b *pgx.Batch, community tenant.ID, jobs *[]river.InsertManyParams) {
 	perPerson := max(e.cfg.MaxConcurrentRuns/4, 2)
 	b.Queue(sqlAdmit, community, e.cfg.MaxConcurrentRuns, perPerson).Query(func(rows pgx.Rows) error {
 		admitted, err := pgx.CollectRows(rows, pgx.RowToStructByPos[advanceArgs])

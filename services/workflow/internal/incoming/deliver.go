@@ -184,7 +184,7 @@ func (s *Service) publish(ctx context.Context, d delivery, r reservation) ([]byt
 	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
 	defer cancel()
 	resp, err := s.relay.PublishAsRelay(ctx,
-		&ingestv1.PublishAsRelayRequest{Community: d.hook.Community, Drafts: []*ingestv1.RelayDraft{draft}})
+		&ingestv1.PublishAsRelayRequest{Community: int64(d.hook.Community), Drafts: []*ingestv1.RelayDraft{draft}})
 	if err != nil {
 		return nil, fmt.Errorf("publish message: %w", cmp.Or(ctx.Err(), err))
 	}

@@ -28,6 +28,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/workflow/internal/budget"
@@ -170,7 +171,8 @@ func (s *Service) Create(
 		if err := row.Scan(&w.CreatedAt); err != nil {
 			return err
 		}
-		return commitlog.AppendAudit(ctx, tx, auditRecord(community, "webhook.created", w.ID, ch.ID, caller.PubKey[:]))
+		return commitlog.AppendAudit(ctx, tx,
+			auditRecord(tenant.ID(community), "webhook.created", w.ID, ch.ID, caller.PubKey[:]))
 	})
 	if errors.Is(err, pgx.ErrNoRows) {
 		return none, fault.New(fault.Restricted, fmt.Sprintf(
@@ -233,14 +235,15 @@ func (s *Service) Revoke(ctx context.Context, caller httpapi.Caller, id uuid.UUI
 		if tag.RowsAffected() == 0 {
 			return ErrNotFound
 		}
-		record := auditRecord(int64(caller.Community), "webhook.revoked", id, ch.ID, caller.PubKey[:])
+		record := auditRecord(caller.Community, "webhook.revoked", id, ch.ID, caller.PubKey[:])
 		return commitlog.AppendAudit(ctx, tx, record)
 	})
 }
 
 // auditRecord omits the webhook's name, because the log's readers may not see its channel.
-func auditRecord(community int64, action string, id uuid.UUID, channel string, actor []byte) *busv1.AuditRecord {
+func auditRecord(community tenant.ID, action string, id uuid.UUID, channel string, actor []byte) *busv1.AuditRecord {
 	return &busv1.AuditRecord{
-		Community: community, Action: action, Actor: actor, Channel: channel, ObjectType: "webhook", ObjectId: id.String(),
+		Community: int64(community), Action: action, Actor: actor, Channel: channel, ObjectType: "webhook",
+		ObjectId: id.String(),
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	"github.com/apiary-relay/apiary/services/workflow/internal/budget"
 	"github.com/apiary-relay/apiary/services/workflow/internal/payload"
@@ -56,7 +57,7 @@ var (
 
 // Request is a call to a webhook's URL.
 type Request struct {
-	Community int64
+	Community tenant.ID
 	// ID and Secret are from the path. Secret is empty if the sender proves it in a header.
 	ID, Secret string
 	Header     http.Header
@@ -66,7 +67,7 @@ type Request struct {
 // hook is a row of sqlHook.
 type hook struct {
 	ID         uuid.UUID
-	Community  int64
+	Community  tenant.ID
 	Channel    string
 	Name       string
 	Creator    []byte

@@ -20,6 +20,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/limit"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/workflow/internal/mailer"
 )
@@ -140,7 +141,7 @@ func saveAddress(ctx context.Context, tx pgx.Tx, caller httpapi.Caller, address 
 }
 
 func (s *Service) createCode(ctx context.Context, tx pgx.Tx, caller httpapi.Caller, address string) error {
-	job := codeArgs{int64(caller.Community), uuid.New()}
+	job := codeArgs{caller.Community, uuid.New()}
 	b := &pgx.Batch{}
 	b.Queue(sqlLockCodes, job.Community)
 	b.Queue(sqlWithdrawCodes, job.Community, caller.PubKey[:])
@@ -221,7 +222,7 @@ func (s *Service) Unsubscribe(ctx context.Context, caller httpapi.Caller, token 
 
 // codeArgs is the job that sends a verification email.
 type codeArgs struct {
-	Community int64     `json:"community"`
+	Community tenant.ID `json:"community"`
 	ID        uuid.UUID `json:"id"`
 }
 

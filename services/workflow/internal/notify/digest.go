@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/workflow/internal/mailer"
 )
 
@@ -72,7 +73,7 @@ UPDATE workflow.email_addresses SET mail_after = now() + $4::interval WHERE comm
 // digestArgs is the job that makes sure that one message is mailed, unless it is read first. The first
 // such job of a user takes all waiting messages, and the others then find nothing to do.
 type digestArgs struct {
-	Community int64        `json:"community"`
+	Community tenant.ID    `json:"community"`
 	User      nostr.PubKey `json:"user"`
 	Message   nostr.ID     `json:"message"`
 }

@@ -55,7 +55,7 @@ var sendPolicy = limit.Capped(
 )
 
 func pushPayer(job pushArgs, host string, isMember bool) limit.Payer {
-	return limit.Payer{Community: tenant.ID(job.Community), Person: job.User, Via: host, NonMember: !isMember}
+	return limit.Payer{Community: job.Community, Person: job.User, Via: host, NonMember: !isMember}
 }
 
 // pushSlot returns a slot for a push, or errBusy. An announcement queues thousands of pushes at once.
@@ -104,7 +104,7 @@ type budgets struct{ direct, bulk *limit.Shares }
 
 // budget selects the buckets that pay for a notification.
 type budget struct {
-	community int64
+	community tenant.ID
 	payer     nostr.PubKey
 	// bulk notifications have their own budgets, so that @channel never delays a direct message.
 	bulk bool
@@ -143,7 +143,7 @@ func newBudgets(meter metric.Meter) *budgets {
 }
 
 func (b *budgets) of(key budget) (*limit.Shares, limit.Payer) {
-	payer := limit.Payer{Community: tenant.ID(key.community), Person: key.payer, NonMember: key.nonMember}
+	payer := limit.Payer{Community: key.community, Person: key.payer, NonMember: key.nonMember}
 	if key.bulk {
 		return b.bulk, payer
 	}

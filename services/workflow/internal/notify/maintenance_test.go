@@ -13,7 +13,7 @@ func TestMaintenance_DeletesNotificationState(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	// An archived community can return, so its members keep their devices.
-	community := column[int64](f, `INSERT INTO ingest.communities (archived_at) VALUES (now()) RETURNING id`)[0]
+	community := column[tenant.ID](f, `INSERT INTO ingest.communities (archived_at) VALUES (now()) RETURNING id`)[0]
 	exec := func(query string, args ...any) {
 		_, err := f.admin.Exec(t.Context(), query, args...)
 		require.NoError(t, err)
@@ -38,7 +38,7 @@ INSERT INTO ingest.leases (community_id, pubkey, until) VALUES
 	require.ElementsMatch(t, []string{"member", "overdue"}, column[string](f, `SELECT id FROM workflow.devices`))
 	require.Len(t, column[bool](f, `SELECT true FROM workflow.email_codes`), 1, "it still counts toward the limits")
 
-	done, err := f.Purge(t.Context(), commitlog.Purge{Community: tenant.ID(community)})
+	done, err := f.Purge(t.Context(), commitlog.Purge{Community: community})
 	require.NoError(t, err)
 	require.True(t, done)
 	for _, table := range []string{"notification_settings", "subscribers", "devices", "email_addresses", "email_codes"} {

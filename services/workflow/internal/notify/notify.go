@@ -179,8 +179,8 @@ func busyDelay(metadata []byte) time.Duration {
 }
 
 // withDB calls fn in one of the jobs' database slots, which rotate among communities.
-func (s *Service) withDB(ctx context.Context, community int64, fn func() error) error {
-	slot, err := s.queries.Acquire(ctx, limit.Payer{Community: tenant.ID(community)}, 1)
+func (s *Service) withDB(ctx context.Context, community tenant.ID, fn func() error) error {
+	slot, err := s.queries.Acquire(ctx, limit.Payer{Community: community}, 1)
 	if err != nil {
 		return err
 	}
@@ -189,7 +189,7 @@ func (s *Service) withDB(ctx context.Context, community int64, fn func() error) 
 }
 
 // record runs the statement that records the result of a send. Its first argument is community.
-func (s *Service) record(ctx context.Context, community int64, sql string, args ...any) error {
+func (s *Service) record(ctx context.Context, community tenant.ID, sql string, args ...any) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTimeout)
 	defer cancel()
 	return s.withDB(ctx, community, func() error {

@@ -17,6 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/workflow/internal/mailer"
 )
 
@@ -60,7 +61,7 @@ func TestRouter_BoundsTheJobsBetweenTwoUsers(t *testing.T) {
 }
 
 // fillSlots takes push slots for different users until one is refused.
-func fillSlots(s *limit.Shares, community int64, host string, isMember bool) (releases []func()) {
+func fillSlots(s *limit.Shares, community tenant.ID, host string, isMember bool) (releases []func()) {
 	for {
 		job := pushArgs{Community: community, User: nostr.PubKey{byte(len(releases))}}
 		slot, refusal := s.TryAcquire(pushPayer(job, host, isMember), 1)

@@ -9,7 +9,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/workflow/internal/mailer"
 )
 
@@ -36,7 +35,7 @@ INSERT INTO workflow.digest_items (community_id, pubkey, message, reasons) VALUE
 
 	column[bool](f, `UPDATE ingest.communities SET provider_email = true RETURNING true`)
 	require.False(t, isDue(), "an address from before the policy")
-	caller := httpapi.Caller{Community: tenant.ID(f.community), PubKey: user}
+	caller := httpapi.Caller{Community: f.community, PubKey: user}
 	err := f.SetAddress(t.Context(), caller, api.EmailRequest{Address: "sam@home.example"})
 	require.ErrorContains(t, err, "company account")
 	require.NoError(t, f.SetAddress(t.Context(), caller, api.EmailRequest{Address: "sam@corp.example"}))

@@ -22,6 +22,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/safehttp"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
 const (
@@ -55,7 +56,7 @@ WHERE community_id = $1 AND id = $2`
 
 // pushArgs is the job that sends one message to one device.
 type pushArgs struct {
-	Community int64        `json:"community"`
+	Community tenant.ID    `json:"community"`
 	User      nostr.PubKey `json:"user"`
 	Device    string       `json:"device"`
 	Message   nostr.ID     `json:"message"`

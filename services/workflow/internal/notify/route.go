@@ -105,7 +105,7 @@ func isMessage(m *commitlog.Message) bool {
 
 // Enqueue queues the routing of b's messages, in the transaction that moves the cursor past them.
 func (s *Service) Enqueue(ctx context.Context, tx pgx.Tx, b *commitlog.Batch) error {
-	job := routeArgs{Community: int64(b.Community)}
+	job := routeArgs{Community: b.Community}
 	for _, m := range b.Messages {
 		if isMessage(m) {
 			job.Seqs = append(job.Seqs, m.Envelope.GetHeader().GetSeq())
@@ -123,8 +123,8 @@ func (s *Service) Enqueue(ctx context.Context, tx pgx.Tx, b *commitlog.Batch) er
 // routeArgs is the job that finds the recipients of some entries of a community's log. A failover
 // that loses the entries also loses the job.
 type routeArgs struct {
-	Community int64   `json:"community"`
-	Seqs      []int64 `json:"seqs"`
+	Community tenant.ID `json:"community"`
+	Seqs      []int64   `json:"seqs"`
 	// Demoted is set if the job has lowPriority.
 	Demoted bool `json:"demoted,omitempty"`
 }
@@ -167,7 +167,7 @@ type recipient struct {
 // router collects the jobs and digest items of one route job.
 type router struct {
 	*Service
-	community int64
+	community tenant.ID
 	watchers  []watcher
 	members   map[nostr.PubKey]bool // caches isMember
 	inserts   []river.InsertManyParams
@@ -181,7 +181,7 @@ type router struct {
 // in order, so the backlog would otherwise hold up every other community.
 func (s *Service) route(ctx context.Context, job routeArgs) (time.Duration, error) {
 	if !job.Demoted {
-		slot, refusal := s.routes.TryAcquire(limit.Payer{Community: tenant.ID(job.Community)}, 1)
+		slot, refusal := s.routes.TryAcquire(limit.Payer{Community: job.Community}, 1)
 		if refusal != nil {
 			job.Demoted = true
 			_, err := s.jobs.Insert(ctx, job, &river.InsertOpts{Queue: Queue, Priority: job.priority()})
@@ -417,7 +417,7 @@ func (r *router) routeMessage(ctx context.Context, m *message) error {
 
 func (r *router) deliver(ctx context.Context, id nostr.ID, to *recipient, key budget) {
 	user := nostr.PubKey(to.PubKey)
-	pair := limit.Payer{Community: tenant.ID(r.community), Person: key.payer, Via: string(user[:])}
+	pair := limit.Payer{Community: r.community, Person: key.payer, Via: string(user[:])}
 	if r.pairs.Charge(pair, max(len(to.Devices), 1), time.Now()) != nil {
 		r.count(ctx, "any", outcomeLimited)
 		return

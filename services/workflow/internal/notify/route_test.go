@@ -25,7 +25,7 @@ type fixture struct {
 	*testing.T
 	*Service
 	admin     *pgxpool.Pool
-	community int64
+	community tenant.ID
 	seq       int64
 }
 
@@ -44,7 +44,7 @@ func newFixture(t *testing.T) *fixture {
 	t.Cleanup(db.Close)
 	f.Service, err = New(Config{}, Deps{DB: db, Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}})
 	require.NoError(t, err)
-	f.community = column[int64](f, `
+	f.community = column[tenant.ID](f, `
 WITH c AS (INSERT INTO ingest.communities (access) VALUES ('open') RETURNING id)
 INSERT INTO ingest.channels (community_id, h, created_by) SELECT id, 'ops', sha256('') FROM c
 RETURNING community_id`)[0]
@@ -113,7 +113,7 @@ func TestRoute_KeepsNonMembersOutOfTheMembersBudget(t *testing.T) {
 	require.Equal(t, []string{"member2"}, f.notified(f.post("stranger", "", "member2")))
 
 	// New keys have sent an hour's worth.
-	f.budgets.direct.Spend(limit.Payer{Community: tenant.ID(f.community), NonMember: true}, 3600*communityRate, time.Now())
+	f.budgets.direct.Spend(limit.Payer{Community: f.community, NonMember: true}, 3600*communityRate, time.Now())
 	require.Empty(t, f.notified(f.post("another stranger", "", "member2")))
 	require.Equal(t, []string{"member2"}, f.notified(f.post("member1", "", "member2", "a visitor")))
 }
@@ -122,7 +122,7 @@ func TestRoute_DemotesTheBacklogOfACommunity(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.subscribe(nil, "member")
-	_, refusal := f.routes.TryAcquire(limit.Payer{Community: tenant.ID(f.community)}, maxCommunityRoutes)
+	_, refusal := f.routes.TryAcquire(limit.Payer{Community: f.community}, maxCommunityRoutes)
 	require.Nil(t, refusal)
 	require.Empty(t, f.notified(f.post("author", "", "member")))
 	demoted := column[routeArgs](f, `SELECT args FROM workflow.river_job WHERE priority = $1`, lowPriority)

@@ -58,7 +58,7 @@ func (s *server) withBody(
 // postMessage responds with the plain text "ok", as Slack does. Some senders require it.
 func (s *server) postMessage(ctx context.Context, w http.ResponseWriter, r *http.Request, body []byte) error {
 	err := s.webhooks.Receive(ctx, incoming.Request{
-		Community: int64(httpapi.CallerFrom(ctx).Community),
+		Community: httpapi.CallerFrom(ctx).Community,
 		ID:        r.PathValue("id"), Secret: r.PathValue("secret"), Header: r.Header, Body: body,
 	})
 	if err != nil {
@@ -75,7 +75,7 @@ func (s *server) trigger(ctx context.Context, w http.ResponseWriter, r *http.Req
 		return fault.New(fault.Invalid, "id must be a valid UUID")
 	}
 	run, err := s.engine.StartHook(ctx, engine.Hook{
-		Community:      int64(httpapi.CallerFrom(ctx).Community),
+		Community:      httpapi.CallerFrom(ctx).Community,
 		Workflow:       id,
 		Secret:         cmp.Or(r.Header.Get("X-Webhook-Secret"), r.URL.Query().Get("secret")),
 		IdempotencyKey: r.Header.Get("Idempotency-Key"),

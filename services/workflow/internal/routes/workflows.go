@@ -39,7 +39,7 @@ func validate(_ context.Context, _ httpapi.Caller, source api.Verbatim[string]) 
 func (s *server) change(
 	ctx context.Context, c httpapi.Caller, id uuid.UUID, apply func(*engine.History) error,
 ) (api.WorkflowState, error) {
-	history, err := s.engine.OpenHistory(ctx, int64(c.Community), id, c.PubKey)
+	history, err := s.engine.OpenHistory(ctx, c.Community, id, c.PubKey)
 	if err == nil {
 		err = apply(history)
 	}
@@ -68,7 +68,7 @@ func (s *server) deleteSecret(ctx context.Context, c httpapi.Caller, in api.Secr
 }
 
 func (s *server) listRuns(ctx context.Context, c httpapi.Caller, in api.RunQuery) (api.RunList, error) {
-	history, err := s.engine.OpenHistory(ctx, int64(c.Community), in.Workflow, c.PubKey)
+	history, err := s.engine.OpenHistory(ctx, c.Community, in.Workflow, c.PubKey)
 	if err != nil {
 		return api.RunList{}, err
 	}
@@ -81,7 +81,7 @@ func ofRun[Out any](
 	s *server, method func(*engine.History, context.Context, uuid.UUID) (Out, error),
 ) httpapi.Handler[api.RunRef, Out] {
 	return func(ctx context.Context, c httpapi.Caller, in api.RunRef) (out Out, err error) {
-		history, err := s.engine.OpenHistory(ctx, int64(c.Community), in.Workflow, c.PubKey)
+		history, err := s.engine.OpenHistory(ctx, c.Community, in.Workflow, c.PubKey)
 		if err != nil {
 			return out, err
 		}

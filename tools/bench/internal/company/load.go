@@ -22,6 +22,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
 // A user's number is also their order of joining. The first users have fixed parts.
@@ -73,7 +74,7 @@ type loader struct {
 	size
 	conn      *pgx.Conn
 	random    *rand.Rand
-	community int64
+	community tenant.ID
 	salt      eventlog.Salt
 	seq       int64
 	now       int64

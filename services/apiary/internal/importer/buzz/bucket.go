@@ -195,7 +195,7 @@ func (im *copier) copyRepository(ctx context.Context, name string, owner nostr.P
 		return errDamaged
 	}
 	header := &importerv1.RepositoryHeader{
-		Community: im.to.Community, Name: name, SourceKey: im.keys[0][:], Head: m.Head, Refs: m.Refs,
+		Community: int64(im.to.Community), Name: name, SourceKey: im.keys[0][:], Head: m.Head, Refs: m.Refs,
 	}
 	for _, key := range m.Packs {
 		size, err := im.size(ctx, key)

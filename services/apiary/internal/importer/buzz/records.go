@@ -82,7 +82,7 @@ func newRecordSync(
 ) (*recordSync, error) {
 	s := &recordSync{
 		env: env, to: to, client: importerv1.NewStateServiceClient(to.Ingest), imported: map[recordKey][]byte{},
-		source: &importerv1.Source{Community: to.Community, Name: name},
+		source: &importerv1.Source{Community: int64(to.Community), Name: name},
 	}
 	for _, key := range keys {
 		s.source.Keys = append(s.source.Keys, key[:])

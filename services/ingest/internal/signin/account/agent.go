@@ -10,6 +10,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -34,7 +35,7 @@ var errNoAgentSecret = fault.New(fault.Restricted,
 
 // agentKey is a row of sqlAgentKeys.
 type agentKey struct {
-	Community      int64
+	Community      tenant.ID
 	CommunityUUID  string
 	PubKey, Sealed []byte
 }

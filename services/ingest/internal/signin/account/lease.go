@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
@@ -226,12 +227,12 @@ func (s *Store) Expire(ctx context.Context, limit int) error {
 }
 
 // DueCommunities returns up to limit communities that have renewals due, the most overdue first.
-func (s *Store) DueCommunities(ctx context.Context, limit int) ([]int64, error) {
+func (s *Store) DueCommunities(ctx context.Context, limit int) ([]tenant.ID, error) {
 	return s.db.QueryIDs(ctx, sqlDueCommunities, limit)
 }
 
 // ClaimDue returns up to limit people whose renewal is due, and schedules their next one.
-func (s *Store) ClaimDue(ctx context.Context, community int64, limit int) (due []Person, err error) {
+func (s *Store) ClaimDue(ctx context.Context, community tenant.ID, limit int) (due []Person, err error) {
 	err = s.db.Precheck(ctx, community, nostr.PubKey{}, func(r txn.Reader) (err error) {
 		rows, _ := r.Conn.Query(ctx, sqlClaimDue, community, limit, RenewalInterval)
 		due, err = pgx.CollectRows(rows, scanPerson)

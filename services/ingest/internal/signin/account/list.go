@@ -8,6 +8,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -36,7 +37,7 @@ GROUP BY p.community_id ORDER BY 1 LIMIT 20`
 
 // List returns up to limit people who have a key, in the order of their IDs, starting after the given
 // one.
-func (s *Store) List(ctx context.Context, community int64, after string, limit int) (list []api.Person, err error) {
+func (s *Store) List(ctx context.Context, community tenant.ID, after string, limit int) (list []api.Person, err error) {
 	err = s.db.Precheck(ctx, community, nostr.PubKey{}, func(r txn.Reader) (err error) {
 		rows, _ := r.Conn.Query(ctx, sqlList, community, after, limit)
 		list, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (p api.Person, err error) {

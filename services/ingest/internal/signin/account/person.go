@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
@@ -71,7 +72,7 @@ type Person struct {
 	Groups              []string
 	Role                access.Role
 
-	community              int64
+	community              tenant.ID
 	communityUUID          string
 	session                int64
 	sealedKey, sealedToken []byte

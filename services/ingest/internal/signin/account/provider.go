@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -97,7 +98,7 @@ var (
 // Provider is a community's settings. ClientSecret is always empty; see Store.ClientSecret.
 type Provider struct {
 	api.Provider
-	Community int64
+	Community tenant.ID
 
 	communityUUID string
 	sealedSecret  []byte
@@ -137,7 +138,7 @@ func readProvider(ctx context.Context, r txn.Reader) (Provider, error) {
 }
 
 // Provider returns a community's provider, or ErrNoProvider.
-func (s *Store) Provider(ctx context.Context, community int64) (p Provider, err error) {
+func (s *Store) Provider(ctx context.Context, community tenant.ID) (p Provider, err error) {
 	err = s.db.Precheck(ctx, community, nostr.PubKey{}, func(r txn.Reader) (err error) {
 		p, err = readProvider(ctx, r)
 		return err
@@ -152,7 +153,7 @@ func (s *Store) ClientSecret(p Provider) (string, error) {
 
 // Authorize returns ErrNotOwner or ErrNotModerator unless actor has access and at least the given
 // role, which is that of an owner or an admin. It takes no lock.
-func (s *Store) Authorize(ctx context.Context, community int64, actor nostr.PubKey, least access.Role) error {
+func (s *Store) Authorize(ctx context.Context, community tenant.ID, actor nostr.PubKey, least access.Role) error {
 	return s.db.Precheck(ctx, community, actor, func(r txn.Reader) error { return authorize(ctx, r, least) })
 }
 
@@ -171,7 +172,9 @@ func authorize(ctx context.Context, r txn.Reader, least access.Role) error {
 
 // SaveProvider stores valid settings on behalf of an owner. A new issuer or client ends every lease.
 // A new issuer never reaches the old one's accounts, and a new client only with the operator's approval.
-func (s *Store) SaveProvider(ctx context.Context, community int64, actor nostr.PubKey, settings api.Provider) error {
+func (s *Store) SaveProvider(
+	ctx context.Context, community tenant.ID, actor nostr.PubKey, settings api.Provider,
+) error {
 	_, err := s.db.ModifyActive(ctx, community, actor, func(tx *txn.Tx) error {
 		if err := authorize(ctx, tx.Reader, access.RoleOwner); err != nil {
 			return err
@@ -239,7 +242,7 @@ func (s *Store) complete(ctx context.Context, tx *txn.Tx, old Provider, settings
 
 // RemoveProvider turns sign-in off on behalf of an owner. Members keep their access without a lease,
 // except that people whose lease has ended are banned. Escrowed keys are kept for the same client.
-func (s *Store) RemoveProvider(ctx context.Context, community int64, actor nostr.PubKey) error {
+func (s *Store) RemoveProvider(ctx context.Context, community tenant.ID, actor nostr.PubKey) error {
 	_, err := s.db.ModifyActive(ctx, community, actor, func(tx *txn.Tx) error {
 		if err := authorize(ctx, tx.Reader, access.RoleOwner); err != nil {
 			return err

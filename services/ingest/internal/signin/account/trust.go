@@ -10,6 +10,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -98,7 +99,7 @@ func (p Provider) object() audit.Object {
 
 // SetTestAnswer replaces the sealed answer to a community's latest sign-in test. nil erases it, and so
 // does saving the settings.
-func (s *Store) SetTestAnswer(ctx context.Context, community int64, sealed []byte) error {
+func (s *Store) SetTestAnswer(ctx context.Context, community tenant.ID, sealed []byte) error {
 	return s.db.Precheck(ctx, community, nostr.PubKey{}, func(r txn.Reader) error {
 		_, err := r.Conn.Exec(ctx, sqlSetTestAnswer, community, sealed)
 		return err
@@ -106,7 +107,7 @@ func (s *Store) SetTestAnswer(ctx context.Context, community int64, sealed []byt
 }
 
 // TestAnswer returns what SetTestAnswer has stored, or nil.
-func (s *Store) TestAnswer(ctx context.Context, community int64) (sealed []byte, err error) {
+func (s *Store) TestAnswer(ctx context.Context, community tenant.ID) (sealed []byte, err error) {
 	err = s.db.Precheck(ctx, community, nostr.PubKey{}, func(r txn.Reader) error {
 		return r.Conn.QueryRow(ctx, sqlTestAnswer, community).Scan(&sealed)
 	})

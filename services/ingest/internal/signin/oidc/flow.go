@@ -44,7 +44,7 @@ type state struct {
 func (s *Server) start(
 	ctx context.Context, caller httpapi.Caller, req api.SignInStart,
 ) (out api.SignInStarted, err error) {
-	c, err := s.clientOf(ctx, int64(caller.Community))
+	c, err := s.clientOf(ctx, caller.Community)
 	if err != nil {
 		return out, err
 	}
@@ -100,7 +100,7 @@ func (s *Server) finish(
 func (s *Server) redeem(
 	ctx context.Context, caller httpapi.Caller, req api.SignInFinish,
 ) (result api.SignInFinished, err error) {
-	c, err := s.clientOf(ctx, int64(caller.Community))
+	c, err := s.clientOf(ctx, caller.Community)
 	if err != nil {
 		return result, err
 	}
@@ -153,7 +153,7 @@ func (s *Server) logOut(ctx context.Context, raw string) error {
 	if raw == "" {
 		return errLogout
 	}
-	c, err := s.clientOf(ctx, int64(httpapi.CallerFrom(ctx).Community))
+	c, err := s.clientOf(ctx, httpapi.CallerFrom(ctx).Community)
 	if err != nil {
 		return err
 	}

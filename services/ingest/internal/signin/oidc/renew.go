@@ -47,8 +47,8 @@ func (s *Server) Run(ctx context.Context, ready func()) error {
 	defer workers.Wait()
 	defer s.providers.http.CloseIdleConnections()
 	defer s.providers.public.CloseIdleConnections()
-	running := map[int64]bool{}
-	finished := make(chan int64, maxWorkers)
+	running := map[tenant.ID]bool{}
+	finished := make(chan tenant.ID, maxWorkers)
 	ready()
 	for {
 		select {
@@ -75,8 +75,8 @@ func (s *Server) Run(ctx context.Context, ready func()) error {
 }
 
 // renewDue renews a community's leases until none is due or its turn is over.
-func (s *Server) renewDue(ctx context.Context, community int64) {
-	ctx = tenant.With(ctx, tenant.ID(community))
+func (s *Server) renewDue(ctx context.Context, community tenant.ID) {
+	ctx = tenant.With(ctx, community)
 	for start := time.Now(); time.Since(start) < workerTime; {
 		due, err := s.People.ClaimDue(ctx, community, renewalBatch)
 		if err != nil || len(due) == 0 {
@@ -108,7 +108,7 @@ func (s *Server) logFailure(ctx context.Context, err error) {
 }
 
 // renew asks the provider about one person, and acts on the answer.
-func (s *Server) renew(ctx context.Context, community int64, p account.Person) (outcome string, err error) {
+func (s *Server) renew(ctx context.Context, community tenant.ID, p account.Person) (outcome string, err error) {
 	outcome, err = s.ask(ctx, community, p)
 	// The provider may have used up the deadline.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTimeout)
@@ -125,7 +125,7 @@ func (s *Server) renew(ctx context.Context, community int64, p account.Person) (
 }
 
 // ask redeems p's refresh token, and applies the claims if that succeeds.
-func (s *Server) ask(ctx context.Context, community int64, p account.Person) (outcome string, err error) {
+func (s *Server) ask(ctx context.Context, community tenant.ID, p account.Person) (outcome string, err error) {
 	c, err := s.clientOf(ctx, community)
 	if err != nil || c.Issuer != p.Issuer { // a new issuer must not see the old one's tokens
 		return outcomeFailed, err

@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/signin/account"
 )
 
@@ -72,7 +73,7 @@ func (s *Server) Handle(m *httpapi.Mux) {
 }
 
 func (s *Server) info(ctx context.Context, caller httpapi.Caller, _ api.Empty) (api.SignInInfo, error) {
-	p, err := s.People.Provider(ctx, int64(caller.Community))
+	p, err := s.People.Provider(ctx, caller.Community)
 	if errors.Is(err, account.ErrNoProvider) {
 		return api.SignInInfo{}, nil
 	}
@@ -80,7 +81,7 @@ func (s *Server) info(ctx context.Context, caller httpapi.Caller, _ api.Empty) (
 }
 
 // clientOf returns the client for a community's provider.
-func (s *Server) clientOf(ctx context.Context, community int64) (*client, error) {
+func (s *Server) clientOf(ctx context.Context, community tenant.ID) (*client, error) {
 	p, err := s.People.Provider(ctx, community)
 	if err != nil {
 		return nil, err

@@ -32,14 +32,14 @@ const (
 var scopeSyntax = regexp.MustCompile(`^[!#-\[\]-~]+$`)
 
 func (s *Server) authorize(ctx context.Context, caller httpapi.Caller, least access.Role) error {
-	return s.People.Authorize(ctx, int64(caller.Community), caller.PubKey, least)
+	return s.People.Authorize(ctx, caller.Community, caller.PubKey, least)
 }
 
 func (s *Server) getProvider(ctx context.Context, caller httpapi.Caller, _ api.Empty) (out api.Provider, err error) {
 	if err := s.authorize(ctx, caller, access.RoleAdmin); err != nil {
 		return out, err
 	}
-	p, err := s.People.Provider(ctx, int64(caller.Community))
+	p, err := s.People.Provider(ctx, caller.Community)
 	return p.Provider, err
 }
 
@@ -48,7 +48,7 @@ func (s *Server) putProvider(ctx context.Context, caller httpapi.Caller, p api.P
 	if err := s.authorize(ctx, caller, access.RoleOwner); err != nil {
 		return out, err
 	}
-	current, err := s.People.Provider(ctx, int64(caller.Community))
+	current, err := s.People.Provider(ctx, caller.Community)
 	if err != nil && !errors.Is(err, account.ErrNoProvider) {
 		return out, err
 	}
@@ -61,10 +61,10 @@ func (s *Server) putProvider(ctx context.Context, caller httpapi.Caller, p api.P
 			return out, fault.New(fault.Invalid, "cannot use this issuer: "+describe(err))
 		}
 	}
-	if err := s.People.SaveProvider(ctx, int64(caller.Community), caller.PubKey, p); err != nil {
+	if err := s.People.SaveProvider(ctx, caller.Community, caller.PubKey, p); err != nil {
 		return out, err
 	}
-	saved, err := s.People.Provider(ctx, int64(caller.Community))
+	saved, err := s.People.Provider(ctx, caller.Community)
 	return saved.Provider, err
 }
 
@@ -136,7 +136,7 @@ func (s *Server) deleteProvider(ctx context.Context, caller httpapi.Caller, _ ap
 	if err := s.authorize(ctx, caller, access.RoleOwner); err != nil {
 		return out, err
 	}
-	return out, s.People.RemoveProvider(ctx, int64(caller.Community), caller.PubKey)
+	return out, s.People.RemoveProvider(ctx, caller.Community, caller.PubKey)
 }
 
 func (s *Server) listPeople(
@@ -149,7 +149,7 @@ func (s *Server) listPeople(
 	if err != nil {
 		return out, fault.New(fault.Invalid, "after must be the next value of an earlier response")
 	}
-	out.People, err = s.People.List(ctx, int64(caller.Community), after.String(), peoplePage)
+	out.People, err = s.People.List(ctx, caller.Community, after.String(), peoplePage)
 	if len(out.People) == peoplePage {
 		out.Next = out.People[peoplePage-1].ID
 	}

@@ -66,7 +66,7 @@ func (s *Server) startTrial(ctx context.Context, caller httpapi.Caller, _ api.Em
 	if err := s.authorize(ctx, caller, access.RoleOwner); err != nil {
 		return out, err
 	}
-	c, err := s.clientOf(ctx, int64(caller.Community))
+	c, err := s.clientOf(ctx, caller.Community)
 	if err != nil {
 		return out, err
 	}
@@ -101,7 +101,7 @@ func (s *Server) openTrial(p account.Provider, state string) (t trial, err error
 // answer, because the person may not know of the test, and some providers would revoke their refresh token.
 func (s *Server) confirmTrial(ctx context.Context, w http.ResponseWriter, answer *url.URL) error {
 	caller := httpapi.CallerFrom(ctx)
-	p, err := s.People.Provider(ctx, int64(caller.Community))
+	p, err := s.People.Provider(ctx, caller.Community)
 	if err != nil {
 		return err
 	}
@@ -134,7 +134,7 @@ func (s *Server) finishTrial(
 	if err := s.authorize(ctx, caller, access.RoleOwner); err != nil {
 		return report, err
 	}
-	c, err := s.clientOf(ctx, int64(caller.Community))
+	c, err := s.clientOf(ctx, caller.Community)
 	if err != nil {
 		return report, err
 	}

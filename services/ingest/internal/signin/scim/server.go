@@ -145,7 +145,7 @@ func requireOwner(ctx context.Context, r txn.Reader) error {
 // read runs fn without a lock, if the caller is an owner.
 func (s *Server) read(ctx context.Context, fn func(context.Context, txn.Reader) error) error {
 	caller := httpapi.CallerFrom(ctx)
-	return s.DB.Precheck(ctx, int64(caller.Community), caller.PubKey, func(db txn.Reader) error {
+	return s.DB.Precheck(ctx, caller.Community, caller.PubKey, func(db txn.Reader) error {
 		if err := requireOwner(ctx, db); err != nil {
 			return err
 		}
@@ -157,7 +157,7 @@ func (s *Server) read(ctx context.Context, fn func(context.Context, txn.Reader) 
 func (s *Server) write(r *http.Request, fn func(context.Context, *txn.Tx) error) error {
 	ctx := r.Context()
 	caller := httpapi.CallerFrom(ctx)
-	_, err := s.DB.ModifyActive(ctx, int64(caller.Community), caller.PubKey, func(tx *txn.Tx) error {
+	_, err := s.DB.ModifyActive(ctx, caller.Community, caller.PubKey, func(tx *txn.Tx) error {
 		if err := requireOwner(ctx, tx.Reader); err != nil {
 			return err
 		}
@@ -166,7 +166,7 @@ func (s *Server) write(r *http.Request, fn func(context.Context, *txn.Tx) error)
 	if err != nil {
 		return err
 	}
-	return s.Groups.Settle(ctx, int64(caller.Community))
+	return s.Groups.Settle(ctx, caller.Community)
 }
 
 // finish records the outcome of an operation, and converts an error to a scimerrors.ScimError.

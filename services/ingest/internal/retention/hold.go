@@ -1,6 +1,4 @@
-// Package hold exports and releases the events that a legal hold has kept (ADR 107). A trigger on
-// ingest.events does the keeping.
-package hold
+package retention
 
 import (
 	"context"
@@ -19,8 +17,8 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Grace is how long held events outlast the hold, so that an operator's mistake can be undone.
-const Grace = 30 * 24 * time.Hour
+// HoldGrace is how long held events outlast the hold, so that an operator's mistake can be undone.
+const HoldGrace = 30 * 24 * time.Hour
 
 const (
 	pageRecords = 1000
@@ -31,7 +29,7 @@ const (
 	// Returns up to $4 events after position $2, and stops after $5 bytes. $3 omits the stored ones. One
 	// statement reads both tables, so an event that is deleted during an export appears once.
 	// Indexes: events_pkey, held_events_pkey.
-	sqlPage = `
+	sqlHeld = `
 SELECT seq, committed_at, deleted_at, body FROM (
     SELECT q.*, sum(size) OVER (ORDER BY seq) - size AS bytes_before FROM (
         (SELECT seq, committed_at, NULL::timestamptz AS deleted_at, size, body FROM ingest.events
@@ -51,11 +49,12 @@ DELETE FROM ingest.held_events WHERE ctid = ANY (ARRAY(
     CROSS JOIN LATERAL (SELECT h.ctid FROM ingest.held_events h WHERE h.community_id = c.id LIMIT $2) AS h
     WHERE NOT c.legal_hold AND c.hold_changed_at < $1 LIMIT $2))`
 
-	sqlCount = `SELECT count(*) FROM ingest.communities WHERE legal_hold`
+	sqlCountHolds = `SELECT count(*) FROM ingest.communities WHERE legal_hold`
 )
 
-// Server serves the export. It is safe for concurrent use.
-type Server struct {
+// Holds exports and releases the events that a legal hold has kept (ADR 107). A trigger on
+// ingest.events does the keeping. Holds is safe for concurrent use.
+type Holds struct {
 	DB          *events.Store
 	Communities *communities.Store
 	// OnExport is called with the number of records in each page. It is required.
@@ -63,16 +62,16 @@ type Server struct {
 }
 
 // Handle registers the export.
-func (s *Server) Handle(m *httpapi.Mux) { httpapi.Handle(m, api.ExportHold, s.Export) }
+func (s *Holds) Handle(m *httpapi.Mux) { httpapi.Handle(m, api.ExportHold, s.Export) }
 
 // Export implements api.ExportHold. It returns a page only after its audit record is committed.
-func (s *Server) Export(ctx context.Context, c httpapi.Caller, in api.HoldQuery) (page api.HoldPage, err error) {
+func (s *Holds) Export(ctx context.Context, c httpapi.Caller, in api.HoldQuery) (page api.HoldPage, err error) {
 	community, err := s.Communities.Resolve(ctx, api.CommunityRef{Host: in.Host})
 	if err != nil {
 		return page, err
 	}
 	err = s.DB.Precheck(ctx, community, c.PubKey, func(r txn.Reader) (err error) {
-		page, err = readPage(ctx, r, in)
+		page, err = readHeld(ctx, r, in)
 		return err
 	})
 	if err != nil || len(page.Records) == 0 {
@@ -89,9 +88,9 @@ func (s *Server) Export(ctx context.Context, c httpapi.Caller, in api.HoldQuery)
 	return page, nil
 }
 
-func readPage(ctx context.Context, r txn.Reader, in api.HoldQuery) (page api.HoldPage, err error) {
+func readHeld(ctx context.Context, r txn.Reader, in api.HoldQuery) (page api.HoldPage, err error) {
 	page.Next = in.After
-	rows, _ := r.Conn.Query(ctx, sqlPage, r.Community, in.After, in.Deleted, pageRecords, pageBytes)
+	rows, _ := r.Conn.Query(ctx, sqlHeld, r.Community, in.After, in.Deleted, pageRecords, pageBytes)
 	page.Records, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (record api.HoldRecord, err error) {
 		var body eventlog.JSON
 		err = row.Scan(&page.Next, &record.ReceivedAt, &record.DeletedAt, &body)
@@ -106,13 +105,13 @@ func readPage(ctx context.Context, r txn.Reader, in api.HoldQuery) (page api.Hol
 
 // Release deletes up to limit events of the holds that ended before the given time, and returns their
 // number.
-func (s *Server) Release(ctx context.Context, before time.Time, limit int) (int, error) {
+func (s *Holds) Release(ctx context.Context, before time.Time, limit int) (int, error) {
 	return s.DB.Prune(ctx, "release held events", sqlRelease, before, limit)
 }
 
 // Count returns the number of communities that are under a hold.
-func (s *Server) Count(ctx context.Context) (n int64, err error) {
-	if err := s.DB.Pool.QueryRow(ctx, sqlCount).Scan(&n); err != nil {
+func (s *Holds) Count(ctx context.Context) (n int64, err error) {
+	if err := s.DB.Pool.QueryRow(ctx, sqlCountHolds).Scan(&n); err != nil {
 		return 0, fmt.Errorf("count legal holds: %w", err)
 	}
 	return n, nil

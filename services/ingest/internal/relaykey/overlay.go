@@ -1,7 +1,4 @@
-// Package overlay signs the events that a gateway synthesizes for a single query response: thread
-// summaries, page bounds and graph results. It signs no other kinds, and never stores or publishes
-// an event.
-package overlay
+package relaykey
 
 import (
 	"context"
@@ -29,19 +26,22 @@ var allowedKinds = []uint32{
 	uint32(nostr.KindThreadSummary), uint32(nostr.KindWindowBounds), uint32(nostr.KindThreadBounds),
 }
 
-// Service signs overlays.
-type Service struct {
+// Overlays signs the events that a gateway synthesizes for a single query response: thread summaries,
+// page bounds and graph results. It signs no other kinds, and never stores or publishes an event.
+type Overlays struct {
 	ingestv1.UnimplementedOverlayServiceServer
 
 	key *nostr.SecretKey
 	now func() time.Time
 }
 
-// New returns a Service. If key is nil, SignOverlays fails.
-func New(key *nostr.SecretKey, now func() time.Time) *Service { return &Service{key: key, now: now} }
+// NewOverlays returns an Overlays. If key is nil, SignOverlays fails.
+func NewOverlays(key *nostr.SecretKey, now func() time.Time) *Overlays {
+	return &Overlays{key: key, now: now}
+}
 
 // GetRelayKey implements ingestv1.OverlayServiceServer.
-func (s *Service) GetRelayKey(context.Context, *ingestv1.GetRelayKeyRequest) (*ingestv1.GetRelayKeyResponse, error) {
+func (s *Overlays) GetRelayKey(context.Context, *ingestv1.GetRelayKeyRequest) (*ingestv1.GetRelayKeyResponse, error) {
 	if s.key == nil {
 		return &ingestv1.GetRelayKeyResponse{}, nil
 	}
@@ -50,7 +50,9 @@ func (s *Service) GetRelayKey(context.Context, *ingestv1.GetRelayKeyRequest) (*i
 }
 
 // GetCursorKey implements ingestv1.OverlayServiceServer.
-func (s *Service) GetCursorKey(context.Context, *ingestv1.GetCursorKeyRequest) (*ingestv1.GetCursorKeyResponse, error) {
+func (s *Overlays) GetCursorKey(
+	context.Context, *ingestv1.GetCursorKeyRequest,
+) (*ingestv1.GetCursorKeyResponse, error) {
 	if s.key == nil {
 		return &ingestv1.GetCursorKeyResponse{}, nil
 	}
@@ -59,7 +61,7 @@ func (s *Service) GetCursorKey(context.Context, *ingestv1.GetCursorKeyRequest) (
 }
 
 // SignOverlays implements ingestv1.OverlayServiceServer.
-func (s *Service) SignOverlays(
+func (s *Overlays) SignOverlays(
 	ctx context.Context, req *ingestv1.SignOverlaysRequest,
 ) (*ingestv1.SignOverlaysResponse, error) {
 	if s.key == nil {

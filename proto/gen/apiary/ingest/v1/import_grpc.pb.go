@@ -2,7 +2,7 @@
 // versions:
 // - protoc-gen-go-grpc v1.6.2
 // - protoc             (unknown)
-// source: apiary/ingest/v1/history.proto
+// source: apiary/ingest/v1/import.proto
 
 package ingestv1
 
@@ -19,23 +19,23 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	HistoryService_FindCommunity_FullMethodName = "/apiary.ingest.v1.HistoryService/FindCommunity"
-	HistoryService_ImportChannel_FullMethodName = "/apiary.ingest.v1.HistoryService/ImportChannel"
-	HistoryService_ImportMembers_FullMethodName = "/apiary.ingest.v1.HistoryService/ImportMembers"
-	HistoryService_FindEvents_FullMethodName    = "/apiary.ingest.v1.HistoryService/FindEvents"
-	HistoryService_ImportAuthors_FullMethodName = "/apiary.ingest.v1.HistoryService/ImportAuthors"
-	HistoryService_ImportEvents_FullMethodName  = "/apiary.ingest.v1.HistoryService/ImportEvents"
-	HistoryService_ExportEvents_FullMethodName  = "/apiary.ingest.v1.HistoryService/ExportEvents"
-	HistoryService_ExportState_FullMethodName   = "/apiary.ingest.v1.HistoryService/ExportState"
+	ImportService_FindCommunity_FullMethodName = "/apiary.ingest.v1.ImportService/FindCommunity"
+	ImportService_ImportChannel_FullMethodName = "/apiary.ingest.v1.ImportService/ImportChannel"
+	ImportService_ImportMembers_FullMethodName = "/apiary.ingest.v1.ImportService/ImportMembers"
+	ImportService_FindEvents_FullMethodName    = "/apiary.ingest.v1.ImportService/FindEvents"
+	ImportService_ImportAuthors_FullMethodName = "/apiary.ingest.v1.ImportService/ImportAuthors"
+	ImportService_ImportEvents_FullMethodName  = "/apiary.ingest.v1.ImportService/ImportEvents"
+	ImportService_ExportEvents_FullMethodName  = "/apiary.ingest.v1.ImportService/ExportEvents"
+	ImportService_ExportState_FullMethodName   = "/apiary.ingest.v1.ImportService/ExportState"
 )
 
-// HistoryServiceClient is the client API for HistoryService service.
+// ImportServiceClient is the client API for ImportService service.
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// HistoryService imports and exports a community's events for the operator. It bypasses access
+// ImportService imports and exports a community's events for the operator. It bypasses access
 // control. All calls are idempotent and may be retried on any replica.
-type HistoryServiceClient interface {
+type ImportServiceClient interface {
 	// FindCommunity resolves a hostname.
 	FindCommunity(ctx context.Context, in *FindCommunityRequest, opts ...grpc.CallOption) (*FindCommunityResponse, error)
 	// ImportChannel creates a channel from another relay's state. It never changes an existing one.
@@ -55,87 +55,87 @@ type HistoryServiceClient interface {
 	ExportState(ctx context.Context, in *ExportStateRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ExportStateResponse], error)
 }
 
-type historyServiceClient struct {
+type importServiceClient struct {
 	cc grpc.ClientConnInterface
 }
 
-func NewHistoryServiceClient(cc grpc.ClientConnInterface) HistoryServiceClient {
-	return &historyServiceClient{cc}
+func NewImportServiceClient(cc grpc.ClientConnInterface) ImportServiceClient {
+	return &importServiceClient{cc}
 }
 
-func (c *historyServiceClient) FindCommunity(ctx context.Context, in *FindCommunityRequest, opts ...grpc.CallOption) (*FindCommunityResponse, error) {
+func (c *importServiceClient) FindCommunity(ctx context.Context, in *FindCommunityRequest, opts ...grpc.CallOption) (*FindCommunityResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(FindCommunityResponse)
-	err := c.cc.Invoke(ctx, HistoryService_FindCommunity_FullMethodName, in, out, cOpts...)
+	err := c.cc.Invoke(ctx, ImportService_FindCommunity_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
 	return out, nil
 }
 
-func (c *historyServiceClient) ImportChannel(ctx context.Context, in *ImportChannelRequest, opts ...grpc.CallOption) (*ImportChannelResponse, error) {
+func (c *importServiceClient) ImportChannel(ctx context.Context, in *ImportChannelRequest, opts ...grpc.CallOption) (*ImportChannelResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ImportChannelResponse)
-	err := c.cc.Invoke(ctx, HistoryService_ImportChannel_FullMethodName, in, out, cOpts...)
+	err := c.cc.Invoke(ctx, ImportService_ImportChannel_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
 	return out, nil
 }
 
-func (c *historyServiceClient) ImportMembers(ctx context.Context, in *ImportMembersRequest, opts ...grpc.CallOption) (*ImportMembersResponse, error) {
+func (c *importServiceClient) ImportMembers(ctx context.Context, in *ImportMembersRequest, opts ...grpc.CallOption) (*ImportMembersResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ImportMembersResponse)
-	err := c.cc.Invoke(ctx, HistoryService_ImportMembers_FullMethodName, in, out, cOpts...)
+	err := c.cc.Invoke(ctx, ImportService_ImportMembers_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
 	return out, nil
 }
 
-func (c *historyServiceClient) FindEvents(ctx context.Context, in *FindEventsRequest, opts ...grpc.CallOption) (*FindEventsResponse, error) {
+func (c *importServiceClient) FindEvents(ctx context.Context, in *FindEventsRequest, opts ...grpc.CallOption) (*FindEventsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(FindEventsResponse)
-	err := c.cc.Invoke(ctx, HistoryService_FindEvents_FullMethodName, in, out, cOpts...)
+	err := c.cc.Invoke(ctx, ImportService_FindEvents_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
 	return out, nil
 }
 
-func (c *historyServiceClient) ImportAuthors(ctx context.Context, in *ImportAuthorsRequest, opts ...grpc.CallOption) (*ImportAuthorsResponse, error) {
+func (c *importServiceClient) ImportAuthors(ctx context.Context, in *ImportAuthorsRequest, opts ...grpc.CallOption) (*ImportAuthorsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ImportAuthorsResponse)
-	err := c.cc.Invoke(ctx, HistoryService_ImportAuthors_FullMethodName, in, out, cOpts...)
+	err := c.cc.Invoke(ctx, ImportService_ImportAuthors_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
 	return out, nil
 }
 
-func (c *historyServiceClient) ImportEvents(ctx context.Context, in *ImportEventsRequest, opts ...grpc.CallOption) (*ImportEventsResponse, error) {
+func (c *importServiceClient) ImportEvents(ctx context.Context, in *ImportEventsRequest, opts ...grpc.CallOption) (*ImportEventsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ImportEventsResponse)
-	err := c.cc.Invoke(ctx, HistoryService_ImportEvents_FullMethodName, in, out, cOpts...)
+	err := c.cc.Invoke(ctx, ImportService_ImportEvents_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
 	return out, nil
 }
 
-func (c *historyServiceClient) ExportEvents(ctx context.Context, in *ExportEventsRequest, opts ...grpc.CallOption) (*ExportEventsResponse, error) {
+func (c *importServiceClient) ExportEvents(ctx context.Context, in *ExportEventsRequest, opts ...grpc.CallOption) (*ExportEventsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ExportEventsResponse)
-	err := c.cc.Invoke(ctx, HistoryService_ExportEvents_FullMethodName, in, out, cOpts...)
+	err := c.cc.Invoke(ctx, ImportService_ExportEvents_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
 	return out, nil
 }
 
-func (c *historyServiceClient) ExportState(ctx context.Context, in *ExportStateRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ExportStateResponse], error) {
+func (c *importServiceClient) ExportState(ctx context.Context, in *ExportStateRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ExportStateResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &HistoryService_ServiceDesc.Streams[0], HistoryService_ExportState_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &ImportService_ServiceDesc.Streams[0], ImportService_ExportState_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -150,15 +150,15 @@ func (c *historyServiceClient) ExportState(ctx context.Context, in *ExportStateR
 }
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type HistoryService_ExportStateClient = grpc.ServerStreamingClient[ExportStateResponse]
+type ImportService_ExportStateClient = grpc.ServerStreamingClient[ExportStateResponse]
 
-// HistoryServiceServer is the server API for HistoryService service.
-// All implementations must embed UnimplementedHistoryServiceServer
+// ImportServiceServer is the server API for ImportService service.
+// All implementations must embed UnimplementedImportServiceServer
 // for forward compatibility.
 //
-// HistoryService imports and exports a community's events for the operator. It bypasses access
+// ImportService imports and exports a community's events for the operator. It bypasses access
 // control. All calls are idempotent and may be retried on any replica.
-type HistoryServiceServer interface {
+type ImportServiceServer interface {
 	// FindCommunity resolves a hostname.
 	FindCommunity(context.Context, *FindCommunityRequest) (*FindCommunityResponse, error)
 	// ImportChannel creates a channel from another relay's state. It never changes an existing one.
@@ -176,240 +176,240 @@ type HistoryServiceServer interface {
 	ExportEvents(context.Context, *ExportEventsRequest) (*ExportEventsResponse, error)
 	// ExportState signs and returns the current member list and the state of every channel.
 	ExportState(*ExportStateRequest, grpc.ServerStreamingServer[ExportStateResponse]) error
-	mustEmbedUnimplementedHistoryServiceServer()
+	mustEmbedUnimplementedImportServiceServer()
 }
 
-// UnimplementedHistoryServiceServer must be embedded to have
+// UnimplementedImportServiceServer must be embedded to have
 // forward compatible implementations.
 //
 // NOTE: this should be embedded by value instead of pointer to avoid a nil
 // pointer dereference when methods are called.
-type UnimplementedHistoryServiceServer struct{}
+type UnimplementedImportServiceServer struct{}
 
-func (UnimplementedHistoryServiceServer) FindCommunity(context.Context, *FindCommunityRequest) (*FindCommunityResponse, error) {
+func (UnimplementedImportServiceServer) FindCommunity(context.Context, *FindCommunityRequest) (*FindCommunityResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method FindCommunity not implemented")
 }
-func (UnimplementedHistoryServiceServer) ImportChannel(context.Context, *ImportChannelRequest) (*ImportChannelResponse, error) {
+func (UnimplementedImportServiceServer) ImportChannel(context.Context, *ImportChannelRequest) (*ImportChannelResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ImportChannel not implemented")
 }
-func (UnimplementedHistoryServiceServer) ImportMembers(context.Context, *ImportMembersRequest) (*ImportMembersResponse, error) {
+func (UnimplementedImportServiceServer) ImportMembers(context.Context, *ImportMembersRequest) (*ImportMembersResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ImportMembers not implemented")
 }
-func (UnimplementedHistoryServiceServer) FindEvents(context.Context, *FindEventsRequest) (*FindEventsResponse, error) {
+func (UnimplementedImportServiceServer) FindEvents(context.Context, *FindEventsRequest) (*FindEventsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method FindEvents not implemented")
 }
-func (UnimplementedHistoryServiceServer) ImportAuthors(context.Context, *ImportAuthorsRequest) (*ImportAuthorsResponse, error) {
+func (UnimplementedImportServiceServer) ImportAuthors(context.Context, *ImportAuthorsRequest) (*ImportAuthorsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ImportAuthors not implemented")
 }
-func (UnimplementedHistoryServiceServer) ImportEvents(context.Context, *ImportEventsRequest) (*ImportEventsResponse, error) {
+func (UnimplementedImportServiceServer) ImportEvents(context.Context, *ImportEventsRequest) (*ImportEventsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ImportEvents not implemented")
 }
-func (UnimplementedHistoryServiceServer) ExportEvents(context.Context, *ExportEventsRequest) (*ExportEventsResponse, error) {
+func (UnimplementedImportServiceServer) ExportEvents(context.Context, *ExportEventsRequest) (*ExportEventsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ExportEvents not implemented")
 }
-func (UnimplementedHistoryServiceServer) ExportState(*ExportStateRequest, grpc.ServerStreamingServer[ExportStateResponse]) error {
+func (UnimplementedImportServiceServer) ExportState(*ExportStateRequest, grpc.ServerStreamingServer[ExportStateResponse]) error {
 	return status.Error(codes.Unimplemented, "method ExportState not implemented")
 }
-func (UnimplementedHistoryServiceServer) mustEmbedUnimplementedHistoryServiceServer() {}
-func (UnimplementedHistoryServiceServer) testEmbeddedByValue()                        {}
+func (UnimplementedImportServiceServer) mustEmbedUnimplementedImportServiceServer() {}
+func (UnimplementedImportServiceServer) testEmbeddedByValue()                       {}
 
-// UnsafeHistoryServiceServer may be embedded to opt out of forward compatibility for this service.
-// Use of this interface is not recommended, as added methods to HistoryServiceServer will
+// UnsafeImportServiceServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to ImportServiceServer will
 // result in compilation errors.
-type UnsafeHistoryServiceServer interface {
-	mustEmbedUnimplementedHistoryServiceServer()
+type UnsafeImportServiceServer interface {
+	mustEmbedUnimplementedImportServiceServer()
 }
 
-func RegisterHistoryServiceServer(s grpc.ServiceRegistrar, srv HistoryServiceServer) {
-	// If the following call panics, it indicates UnimplementedHistoryServiceServer was
+func RegisterImportServiceServer(s grpc.ServiceRegistrar, srv ImportServiceServer) {
+	// If the following call panics, it indicates UnimplementedImportServiceServer was
 	// embedded by pointer and is nil.  This will cause panics if an
 	// unimplemented method is ever invoked, so we test this at initialization
 	// time to prevent it from happening at runtime later due to I/O.
 	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
 		t.testEmbeddedByValue()
 	}
-	s.RegisterService(&HistoryService_ServiceDesc, srv)
+	s.RegisterService(&ImportService_ServiceDesc, srv)
 }
 
-func _HistoryService_FindCommunity_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+func _ImportService_FindCommunity_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(FindCommunityRequest)
 	if err := dec(in); err != nil {
 		return nil, err
 	}
 	if interceptor == nil {
-		return srv.(HistoryServiceServer).FindCommunity(ctx, in)
+		return srv.(ImportServiceServer).FindCommunity(ctx, in)
 	}
 	info := &grpc.UnaryServerInfo{
 		Server:     srv,
-		FullMethod: HistoryService_FindCommunity_FullMethodName,
+		FullMethod: ImportService_FindCommunity_FullMethodName,
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(HistoryServiceServer).FindCommunity(ctx, req.(*FindCommunityRequest))
+		return srv.(ImportServiceServer).FindCommunity(ctx, req.(*FindCommunityRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
 
-func _HistoryService_ImportChannel_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+func _ImportService_ImportChannel_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ImportChannelRequest)
 	if err := dec(in); err != nil {
 		return nil, err
 	}
 	if interceptor == nil {
-		return srv.(HistoryServiceServer).ImportChannel(ctx, in)
+		return srv.(ImportServiceServer).ImportChannel(ctx, in)
 	}
 	info := &grpc.UnaryServerInfo{
 		Server:     srv,
-		FullMethod: HistoryService_ImportChannel_FullMethodName,
+		FullMethod: ImportService_ImportChannel_FullMethodName,
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(HistoryServiceServer).ImportChannel(ctx, req.(*ImportChannelRequest))
+		return srv.(ImportServiceServer).ImportChannel(ctx, req.(*ImportChannelRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
 
-func _HistoryService_ImportMembers_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+func _ImportService_ImportMembers_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ImportMembersRequest)
 	if err := dec(in); err != nil {
 		return nil, err
 	}
 	if interceptor == nil {
-		return srv.(HistoryServiceServer).ImportMembers(ctx, in)
+		return srv.(ImportServiceServer).ImportMembers(ctx, in)
 	}
 	info := &grpc.UnaryServerInfo{
 		Server:     srv,
-		FullMethod: HistoryService_ImportMembers_FullMethodName,
+		FullMethod: ImportService_ImportMembers_FullMethodName,
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(HistoryServiceServer).ImportMembers(ctx, req.(*ImportMembersRequest))
+		return srv.(ImportServiceServer).ImportMembers(ctx, req.(*ImportMembersRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
 
-func _HistoryService_FindEvents_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+func _ImportService_FindEvents_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(FindEventsRequest)
 	if err := dec(in); err != nil {
 		return nil, err
 	}
 	if interceptor == nil {
-		return srv.(HistoryServiceServer).FindEvents(ctx, in)
+		return srv.(ImportServiceServer).FindEvents(ctx, in)
 	}
 	info := &grpc.UnaryServerInfo{
 		Server:     srv,
-		FullMethod: HistoryService_FindEvents_FullMethodName,
+		FullMethod: ImportService_FindEvents_FullMethodName,
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(HistoryServiceServer).FindEvents(ctx, req.(*FindEventsRequest))
+		return srv.(ImportServiceServer).FindEvents(ctx, req.(*FindEventsRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
 
-func _HistoryService_ImportAuthors_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+func _ImportService_ImportAuthors_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ImportAuthorsRequest)
 	if err := dec(in); err != nil {
 		return nil, err
 	}
 	if interceptor == nil {
-		return srv.(HistoryServiceServer).ImportAuthors(ctx, in)
+		return srv.(ImportServiceServer).ImportAuthors(ctx, in)
 	}
 	info := &grpc.UnaryServerInfo{
 		Server:     srv,
-		FullMethod: HistoryService_ImportAuthors_FullMethodName,
+		FullMethod: ImportService_ImportAuthors_FullMethodName,
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(HistoryServiceServer).ImportAuthors(ctx, req.(*ImportAuthorsRequest))
+		return srv.(ImportServiceServer).ImportAuthors(ctx, req.(*ImportAuthorsRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
 
-func _HistoryService_ImportEvents_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+func _ImportService_ImportEvents_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ImportEventsRequest)
 	if err := dec(in); err != nil {
 		return nil, err
 	}
 	if interceptor == nil {
-		return srv.(HistoryServiceServer).ImportEvents(ctx, in)
+		return srv.(ImportServiceServer).ImportEvents(ctx, in)
 	}
 	info := &grpc.UnaryServerInfo{
 		Server:     srv,
-		FullMethod: HistoryService_ImportEvents_FullMethodName,
+		FullMethod: ImportService_ImportEvents_FullMethodName,
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(HistoryServiceServer).ImportEvents(ctx, req.(*ImportEventsRequest))
+		return srv.(ImportServiceServer).ImportEvents(ctx, req.(*ImportEventsRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
 
-func _HistoryService_ExportEvents_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+func _ImportService_ExportEvents_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ExportEventsRequest)
 	if err := dec(in); err != nil {
 		return nil, err
 	}
 	if interceptor == nil {
-		return srv.(HistoryServiceServer).ExportEvents(ctx, in)
+		return srv.(ImportServiceServer).ExportEvents(ctx, in)
 	}
 	info := &grpc.UnaryServerInfo{
 		Server:     srv,
-		FullMethod: HistoryService_ExportEvents_FullMethodName,
+		FullMethod: ImportService_ExportEvents_FullMethodName,
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(HistoryServiceServer).ExportEvents(ctx, req.(*ExportEventsRequest))
+		return srv.(ImportServiceServer).ExportEvents(ctx, req.(*ExportEventsRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
 
-func _HistoryService_ExportState_Handler(srv interface{}, stream grpc.ServerStream) error {
+func _ImportService_ExportState_Handler(srv interface{}, stream grpc.ServerStream) error {
 	m := new(ExportStateRequest)
 	if err := stream.RecvMsg(m); err != nil {
 		return err
 	}
-	return srv.(HistoryServiceServer).ExportState(m, &grpc.GenericServerStream[ExportStateRequest, ExportStateResponse]{ServerStream: stream})
+	return srv.(ImportServiceServer).ExportState(m, &grpc.GenericServerStream[ExportStateRequest, ExportStateResponse]{ServerStream: stream})
 }
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type HistoryService_ExportStateServer = grpc.ServerStreamingServer[ExportStateResponse]
+type ImportService_ExportStateServer = grpc.ServerStreamingServer[ExportStateResponse]
 
-// HistoryService_ServiceDesc is the grpc.ServiceDesc for HistoryService service.
+// ImportService_ServiceDesc is the grpc.ServiceDesc for ImportService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
-var HistoryService_ServiceDesc = grpc.ServiceDesc{
-	ServiceName: "apiary.ingest.v1.HistoryService",
-	HandlerType: (*HistoryServiceServer)(nil),
+var ImportService_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "apiary.ingest.v1.ImportService",
+	HandlerType: (*ImportServiceServer)(nil),
 	Methods: []grpc.MethodDesc{
 		{
 			MethodName: "FindCommunity",
-			Handler:    _HistoryService_FindCommunity_Handler,
+			Handler:    _ImportService_FindCommunity_Handler,
 		},
 		{
 			MethodName: "ImportChannel",
-			Handler:    _HistoryService_ImportChannel_Handler,
+			Handler:    _ImportService_ImportChannel_Handler,
 		},
 		{
 			MethodName: "ImportMembers",
-			Handler:    _HistoryService_ImportMembers_Handler,
+			Handler:    _ImportService_ImportMembers_Handler,
 		},
 		{
 			MethodName: "FindEvents",
-			Handler:    _HistoryService_FindEvents_Handler,
+			Handler:    _ImportService_FindEvents_Handler,
 		},
 		{
 			MethodName: "ImportAuthors",
-			Handler:    _HistoryService_ImportAuthors_Handler,
+			Handler:    _ImportService_ImportAuthors_Handler,
 		},
 		{
 			MethodName: "ImportEvents",
-			Handler:    _HistoryService_ImportEvents_Handler,
+			Handler:    _ImportService_ImportEvents_Handler,
 		},
 		{
 			MethodName: "ExportEvents",
-			Handler:    _HistoryService_ExportEvents_Handler,
+			Handler:    _ImportService_ExportEvents_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{
 		{
 			StreamName:    "ExportState",
-			Handler:       _HistoryService_ExportState_Handler,
+			Handler:       _ImportService_ExportState_Handler,
 			ServerStreams: true,
 		},
 	},
-	Metadata: "apiary/ingest/v1/history.proto",
+	Metadata: "apiary/ingest/v1/import.proto",
 }

@@ -1,4 +1,4 @@
-package hold_test
+package retention_test
 
 import (
 	"context"
@@ -12,7 +12,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
-	"github.com/apiary-relay/apiary/services/ingest/internal/hold"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/retention"
@@ -51,8 +50,8 @@ func TestVanish_CanBeForbidden(t *testing.T) {
 	}
 }
 
-func newServer(f *storetest.Fixture) *hold.Server {
-	return &hold.Server{DB: f.Events, Communities: f.Communities, OnExport: func(context.Context, int) {}}
+func newServer(f *storetest.Fixture) *retention.Holds {
+	return &retention.Holds{DB: f.Events, Communities: f.Communities, OnExport: func(context.Context, int) {}}
 }
 
 // export returns the content of bob's exported events. A deleted one starts with a minus sign.
@@ -117,17 +116,17 @@ func TestHold_KeepsTheMessagesOfADeletedChannel(t *testing.T) {
 func TestHold_OutlastsItsEndByTheGracePeriod(t *testing.T) {
 	f := newFixture(t)
 	release := func(after time.Duration) {
-		_, err := newServer(f).Release(t.Context(), time.Now().Add(after-hold.Grace), 100)
+		_, err := newServer(f).Release(t.Context(), time.Now().Add(after-retention.HoldGrace), 100)
 		require.NoError(t, err)
 	}
 	f.Set(`{"legal_hold":true}`)
 	postAndDelete(f, "text")
-	release(2 * hold.Grace)
+	release(2 * retention.HoldGrace)
 	require.Equal(t, 1, held(f))
 	f.Set(`{"legal_hold":false}`)
-	release(hold.Grace - time.Hour)
+	release(retention.HoldGrace - time.Hour)
 	require.Equal(t, 1, held(f))
-	release(hold.Grace + time.Hour)
+	release(retention.HoldGrace + time.Hour)
 	require.Zero(t, held(f))
 }
 

@@ -1,4 +1,4 @@
-package hold_test
+package retention_test
 
 import (
 	"testing"

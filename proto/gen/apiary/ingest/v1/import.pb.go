@@ -2,7 +2,7 @@
 // versions:
 // 	protoc-gen-go v1.36.12-devel
 // 	protoc        (unknown)
-// source: apiary/ingest/v1/history.proto
+// source: apiary/ingest/v1/import.proto
 
 package ingestv1
 
@@ -71,11 +71,11 @@ func (x ImportOutcome) String() string {
 }
 
 func (ImportOutcome) Descriptor() protoreflect.EnumDescriptor {
-	return file_apiary_ingest_v1_history_proto_enumTypes[0].Descriptor()
+	return file_apiary_ingest_v1_import_proto_enumTypes[0].Descriptor()
 }
 
 func (ImportOutcome) Type() protoreflect.EnumType {
-	return &file_apiary_ingest_v1_history_proto_enumTypes[0]
+	return &file_apiary_ingest_v1_import_proto_enumTypes[0]
 }
 
 func (x ImportOutcome) Number() protoreflect.EnumNumber {
@@ -84,7 +84,7 @@ func (x ImportOutcome) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ImportOutcome.Descriptor instead.
 func (ImportOutcome) EnumDescriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{0}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{0}
 }
 
 // FindCommunityRequest names a community.
@@ -98,7 +98,7 @@ type FindCommunityRequest struct {
 
 func (x *FindCommunityRequest) Reset() {
 	*x = FindCommunityRequest{}
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[0]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -110,7 +110,7 @@ func (x *FindCommunityRequest) String() string {
 func (*FindCommunityRequest) ProtoMessage() {}
 
 func (x *FindCommunityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[0]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -123,7 +123,7 @@ func (x *FindCommunityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindCommunityRequest.ProtoReflect.Descriptor instead.
 func (*FindCommunityRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{0}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *FindCommunityRequest) GetHost() string {
@@ -148,7 +148,7 @@ type FindCommunityResponse struct {
 
 func (x *FindCommunityResponse) Reset() {
 	*x = FindCommunityResponse{}
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[1]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -160,7 +160,7 @@ func (x *FindCommunityResponse) String() string {
 func (*FindCommunityResponse) ProtoMessage() {}
 
 func (x *FindCommunityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[1]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -173,7 +173,7 @@ func (x *FindCommunityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindCommunityResponse.ProtoReflect.Descriptor instead.
 func (*FindCommunityResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{1}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *FindCommunityResponse) GetCommunity() int64 {
@@ -211,7 +211,7 @@ type ImportChannelRequest struct {
 
 func (x *ImportChannelRequest) Reset() {
 	*x = ImportChannelRequest{}
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[2]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -223,7 +223,7 @@ func (x *ImportChannelRequest) String() string {
 func (*ImportChannelRequest) ProtoMessage() {}
 
 func (x *ImportChannelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[2]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -236,7 +236,7 @@ func (x *ImportChannelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportChannelRequest.ProtoReflect.Descriptor instead.
 func (*ImportChannelRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{2}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *ImportChannelRequest) GetCommunity() int64 {
@@ -268,7 +268,7 @@ type ImportChannelResponse struct {
 
 func (x *ImportChannelResponse) Reset() {
 	*x = ImportChannelResponse{}
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[3]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -280,7 +280,7 @@ func (x *ImportChannelResponse) String() string {
 func (*ImportChannelResponse) ProtoMessage() {}
 
 func (x *ImportChannelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[3]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -293,7 +293,7 @@ func (x *ImportChannelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportChannelResponse.ProtoReflect.Descriptor instead.
 func (*ImportChannelResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{3}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ImportChannelResponse) GetChannel() int64 {
@@ -334,7 +334,7 @@ type ImportMembersRequest struct {
 
 func (x *ImportMembersRequest) Reset() {
 	*x = ImportMembersRequest{}
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[4]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -346,7 +346,7 @@ func (x *ImportMembersRequest) String() string {
 func (*ImportMembersRequest) ProtoMessage() {}
 
 func (x *ImportMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[4]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -359,7 +359,7 @@ func (x *ImportMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportMembersRequest.ProtoReflect.Descriptor instead.
 func (*ImportMembersRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{4}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ImportMembersRequest) GetCommunity() int64 {
@@ -401,7 +401,7 @@ type ImportMembersResponse struct {
 
 func (x *ImportMembersResponse) Reset() {
 	*x = ImportMembersResponse{}
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[5]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -413,7 +413,7 @@ func (x *ImportMembersResponse) String() string {
 func (*ImportMembersResponse) ProtoMessage() {}
 
 func (x *ImportMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[5]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -426,7 +426,7 @@ func (x *ImportMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportMembersResponse.ProtoReflect.Descriptor instead.
 func (*ImportMembersResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{5}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ImportMembersResponse) GetAdded() int64 {
@@ -449,7 +449,7 @@ type FindEventsRequest struct {
 
 func (x *FindEventsRequest) Reset() {
 	*x = FindEventsRequest{}
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[6]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -461,7 +461,7 @@ func (x *FindEventsRequest) String() string {
 func (*FindEventsRequest) ProtoMessage() {}
 
 func (x *FindEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[6]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -474,7 +474,7 @@ func (x *FindEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindEventsRequest.ProtoReflect.Descriptor instead.
 func (*FindEventsRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{6}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *FindEventsRequest) GetCommunity() int64 {
@@ -502,7 +502,7 @@ type FindEventsResponse struct {
 
 func (x *FindEventsResponse) Reset() {
 	*x = FindEventsResponse{}
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[7]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -514,7 +514,7 @@ func (x *FindEventsResponse) String() string {
 func (*FindEventsResponse) ProtoMessage() {}
 
 func (x *FindEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[7]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -527,7 +527,7 @@ func (x *FindEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindEventsResponse.ProtoReflect.Descriptor instead.
 func (*FindEventsResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{7}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *FindEventsResponse) GetStored() []bool {
@@ -550,7 +550,7 @@ type ImportAuthorsRequest struct {
 
 func (x *ImportAuthorsRequest) Reset() {
 	*x = ImportAuthorsRequest{}
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[8]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -562,7 +562,7 @@ func (x *ImportAuthorsRequest) String() string {
 func (*ImportAuthorsRequest) ProtoMessage() {}
 
 func (x *ImportAuthorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[8]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -575,7 +575,7 @@ func (x *ImportAuthorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportAuthorsRequest.ProtoReflect.Descriptor instead.
 func (*ImportAuthorsRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{8}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ImportAuthorsRequest) GetCommunity() int64 {
@@ -605,7 +605,7 @@ type ImportedAuthor struct {
 
 func (x *ImportedAuthor) Reset() {
 	*x = ImportedAuthor{}
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[9]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -617,7 +617,7 @@ func (x *ImportedAuthor) String() string {
 func (*ImportedAuthor) ProtoMessage() {}
 
 func (x *ImportedAuthor) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[9]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -630,7 +630,7 @@ func (x *ImportedAuthor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedAuthor.ProtoReflect.Descriptor instead.
 func (*ImportedAuthor) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{9}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ImportedAuthor) GetPubkey() []byte {
@@ -660,7 +660,7 @@ type ImportAuthorsResponse struct {
 
 func (x *ImportAuthorsResponse) Reset() {
 	*x = ImportAuthorsResponse{}
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[10]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -672,7 +672,7 @@ func (x *ImportAuthorsResponse) String() string {
 func (*ImportAuthorsResponse) ProtoMessage() {}
 
 func (x *ImportAuthorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[10]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -685,7 +685,7 @@ func (x *ImportAuthorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportAuthorsResponse.ProtoReflect.Descriptor instead.
 func (*ImportAuthorsResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{10}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ImportAuthorsResponse) GetAdded() int64 {
@@ -729,7 +729,7 @@ type ImportEventsRequest struct {
 
 func (x *ImportEventsRequest) Reset() {
 	*x = ImportEventsRequest{}
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[11]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -741,7 +741,7 @@ func (x *ImportEventsRequest) String() string {
 func (*ImportEventsRequest) ProtoMessage() {}
 
 func (x *ImportEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[11]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -754,7 +754,7 @@ func (x *ImportEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportEventsRequest.ProtoReflect.Descriptor instead.
 func (*ImportEventsRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{11}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ImportEventsRequest) GetCommunity() int64 {
@@ -824,7 +824,7 @@ type ImportEventsResponse struct {
 
 func (x *ImportEventsResponse) Reset() {
 	*x = ImportEventsResponse{}
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[12]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -836,7 +836,7 @@ func (x *ImportEventsResponse) String() string {
 func (*ImportEventsResponse) ProtoMessage() {}
 
 func (x *ImportEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[12]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -849,7 +849,7 @@ func (x *ImportEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportEventsResponse.ProtoReflect.Descriptor instead.
 func (*ImportEventsResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{12}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ImportEventsResponse) GetResults() []*ImportResult {
@@ -872,7 +872,7 @@ type ImportResult struct {
 
 func (x *ImportResult) Reset() {
 	*x = ImportResult{}
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[13]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -884,7 +884,7 @@ func (x *ImportResult) String() string {
 func (*ImportResult) ProtoMessage() {}
 
 func (x *ImportResult) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[13]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -897,7 +897,7 @@ func (x *ImportResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportResult.ProtoReflect.Descriptor instead.
 func (*ImportResult) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{13}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ImportResult) GetOutcome() ImportOutcome {
@@ -931,7 +931,7 @@ type ExportEventsRequest struct {
 
 func (x *ExportEventsRequest) Reset() {
 	*x = ExportEventsRequest{}
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[14]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -943,7 +943,7 @@ func (x *ExportEventsRequest) String() string {
 func (*ExportEventsRequest) ProtoMessage() {}
 
 func (x *ExportEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[14]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -956,7 +956,7 @@ func (x *ExportEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportEventsRequest.ProtoReflect.Descriptor instead.
 func (*ExportEventsRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{14}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ExportEventsRequest) GetCommunity() int64 {
@@ -998,7 +998,7 @@ type ExportEventsResponse struct {
 
 func (x *ExportEventsResponse) Reset() {
 	*x = ExportEventsResponse{}
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[15]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1010,7 +1010,7 @@ func (x *ExportEventsResponse) String() string {
 func (*ExportEventsResponse) ProtoMessage() {}
 
 func (x *ExportEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[15]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1023,7 +1023,7 @@ func (x *ExportEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportEventsResponse.ProtoReflect.Descriptor instead.
 func (*ExportEventsResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{15}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ExportEventsResponse) GetEvents() []*ExportedEvent {
@@ -1050,7 +1050,7 @@ type ExportedEvent struct {
 
 func (x *ExportedEvent) Reset() {
 	*x = ExportedEvent{}
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[16]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1062,7 +1062,7 @@ func (x *ExportedEvent) String() string {
 func (*ExportedEvent) ProtoMessage() {}
 
 func (x *ExportedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[16]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1075,7 +1075,7 @@ func (x *ExportedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportedEvent.ProtoReflect.Descriptor instead.
 func (*ExportedEvent) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{16}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ExportedEvent) GetCreatedAt() int64 {
@@ -1117,7 +1117,7 @@ type ExportStateRequest struct {
 
 func (x *ExportStateRequest) Reset() {
 	*x = ExportStateRequest{}
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[17]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1129,7 +1129,7 @@ func (x *ExportStateRequest) String() string {
 func (*ExportStateRequest) ProtoMessage() {}
 
 func (x *ExportStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[17]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1142,7 +1142,7 @@ func (x *ExportStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportStateRequest.ProtoReflect.Descriptor instead.
 func (*ExportStateRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{17}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ExportStateRequest) GetCommunity() int64 {
@@ -1165,7 +1165,7 @@ type ExportStateResponse struct {
 
 func (x *ExportStateResponse) Reset() {
 	*x = ExportStateResponse{}
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[18]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1177,7 +1177,7 @@ func (x *ExportStateResponse) String() string {
 func (*ExportStateResponse) ProtoMessage() {}
 
 func (x *ExportStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[18]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1190,7 +1190,7 @@ func (x *ExportStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportStateResponse.ProtoReflect.Descriptor instead.
 func (*ExportStateResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{18}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ExportStateResponse) GetRaw() []byte {
@@ -1207,11 +1207,11 @@ func (x *ExportStateResponse) GetPubkey() []byte {
 	return nil
 }
 
-var File_apiary_ingest_v1_history_proto protoreflect.FileDescriptor
+var File_apiary_ingest_v1_import_proto protoreflect.FileDescriptor
 
-const file_apiary_ingest_v1_history_proto_rawDesc = "" +
+const file_apiary_ingest_v1_import_proto_rawDesc = "" +
 	"\n" +
-	"\x1eapiary/ingest/v1/history.proto\x12\x10apiary.ingest.v1\"*\n" +
+	"\x1dapiary/ingest/v1/import.proto\x12\x10apiary.ingest.v1\"*\n" +
 	"\x14FindCommunityRequest\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\"j\n" +
 	"\x15FindCommunityResponse\x12\x1c\n" +
@@ -1286,8 +1286,8 @@ const file_apiary_ingest_v1_history_proto_rawDesc = "" +
 	"\x18IMPORT_OUTCOME_DUPLICATE\x10\x02\x12\x1b\n" +
 	"\x17IMPORT_OUTCOME_OBSOLETE\x10\x03\x12\x1b\n" +
 	"\x17IMPORT_OUTCOME_DEFERRED\x10\x04\x12\x1b\n" +
-	"\x17IMPORT_OUTCOME_REJECTED\x10\x052\x8d\x06\n" +
-	"\x0eHistoryService\x12`\n" +
+	"\x17IMPORT_OUTCOME_REJECTED\x10\x052\x8c\x06\n" +
+	"\rImportService\x12`\n" +
 	"\rFindCommunity\x12&.apiary.ingest.v1.FindCommunityRequest\x1a'.apiary.ingest.v1.FindCommunityResponse\x12`\n" +
 	"\rImportChannel\x12&.apiary.ingest.v1.ImportChannelRequest\x1a'.apiary.ingest.v1.ImportChannelResponse\x12`\n" +
 	"\rImportMembers\x12&.apiary.ingest.v1.ImportMembersRequest\x1a'.apiary.ingest.v1.ImportMembersResponse\x12W\n" +
@@ -1299,20 +1299,20 @@ const file_apiary_ingest_v1_history_proto_rawDesc = "" +
 	"\vExportState\x12$.apiary.ingest.v1.ExportStateRequest\x1a%.apiary.ingest.v1.ExportStateResponse0\x01BDZBgithub.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1;ingestv1b\x06proto3"
 
 var (
-	file_apiary_ingest_v1_history_proto_rawDescOnce sync.Once
-	file_apiary_ingest_v1_history_proto_rawDescData []byte
+	file_apiary_ingest_v1_import_proto_rawDescOnce sync.Once
+	file_apiary_ingest_v1_import_proto_rawDescData []byte
 )
 
-func file_apiary_ingest_v1_history_proto_rawDescGZIP() []byte {
-	file_apiary_ingest_v1_history_proto_rawDescOnce.Do(func() {
-		file_apiary_ingest_v1_history_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_apiary_ingest_v1_history_proto_rawDesc), len(file_apiary_ingest_v1_history_proto_rawDesc)))
+func file_apiary_ingest_v1_import_proto_rawDescGZIP() []byte {
+	file_apiary_ingest_v1_import_proto_rawDescOnce.Do(func() {
+		file_apiary_ingest_v1_import_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_apiary_ingest_v1_import_proto_rawDesc), len(file_apiary_ingest_v1_import_proto_rawDesc)))
 	})
-	return file_apiary_ingest_v1_history_proto_rawDescData
+	return file_apiary_ingest_v1_import_proto_rawDescData
 }
 
-var file_apiary_ingest_v1_history_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_apiary_ingest_v1_history_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
-var file_apiary_ingest_v1_history_proto_goTypes = []any{
+var file_apiary_ingest_v1_import_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_apiary_ingest_v1_import_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_apiary_ingest_v1_import_proto_goTypes = []any{
 	(ImportOutcome)(0),            // 0: apiary.ingest.v1.ImportOutcome
 	(*FindCommunityRequest)(nil),  // 1: apiary.ingest.v1.FindCommunityRequest
 	(*FindCommunityResponse)(nil), // 2: apiary.ingest.v1.FindCommunityResponse
@@ -1334,27 +1334,27 @@ var file_apiary_ingest_v1_history_proto_goTypes = []any{
 	(*ExportStateRequest)(nil),    // 18: apiary.ingest.v1.ExportStateRequest
 	(*ExportStateResponse)(nil),   // 19: apiary.ingest.v1.ExportStateResponse
 }
-var file_apiary_ingest_v1_history_proto_depIdxs = []int32{
+var file_apiary_ingest_v1_import_proto_depIdxs = []int32{
 	10, // 0: apiary.ingest.v1.ImportAuthorsRequest.authors:type_name -> apiary.ingest.v1.ImportedAuthor
 	14, // 1: apiary.ingest.v1.ImportEventsResponse.results:type_name -> apiary.ingest.v1.ImportResult
 	0,  // 2: apiary.ingest.v1.ImportResult.outcome:type_name -> apiary.ingest.v1.ImportOutcome
 	17, // 3: apiary.ingest.v1.ExportEventsResponse.events:type_name -> apiary.ingest.v1.ExportedEvent
-	1,  // 4: apiary.ingest.v1.HistoryService.FindCommunity:input_type -> apiary.ingest.v1.FindCommunityRequest
-	3,  // 5: apiary.ingest.v1.HistoryService.ImportChannel:input_type -> apiary.ingest.v1.ImportChannelRequest
-	5,  // 6: apiary.ingest.v1.HistoryService.ImportMembers:input_type -> apiary.ingest.v1.ImportMembersRequest
-	7,  // 7: apiary.ingest.v1.HistoryService.FindEvents:input_type -> apiary.ingest.v1.FindEventsRequest
-	9,  // 8: apiary.ingest.v1.HistoryService.ImportAuthors:input_type -> apiary.ingest.v1.ImportAuthorsRequest
-	12, // 9: apiary.ingest.v1.HistoryService.ImportEvents:input_type -> apiary.ingest.v1.ImportEventsRequest
-	15, // 10: apiary.ingest.v1.HistoryService.ExportEvents:input_type -> apiary.ingest.v1.ExportEventsRequest
-	18, // 11: apiary.ingest.v1.HistoryService.ExportState:input_type -> apiary.ingest.v1.ExportStateRequest
-	2,  // 12: apiary.ingest.v1.HistoryService.FindCommunity:output_type -> apiary.ingest.v1.FindCommunityResponse
-	4,  // 13: apiary.ingest.v1.HistoryService.ImportChannel:output_type -> apiary.ingest.v1.ImportChannelResponse
-	6,  // 14: apiary.ingest.v1.HistoryService.ImportMembers:output_type -> apiary.ingest.v1.ImportMembersResponse
-	8,  // 15: apiary.ingest.v1.HistoryService.FindEvents:output_type -> apiary.ingest.v1.FindEventsResponse
-	11, // 16: apiary.ingest.v1.HistoryService.ImportAuthors:output_type -> apiary.ingest.v1.ImportAuthorsResponse
-	13, // 17: apiary.ingest.v1.HistoryService.ImportEvents:output_type -> apiary.ingest.v1.ImportEventsResponse
-	16, // 18: apiary.ingest.v1.HistoryService.ExportEvents:output_type -> apiary.ingest.v1.ExportEventsResponse
-	19, // 19: apiary.ingest.v1.HistoryService.ExportState:output_type -> apiary.ingest.v1.ExportStateResponse
+	1,  // 4: apiary.ingest.v1.ImportService.FindCommunity:input_type -> apiary.ingest.v1.FindCommunityRequest
+	3,  // 5: apiary.ingest.v1.ImportService.ImportChannel:input_type -> apiary.ingest.v1.ImportChannelRequest
+	5,  // 6: apiary.ingest.v1.ImportService.ImportMembers:input_type -> apiary.ingest.v1.ImportMembersRequest
+	7,  // 7: apiary.ingest.v1.ImportService.FindEvents:input_type -> apiary.ingest.v1.FindEventsRequest
+	9,  // 8: apiary.ingest.v1.ImportService.ImportAuthors:input_type -> apiary.ingest.v1.ImportAuthorsRequest
+	12, // 9: apiary.ingest.v1.ImportService.ImportEvents:input_type -> apiary.ingest.v1.ImportEventsRequest
+	15, // 10: apiary.ingest.v1.ImportService.ExportEvents:input_type -> apiary.ingest.v1.ExportEventsRequest
+	18, // 11: apiary.ingest.v1.ImportService.ExportState:input_type -> apiary.ingest.v1.ExportStateRequest
+	2,  // 12: apiary.ingest.v1.ImportService.FindCommunity:output_type -> apiary.ingest.v1.FindCommunityResponse
+	4,  // 13: apiary.ingest.v1.ImportService.ImportChannel:output_type -> apiary.ingest.v1.ImportChannelResponse
+	6,  // 14: apiary.ingest.v1.ImportService.ImportMembers:output_type -> apiary.ingest.v1.ImportMembersResponse
+	8,  // 15: apiary.ingest.v1.ImportService.FindEvents:output_type -> apiary.ingest.v1.FindEventsResponse
+	11, // 16: apiary.ingest.v1.ImportService.ImportAuthors:output_type -> apiary.ingest.v1.ImportAuthorsResponse
+	13, // 17: apiary.ingest.v1.ImportService.ImportEvents:output_type -> apiary.ingest.v1.ImportEventsResponse
+	16, // 18: apiary.ingest.v1.ImportService.ExportEvents:output_type -> apiary.ingest.v1.ExportEventsResponse
+	19, // 19: apiary.ingest.v1.ImportService.ExportState:output_type -> apiary.ingest.v1.ExportStateResponse
 	12, // [12:20] is the sub-list for method output_type
 	4,  // [4:12] is the sub-list for method input_type
 	4,  // [4:4] is the sub-list for extension type_name
@@ -1362,27 +1362,27 @@ var file_apiary_ingest_v1_history_proto_depIdxs = []int32{
 	0,  // [0:4] is the sub-list for field type_name
 }
 
-func init() { file_apiary_ingest_v1_history_proto_init() }
-func file_apiary_ingest_v1_history_proto_init() {
-	if File_apiary_ingest_v1_history_proto != nil {
+func init() { file_apiary_ingest_v1_import_proto_init() }
+func file_apiary_ingest_v1_import_proto_init() {
+	if File_apiary_ingest_v1_import_proto != nil {
 		return
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
-			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_ingest_v1_history_proto_rawDesc), len(file_apiary_ingest_v1_history_proto_rawDesc)),
+			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_ingest_v1_import_proto_rawDesc), len(file_apiary_ingest_v1_import_proto_rawDesc)),
 			NumEnums:      1,
 			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
-		GoTypes:           file_apiary_ingest_v1_history_proto_goTypes,
-		DependencyIndexes: file_apiary_ingest_v1_history_proto_depIdxs,
-		EnumInfos:         file_apiary_ingest_v1_history_proto_enumTypes,
-		MessageInfos:      file_apiary_ingest_v1_history_proto_msgTypes,
+		GoTypes:           file_apiary_ingest_v1_import_proto_goTypes,
+		DependencyIndexes: file_apiary_ingest_v1_import_proto_depIdxs,
+		EnumInfos:         file_apiary_ingest_v1_import_proto_enumTypes,
+		MessageInfos:      file_apiary_ingest_v1_import_proto_msgTypes,
 	}.Build()
-	File_apiary_ingest_v1_history_proto = out.File
-	file_apiary_ingest_v1_history_proto_goTypes = nil
-	file_apiary_ingest_v1_history_proto_depIdxs = nil
+	File_apiary_ingest_v1_import_proto = out.File
+	file_apiary_ingest_v1_import_proto_goTypes = nil
+	file_apiary_ingest_v1_import_proto_depIdxs = nil
 }

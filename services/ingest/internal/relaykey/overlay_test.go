@@ -1,4 +1,4 @@
-package overlay_test
+package relaykey_test
 
 import (
 	"strings"
@@ -13,7 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
-	"github.com/apiary-relay/apiary/services/ingest/internal/overlay"
+	"github.com/apiary-relay/apiary/services/ingest/internal/relaykey"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -21,7 +21,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 func now() time.Time { return time.Unix(1_700_000_000, 0) }
 
 func TestSignOverlays_SignsWithRelayKey(t *testing.T) {
-	s := overlay.New(nostrtest.Key("relay"), now)
+	s := relaykey.NewOverlays(nostrtest.Key("relay"), now)
 	resp, err := s.SignOverlays(t.Context(), &ingestv1.SignOverlaysRequest{Overlays: []*ingestv1.Overlay{
 		{Kind: 39006, Tags: []*ingestv1.OverlayTag{{Values: []string{"d", "lobby:head"}}}, Content: "{}"},
 		{Kind: 39005, Tags: []*ingestv1.OverlayTag{{Values: []string{"h", "lobby"}}}, MinCreatedAt: now().Unix() + 5},
@@ -41,7 +41,7 @@ func TestSignOverlays_SignsWithRelayKey(t *testing.T) {
 }
 
 func TestSignOverlays_RejectsInvalidRequests(t *testing.T) {
-	s := overlay.New(nostrtest.Key("relay"), now)
+	s := relaykey.NewOverlays(nostrtest.Key("relay"), now)
 	many := make([]*ingestv1.Overlay, 257)
 	for i := range many {
 		many[i] = &ingestv1.Overlay{Kind: 39006}
@@ -62,6 +62,6 @@ func TestSignOverlays_RejectsInvalidRequests(t *testing.T) {
 			require.Equal(t, fault.Invalid, fault.ReasonOf(err))
 		})
 	}
-	_, err := overlay.New(nil, now).SignOverlays(t.Context(), &ingestv1.SignOverlaysRequest{})
+	_, err := relaykey.NewOverlays(nil, now).SignOverlays(t.Context(), &ingestv1.SignOverlaysRequest{})
 	require.Equal(t, fault.Restricted, fault.ReasonOf(err))
 }
