@@ -18,6 +18,12 @@ type Msg struct {
 	Data    []byte
 }
 
+// Broadcaster is the part of Bus with which replicas keep each other informed.
+type Broadcaster interface {
+	Notify(ctx context.Context, subject string, payload []byte) error
+	Listen(ctx context.Context, subject string, handle func(context.Context, Msg), resync func(context.Context)) error
+}
+
 // Notify publishes a core NATS message, which current listeners receive at most once. It does
 // not wait for the server. Errors wrap ErrDisconnected or ErrTooLarge.
 func (b *Bus) Notify(ctx context.Context, subject string, payload []byte) error {

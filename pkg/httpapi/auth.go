@@ -60,9 +60,14 @@ type Policy struct {
 	Anonymous bool
 	// CheckKey, if set, can reject a key before the body is read. It must not block.
 	CheckKey func(nostr.PubKey) error
+	// Enter, if set, can delay or reject the request before it takes a slot or starts its timeout.
+	Enter EnterFunc
 	// Authorize, if set, can reject the request before its token is consumed. It may set Owner.
 	Authorize func(context.Context, *Request) error
 }
+
+// EnterFunc blocks until a request may proceed. done is called when the request has ended.
+type EnterFunc func(context.Context, *Request) (done func(), err error)
 
 // Request is a request whose token and body have been verified.
 type Request struct {
@@ -146,7 +151,24 @@ func (a *Authenticator) Do(
 			return unauthorized(err)
 		}
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), a.timeout)
+	if p.Enter != nil {
+		var done func()
+		if err := a.wait(r.Context(), req, func(ctx context.Context) (err error) {
+			done, err = p.Enter(ctx, req)
+			return err
+		}); err != nil {
+			return err
+		}
+		defer done()
+	}
+	return a.serve(r.Context(), req, p, fn)
+}
+
+// serve authorizes a verified request and calls fn, within the concurrency limit and timeout.
+func (a *Authenticator) serve(
+	ctx context.Context, req *Request, p Policy, fn func(context.Context, *Request) error,
+) error {
+	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
 	slot, err := a.acquireSlot(ctx, req)
 	if err != nil {
@@ -154,7 +176,7 @@ func (a *Authenticator) Do(
 	}
 	defer slot.Release()
 	req.Consume = sync.OnceValue(func() error {
-		if !signed {
+		if req.Token == nil {
 			return nil
 		}
 		return a.consume(ctx, req)
@@ -176,14 +198,21 @@ func (a *Authenticator) acquireSlot(ctx context.Context, req *Request) (slot *li
 	defer cancel()
 	payer := req.Payer()
 	payer.FreeKeys = true // the key is not authorized yet
-	if len(req.Body) <= smallBody {
-		return a.slots.Acquire(ctx, payer, 1)
-	}
-	err = withSlot(a.readers, req.Caller, cancel, func() (err error) {
+	err = a.wait(ctx, req, func(ctx context.Context) (err error) {
 		slot, err = a.slots.Acquire(ctx, payer, 1)
 		return err
 	})
 	return slot, err
+}
+
+// wait calls block, and meanwhile counts a large body toward maxReaders.
+func (a *Authenticator) wait(ctx context.Context, req *Request, block func(context.Context) error) error {
+	if len(req.Body) <= smallBody {
+		return block(ctx)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	return withSlot(a.readers, req.Caller, cancel, func() error { return block(ctx) })
 }
 
 // withSlot runs fn while holding a slot of pool. If a lighter user preempts it, abort is called and

@@ -68,6 +68,7 @@ type Client struct {
 
 // New returns a Client that connects on first use. The caller must call Close.
 func New(cfg Config) *Client {
+	cfg.UserAgent = cmp.Or(cfg.UserAgent, api.ProgramUserAgent)
 	return &Client{cfg: cfg, http: client.NewHTTP(cfg), connLock: make(chan struct{}, 1)}
 }
 

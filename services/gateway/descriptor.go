@@ -25,8 +25,10 @@ func Describe(cfg *Config) boot.Descriptor {
 		Peers:   []string{"ingest", "fanout", "search", "audit", "workflow", "media"},
 		Public:  true,
 		NATS: bus.Permissions{
-			Publish:   []string{subject.AllPairing, subject.Usage, subject.AllHuddleAudio},
-			Subscribe: []string{subject.AllPairing, subject.AllControl, subject.Usage, subject.AllHuddles},
+			Publish: []string{subject.AllPairing, subject.Usage, subject.AllHuddleAudio, subject.Admission},
+			Subscribe: []string{
+				subject.AllPairing, subject.AllControl, subject.Usage, subject.AllHuddles, subject.Admission,
+			},
 		},
 		Stats: clusterstatus.Stats{
 			clusterstatus.Processed:     "apiary_gateway_event_results_total",
@@ -42,7 +44,7 @@ func Describe(cfg *Config) boot.Descriptor {
 			return New(*cfg, Deps{
 				Ingest: env.Peers["ingest"], Fanout: env.Peers["fanout"], Search: env.Peers["search"],
 				Audit: env.Peers["audit"], Workflow: env.Peers["workflow"], Media: env.Peers["media"],
-				Control: env.Bus, Pairing: env.Bus, Usage: env.Bus, Status: env.Status, Version: buildinfo.Read().Version,
+				Control: env.Bus, Pairing: env.Bus, Gateways: env.Bus, Status: env.Status, Version: buildinfo.Read().Version,
 				Huddles: env.Bus, Log: env.Log, Meter: env.Meter, Tracer: env.Tracer, Draining: env.Unready,
 			})
 		},

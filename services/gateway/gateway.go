@@ -17,6 +17,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	tracenoop "go.opentelemetry.io/otel/trace/noop"
 
+	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/querymux"
@@ -27,6 +28,7 @@ import (
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/accesslog"
+	"github.com/apiary-relay/apiary/services/gateway/internal/admission"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/clientapi"
 	"github.com/apiary-relay/apiary/services/gateway/internal/conn"
@@ -64,8 +66,8 @@ type Deps struct {
 	Huddles huddle.Bus
 	// Status receives the probe of the reverse proxy. It may be nil.
 	Status *clusterstatus.Reporter
-	// Usage carries quota usage between gateways. If it is nil, this gateway allows the full quotas.
-	Usage usage.Bus
+	// Gateways carries quota usage and load between gateways. If it is nil, this gateway acts as the only one.
+	Gateways bus.Broadcaster
 	// Draining is closed when /_readiness must start to fail. It may be nil.
 	Draining <-chan struct{}
 	// Version is shown in NIP-11.
@@ -109,7 +111,8 @@ type Service struct {
 	router   *edge.Router
 	server   *http.Server
 	usage    *usage.Tracker
-	usageBus usage.Bus
+	gateways bus.Broadcaster
+	gate     *admission.Gate
 
 	directory   *edge.Directory
 	revocations *authz.RevocationLog
@@ -150,7 +153,10 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		s.accessLog = accesslog.New(auditv1.NewAuditServiceClient(deps.Audit), log)
 	}
 	s.usage = usage.New(id, cfg.quotas())
-	s.usageBus = deps.Usage
+	s.gateways = deps.Gateways
+	if s.gate, err = admission.New(deps.Gateways, s.roster.Connected, deps.Meter); err != nil {
+		return nil, fmt.Errorf("create admission gate: %w", err)
+	}
 	if err := s.usage.RegisterMetrics(deps.Meter); err != nil {
 		return nil, fmt.Errorf("create gateway metrics: %w", err)
 	}
@@ -172,7 +178,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	s.sessions = session.NewServer(cfg.session(), session.Deps{
 		Log: log, Metrics: m, Authz: authorizer, Revocations: s.revocations, Queries: queries, Publisher: publisher,
 		Cursors: &cursor.Issuer{Ingest: ingestv1.NewOverlayServiceClient(deps.Ingest)},
-		Live:    s.live, Roster: s.roster, Ingest: deps.Ingest, AccessLog: s.accessLog,
+		Live:    s.live, Roster: s.roster, Ingest: deps.Ingest, AccessLog: s.accessLog, Gate: s.gate,
 		Revalidate: func(sess *session.Session) { s.revalidator.Schedule(sess) },
 	})
 	proxies, err := edge.ParseNetworks(cfg.TrustedProxies)
@@ -186,7 +192,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		DefaultLimit: cfg.DefaultLimit(), OperatorKeys: operatorKeys,
 	}, clientapi.Deps{
 		Log: log, Metrics: m, AccessLog: s.accessLog, Authz: authorizer, Limiter: limiter, Queries: queries,
-		Publisher: publisher, Tokens: tokens,
+		Publisher: publisher, Tokens: tokens, Admission: s.gate,
 		Reads: ingestv1.NewReadServiceClient(deps.Ingest), Backends: deps.backends(),
 	})
 	var app *webapp.App
@@ -278,7 +284,8 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 	var background sync.WaitGroup
 	background.Go(func() { s.submit.Run(backgroundCtx) })
 	background.Go(func() { s.live.Run(backgroundCtx) })
-	background.Go(func() { s.usage.Run(backgroundCtx, s.usageBus, s.log) })
+	background.Go(func() { s.usage.Run(backgroundCtx, s.gateways, s.log) })
+	background.Go(func() { s.gate.Run(backgroundCtx, s.log) })
 	background.Go(func() { s.roster.Run(backgroundCtx) })
 	background.Go(func() { s.revalidator.Run(backgroundCtx) })
 	background.Go(func() { s.accessLog.Run(backgroundCtx, s.cfg.AccessLogInterval) })

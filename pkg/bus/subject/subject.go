@@ -46,6 +46,8 @@ const (
 	AllStatusReplies = AllStatusRequests + ".reply"
 	// Committed carries the busv1.Committed messages that wake commit log consumers.
 	Committed = "apiary.v1.committed"
+	// Admission carries the gateways' notices about users who wait for their turn to start.
+	Admission = "apiary.v1.admission"
 	// Usage carries the reports of community quota usage.
 	Usage = "apiary.v1.usage"
 )

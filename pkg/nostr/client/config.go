@@ -37,6 +37,8 @@ type Config struct {
 	DialContext func(ctx context.Context, network, addr string) (net.Conn, error)
 	// Transport, if set, sends an HTTPClient's requests. Addr, Plaintext and DialContext then do not apply.
 	Transport http.RoundTripper
+	// UserAgent, if set, is the User-Agent header of WebSocket handshakes and API requests.
+	UserAgent string
 
 	// Key signs authentication events. A client without a key is anonymous.
 	Key *nostr.SecretKey
@@ -73,6 +75,14 @@ func (c Config) transport() *http.Transport {
 		t.DialTLSContext = t.DialContext
 	}
 	return t
+}
+
+// header returns the headers that every request starts with.
+func (c Config) header() http.Header {
+	if c.UserAgent == "" {
+		return http.Header{}
+	}
+	return http.Header{"User-Agent": {c.UserAgent}}
 }
 
 // PubKey returns the user's public key, or the zero key for an anonymous client.

@@ -27,7 +27,7 @@ func Dial(ctx context.Context, cfg Config) (*Conn, error) {
 	httpClient := &http.Client{Transport: cfg.transport()}
 	defer httpClient.CloseIdleConnections()
 	//nolint:bodyclose // websocket.Dial closes the body
-	ws, resp, err := websocket.Dial(ctx, cfg.URL, &websocket.DialOptions{HTTPClient: httpClient})
+	ws, resp, err := websocket.Dial(ctx, cfg.URL, &websocket.DialOptions{HTTPClient: httpClient, HTTPHeader: cfg.header()})
 	if err != nil {
 		if resp == nil || resp.StatusCode == http.StatusSwitchingProtocols {
 			return nil, err

@@ -80,6 +80,7 @@ func (c *HTTPClient) Do(ctx context.Context, method, path string, header http.He
 	if err != nil {
 		return Response{}, err
 	}
+	req.Header = c.cfg.header()
 	maps.Copy(req.Header, header)
 	if c.cfg.Token != "" {
 		req.Header.Set("Authorization", "Bearer "+c.cfg.Token)

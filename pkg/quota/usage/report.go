@@ -21,12 +21,6 @@ const (
 	peerTTL = 3 * reportInterval
 )
 
-// Bus carries reports between gateways. *bus.Bus implements it.
-type Bus interface {
-	Notify(ctx context.Context, subject string, payload []byte) error
-	Listen(ctx context.Context, subject string, handle func(context.Context, bus.Msg), resync func(context.Context)) error
-}
-
 // report is the payload of subject.Usage.
 type report struct {
 	Gateway string `json:"gateway"`
@@ -39,7 +33,7 @@ type report struct {
 }
 
 // Run exchanges reports over b, unless it is nil, and evicts idle state until ctx is done.
-func (t *Tracker) Run(ctx context.Context, b Bus, log *slog.Logger) {
+func (t *Tracker) Run(ctx context.Context, b bus.Broadcaster, log *slog.Logger) {
 	warn := func(err error) {
 		if err != nil && ctx.Err() == nil {
 			log.LogAttrs(ctx, slog.LevelWarn, "failed to share quota usage", slog.Any("error", err))

@@ -24,6 +24,7 @@ var subjectNames = map[string]string{
 	"AllPairing":     subject.AllPairing,
 	"Inbox":          subject.Inbox("<service>"),
 	"Committed":      subject.Committed,
+	"Admission":      subject.Admission,
 	"Usage":          subject.Usage,
 	"Pairing":        "apiary.v1.pair.<community>.<pubkey>",
 	"BucketPresence": subject.BucketPresence,

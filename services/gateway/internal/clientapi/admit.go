@@ -67,6 +67,10 @@ func (a *API) forward(route *api.Route, backend http.RoundTripper) http.Handler 
 			httpapi.Fail(w, a.Mux.Public(r, err))
 			return
 		}
+		if isBriefRead(route) {
+			done := a.Admission.Busy(admissionClient(caller))
+			defer done()
+		}
 		// The service has its own concurrency limit and deadline.
 		r = r.WithContext(httpapi.WithCaller(r.Context(), caller))
 		r.Body = io.NopCloser(bytes.NewReader(body))
@@ -83,7 +87,7 @@ func isAnonymous(caller api.Caller) bool {
 func (a *API) admit(
 	w http.ResponseWriter, r *http.Request, route *api.Route, serve func(context.Context, []byte) error,
 ) error {
-	policy := httpapi.Policy{MaxBody: route.MaxBody, Anonymous: isAnonymous(route.Caller)}
+	policy := httpapi.Policy{MaxBody: route.MaxBody, Anonymous: isAnonymous(route.Caller), Enter: a.enter(r, route)}
 	if route.MaxBody == api.FrameLimit {
 		policy.MaxBody = a.cfg.Wire.Frame
 	}

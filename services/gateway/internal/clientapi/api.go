@@ -18,6 +18,7 @@ import (
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/accesslog"
+	"github.com/apiary-relay/apiary/services/gateway/internal/admission"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/edge"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
@@ -48,6 +49,7 @@ type Deps struct {
 	Log       *slog.Logger
 	Metrics   *metrics.Metrics
 	AccessLog *accesslog.Recorder
+	Admission *admission.Gate
 	Authz     *authz.Authorizer
 	Limiter   *ratelimit.Limiter
 	Queries   *query.Executor

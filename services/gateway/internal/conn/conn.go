@@ -12,6 +12,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
@@ -69,6 +70,7 @@ type Conn struct {
 	cancel  context.CancelFunc
 	handler Handler
 	queue   queue
+	program bool
 
 	// The reader goroutine owns source and ws.
 	source source
@@ -100,7 +102,7 @@ func (u *Upgrader) Upgrade(
 	ctx context.Context, w http.ResponseWriter, r *http.Request, throttle Throttle,
 ) (*Conn, error) {
 	cfg := &u.Config
-	c := &Conn{cfg: cfg, log: u.Log, metrics: u.Metrics}
+	c := &Conn{cfg: cfg, log: u.Log, metrics: u.Metrics, program: api.IsProgram(r)}
 	c.ctx, c.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	c.queue.control = budget{maxFrames: cfg.ControlFrames, maxBytes: cfg.ControlBytes}
 	c.queue.events = budget{maxFrames: cfg.QueueFrames, maxBytes: cfg.QueueBytes, pressure: cfg.Pressure}
@@ -142,6 +144,9 @@ func (c *Conn) Start(h Handler, onClosed func()) {
 
 // Context returns a context that is canceled when the socket is closed.
 func (c *Conn) Context() context.Context { return c.ctx }
+
+// IsProgram reports whether the handshake had [api.ProgramUserAgent].
+func (c *Conn) IsProgram() bool { return c.program }
 
 // WantsCodes reports whether the client negotiated [wire.CodesProtocol].
 func (c *Conn) WantsCodes() bool { return c.ws.Subprotocol() != "" }

@@ -110,6 +110,14 @@ func (r *Roster) Join(community tenant.ID, pubkey nostr.PubKey) {
 	}
 }
 
+// Connected reports whether pubkey has a connection, or had one within Config.DisconnectDelay.
+func (r *Roster) Connected(community tenant.ID, pubkey nostr.PubKey) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	u := r.users[userKey{community, pubkey}]
+	return u != nil && u.conns > 0
+}
+
 // Leave undoes one Join after Config.DisconnectDelay. It does not block.
 func (r *Roster) Leave(community tenant.ID, pubkey nostr.PubKey) {
 	if r.cfg.DisconnectDelay == 0 {

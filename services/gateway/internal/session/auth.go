@@ -157,6 +157,11 @@ func (s *Session) handleAuth(f *wire.Frame) {
 		return
 	}
 	attestation := validAttestation(ev)
+	done, ok := s.awaitTurn(ev.PubKey, attestation != nil)
+	if !ok {
+		return
+	}
+	defer done()
 	owner, err := s.authorize(ev.PubKey, attestation)
 	if err == nil {
 		err = s.client.Admit(s.community.ID)

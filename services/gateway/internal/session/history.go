@@ -64,6 +64,8 @@ func (s *Session) withQuerySlot(ctx context.Context, f func() error) error {
 		return context.Cause(ctx)
 	}
 	defer s.queries.Release(1)
+	done := s.busy()
+	defer done()
 	return f()
 }
 

@@ -20,6 +20,9 @@ func (s *Session) handleReq(f *wire.Frame, start time.Time) {
 		s.sendClosed(f.SubID, s.unauthorizedError())
 		return
 	}
+	if p == anonymousPrincipal && !s.admitAnonymous() {
+		return
+	}
 	plan, err := s.srv.Queries.PlanSubscription(p, f.Filters)
 	if err != nil {
 		s.rejectReq(f.SubID, err)

@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/services/gateway/internal/accesslog"
+	"github.com/apiary-relay/apiary/services/gateway/internal/admission"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/cursor"
 	"github.com/apiary-relay/apiary/services/gateway/internal/live"
@@ -61,6 +62,7 @@ type Deps struct {
 	Log         *slog.Logger
 	Metrics     *metrics.Metrics
 	AccessLog   *accesslog.Recorder
+	Gate        *admission.Gate
 	Authz       *authz.Authorizer
 	Revocations *authz.RevocationLog
 	Queries     *query.Executor

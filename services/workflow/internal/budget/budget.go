@@ -11,6 +11,7 @@ import (
 
 	"go.opentelemetry.io/otel/metric"
 
+	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/quota"
@@ -58,8 +59,8 @@ func New(meter metric.Meter) *Budget {
 }
 
 // Run exchanges quota usage with the gateways and the other replicas until ctx is done.
-func (b *Budget) Run(ctx context.Context, bus usage.Bus, log *slog.Logger) {
-	b.communities.Run(ctx, bus, log)
+func (b *Budget) Run(ctx context.Context, gateways bus.Broadcaster, log *slog.Logger) {
+	b.communities.Run(ctx, gateways, log)
 }
 
 // Admit charges one event, or returns a fault.RateLimited error that says when to retry.

@@ -1,0 +1,280 @@
+package admission
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/golang-lru/v2/simplelru"
+	"go.opentelemetry.io/otel/metric"
+
+	"github.com/apiary-relay/apiary/pkg/bus"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/limit"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
+)
+
+const (
+	// maxLoginWait leaves time for the access check within the shortest known timeout for AUTH, which is
+	// nostr-tools' 4.4 s. Buzz's mobile app waits 8 s, and its desktop app 25 s.
+	maxLoginWait = 3 * time.Second
+	// maxReadWait leaves an HTTP request its own timeout within the server's write timeout.
+	maxReadWait = 8 * time.Second
+	// maxHint is the longest that a refused client is told to stay away.
+	maxHint = 30 * time.Second
+	// passTTL is how long a user without a socket on this gateway stays admitted after their last read.
+	passTTL = time.Minute
+	// maxPasses limits the memory for such users. The least recently active one becomes a newcomer again.
+	maxPasses = 1 << 16
+)
+
+// User is a verified key in a community. The key need not have access.
+type User struct {
+	Community tenant.ID    `json:"community"`
+	Key       nostr.PubKey `json:"key"`
+}
+
+// Client is a user at one IPv4 address or IPv6 /64.
+type Client struct {
+	User
+	Network netip.Prefix
+}
+
+// purpose is what a user waits for. A login begins a new start even if the user is already reading.
+type purpose struct {
+	User
+	login bool
+}
+
+// ticket is one place in the line. All of a user's requests with the same purpose share it.
+type ticket struct {
+	purpose  purpose
+	client   Client
+	entry    *limit.Entry[*ticket]
+	requests int
+	admitted chan struct{} // closed when the requests may proceed
+	hadTurn  bool          // the ticket was admitted by the line, and not along with another one
+}
+
+// Gate admits the clients of one gateway. It is safe for concurrent use. The gateway's limits on
+// connections and requests bound the number of clients that wait.
+type Gate struct {
+	bus       bus.Broadcaster
+	connected func(tenant.ID, nostr.PubKey) bool
+	metrics   *metrics
+
+	mu         sync.Mutex
+	line       line
+	tickets    map[purpose]*ticket
+	passes     *simplelru.LRU[purpose, time.Time] // the times at which they expire
+	turns      int64                              // given so far
+	ramping    bool                               // a timer will call advance
+	lastReturn time.Time                          // the latest time at which a refused client is expected
+}
+
+// New returns an empty Gate. connected reports whether a key has a socket on this gateway. b may be nil
+// if there are no other gateways.
+func New(b bus.Broadcaster, connected func(tenant.ID, nostr.PubKey) bool, meter metric.Meter) (*Gate, error) {
+	passes, err := simplelru.NewLRU[purpose, time.Time](maxPasses, nil)
+	if err != nil {
+		return nil, err
+	}
+	g := &Gate{
+		bus: b, connected: connected, tickets: map[purpose]*ticket{}, passes: passes,
+		line: line{communities: map[tenant.ID]*community{}, busy: map[Client]int{}},
+	}
+	g.metrics, err = newMetrics(meter, g.Waiting)
+	return g, err
+}
+
+// Waiting returns the length of the line.
+func (g *Gate) Waiting() int {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return len(g.tickets)
+}
+
+// Busy counts c as busy until done is called. It does not block.
+func (g *Gate) Busy(c Client) (done func()) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.line.beginRead(c)
+	return func() { g.endRead(c) }
+}
+
+func (g *Gate) endRead(c Client) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.line.endRead(c)
+	g.advance()
+}
+
+// Login waits up to three seconds until a new socket of c may start, and is then like Busy. Unless ctx
+// is done, an error has reason fault.Overloaded and says when to retry.
+func (g *Gate) Login(ctx context.Context, c Client) (done func(), err error) {
+	return g.enter(ctx, c, purpose{User: c.User, login: true}, maxLoginWait, fault.Overloaded)
+}
+
+// Read is like Login for an HTTP read that may precede a login. It waits up to eight seconds, and only if
+// the user has no socket on any gateway and has not read lately. Its error has reason fault.RateLimited,
+// because Buzz's apps follow the hint only with status 429.
+func (g *Gate) Read(ctx context.Context, c Client) (done func(), err error) {
+	if g.connected(c.Community, c.Key) {
+		return g.Busy(c), nil
+	}
+	return g.enter(ctx, c, purpose{User: c.User}, maxReadWait, fault.RateLimited)
+}
+
+func (g *Gate) enter(
+	ctx context.Context, c Client, p purpose, maxWait time.Duration, reason fault.Reason,
+) (done func(), err error) {
+	start := time.Now()
+	t, turns := g.join(c, p)
+	if t == nil {
+		return g.Busy(c), nil
+	}
+	if !t.isAdmitted() {
+		g.await(ctx, t, maxWait)
+		if g.leave(t) {
+			return nil, g.refusal(ctx, reason, maxWait, turns)
+		}
+		if t.hadTurn {
+			g.announce(ctx, p)
+		}
+	}
+	if t.hadTurn {
+		g.metrics.admitted(ctx, time.Since(start))
+	}
+	return func() { g.endRead(t.client) }, nil
+}
+
+// join adds a request to the ticket for p, and also returns Gate.turns. The ticket is nil if p has a pass.
+func (g *Gate) join(c Client, p purpose) (t *ticket, turns int64) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if expiry, _ := g.passes.Peek(p); time.Now().Before(expiry) {
+		g.passes.Remove(p) // a pass is good for one login, and for any number of reads
+		g.allow(purpose{User: p.User})
+		return nil, 0
+	}
+	t = g.tickets[p]
+	if t == nil {
+		t = &ticket{purpose: p, client: c, admitted: make(chan struct{})}
+		g.tickets[p] = t
+		g.line.push(t)
+	}
+	t.requests++
+	g.advance()
+	return t, g.turns
+}
+
+func (t *ticket) isAdmitted() bool {
+	select {
+	case <-t.admitted:
+		return true
+	default:
+		return false
+	}
+}
+
+func (g *Gate) await(ctx context.Context, t *ticket, maxWait time.Duration) {
+	if !t.purpose.login {
+		g.ask(ctx, t.purpose.User)
+	}
+	select {
+	case <-t.admitted:
+	case <-time.After(maxWait):
+	case <-ctx.Done():
+	}
+}
+
+// leave withdraws a request from t. It returns false if t has been admitted.
+func (g *Gate) leave(t *ticket) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if t.isAdmitted() {
+		return false
+	}
+	t.requests--
+	if t.requests == 0 {
+		g.line.remove(t)
+		delete(g.tickets, t.purpose)
+	}
+	return true
+}
+
+// refusal returns the error for a client that joined the line when Gate.turns was turnsBefore. Refused
+// clients return one after another, at twice the rate at which the line moved, so that it does not run empty.
+func (g *Gate) refusal(ctx context.Context, reason fault.Reason, waited time.Duration, turnsBefore int64) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	g.metrics.refusals.Add(1)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	spacing := waited / time.Duration(2*(g.turns-turnsBefore+1))
+	hint := max(time.Until(g.lastReturn), 0) + spacing
+	if hint < maxHint {
+		g.lastReturn = time.Now().Add(hint)
+	} else {
+		hint = maxHint/2 + rand.N(maxHint/2) //nolint:gosec // jitter
+	}
+	hint = hint.Truncate(time.Second) + time.Second
+	return fault.New(reason, fmt.Sprintf("overloaded; retry in %ds", hint/time.Second)).After(hint)
+}
+
+// The remaining methods require Gate.mu.
+
+// advance gives all the turns that are due.
+func (g *Gate) advance() {
+	for len(g.tickets) > 0 && !g.ramping {
+		if delay := g.line.ramp.delay(time.Now()); delay > 0 {
+			g.advanceAfter(delay)
+			return
+		}
+		t := g.line.pop()
+		if t == nil {
+			return
+		}
+		g.turns++
+		t.hadTurn = true
+		g.admit(t)
+		g.allow(purpose{User: t.purpose.User})
+	}
+}
+
+func (g *Gate) advanceAfter(delay time.Duration) {
+	g.ramping = true
+	time.AfterFunc(delay, func() {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.ramping = false
+		g.advance()
+	})
+}
+
+// admit starts the requests of a ticket that has left the line. They are busy from this moment, or one free
+// place would admit everybody before the first of them had woken up.
+func (g *Gate) admit(t *ticket) {
+	delete(g.tickets, t.purpose)
+	for range t.requests {
+		g.line.beginRead(t.client)
+	}
+	close(t.admitted)
+}
+
+// allow lets p proceed without a turn, whether it is waiting or comes within passTTL.
+func (g *Gate) allow(p purpose) {
+	t := g.tickets[p]
+	if t != nil {
+		g.line.remove(t)
+		g.admit(t)
+	}
+	if t == nil || !p.login {
+		g.passes.Add(p, time.Now().Add(passTTL))
+	}
+}

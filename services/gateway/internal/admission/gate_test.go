@@ -1,0 +1,178 @@
+package admission_test
+
+import (
+	"context"
+	"encoding/binary"
+	"log/slog"
+	"net/netip"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.opentelemetry.io/otel/metric/noop"
+
+	"github.com/apiary-relay/apiary/pkg/bus"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/pkg/testkit/bustest"
+	"github.com/apiary-relay/apiary/services/gateway/internal/admission"
+)
+
+func nobody(tenant.ID, nostr.PubKey) bool    { return false }
+func everybody(tenant.ID, nostr.PubKey) bool { return true }
+
+func newGate(t *testing.T, b bus.Broadcaster, connected func(tenant.ID, nostr.PubKey) bool) *admission.Gate {
+	t.Helper()
+	g, err := admission.New(b, connected, noop.Meter{})
+	require.NoError(t, err)
+	return g
+}
+
+func client(community, address, key int) admission.Client {
+	ip := netip.AddrFrom4([4]byte{10, 0, byte(address >> 8), byte(address)})
+	c := admission.Client{Network: netip.PrefixFrom(ip, 32)}
+	c.Community = tenant.ID(community)
+	binary.BigEndian.PutUint32(c.Key[:], uint32(key))
+	return c
+}
+
+// saturate makes newcomers of community 1 wait until release is called.
+func saturate(g *admission.Gate) (release func()) {
+	var reads []func()
+	for i := 1000; i < 1100; i++ {
+		reads = append(reads, g.Busy(client(1, i, i)))
+	}
+	return func() {
+		for _, done := range reads {
+			done()
+		}
+	}
+}
+
+func TestLogin_HasNoFixedRate(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g := newGate(t, nil, nobody)
+		start := time.Now()
+		for i := range 10_000 {
+			done, err := g.Login(t.Context(), client(1, 1, i))
+			require.NoError(t, err)
+			done()
+		}
+		require.Less(t, time.Since(start), 2*time.Second)
+	})
+}
+
+func TestLogin_IsNotDelayedByOneAddressWithManyKeys(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g := newGate(t, nil, nobody)
+		for i := range 1000 {
+			g.Busy(client(1, 1, i))
+			go g.Login(t.Context(), client(1, 1, i))
+		}
+		synctest.Wait()
+		_, err := g.Login(t.Context(), client(1, 2, 5000))
+		require.NoError(t, err)
+		require.Equal(t, 1000, g.Waiting())
+	})
+}
+
+func TestLogin_IsNotDelayedByAnotherCommunity(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g := newGate(t, nil, nobody)
+		saturate(g)
+		_, err := g.Login(t.Context(), client(2, 1, 1))
+		require.NoError(t, err)
+	})
+}
+
+func TestLogin_GetsATurnWhileOthersStayBusy(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g := newGate(t, nil, nobody)
+		saturate(g)
+		time.AfterFunc(time.Second, func() {
+			for range 256 {
+				g.Busy(client(1, 1000, 1000))()
+			}
+		})
+		_, err := g.Login(t.Context(), client(1, 1, 1))
+		require.NoError(t, err)
+	})
+}
+
+func TestLogin_SpreadsTheReturnOfRefusedClients(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g := newGate(t, nil, nobody)
+		saturate(g)
+		errs := make(chan error)
+		for i := range 100 {
+			go func() {
+				_, err := g.Login(t.Context(), client(1, i, i))
+				errs <- err
+			}()
+		}
+		hints := map[string]bool{}
+		for range 100 {
+			text := fault.Frame(<-errs)
+			require.Regexp(t, `^error: overloaded; retry in ([1-9]|[12]\d|30)s$`, text)
+			hints[text] = true
+		}
+		require.Greater(t, len(hints), 15)
+		require.Zero(t, g.Waiting())
+	})
+}
+
+func TestRead_RefusesANewcomerButNotARecentReader(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g := newGate(t, nil, nobody)
+		_, err := g.Read(t.Context(), client(1, 1, 1))
+		require.NoError(t, err)
+		saturate(g)
+		_, err = g.Read(t.Context(), client(1, 2, 2))
+		require.Equal(t, fault.RateLimited, fault.ReasonOf(err))
+		_, err = g.Read(t.Context(), client(1, 1, 1))
+		require.NoError(t, err)
+	})
+}
+
+func TestRead_TurnAlsoAdmitsOneLogin(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g := newGate(t, nil, nobody)
+		time.AfterFunc(time.Second, saturate(g))
+		_, err := g.Read(t.Context(), client(1, 1, 1))
+		require.NoError(t, err)
+		synctest.Wait()
+		saturate(g)
+		_, err = g.Login(t.Context(), client(1, 1, 1))
+		require.NoError(t, err)
+		_, err = g.Login(t.Context(), client(1, 1, 1))
+		require.Error(t, err)
+	})
+}
+
+func TestRead_AdmitsAUserWithASocketOnAnotherGateway(t *testing.T) {
+	t.Parallel()
+	b := bustest.NewBus(t)
+	here := newGate(t, b, nobody)
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	for _, g := range []*admission.Gate{here, newGate(t, b, everybody)} {
+		running.Go(func() { g.Run(t.Context(), slog.New(slog.DiscardHandler)) })
+	}
+	saturate(here)
+	require.Eventually(t, func() bool { // until both gates have subscribed
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		defer cancel()
+		_, err := here.Read(ctx, client(1, 1, 1))
+		return err == nil
+	}, time.Minute, time.Millisecond)
+}

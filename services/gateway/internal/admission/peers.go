@@ -1,0 +1,85 @@
+package admission
+
+import (
+	"context"
+	"encoding/json"
+	"log/slog"
+
+	"github.com/apiary-relay/apiary/pkg/bus"
+	"github.com/apiary-relay/apiary/pkg/bus/subject"
+)
+
+// notice is the payload of subject.Admission. A load balancer can send a user's socket and HTTP requests to
+// different gateways, and the user must not wait at each. Gateways send notices only about users who
+// wait. A notice grants no access.
+type notice struct {
+	User
+	Type string `json:"type"`
+}
+
+// Values of notice.Type.
+const (
+	// noticeWanted asks whether the user has a socket on any gateway.
+	noticeWanted = "wanted"
+	// noticeConnected says that the user has one, and admits their reads.
+	noticeConnected = "connected"
+	// noticeReading says that the user's reads have had their turn, and also admits one login.
+	noticeReading = "reading"
+)
+
+// Run handles other gateways' notices until ctx is done or the subscription fails.
+func (g *Gate) Run(ctx context.Context, log *slog.Logger) {
+	if g.bus == nil {
+		return
+	}
+	err := g.bus.Listen(ctx, subject.Admission, g.receive, func(context.Context) {})
+	if ctx.Err() == nil {
+		log.LogAttrs(ctx, slog.LevelWarn, "admission notices unavailable", slog.Any("error", err))
+	}
+}
+
+func (g *Gate) receive(ctx context.Context, m bus.Msg) {
+	var n notice
+	switch {
+	case json.Unmarshal(m.Data, &n) != nil:
+	case n.Type != noticeWanted:
+		g.apply(n)
+	case g.connected(n.Community, n.Key):
+		_ = g.send(ctx, notice{n.User, noticeConnected}) // without it, the user waits for a turn
+	}
+}
+
+func (g *Gate) apply(n notice) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.allow(purpose{User: n.User})
+	if n.Type == noticeReading {
+		g.allow(purpose{User: n.User, login: true})
+	}
+}
+
+// ask looks for a socket of u on the other gateways. While NATS is down, it assumes that there is one.
+func (g *Gate) ask(ctx context.Context, u User) {
+	if g.bus != nil && g.send(ctx, notice{u, noticeWanted}) != nil {
+		g.apply(notice{u, noticeConnected})
+	}
+}
+
+// announce admits the rest of a user's start on all gateways, including this one, after p has had its turn.
+func (g *Gate) announce(ctx context.Context, p purpose) {
+	n := notice{p.User, noticeReading}
+	if p.login {
+		n.Type = noticeConnected
+	}
+	if g.bus == nil || g.send(ctx, n) != nil {
+		g.apply(n)
+	}
+}
+
+func (g *Gate) send(ctx context.Context, n notice) error {
+	payload, err := json.Marshal(n)
+	if err != nil {
+		return err
+	}
+	return g.bus.Notify(ctx, subject.Admission, payload)
+}
