@@ -44,3 +44,8 @@ jobs:
           sed -i "s|^  registry: .*|  registry: $REGISTRY|" charts/apiary/values.yaml
           helm package charts/apiary --version "$version" --app-version "$version"
           helm push "apiary-$version.tgz" "oci://$REGISTRY/charts"
+      - run: tools/setup/release-modules.sh "$GITHUB_REF_NAME" --tag
+      - name: Publish the Go modules
+        run: gh auth setup-git && git push origin {proto,pkg,services}/"$GITHUB_REF_NAME"
+        env:
+          GH_TOKEN: ${{ github.token }}
