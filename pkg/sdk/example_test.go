@@ -123,3 +123,42 @@ func ExampleReply() {
 	fmt.Println(reply.Kind == nostr.KindForumComment, reply.Tags[0])
 	// Output: true [h ideas]
 }
+
+func ExampleClient_Mentions() {
+	ctx := context.Background()
+	bot := connect()
+	defer bot.Close()
+
+	for message, err := range bot.Mentions(ctx, sdk.MentionOptions{}) {
+		if err != nil {
+			log.Panic(err)
+		}
+		if _, err := bot.Publish(ctx, sdk.React(message.Event, "👀")); err != nil {
+			log.Panic(err)
+		}
+	}
+}
+
+func ExampleClient_Search() {
+	relay := connect()
+	defer relay.Close()
+
+	found, err := relay.Search(context.Background(), "deploy in:general", 10)
+	if err != nil {
+		log.Panic(err)
+	}
+	for _, message := range found.Messages {
+		fmt.Println(message.Text)
+	}
+}
+
+func ExampleClient_SendDM() {
+	alice := connect()
+	defer alice.Close()
+	bob := connect()
+	defer bob.Close()
+
+	if _, err := alice.SendDM(context.Background(), "Lunch?", bob.PubKey()); err != nil {
+		log.Panic(err)
+	}
+}
