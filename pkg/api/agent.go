@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
@@ -26,13 +25,13 @@ func (g *Grant) IsTurn() bool { return g != nil && slices.Contains(g.Scopes, Sco
 var (
 	// CreateAgent creates an agent that the caller owns. Its runner credential cannot be retrieved later.
 	CreateAgent = define[AgentRequest, Agent](Route{
-		Pattern: "POST /api/agents", Service: Ingest, Caller: Member, MaxBody: 32 << 10,
+		Pattern: "POST /api/agents", Service: Ingest, Caller: Member, MaxBody: 96 << 10,
 	})
-	// ListAgents lists the caller's hosted agents, oldest first.
+	// ListAgents lists the hosted agents that the caller owns or may prompt, oldest first.
 	ListAgents = define[AgentQuery, AgentList](Route{Pattern: "GET /api/agents", Service: Ingest, Caller: Member})
 	// UpdateAgent replaces an agent's settings. Only its owner may.
 	UpdateAgent = define[AgentUpdate, Agent](Route{
-		Pattern: "PUT /api/agents/{agent}", Service: Ingest, Caller: Member, MaxBody: 32 << 10,
+		Pattern: "PUT /api/agents/{agent}", Service: Ingest, Caller: Member, MaxBody: 96 << 10,
 	})
 	// ReplaceAgentToken revokes an agent's runner credential and returns a new one. Only its owner may.
 	ReplaceAgentToken = define[AgentRef, Agent](Route{
@@ -40,49 +39,6 @@ var (
 	})
 	// RevokeAgent ends an agent for good. Its owner and moderators may.
 	RevokeAgent = define[AgentRef, Empty](Route{Pattern: "DELETE /api/agents/{agent}", Service: Ingest, Caller: Member})
-	// StopTurn stops a turn that has started. The person who asked and the agent's owner may.
-	StopTurn = define[TurnRef, Empty](Route{Pattern: "POST /api/turns/{turn}/stop", Service: Ingest, Caller: Member})
-)
-
-// Operations of a harness. They require a runner credential.
-var (
-	// ClaimTurn starts the agent's next turn. It waits up to MaxTurnWait for one.
-	ClaimTurn = define[Empty, TurnClaim](Route{
-		Pattern: "POST /api/turns", Service: Ingest, Caller: Member, Scopes: []string{ScopeAgent},
-		Timeout: 2 * MaxTurnWait,
-	})
-	// RenewTurn extends a turn by TurnLease, and shows its progress in the thread.
-	RenewTurn = define[TurnRenewal, TurnOrder](Route{
-		Pattern: "POST /api/turns/{turn}/progress", Service: Ingest, Caller: Member, Scopes: []string{ScopeAgent},
-		MaxBody: 64 << 10,
-	})
-	// FinishTurn posts the reply and ends the turn's credential. Repeating it has no effect.
-	FinishTurn = define[TurnResult, Empty](Route{
-		Pattern: "POST /api/turns/{turn}/finish", Service: Ingest, Caller: Member, Scopes: []string{ScopeAgent},
-		MaxBody: 512 << 10,
-	})
-)
-
-// Operations on approvals. They require a turn's credential.
-var (
-	// RequestApproval asks the agent's owner about a tool that runs outside the relay.
-	RequestApproval = define[ToolApprovalRequest, TurnApproval](Route{
-		Pattern: "POST /api/turn-approvals", Service: Ingest, Caller: Member, Scopes: []string{ScopeMessagesWrite},
-		MaxBody: 128 << 10,
-	})
-	// AwaitApproval returns an approval once it is decided, or after MaxTurnWait.
-	AwaitApproval = define[TurnApprovalRef, TurnApproval](Route{
-		Pattern: "GET /api/turn-approvals/{id}", Service: Ingest, Caller: Member, Scopes: []string{ScopeMessagesWrite},
-		Timeout: 2 * MaxTurnWait,
-	})
-)
-
-// Limits of a turn.
-const (
-	// MaxTurnWait is the longest that ClaimTurn and AwaitApproval wait.
-	MaxTurnWait = 20 * time.Second
-	// TurnLease is how long a turn lasts without a renewal. Another claim then starts it again.
-	TurnLease = time.Minute
 )
 
 // AgentSettings are what an agent's owner can change.
@@ -94,12 +50,15 @@ type AgentSettings struct {
 	Prompters []nostr.PubKey `json:"prompters"`
 	// DailyTokens limits the model's tokens per UTC day, as the harness reports them. Zero is no limit.
 	DailyTokens int64 `json:"daily_tokens"`
+	// Instructions are given to the model in every conversation. Whoever may prompt the agent can read them.
+	Instructions string `json:"instructions,omitempty"`
 }
 
 // Limits of an agent's settings.
 const (
-	MaxAgentPrompters = 200
-	MaxAgentChannels  = 32
+	MaxAgentPrompters   = 200
+	MaxAgentChannels    = 32
+	MaxInstructionBytes = 8 << 10
 )
 
 // Validate returns an error that describes the first invalid field.
@@ -109,6 +68,8 @@ func (s *AgentSettings) Validate() error {
 		return errors.New("name must not start or end with a space")
 	case len(s.Prompters) > MaxAgentPrompters:
 		return fmt.Errorf("too many prompters (maximum %d)", MaxAgentPrompters)
+	case len(s.Instructions) > MaxInstructionBytes, strings.ContainsRune(s.Instructions, 0):
+		return fmt.Errorf("instructions must have at most %d bytes, and no NUL character", MaxInstructionBytes)
 	case s.DailyTokens < 0:
 		return errors.New("daily_tokens must not be negative")
 	}
@@ -153,7 +114,29 @@ const (
 	AgentOffline = "offline"
 	AgentIdle    = "idle"
 	AgentWorking = "working"
+	// AgentWaiting means that each of the agent's running turns waits for an approval.
+	AgentWaiting = "waiting"
+	// AgentFailed means that the agent is idle, and that its latest turn ended with an error.
+	AgentFailed = "failed"
 )
+
+// AgentHost is what a harness reports about itself. The relay cannot verify it.
+type AgentHost struct {
+	// Program names the program that works on the turns, such as "codex".
+	Program string `json:"program,omitempty"`
+	// Sandboxed is true if the program is confined to each thread's directory.
+	Sandboxed bool `json:"sandboxed,omitempty"`
+	// Asks is true if the program's own tools need the owner's approval.
+	Asks bool `json:"asks,omitempty"`
+}
+
+// Validate checks the program's name.
+func (h *AgentHost) Validate() error {
+	if h.Program == "" {
+		return nil
+	}
+	return CheckTokenName(h.Program)
+}
 
 // Agent describes a hosted agent.
 type Agent struct {
@@ -162,13 +145,15 @@ type Agent struct {
 	AgentSettings
 	// Token is the runner credential. The relay returns it only when it creates one.
 	Token string `json:"token,omitempty"`
-	// Status is "offline", "idle" or "working".
+	// Status is "offline", "idle", "working", "waiting" or "failed".
 	Status string `json:"status"`
+	// Host is the latest report of the agent's harness.
+	Host AgentHost `json:"host"`
 	// Channels are the IDs of the agent's channels that the caller can see.
 	Channels []string `json:"channels"`
 	// Waiting is the number of turns that have not started.
 	Waiting int `json:"waiting"`
-	// TokensToday counts from midnight UTC.
+	// TokensToday counts from midnight UTC. Waiting and the token counts are 0 in a prompter's list.
 	TokensToday int64 `json:"tokens_today"`
 	TokensTotal int64 `json:"tokens_total"`
 }
@@ -176,119 +161,4 @@ type Agent struct {
 // AgentList lists agents.
 type AgentList struct {
 	Agents []Agent `json:"agents"`
-}
-
-// TurnRef selects a turn.
-type TurnRef struct {
-	Turn string `json:"-" path:"turn"`
-}
-
-// TurnClaim is the result of ClaimTurn.
-type TurnClaim struct {
-	Agent nostr.PubKey `json:"agent"`
-	Name  string       `json:"name"`
-	// Turn is absent if no prompt arrived in time.
-	Turn *Turn `json:"turn,omitempty"`
-}
-
-// Turn is an agent's work on one prompt.
-type Turn struct {
-	// ID differs between the attempts at one prompt.
-	ID string `json:"id"`
-	// Token is the turn's credential. It reads only what every reader of the thread may read.
-	Token   string `json:"token"`
-	Channel string `json:"channel"`
-	// Thread is the ID of the thread's root, which can be the prompt itself.
-	Thread nostr.ID `json:"thread"`
-	// Prompt is the ID of the message to answer.
-	Prompt nostr.ID `json:"prompt"`
-	// Asker is the person who started the chain of handoffs, or who owns the workflow that did.
-	Asker nostr.PubKey `json:"asker"`
-	// Template is the text that a workflow's owner wrote, if the prompt is from a workflow.
-	Template string `json:"template,omitempty"`
-	// Channels are the IDs of the channels that the credential can read now.
-	Channels []string `json:"channels"`
-}
-
-// TurnStep is an entry of an agent's plan, or a tool call.
-type TurnStep struct {
-	Title string `json:"title"`
-	// Status is "pending", "in_progress", "completed" or "failed", as in the Agent Client Protocol.
-	Status string `json:"status"`
-}
-
-// TurnProgress is a snapshot of a turn's work.
-type TurnProgress struct {
-	Plan  []TurnStep `json:"plan,omitempty"`
-	Tools []TurnStep `json:"tools,omitempty"`
-	// Text is the end of the reply so far.
-	Text string `json:"text,omitempty"`
-}
-
-// TurnStatus is the content of a turn progress event.
-type TurnStatus struct {
-	Turn  string       `json:"turn"`
-	Asker nostr.PubKey `json:"asker"`
-	Owner nostr.PubKey `json:"owner"`
-	TurnProgress
-	// Done marks the turn's last event.
-	Done bool `json:"done,omitempty"`
-}
-
-// TurnRenewal reports a turn's progress.
-type TurnRenewal struct {
-	Turn string `json:"-" path:"turn"`
-	TurnProgress
-	// Tokens is the number of the model's tokens that the turn has used so far.
-	Tokens int64 `json:"tokens"`
-}
-
-// TurnOrder tells a harness whether to go on.
-type TurnOrder struct {
-	// Stop is true if the turn has ended, for example because someone stopped it. The relay has then posted
-	// the reason, and the credential no longer works.
-	Stop bool `json:"stop"`
-}
-
-// TurnResult is the outcome of a turn.
-type TurnResult struct {
-	Turn string `json:"-" path:"turn"`
-	// Text is the reply. The relay truncates it to 64 KiB, and tags those whom it mentions as @Name.
-	Text string `json:"text"`
-	// Attachments are NIP-92 imeta tags, for files that the turn uploaded.
-	Attachments [][]string `json:"attachments,omitempty"`
-	// InputTokens and OutputTokens are the model's use in the whole turn.
-	InputTokens  int64 `json:"input_tokens"`
-	OutputTokens int64 `json:"output_tokens"`
-}
-
-// Validate checks that the attachments are imeta tags.
-func (r *TurnResult) Validate() error {
-	if slices.ContainsFunc(r.Attachments, func(tag []string) bool { return nostr.Tag(tag).Key() != "imeta" }) {
-		return errors.New("attachments must be imeta tags")
-	}
-	return nil
-}
-
-// ToolApprovalRequest describes a tool call as the agent reported it.
-type ToolApprovalRequest struct {
-	Tool string `json:"tool"`
-	// Arguments is empty if the agent did not report any.
-	Arguments string `json:"arguments"`
-}
-
-// TurnApprovalRef selects an approval of the caller's turn.
-type TurnApprovalRef struct {
-	// ID is a TurnApproval's, or the ID of an event that the relay holds for approval.
-	ID string `json:"-" path:"id"`
-}
-
-// TurnApproval is a question to an agent's owner.
-type TurnApproval struct {
-	ID string `json:"id"`
-	// Status is "pending", "granted", "denied" or "expired". A held event is committed before it is "granted".
-	Status string `json:"status"`
-	// Result is the text of a held event's OK message. For a conversation, it has the channel's ID. Publishing
-	// the event again returns it too.
-	Result string `json:"result,omitempty"`
 }

@@ -16,7 +16,8 @@ var (
 		Pattern: "POST /api/history", Service: Gateway, Caller: Member, Scopes: []string{ScopeMessagesRead},
 		MaxBody: 4 << 10, ReadOnly: true,
 	})
-	// GetUnread summarizes what the caller has not read.
+	// GetUnread summarizes what the caller has not read. For an agent's turn in a conversation of two, it
+	// summarizes what the other person has not read in the turn's channels.
 	GetUnread = define[UnreadQuery, UnreadSummary](Route{
 		Pattern: "GET /api/unread", Service: Gateway, Caller: Member, Scopes: []string{ScopeMessagesRead},
 	})
@@ -150,6 +151,8 @@ type UnreadSummary struct {
 	// Unanswered lists the user's newest 100 messages and mentions that have no replies. Their first replies
 	// will count.
 	Unanswered []nostr.ID `json:"unanswered"`
+	// LimitedTo lists the IDs of the only channels that the caller's credential can read, if it has such a limit.
+	LimitedTo []string `json:"limited_to,omitempty"`
 }
 
 // HistoryRequest selects a page. Without an anchor, it selects the newest messages.

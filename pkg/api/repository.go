@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"regexp"
 	"slices"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -33,6 +34,19 @@ var (
 		Scopes: []string{ScopeReposRead},
 	})
 )
+
+// Operations that change a Git repository.
+var (
+	// MergeBranch merges the commit that the caller has reviewed. It is a push by the caller to the base branch, so
+	// the protection rules apply. It fails with the code conflict if the branch has moved or if files conflict.
+	// Repeating a merge has no effect. A turn's credential cannot merge.
+	MergeBranch = define[MergeRequest, Merge](Route{
+		Pattern: "POST /api/repositories/{owner}/{repo}/merge", Service: Media, Caller: Member,
+		Scopes: []string{ScopeReposWrite}, MaxBody: 4 << 10,
+	})
+)
+
+var commitID = regexp.MustCompile(`^[0-9a-f]{40}$`)
 
 const (
 	maxRepositoryPath = 4096 // bytes
@@ -209,4 +223,33 @@ type FileDiff struct {
 	Binary bool `json:"binary,omitempty"`
 	// Omitted is set instead of Patch if the response has no room for it.
 	Omitted bool `json:"omitted,omitempty"`
+}
+
+// MergeRequest describes a merge.
+type MergeRequest struct {
+	RepositoryRef
+	// Branch is the short name of the branch to merge. The merge does not delete it.
+	Branch string `json:"branch"`
+	// Commit is the full ID of the commit that was reviewed. Branch must still point to it.
+	Commit string `json:"commit"`
+	// Base is the short name of the branch to merge into. The default is the default branch.
+	Base string `json:"base,omitempty"`
+	// Author is the name in a merge commit. Its email address always has the caller's public key.
+	Author string `json:"author,omitempty"`
+}
+
+// Validate requires a full commit ID, because a branch's author could make two commits with one prefix.
+func (r MergeRequest) Validate() error {
+	if !commitID.MatchString(r.Commit) {
+		return errors.New("commit must be all 40 hex digits of the commit that you reviewed")
+	}
+	return nil
+}
+
+// Merge is the result of a merge.
+type Merge struct {
+	// Base is the short name of the branch that has the changes now.
+	Base string `json:"base"`
+	// Commit is the ID of that branch's latest commit. After a fast-forward, it is the reviewed commit.
+	Commit string `json:"commit"`
 }

@@ -25,6 +25,17 @@ type Notice struct {
 	Updates []Update
 	// More is the number of further refs that the push changed.
 	More int
+	// Thread is set if an agent's turn pushed.
+	Thread *Thread `json:",omitempty"`
+}
+
+// Thread is where an agent was asked for a change.
+type Thread struct {
+	// ChannelID is the channel's database key, and Channel is its h value.
+	ChannelID int64
+	Channel   string
+	// Root is zero at the top level of a conversation.
+	Root nostr.ID
 }
 
 // NewNotice returns the notice of a push. It has no updates unless the push changed a branch or a tag.

@@ -130,6 +130,7 @@ const (
 	KindMemberAdded              Kind = 44100 // notice to a user added to a channel, signed by the relay
 	KindMemberRemoved            Kind = 44101 // notice to a user removed from a channel, signed by the relay
 	KindTurnMetric               Kind = 44200 // NIP-AM usage metrics for an agent turn
+	KindTurnRecord               Kind = 44201 // steps of a hosted agent's turn, signed by the relay
 	KindForumPost                Kind = 45001 // forum post
 	KindForumVote                Kind = 45002 // vote on a forum post or comment
 	KindForumComment             Kind = 45003 // forum comment

@@ -37,16 +37,22 @@ func (c *Client) UnreadMessages(ctx context.Context, in api.Timeline, limit int)
 	if i < 0 {
 		return nil, err
 	}
-	first := timelines[i].First
+	return c.MessagesOf(ctx, timelines[i], limit)
+}
+
+// MessagesOf is like UnreadMessages for an entry of an [api.UnreadSummary].
+func (c *Client) MessagesOf(ctx context.Context, unread api.Unread, limit int) ([]Message, error) {
+	first := unread.First
 	page, err := c.Timeline(ctx, api.HistoryRequest{
-		Timeline: in, Around: first, Limit: 2 * limit, Kinds: append(api.MessageKinds(), nostr.KindMessageEdit),
+		Timeline: unread.Timeline, Around: first, Limit: 2 * limit,
+		Kinds: append(api.MessageKinds(), nostr.KindMessageEdit),
 	})
 	if err != nil {
 		return nil, err
 	}
 	events := page.Messages[max(slices.IndexFunc(page.Messages, func(e Event) bool { return e.ID == first }), 0):]
 	events = slices.DeleteFunc(events, func(e Event) bool {
-		return e.Kind == nostr.KindMessageEdit && e.ID != first && !slices.Contains(timelines[i].MentionIDs, e.ID)
+		return e.Kind == nostr.KindMessageEdit && e.ID != first && !slices.Contains(unread.MentionIDs, e.ID)
 	})
 	return c.render(ctx, events[:min(limit, len(events))])
 }

@@ -210,8 +210,16 @@ var gitRows = []row{
 	},
 	{
 		name: "push", covers: []string{"POST /git/{owner}/{repo}/git-receive-pack"}, needs: writeData | contribute,
-		scope: api.ScopeReposWrite, limitable: true,
+		scope: api.ScopeReposWrite, limitable: true, notInTurn: true,
 		try: func(h *holder) bool { return h.push(rand.Text()) },
+	},
+	{
+		name: "merge", covers: []string{"POST /api/repositories/{owner}/{repo}/merge"}, needs: writeData | contribute,
+		scope: api.ScopeReposWrite, limitable: true, notInTurn: true,
+		try: func(h *holder) bool {
+			path := strings.Replace(h.repository, "/git/", "/api/repositories/", 1) + "/merge"
+			return h.can(http.MethodPost, path, `{"branch":"main","commit":"`+h.commit.id+`"}`)
+		},
 	},
 }
 

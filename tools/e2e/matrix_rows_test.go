@@ -32,7 +32,8 @@ var matrixExemptions = map[string][]string{
 	"it relays between two devices and stores nothing": {"GET /pair"},
 	"it acts only on the caller's own turn, which TestHostedAgents checks": {
 		"POST /api/turns/{turn}/progress", "POST /api/turns/{turn}/finish", "POST /api/turns/{turn}/stop",
-		"POST /api/turn-approvals", "GET /api/turn-approvals/{id}",
+		"POST /api/turn-approvals", "GET /api/turn-approvals/{id}", "POST /api/turn-approvals/push",
+		"POST /api/turns/{turn}/release",
 	},
 	"it is public": {
 		"GET /sw.js", "GET /manifest.webmanifest",

@@ -1,6 +1,7 @@
 package e2e_test
 
 import (
+	"crypto/rand"
 	"encoding/json"
 	"net/http"
 
@@ -12,7 +13,10 @@ import (
 )
 
 // turnScopes are the scopes of a turn's credential.
-var turnScopes = []string{api.ScopeMessagesRead, api.ScopeMessagesWrite, api.ScopeFilesRead, api.ScopeFilesWrite}
+var turnScopes = []string{
+	api.ScopeMessagesRead, api.ScopeMessagesWrite, api.ScopeFilesRead, api.ScopeFilesWrite,
+	api.ScopeReposRead, api.ScopeReposWrite,
+}
 
 // startTurn has the person prompt a hosted agent of theirs in the scene's channel, and returns the holder of
 // the turn's credential.
@@ -42,5 +46,19 @@ var hostedAgentRows = []row{
 				h.can(http.MethodDelete, path, "")
 		},
 	},
-	routeRow("POST /api/turns", "", "", own, ""),
+	routeRow("POST /api/turns", "", "{}", own, ""),
+	{
+		name: "list turns", covers: []string{"GET /api/channels/{channel}/turns"}, needs: readChannel,
+		try: func(h *holder) bool { return h.can(http.MethodGet, "/api/channels/"+sceneChannel+"/turns", "") },
+	},
+	{
+		name: "push a thread's branch", covers: []string{"POST /git/{owner}/{repo}/git-receive-pack"},
+		needs: writeData | contribute, scope: api.ScopeReposWrite, limitable: true, tokenOnly: true,
+		try: func(h *holder) bool {
+			if h.kind == turnToken {
+				return h.push(h.turn.Branch)
+			}
+			return h.push("agent/" + rand.Text())
+		},
+	},
 }

@@ -50,7 +50,7 @@ func testLostChannel(t *testing.T, h hosting) {
 	progress := h.person("guest").Subscribe(sdk.Tagged('h', []string{"room"}, nostr.KindTurnProgress))
 
 	require.True(t, reporting.report("layoffs"))
-	require.NotContains(t, progress.Next().Content, "layoffs")
+	require.NotContains(t, nextStarted(progress), "layoffs")
 	status, _ := replying.do(http.MethodPost, "/query", `[{"#h":["general"]}]`)
 	require.Equal(t, http.StatusUnauthorized, status)
 	status, _ = replying.write(replying.message("layoffs"))

@@ -83,7 +83,7 @@ func (h hosting) claim(agent api.Agent) runningTurn {
 	h.t.Helper()
 	r := runningTurn{hosting: h, agent: agent.PubKey, runner: h.connect(sdk.Config{Token: agent.Token})}
 	for range 3 {
-		claim, err := api.ClaimTurn.Call(h.t.Context(), r.runner, api.Empty{})
+		claim, err := api.ClaimTurn.Call(h.t.Context(), r.runner, api.AgentHost{})
 		require.NoError(h.t, err)
 		if r.Turn = claim.Turn; r.Turn != nil {
 			break
@@ -189,6 +189,21 @@ func TestHostedAgents(t *testing.T) {
 		"binds an approval to its channel":   testApprovalDestination,
 		"follows a model of the audience":    testAudienceModel,
 		"ends turns that never finish":       testEndlessTurn,
+		"gets a change merged":               testTurnChange,
+		"confines pushes to one branch":      testTurnBranch,
+		"pushes with the asker's rights":     testAskersPushRights,
+		"asks before it pushes elsewhere":    testForeignPush,
+		"hides other people's repositories":  testHiddenRepositories,
+		"shows each state of a turn":         testTurnStates,
+		"records the steps of all attempts":  testRecordedAttempts,
+		"ties a record to its reply":         testRecordAccess,
+		"corrects a running turn":            testCorrection,
+		"treats a DM as one conversation":    testDirectConversation,
+		"frees the slot of a waiting turn":   testWaitingHoldsNoSlot,
+		"alerts only those who can decide":   testCardsAlertDeciders,
+		"lists agents to their prompters":    testPromptersList,
+		"answers a revoked agent's prompts":  testRevokedAgentsPrompts,
+		"tells the asker what they missed":   testCatchUp,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -378,7 +393,7 @@ func testTurnQueue(t *testing.T, h hosting) {
 	renewal := api.TurnRenewal{Turn: first.ID, TurnProgress: api.TurnProgress{Text: "thinking"}, Tokens: 10}
 	_, err = api.RenewTurn.Call(ctx, first.runner, renewal)
 	require.NoError(t, err)
-	require.Contains(t, progress.Next().Content, "thinking")
+	require.Contains(t, nextStarted(progress), "thinking")
 
 	other := h.connect(sdk.Config{Token: h.create(bob, api.AgentSettings{Name: "Other"}).Token})
 	for _, stranger := range []*sdk.Client{other, alice.api, first.model} {
@@ -416,7 +431,7 @@ func testTurnQueue(t *testing.T, h hosting) {
 	require.ErrorIs(t, err, sdk.ErrNotFound)
 	_, err = api.RevokeAgent.Call(ctx, alice.api, api.AgentRef{Agent: agent.PubKey})
 	require.NoError(t, err)
-	_, err = api.ClaimTurn.Call(ctx, third.runner, api.Empty{})
+	_, err = api.ClaimTurn.Call(ctx, third.runner, api.AgentHost{})
 	require.Error(t, err)
 	list, err = api.ListAgents.Call(ctx, alice.api, api.AgentQuery{All: true})
 	require.NoError(t, err)

@@ -116,12 +116,16 @@ test('ACP: an agent answers through the harness', async (t) => {
     const progress = await w.inThread(progressKind, slow, (e) => e.content.includes('so far'))
     const { plan, tools } = JSON.parse(progress.content)
     assert.deepEqual([plan, tools], [[{ title: 'Think', status: 'in_progress' }], [{ title: 'sleep', status: 'in_progress' }]])
-    const queued = await w.mention('queued', replyTag(slow))
     assert.equal(await w.ask('another thread'), 'echo: another thread')
-    assert.ok(!w.events.some((e) => answers(e, queued)))
-    await w.json('agent', 'stop', queued.id)
+    assert.equal((await w.json('agent', 'steps', slow.id)).state, 'working')
+    await w.json('agent', 'stop', slow.id)
     assert.match(await w.replyTo(slow), /stopped/i)
-    assert.equal(await w.replyTo(queued), 'echo: queued')
+  })
+  await t.test('a correction', async () => {
+    const slow = await w.mention('wait', [['t', 'again']])
+    await w.inThread(progressKind, slow, (e) => e.content.includes('so far'))
+    assert.equal(await w.ask('instead', replyTag(slow)), 'echo: instead')
+    assert.match(await w.replyTo(slow), /interrupted/i)
   })
   await t.test('replacing the token ends the harness', async () => {
     await w.json('agent', 'token', w.bot.name)
@@ -132,13 +136,15 @@ test('ACP: an agent answers through the harness', async (t) => {
 
 test('ACP: two harnesses give each prompt one reply', async (t) => {
   const w = await workspace(t)
-  w.start()
-  w.start()
   const sent = []
   for (const thread of ['a', 'b']) {
     const root = await w.publish(9, thread, [['h', w.channel]])
     for (let i = 0; i < 5; i++) sent.push(await w.mention(`number ${sent.length}`, [['e', root.id, '', 'reply']]))
   }
+  // A prompt that arrives during a turn would correct it.
+  await until('the queue', async () => (await w.json('agent', 'list')).waiting === sent.length)
+  w.start()
+  w.start()
   for (const message of sent) await w.replyTo(message)
   const replies = await query(w.relay, [{ kinds: [9], '#h': [w.channel], authors: [w.bot.pubkey] }])
   for (const message of sent) {

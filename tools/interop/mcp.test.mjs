@@ -34,6 +34,7 @@ test('MCP: lists and calls every tool', async (t) => {
   assert.match(await call('read_canvas', { channel: den }), /\n# Plan$/)
   assert.match(await call('get_channel', { channel }), new RegExp(`${name} \\(owner\\)`))
   assert.match(await call('read_feed'), /Who brings honey/)
+  assert.match(await call('catch_up'), /with unread messages: \d/)
 
   const reply = idOf(await call('reply', { message_id: question.id, text: 'I do' }))
   await call('edit_message', { message_id: reply, text: 'Two jars' })
@@ -51,7 +52,7 @@ test('MCP: lists and calls every tool', async (t) => {
   const dm = idOf(await call('send_dm', { users: [name], text: 'psst' }))
   assert.match(await call('read_message', { message_id: dm }), /psst/)
   await until('a hit', async () => (await call('search_messages', { query: `honey in:${channel}` })).includes(question.id.slice(0, 8)))
-  assert.deepEqual([...uncalled], ['await_approval']) // only a hosted agent's writes are held
+  assert.deepEqual([...uncalled], ['await_approval', 'request_push']) // only a hosted agent's writes are held
 
   for (const [args, reason] of [[{ channel: 'missing' }, /no channel/], [{ channel, limit: 1000 }, /limit/]]) {
     const failed = await mcp.callTool({ name: 'read_channel', arguments: args })
@@ -64,7 +65,7 @@ test('MCP: read-only mode has no tool that writes', async (t) => {
   const mcp = await connectMCP('--relay', readURL, '--key', keyFile(new User()), '--read-only')
   t.after(() => mcp.close())
   assert.deepEqual((await mcp.listTools()).tools.map((tool) => tool.name).sort(), [
-    'find_users', 'get_channel', 'list_channels', 'read_canvas', 'read_channel', 'read_feed', 'read_file',
+    'catch_up', 'find_users', 'get_channel', 'list_channels', 'read_canvas', 'read_channel', 'read_feed', 'read_file',
     'read_message', 'read_thread', 'search_messages',
   ])
   await assert.rejects(mcp.callTool({ name: 'send_message', arguments: { channel: 'a', text: 'b' } }), /unknown tool/)

@@ -106,6 +106,10 @@ const PromptTag = "apiary:prompt"
 // ignore them, so neither two agents nor an agent and a workflow can loop.
 const AgentReplyTag = "agent-reply"
 
+// StepsTag marks an agent's reply that has a record (kind 44201). Its values are the turn's last state, the
+// number of its tool calls, and the number of the recorded calls that failed.
+const StepsTag = "steps"
+
 // Values of Rules.MaxAge.
 const (
 	// AnyAge is for events that stay valid, such as replaceable state and deletion requests.

@@ -91,6 +91,10 @@ var workspaceKinds = []Info{
 		Rules: Rules{Scope: Global, Readers: Owner, Constraint: OwnP, Shape: Shape{OneP: true, Encrypted: true}},
 	},
 	{
+		First: nostr.KindTurnRecord, Name: "TurnRecord", Description: "steps of a hosted agent's turn",
+		Rules: Rules{Scope: Channel, Sender: Relay},
+	},
+	{
 		First: nostr.KindForumPost, Name: "ForumPost", Description: "forum post",
 		Rules: Rules{Scope: Channel, Searchable: true, Feeds: Mentions | Activity},
 	},

@@ -1723,6 +1723,9 @@ CREATE TABLE ingest.hosted_agents (
     profile_due boolean DEFAULT true NOT NULL,
     seen_at timestamp with time zone DEFAULT '-infinity'::timestamp with time zone NOT NULL,
     created_at timestamp with time zone DEFAULT now() NOT NULL,
+    instructions text DEFAULT ''::text NOT NULL,
+    host jsonb DEFAULT '{}'::jsonb NOT NULL,
+    failed boolean DEFAULT false NOT NULL,
     CONSTRAINT hosted_agents_pubkey_check CHECK ((octet_length(pubkey) = 32))
 );
 
@@ -2023,7 +2026,8 @@ CREATE TABLE ingest.turn_approvals (
     recipients text[] DEFAULT '{}'::text[] NOT NULL,
     expires_at timestamp with time zone NOT NULL,
     destination bigint DEFAULT 0 NOT NULL,
-    destination_private boolean DEFAULT false NOT NULL
+    destination_private boolean DEFAULT false NOT NULL,
+    repository text DEFAULT ''::text NOT NULL
 );
 
 CREATE TABLE ingest.turns (
@@ -2043,6 +2047,10 @@ CREATE TABLE ingest.turns (
     tokens bigint DEFAULT 0 NOT NULL,
     all_tokens bigint DEFAULT 0 NOT NULL,
     created_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
+    progress json DEFAULT '{}'::json NOT NULL,
+    earlier_progress json DEFAULT '{}'::json NOT NULL,
+    corrects boolean DEFAULT false NOT NULL,
+    branch text DEFAULT ''::text NOT NULL,
     CONSTRAINT turns_state_check CHECK ((state = ANY (ARRAY['open'::text, 'ending'::text, 'ended'::text])))
 );
 
@@ -2223,6 +2231,115 @@ CREATE VIEW media.repository_members AS
      JOIN ingest.channels ch ON (((ch.community_id = r.community_id) AND (ch.id = r.channel_id))))
      JOIN ingest.channel_members m ON (((m.community_id = r.community_id) AND (m.channel_id = r.channel_id))))
   WHERE (r.orphaned_at IS NULL);
+
+CREATE VIEW media.turn_repositories AS
+ SELECT t.community_id,
+    t.id AS turn,
+    r.name,
+    r.owner,
+    r.head,
+    r.channel_id,
+    ch.h AS channel,
+    t.branch,
+    (r.refs ? ('refs/heads/'::text || t.branch)) AS has_branch,
+    t.asker,
+    COALESCE(asker.role, ''::text) AS asker_role,
+    own.id AS thread_channel_id,
+    own.h AS thread_channel,
+        CASE
+            WHEN ((own.type <> 'dm'::text) OR (t.thread <> t.prompt)) THEN t.thread
+            ELSE NULL::bytea
+        END AS thread,
+    ((r.channel_id = t.channel_id) OR (EXISTS ( SELECT
+           FROM ingest.turn_approvals a
+          WHERE ((a.community_id = t.community_id) AND (a.agent = t.agent) AND (a.prompt = t.prompt) AND (a.turn = t.id) AND (a.repository = r.name) AND (a.destination = r.channel_id) AND (a.status = 'granted'::text))
+         OFFSET 0))) AS approved
+   FROM (((((ingest.turns t
+     CROSS JOIN LATERAL ( SELECT unnest(c.channel_ids) AS id
+           FROM ingest.credentials c
+          WHERE ((c.community_id = t.community_id) AND (c.id = t.id) AND (c.expires_at > now()) AND ('repos:read'::text = ANY (c.scopes)))) readable)
+     CROSS JOIN LATERAL ( SELECT r_1.community_id,
+            r_1.name,
+            r_1.owner,
+            r_1.channel_id,
+            r_1.announcement,
+            r_1.rules,
+            r_1.head,
+            r_1.refs,
+            r_1.pusher,
+            r_1.state_key,
+            r_1.repack_at,
+            r_1.orphaned_at,
+            r_1.former_owners,
+            r_1.repack_attempts,
+            r_1.default_branch,
+            r_1.pending_notices
+           FROM media.repositories r_1
+          WHERE ((r_1.channel_id = readable.id) AND (r_1.community_id = t.community_id) AND (r_1.orphaned_at IS NULL))
+         OFFSET 0) r)
+     CROSS JOIN LATERAL ( SELECT channels.community_id,
+            channels.id,
+            channels.h,
+            channels.name,
+            channels.about,
+            channels.picture,
+            channels.visibility,
+            channels.acl_version,
+            channels.created_by,
+            channels.created_at,
+            channels.archived_at,
+            channels.banner,
+            channels.type,
+            channels.topic,
+            channels.purpose,
+            channels.ttl_seconds,
+            channels.ttl_deadline,
+            channels.previous_required,
+            channels.restricted,
+            channels.closed,
+            channels.snapshot_due,
+            channels.participants,
+            channels.members_due_at,
+            channels.retention_days,
+            channels.member_count,
+            channels.last_listed
+           FROM ingest.channels
+          WHERE ((channels.community_id = t.community_id) AND (channels.id = r.channel_id))
+         OFFSET 0) ch)
+     CROSS JOIN LATERAL ( SELECT channels.community_id,
+            channels.id,
+            channels.h,
+            channels.name,
+            channels.about,
+            channels.picture,
+            channels.visibility,
+            channels.acl_version,
+            channels.created_by,
+            channels.created_at,
+            channels.archived_at,
+            channels.banner,
+            channels.type,
+            channels.topic,
+            channels.purpose,
+            channels.ttl_seconds,
+            channels.ttl_deadline,
+            channels.previous_required,
+            channels.restricted,
+            channels.closed,
+            channels.snapshot_due,
+            channels.participants,
+            channels.members_due_at,
+            channels.retention_days,
+            channels.member_count,
+            channels.last_listed
+           FROM ingest.channels
+          WHERE ((channels.community_id = t.community_id) AND (channels.id = t.channel_id))
+         OFFSET 0) own)
+     LEFT JOIN LATERAL ( SELECT m.role
+           FROM media.repository_members m
+          WHERE ((m.community_id = t.community_id) AND (m.name = r.name) AND (m.pubkey = t.asker))
+         OFFSET 0) asker ON (true))
+  WHERE (((ch.visibility = 'open'::text) AND (NOT ch.closed)) OR ((r.channel_id = t.channel_id) AND (asker.role IS NOT NULL)));
 
 ALTER TABLE public.apiary_migrations ALTER COLUMN id ADD GENERATED BY DEFAULT AS IDENTITY (
     SEQUENCE NAME public.apiary_migrations_id_seq
@@ -3246,6 +3363,8 @@ CREATE INDEX turns_asker ON ingest.turns USING btree (asker, community_id, creat
 
 CREATE INDEX turns_chain ON ingest.turns USING btree (chain, community_id);
 
+CREATE INDEX turns_channel ON ingest.turns USING btree (channel_id, community_id, state, created_at);
+
 CREATE UNIQUE INDEX turns_id ON ingest.turns USING btree (id, community_id) WHERE (id IS NOT NULL);
 
 CREATE INDEX turns_overdue ON ingest.turns USING btree (community_id) WHERE ((state = 'ending'::text) OR ((state = 'open'::text) AND (attempts >= 3)));
@@ -3257,6 +3376,8 @@ CREATE INDEX used_auth_events_expiry ON ingest.used_auth_events USING btree (exp
 CREATE INDEX used_operator_auth_events_expiry ON ingest.used_operator_auth_events USING btree (expires_at);
 
 CREATE INDEX garbage_due ON media.garbage USING btree (due_at);
+
+CREATE INDEX repositories_channel ON media.repositories USING btree (channel_id, community_id);
 
 CREATE INDEX repositories_owner ON media.repositories USING btree (owner, community_id);
 
@@ -4026,6 +4147,9 @@ GRANT SELECT,DELETE,UPDATE ON TABLE media.repositories TO apiary_media;
 GRANT SELECT,INSERT,UPDATE ON TABLE media.repositories TO apiary_ingest;
 
 GRANT SELECT ON TABLE media.repository_members TO apiary_media;
+
+GRANT SELECT ON TABLE media.turn_repositories TO apiary_media;
+GRANT SELECT ON TABLE media.turn_repositories TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE search.deletions TO apiary_search;
 

@@ -73,7 +73,7 @@ paths:
     get:
       operationId: ListAgents
       tags: [agent]
-      summary: Lists the caller's hosted agents, oldest first
+      summary: Lists the hosted agents that the caller owns or may prompt, oldest first
       description: 'Caller: member.'
       security: [{nip98: []}, {apiToken: [account]}]
       parameters:
@@ -90,7 +90,7 @@ paths:
       operationId: CreateAgent
       tags: [agent]
       summary: Creates an agent that the caller owns
-      description: 'Its runner credential cannot be retrieved later. Caller: member. Maximum body: 32 KiB.'
+      description: 'Its runner credential cannot be retrieved later. Caller: member. Maximum body: 96 KiB.'
       security: [{nip98: []}, {apiToken: [account]}]
       requestBody:
         content:
@@ -122,7 +122,7 @@ paths:
       operationId: UpdateAgent
       tags: [agent]
       summary: Replaces an agent's settings
-      description: 'Only its owner may. Caller: member. Maximum body: 32 KiB.'
+      description: 'Only its owner may. Caller: member. Maximum body: 96 KiB.'
       security: [{nip98: []}, {apiToken: [account]}]
       parameters:
         - name: agent
@@ -215,6 +215,24 @@ paths:
       responses:
         "200":
           content: {application/json: {schema: {$ref: '#/components/schemas/UserPage'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/channels/{channel}/turns:
+    get:
+      operationId: ListTurns
+      tags: [turn]
+      summary: Lists up to 100 unfinished turns of a channel that the caller can read, oldest first
+      description: 'The record of a finished turn is an event of kind 44201 that refers to the turn''s reply. Caller: member.'
+      security: [{nip98: []}, {apiToken: [account]}]
+      parameters:
+        - {name: channel, in: path, required: true, schema: {type: string}}
+        - name: thread
+          in: query
+          description: thread selects the turns of one thread by its root, and adds the output of their tool calls.
+          schema: {type: string, pattern: '^[0-9a-f]{64}$'}
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/TurnList'}}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
   /api/consents:
@@ -955,6 +973,28 @@ paths:
           content: {application/json: {schema: {$ref: '#/components/schemas/Diff'}}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
+  /api/repositories/{owner}/{repo}/merge:
+    post:
+      operationId: MergeBranch
+      tags: [repository]
+      summary: Merges the commit that the caller has reviewed
+      description: 'It is a push by the caller to the base branch, so the protection rules apply. It fails with the code conflict if the branch has moved or if files conflict. Repeating a merge has no effect. A turn''s credential cannot merge. Caller: member. Maximum body: 4 KiB.'
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['repos:write']}]
+      parameters:
+        - name: owner
+          in: path
+          required: true
+          schema: {type: string, pattern: '^[0-9a-f]{64}$'}
+        - {name: repo, in: path, required: true, schema: {type: string}}
+      requestBody:
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/MergeRequest'}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Merge'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
   /api/scim:
     get:
       operationId: GetProvisioning
@@ -1278,7 +1318,7 @@ paths:
   /api/turn-approvals:
     post:
       operationId: RequestApproval
-      tags: [agent]
+      tags: [turn]
       summary: Asks the agent's owner about a tool that runs outside the relay
       description: 'Caller: member. Maximum body: 128 KiB.'
       security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['messages:write']}]
@@ -1292,10 +1332,27 @@ paths:
             application/json: {schema: {$ref: '#/components/schemas/TurnApproval'}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
+  /api/turn-approvals/push:
+    post:
+      operationId: RequestPushApproval
+      tags: [turn]
+      summary: Asks the agent's owner to let the turn push its branch to a repository of another channel than the thread's
+      description: 'Repeating it returns the same approval. Caller: member. Maximum body: 1 KiB.'
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['repos:write']}]
+      requestBody:
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/PushApprovalRequest'}}
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/TurnApproval'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
   /api/turn-approvals/{id}:
     get:
       operationId: AwaitApproval
-      tags: [agent]
+      tags: [turn]
       summary: Returns an approval once it is decided, or after MaxTurnWait
       description: 'Caller: member.'
       security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['messages:write']}]
@@ -1314,10 +1371,13 @@ paths:
   /api/turns:
     post:
       operationId: ClaimTurn
-      tags: [agent]
+      tags: [turn]
       summary: Starts the agent's next turn
-      description: 'It waits up to MaxTurnWait for one. Caller: member.'
+      description: 'It waits up to MaxTurnWait for one. Caller: member. Maximum body: 1 KiB.'
       security: [{nip98: []}, {apiToken: [account]}, {apiToken: [agent]}]
+      requestBody:
+        content: {application/json: {schema: {$ref: '#/components/schemas/AgentHost'}}}
+        required: true
       responses:
         "200":
           content: {application/json: {schema: {$ref: '#/components/schemas/TurnClaim'}}}
@@ -1326,7 +1386,7 @@ paths:
   /api/turns/{turn}/finish:
     post:
       operationId: FinishTurn
-      tags: [agent]
+      tags: [turn]
       summary: Posts the reply and ends the turn's credential
       description: 'Repeating it has no effect. Caller: member. Maximum body: 512 KiB.'
       security: [{nip98: []}, {apiToken: [account]}, {apiToken: [agent]}]
@@ -1342,8 +1402,8 @@ paths:
   /api/turns/{turn}/progress:
     post:
       operationId: RenewTurn
-      tags: [agent]
-      summary: Extends a turn by TurnLease, and shows its progress in the thread
+      tags: [turn]
+      summary: Extends a turn by TurnLease, and records its progress
       description: 'Caller: member. Maximum body: 64 KiB.'
       security: [{nip98: []}, {apiToken: [account]}, {apiToken: [agent]}]
       parameters: [{name: turn, in: path, required: true, schema: {type: string}}]
@@ -1355,10 +1415,23 @@ paths:
           content: {application/json: {schema: {$ref: '#/components/schemas/TurnOrder'}}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
+  /api/turns/{turn}/release:
+    post:
+      operationId: ReleaseTurn
+      tags: [turn]
+      summary: Ends a turn's lease without a reply, so that the next claim starts the turn again
+      description: 'Caller: member.'
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: [agent]}]
+      parameters: [{name: turn, in: path, required: true, schema: {type: string}}]
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
   /api/turns/{turn}/stop:
     post:
       operationId: StopTurn
-      tags: [agent]
+      tags: [turn]
       summary: Stops a turn that has started
       description: 'The person who asked and the agent''s owner may. Caller: member.'
       security: [{nip98: []}, {apiToken: [account]}]
@@ -1373,7 +1446,7 @@ paths:
       operationId: GetUnread
       tags: [readstate]
       summary: Summarizes what the caller has not read
-      description: 'Caller: member.'
+      description: 'For an agent''s turn in a conversation of two, it summarizes what the other person has not read in the turn''s channels. Caller: member.'
       security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['messages:read']}]
       parameters:
         - name: channel
@@ -2818,10 +2891,18 @@ components:
         daily_tokens:
           type: integer
           description: daily_tokens limits the model's tokens per UTC day, as the harness reports them. Zero is no limit.
+        instructions:
+          type: string
+          description: instructions are given to the model in every conversation. Whoever may prompt the agent can read them.
         token:
           type: string
           description: token is the runner credential. The relay returns it only when it creates one.
-        status: {type: string, description: 'status is "offline", "idle" or "working".'}
+        status:
+          type: string
+          description: status is "offline", "idle", "working", "waiting" or "failed".
+        host:
+          $ref: '#/components/schemas/AgentHost'
+          description: host is the latest report of the agent's harness.
         channels:
           items: {type: string}
           type: array
@@ -2829,7 +2910,9 @@ components:
         waiting:
           type: integer
           description: waiting is the number of turns that have not started.
-        tokens_today: {type: integer, description: tokens_today counts from midnight UTC.}
+        tokens_today:
+          type: integer
+          description: tokens_today counts from midnight UTC. waiting and the token counts are 0 in a prompter's list.
         tokens_total: {type: integer}
       type: object
       required:
@@ -2840,11 +2923,25 @@ components:
         - prompters
         - daily_tokens
         - status
+        - host
         - channels
         - waiting
         - tokens_today
         - tokens_total
       description: Agent describes a hosted agent.
+    AgentHost:
+      properties:
+        program:
+          type: string
+          description: program names the program that works on the turns, such as "codex".
+        sandboxed:
+          type: boolean
+          description: sandboxed is true if the program is confined to each thread's directory.
+        asks:
+          type: boolean
+          description: asks is true if the program's own tools need the owner's approval.
+      type: object
+      description: AgentHost is what a harness reports about itself. The relay cannot verify it.
     AgentList:
       properties: {agents: {items: {$ref: '#/components/schemas/Agent'}, type: array}}
       type: object
@@ -2863,6 +2960,9 @@ components:
         daily_tokens:
           type: integer
           description: daily_tokens limits the model's tokens per UTC day, as the harness reports them. Zero is no limit.
+        instructions:
+          type: string
+          description: instructions are given to the model in every conversation. Whoever may prompt the agent can read them.
         channels:
           items: {type: string}
           type: array
@@ -2883,6 +2983,9 @@ components:
         daily_tokens:
           type: integer
           description: daily_tokens limits the model's tokens per UTC day, as the harness reports them. Zero is no limit.
+        instructions:
+          type: string
+          description: instructions are given to the model in every conversation. Whoever may prompt the agent can read them.
       type: object
       required: [name, anyone, prompters, daily_tokens]
       description: AgentUpdate has an agent's new settings.
@@ -3994,6 +4097,34 @@ components:
       type: object
       required: [pubkey, role]
       description: MemberRequest gives a key a role.
+    Merge:
+      properties:
+        base:
+          type: string
+          description: base is the short name of the branch that has the changes now.
+        commit:
+          type: string
+          description: commit is the ID of that branch's latest commit. After a fast-forward, it is the reviewed commit.
+      type: object
+      required: [base, commit]
+      description: Merge is the result of a merge.
+    MergeRequest:
+      properties:
+        branch:
+          type: string
+          description: branch is the short name of the branch to merge. The merge does not delete it.
+        commit:
+          type: string
+          description: commit is the full ID of the commit that was reviewed. branch must still point to it.
+        base:
+          type: string
+          description: base is the short name of the branch to merge into. The default is the default branch.
+        author:
+          type: string
+          description: author is the name in a merge commit. Its email address always has the caller's public key.
+      type: object
+      required: [branch, commit]
+      description: MergeRequest describes a merge.
     MessageRequest:
       properties:
         channel: {type: string, description: channel is a channel's ID or name.}
@@ -4398,6 +4529,12 @@ components:
       type: object
       required: [event_id, accepted, message]
       description: Published is the equivalent of an OK message.
+    PushApprovalRequest:
+      properties:
+        repository: {type: string, description: repository is the repository's name.}
+      type: object
+      required: [repository]
+      description: PushApprovalRequest selects a repository that the caller's turn can clone.
     PushSubscription:
       properties:
         name: {type: string}
@@ -5172,8 +5309,43 @@ components:
           items: {type: string}
           type: array
           description: channels are the IDs of the channels that the credential can read now.
+        conversation:
+          type: string
+          description: conversation is 32 hex digits that the turns of one thread share, or those of one direct message channel.
+        direct:
+          type: boolean
+          description: direct is true in a direct message channel. There, the reply to a top-level prompt starts no thread.
+        instructions:
+          type: string
+          description: instructions are the owner's standing instructions.
+        attempt:
+          type: integer
+          description: attempt counts from 1. An earlier attempt may have done part of the work.
+        continues:
+          type: boolean
+          description: continues is true if the agent has worked in this conversation before.
+        corrects:
+          type: boolean
+          description: corrects is true if the prompt interrupted the conversation's previous turn.
+        branch:
+          type: string
+          description: branch is the short name of the only branch that the credential can push.
+        repositories:
+          items: {$ref: '#/components/schemas/TurnRepository'}
+          type: array
+          description: repositories lists up to 50 repositories that the credential can clone. Those of channel come first.
       type: object
-      required: [id, token, channel, thread, prompt, asker, channels]
+      required:
+        - id
+        - token
+        - channel
+        - thread
+        - prompt
+        - asker
+        - channels
+        - conversation
+        - attempt
+        - branch
       description: Turn is an agent's work on one prompt.
     TurnApproval:
       properties:
@@ -5197,30 +5369,73 @@ components:
       type: object
       required: [agent, name]
       description: TurnClaim is the result of ClaimTurn.
+    TurnList:
+      properties: {turns: {items: {$ref: '#/components/schemas/TurnStatus'}, type: array}}
+      type: object
+      required: [turns]
+      description: TurnList lists turns.
     TurnOrder:
       properties:
         stop:
           type: boolean
           description: stop is true if the turn has ended, for example because someone stopped it. The relay has then posted the reason, and the credential no longer works.
+        waiting:
+          type: boolean
+          description: waiting is true while one of the turn's approvals is pending. The approval's deadline then replaces any timeout of the harness.
       type: object
       required: [stop]
       description: TurnOrder tells a harness whether to go on.
+    TurnProgress:
+      properties:
+        plan: {items: {$ref: '#/components/schemas/TurnStep'}, type: array}
+        tools:
+          items: {$ref: '#/components/schemas/TurnStep'}
+          type: array
+          description: tools lists the latest 100 tool calls, oldest first. omitted is the number of earlier calls.
+        omitted: {type: integer}
+        text: {type: string, description: text is the agent's latest narration.}
+      type: object
+      description: TurnProgress is a snapshot of a turn's work, as the agent reported it.
     TurnRenewal:
       properties:
         plan: {items: {$ref: '#/components/schemas/TurnStep'}, type: array}
-        tools: {items: {$ref: '#/components/schemas/TurnStep'}, type: array}
-        text: {type: string, description: text is the end of the reply so far.}
+        tools:
+          items: {$ref: '#/components/schemas/TurnStep'}
+          type: array
+          description: tools lists the latest 100 tool calls, oldest first. omitted is the number of earlier calls.
+        omitted: {type: integer}
+        text: {type: string, description: text is the agent's latest narration.}
         tokens:
           type: integer
           description: tokens is the number of the model's tokens that the turn has used so far.
       type: object
       required: [tokens]
       description: TurnRenewal reports a turn's progress.
+    TurnRepository:
+      properties:
+        owner: {type: string, pattern: '^[0-9a-f]{64}$'}
+        name: {type: string}
+        channel:
+          type: string
+          description: channel is the ID of the repository's channel. Unless that is the turn's, a push needs an approval.
+        default_branch: {type: string}
+        has_branch:
+          type: boolean
+          description: has_branch is true if the turn's branch exists in the repository.
+      type: object
+      required: [owner, name, channel, default_branch]
+      description: TurnRepository is a Git repository that a turn can clone.
     TurnResult:
       properties:
         text:
           type: string
           description: text is the reply. The relay truncates it to 64 KiB, and tags those whom it mentions as @Name.
+        error:
+          type: string
+          description: error is set if the turn failed. The relay adds up to 1,000 characters of it to the reply.
+        progress:
+          $ref: '#/components/schemas/TurnProgress'
+          description: progress is the last snapshot, which becomes the turn's record. The default is that of the last renewal.
         attachments:
           items: {items: {type: string}, type: array}
           type: array
@@ -5232,12 +5447,41 @@ components:
       type: object
       required: [text, input_tokens, output_tokens]
       description: TurnResult is the outcome of a turn.
+    TurnStatus:
+      properties:
+        turn:
+          type: string
+          description: turn is the ID of the latest attempt. It is empty until the turn starts.
+        agent: {type: string, pattern: '^[0-9a-f]{64}$'}
+        asker: {type: string, pattern: '^[0-9a-f]{64}$'}
+        owner: {type: string, pattern: '^[0-9a-f]{64}$'}
+        thread: {type: string, pattern: '^[0-9a-f]{64}$'}
+        prompt: {type: string, pattern: '^[0-9a-f]{64}$'}
+        state:
+          type: string
+          description: state is "queued", "offline", "working" or "waiting", and at last "done", "failed" or "stopped".
+        attempts:
+          type: integer
+          description: attempts is the number of times that the turn has started. tools has the calls of all attempts.
+        plan: {items: {$ref: '#/components/schemas/TurnStep'}, type: array}
+        tools:
+          items: {$ref: '#/components/schemas/TurnStep'}
+          type: array
+          description: tools lists the latest 100 tool calls, oldest first. omitted is the number of earlier calls.
+        omitted: {type: integer}
+        text: {type: string, description: text is the agent's latest narration.}
+      type: object
+      required: [turn, agent, asker, owner, thread, prompt, state, attempts]
+      description: TurnStatus describes a turn to the readers of its thread. It is also the content of events of kind 24201, which have no output of tool calls, and of kind 44201.
     TurnStep:
       properties:
         title: {type: string}
         status:
           type: string
-          description: status is "pending", "in_progress", "completed" or "failed", as in the Agent Client Protocol.
+          description: status is "pending", "in_progress", "completed" or "failed".
+        output:
+          type: string
+          description: output is what a tool call printed or changed. Beyond 2 KiB, its middle is left out.
       type: object
       required: [title, status]
       description: TurnStep is an entry of an agent's plan, or a tool call.
@@ -5273,6 +5517,10 @@ components:
           items: {type: string, pattern: '^[0-9a-f]{64}$'}
           type: array
           description: unanswered lists the user's newest 100 messages and mentions that have no replies. Their first replies will count.
+        limited_to:
+          items: {type: string}
+          type: array
+          description: limited_to lists the IDs of the only channels that the caller's credential can read, if it has such a limit.
       type: object
       required: [channels, threads, following, unanswered]
       description: UnreadSummary lists the timelines that have unread messages, most recent first.

@@ -208,19 +208,27 @@ func (w workspace) readFeed(ctx context.Context, in limitArg) (string, error) {
 
 // formatMixed formats messages from several channels.
 func (w workspace) formatMixed(ctx context.Context, list sdk.Messages) (string, error) {
-	var q api.ChannelQuery
+	var ids []string
 	for _, m := range list.Messages {
-		if m.Channel != "" && !slices.Contains(q.IDs, m.Channel) {
-			q.IDs = append(q.IDs, m.Channel)
+		if m.Channel != "" {
+			ids = append(ids, m.Channel)
 		}
 	}
-	if q.IDs == nil {
-		return formatMessages(list, nil), nil
-	}
-	found, err := api.ListChannels.Call(ctx, w.relay, q)
+	labels, err := w.channelLabels(ctx, ids)
+	return formatMessages(list, labels), err
+}
+
+// channelLabels returns the labels of up to 100 distinct channels, by ID.
+func (w workspace) channelLabels(ctx context.Context, ids []string) (map[string]string, error) {
 	labels := map[string]string{}
+	if len(ids) == 0 {
+		return labels, nil
+	}
+	q := api.ChannelQuery{IDs: slices.Compact(slices.Sorted(slices.Values(ids)))}
+	q.Limit = len(q.IDs)
+	found, err := api.ListChannels.Call(ctx, w.relay, q)
 	for _, c := range found.Channels {
 		labels[c.ID] = channelLabel(&c)
 	}
-	return formatMessages(list, labels), err
+	return labels, err
 }

@@ -74,6 +74,8 @@ func New(opts Options) *mcp.Server {
 			"-word, word*, from:NAME, in:CHANNEL, before:YYYY-MM-DD and after:YYYY-MM-DD.")
 	add(s, "read_feed", reads, workspace.readFeed,
 		"List recent items that need your action, and messages that mention you.")
+	add(s, "catch_up", reads, workspace.catchUp,
+		`Answer "What did I miss?": list the unread messages of the person you work for, and what is left out.`)
 	add(s, "find_users", reads, workspace.findUsers, "Find people and agents by name. Names are not unique.")
 	add(s, "send_message", adds, workspace.sendMessage,
 		"Post a new top-level message in a channel or conversation. Use reply to answer an existing message.")
@@ -84,6 +86,8 @@ func New(opts Options) *mcp.Server {
 	add(s, "edit_message", overwrites, workspace.editMessage, "Replace the text of one of your own messages.")
 	add(s, "set_canvas", overwrites, workspace.setCanvas,
 		"Replace a channel's entire canvas. Read it with read_canvas first, and include everything you want to keep.")
+	add(s, "request_push", adds, workspace.requestPush,
+		"As an agent, ask your owner to let you push your branch to another channel's repository.")
 	add(s, "await_approval", adds, workspace.awaitApproval, "Keep waiting for a write that needs your owner's approval.")
 	return s.mcp
 }

@@ -98,6 +98,21 @@ func (w workspace) awaitApproval(ctx context.Context, in approvalArg) (string, e
 	return fmt.Sprintf("Approved and done: %.*s", shortIDLength, in.ID), nil
 }
 
+type requestPushArgs struct {
+	Repository string `json:"repository" jsonschema:"The repository's name."`
+}
+
+func (w workspace) requestPush(ctx context.Context, in requestPushArgs) (string, error) {
+	approval, err := api.RequestPushApproval.Call(ctx, w.relay, api.PushApprovalRequest(in))
+	if err == nil && approval.Status != "granted" {
+		approval, err = w.await(ctx, approval.ID)
+	}
+	if approval.Status != "granted" {
+		return "Your owner has not decided yet. Call request_push again to keep waiting.", err
+	}
+	return "Approved. Push your branch now.", err
+}
+
 func waiting(id string) string {
 	return "Not done yet: your owner must approve this. Do not repeat it. Call await_approval with id=" + id
 }

@@ -96,7 +96,7 @@ func (r *runner) serve(ctx context.Context) error {
 // claim blocks until there is a turn.
 func (r *runner) claim(ctx context.Context) (claim api.TurnClaim, err error) {
 	for claim.Turn == nil && err == nil {
-		claim, err = call(ctx, r.relay, api.ClaimTurn, api.Empty{})
+		claim, err = call(ctx, r.relay, api.ClaimTurn, api.AgentHost{})
 	}
 	return claim, err
 }

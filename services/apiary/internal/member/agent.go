@@ -3,13 +3,10 @@ package member
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -18,16 +15,14 @@ import (
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
-// progressWait is how long "agent stop" listens for a turn's progress, which a harness reports every second.
-const progressWait = 10 * time.Second
-
 // Agent are the subcommands of "apiary agent".
 type Agent struct {
 	Add    agentAddCmd    `cmd:"" help:"Create an agent whose key the relay holds, and print its token."`
 	Run    agentRunCmd    `cmd:"" help:"Answer an agent's prompts with an Agent Client Protocol (ACP) program."`
-	List   agentListCmd   `cmd:"" help:"List agents with their status, channels and token use."`
-	Set    agentSetCmd    `cmd:"" help:"Change an agent's name, its budget or who can prompt it."`
+	List   agentListCmd   `cmd:"" help:"List the agents that you may prompt, with their status, channels and token use."`
+	Set    agentSetCmd    `cmd:"" help:"Change an agent's name, its instructions, its budget or who can prompt it."`
 	Token  agentTokenCmd  `cmd:"" help:"Replace an agent's token, and print the new one."`
+	Steps  agentStepsCmd  `cmd:"" help:"Print a turn's state, its plan and its tool calls with their output."`
 	Stop   agentStopCmd   `cmd:"" help:"Stop the turn that is running in a thread."`
 	Revoke agentRevokeCmd `cmd:"" help:"End an agent for good. Its messages stay."`
 }
@@ -35,11 +30,12 @@ type Agent struct {
 type agentAddCmd struct {
 	command.RequestFlags `embed:""`
 
-	Name        string            `arg:"" help:"Name by which people mention the agent."`
-	Channel     []command.Channel `help:"Channels to add the agent to." sep:"none" env:"-"`
-	Prompter    []command.User    `help:"Users who can prompt the agent, in addition to you." sep:"none" placeholder:"USER" env:"-"`
-	Anyone      bool              `help:"Let every member who is not a guest prompt the agent." env:"-"`
-	DailyTokens int64             `help:"Maximum number of model tokens per UTC day. 0 means no limit." env:"-"`
+	Name         string            `arg:"" help:"Name by which people mention the agent."`
+	Channel      []command.Channel `help:"Channels to add the agent to." sep:"none" env:"-"`
+	Prompter     []command.User    `help:"Users who can prompt the agent, in addition to you." sep:"none" placeholder:"USER" env:"-"`
+	Anyone       bool              `help:"Let every member who is not a guest prompt the agent." env:"-"`
+	Instructions string            `help:"Standing instructions, which the model gets in every conversation." placeholder:"TEXT" env:"-"`
+	DailyTokens  int64             `help:"Maximum number of model tokens per UTC day. 0 means no limit." env:"-"`
 }
 
 func (c *agentAddCmd) Run(ctx context.Context, env command.Env) error {
@@ -47,6 +43,7 @@ func (c *agentAddCmd) Run(ctx context.Context, env command.Env) error {
 		created, err := api.CreateAgent.Call(ctx, relay, api.AgentRequest{
 			AgentSettings: api.AgentSettings{
 				Name: c.Name, Anyone: c.Anyone, Prompters: command.UserKeys(c.Prompter), DailyTokens: c.DailyTokens,
+				Instructions: c.Instructions,
 			},
 			Channels: command.ChannelIDs(c.Channel),
 		})
@@ -124,6 +121,9 @@ func (t *agentTarget) find(ctx context.Context, relay *sdk.Client, query api.Age
 	}
 	key, _ := command.ParsePubKey(t.Agent) // zero unless it is a whole key
 	matches := slices.DeleteFunc(list.Agents, func(a api.Agent) bool {
+		if !query.All && a.Owner != relay.PubKey() {
+			return true
+		}
 		hasKey := a.PubKey == key || lookup.IsShortID(t.Agent) && strings.HasPrefix(a.PubKey.String(), t.Agent)
 		return !hasKey && !strings.EqualFold(a.Name, strings.TrimPrefix(t.Agent, "@"))
 	})
@@ -144,6 +144,7 @@ type agentSetCmd struct {
 	AddPrompter    []command.User `help:"Users who can prompt the agent from now on." sep:"none" placeholder:"USER" env:"-"`
 	RemovePrompter []command.User `help:"Users to remove from the prompters." sep:"none" placeholder:"USER" env:"-"`
 	Anyone         *bool          `help:"Let every member who is not a guest prompt the agent." negatable:"" env:"-"`
+	Instructions   *string        `help:"Standing instructions, which the model gets in every conversation." placeholder:"TEXT" env:"-"`
 	DailyTokens    *int64         `help:"Maximum number of model tokens per UTC day. 0 means no limit." env:"-"`
 }
 
@@ -157,10 +158,11 @@ func (c *agentSetCmd) Run(ctx context.Context, env command.Env) error {
 		named := slices.Concat(added, command.UserKeys(c.RemovePrompter))
 		kept := slices.DeleteFunc(a.Prompters, func(key nostr.PubKey) bool { return slices.Contains(named, key) })
 		a, err = api.UpdateAgent.Call(ctx, relay, api.AgentUpdate{Agent: a.PubKey, AgentSettings: api.AgentSettings{
-			Name:        cmp.Or(c.Name, a.Name),
-			Anyone:      *cmp.Or(c.Anyone, &a.Anyone),
-			Prompters:   slices.Concat(kept, added),
-			DailyTokens: *cmp.Or(c.DailyTokens, &a.DailyTokens),
+			Name:         cmp.Or(c.Name, a.Name),
+			Anyone:       *cmp.Or(c.Anyone, &a.Anyone),
+			Prompters:    slices.Concat(kept, added),
+			DailyTokens:  *cmp.Or(c.DailyTokens, &a.DailyTokens),
+			Instructions: *cmp.Or(c.Instructions, &a.Instructions),
 		}})
 		if err != nil {
 			return err
@@ -203,49 +205,4 @@ func (c *agentRevokeCmd) Run(ctx context.Context, env command.Env) error {
 		}
 		return env.Print(command.Fields{"pubkey": a.PubKey}, "Revoked %s.", command.Printable(a.Name))
 	})
-}
-
-type agentStopCmd struct {
-	command.RequestFlags `embed:""`
-
-	Message command.EventID `arg:"" help:"ID of any message in the thread."`
-}
-
-func (c *agentStopCmd) Run(ctx context.Context, env command.Env) error {
-	return c.Do(ctx, env, "stop turn", func(ctx context.Context, relay *sdk.Client) error {
-		message, err := relay.Event(ctx, c.Message.ID)
-		if err != nil {
-			return err
-		}
-		thread, err := relay.ThreadOf(ctx, message.Event)
-		if err != nil {
-			return err
-		}
-		turn, err := runningTurn(ctx, relay, thread)
-		if err != nil {
-			return err
-		}
-		if _, err := api.StopTurn.Call(ctx, relay, api.TurnRef{Turn: turn}); err != nil {
-			return err
-		}
-		return env.Print(command.Fields{"turn": turn}, "Stopped.")
-	})
-}
-
-// runningTurn returns the ID of the first turn that reports progress in a thread.
-func runningTurn(ctx context.Context, relay *sdk.Client, thread api.Timeline) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, progressWait)
-	defer cancel()
-	filter := sdk.Tagged('h', []string{thread.Channel}, nostr.KindTurnProgress)
-	filter.Tags = append(filter.Tags, sdk.Tagged('e', []string{thread.Thread.String()}).Tags...)
-	for event, err := range relay.Subscribe(ctx, filter, sdk.SubscribeOptions{}) {
-		if err != nil {
-			return "", err
-		}
-		var status api.TurnStatus
-		if json.Unmarshal([]byte(event.Content), &status) == nil && !status.Done {
-			return status.Turn, nil
-		}
-	}
-	return "", command.WithCode(command.NotFound, errors.New("no turn is running in this thread"))
 }

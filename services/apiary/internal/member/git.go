@@ -23,6 +23,7 @@ type Git struct {
 	Show          gitShowCmd       `cmd:"" help:"Print a file or list a directory of a repository, without cloning it."`
 	Log           gitLogCmd        `cmd:"" help:"List the latest commits of a repository, without cloning it."`
 	Diff          gitDiffCmd       `cmd:"" help:"Print the changes of a commit or a branch, without cloning the repository."`
+	Merge         gitMergeCmd      `cmd:"" help:"Merge the commit of a branch that you have reviewed, without cloning the repository."`
 	Protect       protectCmd       `cmd:"" help:"Set or remove a protection rule in one of your repositories."`
 	DefaultBranch defaultBranchCmd `cmd:"" help:"Set the branch that clones of one of your repositories check out."`
 	Move          moveCmd          `cmd:"" help:"Move one of your repositories to another channel."`

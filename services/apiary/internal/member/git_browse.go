@@ -15,11 +15,11 @@ import (
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
-// read calls fn for the repository with the target's name, whoever owns it.
-func (t *target) read(
-	ctx context.Context, env command.Env, fn func(context.Context, *sdk.Client, api.RepositoryRef) error,
+// open calls fn for the repository with the target's name, whoever owns it.
+func (t *target) open(
+	ctx context.Context, env command.Env, verb string, fn func(context.Context, *sdk.Client, api.RepositoryRef) error,
 ) error {
-	return t.Do(ctx, env, "read repository", func(ctx context.Context, relay *sdk.Client) error {
+	return t.Do(ctx, env, verb+" repository", func(ctx context.Context, relay *sdk.Client) error {
 		events, err := relay.Query(ctx, sdk.Tagged('d', []string{t.Name}, nostr.KindGitRepository))
 		if err != nil {
 			return err
@@ -50,7 +50,7 @@ type gitShowCmd struct {
 
 // Run implements command.Command.
 func (c *gitShowCmd) Run(ctx context.Context, env command.Env) error {
-	return c.read(ctx, env, func(ctx context.Context, relay *sdk.Client, repo api.RepositoryRef) error {
+	return c.open(ctx, env, "read", func(ctx context.Context, relay *sdk.Client, repo api.RepositoryRef) error {
 		contents, err := api.GetRepositoryContents.Call(ctx, relay, c.query(repo))
 		switch {
 		case err != nil:
@@ -80,7 +80,7 @@ type gitLogCmd struct {
 
 // Run implements command.Command.
 func (c *gitLogCmd) Run(ctx context.Context, env command.Env) error {
-	return c.read(ctx, env, func(ctx context.Context, relay *sdk.Client, repo api.RepositoryRef) error {
+	return c.open(ctx, env, "read", func(ctx context.Context, relay *sdk.Client, repo api.RepositoryRef) error {
 		page, err := api.ListCommits.Call(ctx, relay, api.CommitQuery{ContentsQuery: c.query(repo), Skip: c.Skip})
 		if err != nil {
 			return err
@@ -104,7 +104,7 @@ type gitDiffCmd struct {
 
 // Run implements command.Command.
 func (c *gitDiffCmd) Run(ctx context.Context, env command.Env) error {
-	return c.read(ctx, env, func(ctx context.Context, relay *sdk.Client, repo api.RepositoryRef) error {
+	return c.open(ctx, env, "read", func(ctx context.Context, relay *sdk.Client, repo api.RepositoryRef) error {
 		query := api.DiffQuery{RepositoryRef: repo, Head: c.Head, Base: c.Base, Paths: c.Paths}
 		diff, err := api.GetDiff.Call(ctx, relay, query)
 		if err != nil {
@@ -117,6 +117,9 @@ func (c *gitDiffCmd) Run(ctx context.Context, env command.Env) error {
 			if file.Binary || file.Omitted {
 				text.WriteString("Not shown, because the file is binary or the diff is too large\n")
 			}
+		}
+		if len(diff.Commits) > 0 && !env.JSON {
+			defer env.Notef(`these are the changes up to commit %s, which "apiary git merge" takes`, diff.Head.ID)
 		}
 		if diff.MoreFiles {
 			defer env.Notef("more files changed; name some paths, or clone the repository")
@@ -131,4 +134,26 @@ func diffName(prefix, path, mode string) string {
 		return "/dev/null"
 	}
 	return prefix + command.Printable(path)
+}
+
+type gitMergeCmd struct {
+	target `embed:""`
+	Branch string `arg:"" help:"Branch to merge."`
+	Commit string `arg:"" help:"Full ID of the commit that you reviewed, as printed by the diff command with --base."`
+	Base   string `help:"Branch to merge into. The default is the default branch." env:"-" placeholder:"BRANCH"`
+}
+
+// Run implements command.Command.
+func (c *gitMergeCmd) Run(ctx context.Context, env command.Env) error {
+	return c.open(ctx, env, "merge in", func(ctx context.Context, relay *sdk.Client, repo api.RepositoryRef) error {
+		names, _ := relay.Names(ctx, relay.PubKey()) // without a name, the relay uses the key
+		merged, err := api.MergeBranch.Call(ctx, relay, api.MergeRequest{
+			RepositoryRef: repo, Branch: c.Branch, Commit: c.Commit, Base: c.Base, Author: names[relay.PubKey()],
+		})
+		if err != nil {
+			return err
+		}
+		return env.Print(merged, "Merged %s into %s, which is now at %.10s.",
+			command.Printable(c.Branch), command.Printable(merged.Base), merged.Commit)
+	})
 }

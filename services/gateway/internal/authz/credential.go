@@ -24,6 +24,8 @@ type Credential struct {
 	ID     string
 	Issuer nostr.PubKey
 	Grant  api.Grant
+	// Partner is the other person, if this is an agent's turn in a conversation of two.
+	Partner nostr.PubKey
 
 	secret string
 }
@@ -52,6 +54,7 @@ func (a *Authorizer) Verify(
 		ID: resp.GetId(), Grant: api.Grant{Scopes: resp.GetScopes(), Channels: resp.GetChannels()}, secret: secret,
 	}
 	copy(c.Issuer[:], resp.GetIssuer())
+	copy(c.Partner[:], resp.GetPartner())
 	return c, nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 )
 
 func (a *API) history(
@@ -24,10 +25,17 @@ func (a *API) history(
 	return out, err
 }
 
+var errNoPartner = fault.New(fault.Restricted,
+	"a turn sees what someone has not read only in a direct message with that person alone")
+
 func (a *API) unread(ctx context.Context, c httpapi.Caller, in api.UnreadQuery) (out api.UnreadSummary, err error) {
 	req := a.newRequest(ctx, c)
-	if req.Grant.IsTurn() { // the agent's turns share its read positions
-		return out, errNotForTurns
+	reader := req.queryCaller()
+	if credential, ok := ctx.Value(credentialKey{}).(*authz.Credential); ok && req.Grant.IsTurn() {
+		if credential.Partner.IsZero() {
+			return out, errNoPartner
+		}
+		reader.Principal.Pubkeys = [][]byte{credential.Partner[:]}
 	}
 	channels := in.Channels
 	if len(channels) == 0 && req.Grant.LimitsChannels() {
@@ -36,7 +44,11 @@ func (a *API) unread(ctx context.Context, c httpapi.Caller, in api.UnreadQuery) 
 	if err := req.checkTokenChannels(channels...); err != nil {
 		return out, err
 	}
-	return a.Queries.Unread(ctx, req.queryCaller(), channels)
+	out, err = a.Queries.Unread(ctx, reader, channels)
+	if req.Grant.LimitsChannels() {
+		out.LimitedTo = req.Grant.Channels
+	}
+	return out, err
 }
 
 func (a *API) markRead(ctx context.Context, c httpapi.Caller, update api.ReadUpdate) (out api.Empty, err error) {

@@ -34,8 +34,8 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// onlineFor is how long after its last request a harness counts as online.
-const onlineFor = `interval '1 minute'`
+// farewellTimeout limits how long the notices of a revoked agent delay its revocation.
+const farewellTimeout = 5 * time.Second
 
 const (
 	today = `(now() AT TIME ZONE 'UTC')::date`
@@ -48,12 +48,13 @@ WITH cursor AS (
     INSERT INTO ingest.prompt_cursors SELECT community_id, seq FROM commitlog.heads WHERE community_id = $1
     ON CONFLICT (community_id) DO UPDATE SET seq = excluded.seq
     WHERE NOT EXISTS (SELECT FROM ingest.hosted_agents WHERE community_id = $1))
-INSERT INTO ingest.hosted_agents (community_id, pubkey, name, anyone, prompters, daily_tokens, profile_at, sealed_key)
-VALUES ($1, $2, $3, $4, $5, $6, $7, $8)`
+INSERT INTO ingest.hosted_agents
+    (community_id, pubkey, name, anyone, prompters, daily_tokens, profile_at, instructions, sealed_key)
+VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9)`
 
 	// Index: hosted_agents_pkey.
 	sqlUpdateAgent = `
-UPDATE ingest.hosted_agents SET name = $3, anyone = $4, prompters = $5, daily_tokens = $6,
+UPDATE ingest.hosted_agents SET name = $3, anyone = $4, prompters = $5, daily_tokens = $6, instructions = $8,
     profile_at = greatest($7, profile_at + 1), profile_due = true
 WHERE community_id = $1 AND pubkey = $2`
 
@@ -79,24 +80,27 @@ SELECT ` + access.OwnerOf("$1", "$2") + ` FROM ingest.hosted_agents WHERE commun
 
 	sqlAdmitted = `SELECT ` + access.Admitted("$1", "$2") + `, ` + access.TimedOutUntil("$1", "$2")
 
-	// Describes to user $2 the agent $3 or, if that is NULL, the user's own agents, or all if $4.
+	// Describes to user $2 the agent $3 or, if that is NULL, the agents that the user may prompt, or all if $4.
 	// Indexes: hosted_agents_pkey, channel_members_pubkey, turns_unfinished.
 	sqlList = `
 SELECT a.pubkey, own.owner, a.name, a.anyone, a.prompters, a.daily_tokens, ` + tokensToday + `, a.total_tokens,
-    CASE WHEN load.running > 0 THEN '` + api.AgentWorking + `'
-        WHEN a.seen_at > now() - ` + onlineFor + ` THEN '` + api.AgentIdle + `' ELSE '` + api.AgentOffline + `' END,
-    load.waiting,
+    CASE WHEN load.working > 0 THEN '` + api.AgentWorking + `' WHEN load.running > 0 THEN '` + api.AgentWaiting + `'
+        WHEN NOT ` + isOnline + ` THEN '` + api.AgentOffline + `'
+        WHEN a.failed THEN '` + api.AgentFailed + `' ELSE '` + api.AgentIdle + `' END,
+    load.waiting, a.host, CASE WHEN own.prompts THEN a.instructions ELSE '' END,
     ARRAY(SELECT ch.h FROM ingest.channel_members m
         JOIN ingest.channels ch ON ch.community_id = $1 AND ch.id = m.channel_id
         WHERE m.community_id = $1 AND m.pubkey = a.pubkey AND ch.type <> 'dm'
             AND ` + access.SeesChannel("$1", "ch", "$2") + ` ORDER BY ch.h)
 FROM ingest.hosted_agents a
-CROSS JOIN LATERAL (SELECT ` + access.OwnerOf("$1", "a.pubkey") + ` AS owner) AS own
+CROSS JOIN LATERAL (SELECT ` + access.OwnerOf("$1", "a.pubkey") + ` AS owner,
+    ` + access.MayPrompt("$1", "a", "$2") + ` AS prompts OFFSET 0) AS own
 CROSS JOIN LATERAL (
     SELECT count(*) FILTER (WHERE ` + isLeased("t.id") + `) AS running,
+        count(*) FILTER (WHERE ` + isLeased("t.id") + ` AND NOT ` + isWaiting + `) AS working,
         count(*) FILTER (WHERE NOT ` + isLeased("t.id") + `) AS waiting
     FROM ingest.turns t WHERE t.community_id = $1 AND t.agent = a.pubkey AND t.state = 'open') AS load
-WHERE a.community_id = $1 AND coalesce(a.pubkey = $3, $4 OR own.owner = $2)
+WHERE a.community_id = $1 AND coalesce(a.pubkey = $3, $4 OR own.prompts)
 ORDER BY a.created_at, a.pubkey`
 )
 
@@ -151,10 +155,13 @@ func (s *Server) Handle(m *httpapi.Mux) {
 	httpapi.Handle(m, api.UpdateAgent, s.update)
 	httpapi.Handle(m, api.ReplaceAgentToken, s.replaceToken)
 	httpapi.Handle(m, api.RevokeAgent, s.revoke)
+	httpapi.Handle(m, api.ListTurns, s.listTurns)
 	httpapi.Handle(m, api.StopTurn, s.stop)
 	httpapi.Handle(m, api.ClaimTurn, s.claim)
 	httpapi.Handle(m, api.RenewTurn, s.renew)
 	httpapi.Handle(m, api.FinishTurn, s.finish)
+	httpapi.Handle(m, api.ReleaseTurn, s.release)
+	httpapi.Handle(m, api.RequestPushApproval, s.requestPush)
 	httpapi.Handle(m, api.RequestApproval, s.requestApproval)
 	httpapi.Handle(m, api.AwaitApproval, s.awaitApproval)
 }
@@ -174,7 +181,7 @@ func (s *Server) Register(r *command.Registry) {
 }
 
 func settingsOf(tx *txn.Tx, agent nostr.PubKey, in api.AgentSettings) []any {
-	return []any{tx.Community, agent[:], in.Name, in.Anyone, bytesOf(in.Prompters), in.DailyTokens, tx.Now}
+	return []any{tx.Community, agent[:], in.Name, in.Anyone, bytesOf(in.Prompters), in.DailyTokens, tx.Now, in.Instructions}
 }
 
 func bytesOf(keys []nostr.PubKey) [][]byte {
@@ -275,10 +282,15 @@ func describe(ctx context.Context, r txn.Reader, agent []byte, all bool) ([]api.
 		var key, owner []byte
 		var prompters [][]byte
 		err = row.Scan(&key, &owner, &a.Name, &a.Anyone, &prompters, &a.DailyTokens, &a.TokensToday, &a.TokensTotal,
-			&a.Status, &a.Waiting, &a.Channels)
+			&a.Status, &a.Waiting, &a.Host, &a.Instructions, &a.Channels)
 		copy(a.PubKey[:], key)
 		copy(a.Owner[:], owner)
 		a.Prompters = keysOf(prompters)
+		if !all && a.Owner != r.Actor { // these count the work in channels that a prompter cannot see
+			a.Waiting = 0
+			a.TokensToday = 0
+			a.TokensTotal = 0
+		}
 		return a, err
 	})
 }
@@ -337,26 +349,55 @@ func (s *Server) replaceToken(ctx context.Context, c httpapi.Caller, in api.Agen
 }
 
 func (s *Server) revoke(ctx context.Context, c httpapi.Caller, in api.AgentRef) (api.Empty, error) {
+	s.dismissTurns(ctx, c, in.Agent)
 	return api.Empty{}, s.Tokens.Modify(ctx, c, func(tx *txn.Tx) error {
-		owner, err := ownerOf(ctx, tx.Reader, in.Agent)
+		owner, err := checkRevoker(ctx, tx.Reader, in.Agent)
 		if err != nil {
 			return err
-		}
-		role, err := tx.Role(ctx, tx.Actor)
-		if err != nil {
-			return err
-		}
-		if owner != tx.Actor && !role.Moderates() {
-			return errNoAgent
-		}
-		theirs, err := tx.Role(ctx, owner)
-		if err != nil {
-			return err
-		}
-		if theirs == access.RoleOwner && role != access.RoleOwner {
-			return errOwnersAgent
 		}
 		tx.Effects.RevokedAgents = append(tx.Effects.RevokedAgents, txn.Agent{Key: in.Agent, Owner: owner})
 		return nil
 	})
+}
+
+// sqlAgentsTurns returns the newest $3 unfinished turns of agent $2.
+var sqlAgentsTurns = selectTurns + `t.agent = $2 AND t.state = 'open' ORDER BY t.created_at DESC LIMIT $3`
+
+// dismissTurns answers the prompts of an agent that the caller is about to revoke, while its key still exists. It
+// ignores errors, because nothing may prevent a revocation.
+func (s *Server) dismissTurns(ctx context.Context, c httpapi.Caller, agent nostr.PubKey) {
+	ctx, cancel := context.WithTimeout(ctx, farewellTimeout)
+	defer cancel()
+	var list []*turn
+	_ = s.DB.Precheck(ctx, c.Community, c.PubKey, func(r txn.Reader) (err error) {
+		if _, err := checkRevoker(ctx, r, agent); err != nil {
+			return err
+		}
+		list, err = queryTurns(ctx, r, sqlAgentsTurns, agent, workPage)
+		return err
+	})
+	for _, t := range list {
+		t.notice = revoked
+		_ = s.postNotice(ctx, t)
+	}
+}
+
+// checkRevoker returns the owner of an agent, or an error unless r.Actor may revoke the agent.
+func checkRevoker(ctx context.Context, r txn.Reader, agent nostr.PubKey) (nostr.PubKey, error) {
+	owner, err := ownerOf(ctx, r, agent)
+	if err != nil {
+		return owner, err
+	}
+	role, err := r.Role(ctx, r.Actor)
+	if err != nil {
+		return owner, err
+	}
+	if owner != r.Actor && !role.Moderates() {
+		return owner, errNoAgent
+	}
+	theirs, err := r.Role(ctx, owner)
+	if theirs == access.RoleOwner && role != access.RoleOwner {
+		return owner, errOwnersAgent
+	}
+	return owner, err
 }

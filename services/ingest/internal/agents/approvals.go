@@ -23,6 +23,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
@@ -47,8 +48,9 @@ const (
 
 	sqlInsertApproval = `
 INSERT INTO ingest.turn_approvals
-    (community_id, agent, prompt, turn, id, ref, event, recipients, expires_at, destination, destination_private)
-VALUES ($1, $2, $3, $4, $5, $6, $7, $8, to_timestamp($9::bigint), $10, $11)`
+    (community_id, agent, prompt, turn, id, ref, event, recipients, expires_at, destination, destination_private,
+    repository)
+VALUES ($1, $2, $3, $4, $5, $6, $7, $8, to_timestamp($9::bigint), $10, $11, $12)`
 
 	// Index: turn_approvals_pkey.
 	sqlDecide = `UPDATE ingest.turn_approvals SET decision = $3 WHERE community_id = $1 AND ref = $2`
@@ -91,6 +93,9 @@ SELECT EXISTS (SELECT FROM ingest.channels ch WHERE ch.community_id = $1 AND ch.
     AND ` + access.SeesChannel("$1", "ch", "$3") + `)`
 )
 
+var sqlAttemptStart = stmt.Query2[tenant.ID, string, time.Time](`
+SELECT created_at FROM ingest.credentials WHERE community_id = $1 AND id = $2`)
+
 // Values of api.TurnApproval.Status.
 const (
 	pending = string(api.StatusPending)
@@ -123,6 +128,8 @@ type request struct {
 	// destination is the database key of the held event's channel, or 0. private is that channel's visibility.
 	destination int64
 	private     bool
+	// repository is the name of the repository in destination that the turn asks to push to, if any.
+	repository string
 }
 
 // heldWrite is the arguments of a held event's card.
@@ -132,8 +139,8 @@ type heldWrite struct {
 	Readers     string     `json:"readers,omitempty"`
 	To          []string   `json:"to,omitempty"`
 	Text        string     `json:"text"`
-	Kind        nostr.Kind `json:"kind"`
-	Tags        nostr.Tags `json:"tags"`
+	Kind        nostr.Kind `json:"kind,omitempty"`
+	Tags        nostr.Tags `json:"tags,omitempty"`
 }
 
 func (t *turn) args(more ...any) []any {
@@ -287,25 +294,30 @@ func ask(ctx context.Context, tx *txn.Tx, t *turn, q request) error {
 	}
 	token := uuid.New()
 	ref := api.ApprovalRef(token)
-	expires := tx.Now + int64(approvalTTL.Seconds())
+	started, err := sqlAttemptStart(tx.Community, t.credential).One(ctx, tx.Conn)
+	if err != nil {
+		return fmt.Errorf("read turn's lease: %w", err)
+	}
+	// The card must not promise more time than the turn has left.
+	expires := min(tx.Now+int64(approvalTTL.Seconds()), started.Add(maxTurnTime).Unix())
 	tx.Emit(txn.Draft{
-		Kind: nostr.KindApprovalRequested, Channel: t.h, Thread: t.thread,
+		Kind: nostr.KindApprovalRequested, Channel: t.h,
 		Tags: nostr.Tags{
 			{"d", ref.String()},
 			{"p", t.owner.String()},
 			{"h", t.h},
-			{"e", t.thread.String(), "", "reply"},
 			{"agent", t.agent.String()},
 		},
 		Content: encode(map[string]any{
 			"token": token, "message": q.summary, "step_id": q.tool, "approver_spec": t.owner.String(),
-			"expires_at": expires, "requested_by": t.asker.String(),
-			"agent": t.agent.String(), "tool": q.tool, "arguments": q.arguments, "verified": q.event != nil,
+			"expires_at": expires, "requested_by": t.asker.String(), "prompt": t.id.String(),
+			"agent": t.agent.String(), "tool": q.tool, "arguments": q.arguments,
+			"verified": q.event != nil || q.repository != "",
 		}),
-	})
+	}.InThread(t.root()))
 	tx.Audit(audit.ApprovalRequested, t.object().With("approval_ref", ref.String()))
 	return tx.Exec(ctx, "store approval", sqlInsertApproval,
-		t.args(q.id[:], ref[:], q.event, q.recipients, expires, q.destination, q.private)...)
+		t.args(q.id[:], ref[:], q.event, q.recipients, expires, q.destination, q.private, q.repository)...)
 }
 
 func (s *Server) requestApproval(

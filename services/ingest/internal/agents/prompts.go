@@ -34,6 +34,7 @@ WHERE c.community_id = $1`
 
 	// Returns the messages after position $2, up to $3. A hosted agent's own messages prompt others only through
 	// handOff. Clients with flat threads always reply to the root, so such a reply also answers the one before it.
+	// If agents have an unfinished turn for its author in the thread, it answers those agents instead.
 	// Indexes: events_pkey, events_id, hosted_agents_pkey, channels_pkey, channel_members_pkey, replies_pkey,
 	// replies_newest.
 	sqlMessages = `
@@ -41,7 +42,11 @@ SELECT e.body, e.channel_id, coalesce(r.root_id, e.id),
     EXISTS (SELECT FROM ingest.relay_keys k WHERE k.pubkey = e.pubkey),
     ARRAY(SELECT pubkey FROM ingest.channel_members WHERE community_id = $1 AND channel_id = e.channel_id
         AND (SELECT type = 'dm' FROM ingest.channels WHERE community_id = $1 AND id = e.channel_id)),
-    ARRAY(SELECT pubkey FROM ingest.events WHERE community_id = $1 AND id = r.parent_id
+    coalesce((
+        SELECT array_agg(agent) FROM ingest.turns t WHERE r.root_id IS NOT NULL AND t.channel_id = e.channel_id
+            AND t.community_id = $1 AND t.state = 'open' AND t.thread = r.root_id AND t.asker = e.pubkey
+            AND t.template = ''
+    ), ARRAY(SELECT pubkey FROM ingest.events WHERE community_id = $1 AND id = r.parent_id
         UNION ALL (
             SELECT recent.pubkey FROM (
                 SELECT id, pubkey FROM ingest.replies
@@ -49,7 +54,7 @@ SELECT e.body, e.channel_id, coalesce(r.root_id, e.id),
                 ORDER BY created_at DESC LIMIT 10) AS recent
             CROSS JOIN LATERAL (
                 SELECT seq FROM ingest.events WHERE community_id = $1 AND id = recent.id OFFSET 0) AS earlier
-            WHERE earlier.seq < e.seq ORDER BY earlier.seq DESC LIMIT 1))
+            WHERE earlier.seq < e.seq ORDER BY earlier.seq DESC LIMIT 1)))
 FROM (SELECT * FROM ingest.events WHERE community_id = $1 AND seq > $2 AND seq <= $3 OFFSET 0) AS e
 LEFT JOIN LATERAL (SELECT * FROM ingest.replies WHERE community_id = $1 AND id = e.id OFFSET 0) AS r ON true
 WHERE e.kind IN (9, 40002, 45001, 45003) AND NOT e.imported AND e.channel_id IS NOT NULL
@@ -166,7 +171,13 @@ func (s *Server) scan(ctx context.Context, community tenant.ID) error {
 		}
 		return nil
 	})
-	return err
+	if err != nil {
+		return err
+	}
+	for _, p := range slices.CompactFunc(prompts, func(a, b prompt) bool { return a.id == b.id }) {
+		s.showQueued(ctx, community, p)
+	}
+	return nil
 }
 
 // prompts returns a prompt for each key that m addresses.

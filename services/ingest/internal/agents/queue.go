@@ -9,7 +9,9 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -24,7 +26,7 @@ const (
 	maxHourly  = 300
 	// maxRefusals is how many refusals per minute one person gets from one agent.
 	maxRefusals = 5
-	// maxRunning limits an agent's concurrent turns.
+	// maxRunning limits an agent's concurrent turns, except those that wait for an approval.
 	maxRunning  = 16
 	maxAttempts = 3
 )
@@ -43,7 +45,22 @@ const (
 	abandoned    notice = "abandoned"
 	undelivered  notice = "reply_rejected"
 	outOfChannel notice = "left_channel"
+	corrected    notice = "corrected"
+	revoked      notice = "revoked"
+	// failed has no text, because the harness reports the error with its reply.
+	failed notice = "failed"
 )
+
+// state returns the last api.TurnStatus.State of a turn that ends with n. A turn with no notice is done.
+func (n notice) state() string {
+	switch {
+	case n == "":
+		return api.TurnDone
+	case slices.Contains([]notice{failed, abandoned, undelivered}, n):
+		return api.TurnFailed
+	}
+	return api.TurnStopped
+}
 
 var noticeTexts = map[notice]string{
 	notAllowed:   "You are not allowed to prompt me. Ask my owner to add you.",
@@ -52,6 +69,8 @@ var noticeTexts = map[notice]string{
 	overHops:     fmt.Sprintf("I stopped, because this request has reached the limit of %d handoffs.", maxHandoffs),
 	overChain:    "I stopped, because this request has used up the token budget for handoffs.",
 	tooMany:      "You have sent me too many prompts. Try again later.",
+	corrected:    "Interrupted by your next message.",
+	revoked:      "I cannot answer, because I am being removed from this workspace.",
 	stopped:      "Stopped.",
 	abandoned:    fmt.Sprintf("I gave up after %d attempts. Ask my owner to check on me.", maxAttempts),
 	undelivered:  "The relay rejected my reply.",
@@ -94,8 +113,8 @@ FROM ingest.turns WHERE asker = $3 AND community_id = $1 AND agent = $2 AND crea
 
 const sqlInsertTurn = `
 INSERT INTO ingest.turns
-    (community_id, agent, prompt, channel_id, thread, asker, template, chain, callers, notice, state)
-VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, CASE $10 WHEN '' THEN 'open' ELSE 'ending' END)
+    (community_id, agent, prompt, channel_id, thread, asker, template, chain, callers, notice, corrects, state)
+VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, CASE $10 WHEN '' THEN 'open' ELSE 'ending' END)
 ON CONFLICT DO NOTHING`
 
 // prompt is a message that addresses an agent.
@@ -157,21 +176,36 @@ func (s *Server) enqueue(ctx context.Context, tx *txn.Tx, p prompt) error {
 	if queued || reason != "" && silent {
 		return nil
 	}
+	var corrects bool
+	if reason == "" {
+		if corrects, err = s.correct(ctx, tx, p); err != nil {
+			return err
+		}
+	}
 	s.notify(tx, p.agent)
 	return tx.Exec(ctx, "queue turn", sqlInsertTurn, tx.Community, p.agent[:], p.id[:], p.channel, p.thread[:],
-		p.asker[:], p.template, p.chain[:], bytesOf(p.callers), string(reason))
+		p.asker[:], p.template, p.chain[:], bytesOf(p.callers), string(reason), corrects)
+}
+
+// promptOf returns t's message ev as a prompt that has no agent yet.
+func (t *turn) promptOf(ev *nostr.Event) prompt {
+	p := prompt{id: ev.ID, thread: t.thread, chain: t.chain, channel: t.channel, asker: t.asker}
+	if policy.ReplyOf(ev) == nil { // the top level of a direct message channel
+		p.thread = ev.ID
+	}
+	return p
 }
 
 // handOff prompts the hosted agents among named, whom t's message mentions. If that is the reply and it hands
 // nothing on, it prompts the agent that waits for it. Each prompt has the authority of t's asker.
 func (s *Server) handOff(
-	ctx context.Context, tx *txn.Tx, t *turn, id nostr.ID, named []nostr.PubKey, isReply bool,
+	ctx context.Context, tx *txn.Tx, t *turn, ev *nostr.Event, named []nostr.PubKey, isReply bool,
 ) error {
 	var caller nostr.PubKey
 	if n := len(t.callers); n > 0 {
 		caller = t.callers[n-1]
 	}
-	next := prompt{id: id, thread: t.thread, chain: t.chain, channel: t.channel, asker: t.asker}
+	next := t.promptOf(ev)
 	targets, err := keepHosted(ctx, tx.Reader, next.to(named))
 	if err != nil {
 		return fmt.Errorf("find mentioned agents: %w", err)

@@ -39,7 +39,7 @@ UPDATE ingest.hosted_agents SET profile_due = false WHERE community_id = $1 AND 
 func unconditional(*txn.Tx, policy.Verdict) error { return nil }
 
 // reply returns the answer to t's prompt, which also tags named.
-func (t *turn) reply(text string, named []nostr.PubKey) *nostr.Event {
+func (t *turn) reply(text string, named []nostr.PubKey, outcome notice) *nostr.Event {
 	ev := &nostr.Event{Kind: nostr.KindChat, CreatedAt: time.Now().Unix(), Content: text, Tags: nostr.Tags{{"h", t.h}}}
 	if t.forum {
 		ev.Kind = nostr.KindForumComment
@@ -49,7 +49,10 @@ func (t *turn) reply(text string, named []nostr.PubKey) *nostr.Event {
 		parent = t.id
 		ev.Tags = append(ev.Tags, nostr.Tag{"e", t.thread.String(), "", "root"})
 	}
-	ev.Tags = append(ev.Tags, nostr.Tag{"e", parent.String(), "", "reply"}, nostr.Tag{"p", t.asker.String()})
+	if !t.root().IsZero() {
+		ev.Tags = append(ev.Tags, nostr.Tag{"e", parent.String(), "", "reply"})
+	}
+	ev.Tags = append(ev.Tags, nostr.Tag{"p", t.asker.String()})
 	for _, key := range named {
 		if key != t.asker && key != t.agent {
 			ev.Tags = append(ev.Tags, nostr.Tag{"p", key.String()})
@@ -59,6 +62,7 @@ func (t *turn) reply(text string, named []nostr.PubKey) *nostr.Event {
 		ev.Tags = append(ev.Tags, nostr.Tag{"previous", hex.EncodeToString(parent[:len(policy.Reference{})])})
 	}
 	ev.Tags = append(ev.Tags, nostr.Tag{kind.AgentReplyTag, t.id.String()})
+	t.tagSteps(ev, outcome.state())
 	return ev
 }
 
@@ -69,31 +73,24 @@ func (s *Server) postNotice(ctx context.Context, t *turn) error {
 		ended = true
 		return s.end(ctx, tx, t, stateEnded, t.notice)
 	}
-	_, err := s.commit(ctx, t.community, t.agent, t.reply(noticeTexts[t.notice], nil), s.Limits,
-		func(tx *txn.Tx, _ policy.Verdict) error { return end(tx) })
+	if t.notice == outOfChannel { // the steps could quote the channel that was lost
+		t.progress = api.TurnProgress{}
+	}
+	reply := t.reply(noticeTexts[t.notice], nil, t.notice)
+	_, err := s.commit(ctx, t.community, t.agent, reply, s.Limits, func(tx *txn.Tx, _ policy.Verdict) error {
+		if !t.isIn(tx) {
+			return errForbidden
+		}
+		t.emitRecord(tx, reply.ID, t.notice.state())
+		return end(tx)
+	})
 	if isRejection(err) || err == nil && !ended {
 		_, err = s.DB.ModifyActive(ctx, t.community, t.agent, end)
 	}
-	if err == nil && t.credential != "" {
-		s.showProgress(ctx, t, api.TurnProgress{}, true)
+	if err == nil {
+		s.showProgress(ctx, t, t.notice.state())
 	}
 	return ignoreMoved(err)
-}
-
-// showProgress sends a snapshot of t to its channel's readers. A lost one is replaced by the next.
-func (s *Server) showProgress(ctx context.Context, t *turn, progress api.TurnProgress, done bool) policy.Verdict {
-	status := api.TurnStatus{Turn: t.credential, Asker: t.asker, Owner: t.owner, TurnProgress: progress, Done: done}
-	if t.h == "" {
-		return policy.NotChannelMember
-	}
-	c, err := s.sign(ctx, t.community, t.agent, &nostr.Event{
-		Kind: nostr.KindTurnProgress, CreatedAt: time.Now().Unix(), Content: encode(status),
-		Tags: nostr.Tags{{"h", t.h}, {"e", t.thread.String()}},
-	}, s.Limits)
-	if err != nil {
-		return policy.Undelivered
-	}
-	return s.Broadcast(ctx, c)
 }
 
 // publishMetric tells the owner what a turn has used (NIP-AM). The agent's totals do not depend on it.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
-	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -18,10 +17,10 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/credential"
-	"github.com/apiary-relay/apiary/services/ingest/internal/names"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -41,7 +40,9 @@ SELECT t.agent, t.prompt, t.channel_id, t.thread, t.asker, t.template, t.chain, 
     coalesce(t.id, ''), t.attempts, ` + isLeased("t.id") + `, ` + access.OwnerOf("$1", "t.agent") + `,
     coalesce(ch.h, ''), coalesce(ch.type = 'forum', false), coalesce(ch.previous_required, false),
     coalesce((SELECT depth FROM ingest.replies WHERE community_id = $1 AND id = t.prompt), 0),
-    EXISTS (SELECT FROM ingest.events e WHERE e.community_id = $1 AND e.id = t.prompt OFFSET 0)
+    EXISTS (SELECT FROM ingest.events e WHERE e.community_id = $1 AND e.id = t.prompt OFFSET 0),
+    coalesce(ch.type = 'dm', false), t.corrects, t.progress, t.earlier_progress, ` + isWaiting + `,
+    (SELECT ` + isOnline + ` FROM ingest.hosted_agents a WHERE a.community_id = $1 AND a.pubkey = t.agent)
 FROM ingest.turns t LEFT JOIN ingest.channels ch ON ch.community_id = $1 AND ch.id = t.channel_id
 WHERE t.community_id = $1 AND `
 
@@ -49,24 +50,27 @@ var (
 	// Index: turns_id.
 	sqlTurn = selectTurns + `t.id = $2`
 
-	// Returns the oldest turn of agent $2 in a thread where it has none running, unless it has $3 running.
+	// Returns the oldest turn of agent $2 in a conversation where it has none running, unless it is working on $3
+	// turns. Those that wait for an approval count only toward four times that limit.
 	// Index: turns_unfinished.
 	sqlNextTurn = `
 WITH running AS MATERIALIZED (
-    SELECT thread FROM ingest.turns t
+    SELECT channel_id, thread, ` + isWaiting + ` AS waiting FROM ingest.turns t
     WHERE community_id = $1 AND agent = $2 AND state = 'open' AND ` + isLeased("t.id") + `)` + selectTurns + `
-    t.agent = $2 AND t.state = 'open' AND t.thread NOT IN (SELECT thread FROM running)
-    AND (SELECT count(*) FROM running) < $3
+    t.agent = $2 AND t.state = 'open'
+    AND NOT EXISTS (SELECT FROM running r WHERE r.channel_id = t.channel_id AND (r.thread = t.thread OR ch.type = 'dm'))
+    AND (SELECT count(*) FILTER (WHERE NOT waiting) < $3 AND count(*) < 4 * $3 FROM running)
 ORDER BY t.created_at LIMIT 1`
 )
 
 const (
 	// Index: hosted_agents_pkey.
-	sqlSeen = `UPDATE ingest.hosted_agents SET seen_at = now() WHERE community_id = $1 AND pubkey = $2 RETURNING name`
+	sqlSeen = `
+UPDATE ingest.hosted_agents SET seen_at = now(), host = $3 WHERE community_id = $1 AND pubkey = $2 RETURNING name`
 
 	// Index: turns_pkey.
 	sqlStartTurn = `
-UPDATE ingest.turns SET id = $4, attempts = attempts + 1, tokens = 0
+UPDATE ingest.turns SET id = $4, attempts = attempts + 1, tokens = 0, branch = $5, earlier_progress = progress
 WHERE community_id = $1 AND agent = $2 AND prompt = $3`
 
 	// Index: credentials_pkey.
@@ -90,7 +94,8 @@ SELECT coalesce((SELECT added FROM charged), 0)`
 	// Moves a turn from state $4 to $5, and deletes its credential $7. Indexes: turns_pkey, credentials_pkey.
 	sqlEndTurn = `
 WITH ended AS (
-    UPDATE ingest.turns SET state = $5, notice = $6, template = ''
+    UPDATE ingest.turns SET state = $5, notice = $6, template = '', earlier_progress = '{}',
+        progress = CASE $5 WHEN 'ended' THEN '{}' ELSE progress END
     WHERE community_id = $1 AND agent = $2 AND prompt = $3 AND state = $4 AND coalesce(id, '') = $7
     RETURNING id
 ), revoked AS (DELETE FROM ingest.credentials WHERE community_id = $1 AND id = (SELECT id FROM ended))
@@ -134,6 +139,12 @@ type turn struct {
 	// depth is that of the prompt in its thread, and stored is false if the prompt was deleted.
 	depth  int
 	stored bool
+	// direct is true in a direct message channel, and corrects if the prompt interrupted another turn.
+	direct, corrects bool
+	// progress covers all attempts, and earlier those before the latest.
+	progress, earlier api.TurnProgress
+	// waiting is true while an approval is pending, and online while the agent's harness is connected.
+	waiting, online bool
 }
 
 func queryTurns(ctx context.Context, r txn.Reader, query string, args ...any) ([]*turn, error) {
@@ -143,7 +154,8 @@ func queryTurns(ctx context.Context, r txn.Reader, query string, args ...any) ([
 		var agent, id, thread, asker, chain, owner []byte
 		var callers [][]byte
 		err := row.Scan(&agent, &id, &t.channel, &thread, &asker, &t.template, &chain, &callers, &t.state, &t.notice,
-			&t.credential, &t.attempts, &t.leased, &owner, &t.h, &t.forum, &t.previousRequired, &t.depth, &t.stored)
+			&t.credential, &t.attempts, &t.leased, &owner, &t.h, &t.forum, &t.previousRequired, &t.depth, &t.stored,
+			&t.direct, &t.corrects, &t.progress, &t.earlier, &t.waiting, &t.online)
 		copy(t.agent[:], agent)
 		copy(t.id[:], id)
 		copy(t.thread[:], thread)
@@ -205,14 +217,14 @@ func (s *Server) end(ctx context.Context, tx *txn.Tx, t *turn, state string, rea
 	return nil
 }
 
-func (s *Server) claim(ctx context.Context, c httpapi.Caller, _ api.Empty) (out api.TurnClaim, err error) {
+func (s *Server) claim(ctx context.Context, c httpapi.Caller, host api.AgentHost) (out api.TurnClaim, err error) {
 	if !c.Grant.IsRunner() {
 		return out, errNotRunner
 	}
 	community := c.Community
 	out.Agent = c.PubKey
 	err = s.DB.Precheck(ctx, community, c.PubKey, func(r txn.Reader) error {
-		return r.Conn.QueryRow(ctx, sqlSeen, community, c.PubKey[:]).Scan(&out.Name)
+		return r.Conn.QueryRow(ctx, sqlSeen, community, c.PubKey[:], host).Scan(&out.Name)
 	})
 	if errors.Is(err, pgx.ErrNoRows) {
 		return out, errNoAgent
@@ -265,10 +277,7 @@ func (s *Server) start(ctx context.Context, tx *txn.Tx, runner string) (*api.Tur
 	}
 	t.credential = token.ID
 	tx.Audit(audit.TurnStarted, t.object())
-	return &api.Turn{
-		ID: token.ID, Token: token.Secret, Channel: t.h, Thread: t.thread, Prompt: t.id, Asker: t.asker,
-		Template: t.template, Channels: token.Channels,
-	}, tx.Exec(ctx, "start turn", sqlStartTurn, tx.Community, t.agent[:], t.id[:], token.ID)
+	return t.begin(ctx, tx, token)
 }
 
 // charge records that t has used a number of the model's tokens so far.
@@ -298,8 +307,10 @@ func (s *Server) renew(ctx context.Context, c httpapi.Caller, in api.TurnRenewal
 		if reason, err = t.refusal(ctx, r, false); err != nil || reason != "" {
 			return err
 		}
-		_, err = credential.TurnChannels(ctx, r, t.credential)
-		return err
+		if _, err := credential.TurnChannels(ctx, r, t.credential); err != nil {
+			return err
+		}
+		return t.saveProgress(ctx, r, in.TurnProgress)
 	})
 	switch {
 	case errors.Is(err, credential.ErrLostChannel):
@@ -313,10 +324,10 @@ func (s *Server) renew(ctx context.Context, c httpapi.Caller, in api.TurnRenewal
 	case reason != "":
 		return api.TurnOrder{Stop: true}, s.interrupt(ctx, c, t, reason)
 	}
-	if v := s.showProgress(ctx, t, in.TurnProgress, false); v.Code == errcode.ChannelMembershipRequired {
+	if v := s.showProgress(ctx, t, t.openState()); v.Code == errcode.ChannelMembershipRequired {
 		return api.TurnOrder{Stop: true}, s.interrupt(ctx, c, t, outOfChannel)
 	}
-	return out, nil
+	return api.TurnOrder{Waiting: t.waiting}, nil
 }
 
 // interrupt ends t, unless it has ended, and posts the reason.
@@ -366,50 +377,20 @@ func (s *Server) stop(ctx context.Context, c httpapi.Caller, in api.TurnRef) (ap
 	return api.Empty{}, s.interrupt(ctx, c, t, stopped)
 }
 
-func (s *Server) finish(ctx context.Context, c httpapi.Caller, in api.TurnResult) (api.Empty, error) {
+// sqlEndLease deletes the credential $2 of a turn.
+var sqlEndLease = stmt.Exec2[tenant.ID, string](`DELETE FROM ingest.credentials WHERE community_id = $1 AND id = $2`)
+
+func (s *Server) release(ctx context.Context, c httpapi.Caller, in api.TurnRef) (api.Empty, error) {
 	var t *turn
-	var named []nostr.PubKey
-	text := in.Text
-	if len(text) > maxReplyBytes {
-		text = strings.ToValidUTF8(text[:maxReplyBytes], "")
-	}
-	err := s.DB.Precheck(ctx, c.Community, c.PubKey, func(r txn.Reader) (err error) {
-		if t, err = runnersTurn(ctx, r, c, in.Turn); err != nil {
+	_, err := s.DB.ModifyActive(ctx, c.Community, c.PubKey, func(tx *txn.Tx) (err error) {
+		if t, err = runnersTurn(ctx, tx.Reader, c, in.Turn); err != nil {
 			return err
 		}
-		if named, err = names.Mentioned(ctx, r, t.channel, text); err != nil {
-			return err
-		}
-		return s.charge(ctx, r, t, clamp(in.InputTokens)+clamp(in.OutputTokens))
+		s.notify(tx, t.agent)
+		return tx.Run(ctx, "release turn", sqlEndLease(tx.Community, t.credential))
 	})
-	if err != nil || !t.isRunning() {
-		return api.Empty{}, err
-	}
-	reply := t.reply(text, named)
-	for _, tag := range in.Attachments {
-		reply.Tags = append(reply.Tags, tag)
-	}
-	_, err = s.commitInTurn(ctx, t, reply, func(tx *txn.Tx) error {
-		if err := tx.Exec(ctx, "keep held events", sqlDetachApprovals, tx.Community, t.credential); err != nil {
-			return err
-		}
-		if err := s.end(ctx, tx, t, stateEnded, ""); err != nil {
-			return err
-		}
-		return s.handOff(ctx, tx, t, reply.ID, named, true)
-	})
-	if errors.Is(err, credential.ErrLostChannel) {
-		return api.Empty{}, s.interrupt(ctx, c, t, outOfChannel)
-	}
-	if isEnded(err) {
-		return api.Empty{}, nil // it was finished or stopped meanwhile
-	}
-	if isRejection(err) {
-		return api.Empty{}, s.interrupt(ctx, c, t, undelivered)
-	}
 	if err == nil {
-		s.showProgress(ctx, t, api.TurnProgress{}, true)
-		s.publishMetric(ctx, t, in)
+		s.showQueued(ctx, t.community, t.prompt)
 	}
-	return api.Empty{}, ignoreMoved(err)
+	return api.Empty{}, err
 }

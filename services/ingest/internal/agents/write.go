@@ -75,7 +75,7 @@ func (s *Server) Write(ctx context.Context, community tenant.ID, credential stri
 			if !policy.IsMessage(ev.Kind) {
 				return nil
 			}
-			return s.handOff(ctx, tx, t, ev.ID, named, false)
+			return s.handOff(ctx, tx, t, ev, named, false)
 		})
 	case heldKinds[ev.Kind] == "":
 		return "", errForbidden
@@ -96,6 +96,8 @@ func (t *turn) contains(ctx context.Context, r txn.Reader, ev *nostr.Event) (boo
 		if reaction, ok := policy.ReactionOf(ev); ok {
 			target = &reaction.Target
 		}
+	case t.direct && policy.IsMessage(ev.Kind) && policy.ReplyOf(ev) == nil:
+		return true, nil
 	case policy.IsMessage(ev.Kind):
 		if reply := policy.ReplyOf(ev); reply != nil && !reply.Broadcast && cmp.Or(reply.Root, t.thread) == t.thread {
 			target = &reply.Parent
@@ -103,6 +105,9 @@ func (t *turn) contains(ctx context.Context, r txn.Reader, ev *nostr.Event) (boo
 	}
 	if target == nil {
 		return false, nil
+	}
+	if t.direct && ev.Kind == nostr.KindMessageEdit { // an edit's target is always in its channel
+		return true, nil
 	}
 	var root []byte
 	err := r.Conn.QueryRow(ctx, sqlThreadOf, r.Community, target[:]).Scan(&root)
@@ -120,11 +125,15 @@ func (t *turn) permit(ctx context.Context, tx *txn.Tx, ev *nostr.Event) ([]strin
 	return channels, credential.CheckFiles(ctx, tx.Reader, token, ev)
 }
 
+// isIn reports whether tx commits to t's channel. The ID of a deleted channel can be given to another.
+func (t *turn) isIn(tx *txn.Tx) bool {
+	return tx.State.Channels[policy.ChannelKey{Community: t.community, H: t.h}].ID == t.channel
+}
+
 // commitInTurn stores ev and fn's changes if t permits it.
 func (s *Server) commitInTurn(ctx context.Context, t *turn, ev *nostr.Event, fn func(*txn.Tx) error) (string, error) {
 	return s.commit(ctx, t.community, t.agent, ev, s.Limits, func(tx *txn.Tx, _ policy.Verdict) error {
-		// The ID of a deleted channel can be given to another.
-		if tx.State.Channels[policy.ChannelKey{Community: t.community, H: t.h}].ID != t.channel {
+		if !t.isIn(tx) {
 			return errForbidden
 		}
 		if _, err := t.permit(ctx, tx, ev); err != nil {

@@ -276,15 +276,20 @@ func (s *Server) VerifyToken(
 	ctx context.Context, req *ingestv1.VerifyTokenRequest,
 ) (*ingestv1.VerifyTokenResponse, error) {
 	var t api.Token
+	var partner []byte
 	err := s.DB.Precheck(ctx, tenant.ID(req.GetCommunity()), nostr.PubKey{}, func(r txn.Reader) (err error) {
 		t, err = verify(ctx, r, req.GetSecret(), req.GetConnecting())
+		if err == nil && t.IsTurn() {
+			partner, err = sqlPartner(r.Community, t.ID).One(ctx, r.Conn)
+		}
 		return err
 	})
 	if errors.Is(err, errEnded) {
 		return nil, errEnded
 	}
-	return &ingestv1.VerifyTokenResponse{Id: t.ID, Issuer: t.Issuer[:], Scopes: t.Scopes, Channels: t.Channels},
-		txn.RPCError(err, "verify the API token")
+	return &ingestv1.VerifyTokenResponse{
+		Id: t.ID, Issuer: t.Issuer[:], Scopes: t.Scopes, Channels: t.Channels, Partner: partner,
+	}, txn.RPCError(err, "verify the API token")
 }
 
 // verify returns the credential that has the secret, or errEnded.

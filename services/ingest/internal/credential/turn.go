@@ -14,6 +14,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -79,6 +81,14 @@ SELECT EXISTS (SELECT FROM unnest($3::bytea[]) AS q (hash)
     AND NOT ` + access.ReadsFileIn("$1", "q.hash", "$2", "$4", "$5::text[]") + `)`
 )
 
+// sqlPartner returns the asker of turn $2 if the turn is in a conversation of two, and NULL otherwise. Read
+// positions are private, so no turn with another reader sees them.
+var sqlPartner = stmt.Query2[tenant.ID, string, []byte](`
+SELECT (SELECT t.asker FROM ingest.turns t JOIN ingest.channels ch ON ch.community_id = $1 AND ch.id = t.channel_id
+    WHERE t.community_id = $1 AND t.id = $2 AND ch.type = 'dm' AND NOT EXISTS (SELECT FROM ingest.channel_members m
+        WHERE m.community_id = $1 AND m.channel_id = t.channel_id AND m.pubkey NOT IN (t.asker, t.agent)))`,
+	stmt.Uses("channel_members_pkey"))
+
 var errHiddenFile = fault.New(fault.Invalid,
 	"this credential can share only the files that it uploaded, and those that are attached in its channels")
 
@@ -126,6 +136,7 @@ func StartTurn(ctx context.Context, tx *txn.Tx, agent nostr.PubKey, runner strin
 	t := api.Token{Name: "turn", Issuer: agent, Parent: runner}
 	t.Scopes = []string{
 		api.ScopeTurn, api.ScopeMessagesRead, api.ScopeMessagesWrite, api.ScopeFilesRead, api.ScopeFilesWrite,
+		api.ScopeReposRead, api.ScopeReposWrite,
 	}
 	if _, err := usable(ctx, tx.Reader, runner); err != nil {
 		return t, err

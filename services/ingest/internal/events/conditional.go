@@ -3,6 +3,7 @@ package events
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
 
@@ -11,8 +12,9 @@ import (
 )
 
 // CommitWith stores one event, and fn's changes, in one transaction. fn runs under the community lock once
-// the event is accepted, and can be called again after a conflict. It must not emit events. Nothing is stored
-// unless the verdict is accepted and the error is nil. The event must not be a deletion or a vanish request.
+// the event is accepted, and can be called again after a conflict. It can emit only regular events that are no
+// replies. Nothing is stored unless the verdict is accepted and the error is nil. The event must not be a deletion
+// or a vanish request.
 func (s *Store) CommitWith(
 	ctx context.Context, c *policy.Candidate, fn func(*txn.Tx, policy.Verdict) error,
 ) (policy.Verdict, error) {
@@ -35,10 +37,10 @@ func (s *Store) CommitWith(
 		if err := fn(tx, e.verdict); err != nil {
 			return err
 		}
-		if len(tx.Effects.Drafts) > 0 {
-			return errors.New("commit event: its companion must not emit events")
+		if slices.ContainsFunc(tx.Effects.Drafts, needsReservation) {
+			return errors.New("commit event: its companion must not emit replies or replaceable events")
 		}
-		if err := t.applyEffects(ctx, tx, "", 0); err != nil {
+		if err := t.applyEffects(ctx, tx, "", policy.MaxEmitBytes); err != nil {
 			return err
 		}
 		return t.write(ctx, conn)
@@ -49,3 +51,5 @@ func (s *Store) CommitWith(
 	t.announce(ctx)
 	return t.result(1).Verdicts[0], nil
 }
+
+func needsReservation(d txn.Draft) bool { return !d.Kind.IsRegular() || !d.Thread.IsZero() }

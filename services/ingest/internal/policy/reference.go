@@ -58,7 +58,7 @@ var references = map[nostr.Kind]referenceRule{
 }
 
 // DependentKinds are the kinds that are removed together with the event that they refer to.
-var DependentKinds = []nostr.Kind{nostr.KindMessageEdit, nostr.KindMessagePin}
+var DependentKinds = []nostr.Kind{nostr.KindMessageEdit, nostr.KindMessagePin, nostr.KindTurnRecord}
 
 // parseReference sets c.Reference from the first e tag with a valid ID.
 func (c *Candidate) parseReference() Verdict {

@@ -1,6 +1,7 @@
 package repos
 
 import (
+	"context"
 	"crypto/rand"
 	"fmt"
 	"strconv"
@@ -11,8 +12,29 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
+	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
+
+// emitNotice announces a push in the repository's channel. The push of an agent's turn is announced in the turn's
+// thread instead, or in both places if the thread is in another channel.
+func emitNotice(ctx context.Context, tx *txn.Tx, at location, owner string, n gitrepo.Notice) error {
+	if n.Thread == nil || n.Thread.Channel != at.Channel {
+		tx.Emit(pushMessage(at, owner, n))
+	}
+	if n.Thread == nil {
+		return nil
+	}
+	ch, err := channel.Load(ctx, tx, n.Thread.Channel, nostr.PubKey{})
+	if err != nil || ch.ID != n.Thread.ChannelID { // the h value of a deleted channel can be given to another
+		return err
+	}
+	at.Channel = n.Thread.Channel
+	draft := pushMessage(at, owner, n)
+	draft.Tags = append(draft.Tags, nostr.Tag{"agent", n.Pusher.String()})
+	tx.Emit(draft.InThread(n.Thread.Root))
+	return nil
+}
 
 // pushMessage returns a push notice as an ordinary message, which every client shows. A NIP-27 link
 // without a p tag notifies nobody. owner is in hex.

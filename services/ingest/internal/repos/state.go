@@ -124,7 +124,9 @@ func emitState(ctx context.Context, tx *txn.Tx, at location) error {
 		return nil
 	}
 	for _, n := range notices {
-		tx.Emit(pushMessage(at, owner, n))
+		if err := emitNotice(ctx, tx, at, owner, n); err != nil {
+			return err
+		}
 	}
 	return tx.Exec(ctx, "clear push notices", sqlClearNotices, at.Community, at.Name)
 }

@@ -26,6 +26,15 @@ type Draft struct {
 	Once bool
 }
 
+// InThread returns d as a reply to the thread with the given root. A zero root leaves d at the top level.
+func (d Draft) InThread(root nostr.ID) Draft {
+	if !root.IsZero() {
+		d.Thread = root
+		d.Tags = append(slices.Clone(d.Tags), nostr.Tag{"e", root.String(), "", "reply"})
+	}
+	return d
+}
+
 // Coordinate returns the draft's coordinate, or false if its kind is neither replaceable nor
 // addressable.
 func (d Draft) Coordinate() (policy.Coordinate, bool) {

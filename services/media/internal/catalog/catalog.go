@@ -19,6 +19,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/objstore"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	"github.com/apiary-relay/apiary/services/media/internal/inspect"
@@ -218,6 +219,7 @@ func (u User) record(action string, hash blossom.Hash) *busv1.AuditRecord {
 
 // querier is a pool or a transaction.
 type querier interface {
+	stmt.DB
 	QueryRow(ctx context.Context, sql string, args ...any) pgx.Row
 }
 

@@ -80,19 +80,26 @@ type Repository struct {
 	User          User
 	Owner         nostr.PubKey
 	Name, Channel string
+	// Turn is the ID of the user's credential if it is that of an agent's turn, and empty otherwise.
+	Turn string
 
 	archived, timedOut bool
 	role               gitrepo.Role
 	rules              gitrepo.Rules
+	turn               *turnRights
 }
 
 // Repository returns a repository that u may read. It returns ErrNoRepository unless u is a member
-// of the repository's channel.
-func (c *Catalog) Repository(ctx context.Context, u User, owner nostr.PubKey, name string) (*Repository, error) {
-	return readRepository(ctx, c.DB, u, owner, name)
+// of the repository's channel. turn is the value of Repository.Turn.
+func (c *Catalog) Repository(
+	ctx context.Context, u User, turn string, owner nostr.PubKey, name string,
+) (*Repository, error) {
+	return readRepository(ctx, c.DB, u, turn, owner, name)
 }
 
-func readRepository(ctx context.Context, db querier, u User, owner nostr.PubKey, name string) (*Repository, error) {
+func readRepository(
+	ctx context.Context, db querier, u User, turn string, owner nostr.PubKey, name string,
+) (*Repository, error) {
 	access, err := readAccess(ctx, db, u)
 	if err != nil {
 		return nil, err
@@ -100,18 +107,24 @@ func readRepository(ctx context.Context, db querier, u User, owner nostr.PubKey,
 	if err := access.CheckRead(); err != nil {
 		return nil, err
 	}
-	r := &Repository{User: u, Owner: owner, Name: name, timedOut: access.timedOut}
+	r := &Repository{User: u, Owner: owner, Name: name, Turn: turn, timedOut: access.timedOut}
 	r.Community = u.Community
 	err = db.QueryRow(ctx, sqlRepository, u.Community, name, owner[:], u.PubKey[:]).
 		Scan(&r.Head, &r.Refs, &r.Packs, &r.Channel, &r.archived, &r.role, &r.rules)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return nil, ErrNoRepository
 	}
-	return r, err
+	if err != nil {
+		return nil, err
+	}
+	return r, r.limitToTurn(ctx, db)
 }
 
 // CheckWrite returns an error if the user may not push at all.
 func (r *Repository) CheckWrite() error {
+	if err := r.turn.checkWrite(); err != nil {
+		return err
+	}
 	switch {
 	case r.timedOut:
 		return errTimedOut
@@ -129,6 +142,9 @@ func (r *Repository) CheckPush(updates []gitrepo.Update) (gitrepo.Refs, error) {
 		return nil, err
 	}
 	for _, u := range updates {
+		if err := r.turn.checkUpdate(u, r.Snapshot); err != nil {
+			return nil, err
+		}
 		if err := r.rules.Check(r.role, u); err != nil {
 			return nil, fault.New(fault.Restricted, err.Error())
 		}
@@ -165,7 +181,7 @@ func (c *Catalog) CommitPush(ctx context.Context, base *Repository, push Push) e
 		if err != nil {
 			return err
 		}
-		r, err := readRepository(ctx, tx, u, base.Owner, base.Name)
+		r, err := readRepository(ctx, tx, u, base.Turn, base.Owner, base.Name)
 		if err != nil {
 			return err
 		}
@@ -195,6 +211,7 @@ func (c *Catalog) CommitPush(ctx context.Context, base *Repository, push Push) e
 		repack := len(r.Packs) >= repackThreshold || push.Rewrites() && !push.Repacked
 		notices := []gitrepo.Notice{}
 		if n := gitrepo.NewNotice(u.PubKey, push.Updates); len(n.Updates) > 0 {
+			n.Thread = r.turn.thread()
 			notices = append(notices, n)
 		}
 		_, err = tx.Exec(ctx, sqlUpdateRefs, u.Community, r.Name, refs, refs.Head(r.Head), u.PubKey[:], repack,

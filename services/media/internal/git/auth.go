@@ -49,7 +49,12 @@ func (s *Server) readable(
 	if !gitrepo.ValidName(name) {
 		return nil, catalog.ErrNoRepository
 	}
-	repo, err := s.Catalog.Repository(ctx, catalog.User{Community: caller.Community, PubKey: caller.PubKey}, owner, name)
+	var turn string
+	if caller.Grant.IsTurn() {
+		turn = caller.Credential
+	}
+	user := catalog.User{Community: caller.Community, PubKey: caller.PubKey}
+	repo, err := s.Catalog.Repository(ctx, user, turn, owner, name)
 	if err == nil && !caller.Grant.HasChannel(repo.Channel) {
 		return nil, catalog.ErrNoRepository
 	}

@@ -24,7 +24,7 @@ var errTooCostly = httpapi.Reject(errcode.Unprocessable,
 func (s *Server) handleBrowsing(m *httpapi.Mux) {
 	httpapi.Handle(m, api.GetRepository,
 		func(ctx context.Context, c httpapi.Caller, in api.RepositoryRef) (out api.Repository, err error) {
-			err = s.withRepository(ctx, c, in, func(repo *catalog.Repository) error {
+			err = s.withRepository(ctx, "browse", c, in, func(repo *catalog.Repository) error {
 				out = browse.Describe(repo)
 				return nil
 			})
@@ -40,31 +40,40 @@ func reading[In interface{ Repository() api.RepositoryRef }, Out any](
 	s *Server, read func(*browse.Reader, context.Context, In) (Out, error),
 ) httpapi.Handler[In, Out] {
 	return func(ctx context.Context, caller httpapi.Caller, in In) (out Out, err error) {
-		err = s.withRepository(ctx, caller, in.Repository(), func(repo *catalog.Repository) error {
+		err = s.withRepository(ctx, "browse", caller, in.Repository(), func(repo *catalog.Repository) error {
 			reader, err := browse.Open(ctx, s.Cache, repo.Snapshot)
 			if err != nil {
 				return err
 			}
 			defer reader.Close()
-			ctx, cancel := context.WithTimeoutCause(ctx, min(browseTimeout, s.cfg.Timeout), errTooCostly)
-			defer cancel()
-			out, err = read(reader, ctx, in)
-			if errors.Is(err, gitdir.ErrOutOfMemory) || err != nil && errors.Is(context.Cause(ctx), errTooCostly) {
-				return errTooCostly
-			}
-			return err
+			return s.withinLimits(ctx, errTooCostly, func(ctx context.Context) (err error) {
+				out, err = read(reader, ctx, in)
+				return err
+			})
 		})
 		return out, err
 	}
 }
 
+// withinLimits calls fn, which runs git. It returns tooCostly if git exceeds browseTimeout or its memory limit.
+func (s *Server) withinLimits(ctx context.Context, tooCostly error, fn func(context.Context) error) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, min(browseTimeout, s.cfg.Timeout), tooCostly)
+	defer cancel()
+	err := fn(ctx)
+	if errors.Is(err, gitdir.ErrOutOfMemory) || err != nil && errors.Is(context.Cause(ctx), tooCostly) {
+		return tooCostly
+	}
+	return err
+}
+
 // withRepository calls fn with the slot and the access check of a fetch.
 func (s *Server) withRepository(
-	ctx context.Context, caller httpapi.Caller, ref api.RepositoryRef, fn func(*catalog.Repository) error,
+	ctx context.Context, operation string, caller httpapi.Caller, ref api.RepositoryRef,
+	fn func(*catalog.Repository) error,
 ) (err error) {
 	defer func(start time.Time) {
 		err = classify(ctx, err)
-		s.observe(ctx, "browse", start, err)
+		s.observe(ctx, operation, start, err)
 	}(time.Now())
 	if !s.installed {
 		return errNotInstalled

@@ -69,19 +69,23 @@ func (s *Server) receive(
 	}
 	// Repacks are rare, so one retry is almost always enough.
 	if err = s.apply(ctx, repo, p); errors.Is(err, catalog.ErrStale) {
-		if repo, err = s.Catalog.Repository(ctx, repo.User, repo.Owner, repo.Name); err == nil {
+		if repo, err = s.Catalog.Repository(ctx, repo.User, repo.Turn, repo.Owner, repo.Name); err == nil {
 			err = s.apply(ctx, repo, p)
 		}
 	}
 	if err != nil {
 		return err
 	}
-	// Clients read the state right after a push. If this call fails, ingest publishes it later.
+	s.publishState(ctx, repo)
+	return nil
+}
+
+// publishState lets clients read the state right after a push. If the call fails, ingest publishes it later.
+func (s *Server) publishState(ctx context.Context, repo *catalog.Repository) {
 	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
 	defer cancel()
 	_, _ = s.Relay.PublishRepositoryState(ctx,
 		&ingestv1.PublishRepositoryStateRequest{Community: int64(repo.User.Community), Name: repo.Name})
-	return nil
 }
 
 func (s *Server) readPack(file io.Writer, body io.Reader) error {

@@ -107,12 +107,13 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	return s, errors.Join(errs[:]...)
 }
 
-// Handle registers the routes of Git's smart HTTP protocol, and the operations that read a repository.
+// Handle registers the routes of Git's smart HTTP protocol, and the operations on a repository.
 func (s *Server) Handle(m *httpapi.Mux) {
 	m.HandleRaw(httpapi.Raw(s.serve("advertise", s.advertise)), api.ListGitRefs)
 	m.HandleRaw(httpapi.Raw(s.serve("fetch", s.fetch)), api.FetchGit)
 	m.HandleRaw(httpapi.Raw(s.serve("push", s.push)), api.PushGit)
 	s.handleBrowsing(m)
+	httpapi.Handle(m, api.MergeBranch, s.merge)
 }
 
 // handler serves an authorized request. Its error is sent only if the response has not started.

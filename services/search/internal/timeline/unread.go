@@ -40,6 +40,9 @@ var (
 	// notAttribution is false if e names the user only as the owner of its workflow.
 	notAttribution = userKey(eventlog.AttributionTag) + ` <> ALL (e.tag_keys)`
 
+	// notOthersCard is false if e is an approval request that does not name the user, who therefore cannot decide it.
+	notOthersCard = `(e.kind <> 46010 OR ` + userKey('p') + ` = ANY (e.tag_keys))`
+
 	// afterPosition is true if e is another user's message that follows the position of t.
 	afterPosition = isMessage + ` AND e.pubkey <> ` + user + ` AND (` + arrival + `, e.seq) > (t.arrived_at, t.seq)
             AND ` + visible
@@ -190,7 +193,7 @@ unread (channel_id, root_id, arrived_at, seq, id, mention) AS (` +
 	unreadIn("joined", sinceJoining, arrivals(descending), arrivals(ascending)) + `
     UNION ALL` +
 	// Replies are indexed by created_at. The last scan is for a margin with more than maxScan of them.
-	unreadIn("followed", `e.in_thread AND (t.rewound OR NOT e.imported AND e.seq >= t.first_seq)`,
+	unreadIn("followed", `e.in_thread AND (t.rewound OR NOT e.imported AND e.seq >= t.first_seq) AND `+notOthersCard,
 		scanThread("t.since - "+window, endOfTime, descending),
 		scanThread("t.since - "+window, endOfTime, ascending), scanThread("t.since", endOfTime, ascending)) + `
     UNION ALL

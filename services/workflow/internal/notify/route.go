@@ -252,6 +252,9 @@ func directAudience(m *message, ev *nostr.Event) (a audience) {
 	for _, user := range mentions(ev) {
 		a.add(user, mentioned)
 	}
+	if ev.Kind == nostr.KindApprovalRequested { // it tags those who can decide
+		return a
+	}
 	if m.InConversation && !m.InThread && ev.Kind != nostr.KindMessageEdit {
 		a.members = inConversation
 	}

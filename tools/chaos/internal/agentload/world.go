@@ -248,7 +248,7 @@ func (w *world) credential(agent api.Agent, token string) sdk.Config {
 func (w *world) claim(ctx context.Context, agent api.Agent) (*turn, error) {
 	t := &turn{runner: w.connect(w.credential(agent, agent.Token))}
 	err := await(ctx, "a turn", func() (bool, error) {
-		claim, err := api.ClaimTurn.Call(ctx, t.runner, api.Empty{})
+		claim, err := api.ClaimTurn.Call(ctx, t.runner, api.AgentHost{})
 		t.Turn = claim.Turn
 		return t.Turn != nil, err
 	})

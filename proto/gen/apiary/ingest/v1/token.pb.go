@@ -97,7 +97,9 @@ type VerifyTokenResponse struct {
 	// channels limits the token to these channel IDs, unless it is empty.
 	Channels []string `protobuf:"bytes,4,rep,name=channels,proto3" json:"channels,omitempty"`
 	// id is the credential's public ID.
-	Id            string `protobuf:"bytes,5,opt,name=id,proto3" json:"id,omitempty"`
+	Id string `protobuf:"bytes,5,opt,name=id,proto3" json:"id,omitempty"`
+	// partner is set for an agent's turn in a conversation of two. It is the other person's public key, 32 bytes.
+	Partner       []byte `protobuf:"bytes,10,opt,name=partner,proto3" json:"partner,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -158,6 +160,13 @@ func (x *VerifyTokenResponse) GetId() string {
 		return x.Id
 	}
 	return ""
+}
+
+func (x *VerifyTokenResponse) GetPartner() []byte {
+	if x != nil {
+		return x.Partner
+	}
+	return nil
 }
 
 // CheckSessionsRequest is the request for CheckSessions.
@@ -510,12 +519,14 @@ const file_apiary_ingest_v1_token_proto_rawDesc = "" +
 	"\x06secret\x18\x02 \x01(\fR\x06secret\x12\x1e\n" +
 	"\n" +
 	"connecting\x18\x03 \x01(\bR\n" +
-	"connecting\"w\n" +
+	"connecting\"\x91\x01\n" +
 	"\x13VerifyTokenResponse\x12\x16\n" +
 	"\x06issuer\x18\x02 \x01(\fR\x06issuer\x12\x16\n" +
 	"\x06scopes\x18\x03 \x03(\tR\x06scopes\x12\x1a\n" +
 	"\bchannels\x18\x04 \x03(\tR\bchannels\x12\x0e\n" +
-	"\x02id\x18\x05 \x01(\tR\x02idJ\x04\b\x01\x10\x02\"F\n" +
+	"\x02id\x18\x05 \x01(\tR\x02id\x12\x18\n" +
+	"\apartner\x18\n" +
+	" \x01(\fR\apartnerJ\x04\b\x01\x10\x02\"F\n" +
 	"\x14CheckSessionsRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x10\n" +
 	"\x03ids\x18\x02 \x03(\tR\x03ids\"-\n" +

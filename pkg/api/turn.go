@@ -1,0 +1,204 @@
+package api
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+)
+
+// Operations on turns. They require the key itself or a session.
+var (
+	// ListTurns lists up to 100 unfinished turns of a channel that the caller can read, oldest first. The record
+	// of a finished turn is an event of kind 44201 that refers to the turn's reply.
+	ListTurns = define[TurnQuery, TurnList](Route{
+		Pattern: "GET /api/channels/{channel}/turns", Service: Ingest, Caller: Member,
+	})
+	// StopTurn stops a turn that has started. The person who asked and the agent's owner may.
+	StopTurn = define[TurnRef, Empty](Route{Pattern: "POST /api/turns/{turn}/stop", Service: Ingest, Caller: Member})
+)
+
+// Operations of a harness. They require a runner credential.
+var (
+	// ClaimTurn starts the agent's next turn. It waits up to MaxTurnWait for one.
+	ClaimTurn = define[AgentHost, TurnClaim](Route{
+		Pattern: "POST /api/turns", Service: Ingest, Caller: Member, Scopes: []string{ScopeAgent},
+		MaxBody: 1 << 10, Timeout: 2 * MaxTurnWait,
+	})
+	// RenewTurn extends a turn by TurnLease, and records its progress.
+	RenewTurn = define[TurnRenewal, TurnOrder](Route{
+		Pattern: "POST /api/turns/{turn}/progress", Service: Ingest, Caller: Member, Scopes: []string{ScopeAgent},
+		MaxBody: 64 << 10,
+	})
+	// FinishTurn posts the reply and ends the turn's credential. Repeating it has no effect.
+	FinishTurn = define[TurnResult, Empty](Route{
+		Pattern: "POST /api/turns/{turn}/finish", Service: Ingest, Caller: Member, Scopes: []string{ScopeAgent},
+		MaxBody: 512 << 10,
+	})
+	// ReleaseTurn ends a turn's lease without a reply, so that the next claim starts the turn again.
+	ReleaseTurn = define[TurnRef, Empty](Route{
+		Pattern: "POST /api/turns/{turn}/release", Service: Ingest, Caller: Member, Scopes: []string{ScopeAgent},
+	})
+)
+
+// Operations on approvals. They require a turn's credential.
+var (
+	// RequestApproval asks the agent's owner about a tool that runs outside the relay.
+	RequestApproval = define[ToolApprovalRequest, TurnApproval](Route{
+		Pattern: "POST /api/turn-approvals", Service: Ingest, Caller: Member, Scopes: []string{ScopeMessagesWrite},
+		MaxBody: 128 << 10,
+	})
+	// RequestPushApproval asks the agent's owner to let the turn push its branch to a repository of another
+	// channel than the thread's. Repeating it returns the same approval.
+	RequestPushApproval = define[PushApprovalRequest, TurnApproval](Route{
+		Pattern: "POST /api/turn-approvals/push", Service: Ingest, Caller: Member, Scopes: []string{ScopeReposWrite},
+		MaxBody: 1 << 10,
+	})
+	// AwaitApproval returns an approval once it is decided, or after MaxTurnWait.
+	AwaitApproval = define[TurnApprovalRef, TurnApproval](Route{
+		Pattern: "GET /api/turn-approvals/{id}", Service: Ingest, Caller: Member, Scopes: []string{ScopeMessagesWrite},
+		Timeout: 2 * MaxTurnWait,
+	})
+)
+
+// Limits of a turn.
+const (
+	// MaxTurnWait is the longest that ClaimTurn and AwaitApproval wait.
+	MaxTurnWait = 20 * time.Second
+	// TurnLease is how long a turn lasts without a renewal. Another claim then starts it again.
+	TurnLease = time.Minute
+)
+
+// TurnRef selects a turn.
+type TurnRef struct {
+	Turn string `json:"-" path:"turn"`
+}
+
+// TurnClaim is the result of ClaimTurn.
+type TurnClaim struct {
+	Agent nostr.PubKey `json:"agent"`
+	Name  string       `json:"name"`
+	// Turn is absent if no prompt arrived in time.
+	Turn *Turn `json:"turn,omitempty"`
+}
+
+// Turn is an agent's work on one prompt.
+type Turn struct {
+	// ID differs between the attempts at one prompt.
+	ID string `json:"id"`
+	// Token is the turn's credential. It reads only what every reader of the thread may read.
+	Token   string `json:"token"`
+	Channel string `json:"channel"`
+	// Thread is the ID of the thread's root, which can be the prompt itself.
+	Thread nostr.ID `json:"thread"`
+	// Prompt is the ID of the message to answer.
+	Prompt nostr.ID `json:"prompt"`
+	// Asker is the person who started the chain of handoffs, or who owns the workflow that did.
+	Asker nostr.PubKey `json:"asker"`
+	// Template is the text that a workflow's owner wrote, if the prompt is from a workflow.
+	Template string `json:"template,omitempty"`
+	// Channels are the IDs of the channels that the credential can read now.
+	Channels []string `json:"channels"`
+	// Conversation is 32 hex digits that the turns of one thread share, or those of one direct message channel.
+	Conversation string `json:"conversation"`
+	// Direct is true in a direct message channel. There, the reply to a top-level prompt starts no thread.
+	Direct bool `json:"direct,omitempty"`
+	// Instructions are the owner's standing instructions.
+	Instructions string `json:"instructions,omitempty"`
+	// Attempt counts from 1. An earlier attempt may have done part of the work.
+	Attempt int `json:"attempt"`
+	// Continues is true if the agent has worked in this conversation before.
+	Continues bool `json:"continues,omitempty"`
+	// Corrects is true if the prompt interrupted the conversation's previous turn.
+	Corrects bool `json:"corrects,omitempty"`
+	// Branch is the short name of the only branch that the credential can push.
+	Branch string `json:"branch"`
+	// Repositories lists up to 50 repositories that the credential can clone. Those of Channel come first.
+	Repositories []TurnRepository `json:"repositories,omitempty"`
+}
+
+// TurnRepository is a Git repository that a turn can clone.
+type TurnRepository struct {
+	Owner nostr.PubKey `json:"owner"`
+	Name  string       `json:"name"`
+	// Channel is the ID of the repository's channel. Unless that is the turn's, a push needs an approval.
+	Channel       string `json:"channel"`
+	DefaultBranch string `json:"default_branch"`
+	// HasBranch is true if the turn's branch exists in the repository.
+	HasBranch bool `json:"has_branch,omitempty"`
+}
+
+// Path returns the path of the repository's clone URL.
+func (r TurnRepository) Path() string { return "/git/" + r.Owner.String() + "/" + r.Name }
+
+// TurnRenewal reports a turn's progress.
+type TurnRenewal struct {
+	Turn string `json:"-" path:"turn"`
+	TurnProgress
+	// Tokens is the number of the model's tokens that the turn has used so far.
+	Tokens int64 `json:"tokens"`
+}
+
+// TurnOrder tells a harness whether to go on.
+type TurnOrder struct {
+	// Stop is true if the turn has ended, for example because someone stopped it. The relay has then posted
+	// the reason, and the credential no longer works.
+	Stop bool `json:"stop"`
+	// Waiting is true while one of the turn's approvals is pending. The approval's deadline then replaces any
+	// timeout of the harness.
+	Waiting bool `json:"waiting,omitempty"`
+}
+
+// TurnResult is the outcome of a turn.
+type TurnResult struct {
+	Turn string `json:"-" path:"turn"`
+	// Text is the reply. The relay truncates it to 64 KiB, and tags those whom it mentions as @Name.
+	Text string `json:"text"`
+	// Error is set if the turn failed. The relay adds up to 1,000 characters of it to the reply.
+	Error string `json:"error,omitempty"`
+	// Progress is the last snapshot, which becomes the turn's record. The default is that of the last renewal.
+	Progress TurnProgress `json:"progress,omitzero"`
+	// Attachments are NIP-92 imeta tags, for files that the turn uploaded.
+	Attachments [][]string `json:"attachments,omitempty"`
+	// InputTokens and OutputTokens are the model's use in the whole turn.
+	InputTokens  int64 `json:"input_tokens"`
+	OutputTokens int64 `json:"output_tokens"`
+}
+
+// Validate checks that the attachments are imeta tags.
+func (r *TurnResult) Validate() error {
+	if slices.ContainsFunc(r.Attachments, func(tag []string) bool { return nostr.Tag(tag).Key() != "imeta" }) {
+		return errors.New("attachments must be imeta tags")
+	}
+	return nil
+}
+
+// ToolApprovalRequest describes a tool call as the agent reported it.
+type ToolApprovalRequest struct {
+	Tool string `json:"tool"`
+	// Arguments is empty if the agent did not report any.
+	Arguments string `json:"arguments"`
+}
+
+// PushApprovalRequest selects a repository that the caller's turn can clone.
+type PushApprovalRequest struct {
+	// Repository is the repository's name.
+	Repository string `json:"repository"`
+}
+
+// TurnApprovalRef selects an approval of the caller's turn.
+type TurnApprovalRef struct {
+	// ID is a TurnApproval's, or the ID of an event that the relay holds for approval.
+	ID string `json:"-" path:"id"`
+}
+
+// TurnApproval is a question to an agent's owner.
+type TurnApproval struct {
+	ID string `json:"id"`
+	// Status is "pending", "granted", "denied" or "expired". A held event is committed before it is "granted".
+	Status string `json:"status"`
+	// Result is the text of a held event's OK message. For a conversation, it has the channel's ID. Publishing
+	// the event again returns it too.
+	Result string `json:"result,omitempty"`
+}

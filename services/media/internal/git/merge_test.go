@@ -1,0 +1,89 @@
+package git_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/objstore"
+	"github.com/apiary-relay/apiary/pkg/testkit/gittest"
+)
+
+// branched returns a fixture whose branch fix is one commit ahead of main, and the IDs of both commits.
+func branched(t *testing.T) (f *fixture, base, fix string) {
+	t.Helper()
+	f = newFixture(t, objstore.Config{})
+	base = f.commit("main", "", "Start", files{"list.txt": "a\nb\nc\nd\ne\n"})
+	return f, base, f.commit("fix", base, "Fix", files{"list.txt": "A\nb\nc\nd\ne\n"})
+}
+
+func (b browser) merge(commit string) (api.Merge, error) {
+	request := api.MergeRequest{RepositoryRef: site, Branch: "fix", Commit: commit, Author: "Alice"}
+	return api.MergeBranch.Call(b.Context(), b.client, request)
+}
+
+func TestMerge_FastForwards(t *testing.T) {
+	t.Parallel()
+	f, _, fix := branched(t)
+	merged, err := f.publish().merge(fix)
+	require.NoError(t, err)
+	require.Equal(t, api.Merge{Base: "main", Commit: fix}, merged)
+}
+
+func TestMerge_StoresOneMergeCommit(t *testing.T) {
+	t.Parallel()
+	f, base, fix := branched(t)
+	moved := f.commit("main", base, "Move on", files{"list.txt": "a\nb\nc\nd\nE\n"})
+	b := f.publish()
+	merged, err := b.merge(fix)
+	require.NoError(t, err)
+	again, err := b.merge(fix)
+	require.NoError(t, err)
+	require.Equal(t, merged, again)
+
+	clone := gittest.Clone(t, f.start().url)
+	require.Equal(t, "A\nb\nc\nd\nE", clone.Git("show", "main:list.txt"))
+	require.Equal(t, "Alice "+moved+" "+fix, clone.Git("log", "-1", "--format=%an %P", "main"))
+}
+
+func TestMerge_Refuses(t *testing.T) {
+	t.Parallel()
+	// Each case returns the commit that was reviewed.
+	for want, prepare := range map[string]func(f *fixture, base, fix string) string{
+		"changed since you reviewed": func(f *fixture, _, fix string) string {
+			f.commit("fix", fix, "Sneak in", files{"backdoor": "x"})
+			return fix
+		},
+		`conflict ("list.txt")`: func(f *fixture, base, fix string) string {
+			f.commit("main", base, "Disagree", files{"list.txt": "1\nb\nc\nd\ne\n", ".gitattributes": "* merge=union\n"})
+			return fix
+		},
+		"no single common ancestor": func(f *fixture, _, _ string) string {
+			return f.commit("fix", "", "Unrelated", files{"other": "x"})
+		},
+		"all 40 hex digits": func(_ *fixture, _, fix string) string { return fix[:12] },
+	} {
+		t.Run(want[:8], func(t *testing.T) {
+			t.Parallel()
+			f, base, fix := branched(t)
+			reviewed := prepare(f, base, fix)
+			_, err := f.publish().merge(reviewed)
+			require.ErrorContains(t, err, want)
+			f.requireMirrored()
+		})
+	}
+}
+
+func TestMerge_ObeysARuleThatArrivesMeanwhile(t *testing.T) {
+	t.Parallel()
+	f, base, fix := branched(t)
+	f.commit("main", base, "Move on", files{"other": "x"})
+	b := f.publish()
+	f.store.beforeNextPut(func() {
+		f.exec(`UPDATE media.repositories SET rules = '[{"pattern":"refs/heads/main","require_patch":true}]'`)
+	})
+	_, err := b.merge(fix)
+	require.ErrorContains(t, err, "require-patch")
+	f.requireMirrored()
+}
