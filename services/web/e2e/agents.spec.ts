@@ -43,7 +43,10 @@ function startHarness(command: string, origin: string) {
 const go = (page: Page, name: string) => link(page.getByRole("navigation"), name).click();
 const thread = (page: Page) => page.getByRole("region", { name: "Thread", exact: true });
 const progress = (page: Page) => page.getByRole("region", { name: "Agent's progress" });
-const openWork = (page: Page, root: string) => link(message(page, root), "Helper is working").click();
+const openWork = (page: Page, root: string) =>
+  message(page, root)
+    .getByRole("link", { name: /Helper is (working|waiting)/ })
+    .click();
 
 /** A typed name is a mention only once the directory has it. */
 async function ask(page: Page, text: string) {

@@ -5,7 +5,7 @@ import { navigate } from "wouter/use-hash-location";
 import { Kind } from "../relay/events";
 import { upload } from "../relay/media";
 import { me } from "../relay/session";
-import { useOwner } from "../state/agents";
+import { describeStatus, useAgentStatus, useOwner } from "../state/agents";
 import { changeChannel, channelPath } from "../state/channels";
 import { currentKey, saveProfile, useIsGuest, usePeople, useProfile, useRole } from "../state/people";
 import { usePresence } from "../state/presence";
@@ -60,7 +60,10 @@ function ProfileCard({ pubkey }: { pubkey: string }) {
   const role = useRole(pubkey);
   const online = usePresence(pubkey);
   const imported = retired[pubkey]?.imported;
-  const presence = imported ? "Imported author" : online ? "Online" : "Offline";
+  const agentStatus = useAgentStatus(pubkey);
+  // An agent without presence may be hosted, and at work for other people.
+  const absence = owner ? agentStatus && describeStatus(agentStatus) : "Offline";
+  const presence = imported ? "Imported author" : online ? "Online" : absence;
   const status = [owner && "Agent", role && humanize(role), presence].filter(Boolean).join(" · ");
   const isGuest = useIsGuest();
   const openConversation = async () => {

@@ -1,18 +1,22 @@
 import "./agents.css";
-import { Button, CopyButton, Group, Menu, Pill, Stack, Switch, Text, Title } from "@mantine/core";
-import { Bot, Check, Copy, Ellipsis, Plus } from "lucide-react";
+import { Button, Group, Menu, Pill, Stack, Switch, Text, Title } from "@mantine/core";
+import { Bot, Ellipsis, Plus } from "lucide-react";
 import { useState } from "react";
+import { navigate } from "wouter/use-hash-location";
 import { useChannelLabel } from "../chat/ChannelLabel";
-import { relayUrl, useApi } from "../relay/http";
-import type { Agent } from "../relay/schema";
+import { Kind } from "../relay/events";
+import { useApi } from "../relay/http";
+import type { Agent, AgentHost } from "../relay/schema";
 import { me } from "../relay/session";
-import { useChannel } from "../state/channels";
+import { describeStatus } from "../state/agents";
+import { changeChannel, channelPath, useChannel } from "../state/channels";
 import { isManager, useIsGuest, useMyRole, useProfiles } from "../state/people";
-import { IconButton, showError } from "../ui/actions";
-import { formatNumber, humanize, plural } from "../ui/format";
+import { ActionButton, IconButton, showError } from "../ui/actions";
+import { formatNumber, plural } from "../ui/format";
 import { Page } from "../ui/layout";
 import { Avatar, Name } from "../ui/people";
 import { Async, Empty, Status, type Tone } from "../ui/states";
+import { Command, programs } from "./Command";
 import {
   confirmNewToken,
   confirmRevoke,
@@ -26,9 +30,9 @@ import { OwnKeyAgents } from "./OwnKeyAgents";
 
 const refreshMs = 5000;
 
-const tones: Record<string, Tone> = { idle: "good", working: "info" };
+const tones: Record<string, Tone> = { idle: "good", working: "info", waiting: "warn", failed: "bad" };
 
-/** The user's agents. A moderator can list the whole community's. */
+/** The agents that the user owns or may prompt. A moderator can list the whole community's. */
 export default function Agents() {
   const [all, setAll] = useState(false);
   const [tokens, setTokens] = useState<Record<string, string | undefined>>({});
@@ -56,7 +60,13 @@ export default function Agents() {
             agents
               .toReversed()
               .map((agent) => (
-                <AgentCard key={agent.pubkey} agent={agent} token={tokens[agent.pubkey]} onToken={onToken} />
+                <AgentCard
+                  key={agent.pubkey}
+                  agent={agent}
+                  manages={all || agent.owner === me()}
+                  token={tokens[agent.pubkey]}
+                  onToken={onToken}
+                />
               ))
           ) : (
             <Empty icon={Bot} title="No agents yet">
@@ -71,7 +81,18 @@ export default function Agents() {
   );
 }
 
-function AgentCard({ agent, token, onToken }: { agent: Agent; token?: string; onToken: OnToken }) {
+interface AgentCardProps {
+  agent: Agent;
+  /** Whether the user sees the agent as its owner or as a moderator. */
+  manages: boolean;
+  token?: string;
+  onToken: OnToken;
+}
+
+function AgentCard({ agent, manages, token, onToken }: AgentCardProps) {
+  const isGuest = useIsGuest();
+  const openConversation = async () =>
+    navigate(channelPath(await changeChannel(Kind.OpenConversation, ["p", agent.pubkey])));
   const isOwn = agent.owner === me();
   const channels = agent.channels ?? [];
   return (
@@ -82,26 +103,29 @@ function AgentCard({ agent, token, onToken }: { agent: Agent; token?: string; on
           <Title order={2} fz={15}>
             <bdi>{agent.name}</bdi>
           </Title>
-          <Status tone={tones[agent.status]}>{humanize(agent.status)}</Status>
+          <Status tone={tones[agent.status]}>{describeStatus(agent.status)}</Status>
           {agent.waiting > 0 && <Status tone="warn">{plural(agent.waiting, "prompt")} waiting</Status>}
         </Group>
-        <Menu width={200} position="bottom-end">
-          <Menu.Target>
-            <IconButton icon={Ellipsis} label={`Manage ${agent.name}`} />
-          </Menu.Target>
-          <Menu.Dropdown>
-            {isOwn && (
-              <>
-                <Menu.Item onClick={() => openSettings(agent)}>Settings</Menu.Item>
-                <Menu.Item onClick={() => openAddChannels(agent)}>Add to channels</Menu.Item>
-                <Menu.Item onClick={() => confirmNewToken(agent, onToken)}>New token</Menu.Item>
-              </>
-            )}
-            <Menu.Item data-tone="bad" onClick={() => confirmRevoke(agent)}>
-              Revoke
-            </Menu.Item>
-          </Menu.Dropdown>
-        </Menu>
+        {!isGuest && (isOwn || !manages) && <ActionButton action={openConversation}>Message</ActionButton>}
+        {manages && (
+          <Menu width={200} position="bottom-end">
+            <Menu.Target>
+              <IconButton icon={Ellipsis} label={`Manage ${agent.name}`} />
+            </Menu.Target>
+            <Menu.Dropdown>
+              {isOwn && (
+                <>
+                  <Menu.Item onClick={() => openSettings(agent)}>Settings</Menu.Item>
+                  <Menu.Item onClick={() => openAddChannels(agent)}>Add to channels</Menu.Item>
+                  <Menu.Item onClick={() => confirmNewToken(agent, onToken)}>New token</Menu.Item>
+                </>
+              )}
+              <Menu.Item data-tone="bad" onClick={() => confirmRevoke(agent)}>
+                Revoke
+              </Menu.Item>
+            </Menu.Dropdown>
+          </Menu>
+        )}
       </Group>
       {token && <Command token={token} />}
       <dl className="agent-facts">
@@ -113,25 +137,43 @@ function AgentCard({ agent, token, onToken }: { agent: Agent; token?: string; on
             </dd>
           </>
         )}
+        {agent.instructions && (
+          <>
+            <dt>Instructions</dt>
+            <Text component="dd" className="unformatted" lineClamp={6} dir="auto">
+              {agent.instructions}
+            </Text>
+          </>
+        )}
+        {agent.host.program && (
+          <>
+            <dt>Program</dt>
+            <dd data-tone={agent.host.sandboxed ? undefined : "warn"}>{describeHost(agent.host)}</dd>
+          </>
+        )}
         <dt>Prompted by</dt>
         <dd>{agent.anyone ? "Every member, except guests" : <Prompters agent={agent} />}</dd>
         <dt>Channels</dt>
         <Group component="dd" gap={6}>
           {channels.map((id) => (
-            <ChannelPill key={id} agent={agent} id={id} />
+            <ChannelPill key={id} agent={agent} id={id} removable={manages} />
           ))}
           {channels.length === 0 && (isOwn ? "None" : "None that you can see")}
         </Group>
-        <dt>Tokens today</dt>
-        <dd>
-          {formatNumber(agent.tokens_today)}
-          {agent.daily_tokens > 0 && ` of ${formatNumber(agent.daily_tokens)} `}
-          {agent.daily_tokens > 0 && agent.tokens_today >= agent.daily_tokens && (
-            <Status tone="bad">Budget spent</Status>
-          )}
-        </dd>
-        <dt>Total tokens</dt>
-        <dd>{formatNumber(agent.tokens_total)}</dd>
+        {manages && (
+          <>
+            <dt>Tokens today</dt>
+            <dd>
+              {formatNumber(agent.tokens_today)}
+              {agent.daily_tokens > 0 && ` of ${formatNumber(agent.daily_tokens)} `}
+              {agent.daily_tokens > 0 && agent.tokens_today >= agent.daily_tokens && (
+                <Status tone="bad">Budget spent</Status>
+              )}
+            </dd>
+            <dt>Total tokens</dt>
+            <dd>{formatNumber(agent.tokens_total)}</dd>
+          </>
+        )}
       </dl>
     </Stack>
   );
@@ -142,13 +184,13 @@ function Prompters({ agent }: { agent: Agent }) {
   return people.map(({ name }) => name).join(", ");
 }
 
-function ChannelPill({ agent, id }: { agent: Agent; id: string }) {
+function ChannelPill({ agent, id, removable }: { agent: Agent; id: string; removable: boolean }) {
   const label = useChannelLabel(id);
   const isDirect = useChannel(id)?.type === "direct";
   return (
     <Pill
       size="md"
-      withRemoveButton={!isDirect}
+      withRemoveButton={removable && !isDirect}
       removeButtonProps={{ "aria-label": `Remove from ${label}`, "aria-hidden": false, tabIndex: 0 }}
       onRemove={() => removeFromChannel(agent, id).catch(showError)}
     >
@@ -157,27 +199,8 @@ function ChannelPill({ agent, id }: { agent: Agent; id: string }) {
   );
 }
 
-function Command({ token }: { token: string }) {
-  const command = `APIARY_TOKEN=${token} apiary agent run --relay ${relayUrl().replace(/\/$/, "")} -- opencode acp`;
-  return (
-    <Stack gap="xs" align="start">
-      <Text>
-        Run this where the agent should work. To use another agent that speaks ACP, put its command in place
-        of <code>opencode acp</code>.
-      </Text>
-      <pre className="verbatim">{command}</pre>
-      <Group gap="xs">
-        <CopyButton value={command}>
-          {({ copied, copy }) => (
-            <Button size="xs" leftSection={copied ? <Check /> : <Copy />} onClick={copy}>
-              {copied ? "Copied" : "Copy command"}
-            </Button>
-          )}
-        </CopyButton>
-        <Text size="xs" c="dimmed">
-          The token is not shown again after you leave this page.
-        </Text>
-      </Group>
-    </Stack>
-  );
+function describeHost({ program = "", sandboxed, asks }: AgentHost): string {
+  const name = programs.find(({ value }) => value === program)?.label ?? program;
+  const tools = asks ? "Its tools ask its owner first." : "Its own tools need no approval.";
+  return `${name}, ${sandboxed ? "in a sandbox for each thread" : "without a sandbox"}. ${tools}`;
 }

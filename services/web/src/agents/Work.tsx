@@ -1,31 +1,38 @@
-import "./agents.css";
 import { Group, Loader, Text } from "@mantine/core";
-import { Circle, CircleCheck, CircleDot, CircleX, type LucideIcon, Square } from "lucide-react";
+import { Clock, Hand, Square, Unplug } from "lucide-react";
+import type { ReactNode } from "react";
 import { Link } from "wouter";
-import { api } from "../relay/http";
+import { api, useApi } from "../relay/http";
+import type { TurnStatus } from "../relay/schema";
 import { me } from "../relay/session";
-import { useOwner } from "../state/agents";
 import { channelPath } from "../state/channels";
-import type { Step, Turn } from "../state/turns";
+import { isRunning } from "../state/turns";
 import { ActionButton } from "../ui/actions";
-import { Avatar, Name } from "../ui/people";
-import type { Tone } from "../ui/states";
+import { Name } from "../ui/people";
 import type { WorkProps } from ".";
+import { Steps } from "./Steps";
 
-/** A running turn: its plan, tool calls and reply so far. */
-export default function Work({ turn, channel, thread, brief }: WorkProps & { turn: Turn }) {
-  const owner = useOwner(turn.agent);
-  if (!owner) return null;
+const outputRefreshMs = 3000;
+
+function describe({ state, attempts }: TurnStatus): [icon: ReactNode, phrase: string] {
+  if (state === "offline") return [<Unplug key="icon" />, "is offline, and will answer later"];
+  if (state === "queued") return [<Clock key="icon" />, attempts > 0 ? "is restarting" : "has this queued"];
+  if (state === "waiting") return [<Hand key="icon" data-tone="warn" />, "is waiting for approval"];
+  return [<Loader key="icon" type="dots" size={18} flex="none" aria-hidden />, "is working"];
+}
+
+/** An unfinished turn: its state, its steps and its latest narration. */
+export default function Work({ turn, channel, brief }: WorkProps & { turn: TurnStatus }) {
+  const [icon, phrase] = describe(turn);
   const title = (
     <span>
-      <Name pubkey={turn.agent} /> is working
+      <Name pubkey={turn.agent} /> {phrase}
     </span>
   );
-  const spinner = <Loader type="dots" size={18} flex="none" aria-hidden />;
   if (brief) {
     return (
-      <Link className="thread-link" to={channelPath(channel, thread)}>
-        {spinner}
+      <Link className="thread-link" to={channelPath(channel, turn.thread)}>
+        {icon}
         {title}
       </Link>
     );
@@ -34,54 +41,45 @@ export default function Work({ turn, channel, thread, brief }: WorkProps & { tur
   return (
     <section className="card work" aria-label="Agent's progress">
       <Group gap="xs" wrap="nowrap" mih={30}>
-        <Avatar pubkey={turn.agent} size={20} />
+        {icon}
         <Text role="status" fw={600} truncate>
           {title}
         </Text>
-        {spinner}
-        {[turn.asker, owner].includes(me()) && (
+        {turn.turn && [turn.asker, turn.owner].includes(me()) && (
           <ActionButton ml="auto" flex="none" leftSection={<Square />} action={stop}>
             Stop
           </ActionButton>
         )}
       </Group>
-      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: keyboard users need focus to scroll */}
-      <div className="work-details" tabIndex={0}>
-        <div>
-          <Steps title="Plan" steps={turn.plan} />
-          <Steps title="Tool calls" steps={turn.tools} />
-          {turn.text && <p dir="auto">{turn.text}</p>}
-        </div>
-      </div>
+      {turn.turn && <Details turn={turn} channel={channel} />}
+      {turn.text && (
+        <Text mt={4} flex="none" lineClamp={2} dir="auto">
+          {turn.text.trim().split("\n").at(-1)}
+        </Text>
+      )}
+      {isRunning(turn) && turn.asker === me() && (
+        <Text size="xs" c="dimmed" mt={2}>
+          Your next message here interrupts it with a correction.
+        </Text>
+      )}
     </section>
   );
 }
 
-type Mark = [icon: LucideIcon, label: string, tone: Tone];
-
-const pending: Mark = [Circle, "Pending", "neutral"];
-const marks = new Map<string, Mark>([
-  ["in_progress", [CircleDot, "In progress", "info"]],
-  ["completed", [CircleCheck, "Completed", "good"]],
-  ["failed", [CircleX, "Failed", "bad"]],
-]);
-
-function Steps({ title, steps }: { title: string; steps: Step[] }) {
-  if (steps.length === 0) return null;
+/** Progress events go to a whole channel, so they lack the output. This adds it from the stored turn. */
+function Details({ turn, channel }: { turn: TurnStatus; channel: string }) {
+  const { data } = useApi(
+    "GET /api/channels/{channel}/turns",
+    { path: { channel }, query: { thread: turn.thread } },
+    { refreshInterval: outputRefreshMs },
+  );
+  const stored = data?.turns.find((other) => other.turn === turn.turn);
+  const shift = (turn.omitted ?? 0) - (stored?.omitted ?? 0);
+  const tools = turn.tools?.map((step, i) => ({ ...step, output: stored?.tools?.[i + shift]?.output }));
   return (
-    <>
-      <h3>{title}</h3>
-      <ol aria-label={title}>
-        {steps.map((step, index) => {
-          const [Icon, label, tone] = marks.get(step.status) ?? pending;
-          return (
-            <li key={index}>
-              <Icon role="img" aria-label={label} data-tone={tone} />
-              <bdi>{step.title}</bdi>
-            </li>
-          );
-        })}
-      </ol>
-    </>
+    // biome-ignore lint/a11y/noNoninteractiveTabindex: keyboard users need focus to scroll
+    <div className="work-details" tabIndex={0}>
+      <Steps turn={{ ...turn, tools }} />
+    </div>
   );
 }

@@ -1,4 +1,4 @@
-import { MultiSelect, NativeSelect, TextInput } from "@mantine/core";
+import { MultiSelect, NativeSelect, Textarea, TextInput } from "@mantine/core";
 import { useState } from "react";
 import { Kind } from "../relay/events";
 import { api, reload } from "../relay/http";
@@ -30,10 +30,18 @@ function SettingsFields({ agent }: { agent?: Agent }) {
   return (
     <>
       <TextInput name="name" label="Name" defaultValue={agent?.name} maxLength={80} required data-autofocus />
+      <Textarea
+        name="instructions"
+        label="Instructions"
+        description="The model gets them in every conversation. Whoever may prompt the agent can read them."
+        placeholder="Run the tests before you push."
+        defaultValue={agent?.instructions}
+        rows={3}
+      />
       <NativeSelect
         name="audience"
         label="Who may prompt it"
-        description="They spend its tokens, and can make it use any tool that does not ask you first."
+        description="They spend its tokens, and can run code in its sandbox."
         data={audiences}
         value={audience}
         onChange={({ target }) => setAudience(target.value)}
@@ -54,6 +62,7 @@ function SettingsFields({ agent }: { agent?: Agent }) {
 
 const readSettings = (field: Fields) => ({
   name: field("name"),
+  instructions: field("instructions"),
   anyone: field("audience") === "anyone",
   prompters: split(field("people")),
   daily_tokens: Number(field("budget")),

@@ -1,20 +1,47 @@
-import { lazy, Suspense } from "react";
+// What a conversation shows of agents' work. The scripts are loaded when they are first needed.
+
+import { UnstyledButton } from "@mantine/core";
+import { ChevronDown, ChevronRight } from "lucide-react";
+import { lazy, Suspense, useState } from "react";
+import { type Event, tagsNamed } from "../relay/events";
 import { useTurns } from "../state/turns";
+import { plural } from "../ui/format";
+import { Status } from "../ui/states";
 
 const Work = lazy(() => import("./Work"));
+const Record = lazy(() => import("./Record"));
 
 export interface WorkProps {
   channel: string;
-  thread: string;
+  /** Without a thread, the work in the whole channel is shown. */
+  thread?: string;
   /** Shows only a link to the thread. */
   brief?: boolean;
 }
 
-/** Shows what agents are doing in a thread. Its script is loaded when the first of them starts. */
+/** Shows agents' unfinished turns. */
 export function AgentWork(props: WorkProps) {
   return useTurns(props.thread).map((turn) => (
-    <Suspense key={turn.agent}>
+    <Suspense key={turn.agent + turn.prompt}>
       <Work turn={turn} {...props} />
     </Suspense>
   ));
+}
+
+/** Shows one line under an agent's reply, which unfolds to the record of its turn. */
+export function ReplySteps({ reply }: { reply: Event }) {
+  const [open, setOpen] = useState(false);
+  const [, state, calls, failed] = tagsNamed(reply, "steps")[0] ?? [];
+  if (!state) return null;
+  return (
+    <>
+      <UnstyledButton className="fold" aria-expanded={open} onClick={() => setOpen(!open)}>
+        {open ? <ChevronDown /> : <ChevronRight />}
+        {Number(calls) > 0 ? plural(Number(calls), "step") : "Plan"}
+        {Number(failed) > 0 && <span data-tone="bad">{Number(failed)} failed</span>}
+        {state === "failed" && <Status tone="bad">Did not finish</Status>}
+      </UnstyledButton>
+      <Suspense>{open && <Record reply={reply} />}</Suspense>
+    </>
+  );
 }

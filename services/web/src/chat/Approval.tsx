@@ -1,13 +1,16 @@
-import { Anchor, Group, Stack, Text } from "@mantine/core";
-import { Check, X } from "lucide-react";
+import { Anchor, Group, Stack, Text, UnstyledButton } from "@mantine/core";
+import { Check, ChevronDown, ChevronRight, X } from "lucide-react";
+import { useState } from "react";
 import { Link } from "wouter";
-import { ToolCall } from "../agents/ToolCall";
+import { type AgentRequest, ToolCall, toolName } from "../agents/ToolCall";
 import { type Event, isHex32, Kind, now, parseObject, tagValue } from "../relay/events";
 import type { Approval as ApprovalRecord } from "../relay/schema";
 import { me } from "../relay/session";
 import { publish } from "../relay/socket";
 import { ensureJoined, useChannel } from "../state/channels";
 import { useAnnotations } from "../state/messages";
+import { scopeOf } from "../state/timeline";
+import { markSeen } from "../state/unread";
 import { ActionButton } from "../ui/actions";
 import { formatDateTime } from "../ui/format";
 import { Markdown } from "../ui/Markdown";
@@ -37,6 +40,8 @@ export function ApprovalCard({ request }: { request: Event }) {
   const outcome = decision ?? runEnd;
   const isForOthers = details.agent && details.approver_spec !== me();
   const pending = !outcome && details.expires_at > now();
+  const call: AgentRequest | undefined = details.agent ? JSON.parse(request.content) : undefined;
+  if (call && !pending) return <DecidedCall call={call} outcome={outcome} />;
   return (
     <Stack className="card" gap="xs" mt={6} maw={details.agent ? 720 : 480}>
       <Group justify="space-between">
@@ -57,16 +62,41 @@ export function ApprovalCard({ request }: { request: Event }) {
           )}
         </Text>
       )}
-      {details.agent ? <ToolCall {...details} agent={details.agent} /> : <Markdown text={details.message} />}
+      {call ? <ToolCall {...call} /> : <Markdown text={details.message} />}
       {pending && isForOthers && (
         <Text size="xs" c="dimmed">
           Waiting for <Name pubkey={details.approver_spec} />, who owns the agent.
         </Text>
       )}
       {pending && !isForOthers && (
-        <Decision channel={channel} approval={{ ...details, approval_ref: tagValue(request, "d") }} />
+        <Decision
+          channel={channel}
+          approval={{ ...details, approval_ref: tagValue(request, "d") }}
+          onDecided={() => call && markSeen(scopeOf(request), request.id)}
+        />
       )}
     </Stack>
+  );
+}
+
+/** An agent's request that has ended, as one line that unfolds. */
+function DecidedCall({ call, outcome }: { call: AgentRequest; outcome?: Event }) {
+  const [open, setOpen] = useState(false);
+  return (
+    <>
+      <UnstyledButton className="fold" aria-expanded={open} onClick={() => setOpen(!open)}>
+        {open ? <ChevronDown /> : <ChevronRight />}
+        <Text span inherit truncate>
+          <bdi>{toolName(call)}</bdi>
+        </Text>
+        <Outcome event={outcome} />
+      </UnstyledButton>
+      {open && (
+        <Stack className="card" gap="xs" mt={6} maw={720}>
+          <ToolCall {...call} />
+        </Stack>
+      )}
+    </>
   );
 }
 
@@ -89,14 +119,21 @@ function describeApprovers(spec: string): string {
   return type === "group" ? `Any channel member in @${name}` : `Any channel ${name}`;
 }
 
+interface DecisionProps {
+  channel: string;
+  approval: Approval;
+  onDecided?(): void;
+}
+
 /** The Approve and Deny buttons. The relay checks whether the user may decide. */
-export function Decision({ channel: id, approval }: { channel: string; approval: Approval }) {
+export function Decision({ channel: id, approval, onDecided }: DecisionProps) {
   const channel = useChannel(id);
   const spec = approval.approver_spec;
   const isOwnRequest = approval.excluded?.includes(me());
   const decide = async (kind: number) => {
     await ensureJoined(channel);
     await publish(kind, [["d", approval.approval_ref]]);
+    onDecided?.();
   };
   return (
     <>

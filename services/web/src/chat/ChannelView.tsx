@@ -4,7 +4,7 @@ import { Bell, BellOff, Lock, X } from "lucide-react";
 import { useEffect, useState } from "react";
 import { navigate } from "wouter/use-hash-location";
 import { AgentWork } from "../agents";
-import { watchActivity } from "../state/activity";
+import { useKnowsAgent, watchActivity, watchTurns } from "../state/activity";
 import { type Channel, channelPath, useChannel, useChannelLoading } from "../state/channels";
 import { watch } from "../state/messages";
 import { setFollowing, useFollows } from "../state/unread";
@@ -30,6 +30,8 @@ export function ChannelView({ id, thread, message }: ChannelViewProps) {
   useEffect(() => channel && watch(channel.id), [channel]);
   const available = Boolean(channel);
   useEffect(() => (available ? watchActivity(id) : undefined), [available, id]);
+  const hasTurns = (useKnowsAgent() || Boolean(thread)) && available;
+  useEffect(() => (hasTurns ? watchTurns(id) : undefined), [hasTurns, id]);
 
   if (loading) return <Loading />;
   if (!channel) {
@@ -47,6 +49,7 @@ export function ChannelView({ id, thread, message }: ChannelViewProps) {
       <section className="pane" aria-label="Channel">
         <ChannelHeader channel={channel} />
         <MessageList channel={channel} target={thread ? undefined : message} />
+        {channel.type === "direct" && !thread && <AgentWork channel={id} />}
         <Composer channel={channel} />
       </section>
       {thread && <Thread key={thread} channel={channel} thread={thread} message={message} />}

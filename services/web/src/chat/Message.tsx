@@ -3,7 +3,7 @@ import { Button, Group, Text, UnstyledButton } from "@mantine/core";
 import { memo, useState } from "react";
 import { Link } from "wouter";
 import { openProfile } from "../account/profile";
-import { AgentWork } from "../agents";
+import { AgentWork, ReplySteps } from "../agents";
 import { authorOf, type Event, Kind, parseObject, tagValue, tagValues, webhookName } from "../relay/events";
 import { attachmentsOf } from "../relay/media";
 import { me } from "../relay/session";
@@ -115,6 +115,7 @@ export const Message = memo(function Message({ event, channel, inThread, continu
           </Group>
         )}
         {editing ? <MessageEditor id={key} message={event} edit={edit} channel={channel} /> : content}
+        <ReplySteps reply={event} />
         <Reactions message={event} reactions={reactions} />
         {(isPost || event.kind === Kind.ForumComment) && !unsent ? (
           <div className="message-footer">
@@ -124,7 +125,7 @@ export const Message = memo(function Message({ event, channel, inThread, continu
         ) : (
           replies
         )}
-        {!inThread && <AgentWork channel={channel.id} thread={event.id} brief />}
+        {!inThread && channel.type !== "direct" && <AgentWork channel={channel.id} thread={event.id} brief />}
         {unsent && <DeliveryState event={event} />}
       </div>
       {hasActions && (

@@ -62,6 +62,7 @@ export const Kind = {
   ForumComment: 45003,
   RunFailed: 46006,
   RunCanceled: 46007,
+  TurnRecord: 44201,
   ApprovalRequested: 46010,
   ApprovalGranted: 46011,
   ApprovalDenied: 46012,

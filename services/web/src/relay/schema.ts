@@ -96,14 +96,14 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * Lists the caller's hosted agents, oldest first
+         * Lists the hosted agents that the caller owns or may prompt, oldest first
          * @description Caller: member.
          */
         get: operations["ListAgents"];
         put?: never;
         /**
          * Creates an agent that the caller owns
-         * @description Its runner credential cannot be retrieved later. Caller: member. Maximum body: 32 KiB.
+         * @description Its runner credential cannot be retrieved later. Caller: member. Maximum body: 96 KiB.
          */
         post: operations["CreateAgent"];
         delete?: never;
@@ -122,7 +122,7 @@ export interface paths {
         get?: never;
         /**
          * Replaces an agent's settings
-         * @description Only its owner may. Caller: member. Maximum body: 32 KiB.
+         * @description Only its owner may. Caller: member. Maximum body: 96 KiB.
          */
         put: operations["UpdateAgent"];
         post?: never;
@@ -188,6 +188,26 @@ export interface paths {
          * @description With q, it lists them by name. A hidden channel gets 404, as a missing one does. Caller: member.
          */
         get: operations["ListChannelMembers"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/channels/{channel}/turns": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Lists up to 100 unfinished turns of a channel that the caller can read, oldest first
+         * @description The record of a finished turn is an event of kind 44201 that refers to the turn's reply. Caller: member.
+         */
+        get: operations["ListTurns"];
         put?: never;
         post?: never;
         delete?: never;
@@ -972,6 +992,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/repositories/{owner}/{repo}/merge": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Merges the commit that the caller has reviewed
+         * @description It is a push by the caller to the base branch, so the protection rules apply. It fails with the code conflict if the branch has moved or if files conflict. Repeating a merge has no effect. A turn's credential cannot merge. Caller: member. Maximum body: 4 KiB.
+         */
+        post: operations["MergeBranch"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/scim": {
         parameters: {
             query?: never;
@@ -1356,6 +1396,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/turn-approvals/push": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Asks the agent's owner to let the turn push its branch to a repository of another channel than the thread's
+         * @description Repeating it returns the same approval. Caller: member. Maximum body: 1 KiB.
+         */
+        post: operations["RequestPushApproval"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/turn-approvals/{id}": {
         parameters: {
             query?: never;
@@ -1387,7 +1447,7 @@ export interface paths {
         put?: never;
         /**
          * Starts the agent's next turn
-         * @description It waits up to MaxTurnWait for one. Caller: member.
+         * @description It waits up to MaxTurnWait for one. Caller: member. Maximum body: 1 KiB.
          */
         post: operations["ClaimTurn"];
         delete?: never;
@@ -1426,10 +1486,30 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Extends a turn by TurnLease, and shows its progress in the thread
+         * Extends a turn by TurnLease, and records its progress
          * @description Caller: member. Maximum body: 64 KiB.
          */
         post: operations["RenewTurn"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/turns/{turn}/release": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Ends a turn's lease without a reply, so that the next claim starts the turn again
+         * @description Caller: member.
+         */
+        post: operations["ReleaseTurn"];
         delete?: never;
         options?: never;
         head?: never;
@@ -1465,7 +1545,7 @@ export interface paths {
         };
         /**
          * Summarizes what the caller has not read
-         * @description Caller: member.
+         * @description For an agent's turn in a conversation of two, it summarizes what the other person has not read in the turn's channels. Caller: member.
          */
         get: operations["GetUnread"];
         put?: never;
@@ -3032,17 +3112,30 @@ export interface components {
             prompters: string[];
             /** @description daily_tokens limits the model's tokens per UTC day, as the harness reports them. Zero is no limit. */
             daily_tokens: number;
+            /** @description instructions are given to the model in every conversation. Whoever may prompt the agent can read them. */
+            instructions?: string;
             /** @description token is the runner credential. The relay returns it only when it creates one. */
             token?: string;
-            /** @description status is "offline", "idle" or "working". */
+            /** @description status is "offline", "idle", "working", "waiting" or "failed". */
             status: string;
+            /** @description host is the latest report of the agent's harness. */
+            host: components["schemas"]["AgentHost"];
             /** @description channels are the IDs of the agent's channels that the caller can see. */
             channels: string[];
             /** @description waiting is the number of turns that have not started. */
             waiting: number;
-            /** @description tokens_today counts from midnight UTC. */
+            /** @description tokens_today counts from midnight UTC. waiting and the token counts are 0 in a prompter's list. */
             tokens_today: number;
             tokens_total: number;
+        };
+        /** @description AgentHost is what a harness reports about itself. The relay cannot verify it. */
+        AgentHost: {
+            /** @description program names the program that works on the turns, such as "codex". */
+            program?: string;
+            /** @description sandboxed is true if the program is confined to each thread's directory. */
+            sandboxed?: boolean;
+            /** @description asks is true if the program's own tools need the owner's approval. */
+            asks?: boolean;
         };
         /** @description AgentList lists agents. */
         AgentList: {
@@ -3057,6 +3150,8 @@ export interface components {
             prompters: string[];
             /** @description daily_tokens limits the model's tokens per UTC day, as the harness reports them. Zero is no limit. */
             daily_tokens: number;
+            /** @description instructions are given to the model in every conversation. Whoever may prompt the agent can read them. */
+            instructions?: string;
             /** @description channels are the IDs of channels to add it to. The caller must be allowed to add members to each. */
             channels?: string[];
         };
@@ -3069,6 +3164,8 @@ export interface components {
             prompters: string[];
             /** @description daily_tokens limits the model's tokens per UTC day, as the harness reports them. Zero is no limit. */
             daily_tokens: number;
+            /** @description instructions are given to the model in every conversation. Whoever may prompt the agent can read them. */
+            instructions?: string;
         };
         /** @description Alias is the result of adding or removing a hostname. */
         Alias: {
@@ -3852,6 +3949,24 @@ export interface components {
             /** @description role is owner, admin, member or guest. */
             role: string;
         };
+        /** @description Merge is the result of a merge. */
+        Merge: {
+            /** @description base is the short name of the branch that has the changes now. */
+            base: string;
+            /** @description commit is the ID of that branch's latest commit. After a fast-forward, it is the reviewed commit. */
+            commit: string;
+        };
+        /** @description MergeRequest describes a merge. */
+        MergeRequest: {
+            /** @description branch is the short name of the branch to merge. The merge does not delete it. */
+            branch: string;
+            /** @description commit is the full ID of the commit that was reviewed. branch must still point to it. */
+            commit: string;
+            /** @description base is the short name of the branch to merge into. The default is the default branch. */
+            base?: string;
+            /** @description author is the name in a merge commit. Its email address always has the caller's public key. */
+            author?: string;
+        };
         /** @description MessageRequest describes a message to post. */
         MessageRequest: {
             /** @description channel is a channel's ID or name. */
@@ -4127,6 +4242,11 @@ export interface components {
             event_id: string;
             accepted: boolean;
             message: string;
+        };
+        /** @description PushApprovalRequest selects a repository that the caller's turn can clone. */
+        PushApprovalRequest: {
+            /** @description repository is the repository's name. */
+            repository: string;
         };
         /** @description PushSubscription registers a device. Endpoint and Keys are those of the Push API's PushSubscription. */
         PushSubscription: {
@@ -4654,6 +4774,22 @@ export interface components {
             template?: string;
             /** @description channels are the IDs of the channels that the credential can read now. */
             channels: string[];
+            /** @description conversation is 32 hex digits that the turns of one thread share, or those of one direct message channel. */
+            conversation: string;
+            /** @description direct is true in a direct message channel. There, the reply to a top-level prompt starts no thread. */
+            direct?: boolean;
+            /** @description instructions are the owner's standing instructions. */
+            instructions?: string;
+            /** @description attempt counts from 1. An earlier attempt may have done part of the work. */
+            attempt: number;
+            /** @description continues is true if the agent has worked in this conversation before. */
+            continues?: boolean;
+            /** @description corrects is true if the prompt interrupted the conversation's previous turn. */
+            corrects?: boolean;
+            /** @description branch is the short name of the only branch that the credential can push. */
+            branch: string;
+            /** @description repositories lists up to 50 repositories that the credential can clone. Those of channel come first. */
+            repositories?: components["schemas"]["TurnRepository"][];
         };
         /** @description TurnApproval is a question to an agent's owner. */
         TurnApproval: {
@@ -4670,35 +4806,88 @@ export interface components {
             /** @description turn is absent if no prompt arrived in time. */
             turn?: components["schemas"]["Turn"];
         };
+        /** @description TurnList lists turns. */
+        TurnList: {
+            turns: components["schemas"]["TurnStatus"][];
+        };
         /** @description TurnOrder tells a harness whether to go on. */
         TurnOrder: {
             /** @description stop is true if the turn has ended, for example because someone stopped it. The relay has then posted the reason, and the credential no longer works. */
             stop: boolean;
+            /** @description waiting is true while one of the turn's approvals is pending. The approval's deadline then replaces any timeout of the harness. */
+            waiting?: boolean;
+        };
+        /** @description TurnProgress is a snapshot of a turn's work, as the agent reported it. */
+        TurnProgress: {
+            plan?: components["schemas"]["TurnStep"][];
+            /** @description tools lists the latest 100 tool calls, oldest first. omitted is the number of earlier calls. */
+            tools?: components["schemas"]["TurnStep"][];
+            omitted?: number;
+            /** @description text is the agent's latest narration. */
+            text?: string;
         };
         /** @description TurnRenewal reports a turn's progress. */
         TurnRenewal: {
             plan?: components["schemas"]["TurnStep"][];
+            /** @description tools lists the latest 100 tool calls, oldest first. omitted is the number of earlier calls. */
             tools?: components["schemas"]["TurnStep"][];
-            /** @description text is the end of the reply so far. */
+            omitted?: number;
+            /** @description text is the agent's latest narration. */
             text?: string;
             /** @description tokens is the number of the model's tokens that the turn has used so far. */
             tokens: number;
+        };
+        /** @description TurnRepository is a Git repository that a turn can clone. */
+        TurnRepository: {
+            owner: string;
+            name: string;
+            /** @description channel is the ID of the repository's channel. Unless that is the turn's, a push needs an approval. */
+            channel: string;
+            default_branch: string;
+            /** @description has_branch is true if the turn's branch exists in the repository. */
+            has_branch?: boolean;
         };
         /** @description TurnResult is the outcome of a turn. */
         TurnResult: {
             /** @description text is the reply. The relay truncates it to 64 KiB, and tags those whom it mentions as @Name. */
             text: string;
+            /** @description error is set if the turn failed. The relay adds up to 1,000 characters of it to the reply. */
+            error?: string;
+            /** @description progress is the last snapshot, which becomes the turn's record. The default is that of the last renewal. */
+            progress?: components["schemas"]["TurnProgress"];
             /** @description attachments are NIP-92 imeta tags, for files that the turn uploaded. */
             attachments?: string[][];
             /** @description input_tokens and output_tokens are the model's use in the whole turn. */
             input_tokens: number;
             output_tokens: number;
         };
+        /** @description TurnStatus describes a turn to the readers of its thread. It is also the content of events of kind 24201, which have no output of tool calls, and of kind 44201. */
+        TurnStatus: {
+            /** @description turn is the ID of the latest attempt. It is empty until the turn starts. */
+            turn: string;
+            agent: string;
+            asker: string;
+            owner: string;
+            thread: string;
+            prompt: string;
+            /** @description state is "queued", "offline", "working" or "waiting", and at last "done", "failed" or "stopped". */
+            state: string;
+            /** @description attempts is the number of times that the turn has started. tools has the calls of all attempts. */
+            attempts: number;
+            plan?: components["schemas"]["TurnStep"][];
+            /** @description tools lists the latest 100 tool calls, oldest first. omitted is the number of earlier calls. */
+            tools?: components["schemas"]["TurnStep"][];
+            omitted?: number;
+            /** @description text is the agent's latest narration. */
+            text?: string;
+        };
         /** @description TurnStep is an entry of an agent's plan, or a tool call. */
         TurnStep: {
             title: string;
-            /** @description status is "pending", "in_progress", "completed" or "failed", as in the Agent Client Protocol. */
+            /** @description status is "pending", "in_progress", "completed" or "failed". */
             status: string;
+            /** @description output is what a tool call printed or changed. Beyond 2 KiB, its middle is left out. */
+            output?: string;
         };
         /** @description Unread describes the unread messages of a timeline. */
         Unread: {
@@ -4721,6 +4910,8 @@ export interface components {
             following: string[];
             /** @description unanswered lists the user's newest 100 messages and mentions that have no replies. Their first replies will count. */
             unanswered: string[];
+            /** @description limited_to lists the IDs of the only channels that the caller's credential can read, if it has such a limit. */
+            limited_to?: string[];
         };
         /** @description Usage is the storage that a community or one of its keys uses. */
         Usage: {
@@ -4815,6 +5006,7 @@ export interface components {
 export type Access = components['schemas']['Access'];
 export type Activity = components['schemas']['Activity'];
 export type Agent = components['schemas']['Agent'];
+export type AgentHost = components['schemas']['AgentHost'];
 export type AgentList = components['schemas']['AgentList'];
 export type AgentRequest = components['schemas']['AgentRequest'];
 export type AgentUpdate = components['schemas']['AgentUpdate'];
@@ -4894,6 +5086,8 @@ export type Mark = components['schemas']['Mark'];
 export type MemberPage = components['schemas']['MemberPage'];
 export type MemberRef = components['schemas']['MemberRef'];
 export type MemberRequest = components['schemas']['MemberRequest'];
+export type Merge = components['schemas']['Merge'];
+export type MergeRequest = components['schemas']['MergeRequest'];
 export type MessageRequest = components['schemas']['MessageRequest'];
 export type MirrorRequest = components['schemas']['MirrorRequest'];
 export type ModerationAction = components['schemas']['ModerationAction'];
@@ -4922,6 +5116,7 @@ export type Problem = components['schemas']['Problem'];
 export type Provider = components['schemas']['Provider'];
 export type Provisioning = components['schemas']['Provisioning'];
 export type Published = components['schemas']['Published'];
+export type PushApprovalRequest = components['schemas']['PushApprovalRequest'];
 export type PushSubscription = components['schemas']['PushSubscription'];
 export type QuietHours = components['schemas']['QuietHours'];
 export type Quotas = components['schemas']['Quotas'];
@@ -4975,9 +5170,13 @@ export type Triggered = components['schemas']['Triggered'];
 export type Turn = components['schemas']['Turn'];
 export type TurnApproval = components['schemas']['TurnApproval'];
 export type TurnClaim = components['schemas']['TurnClaim'];
+export type TurnList = components['schemas']['TurnList'];
 export type TurnOrder = components['schemas']['TurnOrder'];
+export type TurnProgress = components['schemas']['TurnProgress'];
 export type TurnRenewal = components['schemas']['TurnRenewal'];
+export type TurnRepository = components['schemas']['TurnRepository'];
 export type TurnResult = components['schemas']['TurnResult'];
+export type TurnStatus = components['schemas']['TurnStatus'];
 export type TurnStep = components['schemas']['TurnStep'];
 export type Unread = components['schemas']['Unread'];
 export type UnreadSummary = components['schemas']['UnreadSummary'];
@@ -5285,6 +5484,32 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["UserPage"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    ListTurns: {
+        parameters: {
+            query?: {
+                /** @description thread selects the turns of one thread by its root, and adds the output of their tool calls. */
+                thread?: string;
+            };
+            header?: never;
+            path: {
+                channel: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TurnList"];
                 };
             };
             default: components["responses"]["Error"];
@@ -6417,6 +6642,34 @@ export interface operations {
             default: components["responses"]["Error"];
         };
     };
+    MergeBranch: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                owner: string;
+                repo: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["MergeRequest"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Merge"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
     GetProvisioning: {
         parameters: {
             query?: never;
@@ -6968,6 +7221,31 @@ export interface operations {
             default: components["responses"]["Error"];
         };
     };
+    RequestPushApproval: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["PushApprovalRequest"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TurnApproval"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
     AwaitApproval: {
         parameters: {
             query?: never;
@@ -6999,7 +7277,11 @@ export interface operations {
             path?: never;
             cookie?: never;
         };
-        requestBody?: never;
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["AgentHost"];
+            };
+        };
         responses: {
             /** @description OK */
             200: {
@@ -7062,6 +7344,29 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["TurnOrder"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    ReleaseTurn: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                turn: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Empty"];
                 };
             };
             default: components["responses"]["Error"];

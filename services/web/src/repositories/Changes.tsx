@@ -9,6 +9,8 @@ import { plural } from "../ui/format";
 import { Heading } from "../ui/layout";
 import { Async, Empty, Loading, Status } from "../ui/states";
 import { Byline, CommitLink, CommitList, subjectOf } from "./Commits";
+import { LineCounts } from "./LineCounts";
+import { Merge } from "./Merge";
 import { type Repo, viewPath } from "./paths";
 import { hasHidden, reveal, revealName } from "./reveal";
 
@@ -18,13 +20,36 @@ const diffRoute = "GET /api/repositories/{owner}/{repo}/diff";
 
 const specialModes: Record<string, string> = { 100755: "executable", 120000: "symlink", 160000: "submodule" };
 
+interface ChangesProps {
+  at: Repo;
+  base?: string;
+  head: string;
+  /** Whether base and head are both branches. */
+  mergeable?: boolean;
+}
+
 /** The changes of one commit, or those of head since it left base. */
-export function Changes({ at, base, head }: { at: Repo; base?: string; head: string }) {
+export function Changes({ at, base, head, mergeable }: ChangesProps) {
+  // A merge takes the commit on the screen, so the screen must not change behind a reviewer's back.
+  const result = useApi(
+    diffRoute,
+    { path: at, query: { base, head } },
+    {
+      revalidateOnFocus: false,
+      revalidateOnReconnect: false,
+      shouldRetryOnError: false,
+      dedupingInterval: 0,
+    },
+  );
+  if (mergeable && result.isValidating) return <Loading />;
   return (
-    <Async result={useApi(diffRoute, { path: at, query: { base, head } })}>
+    <Async result={result}>
       {(diff) => (
         <>
           {!base && <CommitCard at={at} commit={diff.head} />}
+          {base && mergeable && (
+            <Merge at={at} base={base} branch={head} diff={diff} reload={() => result.mutate()} />
+          )}
           {diff.commits && (
             <>
               <Heading>
@@ -97,7 +122,6 @@ function FileChange({ at, diff, file }: { at: Repo; diff: Diff; file: FileDiff }
   const { patch = "", binary, omitted } = loaded ?? file;
   const paths = [file.old_path ?? [], file.path].flat();
   const label = labelOf(file);
-  const count = (sign: string) => patch.split(`\n${sign}`).length - 1;
   const load = async () => {
     const { files } = await api(diffRoute, {
       path: at,
@@ -119,8 +143,7 @@ function FileChange({ at, diff, file }: { at: Repo; diff: Diff; file: FileDiff }
         <span className="repo-spacer" />
         {patch && (
           <>
-            <small data-tone="good">+{count("+")}</small>
-            <small data-tone="bad">−{count("-")}</small>
+            <LineCounts patch={patch} />
             <Button size="compact-xs" variant="default" aria-expanded={open} onClick={() => setOpen(!open)}>
               {open ? "Hide" : "Show"}
             </Button>

@@ -1,11 +1,13 @@
 import { Anchor, Text } from "@mantine/core";
-import type { PropsWithChildren } from "react";
+import { lazy, type PropsWithChildren, Suspense } from "react";
 import { Link } from "wouter";
 import { type Event, tagsNamed, tagValue } from "../relay/events";
 import { plural } from "../ui/format";
 import { Name } from "../ui/people";
 import { type Repo, repoPath, viewPath } from "./paths";
 import { revealName } from "./reveal";
+
+const ChangeCard = lazy(() => import("./ChangeCard"));
 
 /** The relay stops counting commits at this number. */
 const maxCommits = 1000;
@@ -23,7 +25,10 @@ function Update({ at, tag }: { at: Repo; tag: string[] }) {
   const [, ref = "", change, before = "", after = "", commits] = tag;
   const type = ref.startsWith("refs/tags/") ? "tag" : "branch";
   const name = ref.replace(/^refs\/\w+\//, "");
-  const target = <To to={viewPath(at, "files", name)}>{revealName(name)}</To>;
+  const isNewBranch = change === "created" && type === "branch";
+  const target = (
+    <To to={isNewBranch ? repoPath(at, "compare", name) : viewPath(at, "files", name)}>{revealName(name)}</To>
+  );
   const count = Number(commits);
   if (change === "deleted")
     return (
@@ -52,18 +57,26 @@ export function PushNotice({ event }: { event: Event }) {
   const [, owner = "", repo = ""] = tagsNamed(event, "repository")[0] ?? [];
   const at = { owner, repo };
   const more = tagValue(event, "more");
+  const [, ref = "", , , commit = ""] = tagsNamed(event, "ref")[0] ?? [];
   return (
-    <Text c="dimmed" style={{ overflowWrap: "anywhere" }}>
-      <Text span inherit fw={600} c="var(--mantine-color-text)">
-        <Name pubkey={tagValue(event, "pusher")} />
-      </Text>{" "}
-      {tagsNamed(event, "ref").map((tag, i) => (
-        <span key={tag[1]}>
-          {i > 0 && ", "}
-          <Update at={at} tag={tag} />
-        </span>
-      ))}
-      {more && `, and changed ${more} more`} in <To to={repoPath(at)}>{repo}</To>.
-    </Text>
+    <>
+      <Text c="dimmed" style={{ overflowWrap: "anywhere" }}>
+        <Text span inherit fw={600} c="var(--mantine-color-text)">
+          <Name pubkey={tagValue(event, "pusher")} />
+        </Text>{" "}
+        {tagsNamed(event, "ref").map((tag, i) => (
+          <span key={tag[1]}>
+            {i > 0 && ", "}
+            <Update at={at} tag={tag} />
+          </span>
+        ))}
+        {more && `, and changed ${more} more`} in <To to={repoPath(at)}>{repo}</To>.
+      </Text>
+      {tagValue(event, "agent") && (
+        <Suspense>
+          <ChangeCard at={at} branch={ref.replace("refs/heads/", "")} commit={commit} />
+        </Suspense>
+      )}
+    </>
   );
 }

@@ -95,7 +95,9 @@ function FirstPush({ at, branch }: { at: Repo; branch: string }) {
 
 function Views({ at, segments, summary }: RepositoryProps & { summary: Summary }) {
   const main = summary.default_branch;
-  const [view = "files", ref = main, ...rest] = segments;
+  // A comparison with one revision is against the default branch.
+  const isShort = segments[0] === "compare" && segments.length === 2;
+  const [view = "files", ref = main, ...rest] = isShort ? segments.toSpliced(1, 0, main) : segments;
   const path = rest.join("/");
   const head = view === "compare" ? path || ref : ref;
   const tabs = [
@@ -144,9 +146,19 @@ function Views({ at, segments, summary }: RepositoryProps & { summary: Summary }
             </Group>
           </Group>
           {head === ref ? (
-            <Empty icon={GitCompareArrows} title="Choose two different branches or tags" />
+            isShort ? (
+              <Files at={at} revision={ref} path="" />
+            ) : (
+              <Empty icon={GitCompareArrows} title="Choose two different branches or tags" />
+            )
           ) : (
-            <Changes key={key} at={at} base={ref} head={head} />
+            <Changes
+              key={key}
+              at={at}
+              base={ref}
+              head={head}
+              mergeable={[ref, head].every((name) => summary.branches.includes(name))}
+            />
           )}
         </>
       )}

@@ -3,9 +3,14 @@
 
 import { create } from "zustand";
 import { type Event, Kind, now } from "../relay/events";
+import { api } from "../relay/http";
 import { subscribe } from "../relay/socket";
+import { usePeople } from "./people";
 import { maxHuddleSeconds } from "./timeline";
-import { receiveProgress } from "./turns";
+import { currentTurns, loadTurns, receiveProgress, setTurns } from "./turns";
+
+/** How often unfinished turns are loaded again. No event reports that an agent has gone offline. */
+const turnsRefreshMs = 10_000;
 
 const huddleKinds = [Kind.HuddleStarted, Kind.HuddleJoined, Kind.HuddleLeft, Kind.HuddleEnded];
 
@@ -35,6 +40,27 @@ export function watchActivity(channel: string) {
   });
   return () => {
     close();
+    setTurns([]);
     useHuddleEvents.setState({}, true);
+  };
+}
+
+/** Reports whether the app has shown an agent. Until then, it saves the request for a channel's turns. */
+export const useKnowsAgent = () =>
+  usePeople(({ profiles }) => Object.values(profiles).some(({ shown }) => shown?.owner));
+
+/** Loads a channel's unfinished turns, keeps them current, and returns a function to stop. */
+export function watchTurns(channel: string) {
+  let watching = true;
+  const fetchList = async () => {
+    const { turns } = await api("GET /api/channels/{channel}/turns", { path: { channel } });
+    return watching ? turns : currentTurns();
+  };
+  const load = () => loadTurns(fetchList).catch(console.warn);
+  const timer = setInterval(() => currentTurns().length > 0 && !document.hidden && load(), turnsRefreshMs);
+  void load();
+  return () => {
+    watching = false;
+    clearInterval(timer);
   };
 }

@@ -1,8 +1,10 @@
 import { schnorr } from "@noble/curves/secp256k1.js";
 import { sha256 } from "@noble/hashes/sha2.js";
 import { hexToBytes, utf8ToBytes } from "@noble/hashes/utils.js";
+import useSWR from "swr";
 import { type Event, isHex32, tagsNamed } from "../relay/events";
-import { type Profile, useProfile } from "./people";
+import { api } from "../relay/http";
+import { type Profile, usePeople, useProfile } from "./people";
 
 /** Like the relay, the app does not enforce kind conditions. */
 function satisfies(profile: Event, clause: string): boolean {
@@ -33,3 +35,26 @@ export function ownerOf({ event, shown }: Profile): string | undefined {
 }
 
 export const useOwner = (pubkey: string) => ownerOf(useProfile(pubkey));
+
+const statusRefreshMs = 15_000;
+
+/** Returns the status of a hosted agent that the user may prompt. Such an agent has no presence. */
+export function useAgentStatus(pubkey: string | false | undefined): string | undefined {
+  const isAgent = usePeople(({ profiles }) => Boolean(pubkey && profiles[pubkey]?.shown?.owner));
+  // The key is that of the Agents page, so that both show the same.
+  const input = { query: {} };
+  const { data } = useSWR(isAgent && ["GET /api/agents", input], () => api("GET /api/agents", input), {
+    refreshInterval: statusRefreshMs,
+  });
+  return data?.agents.find((agent) => agent.pubkey === pubkey)?.status;
+}
+
+const statusLabels: Record<string, string> = {
+  offline: "Offline",
+  idle: "Idle",
+  working: "Working",
+  waiting: "Waiting for approval",
+  failed: "Last turn failed",
+};
+
+export const describeStatus = (status: string) => statusLabels[status] ?? status;

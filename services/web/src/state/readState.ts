@@ -2,7 +2,7 @@
 // involved. See services/docs/reference/read-state.md.
 
 import { createStore } from "zustand";
-import { type Event, tagValues, threadRoot } from "../relay/events";
+import { type Event, Kind, tagValues, threadRoot } from "../relay/events";
 import { isTransient } from "../relay/http";
 import type { UnreadSummary as Answer, Mark } from "../relay/schema";
 import { namesMyGroup } from "./groups";
@@ -105,7 +105,9 @@ export class ReadState {
     const named = names(event, this.environment.me()) || namesMyGroup(event);
     const mention = named || (joined && !scope.thread && namesEveryone(event));
     if ((own || named) && !edited) remember(this.#following, threadRoot(event) ?? event.id);
-    const followed = scope.thread ? named || this.#following.has(scope.thread) : named || joined;
+    // In a thread, an approval request counts only for those who can decide it.
+    const isCard = event.kind === Kind.ApprovalRequested;
+    const followed = scope.thread ? named || (!isCard && this.#following.has(scope.thread)) : named || joined;
     const arrival = { ...scope, id: event.id, key: scopeKey(scope), own, mention, counts: !own && followed };
     this.#arrivals.push(arrival);
     this.#dropCovered();

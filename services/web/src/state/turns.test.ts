@@ -1,30 +1,30 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
-import { type Event, Kind } from "../relay/events";
-import { receiveProgress, turnsIn, turnTimeoutMs } from "./turns";
+import { beforeEach, test } from "node:test";
+import type { Event } from "../relay/events";
+import type { TurnStatus } from "../relay/schema";
+import { currentTurns, loadTurns, receiveProgress, setTurns } from "./turns";
 
-function report(pubkey: string, content: object) {
-  const tags = [["e", "root"]];
-  receiveProgress({ kind: Kind.TurnProgress, pubkey, tags, content: JSON.stringify(content) } as Event);
-}
+const turn = (prompt: string, state: string, agent = "scout") => ({ agent, prompt, state }) as TurnStatus;
+const report = (status: TurnStatus) => receiveProgress({ content: JSON.stringify(status) } as Event);
+const shown = () => currentTurns().map(({ agent, prompt, state }) => `${agent} ${prompt} ${state}`);
 
-const shown = () => turnsIn("root").map(({ agent, text }) => `${agent}: ${text}`);
+beforeEach(() => setTurns([]));
 
-test("a turn follows its own agent's events, until it is done or silent", (t) => {
-  t.mock.timers.enable({ apis: ["setTimeout"] });
-  report("scout", { turn: "1", text: "reading" });
-  report("mallory", { turn: "1", done: true, plan: [null], text: {} });
-  assert.deepEqual(shown(), ["scout: reading"]);
-
-  report("scout", { turn: "1", done: true });
-  report("scout", { turn: "1", text: "late" });
+test("a turn ends only with its own agent's event, and a late event does not revive it", () => {
+  report(turn("a", "working"));
+  report(turn("a", "done", "pilot"));
+  assert.deepEqual(shown(), ["scout a working"]);
+  report(turn("a", "done"));
+  report(turn("a", "working"));
   assert.deepEqual(shown(), []);
+});
 
-  t.mock.timers.tick(1);
-  report("scout", { turn: "2", text: "writing" });
-  report("scout", { turn: "1", done: true });
-  t.mock.timers.tick(turnTimeoutMs - 1);
-  assert.deepEqual(shown(), ["scout: writing"]);
-  t.mock.timers.tick(1);
-  assert.deepEqual(shown(), []);
+test("a list drops the turns that it lacks, but not those that are newer", async () => {
+  report(turn("b", "working"));
+  await loadTurns(async () => {
+    report(turn("c", "working"));
+    report(turn("d", "queued"));
+    return [turn("c", "queued")];
+  });
+  assert.deepEqual(shown(), ["scout c working", "scout d queued"]);
 });

@@ -1,67 +1,50 @@
-// The turns that agents are working on in the open channel. Progress is ephemeral, so nothing is loaded.
+// The unfinished turns of agents in the open channel. The relay's list is the truth, and progress events
+// update it between loads.
 
 import { create } from "zustand";
 import { useShallow } from "zustand/shallow";
-import { type Event, parseObject, tagValue } from "../relay/events";
+import type { Event } from "../relay/events";
+import type { TurnStatus } from "../relay/schema";
 
-/** A harness reports every 2 seconds. After this much silence, it or the last event is taken for lost. */
-export const turnTimeoutMs = 15_000;
+/** The number of ended turns that are remembered, so that a late event cannot revive them. */
+const maxEnded = 200;
 
-/** An entry of a plan, or a tool call. */
-export interface Step {
-  title: string;
-  status: string;
+const useStore = create<{ turns: TurnStatus[] }>(() => ({ turns: [] }));
+let ended: string[] = [];
+
+const keyOf = ({ agent, prompt }: TurnStatus) => `${agent} ${prompt}`;
+const hasEnded = ({ state }: TurnStatus) => ["done", "failed", "stopped"].includes(state);
+
+export const isRunning = ({ state }: TurnStatus) => state === "working" || state === "waiting";
+
+export const currentTurns = () => useStore.getState().turns;
+
+/** Sets the turns. Of several with one agent and prompt, the last applies at the position of the first. */
+export function setTurns(turns: TurnStatus[]) {
+  const distinct = new Map(turns.map((turn) => [keyOf(turn), turn]));
+  useStore.setState({ turns: [...distinct.values()].filter((turn) => !ended.includes(keyOf(turn))) });
 }
 
-/** The latest progress event of a turn. See TurnStatus in pkg/api. */
-export interface Turn {
-  /** The event's author. The content cannot speak for another key. */
-  agent: string;
-  thread: string;
-  turn: string;
-  asker: string;
-  plan: Step[];
-  tools: Step[];
-  text: string;
-  done: boolean;
-}
-
-/** An agent has one turn at a time in a thread, so the key is the agent and the thread. */
-const useStore = create<Record<string, Turn>>(() => ({}));
-
-const asText = (value: unknown) => (typeof value === "string" ? value : "");
-
-const asSteps = (value: unknown): Step[] =>
-  Array.isArray(value)
-    ? value.map((step) => ({ title: asText(step?.title), status: asText(step?.status) }))
-    : [];
-
-/** Applies a progress event. */
+/** Applies a progress event. Only the relay can publish one. */
 export function receiveProgress(event: Event) {
-  const content = parseObject(event.content);
-  const next: Turn = {
-    agent: event.pubkey,
-    thread: tagValue(event, "e"),
-    turn: asText(content.turn),
-    asker: asText(content.asker),
-    plan: asSteps(content.plan),
-    tools: asSteps(content.tools),
-    text: asText(content.text),
-    done: content.done === true,
-  };
-  const key = `${next.agent} ${next.thread}`;
-  const last = useStore.getState()[key];
-  // Ephemeral events can overtake each other.
-  if (last && (last.turn === next.turn ? last.done : next.done)) return;
-  useStore.setState({ [key]: next });
-  setTimeout(() => {
-    const { [key]: latest, ...others } = useStore.getState();
-    if (latest === next) useStore.setState(others, true);
-  }, turnTimeoutMs);
+  const turn: TurnStatus = JSON.parse(event.content);
+  if (hasEnded(turn)) ended = [...ended, keyOf(turn)].slice(-maxEnded);
+  setTurns([...currentTurns(), turn]);
 }
 
-/** Returns the running turns of a thread. */
-export const turnsIn = (thread: string) =>
-  Object.values(useStore.getState()).filter((turn) => turn.thread === thread && !turn.done);
+/** Replaces the turns with a list from the relay, except for those that report progress while it loads. */
+export async function loadTurns(fetchList: () => Promise<TurnStatus[]>) {
+  const before = currentTurns();
+  const list = await fetchList();
+  setTurns([...list, ...currentTurns().filter((turn) => !before.includes(turn))]);
+}
 
-export const useTurns = (thread: string) => useStore(useShallow(() => turnsIn(thread)));
+/** Returns each agent's oldest turn in a thread. Without a thread, it does so for the whole channel. */
+export const useTurns = (thread?: string) =>
+  useStore(
+    useShallow(({ turns }) =>
+      turns
+        .filter((turn) => !thread || turn.thread === thread)
+        .filter((turn, i, all) => all.findIndex(({ agent }) => agent === turn.agent) === i),
+    ),
+  );

@@ -3,7 +3,7 @@ import { useState } from "react";
 import { useImage } from "../relay/blobs";
 import { assistantName, authorOf, type Event, tagValue, webhookName } from "../relay/events";
 import { me } from "../relay/session";
-import { useOwner } from "../state/agents";
+import { useAgentStatus, useOwner } from "../state/agents";
 import { everybody, usePeople, useProfile } from "../state/people";
 import { usePresence } from "../state/presence";
 import logo from "./logo.svg";
@@ -20,7 +20,6 @@ export function Avatar({
   presence?: boolean;
 }) {
   const { name, picture, pubkey: current } = useProfile(pubkey);
-  const online = usePresence(presence && current);
   const isRelay = usePeople((people) => people.relayKey === pubkey);
   const image = useImage(picture).data;
   if (isRelay) return <img src={logo} alt="" width={size} height={size} />;
@@ -36,9 +35,15 @@ export function Avatar({
       style={{ width: size, height: size, fontSize: Math.max(10, size * 0.38), background }}
     >
       {image && <img src={image} alt="" />}
-      {online && <span className="presence" role="img" aria-label="Online" />}
+      {presence && <PresenceDot pubkey={current} />}
     </span>
   );
+}
+
+function PresenceDot({ pubkey }: { pubkey: string }) {
+  const isPresent = usePresence(pubkey);
+  const status = useAgentStatus(pubkey) ?? "offline";
+  return (isPresent || status !== "offline") && <span className="presence" role="img" aria-label="Online" />;
 }
 
 export const Name = ({ pubkey }: { pubkey: string }) => <bdi>{useProfile(pubkey).name}</bdi>;

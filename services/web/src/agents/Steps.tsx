@@ -1,0 +1,63 @@
+// A turn's plan and tool calls. The agent chose all of their text, so none of it is Markdown.
+
+import "./agents.css";
+import { ChevronRight, Circle, CircleCheck, CircleDot, CircleX, type LucideIcon } from "lucide-react";
+import type { TurnStatus, TurnStep } from "../relay/schema";
+import { plural, showInvisible } from "../ui/format";
+import type { Tone } from "../ui/states";
+
+type Mark = [icon: LucideIcon, label: string, tone: Tone];
+
+const pending: Mark = [Circle, "Pending", "neutral"];
+const marks = new Map<string, Mark>([
+  ["in_progress", [CircleDot, "In progress", "info"]],
+  ["completed", [CircleCheck, "Completed", "good"]],
+  ["failed", [CircleX, "Failed", "bad"]],
+]);
+
+export function Steps({ turn: { plan, tools, omitted = 0, attempts } }: { turn: TurnStatus }) {
+  return (
+    <div className="steps">
+      {attempts > 1 && <small>The agent was restarted, so it may have repeated some steps.</small>}
+      <List title="Plan" steps={plan} />
+      <List title="Tool calls" steps={tools} first={omitted} />
+      {omitted > 0 && <small>Not recorded: {plural(omitted, "earlier call")}.</small>}
+    </div>
+  );
+}
+
+function List({ title, steps, first = 0 }: { title: string; steps?: TurnStep[]; first?: number }) {
+  if (!steps?.length) return null;
+  return (
+    <>
+      <h3>{title}</h3>
+      <ol aria-label={title}>
+        {steps.map((step, index) => (
+          <li key={first + index}>
+            <Step {...step} />
+          </li>
+        ))}
+      </ol>
+    </>
+  );
+}
+
+function Step({ title, status, output }: TurnStep) {
+  const [Icon, label, tone] = marks.get(status) ?? pending;
+  const line = (
+    <>
+      <Icon role="img" aria-label={label} data-tone={tone} />
+      <bdi>{showInvisible(title)}</bdi>
+    </>
+  );
+  if (!output) return <div className="step">{line}</div>;
+  return (
+    <details open={status === "failed"}>
+      <summary className="step">
+        {line}
+        <ChevronRight className="step-marker" />
+      </summary>
+      <pre className="verbatim">{showInvisible(output.trim())}</pre>
+    </details>
+  );
+}

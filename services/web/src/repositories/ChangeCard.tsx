@@ -1,0 +1,61 @@
+import { Button, Group, Stack, Text } from "@mantine/core";
+import { GitBranch, GitMerge } from "lucide-react";
+import useSWR from "swr";
+import { Link } from "wouter";
+import { api } from "../relay/http";
+import { plural } from "../ui/format";
+import { Status } from "../ui/states";
+import { LineCounts } from "./LineCounts";
+import { type Repo, repoPath } from "./paths";
+import { revealName } from "./reveal";
+
+const maxFiles = 5;
+
+interface ChangeProps {
+  at: Repo;
+  branch: string;
+  commit: string;
+}
+
+async function fetchChange({ at, commit }: ChangeProps) {
+  const { default_branch: base } = await api("GET /api/repositories/{owner}/{repo}", { path: at });
+  const query = { base, head: commit };
+  return { base, diff: await api("GET /api/repositories/{owner}/{repo}/diff", { path: at, query }) };
+}
+
+/** Summarizes what an agent has pushed. Someone who cannot read the repository sees nothing. */
+export default function ChangeCard(props: ChangeProps) {
+  const { data, error } = useSWR(["change", props], () => fetchChange(props), {
+    dedupingInterval: 0,
+    shouldRetryOnError: false,
+  });
+  if (!data || error) return null;
+  const { base, diff } = data;
+  const isMerged = !diff.commits;
+  return (
+    <Stack component="section" className="card" aria-label="Change" gap={6} mt={6} p="sm" maw={480}>
+      <Group gap="xs" wrap="nowrap">
+        {isMerged ? <GitMerge data-tone="good" /> : <GitBranch />}
+        <Text fw={600} flex={1} lineClamp={2}>
+          <bdi>{revealName(diff.head.message.split("\n")[0] ?? "")}</bdi>
+        </Text>
+        {isMerged ? (
+          <Status tone="good">Merged</Status>
+        ) : (
+          <Button component={Link} size="xs" to={repoPath(props.at, "compare", base, props.branch)}>
+            Review
+          </Button>
+        )}
+      </Group>
+      {diff.files.slice(0, maxFiles).map(({ path, patch }) => (
+        <Group key={path} gap="xs" wrap="nowrap">
+          <Text size="xs" ff="monospace" flex={1} truncate>
+            <bdi>{revealName(path)}</bdi>
+          </Text>
+          {patch && <LineCounts patch={patch} />}
+        </Group>
+      ))}
+      {diff.files.length > maxFiles && <small>And {plural(diff.files.length - maxFiles, "more file")}</small>}
+    </Stack>
+  );
+}
