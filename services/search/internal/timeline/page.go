@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 )
 
 // Events is an api.HistoryPage in the form that the RPC returns.
@@ -25,16 +26,25 @@ type Events struct {
 // maxSideBytes limits the JSON on each side of the anchor. The last event may cross it.
 const maxSideBytes = 1 << 20
 
-// readableChannel selects channel $4 if the reader can read it. Index: channels_h_key.
+// readableChannel selects @channel if the reader can read it.
 var readableChannel = `SELECT ch.id FROM ingest.channels ch
-    WHERE ` + access.ReaderAdmitted + ` AND ch.community_id = @community AND ch.h = $4 AND ` + access.ReadableChannel
+    WHERE ` + access.ReaderAdmitted + ` AND ch.community_id = @community AND ch.h = @channel
+        AND ` + access.ReadableChannel
 
-// sqlAnchor returns the position of event $5 in channel $4, which is NULL if the event is missing or
-// hidden. It returns no row if the channel is. Index: events_id.
-var sqlAnchor = statement(`
-SELECT ` + arrival + `, e.seq FROM (` + readableChannel + ` OFFSET 0) AS ch
+type anchorArgs struct {
+	access.Reader
+	Channel string
+	ID      []byte
+}
+
+type anchorRow struct{ ArrivedAt, Seq *int64 }
+
+// sqlAnchor returns the position of an event in a channel, which is NULL if the event is missing or
+// hidden. It returns no row if the channel is.
+var sqlAnchor = stmt.Query[anchorArgs, anchorRow](access.ReaderCTE + `
+SELECT ` + arrival + ` AS arrived_at, e.seq FROM (` + readableChannel + ` OFFSET 0) AS ch
 LEFT JOIN LATERAL (
-    SELECT e.* FROM (SELECT * FROM ingest.events e WHERE e.community_id = @community AND e.id = $5 OFFSET 0) AS e
+    SELECT e.* FROM (SELECT * FROM ingest.events e WHERE e.community_id = @community AND e.id = @id OFFSET 0) AS e
     WHERE e.channel_id = ch.id AND ` + visible + ` OFFSET 0
 ) AS e ON true`)
 
@@ -44,48 +54,60 @@ type side struct {
 	direction string
 }
 
-var sideStatements = map[side]string{
-	{false, ascending}: sideStatement(scanChannel, ascending), {false, descending}: sideStatement(scanChannel, descending),
-	{true, ascending}: sideStatement(scanThread, ascending), {true, descending}: sideStatement(scanThread, descending),
+type sideArgs struct {
+	access.Reader
+	position
+	Channel         string
+	Thread          []byte
+	Kinds           []int32
+	Limit, MaxBytes int
 }
 
-// sideStatement returns the bodies of the $9 events of kinds $8 that are nearest to the position
-// ($6, $7) in the given direction, in channel $4 and thread $5. A body is NULL once $10 bytes precede
-// it.
+var sqlSides = map[side]func(sideArgs) stmt.Rows[eventlog.JSON]{
+	{false, ascending}:  declareSide(scanChannel, ascending, "events_channel"),
+	{false, descending}: declareSide(scanChannel, descending, "events_channel"),
+	{true, ascending}:   declareSide(scanThread, ascending, "replies_root"),
+	{true, descending}:  declareSide(scanThread, descending, "replies_newest"),
+}
+
+// declareSide declares a query for the bodies of the @limit events that are nearest to a position in the
+// given direction. A body is NULL once @max_bytes precede it.
 //
-// Any $9 matches bound the page: the true nearest ones arrived no further away. The first scan finds
+// Any @limit matches bound the page: the true nearest ones arrived no further away. The first scan finds
 // that bound, and the second sorts everything within it.
-func sideStatement(source scan, direction string) string {
-	near := `$6::bigint - ` + window
+func declareSide(source scan, direction, index string) func(sideArgs) stmt.Rows[eventlog.JSON] {
+	near := `@arrived_at::bigint - ` + window
 	rough := source(near, endOfTime, direction)
 	exact := source(near, `(SELECT max(arrived_at) FROM rough) + `+window, direction)
 	beyond := ">"
 	if direction == descending {
-		near = `$6::bigint + ` + window
+		near = `@arrived_at::bigint + ` + window
 		rough = source("0", near, direction)
 		exact = source(`(SELECT min(arrived_at) FROM rough) - `+window, near, direction)
 		beyond = "<"
 	}
 	matches := func(events string) string {
 		return `SELECT ` + arrival + ` AS arrived_at, e.seq FROM t CROSS JOIN LATERAL (` + events + ` OFFSET 0) AS e
-    WHERE e.kind = ANY ($8::integer[]) AND (` + arrival + `, e.seq) ` + beyond + ` ($6, $7::bigint) AND ` + visible
+    WHERE e.kind = ANY (@kinds::integer[])
+        AND (` + arrival + `, e.seq) ` + beyond + ` (@arrived_at, @seq::bigint) AND ` + visible
 	}
 	order := `k.arrived_at ` + direction + `, k.seq ` + direction
-	return statement(`,
+	return stmt.Query[sideArgs, eventlog.JSON](access.ReaderCTE+`,
 t AS MATERIALIZED (
-    SELECT ch.id AS channel_id, $5::bytea AS root_id FROM (` + readableChannel + ` OFFSET 0) AS ch
-    WHERE $5 = '' OR ingest.thread_channel(@community, $5) = ch.id
+    SELECT ch.id AS channel_id, @thread::bytea AS root_id FROM (`+readableChannel+` OFFSET 0) AS ch
+    WHERE @thread = '' OR ingest.thread_channel(@community, @thread) = ch.id
 ),
-rough AS MATERIALIZED (` + matches(rough) + ` LIMIT $9)
-SELECT CASE WHEN sum(e.size) OVER (ORDER BY ` + order + ` ROWS UNBOUNDED PRECEDING) - e.size < $10 THEN e.body END
+rough AS MATERIALIZED (`+matches(rough)+` LIMIT @limit)
+SELECT CASE WHEN sum(e.size) OVER (ORDER BY `+order+` ROWS UNBOUNDED PRECEDING) - e.size < @max_bytes
+    THEN e.body END
 FROM (
-    SELECT * FROM (` + matches(exact) + ` AND EXISTS (SELECT FROM rough)) AS k ORDER BY ` + order + ` LIMIT $9
-) AS k` + lookup("e.seq = k.seq") + `
-ORDER BY ` + order)
+    SELECT * FROM (`+matches(exact)+` AND EXISTS (SELECT FROM rough)) AS k ORDER BY `+order+` LIMIT @limit
+) AS k`+lookup("e.seq = k.seq")+`
+ORDER BY `+order, stmt.Uses(index))
 }
 
 // position is a point in arrival order.
-type position struct{ arrivedAt, seq int64 }
+type position struct{ ArrivedAt, Seq int64 }
 
 // pageReader reads one page.
 type pageReader struct {
@@ -120,7 +142,7 @@ func Page(
 		if page.Messages, page.HasOlder, err = p.read(ctx, at, descending, limit/2); err != nil {
 			return page, err
 		}
-		at.seq-- // includes the anchor
+		at.Seq-- // includes the anchor
 		var newer [][]byte
 		newer, page.HasNewer, err = p.read(ctx, at, ascending, limit-len(page.Messages))
 		page.Messages = append(page.Messages, newer...)
@@ -131,8 +153,7 @@ func Page(
 // anchor returns the anchor's position, or the end of the timeline if there is no anchor.
 func (p *pageReader) anchor(ctx context.Context) (position, error) {
 	id := cmp.Or(p.Before, p.After, p.Around)
-	var arrivedAt, seq *int64
-	err := p.conn.QueryRow(ctx, sqlAnchor, arguments(p.reader, p.Channel, api.IDBytes(id))...).Scan(&arrivedAt, &seq)
+	row, err := sqlAnchor(anchorArgs{Reader: p.reader, Channel: p.Channel, ID: api.IDBytes(id)}).One(ctx, p.conn)
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
 		return position{}, fault.New(fault.NotFound, "channel not found")
@@ -140,10 +161,10 @@ func (p *pageReader) anchor(ctx context.Context) (position, error) {
 		return position{}, fmt.Errorf("read anchor: %w", err)
 	case id.IsZero():
 		return position{eventlog.MaxCreatedAt, math.MaxInt64}, nil
-	case seq == nil:
+	case row.Seq == nil:
 		return position{}, fault.New(fault.NotFound, "message not found")
 	}
-	return position{*arrivedAt, *seq}, nil
+	return position{*row.ArrivedAt, *row.Seq}, nil
 }
 
 // read returns up to limit events on one side of a position, oldest first, and whether there are more.
@@ -154,12 +175,10 @@ func (p *pageReader) read(
 	for i, k := range p.Kinds {
 		kinds[i] = int32(k)
 	}
-	rows, err := p.conn.Query(ctx, sideStatements[side{!p.Thread.IsZero(), direction}], arguments(p.reader,
-		p.Channel, api.IDBytes(p.Thread), at.arrivedAt, at.seq, kinds, limit+1, maxSideBytes)...)
-	if err != nil {
-		return nil, false, fmt.Errorf("read timeline: %w", err)
-	}
-	found, err := pgx.CollectRows(rows, pgx.RowTo[eventlog.JSON])
+	found, err := sqlSides[side{!p.Thread.IsZero(), direction}](sideArgs{
+		Reader: p.reader, position: at, Channel: p.Channel, Thread: api.IDBytes(p.Thread), Kinds: kinds,
+		Limit: limit + 1, MaxBytes: maxSideBytes,
+	}).All(ctx, p.conn)
 	if err != nil {
 		return nil, false, fmt.Errorf("read timeline: %w", err)
 	}

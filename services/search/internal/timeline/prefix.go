@@ -8,21 +8,28 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 )
 
-// sqlIDsBetween returns the readable IDs among the first 16 from $4 to $5. Index: events_id.
-var sqlIDsBetween = statement(`
+type idsBetweenArgs struct {
+	access.Reader
+	Low, High nostr.ID
+}
+
+// sqlIDsBetween returns the readable IDs among the first 16 in a range.
+var sqlIDsBetween = stmt.Query[idsBetweenArgs, []byte](access.ReaderCTE+`
 SELECT e.id FROM (
-    SELECT * FROM ingest.events e WHERE e.community_id = @community AND e.id BETWEEN $4 AND $5 ORDER BY e.id LIMIT 16
+    SELECT * FROM ingest.events e WHERE e.community_id = @community AND e.id BETWEEN @low AND @high
+    ORDER BY e.id LIMIT 16
 ) AS e
-WHERE ` + access.VisibleEvent + ` AND ` + access.Unexpired("e", "$3"))
+WHERE `+access.VisibleEvent+` AND `+access.Unexpired("e", "@now"), stmt.Uses("events_id"))
 
 // IDsBetween returns the IDs from low to high, inclusive, that r can read. It examines 16 events, so
 // the range must be narrow. r has one key.
 func IDsBetween(ctx context.Context, conn *pgx.Conn, r access.Reader, low, high nostr.ID) ([][]byte, error) {
-	rows, err := conn.Query(ctx, sqlIDsBetween, arguments(r, low[:], high[:])...)
+	ids, err := sqlIDsBetween(idsBetweenArgs{Reader: r, Low: low, High: high}).All(ctx, conn)
 	if err != nil {
 		return nil, fmt.Errorf("find event IDs: %w", err)
 	}
-	return pgx.CollectRows(rows, pgx.RowTo[[]byte])
+	return ids, nil
 }

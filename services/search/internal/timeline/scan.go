@@ -16,7 +16,6 @@ import (
 )
 
 // In the SQL fragments, t is a timeline with the columns channel_id and root_id, and e is an event.
-// Every statement takes the community, the reader's keys and the time as $1, $2 and $3.
 const arrival = `ingest.arrival(e.created_at, e.committed_at, e.imported)`
 
 var (
@@ -24,7 +23,7 @@ var (
 	// endOfTime is the highest created_at.
 	endOfTime = strconv.FormatInt(eventlog.MaxCreatedAt, 10)
 	// visible checks everything but the channel.
-	visible = access.Unexpired("e", "$3") + ` AND ` + access.NotVanished + ` AND ` + access.InAudience
+	visible = access.Unexpired("e", "@now") + ` AND ` + access.NotVanished + ` AND ` + access.InAudience
 )
 
 // Scan directions.
@@ -37,20 +36,15 @@ const (
 // created_at in the given direction.
 type scan func(low, high, direction string) string
 
-// scanChannel is the scan for a channel's top level. The planner would simplify a comparison of
-// in_thread with a constant, and then prefer events_time on an empty table.
-//
-// Index: events_channel.
+// scanChannel is the scan for a channel's top level.
 func scanChannel(low, high, direction string) string {
 	return `SELECT e.* FROM ingest.events e
-        WHERE e.community_id = @community AND e.channel_id = t.channel_id AND e.in_thread = (SELECT false)
+        WHERE e.community_id = @community AND e.channel_id = t.channel_id AND NOT e.in_thread
             AND e.ord BETWEEN ` + firstOrd(low) + ` AND ` + firstOrd(high) + ` + 1073741823
         ORDER BY e.ord ` + direction
 }
 
 // scanThread is the scan for a thread.
-//
-// Index: replies_root or replies_newest, events_id.
 func scanThread(low, high, direction string) string {
 	return `SELECT e.* FROM (
             SELECT k.id FROM ingest.replies k
@@ -71,16 +65,6 @@ func lookup(condition string) string {
         CROSS JOIN LATERAL (
             SELECT * FROM ingest.events e WHERE e.community_id = @community AND ` + condition + ` OFFSET 0
         ) AS e`
-}
-
-// statement prepends the reader relation and binds the common parameters.
-func statement(rest string) string {
-	return access.Bind(access.ReaderCTE+rest, "$1::bigint", "$2")
-}
-
-// arguments returns the common parameters, followed by rest.
-func arguments(r access.Reader, rest ...any) []any {
-	return append([]any{int64(r.Community), [][]byte{r.Keys[0][:]}, r.Now}, rest...)
 }
 
 // kindArray returns a SQL array of the kinds that count as unread.

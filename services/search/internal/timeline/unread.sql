@@ -1,0 +1,217 @@
+-- Returns one row per timeline that has unread messages or is a followed thread, and one per unanswered
+-- message. A timeline t is a thread, or a channel's top level, whose root_id is empty.
+--
+-- A user's part of a channel begins when they joined, and that of a thread with their first message or
+-- mention in it. Imported messages are not in it. Marking a message unread lifts those limits, and so does
+-- following a thread. Unfollowing one discards the earlier messages and mentions as reasons.
+--
+-- unread.go defines the names in double braces. Its conditions are about the row e.
+{{with_reader}},
+
+-- The channels that the caller asks about.
+scope AS MATERIALIZED (
+    SELECT ARRAY(
+        SELECT (SELECT ch.id FROM ingest.channels ch WHERE ch.community_id = @community AND ch.h = q.h)
+        FROM unnest(@channels::text[]) AS q (h)) AS ids
+),
+
+-- The user's channels, with the read position in each. Those who added the user take turns, so that one
+-- person's conversations cannot displace the other channels. An agent counts as its owner.
+joined AS MATERIALIZED (
+    SELECT t.channel_id, t.root_id, p.arrived_at, p.seq, t.added_at, r.rewound,
+        greatest(p.arrived_at, CASE WHEN NOT r.rewound THEN floor(date_part('epoch', t.added_at))::bigint END) AS since
+    FROM (
+        SELECT e.channel_id, ''::bytea AS root_id, e.added_at FROM (
+            SELECT m.channel_id, m.added_at, coalesce(m.added_by, (SELECT ch.created_by FROM ingest.channels ch
+                WHERE ch.community_id = @community AND ch.id = m.channel_id)) AS adder
+            FROM ingest.channel_members m WHERE m.community_id = @community AND m.pubkey = @user OFFSET 0
+        ) AS e
+        LEFT JOIN LATERAL (
+            SELECT a.owner FROM ingest.agents a WHERE a.community_id = @community AND a.pubkey = e.adder OFFSET 0
+        ) AS a ON true
+        WHERE {{admitted}} AND {{in_scope}}
+        ORDER BY row_number() OVER (PARTITION BY coalesce(a.owner, e.adder) ORDER BY e.added_at DESC), e.added_at DESC
+        LIMIT {{max_channels}}
+    ) AS t
+    CROSS JOIN LATERAL ({{position}}) AS p
+    CROSS JOIN LATERAL (SELECT coalesce(p.rewound_at > t.added_at, false) AS rewound) AS r
+),
+
+-- The tags that name the user or one of their groups.
+names AS MATERIALIZED (
+    SELECT {{user_tag}} AS key, 0 AS since, true AS personal, {{max_user_scan}} AS scan
+    UNION ALL
+    (SELECT ingest.index_key(@community, '{{group_tag}}', convert_to(g.handle, 'UTF8')),
+        floor(date_part('epoch', g.added_at))::bigint, false, {{max_group_scan}}
+    FROM ingest.group_members g WHERE g.pubkey = @user AND g.community_id = @community
+    ORDER BY g.added_at DESC LIMIT {{max_groups}})
+),
+
+-- The messages with one of those tags, and the edits that name the user.
+tagged AS (
+    SELECT n.key, n.personal, k.seq FROM names n
+    -- A tag has its own key, and one for each channel (see eventlog.ChannelMask). Finding the keys in use
+    -- takes one step through the index for each.
+    CROSS JOIN LATERAL (
+        WITH RECURSIVE step (key) AS (
+            SELECT (n.key & ~{{channel_mask}}::bigint) - 1
+            UNION ALL
+            SELECT (SELECT k.key FROM ingest.event_tags k
+                WHERE k.key > step.key AND k.key <= (n.key | {{channel_mask}}) ORDER BY k.key LIMIT 1)
+            FROM step WHERE step.key IS NOT NULL
+        )
+        SELECT key, greatest(n.since, CASE WHEN key <> n.key THEN @now::bigint - {{mention_seconds}} END) AS since
+        FROM step OFFSET 1 LIMIT {{max_mention_channels}}
+    ) AS c
+    CROSS JOIN LATERAL (
+        SELECT e.seq FROM (
+            SELECT k.community_id, k.seq, k.kind FROM ingest.event_tags k
+            WHERE k.key = c.key AND k.ord >= (least(c.since, {{end_of_time}}) << 30)
+            ORDER BY k.ord DESC LIMIT CASE WHEN c.key = n.key THEN n.scan ELSE {{max_channel_mentions}} END
+        ) AS e
+        WHERE e.community_id = @community AND ({{is_message}} OR n.personal AND e.kind = {{edit_kind}})
+            -- The newest event with a channel's key tells whether to skip that channel.
+            AND (c.key = n.key OR EXISTS (
+                SELECT FROM (SELECT k.seq FROM ingest.event_tags k WHERE k.key = c.key ORDER BY k.ord DESC LIMIT 1) AS k
+                {{event_by_seq}}
+                WHERE {{in_scope}} AND {{readable}} OFFSET 0))
+        LIMIT CASE WHEN c.key = n.key THEN n.scan / 4 END
+    ) AS k
+    LIMIT {{max_mentions}}
+),
+
+-- The readable events that mention the user, and the user's own recent messages.
+involved AS MATERIALIZED (
+    SELECT e.channel_id, e.id, e.seq, {{arrival}} AS arrived_at, e.imported, e.in_thread, e.pubkey,
+        {{is_message}} AS is_message,
+        coalesce((SELECT r.root_id FROM ingest.replies r WHERE r.community_id = @community AND r.id = e.id),
+            e.id) AS root_id
+    FROM (
+        SELECT e.* FROM (SELECT DISTINCT * FROM tagged) AS k {{event_by_seq}}
+        WHERE k.key = ANY (e.tag_keys) AND (NOT k.personal OR {{not_attribution}})
+        UNION ALL
+        (SELECT e.* FROM (
+            SELECT * FROM ingest.events e
+            WHERE e.community_id = @community AND e.author_key = (SELECT ingest.author_key(@user))
+            ORDER BY e.ord DESC LIMIT {{max_recent_scan}}
+        ) AS e WHERE e.pubkey = @user AND {{is_message}} LIMIT {{max_recent}})
+        OFFSET 0
+    ) AS e
+    WHERE {{admitted}} AND e.channel_id IS NOT NULL AND {{in_scope}} AND {{readable}} AND {{visible}}
+),
+
+-- The threads of those messages, and the threads that the user has chosen to follow, with their last replies.
+threads AS MATERIALIZED (
+    SELECT f.*, latest.id AS latest_id, latest.created_at AS active_at FROM (
+        SELECT channel_id, root_id, min(seq) AS first_seq, max(seq) AS last_seq, min(arrived_at) AS first_at FROM (
+            SELECT channel_id, root_id, seq, arrived_at FROM involved WHERE is_message
+            UNION ALL
+            SELECT e.channel_id, e.root_id, NULL, NULL FROM (
+                SELECT p.channel_id, p.root_id FROM ingest.read_positions p
+                WHERE p.community_id = @community AND p.pubkey = @user AND p.rewound_at IS NOT NULL
+                ORDER BY p.rewound_at DESC LIMIT {{max_recent}}
+            ) AS e
+            WHERE e.root_id <> '' AND {{admitted}} AND {{in_scope}} AND {{readable}}
+        ) AS f GROUP BY channel_id, root_id
+    ) AS f
+    LEFT JOIN LATERAL (
+        SELECT r.id, r.created_at FROM ingest.replies r WHERE r.community_id = @community AND r.root_id = f.root_id
+        ORDER BY r.created_at DESC, r.id LIMIT 1
+    ) AS latest ON true
+),
+
+-- The threads that are counted: those whose last reply is unread, and then the most recently active.
+followed AS MATERIALIZED (
+    SELECT t.channel_id, t.root_id, p.arrived_at, p.seq, t.first_seq, t.active_at, p.rewound_at IS NOT NULL AS rewound,
+        greatest(p.arrived_at, CASE WHEN p.rewound_at IS NULL THEN t.first_at END) AS since
+    FROM threads t
+    CROSS JOIN LATERAL ({{position}}) AS p
+    CROSS JOIN LATERAL (SELECT * FROM ingest.events e WHERE e.community_id = @community AND e.id = t.latest_id OFFSET 0) AS e
+    WHERE t.latest_id IS NOT NULL AND (p.rewound_at IS NOT NULL OR t.last_seq > p.unfollowed_seq)
+    ORDER BY e.seq > p.seq AND e.pubkey <> @user DESC, t.active_at DESC LIMIT {{max_threads}}
+),
+
+-- A sample of each timeline's unread messages. The newest give the count. If that reaches its limit, a
+-- second scan looks for the first unread message.
+unread (channel_id, root_id, arrived_at, seq, id, mention) AS (
+    SELECT t.channel_id, t.root_id, u.* FROM joined t CROSS JOIN LATERAL (
+        WITH arrivals AS NOT MATERIALIZED (
+            SELECT e.*, {{arrival}} AS arrived_at FROM ingest.events e
+            WHERE e.community_id = @community AND e.channel_id = t.channel_id AND {{is_message}} AND NOT e.in_thread
+                AND ({{arrival}}, e.seq) > (t.since, CASE WHEN t.since = t.arrived_at THEN t.seq ELSE 0 END)
+        ), newest AS MATERIALIZED (
+            SELECT e.arrived_at, e.seq, e.id, {{mentions_user}}
+            FROM (SELECT * FROM arrivals ORDER BY arrived_at DESC, seq DESC LIMIT {{max_scan}}) AS e
+            WHERE {{unread_in_channel}} LIMIT {{max_count}}
+        ), oldest AS (
+            SELECT e.arrived_at, e.seq, e.id, {{mentions_user}}
+            FROM (SELECT * FROM arrivals ORDER BY arrived_at, seq LIMIT {{max_scan}}) AS e
+            WHERE {{unread_in_channel}} LIMIT {{max_count}}
+        )
+        SELECT * FROM newest UNION ALL SELECT * FROM oldest WHERE (SELECT count(*) FROM newest) = {{max_count}}
+    ) AS u
+
+    UNION ALL
+    -- Replies are indexed by created_at, which can precede their arrival by the window.
+    SELECT t.channel_id, t.root_id, u.* FROM followed t CROSS JOIN LATERAL (
+        WITH replies AS NOT MATERIALIZED (
+            SELECT r.id, r.created_at FROM ingest.replies r WHERE r.community_id = @community AND r.root_id = t.root_id
+        ), newest AS MATERIALIZED (
+            SELECT {{arrival}}, e.seq, e.id, {{mentions_user}} FROM (
+                SELECT id FROM replies WHERE created_at >= t.since - {{window}}
+                ORDER BY created_at DESC, id LIMIT {{max_scan}}
+            ) AS k {{event_by_id}}
+            WHERE {{unread_in_thread}} LIMIT {{max_count}}
+        ), oldest AS (
+            -- The second start is for a window with more replies than one scan examines.
+            SELECT sample.* FROM (VALUES (t.since - {{window}}), (t.since)) AS start (at) CROSS JOIN LATERAL (
+                SELECT {{arrival}}, e.seq, e.id, {{mentions_user}} FROM (
+                    SELECT id FROM replies WHERE created_at >= start.at ORDER BY created_at, id LIMIT {{max_scan}}
+                ) AS k {{event_by_id}}
+                WHERE {{unread_in_thread}} LIMIT {{max_count}}
+            ) AS sample
+        )
+        SELECT * FROM newest UNION ALL SELECT * FROM oldest WHERE (SELECT count(*) FROM newest) = {{max_count}}
+    ) AS u
+
+    UNION ALL
+    -- Mentions count wherever they are.
+    SELECT t.channel_id, t.root_id, e.arrived_at, e.seq, e.id, true FROM involved e
+    CROSS JOIN LATERAL (SELECT e.channel_id, CASE WHEN e.in_thread THEN e.root_id ELSE '' END AS root_id) AS t
+    CROSS JOIN LATERAL ({{position}}) AS p
+    WHERE e.pubkey <> @user AND (e.arrived_at, e.seq) > (p.arrived_at, p.seq)
+        AND (NOT e.imported OR p.rewound_at IS NOT NULL)
+
+    UNION ALL
+    -- Mentions of everyone in a channel.
+    SELECT t.channel_id, t.root_id, {{arrival}}, e.seq, e.id, true FROM joined t
+    CROSS JOIN LATERAL (
+        SELECT k.seq FROM ingest.event_tags k
+        WHERE k.key = (SELECT ingest.index_key(@community, '{{everyone_tag}}', int8send(t.channel_id)))
+            AND k.ord >= (greatest(t.since - {{window}}, 0) << 30)
+        ORDER BY k.ord DESC LIMIT {{max_count}}
+    ) AS k {{event_by_seq}}
+    WHERE e.channel_id = t.channel_id AND {{unread_in_channel}}
+)
+
+SELECT (SELECT ch.h FROM ingest.channels ch WHERE ch.community_id = @community AND ch.id = u.channel_id) AS channel,
+    u.root_id AS thread,
+    least(count(u.id), {{max_count}}) AS count,
+    least(count(*) FILTER (WHERE u.mention), {{max_count}}) AS mentions,
+    (array_agg(u.id ORDER BY u.arrived_at, u.seq))[1] AS first,
+    (array_agg(u.id ORDER BY u.arrived_at DESC NULLS LAST, u.seq DESC))[1] AS last,
+    (array_agg(u.id ORDER BY u.arrived_at DESC, u.seq DESC) FILTER (WHERE u.mention))[:{{max_mention_ids}}] AS mention_ids,
+    max(u.active_at) IS NOT NULL AS followed,
+    bool_or(u.unanswered) AS unanswered
+FROM (
+    SELECT channel_id, root_id, arrived_at, seq, id, bool_or(mention) AS mention, NULL::bigint AS active_at,
+        false AS unanswered
+    FROM unread GROUP BY channel_id, root_id, arrived_at, seq, id
+    UNION ALL
+    SELECT channel_id, root_id, NULL, NULL, NULL, false, active_at, false FROM followed
+    UNION ALL
+    (SELECT channel_id, root_id, NULL, NULL, NULL, false, NULL, true FROM threads
+        WHERE latest_id IS NULL AND last_seq IS NOT NULL ORDER BY last_seq DESC LIMIT {{max_unanswered}})
+) AS u
+GROUP BY u.channel_id, u.root_id
+ORDER BY coalesce(max(u.arrived_at), max(u.active_at)) DESC, max(u.seq) DESC, u.root_id
