@@ -14,8 +14,11 @@ import (
 // fields maps the folded names of a struct's exported fields to those fields.
 type fields map[string]reflect.StructField
 
-// fieldsOf returns nil unless t is a struct.
+// fieldsOf returns nil unless t is a struct or points to one.
 func fieldsOf(t reflect.Type) fields {
+	if t != nil && t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
 	if t == nil || t.Kind() != reflect.Struct {
 		return nil
 	}
@@ -98,7 +101,7 @@ func (d *Declaration) Targets(row any, columns []pgconn.FieldDescription) ([]any
 		field, ok := d.rowFields.find(columns[i].Name)
 		switch {
 		case ok:
-			targets[i] = reflect.ValueOf(row).Elem().FieldByIndex(field.Index).Addr().Interface()
+			targets[i] = structOf(row).FieldByIndex(field.Index).Addr().Interface()
 		case len(columns) == 1:
 			targets[i] = row
 		default:
@@ -106,4 +109,13 @@ func (d *Declaration) Targets(row any, columns []pgconn.FieldDescription) ([]any
 		}
 	}
 	return targets, nil
+}
+
+// structOf returns the struct that row refers to. If *row is a nil pointer, structOf allocates the struct.
+func structOf(row any) reflect.Value {
+	value := reflect.ValueOf(row).Elem()
+	if value.Kind() == reflect.Pointer && value.IsNil() {
+		value.Set(reflect.New(value.Type().Elem()))
+	}
+	return reflect.Indirect(value)
 }

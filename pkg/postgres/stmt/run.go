@@ -57,14 +57,14 @@ func (c Command) query(ctx context.Context, db DB, read reader) error {
 // each returns a reader that scans every row into the same destination, and calls visit after each.
 func (c Command) each(row any, visit func() error) reader {
 	return func(rows pgx.Rows) error {
-		if !rows.Next() {
-			return rows.Err()
-		}
-		targets, err := c.declaration.Targets(row, rows.FieldDescriptions())
-		if err != nil {
-			return err
-		}
-		for more := true; more; more = rows.Next() {
+		var targets []any
+		for rows.Next() {
+			if targets == nil || c.declaration.Row.Kind() == reflect.Pointer {
+				var err error
+				if targets, err = c.declaration.Targets(row, rows.FieldDescriptions()); err != nil {
+					return err
+				}
+			}
 			if err := rows.Scan(targets...); err != nil {
 				return err
 			}
@@ -92,7 +92,7 @@ func (c Command) first(row any) reader {
 	}
 }
 
-// Rows is a [Command] that returns rows of type R.
+// Rows is a [Command] that returns rows of type R. If R points to a struct, each row is a new one.
 type Rows[R any] struct{ Command }
 
 // One returns the first row, or pgx.ErrNoRows.

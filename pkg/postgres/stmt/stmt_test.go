@@ -24,7 +24,7 @@ type seriesRow struct {
 }
 
 var (
-	sqlSeries = stmt.Query[seriesArgs, seriesRow](`
+	sqlSeries = stmt.Query[seriesArgs, *seriesRow](`
 -- A comment's @name is not a parameter.
 SELECT @label_text || '@low' AS label, n AS row_id, jsonb_build_object(n, true) AS seen
 FROM generate_series(@low::int, @high::int, {{step}}) AS n WHERE ARRAY[@low] <@ ARRAY[1]`,
@@ -37,7 +37,8 @@ func TestQuery_MatchesParametersAndColumnsByName(t *testing.T) {
 	t.Parallel()
 	rows, err := sqlSeries(seriesArgs{bounds{Low: 1, High: 3}, "a"}).All(t.Context(), pgtest.New(t))
 	require.NoError(t, err)
-	require.Equal(t, []seriesRow{{1, "a@low", map[string]bool{"1": true}}, {3, "a@low", map[string]bool{"3": true}}}, rows)
+	require.Equal(t,
+		[]*seriesRow{{1, "a@low", map[string]bool{"1": true}}, {3, "a@low", map[string]bool{"3": true}}}, rows)
 }
 
 func TestOne_ReturnsTheFirstRowOfASuccessfulStatement(t *testing.T) {
