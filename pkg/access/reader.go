@@ -32,8 +32,8 @@ const (
 	ReaderAdmitted = `(SELECT admitted FROM reader)`
 )
 
-// SQL fragments about a [Reader]. The statement must start with ReaderCTE, and the caller must
-// replace @community and @keys with $n placeholders, for example with [Bind].
+// SQL fragments about a [Reader]. The statement must start with ReaderCTE. Its parameters
+// @community and @keys are the fields of a Reader, which the statement's arguments can embed.
 var (
 	// ReaderCTE defines the reader relation used by the other fragments. It has one row, or none if
 	// the community is missing or archived. Columns:
@@ -49,10 +49,10 @@ var (
 	// vanished_pkey.
 	ReaderCTE = `WITH reader AS MATERIALIZED (
     SELECT k.keys,
-        cardinality(k.keys) > 0 OR (c.access = 'open' AND cardinality(@keys::bytea[]) = 0)
-            OR (c.access = 'public' AND ` + anonymousKey + ` = ANY (@keys::bytea[])) AS admitted,
+        cardinality(k.keys) > 0 OR (c.access = 'open' AND coalesce(cardinality(@keys::bytea[]), 0) = 0)
+            OR (c.access = 'public' AND ` + anonymousKey + ` = ANY (@keys::bytea[])) IS TRUE AS admitted,
         coalesce(r.is_moderator, false) AS is_moderator, coalesce(r.is_guest, false) AS is_guest,
-        EXISTS (SELECT FROM ingest.vanished v WHERE v.community_id = c.id OFFSET 0) AS has_vanished
+        EXISTS (SELECT FROM ingest.vanished acl_any WHERE acl_any.community_id = c.id OFFSET 0) AS has_vanished
     FROM ingest.communities c
     CROSS JOIN LATERAL (
         SELECT ARRAY(SELECT q.key FROM unnest(@keys::bytea[]) AS q (key)
@@ -119,11 +119,6 @@ var (
 	VisibleEvent = `(` + ReaderAdmitted + ` AND ` + ReadableEvent + ` AND ` + InGuestScope + ` AND ` + NotVanished +
 		` AND ` + InAudience + `)`
 )
-
-// Bind replaces @community and @keys in a statement with SQL expressions, such as "$1" and "$2".
-func Bind(statement, community, keys string) string {
-	return strings.NewReplacer("@community", community, "@keys", keys).Replace(statement)
-}
 
 // kindsWith returns a SQL array literal of the kinds that have one of the given audiences.
 func kindsWith(readers ...kind.Readers) string {

@@ -300,7 +300,8 @@ type querier interface {
 
 // disagreement describes the first result of p that differs from the model, or returns "".
 func (w *world) disagreement(ctx context.Context, db querier, p probe) (string, error) {
-	query := access.Bind(strings.Replace(p.query, "{}", p.fragment, 1), "mc.id", "mr.keys")
+	query := strings.NewReplacer("@community", "mc.id", "@keys", "mr.keys").
+		Replace(strings.Replace(p.query, "{}", p.fragment, 1))
 	query = strings.ReplaceAll(query, "@channels", "'{"+strings.Join(requestedChannels, ",")+"}'")
 	for _, c := range w.communities {
 		rows, _ := db.Query(ctx, query, c.id)

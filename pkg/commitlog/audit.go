@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
@@ -24,6 +25,8 @@ func AppendAudit(ctx context.Context, tx pgx.Tx, records ...*busv1.AuditRecord) 
 	return nil
 }
 
+var sqlAppendAudit = stmt.Exec2[tenant.ID, []byte](`SELECT commitlog.append_audit($1, $2)`)
+
 // QueueAudit is like AppendAudit, but adds its statements to b: one for each community.
 func QueueAudit(b *pgx.Batch, records ...*busv1.AuditRecord) error {
 	byCommunity := map[tenant.ID][]*busv1.AuditRecord{}
@@ -35,7 +38,7 @@ func QueueAudit(b *pgx.Batch, records ...*busv1.AuditRecord) error {
 		if err != nil {
 			return fmt.Errorf("encode audit records: %w", err)
 		}
-		b.Queue(`SELECT commitlog.append_audit($1, $2)`, community, data)
+		sqlAppendAudit(community, data).Queue(b)
 	}
 	return nil
 }

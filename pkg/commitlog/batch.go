@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
@@ -113,13 +114,15 @@ func (b *Batch) Move() string {
 	return string(data)
 }
 
+var sqlAdvance = stmt.Exec1[string](`SELECT commitlog.advance($1)`)
+
 // Advance moves the cursor in tx. Calling it first makes a competing replica wait and then fail,
 // before it has done any work. It does nothing for a Batch that no Consumer has read.
 func (b *Batch) Advance(ctx context.Context, tx pgx.Tx) error {
 	if b.span.Consumer == "" {
 		return nil
 	}
-	if _, err := tx.Exec(ctx, `SELECT commitlog.advance($1)`, b.Move()); err != nil {
+	if _, err := sqlAdvance(b.Move()).Exec(ctx, tx); err != nil {
 		return fmt.Errorf("move cursor: %w", err)
 	}
 	return nil

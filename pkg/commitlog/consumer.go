@@ -18,6 +18,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
@@ -79,7 +80,7 @@ func (c *Consumer) Run(ctx context.Context, ready func()) error {
 		turns:    turns{states: map[tenant.ID]turn{}},
 		woken:    make(chan []int64, 256),
 		finished: make(chan outcome, maxBusy),
-		purges:   make(chan []tenant.ID, 1),
+		purges:   make(chan []int64, 1),
 		workers:  make(chan struct{}, cmp.Or(c.Workers, defaultWorkers)),
 	}
 	if c.Handle != nil && c.Bus != nil {
@@ -96,10 +97,10 @@ func (c *Consumer) Run(ctx context.Context, ready func()) error {
 type dispatcher struct {
 	*Consumer
 	turns    turns
-	woken    chan []int64     // communities that NATS has announced
-	finished chan outcome     // has room for every batch in progress
-	purges   chan []tenant.ID // the purges that a poll found
-	workers  chan struct{}    // limits the calls to Handle
+	woken    chan []int64  // communities that NATS has announced
+	finished chan outcome  // has room for every batch in progress
+	purges   chan []int64  // the purges that a poll found
+	workers  chan struct{} // limits the calls to Handle
 	running  sync.WaitGroup
 }
 
@@ -218,17 +219,23 @@ func (c *Consumer) logFailure(ctx context.Context, err error) {
 	}
 }
 
+var sqlBegin = stmt.Exec0(`BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE`)
+
+var sqlCommit = stmt.Exec0(`COMMIT`)
+
+// exec is like write for a statement without a result.
+func (c *Consumer) exec(ctx context.Context, statement stmt.Command) error {
+	return c.write(ctx, func(b *pgx.Batch) { statement.Queue(b) })
+}
+
 // write runs one statement in one round trip, in a transaction that overrides a read-only pool. If
 // the statement fails, the pool discards the connection, which rolls back the transaction.
-func (c *Consumer) write(ctx context.Context, scan func(pgx.Rows) error, sql string, args ...any) error {
+func (c *Consumer) write(ctx context.Context, queue func(*pgx.Batch)) error {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	b := &pgx.Batch{}
-	b.Queue(`BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE`)
-	q := b.Queue(sql, args...)
-	if scan != nil {
-		q.Query(scan)
-	}
-	b.Queue(`COMMIT`)
+	sqlBegin().Queue(b)
+	queue(b)
+	sqlCommit().Queue(b)
 	return c.DB.SendBatch(ctx, b).Close()
 }

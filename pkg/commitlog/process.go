@@ -13,13 +13,14 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
-// sqlPass moves a cursor past entries that had no effect. Losing that in a crash only repeats the
-// read, so the commit does not wait for the disk.
-const sqlPass = `SELECT commitlog.advance($1), set_config('synchronous_commit', 'off', true)`
+// sqlPass moves a cursor past entries that had no effect. Losing that in a crash only repeats the read,
+// so the commit does not wait for the disk.
+var sqlPass = stmt.Exec1[string](`SELECT commitlog.advance($1), set_config('synchronous_commit', 'off', true)`)
 
 // process handles b and moves the cursor. If an entry breaks the handler, it repeats each half of
 // the batch, in order, until that entry is alone and can be set aside.
@@ -63,7 +64,7 @@ func (c *Consumer) handle(ctx context.Context, b *Batch) error {
 		}
 	}
 	if !b.moved {
-		if err := c.write(ctx, nil, sqlPass, b.Move()); err != nil {
+		if err := c.exec(ctx, sqlPass(b.Move())); err != nil {
 			return fmt.Errorf("move cursor: %w", err)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
@@ -18,24 +19,29 @@ import (
 // long, so it is also the retry delay after a failure.
 const purgeTimeout = 20 * time.Second
 
-const (
-	sqlRequestPurge = `
+var sqlRequestPurge = stmt.Exec3[tenant.ID, []byte, int64](`
 WITH letters AS (DELETE FROM commitlog.dead_letters WHERE community_id = $1 AND $2::bytea IS NULL),
 gaps AS (DELETE FROM commitlog.gaps WHERE community_id = $1 AND $2::bytea IS NULL)
 INSERT INTO commitlog.purges (consumer, community_id, pubkey, until, last_seq)
 SELECT name, $1, $2, $3, coalesce((SELECT seq FROM commitlog.heads WHERE community_id = $1), 0)
-FROM commitlog.consumers`
+FROM commitlog.consumers`)
 
-	sqlStartPurge = `
+type startedPurge struct {
+	Purge
+	History int64
+}
+
+var sqlStartPurge = stmt.Query3[string, int64, time.Duration, *startedPurge](`
 UPDATE commitlog.purges SET available_at = now() + $3::interval
 WHERE consumer = $1 AND id = $2 AND available_at <= now()
-RETURNING community_id, pubkey, until, ` + postgres.HistoryID + ` AS history`
+RETURNING community_id AS community, pubkey, until, ` + postgres.HistoryID + ` AS history`)
 
-	sqlPausePurge = `UPDATE commitlog.purges SET available_at = now() WHERE consumer = $1 AND id = $2`
+var sqlPausePurge = stmt.Exec2[string, int64](`
+UPDATE commitlog.purges SET available_at = now() WHERE consumer = $1 AND id = $2`)
 
-	// A failover during the purge may have undone it.
-	sqlFinishPurge = `DELETE FROM commitlog.purges WHERE consumer = $1 AND id = $2 AND $3 = ` + postgres.HistoryID
-)
+// A failover during the purge may have undone it.
+var sqlFinishPurge = stmt.Exec3[string, int64, int64](`
+DELETE FROM commitlog.purges WHERE consumer = $1 AND id = $2 AND $3 = ` + postgres.HistoryID)
 
 // Purge tells every service to delete the data of a community, or of a user who asked to vanish
 // from it (NIP-62). It is kept until each consumer acknowledges it.
@@ -55,17 +61,17 @@ func (p Purge) Queue(b *pgx.Batch) {
 	if p.PubKey != nil {
 		pubkey = p.PubKey[:]
 	}
-	b.Queue(sqlRequestPurge, int64(p.Community), pubkey, p.Until)
+	sqlRequestPurge(p.Community, pubkey, p.Until).Queue(b)
 }
 
 // runPurges runs the purges whose IDs arrive on found, until ctx is done. They take turns.
-func (c *Consumer) runPurges(ctx context.Context, found <-chan []tenant.ID) {
-	var queue []tenant.ID
+func (c *Consumer) runPurges(ctx context.Context, found <-chan []int64) {
+	var queue []int64
 	for ctx.Err() == nil {
 		if len(queue) == 0 || len(found) > 0 {
 			select {
 			case ids := <-found:
-				queue = append(queue, slices.DeleteFunc(ids, func(id tenant.ID) bool { return slices.Contains(queue, id) })...)
+				queue = append(queue, slices.DeleteFunc(ids, func(id int64) bool { return slices.Contains(queue, id) })...)
 			case <-ctx.Done():
 				return
 			}
@@ -86,37 +92,30 @@ func (c *Consumer) runPurges(ctx context.Context, found <-chan []tenant.ID) {
 }
 
 // purge runs one step of a purge, unless another replica is doing so.
-func (c *Consumer) purge(ctx context.Context, id tenant.ID) (more bool, err error) {
-	var (
-		p       Purge
-		pubkey  []byte
-		history int64
-		started bool
-	)
-	err = c.write(ctx, func(rows pgx.Rows) error {
-		tag, err := pgx.ForEachRow(rows, []any{&p.Community, &pubkey, &p.Until, &history}, func() error { return nil })
-		started = tag.RowsAffected() > 0
-		return err
-	}, sqlStartPurge, c.Name, id, purgeTimeout)
+func (c *Consumer) purge(ctx context.Context, id int64) (more bool, err error) {
+	var p *startedPurge
+	err = c.write(ctx, func(b *pgx.Batch) {
+		sqlStartPurge(c.Name, id, purgeTimeout).QueueEach(b, func(row *startedPurge) error {
+			p = row
+			return nil
+		})
+	})
 	if err != nil {
 		return false, fmt.Errorf("start purge: %w", err)
 	}
-	if !started {
+	if p == nil {
 		return false, nil
-	}
-	if pubkey != nil {
-		p.PubKey = (*nostr.PubKey)(pubkey)
 	}
 	stepCtx, cancel := context.WithTimeout(ctx, purgeTimeout)
 	defer cancel()
-	done, err := c.Purge(stepCtx, p)
+	done, err := c.Purge(stepCtx, p.Purge)
 	if err != nil {
 		return false, fmt.Errorf("purge data of community %d: %w", p.Community, err)
 	}
 	if done {
-		err = c.write(ctx, nil, sqlFinishPurge, c.Name, id, history)
+		err = c.exec(ctx, sqlFinishPurge(c.Name, id, p.History))
 	} else {
-		err = c.write(ctx, nil, sqlPausePurge, c.Name, id)
+		err = c.exec(ctx, sqlPausePurge(c.Name, id))
 	}
 	if err != nil {
 		return false, fmt.Errorf("record purge progress: %w", err)

@@ -5,23 +5,32 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 )
 
-const sqlRead = `
+type readArgs struct {
+	Consumer    string
+	Replica     int64
+	Communities []tenant.ID
+	Kinds       []int32
+	WithBodies  bool
+	Poll        bool
+}
+
+var sqlRead = stmt.Query[readArgs, *row](`
 SELECT type, community, coalesce(seq, 0) AS seq, ref, coalesce(letter, 0) AS letter,
     coalesce(committed_at, now()) AS committed_at, coalesce(created_at, 0) AS created_at, coalesce(kind, 0) AS kind,
     coalesce(channel_id, 0) AS channel_id, coalesce(channel, '') AS channel, id, pubkey,
     coalesce(traceparent, '') AS traceparent, body, coalesce(more, false) AS more, coalesce(dropped, 0) AS dropped,
     coalesce(history, 0) AS history
-FROM commitlog.read($1, $2, $3, $4, $5, $6)`
+FROM commitlog.read(@consumer, @replica, @communities, @kinds, @with_bodies, @poll)`)
 
 // row is a result of commitlog.read, which describes the types.
 type row struct {
@@ -50,7 +59,7 @@ type work struct {
 	// pending lists communities that have entries, and purges the IDs of the purges that can start.
 	// Only a poll sets them.
 	pending []tenant.ID
-	purges  []tenant.ID
+	purges  []int64
 }
 
 // read returns the next batch of each community that has one, using one statement.
@@ -61,8 +70,11 @@ func (c *Consumer) read(ctx context.Context, communities []tenant.ID, poll bool)
 	for _, k := range c.Kinds {
 		kinds = append(kinds, int32(k))
 	}
-	result, _ := c.DB.Query(ctx, sqlRead, c.Name, c.replica, communities, kinds, !c.HeadersOnly, poll)
-	rows, err := pgx.CollectRows(result, pgx.RowToAddrOfStructByName[row]) // also reports the error of Query
+	args := readArgs{
+		Consumer: c.Name, Replica: c.replica, Communities: communities, Kinds: kinds,
+		WithBodies: !c.HeadersOnly, Poll: poll,
+	}
+	rows, err := sqlRead(args).All(ctx, c.DB)
 	if err != nil {
 		return work{}, fmt.Errorf("read log: %w", err)
 	}
@@ -74,7 +86,7 @@ func (c *Consumer) read(ctx context.Context, communities []tenant.ID, poll bool)
 		case "pending":
 			w.pending = append(w.pending, community)
 		case "purge":
-			w.purges = append(w.purges, tenant.ID(*r.Ref))
+			w.purges = append(w.purges, *r.Ref)
 		case "batch":
 			w.batches[community] = newBatch(span{
 				Consumer: c.Name, Replica: c.replica, History: r.History, Community: community,

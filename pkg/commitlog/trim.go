@@ -5,8 +5,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 )
 
 const (
@@ -18,41 +19,54 @@ const (
 	// catchUpTime keeps expired entries for a consumer whose cursor has moved this recently. A restore
 	// relies on it, because the backlog in an archive can have any age.
 	catchUpTime = time.Hour
-
-	// replan plans a statement on every execution. The tables are usually almost empty, but large after
-	// an outage, so a cached plan would be wrong when it matters.
-	replan = pgx.QueryExecModeCacheDescribe
 )
 
+type trimArgs struct {
+	MaxRetention     time.Duration
+	Limit            int
+	SummaryRetention time.Duration
+	ResumeRetention  time.Duration
+	CatchUpTime      time.Duration
+}
+
+type trimRow struct {
+	Trimmed int
+	Dropped int
+}
+
 // The tables hold only what is short-lived, so they are scanned instead of having indexes on time.
-const sqlTrim = `
+var sqlTrim = stmt.Query[trimArgs, trimRow](`
 WITH entries AS (
     DELETE FROM commitlog.entries WHERE ctid = ANY (ARRAY(
         SELECT e.ctid FROM commitlog.entries e
         WHERE CASE e.type
-            WHEN 'summary' THEN e.committed_at < now() - $3::interval
-            WHEN 'reminder' THEN e.committed_at < now() - $4::interval
+            WHEN 'summary' THEN e.committed_at < now() - @summary_retention::interval
+            WHEN 'reminder' THEN e.committed_at < now() - @resume_retention::interval
             ELSE NOT EXISTS (SELECT FROM commitlog.cursors c WHERE c.community_id = e.community_id AND c.seq < e.seq
-                AND (e.committed_at >= now() - $1::interval OR c.moved_at >= now() - $5::interval))
+                AND (e.committed_at >= now() - @max_retention::interval
+                    OR c.moved_at >= now() - @catch_up_time::interval))
             END
-        LIMIT $2 FOR UPDATE SKIP LOCKED))
+        LIMIT @limit FOR UPDATE SKIP LOCKED))
     RETURNING community_id, seq, type
 ), records AS (
     DELETE FROM commitlog.audit_records WHERE ctid = ANY (ARRAY(
         SELECT r.ctid FROM commitlog.audit_records r
         WHERE NOT EXISTS (SELECT FROM commitlog.consumers WHERE wants_audit)
-            OR r.created_at < now() - $1::interval AND NOT EXISTS (
+            OR r.created_at < now() - @max_retention::interval AND NOT EXISTS (
                 SELECT FROM commitlog.cursors c JOIN commitlog.consumers k ON k.name = c.consumer
-                WHERE c.community_id = r.community_id AND k.wants_audit AND c.moved_at >= now() - $5::interval)
-        LIMIT $2 FOR UPDATE SKIP LOCKED))
+                WHERE c.community_id = r.community_id AND k.wants_audit
+                    AND c.moved_at >= now() - @catch_up_time::interval)
+        LIMIT @limit FOR UPDATE SKIP LOCKED))
     RETURNING community_id
 ), letters AS (
     DELETE FROM commitlog.dead_letters WHERE ctid = ANY (ARRAY(
-        SELECT ctid FROM commitlog.dead_letters WHERE failed_at < now() - $1::interval LIMIT $2 FOR UPDATE SKIP LOCKED))
+        SELECT ctid FROM commitlog.dead_letters WHERE failed_at < now() - @max_retention::interval
+            LIMIT @limit FOR UPDATE SKIP LOCKED))
     RETURNING consumer, community_id
 ), histories AS (
     DELETE FROM commitlog.histories WHERE ctid = ANY (ARRAY(
-        SELECT ctid FROM commitlog.histories WHERE ended_at < now() - $4::interval LIMIT $2 FOR UPDATE SKIP LOCKED))
+        SELECT ctid FROM commitlog.histories WHERE ended_at < now() - @resume_retention::interval
+            LIMIT @limit FOR UPDATE SKIP LOCKED))
     RETURNING 1
 ), lost AS (
     SELECT c.consumer, e.community_id FROM entries e
@@ -66,7 +80,7 @@ WITH entries AS (
 )
 SELECT (SELECT count(*) FROM entries) + (SELECT count(*) FROM records) + (SELECT count(*) FROM letters)
         + (SELECT count(*) FROM histories) AS trimmed,
-    (SELECT count(*) FROM lost) AS dropped`
+    (SELECT count(*) FROM lost) AS dropped`)
 
 // Trim deletes up to limit rows from each of the log's side tables, in one statement, and returns
 // how many it deleted in total. More may remain if that is at least limit. pool must use ingest's role.
@@ -78,8 +92,14 @@ SELECT (SELECT count(*) FROM entries) + (SELECT count(*) FROM records) + (SELECT
 func Trim(
 	ctx context.Context, pool *pgxpool.Pool, maxRetention time.Duration, limit int,
 ) (trimmed, dropped int, err error) {
-	err = pool.QueryRow(ctx, sqlTrim, replan, maxRetention, limit,
-		summaryRetention, resumeRetention, min(catchUpTime, maxRetention)).Scan(&trimmed, &dropped)
+	var row trimRow
+	args := trimArgs{
+		MaxRetention: maxRetention, Limit: limit, SummaryRetention: summaryRetention,
+		ResumeRetention: resumeRetention, CatchUpTime: min(catchUpTime, maxRetention),
+	}
+	err = sqlTrim(args).Scan(ctx, pool, &row)
+	trimmed = row.Trimmed
+	dropped = row.Dropped
 	if err != nil {
 		return 0, 0, fmt.Errorf("trim commit log: %w", err)
 	}
@@ -104,7 +124,7 @@ type ConsumerStats struct {
 	PendingPurges int64
 }
 
-const sqlStats = `
+var sqlStats = stmt.Query0[Stats](`
 SELECT pg_total_relation_size('commitlog.entries') + pg_total_relation_size('commitlog.audit_records')
     + pg_total_relation_size('commitlog.dead_letters') AS bytes,
 ARRAY(
@@ -121,13 +141,13 @@ ARRAY(
             (SELECT min(created_at) FROM commitlog.audit_records WHERE c.wants_audit))),
         (SELECT count(*) FROM commitlog.dead_letters WHERE consumer = c.name),
         (SELECT count(*) FROM commitlog.purges WHERE consumer = c.name))
-    FROM commitlog.consumers c ORDER BY c.name) AS consumers`
+    FROM commitlog.consumers c ORDER BY c.name) AS consumers`)
 
 // ReadStats returns the size of the log and each consumer's backlog, using one statement. pool must
 // use ingest's role.
 func ReadStats(ctx context.Context, pool *pgxpool.Pool) (Stats, error) {
 	var stats Stats
-	if err := pool.QueryRow(ctx, sqlStats, replan).Scan(&stats.Bytes, &stats.Consumers); err != nil {
+	if err := sqlStats().Scan(ctx, pool, &stats); err != nil {
 		return Stats{}, fmt.Errorf("read commit log statistics: %w", err)
 	}
 	return stats, nil

@@ -8,14 +8,32 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 )
 
-const sqlAppend = `
-SELECT a.after_histories, a.after_seqs, h.id, (extract(epoch FROM a.appended_at) * 1000000)::bigint
-FROM (SELECT ` + postgres.HistoryID + ` AS id OFFSET 0) AS h, commitlog.append(h.id, $1, $2, $3, $4, $5, $6, $7, $8, $9,
-    $10, $11, $12, $13, $14, $15, $16, $17, $18, $19, $20, $21, $22, $23, $24, $25, $26) AS a`
+type appendArgs struct {
+	Imported    bool
+	Communities []int64
+	Lengths     []int32
+	Versions    []int64
+	History     int64
+	ValidUntil  int64
+	columns
+}
+
+type appendRow struct {
+	AfterHistories, AfterSeqs []*int64
+	History, Time             int64
+}
+
+var sqlAppend = stmt.Query[appendArgs, appendRow](`
+SELECT a.after_histories, a.after_seqs, h.id AS history, (extract(epoch FROM a.appended_at) * 1000000)::bigint AS time
+FROM (SELECT ` + postgres.HistoryID + ` AS id OFFSET 0) AS h,
+    commitlog.append(h.id, @imported, @communities, @lengths, @versions, @history, @valid_until, @logs, @offsets, @ords,
+    @author_keys, @created, @channels, @expires, @kinds, @sizes, @in_threads, @ids, @pubkeys, @traceparents, @bodies,
+    @tags_from, @tags_to, @tags, @audience_from, @audience_to, @audiences) AS a`)
 
 // Position is a point in a community's log, after the entry Seq. The zero value is the start.
 // Sequence numbers of different histories are not comparable; see commitlog.resolve.
@@ -114,24 +132,19 @@ func (a *Append) Queue(b *pgx.Batch) {
 			validUntil = a.Cached.ValidUntil
 		}
 	}
-	b.Queue(sqlAppend, a.Imported, communities, lengths, versions, history, validUntil,
-		rows.logs, rows.offsets, rows.ords, rows.authorKeys, rows.created, rows.channels, rows.expires, rows.kinds,
-		rows.sizes, rows.inThreads, rows.ids, rows.pubkeys, rows.traceparents, rows.bodies,
-		rows.tagsFrom, rows.tagsTo, rows.tags, rows.audienceFrom, rows.audienceTo, rows.audiences,
-	).QueryRow(a.scan)
+	sqlAppend(appendArgs{
+		Imported: a.Imported, Communities: communities, Lengths: lengths, Versions: versions, History: history,
+		ValidUntil: validUntil, columns: rows,
+	}).QueueEach(b, a.record)
 }
 
-func (a *Append) scan(row pgx.Row) error {
-	var histories, seqs []*int64
-	var history int64
-	if err := row.Scan(&histories, &seqs, &history, &a.Time); err != nil {
-		return err
-	}
+func (a *Append) record(row appendRow) error {
+	a.Time = row.Time
 	for i, l := range a.Logs {
-		l.Appended = seqs[i] != nil
+		l.Appended = row.AfterSeqs[i] != nil
 		if l.Appended {
-			l.After = Position{History: *histories[i], Seq: *seqs[i]}
-			l.Upto = Position{History: history, Seq: *seqs[i] + int64(len(l.Events)+l.Reserved)}
+			l.After = Position{History: *row.AfterHistories[i], Seq: *row.AfterSeqs[i]}
+			l.Upto = Position{History: row.History, Seq: *row.AfterSeqs[i] + int64(len(l.Events)+l.Reserved)}
 		}
 	}
 	return nil
@@ -140,50 +153,50 @@ func (a *Append) scan(row pgx.Row) error {
 // columns holds events as array parameters. An event's tags and audience are the 1-based, inclusive
 // slices [from, to] of the flat arrays. A from of 0 stands for NULL.
 type columns struct {
-	logs, offsets, kinds, sizes                  []int32
-	ords, authorKeys, created, channels, expires []int64
-	inThreads                                    []bool
-	ids, pubkeys, bodies                         [][]byte
-	traceparents                                 []string
-	tagsFrom, tagsTo, audienceFrom, audienceTo   []int32
-	tags                                         []int64
-	audiences                                    [][]byte
+	Logs, Offsets, Kinds, Sizes                  []int32
+	Ords, AuthorKeys, Created, Channels, Expires []int64
+	InThreads                                    []bool
+	IDs, PubKeys, Bodies                         [][]byte
+	Traceparents                                 []string
+	TagsFrom, TagsTo, AudienceFrom, AudienceTo   []int32
+	Tags                                         []int64
+	Audiences                                    [][]byte
 }
 
 func (c *columns) add(log, offset int32, salt Salt, e Event) {
-	c.logs = append(c.logs, log)
-	c.offsets = append(c.offsets, offset)
-	c.ords = append(c.ords, Ord(e.Event.CreatedAt, e.Event.ID))
-	c.authorKeys = append(c.authorKeys, AuthorKey(e.Event.PubKey))
-	c.created = append(c.created, e.Event.CreatedAt)
-	c.channels = append(c.channels, e.ChannelID)
-	c.expires = append(c.expires, e.ExpiresAt)
-	c.kinds = append(c.kinds, int32(e.Event.Kind))
-	c.sizes = append(c.sizes, int32(len(e.JSON)))
-	c.inThreads = append(c.inThreads, e.InThread)
-	c.ids = append(c.ids, e.Event.ID[:])
-	c.pubkeys = append(c.pubkeys, e.Event.PubKey[:])
-	c.traceparents = append(c.traceparents, e.Traceparent)
-	c.bodies = append(c.bodies, Pack(e.JSON))
+	c.Logs = append(c.Logs, log)
+	c.Offsets = append(c.Offsets, offset)
+	c.Ords = append(c.Ords, Ord(e.Event.CreatedAt, e.Event.ID))
+	c.AuthorKeys = append(c.AuthorKeys, AuthorKey(e.Event.PubKey))
+	c.Created = append(c.Created, e.Event.CreatedAt)
+	c.Channels = append(c.Channels, e.ChannelID)
+	c.Expires = append(c.Expires, e.ExpiresAt)
+	c.Kinds = append(c.Kinds, int32(e.Event.Kind))
+	c.Sizes = append(c.Sizes, int32(len(e.JSON)))
+	c.InThreads = append(c.InThreads, e.InThread)
+	c.IDs = append(c.IDs, e.Event.ID[:])
+	c.PubKeys = append(c.PubKeys, e.Event.PubKey[:])
+	c.Traceparents = append(c.Traceparents, e.Traceparent)
+	c.Bodies = append(c.Bodies, Pack(e.JSON))
 
-	from := int32(len(c.tags) + 1)
-	c.tags = appendTagKeys(c.tags, salt, &e)
-	if int(from) > len(c.tags) {
+	from := int32(len(c.Tags) + 1)
+	c.Tags = appendTagKeys(c.Tags, salt, &e)
+	if int(from) > len(c.Tags) {
 		from = 0
 	}
-	c.tagsFrom = append(c.tagsFrom, from)
-	c.tagsTo = append(c.tagsTo, int32(len(c.tags)))
+	c.TagsFrom = append(c.TagsFrom, from)
+	c.TagsTo = append(c.TagsTo, int32(len(c.Tags)))
 
 	from = 0
 	if readers, public := kind.NamedReaders(e.Event); !public {
-		from = int32(len(c.audiences) + 1)
-		if c.audiences == nil {
-			c.audiences = [][]byte{} // a slice of NULL would be NULL, which means public
+		from = int32(len(c.Audiences) + 1)
+		if c.Audiences == nil {
+			c.Audiences = [][]byte{} // a slice of NULL would be NULL, which means public
 		}
 		for _, key := range readers {
-			c.audiences = append(c.audiences, key[:])
+			c.Audiences = append(c.Audiences, key[:])
 		}
 	}
-	c.audienceFrom = append(c.audienceFrom, from)
-	c.audienceTo = append(c.audienceTo, int32(len(c.audiences)))
+	c.AudienceFrom = append(c.AudienceFrom, from)
+	c.AudienceTo = append(c.AudienceTo, int32(len(c.Audiences)))
 }

@@ -16,7 +16,7 @@ import (
 // Durations are therefore in milliseconds, without a unit.
 type Settings map[string]string
 
-// IndexPlans returns the planner settings of the search service. They force generic plans with
+// IndexPlans returns the planner settings of every service. They force generic plans with
 // nested loops over indexes, because table statistics say little about one community. They
 // also disable parallel workers and JIT compilation.
 func IndexPlans() Settings {
@@ -115,6 +115,9 @@ func (c *Config) configure(ctx context.Context, conn *pgx.Conn, readOnly bool) e
 		return err
 	}
 	want := c.sessionSettings()
+	if c.Role != "" {
+		maps.Copy(want, IndexPlans())
+	}
 	if c.Role != "" && c.Role != s.role {
 		if s.pooled {
 			return fmt.Errorf("each service needs its own login behind a connection pooler; connect as %s instead "+
@@ -143,9 +146,7 @@ func (c *Config) RoleScript(owner string) string {
 		fmt.Fprintf(&b, "DO $$ BEGIN CREATE ROLE %s; EXCEPTION WHEN duplicate_object THEN NULL; END $$;\n", role)
 		fmt.Fprintf(&b, "GRANT %s TO %s;\n", role, pgx.Identifier{owner}.Sanitize())
 		defaults := c.sessionSettings()
-		if role == "apiary_search" {
-			maps.Copy(defaults, IndexPlans())
-		}
+		maps.Copy(defaults, IndexPlans())
 		for _, name := range slices.Sorted(maps.Keys(defaults)) {
 			fmt.Fprintln(&b, defaults.alterRole(role, name))
 		}

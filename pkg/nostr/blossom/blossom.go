@@ -29,6 +29,9 @@ const ThumbnailExt = "thumb.jpg"
 // Hash is the SHA-256 of a blob. Its text form is lowercase hex.
 type Hash [sha256.Size]byte
 
+// ScanBytes reads a bytea column, as [nostr.ID.ScanBytes] does.
+func (h *Hash) ScanBytes(src []byte) error { return (*nostr.ID)(h).ScanBytes(src) }
+
 // ParseHash parses 64 lowercase hex digits.
 func ParseHash(s string) (h Hash, err error) {
 	err = h.UnmarshalText([]byte(s))

@@ -53,10 +53,10 @@ var sanctionTableUsers = map[string][]string{
 	},
 	"lists sanctions for moderators": {
 		"services/search/internal/store.lists",
-		"services/search/internal/store.restrictions",
+		"services/search/internal/store.sqlRestrictions",
 	},
 	"labels a row of the import's report":    {"services/apiary/internal/importer/buzz.typeNames"},
-	"reports when a cached decision expires": {"services/search/internal/store.topicAccess"},
+	"reports when a cached decision expires": {"services/search/internal/store.sqlTopicAccess"},
 	"copies or deletes a whole community": {
 		"services/apiary/internal/backup.tables",
 		"services/ingest/internal/communities.purgeStatements",

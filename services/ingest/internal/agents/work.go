@@ -12,6 +12,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -24,15 +25,14 @@ const (
 	workPause = 25 * time.Millisecond
 	// Retention is how long a turn is kept. A prompt that has waited so long is dropped.
 	Retention = 7 * 24 * time.Hour
+)
 
-	// Indexes: turns_age, turns_pkey.
-	sqlPrune = `
+var sqlPrune = stmt.Exec2[time.Time, int](`
 DELETE FROM ingest.turns t
 USING (
     SELECT community_id, agent, prompt FROM ingest.turns WHERE created_at < $1 ORDER BY created_at LIMIT $2
     FOR UPDATE SKIP LOCKED) AS q
-WHERE t.community_id = q.community_id AND t.agent = q.agent AND t.prompt = q.prompt`
-)
+WHERE t.community_id = q.community_id AND t.agent = q.agent AND t.prompt = q.prompt`)
 
 var (
 	// isOverdue is true if turn t has a notice to post, or has lost its last attempt. The index turns_overdue
@@ -136,5 +136,5 @@ func (s *Server) settle(ctx context.Context, community tenant.ID) error {
 
 // Prune deletes up to limit turns that began before the given time, and returns their number.
 func (s *Server) Prune(ctx context.Context, before time.Time, limit int) (int, error) {
-	return s.DB.Prune(ctx, "prune turns", sqlPrune, before, limit)
+	return s.DB.Prune(ctx, "prune turns", sqlPrune(before, limit))
 }

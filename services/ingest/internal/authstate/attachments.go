@@ -10,31 +10,44 @@ import (
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
-	"github.com/apiary-relay/apiary/services/ingest/internal/genericplan"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-const (
-	// Index: communities_pkey.
-	sqlAnyAttachments = `
+var sqlAnyAttachments = stmt.Query1[[]tenant.ID, int](`
 SELECT q.n FROM unnest($1::bigint[]) WITH ORDINALITY AS q (id, n)
-WHERE EXISTS (SELECT FROM ingest.communities c WHERE c.id = q.id AND c.attachments = 'any' OFFSET 0)`
+WHERE EXISTS (SELECT FROM ingest.communities c WHERE c.id = q.id AND c.attachments = 'any' OFFSET 0)`)
 
-	// Indexes: events_id.
-	sqlEditedMessages = `
+type editedMessagesRow struct {
+	N    int64
+	Body eventlog.JSON
+}
+
+var sqlEditedMessages = stmt.Query2[[]tenant.ID, [][]byte, editedMessagesRow](`
 SELECT q.n, e.body FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, id, n),
-LATERAL (SELECT e.body FROM ingest.events e WHERE e.community_id = q.community_id AND e.id = q.id OFFSET 0) e`
-)
+LATERAL (SELECT e.body FROM ingest.events e WHERE e.community_id = q.community_id AND e.id = q.id OFFSET 0) e`)
 
-// reader is NULL for an anonymous reader. Index: blobs_pkey.
-var sqlBlobs = `
+type blobsArgs struct {
+	Communities []tenant.ID
+	Hashes      [][]byte
+	Readers     [][]byte
+	Attached    []bool
+}
+
+type blobRow struct {
+	policy.Blob
+	N int
+}
+
+// reader is NULL for an anonymous reader.
+var sqlBlobs = stmt.Query[blobsArgs, blobRow](`
 SELECT q.n, b.type, b.size, b.duration, b.blurhash <> '' AS has_thumbnail,
     ` + access.UploadedFile("q.community_id", "q.sha256", "q.reader") + ` AS uploaded,
     q.attached AND ` + access.ReadsFile("q.community_id", "q.sha256", "q.reader") + ` AS readable
-FROM unnest($1::bigint[], $2::bytea[], $3::bytea[], $4::boolean[])
+FROM unnest(@communities::bigint[], @hashes::bytea[], @readers::bytea[], @attached::boolean[])
     WITH ORDINALITY AS q (community_id, sha256, reader, attached, n),
-LATERAL (SELECT * FROM media.live_blobs b WHERE b.community_id = q.community_id AND b.sha256 = q.sha256 OFFSET 0) b`
+LATERAL (SELECT * FROM media.live_blobs b WHERE b.community_id = q.community_id AND b.sha256 = q.sha256 OFFSET 0) b`)
 
 func (q *query) addAttachments(c *policy.Candidate) {
 	for _, a := range c.Attachments {
@@ -53,8 +66,8 @@ func (q *query) queueAttachments(b *pgx.Batch, st *policy.State) {
 		return
 	}
 	st.AnyAttachments = map[tenant.ID]bool{}
-	b.Queue(sqlAnyAttachments, q.communities.list).
-		Query(forEachOrdinal(func(n int) { st.AnyAttachments[q.communities.list[n]] = true }))
+	sqlAnyAttachments(q.communities.list).
+		QueueEach(b, forEachOrdinal(func(n int) { st.AnyAttachments[q.communities.list[n]] = true }))
 	q.queueEditedAttachments(b, st)
 }
 
@@ -81,15 +94,11 @@ func (q *query) queueBlobs(b *pgx.Batch, st *policy.State) {
 		return
 	}
 	st.Blobs = map[policy.BlobKey]policy.Blob{}
-	genericplan.Queue(b, sqlBlobs, communities, hashes, readers, attached).Query(func(rows pgx.Rows) error {
-		var n int64
-		var blob policy.Blob
-		columns := []any{&n, &blob.Type, &blob.Size, &blob.Duration, &blob.HasThumbnail, &blob.Uploaded, &blob.Readable}
-		_, err := pgx.ForEachRow(rows, columns, func() error {
-			st.Blobs[keys[n-1]] = blob
-			return nil
-		})
-		return err
+	sqlBlobs(blobsArgs{
+		Communities: communities, Hashes: hashes, Readers: readers, Attached: attached,
+	}).QueueEach(b, func(row blobRow) error {
+		st.Blobs[keys[row.N-1]] = row.Blob
+		return nil
 	})
 }
 
@@ -109,17 +118,12 @@ func (q *query) queueEditedAttachments(b *pgx.Batch, st *policy.State) {
 		return
 	}
 	st.EditedAttachments = map[policy.EventKey][]nostr.Tag{}
-	genericplan.Queue(b, sqlEditedMessages, communities, ids).Query(func(rows pgx.Rows) error {
-		var n int64
-		var raw eventlog.JSON
-		_, err := pgx.ForEachRow(rows, []any{&n, &raw}, func() error {
-			message, err := wire.DecodeEvent(raw, wire.Limits{})
-			if err != nil {
-				return fmt.Errorf("decode edited message: %w", err)
-			}
-			st.EditedAttachments[edits[n-1].Key()] = slices.Collect(message.Tags.All("imeta"))
-			return nil
-		})
-		return err
+	sqlEditedMessages(communities, ids).QueueEach(b, func(row editedMessagesRow) error {
+		message, err := wire.DecodeEvent(row.Body, wire.Limits{})
+		if err != nil {
+			return fmt.Errorf("decode edited message: %w", err)
+		}
+		st.EditedAttachments[edits[row.N-1].Key()] = slices.Collect(message.Tags.All("imeta"))
+		return nil
 	})
 }

@@ -14,13 +14,11 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/tenant"
-	"github.com/apiary-relay/apiary/services/ingest/internal/genericplan"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
 // Queue adds the queries that fill st for candidates that will be committed, and has cache keep the
-// standings. The transaction must have generic plans enabled (package genericplan). Queue disables
-// them unless every candidate is [Plain].
+// standings.
 func Queue(b *pgx.Batch, st *policy.State, candidates []*policy.Candidate, cache *Cache) {
 	*st = newState()
 	queueStandings(b, st, candidates, cache)
@@ -34,26 +32,21 @@ func Queue(b *pgx.Batch, st *policy.State, candidates []*policy.Candidate, cache
 	q.queueVanishedRecipients(b, st)
 	q.queueAddresses(b, st)
 	q.queueTargets(b, st)
-	b.Queue(genericplan.Reset)
 	q.queueAttachments(b, st)
 }
 
-// QueueEphemeral is like Queue but loads only the standings. It enables generic plans itself.
+// QueueEphemeral is like Queue but loads only the standings.
 func QueueEphemeral(b *pgx.Batch, st *policy.State, candidates []*policy.Candidate, cache *Cache) {
 	*st = newState()
-	b.Queue(genericplan.Enable)
 	queueStandings(b, st, candidates, cache)
 }
 
 // QueueCommunity resets st and adds a query for the settings of one community.
 func QueueCommunity(b *pgx.Batch, st *policy.State, community tenant.ID) {
 	*st = newState()
-	b.Queue(sqlCommunity, community).Query(func(rows pgx.Rows) error {
-		found, err := pgx.CollectRows(rows, pgx.RowToStructByName[communityRow])
-		for _, row := range found {
-			row.apply(community, st)
-		}
-		return err
+	sqlCommunity(community).QueueEach(b, func(row communityRow) error {
+		row.apply(community, st)
+		return nil
 	})
 }
 
@@ -132,17 +125,14 @@ func (q *query) queueEvents(b *pgx.Batch, st *policy.State) {
 			commands = append(commands, c.Command != nil)
 		}
 	}
-	b.Queue(sqlEvents, communities, ids, deleters, commands).Query(func(rows pgx.Rows) error {
-		var n int64
-		var stored, banned, deleted bool
-		_, err := pgx.ForEachRow(rows, []any{&n, &stored, &banned, &deleted}, func() error {
-			key := keys[n-1]
-			st.Stored[key] = stored
-			st.BannedEvents[key] = banned
-			st.Deleted[key] = st.Deleted[key] || deleted
-			return nil
-		})
-		return err
+	sqlEvents(eventsArgs{
+		Communities: communities, IDs: ids, Deleters: deleters, Commands: commands,
+	}).QueueEach(b, func(row eventsRow) error {
+		key := keys[row.N-1]
+		st.Stored[key] = row.Stored
+		st.BannedEvents[key] = row.Banned
+		st.Deleted[key] = st.Deleted[key] || row.Deleted
+		return nil
 	})
 }
 
@@ -150,14 +140,9 @@ func (q *query) queueHosts(b *pgx.Batch, st *policy.State) {
 	if len(q.hosts.list) == 0 {
 		return
 	}
-	b.Queue(sqlHosts, q.hosts.list).Query(func(rows pgx.Rows) error {
-		var host string
-		var community tenant.ID
-		_, err := pgx.ForEachRow(rows, []any{&host, &community}, func() error {
-			st.Hosts[host] = community
-			return nil
-		})
-		return err
+	sqlHosts(q.hosts.list).QueueEach(b, func(row hostsRow) error {
+		st.Hosts[row.Host] = row.CommunityID
+		return nil
 	})
 }
 
@@ -178,7 +163,8 @@ func (q *query) queueVanishedRecipients(b *pgx.Batch, st *policy.State) {
 		}
 	}
 	if len(keys) > 0 {
-		b.Queue(sqlVanished, communities, pubkeys, created).Query(forEachOrdinal(func(n int) { st.Vanished[keys[n]] = true }))
+		sqlVanished(communities, pubkeys, created).
+			QueueEach(b, forEachOrdinal(func(n int) { st.Vanished[keys[n]] = true }))
 	}
 }
 
@@ -198,18 +184,18 @@ func (q *query) queueAddresses(b *pgx.Batch, st *policy.State) {
 		}
 	}
 	if len(addressed) > 0 {
-		b.Queue(sqlAddressTombstones, versionColumns(addressed)...).
-			Query(forEachOrdinal(func(n int) { st.Deleted[addressed[n].Key()] = true }))
+		sqlAddressTombstones(versionColumns(addressed)).
+			QueueEach(b, forEachOrdinal(func(n int) { st.Deleted[addressed[n].Key()] = true }))
 	}
 	if len(commands) > 0 {
 		st.Superseded = map[policy.EventKey]bool{}
-		b.Queue(sqlSuperseded, append(versionColumns(commands), ids)...).
-			Query(forEachOrdinal(func(n int) { st.Superseded[commands[n].Key()] = true }))
+		sqlSuperseded(supersededArgs{versionArgs: versionColumns(commands), IDs: ids}).
+			QueueEach(b, forEachOrdinal(func(n int) { st.Superseded[commands[n].Key()] = true }))
 	}
 }
 
 // versionColumns returns the candidates' addresses and creation times as array parameters.
-func versionColumns(candidates []*policy.Candidate) []any {
+func versionColumns(candidates []*policy.Candidate) versionArgs {
 	n := len(candidates)
 	communities := make([]tenant.ID, n)
 	kinds := make([]int32, n)
@@ -224,18 +210,14 @@ func versionColumns(candidates []*policy.Candidate) []any {
 		pubkeys[i] = c.Event.PubKey[:]
 		ds[i] = postgres.TagKey(at.D)
 	}
-	return []any{communities, kinds, pubkeys, ds, created}
+	return versionArgs{Communities: communities, Kinds: kinds, PubKeys: pubkeys, Ds: ds, Created: created}
 }
 
 // forEachOrdinal calls found with the 0-based index of each returned ordinal.
-func forEachOrdinal(found func(i int)) func(pgx.Rows) error {
-	return func(rows pgx.Rows) error {
-		var n int64
-		_, err := pgx.ForEachRow(rows, []any{&n}, func() error {
-			found(int(n - 1))
-			return nil
-		})
-		return err
+func forEachOrdinal(found func(i int)) func(int) error {
+	return func(n int) error {
+		found(n - 1)
+		return nil
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
@@ -21,13 +22,18 @@ const (
 	cachedStandings   = 1 << 15
 )
 
-// Returns the history, the time in Unix microseconds, and the version of each community's head. The
-// subquery hides the array's length, so that the planner does not plan every execution anew.
-// Index: heads_pkey.
-const sqlStamps = `
-SELECT ` + postgres.HistoryID + `, (extract(epoch FROM clock_timestamp()) * 1000000)::bigint,
+type stampsRow struct {
+	History  int64
+	ReadAt   int64
+	Versions []int64
+}
+
+// sqlStamps returns the history, the time in Unix microseconds, and the version of each community's
+// head. The subquery hides the array's length, so that the planner does not plan every execution anew.
+var sqlStamps = stmt.Query1[[]tenant.ID, stampsRow](`
+SELECT ` + postgres.HistoryID + ` AS history, (extract(epoch FROM clock_timestamp()) * 1000000)::bigint AS read_at,
     ARRAY(SELECT coalesce((SELECT h.version FROM commitlog.heads h WHERE h.community_id = q.id), -1)
-        FROM unnest((SELECT $1::bigint[])) WITH ORDINALITY AS q (id, n) ORDER BY q.n)`
+        FROM unnest((SELECT $1::bigint[])) WITH ORDINALITY AS q (id, n) ORDER BY q.n) AS versions`)
 
 // Cache keeps the standings that were read last. It is never notified of changes. Instead, every
 // transaction that could change a standing raises the version of the community's head, and whoever
@@ -97,15 +103,15 @@ func (c *Cache) matches(community tenant.ID, s stamp, st *policy.State) bool {
 }
 
 // Validate reports whether the state still holds, with one statement. It sets ReadAt.
-func (c *Cached) Validate(ctx context.Context, db postgres.Querier) (bool, error) {
+func (c *Cached) Validate(ctx context.Context, db stmt.DB) (bool, error) {
 	communities := slices.Collect(maps.Keys(c.Communities))
-	var history int64
-	var versions []int64
-	if err := db.QueryRow(ctx, sqlStamps, communities).Scan(&history, &c.ReadAt, &versions); err != nil {
+	var row stampsRow
+	if err := sqlStamps(communities).Scan(ctx, db, &row); err != nil {
 		return false, fmt.Errorf("read head versions: %w", err)
 	}
-	current := slices.EqualFunc(communities, versions, func(community tenant.ID, version int64) bool {
+	c.ReadAt = row.ReadAt
+	current := slices.EqualFunc(communities, row.Versions, func(community tenant.ID, version int64) bool {
 		return c.Communities[community].Version == version
 	})
-	return current && history == c.History && (c.ValidUntil == 0 || c.ReadAt < c.ValidUntil), nil
+	return current && row.History == c.History && (c.ValidUntil == 0 || c.ReadAt < c.ValidUntil), nil
 }

@@ -3,17 +3,28 @@ package authstate
 import (
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-// Finds the ID prefixes that match an event in their channel, ignoring kinds $5. Checks only
-// channels that require previous tags. IDs are uniformly distributed, so each range holds few rows.
-// Indexes: channels_h_key, events_id.
-const sqlReferenced = `
+type referencedArgs struct {
+	Communities     []tenant.ID
+	Hs              []string
+	Lows            [][]byte
+	Highs           [][]byte
+	RestrictedKinds []nostr.Kind
+}
+
+// sqlReferenced finds the ID prefixes that match an event in their channel, ignoring kinds
+// @restricted_kinds. Checks only channels that require previous tags. IDs are uniformly distributed, so
+// each range holds few rows.
+var sqlReferenced = stmt.Query[referencedArgs, int](`
 SELECT q.n
-FROM unnest($1::bigint[], $2::text[], $3::bytea[], $4::bytea[]) WITH ORDINALITY AS q (community_id, h, low, high, n)
+FROM unnest(@communities::bigint[], @hs::text[], @lows::bytea[], @highs::bytea[])
+    WITH ORDINALITY AS q (community_id, h, low, high, n)
 CROSS JOIN LATERAL (
     SELECT c.id FROM ingest.channels c
     WHERE c.community_id = q.community_id AND c.h = q.h AND c.previous_required OFFSET 0
@@ -23,7 +34,7 @@ WHERE EXISTS (
         SELECT e.channel_id, e.kind FROM ingest.events e
         WHERE e.community_id = q.community_id AND e.id BETWEEN q.low AND q.high OFFSET 0
     ) AS e
-    WHERE e.channel_id = c.id AND e.kind <> ALL ($5::integer[]) OFFSET 0)`
+    WHERE e.channel_id = c.id AND e.kind <> ALL (@restricted_kinds::integer[]) OFFSET 0)`)
 
 // restrictedKinds are the kinds that not every reader of a channel can see.
 var restrictedKinds = kind.List(func(r kind.Rules) bool { return r.Readers != kind.Public })
@@ -62,6 +73,8 @@ func (q *query) queueReferences(b *pgx.Batch, st *policy.State) {
 		lows[i] = low[:]
 		highs[i] = high[:]
 	}
-	b.Queue(sqlReferenced, communities, hs, lows, highs, restrictedKinds).
-		Query(forEachOrdinal(func(i int) { st.Referenced[refs.list[i]] = true }))
+	sqlReferenced(referencedArgs{
+		Communities: communities, Hs: hs, Lows: lows, Highs: highs, RestrictedKinds: restrictedKinds,
+	}).
+		QueueEach(b, forEachOrdinal(func(i int) { st.Referenced[refs.list[i]] = true }))
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
@@ -21,15 +22,19 @@ const communityColumns = `(SELECT ` + postgres.HistoryID + `) AS history,
     c.deleting_at IS NOT NULL AS deleting, c.forbid_vanishing OR c.legal_hold AS forbids_vanishing,
     coalesce((SELECT u.is_full FROM ingest.event_usage u WHERE u.community_id = c.id), false) AS is_full`
 
-var (
-	// Indexes: communities_pkey, heads_pkey, event_usage_pkey.
-	sqlCommunity = `SELECT ` + communityColumns + ` FROM ingest.communities c WHERE c.id = $1`
+var sqlCommunity = stmt.Query1[tenant.ID, communityRow](`
+SELECT ` + communityColumns + ` FROM ingest.communities c WHERE c.id = $1`)
 
-	// Returns a standingRow for each key whose community exists. Membership matters only in a closed
-	// community, and one with an empty allow-list accepts every kind.
-	// Indexes: communities_pkey, heads_pkey, channels_h_key, allowed_kinds_pkey, agents_pkey,
-	// event_usage_pkey, and those of package access.
-	sqlStandings = `
+type standingsArgs struct {
+	Communities []tenant.ID
+	Channels    []string
+	PubKeys     [][]byte
+	Kinds       []int32
+}
+
+// sqlStandings returns a standingRow for each key whose community exists. Membership matters only in a
+// closed community, and one with an empty allow-list accepts every kind.
+var sqlStandings = stmt.Query[standingsArgs, *standingRow](`
 SELECT q.n, ` + communityColumns + `,
     (SELECT (extract(epoch FROM clock_timestamp()) * 1000000)::bigint) AS read_at,
     EXISTS (SELECT FROM ingest.allowed_kinds k WHERE k.community_id = c.id OFFSET 0)
@@ -51,7 +56,7 @@ SELECT q.n, ` + communityColumns + `,
     coalesce(ch.visibility = 'private', false) AS private, coalesce(ch.restricted, false) AS restricted,
     ch.archived_at IS NOT NULL AS channel_archived, coalesce(ch.previous_required, false) AS previous_required,
     ch.id IS NOT NULL AND ` + access.InChannel("c.id", "ch.id", "q.pubkey") + ` AS in_channel
-FROM unnest($1::bigint[], $2::text[], $3::bytea[], $4::integer[])
+FROM unnest(@communities::bigint[], @channels::text[], @pubkeys::bytea[], @kinds::integer[])
     WITH ORDINALITY AS q (community_id, h, pubkey, kind, n)
 CROSS JOIN LATERAL (
     SELECT c.id, c.acl_version, c.index_salt, c.access, c.min_pow, c.unknown_kinds, c.archived_at, c.deleting_at,
@@ -61,8 +66,7 @@ CROSS JOIN LATERAL (
 LEFT JOIN LATERAL (
     SELECT ch.id, ch.acl_version, ch.visibility, ch.restricted, ch.archived_at, ch.previous_required
     FROM ingest.channels ch WHERE ch.community_id = c.id AND ch.h = q.h OFFSET 0
-) AS ch ON true`
-)
+) AS ch ON true`)
 
 // standingKey identifies a user's standing: the facts that decide whether the user may write events
 // of one kind to one channel, or to the global topic.
@@ -186,18 +190,17 @@ func queueStandings(b *pgx.Batch, st *policy.State, candidates []*policy.Candida
 			dependents[key] = append(dependents[key], c)
 		}
 	}
-	b.Queue(sqlStandings, communities, channels, pubkeys, kinds).Query(func(rows pgx.Rows) error {
-		found, err := pgx.CollectRows(rows, pgx.RowToAddrOfStructByName[standingRow])
-		for _, row := range found {
-			key := keys[row.N-1]
-			for _, c := range dependents[key] {
-				row.apply(key, c, st)
-			}
-			st.ReadAt = row.ReadAt
-			if first := dependents[key][0]; Plain(first) || first.IsEphemeral() {
-				cache.add(key, row)
-			}
+	sqlStandings(standingsArgs{
+		Communities: communities, Channels: channels, PubKeys: pubkeys, Kinds: kinds,
+	}).QueueEach(b, func(row *standingRow) error {
+		key := keys[row.N-1]
+		for _, c := range dependents[key] {
+			row.apply(key, c, st)
 		}
-		return err
+		st.ReadAt = row.ReadAt
+		if first := dependents[key][0]; Plain(first) || first.IsEphemeral() {
+			cache.add(key, row)
+		}
+		return nil
 	})
 }

@@ -6,24 +6,32 @@ import (
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
+
+type readTargetsArgs struct {
+	Communities []tenant.ID
+	IDs         [][]byte
+	Writers     [][]byte
+	Roots       [][]byte
+	Authors     [][]byte
+	Parents     []bool
+}
 
 // sqlReadTargets returns one targetRow for each (candidate, target) pair whose target exists. If a
 // reply's parent is gone but has a thread, the row describes one of the thread's 32 newest replies
 // instead, and has orphaned set. Its inputs are:
 //
-//   - id: the target's ID.
-//   - writer: the candidate's author if it inherits the target's channel, else NULL.
-//   - root: the root that a reply names if the target is its parent, else NULL.
-//   - by: the candidate's author if its relation to the target matters, else NULL.
-//   - parent: whether the target is the candidate's parent.
+// - id: the target's ID. - writer: the candidate's author if it inherits the target's channel, else
+// NULL. - root: the root that a reply names if the target is its parent, else NULL. - by: the
+// candidate's author if its relation to the target matters, else NULL. - parent: whether the target is
+// the candidate's parent.
 //
 // OFFSET 0 keeps each subquery an index lookup. Statistics lag behind recent writes, so the planner
-// might otherwise scan all of a community's events. Indexes: events_id, vanished_pkey, channels_pkey,
-// channel_members_pkey, replies_pkey, replies_newest, agents_pkey, agents_owner.
-var sqlReadTargets = `
+// might otherwise scan all of a community's events.
+var sqlReadTargets = stmt.Query[readTargetsArgs, targetRow](`
 SELECT q.n, e.orphaned, e.kind, e.pubkey, coalesce(e.expires_at, 0) AS expires_at,
     coalesce(c.h, '') AS h, coalesce(c.id, 0) AS channel_id, coalesce(c.acl_version, 0) AS acl_version,
     coalesce(c.visibility = 'private', false) AS private, coalesce(c.restricted, false) AS restricted,
@@ -37,7 +45,8 @@ SELECT q.n, e.orphaned, e.kind, e.pubkey, coalesce(e.expires_at, 0) AS expires_a
         WHERE a.owner = q.by AND a.community_id = q.community_id AND NOT a.provisional
             AND ingest.index_key(q.community_id, 'p', ingest.tag_key(a.pubkey)) = ANY (e.tag_keys)
         OFFSET 0) AS owns_named
-FROM unnest($1::bigint[], $2::bytea[], $3::bytea[], $4::bytea[], $5::bytea[], $6::boolean[])
+FROM unnest(@communities::bigint[], @ids::bytea[], @writers::bytea[], @roots::bytea[], @authors::bytea[],
+    @parents::boolean[])
     WITH ORDINALITY AS q (community_id, id, writer, root, by, parent, n)
 CROSS JOIN LATERAL (
     SELECT k.orphaned, e.* FROM (
@@ -62,7 +71,7 @@ LEFT JOIN LATERAL (
     SELECT r.root_id, r.depth FROM ingest.replies r
     WHERE r.community_id = q.community_id AND r.id = q.id OFFSET 0
 ) AS r ON true
-WHERE e.channel_id IS NULL OR c.id IS NOT NULL`
+WHERE e.channel_id IS NULL OR c.id IS NOT NULL`)
 
 // queueTargets loads the events that the candidates react, reply or refer to.
 func (q *query) queueTargets(b *pgx.Batch, st *policy.State) {
@@ -99,12 +108,11 @@ func (q *query) queueTargets(b *pgx.Batch, st *policy.State) {
 	if len(candidates) == 0 {
 		return
 	}
-	b.Queue(sqlReadTargets, communities, ids, writers, roots, authors, parents).Query(func(rows pgx.Rows) error {
-		found, err := pgx.CollectRows(rows, pgx.RowToStructByName[targetRow])
-		for _, r := range found {
-			r.apply(candidates[r.N-1], nostr.ID(ids[r.N-1]), st)
-		}
-		return err
+	sqlReadTargets(readTargetsArgs{
+		Communities: communities, IDs: ids, Writers: writers, Roots: roots, Authors: authors, Parents: parents,
+	}).QueueEach(b, func(r targetRow) error {
+		r.apply(candidates[r.N-1], nostr.ID(ids[r.N-1]), st)
+		return nil
 	})
 }
 

@@ -8,6 +8,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -15,31 +17,43 @@ import (
 // An owner has brought an agent into a channel if the owner or any of the owner's agents added it,
 // or if it joined by itself. Such an agent leaves with its owner and never outranks that owner.
 
-const (
-	// Returns the agents of user $3 that are in the channel. Indexes: agents_owner, channel_members_pkey.
-	sqlAgentsInChannel = `
+// sqlAgentsInChannel returns the agents of user $3 that are in the channel.
+var sqlAgentsInChannel = stmt.Query3[tenant.ID, int64, nostr.PubKey, agentMember](`
 SELECT a.pubkey, m.role, m.brought
 FROM ingest.agents a
 CROSS JOIN LATERAL (
     SELECT m.role, m.added_by IS NOT DISTINCT FROM a.owner AS brought FROM ingest.channel_members m
     WHERE m.community_id = $1 AND m.channel_id = $2 AND m.pubkey = a.pubkey OFFSET 0) AS m
 WHERE a.owner = $3 AND a.community_id = $1
-ORDER BY a.pubkey`
+ORDER BY a.pubkey`)
 
-	// Returns the role of the member who brought agent $4, or who would bring it if user $3 added it,
-	// and the role of $4. Indexes: agents_pkey, channel_members_pkey.
-	sqlCeiling = `
+type ceilingArgs struct {
+	Community tenant.ID
+	ChannelID int64
+	Actor     nostr.PubKey
+	Target    nostr.PubKey
+}
+
+type ceilingRow struct {
+	Ceiling, Role Role
+}
+
+// sqlCeiling returns the role of the member who brought agent @target, or who would bring it if user
+// @actor added it, and the role of @target.
+var sqlCeiling = stmt.Query[ceilingArgs, ceilingRow](`
 SELECT coalesce((
     SELECT o.role FROM ingest.agents a
-    JOIN ingest.channel_members o ON o.community_id = $1 AND o.channel_id = $2 AND o.pubkey = a.owner
-    LEFT JOIN ingest.channel_members m ON m.community_id = $1 AND m.channel_id = $2 AND m.pubkey = $4
-    WHERE a.community_id = $1 AND a.pubkey = $4
-        AND a.owner = CASE WHEN m.pubkey IS NULL THEN ` + responsibleUser + ` ELSE m.added_by END), ''),
-    coalesce((SELECT role FROM ingest.channel_members WHERE community_id = $1 AND channel_id = $2 AND pubkey = $4), '')`
+    JOIN ingest.channel_members o ON o.community_id = @community AND o.channel_id = @channel_id AND o.pubkey = a.owner
+    LEFT JOIN ingest.channel_members m ON m.community_id = @community AND m.channel_id = @channel_id
+        AND m.pubkey = @target
+    WHERE a.community_id = @community AND a.pubkey = @target
+        AND a.owner = CASE WHEN m.pubkey IS NULL THEN ` + responsibleUser + ` ELSE m.added_by END), '') AS ceiling,
+    coalesce((SELECT role FROM ingest.channel_members WHERE community_id = @community AND channel_id = @channel_id
+        AND pubkey = @target), '') AS role`)
 
-	// The owner of user $3 if that user is an agent, and otherwise the user. Index: agents_pkey.
-	responsibleUser = `coalesce((SELECT r.owner FROM ingest.agents r WHERE r.community_id = $1 AND r.pubkey = $3), $3)`
-)
+// The owner of user @actor if that user is an agent, and otherwise the user. Index: agents_pkey.
+const responsibleUser = `coalesce((SELECT r.owner FROM ingest.agents r WHERE r.community_id = @community
+    AND r.pubkey = @actor), @actor)`
 
 // roleOrder lists the roles from lowest to highest. A bot ranks below a member because it cannot
 // grant approvals that require one.
@@ -69,12 +83,16 @@ func loadForMember(ctx context.Context, tx *txn.Tx, target nostr.PubKey) (*Chann
 // retarget reads the role, agents and role ceiling of target into ch. It does not update OwnsTarget.
 func (ch *Channel) retarget(ctx context.Context, tx *txn.Tx, target nostr.PubKey) error {
 	b := &pgx.Batch{}
-	b.Queue(sqlAgentsInChannel, tx.Community, ch.ID, target[:]).Query(func(rows pgx.Rows) (err error) {
-		ch.targetAgents, err = pgx.CollectRows(rows, pgx.RowToStructByName[agentMember])
-		return err
+	sqlAgentsInChannel(tx.Community, ch.ID, target).QueueAll(b, func(agents []agentMember) error {
+		ch.targetAgents = agents
+		return nil
 	})
-	b.Queue(sqlCeiling, tx.Community, ch.ID, tx.Actor[:], target[:]).QueryRow(func(row pgx.Row) error {
-		return row.Scan(&ch.targetCeiling, &ch.TargetRole)
+	sqlCeiling(ceilingArgs{
+		Community: tx.Community, ChannelID: ch.ID, Actor: tx.Actor, Target: target,
+	}).QueueEach(b, func(row ceilingRow) error {
+		ch.targetCeiling = row.Ceiling
+		ch.TargetRole = row.Role
+		return nil
 	})
 	if err := tx.Conn.SendBatch(ctx, b).Close(); err != nil {
 		return fmt.Errorf("read member's agents: %w", err)

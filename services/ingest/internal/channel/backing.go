@@ -5,15 +5,17 @@ import (
 	"fmt"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Reports whether a channel has anything other than commands, system messages, state events and
-// huddle guidelines. Index: events_channel.
-const sqlHasContent = `
+// sqlHasContent reports whether a channel has anything other than commands, system messages, state
+// events and huddle guidelines.
+var sqlHasContent = stmt.Query2[tenant.ID, int64, bool](`
 SELECT EXISTS (SELECT FROM ingest.events WHERE community_id = $1 AND channel_id = $2
-    AND kind NOT IN (40099, 48106) AND kind NOT BETWEEN 9000 AND 9022 AND kind NOT BETWEEN 39000 AND 39009)`
+    AND kind NOT IN (40099, 48106) AND kind NOT BETWEEN 9000 AND 9022 AND kind NOT BETWEEN 39000 AND 39009)`)
 
 // Enter makes tx.Actor a member of h, the backing channel of a huddle. The caller has authorized it.
 func Enter(ctx context.Context, tx *txn.Tx, h string) error {
@@ -37,7 +39,7 @@ func Retire(ctx context.Context, tx *txn.Tx, h string) error {
 		return err
 	}
 	var hasContent bool
-	switch err := tx.Conn.QueryRow(ctx, sqlHasContent, tx.Community, ch.ID).Scan(&hasContent); {
+	switch err := sqlHasContent(tx.Community, ch.ID).Scan(ctx, tx.Conn, &hasContent); {
 	case err != nil:
 		return fmt.Errorf("check channel for content: %w", err)
 	case !hasContent:

@@ -6,56 +6,71 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-var (
-	// Returns the memberships of users $2, and of the agents that users $3 brought, except in conversations.
-	// Indexes: agents_owner, channel_members_pubkey, channels_pkey.
-	sqlSeatsOf = `
+type seatsOfRow struct {
+	ChannelID int64
+	PubKey    nostr.PubKey
+}
+
+// sqlSeatsOf returns the memberships of users $2, and of the agents that users $3 brought, except in
+// conversations.
+var sqlSeatsOf = stmt.Query3[tenant.ID, [][]byte, [][]byte, seatsOfRow](`
 WITH agents AS (
     SELECT a.pubkey, a.owner FROM ingest.agents a WHERE a.owner = ANY ($3::bytea[]) AND a.community_id = $1
 )
 SELECT m.channel_id, m.pubkey FROM unnest($2::bytea[] || ARRAY(SELECT pubkey FROM agents)) AS q (pubkey)
 CROSS JOIN LATERAL (SELECT * FROM ingest.channel_members WHERE community_id = $1 AND pubkey = q.pubkey OFFSET 0) AS m
 WHERE (m.pubkey = ANY ($2) OR (m.pubkey, m.added_by) IN (SELECT pubkey, owner FROM agents))
-    AND (SELECT c.type FROM ingest.channels c WHERE c.community_id = $1 AND c.id = m.channel_id) <> 'dm'`
+    AND (SELECT c.type FROM ingest.channels c WHERE c.community_id = $1 AND c.id = m.channel_id) <> 'dm'`)
 
-	// Selects the admins and members m who can inherit channel c. It passes over agents whose owners brought
-	// them and are in the channel.
-	selectHeirs = `SELECT m.pubkey ` + membersOf("c.id") + ` AND m.role IN ('admin', 'member')
-        AND NOT EXISTS (SELECT FROM ingest.agents a WHERE a.community_id = $1 AND a.pubkey = m.pubkey
-            AND a.owner = m.added_by AND ` + access.InChannel("$1", "c.id", "a.owner") + ` OFFSET 0)`
+// Selects the admins and members m who can inherit channel c. It passes over agents whose owners brought
+// them and are in the channel.
+var selectHeirs = `SELECT m.pubkey ` + membersOf("c.id") + ` AND m.role IN ('admin', 'member')
+        AND NOT EXISTS (SELECT FROM ingest.agents a WHERE a.community_id = @community AND a.pubkey = m.pubkey
+            AND a.owner = m.added_by AND ` + access.InChannel("@community", "c.id", "a.owner") + ` OFFSET 0)`
 
-	// For each of channels $2 that has no owner, returns whether it is private and empty, and its next
-	// owner, if any. That is the longest-serving admin, or else the longest-serving member, or else a
-	// community owner who is not in $3.
-	//
-	// A guest of the community inherits only a private channel, and only if nobody else can. If that
-	// channel went to a community owner instead, demoting its members would be a way to get in. An
-	// imported author comes last.
-	// Indexes: channel_members_order, agents_pkey, community_members_order, channels_pkey.
-	sqlOwnerless = `
-SELECT c.id, c.visibility = 'private' AND NOT EXISTS (SELECT ` + membersOf("c.id") + ` OFFSET 0), coalesce(
-    (` + selectHeirs + ` AND NOT ` + access.Guest("$1", "m.pubkey") + `
-        AND NOT ` + access.Retired("$1", "m.pubkey") + `
+type ownerlessArgs struct {
+	Community tenant.ID
+	Channels  []int64
+	Leaving   [][]byte
+}
+
+type ownerlessRow struct {
+	ID        int64
+	Abandoned bool
+	Heir      []byte
+}
+
+// For each of channels @channels that has no owner, returns whether it is private and empty, and its
+// next owner, if any. That is the longest-serving admin, or else the longest-serving member, or else a
+// community owner who is not in @leaving.
+//
+// A guest of the community inherits only a private channel, and only if nobody else can. If that channel
+// went to a community owner instead, demoting its members would be a way to get in. An imported author
+// comes last.
+var sqlOwnerless = stmt.Query[ownerlessArgs, ownerlessRow](`
+SELECT c.id, c.visibility = 'private' AND NOT EXISTS (SELECT ` + membersOf("c.id") + ` OFFSET 0) AS abandoned, coalesce(
+    (` + selectHeirs + ` AND NOT ` + access.Guest("@community", "m.pubkey") + `
+        AND NOT ` + access.Retired("@community", "m.pubkey") + `
     ORDER BY ` + position + ` LIMIT 1),
-    (` + selectHeirs + ` AND (c.visibility = 'private' OR NOT ` + access.Guest("$1", "m.pubkey") + `)
-    ORDER BY ` + access.Retired("$1", "m.pubkey") + `, ` + access.Guest("$1", "m.pubkey") + `,
+    (` + selectHeirs + ` AND (c.visibility = 'private' OR NOT ` + access.Guest("@community", "m.pubkey") + `)
+    ORDER BY ` + access.Retired("@community", "m.pubkey") + `, ` + access.Guest("@community", "m.pubkey") + `,
         ` + position + ` LIMIT 1),
     (SELECT m.pubkey FROM ingest.community_members m
-    WHERE m.community_id + 0 = $1 AND ` + position + ` < '\x01' AND m.pubkey <> ALL ($3::bytea[])
-    ORDER BY m.pubkey LIMIT 1))
-FROM unnest($2::bigint[]) AS q (id)
-CROSS JOIN LATERAL (SELECT id, visibility FROM ingest.channels WHERE community_id = $1 AND id = q.id OFFSET 0) AS c
-WHERE NOT EXISTS (SELECT ` + ownersOf("c.id") + ` OFFSET 0)`
-)
+    WHERE m.community_id + 0 = @community AND ` + position + ` < '\x01' AND m.pubkey <> ALL (@leaving::bytea[])
+    ORDER BY m.pubkey LIMIT 1)) AS heir
+FROM unnest(@channels::bigint[]) AS q (id)
+CROSS JOIN LATERAL (SELECT id, visibility FROM ingest.channels WHERE community_id = @community
+    AND id = q.id OFFSET 0) AS c
+WHERE NOT EXISTS (SELECT ` + ownersOf("c.id") + ` OFFSET 0)`)
 
 const (
 	// maxInlineChannels is the maximum number of channels whose member lists RemoveFromAll signs in
@@ -100,11 +115,8 @@ func keyBytes(keys []nostr.PubKey) [][]byte {
 // the affected channels.
 func leaveChannels(ctx context.Context, tx *txn.Tx, pubkeys, owners [][]byte) ([]string, error) {
 	var seats []seat
-	var id int64
-	var key []byte
-	rows, _ := tx.Conn.Query(ctx, sqlSeatsOf, tx.Community, pubkeys, owners) // ForEachRow returns the error
-	if _, err := pgx.ForEachRow(rows, []any{&id, &key}, func() error {
-		seats = append(seats, seat{id, Member{Key: nostr.PubKey(key)}})
+	if err := sqlSeatsOf(tx.Community, pubkeys, owners).Each(ctx, tx.Conn, func(row seatsOfRow) error {
+		seats = append(seats, seat{row.ChannelID, Member{Key: row.PubKey}})
 		return nil
 	}); err != nil {
 		return nil, fmt.Errorf("read channel memberships: %w", err)
@@ -128,13 +140,8 @@ func leaveChannels(ctx context.Context, tx *txn.Tx, pubkeys, owners [][]byte) ([
 // settleOwnerless gives each of channels that has no owner a new one who is not among leaving. It deletes
 // the empty private ones instead.
 func settleOwnerless(ctx context.Context, tx *txn.Tx, channels map[int64]string, leaving [][]byte) error {
-	type ownerless struct {
-		ID        int64
-		Abandoned bool
-		Heir      []byte
-	}
-	rows, _ := tx.Conn.Query(ctx, sqlOwnerless, tx.Community, slices.Sorted(maps.Keys(channels)), leaving)
-	list, err := pgx.CollectRows(rows, pgx.RowToStructByPos[ownerless]) // also reports the query's error
+	args := ownerlessArgs{Community: tx.Community, Channels: slices.Sorted(maps.Keys(channels)), Leaving: leaving}
+	list, err := sqlOwnerless(args).All(ctx, tx.Conn)
 	if err != nil {
 		return fmt.Errorf("find ownerless channels: %w", err)
 	}

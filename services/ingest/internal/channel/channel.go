@@ -11,36 +11,58 @@ import (
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-var (
-	// Index: channels_h_key.
-	sqlChannel = `
-SELECT id, acl_version, name, about, picture, banner, topic, purpose, type, visibility = 'private',
-    coalesce(ttl_seconds, 0),
-    previous_required, archived_at IS NOT NULL, ttl_deadline, restricted, closed
-FROM ingest.channels WHERE community_id = $1 AND h = $2`
+type channelRow struct {
+	Channel
+	ACLVersion  uint64
+	TTLDeadline *time.Time
+}
 
-	// Returns the roles of actor $3 and target $4, the owner and member counts, whether one of the
-	// actor's agents owns the channel, whether the target is the actor's agent, and the actor's
-	// community role. Indexes: channel_members_pkey, channel_members_order, channels_pkey, agents_pkey,
-	// agents_owner, community_members_pkey.
-	sqlRoles = `
-SELECT ` + access.ChannelRole("$1", "$2", "$3") + `, ` + access.ChannelRole("$1", "$2", "$4") + `,
-    (SELECT count(*) ` + ownersOf("$2") + `),
-    coalesce((SELECT member_count FROM ingest.channels WHERE community_id = $1 AND id = $2),
-        (SELECT count(*) ` + membersOf("$2") + `)),
-    EXISTS (SELECT FROM ingest.agents a WHERE a.owner = $3 AND a.community_id = $1 AND NOT a.provisional
-        AND ` + access.ChannelRole("$1", "$2", "a.pubkey") + ` = 'owner') AND NOT ` + access.Guest("$1", "$3") + `,
-    ` + access.Owns("$1", "$3", "$4") + ` AS owns_target,
-    ` + access.RoleOf("$1", "$3") + ` AS community_role`
+var sqlChannel = stmt.Query2[tenant.ID, string, channelRow](`
+SELECT id, acl_version, name, about, picture, banner, topic, purpose, type, visibility = 'private' AS private,
+    coalesce(ttl_seconds, 0) AS ttl,
+    previous_required, archived_at IS NOT NULL AS archived, ttl_deadline, restricted, closed
+FROM ingest.channels WHERE community_id = $1 AND h = $2`)
 
-	// Index: channels_pkey.
-	sqlBumpACL = `
-UPDATE ingest.channels SET acl_version = acl_version + 1 WHERE community_id = $1 AND id = $2 RETURNING acl_version`
-)
+type rolesArgs struct {
+	Community tenant.ID
+	ChannelID int64
+	Actor     nostr.PubKey
+	Target    nostr.PubKey
+}
+
+type rolesRow struct {
+	ActorRole     Role
+	TargetRole    Role
+	Owners        int
+	Members       int
+	OwnsOwner     bool
+	OwnsTarget    bool
+	CommunityRole access.Role
+}
+
+// sqlRoles returns the roles of actor @actor and target @target, the owner and member counts, whether
+// one of the actor's agents owns the channel, whether the target is the actor's agent, and the actor's
+// community role.
+var sqlRoles = stmt.Query[rolesArgs, rolesRow](`
+SELECT ` + access.ChannelRole("@community", "@channel_id", "@actor") + ` AS actor_role,
+    ` + access.ChannelRole("@community", "@channel_id", "@target") + ` AS target_role,
+    (SELECT count(*) ` + ownersOf("@channel_id") + `) AS owners,
+    coalesce((SELECT member_count FROM ingest.channels WHERE community_id = @community AND id = @channel_id),
+        (SELECT count(*) ` + membersOf("@channel_id") + `)) AS members,
+    EXISTS (SELECT FROM ingest.agents a WHERE a.owner = @actor AND a.community_id = @community AND NOT a.provisional
+        AND ` + access.ChannelRole("@community", "@channel_id", "a.pubkey") + ` = 'owner')
+        AND NOT ` + access.Guest("@community", "@actor") + ` AS owns_owner,
+    ` + access.Owns("@community", "@actor", "@target") + ` AS owns_target,
+    ` + access.RoleOf("@community", "@actor") + ` AS community_role`)
+
+var sqlBumpACL = stmt.Query2[tenant.ID, int64, uint64](`
+UPDATE ingest.channels SET acl_version = acl_version + 1 WHERE community_id = $1 AND id = $2 RETURNING acl_version`)
 
 // Role is a member's role in a channel. Non-members have the empty role.
 type Role string
@@ -126,8 +148,16 @@ func Load(ctx context.Context, tx *txn.Tx, h string, target nostr.PubKey) (*Chan
 	if err != nil || !ch.Exists {
 		return ch, err
 	}
-	err = tx.Conn.QueryRow(ctx, sqlRoles, tx.Community, ch.ID, tx.Actor[:], target[:]).
-		Scan(&ch.ActorRole, &ch.TargetRole, &ch.Owners, &ch.Members, &ch.OwnsOwner, &ch.OwnsTarget, &ch.actor.Role)
+	var row rolesRow
+	args := rolesArgs{Community: tx.Community, ChannelID: ch.ID, Actor: tx.Actor, Target: target}
+	err = sqlRoles(args).Scan(ctx, tx.Conn, &row)
+	ch.ActorRole = row.ActorRole
+	ch.TargetRole = row.TargetRole
+	ch.Owners = row.Owners
+	ch.Members = row.Members
+	ch.OwnsOwner = row.OwnsOwner
+	ch.OwnsTarget = row.OwnsTarget
+	ch.actor.Role = row.CommunityRole
 	if err != nil {
 		return nil, fmt.Errorf("read channel roles: %w", err)
 	}
@@ -137,10 +167,11 @@ func Load(ctx context.Context, tx *txn.Tx, h string, target nostr.PubKey) (*Chan
 
 // Read is like Load but reads only the settings. It needs no lock.
 func Read(ctx context.Context, r txn.Reader, h string) (*Channel, error) {
-	ch := &Channel{H: h}
-	err := r.Conn.QueryRow(ctx, sqlChannel, r.Community, h).Scan(
-		&ch.ID, &ch.aclVersion, &ch.Name, &ch.About, &ch.Picture, &ch.Banner, &ch.Topic, &ch.Purpose,
-		&ch.Type, &ch.Private, &ch.TTL, &ch.PreviousRequired, &ch.Archived, &ch.deadline, &ch.Restricted, &ch.Closed)
+	row, err := sqlChannel(r.Community, h).One(ctx, r.Conn)
+	ch := &row.Channel
+	ch.H = h
+	ch.aclVersion = row.ACLVersion
+	ch.deadline = row.TTLDeadline
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
 		return ch, nil
@@ -161,7 +192,7 @@ func updateState(tx *txn.Tx, ch *Channel) {
 // bumpACL increments the channel's ACL version after a change of the channel itself, which makes fan-out
 // recheck access before it delivers later events.
 func bumpACL(ctx context.Context, tx *txn.Tx, ch *Channel) error {
-	if err := tx.Conn.QueryRow(ctx, sqlBumpACL, tx.Community, ch.ID).Scan(&ch.aclVersion); err != nil {
+	if err := sqlBumpACL(tx.Community, ch.ID).Scan(ctx, tx.Conn, &ch.aclVersion); err != nil {
 		return fmt.Errorf("bump channel ACL version: %w", err)
 	}
 	tx.Effects.Access.Channels = append(tx.Effects.Access.Channels, ch.ID)

@@ -5,36 +5,40 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// Sets the hidden flag to $4. Affects no row if the flag already has that value.
-	// Indexes: channels_h_key, channel_members_pkey.
-	sqlHideConversation = `
-UPDATE ingest.channel_members m SET hidden_at = CASE WHEN $4 THEN now() END
-FROM ingest.channels c
-WHERE c.community_id = $1 AND c.h = $2 AND m.community_id = $1 AND m.channel_id = c.id AND m.pubkey = $3
-    AND (m.hidden_at IS NOT NULL) <> $4`
+type hideConversationArgs struct {
+	Community tenant.ID
+	H         string
+	Actor     nostr.PubKey
+	Hide      bool
+}
 
-	// Indexes: channel_members_hidden, channels_pkey.
-	sqlHidden = `
+// sqlHideConversation sets the hidden flag to @hide. Affects no row if the flag already has that value.
+var sqlHideConversation = stmt.Exec[hideConversationArgs](`
+UPDATE ingest.channel_members m SET hidden_at = CASE WHEN @hide THEN now() END
+FROM ingest.channels c
+WHERE c.community_id = @community AND c.h = @h AND m.community_id = @community AND m.channel_id = c.id
+    AND m.pubkey = @actor
+    AND (m.hidden_at IS NOT NULL) <> @hide`)
+
+var sqlHidden = stmt.Query3[tenant.ID, nostr.PubKey, int, string](`
 SELECT c.h FROM ingest.channel_members m
 JOIN ingest.channels c ON c.community_id = m.community_id AND c.id = m.channel_id
 WHERE m.community_id = $1 AND m.pubkey = $2 AND m.hidden_at IS NOT NULL
-ORDER BY m.hidden_at, c.id LIMIT $3`
+ORDER BY m.hidden_at, c.id LIMIT $3`)
 
-	// Clears the flags set up to and including second $3. Index: channel_members_hidden.
-	sqlClearHidden = `
+// sqlClearHidden clears the flags set up to and including second $3.
+var sqlClearHidden = stmt.Exec3[tenant.ID, nostr.PubKey, int64](`
 UPDATE ingest.channel_members SET hidden_at = NULL
-WHERE community_id = $1 AND pubkey = $2 AND hidden_at IS NOT NULL AND hidden_at < to_timestamp($3::bigint + 1)`
-)
+WHERE community_id = $1 AND pubkey = $2 AND hidden_at IS NOT NULL AND hidden_at < to_timestamp($3::bigint + 1)`)
 
 // MaxHidden is the maximum number of conversations that a user can hide. They must all fit in one
 // event.
@@ -88,7 +92,8 @@ func hideConversation(ctx context.Context, tx *txn.Tx, hide *Hide) (policy.Verdi
 
 // setHidden hides or unhides a conversation for the actor.
 func setHidden(ctx context.Context, tx *txn.Tx, h string, hide bool) error {
-	tag, err := tx.Conn.Exec(ctx, sqlHideConversation, tx.Community, h, tx.Actor[:], hide)
+	args := hideConversationArgs{Community: tx.Community, H: h, Actor: tx.Actor, Hide: hide}
+	tag, err := sqlHideConversation(args).Exec(ctx, tx.Conn)
 	if err != nil {
 		return fmt.Errorf("update hidden flag: %w", err)
 	}
@@ -101,7 +106,7 @@ func setHidden(ctx context.Context, tx *txn.Tx, h string, hide bool) error {
 // clearHidden undoes the hide commands that a vanish request erases. The user remains a
 // participant, so the others keep their side of each conversation.
 func clearHidden(ctx context.Context, tx *txn.Tx) error {
-	tag, err := tx.Conn.Exec(ctx, sqlClearHidden, tx.Community, tx.Actor[:], tx.Event.CreatedAt)
+	tag, err := sqlClearHidden(tx.Community, tx.Actor, tx.Event.CreatedAt).Exec(ctx, tx.Conn)
 	if err != nil {
 		return fmt.Errorf("clear hidden conversations: %w", err)
 	}
@@ -113,11 +118,7 @@ func clearHidden(ctx context.Context, tx *txn.Tx) error {
 
 // listHidden returns the actor's hidden conversations in the order they were hidden.
 func listHidden(ctx context.Context, tx *txn.Tx) ([]string, error) {
-	rows, err := tx.Conn.Query(ctx, sqlHidden, tx.Community, tx.Actor[:], MaxHidden)
-	if err != nil {
-		return nil, fmt.Errorf("read hidden conversations: %w", err)
-	}
-	list, err := pgx.CollectRows(rows, pgx.RowTo[string])
+	list, err := sqlHidden(tx.Community, tx.Actor, MaxHidden).All(ctx, tx.Conn)
 	if err != nil {
 		return nil, fmt.Errorf("read hidden conversations: %w", err)
 	}

@@ -4,22 +4,52 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// The community lock rules out a conflict. Index: channels_h_key.
-const sqlCreateChannel = `
+type createChannelArgs struct {
+	Community        tenant.ID
+	H                string
+	Name             string
+	About            string
+	Picture          string
+	Banner           string
+	Topic            string
+	Purpose          string
+	Type             Type
+	Private          bool
+	TTL              int32
+	PreviousRequired bool
+	SnapshotDue      bool
+	Actor            nostr.PubKey
+	Restricted       bool
+	Closed           bool
+}
+
+type createChannelRow struct {
+	ID          int64
+	ACLVersion  uint64
+	TTLDeadline *time.Time
+}
+
+// The community lock rules out a conflict.
+var sqlCreateChannel = stmt.Query[createChannelArgs, createChannelRow](`
 INSERT INTO ingest.channels (community_id, h, name, about, picture, banner, topic, purpose, type, visibility,
     ttl_seconds, ttl_deadline, previous_required, snapshot_due, created_by, restricted, closed)
-VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, CASE WHEN $10 THEN 'private' ELSE 'open' END,
-    nullif($11, 0), now() + make_interval(secs => nullif($11, 0)), $12, $13, $14, $15, $16)
-RETURNING id, acl_version, ttl_deadline`
+VALUES (@community, @h, @name, @about, @picture, @banner, @topic, @purpose, @type, CASE WHEN @private THEN 'private'
+    ELSE 'open' END,
+    nullif(@ttl, 0), now() + make_interval(secs => nullif(@ttl, 0)), @previous_required, @snapshot_due, @actor,
+    @restricted, @closed)
+RETURNING id, acl_version, ttl_deadline`)
 
 // AlreadyExists rejects the creation of a channel whose ID is taken.
 var AlreadyExists = policy.Verdict{Reason: fault.Exists, Message: "channel already exists"}
@@ -86,10 +116,17 @@ func (s *Store) create(ctx context.Context, tx *txn.Tx, c *Create) (policy.Verdi
 	if err != nil || !v.Accepted() {
 		return v, err
 	}
-	err = tx.Conn.QueryRow(ctx, sqlCreateChannel,
-		tx.Community, ch.H, c.Name, c.About, c.Picture, c.Banner, c.Topic, c.Purpose,
-		c.Type, c.Private, c.TTL, c.PreviousRequired, tx.Key == nil, tx.Actor[:], c.Restricted, c.Closed,
-	).Scan(&ch.ID, &ch.aclVersion, &ch.deadline)
+	var row createChannelRow
+	args := createChannelArgs{
+		Community: tx.Community, H: ch.H, Name: c.Name, About: c.About, Picture: c.Picture, Banner: c.Banner,
+		Topic: c.Topic, Purpose: c.Purpose, Type: c.Type, Private: c.Private, TTL: c.TTL,
+		PreviousRequired: c.PreviousRequired, SnapshotDue: tx.Key == nil, Actor: tx.Actor,
+		Restricted: c.Restricted, Closed: c.Closed,
+	}
+	err = sqlCreateChannel(args).Scan(ctx, tx.Conn, &row)
+	ch.ID = row.ID
+	ch.aclVersion = row.ACLVersion
+	ch.deadline = row.TTLDeadline
 	if err != nil {
 		return policy.Verdict{}, fmt.Errorf("create channel: %w", err)
 	}

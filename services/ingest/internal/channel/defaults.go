@@ -6,15 +6,16 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Returns no channels for an agent, which reads only where someone brings it.
-// Indexes: communities_pkey, agents_pkey.
-const sqlDefaultChannels = `
+// sqlDefaultChannels returns no channels for an agent, which reads only where someone brings it.
+var sqlDefaultChannels = stmt.Query2[tenant.ID, nostr.PubKey, []string](`
 SELECT CASE WHEN EXISTS (SELECT FROM ingest.agents a WHERE a.community_id = $1 AND a.pubkey = $2) THEN '{}'
     ELSE c.default_channels END
-FROM ingest.communities c WHERE c.id = $1`
+FROM ingest.communities c WHERE c.id = $1`)
 
 // canBeDefault reports whether any member could join ch, so that joining it by default grants nothing.
 func (ch *Channel) canBeDefault() bool {
@@ -41,7 +42,7 @@ func CheckDefaults(ctx context.Context, r txn.Reader, ids []string) error {
 // would fill the channels. Their member lists follow within seconds.
 func JoinDefaults(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error {
 	var ids []string
-	if err := tx.Conn.QueryRow(ctx, sqlDefaultChannels, tx.Community, key[:]).Scan(&ids); err != nil {
+	if err := sqlDefaultChannels(tx.Community, key).Scan(ctx, tx.Conn, &ids); err != nil {
 		return fmt.Errorf("read default channels: %w", err)
 	}
 	for _, h := range ids {

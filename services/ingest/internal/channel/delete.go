@@ -5,18 +5,19 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Index: channels_pkey.
-const sqlDeleteChannel = `
+var sqlDeleteChannel = stmt.Exec2[tenant.ID, int64](`
 WITH deleted AS (
     DELETE FROM ingest.channels WHERE community_id = $1 AND id = $2
 )
-INSERT INTO ingest.deleted_channels (community_id, channel_id) VALUES ($1, $2)`
+INSERT INTO ingest.deleted_channels (community_id, channel_id) VALUES ($1, $2)`)
 
 // Delete is the payload of kind 9008. The channel's events become unreadable immediately, and
 // Store.SweepDeleted removes them later.
@@ -66,5 +67,5 @@ func destroy(ctx context.Context, tx *txn.Tx, ch *Channel) error {
 }
 
 func dropChannel(ctx context.Context, tx *txn.Tx, id int64) error {
-	return tx.Exec(ctx, "delete channel", sqlDeleteChannel, tx.Community, id)
+	return tx.Run(ctx, "delete channel", sqlDeleteChannel(tx.Community, id))
 }

@@ -14,29 +14,55 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-var (
-	// Returns a visible event in the channel, and whether an agent of $4 wrote it.
-	// Indexes: events_id, agents_pkey, vanished_pkey.
-	sqlChannelEvent = `
-SELECT e.body, ` + access.Owns("$1", "$4", "e.pubkey") + ` AS owns_author
+type channelEventArgs struct {
+	Community tenant.ID
+	ID        nostr.ID
+	ChannelID int64
+	Actor     nostr.PubKey
+}
+
+type channelEventRow struct {
+	Body       eventlog.JSON
+	OwnsAuthor bool
+}
+
+// sqlChannelEvent returns a visible event in the channel, and whether an agent of @actor wrote it.
+var sqlChannelEvent = stmt.Query[channelEventArgs, channelEventRow](`
+SELECT e.body, ` + access.Owns("@community", "@actor", "e.pubkey") + ` AS owns_author
 FROM ingest.events e
-WHERE e.community_id = $1 AND e.id = $2 AND e.channel_id = $3
-    AND ` + access.Live("$1", "e", access.DatabaseTime)
+WHERE e.community_id = @community AND e.id = @id AND e.channel_id = @channel_id
+    AND ` + access.Live("@community", "e", access.DatabaseTime))
 
-	// Keeps an existing ban unchanged. Index: banned_events_pkey.
-	sqlBanChannelEvent = `
-INSERT INTO ingest.banned_events (community_id, id, reason, decided_by) VALUES ($1, $2, $3, $4) ON CONFLICT DO NOTHING`
-)
+type banChannelEventArgs struct {
+	Community tenant.ID
+	ID        nostr.ID
+	Reason    string
+	Actor     nostr.PubKey
+}
 
-// Index: tombstones_pkey.
-const sqlTombstone = `
-INSERT INTO ingest.tombstones (community_id, id, pubkey, deletion_id) VALUES ($1, $2, $3, $4) ON CONFLICT DO NOTHING`
+// sqlBanChannelEvent keeps an existing ban unchanged.
+var sqlBanChannelEvent = stmt.Exec[banChannelEventArgs](`
+INSERT INTO ingest.banned_events (community_id, id, reason, decided_by) VALUES (@community, @id, @reason, @actor)
+ON CONFLICT DO NOTHING`)
+
+type tombstoneArgs struct {
+	Community tenant.ID
+	ID        nostr.ID
+	PubKey    nostr.PubKey
+	Deletion  nostr.ID
+}
+
+var sqlTombstone = stmt.Exec[tombstoneArgs](`
+INSERT INTO ingest.tombstones (community_id, id, pubkey, deletion_id) VALUES (@community, @id, @pubkey, @deletion)
+ON CONFLICT DO NOTHING`)
 
 // DeleteEvent is the payload of kind 9005, which deletes one event from a channel.
 type DeleteEvent struct {
@@ -161,11 +187,13 @@ func deleteEvent(ctx context.Context, tx *txn.Tx, d *DeleteEvent) (policy.Verdic
 		})
 	}
 	if target.Author == actor || target.Owned {
-		return policy.Verdict{}, tx.Exec(ctx, "insert tombstone", sqlTombstone,
-			tx.Community, ev.ID[:], ev.PubKey[:], tx.Event.ID[:])
+		return policy.Verdict{}, tx.Run(ctx, "insert tombstone", sqlTombstone(tombstoneArgs{
+			Community: tx.Community, ID: ev.ID, PubKey: ev.PubKey, Deletion: tx.Event.ID,
+		}))
 	}
-	return policy.Verdict{}, tx.Exec(ctx, "ban event", sqlBanChannelEvent,
-		tx.Community, ev.ID[:], "deleted in channel "+ch.H, actor[:])
+	return policy.Verdict{}, tx.Run(ctx, "ban event", sqlBanChannelEvent(banChannelEventArgs{
+		Community: tx.Community, ID: ev.ID, Reason: "deleted in channel " + ch.H, Actor: actor,
+	}))
 }
 
 // AnnounceRemoval tells the readers of channel h that a community moderator deleted ev, without
@@ -187,17 +215,18 @@ func AnnounceRemoval(ctx context.Context, tx *txn.Tx, h string, ev *nostr.Event)
 func readEvent(
 	ctx context.Context, tx *txn.Tx, ch *Channel, id nostr.ID,
 ) (ev *nostr.Event, owned bool, err error) {
-	var raw eventlog.JSON
-	switch err := tx.Conn.QueryRow(ctx, sqlChannelEvent, tx.Community, id[:], ch.ID, tx.Actor[:]).Scan(&raw, &owned); {
+	args := channelEventArgs{Community: tx.Community, ID: id, ChannelID: ch.ID, Actor: tx.Actor}
+	row, err := sqlChannelEvent(args).One(ctx, tx.Conn)
+	switch {
 	case errors.Is(err, pgx.ErrNoRows):
 		return nil, false, nil
 	case err != nil:
 		return nil, false, fmt.Errorf("look up target event: %w", err)
 	}
-	if ev, err = wire.DecodeEvent(raw, wire.Limits{}); err != nil {
+	if ev, err = wire.DecodeEvent(row.Body, wire.Limits{}); err != nil {
 		return nil, false, fmt.Errorf("decode stored event: %w", err)
 	}
-	return ev, owned, nil
+	return ev, row.OwnsAuthor, nil
 }
 
 // ImportRemoval applies a kind 9005 command that another relay authorized. It erases and bans the
@@ -213,5 +242,7 @@ func ImportRemoval(ctx context.Context, tx *txn.Tx, h string, target nostr.ID) e
 	}
 	tx.Erase(ev)
 	tx.Audit(audit.EventDeleted, audit.Event(target).In(h))
-	return tx.Exec(ctx, "ban event", sqlBanChannelEvent, tx.Community, target[:], "deleted in channel "+h, tx.Actor[:])
+	return tx.Run(ctx, "ban event", sqlBanChannelEvent(banChannelEventArgs{
+		Community: tx.Community, ID: target, Reason: "deleted in channel " + h, Actor: tx.Actor,
+	}))
 }

@@ -11,19 +11,32 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// Index: channels_participants.
-	sqlConversation = `SELECT h FROM ingest.channels WHERE community_id = $1 AND participants = $2`
+var sqlConversation = stmt.Query2[tenant.ID, []byte, string](`
+SELECT h FROM ingest.channels WHERE community_id = $1 AND participants = $2`)
 
-	// The community lock rules out a conflict. Index: channels_participants.
-	sqlCreateConversation = `
+type createConversationArgs struct {
+	Community    tenant.ID
+	H            string
+	Participants []byte
+	SnapshotDue  bool
+	Actor        nostr.PubKey
+}
+
+type createConversationRow struct {
+	ID         int64
+	ACLVersion uint64
+}
+
+// The community lock rules out a conflict.
+var sqlCreateConversation = stmt.Query[createConversationArgs, createConversationRow](`
 INSERT INTO ingest.channels (community_id, h, type, visibility, participants, snapshot_due, created_by)
-VALUES ($1, $2, 'dm', 'private', $3, $4, $5)
-RETURNING id, acl_version`
-)
+VALUES (@community, @h, 'dm', 'private', @participants, @snapshot_due, @actor)
+RETURNING id, acl_version`)
 
 // MaxParticipants is the maximum number of users in a Direct channel.
 const MaxParticipants = 9
@@ -40,7 +53,7 @@ func Participants(ctx context.Context, tx *txn.Tx, ch *Channel) ([]nostr.PubKey,
 
 // FindDirect returns the ID of the conversation between keys, or "" if there is none.
 func FindDirect(ctx context.Context, tx *txn.Tx, keys []nostr.PubKey) (h string, err error) {
-	err = tx.Conn.QueryRow(ctx, sqlConversation, tx.Community, participantsHash(keys)).Scan(&h)
+	err = sqlConversation(tx.Community, participantsHash(keys)).Scan(ctx, tx.Conn, &h)
 	if err != nil && !errors.Is(err, pgx.ErrNoRows) {
 		return "", fmt.Errorf("find conversation: %w", err)
 	}
@@ -57,9 +70,13 @@ func CreateDirect(ctx context.Context, tx *txn.Tx, h string, keys []nostr.PubKey
 		members[i] = Member{Key: key, Role: RoleMember}
 		hexKeys[i] = key.String()
 	}
-	err := tx.Conn.QueryRow(ctx, sqlCreateConversation,
-		tx.Community, h, participantsHash(keys), tx.Key == nil, tx.Actor[:],
-	).Scan(&ch.ID, &ch.aclVersion)
+	args := createConversationArgs{
+		Community: tx.Community, H: h, Participants: participantsHash(keys), SnapshotDue: tx.Key == nil,
+		Actor: tx.Actor,
+	}
+	row, err := sqlCreateConversation(args).One(ctx, tx.Conn)
+	ch.ID = row.ID
+	ch.aclVersion = row.ACLVersion
 	if err != nil {
 		return fmt.Errorf("create conversation: %w", err)
 	}

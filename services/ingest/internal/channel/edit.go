@@ -7,32 +7,52 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Every edit restarts the idle timer. Index: channels_pkey.
-const sqlUpdateChannel = `
-UPDATE ingest.channels SET name = $3, about = $4, picture = $5, banner = $6, topic = $7, purpose = $8,
-    visibility = CASE WHEN $9 THEN 'private' ELSE 'open' END,
-    ttl_seconds = nullif($10, 0), ttl_deadline = now() + make_interval(secs => nullif($10, 0)), previous_required = $11,
-    archived_at = CASE WHEN $12 THEN coalesce(archived_at, now()) END, restricted = $13, closed = $14
-WHERE community_id = $1 AND id = $2
-RETURNING ttl_deadline`
+type updateChannelArgs struct {
+	Community        tenant.ID
+	ChannelID        int64
+	Name             string
+	About            string
+	Picture          string
+	Banner           string
+	Topic            string
+	Purpose          string
+	Private          bool
+	TTL              int32
+	PreviousRequired bool
+	Archived         bool
+	Restricted       bool
+	Closed           bool
+}
 
-// Makes package groups compare a channel with all of its linked groups. Indexes: group_channels_pkey,
-// group_syncs_pkey.
-const sqlQueueGroupSync = `
+// Every edit restarts the idle timer.
+var sqlUpdateChannel = stmt.Query[updateChannelArgs, *time.Time](`
+UPDATE ingest.channels SET name = @name, about = @about, picture = @picture, banner = @banner, topic = @topic,
+    purpose = @purpose, visibility = CASE WHEN @private THEN 'private' ELSE 'open' END,
+    ttl_seconds = nullif(@ttl, 0), ttl_deadline = now() + make_interval(secs => nullif(@ttl, 0)),
+    previous_required = @previous_required, archived_at = CASE WHEN @archived THEN coalesce(archived_at, now()) END,
+    restricted = @restricted, closed = @closed
+WHERE community_id = @community AND id = @channel_id
+RETURNING ttl_deadline`)
+
+// sqlQueueGroupSync makes package groups compare a channel with all of its linked groups.
+var sqlQueueGroupSync = stmt.Exec2[tenant.ID, int64](`
 INSERT INTO ingest.group_syncs (community_id, channel_id)
 SELECT $1, $2 WHERE EXISTS (SELECT FROM ingest.group_channels WHERE community_id = $1 AND channel_id = $2)
-ON CONFLICT (community_id, channel_id) DO UPDATE SET pubkeys = NULL`
+ON CONFLICT (community_id, channel_id) DO UPDATE SET pubkeys = NULL`)
 
 // Values of the visibility tag.
 const (
@@ -322,7 +342,7 @@ func editChannel(ctx context.Context, tx *txn.Tx, edit *Edit) (policy.Verdict, e
 			return policy.Verdict{}, err
 		}
 		// Whom a link adds depends on both settings.
-		if err := tx.Exec(ctx, "queue linked groups", sqlQueueGroupSync, tx.Community, ch.ID); err != nil {
+		if err := tx.Run(ctx, "queue linked groups", sqlQueueGroupSync(tx.Community, ch.ID)); err != nil {
 			return policy.Verdict{}, err
 		}
 	}
@@ -338,10 +358,13 @@ func editChannel(ctx context.Context, tx *txn.Tx, edit *Edit) (policy.Verdict, e
 
 // save writes the settings of ch.
 func save(ctx context.Context, tx *txn.Tx, ch *Channel) error {
-	err := tx.Conn.QueryRow(ctx, sqlUpdateChannel,
-		tx.Community, ch.ID, ch.Name, ch.About, ch.Picture, ch.Banner, ch.Topic, ch.Purpose,
-		ch.Private, ch.TTL, ch.PreviousRequired, ch.Archived, ch.Restricted, ch.Closed,
-	).Scan(&ch.deadline)
+	args := updateChannelArgs{
+		Community: tx.Community, ChannelID: ch.ID, Name: ch.Name, About: ch.About, Picture: ch.Picture,
+		Banner: ch.Banner, Topic: ch.Topic, Purpose: ch.Purpose, Private: ch.Private, TTL: ch.TTL,
+		PreviousRequired: ch.PreviousRequired, Archived: ch.Archived, Restricted: ch.Restricted,
+		Closed: ch.Closed,
+	}
+	err := sqlUpdateChannel(args).Scan(ctx, tx.Conn, &ch.deadline)
 	if err != nil {
 		return fmt.Errorf("update channel: %w", err)
 	}

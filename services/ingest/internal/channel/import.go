@@ -7,22 +7,30 @@ import (
 	"slices"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// Inserts nothing if the participants already have a conversation. Index: channels_participants.
-	sqlImportChannel = `
-INSERT INTO ingest.channels (community_id, h, type, participants, created_by) VALUES ($1, $2, $3, $4, $5)
-ON CONFLICT DO NOTHING`
+type importChannelArgs struct {
+	Community    tenant.ID
+	H            string
+	Type         Type
+	Participants []byte
+	Creator      []byte
+}
 
-	// Index: channel_members_pkey.
-	sqlHasOtherMembers = `
+// sqlImportChannel inserts nothing if the participants already have a conversation.
+var sqlImportChannel = stmt.Exec[importChannelArgs](`
+INSERT INTO ingest.channels (community_id, h, type, participants, created_by) VALUES (@community, @h, @type,
+    @participants, @creator)
+ON CONFLICT DO NOTHING`)
+
+var sqlHasOtherMembers = stmt.Query3[tenant.ID, int64, [][]byte, bool](`
 SELECT EXISTS (SELECT FROM ingest.channel_members
-    WHERE community_id = $1 AND channel_id = $2 AND pubkey <> ALL ($3::bytea[]))`
-)
+    WHERE community_id = $1 AND channel_id = $2 AND pubkey <> ALL ($3::bytea[]))`)
 
 // Source is a channel as another relay's state events describe it.
 type Source struct {
@@ -121,7 +129,7 @@ func (s *Source) Import(ctx context.Context, tx *txn.Tx) (id int64, created bool
 	}
 	if ch.Exists {
 		var others bool
-		err = tx.Conn.QueryRow(ctx, sqlHasOtherMembers, tx.Community, ch.ID, keys).Scan(&others)
+		err = sqlHasOtherMembers(tx.Community, ch.ID, keys).Scan(ctx, tx.Conn, &others)
 		if err == nil && s.spec.Private && (others || !ch.Private) {
 			err = &txn.RejectedError{Verdict: policy.Restricted("the existing channel has readers that the source did not have")}
 		}
@@ -134,8 +142,11 @@ func (s *Source) Import(ctx context.Context, tx *txn.Tx) (id int64, created bool
 			return 0, false, err
 		}
 	}
-	if err := tx.Exec(ctx, "import channel", sqlImportChannel,
-		tx.Community, s.h, s.spec.Type, participants, Origin(s.signer)); err != nil {
+	args := importChannelArgs{
+		Community: tx.Community, H: s.h, Type: s.spec.Type, Participants: participants,
+		Creator: Origin(s.signer),
+	}
+	if err := tx.Run(ctx, "import channel", sqlImportChannel(args)); err != nil {
 		return 0, false, err
 	}
 	if ch, err = Load(ctx, tx, s.h, tx.Actor); err != nil {

@@ -10,43 +10,49 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-var (
-	// Index: channel_invites_pkey.
-	sqlCountInvites = `SELECT count(*) FROM ingest.channel_invites WHERE community_id = $1 AND channel_id = $2`
+var sqlCountInvites = stmt.Query2[tenant.ID, int64, int](`
+SELECT count(*) FROM ingest.channel_invites WHERE community_id = $1 AND channel_id = $2`)
 
-	// Creating an existing code renews it. Index: channel_invites_pkey.
-	sqlPutInvite = `
+type putInviteArgs struct {
+	Community tenant.ID
+	ChannelID int64
+	CodeHash  []byte
+	Actor     nostr.PubKey
+	ExpiresAt time.Time
+}
+
+// Creating an existing code renews it.
+var sqlPutInvite = stmt.Exec[putInviteArgs](`
 INSERT INTO ingest.channel_invites (community_id, channel_id, code_hash, created_by, expires_at)
-VALUES ($1, $2, $3, $4, $5)
+VALUES (@community, @channel_id, @code_hash, @actor, @expires_at)
 ON CONFLICT (community_id, channel_id, code_hash) DO UPDATE
-SET created_by = excluded.created_by, expires_at = excluded.expires_at`
+SET created_by = excluded.created_by, expires_at = excluded.expires_at`)
 
-	// A code is valid only while its creator manages the channel and is neither banned nor a guest.
-	// Indexes: channel_invites_pkey, channel_members_pkey, agents_pkey, banned_pubkeys_pkey.
-	sqlInviteValid = `
+// A code is valid only while its creator manages the channel and is neither banned nor a guest.
+var sqlInviteValid = stmt.Query3[tenant.ID, int64, []byte, bool](`
 SELECT i.expires_at > now() FROM ingest.channel_invites i
 JOIN ingest.channel_members m ON m.community_id = i.community_id AND m.channel_id = i.channel_id
     AND m.pubkey = i.created_by
     AND m.role IN ('owner', 'admin')
 WHERE i.community_id = $1 AND i.channel_id = $2 AND i.code_hash = $3
     AND NOT ` + access.Banned("$1", "i.created_by") + `
-    AND NOT ` + access.Guest("$1", "i.created_by")
+    AND NOT ` + access.Guest("$1", "i.created_by"))
 
-	// Indexes: channel_invites_expiry, channel_invites_pkey.
-	sqlPruneInvites = `
+var sqlPruneInvites = stmt.Exec2[time.Time, int](`
 DELETE FROM ingest.channel_invites i
 USING (
     SELECT community_id, channel_id, code_hash FROM ingest.channel_invites
     WHERE expires_at < $1 ORDER BY expires_at LIMIT $2
     FOR UPDATE SKIP LOCKED) AS q
-WHERE i.community_id = q.community_id AND i.channel_id = q.channel_id AND i.code_hash = q.code_hash`
-)
+WHERE i.community_id = q.community_id AND i.channel_id = q.channel_id AND i.code_hash = q.code_hash`)
 
 const (
 	// MaxInviteTTL is the default and maximum lifetime of an invite.
@@ -117,14 +123,16 @@ func createInvite(ctx context.Context, tx *txn.Tx, c *CreateInvite) (policy.Verd
 		return policy.Verdict{}, err
 	}
 	var open int
-	if err := tx.Conn.QueryRow(ctx, sqlCountInvites, tx.Community, ch.ID).Scan(&open); err != nil {
+	if err := sqlCountInvites(tx.Community, ch.ID).Scan(ctx, tx.Conn, &open); err != nil {
 		return policy.Verdict{}, fmt.Errorf("count channel invites: %w", err)
 	}
 	if v := c.Authorize(ch, open); !v.Accepted() {
 		return v, nil
 	}
-	return policy.Verdict{}, tx.Exec(ctx, "store channel invite", sqlPutInvite,
-		tx.Community, ch.ID, policy.HashInviteCode(c.Code), actor[:], time.Unix(c.ExpiresAt, 0))
+	return policy.Verdict{}, tx.Run(ctx, "store channel invite", sqlPutInvite(putInviteArgs{
+		Community: tx.Community, ChannelID: ch.ID, CodeHash: policy.HashInviteCode(c.Code), Actor: actor,
+		ExpiresAt: time.Unix(c.ExpiresAt, 0),
+	}))
 }
 
 func isValidInvite(ctx context.Context, tx *txn.Tx, ch *Channel, code string) (bool, error) {
@@ -132,7 +140,7 @@ func isValidInvite(ctx context.Context, tx *txn.Tx, ch *Channel, code string) (b
 		return false, nil
 	}
 	var valid bool
-	err := tx.Conn.QueryRow(ctx, sqlInviteValid, tx.Community, ch.ID, policy.HashInviteCode(code)).Scan(&valid)
+	err := sqlInviteValid(tx.Community, ch.ID, policy.HashInviteCode(code)).Scan(ctx, tx.Conn, &valid)
 	if err != nil && !errors.Is(err, pgx.ErrNoRows) {
 		return false, fmt.Errorf("look up channel invite: %w", err)
 	}
@@ -142,5 +150,5 @@ func isValidInvite(ctx context.Context, tx *txn.Tx, ch *Channel, code string) (b
 // PruneInvites deletes up to limit invites that expired before the given time and returns the
 // number deleted.
 func (s *Store) PruneInvites(ctx context.Context, before time.Time, limit int) (int, error) {
-	return s.db.Prune(ctx, "prune channel invites", sqlPruneInvites, before, limit)
+	return s.db.Prune(ctx, "prune channel invites", sqlPruneInvites(before, limit))
 }

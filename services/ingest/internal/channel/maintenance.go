@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -21,71 +21,65 @@ import (
 // sweptCommunities is the number of communities that one call to SweepDeleted serves.
 const sweptCommunities = 16
 
-const (
-	// Index: channels_snapshot_due.
-	sqlChannelsDue = `SELECT community_id, h FROM ingest.channels WHERE snapshot_due ORDER BY community_id, id LIMIT $1`
+var sqlChannelsDue = stmt.Query1[int, policy.ChannelKey](`
+SELECT community_id AS community, h FROM ingest.channels WHERE snapshot_due ORDER BY community_id, id LIMIT $1`)
 
-	// Index: channels_pkey.
-	sqlIsSnapshotDue = `SELECT snapshot_due FROM ingest.channels WHERE community_id = $1 AND id = $2`
+var sqlIsSnapshotDue = stmt.Query2[tenant.ID, int64, bool](`
+SELECT snapshot_due FROM ingest.channels WHERE community_id = $1 AND id = $2`)
 
-	// Skips communities that are being deleted. Their lists are never signed and would fill every
-	// page.
-	// Indexes: channels_members_due, communities_pkey.
-	sqlChannelMembersDue = `
-SELECT c.community_id, c.h FROM ingest.channels c
+// sqlChannelMembersDue skips communities that are being deleted. Their lists are never signed and would
+// fill every page.
+var sqlChannelMembersDue = stmt.Query1[int, policy.ChannelKey](`
+SELECT c.community_id AS community, c.h FROM ingest.channels c
 WHERE c.members_due_at <= now()
     AND EXISTS (SELECT FROM ingest.communities k WHERE k.id = c.community_id AND k.deleting_at IS NULL)
-ORDER BY c.members_due_at LIMIT $1`
+ORDER BY c.members_due_at LIMIT $1`)
 
-	// Index: channels_pkey.
-	sqlAreChannelMembersDue = `
-SELECT coalesce(members_due_at <= now(), false) FROM ingest.channels WHERE community_id = $1 AND id = $2`
+var sqlAreChannelMembersDue = stmt.Query2[tenant.ID, int64, bool](`
+SELECT coalesce(members_due_at <= now(), false) FROM ingest.channels WHERE community_id = $1 AND id = $2`)
 
-	// A channel is not idle while it has a huddle. Indexes: channels_ttl_deadline, huddles_pkey.
-	sqlIdleChannels = `
-SELECT community_id, h FROM ingest.channels c
+// A channel is not idle while it has a huddle.
+var sqlIdleChannels = stmt.Query2[time.Time, int, policy.ChannelKey](`
+SELECT community_id AS community, h FROM ingest.channels c
 WHERE archived_at IS NULL AND ttl_deadline <= $1
     AND NOT EXISTS (SELECT FROM ingest.huddles r
         WHERE r.community_id = c.community_id AND c.id IN (r.channel_id, r.parent_id) OFFSET 0)
-ORDER BY ttl_deadline LIMIT $2`
+ORDER BY ttl_deadline LIMIT $2`)
 
-	// Returns the time of the newest event that is not a system message or a state event. Only a few
-	// of those occur in a row, so the scan is short.
-	// Index: events_channel.
-	sqlLastActivity = `
+// sqlLastActivity returns the time of the newest event that is not a system message or a state event.
+// Only a few of those occur in a row, so the scan is short.
+var sqlLastActivity = stmt.Query2[tenant.ID, int64, int64](`
 SELECT coalesce(max(e.created_at), 0) FROM (VALUES (false), (true)) AS part (in_thread), LATERAL (
     SELECT created_at FROM ingest.events
     WHERE community_id = $1 AND channel_id = $2 AND in_thread = part.in_thread
         AND kind <> 40099 AND kind NOT BETWEEN 39000 AND 39009
     ORDER BY ord DESC LIMIT 1
-) AS e`
+) AS e`)
 
-	// Index: channels_pkey.
-	sqlExtendDeadline = `UPDATE ingest.channels SET ttl_deadline = $3 WHERE community_id = $1 AND id = $2`
+var sqlExtendDeadline = stmt.Exec3[tenant.ID, int64, time.Time](`
+UPDATE ingest.channels SET ttl_deadline = $3 WHERE community_id = $1 AND id = $2`)
 
-	// Index: channels_pkey.
-	sqlArchiveChannel = `UPDATE ingest.channels SET archived_at = now() WHERE community_id = $1 AND id = $2`
+var sqlArchiveChannel = stmt.Exec2[tenant.ID, int64](`
+UPDATE ingest.channels SET archived_at = now() WHERE community_id = $1 AND id = $2`)
 
-	// Returns the oldest channel of each of $2 random communities. Index: deleted_channels_time.
-	sqlDeletedChannels = `
+// sqlDeletedChannels returns the oldest channel of each of $2 random communities.
+var sqlDeletedChannels = stmt.Query2[time.Time, int, struct{ Community, ID int64 }](`
 SELECT * FROM (
-    SELECT DISTINCT ON (community_id + 0) community_id, channel_id FROM ingest.deleted_channels
+    SELECT DISTINCT ON (community_id + 0) community_id AS community, channel_id AS id FROM ingest.deleted_channels
     WHERE deleted_at < $1 ORDER BY community_id + 0, deleted_at
-) AS oldest ORDER BY random() LIMIT $2`
+) AS oldest ORDER BY random() LIMIT $2`)
 
-	// Index: events_channel.
-	sqlChannelEvents = `
-SELECT 1::bigint, community_id, body FROM ingest.events WHERE community_id = $1 AND channel_id = $2 LIMIT $3`
+var sqlChannelEvents = stmt.Query3[tenant.ID, int64, int, events.Row](`
+SELECT community_id, body FROM ingest.events WHERE community_id = $1 AND channel_id = $2 LIMIT $3`)
 
-	// Positions in threads are deleted with their threads. Index: read_positions_timeline.
-	sqlChannelPositions = `
+// sqlChannelPositions positions in threads are deleted with their threads.
+var sqlChannelPositions = stmt.Exec3[tenant.ID, int64, int](`
 DELETE FROM ingest.read_positions WHERE ctid = ANY (ARRAY(
     SELECT p.ctid FROM ingest.read_positions p
-    WHERE p.root_id = '' AND p.channel_id = $2 AND p.community_id > 0 AND p.community_id + 0 = $1::bigint LIMIT $3))`
+    WHERE p.root_id = '' AND p.channel_id = $2 AND p.community_id > 0 AND p.community_id + 0 = $1::bigint LIMIT $3))`)
 
-	// Index: deleted_channels_pkey.
-	sqlFinishSweep = `DELETE FROM ingest.deleted_channels WHERE community_id = $1 AND channel_id = $2`
-)
+var sqlFinishSweep = stmt.Exec2[tenant.ID, int64](`
+DELETE FROM ingest.deleted_channels WHERE community_id = $1 AND channel_id = $2`)
 
 // modify runs fn under the community lock. It does nothing if the channel no longer exists
 // or its community is being deleted.
@@ -120,16 +114,16 @@ func (s *Store) SignMemberLists(ctx context.Context, limit int) (int, error) {
 // signDue signs parts of each channel returned by findQuery for which isDueQuery still returns
 // true.
 func (s *Store) signDue(
-	ctx context.Context, findQuery, isDueQuery string, parts snapshotParts, limit int,
+	ctx context.Context, findQuery func(int) stmt.Rows[policy.ChannelKey],
+	isDueQuery func(tenant.ID, int64) stmt.Rows[bool], parts snapshotParts, limit int,
 ) (int, error) {
 	if !s.db.CanSign() {
 		return 0, nil
 	}
-	keys, err := s.queryChannels(ctx, findQuery, limit)
+	keys, err := findQuery(limit).All(ctx, s.db.Pool)
 	for _, key := range keys {
 		err = errors.Join(err, s.modify(ctx, key, func(tx *txn.Tx, ch *Channel) error {
-			var due bool
-			if err := tx.Conn.QueryRow(ctx, isDueQuery, tx.Community, ch.ID).Scan(&due); err != nil || !due {
+			if due, err := isDueQuery(tx.Community, ch.ID).One(ctx, tx.Conn); err != nil || !due {
 				return err
 			}
 			replaced, err := emitKeyNotices(ctx, tx, ch)
@@ -151,7 +145,7 @@ func (s *Store) signDue(
 // ArchiveIdle archives channels that have been idle for their TTL as of now. It examines up to
 // limit channels and returns that number.
 func (s *Store) ArchiveIdle(ctx context.Context, now time.Time, limit int) (int, error) {
-	keys, err := s.queryChannels(ctx, sqlIdleChannels, now, limit)
+	keys, err := sqlIdleChannels(now, limit).All(ctx, s.db.Pool)
 	for _, key := range keys {
 		err = errors.Join(err, s.modify(ctx, key, func(tx *txn.Tx, ch *Channel) error {
 			return archiveIfIdle(ctx, tx, ch, now)
@@ -170,13 +164,13 @@ func archiveIfIdle(ctx context.Context, tx *txn.Tx, ch *Channel, now time.Time) 
 		return nil
 	}
 	var last int64
-	err := tx.Conn.QueryRow(ctx, sqlLastActivity, tx.Community, ch.ID).Scan(&last)
+	err := sqlLastActivity(tx.Community, ch.ID).Scan(ctx, tx.Conn, &last)
 	if err != nil {
 		return fmt.Errorf("read last channel activity: %w", err)
 	}
 	if next := time.Unix(min(last, now.Unix()), 0).Add(time.Duration(ch.TTL) * time.Second); next.After(now) {
 		ch.deadline = &next
-		if _, err := tx.Conn.Exec(ctx, sqlExtendDeadline, tx.Community, ch.ID, next); err != nil {
+		if _, err := sqlExtendDeadline(tx.Community, ch.ID, next).Exec(ctx, tx.Conn); err != nil {
 			return fmt.Errorf("extend channel deadline: %w", err)
 		}
 		return emitSnapshot(ctx, tx, ch, metadataPart)
@@ -186,7 +180,7 @@ func archiveIfIdle(ctx context.Context, tx *txn.Tx, ch *Channel, now time.Time) 
 
 // archive archives a channel on the relay's own account. cause is for the audit log.
 func archive(ctx context.Context, tx *txn.Tx, ch *Channel, cause string) error {
-	if _, err := tx.Conn.Exec(ctx, sqlArchiveChannel, tx.Community, ch.ID); err != nil {
+	if _, err := sqlArchiveChannel(tx.Community, ch.ID).Exec(ctx, tx.Conn); err != nil {
 		return fmt.Errorf("archive channel: %w", err)
 	}
 	ch.Archived = true
@@ -198,21 +192,11 @@ func archive(ctx context.Context, tx *txn.Tx, ch *Channel, cause string) error {
 	return emitSnapshot(ctx, tx, ch, metadataPart)
 }
 
-// queryChannels runs a query that returns (community_id, h) rows.
-func (s *Store) queryChannels(ctx context.Context, query string, args ...any) ([]policy.ChannelKey, error) {
-	rows, err := s.db.Pool.Query(ctx, query, args...)
-	if err != nil {
-		return nil, err
-	}
-	return pgx.CollectRows(rows, pgx.RowToStructByPos[policy.ChannelKey])
-}
-
 // SweepDeleted erases up to limit events and read positions of one channel per community that was
 // deleted before the given time. It returns the number erased, but at least 1 if it found a channel, so
 // 0 means that no work remains.
 func (s *Store) SweepDeleted(ctx context.Context, before time.Time, limit int) (int, error) {
-	rows, _ := s.db.Pool.Query(ctx, sqlDeletedChannels, before, sweptCommunities)
-	channels, err := pgx.CollectRows(rows, pgx.RowToStructByPos[struct{ Community, ID int64 }])
+	channels, err := sqlDeletedChannels(before, sweptCommunities).All(ctx, s.db.Pool)
 	removed := 0
 	for _, ch := range channels {
 		n, sweepErr := s.sweep(ctx, tenant.ID(ch.Community), ch.ID, limit)
@@ -226,14 +210,14 @@ func (s *Store) SweepDeleted(ctx context.Context, before time.Time, limit int) (
 }
 
 func (s *Store) sweep(ctx context.Context, community tenant.ID, channel int64, limit int) (int, error) {
-	removed, err := s.db.EraseSelected(ctx, community, sqlChannelEvents, community, channel, limit)
+	removed, err := s.db.EraseSelected(ctx, community, sqlChannelEvents(community, channel, limit))
 	if err == nil && removed < limit {
 		var positions int
-		positions, err = s.db.Prune(ctx, "delete read positions", sqlChannelPositions, community, channel, limit-removed)
+		positions, err = s.db.Prune(ctx, "delete read positions", sqlChannelPositions(community, channel, limit-removed))
 		removed += positions
 	}
 	if err == nil && removed < limit {
-		_, err = s.db.Pool.Exec(ctx, sqlFinishSweep, community, channel)
+		_, err = sqlFinishSweep(community, channel).Exec(ctx, s.db.Pool)
 	}
 	return removed, err
 }

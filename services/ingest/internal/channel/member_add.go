@@ -14,42 +14,56 @@ import (
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-var (
-	// Returns Member.AddedBy for user $4 if actor $3 gives it the role $5. A manager whose added_by is not in
-	// the channel becomes independent of that user, who could otherwise demote the manager by joining.
-	// Indexes: channel_members_pkey, agents_pkey.
-	sqlAddedBy = `
-SELECT CASE WHEN $5::text NOT IN ('owner', 'admin') OR ` + access.InChannel("$1", "$2", "source.pubkey") + `
+type addedByArgs struct {
+	Community tenant.ID
+	ChannelID int64
+	Actor     nostr.PubKey
+	Key       nostr.PubKey
+	Role      Role
+}
+
+// sqlAddedBy returns Member.AddedBy for user @key if actor @actor gives it the role @role. A manager
+// whose added_by is not in the channel becomes independent of that user, who could otherwise demote the
+// manager by joining.
+var sqlAddedBy = stmt.Query[addedByArgs, []byte](`
+SELECT CASE WHEN @role::text NOT IN ('owner', 'admin')
+    OR ` + access.InChannel("@community", "@channel_id", "source.pubkey") + `
     THEN source.pubkey END
 FROM (
     SELECT CASE WHEN m.pubkey IS NULL THEN ` + responsibleUser + ` ELSE m.added_by END AS pubkey
     FROM (SELECT) AS one
-    LEFT JOIN ingest.channel_members m ON m.community_id = $1 AND m.channel_id = $2 AND m.pubkey = $4
-) AS source`
+    LEFT JOIN ingest.channel_members m ON m.community_id = @community AND m.channel_id = @channel_id AND m.pubkey = @key
+) AS source`)
 
-	// Returns whether a user has access to the community or only needs to sign in, the user's owner if it
-	// is an agent, and its agent profile (kind 10100).
-	// Indexes: communities_pkey, community_members_pkey, agents_pkey, banned_pubkeys_pkey,
-	// addresses_pkey, events_id.
-	sqlInvitee = `
-SELECT ` + access.Admits("c", "$2") + ` OR ` + access.Lapsed("c.id", "$2") + ` AND ` + access.Member("c.id", "$2") + `,
-    ` + access.OwnerOf("c.id", "$2") + `,
+type inviteeRow struct {
+	HasAccess bool
+	Owner     []byte
+	Raw       eventlog.JSON
+}
+
+// sqlInvitee returns whether a user has access to the community or only needs to sign in, the user's
+// owner if it is an agent, and its agent profile (kind 10100).
+var sqlInvitee = stmt.Query2[tenant.ID, nostr.PubKey, inviteeRow](`
+SELECT ` + access.Admits("c", "$2") + ` OR ` + access.Lapsed("c.id", "$2") + `
+    AND ` + access.Member("c.id", "$2") + ` AS has_access,
+    ` + access.OwnerOf("c.id", "$2") + ` AS owner,
     (SELECT e.body FROM ingest.addresses a
         JOIN ingest.events e ON e.community_id = a.community_id AND e.id = a.id
-        WHERE a.community_id = c.id AND a.kind = 10100 AND a.pubkey = $2 AND a.d = '')
-FROM ingest.communities c WHERE c.id = $1`
+        WHERE a.community_id = c.id AND a.kind = 10100 AND a.pubkey = $2 AND a.d = '') AS raw
+FROM ingest.communities c WHERE c.id = $1`)
 
-	// Returns whether $2 is a hosted agent that user $3 may not prompt. Index: hosted_agents_pkey.
-	sqlForeignAgent = `
+// sqlForeignAgent returns whether $2 is a hosted agent that user $3 may not prompt.
+var sqlForeignAgent = stmt.Query3[tenant.ID, nostr.PubKey, nostr.PubKey, bool](`
 SELECT EXISTS (SELECT FROM ingest.hosted_agents a
-    WHERE a.community_id = $1 AND a.pubkey = $2 AND NOT ` + access.MayPrompt("$1", "a", "$3") + `)`
-)
+    WHERE a.community_id = $1 AND a.pubkey = $2 AND NOT ` + access.MayPrompt("$1", "a", "$3") + `)`)
 
 var (
 	// JoinDenied rejects a request to join a private or missing channel without revealing which it is.
@@ -266,7 +280,7 @@ func authorizePuts(
 // open channels, so whoever adds it to one can put instructions in front of its model.
 func authorizeNewMember(ctx context.Context, tx *txn.Tx, key nostr.PubKey) (policy.Verdict, error) {
 	var foreign bool
-	if err := tx.Conn.QueryRow(ctx, sqlForeignAgent, tx.Community, key[:], tx.Actor[:]).Scan(&foreign); err != nil {
+	if err := sqlForeignAgent(tx.Community, key, tx.Actor).Scan(ctx, tx.Conn, &foreign); err != nil {
 		return policy.Verdict{}, fmt.Errorf("read agent's prompters: %w", err)
 	}
 	if foreign {
@@ -279,32 +293,30 @@ func authorizeNewMember(ctx context.Context, tx *txn.Tx, key nostr.PubKey) (poli
 // AuthorizeInvitee checks that key has access to the community and that its add policy lets the
 // actor add it to a channel.
 func AuthorizeInvitee(ctx context.Context, tx *txn.Tx, key nostr.PubKey) (policy.Verdict, error) {
-	var hasAccess bool
-	var owner []byte
-	var raw eventlog.JSON
-	if err := tx.Conn.QueryRow(ctx, sqlInvitee, tx.Community, key[:]).Scan(&hasAccess, &owner, &raw); err != nil {
+	var row inviteeRow
+	if err := sqlInvitee(tx.Community, key).Scan(ctx, tx.Conn, &row); err != nil {
 		return policy.Verdict{}, fmt.Errorf("read add policy: %w", err)
 	}
 	addPolicy := policy.AddAnyone
 	var profile struct {
 		Content string `json:"content"`
 	}
-	if json.Unmarshal(raw, &profile) == nil {
+	if json.Unmarshal(row.Raw, &profile) == nil {
 		addPolicy = policy.ParseAddPolicy(profile.Content)
 	}
 	switch {
-	case !hasAccess:
+	case !row.HasAccess:
 		return policy.Invalid("target is not a relay member").WithCode(errcode.TargetNotMember), nil
 	case tx.Actor == key:
 		return policy.Verdict{}, nil
 	case addPolicy == policy.AddNobody:
 		return policy.Invalid("policy:nobody — this agent has disabled external channel additions").
 			WithCode(errcode.AgentNotAddable), nil
-	case addPolicy == policy.AddOwnerOnly && owner == nil:
+	case addPolicy == policy.AddOwnerOnly && row.Owner == nil:
 		return policy.Invalid("policy:owner_only — this agent has no owner set").WithCode(errcode.AgentOwnerRequired), nil
-	case addPolicy == policy.AddOwnerOnly && nostr.PubKey(owner) != tx.Actor:
+	case addPolicy == policy.AddOwnerOnly && nostr.PubKey(row.Owner) != tx.Actor:
 		return policy.Invalid(
-			"policy:owner_only — only the agent owner (" + hex.EncodeToString(owner) + ") can add this agent").
+			"policy:owner_only — only the agent owner (" + hex.EncodeToString(row.Owner) + ") can add this agent").
 			WithCode(errcode.AgentOwnerRequired), nil
 	}
 	return policy.Verdict{}, nil
@@ -376,7 +388,8 @@ func join(ctx context.Context, tx *txn.Tx, j *Join) (policy.Verdict, error) {
 // assignRole gives key a role on behalf of tx.Actor. The caller must then call announceMembers.
 func assignRole(ctx context.Context, tx *txn.Tx, ch *Channel, key nostr.PubKey, role Role) error {
 	m := Member{Key: key, Role: role}
-	err := tx.Conn.QueryRow(ctx, sqlAddedBy, tx.Community, ch.ID, tx.Actor[:], key[:], role).Scan(&m.AddedBy)
+	args := addedByArgs{Community: tx.Community, ChannelID: ch.ID, Actor: tx.Actor, Key: key, Role: role}
+	err := sqlAddedBy(args).Scan(ctx, tx.Conn, &m.AddedBy)
 	if err != nil {
 		return fmt.Errorf("read who added the member: %w", err)
 	}

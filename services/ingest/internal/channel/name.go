@@ -8,17 +8,27 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Finds a channel other than $2 that has the name $3 and that user $4 can see. It scans the
-// community's channels, which the quota bounds. Indexes: channels_pkey, channel_members_pkey.
-var sqlNamesake = `
+type namesakeArgs struct {
+	Community tenant.ID
+	Channel   string
+	Name      string
+	Actor     nostr.PubKey
+}
+
+// sqlNamesake finds a channel other than @channel that has the name @name and that user @actor can see.
+// It scans the community's channels, which the quota bounds.
+var sqlNamesake = stmt.Query[namesakeArgs, bool](`
 SELECT ch.archived_at IS NOT NULL FROM ingest.channels ch
-WHERE ch.community_id = $1 AND ch.h <> $2 AND ch.type <> 'dm' AND lower(ch.name) = lower($3)
-    AND ` + access.SeesChannel("$1", "ch", "$4") + `
-ORDER BY 1 LIMIT 1`
+WHERE ch.community_id = @community AND ch.h <> @channel AND ch.type <> 'dm' AND lower(ch.name) = lower(@name)
+    AND ` + access.SeesChannel("@community", "ch", "@actor") + `
+ORDER BY 1 LIMIT 1`)
 
 // CheckName rejects a command with a unique_name tag if another channel has the name, ignoring
 // case. NIP-29 allows duplicates, so the client must ask for the check. Hidden channels do not
@@ -28,7 +38,8 @@ func CheckName(ctx context.Context, tx *txn.Tx, name string) (policy.Verdict, er
 		return policy.Verdict{}, nil
 	}
 	var archived bool
-	err := tx.Conn.QueryRow(ctx, sqlNamesake, tx.Community, tx.Channel, name, tx.Actor[:]).Scan(&archived)
+	args := namesakeArgs{Community: tx.Community, Channel: tx.Channel, Name: name, Actor: tx.Actor}
+	err := sqlNamesake(args).Scan(ctx, tx.Conn, &archived)
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
 		return policy.Verdict{}, nil

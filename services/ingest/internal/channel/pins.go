@@ -13,21 +13,23 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Returns the pin list of channel $2, whose h value has the key $3. A deleted channel can have left
-// a list with the same address. Indexes: addresses_pkey, events_id.
-const sqlPins = `
+// sqlPins returns the pin list of channel $2, whose h value has the key $3. A deleted channel can have
+// left a list with the same address.
+var sqlPins = stmt.Query3[tenant.ID, int64, []byte, eventlog.JSON](`
 SELECT e.body FROM ingest.addresses a, LATERAL (
     SELECT body, channel_id FROM ingest.events WHERE community_id = $1 AND id = a.id OFFSET 0
 ) AS e
 WHERE a.community_id = $1 AND a.kind = 39005 AND a.d = $3 AND e.channel_id = $2
     AND a.pubkey = ANY (ARRAY(SELECT pubkey FROM ingest.relay_keys))
-ORDER BY a.created_at DESC LIMIT 1`
+ORDER BY a.created_at DESC LIMIT 1`)
 
 // MaxPins is the maximum length of a channel's pin list.
 const MaxPins = 100
@@ -133,7 +135,7 @@ func ImportPins(tx *txn.Tx, state []*nostr.Event) {
 // PinTags returns the tags of ch's kind 39005 event, or nil if it has none. It needs no lock.
 func PinTags(ctx context.Context, r txn.Reader, ch *Channel) (nostr.Tags, error) {
 	var raw eventlog.JSON
-	switch err := r.Conn.QueryRow(ctx, sqlPins, r.Community, ch.ID, postgres.TagKey(ch.H)).Scan(&raw); {
+	switch err := sqlPins(r.Community, ch.ID, postgres.TagKey(ch.H)).Scan(ctx, r.Conn, &raw); {
 	case errors.Is(err, pgx.ErrNoRows):
 		return nil, nil
 	case err != nil:

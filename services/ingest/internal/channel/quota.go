@@ -5,33 +5,52 @@ import (
 	"fmt"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Counts the channels of types $3 created by user $2 together with its owner and agents (up to $4),
-// and in the whole community (up to $5). Also returns whether the user is a moderator.
-// Indexes: agents_pkey, agents_owner, community_members_pkey, channels_creator.
-var sqlQuotaUsage = `
+type quotaUsageArgs struct {
+	Community      tenant.ID
+	Actor          nostr.PubKey
+	Types          []string
+	MemberLimit    int
+	CommunityLimit int
+}
+
+type quotaUsageRow struct {
+	ByMember    int
+	Total       int
+	IsModerator bool
+}
+
+// sqlQuotaUsage counts the channels of types @types created by user @actor together with its owner and
+// agents (up to @member_limit), and in the whole community (up to @community_limit). Also returns
+// whether the user is a moderator.
+var sqlQuotaUsage = stmt.Query[quotaUsageArgs, quotaUsageRow](`
 WITH member AS MATERIALIZED (
-    SELECT coalesce((SELECT a.owner FROM ingest.agents a WHERE a.community_id = $1 AND a.pubkey = $2), $2) AS key
+    SELECT coalesce((SELECT a.owner FROM ingest.agents a WHERE a.community_id = @community AND a.pubkey = @actor),
+        @actor) AS key
 ), creator AS MATERIALIZED (
     SELECT key FROM member
     UNION ALL
-    SELECT a.pubkey FROM member JOIN ingest.agents a ON a.owner = member.key AND a.community_id = $1
+    SELECT a.pubkey FROM member JOIN ingest.agents a ON a.owner = member.key AND a.community_id = @community
 )
 SELECT
     (SELECT count(*) FROM (
-        SELECT FROM creator CROSS JOIN unnest($3::text[]) AS t (type)
+        SELECT FROM creator CROSS JOIN unnest(@types::text[]) AS t (type)
         CROSS JOIN LATERAL (
             SELECT FROM ingest.channels c
-            WHERE c.type = t.type AND c.community_id = $1 AND c.created_by = creator.key LIMIT $4
-        ) AS c LIMIT $4) AS created),
+            WHERE c.type = t.type AND c.community_id = @community AND c.created_by = creator.key LIMIT @member_limit
+        ) AS c LIMIT @member_limit) AS created) AS by_member,
     (SELECT count(*) FROM (
-        SELECT FROM unnest($3::text[]) AS t (type)
-        CROSS JOIN LATERAL (SELECT FROM ingest.channels c WHERE c.type = t.type AND c.community_id = $1 LIMIT $5) AS c
-        LIMIT $5) AS created),
-    ` + access.Moderator("$1", "$2")
+        SELECT FROM unnest(@types::text[]) AS t (type)
+        CROSS JOIN LATERAL (SELECT FROM ingest.channels c WHERE c.type = t.type AND c.community_id = @community
+            LIMIT @community_limit) AS c
+        LIMIT @community_limit) AS created) AS total,
+    ` + access.Moderator("@community", "@actor") + ` AS is_moderator`)
 
 // Quota limits the number of channels or conversations, including archived ones. Zero means
 // unlimited.
@@ -49,16 +68,17 @@ func (q Quota) Check(ctx context.Context, tx *txn.Tx, noun string, types ...stri
 	if q == (Quota{}) {
 		return policy.Verdict{}, nil
 	}
-	var byMember, total int
-	var isModerator bool
-	err := tx.Conn.QueryRow(ctx, sqlQuotaUsage, tx.Community, tx.Actor[:], types, q.Member, q.Community).
-		Scan(&byMember, &total, &isModerator)
+	args := quotaUsageArgs{
+		Community: tx.Community, Actor: tx.Actor, Types: types, MemberLimit: q.Member,
+		CommunityLimit: q.Community,
+	}
+	row, err := sqlQuotaUsage(args).One(ctx, tx.Conn)
 	switch {
 	case err != nil:
 		return policy.Verdict{}, fmt.Errorf("count %s: %w", noun, err)
-	case q.Community > 0 && total >= q.Community:
+	case q.Community > 0 && row.Total >= q.Community:
 		return policy.Restricted(fmt.Sprintf("the community has reached its limit of %d %s", q.Community, noun)), nil
-	case q.Member > 0 && byMember >= q.Member && !isModerator:
+	case q.Member > 0 && row.ByMember >= q.Member && !row.IsModerator:
 		return policy.Restricted(fmt.Sprintf("you and your agents have reached the limit of %d %s", q.Member, noun)), nil
 	}
 	return policy.Verdict{}, nil

@@ -4,26 +4,23 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// Indexes: channel_members_pubkey, channels_pkey.
-	sqlMemberships = `
-SELECT c.id, CASE m.role WHEN 'owner' THEN 'admin' ELSE m.role END, c.visibility = 'private'
+var sqlMemberships = stmt.Query2[tenant.ID, nostr.PubKey, Former](`
+SELECT c.id, CASE m.role WHEN 'owner' THEN 'admin' ELSE m.role END AS role, c.visibility = 'private' AS private
 FROM ingest.channel_members m
 JOIN ingest.channels c ON c.community_id = $1 AND c.id = m.channel_id AND c.type <> 'dm'
-WHERE m.community_id = $1 AND m.pubkey = $2 AND NOT m.from_group`
+WHERE m.community_id = $1 AND m.pubkey = $2 AND NOT m.from_group`)
 
-	// Returns those of memberships $2 that can be restored. Index: channels_pkey.
-	sqlRestorable = `
+// sqlRestorable returns those of memberships $2 that can be restored.
+var sqlRestorable = stmt.Query2[tenant.ID, []Former, Former](`
 SELECT q.id, q.role, q.private FROM jsonb_to_recordset($2::jsonb) AS q (id bigint, role text, private boolean)
 CROSS JOIN LATERAL (SELECT visibility FROM ingest.channels WHERE community_id = $1 AND id = q.id OFFSET 0) AS c
-WHERE q.private OR c.visibility = 'open'`
-)
+WHERE q.private OR c.visibility = 'open'`)
 
 // Former is a channel membership that Rejoin can restore.
 type Former struct {
@@ -37,8 +34,7 @@ type Former struct {
 // Memberships returns the memberships that RemoveFromAll would end. An owner is listed as an admin,
 // because the channel passes to a successor. It omits those that a group gave, which return with it.
 func Memberships(ctx context.Context, tx *txn.Tx, key nostr.PubKey) ([]Former, error) {
-	rows, _ := tx.Conn.Query(ctx, sqlMemberships, tx.Community, key[:]) // rows reports the error
-	list, err := pgx.CollectRows(rows, pgx.RowToStructByPos[Former])
+	list, err := sqlMemberships(tx.Community, key).All(ctx, tx.Conn)
 	if err != nil {
 		return nil, fmt.Errorf("read channel memberships: %w", err)
 	}
@@ -53,8 +49,7 @@ func Rejoin(ctx context.Context, tx *txn.Tx, key nostr.PubKey, channels []Former
 	if len(channels) == 0 {
 		return nil
 	}
-	rows, _ := tx.Conn.Query(ctx, sqlRestorable, tx.Community, channels) // rows reports the error
-	channels, err := pgx.CollectRows(rows, pgx.RowToStructByPos[Former])
+	channels, err := sqlRestorable(tx.Community, channels).All(ctx, tx.Conn)
 	if err != nil {
 		return fmt.Errorf("read former channels: %w", err)
 	}

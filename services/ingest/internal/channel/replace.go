@@ -7,37 +7,50 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-var (
-	// For each channel of key $2 or in $6, queues a notice and makes the member list due now. Returns the IDs
-	// of those channels, and of the conversations among them. Indexes: channel_members_pubkey, channels_pkey.
-	sqlQueueKeyNotices = `
+type queueKeyNoticesArgs struct {
+	Community tenant.ID
+	Old       nostr.PubKey
+	New       nostr.PubKey
+	Moderator nostr.PubKey
+	Imported  bool
+	Former    []int64
+	Takeover  bool
+}
+
+type queueKeyNoticesRow struct {
+	Channels      []int64
+	Conversations []int64
+}
+
+// For each channel of key @old or in @former, queues a notice and makes the member list due now. Returns
+// the IDs of those channels, and of the conversations among them.
+var sqlQueueKeyNotices = stmt.Query[queueKeyNoticesArgs, queueKeyNoticesRow](`
 WITH queued AS (
     INSERT INTO ingest.key_notices (community_id, channel_id, pubkey, replacement, actor, imported, takeover)
-    SELECT $1, c.id, $2, $3, $4, $5, $7 FROM ingest.channels c
-    WHERE c.community_id = $1 AND c.id = ANY ($6::bigint[] || ARRAY(
-        SELECT m.channel_id FROM ingest.channel_members m WHERE m.community_id = $1 AND m.pubkey = $2))
+    SELECT @community, c.id, @old, @new, @moderator, @imported, @takeover FROM ingest.channels c
+    WHERE c.community_id = @community AND c.id = ANY (@former::bigint[] || ARRAY(
+        SELECT m.channel_id FROM ingest.channel_members m WHERE m.community_id = @community AND m.pubkey = @old))
     RETURNING channel_id
 ), due AS (
     UPDATE ingest.channels c SET members_due_at = least(members_due_at, now())
-    FROM queued q WHERE c.community_id = $1 AND c.id = q.channel_id
+    FROM queued q WHERE c.community_id = @community AND c.id = q.channel_id
     RETURNING c.id, c.type
 )
-SELECT ARRAY(SELECT id FROM due), ARRAY(SELECT id FROM due WHERE type = 'dm')`
+SELECT ARRAY(SELECT id FROM due) AS channels, ARRAY(SELECT id FROM due WHERE type = 'dm') AS conversations`)
 
-	// Recomputes participantsHash for conversations $2. One keeps its old hash if its participants
-	// already have another conversation, and remains usable by its ID.
-	// Indexes: channel_members_pkey, channels_pkey, channels_participants.
-	sqlRehashConversations = `
+// sqlRehashConversations recomputes participantsHash for conversations $2. One keeps its old hash if its
+// participants already have another conversation, and remains usable by its ID.
+var sqlRehashConversations = stmt.Exec2[tenant.ID, []int64](`
 UPDATE ingest.channels c SET participants = q.hash
 FROM (
     SELECT DISTINCT ON (hash) ids.id, (
@@ -46,17 +59,24 @@ FROM (
     FROM unnest($2::bigint[]) AS ids (id) ORDER BY hash, ids.id
 ) AS q
 WHERE c.community_id = $1 AND c.id = q.id
-    AND NOT EXISTS (SELECT FROM ingest.channels o WHERE o.community_id = $1 AND o.participants = q.hash OFFSET 0)`
+    AND NOT EXISTS (SELECT FROM ingest.channels o WHERE o.community_id = $1 AND o.participants = q.hash OFFSET 0)`)
 
-	// Index: key_notices_pkey.
-	sqlTakeKeyNotices = `
+type keyNoticeRow struct {
+	PubKey, Replacement, Actor nostr.PubKey
+	Imported, Takeover         bool
+}
+
+var sqlTakeKeyNotices = stmt.Query3[tenant.ID, int64, int, keyNoticeRow](`
 DELETE FROM ingest.key_notices WHERE community_id = $1 AND channel_id = $2 AND pubkey = ANY (ARRAY(
     SELECT n.pubkey FROM ingest.key_notices n WHERE n.community_id = $1 AND n.channel_id = $2 LIMIT $3))
-RETURNING pubkey, replacement, actor, imported, takeover`
+RETURNING pubkey, replacement, actor, imported, takeover`)
 
-	// Index: archived_identities_pkey.
-	sqlCurrentKeys = `SELECT q.key, ` + access.CurrentKey("$1", "q.key") + ` FROM unnest($2::bytea[]) AS q (key)`
-)
+type currentKeysRow struct {
+	Key, Current nostr.PubKey
+}
+
+var sqlCurrentKeys = stmt.Query2[tenant.ID, [][]byte, currentKeysRow](`
+SELECT q.key, ` + access.CurrentKey("$1", "q.key") + ` AS current FROM unnest($2::bytea[]) AS q (key)`)
 
 // The types of key notices.
 const (
@@ -74,35 +94,38 @@ const maxKeyNotices = 32
 //
 // It requires the community lock, and the old key must still own its agents.
 func ReplaceMember(ctx context.Context, tx *txn.Tx, k command.Replacement, former []int64) error {
-	var channels, conversations []int64
-	err := tx.Conn.QueryRow(ctx, sqlQueueKeyNotices,
-		tx.Community, k.Old[:], k.New[:], k.Moderator[:], k.Imported, former, k.Takeover).Scan(&channels, &conversations)
+	args := queueKeyNoticesArgs{
+		Community: tx.Community, Old: k.Old, New: k.New, Moderator: k.Moderator, Imported: k.Imported,
+		Former: former, Takeover: k.Takeover,
+	}
+	row, err := sqlQueueKeyNotices(args).One(ctx, tx.Conn)
 	if err != nil {
 		return fmt.Errorf("queue key notices: %w", err)
 	}
-	if err := moveMember(ctx, tx, k, channels); err != nil {
+	if err := moveMember(ctx, tx, k, row.Channels); err != nil {
 		return err
 	}
-	return tx.Exec(ctx, "rehash conversations", sqlRehashConversations, tx.Community, conversations)
+	return tx.Run(ctx, "rehash conversations", sqlRehashConversations(tx.Community, row.Conversations))
 }
 
 // emitKeyNotices posts the notices that ReplaceMember queued, and reports whether there were any.
 // Their tags let guests, who cannot read kind 8002, look up an author's current key.
 func emitKeyNotices(ctx context.Context, tx *txn.Tx, ch *Channel) (bool, error) {
-	var old, replacement, actor []byte
-	var imported, takeover bool
-	rows, _ := tx.Conn.Query(ctx, sqlTakeKeyNotices, tx.Community, ch.ID, maxKeyNotices) // rows reports the error
-	tag, err := pgx.ForEachRow(rows, []any{&old, &replacement, &actor, &imported, &takeover}, func() error {
+	rows, err := sqlTakeKeyNotices(tx.Community, ch.ID, maxKeyNotices).All(ctx, tx.Conn)
+	if err != nil {
+		return false, fmt.Errorf("take key notices: %w", err)
+	}
+	for _, row := range rows {
 		n := notice{
-			Type: keyReplaced, Target: nostr.PubKey(old).String(), Replacement: nostr.PubKey(replacement).String(),
+			Type: keyReplaced, Target: row.PubKey.String(), Replacement: row.Replacement.String(),
 		}
-		if moderator := nostr.PubKey(actor); !moderator.IsZero() {
+		if moderator := row.Actor; !moderator.IsZero() {
 			n.Actor = moderator.String()
 		}
-		if imported {
+		if row.Imported {
 			n.Type = historyClaimed
 		}
-		if takeover { // clients must not show the target's messages under another name
+		if row.Takeover { // clients must not show the target's messages under another name
 			n.Type = takenOver
 		} else {
 			tx.Emit(txn.Draft{Kind: nostr.KindSystemMessage, Channel: ch.H, Content: encode(n), Tags: nostr.Tags{
@@ -110,17 +133,13 @@ func emitKeyNotices(ctx context.Context, tx *txn.Tx, ch *Channel) (bool, error) 
 			}})
 		}
 		// Every member of a large team claims a place in its open channels, which reveals nothing.
-		if ch.Private || !imported {
+		if ch.Private || !row.Imported {
 			tx.Emit(keyMessage(ch, n))
 		}
-		added := nostr.PubKey(replacement)
-		tx.Emit(notification(ch, nostr.KindMemberAdded, added, cmp.Or(nostr.PubKey(actor), added)))
-		return nil
-	})
-	if err != nil {
-		return false, fmt.Errorf("take key notices: %w", err)
+		added := row.Replacement
+		tx.Emit(notification(ch, nostr.KindMemberAdded, added, cmp.Or(row.Actor, added)))
 	}
-	return tag.RowsAffected() > 0, nil
+	return len(rows) > 0, nil
 }
 
 // keyMessage returns a key notice as an ordinary message, which every client shows and counts as
@@ -153,11 +172,10 @@ func keyMessage(ch *Channel, n notice) txn.Draft {
 // currentMembers returns members with each replaced key exchanged for its replacement.
 func currentMembers(ctx context.Context, tx *txn.Tx, members map[nostr.PubKey]Role) (map[nostr.PubKey]Role, error) {
 	current := make(map[nostr.PubKey]Role, len(members))
-	var listed, key []byte
-	rows, _ := tx.Conn.Query(ctx, sqlCurrentKeys, tx.Community, keyBytes(slices.Collect(maps.Keys(members))))
-	_, err := pgx.ForEachRow(rows, []any{&listed, &key}, func() error { // also reports the query's error
-		if role := members[nostr.PubKey(listed)]; role.outranks(current[nostr.PubKey(key)]) {
-			current[nostr.PubKey(key)] = role
+	query := sqlCurrentKeys(tx.Community, keyBytes(slices.Collect(maps.Keys(members))))
+	err := query.Each(ctx, tx.Conn, func(row currentKeysRow) error {
+		if role := members[row.Key]; role.outranks(current[row.Current]) {
+			current[row.Current] = role
 		}
 		return nil
 	})

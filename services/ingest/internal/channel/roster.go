@@ -11,6 +11,8 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -30,43 +32,65 @@ const position = `ingest.list_position(m.role, m.added_at, m.pubkey)`
 // membersOf returns the FROM and WHERE clauses that read a channel's members m by position.
 // Index: channel_members_order.
 func membersOf(channel string) string {
-	return `FROM ingest.channel_members m WHERE m.community_id + 0 = $1 AND m.channel_id + 0 = ` + channel
+	return `FROM ingest.channel_members m WHERE m.community_id + 0 = @community AND m.channel_id + 0 = ` + channel
 }
 
 // ownersOf is like membersOf for the owners.
 func ownersOf(channel string) string { return membersOf(channel) + ` AND ` + position + ` < '\x01'` }
 
-var (
-	// Adds members. If $7 is true, it also changes existing ones. For each change, it returns the lower of
-	// the old and the new position. Indexes: channel_members_pkey, channel_invites_pkey.
-	sqlPutMembers = `
+type putMembersArgs struct {
+	Community     tenant.ID
+	Channels      []int64
+	Keys, AddedBy [][]byte
+	Roles         []string
+	FromGroup     []bool
+	Overwrite     bool
+}
+
+type changedRow struct {
+	ChannelID int64
+	PubKey    nostr.PubKey
+	Role      Role
+	Position  []byte
+}
+
+// sqlPutMembers adds members. If @overwrite is true, it also changes existing ones. For each change, it returns
+// the lower of the old and the new position.
+var sqlPutMembers = stmt.Query[putMembersArgs, changedRow](`
 WITH stored AS (
     INSERT INTO ingest.channel_members AS m (community_id, channel_id, pubkey, role, added_by, from_group)
-    SELECT $1, q.* FROM unnest($2::bigint[], $3::bytea[], $4::text[], $5::bytea[], $6::boolean[]) AS q
+    SELECT @community, q.* FROM unnest(@channels::bigint[], @keys::bytea[], @roles::text[], @added_by::bytea[],
+        @from_group::boolean[]) AS q
     ON CONFLICT (community_id, channel_id, pubkey) DO UPDATE SET role = excluded.role, added_by = excluded.added_by
-    WHERE $7::boolean
+    WHERE @overwrite::boolean
     RETURNING m.channel_id, m.pubkey, m.role, ` + position + ` AS position
 ), invites AS (
-    DELETE FROM ingest.channel_invites WHERE community_id = $1 AND channel_id = ANY ($2)
+    DELETE FROM ingest.channel_invites WHERE community_id = @community AND channel_id = ANY (@channels)
         AND (channel_id, created_by) IN (SELECT channel_id, pubkey FROM stored WHERE role NOT IN ('owner', 'admin'))
 )
 SELECT s.channel_id, s.pubkey, s.role, least(s.position, (SELECT ` + position + ` FROM ingest.channel_members m
-    WHERE m.community_id = $1 AND m.channel_id = s.channel_id AND m.pubkey = s.pubkey))
-FROM stored s`
+    WHERE m.community_id = @community AND m.channel_id = s.channel_id AND m.pubkey = s.pubkey)) AS position
+FROM stored s`)
 
-	// Returns the agents that users $3 brought into channels $2, with the owner's index in those arrays.
-	// Indexes: agents_owner, channel_members_pkey.
-	sqlBroughtAgents = `
-SELECT q.n - 1, a.pubkey, m.role FROM unnest($2::bigint[], $3::bytea[]) WITH ORDINALITY AS q (channel_id, owner, n)
+type broughtRow struct {
+	Owner  int
+	PubKey nostr.PubKey
+	Role   Role
+}
+
+// sqlBroughtAgents returns the agents that users $3 brought into channels $2, with the owner's index in
+// those arrays.
+var sqlBroughtAgents = stmt.Query3[tenant.ID, []int64, [][]byte, broughtRow](`
+SELECT q.n - 1 AS owner, a.pubkey, m.role FROM unnest($2::bigint[], $3::bytea[])
+    WITH ORDINALITY AS q (channel_id, owner, n)
 CROSS JOIN LATERAL (SELECT pubkey FROM ingest.agents WHERE owner = q.owner AND community_id = $1 OFFSET 0) AS a
 CROSS JOIN LATERAL (
     SELECT role, added_by FROM ingest.channel_members
     WHERE community_id = $1 AND channel_id = q.channel_id AND pubkey = a.pubkey OFFSET 0) AS m
 WHERE m.added_by = q.owner
-ORDER BY q.n, a.pubkey`
+ORDER BY q.n, a.pubkey`)
 
-	// Indexes: channel_members_pkey, channel_invites_pkey.
-	sqlDeleteMembers = `
+var sqlDeleteMembers = stmt.Query3[tenant.ID, []int64, [][]byte, changedRow](`
 WITH deleted AS (
     DELETE FROM ingest.channel_members m WHERE m.ctid = ANY (ARRAY(
         SELECT (SELECT o.ctid FROM ingest.channel_members o
@@ -77,50 +101,70 @@ WITH deleted AS (
     DELETE FROM ingest.channel_invites WHERE community_id = $1 AND channel_id = ANY ($2)
         AND (channel_id, created_by) IN (SELECT channel_id, pubkey FROM deleted)
 )
-SELECT * FROM deleted ORDER BY channel_id, pubkey`
+SELECT * FROM deleted ORDER BY channel_id, pubkey`)
 
-	// For each of channels $2, $3 holds the lowest changed position, and $4 an ACL version that needs no
-	// increment. Only the first change sets the due time, so that later ones are signed with it.
-	// Index: channels_pkey.
-	sqlRecordChanges = `
+type recordChangesArgs struct {
+	Community       tenant.ID
+	Channels        []int64
+	Lowest          [][]byte
+	Named           []uint64
+	MemberListDelay float64
+}
+
+type recordChangesRow struct {
+	ID         int64
+	H          string
+	ACLVersion uint64
+}
+
+// For each of channels @channels, @lowest holds the lowest changed position, and @named an ACL version
+// that needs no increment. Only the first change sets the due time, so that later ones are signed with
+// it.
+var sqlRecordChanges = stmt.Query[recordChangesArgs, recordChangesRow](`
 UPDATE ingest.channels
-SET acl_version = acl_version + (acl_version <> ($4::bigint[])[array_position($2::bigint[], id)])::integer,
-    members_due_at = CASE WHEN last_listed < ($3::bytea[])[array_position($2::bigint[], id)] THEN members_due_at
-        ELSE coalesce(members_due_at, now() + make_interval(secs => $5)) END
-WHERE community_id = $1 AND id = ANY ($2)
-RETURNING id, h, acl_version`
+SET acl_version = acl_version + (acl_version <> (@named::bigint[])[array_position(@channels::bigint[], id)])::integer,
+    members_due_at = CASE WHEN last_listed < (@lowest::bytea[])[array_position(@channels::bigint[], id)]
+        THEN members_due_at
+        ELSE coalesce(members_due_at, now() + make_interval(secs => @member_list_delay)) END
+WHERE community_id = @community AND id = ANY (@channels)
+RETURNING id, h, acl_version`)
 
-	// Deletes the invites of key $2 in channels $5. Where both keys are members, removes key $2 and gives
-	// key $3 the role that is later in $4. Indexes: channel_invites_pkey, channel_members_pubkey, channel_members_pkey.
-	sqlMergeMembers = `
+type mergeMembersArgs struct {
+	Community tenant.ID
+	Old       nostr.PubKey
+	New       nostr.PubKey
+	RoleOrder []Role
+	Channels  []int64
+}
+
+// sqlMergeMembers deletes the invites of key @old in channels @channels. Where both keys are members,
+// removes key @old and gives key @new the role that is later in @role_order.
+var sqlMergeMembers = stmt.Exec[mergeMembersArgs](`
 WITH invites AS (
-    DELETE FROM ingest.channel_invites WHERE community_id = $1 AND channel_id = ANY ($5::bigint[]) AND created_by = $2
+    DELETE FROM ingest.channel_invites WHERE community_id = @community AND channel_id = ANY (@channels::bigint[])
+        AND created_by = @old
 ), merged AS (
-    DELETE FROM ingest.channel_members m WHERE m.community_id = $1 AND m.pubkey = $2
-        AND ` + access.InChannel("$1", "m.channel_id", "$3") + `
+    DELETE FROM ingest.channel_members m WHERE m.community_id = @community AND m.pubkey = @old
+        AND ` + access.InChannel("@community", "m.channel_id", "@new") + `
     RETURNING m.channel_id, m.role
 )
 UPDATE ingest.channel_members m SET role = merged.role FROM merged
-WHERE m.community_id = $1 AND m.channel_id = merged.channel_id AND m.pubkey = $3
-    AND array_position($4::text[], merged.role) > array_position($4::text[], m.role)`
+WHERE m.community_id = @community AND m.channel_id = merged.channel_id AND m.pubkey = @new
+    AND array_position(@role_order::text[], merged.role) > array_position(@role_order::text[], m.role)`)
 
-	// Index: channel_members_pubkey.
-	sqlMoveMembers = `
-UPDATE ingest.channel_members SET pubkey = $3, hidden_at = NULL WHERE community_id = $1 AND pubkey = $2`
+var sqlMoveMembers = stmt.Exec3[tenant.ID, nostr.PubKey, nostr.PubKey](`
+UPDATE ingest.channel_members SET pubkey = $3, hidden_at = NULL WHERE community_id = $1 AND pubkey = $2`)
 
-	// Indexes: agents_owner, channel_members_pubkey.
-	sqlMoveBroughtAgents = `
+var sqlMoveBroughtAgents = stmt.Exec3[tenant.ID, nostr.PubKey, nostr.PubKey](`
 UPDATE ingest.channel_members SET added_by = $3
 WHERE community_id = $1 AND added_by = $2 AND pubkey = ANY (ARRAY(
-    SELECT a.pubkey FROM ingest.agents a WHERE a.owner = $2 AND a.community_id = $1 AND NOT a.provisional))`
+    SELECT a.pubkey FROM ingest.agents a WHERE a.owner = $2 AND a.community_id = $1 AND NOT a.provisional))`)
 
-	// Indexes: channel_members_pubkey, channel_members_pkey.
-	sqlDetachChannelOwner = `
+var sqlDetachChannelOwner = stmt.Exec3[tenant.ID, nostr.PubKey, nostr.PubKey](`
 UPDATE ingest.channel_members m SET added_by = NULL
 WHERE m.community_id = $1 AND m.pubkey = $2 AND m.role = 'owner' AND m.added_by = $3
     AND NOT EXISTS (SELECT FROM ingest.channel_members o
-        WHERE o.community_id = $1 AND o.channel_id = m.channel_id AND o.pubkey = $3 AND o.role = 'owner')`
-)
+        WHERE o.community_id = $1 AND o.channel_id = m.channel_id AND o.pubkey = $3 AND o.role = 'owner')`)
 
 // Member is a membership to store.
 type Member struct {
@@ -199,7 +243,7 @@ func Remove(ctx context.Context, tx *txn.Tx, ch *Channel, cause string, keys ...
 // owner does not, it stays independent. Otherwise, removing the owner would remove a channel owner,
 // and possibly the last one. It requires the community lock.
 func AdoptAgent(ctx context.Context, tx *txn.Tx, agent, owner nostr.PubKey) error {
-	return tx.Exec(ctx, "detach channel owner", sqlDetachChannelOwner, tx.Community, agent[:], owner[:])
+	return tx.Run(ctx, "detach channel owner", sqlDetachChannelOwner(tx.Community, agent, owner))
 }
 
 // seat is a member of the channel with the given database key.
@@ -261,7 +305,10 @@ func putMembers(ctx context.Context, tx *txn.Tx, seats []seat, overwrite bool) (
 		addedBy = append(addedBy, s.AddedBy)
 		fromGroup = append(fromGroup, s.Group != "")
 	}
-	return writeMembers(ctx, tx, sqlPutMembers, tx.Community, channels, keys, roles, addedBy, fromGroup, overwrite)
+	return writeMembers(ctx, tx, sqlPutMembers(putMembersArgs{
+		Community: tx.Community, Channels: channels, Keys: keys, Roles: roles, AddedBy: addedBy,
+		FromGroup: fromGroup, Overwrite: overwrite,
+	}))
 }
 
 // deleteMembers deletes seats, and those of the agents that their holders brought. The caller must pass the
@@ -275,16 +322,14 @@ func deleteMembers(ctx context.Context, tx *txn.Tx, seats []seat) ([]changedMemb
 		return nil, err
 	}
 	channels, keys := seatColumns(slices.Concat(seats, agents))
-	return writeMembers(ctx, tx, sqlDeleteMembers, tx.Community, channels, keys)
+	return writeMembers(ctx, tx, sqlDeleteMembers(tx.Community, channels, keys))
 }
 
-func writeMembers(ctx context.Context, tx *txn.Tx, query string, args ...any) ([]changedMember, error) {
-	rows, _ := tx.Conn.Query(ctx, query, args...) // CollectRows returns the error
-	changes, err := pgx.CollectRows(rows, func(row pgx.CollectableRow) (c changedMember, err error) {
-		var key []byte
-		err = row.Scan(&c.channel, &key, &c.Role, &c.position)
-		copy(c.Key[:], key)
-		return c, err
+func writeMembers(ctx context.Context, tx *txn.Tx, write stmt.Rows[changedRow]) (changes []changedMember, err error) {
+	err = write.Each(ctx, tx.Conn, func(row changedRow) error {
+		member := Member{Key: row.PubKey, Role: row.Role}
+		changes = append(changes, changedMember{seat{row.ChannelID, member}, row.Position})
+		return nil
 	})
 	if err != nil {
 		return nil, fmt.Errorf("write channel members: %w", err)
@@ -294,15 +339,11 @@ func writeMembers(ctx context.Context, tx *txn.Tx, query string, args ...any) ([
 
 func broughtAgents(ctx context.Context, tx *txn.Tx, owners []seat) ([]seat, error) {
 	channels, keys := seatColumns(owners)
-	rows, _ := tx.Conn.Query(ctx, sqlBroughtAgents, tx.Community, channels, keys) // CollectRows returns the error
-	agents, err := pgx.CollectRows(rows, func(row pgx.CollectableRow) (s seat, err error) {
-		var owner int
-		var key []byte
-		err = row.Scan(&owner, &key, &s.Role)
-		copy(s.Key[:], key)
-		s.channel = channels[owner]
-		s.AddedBy = keys[owner]
-		return s, err
+	var agents []seat
+	err := sqlBroughtAgents(tx.Community, channels, keys).Each(ctx, tx.Conn, func(row broughtRow) error {
+		agent := Member{Key: row.PubKey, Role: row.Role, AddedBy: keys[row.Owner]}
+		agents = append(agents, seat{channels[row.Owner], agent})
+		return nil
 	})
 	if err != nil {
 		return nil, fmt.Errorf("read brought agents: %w", err)
@@ -313,10 +354,12 @@ func broughtAgents(ctx context.Context, tx *txn.Tx, owners []seat) ([]seat, erro
 // moveMember gives k.New the place of k.Old, in all of its channels. Those must be among channels.
 func moveMember(ctx context.Context, tx *txn.Tx, k command.Replacement, channels []int64) error {
 	b := &pgx.Batch{}
-	b.Queue(sqlMergeMembers, tx.Community, k.Old[:], k.New[:], roleOrder, channels)
-	b.Queue(sqlMoveMembers, tx.Community, k.Old[:], k.New[:])
+	sqlMergeMembers(mergeMembersArgs{
+		Community: tx.Community, Old: k.Old, New: k.New, RoleOrder: roleOrder, Channels: channels,
+	}).Queue(b)
+	sqlMoveMembers(tx.Community, k.Old, k.New).Queue(b)
 	if !k.Takeover { // the agents then leave with their owner
-		b.Queue(sqlMoveBroughtAgents, tx.Community, k.Old[:], k.New[:])
+		sqlMoveBroughtAgents(tx.Community, k.Old, k.New).Queue(b)
 	}
 	if err := tx.Conn.SendBatch(ctx, b).Close(); err != nil {
 		return fmt.Errorf("move channel memberships: %w", err)
@@ -362,19 +405,20 @@ func recordChanges(ctx context.Context, tx *txn.Tx, changes []changedMember) (ma
 		}
 	}
 	bumped := &tx.Effects.Access.Channels
-	rows, _ := tx.Conn.Query(ctx, sqlRecordChanges, // ForEachRow returns the error
-		tx.Community, channels, lowest, named, policy.MemberListDelay.Seconds())
-	var id int64
-	var version uint64
+	args := recordChangesArgs{
+		Community: tx.Community, Channels: channels, Lowest: lowest, Named: named,
+		MemberListDelay: policy.MemberListDelay.Seconds(),
+	}
 	key := policy.ChannelKey{Community: tx.Community}
-	if _, err := pgx.ForEachRow(rows, []any{&id, &key.H, &version}, func() error {
-		affected[id] = key.H
-		tx.NameKeys(id, version, keys[id]...)
-		if !slices.Contains(*bumped, id) {
-			*bumped = append(*bumped, id)
+	if err := sqlRecordChanges(args).Each(ctx, tx.Conn, func(row recordChangesRow) error {
+		key.H = row.H
+		affected[row.ID] = key.H
+		tx.NameKeys(row.ID, row.ACLVersion, keys[row.ID]...)
+		if !slices.Contains(*bumped, row.ID) {
+			*bumped = append(*bumped, row.ID)
 		}
-		if state, ok := tx.State.Channels[key]; ok && state.ID == id {
-			state.ACLVersion = version
+		if state, ok := tx.State.Channels[key]; ok && state.ID == row.ID {
+			state.ACLVersion = row.ACLVersion
 			tx.State.Channels[key] = state
 		}
 		return nil

@@ -6,43 +6,60 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-var (
-	// Lists owners, then admins, then other members, each in order of joining. It includes imported
-	// authors only if $4 is true. Indexes: channel_members_order, archived_identities_pkey.
-	sqlListMembers = `
-SELECT m.pubkey, m.role, ` + position + ` ` + membersOf("$2") + `
-    AND ($4 OR NOT ` + access.Retired("$1", "m.pubkey") + `)
-ORDER BY ` + position + ` LIMIT $3`
+type listMembersArgs struct {
+	Community tenant.ID
+	ChannelID int64
+	Limit     int
+	Direct    bool
+}
 
-	// Index: channels_pkey.
-	sqlSetLastListed = `
-UPDATE ingest.channels SET last_listed = $3 WHERE community_id = $1 AND id = $2 AND last_listed IS DISTINCT FROM $3`
+type listMembersRow struct {
+	PubKey nostr.PubKey
+	Role   Role
+	At     []byte
+}
 
-	// Index: channels_pkey.
-	sqlMarkSnapshotDue = `
-UPDATE ingest.channels SET snapshot_due = true WHERE community_id = $1 AND id = $2 AND NOT snapshot_due`
+// sqlListMembers lists owners, then admins, then other members, each in order of joining. It includes
+// imported authors only if @direct is true.
+var sqlListMembers = stmt.Query[listMembersArgs, listMembersRow](`
+SELECT m.pubkey, m.role, ` + position + ` ` + membersOf("@channel_id") + `
+    AND (@direct OR NOT ` + access.Retired("@community", "m.pubkey") + `) AS at
+ORDER BY ` + position + ` LIMIT @limit`)
 
-	// Clears the pending full snapshot if $3 is true, and the pending member list if $4 is true. The
-	// list stays pending while key notices wait to be posted with it. Indexes: channels_pkey, key_notices_pkey.
-	sqlClearDue = `
+var sqlSetLastListed = stmt.Exec3[tenant.ID, int64, []byte](`
+UPDATE ingest.channels SET last_listed = $3 WHERE community_id = $1 AND id = $2 AND last_listed IS DISTINCT FROM $3`)
+
+var sqlMarkSnapshotDue = stmt.Exec2[tenant.ID, int64](`
+UPDATE ingest.channels SET snapshot_due = true WHERE community_id = $1 AND id = $2 AND NOT snapshot_due`)
+
+type clearDueArgs struct {
+	Community tenant.ID
+	ChannelID int64
+	AllParts  bool
+	Members   bool
+}
+
+// sqlClearDue clears the pending full snapshot if @all_parts is true, and the pending member list if
+// @members is true. The list stays pending while key notices wait to be posted with it.
+var sqlClearDue = stmt.Exec[clearDueArgs](`
 UPDATE ingest.channels
-SET snapshot_due = snapshot_due AND NOT $3, members_due_at = CASE
-    WHEN NOT $4 OR EXISTS (SELECT FROM ingest.key_notices n WHERE n.community_id = $1 AND n.channel_id = $2)
+SET snapshot_due = snapshot_due AND NOT @all_parts, members_due_at = CASE
+    WHEN NOT @members OR EXISTS (SELECT FROM ingest.key_notices n WHERE n.community_id = @community
+        AND n.channel_id = @channel_id)
     THEN members_due_at END
-WHERE community_id = $1 AND id = $2 AND (snapshot_due AND $3 OR members_due_at IS NOT NULL AND $4)`
+WHERE community_id = @community AND id = @channel_id AND (snapshot_due AND @all_parts OR members_due_at IS NOT NULL
+    AND @members)`)
 
-	// Index: channels_pkey.
-	sqlDeferMembers = `
-UPDATE ingest.channels SET members_due_at = now() + make_interval(secs => $3) WHERE community_id = $1 AND id = $2`
-)
+var sqlDeferMembers = stmt.Exec3[tenant.ID, int64, float64](`
+UPDATE ingest.channels SET members_due_at = now() + make_interval(secs => $3) WHERE community_id = $1 AND id = $2`)
 
 // These limits keep one change within policy.MaxEmitBytes, even if every byte of the metadata needs
 // escaping. A list entry takes at most 88 bytes and a notification at most 512. NIP-29 allows
@@ -79,14 +96,14 @@ var roleDescriptions = []struct {
 // Store.SignSnapshots.
 func emitSnapshot(ctx context.Context, tx *txn.Tx, ch *Channel, parts snapshotParts) error {
 	if tx.Key == nil {
-		return tx.Exec(ctx, "defer channel snapshot", sqlMarkSnapshotDue, tx.Community, ch.ID)
+		return tx.Run(ctx, "defer channel snapshot", sqlMarkSnapshotDue(tx.Community, ch.ID))
 	}
 	if ch.Members <= policy.MaxInlineMembers {
 		return emitSnapshotNow(ctx, tx, ch, parts)
 	}
 	if parts == allParts { // a new channel has no list yet
-		err := tx.Exec(ctx, "defer channel member list", sqlDeferMembers,
-			tx.Community, ch.ID, policy.MemberListDelay.Seconds())
+		err := tx.Run(ctx, "defer channel member list",
+			sqlDeferMembers(tx.Community, ch.ID, policy.MemberListDelay.Seconds()))
 		if err != nil {
 			return err
 		}
@@ -99,8 +116,11 @@ func emitSnapshotNow(ctx context.Context, tx *txn.Tx, ch *Channel, parts snapsho
 	if parts == 0 {
 		return nil
 	}
-	if err := tx.Exec(ctx, "clear pending snapshot", sqlClearDue, tx.Community, ch.ID,
-		parts == allParts, parts&membersPart != 0); err != nil {
+	args := clearDueArgs{
+		Community: tx.Community, ChannelID: ch.ID, AllParts: parts == allParts,
+		Members: parts&membersPart != 0,
+	}
+	if err := tx.Run(ctx, "clear pending snapshot", sqlClearDue(args)); err != nil {
 		return err
 	}
 	if parts&membersPart == 0 && ch.Type != Direct {
@@ -122,7 +142,7 @@ func emitSnapshotNow(ctx context.Context, tx *txn.Tx, ch *Channel, parts snapsho
 	if len(list) == maxMembersListed {
 		last = list[len(list)-1].position
 	}
-	return tx.Exec(ctx, "record end of member list", sqlSetLastListed, tx.Community, ch.ID, last)
+	return tx.Run(ctx, "record end of member list", sqlSetLastListed(tx.Community, ch.ID, last))
 }
 
 type member struct {
@@ -132,15 +152,10 @@ type member struct {
 }
 
 func listMembers(ctx context.Context, tx *txn.Tx, ch *Channel, limit int) ([]member, error) {
-	rows, err := tx.Conn.Query(ctx, sqlListMembers, tx.Community, ch.ID, limit, ch.Type == Direct)
-	if err != nil {
-		return nil, fmt.Errorf("read channel members: %w", err)
-	}
+	args := listMembersArgs{Community: tx.Community, ChannelID: ch.ID, Limit: limit, Direct: ch.Type == Direct}
 	var list []member
-	var key, at []byte
-	var role Role
-	if _, err := pgx.ForEachRow(rows, []any{&key, &role, &at}, func() error {
-		list = append(list, member{nostr.PubKey(key), role, at})
+	if err := sqlListMembers(args).Each(ctx, tx.Conn, func(row listMembersRow) error {
+		list = append(list, member{row.PubKey, row.Role, row.At})
 		return nil
 	}); err != nil {
 		return nil, fmt.Errorf("read channel members: %w", err)

@@ -10,21 +10,18 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// Index: communities_pkey.
-	sqlArchive = `
-UPDATE ingest.communities SET archived_at = coalesce(archived_at, now()) WHERE id = $1 RETURNING archived_at`
+var sqlArchive = stmt.Query1[tenant.ID, time.Time](`
+UPDATE ingest.communities SET archived_at = coalesce(archived_at, now()) WHERE id = $1 RETURNING archived_at`)
 
-	// Indexes: communities_pkey, departures_pkey.
-	sqlUnarchive = `
+var sqlUnarchive = stmt.Exec1[tenant.ID](`
 UPDATE ingest.communities SET archived_at = NULL
-WHERE id = $1 AND NOT EXISTS (SELECT FROM commitlog.departures WHERE community_id = $1 AND state = 'moved')`
-)
+WHERE id = $1 AND NOT EXISTS (SELECT FROM commitlog.departures WHERE community_id = $1 AND state = 'moved')`)
 
 // ErrMoved means that another cell serves the community, so this copy must stay archived.
 var ErrMoved = errors.New("the community has moved to another cell")
@@ -40,7 +37,7 @@ func (s *Store) ArchiveCommunity(
 		}
 		wasArchived := tx.CommunityState().Archived
 		var archivedAt time.Time
-		switch err := tx.Conn.QueryRow(ctx, sqlArchive, id).Scan(&archivedAt); {
+		switch err := sqlArchive(id).Scan(ctx, tx.Conn, &archivedAt); {
 		case errors.Is(err, pgx.ErrNoRows):
 			return txn.ErrNoCommunity
 		case err != nil || wasArchived:
@@ -62,7 +59,7 @@ func (s *Store) UnarchiveCommunity(ctx context.Context, id tenant.ID, owner *nos
 		if err := requireOwner(ctx, tx, owner); err != nil || !tx.CommunityState().Archived {
 			return err
 		}
-		tag, err := tx.Conn.Exec(ctx, sqlUnarchive, id)
+		tag, err := sqlUnarchive(id).Exec(ctx, tx.Conn)
 		if err != nil {
 			return fmt.Errorf("unarchive: %w", err)
 		}

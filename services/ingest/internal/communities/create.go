@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
@@ -18,20 +19,17 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// The ID is the time in microseconds. A sequence would be rewound by a restore or a failover, and
-	// a new community would inherit the subscriptions, cached grants and blobs of a lost one.
-	sqlInsertCommunity = `
+// The ID is the time in microseconds. A sequence would be rewound by a restore or a failover, and a new
+// community would inherit the subscriptions, cached grants and blobs of a lost one.
+var sqlInsertCommunity = stmt.Query3[string, string, api.Access, tenant.ID](`
 INSERT INTO ingest.communities (id, name, description, access) OVERRIDING SYSTEM VALUE
-VALUES ((extract(epoch FROM clock_timestamp()) * 1000000)::bigint, $1, $2, $3) RETURNING id`
+VALUES ((extract(epoch FROM clock_timestamp()) * 1000000)::bigint, $1, $2, $3) RETURNING id`)
 
-	// The first host is the primary one. A conflict means that a concurrent call took a host.
-	// Index: community_hosts_pkey.
-	sqlInsertHosts = `
+// The first host is the primary one. A conflict means that a concurrent call took a host.
+var sqlInsertHosts = stmt.Exec2[[]string, tenant.ID](`
 INSERT INTO ingest.community_hosts (host, community_id, is_primary)
 SELECT q.host, $2, q.n = 1 FROM unnest($1::text[]) WITH ORDINALITY AS q (host, n)
-ON CONFLICT DO NOTHING`
-)
+ON CONFLICT DO NOTHING`)
 
 var (
 	// ErrCommunityExists means that the host already has a community.
@@ -120,10 +118,10 @@ func (s *Store) insertCommunity(ctx context.Context, c Spec, hosts []string) (id
 				return err
 			}
 		}
-		if err := tx.Conn.QueryRow(ctx, sqlInsertCommunity, c.Name, c.Description, c.Access).Scan(&id); err != nil {
+		if err := sqlInsertCommunity(c.Name, c.Description, c.Access).Scan(ctx, tx.Conn, &id); err != nil {
 			return err
 		}
-		tag, err := tx.Conn.Exec(ctx, sqlInsertHosts, hosts, id)
+		tag, err := sqlInsertHosts(hosts, id).Exec(ctx, tx.Conn)
 		switch {
 		case err != nil:
 			return err

@@ -12,35 +12,45 @@ import (
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// Indexes: community_deletions_pkey, community_deletions_community_id_key, purges_community.
-	sqlDeletion = `
-SELECT request_id, community_id, uuid::text, owner, hosts, requested_at, lease_until > '-infinity', removed,
-    finished_at IS NOT NULL
-        AND NOT EXISTS (SELECT FROM commitlog.purges p WHERE p.community_id = d.community_id AND p.pubkey IS NULL)
-FROM ingest.community_deletions d WHERE request_id = $1 OR community_id = $2
-ORDER BY request_id = $1 DESC LIMIT 1`
+type deletionRow struct {
+	RequestID   string
+	CommunityID tenant.ID
+	UUID        string
+	Owner       nostr.PubKey
+	Hosts       []string
+	RequestedAt time.Time
+	Started     bool
+	Removed     int64
+	Finished    bool
+}
 
-	// Indexes: communities_pkey, community_hosts_community.
-	sqlRequestDeletion = `
+var sqlDeletion = stmt.Query2[string, tenant.ID, deletionRow](`
+SELECT request_id, community_id, uuid::text, owner, hosts, requested_at, lease_until > '-infinity' AS started, removed,
+    finished_at IS NOT NULL
+        AND NOT EXISTS (SELECT FROM commitlog.purges p WHERE p.community_id = d.community_id
+            AND p.pubkey IS NULL) AS finished
+FROM ingest.community_deletions d WHERE request_id = $1 OR community_id = $2
+ORDER BY request_id = $1 DESC LIMIT 1`)
+
+var sqlRequestDeletion = stmt.Exec3[string, tenant.ID, nostr.PubKey](`
 INSERT INTO ingest.community_deletions (request_id, community_id, uuid, owner, hosts)
 SELECT $1, c.id, c.uuid, $3,
     ARRAY(SELECT h.host FROM ingest.community_hosts h WHERE h.community_id = c.id ORDER BY h.is_primary DESC, h.host)
 FROM ingest.communities c WHERE c.id = $2
-ON CONFLICT DO NOTHING`
+ON CONFLICT DO NOTHING`)
 
-	// Changes nothing under a legal hold, unless another cell has the community and its records.
-	// Indexes: communities_pkey, departures_pkey.
-	sqlBeginDeletion = `
+// sqlBeginDeletion changes nothing under a legal hold, unless another cell has the community and its
+// records.
+var sqlBeginDeletion = stmt.Exec1[tenant.ID](`
 UPDATE ingest.communities SET deleting_at = now()
 WHERE id = $1
-    AND (NOT legal_hold OR EXISTS (SELECT FROM commitlog.departures WHERE community_id = $1 AND state = 'moved'))`
-)
+    AND (NOT legal_hold OR EXISTS (SELECT FROM commitlog.departures WHERE community_id = $1 AND state = 'moved'))`)
 
 var (
 	// ErrNotArchived means that the community must be archived before it is deleted.
@@ -119,13 +129,17 @@ func (s *Store) DeleteCommunity(
 // deletion looks up a deletion by request ID, or else by community.
 func (s *Store) deletion(ctx context.Context, requestID string, community tenant.ID) (d Deletion, ok bool, err error) {
 	err = s.db.Retry(ctx, func(conn *pgx.Conn) error {
-		var owner []byte
-		var removed int64
-		err := conn.QueryRow(ctx, sqlDeletion, requestID, community).
-			Scan(&d.RequestID, &d.community, &d.UUID, &owner, &d.Hosts, &d.Requested, &d.Started, &removed, &d.Finished)
+		row, err := sqlDeletion(requestID, community).One(ctx, conn)
+		d.RequestID = row.RequestID
+		d.community = row.CommunityID
+		d.UUID = row.UUID
+		d.Hosts = row.Hosts
+		d.Requested = row.RequestedAt
+		d.Started = row.Started
+		d.Finished = row.Finished
 		if err == nil {
-			d.Owner = nostr.PubKey(owner)
-			d.Removed = uint64(removed)
+			d.Owner = row.Owner
+			d.Removed = uint64(row.Removed)
 		}
 		return err
 	})
@@ -148,14 +162,14 @@ func (s *Store) requestDeletion(ctx context.Context, id tenant.ID, owner nostr.P
 		if !tx.CommunityState().Archived {
 			return ErrNotArchived
 		}
-		tag, err := tx.Conn.Exec(ctx, sqlRequestDeletion, requestID, id, owner[:])
+		tag, err := sqlRequestDeletion(requestID, id, owner).Exec(ctx, tx.Conn)
 		switch {
 		case err != nil:
 			return fmt.Errorf("request deletion: %w", err)
 		case tag.RowsAffected() == 0:
 			return txn.ErrConflict
 		}
-		switch tag, err := tx.Conn.Exec(ctx, sqlBeginDeletion, id); {
+		switch tag, err := sqlBeginDeletion(id).Exec(ctx, tx.Conn); {
 		case err != nil:
 			return fmt.Errorf("request deletion: %w", err)
 		case tag.RowsAffected() == 0:

@@ -8,28 +8,34 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// A host without a community is retired. Index: community_hosts_pkey.
-	sqlHosts = `
-SELECT host, coalesce(community_id, 0), is_primary FROM ingest.community_hosts WHERE host = ANY($1::text[])`
+type hostsRow struct {
+	Host      string
+	Community tenant.ID
+	IsPrimary bool
+}
 
-	// Index: community_hosts_community.
-	sqlCountHosts = `SELECT count(*) FROM ingest.community_hosts WHERE community_id = $1`
+// A host without a community is retired.
+var sqlHosts = stmt.Query1[[]string, hostsRow](`
+SELECT host, coalesce(community_id, 0) AS community, is_primary FROM ingest.community_hosts
+WHERE host = ANY($1::text[])`)
 
-	// Index: community_hosts_pkey.
-	sqlInsertAlias = `INSERT INTO ingest.community_hosts (host, community_id) VALUES ($1, $2) ON CONFLICT DO NOTHING`
+var sqlCountHosts = stmt.Query1[tenant.ID, int](`
+SELECT count(*) FROM ingest.community_hosts WHERE community_id = $1`)
 
-	// Index: community_hosts_pkey.
-	sqlRemoveAlias = `DELETE FROM ingest.community_hosts WHERE host = $1 AND community_id = $2 AND NOT is_primary`
+var sqlInsertAlias = stmt.Exec2[string, tenant.ID](`
+INSERT INTO ingest.community_hosts (host, community_id) VALUES ($1, $2) ON CONFLICT DO NOTHING`)
 
-	// Index: community_hosts_pkey.
-	sqlReleaseHost = `DELETE FROM ingest.community_hosts WHERE host = $1 AND community_id IS NULL`
-)
+var sqlRemoveAlias = stmt.Exec2[string, tenant.ID](`
+DELETE FROM ingest.community_hosts WHERE host = $1 AND community_id = $2 AND NOT is_primary`)
+
+var sqlReleaseHost = stmt.Exec1[string](`
+DELETE FROM ingest.community_hosts WHERE host = $1 AND community_id IS NULL`)
 
 // MaxHosts is the maximum number of hosts per community. Authentication compares the client's relay
 // URL with each one.
@@ -72,14 +78,8 @@ type hostRecord struct {
 func (s *Store) lookUpHosts(ctx context.Context, hosts []string) (records map[string]hostRecord, err error) {
 	err = s.db.Retry(ctx, func(conn *pgx.Conn) error {
 		records = make(map[string]hostRecord, len(hosts))
-		rows, err := conn.Query(ctx, sqlHosts, hosts)
-		if err != nil {
-			return err
-		}
-		var host string
-		var record hostRecord
-		_, err = pgx.ForEachRow(rows, []any{&host, &record.community, &record.primary}, func() error {
-			records[host] = record
+		err = sqlHosts(hosts).Each(ctx, conn, func(row hostsRow) error {
+			records[row.Host] = hostRecord{community: row.Community, primary: row.IsPrimary}
 			return nil
 		})
 		return err
@@ -121,10 +121,10 @@ func (s *Store) Host(ctx context.Context, host string) (c *Community, retired bo
 func (s *Store) AddHost(ctx context.Context, community tenant.ID, host string) (added bool, err error) {
 	_, err = s.db.Modify(ctx, community, httpapi.CallerFrom(ctx).PubKey, func(tx *txn.Tx) error {
 		var hosts int
-		if err := tx.Conn.QueryRow(ctx, sqlCountHosts, community).Scan(&hosts); err != nil {
+		if err := sqlCountHosts(community).Scan(ctx, tx.Conn, &hosts); err != nil {
 			return fmt.Errorf("count hosts: %w", err)
 		}
-		tag, err := tx.Conn.Exec(ctx, sqlInsertAlias, host, community)
+		tag, err := sqlInsertAlias(host, community).Exec(ctx, tx.Conn)
 		if err != nil {
 			return fmt.Errorf("add host: %w", err)
 		}
@@ -161,7 +161,7 @@ func (s *Store) RemoveHost(ctx context.Context, community tenant.ID, host string
 		return ErrPrimaryHost
 	}
 	_, err = s.db.Modify(ctx, community, httpapi.CallerFrom(ctx).PubKey, func(tx *txn.Tx) error {
-		tag, err := tx.Conn.Exec(ctx, sqlRemoveAlias, host, community)
+		tag, err := sqlRemoveAlias(host, community).Exec(ctx, tx.Conn)
 		switch {
 		case err != nil:
 			return fmt.Errorf("remove host: %w", err)
@@ -179,7 +179,7 @@ func (s *Store) RemoveHost(ctx context.Context, community tenant.ID, host string
 // *HostError if the host's community still exists.
 func (s *Store) ReleaseHost(ctx context.Context, host string) (released bool, err error) {
 	err = s.db.Transact(ctx, func(tx *txn.Tx) error {
-		tag, err := tx.Conn.Exec(ctx, sqlReleaseHost, host)
+		tag, err := sqlReleaseHost(host).Exec(ctx, tx.Conn)
 		released = tag.RowsAffected() > 0
 		if released {
 			// The community no longer exists, so the record is relay-wide.

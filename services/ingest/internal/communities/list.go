@@ -8,11 +8,10 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -23,19 +22,26 @@ const (
 	membersPerPage     = 1000
 )
 
-const (
-	// Indexes: communities_pkey, community_hosts_community, community_members_pkey.
-	sqlListCommunities = `
-SELECT c.id, c.uuid::text, c.name, c.access, c.created_at, c.archived_at, c.deleting_at IS NOT NULL,
-    ARRAY(SELECT h.host FROM ingest.community_hosts h WHERE h.community_id = c.id ORDER BY h.is_primary DESC, h.host),
-    (SELECT count(*) FROM (SELECT FROM ingest.community_members m WHERE m.community_id = c.id LIMIT $3) AS counted)
-FROM ingest.communities c WHERE c.id > $1 ORDER BY c.id LIMIT $2`
+type listedRow struct {
+	api.Community
+	ID       int64
+	Created  time.Time
+	Archived *time.Time
+}
 
-	// Index: community_members_pkey.
-	sqlListMembers = `
-SELECT pubkey, role, added_at FROM ingest.community_members WHERE community_id = $1 AND pubkey > $2
-ORDER BY pubkey LIMIT $3`
-)
+var sqlListCommunities = stmt.Query3[int64, int, int, listedRow](`
+SELECT c.id, c.uuid::text AS community_id, c.name, c.access, c.created_at AS created, c.archived_at AS archived,
+    c.deleting_at IS NOT NULL AS deleting,
+    ARRAY(SELECT h.host FROM ingest.community_hosts h WHERE h.community_id = c.id ORDER BY h.is_primary DESC,
+        h.host) AS hosts,
+    (SELECT count(*) FROM (SELECT FROM ingest.community_members m WHERE m.community_id = c.id LIMIT $3) AS counted)
+        AS members
+FROM ingest.communities c WHERE c.id > $1 ORDER BY c.id LIMIT $2`)
+
+var sqlListMembers = stmt.Query3[tenant.ID, []byte, int, api.CommunityMember](`
+SELECT pubkey, role, floor(extract(epoch FROM added_at))::bigint AS since
+FROM ingest.community_members WHERE community_id = $1 AND pubkey > $2
+ORDER BY pubkey LIMIT $3`)
 
 var errCursor = fault.New(fault.Invalid, "cursor must be the next value of an earlier response")
 
@@ -56,19 +62,14 @@ func (s *Server) list(ctx context.Context, in api.PageQuery) (page api.Community
 	var ids []int64
 	err = s.Store.db.Precheck(ctx, 0, nostr.PubKey{}, func(r txn.Reader) (err error) {
 		ids = nil
-		// The extra row detects a next page. CollectRows reports the error.
-		rows, _ := r.Conn.Query(ctx, sqlListCommunities, after, size+1, api.MaxMemberCount)
-		page.Communities, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (c api.Community, err error) {
-			var id tenant.ID
-			var created time.Time
-			var archived *time.Time
-			err = row.Scan(&id, &c.CommunityID, &c.Name, &c.Access, &created, &archived, &c.Deleting, &c.Hosts, &c.Members)
-			ids = append(ids, int64(id))
-			c.CreatedAt = created.Unix()
-			c.ArchivedAt = unixSeconds(archived)
-			return c, err
+		page.Communities = []api.Community{}
+		return sqlListCommunities(after, size+1, api.MaxMemberCount).Each(ctx, r.Conn, func(row listedRow) error {
+			ids = append(ids, row.ID)
+			row.CreatedAt = row.Created.Unix()
+			row.ArchivedAt = unixSeconds(row.Archived)
+			page.Communities = append(page.Communities, row.Community)
+			return nil
 		})
-		return err
 	})
 	if err != nil {
 		return page, fmt.Errorf("list communities: %w", err)
@@ -91,15 +92,7 @@ func (s *Server) listMembers(ctx context.Context, in api.MemberQuery) (page api.
 	}
 	size := pageSize(in.Limit, membersPerPage)
 	err = s.Store.db.Precheck(ctx, id, nostr.PubKey{}, func(r txn.Reader) (err error) {
-		rows, _ := r.Conn.Query(ctx, sqlListMembers, id, after, size+1) // as above
-		page.Members, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (m api.CommunityMember, err error) {
-			var key []byte
-			var since time.Time
-			err = row.Scan(&key, &m.Role, &since)
-			copy(m.PubKey[:], key)
-			m.Since = since.Unix()
-			return m, err
-		})
+		page.Members, err = sqlListMembers(id, after, size+1).All(ctx, r.Conn)
 		return err
 	})
 	if err != nil {

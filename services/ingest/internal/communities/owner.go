@@ -9,6 +9,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
@@ -16,18 +17,14 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// Indexes: community_members_owner, communities_pkey.
-	sqlCountOwned = `
+var sqlCountOwned = stmt.Query1[nostr.PubKey, int](`
 SELECT count(*) FROM ingest.community_members m
 JOIN ingest.communities c ON c.id = m.community_id AND c.deleting_at IS NULL
-WHERE m.pubkey = $1 AND m.role = 'owner'`
+WHERE m.pubkey = $1 AND m.role = 'owner'`)
 
-	// Index: community_members_pkey.
-	sqlFirstOwner = `
+var sqlFirstOwner = stmt.Query1[tenant.ID, []byte](`
 SELECT pubkey FROM ingest.community_members
-WHERE community_id = $1 AND role = 'owner' ORDER BY added_at, pubkey LIMIT 1`
-)
+WHERE community_id = $1 AND role = 'owner' ORDER BY added_at, pubkey LIMIT 1`)
 
 var (
 	// ErrNoOwner means that the community has no owner.
@@ -110,7 +107,7 @@ func (s *Store) transfer(
 // owner, or nil if there is none.
 func previousOwner(ctx context.Context, tx *txn.Tx, expected *nostr.PubKey) (*nostr.PubKey, error) {
 	var first []byte
-	switch err := tx.Conn.QueryRow(ctx, sqlFirstOwner, tx.Community).Scan(&first); {
+	switch err := sqlFirstOwner(tx.Community).Scan(ctx, tx.Conn, &first); {
 	case errors.Is(err, pgx.ErrNoRows) && expected == nil:
 		return nil, nil
 	case errors.Is(err, pgx.ErrNoRows):
@@ -136,7 +133,7 @@ func (s *Store) checkOwnerQuota(ctx context.Context, tx *txn.Tx, owner nostr.Pub
 		return err
 	}
 	var owned int
-	if err := tx.Conn.QueryRow(ctx, sqlCountOwned, owner[:]).Scan(&owned); err != nil {
+	if err := sqlCountOwned(owner).Scan(ctx, tx.Conn, &owned); err != nil {
 		return fmt.Errorf("count owned communities: %w", err)
 	}
 	if owned >= s.maxOwned {

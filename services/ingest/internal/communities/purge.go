@@ -9,14 +9,13 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/commitlog"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
-const (
-	// Renews the caller's lease or takes over an expired one. The row lock keeps a step that outlives
-	// its lease from overlapping with the next holder.
-	// Index: community_deletions_open.
-	sqlLease = `
+// sqlLease renews the caller's lease or takes over an expired one. The row lock keeps a step that
+// outlives its lease from overlapping with the next holder.
+var sqlLease = stmt.Query2[string, float64, PurgeStep](`
 UPDATE ingest.community_deletions d
 SET lease_holder = $1, lease_until = now() + make_interval(secs => $2)
 FROM (
@@ -24,36 +23,26 @@ FROM (
     WHERE finished_at IS NULL AND (lease_holder = $1 OR lease_until < now())
     ORDER BY requested_at, request_id LIMIT 1 FOR UPDATE SKIP LOCKED) AS q
 WHERE d.request_id = q.request_id
-RETURNING d.request_id, d.community_id`
+RETURNING d.request_id, d.community_id AS community`)
 
-	// Index: community_deletions_pkey.
-	sqlAddRemoved = `
-UPDATE ingest.community_deletions SET removed = removed + $2 WHERE request_id = $1`
+var sqlAddRemoved = stmt.Exec2[string, int](`
+UPDATE ingest.community_deletions SET removed = removed + $2 WHERE request_id = $1`)
 
-	// Index: entries_pkey.
-	sqlPurgeEntries = `
+var sqlPurgeEntries = stmt.Exec2[tenant.ID, int](`
 DELETE FROM commitlog.entries WHERE community_id = $1
-    AND seq = ANY (ARRAY(SELECT seq FROM commitlog.entries WHERE community_id = $1 LIMIT $2))`
+    AND seq = ANY (ARRAY(SELECT seq FROM commitlog.entries WHERE community_id = $1 LIMIT $2))`)
 
-	// Statistics are unreliable while a table is being emptied. Other plans would rescan deleted rows
-	// or read other communities' rows.
-	sqlForceIndexScans = `
-SELECT set_config('enable_seqscan', 'off', true), set_config('enable_hashjoin', 'off', true),
-    set_config('enable_mergejoin', 'off', true), set_config('enable_bitmapscan', 'off', true)`
+// The community's hosts remain and become retired.
+var sqlDropCommunity = stmt.Exec1[tenant.ID](`DELETE FROM ingest.communities WHERE id = $1`)
 
-	// The community's hosts remain and become retired. Index: communities_pkey.
-	sqlDropCommunity = `DELETE FROM ingest.communities WHERE id = $1`
-
-	// Index: community_deletions_pkey.
-	sqlFinishDeletion = `
+var sqlFinishDeletion = stmt.Query2[string, string, tenant.ID](`
 UPDATE ingest.community_deletions SET finished_at = now()
 WHERE request_id = $1 AND finished_at IS NULL AND lease_holder = $2
-RETURNING community_id`
-)
+RETURNING community_id`)
 
 // purgeStatements each delete up to $2 rows of community $1. Referencing rows go before referenced
 // ones, to avoid unbounded cascades.
-var purgeStatements = []string{
+var purgeStatements = []func(tenant.ID, int) stmt.Command{
 	sqlPurgeEntries,
 	purgeTable("read_positions"), purgeTable("event_usage"),
 	purgeTable("events"), purgeTable("addresses"),
@@ -79,9 +68,10 @@ var purgeStatements = []string{
 
 // purgeTable returns the purge statement for a table with an index that starts with
 // community_id. The rows are no longer updated, so their ctids are stable.
-func purgeTable(table string) string {
-	return `DELETE FROM ingest.` + table + ` WHERE community_id = $1
-    AND ctid = ANY (ARRAY(SELECT t.ctid FROM ingest.` + table + ` t WHERE t.community_id = $1 LIMIT $2))`
+func purgeTable(table string) func(tenant.ID, int) stmt.Command {
+	return stmt.Exec2[tenant.ID, int](`
+DELETE FROM ingest.` + table + ` WHERE ctid = ANY (ARRAY(
+    SELECT ctid FROM ingest.` + table + ` WHERE community_id = $1 LIMIT $2))`)
 }
 
 // PurgeStep is the result of one PurgeCommunity call.
@@ -103,20 +93,17 @@ func (s *Store) PurgeCommunity(
 ) (step PurgeStep, err error) {
 	err = s.db.InTx(ctx, func(conn *pgx.Conn) error {
 		step = PurgeStep{}
-		switch err := conn.QueryRow(ctx, sqlLease, replica, lease.Seconds()).Scan(&step.RequestID, &step.Community); {
+		switch err := sqlLease(replica, lease.Seconds()).Scan(ctx, conn, &step); {
 		case errors.Is(err, pgx.ErrNoRows):
 			return nil
 		case err != nil:
 			return fmt.Errorf("acquire lease: %w", err)
 		}
-		if _, err := conn.Exec(ctx, sqlForceIndexScans); err != nil {
-			return err
-		}
 		if step.Removed, err = purgeRows(ctx, conn, step.Community, limit); err != nil {
 			return err
 		}
 		step.Empty = step.Removed == 0
-		_, err = conn.Exec(ctx, sqlAddRemoved, step.RequestID, step.Removed)
+		_, err = sqlAddRemoved(step.RequestID, step.Removed).Exec(ctx, conn)
 		return err
 	})
 	if err != nil {
@@ -130,7 +117,7 @@ func purgeRows(ctx context.Context, conn *pgx.Conn, community tenant.ID, limit i
 		if removed >= limit {
 			break
 		}
-		tag, err := conn.Exec(ctx, statement, community, limit-removed)
+		tag, err := statement(community, limit-removed).Exec(ctx, conn)
 		if err != nil {
 			return 0, fmt.Errorf("purge rows: %w", err)
 		}
@@ -146,7 +133,7 @@ func (s *Store) FinishDeletion(ctx context.Context, requestID, replica string) (
 	err := s.db.InTx(ctx, func(conn *pgx.Conn) error {
 		finished = false
 		var community tenant.ID
-		switch err := conn.QueryRow(ctx, sqlFinishDeletion, requestID, replica).Scan(&community); {
+		switch err := sqlFinishDeletion(requestID, replica).Scan(ctx, conn, &community); {
 		case errors.Is(err, pgx.ErrNoRows):
 			return nil
 		case err != nil:
@@ -154,7 +141,7 @@ func (s *Store) FinishDeletion(ctx context.Context, requestID, replica string) (
 		}
 		finished = true
 		b := &pgx.Batch{}
-		b.Queue(sqlDropCommunity, community)
+		sqlDropCommunity(community).Queue(b)
 		commitlog.Purge{Community: community}.Queue(b)
 		return conn.SendBatch(ctx, b).Close()
 	})

@@ -209,22 +209,6 @@ func TestPurgeCommunity_EmptiesEveryTable(t *testing.T) {
 	require.Equal(t, before, rowCounts(f, other), "other communities must be unchanged")
 }
 
-func TestPurgeCommunity_UsesIndexes(t *testing.T) {
-	f := storetest.New(t)
-	conn, err := f.Events.Pool.Acquire(t.Context())
-	require.NoError(t, err)
-	defer conn.Release()
-	_, err = conn.Exec(t.Context(), strings.ReplaceAll(communities.SQLForceIndexScans, ", true)", ", false)"))
-	require.NoError(t, err)
-	for _, statement := range communities.PurgeStatements {
-		rows, err := conn.Query(t.Context(), "EXPLAIN "+strings.NewReplacer("$1", "1::bigint", "$2", "10").Replace(statement))
-		require.NoError(t, err, statement)
-		lines, err := pgx.CollectRows(rows, pgx.RowTo[string])
-		require.NoError(t, err)
-		require.NotContains(t, strings.Join(lines, "\n"), "Seq Scan", statement)
-	}
-}
-
 func TestPurgeCommunity_LeaseFailsOver(t *testing.T) {
 	f := storetest.New(t)
 	for n := range 10 {

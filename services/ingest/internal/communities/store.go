@@ -12,32 +12,32 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// Indexes: communities_pkey, community_hosts_community, community_members_pkey.
-	sqlCommunity = `
-SELECT c.id, c.uuid::text, c.name, c.description, c.access, c.created_at, c.archived_at, c.deleting_at IS NOT NULL,
-    ARRAY(SELECT h.host FROM ingest.community_hosts h WHERE h.community_id = c.id ORDER BY h.is_primary DESC, h.host),
+var sqlCommunity = stmt.Query1[tenant.ID, Community](`
+SELECT c.id, c.uuid::text, c.name, c.description, c.access, c.created_at AS created, c.archived_at AS archived,
+    c.deleting_at IS NOT NULL AS deleting,
+    ARRAY(SELECT h.host FROM ingest.community_hosts h WHERE h.community_id = c.id ORDER BY h.is_primary DESC,
+        h.host) AS hosts,
     (SELECT m.pubkey FROM ingest.community_members m
-        WHERE m.community_id = c.id AND m.role = 'owner' ORDER BY m.added_at, m.pubkey LIMIT 1)
-FROM ingest.communities c WHERE c.id = $1`
+        WHERE m.community_id = c.id AND m.role = 'owner' ORDER BY m.added_at, m.pubkey LIMIT 1) AS owner
+FROM ingest.communities c WHERE c.id = $1`)
 
-	// Index: communities_uuid_key.
-	sqlCommunityByUUID = `SELECT id FROM ingest.communities WHERE uuid = $1::uuid`
+var sqlCommunityByUUID = stmt.Query1[string, tenant.ID](`SELECT id FROM ingest.communities WHERE uuid = $1::uuid`)
 
-	// Indexes: community_members_owner, communities_pkey.
-	sqlOwned = `
-SELECT c.id, c.uuid::text, c.name, c.description, c.access, c.created_at, c.archived_at, false,
-    ARRAY(SELECT h.host FROM ingest.community_hosts h WHERE h.community_id = c.id AND h.is_primary), m.pubkey
+var sqlOwned = stmt.Query2[nostr.PubKey, int, Community](`
+SELECT c.id, c.uuid::text, c.name, c.description, c.access, c.created_at AS created, c.archived_at AS archived,
+    false AS deleting,
+    ARRAY(SELECT h.host FROM ingest.community_hosts h WHERE h.community_id = c.id AND h.is_primary) AS hosts,
+    m.pubkey AS owner
 FROM ingest.community_members m
 JOIN ingest.communities c ON c.id = m.community_id AND c.deleting_at IS NULL
 WHERE m.pubkey = $1 AND m.role = 'owner'
-ORDER BY c.id LIMIT $2`
-)
+ORDER BY c.id LIMIT $2`)
 
 // maxListedOwned is the maximum number of communities that ListOwned returns.
 const maxListedOwned = 1000
@@ -92,7 +92,7 @@ func (s *Store) Find(ctx context.Context, ref Ref) (tenant.ID, error) {
 	}
 	var id tenant.ID
 	err := s.db.Retry(ctx, func(conn *pgx.Conn) error {
-		return conn.QueryRow(ctx, sqlCommunityByUUID, ref.UUID).Scan(&id)
+		return sqlCommunityByUUID(ref.UUID).Scan(ctx, conn, &id)
 	})
 	return id, lookupError(err, "look up community")
 }
@@ -108,23 +108,9 @@ func lookupError(err error, op string) error {
 	return nil
 }
 
-func scanCommunity(row pgx.CollectableRow) (c Community, err error) {
-	var owner []byte
-	err = row.Scan(&c.ID, &c.UUID, &c.Name, &c.Description, &c.Access, &c.Created, &c.Archived, &c.Deleting,
-		&c.Hosts, &owner)
-	if len(owner) == len(nostr.PubKey{}) {
-		c.Owner = new(nostr.PubKey(owner))
-	}
-	return c, err
-}
-
 func (s *Store) community(ctx context.Context, id tenant.ID) (c Community, err error) {
 	err = s.db.Retry(ctx, func(conn *pgx.Conn) error {
-		rows, err := conn.Query(ctx, sqlCommunity, id)
-		if err != nil {
-			return err
-		}
-		c, err = pgx.CollectExactlyOneRow(rows, scanCommunity)
+		c, err = sqlCommunity(id).One(ctx, conn)
 		return err
 	})
 	return c, lookupError(err, "read community")
@@ -134,11 +120,7 @@ func (s *Store) community(ctx context.Context, id tenant.ID) (c Community, err e
 // deleted.
 func (s *Store) ListOwned(ctx context.Context, owner nostr.PubKey) (list []Community, err error) {
 	err = s.db.Retry(ctx, func(conn *pgx.Conn) error {
-		rows, err := conn.Query(ctx, sqlOwned, owner[:], maxListedOwned)
-		if err != nil {
-			return err
-		}
-		list, err = pgx.CollectRows(rows, scanCommunity)
+		list, err = sqlOwned(owner, maxListedOwned).All(ctx, conn)
 		return err
 	})
 	if err != nil {

@@ -25,6 +25,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip44"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
@@ -91,16 +92,15 @@ WITH touched AS (
         AND coalesce(last_used_at, 'epoch') < now() - interval '1 minute')
 SELECT ` + tokenColumns + `
 FROM ingest.credentials t WHERE t.community_id = $1 AND t.id = $2 AND ` + validUntil + ` > now() AND ` + isUsable
+)
 
-	// Indexes: credentials_expiry, credentials_pkey.
-	sqlPrune = `
+var sqlPrune = stmt.Exec2[time.Time, int](`
 DELETE FROM ingest.credentials t
 USING (
     SELECT community_id, id FROM ingest.credentials t
     WHERE expires_at < $1 AND ` + isLeaf + ` ORDER BY expires_at LIMIT $2
     FOR UPDATE SKIP LOCKED) AS q
-WHERE t.community_id = q.community_id AND t.id = q.id`
-)
+WHERE t.community_id = q.community_id AND t.id = q.id`)
 
 var (
 	errNotFound = fault.New(fault.NotFound, "API token not found")
@@ -307,5 +307,5 @@ func verify(ctx context.Context, r txn.Reader, secret []byte, connecting bool) (
 
 // Prune deletes up to limit tokens that expired before the given time and returns their number.
 func (s *Server) Prune(ctx context.Context, before time.Time, limit int) (int, error) {
-	return s.DB.Prune(ctx, "prune API tokens", sqlPrune, before, limit)
+	return s.DB.Prune(ctx, "prune API tokens", sqlPrune(before, limit))
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -45,16 +46,15 @@ VALUES ($1, $2, $3, $4, $5, $6, now() + $7::interval)`
 
 	sqlIsApproved  = `SELECT approver IS NOT NULL FROM ingest.device_logins WHERE ` + ofDevice
 	sqlRedeemLogin = `DELETE FROM ingest.device_logins WHERE ` + ofDevice + ` RETURNING name, approver, parent, sealed_key`
+)
 
-	// Indexes: device_logins_expiry, device_logins_pkey.
-	sqlPruneLogins = `
+var sqlPruneLogins = stmt.Exec2[time.Time, int](`
 DELETE FROM ingest.device_logins l
 USING (
     SELECT community_id, user_code FROM ingest.device_logins
     WHERE expires_at < $1 ORDER BY expires_at LIMIT $2
     FOR UPDATE SKIP LOCKED) AS q
-WHERE l.community_id = q.community_id AND l.user_code = q.user_code`
-)
+WHERE l.community_id = q.community_id AND l.user_code = q.user_code`)
 
 var (
 	errNoLogin      = fault.New(fault.NotFound, "this code is wrong or has expired; run apiary login again")
@@ -239,5 +239,5 @@ func redeem(ctx context.Context, tx *txn.Tx, device []any) (out api.OAuthGrant, 
 
 // PruneLogins deletes up to limit device logins that expired before the given time and returns their number.
 func (s *Server) PruneLogins(ctx context.Context, before time.Time, limit int) (int, error) {
-	return s.DB.Prune(ctx, "prune device logins", sqlPruneLogins, before, limit)
+	return s.DB.Prune(ctx, "prune device logins", sqlPruneLogins(before, limit))
 }

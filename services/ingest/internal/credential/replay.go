@@ -10,6 +10,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -26,25 +27,23 @@ ON CONFLICT (community_id, event_id) DO UPDATE SET request_id = t.request_id WHE
 	sqlConsumeOperatorToken = `
 INSERT INTO ingest.used_operator_auth_events AS t (event_id, expires_at, request_id) VALUES ($1, $2, nullif($3, ''))
 ON CONFLICT (event_id) DO UPDATE SET request_id = t.request_id WHERE t.request_id = excluded.request_id`
+)
 
-	// Indexes: used_auth_events_expiry, used_auth_events_pkey.
-	sqlPruneTokens = `
-DELETE FROM ingest.used_auth_events t
-USING (
-    SELECT community_id, event_id FROM ingest.used_auth_events
-    WHERE expires_at < $1 ORDER BY expires_at LIMIT $2
-    FOR UPDATE SKIP LOCKED) AS q
-WHERE t.community_id = q.community_id AND t.event_id = q.event_id`
-
-	// Indexes: used_operator_auth_events_expiry, used_operator_auth_events_pkey.
-	sqlPruneOperatorTokens = `
+var sqlPruneOperatorTokens = stmt.Exec2[time.Time, int](`
 DELETE FROM ingest.used_operator_auth_events t
 USING (
     SELECT event_id FROM ingest.used_operator_auth_events
     WHERE expires_at < $1 ORDER BY expires_at LIMIT $2
     FOR UPDATE SKIP LOCKED) AS q
-WHERE t.event_id = q.event_id`
-)
+WHERE t.event_id = q.event_id`)
+
+var sqlPruneTokens = stmt.Exec2[time.Time, int](`
+DELETE FROM ingest.used_auth_events t
+USING (
+    SELECT community_id, event_id FROM ingest.used_auth_events
+    WHERE expires_at < $1 ORDER BY expires_at LIMIT $2
+    FOR UPDATE SKIP LOCKED) AS q
+WHERE t.community_id = q.community_id AND t.event_id = q.event_id`)
 
 // ErrReplayed means that a NIP-98 token was replayed.
 var ErrReplayed = errors.New("token already used")
@@ -75,12 +74,12 @@ func Consume(
 // PruneConsumed deletes up to limit NIP-98 tokens that expired before the given time and returns
 // the number deleted.
 func (s *Server) PruneConsumed(ctx context.Context, before time.Time, limit int) (int, error) {
-	return s.DB.Prune(ctx, "prune tokens", sqlPruneTokens, before, limit)
+	return s.DB.Prune(ctx, "prune tokens", sqlPruneTokens(before, limit))
 }
 
 // PruneConsumedByOperators is like PruneConsumed, but for operator requests.
 func (s *Server) PruneConsumedByOperators(ctx context.Context, before time.Time, limit int) (int, error) {
-	return s.DB.Prune(ctx, "prune operator tokens", sqlPruneOperatorTokens, before, limit)
+	return s.DB.Prune(ctx, "prune operator tokens", sqlPruneOperatorTokens(before, limit))
 }
 
 // Limits of a ConsumeToken request.

@@ -11,20 +11,20 @@ import (
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 )
 
-const (
-	// The age is the default of the alert ApiaryBackupOverdue.
-	sqlBackups = `
-SELECT false, 'no backup of all communities has finished in the last 36 hours', 'Schedule "apiary backup".'
-FROM ingest.backup_state WHERE id = 1 AND snapshot_at < now() - interval '36 hours'`
+// The age is the default of the alert ApiaryBackupOverdue.
+var sqlBackups = stmt.Query0[findingRow](`
+SELECT false AS is_error, 'no backup of all communities has finished in the last 36 hours' AS problem,
+    'Schedule "apiary backup".' AS remedy
+FROM ingest.backup_state WHERE id = 1 AND snapshot_at < now() - interval '36 hours'`)
 
-	// sqlReplication covers a standby that is asynchronous.
-	sqlStandby = `
-SELECT false, 'Postgres has no standby, so losing its disk loses acknowledged events',
-    'Add a synchronous standby. If your provider replicates the storage, use --ignore postgres-standby.'
-WHERE current_setting('synchronous_standby_names') = '' AND NOT EXISTS (SELECT FROM pg_stat_replication)`
-)
+// sqlReplication covers a standby that is asynchronous.
+var sqlStandby = stmt.Query0[findingRow](`
+SELECT false AS is_error, 'Postgres has no standby, so losing its disk loses acknowledged events' AS problem,
+    'Add a synchronous standby. If your provider replicates the storage, use --ignore postgres-standby.' AS remedy
+WHERE current_setting('synchronous_standby_names') = '' AND NOT EXISTS (SELECT FROM pg_stat_replication)`)
 
 // publishedRelayPubkeys belong to the relay keys of the Compose file and of the chart's evaluation mode.
 var publishedRelayPubkeys = []string{

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/apiary-relay/apiary/pkg/bus"
@@ -15,16 +14,22 @@ import (
 	"github.com/apiary-relay/apiary/pkg/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 )
 
 type findings = []*clusterstatus.Finding
 
-// Each query returns one row per problem: whether it is an error, the problem and the remedy. The
-// texts omit values that change quickly, so that the findings of all replicas can be merged.
-const (
-	sqlSettings = `
-SELECT true, format('%s is off, so %s', name, effect),
-    format('Run "ALTER SYSTEM SET %s = on" and reload Postgres.', name)
+// Each query returns one row per problem: whether it is an error, the problem and the remedy. The texts
+// omit values that change quickly, so that the findings of all replicas can be merged.
+
+type findingRow struct {
+	IsError         bool
+	Problem, Remedy string
+}
+
+var sqlSettings = stmt.Query0[findingRow](`
+SELECT true AS is_error, format('%s is off, so %s', name, effect) AS problem,
+    format('Run "ALTER SYSTEM SET %s = on" and reload Postgres.', name) AS remedy
 FROM (VALUES
     ('fsync', 'a power failure can lose acknowledged events'),
     ('full_page_writes', 'a power failure can corrupt the database'),
@@ -33,24 +38,23 @@ WHERE current_setting(name) = 'off'
 UNION ALL
 SELECT false, format('over 80%% of max_connections (%s) are in use', current_setting('max_connections')),
     'Raise max_connections, lower --postgres.max-conns, or use PgBouncer.'
-FROM pg_stat_database HAVING sum(numbackends) > 0.8 * current_setting('max_connections')::int`
+FROM pg_stat_database HAVING sum(numbackends) > 0.8 * current_setting('max_connections')::int`)
 
-	sqlReplication = `
-SELECT false, 'replication is asynchronous, so a failover can lose acknowledged events',
-    'Set synchronous_standby_names.'
+var sqlReplication = stmt.Query0[findingRow](`
+SELECT false AS is_error, 'replication is asynchronous, so a failover can lose acknowledged events' AS problem,
+    'Set synchronous_standby_names.' AS remedy
 WHERE current_setting('synchronous_standby_names') = '' AND EXISTS (SELECT FROM pg_stat_replication)
 UNION ALL
 SELECT false, format('replication slot %s is inactive and retains WAL, which can fill the disk', slot_name),
     format('Reconnect its standby, or run "SELECT pg_drop_replication_slot(%L)".', slot_name)
-FROM pg_replication_slots WHERE NOT active AND restart_lsn IS NOT NULL`
+FROM pg_replication_slots WHERE NOT active AND restart_lsn IS NOT NULL`)
 
-	// A move that is killed during its handover leaves no other trace.
-	sqlMoves = `
-SELECT true, format('%s is read-only, because its move has been unfinished for over a minute', (
-        SELECT host FROM ingest.community_hosts WHERE community_id = d.community_id AND is_primary LIMIT 1)),
-    'Finish the rerouting, or run "apiary community move" again, with --abandon to undo it.'
-FROM commitlog.departures d WHERE state = 'sealed' AND changed_at < now() - interval '1 minute'`
-)
+// A move that is killed during its handover leaves no other trace.
+var sqlMoves = stmt.Query0[findingRow](`
+SELECT true AS is_error, format('%s is read-only, because its move has been unfinished for over a minute', (
+        SELECT host FROM ingest.community_hosts WHERE community_id = d.community_id AND is_primary LIMIT 1)) AS problem,
+    'Finish the rerouting, or run "apiary community move" again, with --abandon to undo it.' AS remedy
+FROM commitlog.departures d WHERE state = 'sealed' AND changed_at < now() - interval '1 minute'`)
 
 // maxLag is how far behind a consumer may be.
 const maxLag = 5 * time.Minute
@@ -69,18 +73,18 @@ func Probes(db *pgxpool.Pool, b *bus.Bus, replicas int) map[string]clusterstatus
 	}
 }
 
-func query(db *pgxpool.Pool, sql string) clusterstatus.Probe {
+func query(db *pgxpool.Pool, statement func() stmt.Rows[findingRow]) clusterstatus.Probe {
 	return func(ctx context.Context) (findings, error) {
-		rows, _ := db.Query(ctx, sql)
-		return pgx.CollectRows(rows, func(row pgx.CollectableRow) (*clusterstatus.Finding, error) {
-			var isError bool
-			var problem, remedy string
-			err := row.Scan(&isError, &problem, &remedy)
-			if isError {
-				return clusterstatus.Error(problem, remedy), err
+		rows, err := statement().All(ctx, db)
+		list := findings{}
+		for _, row := range rows {
+			if row.IsError {
+				list = append(list, clusterstatus.Error(row.Problem, row.Remedy))
+			} else {
+				list = append(list, clusterstatus.Warning(row.Problem, row.Remedy))
 			}
-			return clusterstatus.Warning(problem, remedy), err
-		})
+		}
+		return list, err
 	}
 }
 
@@ -97,10 +101,12 @@ func checkSchema(ctx context.Context, db *pgxpool.Pool) (findings, error) {
 	return nil, err
 }
 
+var sqlClock = stmt.Query0[time.Time](`SELECT clock_timestamp()`)
+
 func checkClock(ctx context.Context, db *pgxpool.Pool) (findings, error) {
 	var remote time.Time
 	before := time.Now()
-	if err := db.QueryRow(ctx, `SELECT clock_timestamp()`).Scan(&remote); err != nil {
+	if err := sqlClock().Scan(ctx, db, &remote); err != nil {
 		return nil, err
 	}
 	return clusterstatus.CheckSkew("Postgres", "ingest", clusterstatus.Skew(before, remote, time.Now())), nil

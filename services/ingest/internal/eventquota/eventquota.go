@@ -15,6 +15,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/quota"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
@@ -24,10 +25,9 @@ import (
 // countPage is the number of log positions that one transaction counts. Deletions wait for it.
 const countPage = 10_000
 
-const (
-	// Returns a usage for each active community that has a quota or is still counted. $1 is the quota's
-	// name and $2 its default. Indexes: event_usage_pkey, heads_pkey, community_hosts_community.
-	sqlUsage = `
+// sqlUsage returns a usage for each active community that has a quota or is still counted. $1 is the
+// quota's name and $2 its default.
+var sqlUsage = stmt.Query2[string, int64, usage](`
 SELECT c.id AS community, q.quota, u.community_id IS NOT NULL AS counted, coalesce(u.bytes, 0) AS bytes,
     coalesce(u.is_full, false) AS is_full,
     coalesce((SELECT h.seq FROM commitlog.heads h WHERE h.community_id = c.id), 0) - coalesce(u.seq, 0) AS backlog,
@@ -36,31 +36,32 @@ SELECT c.id AS community, q.quota, u.community_id IS NOT NULL AS counted, coales
 FROM ingest.communities c
 CROSS JOIN LATERAL (SELECT coalesce((c.quotas ->> $1::text)::bigint, $2) AS quota) AS q
 LEFT JOIN LATERAL (SELECT * FROM ingest.event_usage u WHERE u.community_id = c.id OFFSET 0) AS u ON true
-WHERE c.archived_at IS NULL AND (q.quota > 0 OR u.community_id IS NOT NULL)`
+WHERE c.archived_at IS NULL AND (q.quota > 0 OR u.community_id IS NOT NULL)`)
 
-	// Returns the next range of up to $2 positions. Indexes: event_usage_pkey, heads_pkey.
-	sqlClaim = `
-SELECT u.seq, least(u.seq + $2, (SELECT h.seq FROM commitlog.heads h WHERE h.community_id = $1))
-FROM ingest.event_usage u WHERE u.community_id = $1 FOR NO KEY UPDATE SKIP LOCKED`
+type claimRow struct {
+	Seq  int64
+	Upto int64
+}
 
-	// It is separate from sqlClaim because it needs a snapshot from after the lock.
-	// Indexes: event_usage_pkey, events_pkey, held_events_pkey.
-	sqlCount = `
+// sqlClaim returns the next range of up to $2 positions.
+var sqlClaim = stmt.Query2[tenant.ID, int, claimRow](`
+SELECT u.seq, least(u.seq + $2, (SELECT h.seq FROM commitlog.heads h WHERE h.community_id = $1)) AS upto
+FROM ingest.event_usage u WHERE u.community_id = $1 FOR NO KEY UPDATE SKIP LOCKED`)
+
+// It is separate from sqlClaim because it needs a snapshot from after the lock.
+var sqlCount = stmt.Query3[tenant.ID, int64, int64, int64](`
 UPDATE ingest.event_usage SET seq = $3, bytes = bytes + (
     SELECT coalesce(sum(ingest.quota_bytes(e.size)), 0) FROM (
         SELECT size FROM ingest.events WHERE community_id = $1 AND seq > $2 AND seq <= $3
         UNION ALL
         SELECT size FROM ingest.held_events WHERE community_id = $1 AND seq > $2 AND seq <= $3) AS e)
-WHERE community_id = $1 RETURNING bytes`
+WHERE community_id = $1 RETURNING bytes`)
 
-	// Index: event_usage_pkey.
-	sqlMark = `
+var sqlMark = stmt.Exec2[tenant.ID, int64](`
 INSERT INTO ingest.event_usage AS u (community_id) VALUES ($1)
-ON CONFLICT (community_id) DO UPDATE SET is_full = u.bytes >= $2`
+ON CONFLICT (community_id) DO UPDATE SET is_full = u.bytes >= $2`)
 
-	// Index: event_usage_pkey.
-	sqlForget = `DELETE FROM ingest.event_usage WHERE community_id = $1`
-)
+var sqlForget = stmt.Exec1[tenant.ID](`DELETE FROM ingest.event_usage WHERE community_id = $1`)
 
 // usage is a row of sqlUsage.
 type usage struct {
@@ -84,8 +85,7 @@ type Counter struct {
 // Step counts one page of new events in each community that has a quota, and marks the communities that
 // have become full or have room again. It reports whether more events are waiting.
 func (c *Counter) Step(ctx context.Context) (more bool, err error) {
-	rows, _ := c.DB.Pool.Query(ctx, sqlUsage, quota.EventSize, c.DefaultQuota) // CollectRows returns the error
-	all, err := pgx.CollectRows(rows, pgx.RowToStructByName[usage])
+	all, err := sqlUsage(quota.EventSize, c.DefaultQuota).All(ctx, c.DB.Pool)
 	if err != nil {
 		return false, fmt.Errorf("read storage usage: %w", err)
 	}
@@ -103,7 +103,7 @@ func (c *Counter) Step(ctx context.Context) (more bool, err error) {
 // update advances one community, and reports whether it has more to count.
 func (c *Counter) update(ctx context.Context, u *usage) (more bool, err error) {
 	if u.Quota == 0 {
-		return false, c.modify(ctx, u.Community, sqlForget, u.Community)
+		return false, c.modify(ctx, u.Community, sqlForget(u.Community))
 	}
 	if u.Counted && u.Backlog > 0 {
 		if more, err = c.count(ctx, u); err != nil {
@@ -113,30 +113,30 @@ func (c *Counter) update(ctx context.Context, u *usage) (more bool, err error) {
 	if u.Counted && u.IsFull == (u.Bytes >= u.Quota) {
 		return more, nil
 	}
-	return more || !u.Counted, c.modify(ctx, u.Community, sqlMark, u.Community, u.Quota)
+	return more || !u.Counted, c.modify(ctx, u.Community, sqlMark(u.Community, u.Quota))
 }
 
 // count adds one page to u.Bytes, and reports whether the page was full. It skips a community that a
 // deletion or another replica is updating.
 func (c *Counter) count(ctx context.Context, u *usage) (more bool, err error) {
-	var after, upto int64
+	var row claimRow
 	err = c.DB.InTx(ctx, func(conn *pgx.Conn) error {
-		if err := conn.QueryRow(ctx, sqlClaim, u.Community, countPage).Scan(&after, &upto); err != nil {
+		if err := sqlClaim(u.Community, countPage).Scan(ctx, conn, &row); err != nil {
 			return err
 		}
-		return conn.QueryRow(ctx, sqlCount, u.Community, after, upto).Scan(&u.Bytes)
+		return sqlCount(u.Community, row.Seq, row.Upto).Scan(ctx, conn, &u.Bytes)
 	})
 	if errors.Is(err, pgx.ErrNoRows) {
 		return false, nil
 	}
-	return upto-after == countPage, err
+	return row.Upto-row.Seq == countPage, err
 }
 
 // modify runs a statement under the community lock. That invalidates cached standings, and ensures that
 // every deletion either sees a new row of ingest.event_usage or has committed before it.
-func (c *Counter) modify(ctx context.Context, community tenant.ID, statement string, args ...any) error {
+func (c *Counter) modify(ctx context.Context, community tenant.ID, statement stmt.Command) error {
 	_, err := c.DB.ModifyActive(ctx, community, nostr.PubKey{}, func(tx *txn.Tx) error {
-		return tx.Exec(ctx, "update usage", statement, args...)
+		return tx.Run(ctx, "update usage", statement)
 	})
 	return err
 }

@@ -4,17 +4,30 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-const (
-	// The community's icon stays public, because no event shares it.
-	// Indexes: attachments_pkey, channel_files_pkey, communities_pkey.
-	sqlInsertAttachments = `
+type insertAttachmentsArgs struct {
+	Communities []int64
+	Hashes      [][]byte
+	IDs         [][]byte
+	Edited      [][]byte
+	Channels    []int64
+	PubKeys     [][]byte
+	Created     []int64
+	Expires     []int64
+	Confines    []bool
+	Kinds       []int32
+}
+
+// The community's icon stays public, because no event shares it.
+var sqlInsertAttachments = stmt.Exec[insertAttachmentsArgs](`
 WITH q AS (
-    SELECT * FROM unnest($1::bigint[], $2::bytea[], $3::bytea[], $4::bytea[], $5::bigint[], $6::bytea[], $7::bigint[],
-        $8::bigint[], $9::boolean[], $10::int[])
+    SELECT * FROM unnest(@communities::bigint[], @hashes::bytea[], @ids::bytea[], @edited::bytea[],
+        @channels::bigint[], @pubkeys::bytea[], @created::bigint[], @expires::bigint[], @confines::boolean[],
+        @kinds::int[])
         AS q (community_id, sha256, event_id, edited_id, channel_id, pubkey, created_at, expires_at, confines, kind)
 ), confined AS (
     INSERT INTO ingest.channel_files (community_id, sha256)
@@ -26,15 +39,13 @@ WITH q AS (
 INSERT INTO ingest.attachments
     (community_id, sha256, event_id, edited_id, channel_id, pubkey, kind, created_at, expires_at)
 SELECT community_id, sha256, event_id, edited_id, nullif(channel_id, 0), pubkey, kind, created_at, nullif(expires_at, 0)
-FROM q`
+FROM q`)
 
-	// Indexes: attachments_event, attachments_edited.
-	sqlEraseAttachments = `
+var sqlEraseAttachments = stmt.Exec2[[]tenant.ID, [][]byte](`
 DELETE FROM ingest.attachments a
 WHERE (a.event_id = ANY ($2::bytea[]) OR a.edited_id = ANY ($2::bytea[]))
     AND EXISTS (SELECT FROM unnest($1::bigint[], $2::bytea[]) AS q (community_id, id)
-        WHERE q.community_id = a.community_id AND q.id IN (a.event_id, a.edited_id) OFFSET 0)`
-)
+        WHERE q.community_id = a.community_id AND q.id IN (a.event_id, a.edited_id) OFFSET 0)`)
 
 // queueAttachments records the files that the entries share.
 func queueAttachments(b *pgx.Batch, entries []*entry, st *policy.State) {
@@ -61,8 +72,10 @@ func queueAttachments(b *pgx.Batch, entries []*entry, st *policy.State) {
 		}
 	}
 	if len(hashes) > 0 {
-		b.Queue(sqlInsertAttachments,
-			communities, hashes, ids, edited, channels, pubkeys, created, expires, confines, kinds)
+		sqlInsertAttachments(insertAttachmentsArgs{
+			Communities: communities, Hashes: hashes, IDs: ids, Edited: edited, Channels: channels, PubKeys: pubkeys,
+			Created: created, Expires: expires, Confines: confines, Kinds: kinds,
+		}).Queue(b)
 	}
 }
 
@@ -77,6 +90,6 @@ func queueEraseAttachments(b *pgx.Batch, list []storedEvent) {
 		}
 	}
 	if len(ids) > 0 {
-		b.Queue(sqlEraseAttachments, communities, ids)
+		sqlEraseAttachments(communities, ids).Queue(b)
 	}
 }

@@ -11,24 +11,30 @@ import (
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/authstate"
-	"github.com/apiary-relay/apiary/services/ingest/internal/genericplan"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Both statements take the locks of communities $1 and enable generic plans. They return the
-// communities that they locked. The subquery hides the array's length, so that the planner does not
-// plan every execution anew. Index: heads_pkey.
-const (
-	lockHeads = `
-SELECT (extract(epoch FROM now()) * 1000000)::bigint, ` + genericplan.Settings + `, ARRAY(
-    SELECT community_id FROM commitlog.heads WHERE community_id = ANY ((SELECT $1::bigint[])::bigint[])
-    ORDER BY community_id FOR NO KEY UPDATE`
-	sqlLock    = lockHeads + `)`
-	sqlTryLock = lockHeads + ` SKIP LOCKED)`
+// lockHeads starts a statement that takes the locks of communities $1, and returns those that it locked.
+const lockHeads = `
+SELECT (extract(epoch FROM now()) * 1000000)::bigint AS begun_at, ARRAY(
+    SELECT community_id FROM commitlog.heads WHERE community_id = ANY ($1) ORDER BY community_id FOR NO KEY UPDATE`
+
+type lockRow struct {
+	BegunAt int64
+	Locked  []tenant.ID
+}
+
+var (
+	sqlLock    = stmt.Query1[[]tenant.ID, lockRow](lockHeads + `) AS locked`)
+	sqlTryLock = stmt.Query1[[]tenant.ID, lockRow](lockHeads + ` SKIP LOCKED) AS locked`)
+
+	sqlBarrier         = stmt.Exec0(postgres.ReplicationBarrier)
+	sqlRollbackBarrier = stmt.Exec0(`ROLLBACK; ` + postgres.ReplicationBarrier)
 )
 
 // Result is the outcome of a committed batch.
@@ -195,7 +201,7 @@ func (t *transaction) confirmDuplicates(ctx context.Context, conn *pgx.Conn) err
 	if !slices.ContainsFunc(t.entries, func(e *entry) bool { return e.verdict.Reason == fault.Duplicate }) {
 		return nil
 	}
-	if _, err := conn.Exec(ctx, `ROLLBACK; `+postgres.ReplicationBarrier); err != nil {
+	if _, err := sqlRollbackBarrier().Exec(ctx, conn); err != nil {
 		return fmt.Errorf("wait for synchronous replication: %w", err)
 	}
 	return nil
@@ -228,9 +234,11 @@ func (t *transaction) authorize(ctx context.Context, conn *pgx.Conn) error {
 	}
 	var locked []tenant.ID
 	b := &pgx.Batch{}
-	b.Queue(txn.Begin)
-	b.Queue(lock, slices.Compact(communities)).QueryRow(func(row pgx.Row) error {
-		return row.Scan(&t.begunAt, nil, nil, nil, nil, &locked)
+	txn.Begin().Queue(b)
+	lock(slices.Compact(communities)).QueueEach(b, func(row lockRow) error {
+		t.begunAt = row.BegunAt
+		locked = row.Locked
+		return nil
 	})
 	authstate.Queue(b, &t.state, candidates, t.cache)
 	if err := conn.SendBatch(ctx, b).Close(); err != nil {

@@ -2,6 +2,7 @@ package events_test
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -16,7 +17,6 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
 // commitCached reports whether the replica stored c from its cache.
@@ -129,7 +129,7 @@ func (c *countingTracer) TraceQueryStart(ctx context.Context, _ *pgx.Conn, _ pgx
 
 func (c *countingTracer) TraceBatchStart(ctx context.Context, _ *pgx.Conn, d pgx.TraceBatchStartData) context.Context {
 	for _, q := range d.Batch.QueuedQueries {
-		if q.SQL != txn.Begin && q.SQL != txn.Commit {
+		if !strings.HasPrefix(q.SQL, "BEGIN") && q.SQL != "COMMIT" {
 			c.n++
 		}
 	}
@@ -168,6 +168,6 @@ func TestStore_CountsOfStatements(t *testing.T) {
 		require.NoError(t, err)
 		require.Len(t, storetest.Envelopes(result.Published), 2)
 	}))
-	require.Equal(t, 2, count(func() { require.True(t, mayType(f, "bob")) }))
+	require.Equal(t, 1, count(func() { require.True(t, mayType(f, "bob")) }))
 	require.Equal(t, 1, count(func() { require.True(t, mayType(f, "bob")) }))
 }

@@ -1,22 +1,27 @@
 package events
 
 import (
-	"errors"
-
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-// Returns the current canvas of a channel. Index: events_kind.
-var sqlCanvas = `
+type canvasRow struct {
+	ID        nostr.ID
+	CreatedAt int64
+}
+
+// sqlCanvas returns the current canvas of a channel.
+var sqlCanvas = stmt.Query2[tenant.ID, int64, canvasRow](`
 SELECT e.id, e.created_at FROM ingest.events e
 WHERE e.community_id = $1 AND e.kind = 40100 AND e.ord IS NOT NULL AND e.channel_id + 0 = $2
     AND ` + access.Live("$1", "e", access.DatabaseTime) + `
-ORDER BY e.ord DESC LIMIT 1`
+ORDER BY e.ord DESC LIMIT 1`)
 
 // revision is a version of a canvas. The zero value stands for none.
 type revision struct {
@@ -34,13 +39,11 @@ func queueRevisions(b *pgx.Batch, entries []*entry) {
 		}
 	}
 	for key, list := range byChannel {
-		b.Queue(sqlCanvas, key.Community, list[0].channel.ID).QueryRow(func(row pgx.Row) error {
+		sqlCanvas(key.Community, list[0].channel.ID).QueueAll(b, func(rows []canvasRow) error {
 			var current revision
-			var id []byte
-			if err := row.Scan(&id, &current.createdAt); err != nil && !errors.Is(err, pgx.ErrNoRows) {
-				return err
+			if len(rows) > 0 {
+				current = revision{id: rows[0].ID, createdAt: rows[0].CreatedAt}
 			}
-			copy(current.id[:], id)
 			for _, e := range list {
 				current = current.advance(e)
 			}

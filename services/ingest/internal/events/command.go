@@ -7,25 +7,25 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// A conflict can only be an expired row that has not been pruned. Index: commands_pkey.
-	sqlRecordCommand = `
-INSERT INTO ingest.commands (community_id, id, expires_at) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING`
+// A conflict can only be an expired row that has not been pruned.
+var sqlRecordCommand = stmt.Exec3[tenant.ID, nostr.ID, time.Time](`
+INSERT INTO ingest.commands (community_id, id, expires_at) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING`)
 
-	// Indexes: commands_expiry, commands_pkey.
-	sqlPruneCommands = `
+var sqlPruneCommands = stmt.Exec2[time.Time, int](`
 DELETE FROM ingest.commands c
 USING (
     SELECT community_id, id FROM ingest.commands
     WHERE expires_at < $1 ORDER BY expires_at LIMIT $2
     FOR UPDATE SKIP LOCKED) AS q
-WHERE c.community_id = q.community_id AND c.id = q.id`
-)
+WHERE c.community_id = q.community_id AND c.id = q.id`)
 
 // execute runs the batch's commands and vanish hooks in order.
 func (t *transaction) execute(ctx context.Context, conn *pgx.Conn) error {
@@ -98,11 +98,11 @@ func (t *transaction) executeDeletions(ctx context.Context, conn *pgx.Conn) (err
 // queueRecordCommand records the ID of an unstored command for as long as it could be resubmitted.
 func queueRecordCommand(b *pgx.Batch, e *entry) {
 	expires := time.Unix(e.Event.CreatedAt, 0).Add(policy.CommandRetention)
-	b.Queue(sqlRecordCommand, e.Community, e.Event.ID[:], expires)
+	sqlRecordCommand(e.Community, e.Event.ID, expires).Queue(b)
 }
 
 // PruneCommands deletes up to limit command IDs that expired before the given time and returns the
 // number deleted.
 func (s *Store) PruneCommands(ctx context.Context, before time.Time, limit int) (int, error) {
-	return s.Prune(ctx, "prune command IDs", sqlPruneCommands, before, limit)
+	return s.Prune(ctx, "prune command IDs", sqlPruneCommands(before, limit))
 }

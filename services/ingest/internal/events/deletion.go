@@ -8,101 +8,157 @@ import (
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
-	"github.com/apiary-relay/apiary/services/ingest/internal/genericplan"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-var (
-	// Returns the targets that the author may delete: events by the author or the author's agents, and
-	// gift wraps addressed to the author (NIP-59). Deletions, vanish requests and NIP-29 commands are
-	// permanent. body is NULL once the running total exceeds $4 bytes. Indexes: events_id,
-	// agents_pkey.
-	sqlDeletionTargets = `
+type deletionTargetsArgs struct {
+	Communities []tenant.ID
+	IDs         [][]byte
+	PubKeys     [][]byte
+	Limit       int64
+}
+
+// sqlDeletionTargets returns the targets that the author may delete: events by the author or the
+// author's agents, and gift wraps addressed to the author (NIP-59). Deletions, vanish requests and
+// NIP-29 commands are permanent. body is NULL once the running total exceeds @limit bytes.
+var sqlDeletionTargets = stmt.Query[deletionTargetsArgs, Row](`
 SELECT q.n, e.community_id,
-    CASE WHEN sum(e.size) OVER (ORDER BY q.n ROWS UNBOUNDED PRECEDING) <= $4 THEN e.body END
-FROM unnest($1::bigint[], $2::bytea[], $3::bytea[]) WITH ORDINALITY AS q (community_id, id, pubkey, n)
+    CASE WHEN sum(e.size) OVER (ORDER BY q.n ROWS UNBOUNDED PRECEDING) <= @limit THEN e.body END AS body
+FROM unnest(@communities::bigint[], @ids::bytea[], @pubkeys::bytea[]) WITH ORDINALITY AS q (community_id, id, pubkey, n)
 CROSS JOIN LATERAL (SELECT e.* FROM ingest.events e WHERE e.community_id = q.community_id AND e.id = q.id OFFSET 0) AS e
 WHERE e.kind NOT IN (5, 62) AND e.kind NOT BETWEEN 9000 AND 9022 AND (e.pubkey = q.pubkey
     OR e.kind = 1059 AND q.pubkey = ANY (e.audience)
-    OR ` + access.Owns("e.community_id", "q.pubkey", "e.pubkey") + `)`
+    OR ` + access.Owns("e.community_id", "q.pubkey", "e.pubkey") + `)`)
 
-	// Returns the events among $3 whose channel user $2 can read, and whether $2 wrote them. If $4 is
-	// true, the user has not authenticated and only public access counts.
-	// Indexes: events_id, vanished_pkey, channels_pkey, channel_members_pkey.
-	sqlVisibleTargets = `
-SELECT q.id, e.kind, e.pubkey = $2 AND NOT $4
-FROM unnest($3::bytea[]) AS q (id)
+type visibleTargetsArgs struct {
+	Community tenant.ID
+	PubKey    nostr.PubKey
+	IDs       [][]byte
+	Forwarded bool
+}
+
+type visibleTarget struct {
+	ID   nostr.ID
+	Kind nostr.Kind
+	Own  bool
+}
+
+// sqlVisibleTargets returns the events among @ids whose channel user @pubkey can read, and whether
+// @pubkey wrote them. If @forwarded is true, the user has not authenticated and only public access
+// counts.
+var sqlVisibleTargets = stmt.Query[visibleTargetsArgs, visibleTarget](`
+SELECT q.id, e.kind, e.pubkey = @pubkey AND NOT @forwarded AS own
+FROM unnest(@ids::bytea[]) AS q (id)
 CROSS JOIN LATERAL (
     SELECT e.kind, e.pubkey, e.channel_id, e.created_at, e.expires_at FROM ingest.events e
-    WHERE e.community_id = $1 AND e.id = q.id OFFSET 0
+    WHERE e.community_id = @community AND e.id = q.id OFFSET 0
 ) AS e
-WHERE ` + access.Live("$1", "e", access.DatabaseTime) + `
-    AND (e.channel_id IS NULL AND (e.pubkey = $2 OR NOT ` + access.Guest("$1", "$2") + `)
+WHERE ` + access.Live("@community", "e", access.DatabaseTime) + `
+    AND (e.channel_id IS NULL AND (e.pubkey = @pubkey OR NOT ` + access.Guest("@community", "@pubkey") + `)
         OR EXISTS (SELECT FROM ingest.channels c
-            WHERE c.community_id = $1 AND c.id = e.channel_id AND (c.visibility = 'open' OR NOT $4)
-                AND ` + access.SeesChannel("$1", "c", "$2") + ` OFFSET 0))`
+            WHERE c.community_id = @community AND c.id = e.channel_id AND (c.visibility = 'open' OR NOT @forwarded)
+                AND ` + access.SeesChannel("@community", "c", "@pubkey") + ` OFFSET 0))`)
 
-	// Returns a row if one of the keys $3 is neither user $2 nor one of that user's agents.
-	// Index: agents_pkey.
-	sqlForeignAuthor = `
+// sqlForeignAuthor returns a row if one of the keys $3 is neither user $2 nor one of that user's agents.
+var sqlForeignAuthor = stmt.Query3[tenant.ID, nostr.PubKey, [][]byte, int](`
 SELECT 1 FROM unnest($3::bytea[]) AS q (pubkey)
 WHERE q.pubkey <> $2 AND NOT ` + access.Owns("$1", "$2", "q.pubkey") + `
-LIMIT 1`
+LIMIT 1`)
 
-	// Returns the targeted addresses' versions created up to $6. body is NULL once the running total
-	// exceeds $5 bytes.
-	// Indexes: addresses_pkey, events_id.
-	sqlDeletionTargetVersions = `
+type deletionTargetVersionsArgs struct {
+	Communities []tenant.ID
+	Kinds       []int32
+	PubKeys     [][]byte
+	Ds          [][]byte
+	Limit       int64
+	CreatedAt   int64
+}
+
+// sqlDeletionTargetVersions returns the targeted addresses' versions created up to @created_at. body is
+// NULL once the running total exceeds @limit bytes.
+var sqlDeletionTargetVersions = stmt.Query[deletionTargetVersionsArgs, Row](`
 SELECT q.n, e.community_id,
-    CASE WHEN sum(e.size) OVER (ORDER BY q.n ROWS UNBOUNDED PRECEDING) <= $5 THEN e.body END
-FROM unnest($1::bigint[], $2::integer[], $3::bytea[], $4::bytea[])
+    CASE WHEN sum(e.size) OVER (ORDER BY q.n ROWS UNBOUNDED PRECEDING) <= @limit THEN e.body END AS body
+FROM unnest(@communities::bigint[], @kinds::integer[], @pubkeys::bytea[], @ds::bytea[])
     WITH ORDINALITY AS q (community_id, kind, pubkey, d, n)
 JOIN ingest.addresses a
     ON a.community_id = q.community_id AND a.kind = q.kind AND a.pubkey = q.pubkey AND a.d = q.d
 CROSS JOIN LATERAL (SELECT e.* FROM ingest.events e WHERE e.community_id = a.community_id AND e.id = a.id OFFSET 0) AS e
-WHERE a.created_at <= $6`
+WHERE a.created_at <= @created_at`)
 
-	// Returns the channel of the first target that is stored and has a channel.
-	// Targets given by ID come first. OFFSET 0 forces index lookups.
-	// Indexes: events_id, addresses_pkey, channels_pkey.
-	sqlDeletionChannel = `
-SELECT c.h, c.id, c.visibility = 'private', c.archived_at IS NOT NULL, c.acl_version
+type deletionChannelArgs struct {
+	Community tenant.ID
+	PubKeys   [][]byte
+	IDs       [][]byte
+	Kinds     []int32
+	Ds        [][]byte
+}
+
+type deletionChannelRow struct {
+	H          string
+	ID         int64
+	Private    bool
+	Archived   bool
+	ACLVersion int64
+}
+
+// sqlDeletionChannel returns the channel of the first target that is stored and has a channel. Targets
+// given by ID come first. OFFSET 0 forces index lookups.
+var sqlDeletionChannel = stmt.Query[deletionChannelArgs, deletionChannelRow](`
+SELECT c.h, c.id, c.visibility = 'private' AS private, c.archived_at IS NOT NULL AS archived, c.acl_version
 FROM (
-    SELECT false AS by_address, q.n, q.id FROM unnest($3::bytea[]) WITH ORDINALITY AS q (id, n)
+    SELECT false AS by_address, q.n, q.id FROM unnest(@ids::bytea[]) WITH ORDINALITY AS q (id, n)
     UNION ALL
     SELECT true, q.n, a.id
-    FROM unnest($4::integer[], $2::bytea[], $5::bytea[]) WITH ORDINALITY AS q (kind, pubkey, d, n)
+    FROM unnest(@kinds::integer[], @pubkeys::bytea[], @ds::bytea[]) WITH ORDINALITY AS q (kind, pubkey, d, n)
     CROSS JOIN LATERAL (
         SELECT a.id FROM ingest.addresses a
-        WHERE a.community_id = $1 AND a.kind = q.kind AND a.pubkey = q.pubkey AND a.d = q.d OFFSET 0
+        WHERE a.community_id = @community AND a.kind = q.kind AND a.pubkey = q.pubkey AND a.d = q.d OFFSET 0
     ) AS a
 ) AS t
 CROSS JOIN LATERAL (
     SELECT e.channel_id FROM ingest.events e
-    WHERE e.community_id = $1 AND e.id = t.id OFFSET 0
+    WHERE e.community_id = @community AND e.id = t.id OFFSET 0
 ) AS e
 CROSS JOIN LATERAL (
-    SELECT c.* FROM ingest.channels c WHERE c.community_id = $1 AND c.id = e.channel_id OFFSET 0
+    SELECT c.* FROM ingest.channels c WHERE c.community_id = @community AND c.id = e.channel_id OFFSET 0
 ) AS c
-ORDER BY t.by_address, t.n LIMIT 1`
+ORDER BY t.by_address, t.n LIMIT 1`)
 
-	// Index: tombstones_pkey.
-	sqlInsertTombstones = `
+type insertTombstonesArgs struct {
+	Communities []tenant.ID
+	IDs         [][]byte
+	PubKeys     [][]byte
+	Deletion    nostr.ID
+}
+
+var sqlInsertTombstones = stmt.Exec[insertTombstonesArgs](`
 INSERT INTO ingest.tombstones (community_id, id, pubkey, deletion_id)
-SELECT community_id, id, pubkey, $4 FROM unnest($1::bigint[], $2::bytea[], $3::bytea[]) AS q (community_id, id, pubkey)
-ON CONFLICT DO NOTHING`
+SELECT community_id, id, pubkey, @deletion FROM unnest(@communities::bigint[], @ids::bytea[],
+    @pubkeys::bytea[]) AS q (community_id, id, pubkey)
+ON CONFLICT DO NOTHING`)
 
-	// A later deletion covers everything that an earlier one did. Index: address_tombstones_pkey.
-	sqlInsertAddressTombstones = `
+type insertAddressTombstonesArgs struct {
+	Communities []tenant.ID
+	Kinds       []int32
+	PubKeys     [][]byte
+	Ds          [][]byte
+	CreatedAt   int64
+	Deletion    nostr.ID
+}
+
+// A later deletion covers everything that an earlier one did.
+var sqlInsertAddressTombstones = stmt.Exec[insertAddressTombstonesArgs](`
 INSERT INTO ingest.address_tombstones (community_id, kind, pubkey, d, until, deletion_id)
-SELECT community_id, kind, pubkey, d, $5, $6
-FROM unnest($1::bigint[], $2::integer[], $3::bytea[], $4::bytea[]) AS q (community_id, kind, pubkey, d)
+SELECT community_id, kind, pubkey, d, @created_at, @deletion
+FROM unnest(@communities::bigint[], @kinds::integer[], @pubkeys::bytea[], @ds::bytea[]) AS q (community_id, kind,
+    pubkey, d)
 ON CONFLICT (community_id, kind, pubkey, d) DO UPDATE
 SET until = excluded.until, deletion_id = excluded.deletion_id
-WHERE address_tombstones.until < excluded.until`
-)
+WHERE address_tombstones.until < excluded.until`)
 
 // queueDeletionTargets reads the events that each deletion (NIP-09) will erase. It rejects a
 // deletion whose targets exceed limit bytes, counted separately by ID and by address. The
@@ -120,17 +176,22 @@ func queueDeletionTargets(b *pgx.Batch, deletions []*entry, limit int64) {
 		)
 		if len(e.Deletion.IDs) > 0 {
 			communities, ids, pubkeys := deletionColumns(e)
-			genericplan.Queue(b, sqlDeletionTargets, communities, ids, pubkeys, limit).Query(collect)
-			genericplan.Queue(b, sqlVisibleTargets, e.Community, e.Event.PubKey[:], ids, e.Forwarded).Query(e.authorizeIDs)
+			sqlDeletionTargets(deletionTargetsArgs{
+				Communities: communities, IDs: ids, PubKeys: pubkeys, Limit: limit,
+			}).QueueEach(b, collect)
+			sqlVisibleTargets(visibleTargetsArgs{
+				Community: e.Community, PubKey: e.Event.PubKey, IDs: ids, Forwarded: e.Forwarded,
+			}).QueueAll(b, e.authorizeIDs)
 		}
 		if len(e.Deletion.Addresses) > 0 {
 			a := deletionAddresses(e)
-			b.Queue(sqlDeletionTargetVersions, a.communities, a.kinds, a.pubkeys, a.ds, limit, e.Event.CreatedAt).Query(collect)
-			b.Queue(sqlForeignAuthor, e.Community, e.Event.PubKey[:], a.pubkeys).Query(func(rows pgx.Rows) error {
-				if rows.Next() {
-					e.verdict = policy.NotDeletable
-				}
-				return rows.Err()
+			sqlDeletionTargetVersions(deletionTargetVersionsArgs{
+				Communities: a.communities, Kinds: a.kinds, PubKeys: a.pubkeys, Ds: a.ds, Limit: limit,
+				CreatedAt: e.Event.CreatedAt,
+			}).QueueEach(b, collect)
+			sqlForeignAuthor(e.Community, e.Event.PubKey, a.pubkeys).QueueEach(b, func(int) error {
+				e.verdict = policy.NotDeletable
+				return nil
 			})
 		}
 	}
@@ -138,22 +199,18 @@ func queueDeletionTargets(b *pgx.Batch, deletions []*entry, limit int64) {
 
 // authorizeIDs compares the rows of sqlVisibleTargets with e.erase, which must hold the result of
 // sqlDeletionTargets.
-func (e *entry) authorizeIDs(rows pgx.Rows) error {
+func (e *entry) authorizeIDs(targets []visibleTarget) error {
 	e.withheld = len(e.erase)+e.Deletion.Absent < len(e.Deletion.IDs)
 	deletable := make(map[nostr.ID]bool, len(e.erase))
 	for _, st := range e.erase {
 		deletable[st.id] = true
 	}
-	var id []byte
-	var k nostr.Kind
-	var own bool
-	_, err := pgx.ForEachRow(rows, []any{&id, &k, &own}, func() error {
-		if e.verdict.Accepted() && !deletable[nostr.ID(id)] && (own || kind.Of(k).Readers == kind.Public) {
+	for _, t := range targets {
+		if e.verdict.Accepted() && !deletable[t.ID] && (t.Own || kind.Of(t.Kind).Readers == kind.Public) {
 			e.verdict = policy.NotDeletable
 		}
-		return nil
-	})
-	return err
+	}
+	return nil
 }
 
 // bypassesRestriction reports whether publishing a deletion would let a non-member post in a
@@ -190,19 +247,19 @@ func queueDeletionChannel(b *pgx.Batch, e *entry) {
 	}
 	a := deletionAddresses(e)
 	_, ids, _ := deletionColumns(e)
-	genericplan.Queue(b, sqlDeletionChannel, e.Community, a.pubkeys, ids, a.kinds, a.ds).Query(func(rows pgx.Rows) error {
-		var h string
+	sqlDeletionChannel(deletionChannelArgs{
+		Community: e.Community, PubKeys: a.pubkeys, IDs: ids, Kinds: a.kinds, Ds: a.ds,
+	}).QueueEach(b, func(row deletionChannelRow) error {
 		var channel policy.Channel
-		var acl int64
-		_, err := pgx.ForEachRow(rows, []any{&h, &channel.ID, &channel.Private, &channel.Archived, &acl}, func() error {
-			channel.ACLVersion = uint64(acl)
-			moved := *e.Candidate
-			moved.Channel = h
-			e.Candidate = &moved
-			e.channel = channel
-			return nil
-		})
-		return err
+		channel.ID = row.ID
+		channel.Private = row.Private
+		channel.Archived = row.Archived
+		channel.ACLVersion = uint64(row.ACLVersion)
+		moved := *e.Candidate
+		moved.Channel = row.H
+		e.Candidate = &moved
+		e.channel = channel
+		return nil
 	})
 }
 
@@ -216,11 +273,16 @@ func queueTombstones(b *pgx.Batch, e *entry) {
 				pubkeys = append(pubkeys, bytesOf(st.pubkey))
 			}
 		}
-		b.Queue(sqlInsertTombstones, communities, ids, pubkeys, e.Event.ID[:])
+		sqlInsertTombstones(insertTombstonesArgs{
+			Communities: communities, IDs: ids, PubKeys: pubkeys, Deletion: e.Event.ID,
+		}).Queue(b)
 	}
 	if len(e.Deletion.Addresses) > 0 {
 		a := deletionAddresses(e)
-		b.Queue(sqlInsertAddressTombstones, a.communities, a.kinds, a.pubkeys, a.ds, e.Event.CreatedAt, e.Event.ID[:])
+		sqlInsertAddressTombstones(insertAddressTombstonesArgs{
+			Communities: a.communities, Kinds: a.kinds, PubKeys: a.pubkeys, Ds: a.ds, CreatedAt: e.Event.CreatedAt,
+			Deletion: e.Event.ID,
+		}).Queue(b)
 	}
 }
 

@@ -12,26 +12,25 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/names"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-const (
-	// A trigger deletes the tags. Index: events_id.
-	sqlEraseEvents = `
+// A trigger deletes the tags.
+var sqlEraseEvents = stmt.Exec2[[]tenant.ID, [][]byte](`
 DELETE FROM ingest.events WHERE ctid = ANY (ARRAY(
     SELECT e.ctid FROM unnest($1::bigint[], $2::bytea[]) AS q (community_id, id)
     CROSS JOIN LATERAL (
         SELECT e.ctid FROM ingest.events e WHERE e.community_id = q.community_id AND e.id = q.id OFFSET 0
-    ) AS e))`
+    ) AS e))`)
 
-	// Expires the events of kinds $3 that refer to those of the given events that no longer exist. That
-	// hides them immediately, and SweepExpired erases them. Their number has no limit, so it takes 100
-	// of each kind, and erasing those expires the next 100. The whole key comes from d, or the planner
-	// could join q first and scan all of the community's events.
-	// Indexes: events_id, event_tags_key, events_pkey.
-	sqlExpireDependents = `
+// sqlExpireDependents expires the events of kinds $3 that refer to those of the given events that no
+// longer exist. That hides them immediately, and SweepExpired erases them. Their number has no limit, so
+// it takes 100 of each kind, and erasing those expires the next 100. The whole key comes from d, or the
+// planner could join q first and scan all of the community's events.
+var sqlExpireDependents = stmt.Exec3[[]tenant.ID, [][]byte, []nostr.Kind](`
 UPDATE ingest.events e SET expires_at = 1
 FROM unnest($1::bigint[], $2::bytea[]) AS q (community_id, id)
 CROSS JOIN unnest($3::integer[]) AS k (kind)
@@ -44,15 +43,22 @@ CROSS JOIN LATERAL (
             IS DISTINCT FROM 1
     LIMIT 100
 ) AS d
-WHERE e.community_id = d.community_id AND e.seq = d.seq`
+WHERE e.community_id = d.community_id AND e.seq = d.seq`)
 
-	// Keeps addresses that now point to another version. Index: addresses_pkey.
-	sqlEraseAddresses = `
+type eraseAddressesArgs struct {
+	Communities []tenant.ID
+	Kinds       []int32
+	PubKeys     [][]byte
+	Ds          [][]byte
+	Addressed   [][]byte
+}
+
+// sqlEraseAddresses keeps addresses that now point to another version.
+var sqlEraseAddresses = stmt.Exec[eraseAddressesArgs](`
 DELETE FROM ingest.addresses a
-USING unnest($1::bigint[], $2::integer[], $3::bytea[], $4::bytea[], $5::bytea[])
+USING unnest(@communities::bigint[], @kinds::integer[], @pubkeys::bytea[], @ds::bytea[], @addressed::bytea[])
     AS q (community_id, kind, pubkey, d, id)
-WHERE a.community_id = q.community_id AND a.kind = q.kind AND a.pubkey = q.pubkey AND a.d = q.d AND a.id = q.id`
-)
+WHERE a.community_id = q.community_id AND a.kind = q.kind AND a.pubkey = q.pubkey AND a.d = q.d AND a.id = q.id`)
 
 // storedEvent holds what is needed to erase an event. It does not retain the event's JSON, because
 // one transaction can erase many large events.
@@ -96,31 +102,34 @@ func newStoredEvent(community tenant.ID, ev *nostr.Event) storedEvent {
 	return st
 }
 
+// Row is a stored event as a statement returns it.
+type Row struct {
+	// N, if the statement has it, is the 1-based index of the argument that selected the event.
+	N           int
+	CommunityID tenant.ID
+	Body        eventlog.JSON
+}
+
 // collectStored scans (ordinal, community_id, body) rows and calls found with each 0-based index and
 // event.
-func collectStored(found func(i int, st storedEvent)) func(pgx.Rows) error {
+func collectStored(found func(i int, st storedEvent)) func(Row) error {
 	return collectWithinLimit(found, func() {})
 }
 
 // collectWithinLimit is like collectStored but calls skipped for rows whose body is NULL.
-func collectWithinLimit(found func(i int, st storedEvent), skipped func()) func(pgx.Rows) error {
-	return func(rows pgx.Rows) error {
-		var n, community tenant.ID
-		var raw eventlog.JSON
-		_, err := pgx.ForEachRow(rows, []any{&n, &community, &raw}, func() error {
-			if raw == nil {
-				skipped()
-				return nil
-			}
-			// Decode without limits, which may have been lowered since the event was stored.
-			ev, err := wire.DecodeEvent(raw, wire.Limits{})
-			if err != nil {
-				return fmt.Errorf("decode stored event: %w", err)
-			}
-			found(int(n-1), newStoredEvent(community, ev))
+func collectWithinLimit(found func(i int, st storedEvent), skipped func()) func(Row) error {
+	return func(row Row) error {
+		if row.Body == nil {
+			skipped()
 			return nil
-		})
-		return err
+		}
+		// Decode without limits, which may have been lowered since the event was stored.
+		ev, err := wire.DecodeEvent(row.Body, wire.Limits{})
+		if err != nil {
+			return fmt.Errorf("decode stored event: %w", err)
+		}
+		found(row.N-1, newStoredEvent(row.CommunityID, ev))
+		return nil
 	}
 }
 
@@ -153,13 +162,15 @@ func queueErase(b *pgx.Batch, list []storedEvent, withAddresses bool) {
 		}
 	}
 	if withAddresses && len(addressed) > 0 {
-		b.Queue(sqlEraseAddresses, a.communities, a.kinds, a.pubkeys, a.ds, addressed)
+		sqlEraseAddresses(eraseAddressesArgs{
+			Communities: a.communities, Kinds: a.kinds, PubKeys: a.pubkeys, Ds: a.ds, Addressed: addressed,
+		}).Queue(b)
 	}
 	queueEraseReactions(b, list)
 	queueEraseReplies(b, list)
 	queueEraseAttachments(b, list)
 	queueCancel(b, list)
-	b.Queue(sqlEraseEvents, communities, ids)
+	sqlEraseEvents(communities, ids).Queue(b)
 	if withAddresses {
 		queueExpireDependents(b, list)
 	}
@@ -184,6 +195,6 @@ func queueExpireDependents(b *pgx.Batch, erased []storedEvent) {
 		}
 	}
 	if len(ids) > 0 {
-		b.Queue(sqlExpireDependents, communities, ids, policy.DependentKinds)
+		sqlExpireDependents(communities, ids, policy.DependentKinds).Queue(b)
 	}
 }

@@ -9,27 +9,25 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	sqlNow = `SELECT clock_timestamp()`
+var sqlNow = stmt.Query0[time.Time](`SELECT clock_timestamp()`)
 
-	// Looks at each community, so that the backlog of one does not hide the others. Index: events_expiry.
-	sqlExpiredCommunities = `
+// sqlExpiredCommunities looks at each community, so that the backlog of one does not hide the others.
+var sqlExpiredCommunities = stmt.Query2[int64, int, tenant.ID](`
 SELECT c.id FROM ingest.communities c
 CROSS JOIN LATERAL (
     SELECT expires_at FROM ingest.events WHERE community_id = c.id AND expires_at <= $1 ORDER BY expires_at LIMIT 1
 ) AS oldest
-ORDER BY oldest.expires_at LIMIT $2`
+ORDER BY oldest.expires_at LIMIT $2`)
 
-	// Index: events_expiry.
-	sqlExpired = `
-SELECT 1::bigint, community_id, body FROM ingest.events
+var sqlExpired = stmt.Query3[int64, tenant.ID, int, Row](`
+SELECT community_id, body FROM ingest.events
 WHERE expires_at <= $1 AND community_id = $2
-ORDER BY expires_at LIMIT $3`
-)
+ORDER BY expires_at LIMIT $3`)
 
 // clockInterval is how long a reading of the database's clock is extrapolated.
 const clockInterval = 30 * time.Second
@@ -44,17 +42,19 @@ func (s *Store) Now(ctx context.Context) (time.Time, error) {
 		return last.database.Add(time.Since(last.local)), nil
 	}
 	var now time.Time
-	if err := s.Pool.QueryRow(ctx, sqlNow).Scan(&now); err != nil {
+	if err := sqlNow().Scan(ctx, s.Pool, &now); err != nil {
 		return time.Time{}, fmt.Errorf("read database clock: %w", err)
 	}
 	s.clock.Store(&clockReading{database: now, local: time.Now()})
 	return now, nil
 }
 
+var sqlBackupAge = stmt.Query0[time.Duration](`SELECT now() - snapshot_at FROM ingest.backup_state`)
+
 // BackupAge returns the age of the latest backup of all communities, or of the installation if
 // there is none.
 func (s *Store) BackupAge(ctx context.Context) (age time.Duration, err error) {
-	if err := s.Pool.QueryRow(ctx, `SELECT now() - snapshot_at FROM ingest.backup_state`).Scan(&age); err != nil {
+	if err := sqlBackupAge().Scan(ctx, s.Pool, &age); err != nil {
 		return 0, fmt.Errorf("read backup age: %w", err)
 	}
 	return age, nil
@@ -68,13 +68,13 @@ func (s *Store) UnsafeSettings(ctx context.Context) ([]string, error) {
 // SweepExpired erases up to limit expired events (NIP-40) per community. It returns the number
 // erased, so 0 means that no work remains.
 func (s *Store) SweepExpired(ctx context.Context, now time.Time, limit int) (int, error) {
-	communities, err := s.QueryIDs(ctx, sqlExpiredCommunities, now.Unix(), limit)
+	communities, err := sqlExpiredCommunities(now.Unix(), limit).All(ctx, s.Pool)
 	if err != nil {
 		return 0, fmt.Errorf("find expired events: %w", err)
 	}
 	removed := 0
 	for _, community := range communities {
-		n, eraseErr := s.EraseSelected(ctx, community, sqlExpired, now.Unix(), community, limit)
+		n, eraseErr := s.EraseSelected(ctx, community, sqlExpired(now.Unix(), community, limit))
 		removed += n
 		err = errors.Join(err, eraseErr)
 	}
@@ -83,9 +83,9 @@ func (s *Store) SweepExpired(ctx context.Context, now time.Time, limit int) (int
 
 // EraseSelected erases the events that query returns as (ordinal, community_id, body) rows, and
 // returns their number. It holds the community lock, so query should have a small LIMIT.
-func (s *Store) EraseSelected(ctx context.Context, community tenant.ID, query string, args ...any) (int, error) {
+func (s *Store) EraseSelected(ctx context.Context, community tenant.ID, query stmt.Rows[Row]) (int, error) {
 	return s.eraseLocked(ctx, community, func(b *pgx.Batch, found func(storedEvent)) {
-		b.Queue(query, args...).Query(collectStored(func(_ int, st storedEvent) { found(st) }))
+		query.QueueEach(b, collectStored(func(_ int, st storedEvent) { found(st) }))
 	})
 }
 

@@ -4,26 +4,29 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-const (
-	// Returns the reactions that were new. Index: reactions_pkey.
-	sqlReserveReactions = `
-INSERT INTO ingest.reactions (community_id, target_id, pubkey, emoji, id)
-SELECT * FROM unnest($1::bigint[], $2::bytea[], $3::bytea[], $4::bytea[], $5::bytea[])
-ON CONFLICT DO NOTHING
-RETURNING community_id, id`
+type reactionArgs struct {
+	Communities                   []tenant.ID
+	Targets, PubKeys, Emojis, IDs [][]byte
+}
 
-	// Index: reactions_pkey.
-	sqlEraseReactions = `
+// sqlReserveReactions returns the reactions that were new.
+var sqlReserveReactions = stmt.Query[reactionArgs, policy.EventKey](`
+INSERT INTO ingest.reactions (community_id, target_id, pubkey, emoji, id)
+SELECT * FROM unnest(@communities::bigint[], @targets::bytea[], @pubkeys::bytea[], @emojis::bytea[], @ids::bytea[])
+ON CONFLICT DO NOTHING
+RETURNING community_id AS community, id`)
+
+var sqlEraseReactions = stmt.Exec[reactionArgs](`
 DELETE FROM ingest.reactions r
-USING unnest($1::bigint[], $2::bytea[], $3::bytea[], $4::bytea[], $5::bytea[])
+USING unnest(@communities::bigint[], @targets::bytea[], @pubkeys::bytea[], @emojis::bytea[], @ids::bytea[])
     AS q (community_id, target_id, pubkey, emoji, id)
 WHERE r.community_id = q.community_id AND r.target_id = q.target_id AND r.pubkey = q.pubkey AND r.emoji = q.emoji
-    AND r.id = q.id`
-)
+    AND r.id = q.id`)
 
 // reactionRow is a row of ingest.reactions.
 type reactionRow struct {
@@ -33,7 +36,7 @@ type reactionRow struct {
 	id        nostr.ID
 }
 
-func reactionColumns(list []reactionRow) []any {
+func reactionColumns(list []reactionRow) reactionArgs {
 	communities := make([]tenant.ID, len(list))
 	targets := make([][]byte, len(list))
 	pubkeys := make([][]byte, len(list))
@@ -46,7 +49,7 @@ func reactionColumns(list []reactionRow) []any {
 		emojis[i] = []byte(r.Emoji)
 		ids[i] = bytesOf(r.id)
 	}
-	return []any{communities, targets, pubkeys, emojis, ids}
+	return reactionArgs{Communities: communities, Targets: targets, PubKeys: pubkeys, Emojis: emojis, IDs: ids}
 }
 
 // reactionReservations enforces one reaction per target, author and emoji. It covers only reactions
@@ -65,14 +68,9 @@ func (c *reactionReservations) queue(b *pgx.Batch) {
 		list[i] = reactionRow{*e.Reaction, e.Community, e.Event.PubKey, e.Event.ID}
 	}
 	c.inserted = make(map[policy.EventKey]bool, len(list))
-	b.Queue(sqlReserveReactions, reactionColumns(list)...).Query(func(rows pgx.Rows) error {
-		var community tenant.ID
-		var id []byte
-		_, err := pgx.ForEachRow(rows, []any{&community, &id}, func() error {
-			c.inserted[policy.EventKey{Community: community, ID: nostr.ID(id)}] = true
-			return nil
-		})
-		return err
+	sqlReserveReactions(reactionColumns(list)).QueueEach(b, func(key policy.EventKey) error {
+		c.inserted[key] = true
+		return nil
 	})
 }
 
@@ -93,6 +91,6 @@ func queueEraseReactions(b *pgx.Batch, list []storedEvent) {
 		}
 	}
 	if len(reactions) > 0 {
-		b.Queue(sqlEraseReactions, reactionColumns(reactions)...)
+		sqlEraseReactions(reactionColumns(reactions)).Queue(b)
 	}
 }

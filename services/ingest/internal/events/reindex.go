@@ -5,12 +5,13 @@ import (
 	"fmt"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 )
 
-// Adds the keys of the buzz-channel tags to up to $1 repository and project announcements that lack them.
-// $2 is the tag's code. A body can be searched as text, because Pack changes only runs of 64 hex digits.
-// Indexes: events_kind, events_pkey.
-const sqlIndexChannelTags = `
+// sqlIndexChannelTags adds the keys of the buzz-channel tags to up to $1 repository and project
+// announcements that lack them. $2 is the tag's code. A body can be searched as text, because Pack
+// changes only runs of 64 hex digits.
+var sqlIndexChannelTags = stmt.Exec2[int, string](`
 WITH missing AS MATERIALIZED (
     SELECT e.community_id, e.seq, found.keys FROM ingest.communities c
     CROSS JOIN LATERAL (
@@ -27,12 +28,12 @@ WITH missing AS MATERIALIZED (
     RETURNING m.keys, e.ord, e.community_id, e.seq, e.kind
 )
 INSERT INTO ingest.event_tags (key, ord, community_id, seq, kind)
-SELECT unnest(keys), ord, community_id, seq, kind FROM updated`
+SELECT unnest(keys), ord, community_id, seq, kind FROM updated`)
 
 // IndexChannelTags lets #buzz-channel filters find up to limit announcements that version 0.1.0 stored,
 // including those in its backups. It returns the number of tags that it indexed.
 func (s *Store) IndexChannelTags(ctx context.Context, limit int) (int, error) {
-	tag, err := s.Pool.Exec(ctx, sqlIndexChannelTags, limit, string(nostr.BuzzChannelCode))
+	tag, err := sqlIndexChannelTags(limit, string(nostr.BuzzChannelCode)).Exec(ctx, s.Pool)
 	if err != nil {
 		return 0, fmt.Errorf("index channel tags: %w", err)
 	}

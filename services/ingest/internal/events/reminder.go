@@ -12,52 +12,66 @@ import (
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-var (
-	// A conflict is a row left behind by an earlier copy of the event. Index: reminders_pkey.
-	sqlScheduleReminders = `
+// A conflict is a row left behind by an earlier copy of the event.
+var sqlScheduleReminders = stmt.Exec3[[]int64, []int64, [][]byte](`
 INSERT INTO ingest.reminders (community_id, due_at, id)
-SELECT * FROM unnest($1::bigint[], $2::bigint[], $3::bytea[]) ON CONFLICT DO NOTHING`
+SELECT * FROM unnest($1::bigint[], $2::bigint[], $3::bytea[]) ON CONFLICT DO NOTHING`)
 
-	// Index: reminders_pkey.
-	sqlCancelReminders = `
+var sqlCancelReminders = stmt.Exec3[[]int64, []int64, [][]byte](`
 DELETE FROM ingest.reminders r
 USING unnest($1::bigint[], $2::bigint[], $3::bytea[]) AS q (community_id, due_at, id)
-WHERE r.community_id = q.community_id AND r.due_at = q.due_at AND r.id = q.id`
+WHERE r.community_id = q.community_id AND r.due_at = q.due_at AND r.id = q.id`)
 
-	// Returns the communities with due reminders, most overdue first. Archived communities are
-	// skipped. If anything is due, it looks at each community, so that the backlog of one does not hide
-	// the others.
-	// Indexes: reminders_due, reminders_pkey.
-	sqlRemindCommunities = `
+// sqlRemindCommunities returns the communities with due reminders, most overdue first. Archived
+// communities are skipped. If anything is due, it looks at each community, so that the backlog of one
+// does not hide the others.
+var sqlRemindCommunities = stmt.Query2[int64, int, tenant.ID](`
 SELECT c.id FROM ingest.communities c
 CROSS JOIN LATERAL (
     SELECT due_at FROM ingest.reminders WHERE community_id = c.id AND due_at <= $1 ORDER BY due_at, id LIMIT 1
 ) AS oldest
 WHERE c.archived_at IS NULL AND (SELECT min(due_at) FROM ingest.reminders) <= $1
-ORDER BY oldest.due_at LIMIT $2`
+ORDER BY oldest.due_at LIMIT $2`)
 
-	// Returns due reminders. size includes $5 bytes of envelope overhead, and is 0 if the event is
-	// deleted, expired or vanished. body is NULL in that case, and also once the running total exceeds
-	// $4, except for the first event. Indexes: reminders_pkey, events_id.
-	sqlDueReminders = `
+type dueRemindersArgs struct {
+	Community        tenant.ID
+	Now              int64
+	Limit            int
+	MaxEmitBytes     int
+	EnvelopeOverhead int
+}
+
+type dueRemindersRow struct {
+	DueAt int64
+	ID    []byte
+	Size  int64
+	Raw   eventlog.JSON
+}
+
+// sqlDueReminders returns due reminders. size includes @envelope_overhead bytes of envelope overhead,
+// and is 0 if the event is deleted, expired or vanished. body is NULL in that case, and also once the
+// running total exceeds @max_emit_bytes, except for the first event.
+var sqlDueReminders = stmt.Query[dueRemindersArgs, dueRemindersRow](`
 WITH due AS MATERIALIZED (
-    SELECT due_at, id FROM ingest.reminders WHERE community_id = $1 AND due_at <= $2 ORDER BY due_at, id LIMIT $3
+    SELECT due_at, id FROM ingest.reminders WHERE community_id = @community AND due_at <= @now ORDER BY due_at, id
+        LIMIT @limit
 ), found AS (
-    SELECT d.due_at, d.id, e.body, coalesce(e.size + $5, 0) AS size,
-        sum(coalesce(e.size + $5, 0)) OVER (ORDER BY d.due_at, d.id ROWS UNBOUNDED PRECEDING) AS total
+    SELECT d.due_at, d.id, e.body, coalesce(e.size + @envelope_overhead, 0) AS size,
+        sum(coalesce(e.size + @envelope_overhead, 0)) OVER (ORDER BY d.due_at, d.id ROWS UNBOUNDED PRECEDING) AS total
     FROM due d
     LEFT JOIN LATERAL (
         SELECT e.size, e.body FROM ingest.events e
-        WHERE e.community_id = $1 AND e.id = d.id AND ` + access.Live("$1", "e", "$2") + ` OFFSET 0
+        WHERE e.community_id = @community AND e.id = d.id AND ` + access.Live("@community", "e", "@now") + ` OFFSET 0
     ) AS e ON true
 )
-SELECT due_at, id, size, CASE WHEN total <= $4 OR total = size THEN body END FROM found ORDER BY due_at, id`
-)
+SELECT due_at, id, size, CASE WHEN total <= @max_emit_bytes OR total = size THEN body END AS raw FROM found
+ORDER BY due_at, id`)
 
 // reminderColumns holds ingest.reminders rows as array parameters.
 type reminderColumns struct {
@@ -81,7 +95,7 @@ func (t *transaction) queueReminders(b *pgx.Batch, accepted []*entry) {
 		}
 	}
 	if len(c.ids) > 0 {
-		b.Queue(sqlScheduleReminders, c.communities, c.dueAt, c.ids)
+		sqlScheduleReminders(c.communities, c.dueAt, c.ids).Queue(b)
 	}
 }
 
@@ -98,7 +112,7 @@ func queueCancel(b *pgx.Batch, list []storedEvent) {
 
 func (c *reminderColumns) queueCancel(b *pgx.Batch) {
 	if len(c.ids) > 0 {
-		b.Queue(sqlCancelReminders, c.communities, c.dueAt, c.ids)
+		sqlCancelReminders(c.communities, c.dueAt, c.ids).Queue(b)
 	}
 }
 
@@ -106,7 +120,7 @@ func (c *reminderColumns) queueCancel(b *pgx.Batch) {
 // reminders per community, so more may remain if found is at least limit. A reminder is unscheduled
 // in the transaction that logs it, so exactly one replica publishes it.
 func (s *Store) Remind(ctx context.Context, now time.Time, limit int) (published, found int, err error) {
-	communities, err := s.QueryIDs(ctx, sqlRemindCommunities, now.Unix(), limit)
+	communities, err := sqlRemindCommunities(now.Unix(), limit).All(ctx, s.Pool)
 	for _, community := range communities {
 		p, f, remindErr := s.remind(ctx, community, now, limit)
 		published += p
@@ -133,24 +147,20 @@ func (s *Store) remind(
 			return err
 		}
 		var done reminderColumns
-		rows, err := tx.Conn.Query(ctx, sqlDueReminders,
-			community, now.Unix(), limit, policy.MaxEmitBytes, policy.EnvelopeOverhead)
-		if err != nil {
-			return err
+		args := dueRemindersArgs{
+			Community: community, Now: now.Unix(), Limit: limit, MaxEmitBytes: policy.MaxEmitBytes,
+			EnvelopeOverhead: policy.EnvelopeOverhead,
 		}
-		var dueAt, size int64
-		var id []byte
-		var raw eventlog.JSON
-		if _, err := pgx.ForEachRow(rows, []any{&dueAt, &id, &size, &raw}, func() error {
+		if err := sqlDueReminders(args).Each(ctx, tx.Conn, func(row dueRemindersRow) error {
 			found++
-			if raw == nil && size > 0 {
+			if row.Raw == nil && row.Size > 0 {
 				return nil // over budget; leave it for the next call
 			}
-			done.add(community, dueAt, append([]byte(nil), id...))
-			if raw == nil {
+			done.add(community, row.DueAt, append([]byte(nil), row.ID...))
+			if row.Raw == nil {
 				return nil // the event is gone
 			}
-			return t.addDue(community, raw, dueAt)
+			return t.addDue(community, row.Raw, row.DueAt)
 		}); err != nil {
 			return err
 		}

@@ -8,17 +8,24 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/services/ingest/internal/genericplan"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/names"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// Returns the stored event at each address. Indexes: addresses_pkey, events_id.
-	sqlVersions = `
+type versionsArgs struct {
+	Communities []tenant.ID
+	Kinds       []int32
+	PubKeys     [][]byte
+	Ds          [][]byte
+}
+
+// sqlVersions returns the stored event at each address.
+var sqlVersions = stmt.Query[versionsArgs, Row](`
 SELECT q.n, q.community_id, e.body
-FROM unnest($1::bigint[], $2::integer[], $3::bytea[], $4::bytea[])
+FROM unnest(@communities::bigint[], @kinds::integer[], @pubkeys::bytea[], @ds::bytea[])
     WITH ORDINALITY AS q (community_id, kind, pubkey, d, n)
 CROSS JOIN LATERAL (
     SELECT a.id FROM ingest.addresses a
@@ -26,14 +33,22 @@ CROSS JOIN LATERAL (
 ) AS a
 CROSS JOIN LATERAL (
     SELECT e.body FROM ingest.events e WHERE e.community_id = q.community_id AND e.id = a.id OFFSET 0
-) AS e`
+) AS e`)
 
-	// Index: addresses_pkey.
-	sqlPutAddresses = `
+type putAddressesArgs struct {
+	Communities []tenant.ID
+	Kinds       []int32
+	PubKeys     [][]byte
+	Ds          [][]byte
+	Created     []int64
+	IDs         [][]byte
+}
+
+var sqlPutAddresses = stmt.Exec[putAddressesArgs](`
 INSERT INTO ingest.addresses (community_id, kind, pubkey, d, created_at, id)
-SELECT * FROM unnest($1::bigint[], $2::integer[], $3::bytea[], $4::bytea[], $5::bigint[], $6::bytea[])
-ON CONFLICT (community_id, kind, pubkey, d) DO UPDATE SET created_at = excluded.created_at, id = excluded.id`
-)
+SELECT * FROM unnest(@communities::bigint[], @kinds::integer[], @pubkeys::bytea[], @ds::bytea[], @created::bigint[],
+    @ids::bytea[])
+ON CONFLICT (community_id, kind, pubkey, d) DO UPDATE SET created_at = excluded.created_at, id = excluded.id`)
 
 // reserve rejects the accepted entries that repeat or lose to a stored event, and reads the events
 // that the others replace or delete. It adds reactions and replies to their tables.
@@ -110,7 +125,9 @@ func queueVersions(b *pgx.Batch, entries []*entry) error {
 			e.verdict = policy.Superseded
 		}
 	})
-	genericplan.Queue(b, sqlVersions, a.communities, a.kinds, a.pubkeys, a.ds).Query(compare)
+	sqlVersions(versionsArgs{
+		Communities: a.communities, Kinds: a.kinds, PubKeys: a.pubkeys, Ds: a.ds,
+	}).QueueEach(b, compare)
 	return nil
 }
 
@@ -132,7 +149,9 @@ func queueAddresses(b *pgx.Batch, entries []*entry) {
 		}
 	}
 	if len(ids) > 0 {
-		b.Queue(sqlPutAddresses, a.communities, a.kinds, a.pubkeys, a.ds, created, ids)
+		sqlPutAddresses(putAddressesArgs{
+			Communities: a.communities, Kinds: a.kinds, PubKeys: a.pubkeys, Ds: a.ds, Created: created, IDs: ids,
+		}).Queue(b)
 		queueErase(b, replaced, false)
 	}
 }

@@ -5,21 +5,33 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
-	"github.com/apiary-relay/apiary/services/ingest/internal/genericplan"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Returns the stored versions of each coordinate under any relay key. body is NULL for the signer's
-// own version. Indexes: addresses_pkey, events_id.
-const sqlSignedVersions = `
-SELECT q.n, a.created_at, coalesce(e.channel_id, 0), CASE WHEN k.pubkey <> q.pubkey THEN e.body END
-FROM unnest($1::bigint[], $2::integer[], $3::bytea[], $4::bytea[])
+type signedVersionsArgs struct {
+	Communities []tenant.ID
+	Kinds       []int32
+	PubKeys     [][]byte
+	Ds          [][]byte
+}
+
+type signedVersionRow struct {
+	N, CreatedAt, ChannelID int64
+	Body                    eventlog.JSON
+}
+
+// sqlSignedVersions returns the stored versions of each coordinate under any relay key. body is NULL for
+// the signer's own version.
+var sqlSignedVersions = stmt.Query[signedVersionsArgs, signedVersionRow](`
+SELECT q.n, a.created_at, coalesce(e.channel_id, 0) AS channel_id, CASE WHEN k.pubkey <> q.pubkey
+    THEN e.body END AS body
+FROM unnest(@communities::bigint[], @kinds::integer[], @pubkeys::bytea[], @ds::bytea[])
     WITH ORDINALITY AS q (community_id, kind, pubkey, d, n)
 CROSS JOIN LATERAL (SELECT q.pubkey UNION SELECT pubkey FROM ingest.relay_keys) AS k
 CROSS JOIN LATERAL (
@@ -29,10 +41,10 @@ CROSS JOIN LATERAL (
 LEFT JOIN LATERAL (
     SELECT e.channel_id, e.body FROM ingest.events e
     WHERE e.community_id = q.community_id AND e.id = a.id OFFSET 0
-) AS e ON true`
+) AS e ON true`)
 
-// Index: events_id.
-const sqlIDExists = `SELECT EXISTS (SELECT FROM ingest.events WHERE community_id = $1 AND id = $2)`
+var sqlIDExists = stmt.Query2[tenant.ID, nostr.ID, bool](`
+SELECT EXISTS (SELECT FROM ingest.events WHERE community_id = $1 AND id = $2)`)
 
 // sign signs tx's drafts and appends them as accepted entries. created_at is the transaction time,
 // increased if necessary to supersede the previous version or to make the ID unique. sign returns a
@@ -101,28 +113,24 @@ func previousVersions(ctx context.Context, tx *txn.Tx) ([]signedVersion, error) 
 		at.Kind = d.Kind // a regular kind matches no row
 		a.add(addressAt(tx.Community, tx.Key.PubKey(), at))
 	}
-	var n, createdAt, channel int64
-	var raw eventlog.JSON
-	collect := func() error {
-		v := &list[n-1]
-		v.createdAt = max(v.createdAt, createdAt)
-		v.channel = channel
-		if raw == nil {
+	collect := func(row signedVersionRow) error {
+		v := &list[row.N-1]
+		v.createdAt = max(v.createdAt, row.CreatedAt)
+		v.channel = row.ChannelID
+		if row.Body == nil {
 			return nil
 		}
-		ev, err := wire.DecodeEvent(raw, wire.Limits{})
+		ev, err := wire.DecodeEvent(row.Body, wire.Limits{})
 		if err != nil {
 			return err
 		}
 		v.foreign = append(v.foreign, newStoredEvent(tx.Community, ev))
 		return nil
 	}
-	b := &pgx.Batch{}
-	genericplan.Queue(b, sqlSignedVersions, a.communities, a.kinds, a.pubkeys, a.ds).Query(func(rows pgx.Rows) error {
-		_, err := pgx.ForEachRow(rows, []any{&n, &createdAt, &channel, &raw}, collect)
-		return err
-	})
-	if err := tx.Conn.SendBatch(ctx, b).Close(); err != nil {
+	args := signedVersionsArgs{
+		Communities: a.communities, Kinds: a.kinds, PubKeys: a.pubkeys, Ds: a.ds,
+	}
+	if err := sqlSignedVersions(args).Each(ctx, tx.Conn, collect); err != nil {
 		return nil, fmt.Errorf("read versions of relay-signed events: %w", err)
 	}
 	return list, nil
@@ -138,7 +146,7 @@ func (t *transaction) makeUnique(ctx context.Context, tx *txn.Tx, ev *nostr.Even
 			continue
 		}
 		var exists bool
-		if err := tx.Conn.QueryRow(ctx, sqlIDExists, key.Community, key.ID[:]).Scan(&exists); err != nil {
+		if err := sqlIDExists(key.Community, key.ID).Scan(ctx, tx.Conn, &exists); err != nil {
 			return fmt.Errorf("check ID of relay-signed event: %w", err)
 		}
 		if !exists {

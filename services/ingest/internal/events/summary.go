@@ -10,15 +10,23 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
-	"github.com/apiary-relay/apiary/services/ingest/internal/genericplan"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-// For each stored root, returns its channel, the number of counted replies that have expired by $3,
-// and one row for each of its newest unexpired replies.
-// Indexes: events_id, channels_pkey, replies_expiring, replies_root.
-const sqlThreads = `
+type threadRow struct {
+	N, ID                int64
+	ACLVersion           uint64
+	H                    string
+	Replies, Descendants int
+	CreatedAt            *int64
+	PubKey               nostr.PubKey
+}
+
+// For each stored root, returns its channel, the number of counted replies that have expired by $3, and
+// one row for each of its newest unexpired replies.
+var sqlThreads = stmt.Query3[[]tenant.ID, [][]byte, int64, threadRow](`
 SELECT q.n, c.h, c.id, c.acl_version, x.replies, x.descendants, r.created_at, r.pubkey
 FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, id, n)
 CROSS JOIN LATERAL (
@@ -38,7 +46,7 @@ LEFT JOIN LATERAL (
     WHERE r.community_id = q.community_id AND r.root_id = q.id AND (r.expires_at IS NULL OR r.expires_at > $3)
     ORDER BY r.created_at DESC, r.id DESC LIMIT 32
 ) AS r ON true
-ORDER BY q.n, r.created_at DESC`
+ORDER BY q.n, r.created_at DESC`)
 
 // thread is a thread whose counts the transaction changed.
 type thread struct {
@@ -76,31 +84,21 @@ func (t *transaction) queueThreads(b *pgx.Batch, roots []policy.EventKey) {
 		communities[i] = r.Community
 		ids[i] = bytesOf(r.ID)
 	}
-	genericplan.Queue(b, sqlThreads, communities, ids, t.begunAt/1e6).Query(func(rows pgx.Rows) error {
-		for rows.Next() {
-			var n, id, acl int64
-			var replies, descendants int
-			var h string
-			var created *int64
-			var pubkey []byte
-			if err := rows.Scan(&n, &h, &id, &acl, &replies, &descendants, &created, &pubkey); err != nil {
-				return err
-			}
-			th := t.threads[roots[n-1]]
-			if th == nil {
-				continue
-			}
-			if th.channel.ID == 0 { // subtract expired replies once, on the thread's first row
-				th.replies -= replies
-				th.descendants -= descendants
-			}
-			th.h = h
-			th.channel = policy.Channel{ID: id, ACLVersion: uint64(acl)}
-			if created != nil {
-				th.add(*created, nostr.PubKey(pubkey))
-			}
+	sqlThreads(communities, ids, t.begunAt/1e6).QueueEach(b, func(row threadRow) error {
+		th := t.threads[roots[row.N-1]]
+		if th == nil {
+			return nil
 		}
-		return rows.Err()
+		if th.channel.ID == 0 { // subtract expired replies once, on the thread's first row
+			th.replies -= row.Replies
+			th.descendants -= row.Descendants
+		}
+		th.h = row.H
+		th.channel = policy.Channel{ID: row.ID, ACLVersion: row.ACLVersion}
+		if row.CreatedAt != nil {
+			th.add(*row.CreatedAt, row.PubKey)
+		}
+		return nil
 	})
 }
 
@@ -123,17 +121,13 @@ func (t *transaction) detachReplies(ctx context.Context, conn *pgx.Conn, list []
 		return nil
 	}
 	var roots []policy.EventKey
-	rows, err := conn.Query(ctx, sqlEraseReplies, communities, ids, t.begunAt/1e6)
-	if err == nil {
-		var c replyCount
-		_, err = pgx.ForEachRow(rows, c.columns(), func() error {
-			if c.root && len(roots) < limit {
-				roots = append(roots, c.key())
-				t.recordThread(c.key(), c.replies, c.descendants, c.at)
-			}
-			return nil
-		})
-	}
+	err := sqlEraseReplies(communities, ids, t.begunAt/1e6).Each(ctx, conn, func(c replyCount) error {
+		if c.Root && len(roots) < limit {
+			roots = append(roots, c.EventKey)
+			t.recordThread(c.EventKey, c.Replies, c.Descendants, c.SummaryAt)
+		}
+		return nil
+	})
 	if err == nil && len(roots) > 0 {
 		b := &pgx.Batch{}
 		t.queueThreads(b, roots)

@@ -6,22 +6,33 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-const (
-	// Inserts replies, adds the new ones to the counts of their parent and root, and
-	// returns the updated counts. summary_at becomes $10, or one second past its old value if that is
-	// later.
-	// Indexes: replies_pkey, reply_counts_pkey.
-	sqlInsertReplies = `
+type insertRepliesArgs struct {
+	Communities []tenant.ID
+	IDs         [][]byte
+	Roots       [][]byte
+	Parents     [][]byte
+	Depths      []int16
+	Broadcasts  []bool
+	PubKeys     [][]byte
+	Created     []int64
+	Expires     []int64
+	BegunAt     int64
+}
+
+// sqlInsertReplies inserts replies, adds the new ones to the counts of their parent and root, and
+// returns the updated counts. summary_at becomes @begun_at, or one second past its old value if that is
+// later.
+var sqlInsertReplies = stmt.Query[insertRepliesArgs, replyCount](`
 WITH created AS (
     INSERT INTO ingest.replies (community_id, id, root_id, parent_id, depth, broadcast, pubkey, created_at, expires_at)
     SELECT community_id, id, root_id, parent_id, depth, broadcast, pubkey, created_at, nullif(expires_at, 0)
-    FROM unnest($1::bigint[], $2::bytea[], $3::bytea[], $4::bytea[], $5::smallint[], $6::boolean[], $7::bytea[],
-        $8::bigint[], $9::bigint[])
+    FROM unnest(@communities::bigint[], @ids::bytea[], @roots::bytea[], @parents::bytea[], @depths::smallint[],
+        @broadcasts::boolean[], @pubkeys::bytea[], @created::bigint[], @expires::bigint[])
         AS q (community_id, id, root_id, parent_id, depth, broadcast, pubkey, created_at, expires_at)
     ON CONFLICT DO NOTHING
     RETURNING community_id, root_id, parent_id
@@ -35,16 +46,15 @@ WITH created AS (
     GROUP BY community_id, id
 )
 INSERT INTO ingest.reply_counts AS c (community_id, id, replies, descendants, summary_at)
-SELECT community_id, id, replies, descendants, $10::bigint FROM increments
+SELECT community_id, id, replies, descendants, @begun_at::bigint FROM increments
 ON CONFLICT (community_id, id) DO UPDATE
 SET replies = c.replies + excluded.replies, descendants = c.descendants + excluded.descendants,
     summary_at = greatest(excluded.summary_at, c.summary_at + 1)
-RETURNING community_id, id, replies, descendants, summary_at`
+RETURNING community_id AS community, id, replies, descendants, summary_at`)
 
-	// Deletes replies and decrements the counts. A count row is deleted once both its event and its
-	// last reply are gone. Requires the community lock.
-	// Indexes: replies_pkey, reply_counts_pkey, events_id.
-	sqlEraseReplies = `
+// sqlEraseReplies deletes replies and decrements the counts. A count row is deleted once both its event
+// and its last reply are gone. Requires the community lock.
+var sqlEraseReplies = stmt.Query3[[]tenant.ID, [][]byte, int64, replyCount](`
 WITH deleted AS (
     DELETE FROM ingest.replies r USING unnest($1::bigint[], $2::bytea[]) AS q (community_id, id)
     WHERE r.community_id = q.community_id AND r.id = q.id
@@ -70,29 +80,20 @@ SET replies = c.replies - decrements.replies, descendants = c.descendants - decr
     summary_at = greatest($3::bigint, c.summary_at + 1)
 FROM changes AS decrements
 WHERE NOT decrements.orphaned AND c.community_id = decrements.community_id AND c.id = decrements.id
-RETURNING c.community_id, c.id, c.replies, c.descendants, c.summary_at, decrements.descendants > 0`
+RETURNING c.community_id AS community, c.id, c.replies, c.descendants, c.summary_at,
+    decrements.descendants > 0 AS root`)
 
-	// Deletes the count rows of erased events that have no replies left. Index: reply_counts_pkey.
-	sqlEraseReplyCounts = `
+// sqlEraseReplyCounts deletes the count rows of erased events that have no replies left.
+var sqlEraseReplyCounts = stmt.Exec2[[]tenant.ID, [][]byte](`
 DELETE FROM ingest.reply_counts c USING unnest($1::bigint[], $2::bytea[]) AS q (community_id, id)
-WHERE c.community_id = q.community_id AND c.id = q.id AND c.replies = 0 AND c.descendants = 0`
-)
+WHERE c.community_id = q.community_id AND c.id = q.id AND c.replies = 0 AND c.descendants = 0`)
 
 // replyCount is a row returned by sqlInsertReplies or sqlEraseReplies. Only the latter sets root.
 type replyCount struct {
-	community            tenant.ID
-	id                   []byte
-	replies, descendants int
-	at                   int64
-	root                 bool
-}
-
-func (c *replyCount) columns() []any {
-	return []any{&c.community, &c.id, &c.replies, &c.descendants, &c.at, &c.root}
-}
-
-func (c *replyCount) key() policy.EventKey {
-	return policy.EventKey{Community: c.community, ID: nostr.ID(c.id)}
+	policy.EventKey
+	Replies, Descendants int
+	SummaryAt            int64
+	Root                 bool
 }
 
 // queueReplies adds replies to their threads.
@@ -127,24 +128,23 @@ func (t *transaction) queueReplies(b *pgx.Batch, entries []*entry) {
 		created[i] = e.Event.CreatedAt
 		expires[i] = e.ExpiresAt
 	}
-	insert := b.Queue(sqlInsertReplies,
-		communities, ids, roots, parents, depths, broadcasts, pubkeys, created, expires, t.begunAt/1e6)
+	insert := sqlInsertReplies(insertRepliesArgs{
+		Communities: communities, IDs: ids, Roots: roots, Parents: parents, Depths: depths,
+		Broadcasts: broadcasts, PubKeys: pubkeys, Created: created, Expires: expires, BegunAt: t.begunAt / 1e6,
+	})
 	if t.cfg.Key == nil || t.imported {
+		insert.Queue(b)
 		return
 	}
 	isRoot := map[policy.EventKey]bool{}
 	for _, e := range replies {
 		isRoot[policy.EventKey{Community: e.Community, ID: e.Reply.Root}] = true
 	}
-	insert.Query(func(rows pgx.Rows) error {
-		var c replyCount
-		_, err := pgx.ForEachRow(rows, c.columns()[:5], func() error {
-			if isRoot[c.key()] {
-				t.recordThread(c.key(), c.replies, c.descendants, c.at)
-			}
-			return nil
-		})
-		return err
+	insert.QueueEach(b, func(c replyCount) error {
+		if isRoot[c.EventKey] {
+			t.recordThread(c.EventKey, c.Replies, c.Descendants, c.SummaryAt)
+		}
+		return nil
 	})
 	t.queueThreads(b, slices.Collect(maps.Keys(isRoot)))
 }
@@ -152,8 +152,8 @@ func (t *transaction) queueReplies(b *pgx.Batch, entries []*entry) {
 // queueEraseReplies removes messages from their threads.
 func queueEraseReplies(b *pgx.Batch, list []storedEvent) {
 	if communities, ids := messageColumns(list); len(ids) > 0 {
-		b.Queue(sqlEraseReplies, communities, ids, 0)
-		b.Queue(sqlEraseReplyCounts, communities, ids)
+		sqlEraseReplies(communities, ids, 0).Queue(b)
+		sqlEraseReplyCounts(communities, ids).Queue(b)
 	}
 }
 

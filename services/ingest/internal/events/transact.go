@@ -8,14 +8,15 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Returns the transaction's start time in Unix microseconds.
-const sqlBegunAt = `SELECT (extract(epoch FROM now()) * 1000000)::bigint`
+// sqlBegunAt returns the transaction's start time in Unix microseconds.
+var sqlBegunAt = stmt.Query0[int64](`SELECT (extract(epoch FROM now()) * 1000000)::bigint`)
 
 // Transact runs fn in a transaction. It commits fn's writes together with the effects queued on the
 // Tx, and then publishes them. fn must call Tx.Enter before it reads or changes a community, and can
@@ -29,8 +30,8 @@ func (s *Store) transact(ctx context.Context, fn func(*transaction, *txn.Tx) err
 	err := s.withSlot(ctx, func(conn *pgx.Conn) error {
 		t = s.newTransaction(nil)
 		b := &pgx.Batch{}
-		b.Queue(txn.Begin)
-		b.Queue(sqlBegunAt).QueryRow(func(row pgx.Row) error { return row.Scan(&t.begunAt) })
+		txn.Begin().Queue(b)
+		sqlBegunAt().QueueScan(b, &t.begunAt)
 		if err := conn.SendBatch(ctx, b).Close(); err != nil {
 			return fmt.Errorf("begin: %w", err)
 		}

@@ -8,34 +8,48 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
-const (
-	// A later request covers everything that an earlier one did. Index: vanished_pkey.
-	sqlInsertVanished = `
-INSERT INTO ingest.vanished (community_id, pubkey, until, request_id) VALUES ($1, $2, $3, $4)
+type insertVanishedArgs struct {
+	Community tenant.ID
+	PubKey    nostr.PubKey
+	CreatedAt int64
+	ID        nostr.ID
+}
+
+// A later request covers everything that an earlier one did.
+var sqlInsertVanished = stmt.Exec[insertVanishedArgs](`
+INSERT INTO ingest.vanished (community_id, pubkey, until, request_id) VALUES (@community, @pubkey, @created_at, @id)
 ON CONFLICT (community_id, pubkey) DO UPDATE SET until = excluded.until, request_id = excluded.request_id
-WHERE vanished.until < excluded.until`
+WHERE vanished.until < excluded.until`)
 
-	// Returns a user's events, including deletions but not vanish requests. Index: events_author.
-	sqlVanishingEvents = `
-SELECT 1::bigint, community_id, body FROM ingest.events
-WHERE community_id = $1 AND author_key = ingest.author_key($2) AND pubkey = $2 AND created_at <= $3 AND kind <> 62
-LIMIT $4`
+type vanishingArgs struct {
+	vanishRequest
+	Limit int
+}
 
-	// Returns the gift wraps addressed to a user. Indexes: event_tags_key, events_pkey.
-	sqlVanishingWraps = `
-SELECT 1::bigint, e.community_id, e.body FROM ingest.event_tags t
-CROSS JOIN LATERAL (SELECT e.* FROM ingest.events e WHERE e.community_id = $1 AND e.seq = t.seq OFFSET 0) AS e
-WHERE t.key = ingest.index_key($1, 'p', ingest.tag_key($2)) AND t.community_id = $1 AND t.kind = 1059
-    AND e.created_at <= $3 AND $2 = ANY (e.audience)
-LIMIT $4`
+// sqlVanishingEvents returns a user's events, including deletions but not vanish requests.
+var sqlVanishingEvents = stmt.Query[vanishingArgs, Row](`
+SELECT community_id, body FROM ingest.events
+WHERE community_id = @community AND author_key = ingest.author_key(@pubkey) AND pubkey = @pubkey
+    AND created_at <= @until AND kind <> 62
+LIMIT @limit`)
 
-	// Returns the vanished users who still have stored events. The ID of zeros has the highest ord.
-	// Indexes: events_author, event_tags_key.
-	sqlUnfinishedVanished = `
-SELECT v.community_id, v.pubkey, v.until
+// sqlVanishingWraps returns the gift wraps addressed to a user.
+var sqlVanishingWraps = stmt.Query[vanishingArgs, Row](`
+SELECT e.community_id, e.body FROM ingest.event_tags t
+CROSS JOIN LATERAL (SELECT e.* FROM ingest.events e WHERE e.community_id = @community AND e.seq = t.seq OFFSET 0) AS e
+WHERE t.key = ingest.index_key(@community, 'p', ingest.tag_key(@pubkey)) AND t.community_id = @community
+    AND t.kind = 1059
+    AND e.created_at <= @until AND @pubkey = ANY (e.audience)
+LIMIT @limit`)
+
+// sqlUnfinishedVanished returns the vanished users who still have stored events. The ID of zeros has the
+// highest ord.
+var sqlUnfinishedVanished = stmt.Query1[int, vanishRequest](`
+SELECT v.community_id AS community, v.pubkey, v.until
 FROM ingest.vanished v, LATERAL (SELECT ingest.ord(v.until, int8send(0))) AS last (ord)
 WHERE EXISTS (
         SELECT FROM ingest.events e
@@ -45,8 +59,7 @@ WHERE EXISTS (
         SELECT FROM ingest.event_tags t
         WHERE t.key = ingest.index_key(v.community_id, 'p', ingest.tag_key(v.pubkey)) AND t.ord <= last.ord
             AND t.community_id = v.community_id AND t.kind = 1059 OFFSET 0)
-LIMIT $1`
-)
+LIMIT $1`)
 
 // vanishPage is the maximum number of events, and separately of gift wraps, that one transaction
 // erases for a vanish request (NIP-62). It bounds the time under the community lock. The
@@ -55,14 +68,15 @@ const vanishPage = 500
 
 // vanishRequest covers a user's events up to a time in Unix seconds.
 type vanishRequest struct {
-	community tenant.ID
-	pubkey    nostr.PubKey
-	until     int64
+	Community tenant.ID
+	PubKey    nostr.PubKey
+	Until     int64
 }
 
 // queue reads one page of the covered events. It calls full if more may remain.
 func (v vanishRequest) queue(b *pgx.Batch, found func(storedEvent), full func()) {
-	for _, query := range []string{sqlVanishingEvents, sqlVanishingWraps} {
+	args := vanishingArgs{vanishRequest: v, Limit: vanishPage}
+	for _, query := range []stmt.Rows[Row]{sqlVanishingEvents(args), sqlVanishingWraps(args)} {
 		n := 0
 		count := collectStored(func(_ int, st storedEvent) {
 			found(st)
@@ -71,7 +85,7 @@ func (v vanishRequest) queue(b *pgx.Batch, found func(storedEvent), full func())
 				full()
 			}
 		})
-		b.Queue(query, v.community, v.pubkey[:], v.until, vanishPage).Query(count)
+		query.QueueEach(b, count)
 	}
 }
 
@@ -86,24 +100,13 @@ func queueVanishing(b *pgx.Batch, e *entry) {
 // returns the number erased, so 0 means that no work remains. It briefly locks each community in
 // turn.
 func (s *Store) SweepVanished(ctx context.Context, limit int) (int, error) {
-	rows, err := s.Pool.Query(ctx, sqlUnfinishedVanished, limit)
-	if err != nil {
-		return 0, fmt.Errorf("find vanished keys: %w", err)
-	}
-	list, err := pgx.CollectRows(rows, func(row pgx.CollectableRow) (v vanishRequest, err error) {
-		var pubkey []byte
-		if err := row.Scan(&v.community, &pubkey, &v.until); err != nil {
-			return v, err
-		}
-		v.pubkey = nostr.PubKey(pubkey)
-		return v, nil
-	})
+	list, err := sqlUnfinishedVanished(limit).All(ctx, s.Pool)
 	if err != nil {
 		return 0, fmt.Errorf("find vanished keys: %w", err)
 	}
 	removed := 0
 	for _, v := range list {
-		n, eraseErr := s.eraseLocked(ctx, v.community, func(b *pgx.Batch, found func(storedEvent)) {
+		n, eraseErr := s.eraseLocked(ctx, v.Community, func(b *pgx.Batch, found func(storedEvent)) {
 			v.queue(b, found, func() {})
 		})
 		removed += n

@@ -10,7 +10,8 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/eventlog"
-	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
@@ -19,13 +20,27 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Adds an entry at the position that is $2 before the end of its log, which this transaction has
-// just appended to. Index: heads_pkey.
-const sqlInsertEntry = `
+type insertEntryArgs struct {
+	Community tenant.ID
+	FromEnd   int64
+	EntryType string
+	ChannelID int64
+	DueAt     int64
+	Kind      int32
+	CreatedAt int64
+	ID        nostr.ID
+	PubKey    nostr.PubKey
+	Body      []byte
+}
+
+// sqlInsertEntry adds an entry at the position that is @from_end before the end of its log, which this
+// transaction has just appended to.
+var sqlInsertEntry = stmt.Exec[insertEntryArgs](`
 INSERT INTO commitlog.entries
     (community_id, seq, committed_at, type, channel_id, due_at, kind, created_at, id, pubkey, body)
-SELECT community_id, seq - $2, clock_timestamp(), $3, nullif($4::bigint, 0), nullif($5::bigint, 0), $6, $7, $8, $9, $10
-FROM commitlog.heads WHERE community_id = $1`
+SELECT community_id, seq - @from_end, clock_timestamp(), @entry_type, nullif(@channel_id::bigint, 0),
+    nullif(@due_at::bigint, 0), @kind, @created_at, @id, @pubkey, @body
+FROM commitlog.heads WHERE community_id = @community`)
 
 // Published holds what a transaction added to the log of each community. The batch is nil if it added
 // only audit records, and has no range if it added only those and changes of access.
@@ -60,7 +75,7 @@ func (t *transaction) write(ctx context.Context, conn *pgx.Conn) error {
 	if err := t.queueRecords(b, stored); err != nil {
 		return err
 	}
-	b.Queue(txn.Commit)
+	txn.Commit().Queue(b)
 	if err := conn.SendBatch(ctx, b).Close(); err != nil {
 		return fmt.Errorf("write events: %w", err)
 	}
@@ -91,8 +106,10 @@ func (t *transaction) queueEffects(b *pgx.Batch, e *entry) {
 		}
 	case e.Vanish != nil:
 		queueErase(b, e.erase, true)
-		b.Queue(txn.EndCredentials, e.Community, [][]byte{e.Event.PubKey[:]})
-		b.Queue(sqlInsertVanished, e.Community, e.Event.PubKey[:], e.Event.CreatedAt, e.Event.ID[:])
+		txn.EndCredentials(e.Community, [][]byte{e.Event.PubKey[:]}).Queue(b)
+		sqlInsertVanished(insertVanishedArgs{
+			Community: e.Community, PubKey: e.Event.PubKey, CreatedAt: e.Event.CreatedAt, ID: e.Event.ID,
+		}).Queue(b)
 		t.audit(e, audit.UserVanished, audit.User(e.Event.PubKey))
 	}
 }
@@ -111,7 +128,7 @@ func (t *transaction) queueRecords(b *pgx.Batch, stored []*entry) error {
 		}
 	}
 	if len(stored) == 0 { // the transaction may be a retry that found nothing to change
-		b.Queue(postgres.ReplicationBarrier)
+		sqlBarrier().Queue(b)
 	}
 	return commitlog.QueueAudit(b, t.records...)
 }
@@ -150,8 +167,11 @@ func (t *transaction) queueAppend(b *pgx.Batch, stored, unstored []*entry, cache
 			body = eventlog.Pack(e.Raw)
 		}
 		l := logs[e.Community]
-		b.Queue(sqlInsertEntry, e.Community, int64(len(l.Events)+l.Reserved)-e.seq, entryType, e.channel.ID, e.dueAt,
-			int32(e.Event.Kind), e.Event.CreatedAt, e.Event.ID[:], e.Event.PubKey[:], body)
+		sqlInsertEntry(insertEntryArgs{
+			Community: e.Community, FromEnd: int64(len(l.Events)+l.Reserved) - e.seq, EntryType: entryType,
+			ChannelID: e.channel.ID, DueAt: e.dueAt, Kind: int32(e.Event.Kind), CreatedAt: e.Event.CreatedAt,
+			ID: e.Event.ID, PubKey: e.Event.PubKey, Body: body,
+		}).Queue(b)
 	}
 	return a
 }

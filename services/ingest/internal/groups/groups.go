@@ -18,6 +18,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -25,55 +27,80 @@ import (
 
 // memberCount is the number of members of group g. Index: group_members_pkey.
 const memberCount = `coalesce(g.member_count,
-    (SELECT count(*) FROM ingest.group_members m WHERE m.community_id = $1 AND m.handle = g.handle))`
+    (SELECT count(*) FROM ingest.group_members m WHERE m.community_id = @community AND m.handle = g.handle))`
 
-var (
-	// Index: groups_pkey.
-	sqlCountGroups = `SELECT count(*) FROM ingest.groups WHERE community_id = $1`
+var sqlCountGroups = stmt.Query1[tenant.ID, int](`SELECT count(*) FROM ingest.groups WHERE community_id = $1`)
 
-	// Index: groups_pkey.
-	sqlInsertGroup = `
-INSERT INTO ingest.groups (community_id, handle, name, source, claim) VALUES ($1, $2, $3, $4, $5)
-ON CONFLICT DO NOTHING`
+type insertGroupArgs struct {
+	Community tenant.ID
+	Handle    string
+	Name      string
+	Source    api.GroupSource
+	Claim     string
+}
 
-	// Index: groups_pkey.
-	sqlSource = `SELECT source FROM ingest.groups WHERE community_id = $1 AND handle = $2`
+var sqlInsertGroup = stmt.Exec[insertGroupArgs](`
+INSERT INTO ingest.groups (community_id, handle, name, source, claim) VALUES (@community, @handle, @name, @source,
+    @claim)
+ON CONFLICT DO NOTHING`)
 
-	// Index: groups_pkey.
-	sqlRename = `UPDATE ingest.groups SET name = $3 WHERE community_id = $1 AND handle = $2 AND name <> $3`
+var sqlSource = stmt.Query2[tenant.ID, string, api.GroupSource](`
+SELECT source FROM ingest.groups WHERE community_id = $1 AND handle = $2`)
 
-	// Index: groups_pkey.
-	sqlDeleteGroup = `DELETE FROM ingest.groups WHERE community_id = $1 AND handle = $2`
+var sqlRename = stmt.Exec3[tenant.ID, string, string](`
+UPDATE ingest.groups SET name = $3 WHERE community_id = $1 AND handle = $2 AND name <> $3`)
 
-	// Adds those of users $3 who are members of the community, on behalf of user $4, who may be NULL.
-	// It adds at most $5.
-	// Indexes: community_members_pkey, agents_pkey, group_members_pkey.
-	sqlAddMembers = `
+var sqlDeleteGroup = stmt.Exec2[tenant.ID, string](`
+DELETE FROM ingest.groups WHERE community_id = $1 AND handle = $2`)
+
+type addMembersArgs struct {
+	Community tenant.ID
+	Handle    string
+	Keys      [][]byte
+	Moderator []byte
+	Limit     int
+}
+
+// sqlAddMembers adds those of users @keys who are members of the community, on behalf of user @moderator, who may
+// be NULL. It adds at most @limit.
+var sqlAddMembers = stmt.Query[addMembersArgs, nostr.PubKey](`
 INSERT INTO ingest.group_members (community_id, handle, pubkey, added_by)
-SELECT $1, $2, q.pubkey, coalesce(` + access.OwnerOf("$1", "$4") + `, $4) FROM unnest($3::bytea[]) AS q (pubkey)
-WHERE ` + access.RoleOf("$1", "q.pubkey") + ` <> ''
-LIMIT $5
+SELECT @community, @handle, q.pubkey, coalesce(` + access.OwnerOf("@community", "@moderator") + `, @moderator)
+FROM unnest(@keys::bytea[]) AS q (pubkey)
+WHERE ` + access.RoleOf("@community", "q.pubkey") + ` <> ''
+LIMIT @limit
 ON CONFLICT DO NOTHING
-RETURNING pubkey`
+RETURNING pubkey`)
 
-	// Index: groups_pkey.
-	sqlCountMembers = `SELECT ` + memberCount + ` FROM ingest.groups g WHERE g.community_id = $1 AND g.handle = $2`
+type countMembersArgs struct {
+	Community tenant.ID
+	Handle    string
+}
 
-	// Index: group_members_pkey.
-	sqlRemoveMembers = `
+var sqlCountMembers = stmt.Query[countMembersArgs, int](`
+SELECT ` + memberCount + ` FROM ingest.groups g WHERE g.community_id = @community AND g.handle = @handle`)
+
+var sqlRemoveMembers = stmt.Query3[tenant.ID, string, [][]byte, nostr.PubKey](`
 DELETE FROM ingest.group_members WHERE community_id = $1 AND handle = $2 AND pubkey = ANY ($3::bytea[])
-RETURNING pubkey`
+RETURNING pubkey`)
 
-	// Queues users $3, or everybody if that is NULL, in the channels that a group is linked to.
-	// Indexes: group_channels_handle, group_syncs_pkey.
-	sqlQueueLinked = `
+type queueLinkedArgs struct {
+	Community     tenant.ID
+	Handle        string
+	Keys          [][]byte
+	MaxQueuedKeys int
+}
+
+// sqlQueueLinked queues users @keys, or everybody if that is NULL, in the channels that a group is
+// linked to.
+var sqlQueueLinked = stmt.Exec[queueLinkedArgs](`
 INSERT INTO ingest.group_syncs AS s (community_id, channel_id, pubkeys)
-SELECT community_id, channel_id, $3::bytea[] FROM ingest.group_channels WHERE handle = $2 AND community_id = $1
-` + mergeQueued
+SELECT community_id, channel_id, @keys::bytea[] FROM ingest.group_channels WHERE handle = @handle
+    AND community_id = @community
+` + mergeQueued)
 
-	// Gives the rows of user $2 to user $3, except where that user already has one.
-	// Indexes: group_members_pubkey, group_members_pkey, group_grants_pubkey, group_grants_pkey.
-	sqlMoveKey = `
+// sqlMoveKey gives the rows of user $2 to user $3, except where that user already has one.
+var sqlMoveKey = stmt.Exec3[tenant.ID, nostr.PubKey, nostr.PubKey](`
 WITH members AS (
     INSERT INTO ingest.group_members (community_id, handle, pubkey, added_by, added_at)
     SELECT $1, handle, $3, CASE WHEN added_by = $2 THEN $3::bytea ELSE added_by END, added_at
@@ -84,8 +111,7 @@ WITH members AS (
 )
 INSERT INTO ingest.group_grants (community_id, channel_id, pubkey)
 SELECT $1, channel_id, $3 FROM ingest.group_grants WHERE pubkey = $2 AND community_id = $1
-ON CONFLICT DO NOTHING`
-)
+ON CONFLICT DO NOTHING`)
 
 var (
 	// ErrExists means that a handle is taken.
@@ -103,13 +129,16 @@ func object(handle string) audit.Object { return audit.Object{Type: "group", ID:
 // Insert creates an empty group. It returns ErrExists, and changes nothing, if the handle is taken.
 func Insert(ctx context.Context, tx *txn.Tx, g api.Group) error {
 	var count int
-	if err := tx.Conn.QueryRow(ctx, sqlCountGroups, tx.Community).Scan(&count); err != nil {
+	if err := sqlCountGroups(tx.Community).Scan(ctx, tx.Conn, &count); err != nil {
 		return fmt.Errorf("count groups: %w", err)
 	}
 	if count >= api.MaxGroups {
 		return errTooManyGroups
 	}
-	tag, err := tx.Conn.Exec(ctx, sqlInsertGroup, tx.Community, g.Handle, g.Name, g.Source, g.Claim)
+	args := insertGroupArgs{
+		Community: tx.Community, Handle: g.Handle, Name: g.Name, Source: g.Source, Claim: g.Claim,
+	}
+	tag, err := sqlInsertGroup(args).Exec(ctx, tx.Conn)
 	if err != nil {
 		return fmt.Errorf("create group: %w", err)
 	}
@@ -122,7 +151,7 @@ func Insert(ctx context.Context, tx *txn.Tx, g api.Group) error {
 
 // sourceOf returns a group's source, or errNotFound.
 func sourceOf(ctx context.Context, r txn.Reader, handle string) (source api.GroupSource, err error) {
-	switch err := r.Conn.QueryRow(ctx, sqlSource, r.Community, handle).Scan(&source); {
+	switch err := sqlSource(r.Community, handle).Scan(ctx, r.Conn, &source); {
 	case errors.Is(err, pgx.ErrNoRows):
 		return "", errNotFound
 	case err != nil:
@@ -133,7 +162,7 @@ func sourceOf(ctx context.Context, r txn.Reader, handle string) (source api.Grou
 
 // Rename changes a group's name. Its handle remains.
 func Rename(ctx context.Context, tx *txn.Tx, handle, name string) error {
-	tag, err := tx.Conn.Exec(ctx, sqlRename, tx.Community, handle, name)
+	tag, err := sqlRename(tx.Community, handle, name).Exec(ctx, tx.Conn)
 	if err != nil {
 		return fmt.Errorf("rename group: %w", err)
 	}
@@ -149,7 +178,7 @@ func Drop(ctx context.Context, tx *txn.Tx, handle string) error {
 		return err
 	}
 	tx.Audit(audit.GroupDeleted, object(handle))
-	return tx.Exec(ctx, "delete group", sqlDeleteGroup, tx.Community, handle)
+	return tx.Run(ctx, "delete group", sqlDeleteGroup(tx.Community, handle))
 }
 
 // Add adds users to a group for the identity provider. It skips keys that are not members of the
@@ -164,14 +193,16 @@ func addBy(ctx context.Context, tx *txn.Tx, handle string, keys [][]byte, modera
 		return nil
 	}
 	var count int
-	if err := tx.Conn.QueryRow(ctx, sqlCountMembers, tx.Community, handle).Scan(&count); err != nil {
+	args := countMembersArgs{Community: tx.Community, Handle: handle}
+	if err := sqlCountMembers(args).Scan(ctx, tx.Conn, &count); err != nil {
 		return fmt.Errorf("count group members: %w", err)
 	}
 	room := max(api.MaxGroupMembers-count, 0)
 	if moderator != nil && len(keys) > room {
 		return errGroupFull
 	}
-	added, err := queryKeys(ctx, tx.Reader, sqlAddMembers, tx.Community, handle, keys, moderator, room)
+	add := addMembersArgs{Community: tx.Community, Handle: handle, Keys: keys, Moderator: moderator, Limit: room}
+	added, err := sqlAddMembers(add).All(ctx, tx.Conn)
 	if err != nil {
 		return fmt.Errorf("add group members: %w", err)
 	}
@@ -183,7 +214,7 @@ func Remove(ctx context.Context, tx *txn.Tx, handle string, keys [][]byte) error
 	if len(keys) == 0 {
 		return nil
 	}
-	removed, err := queryKeys(ctx, tx.Reader, sqlRemoveMembers, tx.Community, handle, keys)
+	removed, err := sqlRemoveMembers(tx.Community, handle, keys).All(ctx, tx.Conn)
 	if err != nil {
 		return fmt.Errorf("remove group members: %w", err)
 	}
@@ -211,26 +242,16 @@ func queueLinked(ctx context.Context, tx *txn.Tx, handle string, keys [][]byte) 
 	if len(keys) > maxQueuedKeys {
 		keys = nil
 	}
-	return tx.Exec(ctx, "queue linked channels", sqlQueueLinked, tx.Community, handle, keys, maxQueuedKeys)
+	return tx.Run(ctx, "queue linked channels", sqlQueueLinked(queueLinkedArgs{
+		Community: tx.Community, Handle: handle, Keys: keys, MaxQueuedKeys: maxQueuedKeys,
+	}))
 }
 
 // Register makes a replacement key inherit the old key's groups. The old key's rows go away with its
 // membership of the community.
 func Register(r *command.Registry) {
 	r.OnReplace(func(ctx context.Context, tx *txn.Tx, k command.Replacement) error {
-		return tx.Exec(ctx, "move group memberships", sqlMoveKey, tx.Community, k.Old[:], k.New[:])
-	})
-}
-
-// queryKeys runs a statement that returns one column of public keys. The result is never nil.
-func queryKeys(ctx context.Context, r txn.Reader, query string, args ...any) ([]nostr.PubKey, error) {
-	rows, _ := r.Conn.Query(ctx, query, args...) // CollectRows returns the error
-	return pgx.CollectRows(rows, func(row pgx.CollectableRow) (nostr.PubKey, error) {
-		var key []byte
-		if err := row.Scan(&key); err != nil {
-			return nostr.PubKey{}, err
-		}
-		return nostr.PubKey(key), nil
+		return tx.Run(ctx, "move group memberships", sqlMoveKey(tx.Community, k.Old, k.New))
 	})
 }
 

@@ -9,35 +9,56 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-var (
-	// Indexes: those of the access rules.
-	sqlMayLink = `
+var sqlMayLink = stmt.Query2[tenant.ID, nostr.PubKey, bool](`
 SELECT ` + access.Admitted("$1", "$2") + ` AND NOT ` + access.Guest("$1", "$2") + `
-    AND ` + access.TimedOutUntil("$1", "$2") + ` IS NULL`
+    AND ` + access.TimedOutUntil("$1", "$2") + ` IS NULL`)
 
-	// Counts the other links of channel $2 and of group $3. Indexes: group_channels_pkey, group_channels_handle.
-	sqlCountLinks = `
-SELECT (SELECT count(*) FROM ingest.group_channels WHERE community_id = $1 AND channel_id = $2 AND handle <> $3),
-    (SELECT count(*) FROM ingest.group_channels WHERE handle = $3 AND community_id = $1 AND channel_id <> $2)`
+type countLinksRow struct {
+	OfChannel int
+	OfGroup   int
+}
 
-	// Index: group_channels_pkey.
-	sqlLink = `
-INSERT INTO ingest.group_channels (community_id, channel_id, handle, created_by) VALUES ($1, $2, $3, $4)
-ON CONFLICT DO NOTHING`
+// sqlCountLinks counts the other links of channel $2 and of group $3.
+var sqlCountLinks = stmt.Query3[tenant.ID, int64, string, countLinksRow](`
+SELECT (SELECT count(*) FROM ingest.group_channels WHERE community_id = $1 AND channel_id = $2
+    AND handle <> $3) AS of_channel,
+    (SELECT count(*) FROM ingest.group_channels WHERE handle = $3 AND community_id = $1
+        AND channel_id <> $2) AS of_group`)
 
-	// Index: group_channels_pkey.
-	sqlUnlink = `DELETE FROM ingest.group_channels WHERE community_id = $1 AND channel_id = $2 AND handle = $3`
+type linkArgs struct {
+	Community tenant.ID
+	ChannelID int64
+	Handle    string
+	Actor     nostr.PubKey
+}
 
-	// Queues users $3, or everybody if that is NULL. Index: group_syncs_pkey.
-	sqlQueueChannel = `
-INSERT INTO ingest.group_syncs AS s (community_id, channel_id, pubkeys) VALUES ($1, $2, $3)
-` + mergeQueued
-)
+var sqlLink = stmt.Exec[linkArgs](`
+INSERT INTO ingest.group_channels (community_id, channel_id, handle, created_by) VALUES (@community, @channel_id,
+    @handle, @actor)
+ON CONFLICT DO NOTHING`)
+
+var sqlUnlink = stmt.Exec3[tenant.ID, int64, string](`
+DELETE FROM ingest.group_channels WHERE community_id = $1 AND channel_id = $2 AND handle = $3`)
+
+type queueChannelArgs struct {
+	Community     tenant.ID
+	ChannelID     int64
+	Keys          [][]byte
+	MaxQueuedKeys int
+}
+
+// sqlQueueChannel queues users @keys, or everybody if that is NULL.
+var sqlQueueChannel = stmt.Exec[queueChannelArgs](`
+INSERT INTO ingest.group_syncs AS s (community_id, channel_id, pubkeys) VALUES (@community, @channel_id, @keys)
+` + mergeQueued)
 
 var (
 	errNoChannel  = fault.New(fault.NotFound, "channel not found")
@@ -53,16 +74,17 @@ var (
 // Link adds a group's present and future members to a channel that the caller manages.
 func (s *Store) Link(ctx context.Context, c httpapi.Caller, in api.GroupLink) (api.Empty, error) {
 	return api.Empty{}, s.manage(ctx, c, in.Handle, in.Channel, func(tx *txn.Tx, ch *channel.Channel) error {
-		var ofChannel, ofGroup int
-		switch err := tx.Conn.QueryRow(ctx, sqlCountLinks, tx.Community, ch.ID, in.Handle).Scan(&ofChannel, &ofGroup); {
+		var row countLinksRow
+		switch err := sqlCountLinks(tx.Community, ch.ID, in.Handle).Scan(ctx, tx.Conn, &row); {
 		case err != nil:
 			return fmt.Errorf("count links: %w", err)
 		case ch.Archived:
 			return errArchived
-		case ofChannel >= api.MaxGroupsPerChannel, ofGroup >= api.MaxGroupChannels:
+		case row.OfChannel >= api.MaxGroupsPerChannel, row.OfGroup >= api.MaxGroupChannels:
 			return errTooManyLinks
 		}
-		tag, err := tx.Conn.Exec(ctx, sqlLink, tx.Community, ch.ID, in.Handle, tx.Actor[:])
+		args := linkArgs{Community: tx.Community, ChannelID: ch.ID, Handle: in.Handle, Actor: tx.Actor}
+		tag, err := sqlLink(args).Exec(ctx, tx.Conn)
 		if err == nil && tag.RowsAffected() > 0 {
 			tx.Audit(audit.GroupLinked, object(in.Handle).In(in.Channel))
 		}
@@ -73,7 +95,7 @@ func (s *Store) Link(ctx context.Context, c httpapi.Caller, in api.GroupLink) (a
 // Unlink undoes Link, and removes the members who were in the channel only through the group.
 func (s *Store) Unlink(ctx context.Context, c httpapi.Caller, in api.GroupLink) (api.Empty, error) {
 	return api.Empty{}, s.manage(ctx, c, in.Handle, in.Channel, func(tx *txn.Tx, ch *channel.Channel) error {
-		tag, err := tx.Conn.Exec(ctx, sqlUnlink, tx.Community, ch.ID, in.Handle)
+		tag, err := sqlUnlink(tx.Community, ch.ID, in.Handle).Exec(ctx, tx.Conn)
 		if err == nil && tag.RowsAffected() > 0 {
 			tx.Audit(audit.GroupUnlinked, object(in.Handle).In(in.Channel))
 		}
@@ -88,7 +110,7 @@ func (s *Store) manage(
 ) error {
 	_, err := s.DB.ModifyActive(ctx, c.Community, c.PubKey, func(tx *txn.Tx) error {
 		var allowed bool
-		if err := tx.Conn.QueryRow(ctx, sqlMayLink, tx.Community, tx.Actor[:]).Scan(&allowed); err != nil {
+		if err := sqlMayLink(tx.Community, tx.Actor).Scan(ctx, tx.Conn, &allowed); err != nil {
 			return fmt.Errorf("check caller: %w", err)
 		}
 		ch, err := channel.Load(ctx, tx, h, tx.Actor)
@@ -108,7 +130,9 @@ func (s *Store) manage(
 		if err := fn(tx, ch); err != nil {
 			return err
 		}
-		return tx.Exec(ctx, "queue channel", sqlQueueChannel, tx.Community, ch.ID, nil, maxQueuedKeys)
+		return tx.Run(ctx, "queue channel", sqlQueueChannel(queueChannelArgs{
+			Community: tx.Community, ChannelID: ch.ID, Keys: nil, MaxQueuedKeys: maxQueuedKeys,
+		}))
 	})
 	if err != nil {
 		return err

@@ -4,31 +4,32 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// Returns the provider's groups that user $2 must join or leave.
-	// Indexes: groups_pkey, people_pubkey, scim_members_pkey, group_members_pkey.
-	sqlProviderChanges = `
+type providerChange struct {
+	Handle string
+	Member bool
+}
+
+// sqlProviderChanges returns the provider's groups that user $2 must join or leave.
+var sqlProviderChanges = stmt.Query2[tenant.ID, nostr.PubKey, providerChange](`
 SELECT g.handle, wanted.member FROM ingest.groups g
 JOIN ingest.people p ON p.pubkey = $2 AND p.community_id = $1
 CROSS JOIN LATERAL (SELECT CASE WHEN g.source = 'claim' THEN g.claim = ANY (p.groups)
     ELSE p.user_name IS NOT NULL AND EXISTS (SELECT FROM ingest.scim_members s
         WHERE s.community_id = $1 AND s.handle = g.handle AND s.person = p.id OFFSET 0) END) AS wanted (member)
 WHERE g.community_id = $1 AND g.source <> 'manual' AND wanted.member <> EXISTS (SELECT FROM ingest.group_members m
-    WHERE m.community_id = $1 AND m.handle = g.handle AND m.pubkey = $2 OFFSET 0)`
+    WHERE m.community_id = $1 AND m.handle = g.handle AND m.pubkey = $2 OFFSET 0)`)
 
-	// Returns the keys of the current provider's people who have claim value $2.
-	// Indexes: people_pkey, identity_providers_pkey.
-	sqlClaimants = `
+// sqlClaimants returns the keys of the current provider's people who have claim value $2.
+var sqlClaimants = stmt.Query2[tenant.ID, string, nostr.PubKey](`
 SELECT p.pubkey FROM ingest.people p
 WHERE p.community_id = $1 AND $2 = ANY (p.groups) AND p.pubkey IS NOT NULL
-    AND p.issuer = (SELECT i.issuer FROM ingest.identity_providers i WHERE i.community_id = $1)`
-)
+    AND p.issuer = (SELECT i.issuer FROM ingest.identity_providers i WHERE i.community_id = $1)`)
 
 // FollowProvider gives a person's key exactly the claim and SCIM groups that the provider has named.
 // The background job updates the channels after the commit.
@@ -41,12 +42,7 @@ func (s *Store) FollowProvider(ctx context.Context, tx *txn.Tx, key nostr.PubKey
 }
 
 func followProvider(ctx context.Context, tx *txn.Tx, key nostr.PubKey) (changed bool, err error) {
-	type change struct {
-		Handle string
-		Member bool
-	}
-	rows, _ := tx.Conn.Query(ctx, sqlProviderChanges, tx.Community, key[:]) // CollectRows returns the error
-	changes, err := pgx.CollectRows(rows, pgx.RowToStructByPos[change])
+	changes, err := sqlProviderChanges(tx.Community, key).All(ctx, tx.Conn)
 	if err != nil {
 		return false, fmt.Errorf("compare provider groups: %w", err)
 	}
@@ -64,7 +60,7 @@ func followProvider(ctx context.Context, tx *txn.Tx, key nostr.PubKey) (changed 
 
 // addClaimants fills a new claim group with the people who have already signed in.
 func addClaimants(ctx context.Context, tx *txn.Tx, handle, claim string) error {
-	keys, err := queryKeys(ctx, tx.Reader, sqlClaimants, tx.Community, claim)
+	keys, err := sqlClaimants(tx.Community, claim).All(ctx, tx.Conn)
 	if err != nil {
 		return fmt.Errorf("find people by claim: %w", err)
 	}

@@ -5,54 +5,60 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-var (
-	// Returns the groups that user $2 can see: all of them, or a guest's own. Unless they are empty, $3
-	// selects one group and $4 the groups that are linked to a channel.
-	// Indexes: groups_pkey, group_members_pkey, channels_h_key, group_channels_pkey.
-	sqlList = `
-SELECT g.handle, g.name, g.source, CASE WHEN viewer.guest THEN '' ELSE g.claim END,
-    CASE WHEN viewer.guest THEN 0 ELSE ` + memberCount + ` END,
+type listArgs struct {
+	Community tenant.ID
+	Actor     nostr.PubKey
+	Handle    string
+	Channel   string
+}
+
+// sqlList returns the groups that user @actor can see: all of them, or a guest's own. Unless they are
+// empty, @handle selects one group and @channel the groups that are linked to a channel.
+var sqlList = stmt.Query[listArgs, api.Group](`
+SELECT g.handle, g.name, g.source, CASE WHEN viewer.guest THEN '' ELSE g.claim END AS claim,
+    CASE WHEN viewer.guest THEN 0 ELSE ` + memberCount + ` END AS member_count,
     own.joined
 FROM ingest.groups g
-CROSS JOIN (SELECT ` + access.Guest("$1", "$2") + ` AS guest) AS viewer
+CROSS JOIN (SELECT ` + access.Guest("@community", "@actor") + ` AS guest) AS viewer
 CROSS JOIN LATERAL (
     SELECT EXISTS (SELECT FROM ingest.group_members m
-        WHERE m.community_id = $1 AND m.handle = g.handle AND m.pubkey = $2 OFFSET 0) AS joined) AS own
-WHERE g.community_id = $1 AND $3::text IN ('', g.handle) AND ` + access.Admitted("$1", "$2") + `
+        WHERE m.community_id = @community AND m.handle = g.handle AND m.pubkey = @actor OFFSET 0) AS joined) AS own
+WHERE g.community_id = @community AND @handle::text IN ('', g.handle)
+    AND ` + access.Admitted("@community", "@actor") + `
     AND (own.joined OR NOT viewer.guest)
-    AND ($4::text = '' OR EXISTS (SELECT FROM ingest.channels ch
-        JOIN ingest.group_channels l ON l.community_id = $1 AND l.channel_id = ch.id AND l.handle = g.handle
-        WHERE ch.community_id = $1 AND ch.h = $4 AND ` + access.SeesChannel("$1", "ch", "$2") + ` OFFSET 0))
-ORDER BY g.handle`
+    AND (@channel::text = '' OR EXISTS (SELECT FROM ingest.channels ch
+        JOIN ingest.group_channels l ON l.community_id = @community AND l.channel_id = ch.id AND l.handle = g.handle
+        WHERE ch.community_id = @community AND ch.h = @channel
+            AND ` + access.SeesChannel("@community", "ch", "@actor") + ` OFFSET 0))
+ORDER BY g.handle`)
 
-	// Index: group_members_pkey.
-	sqlMembers = `
-SELECT pubkey FROM ingest.group_members WHERE community_id = $1 AND handle = $2 ORDER BY added_at, pubkey`
+var sqlMembers = stmt.Query2[tenant.ID, string, nostr.PubKey](`
+SELECT pubkey FROM ingest.group_members WHERE community_id = $1 AND handle = $2 ORDER BY added_at, pubkey`)
 
-	// Returns the linked channels that user $3 can see. Indexes: group_channels_handle, channels_pkey.
-	sqlLinkedChannels = `
+// sqlLinkedChannels returns the linked channels that user $3 can see.
+var sqlLinkedChannels = stmt.Query3[tenant.ID, string, nostr.PubKey, []string](`
 SELECT ARRAY(SELECT ch.h FROM ingest.group_channels l
     JOIN ingest.channels ch ON ch.community_id = $1 AND ch.id = l.channel_id
-    WHERE l.handle = $2 AND l.community_id = $1 AND ` + access.SeesChannel("$1", "ch", "$3") + ` ORDER BY ch.h)`
+    WHERE l.handle = $2 AND l.community_id = $1 AND ` + access.SeesChannel("$1", "ch", "$3") + ` ORDER BY ch.h)`)
 
-	// Returns one of users $2 who is an agent or not a member. Indexes: community_members_pkey, agents_pkey.
-	sqlIneligible = `
+// sqlIneligible returns one of users $2 who is an agent or not a member.
+var sqlIneligible = stmt.Query2[tenant.ID, []nostr.PubKey, nostr.PubKey](`
 SELECT q.pubkey FROM unnest($2::bytea[]) AS q (pubkey)
-WHERE ` + access.RoleOf("$1", "q.pubkey") + ` = '' OR ` + access.OwnerOf("$1", "q.pubkey") + ` IS NOT NULL LIMIT 1`
-)
+WHERE ` + access.RoleOf("$1", "q.pubkey") + ` = '' OR ` + access.OwnerOf("$1", "q.pubkey") + ` IS NOT NULL LIMIT 1`)
 
 var (
 	errNotOwner = fault.New(fault.Restricted, "only an owner can create or delete the identity provider's groups").
@@ -82,8 +88,8 @@ func (s *Store) List(ctx context.Context, c httpapi.Caller, in api.GroupQuery) (
 }
 
 func listGroups(ctx context.Context, r txn.Reader, handle, channel string) ([]api.Group, error) {
-	rows, _ := r.Conn.Query(ctx, sqlList, r.Community, r.Actor[:], handle, channel) // CollectRows returns the error
-	list, err := pgx.CollectRows(rows, pgx.RowToStructByPos[api.Group])
+	args := listArgs{Community: r.Community, Actor: r.Actor, Handle: handle, Channel: channel}
+	list, err := sqlList(args).All(ctx, r.Conn)
 	if err != nil {
 		return nil, fmt.Errorf("list groups: %w", err)
 	}
@@ -102,10 +108,10 @@ func (s *Store) Get(ctx context.Context, c httpapi.Caller, in api.GroupRef) (d a
 			return cmp.Or[error](err, errNotFound)
 		}
 		d.Group = list[0]
-		if d.Members, err = queryKeys(ctx, r, sqlMembers, r.Community, handle); err != nil {
+		if d.Members, err = sqlMembers(r.Community, handle).All(ctx, r.Conn); err != nil {
 			return fmt.Errorf("list group members: %w", err)
 		}
-		return r.Conn.QueryRow(ctx, sqlLinkedChannels, r.Community, handle, r.Actor[:]).Scan(&d.Channels)
+		return sqlLinkedChannels(r.Community, handle, r.Actor).Scan(ctx, r.Conn, &d.Channels)
 	})
 	return d, err
 }
@@ -153,7 +159,7 @@ func (s *Store) Update(ctx context.Context, c httpapi.Caller, u api.GroupUpdate)
 		case source == api.SourceSCIM, source == api.SourceClaim && len(u.Add)+len(u.Remove) > 0:
 			return errManaged
 		}
-		switch keys, err := queryKeys(ctx, tx.Reader, sqlIneligible, tx.Community, keyBytes(u.Add)); {
+		switch keys, err := sqlIneligible(tx.Community, u.Add).All(ctx, tx.Conn); {
 		case err != nil:
 			return fmt.Errorf("check new group members: %w", err)
 		case len(keys) > 0:

@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -29,54 +30,58 @@ const (
 	settleTime = 3 * time.Second
 )
 
-const (
-	// Joins the links l of channel $2 with the memberships m of user q that they call for. $3 is whether the
-	// channel is private. A moderator cannot enter a private channel by joining a group that is linked to it.
-	// Indexes: group_channels_pkey, group_members_pkey.
-	fromEntitled = `FROM ingest.group_channels l CROSS JOIN LATERAL (SELECT * FROM ingest.group_members m
-        WHERE m.community_id = $1 AND m.handle = l.handle AND m.pubkey = q.pubkey OFFSET 0) AS m
-    WHERE l.community_id = $1 AND l.channel_id = $2
-        AND NOT ($3 AND m.added_by IS NOT DISTINCT FROM m.pubkey AND m.added_at > l.created_at)`
+// Joins the links l of channel @channel_id with the memberships m of user q that they call for. @private is whether the
+// channel is private. A moderator cannot enter a private channel by joining a group that is linked to it.
+// Indexes: group_channels_pkey, group_members_pkey.
+const fromEntitled = `FROM ingest.group_channels l CROSS JOIN LATERAL (SELECT * FROM ingest.group_members m
+        WHERE m.community_id = @community AND m.handle = l.handle AND m.pubkey = q.pubkey OFFSET 0) AS m
+    WHERE l.community_id = @community AND l.channel_id = @channel_id
+        AND NOT (@private AND m.added_by IS NOT DISTINCT FROM m.pubkey AND m.added_at > l.created_at)`
 
-	// Is true if the links of channel $2 have been applied to user q. Index: group_grants_pkey.
-	isGranted = `EXISTS (SELECT FROM ingest.group_grants g
-        WHERE g.community_id = $1 AND g.channel_id = $2 AND g.pubkey = q.pubkey OFFSET 0)`
+// Is true if the links of channel @channel_id have been applied to user q. Index: group_grants_pkey.
+const isGranted = `EXISTS (SELECT FROM ingest.group_grants g
+        WHERE g.community_id = @community AND g.channel_id = @channel_id AND g.pubkey = q.pubkey OFFSET 0)`
 
-	// Adds to a queued row s. More than $4 users stand for everybody.
-	mergeQueued = `ON CONFLICT (community_id, channel_id) DO UPDATE SET pubkeys = CASE
-    WHEN cardinality(s.pubkeys) + cardinality(excluded.pubkeys) <= $4 THEN s.pubkeys || excluded.pubkeys END`
+// Adds to a queued row s. More than @max_queued_keys users stand for everybody.
+const mergeQueued = `ON CONFLICT (community_id, channel_id) DO UPDATE SET pubkeys = CASE
+    WHEN cardinality(s.pubkeys) + cardinality(excluded.pubkeys) <= @max_queued_keys
+        THEN s.pubkeys || excluded.pubkeys END`
 
-	// Skips communities that are being deleted. Indexes: group_syncs_pkey, communities_pkey.
-	sqlQueuedCommunities = `
+// sqlQueuedCommunities skips communities that are being deleted.
+var sqlQueuedCommunities = stmt.Query1[int, tenant.ID](`
 SELECT s.community_id FROM ingest.group_syncs s
 WHERE EXISTS (SELECT FROM ingest.communities c WHERE c.id = s.community_id AND c.deleting_at IS NULL OFFSET 0)
-GROUP BY s.community_id ORDER BY min(s.queued_at) LIMIT $1`
+GROUP BY s.community_id ORDER BY min(s.queued_at) LIMIT $1`)
 
-	// Index: group_syncs_pkey.
-	sqlIsQueued = `SELECT EXISTS (SELECT FROM ingest.group_syncs WHERE community_id = $1)`
+var sqlIsQueued = stmt.Query1[tenant.ID, bool](`
+SELECT EXISTS (SELECT FROM ingest.group_syncs WHERE community_id = $1)`)
 
-	// Takes the channel that has waited longest. Indexes: group_syncs_pkey, channels_pkey.
-	sqlDequeue = `
+type dequeueRow struct {
+	H       string
+	PubKeys [][]byte
+}
+
+// sqlDequeue takes the channel that has waited longest.
+var sqlDequeue = stmt.Query1[tenant.ID, dequeueRow](`
 DELETE FROM ingest.group_syncs s
 WHERE s.community_id = $1
     AND s.channel_id = (SELECT channel_id FROM ingest.group_syncs WHERE community_id = $1 ORDER BY queued_at LIMIT 1)
-RETURNING (SELECT ch.h FROM ingest.channels ch WHERE ch.community_id = $1 AND ch.id = s.channel_id), s.pubkeys`
+RETURNING (SELECT ch.h FROM ingest.channels ch WHERE ch.community_id = $1 AND ch.id = s.channel_id) AS h, s.pubkeys`)
 
-	// Among users $5, or everybody if that is NULL, deletes up to $4 grants that no link calls for.
-	// Index: group_grants_pkey.
-	sqlEndGrants = `
-DELETE FROM ingest.group_grants WHERE community_id = $1 AND channel_id = $2 AND pubkey = ANY (ARRAY(
+// Among users @keys, or everybody if that is NULL, deletes up to @limit grants that no link calls for.
+var sqlEndGrants = stmt.Query[grantArgs, nostr.PubKey](`
+DELETE FROM ingest.group_grants WHERE community_id = @community AND channel_id = @channel_id AND pubkey = ANY (ARRAY(
     SELECT q.pubkey FROM (
-        SELECT DISTINCT q.pubkey FROM unnest($5::bytea[]) AS q (pubkey) WHERE ` + isGranted + `
-        UNION ALL SELECT pubkey FROM ingest.group_grants WHERE community_id = $1 AND channel_id = $2 AND $5 IS NULL
+        SELECT DISTINCT q.pubkey FROM unnest(@keys::bytea[]) AS q (pubkey) WHERE ` + isGranted + `
+        UNION ALL SELECT pubkey FROM ingest.group_grants WHERE community_id = @community AND channel_id = @channel_id
+            AND @keys IS NULL
     ) AS q
     WHERE NOT EXISTS (SELECT ` + fromEntitled + ` OFFSET 0)
-    LIMIT $4))
-RETURNING pubkey`
+    LIMIT @limit))
+RETURNING pubkey`)
 
-	// Returns those of users $3 whom a link added. An owner stays unless another one does.
-	// Indexes: channel_members_pkey, channel_members_order, agents_pkey.
-	sqlLeaving = `
+// sqlLeaving returns those of users $3 whom a link added. An owner stays unless another one does.
+var sqlLeaving = stmt.Query3[tenant.ID, int64, []nostr.PubKey, nostr.PubKey](`
 SELECT m.pubkey FROM unnest($3::bytea[]) AS q (pubkey)
 CROSS JOIN LATERAL (SELECT * FROM ingest.channel_members m
     WHERE m.community_id = $1 AND m.channel_id = $2 AND m.pubkey = q.pubkey OFFSET 0) AS m
@@ -84,17 +89,31 @@ WHERE m.from_group AND (m.role <> 'owner' OR EXISTS (SELECT FROM ingest.channel_
     WHERE o.community_id + 0 = $1 AND o.channel_id + 0 = $2
         AND ingest.list_position(o.role, o.added_at, o.pubkey) < '\x01' AND NOT (o.from_group AND o.pubkey = ANY ($3))
         AND NOT EXISTS (SELECT FROM ingest.agents a
-            WHERE a.community_id = $1 AND a.pubkey = o.pubkey AND a.owner = o.added_by AND a.owner = ANY ($3))))`
+            WHERE a.community_id = $1 AND a.pubkey = o.pubkey AND a.owner = o.added_by AND a.owner = ANY ($3))))`)
 
-	// Applies the links to up to $4 more of users $5, or of everybody if that is NULL. Returns for each the
-	// group and whoever caused it. Indexes: group_channels_pkey, group_members_pkey, group_grants_pkey.
-	sqlGrant = `
+type grantArgs struct {
+	Community tenant.ID
+	ChannelID int64
+	Private   bool
+	Limit     int
+	Keys      [][]byte
+}
+
+type grantRow struct {
+	PubKey nostr.PubKey
+	Handle string
+	Actor  []byte
+}
+
+// sqlGrant applies the links to up to @limit more of users @keys, or of everybody if that is NULL.
+// Returns for each the group and whoever caused it.
+var sqlGrant = stmt.Query[grantArgs, grantRow](`
 WITH fresh AS (
     SELECT q.pubkey, cause.handle, cause.actor FROM (
-        SELECT unnest($5::bytea[])
+        SELECT unnest(@keys::bytea[])
         UNION SELECT m.pubkey FROM ingest.group_channels l
-        JOIN ingest.group_members m ON m.community_id = $1 AND m.handle = l.handle
-        WHERE l.community_id = $1 AND l.channel_id = $2 AND $5 IS NULL
+        JOIN ingest.group_members m ON m.community_id = @community AND m.handle = l.handle
+        WHERE l.community_id = @community AND l.channel_id = @channel_id AND @keys IS NULL
         ORDER BY 1 OFFSET 0
     ) AS q (pubkey)
     CROSS JOIN LATERAL (
@@ -102,12 +121,11 @@ WITH fresh AS (
         ` + fromEntitled + ` ORDER BY m.handle LIMIT 1
     ) AS cause
     WHERE NOT ` + isGranted + `
-    LIMIT $4
+    LIMIT @limit
 ), granted AS (
-    INSERT INTO ingest.group_grants (community_id, channel_id, pubkey) SELECT $1, $2, pubkey FROM fresh
+    INSERT INTO ingest.group_grants (community_id, channel_id, pubkey) SELECT @community, @channel_id, pubkey FROM fresh
 )
-SELECT pubkey, handle, actor FROM fresh`
-)
+SELECT pubkey, handle, actor FROM fresh`)
 
 // Settle updates a community's queued channels. They take turns, so a large addition does not delay
 // a removal. After settleTime, or after an error, it leaves the rest to Sweep.
@@ -116,7 +134,7 @@ func (s *Store) Settle(ctx context.Context, community tenant.ID) error {
 	for {
 		var queued bool
 		err := s.DB.Precheck(ctx, community, nostr.PubKey{}, func(r txn.Reader) error {
-			return r.Conn.QueryRow(ctx, sqlIsQueued, community).Scan(&queued)
+			return sqlIsQueued(community).Scan(ctx, r.Conn, &queued)
 		})
 		if err == nil && !queued {
 			return nil
@@ -134,7 +152,7 @@ func (s *Store) Settle(ctx context.Context, community tenant.ID) error {
 // Sweep updates one page of one queued channel in each of up to limit communities. It returns the
 // number of communities, so 0 means that no work remains.
 func (s *Store) Sweep(ctx context.Context, limit int) (int, error) {
-	communities, err := s.DB.QueryIDs(ctx, sqlQueuedCommunities, limit)
+	communities, err := sqlQueuedCommunities(limit).All(ctx, s.DB.Pool)
 	for _, community := range communities {
 		err = errors.Join(err, s.syncNext(ctx, community))
 	}
@@ -145,20 +163,19 @@ func (s *Store) Sweep(ctx context.Context, limit int) (int, error) {
 func (s *Store) syncNext(ctx context.Context, community tenant.ID) error {
 	var added, removed int
 	_, err := s.DB.Modify(ctx, community, nostr.PubKey{}, func(tx *txn.Tx) error {
-		var h string
-		var keys [][]byte
-		if err := tx.Conn.QueryRow(ctx, sqlDequeue, community).Scan(&h, &keys); err != nil {
+		var row dequeueRow
+		if err := sqlDequeue(community).Scan(ctx, tx.Conn, &row); err != nil {
 			return err
 		}
-		ch, err := channel.Load(ctx, tx, h, nostr.PubKey{})
+		ch, err := channel.Load(ctx, tx, row.H, nostr.PubKey{})
 		if err != nil {
 			return err
 		}
-		left, moreLeave, err := leave(ctx, tx, ch, keys)
+		left, moreLeave, err := leave(ctx, tx, ch, row.PubKeys)
 		if err != nil {
 			return err
 		}
-		joined, moreJoin, err := join(ctx, tx, ch, keys)
+		joined, moreJoin, err := join(ctx, tx, ch, row.PubKeys)
 		if err != nil {
 			return err
 		}
@@ -167,7 +184,9 @@ func (s *Store) syncNext(ctx context.Context, community tenant.ID) error {
 		if err := announce(ctx, tx, ch, joined, left); err != nil || !moreLeave && !moreJoin {
 			return err
 		}
-		return tx.Exec(ctx, "queue channel", sqlQueueChannel, community, ch.ID, keys, maxQueuedKeys)
+		return tx.Run(ctx, "queue channel", sqlQueueChannel(queueChannelArgs{
+			Community: community, ChannelID: ch.ID, Keys: row.PubKeys, MaxQueuedKeys: maxQueuedKeys,
+		}))
 	})
 	switch {
 	case errors.Is(err, pgx.ErrNoRows), errors.Is(err, txn.ErrNoCommunity):
@@ -232,11 +251,12 @@ func profileLink(key nostr.PubKey) string {
 func leave(
 	ctx context.Context, tx *txn.Tx, ch *channel.Channel, keys [][]byte,
 ) (left []nostr.PubKey, more bool, err error) {
-	ended, err := queryKeys(ctx, tx.Reader, sqlEndGrants, tx.Community, ch.ID, ch.Private, syncPage, keys)
+	args := grantArgs{Community: tx.Community, ChannelID: ch.ID, Private: ch.Private, Limit: syncPage, Keys: keys}
+	ended, err := sqlEndGrants(args).All(ctx, tx.Conn)
 	if err != nil || len(ended) == 0 {
 		return nil, false, err
 	}
-	leaving, err := queryKeys(ctx, tx.Reader, sqlLeaving, tx.Community, ch.ID, keyBytes(ended))
+	leaving, err := sqlLeaving(tx.Community, ch.ID, ended).All(ctx, tx.Conn)
 	if err != nil {
 		return nil, false, err
 	}
@@ -252,12 +272,10 @@ func join(
 	if ch.Archived {
 		return nil, false, nil
 	}
-	var key, actor []byte
-	var handle string
-	rows, _ := tx.Conn.Query(ctx, sqlGrant, tx.Community, ch.ID, ch.Private, syncPage, keys)
-	if _, err := pgx.ForEachRow(rows, []any{&key, &handle, &actor}, func() error { // also reports the query's error
+	args := grantArgs{Community: tx.Community, ChannelID: ch.ID, Private: ch.Private, Limit: syncPage, Keys: keys}
+	if err := sqlGrant(args).Each(ctx, tx.Conn, func(row grantRow) error { // also reports the query's error
 		joined = append(joined, channel.Member{
-			Key: nostr.PubKey(key), Role: channel.RoleMember, Group: handle, Actor: hex.EncodeToString(actor),
+			Key: row.PubKey, Role: channel.RoleMember, Group: row.Handle, Actor: hex.EncodeToString(row.Actor),
 		})
 		return nil
 	}); err != nil {

@@ -18,6 +18,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
@@ -47,53 +49,78 @@ const (
 	maxContentBytes = 512
 )
 
-var (
-	// Returns whether user $2 can post in channel $3, whether the user created channel $4, whether a huddle
-	// would share that channel or be nested, and the number of huddles in the community and by the user and
-	// their agents.
-	// Indexes: channels_pkey, huddles_pkey, agents_pkey.
-	sqlMayStart = `
-SELECT EXISTS (SELECT FROM ingest.channels p WHERE p.community_id = $1 AND p.id = $3 AND ` + posts("$2") + `),
-    EXISTS (SELECT FROM ingest.channels b WHERE b.community_id = $1 AND b.id = $4 AND b.created_by = $2),
-    count(*) FILTER (WHERE r.channel_id IN ($3, $4) OR r.parent_id = $4) > 0, count(*),
-    count(*) FILTER (WHERE NOT r.ended AND ` + responsible("r.started_by") + ` = ` + responsible("$2") + `)
-FROM ingest.huddles r WHERE r.community_id = $1`
+type mayStartArgs struct {
+	Community tenant.ID
+	Actor     nostr.PubKey
+	Parent    int64
+	Backing   int64
+}
 
-	sqlStart = `
+type mayStartRow struct {
+	CanPost bool
+	Created bool
+	Started bool
+	Total   int
+	ByUser  int
+}
+
+// sqlMayStart returns whether user @actor can post in channel @parent, whether the user created channel
+// @backing, whether a huddle would share that channel or be nested, and the number of huddles in the
+// community and by the user and their agents.
+var sqlMayStart = stmt.Query[mayStartArgs, mayStartRow](`
+SELECT EXISTS (SELECT FROM ingest.channels p WHERE p.community_id = @community AND p.id = @parent
+    AND ` + posts("@actor") + `) AS can_post,
+    EXISTS (SELECT FROM ingest.channels b WHERE b.community_id = @community AND b.id = @backing
+        AND b.created_by = @actor) AS created,
+    count(*) FILTER (WHERE r.channel_id IN (@parent, @backing) OR r.parent_id = @backing) > 0 AS started,
+    count(*) AS total, count(*) FILTER (WHERE NOT r.ended
+        AND ` + responsible("r.started_by") + ` = ` + responsible("@actor") + `) AS by_user
+FROM ingest.huddles r WHERE r.community_id = @community`)
+
+type startArgs struct {
+	Community  tenant.ID
+	Backing    int64
+	H          string
+	Parent     int64
+	Actor      nostr.PubKey
+	StartGrace float64
+}
+
+var sqlStart = stmt.Exec[startArgs](`
 INSERT INTO ingest.huddles (community_id, channel_id, h, parent_id, started_by, ends_at)
-VALUES ($1, $2, $3, $4, $5, now() + make_interval(secs => $6))`
+VALUES (@community, @backing, @h, @parent, @actor, now() + make_interval(secs => @start_grace))`)
 
-	// Finds the huddle with backing channel $2 in parent channel $3. Index: huddles_pkey.
-	sqlFindByName = `
-SELECT id FROM ingest.huddles WHERE community_id = $1 AND h = $2 AND parent_id = $3 AND NOT ended LIMIT 1`
-)
+// sqlFindByName finds the huddle with backing channel $2 in parent channel $3.
+var sqlFindByName = stmt.Query3[tenant.ID, string, int64, uuid.UUID](`
+SELECT id FROM ingest.huddles WHERE community_id = $1 AND h = $2 AND parent_id = $3 AND NOT ended LIMIT 1`)
 
-// responsible returns the owner of an agent in community $1, and otherwise the key itself.
+// responsible returns the owner of an agent in community @community, and otherwise the key itself.
 func responsible(key string) string {
-	return `coalesce((SELECT a.owner FROM ingest.agents a WHERE a.community_id = $1 AND a.pubkey = ` + key + `), ` +
+	return `coalesce((SELECT a.owner FROM ingest.agents a WHERE a.community_id = @community AND a.pubkey = ` + key + `),
+    ` +
 		key + `)`
 }
 
-// posts is true if the key has access to community $1 and can post in its channel p.
+// posts is true if the key has access to community @community and can post in its channel p.
 func posts(key string) string {
-	return `(` + access.Admitted("$1", key) + ` AND ` + access.SeesChannel("$1", "p", key) +
-		` AND (NOT p.restricted OR ` + access.InChannel("$1", "p.id", key) + `))`
+	return `(` + access.Admitted("@community", key) + ` AND ` + access.SeesChannel("@community", "p", key) +
+		` AND (NOT p.restricted OR ` + access.InChannel("@community", "p.id", key) + `))`
 }
 
 // entitled is true if the key may take part in huddle r of parent channel p: it can post in p, or it
 // is a bot that someone who can has added to the backing channel. A guest of p cannot add members to
 // p, and so cannot bring a bot either.
 func entitled(key string) string {
-	return `(` + posts(key) + ` OR ` + access.Admitted("$1", key) + ` AND EXISTS (
+	return `(` + posts(key) + ` OR ` + access.Admitted("@community", key) + ` AND EXISTS (
         SELECT FROM ingest.channel_members bot
-        WHERE bot.community_id = $1 AND bot.channel_id = r.channel_id AND bot.pubkey = ` + key + `
+        WHERE bot.community_id = @community AND bot.channel_id = r.channel_id AND bot.pubkey = ` + key + `
             AND bot.role = 'bot' AND ` + posts("bot.added_by") + `
-            AND ` + access.ChannelRole("$1", "p.id", "bot.added_by") + ` <> 'guest' OFFSET 0))`
+            AND ` + access.ChannelRole("@community", "p.id", "bot.added_by") + ` <> 'guest' OFFSET 0))`
 }
 
 // speaks is like entitled, but is false during a timeout.
 func speaks(key string) string {
-	return `(` + entitled(key) + ` AND NOT coalesce(` + access.TimedOutUntil("$1", key) + ` > now(), false))`
+	return `(` + entitled(key) + ` AND NOT coalesce(` + access.TimedOutUntil("@community", key) + ` > now(), false))`
 }
 
 // Register adds the huddle commands to r, and makes every loss of access eject the affected peers.
@@ -142,32 +169,33 @@ func start(ctx context.Context, tx *txn.Tx, h string) (policy.Verdict, error) {
 	if err != nil {
 		return policy.Verdict{}, err
 	}
-	var canPost, created, started bool
-	var total, byUser int
-	err = tx.Conn.QueryRow(ctx, sqlMayStart, tx.Community, tx.Actor[:], parent.ID, backing.ID).
-		Scan(&canPost, &created, &started, &total, &byUser)
+	var row mayStartRow
+	args := mayStartArgs{Community: tx.Community, Actor: tx.Actor, Parent: parent.ID, Backing: backing.ID}
+	err = sqlMayStart(args).Scan(ctx, tx.Conn, &row)
 	switch {
 	case err != nil:
 		return policy.Verdict{}, fmt.Errorf("count huddles: %w", err)
-	case !canPost:
+	case !row.CanPost:
 		return policy.NotChannelMember, nil
 	case parent.Archived:
 		return policy.ChannelArchived, nil
-	case !created || backing.ActorRole != channel.RoleOwner: // also covers missing and hidden channels
+	case !row.Created || backing.ActorRole != channel.RoleOwner: // also covers missing and hidden channels
 		return policy.Invalid("a huddle needs a backing channel that you created and own"), nil
 	case backing.ID == parent.ID, !backing.Private, backing.Archived, backing.Type != channel.Stream,
 		backing.TTL != backingTTL:
 		return policy.Invalid("the backing channel must be another private, unarchived stream with a ttl of 3600"), nil
-	case started:
+	case row.Started:
 		return policy.Verdict{Reason: fault.Exists, Message: "one of the channels already belongs to a huddle"}, nil
-	case total >= MaxRooms:
+	case row.Total >= MaxRooms:
 		return policy.Restricted(fmt.Sprintf("the community has reached its limit of %d huddles at a time", MaxRooms)), nil
-	case byUser >= MaxRoomsPerUser:
+	case row.ByUser >= MaxRoomsPerUser:
 		return policy.Restricted(
 			fmt.Sprintf("you and your agents have reached the limit of %d huddles at a time", MaxRoomsPerUser)), nil
 	}
-	return policy.Verdict{}, tx.Exec(ctx, "start huddle", sqlStart,
-		tx.Community, backing.ID, h, parent.ID, tx.Actor[:], startGrace.Seconds())
+	return policy.Verdict{}, tx.Run(ctx, "start huddle", sqlStart(startArgs{
+		Community: tx.Community, Backing: backing.ID, H: h, Parent: parent.ID, Actor: tx.Actor,
+		StartGrace: startGrace.Seconds(),
+	}))
 }
 
 // end ejects all peers. The backing channel stays writable for the grace period, because Buzz's
@@ -181,7 +209,7 @@ func end(ctx context.Context, tx *txn.Tx, h string) (policy.Verdict, error) {
 		return v, nil
 	}
 	var id uuid.UUID
-	switch err := tx.Conn.QueryRow(ctx, sqlFindByName, tx.Community, h, parent.ID).Scan(&id); {
+	switch err := sqlFindByName(tx.Community, h, parent.ID).Scan(ctx, tx.Conn, &id); {
 	case errors.Is(err, pgx.ErrNoRows):
 		return policy.Invalid("this channel has no such huddle in progress"), nil
 	case err != nil:

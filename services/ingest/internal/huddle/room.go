@@ -13,6 +13,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
@@ -20,55 +21,107 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-var (
-	// Returns one row per peer, or one without a peer if the room is empty.
-	// Indexes: huddles_pkey, huddle_peers_pkey, channels_pkey, channel_members_pkey.
-	sqlLoad = `
-SELECT r.h, b.id IS NOT NULL, coalesce(p.h, ''), r.started_by, r.revision, r.indexes_used, r.protocol, r.last_left,
-    r.ended, r.ends_at <= now(),
-    b.id IS NULL OR b.archived_at IS NOT NULL OR p.id IS NULL OR p.archived_at IS NOT NULL,
-    s.admission, s.pubkey, coalesce(s.peer_index, 0), coalesce(s.epoch, 0), coalesce(s.joined_revision, 0),
-    coalesce(s.left_revision, 0), coalesce(s.expires_at, now()), coalesce(s.expires_at <= now(), false),
-    coalesce(` + speaks("s.pubkey") + ` AND ` + access.InChannel("$1", "r.channel_id", "s.pubkey") + `, false)
+type loadArgs struct {
+	Community tenant.ID
+	ID        uuid.UUID
+}
+
+type roomRow struct {
+	Backing, Parent                string
+	HasBacking, Ended, Due, Closed bool
+	StartedBy                      nostr.PubKey
+	Revision, IndexesUsed          int64
+	Protocol                       uint32
+	LastLeft                       []byte
+
+	// The other fields describe a peer, if Admission is valid.
+	Admission                  uuid.NullUUID
+	PubKey                     nostr.PubKey
+	Index, Epoch, Joined, Left int64
+	ExpiresAt                  time.Time
+	Expired, Allowed           bool
+}
+
+// sqlLoad returns one row per peer, or one without a peer if the room is empty.
+var sqlLoad = stmt.Query[loadArgs, *roomRow](`
+SELECT r.h AS backing, b.id IS NOT NULL AS has_backing, coalesce(p.h, '') AS parent, r.started_by, r.revision,
+    r.indexes_used, r.protocol, r.last_left, r.ended, r.ends_at <= now() AS due,
+    b.id IS NULL OR b.archived_at IS NOT NULL OR p.id IS NULL OR p.archived_at IS NOT NULL AS closed,
+    s.admission, s.pubkey, coalesce(s.peer_index, 0) AS index, coalesce(s.epoch, 0) AS epoch,
+    coalesce(s.joined_revision, 0) AS joined, coalesce(s.left_revision, 0) AS left, coalesce(s.expires_at,
+        now()) AS expires_at, coalesce(s.expires_at <= now(), false) AS expired,
+    coalesce(` + speaks("s.pubkey") + ` AND ` + access.InChannel("@community", "r.channel_id", "s.pubkey") + `,
+        false) AS allowed
 FROM ingest.huddles r
-LEFT JOIN ingest.channels b ON b.community_id = $1 AND b.id = r.channel_id
-LEFT JOIN ingest.channels p ON p.community_id = $1 AND p.id = r.parent_id
-LEFT JOIN ingest.huddle_peers s ON s.community_id = $1 AND s.huddle_id = r.id
-WHERE r.community_id = $1 AND r.id = $2
-ORDER BY s.joined_revision`
+LEFT JOIN ingest.channels b ON b.community_id = @community AND b.id = r.channel_id
+LEFT JOIN ingest.channels p ON p.community_id = @community AND p.id = r.parent_id
+LEFT JOIN ingest.huddle_peers s ON s.community_id = @community AND s.huddle_id = r.id
+WHERE r.community_id = @community AND r.id = @id
+ORDER BY s.joined_revision`)
 
-	// Finds all huddles if $2 is true, and otherwise those that depend on channels $3. Index: huddles_pkey.
-	sqlAffected = `
+// sqlAffected finds all huddles if $2 is true, and otherwise those that depend on channels $3.
+var sqlAffected = stmt.Query3[tenant.ID, bool, []int64, uuid.UUID](`
 SELECT id FROM ingest.huddles
-WHERE community_id = $1 AND ($2 OR channel_id = ANY ($3::bigint[]) OR parent_id = ANY ($3::bigint[]))`
+WHERE community_id = $1 AND ($2 OR channel_id = ANY ($3::bigint[]) OR parent_id = ANY ($3::bigint[]))`)
 
-	// Returns the members of the backing channel who may not take part, however they became members.
-	// They could otherwise go on reading the huddle's chat and transcript.
-	// Indexes: huddles_pkey, channels_pkey, channel_members_pkey, agents_pkey.
-	sqlUnentitled = `
+type unentitledArgs struct {
+	Community tenant.ID
+	ID        uuid.UUID
+}
+
+// sqlUnentitled returns the members of the backing channel who may not take part, however they became
+// members. They could otherwise go on reading the huddle's chat and transcript.
+var sqlUnentitled = stmt.Query[unentitledArgs, nostr.PubKey](`
 SELECT m.pubkey FROM ingest.huddles r
-JOIN ingest.channels p ON p.community_id = $1 AND p.id = r.parent_id
-JOIN ingest.channel_members m ON m.community_id = $1 AND m.channel_id = r.channel_id
-WHERE r.community_id = $1 AND r.id = $2 AND NOT ` + entitled("m.pubkey")
-)
+JOIN ingest.channels p ON p.community_id = @community AND p.id = r.parent_id
+JOIN ingest.channel_members m ON m.community_id = @community AND m.channel_id = r.channel_id
+WHERE r.community_id = @community AND r.id = @id AND NOT ` + entitled("m.pubkey"))
 
-// Indexes: huddles_pkey, huddle_peers_pkey.
-const (
-	sqlSaveRoom = `
-UPDATE ingest.huddles SET revision = $3, indexes_used = $4, protocol = $5, last_left = $6, ended = $7,
-    ends_at = now() + make_interval(secs => $8)
-WHERE community_id = $1 AND id = $2`
+type saveRoomArgs struct {
+	Community   tenant.ID
+	ID          uuid.UUID
+	Revision    int64
+	IndexesUsed int64
+	Protocol    uint32
+	LastLeft    []byte
+	Ended       bool
+	Grace       float64
+}
 
-	sqlInsertPeer = `
+var sqlSaveRoom = stmt.Exec[saveRoomArgs](`
+UPDATE ingest.huddles SET revision = @revision, indexes_used = @indexes_used, protocol = @protocol,
+    last_left = @last_left, ended = @ended, ends_at = now() + make_interval(secs => @grace)
+WHERE community_id = @community AND id = @id`)
+
+type insertPeerArgs struct {
+	Community tenant.ID
+	ID        uuid.UUID
+	Admission uuid.UUID
+	Key       nostr.PubKey
+	Index     int64
+	Epoch     int64
+	Joined    int64
+	Lease     float64
+}
+
+var sqlInsertPeer = stmt.Exec[insertPeerArgs](`
 INSERT INTO ingest.huddle_peers
     (community_id, huddle_id, admission, pubkey, peer_index, epoch, joined_revision, expires_at)
-VALUES ($1, $2, $3, $4, $5, $6, $7, clock_timestamp() + make_interval(secs => $8))`
+VALUES (@community, @id, @admission, @key, @index, @epoch, @joined, clock_timestamp() + make_interval(secs => @lease))`)
 
-	sqlEjectPeer = `
-UPDATE ingest.huddle_peers SET left_revision = $4 WHERE community_id = $1 AND huddle_id = $2 AND admission = $3`
+type ejectPeerArgs struct {
+	Community tenant.ID
+	HuddleID  uuid.UUID
+	Admission uuid.UUID
+	Left      int64
+}
 
-	sqlDeletePeer = `DELETE FROM ingest.huddle_peers WHERE community_id = $1 AND huddle_id = $2 AND admission = $3`
-)
+var sqlEjectPeer = stmt.Exec[ejectPeerArgs](`
+UPDATE ingest.huddle_peers SET left_revision = @left WHERE community_id = @community AND huddle_id = @huddle_id
+    AND admission = @admission`)
+
+var sqlDeletePeer = stmt.Exec3[tenant.ID, uuid.UUID, uuid.UUID](`
+DELETE FROM ingest.huddle_peers WHERE community_id = $1 AND huddle_id = $2 AND admission = $3`)
 
 // Peer indexes and epochs each fit in a byte. Index 255 is not used.
 const (
@@ -113,39 +166,34 @@ type room struct {
 
 // load returns a room, or nil if it does not exist.
 func load(ctx context.Context, db txn.Reader, id uuid.UUID) (*room, error) {
-	rows, err := db.Conn.Query(ctx, sqlLoad, db.Community, id)
+	args := loadArgs{Community: db.Community, ID: id}
+	rows, err := sqlLoad(args).All(ctx, db.Conn)
 	if err != nil {
 		return nil, fmt.Errorf("read huddle: %w", err)
 	}
-	r := &room{id: id, community: db.Community}
-	var starter, key []byte
-	var admission uuid.NullUUID
-	var row peer
-	tag, err := pgx.ForEachRow(rows, []any{
-		&r.backing, &r.hasBacking, &r.parent, &starter, &r.revision, &r.indexesUsed, &r.protocol, &r.lastLeft,
-		&r.ended, &r.due, &r.closed,
-		&admission, &key, &row.index, &row.epoch, &row.joined, &row.left, &row.expiresAt, &row.expired, &row.allowed,
-	}, func() error {
-		r.starter = nostr.PubKey(starter)
-		if !admission.Valid {
-			return nil
+	if len(rows) == 0 {
+		return nil, nil //nolint:nilnil // a finished huddle is not an error
+	}
+	first := rows[0]
+	r := &room{
+		id: id, community: db.Community, backing: first.Backing, hasBacking: first.HasBacking, parent: first.Parent,
+		starter: first.StartedBy, revision: first.Revision, indexesUsed: first.IndexesUsed, protocol: first.Protocol,
+		lastLeft: first.LastLeft, ended: first.Ended, due: first.Due, closed: first.Closed,
+	}
+	for _, row := range rows {
+		if !row.Admission.Valid {
+			continue
 		}
-		p := row
-		p.admission = admission.UUID
-		p.key = nostr.PubKey(key)
+		p := peer{
+			admission: row.Admission.UUID, key: row.PubKey, index: row.Index, epoch: row.Epoch, joined: row.Joined,
+			left: row.Left, expiresAt: row.ExpiresAt, expired: row.Expired, allowed: row.Allowed,
+		}
 		if p.left == 0 {
 			r.peers = append(r.peers, &p)
 		} else {
 			r.departed = append(r.departed, &p)
 			r.removed = append(r.removed, p.admission.String())
 		}
-		return nil
-	})
-	if err != nil {
-		return nil, fmt.Errorf("read huddle: %w", err)
-	}
-	if tag.RowsAffected() == 0 {
-		return nil, nil //nolint:nilnil // a finished huddle is not an error
 	}
 	return r, nil
 }
@@ -186,7 +234,10 @@ func (r *room) add(admission uuid.UUID, key nostr.PubKey) *peer {
 	r.indexesUsed++
 	r.peers = append(r.peers, p)
 	r.changed = true
-	r.writes.Queue(sqlInsertPeer, r.community, r.id, admission, key[:], p.index, p.epoch, p.joined, lease.Seconds())
+	sqlInsertPeer(insertPeerArgs{
+		Community: r.community, ID: r.id, Admission: admission, Key: key, Index: p.index, Epoch: p.epoch,
+		Joined: p.joined, Lease: lease.Seconds(),
+	}).Queue(&r.writes)
 	return p
 }
 
@@ -198,7 +249,9 @@ func (r *room) depart(p *peer) {
 	r.departed = append(r.departed, p)
 	r.lastLeft = p.key[:]
 	r.changed = true
-	r.writes.Queue(sqlEjectPeer, r.community, r.id, p.admission, p.left)
+	sqlEjectPeer(ejectPeerArgs{
+		Community: r.community, HuddleID: r.id, Admission: p.admission, Left: p.left,
+	}).Queue(&r.writes)
 }
 
 // remove is like depart, but also tells the client not to reconnect.
@@ -235,8 +288,10 @@ func (r *room) prune() {
 // save writes the changes, restarts the grace period and announces the roster. It emits no events.
 func (r *room) save(ctx context.Context, tx *txn.Tx) error {
 	if r.changed {
-		r.writes.Queue(sqlSaveRoom,
-			r.community, r.id, r.revision, r.indexesUsed, r.protocol, r.lastLeft, r.ended, grace.Seconds())
+		sqlSaveRoom(saveRoomArgs{
+			Community: r.community, ID: r.id, Revision: r.revision, IndexesUsed: r.indexesUsed,
+			Protocol: r.protocol, LastLeft: r.lastLeft, Ended: r.ended, Grace: grace.Seconds(),
+		}).Queue(&r.writes)
 		tx.Effects.Rosters = append(tx.Effects.Rosters, r.roster())
 	}
 	if r.writes.Len() == 0 {
@@ -260,7 +315,7 @@ func (r *room) settle(ctx context.Context, tx *txn.Tx, newcomer *peer) error {
 	slices.SortFunc(r.departed, func(a, b *peer) int { return cmp.Compare(a.left, b.left) })
 	for _, p := range r.departed {
 		r.emit(tx, nostr.KindHuddleLeft, p.key, content{Revision: p.left, Admission: p.admission.String()})
-		r.writes.Queue(sqlDeletePeer, r.community, r.id, p.admission)
+		sqlDeletePeer(r.community, r.id, p.admission).Queue(&r.writes)
 	}
 	if p := newcomer; p != nil {
 		r.emit(tx, nostr.KindHuddleJoined, p.key, content{Revision: p.joined, Admission: p.admission.String()})
@@ -276,7 +331,7 @@ func (r *room) settle(ctx context.Context, tx *txn.Tx, newcomer *peer) error {
 
 // finish deletes an empty room, publishes its end and retires its backing channel.
 func (r *room) finish(ctx context.Context, tx *txn.Tx) error {
-	if err := tx.Exec(ctx, "delete huddle", sqlFinishRoom, r.community, r.id); err != nil {
+	if err := tx.Run(ctx, "delete huddle", sqlFinishRoom(r.community, r.id)); err != nil {
 		return err
 	}
 	if !r.ended {
@@ -307,11 +362,7 @@ func (r *room) emit(tx *txn.Tx, k nostr.Kind, participant nostr.PubKey, c conten
 // because events here could exceed the budget of the command and make it fail.
 func enforce(ctx context.Context, tx *txn.Tx) error {
 	changed := tx.Effects.Access
-	rows, err := tx.Conn.Query(ctx, sqlAffected, tx.Community, changed.Community, changed.Channels)
-	if err != nil {
-		return fmt.Errorf("find huddles: %w", err)
-	}
-	ids, err := pgx.CollectRows(rows, pgx.RowTo[uuid.UUID])
+	ids, err := sqlAffected(tx.Community, changed.Community, changed.Channels).All(ctx, tx.Conn)
 	if err != nil {
 		return fmt.Errorf("find huddles: %w", err)
 	}
@@ -334,10 +385,9 @@ func enforce(ctx context.Context, tx *txn.Tx) error {
 // dropMembers removes those who may not take part from the backing channel.
 func (r *room) dropMembers(ctx context.Context, tx *txn.Tx) error {
 	var keys []nostr.PubKey
-	var key []byte
-	rows, _ := tx.Conn.Query(ctx, sqlUnentitled, r.community, r.id) // ForEachRow returns the error
-	if _, err := pgx.ForEachRow(rows, []any{&key}, func() error {
-		keys = append(keys, nostr.PubKey(key))
+	args := unentitledArgs{Community: r.community, ID: r.id}
+	if err := sqlUnentitled(args).Each(ctx, tx.Conn, func(key nostr.PubKey) error {
+		keys = append(keys, key)
 		return nil
 	}); err != nil {
 		return fmt.Errorf("check huddle members: %w", err)

@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
@@ -20,37 +21,54 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Finds the huddle with backing channel $2 and parent channel $3, if user $4 may join it.
-// Indexes: channels_h_key, huddles_channel_key, channels_pkey.
-var sqlJoinable = `
+type joinableArgs struct {
+	Community tenant.ID
+	Channel   string
+	Parent    string
+	Actor     nostr.PubKey
+}
+
+// sqlJoinable finds the huddle with backing channel @channel and parent channel @parent, if user @actor
+// may join it.
+var sqlJoinable = stmt.Query[joinableArgs, uuid.UUID](`
 SELECT r.id FROM ingest.channels b
-JOIN ingest.huddles r ON r.community_id = $1 AND r.channel_id = b.id
-JOIN ingest.channels p ON p.community_id = $1 AND p.id = r.parent_id
-WHERE b.community_id = $1 AND b.h = $2 AND p.h = $3 AND b.archived_at IS NULL AND p.archived_at IS NULL
-    AND ` + speaks("$4")
+JOIN ingest.huddles r ON r.community_id = @community AND r.channel_id = b.id
+JOIN ingest.channels p ON p.community_id = @community AND p.id = r.parent_id
+WHERE b.community_id = @community AND b.h = @channel AND p.h = @parent AND b.archived_at IS NULL
+    AND p.archived_at IS NULL
+    AND ` + speaks("@actor"))
 
-const (
-	// Takes no community lock, which would invalidate the cached standings every few seconds. It skips
-	// locked rows, because waiting could deadlock with a transaction that ejects several peers.
-	// Index: huddle_peers_pkey.
-	sqlRenew = `
-UPDATE ingest.huddle_peers SET expires_at = now() + make_interval(secs => $4)
-WHERE community_id = $1 AND huddle_id = $2 AND admission = ANY (ARRAY(
+type renewArgs struct {
+	Community  tenant.ID
+	HuddleID   uuid.UUID
+	Admissions []uuid.UUID
+	Lease      float64
+}
+
+// sqlRenew takes no community lock, which would invalidate the cached standings every few seconds. It
+// skips locked rows, because waiting could deadlock with a transaction that ejects several peers.
+var sqlRenew = stmt.Exec[renewArgs](`
+UPDATE ingest.huddle_peers SET expires_at = now() + make_interval(secs => @lease)
+WHERE community_id = @community AND huddle_id = @huddle_id AND admission = ANY (ARRAY(
     SELECT admission FROM ingest.huddle_peers
-    WHERE community_id = $1 AND huddle_id = $2 AND admission = ANY ($3::uuid[]) AND left_revision IS NULL
-    FOR UPDATE SKIP LOCKED))`
+    WHERE community_id = @community AND huddle_id = @huddle_id AND admission = ANY (@admissions::uuid[])
+        AND left_revision IS NULL
+    FOR UPDATE SKIP LOCKED))`)
 
-	// Finds the rooms that no gateway renews, except in communities that are being deleted.
-	// Indexes: huddles_ends_at, huddle_peers_pkey, communities_pkey.
-	sqlAbandoned = `
-SELECT r.community_id, r.id FROM ingest.huddles r
+type abandonedRow struct {
+	Community tenant.ID
+	ID        uuid.UUID
+}
+
+// sqlAbandoned finds the rooms that no gateway renews, except in communities that are being deleted.
+var sqlAbandoned = stmt.Query1[int, abandonedRow](`
+SELECT r.community_id AS community, r.id FROM ingest.huddles r
 WHERE r.ends_at <= now()
     AND NOT EXISTS (SELECT FROM ingest.huddle_peers s
         WHERE s.community_id = r.community_id AND s.huddle_id = r.id
             AND s.left_revision IS NULL AND s.expires_at > now())
     AND EXISTS (SELECT FROM ingest.communities c WHERE c.id = r.community_id AND c.deleting_at IS NULL)
-ORDER BY r.ends_at LIMIT $1`
-)
+ORDER BY r.ends_at LIMIT $1`)
 
 // Server implements ingestv1.HuddleServiceServer. It is safe for concurrent use.
 type Server struct {
@@ -102,7 +120,10 @@ func (s *Server) JoinHuddle(
 
 // findJoinable returns the room that req names, if db.Actor may join it, or errNotJoinable.
 func findJoinable(ctx context.Context, db txn.Reader, req *ingestv1.JoinHuddleRequest) (id uuid.UUID, err error) {
-	err = db.Conn.QueryRow(ctx, sqlJoinable, db.Community, req.GetChannel(), req.GetParent(), db.Actor[:]).Scan(&id)
+	args := joinableArgs{
+		Community: db.Community, Channel: req.GetChannel(), Parent: req.GetParent(), Actor: db.Actor,
+	}
+	err = sqlJoinable(args).Scan(ctx, db.Conn, &id)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return id, errNotJoinable
 	}
@@ -183,7 +204,8 @@ func (s *Server) RenewHuddle(
 	}
 	var r *room
 	err = s.DB.Precheck(ctx, tenant.ID(req.GetCommunity()), nostr.PubKey{}, func(db txn.Reader) (err error) {
-		if _, err := db.Conn.Exec(ctx, sqlRenew, db.Community, id, admissions, lease.Seconds()); err != nil {
+		args := renewArgs{Community: db.Community, HuddleID: id, Admissions: admissions, Lease: lease.Seconds()}
+		if _, err := sqlRenew(args).Exec(ctx, db.Conn); err != nil {
 			return fmt.Errorf("renew leases: %w", err)
 		}
 		r, err = load(ctx, db, id)
@@ -241,15 +263,7 @@ func (s *Server) settle(ctx context.Context, community tenant.ID, id, leaving uu
 // Sweep settles up to limit rooms that no gateway renews, and returns the number found. A room whose
 // leases have just expired gets its grace period, so that a database outage does not end it.
 func (s *Server) Sweep(ctx context.Context, limit int) (int, error) {
-	type key struct {
-		Community tenant.ID
-		ID        uuid.UUID
-	}
-	rows, err := s.DB.Pool.Query(ctx, sqlAbandoned, limit)
-	if err != nil {
-		return 0, fmt.Errorf("find abandoned huddles: %w", err)
-	}
-	keys, err := pgx.CollectRows(rows, pgx.RowToStructByPos[key])
+	keys, err := sqlAbandoned(limit).All(ctx, s.DB.Pool)
 	for _, k := range keys {
 		_, settleErr := s.settle(ctx, k.Community, k.ID, uuid.Nil)
 		err = errors.Join(err, settleErr)

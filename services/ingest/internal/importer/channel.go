@@ -11,23 +11,39 @@ import (
 	"github.com/apiary-relay/apiary/pkg/gitrepo"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/repos"
 	"github.com/apiary-relay/apiary/services/ingest/internal/workflows"
 )
 
-const (
-	// Indexes: channels_h_key, channel_members_pkey.
-	sqlChannel = `
-SELECT c.id, c.created_by = ANY ($3::bytea[]), c.type = 'dm', c.visibility = 'private', coalesce(m.role, ''), m.added_by
+type channelArgs struct {
+	Community tenant.ID
+	H         string
+	Origins   [][]byte
+	Key       nostr.PubKey
+}
+
+type channelRow struct {
+	ID       int64
+	Imported bool
+	Direct   bool
+	Private  bool
+	Role     channel.Role
+	AddedBy  []byte
+}
+
+var sqlChannel = stmt.Query[channelArgs, channelRow](`
+SELECT c.id, c.created_by = ANY (@origins::bytea[]) AS imported, c.type = 'dm' AS direct,
+    c.visibility = 'private' AS private, coalesce(m.role, '') AS role, m.added_by
 FROM ingest.channels c
 LEFT JOIN LATERAL (SELECT m.role, m.added_by FROM ingest.channel_members m
-    WHERE m.community_id = $1 AND m.channel_id = c.id AND m.pubkey = $4 OFFSET 0) AS m ON true
-WHERE c.community_id = $1 AND c.h = $2`
+    WHERE m.community_id = @community AND m.channel_id = c.id AND m.pubkey = @key OFFSET 0) AS m ON true
+WHERE c.community_id = @community AND c.h = @h`)
 
-	// Index: events_id.
-	sqlStored = `SELECT EXISTS (SELECT FROM ingest.events WHERE community_id = $1 AND id = $2)`
-)
+var sqlStored = stmt.Query2[tenant.ID, nostr.ID, bool](`
+SELECT EXISTS (SELECT FROM ingest.events WHERE community_id = $1 AND id = $2)`)
 
 const (
 	errNoChannel      rejection = "its channel was not imported"
@@ -49,15 +65,20 @@ type sourceChannel struct {
 
 // channel finds channel h. It returns errNoChannel or errForeignChannel unless h came from the source.
 func (c *change) channel(ctx context.Context, h string) (ch sourceChannel, err error) {
-	var imported bool
-	err = c.tx.Conn.QueryRow(ctx, sqlChannel, c.tx.Community, h, c.from.origins, c.key[:]).
-		Scan(&ch.id, &imported, &ch.direct, &ch.private, &ch.role, &ch.addedBy)
+	var row channelRow
+	args := channelArgs{Community: c.tx.Community, H: h, Origins: c.from.origins, Key: c.key}
+	err = sqlChannel(args).Scan(ctx, c.tx.Conn, &row)
+	ch.id = row.ID
+	ch.direct = row.Direct
+	ch.private = row.Private
+	ch.role = row.Role
+	ch.addedBy = row.AddedBy
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
 		return ch, errNoChannel
 	case err != nil:
 		return ch, fmt.Errorf("read channel: %w", err)
-	case !imported:
+	case !row.Imported:
 		return ch, errForeignChannel
 	}
 	return ch, nil
@@ -84,7 +105,7 @@ func (c *change) storedEvent(ctx context.Context) (*nostr.Event, error) {
 		return nil, err
 	}
 	var stored bool
-	if err := c.tx.Conn.QueryRow(ctx, sqlStored, c.tx.Community, list[0].ID[:]).Scan(&stored); err != nil {
+	if err := sqlStored(c.tx.Community, list[0].ID).Scan(ctx, c.tx.Conn, &stored); err != nil {
 		return nil, fmt.Errorf("look up event: %w", err)
 	}
 	if !stored {

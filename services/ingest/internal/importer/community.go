@@ -12,6 +12,8 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	importerv1 "github.com/apiary-relay/apiary/proto/gen/apiary/importer/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/keytransfer"
@@ -55,27 +57,38 @@ const (
 	errMalformed   rejection = "the record is malformed"
 )
 
-const (
-	// Returns the agent's owner, or no row if the claim conflicts with a revocation or would nest agents.
-	// The attestation counts as expired, so the agent is admitted only once it presents a current one.
-	// Indexes: agents_pkey, agents_owner, revoked_agents_pkey.
-	sqlPutAgent = `
+// sqlPutAgent returns the agent's owner, or no row if the claim conflicts with a revocation or would
+// nest agents. The attestation counts as expired, so the agent is admitted only once it presents a
+// current one.
+var sqlPutAgent = stmt.Query3[tenant.ID, nostr.PubKey, []byte, []byte](`
 INSERT INTO ingest.agents AS a (community_id, pubkey, owner, until)
 SELECT $1, $2, $3, '-infinity'
 WHERE NOT EXISTS (SELECT FROM ingest.agents WHERE community_id = $1 AND pubkey = $3)
     AND NOT EXISTS (SELECT FROM ingest.agents WHERE owner = $2 AND community_id = $1)
     AND NOT EXISTS (SELECT FROM ingest.revoked_agents WHERE community_id = $1 AND owner = $3 AND pubkey = $2)
 ON CONFLICT (community_id, pubkey) DO UPDATE SET provisional = a.provisional AND a.owner <> $3
-RETURNING owner`
+RETURNING owner`)
 
-	// The statements on invites use its primary key.
-	sqlInsertInvite = `
+type insertInviteArgs struct {
+	Community tenant.ID
+	Key       nostr.PubKey
+	User      []byte
+	ExpiresAt int64
+	MaxUses   int32
+	Uses      int32
+}
+
+// The statements on invites use its primary key.
+var sqlInsertInvite = stmt.Exec[insertInviteArgs](`
 INSERT INTO ingest.invites (community_id, code_hash, role, created_by, expires_at, max_uses, uses)
-VALUES ($1, $2, 'member', $3, to_timestamp($4::bigint), nullif($5, 0), $6) ON CONFLICT DO NOTHING`
-	sqlUseInvite = `
-UPDATE ingest.invites SET uses = least(greatest(uses, $3), max_uses) WHERE community_id = $1 AND code_hash = $2`
-	sqlDeleteInvite = `DELETE FROM ingest.invites WHERE community_id = $1 AND code_hash = $2`
-)
+VALUES (@community, @key, 'member', @user, to_timestamp(@expires_at::bigint), nullif(@max_uses, 0), @uses) ON CONFLICT
+    DO NOTHING`)
+
+var sqlUseInvite = stmt.Exec3[tenant.ID, nostr.PubKey, int32](`
+UPDATE ingest.invites SET uses = least(greatest(uses, $3), max_uses) WHERE community_id = $1 AND code_hash = $2`)
+
+var sqlDeleteInvite = stmt.Exec2[tenant.ID, nostr.PubKey](`
+DELETE FROM ingest.invites WHERE community_id = $1 AND code_hash = $2`)
 
 // applyAgent ignores a removal, because an agent's owner never changes.
 func applyAgent(ctx context.Context, c *change) error {
@@ -86,7 +99,7 @@ func applyAgent(ctx context.Context, c *change) error {
 		return errMalformed
 	}
 	var owner []byte
-	err := c.tx.Conn.QueryRow(ctx, sqlPutAgent, c.tx.Community, c.key[:], c.GetUser()).Scan(&owner)
+	err := sqlPutAgent(c.tx.Community, c.key, c.GetUser()).Scan(ctx, c.tx.Conn, &owner)
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
 		return rejection("the agent is revoked here, owns agents or belongs to an agent")
@@ -151,15 +164,17 @@ func applyInvite(ctx context.Context, c *change) error {
 	switch {
 	case c.removed():
 		tx.Audit(audit.InviteRevoked, object)
-		return tx.Exec(ctx, "delete invite", sqlDeleteInvite, tx.Community, c.key[:])
+		return tx.Run(ctx, "delete invite", sqlDeleteInvite(tx.Community, c.key))
 	case c.known:
-		return tx.Exec(ctx, "update invite", sqlUseInvite, tx.Community, c.key[:], c.GetUses())
+		return tx.Run(ctx, "update invite", sqlUseInvite(tx.Community, c.key, c.GetUses()))
 	case len(c.GetUser()) != len(c.key), c.GetMaxUses() != 0 && c.GetUses() > c.GetMaxUses():
 		return errMalformed
 	}
 	tx.Audit(audit.InviteCreated, object.Until(c.GetExpiresAt()).With("max_uses", strconv.Itoa(int(c.GetMaxUses()))))
-	return tx.Exec(ctx, "store invite", sqlInsertInvite,
-		tx.Community, c.key[:], c.GetUser(), c.GetExpiresAt(), c.GetMaxUses(), c.GetUses())
+	return tx.Run(ctx, "store invite", sqlInsertInvite(insertInviteArgs{
+		Community: tx.Community, Key: c.key, User: c.GetUser(), ExpiresAt: c.GetExpiresAt(),
+		MaxUses: c.GetMaxUses(), Uses: c.GetUses(),
+	}))
 }
 
 func applyArchived(ctx context.Context, c *change) error {
@@ -181,7 +196,8 @@ func (c *change) removedFromCommunity(ctx context.Context) (removed bool, err er
 	if err != nil || role != "" {
 		return false, err
 	}
-	err = c.tx.Conn.QueryRow(ctx, sqlKnown,
-		c.from.community, c.from.name, int32(importerv1.RecordType_RECORD_TYPE_MEMBER), "", c.GetId()).Scan(&removed)
-	return removed, err
+	return sqlKnown(recordArgs{
+		Community: c.from.community, Source: c.from.name, Type: int32(importerv1.RecordType_RECORD_TYPE_MEMBER),
+		Channel: "", ID: c.GetId(),
+	}).One(ctx, c.tx.Conn)
 }

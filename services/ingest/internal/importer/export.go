@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/jackc/pgx/v5"
 	"google.golang.org/grpc"
 
 	"github.com/apiary-relay/apiary/pkg/access"
@@ -13,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
@@ -26,38 +26,49 @@ const (
 	pageBytes  = 2 << 20
 )
 
-var (
-	// Omits kinds $5 and the events that are waiting to be erased. IDs descend within a second, which
-	// is the order of the index. Indexes: events_time, channels_pkey, vanished_pkey.
-	sqlExport = `
+type exportArgs struct {
+	Community  int64
+	Low        int64
+	High       int64
+	AfterID    []byte
+	StateKinds []nostr.Kind
+	Limit      int
+	PageBytes  int
+}
+
+type exportRow struct {
+	CreatedAt int64
+	ID        []byte
+	H         string
+	Body      eventlog.JSON
+}
+
+// sqlExport omits kinds @state_kinds and the events that are waiting to be erased. IDs descend within a
+// second, which is the order of the index.
+var sqlExport = stmt.Query[exportArgs, exportRow](`
 SELECT created_at, id, h, body FROM (
     SELECT *, sum(size) OVER (ORDER BY ord, id DESC ROWS UNBOUNDED PRECEDING) AS total FROM (
         SELECT e.ord, e.created_at, e.id, coalesce(c.h, '') AS h, e.size, e.body
         FROM ingest.events e
         LEFT JOIN LATERAL (
-            SELECT h FROM ingest.channels c WHERE c.community_id = $1 AND c.id = e.channel_id OFFSET 0
+            SELECT h FROM ingest.channels c WHERE c.community_id = @community AND c.id = e.channel_id OFFSET 0
         ) AS c ON true
-        WHERE e.community_id = $1 AND e.ord BETWEEN $2 AND $3
-            AND (e.ord > $2 OR $4::bytea IS NULL OR e.id < $4) AND e.kind <> ALL ($5::integer[])
+        WHERE e.community_id = @community AND e.ord BETWEEN @low AND @high
+            AND (e.ord > @low OR @after_id::bytea IS NULL OR e.id < @after_id)
+            AND e.kind <> ALL (@state_kinds::integer[])
             AND (e.channel_id IS NULL OR c.h IS NOT NULL)
             AND ` + access.Unexpired("e", access.DatabaseTime) + `
-            AND (e.kind = 62 OR NOT ` + access.Vanished("$1", "e.pubkey", "e.created_at") + `)
-        ORDER BY e.ord, e.id DESC LIMIT $6) AS page
+            AND (e.kind = 62 OR NOT ` + access.Vanished("@community", "e.pubkey", "e.created_at") + `)
+        ORDER BY e.ord FETCH FIRST (@limit) ROWS WITH TIES) AS page
 ) AS sized
-WHERE total - size < $7
-ORDER BY ord, id DESC`
+WHERE total - size < @page_bytes
+ORDER BY ord, id DESC LIMIT @limit`)
 
-	// Without statistics, as just after an import, the planner would sort all remaining events for
-	// every page.
-	sqlDisableSort = `SELECT set_config('enable_sort', 'off', true)`
+var sqlChannels = stmt.Query1[tenant.ID, string](`SELECT h FROM ingest.channels WHERE community_id = $1 ORDER BY id`)
 
-	// Index: channels_pkey.
-	sqlChannels = `SELECT h FROM ingest.channels WHERE community_id = $1 ORDER BY id`
-
-	// Lists the members who are not banned, and then each ban and timeout with its expiry in Unix
-	// seconds, or 0. A replaced key counts as banned, because a thief may hold it.
-	// Indexes: community_members_pkey, banned_pubkeys_pkey, archived_identities_pkey, timeouts_pkey.
-	sqlMemberTags = `
+// sqlMemberTags lists the members who are not banned, and then each ban and timeout with its expiry in
+// Unix seconds, or 0. A replaced key counts as banned, because a thief may hold it.
+var sqlMemberTags = stmt.Query1[tenant.ID, nostr.Tag](`
 SELECT ARRAY['member', encode(m.pubkey, 'hex'), m.role] FROM ingest.community_members m
 WHERE m.community_id = $1
     AND NOT ` + access.Banned("$1", "m.pubkey") + `
@@ -69,13 +80,11 @@ SELECT ARRAY['banned', encode(pubkey, 'hex'), '0']
 FROM ingest.archived_identities WHERE community_id = $1 AND replaced_by IS NOT NULL AND NOT imported
 UNION ALL
 SELECT ARRAY['timeout', encode(pubkey, 'hex'), ceil(extract(epoch FROM expires_at))::bigint::text]
-FROM ingest.timeouts WHERE community_id = $1 AND expires_at > now()`
+FROM ingest.timeouts WHERE community_id = $1 AND expires_at > now()`)
 
-	// Indexes: channel_members_pkey, banned_pubkeys_pkey.
-	sqlChannelMemberTags = `
+var sqlChannelMemberTags = stmt.Query3[tenant.ID, int64, bool, nostr.Tag](`
 SELECT ARRAY['p', encode(m.pubkey, 'hex'), '', m.role] FROM ingest.channel_members m
-WHERE m.community_id = $1 AND m.channel_id = $2 AND ($3 OR NOT ` + access.Banned("$1", "m.pubkey") + `)`
-)
+WHERE m.community_id = $1 AND m.channel_id = $2 AND ($3 OR NOT ` + access.Banned("$1", "m.pubkey") + `)`)
 
 var stateKinds = kind.List(func(r kind.Rules) bool { return r.Sender == kind.Relay && r.Class != kind.Regular })
 
@@ -100,18 +109,15 @@ func (s *HistoryServer) ExportEvents(
 		low = max(low, eventlog.Ord(req.GetSince(), after))
 	}
 	resp := &ingestv1.ExportEventsResponse{}
-	b := &pgx.Batch{} // runs as one implicit transaction
-	b.Queue(sqlDisableSort)
-	b.Queue(sqlExport,
-		req.GetCommunity(), low, high, req.GetAfterId(), stateKinds, pageEvents, pageBytes,
-	).Query(func(rows pgx.Rows) (err error) {
-		resp.Events, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (*ingestv1.ExportedEvent, error) {
-			e := &ingestv1.ExportedEvent{}
-			return e, row.Scan(&e.CreatedAt, &e.Id, &e.Channel, (*eventlog.JSON)(&e.Raw))
-		})
-		return err
+	err := sqlExport(exportArgs{
+		Community: req.GetCommunity(), Low: low, High: high, AfterID: req.GetAfterId(), StateKinds: stateKinds,
+		Limit: pageEvents, PageBytes: pageBytes,
+	}).Each(ctx, s.Store.Pool, func(row exportRow) error {
+		event := &ingestv1.ExportedEvent{CreatedAt: row.CreatedAt, Id: row.ID, Channel: row.H, Raw: row.Body}
+		resp.Events = append(resp.Events, event)
+		return nil
 	})
-	return resp, historyError(s.Store.Pool.SendBatch(ctx, b).Close())
+	return resp, historyError(err)
 }
 
 // ExportState implements ingestv1.ImportServiceServer. It does not use the stored member lists,
@@ -138,23 +144,21 @@ func (s *HistoryServer) ExportState(
 func (s *HistoryServer) eachState(
 	ctx context.Context, community tenant.ID, emit func(nostr.Kind, nostr.Tags) error,
 ) error {
-	emitList := func(k nostr.Kind, first nostr.Tag, query string, args ...any) error {
-		rows, _ := s.Store.Pool.Query(ctx, query, args...) // rows reports the error
-		tags, err := pgx.AppendRows(nostr.Tags{first}, rows, pgx.RowTo[nostr.Tag])
+	emitList := func(k nostr.Kind, first nostr.Tag, query stmt.Rows[nostr.Tag]) error {
+		tags, err := query.All(ctx, s.Store.Pool)
 		if err != nil {
 			return fmt.Errorf("list members: %w", err)
 		}
-		return emit(k, tags)
+		return emit(k, append(nostr.Tags{first}, tags...))
 	}
 	access, err := s.access(ctx, community)
 	if err != nil {
 		return err
 	}
-	if err := emitList(nostr.KindRelayMembers, nostr.Tag{"access", access}, sqlMemberTags, community); err != nil {
+	if err := emitList(nostr.KindRelayMembers, nostr.Tag{"access", access}, sqlMemberTags(community)); err != nil {
 		return err
 	}
-	rows, _ := s.Store.Pool.Query(ctx, sqlChannels, community)
-	channels, err := pgx.CollectRows(rows, pgx.RowTo[string])
+	channels, err := sqlChannels(community).All(ctx, s.Store.Pool)
 	if err != nil {
 		return fmt.Errorf("list channels: %w", err)
 	}
@@ -175,7 +179,7 @@ func (s *HistoryServer) eachState(
 		}
 		// A conversation keeps its banned participants, because they are part of its identity.
 		if err := errors.Join(emit(nostr.KindGroupMetadata, ch.MetadataTags()), emitList(
-			nostr.KindGroupMembers, nostr.Tag{"d", h}, sqlChannelMemberTags, community, ch.ID, ch.Type == channel.Direct,
+			nostr.KindGroupMembers, nostr.Tag{"d", h}, sqlChannelMemberTags(community, ch.ID, ch.Type == channel.Direct),
 		)); err != nil {
 			return err
 		}

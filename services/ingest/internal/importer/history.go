@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	importerv1 "github.com/apiary-relay/apiary/proto/gen/apiary/importer/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
@@ -46,8 +47,8 @@ type HistoryServer struct {
 	Imported metric.Int64Counter
 }
 
-// Index: communities_pkey.
-const sqlAccess = `SELECT access FROM ingest.communities WHERE id = $1 AND deleting_at IS NULL`
+var sqlAccess = stmt.Query1[tenant.ID, string](`
+SELECT access FROM ingest.communities WHERE id = $1 AND deleting_at IS NULL`)
 
 // FindCommunity implements ingestv1.ImportServiceServer.
 func (s *HistoryServer) FindCommunity(
@@ -72,7 +73,7 @@ func (s *HistoryServer) FindCommunity(
 
 // access returns a community's access policy, or txn.ErrNoCommunity.
 func (s *HistoryServer) access(ctx context.Context, community tenant.ID) (access string, err error) {
-	err = s.Store.Pool.QueryRow(ctx, sqlAccess, community).Scan(&access)
+	err = sqlAccess(community).Scan(ctx, s.Store.Pool, &access)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return "", txn.ErrNoCommunity
 	}
@@ -111,10 +112,17 @@ func (s *HistoryServer) ImportChannel(
 // convertedTag marks the events that were converted from another system's export (ADR 94).
 const convertedTag = "imported_from"
 
-// Index: imported_records_pkey.
-const sqlRememberChannel = `
-INSERT INTO ingest.imported_records (community_id, source, type, channel, id, digest) VALUES ($1, $2, $3, $4, '', '')
-ON CONFLICT DO NOTHING`
+type rememberChannelArgs struct {
+	Community tenant.ID
+	Source    string
+	Type      int32
+	H         string
+}
+
+var sqlRememberChannel = stmt.Exec[rememberChannelArgs](`
+INSERT INTO ingest.imported_records (community_id, source, type, channel, id, digest) VALUES (@community, @source,
+    @type, @h, '', '')
+ON CONFLICT DO NOTHING`)
 
 // createOnce records that a converted channel was created. It returns a *txn.RejectedError the second
 // time, so that a later export does not bring back a channel that was deleted here.
@@ -122,8 +130,11 @@ func createOnce(ctx context.Context, tx *txn.Tx, metadata *nostr.Event) error {
 	if metadata.Tags.Count(convertedTag) == 0 {
 		return nil
 	}
-	tag, err := tx.Conn.Exec(ctx, sqlRememberChannel, tx.Community, metadata.PubKey.String(),
-		int32(importerv1.RecordType_RECORD_TYPE_CHANNEL), metadata.DTag())
+	args := rememberChannelArgs{
+		Community: tx.Community, Source: metadata.PubKey.String(),
+		Type: int32(importerv1.RecordType_RECORD_TYPE_CHANNEL), H: metadata.DTag(),
+	}
+	tag, err := sqlRememberChannel(args).Exec(ctx, tx.Conn)
 	switch {
 	case err != nil:
 		return fmt.Errorf("record imported channel: %w", err)

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
@@ -15,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
@@ -25,15 +25,21 @@ import (
 
 const maxEvents = 10_000
 
-// Index: events_id.
-const sqlMissing = `
+var sqlMissing = stmt.Query2[tenant.ID, [][]byte, nostr.ID](`
 SELECT q.id FROM unnest($2::bytea[]) AS q (id)
-WHERE NOT EXISTS (SELECT FROM ingest.events e WHERE e.community_id = $1 AND e.id = q.id OFFSET 0)`
+WHERE NOT EXISTS (SELECT FROM ingest.events e WHERE e.community_id = $1 AND e.id = q.id OFFSET 0)`)
 
-// Index: channels_pkey.
-const sqlSourceChannels = `
+type sourceChannelsArgs struct {
+	Community int64
+	Channels  []int64
+	Origins   [][]byte
+	Complete  bool
+}
+
+var sqlSourceChannels = stmt.Query[sourceChannelsArgs, int64](`
 SELECT id FROM ingest.channels
-WHERE community_id = $1 AND ($4 OR id = ANY ($2::bigint[])) AND created_by = ANY ($3::bytea[]) ORDER BY id`
+WHERE community_id = @community AND (@complete OR id = ANY (@channels::bigint[]))
+    AND created_by = ANY (@origins::bytea[]) ORDER BY id`)
 
 // deferred is the verdict of an event whose target may arrive in a later request.
 var deferred = policy.Invalid("deferred")
@@ -153,9 +159,11 @@ func (s *HistoryServer) sourceChannels(
 	for i, key := range keys {
 		origins[i] = channel.Origin(key)
 	}
-	rows, _ := s.Store.Pool.Query(ctx, sqlSourceChannels,
-		req.GetCommunity(), req.GetChannels(), origins, req.GetComplete())
-	return pgx.CollectRows(rows, pgx.RowTo[int64]) // also reports the query's error
+	args := sourceChannelsArgs{
+		Community: req.GetCommunity(), Channels: req.GetChannels(), Origins: origins,
+		Complete: req.GetComplete(),
+	}
+	return sqlSourceChannels(args).All(ctx, s.Store.Pool)
 }
 
 // pending returns the jobs that have not been rejected or deferred.
@@ -204,10 +212,8 @@ func (s *HistoryServer) missingTargets(
 // missing returns the IDs that are not stored.
 func (s *HistoryServer) missing(ctx context.Context, community tenant.ID, ids [][]byte) (map[nostr.ID]bool, error) {
 	missing := map[nostr.ID]bool{}
-	rows, _ := s.Store.Pool.Query(ctx, sqlMissing, community, ids) // rows reports the error
-	var id []byte
-	if _, err := pgx.ForEachRow(rows, []any{&id}, func() error {
-		missing[nostr.ID(id)] = true
+	if err := sqlMissing(community, ids).Each(ctx, s.Store.Pool, func(id nostr.ID) error {
+		missing[id] = true
 		return nil
 	}); err != nil {
 		return nil, fmt.Errorf("look up events: %w", err)

@@ -17,6 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	importerv1 "github.com/apiary-relay/apiary/proto/gen/apiary/importer/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
@@ -32,25 +33,50 @@ const (
 	pageSize = 5000
 )
 
-const (
-	// The statements on imported_records use its primary key.
-	sqlList = `
+type listArgs struct {
+	Community int64
+	Source    string
+	Type      int32
+	Channel   string
+	ID        string
+	Limit     int
+}
+
+// The statements on imported_records use its primary key.
+var sqlList = stmt.Query[listArgs, *importerv1.Record](`
 SELECT type, channel, id, digest FROM ingest.imported_records
-WHERE community_id = $1 AND source = $2 AND (type, channel, id) > ($3, $4, $5) ORDER BY type, channel, id LIMIT $6`
+WHERE community_id = @community AND source = @source AND (type, channel, id) > (@type, @channel, @id)
+ORDER BY type, channel, id LIMIT @limit`)
 
-	whereRecord = ` WHERE community_id = $1 AND source = $2 AND type = $3 AND channel = $4 AND id = $5`
-	sqlKnown    = `SELECT EXISTS (SELECT FROM ingest.imported_records` + whereRecord + `)`
-	sqlForget   = `DELETE FROM ingest.imported_records` + whereRecord
-	sqlRemember = `
-INSERT INTO ingest.imported_records (community_id, source, type, channel, id, digest) VALUES ($1, $2, $3, $4, $5, $6)
-ON CONFLICT (community_id, source, type, channel, id) DO UPDATE SET digest = excluded.digest`
+const whereRecord = ` WHERE community_id = @community AND source = @source AND type = @type AND channel = @channel
+    AND id = @id`
 
-	// Indexes: events_id, channels_pkey.
-	sqlSourceEvent = `
+type recordArgs struct {
+	Community tenant.ID
+	Source    string
+	Type      int32
+	Channel   string
+	ID        string
+}
+
+var sqlKnown = stmt.Query[recordArgs, bool](`SELECT EXISTS (SELECT FROM ingest.imported_records` + whereRecord + `)`)
+
+var sqlForget = stmt.Exec[recordArgs](`DELETE FROM ingest.imported_records` + whereRecord)
+
+type rememberArgs struct {
+	recordArgs
+	Digest []byte
+}
+
+var sqlRemember = stmt.Exec[rememberArgs](`
+INSERT INTO ingest.imported_records (community_id, source, type, channel, id, digest) VALUES (@community, @source,
+    @type, @channel, @id, @digest)
+ON CONFLICT (community_id, source, type, channel, id) DO UPDATE SET digest = excluded.digest`)
+
+var sqlSourceEvent = stmt.Query3[tenant.ID, []byte, [][]byte, eventlog.JSON](`
 SELECT e.body FROM ingest.events e
 WHERE e.community_id = $1 AND e.id = $2 AND (e.channel_id IS NULL OR EXISTS (SELECT FROM ingest.channels c
-    WHERE c.community_id = $1 AND c.id = e.channel_id AND c.created_by = ANY ($3::bytea[]) OFFSET 0))`
-)
+    WHERE c.community_id = $1 AND c.id = e.channel_id AND c.created_by = ANY ($3::bytea[]) OFFSET 0))`)
 
 // Server implements importerv1.StateServiceServer.
 type Server struct {
@@ -92,13 +118,12 @@ func (s *Server) ListRecords(
 	ctx context.Context, req *importerv1.ListRecordsRequest,
 ) (resp *importerv1.ListRecordsResponse, err error) {
 	after := req.GetAfter()
-	rows, _ := s.DB.Pool.Query(ctx, sqlList, req.GetSource().GetCommunity(), req.GetSource().GetName(),
-		int32(after.GetType()), after.GetChannel(), after.GetId(), pageSize) // rows reports the error
+	args := listArgs{
+		Community: req.GetSource().GetCommunity(), Source: req.GetSource().GetName(),
+		Type: int32(after.GetType()), Channel: after.GetChannel(), ID: after.GetId(), Limit: pageSize,
+	}
 	resp = &importerv1.ListRecordsResponse{}
-	resp.Records, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (*importerv1.Record, error) {
-		r := &importerv1.Record{}
-		return r, row.Scan((*int32)(&r.Type), &r.Channel, &r.Id, &r.Digest)
-	})
+	resp.Records, err = sqlList(args).All(ctx, s.DB.Pool)
 	return resp, rpcError(err)
 }
 
@@ -160,8 +185,10 @@ func apply(ctx context.Context, c *change) (reason string, err error) {
 			return "invalid key", nil //nolint:nilerr // one bad record must not stop the others
 		}
 	}
-	args := []any{c.from.community, c.from.name, int32(c.GetType()), c.GetChannel(), c.GetId()}
-	if err := c.tx.Conn.QueryRow(ctx, sqlKnown, args...).Scan(&c.known); err != nil {
+	args := recordArgs{
+		Community: c.from.community, Source: c.from.name, Type: int32(c.GetType()), Channel: c.GetChannel(), ID: c.GetId(),
+	}
+	if err := sqlKnown(args).Scan(ctx, c.tx.Conn, &c.known); err != nil {
 		return "", fmt.Errorf("look up imported record: %w", err)
 	}
 	if h.apply != nil {
@@ -177,9 +204,9 @@ func apply(ctx context.Context, c *change) (reason string, err error) {
 	case err != nil:
 		return "", err
 	case c.removed():
-		return "", c.tx.Exec(ctx, "delete imported record", sqlForget, args...)
+		return "", c.tx.Run(ctx, "delete imported record", sqlForget(args))
 	}
-	return "", c.tx.Exec(ctx, "store imported record", sqlRemember, append(args, c.GetDigest())...)
+	return "", c.tx.Run(ctx, "store imported record", sqlRemember(rememberArgs{recordArgs: args, Digest: c.GetDigest()}))
 }
 
 // EraseEvents implements importerv1.StateServiceServer.
@@ -208,7 +235,7 @@ func (s *Server) EraseEvents(
 
 func erase(ctx context.Context, tx *txn.Tx, from *source, id []byte) (found bool, err error) {
 	var raw eventlog.JSON
-	switch err := tx.Conn.QueryRow(ctx, sqlSourceEvent, tx.Community, id, from.origins).Scan(&raw); {
+	switch err := sqlSourceEvent(tx.Community, id, from.origins).Scan(ctx, tx.Conn, &raw); {
 	case errors.Is(err, pgx.ErrNoRows):
 		return false, nil
 	case err != nil:

@@ -6,14 +6,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/recovery"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -33,56 +33,77 @@ const (
 // roleSince is when m, a row of ingest.community_members, got its role.
 const roleSince = `coalesce(m.role_changed_at, m.added_at)`
 
-var (
-	// Returns the moderators other than key $2 and agents, and whether each is user $3 or has approved the
-	// transfer to key $4 in mode $5. It reads all members, which is acceptable for a rare command.
-	// Indexes: community_members_pkey, transfer_approvals_pkey, people_pubkey, identity_providers_pkey.
-	sqlModerators = `
-SELECT m.pubkey, m.role = 'owner' AS owner, ` + roleSince + ` <= now() - $6::interval AS tenured,
-    EXISTS (SELECT FROM ingest.people p WHERE p.community_id = $1 AND p.pubkey = m.pubkey
+type moderatorsArgs struct {
+	Community        tenant.ID
+	Target           nostr.PubKey
+	Actor            nostr.PubKey
+	Successor        nostr.PubKey
+	Mode             api.TransferMode
+	Tenure           time.Duration
+	ApprovalLifetime time.Duration
+}
+
+// sqlModerators returns the moderators other than key @target and agents, and whether each is user
+// @actor or has approved the transfer to key @successor in mode @mode. It reads all members, which is
+// acceptable for a rare command.
+var sqlModerators = stmt.Query[moderatorsArgs, moderator](`
+SELECT m.pubkey, m.role = 'owner' AS owner, ` + roleSince + ` <= now() - @tenure::interval AS tenured,
+    EXISTS (SELECT FROM ingest.people p WHERE p.community_id = @community AND p.pubkey = m.pubkey
         AND p.issuer = coalesce(provider.issuer, p.issuer) OFFSET 0) AS has_account,
     provider.issuer IS NOT NULL AS needs_account,
-    m.pubkey = $3 OR ` + access.Admitted("$1", "m.pubkey") + ` AND EXISTS (SELECT FROM ingest.transfer_approvals a
-        WHERE a.community_id = $1 AND a.pubkey = $2 AND a.approver = m.pubkey AND a.successor = $4 AND a.mode = $5
-            AND a.approved_at >= greatest(` + roleSince + `, now() - $7::interval) OFFSET 0) AS approves
+    m.pubkey = @actor OR ` + access.Admitted("@community", "m.pubkey") + ` AND EXISTS (SELECT
+        FROM ingest.transfer_approvals a
+        WHERE a.community_id = @community AND a.pubkey = @target AND a.approver = m.pubkey AND a.successor = @successor
+            AND a.mode = @mode
+            AND a.approved_at >= greatest(` + roleSince + `, now() - @approval_lifetime::interval) OFFSET 0) AS approves
 FROM ingest.community_members m
-LEFT JOIN ingest.identity_providers provider ON provider.community_id = $1
-WHERE m.community_id = $1 AND ` + access.ModeratorRole("m.role") + ` AND m.pubkey <> $2
-    AND ` + access.OwnerOf("$1", "m.pubkey") + ` IS NULL
-ORDER BY m.pubkey`
+LEFT JOIN ingest.identity_providers provider ON provider.community_id = @community
+WHERE m.community_id = @community AND ` + access.ModeratorRole("m.role") + ` AND m.pubkey <> @target
+    AND ` + access.OwnerOf("@community", "m.pubkey") + ` IS NULL
+ORDER BY m.pubkey`)
 
-	// Indexes: transfer_approvals_pkey, community_members_pkey.
-	sqlPendingTransfers = `
-SELECT a.pubkey, a.successor, a.mode, (array_agg(a.recovery_code ORDER BY a.approved_at DESC))[1],
-    array_agg(a.approver ORDER BY a.approved_at), max(a.approved_at) + $2::interval
+var sqlPendingTransfers = stmt.Query2[tenant.ID, time.Duration, api.PendingTransfer](`
+SELECT a.pubkey, a.successor, a.mode, (array_agg(a.recovery_code ORDER BY a.approved_at DESC))[1] AS recovery_code,
+    array_agg(a.approver ORDER BY a.approved_at) AS approved_by, max(a.approved_at) + $2::interval AS expires_at
 FROM ingest.transfer_approvals a
 JOIN ingest.community_members m ON m.community_id = $1 AND m.pubkey = a.approver
 WHERE a.community_id = $1 AND ` + access.ModeratorRole("m.role") + `
     AND a.approved_at >= greatest(` + roleSince + `, now() - $2::interval)
 GROUP BY a.pubkey, a.successor, a.mode
-ORDER BY max(a.approved_at) DESC LIMIT 500`
+ORDER BY max(a.approved_at) DESC LIMIT 500`)
 
-	// Indexes: those of package access.
-	sqlIsModerator = `SELECT ` + access.Moderator("$1", "$2")
-)
+var sqlIsModerator = stmt.Query2[tenant.ID, nostr.PubKey, bool](`SELECT ` + access.Moderator("$1", "$2"))
 
-// Index: transfer_approvals_pkey.
-const (
-	// Stores nothing if the approver has $7 other approvals that are newer than $8.
-	sqlApprove = `
+type approveArgs struct {
+	Community        tenant.ID
+	Target           nostr.PubKey
+	Actor            nostr.PubKey
+	Successor        nostr.PubKey
+	Mode             api.TransferMode
+	CodeText         string
+	MaxApprovals     int
+	ApprovalLifetime time.Duration
+}
+
+// sqlApprove stores nothing if the approver has @max_approvals other approvals that are newer than
+// @approval_lifetime.
+var sqlApprove = stmt.Exec[approveArgs](`
 INSERT INTO ingest.transfer_approvals (community_id, pubkey, approver, successor, mode, recovery_code)
-SELECT $1, $2, $3, $4, $5, $6 WHERE $7 > (SELECT count(*) FROM ingest.transfer_approvals
-    WHERE community_id = $1 AND approver = $3 AND pubkey <> $2 AND approved_at >= now() - $8::interval)
+SELECT @community, @target, @actor, @successor, @mode, @code_text WHERE @max_approvals > (SELECT count(*)
+    FROM ingest.transfer_approvals
+    WHERE community_id = @community AND approver = @actor AND pubkey <> @target
+        AND approved_at >= now() - @approval_lifetime::interval)
 ON CONFLICT (community_id, pubkey, approver) DO UPDATE
-SET successor = $4, mode = $5, recovery_code = $6, approved_at = now()`
+SET successor = @successor, mode = @mode, recovery_code = @code_text, approved_at = now()`)
 
-	sqlExpireApprovals = `
-DELETE FROM ingest.transfer_approvals WHERE community_id = $1 AND approved_at < now() - $2::interval`
+var sqlExpireApprovals = stmt.Exec2[tenant.ID, time.Duration](`
+DELETE FROM ingest.transfer_approvals WHERE community_id = $1 AND approved_at < now() - $2::interval`)
 
-	sqlClearApprovals = `DELETE FROM ingest.transfer_approvals WHERE community_id = $1 AND pubkey = $2`
+var sqlClearApprovals = stmt.Exec2[tenant.ID, nostr.PubKey](`
+DELETE FROM ingest.transfer_approvals WHERE community_id = $1 AND pubkey = $2`)
 
-	sqlWithdraw = sqlClearApprovals + ` AND approver = $3`
-)
+var sqlWithdraw = stmt.Exec3[tenant.ID, nostr.PubKey, nostr.PubKey](`
+DELETE FROM ingest.transfer_approvals WHERE community_id = $1 AND pubkey = $2 AND approver = $3`)
 
 // Pending is the OK response for a request that was recorded, and waits for another moderator.
 var Pending = policy.Response(map[string]any{"pending": true})
@@ -115,9 +136,11 @@ func areTwoPeople(moderators []moderator) bool {
 // approve adds the actor's approval to those of a transfer to a named key. If they suffice, it writes
 // nothing and returns the approvers. Otherwise it returns Pending or a rejection.
 func (s *Store) approve(ctx context.Context, tx *txn.Tx, r *request) ([]nostr.PubKey, policy.Verdict, error) {
-	rows, _ := tx.Conn.Query(ctx, sqlModerators,
-		tx.Community, r.target[:], tx.Actor[:], r.successor[:], r.mode, tenure, approvalLifetime) // rows reports the error
-	all, err := pgx.CollectRows(rows, pgx.RowToStructByName[moderator])
+	args := moderatorsArgs{
+		Community: tx.Community, Target: r.target, Actor: tx.Actor, Successor: r.successor, Mode: r.mode,
+		Tenure: tenure, ApprovalLifetime: approvalLifetime,
+	}
+	all, err := sqlModerators(args).All(ctx, tx.Conn)
 	if err != nil {
 		return nil, policy.Verdict{}, fmt.Errorf("read approvals: %w", err)
 	}
@@ -146,8 +169,11 @@ func (s *Store) approve(ctx context.Context, tx *txn.Tx, r *request) ([]nostr.Pu
 }
 
 func (s *Store) recordApproval(ctx context.Context, tx *txn.Tx, r *request) (policy.Verdict, error) {
-	tag, err := tx.Conn.Exec(ctx, sqlApprove,
-		tx.Community, r.target[:], tx.Actor[:], r.successor[:], r.mode, r.codeText, maxApprovals, approvalLifetime)
+	args := approveArgs{
+		Community: tx.Community, Target: r.target, Actor: tx.Actor, Successor: r.successor, Mode: r.mode,
+		CodeText: r.codeText, MaxApprovals: maxApprovals, ApprovalLifetime: approvalLifetime,
+	}
+	tag, err := sqlApprove(args).Exec(ctx, tx.Conn)
 	if err != nil {
 		return policy.Verdict{}, fmt.Errorf("store approval: %w", err)
 	}
@@ -157,7 +183,7 @@ func (s *Store) recordApproval(ctx context.Context, tx *txn.Tx, r *request) (pol
 	}
 	s.record(ctx, tx, audit.TransferApproved,
 		audit.User(r.target).With("successor", r.successor.String()).With("mode", string(r.mode)))
-	return Pending, tx.Exec(ctx, "delete expired approvals", sqlExpireApprovals, tx.Community, approvalLifetime)
+	return Pending, tx.Run(ctx, "delete expired approvals", sqlExpireApprovals(tx.Community, approvalLifetime))
 }
 
 // Handle registers the operations on transfers that wait for approval.
@@ -170,38 +196,23 @@ func (s *Store) Handle(m *httpapi.Mux) {
 func (s *Store) ListTransfers(ctx context.Context, c httpapi.Caller, _ api.Empty) (list api.TransferList, err error) {
 	err = s.db.Precheck(ctx, c.Community, c.PubKey, func(r txn.Reader) (err error) {
 		var moderates bool
-		if err := r.Conn.QueryRow(ctx, sqlIsModerator, r.Community, r.Actor[:]).Scan(&moderates); err != nil {
+		if err := sqlIsModerator(r.Community, r.Actor).Scan(ctx, r.Conn, &moderates); err != nil {
 			return err
 		}
 		if !moderates {
 			return membership.ErrNotModerator
 		}
-		rows, _ := r.Conn.Query(ctx, sqlPendingTransfers, r.Community, approvalLifetime) // rows reports the error
-		list.Transfers, err = pgx.CollectRows(rows, scanPendingTransfer)
+		list.Transfers, err = sqlPendingTransfers(r.Community, approvalLifetime).All(ctx, r.Conn)
 		return err
 	})
 	return list, err
-}
-
-func scanPendingTransfer(row pgx.CollectableRow) (t api.PendingTransfer, err error) {
-	var key, successor []byte
-	var approvers [][]byte
-	if err := row.Scan(&key, &successor, &t.Mode, &t.RecoveryCode, &approvers, &t.ExpiresAt); err != nil {
-		return t, err
-	}
-	t.PubKey = nostr.PubKey(key)
-	t.Successor = nostr.PubKey(successor)
-	for _, approver := range approvers {
-		t.ApprovedBy = append(t.ApprovedBy, nostr.PubKey(approver))
-	}
-	return t, nil
 }
 
 // WithdrawTransfer implements api.WithdrawTransfer. Nobody can withdraw another's approval, or the
 // thief of a moderator's key could block its replacement.
 func (s *Store) WithdrawTransfer(ctx context.Context, c httpapi.Caller, in api.TransferRef) (api.Empty, error) {
 	_, err := membership.AsModerator(ctx, s.db, c.Community, c.PubKey, func(tx *txn.Tx) error {
-		tag, err := tx.Conn.Exec(ctx, sqlWithdraw, tx.Community, in.PubKey[:], tx.Actor[:])
+		tag, err := sqlWithdraw(tx.Community, in.PubKey, tx.Actor).Exec(ctx, tx.Conn)
 		if tag.RowsAffected() > 0 {
 			s.record(ctx, tx, audit.TransferWithdrawn, audit.User(in.PubKey))
 		}

@@ -15,33 +15,32 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/auth"
 	"github.com/apiary-relay/apiary/pkg/nostr/recovery"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// Lists up to $2 keys, imported authors last. Index: archived_identities_pkey.
-	sqlArchived = `
+// sqlArchived lists up to $2 keys, imported authors last.
+var sqlArchived = stmt.Query2[tenant.ID, int, []string](`
 SELECT array(SELECT encode(pubkey, 'hex') FROM ingest.archived_identities WHERE community_id = $1
-    ORDER BY imported, pubkey LIMIT $2)`
+    ORDER BY imported, pubkey LIMIT $2)`)
 
-	// Inserts nothing if $3 keys are archived that could be unarchived. Index: archived_identities_pkey.
-	sqlArchive = `
+// sqlArchive inserts nothing if $3 keys are archived that could be unarchived.
+var sqlArchive = stmt.Exec3[tenant.ID, nostr.PubKey, int](`
 INSERT INTO ingest.archived_identities (community_id, pubkey)
 SELECT $1, $2 WHERE $3 > (SELECT count(*) FROM ingest.archived_identities
-    WHERE community_id = $1 AND NOT imported AND replaced_by IS NULL)`
+    WHERE community_id = $1 AND NOT imported AND replaced_by IS NULL)`)
 
-	// Index: archived_identities_pkey.
-	sqlUnarchive = `DELETE FROM ingest.archived_identities WHERE community_id = $1 AND pubkey = $2`
+var sqlUnarchive = stmt.Exec2[tenant.ID, nostr.PubKey](`
+DELETE FROM ingest.archived_identities WHERE community_id = $1 AND pubkey = $2`)
 
-	// Indexes: addresses_pkey, events_id.
-	sqlUserProfile = `
+var sqlUserProfile = stmt.Query2[tenant.ID, nostr.PubKey, eventlog.JSON](`
 SELECT e.body FROM ingest.addresses a
 JOIN ingest.events e ON e.community_id = a.community_id AND e.id = a.id
-WHERE a.community_id = $1 AND a.kind = 0 AND a.pubkey = $2 AND a.d = ''`
-)
+WHERE a.community_id = $1 AND a.kind = 0 AND a.pubkey = $2 AND a.d = ''`)
 
 // These limits keep the list, at 73 bytes per key, and the announcement within policy.MaxEmitBytes,
 // together with a member list or the announcements of one import call.
@@ -150,11 +149,11 @@ func setArchived(ctx context.Context, tx *txn.Tx, target nostr.PubKey) (policy.V
 		return policy.Restricted("a replaced key or an imported author cannot be unarchived"), nil
 	case st.Archived:
 		announcement.Kind = nostr.KindIdentityUnarchived
-		if err := tx.Exec(ctx, "unarchive identity", sqlUnarchive, tx.Community, target[:]); err != nil {
+		if err := tx.Run(ctx, "unarchive identity", sqlUnarchive(tx.Community, target)); err != nil {
 			return policy.Verdict{}, err
 		}
 	default:
-		tag, err := tx.Conn.Exec(ctx, sqlArchive, tx.Community, target[:], maxArchived)
+		tag, err := sqlArchive(tx.Community, target, maxArchived).Exec(ctx, tx.Conn)
 		if err != nil {
 			return policy.Verdict{}, fmt.Errorf("archive identity: %w", err)
 		}
@@ -175,9 +174,9 @@ func ImportArchived(ctx context.Context, tx *txn.Tx, target nostr.PubKey, archiv
 	}
 	if !archive {
 		tx.Audit(audit.IdentityUnarchived, audit.User(target))
-		return cmp.Or(tx.Exec(ctx, "unarchive identity", sqlUnarchive, tx.Community, target[:]), emitList(ctx, tx))
+		return cmp.Or(tx.Run(ctx, "unarchive identity", sqlUnarchive(tx.Community, target)), emitList(ctx, tx))
 	}
-	tag, err := tx.Conn.Exec(ctx, sqlArchive, tx.Community, target[:], maxArchived)
+	tag, err := sqlArchive(tx.Community, target, maxArchived).Exec(ctx, tx.Conn)
 	if err != nil {
 		return fmt.Errorf("archive identity: %w", err)
 	}
@@ -202,7 +201,7 @@ func answer(tx *txn.Tx, target nostr.PubKey, consent string) txn.Draft {
 // emitList emits the list of archived keys (kind 13535), up to maxArchived of them.
 func emitList(ctx context.Context, tx *txn.Tx) error {
 	var keys []string
-	if err := tx.Conn.QueryRow(ctx, sqlArchived, tx.Community, maxArchived).Scan(&keys); err != nil {
+	if err := sqlArchived(tx.Community, maxArchived).Scan(ctx, tx.Conn, &keys); err != nil {
 		return fmt.Errorf("list archived identities: %w", err)
 	}
 	list := txn.Draft{Kind: nostr.KindArchivedIdentities, Tags: nostr.Tags{{"-"}}}
@@ -227,7 +226,7 @@ func archiveConsent(ctx context.Context, tx *txn.Tx, target nostr.PubKey) (strin
 		return "admin", nil
 	}
 	var raw eventlog.JSON
-	switch err := tx.Conn.QueryRow(ctx, sqlUserProfile, tx.Community, target[:]).Scan(&raw); {
+	switch err := sqlUserProfile(tx.Community, target).Scan(ctx, tx.Conn, &raw); {
 	case errors.Is(err, pgx.ErrNoRows):
 		return "", nil
 	case err != nil:

@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
@@ -20,26 +21,31 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// Registers author $2 with address hash $3, and returns the key that has verified the address.
-	// Indexes: archived_identities_pkey, verified_emails_pkey.
-	sqlImportAuthor = `
+// sqlImportAuthor registers author $2 with address hash $3, and returns the key that has verified the
+// address.
+var sqlImportAuthor = stmt.Query3[tenant.ID, nostr.PubKey, []byte, []byte](`
 INSERT INTO ingest.archived_identities (community_id, pubkey, imported, email_hash) VALUES ($1, $2, true, $3)
 ON CONFLICT (community_id, pubkey) DO UPDATE SET imported = true, email_hash = $3
-RETURNING (SELECT v.pubkey FROM ingest.verified_emails v WHERE v.community_id = $1 AND v.email_hash = $3)`
+RETURNING (SELECT v.pubkey FROM ingest.verified_emails v WHERE v.community_id = $1 AND v.email_hash = $3)`)
 
-	// Records that key $3 has verified an address, and returns up to $4 authors that have it.
-	// Indexes: verified_emails_pkey, archived_identities_email.
-	sqlVerifyEmail = `
+type verifyEmailArgs struct {
+	Community tenant.ID
+	Hash      []byte
+	User      nostr.PubKey
+	Limit     int
+}
+
+// Records that key @user has verified an address, and returns up to @limit authors that have it.
+var sqlVerifyEmail = stmt.Query[verifyEmailArgs, [][]byte](`
 WITH verified AS (
-    INSERT INTO ingest.verified_emails AS v (community_id, email_hash, pubkey) VALUES ($1, $2, $3)
-    ON CONFLICT (community_id, email_hash) DO UPDATE SET pubkey = $3 WHERE v.pubkey <> $3
+    INSERT INTO ingest.verified_emails AS v (community_id, email_hash, pubkey) VALUES (@community, @hash, @user)
+    ON CONFLICT (community_id, email_hash) DO UPDATE SET pubkey = @user WHERE v.pubkey <> @user
 )
-SELECT ARRAY(SELECT pubkey FROM ingest.archived_identities WHERE email_hash = $2 AND community_id = $1 LIMIT $4)`
+SELECT ARRAY(SELECT pubkey FROM ingest.archived_identities WHERE email_hash = @hash AND community_id = @community
+    LIMIT @limit)`)
 
-	// Index: verified_emails_pkey.
-	sqlForgetEmails = `DELETE FROM ingest.verified_emails WHERE community_id = $1 AND pubkey = $2`
-)
+var sqlForgetEmails = stmt.Exec2[tenant.ID, nostr.PubKey](`
+DELETE FROM ingest.verified_emails WHERE community_id = $1 AND pubkey = $2`)
 
 // maxClaims is the maximum number of authors that one call of ClaimByEmail claims.
 const maxClaims = 16
@@ -93,7 +99,7 @@ func (s *Store) Import(ctx context.Context, tx *txn.Tx, authors []Author) (added
 // importAuthor stores an unclaimed author, and reports whether its address has claimed it.
 func (s *Store) importAuthor(ctx context.Context, tx *txn.Tx, a Author) (bool, error) {
 	var claimant []byte
-	err := tx.Conn.QueryRow(ctx, sqlImportAuthor, tx.Community, a.PubKey[:], hashEmail(a.Email)).Scan(&claimant)
+	err := sqlImportAuthor(tx.Community, a.PubKey, hashEmail(a.Email)).Scan(ctx, tx.Conn, &claimant)
 	if err != nil {
 		return false, fmt.Errorf("import author: %w", err)
 	}
@@ -114,7 +120,8 @@ func (s *Store) ClaimByEmail(ctx context.Context, tx *txn.Tx, user nostr.PubKey,
 		return 0, err
 	}
 	var authors [][]byte
-	if err := tx.Conn.QueryRow(ctx, sqlVerifyEmail, tx.Community, hash, user[:], maxClaims).Scan(&authors); err != nil {
+	args := verifyEmailArgs{Community: tx.Community, Hash: hash, User: user, Limit: maxClaims}
+	if err := sqlVerifyEmail(args).Scan(ctx, tx.Conn, &authors); err != nil {
 		return 0, fmt.Errorf("find imported authors: %w", err)
 	}
 	claimed := 0
@@ -167,7 +174,7 @@ func hashEmail(email string) []byte {
 }
 
 func forgetEmails(ctx context.Context, tx *txn.Tx, user nostr.PubKey) error {
-	return tx.Exec(ctx, "delete verified addresses", sqlForgetEmails, tx.Community, user[:])
+	return tx.Run(ctx, "delete verified addresses", sqlForgetEmails(tx.Community, user))
 }
 
 // Server implements ingestv1.IdentityServiceServer. It is safe for concurrent use.

@@ -9,10 +9,10 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
@@ -20,8 +20,8 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Returns a keyState. Indexes: archived_identities_pkey, and those of package access.
-var sqlKeyState = `
+// sqlKeyState returns a keyState.
+var sqlKeyState = stmt.Query2[tenant.ID, nostr.PubKey, keyState](`
 SELECT i.pubkey IS NOT NULL AS archived, coalesce(i.imported, false) AS imported, i.replaced_by,
     ` + access.OwnerOf("$1", "$2") + ` IS NOT NULL AS agent,
     ` + access.RoleOf("$1", "$2") + ` AS role,
@@ -29,7 +29,7 @@ SELECT i.pubkey IS NOT NULL AS archived, coalesce(i.imported, false) AS imported
     ` + access.Lapsed("$1", "$2") + ` AS lapsed,
     ` + access.Admitted("$1", "$2") + ` AS admitted
 FROM (SELECT) AS one
-LEFT JOIN ingest.archived_identities i ON i.community_id = $1 AND i.pubkey = $2`
+LEFT JOIN ingest.archived_identities i ON i.community_id = $1 AND i.pubkey = $2`)
 
 // Store provides the identity operations. It is safe for concurrent use.
 type Store struct {
@@ -76,8 +76,7 @@ type keyState struct {
 }
 
 func readKey(ctx context.Context, tx *txn.Tx, key nostr.PubKey) (keyState, error) {
-	rows, _ := tx.Conn.Query(ctx, sqlKeyState, tx.Community, key[:]) // rows reports the error
-	st, err := pgx.CollectExactlyOneRow(rows, pgx.RowToStructByName[keyState])
+	st, err := sqlKeyState(tx.Community, key).One(ctx, tx.Conn)
 	if err != nil {
 		return st, fmt.Errorf("read key state: %w", err)
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
@@ -12,14 +14,13 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Index: communities_pkey.
-const sqlAllowsTakeover = `SELECT allow_takeover FROM ingest.communities WHERE id = $1`
+var sqlAllowsTakeover = stmt.Query1[tenant.ID, bool](`SELECT allow_takeover FROM ingest.communities WHERE id = $1`)
 
 // takeOver gives a moderator the channels and conversations of another key, which it removes from
 // the community. The key is not retired and has no successor, so its messages keep their author.
 func (s *Store) takeOver(ctx context.Context, tx *txn.Tx, r *request, old keyState) (policy.Verdict, error) {
 	var allowed bool
-	if err := tx.Conn.QueryRow(ctx, sqlAllowsTakeover, tx.Community).Scan(&allowed); err != nil {
+	if err := sqlAllowsTakeover(tx.Community).Scan(ctx, tx.Conn, &allowed); err != nil {
 		return policy.Verdict{}, fmt.Errorf("read settings: %w", err)
 	}
 	switch reader, err := readKey(ctx, tx, r.successor); {
@@ -43,7 +44,7 @@ func (s *Store) takeOver(ctx context.Context, tx *txn.Tx, r *request, old keySta
 	if _, err := membership.Kick(ctx, tx, k.Old); err != nil {
 		return policy.Verdict{}, err
 	}
-	if err := tx.Exec(ctx, "delete approvals", sqlClearApprovals, tx.Community, k.Old[:]); err != nil {
+	if err := tx.Run(ctx, "delete approvals", sqlClearApprovals(tx.Community, k.Old)); err != nil {
 		return policy.Verdict{}, err
 	}
 	s.record(ctx, tx, audit.IdentityTakenOver, approved(audit.User(k.Old).With("successor", k.New.String()), approvers))

@@ -10,6 +10,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
@@ -21,10 +22,9 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Records that key $3 replaces key $2, and the keys that $2 replaced. A provisional attestation of
-// $3 ends, so that it does not inherit a stranger's bans.
-// Indexes: archived_identities_pkey, agents_pkey, transfer_approvals_pkey.
-const sqlRetire = `
+// Records that key $3 replaces key $2, and the keys that $2 replaced. A provisional attestation of $3
+// ends, so that it does not inherit a stranger's bans.
+var sqlRetire = stmt.Exec3[tenant.ID, nostr.PubKey, nostr.PubKey](`
 WITH earlier AS (
     UPDATE ingest.archived_identities SET replaced_by = $3 WHERE community_id = $1 AND replaced_by = $2
 ), attestation AS (
@@ -33,25 +33,23 @@ WITH earlier AS (
     DELETE FROM ingest.transfer_approvals WHERE community_id = $1 AND pubkey = $2
 )
 INSERT INTO ingest.archived_identities (community_id, pubkey, replaced_by) VALUES ($1, $2, $3)
-ON CONFLICT (community_id, pubkey) DO UPDATE SET replaced_by = $3, email_hash = NULL`
+ON CONFLICT (community_id, pubkey) DO UPDATE SET replaced_by = $3, email_hash = NULL`)
 
-const (
-	// Returns whether key $2 has an account, agents or events in a channel. Being added to a channel does
-	// not count, because anyone can do that to a key.
-	// Indexes: people_pubkey, agents_owner, events_author.
-	sqlHasPast = `
+// sqlHasPast returns whether key $2 has an account, agents or events in a channel. Being added to a
+// channel does not count, because anyone can do that to a key.
+var sqlHasPast = stmt.Query2[tenant.ID, nostr.PubKey, bool](`
 SELECT EXISTS (SELECT FROM ingest.people WHERE community_id = $1 AND pubkey = $2)
     OR EXISTS (SELECT FROM ingest.agents WHERE owner = $2 AND community_id = $1)
     OR EXISTS (SELECT FROM (
         SELECT channel_id FROM ingest.events
         WHERE community_id = $1 AND author_key = ingest.author_key($2) AND pubkey = $2 OFFSET 0
-    ) AS e WHERE channel_id IS NOT NULL)`
+    ) AS e WHERE channel_id IS NOT NULL)`)
 
-	// Returns whether the first known host in $2 is one of community $1. Index: community_hosts_pkey.
-	sqlServesHost = `
+// sqlServesHost returns whether the first known host in $2 is one of community $1.
+var sqlServesHost = stmt.Query2[tenant.ID, []string, bool](`
 SELECT coalesce((SELECT community_id = $1 FROM ingest.community_hosts
-    WHERE host = ANY ($2::text[]) AND community_id IS NOT NULL ORDER BY array_position($2, host::text) LIMIT 1), false)`
-)
+    WHERE host = ANY ($2::text[]) AND community_id IS NOT NULL ORDER BY array_position($2, host::text) LIMIT 1),
+    false)`)
 
 // Rejections of a transfer.
 var (
@@ -171,11 +169,11 @@ func (s *Store) rebind(
 // messages under the new one, so a moderator could otherwise put words in a member's mouth.
 func checkSuccessor(ctx context.Context, tx *txn.Tx, r *request) (policy.Verdict, error) {
 	var hasPast, ownHost bool
-	if err := tx.Conn.QueryRow(ctx, sqlHasPast, tx.Community, r.successor[:]).Scan(&hasPast); err != nil {
+	if err := sqlHasPast(tx.Community, r.successor).Scan(ctx, tx.Conn, &hasPast); err != nil {
 		return policy.Verdict{}, fmt.Errorf("read new key: %w", err)
 	}
 	hosts := tenant.Candidates(r.code.Host)
-	if err := tx.Conn.QueryRow(ctx, sqlServesHost, tx.Community, hosts).Scan(&ownHost); err != nil {
+	if err := sqlServesHost(tx.Community, hosts).Scan(ctx, tx.Conn, &ownHost); err != nil {
 		return policy.Verdict{}, fmt.Errorf("resolve host: %w", err)
 	}
 	switch st, err := readKey(ctx, tx, r.successor); {
@@ -233,7 +231,7 @@ func approved(object audit.Object, approvers []nostr.PubKey) audit.Object {
 func (s *Store) transfer(
 	ctx context.Context, tx *txn.Tx, k command.Replacement, approvers []nostr.PubKey, announcement txn.Draft,
 ) error {
-	if err := tx.Exec(ctx, "retire key", sqlRetire, tx.Community, k.Old[:], k.New[:]); err != nil {
+	if err := tx.Run(ctx, "retire key", sqlRetire(tx.Community, k.Old, k.New)); err != nil {
 		return err
 	}
 	if err := moderation.Disown(ctx, tx, k.Old); err != nil {

@@ -12,76 +12,114 @@ import (
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-var (
-	// Returns the attestationState for agent $2, owner $3 and expiration $4. Counts the owner's
-	// unrevoked agents up to $5.
-	// Indexes: communities_pkey, community_members_pkey, banned_pubkeys_pkey, agents_pkey,
-	// agents_owner, revoked_agents_pkey, people_pubkey.
-	sqlAttestationState = `
-SELECT c.acl_version, c.access = 'closed', c.agents = 'admit',
-    ` + access.Banned("c.id", "$2") + ` AND NOT coalesce(known.suspended AND known.owner = $3, false)
-        OR ` + access.Banned("c.id", "$3") + `,
-    ` + access.RoleOf("c.id", "$3") + `,
-    known.owner, known.owner = $3 AND (known.until IS NULL OR coalesce(known.until >= $4, false)),
-    EXISTS (SELECT FROM ingest.agents a WHERE a.community_id = c.id AND a.pubkey = $3)
-        OR EXISTS (SELECT FROM ingest.agents a WHERE a.owner = $2 AND a.community_id = c.id),
+type attestationStateArgs struct {
+	Community tenant.ID
+	Agent     nostr.PubKey
+	Owner     nostr.PubKey
+	Until     any
+	Limit     int
+}
+
+type attestationStateRow struct {
+	ACLVersion    int64
+	Closed        bool
+	AdmitsAgents  bool
+	Banned        bool
+	Role          access.Role
+	Owner         []byte
+	Covered       *bool
+	Nested        bool
+	Agents        int
+	Provisional   bool
+	Revoked       bool
+	AgentIsMember bool
+	Suspended     bool
+	HasAccount    bool
+}
+
+// sqlAttestationState returns the attestationState for agent @agent, owner @owner and expiration @until.
+// Counts the owner's unrevoked agents up to @limit.
+var sqlAttestationState = stmt.Query[attestationStateArgs, attestationStateRow](`
+SELECT c.acl_version, c.access = 'closed' AS closed, c.agents = 'admit' AS admits_agents,
+    ` + access.Banned("c.id", "@agent") + ` AND NOT coalesce(known.suspended AND known.owner = @owner, false)
+        OR ` + access.Banned("c.id", "@owner") + ` AS banned,
+    ` + access.RoleOf("c.id", "@owner") + ` AS role,
+    known.owner, known.owner = @owner AND (known.until IS NULL OR coalesce(known.until >= @until, false)) AS covered,
+    EXISTS (SELECT FROM ingest.agents a WHERE a.community_id = c.id AND a.pubkey = @owner)
+        OR EXISTS (SELECT FROM ingest.agents a WHERE a.owner = @agent AND a.community_id = c.id) AS nested,
     (SELECT count(*) FROM (SELECT FROM ingest.agents a
-        WHERE a.owner = $3 AND a.community_id = c.id AND NOT EXISTS (SELECT FROM ingest.revoked_agents r
-            WHERE r.community_id = c.id AND r.owner = $3 AND r.pubkey = a.pubkey)
-        LIMIT $5) AS counted),
+        WHERE a.owner = @owner AND a.community_id = c.id AND NOT EXISTS (SELECT FROM ingest.revoked_agents r
+            WHERE r.community_id = c.id AND r.owner = @owner AND r.pubkey = a.pubkey)
+        LIMIT @limit) AS counted) AS agents,
     coalesce(known.provisional, false) AS provisional,
     EXISTS (SELECT FROM ingest.revoked_agents r
-        WHERE r.community_id = c.id AND r.owner = $3 AND r.pubkey = $2) AS revoked,
-    ` + access.RoleOf("c.id", "$2") + ` <> '' AS agent_is_member,
+        WHERE r.community_id = c.id AND r.owner = @owner AND r.pubkey = @agent) AS revoked,
+    ` + access.RoleOf("c.id", "@agent") + ` <> '' AS agent_is_member,
     coalesce(known.suspended, false) AS suspended,
-    EXISTS (SELECT FROM ingest.people p WHERE p.community_id = c.id AND p.pubkey = $2) AS has_account
+    EXISTS (SELECT FROM ingest.people p WHERE p.community_id = c.id AND p.pubkey = @agent) AS has_account
 FROM ingest.communities c
-LEFT JOIN ingest.agents known ON known.community_id = c.id AND known.pubkey = $2
-WHERE c.id = $1 AND c.archived_at IS NULL`
+LEFT JOIN ingest.agents known ON known.community_id = c.id AND known.pubkey = @agent
+WHERE c.id = @community AND c.archived_at IS NULL`)
 
-	// Keeps the later expiration, because the agent could present that attestation again. Another owner
-	// replaces a provisional one. Index: agents_pkey.
-	sqlAttest = `
-INSERT INTO ingest.agents (community_id, pubkey, owner, until, provisional) VALUES ($1, $2, $3, $4, $5)
+type attestArgs struct {
+	Community   tenant.ID
+	Agent       nostr.PubKey
+	Owner       nostr.PubKey
+	Until       any
+	Provisional bool
+}
+
+// sqlAttest keeps the later expiration, because the agent could present that attestation again. Another
+// owner replaces a provisional one.
+var sqlAttest = stmt.Exec[attestArgs](`
+INSERT INTO ingest.agents (community_id, pubkey, owner, until, provisional) VALUES (@community, @agent, @owner, @until,
+    @provisional)
 ON CONFLICT (community_id, pubkey) DO UPDATE
 SET owner = excluded.owner, provisional = agents.provisional AND excluded.provisional, suspended = false,
     until = CASE WHEN agents.owner <> excluded.owner THEN excluded.until
     WHEN agents.until IS NULL OR excluded.until IS NULL THEN NULL
-    ELSE greatest(agents.until, excluded.until) END`
+    ELSE greatest(agents.until, excluded.until) END`)
 
-	// Returns an owner's agents and whether each one is a member in its own right.
-	// Indexes: agents_owner, community_members_pkey.
-	sqlAgentsOf = `
+type agentsOfRow struct {
+	PubKey nostr.PubKey
+	Member bool
+}
+
+// sqlAgentsOf returns an owner's agents and whether each one is a member in its own right.
+var sqlAgentsOf = stmt.Query2[tenant.ID, nostr.PubKey, agentsOfRow](`
 SELECT a.pubkey, EXISTS (SELECT FROM ingest.community_members m
-    WHERE m.community_id = $1 AND m.pubkey = a.pubkey OFFSET 0)
+    WHERE m.community_id = $1 AND m.pubkey = a.pubkey OFFSET 0) AS member
 FROM ingest.agents a WHERE a.owner = $2 AND a.community_id = $1
-ORDER BY a.pubkey`
+ORDER BY a.pubkey`)
 
-	// Also reports whether a lease has run out or is due for renewal, which saves polling for that.
-	// Indexes: agents_until, people_renewal, leases_until.
-	sqlExpiredAttestations = `
+type expiredAttestationsRow struct {
+	Communities []tenant.ID
+	LeaseDue    bool
+}
+
+// Also reports whether a lease has run out or is due for renewal, which saves polling for that.
+var sqlExpiredAttestations = stmt.Query1[int, expiredAttestationsRow](`
 SELECT ARRAY(SELECT community_id FROM ingest.agents WHERE until > '-infinity' AND until <= now()
-        GROUP BY community_id ORDER BY min(until) LIMIT $1),
+        GROUP BY community_id ORDER BY min(until) LIMIT $1) AS communities,
     coalesce(least((SELECT min(renew_at) FROM ingest.people),
-        (SELECT min(until) FROM ingest.leases WHERE until > '-infinity')) <= now(), false)`
+        (SELECT min(until) FROM ingest.leases WHERE until > '-infinity')) <= now(), false) AS lease_due`)
 
-	// Marks expired attestations as handled by setting until to -infinity.
-	// Indexes: agents_until, agents_pkey.
-	sqlExpireAttestations = `
+// sqlExpireAttestations marks expired attestations as handled by setting until to -infinity.
+var sqlExpireAttestations = stmt.Query2[tenant.ID, int, nostr.PubKey](`
 UPDATE ingest.agents a SET until = '-infinity'
 FROM (
     SELECT pubkey FROM ingest.agents
     WHERE until > '-infinity' AND until <= now() AND community_id = $1 ORDER BY until LIMIT $2
 ) AS q
 WHERE a.community_id = $1 AND a.pubkey = q.pubkey
-RETURNING a.pubkey`
-)
+RETURNING a.pubkey`)
 
 // Errors returned by Attest.
 var (
@@ -126,25 +164,34 @@ type attestationState struct {
 
 func readAttestationState(ctx context.Context, conn *pgx.Conn, a Attestation, maxAgents int) (attestationState, error) {
 	var st attestationState
-	var version int64
-	var owner []byte
-	var covered *bool
-	err := conn.QueryRow(ctx, sqlAttestationState, a.Community, a.Agent[:], a.Owner[:], nullTime(a.Until), maxAgents).
-		Scan(&version, &st.closed, &st.admitsAgents, &st.banned, &st.role, &owner, &covered, &st.nested, &st.agents,
-			&st.provisional, &st.revoked, &st.agentIsMember, &st.suspended, &st.hasAccount)
+	args := attestationStateArgs{
+		Community: a.Community, Agent: a.Agent, Owner: a.Owner, Until: nullTime(a.Until), Limit: maxAgents,
+	}
+	row, err := sqlAttestationState(args).One(ctx, conn)
+	st.closed = row.Closed
+	st.admitsAgents = row.AdmitsAgents
+	st.banned = row.Banned
+	st.role = row.Role
+	st.nested = row.Nested
+	st.agents = row.Agents
+	st.provisional = row.Provisional
+	st.revoked = row.Revoked
+	st.agentIsMember = row.AgentIsMember
+	st.suspended = row.Suspended
+	st.hasAccount = row.HasAccount
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
 		return st, txn.ErrNoCommunity
 	case err != nil:
 		return st, fmt.Errorf("read attestation state: %w", err)
 	}
-	st.version = uint64(version)
-	st.covered = covered != nil && *covered && !st.suspended && (a.Provisional || !st.provisional)
+	st.version = uint64(row.ACLVersion)
+	st.covered = row.Covered != nil && *row.Covered && !st.suspended && (a.Provisional || !st.provisional)
 	if a.Provisional && (!st.closed || !st.admitsAgents || st.agentIsMember) {
 		st.covered = true // it would grant nothing
 	}
-	if owner != nil {
-		st.owner = new(nostr.PubKey(owner))
+	if row.Owner != nil {
+		st.owner = new(nostr.PubKey(row.Owner))
 	}
 	return st, nil
 }
@@ -214,8 +261,11 @@ func attest(ctx context.Context, tx *txn.Tx, a Attestation, maxAgents int) error
 	if err != nil || st.covered {
 		return err
 	}
-	err = tx.Exec(ctx, "store attestation", sqlAttest,
-		a.Community, a.Agent[:], a.Owner[:], nullTime(a.Until), a.Provisional)
+	args := attestArgs{
+		Community: a.Community, Agent: a.Agent, Owner: a.Owner, Until: nullTime(a.Until),
+		Provisional: a.Provisional,
+	}
+	err = tx.Run(ctx, "store attestation", sqlAttest(args))
 	if err != nil {
 		return err
 	}
@@ -249,16 +299,10 @@ func nullTime(t time.Time) any {
 // agentsOf returns an owner's agents, and the subset that are not members in their own right.
 // Attest bounds their number.
 func agentsOf(ctx context.Context, tx *txn.Tx, owner nostr.PubKey) (all, dependent []nostr.PubKey, err error) {
-	rows, err := tx.Conn.Query(ctx, sqlAgentsOf, tx.Community, owner[:])
-	if err != nil {
-		return nil, nil, fmt.Errorf("read agents: %w", err)
-	}
-	var key []byte
-	var member bool
-	if _, err := pgx.ForEachRow(rows, []any{&key, &member}, func() error {
-		all = append(all, nostr.PubKey(key))
-		if !member {
-			dependent = append(dependent, nostr.PubKey(key))
+	if err := sqlAgentsOf(tx.Community, owner).Each(ctx, tx.Conn, func(row agentsOfRow) error {
+		all = append(all, row.PubKey)
+		if !row.Member {
+			dependent = append(dependent, row.PubKey)
 		}
 		return nil
 	}); err != nil {
@@ -267,38 +311,21 @@ func agentsOf(ctx context.Context, tx *txn.Tx, owner nostr.PubKey) (all, depende
 	return all, dependent, nil
 }
 
-func collectKeys(rows pgx.Rows) ([]nostr.PubKey, error) {
-	keys, err := pgx.CollectRows(rows, func(row pgx.CollectableRow) (nostr.PubKey, error) {
-		var key []byte
-		err := row.Scan(&key)
-		return nostr.PubKey(key), err
-	})
-	if err != nil {
-		return nil, fmt.Errorf("read agent keys: %w", err)
-	}
-	return keys, nil
-}
-
 // ExpireAttestations processes up to limit expired attestations in each of up to limit communities,
 // and returns the number of communities. In a closed community it revokes the agents' connections
 // and bumps the ACL version to invalidate cached access.
 func (s *Store) ExpireAttestations(ctx context.Context, limit int) (int, error) {
-	var communities []tenant.ID
-	var leaseDue bool
-	if err := s.db.Pool.QueryRow(ctx, sqlExpiredAttestations, limit).Scan(&communities, &leaseDue); err != nil {
+	var row expiredAttestationsRow
+	if err := sqlExpiredAttestations(limit).Scan(ctx, s.db.Pool, &row); err != nil {
 		return 0, fmt.Errorf("find expired attestations: %w", err)
 	}
-	if leaseDue && s.OnLeaseDue != nil {
+	if row.LeaseDue && s.OnLeaseDue != nil {
 		s.OnLeaseDue()
 	}
 	var failures error // a community that is moving must not delay the others
-	for _, community := range communities {
+	for _, community := range row.Communities {
 		if _, err := s.db.Modify(ctx, community, nostr.PubKey{}, func(tx *txn.Tx) error {
-			rows, err := tx.Conn.Query(ctx, sqlExpireAttestations, community, limit)
-			if err != nil {
-				return err
-			}
-			expired, err := collectKeys(rows)
+			expired, err := sqlExpireAttestations(community, limit).All(ctx, tx.Conn)
 			if err != nil || len(expired) == 0 || !tx.CommunityState().Closed {
 				return err
 			}
@@ -310,5 +337,5 @@ func (s *Store) ExpireAttestations(ctx context.Context, limit int) (int, error) 
 			failures = errors.Join(failures, fmt.Errorf("expire attestations: %w", err))
 		}
 	}
-	return len(communities), failures
+	return len(row.Communities), failures
 }

@@ -6,6 +6,8 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -14,17 +16,19 @@ import (
 // Revoking an owned key always succeeds.
 const MaxRevokedAgents = 1000
 
-var (
-	// Indexes: agents_pkey, revoked_agents_pkey.
-	sqlRevocationState = `
-SELECT ` + access.Owns("$1", "$2", "$3") + ` AS owned,
-    (SELECT count(*) FROM ingest.revoked_agents WHERE community_id = $1 AND owner = $2) AS revoked`
+type revocationStateRow struct {
+	Owned   bool
+	Revoked int
+}
 
-	// Ends the attestation. The row of an owned key remains, so that the owner can still delete what
-	// was published with it. A hosted agent's key is destroyed. Returns whether a provisional
-	// attestation ended.
-	// Indexes: revoked_agents_pkey, agents_pkey.
-	sqlRevokeAgent = `
+var sqlRevocationState = stmt.Query3[tenant.ID, nostr.PubKey, nostr.PubKey, revocationStateRow](`
+SELECT ` + access.Owns("$1", "$2", "$3") + ` AS owned,
+    (SELECT count(*) FROM ingest.revoked_agents WHERE community_id = $1 AND owner = $2) AS revoked`)
+
+// sqlRevokeAgent ends the attestation. The row of an owned key remains, so that the owner can still
+// delete what was published with it. A hosted agent's key is destroyed. Returns whether a provisional
+// attestation ended.
+var sqlRevokeAgent = stmt.Query3[tenant.ID, nostr.PubKey, nostr.PubKey, bool](`
 WITH revoked AS (
     INSERT INTO ingest.revoked_agents (community_id, owner, pubkey) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING
 ), expired AS (
@@ -35,14 +39,13 @@ WITH revoked AS (
 ), deleted AS (
     DELETE FROM ingest.agents WHERE community_id = $1 AND pubkey = $3 AND owner = $2 AND provisional RETURNING pubkey
 )
-SELECT EXISTS (SELECT FROM deleted) AS provisional`
-)
+SELECT EXISTS (SELECT FROM deleted) AS provisional`)
 
 // AuthorizeRevocation checks that the actor may revoke key, and reports whether the actor owns it.
 // Any other key can be revoked too, because an attestation can leak before its first use.
 func AuthorizeRevocation(ctx context.Context, r txn.Reader, key nostr.PubKey) (owned bool, _ policy.Verdict, _ error) {
-	var revoked int
-	err := r.Conn.QueryRow(ctx, sqlRevocationState, r.Community, r.Actor[:], key[:]).Scan(&owned, &revoked)
+	row, err := sqlRevocationState(r.Community, r.Actor, key).One(ctx, r.Conn)
+	owned = row.Owned
 	if err != nil {
 		return false, policy.Verdict{}, fmt.Errorf("read revoked agents: %w", err)
 	}
@@ -54,7 +57,7 @@ func AuthorizeRevocation(ctx context.Context, r txn.Reader, key nostr.PubKey) (o
 		return false, policy.Invalid("you cannot revoke your own key"), nil
 	case owned && role == policy.RoleOwner:
 		return false, policy.Restricted("this agent owns the community; ask an operator to transfer it first"), nil
-	case !owned && revoked >= MaxRevokedAgents:
+	case !owned && row.Revoked >= MaxRevokedAgents:
 		return false, policy.Restricted(fmt.Sprintf("revoked agent limit reached (maximum %d)", MaxRevokedAgents)), nil
 	}
 	return owned, policy.Verdict{}, nil
@@ -64,7 +67,7 @@ func AuthorizeRevocation(ctx context.Context, r txn.Reader, key nostr.PubKey) (o
 // If the actor owns the key, the caller must also ban it.
 func RevokeAgent(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error {
 	var provisional bool
-	if err := tx.Conn.QueryRow(ctx, sqlRevokeAgent, tx.Community, tx.Actor[:], key[:]).Scan(&provisional); err != nil {
+	if err := sqlRevokeAgent(tx.Community, tx.Actor, key).Scan(ctx, tx.Conn, &provisional); err != nil {
 		return fmt.Errorf("revoke agent: %w", err)
 	}
 	if !provisional {

@@ -16,47 +16,62 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-var (
-	// Index: invites_pkey.
-	sqlCountInvites = `SELECT count(*) FROM ingest.invites WHERE community_id = $1`
+var sqlCountInvites = stmt.Query1[tenant.ID, int](`SELECT count(*) FROM ingest.invites WHERE community_id = $1`)
 
-	sqlInsertInvite = `
+type insertInviteArgs struct {
+	Community tenant.ID
+	CodeHash  []byte
+	Role      policy.Role
+	Actor     nostr.PubKey
+	TTL       float64
+	Uses      int
+}
+
+var sqlInsertInvite = stmt.Query[insertInviteArgs, time.Time](`
 INSERT INTO ingest.invites (community_id, code_hash, role, created_by, expires_at, max_uses)
-VALUES ($1, $2, $3, $4, now() + make_interval(secs => $5), nullif($6, 0))
-RETURNING expires_at`
+VALUES (@community, @code_hash, @role, @actor, now() + make_interval(secs => @ttl), nullif(@uses, 0))
+RETURNING expires_at`)
 
-	// Always returns one row, even for an unknown code. A code is valid only while its creator is a
-	// moderator and is not banned. Owner invites come from an operator and have no creator.
-	// Indexes: invites_pkey, community_members_pkey, agents_pkey, banned_pubkeys_pkey.
-	sqlCheckClaim = `
-SELECT ` + access.Banned("$1", "$2") + `,
-    ` + access.RoleOf("$1", "$2") + `,
-    coalesce(i.role, ''), coalesce(i.expires_at <= now(), false), coalesce(i.uses >= i.max_uses, false)
+type checkClaimRow struct {
+	Banned  bool
+	Current policy.Role
+	Granted policy.Role
+	Expired bool
+	UsedUp  bool
+}
+
+// sqlCheckClaim always returns one row, even for an unknown code. A code is valid only while its creator
+// is a moderator and is not banned. Owner invites come from an operator and have no creator.
+var sqlCheckClaim = stmt.Query3[tenant.ID, nostr.PubKey, []byte, checkClaimRow](`
+SELECT ` + access.Banned("$1", "$2") + ` AS banned,
+    ` + access.RoleOf("$1", "$2") + ` AS current,
+    coalesce(i.role, '') AS granted, coalesce(i.expires_at <= now(), false) AS expired, coalesce(i.uses >= i.max_uses,
+        false) AS used_up
 FROM (SELECT) AS one
 LEFT JOIN ingest.invites i ON i.community_id = $1 AND i.code_hash = $3
-    AND (i.role = 'owner' OR ` + access.Moderator("$1", "i.created_by") + `)`
+    AND (i.role = 'owner' OR ` + access.Moderator("$1", "i.created_by") + `)`)
 
-	// Scans at most MaxInvites rows. Index: invites_pkey.
-	sqlDeleteInvitesBy = `DELETE FROM ingest.invites WHERE community_id = $1 AND created_by = $2`
+// sqlDeleteInvitesBy scans at most MaxInvites rows.
+var sqlDeleteInvitesBy = stmt.Exec2[tenant.ID, nostr.PubKey](`
+DELETE FROM ingest.invites WHERE community_id = $1 AND created_by = $2`)
 
-	// Index: invites_pkey.
-	sqlUseInvite = `UPDATE ingest.invites SET uses = uses + 1 WHERE community_id = $1 AND code_hash = $2`
+var sqlUseInvite = stmt.Exec2[tenant.ID, []byte](`
+UPDATE ingest.invites SET uses = uses + 1 WHERE community_id = $1 AND code_hash = $2`)
 
-	// Indexes: invites_expiry, invites_pkey.
-	sqlPruneInvites = `
+var sqlPruneInvites = stmt.Exec2[time.Time, int](`
 DELETE FROM ingest.invites i
 USING (
     SELECT community_id, code_hash FROM ingest.invites
     WHERE expires_at < $1 ORDER BY expires_at LIMIT $2
     FOR UPDATE SKIP LOCKED) AS q
-WHERE i.community_id = q.community_id AND i.code_hash = q.code_hash`
-)
+WHERE i.community_id = q.community_id AND i.code_hash = q.code_hash`)
 
 // MaxInvites is the maximum number of invites per community, including expired ones that have not
 // been pruned.
@@ -108,15 +123,17 @@ func (s *Store) MintInvite(
 	invite := Invite{Code: newInviteCode()}
 	_, err := AsModerator(ctx, s.db, community, actor, func(tx *txn.Tx) error {
 		var open int
-		if err := tx.Conn.QueryRow(ctx, sqlCountInvites, community).Scan(&open); err != nil {
+		if err := sqlCountInvites(community).Scan(ctx, tx.Conn, &open); err != nil {
 			return err
 		}
 		if open >= MaxInvites {
 			return ErrTooManyInvites
 		}
-		err := tx.Conn.QueryRow(ctx, sqlInsertInvite,
-			community, policy.HashInviteCode(invite.Code), role, actor[:], ttl.Seconds(), uses,
-		).Scan(&invite.ExpiresAt)
+		args := insertInviteArgs{
+			Community: community, CodeHash: policy.HashInviteCode(invite.Code), Role: role, Actor: actor,
+			TTL: ttl.Seconds(), Uses: uses,
+		}
+		err := sqlInsertInvite(args).Scan(ctx, tx.Conn, &invite.ExpiresAt)
 		if err != nil {
 			return err
 		}
@@ -149,8 +166,10 @@ func InviteOwner(ctx context.Context, tx *txn.Tx) (string, error) {
 	}
 	code := newInviteCode()
 	tx.Audit(audit.InviteCreated, inviteObject(code).With("role", string(policy.RoleOwner)))
-	return code, tx.Exec(ctx, "invite owner", sqlInsertInvite,
-		tx.Community, policy.HashInviteCode(code), policy.RoleOwner, noCreator[:], ttl.Seconds(), 1)
+	return code, tx.Run(ctx, "invite owner", sqlInsertInvite(insertInviteArgs{
+		Community: tx.Community, CodeHash: policy.HashInviteCode(code), Role: policy.RoleOwner,
+		Actor: noCreator, TTL: ttl.Seconds(), Uses: 1,
+	}).Command)
 }
 
 // Claim is a user's request to join with an invite.
@@ -194,28 +213,25 @@ func (s *Store) ClaimInvite(ctx context.Context, c Claim) (policy.Role, error) {
 
 // checkClaim returns the role that the code would give the actor, or one of ClaimInvite's errors.
 func (s *Store) checkClaim(ctx context.Context, r txn.Reader, code, receipt string) (policy.Role, error) {
-	var banned, expired, usedUp bool
-	var current, granted policy.Role
-	err := r.Conn.QueryRow(ctx, sqlCheckClaim, r.Community, r.Actor[:], policy.HashInviteCode(code)).
-		Scan(&banned, &current, &granted, &expired, &usedUp)
-	promotes := granted == policy.RoleOwner && current != granted && !expired && !usedUp
+	row, err := sqlCheckClaim(r.Community, r.Actor, policy.HashInviteCode(code)).One(ctx, r.Conn)
+	promotes := row.Granted == policy.RoleOwner && row.Current != row.Granted && !row.Expired && !row.UsedUp
 	switch {
 	case err != nil:
 		return "", fmt.Errorf("look up invite: %w", err)
-	case banned:
+	case row.Banned:
 		return "", ErrBanned
-	case current != "" && !promotes:
-		return current, ErrAlreadyMember
-	case granted == "":
+	case row.Current != "" && !promotes:
+		return row.Current, ErrAlreadyMember
+	case row.Granted == "":
 		return "", ErrInviteInvalid
-	case expired:
+	case row.Expired:
 		return "", ErrInviteExpired
-	case usedUp:
+	case row.UsedUp:
 		return "", ErrInviteUsedUp
 	case s.joinPolicy != nil && !s.joinPolicy.Verify(r.Community, code, receipt):
 		return "", ErrPolicyRequired
 	}
-	return granted, nil
+	return row.Granted, nil
 }
 
 // claim validates the code, consumes one use and adds the actor as a member.
@@ -224,7 +240,7 @@ func (s *Store) claim(ctx context.Context, tx *txn.Tx, code, receipt string) (po
 	if err != nil {
 		return role, err
 	}
-	if _, err := tx.Conn.Exec(ctx, sqlUseInvite, tx.Community, policy.HashInviteCode(code)); err != nil {
+	if _, err := sqlUseInvite(tx.Community, policy.HashInviteCode(code)).Exec(ctx, tx.Conn); err != nil {
 		return "", fmt.Errorf("use invite: %w", err)
 	}
 	return role, Admit(ctx, tx, tx.Actor, role)
@@ -233,11 +249,11 @@ func (s *Store) claim(ctx context.Context, tx *txn.Tx, code, receipt string) (po
 // deleteInvitesBy deletes a former moderator's invites, so that they do not become valid again
 // after a later promotion.
 func deleteInvitesBy(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) error {
-	return tx.Exec(ctx, "delete member's invites", sqlDeleteInvitesBy, tx.Community, pubkey[:])
+	return tx.Run(ctx, "delete member's invites", sqlDeleteInvitesBy(tx.Community, pubkey))
 }
 
 // PruneInvites deletes up to limit invites that expired before the given time and returns the
 // number deleted.
 func (s *Store) PruneInvites(ctx context.Context, before time.Time, limit int) (int, error) {
-	return s.db.Prune(ctx, "prune invites", sqlPruneInvites, before, limit)
+	return s.db.Prune(ctx, "prune invites", sqlPruneInvites(before, limit))
 }

@@ -4,15 +4,13 @@ import (
 	"context"
 	"encoding/hex"
 	"fmt"
-	"time"
-
-	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
-	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -20,22 +18,20 @@ import (
 // inviteIDBytes is the length of the prefix of a code's hash that identifies its invite.
 const inviteIDBytes = 8
 
-// Both statements scan at most MaxInvites rows. They leave out an operator's invite for a new owner,
-// so that an admin cannot obstruct it.
-var (
-	// Indexes: invites_pkey, community_members_pkey, agents_pkey, banned_pubkeys_pkey.
-	sqlListInvites = `
-SELECT i.code_hash, i.role, i.created_by, i.expires_at, i.uses, coalesce(i.max_uses, 0)
+// Both statements scan at most MaxInvites rows. They leave out an operator's invite for a new owner, so
+// that an admin cannot obstruct it.
+
+var sqlListInvites = stmt.Query2[tenant.ID, int, api.Invite](`
+SELECT encode(substr(i.code_hash, 1, $2), 'hex') AS id, i.role, i.created_by,
+    floor(extract(epoch FROM i.expires_at))::bigint AS expires_at, i.uses, coalesce(i.max_uses, 0) AS max_uses
 FROM ingest.invites i
 WHERE i.community_id = $1 AND i.role <> 'owner' AND i.expires_at > now() AND coalesce(i.uses < i.max_uses, true)
     AND ` + access.Moderator("$1", "i.created_by") + `
-ORDER BY i.expires_at DESC, i.code_hash`
+ORDER BY i.expires_at DESC, i.code_hash`)
 
-	// Index: invites_pkey.
-	sqlRevokeInvite = `
+var sqlRevokeInvite = stmt.Exec2[tenant.ID, []byte](`
 DELETE FROM ingest.invites
-WHERE community_id = $1 AND role <> 'owner' AND substring(code_hash FOR octet_length($2::bytea)) = $2`
-)
+WHERE community_id = $1 AND role <> 'owner' AND substring(code_hash FOR octet_length($2::bytea)) = $2`)
 
 var errNoSuchInvite = fault.New(fault.NotFound, "invite not found")
 
@@ -46,23 +42,10 @@ func (s *Store) ListInvites(ctx context.Context, c httpapi.Caller, _ api.Empty) 
 		if err != nil {
 			return err
 		}
-		rows, _ := r.Conn.Query(ctx, sqlListInvites, r.Community) // CollectRows reports the error
-		list.Invites, err = pgx.CollectRows(rows, scanOpenInvite)
+		list.Invites, err = sqlListInvites(r.Community, inviteIDBytes).All(ctx, r.Conn)
 		return err
 	})
 	return list, err
-}
-
-func scanOpenInvite(row pgx.CollectableRow) (invite api.Invite, err error) {
-	var hash, creator []byte
-	var expiresAt time.Time
-	if err := row.Scan(&hash, &invite.Role, &creator, &expiresAt, &invite.Uses, &invite.MaxUses); err != nil {
-		return invite, fmt.Errorf("read invite: %w", err)
-	}
-	invite.ID = hex.EncodeToString(hash[:inviteIDBytes])
-	invite.CreatedBy = nostr.PubKey(creator)
-	invite.ExpiresAt = expiresAt.Unix()
-	return invite, nil
 }
 
 // RevokeInvite implements api.RevokeInvite.
@@ -72,7 +55,7 @@ func (s *Store) RevokeInvite(ctx context.Context, c httpapi.Caller, in api.Invit
 		return out, fault.New(fault.Invalid, fmt.Sprintf("an invite ID has %d hex digits", 2*inviteIDBytes))
 	}
 	_, err = AsModerator(ctx, s.db, c.Community, c.PubKey, func(tx *txn.Tx) error {
-		tag, err := tx.Conn.Exec(ctx, sqlRevokeInvite, tx.Community, id)
+		tag, err := sqlRevokeInvite(tx.Community, id).Exec(ctx, tx.Conn)
 		if err != nil {
 			return fmt.Errorf("revoke invite: %w", err)
 		}

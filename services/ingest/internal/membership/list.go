@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -15,31 +15,34 @@ import (
 // position orders a member in the list. See ingest.list_position.
 const position = `ingest.list_position(role, added_at, pubkey)`
 
-const (
-	// Lists owners, then admins, then members, each in order of joining.
-	// Index: community_members_order.
-	sqlListMembers = `
-SELECT pubkey, role, ` + position + ` FROM ingest.community_members WHERE community_id + 0 = $1
-ORDER BY ` + position + ` LIMIT $2`
+type listMembersRow struct {
+	PubKey nostr.PubKey
+	Role   string
+	Last   []byte
+}
 
-	// Index: communities_members_due.
-	sqlListsDue = `SELECT id FROM ingest.communities WHERE members_due_at <= now() ORDER BY members_due_at LIMIT $1`
+// sqlListMembers lists owners, then admins, then members, each in order of joining.
+var sqlListMembers = stmt.Query2[tenant.ID, int, listMembersRow](`
+SELECT pubkey, role, ` + position + ` AS last FROM ingest.community_members WHERE community_id + 0 = $1
+ORDER BY ` + position + ` LIMIT $2`)
 
-	// A second replica finds that the list is no longer due.
-	// Index: communities_pkey.
-	sqlClaimList = `UPDATE ingest.communities SET members_due_at = NULL WHERE id = $1 AND members_due_at <= now()`
+var sqlListsDue = stmt.Query1[int, tenant.ID](`
+SELECT id FROM ingest.communities WHERE members_due_at <= now() ORDER BY members_due_at LIMIT $1`)
 
-	// Makes the list due if it shows position $3. Only the first change sets the due time, so later changes
-	// are signed together with it. Index: communities_pkey.
-	sqlDeferList = `
+// A second replica finds that the list is no longer due.
+var sqlClaimList = stmt.Exec1[tenant.ID](`
+UPDATE ingest.communities SET members_due_at = NULL WHERE id = $1 AND members_due_at <= now()`)
+
+// sqlDeferList makes the list due if it shows position $3. Only the first change sets the due time, so
+// later changes are signed together with it.
+var sqlDeferList = stmt.Exec3[tenant.ID, float64, []byte](`
 UPDATE ingest.communities SET members_due_at = now() + make_interval(secs => $2)
-WHERE id = $1 AND members_due_at IS NULL AND (last_listed IS NULL OR $3 <= last_listed)`
+WHERE id = $1 AND members_due_at IS NULL AND (last_listed IS NULL OR $3 <= last_listed)`)
 
-	// Records that the list is current and was cut at position $2. Index: communities_pkey.
-	sqlClearDue = `
+// Records that the list is current and was cut at position $2.
+var sqlClearDue = stmt.Exec2[tenant.ID, []byte](`
 UPDATE ingest.communities SET members_due_at = NULL, last_listed = $2
-WHERE id = $1 AND (members_due_at IS NOT NULL OR last_listed IS DISTINCT FROM $2)`
-)
+WHERE id = $1 AND (members_due_at IS NOT NULL OR last_listed IS DISTINCT FROM $2)`)
 
 // maxListed keeps the member list, at up to 90 bytes per entry, within policy.MaxEmitBytes. NIP-43
 // allows an incomplete list.
@@ -67,20 +70,18 @@ func updateList(ctx context.Context, tx *txn.Tx, changed []byte) error {
 		return err
 	}
 	if last != nil {
-		return tx.Exec(ctx, "defer member list", sqlDeferList, tx.Community, policy.MemberListDelay.Seconds(), changed)
+		return tx.Run(ctx, "defer member list", sqlDeferList(tx.Community, policy.MemberListDelay.Seconds(), changed))
 	}
 	emitList(tx, list)
-	return tx.Exec(ctx, "clear pending member list", sqlClearDue, tx.Community, nil)
+	return tx.Run(ctx, "clear pending member list", sqlClearDue(tx.Community, nil))
 }
 
 // memberTags returns a member tag for each of up to limit members. If it reaches the limit, it also returns
 // the last one's position.
 func memberTags(ctx context.Context, tx *txn.Tx, limit int) (list nostr.Tags, last []byte, err error) {
-	var pubkey []byte
-	var role string
-	rows, _ := tx.Conn.Query(ctx, sqlListMembers, tx.Community, limit) // ForEachRow returns the error
-	if _, err := pgx.ForEachRow(rows, []any{&pubkey, &role, &last}, func() error {
-		list = append(list, nostr.Tag{"member", nostr.PubKey(pubkey).String(), role})
+	if err := sqlListMembers(tx.Community, limit).Each(ctx, tx.Conn, func(row listMembersRow) error {
+		last = row.Last
+		list = append(list, nostr.Tag{"member", row.PubKey.String(), row.Role})
 		return nil
 	}); err != nil {
 		return nil, nil, fmt.Errorf("list members: %w", err)
@@ -107,16 +108,16 @@ func (s *Store) SignMemberLists(ctx context.Context, limit int) (int, error) {
 	if !s.db.CanSign() {
 		return 0, nil
 	}
-	due, err := s.db.QueryIDs(ctx, sqlListsDue, limit)
+	due, err := sqlListsDue(limit).All(ctx, s.db.Pool)
 	for _, community := range due {
 		err = errors.Join(err, s.db.Transact(ctx, func(tx *txn.Tx) error {
 			switch err := tx.Enter(ctx, community); {
 			case errors.Is(err, txn.ErrNoCommunity):
-				return tx.Exec(ctx, "cancel member list", sqlClearDue, community, nil)
+				return tx.Run(ctx, "cancel member list", sqlClearDue(community, nil))
 			case err != nil:
 				return err
 			}
-			tag, err := tx.Conn.Exec(ctx, sqlClaimList, community)
+			tag, err := sqlClaimList(community).Exec(ctx, tx.Conn)
 			if err != nil || tag.RowsAffected() == 0 {
 				return err
 			}
@@ -125,7 +126,7 @@ func (s *Store) SignMemberLists(ctx context.Context, limit int) (int, error) {
 				return err
 			}
 			emitList(tx, list)
-			return tx.Exec(ctx, "record end of member list", sqlClearDue, community, last)
+			return tx.Run(ctx, "record end of member list", sqlClearDue(community, last))
 		}))
 	}
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
@@ -18,45 +19,46 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-var (
-	// Returns true for an insert or false for a role change, and the lower of the old and the new position.
-	// Returns no row if nothing changed. Index: community_members_pkey.
-	sqlPutMember = `
+type putMemberRow struct {
+	Added   bool
+	Changed []byte
+}
+
+// sqlPutMember returns true for an insert or false for a role change, and the lower of the old and the
+// new position. Returns no row if nothing changed.
+var sqlPutMember = stmt.Query3[tenant.ID, nostr.PubKey, policy.Role, putMemberRow](`
 INSERT INTO ingest.community_members (community_id, pubkey, role) VALUES ($1, $2, $3)
 ON CONFLICT (community_id, pubkey) DO UPDATE SET role = excluded.role, role_changed_at = now()
 WHERE community_members.role <> excluded.role
-RETURNING xmax = 0, least(` + position + `,
-    (SELECT ` + position + ` FROM ingest.community_members WHERE community_id = $1 AND pubkey = $2))`
+RETURNING xmax = 0 AS added, least(` + position + `,
+    (SELECT ` + position + ` FROM ingest.community_members WHERE community_id = $1 AND pubkey = $2)) AS changed`)
 
-	// Index: community_members_pkey.
-	sqlRemoveMember = `DELETE FROM ingest.community_members WHERE community_id = $1 AND pubkey = $2 RETURNING ` + position
+var sqlRemoveMember = stmt.Query2[tenant.ID, nostr.PubKey, []byte](`
+DELETE FROM ingest.community_members WHERE community_id = $1 AND pubkey = $2 RETURNING ` + position)
 
-	// Lets company sign-in keep a demotion when the person returns. Indexes: people_pubkey, community_members_pkey.
-	sqlRememberRole = `
+// sqlRememberRole lets company sign-in keep a demotion when the person returns.
+var sqlRememberRole = stmt.Exec2[tenant.ID, nostr.PubKey](`
 UPDATE ingest.people p SET last_role = m.role FROM ingest.community_members m
-WHERE p.community_id = $1 AND p.pubkey = $2 AND m.community_id = $1 AND m.pubkey = $2`
+WHERE p.community_id = $1 AND p.pubkey = $2 AND m.community_id = $1 AND m.pubkey = $2`)
 
-	// Index: banned_pubkeys_pkey.
-	sqlForgetFormerAccess = `
+var sqlForgetFormerAccess = stmt.Exec2[tenant.ID, nostr.PubKey](`
 UPDATE ingest.banned_pubkeys SET former_role = '', former_channels = '[]', former_groups = '[]'
-WHERE community_id = $1 AND pubkey = $2`
+WHERE community_id = $1 AND pubkey = $2`)
 
-	// Index: agents_pkey.
-	sqlDeleteProvisionalAgent = `DELETE FROM ingest.agents WHERE community_id = $1 AND pubkey = $2 AND provisional`
+var sqlDeleteProvisionalAgent = stmt.Exec2[tenant.ID, nostr.PubKey](`
+DELETE FROM ingest.agents WHERE community_id = $1 AND pubkey = $2 AND provisional`)
 
-	// Index: agents_owner.
-	sqlDeleteProvisionalAgentsOf = `DELETE FROM ingest.agents WHERE owner = $2 AND community_id = $1 AND provisional`
+var sqlDeleteProvisionalAgentsOf = stmt.Exec2[tenant.ID, nostr.PubKey](`
+DELETE FROM ingest.agents WHERE owner = $2 AND community_id = $1 AND provisional`)
 
-	// A key keeps its role while its lease has ended, or while it is banned through its owner.
-	// Indexes: community_members_pkey, and those of access.Banned.
-	sqlModerates = `SELECT ` + access.ModeratorRole(access.RoleOf("$1", "$2")) + ` AND NOT ` + access.Banned("$1", "$2")
+// A key keeps its role while its lease has ended, or while it is banned through its owner.
+var sqlModerates = stmt.Query2[tenant.ID, nostr.PubKey, bool](`
+SELECT ` + access.ModeratorRole(access.RoleOf("$1", "$2")) + ` AND NOT ` + access.Banned("$1", "$2"))
 
-	// Returns the owner through whom a non-member agent has access.
-	// Indexes: agents_pkey, communities_pkey, community_members_pkey, banned_pubkeys_pkey.
-	sqlAdmittedBy = `
+// sqlAdmittedBy returns the owner through whom a non-member agent has access.
+var sqlAdmittedBy = stmt.Query2[tenant.ID, nostr.PubKey, []byte](`
 SELECT a.owner FROM ingest.agents a
-WHERE a.community_id = $1 AND a.pubkey = $2 AND ` + access.Admitted("$1", "$2")
-)
+WHERE a.community_id = $1 AND a.pubkey = $2 AND ` + access.Admitted("$1", "$2"))
 
 var (
 	// ErrNotModerator means that the actor is not an owner or admin of the community, or is banned.
@@ -86,7 +88,7 @@ func AsModerator(
 
 func requireModerator(ctx context.Context, r txn.Reader) error {
 	var moderates bool
-	switch err := r.Conn.QueryRow(ctx, sqlModerates, r.Community, r.Actor[:]).Scan(&moderates); {
+	switch err := sqlModerates(r.Community, r.Actor).Scan(ctx, r.Conn, &moderates); {
 	case err != nil:
 		return fmt.Errorf("read role: %w", err)
 	case !moderates:
@@ -131,18 +133,16 @@ func Admit(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey, role policy.Rol
 // Upsert is like Put but does not bump the ACL version, for use in a community that was just
 // created. It reports whether anything changed.
 func Upsert(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey, role policy.Role) (bool, error) {
-	var added bool
-	var changed []byte
-	err := tx.Conn.QueryRow(ctx, sqlPutMember, tx.Community, pubkey[:], role).Scan(&added, &changed)
+	row, err := sqlPutMember(tx.Community, pubkey, role).One(ctx, tx.Conn)
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
 		return false, nil
 	case err != nil:
 		return false, fmt.Errorf("store member: %w", err)
 	}
-	if added {
+	if row.Added {
 		// The key may not know who claimed it, and must not inherit that user's bans.
-		err := tx.Exec(ctx, "end provisional attestation", sqlDeleteProvisionalAgent, tx.Community, pubkey[:])
+		err := tx.Run(ctx, "end provisional attestation", sqlDeleteProvisionalAgent(tx.Community, pubkey))
 		if err != nil {
 			return false, err
 		}
@@ -151,7 +151,7 @@ func Upsert(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey, role policy.Ro
 	tx.Emit(txn.Draft{
 		Kind: nostr.KindRelayMemberAdded, Tags: nostr.Tags{{"-"}, {"p", pubkey.String()}, {"role", string(role)}},
 	})
-	if !added && !role.Moderates() {
+	if !row.Added && !role.Moderates() {
 		if err := deleteInvitesBy(ctx, tx, pubkey); err != nil {
 			return false, err
 		}
@@ -162,7 +162,7 @@ func Upsert(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey, role policy.Ro
 			return false, err
 		}
 	}
-	return true, updateList(ctx, tx, changed)
+	return true, updateList(ctx, tx, row.Changed)
 }
 
 // dismissAgents removes the agents that depend on a new guest from their channels, and revokes
@@ -187,7 +187,7 @@ func Remove(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) error {
 		return err
 	}
 	// The end of a ban must not undo a removal that happened during it.
-	if err := tx.Exec(ctx, "forget former access", sqlForgetFormerAccess, tx.Community, pubkey[:]); err != nil {
+	if err := tx.Run(ctx, "forget former access", sqlForgetFormerAccess(tx.Community, pubkey)); err != nil {
 		return err
 	}
 	agents, dependent, err := agentsOf(ctx, tx, pubkey)
@@ -204,11 +204,11 @@ func Remove(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) error {
 	for _, agent := range agents {
 		tx.Revoke(agent)
 	}
-	if err := tx.Exec(ctx, "remember role", sqlRememberRole, tx.Community, pubkey[:]); err != nil {
+	if err := tx.Run(ctx, "remember role", sqlRememberRole(tx.Community, pubkey)); err != nil {
 		return err
 	}
 	var changed []byte
-	err = tx.Conn.QueryRow(ctx, sqlRemoveMember, tx.Community, pubkey[:]).Scan(&changed)
+	err = sqlRemoveMember(tx.Community, pubkey).Scan(ctx, tx.Conn, &changed)
 	wasMember := err == nil
 	if !wasMember && !errors.Is(err, pgx.ErrNoRows) {
 		return fmt.Errorf("remove member: %w", err)
@@ -241,10 +241,10 @@ func deleteCredentials(ctx context.Context, tx *txn.Tx, user nostr.PubKey, depen
 	for _, agent := range dependent {
 		issuers = append(issuers, agent[:])
 	}
-	if err := tx.Exec(ctx, "end credentials", txn.EndCredentials, tx.Community, issuers); err != nil {
+	if err := tx.Run(ctx, "end credentials", txn.EndCredentials(tx.Community, issuers)); err != nil {
 		return err
 	}
-	return tx.Exec(ctx, "end provisional attestations", sqlDeleteProvisionalAgentsOf, tx.Community, user[:])
+	return tx.Run(ctx, "end provisional attestations", sqlDeleteProvisionalAgentsOf(tx.Community, user))
 }
 
 // Kick calls Remove and, in a closed community, revokes the user's connections. If the user is an
@@ -255,7 +255,7 @@ func Kick(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) (admittedBy *nos
 	}
 	tx.Revoke(pubkey)
 	var owner []byte
-	switch err := tx.Conn.QueryRow(ctx, sqlAdmittedBy, tx.Community, pubkey[:]).Scan(&owner); {
+	switch err := sqlAdmittedBy(tx.Community, pubkey).Scan(ctx, tx.Conn, &owner); {
 	case errors.Is(err, pgx.ErrNoRows):
 		return nil, nil
 	case err != nil:

@@ -6,13 +6,15 @@ import (
 	"slices"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Gives the agents of key $2 to key $3, with its revocations, and deletes the agents' API tokens.
-// Indexes: agents_owner, revoked_agents_pkey, credentials_issuer.
-const sqlMoveAgents = `
+// sqlMoveAgents gives the agents of key $2 to key $3, with its revocations, and deletes the agents' API
+// tokens.
+var sqlMoveAgents = stmt.Query3[tenant.ID, nostr.PubKey, nostr.PubKey, nostr.PubKey](`
 WITH moved AS (
     UPDATE ingest.agents SET owner = $3, suspended = true, until = '-infinity'
     WHERE owner = $2 AND community_id = $1 AND NOT provisional RETURNING pubkey
@@ -23,7 +25,7 @@ WITH moved AS (
 ), tokens AS (
     DELETE FROM ingest.credentials WHERE community_id = $1 AND issuer = ANY (ARRAY(SELECT pubkey FROM moved))
 )
-SELECT pubkey FROM moved`
+SELECT pubkey FROM moved`)
 
 // roleOrder lists the roles from lowest to highest.
 var roleOrder = []policy.Role{"", policy.RoleGuest, policy.RoleMember, policy.RoleAdmin, policy.RoleOwner}
@@ -44,13 +46,9 @@ func Inherit(ctx context.Context, tx *txn.Tx, old, successor nostr.PubKey) error
 			return err
 		}
 	}
-	rows, err := tx.Conn.Query(ctx, sqlMoveAgents, tx.Community, old[:], successor[:])
+	agents, err := sqlMoveAgents(tx.Community, old, successor).All(ctx, tx.Conn)
 	if err != nil {
 		return fmt.Errorf("move agents: %w", err)
-	}
-	agents, err := collectKeys(rows)
-	if err != nil {
-		return err
 	}
 	for _, agent := range agents {
 		tx.Revoke(agent)

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/modlog"
@@ -14,8 +16,8 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Index: timeouts_pkey.
-const sqlUntimeout = `DELETE FROM ingest.timeouts WHERE community_id = $1 AND pubkey = $2`
+var sqlUntimeout = stmt.Exec2[tenant.ID, nostr.PubKey](`
+DELETE FROM ingest.timeouts WHERE community_id = $1 AND pubkey = $2`)
 
 const (
 	maxReasonBytes = 1024
@@ -161,7 +163,7 @@ func executeUntimeout(ctx context.Context, tx *txn.Tx, s *Sanction) (policy.Verd
 	if role, err := tx.Role(ctx, tx.Actor); err != nil || !role.Moderates() {
 		return ModeratorsOnly, err
 	}
-	if err := tx.Exec(ctx, "lift timeout", sqlUntimeout, tx.Community, s.Target[:]); err != nil {
+	if err := tx.Run(ctx, "lift timeout", sqlUntimeout(tx.Community, s.Target)); err != nil {
 		return policy.Verdict{}, err
 	}
 	return policy.Verdict{}, s.log(ctx, tx, modlog.Untimeout)

@@ -7,15 +7,23 @@ import (
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Returns who imposed the user's current ban and timeout. Indexes: banned_pubkeys_pkey, timeouts_pkey.
-const sqlDecidedBy = `
+type decidedByRow struct {
+	DecidedBy  []byte
+	TimedOutBy []byte
+}
+
+// sqlDecidedBy returns who imposed the user's current ban and timeout.
+var sqlDecidedBy = stmt.Query2[tenant.ID, nostr.PubKey, decidedByRow](`
 SELECT (SELECT decided_by FROM ingest.banned_pubkeys
-        WHERE community_id = $1 AND pubkey = $2 AND (expires_at IS NULL OR expires_at > now())),
-    (SELECT decided_by FROM ingest.timeouts WHERE community_id = $1 AND pubkey = $2 AND expires_at > now())`
+        WHERE community_id = $1 AND pubkey = $2 AND (expires_at IS NULL OR expires_at > now())) AS decided_by,
+    (SELECT decided_by FROM ingest.timeouts WHERE community_id = $1 AND pubkey = $2
+        AND expires_at > now()) AS timed_out_by`)
 
 // Imported is a ban or timeout that another relay has imposed or lifted.
 type Imported struct {
@@ -28,12 +36,13 @@ type Imported struct {
 
 // Import applies s, unless the user is under a sanction of the same type that was decided here.
 func Import(ctx context.Context, tx *txn.Tx, s Imported) error {
-	var decidedBy, timedOutBy []byte
-	if err := tx.Conn.QueryRow(ctx, sqlDecidedBy, tx.Community, s.Target[:]).Scan(&decidedBy, &timedOutBy); err != nil {
+	var row decidedByRow
+	if err := sqlDecidedBy(tx.Community, s.Target).Scan(ctx, tx.Conn, &row); err != nil {
 		return fmt.Errorf("read sanctions: %w", err)
 	}
+	decidedBy := row.DecidedBy
 	if s.Timeout {
-		decidedBy = timedOutBy
+		decidedBy = row.TimedOutBy
 	}
 	bySource := slices.ContainsFunc(s.Source, func(key nostr.PubKey) bool { return slices.Equal(key[:], decidedBy) })
 	if !bySource && (decidedBy != nil || s.Lifted) {
@@ -47,7 +56,7 @@ func Import(ctx context.Context, tx *txn.Tx, s Imported) error {
 	switch {
 	case s.Timeout && s.Lifted:
 		tx.Audit(audit.UserTimeoutLifted, object)
-		return tx.Exec(ctx, "lift timeout", sqlUntimeout, tx.Community, s.Target[:])
+		return tx.Run(ctx, "lift timeout", sqlUntimeout(tx.Community, s.Target))
 	case s.Timeout:
 		tx.Audit(audit.UserTimedOut, object)
 		return timeOut(ctx, tx, &s.Sanction)

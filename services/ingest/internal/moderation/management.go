@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
@@ -25,38 +26,53 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Indexes: events_id, channels_pkey.
-const sqlEvent = `
-SELECT e.body, coalesce(c.h, '') FROM ingest.events e
+type eventRow struct {
+	Body eventlog.JSON
+	H    string
+}
+
+var sqlEvent = stmt.Query2[tenant.ID, nostr.ID, eventRow](`
+SELECT e.body, coalesce(c.h, '') AS h FROM ingest.events e
 LEFT JOIN ingest.channels c ON c.community_id = e.community_id AND c.id = e.channel_id
-WHERE e.community_id = $1 AND e.id = $2`
+WHERE e.community_id = $1 AND e.id = $2`)
 
-const (
-	// Index: banned_events_pkey.
-	sqlBanEvent = `
-INSERT INTO ingest.banned_events (community_id, id, reason, decided_by) VALUES ($1, $2, $3, $4)
-ON CONFLICT DO NOTHING`
+type banEventArgs struct {
+	Community tenant.ID
+	ID        nostr.ID
+	Reason    string
+	Actor     nostr.PubKey
+}
 
-	// Index: banned_events_pkey.
-	sqlUnbanEvent = `DELETE FROM ingest.banned_events WHERE community_id = $1 AND id = $2`
+var sqlBanEvent = stmt.Exec[banEventArgs](`
+INSERT INTO ingest.banned_events (community_id, id, reason, decided_by) VALUES (@community, @id, @reason, @actor)
+ON CONFLICT DO NOTHING`)
 
-	// Index: allowed_kinds_pkey.
-	sqlAllowKind = `INSERT INTO ingest.allowed_kinds (community_id, kind) VALUES ($1, $2) ON CONFLICT DO NOTHING`
+var sqlUnbanEvent = stmt.Exec2[tenant.ID, nostr.ID](`
+DELETE FROM ingest.banned_events WHERE community_id = $1 AND id = $2`)
 
-	// Index: allowed_kinds_pkey.
-	sqlDisallowKind = `DELETE FROM ingest.allowed_kinds WHERE community_id = $1 AND kind = $2`
+var sqlAllowKind = stmt.Exec2[tenant.ID, int32](`
+INSERT INTO ingest.allowed_kinds (community_id, kind) VALUES ($1, $2) ON CONFLICT DO NOTHING`)
 
-	// Index: blocked_networks_pkey.
-	sqlCountNetworks = `SELECT count(*) FROM ingest.blocked_networks WHERE community_id = $1 AND network <> $2`
+var sqlDisallowKind = stmt.Exec2[tenant.ID, int32](`
+DELETE FROM ingest.allowed_kinds WHERE community_id = $1 AND kind = $2`)
 
-	// Index: blocked_networks_pkey.
-	sqlBlockNetwork = `
-INSERT INTO ingest.blocked_networks (community_id, network, reason, decided_by) VALUES ($1, $2, $3, $4)
-ON CONFLICT DO NOTHING`
+var sqlCountNetworks = stmt.Query2[tenant.ID, netip.Prefix, int](`
+SELECT count(*) FROM ingest.blocked_networks WHERE community_id = $1 AND network <> $2`)
 
-	// Index: blocked_networks_pkey.
-	sqlUnblockNetwork = `DELETE FROM ingest.blocked_networks WHERE community_id = $1 AND network = $2`
-)
+type blockNetworkArgs struct {
+	Community tenant.ID
+	Network   netip.Prefix
+	Reason    string
+	Actor     nostr.PubKey
+}
+
+var sqlBlockNetwork = stmt.Exec[blockNetworkArgs](`
+INSERT INTO ingest.blocked_networks (community_id, network, reason, decided_by) VALUES (@community, @network, @reason,
+    @actor)
+ON CONFLICT DO NOTHING`)
+
+var sqlUnblockNetwork = stmt.Exec2[tenant.ID, netip.Prefix](`
+DELETE FROM ingest.blocked_networks WHERE community_id = $1 AND network = $2`)
 
 // MaxNetworks is the maximum number of blocked networks per community. Every gateway keeps them in
 // memory.
@@ -220,14 +236,13 @@ func banEvent(ctx context.Context, tx *txn.Tx, id nostr.ID, reason string) error
 	var raw eventlog.JSON
 	var h string
 	b := &pgx.Batch{}
-	b.Queue(sqlEvent, tx.Community, id[:]).Query(func(rows pgx.Rows) error {
-		if !rows.Next() {
-			return rows.Err()
-		}
-		return rows.Scan(&raw, &h)
+	sqlEvent(tx.Community, id).QueueEach(b, func(row eventRow) error {
+		raw = row.Body
+		h = row.H
+		return nil
 	})
-	b.Queue(sqlBanEvent, tx.Community, id[:], reason, tx.Actor[:])
-	b.Queue(sqlDecideReports, tx.Community, id[:], tx.Actor[:])
+	sqlBanEvent(banEventArgs{Community: tx.Community, ID: id, Reason: reason, Actor: tx.Actor}).Queue(b)
+	sqlDecideReports(tx.Community, id, tx.Actor).Queue(b)
 	if err := tx.Conn.SendBatch(ctx, b).Close(); err != nil {
 		return fmt.Errorf("ban event: %w", err)
 	}
@@ -252,8 +267,8 @@ func AllowEvent(id nostr.ID) Change {
 		action: audit.EventAllowed, object: audit.Event(id),
 		apply: func(ctx context.Context, tx *changeTx) error {
 			b := &pgx.Batch{}
-			b.Queue(sqlUnbanEvent, tx.Community, id[:])
-			b.Queue(sqlDecideReports, tx.Community, id[:], tx.Actor[:])
+			sqlUnbanEvent(tx.Community, id).Queue(b)
+			sqlDecideReports(tx.Community, id, tx.Actor).Queue(b)
 			return tx.Conn.SendBatch(ctx, b).Close()
 		},
 	}
@@ -269,13 +284,13 @@ func DisallowKind(k nostr.Kind) Change {
 	return kindChange(k, modlog.DisallowKind, audit.KindDisallowed, sqlDisallowKind)
 }
 
-func kindChange(k nostr.Kind, logAction string, action audit.Action, query string) Change {
+func kindChange(k nostr.Kind, logAction string, action audit.Action, query func(tenant.ID, int32) stmt.Command) Change {
 	number := strconv.Itoa(int(k))
 	return Change{
 		entry:  modlog.Entry{Action: logAction, Subject: number},
 		action: action, object: audit.Object{Type: "kind", ID: number},
 		apply: func(ctx context.Context, tx *changeTx) error {
-			return tx.Exec(ctx, "update allowed kinds", query, tx.Community, int32(k))
+			return tx.Run(ctx, "update allowed kinds", query(tx.Community, int32(k)))
 		},
 	}
 }
@@ -287,14 +302,16 @@ func BlockNetwork(network netip.Prefix) Change {
 		action: audit.NetworkBlocked, object: audit.Network(network),
 		apply: func(ctx context.Context, tx *changeTx) error {
 			var others int
-			if err := tx.Conn.QueryRow(ctx, sqlCountNetworks, tx.Community, network).Scan(&others); err != nil {
+			if err := sqlCountNetworks(tx.Community, network).Scan(ctx, tx.Conn, &others); err != nil {
 				return err
 			}
 			if others >= MaxNetworks {
 				return ErrTooManyNetworks
 			}
 			tx.RevokeNetwork(network)
-			return tx.Exec(ctx, "block network", sqlBlockNetwork, tx.Community, network, tx.reason, tx.Actor[:])
+			return tx.Run(ctx, "block network", sqlBlockNetwork(blockNetworkArgs{
+				Community: tx.Community, Network: network, Reason: tx.reason, Actor: tx.Actor,
+			}))
 		},
 	}
 }
@@ -305,7 +322,7 @@ func UnblockNetwork(network netip.Prefix) Change {
 		entry:  modlog.Entry{Action: modlog.Unblock, Subject: network.String()},
 		action: audit.NetworkUnblocked, object: audit.Network(network),
 		apply: func(ctx context.Context, tx *changeTx) error {
-			return tx.Exec(ctx, "unblock network", sqlUnblockNetwork, tx.Community, network)
+			return tx.Run(ctx, "unblock network", sqlUnblockNetwork(tx.Community, network))
 		},
 	}
 }

@@ -5,23 +5,25 @@ import (
 	"fmt"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// Returns a Sanctions. Indexes: banned_pubkeys_pkey, timeouts_pkey.
-	sqlSanctions = `
-SELECT b.pubkey IS NOT NULL AND coalesce(b.expires_at > now(), true),
-    EXISTS (SELECT FROM ingest.timeouts t WHERE t.community_id = $1 AND t.pubkey = $2 AND t.expires_at > now()),
-    ARRAY(SELECT q.id FROM jsonb_to_recordset(b.former_channels) AS q (id bigint))
+// sqlSanctions returns a Sanctions.
+var sqlSanctions = stmt.Query2[tenant.ID, nostr.PubKey, Sanctions](`
+SELECT b.pubkey IS NOT NULL AND coalesce(b.expires_at > now(), true) AS banned,
+    EXISTS (SELECT FROM ingest.timeouts t WHERE t.community_id = $1 AND t.pubkey = $2
+        AND t.expires_at > now()) AS timed_out,
+    ARRAY(SELECT q.id FROM jsonb_to_recordset(b.former_channels) AS q (id bigint)) AS former_channels
 FROM (SELECT) AS one
-LEFT JOIN ingest.banned_pubkeys b ON b.community_id = $1 AND b.pubkey = $2`
+LEFT JOIN ingest.banned_pubkeys b ON b.community_id = $1 AND b.pubkey = $2`)
 
-	// Moves the ban and the timeout of key $2 to key $3. Indexes: banned_pubkeys_pkey, timeouts_pkey.
-	sqlMoveSanctions = `
+// sqlMoveSanctions moves the ban and the timeout of key $2 to key $3.
+var sqlMoveSanctions = stmt.Exec3[tenant.ID, nostr.PubKey, nostr.PubKey](`
 WITH ban AS (
     DELETE FROM ingest.banned_pubkeys WHERE community_id = $1 AND pubkey = $2 RETURNING *
 ), timeout AS (
@@ -36,14 +38,12 @@ INSERT INTO ingest.banned_pubkeys
 SELECT $1, $3, reason, decided_by, decided_at, expires_at, former_role, former_channels, former_groups FROM ban
 ON CONFLICT (community_id, pubkey) DO UPDATE SET reason = excluded.reason, expires_at = excluded.expires_at,
     former_role = excluded.former_role, former_channels = excluded.former_channels,
-    former_groups = excluded.former_groups`
+    former_groups = excluded.former_groups`)
 
-	// Indexes: agents_pkey, banned_pubkeys_pkey.
-	sqlDisown = `
+var sqlDisown = stmt.Exec3[tenant.ID, nostr.PubKey, string](`
 WITH agent AS (DELETE FROM ingest.agents WHERE community_id = $1 AND pubkey = $2 RETURNING owner)
 DELETE FROM ingest.banned_pubkeys
-WHERE community_id = $1 AND pubkey = $2 AND reason = $3 AND decided_by = (SELECT owner FROM agent)`
-)
+WHERE community_id = $1 AND pubkey = $2 AND reason = $3 AND decided_by = (SELECT owner FROM agent)`)
 
 // AnnouncementProtected rejects banning the announcement of a replaced key or of a group's new members.
 var AnnouncementProtected = policy.Restricted("the announcement of a change in access cannot be deleted")
@@ -60,7 +60,7 @@ func (s Sanctions) Any() bool { return s.Banned || s.TimedOut }
 
 // SanctionsOf returns a key's sanctions.
 func SanctionsOf(ctx context.Context, r txn.Reader, key nostr.PubKey) (s Sanctions, err error) {
-	err = r.Conn.QueryRow(ctx, sqlSanctions, r.Community, key[:]).Scan(&s.Banned, &s.TimedOut, &s.FormerChannels)
+	err = sqlSanctions(r.Community, key).Scan(ctx, r.Conn, &s)
 	if err != nil {
 		return s, fmt.Errorf("read sanctions: %w", err)
 	}
@@ -70,7 +70,7 @@ func SanctionsOf(ctx context.Context, r txn.Reader, key nostr.PubKey) (s Sanctio
 // Disown ends the ownership of a key that is being replaced, and the ban that its owner has imposed by
 // revoking it. A thief can have made the key their agent, and must keep no power over its messages.
 func Disown(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error {
-	return tx.Exec(ctx, "end ownership", sqlDisown, tx.Community, key[:], revokedReason)
+	return tx.Run(ctx, "end ownership", sqlDisown(tx.Community, key, revokedReason))
 }
 
 // Outranks reports whether the actor could ban target, given the roles of target and its agents.
@@ -88,7 +88,7 @@ func (s Sanctions) Move(ctx context.Context, tx *txn.Tx, k command.Replacement) 
 			return err
 		}
 	}
-	return tx.Exec(ctx, "move sanctions", sqlMoveSanctions, tx.Community, k.Old[:], k.New[:])
+	return tx.Run(ctx, "move sanctions", sqlMoveSanctions(tx.Community, k.Old, k.New))
 }
 
 // sanctionFunc executes a sanction command.

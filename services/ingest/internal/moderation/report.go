@@ -13,6 +13,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
@@ -21,35 +23,45 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// Indexes: events_id.
-	sqlReport = `
+var sqlReport = stmt.Query2[tenant.ID, nostr.ID, eventlog.JSON](`
 SELECT e.body FROM ingest.events e
-WHERE e.community_id = $1 AND e.id = $2 AND e.kind = 1984`
+WHERE e.community_id = $1 AND e.id = $2 AND e.kind = 1984`)
 
-	// Indexes: events_id.
-	sqlReportedEvent = `
+type reportedEventRow struct {
+	PubKey nostr.PubKey
+	Body   eventlog.JSON
+}
+
+var sqlReportedEvent = stmt.Query2[tenant.ID, nostr.ID, reportedEventRow](`
 SELECT e.pubkey, e.body FROM ingest.events e
-WHERE e.community_id = $1 AND e.id = $2`
+WHERE e.community_id = $1 AND e.id = $2`)
 
-	// Returns the end of the user's active timeout, or else 24 hours from now. The buzz CLI cannot put
-	// an expiration on a resolution, and imposes the timeout separately. Index: timeouts_pkey.
-	sqlDefaultTimeout = `
+// sqlDefaultTimeout returns the end of the user's active timeout, or else 24 hours from now. The buzz
+// CLI cannot put an expiration on a resolution, and imposes the timeout separately.
+var sqlDefaultTimeout = stmt.Query2[tenant.ID, []byte, int64](`
 SELECT extract(epoch FROM coalesce(max(expires_at), now() + interval '24 hours'))::bigint
-FROM ingest.timeouts WHERE community_id = $1 AND pubkey = $2 AND expires_at > now()`
+FROM ingest.timeouts WHERE community_id = $1 AND pubkey = $2 AND expires_at > now()`)
 
-	// Replaces an earlier decision. Index: report_decisions_pkey.
-	sqlDecideReport = `
-INSERT INTO ingest.report_decisions (community_id, report_id, status, action, decided_by) VALUES ($1, $2, $3, $4, $5)
+type decideReportArgs struct {
+	Community tenant.ID
+	Report    nostr.ID
+	Status    ReportStatus
+	Action    ReportAction
+	Actor     nostr.PubKey
+}
+
+// sqlDecideReport replaces an earlier decision.
+var sqlDecideReport = stmt.Exec[decideReportArgs](`
+INSERT INTO ingest.report_decisions (community_id, report_id, status, action, decided_by) VALUES (@community, @report,
+    @status, @action, @actor)
 ON CONFLICT (community_id, report_id) DO UPDATE
 SET status = excluded.status, action = excluded.action, decided_by = excluded.decided_by,
-    decided_at = excluded.decided_at`
+    decided_at = excluded.decided_at`)
 
-	// Closes all reports filed so far about one event. Index: decided_reports_pkey.
-	sqlDecideReports = `
+// sqlDecideReports closes all reports filed so far about one event.
+var sqlDecideReports = stmt.Exec3[tenant.ID, nostr.ID, nostr.PubKey](`
 INSERT INTO ingest.decided_reports (community_id, target_id, decided_by) VALUES ($1, $2, $3)
-ON CONFLICT (community_id, target_id) DO UPDATE SET decided_by = excluded.decided_by, decided_at = excluded.decided_at`
-)
+ON CONFLICT (community_id, target_id) DO UPDATE SET decided_by = excluded.decided_by, decided_at = excluded.decided_at`)
 
 // ReportStatus is the outcome of a report.
 type ReportStatus string
@@ -156,7 +168,7 @@ func resolveReport(ctx context.Context, tx *txn.Tx, r *ResolveReport) (policy.Ve
 	}
 	if r.Action == ReportTimeout && r.Until == 0 && target.pubkey != nil {
 		r = new(*r) // the payload is reused if the transaction is retried
-		if err := tx.Conn.QueryRow(ctx, sqlDefaultTimeout, tx.Community, target.pubkey[:]).Scan(&r.Until); err != nil {
+		if err := sqlDefaultTimeout(tx.Community, target.pubkey[:]).Scan(ctx, tx.Conn, &r.Until); err != nil {
 			return policy.Verdict{}, fmt.Errorf("read timeout: %w", err)
 		}
 	}
@@ -164,12 +176,14 @@ func resolveReport(ctx context.Context, tx *txn.Tx, r *ResolveReport) (policy.Ve
 	if err != nil || !verdict.Accepted() {
 		return verdict, err
 	}
-	if _, err := tx.Conn.Exec(ctx, sqlDecideReport, tx.Community, r.Report[:], r.Status, r.Action,
-		tx.Actor[:]); err != nil {
+	args := decideReportArgs{
+		Community: tx.Community, Report: r.Report, Status: r.Status, Action: r.Action, Actor: tx.Actor,
+	}
+	if _, err := sqlDecideReport(args).Exec(ctx, tx.Conn); err != nil {
 		return policy.Verdict{}, fmt.Errorf("store report decision: %w", err)
 	}
 	if target.event != nil && r.Status != ReportEscalated {
-		if _, err := tx.Conn.Exec(ctx, sqlDecideReports, tx.Community, target.event[:], tx.Actor[:]); err != nil {
+		if _, err := sqlDecideReports(tx.Community, *target.event, tx.Actor).Exec(ctx, tx.Conn); err != nil {
 			return policy.Verdict{}, fmt.Errorf("close reports: %w", err)
 		}
 	}
@@ -229,9 +243,11 @@ func applyReportAction(ctx context.Context, tx *txn.Tx, r *ResolveReport, target
 	}
 }
 
+var sqlBlockBlob = stmt.Exec2[tenant.ID, []byte](`SELECT media.block_blob($1, $2)`)
+
 func blockBlobs(ctx context.Context, tx *txn.Tx, hashes []blossom.Hash) error {
 	for _, hash := range hashes {
-		if _, err := tx.Conn.Exec(ctx, `SELECT media.block_blob($1, $2)`, tx.Community, hash[:]); err != nil {
+		if _, err := sqlBlockBlob(tx.Community, hash[:]).Exec(ctx, tx.Conn); err != nil {
 			return fmt.Errorf("block blob: %w", err)
 		}
 		tx.Audit(audit.BlobBlocked, audit.Object{Type: "blob", ID: hash.AuditID()})
@@ -250,7 +266,7 @@ type reportTarget struct {
 // the reported event if that is still stored.
 func readReportTarget(ctx context.Context, tx *txn.Tx, report nostr.ID) (target reportTarget, found bool, err error) {
 	var raw eventlog.JSON
-	switch err := tx.Conn.QueryRow(ctx, sqlReport, tx.Community, report[:]).Scan(&raw); {
+	switch err := sqlReport(tx.Community, report).Scan(ctx, tx.Conn, &raw); {
 	case errors.Is(err, pgx.ErrNoRows):
 		return target, false, nil
 	case err != nil:
@@ -276,19 +292,18 @@ func readReportTarget(ctx context.Context, tx *txn.Tx, report nostr.ID) (target 
 		return target, true, nil //nolint:nilerr // the report references no event
 	}
 	target.event = &id
-	var author []byte
-	var reported eventlog.JSON
-	switch err := tx.Conn.QueryRow(ctx, sqlReportedEvent, tx.Community, id[:]).Scan(&author, &reported); {
+	var row reportedEventRow
+	switch err := sqlReportedEvent(tx.Community, id).Scan(ctx, tx.Conn, &row); {
 	case errors.Is(err, pgx.ErrNoRows): // fall back to the p tag
 	case err != nil:
 		return target, false, fmt.Errorf("read reported event: %w", err)
 	default:
-		key := nostr.PubKey(author)
+		key := row.PubKey
 		target.pubkey = &key
 	}
 	// A report about an event must not trick a moderator into removing unrelated blobs.
 	target.blobs = slices.DeleteFunc(target.blobs, func(hash blossom.Hash) bool {
-		return !bytes.Contains(reported, []byte(hash.String()))
+		return !bytes.Contains(row.Body, []byte(hash.String()))
 	})
 	return target, true, nil
 }

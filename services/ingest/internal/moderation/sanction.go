@@ -10,63 +10,74 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-var (
-	// Returns the highest moderator role among an owner's agents.
-	// Indexes: agents_owner, community_members_pkey.
-	sqlAgentRole = `
+// sqlAgentRole returns the highest moderator role among an owner's agents.
+var sqlAgentRole = stmt.Query2[tenant.ID, nostr.PubKey, policy.Role](`
 SELECT m.role FROM ingest.agents a
 JOIN ingest.community_members m ON m.community_id = a.community_id AND m.pubkey = a.pubkey
     AND ` + access.ModeratorRole("m.role") + `
 WHERE a.owner = $2 AND a.community_id = $1
-ORDER BY m.role DESC LIMIT 1`
+ORDER BY m.role DESC LIMIT 1`)
 
-	// Replaces an existing ban. Index: banned_pubkeys_pkey.
-	sqlBanPubKey = `
+type banPubKeyArgs struct {
+	Community tenant.ID
+	Target    nostr.PubKey
+	Reason    string
+	Actor     nostr.PubKey
+	Until     int64
+}
+
+// sqlBanPubKey replaces an existing ban.
+var sqlBanPubKey = stmt.Exec[banPubKeyArgs](`
 INSERT INTO ingest.banned_pubkeys (community_id, pubkey, reason, decided_by, expires_at)
-VALUES ($1, $2, $3, $4, to_timestamp(nullif($5::bigint, 0)))
+VALUES (@community, @target, @reason, @actor, to_timestamp(nullif(@until::bigint, 0)))
 ON CONFLICT (community_id, pubkey) DO UPDATE
 SET reason = excluded.reason, decided_by = excluded.decided_by, decided_at = excluded.decided_at,
-    expires_at = excluded.expires_at`
+    expires_at = excluded.expires_at`)
 
-	// Index: banned_pubkeys_pkey.
-	sqlUnbanPubKey = `
+var sqlUnbanPubKey = stmt.Query2[tenant.ID, nostr.PubKey, liftedBan](`
 DELETE FROM ingest.banned_pubkeys WHERE community_id = $1 AND pubkey = $2
-RETURNING pubkey, former_role, former_channels, former_groups`
+RETURNING pubkey, former_role AS role, former_channels AS channels, former_groups AS groups`)
 
-	// Replaces an existing timeout. Index: timeouts_pkey.
-	sqlTimeOut = `
+type timeOutArgs struct {
+	Community tenant.ID
+	Target    nostr.PubKey
+	Reason    string
+	Actor     nostr.PubKey
+	Until     int64
+}
+
+// sqlTimeOut replaces an existing timeout.
+var sqlTimeOut = stmt.Exec[timeOutArgs](`
 INSERT INTO ingest.timeouts (community_id, pubkey, reason, decided_by, expires_at)
-VALUES ($1, $2, $3, $4, to_timestamp($5::bigint))
+VALUES (@community, @target, @reason, @actor, to_timestamp(@until::bigint))
 ON CONFLICT (community_id, pubkey) DO UPDATE
 SET reason = excluded.reason, decided_by = excluded.decided_by, decided_at = excluded.decided_at,
-    expires_at = excluded.expires_at`
+    expires_at = excluded.expires_at`)
 
-	// Index: banned_pubkeys_expiry.
-	sqlExpiredBans = `
+var sqlExpiredBans = stmt.Query1[int, tenant.ID](`
 SELECT community_id FROM ingest.banned_pubkeys WHERE expires_at <= now()
-GROUP BY community_id ORDER BY min(expires_at) LIMIT $1`
+GROUP BY community_id ORDER BY min(expires_at) LIMIT $1`)
 
-	// The limit keeps the events about the restored members within one bus message.
-	// Index: banned_pubkeys_pkey.
-	sqlDeleteExpiredBans = `
+// The limit keeps the events about the restored members within one bus message.
+var sqlDeleteExpiredBans = stmt.Query1[tenant.ID, liftedBan](`
 DELETE FROM ingest.banned_pubkeys WHERE community_id = $1 AND pubkey = ANY (ARRAY(
     SELECT pubkey FROM ingest.banned_pubkeys WHERE community_id = $1 AND expires_at <= now() LIMIT 100))
-RETURNING pubkey, former_role, former_channels, former_groups`
+RETURNING pubkey, former_role AS role, former_channels AS channels, former_groups AS groups`)
 
-	// Indexes: timeouts_expiry, timeouts_pkey.
-	sqlPruneTimeouts = `
+var sqlPruneTimeouts = stmt.Exec2[time.Time, int](`
 DELETE FROM ingest.timeouts t
 USING (
     SELECT community_id, pubkey FROM ingest.timeouts
     WHERE expires_at < $1 ORDER BY expires_at LIMIT $2
     FOR UPDATE SKIP LOCKED) AS q
-WHERE t.community_id = q.community_id AND t.pubkey = q.pubkey`
-)
+WHERE t.community_id = q.community_id AND t.pubkey = q.pubkey`)
 
 var (
 	// ModeratorsOnly rejects an actor who is not an owner or admin.
@@ -112,7 +123,7 @@ func authorizeWithAgents(ctx context.Context, tx *txn.Tx, target nostr.PubKey) (
 		return RelayProtected, nil
 	}
 	var agent policy.Role
-	switch err := tx.Conn.QueryRow(ctx, sqlAgentRole, tx.Community, target[:]).Scan(&agent); {
+	switch err := sqlAgentRole(tx.Community, target).Scan(ctx, tx.Conn, &agent); {
 	case errors.Is(err, pgx.ErrNoRows):
 		return v, nil
 	case err != nil:
@@ -131,7 +142,10 @@ func ban(ctx context.Context, tx *txn.Tx, s *Sanction) error {
 	if err != nil {
 		return err
 	}
-	if _, err := tx.Conn.Exec(ctx, sqlBanPubKey, tx.Community, s.Target[:], s.Reason, tx.Actor[:], s.Until); err != nil {
+	args := banPubKeyArgs{
+		Community: tx.Community, Target: s.Target, Reason: s.Reason, Actor: tx.Actor, Until: s.Until,
+	}
+	if _, err := sqlBanPubKey(args).Exec(ctx, tx.Conn); err != nil {
 		return fmt.Errorf("store ban: %w", err)
 	}
 	tx.Revoke(s.Target)
@@ -142,26 +156,28 @@ func ban(ctx context.Context, tx *txn.Tx, s *Sanction) error {
 }
 
 func unban(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) error {
-	return liftBans(ctx, tx, sqlUnbanPubKey, tx.Community, pubkey[:])
+	return liftBans(ctx, tx, sqlUnbanPubKey(tx.Community, pubkey))
 }
 
 // timeOut denies the target write access.
 func timeOut(ctx context.Context, tx *txn.Tx, s *Sanction) error {
 	tx.Effects.Access.Community = true
-	return tx.Exec(ctx, "store timeout", sqlTimeOut, tx.Community, s.Target[:], s.Reason, tx.Actor[:], s.Until)
+	return tx.Run(ctx, "store timeout", sqlTimeOut(timeOutArgs{
+		Community: tx.Community, Target: s.Target, Reason: s.Reason, Actor: tx.Actor, Until: s.Until,
+	}))
 }
 
 // ExpireBans deletes expired bans in up to limit communities and restores the memberships that
 // they ended. It returns the number of communities.
 func (s *Store) ExpireBans(ctx context.Context, limit int) (int, error) {
-	communities, err := s.db.QueryIDs(ctx, sqlExpiredBans, limit)
+	communities, err := sqlExpiredBans(limit).All(ctx, s.db.Pool)
 	if err != nil {
 		return 0, fmt.Errorf("find expired bans: %w", err)
 	}
 	var failures error // a community that is moving must not delay the others
 	for _, community := range communities {
 		if _, err := s.db.Modify(ctx, community, nostr.PubKey{}, func(tx *txn.Tx) error {
-			return liftBans(ctx, tx, sqlDeleteExpiredBans, community)
+			return liftBans(ctx, tx, sqlDeleteExpiredBans(community))
 		}); err != nil && !errors.Is(err, txn.ErrNoCommunity) {
 			failures = errors.Join(failures, fmt.Errorf("expire bans: %w", err))
 		}
@@ -172,5 +188,5 @@ func (s *Store) ExpireBans(ctx context.Context, limit int) (int, error) {
 // PruneTimeouts deletes up to limit timeouts that ended before the given time and returns the
 // number deleted.
 func (s *Store) PruneTimeouts(ctx context.Context, before time.Time, limit int) (int, error) {
-	return s.db.Prune(ctx, "prune timeouts", sqlPruneTimeouts, before, limit)
+	return s.db.Prune(ctx, "prune timeouts", sqlPruneTimeouts(before, limit))
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/groups"
@@ -18,17 +20,27 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-var (
-	// Index: banned_pubkeys_pkey.
-	sqlFormerAccess = `
-SELECT former_role, former_channels, former_groups FROM ingest.banned_pubkeys WHERE community_id = $1 AND pubkey = $2`
+type formerAccessRow struct {
+	FormerRole     policy.Role
+	FormerChannels []channel.Former
+	FormerGroups   []groups.Former
+}
 
-	// Skips agents, whose access must not outlast a change in their owner's.
-	// Indexes: banned_pubkeys_pkey, agents_pkey.
-	sqlKeepFormerAccess = `
-UPDATE ingest.banned_pubkeys SET former_role = $3, former_channels = $4, former_groups = $5
-WHERE community_id = $1 AND pubkey = $2 AND ` + access.OwnerOf("$1", "$2") + ` IS NULL`
-)
+var sqlFormerAccess = stmt.Query2[tenant.ID, nostr.PubKey, formerAccessRow](`
+SELECT former_role, former_channels, former_groups FROM ingest.banned_pubkeys WHERE community_id = $1 AND pubkey = $2`)
+
+type keepFormerAccessArgs struct {
+	Community tenant.ID
+	Target    nostr.PubKey
+	Role      policy.Role
+	Channels  []channel.Former
+	InGroups  []groups.Former
+}
+
+// sqlKeepFormerAccess skips agents, whose access must not outlast a change in their owner's.
+var sqlKeepFormerAccess = stmt.Exec[keepFormerAccessArgs](`
+UPDATE ingest.banned_pubkeys SET former_role = @role, former_channels = @channels, former_groups = @in_groups
+WHERE community_id = @community AND pubkey = @target AND ` + access.OwnerOf("@community", "@target") + ` IS NULL`)
 
 // liftedBan is the access that a deleted ban had taken from its user.
 type liftedBan struct {
@@ -41,11 +53,7 @@ type liftedBan struct {
 // suspend is like ban, but records the target's memberships so that the end of the ban restores
 // them. A moderator returns as a member, because any admin can lift a ban.
 func suspend(ctx context.Context, tx *txn.Tx, s *Sanction) error {
-	var formerRole policy.Role
-	var formerChannels []channel.Former
-	var formerGroups []groups.Former
-	err := tx.Conn.QueryRow(ctx, sqlFormerAccess, tx.Community, s.Target[:]).
-		Scan(&formerRole, &formerChannels, &formerGroups)
+	row, err := sqlFormerAccess(tx.Community, s.Target).One(ctx, tx.Conn)
 	if err != nil && !errors.Is(err, pgx.ErrNoRows) {
 		return fmt.Errorf("read earlier ban: %w", err)
 	}
@@ -67,15 +75,16 @@ func suspend(ctx context.Context, tx *txn.Tx, s *Sanction) error {
 	if err := ban(ctx, tx, s); err != nil {
 		return err
 	}
-	return tx.Exec(ctx, "record memberships", sqlKeepFormerAccess, tx.Community, s.Target[:],
-		cmp.Or(role, formerRole), append(channels, formerChannels...), append(inGroups, formerGroups...))
+	return tx.Run(ctx, "record memberships", sqlKeepFormerAccess(keepFormerAccessArgs{
+		Community: tx.Community, Target: s.Target, Role: cmp.Or(role, row.FormerRole),
+		Channels: append(channels, row.FormerChannels...), InGroups: append(inGroups, row.FormerGroups...),
+	}))
 }
 
 // liftBans runs a statement that deletes bans and returns them as liftedBan rows. It restores their
 // users' access, and bumps the ACL version if there were any.
-func liftBans(ctx context.Context, tx *txn.Tx, query string, args ...any) error {
-	rows, _ := tx.Conn.Query(ctx, query, args...) // rows reports the error
-	lifted, err := pgx.CollectRows(rows, pgx.RowToStructByPos[liftedBan])
+func liftBans(ctx context.Context, tx *txn.Tx, lift stmt.Rows[liftedBan]) error {
+	lifted, err := lift.All(ctx, tx.Conn)
 	if err != nil {
 		return fmt.Errorf("lift ban: %w", err)
 	}

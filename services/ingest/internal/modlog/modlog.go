@@ -7,20 +7,34 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// Index: moderation_actions_pkey.
-	sqlAppend = `
+type appendArgs struct {
+	Community tenant.ID
+	Action    string
+	Actor     nostr.PubKey
+	CommandID []byte
+	PubKey    []byte
+	Event     []byte
+	Report    []byte
+	Subject   string
+	Reason    string
+	Until     int64
+}
+
+var sqlAppend = stmt.Exec[appendArgs](`
 INSERT INTO ingest.moderation_actions (community_id, action, actor, command_id, pubkey, event_id, report_id, subject,
     reason, expires_at)
-VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, to_timestamp(nullif($10::bigint, 0)))`
+VALUES (@community, @action, @actor, @command_id, @pubkey, @event, @report, @subject, @reason,
+    to_timestamp(nullif(@until::bigint, 0)))`)
 
-	// Deletes up to $2 entries older than $1 but keeps each community's newest $3. It scans in ID
-	// order, which approximates time order.
-	// Index: moderation_actions_pkey.
-	sqlPrune = `
+// sqlPrune deletes up to $2 entries older than $1 but keeps each community's newest $3. It scans in ID
+// order, which approximates time order.
+var sqlPrune = stmt.Exec3[time.Time, int, int](`
 DELETE FROM ingest.moderation_actions a
 USING (
     SELECT old.community_id, old.id
@@ -35,8 +49,7 @@ USING (
     WHERE old.decided_at < $1
     LIMIT $2
 ) AS q
-WHERE a.community_id = q.community_id AND a.id = q.id`
-)
+WHERE a.community_id = q.community_id AND a.id = q.id`)
 
 // Action names. Resolving a report logs the report's action instead.
 const (
@@ -75,12 +88,14 @@ func Append(ctx context.Context, tx *txn.Tx, e Entry) error {
 	if tx.Event != nil {
 		commandID = tx.Event.ID[:]
 	}
-	return tx.Exec(ctx, "append to moderation log", sqlAppend,
-		tx.Community, e.Action, tx.Actor[:], commandID, e.PubKey, e.Event, e.Report, e.Subject, e.Reason, e.Until)
+	return tx.Run(ctx, "append to moderation log", sqlAppend(appendArgs{
+		Community: tx.Community, Action: e.Action, Actor: tx.Actor, CommandID: commandID, PubKey: e.PubKey,
+		Event: e.Event, Report: e.Report, Subject: e.Subject, Reason: e.Reason, Until: e.Until,
+	}))
 }
 
 // Prune deletes up to limit entries older than before and returns the number deleted. It keeps each
 // community's newest api.MaxModerationLimit entries.
 func Prune(ctx context.Context, db txn.DB, before time.Time, limit int) (int, error) {
-	return db.Prune(ctx, "prune moderation log", sqlPrune, before, limit, api.MaxModerationLimit)
+	return db.Prune(ctx, "prune moderation log", sqlPrune(before, limit, api.MaxModerationLimit))
 }

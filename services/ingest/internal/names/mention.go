@@ -5,21 +5,25 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/mention"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Returns the members of channel $2 whose names have a skeleton in $3. Indexes: names_skeleton,
-// channel_members_pkey.
-var sqlMembersNamed = `
+type membersNamedRow struct {
+	PubKey nostr.PubKey
+	Name   string
+}
+
+// sqlMembersNamed returns the members of channel $2 whose names have a skeleton in $3.
+var sqlMembersNamed = stmt.Query3[tenant.ID, int64, [][]byte, membersNamedRow](`
 SELECT DISTINCT n.pubkey, n.name FROM (SELECT DISTINCT unnest($3::bytea[])) AS q (skeleton)
 CROSS JOIN LATERAL (
     SELECT pubkey, name FROM ingest.names WHERE community_id = $1 AND skeleton = q.skeleton OFFSET 0) AS n
-WHERE ` + access.InChannel("$1", "$2", "n.pubkey")
+WHERE ` + access.InChannel("$1", "$2", "n.pubkey"))
 
 // Mentioned returns the members of the channel with the given database key whom text names as @Name. It
 // ignores case, and a name that several members share.
@@ -32,13 +36,10 @@ func Mentioned(ctx context.Context, r txn.Reader, channel int64, text string) ([
 		return nil, nil
 	}
 	keysByName := map[string][]nostr.PubKey{}
-	var key []byte
-	var name string
-	rows, _ := r.Conn.Query(ctx, sqlMembersNamed, r.Community, channel, skeletons) // ForEachRow returns the error
-	_, err := pgx.ForEachRow(rows, []any{&key, &name}, func() error {
-		name = strings.ToLower(name)
-		if !slices.Contains(keysByName[name], nostr.PubKey(key)) {
-			keysByName[name] = append(keysByName[name], nostr.PubKey(key))
+	err := sqlMembersNamed(r.Community, channel, skeletons).Each(ctx, r.Conn, func(row membersNamedRow) error {
+		row.Name = strings.ToLower(row.Name)
+		if !slices.Contains(keysByName[row.Name], row.PubKey) {
+			keysByName[row.Name] = append(keysByName[row.Name], row.PubKey)
 		}
 		return nil
 	})

@@ -16,31 +16,46 @@ import (
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// A change of spelling keeps the key's seniority. Index: names_pkey.
-	sqlPut = `
-INSERT INTO ingest.names AS n (community_id, pubkey, from_provider, name, skeleton) VALUES ($1, $2, $3, $4, $5)
+type putArgs struct {
+	Community    tenant.ID
+	PubKey       nostr.PubKey
+	FromProvider bool
+	Name         string
+	Skeleton     []byte
+}
+
+// A change of spelling keeps the key's seniority.
+var sqlPut = stmt.Exec[putArgs](`
+INSERT INTO ingest.names AS n (community_id, pubkey, from_provider, name, skeleton) VALUES (@community, @pubkey,
+    @from_provider, @name, @skeleton)
 ON CONFLICT (community_id, pubkey, from_provider) DO UPDATE
-SET name = $4, skeleton = $5, since = CASE WHEN n.skeleton = $5 THEN n.since ELSE now() END
-WHERE n.name <> $4`
+SET name = @name, skeleton = @skeleton, since = CASE WHEN n.skeleton = @skeleton THEN n.since ELSE now() END
+WHERE n.name <> @name`)
 
-	// Index: names_pkey.
-	sqlForget = `DELETE FROM ingest.names WHERE community_id = $1 AND pubkey = $2 AND from_provider = $3`
+var sqlForget = stmt.Exec3[tenant.ID, nostr.PubKey, bool](`
+DELETE FROM ingest.names WHERE community_id = $1 AND pubkey = $2 AND from_provider = $3`)
 
-	// Indexes: communities_pkey, people_pubkey.
-	sqlRequiredName = `
+var sqlRequiredName = stmt.Query2[tenant.ID, nostr.PubKey, string](`
 SELECT coalesce((SELECT p.name FROM ingest.people p WHERE p.community_id = $1 AND p.pubkey = $2
-    AND EXISTS (SELECT FROM ingest.communities c WHERE c.id = $1 AND c.provider_names OFFSET 0)), '')`
+    AND EXISTS (SELECT FROM ingest.communities c WHERE c.id = $1 AND c.provider_names OFFSET 0)), '')`)
 
-	// Returns up to $1 profiles and accounts that have no row in ingest.names.
-	// Indexes: addresses_pkey, names_pkey, events_id.
-	sqlUnrecorded = `
+type unrecordedRow struct {
+	CommunityID tenant.ID
+	PubKey      []byte
+	Body        eventlog.JSON
+	Name        string
+	CreatedAt   time.Time
+}
+
+// sqlUnrecorded returns up to $1 profiles and accounts that have no row in ingest.names.
+var sqlUnrecorded = stmt.Query1[int, unrecordedRow](`
 (SELECT c.id, a.pubkey, e.body, '', e.committed_at FROM ingest.communities c
 CROSS JOIN LATERAL (
     SELECT a.pubkey, a.id FROM ingest.addresses a WHERE a.community_id = c.id AND a.kind = 0 AND NOT EXISTS (
@@ -52,60 +67,77 @@ CROSS JOIN LATERAL (
 ) AS e
 WHERE c.archived_at IS NULL)
 UNION ALL
-SELECT p.community_id, p.pubkey, NULL, p.name, p.created_at FROM ingest.people p
+SELECT p.community_id, p.pubkey, NULL AS body, p.name, p.created_at FROM ingest.people p
 JOIN ingest.communities c ON c.id = p.community_id AND c.archived_at IS NULL
 WHERE p.pubkey IS NOT NULL AND p.name <> '' AND NOT EXISTS (
     SELECT FROM ingest.names n
     WHERE n.community_id = p.community_id AND n.pubkey = p.pubkey AND n.from_provider OFFSET 0)
-LIMIT $1`
+LIMIT $1`)
 
-	// Index: names_pkey.
-	sqlRecord = `
-INSERT INTO ingest.names (community_id, pubkey, from_provider, name, skeleton, since) VALUES ($1, $2, $3, $4, $5, $6)
-ON CONFLICT DO NOTHING`
-)
+type recordArgs struct {
+	Community    tenant.ID
+	Key          []byte
+	FromProvider bool
+	Name         string
+	Skeleton     []byte
+	Since        time.Time
+}
 
-// Returns the names of keys $3 whose profiles user $2 can read. Unless $4 is NULL, they must be members of
-// one of those channels, or have written there recently.
-// Indexes: names_pkey, names_skeleton, agents_pkey, and those of package access.
-var sqlShown = `
+var sqlRecord = stmt.Exec[recordArgs](`
+INSERT INTO ingest.names (community_id, pubkey, from_provider, name, skeleton, since) VALUES (@community, @key,
+    @from_provider, @name, @skeleton, @since)
+ON CONFLICT DO NOTHING`)
+
+type shownArgs struct {
+	Community tenant.ID
+	Actor     nostr.PubKey
+	Keys      [][]byte
+	Channels  []string
+}
+
+// sqlShown returns the names of keys @keys whose profiles user @actor can read. Unless @channels is
+// NULL, they must be members of one of those channels, or have written there recently.
+var sqlShown = stmt.Query[shownArgs, api.Name](`
 SELECT n.pubkey, n.name, n.borrowed, n.from_provider,
-    (SELECT a.owner FROM ingest.agents a WHERE a.community_id = $1 AND a.pubkey = q.pubkey AND NOT a.provisional)
-FROM unnest($3::bytea[]) AS q (pubkey)
-CROSS JOIN LATERAL (SELECT * FROM ingest.shown_names n WHERE n.community_id = $1 AND n.pubkey = q.pubkey OFFSET 0) AS n
-WHERE ` + access.Admitted("$1", "$2") + `
-    AND (q.pubkey = $2 OR NOT ` + access.Guest("$1", "$2") + ` OR ` + access.SharesChannel("$1", "$2", "q.pubkey") + `)
-    AND ($4::text[] IS NULL OR q.pubkey = $2 OR EXISTS (
-        SELECT FROM ingest.channels ch WHERE ch.community_id = $1 AND ch.h = ANY ($4)
-            AND ` + access.SeesChannel("$1", "ch", "$2") + `
-            AND (` + access.InChannel("$1", "ch.id", "q.pubkey") + ` OR ch.id IN (
+    (SELECT a.owner FROM ingest.agents a WHERE a.community_id = @community AND a.pubkey = q.pubkey
+        AND NOT a.provisional)
+FROM unnest(@keys::bytea[]) AS q (pubkey)
+CROSS JOIN LATERAL (SELECT * FROM ingest.shown_names n WHERE n.community_id = @community
+    AND n.pubkey = q.pubkey OFFSET 0) AS n
+WHERE ` + access.Admitted("@community", "@actor") + `
+    AND (q.pubkey = @actor OR NOT ` + access.Guest("@community", "@actor") + `
+        OR ` + access.SharesChannel("@community", "@actor", "q.pubkey") + `)
+    AND (@channels::text[] IS NULL OR q.pubkey = @actor OR EXISTS (
+        SELECT FROM ingest.channels ch WHERE ch.community_id = @community AND ch.h = ANY (@channels)
+            AND ` + access.SeesChannel("@community", "ch", "@actor") + `
+            AND (` + access.InChannel("@community", "ch.id", "q.pubkey") + ` OR ch.id IN (
                 SELECT e.channel_id FROM ingest.events e
-                WHERE e.community_id = $1 AND e.author_key = ingest.author_key(q.pubkey) AND e.pubkey = q.pubkey
-                ORDER BY e.ord DESC LIMIT 200)) OFFSET 0))`
+                WHERE e.community_id = @community AND e.author_key = ingest.author_key(q.pubkey) AND e.pubkey = q.pubkey
+                ORDER BY e.ord DESC LIMIT 200)) OFFSET 0))`)
 
 // QueueCheck calls reject if the community takes names from its provider, and a profile has another.
 func QueueCheck(b *pgx.Batch, community tenant.ID, profile *nostr.Event, reject func(policy.Verdict)) {
-	b.Queue(sqlRequiredName, community, profile.PubKey[:]).QueryRow(func(row pgx.Row) error {
-		var required string
-		err := row.Scan(&required)
+	sqlRequiredName(community, profile.PubKey).QueueEach(b, func(required string) error {
 		required = clean(required)
 		differs := func(name string) bool { return name != "" && name != required }
 		if required != "" && slices.ContainsFunc(inProfile(profile.Content), differs) {
 			reject(policy.Restricted(fmt.Sprintf("names come from company sign-in here, and yours is %q", required)))
 		}
-		return err
+		return nil
 	})
 }
 
 // QueuePut records the name in a profile that is being stored.
 func QueuePut(b *pgx.Batch, community tenant.ID, profile *nostr.Event) {
 	name := ofProfile(profile.Content)
-	b.Queue(sqlPut, community, profile.PubKey[:], false, name, skeleton(name))
+	sqlPut(putArgs{
+		Community: community, PubKey: profile.PubKey, FromProvider: false, Name: name, Skeleton: skeleton(name),
+	}).Queue(b)
 }
 
 // QueueForget removes the name of a profile that is being deleted.
 func QueueForget(b *pgx.Batch, community tenant.ID, key nostr.PubKey) {
-	b.Queue(sqlForget, community, key[:], false)
+	sqlForget(community, key, false).Queue(b)
 }
 
 // FollowProvider records the name that company sign-in gives for a key, unless it is empty.
@@ -114,13 +146,15 @@ func FollowProvider(ctx context.Context, tx *txn.Tx, key nostr.PubKey, name stri
 	if name == "" {
 		return nil
 	}
-	return tx.Exec(ctx, "store name", sqlPut, tx.Community, key[:], true, name, skeleton(name))
+	return tx.Run(ctx, "store name", sqlPut(putArgs{
+		Community: tx.Community, PubKey: key, FromProvider: true, Name: name, Skeleton: skeleton(name),
+	}))
 }
 
 // Register makes a vanish request erase the name from the provider. The other goes with the profile.
 func Register(r *command.Registry) {
 	r.OnVanish(func(ctx context.Context, tx *txn.Tx) error {
-		return tx.Exec(ctx, "delete name", sqlForget, tx.Community, tx.Actor[:], true)
+		return tx.Run(ctx, "delete name", sqlForget(tx.Community, tx.Actor, true))
 	})
 }
 
@@ -146,14 +180,8 @@ func (s *Server) LookUp(ctx context.Context, c httpapi.Caller, in api.NameLookup
 		keys[i] = in.PubKeys[i][:]
 	}
 	err = s.DB.Precheck(ctx, c.Community, c.PubKey, func(r txn.Reader) (err error) {
-		rows, _ := r.Conn.Query(ctx, sqlShown, r.Community, r.Actor[:], keys, channels) // rows reports the error
-		list.Names, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (n api.Name, err error) {
-			var key, owner []byte
-			err = row.Scan(&key, &n.Name, &n.Borrowed, &n.FromProvider, &owner)
-			copy(n.PubKey[:], key)
-			copy(n.Owner[:], owner)
-			return n, err
-		})
+		args := shownArgs{Community: r.Community, Actor: r.Actor, Keys: keys, Channels: channels}
+		list.Names, err = sqlShown(args).All(ctx, r.Conn)
 		return err
 	})
 	return list, err
@@ -163,19 +191,16 @@ func (s *Server) LookUp(ctx context.Context, c httpapi.Caller, in api.NameLookup
 // one. It returns their number.
 func (s *Server) Backfill(ctx context.Context, limit int) (found int, err error) {
 	err = s.DB.Precheck(ctx, 0, nostr.PubKey{}, func(r txn.Reader) error {
-		var community tenant.ID
-		var key []byte
-		var body eventlog.JSON
-		var name string
-		var since time.Time
 		b := &pgx.Batch{}
-		rows, _ := r.Conn.Query(ctx, sqlUnrecorded, limit) // rows reports the error
-		_, err := pgx.ForEachRow(rows, []any{&community, &key, &body, &name, &since}, func() error {
-			name = clean(name)
-			if profile, err := wire.DecodeEvent(body, wire.Limits{}); err == nil {
-				name = ofProfile(profile.Content)
+		err := sqlUnrecorded(limit).Each(ctx, r.Conn, func(row unrecordedRow) error {
+			row.Name = clean(row.Name)
+			if profile, err := wire.DecodeEvent(row.Body, wire.Limits{}); err == nil {
+				row.Name = ofProfile(profile.Content)
 			}
-			b.Queue(sqlRecord, community, slices.Clone(key), body == nil, name, skeleton(name), since)
+			sqlRecord(recordArgs{
+				Community: row.CommunityID, Key: slices.Clone(row.PubKey), FromProvider: row.Body == nil, Name: row.Name,
+				Skeleton: skeleton(row.Name), Since: row.CreatedAt,
+			}).Queue(b)
 			return nil
 		})
 		if err != nil {

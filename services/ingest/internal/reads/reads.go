@@ -20,6 +20,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
@@ -31,32 +32,45 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Applies marks and returns the 1-based ordinals of those that moved a position. A position never
-// lies in the future, where it would hide the messages that arrive until then. Rows are locked in key
-// order, so that two devices cannot deadlock.
-// Indexes: channels_h_key, events_id, heads_pkey, read_positions_pkey.
-var sqlMark = `
+type markArgs struct {
+	Community tenant.ID
+	Reader    nostr.PubKey
+	Channels  []string
+	Roots     [][]byte
+	IDs       [][]byte
+	Unread    []bool
+	Follow    []*bool
+}
+
+// sqlMark applies marks and returns the 1-based ordinals of those that moved a position. A position
+// never lies in the future, where it would hide the messages that arrive until then. Rows are locked in
+// key order, so that two devices cannot deadlock.
+var sqlMark = stmt.Query[markArgs, int](`
 WITH marks AS (
     SELECT q.n, ch.id AS channel_id, q.root_id, q.unread, q.follow, target.seq - q.unread::integer AS seq,
         least(target.arrived_at, floor(date_part('epoch', clock_timestamp()))::bigint) AS arrived_at
-    FROM unnest($3::text[], $4::bytea[], $5::bytea[], $6::boolean[], $7::boolean[])
+    FROM unnest(@channels::text[], @roots::bytea[], @ids::bytea[], @unread::boolean[], @follow::boolean[])
         WITH ORDINALITY AS q (h, root_id, id, unread, follow, n)
     CROSS JOIN LATERAL (
         SELECT ch.id FROM ingest.channels ch
-        WHERE ch.community_id = $1 AND ch.h = q.h AND ` + access.SeesChannel("$1", "ch", "$2") + ` OFFSET 0
+        WHERE ch.community_id = @community AND ch.h = q.h AND ` + access.SeesChannel("@community", "ch", "@reader") + `
+            OFFSET 0
     ) AS ch
     CROSS JOIN LATERAL (
         SELECT ingest.arrival(e.created_at, e.committed_at, e.imported) AS arrived_at, e.seq
-        FROM (SELECT * FROM ingest.events e WHERE e.community_id = $1 AND e.id = q.id OFFSET 0) AS e
-        WHERE e.channel_id = ch.id AND e.audience IS NULL AND ` + access.Live("$1", "e", access.DatabaseTime) + `
+        FROM (SELECT * FROM ingest.events e WHERE e.community_id = @community AND e.id = q.id OFFSET 0) AS e
+        WHERE e.channel_id = ch.id AND e.audience IS NULL
+            AND ` + access.Live("@community", "e", access.DatabaseTime) + `
         UNION ALL
-        SELECT NULL, h.seq FROM commitlog.heads h WHERE h.community_id = $1 AND q.id = ''
+        SELECT NULL, h.seq FROM commitlog.heads h WHERE h.community_id = @community AND q.id = ''
     ) AS target
-    WHERE ` + access.Admitted("$1", "$2") + ` AND (q.root_id = '' OR ingest.thread_channel($1, q.root_id) = ch.id)
+    WHERE ` + access.Admitted("@community", "@reader") + ` AND (q.root_id = '' OR ingest.thread_channel(@community,
+        q.root_id) = ch.id)
 ), moved AS (
     INSERT INTO ingest.read_positions AS p (
         community_id, pubkey, channel_id, root_id, arrived_at, seq, rewound_at, unfollowed_seq)
-    SELECT $1, $2, channel_id, root_id, arrived_at, seq, CASE WHEN unread OR follow THEN clock_timestamp() END,
+    SELECT @community, @reader, channel_id, root_id, arrived_at, seq, CASE WHEN unread OR follow
+        THEN clock_timestamp() END,
         CASE WHEN NOT follow THEN seq END
     FROM marks ORDER BY channel_id, root_id
     ON CONFLICT (community_id, pubkey, channel_id, root_id) DO UPDATE
@@ -67,27 +81,27 @@ WITH marks AS (
         OR (excluded.arrived_at, excluded.seq) > (p.arrived_at, p.seq)
     RETURNING channel_id, root_id
 )
-SELECT n FROM marks JOIN moved USING (channel_id, root_id) ORDER BY n`
+SELECT n FROM marks JOIN moved USING (channel_id, root_id) ORDER BY n`)
 
-// Index: read_positions_pkey.
-const sqlForgetUser = `DELETE FROM ingest.read_positions WHERE community_id = $1 AND pubkey = $2`
+var sqlForgetUser = stmt.Exec2[tenant.ID, nostr.PubKey](`
+DELETE FROM ingest.read_positions WHERE community_id = $1 AND pubkey = $2`)
 
-// Moves the positions of key $2 to key $3, except where that has its own. Index: read_positions_pkey.
-const sqlMoveUser = `
+// sqlMoveUser moves the positions of key $2 to key $3, except where that has its own.
+var sqlMoveUser = stmt.Exec3[tenant.ID, nostr.PubKey, nostr.PubKey](`
 WITH moved AS (DELETE FROM ingest.read_positions WHERE community_id = $1 AND pubkey = $2 RETURNING *)
 INSERT INTO ingest.read_positions (
     community_id, pubkey, channel_id, root_id, arrived_at, seq, rewound_at, unfollowed_seq)
 SELECT $1, $3, channel_id, root_id, arrived_at, seq, rewound_at, unfollowed_seq FROM moved
-ON CONFLICT DO NOTHING`
+ON CONFLICT DO NOTHING`)
 
 // Register makes a request to vanish (NIP-62) delete the user's positions, and a replacement key
 // inherit them.
 func Register(r *command.Registry) {
 	r.OnReplace(func(ctx context.Context, tx *txn.Tx, k command.Replacement) error {
-		return tx.Exec(ctx, "move read positions", sqlMoveUser, tx.Community, k.Old[:], k.New[:])
+		return tx.Run(ctx, "move read positions", sqlMoveUser(tx.Community, k.Old, k.New))
 	})
 	r.OnVanish(func(ctx context.Context, tx *txn.Tx) error {
-		return tx.Exec(ctx, "delete read positions", sqlForgetUser, tx.Community, tx.Actor[:])
+		return tx.Run(ctx, "delete read positions", sqlForgetUser(tx.Community, tx.Actor))
 	})
 }
 
@@ -149,18 +163,15 @@ func (s *Server) apply(
 		follow = append(follow, m.Follow)
 	}
 	err = s.DB.Retry(ctx, func(conn *pgx.Conn) error {
-		rows, err := conn.Query(ctx, sqlMark, community, reader[:], channels, roots, ids, unread, follow)
-		if err != nil {
-			return err
+		args := markArgs{
+			Community: community, Reader: reader, Channels: channels, Roots: roots, IDs: ids, Unread: unread,
+			Follow: follow,
 		}
-		moved, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (api.Mark, error) {
-			var n int
-			if err := row.Scan(&n); err != nil {
-				return api.Mark{}, err
-			}
-			return marks[n-1], nil
+		moved = []api.Mark{}
+		return sqlMark(args).Each(ctx, conn, func(n int) error {
+			moved = append(moved, marks[n-1])
+			return nil
 		})
-		return err
 	})
 	return moved, err
 }

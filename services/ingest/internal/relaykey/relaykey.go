@@ -14,26 +14,25 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 )
 
-const (
-	// Retires $2 in favor of $1, unless $1 was retired earlier.
-	sqlRetire = `
+// sqlRetire retires $2 in favor of $1, unless $1 was retired earlier.
+var sqlRetire = stmt.Exec2[nostr.PubKey, nostr.PubKey](`
 UPDATE ingest.relay_keys SET state = 'retired', active_until = now() + interval '1 minute'
 WHERE pubkey = $2 AND state = 'current' AND pubkey <> $1
-    AND NOT EXISTS (SELECT FROM ingest.relay_keys WHERE pubkey = $1 AND state = 'retired')`
+    AND NOT EXISTS (SELECT FROM ingest.relay_keys WHERE pubkey = $1 AND state = 'retired')`)
 
-	sqlRecordUse = `
+var sqlRecordUse = stmt.Exec1[nostr.PubKey](`
 INSERT INTO ingest.relay_keys AS k VALUES ($1, 'stray', now() + interval '1 minute')
-ON CONFLICT (pubkey) DO UPDATE SET active_until = excluded.active_until WHERE k.state <> 'current'`
+ON CONFLICT (pubkey) DO UPDATE SET active_until = excluded.active_until WHERE k.state <> 'current'`)
 
-	sqlPromote = `
+var sqlPromote = stmt.Exec1[nostr.PubKey](`
 UPDATE ingest.relay_keys SET state = 'current', active_until = NULL
-WHERE pubkey = $1 AND NOT EXISTS (SELECT FROM ingest.relay_keys WHERE state = 'current')`
+WHERE pubkey = $1 AND NOT EXISTS (SELECT FROM ingest.relay_keys WHERE state = 'current')`)
 
-	sqlCurrent = `SELECT pubkey FROM ingest.relay_keys WHERE state = 'current'`
-)
+var sqlCurrent = stmt.Query0[[]byte](`SELECT pubkey FROM ingest.relay_keys WHERE state = 'current'`)
 
 // Store manages the relay key of one replica. It is safe for concurrent use.
 type Store struct {
@@ -52,13 +51,15 @@ func New(db *events.Store, key *nostr.SecretKey, previous nostr.PubKey) *Store {
 	return s
 }
 
+var sqlLockKeys = stmt.Exec0(`SELECT pg_advisory_xact_lock(hashtext('ingest.relay_keys'))`)
+
 // Register records that this replica uses its key. The key becomes current if no key or the
 // previous key is current. Call it at startup and then several times a minute.
 func (s *Store) Register(ctx context.Context) error {
 	var current nostr.PubKey
 	read := func(conn *pgx.Conn) error {
 		var raw []byte
-		if err := conn.QueryRow(ctx, sqlCurrent).Scan(&raw); err != nil && !errors.Is(err, pgx.ErrNoRows) {
+		if err := sqlCurrent().Scan(ctx, conn, &raw); err != nil && !errors.Is(err, pgx.ErrNoRows) {
 			return err
 		}
 		copy(current[:], raw)
@@ -68,10 +69,10 @@ func (s *Store) Register(ctx context.Context) error {
 	if err == nil && current != s.own && s.db.CanSign() {
 		err = s.db.InTx(ctx, func(conn *pgx.Conn) error {
 			b := &pgx.Batch{}
-			b.Queue(`SELECT pg_advisory_xact_lock(hashtext('ingest.relay_keys'))`)
-			b.Queue(sqlRetire, s.own[:], s.previous[:])
-			b.Queue(sqlRecordUse, s.own[:])
-			b.Queue(sqlPromote, s.own[:])
+			sqlLockKeys().Queue(b)
+			sqlRetire(s.own, s.previous).Queue(b)
+			sqlRecordUse(s.own).Queue(b)
+			sqlPromote(s.own).Queue(b)
 			if err := conn.SendBatch(ctx, b).Close(); err != nil {
 				return err
 			}

@@ -11,16 +11,16 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// Lists state events signed by non-current keys, if $1 is current. Outside of a rotation, it reads
-	// only relay_keys. Index: addresses_pkey.
-	sqlStale = `
-SELECT a.community_id, a.kind, a.d
+// sqlStale lists state events signed by non-current keys, if $1 is current. Outside of a rotation, it
+// reads only relay_keys.
+var sqlStale = stmt.Query3[nostr.PubKey, []int32, int, coordinate](`
+SELECT a.community_id AS community, a.kind, a.d
 FROM ingest.relay_keys k, ingest.communities c, LATERAL (
     SELECT community_id, kind, d FROM ingest.addresses
     WHERE community_id = c.id AND kind = ANY ($2) AND pubkey = k.pubkey OFFSET 0
@@ -28,25 +28,29 @@ FROM ingest.relay_keys k, ingest.communities c, LATERAL (
 WHERE k.active_until IS NOT NULL AND c.deleting_at IS NULL
     AND EXISTS (SELECT FROM ingest.relay_keys WHERE active_until IS NOT NULL)
     AND EXISTS (SELECT FROM ingest.relay_keys WHERE pubkey = $1 AND state = 'current')
-LIMIT $3`
+LIMIT $3`)
 
-	// Returns the versions of a coordinate, oldest first. The h value is ” for a global event and NULL
-	// if the channel was deleted. Indexes: addresses_pkey, events_id, channels_pkey.
-	sqlVersions = `
+type versionsRow struct {
+	Body eventlog.JSON
+	H    *string
+}
+
+// sqlVersions returns the versions of a coordinate, oldest first. The h value is ” for a global event
+// and NULL if the channel was deleted.
+var sqlVersions = stmt.Query3[tenant.ID, int32, []byte, versionsRow](`
 SELECT e.body, CASE WHEN e.channel_id IS NULL THEN '' ELSE
-    (SELECT h FROM ingest.channels WHERE community_id = $1 AND id = e.channel_id) END
+    (SELECT h FROM ingest.channels WHERE community_id = $1 AND id = e.channel_id) END AS h
 FROM ingest.addresses a, LATERAL (
     SELECT body, channel_id FROM ingest.events
     WHERE community_id = $1 AND id = a.id OFFSET 0
 ) AS e
 WHERE a.community_id = $1 AND a.kind = $2 AND a.d = $3
     AND a.pubkey = ANY (ARRAY(SELECT pubkey FROM ingest.relay_keys))
-ORDER BY a.created_at`
+ORDER BY a.created_at`)
 
-	sqlFinish = `
+var sqlFinish = stmt.Exec1[nostr.PubKey](`
 UPDATE ingest.relay_keys SET active_until = NULL
-WHERE active_until < now() AND EXISTS (SELECT FROM ingest.relay_keys WHERE pubkey = $1 AND state = 'current')`
-)
+WHERE active_until < now() AND EXISTS (SELECT FROM ingest.relay_keys WHERE pubkey = $1 AND state = 'current')`)
 
 // relayKinds are the kinds that clients cannot publish. Re-signing any other kind would let the
 // holder of a leaked key obtain signatures from the new one.
@@ -69,14 +73,10 @@ func (s *Store) Resign(ctx context.Context, limit int) (found int, finished bool
 	}
 	var stale []coordinate
 	err = s.db.WithConn(ctx, func(conn *pgx.Conn) error {
-		rows, err := conn.Query(ctx, sqlStale, s.own[:], kinds, limit)
-		if err != nil {
+		if stale, err = sqlStale(s.own, kinds, limit).All(ctx, conn); err != nil || len(stale) > 0 {
 			return err
 		}
-		if stale, err = pgx.CollectRows(rows, pgx.RowToStructByPos[coordinate]); err != nil || len(stale) > 0 {
-			return err
-		}
-		tag, err := conn.Exec(ctx, sqlFinish, s.own[:])
+		tag, err := sqlFinish(s.own).Exec(ctx, conn)
 		finished = tag.RowsAffected() > 0
 		return err
 	})
@@ -92,25 +92,19 @@ func (s *Store) Resign(ctx context.Context, limit int) (found int, finished bool
 
 // resign emits a copy of the newest version at a coordinate. Signing it erases the other versions.
 func (s *Store) resign(ctx context.Context, tx *txn.Tx, at coordinate) error {
-	rows, err := tx.Conn.Query(ctx, sqlVersions, at.Community, at.Kind, at.D)
-	if err != nil {
-		return err
-	}
 	var (
-		raw    eventlog.JSON
-		h      *string
 		newest txn.Draft
 		stale  bool // false if another replica was faster
 	)
-	if _, err := pgx.ForEachRow(rows, []any{&raw, &h}, func() error {
-		ev, err := wire.DecodeEvent(raw, wire.Limits{})
+	if err := sqlVersions(at.Community, at.Kind, at.D).Each(ctx, tx.Conn, func(row versionsRow) error {
+		ev, err := wire.DecodeEvent(row.Body, wire.Limits{})
 		switch {
 		case err != nil:
 			return err
-		case h == nil:
+		case row.H == nil:
 			tx.Erase(ev)
 		default:
-			newest = txn.Draft{Kind: ev.Kind, Tags: ev.Tags, Content: ev.Content, Channel: *h}
+			newest = txn.Draft{Kind: ev.Kind, Tags: ev.Tags, Content: ev.Content, Channel: *row.H}
 			stale = stale || ev.PubKey != s.own
 		}
 		return nil

@@ -12,6 +12,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/gitrepo"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
@@ -19,28 +21,41 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-var (
-	// Indexes: channels_h_key, channel_members_pkey, repositories_owner.
-	sqlCheck = `
-	SELECT ch.id, ` + access.ChannelRole("$1", "ch.id", "$2") + `, ch.archived_at IS NOT NULL,
-	    (SELECT count(*) FROM media.repositories WHERE community_id = $1 AND owner = $2)
-	FROM ingest.channels ch
-	WHERE ch.community_id = $1 AND ch.h = $3`
+type checkRow struct {
+	ID       int64
+	Role     gitrepo.Role
+	Archived bool
+	Owned    int
+}
 
-	// An adoption expires the previous owner's announcement, so that clients list the repository once.
-	// Indexes: repositories_pkey, events_id.
-	sqlSave = `
+var sqlCheck = stmt.Query3[tenant.ID, nostr.PubKey, string, checkRow](`
+	SELECT ch.id, ` + access.ChannelRole("$1", "ch.id", "$2") + ` AS role, ch.archived_at IS NOT NULL AS archived,
+	    (SELECT count(*) FROM media.repositories WHERE community_id = $1 AND owner = $2) AS owned
+	FROM ingest.channels ch
+	WHERE ch.community_id = $1 AND ch.h = $3`)
+
+type saveArgs struct {
+	Community     tenant.ID
+	Name          string
+	Actor         nostr.PubKey
+	ChannelID     int64
+	Announcement  nostr.ID
+	Rules         gitrepo.Rules
+	DefaultBranch string
+}
+
+// An adoption expires the previous owner's announcement, so that clients list the repository once.
+var sqlSave = stmt.Exec[saveArgs](`
 	WITH expired AS (
-	    UPDATE ingest.events SET expires_at = 1 WHERE community_id = $1 AND pubkey <> $3 AND id = (
-	        SELECT r.announcement FROM media.repositories r WHERE r.community_id = $1 AND r.name = $2))
+	    UPDATE ingest.events SET expires_at = 1 WHERE community_id = @community AND pubkey <> @actor AND id = (
+	        SELECT r.announcement FROM media.repositories r WHERE r.community_id = @community AND r.name = @name))
 	INSERT INTO media.repositories AS r
 	    (community_id, name, owner, pusher, channel_id, announcement, rules, default_branch)
-	VALUES ($1, $2, $3, $3, $4, $5, $6, $7)
+	VALUES (@community, @name, @actor, @actor, @channel_id, @announcement, @rules, @default_branch)
 	ON CONFLICT (community_id, name) DO UPDATE
-	SET owner = $3, former_owners = array_remove(array_append(r.former_owners, r.owner), $3),
-	    channel_id = $4, announcement = $5, rules = $6, state_key = NULL, orphaned_at = NULL,
-	    default_branch = $7, head = CASE WHEN r.refs ? $7 THEN $7 ELSE r.head END`
-)
+	SET owner = @actor, former_owners = array_remove(array_append(r.former_owners, r.owner), @actor),
+	    channel_id = @channel_id, announcement = @announcement, rules = @rules, state_key = NULL, orphaned_at = NULL,
+	    default_branch = @default_branch, head = CASE WHEN r.refs ? @default_branch THEN @default_branch ELSE r.head END`)
 
 // Store manages repositories. It is safe for concurrent use, also by multiple replicas.
 type Store struct {
@@ -89,26 +104,23 @@ func (s *Store) save(ctx context.Context, tx *txn.Tx, a gitrepo.Announcement) (p
 			return v, nil
 		}
 	}
-	var (
-		channelID int64
-		role      gitrepo.Role
-		archived  bool
-		owned     int
-	)
-	err = tx.Conn.QueryRow(ctx, sqlCheck, tx.Community, tx.Actor[:], a.Channel).Scan(&channelID, &role, &archived, &owned)
+	var row checkRow
+	err = sqlCheck(tx.Community, tx.Actor, a.Channel).Scan(ctx, tx.Conn, &row)
 	adding := a.Channel != current.channel
 	switch {
 	case err != nil && !errors.Is(err, pgx.ErrNoRows):
 		return policy.Verdict{}, fmt.Errorf("read channel: %w", err)
-	case errors.Is(err, pgx.ErrNoRows), adding && role == "":
+	case errors.Is(err, pgx.ErrNoRows), adding && row.Role == "":
 		return policy.NotChannelMember, nil
-	case adding && !role.AtLeast(gitrepo.Member):
+	case adding && !row.Role.AtLeast(gitrepo.Member):
 		return policy.Restricted("guests cannot add repositories to a channel"), nil
-	case adding && archived: // a repository that is there already can still be adopted and protected
+	case adding && row.Archived: // a repository that is there already can still be adopted and protected
 		return policy.ChannelArchived, nil
-	case isNew && s.MaxPerKey > 0 && owned >= s.MaxPerKey:
+	case isNew && s.MaxPerKey > 0 && row.Owned >= s.MaxPerKey:
 		return policy.Restricted(fmt.Sprintf("a key can own at most %d repositories", s.MaxPerKey)), nil
 	}
-	return policy.Verdict{}, tx.Exec(ctx, "save repository", sqlSave,
-		tx.Community, a.Name, tx.Actor[:], channelID, tx.Event.ID[:], a.Rules, a.DefaultBranch)
+	return policy.Verdict{}, tx.Run(ctx, "save repository", sqlSave(saveArgs{
+		Community: tx.Community, Name: a.Name, Actor: tx.Actor, ChannelID: row.ID, Announcement: tx.Event.ID,
+		Rules: a.Rules, DefaultBranch: a.DefaultBranch,
+	}))
 }

@@ -10,40 +10,47 @@ import (
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/gitrepo"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-var (
-	// Uses primary keys only.
-	sqlAccess = `
-SELECT coalesce(ch.h, ''),
-    CASE WHEN ` + access.Guest("$1", "$3") + ` THEN '' ELSE ` + access.ChannelRole("$1", "r.channel_id", "$3") + ` END,
-    r.owner = $3,
-    ` + access.Moderator("$1", "$3") + `,
+type accessRow struct {
+	Channel        string
+	Role           gitrepo.Role
+	Owner          bool
+	CommunityAdmin bool
+	OwnerActive    bool
+}
+
+// sqlAccess uses primary keys only.
+var sqlAccess = stmt.Query3[tenant.ID, string, nostr.PubKey, accessRow](`
+SELECT coalesce(ch.h, '') AS channel,
+    CASE WHEN ` + access.Guest("$1", "$3") + ` THEN '' ELSE ` + access.ChannelRole("$1", "r.channel_id", "$3") + ` END
+        AS role,
+    r.owner = $3 AS owner,
+    ` + access.Moderator("$1", "$3") + ` AS community_admin,
     ` + access.ChannelRole("$1", "r.channel_id", "r.owner") + ` NOT IN ('', 'guest')
     AND NOT ` + access.Guest("$1", "r.owner") + `
-    AND (NOT ` + access.Banned("$1", "r.owner") + ` OR ` + access.Lapsed("$1", "r.owner") + `)
+    AND (NOT ` + access.Banned("$1", "r.owner") + ` OR ` + access.Lapsed("$1", "r.owner") + `) AS owner_active
 FROM media.repositories r
 LEFT JOIN ingest.channels ch ON ch.community_id = $1 AND ch.id = r.channel_id
-WHERE r.community_id = $1 AND r.name = $2`
+WHERE r.community_id = $1 AND r.name = $2`)
 
-	// The CASE is postgres.TagKey for valid names. Index: repositories_owner.
-	sqlNameAt = `
+// The CASE is postgres.TagKey for valid names.
+var sqlNameAt = stmt.Query3[tenant.ID, nostr.PubKey, []byte, string](`
 SELECT name FROM media.repositories WHERE community_id = $1 AND owner = $2 AND orphaned_at IS NULL
     AND $3 = CASE WHEN name ~ '^[0-9a-f]{64}$' THEN ingest.tag_key(decode(name, 'hex'))
-        ELSE convert_to(name, 'UTF8') END`
+        ELSE convert_to(name, 'UTF8') END`)
 
-	// Index: repositories_pkey.
-	sqlOrphan = `
-UPDATE media.repositories SET orphaned_at = now(), state_key = NULL WHERE community_id = $1 AND name = ANY ($2)`
+var sqlOrphan = stmt.Exec2[tenant.ID, []string](`
+UPDATE media.repositories SET orphaned_at = now(), state_key = NULL WHERE community_id = $1 AND name = ANY ($2)`)
 
-	// Index: repositories_owner.
-	sqlInherit = `
+var sqlInherit = stmt.Exec3[tenant.ID, nostr.PubKey, nostr.PubKey](`
 UPDATE media.repositories SET owner = $3, former_owners = array_remove(array_append(former_owners, owner), $3)
-WHERE owner = $2 AND community_id = $1`
-)
+WHERE owner = $2 AND community_id = $1`)
 
 var formerMember = policy.Restricted("you are no longer a member of the repository's channel; ask an admin to adopt it")
 
@@ -56,8 +63,13 @@ type standing struct {
 }
 
 func readAccess(ctx context.Context, tx *txn.Tx, name string) (a standing, err error) {
-	err = tx.Conn.QueryRow(ctx, sqlAccess, tx.Community, name, tx.Actor[:]).
-		Scan(&a.channel, &a.role, &a.owner, &a.communityAdmin, &a.ownerActive)
+	var row accessRow
+	err = sqlAccess(tx.Community, name, tx.Actor).Scan(ctx, tx.Conn, &row)
+	a.channel = row.Channel
+	a.role = row.Role
+	a.owner = row.Owner
+	a.communityAdmin = row.CommunityAdmin
+	a.ownerActive = row.OwnerActive
 	return a, err
 }
 
@@ -94,7 +106,7 @@ func orphan(ctx context.Context, tx *txn.Tx, targets []command.Address) (policy.
 			continue
 		}
 		var name string
-		err := tx.Conn.QueryRow(ctx, sqlNameAt, tx.Community, at.Author[:], at.D).Scan(&name)
+		err := sqlNameAt(tx.Community, at.Author, at.D).Scan(ctx, tx.Conn, &name)
 		if errors.Is(err, pgx.ErrNoRows) {
 			continue // hosted elsewhere
 		} else if err != nil {
@@ -112,10 +124,10 @@ func orphan(ctx context.Context, tx *txn.Tx, targets []command.Address) (policy.
 	if len(names) == 0 {
 		return policy.Verdict{}, nil
 	}
-	return policy.Verdict{}, tx.Exec(ctx, "delete repositories", sqlOrphan, tx.Community, names)
+	return policy.Verdict{}, tx.Run(ctx, "delete repositories", sqlOrphan(tx.Community, names))
 }
 
 // inherit gives a replacement key the old key's repositories. Their clone URLs remain valid.
 func inherit(ctx context.Context, tx *txn.Tx, k command.Replacement) error {
-	return tx.Exec(ctx, "move repositories", sqlInherit, tx.Community, k.Old[:], k.New[:])
+	return tx.Run(ctx, "move repositories", sqlInherit(tx.Community, k.Old, k.New))
 }

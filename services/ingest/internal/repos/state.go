@@ -12,6 +12,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/gitrepo"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -20,33 +21,45 @@ import (
 // maxStateBytes limits the total length of the ref names and object IDs in a state event.
 const maxStateBytes = 64 << 10
 
-const (
-	// Index: repositories_pkey.
-	sqlOne = `
-SELECT r.community_id, r.name, ch.h FROM media.repositories r
+var sqlOne = stmt.Query2[tenant.ID, string, location](`
+SELECT r.community_id AS community, r.name, ch.h AS channel FROM media.repositories r
 JOIN ingest.channels ch ON ch.community_id = r.community_id AND ch.id = r.channel_id
 JOIN ingest.communities c ON c.id = r.community_id AND c.deleting_at IS NULL
-WHERE r.community_id = $1 AND r.name = $2`
+WHERE r.community_id = $1 AND r.name = $2`)
 
-	// Includes state that was signed before a key rotation. Index: repositories_state.
-	sqlOutdated = `
-SELECT r.community_id, r.name, ch.h FROM media.repositories r
+// sqlOutdated includes state that was signed before a key rotation.
+var sqlOutdated = stmt.Query2[nostr.PubKey, int, location](`
+SELECT r.community_id AS community, r.name, ch.h AS channel FROM media.repositories r
 JOIN ingest.channels ch ON ch.community_id = r.community_id AND ch.id = r.channel_id
 JOIN ingest.communities c ON c.id = r.community_id AND c.deleting_at IS NULL
 WHERE r.state_key IS NULL
     OR r.state_key = ANY (ARRAY(SELECT pubkey FROM ingest.relay_keys WHERE state <> 'current' AND pubkey <> $1))
-LIMIT $2`
+LIMIT $2`)
 
-	// The row lock orders state events like the pushes that they describe. Index: repositories_pkey.
-	sqlTakeState = `
-UPDATE media.repositories SET state_key = $4
-WHERE community_id = $1 AND name = $2 AND channel_id = $3 AND state_key IS DISTINCT FROM $4
-RETURNING head, CASE WHEN orphaned_at IS NULL THEN refs END, encode(pusher, 'hex'), encode(owner, 'hex'),
-    pending_notices`
+type takeStateArgs struct {
+	Community tenant.ID
+	Name      string
+	ChannelID int64
+	Signer    nostr.PubKey
+}
 
-	// Index: repositories_pkey.
-	sqlClearNotices = `UPDATE media.repositories SET pending_notices = '[]' WHERE community_id = $1 AND name = $2`
-)
+type takeStateRow struct {
+	Head           string
+	Refs           gitrepo.Refs
+	Pusher         string
+	Owner          string
+	PendingNotices []gitrepo.Notice
+}
+
+// The row lock orders state events like the pushes that they describe.
+var sqlTakeState = stmt.Query[takeStateArgs, takeStateRow](`
+UPDATE media.repositories SET state_key = @signer
+WHERE community_id = @community AND name = @name AND channel_id = @channel_id AND state_key IS DISTINCT FROM @signer
+RETURNING head, CASE WHEN orphaned_at IS NULL THEN refs END AS refs, encode(pusher, 'hex') AS pusher,
+    encode(owner, 'hex') AS owner, pending_notices`)
+
+var sqlClearNotices = stmt.Exec2[tenant.ID, string](`
+UPDATE media.repositories SET pending_notices = '[]' WHERE community_id = $1 AND name = $2`)
 
 type location struct {
 	Community     tenant.ID
@@ -59,7 +72,7 @@ func (s *Store) PublishState(ctx context.Context, community tenant.ID, name stri
 	if s.Key == nil {
 		return nil
 	}
-	_, err := s.publishAll(ctx, sqlOne, community, name)
+	_, err := s.publishAll(ctx, sqlOne(community, name))
 	return err
 }
 
@@ -69,14 +82,13 @@ func (s *Store) PublishOutdated(ctx context.Context, limit int) (int, error) {
 		return 0, nil
 	}
 	signer := s.Key.PubKey()
-	return s.publishAll(ctx, sqlOutdated, signer[:], limit)
+	return s.publishAll(ctx, sqlOutdated(signer, limit))
 }
 
-func (s *Store) publishAll(ctx context.Context, query string, args ...any) (int, error) {
+func (s *Store) publishAll(ctx context.Context, query stmt.Rows[location]) (int, error) {
 	var found []location
 	err := s.DB.WithConn(ctx, func(conn *pgx.Conn) (err error) {
-		rows, _ := conn.Query(ctx, query, args...) // CollectRows reports the error
-		found, err = pgx.CollectRows(rows, pgx.RowToStructByPos[location])
+		found, err = query.All(ctx, conn)
 		return err
 	})
 	for _, at := range found {
@@ -97,36 +109,34 @@ func emitState(ctx context.Context, tx *txn.Tx, at location) error {
 	if err != nil {
 		return err
 	}
-	var head, pusher, owner string
-	var notices []gitrepo.Notice
-	var refs gitrepo.Refs
 	signer := tx.Key.PubKey()
-	err = tx.Conn.QueryRow(ctx, sqlTakeState, at.Community, at.Name, ch.ID, signer[:]).
-		Scan(&head, &refs, &pusher, &owner, &notices)
+	var row takeStateRow
+	args := takeStateArgs{Community: at.Community, Name: at.Name, ChannelID: ch.ID, Signer: signer}
+	err = sqlTakeState(args).Scan(ctx, tx.Conn, &row)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return nil // already published, moved or deleted
 	} else if err != nil {
 		return err
 	}
-	tags := nostr.Tags{{"d", at.Name}, {"h", at.Channel}, {"HEAD", "ref: " + head}, {"p", pusher}}
+	tags := nostr.Tags{{"d", at.Name}, {"h", at.Channel}, {"HEAD", "ref: " + row.Head}, {"p", row.Pusher}}
 	size := 0
-	for _, ref := range slices.Sorted(maps.Keys(refs)) {
+	for _, ref := range slices.Sorted(maps.Keys(row.Refs)) {
 		if !strings.HasPrefix(ref, gitrepo.BranchPrefix) && !strings.HasPrefix(ref, gitrepo.TagPrefix) {
 			continue
 		}
-		size += len(ref) + len(refs[ref])
-		if size <= maxStateBytes || ref == head {
-			tags = append(tags, nostr.Tag{ref, refs[ref]})
+		size += len(ref) + len(row.Refs[ref])
+		if size <= maxStateBytes || ref == row.Head {
+			tags = append(tags, nostr.Tag{ref, row.Refs[ref]})
 		}
 	}
 	tx.Emit(txn.Draft{Kind: nostr.KindGitState, Tags: tags, Channel: at.Channel})
-	if len(notices) == 0 {
+	if len(row.PendingNotices) == 0 {
 		return nil
 	}
-	for _, n := range notices {
-		if err := emitNotice(ctx, tx, at, owner, n); err != nil {
+	for _, n := range row.PendingNotices {
+		if err := emitNotice(ctx, tx, at, row.Owner, n); err != nil {
 			return err
 		}
 	}
-	return tx.Exec(ctx, "clear push notices", sqlClearNotices, at.Community, at.Name)
+	return tx.Run(ctx, "clear push notices", sqlClearNotices(at.Community, at.Name))
 }

@@ -6,11 +6,11 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
@@ -25,32 +25,43 @@ const (
 	pageBytes   = 2 << 20
 )
 
-const (
-	// Returns up to $4 events after position $2, and stops after $5 bytes. $3 omits the stored ones. One
-	// statement reads both tables, so an event that is deleted during an export appears once.
-	// Indexes: events_pkey, held_events_pkey.
-	sqlHeld = `
-SELECT seq, committed_at, deleted_at, body FROM (
+type heldArgs struct {
+	Community tenant.ID
+	After     int64
+	Deleted   bool
+	Limit     int
+	PageBytes int
+}
+
+type heldRow struct {
+	api.HoldRecord
+	Seq  int64
+	Body eventlog.JSON
+}
+
+// sqlHeld returns up to @limit events after position @after, and stops after @page_bytes bytes. @deleted
+// omits the stored ones. One statement reads both tables, so an event that is deleted during an export
+// appears once.
+var sqlHeld = stmt.Query[heldArgs, heldRow](`
+SELECT seq, committed_at AS received_at, deleted_at, body FROM (
     SELECT q.*, sum(size) OVER (ORDER BY seq) - size AS bytes_before FROM (
         (SELECT seq, committed_at, NULL::timestamptz AS deleted_at, size, body FROM ingest.events
-            WHERE community_id = $1 AND seq > $2 AND NOT $3 ORDER BY seq LIMIT $4)
+            WHERE community_id = @community AND seq > @after AND NOT @deleted ORDER BY seq LIMIT @limit)
         UNION ALL
         (SELECT seq, committed_at, deleted_at, size, body FROM ingest.held_events
-            WHERE community_id = $1 AND seq > $2 ORDER BY seq LIMIT $4)
-        ORDER BY seq LIMIT $4
+            WHERE community_id = @community AND seq > @after ORDER BY seq LIMIT @limit)
+        ORDER BY seq LIMIT @limit
     ) AS q
 ) AS page
-WHERE bytes_before < $5 ORDER BY seq`
+WHERE bytes_before < @page_bytes ORDER BY seq`)
 
-	// Index: held_events_pkey.
-	sqlRelease = `
+var sqlRelease = stmt.Exec2[time.Time, int](`
 DELETE FROM ingest.held_events WHERE ctid = ANY (ARRAY(
     SELECT h.ctid FROM ingest.communities c
     CROSS JOIN LATERAL (SELECT h.ctid FROM ingest.held_events h WHERE h.community_id = c.id LIMIT $2) AS h
-    WHERE NOT c.legal_hold AND c.hold_changed_at < $1 LIMIT $2))`
+    WHERE NOT c.legal_hold AND c.hold_changed_at < $1 LIMIT $2))`)
 
-	sqlCountHolds = `SELECT count(*) FROM ingest.communities WHERE legal_hold`
-)
+var sqlCountHolds = stmt.Query0[int64](`SELECT count(*) FROM ingest.communities WHERE legal_hold`)
 
 // Holds exports and releases the events that a legal hold has kept (ADR 107). A trigger on
 // ingest.events does the keeping. Holds is safe for concurrent use.
@@ -90,12 +101,15 @@ func (s *Holds) Export(ctx context.Context, c httpapi.Caller, in api.HoldQuery) 
 
 func readHeld(ctx context.Context, r txn.Reader, in api.HoldQuery) (page api.HoldPage, err error) {
 	page.Next = in.After
-	rows, _ := r.Conn.Query(ctx, sqlHeld, r.Community, in.After, in.Deleted, pageRecords, pageBytes)
-	page.Records, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (record api.HoldRecord, err error) {
-		var body eventlog.JSON
-		err = row.Scan(&page.Next, &record.ReceivedAt, &record.DeletedAt, &body)
-		record.Event = []byte(body)
-		return record, err
+	args := heldArgs{
+		Community: r.Community, After: in.After, Deleted: in.Deleted, Limit: pageRecords, PageBytes: pageBytes,
+	}
+	page.Records = []api.HoldRecord{}
+	err = sqlHeld(args).Each(ctx, r.Conn, func(row heldRow) error {
+		row.Event = []byte(row.Body)
+		page.Records = append(page.Records, row.HoldRecord)
+		page.Next = row.Seq
+		return nil
 	})
 	if err != nil {
 		return page, fmt.Errorf("read records: %w", err)
@@ -106,12 +120,12 @@ func readHeld(ctx context.Context, r txn.Reader, in api.HoldQuery) (page api.Hol
 // Release deletes up to limit events of the holds that ended before the given time, and returns their
 // number.
 func (s *Holds) Release(ctx context.Context, before time.Time, limit int) (int, error) {
-	return s.DB.Prune(ctx, "release held events", sqlRelease, before, limit)
+	return s.DB.Prune(ctx, "release held events", sqlRelease(before, limit))
 }
 
 // Count returns the number of communities that are under a hold.
 func (s *Holds) Count(ctx context.Context) (n int64, err error) {
-	if err := s.DB.Pool.QueryRow(ctx, sqlCountHolds).Scan(&n); err != nil {
+	if err := sqlCountHolds().Scan(ctx, s.DB.Pool, &n); err != nil {
 		return 0, fmt.Errorf("count legal holds: %w", err)
 	}
 	return n, nil

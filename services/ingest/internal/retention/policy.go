@@ -15,7 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
-	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/retention"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
@@ -24,17 +24,21 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// Returns the channels that have their own period, and channel $2. Index: channels_pkey.
-	sqlPolicy = `
-SELECT extract(epoch FROM now())::bigint, retention_days, (
-    SELECT json_object_agg(id, json_build_object('H', h, 'Days', coalesce(retention_days, -1)))
-    FROM ingest.channels WHERE community_id = $1 AND (retention_days IS NOT NULL OR h = $2))
-FROM ingest.communities WHERE id = $1`
+type policyRow struct {
+	Now      int64
+	Days     int32
+	Channels map[int64]*channelPolicy
+}
 
-	// Index: channels_h_key.
-	sqlSetChannelPeriod = `UPDATE ingest.channels SET retention_days = nullif($3, -1) WHERE community_id = $1 AND h = $2`
-)
+// sqlPolicy returns the channels that have their own period, and channel $2.
+var sqlPolicy = stmt.Query2[tenant.ID, string, policyRow](`
+SELECT extract(epoch FROM now())::bigint AS now, retention_days AS days, (
+    SELECT json_object_agg(id, json_build_object('H', h, 'Days', coalesce(retention_days, -1)))
+    FROM ingest.channels WHERE community_id = $1 AND (retention_days IS NOT NULL OR h = $2)) AS channels
+FROM ingest.communities WHERE id = $1`)
+
+var sqlSetChannelPeriod = stmt.Exec3[tenant.ID, string, int32](`
+UPDATE ingest.channels SET retention_days = nullif($3, -1) WHERE community_id = $1 AND h = $2`)
 
 // never is the cutoff of history that is kept forever.
 const never = math.MinInt64
@@ -51,21 +55,23 @@ type policy struct {
 	community tenant.ID
 	now       int64 // by the database's clock, in Unix seconds
 	days      int32
-	channels  map[int64]*struct {
-		H    string
-		Days int32
-	}
+	channels  map[int64]*channelPolicy
 }
 
-func readPolicy(ctx context.Context, db postgres.Querier, community tenant.ID, channel string) (*policy, error) {
-	p := &policy{community: community}
-	switch err := db.QueryRow(ctx, sqlPolicy, community, channel).Scan(&p.now, &p.days, &p.channels); {
+type channelPolicy struct {
+	H    string
+	Days int32
+}
+
+func readPolicy(ctx context.Context, db stmt.DB, community tenant.ID, channel string) (*policy, error) {
+	row, err := sqlPolicy(community, channel).One(ctx, db)
+	switch {
 	case errors.Is(err, pgx.ErrNoRows):
 		return nil, txn.ErrNoCommunity
 	case err != nil:
 		return nil, fmt.Errorf("read retention policy: %w", err)
 	}
-	return p, nil
+	return &policy{community: community, now: row.Now, days: row.Days, channels: row.Channels}, nil
 }
 
 // set changes the period of a channel that was passed to readPolicy, or of the community.
@@ -140,7 +146,7 @@ func (s *Server) SetChannel(ctx context.Context, c httpapi.Caller, in api.Retent
 		return api.Retention{}, err
 	}
 	_, err = s.DB.Modify(ctx, p.community, c.PubKey, func(tx *txn.Tx) error {
-		if err := tx.Exec(ctx, "set retention", sqlSetChannelPeriod, p.community, in.Channel, *in.Days); err != nil {
+		if err := tx.Run(ctx, "set retention", sqlSetChannelPeriod(p.community, in.Channel, *in.Days)); err != nil {
 			return err
 		}
 		return settings.ScheduleSweep(ctx, tx, in.Channel, int(*in.Days))

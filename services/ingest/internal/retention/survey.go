@@ -12,35 +12,61 @@ import (
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
 // readPage is the number of rows per query.
 const readPage = 1000
 
-const (
-	// Index: events_time.
-	sqlEvents = `
-SELECT ord, created_at, id, kind, coalesce(channel_id, 0), CASE WHEN $4 THEN body END FROM ingest.events
-WHERE community_id = $1 AND ord <= $2 AND (ord < $2 OR id > $3)
-ORDER BY ord DESC, id LIMIT $5`
+type eventsArgs struct {
+	Community tenant.ID
+	Ord       int64
+	ID        []byte
+	Raw       bool
+	Limit     int
+}
 
-	// Index: blobs_pkey.
-	sqlFiles = `
+type eventRow struct {
+	Ord, CreatedAt, ChannelID int64
+	ID                        []byte
+	Kind                      nostr.Kind
+	Body                      eventlog.JSON
+}
+
+var sqlEvents = stmt.Query[eventsArgs, eventRow](`
+SELECT ord, created_at, id, kind, coalesce(channel_id, 0) AS channel_id, CASE WHEN @raw THEN body END AS body FROM (
+    SELECT * FROM ingest.events
+    WHERE community_id = @community AND ord <= @ord AND (ord < @ord OR id > @id)
+    ORDER BY ord DESC FETCH FIRST (@limit) ROWS WITH TIES
+) AS page ORDER BY ord DESC, id LIMIT @limit`)
+
+type filesArgs struct {
+	Community    tenant.ID
+	Hash         []byte
+	LatestCutoff int64
+	Limit        int
+}
+
+type fileRow struct {
+	SHA256         blossom.Hash
+	Size, SignedAt int64
+}
+
+var sqlFiles = stmt.Query[filesArgs, fileRow](`
 SELECT sha256, size, signed_at FROM media.blob_ages
-WHERE community_id = $1 AND sha256 > $2 AND signed_at < $3 ORDER BY sha256 LIMIT $4`
+WHERE community_id = @community AND sha256 > @hash AND signed_at < @latest_cutoff ORDER BY sha256 LIMIT @limit`)
 
-	// Index: heads_pkey.
-	sqlHorizon = `SELECT seq FROM commitlog.heads WHERE community_id = $1`
+var sqlHorizon = stmt.Query1[tenant.ID, int64](`SELECT seq FROM commitlog.heads WHERE community_id = $1`)
 
-	// Returns the text that can refer to a file without the survey having seen it: the settings, and
-	// the events after position $2. The settings contain no zero byte, so they unpack to themselves.
-	// Index: events_pkey.
-	sqlNewReferences = `
+// sqlNewReferences returns the text that can refer to a file without the survey having seen it: the
+// settings, and the events after position $2. The settings contain no zero byte, so they unpack to
+// themselves.
+var sqlNewReferences = stmt.Query2[tenant.ID, int64, eventlog.JSON](`
 SELECT convert_to(icon || ' ' || description, 'UTF8') FROM ingest.communities WHERE id = $1
 UNION ALL SELECT convert_to(concat_ws(' ', picture, banner, about, topic, purpose), 'UTF8')
     FROM ingest.channels WHERE community_id = $1
-UNION ALL SELECT body FROM ingest.events WHERE community_id = $1 AND seq > $2`
-)
+UNION ALL SELECT body FROM ingest.events WHERE community_id = $1 AND seq > $2`)
 
 // event is a row of sqlEvents.
 type event struct {
@@ -58,15 +84,18 @@ func scanFrom(until int64) *event {
 
 // scanPage reads the events that follow e into it, newest first, and calls visit after each one.
 func (s *Server) scanPage(ctx context.Context, p *policy, e *event, raw bool, visit func()) (more bool, err error) {
-	rows, _ := s.DB.Pool.Query(ctx, sqlEvents, p.community, e.ord, e.id, raw, readPage)
-	tag, err := pgx.ForEachRow(rows, []any{&e.ord, &e.createdAt, &e.id, &e.kind, &e.channel, &e.raw}, func() error {
+	args := eventsArgs{Community: p.community, Ord: e.ord, ID: e.id, Raw: raw, Limit: readPage}
+	read := 0
+	err = sqlEvents(args).Each(ctx, s.DB.Pool, func(row eventRow) error {
+		read++
+		*e = event{ord: row.Ord, createdAt: row.CreatedAt, channel: row.ChannelID, id: row.ID, kind: row.Kind, raw: row.Body}
 		visit()
 		return nil
 	})
 	if err != nil {
 		return false, fmt.Errorf("scan events: %w", err)
 	}
-	return tag.RowsAffected() == readPage, nil
+	return read == readPage, nil
 }
 
 type file struct {
@@ -107,17 +136,17 @@ func (s *Server) survey(ctx context.Context, p *policy) (*findings, error) {
 
 func (f *findings) loadOldFiles(ctx context.Context, conn *pgx.Conn) error {
 	for hash := []byte{}; ; {
-		var size, at int64
-		rows, _ := conn.Query(ctx, sqlFiles, f.community, hash, f.latestCutoff(), readPage)
-		tag, err := pgx.ForEachRow(rows, []any{&hash, &size, &at}, func() error {
-			f.files[blossom.Hash(hash)] = &file{size: size, uploadedAt: at, expired: at < f.cutoff(0)}
-			return nil
-		})
+		args := filesArgs{Community: f.community, Hash: hash, LatestCutoff: f.latestCutoff(), Limit: readPage}
+		rows, err := sqlFiles(args).All(ctx, conn)
 		if err != nil {
 			return err
 		}
-		if tag.RowsAffected() < readPage {
-			return conn.QueryRow(ctx, sqlHorizon, f.community).Scan(&f.horizon)
+		for _, row := range rows {
+			f.files[row.SHA256] = &file{size: row.Size, uploadedAt: row.SignedAt, expired: row.SignedAt < f.cutoff(0)}
+			hash = row.SHA256[:]
+		}
+		if len(rows) < readPage {
+			return sqlHorizon(f.community).Scan(ctx, conn, &f.horizon)
 		}
 	}
 }
@@ -147,12 +176,10 @@ func (f *findings) refresh(ctx context.Context, conn *pgx.Conn) error {
 		return nil
 	}
 	var next int64
-	if err := conn.QueryRow(ctx, sqlHorizon, f.community).Scan(&next); err != nil {
+	if err := sqlHorizon(f.community).Scan(ctx, conn, &next); err != nil {
 		return fmt.Errorf("read end of log: %w", err)
 	}
-	var text eventlog.JSON
-	rows, _ := conn.Query(ctx, sqlNewReferences, f.community, f.horizon)
-	if _, err := pgx.ForEachRow(rows, []any{&text}, func() error {
+	if err := sqlNewReferences(f.community, f.horizon).Each(ctx, conn, func(text eventlog.JSON) error {
 		f.keepFiles(text)
 		return nil
 	}); err != nil {

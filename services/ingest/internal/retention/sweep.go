@@ -14,8 +14,10 @@ import (
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -26,41 +28,49 @@ const (
 	deletePage = 200
 )
 
-const (
-	// sweepable is true for a row of ingest.communities whose retention is not paused.
-	sweepable = `archived_at IS NULL AND NOT legal_hold`
+// sweepable is true for a row of ingest.communities whose retention is not paused.
+const sweepable = `archived_at IS NULL AND NOT legal_hold`
 
-	// Index: communities_retention_due.
-	sqlLease = `
+type leaseRow struct {
+	ID             tenant.ID
+	RetentionDueAt time.Time
+}
+
+var sqlLease = stmt.Query1[time.Duration, leaseRow](`
 UPDATE ingest.communities SET retention_due_at = now() + $1::interval,
     retention_started_at = coalesce(retention_started_at, now())
 WHERE id = (SELECT id FROM ingest.communities WHERE retention_due_at <= now() AND ` + sweepable + `
     ORDER BY retention_due_at LIMIT 1 FOR NO KEY UPDATE SKIP LOCKED)
-RETURNING id, retention_due_at`
+RETURNING id, retention_due_at`)
 
-	// Both deletions check lease $2 under the community lock, so a policy change applies immediately.
-	// Index: events_id.
-	sqlExpiredEvents = `
-SELECT 1::bigint, $1::bigint, e.body FROM unnest($3::bytea[]) AS q (id), LATERAL (
+// Both deletions check lease $2 under the community lock, so a policy change applies immediately.
+var sqlExpiredEvents = stmt.Query3[tenant.ID, time.Time, [][]byte, events.Row](`
+SELECT $1::bigint AS community_id, e.body FROM unnest($3::bytea[]) AS q (id), LATERAL (
     SELECT body FROM ingest.events WHERE community_id = $1 AND id = q.id OFFSET 0
 ) AS e
-WHERE EXISTS (SELECT FROM ingest.communities WHERE id = $1 AND retention_due_at = $2 AND ` + sweepable + `)`
+WHERE EXISTS (SELECT FROM ingest.communities WHERE id = $1 AND retention_due_at = $2 AND ` + sweepable + `)`)
 
-	sqlExpireFiles = `
-SELECT count(*) FILTER (WHERE media.expire_blob($1, hash, at))
-FROM unnest($3::bytea[], $4::bigint[]) AS q (hash, at)
-WHERE EXISTS (SELECT FROM ingest.communities WHERE id = $1 AND retention_due_at = $2 AND ` + sweepable + `)`
+type expireFilesArgs struct {
+	Community tenant.ID
+	Lease     time.Time
+	Keys      [][]byte
+	Times     []int64
+}
 
-	sqlFinish = `
+var sqlExpireFiles = stmt.Query[expireFilesArgs, int64](`
+SELECT count(*) FILTER (WHERE media.expire_blob(@community, hash, at))
+FROM unnest(@keys::bytea[], @times::bigint[]) AS q (hash, at)
+WHERE EXISTS (SELECT FROM ingest.communities WHERE id = @community AND retention_due_at = @lease
+    AND ` + sweepable + `)`)
+
+var sqlFinish = stmt.Exec3[tenant.ID, time.Time, bool](`
 UPDATE ingest.communities SET retention_due_at = CASE WHEN $3 THEN now() + interval '1 day' END,
     retention_started_at = NULL
-WHERE id = $1 AND retention_due_at = $2`
+WHERE id = $1 AND retention_due_at = $2`)
 
-	// Index: communities_retention_due.
-	sqlLag = `
+var sqlLag = stmt.Query0[time.Duration](`
 SELECT now() - least(min(least(retention_started_at, retention_due_at)), now()) FROM ingest.communities
-WHERE retention_due_at IS NOT NULL AND ` + sweepable
-)
+WHERE retention_due_at IS NOT NULL AND ` + sweepable)
 
 // Deleted counts what a sweep deleted.
 type Deleted struct{ Events, Files int64 }
@@ -91,7 +101,7 @@ func (s *Server) Sweep(ctx context.Context) (_ Deleted, found bool, err error) {
 
 // Lag returns how long the oldest unfinished sweep has been waiting, running or failing.
 func (s *Server) Lag(ctx context.Context) (lag time.Duration, err error) {
-	if err := s.DB.Pool.QueryRow(ctx, sqlLag).Scan(&lag); err != nil {
+	if err := sqlLag().Scan(ctx, s.DB.Pool, &lag); err != nil {
 		return 0, fmt.Errorf("read retention lag: %w", err)
 	}
 	return lag, nil
@@ -99,11 +109,12 @@ func (s *Server) Lag(ctx context.Context) (lag time.Duration, err error) {
 
 func (s *Server) begin(ctx context.Context) (*sweep, error) {
 	w := &sweep{Server: s}
-	var community tenant.ID
-	if err := s.DB.Pool.QueryRow(ctx, sqlLease, Lease).Scan(&community, &w.lease); err != nil {
+	var row leaseRow
+	if err := sqlLease(Lease).Scan(ctx, s.DB.Pool, &row); err != nil {
 		return nil, err
 	}
-	p, err := readPolicy(ctx, s.DB.Pool, community, "")
+	w.lease = row.RetentionDueAt
+	p, err := readPolicy(ctx, s.DB.Pool, row.ID, "")
 	if err == nil {
 		w.findings, err = s.survey(ctx, p)
 	}
@@ -126,7 +137,7 @@ func (w *sweep) run(ctx context.Context) error {
 			tx.Audit(audit.HistoryExpired, audit.Community().
 				With("events", strconv.FormatInt(w.deleted.Events, 10)).With("files", strconv.FormatInt(w.deleted.Files, 10)))
 		}
-		_, err := tx.Conn.Exec(ctx, sqlFinish, w.community, w.lease, enabled)
+		_, err := sqlFinish(w.community, w.lease, enabled).Exec(ctx, tx.Conn)
 		return err
 	})
 	return err
@@ -147,7 +158,9 @@ func (w *sweep) deleteFiles(ctx context.Context, page []blossom.Hash) error {
 				times = append(times, f.uploadedAt)
 			}
 		}
-		return tx.Conn.QueryRow(ctx, sqlExpireFiles, w.community, w.lease, keys, times).Scan(&n)
+		return sqlExpireFiles(expireFilesArgs{
+			Community: w.community, Lease: w.lease, Keys: keys, Times: times,
+		}).Scan(ctx, tx.Conn, &n)
 	})
 	if err == nil {
 		w.deleted.Files += n
@@ -167,7 +180,7 @@ func (w *sweep) deleteEvents(ctx context.Context) (err error) {
 		for i := 0; i < len(ids) && err == nil; i += deletePage {
 			end := min(i+deletePage, len(ids))
 			err = paced(ctx, func() error {
-				n, err := w.DB.EraseSelected(ctx, w.community, sqlExpiredEvents, w.community, w.lease, ids[i:end])
+				n, err := w.DB.EraseSelected(ctx, w.community, sqlExpiredEvents(w.community, w.lease, ids[i:end]))
 				w.deleted.Events += int64(n)
 				return err
 			})

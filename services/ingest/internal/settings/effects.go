@@ -8,29 +8,30 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// Index: community_members_pkey.
-	sqlHasMembers = `SELECT EXISTS (SELECT 1 FROM ingest.community_members WHERE community_id = $1)`
+var sqlHasMembers = stmt.Query1[tenant.ID, bool](`
+SELECT EXISTS (SELECT 1 FROM ingest.community_members WHERE community_id = $1)`)
 
-	// Index: identity_providers_pkey.
-	sqlRequiresSignIn = `SELECT EXISTS (SELECT FROM ingest.identity_providers WHERE community_id = $1 AND required)`
+var sqlRequiresSignIn = stmt.Query1[tenant.ID, bool](`
+SELECT EXISTS (SELECT FROM ingest.identity_providers WHERE community_id = $1 AND required)`)
 
-	// Without a closed community they admit nobody, but would still pass on bans. Index: agents_pkey.
-	sqlDeleteProvisionalAgents = `DELETE FROM ingest.agents WHERE community_id = $1 AND provisional`
+// Without a closed community they admit nobody, but would still pass on bans.
+var sqlDeleteProvisionalAgents = stmt.Exec1[tenant.ID](`
+DELETE FROM ingest.agents WHERE community_id = $1 AND provisional`)
 
-	// Starts the grace period of a hold that has ended. Index: communities_pkey.
-	sqlHoldChanged = `UPDATE ingest.communities SET hold_changed_at = now() WHERE id = $1`
+// sqlHoldChanged starts the grace period of a hold that has ended.
+var sqlHoldChanged = stmt.Exec1[tenant.ID](`UPDATE ingest.communities SET hold_changed_at = now() WHERE id = $1`)
 
-	// The delay gives time to correct a mistake. Index: communities_pkey.
-	sqlScheduleSweep = `
-UPDATE ingest.communities SET retention_due_at = clock_timestamp() + interval '1 hour' WHERE id = $1`
-)
+// The delay gives time to correct a mistake.
+var sqlScheduleSweep = stmt.Exec1[tenant.ID](`
+UPDATE ingest.communities SET retention_due_at = clock_timestamp() + interval '1 hour' WHERE id = $1`)
 
 // Errors that the state of a community causes.
 var (
@@ -59,7 +60,7 @@ func applyEffects(ctx context.Context, tx *txn.Tx, changed *api.Settings) error 
 		}
 	}
 	if changed.LegalHold != nil {
-		if err := tx.Exec(ctx, "record change of hold", sqlHoldChanged, tx.Community); err != nil {
+		if err := tx.Run(ctx, "record change of hold", sqlHoldChanged(tx.Community)); err != nil {
 			return err
 		}
 	}
@@ -79,7 +80,7 @@ func applyEffects(ctx context.Context, tx *txn.Tx, changed *api.Settings) error 
 func changeAccess(ctx context.Context, tx *txn.Tx, access api.Access) error {
 	if access == api.AccessClosed {
 		var hasMembers bool
-		if err := tx.Conn.QueryRow(ctx, sqlHasMembers, tx.Community).Scan(&hasMembers); err != nil {
+		if err := sqlHasMembers(tx.Community).Scan(ctx, tx.Conn, &hasMembers); err != nil {
 			return fmt.Errorf("check for members: %w", err)
 		}
 		if !hasMembers {
@@ -88,18 +89,18 @@ func changeAccess(ctx context.Context, tx *txn.Tx, access api.Access) error {
 		return nil
 	}
 	var required bool
-	if err := tx.Conn.QueryRow(ctx, sqlRequiresSignIn, tx.Community).Scan(&required); err != nil {
+	if err := sqlRequiresSignIn(tx.Community).Scan(ctx, tx.Conn, &required); err != nil {
 		return fmt.Errorf("check for required sign-in: %w", err)
 	}
 	if required {
 		return ErrRequiresSignIn
 	}
-	return tx.Exec(ctx, "delete provisional agents", sqlDeleteProvisionalAgents, tx.Community)
+	return tx.Run(ctx, "delete provisional agents", sqlDeleteProvisionalAgents(tx.Community))
 }
 
 // ScheduleSweep audits a new retention period of channel h, or of the community if h is empty. It
 // stops a sweep that is running, and starts the next one in an hour. It requires the community lock.
 func ScheduleSweep(ctx context.Context, tx *txn.Tx, h string, days int) error {
 	tx.Audit(audit.RetentionUpdated, audit.Community().In(h).With("days", strconv.Itoa(days)))
-	return tx.Exec(ctx, "schedule retention", sqlScheduleSweep, tx.Community)
+	return tx.Run(ctx, "schedule retention", sqlScheduleSweep(tx.Community))
 }

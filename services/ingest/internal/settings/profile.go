@@ -8,6 +8,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
@@ -16,9 +18,8 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Index: community_members_pkey.
-var sqlHasModerator = `
-SELECT EXISTS (SELECT FROM ingest.community_members WHERE community_id = $1 AND ` + access.ModeratorRole("role") + `)`
+var sqlHasModerator = stmt.Query1[tenant.ID, bool](`
+SELECT EXISTS (SELECT FROM ingest.community_members WHERE community_id = $1 AND ` + access.ModeratorRole("role") + `)`)
 
 // NoRepliesInChannel rejects thread_replies_in_channel=true. Channel windows never include thread
 // replies.
@@ -92,7 +93,7 @@ func setProfile(ctx context.Context, tx *txn.Tx, p *SetProfile) (policy.Verdict,
 	}
 	if role == api.Member {
 		var hasModerator bool
-		if err := tx.Conn.QueryRow(ctx, sqlHasModerator, tx.Community).Scan(&hasModerator); err != nil {
+		if err := sqlHasModerator(tx.Community).Scan(ctx, tx.Conn, &hasModerator); err != nil {
 			return policy.Verdict{}, fmt.Errorf("check for moderators: %w", err)
 		}
 		if hasModerator || p.Display || p.Change.OutgoingWebhooks != nil {

@@ -19,13 +19,14 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/quota"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Index: communities_pkey.
-const sqlRead = `SELECT to_jsonb(c) FROM ingest.communities c WHERE id = $1`
+var sqlRead = stmt.Query1[tenant.ID, api.Settings](`SELECT to_jsonb(c) FROM ingest.communities c WHERE id = $1`)
 
 // writeColumns sets the columns in both of its lists from the JSON object $2. Index: communities_pkey.
 const writeColumns = `
@@ -36,7 +37,7 @@ var ranks = map[api.Caller]int{api.Moderator: 1, api.Owner: 2, api.Operator: 3}
 
 // Read returns all of a community's settings, or txn.ErrNoCommunity.
 func Read(ctx context.Context, r txn.Reader) (s api.Settings, err error) {
-	switch err := r.Conn.QueryRow(ctx, sqlRead, r.Community).Scan(&s); {
+	switch err := sqlRead(r.Community).Scan(ctx, r.Conn, &s); {
 	case errors.Is(err, pgx.ErrNoRows):
 		return s, txn.ErrNoCommunity
 	case err != nil:

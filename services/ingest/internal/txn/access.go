@@ -9,22 +9,20 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
 
-const (
-	// Index: communities_pkey.
-	sqlBumpACL = `
-UPDATE ingest.communities SET acl_version = acl_version + 1 WHERE id = $1 RETURNING acl_version`
+var sqlBumpACL = stmt.Query1[tenant.ID, uint64](`
+UPDATE ingest.communities SET acl_version = acl_version + 1 WHERE id = $1 RETURNING acl_version`)
 
-	// Index: agents_owner.
-	sqlAgentsOf = `
+var sqlAgentsOf = stmt.Query2[tenant.ID, [][]byte, [][]byte](`
 SELECT ARRAY(SELECT a.pubkey FROM unnest($2::bytea[]) AS q (key) CROSS JOIN LATERAL (
-    SELECT a.pubkey FROM ingest.agents a WHERE a.owner = q.key AND a.community_id = $1 OFFSET 0) AS a)`
+    SELECT a.pubkey FROM ingest.agents a WHERE a.owner = q.key AND a.community_id = $1 OFFSET 0) AS a)`)
 
-	// maxNamedKeys is the number of keys beyond which a change counts as one of everybody's access.
-	maxNamedKeys = 1024
-)
+// maxNamedKeys is the number of keys beyond which a change counts as one of everybody's access.
+const maxNamedKeys = 1024
 
 // AccessChange records where a Tx may have taken away a right to read or write.
 type AccessChange struct {
@@ -56,7 +54,7 @@ func (tx *Tx) BumpACL(ctx context.Context, keys ...nostr.PubKey) error {
 	if change.bumped != 0 {
 		return nil
 	}
-	err := tx.Conn.QueryRow(ctx, sqlBumpACL, tx.Community).Scan(&change.bumped)
+	err := sqlBumpACL(tx.Community).Scan(ctx, tx.Conn, &change.bumped)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return ErrNoCommunity
 	}
@@ -108,7 +106,7 @@ func (tx *Tx) NamedChanges(ctx context.Context) ([]*busv1.AccessChange, error) {
 	}
 	keys := keyBytes(change.keys)
 	var agents [][]byte
-	if err := tx.Conn.QueryRow(ctx, sqlAgentsOf, tx.Community, keys).Scan(&agents); err != nil {
+	if err := sqlAgentsOf(tx.Community, keys).Scan(ctx, tx.Conn, &agents); err != nil {
 		return nil, fmt.Errorf("list affected agents: %w", err)
 	}
 	if len(keys)+len(agents) > maxNamedKeys {

@@ -1,12 +1,16 @@
 package txn
 
-import "github.com/apiary-relay/apiary/pkg/api"
+import (
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
+)
 
 // EndCredentials is the statement that ends the credentials of keys $2 in community $1. A session only
-// expires, because its row records which agents a later logout must revoke. Index: credentials_issuer.
-const EndCredentials = `
+// expires, because its row records which agents a later logout must revoke.
+var EndCredentials = stmt.Exec2[tenant.ID, [][]byte](`
 WITH sessions AS (
     UPDATE ingest.credentials SET expires_at = least(expires_at, now()), name = ''
     WHERE community_id = $1 AND issuer = ANY ($2::bytea[]) AND scopes = '{` + api.ScopeAccount + `}')
 DELETE FROM ingest.credentials
-WHERE community_id = $1 AND issuer = ANY ($2::bytea[]) AND scopes <> '{` + api.ScopeAccount + `}'`
+WHERE community_id = $1 AND issuer = ANY ($2::bytea[]) AND scopes <> '{` + api.ScopeAccount + `}'`)

@@ -12,14 +12,15 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/postgres"
-	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 )
 
-// Transaction control statements. Callers queue them in a pgx.Batch with other statements, which
-// saves the two round trips that pgx.Tx would add.
-const (
-	Begin  = `BEGIN ISOLATION LEVEL READ COMMITTED`
-	Commit = `COMMIT`
+// Transaction control statements. Callers queue them in a pgx.Batch with other statements, which saves
+// the two round trips that pgx.Tx would add.
+var (
+	Begin = stmt.Exec0(`BEGIN ISOLATION LEVEL READ COMMITTED`)
+
+	Commit = stmt.Exec0(`COMMIT`)
 )
 
 // Retries are brief because every batch queued behind the caller waits for them.
@@ -61,6 +62,8 @@ func (db DB) Retry(ctx context.Context, fn func(*pgx.Conn) error) error {
 	}
 }
 
+var sqlRollback = stmt.Exec0(`ROLLBACK`)
+
 // WithConn runs fn on a pooled connection and rolls back any transaction that fn leaves open.
 func (db DB) WithConn(ctx context.Context, fn func(*pgx.Conn) error) error {
 	conn, err := db.Pool.Acquire(ctx)
@@ -73,7 +76,7 @@ func (db DB) WithConn(ctx context.Context, fn func(*pgx.Conn) error) error {
 		// Roll back even if ctx is done. The pool discards the connection if this fails.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rollbackTimeout)
 		defer cancel()
-		if _, rollbackErr := conn.Exec(ctx, `ROLLBACK`); rollbackErr != nil {
+		if _, rollbackErr := sqlRollback().Exec(ctx, conn); rollbackErr != nil {
 			return errors.Join(err, fmt.Errorf("roll back: %w", rollbackErr))
 		}
 	}
@@ -84,13 +87,13 @@ func (db DB) WithConn(ctx context.Context, fn func(*pgx.Conn) error) error {
 // use events.Store.Transact instead.
 func (db DB) InTx(ctx context.Context, fn func(*pgx.Conn) error) error {
 	return db.Retry(ctx, func(conn *pgx.Conn) error {
-		if _, err := conn.Exec(ctx, Begin); err != nil {
+		if _, err := Begin().Exec(ctx, conn); err != nil {
 			return fmt.Errorf("begin: %w", err)
 		}
 		if err := fn(conn); err != nil {
 			return err
 		}
-		if _, err := conn.Exec(ctx, Commit); err != nil {
+		if _, err := Commit().Exec(ctx, conn); err != nil {
 			return fmt.Errorf("commit: %w", err)
 		}
 		return nil
@@ -108,19 +111,10 @@ func (db DB) History(ctx context.Context) (history int64, err error) {
 
 // Prune runs a DELETE statement and returns the number of deleted rows. op describes the operation
 // in errors.
-func (db DB) Prune(ctx context.Context, op, query string, args ...any) (int, error) {
-	tag, err := db.Pool.Exec(ctx, query, args...)
+func (db DB) Prune(ctx context.Context, op string, statement stmt.Command) (int, error) {
+	tag, err := statement.Exec(ctx, db.Pool)
 	if err != nil {
 		return 0, fmt.Errorf("%s: %w", op, err)
 	}
 	return int(tag.RowsAffected()), nil
-}
-
-// QueryIDs runs a query that returns one column of community IDs.
-func (db DB) QueryIDs(ctx context.Context, query string, args ...any) ([]tenant.ID, error) {
-	rows, err := db.Pool.Query(ctx, query, args...)
-	if err != nil {
-		return nil, err
-	}
-	return pgx.CollectRows(rows, pgx.RowTo[tenant.ID])
 }

@@ -6,22 +6,21 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
-const (
-	// Raising the version invalidates what every replica has cached about the community.
-	// Index: heads_pkey.
-	sqlRaiseVersion = `UPDATE commitlog.heads SET version = version + 1 WHERE community_id = $1`
+// Raising the version invalidates what every replica has cached about the community.
+var sqlRaiseVersion = stmt.Exec1[tenant.ID](`
+UPDATE commitlog.heads SET version = version + 1 WHERE community_id = $1`)
 
-	sqlLockOwner = `SELECT pg_advisory_xact_lock(hashtext('ingest.owner'), hashtext($1))`
-)
+var sqlLockOwner = stmt.Exec1[string](`SELECT pg_advisory_xact_lock(hashtext('ingest.owner'), hashtext($1))`)
 
 // QueueLock adds a statement to b that takes the community lock, and declares that the transaction
 // may change who can write to the community.
-func QueueLock(b *pgx.Batch, community tenant.ID) { b.Queue(sqlRaiseVersion, community) }
+func QueueLock(b *pgx.Batch, community tenant.ID) { sqlRaiseVersion(community).Queue(b) }
 
 // LockOwner serializes the checks of how many communities a user owns, until the commit.
 func (tx *Tx) LockOwner(ctx context.Context, owner nostr.PubKey) error {
-	return tx.Exec(ctx, "lock owner", sqlLockOwner, owner.String())
+	return tx.Run(ctx, "lock owner", sqlLockOwner(owner.String()))
 }

@@ -17,16 +17,12 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-var (
-	// Index: community_members_pkey.
-	sqlRole = `SELECT ` + access.RoleOf("$1", "$2")
+var sqlRole = stmt.Query2[tenant.ID, nostr.PubKey, policy.Role](`SELECT ` + access.RoleOf("$1", "$2"))
 
-	// Indexes: banned_pubkeys_pkey, agents_pkey.
-	sqlIsBanned = `SELECT ` + access.Banned("$1", "$2") + ` AND NOT ` + access.Lapsed("$1", "$2")
+var sqlIsBanned = stmt.Query2[tenant.ID, nostr.PubKey, bool](`
+SELECT ` + access.Banned("$1", "$2") + ` AND NOT ` + access.Lapsed("$1", "$2"))
 
-	// Index: archived_identities_pkey.
-	sqlCurrentKey = `SELECT ` + access.CurrentKey("$1", "$2")
-)
+var sqlCurrentKey = stmt.Query2[tenant.ID, nostr.PubKey, []byte](`SELECT ` + access.CurrentKey("$1", "$2"))
 
 // Reader queries one community on behalf of an actor. On its own, as in Store.Precheck, it holds
 // no locks: its results can be stale and it must not be used to write.
@@ -41,7 +37,7 @@ type Reader struct {
 // Role returns a user's role in the community, or "" for a non-member.
 func (r Reader) Role(ctx context.Context, pubkey nostr.PubKey) (policy.Role, error) {
 	var role policy.Role
-	if err := r.Conn.QueryRow(ctx, sqlRole, r.Community, pubkey[:]).Scan(&role); err != nil {
+	if err := sqlRole(r.Community, pubkey).Scan(ctx, r.Conn, &role); err != nil {
 		return "", fmt.Errorf("read role: %w", err)
 	}
 	return role, nil
@@ -50,7 +46,7 @@ func (r Reader) Role(ctx context.Context, pubkey nostr.PubKey) (policy.Role, err
 // IsBanned reports whether a user is banned, either directly or as the agent of a banned owner.
 // A user who only needs to sign in is not, so it does not decide whether the user has access.
 func (r Reader) IsBanned(ctx context.Context, pubkey nostr.PubKey) (banned bool, err error) {
-	if err := r.Conn.QueryRow(ctx, sqlIsBanned, r.Community, pubkey[:]).Scan(&banned); err != nil {
+	if err := sqlIsBanned(r.Community, pubkey).Scan(ctx, r.Conn, &banned); err != nil {
 		return false, fmt.Errorf("check ban: %w", err)
 	}
 	return banned, nil
@@ -59,7 +55,7 @@ func (r Reader) IsBanned(ctx context.Context, pubkey nostr.PubKey) (banned bool,
 // CurrentKey returns the key that has replaced pubkey, or else pubkey itself.
 func (r Reader) CurrentKey(ctx context.Context, pubkey nostr.PubKey) (nostr.PubKey, error) {
 	var current []byte
-	if err := r.Conn.QueryRow(ctx, sqlCurrentKey, r.Community, pubkey[:]).Scan(&current); err != nil {
+	if err := sqlCurrentKey(r.Community, pubkey).Scan(ctx, r.Conn, &current); err != nil {
 		return nostr.PubKey{}, fmt.Errorf("read current key: %w", err)
 	}
 	return nostr.PubKey(current), nil

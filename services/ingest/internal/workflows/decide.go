@@ -12,6 +12,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
@@ -23,14 +25,22 @@ const maxNoteBytes = 4096
 
 var noApproval = policy.Invalid("approval not found")
 
-var (
-	// Locks an approval that user $3 can see. An exclusion extends to the user's owner, agents
-	// and replacement key. Only those who were in a group before the request count as its members, or a
-	// moderator could join it in order to decide.
-	// Indexes: approvals_pkey, runs_pkey, definitions_pkey, agents_pkey, archived_identities_pkey, group_members_pkey.
-	sqlLockApproval = `
+type lockApprovalRow struct {
+	RunID      string
+	H          string
+	Approver   workflow.Approver
+	Role       string
+	Status     api.RunStatus
+	IsExcluded bool
+	InGroup    bool
+}
+
+// sqlLockApproval locks an approval that user $3 can see. An exclusion extends to the user's owner,
+// agents and replacement key. Only those who were in a group before the request count as its members, or
+// a moderator could join it in order to decide.
+var sqlLockApproval = stmt.Query3[tenant.ID, nostr.ID, nostr.PubKey, lockApprovalRow](`
 SELECT a.run_id, d.h, a.approver, role,
-    CASE WHEN a.status = 'pending' AND a.expires_at <= now() THEN 'expired' ELSE a.status END,
+    CASE WHEN a.status = 'pending' AND a.expires_at <= now() THEN 'expired' ELSE a.status END AS status,
     EXISTS (SELECT FROM unnest(a.excluded) AS x (key)
         WHERE coalesce(` + access.OwnerOf("$1", "x.key") + `, ` + access.CurrentKey("$1", "x.key") + `)
             = coalesce(` + access.OwnerOf("$1", "$3") + `, $3)) AS is_excluded,
@@ -42,10 +52,17 @@ JOIN workflow.runs r ON r.id = a.run_id
 JOIN workflow.live_definitions d ON d.key = r.definition
 CROSS JOIN workflow.channel_role($1, d.channel_id, $3, false) AS role
 WHERE a.ref = $2 AND d.community_id = $1 AND role IS NOT NULL
-FOR UPDATE OF a`
+FOR UPDATE OF a`)
 
-	sqlDecide = `UPDATE workflow.approvals SET status = $2, decided_by = $3, note = $4 WHERE ref = $1`
-)
+type decideArgs struct {
+	Ref     nostr.ID
+	Outcome api.RunStatus
+	Actor   nostr.PubKey
+	Content string
+}
+
+var sqlDecide = stmt.Exec[decideArgs](`
+UPDATE workflow.approvals SET status = @outcome, decided_by = @actor, note = @content WHERE ref = @ref`)
 
 // decision is the payload of kinds 46030 and 46031.
 type decision struct {
@@ -87,29 +104,22 @@ func parseDecision(ev *nostr.Event, outcome api.RunStatus) (*decision, policy.Ve
 }
 
 func decide(ctx context.Context, tx *txn.Tx, d *decision) (policy.Verdict, error) {
-	var (
-		run, h   string
-		approver workflow.Approver
-		role     string
-		status   api.RunStatus
-		excluded bool
-		inGroup  bool
-	)
-	err := tx.Conn.QueryRow(ctx, sqlLockApproval, tx.Community, d.ref[:], tx.Actor[:]).
-		Scan(&run, &h, &approver, &role, &status, &excluded, &inGroup)
+	row, err := sqlLockApproval(tx.Community, d.ref, tx.Actor).One(ctx, tx.Conn)
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
 		return noApproval, nil
 	case err != nil:
 		return policy.Verdict{}, fmt.Errorf("read approval: %w", err)
-	case !approver.Allows(tx.Actor, role), approver.Group() != "" && !inGroup:
+	case !row.Approver.Allows(tx.Actor, row.Role), row.Approver.Group() != "" && !row.InGroup:
 		return policy.Restricted("not the designated approver for this request").WithCode(errcode.ApproverRequired), nil
-	case status != api.StatusPending:
-		return policy.Invalid("approval already " + string(status)), nil
-	case excluded && d.outcome == api.StatusGranted: // denying it withdraws the request
+	case row.Status != api.StatusPending:
+		return policy.Invalid("approval already " + string(row.Status)), nil
+	case row.IsExcluded && d.outcome == api.StatusGranted: // denying it withdraws the request
 		return policy.Restricted("you started this run, so someone else must approve it"), nil
 	}
-	d.object = audit.Object{Type: "workflow_run", ID: run}.In(h)
-	return policy.Response(map[string]any{"status": d.outcome, "run_id": run}),
-		tx.Exec(ctx, "record decision", sqlDecide, d.ref[:], d.outcome, tx.Actor[:], tx.Event.Content)
+	d.object = audit.Object{Type: "workflow_run", ID: row.RunID}.In(row.H)
+	return policy.Response(map[string]any{"status": d.outcome, "run_id": row.RunID}),
+		tx.Run(ctx, "record decision", sqlDecide(decideArgs{
+			Ref: d.ref, Outcome: d.outcome, Actor: tx.Actor, Content: tx.Event.Content,
+		}))
 }

@@ -22,14 +22,15 @@ func Import(ctx context.Context, tx *txn.Tx, ev *nostr.Event, channel int64, sec
 		return &txn.RejectedError{Verdict: v}
 	}
 	key := uuid.New()
-	var foreign bool
-	var stored secrets
-	err := tx.Conn.QueryRow(ctx, sqlCurrent, tx.Community, s.id, ev.PubKey[:], channel).
-		Scan(&key, &foreign, nil, &stored.webhookHash, &stored.signingKey)
+	args := currentArgs{Community: tx.Community, ID: s.id, PubKey: ev.PubKey, Channel: channel}
+	current := currentRow{Key: key}
+	err := sqlCurrent(args).Scan(ctx, tx.Conn, &current)
+	key = current.Key
+	stored := secrets{webhookHash: current.SecretHash, signingKey: current.SigningKey}
 	switch {
 	case err != nil && !errors.Is(err, pgx.ErrNoRows):
 		return fmt.Errorf("read workflow: %w", err)
-	case foreign:
+	case current.Foreign:
 		return &txn.RejectedError{Verdict: policy.Restricted("another workflow has this ID here")}
 	case len(secretHash) > 0:
 		stored.webhookHash = secretHash

@@ -15,6 +15,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
@@ -25,45 +27,75 @@ import (
 
 const maxPerChannel = 50
 
-var (
-	// Finds user $3's own workflow, or else another one that the user can see. A hidden workflow must
-	// look like a missing one, so its ID can be used again. So can the ID of a workflow that belongs to a
-	// key that the user has replaced. Indexes: definitions_id, archived_identities_pkey.
-	sqlCurrent = `
-SELECT key, owner <> $3 OR channel_id <> $4, encode(version, 'hex'), secret_hash, signing_key
-FROM workflow.live_definitions d WHERE community_id = $1 AND id = $2
-    AND (owner = $3 OR ` + access.CurrentKey("$1", "d.owner") + ` <> $3
-        AND workflow.channel_role($1, channel_id, $3, false) IS NOT NULL)
-ORDER BY owner <> $3 LIMIT 1`
+type currentArgs struct {
+	Community tenant.ID
+	ID        uuid.UUID
+	PubKey    nostr.PubKey
+	Channel   int64
+}
 
-	// Expires the workflows with ID $2 of the keys that user $3 has replaced. Their secrets and runs
-	// are not inherited, because a thief may have had the key.
-	// Indexes: definitions_id, archived_identities_pkey, events_id.
-	sqlExpirePredecessors = `
+type currentRow struct {
+	Key        uuid.UUID
+	Foreign    bool
+	Version    string
+	SecretHash []byte
+	SigningKey []byte
+}
+
+// sqlCurrent finds user @pubkey's own workflow, or else another one that the user can see. A hidden
+// workflow must look like a missing one, so its ID can be used again. So can the ID of a workflow that
+// belongs to a key that the user has replaced.
+var sqlCurrent = stmt.Query[currentArgs, currentRow](`
+SELECT key, owner <> @pubkey OR channel_id <> @channel AS foreign, encode(version, 'hex') AS version, secret_hash,
+    signing_key
+FROM workflow.live_definitions d WHERE community_id = @community AND id = @id
+    AND (owner = @pubkey OR ` + access.CurrentKey("@community", "d.owner") + ` <> @pubkey
+        AND workflow.channel_role(@community, channel_id, @pubkey, false) IS NOT NULL)
+ORDER BY owner <> @pubkey LIMIT 1`)
+
+// sqlExpirePredecessors expires the workflows with ID $2 of the keys that user $3 has replaced. Their
+// secrets and runs are not inherited, because a thief may have had the key.
+var sqlExpirePredecessors = stmt.Exec3[tenant.ID, uuid.UUID, nostr.PubKey](`
 UPDATE ingest.events SET expires_at = 1 WHERE community_id = $1 AND id = ANY (ARRAY(
     SELECT d.version FROM workflow.definitions d WHERE d.id = $2 AND d.community_id = $1
-        AND d.owner <> $3 AND ` + access.CurrentKey("$1", "d.owner") + ` = $3))`
+        AND d.owner <> $3 AND ` + access.CurrentKey("$1", "d.owner") + ` = $3))`)
 
-	// Index: definitions_channel.
-	sqlCountOthers = `
-SELECT count(*) FROM workflow.live_definitions WHERE community_id = $1 AND channel_id = $2`
+var sqlCountOthers = stmt.Query2[tenant.ID, int64, int](`
+SELECT count(*) FROM workflow.live_definitions WHERE community_id = $1 AND channel_id = $2`)
 
-	// Index: communities_pkey.
-	sqlOutgoingWebhooks = `SELECT outgoing_webhooks FROM ingest.communities WHERE id = $1`
+var sqlOutgoingWebhooks = stmt.Query1[tenant.ID, bool](`
+SELECT outgoing_webhooks FROM ingest.communities WHERE id = $1`)
 
-	// An update keeps a scheduled instant that is due but has not fired yet.
-	sqlSave = `
+type saveArgs struct {
+	Key           uuid.UUID
+	Community     tenant.ID
+	ID            uuid.UUID
+	Channel       int64
+	PubKey        nostr.PubKey
+	Version       nostr.ID
+	TriggerType   workflow.TriggerType
+	WebhookHash   []byte
+	SigningKey    []byte
+	NextFire      *time.Time
+	Content       string
+	Enabled       bool
+	CallsWebhooks bool
+}
+
+// An update keeps a scheduled instant that is due but has not fired yet.
+var sqlSave = stmt.Exec[saveArgs](`
 WITH saved AS (
     INSERT INTO workflow.definitions AS d
         (key, community_id, id, channel_id, owner, version, trigger_type, secret_hash, signing_key, next_fire_at,
         enabled, needs_admin)
-    VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $12, $13)
-    ON CONFLICT (key) DO UPDATE SET version = $6, trigger_type = $7, secret_hash = $8, signing_key = $9,
-        enabled = $12, needs_admin = $13,
-        next_fire_at = CASE WHEN $10 IS NOT NULL AND d.next_fire_at <= now() THEN d.next_fire_at ELSE $10 END
+    VALUES (@key, @community, @id, @channel, @pubkey, @version, @trigger_type, @webhook_hash, @signing_key, @next_fire,
+        @enabled, @calls_webhooks)
+    ON CONFLICT (key) DO UPDATE SET version = @version, trigger_type = @trigger_type, secret_hash = @webhook_hash,
+    signing_key = @signing_key, enabled = @enabled, needs_admin = @calls_webhooks,
+        next_fire_at = CASE WHEN @next_fire IS NOT NULL AND d.next_fire_at <= now() THEN d.next_fire_at
+            ELSE @next_fire END
 )
-INSERT INTO workflow.versions (definition, version, source) VALUES ($1, $6, $11) ON CONFLICT DO NOTHING`
-)
+INSERT INTO workflow.versions (definition, version, source) VALUES (@key, @version, @content) ON CONFLICT DO NOTHING`)
 
 // save is the payload of kind 30620.
 type save struct {
@@ -115,31 +147,33 @@ func saveWorkflow(ctx context.Context, tx *txn.Tx, s save) (policy.Verdict, erro
 	}
 
 	var (
-		key     = uuid.New()
-		foreign bool
-		version string
-		stored  secrets
-		others  int
+		key    = uuid.New()
+		stored secrets
+		others int
 	)
-	err = tx.Conn.QueryRow(ctx, sqlCurrent, tx.Community, s.id, tx.Actor[:], ch.ID).
-		Scan(&key, &foreign, &version, &stored.webhookHash, &stored.signingKey)
+	row := currentRow{Key: key}
+	args := currentArgs{Community: tx.Community, ID: s.id, PubKey: tx.Actor, Channel: ch.ID}
+	err = sqlCurrent(args).Scan(ctx, tx.Conn, &row)
+	key = row.Key
+	stored.webhookHash = row.SecretHash
+	stored.signingKey = row.SigningKey
 	if errors.Is(err, pgx.ErrNoRows) {
-		err = tx.Conn.QueryRow(ctx, sqlCountOthers, tx.Community, ch.ID).Scan(&others)
+		err = sqlCountOthers(tx.Community, ch.ID).Scan(ctx, tx.Conn, &others)
 	}
 	expected, conditional := tx.Event.Tags.First(nostr.RevisionTag)
 	switch {
 	case err != nil:
 		return policy.Verdict{}, fmt.Errorf("read workflow: %w", err)
-	case foreign:
+	case row.Foreign:
 		return policy.Restricted("workflow belongs to a different owner or channel"), nil
-	case conditional && expected != version:
+	case conditional && expected != row.Version:
 		return policy.Invalid("conflict: workflow changed since it was loaded").WithCode(errcode.StaleVersion), nil
 	case others >= maxPerChannel:
 		return policy.Restricted(fmt.Sprintf("a channel can have at most %d workflows", maxPerChannel)), nil
 	}
 
-	if version == "" {
-		err := tx.Exec(ctx, "expire replaced workflow", sqlExpirePredecessors, tx.Community, s.id, tx.Actor[:])
+	if row.Version == "" {
+		err := tx.Run(ctx, "expire replaced workflow", sqlExpirePredecessors(tx.Community, s.id, tx.Actor))
 		if err != nil {
 			return policy.Verdict{}, err
 		}
@@ -151,7 +185,7 @@ func saveWorkflow(ctx context.Context, tx *txn.Tx, s save) (policy.Verdict, erro
 	response["workflow_id"] = s.id.String()
 	if s.definition.CallsWebhooks() {
 		var allowed bool
-		if err := tx.Conn.QueryRow(ctx, sqlOutgoingWebhooks, tx.Community).Scan(&allowed); err != nil {
+		if err := sqlOutgoingWebhooks(tx.Community).Scan(ctx, tx.Conn, &allowed); err != nil {
 			return policy.Verdict{}, fmt.Errorf("read webhook setting: %w", err)
 		}
 		if !allowed {
@@ -167,9 +201,12 @@ func (s save) store(ctx context.Context, tx *txn.Tx, ev *nostr.Event, key uuid.U
 	if s.definition.Enabled && s.definition.Schedule != nil {
 		nextFire = new(s.definition.Schedule.Next(time.Unix(tx.Now, 0)))
 	}
-	return tx.Exec(ctx, "save workflow", sqlSave,
-		key, tx.Community, s.id, channel, ev.PubKey[:], ev.ID[:], s.definition.On,
-		k.webhookHash, k.signingKey, nextFire, ev.Content, s.definition.Enabled, s.definition.CallsWebhooks())
+	return tx.Run(ctx, "save workflow", sqlSave(saveArgs{
+		Key: key, Community: tx.Community, ID: s.id, Channel: channel, PubKey: ev.PubKey, Version: ev.ID,
+		TriggerType: s.definition.On, WebhookHash: k.webhookHash, SigningKey: k.signingKey,
+		NextFire: nextFire, Content: ev.Content, Enabled: s.definition.Enabled,
+		CallsWebhooks: s.definition.CallsWebhooks(),
+	}))
 }
 
 type secrets struct{ webhookHash, signingKey []byte }

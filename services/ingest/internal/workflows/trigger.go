@@ -10,6 +10,8 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
@@ -17,21 +19,28 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// Finds a workflow that user $3 can see, preferring the user's own. Index: definitions_id.
-	sqlVisible = `
+type visibleRow struct {
+	Key         uuid.UUID
+	H           string
+	Enabled     bool
+	NeedsAdmin  bool
+	OwnerRole   string
+	BacklogFull bool
+}
+
+// sqlVisible finds a workflow that user $3 can see, preferring the user's own.
+var sqlVisible = stmt.Query3[tenant.ID, uuid.UUID, nostr.PubKey, visibleRow](`
 SELECT d.key, d.h, d.enabled AND NOT d.suspended AS enabled, d.needs_admin,
-    CASE WHEN d.owner = $3 THEN d.owner_role ELSE '' END, workflow.backlog_full(d.key)
+    CASE WHEN d.owner = $3 THEN d.owner_role ELSE '' END AS owner_role, workflow.backlog_full(d.key) AS backlog_full
 FROM workflow.live_definitions d
 WHERE d.community_id = $1 AND d.id = $2 AND workflow.channel_role($1, d.channel_id, $3, false) IS NOT NULL
-ORDER BY d.owner <> $3 LIMIT 1`
+ORDER BY d.owner <> $3 LIMIT 1`)
 
-	sqlInsertRun = `
+var sqlInsertRun = stmt.Exec3[uuid.UUID, uuid.UUID, workflow.Trigger](`
 INSERT INTO workflow.runs (id, community_id, definition, version, trigger, author, person)
 SELECT $1, community_id, key, version, $3, owner, workflow.person(community_id, owner)
 FROM workflow.definitions WHERE key = $2
-ON CONFLICT DO NOTHING`
-)
+ON CONFLICT DO NOTHING`)
 
 // trigger is the payload of kind 46020.
 type trigger struct {
@@ -74,26 +83,20 @@ func parseTrigger(c *policy.Candidate) (trigger, policy.Verdict) {
 // triggerWorkflow accepts only the workflow's owner, because the run has the owner's permissions.
 // It must not parse the definition: that is slow and would delay the commits of all communities.
 func triggerWorkflow(ctx context.Context, tx *txn.Tx, t trigger) (policy.Verdict, error) {
-	var (
-		key                              uuid.UUID
-		h, ownerRole                     string
-		enabled, needsAdmin, backlogFull bool
-	)
-	err := tx.Conn.QueryRow(ctx, sqlVisible, tx.Community, t.workflow, tx.Actor[:]).
-		Scan(&key, &h, &enabled, &needsAdmin, &ownerRole, &backlogFull)
+	row, err := sqlVisible(tx.Community, t.workflow, tx.Actor).One(ctx, tx.Conn)
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
 		return policy.Invalid("workflow not found"), nil
 	case err != nil:
 		return policy.Verdict{}, fmt.Errorf("read workflow: %w", err)
-	case ownerRole == "", needsAdmin && !workflow.IsAdmin(ownerRole):
+	case row.OwnerRole == "", row.NeedsAdmin && !workflow.IsAdmin(row.OwnerRole):
 		return policy.Restricted("not authorized to trigger this workflow"), nil
-	case !enabled:
+	case !row.Enabled:
 		return policy.Restricted("workflow is disabled"), nil
-	case backlogFull:
+	case row.BacklogFull:
 		return policy.Verdict{Reason: fault.RateLimited, Message: "too many unfinished runs (maximum 10,000)"}, nil
 	}
-	return t.response(), tx.Exec(ctx, "insert run", sqlInsertRun, t.run, key, workflow.Trigger{
-		Type: workflow.OnManual, Channel: h, Timestamp: tx.Now, Author: tx.Actor.String(), Inputs: t.inputs,
-	})
+	return t.response(), tx.Run(ctx, "insert run", sqlInsertRun(t.run, row.Key, workflow.Trigger{
+		Type: workflow.OnManual, Channel: row.H, Timestamp: tx.Now, Author: tx.Actor.String(), Inputs: t.inputs,
+	}))
 }

@@ -6,24 +6,36 @@ import (
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
 // Both statements use primary keys only.
-var (
-	sqlPublic = `
-SELECT CASE c.downloads WHEN 'public' THEN true WHEN 'members' THEN false ELSE c.access <> 'closed' END
-FROM ingest.communities c WHERE c.id = $1 AND c.archived_at IS NULL`
 
-	sqlAccess = `
+var sqlPublic = stmt.Query1[tenant.ID, bool](`
+SELECT CASE c.downloads WHEN 'public' THEN true WHEN 'members' THEN false ELSE c.access <> 'closed' END
+FROM ingest.communities c WHERE c.id = $1 AND c.archived_at IS NULL`)
+
+type accessRow struct {
+	Closed        bool
+	Role          access.Role
+	Member        bool
+	Banned        bool
+	Lapsed        bool
+	Owner         []byte
+	TimedOut      bool
+	VanishedUntil *int64
+}
+
+var sqlAccess = stmt.Query2[tenant.ID, nostr.PubKey, accessRow](`
 SELECT c.access = 'closed' AS closed, ` + access.RoleOf("$1", "$2") + ` AS role,
     ` + access.Member("$1", "$2") + ` AS member,
     ` + access.Banned("$1", "$2") + ` AS banned, ` + access.Lapsed("$1", "$2") + ` AS lapsed,
     ` + access.OwnerOf("$1", "$2") + ` AS owner,
     ` + access.TimedOutUntil("$1", "$2") + ` IS NOT NULL AS timed_out,
     ` + access.VanishedUntil("$1", "$2") + ` AS vanished_until
-FROM ingest.communities c WHERE c.id = $1 AND c.archived_at IS NULL`
-)
+FROM ingest.communities c WHERE c.id = $1 AND c.archived_at IS NULL`)
 
 var errTimedOut = fault.New(fault.Restricted, "you are timed out in this community")
 
@@ -44,18 +56,24 @@ func (c *Catalog) Access(ctx context.Context, u User) (Access, error) {
 	return readAccess(ctx, c.DB, u)
 }
 
-func readAccess(ctx context.Context, db querier, u User) (a Access, err error) {
+func readAccess(ctx context.Context, db stmt.DB, u User) (a Access, err error) {
 	community := access.Community{Active: true}
 	var user access.User
-	var owner []byte
-	err = db.QueryRow(ctx, sqlAccess, u.Community, u.PubKey[:]).
-		Scan(&community.Closed, &user.Role, &user.Member, &user.Banned, &a.lapsed, &owner, &a.timedOut, &a.vanishedUntil)
+	var row accessRow
+	err = sqlAccess(u.Community, u.PubKey).Scan(ctx, db, &row)
+	community.Closed = row.Closed
+	user.Role = row.Role
+	user.Member = row.Member
+	user.Banned = row.Banned
+	a.lapsed = row.Lapsed
+	a.timedOut = row.TimedOut
+	a.vanishedUntil = row.VanishedUntil
 	if err != nil {
 		return Access{}, notFound(err)
 	}
-	a.Agent = owner != nil
+	a.Agent = row.Owner != nil
 	a.Person = u
-	copy(a.Person.PubKey[:], owner)
+	copy(a.Person.PubKey[:], row.Owner)
 	a.Member = user.Admitted(community)
 	a.Moderator = user.Moderates(community)
 	a.banned = user.Banned
@@ -65,7 +83,7 @@ func readAccess(ctx context.Context, db querier, u User) (a Access, err error) {
 // IsPublic reports whether the community allows anonymous downloads. It returns ErrNotFound if the
 // community is archived or deleted.
 func (c *Catalog) IsPublic(ctx context.Context, community tenant.ID) (public bool, err error) {
-	err = c.DB.QueryRow(ctx, sqlPublic, community).Scan(&public)
+	err = sqlPublic(community).Scan(ctx, c.DB, &public)
 	return public, notFound(err)
 }
 

@@ -74,49 +74,57 @@ type Blob struct {
 // ThumbnailKey returns the key under which an object's thumbnail is stored.
 func ThumbnailKey(objectKey string) string { return objectKey + "." + blossom.ThumbnailExt }
 
-const (
-	blobColumns = `sha256, object_key, size, type, ext, width, height, duration, blurhash`
+const blobColumns = `object_key, size, type, ext, width, height, duration, blurhash`
 
-	sqlFind = `SELECT ` + blobColumns + ` FROM media.live_blobs WHERE community_id = $1 AND sha256 = $2`
+var sqlFind = stmt.Query2[tenant.ID, []byte, Blob](`
+SELECT sha256 AS hash, ` + blobColumns + ` FROM media.live_blobs WHERE community_id = $1 AND sha256 = $2`)
 
-	// Index: uploads_pubkey.
-	sqlList = `
-SELECT ` + blobColumns + `, uploaded_at FROM media.live_uploads JOIN media.blobs USING (community_id, sha256)
-WHERE community_id = $1 AND pubkey = $2 AND uploaded_at >= $3 AND uploaded_at < $4
-    AND (uploaded_at, sha256) < ($5, $6)
-ORDER BY uploaded_at DESC, sha256 DESC LIMIT $7`
+type listArgs struct {
+	Community  tenant.ID
+	PubKey     nostr.PubKey
+	Since      time.Time
+	End        time.Time
+	CursorTime time.Time
+	Cursor     []byte
+	Limit      int64
+}
 
-	whereUpload = ` WHERE community_id = $1 AND pubkey = $2 AND sha256 = $3`
-)
+var sqlList = stmt.Query[listArgs, Blob](`
+SELECT sha256 AS hash, ` + blobColumns + `, uploaded_at FROM media.live_uploads JOIN media.blobs USING (community_id,
+    sha256)
+WHERE community_id = @community AND pubkey = @pubkey AND uploaded_at >= @since AND uploaded_at < @end
+    AND (uploaded_at, sha256) < (@cursor_time, @cursor)
+ORDER BY uploaded_at DESC, sha256 DESC LIMIT @limit`)
+
+const whereUpload = ` WHERE community_id = $1 AND pubkey = $2 AND sha256 = $3`
 
 // $3 is NULL for an anonymous reader.
-var sqlFindReadable = `
-SELECT ` + blobColumns + `, ` + access.ChannelFile("$1", "$2") + ` AS in_channel FROM media.live_blobs
-WHERE community_id = $1 AND sha256 = $2 AND ` + access.ReadsFile("$1", "$2", "$3::bytea")
+var sqlFindReadable = stmt.Query3[tenant.ID, []byte, []byte, Blob](`
+SELECT sha256 AS hash, ` + blobColumns + `, ` + access.ChannelFile("$1", "$2") + ` AS in_channel FROM media.live_blobs
+WHERE community_id = $1 AND sha256 = $2 AND ` + access.ReadsFile("$1", "$2", "$3::bytea"))
 
-var sqlFindIn = `
-SELECT ` + blobColumns + ` FROM media.live_blobs
-WHERE community_id = $1 AND sha256 = $2 AND ` + access.ReadsFileIn("$1", "$2", "$3", "$4", "$5::text[]")
-
-// Returns whether a legal hold covers the upload of blob $3 by user $2.
-var sqlHeld = `
-SELECT EXISTS (SELECT FROM ingest.communities WHERE id = $1 AND legal_hold)
-    AND EXISTS (SELECT FROM media.uploads` + whereUpload + `) AND ` + access.ChannelFile("$1", "$3")
-
-// scan reads blobColumns, followed by extra.
-func (b *Blob) scan(row pgx.Row, extra ...any) error {
-	var hash []byte
-	err := row.Scan(append([]any{
-		&hash, &b.ObjectKey, &b.Size, &b.Type, &b.Ext, &b.Width, &b.Height, &b.Duration, &b.Blurhash,
-	}, extra...)...)
-	copy(b.Hash[:], hash)
-	return notFound(err)
+type findInArgs struct {
+	Community  tenant.ID
+	Hash       []byte
+	PubKey     nostr.PubKey
+	Credential string
+	Channels   []string
 }
+
+var sqlFindIn = stmt.Query[findInArgs, Blob](`
+SELECT sha256 AS hash, ` + blobColumns + ` FROM media.live_blobs
+WHERE community_id = @community AND sha256 = @hash
+    AND ` + access.ReadsFileIn("@community", "@hash", "@pubkey", "@credential", "@channels::text[]"))
+
+// sqlHeld returns whether a legal hold covers the upload of blob $3 by user $2.
+var sqlHeld = stmt.Query3[tenant.ID, nostr.PubKey, []byte, bool](`
+SELECT EXISTS (SELECT FROM ingest.communities WHERE id = $1 AND legal_hold)
+    AND EXISTS (SELECT FROM media.uploads` + whereUpload + `) AND ` + access.ChannelFile("$1", "$3"))
 
 // Find returns a blob or ErrNotFound. It does not check access.
 func (c *Catalog) Find(ctx context.Context, community tenant.ID, hash blossom.Hash) (b Blob, err error) {
-	err = b.scan(c.DB.QueryRow(ctx, sqlFind, community, hash[:]))
-	return b, err
+	b, err = sqlFind(community, hash[:]).One(ctx, c.DB)
+	return b, notFound(err)
 }
 
 // FindReadable is like Find, but also returns ErrNotFound if the blob is hidden from u. A zero key
@@ -126,16 +134,19 @@ func (c *Catalog) FindReadable(ctx context.Context, u User, hash blossom.Hash) (
 	if !u.PubKey.IsZero() {
 		reader = u.PubKey[:]
 	}
-	err = b.scan(c.DB.QueryRow(ctx, sqlFindReadable, u.Community, hash[:], reader), &b.InChannel)
-	return b, err
+	b, err = sqlFindReadable(u.Community, hash[:], reader).One(ctx, c.DB)
+	return b, notFound(err)
 }
 
 // FindIn is like FindReadable for a credential of u that is limited to channels.
 func (c *Catalog) FindIn(
 	ctx context.Context, u User, hash blossom.Hash, credential string, channels []string,
 ) (b Blob, err error) {
-	err = b.scan(c.DB.QueryRow(ctx, sqlFindIn, u.Community, hash[:], u.PubKey[:], credential, channels))
-	return b, err
+	args := findInArgs{
+		Community: u.Community, Hash: hash[:], PubKey: u.PubKey, Credential: credential, Channels: channels,
+	}
+	b, err = sqlFindIn(args).One(ctx, c.DB)
+	return b, notFound(err)
 }
 
 // Page selects part of a user's uploads.
@@ -145,52 +156,51 @@ type Page struct {
 	Limit        int64
 }
 
+var sqlUploadedAt = stmt.Query3[tenant.ID, nostr.PubKey, []byte, time.Time](`
+SELECT uploaded_at FROM media.live_uploads` + whereUpload)
+
 // List returns the user's uploads, newest first.
 func (c *Catalog) List(ctx context.Context, u User, p Page) ([]Blob, error) {
 	end := time.Unix(p.Until+1, 0)
 	cursorTime := end
 	if p.Cursor != (blossom.Hash{}) {
-		err := c.DB.QueryRow(ctx, `SELECT uploaded_at FROM media.live_uploads`+whereUpload,
-			u.Community, u.PubKey[:], p.Cursor[:]).Scan(&cursorTime)
+		err := sqlUploadedAt(u.Community, u.PubKey, p.Cursor[:]).Scan(ctx, c.DB, &cursorTime)
 		if errors.Is(err, pgx.ErrNoRows) {
 			return nil, fault.New(fault.Invalid, "cursor is not one of this key's blobs")
 		} else if err != nil {
 			return nil, err
 		}
 	}
-	rows, err := c.DB.Query(ctx, sqlList,
-		u.Community, u.PubKey[:], time.Unix(p.Since, 0), end, cursorTime, p.Cursor[:], p.Limit)
-	if err != nil {
-		return nil, err
+	args := listArgs{
+		Community: u.Community, PubKey: u.PubKey, Since: time.Unix(p.Since, 0), End: end,
+		CursorTime: cursorTime, Cursor: p.Cursor[:], Limit: p.Limit,
 	}
-	return pgx.CollectRows(rows, func(row pgx.CollectableRow) (b Blob, err error) {
-		err = b.scan(row, &b.UploadedAt)
-		return b, err
-	})
+	return sqlList(args).All(ctx, c.DB)
 }
+
+var sqlDelete = stmt.Exec3[tenant.ID, nostr.PubKey, []byte](`DELETE FROM media.uploads` + whereUpload)
 
 // Delete removes the user's upload of a blob, or returns ErrNotFound. The blob remains while it has
 // other uploaders. Under a legal hold, Delete refuses a blob that has ever been attached in a channel.
 func (c *Catalog) Delete(ctx context.Context, u User, hash blossom.Hash) error {
 	var held bool
-	if err := c.DB.QueryRow(ctx, sqlHeld, u.Community, u.PubKey[:], hash[:]).Scan(&held); err != nil {
+	if err := sqlHeld(u.Community, u.PubKey, hash[:]).Scan(ctx, c.DB, &held); err != nil {
 		return err
 	}
 	if held {
 		return errHeld
 	}
-	return c.change(ctx, u, u.record("blob.deleted", hash),
-		`DELETE FROM media.uploads`+whereUpload, u.Community, u.PubKey[:], hash[:])
+	return c.change(ctx, u, u.record("blob.deleted", hash), sqlDelete(u.Community, u.PubKey, hash[:]))
 }
 
 // change runs one audited statement. It returns ErrNotFound if no row was affected.
-func (c *Catalog) change(ctx context.Context, u User, record *busv1.AuditRecord, sql string, args ...any) error {
+func (c *Catalog) change(ctx context.Context, u User, record *busv1.AuditRecord, statement stmt.Command) error {
 	return c.locked(ctx, u.Community, func(tx pgx.Tx) error {
 		// The community may have been purged since the request was authorized.
 		if _, err := readAccess(ctx, tx, u); err != nil {
 			return err
 		}
-		tag, err := tx.Exec(ctx, sql, args...)
+		tag, err := statement.Exec(ctx, tx)
 		if err != nil {
 			return err
 		}
@@ -201,10 +211,12 @@ func (c *Catalog) change(ctx context.Context, u User, record *busv1.AuditRecord,
 	})
 }
 
+var sqlLockCommunity = stmt.Exec1[tenant.ID](`SELECT media.lock_community($1)`)
+
 // locked runs fn in a transaction that excludes other changes to the community's blobs.
 func (c *Catalog) locked(ctx context.Context, community tenant.ID, fn func(pgx.Tx) error) error {
 	return c.inTx(ctx, func(tx pgx.Tx) error {
-		if _, err := tx.Exec(ctx, `SELECT media.lock_community($1)`, community); err != nil {
+		if _, err := sqlLockCommunity(community).Exec(ctx, tx); err != nil {
 			return err
 		}
 		return fn(tx)
@@ -215,12 +227,6 @@ func (u User) record(action string, hash blossom.Hash) *busv1.AuditRecord {
 	return &busv1.AuditRecord{
 		Community: int64(u.Community), Actor: u.PubKey[:], Action: action, ObjectType: "blob", ObjectId: hash.AuditID(),
 	}
-}
-
-// querier is a pool or a transaction.
-type querier interface {
-	stmt.DB
-	QueryRow(ctx context.Context, sql string, args ...any) pgx.Row
 }
 
 func notFound(err error) error {

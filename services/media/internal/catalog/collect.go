@@ -9,37 +9,45 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/commitlog"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
-const (
-	// batchSize is the number of objects or uploads that one step deletes.
-	batchSize = 100
-	// collectLease is how long a batch waits for a retry after its collector fails or crashes.
-	collectLease = 5 * time.Minute
+// batchSize is the number of objects or uploads that one step deletes.
+const batchSize = 100
 
-	// A backup still needs the objects that were deleted after its snapshot. Index: garbage_due.
-	sqlLeaseGarbage = `
+// collectLease is how long a batch waits for a retry after its collector fails or crashes.
+const collectLease = 5 * time.Minute
+
+// A backup still needs the objects that were deleted after its snapshot.
+var sqlLeaseGarbage = stmt.Query2[time.Duration, int, string](`
 UPDATE media.garbage SET collecting = true, due_at = now() + $1::interval
 WHERE NOT (SELECT ingest.backup_running()) AND object_key = ANY (ARRAY(
     SELECT object_key FROM media.garbage WHERE due_at <= now() ORDER BY due_at LIMIT $2 FOR UPDATE SKIP LOCKED))
-RETURNING object_key`
+RETURNING object_key`)
 
-	// Index: uploads_pubkey.
-	sqlPurgeUser = `
+type purgeUserArgs struct {
+	commitlog.Purge
+	Limit int
+}
+
+var sqlPurgeUser = stmt.Exec[purgeUserArgs](`
 DELETE FROM media.uploads WHERE ctid = ANY (ARRAY(
-    SELECT ctid FROM media.uploads WHERE community_id = $1 AND pubkey = $3 AND signed_at <= $4 LIMIT $2))`
+    SELECT ctid FROM media.uploads WHERE community_id = @community AND pubkey = @pubkey AND signed_at <= @until
+        LIMIT @limit))`)
 
-	sqlPurgeCommunity = `
-DELETE FROM media.uploads WHERE ctid = ANY (ARRAY(SELECT ctid FROM media.uploads WHERE community_id = $1 LIMIT $2))`
+var sqlPurgeCommunity = stmt.Exec2[tenant.ID, int](`
+DELETE FROM media.uploads WHERE ctid = ANY (ARRAY(SELECT ctid FROM media.uploads WHERE community_id = $1 LIMIT $2))`)
 
-	sqlPurgeRepository = `
+var sqlPurgeRepository = stmt.Exec1[tenant.ID](`
 DELETE FROM media.repositories
-WHERE community_id = $1 AND name = (SELECT min(name) FROM media.repositories WHERE community_id = $1)`
+WHERE community_id = $1 AND name = (SELECT min(name) FROM media.repositories WHERE community_id = $1)`)
 
-	sqlDeleteCommunity = `
+var sqlDeleteCommunity = stmt.Exec2[tenant.ID, bool](`
 DELETE FROM media.communities WHERE id = $1 AND blobs = 0
-    AND ($2 OR NOT EXISTS (SELECT FROM ingest.communities WHERE id = $1 AND deleting_at IS NULL))`
-)
+    AND ($2 OR NOT EXISTS (SELECT FROM ingest.communities WHERE id = $1 AND deleting_at IS NULL))`)
+
+var sqlDeleteGarbage = stmt.Exec1[[]string](`DELETE FROM media.garbage WHERE object_key = ANY ($1)`)
 
 // Collect deletes one batch of unreferenced objects and returns how many it deleted. Call it until
 // it returns zero.
@@ -48,8 +56,7 @@ func (c *Catalog) Collect(ctx context.Context) (int, error) {
 	defer cancel()
 	var keys []string
 	err := c.inTx(ctx, func(tx pgx.Tx) (err error) {
-		rows, _ := tx.Query(ctx, sqlLeaseGarbage, collectLease, batchSize) // CollectRows reports the error
-		keys, err = pgx.CollectRows(rows, pgx.RowTo[string])
+		keys, err = sqlLeaseGarbage(collectLease, batchSize).All(ctx, tx)
 		return err
 	})
 	if err != nil {
@@ -64,31 +71,29 @@ func (c *Catalog) Collect(ctx context.Context) (int, error) {
 		}
 		deleted = append(deleted, key)
 	}
-	_, err = c.DB.Exec(ctx, `DELETE FROM media.garbage WHERE object_key = ANY ($1)`, deleted)
+	_, err = sqlDeleteGarbage(deleted).Exec(ctx, c.DB)
 	return len(deleted), errors.Join(lastErr, err)
 }
 
 // Purge implements commitlog.Consumer.Purge. It queues the objects for Collect.
 func (c *Catalog) Purge(ctx context.Context, p commitlog.Purge) (done bool, err error) {
-	sql := sqlPurgeCommunity
-	args := []any{p.Community, batchSize}
+	purge := sqlPurgeCommunity(p.Community, batchSize)
 	if p.PubKey != nil {
-		sql = sqlPurgeUser
-		args = append(args, p.PubKey[:], p.Until)
+		purge = sqlPurgeUser(purgeUserArgs{Purge: p, Limit: batchSize})
 	}
 	err = c.locked(ctx, p.Community, func(tx pgx.Tx) error {
 		if p.PubKey == nil { // a vanished user's repositories stay with their channels
-			if tag, err := tx.Exec(ctx, sqlPurgeRepository, p.Community); err != nil || tag.RowsAffected() > 0 {
+			if tag, err := sqlPurgeRepository(p.Community).Exec(ctx, tx); err != nil || tag.RowsAffected() > 0 {
 				return err
 			}
 		}
-		tag, err := tx.Exec(ctx, sql, args...)
+		tag, err := purge.Exec(ctx, tx)
 		done = tag.RowsAffected() < batchSize
 		if err != nil || !done {
 			return err
 		}
 		// A user's purge can run after the community's, and must not leave the lock row behind.
-		_, err = tx.Exec(ctx, sqlDeleteCommunity, p.Community, p.PubKey == nil)
+		_, err = sqlDeleteCommunity(p.Community, p.PubKey == nil).Exec(ctx, tx)
 		return err
 	})
 	return done, err

@@ -11,16 +11,28 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/gitrepo"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
 
 // Every statement uses primary keys only.
-const (
-	sqlHasUpload = `SELECT EXISTS (SELECT FROM media.uploads` + whereUpload + `)`
 
-	sqlLockImported = `SELECT refs, pusher FROM media.repositories` + whereRepository + ` FOR UPDATE`
-)
+var sqlHasUpload = stmt.Query3[tenant.ID, nostr.PubKey, []byte, bool](`
+SELECT EXISTS (SELECT FROM media.uploads` + whereUpload + `)`)
+
+type lockImportedArgs struct {
+	Community tenant.ID
+	Name      string
+}
+
+type lockImportedRow struct {
+	Refs   gitrepo.Refs
+	Pusher []byte
+}
+
+var sqlLockImported = stmt.Query[lockImportedArgs, lockImportedRow](`
+SELECT refs, pusher FROM media.repositories` + whereRepository + ` FOR UPDATE`)
 
 // ImportBlob is like Commit for the operator. The uploaders need not have access, and their own
 // quotas do not apply. It skips those who have vanished since signedAt.
@@ -43,7 +55,7 @@ func (c *Catalog) ImportBlob(
 			}
 			kept = true
 			var uploaded bool
-			if err := tx.QueryRow(ctx, sqlHasUpload, community, key[:], b.Hash[:]).Scan(&uploaded); err != nil {
+			if err := sqlHasUpload(community, key, b.Hash[:]).Scan(ctx, tx, &uploaded); err != nil {
 				return err
 			}
 			if !uploaded {
@@ -54,8 +66,12 @@ func (c *Catalog) ImportBlob(
 			return fault.New(fault.Blocked, "the uploader has asked to vanish")
 		}
 		if len(added) == 0 {
-			_, err := tx.Exec(ctx, sqlCommitBlob, community, max(b.Size, minQuotaBytes),
-				b.Hash[:], b.ObjectKey, b.Size, b.Type, b.Ext, b.Width, b.Height, b.Duration, b.Blurhash)
+			args := commitBlobArgs{
+				Community: community, QuotaBytes: max(b.Size, minQuotaBytes), Hash: b.Hash[:], ObjectKey: b.ObjectKey,
+				Size: b.Size, Type: b.Type, Ext: b.Ext, Width: b.Width, Height: b.Height, Duration: b.Duration,
+				Blurhash: b.Blurhash,
+			}
+			_, err := sqlCommitBlob(args).Exec(ctx, tx)
 			return err // repairs a lost object
 		}
 		if err := unlimited.checkBlob(ctx, tx, added[0], b.Hash, b.Size); err != nil {
@@ -77,11 +93,13 @@ func (c *Catalog) ImportBlob(
 func (c *Catalog) ImportRepository(ctx context.Context, name string, source nostr.PubKey, s Snapshot) error {
 	return c.locked(ctx, s.Community, func(tx pgx.Tx) error {
 		var current Snapshot
-		var pusher []byte
-		if err := tx.QueryRow(ctx, sqlLockImported, s.Community, name).Scan(&current.Refs, &pusher); err != nil {
+		var row lockImportedRow
+		args := lockImportedArgs{Community: s.Community, Name: name}
+		if err := sqlLockImported(args).Scan(ctx, tx, &row); err != nil {
 			return notFound(err)
 		}
-		if len(current.Refs) > 0 && !bytes.Equal(pusher, source[:]) {
+		current.Refs = row.Refs
+		if len(current.Refs) > 0 && !bytes.Equal(row.Pusher, source[:]) {
 			return fault.New(fault.Conflict, "someone has pushed to the repository here")
 		}
 		if err := dropPacks(ctx, tx, RepositoryID{s.Community, name}, current.Refs); err != nil {
@@ -94,7 +112,10 @@ func (c *Catalog) ImportRepository(ctx context.Context, name string, source nost
 			return err
 		}
 		noNotices := []gitrepo.Notice{}
-		_, err := tx.Exec(ctx, sqlUpdateRefs, s.Community, name, s.Refs, s.Head, source[:], false, noNotices, 0)
+		_, err := sqlUpdateRefs(updateRefsArgs{
+			Community: s.Community, Name: name, Refs: s.Refs, Head: s.Head, Source: source, Repack: false,
+			Notices: noNotices, MaxPendingNotices: 0,
+		}).Exec(ctx, tx)
 		if err != nil {
 			return err
 		}

@@ -15,33 +15,47 @@ import (
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/gitrepo"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
 
-const (
-	// sqlAddPack moves an object from the garbage to the packs, unless it is being collected.
-	sqlAddPack = `
-WITH reserved AS (DELETE FROM media.garbage WHERE object_key = $3 AND NOT collecting RETURNING 1)
-INSERT INTO media.packs (community_id, repository, object_key, size, pack_size, sha256)
-SELECT $1, $2, $3, $4, $5, decode($6, 'hex') FROM reserved`
+type addPackArgs struct {
+	Community tenant.ID
+	Name      string
+	Key       string
+	Size      int64
+	PackSize  int64
+	SHA256    string
+}
 
-	// Takes the oldest repository of a random community. Index: repositories_repack.
-	sqlLeaseRepack = `
+// sqlAddPack moves an object from the garbage to the packs, unless it is being collected.
+var sqlAddPack = stmt.Exec[addPackArgs](`
+WITH reserved AS (DELETE FROM media.garbage WHERE object_key = @key AND NOT collecting RETURNING 1)
+INSERT INTO media.packs (community_id, repository, object_key, size, pack_size, sha256)
+SELECT @community, @name, @key, @size, @pack_size, decode(@sha256, 'hex') FROM reserved`)
+
+// sqlLeaseRepack takes the oldest repository of a random community.
+var sqlLeaseRepack = stmt.Query1[time.Duration, RepositoryID](`
 UPDATE media.repositories
 SET repack_at = now() + $1::interval * 2 ^ least(repack_attempts, 5), repack_attempts = repack_attempts + 1
 WHERE (community_id, name) = (
     SELECT community_id, name FROM media.repositories WHERE repack_at <= now() AND community_id + 0 = (
         SELECT community_id + 0 FROM media.repositories WHERE repack_at <= now() GROUP BY 1 ORDER BY random() LIMIT 1)
     ORDER BY repack_at LIMIT 1 FOR UPDATE SKIP LOCKED)
-RETURNING community_id, name`
+RETURNING community_id AS community, name`)
 
-	sqlFinishRepack = `
-	UPDATE media.repositories SET repack_at = NULL, repack_attempts = 0` + whereRepository + ` AND refs = $3`
+type finishRepackArgs struct {
+	Community tenant.ID
+	Name      string
+	Refs      gitrepo.Refs
+}
 
-	// Until then, announcing the repository again restores it.
-	isExpired = `orphaned_at < now() - interval '7 days'`
-)
+var sqlFinishRepack = stmt.Exec[finishRepackArgs](`
+	UPDATE media.repositories SET repack_at = NULL, repack_attempts = 0` + whereRepository + ` AND refs = @refs`)
+
+// Until then, announcing the repository again restores it.
+const isExpired = `orphaned_at < now() - interval '7 days'`
 
 // Pack describes an immutable object that holds a Git pack followed by its index.
 type Pack struct {
@@ -101,7 +115,10 @@ func (c *Catalog) ReadPack(ctx context.Context, p Pack, pack, index io.Writer) e
 
 func addPacks(ctx context.Context, tx pgx.Tx, community tenant.ID, name string, packs []Pack) error {
 	for _, p := range packs {
-		tag, err := tx.Exec(ctx, sqlAddPack, community, name, p.Key, p.Size, p.PackSize, p.SHA256)
+		args := addPackArgs{
+			Community: community, Name: name, Key: p.Key, Size: p.Size, PackSize: p.PackSize, SHA256: p.SHA256,
+		}
+		tag, err := sqlAddPack(args).Exec(ctx, tx)
 		if err != nil {
 			return err
 		}
@@ -116,15 +133,23 @@ func addPacks(ctx context.Context, tx pgx.Tx, community tenant.ID, name string, 
 // after the lease unless CommitRepack succeeds. The lease doubles with each of the first five
 // retries.
 func (c *Catalog) LeaseRepack(ctx context.Context, lease time.Duration) (id RepositoryID, err error) {
-	err = c.DB.QueryRow(ctx, sqlLeaseRepack, lease).Scan(&id.Community, &id.Name)
+	err = sqlLeaseRepack(lease).Scan(ctx, c.DB, &id)
 	return id, notFound(err)
 }
+
+type snapshotArgs struct {
+	Community tenant.ID
+	Name      string
+}
+
+var sqlSnapshot = stmt.Query[snapshotArgs, Snapshot](`
+SELECT ` + snapshotColumns + ` FROM media.repositories` + whereRepository)
 
 // Snapshot returns a repository's current state or ErrNotFound. It does not check access.
 func (c *Catalog) Snapshot(ctx context.Context, id RepositoryID) (s Snapshot, err error) {
 	s.Community = id.Community
-	err = c.DB.QueryRow(ctx, `SELECT `+snapshotColumns+` FROM media.repositories`+whereRepository, id.Community, id.Name).
-		Scan(&s.Head, &s.Refs, &s.Packs)
+	args := snapshotArgs{Community: id.Community, Name: id.Name}
+	err = sqlSnapshot(args).Scan(ctx, c.DB, &s)
 	return s, notFound(err)
 }
 
@@ -139,26 +164,41 @@ func (c *Catalog) CommitRepack(ctx context.Context, id RepositoryID, refs gitrep
 	})
 }
 
+var sqlDropPacks = stmt.Exec2[tenant.ID, string](`
+DELETE FROM media.packs WHERE community_id = $1 AND repository = $2`)
+
 // dropPacks deletes all of a repository's packs, or returns ErrStale if refs are not current.
 func dropPacks(ctx context.Context, tx pgx.Tx, id RepositoryID, refs gitrepo.Refs) error {
-	tag, err := tx.Exec(ctx, sqlFinishRepack, id.Community, id.Name, refs)
+	args := finishRepackArgs{Community: id.Community, Name: id.Name, Refs: refs}
+	tag, err := sqlFinishRepack(args).Exec(ctx, tx)
 	if err != nil {
 		return err
 	}
 	if tag.RowsAffected() == 0 {
 		return ErrStale
 	}
-	_, err = tx.Exec(ctx, `DELETE FROM media.packs WHERE community_id = $1 AND repository = $2`, id.Community, id.Name)
+	_, err = sqlDropPacks(id.Community, id.Name).Exec(ctx, tx)
 	return err
 }
 
+var sqlOrphans = stmt.Query1[int, RepositoryID](`
+SELECT community_id AS community, name FROM media.repositories WHERE ` + isExpired + ` LIMIT $1`)
+
+type deleteOrphanArgs struct {
+	Community tenant.ID
+	Name      string
+}
+
+var sqlDeleteOrphan = stmt.Exec[deleteOrphanArgs](`
+DELETE FROM media.repositories` + whereRepository + ` AND ` + isExpired)
+
 // DeleteOrphans removes a batch of repositories that their owners deleted over a week ago.
 func (c *Catalog) DeleteOrphans(ctx context.Context) error {
-	rows, _ := c.DB.Query(ctx, `SELECT community_id, name FROM media.repositories WHERE `+isExpired+` LIMIT $1`, batchSize)
-	ids, err := pgx.CollectRows(rows, pgx.RowToStructByPos[RepositoryID]) // reports the query's error
+	ids, err := sqlOrphans(batchSize).All(ctx, c.DB)
 	for _, id := range ids {
 		err = errors.Join(err, c.locked(ctx, id.Community, func(tx pgx.Tx) error {
-			tag, err := tx.Exec(ctx, `DELETE FROM media.repositories`+whereRepository+` AND `+isExpired, id.Community, id.Name)
+			args := deleteOrphanArgs{Community: id.Community, Name: id.Name}
+			tag, err := sqlDeleteOrphan(args).Exec(ctx, tx)
 			if err != nil || tag.RowsAffected() == 0 {
 				return err
 			}

@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/gitrepo"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
@@ -35,27 +36,54 @@ const (
 )
 
 // Every statement uses primary keys only.
-const (
-	whereRepository = ` WHERE community_id = $1 AND name = $2`
 
-	snapshotColumns = `head, refs, (
+const whereRepository = ` WHERE community_id = @community AND name = @name`
+
+const snapshotColumns = `head, refs, (
     SELECT json_agg(json_build_object('Key', object_key, 'Size', size, 'PackSize', pack_size,
         'SHA256', encode(sha256, 'hex')))
-    FROM media.packs WHERE community_id = $1 AND repository = $2)`
+    FROM media.packs WHERE community_id = @community AND repository = @name) AS packs`
 
-	sqlRepository = `
-SELECT ` + snapshotColumns + `, h, archived, role, rules
+type repositoryArgs struct {
+	Community tenant.ID
+	Name      string
+	Owner     nostr.PubKey
+	PubKey    nostr.PubKey
+}
+
+type repositoryRow struct {
+	Head     string
+	Refs     gitrepo.Refs
+	Packs    []Pack
+	Channel  string
+	Archived bool
+	Role     gitrepo.Role
+	Rules    gitrepo.Rules
+}
+
+var sqlRepository = stmt.Query[repositoryArgs, repositoryRow](`
+SELECT ` + snapshotColumns + `, h AS channel, archived, role, rules
 FROM media.repositories JOIN media.repository_members USING (community_id, name)` + whereRepository + `
-    AND (owner = $3 OR $3 = ANY (former_owners)) AND pubkey = $4`
+    AND (owner = @owner OR @owner = ANY (former_owners)) AND pubkey = @pubkey`)
 
-	// The delay lets one repack cover a series of pushes.
-	sqlUpdateRefs = `
-UPDATE media.repositories SET refs = $3, pusher = $5, state_key = NULL,
-    head = CASE WHEN $3::jsonb ? default_branch THEN default_branch ELSE $4 END,
+type updateRefsArgs struct {
+	Community         tenant.ID
+	Name              string
+	Refs              gitrepo.Refs
+	Head              string
+	Source            nostr.PubKey
+	Repack            bool
+	Notices           []gitrepo.Notice
+	MaxPendingNotices int
+}
+
+// The delay lets one repack cover a series of pushes.
+var sqlUpdateRefs = stmt.Exec[updateRefsArgs](`
+UPDATE media.repositories SET refs = @refs, pusher = @source, state_key = NULL,
+    head = CASE WHEN @refs::jsonb ? default_branch THEN default_branch ELSE @head END,
     pending_notices = pending_notices ||
-        CASE WHEN jsonb_array_length(pending_notices) < $8 THEN $7::jsonb ELSE '[]' END,
-    repack_at = coalesce(repack_at, CASE WHEN $6 THEN now() + interval '1 minute' END)` + whereRepository
-)
+        CASE WHEN jsonb_array_length(pending_notices) < @max_pending_notices THEN @notices::jsonb ELSE '[]' END,
+    repack_at = coalesce(repack_at, CASE WHEN @repack THEN now() + interval '1 minute' END)` + whereRepository)
 
 // Snapshot is the state of a repository at one instant. Packs hold every object reachable from
 // Refs.
@@ -98,7 +126,7 @@ func (c *Catalog) Repository(
 }
 
 func readRepository(
-	ctx context.Context, db querier, u User, turn string, owner nostr.PubKey, name string,
+	ctx context.Context, db stmt.DB, u User, turn string, owner nostr.PubKey, name string,
 ) (*Repository, error) {
 	access, err := readAccess(ctx, db, u)
 	if err != nil {
@@ -109,8 +137,16 @@ func readRepository(
 	}
 	r := &Repository{User: u, Owner: owner, Name: name, Turn: turn, timedOut: access.timedOut}
 	r.Community = u.Community
-	err = db.QueryRow(ctx, sqlRepository, u.Community, name, owner[:], u.PubKey[:]).
-		Scan(&r.Head, &r.Refs, &r.Packs, &r.Channel, &r.archived, &r.role, &r.rules)
+	var row repositoryRow
+	args := repositoryArgs{Community: u.Community, Name: name, Owner: owner, PubKey: u.PubKey}
+	err = sqlRepository(args).Scan(ctx, db, &row)
+	r.Head = row.Head
+	r.Refs = row.Refs
+	r.Packs = row.Packs
+	r.Channel = row.Channel
+	r.archived = row.Archived
+	r.role = row.Role
+	r.rules = row.Rules
 	if errors.Is(err, pgx.ErrNoRows) {
 		return nil, ErrNoRepository
 	}
@@ -170,6 +206,14 @@ func (p Push) Rewrites() bool {
 	return slices.ContainsFunc(p.Updates, func(u gitrepo.Update) bool { return u.Forced || u.New == "" })
 }
 
+type lockRepositoryArgs struct {
+	Community tenant.ID
+	Name      string
+}
+
+var sqlLockRepository = stmt.Exec[lockRepositoryArgs](`
+SELECT FROM media.repositories` + whereRepository + ` FOR UPDATE`)
+
 // CommitPush atomically applies a push that was validated against base. It repeats every check on
 // the current state, so concurrent pushes conflict only if their refs do. It returns ErrStale if a
 // concurrent change may have left the packs incomplete.
@@ -177,7 +221,9 @@ func (c *Catalog) CommitPush(ctx context.Context, base *Repository, push Push) e
 	u := base.User
 	return c.locked(ctx, u.Community, func(tx pgx.Tx) error {
 		// Wait for a concurrent change to the protection rules.
-		_, err := tx.Exec(ctx, `SELECT FROM media.repositories`+whereRepository+` FOR UPDATE`, u.Community, base.Name)
+		_, err := sqlLockRepository(lockRepositoryArgs{
+			Community: u.Community, Name: base.Name,
+		}).Exec(ctx, tx)
 		if err != nil {
 			return err
 		}
@@ -214,8 +260,11 @@ func (c *Catalog) CommitPush(ctx context.Context, base *Repository, push Push) e
 			n.Thread = r.turn.thread()
 			notices = append(notices, n)
 		}
-		_, err = tx.Exec(ctx, sqlUpdateRefs, u.Community, r.Name, refs, refs.Head(r.Head), u.PubKey[:], repack,
-			notices, gitrepo.MaxPendingNotices)
+		args := updateRefsArgs{
+			Community: u.Community, Name: r.Name, Refs: refs, Head: refs.Head(r.Head), Source: u.PubKey,
+			Repack: repack, Notices: notices, MaxPendingNotices: gitrepo.MaxPendingNotices,
+		}
+		_, err = sqlUpdateRefs(args).Exec(ctx, tx)
 		if err != nil {
 			return err
 		}
@@ -229,8 +278,7 @@ func (c *Catalog) checkRepositorySize(ctx context.Context, tx pgx.Tx, community 
 	if err != nil {
 		return err
 	}
-	var used int64
-	switch err := tx.QueryRow(ctx, sqlUsage, community).Scan(nil, &used); {
+	switch usage, err := sqlUsage(community).One(ctx, tx); {
 	case err != nil:
 		return err
 	case len(s.Packs) > maxPacks:
@@ -238,7 +286,7 @@ func (c *Catalog) checkRepositorySize(ctx context.Context, tx pgx.Tx, community 
 	case s.Size() > c.MaxRepositorySize:
 		return fault.Wrap(fault.Restricted,
 			"the push exceeds the repository size limit of "+humanize.IBytes(uint64(c.MaxRepositorySize)), ErrTooLarge)
-	case communityQuota > 0 && used > communityQuota:
+	case communityQuota > 0 && usage.Bytes > communityQuota:
 		return fault.Wrap(fault.Restricted,
 			"the push exceeds the community's storage quota of "+humanize.IBytes(uint64(communityQuota)), ErrTooLarge)
 	}

@@ -17,7 +17,10 @@ import (
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
 
@@ -32,46 +35,73 @@ const (
 	discardTimeout = 5 * time.Second
 )
 
+type checkBlobRow struct {
+	Blocked        bool
+	KeyBytes       *int64
+	CommunityBytes *int64
+}
+
 // The first usage is that of the user's person, with all of their agents. Each is NULL if the user has
 // already uploaded the blob. Other users' uploads do not matter, or a preflight request would reveal
 // whether a hidden file exists.
-//
-// Index: agents_owner and primary keys.
-var sqlCheckBlob = `
+var sqlCheckBlob = stmt.Query3[tenant.ID, nostr.PubKey, []byte, checkBlobRow](`
 WITH person (pubkey) AS (SELECT coalesce(` + access.OwnerOf("$1", "$2") + `, $2))
-SELECT EXISTS (SELECT FROM media.blocked WHERE community_id = $1 AND sha256 = $3),
+SELECT EXISTS (SELECT FROM media.blocked WHERE community_id = $1 AND sha256 = $3) AS blocked,
     (SELECT coalesce((SELECT sum(bytes)::bigint FROM media.key_usage WHERE community_id = $1 AND pubkey = ANY (ARRAY(
             SELECT pubkey FROM person UNION ALL
             SELECT pubkey FROM ingest.agents
             WHERE owner = (SELECT pubkey FROM person) AND community_id = $1 AND NOT provisional))), 0)
-        WHERE NOT EXISTS (SELECT FROM media.uploads` + whereUpload + `)),
+        WHERE NOT EXISTS (SELECT FROM media.uploads` + whereUpload + `)) AS key_bytes,
     (SELECT coalesce((SELECT bytes FROM media.communities WHERE id = $1), 0)
-        WHERE NOT EXISTS (SELECT FROM media.uploads` + whereUpload + `))`
+        WHERE NOT EXISTS (SELECT FROM media.uploads` + whereUpload + `)) AS community_bytes`)
 
 // Every statement uses primary keys only.
-const (
-	sqlReserve = `INSERT INTO media.garbage VALUES ($1, now() + $2::interval)`
 
-	// sqlCommitBlob moves an object from the garbage to the blobs. It returns no row if the object
-	// is in neither table or is being collected.
-	sqlCommitBlob = `
+var sqlReserve = stmt.Exec2[string, time.Duration](`INSERT INTO media.garbage VALUES ($1, now() + $2::interval)`)
+
+type commitBlobArgs struct {
+	Community  tenant.ID
+	QuotaBytes int64
+	Hash       []byte
+	ObjectKey  string
+	Size       int64
+	Type       string
+	Ext        string
+	Width      int
+	Height     int
+	Duration   float64
+	Blurhash   string
+}
+
+// sqlCommitBlob moves an object from the garbage to the blobs. It returns no row if the object is in
+// neither table or is being collected.
+var sqlCommitBlob = stmt.Exec[commitBlobArgs](`
 WITH reserved AS (
-    DELETE FROM media.garbage WHERE object_key = $4 AND NOT collecting RETURNING 1
+    DELETE FROM media.garbage WHERE object_key = @object_key AND NOT collecting RETURNING 1
 ), stored AS (
-    INSERT INTO media.blobs (community_id, quota_bytes, ` + blobColumns + `)
-    SELECT $1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11 FROM reserved
+    INSERT INTO media.blobs (community_id, quota_bytes, sha256, ` + blobColumns + `)
+    SELECT @community, @quota_bytes, @hash, @object_key, @size, @type, @ext, @width, @height, @duration, @blurhash
+    FROM reserved
     ON CONFLICT (community_id, sha256) DO UPDATE SET object_key = excluded.object_key
 )
 SELECT FROM reserved
-UNION ALL SELECT FROM media.blobs WHERE community_id = $1 AND sha256 = $3 AND object_key = $4`
+UNION ALL SELECT FROM media.blobs WHERE community_id = @community AND sha256 = @hash AND object_key = @object_key`)
 
-	sqlCommitUpload = `
+type commitUploadArgs struct {
+	Community  tenant.ID
+	PubKey     nostr.PubKey
+	Hash       []byte
+	QuotaBytes int64
+	SignedAt   int64
+	Credential string
+}
+
+var sqlCommitUpload = stmt.Query[commitUploadArgs, time.Time](`
 INSERT INTO media.uploads AS u (community_id, pubkey, sha256, quota_bytes, signed_at, credential)
-VALUES ($1, $2, $3, $4, $5, nullif($6, ''))
+VALUES (@community, @pubkey, @hash, @quota_bytes, @signed_at, nullif(@credential, ''))
 ON CONFLICT (community_id, sha256, pubkey) DO UPDATE
-SET signed_at = greatest(u.signed_at, $5), credential = excluded.credential
-RETURNING uploaded_at`
-)
+SET signed_at = greatest(u.signed_at, @signed_at), credential = excluded.credential
+RETURNING uploaded_at`)
 
 // CheckBlob returns an error if the hash is blocked or the blob would exceed a quota. hash may be
 // zero if it is not known yet.
@@ -79,26 +109,25 @@ func (c *Catalog) CheckBlob(ctx context.Context, u User, hash blossom.Hash, size
 	return c.checkBlob(ctx, c.DB, u, hash, size)
 }
 
-func (c *Catalog) checkBlob(ctx context.Context, db querier, u User, hash blossom.Hash, size int64) error {
-	var blocked bool
-	var keyBytes, communityBytes *int64
+func (c *Catalog) checkBlob(ctx context.Context, db stmt.DB, u User, hash blossom.Hash, size int64) error {
 	communityQuota, err := c.communityQuota(ctx, db, u.Community)
 	if err != nil {
 		return err
 	}
-	err = db.QueryRow(ctx, sqlCheckBlob, u.Community, u.PubKey[:], hash[:]).Scan(&blocked, &keyBytes, &communityBytes)
+	var row checkBlobRow
+	err = sqlCheckBlob(u.Community, u.PubKey, hash[:]).Scan(ctx, db, &row)
 	exceeds := func(used *int64, quota int64) bool {
 		return used != nil && quota > 0 && *used+max(size, minQuotaBytes) > quota
 	}
 	switch {
 	case err != nil:
 		return err
-	case blocked:
+	case row.Blocked:
 		return fault.New(fault.Blocked, "a moderator has blocked this file")
-	case exceeds(keyBytes, c.KeyQuota):
+	case exceeds(row.KeyBytes, c.KeyQuota):
 		return fault.New(fault.RateLimited, fmt.Sprintf("the file exceeds your storage quota: %s of %s is in use",
-			humanize.IBytes(uint64(*keyBytes)), humanize.IBytes(uint64(c.KeyQuota))))
-	case exceeds(communityBytes, communityQuota):
+			humanize.IBytes(uint64(*row.KeyBytes)), humanize.IBytes(uint64(c.KeyQuota))))
+	case exceeds(row.CommunityBytes, communityQuota):
 		return fault.New(fault.RateLimited,
 			"the file exceeds the community's storage quota of "+humanize.IBytes(uint64(communityQuota)))
 	}
@@ -145,10 +174,13 @@ func (c *Catalog) Write(ctx context.Context, u User, b *Blob, data io.Reader, th
 // reserve records an object before it is written, so that it is collected after a crash.
 func (c *Catalog) reserve(ctx context.Context, objectKey string) error {
 	return c.inTx(ctx, func(tx pgx.Tx) error {
-		_, err := tx.Exec(ctx, sqlReserve, objectKey, reservationTTL)
+		_, err := sqlReserve(objectKey, reservationTTL).Exec(ctx, tx)
 		return err
 	})
 }
+
+var sqlDiscard = stmt.Exec1[string](`
+UPDATE media.garbage SET due_at = now() WHERE object_key = $1 AND NOT collecting`)
 
 // Discard ends the reservation of an object that was written but failed to commit, because no
 // quota covers its bytes. It has no effect if the commit took effect after all.
@@ -156,7 +188,7 @@ func (c *Catalog) Discard(ctx context.Context, objectKey string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), discardTimeout)
 	defer cancel()
 	// If this fails, the reservation still expires.
-	_, _ = c.DB.Exec(ctx, `UPDATE media.garbage SET due_at = now() WHERE object_key = $1 AND NOT collecting`, objectKey)
+	_, _ = sqlDiscard(objectKey).Exec(ctx, c.DB)
 }
 
 // Commit makes b visible as an upload by u, and sets b.UploadedAt. b must come from Write or
@@ -183,16 +215,21 @@ func (c *Catalog) Commit(ctx context.Context, u User, b *Blob, signedAt int64) e
 
 func commitUpload(ctx context.Context, tx pgx.Tx, u User, b *Blob, signedAt int64) error {
 	quotaBytes := max(b.Size, minQuotaBytes)
-	tag, err := tx.Exec(ctx, sqlCommitBlob, u.Community, quotaBytes,
-		b.Hash[:], b.ObjectKey, b.Size, b.Type, b.Ext, b.Width, b.Height, b.Duration, b.Blurhash)
+	args := commitBlobArgs{
+		Community: u.Community, QuotaBytes: quotaBytes, Hash: b.Hash[:], ObjectKey: b.ObjectKey, Size: b.Size,
+		Type: b.Type, Ext: b.Ext, Width: b.Width, Height: b.Height, Duration: b.Duration, Blurhash: b.Blurhash,
+	}
+	tag, err := sqlCommitBlob(args).Exec(ctx, tx)
 	if err != nil {
 		return err
 	}
 	if tag.RowsAffected() == 0 {
 		return fault.New(fault.Overloaded, "the upload expired before it was committed, try again")
 	}
-	return tx.QueryRow(ctx, sqlCommitUpload, u.Community, u.PubKey[:], b.Hash[:], quotaBytes, signedAt, b.Credential).
-		Scan(&b.UploadedAt)
+	return sqlCommitUpload(commitUploadArgs{
+		Community: u.Community, PubKey: u.PubKey, Hash: b.Hash[:], QuotaBytes: quotaBytes, SignedAt: signedAt,
+		Credential: b.Credential,
+	}).Scan(ctx, tx, &b.UploadedAt)
 }
 
 // describe adds the blob's size and type to record.

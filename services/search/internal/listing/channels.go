@@ -15,7 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 )
 
 // self is the reader's key.
@@ -28,16 +28,28 @@ func membersOf(channel string) string {
 	return `FROM ingest.channel_members m WHERE m.community_id + 0 = @community AND m.channel_id + 0 = ` + channel
 }
 
+type channelsArgs struct {
+	pageArgs
+	IDs    []string
+	Joined bool
+	Search string
+}
+
+type channelRow struct {
+	api.Channel
+	Position []byte
+}
+
 // sqlChannels reads the channels in @ids, or else the reader's own if @joined is true, or else all. Only
 // the last case scans the community's channels, which their quota bounds.
-//
-// Index: channels_h_key, channel_members_pubkey, channels_pkey, channel_members_order.
-var sqlChannels = access.ReaderCTE + `
-SELECT ch.position, ch.h, ch.name, ch.type, ch.about, ch.topic, ch.visibility = 'private', ch.archived_at IS NOT NULL,
-    ch.closed OR ch.visibility = 'private', ch.restricted OR ch.visibility = 'private', coalesce(ch.ttl_seconds, 0),
-    ` + access.ChannelRole("@community", "ch.id", self) + `,
-    coalesce(ch.member_count, (SELECT count(*) ` + membersOf("ch.id") + `)),
-    CASE WHEN ch.type = 'dm' THEN ARRAY(SELECT m.pubkey ` + membersOf("ch.id") + ` ORDER BY m.pubkey) END
+var sqlChannels = stmt.Query[channelsArgs, channelRow](access.ReaderCTE + `
+SELECT ch.position, ch.h AS id, ch.name, ch.type, ch.about, ch.topic, ch.visibility = 'private' AS private,
+    ch.archived_at IS NOT NULL AS archived, ch.closed OR ch.visibility = 'private' AS closed, ch.restricted
+        OR ch.visibility = 'private' AS restricted, coalesce(ch.ttl_seconds, 0) AS ttl,
+    ` + access.ChannelRole("@community", "ch.id", self) + ` AS role,
+    coalesce(ch.member_count, (SELECT count(*) ` + membersOf("ch.id") + `)) AS member_count,
+    CASE WHEN ch.type = 'dm' THEN ARRAY(SELECT m.pubkey ` + membersOf("ch.id") + `
+        ORDER BY m.pubkey) END AS participants
 FROM (
     SELECT ch.*, sorted.position FROM (
         SELECT ch.* FROM (SELECT DISTINCT unnest(@ids::text[])) AS q (h) CROSS JOIN LATERAL (
@@ -57,45 +69,35 @@ FROM (
     ORDER BY sorted.position OFFSET 0
 ) AS ch
 WHERE ` + access.ReaderAdmitted + ` AND ` + access.ReadableChannel + `
-ORDER BY ch.position LIMIT @limit`
+ORDER BY ch.position LIMIT @limit`)
 
 var errCursor = fault.New(fault.Invalid, "cursor must be the value of next in the previous page")
 
-// arguments returns those that all statements have. The limit is one more than the size of the page.
-func arguments(r access.Reader, p api.Paging) (pgx.NamedArgs, error) {
+// pageArgs holds the arguments that all pages have.
+type pageArgs struct {
+	access.Reader
+	After []byte
+	// Limit is one more than the size of the page.
+	Limit int
+}
+
+func arguments(r access.Reader, p api.Paging) (pageArgs, error) {
 	after, err := base64.RawURLEncoding.DecodeString(p.Cursor)
 	if err != nil {
-		return nil, errCursor
+		return pageArgs{}, errCursor
 	}
-	return pgx.NamedArgs{
-		"community": int64(r.Community), "keys": [][]byte{r.Keys[0][:]}, "now": r.Now,
-		"after": append([]byte{}, after...), "limit": pageSize(p) + 1,
-	}, nil
+	return pageArgs{Reader: r, After: append([]byte{}, after...), Limit: pageSize(p) + 1}, nil
 }
 
 func pageSize(p api.Paging) int { return cmp.Or(p.Limit, api.DefaultDirectoryLimit) }
 
-// collect reads a page, and returns the cursor of the next one if there is another row. scan reads an entry
-// and its position.
-func collect[T any](
-	rows pgx.Rows, p api.Paging, scan func(row pgx.Row, position *[]byte) (T, error),
-) (list []T, next string, err error) {
-	defer rows.Close()
-	list = []T{}
-	var position []byte
-	for rows.Next() {
-		if len(list) == pageSize(p) {
-			next = base64.RawURLEncoding.EncodeToString(position)
-			break
-		}
-		entry, err := scan(rows, &position)
-		if err != nil {
-			return nil, "", err
-		}
-		list = append(list, entry)
+// cut returns the rows of a page, and the cursor of the next page if there is another row.
+func cut[R any](rows []R, p api.Paging, position func(R) []byte) (page []R, next string) {
+	size := pageSize(p)
+	if len(rows) <= size {
+		return rows, ""
 	}
-	rows.Close()
-	return list, next, rows.Err()
+	return rows[:size], base64.RawURLEncoding.EncodeToString(position(rows[size-1]))
 }
 
 // Channels implements api.ListChannels. An empty q.IDs that is not nil selects nothing.
@@ -104,21 +106,14 @@ func Channels(ctx context.Context, conn *pgx.Conn, r access.Reader, q api.Channe
 	if err != nil {
 		return api.ChannelPage{}, err
 	}
-	args["ids"] = q.IDs
-	args["joined"] = q.Joined
-	args["search"] = q.Search
-	rows, _ := conn.Query(ctx, sqlChannels, args) // collect returns the error
-	list, next, err := collect(rows, q.Paging, func(row pgx.Row, position *[]byte) (c api.Channel, err error) {
-		var participants [][]byte
-		err = row.Scan(position, &c.ID, &c.Name, &c.Type, &c.About, &c.Topic, &c.Private, &c.Archived,
-			&c.Closed, &c.Restricted, &c.TTL, &c.Role, &c.MemberCount, &participants)
-		for _, key := range participants {
-			c.Participants = append(c.Participants, nostr.PubKey(key))
-		}
-		return c, err
-	})
+	rows, err := sqlChannels(channelsArgs{pageArgs: args, IDs: q.IDs, Joined: q.Joined, Search: q.Search}).All(ctx, conn)
 	if err != nil {
 		return api.ChannelPage{}, fmt.Errorf("list channels: %w", err)
+	}
+	rows, next := cut(rows, q.Paging, func(row channelRow) []byte { return row.Position })
+	list := make([]api.Channel, len(rows))
+	for i := range rows {
+		list[i] = rows[i].Channel
 	}
 	return api.ChannelPage{Channels: list, Next: next}, nil
 }

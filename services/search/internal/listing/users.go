@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/search/internal/fulltext"
 )
 
@@ -27,17 +28,42 @@ const (
 	maxProfileBytes = "65536"
 )
 
+type channelArgs struct {
+	access.Reader
+	H string
+}
+
+// usersArgs holds the arguments of the statements that list people. Each uses only some.
+type usersArgs struct {
+	pageArgs
+	scope
+	selection
+}
+
+// selection narrows a list to the Wanted keys, or to a range of names.
+type selection struct {
+	Wanted            [][]byte
+	Prefix, AfterTerm string
+	AfterKey          []byte
+}
+
+type userRow struct {
+	api.User
+	Position []byte
+	Profile  eventlog.JSON
+}
+
 var (
 	// Index: channels_h_key.
-	sqlChannel = access.ReaderCTE + `
-SELECT ch.id, ch.type = 'dm' FROM ingest.channels ch
-WHERE ch.community_id = @community AND ch.h = @h AND ` + access.ReaderAdmitted + ` AND ` + access.ReadableChannel
+	sqlChannel = stmt.Query[channelArgs, scope](access.ReaderCTE + `
+SELECT ch.id AS channel, ch.type = 'dm' AS direct FROM ingest.channels ch
+WHERE ch.community_id = @community AND ch.h = @h AND ` + access.ReaderAdmitted + ` AND ` + access.ReadableChannel)
 
 	// Index: community_members_pkey.
-	sqlTotal = access.ReaderCTE + `
+	sqlTotal = stmt.Query[struct{ access.Reader }, int](access.ReaderCTE + `
 SELECT count(*) FROM ingest.community_members m
 WHERE m.community_id = @community AND ` + access.ReaderAdmitted + `
-    AND (NOT ` + isGuest + ` OR m.pubkey = ` + self + `)`
+    AND (NOT ` + isGuest + ` OR m.pubkey = ` + self + `)`)
 
 	// Index: channel_members_order.
 	sqlChannelMembers = users(`
@@ -102,17 +128,18 @@ func listed(key string) string { return `(@direct OR NOT ` + access.Retired("@co
 // and a position.
 //
 // Index: channels_pkey, addresses_pkey, events_id.
-func users(source string) string {
-	return access.ReaderCTE + `
+func users(source string, options ...stmt.Option) func(usersArgs) stmt.Rows[userRow] {
+	return stmt.Query[usersArgs, userRow](access.ReaderCTE+`
 SELECT u.position, u.pubkey, u.role, (
     SELECT e.body FROM ingest.addresses a CROSS JOIN LATERAL (
         SELECT * FROM ingest.events e WHERE e.community_id = @community AND e.id = a.id OFFSET 0) AS e
     WHERE a.community_id = @community AND a.kind = 0 AND a.pubkey = u.pubkey AND a.d = ''
-        AND e.size <= ` + maxProfileBytes + ` AND ` + access.VisibleEvent + ` AND ` + access.Unexpired("e", "@now") + `)
-FROM (` + source + ` LIMIT @limit) AS u (pubkey, role, position)
-WHERE ` + access.ReaderAdmitted + ` AND (@channel::bigint = 0 OR EXISTS (
+        AND e.size <= `+maxProfileBytes+` AND `+access.VisibleEvent+` AND `+access.Unexpired("e", "@now")+`)
+    AS profile
+FROM (`+source+` LIMIT @limit) AS u (pubkey, role, position)
+WHERE `+access.ReaderAdmitted+` AND (@channel::bigint = 0 OR EXISTS (
     SELECT FROM ingest.channels ch WHERE ch.community_id = @community AND ch.id = @channel
-        AND ` + access.ReadableChannel + `))`
+        AND `+access.ReadableChannel+`))`, options...)
 }
 
 // ErrNoChannel means that a channel is missing or hidden.
@@ -120,12 +147,12 @@ var ErrNoChannel = fault.New(fault.NotFound, "channel not found")
 
 // scope selects whom a list covers. The zero value is everybody with a name.
 type scope struct {
-	// members limits the list to the members of channel, or to those of the community if channel is 0.
-	members bool
-	channel int64
-	direct  bool
-	// within, unless it is nil, limits a list by name to the members of these channels.
-	within []string
+	// Members limits the list to the members of channel, or to those of the community if channel is 0.
+	Members bool
+	Channel int64
+	Direct  bool
+	// Within, unless it is nil, limits a list by name to the members of these channels.
+	Within []string
 }
 
 // PeopleIn holds the IDs of the channels that a credential is limited to.
@@ -135,7 +162,7 @@ type PeopleIn []string
 func (channels PeopleIn) List(
 	ctx context.Context, conn *pgx.Conn, r access.Reader, p api.Paging,
 ) (api.UserPage, error) {
-	page, err := scope{within: append([]string{}, channels...)}.list(ctx, conn, r, api.UserQuery{Paging: p})
+	page, err := scope{Within: append([]string{}, channels...)}.list(ctx, conn, r, api.UserQuery{Paging: p})
 	for i := range page.Users {
 		page.Users[i].Role = ""
 	}
@@ -149,15 +176,11 @@ func People(ctx context.Context, conn *pgx.Conn, r access.Reader, p api.Paging) 
 
 // Members implements api.ListMembers.
 func Members(ctx context.Context, conn *pgx.Conn, r access.Reader, q api.UserQuery) (api.UserPage, error) {
-	page, err := scope{members: true}.list(ctx, conn, r, q)
+	page, err := scope{Members: true}.list(ctx, conn, r, q)
 	if err != nil || q.Search != "" || q.Cursor != "" || len(q.PubKeys) > 0 {
 		return page, err
 	}
-	args, err := arguments(r, q.Paging)
-	if err != nil {
-		return page, err
-	}
-	if err := conn.QueryRow(ctx, sqlTotal, args).Scan(&page.Total); err != nil {
+	if err := sqlTotal(struct{ access.Reader }{r}).Scan(ctx, conn, &page.Total); err != nil {
 		return page, fmt.Errorf("count members: %w", err)
 	}
 	return page, nil
@@ -167,13 +190,8 @@ func Members(ctx context.Context, conn *pgx.Conn, r access.Reader, q api.UserQue
 func ChannelMembers(
 	ctx context.Context, conn *pgx.Conn, r access.Reader, q api.ChannelMemberQuery,
 ) (api.UserPage, error) {
-	args, err := arguments(r, q.Paging)
-	if err != nil {
-		return api.UserPage{}, err
-	}
-	args["h"] = q.Channel
-	s := scope{members: true}
-	switch err := conn.QueryRow(ctx, sqlChannel, args).Scan(&s.channel, &s.direct); {
+	s := scope{Members: true}
+	switch err := sqlChannel(channelArgs{Reader: r, H: q.Channel}).Scan(ctx, conn, &s); {
 	case errors.Is(err, pgx.ErrNoRows):
 		return api.UserPage{}, ErrNoChannel
 	case err != nil:
@@ -183,7 +201,7 @@ func ChannelMembers(
 }
 
 func (s scope) list(ctx context.Context, conn *pgx.Conn, r access.Reader, q api.UserQuery) (api.UserPage, error) {
-	args, err := arguments(r, q.Paging)
+	page, err := arguments(r, q.Paging)
 	if err != nil {
 		return api.UserPage{}, err
 	}
@@ -192,59 +210,57 @@ func (s scope) list(ctx context.Context, conn *pgx.Conn, r access.Reader, q api.
 		key, _ := hex.DecodeString(text) // Validate has checked it
 		wanted = append(wanted, key)
 	}
-	args["wanted"] = wanted
-	args["members"] = s.members
-	args["channel"] = s.channel
-	args["direct"] = s.direct
-	args["within"] = s.within
-	var statement string
+	args := usersArgs{pageArgs: page, scope: s, selection: selection{Wanted: wanted}}
+	var statement func(usersArgs) stmt.Rows[userRow]
 	switch {
-	case q.Search != "" || !s.members:
+	case q.Search != "" || !s.Members:
 		statement = sqlByName
-		if err := addNameRange(args, fulltext.NameKey(q.Search)); err != nil {
+		if err := addNameRange(&args, fulltext.NameKey(q.Search)); err != nil {
 			return api.UserPage{}, err
 		}
 	case wanted != nil:
 		statement = sqlByKey
-	case s.channel != 0:
+	case s.Channel != 0:
 		statement = sqlChannelMembers
 	default:
 		statement = sqlMembers
 	}
-	rows, _ := conn.Query(ctx, statement, args) // collect returns the error
-	list, next, err := collect(rows, q.Paging, scanUser)
+	rows, err := statement(args).All(ctx, conn)
 	if err != nil {
 		return api.UserPage{}, fmt.Errorf("list people: %w", err)
+	}
+	rows, next := cut(rows, q.Paging, func(row userRow) []byte { return row.Position })
+	list := make([]api.User, len(rows))
+	for i := range rows {
+		if list[i], err = rows[i].named(); err != nil {
+			return api.UserPage{}, err
+		}
 	}
 	return api.UserPage{Users: list, Next: next}, nil
 }
 
 // addNameRange sets the arguments with which sqlByName continues after a position, which is a key followed
 // by a term.
-func addNameRange(args pgx.NamedArgs, prefix string) error {
-	after, _ := args["after"].([]byte)
+func addNameRange(args *usersArgs, prefix string) error {
+	after := args.After
 	size := min(len(after), len(nostr.PubKey{}))
 	term := string(after[size:])
 	if !utf8.ValidString(term) || strings.ContainsRune(term, 0) {
 		return errCursor
 	}
-	args["prefix"] = prefix
-	args["after_term"] = max(term, prefix)
-	args["after_key"] = after[:size]
+	args.Prefix = prefix
+	args.AfterTerm = max(term, prefix)
+	args.AfterKey = after[:size]
 	return nil
 }
 
-func scanUser(row pgx.Row, position *[]byte) (u api.User, err error) {
-	var key []byte
-	var raw eventlog.JSON
-	if err := row.Scan(position, &key, &u.Role, &raw); err != nil {
-		return u, err
-	}
-	u.PubKey = nostr.PubKey(key)
-	if raw == nil {
+// named returns the user with the name in their profile.
+func (row *userRow) named() (api.User, error) {
+	u := row.User
+	if row.Profile == nil {
 		return u, nil
 	}
-	profile, err := wire.DecodeEvent(raw, wire.Limits{})
+	profile, err := wire.DecodeEvent(row.Profile, wire.Limits{})
 	if err != nil {
 		return u, fmt.Errorf("decode stored profile: %w", err)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
@@ -44,26 +45,25 @@ type Community struct {
 
 const maxBlockedNetworks = 1024
 
-// communityByHost selects the community for the first registered host in $1. A deleted community's
+// sqlCommunityByHost selects the community for the first registered host in $1. A deleted community's
 // host stays registered without a community, so it does not fall through to later hosts.
-//
-// Index: community_hosts_pkey, communities_pkey, community_hosts_community, blocked_networks_pkey,
-// community_members_pkey.
-const communityByHost = `
-SELECT c.id, c.name, c.description, c.icon, c.access = 'closed', c.access = 'public', c.acl_version,
-    ARRAY(SELECT a.host FROM ingest.community_hosts a WHERE a.community_id = c.id ORDER BY a.is_primary DESC, a.host),
+var sqlCommunityByHost = stmt.Query2[[]string, int, Community](`
+SELECT c.id, c.name, c.description, c.icon, c.access = 'closed' AS closed, c.access = 'public' AS public,
+    c.acl_version AS version,
+    ARRAY(SELECT a.host FROM ingest.community_hosts a WHERE a.community_id = c.id ORDER BY a.is_primary DESC,
+        a.host) AS hosts,
     c.min_pow, c.quotas, c.retention_days,
     ARRAY(SELECT b.network::text FROM ingest.blocked_networks b WHERE b.community_id = c.id
-        ORDER BY b.decided_at DESC, b.network LIMIT $2),
+        ORDER BY b.decided_at DESC, b.network LIMIT $2) AS blocked_networks,
     (SELECT m.pubkey FROM ingest.community_members m WHERE m.community_id = c.id AND m.role = 'owner'
-        ORDER BY m.added_at, m.pubkey LIMIT 1),
-    c.uuid::text, c.archived_at IS NOT NULL, pg_catalog.pg_is_in_recovery()
+        ORDER BY m.added_at, m.pubkey LIMIT 1) AS owner,
+    c.uuid::text, c.archived_at IS NOT NULL AS archived, pg_catalog.pg_is_in_recovery() AS standby
 FROM (
     SELECT h.community_id FROM unnest($1::text[]) WITH ORDINALITY AS w (host, rank)
     JOIN ingest.community_hosts h ON h.host = w.host
     ORDER BY w.rank LIMIT 1
 ) AS h
-JOIN ingest.communities c ON c.id = h.community_id`
+JOIN ingest.communities c ON c.id = h.community_id`)
 
 // CommunityByHost returns the community for the first registered host and reports whether it found
 // one. hosts must be normalized and in order of preference.
@@ -72,10 +72,7 @@ func (s *Store) CommunityByHost(ctx context.Context, hosts []string) (Community,
 	found := false
 	err := s.read(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		c = Community{}
-		err := conn.QueryRow(ctx, communityByHost, hosts, maxBlockedNetworks).
-			Scan(&c.ID, &c.Name, &c.Description, &c.Icon, &c.Closed, &c.Public, &c.Version, &c.Hosts, &c.MinPoW,
-				&c.Quotas, &c.RetentionDays, &c.BlockedNetworks, &c.Owner,
-				&c.UUID, &c.Archived, &c.Standby)
+		err := sqlCommunityByHost(hosts, maxBlockedNetworks).Scan(ctx, conn, &c)
 		if errors.Is(err, pgx.ErrNoRows) {
 			return nil
 		}

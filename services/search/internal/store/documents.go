@@ -6,12 +6,12 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/search/internal/fulltext"
 )
@@ -24,61 +24,90 @@ const (
 	batchBytes = 512 << 10
 )
 
-var (
-	lockIndex = `SELECT search.lock_documents($1)`
+var sqlLockIndex = stmt.Exec1[tenant.ID](`SELECT search.lock_documents($1)`)
 
-	// addDocuments moves the consumer's cursor, unless $4 is NULL, and adds documents. It commits
-	// asynchronously, because a crash undoes both.
-	addDocuments = `
-SELECT search.write_documents($1, $2, NULL, $3, false), set_config('synchronous_commit', 'off', true)
-WHERE CASE WHEN $4::text IS NULL THEN true ELSE commitlog.advance($4::text::jsonb) END`
+type addDocumentsArgs struct {
+	Community tenant.ID
+	IDs       [][]byte
+	Words     []string
+	Move      string
+}
 
-	replaceDocuments = `SELECT search.write_documents($1, $2, $3, $4, true)`
+// sqlAddDocuments moves the consumer's cursor, unless @move is NULL, and adds documents. It commits
+// asynchronously, because a crash undoes both.
+var sqlAddDocuments = stmt.Exec[addDocumentsArgs](`
+SELECT search.write_documents(@community, @ids, NULL, @words, false), set_config('synchronous_commit', 'off', true)
+WHERE CASE WHEN @move::text = '' THEN true ELSE commitlog.advance(@move::text::jsonb) END`)
 
-	// currentVersions returns the newest edit, or else the original, of each event whose ID is in $2
-	// or whose seq is in $3, and that has one of the kinds $4. An edit must be in the same channel and
-	// by the author or the author's owner. It may be dated up to a day before the original, to allow
-	// for clock skew.
-	//
-	// Index: events_id, events_pkey, event_tags_key, agents_pkey.
-	currentVersions = `
+type replaceDocumentsArgs struct {
+	Community tenant.ID
+	IDs       [][]byte
+	Edits     [][]byte
+	Words     []string
+}
+
+var sqlReplaceDocuments = stmt.Exec[replaceDocumentsArgs](`
+SELECT search.write_documents(@community, @ids, @edits, @words, true)`)
+
+type currentVersionsArgs struct {
+	Community tenant.ID
+	IDs       [][]byte
+	Seqs      []int64
+	Kinds     []nostr.Kind
+}
+
+type currentVersionsRow struct {
+	ID     []byte
+	EditID []byte
+	Body   eventlog.JSON
+}
+
+// sqlCurrentVersions returns the newest edit, or else the original, of each event whose ID is in @ids or
+// whose seq is in @seqs, and that has one of the kinds @kinds. An edit must be in the same channel and
+// by the author or the author's owner. It may be dated up to a day before the original, to allow for
+// clock skew.
+var sqlCurrentVersions = stmt.Query[currentVersionsArgs, currentVersionsRow](`
 SELECT e.id, edit.id AS edit_id, coalesce(edit.body, e.body) AS body
 FROM (
-    SELECT (SELECT e.seq FROM ingest.events e WHERE e.community_id = $1 AND e.id = q.id)
-    FROM unnest($2::bytea[]) AS q (id)
-    UNION SELECT unnest($3::bigint[])
+    SELECT (SELECT e.seq FROM ingest.events e WHERE e.community_id = @community AND e.id = q.id)
+    FROM unnest(@ids::bytea[]) AS q (id)
+    UNION SELECT unnest(@seqs::bigint[])
 ) AS q (seq)
-CROSS JOIN LATERAL (SELECT * FROM ingest.events e WHERE e.community_id = $1 AND e.seq = q.seq OFFSET 0) AS e
+CROSS JOIN LATERAL (SELECT * FROM ingest.events e WHERE e.community_id = @community AND e.seq = q.seq OFFSET 0) AS e
 LEFT JOIN LATERAL (
     SELECT x.id, x.body FROM (
         SELECT x.id, x.body FROM ingest.event_tags t
-        CROSS JOIN LATERAL (SELECT * FROM ingest.events x WHERE x.community_id = $1 AND x.seq = t.seq OFFSET 0) AS x
-        WHERE t.key = (SELECT ingest.index_key($1, 'e', ingest.tag_key(e.id))) AND t.community_id = $1
+        CROSS JOIN LATERAL (SELECT * FROM ingest.events x WHERE x.community_id = @community AND x.seq = t.seq OFFSET 0)
+            AS x
+        WHERE t.key = (SELECT ingest.index_key(@community, 'e', ingest.tag_key(e.id))) AND t.community_id = @community
             AND t.kind = 40003 AND t.ord >= ingest.ord(greatest(e.created_at - 86400, 0), '\xffffffffffffffff')
             AND x.channel_id = e.channel_id
-            AND (x.pubkey = e.pubkey OR x.pubkey = ` + access.OwnerOf("$1", "e.pubkey") + `)
+            AND (x.pubkey = e.pubkey OR x.pubkey = ` + access.OwnerOf("@community", "e.pubkey") + `)
         ORDER BY t.ord DESC FETCH FIRST ROW WITH TIES
     ) AS x ORDER BY x.id LIMIT 1
 ) AS edit ON true
-WHERE e.kind = ANY ($4::integer[])
-ORDER BY e.ord`
+WHERE e.kind = ANY (@kinds::integer[])
+ORDER BY e.ord`)
 
-	// deleteOrphans deletes those of the given documents whose event no longer exists.
-	//
-	// Index: events_pkey, documents_time.
-	deleteOrphans = `
+// sqlDeleteOrphans deletes those of the given documents whose event no longer exists.
+var sqlDeleteOrphans = stmt.Exec3[tenant.ID, []int64, []int64](`
 DELETE FROM search.documents WHERE ctid = ANY (ARRAY(
     SELECT (SELECT d.ctid FROM search.documents d WHERE d.community_id = $1 AND d.ord = q.ord AND d.seq = q.seq)
     FROM unnest($2::bigint[], $3::bigint[]) AS q (ord, seq)
-    WHERE NOT EXISTS (SELECT FROM ingest.events e WHERE e.community_id = $1 AND e.seq = q.seq OFFSET 0)))`
+    WHERE NOT EXISTS (SELECT FROM ingest.events e WHERE e.community_id = $1 AND e.seq = q.seq OFFSET 0)))`)
 
-	// Index: deletions_pkey, rebuilds_pkey.
-	pendingWork = `SELECT EXISTS (SELECT FROM search.deletions) OR EXISTS (SELECT FROM search.rebuilds)`
+var sqlPendingWork = stmt.Query0[bool](`
+SELECT EXISTS (SELECT FROM search.deletions) OR EXISTS (SELECT FROM search.rebuilds)`)
 
-	// takeDeletions removes the deletions of one community from among the $1 oldest.
-	//
-	// Index: deletions_pkey.
-	takeDeletions = `
+type takeDeletionsRow struct {
+	Community tenant.ID
+	Ords      []int64
+	Seqs      []int64
+	IDs       [][]byte
+}
+
+// sqlTakeDeletions removes the deletions of one community from among the $1 oldest.
+var sqlTakeDeletions = stmt.Query1[int, takeDeletionsRow](`
 WITH oldest AS MATERIALIZED (
     SELECT position, community_id FROM search.deletions ORDER BY position LIMIT $1 FOR UPDATE SKIP LOCKED
 ), taken AS (
@@ -86,16 +115,17 @@ WITH oldest AS MATERIALIZED (
         SELECT position FROM oldest WHERE community_id = (SELECT community_id FROM oldest LIMIT 1)))
     RETURNING community_id, ord, seq, id
 )
-SELECT coalesce(min(community_id), 0), array_agg(ord), array_agg(seq), array_agg(id) FROM taken`
+SELECT coalesce(min(community_id), 0) AS community, array_agg(ord) AS ords, array_agg(seq) AS seqs,
+    array_agg(id) AS ids FROM taken`)
 
-	// Index: documents_edit.
-	editedDocuments = `SELECT array_agg(seq) FROM search.documents WHERE edit_id = ANY ($2) AND community_id + 0 = $1`
+var sqlEditedDocuments = stmt.Query2[tenant.ID, [][]byte, []int64](`
+SELECT array_agg(seq) FROM search.documents WHERE edit_id = ANY ($2) AND community_id + 0 = $1`)
 
-	// Index: documents_time.
-	purgeCommunity = `
+var sqlPurgeCommunity = stmt.Exec2[tenant.ID, int](`
 DELETE FROM search.documents WHERE ctid = ANY (ARRAY(
-    SELECT ctid FROM search.documents WHERE community_id = $1 LIMIT $2))`
-)
+    SELECT ctid FROM search.documents WHERE community_id = $1 LIMIT $2))`)
+
+var sqlBeginWrite = stmt.Exec0(`BEGIN ISOLATION LEVEL READ COMMITTED, READ WRITE`)
 
 // Index adds newly committed events, which must be searchable or edits, to the full-text index. It
 // is idempotent, and the order of calls does not matter. move is a commitlog.Batch.Move to apply in
@@ -116,28 +146,28 @@ func (s *Store) Index(ctx context.Context, community tenant.ID, move string, eve
 			words = append(words, fulltext.Document(e))
 		}
 	}
-	args := []any{community, ids, words, pgtype.Text{String: move, Valid: move != ""}}
+	add := sqlAddDocuments(addDocumentsArgs{Community: community, IDs: ids, Words: words, Move: move})
 	if len(edited) == 0 {
 		return s.forIndexing().readBulk(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 			b := &pgx.Batch{}
-			b.Queue(`BEGIN ISOLATION LEVEL READ COMMITTED, READ WRITE`)
-			b.Queue(addDocuments, args...)
-			b.Queue(commit)
+			sqlBeginWrite().Queue(b)
+			add.Queue(b)
+			sqlCommit().Queue(b)
 			return conn.SendBatch(ctx, b).Close()
 		})
 	}
 	return s.write(ctx, func(ctx context.Context, tx pgx.Tx) error {
-		if _, err := tx.Exec(ctx, addDocuments, args...); err != nil {
+		if _, err := add.Exec(ctx, tx); err != nil {
 			return fmt.Errorf("add documents: %w", err)
 		}
-		return indexWriter{tx, community}.refresh(ctx, edited, nil) // addDocuments has taken the lock
+		return indexWriter{tx, community}.refresh(ctx, edited, nil) // sqlAddDocuments has taken the lock
 	})
 }
 
 // NeedsMaintenance reports whether there are deletions to apply or rebuilds to run.
 func (s *Store) NeedsMaintenance(ctx context.Context) (pending bool, err error) {
 	err = s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn) error {
-		return conn.QueryRow(ctx, pendingWork).Scan(&pending)
+		return sqlPendingWork().Scan(ctx, conn, &pending)
 	})
 	return pending, err
 }
@@ -145,28 +175,26 @@ func (s *Store) NeedsMaintenance(ctx context.Context) (pending bool, err error) 
 // ApplyDeletions removes the text of up to limit deleted events from the index and returns their
 // number. A message whose edit was deleted reverts to its previous text.
 func (s *Store) ApplyDeletions(ctx context.Context, limit int) (int, error) {
-	var ids [][]byte
+	var row takeDeletionsRow
 	err := s.write(ctx, func(ctx context.Context, tx pgx.Tx) error {
-		var community tenant.ID
-		var ords, seqs []int64
-		err := tx.QueryRow(ctx, takeDeletions, limit).Scan(&community, &ords, &seqs, &ids)
-		if err != nil || len(ids) == 0 {
+		err := sqlTakeDeletions(limit).Scan(ctx, tx, &row)
+		if err != nil || len(row.IDs) == 0 {
 			return err
 		}
-		w, err := newIndexWriter(ctx, tx, community)
+		w, err := newIndexWriter(ctx, tx, row.Community)
 		if err != nil {
 			return err
 		}
-		if _, err := tx.Exec(ctx, deleteOrphans, community, ords, seqs); err != nil {
+		if _, err := sqlDeleteOrphans(row.Community, row.Ords, row.Seqs).Exec(ctx, tx); err != nil {
 			return fmt.Errorf("delete documents: %w", err)
 		}
 		var edited []int64
-		if err := tx.QueryRow(ctx, editedDocuments, community, ids).Scan(&edited); err != nil {
+		if err := sqlEditedDocuments(row.Community, row.IDs).Scan(ctx, tx, &edited); err != nil {
 			return fmt.Errorf("find edited documents: %w", err)
 		}
 		return w.refresh(ctx, nil, edited)
 	})
-	return len(ids), err
+	return len(row.IDs), err
 }
 
 // PurgeDocuments deletes up to limit documents of a deleted community and returns their number.
@@ -175,7 +203,7 @@ func (s *Store) PurgeDocuments(ctx context.Context, community tenant.ID, limit i
 		if _, err := newIndexWriter(ctx, tx, community); err != nil {
 			return err
 		}
-		tag, err := tx.Exec(ctx, purgeCommunity, community, limit)
+		tag, err := sqlPurgeCommunity(community, limit).Exec(ctx, tx)
 		deleted = tag.RowsAffected()
 		return err
 	})
@@ -210,7 +238,7 @@ type indexWriter struct {
 }
 
 func newIndexWriter(ctx context.Context, tx pgx.Tx, community tenant.ID) (indexWriter, error) {
-	if _, err := tx.Exec(ctx, lockIndex, community); err != nil {
+	if _, err := sqlLockIndex(community).Exec(ctx, tx); err != nil {
 		return indexWriter{}, fmt.Errorf("lock full-text index: %w", err)
 	}
 	return indexWriter{tx, community}, nil
@@ -221,16 +249,14 @@ func (w indexWriter) refresh(ctx context.Context, ids [][]byte, seqs []int64) er
 	if len(ids)+len(seqs) == 0 {
 		return nil
 	}
-	rows, err := w.tx.Query(ctx, currentVersions, w.community, ids, seqs, fulltext.Kinds())
-	if err != nil {
-		return fmt.Errorf("read events to index: %w", err)
-	}
+	args := currentVersionsArgs{Community: w.community, IDs: ids, Seqs: seqs, Kinds: fulltext.Kinds()}
 	var docs []document
 	var d document
-	var raw eventlog.JSON
-	_, err = pgx.ForEachRow(rows, []any{&d.id, &d.editID, &raw}, func() error {
+	err := sqlCurrentVersions(args).Each(ctx, w.tx, func(row currentVersionsRow) error {
+		d.id = row.ID
+		d.editID = row.EditID
 		d.words = "" // a corrupt event must not block the others
-		if e, err := wire.DecodeEvent(raw, wire.Limits{}); err == nil {
+		if e, err := wire.DecodeEvent(row.Body, wire.Limits{}); err == nil {
 			d.words = fulltext.Document(e)
 		}
 		docs = append(docs, d)
@@ -254,7 +280,8 @@ func (w indexWriter) replace(ctx context.Context, docs []document) error {
 			words = append(words, d.words)
 			size += len(d.words) + len(d.id)
 		}
-		if _, err := w.tx.Exec(ctx, replaceDocuments, w.community, ids, edits, words); err != nil {
+		args := replaceDocumentsArgs{Community: w.community, IDs: ids, Edits: edits, Words: words}
+		if _, err := sqlReplaceDocuments(args).Exec(ctx, w.tx); err != nil {
 			return fmt.Errorf("write documents: %w", err)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
@@ -45,38 +46,33 @@ const (
 // lists holds the query for each List. Parameters: community, limit.
 //
 // Index: each table's primary key, by community. The rows are then sorted.
-var lists = [...]string{
-	BannedPubKeys: `
-SELECT encode(pubkey, 'hex'), reason FROM ingest.banned_pubkeys
-WHERE community_id = $1 AND (expires_at IS NULL OR expires_at > now()) ORDER BY decided_at DESC, pubkey LIMIT $2`,
-	Members: `
-SELECT encode(pubkey, 'hex'), '' FROM ingest.community_members WHERE community_id = $1
-ORDER BY added_at DESC, pubkey LIMIT $2`,
-	BannedEvents: `
-SELECT encode(id, 'hex'), reason FROM ingest.banned_events WHERE community_id = $1
-ORDER BY decided_at DESC, id LIMIT $2`,
-	AllowedKinds: `
-SELECT kind::text, '' FROM ingest.allowed_kinds WHERE community_id = $1 ORDER BY kind LIMIT $2`,
-	BlockedNetworks: `
-SELECT network::text, reason FROM ingest.blocked_networks WHERE community_id = $1
-ORDER BY decided_at DESC, network LIMIT $2`,
+var lists = [...]func(tenant.ID, int) stmt.Rows[Entry]{
+	BannedPubKeys: stmt.Query2[tenant.ID, int, Entry](`
+SELECT encode(pubkey, 'hex') AS value, reason FROM ingest.banned_pubkeys
+WHERE community_id = $1 AND (expires_at IS NULL OR expires_at > now()) ORDER BY decided_at DESC, pubkey LIMIT $2`),
+	Members: stmt.Query2[tenant.ID, int, Entry](`
+SELECT encode(pubkey, 'hex') AS value, '' AS reason FROM ingest.community_members WHERE community_id = $1
+ORDER BY added_at DESC, pubkey LIMIT $2`),
+	BannedEvents: stmt.Query2[tenant.ID, int, Entry](`
+SELECT encode(id, 'hex') AS value, reason FROM ingest.banned_events WHERE community_id = $1
+ORDER BY decided_at DESC, id LIMIT $2`),
+	AllowedKinds: stmt.Query2[tenant.ID, int, Entry](`
+SELECT kind::text AS value, '' AS reason FROM ingest.allowed_kinds WHERE community_id = $1 ORDER BY kind LIMIT $2`),
+	BlockedNetworks: stmt.Query2[tenant.ID, int, Entry](`
+SELECT network::text AS value, reason FROM ingest.blocked_networks WHERE community_id = $1
+ORDER BY decided_at DESC, network LIMIT $2`),
 }
 
-// isModerator checks that $2 is an owner or admin of active community $1 and is not banned.
-//
-// Index: community_members_pkey, banned_pubkeys_pkey, agents_pkey, communities_pkey.
-var isModerator = `SELECT ` + access.Moderator("$1", "$2")
+// sqlIsModerator checks that $2 is an owner or admin of active community $1 and is not banned.
+var sqlIsModerator = stmt.Query2[tenant.ID, nostr.PubKey, bool](`SELECT ` + access.Moderator("$1", "$2"))
 
-// decidedTargets selects the events in $2 that are banned or were reviewed since their latest
-// report, whose time is in $3. A report made after a review reopens it, because the event may have
-// been edited.
-//
-// Index: decided_reports_pkey, banned_events_pkey.
-const decidedTargets = `
+// sqlDecidedTargets selects the events in $2 that are banned or were reviewed since their latest report,
+// whose time is in $3. A report made after a review reopens it, because the event may have been edited.
+var sqlDecidedTargets = stmt.Query3[tenant.ID, [][]byte, []int64, nostr.ID](`
 SELECT q.id FROM unnest($2::bytea[], $3::bigint[]) AS q (id, reported_at)
 WHERE EXISTS (SELECT FROM ingest.decided_reports d
         WHERE d.community_id = $1 AND d.target_id = q.id AND extract(epoch FROM d.decided_at) >= q.reported_at OFFSET 0)
-    OR EXISTS (SELECT FROM ingest.banned_events b WHERE b.community_id = $1 AND b.id = q.id OFFSET 0)`
+    OR EXISTS (SELECT FROM ingest.banned_events b WHERE b.community_id = $1 AND b.id = q.id OFFSET 0)`)
 
 // Moderation returns a list, truncated to MaxEntries and 4 MiB. Kinds are in ascending order and
 // other lists are newest first. It fails with Restricted unless actor is a moderator.
@@ -84,12 +80,7 @@ func (s *Store) Moderation(
 	ctx context.Context, community tenant.ID, actor nostr.PubKey, list List,
 ) (entries []Entry, err error) {
 	err = s.asModerator(ctx, community, actor, func(ctx context.Context, tx pgx.Tx) error {
-		entries = nil
-		rows, err := tx.Query(ctx, lists[list], int64(community), MaxEntries)
-		if err != nil {
-			return fmt.Errorf("read moderation list: %w", err)
-		}
-		entries, err = pgx.CollectRows(rows, pgx.RowToStructByPos[Entry])
+		entries, err = lists[list](community, MaxEntries).All(ctx, tx)
 		if err != nil {
 			return fmt.Errorf("read moderation list: %w", err)
 		}
@@ -125,13 +116,8 @@ func (s *Store) ReportedEvents(
 		if err != nil {
 			return err
 		}
-		rows, err := tx.Query(ctx, decidedTargets, int64(community), order, latest)
-		if err != nil {
-			return fmt.Errorf("find decisions: %w", err)
-		}
-		var done []byte
-		if _, err := pgx.ForEachRow(rows, []any{&done}, func() error {
-			delete(reported, nostr.ID(done))
+		if err := sqlDecidedTargets(community, order, latest).Each(ctx, tx, func(done nostr.ID) error {
+			delete(reported, done)
 			return nil
 		}); err != nil {
 			return fmt.Errorf("read decisions: %w", err)
@@ -159,7 +145,7 @@ func (s *Store) asModerator(
 		return pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly},
 			func(tx pgx.Tx) error {
 				var ok bool
-				if err := tx.QueryRow(ctx, isModerator, int64(community), actor[:]).Scan(&ok); err != nil {
+				if err := sqlIsModerator(community, actor).Scan(ctx, tx, &ok); err != nil {
 					return fmt.Errorf("read role: %w", err)
 				}
 				if !ok {

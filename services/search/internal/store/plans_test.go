@@ -17,6 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/services/search/internal/fixture"
 	"github.com/apiary-relay/apiary/services/search/internal/plan"
@@ -137,13 +138,12 @@ func statements(t *testing.T) []statement {
 		{"thread_shallow", Page{Root: root, Depth: 2, Limit: planLimit}},
 		{"thread_shallow_newest", Page{Root: root, Depth: 2, NewestFirst: true, Limit: planLimit}},
 	} {
-		sql, args := c.page.statement(r, planLimit+1, maxPageBytes)
+		sql, args := c.page.statement(r, planLimit+1, maxPageBytes).SQL()
 		list = append(list, statement{c.name, 1, plan.Plan{SQL: sql, Args: args}})
 	}
 	keys := [][]byte{r.Keys[0][:]}
-	return append(list, statement{
-		"thread_summaries", 2, plan.Plan{SQL: threads, Args: []any{int64(r.Community), keys, [][]byte{root[:]}, r.Now}},
-	})
+	sql, args := sqlThreads(threadsArgs{Community: r.Community, Keys: keys, IDs: [][]byte{root[:]}, Now: r.Now}).SQL()
+	return append(list, statement{"thread_summaries", 2, plan.Plan{SQL: sql, Args: args}})
 }
 
 // logScans matches the scans of events and tags in a normalized plan.
@@ -209,7 +209,7 @@ FROM ingest.events`, root[:])
 		{Depth: 99, Kinds: []nostr.Kind{1}},
 	} {
 		page.Root = root
-		sql, args := page.statement(r, planLimit, maxPageBytes)
+		sql, args := page.statement(r, planLimit, maxPageBytes).SQL()
 		tree := s.explain(t, plan.Plan{SQL: sql, Args: args}, true)
 		// Allow planLimit+1 replies at each of two depths, planLimit events, and one reply and one event
 		// for the channel check.
@@ -302,7 +302,11 @@ func literal(t *testing.T, arg any) string {
 	}
 	bytes := func(b []byte) string { return fmt.Sprintf("'\\x%x'::bytea", b) }
 	switch a := arg.(type) {
-	case int64:
+	case nostr.ID:
+		return bytes(a[:])
+	case []nostr.PubKey:
+		return list("bytea", len(a), func(i int) string { return bytes(a[i][:]) })
+	case int64, tenant.ID:
 		return fmt.Sprintf("'%d'::bigint", a)
 	case string:
 		return "$$" + a + "$$"

@@ -9,6 +9,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/eventlog"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
@@ -17,37 +18,44 @@ const (
 	// MaxProfiles is the maximum number of results.
 	MaxProfiles     = 32
 	maxProfileBytes = 64 << 10
-	// profilesTimeout lowers the statement timeout to at most 2 seconds. Non-members can publish any
-	// number of matching profiles, and the row limits do not bound the cost of skipping them.
-	profilesTimeout = `SELECT set_config('statement_timeout', '2s', true)
-WHERE current_setting('statement_timeout')::interval NOT BETWEEN '1ms' AND '2s'`
 )
 
-// profilesByText uses the full-text index to find profiles that match the tsquery $2.
-//
-// Index: documents_words, events_pkey, communities_pkey, community_members_pkey,
-// banned_pubkeys_pkey, agents_pkey, vanished_pkey.
-var profilesByText = `
-SELECT e.body, e.added_at IS NOT NULL FROM (
+// sqlProfilesTimeout lowers the statement timeout to at most 2 seconds. Non-members can publish any
+// number of matching profiles, and the row limits do not bound the cost of skipping them.
+var sqlProfilesTimeout = stmt.Exec0(`SELECT set_config('statement_timeout', '2s', true)
+WHERE current_setting('statement_timeout')::interval NOT BETWEEN '1ms' AND '2s'`)
+
+type profilesByTextArgs struct {
+	Community       tenant.ID
+	Query           string
+	Now             int64
+	Limit           int
+	MaxProfileBytes int
+}
+
+// sqlProfilesByText uses the full-text index to find profiles that match the tsquery @query.
+var sqlProfilesByText = stmt.Query[profilesByTextArgs, Profile](`
+SELECT e.body AS raw, e.added_at IS NOT NULL AS member FROM (
     SELECT e.*, m.added_at FROM search.documents d
     CROSS JOIN LATERAL (
         SELECT e.pubkey, e.size, e.body, e.created_at FROM ingest.events e
-        WHERE e.community_id = $1 AND e.seq = d.seq
-            AND (e.expires_at IS NULL OR e.expires_at > $3) OFFSET 0
+        WHERE e.community_id = @community AND e.seq = d.seq
+            AND (e.expires_at IS NULL OR e.expires_at > @now) OFFSET 0
     ) AS e
     LEFT JOIN LATERAL (
-        SELECT m.added_at FROM ingest.community_members m WHERE m.community_id = $1 AND m.pubkey = e.pubkey OFFSET 0
+        SELECT m.added_at FROM ingest.community_members m WHERE m.community_id = @community
+            AND m.pubkey = e.pubkey OFFSET 0
     ) AS m ON true
-    WHERE search.terms(d.words, d.community_id, d.channel_id, d.author) @@ $2::text::tsquery
-            AND d.community_id + 0 = $1 AND d.kind = 0
+    WHERE search.terms(d.words, d.community_id, d.channel_id, d.author) @@ @query::text::tsquery
+            AND d.community_id + 0 = @community AND d.kind = 0
     OFFSET 0
 ) AS e
-WHERE e.size <= $5
-    AND EXISTS (SELECT FROM ingest.communities c WHERE c.id = $1 AND c.archived_at IS NULL
+WHERE e.size <= @max_profile_bytes
+    AND EXISTS (SELECT FROM ingest.communities c WHERE c.id = @community AND c.archived_at IS NULL
         AND (c.access <> 'closed' OR e.added_at IS NOT NULL) OFFSET 0)
-    AND NOT ` + access.Banned("$1", "e.pubkey") + `
-    AND NOT ` + access.Vanished("$1", "e.pubkey", "e.created_at") + `
-ORDER BY e.added_at, e.pubkey LIMIT $4`
+    AND NOT ` + access.Banned("@community", "e.pubkey") + `
+    AND NOT ` + access.Vanished("@community", "e.pubkey", "e.created_at") + `
+ORDER BY e.added_at, e.pubkey LIMIT @limit`)
 
 // Profile is a kind 0 event.
 type Profile struct {
@@ -64,16 +72,16 @@ func (s *Store) Profiles(ctx context.Context, community tenant.ID, now int64, te
 	var profiles []Profile
 	err := s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		return pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
-			for _, set := range []string{enableBitmapScan, profilesTimeout} {
-				if _, err := tx.Exec(ctx, set); err != nil {
+			for _, set := range []stmt.Command{sqlEnableBitmapScan(), sqlProfilesTimeout()} {
+				if _, err := set.Exec(ctx, tx); err != nil {
 					return fmt.Errorf("configure profile lookup: %w", err)
 				}
 			}
-			rows, err := tx.Query(ctx, profilesByText, int64(community), query, now, MaxProfiles, maxProfileBytes)
-			if err == nil {
-				profiles, err = pgx.CollectRows(rows, pgx.RowToStructByPos[Profile])
+			args := profilesByTextArgs{
+				Community: community, Query: query, Now: now, Limit: MaxProfiles, MaxProfileBytes: maxProfileBytes,
 			}
-			if err != nil {
+			var err error
+			if profiles, err = sqlProfilesByText(args).All(ctx, tx); err != nil {
 				return fmt.Errorf("find profiles: %w", err)
 			}
 			return nil

@@ -14,6 +14,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/search/internal/hll"
 	"github.com/apiary-relay/apiary/services/search/internal/plan"
 )
@@ -38,26 +40,37 @@ func (e *Event) Before(other *Event) bool {
 // Observer receives each plan's duration and row count, in execution order.
 type Observer func(p *plan.Plan, elapsed time.Duration, rows int)
 
-// Statements that wrap the plans in a batch. Under REPEATABLE READ, the first query takes the
-// snapshot for all of them.
-const (
-	begin  = `BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY`
-	commit = `COMMIT`
-	// Bitmap scans are enabled only for full-text search, because GIN indexes require them.
-	enableBitmapScan  = `SET LOCAL enable_bitmapscan = on`
-	disableBitmapScan = `SET LOCAL enable_bitmapscan = off`
+// Statements that wrap the plans in a batch. Under REPEATABLE READ, the first query takes the snapshot
+// for all of them.
 
-	// readHead selects a head. The position ($2, $3) may be NULL.
-	//
-	// Index: heads_pkey.
-	readHead = `
+var sqlBegin = stmt.Exec0(`BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY`)
+
+var sqlCommit = stmt.Exec0(`COMMIT`)
+
+// Bitmap scans are enabled only for full-text search, because GIN indexes require them.
+var sqlEnableBitmapScan = stmt.Exec0(`SET LOCAL enable_bitmapscan = on`)
+
+var sqlDisableBitmapScan = stmt.Exec0(`SET LOCAL enable_bitmapscan = off`)
+
+type headRow struct {
+	Standby      bool
+	History, Seq int64
+	Start        *int64
+}
+
+// sqlReadHead selects a head. The position ($2, $3) may be NULL.
+var sqlReadHead = stmt.Query3[tenant.ID, *int64, *int64, headRow](`
 SELECT pg_catalog.pg_is_in_recovery() AS standby, coalesce(h.history, 0) AS history, coalesce(h.seq, 0) AS seq,
     commitlog.resolve($1, $2, $3) AS start
-FROM (SELECT) AS one LEFT JOIN commitlog.heads h ON h.community_id = $1`
-)
+FROM (SELECT) AS one LEFT JOIN commitlog.heads h ON h.community_id = $1`)
 
-// Index: channels_h_key.
-var readableChannels = access.Bind(access.ReaderCTE+"\nSELECT "+plan.Readable("$3")+" AS readable", "$1", "$2")
+type readableArgs struct {
+	access.Reader
+	Channels []string
+}
+
+var sqlReadableChannels = stmt.Query[readableArgs, []string](
+	access.ReaderCTE + "\nSELECT " + plan.Readable("@channels"))
 
 // Start is the state from which a subscription continues after a query.
 type Start struct {
@@ -241,11 +254,11 @@ func (s *Store) inSnapshot(ctx context.Context, r reading) (h head, err error) {
 		alone := r.hasHead && len(r.plans) == 1 && !isFullText(&r.plans[0])
 		b := &pgx.Batch{}
 		if !alone && !onReplica {
-			b.Queue(begin)
+			sqlBegin().Queue(b)
 		}
 		r.queue(b, &h)
 		if !alone || onReplica {
-			b.Queue(commit)
+			sqlCommit().Queue(b)
 		}
 		if err := conn.SendBatch(ctx, b).Close(); err != nil || onReplica {
 			return err
@@ -263,13 +276,16 @@ func (r *reading) queue(b *pgx.Batch, h *head) {
 			history = &r.after.History
 			seq = &r.after.Seq
 		}
-		b.Queue(readHead, r.reader.Community, history, seq).QueryRow(func(row pgx.Row) error {
-			return row.Scan(&h.standby, &h.History, &h.Seq, &h.start)
+		sqlReadHead(r.reader.Community, history, seq).QueueEach(b, func(row headRow) error {
+			h.standby = row.Standby
+			h.History = row.History
+			h.Seq = row.Seq
+			h.start = row.Start
+			return nil
 		})
 	}
 	if !r.hasHead && len(r.channels) > 0 {
-		b.Queue(readableChannels, r.reader.Community, keyBytes(r.reader.Keys), r.channels).
-			QueryRow(func(row pgx.Row) error { return row.Scan(&h.Readable) })
+		sqlReadableChannels(readableArgs{Reader: r.reader, Channels: r.channels}).QueueScan(b, &h.Readable)
 	}
 	last := time.Now()
 	bitmaps := false
@@ -277,9 +293,9 @@ func (r *reading) queue(b *pgx.Batch, h *head) {
 		p := &r.plans[i]
 		switch {
 		case isFullText(p) && !bitmaps:
-			b.Queue(enableBitmapScan)
+			sqlEnableBitmapScan().Queue(b)
 		case !isFullText(p) && bitmaps:
-			b.Queue(disableBitmapScan)
+			sqlDisableBitmapScan().Queue(b)
 		}
 		bitmaps = isFullText(p)
 		b.Queue(p.SQL, p.Args...).Query(func(rows pgx.Rows) error {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
@@ -15,38 +16,54 @@ import (
 const maxCounted = 10_000_000
 
 // All statements on search.rebuilds use rebuilds_pkey.
-const (
-	// Index: communities_pkey.
-	requestRebuild = `SELECT search.request_rebuild(id) FROM ingest.communities WHERE id = $1`
 
-	lockRebuild = `
-SELECT community_id, ord FROM search.rebuilds ORDER BY community_id LIMIT 1 FOR UPDATE SKIP LOCKED`
+var sqlRequestRebuild = stmt.Exec1[tenant.ID](`
+SELECT search.request_rebuild(id) FROM ingest.communities WHERE id = $1`)
 
-	// rebuildPage returns the $3 highest keys up to ord $2 that have an event, a document or both.
-	//
-	// Index: events_time, documents_time.
-	rebuildPage = `
-SELECT array_agg(ord), array_agg(seq) FROM (
+type lockRebuildRow struct {
+	CommunityID tenant.ID
+	Ord         int64
+}
+
+var sqlLockRebuild = stmt.Query0[lockRebuildRow](`
+SELECT community_id, ord FROM search.rebuilds ORDER BY community_id LIMIT 1 FOR UPDATE SKIP LOCKED`)
+
+type rebuildPageRow struct {
+	Ords []int64
+	Seqs []int64
+}
+
+// sqlRebuildPage returns the $3 highest keys up to ord $2 that have an event, a document or both.
+var sqlRebuildPage = stmt.Query3[tenant.ID, int64, int, rebuildPageRow](`
+SELECT array_agg(ord) AS ords, array_agg(seq) AS seqs FROM (
     (SELECT ord, seq FROM ingest.events
     WHERE community_id = $1 AND ord <= $2 ORDER BY ord DESC FETCH FIRST ($3) ROWS WITH TIES)
     UNION
     (SELECT ord, seq FROM search.documents
     WHERE community_id = $1 AND ord <= $2 ORDER BY ord DESC FETCH FIRST ($3) ROWS WITH TIES)
     ORDER BY ord DESC FETCH FIRST ($3) ROWS WITH TIES
-) AS page`
+) AS page`)
 
-	advanceRebuild  = `UPDATE search.rebuilds SET ord = $2, scanned = scanned + $3 WHERE community_id = $1`
-	finishRebuild   = `DELETE FROM search.rebuilds WHERE community_id = $1`
-	rebuildProgress = `SELECT coalesce(max(scanned), 0), count(*) = 0 FROM search.rebuilds WHERE community_id = $1`
+var sqlAdvanceRebuild = stmt.Exec3[tenant.ID, int64, int](`
+UPDATE search.rebuilds SET ord = $2, scanned = scanned + $3 WHERE community_id = $1`)
 
-	// Index: events_pkey.
-	countEvents = `SELECT count(*) FROM (SELECT FROM ingest.events WHERE community_id = $1 LIMIT $2) AS counted`
-)
+var sqlFinishRebuild = stmt.Exec1[tenant.ID](`DELETE FROM search.rebuilds WHERE community_id = $1`)
+
+type progressRow struct {
+	Scanned int64
+	Done    bool
+}
+
+var sqlRebuildProgress = stmt.Query1[tenant.ID, progressRow](`
+SELECT coalesce(max(scanned), 0) AS scanned, count(*) = 0 AS done FROM search.rebuilds WHERE community_id = $1`)
+
+var sqlCountEvents = stmt.Query2[tenant.ID, int, int64](`
+SELECT count(*) FROM (SELECT FROM ingest.events WHERE community_id = $1 LIMIT $2) AS counted`)
 
 // RequestRebuild starts or restarts the rebuild of a community's full-text index.
 func (s *Store) RequestRebuild(ctx context.Context, community tenant.ID) error {
 	return s.write(ctx, func(ctx context.Context, tx pgx.Tx) error {
-		_, err := tx.Exec(ctx, requestRebuild, community)
+		_, err := sqlRequestRebuild(community).Exec(ctx, tx)
 		return err
 	})
 }
@@ -55,9 +72,7 @@ func (s *Store) RequestRebuild(ctx context.Context, community tenant.ID) error {
 // none to work on. Any replica can take the next step.
 func (s *Store) RebuildStep(ctx context.Context, limit int) (worked bool, err error) {
 	err = s.write(ctx, func(ctx context.Context, tx pgx.Tx) error {
-		var community tenant.ID
-		var high int64
-		err := tx.QueryRow(ctx, lockRebuild).Scan(&community, &high)
+		row, err := sqlLockRebuild().One(ctx, tx)
 		worked = !errors.Is(err, pgx.ErrNoRows)
 		if !worked {
 			return nil
@@ -65,30 +80,29 @@ func (s *Store) RebuildStep(ctx context.Context, limit int) (worked bool, err er
 		if err != nil {
 			return fmt.Errorf("find rebuild: %w", err)
 		}
-		w, err := newIndexWriter(ctx, tx, community)
+		w, err := newIndexWriter(ctx, tx, row.CommunityID)
 		if err != nil {
 			return err
 		}
-		return w.rebuild(ctx, high, limit)
+		return w.rebuild(ctx, row.Ord, limit)
 	})
 	return worked, err
 }
 
 func (w indexWriter) rebuild(ctx context.Context, high int64, limit int) error {
-	var ords, seqs []int64
-	err := w.tx.QueryRow(ctx, rebuildPage, w.community, high, limit).Scan(&ords, &seqs)
+	row, err := sqlRebuildPage(w.community, high, limit).One(ctx, w.tx)
 	if err != nil {
 		return fmt.Errorf("list events to index: %w", err)
 	}
-	if err := w.refresh(ctx, nil, seqs); err != nil {
+	if err := w.refresh(ctx, nil, row.Seqs); err != nil {
 		return err
 	}
 	b := &pgx.Batch{}
-	b.Queue(deleteOrphans, w.community, ords, seqs)
-	if len(seqs) < limit {
-		b.Queue(finishRebuild, w.community)
+	sqlDeleteOrphans(w.community, row.Ords, row.Seqs).Queue(b)
+	if len(row.Seqs) < limit {
+		sqlFinishRebuild(w.community).Queue(b)
 	} else {
-		b.Queue(advanceRebuild, w.community, slices.Min(ords)-1, len(seqs))
+		sqlAdvanceRebuild(w.community, slices.Min(row.Ords)-1, len(row.Seqs)).Queue(b)
 	}
 	return w.tx.SendBatch(ctx, b).Close()
 }
@@ -96,16 +110,17 @@ func (w indexWriter) rebuild(ctx context.Context, high int64, limit int) error {
 // RebuildProgress returns the number of events that a community's rebuild has scanned. done is true
 // if no rebuild is in progress.
 func (s *Store) RebuildProgress(ctx context.Context, community tenant.ID) (scanned int64, done bool, err error) {
+	var row progressRow
 	err = s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn) error {
-		return conn.QueryRow(ctx, rebuildProgress, community).Scan(&scanned, &done)
+		return sqlRebuildProgress(community).Scan(ctx, conn, &row)
 	})
-	return scanned, done, err
+	return row.Scanned, row.Done, err
 }
 
 // CountEvents returns the number of events in a community, or 0 if there are too many to count.
 func (s *Store) CountEvents(ctx context.Context, community tenant.ID) (n int64, err error) {
 	err = s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn) error {
-		return conn.QueryRow(ctx, countEvents, community, maxCounted).Scan(&n)
+		return sqlCountEvents(community, maxCounted).Scan(ctx, conn, &n)
 	})
 	if n == maxCounted {
 		n = 0

@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 )
 
 const (
@@ -23,22 +24,31 @@ const (
 	replicaCheckTimeout = time.Second
 )
 
-const (
-	// readFence runs on the primary. Events and access changes are committed synchronously, so they
-	// precede the flush position. A community's head would not do as a fence, because it does not move
-	// for every change that hides an event.
-	readFence = `
+type readFenceRow struct {
+	Lsn      string
+	Timeline int32
+	Cluster  int64
+}
+
+// sqlReadFence runs on the primary. Events and access changes are committed synchronously, so they
+// precede the flush position. A community's head would not do as a fence, because it does not move for
+// every change that hides an event.
+var sqlReadFence = stmt.Query0[readFenceRow](`
 SELECT pg_current_wal_flush_lsn()::text AS lsn,
     ('x' || pg_walfile_name(pg_current_wal_flush_lsn()))::bit(32)::integer AS timeline,
-    (pg_control_system()).system_identifier`
+    (pg_control_system()).system_identifier AS cluster`)
 
-	// checkFence reports whether a standby streams from cluster $3 on timeline $2, and whether it has
-	// replayed position $1. Positions are not comparable across timelines.
-	checkFence = `
+type checkFenceRow struct {
+	Streaming, Current bool
+}
+
+// sqlCheckFence reports whether a standby streams from cluster $3 on timeline $2, and whether it has
+// replayed position $1. Positions are not comparable across timelines.
+var sqlCheckFence = stmt.Query3[string, int32, int64, checkFenceRow](`
 SELECT EXISTS (SELECT FROM pg_stat_wal_receiver) AND (pg_control_system()).system_identifier = $3
-        AND greatest((pg_control_checkpoint()).timeline_id, (pg_control_recovery()).min_recovery_end_timeline) = $2,
-    coalesce(pg_last_wal_replay_lsn() >= $1::text::pg_lsn, false)`
-)
+        AND greatest((pg_control_checkpoint()).timeline_id, (pg_control_recovery()).min_recovery_end_timeline) = $2
+            AS streaming,
+    coalesce(pg_last_wal_replay_lsn() >= $1::text::pg_lsn, false) AS current`)
 
 // Reasons for running a query on the primary.
 var (
@@ -135,9 +145,13 @@ func (s *Store) readReplica(ctx context.Context, fn readFunc) (done bool, err er
 }
 
 func (f *fence) read(ctx context.Context, conn *pgx.Conn) error {
-	if err := conn.QueryRow(ctx, readFence).Scan(&f.lsn, &f.timeline, &f.cluster); err != nil {
+	var row readFenceRow
+	if err := sqlReadFence().Scan(ctx, conn, &row); err != nil {
 		return fmt.Errorf("read WAL position: %w", err)
 	}
+	f.lsn = row.Lsn
+	f.timeline = row.Timeline
+	f.cluster = row.Cluster
 	return nil
 }
 
@@ -154,22 +168,23 @@ func (f *fence) await(ctx context.Context, conn *pgx.Conn, maxWait time.Duration
 	}
 }
 
+var sqlNewSnapshot = stmt.Exec0(`COMMIT AND CHAIN`)
+
 // enter begins a transaction on a standby, or fails if the standby has not reached f. The check has
 // a transaction of its own, because the query's snapshot must be taken after it. Chaining the two
 // keeps a pooler from switching servers in between.
 func (f *fence) enter(ctx context.Context, conn *pgx.Conn) error {
-	var streaming, current bool
+	var replica checkFenceRow
 	b := &pgx.Batch{}
-	b.Queue(begin)
-	b.Queue(checkFence, f.lsn, f.timeline, f.cluster).
-		QueryRow(func(row pgx.Row) error { return row.Scan(&streaming, &current) })
-	b.Queue(`COMMIT AND CHAIN`)
+	sqlBegin().Queue(b)
+	sqlCheckFence(f.lsn, f.timeline, f.cluster).QueueScan(b, &replica)
+	sqlNewSnapshot().Queue(b)
 	switch err := conn.SendBatch(ctx, b).Close(); {
 	case err != nil:
 		return fmt.Errorf("check replica: %w", err)
-	case !streaming:
+	case !replica.Streaming:
 		return errReplicaDiverged
-	case !current:
+	case !replica.Current:
 		return errReplicaBehind
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
@@ -47,84 +48,104 @@ type Restriction struct {
 	ExpiresAt *time.Time
 }
 
-var (
-	// decisions selects the outcome of reports $2, given their first targets $3 and creation times $4.
-	// A NIP-86 decision on a target resolves all reports about it up to that time. It also selects
-	// each target's channel if user $5 can read it.
-	//
-	// Index: report_decisions_pkey, decided_reports_pkey, banned_events_pkey, events_id,
-	// channels_pkey, channel_members_pkey.
-	decisions = `
+type decisionsArgs struct {
+	Community tenant.ID
+	IDs       [][]byte
+	Targets   [][]byte
+	Reported  []int64
+	Actor     nostr.PubKey
+}
+
+type decisionsRow struct {
+	Status    string
+	Action    string
+	DecidedBy []byte
+	DecidedAt *time.Time
+	Channel   string
+}
+
+// sqlDecisions selects the outcome of reports @ids, given their first targets @targets and creation
+// times @reported. A NIP-86 decision on a target resolves all reports about it up to that time. It also
+// selects each target's channel if user @actor can read it.
+var sqlDecisions = stmt.Query[decisionsArgs, decisionsRow](`
 SELECT coalesce(r.status, CASE
         WHEN EXISTS (SELECT FROM ingest.decided_reports d
-                WHERE d.community_id = $1 AND d.target_id = q.target
+                WHERE d.community_id = @community AND d.target_id = q.target
                     AND extract(epoch FROM d.decided_at) >= q.reported_at OFFSET 0)
-            OR EXISTS (SELECT FROM ingest.banned_events b WHERE b.community_id = $1 AND b.id = q.target OFFSET 0)
-        THEN 'resolved' ELSE 'open' END),
-    coalesce(r.action, ''), r.decided_by, r.decided_at,
+            OR EXISTS (SELECT FROM ingest.banned_events b WHERE b.community_id = @community
+                AND b.id = q.target OFFSET 0)
+        THEN 'resolved' ELSE 'open' END) AS status,
+    coalesce(r.action, '') AS action, r.decided_by, r.decided_at,
     coalesce((SELECT c.h FROM (SELECT e.channel_id FROM ingest.events e
-            WHERE e.community_id = $1 AND e.id = q.target OFFSET 0) AS e
-        JOIN ingest.channels c ON c.community_id = $1 AND c.id = e.channel_id
-        WHERE ` + access.SeesChannel("$1", "c", "$5") + `), '')
-FROM unnest($2::bytea[], $3::bytea[], $4::bigint[]) WITH ORDINALITY AS q (id, target, reported_at, n)
-LEFT JOIN ingest.report_decisions r ON r.community_id = $1 AND r.report_id = q.id
-ORDER BY q.n`
+            WHERE e.community_id = @community AND e.id = q.target OFFSET 0) AS e
+        JOIN ingest.channels c ON c.community_id = @community AND c.id = e.channel_id
+        WHERE ` + access.SeesChannel("@community", "c", "@actor") + `), '') AS channel
+FROM unnest(@ids::bytea[], @targets::bytea[], @reported::bigint[]) WITH ORDINALITY AS q (id, target, reported_at, n)
+LEFT JOIN ingest.report_decisions r ON r.community_id = @community AND r.report_id = q.id
+ORDER BY q.n`)
 
-	// reports selects recent reports, newest first. A member and their agents share one quota. Reports
-	// from banned users are included only if they were reviewed, so that the outcome stays visible.
-	// The JSON is fetched only for the selected rows.
-	//
-	// The condition on ord is always true, and satisfies the predicate of events_kind. Postgres 17 and
-	// newer would drop IS NOT NULL as redundant, and then read the community's whole log.
-	//
-	// Parameters: community, now, rows to scan, per-member count, per-member bytes, total bytes, total
-	// count.
-	//
-	// Index: events_kind, agents_pkey, banned_pubkeys_pkey, report_decisions_pkey, events_id.
-	reports = `
+type reportsArgs struct {
+	Community               tenant.ID
+	Now                     int64
+	MaxScanned              int
+	MaxReportsPerMember     int
+	MaxReportBytesPerMember int64
+	MaxBytes                int64
+	Limit                   int
+}
+
+// sqlReports selects recent reports, newest first. A member and their agents share one quota. Reports
+// from banned users are included only if they were reviewed, so that the outcome stays visible. The JSON
+// is fetched only for the selected rows.
+//
+// The condition on ord is always true, and satisfies the predicate of events_kind. Postgres 17 and newer
+// would drop IS NOT NULL as redundant, and then read the community's whole log.
+//
+// Parameters: community, now, rows to scan, per-member count, per-member bytes, total bytes, total
+// count.
+var sqlReports = stmt.Query[reportsArgs, eventlog.JSON](`
 WITH newest AS MATERIALIZED (
     SELECT e.created_at, e.id, e.pubkey, e.size FROM ingest.events e
-    WHERE e.community_id = $1 AND e.kind = 1984 AND e.ord >= 0 AND e.channel_id IS NULL
-        AND (e.expires_at IS NULL OR e.expires_at > $2)
-    ORDER BY e.ord DESC LIMIT $3
+    WHERE e.community_id = @community AND e.kind = 1984 AND e.ord >= 0 AND e.channel_id IS NULL
+        AND (e.expires_at IS NULL OR e.expires_at > @now)
+    ORDER BY e.ord DESC LIMIT @max_scanned
 ), reporter AS MATERIALIZED (
     SELECT k.pubkey,
-        coalesce((SELECT a.owner FROM ingest.agents a WHERE a.community_id = $1 AND a.pubkey = k.pubkey),
+        coalesce((SELECT a.owner FROM ingest.agents a WHERE a.community_id = @community AND a.pubkey = k.pubkey),
             k.pubkey) AS member,
-        ` + access.Banned("$1", "k.pubkey") + ` AS banned
+        ` + access.Banned("@community", "k.pubkey") + ` AS banned
     FROM (SELECT DISTINCT pubkey FROM newest) AS k
 ), shared AS (
     SELECT n.created_at, n.id, n.size, row_number() OVER own AS nth, sum(n.size) OVER own AS bytes
     FROM newest n JOIN reporter r ON r.pubkey = n.pubkey
     WHERE NOT r.banned
-        OR EXISTS (SELECT FROM ingest.report_decisions d WHERE d.community_id = $1 AND d.report_id = n.id OFFSET 0)
+        OR EXISTS (SELECT FROM ingest.report_decisions d WHERE d.community_id = @community
+            AND d.report_id = n.id OFFSET 0)
     WINDOW own AS (PARTITION BY r.member ORDER BY n.created_at DESC, n.id ROWS UNBOUNDED PRECEDING)
 ), chosen AS MATERIALIZED (
     SELECT created_at, id FROM (
         SELECT created_at, id, sum(size) OVER (ORDER BY created_at DESC, id ROWS UNBOUNDED PRECEDING) AS bytes
-        FROM shared WHERE nth <= $4 AND bytes <= $5) AS s
-    WHERE bytes <= $6 ORDER BY created_at DESC, id LIMIT $7
+        FROM shared WHERE nth <= @max_reports_per_member AND bytes <= @max_report_bytes_per_member) AS s
+    WHERE bytes <= @max_bytes ORDER BY created_at DESC, id LIMIT @limit
 )
 SELECT e.body FROM chosen c
 CROSS JOIN LATERAL (
     SELECT e.body FROM ingest.events e
-    WHERE e.community_id = $1 AND e.id = c.id OFFSET 0) AS e
-ORDER BY c.created_at DESC, c.id`
+    WHERE e.community_id = @community AND e.id = c.id OFFSET 0) AS e
+ORDER BY c.created_at DESC, c.id`)
 
-	// Index: moderation_actions_pkey.
-	actions = `
+var sqlActions = stmt.Query2[tenant.ID, int, Action](`
 SELECT action, actor, command_id, pubkey, event_id, report_id, subject, reason, expires_at, decided_at
-FROM ingest.moderation_actions WHERE community_id = $1 ORDER BY id DESC LIMIT $2`
+FROM ingest.moderation_actions WHERE community_id = $1 ORDER BY id DESC LIMIT $2`)
 
-	// Index: each table's primary key, by community. The rows are then sorted.
-	restrictions = `
-SELECT pubkey, true, reason, decided_by, decided_at, expires_at FROM ingest.banned_pubkeys
+// The rows are then sorted.
+var sqlRestrictions = stmt.Query2[tenant.ID, int, Restriction](`
+SELECT pubkey, true AS banned, reason, decided_by, decided_at, expires_at FROM ingest.banned_pubkeys
 WHERE community_id = $1 AND (expires_at IS NULL OR expires_at > now())
 UNION ALL
 SELECT pubkey, false, reason, decided_by, decided_at, expires_at FROM ingest.timeouts
 WHERE community_id = $1 AND expires_at > now()
-ORDER BY 5 DESC, 1 LIMIT $2`
-)
+ORDER BY 5 DESC, 1 LIMIT $2`)
 
 // Limits on reading reports. The per-member quotas keep one member from burying other reports.
 const (
@@ -137,14 +158,13 @@ const (
 func readReports(
 	ctx context.Context, tx pgx.Tx, community tenant.ID, now, maxBytes int64, each func(raw []byte, e *nostr.Event),
 ) error {
-	rows, err := tx.Query(ctx, reports, int64(community), now, maxReportsScanned, maxReportsPerMember,
-		min(maxReportBytesPerMember, maxBytes),
-		maxBytes, MaxEntries)
-	if err != nil {
-		return fmt.Errorf("find reports: %w", err)
+	args := reportsArgs{
+		Community: community, Now: now, MaxScanned: maxReportsScanned,
+		MaxReportsPerMember:     maxReportsPerMember,
+		MaxReportBytesPerMember: min(maxReportBytesPerMember, maxBytes), MaxBytes: maxBytes,
+		Limit: MaxEntries,
 	}
-	var raw eventlog.JSON
-	if _, err := pgx.ForEachRow(rows, []any{&raw}, func() error {
+	if err := sqlReports(args).Each(ctx, tx, func(raw eventlog.JSON) error {
 		e, err := wire.DecodeEvent(raw, wire.Limits{})
 		if err != nil {
 			return fmt.Errorf("decode report: %w", err)
@@ -182,13 +202,15 @@ func (s *Store) Reports(
 		if err != nil {
 			return err
 		}
-		rows, err := tx.Query(ctx, decisions, int64(community), ids, targets, reported, actor[:])
-		if err != nil {
-			return fmt.Errorf("find decisions: %w", err)
-		}
+		args := decisionsArgs{Community: community, IDs: ids, Targets: targets, Reported: reported, Actor: actor}
 		n := 0
 		var r Report
-		if _, err := pgx.ForEachRow(rows, []any{&r.Status, &r.Action, &r.DecidedBy, &r.DecidedAt, &r.Channel}, func() error {
+		if err := sqlDecisions(args).Each(ctx, tx, func(row decisionsRow) error {
+			r.Status = row.Status
+			r.Action = row.Action
+			r.DecidedBy = row.DecidedBy
+			r.DecidedAt = row.DecidedAt
+			r.Channel = row.Channel
 			r.Event = all[n].Event
 			n++
 			if (status == "" || r.Status == status) && len(list) < limit {
@@ -208,7 +230,7 @@ func (s *Store) Reports(
 // Actions returns up to limit moderation log entries, newest first. It fails with Restricted unless
 // actor is a moderator.
 func (s *Store) Actions(ctx context.Context, community tenant.ID, actor nostr.PubKey, limit int) ([]Action, error) {
-	return listAsModerator[Action](ctx, s, community, actor, actions, limit)
+	return listAsModerator(ctx, s, community, actor, sqlActions(community, limit))
 }
 
 // Restrictions returns up to limit active bans and timeouts, newest first. It fails with Restricted
@@ -216,17 +238,14 @@ func (s *Store) Actions(ctx context.Context, community tenant.ID, actor nostr.Pu
 func (s *Store) Restrictions(
 	ctx context.Context, community tenant.ID, actor nostr.PubKey, limit int,
 ) ([]Restriction, error) {
-	return listAsModerator[Restriction](ctx, s, community, actor, restrictions, limit)
+	return listAsModerator(ctx, s, community, actor, sqlRestrictions(community, limit))
 }
 
 func listAsModerator[T any](
-	ctx context.Context, s *Store, community tenant.ID, actor nostr.PubKey, query string, limit int,
+	ctx context.Context, s *Store, community tenant.ID, actor nostr.PubKey, query stmt.Rows[T],
 ) (list []T, err error) {
 	err = s.asModerator(ctx, community, actor, func(ctx context.Context, tx pgx.Tx) error {
-		rows, err := tx.Query(ctx, query, int64(community), limit)
-		if err == nil {
-			list, err = pgx.CollectRows(rows, pgx.RowToStructByPos[T])
-		}
+		list, err = query.All(ctx, tx)
 		if err != nil {
 			return fmt.Errorf("read moderation list: %w", err)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
@@ -135,10 +136,12 @@ func (s *Store) readOnce(
 	return true, nil
 }
 
+var sqlRollback = stmt.Exec0(`ROLLBACK`)
+
 // recoverConn rolls back any open transaction so that the pool can reuse the connection.
 func recoverConn(ctx context.Context, conn *pgx.Conn) {
 	if !conn.IsClosed() && conn.PgConn().TxStatus() != 'I' {
-		_, _ = conn.Exec(ctx, "ROLLBACK") // if this fails too, the pool closes the connection
+		_, _ = sqlRollback().Exec(ctx, conn) // if this fails too, the pool closes the connection
 	}
 }
 

@@ -2,12 +2,12 @@ package store
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/search/internal/fulltext"
 	"github.com/apiary-relay/apiary/services/search/internal/plan"
@@ -38,8 +38,13 @@ func (s *Store) Hits(ctx context.Context, p plan.Plan, observe Observer) (hits [
 	return hits, err
 }
 
-// Index: channels_pkey (first column).
-const channelNames = `SELECT h, name FROM ingest.channels WHERE community_id = $1 AND type <> 'dm'`
+type channelNamesRow struct {
+	H    string
+	Name string
+}
+
+var sqlChannelNames = stmt.Query1[tenant.ID, channelNamesRow](`
+SELECT h, name FROM ingest.channels WHERE community_id = $1 AND type <> 'dm'`)
 
 // ChannelsNamed returns the IDs of the channels that have one of the names, compared by
 // fulltext.NameKey. It does not check access, so the result must only be used to narrow a query.
@@ -49,15 +54,10 @@ func (s *Store) ChannelsNamed(ctx context.Context, community tenant.ID, names []
 		keys[i] = fulltext.NameKey(name)
 	}
 	err = s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn) error {
-		rows, err := conn.Query(ctx, channelNames, community)
-		if err != nil {
-			return fmt.Errorf("list channel names: %w", err)
-		}
 		ids = nil
-		var id, name string
-		_, err = pgx.ForEachRow(rows, []any{&id, &name}, func() error {
-			if slices.Contains(keys, fulltext.NameKey(name)) {
-				ids = append(ids, id)
+		err = sqlChannelNames(community).Each(ctx, conn, func(row channelNamesRow) error {
+			if slices.Contains(keys, fulltext.NameKey(row.Name)) {
+				ids = append(ids, row.H)
 			}
 			return nil
 		})

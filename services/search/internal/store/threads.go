@@ -11,6 +11,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
 // maxParticipants matches the limit in the thread summaries that ingest publishes.
@@ -28,14 +30,29 @@ type Thread struct {
 	Participants []nostr.PubKey
 }
 
-// threads selects the counts and newest replies of each readable root in $3. The stored counts
-// include expired replies until they are purged, so those are subtracted. The counts are read
-// first, because most messages have no replies.
-//
-// Index: reply_counts_pkey, events_id, replies_expiring, replies_root.
-var threads = access.Bind(access.ReaderCTE+`
-SELECT e.id, c.replies - x.replies, c.descendants - x.descendants, c.summary_at, r.created_at, r.pubkey
-FROM unnest($3::bytea[]) AS q (id)
+type threadsArgs struct {
+	Community tenant.ID
+	Keys      [][]byte
+	IDs       [][]byte
+	Now       int64
+}
+
+type threadsRow struct {
+	ID          nostr.ID
+	Replies     uint32
+	Descendants uint32
+	SummaryAt   int64
+	CreatedAt   int64
+	PubKey      nostr.PubKey
+}
+
+// sqlThreads selects the counts and newest replies of each readable root in @ids. The stored counts
+// include expired replies until they are purged, so those are subtracted. The counts are read first,
+// because most messages have no replies.
+var sqlThreads = stmt.Query[threadsArgs, threadsRow](access.ReaderCTE + `
+SELECT e.id, c.replies - x.replies AS replies, c.descendants - x.descendants AS descendants, c.summary_at,
+    r.created_at, r.pubkey
+FROM unnest(@ids::bytea[]) AS q (id)
 CROSS JOIN LATERAL (
     SELECT c.id, c.replies, c.descendants, c.summary_at FROM ingest.reply_counts c
     WHERE c.community_id = @community AND c.id = q.id AND c.descendants > 0 OFFSET 0
@@ -43,19 +60,19 @@ CROSS JOIN LATERAL (
 CROSS JOIN LATERAL (
     SELECT e.id, e.pubkey, e.kind, e.created_at, e.channel_id, e.audience FROM ingest.events e
     WHERE e.community_id = @community AND e.id = c.id
-        AND (e.expires_at IS NULL OR e.expires_at > $4) OFFSET 0
+        AND (e.expires_at IS NULL OR e.expires_at > @now) OFFSET 0
 ) AS e
 CROSS JOIN LATERAL (
     SELECT count(*) FILTER (WHERE x.parent_id = e.id) AS replies, count(*) AS descendants FROM ingest.replies x
-    WHERE x.community_id = @community AND x.root_id = e.id AND x.expires_at <= $4 OFFSET 0
+    WHERE x.community_id = @community AND x.root_id = e.id AND x.expires_at <= @now OFFSET 0
 ) AS x
 CROSS JOIN LATERAL (
     SELECT r.created_at, r.pubkey FROM ingest.replies r
-    WHERE r.community_id = @community AND r.root_id = e.id AND (r.expires_at IS NULL OR r.expires_at > $4)
+    WHERE r.community_id = @community AND r.root_id = e.id AND (r.expires_at IS NULL OR r.expires_at > @now)
     ORDER BY r.created_at DESC, r.id DESC LIMIT 32
 ) AS r
-WHERE `+access.VisibleEvent+`
-ORDER BY e.id, r.created_at DESC`, "$1", "$2")
+WHERE ` + access.VisibleEvent + `
+ORDER BY e.id, r.created_at DESC`)
 
 // Threads returns summaries for the roots that r can read and that have replies.
 func (s *Store) Threads(ctx context.Context, r access.Reader, roots []nostr.ID) (list []Thread, err error) {
@@ -69,21 +86,19 @@ func (s *Store) Threads(ctx context.Context, r access.Reader, roots []nostr.ID) 
 	}
 	err = s.readFresh(ctx, func(ctx context.Context, conn *pgx.Conn, _ bool) error {
 		list = nil
-		rows, err := conn.Query(ctx, threads, int64(r.Community), keys, ids, r.Now)
-		if err != nil {
-			return fmt.Errorf("read threads: %w", err)
-		}
+		args := threadsArgs{Community: r.Community, Keys: keys, IDs: ids, Now: r.Now}
 		var t Thread
-		var id, author []byte
-		var at int64
-		_, err = pgx.ForEachRow(rows, []any{&id, &t.Replies, &t.Descendants, &t.SummaryAt, &at, &author}, func() error {
-			if len(list) == 0 || list[len(list)-1].Root != nostr.ID(id) {
-				t.Root = nostr.ID(id)
-				t.LastReplyAt = at
+		err = sqlThreads(args).Each(ctx, conn, func(row threadsRow) error {
+			t.Replies = row.Replies
+			t.Descendants = row.Descendants
+			t.SummaryAt = row.SummaryAt
+			if len(list) == 0 || list[len(list)-1].Root != row.ID {
+				t.Root = row.ID
+				t.LastReplyAt = row.CreatedAt
 				list = append(list, t)
 			}
 			last := &list[len(list)-1]
-			if key := nostr.PubKey(author); len(last.Participants) < maxParticipants &&
+			if key := row.PubKey; len(last.Participants) < maxParticipants &&
 				!slices.Contains(last.Participants, key) {
 				last.Participants = append(last.Participants, key)
 			}
@@ -127,24 +142,32 @@ const maxDepth = 100
 // out. It must exceed the largest page size.
 const maxScanRows = 1024
 
+type repliesArgs struct {
+	access.Reader
+	Root                                nostr.ID
+	Channel                             string
+	Kinds                               []int32
+	Depth, AfterTime, MaxRows, MaxBytes int64
+	AfterID                             []byte
+}
+
 // Statements that scan a thread's replies. The shallow variants avoid reading replies deeper than
 // requested. In both directions, ties are ordered by ascending ID.
-//
-// Parameters: community, keys, root, now, kinds, depth, cursor time, cursor ID, channel, row limit,
-// byte limit.
 var (
 	// Index: replies_root, events_id, channels_pkey.
-	oldest = repliesOf(scanAllDepths("(k.created_at, k.id) > ($7, $8)", oldestFirst), oldestFirst)
+	oldest = repliesOf(scanAllDepths("(k.created_at, k.id) > (@after_time, @after_id)", oldestFirst), oldestFirst,
+		"replies_root")
 	// Index: replies_newest, events_id, channels_pkey.
-	newest = repliesOf(scanAllDepths("k.created_at <= $7 AND (k.created_at < $7 OR k.id > $8)", newestFirst), newestFirst)
+	newest = repliesOf(scanAllDepths("k.created_at <= @after_time AND (k.created_at < @after_time OR k.id > @after_id)",
+		newestFirst), newestFirst, "replies_newest")
 	// Index: replies_depth, replies_root, events_id, channels_pkey.
 	oldestShallow = repliesOf(scanByDepth(
-		"(k.depth, k.created_at) >= (d.depth, $7) AND k.depth <= d.depth AND (k.created_at > $7 OR k.id > $8)",
-		"k.depth, k.created_at", oldestFirst), oldestFirst)
+		"(k.depth, k.created_at) >= (d.depth, @after_time) AND k.depth <= d.depth AND (k.created_at > @after_time OR k.id > @after_id)",
+		"k.depth, k.created_at", oldestFirst), oldestFirst, "replies_depth")
 	// Index: replies_depth, replies_root, events_id, channels_pkey.
 	newestShallow = repliesOf(scanByDepth(
-		"(k.depth, k.created_at) <= (d.depth, $7) AND k.depth >= d.depth AND (k.created_at < $7 OR k.id > $8)",
-		"k.depth DESC, k.created_at DESC", newestFirst), newestFirst)
+		"(k.depth, k.created_at) <= (d.depth, @after_time) AND k.depth >= d.depth AND (k.created_at < @after_time OR k.id > @after_id)",
+		"k.depth DESC, k.created_at DESC", newestFirst), newestFirst, "replies_depth")
 )
 
 // Sort orders for replies.
@@ -153,14 +176,14 @@ const (
 	newestFirst = "k.created_at DESC, k.id"
 )
 
-// scanAllDepths selects the keys of the next $10 replies after the cursor.
+// scanAllDepths selects the keys of the next @max_rows replies after the cursor.
 func scanAllDepths(afterCursor, order string) string {
 	return `
         SELECT k.created_at, k.id FROM ingest.replies k
         WHERE ` + access.ReaderAdmitted + ` AND ` + readableThread + `
-            AND k.community_id = @community AND k.root_id = $3 AND k.depth <= $6
+            AND k.community_id = @community AND k.root_id = @root AND k.depth <= @depth
             AND ` + afterCursor + `
-        ORDER BY ` + order + ` LIMIT $10`
+        ORDER BY ` + order + ` LIMIT @max_rows`
 }
 
 // scanByDepth is like scanAllDepths but scans each depth separately and merges the results. Its
@@ -168,21 +191,21 @@ func scanAllDepths(afterCursor, order string) string {
 // express the depth as a range so that no other index can provide the order.
 func scanByDepth(afterCursor, indexOrder, order string) string {
 	return `
-        SELECT k.created_at, k.id FROM (SELECT n::smallint AS depth FROM generate_series(1, $6::bigint) AS n) AS d
+        SELECT k.created_at, k.id FROM (SELECT n::smallint AS depth FROM generate_series(1, @depth::bigint) AS n) AS d
         CROSS JOIN LATERAL (
             SELECT k.created_at, k.id FROM ingest.replies k
-            WHERE k.community_id = @community AND k.root_id = $3 AND ` + afterCursor + `
-            ORDER BY ` + indexOrder + ` FETCH FIRST ($10) ROWS WITH TIES
+            WHERE k.community_id = @community AND k.root_id = @root AND ` + afterCursor + `
+            ORDER BY ` + indexOrder + ` FETCH FIRST (@max_rows) ROWS WITH TIES
         ) AS k
         WHERE ` + access.ReaderAdmitted + ` AND ` + readableThread + `
-        ORDER BY ` + order + ` LIMIT $10`
+        ORDER BY ` + order + ` LIMIT @max_rows`
 }
 
 // repliesOf wraps a key scan in a full statement. For each key, it returns whether the reply is
-// readable and matches, and the JSON if it starts within the first $11 bytes.
-func repliesOf(scan, order string) string {
-	return access.Bind(access.ReaderCTE+`
-SELECT k.created_at, k.id, k.size IS NOT NULL, CASE WHEN k.before < $11 THEN k.body END
+// readable and matches, and the JSON if it starts within the first @max_bytes bytes.
+func repliesOf(scan, order, index string) func(repliesArgs) stmt.Rows[candidate] {
+	return stmt.Query[repliesArgs, candidate](access.ReaderCTE+`
+SELECT k.created_at, k.id, k.size IS NOT NULL AS matched, CASE WHEN k.before < @max_bytes THEN k.body END AS raw
 FROM (
     SELECT k.created_at, k.id, e.size, e.body,
         coalesce(sum(e.size) OVER (ORDER BY `+order+` ROWS UNBOUNDED PRECEDING) - e.size, 0) AS before
@@ -192,16 +215,16 @@ FROM (
         SELECT e.size, e.body FROM (
             SELECT * FROM ingest.events e
             WHERE e.community_id = @community AND e.id = k.id
-                AND (e.expires_at IS NULL OR e.expires_at > $4)
-                AND ($5::int[] IS NULL OR e.kind = ANY ($5::int[])) OFFSET 0
+                AND (e.expires_at IS NULL OR e.expires_at > @now)
+                AND (@kinds::int[] IS NULL OR e.kind = ANY (@kinds::int[])) OFFSET 0
         ) AS e
         WHERE `+access.ReadableEvent+` AND `+access.NotVanished+` AND `+access.InAudience+` OFFSET 0
     ) AS e ON true
 ) AS k
-ORDER BY `+order, "$1", "$2")
+ORDER BY `+order, stmt.Uses("replies_root", index))
 }
 
-// readableThread is true if thread $3 is in a readable channel, which must be $9 if that is set.
+// readableThread is true if thread @root is in a readable channel, which must be @channel if that is set.
 // Ingest keeps a thread within one channel, so checking one reply is enough. The cost of querying a
 // hidden thread therefore does not reveal its length.
 //
@@ -209,7 +232,7 @@ ORDER BY `+order, "$1", "$2")
 var readableThread = `EXISTS (
             SELECT FROM (
                 SELECT k.created_at, k.id FROM ingest.replies k
-                WHERE k.community_id = @community AND k.root_id = $3 ORDER BY k.created_at, k.id LIMIT 1
+                WHERE k.community_id = @community AND k.root_id = @root ORDER BY k.created_at, k.id LIMIT 1
             ) AS k
             CROSS JOIN LATERAL (
                 SELECT e.channel_id FROM ingest.events e
@@ -217,21 +240,19 @@ var readableThread = `EXISTS (
             ) AS e
             CROSS JOIN LATERAL (
                 SELECT ch.id, ch.visibility FROM ingest.channels ch
-                WHERE ch.community_id = @community AND ch.id = e.channel_id AND ($9::text = '' OR ch.h = $9) OFFSET 0
+                WHERE ch.community_id = @community AND ch.id = e.channel_id AND (@channel::text = ''
+                    OR ch.h = @channel) OFFSET 0
             ) AS ch
             WHERE ` + access.ReadableChannel + ` OFFSET 0)`
 
 // statement returns the query that scans up to maxRows replies after p's cursor.
-func (p *Page) statement(r access.Reader, maxRows, maxBytes int) (sql string, args []any) {
-	keys := make([][]byte, len(r.Keys))
-	for i := range r.Keys {
-		keys[i] = r.Keys[i][:]
-	}
+func (p *Page) statement(r access.Reader, maxRows, maxBytes int) stmt.Rows[candidate] {
 	var kinds []int32 // NULL
 	for _, k := range p.Kinds {
 		kinds = append(kinds, int32(k))
 	}
 	at := p.AfterCreatedAt
+	sql := oldest
 	switch shallow := p.Depth < maxDepth; {
 	case p.NewestFirst && shallow:
 		sql = newestShallow
@@ -239,16 +260,15 @@ func (p *Page) statement(r access.Reader, maxRows, maxBytes int) (sql string, ar
 		sql = newest
 	case shallow:
 		sql = oldestShallow
-	default:
-		sql = oldest
+
 	}
 	if p.NewestFirst && len(p.AfterID) == 0 {
 		at = math.MaxInt64
 	}
-	return sql, []any{
-		int64(r.Community), keys, p.Root[:], r.Now, kinds, int64(min(p.Depth, math.MaxInt16)),
-		at, append([]byte{}, p.AfterID...), p.Channel, int64(maxRows), int64(maxBytes),
-	}
+	return sql(repliesArgs{
+		Reader: r, Root: p.Root, Channel: p.Channel, Kinds: kinds, Depth: int64(min(p.Depth, math.MaxInt16)),
+		AfterTime: at, AfterID: append([]byte{}, p.AfterID...), MaxRows: int64(maxRows), MaxBytes: int64(maxBytes),
+	})
 }
 
 // candidate is a scanned reply.
@@ -263,12 +283,7 @@ type candidate struct {
 
 // scan returns up to maxRows candidates after p's cursor.
 func (p *Page) scan(ctx context.Context, conn *pgx.Conn, r access.Reader, maxRows, maxBytes int) ([]candidate, error) {
-	sql, args := p.statement(r, maxRows, maxBytes)
-	rows, err := conn.Query(ctx, sql, args...)
-	if err != nil {
-		return nil, fmt.Errorf("read replies: %w", err)
-	}
-	found, err := pgx.CollectRows(rows, pgx.RowToStructByPos[candidate])
+	found, err := p.statement(r, maxRows, maxBytes).All(ctx, conn)
 	if err != nil {
 		return nil, fmt.Errorf("read replies: %w", err)
 	}

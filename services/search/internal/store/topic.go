@@ -10,6 +10,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
@@ -126,16 +127,33 @@ func (t *Topic) Behind(want MinState) bool {
 	return t.CommunityVersion < want.Community || have < want.Channel
 }
 
-// topicAccess reads the access state of community $1 and channel $2 for keys $3. It is one
-// statement so that it sees one snapshot. It reports now(), which the views also use for
-// expiration, and each key's earliest future expiry.
-//
-// Index: communities_pkey, channels_h_key, community_members_pkey, channel_members_pkey,
-// banned_pubkeys_pkey, leases_pkey, agents_pkey.
-var topicAccess = `
-SELECT pg_catalog.pg_is_in_recovery(), (extract(epoch FROM now()) * 1000000)::bigint,
-    c.id IS NOT NULL AND c.archived_at IS NULL, coalesce(c.access = 'closed', false),
-    coalesce(c.access = 'public', false), coalesce(c.acl_version, 0),
+type topicAccessRow struct {
+	Standby          bool
+	Time             int64
+	Active           bool
+	Closed           bool
+	Public           bool
+	CommunityVersion uint64
+	Roles            []string
+	Members          []bool
+	Banned           []bool
+	Lapsed           [][]byte
+	Agents           [][]byte
+	ChannelID        int64
+	Private          bool
+	Version          uint64
+	ChannelMembers   []bool
+	Expiries         [][]byte
+	History          int64
+}
+
+// sqlTopicAccess reads the access state of community $1 and channel $2 for keys $3. It is one statement
+// so that it sees one snapshot. It reports now(), which the views also use for expiration, and each
+// key's earliest future expiry.
+var sqlTopicAccess = stmt.Query3[tenant.ID, string, [][]byte, topicAccessRow](`
+SELECT pg_catalog.pg_is_in_recovery() AS standby, (extract(epoch FROM now()) * 1000000)::bigint AS time,
+    c.id IS NOT NULL AND c.archived_at IS NULL AS active, coalesce(c.access = 'closed', false) AS closed,
+    coalesce(c.access = 'public', false) AS public, coalesce(c.acl_version, 0) AS community_version,
     ARRAY(SELECT ` + access.RoleOf("c.id", "q.key") + ` FROM unnest($3::bytea[]) AS q (key)) AS roles,
     ARRAY(SELECT coalesce(c.access = 'closed', false) AND ` + access.Member("c.id", "q.key") + `
         FROM unnest($3::bytea[]) AS q (key)) AS members,
@@ -143,7 +161,8 @@ SELECT pg_catalog.pg_is_in_recovery(), (extract(epoch FROM now()) * 1000000)::bi
     ARRAY(SELECT q.key FROM unnest($3::bytea[]) AS q (key) WHERE ` + access.Lapsed("c.id", "q.key") + `) AS lapsed,
     ARRAY(SELECT a.pubkey || a.owner || boolsend(a.provisional) FROM ingest.agents a
         WHERE $2 = '' AND a.community_id = c.id AND a.pubkey = ANY ($3::bytea[])) AS agents,
-    coalesce(ch.id, 0), coalesce(ch.visibility = 'private', false), coalesce(ch.acl_version, 0),
+    coalesce(ch.id, 0) AS channel_id, coalesce(ch.visibility = 'private', false) AS private, coalesce(ch.acl_version,
+        0) AS version,
     ARRAY(SELECT ch.id IS NOT NULL AND ` + access.InChannel("c.id", "ch.id", "q.key") + `
         FROM unnest($3::bytea[]) AS q (key)) AS channel_members,
     ARRAY(SELECT e.pubkey || int8send((extract(epoch FROM min(e.at)) * 1000000)::bigint)
@@ -160,11 +179,11 @@ SELECT pg_catalog.pg_is_in_recovery(), (extract(epoch FROM now()) * 1000000)::bi
             UNION ALL
             SELECT q.key, ` + access.LeasedUntil("c.id", "q.key") + ` FROM unnest($3::bytea[]) AS q (key)
         ) AS e (pubkey, at)
-        WHERE e.at > now() GROUP BY e.pubkey),
-    ` + postgres.HistoryID + `
+        WHERE e.at > now() GROUP BY e.pubkey) AS expiries,
+    ` + postgres.HistoryID + ` AS history
 FROM (SELECT) AS one
 LEFT JOIN ingest.communities c ON c.id = $1
-LEFT JOIN ingest.channels ch ON ch.community_id = c.id AND ch.h = $2`
+LEFT JOIN ingest.channels ch ON ch.community_id = c.id AND ch.h = $2`)
 
 // TopicAccess returns the access state of channel h for the given keys. An empty h selects the
 // global topic.
@@ -173,12 +192,18 @@ func (s *Store) TopicAccess(ctx context.Context, community tenant.ID, h string, 
 	err := s.read(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		t = Topic{Users: make(map[nostr.PubKey]access.User, len(keys))}
 		ch := TopicChannel{Members: map[nostr.PubKey]bool{}}
-		var roles []string
-		var members, banned, channelMembers []bool // parallel to keys, as is roles
-		var agents, expiries [][]byte
-		err := conn.QueryRow(ctx, topicAccess, int64(community), h, keyBytes(keys)).Scan(&t.Standby, &t.Time,
-			&t.Community.Active, &t.Community.Closed, &t.Community.Public, &t.CommunityVersion, &roles, &members, &banned,
-			&t.Lapsed, &agents, &ch.ID, &ch.Private, &ch.Version, &channelMembers, &expiries, &t.History)
+		row, err := sqlTopicAccess(community, h, keyBytes(keys)).One(ctx, conn)
+		t.Standby = row.Standby
+		t.Time = row.Time
+		t.Community.Active = row.Active
+		t.Community.Closed = row.Closed
+		t.Community.Public = row.Public
+		t.CommunityVersion = row.CommunityVersion
+		t.Lapsed = row.Lapsed
+		ch.ID = row.ChannelID
+		ch.Private = row.Private
+		ch.Version = row.Version
+		t.History = row.History
 		if err != nil {
 			return fmt.Errorf("read topic access: %w", err)
 		}
@@ -187,13 +212,13 @@ func (s *Store) TopicAccess(ctx context.Context, community tenant.ID, h string, 
 				t.Users[k] = access.User{Anonymous: true}
 				continue
 			}
-			t.Users[k] = access.User{Role: access.Role(roles[i]), Member: members[i], Banned: banned[i]}
-			ch.Members[k] = channelMembers[i]
+			t.Users[k] = access.User{Role: access.Role(row.Roles[i]), Member: row.Members[i], Banned: row.Banned[i]}
+			ch.Members[k] = row.ChannelMembers[i]
 		}
-		for _, a := range agents { // 32-byte agent key, 32-byte owner key, 1-byte provisional flag
+		for _, a := range row.Agents { // 32-byte agent key, 32-byte owner key, 1-byte provisional flag
 			t.Agents = append(t.Agents, Agent{Key: nostr.PubKey(a[:32]), Owner: nostr.PubKey(a[32:64]), Provisional: a[64] != 0})
 		}
-		for _, e := range expiries { // 32-byte key, 8-byte time
+		for _, e := range row.Expiries { // 32-byte key, 8-byte time
 			t.Expiries = append(t.Expiries, Expiry{Key: nostr.PubKey(e[:32]), At: int64(binary.BigEndian.Uint64(e[32:]))})
 		}
 		if ch.ID != 0 {
@@ -204,12 +229,15 @@ func (s *Store) TopicAccess(ctx context.Context, community tenant.ID, h string, 
 	return t, err
 }
 
-// sharedChannels selects the pairs of a guest in $2 and a key in $3 that share a channel.
-//
-// Index: channel_members_pubkey.
-var sharedChannels = `
+type peerRow struct {
+	Guest nostr.PubKey
+	Peer  []byte
+}
+
+// sqlSharedChannels selects the pairs of a guest in $2 and a key in $3 that share a channel.
+var sqlSharedChannels = stmt.Query3[tenant.ID, []nostr.PubKey, []nostr.PubKey, peerRow](`
 SELECT g.key AS guest, p.key AS peer FROM unnest($2::bytea[]) AS g (key) CROSS JOIN unnest($3::bytea[]) AS p (key)
-WHERE ` + access.SharesChannel("$1", "g.key", "p.key")
+WHERE ` + access.SharesChannel("$1", "g.key", "p.key"))
 
 // Peers returns, for each guest, the candidates that share a channel with it.
 func (s *Store) Peers(
@@ -220,14 +248,10 @@ func (s *Store) Peers(
 	}
 	err = s.read(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		peers = map[nostr.PubKey][][]byte{}
-		rows, err := conn.Query(ctx, sharedChannels, int64(community), keyBytes(guests), keyBytes(candidates))
-		if err == nil {
-			var guest, peer []byte
-			_, err = pgx.ForEachRow(rows, []any{&guest, &peer}, func() error {
-				peers[nostr.PubKey(guest)] = append(peers[nostr.PubKey(guest)], peer)
-				return nil
-			})
-		}
+		err := sqlSharedChannels(community, guests, candidates).Each(ctx, conn, func(row peerRow) error {
+			peers[row.Guest] = append(peers[row.Guest], row.Peer)
+			return nil
+		})
 		if err != nil {
 			return fmt.Errorf("find the peers of guests: %w", err)
 		}

@@ -51,6 +51,9 @@ var (
 	// notAttribution is false if e names the user only as the owner of its workflow.
 	notAttribution = userTag(eventlog.AttributionTag) + ` <> ALL (e.tag_keys)`
 
+	// notOthersCard is false if e is an approval request that does not name the user, who therefore cannot decide it.
+	notOthersCard = `(e.kind <> 46010 OR ` + userTag('p') + ` = ANY (e.tag_keys))`
+
 	// afterPosition is true if e is another user's message that follows the position of t.
 	afterPosition = isMessage + ` AND e.pubkey <> @user AND (` + arrival + `, e.seq) > (t.arrived_at, t.seq)
     AND ` + visible
@@ -82,7 +85,8 @@ var unreadFragments = map[string]any{
 	"not_attribution":   notAttribution,
 	"mentions_user":     `coalesce(` + userTag('p') + ` = ANY (e.tag_keys) AND ` + notAttribution + `, false)`,
 	"unread_in_channel": afterPosition + ` AND (t.rewound OR NOT e.imported AND e.committed_at >= t.added_at)`,
-	"unread_in_thread":  afterPosition + ` AND e.in_thread AND (t.rewound OR NOT e.imported AND e.seq >= t.first_seq)`,
+	"unread_in_thread": afterPosition + ` AND e.in_thread AND (t.rewound OR NOT e.imported AND e.seq >= t.first_seq)
+    AND ` + notOthersCard,
 
 	"arrival":      arrival,
 	"position":     readPosition,

@@ -6,14 +6,18 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/google/uuid"
+
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/mention"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 )
 
-const sqlClearOutbox = `UPDATE workflow.runs SET outbox = NULL WHERE id = $1 AND revision = $2`
+var sqlClearOutbox = stmt.Exec2[uuid.UUID, int](`
+UPDATE workflow.runs SET outbox = NULL WHERE id = $1 AND revision = $2`)
 
 // advance performs one transition of a run, or returns how long to wait until one is due.
 func (e *Engine) advance(ctx context.Context, job advanceArgs, attempt int) (wait time.Duration, err error) {
@@ -60,7 +64,7 @@ func (e *Engine) flushStoredOutbox(ctx context.Context, r *run) error {
 	if err := e.flushOutbox(ctx, r); err != nil {
 		return err
 	}
-	if _, err := e.db.Exec(ctx, sqlClearOutbox, r.id, r.revision); err != nil {
+	if _, err := sqlClearOutbox(r.id, r.revision).Exec(ctx, e.db); err != nil {
 		return fmt.Errorf("clear outbox: %w", err)
 	}
 	return nil

@@ -7,48 +7,78 @@ import (
 	"slices"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 )
 
-const (
-	// Unless it is empty, $5 is a group that the members must also belong to.
-	sqlMembersWithRole = `
+type membersWithRoleArgs struct {
+	Community tenant.ID
+	ChannelID int64
+	Roles     []string
+	Limit     int
+	Group     string
+}
+
+// sqlMembersWithRole unless it is empty, @group is a group that the members must also belong to.
+var sqlMembersWithRole = stmt.Query[membersWithRoleArgs, string](`
 SELECT encode(m.pubkey, 'hex') FROM workflow.channel_members m
-WHERE m.community_id = $1 AND m.channel_id = $2 AND m.role = ANY ($3)
-    AND ($5::text = '' OR EXISTS (SELECT FROM workflow.group_members g
-        WHERE g.community_id = $1 AND g.handle = $5 AND g.pubkey = m.pubkey OFFSET 0))
-ORDER BY m.added_at LIMIT $4`
+WHERE m.community_id = @community AND m.channel_id = @channel_id AND m.role = ANY (@roles)
+    AND (@group::text = '' OR EXISTS (SELECT FROM workflow.group_members g
+        WHERE g.community_id = @community AND g.handle = @group AND g.pubkey = m.pubkey OFFSET 0))
+ORDER BY m.added_at LIMIT @limit`)
 
-	// A conflict means that the transition is stale and will be rolled back.
-	sqlInsertApproval = `
+type insertApprovalArgs struct {
+	Ref      string
+	Token    uuid.UUID
+	Run      uuid.UUID
+	StepID   string
+	Step     int
+	Approver string
+	WakeAt   time.Time
+	Excluded []string
+}
+
+// A conflict means that the transition is stale and will be rolled back.
+var sqlInsertApproval = stmt.Exec[insertApprovalArgs](`
 INSERT INTO workflow.approvals (ref, token, run_id, step_id, step_index, approver, expires_at, excluded)
-VALUES (decode($1, 'hex'), $2, $3, $4, $5, $6, $7, ARRAY(SELECT decode(key, 'hex') FROM unnest($8::text[]) AS key))
-ON CONFLICT DO NOTHING`
+VALUES (decode(@ref, 'hex'), @token, @run, @step_id, @step, @approver, @wake_at, ARRAY(SELECT decode(key, 'hex')
+    FROM unnest(@excluded::text[]) AS key))
+ON CONFLICT DO NOTHING`)
 
-	sqlCancelApproval = `UPDATE workflow.approvals SET status = $2 WHERE run_id = $1 AND status = 'pending'`
+var sqlCancelApproval = stmt.Exec2[uuid.UUID, api.RunStatus](`
+UPDATE workflow.approvals SET status = $2 WHERE run_id = $1 AND status = 'pending'`)
 
-	// Returns the outcome, after expiring a pending approval if $2 is true.
-	sqlApprovalOutcome = `
+type approvalOutcomeRow struct {
+	Status   api.RunStatus
+	Approver string
+	Note     string
+}
+
+// sqlApprovalOutcome returns the outcome, after expiring a pending approval if $2 is true.
+var sqlApprovalOutcome = stmt.Query2[nostr.ID, bool, approvalOutcomeRow](`
 UPDATE workflow.approvals SET status = CASE WHEN status = 'pending' AND $2 THEN 'expired' ELSE status END
-WHERE ref = $1 RETURNING status, coalesce(encode(decided_by, 'hex'), ''), note`
+WHERE ref = $1 RETURNING status, coalesce(encode(decided_by, 'hex'), '') AS approver, note`)
 
-	sqlRunAwaiting = `
-SELECT r.id, r.revision FROM workflow.approvals a JOIN workflow.runs r ON r.id = a.run_id
-WHERE a.ref = decode($1, 'hex') AND r.status = 'waiting_approval'`
-)
+var sqlRunAwaiting = stmt.Query1[string, advanceArgs](`
+SELECT r.id AS run, r.revision FROM workflow.approvals a JOIN workflow.runs r ON r.id = a.run_id
+WHERE a.ref = decode($1, 'hex') AND r.status = 'waiting_approval'`)
 
 // requestApproval suspends the run. The request goes through the outbox, so that the approval
 // exists before any client sees it.
 func (e *Engine) requestApproval(ctx context.Context, r *run, args workflow.Args) error {
 	approvers := []string{string(args.From)}
 	if roles := args.From.Roles(); roles != nil {
-		rows, _ := e.db.Query(ctx, sqlMembersWithRole, r.community, r.channelID, roles, maxNotified, args.From.Group())
 		var err error
-		if approvers, err = pgx.CollectRows(rows, pgx.RowTo[string]); err != nil {
+		if approvers, err = sqlMembersWithRole(membersWithRoleArgs{
+			Community: r.community, ChannelID: r.channelID, Roles: roles, Limit: maxNotified,
+			Group: args.From.Group(),
+		}).All(ctx, e.db); err != nil {
 			return fmt.Errorf("list approvers: %w", err)
 		}
 	}
@@ -81,34 +111,39 @@ func (e *Engine) requestApproval(ctx context.Context, r *run, args workflow.Args
 // queueApprovalChanges inserts a new approval, or cancels the pending approval of a run that ended.
 func queueApprovalChanges(b *pgx.Batch, r *run) {
 	if a := r.approval; a != nil {
-		b.Queue(sqlInsertApproval, a.Ref, a.Token, r.id, r.step().ID, r.Step, a.Approver, r.WakeAt, a.Excluded)
+		sqlInsertApproval(insertApprovalArgs{
+			Ref: a.Ref, Token: a.Token, Run: r.id, StepID: r.step().ID, Step: r.Step, Approver: a.Approver,
+			WakeAt: r.WakeAt, Excluded: a.Excluded,
+		}).Queue(b)
 	}
 	if r.loadedStatus == api.StatusWaitingApproval && r.status.Ended() {
-		b.Queue(sqlCancelApproval, r.id, api.StatusCanceled)
+		sqlCancelApproval(r.id, api.StatusCanceled).Queue(b)
 	}
 }
 
 // resumeApproval applies the approval's outcome. While it is pending, it returns remaining.
 func (e *Engine) resumeApproval(ctx context.Context, r *run, remaining time.Duration) (time.Duration, error) {
-	var status api.RunStatus
-	var approver, note string
 	ref := api.ApprovalRef(r.stepKey())
-	if err := e.db.QueryRow(ctx, sqlApprovalOutcome, ref[:], remaining <= 0).Scan(&status, &approver, &note); err != nil {
+	var row approvalOutcomeRow
+	if err := sqlApprovalOutcome(ref, remaining <= 0).Scan(ctx, e.db, &row); err != nil {
 		return 0, fmt.Errorf("read approval: %w", err)
 	}
-	if status == api.StatusPending {
+	if row.Status == api.StatusPending {
 		return remaining, nil
 	}
-	granted := status == api.StatusGranted
-	r.result().Output = fields{"approved": granted, "status": string(status), "approver": approver, "note": note}
+	granted := row.Status == api.StatusGranted
+	r.result().Output = fields{
+		"approved": granted, "status": string(row.Status), "approver": row.Approver,
+		"note": row.Note,
+	}
 	// Expiry is announced as a denial, so that clients can dismiss the request.
 	k := nostr.KindApprovalDenied
 	if granted {
 		k = nostr.KindApprovalGranted
 	}
-	r.emit(k, time.Now(), fields{"step_id": r.step().ID, "status": status, "approver": approver, "note": note},
+	r.emit(k, time.Now(), fields{"step_id": r.step().ID, "status": row.Status, "approver": row.Approver, "note": row.Note},
 		nostr.Tag{"d", ref.String()})
-	switch status {
+	switch row.Status {
 	case api.StatusGranted:
 		r.completeStep()
 	case api.StatusDenied:
@@ -123,7 +158,7 @@ func (e *Engine) resumeApproval(ctx context.Context, r *run, remaining time.Dura
 // becomes stale.
 func (e *Engine) wakeApproval(ctx context.Context, tx pgx.Tx, ref string) error {
 	var args advanceArgs
-	err := tx.QueryRow(ctx, sqlRunAwaiting, ref).Scan(&args.Run, &args.Revision)
+	err := sqlRunAwaiting(ref).Scan(ctx, tx, &args)
 	if err == nil {
 		_, err = e.jobs.InsertTx(ctx, tx, args, nil)
 	}

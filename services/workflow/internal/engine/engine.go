@@ -31,6 +31,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/limit"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/safehttp"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/pkg/tenant"
@@ -185,11 +186,13 @@ func (e *Engine) Run(ctx context.Context, ready func()) error {
 	return nil
 }
 
+var sqlIsPooled = stmt.Query1[uint32, bool](`SELECT pg_backend_pid() <> $1::bigint`)
+
 func (e *Engine) startJobs(ctx context.Context) (*river.Client[pgx.Tx], error) {
 	var pooled bool
 	err := e.db.AcquireFunc(ctx, func(conn *pgxpool.Conn) error {
 		// A pooler sends its own process ID in the startup handshake.
-		return conn.QueryRow(ctx, `SELECT pg_backend_pid() <> $1::bigint`, conn.Conn().PgConn().PID()).Scan(&pooled)
+		return sqlIsPooled(conn.Conn().PgConn().PID()).Scan(ctx, conn, &pooled)
 	})
 	if err != nil {
 		return nil, err
@@ -254,14 +257,16 @@ func (w *advanceWorker) Work(ctx context.Context, job *river.Job[advanceArgs]) e
 	return nil
 }
 
+var sqlSource = stmt.Query2[uuid.UUID, []byte, string](`
+SELECT source FROM workflow.versions WHERE definition = $1 AND version = $2`)
+
 // definition returns a compiled version of the workflow with the given key.
 func (e *Engine) definition(ctx context.Context, key uuid.UUID, version []byte) (*workflow.Definition, error) {
 	if d, ok := e.versions.Get(string(version)); ok {
 		return d, nil
 	}
 	var source string
-	err := e.db.QueryRow(ctx, `SELECT source FROM workflow.versions WHERE definition = $1 AND version = $2`,
-		key, version).Scan(&source)
+	err := sqlSource(key, version).Scan(ctx, e.db, &source)
 	if err != nil {
 		return nil, fmt.Errorf("read workflow version %x: %w", version, err)
 	}

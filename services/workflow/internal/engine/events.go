@@ -19,6 +19,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
@@ -51,27 +52,47 @@ const (
 	maxFilterCharge = 100 * time.Millisecond
 )
 
-// Moves the cursor, without waiting for the disk, unless the batch has a command ($5), a workflow may
-// listen, or it has messages ($6) and the community has subscribers. It reads definitions because that
-// is much cheaper than live_definitions.
-const sqlPassUnheard = `
+type passUnheardArgs struct {
+	Move        string
+	Community   tenant.ID
+	Channels    []int64
+	Types       []string
+	HasCommand  bool
+	HasMessages bool
+}
+
+type passUnheardRow struct {
+	Notifies bool
+	Passed   bool
+}
+
+// sqlPassUnheard moves the cursor, without waiting for the disk, unless the batch has a command
+// (@has_command), a workflow may listen, or it has messages (@has_messages) and the community has
+// subscribers. It reads definitions because that is much cheaper than live_definitions.
+var sqlPassUnheard = stmt.Query[passUnheardArgs, passUnheardRow](`
 SELECT notifies, CASE WHEN notifies OR heard THEN false
-    ELSE commitlog.advance($1) AND set_config('synchronous_commit', 'off', true) = 'off' END
+    ELSE commitlog.advance(@move) AND set_config('synchronous_commit', 'off', true) = 'off' END AS passed
 FROM (
-    SELECT $6 AND (SELECT pubkey FROM workflow.subscribers WHERE community_id = $2 ORDER BY pubkey LIMIT 1) IS NOT NULL
-        AS notifies, $5 OR EXISTS (SELECT FROM workflow.definitions
-        WHERE community_id = $2 AND channel_id = ANY ($3) AND trigger_type = ANY ($4)) AS heard
+    SELECT @has_messages AND (SELECT pubkey FROM workflow.subscribers WHERE community_id = @community
+        ORDER BY pubkey LIMIT 1) IS NOT NULL
+        AS notifies, @has_command OR EXISTS (SELECT FROM workflow.definitions
+        WHERE community_id = @community AND channel_id = ANY (@channels) AND trigger_type = ANY (@types)) AS heard
     OFFSET 0
-) AS batch`
+) AS batch`)
 
-// Returns the chain of run $1 and its size. A run that no event triggered starts its own chain.
-const sqlChain = `
-SELECT c.id, (SELECT count(*) FROM workflow.runs WHERE chain = c.id)
-FROM (SELECT coalesce((SELECT chain FROM workflow.runs WHERE id = $1), $1) AS id) c`
+type chainRow struct {
+	ID   uuid.UUID
+	Runs int
+}
 
-const sqlThreadPosition = `
-SELECT encode(root_id, 'hex'), encode(parent_id, 'hex') FROM workflow.replies
-WHERE community_id = $1 AND id = decode($2, 'hex')`
+// sqlChain returns the chain of run $1 and its size. A run that no event triggered starts its own chain.
+var sqlChain = stmt.Query1[uuid.UUID, chainRow](`
+SELECT c.id, (SELECT count(*) FROM workflow.runs WHERE chain = c.id) AS runs
+FROM (SELECT coalesce((SELECT chain FROM workflow.runs WHERE id = $1), $1) AS id) c`)
+
+var sqlThreadPosition = stmt.Query2[tenant.ID, string, workflow.Trigger](`
+SELECT encode(root_id, 'hex') AS root_id, encode(parent_id, 'hex') AS parent_id FROM workflow.replies
+WHERE community_id = $1 AND id = decode($2, 'hex')`)
 
 var commands = []nostr.Kind{nostr.KindTriggerWorkflow, nostr.KindGrantApproval, nostr.KindDenyApproval}
 
@@ -173,9 +194,14 @@ func (e *Engine) passUnheard(ctx context.Context, b *commitlog.Batch) (passed, n
 	if hasCommand && !hasMessages {
 		return false, false, nil
 	}
-	err = e.db.QueryRow(ctx, sqlPassUnheard,
-		b.Move(), b.Community, slices.Collect(maps.Keys(channels)), slices.Collect(maps.Keys(types)), hasCommand,
-		hasMessages).Scan(&notifies, &passed)
+	var row passUnheardRow
+	args := passUnheardArgs{
+		Move: b.Move(), Community: b.Community, Channels: slices.Collect(maps.Keys(channels)),
+		Types: slices.Collect(maps.Keys(types)), HasCommand: hasCommand, HasMessages: hasMessages,
+	}
+	err = sqlPassUnheard(args).Scan(ctx, e.db, &row)
+	notifies = row.Notifies
+	passed = row.Passed
 	if err != nil {
 		return false, false, fmt.Errorf("check for listening workflows: %w", err)
 	}
@@ -220,9 +246,7 @@ func (e *Engine) findListeners(ctx context.Context, messages []*commitlog.Messag
 	if len(channels) == 0 {
 		return listeners, nil
 	}
-	found, err := e.findWorkflows(ctx,
-		`(community_id, channel_id, trigger_type) IN (SELECT * FROM unnest($1::bigint[], $2::bigint[], $3::text[]))`,
-		communities, channels, types)
+	found, err := e.findWorkflows(ctx, sqlByTrigger(communities, channels, types))
 	for _, w := range found {
 		src := source{w.Community, w.ChannelID, w.Channel, w.On}
 		listeners[src] = append(listeners[src], w)
@@ -300,18 +324,19 @@ func (s *starter) joinChain(
 	ctx context.Context, community tenant.ID, ev *nostr.Event, t *workflow.Trigger,
 ) (int, error) {
 	t.Chain = new(uuid.NewSHA1(uuid.Nil, fmt.Appendf(nil, "%d:%s", community, ev.ID)))
-	var runs int
+	var row chainRow
 	for tag := range ev.Tags.All(kind.WorkflowTag) {
 		if len(tag) != 5 { // name, workflow, run, step and depth; see publishAsOwner
 			continue
 		}
 		parent, _ := uuid.Parse(tag[2])
 		t.Depth, _ = strconv.Atoi(tag[4])
-		if err := s.tx.QueryRow(ctx, sqlChain, parent).Scan(t.Chain, &runs); err != nil {
+		if err := sqlChain(parent).Scan(ctx, s.tx, &row); err != nil {
 			return 0, fmt.Errorf("count chained runs: %w", err)
 		}
+		*t.Chain = row.ID
 	}
-	return runs, nil
+	return row.Runs, nil
 }
 
 // eventTrigger describes ev. Unlike Buzz, it ignores the actor tag, which any client could forge.
@@ -348,7 +373,7 @@ func (s *starter) eventTrigger(ctx context.Context, src source, ev *nostr.Event)
 		}
 	}
 	if ev.Tags.Count("e") > 0 {
-		err := s.tx.QueryRow(ctx, sqlThreadPosition, src.community, t.MessageID).Scan(&t.RootID, &t.ParentID)
+		err := sqlThreadPosition(src.community, t.MessageID).Scan(ctx, s.tx, t)
 		if err != nil && !errors.Is(err, pgx.ErrNoRows) {
 			return nil, fmt.Errorf("read thread position: %w", err)
 		}

@@ -8,11 +8,13 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 )
@@ -20,10 +22,20 @@ import (
 // maxPageBytes ends a page of runs early if their traces are large.
 const maxPageBytes = 2 << 20
 
-const (
-	// Workflows share an ID if one was hidden from the other's owner. The user's own comes first, and
-	// then the oldest, so that a copy cannot take the place of the original.
-	sqlOpenHistory = `
+type openHistoryRow struct {
+	Key       uuid.UUID
+	H         string
+	Suspended bool
+	IsOwner   bool
+	Role      string
+	CanWrite  bool
+	Archived  bool
+	Moderates bool
+}
+
+// sqlOpenHistory workflows share an ID if one was hidden from the other's owner. The user's own comes
+// first, and then the oldest, so that a copy cannot take the place of the original.
+var sqlOpenHistory = stmt.Query3[tenant.ID, uuid.UUID, nostr.PubKey, openHistoryRow](`
 SELECT d.key, d.h, d.suspended, d.owner = $3 AS is_owner,
     workflow.channel_role($1, d.channel_id, $3, false) AS role,
     workflow.channel_role($1, d.channel_id, $3, true) IS NOT NULL AS can_write,
@@ -33,26 +45,31 @@ SELECT d.key, d.h, d.suspended, d.owner = $3 AS is_owner,
         WHERE m.community_id = $1 AND m.channel_id = d.channel_id AND m.pubkey = $3) AS moderates
 FROM workflow.live_definitions d
 WHERE d.community_id = $1 AND d.id = $2 AND workflow.channel_role($1, d.channel_id, $3, false) IS NOT NULL
-ORDER BY is_owner DESC, d.created_at LIMIT 1`
+ORDER BY is_owner DESC, d.created_at LIMIT 1`)
 
-	sqlSelectRuns = `
-SELECT id, encode(version, 'hex'), trigger, status, state, created_at,
-    floor(extract(epoch FROM started_at))::bigint, floor(extract(epoch FROM completed_at))::bigint,
-    octet_length(state::text)
-FROM workflow.runs WHERE definition = $1 AND `
+const selectRuns = `
+SELECT id, encode(version, 'hex') AS version, trigger AS cause, status, state, created_at AS created,
+    floor(extract(epoch FROM started_at))::bigint AS started_at,
+    floor(extract(epoch FROM completed_at))::bigint AS completed_at, octet_length(state::text) AS size
+FROM workflow.runs WHERE definition = @definition AND `
 
-	sqlSkips = `
-SELECT reason, count, message, message_id, floor(extract(epoch FROM last_at))::bigint
-FROM workflow.skips WHERE definition = $1 ORDER BY last_at DESC`
+type skipRow struct {
+	api.Skip
+	Text []byte
+}
 
-	// The columns are in the order of workflow.Approval.
-	sqlApprovals = `
-SELECT token, encode(ref, 'hex'), $2::uuid, run_id, step_id, step_index, approver, status,
-    coalesce(encode(decided_by, 'hex'), ''), note,
-    floor(extract(epoch FROM expires_at))::bigint, floor(extract(epoch FROM created_at))::bigint,
-    ARRAY(SELECT encode(key, 'hex') FROM unnest(excluded) AS key)
-FROM workflow.approvals WHERE run_id = $1 ORDER BY step_index`
-)
+var sqlSkips = stmt.Query1[uuid.UUID, skipRow](`
+SELECT reason, count, message AS text, message_id, floor(extract(epoch FROM last_at))::bigint AS last_at
+FROM workflow.skips WHERE definition = $1 ORDER BY skips.last_at DESC`)
+
+// The columns are in the order of workflow.Approval.
+var sqlApprovals = stmt.Query2[uuid.UUID, uuid.UUID, api.Approval](`
+SELECT token, encode(ref, 'hex') AS ref, $2::uuid AS workflow_id, run_id, step_id, step_index, approver, status,
+    coalesce(encode(decided_by, 'hex'), '') AS decided_by, note,
+    floor(extract(epoch FROM expires_at))::bigint AS expires_at, floor(extract(epoch FROM created_at))::bigint
+        AS created_at,
+    ARRAY(SELECT encode(key, 'hex') FROM unnest(excluded) AS key) AS excluded
+FROM workflow.approvals WHERE run_id = $1 ORDER BY step_index`)
 
 // ErrNotFound is the response for a workflow that is missing, hidden or in another community.
 var ErrNotFound = fault.New(fault.NotFound, "workflow not found")
@@ -76,34 +93,36 @@ func (e *Engine) OpenHistory(
 	ctx context.Context, community tenant.ID, id uuid.UUID, user nostr.PubKey,
 ) (*History, error) {
 	h := &History{engine: e, id: id, user: user, community: community}
-	var role string
-	var canWrite, archived, moderates bool
-	err := e.db.QueryRow(ctx, sqlOpenHistory, community, id, user[:]).
-		Scan(&h.key, &h.channel, &h.suspended, &h.isOwner, &role, &canWrite, &archived, &moderates)
+	row, err := sqlOpenHistory(community, id, user).One(ctx, e.db)
+	h.key = row.Key
+	h.channel = row.H
+	h.suspended = row.Suspended
+	h.isOwner = row.IsOwner
 	if errors.Is(err, pgx.ErrNoRows) {
 		return nil, ErrNotFound
 	} else if err != nil {
 		return nil, fmt.Errorf("read workflow: %w", err)
 	}
-	h.isAdmin = canWrite && workflow.IsAdmin(role)
-	h.mayStop = (canWrite || archived) && (workflow.IsAdmin(role) || moderates)
-	h.manages = canWrite && h.mayStop
+	h.isAdmin = row.CanWrite && workflow.IsAdmin(row.Role)
+	h.mayStop = (row.CanWrite || row.Archived) && (workflow.IsAdmin(row.Role) || row.Moderates)
+	h.manages = row.CanWrite && h.mayStop
 	return h, nil
 }
 
 type runRow struct {
 	api.Run
-	createdAt time.Time
-	size      int
+	Cause   workflow.Trigger
+	State   state
+	Created time.Time
+	Size    int
 }
 
-func (h *History) scanRun(row pgx.Row) (r runRow, err error) {
-	var trigger workflow.Trigger
-	var s state
-	err = row.Scan(&r.ID, &r.Version, &trigger, &r.Status, &s, &r.createdAt, &r.StartedAt, &r.CompletedAt, &r.size)
+func (h *History) describe(row *runRow) api.Run {
+	r := row.Run
+	s := row.State
 	r.WorkflowID = h.id
-	r.Trigger = string(trigger.Type)
-	r.CreatedAt = r.createdAt.Unix()
+	r.Trigger = string(row.Cause.Type)
+	r.CreatedAt = row.Created.Unix()
 	r.CurrentStep = s.Step
 	r.Trace = append([]api.StepResult{}, s.Trace...)
 	if r.Status == api.StatusWaiting {
@@ -113,8 +132,18 @@ func (h *History) scanRun(row pgx.Row) (r runRow, err error) {
 		r.ErrorCode = s.Failure.Code
 		r.ErrorMessage = s.Failure.Message
 	}
-	return r, err
+	return r
 }
+
+type runsArgs struct {
+	Definition uuid.UUID
+	Before     pgtype.Timestamptz
+	BeforeID   uuid.UUID
+	Limit      int
+}
+
+var sqlRuns = stmt.Query[runsArgs, *runRow](
+	selectRuns + `(created_at, id) < (@before, @before_id) ORDER BY created_at DESC, id DESC LIMIT @limit`)
 
 // Runs returns up to limit runs that precede the cursor. The zero cursor selects the newest runs.
 func (h *History) Runs(ctx context.Context, cursor api.RunCursor, limit int) (api.RunList, error) {
@@ -123,47 +152,56 @@ func (h *History) Runs(ctx context.Context, cursor api.RunCursor, limit int) (ap
 	if err != nil {
 		return list, fmt.Errorf("list skipped triggers: %w", err)
 	}
-	var before any = cursor.Before
+	before := pgtype.Timestamptz{Time: cursor.Before, Valid: true}
 	if cursor.Before.IsZero() {
-		before = "infinity"
+		before.InfinityModifier = pgtype.Infinity
 	}
-	rows, _ := h.engine.db.Query(ctx,
-		sqlSelectRuns+`(created_at, id) < ($2, $3) ORDER BY created_at DESC, id DESC LIMIT $4`,
-		h.key, before, cursor.BeforeID, limit+1)
-	defer rows.Close()
-	for size := 0; rows.Next(); {
+	args := runsArgs{Definition: h.key, Before: before, BeforeID: cursor.BeforeID, Limit: limit + 1}
+	size := 0
+	err = sqlRuns(args).Each(ctx, h.engine.db, func(row *runRow) error {
 		if len(list.Runs) == limit || size > maxPageBytes {
 			list.Next = &cursor
-			break
+			return nil
 		}
-		r, err := h.scanRun(rows)
-		if err != nil {
-			return list, fmt.Errorf("list runs: %w", err)
-		}
-		list.Runs = append(list.Runs, r.Run)
-		size += r.size
-		cursor = api.RunCursor{Before: r.createdAt.UTC(), BeforeID: r.ID}
+		list.Runs = append(list.Runs, h.describe(row))
+		size += row.Size
+		cursor = api.RunCursor{Before: row.Created.UTC(), BeforeID: row.ID}
+		return nil
+	})
+	if err != nil {
+		return list, fmt.Errorf("list runs: %w", err)
 	}
-	return list, rows.Err()
+	return list, nil
 }
 
 func (h *History) skips(ctx context.Context) ([]api.Skip, error) {
-	rows, _ := h.engine.db.Query(ctx, sqlSkips, h.key)
-	return pgx.CollectRows(rows, func(row pgx.CollectableRow) (s api.Skip, err error) {
-		var message []byte
-		err = row.Scan(&s.Reason, &s.Count, &message, &s.MessageID, &s.LastAt)
-		s.Message = string(message)
-		return s, err
+	skips := []api.Skip{}
+	err := sqlSkips(h.key).Each(ctx, h.engine.db, func(row skipRow) error {
+		row.Message = string(row.Text)
+		skips = append(skips, row.Skip)
+		return nil
 	})
+	return skips, err
 }
+
+type runQueryArgs struct {
+	Definition uuid.UUID
+	ID         uuid.UUID
+}
+
+var sqlRun = stmt.Query[runQueryArgs, *runRow](selectRuns + `id = @id`)
 
 // Run returns one run, or a fault.NotFound error.
 func (h *History) Run(ctx context.Context, id uuid.UUID) (api.Run, error) {
-	r, err := h.scanRun(h.engine.db.QueryRow(ctx, sqlSelectRuns+`id = $2`, h.key, id))
+	args := runQueryArgs{Definition: h.key, ID: id}
+	row, err := sqlRun(args).One(ctx, h.engine.db)
 	if errors.Is(err, pgx.ErrNoRows) {
 		err = fault.New(fault.NotFound, "run not found")
 	}
-	return r.Run, err
+	if err != nil {
+		return api.Run{}, err
+	}
+	return h.describe(row), nil
 }
 
 // Approvals returns a run's approvals in step order.
@@ -171,8 +209,7 @@ func (h *History) Approvals(ctx context.Context, id uuid.UUID) (list api.Approva
 	if _, err := h.Run(ctx, id); err != nil {
 		return list, err
 	}
-	rows, _ := h.engine.db.Query(ctx, sqlApprovals, id, h.id)
-	list.Approvals, err = pgx.CollectRows(rows, pgx.RowToStructByPos[api.Approval])
+	list.Approvals, err = sqlApprovals(id, h.id).All(ctx, h.engine.db)
 	return list, err
 }
 

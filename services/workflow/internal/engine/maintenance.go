@@ -6,9 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/apiary-relay/apiary/pkg/commitlog"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/workflow/internal/sweep"
 )
@@ -21,9 +20,9 @@ const (
 )
 
 // River elects one of the running replicas for its own maintenance.
-const sqlIsLeader = `SELECT EXISTS (SELECT FROM workflow.river_leader WHERE leader_id = $1)`
+var sqlIsLeader = stmt.Query1[string, bool](`SELECT EXISTS (SELECT FROM workflow.river_leader WHERE leader_id = $1)`)
 
-// Conditions for sweep.Where.
+// Conditions for sweep.Delete.
 const (
 	whereRunOfDeleted = `definition IN (SELECT key FROM workflow.definitions t WHERE ` + whereDeleted + `)`
 	whereDeleted      = `NOT EXISTS (SELECT FROM workflow.live_definitions l WHERE l.key = t.key)`
@@ -32,19 +31,33 @@ const (
 AND NOT EXISTS (SELECT FROM workflow.definitions d WHERE d.key = t.definition AND d.version = t.version)
 AND NOT EXISTS (SELECT FROM workflow.runs r WHERE r.definition = t.definition AND r.version = t.version)`
 
-	// Matches all of community $1 if $2 is NULL, or else what user $2 created before $3.
-	wherePurgedDefinition = `community_id = $1 AND ($2::bytea IS NULL OR owner = $2 AND created_at < $3)`
+	// Matches all of community @community if @user is NULL, or else what user @user created before @before.
+	wherePurgedDefinition = `community_id = @community AND (@user::bytea IS NULL OR owner = @user
+    AND created_at < @before)`
 
-	wherePurgedRun = `definition IN (SELECT key FROM workflow.definitions WHERE community_id = $1) AND (
+	wherePurgedRun = `definition IN (SELECT key FROM workflow.definitions WHERE community_id = @community) AND (
     definition IN (SELECT key FROM workflow.definitions WHERE ` + wherePurgedDefinition + `)
-    OR author = $2 AND triggered_at < $3
-    OR EXISTS (SELECT FROM workflow.approvals a WHERE a.run_id = t.id AND a.decided_by = $2 AND a.created_at < $3))`
+    OR author = @user AND triggered_at < @before
+    OR EXISTS (SELECT FROM workflow.approvals a WHERE a.run_id = t.id AND a.decided_by = @user
+        AND a.created_at < @before))`
 )
+
+var sqlPruneRuns = stmt.Query1[time.Time, bool](sweep.Delete("runs", `completed_at < $1`))
+
+var sqlPruneRunsOfDeleted = stmt.Query0[bool](sweep.Delete("runs", whereRunOfDeleted))
+
+var sqlPruneDefinitions = stmt.Query0[bool](sweep.Delete("definitions", whereDeleted))
+
+var sqlPruneVersions = stmt.Query1[time.Time, bool](sweep.Delete("versions", whereUnusedVersion))
+
+var sqlPurgeRuns = stmt.Query[sweep.Scope, bool](sweep.Delete("runs", wherePurgedRun))
+
+var sqlPurgeDefinitions = stmt.Query[sweep.Scope, bool](sweep.Delete("definitions", wherePurgedDefinition))
 
 // Tick calls tick on one replica, so that the limits on schedules do not grow with their number.
 func (e *Engine) Tick(ctx context.Context) error {
 	var isLeader bool
-	if err := e.db.QueryRow(ctx, sqlIsLeader, e.id).Scan(&isLeader); err != nil {
+	if err := sqlIsLeader(e.id).Scan(ctx, e.db, &isLeader); err != nil {
 		return fmt.Errorf("find the leader: %w", err)
 	}
 	if !isLeader {
@@ -53,12 +66,14 @@ func (e *Engine) Tick(ctx context.Context) error {
 	return e.tick(ctx, time.Now())
 }
 
+var sqlPendingCommunities = stmt.Query0[tenant.ID](`
+SELECT DISTINCT community_id FROM workflow.runs WHERE status = 'pending'`)
+
 // tick fires due schedules. It also admits pending runs, in case a replica crashed just after
 // inserting one or a purge freed a slot.
 func (e *Engine) tick(ctx context.Context, now time.Time) error {
 	errs := []error{e.fireSchedules(ctx, now)}
-	rows, _ := e.db.Query(ctx, `SELECT DISTINCT community_id FROM workflow.runs WHERE status = 'pending'`)
-	communities, err := pgx.CollectRows(rows, pgx.RowTo[tenant.ID])
+	communities, err := sqlPendingCommunities().All(ctx, e.db)
 	for _, community := range communities {
 		errs = append(errs, e.admit(ctx, community))
 	}
@@ -72,19 +87,18 @@ func (e *Engine) Prune(ctx context.Context) (more bool, err error) { return e.pr
 func (e *Engine) prune(ctx context.Context, now time.Time) (more bool, err error) {
 	cutoff := now.Add(-e.cfg.RunRetention)
 	return sweep.Prune(ctx, e.db,
-		sweep.Where("runs", `completed_at < $1`, cutoff),
-		sweep.Where("runs", whereRunOfDeleted),
-		sweep.Where("definitions", whereDeleted),
-		sweep.Where("versions", whereUnusedVersion, cutoff),
+		sqlPruneRuns(cutoff),
+		sqlPruneRunsOfDeleted(),
+		sqlPruneDefinitions(),
+		sqlPruneVersions(cutoff),
 	)
 }
 
 // Purge deletes a batch of a community's workflows. For a user, it deletes their own and the runs that
 // they triggered or decided. It implements commitlog.Consumer.Purge.
 func (e *Engine) Purge(ctx context.Context, p commitlog.Purge) (done bool, err error) {
-	args := sweep.PurgeArgs(p)
 	return sweep.Purge(ctx, e.db,
-		sweep.Where("runs", wherePurgedRun, args...),
-		sweep.Where("definitions", wherePurgedDefinition, args...),
+		sqlPurgeRuns(sweep.ScopeOf(p)),
+		sqlPurgeDefinitions(sweep.ScopeOf(p)),
 	)
 }

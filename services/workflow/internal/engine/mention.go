@@ -8,29 +8,31 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/mention"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
 // maxNotified limits the p tags of a message or approval request.
 const maxNotified = 50
 
-const sqlProfiles = `
-SELECT encode(pubkey, 'hex'), profile FROM workflow.channel_members
-WHERE community_id = $1 AND channel_id = $2 ORDER BY added_at LIMIT 5000`
+type profilesRow struct {
+	Key     string
+	Profile eventlog.JSON
+}
+
+var sqlProfiles = stmt.Query2[tenant.ID, int64, profilesRow](`
+SELECT encode(pubkey, 'hex') AS key, profile FROM workflow.channel_members
+WHERE community_id = $1 AND channel_id = $2 ORDER BY added_at LIMIT 5000`)
 
 // resolveMentions sets r.Mentions to the channel members that text names as @Name. Clients and
 // agents are notified only by p tags. It also sets r.Prompts.
 func (e *Engine) resolveMentions(ctx context.Context, r *run, text string) error {
 	keysByName := map[string][]string{}
-	var key string
-	var profile eventlog.JSON
-	rows, _ := e.db.Query(ctx, sqlProfiles, r.community, r.channelID)
-	_, err := pgx.ForEachRow(rows, []any{&key, &profile}, func() error {
-		if name := strings.ToLower(displayName(profile)); name != "" && len(name) <= 256 {
-			keysByName[name] = append(keysByName[name], key)
+	err := sqlProfiles(r.community, r.channelID).Each(ctx, e.db, func(row profilesRow) error {
+		if name := strings.ToLower(displayName(row.Profile)); name != "" && len(name) <= 256 {
+			keysByName[name] = append(keysByName[name], row.Key)
 		}
 		return nil
 	})

@@ -5,18 +5,23 @@ import (
 	"errors"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
+
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 )
 
-// Index: runs_unfinished.
-const sqlCountUnfinished = `
-SELECT s.status, count(r.id)
+type countUnfinishedRow struct {
+	Status string
+	Count  int64
+}
+
+var sqlCountUnfinished = stmt.Query0[countUnfinishedRow](`
+SELECT s.status, count(r.id) AS count
 FROM unnest('{pending,running,waiting,waiting_approval}'::text[]) AS s (status)
 LEFT JOIN workflow.runs r ON r.status = s.status AND r.completed_at IS NULL
-GROUP BY s.status`
+GROUP BY s.status`)
 
 type metrics struct {
 	runs, skips, jobErrors metric.Int64Counter
@@ -40,12 +45,9 @@ func newMetrics(meter metric.Meter, db *pgxpool.Pool) (*metrics, error) {
 		metric.WithInt64Callback(func(ctx context.Context, o metric.Int64Observer) error {
 			ctx, cancel := context.WithTimeout(ctx, time.Second)
 			defer cancel()
-			var status string
-			var count int64
 			// While Postgres is unavailable, omit the gauge instead of failing the scrape.
-			rows, _ := db.Query(ctx, sqlCountUnfinished)
-			_, _ = pgx.ForEachRow(rows, []any{&status, &count}, func() error {
-				o.Observe(count, label("status", status))
+			_ = sqlCountUnfinished().Each(ctx, db, func(row countUnfinishedRow) error {
+				o.Observe(row.Count, label("status", row.Status))
 				return nil
 			})
 			return nil

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -12,26 +13,42 @@ import (
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 )
 
-const (
-	sqlListSecrets = `
+var sqlListSecrets = stmt.Query1[uuid.UUID, api.WorkflowSecret](`
 SELECT name, origin, floor(extract(epoch FROM updated_at))::bigint AS updated_at
-FROM workflow.secrets WHERE definition = $1 ORDER BY name`
+FROM workflow.secrets WHERE definition = $1 ORDER BY name`)
 
-	sqlReadSecrets = `SELECT name, origin, value FROM workflow.secrets WHERE definition = $1 AND name = ANY ($2)`
+type readSecretsRow struct {
+	Name   string
+	Origin string
+	Value  []byte
+}
 
-	// Keeps the count in sqlPutSecret exact.
-	sqlLockDefinition = `SELECT FROM workflow.definitions WHERE key = $1 FOR NO KEY UPDATE`
+var sqlReadSecrets = stmt.Query2[uuid.UUID, []string, readSecretsRow](`
+SELECT name, origin, value FROM workflow.secrets WHERE definition = $1 AND name = ANY ($2)`)
 
-	sqlPutSecret = `
+// sqlLockDefinition keeps the count in sqlPutSecret exact.
+var sqlLockDefinition = stmt.Exec1[uuid.UUID](`SELECT FROM workflow.definitions WHERE key = $1 FOR NO KEY UPDATE`)
+
+type putSecretArgs struct {
+	Key        uuid.UUID
+	Name       string
+	Origin     string
+	Value      []byte
+	MaxSecrets int
+}
+
+var sqlPutSecret = stmt.Exec[putSecretArgs](`
 INSERT INTO workflow.secrets (definition, name, origin, value)
-SELECT $1, $2, $3, $4 WHERE (SELECT count(*) FROM workflow.secrets WHERE definition = $1 AND name <> $2) < $5
-ON CONFLICT (definition, name) DO UPDATE SET origin = excluded.origin, value = excluded.value, updated_at = now()`
+SELECT @key, @name, @origin, @value WHERE (SELECT count(*) FROM workflow.secrets WHERE definition = @key
+    AND name <> @name) < @max_secrets
+ON CONFLICT (definition, name) DO UPDATE SET origin = excluded.origin, value = excluded.value, updated_at = now()`)
 
-	sqlDeleteSecret = `DELETE FROM workflow.secrets WHERE definition = $1 AND name = $2`
-)
+var sqlDeleteSecret = stmt.Exec2[uuid.UUID, string](`
+DELETE FROM workflow.secrets WHERE definition = $1 AND name = $2`)
 
 var errSecretsOwner = fault.New(fault.Restricted, "only the workflow's owner may change its secrets")
 
@@ -59,10 +76,13 @@ func (h *History) SetSecret(ctx context.Context, name string, secret api.SecretV
 		return fault.New(fault.Invalid, "the origin must have only a scheme, a host and a port")
 	}
 	return h.change(ctx, "workflow.secret_set", func(tx pgx.Tx) error {
-		if _, err := tx.Exec(ctx, sqlLockDefinition, h.key); err != nil {
+		if _, err := sqlLockDefinition(h.key).Exec(ctx, tx); err != nil {
 			return err
 		}
-		tag, err := tx.Exec(ctx, sqlPutSecret, h.key, name, origin, []byte(secret.Value), workflow.MaxSecrets)
+		args := putSecretArgs{
+			Key: h.key, Name: name, Origin: origin, Value: []byte(secret.Value), MaxSecrets: workflow.MaxSecrets,
+		}
+		tag, err := sqlPutSecret(args).Exec(ctx, tx)
 		if err == nil && tag.RowsAffected() == 0 {
 			return fault.New(fault.Restricted, fmt.Sprintf("a workflow can have at most %d secrets", workflow.MaxSecrets)).
 				WithCode(errcode.LimitReached)
@@ -80,7 +100,7 @@ func (h *History) DeleteSecret(ctx context.Context, name string) error {
 		return fault.New(fault.Invalid, err.Error())
 	}
 	return h.change(ctx, "workflow.secret_deleted", func(tx pgx.Tx) error {
-		tag, err := tx.Exec(ctx, sqlDeleteSecret, h.key, name)
+		tag, err := sqlDeleteSecret(h.key, name).Exec(ctx, tx)
 		if err == nil && tag.RowsAffected() == 0 {
 			return fault.New(fault.NotFound, "secret not found")
 		}
@@ -106,12 +126,9 @@ func (e *Engine) render(ctx context.Context, r *run) (workflow.Args, error) {
 	names := r.step().Secrets()
 	origins := map[string]string{}
 	if len(names) > 0 {
-		var name, origin string
-		var value []byte
-		rows, _ := e.db.Query(ctx, sqlReadSecrets, r.key, names)
-		_, err := pgx.ForEachRow(rows, []any{&name, &origin, &value}, func() error {
-			scope.SetSecret(name, string(value))
-			origins[name] = origin
+		err := sqlReadSecrets(r.key, names).Each(ctx, e.db, func(row readSecretsRow) error {
+			scope.SetSecret(row.Name, string(row.Value))
+			origins[row.Name] = row.Origin
 			return nil
 		})
 		if err != nil {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
@@ -19,43 +18,75 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	"github.com/apiary-relay/apiary/services/workflow/internal/budget"
 )
 
-const (
-	sqlSelectWorkflows = `
-SELECT key, id, community_id, channel_id, h, version, trigger_type, owner_role, next_fire_at, created_at, suspended,
-    workflow.person(community_id, owner)
+const selectWorkflows = `
+SELECT key, id, community_id AS community, channel_id, h AS channel, version, trigger_type AS on, owner_role,
+    next_fire_at, created_at, suspended, workflow.person(community_id, owner)
 FROM workflow.live_definitions WHERE `
 
-	sqlInsertRun = `
+var sqlByWebhook = stmt.Query3[tenant.ID, uuid.UUID, []byte, *liveWorkflow](
+	selectWorkflows + `community_id = $1 AND id = $2 AND secret_hash = $3`)
+
+var sqlStillDue = stmt.Query2[[]uuid.UUID, time.Time, *liveWorkflow](
+	selectWorkflows + `key = ANY ($1) AND next_fire_at <= $2 ORDER BY array_position($1, key)`)
+
+var sqlByTrigger = stmt.Query3[[]int64, []int64, []string, *liveWorkflow](`
+SELECT w.* FROM (SELECT DISTINCT * FROM unnest($1::bigint[], $2::bigint[], $3::text[]) AS q (community, channel, type))
+    AS q
+CROSS JOIN LATERAL (` + selectWorkflows + `
+    community_id = q.community AND channel_id = q.channel AND trigger_type = q.type OFFSET 0) AS w`)
+
+type insertRunArgs struct {
+	liveWorkflow
+	Run         uuid.UUID
+	Trigger     *workflow.Trigger
+	Author      string
+	PayloadHash []byte
+	Timestamp   int64
+	Chain       *uuid.UUID
+	Weight      int
+}
+
+var sqlInsertRun = stmt.Exec[insertRunArgs](`
 INSERT INTO workflow.runs (
     id, community_id, definition, version, trigger, author, payload_hash, triggered_at, chain, person, weight)
-SELECT $1, $2, $3, $4, $5, decode(nullif($6, ''), 'hex'), $7, to_timestamp($8::bigint), $9, $10, $11
-WHERE NOT workflow.backlog_full($3)
-ON CONFLICT DO NOTHING`
+SELECT @run, @community, @key, @version, @trigger, decode(nullif(@author, ''), 'hex'), @payload_hash,
+    to_timestamp(@timestamp::bigint), @chain, @person, @weight
+WHERE NOT workflow.backlog_full(@key)
+ON CONFLICT DO NOTHING`)
 
-	// Index: runs_pending.
-	sqlBacklog = `
-SELECT coalesce(sum(weight), 0) FROM workflow.runs WHERE community_id = $1 AND person = $2 AND status = 'pending'`
+var sqlBacklog = stmt.Query2[tenant.ID, []byte, int](`
+SELECT coalesce(sum(weight), 0) FROM workflow.runs WHERE community_id = $1 AND person = $2 AND status = 'pending'`)
 
-	// Returns up to $2 workflows that are due at $1, and up to $3 of each person. Communities take turns,
-	// and so do the people within each. Index: definitions_due.
-	sqlDue = `
+// sqlDue returns up to $2 workflows that are due at $1, and up to $3 of each person. Communities take
+// turns, and so do the people within each.
+var sqlDue = stmt.Query3[time.Time, int, int, uuid.UUID](`
 SELECT key FROM (
     SELECT key, community_id, next_fire_at, row_number() OVER (
         PARTITION BY community_id, workflow.person(community_id, owner) ORDER BY next_fire_at) AS turn
     FROM workflow.live_definitions WHERE next_fire_at <= $1
 ) AS due WHERE turn <= $3
-ORDER BY row_number() OVER (PARTITION BY community_id ORDER BY turn, next_fire_at), next_fire_at LIMIT $2`
+ORDER BY row_number() OVER (PARTITION BY community_id ORDER BY turn, next_fire_at), next_fire_at LIMIT $2`)
 
-	sqlRecordSkip = `
-INSERT INTO workflow.skips AS s (definition, reason, count, message, message_id) VALUES ($1, $2, $3, $4, $5)
-ON CONFLICT (definition, reason) DO UPDATE SET count = s.count + $3, message = $4, message_id = $5, last_at = now()`
-)
+type recordSkipArgs struct {
+	Workflow  uuid.UUID
+	Reason    string
+	Count     int64
+	Message   []byte
+	MessageID string
+}
+
+var sqlRecordSkip = stmt.Exec[recordSkipArgs](`
+INSERT INTO workflow.skips AS s (definition, reason, count, message, message_id) VALUES (@workflow, @reason, @count,
+    @message, @message_id)
+ON CONFLICT (definition, reason) DO UPDATE SET count = s.count + @count, message = @message, message_id = @message_id,
+    last_at = now()`)
 
 const (
 	// maxPendingPerPerson limits the runs of one person's workflows that wait for a slot. A run counts
@@ -70,7 +101,7 @@ const (
 	fireTime = TickInterval / 2
 )
 
-// liveWorkflow is a row of sqlSelectWorkflows.
+// liveWorkflow is a row of selectWorkflows.
 type liveWorkflow struct {
 	Key, ID    uuid.UUID
 	Community  tenant.ID
@@ -89,9 +120,8 @@ func (w *liveWorkflow) payer() limit.Payer { return budget.Payer(w.Community, w.
 
 func (w *liveWorkflow) runID(dedupKey string) uuid.UUID { return uuid.NewSHA1(w.Key, []byte(dedupKey)) }
 
-func (e *Engine) findWorkflows(ctx context.Context, where string, args ...any) ([]*liveWorkflow, error) {
-	rows, _ := e.db.Query(ctx, sqlSelectWorkflows+where, args...)
-	list, err := pgx.CollectRows(rows, pgx.RowToAddrOfStructByPos[liveWorkflow])
+func (e *Engine) findWorkflows(ctx context.Context, query stmt.Rows[*liveWorkflow]) ([]*liveWorkflow, error) {
+	list, err := query.All(ctx, e.db)
 	if err != nil {
 		return nil, fmt.Errorf("find workflows: %w", err)
 	}
@@ -132,14 +162,8 @@ func (e *Engine) newStarter() *starter {
 	}
 }
 
-// querier is a pool or a transaction.
-type querier interface {
-	postgres.Querier
-	Exec(ctx context.Context, sql string, args ...any) (pgconn.CommandTag, error)
-}
-
 // conn returns the starter's transaction, or else the pool.
-func (s *starter) conn() querier {
+func (s *starter) conn() stmt.DB {
 	if s.tx != nil {
 		return s.tx
 	}
@@ -151,6 +175,8 @@ func (s *starter) skip(w *liveWorkflow, t *workflow.Trigger, reason *failure) *f
 	s.skips[key] = api.Skip{Count: s.skips[key].Count + 1, Message: reason.Message, MessageID: t.MessageID}
 	return reason
 }
+
+var sqlPayloadHash = stmt.Query1[uuid.UUID, []byte](`SELECT payload_hash FROM workflow.runs WHERE id = $1`)
 
 // start inserts a pending run with the given ID, unless it exists. If the trigger is skipped, start
 // records and returns the reason. payloadHash is nil except for webhooks.
@@ -180,7 +206,7 @@ func (s *starter) start(
 	}
 	storedHash := payloadHash
 	if err == nil && !inserted {
-		err = s.conn().QueryRow(ctx, `SELECT payload_hash FROM workflow.runs WHERE id = $1`, id).Scan(&storedHash)
+		err = sqlPayloadHash(id).Scan(ctx, s.conn(), &storedHash)
 	}
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
@@ -200,7 +226,7 @@ func (s *starter) backlog(ctx context.Context, w *liveWorkflow) (int, error) {
 	if known {
 		return backlog, nil
 	}
-	if err := s.conn().QueryRow(ctx, sqlBacklog, w.Community, w.Person).Scan(&backlog); err != nil {
+	if err := sqlBacklog(w.Community, w.Person).Scan(ctx, s.conn(), &backlog); err != nil {
 		return 0, fmt.Errorf("count pending runs: %w", err)
 	}
 	s.backlogs[w.payer()] = backlog
@@ -220,13 +246,16 @@ func weight(t *workflow.Trigger) int {
 func (s *starter) insertRun(
 	ctx context.Context, w *liveWorkflow, t *workflow.Trigger, id uuid.UUID, payloadHash []byte,
 ) (inserted bool, err error) {
-	args := []any{id, w.Community, w.Key, w.Version, t, t.Author, payloadHash, t.Timestamp, t.Chain, w.Person, weight(t)}
+	insert := sqlInsertRun(insertRunArgs{
+		liveWorkflow: *w, Run: id, Trigger: t, Author: t.Author, PayloadHash: payloadHash, Timestamp: t.Timestamp,
+		Chain: t.Chain, Weight: weight(t),
+	})
 	if t.Type != workflow.OnWebhook {
-		tag, err := s.conn().Exec(ctx, sqlInsertRun, args...)
+		tag, err := insert.Exec(ctx, s.conn())
 		return tag.RowsAffected() > 0, err
 	}
 	err = postgres.InTx(ctx, s.db, pgx.TxOptions{}, func(tx pgx.Tx) error {
-		tag, err := tx.Exec(ctx, sqlInsertRun, args...)
+		tag, err := insert.Exec(ctx, tx)
 		inserted = tag.RowsAffected() > 0
 		if err != nil || !inserted {
 			return err
@@ -275,8 +304,11 @@ func (s *starter) flush(ctx context.Context) error {
 		}
 	}
 	for key, skip := range s.skips {
-		_, err := s.conn().Exec(ctx, sqlRecordSkip,
-			key.workflow, key.reason, skip.Count, []byte(skip.Message), skip.MessageID)
+		args := recordSkipArgs{
+			Workflow: key.workflow, Reason: key.reason, Count: skip.Count, Message: []byte(skip.Message),
+			MessageID: skip.MessageID,
+		}
+		_, err := sqlRecordSkip(args).Exec(ctx, s.conn())
 		if err != nil {
 			return fmt.Errorf("record skipped trigger: %w", err)
 		}
@@ -305,8 +337,7 @@ func (e *Engine) StartHook(ctx context.Context, hook Hook) (uuid.UUID, error) {
 	// Matching the hash in SQL makes a wrong secret take the same path as a missing workflow.
 	secretHash := sha256.Sum256([]byte(hook.Secret))
 	payloadHash := sha256.Sum256(hook.Body)
-	found, err := e.findWorkflows(ctx, `community_id = $1 AND id = $2 AND secret_hash = $3`,
-		hook.Community, hook.Workflow, secretHash[:])
+	found, err := e.findWorkflows(ctx, sqlByWebhook(hook.Community, hook.Workflow, secretHash[:]))
 	if err != nil {
 		return uuid.Nil, err
 	}
@@ -346,6 +377,8 @@ func (e *Engine) StartHook(ctx context.Context, hook Hook) (uuid.UUID, error) {
 	return uuid.Nil, ErrNotFound
 }
 
+var sqlChainLength = stmt.Query1[uuid.UUID, int](`SELECT count(*) FROM workflow.runs WHERE chain = $1`)
+
 // joinCallerChain applies a workflow.ChainHeader to t. At a loop limit, it records and returns the
 // reason. The header needs no signature: the caller knows the hook's secret, and gains nothing that
 // omitting the header would not give.
@@ -363,7 +396,7 @@ func (s *starter) joinCallerChain(
 	t.Depth = chain.Depth
 	t.AgentReply = chain.AgentReply
 	var runs int
-	err = s.db.QueryRow(ctx, `SELECT count(*) FROM workflow.runs WHERE chain = $1`, chain.ID).Scan(&runs)
+	err = sqlChainLength(chain.ID).Scan(ctx, s.db, &runs)
 	if err != nil {
 		return nil, fmt.Errorf("count chained runs: %w", err)
 	}
@@ -389,15 +422,14 @@ func loopReason(w *liveWorkflow, t *workflow.Trigger, caller string, chainRuns i
 // instant, so concurrent and repeated calls fire each instant once. If several instants are due,
 // only the first one fires.
 func (e *Engine) fireSchedules(ctx context.Context, now time.Time) error {
-	rows, _ := e.db.Query(ctx, sqlDue, now, batchSize, maxFiredPerPerson)
-	keys, err := pgx.CollectRows(rows, pgx.RowTo[uuid.UUID])
+	keys, err := sqlDue(now, batchSize, maxFiredPerPerson).All(ctx, e.db)
 	if err != nil {
 		return fmt.Errorf("find due schedules: %w", err)
 	}
 	if len(keys) == 0 {
 		return nil
 	}
-	due, err := e.findWorkflows(ctx, `key = ANY ($1) AND next_fire_at <= $2 ORDER BY array_position($1, key)`, keys, now)
+	due, err := e.findWorkflows(ctx, sqlStillDue(keys, now))
 	s := e.newStarter()
 	deadline := time.Now().Add(fireTime)
 	for i, w := range due {
@@ -409,6 +441,17 @@ func (e *Engine) fireSchedules(ctx context.Context, now time.Time) error {
 	return errors.Join(err, s.flush(ctx))
 }
 
+type rescheduleArgs struct {
+	Key        uuid.UUID
+	Version    []byte
+	NextFireAt *time.Time
+	Next       time.Time
+}
+
+var sqlReschedule = stmt.Exec[rescheduleArgs](`
+UPDATE workflow.definitions SET next_fire_at = @next WHERE key = @key AND version = @version
+    AND next_fire_at = @next_fire_at`)
+
 func (s *starter) fire(ctx context.Context, w *liveWorkflow, now time.Time) error {
 	d, err := s.definition(ctx, w.Key, w.Version)
 	if err != nil {
@@ -419,9 +462,8 @@ func (s *starter) fire(ctx context.Context, w *liveWorkflow, now time.Time) erro
 		return err
 	}
 	next := d.Schedule.Next(now)
-	tag, err := s.db.Exec(ctx,
-		`UPDATE workflow.definitions SET next_fire_at = $4 WHERE key = $1 AND version = $2 AND next_fire_at = $3`,
-		w.Key, w.Version, w.NextFireAt, next)
+	args := rescheduleArgs{Key: w.Key, Version: w.Version, NextFireAt: w.NextFireAt, Next: next}
+	tag, err := sqlReschedule(args).Exec(ctx, s.db)
 	if err != nil {
 		return fmt.Errorf("advance schedule: %w", err)
 	}

@@ -4,15 +4,17 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
 
-const sqlSuspend = `UPDATE workflow.definitions SET suspended = $2 WHERE key = $1`
+var sqlSuspend = stmt.Exec2[uuid.UUID, bool](`UPDATE workflow.definitions SET suspended = $2 WHERE key = $1`)
 
 // State returns what the workflow's definition does not show.
 func (h *History) State(ctx context.Context) (api.WorkflowState, error) {
@@ -20,8 +22,7 @@ func (h *History) State(ctx context.Context) (api.WorkflowState, error) {
 	if !h.isOwner {
 		return state, nil
 	}
-	rows, _ := h.engine.db.Query(ctx, sqlListSecrets, h.key)
-	secrets, err := pgx.CollectRows(rows, pgx.RowToStructByName[api.WorkflowSecret])
+	secrets, err := sqlListSecrets(h.key).All(ctx, h.engine.db)
 	if err != nil {
 		return state, fmt.Errorf("list secrets: %w", err)
 	}
@@ -43,7 +44,7 @@ func (h *History) Suspend(ctx context.Context, suspended bool) error {
 	}
 	h.suspended = suspended
 	return h.change(ctx, action, func(tx pgx.Tx) error {
-		_, err := tx.Exec(ctx, sqlSuspend, h.key, suspended)
+		_, err := sqlSuspend(h.key, suspended).Exec(ctx, tx)
 		return err
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
@@ -14,36 +15,68 @@ import (
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	"github.com/apiary-relay/apiary/services/workflow/internal/budget"
 )
 
-const (
-	sqlLoadRun = `
+type loadRunRow struct {
+	Revision      int
+	Status        api.RunStatus
+	State         state
+	Trigger       workflow.Trigger
+	StepStartedAt *time.Time
+	Outbox        []draft
+	CommunityID   tenant.ID
+	Version       []byte
+	Key           uuid.UUID
+	ID            uuid.UUID
+	ChannelID     int64
+	Owner         []byte
+	SigningKey    []byte
+	OwnerRole     *string
+	Suspended     bool
+	Chain         uuid.UUID
+	MayCall       bool
+	Person        []byte
+	Quotas        map[string]int64
+}
+
+var sqlLoadRun = stmt.Query1[uuid.UUID, loadRunRow](`
 SELECT r.revision, r.status, r.state, r.trigger, r.step_started_at, r.outbox, r.community_id, r.version,
     d.key, d.id, d.channel_id, d.owner, d.signing_key,
     (SELECT owner_role FROM workflow.live_definitions WHERE key = r.definition) AS owner_role,
     d.suspended, coalesce(r.chain, r.id) AS chain,
     EXISTS (SELECT FROM workflow.communities c WHERE c.id = r.community_id AND c.outgoing_webhooks) AS may_call,
-    r.person, (SELECT overrides FROM workflow.quotas WHERE community_id = r.community_id)
+    r.person, (SELECT overrides FROM workflow.quotas WHERE community_id = r.community_id) AS quotas
 FROM workflow.runs r JOIN workflow.definitions d ON d.key = r.definition
-WHERE r.id = $1`
+WHERE r.id = $1`)
 
-	// $7 is NULL unless the run has ended.
-	sqlSaveRun = `
-UPDATE workflow.runs SET revision = revision + 1, status = $3, state = $4, outbox = $5, step_started_at = $6,
-    trigger = coalesce($7, trigger), completed_at = CASE WHEN $7 IS NOT NULL THEN now() END
-WHERE id = $1 AND revision = $2`
+type saveRunArgs struct {
+	ID            uuid.UUID
+	Revision      int
+	Status        api.RunStatus
+	State         state
+	Outbox        []draft
+	StepStartedAt *time.Time
+	FinalTrigger  *workflow.Trigger
+}
 
-	// Serializes a community's admissions. Take it before locking any run. The two-key form cannot
-	// collide with ingest's locks.
-	sqlLockSlots = `SELECT pg_advisory_xact_lock(hashtext('workflow.slots'), hashint8($1))`
+// @final_trigger is NULL unless the run has ended.
+var sqlSaveRun = stmt.Exec[saveRunArgs](`
+UPDATE workflow.runs SET revision = revision + 1, status = @status, state = @state, outbox = @outbox,
+    step_started_at = @step_started_at, trigger = coalesce(@final_trigger, trigger),
+    completed_at = CASE WHEN @final_trigger IS NOT NULL THEN now() END
+WHERE id = @id AND revision = @revision`)
 
-	// Fills the free slots of $2, giving each to the person who has the fewest, up to $3 per person. It
-	// skips from person to person in the index, so the size of a backlog does not matter.
-	// Indexes: runs_running, runs_pending.
-	sqlAdmit = `
+// sqlLockSlots serializes a community's admissions. Take it before locking any run. The two-key form
+// cannot collide with ingest's locks.
+var sqlLockSlots = stmt.Exec1[tenant.ID](`SELECT pg_advisory_xact_lock(hashtext('workflow.slots'), hashint8($1))`)
+
+// sqlAdmit fills the free slots of $2, giving each to the person who has the fewest, up to $3 per
+// person. It skips from person to person in the index, so the size of a backlog does not matter.
+var sqlAdmit = stmt.Query3[tenant.ID, int, int, advanceArgs](`
 WITH RECURSIVE waiting (person) AS (
     (SELECT person FROM workflow.runs WHERE community_id = $1 AND status = 'pending' ORDER BY person LIMIT 1)
     UNION ALL
@@ -67,8 +100,7 @@ WHERE id = ANY (ARRAY(
     ORDER BY coalesce(running.runs, 0) + row_number() OVER (PARTITION BY waiting.person ORDER BY oldest.created_at),
         oldest.created_at
     LIMIT (SELECT slots FROM free)))
-RETURNING id, revision`
-)
+RETURNING id AS run, revision`)
 
 // errStale means that another transaction has advanced or deleted the run.
 var errStale = errors.New("run changed concurrently")
@@ -80,27 +112,36 @@ func (e *Engine) load(ctx context.Context, id uuid.UUID) (*run, error) {
 	}
 	defer slot.Release()
 	r := &run{id: id}
-	var (
-		version   []byte
-		ownerRole *string
-		person    []byte
-	)
-	err = e.db.QueryRow(ctx, sqlLoadRun, id).Scan(
-		&r.revision, &r.status, &r.state, &r.trigger, &r.stepStartedAt, &r.outbox, &r.community, &version,
-		&r.key, &r.workflowID, &r.channelID, &r.owner, &r.signingKey, &ownerRole, &r.suspended, &r.chain, &r.mayCall,
-		&person, &r.account.Quotas)
+	var row loadRunRow
+	err = sqlLoadRun(id).Scan(ctx, e.db, &row)
+	r.revision = row.Revision
+	r.status = row.Status
+	r.state = row.State
+	r.trigger = row.Trigger
+	r.stepStartedAt = row.StepStartedAt
+	r.outbox = row.Outbox
+	r.community = row.CommunityID
+	r.key = row.Key
+	r.workflowID = row.ID
+	r.channelID = row.ChannelID
+	r.owner = row.Owner
+	r.signingKey = row.SigningKey
+	r.suspended = row.Suspended
+	r.chain = row.Chain
+	r.mayCall = row.MayCall
+	r.account.Quotas = row.Quotas
 	if errors.Is(err, pgx.ErrNoRows) {
 		return nil, errStale
 	} else if err != nil {
 		return nil, fmt.Errorf("read run: %w", err)
 	}
-	r.account.Payer = budget.Payer(r.community, person)
-	r.deleted = ownerRole == nil
+	r.account.Payer = budget.Payer(r.community, row.Person)
+	r.deleted = row.OwnerRole == nil
 	if !r.deleted {
-		r.ownerRole = *ownerRole
+		r.ownerRole = *row.OwnerRole
 	}
 	r.loadedStatus = r.status
-	r.definition, err = e.definition(ctx, r.key, version)
+	r.definition, err = e.definition(ctx, r.key, row.Version)
 	return r, err
 }
 
@@ -121,7 +162,7 @@ func (e *Engine) save(ctx context.Context, r *run) error {
 		if r.status == r.loadedStatus { // still running, so it keeps its slot
 			queueSave(&b, r)
 		} else {
-			b.Queue(sqlLockSlots, r.community)
+			sqlLockSlots(r.community).Queue(&b)
 			queueSave(&b, r)
 			queueApprovalChanges(&b, r)
 			e.queueAdmit(&b, r.community, &jobs)
@@ -150,7 +191,10 @@ func queueSave(b *pgx.Batch, r *run) {
 	if r.status.Ended() { // do not retain message text or inputs
 		finalTrigger = &workflow.Trigger{Type: r.trigger.Type, Channel: r.trigger.Channel}
 	}
-	update := b.Queue(sqlSaveRun, r.id, r.revision, r.status, r.state, r.outbox, r.stepStartedAt, finalTrigger)
+	update := sqlSaveRun(saveRunArgs{
+		ID: r.id, Revision: r.revision, Status: r.status, State: r.state, Outbox: r.outbox,
+		StepStartedAt: r.stepStartedAt, FinalTrigger: finalTrigger,
+	}).Queue(b)
 	update.Exec(func(tag pgconn.CommandTag) error {
 		if tag.RowsAffected() == 0 {
 			return errStale
@@ -167,7 +211,7 @@ func (e *Engine) admit(ctx context.Context, community tenant.ID) error {
 func (e *Engine) admitIn(ctx context.Context, tx pgx.Tx, community tenant.ID) error {
 	var b pgx.Batch
 	var jobs []river.InsertManyParams
-	b.Queue(sqlLockSlots, community)
+	sqlLockSlots(community).Queue(&b)
 	e.queueAdmit(&b, community, &jobs)
 	if err := tx.SendBatch(ctx, &b).Close(); err != nil {
 		return fmt.Errorf("admit runs: %w", err)
@@ -178,12 +222,9 @@ func (e *Engine) admitIn(ctx context.Context, tx pgx.Tx, community tenant.ID) er
 // queueAdmit queues sqlAdmit. Sending the batch appends one job per admitted run to jobs.
 func (e *Engine) queueAdmit(b *pgx.Batch, community tenant.ID, jobs *[]river.InsertManyParams) {
 	perPerson := max(e.cfg.MaxConcurrentRuns/4, 2)
-	b.Queue(sqlAdmit, community, e.cfg.MaxConcurrentRuns, perPerson).Query(func(rows pgx.Rows) error {
-		admitted, err := pgx.CollectRows(rows, pgx.RowToStructByPos[advanceArgs])
-		for _, args := range admitted {
-			*jobs = append(*jobs, river.InsertManyParams{Args: args})
-		}
-		return err
+	sqlAdmit(community, e.cfg.MaxConcurrentRuns, perPerson).QueueEach(b, func(args advanceArgs) error {
+		*jobs = append(*jobs, river.InsertManyParams{Args: args})
+		return nil
 	})
 }
 

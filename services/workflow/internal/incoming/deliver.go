@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/workflow/internal/payload"
 )
@@ -32,42 +33,65 @@ const (
 	publishTimeout = 5 * time.Second
 )
 
-const (
-	sqlLockHook = `SELECT FROM workflow.webhooks WHERE id = $1 FOR NO KEY UPDATE`
+var sqlLockHook = stmt.Query1[uuid.UUID, bool](`SELECT true FROM workflow.webhooks WHERE id = $1 FOR NO KEY UPDATE`)
 
-	// Keeps a delivery that is still remembered.
-	sqlReserve = `
+type reserveArgs struct {
+	ID      uuid.UUID
+	Key     []byte
+	Now     int64
+	MaxLead int
+	Window  time.Duration
+}
+
+// sqlReserve keeps a delivery that is still remembered.
+var sqlReserve = stmt.Exec[reserveArgs](`
 WITH reserved AS (
     INSERT INTO workflow.webhook_deliveries AS d (webhook, key, nonce, event_time, expires_at)
-    SELECT id, $2, gen_random_uuid(), least(greatest(last_event_time + 1, $3::bigint), $3::bigint + $4::bigint),
-        now() + $5::interval
-    FROM workflow.webhooks WHERE id = $1
+    SELECT id, @key, gen_random_uuid(), least(greatest(last_event_time + 1, @now::bigint),
+        @now::bigint + @max_lead::bigint),
+        now() + @window::interval
+    FROM workflow.webhooks WHERE id = @id
     ON CONFLICT (webhook, key) DO UPDATE
     SET nonce = excluded.nonce, event_time = excluded.event_time, posted = false, expires_at = excluded.expires_at
     WHERE d.expires_at < now()
     RETURNING event_time
 )
-UPDATE workflow.webhooks SET last_event_time = event_time FROM reserved WHERE id = $1`
+UPDATE workflow.webhooks SET last_event_time = event_time FROM reserved WHERE id = @id`)
 
-	// A resolved thread takes only further resolutions ($4).
-	sqlReadDelivery = `
+type readDeliveryArgs struct {
+	Webhook  uuid.UUID
+	Key      []byte
+	Thread   []byte
+	Resolved bool
+}
+
+// A resolved thread takes only further resolutions (@resolved).
+var sqlReadDelivery = stmt.Query[readDeliveryArgs, reservation](`
 SELECT d.nonce, d.event_time, d.posted, (
-    SELECT root FROM workflow.live_webhook_threads WHERE webhook = $1 AND key = $3 AND (NOT resolved OR $4))
-FROM workflow.webhook_deliveries d WHERE d.webhook = $1 AND d.key = $2`
+    SELECT root FROM workflow.live_webhook_threads WHERE webhook = @webhook AND key = @thread
+        AND (NOT resolved OR @resolved)) AS root
+FROM workflow.webhook_deliveries d WHERE d.webhook = @webhook AND d.key = @key`)
 
-	sqlFinish = `
+var sqlFinish = stmt.Exec3[uuid.UUID, []byte, time.Duration](`
 WITH finished AS (
     UPDATE workflow.webhook_deliveries SET posted = true, expires_at = now() + $3::interval
     WHERE webhook = $1 AND key = $2
 )
-UPDATE workflow.webhooks SET last_posted_at = now() WHERE id = $1`
+UPDATE workflow.webhooks SET last_posted_at = now() WHERE id = $1`)
 
-	sqlSaveThread = `
+type saveThreadArgs struct {
+	ID           uuid.UUID
+	Thread       []byte
+	Root         []byte
+	Resolved     bool
+	ThreadWindow time.Duration
+}
+
+var sqlSaveThread = stmt.Exec[saveThreadArgs](`
 INSERT INTO workflow.webhook_threads (webhook, key, root, resolved, expires_at)
-VALUES ($1, $2, $3, $4, now() + $5::interval)
+VALUES (@id, @thread, @root, @resolved, now() + @thread_window::interval)
 ON CONFLICT (webhook, key) DO UPDATE
-SET root = excluded.root, resolved = excluded.resolved, expires_at = excluded.expires_at`
-)
+SET root = excluded.root, resolved = excluded.resolved, expires_at = excluded.expires_at`)
 
 // delivery is an accepted request.
 type delivery struct {
@@ -108,7 +132,11 @@ func (s *Service) deliver(ctx context.Context, d delivery) (posted bool, err err
 // is stored, the retry publishes the same event, and ingest discards it.
 func (s *Service) attempt(ctx context.Context, d delivery) (posted bool, err error) {
 	err = s.withLock(ctx, d.hook, func(tx pgx.Tx) error {
-		_, err := tx.Exec(ctx, sqlReserve, d.hook.ID, d.key, time.Now().Unix(), maxLead, max(d.window, reservationWindow))
+		args := reserveArgs{
+			ID: d.hook.ID, Key: d.key, Now: time.Now().Unix(), MaxLead: maxLead,
+			Window: max(d.window, reservationWindow),
+		}
+		_, err := sqlReserve(args).Exec(ctx, tx)
 		return err
 	})
 	if err != nil {
@@ -124,7 +152,7 @@ func (s *Service) attempt(ctx context.Context, d delivery) (posted bool, err err
 // withLock calls fn in a transaction that has locked the webhook's row.
 func (s *Service) withLock(ctx context.Context, h *hook, fn func(pgx.Tx) error) error {
 	return postgres.InTx(ctx, s.db, pgx.TxOptions{}, func(tx pgx.Tx) error {
-		if err := tx.QueryRow(ctx, sqlLockHook, h.ID).Scan(); errors.Is(err, pgx.ErrNoRows) {
+		if _, err := sqlLockHook(h.ID).One(ctx, tx); errors.Is(err, pgx.ErrNoRows) {
 			return errUnknown
 		} else if err != nil {
 			return err
@@ -135,8 +163,8 @@ func (s *Service) withLock(ctx context.Context, h *hook, fn func(pgx.Tx) error) 
 
 func (s *Service) post(ctx context.Context, tx pgx.Tx, d delivery) (posted bool, err error) {
 	thread := hashOf(d.message.Thread)
-	rows, _ := tx.Query(ctx, sqlReadDelivery, d.hook.ID, d.key, thread, d.message.Resolved)
-	r, err := pgx.CollectOneRow(rows, pgx.RowToStructByPos[reservation])
+	args := readDeliveryArgs{Webhook: d.hook.ID, Key: d.key, Thread: thread, Resolved: d.message.Resolved}
+	r, err := sqlReadDelivery(args).One(ctx, tx)
 	if err != nil || r.Posted {
 		return false, err
 	}
@@ -149,12 +177,14 @@ func (s *Service) post(ctx context.Context, tx pgx.Tx, d delivery) (posted bool,
 		return false, err
 	}
 	var b pgx.Batch
-	b.Queue(sqlFinish, d.hook.ID, d.key, d.window)
+	sqlFinish(d.hook.ID, d.key, d.window).Queue(&b)
 	if r.Root == nil {
 		r.Root = id
 	}
 	if d.message.Thread != "" {
-		b.Queue(sqlSaveThread, d.hook.ID, thread, r.Root, d.message.Resolved, threadWindow)
+		sqlSaveThread(saveThreadArgs{
+			ID: d.hook.ID, Thread: thread, Root: r.Root, Resolved: d.message.Resolved, ThreadWindow: threadWindow,
+		}).Queue(&b)
 	}
 	record := auditRecord(d.hook.Community, "webhook.posted", d.hook.ID, d.hook.Channel, nil)
 	record.Details = map[string]string{"format": string(d.message.Format), "message": hex.EncodeToString(id)}

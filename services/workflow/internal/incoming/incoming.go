@@ -28,6 +28,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
@@ -42,38 +43,50 @@ const (
 	secretPrefix = "apiary_whk_" //nolint:gosec // not a credential
 )
 
-const (
-	// Returns user $2's standing in the channel that the appended condition selects, if they can read it.
-	sqlChannel = `
-SELECT c.id, c.h, c.archived, workflow.channel_role($1, c.id, $2, false) IN ('owner', 'admin'),
-    workflow.channel_role($1, c.id, $2, true) IS NOT NULL,
+// Returns user $2's standing in the channel that the appended condition selects, if they can read it.
+const selectChannel = `
+SELECT c.id AS key, c.h AS id, c.archived, workflow.channel_role($1, c.id, $2, false) IN ('owner', 'admin') AS is_admin,
+    workflow.channel_role($1, c.id, $2, true) IS NOT NULL AS can_write,
     EXISTS (SELECT FROM workflow.channel_moderators m
-        WHERE m.community_id = $1 AND m.channel_id = c.id AND m.pubkey = $2)
+        WHERE m.community_id = $1 AND m.channel_id = c.id AND m.pubkey = $2) AS moderates
 FROM workflow.webhook_channels c
 WHERE c.community_id = $1 AND workflow.channel_role($1, c.id, $2, false) IS NOT NULL AND `
 
-	byChannelID = `c.h = $3`
-	byWebhook   = `c.id = (SELECT channel_id FROM workflow.webhooks WHERE community_id = $1 AND id = $3)`
+var sqlChannelByID = stmt.Query3[tenant.ID, nostr.PubKey, string, channel](selectChannel + `c.h = $3`)
 
-	// Keeps the counts in sqlCreate exact.
-	sqlLockCommunity = `SELECT pg_advisory_xact_lock(hashtext('workflow.webhooks'), hashint8($1))`
+var sqlChannelByWebhook = stmt.Query3[tenant.ID, nostr.PubKey, uuid.UUID, channel](
+	selectChannel + `c.id = (SELECT channel_id FROM workflow.webhooks WHERE community_id = $1 AND id = $3)`)
 
-	sqlCreate = `
+// sqlLockCommunity keeps the counts in sqlCreate exact.
+var sqlLockCommunity = stmt.Exec1[int64](`SELECT pg_advisory_xact_lock(hashtext('workflow.webhooks'), hashint8($1))`)
+
+type createArgs struct {
+	ID            uuid.UUID
+	Community     int64
+	Key           int64
+	PubKey        nostr.PubKey
+	Name          string
+	Hash          []byte
+	MaxPerChannel int
+	MaxPerCreator int
+}
+
+var sqlCreate = stmt.Query[createArgs, int64](`
 INSERT INTO workflow.webhooks (id, community_id, channel_id, creator, name, secret_hash)
-SELECT $1, $2, $3, $4, $5, $6
+SELECT @id, @community, @key, @pubkey, @name, @hash
 FROM workflow.webhooks w JOIN workflow.webhook_channels c ON c.community_id = w.community_id AND c.id = w.channel_id
-WHERE w.community_id = $2
-HAVING count(*) FILTER (WHERE w.channel_id = $3) < $7 AND count(*) FILTER (WHERE w.creator = $4) < $8
-RETURNING floor(extract(epoch FROM created_at))::bigint`
+WHERE w.community_id = @community
+HAVING count(*) FILTER (WHERE w.channel_id = @key) < @max_per_channel
+    AND count(*) FILTER (WHERE w.creator = @pubkey) < @max_per_creator
+RETURNING floor(extract(epoch FROM created_at))::bigint`)
 
-	sqlList = `
-SELECT id, name, creator, floor(extract(epoch FROM created_at))::bigint,
-    coalesce(floor(extract(epoch FROM last_posted_at))::bigint, 0),
-    coalesce(workflow.channel_role($1, $2, creator, true), '') NOT IN ('owner', 'admin')
-FROM workflow.webhooks WHERE community_id = $1 AND channel_id = $2 ORDER BY created_at, id`
+var sqlList = stmt.Query2[tenant.ID, int64, api.Webhook](`
+SELECT id, name, creator, floor(extract(epoch FROM created_at))::bigint AS created_at,
+    coalesce(floor(extract(epoch FROM last_posted_at))::bigint, 0) AS last_posted_at,
+    coalesce(workflow.channel_role($1, $2, creator, true), '') NOT IN ('owner', 'admin') AS paused
+FROM workflow.webhooks WHERE community_id = $1 AND channel_id = $2 ORDER BY webhooks.created_at, id`)
 
-	sqlRevoke = `DELETE FROM workflow.webhooks WHERE id = $1`
-)
+var sqlRevoke = stmt.Exec1[uuid.UUID](`DELETE FROM workflow.webhooks WHERE id = $1`)
 
 var (
 	errNoChannel = fault.New(fault.NotFound, "channel not found")
@@ -106,7 +119,7 @@ func New(
 	return &Service{db: db, relay: relay, budget: events, rates: rates, requests: requests}, nil
 }
 
-// channel is a row of sqlChannel.
+// channel is a row of selectChannel.
 type channel struct {
 	Key      int64
 	ID       string
@@ -119,11 +132,8 @@ type channel struct {
 
 // administered returns the channel that where selects, if the caller is an admin of it or of the
 // community. It returns notFound if the caller cannot read it.
-func (s *Service) administered(
-	ctx context.Context, caller httpapi.Caller, where string, arg any, notFound error,
-) (channel, error) {
-	rows, _ := s.db.Query(ctx, sqlChannel+where, int64(caller.Community), caller.PubKey[:], arg)
-	ch, err := pgx.CollectOneRow(rows, pgx.RowToStructByPos[channel])
+func (s *Service) administered(ctx context.Context, query stmt.Rows[channel], notFound error) (channel, error) {
+	ch, err := query.One(ctx, s.db)
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
 		return ch, notFound
@@ -147,7 +157,7 @@ func (s *Service) Create(
 	if !isLabel(req.Channel) {
 		return none, errNoChannel
 	}
-	ch, err := s.administered(ctx, caller, byChannelID, req.Channel, errNoChannel)
+	ch, err := s.administered(ctx, sqlChannelByID(caller.Community, caller.PubKey, req.Channel), errNoChannel)
 	if err != nil {
 		return none, err
 	}
@@ -163,12 +173,14 @@ func (s *Service) Create(
 	community := int64(caller.Community)
 	hash := sha256.Sum256([]byte(w.Secret))
 	err = postgres.InTx(ctx, s.db, pgx.TxOptions{}, func(tx pgx.Tx) error {
-		if _, err := tx.Exec(ctx, sqlLockCommunity, community); err != nil {
+		if _, err := sqlLockCommunity(community).Exec(ctx, tx); err != nil {
 			return err
 		}
-		row := tx.QueryRow(ctx, sqlCreate,
-			w.ID, community, ch.Key, caller.PubKey[:], name, hash[:], maxPerChannel, maxPerCreator)
-		if err := row.Scan(&w.CreatedAt); err != nil {
+		args := createArgs{
+			ID: w.ID, Community: community, Key: ch.Key, PubKey: caller.PubKey, Name: name, Hash: hash[:],
+			MaxPerChannel: maxPerChannel, MaxPerCreator: maxPerCreator,
+		}
+		if err := sqlCreate(args).Scan(ctx, tx, &w.CreatedAt); err != nil {
 			return err
 		}
 		return commitlog.AppendAudit(ctx, tx,
@@ -200,27 +212,21 @@ func (s *Service) List(ctx context.Context, caller httpapi.Caller, channelID str
 	if !isLabel(channelID) {
 		return api.WebhookList{}, fault.New(fault.Invalid, "the channel parameter must be a channel ID")
 	}
-	ch, err := s.administered(ctx, caller, byChannelID, channelID, errNoChannel)
+	ch, err := s.administered(ctx, sqlChannelByID(caller.Community, caller.PubKey, channelID), errNoChannel)
 	if err != nil {
 		return api.WebhookList{}, err
 	}
-	rows, _ := s.db.Query(ctx, sqlList, int64(caller.Community), ch.Key)
-	webhooks, err := pgx.CollectRows(rows, func(row pgx.CollectableRow) (api.Webhook, error) {
-		w := api.Webhook{Channel: ch.ID}
-		var creator []byte
-		if err := row.Scan(&w.ID, &w.Name, &creator, &w.CreatedAt, &w.LastPostedAt, &w.Paused); err != nil {
-			return w, err
-		}
-		w.Creator = nostr.PubKey(creator)
-		return w, nil
-	})
+	webhooks, err := sqlList(caller.Community, ch.Key).All(ctx, s.db)
+	for i := range webhooks {
+		webhooks[i].Channel = ch.ID
+	}
 	return api.WebhookList{Webhooks: webhooks}, err
 }
 
 // Revoke deletes a webhook, after any message that it is publishing. It requires an admin of the
 // community or of the webhook's channel, which may be archived.
 func (s *Service) Revoke(ctx context.Context, caller httpapi.Caller, id uuid.UUID) error {
-	ch, err := s.administered(ctx, caller, byWebhook, id, ErrNotFound)
+	ch, err := s.administered(ctx, sqlChannelByWebhook(caller.Community, caller.PubKey, id), ErrNotFound)
 	if err != nil {
 		return err
 	}
@@ -228,7 +234,7 @@ func (s *Service) Revoke(ctx context.Context, caller httpapi.Caller, id uuid.UUI
 		return errReadOnly
 	}
 	return postgres.InTx(ctx, s.db, pgx.TxOptions{}, func(tx pgx.Tx) error {
-		tag, err := tx.Exec(ctx, sqlRevoke, id)
+		tag, err := sqlRevoke(id).Exec(ctx, tx)
 		if err != nil {
 			return err
 		}

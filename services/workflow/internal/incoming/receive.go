@@ -21,6 +21,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	"github.com/apiary-relay/apiary/services/workflow/internal/budget"
@@ -36,14 +37,14 @@ const (
 	signatureHeader = "X-Hub-Signature-256"
 )
 
-// A webhook whose creator cannot read the channel is not found, because the creator knows the secret
-// and must not learn what became of the channel.
-const sqlHook = `
-SELECT w.id, w.community_id, c.h, w.name, w.creator, w.secret_hash, c.archived,
-    coalesce(workflow.channel_role($1, c.id, w.creator, true), '') IN ('owner', 'admin'),
-    workflow.person($1, w.creator), (SELECT overrides FROM workflow.quotas WHERE community_id = $1)
+// A webhook whose creator cannot read the channel is not found, because the creator knows the secret and
+// must not learn what became of the channel.
+var sqlHook = stmt.Query2[tenant.ID, uuid.UUID, *hook](`
+SELECT w.id, w.community_id AS community, c.h AS channel, w.name, w.creator, w.secret_hash, c.archived,
+    coalesce(workflow.channel_role($1, c.id, w.creator, true), '') IN ('owner', 'admin') AS active,
+    workflow.person($1, w.creator) AS person, (SELECT overrides FROM workflow.quotas WHERE community_id = $1) AS quotas
 FROM workflow.webhooks w JOIN workflow.webhook_channels c ON c.community_id = w.community_id AND c.id = w.channel_id
-WHERE w.community_id = $1 AND w.id = $2 AND workflow.channel_role($1, c.id, w.creator, false) IS NOT NULL`
+WHERE w.community_id = $1 AND w.id = $2 AND workflow.channel_role($1, c.id, w.creator, false) IS NOT NULL`)
 
 var (
 	errUnknown = fault.New(fault.NotFound,
@@ -137,8 +138,7 @@ func (s *Service) authenticate(ctx context.Context, req Request) (*hook, error) 
 	if err != nil {
 		return nil, errUnknown
 	}
-	rows, _ := s.db.Query(ctx, sqlHook, req.Community, id)
-	h, err := pgx.CollectOneRow(rows, pgx.RowToAddrOfStructByPos[hook])
+	h, err := sqlHook(req.Community, id).One(ctx, s.db)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return nil, errUnknown
 	} else if err != nil {

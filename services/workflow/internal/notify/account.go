@@ -20,81 +20,120 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
 // activeFor is how long a report of activity lasts. Apps repeat it every minute.
 const activeFor = 90 * time.Second
 
-const (
-	// hidesText is the setting of community $1.
-	hidesText = `(SELECT hide_notification_text FROM workflow.communities WHERE id = $1)`
+// hidesText is the setting of community @community.
+const hidesText = `(SELECT hide_notification_text FROM workflow.communities WHERE id = @community)`
 
-	// onlyProviderAddresses is the setting of community $1.
-	onlyProviderAddresses = `(SELECT provider_email FROM workflow.communities WHERE id = $1)`
+// onlyProviderAddresses is the setting of community @community.
+const onlyProviderAddresses = `(SELECT provider_email FROM workflow.communities WHERE id = @community)`
 
-	// providerAddress is the address that the sign-in provider has verified for user $2, or empty.
-	providerAddress = `coalesce((SELECT address FROM workflow.provider_addresses
-    WHERE community_id = $1 AND pubkey = $2), '')`
+// providerAddress is the address that the sign-in provider has verified for user @pubkey, or empty.
+const providerAddress = `coalesce((SELECT address FROM workflow.provider_addresses
+    WHERE community_id = @community AND pubkey = @pubkey), '')`
 
-	// mayMail is true if the community allows email to a, the row of user $2 in workflow.email_addresses.
-	mayMail = `(NOT ` + onlyProviderAddresses + ` OR a.address = ` + providerAddress + `)`
+// mayMail is true if the community allows email to a, the row of user $2 in workflow.email_addresses.
+const mayMail = `(NOT ` + onlyProviderAddresses + ` OR a.address = ` + providerAddress + `)`
 
-	sqlAccount = `
-SELECT c.public_key, ` + hidesText + `,
-    coalesce(s.preferences, '{}'), coalesce(a.address, ''), a.subscribed IS TRUE,
-    coalesce((SELECT address FROM workflow.email_codes WHERE ` + wherePending + ` LIMIT 1), ''),
-    ` + providerAddress + `,
+type accountArgs struct {
+	Community tenant.ID
+	PubKey    nostr.PubKey
+}
+
+type accountRow struct {
+	api.NotificationAccount
+	api.Email
+}
+
+var sqlAccount = stmt.Query[accountArgs, accountRow](`
+SELECT c.public_key AS push_key, ` + hidesText + ` AS hide_text,
+    coalesce(s.preferences, '{}') AS preferences, coalesce(a.address, '') AS address,
+    a.subscribed IS TRUE AS subscribed, coalesce((SELECT address FROM workflow.email_codes WHERE ` + wherePending + `
+        LIMIT 1), '') AS pending,
+    ` + providerAddress + ` AS suggested,
     (SELECT coalesce(json_agg(json_build_object('id', id, 'name', name, 'failing', failures > 0,
         'created_at', floor(extract(epoch FROM created_at))) ORDER BY created_at), '[]')
-    FROM workflow.devices d WHERE community_id = $1 AND pubkey = $2 AND ` + isSignedIn + `)
+    FROM workflow.devices d WHERE community_id = @community AND pubkey = @pubkey AND ` + isSignedIn + `) AS devices
 FROM workflow.notification_settings c
-LEFT JOIN workflow.subscribers s ON s.community_id = $1 AND s.pubkey = $2
-LEFT JOIN workflow.email_addresses a ON a.community_id = $1 AND a.pubkey = $2 AND ` + mayMail + `
-WHERE c.community_id = $1`
+LEFT JOIN workflow.subscribers s ON s.community_id = @community AND s.pubkey = @pubkey
+LEFT JOIN workflow.email_addresses a ON a.community_id = @community AND a.pubkey = @pubkey AND ` + mayMail + `
+WHERE c.community_id = @community`)
 
-	sqlCreateSettings = `
+var sqlCreateSettings = stmt.Exec3[tenant.ID, string, string](`
 INSERT INTO workflow.notification_settings (community_id, public_key, private_key) VALUES ($1, $2, $3)
-ON CONFLICT DO NOTHING`
+ON CONFLICT DO NOTHING`)
 
-	sqlLockSubscriber = `
+var sqlLockSubscriber = stmt.Exec3[tenant.ID, nostr.PubKey, string](`
 INSERT INTO workflow.subscribers (community_id, pubkey, base_url) VALUES ($1, $2, $3)
-ON CONFLICT (community_id, pubkey) DO UPDATE SET base_url = excluded.base_url`
+ON CONFLICT (community_id, pubkey) DO UPDATE SET base_url = excluded.base_url`)
 
-	sqlPreferences = `SELECT preferences FROM workflow.subscribers WHERE community_id = $1 AND pubkey = $2`
+var sqlPreferences = stmt.Query2[tenant.ID, nostr.PubKey, api.Preferences](`
+SELECT preferences FROM workflow.subscribers WHERE community_id = $1 AND pubkey = $2`)
 
-	sqlSavePreferences = `
-UPDATE workflow.subscribers SET preferences = $3, keywords = coalesce($4::text[], '{}'), watched = $5, terms = $6
-WHERE community_id = $1 AND pubkey = $2`
+type savePreferencesArgs struct {
+	Community   tenant.ID
+	PubKey      nostr.PubKey
+	Preferences api.Preferences
+	Keywords    []string
+	Watched     []string
+	Terms       []string
+}
 
-	// Device d was registered with a signature, or by a session that has not ended.
-	isSignedIn = `(d.session IS NULL
+var sqlSavePreferences = stmt.Exec[savePreferencesArgs](`
+UPDATE workflow.subscribers SET preferences = @preferences, keywords = coalesce(@keywords::text[], '{}'),
+    watched = @watched, terms = @terms
+WHERE community_id = @community AND pubkey = @pubkey`)
+
+// Device d was registered with a signature, or by a session that has not ended.
+const isSignedIn = `(d.session IS NULL
     OR EXISTS (SELECT FROM workflow.sessions x WHERE x.community_id = d.community_id AND x.id = d.session OFFSET 0))`
 
-	// Another user can take over a device only with its secret, as a browser's next user has it. The user's
-	// devices whose sessions have ended make room.
-	sqlAddDevice = `
-WITH ended AS (
-    DELETE FROM workflow.devices d WHERE community_id = $1 AND pubkey = $2 AND id <> $3 AND NOT ` + isSignedIn + `)
-INSERT INTO workflow.devices AS d (community_id, pubkey, id, name, endpoint, p256dh, auth, session)
-SELECT $1, $2, $3, $4, $5, $6, $7, nullif($9, '')
-WHERE (SELECT count(*) FROM workflow.devices d
-    WHERE community_id = $1 AND pubkey = $2 AND id <> $3 AND ` + isSignedIn + `) < $8
-ON CONFLICT (community_id, id) DO UPDATE SET pubkey = $2, name = $4, p256dh = $6, auth = $7, session = excluded.session
-WHERE d.pubkey = $2 OR d.auth = $7`
+type addDeviceArgs struct {
+	Community  tenant.ID
+	PubKey     nostr.PubKey
+	Hash       string
+	Name       string
+	Endpoint   string
+	P256dh     string
+	Auth       string
+	MaxDevices int
+	Session    string
+}
 
-	sqlReportActivity = `
+// Another user can take over a device only with its secret, as a browser's next user has it. The user's
+// devices whose sessions have ended make room.
+var sqlAddDevice = stmt.Exec[addDeviceArgs](`
+WITH ended AS (
+    DELETE FROM workflow.devices d WHERE community_id = @community AND pubkey = @pubkey AND id <> @hash
+        AND NOT ` + isSignedIn + `)
+INSERT INTO workflow.devices AS d (community_id, pubkey, id, name, endpoint, p256dh, auth, session)
+SELECT @community, @pubkey, @hash, @name, @endpoint, @p256dh, @auth, nullif(@session, '')
+WHERE (SELECT count(*) FROM workflow.devices d
+    WHERE community_id = @community AND pubkey = @pubkey AND id <> @hash AND ` + isSignedIn + `) < @max_devices
+ON CONFLICT (community_id, id) DO UPDATE SET pubkey = @pubkey, name = @name, p256dh = @p256dh, auth = @auth,
+    session = excluded.session
+WHERE d.pubkey = @pubkey OR d.auth = @auth`)
+
+var sqlReportActivity = stmt.Exec3[tenant.ID, nostr.PubKey, time.Duration](`
 UPDATE workflow.subscribers SET active_at = now(), active_until = now() + $3::interval
-WHERE community_id = $1 AND pubkey = $2`
-)
+WHERE community_id = $1 AND pubkey = $2`)
 
 // Account returns the caller's state. The first call in a community generates its VAPID keys.
 func (s *Service) Account(ctx context.Context, caller httpapi.Caller) (*api.NotificationAccount, error) {
-	a := &api.NotificationAccount{Email: api.Email{Available: s.mailer != nil}}
+	var row accountRow
+	a := &row.NotificationAccount
 	read := func() error {
-		return s.db.QueryRow(ctx, sqlAccount, int64(caller.Community), caller.PubKey[:]).Scan(
-			&a.PushKey, &a.HideText, &a.Preferences, &a.Email.Address, &a.Email.Subscribed, &a.Email.Pending,
-			&a.Email.Suggested, &a.Devices)
+		err := sqlAccount(accountArgs{Community: caller.Community, PubKey: caller.PubKey}).Scan(ctx, s.db, &row)
+		a.Email = row.Email
+		a.Email.Available = s.mailer != nil
+		return err
 	}
 	err := read()
 	if errors.Is(err, pgx.ErrNoRows) {
@@ -118,7 +157,7 @@ func (s *Service) Account(ctx context.Context, caller httpapi.Caller) (*api.Noti
 func (s *Service) createSettings(ctx context.Context, caller httpapi.Caller) error {
 	private, public, err := webpush.GenerateVAPIDKeys()
 	if err == nil {
-		_, err = s.db.Exec(ctx, sqlCreateSettings, int64(caller.Community), public, private)
+		_, err = sqlCreateSettings(caller.Community, public, private).Exec(ctx, s.db)
 	}
 	return err
 }
@@ -129,7 +168,7 @@ func (s *Service) change(ctx context.Context, caller httpapi.Caller, fn func(pgx
 		return err
 	}
 	return postgres.InTx(ctx, s.db, pgx.TxOptions{}, func(tx pgx.Tx) error {
-		_, err := tx.Exec(ctx, sqlLockSubscriber, int64(caller.Community), caller.PubKey[:], caller.BaseURL())
+		_, err := sqlLockSubscriber(caller.Community, caller.PubKey, caller.BaseURL()).Exec(ctx, tx)
 		if err != nil {
 			return err
 		}
@@ -142,7 +181,7 @@ func (s *Service) change(ctx context.Context, caller httpapi.Caller, fn func(pgx
 func (s *Service) SetPreferences(ctx context.Context, caller httpapi.Caller, change api.PreferencesChange) error {
 	return s.change(ctx, caller, func(tx pgx.Tx) error {
 		var p api.Preferences
-		if err := tx.QueryRow(ctx, sqlPreferences, int64(caller.Community), caller.PubKey[:]).Scan(&p); err != nil {
+		if err := sqlPreferences(caller.Community, caller.PubKey).Scan(ctx, tx, &p); err != nil {
 			return err
 		}
 		if err := p.Apply(change, time.Now()); err != nil {
@@ -154,8 +193,11 @@ func (s *Service) SetPreferences(ctx context.Context, caller httpapi.Caller, cha
 				watched = append(watched, channel)
 			}
 		}
-		_, err := tx.Exec(ctx, sqlSavePreferences,
-			int64(caller.Community), caller.PubKey[:], p, p.Keywords, watched, termsOf(p.Keywords))
+		args := savePreferencesArgs{
+			Community: caller.Community, PubKey: caller.PubKey, Preferences: p, Keywords: p.Keywords,
+			Watched: watched, Terms: termsOf(p.Keywords),
+		}
+		_, err := sqlSavePreferences(args).Exec(ctx, tx)
 		return err
 	})
 }
@@ -183,9 +225,12 @@ func (s *Service) AddDevice(ctx context.Context, caller httpapi.Caller, sub api.
 	}
 	hash := sha256.Sum256([]byte(sub.Endpoint))
 	return s.change(ctx, caller, func(tx pgx.Tx) error {
-		tag, err := tx.Exec(ctx, sqlAddDevice, int64(caller.Community), caller.PubKey[:], hex.EncodeToString(hash[:16]),
-			oneLine(sub.Name, api.MaxDeviceName), sub.Endpoint, sub.Keys.P256dh, sub.Keys.Auth,
-			api.MaxDevices, caller.Session)
+		args := addDeviceArgs{
+			Community: caller.Community, PubKey: caller.PubKey, Hash: hex.EncodeToString(hash[:16]),
+			Name: oneLine(sub.Name, api.MaxDeviceName), Endpoint: sub.Endpoint, P256dh: sub.Keys.P256dh,
+			Auth: sub.Keys.Auth, MaxDevices: api.MaxDevices, Session: caller.Session,
+		}
+		tag, err := sqlAddDevice(args).Exec(ctx, tx)
 		if err == nil && tag.RowsAffected() == 0 {
 			return fault.New(fault.Restricted, fmt.Sprintf(
 				"a user can have at most %d devices, and an endpoint one user; remove a device first", api.MaxDevices)).
@@ -226,7 +271,7 @@ func (s *Service) RemoveDevice(ctx context.Context, caller httpapi.Caller, id st
 	if _, err := hex.DecodeString(id); err != nil {
 		return notFound
 	}
-	tag, err := s.db.Exec(ctx, sqlDeleteDevice, int64(caller.Community), id, caller.PubKey[:])
+	tag, err := sqlDeleteDevice(caller.Community, id, caller.PubKey).Exec(ctx, s.db)
 	if err == nil && tag.RowsAffected() == 0 {
 		return notFound
 	}
@@ -240,6 +285,6 @@ func (s *Service) ReportActivity(ctx context.Context, caller httpapi.Caller, act
 	if activity.Active {
 		lease = activeFor
 	}
-	_, err := s.db.Exec(ctx, sqlReportActivity, int64(caller.Community), caller.PubKey[:], lease)
+	_, err := sqlReportActivity(caller.Community, caller.PubKey, lease).Exec(ctx, s.db)
 	return err
 }

@@ -20,6 +20,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/limit"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/workflow/internal/mailer"
@@ -36,57 +38,104 @@ const (
 
 const maxAddressSize = 254 // RFC 5321
 
-const (
-	// isUsable is true if a code is less than an hour old and has been tried fewer than five times.
-	isUsable     = `created_at > now() - interval '1 hour' AND attempts < 5`
-	wherePending = `community_id = $1 AND pubkey = $2 AND ` + isUsable
+// isUsable is true if a code is less than an hour old and has been tried fewer than five times.
+const isUsable = `created_at > now() - interval '1 hour' AND attempts < 5`
 
-	sqlIsVerified = `
+const wherePending = `community_id = @community AND pubkey = @pubkey AND ` + isUsable
+
+var sqlIsVerified = stmt.Query3[tenant.ID, nostr.PubKey, string, bool](`
 SELECT EXISTS (SELECT FROM workflow.email_addresses WHERE community_id = $1 AND pubkey = $2 AND address = $3)
-    OR EXISTS (SELECT FROM workflow.provider_addresses WHERE community_id = $1 AND pubkey = $2 AND address = $3)`
+    OR EXISTS (SELECT FROM workflow.provider_addresses WHERE community_id = $1 AND pubkey = $2 AND address = $3)`)
 
-	sqlIsForbidden = `SELECT ` + onlyProviderAddresses + ` AND $3 <> ` + providerAddress
+type isForbiddenArgs struct {
+	Community tenant.ID
+	PubKey    nostr.PubKey
+	Address   string
+}
 
-	// A new address gets a new token, so that the old one's reader cannot unsubscribe it.
-	sqlSaveAddress = `
-INSERT INTO workflow.email_addresses AS a (community_id, pubkey, address, token) VALUES ($1, $2, $3, $4)
-ON CONFLICT (community_id, pubkey) DO UPDATE SET address = $3, subscribed = true,
-    token = CASE WHEN a.address = $3 THEN a.token ELSE $4 END,
-    verified_at = CASE WHEN a.address = $3 THEN a.verified_at ELSE now() END`
+var sqlIsForbidden = stmt.Query[isForbiddenArgs, bool](`
+SELECT ` + onlyProviderAddresses + ` AND @address <> ` + providerAddress)
 
-	sqlDeleteAddress = `DELETE FROM workflow.email_addresses WHERE community_id = $1 AND pubkey = $2`
+type saveAddressArgs struct {
+	Community tenant.ID
+	PubKey    nostr.PubKey
+	Address   string
+	Token     string
+}
 
-	sqlWithdrawCodes = `
-UPDATE workflow.email_codes SET pubkey = NULL, address = NULL, code = NULL WHERE community_id = $1 AND pubkey = $2`
+// A new address gets a new token, so that the old one's reader cannot unsubscribe it.
+var sqlSaveAddress = stmt.Exec[saveAddressArgs](`
+INSERT INTO workflow.email_addresses AS a (community_id, pubkey, address, token) VALUES (@community, @pubkey, @address,
+    @token)
+ON CONFLICT (community_id, pubkey) DO UPDATE SET address = @address, subscribed = true,
+    token = CASE WHEN a.address = @address THEN a.token ELSE @token END,
+    verified_at = CASE WHEN a.address = @address THEN a.verified_at ELSE now() END`)
 
-	// Keeps the counts in sqlCreateCode exact.
-	sqlLockCodes = `SELECT pg_advisory_xact_lock(hashtext('workflow.email_codes'), hashint8($1))`
+var sqlDeleteAddress = stmt.Exec2[tenant.ID, nostr.PubKey](`
+DELETE FROM workflow.email_addresses WHERE community_id = $1 AND pubkey = $2`)
 
-	sqlCreateCode = `
-WITH caller AS (SELECT coalesce(workflow.community_role($1, $2), '') <> '' AS is_member)
+var sqlWithdrawCodes = stmt.Exec2[tenant.ID, nostr.PubKey](`
+UPDATE workflow.email_codes SET pubkey = NULL, address = NULL, code = NULL WHERE community_id = $1 AND pubkey = $2`)
+
+// sqlLockCodes keeps the counts in sqlCreateCode exact.
+var sqlLockCodes = stmt.Exec1[tenant.ID](`
+SELECT pg_advisory_xact_lock(hashtext('workflow.email_codes'), hashint8($1))`)
+
+type createCodeArgs struct {
+	Community          tenant.ID
+	PubKey             nostr.PubKey
+	ID                 uuid.UUID
+	Address            string
+	NewCode            string
+	Requester          []byte
+	Box                []byte
+	MaxCodesPerUser    int
+	MaxCodesPerMailbox int
+	MaxMemberCodes     int
+	MaxNonMemberCodes  int
+}
+
+var sqlCreateCode = stmt.Exec[createCodeArgs](`
+WITH caller AS (SELECT coalesce(workflow.community_role(@community, @pubkey), '') <> '' AS is_member)
 INSERT INTO workflow.email_codes (community_id, pubkey, id, address, code, requester, mailbox, is_member)
-SELECT $1, $2, $3, $4, $5, $6, $7, caller.is_member FROM caller
+SELECT @community, @pubkey, @id, @address, @new_code, @requester, @box, caller.is_member FROM caller
 WHERE (
-    SELECT count(*) FILTER (WHERE c.requester = $6) < $8
-        AND count(*) FILTER (WHERE c.mailbox = $7) < $9
-        AND count(*) < CASE WHEN caller.is_member THEN $10::integer ELSE $11::integer END
+    SELECT count(*) FILTER (WHERE c.requester = @requester) < @max_codes_per_user
+        AND count(*) FILTER (WHERE c.mailbox = @box) < @max_codes_per_mailbox
+        AND count(*) < CASE WHEN caller.is_member THEN @max_member_codes::integer
+        ELSE @max_non_member_codes::integer END
     FROM workflow.email_codes c
-    WHERE c.community_id = $1 AND c.is_member = caller.is_member AND c.created_at > now() - interval '1 day')`
+    WHERE c.community_id = @community AND c.is_member = caller.is_member AND c.created_at > now() - interval '1 day')`)
 
-	sqlTryCode = `
-UPDATE workflow.email_codes SET attempts = attempts + 1 WHERE ` + wherePending + ` RETURNING address, code`
+type tryCodeArgs struct {
+	Community tenant.ID
+	PubKey    nostr.PubKey
+}
 
-	sqlCodeToSend = `
+type tryCodeRow struct {
+	Address string
+	Code    string
+}
+
+var sqlTryCode = stmt.Query[tryCodeArgs, tryCodeRow](`
+UPDATE workflow.email_codes SET attempts = attempts + 1 WHERE ` + wherePending + ` RETURNING address, code`)
+
+type codeToSendRow struct {
+	Address string
+	Code    string
+	BaseURL string
+}
+
+var sqlCodeToSend = stmt.Query2[tenant.ID, uuid.UUID, codeToSendRow](`
 SELECT c.address, c.code, s.base_url
 FROM (SELECT * FROM workflow.email_codes WHERE community_id = $1 AND id = $2 AND ` + isUsable + `) AS c
-JOIN workflow.subscribers s ON s.community_id = $1 AND s.pubkey = c.pubkey`
+JOIN workflow.subscribers s ON s.community_id = $1 AND s.pubkey = c.pubkey`)
 
-	sqlUnsubscribe = `
+var sqlUnsubscribe = stmt.Query2[tenant.ID, string, bool](`
 WITH a AS (
     UPDATE workflow.email_addresses SET subscribed = false WHERE community_id = $1 AND token = $2 RETURNING pubkey),
 items AS (DELETE FROM workflow.digest_items WHERE community_id = $1 AND pubkey IN (SELECT pubkey FROM a))
-SELECT EXISTS (SELECT FROM a)`
-)
+SELECT EXISTS (SELECT FROM a)`)
 
 var (
 	// validAddress excludes quoting, and the characters with which a local part can name another host.
@@ -112,7 +161,7 @@ func (s *Service) SetAddress(ctx context.Context, caller httpapi.Caller, req api
 	}
 	return s.change(ctx, caller, func(tx pgx.Tx) error {
 		var verified bool
-		err := tx.QueryRow(ctx, sqlIsVerified, int64(caller.Community), caller.PubKey[:], address).Scan(&verified)
+		err := sqlIsVerified(caller.Community, caller.PubKey, address).Scan(ctx, tx, &verified)
 		if err != nil {
 			return err
 		}
@@ -126,7 +175,8 @@ func (s *Service) SetAddress(ctx context.Context, caller httpapi.Caller, req api
 // checkAllowed returns a fault.Restricted error if the community's policy excludes an address.
 func (s *Service) checkAllowed(ctx context.Context, caller httpapi.Caller, address string) error {
 	var forbidden bool
-	err := s.db.QueryRow(ctx, sqlIsForbidden, int64(caller.Community), caller.PubKey[:], address).Scan(&forbidden)
+	args := isForbiddenArgs{Community: caller.Community, PubKey: caller.PubKey, Address: address}
+	err := sqlIsForbidden(args).Scan(ctx, s.db, &forbidden)
 	if err == nil && forbidden {
 		return fault.New(fault.Restricted, "this community sends email only to the address of your company account")
 	}
@@ -135,23 +185,30 @@ func (s *Service) checkAllowed(ctx context.Context, caller httpapi.Caller, addre
 
 func saveAddress(ctx context.Context, tx pgx.Tx, caller httpapi.Caller, address string) error {
 	b := &pgx.Batch{}
-	b.Queue(sqlWithdrawCodes, int64(caller.Community), caller.PubKey[:])
-	b.Queue(sqlSaveAddress, int64(caller.Community), caller.PubKey[:], address, rand.Text())
+	sqlWithdrawCodes(caller.Community, caller.PubKey).Queue(b)
+	sqlSaveAddress(saveAddressArgs{
+		Community: caller.Community, PubKey: caller.PubKey, Address: address, Token: rand.Text(),
+	}).Queue(b)
 	return tx.SendBatch(ctx, b).Close()
 }
 
 func (s *Service) createCode(ctx context.Context, tx pgx.Tx, caller httpapi.Caller, address string) error {
 	job := codeArgs{caller.Community, uuid.New()}
 	b := &pgx.Batch{}
-	b.Queue(sqlLockCodes, job.Community)
-	b.Queue(sqlWithdrawCodes, job.Community, caller.PubKey[:])
+	sqlLockCodes(job.Community).Queue(b)
+	sqlWithdrawCodes(job.Community, caller.PubKey).Queue(b)
 	if err := tx.SendBatch(ctx, b).Close(); err != nil {
 		return err
 	}
 	requester := sha256.Sum256(caller.PubKey[:])
 	box := sha256.Sum256([]byte(canonicalMailbox(address)))
-	tag, err := tx.Exec(ctx, sqlCreateCode, job.Community, caller.PubKey[:], job.ID, address, newCode(),
-		requester[:], box[:], maxCodesPerUser, maxCodesPerMailbox, maxMemberCodes, maxNonMemberCodes)
+	args := createCodeArgs{
+		Community: job.Community, PubKey: caller.PubKey, ID: job.ID, Address: address, NewCode: newCode(),
+		Requester: requester[:], Box: box[:], MaxCodesPerUser: maxCodesPerUser,
+		MaxCodesPerMailbox: maxCodesPerMailbox, MaxMemberCodes: maxMemberCodes,
+		MaxNonMemberCodes: maxNonMemberCodes,
+	}
+	tag, err := sqlCreateCode(args).Exec(ctx, tx)
 	if err != nil {
 		return err
 	}
@@ -179,32 +236,35 @@ func newCode() string {
 // caller also gets the imported messages of authors who had that address.
 func (s *Service) VerifyAddress(ctx context.Context, caller httpapi.Caller, req api.EmailVerification) error {
 	// The attempt must count even if the code is wrong, so it is not part of the transaction.
-	var address, code string
-	err := s.db.QueryRow(ctx, sqlTryCode, int64(caller.Community), caller.PubKey[:]).Scan(&address, &code)
+	args := tryCodeArgs{Community: caller.Community, PubKey: caller.PubKey}
+	row, err := sqlTryCode(args).One(ctx, s.db)
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
 		return fault.New(fault.Invalid, "the code has expired or was tried too often; ask for a new one")
 	case err != nil:
 		return err
-	case subtle.ConstantTimeCompare([]byte(code), []byte(strings.TrimSpace(req.Code))) != 1:
+	case subtle.ConstantTimeCompare([]byte(row.Code), []byte(strings.TrimSpace(req.Code))) != 1:
 		return fault.New(fault.Invalid, "the code is wrong")
 	}
-	if err := s.checkAllowed(ctx, caller, address); err != nil {
+	if err := s.checkAllowed(ctx, caller, row.Address); err != nil {
 		return err
 	}
 	// This comes first, so that the code can be used again if it fails.
-	claim := &ingestv1.ClaimByEmailRequest{Community: int64(caller.Community), Pubkey: caller.PubKey[:], Email: address}
+	claim := &ingestv1.ClaimByEmailRequest{
+		Community: int64(caller.Community), Pubkey: caller.PubKey[:],
+		Email: row.Address,
+	}
 	if _, err := s.ingest.ClaimByEmail(ctx, claim); err != nil {
 		return fmt.Errorf("claim imported history: %w", err)
 	}
-	return s.change(ctx, caller, func(tx pgx.Tx) error { return saveAddress(ctx, tx, caller, address) })
+	return s.change(ctx, caller, func(tx pgx.Tx) error { return saveAddress(ctx, tx, caller, row.Address) })
 }
 
 // RemoveAddress deletes the caller's verified and pending addresses, if they have any.
 func (s *Service) RemoveAddress(ctx context.Context, caller httpapi.Caller) error {
 	b := &pgx.Batch{}
-	b.Queue(sqlWithdrawCodes, int64(caller.Community), caller.PubKey[:])
-	b.Queue(sqlDeleteAddress, int64(caller.Community), caller.PubKey[:])
+	sqlWithdrawCodes(caller.Community, caller.PubKey).Queue(b)
+	sqlDeleteAddress(caller.Community, caller.PubKey).Queue(b)
 	return s.db.SendBatch(ctx, b).Close()
 }
 
@@ -212,7 +272,7 @@ func (s *Service) RemoveAddress(ctx context.Context, caller httpapi.Caller) erro
 func (s *Service) Unsubscribe(ctx context.Context, caller httpapi.Caller, token string) (err error) {
 	var found bool
 	if validToken.MatchString(token) {
-		err = s.db.QueryRow(ctx, sqlUnsubscribe, int64(caller.Community), token).Scan(&found)
+		err = sqlUnsubscribe(caller.Community, token).Scan(ctx, s.db, &found)
 	}
 	if err == nil && !found {
 		return fault.New(fault.NotFound, "this link is no longer valid")
@@ -237,9 +297,9 @@ If it was not you, ignore this email. No notifications are sent without the code
 `
 
 func (s *Service) sendCode(ctx context.Context, job codeArgs) (time.Duration, error) {
-	var address, code, baseURL string
+	var row codeToSendRow
 	err := s.withDB(ctx, job.Community, func() error {
-		return s.db.QueryRow(ctx, sqlCodeToSend, job.Community, job.ID).Scan(&address, &code, &baseURL)
+		return sqlCodeToSend(job.Community, job.ID).Scan(ctx, s.db, &row)
 	})
 	if err != nil {
 		return 0, err
@@ -252,10 +312,10 @@ func (s *Service) sendCode(ctx context.Context, job codeArgs) (time.Duration, er
 		return 0, errBusy
 	}
 	defer slot.Release()
-	host := hostOf(baseURL)
+	host := hostOf(row.BaseURL)
 	msg := mailer.Message{
-		ID: "code." + job.ID.String(), To: address, Subject: "Verify your address for " + host,
-		Body: fmt.Sprintf(codeText, code, host),
+		ID: "code." + job.ID.String(), To: row.Address, Subject: "Verify your address for " + host,
+		Body: fmt.Sprintf(codeText, row.Code, host),
 	}
 	if !s.mail(ctx, msg) {
 		return mailLease, nil

@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/workflow/internal/mailer"
 )
@@ -32,43 +33,72 @@ const (
 	maxListed = 20
 )
 
-const (
-	// Index: digest_items_pkey, email_addresses_pkey, subscribers_pkey, events_id.
-	sqlDigest = `
-SELECT a.address, a.token, s.base_url, s.preferences, ` + hidesText + `,
+type digestQueryArgs struct {
+	Community tenant.ID
+	PubKey    nostr.PubKey
+	Message   nostr.ID
+}
+
+var sqlDigest = stmt.Query[digestQueryArgs, mailbox](`
+SELECT a.address, a.token, s.base_url, s.preferences, ` + hidesText + ` AS hide_text,
     a.subscribed AND ` + mayMail + ` AND EXISTS (SELECT FROM workflow.recent_messages m
-        WHERE m.community_id = $1 AND m.id = $3 AND workflow.is_unread($1, m.channel_id, $2, m.id)),
-    (s.active_until > now()) IS TRUE, a.mail_after - now()
+        WHERE m.community_id = @community AND m.id = @message AND workflow.is_unread(@community, m.channel_id, @pubkey,
+            m.id)) AS due,
+    (s.active_until > now()) IS TRUE AS active, a.mail_after - now() AS wait
 FROM workflow.digest_items i, workflow.email_addresses a, workflow.subscribers s
-WHERE i.community_id = $1 AND i.pubkey = $2 AND i.message = $3 AND a.community_id = $1 AND a.pubkey = $2
-    AND s.community_id = $1 AND s.pubkey = $2`
+WHERE i.community_id = @community AND i.pubkey = @pubkey AND i.message = @message AND a.community_id = @community
+    AND a.pubkey = @pubkey
+    AND s.community_id = @community AND s.pubkey = @pubkey`)
 
-	sqlDropDigestItem = `DELETE FROM workflow.digest_items WHERE community_id = $1 AND pubkey = $2 AND message = $3`
+var sqlDropDigestItem = stmt.Exec3[tenant.ID, nostr.PubKey, nostr.ID](`
+DELETE FROM workflow.digest_items WHERE community_id = $1 AND pubkey = $2 AND message = $3`)
 
-	// Takes the lease, and returns the waiting messages.
-	sqlStartDigest = `
-UPDATE workflow.email_addresses SET mail_after = now() + $4::interval
-WHERE community_id = $1 AND pubkey = $2 AND address = $3 AND subscribed AND mail_after <= now()
+type startDigestArgs struct {
+	Community tenant.ID
+	User      nostr.PubKey
+	Address   string
+	MailLease time.Duration
+	Limit     int
+}
+
+// sqlStartDigest takes the lease, and returns the waiting messages.
+var sqlStartDigest = stmt.Query[startDigestArgs, [][]byte](`
+UPDATE workflow.email_addresses SET mail_after = now() + @mail_lease::interval
+WHERE community_id = @community AND pubkey = @user AND address = @address AND subscribed AND mail_after <= now()
 RETURNING ARRAY(SELECT message FROM workflow.digest_items
-    WHERE community_id = $1 AND pubkey = $2 ORDER BY created_at LIMIT $5)`
+    WHERE community_id = @community AND pubkey = @user ORDER BY created_at LIMIT @limit)`)
 
-	sqlDigestEntries = `
+type digestEntriesArgs struct {
+	Community tenant.ID
+	User      nostr.PubKey
+	Items     [][]byte
+	Limit     int
+}
+
+var sqlDigestEntries = stmt.Query[digestEntriesArgs, *entry](`
 SELECT ` + previewColumns + `, i.reasons FROM (
     SELECT i.message, i.reasons FROM workflow.digest_items i CROSS JOIN LATERAL (
         SELECT m.seq, m.channel_id FROM workflow.recent_messages m
-        WHERE m.community_id = $1 AND m.id = i.message OFFSET 0) AS m
-    WHERE i.community_id = $1 AND i.pubkey = $2 AND i.message = ANY ($3)
-        AND workflow.is_unread($1, m.channel_id, $2, i.message)
-    ORDER BY m.seq DESC LIMIT $4
+        WHERE m.community_id = @community AND m.id = i.message OFFSET 0) AS m
+    WHERE i.community_id = @community AND i.pubkey = @user AND i.message = ANY (@items)
+        AND workflow.is_unread(@community, m.channel_id, @user, i.message)
+    ORDER BY m.seq DESC LIMIT @limit
 ) AS i
 CROSS JOIN LATERAL (
-    SELECT * FROM workflow.recent_messages m WHERE m.community_id = $1 AND m.id = i.message OFFSET 0) AS m
-ORDER BY m.seq DESC`
+    SELECT * FROM workflow.recent_messages m WHERE m.community_id = @community AND m.id = i.message OFFSET 0) AS m
+ORDER BY m.seq DESC`)
 
-	sqlFinishDigest = `
-WITH done AS (DELETE FROM workflow.digest_items WHERE community_id = $1 AND pubkey = $2 AND message = ANY ($3))
-UPDATE workflow.email_addresses SET mail_after = now() + $4::interval WHERE community_id = $1 AND pubkey = $2`
-)
+type finishDigestArgs struct {
+	digestArgs
+	Items [][]byte
+	Pause time.Duration
+}
+
+var sqlFinishDigest = stmt.Exec[finishDigestArgs](`
+WITH done AS (DELETE FROM workflow.digest_items WHERE community_id = @community AND pubkey = @user
+    AND message = ANY (@items))
+UPDATE workflow.email_addresses SET mail_after = now() + @pause::interval WHERE community_id = @community
+    AND pubkey = @user`)
 
 // digestArgs is the job that makes sure that one message is mailed, unless it is read first. The first
 // such job of a user takes all waiting messages, and the others then find nothing to do.
@@ -98,8 +128,8 @@ type entry struct {
 func (s *Service) digest(ctx context.Context, job digestArgs) (time.Duration, error) {
 	var box mailbox
 	err := s.withDB(ctx, job.Community, func() (err error) {
-		rows, _ := s.db.Query(ctx, sqlDigest, job.Community, job.User[:], job.Message[:])
-		box, err = pgx.CollectOneRow(rows, pgx.RowToStructByPos[mailbox])
+		args := digestQueryArgs{Community: job.Community, PubKey: job.User, Message: job.Message}
+		box, err = sqlDigest(args).One(ctx, s.db)
 		return err
 	})
 	switch {
@@ -107,7 +137,7 @@ func (s *Service) digest(ctx context.Context, job digestArgs) (time.Duration, er
 		return 0, err
 	case !box.Due:
 		s.count(ctx, viaEmail, outcomeSkipped)
-		return 0, s.record(ctx, job.Community, sqlDropDigestItem, job.User[:], job.Message[:])
+		return 0, s.record(ctx, job.Community, sqlDropDigestItem(job.Community, job.User, job.Message))
 	case box.Active || box.Preferences.Silent(time.Now()) || s.mailer == nil:
 		return emailDelay, nil
 	case box.Wait > 0:
@@ -125,11 +155,15 @@ func (s *Service) sendDigest(ctx context.Context, job digestArgs, box *mailbox) 
 	var items [][]byte
 	var entries []*entry
 	err := s.withDB(ctx, job.Community, func() error {
-		row := s.db.QueryRow(ctx, sqlStartDigest, job.Community, job.User[:], box.Address, mailLease, maxDigestItems)
-		err := row.Scan(&items)
+		args := startDigestArgs{
+			Community: job.Community, User: job.User, Address: box.Address, MailLease: mailLease,
+			Limit: maxDigestItems,
+		}
+		err := sqlStartDigest(args).Scan(ctx, s.db, &items)
 		if err == nil {
-			rows, _ := s.db.Query(ctx, sqlDigestEntries, job.Community, job.User[:], items, maxCounted)
-			entries, err = pgx.CollectRows(rows, pgx.RowToAddrOfStructByPos[entry])
+			entries, err = sqlDigestEntries(digestEntriesArgs{
+				Community: job.Community, User: job.User, Items: items, Limit: maxCounted,
+			}).All(ctx, s.db)
 		}
 		return err
 	})
@@ -145,11 +179,13 @@ func (s *Service) sendDigest(ctx context.Context, job digestArgs, box *mailbox) 
 		if !s.mail(ctx, box.compose(entries)) {
 			// The delay grows with the messages' age, because a refusal can last for days.
 			pause = min(max(time.Since(entries[0].Time)/20, mailLease), emailDelay)
-			return pause, s.record(ctx, job.Community, sqlFinishDigest, job.User[:], [][]byte{}, pause)
+			finish := sqlFinishDigest(finishDigestArgs{digestArgs: job, Items: [][]byte{}, Pause: pause})
+			return pause, s.record(ctx, job.Community, finish)
 		}
 		pause = emailDelay
 	}
-	return 0, s.record(ctx, job.Community, sqlFinishDigest, job.User[:], items, pause)
+	finish := sqlFinishDigest(finishDigestArgs{digestArgs: job, Items: items, Pause: pause})
+	return 0, s.record(ctx, job.Community, finish)
 }
 
 // mail sends msg, and reports whether the result is final.

@@ -99,9 +99,9 @@ func postedFor(ev *nostr.Event) (key nostr.PubKey, ok bool) {
 }
 
 // previewColumns selects a preview from m, a row of workflow.recent_messages.
-const previewColumns = `m.id, m.committed_at, m.h, m.channel_name, m.in_conversation,
-    CASE WHEN m.in_thread THEN m.root_id END, m.body, m.edit, m.profile,
-    (SELECT to_json(n) FROM workflow.author_names n WHERE n.community_id = m.community_id AND n.seq = m.seq)`
+const previewColumns = `m.id, m.committed_at AS time, m.h AS channel, m.channel_name, m.in_conversation,
+    CASE WHEN m.in_thread THEN m.root_id END AS thread, m.body, m.edit, m.profile,
+    (SELECT to_json(n) FROM workflow.author_names n WHERE n.community_id = m.community_id AND n.seq = m.seq) AS author`
 
 // preview holds what a notification shows of a message.
 type preview struct {

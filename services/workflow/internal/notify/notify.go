@@ -26,6 +26,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"github.com/apiary-relay/apiary/pkg/limit"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/safehttp"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/pkg/tenant"
@@ -189,11 +190,11 @@ func (s *Service) withDB(ctx context.Context, community tenant.ID, fn func() err
 }
 
 // record runs the statement that records the result of a send. Its first argument is community.
-func (s *Service) record(ctx context.Context, community tenant.ID, sql string, args ...any) error {
+func (s *Service) record(ctx context.Context, community tenant.ID, statement stmt.Command) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTimeout)
 	defer cancel()
 	return s.withDB(ctx, community, func() error {
-		_, err := s.db.Exec(ctx, sql, append([]any{community}, args...)...)
+		_, err := statement.Exec(ctx, s.db)
 		return err
 	})
 }

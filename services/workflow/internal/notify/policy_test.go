@@ -26,8 +26,7 @@ a AS (INSERT INTO workflow.email_addresses VALUES ($1, $2, 'sam@home.example', '
 INSERT INTO workflow.digest_items (community_id, pubkey, message, reasons) VALUES ($1, $2, $3, 1) RETURNING true`,
 		f.community, user[:], message[:])
 	isDue := func() bool {
-		rows, _ := f.db.Query(t.Context(), sqlDigest, f.community, user[:], message[:])
-		box, err := pgx.CollectOneRow(rows, pgx.RowToStructByPos[mailbox])
+		box, err := sqlDigest(digestQueryArgs{Community: f.community, PubKey: user, Message: message}).One(t.Context(), f.db)
 		require.NoError(t, err)
 		return box.Due
 	}
@@ -56,7 +55,9 @@ t AS (INSERT INTO ingest.credentials
     VALUES ($1, 'phone', sha256(''), $2, '', '{}', '{}', 'infinity', true))
 UPDATE workflow.devices SET session = 'phone' RETURNING true`, f.community, user[:])
 	isFound := func() bool {
-		tag, err := f.db.Exec(t.Context(), sqlPush, f.community, user[:], "member", message[:], maxAge)
+		tag, err := sqlPush(pushQueryArgs{
+			Community: f.community, User: user, Device: "member", Message: message, MaxAge: maxAge,
+		}).Exec(t.Context(), f.db)
 		require.NoError(t, err)
 		return tag.RowsAffected() > 0
 	}

@@ -17,10 +17,10 @@ import (
 	"time"
 
 	"github.com/SherClockHolmes/webpush-go"
-	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/safehttp"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
@@ -34,25 +34,38 @@ const (
 	maxBackoff = 15 * time.Minute
 )
 
-const (
-	// Index: devices_pkey, subscribers_pkey, events_id.
-	sqlPush = `
+type pushQueryArgs struct {
+	Community tenant.ID
+	User      nostr.PubKey
+	Device    string
+	Message   nostr.ID
+	MaxAge    time.Duration
+}
+
+var sqlPush = stmt.Query[pushQueryArgs, delivery](`
 SELECT ` + previewColumns + `, d.endpoint, d.p256dh, d.auth, d.failures, s.preferences, s.base_url,
-    c.public_key, c.private_key, ` + hidesText + `,
-    coalesce(workflow.community_role($1, $2), '') <> '',
-    workflow.is_unread($1, m.channel_id, $2, m.id) AND m.committed_at > now() - $5::interval
-        AND (s.active_at >= m.committed_at) IS NOT TRUE,
-    greatest(d.retry_at, s.active_until, now()) - now()
+    c.public_key, c.private_key, ` + hidesText + ` AS hide_text,
+    coalesce(workflow.community_role(@community, @user), '') <> '' AS is_member,
+    workflow.is_unread(@community, m.channel_id, @user, m.id) AND m.committed_at > now() - @max_age::interval
+        AND (s.active_at >= m.committed_at) IS NOT TRUE AS due,
+    greatest(d.retry_at, s.active_until, now()) - now() AS wait
 FROM workflow.devices d, workflow.subscribers s, workflow.notification_settings c, workflow.recent_messages m
-WHERE d.community_id = $1 AND d.pubkey = $2 AND d.id = $3 AND s.community_id = $1 AND s.pubkey = $2
-    AND c.community_id = $1 AND m.community_id = $1 AND m.id = $4 AND ` + isSignedIn
+WHERE d.community_id = @community AND d.pubkey = @user AND d.id = @device AND s.community_id = @community
+    AND s.pubkey = @user
+    AND c.community_id = @community AND m.community_id = @community AND m.id = @message AND ` + isSignedIn)
 
-	sqlSetBackoff = `
-UPDATE workflow.devices SET failures = $3, retry_at = greatest(retry_at, now() + $4::interval)
-WHERE community_id = $1 AND id = $2`
+type backoffArgs struct {
+	pushArgs
+	Failures int
+	Wait     time.Duration
+}
 
-	sqlDeleteDevice = `DELETE FROM workflow.devices WHERE community_id = $1 AND id = $2 AND pubkey = $3`
-)
+var sqlSetBackoff = stmt.Exec[backoffArgs](`
+UPDATE workflow.devices SET failures = @failures, retry_at = greatest(retry_at, now() + @wait::interval)
+WHERE community_id = @community AND id = @device`)
+
+var sqlDeleteDevice = stmt.Exec3[tenant.ID, string, nostr.PubKey](`
+DELETE FROM workflow.devices WHERE community_id = $1 AND id = $2 AND pubkey = $3`)
 
 // pushArgs is the job that sends one message to one device.
 type pushArgs struct {
@@ -84,8 +97,10 @@ type delivery struct {
 func (s *Service) push(ctx context.Context, job pushArgs) (time.Duration, error) {
 	var d delivery
 	err := s.withDB(ctx, job.Community, func() (err error) {
-		rows, _ := s.db.Query(ctx, sqlPush, job.Community, job.User[:], job.Device, job.Message[:], maxAge)
-		d, err = pgx.CollectOneRow(rows, pgx.RowToStructByPos[delivery])
+		args := pushQueryArgs{
+			Community: job.Community, User: job.User, Device: job.Device, Message: job.Message, MaxAge: maxAge,
+		}
+		d, err = sqlPush(args).One(ctx, s.db)
 		return err
 	})
 	switch {
@@ -114,9 +129,10 @@ func (s *Service) push(ctx context.Context, job pushArgs) (time.Duration, error)
 		if d.Failures == 0 {
 			return 0, nil
 		}
-		return 0, s.record(ctx, job.Community, sqlSetBackoff, job.Device, 0, time.Duration(0))
+		backoff := sqlSetBackoff(backoffArgs{pushArgs: job, Failures: 0, Wait: 0})
+		return 0, s.record(ctx, job.Community, backoff)
 	case outcomeGone:
-		return 0, s.record(ctx, job.Community, sqlDeleteDevice, job.Device, job.User[:])
+		return 0, s.record(ctx, job.Community, sqlDeleteDevice(job.Community, job.Device, job.User))
 	}
 	if e, ok := errors.AsType[*url.Error](err); ok {
 		err = e.Err // the URL is the device's secret
@@ -128,7 +144,8 @@ func (s *Service) push(ctx context.Context, job pushArgs) (time.Duration, error)
 	if outcome == outcomeFailed {
 		wait = max(resp.retryAfter, min(minBackoff<<min(d.Failures, 16), maxBackoff))
 	}
-	return wait, s.record(ctx, job.Community, sqlSetBackoff, job.Device, d.Failures+1, wait)
+	backoff := sqlSetBackoff(backoffArgs{pushArgs: job, Failures: d.Failures + 1, Wait: wait})
+	return wait, s.record(ctx, job.Community, backoff)
 }
 
 // pushDomains are those of the push services of Chrome, Firefox, Safari and Edge.

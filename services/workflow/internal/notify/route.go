@@ -19,82 +19,112 @@ import (
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
-const (
-	sqlCommunityRole = `SELECT coalesce(workflow.community_role($1, $2), '')`
+var sqlCommunityRole = stmt.Query2[tenant.ID, nostr.PubKey, string](`
+SELECT coalesce(workflow.community_role($1, $2), '')`)
 
-	// maxTerms is the number of distinct terms of a message that are looked up among the keywords.
-	maxTerms = 4096
-	// maxRecipients is the number of users whom one message notifies.
-	maxRecipients = 10_000
-	// routeTurn is the time after which a route job leaves its remaining messages to a new job.
-	routeTurn = 500 * time.Millisecond
-	// maxCommunityRoutes is the number of a community's route jobs that a replica works on at their
-	// usual priority.
-	maxCommunityRoutes = 8
-	// maxScanned limits the search for keywords in one message: its size in bytes, times the number of
-	// keywords. The same person can choose the text and, with many keys, any number of keywords.
-	maxScanned = 32 << 20
-	// maxAge is how long after its commit a message can be routed or pushed.
-	maxAge = 24 * time.Hour
-)
+// maxTerms is the number of distinct terms of a message that are looked up among the keywords.
+const maxTerms = 4096
+
+// maxRecipients is the number of users whom one message notifies.
+const maxRecipients = 10_000
+
+// routeTurn is the time after which a route job leaves its remaining messages to a new job.
+const routeTurn = 500 * time.Millisecond
+
+// maxCommunityRoutes is the number of a community's route jobs that a replica works on at their
+// usual priority.
+const maxCommunityRoutes = 8
+
+// maxScanned limits the search for keywords in one message: its size in bytes, times the number of
+// keywords. The same person can choose the text and, with many keys, any number of keywords.
+const maxScanned = 32 << 20
+
+// maxAge is how long after its commit a message can be routed or pushed.
+const maxAge = 24 * time.Hour
 
 // messageKinds are the kinds that can notify. An edit notifies only the users in its p tags.
 var messageKinds = append(api.MessageKinds(), nostr.KindMessageEdit)
 
-const (
-	// Index: events_pkey.
-	sqlMessages = `
-SELECT m.seq, m.channel_id, m.h, m.in_conversation, m.in_thread, m.root_id, m.payer, m.body
+var sqlMessages = stmt.Query3[tenant.ID, []int64, time.Duration, *message](`
+SELECT m.seq, m.channel_id AS channel_key, m.h AS channel, m.in_conversation, m.in_thread, m.root_id AS root, m.payer,
+    m.body
 FROM unnest($2::bigint[]) AS q (seq) CROSS JOIN LATERAL (
     SELECT * FROM workflow.recent_messages m WHERE m.community_id = $1 AND m.seq = q.seq OFFSET 0) AS m
-WHERE m.committed_at > now() - $3::interval ORDER BY m.seq`
+WHERE m.committed_at > now() - $3::interval ORDER BY m.seq`)
 
-	sqlPerson = `SELECT workflow.person($1, $2)`
+var sqlPerson = stmt.Query2[tenant.ID, nostr.PubKey, []byte](`SELECT workflow.person($1, $2)`)
 
-	// Returns $3 if the run is gone. Index: runs_pkey.
-	sqlRunPerson = `
-SELECT coalesce((SELECT nullif(person, '') FROM workflow.runs WHERE community_id = $1 AND id = $2), $3)`
+// sqlRunPerson returns $3 if the run is gone.
+var sqlRunPerson = stmt.Query3[tenant.ID, uuid.UUID, []byte, []byte](`
+SELECT coalesce((SELECT nullif(person, '') FROM workflow.runs WHERE community_id = $1 AND id = $2), $3)`)
 
-	// Index: subscribers_terms, subscribers_pkey.
-	sqlWatchers = `
+var sqlWatchers = stmt.Query3[tenant.ID, []string, int, watcher](`
 SELECT s.pubkey, s.keywords, s.watched FROM workflow.watchers($1, $2) AS w (pubkey)
 CROSS JOIN LATERAL (
     SELECT * FROM workflow.reachable_subscribers s WHERE s.community_id = $1 AND s.pubkey = w.pubkey OFFSET 0) AS s
-ORDER BY s.is_member DESC LIMIT $3`
+ORDER BY s.is_member DESC LIMIT $3`)
 
-	// Takes the reasons of the users in $3 from $4, of the channel's members from $5, of the followers
-	// of thread $6 from $8, and of the members of groups $10 from $11.
-	sqlRecipients = `
-SELECT s.pubkey, c.reasons, s.preferences, s.is_member, a.role <> '',
-    ARRAY(SELECT d.id FROM workflow.devices d WHERE d.community_id = $1 AND d.pubkey = s.pubkey),
-    EXISTS (SELECT FROM workflow.email_addresses e WHERE e.community_id = $1 AND e.pubkey = s.pubkey AND e.subscribed)
+type recipientsArgs struct {
+	Community     tenant.ID
+	ChannelKey    int64
+	Users         [][]byte
+	Reasons       []reasons
+	Members       reasons
+	Thread        []byte
+	Seq           int64
+	FollowsThread reasons
+	Limit         int
+	Groups        []string
+	InAudience    reasons
+}
+
+// sqlRecipients takes the reasons of the users in @users from @reasons, of the channel's members from
+// @members, of the followers of thread @thread from @follows_thread, and of the members of groups
+// @groups from @in_audience.
+var sqlRecipients = stmt.Query[recipientsArgs, *recipient](`
+SELECT s.pubkey, c.reasons, s.preferences, s.is_member, a.role <> '' AS joined,
+    ARRAY(SELECT d.id FROM workflow.devices d WHERE d.community_id = @community AND d.pubkey = s.pubkey) AS devices,
+    EXISTS (SELECT FROM workflow.email_addresses e WHERE e.community_id = @community AND e.pubkey = s.pubkey
+        AND e.subscribed) AS has_address
 FROM (
     SELECT pubkey, bit_or(reasons) AS reasons FROM (
-        SELECT * FROM unnest($3::bytea[], $4::integer[])
+        SELECT * FROM unnest(@users::bytea[], @reasons::integer[])
         UNION ALL
-        SELECT pubkey, $5::integer FROM workflow.channel_members WHERE community_id = $1 AND channel_id = $2 AND $5 <> 0
+        SELECT pubkey, @members::integer FROM workflow.channel_members WHERE community_id = @community
+            AND channel_id = @channel_key AND @members <> 0
         UNION ALL
-        SELECT f, $8::integer FROM workflow.thread_followers($1, $2, $6, $7) AS f WHERE $6::bytea IS NOT NULL
+        SELECT f, @follows_thread::integer FROM workflow.thread_followers(@community, @channel_key, @thread, @seq) AS f
+        WHERE @thread::bytea IS NOT NULL
         UNION ALL
-        SELECT pubkey, $11::integer FROM workflow.group_members WHERE community_id = $1 AND handle = ANY ($10)
+        SELECT pubkey, @in_audience::integer FROM workflow.group_members WHERE community_id = @community
+            AND handle = ANY (@groups)
     ) AS c (pubkey, reasons) GROUP BY pubkey
 ) AS c
 CROSS JOIN LATERAL (
-    SELECT * FROM workflow.reachable_subscribers s WHERE s.community_id = $1 AND s.pubkey = c.pubkey OFFSET 0) AS s
-CROSS JOIN LATERAL (SELECT workflow.channel_role($1, $2, s.pubkey, false) OFFSET 0) AS a (role)
-WHERE a.role IS NOT NULL ORDER BY s.is_member DESC, c.reasons & -c.reasons, random() LIMIT $9`
+    SELECT * FROM workflow.reachable_subscribers s WHERE s.community_id = @community AND s.pubkey = c.pubkey OFFSET 0)
+        AS s
+CROSS JOIN LATERAL (SELECT workflow.channel_role(@community, @channel_key, s.pubkey, false) OFFSET 0) AS a (role)
+WHERE a.role IS NOT NULL ORDER BY s.is_member DESC, c.reasons & -c.reasons, random() LIMIT @limit`)
 
-	// The lock keeps an address from being deleted before the foreign key is checked.
-	sqlAddDigestItems = `
+type addDigestItemsArgs struct {
+	Community tenant.ID
+	Users     [][]byte
+	Messages  [][]byte
+	Reasons   []reasons
+}
+
+// The lock keeps an address from being deleted before the foreign key is checked.
+var sqlAddDigestItems = stmt.Exec[addDigestItemsArgs](`
 INSERT INTO workflow.digest_items (community_id, pubkey, message, reasons)
-SELECT $1, q.pubkey, q.message, q.reasons
-FROM unnest($2::bytea[], $3::bytea[], $4::integer[]) AS q (pubkey, message, reasons)
-WHERE EXISTS (SELECT FROM workflow.email_addresses a WHERE a.community_id = $1 AND a.pubkey = q.pubkey FOR KEY SHARE)
-ON CONFLICT DO NOTHING`
-)
+SELECT @community, q.pubkey, q.message, q.reasons
+FROM unnest(@users::bytea[], @messages::bytea[], @reasons::integer[]) AS q (pubkey, message, reasons)
+WHERE EXISTS (SELECT FROM workflow.email_addresses a WHERE a.community_id = @community
+    AND a.pubkey = q.pubkey FOR KEY SHARE)
+ON CONFLICT DO NOTHING`)
 
 // HasMessages reports whether b has an entry that Enqueue would route.
 func HasMessages(b *commitlog.Batch) bool { return slices.ContainsFunc(b.Messages, isMessage) }
@@ -194,8 +224,7 @@ func (s *Service) route(ctx context.Context, job routeArgs) (time.Duration, erro
 }
 
 func (r *router) run(ctx context.Context, job routeArgs) error {
-	rows, _ := r.db.Query(ctx, sqlMessages, r.community, job.Seqs, maxAge)
-	messages, err := pgx.CollectRows(rows, pgx.RowToAddrOfStructByPos[message])
+	messages, err := sqlMessages(r.community, job.Seqs, maxAge).All(ctx, r.db)
 	if err != nil {
 		return fmt.Errorf("read messages: %w", err)
 	}
@@ -220,7 +249,10 @@ func (r *router) run(ctx context.Context, job routeArgs) error {
 	}
 	return postgres.InTx(ctx, r.db, pgx.TxOptions{}, func(tx pgx.Tx) error {
 		if len(r.items.users) > 0 {
-			_, err := tx.Exec(ctx, sqlAddDigestItems, r.community, r.items.users, r.items.messages, r.items.reasons)
+			args := addDigestItemsArgs{
+				Community: r.community, Users: r.items.users, Messages: r.items.messages, Reasons: r.items.reasons,
+			}
+			_, err := sqlAddDigestItems(args).Exec(ctx, tx)
 			if err != nil {
 				return fmt.Errorf("save digest items: %w", err)
 			}
@@ -281,8 +313,8 @@ func (r *router) findWatchers(ctx context.Context, messages []*message) (covered
 			terms[term] = true
 		}
 	}
-	rows, _ := r.db.Query(ctx, sqlWatchers, r.community, slices.Collect(maps.Keys(terms)), maxRecipients)
-	if r.watchers, err = pgx.CollectRows(rows, pgx.RowToStructByPos[watcher]); err != nil {
+	query := sqlWatchers(r.community, slices.Collect(maps.Keys(terms)), maxRecipients)
+	if r.watchers, err = query.All(ctx, r.db); err != nil {
 		return 0, fmt.Errorf("read keywords: %w", err)
 	}
 	return covered, nil
@@ -327,15 +359,15 @@ func (r *router) payerOf(ctx context.Context, m *message, ev *nostr.Event) (nost
 	person := m.Payer
 	var err error
 	if user, ok := postedFor(ev); ok {
-		err = r.db.QueryRow(ctx, sqlPerson, r.community, user[:]).Scan(&person)
+		err = sqlPerson(r.community, user).Scan(ctx, r.db, &person)
 	} else if user, ok := pusherOf(ev); ok {
-		err = r.db.QueryRow(ctx, sqlPerson, r.community, user[:]).Scan(&person)
+		err = sqlPerson(r.community, user).Scan(ctx, r.db, &person)
 	} else if agent, ok := askingAgent(ev); ok {
-		err = r.db.QueryRow(ctx, sqlPerson, r.community, agent[:]).Scan(&person)
+		err = sqlPerson(r.community, agent).Scan(ctx, r.db, &person)
 	} else if ev.Kind == nostr.KindApprovalRequested {
 		text, _ := ev.Tags.First("run")
 		run, _ := uuid.Parse(text) // a malformed ID matches no run
-		err = r.db.QueryRow(ctx, sqlRunPerson, r.community, run, m.Payer).Scan(&person)
+		err = sqlRunPerson(r.community, run, m.Payer).Scan(ctx, r.db, &person)
 	}
 	if err != nil {
 		return nostr.PubKey{}, fmt.Errorf("find payer: %w", err)
@@ -348,7 +380,7 @@ func (r *router) isMember(ctx context.Context, user nostr.PubKey) (bool, error) 
 		return member, nil
 	}
 	var role string
-	if err := r.db.QueryRow(ctx, sqlCommunityRole, r.community, user[:]).Scan(&role); err != nil {
+	if err := sqlCommunityRole(r.community, user).Scan(ctx, r.db, &role); err != nil {
 		return false, fmt.Errorf("read the author's role: %w", err)
 	}
 	r.members[user] = role != ""
@@ -390,10 +422,12 @@ func (r *router) routeMessage(ctx context.Context, m *message) error {
 	if a.isEmpty() && b.isEmpty() {
 		return nil
 	}
-	rows, _ := r.db.Query(ctx, sqlRecipients, r.community, m.ChannelKey,
-		slices.Concat(a.users, b.users), slices.Concat(a.reasons, b.reasons), a.members|b.members,
-		a.thread, m.Seq, followsThread, maxRecipients, b.groups, inAudience)
-	recipients, err := pgx.CollectRows(rows, pgx.RowToAddrOfStructByPos[recipient])
+	args := recipientsArgs{
+		Community: r.community, ChannelKey: m.ChannelKey, Users: slices.Concat(a.users, b.users),
+		Reasons: slices.Concat(a.reasons, b.reasons), Members: a.members | b.members, Thread: a.thread, Seq: m.Seq,
+		FollowsThread: followsThread, Limit: maxRecipients, Groups: b.groups, InAudience: inAudience,
+	}
+	recipients, err := sqlRecipients(args).All(ctx, r.db)
 	if err != nil {
 		return fmt.Errorf("find recipients: %w", err)
 	}

@@ -12,6 +12,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
@@ -19,21 +21,23 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// Index: people_subject.
-	sqlBySubject = `
-SELECT ` + personColumns + ` FROM ingest.people p WHERE p.community_id = $1 AND p.issuer = $2 AND p.subject = $3`
+var sqlBySubject = stmt.Query3[tenant.ID, string, string, personRow](`
+SELECT ` + personColumns + ` FROM ingest.people p WHERE p.community_id = $1 AND p.issuer = $2 AND p.subject = $3`)
 
-	// Binds a provisioned row to an account. A row that is bound already never matches.
-	// Index: people_external_id.
-	sqlBind = `
-UPDATE ingest.people p SET issuer = $2, subject = $3
-WHERE p.community_id = $1 AND p.external_id = $4 AND p.subject IS NULL
-RETURNING ` + personColumns
+type identityArgs struct {
+	Community                   tenant.ID
+	Issuer, Subject, ExternalID string
+}
 
-	// Merges the active SCIM user with external ID $3 into person $2, if neither is matched yet.
-	// Indexes: people_external_id, people_pkey, scim_members_person, scim_members_pkey.
-	sqlAdoptUser = `
+// sqlBind binds a provisioned row to an account. A row that is bound already never matches.
+var sqlBind = stmt.Query[identityArgs, personRow](`
+UPDATE ingest.people p SET issuer = @issuer, subject = @subject
+WHERE p.community_id = @community AND p.external_id = @external_id AND p.subject IS NULL
+RETURNING ` + personColumns)
+
+// sqlAdoptUser merges the active SCIM user with external ID $3 into person $2, if neither is matched
+// yet.
+var sqlAdoptUser = stmt.Exec3[tenant.ID, string, string](`
 WITH u AS (
     DELETE FROM ingest.people
     WHERE community_id = $1 AND external_id = $3 AND subject IS NULL AND user_name IS NOT NULL AND active
@@ -47,40 +51,55 @@ WITH u AS (
 )
 UPDATE ingest.people p
 SET external_id = $3, scim_id = u.scim_id, user_name = u.user_name, scim_attributes = u.scim_attributes
-FROM u WHERE p.community_id = $1 AND p.id = $2`
+FROM u WHERE p.community_id = $1 AND p.id = $2`)
 
-	// Index: people_external_id.
-	sqlInsertPerson = `
+var sqlInsertPerson = stmt.Query[identityArgs, personRow](`
 INSERT INTO ingest.people AS p (community_id, issuer, subject, external_id)
-SELECT $1, $2, $3, CASE WHEN NOT EXISTS (
-    SELECT FROM ingest.people other WHERE other.community_id = $1 AND other.external_id = $4) THEN nullif($4, '') END
-RETURNING ` + personColumns
+SELECT @community, @issuer, @subject, CASE WHEN NOT EXISTS (
+    SELECT FROM ingest.people other WHERE other.community_id = @community AND other.external_id = @external_id)
+        THEN nullif(@external_id, '') END
+RETURNING ` + personColumns)
 
-	// Keeps the earlier refresh token if there is no new one. Index: people_pkey.
-	sqlStartSession = `
-UPDATE ingest.people SET session = session + 1, signed_in_at = now(), name = coalesce(nullif($3, ''), name),
-    sid = nullif($4, ''), refresh_token = coalesce($5, refresh_token),
-    renew_at = CASE WHEN $5::bytea IS NULL THEN renew_at ELSE now() + $6::interval END
-WHERE community_id = $1 AND id = $2`
+type startSessionArgs struct {
+	Community       tenant.ID
+	ID              string
+	Name            string
+	SessionID       string
+	Token           []byte
+	RenewalInterval time.Duration
+}
 
-	// The external ID follows the claim until SCIM has matched the person, because the settings can name
-	// another claim later. Indexes: people_pkey, people_external_id.
-	sqlSaveClaims = `
-UPDATE ingest.people SET verified_email = $3, groups = coalesce($4::text[], '{}'), role = $5,
-    external_id = CASE WHEN user_name IS NULL AND $6 <> '' AND NOT EXISTS (
-        SELECT FROM ingest.people other WHERE other.community_id = $1 AND other.external_id = $6)
-    THEN $6 ELSE external_id END
-WHERE community_id = $1 AND id = $2`
+// sqlStartSession keeps the earlier refresh token if there is no new one.
+var sqlStartSession = stmt.Exec[startSessionArgs](`
+UPDATE ingest.people SET session = session + 1, signed_in_at = now(), name = coalesce(nullif(@name, ''), name),
+    sid = nullif(@session_id, ''), refresh_token = coalesce(@token, refresh_token),
+    renew_at = CASE WHEN @token::bytea IS NULL THEN renew_at ELSE now() + @renewal_interval::interval END
+WHERE community_id = @community AND id = @id`)
 
-	// SCIM can have a separate row for an account that signed in before the claim was set correctly.
-	// Index: people_external_id.
-	sqlDeactivated = `
-SELECT EXISTS (SELECT FROM ingest.people WHERE community_id = $1 AND external_id = $2 AND NOT active)`
+type saveClaimsArgs struct {
+	Community     tenant.ID
+	ID            string
+	VerifiedEmail string
+	Groups        []string
+	Claimed       access.Role
+	ExternalID    string
+}
 
-	// Index: used_auth_events_pkey.
-	sqlUseOnce = `
-INSERT INTO ingest.used_auth_events (community_id, event_id, expires_at) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING`
-)
+// The external ID follows the claim until SCIM has matched the person, because the settings can name
+// another claim later.
+var sqlSaveClaims = stmt.Exec[saveClaimsArgs](`
+UPDATE ingest.people SET verified_email = @verified_email, groups = coalesce(@groups::text[], '{}'), role = @claimed,
+    external_id = CASE WHEN user_name IS NULL AND @external_id <> '' AND NOT EXISTS (
+        SELECT FROM ingest.people other WHERE other.community_id = @community AND other.external_id = @external_id)
+    THEN @external_id ELSE external_id END
+WHERE community_id = @community AND id = @id`)
+
+// SCIM can have a separate row for an account that signed in before the claim was set correctly.
+var sqlDeactivated = stmt.Query2[tenant.ID, string, bool](`
+SELECT EXISTS (SELECT FROM ingest.people WHERE community_id = $1 AND external_id = $2 AND NOT active)`)
+
+var sqlUseOnce = stmt.Exec3[tenant.ID, []byte, time.Time](`
+INSERT INTO ingest.used_auth_events (community_id, event_id, expires_at) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING`)
 
 // Errors of a sign-in. Their messages are meant for clients.
 var (
@@ -120,7 +139,7 @@ type Once struct {
 
 func (o Once) use(ctx context.Context, tx *txn.Tx) error {
 	id := sha256.Sum256([]byte("sign-in " + o.ID)) // the table also holds event IDs
-	switch tag, err := tx.Conn.Exec(ctx, sqlUseOnce, tx.Community, id[:], o.Expiry); {
+	switch tag, err := sqlUseOnce(tx.Community, id[:], o.Expiry).Exec(ctx, tx.Conn); {
 	case err != nil:
 		return fmt.Errorf("record token: %w", err)
 	case tag.RowsAffected() == 0:
@@ -221,15 +240,16 @@ func (s *Store) signIn(ctx context.Context, tx *txn.Tx, l Login) (a Admission, e
 }
 
 func findOrCreate(ctx context.Context, tx *txn.Tx, issuer string, c Claims) (Person, error) {
-	p, err := queryPerson(ctx, tx.Reader, sqlBySubject, issuer, c.Subject)
+	p, err := queryPerson(ctx, tx.Reader, sqlBySubject(tx.Community, issuer, c.Subject))
 	if err == nil && c.ExternalID != "" && c.ExternalID != p.ExternalID {
 		return adoptUser(ctx, tx, p, c.ExternalID)
 	}
+	identity := identityArgs{Community: tx.Community, Issuer: issuer, Subject: c.Subject, ExternalID: c.ExternalID}
 	if errors.Is(err, ErrNotFound) && c.ExternalID != "" {
-		p, err = queryPerson(ctx, tx.Reader, sqlBind, issuer, c.Subject, c.ExternalID)
+		p, err = queryPerson(ctx, tx.Reader, sqlBind(identity))
 	}
 	if errors.Is(err, ErrNotFound) {
-		p, err = queryPerson(ctx, tx.Reader, sqlInsertPerson, issuer, c.Subject, c.ExternalID)
+		p, err = queryPerson(ctx, tx.Reader, sqlInsertPerson(identity))
 	}
 	return p, err
 }
@@ -237,7 +257,7 @@ func findOrCreate(ctx context.Context, tx *txn.Tx, issuer string, c Claims) (Per
 // adoptUser makes p the SCIM user with the given external ID, if there is an unmatched one. That is the
 // only way back for a person who was deleted while they had another external ID, or none.
 func adoptUser(ctx context.Context, tx *txn.Tx, p Person, externalID string) (Person, error) {
-	tag, err := tx.Conn.Exec(ctx, sqlAdoptUser, tx.Community, p.ID, externalID)
+	tag, err := sqlAdoptUser(tx.Community, p.ID, externalID).Exec(ctx, tx.Conn)
 	if err != nil {
 		return p, fmt.Errorf("match SCIM user: %w", err)
 	}
@@ -254,7 +274,7 @@ func isDeactivated(ctx context.Context, tx *txn.Tx, p Person, c Claims) (deactiv
 	if !p.Active || c.ExternalID == "" || c.ExternalID == p.ExternalID {
 		return !p.Active, nil
 	}
-	if err := tx.Conn.QueryRow(ctx, sqlDeactivated, tx.Community, c.ExternalID).Scan(&deactivated); err != nil {
+	if err := sqlDeactivated(tx.Community, c.ExternalID).Scan(ctx, tx.Conn, &deactivated); err != nil {
 		return false, fmt.Errorf("check deactivation: %w", err)
 	}
 	return deactivated, nil
@@ -312,7 +332,9 @@ func detach(ctx context.Context, tx *txn.Tx, key nostr.PubKey, issuer string) er
 	case holder.Issuer == issuer, !holder.Active:
 		return ErrKeyInUse
 	}
-	return tx.Exec(ctx, "detach key", sqlSetKey, tx.Community, holder.ID, nil, nil)
+	return tx.Run(ctx, "detach key", sqlSetKey(setKeyArgs{
+		Community: tx.Community, ID: holder.ID, PubKey: nil, SealedKey: nil,
+	}))
 }
 
 // startSession stores p's key and the tokens of l, unless the key is banned.
@@ -327,11 +349,14 @@ func (s *Store) startSession(ctx context.Context, tx *txn.Tx, p Person, l Login)
 			return err
 		}
 	}
-	if err := tx.Exec(ctx, "store key", sqlSetKey, tx.Community, p.ID, p.PubKey[:], p.sealedKey); err != nil {
+	args := setKeyArgs{Community: tx.Community, ID: p.ID, PubKey: &p.PubKey, SealedKey: p.sealedKey}
+	if err := tx.Run(ctx, "store key", sqlSetKey(args)); err != nil {
 		return err
 	}
-	return tx.Exec(ctx, "start session", sqlStartSession,
-		tx.Community, p.ID, l.Claims.Name, l.Claims.SessionID, token, RenewalInterval)
+	return tx.Run(ctx, "start session", sqlStartSession(startSessionArgs{
+		Community: tx.Community, ID: p.ID, Name: l.Claims.Name, SessionID: l.Claims.SessionID, Token: token,
+		RenewalInterval: RenewalInterval,
+	}))
 }
 
 // apply grants p a lease, stores the claims and returns the key's role. join adds the key if it is not
@@ -340,8 +365,11 @@ func (s *Store) startSession(ctx context.Context, tx *txn.Tx, p Person, l Login)
 func (s *Store) apply(
 	ctx context.Context, tx *txn.Tx, p Person, c Claims, claimed access.Role, join bool,
 ) (access.Role, error) {
-	err := tx.Exec(ctx, "store claims", sqlSaveClaims, tx.Community, p.ID, c.VerifiedEmail, c.Groups, claimed,
-		c.ExternalID)
+	args := saveClaimsArgs{
+		Community: tx.Community, ID: p.ID, VerifiedEmail: c.VerifiedEmail, Groups: c.Groups, Claimed: claimed,
+		ExternalID: c.ExternalID,
+	}
+	err := tx.Run(ctx, "store claims", sqlSaveClaims(args))
 	if err != nil {
 		return "", err
 	}

@@ -6,34 +6,32 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	purposeAgentKey = "agent key"
+const purposeAgentKey = "agent key"
 
-	sqlAgentKeys = `
-SELECT a.community_id, c.uuid::text, a.pubkey, a.sealed_key
+const selectAgentKeys = `
+SELECT a.community_id AS community, c.uuid::text AS community_uuid, a.pubkey, a.sealed_key AS sealed
 FROM ingest.hosted_agents a JOIN ingest.communities c ON c.id = a.community_id`
 
-	// Indexes: hosted_agents_pkey, communities_pkey.
-	sqlAgentKey = sqlAgentKeys + ` WHERE a.community_id = $1 AND a.pubkey = $2`
+var sqlAgentKey = stmt.Query2[tenant.ID, nostr.PubKey, agentKey](
+	selectAgentKeys + ` WHERE a.community_id = $1 AND a.pubkey = $2`)
 
-	sqlStaleAgents = sqlAgentKeys + ` WHERE substr(a.sealed_key, 1, 4) = ANY ($1::bytea[]) LIMIT $2`
+var sqlStaleAgents = stmt.Query2[[][]byte, int, agentKey](
+	selectAgentKeys + ` WHERE substr(a.sealed_key, 1, 4) = ANY ($1::bytea[]) LIMIT $2`)
 
-	// Index: hosted_agents_pkey.
-	sqlResealAgent = `UPDATE ingest.hosted_agents SET sealed_key = $3 WHERE community_id = $1 AND pubkey = $2`
-)
+var sqlResealAgent = stmt.Exec3[tenant.ID, []byte, []byte](`
+UPDATE ingest.hosted_agents SET sealed_key = $3 WHERE community_id = $1 AND pubkey = $2`)
 
 var errNoAgentSecret = fault.New(fault.Restricted,
 	"hosted agents are disabled; the operator must set --ingest.escrow-secret")
 
-// agentKey is a row of sqlAgentKeys.
+// agentKey is a row of selectAgentKeys.
 type agentKey struct {
 	Community      tenant.ID
 	CommunityUUID  string
@@ -48,7 +46,7 @@ func (k agentKey) label() []string {
 func (s *Store) SealAgentKey(ctx context.Context, r txn.Reader, key *nostr.SecretKey) ([]byte, error) {
 	public := key.PubKey()
 	k := agentKey{PubKey: public[:]}
-	if err := r.Conn.QueryRow(ctx, sqlCommunityUUID, r.Community).Scan(&k.CommunityUUID); err != nil {
+	if err := sqlCommunityUUID(r.Community).Scan(ctx, r.Conn, &k.CommunityUUID); err != nil {
 		return nil, fmt.Errorf("read community: %w", err)
 	}
 	sealed, err := s.keyring.Seal(key.Hex(), k.label()...)
@@ -61,8 +59,7 @@ func (s *Store) SealAgentKey(ctx context.Context, r txn.Reader, key *nostr.Secre
 // AgentKey returns a hosted agent's key, or an error that wraps pgx.ErrNoRows. EscrowedKey never returns
 // it, so no ordinary credential can sign with it or export it.
 func (s *Store) AgentKey(ctx context.Context, r txn.Reader, agent nostr.PubKey) (*nostr.SecretKey, error) {
-	rows, _ := r.Conn.Query(ctx, sqlAgentKey, r.Community, agent[:]) // CollectOneRow returns the error
-	k, err := pgx.CollectOneRow(rows, pgx.RowToStructByPos[agentKey])
+	k, err := sqlAgentKey(r.Community, agent).One(ctx, r.Conn)
 	if err != nil {
 		return nil, fmt.Errorf("read agent's key: %w", err)
 	}

@@ -3,8 +3,11 @@ package account
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -18,41 +21,60 @@ const (
 	witnesses = 100
 )
 
-const (
-	// Returns person $2's failures, whether they have a lease, and whether the provider renews at least half
-	// of $3 others. Those who have had no renewal in the interval $4 since they signed in prove nothing.
-	// Those who have lost their lease do not count, or departures would add up to an outage.
-	// Indexes: people_pkey, leases_pkey.
-	sqlWeighFailure = `
+type weighFailureArgs struct {
+	Community       tenant.ID
+	ID              string
+	Limit           int
+	RenewalInterval time.Duration
+}
+
+type weighFailureRow struct {
+	Failures    int
+	Leased      bool
+	OthersRenew bool
+}
+
+// sqlWeighFailure returns person @id's failures, whether they have a lease, and whether the provider
+// renews at least half of @limit others. Those who have had no renewal in the interval @renewal_interval
+// since they signed in prove nothing. Those who have lost their lease do not count, or departures would
+// add up to an outage.
+var sqlWeighFailure = stmt.Query[weighFailureArgs, weighFailureRow](`
 SELECT p.failures,
-    EXISTS (SELECT FROM ingest.leases l WHERE l.community_id = $1 AND l.pubkey = p.pubkey AND l.until > now()),
+    EXISTS (SELECT FROM ingest.leases l WHERE l.community_id = @community AND l.pubkey = p.pubkey
+        AND l.until > now()) AS leased,
     (SELECT coalesce(avg((others.failures = 0)::integer) >= 0.5, false) FROM (
         SELECT o.failures FROM ingest.people o
-        WHERE o.community_id = $1 AND o.id <> $2 AND o.renew_at > o.signed_in_at + $4::interval
+        WHERE o.community_id = @community AND o.id <> @id AND o.renew_at > o.signed_in_at + @renewal_interval::interval
             AND EXISTS (SELECT FROM ingest.leases l
-                WHERE l.community_id = $1 AND l.pubkey = o.pubkey AND l.until > now() OFFSET 0)
-        ORDER BY o.id LIMIT $3) AS others)
-FROM ingest.people p WHERE p.community_id = $1 AND p.id = $2`
+                WHERE l.community_id = @community AND l.pubkey = o.pubkey AND l.until > now() OFFSET 0)
+        ORDER BY o.id LIMIT @limit) AS others) AS others_renew
+FROM ingest.people p WHERE p.community_id = @community AND p.id = @id`)
 
-	// Index: people_pkey.
-	sqlCountFailure = `
-UPDATE ingest.people SET failures = failures + 1 WHERE community_id = $1 AND id = $2 AND session = $3`
+var sqlCountFailure = stmt.Exec3[tenant.ID, string, int64](`
+UPDATE ingest.people SET failures = failures + 1 WHERE community_id = $1 AND id = $2 AND session = $3`)
 
-	// Returns whether person $2 has lost their lease between failures $3 and $4. Indexes: people_pkey, leases_pkey.
-	sqlSuspended = `
-SELECT p.failures >= $3 AND p.failures < $4
-    AND NOT EXISTS (SELECT FROM ingest.leases l WHERE l.community_id = $1 AND l.pubkey = p.pubkey AND l.until > now())
-FROM ingest.people p WHERE p.community_id = $1 AND p.id = $2`
+type suspendedArgs struct {
+	Community    tenant.ID
+	ID           string
+	SuspendAfter int
+	GiveUpAfter  int
+}
 
-	// Index: people_pkey.
-	sqlClearFailures = `
-UPDATE ingest.people SET failures = 0 WHERE community_id = $1 AND id = $2 AND session = $3 AND failures > 0`
-)
+// sqlSuspended returns whether person @id has lost their lease between failures @suspend_after and
+// @give_up_after.
+var sqlSuspended = stmt.Query[suspendedArgs, bool](`
+SELECT p.failures >= @suspend_after AND p.failures < @give_up_after
+    AND NOT EXISTS (SELECT FROM ingest.leases l WHERE l.community_id = @community AND l.pubkey = p.pubkey
+        AND l.until > now())
+FROM ingest.people p WHERE p.community_id = @community AND p.id = @id`)
+
+var sqlClearFailures = stmt.Exec3[tenant.ID, string, int64](`
+UPDATE ingest.people SET failures = 0 WHERE community_id = $1 AND id = $2 AND session = $3 AND failures > 0`)
 
 // RenewalFailed records a failure that says nothing about p, such as a timeout. The lease runs on.
 func (s *Store) RenewalFailed(ctx context.Context, p Person) error {
 	return s.db.Precheck(ctx, p.community, nostr.PubKey{}, func(r txn.Reader) error {
-		_, err := r.Conn.Exec(ctx, sqlCountFailure, p.community, p.ID, p.session)
+		_, err := sqlCountFailure(p.community, p.ID, p.session).Exec(ctx, r.Conn)
 		return err
 	})
 }
@@ -60,20 +82,20 @@ func (s *Store) RenewalFailed(ctx context.Context, p Person) error {
 // RenewalUnclear records an answer that may be a refusal of p or a fault of the provider. If it is not the
 // first, and the provider renews most others, p's lease ends. Renewals go on for a day, and can restore it.
 func (s *Store) RenewalUnclear(ctx context.Context, p Person) error {
-	var earlier int
-	var leased, othersRenew bool
+	var row weighFailureRow
 	err := s.db.Precheck(ctx, p.community, nostr.PubKey{}, func(r txn.Reader) error {
-		return r.Conn.QueryRow(ctx, sqlWeighFailure, p.community, p.ID, witnesses, RenewalInterval).
-			Scan(&earlier, &leased, &othersRenew)
+		return sqlWeighFailure(weighFailureArgs{
+			Community: p.community, ID: p.ID, Limit: witnesses, RenewalInterval: RenewalInterval,
+		}).Scan(ctx, r.Conn, &row)
 	})
 	switch {
 	case err != nil:
 		return fmt.Errorf("compare renewals: %w", err)
-	case othersRenew && earlier+1 >= giveUpAfter:
+	case row.OthersRenew && row.Failures+1 >= giveUpAfter:
 		return s.End(ctx, p, Unconfirmed)
-	case othersRenew && earlier+1 >= suspendAfter && leased:
+	case row.OthersRenew && row.Failures+1 >= suspendAfter && row.Leased:
 		return s.inSession(ctx, p, func(tx *txn.Tx, p Person) error {
-			if err := tx.Exec(ctx, "count failure", sqlCountFailure, tx.Community, p.ID, p.session); err != nil {
+			if err := tx.Run(ctx, "count failure", sqlCountFailure(tx.Community, p.ID, p.session)); err != nil {
 				return err
 			}
 			return suspend(ctx, tx, p, Unconfirmed)
@@ -86,7 +108,10 @@ func (s *Store) RenewalUnclear(ctx context.Context, p Person) error {
 // they were refusals, as after a password reset. The new lease must not revive a thief's credentials.
 func settleSuspension(ctx context.Context, tx *txn.Tx, p Person) error {
 	var suspended bool
-	err := tx.Conn.QueryRow(ctx, sqlSuspended, tx.Community, p.ID, suspendAfter, giveUpAfter).Scan(&suspended)
+	args := suspendedArgs{
+		Community: tx.Community, ID: p.ID, SuspendAfter: suspendAfter, GiveUpAfter: giveUpAfter,
+	}
+	err := sqlSuspended(args).Scan(ctx, tx.Conn, &suspended)
 	if err != nil {
 		return fmt.Errorf("check for suspension: %w", err)
 	}
@@ -99,7 +124,7 @@ func settleSuspension(ctx context.Context, tx *txn.Tx, p Person) error {
 // RenewalSucceeded forgets p's failures.
 func (s *Store) RenewalSucceeded(ctx context.Context, p Person) error {
 	return s.db.Precheck(ctx, p.community, nostr.PubKey{}, func(r txn.Reader) error {
-		_, err := r.Conn.Exec(ctx, sqlClearFailures, p.community, p.ID, p.session)
+		_, err := sqlClearFailures(p.community, p.ID, p.session).Exec(ctx, r.Conn)
 		return err
 	})
 }

@@ -7,9 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/credential"
@@ -28,70 +27,79 @@ const (
 	unrenewableLease = time.Hour
 )
 
-const (
-	// endSession is the SET clause that stops a person's renewals.
-	endSession = `session = session + 1, sid = NULL, refresh_token = NULL, renew_at = NULL, failures = 0`
+// endSession is the SET clause that stops a person's renewals.
+const endSession = `session = session + 1, sid = NULL, refresh_token = NULL, renew_at = NULL, failures = 0`
 
-	// Index: people_pkey.
-	sqlEndSession = `UPDATE ingest.people SET ` + endSession + ` WHERE community_id = $1 AND id = $2`
+var sqlEndSession = stmt.Exec2[tenant.ID, string](`
+UPDATE ingest.people SET ` + endSession + ` WHERE community_id = $1 AND id = $2`)
 
-	// Index: leases_pkey.
-	sqlEndLease = `
-UPDATE ingest.leases SET until = '-infinity' WHERE community_id = $1 AND pubkey = $2 AND until > '-infinity'`
+var sqlEndLease = stmt.Exec2[tenant.ID, nostr.PubKey](`
+UPDATE ingest.leases SET until = '-infinity' WHERE community_id = $1 AND pubkey = $2 AND until > '-infinity'`)
 
-	// Creates a lease that has ended, or ends the key's lease. Index: leases_pkey.
-	sqlCreateLease = `
+// sqlCreateLease creates a lease that has ended, or ends the key's lease.
+var sqlCreateLease = stmt.Exec2[tenant.ID, nostr.PubKey](`
 INSERT INTO ingest.leases (community_id, pubkey) VALUES ($1, $2)
-ON CONFLICT (community_id, pubkey) DO UPDATE SET until = '-infinity'`
+ON CONFLICT (community_id, pubkey) DO UPDATE SET until = '-infinity'`)
 
-	// Index: leases_pkey.
-	sqlGrantLease = `
+var sqlGrantLease = stmt.Exec3[tenant.ID, nostr.PubKey, time.Duration](`
 INSERT INTO ingest.leases (community_id, pubkey, until) VALUES ($1, $2, now() + $3::interval)
-ON CONFLICT (community_id, pubkey) DO UPDATE SET until = excluded.until`
+ON CONFLICT (community_id, pubkey) DO UPDATE SET until = excluded.until`)
 
-	// Extends a lease that no reader can have seen as ended, so no cached denial needs to be dropped.
-	// Index: leases_pkey.
-	sqlExtendLease = `
+// Extends a lease that no reader can have seen as ended, so no cached denial needs to be dropped.
+// Index: leases_pkey.
+const extendLease = `
+UPDATE ingest.leases SET until = now() + @lease::interval
+WHERE community_id = @community AND pubkey = @pubkey AND until > now() + interval '1 minute'`
+
+type extendLeaseArgs struct {
+	Community tenant.ID
+	PubKey    nostr.PubKey
+	Lease     time.Duration
+}
+
+var sqlExtendLease = stmt.Exec[extendLeaseArgs](extendLease)
+
+type renewLeaseArgs struct {
+	Community tenant.ID
+	PubKey    nostr.PubKey
+	Lease     time.Duration
+	ID        string
+	Session   int64
+}
+
+// sqlRenewLease is sqlExtendLease for use without the community lock, if person @id is still in session @session.
+// Whatever ends a session updates the person before the lease, so the row lock orders the two.
+var sqlRenewLease = stmt.Exec[renewLeaseArgs](extendLease + `
+    AND EXISTS (SELECT FROM ingest.people p WHERE p.community_id = @community AND p.id = @id
+        AND p.session = @session FOR SHARE)`)
+
+// Cached decisions can outlast the new end, until Expire drops them.
+var sqlShortenLease = stmt.Exec3[tenant.ID, nostr.PubKey, time.Duration](`
 UPDATE ingest.leases SET until = now() + $3::interval
-WHERE community_id = $1 AND pubkey = $2 AND until > now() + interval '1 minute'`
+WHERE community_id = $1 AND pubkey = $2 AND until > now() + $3::interval`)
 
-	// Is sqlExtendLease for use without the community lock, if person $4 is still in session $5. Whatever ends a
-	// session updates the person before the lease, so the row lock orders the two. Indexes: leases_pkey, people_pkey.
-	sqlRenewLease = sqlExtendLease + `
-    AND EXISTS (SELECT FROM ingest.people p WHERE p.community_id = $1 AND p.id = $4 AND p.session = $5 FOR SHARE)`
-
-	// Cached decisions can outlast the new end, until Expire drops them. Index: leases_pkey.
-	sqlShortenLease = `
-UPDATE ingest.leases SET until = now() + $3::interval
-WHERE community_id = $1 AND pubkey = $2 AND until > now() + $3::interval`
-
-	// Returns whether key $2 has no refresh token although another key has one.
-	// Indexes: people_pubkey, people_pkey.
-	sqlLacksRefreshToken = `
+// sqlLacksRefreshToken returns whether key $2 has no refresh token although another key has one.
+var sqlLacksRefreshToken = stmt.Query2[tenant.ID, nostr.PubKey, bool](`
 SELECT p.refresh_token IS NULL
     AND EXISTS (SELECT FROM ingest.people other WHERE other.community_id = $1 AND other.refresh_token IS NOT NULL)
-FROM ingest.people p WHERE p.community_id = $1 AND p.pubkey = $2`
+FROM ingest.people p WHERE p.community_id = $1 AND p.pubkey = $2`)
 
-	// Index: leases_until.
-	sqlExpiredLeases = `
+var sqlExpiredLeases = stmt.Query1[int, tenant.ID](`
 SELECT community_id FROM ingest.leases WHERE until > '-infinity' AND until <= now()
-GROUP BY community_id ORDER BY min(until) LIMIT $1`
+GROUP BY community_id ORDER BY min(until) LIMIT $1`)
 
-	// Indexes: leases_until, leases_pkey.
-	sqlExpireLeases = `
+var sqlExpireLeases = stmt.Query2[tenant.ID, int, []byte](`
 UPDATE ingest.leases SET until = '-infinity' WHERE community_id = $1 AND pubkey = ANY (ARRAY(
     SELECT due.pubkey FROM ingest.leases due
     WHERE due.until > '-infinity' AND due.until <= now() AND due.community_id = $1 ORDER BY due.until LIMIT $2))
-RETURNING pubkey`
+RETURNING pubkey`)
 
-	// Index: people_renewal.
-	sqlDueCommunities = `
-SELECT community_id FROM ingest.people WHERE renew_at <= now() GROUP BY community_id ORDER BY min(renew_at) LIMIT $1`
+var sqlDueCommunities = stmt.Query1[int, tenant.ID](`
+SELECT community_id FROM ingest.people WHERE renew_at <= now() GROUP BY community_id ORDER BY min(renew_at) LIMIT $1`)
 
-	// Moving renew_at keeps other replicas from using the same refresh token. An archived community's
-	// renewals are only postponed, because a move leaves one behind whose tokens are in use elsewhere.
-	// Indexes: people_renewal, people_pkey, communities_pkey.
-	sqlClaimDue = `
+// Moving renew_at keeps other replicas from using the same refresh token. An archived community's
+// renewals are only postponed, because a move leaves one behind whose tokens are in use elsewhere.
+var sqlClaimDue = stmt.Query3[tenant.ID, int, time.Duration, personRow](`
 WITH p AS (
     UPDATE ingest.people SET renew_at = now() + $3::interval
     WHERE community_id = $1 AND id = ANY (ARRAY(
@@ -100,21 +108,33 @@ WITH p AS (
     RETURNING *
 )
 SELECT ` + personColumns + ` FROM p
-WHERE EXISTS (SELECT FROM ingest.communities c WHERE c.id = $1 AND c.archived_at IS NULL)`
+WHERE EXISTS (SELECT FROM ingest.communities c WHERE c.id = $1 AND c.archived_at IS NULL)`)
 
-	// Like sqlClaimDue for one account, unless a renewal has begun within $5. Index: people_subject.
-	sqlClaimEarly = `
-UPDATE ingest.people p SET renew_at = now() + $4::interval
-WHERE p.community_id = $1 AND p.issuer = $2 AND p.subject = $3 AND p.renew_at < now() + $4::interval - $5::interval
-RETURNING ` + personColumns
+type claimEarlyArgs struct {
+	Community       tenant.ID
+	Issuer, Subject string
+	Period, Busy    time.Duration
+}
 
-	// Index: people_pkey.
-	sqlSaveToken = `UPDATE ingest.people SET refresh_token = $4 WHERE community_id = $1 AND id = $2 AND session = $3`
+// Like sqlClaimDue for one account, unless a renewal has begun within @busy.
+var sqlClaimEarly = stmt.Query[claimEarlyArgs, personRow](`
+UPDATE ingest.people p SET renew_at = now() + @period::interval
+WHERE p.community_id = @community AND p.issuer = @issuer AND p.subject = @subject
+    AND p.renew_at < now() + @period::interval - @busy::interval
+RETURNING ` + personColumns)
 
-	// Index: people_sid.
-	sqlBySID = `
-SELECT ` + personColumns + ` FROM ingest.people p WHERE p.community_id = $1 AND p.issuer = $2 AND p.sid = $3`
-)
+type saveTokenArgs struct {
+	Community tenant.ID
+	ID        string
+	Session   int64
+	Sealed    []byte
+}
+
+var sqlSaveToken = stmt.Exec[saveTokenArgs](`
+UPDATE ingest.people SET refresh_token = @sealed WHERE community_id = @community AND id = @id AND session = @session`)
+
+var sqlBySID = stmt.Query3[tenant.ID, string, string, personRow](`
+SELECT ` + personColumns + ` FROM ingest.people p WHERE p.community_id = $1 AND p.issuer = $2 AND p.sid = $3`)
 
 // Reason says why a lease has ended. It is recorded in the audit log.
 type Reason string
@@ -149,7 +169,7 @@ func endLease(ctx context.Context, tx *txn.Tx, p Person, reason Reason, credenti
 			return err
 		}
 	}
-	if err := tx.Exec(ctx, "end session", sqlEndSession, tx.Community, p.ID); err != nil {
+	if err := tx.Run(ctx, "end session", sqlEndSession(tx.Community, p.ID)); err != nil {
 		return err
 	}
 	return suspend(ctx, tx, p, reason)
@@ -157,7 +177,7 @@ func endLease(ctx context.Context, tx *txn.Tx, p Person, reason Reason, credenti
 
 // suspend is like EndLease, but a renewal can restore the lease.
 func suspend(ctx context.Context, tx *txn.Tx, p Person, reason Reason) error {
-	tag, err := tx.Conn.Exec(ctx, sqlEndLease, tx.Community, p.PubKey[:])
+	tag, err := sqlEndLease(tx.Community, p.PubKey).Exec(ctx, tx.Conn)
 	if err != nil {
 		return fmt.Errorf("end lease: %w", err)
 	}
@@ -177,14 +197,15 @@ func revoke(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error {
 
 // grantLease starts or extends a key's lease.
 func grantLease(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error {
-	tag, err := tx.Conn.Exec(ctx, sqlExtendLease, tx.Community, key[:], leaseFor(key))
+	args := extendLeaseArgs{Community: tx.Community, PubKey: key, Lease: leaseFor(key)}
+	tag, err := sqlExtendLease(args).Exec(ctx, tx.Conn)
 	if err != nil {
 		return fmt.Errorf("extend lease: %w", err)
 	}
 	if tag.RowsAffected() > 0 {
 		return nil
 	}
-	if err := tx.Exec(ctx, "grant lease", sqlGrantLease, tx.Community, key[:], leaseFor(key)); err != nil {
+	if err := tx.Run(ctx, "grant lease", sqlGrantLease(tx.Community, key, leaseFor(key))); err != nil {
 		return err
 	}
 	return tx.BumpACL(ctx, key)
@@ -194,23 +215,22 @@ func grantLease(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error {
 // token. Someone who is about to leave can avoid one by editing the scopes in the provider's URL.
 func limitUnrenewable(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error {
 	var lacks bool
-	if err := tx.Conn.QueryRow(ctx, sqlLacksRefreshToken, tx.Community, key[:]).Scan(&lacks); err != nil {
+	if err := sqlLacksRefreshToken(tx.Community, key).Scan(ctx, tx.Conn, &lacks); err != nil {
 		return fmt.Errorf("check for refresh tokens: %w", err)
 	}
 	if !lacks {
 		return nil
 	}
-	return tx.Exec(ctx, "shorten lease", sqlShortenLease, tx.Community, key[:], unrenewableLease)
+	return tx.Run(ctx, "shorten lease", sqlShortenLease(tx.Community, key, unrenewableLease))
 }
 
 // Expire closes the connections that depend on up to limit leases that have run out, in each of up to
 // limit communities. Access checks do not wait for this. Renewals go on, and can restore the leases.
 func (s *Store) Expire(ctx context.Context, limit int) error {
-	communities, err := s.db.QueryIDs(ctx, sqlExpiredLeases, limit)
+	communities, err := sqlExpiredLeases(limit).All(ctx, s.db.Pool)
 	for _, community := range communities {
 		_, expireErr := s.db.Modify(ctx, community, nostr.PubKey{}, func(tx *txn.Tx) error {
-			rows, _ := tx.Conn.Query(ctx, sqlExpireLeases, community, limit)
-			keys, err := pgx.CollectRows(rows, pgx.RowTo[[]byte])
+			keys, err := sqlExpireLeases(community, limit).All(ctx, tx.Conn)
 			for _, key := range keys {
 				tx.Audit(audit.LeaseEnded, audit.User(nostr.PubKey(key)).With("reason", string(Expired)))
 				if err := revoke(ctx, tx, nostr.PubKey(key)); err != nil {
@@ -228,15 +248,17 @@ func (s *Store) Expire(ctx context.Context, limit int) error {
 
 // DueCommunities returns up to limit communities that have renewals due, the most overdue first.
 func (s *Store) DueCommunities(ctx context.Context, limit int) ([]tenant.ID, error) {
-	return s.db.QueryIDs(ctx, sqlDueCommunities, limit)
+	return sqlDueCommunities(limit).All(ctx, s.db.Pool)
 }
 
 // ClaimDue returns up to limit people whose renewal is due, and schedules their next one.
 func (s *Store) ClaimDue(ctx context.Context, community tenant.ID, limit int) (due []Person, err error) {
 	err = s.db.Precheck(ctx, community, nostr.PubKey{}, func(r txn.Reader) (err error) {
-		rows, _ := r.Conn.Query(ctx, sqlClaimDue, community, limit, RenewalInterval)
-		due, err = pgx.CollectRows(rows, scanPerson)
-		return err
+		due = nil
+		return sqlClaimDue(community, limit, RenewalInterval).Each(ctx, r.Conn, func(row personRow) error {
+			due = append(due, row.person())
+			return nil
+		})
 	})
 	return due, err
 }
@@ -247,7 +269,9 @@ func (s *Store) ClaimEarly(
 	ctx context.Context, provider Provider, subject string, busy time.Duration,
 ) (p Person, err error) {
 	err = s.db.Precheck(ctx, provider.Community, nostr.PubKey{}, func(r txn.Reader) (err error) {
-		p, err = queryPerson(ctx, r, sqlClaimEarly, provider.Issuer, subject, RenewalInterval, busy)
+		p, err = queryPerson(ctx, r, sqlClaimEarly(claimEarlyArgs{
+			Community: r.Community, Issuer: provider.Issuer, Subject: subject, Period: RenewalInterval, Busy: busy,
+		}))
 		return err
 	})
 	return p, err
@@ -265,7 +289,8 @@ func (s *Store) SaveRefreshToken(ctx context.Context, p Person, token string) er
 		return err
 	}
 	return s.db.Precheck(ctx, p.community, nostr.PubKey{}, func(r txn.Reader) error {
-		_, err := r.Conn.Exec(ctx, sqlSaveToken, p.community, p.ID, p.session, sealed)
+		args := saveTokenArgs{Community: p.community, ID: p.ID, Session: p.session, Sealed: sealed}
+		_, err := sqlSaveToken(args).Exec(ctx, r.Conn)
 		return err
 	})
 }
@@ -281,7 +306,10 @@ func (s *Store) Renew(ctx context.Context, provider Provider, p Person, claims C
 		(claims.ExternalID == "" || claims.ExternalID == p.ExternalID) {
 		var extended bool
 		err := s.db.Precheck(ctx, p.community, nostr.PubKey{}, func(r txn.Reader) error {
-			tag, err := r.Conn.Exec(ctx, sqlRenewLease, p.community, p.PubKey[:], leaseFor(p.PubKey), p.ID, p.session)
+			args := renewLeaseArgs{
+				Community: p.community, PubKey: p.PubKey, Lease: leaseFor(p.PubKey), ID: p.ID, Session: p.session,
+			}
+			tag, err := sqlRenewLease(args).Exec(ctx, r.Conn)
 			extended = tag.RowsAffected() > 0
 			return err
 		})
@@ -333,9 +361,9 @@ func (s *Store) LogOut(ctx context.Context, provider Provider, subject, sid stri
 		var p Person
 		switch {
 		case subject != "":
-			p, err = queryPerson(ctx, tx.Reader, sqlBySubject, provider.Issuer, subject)
+			p, err = queryPerson(ctx, tx.Reader, sqlBySubject(tx.Community, provider.Issuer, subject))
 		case holder.IsZero():
-			p, err = queryPerson(ctx, tx.Reader, sqlBySID, provider.Issuer, sid)
+			p, err = queryPerson(ctx, tx.Reader, sqlBySID(tx.Community, provider.Issuer, sid))
 		default:
 			p, err = ByKey(ctx, tx.Reader, holder)
 		}

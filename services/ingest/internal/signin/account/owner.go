@@ -6,21 +6,23 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Deletes the lease of a key without an account. Indexes: leases_pkey, people_pubkey.
-const sqlExemptOwner = `
+// sqlExemptOwner deletes the lease of a key without an account.
+var sqlExemptOwner = stmt.Exec2[tenant.ID, nostr.PubKey](`
 DELETE FROM ingest.leases WHERE community_id = $1 AND pubkey = $2
-    AND NOT EXISTS (SELECT FROM ingest.people p WHERE p.community_id = $1 AND p.pubkey = $2)`
+    AND NOT EXISTS (SELECT FROM ingest.people p WHERE p.community_id = $1 AND p.pubkey = $2)`)
 
-// Gives a key an ended lease if sign-in is required, unless it has a lease or is an agent.
-// Indexes: identity_providers_pkey, agents_pkey, leases_pkey.
-var sqlRequireLease = `
+// sqlRequireLease gives a key an ended lease if sign-in is required, unless it has a lease or is an
+// agent.
+var sqlRequireLease = stmt.Exec2[tenant.ID, nostr.PubKey](`
 INSERT INTO ingest.leases (community_id, pubkey)
 SELECT $1, $2 FROM ingest.identity_providers p
 WHERE p.community_id = $1 AND p.required AND ` + access.OwnerOf("$1", "$2") + ` IS NULL
-ON CONFLICT DO NOTHING`
+ON CONFLICT DO NOTHING`)
 
 // FollowOwnership must be called when an operator changes a key's role, where "" means no member. A new
 // owner without an account has access until the settings are next saved. A former owner has to sign
@@ -33,7 +35,7 @@ func FollowOwnership(ctx context.Context, tx *txn.Tx, key nostr.PubKey, before, 
 	case after == access.RoleOwner:
 		statement = sqlExemptOwner
 	}
-	tag, err := tx.Conn.Exec(ctx, statement, tx.Community, key[:])
+	tag, err := statement(tx.Community, key).Exec(ctx, tx.Conn)
 	if err != nil {
 		return fmt.Errorf("update owner's lease: %w", err)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
@@ -22,31 +23,42 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// personColumns are the values that scanPerson reads, for a row p of ingest.people.
-	personColumns = `p.id::text, coalesce(p.issuer, ''), coalesce(p.subject, ''), p.pubkey, p.active,
-    coalesce(p.external_id, ''), p.name, p.verified_email, p.groups, p.role,
-    p.community_id, (SELECT c.uuid::text FROM ingest.communities c WHERE c.id = p.community_id), p.session,
-    p.escrowed_key, p.refresh_token`
+// personColumns are the values that scanPerson reads, for a row p of ingest.people.
+const personColumns = `p.id::text, coalesce(p.issuer, '') AS issuer, coalesce(p.subject, '') AS subject, p.pubkey,
+    p.active, coalesce(p.external_id, '') AS external_id, p.name, p.verified_email, p.groups, p.role,
+    p.community_id, (SELECT c.uuid::text FROM ingest.communities c WHERE c.id = p.community_id) AS community_uuid,
+    p.session, p.escrowed_key, p.refresh_token`
 
-	// Index: people_pkey.
-	sqlByID = `SELECT ` + personColumns + ` FROM ingest.people p WHERE p.community_id = $1 AND p.id = $2`
+type personRow struct {
+	Person
+	CommunityID               tenant.ID
+	CommunityUUID             string
+	Session                   int64
+	EscrowedKey, RefreshToken []byte
+}
 
-	// Index: people_pubkey.
-	sqlByKey = `SELECT ` + personColumns + ` FROM ingest.people p WHERE p.community_id = $1 AND p.pubkey = $2`
+var sqlByID = stmt.Query2[tenant.ID, string, personRow](`
+SELECT ` + personColumns + ` FROM ingest.people p WHERE p.community_id = $1 AND p.id = $2`)
 
-	// Index: people_pkey.
-	sqlSetActive = `
-UPDATE ingest.people SET active = $3, updated_at = now() WHERE community_id = $1 AND id = $2 AND active <> $3`
+var sqlByKey = stmt.Query2[tenant.ID, nostr.PubKey, personRow](`
+SELECT ` + personColumns + ` FROM ingest.people p WHERE p.community_id = $1 AND p.pubkey = $2`)
 
-	// Index: people_pkey.
-	sqlSetKey = `UPDATE ingest.people SET pubkey = $3, escrowed_key = $4 WHERE community_id = $1 AND id = $2`
+var sqlSetActive = stmt.Exec3[tenant.ID, string, bool](`
+UPDATE ingest.people SET active = $3, updated_at = now() WHERE community_id = $1 AND id = $2 AND active <> $3`)
 
-	// Index: people_pubkey.
-	sqlForget = `
+type setKeyArgs struct {
+	Community tenant.ID
+	ID        string
+	PubKey    *nostr.PubKey
+	SealedKey []byte
+}
+
+var sqlSetKey = stmt.Exec[setKeyArgs](`
+UPDATE ingest.people SET pubkey = @pubkey, escrowed_key = @sealed_key WHERE community_id = @community AND id = @id`)
+
+var sqlForget = stmt.Exec2[tenant.ID, nostr.PubKey](`
 UPDATE ingest.people SET name = '', verified_email = '', groups = '{}', ` + endSession + `
-WHERE community_id = $1 AND pubkey = $2`
-)
+WHERE community_id = $1 AND pubkey = $2`)
 
 // Errors about people. Their messages are meant for clients.
 var (
@@ -84,19 +96,21 @@ func (p Person) label(purpose string) []string {
 	return []string{purpose, p.communityUUID, p.ID, p.Issuer, p.Subject}
 }
 
-func scanPerson(row pgx.CollectableRow) (p Person, err error) {
-	var key []byte
-	err = row.Scan(&p.ID, &p.Issuer, &p.Subject, &key, &p.Active, &p.ExternalID, &p.Name, &p.VerifiedEmail, &p.Groups,
-		&p.Role, &p.community, &p.communityUUID, &p.session, &p.sealedKey, &p.sealedToken)
-	copy(p.PubKey[:], key)
+func (row *personRow) person() Person {
+	p := row.Person
+	p.community = row.CommunityID
+	p.communityUUID = row.CommunityUUID
+	p.session = row.Session
+	p.sealedKey = row.EscrowedKey
+	p.sealedToken = row.RefreshToken
 	p.Escrowed = p.sealedKey != nil
-	return p, err
+	return p
 }
 
 // queryPerson runs a statement that returns personColumns. Its first parameter is the community.
-func queryPerson(ctx context.Context, r txn.Reader, query string, args ...any) (Person, error) {
-	rows, _ := r.Conn.Query(ctx, query, append([]any{r.Community}, args...)...)
-	p, err := pgx.CollectOneRow(rows, scanPerson)
+func queryPerson(ctx context.Context, r txn.Reader, query stmt.Rows[personRow]) (Person, error) {
+	row, err := query.One(ctx, r.Conn)
+	p := row.person()
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
 		return p, ErrNotFound
@@ -108,12 +122,12 @@ func queryPerson(ctx context.Context, r txn.Reader, query string, args ...any) (
 
 // ByID returns the person with the given UUID, or ErrNotFound.
 func ByID(ctx context.Context, r txn.Reader, id string) (Person, error) {
-	return queryPerson(ctx, r, sqlByID, id)
+	return queryPerson(ctx, r, sqlByID(r.Community, id))
 }
 
 // ByKey returns the person who has the given key, or ErrNotFound.
 func ByKey(ctx context.Context, r txn.Reader, key nostr.PubKey) (Person, error) {
-	return queryPerson(ctx, r, sqlByKey, key[:])
+	return queryPerson(ctx, r, sqlByKey(r.Community, key))
 }
 
 // Store provides the operations that need the escrow secret. It is safe for concurrent use once its
@@ -131,10 +145,10 @@ func New(db *events.Store, keyring *Keyring) *Store { return &Store{db: db, keyr
 // bound to its key. Renewals stop, so the lease ends when the next one would have been due at the latest.
 func (s *Store) Register(r *command.Registry) {
 	r.OnVanish(func(ctx context.Context, tx *txn.Tx) error {
-		if err := tx.Exec(ctx, "forget claims", sqlForget, tx.Community, tx.Actor[:]); err != nil {
+		if err := tx.Run(ctx, "forget claims", sqlForget(tx.Community, tx.Actor)); err != nil {
 			return err
 		}
-		return tx.Exec(ctx, "shorten lease", sqlShortenLease, tx.Community, tx.Actor[:], RenewalInterval)
+		return tx.Run(ctx, "shorten lease", sqlShortenLease(tx.Community, tx.Actor, RenewalInterval))
 	})
 }
 
@@ -147,7 +161,7 @@ func (s *Store) OnClaims(fn func(ctx context.Context, tx *txn.Tx, p Person) erro
 // SetActive allows or forbids a person to sign in. Deactivation also ends the lease and removes the
 // key from the community and its channels, unless it is an owner's.
 func SetActive(ctx context.Context, tx *txn.Tx, p Person, active bool) error {
-	tag, err := tx.Conn.Exec(ctx, sqlSetActive, tx.Community, p.ID, active)
+	tag, err := sqlSetActive(tx.Community, p.ID, active).Exec(ctx, tx.Conn)
 	switch {
 	case err != nil:
 		return fmt.Errorf("update person: %w", err)
@@ -213,7 +227,9 @@ func Detach(ctx context.Context, tx *txn.Tx, p Person) error {
 	if err := EndLease(ctx, tx, p, KeyReplaced); err != nil {
 		return err
 	}
-	return tx.Exec(ctx, "detach key", sqlSetKey, tx.Community, p.ID, nil, nil)
+	return tx.Run(ctx, "detach key", sqlSetKey(setKeyArgs{
+		Community: tx.Community, ID: p.ID, PubKey: nil, SealedKey: nil,
+	}))
 }
 
 // rebind replaces p's key. leased is false in a community whose provider has been removed.
@@ -221,10 +237,11 @@ func rebind(ctx context.Context, tx *txn.Tx, p Person, key nostr.PubKey, sealed 
 	if err := EndLease(ctx, tx, p, KeyReplaced); err != nil {
 		return err
 	}
-	if err := tx.Exec(ctx, "store key", sqlSetKey, tx.Community, p.ID, key[:], sealed); err != nil || !leased {
+	args := setKeyArgs{Community: tx.Community, ID: p.ID, PubKey: &key, SealedKey: sealed}
+	if err := tx.Run(ctx, "store key", sqlSetKey(args)); err != nil || !leased {
 		return err
 	}
-	if err := tx.Exec(ctx, "create lease", sqlCreateLease, tx.Community, key[:]); err != nil {
+	if err := tx.Run(ctx, "create lease", sqlCreateLease(tx.Community, key)); err != nil {
 		return err
 	}
 	return revoke(ctx, tx, key)

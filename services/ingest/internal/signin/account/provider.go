@@ -13,59 +13,81 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// providerColumns are the values that scanProvider reads, for a row p of ingest.identity_providers.
-	providerColumns = `p.community_id, (SELECT c.uuid::text FROM ingest.communities c WHERE c.id = p.community_id),
-    p.issuer, p.client_id, p.client_secret, p.scopes, p.groups_claim, p.external_id_claim,
-    p.admin_groups, p.member_groups, p.guest_groups, p.required, NOT p.escrow, p.exempt_key, p.prompt_consent,
-    p.domains, p.groups_set_by`
+// providerColumns are the values that scanProvider reads, for a row p of ingest.identity_providers.
+const providerColumns = `p.community_id AS community, (SELECT c.uuid::text FROM ingest.communities c
+    WHERE c.id = p.community_id) AS community_uuid,
+    p.issuer, p.client_id, p.client_secret AS sealed_secret, p.scopes, p.groups_claim, p.external_id_claim,
+    p.admin_groups, p.member_groups, p.guest_groups, p.required, NOT p.escrow AS forbid_escrow, p.exempt_key,
+    p.prompt_consent, p.domains, p.groups_set_by`
 
-	// Index: identity_providers_pkey.
-	sqlProvider = `SELECT ` + providerColumns + ` FROM ingest.identity_providers p WHERE p.community_id = $1`
+type providerRow struct {
+	Provider
+	CommunityUUID             string
+	SealedSecret, GroupsSetBy []byte
+}
 
-	// Index: communities_pkey.
-	sqlCommunityUUID = `SELECT uuid::text FROM ingest.communities WHERE id = $1`
+var sqlProvider = stmt.Query1[tenant.ID, providerRow](`
+SELECT ` + providerColumns + ` FROM ingest.identity_providers p WHERE p.community_id = $1`)
 
-	// Index: identity_providers_pkey.
-	sqlDeleteProvider = `DELETE FROM ingest.identity_providers WHERE community_id = $1`
+var sqlCommunityUUID = stmt.Query1[tenant.ID, string](`SELECT uuid::text FROM ingest.communities WHERE id = $1`)
 
-	sqlInsertProvider = `
+var sqlDeleteProvider = stmt.Exec1[tenant.ID](`DELETE FROM ingest.identity_providers WHERE community_id = $1`)
+
+type insertProviderArgs struct {
+	Community       tenant.ID
+	Issuer          string
+	ClientID        string
+	SealedSecret    []byte
+	Scopes          []string
+	GroupsClaim     string
+	ExternalIDClaim string
+	AdminGroups     []string
+	MemberGroups    []string
+	GuestGroups     []string
+	Required        bool
+	ForbidEscrow    bool
+	ExemptKey       nostr.PubKey
+	PromptConsent   bool
+	Domains         []string
+	GroupsAuthor    []byte
+}
+
+var sqlInsertProvider = stmt.Exec[insertProviderArgs](`
 INSERT INTO ingest.identity_providers (community_id, issuer, client_id, client_secret, scopes, groups_claim,
     external_id_claim, admin_groups, member_groups, guest_groups, required, escrow, exempt_key, prompt_consent,
     domains, groups_set_by)
-VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, NOT $12, $13, $14, $15, $16)`
+VALUES (@community, @issuer, @client_id, @sealed_secret, @scopes, @groups_claim, @external_id_claim, @admin_groups,
+    @member_groups, @guest_groups, @required, NOT @forbid_escrow, @exempt_key, @prompt_consent, @domains,
+    @groups_author)`)
 
-	// Index: people_pkey.
-	sqlEndSessions = `UPDATE ingest.people SET ` + endSession + ` WHERE community_id = $1`
+var sqlEndSessions = stmt.Exec1[tenant.ID](`UPDATE ingest.people SET ` + endSession + ` WHERE community_id = $1`)
 
-	// Identifiers from one provider mean nothing to another. $3 includes the people who never signed in.
-	// Index: people_pkey.
-	sqlForgetExternalIDs = `
+// sqlForgetExternalIDs identifiers from one provider mean nothing to another. $3 includes the people who
+// never signed in.
+var sqlForgetExternalIDs = stmt.Exec3[tenant.ID, string, bool](`
 UPDATE ingest.people SET external_id = NULL, user_name = NULL, scim_attributes = '{}'
-WHERE community_id = $1 AND coalesce(issuer <> $2, $3)`
+WHERE community_id = $1 AND coalesce(issuer <> $2, $3)`)
 
-	// Index: leases_pkey.
-	sqlDeleteLeases = `DELETE FROM ingest.leases WHERE community_id = $1`
+var sqlDeleteLeases = stmt.Exec1[tenant.ID](`DELETE FROM ingest.leases WHERE community_id = $1`)
 
-	// Keeps out those whom the provider no longer vouches for. $2 is the actor.
-	// Indexes: people_pkey, leases_pkey, banned_pubkeys_pkey.
-	sqlBanLapsed = `
+// sqlBanLapsed keeps out those whom the provider no longer vouches for. $2 is the actor.
+var sqlBanLapsed = stmt.Exec2[tenant.ID, nostr.PubKey](`
 INSERT INTO ingest.banned_pubkeys (community_id, pubkey, reason, decided_by)
 SELECT $1, p.pubkey, 'Company sign-in had ended when the provider was removed.', $2
 FROM ingest.people p JOIN ingest.leases l ON l.community_id = $1 AND l.pubkey = p.pubkey
 WHERE p.community_id = $1 AND l.until <= now()
-ON CONFLICT (community_id, pubkey) DO UPDATE SET expires_at = NULL`
-)
+ON CONFLICT (community_id, pubkey) DO UPDATE SET expires_at = NULL`)
 
-// Leaves leases for exactly the keys that need one. Those of people always do. If sign-in is required
-// ($2), so do all members, for whom the owner stands in if they are agents. $3 is the exempt key.
-// Indexes: people_pkey, community_members_pkey, agents_pkey, leases_pkey.
-var sqlSyncLeases = `
+// sqlSyncLeases leaves leases for exactly the keys that need one. Those of people always do. If sign-in
+// is required ($2), so do all members, for whom the owner stands in if they are agents. $3 is the exempt
+// key.
+var sqlSyncLeases = stmt.Exec3[tenant.ID, bool, nostr.PubKey](`
 WITH needed AS (
     SELECT p.pubkey FROM ingest.people p WHERE p.community_id = $1 AND p.pubkey IS NOT NULL
     UNION
@@ -76,11 +98,10 @@ WITH needed AS (
 ), dropped AS (
     DELETE FROM ingest.leases l WHERE l.community_id = $1 AND l.pubkey NOT IN (SELECT pubkey FROM needed)
 )
-INSERT INTO ingest.leases (community_id, pubkey) SELECT $1, pubkey FROM needed ON CONFLICT DO NOTHING`
+INSERT INTO ingest.leases (community_id, pubkey) SELECT $1, pubkey FROM needed ON CONFLICT DO NOTHING`)
 
-// Indexes: community_members_pkey, and those of package access.
-var sqlActiveRole = `
-SELECT CASE WHEN ` + access.Admitted("$1", "$2") + ` THEN ` + access.RoleOf("$1", "$2") + ` ELSE '' END`
+var sqlActiveRole = stmt.Query2[tenant.ID, nostr.PubKey, access.Role](`
+SELECT CASE WHEN ` + access.Admitted("$1", "$2") + ` THEN ` + access.RoleOf("$1", "$2") + ` ELSE '' END`)
 
 // Errors about providers. Their messages are meant for clients.
 var (
@@ -115,26 +136,24 @@ func (p Provider) StateLabel() []string {
 	return []string{"state", p.communityUUID, p.ClientID, string(p.sealedSecret)}
 }
 
-func scanProvider(row pgx.CollectableRow) (p Provider, err error) {
-	var exempt []byte
-	err = row.Scan(&p.Community, &p.communityUUID, &p.Issuer, &p.ClientID, &p.sealedSecret, &p.Scopes, &p.GroupsClaim,
-		&p.ExternalIDClaim, &p.AdminGroups, &p.MemberGroups, &p.GuestGroups, &p.Required, &p.ForbidEscrow, &exempt,
-		&p.PromptConsent, &p.Domains, &p.groupsSetBy)
+func (row *providerRow) provider() Provider {
+	p := row.Provider
+	p.communityUUID = row.CommunityUUID
+	p.sealedSecret = row.SealedSecret
+	p.groupsSetBy = row.GroupsSetBy
 	p.AdmitAll = len(p.MemberGroups)+len(p.Domains) == 0
-	copy(p.ExemptKey[:], exempt)
-	return p, err
+	return p
 }
 
 func readProvider(ctx context.Context, r txn.Reader) (Provider, error) {
-	rows, _ := r.Conn.Query(ctx, sqlProvider, r.Community)
-	p, err := pgx.CollectOneRow(rows, scanProvider)
+	row, err := sqlProvider(r.Community).One(ctx, r.Conn)
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
-		return p, ErrNoProvider
+		return Provider{}, ErrNoProvider
 	case err != nil:
-		return p, fmt.Errorf("read provider: %w", err)
+		return Provider{}, fmt.Errorf("read provider: %w", err)
 	}
-	return p, nil
+	return row.provider(), nil
 }
 
 // Provider returns a community's provider, or ErrNoProvider.
@@ -159,7 +178,7 @@ func (s *Store) Authorize(ctx context.Context, community tenant.ID, actor nostr.
 
 func authorize(ctx context.Context, r txn.Reader, least access.Role) error {
 	var role access.Role
-	switch err := r.Conn.QueryRow(ctx, sqlActiveRole, r.Community, r.Actor[:]).Scan(&role); {
+	switch err := sqlActiveRole(r.Community, r.Actor).Scan(ctx, r.Conn, &role); {
 	case err != nil:
 		return fmt.Errorf("read role: %w", err)
 	case least == access.RoleOwner && role != least:
@@ -192,17 +211,21 @@ func (s *Store) SaveProvider(
 		}
 		b := &pgx.Batch{}
 		if !p.sameClient(old) {
-			b.Queue(sqlEndSessions, community)
-			b.Queue(sqlDeleteLeases, community)
+			sqlEndSessions(community).Queue(b)
+			sqlDeleteLeases(community).Queue(b)
 		}
 		if p.Issuer != old.Issuer {
-			b.Queue(sqlForgetExternalIDs, community, p.Issuer, old.Issuer != "")
+			sqlForgetExternalIDs(community, p.Issuer, old.Issuer != "").Queue(b)
 		}
-		b.Queue(sqlDeleteProvider, community)
-		b.Queue(sqlInsertProvider, community, p.Issuer, p.ClientID, p.sealedSecret, p.Scopes, p.GroupsClaim,
-			p.ExternalIDClaim, p.AdminGroups, p.MemberGroups, p.GuestGroups, p.Required, p.ForbidEscrow, p.ExemptKey[:],
-			p.PromptConsent, p.Domains, p.groupsAuthor(old, actor))
-		b.Queue(sqlSyncLeases, community, p.Required, p.ExemptKey[:])
+		sqlDeleteProvider(community).Queue(b)
+		sqlInsertProvider(insertProviderArgs{
+			Community: community, Issuer: p.Issuer, ClientID: p.ClientID, SealedSecret: p.sealedSecret,
+			Scopes: p.Scopes, GroupsClaim: p.GroupsClaim, ExternalIDClaim: p.ExternalIDClaim,
+			AdminGroups: p.AdminGroups, MemberGroups: p.MemberGroups, GuestGroups: p.GuestGroups,
+			Required: p.Required, ForbidEscrow: p.ForbidEscrow, ExemptKey: p.ExemptKey,
+			PromptConsent: p.PromptConsent, Domains: p.Domains, GroupsAuthor: p.groupsAuthor(old, actor),
+		}).Queue(b)
+		sqlSyncLeases(community, p.Required, p.ExemptKey).Queue(b)
 		if err := tx.Conn.SendBatch(ctx, b).Close(); err != nil {
 			return fmt.Errorf("store provider: %w", err)
 		}
@@ -233,7 +256,7 @@ func (s *Store) complete(ctx context.Context, tx *txn.Tx, old Provider, settings
 	case p.ClientSecret == "":
 		return p, nil
 	}
-	if err := tx.Conn.QueryRow(ctx, sqlCommunityUUID, tx.Community).Scan(&p.communityUUID); err != nil {
+	if err := sqlCommunityUUID(tx.Community).Scan(ctx, tx.Conn, &p.communityUUID); err != nil {
 		return p, fmt.Errorf("read community: %w", err)
 	}
 	p.sealedSecret, err = s.keyring.Seal(p.ClientSecret, p.label()...)
@@ -255,10 +278,10 @@ func (s *Store) RemoveProvider(ctx context.Context, community tenant.ID, actor n
 			return err
 		}
 		b := &pgx.Batch{}
-		b.Queue(sqlEndSessions, community)
-		b.Queue(sqlBanLapsed, community, actor[:])
-		b.Queue(sqlDeleteLeases, community)
-		b.Queue(sqlDeleteProvider, community)
+		sqlEndSessions(community).Queue(b)
+		sqlBanLapsed(community, actor).Queue(b)
+		sqlDeleteLeases(community).Queue(b)
+		sqlDeleteProvider(community).Queue(b)
 		if err := tx.Conn.SendBatch(ctx, b).Close(); err != nil {
 			return fmt.Errorf("remove provider: %w", err)
 		}

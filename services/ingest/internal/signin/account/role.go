@@ -9,18 +9,22 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// Index: people_pkey.
-	sqlRoleLimit = `SELECT role_limit, last_role FROM ingest.people WHERE community_id = $1 AND id = $2`
+type roleLimitRow struct {
+	RoleLimit access.Role
+	LastRole  access.Role
+}
 
-	// Index: people_pkey.
-	sqlSetRoleLimit = `
+var sqlRoleLimit = stmt.Query2[tenant.ID, string, roleLimitRow](`
+SELECT role_limit, last_role FROM ingest.people WHERE community_id = $1 AND id = $2`)
+
+var sqlSetRoleLimit = stmt.Exec3[tenant.ID, string, access.Role](`
 UPDATE ingest.people SET role_limit = $3, last_role = ''
-WHERE community_id = $1 AND id = $2 AND (role_limit <> $3 OR last_role <> '')`
-)
+WHERE community_id = $1 AND id = $2 AND (role_limit <> $3 OR last_role <> '')`)
 
 var errDomain = fault.New(fault.Restricted,
 	"your account has no verified address in a domain that can use this community")
@@ -63,11 +67,12 @@ func rank(role access.Role) int {
 // Only a promotion by hand lifts the limit. A change of the claims cannot, because a person can hide their
 // groups for one sign-in by editing the scopes in the provider's URL.
 func limitRole(ctx context.Context, tx *txn.Tx, p Person, current, claimed access.Role) (access.Role, error) {
-	var limit, last access.Role
-	if err := tx.Conn.QueryRow(ctx, sqlRoleLimit, tx.Community, p.ID).Scan(&limit, &last); err != nil {
+	var row roleLimitRow
+	if err := sqlRoleLimit(tx.Community, p.ID).Scan(ctx, tx.Conn, &row); err != nil {
 		return "", fmt.Errorf("read role limit: %w", err)
 	}
-	switch held := cmp.Or(current, last); {
+	limit := row.RoleLimit
+	switch held := cmp.Or(current, row.LastRole); {
 	case held == "":
 	case rank(held) < rank(p.Role):
 		limit = held
@@ -77,5 +82,5 @@ func limitRole(ctx context.Context, tx *txn.Tx, p Person, current, claimed acces
 	if limit != "" && rank(limit) < rank(claimed) {
 		claimed = limit
 	}
-	return claimed, tx.Exec(ctx, "store role limit", sqlSetRoleLimit, tx.Community, p.ID, limit)
+	return claimed, tx.Run(ctx, "store role limit", sqlSetRoleLimit(tx.Community, p.ID, limit))
 }

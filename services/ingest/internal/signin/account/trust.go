@@ -10,28 +10,28 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// Records that the accounts of issuer $2 belong to client $3. Index: people_pkey.
-	sqlPinClient = `UPDATE ingest.people SET client_id = $3 WHERE community_id = $1 AND issuer = $2`
+// Records that the accounts of issuer $2 belong to client $3.
+var sqlPinClient = stmt.Exec3[tenant.ID, string, string](`
+UPDATE ingest.people SET client_id = $3 WHERE community_id = $1 AND issuer = $2`)
 
-	// Finds an account of issuer $2 that is not known to belong to client $3. Index: people_pkey.
-	sqlOtherClient = `
-SELECT EXISTS (SELECT FROM ingest.people WHERE community_id = $1 AND issuer = $2 AND client_id IS DISTINCT FROM $3)`
+// sqlOtherClient finds an account of issuer $2 that is not known to belong to client $3.
+var sqlOtherClient = stmt.Query3[tenant.ID, string, string, bool](`
+SELECT EXISTS (SELECT FROM ingest.people WHERE community_id = $1 AND issuer = $2 AND client_id IS DISTINCT FROM $3)`)
 
-	// Index: communities_pkey.
-	sqlUseApproval = `UPDATE ingest.communities SET approved_client_id = '' WHERE id = $1 AND approved_client_id = $2`
+var sqlUseApproval = stmt.Exec2[tenant.ID, string](`
+UPDATE ingest.communities SET approved_client_id = '' WHERE id = $1 AND approved_client_id = $2`)
 
-	// Index: identity_providers_pkey.
-	sqlSetTestAnswer = `UPDATE ingest.identity_providers SET test_answer = $2 WHERE community_id = $1`
+var sqlSetTestAnswer = stmt.Exec2[tenant.ID, []byte](`
+UPDATE ingest.identity_providers SET test_answer = $2 WHERE community_id = $1`)
 
-	// Index: identity_providers_pkey.
-	sqlTestAnswer = `SELECT (SELECT test_answer FROM ingest.identity_providers WHERE community_id = $1)`
-)
+var sqlTestAnswer = stmt.Query1[tenant.ID, []byte](`
+SELECT (SELECT test_answer FROM ingest.identity_providers WHERE community_id = $1)`)
 
 // sameClient reports whether the same party decides the claims of p and other. A provider can let each
 // client's administrator choose its claims, including the subject.
@@ -41,7 +41,7 @@ func (p Provider) sameClient(other Provider) bool {
 
 // pinClient must be called when a community stops using a client.
 func pinClient(ctx context.Context, tx *txn.Tx, old Provider) error {
-	return tx.Exec(ctx, "record client", sqlPinClient, tx.Community, old.Issuer, old.ClientID)
+	return tx.Run(ctx, "record client", sqlPinClient(tx.Community, old.Issuer, old.ClientID))
 }
 
 // switchClient refuses to let p reach the accounts of another client, unless the operator has approved it.
@@ -54,10 +54,10 @@ func switchClient(ctx context.Context, tx *txn.Tx, old, p Provider) error {
 		return err
 	}
 	var needed bool
-	if err := tx.Conn.QueryRow(ctx, sqlOtherClient, tx.Community, p.Issuer, p.ClientID).Scan(&needed); err != nil {
+	if err := sqlOtherClient(tx.Community, p.Issuer, p.ClientID).Scan(ctx, tx.Conn, &needed); err != nil {
 		return fmt.Errorf("find accounts of other clients: %w", err)
 	}
-	approval, err := tx.Conn.Exec(ctx, sqlUseApproval, tx.Community, p.ClientID)
+	approval, err := sqlUseApproval(tx.Community, p.ClientID).Exec(ctx, tx.Conn)
 	if err != nil {
 		return fmt.Errorf("use approval: %w", err)
 	}
@@ -101,7 +101,7 @@ func (p Provider) object() audit.Object {
 // does saving the settings.
 func (s *Store) SetTestAnswer(ctx context.Context, community tenant.ID, sealed []byte) error {
 	return s.db.Precheck(ctx, community, nostr.PubKey{}, func(r txn.Reader) error {
-		_, err := r.Conn.Exec(ctx, sqlSetTestAnswer, community, sealed)
+		_, err := sqlSetTestAnswer(community, sealed).Exec(ctx, r.Conn)
 		return err
 	})
 }
@@ -109,7 +109,7 @@ func (s *Store) SetTestAnswer(ctx context.Context, community tenant.ID, sealed [
 // TestAnswer returns what SetTestAnswer has stored, or nil.
 func (s *Store) TestAnswer(ctx context.Context, community tenant.ID) (sealed []byte, err error) {
 	err = s.db.Precheck(ctx, community, nostr.PubKey{}, func(r txn.Reader) error {
-		return r.Conn.QueryRow(ctx, sqlTestAnswer, community).Scan(&sealed)
+		return sqlTestAnswer(community).Scan(ctx, r.Conn, &sealed)
 	})
 	return sealed, err
 }

@@ -15,6 +15,9 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/groups"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -22,71 +25,97 @@ import (
 // maxListedMembers is the maximum number of members in one page of groups.
 const maxListedMembers = 3 * api.MaxGroupMembers
 
-const (
-	// Joins the person p of user q.id. Index: people_scim_id.
-	joinPerson = `CROSS JOIN LATERAL (
-    SELECT p.id FROM ingest.people p WHERE p.community_id = $1 AND p.scim_id = q.id AND p.user_name IS NOT NULL OFFSET 0
+// Joins the person p of user q.id. Index: people_scim_id.
+const joinPerson = `CROSS JOIN LATERAL (
+    SELECT p.id FROM ingest.people p WHERE p.community_id = @community AND p.scim_id = q.id
+        AND p.user_name IS NOT NULL OFFSET 0
 ) AS p`
 
-	// Returns the keys of the people in the relation changed. Index: people_pkey.
-	selectChangedKeys = `
+// Returns the keys of the people in the relation changed. Index: people_pkey.
+const selectChangedKeys = `
 SELECT ARRAY(SELECT p.pubkey FROM changed CROSS JOIN LATERAL (
-    SELECT p.pubkey FROM ingest.people p WHERE p.community_id = $1 AND p.id = changed.person OFFSET 0
+    SELECT p.pubkey FROM ingest.people p WHERE p.community_id = @community AND p.id = changed.person OFFSET 0
 ) AS p WHERE p.pubkey IS NOT NULL)`
 
-	// Returns the groups whose attribute $2 equals $3, or all if $2 is empty. A community has few.
-	// Index: groups_pkey.
-	sqlGroups = `
-SELECT scim_id::text, handle, name, external_id FROM ingest.groups
+// sqlGroups returns the groups whose attribute $2 equals $3, or all if $2 is empty. A community has few.
+var sqlGroups = stmt.Query3[tenant.ID, string, string, groupRow](`
+SELECT scim_id::text AS id, handle, name, external_id FROM ingest.groups
 WHERE community_id = $1 AND source = 'scim' AND CASE $2::text
     WHEN 'id' THEN scim_id::text = $3 WHEN 'displayname' THEN lower(name) = lower($3)
     WHEN 'externalid' THEN external_id = $3 AND $3 <> '' ELSE true END
-ORDER BY handle`
+ORDER BY handle`)
 
-	// Indexes: scim_members_pkey, people_pkey.
-	sqlGroupMembers = `
+var sqlGroupMembers = stmt.Query2[tenant.ID, string, string](`
 SELECT p.scim_id::text FROM ingest.scim_members m
 CROSS JOIN LATERAL (
     SELECT p.scim_id FROM ingest.people p
     WHERE p.community_id = $1 AND p.id = m.person AND p.user_name IS NOT NULL OFFSET 0) AS p
-WHERE m.community_id = $1 AND m.handle = $2 ORDER BY m.person`
+WHERE m.community_id = $1 AND m.handle = $2 ORDER BY m.person`)
 
-	// Is like sqlGroupMembers for users $3. Indexes: people_scim_id, scim_members_pkey.
-	sqlNamedMembers = `
-SELECT q.id::text FROM unnest($3::uuid[]) AS q (id) ` + joinPerson + `
-WHERE EXISTS (SELECT FROM ingest.scim_members m WHERE m.community_id = $1 AND m.handle = $2
-    AND m.person = p.id OFFSET 0)`
+type namedMembersArgs struct {
+	Community tenant.ID
+	Handle    string
+	Only      []string
+}
 
-	// Returns the groups of user $2. Indexes: people_scim_id, scim_members_person.
-	sqlGroupsOfUser = `
+// Is like sqlGroupMembers for users @only.
+var sqlNamedMembers = stmt.Query[namedMembersArgs, string](`
+SELECT q.id::text FROM unnest(@only::uuid[]) AS q (id) ` + joinPerson + `
+WHERE EXISTS (SELECT FROM ingest.scim_members m WHERE m.community_id = @community AND m.handle = @handle
+    AND m.person = p.id OFFSET 0)`)
+
+// sqlGroupsOfUser returns the groups of user $2.
+var sqlGroupsOfUser = stmt.Query2[tenant.ID, string, []string](`
 SELECT ARRAY(SELECT m.handle FROM ingest.scim_members m WHERE m.community_id = $1 AND m.person = (
-    SELECT p.id FROM ingest.people p WHERE p.community_id = $1 AND p.scim_id = $2 AND p.user_name IS NOT NULL))`
+    SELECT p.id FROM ingest.people p WHERE p.community_id = $1 AND p.scim_id = $2 AND p.user_name IS NOT NULL))`)
 
-	// Index: groups_pkey.
-	sqlSaveGroup = `UPDATE ingest.groups SET scim_id = $3, external_id = $4 WHERE community_id = $1 AND handle = $2`
+type saveGroupArgs struct {
+	Community  tenant.ID
+	Handle     string
+	SCIMID     string
+	ExternalID string
+}
 
-	// Adds users $3 on behalf of owner $4. Indexes: people_scim_id, scim_members_pkey.
-	sqlAddMembers = `
+var sqlSaveGroup = stmt.Exec[saveGroupArgs](`
+UPDATE ingest.groups SET scim_id = @scim_id, external_id = @external_id WHERE community_id = @community
+    AND handle = @handle`)
+
+type addMembersArgs struct {
+	Community tenant.ID
+	Handle    string
+	Members   []string
+	Actor     nostr.PubKey
+}
+
+// sqlAddMembers adds users @members on behalf of owner @actor.
+var sqlAddMembers = stmt.Query[addMembersArgs, [][]byte](`
 WITH changed AS (
     INSERT INTO ingest.scim_members (community_id, handle, person, added_by)
-    SELECT $1, $2, p.id, $4::bytea FROM unnest($3::uuid[]) AS q (id) ` + joinPerson + `
+    SELECT @community, @handle, p.id, @actor::bytea FROM unnest(@members::uuid[]) AS q (id) ` + joinPerson + `
     ON CONFLICT DO NOTHING RETURNING person
-)` + selectChangedKeys
+)` + selectChangedKeys)
 
-	// Among users $4, or everybody if that is NULL, removes the members who are not in $3.
-	// Indexes: people_scim_id, scim_members_pkey.
-	sqlKeepMembers = `
+type keepMembersArgs struct {
+	Community tenant.ID
+	Handle    string
+	Members   []string
+	Only      []string
+}
+
+// Among users @only, or everybody if that is NULL, removes the members who are not in @members.
+var sqlKeepMembers = stmt.Query[keepMembersArgs, [][]byte](`
 WITH changed AS (
-    DELETE FROM ingest.scim_members WHERE community_id = $1 AND handle = $2 AND person = ANY (ARRAY(
-        SELECT p.id FROM unnest($4::uuid[]) AS q (id) ` + joinPerson + `
-        UNION ALL SELECT person FROM ingest.scim_members WHERE community_id = $1 AND handle = $2 AND $4 IS NULL
-        EXCEPT SELECT p.id FROM unnest($3::uuid[]) AS q (id) ` + joinPerson + `))
+    DELETE FROM ingest.scim_members WHERE community_id = @community AND handle = @handle AND person = ANY (ARRAY(
+        SELECT p.id FROM unnest(@only::uuid[]) AS q (id) ` + joinPerson + `
+        UNION ALL SELECT person FROM ingest.scim_members WHERE community_id = @community AND handle = @handle
+            AND @only IS NULL
+        EXCEPT SELECT p.id FROM unnest(@members::uuid[]) AS q (id) ` + joinPerson + `))
     RETURNING person
-)` + selectChangedKeys
+)` + selectChangedKeys)
 
-	// The count is known once a member has been added. Index: groups_pkey.
-	sqlCountMembers = `SELECT coalesce(scim_count, 0) FROM ingest.groups WHERE community_id = $1 AND handle = $2`
-)
+// The count is known once a member has been added.
+var sqlCountMembers = stmt.Query2[tenant.ID, string, int](`
+SELECT coalesce(scim_count, 0) FROM ingest.groups WHERE community_id = $1 AND handle = $2`)
 
 var (
 	errGroupExists    = fault.New(fault.Exists, "another group has this displayName")
@@ -140,8 +169,7 @@ func (g scimGroups) narrow(operations []scim.PatchOperation) scimGroups {
 type groupRow struct{ ID, Handle, Name, ExternalID string }
 
 func findGroups(ctx context.Context, r txn.Reader, attribute, value string) ([]groupRow, error) {
-	rows, _ := r.Conn.Query(ctx, sqlGroups, r.Community, attribute, value) // CollectRows returns the error
-	list, err := pgx.CollectRows(rows, pgx.RowToStructByPos[groupRow])
+	list, err := sqlGroups(r.Community, attribute, value).All(ctx, r.Conn)
 	if err != nil {
 		return nil, fmt.Errorf("read groups: %w", err)
 	}
@@ -193,7 +221,7 @@ func withMember(ctx context.Context, r txn.Reader, found []groupRow, q query) ([
 		return nil, nil
 	}
 	var handles []string
-	if err := r.Conn.QueryRow(ctx, sqlGroupsOfUser, r.Community, user).Scan(&handles); err != nil {
+	if err := sqlGroupsOfUser(r.Community, user).Scan(ctx, r.Conn, &handles); err != nil {
 		return nil, fmt.Errorf("read user's groups: %w", err)
 	}
 	return slices.DeleteFunc(found, func(row groupRow) bool { return !slices.Contains(handles, row.Handle) }), nil
@@ -208,15 +236,11 @@ func (g scimGroups) document(ctx context.Context, r txn.Reader, row groupRow, wi
 		return doc, nil
 	}
 	var members []any
-	var id string
-	statement := sqlGroupMembers
-	args := []any{r.Community, row.Handle}
+	query := sqlGroupMembers(r.Community, row.Handle)
 	if g.only != nil {
-		statement = sqlNamedMembers
-		args = append(args, g.only)
+		query = sqlNamedMembers(namedMembersArgs{Community: r.Community, Handle: row.Handle, Only: g.only})
 	}
-	rows, _ := r.Conn.Query(ctx, statement, args...) // ForEachRow returns the error
-	_, err := pgx.ForEachRow(rows, []any{&id}, func() error {
+	err := query.Each(ctx, r.Conn, func(id string) error {
 		members = append(members, document{"value": id, "$ref": g.base + "/Users/" + id})
 		return nil
 	})
@@ -269,7 +293,8 @@ func (g scimGroups) save(ctx context.Context, tx *txn.Tx, id string, doc documen
 	if err := groups.Rename(ctx, tx, row.Handle, name); err != nil {
 		return err
 	}
-	if err := tx.Exec(ctx, "store group", sqlSaveGroup, tx.Community, row.Handle, id, externalID); err != nil {
+	args := saveGroupArgs{Community: tx.Community, Handle: row.Handle, SCIMID: id, ExternalID: externalID}
+	if err := tx.Run(ctx, "store group", sqlSaveGroup(args)); err != nil {
 		return err
 	}
 	return g.setMembers(ctx, tx, row.Handle, members)
@@ -279,11 +304,13 @@ func (g scimGroups) setMembers(ctx context.Context, tx *txn.Tx, handle string, m
 	var joined, departed [][]byte
 	var count int
 	b := &pgx.Batch{}
-	b.Queue(sqlKeepMembers, tx.Community, handle, members, g.only).
-		QueryRow(func(row pgx.Row) error { return row.Scan(&departed) })
-	b.Queue(sqlAddMembers, tx.Community, handle, members, tx.Actor[:]).
-		QueryRow(func(row pgx.Row) error { return row.Scan(&joined) })
-	b.Queue(sqlCountMembers, tx.Community, handle).QueryRow(func(row pgx.Row) error { return row.Scan(&count) })
+	sqlKeepMembers(keepMembersArgs{
+		Community: tx.Community, Handle: handle, Members: members, Only: g.only,
+	}).QueueScan(b, &departed)
+	sqlAddMembers(addMembersArgs{
+		Community: tx.Community, Handle: handle, Members: members, Actor: tx.Actor,
+	}).QueueScan(b, &joined)
+	sqlCountMembers(tx.Community, handle).QueueScan(b, &count)
 	if err := tx.Conn.SendBatch(ctx, b).Close(); err != nil {
 		return fmt.Errorf("store group members: %w", err)
 	}

@@ -23,6 +23,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/groups"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -36,18 +39,15 @@ const (
 	specification = "https://www.rfc-editor.org/rfc/rfc7644"
 )
 
-var (
-	// Indexes: those of package access.
-	sqlIsOwner = `SELECT ` + access.RoleOf("$1", "$2") + ` = 'owner' AND ` + access.Admitted("$1", "$2")
+var sqlIsOwner = stmt.Query2[tenant.ID, nostr.PubKey, bool](`
+SELECT ` + access.RoleOf("$1", "$2") + ` = 'owner' AND ` + access.Admitted("$1", "$2"))
 
-	// Indexes: people_pkey, groups_pkey.
-	sqlStatus = `
-SELECT count(*) FILTER (WHERE user_name IS NOT NULL),
-    count(*) FILTER (WHERE user_name IS NOT NULL AND subject IS NOT NULL),
-    count(*) FILTER (WHERE user_name IS NULL AND subject IS NOT NULL AND active),
-    (SELECT count(*) FROM ingest.groups WHERE community_id = $1 AND source = 'scim')
-FROM ingest.people WHERE community_id = $1`
-)
+var sqlStatus = stmt.Query1[tenant.ID, api.Provisioning](`
+SELECT count(*) FILTER (WHERE user_name IS NOT NULL) AS users,
+    count(*) FILTER (WHERE user_name IS NOT NULL AND subject IS NOT NULL) AS matched,
+    count(*) FILTER (WHERE user_name IS NULL AND subject IS NOT NULL AND active) AS unmatched,
+    (SELECT count(*) FROM ingest.groups WHERE community_id = $1 AND source = 'scim') AS groups
+FROM ingest.people WHERE community_id = $1`)
 
 var errNotOwner = fault.New(fault.Restricted, "only an owner of the community can use SCIM").
 	WithCode(errcode.OwnerRequired)
@@ -125,15 +125,14 @@ func (s *Server) prepare(r *http.Request) (scim.Server, error) {
 func (s *Server) status(ctx context.Context, caller httpapi.Caller, _ api.Empty) (api.Provisioning, error) {
 	status := api.Provisioning{URL: caller.BaseURL() + api.SCIMPath}
 	err := s.read(ctx, func(ctx context.Context, db txn.Reader) error {
-		return db.Conn.QueryRow(ctx, sqlStatus, db.Community).
-			Scan(&status.Users, &status.Matched, &status.Unmatched, &status.Groups)
+		return sqlStatus(db.Community).Scan(ctx, db.Conn, &status)
 	})
 	return status, err
 }
 
 func requireOwner(ctx context.Context, r txn.Reader) error {
 	var owner bool
-	if err := r.Conn.QueryRow(ctx, sqlIsOwner, r.Community, r.Actor[:]).Scan(&owner); err != nil {
+	if err := sqlIsOwner(r.Community, r.Actor).Scan(ctx, r.Conn, &owner); err != nil {
 		return fmt.Errorf("check owner: %w", err)
 	}
 	if !owner {

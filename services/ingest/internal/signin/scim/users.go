@@ -15,6 +15,9 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/groups"
 	"github.com/apiary-relay/apiary/services/ingest/internal/signin/account"
@@ -28,80 +31,111 @@ const (
 	maxUserBytes = 8 << 10
 )
 
-const (
-	// The document of a row p of ingest.people. It has the active attribute if the provider has set it.
-	userDocument = `p.scim_attributes || jsonb_strip_nulls(jsonb_build_object('userName', p.user_name,
+// The document of a row p of ingest.people. It has the active attribute if the provider has set it.
+const userDocument = `p.scim_attributes || jsonb_strip_nulls(jsonb_build_object('userName', p.user_name,
     'externalId', p.external_id, 'active', CASE WHEN p.scim_attributes ? 'active' THEN p.active END))`
 
-	selectUsers = `SELECT p.scim_id::text, ` + userDocument + ` FROM ingest.people p
+const selectUsers = `SELECT p.scim_id::text AS id, ` + userDocument + ` AS doc FROM ingest.people p
 WHERE p.community_id = $1 AND p.user_name IS NOT NULL`
 
-	// Index: people_scim_id.
-	sqlUsers = selectUsers + ` ORDER BY p.scim_id OFFSET $2 LIMIT $3`
-	// Index: people_scim_id.
-	sqlUserByID = selectUsers + ` AND p.scim_id = $2`
-	// Index: people_user_name.
-	sqlUserByName = selectUsers + ` AND lower(p.user_name) = lower($2)`
-	// Index: people_external_id.
-	sqlUserByExternalID = selectUsers + ` AND p.external_id = $2`
+var sqlUsers = stmt.Query3[tenant.ID, int, int, resource](selectUsers + ` ORDER BY p.scim_id OFFSET $2 LIMIT $3`)
 
-	// Selects the users who have an email address with the sub-attributes in the JSON array $2, in any case.
-	withEmail = ` AND lower(p.scim_attributes ->> 'emails')::jsonb @> lower($2)::jsonb`
-	// Index: people_scim_id.
-	sqlUsersByEmail = selectUsers + withEmail + ` ORDER BY p.scim_id OFFSET $3 LIMIT $4`
-	// Index: people_scim_id.
-	sqlCountUsersByEmail = `
-SELECT count(*) FROM ingest.people p WHERE p.community_id = $1 AND p.user_name IS NOT NULL` + withEmail
+var sqlUserByID = stmt.Query2[tenant.ID, string, resource](selectUsers + ` AND p.scim_id = $2`)
 
-	// Index: people_scim_id.
-	sqlCountUsers = `SELECT count(*) FROM ingest.people WHERE community_id = $1 AND user_name IS NOT NULL`
+var sqlUserByName = stmt.Query2[tenant.ID, string, resource](selectUsers + ` AND lower(p.user_name) = lower($2)`)
 
-	// Index: people_scim_id.
-	sqlPersonOfUser = `
-SELECT id::text FROM ingest.people WHERE community_id = $1 AND scim_id = $2 AND user_name IS NOT NULL`
+var sqlUserByExternalID = stmt.Query2[tenant.ID, string, resource](selectUsers + ` AND p.external_id = $2`)
 
-	// Returns the person whose external ID is $3, whether that person is another user than $2, and
-	// whether another user has the name $4. Indexes: people_external_id, people_user_name.
-	sqlConflicts = `
-SELECT coalesce(holder.id::text, ''), coalesce(holder.user_name IS NOT NULL AND holder.scim_id <> $2, false),
-    EXISTS (SELECT FROM ingest.people WHERE lower(user_name) = lower($4) AND community_id = $1 AND scim_id <> $2)
-FROM (SELECT) AS one LEFT JOIN ingest.people holder ON holder.external_id = $3 AND holder.community_id = $1`
+// Selects the users who have an email address with the sub-attributes in the JSON array $2, in any case.
+func withEmail(element string) string {
+	return ` AND lower(p.scim_attributes ->> 'emails')::jsonb @> lower(` + element + `)::jsonb`
+}
 
-	// Index: people_pkey.
-	sqlInsertPerson = `
+type usersByEmailArgs struct {
+	Community     tenant.ID
+	Element       string
+	Offset, Limit int
+}
+
+var sqlUsersByEmail = stmt.Query[usersByEmailArgs, resource](`
+SELECT p.scim_id::text AS id, ` + userDocument + ` AS doc FROM ingest.people p
+WHERE p.community_id = @community AND p.user_name IS NOT NULL` + withEmail("@element") + `
+ORDER BY p.scim_id OFFSET @offset LIMIT @limit`)
+
+var sqlCountUsersByEmail = stmt.Query2[tenant.ID, string, int](`
+SELECT count(*) FROM ingest.people p WHERE p.community_id = $1 AND p.user_name IS NOT NULL` + withEmail("$2"))
+
+var sqlCountUsers = stmt.Query1[tenant.ID, int](`
+SELECT count(*) FROM ingest.people WHERE community_id = $1 AND user_name IS NOT NULL`)
+
+var sqlPersonOfUser = stmt.Query2[tenant.ID, string, string](`
+SELECT id::text FROM ingest.people WHERE community_id = $1 AND scim_id = $2 AND user_name IS NOT NULL`)
+
+type conflictsArgs struct {
+	Community  tenant.ID
+	ID         string
+	ExternalID string
+	Name       string
+}
+
+type conflictsRow struct {
+	Holder    string
+	IDTaken   bool
+	NameTaken bool
+}
+
+// sqlConflicts returns the person whose external ID is @external_id, whether that person is another user
+// than @id, and whether another user has the name @name.
+var sqlConflicts = stmt.Query[conflictsArgs, conflictsRow](`
+SELECT coalesce(holder.id::text, '') AS holder, coalesce(holder.user_name IS NOT NULL AND holder.scim_id <> @id,
+    false) AS id_taken,
+    EXISTS (SELECT FROM ingest.people WHERE lower(user_name) = lower(@name) AND community_id = @community
+        AND scim_id <> @id) AS name_taken
+FROM (SELECT) AS one LEFT JOIN ingest.people holder ON holder.external_id = @external_id
+    AND holder.community_id = @community`)
+
+var sqlInsertPerson = stmt.Query2[tenant.ID, int, string](`
 INSERT INTO ingest.people (community_id)
 SELECT $1 WHERE (SELECT count(*) FROM ingest.people WHERE community_id = $1) < $2
-RETURNING id::text`
+RETURNING id::text`)
 
-	// Gives person $3 the groups of person $2, and deletes the latter.
-	// Indexes: scim_members_person, scim_members_pkey, people_pkey.
-	sqlMergePerson = `
+// sqlMergePerson gives person $3 the groups of person $2, and deletes the latter.
+var sqlMergePerson = stmt.Exec3[tenant.ID, string, string](`
 WITH moved AS (
     INSERT INTO ingest.scim_members (community_id, handle, person)
     SELECT $1, handle, $3 FROM ingest.scim_members WHERE person = $2 AND community_id = $1
     ON CONFLICT DO NOTHING
 )
-DELETE FROM ingest.people WHERE community_id = $1 AND id = $2`
+DELETE FROM ingest.people WHERE community_id = $1 AND id = $2`)
 
-	// Index: people_pkey.
-	sqlSaveUser = `
+type saveUserArgs struct {
+	Community  tenant.ID
+	Person     string
+	SCIMID     string
+	Name       string
+	ExternalID string
+	Attributes []byte
+}
+
+var sqlSaveUser = stmt.Exec[saveUserArgs](`
 UPDATE ingest.people
-SET scim_id = $3, user_name = $4, external_id = nullif($5, ''), scim_attributes = $6, updated_at = now()
-WHERE community_id = $1 AND id = $2`
+SET scim_id = @scim_id, user_name = @name, external_id = nullif(@external_id, ''), scim_attributes = @attributes,
+    updated_at = now()
+WHERE community_id = @community AND id = @person`)
 
-	// Makes owner $3 answer for the groups of person $2. Index: scim_members_person.
-	sqlTakeOverGroups = `UPDATE ingest.scim_members SET added_by = $3 WHERE person = $2 AND community_id = $1`
+// sqlTakeOverGroups makes owner $3 answer for the groups of person $2.
+var sqlTakeOverGroups = stmt.Exec3[tenant.ID, string, nostr.PubKey](`
+UPDATE ingest.scim_members SET added_by = $3 WHERE person = $2 AND community_id = $1`)
 
-	// Keeps the external ID, so that the account cannot sign in. Indexes: scim_members_person, people_pkey.
-	sqlDropUser = `
+// sqlDropUser keeps the external ID, so that the account cannot sign in.
+var sqlDropUser = stmt.Exec2[tenant.ID, string](`
 WITH left_groups AS (DELETE FROM ingest.scim_members WHERE person = $2 AND community_id = $1)
 UPDATE ingest.people SET scim_id = NULL, user_name = NULL, scim_attributes = '{}', updated_at = now()
-WHERE community_id = $1 AND id = $2`
+WHERE community_id = $1 AND id = $2`)
 
-	// Deletes a person whom no sign-in could match. Index: people_pkey.
-	sqlDropUnreachable = `
-DELETE FROM ingest.people WHERE community_id = $1 AND id = $2 AND subject IS NULL AND external_id IS NULL`
-)
+// sqlDropUnreachable deletes a person whom no sign-in could match.
+var sqlDropUnreachable = stmt.Exec2[tenant.ID, string](`
+DELETE FROM ingest.people WHERE community_id = $1 AND id = $2 AND subject IS NULL AND external_id IS NULL`)
 
 var (
 	errUserExists   = fault.New(fault.Exists, "another user has this userName or externalId")
@@ -116,17 +150,19 @@ func (users) list(ctx context.Context, r txn.Reader, q query) (page []resource, 
 		return usersByEmail(ctx, r, q)
 	}
 	if q.attribute == "" {
-		if err := r.Conn.QueryRow(ctx, sqlCountUsers, r.Community).Scan(&total); err != nil {
+		if err := sqlCountUsers(r.Community).Scan(ctx, r.Conn, &total); err != nil {
 			return nil, 0, fmt.Errorf("count users: %w", err)
 		}
-		page, err = queryUsers(ctx, r, sqlUsers, r.Community, q.offset, q.limit)
+		page, err = queryUsers(ctx, r, sqlUsers(r.Community, q.offset, q.limit))
 		return page, total, err
 	}
-	lookups := map[string]string{"id": sqlUserByID, "username": sqlUserByName, "externalid": sqlUserByExternalID}
-	if lookups[q.attribute] == "" {
+	lookups := map[string]func(tenant.ID, string) stmt.Rows[resource]{
+		"id": sqlUserByID, "username": sqlUserByName, "externalid": sqlUserByExternalID,
+	}
+	if lookups[q.attribute] == nil {
 		return nil, 0, errFilter
 	}
-	found, err := queryUsers(ctx, r, lookups[q.attribute], r.Community, q.value)
+	found, err := queryUsers(ctx, r, lookups[q.attribute](r.Community, q.value))
 	if q.offset == 0 && q.limit > 0 {
 		page = found
 	}
@@ -138,18 +174,19 @@ func usersByEmail(ctx context.Context, r txn.Reader, q query) (page []resource, 
 	if err != nil || q.list != "emails" || q.attribute != "" {
 		return nil, 0, errFilter
 	}
-	if err := r.Conn.QueryRow(ctx, sqlCountUsersByEmail, r.Community, string(element)).Scan(&total); err != nil {
+	if err := sqlCountUsersByEmail(r.Community, string(element)).Scan(ctx, r.Conn, &total); err != nil {
 		return nil, 0, fmt.Errorf("count users: %w", err)
 	}
 	if total > 0 {
-		page, err = queryUsers(ctx, r, sqlUsersByEmail, r.Community, string(element), q.offset, q.limit)
+		page, err = queryUsers(ctx, r, sqlUsersByEmail(usersByEmailArgs{
+			Community: r.Community, Element: string(element), Offset: q.offset, Limit: q.limit,
+		}))
 	}
 	return page, total, err
 }
 
-func queryUsers(ctx context.Context, r txn.Reader, statement string, args ...any) ([]resource, error) {
-	rows, _ := r.Conn.Query(ctx, statement, args...) // CollectRows returns the error
-	list, err := pgx.CollectRows(rows, pgx.RowToStructByPos[resource])
+func queryUsers(ctx context.Context, r txn.Reader, query stmt.Rows[resource]) ([]resource, error) {
+	list, err := query.All(ctx, r.Conn)
 	if err != nil {
 		return nil, fmt.Errorf("read users: %w", err)
 	}
@@ -157,7 +194,7 @@ func queryUsers(ctx context.Context, r txn.Reader, statement string, args ...any
 }
 
 func (users) load(ctx context.Context, r txn.Reader, id string) (document, error) {
-	found, err := queryUsers(ctx, r, sqlUserByID, r.Community, id)
+	found, err := queryUsers(ctx, r, sqlUserByID(r.Community, id))
 	if err != nil || len(found) == 0 {
 		return nil, cmp.Or[error](err, errNotFound)
 	}
@@ -167,7 +204,7 @@ func (users) load(ctx context.Context, r txn.Reader, id string) (document, error
 // personOf returns the person who is user id, or errNotFound.
 func personOf(ctx context.Context, r txn.Reader, id string) (account.Person, error) {
 	var person string
-	switch err := r.Conn.QueryRow(ctx, sqlPersonOfUser, r.Community, id).Scan(&person); {
+	switch err := sqlPersonOfUser(r.Community, id).Scan(ctx, r.Conn, &person); {
 	case errors.Is(err, pgx.ErrNoRows):
 		return account.Person{}, errNotFound
 	case err != nil:
@@ -218,13 +255,17 @@ func (u users) save(ctx context.Context, tx *txn.Tx, id string, doc document) er
 	if err != nil {
 		return err
 	}
-	if err := tx.Exec(ctx, "store user", sqlSaveUser, tx.Community, person, id, name, externalID, attributes); err != nil {
+	args := saveUserArgs{
+		Community: tx.Community, Person: person, SCIMID: id, Name: name, ExternalID: externalID,
+		Attributes: attributes,
+	}
+	if err := tx.Run(ctx, "store user", sqlSaveUser(args)); err != nil {
 		return err
 	}
 	// A change of the external ID decides who can sign in as this user, and so who gets the groups.
 	if isNew || externalID != before.ExternalID {
 		tx.Audit(audit.PersonProvisioned, audit.Object{Type: "person", ID: person})
-		if err := tx.Exec(ctx, "attribute groups", sqlTakeOverGroups, tx.Community, person, tx.Actor[:]); err != nil {
+		if err := tx.Run(ctx, "attribute groups", sqlTakeOverGroups(tx.Community, person, tx.Actor)); err != nil {
 			return err
 		}
 	}
@@ -235,20 +276,20 @@ func (u users) save(ctx context.Context, tx *txn.Tx, id string, doc document) er
 // person who already has the external ID becomes the user, unless the user is someone else who has
 // signed in.
 func choosePerson(ctx context.Context, tx *txn.Tx, before account.Person, id, name, externalID string) (string, error) {
-	var holder string
-	var idTaken, nameTaken bool
-	err := tx.Conn.QueryRow(ctx, sqlConflicts, tx.Community, id, externalID, name).Scan(&holder, &idTaken, &nameTaken)
+	args := conflictsArgs{Community: tx.Community, ID: id, ExternalID: externalID, Name: name}
+	row, err := sqlConflicts(args).One(ctx, tx.Conn)
+	holder := row.Holder
 	switch {
 	case err != nil:
 		return "", fmt.Errorf("check for other users: %w", err)
-	case idTaken, nameTaken, holder != "" && holder != before.ID && before.Subject != "":
+	case row.IDTaken, row.NameTaken, holder != "" && holder != before.ID && before.Subject != "":
 		return "", errUserExists
 	case holder != "" && before.ID != "" && holder != before.ID:
-		return holder, tx.Exec(ctx, "merge people", sqlMergePerson, tx.Community, before.ID, holder)
+		return holder, tx.Run(ctx, "merge people", sqlMergePerson(tx.Community, before.ID, holder))
 	case holder != "" || before.ID != "":
 		return cmp.Or(holder, before.ID), nil
 	}
-	switch err := tx.Conn.QueryRow(ctx, sqlInsertPerson, tx.Community, maxUsers).Scan(&holder); {
+	switch err := sqlInsertPerson(tx.Community, maxUsers).Scan(ctx, tx.Conn, &holder); {
 	case errors.Is(err, pgx.ErrNoRows):
 		return "", errTooManyUsers
 	case err != nil:
@@ -274,12 +315,12 @@ func (u users) drop(ctx context.Context, tx *txn.Tx, id string) error {
 	if err != nil {
 		return err
 	}
-	if err := tx.Exec(ctx, "delete user", sqlDropUser, tx.Community, p.ID); err != nil {
+	if err := tx.Run(ctx, "delete user", sqlDropUser(tx.Community, p.ID)); err != nil {
 		return err
 	}
 	if err := u.setActive(ctx, tx, p.ID, false); err != nil {
 		return err
 	}
 	tx.Audit(audit.PersonDeprovisioned, audit.Object{Type: "person", ID: p.ID})
-	return tx.Exec(ctx, "delete person", sqlDropUnreachable, tx.Community, p.ID)
+	return tx.Run(ctx, "delete person", sqlDropUnreachable(tx.Community, p.ID))
 }

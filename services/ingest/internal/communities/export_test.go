@@ -1,7 +1,0 @@
-package communities
-
-const (
-	SQLForceIndexScans = sqlForceIndexScans
-)
-
-var PurgeStatements = purgeStatements
