@@ -30,8 +30,8 @@ type listMembersRow struct {
 // sqlListMembers lists owners, then admins, then other members, each in order of joining. It includes
 // imported authors only if @direct is true.
 var sqlListMembers = stmt.Query[listMembersArgs, listMembersRow](`
-SELECT m.pubkey, m.role, ` + position + ` ` + membersOf("@channel_id") + `
-    AND (@direct OR NOT ` + access.Retired("@community", "m.pubkey") + `) AS at
+SELECT m.pubkey, m.role, ` + position + ` AS at ` + membersOf("@channel_id") + `
+    AND (@direct OR NOT ` + access.Retired("@community", "m.pubkey") + `)
 ORDER BY ` + position + ` LIMIT @limit`)
 
 var sqlSetLastListed = stmt.Exec3[tenant.ID, int64, []byte](`

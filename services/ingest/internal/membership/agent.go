@@ -23,7 +23,7 @@ type attestationStateArgs struct {
 	Community tenant.ID
 	Agent     nostr.PubKey
 	Owner     nostr.PubKey
-	Until     any
+	Until     *time.Time
 	Limit     int
 }
 
@@ -72,7 +72,7 @@ type attestArgs struct {
 	Community   tenant.ID
 	Agent       nostr.PubKey
 	Owner       nostr.PubKey
-	Until       any
+	Until       *time.Time
 	Provisional bool
 }
 
@@ -289,11 +289,11 @@ func attest(ctx context.Context, tx *txn.Tx, a Attestation, maxAgents int) error
 }
 
 // nullTime maps the zero Time to SQL NULL.
-func nullTime(t time.Time) any {
+func nullTime(t time.Time) *time.Time {
 	if t.IsZero() {
 		return nil
 	}
-	return t
+	return &t
 }
 
 // agentsOf returns an owner's agents, and the subset that are not members in their own right.

@@ -56,7 +56,7 @@ type unrecordedRow struct {
 
 // sqlUnrecorded returns up to $1 profiles and accounts that have no row in ingest.names.
 var sqlUnrecorded = stmt.Query1[int, unrecordedRow](`
-(SELECT c.id, a.pubkey, e.body, '', e.committed_at FROM ingest.communities c
+(SELECT c.id AS community_id, a.pubkey, e.body, '' AS name, e.committed_at AS created_at FROM ingest.communities c
 CROSS JOIN LATERAL (
     SELECT a.pubkey, a.id FROM ingest.addresses a WHERE a.community_id = c.id AND a.kind = 0 AND NOT EXISTS (
         SELECT FROM ingest.names n WHERE n.community_id = c.id AND n.pubkey = a.pubkey AND NOT n.from_provider OFFSET 0)
@@ -67,7 +67,7 @@ CROSS JOIN LATERAL (
 ) AS e
 WHERE c.archived_at IS NULL)
 UNION ALL
-SELECT p.community_id, p.pubkey, NULL AS body, p.name, p.created_at FROM ingest.people p
+SELECT p.community_id, p.pubkey, NULL, p.name, p.created_at FROM ingest.people p
 JOIN ingest.communities c ON c.id = p.community_id AND c.archived_at IS NULL
 WHERE p.pubkey IS NOT NULL AND p.name <> '' AND NOT EXISTS (
     SELECT FROM ingest.names n

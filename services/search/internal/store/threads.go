@@ -162,11 +162,13 @@ var (
 		newestFirst), newestFirst, "replies_newest")
 	// Index: replies_depth, replies_root, events_id, channels_pkey.
 	oldestShallow = repliesOf(scanByDepth(
-		"(k.depth, k.created_at) >= (d.depth, @after_time) AND k.depth <= d.depth AND (k.created_at > @after_time OR k.id > @after_id)",
+		`(k.depth, k.created_at) >= (d.depth, @after_time) AND k.depth <= d.depth
+            AND (k.created_at > @after_time OR k.id > @after_id)`,
 		"k.depth, k.created_at", oldestFirst), oldestFirst, "replies_depth")
 	// Index: replies_depth, replies_root, events_id, channels_pkey.
 	newestShallow = repliesOf(scanByDepth(
-		"(k.depth, k.created_at) <= (d.depth, @after_time) AND k.depth >= d.depth AND (k.created_at < @after_time OR k.id > @after_id)",
+		`(k.depth, k.created_at) <= (d.depth, @after_time) AND k.depth >= d.depth
+            AND (k.created_at < @after_time OR k.id > @after_id)`,
 		"k.depth DESC, k.created_at DESC", newestFirst), newestFirst, "replies_depth")
 )
 
