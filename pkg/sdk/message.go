@@ -1,11 +1,9 @@
 package sdk
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -17,11 +15,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
 
-// The relay's maximum page sizes.
-const (
-	windowSize     = 200
-	searchPageSize = 100
-)
+// searchPageSize is the relay's maximum.
+const searchPageSize = 100
 
 // messageKinds are the kinds of channel messages.
 var messageKinds = []nostr.Kind{
@@ -64,7 +59,7 @@ type Page struct {
 
 // Messages is a page of a channel, a thread or a search.
 type Messages struct {
-	// Messages is sorted oldest first, except in a search.
+	// Messages is in arrival order, except in a search.
 	Messages []Message `json:"messages"`
 	// Older is the Page.Before for the previous page, or zero if there is none.
 	Older nostr.ID `json:"older,omitzero"`
@@ -72,103 +67,53 @@ type Messages struct {
 	AnyWord bool `json:"any_word,omitempty"`
 }
 
-// History returns a channel's top-level messages, or ErrNotFound.
+// History returns a channel's top-level messages, or ErrNotFound. Like the web app, it orders messages
+// by their arrival at the relay, so one that was written offline follows those that were sent meanwhile.
 func (c *Client) History(ctx context.Context, channel string, page Page) (Messages, error) {
-	return c.window(ctx, channel, map[string]any{"top_level": true, "include_summaries": true}, page)
+	return c.read(ctx, api.Timeline{Channel: channel}, page)
 }
 
 // Thread returns the root of the thread that contains a message, followed by a page of replies.
 func (c *Client) Thread(ctx context.Context, id nostr.ID, page Page) (Messages, error) {
-	root, err := c.Event(ctx, id)
+	message, err := c.Event(ctx, id)
 	if err != nil {
 		return Messages{}, err
 	}
-	channel, ok := root.Channel()
-	if !ok {
-		return Messages{}, c.notFound("channel message", id)
+	thread, err := c.ThreadOf(ctx, message.Event)
+	if err != nil {
+		return Messages{}, err
 	}
-	filter := map[string]any{"thread_window": true, "#e": []nostr.ID{id}}
-	for !Parent(root.Event).IsZero() {
-		id = cmp.Or(markedID(root.Event, "root"), Parent(root.Event)) // the root tag is optional
-		filter["#e"] = []nostr.ID{id}
-		if root, err = c.Event(ctx, id); errors.Is(err, ErrNotFound) {
-			return c.window(ctx, channel, filter, page) // the root was deleted
-		} else if err != nil {
-			return Messages{}, err
-		}
-	}
-	return c.window(ctx, channel, filter, page, root)
+	return c.read(ctx, thread, page)
 }
 
-// window reads a channel or thread window and appends it to head.
-func (c *Client) window(
-	ctx context.Context, channel string, filter map[string]any, page Page, head ...Event,
-) (result Messages, err error) {
-	filter["#h"] = []string{channel}
-	filter["kinds"] = messageKinds
-	if !page.Before.IsZero() {
-		before, err := c.Event(ctx, page.Before)
+// read returns the newest messages of a timeline. Those of a thread follow its root, unless the root
+// was deleted.
+func (c *Client) read(ctx context.Context, in api.Timeline, page Page) (result Messages, err error) {
+	var rows, related []Event
+	request := api.HistoryRequest{Timeline: in, Before: page.Before, Kinds: messageKinds}
+	for more := true; more && len(rows) < page.Limit; {
+		request.Limit = min(page.Limit-len(rows), api.MaxHistoryLimit)
+		got, err := c.Timeline(ctx, request)
+		if errors.Is(err, ErrNotFound) && request.Before.IsZero() {
+			err = c.notFound("channel", in.Channel)
+		}
 		if err != nil {
 			return result, err
 		}
-		filter["until"] = before.CreatedAt
-		filter["before_id"] = before.ID
-	}
-	w := window{replies: map[string]int{}, bounds: windowBounds{HasMore: true}}
-	for w.bounds.HasMore && len(w.rows) < page.Limit {
-		filter["limit"] = min(page.Limit-len(w.rows), windowSize)
-		events, err := c.queryExtended(ctx, filter)
-		if err != nil {
-			return result, err
+		rows = append(got.Messages, rows...)
+		related = append(related, got.Related...)
+		more = got.HasOlder && len(got.Messages) > 0
+		request.Before = nostr.ID{}
+		if more {
+			request.Before = rows[0].ID
 		}
-		if len(events)+len(head) == 0 { // even an empty window has bounds
-			return result, c.notFound("channel", channel)
-		}
-		w.add(events)
-		filter["until"] = w.bounds.Next.CreatedAt
-		filter["before_id"] = w.bounds.Next.ID
 	}
-	SortChronologically(w.rows)
-	result.Older = w.bounds.Next.ID
-	result.Messages, err = c.render(ctx, append(head, w.rows...))
-	for i := range result.Messages {
-		result.Messages[i].Replies = w.replies[result.Messages[i].ID.String()]
+	if i := slices.IndexFunc(related, func(e Event) bool { return e.ID == in.Thread }); i >= 0 {
+		rows = slices.Insert(rows, 0, related[i])
 	}
+	result.Older = request.Before
+	result.Messages, err = c.renderWith(ctx, rows, related)
 	return result, err
-}
-
-// window accumulates the responses to window queries.
-type window struct {
-	rows    []Event
-	replies map[string]int // by root ID
-	bounds  windowBounds   // of the latest response
-}
-
-type windowBounds struct {
-	HasMore bool `json:"has_more"`
-	Next    struct {
-		CreatedAt int64    `json:"created_at"`
-		ID        nostr.ID `json:"id"`
-	} `json:"next_cursor"`
-}
-
-func (w *window) add(events []Event) {
-	w.bounds = windowBounds{}
-	for _, event := range events {
-		switch event.Kind {
-		case nostr.KindWindowBounds, nostr.KindThreadBounds:
-			_ = json.Unmarshal([]byte(event.Content), &w.bounds) // malformed bounds end the paging
-		case nostr.KindThreadSummary:
-			var summary struct {
-				Count int `json:"descendant_count"`
-			}
-			if json.Unmarshal([]byte(event.Content), &summary) == nil {
-				w.replies[event.DTag()] = summary.Count
-			}
-		default:
-			w.rows = append(w.rows, event)
-		}
-	}
 }
 
 // Search returns up to limit messages, best match first. The query supports "phrases", OR, -word,
@@ -230,6 +175,20 @@ func (c *Client) Feed(ctx context.Context, limit int, types ...string) ([]Messag
 
 // render converts events to messages, in the same order.
 func (c *Client) render(ctx context.Context, events []Event) ([]Message, error) {
+	var related []Event
+	for ids := range slices.Chunk(convert(events, func(e Event) string { return e.ID.String() }), pageSize) {
+		for e, err := range c.Events(ctx, Tagged('e', ids, nostr.KindMessageEdit, nostr.KindReaction)) {
+			if err != nil {
+				return nil, err
+			}
+			related = append(related, e)
+		}
+	}
+	return c.renderWith(ctx, events, related)
+}
+
+// renderWith is like render for a caller that has the related events, newest first.
+func (c *Client) renderWith(ctx context.Context, events, related []Event) ([]Message, error) {
 	authors, err := c.authors(ctx, convert(events, func(e Event) nostr.PubKey { return Author(e.Event) }))
 	if err != nil {
 		return nil, err
@@ -249,22 +208,30 @@ func (c *Client) render(ctx context.Context, events []Event) ([]Message, error) 
 		messages[i].Channel, _ = e.Channel()
 		byID[e.ID.String()] = &messages[i]
 	}
-	for ids := range slices.Chunk(slices.Collect(maps.Keys(byID)), pageSize) {
-		for e, err := range c.Events(ctx, Tagged('e', ids, nostr.KindMessageEdit, nostr.KindReaction)) {
-			if err != nil {
-				return nil, err
-			}
-			switch m := byID[target(e)]; {
-			case m == nil:
-			case e.Kind == nostr.KindReaction:
-				m.Reactions[e.Content]++
-			case !m.Edited: // the newest edit comes first
-				m.Text = e.Content
-				m.Edited = true
-			}
+	applied := map[nostr.ID]bool{} // every page of a thread has the root's reactions
+	for _, e := range related {
+		if m := byID[target(e)]; m != nil && !applied[e.ID] {
+			applied[e.ID] = true
+			m.apply(e)
 		}
 	}
 	return messages, nil
+}
+
+// apply shows a reaction, an edit or a thread summary on its message.
+func (m *Message) apply(related Event) {
+	var summary struct {
+		Count int `json:"descendant_count"`
+	}
+	switch {
+	case related.Kind == nostr.KindReaction:
+		m.Reactions[related.Content]++
+	case related.Kind == nostr.KindMessageEdit && !m.Edited: // the newest edit comes first
+		m.Text = related.Content
+		m.Edited = true
+	case related.Kind == nostr.KindThreadSummary && json.Unmarshal([]byte(related.Content), &summary) == nil:
+		m.Replies = summary.Count
+	}
 }
 
 // textOf returns the content of a message, or a description of an approval request or a huddle.

@@ -30,6 +30,7 @@ var readCases = []testCase{
 	{"read positions sync privately", testReadSync},
 	{"read positions end with their subject", testReadLifetime},
 	{"history pages in arrival order", testArrivalHistory},
+	{"every client reads one order", testOneHistoryOrder},
 	{"invalid read requests are rejected", testInvalidReads},
 }
 
@@ -349,6 +350,37 @@ func testArrivalHistory(t *testing.T, c *e2e.Cluster) {
 	hidden, err := outsider.Timeline(t.Context(), api.HistoryRequest{Timeline: own})
 	require.NoError(t, err)
 	require.Empty(t, slices.Concat(hidden.Messages, hidden.Related))
+}
+
+// The CLI, MCP and agents' prompts use History and Thread. STOP comes from a device that was offline.
+func testOneHistoryOrder(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
+	f := newReadFixture(t, c)
+	texts := func(page sdk.Messages, err error) (list []string) {
+		t.Helper()
+		require.NoError(t, err)
+		for _, m := range page.Messages {
+			list = append(list, m.Text)
+		}
+		return list
+	}
+	say := func(text string, opts ...nostrtest.Option) *nostr.Event {
+		opts = append(opts, nostrtest.Kind(nostr.KindChat), nostrtest.Channel(f.id), nostrtest.Content(text))
+		return f.owner.MustPublish(opts...)
+	}
+	root := say("deploy now?")
+	earlier := nostrtest.CreatedAt(root.CreatedAt - 120)
+	say("yes")
+	say("STOP", earlier)
+	say("go", replyTo(root))
+	say("WAIT", replyTo(root), earlier)
+
+	last, err := f.sam.History(t.Context(), f.id, sdk.Page{Limit: 2})
+	require.Equal(t, []string{"yes", "STOP"}, texts(last, err))
+	older, err := f.sam.History(t.Context(), f.id, sdk.Page{Limit: 1, Before: last.Older})
+	require.Equal(t, []string{"deploy now?"}, texts(older, err))
+	require.Equal(t, 2, older.Messages[0].Replies)
+	require.Equal(t, []string{"deploy now?", "go", "WAIT"}, texts(f.sam.Thread(t.Context(), root.ID, sdk.Page{Limit: 9})))
 }
 
 func testInvalidReads(t *testing.T, c *e2e.Cluster) {
