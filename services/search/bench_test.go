@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/search/internal/fixture"
 )
 
@@ -92,14 +91,13 @@ func BenchmarkTopLevel(b *testing.B) {
 SELECT sha256(('hot' || n)::bytea), sha256('hot'), 9, $2::bigint - n, 2, '{}'::bytea
 FROM generate_series(1, 10000) n`, fixture.End)
 	db.Exec(b, `UPDATE ingest.events SET in_thread = true WHERE pubkey = sha256('hot')`)
-	req := queryFor(fixture.Seeded, principal(fixture.Author(1)), nostr.Filter{
-		Kinds: []nostr.Kind{9}, Tags: []nostr.TagCondition{{Name: 'h', Values: []string{"c2"}}}, Limit: limitOf(50),
+	req := windowOf(fixture.Seeded, fixture.Author(1), "c2", nostr.Filter{
+		Kinds: []nostr.Kind{9}, Limit: limitOf(50),
 	})
-	req.Paging = []*searchv1.Paging{{TopLevel: true}}
 	for b.Loop() {
-		responses, err := c.Query(b.Context(), req)
+		resp, err := c.ReadPage(b.Context(), req)
 		require.NoError(b, err)
-		require.Len(b, responses[0].GetEvents(), 50)
+		require.Len(b, resp.GetRows(), 50)
 	}
 }
 

@@ -77,7 +77,9 @@ func rawEvents(events iter.Seq[*store.Event]) (list [][]byte) {
 }
 
 func firstResponse(start store.Start, truncated bool) *searchv1.QueryResponse {
-	return &searchv1.QueryResponse{Position: start.Proto(), ReadableChannels: start.Readable, Truncated: truncated}
+	return &searchv1.QueryResponse{
+		Position: start.Proto(), ReadableChannels: start.Readable, Admitted: start.Admitted, Truncated: truncated,
+	}
 }
 
 // resumeEntries is the number of log entries that one page of a resume scans.
@@ -138,13 +140,7 @@ func (s *Service) bytesPerFilter(filters int) int64 {
 // budget.
 func (s *Service) isTruncated(filters int) func(events []store.Event) bool {
 	budget := s.bytesPerFilter(filters)
-	return func(events []store.Event) bool {
-		var size int64
-		for i := range events {
-			size += int64(len(events[i].Raw))
-		}
-		return size >= budget
-	}
+	return func(events []store.Event) bool { return store.Size(events) >= budget }
 }
 
 // join yields the ranked results followed by rest, without duplicates.

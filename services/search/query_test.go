@@ -211,7 +211,8 @@ func TestQuery_HiddenEqualsMissing(t *testing.T) {
 			require.NoError(t, err)
 			require.Len(t, responses, 1)
 			responses[0].Position = nil // never reaches a client
-			require.Empty(t, cmp.Diff(&searchv1.QueryResponse{}, responses[0], protocmp.Transform()))
+			stranger := name == "closed community" || name == "missing community" || name == "anonymous, closed"
+			require.Empty(t, cmp.Diff(&searchv1.QueryResponse{Admitted: !stranger}, responses[0], protocmp.Transform()))
 			n, err := c.Count(t.Context(), &searchv1.CountRequest{
 				Community: req.GetCommunity(), Principal: req.GetPrincipal(), Filters: req.GetFilters(),
 			})
@@ -290,8 +291,7 @@ func TestQuery_RejectsInvalidPaging(t *testing.T) {
 		"cursor with search": {
 			Filters: []*commonv1.Filter{{Search: "bees", Until: until.Until}}, Paging: []*searchv1.Paging{{AfterId: id}},
 		},
-		"top level without #h": {Filters: []*commonv1.Filter{ok}, Paging: []*searchv1.Paging{{TopLevel: true}}},
-		"offset too large":     {Filters: []*commonv1.Filter{ok}, Paging: []*searchv1.Paging{{Offset: maxPagedEvents + 1}}},
+		"offset too large": {Filters: []*commonv1.Filter{ok}, Paging: []*searchv1.Paging{{Offset: maxPagedEvents + 1}}},
 		"offset plus limit too large": {
 			Filters: []*commonv1.Filter{{Limit: new(uint32(2))}}, Paging: []*searchv1.Paging{{Offset: maxPagedEvents - 1}},
 		},
@@ -301,50 +301,5 @@ func TestQuery_RejectsInvalidPaging(t *testing.T) {
 			_, err := c.Query(t.Context(), req)
 			require.Equal(t, fault.Invalid, fault.ReasonOf(err))
 		})
-	}
-}
-
-// A top-level query returns non-replies and direct replies that were broadcast.
-func TestQuery_TopLevel(t *testing.T) {
-	s, db := newService(t, DefaultConfig())
-	c := serve(t, s)
-	alice := nostrtest.PubKey("alice")
-	community := db.Community(t, "open")
-	db.Channel(t, community, "lobby", "open")
-	db.Channel(t, community, "secret", "private", nostrtest.PubKey("bob"))
-	event := func(at int64, channel string) *nostr.Event {
-		e := nostrtest.Event(t, "alice", nostrtest.Kind(9), nostrtest.CreatedAt(at), nostrtest.Channel(channel))
-		db.Insert(t, community, e)
-		return e
-	}
-	root, reply, deep, broadcast, deepBroadcast, late := event(1, "lobby"), event(2, "lobby"), event(3, "lobby"),
-		event(4, "lobby"), event(5, "lobby"), event(6, "lobby")
-	event(7, "secret")
-	query := func(channel string, limit int, paging *searchv1.Paging, mutate func(*nostr.Filter)) []string {
-		f := nostr.Filter{Limit: &limit, Tags: []nostr.TagCondition{{Name: 'h', Values: []string{channel}}}}
-		mutate(&f)
-		req := queryFor(community, principal(alice), f)
-		paging.TopLevel = true
-		req.Paging = []*searchv1.Paging{paging}
-		return queryEvents(t, c, req)
-	}
-	db.Exec(t, `UPDATE ingest.events SET in_thread = true WHERE id IN ($1, $2, $3)`,
-		reply.ID[:], deep.ID[:], deepBroadcast.ID[:])
-	for _, mutate := range []func(*nostr.Filter){
-		func(*nostr.Filter) {},
-		func(f *nostr.Filter) { f.Kinds = []nostr.Kind{9} },
-		func(f *nostr.Filter) { f.Authors = []nostr.PubKey{alice} },
-		func(f *nostr.Filter) {
-			f.IDs = []nostr.ID{root.ID, reply.ID, deep.ID, broadcast.ID, deepBroadcast.ID, late.ID}
-		},
-	} {
-		require.Equal(t, rawJSON(late, broadcast, root), query("lobby", 10, &searchv1.Paging{}, mutate))
-		require.Equal(t, rawJSON(late, broadcast), query("lobby", 2, &searchv1.Paging{}, mutate))
-		require.Equal(t, rawJSON(root), query("lobby", 2, &searchv1.Paging{AfterId: broadcast.ID[:]}, func(f *nostr.Filter) {
-			mutate(f)
-			f.Until = &broadcast.CreatedAt
-		}))
-		require.Empty(t, query("secret", 10, &searchv1.Paging{}, mutate))
-		require.Empty(t, query("nowhere", 10, &searchv1.Paging{}, mutate))
 	}
 }

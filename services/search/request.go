@@ -113,12 +113,7 @@ func parsePaging(list []*searchv1.Paging, filters []*nostr.Filter) ([]plan.Page,
 			m.GetOffset() > 0 && f.Limit != nil && int(m.GetOffset())+*f.Limit > maxPagedEvents:
 			return nil, fault.New(fault.Invalid, fmt.Sprintf("filter %d: offset plus limit exceeds %d", i, maxPagedEvents))
 		}
-		if channels, _ := f.Tag('h'); m.GetTopLevel() && (len(channels) != 1 || f.Search != "") {
-			return nil, fault.New(fault.Invalid, fmt.Sprintf("filter %d: top_level requires one channel and no search", i))
-		}
-		pages[i] = plan.Page{
-			After: m.GetAfterId(), Offset: int(m.GetOffset()), TopLevel: m.GetTopLevel(), Prefix: m.GetPrefix(),
-		}
+		pages[i] = plan.Page{After: m.GetAfterId(), Offset: int(m.GetOffset()), Prefix: m.GetPrefix()}
 	}
 	return pages, nil
 }

@@ -13,14 +13,13 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/testing/protocmp"
 
-	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
-func TestDescribeThreads(t *testing.T) {
+func TestReadPage_SummarizesThreads(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	c := serve(t, s)
 	alice, bob := nostrtest.PubKey("alice"), nostrtest.PubKey("bob")
@@ -42,61 +41,64 @@ func TestDescribeThreads(t *testing.T) {
 				VALUES ($1, $2, $3, $3, 1, false, $4, $5)`, int64(community), reply[:], root.ID[:], author[:], 100+i)
 		}
 	}
-	req := &searchv1.DescribeThreadsRequest{
-		Community: int64(community), Principal: principal(alice),
-		Roots: [][]byte{hidden.ID[:], long.ID[:], quiet.ID[:], missing.ID[:]},
+	threads := func(reader nostr.PubKey) (list []*searchv1.Thread) {
+		for _, channel := range []string{"lobby", "secret"} {
+			req := windowOf(community, reader, channel, nostr.Filter{Limit: new(10)})
+			req.Summaries = true
+			resp, err := c.ReadPage(t.Context(), req)
+			require.NoError(t, err)
+			list = append(list, resp.GetThreads()...)
+		}
+		return list
 	}
 	want := &searchv1.Thread{Root: long.ID[:], Replies: 3, Descendants: 40, LastReplyAt: 139, SummaryAt: 50}
 	for i := 13; i > 3; i-- {
 		author := nostrtest.PubKey(fmt.Sprint("writer ", i))
 		want.Participants = append(want.Participants, author[:])
 	}
-	resp, err := c.DescribeThreads(t.Context(), req)
-	require.NoError(t, err)
-	require.Empty(t, gocmp.Diff([]*searchv1.Thread{want}, resp.GetThreads(), protocmp.Transform()))
+	require.Empty(t, gocmp.Diff([]*searchv1.Thread{want}, threads(alice), protocmp.Transform()))
 
 	// Expired replies are excluded from the summary even before they are purged.
 	db.Exec(t, `UPDATE ingest.replies SET expires_at = CASE WHEN created_at < 138 THEN 4000000000 ELSE 1 END
 		WHERE root_id = $1 AND created_at > 129`, long.ID[:])
 	db.Exec(t, `UPDATE ingest.replies SET parent_id = id WHERE root_id = $1 AND created_at > 138`, long.ID[:])
-	resp, err = c.DescribeThreads(t.Context(), req)
-	require.NoError(t, err)
-	require.EqualValues(t, 2, resp.GetThreads()[0].GetReplies())
-	require.EqualValues(t, 38, resp.GetThreads()[0].GetDescendants())
-	require.EqualValues(t, 137, resp.GetThreads()[0].GetLastReplyAt())
-	require.Equal(t, want.GetParticipants()[1], resp.GetThreads()[0].GetParticipants()[0])
+	require.EqualValues(t, 2, threads(alice)[0].GetReplies())
+	require.EqualValues(t, 38, threads(alice)[0].GetDescendants())
+	require.EqualValues(t, 137, threads(alice)[0].GetLastReplyAt())
+	require.Equal(t, want.GetParticipants()[1], threads(alice)[0].GetParticipants()[0])
 	db.Exec(t, `UPDATE ingest.replies SET expires_at = 1`)
-	resp, err = c.DescribeThreads(t.Context(), req)
-	require.NoError(t, err)
-	require.Empty(t, resp.GetThreads())
+	require.Empty(t, threads(alice))
 	db.Exec(t, `UPDATE ingest.replies SET expires_at = NULL`)
 
-	req.Principal = principal(bob)
-	resp, err = c.DescribeThreads(t.Context(), req)
-	require.NoError(t, err)
-	require.Len(t, resp.GetThreads(), 2)
+	require.Len(t, threads(bob), 2)
 	db.Exec(t, `UPDATE ingest.events SET kind = 4 WHERE id = $1`, long.ID[:])
-	resp, err = c.DescribeThreads(t.Context(), req)
-	require.NoError(t, err)
-	require.Len(t, resp.GetThreads(), 1, "bob is not in the audience of a DM from alice")
+	require.Len(t, threads(bob), 1, "bob is not in the audience of a DM from alice")
 	db.Ban(t, community, bob)
-	resp, err = c.DescribeThreads(t.Context(), req)
-	require.NoError(t, err)
-	require.Empty(t, resp.GetThreads())
+	require.Empty(t, threads(bob))
+}
 
-	for name, req := range map[string]*searchv1.DescribeThreadsRequest{
-		"no community":   {Roots: req.GetRoots()},
-		"short root ID":  {Community: 1, Roots: [][]byte{{1}}},
-		"empty root ID":  {Community: 1, Principal: principal(alice, bob), Roots: [][]byte{nil}},
-		"too many roots": {Community: 1, Roots: slices.Repeat([][]byte{long.ID[:]}, maxRoots+1)},
-		"short key":      {Community: 1, Principal: &commonv1.Principal{Pubkeys: [][]byte{{1}}}},
-	} {
-		_, err := c.DescribeThreads(t.Context(), req)
-		require.Equal(t, fault.Invalid, fault.ReasonOf(err), name)
+// threadQuery holds the fields of a request for replies.
+type threadQuery struct {
+	Community, AfterCreatedAt int64
+	Principal                 *commonv1.Principal
+	Root, AfterID             []byte
+	Channel                   string
+	Depth, Limit              uint32
+	Kinds                     []uint32
+	NewestFirst               bool
+}
+
+func (q *threadQuery) request() *searchv1.ReadPageRequest {
+	return &searchv1.ReadPageRequest{
+		Community: q.Community, Principal: q.Principal, Root: q.Root, Channel: q.Channel,
+		Rows: &searchv1.ReadPageRequest_Replies{Replies: &searchv1.ReplyRows{
+			Depth: q.Depth, Limit: q.Limit, Kinds: q.Kinds, NewestFirst: q.NewestFirst,
+			AfterCreatedAt: q.AfterCreatedAt, AfterId: q.AfterID,
+		}},
 	}
 }
 
-func TestQueryThread(t *testing.T) {
+func TestReadPage_PagesReplies(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	c := serve(t, s)
 	alice, bob := nostrtest.PubKey("alice"), nostrtest.PubKey("bob")
@@ -127,52 +129,52 @@ func TestQueryThread(t *testing.T) {
 	root, replies := thread("lobby")
 	secret, hidden := thread("secret")
 	more := false
-	query := func(req *searchv1.QueryThreadRequest) []string {
+	query := func(req *threadQuery) []string {
 		t.Helper()
 		req.Community = int64(community)
-		if req.GetLimit() == 0 {
+		if req.Limit == 0 {
 			req.Limit = 100
 		}
-		resp, err := c.QueryThread(t.Context(), req)
+		resp, err := c.ReadPage(t.Context(), req.request())
 		require.NoError(t, err)
 		more = resp.GetMore()
 		list := []string{}
-		for _, raw := range resp.GetEvents() {
+		for _, raw := range resp.GetRows() {
 			list = append(list, string(raw))
 		}
 		return list
 	}
 	reader := principal(alice)
 	require.Equal(t, rawJSON(replies...),
-		query(&searchv1.QueryThreadRequest{Principal: reader, Root: root.ID[:], Depth: 100}))
+		query(&threadQuery{Principal: reader, Root: root.ID[:], Depth: 100}))
 	require.Equal(t, rawJSON(replies[:3]...),
-		query(&searchv1.QueryThreadRequest{Principal: reader, Root: root.ID[:], Depth: 1}))
+		query(&threadQuery{Principal: reader, Root: root.ID[:], Depth: 1}))
 	require.Equal(t, rawJSON(replies...),
-		query(&searchv1.QueryThreadRequest{Principal: reader, Root: root.ID[:], Depth: 100, Channel: "lobby"}))
-	require.Empty(t, query(&searchv1.QueryThreadRequest{
+		query(&threadQuery{Principal: reader, Root: root.ID[:], Depth: 100, Channel: "lobby"}))
+	require.Empty(t, query(&threadQuery{
 		Principal: reader, Root: root.ID[:], Depth: 100, Channel: "secret",
 	}))
-	require.Empty(t, query(&searchv1.QueryThreadRequest{
+	require.Empty(t, query(&threadQuery{
 		Principal: reader, Root: root.ID[:], Depth: 100, Channel: "no\x00where",
 	}))
-	require.Len(t, query(&searchv1.QueryThreadRequest{
+	require.Len(t, query(&threadQuery{
 		Principal: reader, Root: root.ID[:], Depth: 100, Kinds: []uint32{9},
 	}), 3)
-	require.Empty(t, query(&searchv1.QueryThreadRequest{Principal: reader, Root: secret.ID[:], Depth: 100}))
+	require.Empty(t, query(&threadQuery{Principal: reader, Root: secret.ID[:], Depth: 100}))
 	require.Equal(t, rawJSON(hidden...),
-		query(&searchv1.QueryThreadRequest{Principal: principal(bob), Root: secret.ID[:], Depth: 100}))
+		query(&threadQuery{Principal: principal(bob), Root: secret.ID[:], Depth: 100}))
 	got := []string{}
-	req := &searchv1.QueryThreadRequest{Principal: reader, Root: root.ID[:], Depth: 100, Limit: 2}
+	req := &threadQuery{Principal: reader, Root: root.ID[:], Depth: 100, Limit: 2}
 	for i := 0; i < len(replies); i += 2 {
 		got = append(got, query(req)...)
 		require.Equal(t, i+2 < len(replies), more, "more must be false on the last page, even if it is full")
 		last := replies[i+1]
-		req.AfterCreatedAt, req.AfterId = last.CreatedAt, last.ID[:]
+		req.AfterCreatedAt, req.AfterID = last.CreatedAt, last.ID[:]
 	}
 	require.Equal(t, rawJSON(replies...), got)
 	require.Empty(t, query(req))
 	require.Equal(t, rawJSON(replies[3:]...),
-		query(&searchv1.QueryThreadRequest{Principal: reader, Root: root.ID[:], Depth: 100, AfterCreatedAt: 3}),
+		query(&threadQuery{Principal: reader, Root: root.ID[:], Depth: 100, AfterCreatedAt: 3}),
 		"without a cursor ID, the time bound is inclusive")
 
 	newest := slices.Clone(replies)
@@ -183,13 +185,13 @@ func TestQueryThread(t *testing.T) {
 		for _, depth := range []uint32{2, 100} {
 			for reverse, want := range map[bool][]*nostr.Event{true: newest, false: replies} {
 				got = []string{}
-				req = &searchv1.QueryThreadRequest{
+				req = &threadQuery{
 					Principal: reader, Root: root.ID[:], Depth: depth, Channel: "lobby", NewestFirst: reverse, Limit: uint32(size),
 				}
 				for more = true; more; {
 					got = append(got, query(req)...)
 					last := want[len(got)-1]
-					req.AfterCreatedAt, req.AfterId = last.CreatedAt, last.ID[:]
+					req.AfterCreatedAt, req.AfterID = last.CreatedAt, last.ID[:]
 					require.Equal(t, len(got) < len(want), more, "pages of %d", size)
 				}
 				require.Equal(t, rawJSON(want...), got, "pages of %d", size)
@@ -197,7 +199,7 @@ func TestQueryThread(t *testing.T) {
 		}
 	}
 	for _, channel := range []string{"", "secret", "lobby"} {
-		require.Empty(t, query(&searchv1.QueryThreadRequest{
+		require.Empty(t, query(&threadQuery{
 			Principal: reader, Root: secret.ID[:], Depth: 100, Channel: channel, NewestFirst: true,
 		}))
 		require.False(t, more)
@@ -213,27 +215,16 @@ func TestQueryThread(t *testing.T) {
 			VALUES ($1, $2, $3, $3, 1, false, $4, $5)`, int64(community), e.ID[:], root.ID[:], alice[:], e.CreatedAt)
 	}
 	for _, first := range []bool{true, false} {
-		require.Len(t, query(&searchv1.QueryThreadRequest{
+		require.Len(t, query(&threadQuery{
 			Principal: reader, Root: root.ID[:], Depth: 1, NewestFirst: first,
 		}), 6)
 		require.True(t, more)
-	}
-
-	for name, req := range map[string]*searchv1.QueryThreadRequest{
-		"no community":    {Root: root.ID[:], Limit: 1},
-		"no root":         {Community: 1, Limit: 1},
-		"no limit":        {Community: 1, Root: root.ID[:]},
-		"limit too large": {Community: 1, Root: root.ID[:], Limit: maxReplies + 1},
-		"short cursor ID": {Community: 1, Root: root.ID[:], Limit: 1, AfterId: []byte{1}},
-	} {
-		_, err := c.QueryThread(t.Context(), req)
-		require.Equal(t, fault.Invalid, fault.ReasonOf(err), name)
 	}
 }
 
 // Five matching replies are scattered among thousands that have the wrong kind, are too deep, or
 // have a vanished author.
-func TestQueryThread_SkipsFilteredReplies(t *testing.T) {
+func TestReadPage_SkipsFilteredReplies(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	c := serve(t, s)
 	alice, vanished := nostrtest.PubKey("alice"), nostrtest.PubKey("vanished")
@@ -265,7 +256,7 @@ FROM ingest.events e WHERE e.community_id = $1 AND e.id <> $2`, int64(community)
 	for reverse, list := range map[bool][]*nostr.Event{false: wanted, true: newest} {
 		want := rawJSON(list...)
 		for size := 1; size <= 2*(len(want)+1); size++ {
-			req := &searchv1.QueryThreadRequest{
+			req := &threadQuery{
 				Community: int64(community), Principal: principal(alice), Root: root.ID[:], Depth: 100, Kinds: []uint32{45001},
 				NewestFirst: reverse, Limit: uint32(1 + size/2),
 			}
@@ -273,9 +264,9 @@ FROM ingest.events e WHERE e.community_id = $1 AND e.id <> $2`, int64(community)
 				req.Depth = 6
 			}
 			for got := 0; ; {
-				resp, err := c.QueryThread(t.Context(), req)
+				resp, err := c.ReadPage(t.Context(), req.request())
 				require.NoError(t, err)
-				for _, raw := range resp.GetEvents() {
+				for _, raw := range resp.GetRows() {
 					require.Equal(t, want[got], string(raw))
 					got++
 				}
@@ -285,7 +276,7 @@ FROM ingest.events e WHERE e.community_id = $1 AND e.id <> $2`, int64(community)
 					break
 				}
 				last := list[got-1]
-				req.AfterCreatedAt, req.AfterId = last.CreatedAt, last.ID[:]
+				req.AfterCreatedAt, req.AfterID = last.CreatedAt, last.ID[:]
 			}
 		}
 	}

@@ -3,7 +3,6 @@ package search
 import (
 	"context"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 
@@ -17,41 +16,6 @@ import (
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/search/internal/timeline"
 )
-
-// ReadTimeline implements searchv1.TimelineServiceServer.
-func (s *Service) ReadTimeline(
-	ctx context.Context, req *searchv1.ReadTimelineRequest,
-) (resp *searchv1.ReadTimelineResponse, err error) {
-	end, err := s.beginRequest(ctx, callTimeline)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { end(err) }()
-	r, err := s.singleReader(tenant.ID(req.GetCommunity()), req.GetReader())
-	if err != nil {
-		return nil, err
-	}
-	wanted := api.HistoryRequest{
-		Timeline: api.Timeline{Channel: req.GetChannel(), Thread: api.IDOf(req.GetThread())},
-		Before:   api.IDOf(req.GetBefore()), After: api.IDOf(req.GetAfter()),
-		Around: api.IDOf(req.GetAround()), Limit: int(req.GetLimit()),
-	}
-	for _, k := range req.GetKinds() {
-		wanted.Kinds = append(wanted.Kinds, nostr.Kind(min(k, math.MaxUint16)))
-	}
-	if err := wanted.Validate(); err != nil {
-		return nil, fault.Wrap(fault.Invalid, err.Error(), err)
-	}
-	var page timeline.Events
-	err = s.store.Read(ctx, func(ctx context.Context, conn *pgx.Conn) (err error) {
-		page, err = timeline.Page(ctx, conn, r, wanted)
-		return err
-	})
-	if err != nil {
-		return nil, err
-	}
-	return &searchv1.ReadTimelineResponse{Events: page.Messages, HasOlder: page.HasOlder, HasNewer: page.HasNewer}, nil
-}
 
 // CountUnread implements searchv1.TimelineServiceServer.
 func (s *Service) CountUnread(

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
 	"go.opentelemetry.io/otel/metric"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -73,20 +74,23 @@ type Deps struct {
 	Meter       metric.Meter
 }
 
-// Authorizer checks community access. It caches nothing and is safe for concurrent use.
+// Authorizer checks community access. It never grants access from a cache, and
+// is safe for concurrent use.
 type Authorizer struct {
 	Deps
 
 	timeout time.Duration
 	checks  *limit.Shares
 	lookups *limit.Shares
+	recent  *lru.Cache[communityKey, passedCheck]
 }
 
 // New returns an Authorizer that limits each RPC to timeout.
 func New(timeout time.Duration, deps Deps) *Authorizer {
 	checks := limit.NewShares(deps.Meter, "gateway.access-checks", limit.Turns(maxConcurrentChecks))
 	lookups := limit.NewShares(deps.Meter, "gateway.token-checks", limit.Turns(maxConcurrentChecks))
-	return &Authorizer{Deps: deps, timeout: timeout, checks: checks, lookups: lookups}
+	recent, _ := lru.New[communityKey, passedCheck](maxRecent) // fails only if the size is not positive
+	return &Authorizer{Deps: deps, timeout: timeout, checks: checks, lookups: lookups, recent: recent}
 }
 
 // Authorize checks that key is not banned and, in a closed community, that it is a member or a
@@ -104,6 +108,7 @@ func (a *Authorizer) Authorize(
 	ctx context.Context, c Community, client *ratelimit.Client, key nostr.PubKey, attestation *auth.Attestation,
 	consume func() error,
 ) (owner nostr.PubKey, err error) {
+	defer func() { a.remember(communityKey{c.ID, key}, owner, err) }()
 	known, accessErr := a.checkAccess(ctx, c, key, a.Revocations.Version(c.ID))
 	copy(owner[:], known.GetOwner())
 	switch {

@@ -101,7 +101,16 @@ func (a *API) admit(
 			return nil
 		}
 	} else {
-		policy.Authorize = func(ctx context.Context, req *httpapi.Request) error { return a.authorize(ctx, route, req) }
+		policy.Authorize = func(ctx context.Context, req *httpapi.Request) error {
+			owner, known := a.Authz.Recent(req.Community, req.PubKey)
+			// An attestation may have to be registered before the read.
+			if !known || req.Attestation != nil || !slices.Contains(selfCheckingReads, route) {
+				return a.authorize(ctx, route, req)
+			}
+			req.Owner = owner
+			serve = a.confirmAccess(serve)
+			return a.chargeRead(a.newRequest(ctx, req.Caller))
+		}
 	}
 	return authenticator.Do(w, r, policy, func(ctx context.Context, req *httpapi.Request) error {
 		return serve(httpapi.WithCaller(ctx, req.Caller), req.Body)
@@ -140,12 +149,19 @@ func (a *API) authorizeMember(ctx context.Context, signed *httpapi.Request) (err
 	}
 	req.Owner, err = a.Authz.Authorize(ctx, req.community, req.client, req.PubKey, signed.Attestation, signed.Consume)
 	signed.Owner = req.Owner
-	if err == nil && !req.Owner.IsZero() {
-		agent := ratelimit.Agent{Community: req.community.ID, Key: req.PubKey, Owner: req.Owner}
-		err = a.Limiter.CheckAgentRequest(agent, time.Now())
-	}
 	if err != nil {
 		return err
+	}
+	return a.chargeMember(req)
+}
+
+// chargeMember applies the limits that a key shares with others, which strangers must not use up.
+func (a *API) chargeMember(req request) error {
+	if !req.Owner.IsZero() {
+		agent := ratelimit.Agent{Community: req.community.ID, Key: req.PubKey, Owner: req.Owner}
+		if err := a.Limiter.CheckAgentRequest(agent, time.Now()); err != nil {
+			return err
+		}
 	}
 	if err := req.client.CheckPersonRequest(req.sender(), time.Now()); err != nil {
 		return err

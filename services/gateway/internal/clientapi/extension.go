@@ -19,8 +19,8 @@ import (
 // maxThreadWindows is the maximum number of thread windows per request.
 const maxThreadWindows = 4
 
-// maxExtended is the maximum number of filters with extensions per request. Each costs several
-// RPCs.
+// maxExtended is the maximum number of filters with extensions per request. Each is a read of its
+// own.
 const maxExtended = 5
 
 // extension holds the filter fields that the HTTP API accepts in addition to those of NIP-01.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -14,7 +13,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
-	"github.com/apiary-relay/apiary/services/gateway/internal/query"
 )
 
 // defaultSearchLimit is the default limit of a filter with a search field.
@@ -43,7 +41,7 @@ func (a *API) query(
 	defer cancel()
 	events := eventArray{text: []byte{'['}, maxBytes: maxResponse, hides: req.hides}
 	for _, run := range parts {
-		if err := events.collect(ctx, run); err != nil {
+		if err := run(ctx, events.add); err != nil {
 			return out, err
 		}
 	}
@@ -59,17 +57,6 @@ type eventArray struct {
 	maxBytes int
 	// hides, if set, reports whether to leave an event out.
 	hides func(raw []byte) bool
-}
-
-// collect appends the results of a subquery. It retries once if access rights change while it runs.
-func (a *eventArray) collect(ctx context.Context, run subquery) error {
-	before := len(a.text)
-	err := run(ctx, a.add)
-	if errors.Is(err, query.ErrACLChanged) {
-		a.text = a.text[:before]
-		err = run(ctx, a.add)
-	}
-	return err
 }
 
 func (a *eventArray) add(raw []byte) error {
@@ -162,8 +149,7 @@ func (a *API) extendedQuery(req request, f *nostr.Filter, e *extension) (subquer
 	default:
 		paging, err := e.paging(f, &a.cfg)
 		return func(ctx context.Context, each func([]byte) error) error {
-			_, err := a.Queries.StoredPage(ctx, c, *f, paging, each)
-			return err
+			return a.Queries.StoredPage(ctx, c, *f, paging, each)
 		}, err
 	}
 }

@@ -1,7 +1,6 @@
 package clientapi_test
 
 import (
-	"fmt"
 	"math"
 	"net/http"
 	"slices"
@@ -14,17 +13,20 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
-func replies(more bool, events ...*nostr.Event) *searchv1.QueryThreadResponse {
-	resp := &searchv1.QueryThreadResponse{More: more}
+func rawEvents(events ...*nostr.Event) (list [][]byte) {
 	for _, ev := range events {
-		resp.Events = append(resp.Events, nostrtest.Raw(ev))
+		list = append(list, nostrtest.Raw(ev))
 	}
-	return resp
+	return list
+}
+
+// pageOf returns a page of a channel that the caller can read.
+func pageOf(more bool, rows ...*nostr.Event) *searchv1.ReadPageResponse {
+	return &searchv1.ReadPageResponse{Rows: rawEvents(rows...), More: more, Admitted: true, Readable: true}
 }
 
 // array returns the expected response: the events, then the fake overlays as JSON strings.
@@ -39,32 +41,15 @@ func array(events []*nostr.Event, more ...string) string {
 	return "[" + strings.Join(list, ",") + "]"
 }
 
-// stubAuxEvents makes search return reaction for the first aux query and deletion for the
-// follow-up.
-func stubAuxEvents(gw *gatewaytest.Harness, reaction, deletion *nostr.Event) {
-	gw.Search.WithLock(func() {
-		gw.Search.OnQuery = func(req *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
-			resp := &searchv1.QueryResponse{Position: gatewaytest.Position(1), Events: [][]byte{nostrtest.Raw(deletion)}}
-			if len(req.GetFilters()[0].GetKinds()) == 4 {
-				resp.Events = [][]byte{nostrtest.Raw(reaction)}
-			}
-			return send(resp)
-		}
-	})
-}
-
-// tagConditions returns the tag values in the first filter of each request.
-func tagConditions(requests []*searchv1.QueryRequest) (list []map[string][]string) {
-	for _, req := range requests {
-		tags := map[string][]string{}
-		for _, c := range req.GetFilters()[0].GetTags() {
-			for _, v := range c.GetValues() {
-				tags[c.GetName()] = append(tags[c.GetName()], string(v))
-			}
-		}
-		list = append(list, tags)
-	}
-	return list
+// requireReplies checks one of alice's requests for the thread abab….
+func requireReplies(t *testing.T, got *searchv1.ReadPageRequest, channel string, rows *searchv1.ReplyRows) {
+	t.Helper()
+	key := nostrtest.PubKey("alice")
+	require.EqualValues(t, gatewaytest.OpenCommunity, got.GetCommunity())
+	require.Equal(t, [][]byte{key[:]}, got.GetPrincipal().GetPubkeys())
+	require.Equal(t, strings.Repeat("\xab", 32), string(got.GetRoot()))
+	require.Equal(t, channel, got.GetChannel())
+	require.True(t, proto.Equal(rows, got.GetReplies()), got)
 }
 
 func TestThread_ReturnsRepliesAndAuxEvents(t *testing.T) {
@@ -73,11 +58,14 @@ func TestThread_ReturnsRepliesAndAuxEvents(t *testing.T) {
 	first, second := nostrtest.Event(t, "alice"), nostrtest.Event(t, "bob")
 	reaction, deletion := nostrtest.Event(t, "bob", nostrtest.Kind(nostr.KindReaction)),
 		nostrtest.Event(t, "bob", nostrtest.Kind(nostr.KindDeletion))
-	stubAuxEvents(gw, reaction, deletion)
-	var requests []*searchv1.QueryThreadRequest
-	gw.Search.OnQueryThread = func(req *searchv1.QueryThreadRequest) *searchv1.QueryThreadResponse {
+	var requests []*searchv1.ReadPageRequest
+	gw.Search.OnReadPage = func(req *searchv1.ReadPageRequest) *searchv1.ReadPageResponse {
 		requests = append(requests, req)
-		return replies(true, first, second)
+		page := pageOf(true, first, second)
+		if req.GetRelated() {
+			page.Related = rawEvents(reaction, deletion)
+		}
+		return page
 	}
 	page, withAux := array([]*nostr.Event{first, second}), array([]*nostr.Event{first, second, reaction, deletion})
 	for fields, want := range map[string]string{
@@ -94,27 +82,21 @@ func TestThread_ReturnsRepliesAndAuxEvents(t *testing.T) {
 		require.Equal(t, http.StatusOK, status, response)
 		require.Equal(t, want, response, fields)
 	}
-	key, root := nostrtest.PubKey("alice"), []byte(strings.Repeat("\xab", 32))
-	slices.SortFunc(requests, func(x, y *searchv1.QueryThreadRequest) int { return int(x.GetDepth()) - int(y.GetDepth()) })
+	root := []byte(strings.Repeat("\xab", 32))
+	slices.SortFunc(requests, func(x, y *searchv1.ReadPageRequest) int {
+		return int(x.GetReplies().GetDepth()) - int(y.GetReplies().GetDepth())
+	})
+	channels := []string{"lobby", "", "lobby", "", ""}
 	require.Len(t, requests, 5)
-	for i, want := range []*searchv1.QueryThreadRequest{
-		{Depth: 1, Limit: 500, Channel: "lobby", Kinds: []uint32{9}, AfterCreatedAt: 7, AfterId: root},
+	for i, want := range []*searchv1.ReplyRows{
+		{Depth: 1, Limit: 500, Kinds: []uint32{9}, AfterCreatedAt: 7, AfterId: root},
 		{Depth: 3, Limit: 100, AfterCreatedAt: math.MinInt64},
-		{Depth: 4, Limit: 2, Channel: "lobby", AfterCreatedAt: math.MinInt64},
+		{Depth: 4, Limit: 2, AfterCreatedAt: math.MinInt64},
 		{Depth: 5, Limit: 100, AfterCreatedAt: math.MinInt64},
 		{Depth: 2147483647, Limit: 2, AfterCreatedAt: -1},
 	} {
-		want.Root, want.Community = root, gatewaytest.OpenCommunity
-		want.Principal = &commonv1.Principal{Pubkeys: [][]byte{key[:]}}
-		require.True(t, proto.Equal(want, requests[i]), requests[i])
+		requireReplies(t, requests[i], channels[i], want)
 	}
-	ids := []string{first.ID.String(), second.ID.String(), id}
-	require.ElementsMatch(t, []map[string][]string{
-		{"e": ids, "h": {"lobby"}},
-		{"e": {reaction.ID.String()}, "h": {"lobby"}},
-		{"e": ids},
-		{"e": {reaction.ID.String()}},
-	}, tagConditions(gw.Search.Queries()))
 }
 
 func TestThreadWindow_ReturnsNewestRepliesAndBounds(t *testing.T) {
@@ -123,14 +105,19 @@ func TestThreadWindow_ReturnsNewestRepliesAndBounds(t *testing.T) {
 	newer, older := nostrtest.Event(t, "alice", nostrtest.CreatedAt(8)), nostrtest.Event(t, "bob", nostrtest.CreatedAt(7))
 	reaction, deletion := nostrtest.Event(t, "bob", nostrtest.Kind(nostr.KindReaction)),
 		nostrtest.Event(t, "bob", nostrtest.Kind(nostr.KindDeletion))
-	stubAuxEvents(gw, reaction, deletion)
-	var requests []*searchv1.QueryThreadRequest
-	gw.Search.OnQueryThread = func(req *searchv1.QueryThreadRequest) *searchv1.QueryThreadResponse {
+	var requests []*searchv1.ReadPageRequest
+	gw.Search.OnReadPage = func(req *searchv1.ReadPageRequest) *searchv1.ReadPageResponse {
 		requests = append(requests, req)
-		if req.GetLimit() == 1 {
-			return replies(true, newer)
+		page := pageOf(false, newer, older)
+		if req.GetRows() == nil {
+			page = pageOf(false)
+		} else if req.GetReplies().GetLimit() == 1 {
+			page = pageOf(true, newer)
 		}
-		return replies(false, newer, older)
+		if req.GetRelated() {
+			page.Related = rawEvents(reaction, deletion)
+		}
+		return page
 	}
 	window := func(fields string) (response, binding string) {
 		t.Helper()
@@ -148,9 +135,6 @@ func TestThreadWindow_ReturnsNewestRepliesAndBounds(t *testing.T) {
 	response, firstBinding := window(`,"kinds":[9],"include_aux":true`)
 	require.Equal(t, array([]*nostr.Event{newer, older, reaction, deletion},
 		bounds(firstBinding, `{"version":1,"direction":"older","has_more":false,"next_cursor":null}`)), response)
-	require.Equal(t, []map[string][]string{
-		{"e": {newer.ID.String(), older.ID.String(), root}, "h": {"lobby"}}, {"e": {reaction.ID.String()}, "h": {"lobby"}},
-	}, tagConditions(gw.Search.Queries()))
 	response, binding := window(`,"limit":1,"depth_limit":2`)
 	require.Equal(t, array([]*nostr.Event{newer}, bounds(binding,
 		`{"version":1,"direction":"older","has_more":true,"next_cursor":{"created_at":8,"id":"`+newer.ID.String()+`"}}`)),
@@ -161,16 +145,14 @@ func TestThreadWindow_ReturnsNewestRepliesAndBounds(t *testing.T) {
 	require.Equal(t, array(nil, bounds(binding, `{"version":1,"direction":"older","has_more":false,"next_cursor":null}`)),
 		response)
 
-	key := nostrtest.PubKey("alice")
-	require.Len(t, requests, 3)
-	for i, want := range []*searchv1.QueryThreadRequest{
+	require.Len(t, requests, 4)
+	for i, want := range []*searchv1.ReplyRows{
 		{Depth: 100, Limit: 50, Kinds: []uint32{9}},
 		{Depth: 2, Limit: 1},
 		{Depth: 100, Limit: 50, AfterCreatedAt: 8, AfterId: newer.ID[:]},
 	} {
-		want.Root, want.Channel, want.NewestFirst = []byte(strings.Repeat("\xab", 32)), "lobby", true
-		want.Community, want.Principal = gatewaytest.OpenCommunity, &commonv1.Principal{Pubkeys: [][]byte{key[:]}}
-		require.True(t, proto.Equal(want, requests[i]), requests[i])
+		want.NewestFirst = true
+		requireReplies(t, requests[i], "lobby", want)
 	}
 }
 
@@ -222,50 +204,4 @@ func TestThreadWindow_RejectsInvalidFilters(t *testing.T) {
 		require.Contains(t, response, message, filter)
 	}
 	require.Empty(t, gw.Search.Queries())
-}
-
-func TestWindow_RetriesOnceWhenACLChanges(t *testing.T) {
-	gw := gatewaytest.New(t)
-	reply := nostrtest.Event(t, "bob", nostrtest.CreatedAt(8))
-	reads := 0
-	gw.Search.OnQueryThread = func(*searchv1.QueryThreadRequest) *searchv1.QueryThreadResponse {
-		reads++
-		return replies(false, reply)
-	}
-	gw.Search.WithLock(func() {
-		gw.Search.OnQuery = func(_ *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
-			reads++
-			return send(&searchv1.QueryResponse{Position: gatewaytest.Position(1), Events: [][]byte{nostrtest.Raw(reply)}})
-		}
-	})
-	versions := func(list ...uint64) {
-		reads = 0
-		gw.Search.WithLock(func() {
-			gw.Search.ChannelVersion = func() uint64 {
-				v := list[0]
-				list = list[1:]
-				return v
-			}
-		})
-	}
-	for scope, fields := range map[string]string{
-		"thread":  `"thread_window":true,"#e":["` + strings.Repeat("ab", 32) + `"]`,
-		"channel": `"top_level":true`,
-	} {
-		body := fmt.Sprintf(`[{"#h":["lobby"],%s}]`, fields)
-		versions(3, 3)
-		_, once := gw.Post("alice", "/query", body)
-		require.Equal(t, 1, reads)
-		versions(3, 4, 4, 4)
-		status, response := gw.Post("alice", "/query", body)
-		require.Equal(t, http.StatusOK, status, response)
-		require.Equal(t, once, response, "results of the first attempt must be discarded")
-		require.Equal(t, 2, reads)
-		versions(3, 4, 4, 5)
-		status, response = gw.Post("alice", "/query", body)
-		require.Equal(t, http.StatusServiceUnavailable, status)
-		require.JSONEq(t,
-			`{"code":"unavailable","error":"`+scope+` authorization changed; retry query"}`, response)
-		require.Equal(t, 2, reads)
-	}
 }

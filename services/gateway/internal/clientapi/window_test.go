@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -22,44 +23,27 @@ func TestWindow_ReturnsRowsAuxEventsAndBounds(t *testing.T) {
 	}
 	first, second, third := event("alice", 9, 30), event("alice", 9, 20), event("alice", 9, 10)
 	reaction, deletion := event("bob", nostr.KindReaction, 40), event("bob", nostr.KindDeletion, 41)
-	gw.Search.WithLock(func() {
-		gw.Search.OnQuery = func(req *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
-			response := []*nostr.Event{first, second, third}[:min(3, req.GetFilters()[0].GetLimit())]
-			switch kinds := req.GetFilters()[0].GetKinds(); {
-			case len(kinds) == 4:
-				response = []*nostr.Event{deletion, reaction}
-			case len(kinds) == 2:
-				response = []*nostr.Event{deletion}
-			}
-			resp := &searchv1.QueryResponse{Position: gatewaytest.Position(1)}
-			for _, ev := range response {
-				resp.Events = append(resp.Events, nostrtest.Raw(ev))
-			}
-			return send(resp)
-		}
-	})
+	var requests []*searchv1.ReadPageRequest
+	page := pageOf(true, first, second)
+	page.Related = rawEvents(deletion, reaction)
+	gw.Search.OnReadPage = func(req *searchv1.ReadPageRequest) *searchv1.ReadPageResponse {
+		requests = append(requests, req)
+		return page
+	}
 	status, response := gw.Post("alice", "/query",
 		`[{"#h":["lobby"],"kinds":[9],"top_level":true,"limit":2,"include_aux":true}]`)
 	require.Equal(t, http.StatusOK, status, response)
 	bounds := `39006 d=lobby:head h=lobby {"has_more":true,"next_cursor":{"created_at":20,"id":"` +
 		second.ID.String() + `"}}`
 	require.Equal(t, array([]*nostr.Event{first, second, deletion, reaction}, bounds), response)
-	requests := gw.Search.Queries()
-	require.Len(t, requests, 3)
-	require.EqualValues(t, 3, requests[0].GetFilters()[0].GetLimit(), "an extra row determines has_more")
-	require.True(t, requests[0].GetPaging()[0].GetTopLevel())
-	require.Equal(t, []map[string][]string{
-		{"e": {first.ID.String(), second.ID.String()}, "h": {"lobby"}},
-		{"e": {deletion.ID.String(), reaction.ID.String()}, "h": {"lobby"}},
-	}, tagConditions(requests[1:]))
+	require.EqualValues(t, 2, requests[0].GetWindow().GetFilter().GetLimit())
+	require.True(t, requests[0].GetRelated())
 
 	// Only rows that have a thread get a summary.
-	gw.Search.OnDescribeThreads = func(req *searchv1.DescribeThreadsRequest) []*searchv1.Thread {
-		require.Equal(t, [][]byte{first.ID[:], second.ID[:], third.ID[:]}, req.GetRoots())
-		return []*searchv1.Thread{{
-			Root: second.ID[:], Replies: 1, Descendants: 3, LastReplyAt: 70, Participants: [][]byte{first.PubKey[:]},
-		}}
-	}
+	page = pageOf(false, first, second, third)
+	page.Threads = []*searchv1.Thread{{
+		Root: second.ID[:], Replies: 1, Descendants: 3, LastReplyAt: 70, Participants: [][]byte{first.PubKey[:]},
+	}}
 	status, response = gw.Post("alice", "/query",
 		`[{"#h":["lobby"],"kinds":[9],"top_level":true,"include_summaries":true}]`)
 	require.Equal(t, http.StatusOK, status, response)
@@ -67,6 +51,7 @@ func TestWindow_ReturnsRowsAuxEventsAndBounds(t *testing.T) {
 		`{"reply_count":1,"descendant_count":3,"last_reply_at":70,"participants":["` + first.PubKey.String() + `"]}`
 	bounds = `39006 d=lobby:head h=lobby {"has_more":false,"next_cursor":null}`
 	require.Equal(t, array([]*nostr.Event{first, second, third}, summary, bounds), response)
+	require.True(t, requests[1].GetSummaries())
 
 	// The next page starts after the cursor, and an excessive limit is clamped.
 	id := second.ID.String()
@@ -74,24 +59,53 @@ func TestWindow_ReturnsRowsAuxEventsAndBounds(t *testing.T) {
 		`[{"#h":["lobby"],"top_level":true,"limit":9000,"until":20,"before_id":"`+id+`"}]`)
 	require.Equal(t, http.StatusOK, status, response)
 	require.Contains(t, response, strconv.Quote(`39006 d=lobby:20:`+id+` h=lobby {"has_more":false,"next_cursor":null}`))
-	last := gw.Search.Queries()[4]
-	require.EqualValues(t, 201, last.GetFilters()[0].GetLimit())
-	require.Equal(t, second.ID[:], last.GetPaging()[0].GetAfterId())
+	require.EqualValues(t, 200, requests[2].GetWindow().GetFilter().GetLimit())
+	require.Equal(t, second.ID[:], requests[2].GetWindow().GetAfterId())
 
-	// If search truncates the result, the page drops its last row and sets has_more.
-	gw.Search.WithLock(func() { gw.Search.Truncated = true })
-	status, response = gw.Post("alice", "/query", `[{"#h":["lobby"],"top_level":true,"limit":9}]`)
+	// A hidden channel gets no bounds either.
+	page = &searchv1.ReadPageResponse{Admitted: true}
+	_, response = gw.Post("alice", "/query", wholeWindow)
+	require.Equal(t, "[]", response)
+}
+
+const wholeWindow = `[{"#h":["lobby"],"top_level":true,"include_aux":true,"include_summaries":true}]`
+
+// countSearchCalls counts the access checks and page reads that follow alice's first request.
+func countSearchCalls(t *testing.T, gw *gatewaytest.Harness, page *searchv1.ReadPageResponse) *atomic.Int32 {
+	t.Helper()
+	status, _ := gw.Post("alice", "/count", `[{}]`)
+	require.Equal(t, http.StatusOK, status)
+	calls := &atomic.Int32{}
+	gw.Search.WithLock(func() { gw.Search.BeforeCheck = func() { calls.Add(1) } })
+	gw.Search.OnReadPage = func(*searchv1.ReadPageRequest) *searchv1.ReadPageResponse {
+		calls.Add(1)
+		return page
+	}
+	return calls
+}
+
+// The other two RPCs go to ingest, which records the request's token and signs the bounds.
+func TestWindow_CallsSearchOnce(t *testing.T) {
+	t.Parallel()
+	gw := gatewaytest.New(t)
+	calls := countSearchCalls(t, gw, pageOf(false))
+	status, response := gw.Post("alice", "/query", wholeWindow)
 	require.Equal(t, http.StatusOK, status, response)
-	bounds = `39006 d=lobby:head h=lobby {"has_more":true,"next_cursor":{"created_at":20,"id":"` + id + `"}}`
-	require.Equal(t, array([]*nostr.Event{first, second}, bounds), response)
+	require.EqualValues(t, 1, calls.Load())
+	require.Empty(t, gw.Search.Queries())
+}
 
-	// A key without access gets no bounds either.
-	gw.Search.WithLock(func() {
-		gw.Search.Allow = func([]byte) bool { return false }
-	})
-	status, response = gw.Post("alice", "/query", `[{"#h":["lobby"],"top_level":true}]`)
-	require.NotEqual(t, http.StatusOK, status, response)
-	require.Len(t, gw.Search.Queries(), 6)
+func TestWindow_ReportsABanThatFollowedTheLastCheck(t *testing.T) {
+	t.Parallel()
+	gw := gatewaytest.New(t)
+	calls := countSearchCalls(t, gw, &searchv1.ReadPageResponse{})
+	gw.Search.WithLock(func() { gw.Search.Allow = func([]byte) bool { return false } })
+	for _, want := range []int32{2, 1} { // the second request is refused before it reads
+		status, response := gw.Post("alice", "/query", wholeWindow)
+		require.Equal(t, http.StatusForbidden, status)
+		require.Contains(t, response, `"banned"`)
+		require.Equal(t, want, calls.Swap(0))
+	}
 }
 
 func TestWindow_RejectsInvalidFilters(t *testing.T) {

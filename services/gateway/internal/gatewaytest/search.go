@@ -18,25 +18,22 @@ import (
 // Search is a fake search service. Access its fields inside WithLock. Unless Allow is set, every
 // key may access the open community and none may access the closed one.
 type Search struct {
-	Names             Names
-	OnDescribeThreads func(*searchv1.DescribeThreadsRequest) []*searchv1.Thread        // must be set before use
-	OnQueryThread     func(*searchv1.QueryThreadRequest) *searchv1.QueryThreadResponse // must be set before use
+	Names      Names
+	OnReadPage func(*searchv1.ReadPageRequest) *searchv1.ReadPageResponse // must be set before use
 	searchv1.UnimplementedSearchServiceServer
 
-	mu             sync.Mutex
-	Hosts          map[string]*searchv1.ResolveCommunityResponse
-	Down           bool
-	ResolveCalls   int
-	OnQuery        func(*searchv1.QueryRequest, func(*searchv1.QueryResponse) error) error
-	OnCount        func(*searchv1.CountRequest) (uint64, error)
-	HLL            []byte        // returned with every count
-	MinACLVersion  uint64        // from the last CheckAccess request
-	ChannelVersion func() uint64 // channel ACL version returned by CheckAccess
-	Truncated      bool          // marks query responses as truncated
-	Allow          func(pubkey []byte) bool
-	BeforeCheck    func() // runs before CheckAccess decides; may block
-	AfterCheck     func() // runs after CheckAccess decides, before it responds; may block
-	AfterResolve   func() // runs before ResolveCommunity responds; may block
+	mu            sync.Mutex
+	Hosts         map[string]*searchv1.ResolveCommunityResponse
+	Down          bool
+	ResolveCalls  int
+	OnQuery       func(*searchv1.QueryRequest, func(*searchv1.QueryResponse) error) error
+	OnCount       func(*searchv1.CountRequest) (uint64, error)
+	HLL           []byte // returned with every count
+	MinACLVersion uint64 // from the last CheckAccess request
+	Allow         func(pubkey []byte) bool
+	BeforeCheck   func() // runs before CheckAccess decides; may block
+	AfterCheck    func() // runs after CheckAccess decides, before it responds; may block
+	AfterResolve  func() // runs before ResolveCommunity responds; may block
 	// StaleHosts simulates a lagging replica. Its entries override Hosts unless the request requires a
 	// newer ACL version.
 	StaleHosts map[string]*searchv1.ResolveCommunityResponse
@@ -81,14 +78,10 @@ func (s *Search) RunQueries(stream searchv1.SearchService_RunQueriesServer) erro
 func (s *Search) query(req *searchv1.QueryRequest, send querymux.SendFunc) error {
 	s.mu.Lock()
 	hook := s.OnQuery
-	truncated := s.Truncated
 	s.queries = append(s.queries, req)
 	s.mu.Unlock()
 	if hook != nil {
-		return hook(req, func(resp *searchv1.QueryResponse) error {
-			resp.Truncated = resp.GetTruncated() || truncated
-			return send(resp)
-		})
+		return hook(req, send)
 	}
 	return send(&searchv1.QueryResponse{Position: Position(0)})
 }
@@ -124,9 +117,6 @@ func (s *Search) CheckAccess(
 	}
 	s.MinACLVersion = req.GetMinCommunityAclVersion()
 	resp := &searchv1.CheckAccessResponse{CommunityNotFound: s.Archived[tenant.ID(req.GetCommunity())]}
-	if s.ChannelVersion != nil && req.GetChannel() != "" {
-		resp.ChannelAclVersion = s.ChannelVersion()
-	}
 	for _, k := range req.GetPubkeys() {
 		allowed := req.GetCommunity() == OpenCommunity
 		if s.Allow != nil {
@@ -167,18 +157,9 @@ func (s *Search) Queries() []*searchv1.QueryRequest {
 	return append([]*searchv1.QueryRequest(nil), s.queries...)
 }
 
-// QueryThread implements searchv1.SearchServiceServer.
-func (s *Search) QueryThread(
-	_ context.Context, req *searchv1.QueryThreadRequest,
-) (*searchv1.QueryThreadResponse, error) {
-	return s.OnQueryThread(req), nil
-}
-
-// DescribeThreads implements searchv1.SearchServiceServer.
-func (s *Search) DescribeThreads(
-	_ context.Context, req *searchv1.DescribeThreadsRequest,
-) (*searchv1.DescribeThreadsResponse, error) {
-	return &searchv1.DescribeThreadsResponse{Threads: s.OnDescribeThreads(req)}, nil
+// ReadPage implements searchv1.SearchServiceServer.
+func (s *Search) ReadPage(_ context.Context, req *searchv1.ReadPageRequest) (*searchv1.ReadPageResponse, error) {
+	return s.OnReadPage(req), nil
 }
 
 // ResolveName implements searchv1.SearchServiceServer.

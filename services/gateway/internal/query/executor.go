@@ -1,6 +1,6 @@
 // Package query validates Nostr filters and runs reads against the search service, for both
-// WebSocket and HTTP clients. It also assembles the composite HTTP reads: channel windows, threads
-// and feeds.
+// WebSocket and HTTP clients. It also adds the relay's signed summaries and bounds to pages of
+// channels and threads.
 //
 // All reads share one pool of query slots, of which one person may hold a part. When the pool is
 // exhausted, waiting reads take turns as [Caller.Payer].
@@ -168,17 +168,16 @@ func (e *Executor) Run(
 	}, err
 }
 
-// StoredPage emits one page of the stored events that match f. It reports whether search truncated
-// the page because of its size in bytes.
+// StoredPage emits one page of the stored events that match f.
 func (e *Executor) StoredPage(
 	ctx context.Context, c Caller, f nostr.Filter, paging *searchv1.Paging, emit EmitFunc,
-) (truncated bool, err error) {
+) error {
 	plan, err := e.Plan(c.Principal, []nostr.Filter{f})
 	if err != nil || !plan.stored {
-		return false, err
+		return err
 	}
-	first, err := e.stream(ctx, c, &searchv1.QueryRequest{Filters: plan.filters, Paging: []*searchv1.Paging{paging}}, emit)
-	return first.GetTruncated(), err
+	_, err = e.stream(ctx, c, &searchv1.QueryRequest{Filters: plan.filters, Paging: []*searchv1.Paging{paging}}, emit)
+	return err
 }
 
 // stream runs a query while holding a slot. It sets the community and principal of req from c,
@@ -205,11 +204,10 @@ func (e *Executor) stream(
 		watchdog.Stop()
 		if first == nil {
 			first = resp
+			c.noteAccess(ctx, resp.GetAdmitted())
 		}
-		for _, raw := range resp.GetEvents() {
-			if err := emit(raw); err != nil {
-				return err
-			}
+		if err := emit.all(resp.GetEvents()); err != nil {
+			return err
 		}
 		watchdog.Reset(e.cfg.RPCTimeout)
 		return nil

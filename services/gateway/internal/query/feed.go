@@ -6,6 +6,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 )
 
@@ -33,9 +34,9 @@ func (e *Executor) Feed(ctx context.Context, c Caller, f Feed, emit EmitFunc) er
 		limit = *f.Filter.Limit
 	}
 	limit = min(limit, maxFeedLimit, e.cfg.MaxLimit)
-	page := e.newPageReader(c, emit)
+	seen := map[nostr.ID]bool{}
 	for i, t := range f.Types {
-		if len(page.seen) == limit {
+		if len(seen) == limit {
 			break
 		}
 		filter, ok := f.filterFor(t, c.Principal)
@@ -44,11 +45,12 @@ func (e *Executor) Feed(ctx context.Context, c Caller, f Feed, emit EmitFunc) er
 		}
 		filter.Limit = &limit // the full limit, because some results may be duplicates
 		err := e.Stored(ctx, c, []nostr.Filter{filter}, func(raw []byte) error {
-			if len(page.seen) == limit {
-				return nil
+			ev, err := wire.DecodeEvent(raw, wire.Limits{})
+			if err != nil || seen[ev.ID] || len(seen) == limit {
+				return err
 			}
-			_, err := page.emitOnce(raw)
-			return err
+			seen[ev.ID] = true
+			return emit(raw)
 		})
 		if err != nil {
 			return err

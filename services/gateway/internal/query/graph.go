@@ -21,9 +21,8 @@ func (e *Executor) emitGraph(ctx context.Context, c Caller, f *nostr.Filter, emi
 	if f.Limit != nil {
 		limit = min(limit, *f.Limit)
 	}
-	r := e.newPageReader(c, emit)
 	var resp *searchv1.QueryGraphResponse
-	err := r.withSlot(ctx, func(ctx context.Context) (err error) {
+	err := e.withSlot(ctx, c, func(ctx context.Context) (err error) {
 		resp, err = e.Search.QueryGraph(ctx, &searchv1.QueryGraphRequest{
 			Community: int64(c.Community), Principal: c.Principal,
 			Seed: g.Seed[:], Depth: uint32(g.Depth), Edge: g.Edge, Direction: g.Direction, Limit: uint32(limit),
@@ -51,7 +50,7 @@ func (e *Executor) emitGraph(ctx context.Context, c Caller, f *nostr.Filter, emi
 	if err != nil {
 		return fault.Internal(err)
 	}
-	return r.emitOverlays(ctx, []*ingestv1.Overlay{{
+	return e.emitOverlays(ctx, emit, []*ingestv1.Overlay{{
 		Kind: uint32(nostr.KindGraphResult), Content: string(content),
 		Tags: []*ingestv1.OverlayTag{
 			{Values: []string{"edge", g.Edge}},

@@ -24,7 +24,7 @@ func (e *Executor) IDs(ctx context.Context, c Caller, f nostr.Filter) (negentrop
 	ctx, cancel := context.WithTimeout(ctx, e.cfg.QueryTimeout)
 	defer cancel()
 	var set negentropy.Set
-	err = e.newPageReader(c, nil).withSlot(ctx, func(ctx context.Context) error {
+	err = e.withSlot(ctx, c, func(ctx context.Context) error {
 		resp, err := e.Search.ListIDs(ctx, &searchv1.ListIDsRequest{
 			Community: int64(c.Community), Principal: c.Principal, Filters: []*commonv1.Filter{nostrpb.FilterToProto(&f)},
 		})

@@ -98,6 +98,7 @@ func (e *Executor) fetchPresence(ctx context.Context, c Caller, keys [][]byte) (
 	if err != nil {
 		return nil, rpcError(ctx, err)
 	}
+	c.noteAccess(ctx, slices.Contains(checked.GetAllowed(), true))
 	keys = slices.DeleteFunc(slices.Clone(keys), func(key []byte) bool {
 		return !seesPresence(c.Principal.GetPubkeys(), checked, key)
 	})

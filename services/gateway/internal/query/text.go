@@ -13,9 +13,10 @@ func (e *Executor) SearchText(
 ) (resp *searchv1.SearchTextResponse, err error) {
 	req.Community = int64(c.Community)
 	req.Principal = c.Principal
-	err = e.newPageReader(c, nil).withSlot(ctx, func(ctx context.Context) error {
+	err = e.withSlot(ctx, c, func(ctx context.Context) error {
 		resp, err = e.Search.SearchText(ctx, req)
 		return err
 	})
+	c.noteAccess(ctx, len(resp.GetHits()) > 0)
 	return resp, err
 }

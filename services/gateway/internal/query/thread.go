@@ -50,26 +50,26 @@ func (e *Executor) Thread(ctx context.Context, c Caller, t Thread, emit EmitFunc
 	if err != nil {
 		return fault.New(fault.Invalid, "depth_limit requires an event id in #e")
 	}
-	page := e.newPageReader(c, emit)
 	limit := defaultThreadLimit
 	if t.Filter.Limit != nil {
 		limit = *t.Filter.Limit
 	}
-	req := &searchv1.QueryThreadRequest{
-		Root: root[:], Depth: t.Depth, Limit: uint32(min(max(limit, 1), maxThreadLimit)), Kinds: sortedKinds(&t.Filter),
+	rows := &searchv1.ReplyRows{
+		Depth: t.Depth, Limit: uint32(min(max(limit, 1), maxThreadLimit)), Kinds: sortedKinds(&t.Filter),
 		AfterCreatedAt: math.MinInt64, AfterId: t.AfterID,
 	}
 	if t.After != nil {
-		req.AfterCreatedAt = *t.After
+		rows.AfterCreatedAt = *t.After
 	}
+	req := &searchv1.ReadPageRequest{Root: root[:], Related: t.Aux, Rows: &searchv1.ReadPageRequest_Replies{Replies: rows}}
 	if len(channels) == 1 {
-		page.channel = channels[0]
+		req.Channel = channels[0]
 	}
-	replies, _, err := page.emitReplies(ctx, req)
-	if err != nil || !t.Aux {
+	page, err := e.readPage(ctx, c, req)
+	if err != nil {
 		return err
 	}
-	return page.emitAux(ctx, append(replies, cursor{id: root}))
+	return e.emitPage(ctx, page, nil, emit)
 }
 
 // sortedKinds returns the distinct kinds of f in ascending order.
@@ -80,32 +80,6 @@ func sortedKinds(f *nostr.Filter) []uint32 {
 	}
 	slices.Sort(kinds)
 	return slices.Compact(kinds)
-}
-
-// emitReplies fills in the caller and channel of req and emits the replies. It returns their
-// cursors and whether another page follows.
-func (r *pageReader) emitReplies(
-	ctx context.Context, req *searchv1.QueryThreadRequest,
-) (found []cursor, more bool, err error) {
-	req.Community = int64(r.caller.Community)
-	req.Principal = r.caller.Principal
-	req.Channel = r.channel
-	var resp *searchv1.QueryThreadResponse
-	err = r.withSlot(ctx, func(ctx context.Context) (err error) {
-		resp, err = r.exec.Search.QueryThread(ctx, req)
-		return err
-	})
-	if err != nil {
-		return nil, false, err
-	}
-	for _, raw := range resp.GetEvents() {
-		reply, err := r.emitOnce(raw)
-		if err != nil {
-			return nil, false, err
-		}
-		found = append(found, reply)
-	}
-	return found, resp.GetMore() && len(found) > 0, nil
 }
 
 // ThreadWindow requests a page of a thread's replies, newest first, with relay-signed bounds.
@@ -127,7 +101,7 @@ type ThreadWindow struct {
 // event (kind 39007). host is the hostname that the client used.
 //
 // It emits nothing for a missing or unreadable channel, and treats a missing or unreadable root as
-// having no replies. It may return ErrACLChanged after emitting events.
+// having no replies.
 func (e *Executor) ThreadWindow(ctx context.Context, c Caller, host string, w ThreadWindow, emit EmitFunc) error {
 	channels, _ := w.Filter.Tag('h')
 	if len(channels) != 1 || len(c.Principal.GetPubkeys()) == 0 {
@@ -139,42 +113,33 @@ func (e *Executor) ThreadWindow(ctx context.Context, c Caller, host string, w Th
 	if err := e.Validate(c.Principal, []nostr.Filter{w.Filter}); err != nil {
 		return err
 	}
-	page := e.newPageReader(c, emit)
-	page.channel = channels[0]
-	before, err := page.checkAccess(ctx)
-	if err != nil || !before.readable {
-		return err
-	}
-	req := &searchv1.QueryThreadRequest{
-		Root: w.Root[:], Depth: w.Depth, Limit: w.Limit, Kinds: sortedKinds(&w.Filter), NewestFirst: true, AfterId: w.After,
+	rows := &searchv1.ReplyRows{
+		Depth: w.Depth, Limit: w.Limit, Kinds: sortedKinds(&w.Filter), NewestFirst: true, AfterId: w.After,
 	}
 	if w.Filter.Until != nil {
-		req.AfterCreatedAt = *w.Filter.Until
+		rows.AfterCreatedAt = *w.Filter.Until
 	}
-	var rows []cursor
-	more := false
+	req := &searchv1.ReadPageRequest{Channel: channels[0], Root: w.Root[:], Related: w.Aux}
 	if !w.Filter.MatchesNothing {
-		if rows, more, err = page.emitReplies(ctx, req); err != nil {
-			return err
-		}
+		req.Rows = &searchv1.ReadPageRequest_Replies{Replies: rows}
 	}
-	if w.Aux {
-		if err := page.emitAux(ctx, append(slices.Clip(rows), cursor{id: w.Root})); err != nil {
-			return err
-		}
-	}
-	if err := page.recheckAccess(ctx, before, "thread"); err != nil {
+	page, err := e.readPage(ctx, c, req)
+	if err != nil || !page.GetReadable() {
 		return err
 	}
-	return page.emitOverlays(ctx, []*ingestv1.Overlay{{
+	pagination, err := paginationFields(page)
+	if err != nil {
+		return err
+	}
+	return e.emitPage(ctx, page, []*ingestv1.Overlay{{
 		Kind:    uint32(nostr.KindThreadBounds),
-		Content: `{"version":1,"direction":"older",` + paginationFields(rows, more) + "}",
+		Content: `{"version":1,"direction":"older",` + pagination + "}",
 		Tags: []*ingestv1.OverlayTag{
 			{Values: []string{"d", w.binding(host, nostr.PubKey(c.Principal.GetPubkeys()[0]), channels[0])}},
 			{Values: []string{"h", channels[0]}},
 			{Values: []string{"e", w.Root.String()}},
 		},
-	}})
+	}}, emit)
 }
 
 // binding returns the d tag that ties a bounds event to its request: "tw:1:" plus the SHA-256 of

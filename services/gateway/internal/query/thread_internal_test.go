@@ -53,16 +53,13 @@ func TestThreadWindow_BindingCoversAllParameters(t *testing.T) {
 	require.Equal(t, w.binding("relay.example", key, channel), mixed)
 }
 
-func TestPageReader_ThreadQueriesWaitForSlot(t *testing.T) {
+func TestReadPage_WaitsForSlot(t *testing.T) {
 	// There is no search client, so an RPC made without a slot panics.
 	e := &Executor{slots: limit.NewShares(nil, "", limit.Turns(1))}
 	_, refusal := e.slots.TryAcquire(limit.Payer{}, 1)
 	require.Nil(t, refusal)
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer cancel()
-	page := e.newPageReader(Caller{Community: 1}, func([]byte) error { return nil })
-	_, _, err := page.emitReplies(ctx, &searchv1.QueryThreadRequest{})
-	require.Equal(t, fault.Timeout, fault.ReasonOf(err))
-	_, err = page.summaries(ctx, []cursor{{}})
+	_, err := e.readPage(ctx, Caller{Community: 1}, &searchv1.ReadPageRequest{})
 	require.Equal(t, fault.Timeout, fault.ReasonOf(err))
 }

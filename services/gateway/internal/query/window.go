@@ -9,6 +9,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
@@ -35,8 +36,7 @@ type Window struct {
 // Window emits the rows newest first, then auxiliary events and summaries if requested, and finally
 // a signed bounds event (kind 39006) with the next cursor.
 //
-// It emits nothing for a missing or unreadable channel. It may return ErrACLChanged after emitting
-// events.
+// It emits nothing for a missing or unreadable channel.
 func (e *Executor) Window(ctx context.Context, c Caller, w Window, emit EmitFunc) error {
 	channels, _ := w.Filter.Tag('h')
 	if len(channels) != 1 {
@@ -45,96 +45,31 @@ func (e *Executor) Window(ctx context.Context, c Caller, w Window, emit EmitFunc
 	if err := e.Validate(c.Principal, []nostr.Filter{w.Filter}); err != nil {
 		return err
 	}
-	page := e.newPageReader(c, emit)
-	page.channel = channels[0]
-	before, err := page.checkAccess(ctx)
-	if err != nil || !before.readable {
-		return err
-	}
-	rows, more, err := page.emitRows(ctx, w)
-	if err != nil {
-		return err
-	}
-	if w.Aux {
-		if err := page.emitAux(ctx, rows); err != nil {
-			return err
-		}
-	}
-	var overlays []*ingestv1.Overlay
-	if w.Summaries {
-		if overlays, err = page.summaries(ctx, rows); err != nil {
-			return err
-		}
-	}
-	if err := page.recheckAccess(ctx, before, "channel"); err != nil {
-		return err
-	}
-	return page.emitOverlays(ctx, append(overlays, windowBounds(channels[0], w, rows, more)))
-}
-
-// emitRows emits the rows and returns their cursors and whether another page follows.
-func (r *pageReader) emitRows(ctx context.Context, w Window) (rows []cursor, more bool, err error) {
 	limit := defaultWindowLimit
 	if w.Filter.Limit != nil {
 		limit = *w.Filter.Limit
 	}
-	limit = min(max(limit, 1), maxWindowLimit, max(r.exec.cfg.MaxLimit-1, 1))
-	wanted := limit + 1 // the extra row detects a next page
-	f := w.Filter
-	f.Limit = &wanted
-	var last []byte // emitted one step late, in case it is the extra row
-	found := 0
-	emitLast := func() error {
-		row, err := r.emitOnce(last)
-		rows = append(rows, row)
+	w.Filter.Limit = new(min(max(limit, 1), maxWindowLimit, e.cfg.MaxLimit))
+	req := &searchv1.ReadPageRequest{Channel: channels[0], Related: w.Aux, Summaries: w.Summaries}
+	if !w.Filter.MatchesNothing {
+		rows := &searchv1.WindowRows{Filter: nostrpb.FilterToProto(&w.Filter), AfterId: w.After}
+		req.Rows = &searchv1.ReadPageRequest_Window{Window: rows}
+	}
+	page, err := e.readPage(ctx, c, req)
+	if err != nil || !page.GetReadable() {
 		return err
 	}
-	paging := &searchv1.Paging{AfterId: w.After, TopLevel: true}
-	truncated, err := r.exec.StoredPage(ctx, r.caller, f, paging, func(raw []byte) (err error) {
-		if found > 0 {
-			err = emitLast()
-		}
-		found++
-		last = raw
+	pagination, err := paginationFields(page)
+	if err != nil {
 		return err
-	})
-	more = truncated || found > limit
-	switch {
-	case err != nil || found == 0:
-		return rows, false, err
-	case more && found > 1:
-		return rows, true, nil // the last one is on the next page
-	default:
-		err = emitLast()
-		return rows, more, err
 	}
+	return e.emitPage(ctx, page, append(summaries(channels[0], page), windowBounds(channels[0], w, pagination)), emit)
 }
 
-// summaries returns unsigned thread summaries in the order of rows.
-func (r *pageReader) summaries(ctx context.Context, rows []cursor) ([]*ingestv1.Overlay, error) {
-	req := &searchv1.DescribeThreadsRequest{Community: int64(r.caller.Community), Principal: r.caller.Principal}
-	for i := range rows {
-		req.Roots = append(req.Roots, rows[i].id[:])
-	}
-	var resp *searchv1.DescribeThreadsResponse
-	err := r.withSlot(ctx, func(ctx context.Context) (err error) {
-		resp, err = r.exec.Search.DescribeThreads(ctx, req)
-		return err
-	})
-	if err != nil {
-		return nil, err
-	}
-	byRoot := make(map[string]*searchv1.Thread)
-	for _, t := range resp.GetThreads() {
-		byRoot[hex.EncodeToString(t.GetRoot())] = t
-	}
-	var overlays []*ingestv1.Overlay
-	for i := range rows {
-		root := rows[i].id.String()
-		t := byRoot[root]
-		if t == nil {
-			continue
-		}
+// summaries returns the unsigned thread summaries of a page.
+func summaries(channel string, page *searchv1.ReadPageResponse) (overlays []*ingestv1.Overlay) {
+	for _, t := range page.GetThreads() {
+		root := hex.EncodeToString(t.GetRoot())
 		participants := make([]string, len(t.GetParticipants()))
 		for k, key := range t.GetParticipants() {
 			participants[k] = `"` + hex.EncodeToString(key) + `"`
@@ -144,22 +79,22 @@ func (r *pageReader) summaries(ctx context.Context, rows []cursor) ([]*ingestv1.
 		overlays = append(overlays, &ingestv1.Overlay{
 			Kind: uint32(nostr.KindThreadSummary), Content: content, MinCreatedAt: t.GetSummaryAt(),
 			Tags: []*ingestv1.OverlayTag{
-				{Values: []string{"e", root}}, {Values: []string{"d", root}}, {Values: []string{"h", r.channel}},
+				{Values: []string{"e", root}}, {Values: []string{"d", root}}, {Values: []string{"h", channel}},
 			},
 		})
 	}
-	return overlays, nil
+	return overlays
 }
 
 // windowBounds returns the unsigned bounds event of a page.
-func windowBounds(channel string, w Window, rows []cursor, more bool) *ingestv1.Overlay {
+func windowBounds(channel string, w Window, pagination string) *ingestv1.Overlay {
 	name := channel + ":head"
 	if w.Filter.Until != nil && len(w.After) > 0 {
 		name = channel + ":" + strconv.FormatInt(*w.Filter.Until, 10) + ":" + nostr.ID(w.After).String()
 	}
 	return &ingestv1.Overlay{
 		Kind:    uint32(nostr.KindWindowBounds),
-		Content: "{" + paginationFields(rows, more) + "}",
+		Content: "{" + pagination + "}",
 		Tags:    []*ingestv1.OverlayTag{{Values: []string{"d", name}}, {Values: []string{"h", channel}}},
 	}
 }

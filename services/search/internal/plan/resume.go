@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"slices"
+
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -23,7 +25,8 @@ type Window struct {
 // false if nothing can match.
 func Resume(f *nostr.Filter, r access.Reader, w Window) (Plan, bool) {
 	s, a, ok := prepare(f, r, w.Rows, w.Bytes)
-	if !ok || f.Search != "" {
+	isStored := func(k nostr.Kind) bool { return !k.IsEphemeral() }
+	if !ok || f.Search != "" || len(f.Kinds) > 0 && !slices.ContainsFunc(f.Kinds, isStored) {
 		return Plan{}, false
 	}
 	s.Driver = DriverLog

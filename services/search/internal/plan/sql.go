@@ -344,7 +344,8 @@ func Readable(channels string) string {
 func withHead(rows string) string {
 	return `
 SELECT pg_catalog.pg_is_in_recovery() AS standby, h.history, h.seq, page.created_at, page.id, page.body,
-    CASE WHEN coalesce(page.before, 0) = 0 THEN ` + Readable("@subscribed") + ` END AS readable
+    CASE WHEN coalesce(page.before, 0) = 0 THEN ` + Readable("@subscribed") + ` END AS readable,
+    ` + access.ReaderAdmitted + ` IS TRUE AS admitted
 FROM commitlog.heads h LEFT JOIN (` + rows + `
 ) AS page ON true
 WHERE h.community_id = @community`

@@ -17,6 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/services/search/internal/fixture"
@@ -138,11 +139,10 @@ func statements(t *testing.T) []statement {
 		{"thread_shallow", Page{Root: root, Depth: 2, Limit: planLimit}},
 		{"thread_shallow_newest", Page{Root: root, Depth: 2, NewestFirst: true, Limit: planLimit}},
 	} {
-		sql, args := c.page.statement(r, planLimit+1, maxPageBytes).SQL()
+		sql, args := c.page.statement(r, planLimit+1, MaxPageBytes).SQL()
 		list = append(list, statement{c.name, 1, plan.Plan{SQL: sql, Args: args}})
 	}
-	keys := [][]byte{r.Keys[0][:]}
-	sql, args := sqlThreads(threadsArgs{Community: r.Community, Keys: keys, IDs: [][]byte{root[:]}, Now: r.Now}).SQL()
+	sql, args := sqlThreads(threadsArgs{Reader: r, IDs: []nostr.ID{root}}).SQL()
 	return append(list, statement{"thread_summaries", 2, plan.Plan{SQL: sql, Args: args}})
 }
 
@@ -209,7 +209,7 @@ FROM ingest.events`, root[:])
 		{Depth: 99, Kinds: []nostr.Kind{1}},
 	} {
 		page.Root = root
-		sql, args := page.statement(r, planLimit, maxPageBytes).SQL()
+		sql, args := page.statement(r, planLimit, MaxPageBytes).SQL()
 		tree := s.explain(t, plan.Plan{SQL: sql, Args: args}, true)
 		// Allow planLimit+1 replies at each of two depths, planLimit events, and one reply and one event
 		// for the channel check.
@@ -254,18 +254,19 @@ func (s *Store) explain(t *testing.T, p plan.Plan, tuned bool) (tree node) {
 			_, err := conn.Exec(ctx, sql)
 			return err
 		}
+		if err := postgres.IndexPlans().Apply(ctx, conn); err != nil {
+			return err
+		}
 		if !tuned {
 			if err := exec("SET enable_seqscan = on; SET enable_bitmapscan = on; SET enable_hashjoin = on; SET " +
 				"enable_mergejoin = on; SET enable_memoize = on"); err != nil {
 				return err
 			}
-			delete(conn.PgConn().CustomData(), preparedKey)
 		}
-		if isFullText(&p) { // as inSnapshot does
+		if isFullText(&p) { // as runBatch does
 			if err := exec("SET enable_bitmapscan = on"); err != nil {
 				return err
 			}
-			delete(conn.PgConn().CustomData(), preparedKey)
 		}
 		if err := exec("PREPARE explained AS " + p.SQL); err != nil {
 			return err
@@ -304,6 +305,8 @@ func literal(t *testing.T, arg any) string {
 	switch a := arg.(type) {
 	case nostr.ID:
 		return bytes(a[:])
+	case []nostr.ID:
+		return list("bytea", len(a), func(i int) string { return bytes(a[i][:]) })
 	case []nostr.PubKey:
 		return list("bytea", len(a), func(i int) string { return bytes(a[i][:]) })
 	case int64, tenant.ID:

@@ -15,7 +15,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
-	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/search/internal/hll"
 	"github.com/apiary-relay/apiary/services/search/internal/plan"
 )
@@ -37,6 +36,14 @@ func (e *Event) Before(other *Event) bool {
 	return bytes.Compare(e.ID[:], other.ID[:]) < 0
 }
 
+// Size returns the total length of the events' JSON.
+func Size(events []Event) (size int64) {
+	for i := range events {
+		size += int64(len(events[i].Raw))
+	}
+	return size
+}
+
 // Observer receives each plan's duration and row count, in execution order.
 type Observer func(p *plan.Plan, elapsed time.Duration, rows int)
 
@@ -52,31 +59,34 @@ var sqlEnableBitmapScan = stmt.Exec0(`SET LOCAL enable_bitmapscan = on`)
 
 var sqlDisableBitmapScan = stmt.Exec0(`SET LOCAL enable_bitmapscan = off`)
 
-type headRow struct {
-	Standby      bool
-	History, Seq int64
-	Start        *int64
-}
-
-// sqlReadHead selects a head. The position ($2, $3) may be NULL.
-var sqlReadHead = stmt.Query3[tenant.ID, *int64, *int64, headRow](`
-SELECT pg_catalog.pg_is_in_recovery() AS standby, coalesce(h.history, 0) AS history, coalesce(h.seq, 0) AS seq,
-    commitlog.resolve($1, $2, $3) AS start
-FROM (SELECT) AS one LEFT JOIN commitlog.heads h ON h.community_id = $1`)
-
-type readableArgs struct {
+type headArgs struct {
 	access.Reader
 	Channels []string
+	// History and Seq are a position to resolve, or nil.
+	History, Seq *int64
 }
 
-var sqlReadableChannels = stmt.Query[readableArgs, []string](
-	access.ReaderCTE + "\nSELECT " + plan.Readable("@channels"))
+type headRow struct {
+	Standby, Admitted bool
+	History, Seq      int64
+	Start             *int64
+	Readable          []string
+}
+
+// sqlReadHead selects what the statements of plan.Rows return beside their events.
+var sqlReadHead = stmt.Query[headArgs, headRow](access.ReaderCTE + `
+SELECT pg_catalog.pg_is_in_recovery() AS standby, coalesce(h.history, 0) AS history, coalesce(h.seq, 0) AS seq,
+    commitlog.resolve(@community, @history, @seq) AS start,
+    ` + access.ReaderAdmitted + ` IS TRUE AS admitted, ` + plan.Readable("@channels") + ` AS readable
+FROM (SELECT) AS one LEFT JOIN commitlog.heads h ON h.community_id = @community`)
 
 // Start is the state from which a subscription continues after a query.
 type Start struct {
 	eventlog.Position
 	// Readable lists the requested channels that the reader can read.
 	Readable []string
+	// Admitted is true if the reader has access to the community.
+	Admitted bool
 }
 
 var errStandby = errors.New("database is a standby; queries require the primary")
@@ -103,35 +113,39 @@ func (h *head) requirePrimary() error {
 func (s *Store) Query(
 	ctx context.Context, r access.Reader, channels []string, plans []plan.Plan, observe Observer,
 ) (Start, [][]Event, error) {
-	if len(plans) > 0 {
-		plans[0].CheckChannels(channels)
+	return query(ctx, s.runBatch, reading{reader: r, channels: channels, plans: plans, observe: observe})
+}
+
+// query completes r for plans from plan.Rows, and passes it to run.
+func query(ctx context.Context, run func(context.Context, reading) (head, error), r reading) (Start, [][]Event, error) {
+	r.hasHead = len(r.plans) > 0
+	if r.hasHead {
+		r.plans[0].CheckChannels(r.channels)
 	}
 	var results [][]Event
-	h, err := s.inSnapshot(ctx, reading{
-		reader: r, channels: channels, plans: plans, hasHead: len(plans) > 0, observe: observe,
-		reset: func() { results = make([][]Event, 0, len(plans)) },
-		scan: func(rows pgx.Rows, h *head) (int, error) {
-			var events []Event
-			var createdAt pgtype.Int8
-			var id pgtype.DriverBytes // aliases the read buffer until the next row
-			var raw eventlog.JSON
-			var readable []string
-			columns := []any{&h.standby, &h.History, &h.Seq, &createdAt, &id, &raw, &readable}
-			_, err := pgx.ForEachRow(rows, columns, func() error {
-				h.Readable = append(h.Readable, readable...)
-				switch {
-				case !createdAt.Valid:
-				case len(id) != len(nostr.ID{}):
-					return fmt.Errorf("event ID has %d bytes, want 32", len(id))
-				default:
-					events = append(events, Event{CreatedAt: createdAt.Int64, ID: nostr.ID(id), Raw: raw})
-				}
-				return nil
-			})
-			results = append(results, events)
-			return len(events), err
-		},
-	})
+	r.reset = func() { results = make([][]Event, 0, len(r.plans)) }
+	r.scan = func(rows pgx.Rows, h *head) (int, error) {
+		var events []Event
+		var createdAt pgtype.Int8
+		var id pgtype.DriverBytes // aliases the read buffer until the next row
+		var raw eventlog.JSON
+		var readable []string
+		columns := []any{&h.standby, &h.History, &h.Seq, &createdAt, &id, &raw, &readable, &h.Admitted}
+		_, err := pgx.ForEachRow(rows, columns, func() error {
+			h.Readable = append(h.Readable, readable...)
+			switch {
+			case !createdAt.Valid:
+			case len(id) != len(nostr.ID{}):
+				return fmt.Errorf("event ID has %d bytes, want 32", len(id))
+			default:
+				events = append(events, Event{CreatedAt: createdAt.Int64, ID: nostr.ID(id), Raw: raw})
+			}
+			return nil
+		})
+		results = append(results, events)
+		return len(events), err
+	}
+	h, err := run(ctx, r)
 	if err != nil {
 		return Start{}, nil, err
 	}
@@ -218,11 +232,11 @@ func (s *Store) CountWithSketch(
 	return n, registers, err
 }
 
-// run is like inSnapshot for a caller that needs no position.
+// run is like runBatch for a caller that needs no position.
 func (s *Store) run(
 	ctx context.Context, plans []plan.Plan, reset func(), scan func(pgx.Rows) (int, error), observe Observer,
 ) error {
-	_, err := s.inSnapshot(ctx, reading{
+	_, err := s.runBatch(ctx, reading{
 		plans: plans, observe: observe, reset: reset,
 		scan: func(rows pgx.Rows, _ *head) (int, error) { return scan(rows) },
 	})
@@ -246,8 +260,8 @@ type reading struct {
 	observe Observer
 }
 
-// inSnapshot runs r in one round trip, and returns the head in its snapshot.
-func (s *Store) inSnapshot(ctx context.Context, r reading) (h head, err error) {
+// runBatch runs r in one round trip, and returns the head in its snapshot.
+func (s *Store) runBatch(ctx context.Context, r reading) (h head, err error) {
 	err = s.readFresh(ctx, func(ctx context.Context, conn *pgx.Conn, onReplica bool) error {
 		h = head{}
 		r.reset()
@@ -276,16 +290,16 @@ func (r *reading) queue(b *pgx.Batch, h *head) {
 			history = &r.after.History
 			seq = &r.after.Seq
 		}
-		sqlReadHead(r.reader.Community, history, seq).QueueEach(b, func(row headRow) error {
+		args := headArgs{Reader: r.reader, Channels: r.channels, History: history, Seq: seq}
+		sqlReadHead(args).QueueEach(b, func(row headRow) error {
 			h.standby = row.Standby
 			h.History = row.History
 			h.Seq = row.Seq
 			h.start = row.Start
+			h.Admitted = row.Admitted
+			h.Readable = row.Readable
 			return nil
 		})
-	}
-	if !r.hasHead && len(r.channels) > 0 {
-		sqlReadableChannels(readableArgs{Reader: r.reader, Channels: r.channels}).QueueScan(b, &h.Readable)
 	}
 	last := time.Now()
 	bitmaps := false

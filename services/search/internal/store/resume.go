@@ -29,7 +29,7 @@ func (s *Store) Resume(
 ) (Resumed, error) {
 	var events map[int64][]byte // by seq
 	var complete int64          // the seq up to which no filter has left out a match
-	h, err := s.inSnapshot(ctx, reading{
+	h, err := s.runBatch(ctx, reading{
 		reader: r, channels: channels, after: &w.After, plans: plans, observe: observe,
 		reset: func() {
 			events = map[int64][]byte{}

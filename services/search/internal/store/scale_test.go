@@ -27,9 +27,9 @@ func TestPlans_AtScale(t *testing.T) {
 		t.Skip("run make bench NAME=scale")
 	}
 	seed := func(n int) *Store {
-		s := New(pgtest.New(&struct{ testing.TB }{t}), time.Minute, time.Minute, nil) // one database per TB
-		fixture.New(t.Context(), s.pool).Seed(t, n)
-		return s
+		tb := &struct{ testing.TB }{t} // one database per TB
+		fixture.New(t.Context(), pgtest.New(tb)).Seed(t, n)
+		return New(pgtest.NewAs(tb, "apiary_search"), time.Minute, time.Minute, nil)
 	}
 	small := seed(20_000)
 	large := seed(*scale)

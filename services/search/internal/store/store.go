@@ -51,22 +51,6 @@ func New(pool *pgxpool.Pool, acquireTimeout, queryTimeout time.Duration, meter m
 	}
 }
 
-// preparedKey marks a prepared connection in its custom data.
-const preparedKey = "apiary.search.prepared"
-
-// prepare configures the planner for the statements in package plan, once per connection.
-func prepare(ctx context.Context, conn *pgx.Conn) error {
-	data := conn.PgConn().CustomData()
-	if data[preparedKey] != nil {
-		return nil
-	}
-	if err := postgres.IndexPlans().Apply(ctx, conn); err != nil {
-		return err
-	}
-	data[preparedKey] = true
-	return nil
-}
-
 // read runs fn on a pooled connection, retrying after a broken connection or a deadlock. fn must be
 // idempotent. Errors are classified by toFault.
 func (s *Store) read(ctx context.Context, fn func(ctx context.Context, conn *pgx.Conn) error) error {
@@ -126,9 +110,6 @@ func (s *Store) readOnce(
 	}
 	queryCtx, stop := context.WithDeadline(context.WithoutCancel(ctx), end)
 	defer stop()
-	if err := prepare(queryCtx, conn.Conn()); err != nil {
-		return true, err
-	}
 	if err := fn(queryCtx, conn.Conn()); err != nil {
 		recoverConn(queryCtx, conn.Conn())
 		return true, err
@@ -140,7 +121,7 @@ var sqlRollback = stmt.Exec0(`ROLLBACK`)
 
 // recoverConn rolls back any open transaction so that the pool can reuse the connection.
 func recoverConn(ctx context.Context, conn *pgx.Conn) {
-	if !conn.IsClosed() && conn.PgConn().TxStatus() != 'I' {
+	if !conn.IsClosed() && inTransaction(conn) {
 		_, _ = sqlRollback().Exec(ctx, conn) // if this fails too, the pool closes the connection
 	}
 }

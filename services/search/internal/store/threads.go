@@ -12,7 +12,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
-	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
 // maxParticipants matches the limit in the thread summaries that ingest publishes.
@@ -31,10 +30,8 @@ type Thread struct {
 }
 
 type threadsArgs struct {
-	Community tenant.ID
-	Keys      [][]byte
-	IDs       [][]byte
-	Now       int64
+	access.Reader
+	IDs []nostr.ID
 }
 
 type threadsRow struct {
@@ -75,41 +72,24 @@ WHERE ` + access.VisibleEvent + `
 ORDER BY e.id, r.created_at DESC`)
 
 // Threads returns summaries for the roots that r can read and that have replies.
-func (s *Store) Threads(ctx context.Context, r access.Reader, roots []nostr.ID) (list []Thread, err error) {
-	ids := make([][]byte, len(roots))
-	keys := make([][]byte, len(r.Keys))
-	for i := range roots {
-		ids[i] = roots[i][:]
-	}
-	for i := range r.Keys {
-		keys[i] = r.Keys[i][:]
-	}
-	err = s.readFresh(ctx, func(ctx context.Context, conn *pgx.Conn, _ bool) error {
-		list = nil
-		args := threadsArgs{Community: r.Community, Keys: keys, IDs: ids, Now: r.Now}
-		var t Thread
-		err = sqlThreads(args).Each(ctx, conn, func(row threadsRow) error {
-			t.Replies = row.Replies
-			t.Descendants = row.Descendants
-			t.SummaryAt = row.SummaryAt
-			if len(list) == 0 || list[len(list)-1].Root != row.ID {
-				t.Root = row.ID
-				t.LastReplyAt = row.CreatedAt
-				list = append(list, t)
-			}
-			last := &list[len(list)-1]
-			if key := row.PubKey; len(last.Participants) < maxParticipants &&
-				!slices.Contains(last.Participants, key) {
-				last.Participants = append(last.Participants, key)
-			}
-			return nil
-		})
-		if err != nil {
-			return fmt.Errorf("read threads: %w", err)
+func (s Snapshot) Threads(ctx context.Context, r access.Reader, roots []nostr.ID) (list []Thread, err error) {
+	err = sqlThreads(threadsArgs{Reader: r, IDs: roots}).Each(ctx, s.Conn, func(row threadsRow) error {
+		if len(list) == 0 || list[len(list)-1].Root != row.ID {
+			list = append(list, Thread{
+				Root: row.ID, Replies: row.Replies, Descendants: row.Descendants,
+				LastReplyAt: row.CreatedAt, SummaryAt: row.SummaryAt,
+			})
+		}
+		last := &list[len(list)-1]
+		if len(last.Participants) < maxParticipants && !slices.Contains(last.Participants, row.PubKey) {
+			last.Participants = append(last.Participants, row.PubKey)
 		}
 		return nil
 	})
-	return list, err
+	if err != nil {
+		return nil, fmt.Errorf("read threads: %w", err)
+	}
+	return list, nil
 }
 
 // Page selects a page of replies.
@@ -132,8 +112,8 @@ type Page struct {
 	Limit int
 }
 
-// maxPageBytes is a soft limit: the last reply may cross it. The gRPC message limit is 8 MiB.
-const maxPageBytes = 6 << 20
+// MaxPageBytes is a soft limit: the last event may cross it. The gRPC message limit is 8 MiB.
+const MaxPageBytes = 6 << 20
 
 // maxDepth is ingest's limit on thread depth. A page with this depth excludes nothing by depth.
 const maxDepth = 100
@@ -294,35 +274,29 @@ func (p *Page) scan(ctx context.Context, conn *pgx.Conn, r access.Reader, maxRow
 
 // Replies returns the JSON of a page of replies and reports whether another page follows. The page
 // ends early once it reaches 6 MiB.
-func (s *Store) Replies(ctx context.Context, r access.Reader, page Page) (raws [][]byte, more bool, err error) {
-	err = s.readFresh(ctx, func(ctx context.Context, conn *pgx.Conn, _ bool) error {
-		raws = nil
-		more = false
-		next := page
-		bytesLeft := maxPageBytes
-		for maxRows := page.Limit + 1; ; maxRows = min(2*maxRows, maxScanRows) {
-			found, err := next.scan(ctx, conn, r, maxRows, bytesLeft)
-			if err != nil {
-				return err
-			}
-			for _, c := range found {
-				if !c.Matched {
-					continue
-				}
-				if len(raws) == page.Limit || c.Raw == nil {
-					more = true
-					return nil
-				}
-				raws = append(raws, c.Raw)
-				bytesLeft -= len(c.Raw)
-			}
-			if len(found) < maxRows {
-				return nil
-			}
-			last := found[len(found)-1]
-			next.AfterCreatedAt = last.CreatedAt
-			next.AfterID = last.ID
+func (s Snapshot) Replies(ctx context.Context, r access.Reader, page Page) (raws [][]byte, more bool, err error) {
+	next := page
+	bytesLeft := MaxPageBytes
+	for maxRows := page.Limit + 1; ; maxRows = min(2*maxRows, maxScanRows) {
+		found, err := next.scan(ctx, s.Conn, r, maxRows, bytesLeft)
+		if err != nil {
+			return nil, false, err
 		}
-	})
-	return raws, more, err
+		for _, c := range found {
+			if !c.Matched {
+				continue
+			}
+			if len(raws) == page.Limit || c.Raw == nil {
+				return raws, true, nil
+			}
+			raws = append(raws, c.Raw)
+			bytesLeft -= len(c.Raw)
+		}
+		if len(found) < maxRows {
+			return raws, false, nil
+		}
+		last := found[len(found)-1]
+		next.AfterCreatedAt = last.CreatedAt
+		next.AfterID = last.ID
+	}
 }

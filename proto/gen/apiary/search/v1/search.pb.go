@@ -358,9 +358,6 @@ type Paging struct {
 	AfterId []byte `protobuf:"bytes,1,opt,name=after_id,json=afterId,proto3" json:"after_id,omitempty"`
 	// offset is the number of events to skip. Offset plus limit must not exceed 5,000.
 	Offset uint32 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
-	// top_level excludes replies unless they were broadcast to the channel. The filter must have
-	// exactly one channel (#h) and no search query.
-	TopLevel bool `protobuf:"varint,3,opt,name=top_level,json=topLevel,proto3" json:"top_level,omitempty"`
 	// prefix matches the last word of the search query as a prefix.
 	Prefix        bool `protobuf:"varint,4,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -411,13 +408,6 @@ func (x *Paging) GetOffset() uint32 {
 	return 0
 }
 
-func (x *Paging) GetTopLevel() bool {
-	if x != nil {
-		return x.TopLevel
-	}
-	return false
-}
-
 func (x *Paging) GetPrefix() bool {
 	if x != nil {
 		return x.Prefix
@@ -441,7 +431,9 @@ type QueryResponse struct {
 	// principal can read, so that fan-out can later tell a revocation from a hidden channel.
 	ReadableChannels []string `protobuf:"bytes,8,rep,name=readable_channels,json=readableChannels,proto3" json:"readable_channels,omitempty"`
 	// completeness is set in the first response if the request asked for it.
-	Completeness  Completeness `protobuf:"varint,9,opt,name=completeness,proto3,enum=apiary.search.v1.Completeness" json:"completeness,omitempty"`
+	Completeness Completeness `protobuf:"varint,9,opt,name=completeness,proto3,enum=apiary.search.v1.Completeness" json:"completeness,omitempty"`
+	// admitted is set in the first response if the principal has access to the community.
+	Admitted      bool `protobuf:"varint,10,opt,name=admitted,proto3" json:"admitted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -509,6 +501,13 @@ func (x *QueryResponse) GetCompleteness() Completeness {
 		return x.Completeness
 	}
 	return Completeness_COMPLETENESS_UNSPECIFIED
+}
+
+func (x *QueryResponse) GetAdmitted() bool {
+	if x != nil {
+		return x.Admitted
+	}
+	return false
 }
 
 // ListIDsRequest selects stored events.
@@ -630,390 +629,6 @@ func (x *ListIDsResponse) GetIds() []byte {
 	return nil
 }
 
-// DescribeThreadsRequest selects threads by root event.
-type DescribeThreadsRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// community is the tenant.
-	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
-	// principal is the reader's identity.
-	Principal *v1.Principal `protobuf:"bytes,2,opt,name=principal,proto3" json:"principal,omitempty"`
-	// roots are the root event IDs: at most 200, 32 bytes each.
-	Roots         [][]byte `protobuf:"bytes,3,rep,name=roots,proto3" json:"roots,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *DescribeThreadsRequest) Reset() {
-	*x = DescribeThreadsRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[7]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *DescribeThreadsRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*DescribeThreadsRequest) ProtoMessage() {}
-
-func (x *DescribeThreadsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[7]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use DescribeThreadsRequest.ProtoReflect.Descriptor instead.
-func (*DescribeThreadsRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{7}
-}
-
-func (x *DescribeThreadsRequest) GetCommunity() int64 {
-	if x != nil {
-		return x.Community
-	}
-	return 0
-}
-
-func (x *DescribeThreadsRequest) GetPrincipal() *v1.Principal {
-	if x != nil {
-		return x.Principal
-	}
-	return nil
-}
-
-func (x *DescribeThreadsRequest) GetRoots() [][]byte {
-	if x != nil {
-		return x.Roots
-	}
-	return nil
-}
-
-// DescribeThreadsResponse is the result of DescribeThreads.
-type DescribeThreadsResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// threads has one entry for each readable root that has replies, in unspecified order.
-	Threads       []*Thread `protobuf:"bytes,1,rep,name=threads,proto3" json:"threads,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *DescribeThreadsResponse) Reset() {
-	*x = DescribeThreadsResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[8]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *DescribeThreadsResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*DescribeThreadsResponse) ProtoMessage() {}
-
-func (x *DescribeThreadsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[8]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use DescribeThreadsResponse.ProtoReflect.Descriptor instead.
-func (*DescribeThreadsResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{8}
-}
-
-func (x *DescribeThreadsResponse) GetThreads() []*Thread {
-	if x != nil {
-		return x.Threads
-	}
-	return nil
-}
-
-// Thread summarizes a thread.
-type Thread struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// root is the root event's ID, 32 bytes.
-	Root []byte `protobuf:"bytes,1,opt,name=root,proto3" json:"root,omitempty"`
-	// replies is the number of direct replies to the root.
-	Replies uint32 `protobuf:"varint,2,opt,name=replies,proto3" json:"replies,omitempty"`
-	// descendants is the number of replies at any depth.
-	Descendants uint32 `protobuf:"varint,3,opt,name=descendants,proto3" json:"descendants,omitempty"`
-	// last_reply_at is the created_at of the newest reply.
-	LastReplyAt int64 `protobuf:"varint,4,opt,name=last_reply_at,json=lastReplyAt,proto3" json:"last_reply_at,omitempty"`
-	// participants lists up to 10 authors of the newest 32 replies, most recent first.
-	Participants [][]byte `protobuf:"bytes,5,rep,name=participants,proto3" json:"participants,omitempty"`
-	// summary_at is the created_at of the last published thread summary.
-	SummaryAt     int64 `protobuf:"varint,6,opt,name=summary_at,json=summaryAt,proto3" json:"summary_at,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Thread) Reset() {
-	*x = Thread{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[9]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Thread) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Thread) ProtoMessage() {}
-
-func (x *Thread) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[9]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Thread.ProtoReflect.Descriptor instead.
-func (*Thread) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{9}
-}
-
-func (x *Thread) GetRoot() []byte {
-	if x != nil {
-		return x.Root
-	}
-	return nil
-}
-
-func (x *Thread) GetReplies() uint32 {
-	if x != nil {
-		return x.Replies
-	}
-	return 0
-}
-
-func (x *Thread) GetDescendants() uint32 {
-	if x != nil {
-		return x.Descendants
-	}
-	return 0
-}
-
-func (x *Thread) GetLastReplyAt() int64 {
-	if x != nil {
-		return x.LastReplyAt
-	}
-	return 0
-}
-
-func (x *Thread) GetParticipants() [][]byte {
-	if x != nil {
-		return x.Participants
-	}
-	return nil
-}
-
-func (x *Thread) GetSummaryAt() int64 {
-	if x != nil {
-		return x.SummaryAt
-	}
-	return 0
-}
-
-// QueryThreadRequest selects a page of replies.
-type QueryThreadRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// community is the tenant.
-	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
-	// principal is the reader's identity.
-	Principal *v1.Principal `protobuf:"bytes,2,opt,name=principal,proto3" json:"principal,omitempty"`
-	// root is the root event's ID, 32 bytes.
-	Root []byte `protobuf:"bytes,3,opt,name=root,proto3" json:"root,omitempty"`
-	// depth is the maximum reply depth. Direct replies have depth 1.
-	Depth uint32 `protobuf:"varint,4,opt,name=depth,proto3" json:"depth,omitempty"`
-	// channel, if set, restricts the replies to that channel.
-	Channel string `protobuf:"bytes,5,opt,name=channel,proto3" json:"channel,omitempty"`
-	// kinds, if set, restricts the replies to those kinds.
-	Kinds []uint32 `protobuf:"varint,6,rep,packed,name=kinds,proto3" json:"kinds,omitempty"`
-	// after_created_at is the created_at of the previous page's last reply. Without after_id, it is
-	// an inclusive lower bound in oldest-first order and is ignored in newest-first order.
-	AfterCreatedAt int64 `protobuf:"varint,7,opt,name=after_created_at,json=afterCreatedAt,proto3" json:"after_created_at,omitempty"`
-	// after_id is the 32-byte ID of the previous page's last reply, or empty for the first page.
-	AfterId []byte `protobuf:"bytes,8,opt,name=after_id,json=afterId,proto3" json:"after_id,omitempty"`
-	// limit is the maximum number of replies, 1 to 500. A page is also limited to 6 MiB.
-	Limit uint32 `protobuf:"varint,9,opt,name=limit,proto3" json:"limit,omitempty"`
-	// newest_first reverses the default oldest-first order.
-	NewestFirst   bool `protobuf:"varint,10,opt,name=newest_first,json=newestFirst,proto3" json:"newest_first,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *QueryThreadRequest) Reset() {
-	*x = QueryThreadRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[10]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *QueryThreadRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*QueryThreadRequest) ProtoMessage() {}
-
-func (x *QueryThreadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[10]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use QueryThreadRequest.ProtoReflect.Descriptor instead.
-func (*QueryThreadRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{10}
-}
-
-func (x *QueryThreadRequest) GetCommunity() int64 {
-	if x != nil {
-		return x.Community
-	}
-	return 0
-}
-
-func (x *QueryThreadRequest) GetPrincipal() *v1.Principal {
-	if x != nil {
-		return x.Principal
-	}
-	return nil
-}
-
-func (x *QueryThreadRequest) GetRoot() []byte {
-	if x != nil {
-		return x.Root
-	}
-	return nil
-}
-
-func (x *QueryThreadRequest) GetDepth() uint32 {
-	if x != nil {
-		return x.Depth
-	}
-	return 0
-}
-
-func (x *QueryThreadRequest) GetChannel() string {
-	if x != nil {
-		return x.Channel
-	}
-	return ""
-}
-
-func (x *QueryThreadRequest) GetKinds() []uint32 {
-	if x != nil {
-		return x.Kinds
-	}
-	return nil
-}
-
-func (x *QueryThreadRequest) GetAfterCreatedAt() int64 {
-	if x != nil {
-		return x.AfterCreatedAt
-	}
-	return 0
-}
-
-func (x *QueryThreadRequest) GetAfterId() []byte {
-	if x != nil {
-		return x.AfterId
-	}
-	return nil
-}
-
-func (x *QueryThreadRequest) GetLimit() uint32 {
-	if x != nil {
-		return x.Limit
-	}
-	return 0
-}
-
-func (x *QueryThreadRequest) GetNewestFirst() bool {
-	if x != nil {
-		return x.NewestFirst
-	}
-	return false
-}
-
-// QueryThreadResponse is a page of replies.
-type QueryThreadResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// events are raw JSON objects as they were submitted.
-	Events [][]byte `protobuf:"bytes,1,rep,name=events,proto3" json:"events,omitempty"`
-	// more is true if another page follows.
-	More          bool `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *QueryThreadResponse) Reset() {
-	*x = QueryThreadResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[11]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *QueryThreadResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*QueryThreadResponse) ProtoMessage() {}
-
-func (x *QueryThreadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[11]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use QueryThreadResponse.ProtoReflect.Descriptor instead.
-func (*QueryThreadResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{11}
-}
-
-func (x *QueryThreadResponse) GetEvents() [][]byte {
-	if x != nil {
-		return x.Events
-	}
-	return nil
-}
-
-func (x *QueryThreadResponse) GetMore() bool {
-	if x != nil {
-		return x.More
-	}
-	return false
-}
-
 // CountRequest selects the stored events to count.
 type CountRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1029,7 +644,7 @@ type CountRequest struct {
 
 func (x *CountRequest) Reset() {
 	*x = CountRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[12]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1041,7 +656,7 @@ func (x *CountRequest) String() string {
 func (*CountRequest) ProtoMessage() {}
 
 func (x *CountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[12]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1054,7 +669,7 @@ func (x *CountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountRequest.ProtoReflect.Descriptor instead.
 func (*CountRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{12}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *CountRequest) GetCommunity() int64 {
@@ -1093,7 +708,7 @@ type CountResponse struct {
 
 func (x *CountResponse) Reset() {
 	*x = CountResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[13]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1105,7 +720,7 @@ func (x *CountResponse) String() string {
 func (*CountResponse) ProtoMessage() {}
 
 func (x *CountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[13]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1118,7 +733,7 @@ func (x *CountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountResponse.ProtoReflect.Descriptor instead.
 func (*CountResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{13}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CountResponse) GetCount() uint64 {
@@ -1151,7 +766,7 @@ type ResolveCommunityRequest struct {
 
 func (x *ResolveCommunityRequest) Reset() {
 	*x = ResolveCommunityRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[14]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1163,7 +778,7 @@ func (x *ResolveCommunityRequest) String() string {
 func (*ResolveCommunityRequest) ProtoMessage() {}
 
 func (x *ResolveCommunityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[14]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1176,7 +791,7 @@ func (x *ResolveCommunityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveCommunityRequest.ProtoReflect.Descriptor instead.
 func (*ResolveCommunityRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{14}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ResolveCommunityRequest) GetHost() string {
@@ -1238,7 +853,7 @@ type ResolveCommunityResponse struct {
 
 func (x *ResolveCommunityResponse) Reset() {
 	*x = ResolveCommunityResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[15]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1250,7 +865,7 @@ func (x *ResolveCommunityResponse) String() string {
 func (*ResolveCommunityResponse) ProtoMessage() {}
 
 func (x *ResolveCommunityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[15]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1263,7 +878,7 @@ func (x *ResolveCommunityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveCommunityResponse.ProtoReflect.Descriptor instead.
 func (*ResolveCommunityResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{15}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ResolveCommunityResponse) GetCommunity() int64 {
@@ -1379,7 +994,7 @@ type ResolveNameRequest struct {
 
 func (x *ResolveNameRequest) Reset() {
 	*x = ResolveNameRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[16]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1391,7 +1006,7 @@ func (x *ResolveNameRequest) String() string {
 func (*ResolveNameRequest) ProtoMessage() {}
 
 func (x *ResolveNameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[16]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1404,7 +1019,7 @@ func (x *ResolveNameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveNameRequest.ProtoReflect.Descriptor instead.
 func (*ResolveNameRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{16}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ResolveNameRequest) GetCommunity() int64 {
@@ -1439,7 +1054,7 @@ type ResolveNameResponse struct {
 
 func (x *ResolveNameResponse) Reset() {
 	*x = ResolveNameResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[17]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1451,7 +1066,7 @@ func (x *ResolveNameResponse) String() string {
 func (*ResolveNameResponse) ProtoMessage() {}
 
 func (x *ResolveNameResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[17]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1464,7 +1079,7 @@ func (x *ResolveNameResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveNameResponse.ProtoReflect.Descriptor instead.
 func (*ResolveNameResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{17}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ResolveNameResponse) GetPubkey() []byte {
@@ -1499,7 +1114,7 @@ type CheckAccessRequest struct {
 
 func (x *CheckAccessRequest) Reset() {
 	*x = CheckAccessRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[18]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1511,7 +1126,7 @@ func (x *CheckAccessRequest) String() string {
 func (*CheckAccessRequest) ProtoMessage() {}
 
 func (x *CheckAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[18]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1524,7 +1139,7 @@ func (x *CheckAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckAccessRequest.ProtoReflect.Descriptor instead.
 func (*CheckAccessRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{18}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CheckAccessRequest) GetCommunity() int64 {
@@ -1616,7 +1231,7 @@ type CheckAccessResponse struct {
 
 func (x *CheckAccessResponse) Reset() {
 	*x = CheckAccessResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[19]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1628,7 +1243,7 @@ func (x *CheckAccessResponse) String() string {
 func (*CheckAccessResponse) ProtoMessage() {}
 
 func (x *CheckAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[19]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1641,7 +1256,7 @@ func (x *CheckAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckAccessResponse.ProtoReflect.Descriptor instead.
 func (*CheckAccessResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{19}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *CheckAccessResponse) GetAllowed() []bool {
@@ -1742,7 +1357,7 @@ type Guest struct {
 
 func (x *Guest) Reset() {
 	*x = Guest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[20]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1754,7 +1369,7 @@ func (x *Guest) String() string {
 func (*Guest) ProtoMessage() {}
 
 func (x *Guest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[20]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1767,7 +1382,7 @@ func (x *Guest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Guest.ProtoReflect.Descriptor instead.
 func (*Guest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{20}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Guest) GetPubkey() []byte {
@@ -1800,7 +1415,7 @@ type Agent struct {
 
 func (x *Agent) Reset() {
 	*x = Agent{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[21]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1812,7 +1427,7 @@ func (x *Agent) String() string {
 func (*Agent) ProtoMessage() {}
 
 func (x *Agent) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[21]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1825,7 +1440,7 @@ func (x *Agent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Agent.ProtoReflect.Descriptor instead.
 func (*Agent) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{21}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Agent) GetPubkey() []byte {
@@ -1853,7 +1468,7 @@ var File_apiary_search_v1_search_proto protoreflect.FileDescriptor
 
 const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\n" +
-	"\x1dapiary/search/v1/search.proto\x12\x10apiary.search.v1\x1a\x1capiary/common/v1/event.proto\x1a\x1dapiary/common/v1/filter.proto\x1a\x1capiary/search/v1/graph.proto\x1a\x1bapiary/search/v1/text.proto\"\xce\x01\n" +
+	"\x1dapiary/search/v1/search.proto\x12\x10apiary.search.v1\x1a\x1capiary/common/v1/event.proto\x1a\x1dapiary/common/v1/filter.proto\x1a\x1capiary/search/v1/graph.proto\x1a\x1bapiary/search/v1/page.proto\x1a\x1bapiary/search/v1/text.proto\"\xce\x01\n" +
 	"\x11RunQueriesRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x124\n" +
 	"\x05query\x18\x02 \x01(\v2\x1e.apiary.search.v1.QueryRequestR\x05query\x12\x1d\n" +
@@ -1874,18 +1489,19 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\x06paging\x18\x04 \x03(\v2\x18.apiary.search.v1.PagingR\x06paging\x120\n" +
 	"\x05after\x18\x05 \x01(\v2\x1a.apiary.common.v1.PositionR\x05after\x12\x1a\n" +
 	"\bchannels\x18\b \x03(\tR\bchannels\x12+\n" +
-	"\x11want_completeness\x18\t \x01(\bR\x10wantCompleteness\"p\n" +
+	"\x11want_completeness\x18\t \x01(\bR\x10wantCompleteness\"S\n" +
 	"\x06Paging\x12\x19\n" +
 	"\bafter_id\x18\x01 \x01(\fR\aafterId\x12\x16\n" +
-	"\x06offset\x18\x02 \x01(\rR\x06offset\x12\x1b\n" +
-	"\ttop_level\x18\x03 \x01(\bR\btopLevel\x12\x16\n" +
-	"\x06prefix\x18\x04 \x01(\bR\x06prefix\"\xee\x01\n" +
+	"\x06offset\x18\x02 \x01(\rR\x06offset\x12\x16\n" +
+	"\x06prefix\x18\x04 \x01(\bR\x06prefix\"\x8a\x02\n" +
 	"\rQueryResponse\x126\n" +
 	"\bposition\x18\x01 \x01(\v2\x1a.apiary.common.v1.PositionR\bposition\x12\x16\n" +
 	"\x06events\x18\x02 \x03(\fR\x06events\x12\x1c\n" +
 	"\ttruncated\x18\x03 \x01(\bR\ttruncated\x12+\n" +
 	"\x11readable_channels\x18\b \x03(\tR\x10readableChannels\x12B\n" +
-	"\fcompleteness\x18\t \x01(\x0e2\x1e.apiary.search.v1.CompletenessR\fcompleteness\"\x9d\x01\n" +
+	"\fcompleteness\x18\t \x01(\x0e2\x1e.apiary.search.v1.CompletenessR\fcompleteness\x12\x1a\n" +
+	"\badmitted\x18\n" +
+	" \x01(\bR\badmitted\"\x9d\x01\n" +
 	"\x0eListIDsRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x129\n" +
 	"\tprincipal\x18\x02 \x01(\v2\x1b.apiary.common.v1.PrincipalR\tprincipal\x122\n" +
@@ -1893,36 +1509,7 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\x0fListIDsResponse\x12\x1d\n" +
 	"\n" +
 	"created_at\x18\x01 \x03(\x03R\tcreatedAt\x12\x10\n" +
-	"\x03ids\x18\x02 \x01(\fR\x03ids\"\x87\x01\n" +
-	"\x16DescribeThreadsRequest\x12\x1c\n" +
-	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x129\n" +
-	"\tprincipal\x18\x02 \x01(\v2\x1b.apiary.common.v1.PrincipalR\tprincipal\x12\x14\n" +
-	"\x05roots\x18\x03 \x03(\fR\x05roots\"M\n" +
-	"\x17DescribeThreadsResponse\x122\n" +
-	"\athreads\x18\x01 \x03(\v2\x18.apiary.search.v1.ThreadR\athreads\"\xbf\x01\n" +
-	"\x06Thread\x12\x12\n" +
-	"\x04root\x18\x01 \x01(\fR\x04root\x12\x18\n" +
-	"\areplies\x18\x02 \x01(\rR\areplies\x12 \n" +
-	"\vdescendants\x18\x03 \x01(\rR\vdescendants\x12\"\n" +
-	"\rlast_reply_at\x18\x04 \x01(\x03R\vlastReplyAt\x12\"\n" +
-	"\fparticipants\x18\x05 \x03(\fR\fparticipants\x12\x1d\n" +
-	"\n" +
-	"summary_at\x18\x06 \x01(\x03R\tsummaryAt\"\xc5\x02\n" +
-	"\x12QueryThreadRequest\x12\x1c\n" +
-	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x129\n" +
-	"\tprincipal\x18\x02 \x01(\v2\x1b.apiary.common.v1.PrincipalR\tprincipal\x12\x12\n" +
-	"\x04root\x18\x03 \x01(\fR\x04root\x12\x14\n" +
-	"\x05depth\x18\x04 \x01(\rR\x05depth\x12\x18\n" +
-	"\achannel\x18\x05 \x01(\tR\achannel\x12\x14\n" +
-	"\x05kinds\x18\x06 \x03(\rR\x05kinds\x12(\n" +
-	"\x10after_created_at\x18\a \x01(\x03R\x0eafterCreatedAt\x12\x19\n" +
-	"\bafter_id\x18\b \x01(\fR\aafterId\x12\x14\n" +
-	"\x05limit\x18\t \x01(\rR\x05limit\x12!\n" +
-	"\fnewest_first\x18\n" +
-	" \x01(\bR\vnewestFirst\"A\n" +
-	"\x13QueryThreadResponse\x12\x16\n" +
-	"\x06events\x18\x01 \x03(\fR\x06events\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more\"\x9b\x01\n" +
+	"\x03ids\x18\x02 \x01(\fR\x03ids\"\x9b\x01\n" +
 	"\fCountRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x129\n" +
 	"\tprincipal\x18\x02 \x01(\v2\x1b.apiary.common.v1.PrincipalR\tprincipal\x122\n" +
@@ -1995,16 +1582,15 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\fCompleteness\x12\x1c\n" +
 	"\x18COMPLETENESS_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15COMPLETENESS_FINISHED\x10\x01\x12\x15\n" +
-	"\x11COMPLETENESS_MORE\x10\x022\x9f\a\n" +
+	"\x11COMPLETENESS_MORE\x10\x022\xae\x06\n" +
 	"\rSearchService\x12[\n" +
 	"\n" +
 	"RunQueries\x12#.apiary.search.v1.RunQueriesRequest\x1a$.apiary.search.v1.RunQueriesResponse(\x010\x01\x12W\n" +
 	"\n" +
 	"SearchText\x12#.apiary.search.v1.SearchTextRequest\x1a$.apiary.search.v1.SearchTextResponse\x12W\n" +
 	"\n" +
-	"QueryGraph\x12#.apiary.search.v1.QueryGraphRequest\x1a$.apiary.search.v1.QueryGraphResponse\x12f\n" +
-	"\x0fDescribeThreads\x12(.apiary.search.v1.DescribeThreadsRequest\x1a).apiary.search.v1.DescribeThreadsResponse\x12Z\n" +
-	"\vQueryThread\x12$.apiary.search.v1.QueryThreadRequest\x1a%.apiary.search.v1.QueryThreadResponse\x12H\n" +
+	"QueryGraph\x12#.apiary.search.v1.QueryGraphRequest\x1a$.apiary.search.v1.QueryGraphResponse\x12Q\n" +
+	"\bReadPage\x12!.apiary.search.v1.ReadPageRequest\x1a\".apiary.search.v1.ReadPageResponse\x12H\n" +
 	"\x05Count\x12\x1e.apiary.search.v1.CountRequest\x1a\x1f.apiary.search.v1.CountResponse\x12N\n" +
 	"\aListIDs\x12 .apiary.search.v1.ListIDsRequest\x1a!.apiary.search.v1.ListIDsResponse\x12i\n" +
 	"\x10ResolveCommunity\x12).apiary.search.v1.ResolveCommunityRequest\x1a*.apiary.search.v1.ResolveCommunityResponse\x12Z\n" +
@@ -2024,7 +1610,7 @@ func file_apiary_search_v1_search_proto_rawDescGZIP() []byte {
 }
 
 var file_apiary_search_v1_search_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_apiary_search_v1_search_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_apiary_search_v1_search_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_apiary_search_v1_search_proto_goTypes = []any{
 	(Completeness)(0),                // 0: apiary.search.v1.Completeness
 	(*RunQueriesRequest)(nil),        // 1: apiary.search.v1.RunQueriesRequest
@@ -2034,74 +1620,66 @@ var file_apiary_search_v1_search_proto_goTypes = []any{
 	(*QueryResponse)(nil),            // 5: apiary.search.v1.QueryResponse
 	(*ListIDsRequest)(nil),           // 6: apiary.search.v1.ListIDsRequest
 	(*ListIDsResponse)(nil),          // 7: apiary.search.v1.ListIDsResponse
-	(*DescribeThreadsRequest)(nil),   // 8: apiary.search.v1.DescribeThreadsRequest
-	(*DescribeThreadsResponse)(nil),  // 9: apiary.search.v1.DescribeThreadsResponse
-	(*Thread)(nil),                   // 10: apiary.search.v1.Thread
-	(*QueryThreadRequest)(nil),       // 11: apiary.search.v1.QueryThreadRequest
-	(*QueryThreadResponse)(nil),      // 12: apiary.search.v1.QueryThreadResponse
-	(*CountRequest)(nil),             // 13: apiary.search.v1.CountRequest
-	(*CountResponse)(nil),            // 14: apiary.search.v1.CountResponse
-	(*ResolveCommunityRequest)(nil),  // 15: apiary.search.v1.ResolveCommunityRequest
-	(*ResolveCommunityResponse)(nil), // 16: apiary.search.v1.ResolveCommunityResponse
-	(*ResolveNameRequest)(nil),       // 17: apiary.search.v1.ResolveNameRequest
-	(*ResolveNameResponse)(nil),      // 18: apiary.search.v1.ResolveNameResponse
-	(*CheckAccessRequest)(nil),       // 19: apiary.search.v1.CheckAccessRequest
-	(*CheckAccessResponse)(nil),      // 20: apiary.search.v1.CheckAccessResponse
-	(*Guest)(nil),                    // 21: apiary.search.v1.Guest
-	(*Agent)(nil),                    // 22: apiary.search.v1.Agent
-	nil,                              // 23: apiary.search.v1.ResolveCommunityResponse.QuotasEntry
-	(*v1.Principal)(nil),             // 24: apiary.common.v1.Principal
-	(*v1.Filter)(nil),                // 25: apiary.common.v1.Filter
-	(*v1.Position)(nil),              // 26: apiary.common.v1.Position
-	(*SearchTextRequest)(nil),        // 27: apiary.search.v1.SearchTextRequest
-	(*QueryGraphRequest)(nil),        // 28: apiary.search.v1.QueryGraphRequest
-	(*SearchTextResponse)(nil),       // 29: apiary.search.v1.SearchTextResponse
-	(*QueryGraphResponse)(nil),       // 30: apiary.search.v1.QueryGraphResponse
+	(*CountRequest)(nil),             // 8: apiary.search.v1.CountRequest
+	(*CountResponse)(nil),            // 9: apiary.search.v1.CountResponse
+	(*ResolveCommunityRequest)(nil),  // 10: apiary.search.v1.ResolveCommunityRequest
+	(*ResolveCommunityResponse)(nil), // 11: apiary.search.v1.ResolveCommunityResponse
+	(*ResolveNameRequest)(nil),       // 12: apiary.search.v1.ResolveNameRequest
+	(*ResolveNameResponse)(nil),      // 13: apiary.search.v1.ResolveNameResponse
+	(*CheckAccessRequest)(nil),       // 14: apiary.search.v1.CheckAccessRequest
+	(*CheckAccessResponse)(nil),      // 15: apiary.search.v1.CheckAccessResponse
+	(*Guest)(nil),                    // 16: apiary.search.v1.Guest
+	(*Agent)(nil),                    // 17: apiary.search.v1.Agent
+	nil,                              // 18: apiary.search.v1.ResolveCommunityResponse.QuotasEntry
+	(*v1.Principal)(nil),             // 19: apiary.common.v1.Principal
+	(*v1.Filter)(nil),                // 20: apiary.common.v1.Filter
+	(*v1.Position)(nil),              // 21: apiary.common.v1.Position
+	(*SearchTextRequest)(nil),        // 22: apiary.search.v1.SearchTextRequest
+	(*QueryGraphRequest)(nil),        // 23: apiary.search.v1.QueryGraphRequest
+	(*ReadPageRequest)(nil),          // 24: apiary.search.v1.ReadPageRequest
+	(*SearchTextResponse)(nil),       // 25: apiary.search.v1.SearchTextResponse
+	(*QueryGraphResponse)(nil),       // 26: apiary.search.v1.QueryGraphResponse
+	(*ReadPageResponse)(nil),         // 27: apiary.search.v1.ReadPageResponse
 }
 var file_apiary_search_v1_search_proto_depIdxs = []int32{
 	3,  // 0: apiary.search.v1.RunQueriesRequest.query:type_name -> apiary.search.v1.QueryRequest
 	5,  // 1: apiary.search.v1.RunQueriesResponse.response:type_name -> apiary.search.v1.QueryResponse
-	24, // 2: apiary.search.v1.QueryRequest.principal:type_name -> apiary.common.v1.Principal
-	25, // 3: apiary.search.v1.QueryRequest.filters:type_name -> apiary.common.v1.Filter
+	19, // 2: apiary.search.v1.QueryRequest.principal:type_name -> apiary.common.v1.Principal
+	20, // 3: apiary.search.v1.QueryRequest.filters:type_name -> apiary.common.v1.Filter
 	4,  // 4: apiary.search.v1.QueryRequest.paging:type_name -> apiary.search.v1.Paging
-	26, // 5: apiary.search.v1.QueryRequest.after:type_name -> apiary.common.v1.Position
-	26, // 6: apiary.search.v1.QueryResponse.position:type_name -> apiary.common.v1.Position
+	21, // 5: apiary.search.v1.QueryRequest.after:type_name -> apiary.common.v1.Position
+	21, // 6: apiary.search.v1.QueryResponse.position:type_name -> apiary.common.v1.Position
 	0,  // 7: apiary.search.v1.QueryResponse.completeness:type_name -> apiary.search.v1.Completeness
-	24, // 8: apiary.search.v1.ListIDsRequest.principal:type_name -> apiary.common.v1.Principal
-	25, // 9: apiary.search.v1.ListIDsRequest.filters:type_name -> apiary.common.v1.Filter
-	24, // 10: apiary.search.v1.DescribeThreadsRequest.principal:type_name -> apiary.common.v1.Principal
-	10, // 11: apiary.search.v1.DescribeThreadsResponse.threads:type_name -> apiary.search.v1.Thread
-	24, // 12: apiary.search.v1.QueryThreadRequest.principal:type_name -> apiary.common.v1.Principal
-	24, // 13: apiary.search.v1.CountRequest.principal:type_name -> apiary.common.v1.Principal
-	25, // 14: apiary.search.v1.CountRequest.filters:type_name -> apiary.common.v1.Filter
-	23, // 15: apiary.search.v1.ResolveCommunityResponse.quotas:type_name -> apiary.search.v1.ResolveCommunityResponse.QuotasEntry
-	22, // 16: apiary.search.v1.CheckAccessResponse.agents:type_name -> apiary.search.v1.Agent
-	21, // 17: apiary.search.v1.CheckAccessResponse.guests:type_name -> apiary.search.v1.Guest
-	1,  // 18: apiary.search.v1.SearchService.RunQueries:input_type -> apiary.search.v1.RunQueriesRequest
-	27, // 19: apiary.search.v1.SearchService.SearchText:input_type -> apiary.search.v1.SearchTextRequest
-	28, // 20: apiary.search.v1.SearchService.QueryGraph:input_type -> apiary.search.v1.QueryGraphRequest
-	8,  // 21: apiary.search.v1.SearchService.DescribeThreads:input_type -> apiary.search.v1.DescribeThreadsRequest
-	11, // 22: apiary.search.v1.SearchService.QueryThread:input_type -> apiary.search.v1.QueryThreadRequest
-	13, // 23: apiary.search.v1.SearchService.Count:input_type -> apiary.search.v1.CountRequest
-	6,  // 24: apiary.search.v1.SearchService.ListIDs:input_type -> apiary.search.v1.ListIDsRequest
-	15, // 25: apiary.search.v1.SearchService.ResolveCommunity:input_type -> apiary.search.v1.ResolveCommunityRequest
-	17, // 26: apiary.search.v1.SearchService.ResolveName:input_type -> apiary.search.v1.ResolveNameRequest
-	19, // 27: apiary.search.v1.SearchService.CheckAccess:input_type -> apiary.search.v1.CheckAccessRequest
-	2,  // 28: apiary.search.v1.SearchService.RunQueries:output_type -> apiary.search.v1.RunQueriesResponse
-	29, // 29: apiary.search.v1.SearchService.SearchText:output_type -> apiary.search.v1.SearchTextResponse
-	30, // 30: apiary.search.v1.SearchService.QueryGraph:output_type -> apiary.search.v1.QueryGraphResponse
-	9,  // 31: apiary.search.v1.SearchService.DescribeThreads:output_type -> apiary.search.v1.DescribeThreadsResponse
-	12, // 32: apiary.search.v1.SearchService.QueryThread:output_type -> apiary.search.v1.QueryThreadResponse
-	14, // 33: apiary.search.v1.SearchService.Count:output_type -> apiary.search.v1.CountResponse
-	7,  // 34: apiary.search.v1.SearchService.ListIDs:output_type -> apiary.search.v1.ListIDsResponse
-	16, // 35: apiary.search.v1.SearchService.ResolveCommunity:output_type -> apiary.search.v1.ResolveCommunityResponse
-	18, // 36: apiary.search.v1.SearchService.ResolveName:output_type -> apiary.search.v1.ResolveNameResponse
-	20, // 37: apiary.search.v1.SearchService.CheckAccess:output_type -> apiary.search.v1.CheckAccessResponse
-	28, // [28:38] is the sub-list for method output_type
-	18, // [18:28] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	19, // 8: apiary.search.v1.ListIDsRequest.principal:type_name -> apiary.common.v1.Principal
+	20, // 9: apiary.search.v1.ListIDsRequest.filters:type_name -> apiary.common.v1.Filter
+	19, // 10: apiary.search.v1.CountRequest.principal:type_name -> apiary.common.v1.Principal
+	20, // 11: apiary.search.v1.CountRequest.filters:type_name -> apiary.common.v1.Filter
+	18, // 12: apiary.search.v1.ResolveCommunityResponse.quotas:type_name -> apiary.search.v1.ResolveCommunityResponse.QuotasEntry
+	17, // 13: apiary.search.v1.CheckAccessResponse.agents:type_name -> apiary.search.v1.Agent
+	16, // 14: apiary.search.v1.CheckAccessResponse.guests:type_name -> apiary.search.v1.Guest
+	1,  // 15: apiary.search.v1.SearchService.RunQueries:input_type -> apiary.search.v1.RunQueriesRequest
+	22, // 16: apiary.search.v1.SearchService.SearchText:input_type -> apiary.search.v1.SearchTextRequest
+	23, // 17: apiary.search.v1.SearchService.QueryGraph:input_type -> apiary.search.v1.QueryGraphRequest
+	24, // 18: apiary.search.v1.SearchService.ReadPage:input_type -> apiary.search.v1.ReadPageRequest
+	8,  // 19: apiary.search.v1.SearchService.Count:input_type -> apiary.search.v1.CountRequest
+	6,  // 20: apiary.search.v1.SearchService.ListIDs:input_type -> apiary.search.v1.ListIDsRequest
+	10, // 21: apiary.search.v1.SearchService.ResolveCommunity:input_type -> apiary.search.v1.ResolveCommunityRequest
+	12, // 22: apiary.search.v1.SearchService.ResolveName:input_type -> apiary.search.v1.ResolveNameRequest
+	14, // 23: apiary.search.v1.SearchService.CheckAccess:input_type -> apiary.search.v1.CheckAccessRequest
+	2,  // 24: apiary.search.v1.SearchService.RunQueries:output_type -> apiary.search.v1.RunQueriesResponse
+	25, // 25: apiary.search.v1.SearchService.SearchText:output_type -> apiary.search.v1.SearchTextResponse
+	26, // 26: apiary.search.v1.SearchService.QueryGraph:output_type -> apiary.search.v1.QueryGraphResponse
+	27, // 27: apiary.search.v1.SearchService.ReadPage:output_type -> apiary.search.v1.ReadPageResponse
+	9,  // 28: apiary.search.v1.SearchService.Count:output_type -> apiary.search.v1.CountResponse
+	7,  // 29: apiary.search.v1.SearchService.ListIDs:output_type -> apiary.search.v1.ListIDsResponse
+	11, // 30: apiary.search.v1.SearchService.ResolveCommunity:output_type -> apiary.search.v1.ResolveCommunityResponse
+	13, // 31: apiary.search.v1.SearchService.ResolveName:output_type -> apiary.search.v1.ResolveNameResponse
+	15, // 32: apiary.search.v1.SearchService.CheckAccess:output_type -> apiary.search.v1.CheckAccessResponse
+	24, // [24:33] is the sub-list for method output_type
+	15, // [15:24] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_apiary_search_v1_search_proto_init() }
@@ -2110,6 +1688,7 @@ func file_apiary_search_v1_search_proto_init() {
 		return
 	}
 	file_apiary_search_v1_graph_proto_init()
+	file_apiary_search_v1_page_proto_init()
 	file_apiary_search_v1_text_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2117,7 +1696,7 @@ func file_apiary_search_v1_search_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_search_v1_search_proto_rawDesc), len(file_apiary_search_v1_search_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   23,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

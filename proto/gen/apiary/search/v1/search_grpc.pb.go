@@ -24,8 +24,7 @@ const (
 	SearchService_RunQueries_FullMethodName       = "/apiary.search.v1.SearchService/RunQueries"
 	SearchService_SearchText_FullMethodName       = "/apiary.search.v1.SearchService/SearchText"
 	SearchService_QueryGraph_FullMethodName       = "/apiary.search.v1.SearchService/QueryGraph"
-	SearchService_DescribeThreads_FullMethodName  = "/apiary.search.v1.SearchService/DescribeThreads"
-	SearchService_QueryThread_FullMethodName      = "/apiary.search.v1.SearchService/QueryThread"
+	SearchService_ReadPage_FullMethodName         = "/apiary.search.v1.SearchService/ReadPage"
 	SearchService_Count_FullMethodName            = "/apiary.search.v1.SearchService/Count"
 	SearchService_ListIDs_FullMethodName          = "/apiary.search.v1.SearchService/ListIDs"
 	SearchService_ResolveCommunity_FullMethodName = "/apiary.search.v1.SearchService/ResolveCommunity"
@@ -45,11 +44,9 @@ type SearchServiceClient interface {
 	SearchText(ctx context.Context, in *SearchTextRequest, opts ...grpc.CallOption) (*SearchTextResponse, error)
 	// QueryGraph traverses the references in the events that the principal can read.
 	QueryGraph(ctx context.Context, in *QueryGraphRequest, opts ...grpc.CallOption) (*QueryGraphResponse, error)
-	// DescribeThreads returns reply statistics for threads that the principal can read.
-	DescribeThreads(ctx context.Context, in *DescribeThreadsRequest, opts ...grpc.CallOption) (*DescribeThreadsResponse, error)
-	// QueryThread returns a page of the replies in a thread that the principal can read. Replies are
-	// ordered by created_at in either direction, with ties always broken by lowest ID.
-	QueryThread(ctx context.Context, in *QueryThreadRequest, opts ...grpc.CallOption) (*QueryThreadResponse, error)
+	// ReadPage returns a page of a channel or a thread and everything that displays it, from one
+	// snapshot.
+	ReadPage(ctx context.Context, in *ReadPageRequest, opts ...grpc.CallOption) (*ReadPageResponse, error)
 	// Count returns the number of distinct stored events that match.
 	Count(ctx context.Context, in *CountRequest, opts ...grpc.CallOption) (*CountResponse, error)
 	// ListIDs returns the IDs of the stored events that match and that the principal can read, for
@@ -104,20 +101,10 @@ func (c *searchServiceClient) QueryGraph(ctx context.Context, in *QueryGraphRequ
 	return out, nil
 }
 
-func (c *searchServiceClient) DescribeThreads(ctx context.Context, in *DescribeThreadsRequest, opts ...grpc.CallOption) (*DescribeThreadsResponse, error) {
+func (c *searchServiceClient) ReadPage(ctx context.Context, in *ReadPageRequest, opts ...grpc.CallOption) (*ReadPageResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(DescribeThreadsResponse)
-	err := c.cc.Invoke(ctx, SearchService_DescribeThreads_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *searchServiceClient) QueryThread(ctx context.Context, in *QueryThreadRequest, opts ...grpc.CallOption) (*QueryThreadResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(QueryThreadResponse)
-	err := c.cc.Invoke(ctx, SearchService_QueryThread_FullMethodName, in, out, cOpts...)
+	out := new(ReadPageResponse)
+	err := c.cc.Invoke(ctx, SearchService_ReadPage_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -186,11 +173,9 @@ type SearchServiceServer interface {
 	SearchText(context.Context, *SearchTextRequest) (*SearchTextResponse, error)
 	// QueryGraph traverses the references in the events that the principal can read.
 	QueryGraph(context.Context, *QueryGraphRequest) (*QueryGraphResponse, error)
-	// DescribeThreads returns reply statistics for threads that the principal can read.
-	DescribeThreads(context.Context, *DescribeThreadsRequest) (*DescribeThreadsResponse, error)
-	// QueryThread returns a page of the replies in a thread that the principal can read. Replies are
-	// ordered by created_at in either direction, with ties always broken by lowest ID.
-	QueryThread(context.Context, *QueryThreadRequest) (*QueryThreadResponse, error)
+	// ReadPage returns a page of a channel or a thread and everything that displays it, from one
+	// snapshot.
+	ReadPage(context.Context, *ReadPageRequest) (*ReadPageResponse, error)
 	// Count returns the number of distinct stored events that match.
 	Count(context.Context, *CountRequest) (*CountResponse, error)
 	// ListIDs returns the IDs of the stored events that match and that the principal can read, for
@@ -221,11 +206,8 @@ func (UnimplementedSearchServiceServer) SearchText(context.Context, *SearchTextR
 func (UnimplementedSearchServiceServer) QueryGraph(context.Context, *QueryGraphRequest) (*QueryGraphResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method QueryGraph not implemented")
 }
-func (UnimplementedSearchServiceServer) DescribeThreads(context.Context, *DescribeThreadsRequest) (*DescribeThreadsResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method DescribeThreads not implemented")
-}
-func (UnimplementedSearchServiceServer) QueryThread(context.Context, *QueryThreadRequest) (*QueryThreadResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method QueryThread not implemented")
+func (UnimplementedSearchServiceServer) ReadPage(context.Context, *ReadPageRequest) (*ReadPageResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReadPage not implemented")
 }
 func (UnimplementedSearchServiceServer) Count(context.Context, *CountRequest) (*CountResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Count not implemented")
@@ -306,38 +288,20 @@ func _SearchService_QueryGraph_Handler(srv interface{}, ctx context.Context, dec
 	return interceptor(ctx, in, info, handler)
 }
 
-func _SearchService_DescribeThreads_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(DescribeThreadsRequest)
+func _SearchService_ReadPage_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReadPageRequest)
 	if err := dec(in); err != nil {
 		return nil, err
 	}
 	if interceptor == nil {
-		return srv.(SearchServiceServer).DescribeThreads(ctx, in)
+		return srv.(SearchServiceServer).ReadPage(ctx, in)
 	}
 	info := &grpc.UnaryServerInfo{
 		Server:     srv,
-		FullMethod: SearchService_DescribeThreads_FullMethodName,
+		FullMethod: SearchService_ReadPage_FullMethodName,
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(SearchServiceServer).DescribeThreads(ctx, req.(*DescribeThreadsRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _SearchService_QueryThread_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(QueryThreadRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(SearchServiceServer).QueryThread(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: SearchService_QueryThread_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(SearchServiceServer).QueryThread(ctx, req.(*QueryThreadRequest))
+		return srv.(SearchServiceServer).ReadPage(ctx, req.(*ReadPageRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -448,12 +412,8 @@ var SearchService_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _SearchService_QueryGraph_Handler,
 		},
 		{
-			MethodName: "DescribeThreads",
-			Handler:    _SearchService_DescribeThreads_Handler,
-		},
-		{
-			MethodName: "QueryThread",
-			Handler:    _SearchService_QueryThread_Handler,
+			MethodName: "ReadPage",
+			Handler:    _SearchService_ReadPage_Handler,
 		},
 		{
 			MethodName: "Count",

@@ -21,188 +21,6 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// ReadTimelineRequest selects a page. With no anchor, it selects the newest one.
-type ReadTimelineRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// community is the tenant.
-	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
-	// reader is the authenticated key, 32 bytes.
-	Reader []byte `protobuf:"bytes,2,opt,name=reader,proto3" json:"reader,omitempty"`
-	// channel is the channel's h value.
-	Channel string `protobuf:"bytes,3,opt,name=channel,proto3" json:"channel,omitempty"`
-	// thread is the ID of the thread's root, or empty for the channel's top level.
-	Thread []byte `protobuf:"bytes,4,opt,name=thread,proto3" json:"thread,omitempty"`
-	// before is an anchor: the ID of an event that follows the page.
-	Before []byte `protobuf:"bytes,5,opt,name=before,proto3" json:"before,omitempty"`
-	// after is an anchor: the ID of an event that precedes the page.
-	After []byte `protobuf:"bytes,6,opt,name=after,proto3" json:"after,omitempty"`
-	// around is an anchor: the ID of an event in the middle of the page.
-	Around []byte `protobuf:"bytes,7,opt,name=around,proto3" json:"around,omitempty"`
-	// limit is the maximum number of events, at most 200. 0 means 50.
-	Limit uint32 `protobuf:"varint,8,opt,name=limit,proto3" json:"limit,omitempty"`
-	// kinds has at most 32 elements. The default is the kinds that count as unread.
-	Kinds         []uint32 `protobuf:"varint,9,rep,packed,name=kinds,proto3" json:"kinds,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ReadTimelineRequest) Reset() {
-	*x = ReadTimelineRequest{}
-	mi := &file_apiary_search_v1_timeline_proto_msgTypes[0]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ReadTimelineRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ReadTimelineRequest) ProtoMessage() {}
-
-func (x *ReadTimelineRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_timeline_proto_msgTypes[0]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ReadTimelineRequest.ProtoReflect.Descriptor instead.
-func (*ReadTimelineRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_timeline_proto_rawDescGZIP(), []int{0}
-}
-
-func (x *ReadTimelineRequest) GetCommunity() int64 {
-	if x != nil {
-		return x.Community
-	}
-	return 0
-}
-
-func (x *ReadTimelineRequest) GetReader() []byte {
-	if x != nil {
-		return x.Reader
-	}
-	return nil
-}
-
-func (x *ReadTimelineRequest) GetChannel() string {
-	if x != nil {
-		return x.Channel
-	}
-	return ""
-}
-
-func (x *ReadTimelineRequest) GetThread() []byte {
-	if x != nil {
-		return x.Thread
-	}
-	return nil
-}
-
-func (x *ReadTimelineRequest) GetBefore() []byte {
-	if x != nil {
-		return x.Before
-	}
-	return nil
-}
-
-func (x *ReadTimelineRequest) GetAfter() []byte {
-	if x != nil {
-		return x.After
-	}
-	return nil
-}
-
-func (x *ReadTimelineRequest) GetAround() []byte {
-	if x != nil {
-		return x.Around
-	}
-	return nil
-}
-
-func (x *ReadTimelineRequest) GetLimit() uint32 {
-	if x != nil {
-		return x.Limit
-	}
-	return 0
-}
-
-func (x *ReadTimelineRequest) GetKinds() []uint32 {
-	if x != nil {
-		return x.Kinds
-	}
-	return nil
-}
-
-// ReadTimelineResponse is a page. It ends early after 1 MiB on either side of the anchor.
-type ReadTimelineResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// events holds JSON, in arrival order.
-	Events [][]byte `protobuf:"bytes,1,rep,name=events,proto3" json:"events,omitempty"`
-	// has_older is true if the timeline continues before the page.
-	HasOlder bool `protobuf:"varint,2,opt,name=has_older,json=hasOlder,proto3" json:"has_older,omitempty"`
-	// has_newer is true if the timeline continues after the page.
-	HasNewer      bool `protobuf:"varint,3,opt,name=has_newer,json=hasNewer,proto3" json:"has_newer,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ReadTimelineResponse) Reset() {
-	*x = ReadTimelineResponse{}
-	mi := &file_apiary_search_v1_timeline_proto_msgTypes[1]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ReadTimelineResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ReadTimelineResponse) ProtoMessage() {}
-
-func (x *ReadTimelineResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_timeline_proto_msgTypes[1]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ReadTimelineResponse.ProtoReflect.Descriptor instead.
-func (*ReadTimelineResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_timeline_proto_rawDescGZIP(), []int{1}
-}
-
-func (x *ReadTimelineResponse) GetEvents() [][]byte {
-	if x != nil {
-		return x.Events
-	}
-	return nil
-}
-
-func (x *ReadTimelineResponse) GetHasOlder() bool {
-	if x != nil {
-		return x.HasOlder
-	}
-	return false
-}
-
-func (x *ReadTimelineResponse) GetHasNewer() bool {
-	if x != nil {
-		return x.HasNewer
-	}
-	return false
-}
-
 // CountUnreadRequest selects a user.
 type CountUnreadRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -218,7 +36,7 @@ type CountUnreadRequest struct {
 
 func (x *CountUnreadRequest) Reset() {
 	*x = CountUnreadRequest{}
-	mi := &file_apiary_search_v1_timeline_proto_msgTypes[2]
+	mi := &file_apiary_search_v1_timeline_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -230,7 +48,7 @@ func (x *CountUnreadRequest) String() string {
 func (*CountUnreadRequest) ProtoMessage() {}
 
 func (x *CountUnreadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_timeline_proto_msgTypes[2]
+	mi := &file_apiary_search_v1_timeline_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -243,7 +61,7 @@ func (x *CountUnreadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountUnreadRequest.ProtoReflect.Descriptor instead.
 func (*CountUnreadRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_timeline_proto_rawDescGZIP(), []int{2}
+	return file_apiary_search_v1_timeline_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *CountUnreadRequest) GetCommunity() int64 {
@@ -282,7 +100,7 @@ type CountUnreadResponse struct {
 
 func (x *CountUnreadResponse) Reset() {
 	*x = CountUnreadResponse{}
-	mi := &file_apiary_search_v1_timeline_proto_msgTypes[3]
+	mi := &file_apiary_search_v1_timeline_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -294,7 +112,7 @@ func (x *CountUnreadResponse) String() string {
 func (*CountUnreadResponse) ProtoMessage() {}
 
 func (x *CountUnreadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_timeline_proto_msgTypes[3]
+	mi := &file_apiary_search_v1_timeline_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -307,7 +125,7 @@ func (x *CountUnreadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountUnreadResponse.ProtoReflect.Descriptor instead.
 func (*CountUnreadResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_timeline_proto_rawDescGZIP(), []int{3}
+	return file_apiary_search_v1_timeline_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *CountUnreadResponse) GetTimelines() []*UnreadTimeline {
@@ -354,7 +172,7 @@ type UnreadTimeline struct {
 
 func (x *UnreadTimeline) Reset() {
 	*x = UnreadTimeline{}
-	mi := &file_apiary_search_v1_timeline_proto_msgTypes[4]
+	mi := &file_apiary_search_v1_timeline_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -366,7 +184,7 @@ func (x *UnreadTimeline) String() string {
 func (*UnreadTimeline) ProtoMessage() {}
 
 func (x *UnreadTimeline) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_timeline_proto_msgTypes[4]
+	mi := &file_apiary_search_v1_timeline_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -379,7 +197,7 @@ func (x *UnreadTimeline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnreadTimeline.ProtoReflect.Descriptor instead.
 func (*UnreadTimeline) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_timeline_proto_rawDescGZIP(), []int{4}
+	return file_apiary_search_v1_timeline_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *UnreadTimeline) GetChannel() string {
@@ -446,7 +264,7 @@ type CompleteIDRequest struct {
 
 func (x *CompleteIDRequest) Reset() {
 	*x = CompleteIDRequest{}
-	mi := &file_apiary_search_v1_timeline_proto_msgTypes[5]
+	mi := &file_apiary_search_v1_timeline_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -458,7 +276,7 @@ func (x *CompleteIDRequest) String() string {
 func (*CompleteIDRequest) ProtoMessage() {}
 
 func (x *CompleteIDRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_timeline_proto_msgTypes[5]
+	mi := &file_apiary_search_v1_timeline_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -471,7 +289,7 @@ func (x *CompleteIDRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompleteIDRequest.ProtoReflect.Descriptor instead.
 func (*CompleteIDRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_timeline_proto_rawDescGZIP(), []int{5}
+	return file_apiary_search_v1_timeline_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *CompleteIDRequest) GetCommunity() int64 {
@@ -506,7 +324,7 @@ type CompleteIDResponse struct {
 
 func (x *CompleteIDResponse) Reset() {
 	*x = CompleteIDResponse{}
-	mi := &file_apiary_search_v1_timeline_proto_msgTypes[6]
+	mi := &file_apiary_search_v1_timeline_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -518,7 +336,7 @@ func (x *CompleteIDResponse) String() string {
 func (*CompleteIDResponse) ProtoMessage() {}
 
 func (x *CompleteIDResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_timeline_proto_msgTypes[6]
+	mi := &file_apiary_search_v1_timeline_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -531,7 +349,7 @@ func (x *CompleteIDResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompleteIDResponse.ProtoReflect.Descriptor instead.
 func (*CompleteIDResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_timeline_proto_rawDescGZIP(), []int{6}
+	return file_apiary_search_v1_timeline_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *CompleteIDResponse) GetIds() [][]byte {
@@ -545,21 +363,7 @@ var File_apiary_search_v1_timeline_proto protoreflect.FileDescriptor
 
 const file_apiary_search_v1_timeline_proto_rawDesc = "" +
 	"\n" +
-	"\x1fapiary/search/v1/timeline.proto\x12\x10apiary.search.v1\"\xef\x01\n" +
-	"\x13ReadTimelineRequest\x12\x1c\n" +
-	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x16\n" +
-	"\x06reader\x18\x02 \x01(\fR\x06reader\x12\x18\n" +
-	"\achannel\x18\x03 \x01(\tR\achannel\x12\x16\n" +
-	"\x06thread\x18\x04 \x01(\fR\x06thread\x12\x16\n" +
-	"\x06before\x18\x05 \x01(\fR\x06before\x12\x14\n" +
-	"\x05after\x18\x06 \x01(\fR\x05after\x12\x16\n" +
-	"\x06around\x18\a \x01(\fR\x06around\x12\x14\n" +
-	"\x05limit\x18\b \x01(\rR\x05limit\x12\x14\n" +
-	"\x05kinds\x18\t \x03(\rR\x05kinds\"h\n" +
-	"\x14ReadTimelineResponse\x12\x16\n" +
-	"\x06events\x18\x01 \x03(\fR\x06events\x12\x1b\n" +
-	"\thas_older\x18\x02 \x01(\bR\bhasOlder\x12\x1b\n" +
-	"\thas_newer\x18\x03 \x01(\bR\bhasNewer\"f\n" +
+	"\x1fapiary/search/v1/timeline.proto\x12\x10apiary.search.v1\"f\n" +
 	"\x12CountUnreadRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x16\n" +
 	"\x06reader\x18\x02 \x01(\fR\x06reader\x12\x1a\n" +
@@ -584,9 +388,8 @@ const file_apiary_search_v1_timeline_proto_rawDesc = "" +
 	"\x06reader\x18\x02 \x01(\fR\x06reader\x12\x16\n" +
 	"\x06prefix\x18\x03 \x01(\tR\x06prefix\"&\n" +
 	"\x12CompleteIDResponse\x12\x10\n" +
-	"\x03ids\x18\x01 \x03(\fR\x03ids2\xa5\x02\n" +
-	"\x0fTimelineService\x12]\n" +
-	"\fReadTimeline\x12%.apiary.search.v1.ReadTimelineRequest\x1a&.apiary.search.v1.ReadTimelineResponse\x12Z\n" +
+	"\x03ids\x18\x01 \x03(\fR\x03ids2\xc6\x01\n" +
+	"\x0fTimelineService\x12Z\n" +
 	"\vCountUnread\x12$.apiary.search.v1.CountUnreadRequest\x1a%.apiary.search.v1.CountUnreadResponse\x12W\n" +
 	"\n" +
 	"CompleteID\x12#.apiary.search.v1.CompleteIDRequest\x1a$.apiary.search.v1.CompleteIDResponseBDZBgithub.com/apiary-relay/apiary/proto/gen/apiary/search/v1;searchv1b\x06proto3"
@@ -603,26 +406,22 @@ func file_apiary_search_v1_timeline_proto_rawDescGZIP() []byte {
 	return file_apiary_search_v1_timeline_proto_rawDescData
 }
 
-var file_apiary_search_v1_timeline_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_apiary_search_v1_timeline_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_apiary_search_v1_timeline_proto_goTypes = []any{
-	(*ReadTimelineRequest)(nil),  // 0: apiary.search.v1.ReadTimelineRequest
-	(*ReadTimelineResponse)(nil), // 1: apiary.search.v1.ReadTimelineResponse
-	(*CountUnreadRequest)(nil),   // 2: apiary.search.v1.CountUnreadRequest
-	(*CountUnreadResponse)(nil),  // 3: apiary.search.v1.CountUnreadResponse
-	(*UnreadTimeline)(nil),       // 4: apiary.search.v1.UnreadTimeline
-	(*CompleteIDRequest)(nil),    // 5: apiary.search.v1.CompleteIDRequest
-	(*CompleteIDResponse)(nil),   // 6: apiary.search.v1.CompleteIDResponse
+	(*CountUnreadRequest)(nil),  // 0: apiary.search.v1.CountUnreadRequest
+	(*CountUnreadResponse)(nil), // 1: apiary.search.v1.CountUnreadResponse
+	(*UnreadTimeline)(nil),      // 2: apiary.search.v1.UnreadTimeline
+	(*CompleteIDRequest)(nil),   // 3: apiary.search.v1.CompleteIDRequest
+	(*CompleteIDResponse)(nil),  // 4: apiary.search.v1.CompleteIDResponse
 }
 var file_apiary_search_v1_timeline_proto_depIdxs = []int32{
-	4, // 0: apiary.search.v1.CountUnreadResponse.timelines:type_name -> apiary.search.v1.UnreadTimeline
-	0, // 1: apiary.search.v1.TimelineService.ReadTimeline:input_type -> apiary.search.v1.ReadTimelineRequest
-	2, // 2: apiary.search.v1.TimelineService.CountUnread:input_type -> apiary.search.v1.CountUnreadRequest
-	5, // 3: apiary.search.v1.TimelineService.CompleteID:input_type -> apiary.search.v1.CompleteIDRequest
-	1, // 4: apiary.search.v1.TimelineService.ReadTimeline:output_type -> apiary.search.v1.ReadTimelineResponse
-	3, // 5: apiary.search.v1.TimelineService.CountUnread:output_type -> apiary.search.v1.CountUnreadResponse
-	6, // 6: apiary.search.v1.TimelineService.CompleteID:output_type -> apiary.search.v1.CompleteIDResponse
-	4, // [4:7] is the sub-list for method output_type
-	1, // [1:4] is the sub-list for method input_type
+	2, // 0: apiary.search.v1.CountUnreadResponse.timelines:type_name -> apiary.search.v1.UnreadTimeline
+	0, // 1: apiary.search.v1.TimelineService.CountUnread:input_type -> apiary.search.v1.CountUnreadRequest
+	3, // 2: apiary.search.v1.TimelineService.CompleteID:input_type -> apiary.search.v1.CompleteIDRequest
+	1, // 3: apiary.search.v1.TimelineService.CountUnread:output_type -> apiary.search.v1.CountUnreadResponse
+	4, // 4: apiary.search.v1.TimelineService.CompleteID:output_type -> apiary.search.v1.CompleteIDResponse
+	3, // [3:5] is the sub-list for method output_type
+	1, // [1:3] is the sub-list for method input_type
 	1, // [1:1] is the sub-list for extension type_name
 	1, // [1:1] is the sub-list for extension extendee
 	0, // [0:1] is the sub-list for field type_name
@@ -639,7 +438,7 @@ func file_apiary_search_v1_timeline_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_search_v1_timeline_proto_rawDesc), len(file_apiary_search_v1_timeline_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

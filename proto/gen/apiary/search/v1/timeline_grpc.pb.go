@@ -19,20 +19,16 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	TimelineService_ReadTimeline_FullMethodName = "/apiary.search.v1.TimelineService/ReadTimeline"
-	TimelineService_CountUnread_FullMethodName  = "/apiary.search.v1.TimelineService/CountUnread"
-	TimelineService_CompleteID_FullMethodName   = "/apiary.search.v1.TimelineService/CompleteID"
+	TimelineService_CountUnread_FullMethodName = "/apiary.search.v1.TimelineService/CountUnread"
+	TimelineService_CompleteID_FullMethodName  = "/apiary.search.v1.TimelineService/CompleteID"
 )
 
 // TimelineServiceClient is the client API for TimelineService service.
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// TimelineService reads channels and threads in arrival order. All calls are idempotent.
+// TimelineService answers questions about the messages of one reader. All calls are idempotent.
 type TimelineServiceClient interface {
-	// ReadTimeline returns a page of a channel's top level or of a thread. It fails with NOT_FOUND if
-	// the channel or the anchor is missing or hidden.
-	ReadTimeline(ctx context.Context, in *ReadTimelineRequest, opts ...grpc.CallOption) (*ReadTimelineResponse, error)
 	// CountUnread summarizes what a user has not read. It uses one statement.
 	CountUnread(ctx context.Context, in *CountUnreadRequest, opts ...grpc.CallOption) (*CountUnreadResponse, error)
 	// CompleteID returns the IDs of the readable events that start with a prefix.
@@ -45,16 +41,6 @@ type timelineServiceClient struct {
 
 func NewTimelineServiceClient(cc grpc.ClientConnInterface) TimelineServiceClient {
 	return &timelineServiceClient{cc}
-}
-
-func (c *timelineServiceClient) ReadTimeline(ctx context.Context, in *ReadTimelineRequest, opts ...grpc.CallOption) (*ReadTimelineResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ReadTimelineResponse)
-	err := c.cc.Invoke(ctx, TimelineService_ReadTimeline_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
 }
 
 func (c *timelineServiceClient) CountUnread(ctx context.Context, in *CountUnreadRequest, opts ...grpc.CallOption) (*CountUnreadResponse, error) {
@@ -81,11 +67,8 @@ func (c *timelineServiceClient) CompleteID(ctx context.Context, in *CompleteIDRe
 // All implementations must embed UnimplementedTimelineServiceServer
 // for forward compatibility.
 //
-// TimelineService reads channels and threads in arrival order. All calls are idempotent.
+// TimelineService answers questions about the messages of one reader. All calls are idempotent.
 type TimelineServiceServer interface {
-	// ReadTimeline returns a page of a channel's top level or of a thread. It fails with NOT_FOUND if
-	// the channel or the anchor is missing or hidden.
-	ReadTimeline(context.Context, *ReadTimelineRequest) (*ReadTimelineResponse, error)
 	// CountUnread summarizes what a user has not read. It uses one statement.
 	CountUnread(context.Context, *CountUnreadRequest) (*CountUnreadResponse, error)
 	// CompleteID returns the IDs of the readable events that start with a prefix.
@@ -100,9 +83,6 @@ type TimelineServiceServer interface {
 // pointer dereference when methods are called.
 type UnimplementedTimelineServiceServer struct{}
 
-func (UnimplementedTimelineServiceServer) ReadTimeline(context.Context, *ReadTimelineRequest) (*ReadTimelineResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ReadTimeline not implemented")
-}
 func (UnimplementedTimelineServiceServer) CountUnread(context.Context, *CountUnreadRequest) (*CountUnreadResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method CountUnread not implemented")
 }
@@ -128,24 +108,6 @@ func RegisterTimelineServiceServer(s grpc.ServiceRegistrar, srv TimelineServiceS
 		t.testEmbeddedByValue()
 	}
 	s.RegisterService(&TimelineService_ServiceDesc, srv)
-}
-
-func _TimelineService_ReadTimeline_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ReadTimelineRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(TimelineServiceServer).ReadTimeline(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: TimelineService_ReadTimeline_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(TimelineServiceServer).ReadTimeline(ctx, req.(*ReadTimelineRequest))
-	}
-	return interceptor(ctx, in, info, handler)
 }
 
 func _TimelineService_CountUnread_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
@@ -191,10 +153,6 @@ var TimelineService_ServiceDesc = grpc.ServiceDesc{
 	ServiceName: "apiary.search.v1.TimelineService",
 	HandlerType: (*TimelineServiceServer)(nil),
 	Methods: []grpc.MethodDesc{
-		{
-			MethodName: "ReadTimeline",
-			Handler:    _TimelineService_ReadTimeline_Handler,
-		},
 		{
 			MethodName: "CountUnread",
 			Handler:    _TimelineService_CountUnread_Handler,

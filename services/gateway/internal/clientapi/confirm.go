@@ -1,0 +1,46 @@
+package clientapi
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/services/gateway/internal/query"
+)
+
+// selfCheckingReads are the routes that have no effect, and whose data comes only from statements that
+// apply the access rules. A key that had access recently calls them without a separate check (ADR 126).
+var selfCheckingReads = []*api.Route{
+	api.QueryEvents.Route, api.GetHistory.Route, api.GetUnread.Route, api.SearchText.Route,
+}
+
+// serveFunc handles a request's verified body. The response is sent only if the whole gate succeeds.
+type serveFunc = func(ctx context.Context, body []byte) error
+
+// chargeRead applies the limits of authorizeMember to one of selfCheckingReads.
+func (a *API) chargeRead(req request) error {
+	if err := a.Limiter.CheckHTTPRequest(req.limitKey(), time.Now()); err != nil {
+		return err
+	}
+	return a.chargeMember(req)
+}
+
+// confirmAccess wraps one of selfCheckingReads. Unless the read shows that the key still has access, the
+// separate check follows it. For example, a key that was just banned gets "banned", not an empty page.
+func (a *API) confirmAccess(serve serveFunc) serveFunc {
+	return func(ctx context.Context, body []byte) error {
+		req := a.newRequest(ctx, httpapi.CallerFrom(ctx))
+		ctx, confirmed := query.WatchAccess(ctx, req.PubKey)
+		err := serve(ctx, body)
+		outages := []fault.Reason{fault.Overloaded, fault.Timeout, fault.Canceled}
+		if confirmed() || slices.Contains(outages, fault.ReasonOf(err)) {
+			return err
+		}
+		_, denial := a.Authz.Authorize(ctx, req.community, req.client, req.PubKey, nil, nil)
+		return cmp.Or(denial, err)
+	}
+}

@@ -1,0 +1,56 @@
+package store
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/services/search/internal/plan"
+)
+
+// Snapshot is a read-only transaction, for statements that depend on the results of earlier ones. It is
+// not safe for concurrent use.
+type Snapshot struct {
+	Conn      *pgx.Conn
+	onReplica bool
+}
+
+// InSnapshot is like [Store.Read], but all of fn's statements see the same data and access rules.
+func (s *Store) InSnapshot(ctx context.Context, fn func(context.Context, Snapshot) error) error {
+	return s.Read(ctx, func(ctx context.Context, conn *pgx.Conn) error {
+		onReplica := inTransaction(conn) // see readFunc
+		if !onReplica {
+			if _, err := sqlBegin().Exec(ctx, conn); err != nil {
+				return fmt.Errorf("begin snapshot: %w", err)
+			}
+		}
+		if err := fn(ctx, Snapshot{conn, onReplica}); err != nil {
+			recoverConn(ctx, conn)
+			return err
+		}
+		_, err := sqlCommit().Exec(ctx, conn)
+		return err
+	})
+}
+
+// Query is like [Store.Query].
+func (s Snapshot) Query(
+	ctx context.Context, r access.Reader, channels []string, plans []plan.Plan, observe Observer,
+) (Start, [][]Event, error) {
+	return query(ctx, s.runBatch, reading{reader: r, channels: channels, plans: plans, observe: observe})
+}
+
+// runBatch is like [Store.runBatch].
+func (s Snapshot) runBatch(ctx context.Context, r reading) (h head, err error) {
+	r.reset()
+	b := &pgx.Batch{}
+	r.queue(b, &h)
+	if err := s.Conn.SendBatch(ctx, b).Close(); err != nil || s.onReplica {
+		return h, err
+	}
+	return h, h.requirePrimary()
+}
+
+func inTransaction(conn *pgx.Conn) bool { return conn.PgConn().TxStatus() != 'I' }
