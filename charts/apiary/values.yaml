@@ -41,6 +41,8 @@ postgres:
   urlKey: url
   # -- Read each service's URL from the Secret key named after it, such as ingest. Required with PgBouncer.
   perServiceLogins: false
+  # -- Fail the migration if the maximum number of pods could exhaust Postgres's connections. Turn it off with PgBouncer.
+  checkConnections: true
   # -- Secret whose entry ca.crt verifies the server. It sets sslmode=verify-full, unless a URL has its own.
   caSecret: ""
   migration:

@@ -5,11 +5,9 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/stdlib"
 	"github.com/pressly/goose/v3"
 	"github.com/pressly/goose/v3/lock"
@@ -29,9 +27,6 @@ var (
 	// ErrSchemaTooNew means that a later release changed the database in a way that this program cannot
 	// handle.
 	ErrSchemaTooNew = errors.New("the database was upgraded by a newer release of Apiary")
-	// ErrPooled means that an operation that needs its own session was attempted through a pooler.
-	ErrPooled = errors.New("migrations hold a session lock and cannot run through a connection pooler; " +
-		"connect directly to Postgres")
 )
 
 const (
@@ -54,26 +49,34 @@ const (
 // ErrSchemaIncompatible or ErrSchemaTooNew.
 func Migrate(ctx context.Context, url string) error {
 	return withProvider(ctx, url, func(p *goose.Provider) error {
-		_, err := p.Up(ctx)
+		err := upOneByOne(ctx, p)
 		for n := 1; code(err) == codeLockNotAvailable && n < migrationAttempts; n++ {
 			if !lifecycle.Sleep(ctx, migrationPause) {
 				break
 			}
-			_, err = p.Up(ctx)
+			err = upOneByOne(ctx, p)
 		}
 		if code(err) == codeLockNotAvailable {
 			return fmt.Errorf("migrate up: %w; a long transaction, such as a backup, is using the table; "+
 				"try again when it has ended", err)
-		}
-		if code(err) == codePrivilege {
-			return fmt.Errorf("migrate up: %w; connect as the database's owner, and if it cannot create or "+
-				"grant the service roles, have an administrator run the output of `apiary migrate roles OWNER` first", err)
 		}
 		if err != nil {
 			return fmt.Errorf("migrate up: %w", err)
 		}
 		return nil
 	})
+}
+
+// upOneByOne has the session set up again for each migration, because RESET in an earlier one restores
+// the database's default.
+func upOneByOne(ctx context.Context, p *goose.Provider) (err error) {
+	for err == nil {
+		_, err = p.UpByOne(ctx)
+	}
+	if errors.Is(err, goose.ErrNoNextVersion) {
+		return nil
+	}
+	return err
 }
 
 // MigrationStatus describes one migration.
@@ -103,34 +106,36 @@ func Migrations(ctx context.Context, url string) ([]MigrationStatus, error) {
 }
 
 func withProvider(ctx context.Context, url string, use func(*goose.Provider) error) error {
-	cfg, err := pgx.ParseConfig(url)
+	session := Session{
+		Name: "apiary-migrate", Settings: Settings{"lock_timeout": migrationLockTimeout}, Unlimited: true, HoldsLocks: true,
+	}
+	pc, err := session.Config(url)
 	if err != nil {
-		return fmt.Errorf("parse postgres url: %w", err)
+		return err
 	}
-	cfg.RuntimeParams["application_name"] = "apiary-migrate"
-	cfg.RuntimeParams["lock_timeout"] = migrationLockTimeout
-	if cfg.ValidateConnect == nil {
-		cfg.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsPrimary
-	}
-	conn, err := pgx.ConnectConfig(ctx, cfg)
-	if err != nil && strings.Contains(err.Error(), "unsupported startup parameter") { // from PgBouncer
-		return ErrPooled
-	}
+	conn, err := session.Connect(ctx, url)
 	if err != nil {
-		return fmt.Errorf("connect to postgres: %w", err)
+		return err
 	}
 	// Check for an incompatible schema first, because goose creates its table on any call.
 	_, err = SchemaVersion(ctx, conn)
 	if err := errors.Join(err, conn.Close(ctx)); err != nil {
 		return err
 	}
-	db := stdlib.OpenDB(*cfg)
+	db := stdlib.OpenDB(*pc.ConnConfig,
+		stdlib.OptionAfterConnect(pc.AfterConnect), stdlib.OptionResetSession(pc.AfterConnect))
 	defer db.Close() //nolint:errcheck // all work is already committed
 	provider, err := newProvider(db)
 	if err != nil {
 		return err
 	}
-	return use(provider)
+	err = use(provider)
+	if code(err) == codePrivilege {
+		return fmt.Errorf("%w; the user %s must own the database (ALTER DATABASE ... OWNER TO), and if it cannot create "+
+			"or grant the service roles, have an administrator run the output of `apiary migrate roles OWNER` first",
+			err, pc.ConnConfig.User)
+	}
+	return err
 }
 
 func newProvider(db *sql.DB) (*goose.Provider, error) {

@@ -25,7 +25,7 @@ const responseGrace = 5 * time.Second
 
 // Config configures a connection pool.
 type Config struct {
-	URL              config.Secret `help:"Postgres URL, such as postgres://user:password@host:5432/apiary. The user must be a member of the service roles. If unset, the all-in-one runs its own server." env:"DATABASE_URL" placeholder:"URL"`
+	URL              config.Secret `help:"Postgres URL, such as postgres://user:password@host:5432/apiary. The user must be a member of the service roles. Behind a transaction pooler, add ?pool_mode=transaction. If unset, the all-in-one runs its own server." env:"DATABASE_URL" placeholder:"URL"`
 	MaxConns         int32         `help:"Maximum number of connections per service." default:"10"`
 	StatementTimeout time.Duration `help:"Maximum duration of a SQL statement. 0 disables the timeout." default:"10s" min:"0" advanced:""`
 
@@ -92,32 +92,28 @@ func NewPool(ctx context.Context, cfg Config, opts PoolOptions) (*pgxpool.Pool, 
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("configure postgres: %w", err)
 	}
-	pc, err := pgxpool.ParseConfig(cfg.URL.Reveal())
+	pc, err := Session{
+		Name: cfg.AppName, Role: cfg.Role, Settings: cfg.sessionSettings(cfg.Role), Unlimited: true,
+		ReadOnly: opts.ReadOnly, Standby: opts.Standby,
+	}.Config(cfg.URL.Reveal())
 	if err != nil {
-		return nil, fmt.Errorf("parse postgres url: %w", err)
+		return nil, err
 	}
 	pc.MaxConns = cfg.MaxConns
 	pc.MaxConnLifetime = time.Hour
 	pc.MaxConnLifetimeJitter = 10 * time.Minute
 	pc.ConnConfig.ConnectTimeout = cfg.ConnectTimeout
-	params := pc.ConnConfig.RuntimeParams
-	params["application_name"] = cfg.AppName
-	params["timezone"] = "UTC"
 	pc.ConnConfig.OnNotice = failUnreplicatedCommit
-	if opts.Standby {
-		pc.ConnConfig.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsStandby
-	} else if pc.ConnConfig.ValidateConnect == nil {
-		pc.ConnConfig.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsPrimary
-	}
 	if cfg.StatementTimeout > 0 {
 		guardConnections(pc.ConnConfig, cfg.StatementTimeout+responseGrace)
 	}
+	setUp := pc.AfterConnect
 	pc.AfterConnect = func(ctx context.Context, conn *pgx.Conn) error {
-		if err := cfg.configure(ctx, conn, opts.ReadOnly); err != nil || opts.OnSchemaTooNew == nil {
-			return err
-		}
 		ctx, cancel := context.WithTimeout(ctx, cfg.ConnectTimeout)
 		defer cancel()
+		if err := setUp(ctx, conn); err != nil || opts.OnSchemaTooNew == nil {
+			return err
+		}
 		err := checkOldestVersion(ctx, conn)
 		if errors.Is(err, ErrSchemaTooNew) {
 			opts.OnSchemaTooNew(err)

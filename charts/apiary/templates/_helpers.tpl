@@ -11,6 +11,21 @@ workflow: {port: 7405, protocol: grpc, postgres: true, nats: true, calls: [inges
 media: {port: 7406, protocol: grpc, postgres: true, nats: true, calls: [ingest], operators: true}
 {{- end -}}
 
+{{- /* The connections that the release can open at its maximum size, with one more pod per service for a
+rolling update. The migration and a backup take four, and each workflow pod has one outside its pool. */ -}}
+{{- define "apiary.postgresConnections" -}}
+{{- $total := 4 -}}
+{{- range $name, $component := include "apiary.components" . | fromYaml -}}
+{{- if $component.postgres -}}
+{{- $s := include "apiary.settings" (dict "root" $ "name" $name) | fromYaml -}}
+{{- $pods := add1 (ternary $s.autoscaling.maxReplicas $s.replicas $s.autoscaling.enabled) -}}
+{{- $pool := get (default dict $s.config) "postgres.max-conns" | default (eq $name "search" | ternary 16 10) -}}
+{{- $total = add $total (mul $pods (add $pool (eq $name "workflow" | ternary 1 0))) -}}
+{{- end -}}
+{{- end -}}
+{{- $total -}}
+{{- end -}}
+
 {{- define "apiary.adminPort" -}}9090{{- end -}}
 
 {{- define "apiary.name" -}}

@@ -72,7 +72,7 @@ spec:
         - name: postgres
           image: {{ $e.postgres.image }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
-          args: [-c, max_connections=200]
+          args: [-c, max_connections={{ max 200 (add 3 (include "apiary.postgresConnections" $)) }}]
           securityContext:
             {{- include "apiary.containerSecurity" . | nindent 12 }}
           env:

@@ -67,7 +67,7 @@ spec:
     - name: migrate
       image: {{ include "apiary.image" (dict "root" .root "name" "apiary") }}
       imagePullPolicy: {{ include "apiary.pullPolicy" $v.image }}
-      args: [migrate, up]
+      args: [migrate, up{{ if and $v.postgres.checkConnections (not $v.evaluation.enabled) }}, --connections={{ include "apiary.postgresConnections" .root }}{{ end }}]
       securityContext:
         {{- include "apiary.containerSecurity" . | nindent 8 }}
       env:

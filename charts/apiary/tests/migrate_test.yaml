@@ -27,3 +27,16 @@ tests:
     set: {migrations.enabled: false}
     asserts:
       - hasDocuments: {count: 0}
+  - it: requires the connections of the maximum number of pods
+    set:
+      search.autoscaling: {enabled: true, maxReplicas: 9}
+      ingest.config: {postgres.max-conns: 20}
+    documentSelector: {path: kind, value: Job}
+    asserts:
+      # 10 * 16 for search, 3 * 20 for ingest, 3 * 11 for workflow, 3 * 10 for audit, 2 * 10 for media, and 4
+      - equal: {path: "spec.template.spec.containers[0].args", value: [migrate, up, --connections=307]}
+  - it: leaves the connection limit to a pooler
+    set: {postgres.checkConnections: false}
+    documentSelector: {path: kind, value: Job}
+    asserts:
+      - equal: {path: "spec.template.spec.containers[0].args", value: [migrate, up]}

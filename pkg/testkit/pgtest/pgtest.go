@@ -81,10 +81,11 @@ func URL(tb testing.TB) string {
 	return database(tb, template)
 }
 
-// Empty creates a separate database with no migrations applied and returns its URL.
-func Empty(tb testing.TB) string {
+// Empty creates a separate database with no migrations applied and returns its URL. options are
+// clauses of CREATE DATABASE, such as "LOCALE 'C'".
+func Empty(tb testing.TB, options ...string) string {
 	tb.Helper()
-	return create(tb, func(context.Context, *pgx.Conn, *url.URL) (string, error) { return "template0", nil })
+	return create(tb, func(context.Context, *pgx.Conn, *url.URL) (string, error) { return "template0", nil }, options...)
 }
 
 func database(tb testing.TB, source func(context.Context, *pgx.Conn, *url.URL) (string, error)) string {
@@ -99,7 +100,9 @@ func database(tb testing.TB, source func(context.Context, *pgx.Conn, *url.URL) (
 }
 
 // create clones the database named by source and drops the clone when the test ends.
-func create(tb testing.TB, source func(context.Context, *pgx.Conn, *url.URL) (string, error)) string {
+func create(
+	tb testing.TB, source func(context.Context, *pgx.Conn, *url.URL) (string, error), options ...string,
+) string {
 	tb.Helper()
 	server := serverURL(tb)
 	name := "apiary_test_" + strings.ToLower(rand.Text()[:16])
@@ -108,7 +111,7 @@ func create(tb testing.TB, source func(context.Context, *pgx.Conn, *url.URL) (st
 		if err != nil {
 			return err
 		}
-		return exec(ctx, conn, "CREATE DATABASE %s TEMPLATE %s STRATEGY FILE_COPY", name, from)
+		return exec(ctx, conn, "CREATE DATABASE %s TEMPLATE %s STRATEGY FILE_COPY "+strings.Join(options, " "), name, from)
 	})
 	tb.Cleanup(func() {
 		admin(tb, server, func(ctx context.Context, conn *pgx.Conn) error {

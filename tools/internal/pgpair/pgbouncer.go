@@ -45,7 +45,7 @@ func (p *Pair) poolerDir() string { return filepath.Join(p.cfg.DataDir, "pgbounc
 // PooledURL returns a URL that reaches the primary through PgBouncer. It avoids named prepared
 // statements, which require PgBouncer 1.21.
 func (p *Pair) PooledURL(user string) string {
-	return socketURL(user, p.poolerDir()) + "&default_query_exec_mode=cache_describe"
+	return socketURL(user, p.poolerDir()) + "&pool_mode=transaction&default_query_exec_mode=cache_describe"
 }
 
 // PgBouncer configures a transaction pooler that follows the primary. The caller runs the returned

@@ -26,9 +26,14 @@ func (f *databaseFlags) Validate() error {
 
 type migrateUpCmd struct {
 	databaseFlags `embed:""`
+
+	Connections int `help:"Fail before migrating unless the database allows this many connections." env:"-" placeholder:"N"`
 }
 
 func (c *migrateUpCmd) Run(ctx context.Context, env command.Env) error {
+	if err := operator.CheckConnections(ctx, c.URL.Reveal(), c.Connections); err != nil {
+		return err
+	}
 	return operator.MigrateUp(ctx, c.URL.Reveal(), env)
 }
 

@@ -2,11 +2,22 @@ package operator
 
 import (
 	"context"
+	"fmt"
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
+
+// CheckConnections fails unless the database allows the given number of connections.
+func CheckConnections(ctx context.Context, url string, needed int) error {
+	limit, err := postgres.ConnectionLimit(ctx, url)
+	if err != nil || needed <= limit {
+		return err
+	}
+	return fmt.Errorf("the services can open %d connections, but the database allows %d; raise max_connections, "+
+		"lower --postgres.max-conns or the maximum number of replicas, or use a transaction pooler", needed, limit)
+}
 
 // MigrateUp applies pending migrations and prints their names.
 func MigrateUp(ctx context.Context, url string, env command.Env) error {

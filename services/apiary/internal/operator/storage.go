@@ -91,11 +91,10 @@ func (f *StorageFlags) with(ctx context.Context, env command.Env, create bool, d
 		return err
 	}
 	connect := func(url string) error {
-		cfg, err := pgxpool.ParseConfig(url)
+		cfg, err := postgres.Session{Name: "apiary-backup", Unlimited: true}.Config(url)
 		if err != nil {
 			return err
 		}
-		cfg.ConnConfig.RuntimeParams["application_name"] = "apiary-backup"
 		cfg.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe // works through any pooler
 		cfg.MaxConns = 2
 		db, err := pgxpool.NewWithConfig(ctx, cfg)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/postgres"
 )
 
 // appNamePrefix starts the application_name of the lock session. The PID and hostname follow.
@@ -84,23 +85,17 @@ func acquireInstanceLock(ctx context.Context, url config.Secret, log *slog.Logge
 func (l *instanceLock) try(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, lockQueryTimeout)
 	defer cancel()
-	cfg, err := pgx.ParseConfig(l.url.Reveal())
-	if err != nil {
-		return fmt.Errorf("parse postgres url: %w", err)
-	}
 	host, err := os.Hostname()
 	if err != nil {
 		host = "unknown host"
 	}
-	cfg.RuntimeParams["application_name"] = fmt.Sprintf("%s%d on %.40s", appNamePrefix, os.Getpid(), host)
-	cfg.RuntimeParams["idle_session_timeout"] = "0"
-	// If this machine disappears, Postgres releases the lock within 30 seconds.
-	cfg.RuntimeParams["tcp_keepalives_idle"] = "10"
-	cfg.RuntimeParams["tcp_keepalives_interval"] = "5"
-	cfg.RuntimeParams["tcp_keepalives_count"] = "3"
-	conn, err := pgx.ConnectConfig(ctx, cfg)
+	conn, err := postgres.Session{
+		Name: fmt.Sprintf("%s%d on %.40s", appNamePrefix, os.Getpid(), host), Unlimited: true, HoldsLocks: true,
+		// If this machine disappears, Postgres releases the lock within 30 seconds.
+		Settings: postgres.Settings{"tcp_keepalives_idle": "10", "tcp_keepalives_interval": "5", "tcp_keepalives_count": "3"},
+	}.Connect(ctx, l.url.Reveal())
 	if err != nil {
-		return fmt.Errorf("connect to Postgres: %w", err)
+		return err
 	}
 	own, err := tryAdvisoryLock(ctx, conn)
 	if err != nil {
@@ -207,7 +202,7 @@ func (l *instanceLock) reacquire(ctx context.Context) error {
 func (l *instanceLock) terminate(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, lockQueryTimeout)
 	defer cancel()
-	conn, err := pgx.Connect(ctx, l.url.Reveal())
+	conn, err := postgres.Session{Name: "apiary"}.Connect(ctx, l.url.Reveal())
 	if err != nil {
 		return err
 	}

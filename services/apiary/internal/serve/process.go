@@ -155,6 +155,9 @@ func (p *process) Run(ctx context.Context, ready func()) (err error) {
 	}
 	p.locked = true
 	defer func() { err = errors.Join(err, release()) }()
+	if err := p.fitPools(ctx, database); err != nil {
+		return err
+	}
 	if err := postgres.Migrate(ctx, database.Reveal()); err != nil {
 		return err
 	}

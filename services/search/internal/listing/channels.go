@@ -63,9 +63,11 @@ FROM (
         SELECT * FROM ingest.channels ch
         WHERE @ids::text[] IS NULL AND NOT @joined AND ch.community_id = @community AND ch.type <> 'dm'
     ) AS ch
-    CROSS JOIN LATERAL (SELECT convert_to(CASE WHEN starts_with(lower(ch.name), lower(@search)) THEN '0' ELSE '1' END
-        || lower(ch.name) || chr(1) || ch.h, 'UTF8') AS position) AS sorted
-    WHERE strpos(lower(ch.name), lower(@search)) > 0 AND sorted.position > @after
+    CROSS JOIN LATERAL (
+        SELECT ingest.fold_case(ch.name) AS name, (SELECT ingest.fold_case(@search)) AS search OFFSET 0) AS folded
+    CROSS JOIN LATERAL (SELECT convert_to(CASE WHEN starts_with(folded.name, folded.search) THEN '0' ELSE '1' END
+        || folded.name || chr(1) || ch.h, 'UTF8') AS position) AS sorted
+    WHERE strpos(folded.name, folded.search) > 0 AND sorted.position > @after
     ORDER BY sorted.position OFFSET 0
 ) AS ch
 WHERE ` + access.ReaderAdmitted + ` AND ` + access.ReadableChannel + `

@@ -31,6 +31,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/limit"
+	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/safehttp"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
@@ -92,9 +93,7 @@ type Engine struct {
 	// connections limits the loads and saves of runs to half of the pool. Triggers, schedules and requests
 	// would otherwise queue behind every executing run for each of their statements.
 	connections *limit.Shares
-	// jobs inserts all jobs. It also executes them, except behind a connection pooler, which does not
-	// support LISTEN. There, pollingJobs executes them.
-	jobs, pollingJobs *river.Client[pgx.Tx]
+	jobs        *river.Client[pgx.Tx]
 }
 
 // New returns an Engine without connecting to its dependencies.
@@ -126,16 +125,14 @@ func New(cfg Config, deps Deps) (*Engine, error) {
 	if e.metrics, err = newMetrics(deps.Meter, deps.DB); err != nil {
 		return nil, fmt.Errorf("create metrics: %w", err)
 	}
-	if e.jobs, err = e.newJobClient(false); err == nil {
-		e.pollingJobs, err = e.newJobClient(true)
-	}
-	if err != nil {
+	if e.jobs, err = e.newJobClient(); err != nil {
 		return nil, fmt.Errorf("create job queue: %w", err)
 	}
 	return e, nil
 }
 
-func (e *Engine) newJobClient(pollOnly bool) (*river.Client[pgx.Tx], error) {
+func (e *Engine) newJobClient() (*river.Client[pgx.Tx], error) {
+	pollOnly := postgres.IsPooled(e.db) // a transaction pooler does not support LISTEN
 	workers := river.NewWorkers()
 	river.AddWorker(workers, &advanceWorker{engine: e})
 	e.notify.AddWorkers(workers)
@@ -175,9 +172,9 @@ func (e *Engine) Run(ctx context.Context, ready func()) error {
 	defer e.webhooks.CloseIdleConnections()
 	defer e.notify.Close()
 	for ctx.Err() == nil {
-		if client, err := e.startJobs(ctx); err == nil {
+		if err := e.startJobs(ctx); err == nil {
 			<-ctx.Done()
-			<-client.Stopped()
+			<-e.jobs.Stopped()
 		} else if ctx.Err() == nil {
 			e.log.WarnContext(ctx, "starting the job queue failed, retrying", slog.Any("error", err))
 			lifecycle.Sleep(ctx, retryDelay)
@@ -186,27 +183,16 @@ func (e *Engine) Run(ctx context.Context, ready func()) error {
 	return nil
 }
 
-var sqlIsPooled = stmt.Query1[uint32, bool](`SELECT pg_backend_pid() <> $1::bigint`)
-
-func (e *Engine) startJobs(ctx context.Context) (*river.Client[pgx.Tx], error) {
-	var pooled bool
-	err := e.db.AcquireFunc(ctx, func(conn *pgxpool.Conn) error {
-		// A pooler sends its own process ID in the startup handshake.
-		return sqlIsPooled(conn.Conn().PgConn().PID()).Scan(ctx, conn, &pooled)
-	})
-	if err != nil {
-		return nil, err
+func (e *Engine) startJobs(ctx context.Context) error {
+	if err := e.db.Ping(ctx); err != nil {
+		return err
 	}
-	client := e.jobs
-	if pooled {
-		client = e.pollingJobs
-	}
-	return client, client.Start(ctx)
+	return e.jobs.Start(ctx)
 }
 
 // Drain stops fetching jobs and waits for the running ones.
 func (e *Engine) Drain(ctx context.Context) error {
-	return errors.Join(e.jobs.Stop(ctx), e.pollingJobs.Stop(ctx))
+	return e.jobs.Stop(ctx)
 }
 
 // warnOnly drops River's routine progress messages and logs its errors as warnings. River retries

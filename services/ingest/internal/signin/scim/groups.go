@@ -41,7 +41,8 @@ SELECT ARRAY(SELECT p.pubkey FROM changed CROSS JOIN LATERAL (
 var sqlGroups = stmt.Query3[tenant.ID, string, string, groupRow](`
 SELECT scim_id::text AS id, handle, name, external_id FROM ingest.groups
 WHERE community_id = $1 AND source = 'scim' AND CASE $2::text
-    WHEN 'id' THEN scim_id::text = $3 WHEN 'displayname' THEN lower(name) = lower($3)
+    WHEN 'id' THEN scim_id::text = $3
+    WHEN 'displayname' THEN ingest.fold_case(name) = (SELECT ingest.fold_case($3))
     WHEN 'externalid' THEN external_id = $3 AND $3 <> '' ELSE true END
 ORDER BY handle`)
 

@@ -42,13 +42,14 @@ var sqlUsers = stmt.Query3[tenant.ID, int, int, resource](selectUsers + ` ORDER 
 
 var sqlUserByID = stmt.Query2[tenant.ID, string, resource](selectUsers + ` AND p.scim_id = $2`)
 
-var sqlUserByName = stmt.Query2[tenant.ID, string, resource](selectUsers + ` AND lower(p.user_name) = lower($2)`)
+var sqlUserByName = stmt.Query2[tenant.ID, string, resource](
+	selectUsers + ` AND ingest.fold_case(p.user_name) = ingest.fold_case($2)`)
 
 var sqlUserByExternalID = stmt.Query2[tenant.ID, string, resource](selectUsers + ` AND p.external_id = $2`)
 
 // Selects the users who have an email address with the sub-attributes in the JSON array $2, in any case.
 func withEmail(element string) string {
-	return ` AND lower(p.scim_attributes ->> 'emails')::jsonb @> lower(` + element + `)::jsonb`
+	return ` AND ingest.fold_case(p.scim_attributes ->> 'emails')::jsonb @> ingest.fold_case(` + element + `)::jsonb`
 }
 
 type usersByEmailArgs struct {
@@ -89,7 +90,8 @@ type conflictsRow struct {
 var sqlConflicts = stmt.Query[conflictsArgs, conflictsRow](`
 SELECT coalesce(holder.id::text, '') AS holder, coalesce(holder.user_name IS NOT NULL AND holder.scim_id <> @id,
     false) AS id_taken,
-    EXISTS (SELECT FROM ingest.people WHERE lower(user_name) = lower(@name) AND community_id = @community
+    EXISTS (SELECT FROM ingest.people
+        WHERE ingest.fold_case(user_name) = (SELECT ingest.fold_case(@name)) AND community_id = @community
         AND scim_id <> @id) AS name_taken
 FROM (SELECT) AS one LEFT JOIN ingest.people holder ON holder.external_id = @external_id
     AND holder.community_id = @community`)
