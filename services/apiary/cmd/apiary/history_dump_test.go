@@ -42,6 +42,25 @@ func testBans(h *historyTest) {
 	h.requireVisible("lenient.test", "bob", "history")
 }
 
+func testRepeatedImport(h *historyTest) {
+	const host = "twice.test"
+	h.create(host, "closed")
+	input := h.file(jsonLines(
+		h.event("source", 13534, "", "member "+hexKey("removed")+" admin", "member "+hexKey("demoted")+" admin"),
+		h.event("source", 39000, "", "d deleted", "public"),
+		h.event("source", 39001, "", "d deleted", "p "+hexKey(host)+" owner"),
+	))
+	args := []string{"import", host, input, "--source-key", hexKey("source"), "--members"}
+	require.EqualValues(h, 2, h.run(args...)["members"])
+	h.run("community", "member-remove", host, hexKey("removed"))
+	h.run("community", "member-add", host, hexKey("demoted"), "--role", "member")
+	require.NoError(h, h.publish(host, host, nostr.KindDeleteGroup, "", "h deleted"))
+
+	h.run(args...)
+	require.Equal(h, []string{"member", "owner"}, h.rows(host, "ingest.community_members", "role"))
+	require.NotContains(h, h.rows(host, "ingest.channels", "h"), "deleted")
+}
+
 func testReplacedKey(h *historyTest) {
 	h.create("robbed.test", "open")
 	h.create("moved.test", "open")

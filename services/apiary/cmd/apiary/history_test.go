@@ -48,7 +48,7 @@ func TestHistory(t *testing.T) {
 		"workspace round trip": testRoundTrip, "any order": testAnyOrder, "bad input": testBadInput,
 		"private content": testPrivateContent, "resume": testResume, "sync": testSync, "sync limits": testSyncLimits,
 		"vanish scope": testVanishScope, "channel ID collision": testChannelCollision, "sync hides IDs": testSyncHidesIDs,
-		"local channel": testLocalChannel, "channel origin": testChannelOrigin,
+		"local channel": testLocalChannel, "channel origin": testChannelOrigin, "repeated import": testRepeatedImport,
 		"bans": testBans, "Buzz dump": testBuzzDump, "sync without NIP-77": testSyncUnsupported,
 		"Slack": testSlack, "downloads": testImportRestrictsDownloads, "replaced key": testReplacedKey,
 	} {

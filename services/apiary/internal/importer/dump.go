@@ -1,7 +1,6 @@
 package importer
 
 import (
-	"context"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,9 +10,6 @@ import (
 	importerv1 "github.com/apiary-relay/apiary/proto/gen/apiary/importer/v1"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
-
-// recordsPerCall is the limit of the ApplyRecords RPC.
-const recordsPerCall = 500
 
 // dump collects what the input says about removed content. A dump of a relay's database can still hold
 // that content, because some relays only mark it.
@@ -119,41 +115,6 @@ func (im *importer) checkBans() error {
 			"\"apiary import buzz\", or pass --ignore-bans to give them their access back")
 	case !im.Members && len(im.state.sanctions()) > 0:
 		return command.Usagef("the source has bans or timeouts; pass --members to import them, or --ignore-bans")
-	}
-	return nil
-}
-
-// importRestrictions deletes the channels that an earlier import created and the source has deleted
-// since, and imposes the source's bans and timeouts. It runs last, because a ban would reject its
-// target's history. The lists of members already omit banned users.
-func (im *importer) importRestrictions(ctx context.Context) error {
-	var records []*importerv1.Record
-	if im.Members {
-		records = im.state.sanctions()
-	}
-	for h := range im.state.dump.channelDeleted {
-		if im.fromFile && im.state.dump.isDeleted(h) {
-			records = append(records, &importerv1.Record{Type: importerv1.RecordType_RECORD_TYPE_CHANNEL, Channel: h})
-		}
-	}
-	if im.dryRun {
-		return nil
-	}
-	source := &importerv1.Source{Community: int64(im.to.id), Name: "events"}
-	for _, key := range im.state.keys {
-		source.Keys = append(source.Keys, key[:])
-	}
-	for batch := range slices.Chunk(records, recordsPerCall) {
-		resp, err := Call(ctx, "import bans and deleted channels", importerv1.NewStateServiceClient(im.to.conn).ApplyRecords,
-			&importerv1.ApplyRecordsRequest{Source: source, Records: batch})
-		if err != nil {
-			return err
-		}
-		for i, rejection := range resp.GetRejections() {
-			if rejection != "" {
-				im.env.Notef("%s%s: %s", batch[i].GetChannel(), batch[i].GetId(), rejection)
-			}
-		}
 	}
 	return nil
 }

@@ -3,16 +3,13 @@ package importer
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"slices"
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
-	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
-	"github.com/apiary-relay/apiary/services/apiary/internal/progress"
 )
 
 // channelKinds describe a channel.
@@ -25,9 +22,6 @@ var stateKinds = append([]nostr.Kind{nostr.KindRelayMembers}, channelKinds...)
 
 // accessLevels is ordered from the fewest readers to the most.
 var accessLevels = []string{"closed", "open", "public"}
-
-// membersPerCall is the limit of the ImportMembers RPC.
-const membersPerCall = 100
 
 type coordinate struct {
 	kind nostr.Kind
@@ -136,87 +130,6 @@ func (c *community) requireAtMost(level int, widen bool) error {
 	if slices.Index(accessLevels, c.access) > level && !widen {
 		return command.Usagef("%s is %s, but the source may have been %s; restrict it with \"apiary community set\", or "+
 			"pass --widen-access", c.host, c.access, accessLevels[level])
-	}
-	return nil
-}
-
-// importChannels creates the missing channels and returns the keys of all that were not rejected.
-func (im *importer) importChannels(ctx context.Context) (allowed []int64, err error) {
-	var names []string
-	for at := range im.state.newest {
-		if at.kind == nostr.KindGroupMetadata && (!im.fromFile || !im.state.dump.isDeleted(at.d)) {
-			names = append(names, at.d)
-		}
-	}
-	if im.dryRun {
-		im.Result.Channels = int64(len(names))
-		return nil, nil
-	}
-	slices.Sort(names)
-	bar := progress.Count(im.env.Progress(), "creating channels", "channels", int64(len(names)))
-	defer func() { _ = bar.Close() }()
-	for _, h := range names {
-		req := &ingestv1.ImportChannelRequest{Community: int64(im.to.id)}
-		for _, k := range channelKinds {
-			if v, ok := im.state.newest[coordinate{k, h}]; ok {
-				raw, err := im.spool.read(v.record)
-				if err != nil {
-					return nil, err
-				}
-				if k == nostr.KindGroupMetadata && im.isBuzzDump() {
-					raw = withoutClosed(raw)
-				}
-				req.State = append(req.State, raw)
-			}
-		}
-		resp, err := Call(ctx, "import channel", im.to.ingest.ImportChannel, req)
-		if err != nil {
-			return nil, err
-		}
-		switch {
-		case resp.GetRejection() == "":
-			allowed = append(allowed, resp.GetChannel())
-		case im.channelRefused != nil:
-			im.channelRefused(h, resp.GetRejection())
-		default:
-			im.env.Notef("channel %s: %s", h, resp.GetRejection())
-		}
-		if resp.GetCreated() {
-			im.Result.Channels++
-		}
-		_ = bar.Add(1)
-	}
-	return allowed, nil
-}
-
-// importMembers adds the source's members. Owners become admins.
-func (im *importer) importMembers(ctx context.Context) error {
-	if im.state.members == nil {
-		return command.Usagef("--members: the input has no member list (kind 13534) signed by a --source-key")
-	}
-	if im.dryRun {
-		im.Result.Members = int64(im.state.members.Tags.Count("member"))
-		return nil
-	}
-	for tags := range slices.Chunk(slices.Collect(im.state.members.Tags.All("member")), membersPerCall) {
-		req := &ingestv1.ImportMembersRequest{Community: int64(im.to.id)}
-		for _, t := range tags {
-			switch key, err := nostr.ParsePubKey(t.Value()); {
-			case err != nil:
-				im.env.Notef("member %s: %v", t.Value(), err)
-			case slices.Contains(t, "owner"), slices.Contains(t, "admin"):
-				req.Admins = append(req.Admins, key[:])
-			case slices.Contains(t, "guest"):
-				req.Guests = append(req.Guests, key[:])
-			default:
-				req.Members = append(req.Members, key[:])
-			}
-		}
-		resp, err := Call(ctx, "import members", im.to.ingest.ImportMembers, req)
-		if err != nil {
-			return err
-		}
-		im.Result.Members += resp.GetAdded()
 	}
 	return nil
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/apitest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	importerv1 "github.com/apiary-relay/apiary/proto/gen/apiary/importer/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
@@ -120,6 +121,7 @@ func (r *recorder) as(name string) httpapi.Client {
 func TestAudit_CoversEveryRPC(t *testing.T) {
 	f := &recorder{Fixture: storetest.New(t).WithKey()}
 	agents := &membership.AgentServer{Store: f.Members, MaxAgents: 1}
+	state := &importer.Server{DB: f.Events}
 	hist := &importer.HistoryServer{Store: f.Events, Identities: f.Identities}
 	metadataEvent := nostrtest.Event(t, "source", nostrtest.Kind(nostr.KindGroupMetadata), nostrtest.Tag("d", "c"))
 	const host = "one.example"
@@ -200,10 +202,11 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 			"operator", `member.removed pubkey:bob`,
 		},
 		{
-			call(hist.ImportMembers, &ingestv1.ImportMembersRequest{
-				Community: int64(f.Community),
-				Admins:    [][]byte{bob, owner},
-			}),
+			call(state.ApplyRecords, recordsFrom(f, metadataEvent.PubKey, &importerv1.Record{
+				Type: importerv1.RecordType_RECORD_TYPE_MEMBER, Id: nostr.PubKey(bob).String(), Role: "admin",
+			}, &importerv1.Record{
+				Type: importerv1.RecordType_RECORD_TYPE_MEMBER, Id: nostr.PubKey(owner).String(), Role: "admin",
+			})),
 			"", `member.added pubkey:bob role=admin`,
 		},
 		{
@@ -221,9 +224,9 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 			"bob", `identity.claimed pubkey:\w+ replaced_by=bob`,
 		},
 		{
-			call(hist.ImportChannel, &ingestv1.ImportChannelRequest{
-				Community: int64(f.Community), State: [][]byte{nostrtest.Raw(metadataEvent)},
-			}),
+			call(state.ApplyRecords, recordsFrom(f, metadataEvent.PubKey, &importerv1.Record{
+				Type: importerv1.RecordType_RECORD_TYPE_CHANNEL, Channel: "c", Events: [][]byte{nostrtest.Raw(metadataEvent)},
+			})),
 			"", `channel.created channel:c .*visibility=open`,
 		},
 		{
@@ -346,4 +349,14 @@ func TestAudit_CoversEveryManagementMethod(t *testing.T) {
 		require.NoError(t, err, method)
 		require.Equal(t, row.want, summarize(f.next()), method)
 	}
+}
+
+// recordsFrom returns the request with which an import of events sends records.
+func recordsFrom(f *recorder, key nostr.PubKey, records ...*importerv1.Record) *importerv1.ApplyRecordsRequest {
+	for _, r := range records {
+		r.Digest = []byte{1}
+		r.CreateOnly = true
+	}
+	source := &importerv1.Source{Community: int64(f.Community), Name: "events", Keys: [][]byte{key[:]}}
+	return &importerv1.ApplyRecordsRequest{Source: source, Records: records}
 }

@@ -31,5 +31,5 @@ func (s *HistoryServer) ImportAuthors(
 		added, claimed, err = s.Identities.Import(ctx, tx, authors)
 		return err
 	})
-	return &ingestv1.ImportAuthorsResponse{Added: int64(added), Claimed: int64(claimed)}, historyError(err)
+	return &ingestv1.ImportAuthorsResponse{Added: int64(added), Claimed: int64(claimed)}, rpcError(err)
 }

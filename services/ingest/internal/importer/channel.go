@@ -122,6 +122,7 @@ func applyChannel(ctx context.Context, c *change) error {
 		return nil
 	case missing && c.known:
 		return errRemovedHere
+	case errors.Is(err, errForeignChannel) && c.GetCreateOnly() && !c.removed(): // Import compares the readers
 	case err != nil && !missing:
 		return err
 	case c.removed():
@@ -138,14 +139,19 @@ func applyChannel(ctx context.Context, c *change) error {
 	switch {
 	case !v.Accepted():
 		return rejection(v.Message)
-	case !missing:
+	case !missing && !c.GetCreateOnly():
 		return source.Update(ctx, c.tx)
 	}
-	_, created, err := source.Import(ctx, c.tx)
+	id, created, err := source.Import(ctx, c.tx)
+	if err != nil {
+		return err
+	}
 	if created {
 		channel.ImportPins(c.tx, state)
 	}
-	return err
+	c.result.Channel = id
+	c.result.Created = created
+	return nil
 }
 
 // applyChannelMember changes one membership. The agents that the member brought follow it.

@@ -139,7 +139,7 @@ func applyMember(ctx context.Context, c *change) error {
 		c.tx.Audit(audit.MemberRemoved, audit.User(c.key))
 		_, err := membership.Kick(ctx, c.tx, c.key)
 		return err
-	case current == role:
+	case current == role, current != "" && c.GetCreateOnly():
 		return nil
 	case !slices.Contains([]policy.Role{policy.RoleOwner, policy.RoleAdmin, policy.RoleMember, policy.RoleGuest}, role):
 		return errMalformed
@@ -150,6 +150,7 @@ func applyMember(ctx context.Context, c *change) error {
 	case !c.known && current != "":
 		return rejection("the user already has another role here")
 	}
+	c.result.Created = current == ""
 	action := audit.MemberAdded
 	if current != "" {
 		action = audit.MemberRoleChanged

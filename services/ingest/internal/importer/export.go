@@ -97,7 +97,7 @@ func (s *HistoryServer) ExportEvents(
 			tx.Audit(audit.HistoryExported, audit.Community())
 			return nil
 		}); err != nil {
-			return nil, historyError(err)
+			return nil, rpcError(err)
 		}
 	}
 	low, high := eventlog.OrdRange(req.GetSince(), req.GetUntil())
@@ -117,7 +117,7 @@ func (s *HistoryServer) ExportEvents(
 		resp.Events = append(resp.Events, event)
 		return nil
 	})
-	return resp, historyError(err)
+	return resp, rpcError(err)
 }
 
 // ExportState implements ingestv1.ImportServiceServer. It does not use the stored member lists,
@@ -131,7 +131,7 @@ func (s *HistoryServer) ExportState(
 			return err
 		}
 	}
-	return historyError(s.eachState(stream.Context(), tenant.ID(req.GetCommunity()),
+	return rpcError(s.eachState(stream.Context(), tenant.ID(req.GetCommunity()),
 		func(k nostr.Kind, tags nostr.Tags) error {
 			ev := &nostr.Event{Kind: k, Tags: tags, CreatedAt: s.Now().Unix()}
 			if err := ev.Sign(key); err != nil {

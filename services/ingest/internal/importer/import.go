@@ -66,7 +66,7 @@ func (s *HistoryServer) FindEvents(
 	for _, id := range ids {
 		resp.Stored = append(resp.Stored, !missing[id])
 	}
-	return resp, historyError(err)
+	return resp, rpcError(err)
 }
 
 // ImportEvents implements ingestv1.ImportServiceServer.
@@ -78,7 +78,7 @@ func (s *HistoryServer) ImportEvents(
 		return nil, err
 	}
 	if err := s.store(ctx, tenant.ID(req.GetCommunity()), pending(jobs), req.GetFinal()); err != nil {
-		return nil, historyError(err)
+		return nil, rpcError(err)
 	}
 	resp := &ingestv1.ImportEventsResponse{Results: make([]*ingestv1.ImportResult, len(jobs))}
 	counts := map[ingestv1.ImportOutcome]int64{}
@@ -122,7 +122,7 @@ func (s *HistoryServer) verify(ctx context.Context, req *ingestv1.ImportEventsRe
 	}
 	channels, err := s.sourceChannels(ctx, req, keys)
 	if err != nil {
-		return nil, historyError(err)
+		return nil, rpcError(err)
 	}
 	sub := policy.Submission{
 		Community: tenant.ID(req.GetCommunity()), Principal: []nostr.PubKey{{}},

@@ -136,7 +136,7 @@ func (s *Server) ApplyRecords(
 	if err != nil {
 		return nil, err
 	}
-	resp := &importerv1.ApplyRecordsResponse{Rejections: make([]string, len(records))}
+	resp := &importerv1.ApplyRecordsResponse{Results: make([]*importerv1.RecordResult, len(records))}
 	for start := 0; start < len(records); {
 		end := start + 1
 		for end < len(records) && handlers[records[start].GetType()].silent && handlers[records[end].GetType()].silent {
@@ -144,7 +144,9 @@ func (s *Server) ApplyRecords(
 		}
 		if _, err := s.DB.Modify(ctx, from.community, nostr.PubKey{}, func(tx *txn.Tx) (err error) {
 			for i := start; i < end && err == nil; i++ {
-				resp.Rejections[i], err = apply(ctx, &change{Record: records[i], tx: tx, from: from})
+				result := &importerv1.RecordResult{}
+				resp.Results[i] = result
+				result.Rejection, err = apply(ctx, &change{Record: records[i], tx: tx, from: from, result: result})
 			}
 			return err
 		}); err != nil {
@@ -159,8 +161,9 @@ func (s *Server) ApplyRecords(
 type change struct {
 	*importerv1.Record
 
-	tx   *txn.Tx
-	from *source
+	tx     *txn.Tx
+	from   *source
+	result *importerv1.RecordResult
 	// known is true if an earlier version of the record was applied.
 	known bool
 	// key is the record's ID, if the handler is keyed.
@@ -254,6 +257,9 @@ func erase(ctx context.Context, tx *txn.Tx, from *source, id []byte) (found bool
 func rpcError(err error) error {
 	if errors.Is(err, txn.ErrNoCommunity) {
 		return fault.Wrap(fault.NotFound, "community not found", err)
+	}
+	if rejected, ok := errors.AsType[*txn.RejectedError](err); ok {
+		return fault.Wrap(rejected.Verdict.Reason, rejected.Error(), err)
 	}
 	return txn.RPCError(err, "reach the database")
 }

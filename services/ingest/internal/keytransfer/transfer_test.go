@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	importerv1 "github.com/apiary-relay/apiary/proto/gen/apiary/importer/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/importer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/keytransfer"
@@ -207,12 +208,15 @@ func TestTransfer_ClaimsImportedAuthors(t *testing.T) {
 		}
 		metadata := nostrtest.Event(t, "source", nostrtest.Kind(nostr.KindGroupMetadata),
 			nostrtest.Tag("d", h), nostrtest.Tag("private"), nostrtest.Tag("t", channelType))
-		resp, err := server.ImportChannel(t.Context(), &ingestv1.ImportChannelRequest{
-			Community: int64(f.Community),
-			State:     [][]byte{nostrtest.Raw(metadata), nostrtest.Raw(nostrtest.Event(t, "source", list...))},
+		resp, err := (&importer.Server{DB: f.Events}).ApplyRecords(t.Context(), &importerv1.ApplyRecordsRequest{
+			Source: &importerv1.Source{Community: int64(f.Community), Name: "source", Keys: [][]byte{metadata.PubKey[:]}},
+			Records: []*importerv1.Record{{
+				Type: importerv1.RecordType_RECORD_TYPE_CHANNEL, Channel: h, Digest: metadata.ID[:], CreateOnly: true,
+				Events: [][]byte{nostrtest.Raw(metadata), nostrtest.Raw(nostrtest.Event(t, "source", list...))},
+			}},
 		})
 		require.NoError(t, err)
-		require.Empty(t, resp.GetRejection())
+		require.Empty(t, resp.GetResults()[0].GetRejection())
 	}
 
 	_, err := register(map[string]string{"bob": ""})

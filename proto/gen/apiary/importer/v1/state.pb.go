@@ -152,7 +152,10 @@ type Record struct {
 	// disabled overrides a workflow's definition.
 	Disabled bool `protobuf:"varint,13,opt,name=disabled,proto3" json:"disabled,omitempty"`
 	// open_channel states that anyone can join a member's channel at the source.
-	OpenChannel   bool `protobuf:"varint,14,opt,name=open_channel,json=openChannel,proto3" json:"open_channel,omitempty"`
+	OpenChannel bool `protobuf:"varint,14,opt,name=open_channel,json=openChannel,proto3" json:"open_channel,omitempty"`
+	// create_only leaves an existing member or channel unchanged, for a source that may be older than
+	// the last import. Such a channel need not be the source's, if it has no additional readers.
+	CreateOnly    bool `protobuf:"varint,15,opt,name=create_only,json=createOnly,proto3" json:"create_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -281,6 +284,13 @@ func (x *Record) GetDisabled() bool {
 func (x *Record) GetOpenChannel() bool {
 	if x != nil {
 		return x.OpenChannel
+	}
+	return false
+}
+
+func (x *Record) GetCreateOnly() bool {
+	if x != nil {
+		return x.CreateOnly
 	}
 	return false
 }
@@ -508,8 +518,8 @@ func (x *ApplyRecordsRequest) GetRecords() []*Record {
 // ApplyRecordsResponse is the result of ApplyRecords.
 type ApplyRecordsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// rejections has one element per record, which is empty if the record was applied.
-	Rejections    []string `protobuf:"bytes,1,rep,name=rejections,proto3" json:"rejections,omitempty"`
+	// results has one element per record.
+	Results       []*RecordResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -544,11 +554,75 @@ func (*ApplyRecordsResponse) Descriptor() ([]byte, []int) {
 	return file_apiary_importer_v1_state_proto_rawDescGZIP(), []int{5}
 }
 
-func (x *ApplyRecordsResponse) GetRejections() []string {
+func (x *ApplyRecordsResponse) GetResults() []*RecordResult {
 	if x != nil {
-		return x.Rejections
+		return x.Results
 	}
 	return nil
+}
+
+// RecordResult says what happened to a record.
+type RecordResult struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// rejection is empty if the record was applied.
+	Rejection string `protobuf:"bytes,1,opt,name=rejection,proto3" json:"rejection,omitempty"`
+	// created is true if the record added a community member or a channel.
+	Created bool `protobuf:"varint,2,opt,name=created,proto3" json:"created,omitempty"`
+	// channel is the database key of a channel that was created, or accepted under create_only.
+	Channel       int64 `protobuf:"varint,3,opt,name=channel,proto3" json:"channel,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordResult) Reset() {
+	*x = RecordResult{}
+	mi := &file_apiary_importer_v1_state_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordResult) ProtoMessage() {}
+
+func (x *RecordResult) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_importer_v1_state_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordResult.ProtoReflect.Descriptor instead.
+func (*RecordResult) Descriptor() ([]byte, []int) {
+	return file_apiary_importer_v1_state_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *RecordResult) GetRejection() string {
+	if x != nil {
+		return x.Rejection
+	}
+	return ""
+}
+
+func (x *RecordResult) GetCreated() bool {
+	if x != nil {
+		return x.Created
+	}
+	return false
+}
+
+func (x *RecordResult) GetChannel() int64 {
+	if x != nil {
+		return x.Channel
+	}
+	return 0
 }
 
 // EraseEventsRequest lists events.
@@ -564,7 +638,7 @@ type EraseEventsRequest struct {
 
 func (x *EraseEventsRequest) Reset() {
 	*x = EraseEventsRequest{}
-	mi := &file_apiary_importer_v1_state_proto_msgTypes[6]
+	mi := &file_apiary_importer_v1_state_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -576,7 +650,7 @@ func (x *EraseEventsRequest) String() string {
 func (*EraseEventsRequest) ProtoMessage() {}
 
 func (x *EraseEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_importer_v1_state_proto_msgTypes[6]
+	mi := &file_apiary_importer_v1_state_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -589,7 +663,7 @@ func (x *EraseEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseEventsRequest.ProtoReflect.Descriptor instead.
 func (*EraseEventsRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_importer_v1_state_proto_rawDescGZIP(), []int{6}
+	return file_apiary_importer_v1_state_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *EraseEventsRequest) GetSource() *Source {
@@ -617,7 +691,7 @@ type EraseEventsResponse struct {
 
 func (x *EraseEventsResponse) Reset() {
 	*x = EraseEventsResponse{}
-	mi := &file_apiary_importer_v1_state_proto_msgTypes[7]
+	mi := &file_apiary_importer_v1_state_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -629,7 +703,7 @@ func (x *EraseEventsResponse) String() string {
 func (*EraseEventsResponse) ProtoMessage() {}
 
 func (x *EraseEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_importer_v1_state_proto_msgTypes[7]
+	mi := &file_apiary_importer_v1_state_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -642,7 +716,7 @@ func (x *EraseEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseEventsResponse.ProtoReflect.Descriptor instead.
 func (*EraseEventsResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_importer_v1_state_proto_rawDescGZIP(), []int{7}
+	return file_apiary_importer_v1_state_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *EraseEventsResponse) GetErased() int64 {
@@ -656,7 +730,7 @@ var File_apiary_importer_v1_state_proto protoreflect.FileDescriptor
 
 const file_apiary_importer_v1_state_proto_rawDesc = "" +
 	"\n" +
-	"\x1eapiary/importer/v1/state.proto\x12\x12apiary.importer.v1\"\x80\x03\n" +
+	"\x1eapiary/importer/v1/state.proto\x12\x12apiary.importer.v1\"\xa1\x03\n" +
 	"\x06Record\x122\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x1e.apiary.importer.v1.RecordTypeR\x04type\x12\x18\n" +
 	"\achannel\x18\x02 \x01(\tR\achannel\x12\x0e\n" +
@@ -674,7 +748,9 @@ const file_apiary_importer_v1_state_proto_rawDesc = "" +
 	"\vsecret_hash\x18\f \x01(\fR\n" +
 	"secretHash\x12\x1a\n" +
 	"\bdisabled\x18\r \x01(\bR\bdisabled\x12!\n" +
-	"\fopen_channel\x18\x0e \x01(\bR\vopenChannel\"N\n" +
+	"\fopen_channel\x18\x0e \x01(\bR\vopenChannel\x12\x1f\n" +
+	"\vcreate_only\x18\x0f \x01(\bR\n" +
+	"createOnly\"N\n" +
 	"\x06Source\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -686,11 +762,13 @@ const file_apiary_importer_v1_state_proto_rawDesc = "" +
 	"\arecords\x18\x01 \x03(\v2\x1a.apiary.importer.v1.RecordR\arecords\"\x7f\n" +
 	"\x13ApplyRecordsRequest\x122\n" +
 	"\x06source\x18\x01 \x01(\v2\x1a.apiary.importer.v1.SourceR\x06source\x124\n" +
-	"\arecords\x18\x02 \x03(\v2\x1a.apiary.importer.v1.RecordR\arecords\"6\n" +
-	"\x14ApplyRecordsResponse\x12\x1e\n" +
-	"\n" +
-	"rejections\x18\x01 \x03(\tR\n" +
-	"rejections\"Z\n" +
+	"\arecords\x18\x02 \x03(\v2\x1a.apiary.importer.v1.RecordR\arecords\"R\n" +
+	"\x14ApplyRecordsResponse\x12:\n" +
+	"\aresults\x18\x01 \x03(\v2 .apiary.importer.v1.RecordResultR\aresults\"`\n" +
+	"\fRecordResult\x12\x1c\n" +
+	"\trejection\x18\x01 \x01(\tR\trejection\x12\x18\n" +
+	"\acreated\x18\x02 \x01(\bR\acreated\x12\x18\n" +
+	"\achannel\x18\x03 \x01(\x03R\achannel\"Z\n" +
 	"\x12EraseEventsRequest\x122\n" +
 	"\x06source\x18\x01 \x01(\v2\x1a.apiary.importer.v1.SourceR\x06source\x12\x10\n" +
 	"\x03ids\x18\x02 \x03(\fR\x03ids\"-\n" +
@@ -732,7 +810,7 @@ func file_apiary_importer_v1_state_proto_rawDescGZIP() []byte {
 }
 
 var file_apiary_importer_v1_state_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_apiary_importer_v1_state_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_apiary_importer_v1_state_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_apiary_importer_v1_state_proto_goTypes = []any{
 	(RecordType)(0),              // 0: apiary.importer.v1.RecordType
 	(*Record)(nil),               // 1: apiary.importer.v1.Record
@@ -741,8 +819,9 @@ var file_apiary_importer_v1_state_proto_goTypes = []any{
 	(*ListRecordsResponse)(nil),  // 4: apiary.importer.v1.ListRecordsResponse
 	(*ApplyRecordsRequest)(nil),  // 5: apiary.importer.v1.ApplyRecordsRequest
 	(*ApplyRecordsResponse)(nil), // 6: apiary.importer.v1.ApplyRecordsResponse
-	(*EraseEventsRequest)(nil),   // 7: apiary.importer.v1.EraseEventsRequest
-	(*EraseEventsResponse)(nil),  // 8: apiary.importer.v1.EraseEventsResponse
+	(*RecordResult)(nil),         // 7: apiary.importer.v1.RecordResult
+	(*EraseEventsRequest)(nil),   // 8: apiary.importer.v1.EraseEventsRequest
+	(*EraseEventsResponse)(nil),  // 9: apiary.importer.v1.EraseEventsResponse
 }
 var file_apiary_importer_v1_state_proto_depIdxs = []int32{
 	0,  // 0: apiary.importer.v1.Record.type:type_name -> apiary.importer.v1.RecordType
@@ -751,18 +830,19 @@ var file_apiary_importer_v1_state_proto_depIdxs = []int32{
 	1,  // 3: apiary.importer.v1.ListRecordsResponse.records:type_name -> apiary.importer.v1.Record
 	2,  // 4: apiary.importer.v1.ApplyRecordsRequest.source:type_name -> apiary.importer.v1.Source
 	1,  // 5: apiary.importer.v1.ApplyRecordsRequest.records:type_name -> apiary.importer.v1.Record
-	2,  // 6: apiary.importer.v1.EraseEventsRequest.source:type_name -> apiary.importer.v1.Source
-	3,  // 7: apiary.importer.v1.StateService.ListRecords:input_type -> apiary.importer.v1.ListRecordsRequest
-	5,  // 8: apiary.importer.v1.StateService.ApplyRecords:input_type -> apiary.importer.v1.ApplyRecordsRequest
-	7,  // 9: apiary.importer.v1.StateService.EraseEvents:input_type -> apiary.importer.v1.EraseEventsRequest
-	4,  // 10: apiary.importer.v1.StateService.ListRecords:output_type -> apiary.importer.v1.ListRecordsResponse
-	6,  // 11: apiary.importer.v1.StateService.ApplyRecords:output_type -> apiary.importer.v1.ApplyRecordsResponse
-	8,  // 12: apiary.importer.v1.StateService.EraseEvents:output_type -> apiary.importer.v1.EraseEventsResponse
-	10, // [10:13] is the sub-list for method output_type
-	7,  // [7:10] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	7,  // 6: apiary.importer.v1.ApplyRecordsResponse.results:type_name -> apiary.importer.v1.RecordResult
+	2,  // 7: apiary.importer.v1.EraseEventsRequest.source:type_name -> apiary.importer.v1.Source
+	3,  // 8: apiary.importer.v1.StateService.ListRecords:input_type -> apiary.importer.v1.ListRecordsRequest
+	5,  // 9: apiary.importer.v1.StateService.ApplyRecords:input_type -> apiary.importer.v1.ApplyRecordsRequest
+	8,  // 10: apiary.importer.v1.StateService.EraseEvents:input_type -> apiary.importer.v1.EraseEventsRequest
+	4,  // 11: apiary.importer.v1.StateService.ListRecords:output_type -> apiary.importer.v1.ListRecordsResponse
+	6,  // 12: apiary.importer.v1.StateService.ApplyRecords:output_type -> apiary.importer.v1.ApplyRecordsResponse
+	9,  // 13: apiary.importer.v1.StateService.EraseEvents:output_type -> apiary.importer.v1.EraseEventsResponse
+	11, // [11:14] is the sub-list for method output_type
+	8,  // [8:11] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_apiary_importer_v1_state_proto_init() }
@@ -776,7 +856,7 @@ func file_apiary_importer_v1_state_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_importer_v1_state_proto_rawDesc), len(file_apiary_importer_v1_state_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   8,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -197,245 +197,6 @@ func (x *FindCommunityResponse) GetRelayKey() []byte {
 	return nil
 }
 
-// ImportChannelRequest describes one channel.
-type ImportChannelRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// community is the tenant.
-	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
-	// state holds the JSON of the channel's kind 39000 event, followed by any kind 39001, 39002
-	// and 39005 events. The caller has verified them.
-	State         [][]byte `protobuf:"bytes,2,rep,name=state,proto3" json:"state,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ImportChannelRequest) Reset() {
-	*x = ImportChannelRequest{}
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[2]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ImportChannelRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ImportChannelRequest) ProtoMessage() {}
-
-func (x *ImportChannelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[2]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ImportChannelRequest.ProtoReflect.Descriptor instead.
-func (*ImportChannelRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{2}
-}
-
-func (x *ImportChannelRequest) GetCommunity() int64 {
-	if x != nil {
-		return x.Community
-	}
-	return 0
-}
-
-func (x *ImportChannelRequest) GetState() [][]byte {
-	if x != nil {
-		return x.State
-	}
-	return nil
-}
-
-// ImportChannelResponse is the result of ImportChannel.
-type ImportChannelResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// channel is the channel's database key, or 0 if rejection is set.
-	Channel int64 `protobuf:"varint,1,opt,name=channel,proto3" json:"channel,omitempty"`
-	// created is false if the channel existed.
-	Created bool `protobuf:"varint,2,opt,name=created,proto3" json:"created,omitempty"`
-	// rejection explains why the channel must not receive the source's events.
-	Rejection     string `protobuf:"bytes,3,opt,name=rejection,proto3" json:"rejection,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ImportChannelResponse) Reset() {
-	*x = ImportChannelResponse{}
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[3]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ImportChannelResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ImportChannelResponse) ProtoMessage() {}
-
-func (x *ImportChannelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[3]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ImportChannelResponse.ProtoReflect.Descriptor instead.
-func (*ImportChannelResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{3}
-}
-
-func (x *ImportChannelResponse) GetChannel() int64 {
-	if x != nil {
-		return x.Channel
-	}
-	return 0
-}
-
-func (x *ImportChannelResponse) GetCreated() bool {
-	if x != nil {
-		return x.Created
-	}
-	return false
-}
-
-func (x *ImportChannelResponse) GetRejection() string {
-	if x != nil {
-		return x.Rejection
-	}
-	return ""
-}
-
-// ImportMembersRequest lists users by role. Keys are 32 bytes, and there are at most 100 in total.
-type ImportMembersRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// community is the tenant.
-	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
-	// admins are added with the admin role.
-	Admins [][]byte `protobuf:"bytes,2,rep,name=admins,proto3" json:"admins,omitempty"`
-	// members are added with the member role.
-	Members [][]byte `protobuf:"bytes,3,rep,name=members,proto3" json:"members,omitempty"`
-	// guests are added with the guest role.
-	Guests        [][]byte `protobuf:"bytes,4,rep,name=guests,proto3" json:"guests,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ImportMembersRequest) Reset() {
-	*x = ImportMembersRequest{}
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[4]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ImportMembersRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ImportMembersRequest) ProtoMessage() {}
-
-func (x *ImportMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[4]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ImportMembersRequest.ProtoReflect.Descriptor instead.
-func (*ImportMembersRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{4}
-}
-
-func (x *ImportMembersRequest) GetCommunity() int64 {
-	if x != nil {
-		return x.Community
-	}
-	return 0
-}
-
-func (x *ImportMembersRequest) GetAdmins() [][]byte {
-	if x != nil {
-		return x.Admins
-	}
-	return nil
-}
-
-func (x *ImportMembersRequest) GetMembers() [][]byte {
-	if x != nil {
-		return x.Members
-	}
-	return nil
-}
-
-func (x *ImportMembersRequest) GetGuests() [][]byte {
-	if x != nil {
-		return x.Guests
-	}
-	return nil
-}
-
-// ImportMembersResponse is the result of ImportMembers.
-type ImportMembersResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// added is the number of new members.
-	Added         int64 `protobuf:"varint,1,opt,name=added,proto3" json:"added,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ImportMembersResponse) Reset() {
-	*x = ImportMembersResponse{}
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[5]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ImportMembersResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ImportMembersResponse) ProtoMessage() {}
-
-func (x *ImportMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[5]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ImportMembersResponse.ProtoReflect.Descriptor instead.
-func (*ImportMembersResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{5}
-}
-
-func (x *ImportMembersResponse) GetAdded() int64 {
-	if x != nil {
-		return x.Added
-	}
-	return 0
-}
-
 // FindEventsRequest lists events.
 type FindEventsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -449,7 +210,7 @@ type FindEventsRequest struct {
 
 func (x *FindEventsRequest) Reset() {
 	*x = FindEventsRequest{}
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[6]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -461,7 +222,7 @@ func (x *FindEventsRequest) String() string {
 func (*FindEventsRequest) ProtoMessage() {}
 
 func (x *FindEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[6]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -474,7 +235,7 @@ func (x *FindEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindEventsRequest.ProtoReflect.Descriptor instead.
 func (*FindEventsRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{6}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *FindEventsRequest) GetCommunity() int64 {
@@ -502,7 +263,7 @@ type FindEventsResponse struct {
 
 func (x *FindEventsResponse) Reset() {
 	*x = FindEventsResponse{}
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[7]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -514,7 +275,7 @@ func (x *FindEventsResponse) String() string {
 func (*FindEventsResponse) ProtoMessage() {}
 
 func (x *FindEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[7]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -527,7 +288,7 @@ func (x *FindEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindEventsResponse.ProtoReflect.Descriptor instead.
 func (*FindEventsResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{7}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *FindEventsResponse) GetStored() []bool {
@@ -550,7 +311,7 @@ type ImportAuthorsRequest struct {
 
 func (x *ImportAuthorsRequest) Reset() {
 	*x = ImportAuthorsRequest{}
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[8]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -562,7 +323,7 @@ func (x *ImportAuthorsRequest) String() string {
 func (*ImportAuthorsRequest) ProtoMessage() {}
 
 func (x *ImportAuthorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[8]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -575,7 +336,7 @@ func (x *ImportAuthorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportAuthorsRequest.ProtoReflect.Descriptor instead.
 func (*ImportAuthorsRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{8}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ImportAuthorsRequest) GetCommunity() int64 {
@@ -605,7 +366,7 @@ type ImportedAuthor struct {
 
 func (x *ImportedAuthor) Reset() {
 	*x = ImportedAuthor{}
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[9]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -617,7 +378,7 @@ func (x *ImportedAuthor) String() string {
 func (*ImportedAuthor) ProtoMessage() {}
 
 func (x *ImportedAuthor) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[9]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -630,7 +391,7 @@ func (x *ImportedAuthor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedAuthor.ProtoReflect.Descriptor instead.
 func (*ImportedAuthor) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{9}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ImportedAuthor) GetPubkey() []byte {
@@ -660,7 +421,7 @@ type ImportAuthorsResponse struct {
 
 func (x *ImportAuthorsResponse) Reset() {
 	*x = ImportAuthorsResponse{}
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[10]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -672,7 +433,7 @@ func (x *ImportAuthorsResponse) String() string {
 func (*ImportAuthorsResponse) ProtoMessage() {}
 
 func (x *ImportAuthorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[10]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -685,7 +446,7 @@ func (x *ImportAuthorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportAuthorsResponse.ProtoReflect.Descriptor instead.
 func (*ImportAuthorsResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{10}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ImportAuthorsResponse) GetAdded() int64 {
@@ -711,7 +472,7 @@ type ImportEventsRequest struct {
 	Events [][]byte `protobuf:"bytes,2,rep,name=events,proto3" json:"events,omitempty"`
 	// source_keys are the 32-byte signing keys of the workspace relay that the events come from.
 	SourceKeys [][]byte `protobuf:"bytes,3,rep,name=source_keys,json=sourceKeys,proto3" json:"source_keys,omitempty"`
-	// channels are the keys, from ImportChannel, of the channels that may receive events.
+	// channels are the keys, from ApplyRecords, of the channels that may receive events.
 	Channels []int64 `protobuf:"varint,4,rep,packed,name=channels,proto3" json:"channels,omitempty"`
 	// any_channel allows every existing channel to receive events.
 	AnyChannel bool `protobuf:"varint,5,opt,name=any_channel,json=anyChannel,proto3" json:"any_channel,omitempty"`
@@ -729,7 +490,7 @@ type ImportEventsRequest struct {
 
 func (x *ImportEventsRequest) Reset() {
 	*x = ImportEventsRequest{}
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[11]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -741,7 +502,7 @@ func (x *ImportEventsRequest) String() string {
 func (*ImportEventsRequest) ProtoMessage() {}
 
 func (x *ImportEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[11]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -754,7 +515,7 @@ func (x *ImportEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportEventsRequest.ProtoReflect.Descriptor instead.
 func (*ImportEventsRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{11}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ImportEventsRequest) GetCommunity() int64 {
@@ -824,7 +585,7 @@ type ImportEventsResponse struct {
 
 func (x *ImportEventsResponse) Reset() {
 	*x = ImportEventsResponse{}
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[12]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -836,7 +597,7 @@ func (x *ImportEventsResponse) String() string {
 func (*ImportEventsResponse) ProtoMessage() {}
 
 func (x *ImportEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[12]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -849,7 +610,7 @@ func (x *ImportEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportEventsResponse.ProtoReflect.Descriptor instead.
 func (*ImportEventsResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{12}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ImportEventsResponse) GetResults() []*ImportResult {
@@ -872,7 +633,7 @@ type ImportResult struct {
 
 func (x *ImportResult) Reset() {
 	*x = ImportResult{}
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[13]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -884,7 +645,7 @@ func (x *ImportResult) String() string {
 func (*ImportResult) ProtoMessage() {}
 
 func (x *ImportResult) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[13]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -897,7 +658,7 @@ func (x *ImportResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportResult.ProtoReflect.Descriptor instead.
 func (*ImportResult) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{13}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ImportResult) GetOutcome() ImportOutcome {
@@ -931,7 +692,7 @@ type ExportEventsRequest struct {
 
 func (x *ExportEventsRequest) Reset() {
 	*x = ExportEventsRequest{}
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[14]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -943,7 +704,7 @@ func (x *ExportEventsRequest) String() string {
 func (*ExportEventsRequest) ProtoMessage() {}
 
 func (x *ExportEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[14]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -956,7 +717,7 @@ func (x *ExportEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportEventsRequest.ProtoReflect.Descriptor instead.
 func (*ExportEventsRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{14}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ExportEventsRequest) GetCommunity() int64 {
@@ -998,7 +759,7 @@ type ExportEventsResponse struct {
 
 func (x *ExportEventsResponse) Reset() {
 	*x = ExportEventsResponse{}
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[15]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1010,7 +771,7 @@ func (x *ExportEventsResponse) String() string {
 func (*ExportEventsResponse) ProtoMessage() {}
 
 func (x *ExportEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[15]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1023,7 +784,7 @@ func (x *ExportEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportEventsResponse.ProtoReflect.Descriptor instead.
 func (*ExportEventsResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{15}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ExportEventsResponse) GetEvents() []*ExportedEvent {
@@ -1050,7 +811,7 @@ type ExportedEvent struct {
 
 func (x *ExportedEvent) Reset() {
 	*x = ExportedEvent{}
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[16]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1062,7 +823,7 @@ func (x *ExportedEvent) String() string {
 func (*ExportedEvent) ProtoMessage() {}
 
 func (x *ExportedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[16]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1075,7 +836,7 @@ func (x *ExportedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportedEvent.ProtoReflect.Descriptor instead.
 func (*ExportedEvent) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{16}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ExportedEvent) GetCreatedAt() int64 {
@@ -1117,7 +878,7 @@ type ExportStateRequest struct {
 
 func (x *ExportStateRequest) Reset() {
 	*x = ExportStateRequest{}
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[17]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1129,7 +890,7 @@ func (x *ExportStateRequest) String() string {
 func (*ExportStateRequest) ProtoMessage() {}
 
 func (x *ExportStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[17]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1142,7 +903,7 @@ func (x *ExportStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportStateRequest.ProtoReflect.Descriptor instead.
 func (*ExportStateRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{17}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ExportStateRequest) GetCommunity() int64 {
@@ -1165,7 +926,7 @@ type ExportStateResponse struct {
 
 func (x *ExportStateResponse) Reset() {
 	*x = ExportStateResponse{}
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[18]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1177,7 +938,7 @@ func (x *ExportStateResponse) String() string {
 func (*ExportStateResponse) ProtoMessage() {}
 
 func (x *ExportStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[18]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1190,7 +951,7 @@ func (x *ExportStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportStateResponse.ProtoReflect.Descriptor instead.
 func (*ExportStateResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{18}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ExportStateResponse) GetRaw() []byte {
@@ -1217,21 +978,7 @@ const file_apiary_ingest_v1_import_proto_rawDesc = "" +
 	"\x15FindCommunityResponse\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x16\n" +
 	"\x06access\x18\x02 \x01(\tR\x06access\x12\x1b\n" +
-	"\trelay_key\x18\x03 \x01(\fR\brelayKey\"J\n" +
-	"\x14ImportChannelRequest\x12\x1c\n" +
-	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x14\n" +
-	"\x05state\x18\x02 \x03(\fR\x05state\"i\n" +
-	"\x15ImportChannelResponse\x12\x18\n" +
-	"\achannel\x18\x01 \x01(\x03R\achannel\x12\x18\n" +
-	"\acreated\x18\x02 \x01(\bR\acreated\x12\x1c\n" +
-	"\trejection\x18\x03 \x01(\tR\trejection\"~\n" +
-	"\x14ImportMembersRequest\x12\x1c\n" +
-	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x16\n" +
-	"\x06admins\x18\x02 \x03(\fR\x06admins\x12\x18\n" +
-	"\amembers\x18\x03 \x03(\fR\amembers\x12\x16\n" +
-	"\x06guests\x18\x04 \x03(\fR\x06guests\"-\n" +
-	"\x15ImportMembersResponse\x12\x14\n" +
-	"\x05added\x18\x01 \x01(\x03R\x05added\"C\n" +
+	"\trelay_key\x18\x03 \x01(\fR\brelayKey\"C\n" +
 	"\x11FindEventsRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x10\n" +
 	"\x03ids\x18\x02 \x03(\fR\x03ids\",\n" +
@@ -1286,11 +1033,9 @@ const file_apiary_ingest_v1_import_proto_rawDesc = "" +
 	"\x18IMPORT_OUTCOME_DUPLICATE\x10\x02\x12\x1b\n" +
 	"\x17IMPORT_OUTCOME_OBSOLETE\x10\x03\x12\x1b\n" +
 	"\x17IMPORT_OUTCOME_DEFERRED\x10\x04\x12\x1b\n" +
-	"\x17IMPORT_OUTCOME_REJECTED\x10\x052\x8c\x06\n" +
+	"\x17IMPORT_OUTCOME_REJECTED\x10\x052\xc8\x04\n" +
 	"\rImportService\x12`\n" +
-	"\rFindCommunity\x12&.apiary.ingest.v1.FindCommunityRequest\x1a'.apiary.ingest.v1.FindCommunityResponse\x12`\n" +
-	"\rImportChannel\x12&.apiary.ingest.v1.ImportChannelRequest\x1a'.apiary.ingest.v1.ImportChannelResponse\x12`\n" +
-	"\rImportMembers\x12&.apiary.ingest.v1.ImportMembersRequest\x1a'.apiary.ingest.v1.ImportMembersResponse\x12W\n" +
+	"\rFindCommunity\x12&.apiary.ingest.v1.FindCommunityRequest\x1a'.apiary.ingest.v1.FindCommunityResponse\x12W\n" +
 	"\n" +
 	"FindEvents\x12#.apiary.ingest.v1.FindEventsRequest\x1a$.apiary.ingest.v1.FindEventsResponse\x12`\n" +
 	"\rImportAuthors\x12&.apiary.ingest.v1.ImportAuthorsRequest\x1a'.apiary.ingest.v1.ImportAuthorsResponse\x12]\n" +
@@ -1311,52 +1056,44 @@ func file_apiary_ingest_v1_import_proto_rawDescGZIP() []byte {
 }
 
 var file_apiary_ingest_v1_import_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_apiary_ingest_v1_import_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_apiary_ingest_v1_import_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_apiary_ingest_v1_import_proto_goTypes = []any{
 	(ImportOutcome)(0),            // 0: apiary.ingest.v1.ImportOutcome
 	(*FindCommunityRequest)(nil),  // 1: apiary.ingest.v1.FindCommunityRequest
 	(*FindCommunityResponse)(nil), // 2: apiary.ingest.v1.FindCommunityResponse
-	(*ImportChannelRequest)(nil),  // 3: apiary.ingest.v1.ImportChannelRequest
-	(*ImportChannelResponse)(nil), // 4: apiary.ingest.v1.ImportChannelResponse
-	(*ImportMembersRequest)(nil),  // 5: apiary.ingest.v1.ImportMembersRequest
-	(*ImportMembersResponse)(nil), // 6: apiary.ingest.v1.ImportMembersResponse
-	(*FindEventsRequest)(nil),     // 7: apiary.ingest.v1.FindEventsRequest
-	(*FindEventsResponse)(nil),    // 8: apiary.ingest.v1.FindEventsResponse
-	(*ImportAuthorsRequest)(nil),  // 9: apiary.ingest.v1.ImportAuthorsRequest
-	(*ImportedAuthor)(nil),        // 10: apiary.ingest.v1.ImportedAuthor
-	(*ImportAuthorsResponse)(nil), // 11: apiary.ingest.v1.ImportAuthorsResponse
-	(*ImportEventsRequest)(nil),   // 12: apiary.ingest.v1.ImportEventsRequest
-	(*ImportEventsResponse)(nil),  // 13: apiary.ingest.v1.ImportEventsResponse
-	(*ImportResult)(nil),          // 14: apiary.ingest.v1.ImportResult
-	(*ExportEventsRequest)(nil),   // 15: apiary.ingest.v1.ExportEventsRequest
-	(*ExportEventsResponse)(nil),  // 16: apiary.ingest.v1.ExportEventsResponse
-	(*ExportedEvent)(nil),         // 17: apiary.ingest.v1.ExportedEvent
-	(*ExportStateRequest)(nil),    // 18: apiary.ingest.v1.ExportStateRequest
-	(*ExportStateResponse)(nil),   // 19: apiary.ingest.v1.ExportStateResponse
+	(*FindEventsRequest)(nil),     // 3: apiary.ingest.v1.FindEventsRequest
+	(*FindEventsResponse)(nil),    // 4: apiary.ingest.v1.FindEventsResponse
+	(*ImportAuthorsRequest)(nil),  // 5: apiary.ingest.v1.ImportAuthorsRequest
+	(*ImportedAuthor)(nil),        // 6: apiary.ingest.v1.ImportedAuthor
+	(*ImportAuthorsResponse)(nil), // 7: apiary.ingest.v1.ImportAuthorsResponse
+	(*ImportEventsRequest)(nil),   // 8: apiary.ingest.v1.ImportEventsRequest
+	(*ImportEventsResponse)(nil),  // 9: apiary.ingest.v1.ImportEventsResponse
+	(*ImportResult)(nil),          // 10: apiary.ingest.v1.ImportResult
+	(*ExportEventsRequest)(nil),   // 11: apiary.ingest.v1.ExportEventsRequest
+	(*ExportEventsResponse)(nil),  // 12: apiary.ingest.v1.ExportEventsResponse
+	(*ExportedEvent)(nil),         // 13: apiary.ingest.v1.ExportedEvent
+	(*ExportStateRequest)(nil),    // 14: apiary.ingest.v1.ExportStateRequest
+	(*ExportStateResponse)(nil),   // 15: apiary.ingest.v1.ExportStateResponse
 }
 var file_apiary_ingest_v1_import_proto_depIdxs = []int32{
-	10, // 0: apiary.ingest.v1.ImportAuthorsRequest.authors:type_name -> apiary.ingest.v1.ImportedAuthor
-	14, // 1: apiary.ingest.v1.ImportEventsResponse.results:type_name -> apiary.ingest.v1.ImportResult
+	6,  // 0: apiary.ingest.v1.ImportAuthorsRequest.authors:type_name -> apiary.ingest.v1.ImportedAuthor
+	10, // 1: apiary.ingest.v1.ImportEventsResponse.results:type_name -> apiary.ingest.v1.ImportResult
 	0,  // 2: apiary.ingest.v1.ImportResult.outcome:type_name -> apiary.ingest.v1.ImportOutcome
-	17, // 3: apiary.ingest.v1.ExportEventsResponse.events:type_name -> apiary.ingest.v1.ExportedEvent
+	13, // 3: apiary.ingest.v1.ExportEventsResponse.events:type_name -> apiary.ingest.v1.ExportedEvent
 	1,  // 4: apiary.ingest.v1.ImportService.FindCommunity:input_type -> apiary.ingest.v1.FindCommunityRequest
-	3,  // 5: apiary.ingest.v1.ImportService.ImportChannel:input_type -> apiary.ingest.v1.ImportChannelRequest
-	5,  // 6: apiary.ingest.v1.ImportService.ImportMembers:input_type -> apiary.ingest.v1.ImportMembersRequest
-	7,  // 7: apiary.ingest.v1.ImportService.FindEvents:input_type -> apiary.ingest.v1.FindEventsRequest
-	9,  // 8: apiary.ingest.v1.ImportService.ImportAuthors:input_type -> apiary.ingest.v1.ImportAuthorsRequest
-	12, // 9: apiary.ingest.v1.ImportService.ImportEvents:input_type -> apiary.ingest.v1.ImportEventsRequest
-	15, // 10: apiary.ingest.v1.ImportService.ExportEvents:input_type -> apiary.ingest.v1.ExportEventsRequest
-	18, // 11: apiary.ingest.v1.ImportService.ExportState:input_type -> apiary.ingest.v1.ExportStateRequest
-	2,  // 12: apiary.ingest.v1.ImportService.FindCommunity:output_type -> apiary.ingest.v1.FindCommunityResponse
-	4,  // 13: apiary.ingest.v1.ImportService.ImportChannel:output_type -> apiary.ingest.v1.ImportChannelResponse
-	6,  // 14: apiary.ingest.v1.ImportService.ImportMembers:output_type -> apiary.ingest.v1.ImportMembersResponse
-	8,  // 15: apiary.ingest.v1.ImportService.FindEvents:output_type -> apiary.ingest.v1.FindEventsResponse
-	11, // 16: apiary.ingest.v1.ImportService.ImportAuthors:output_type -> apiary.ingest.v1.ImportAuthorsResponse
-	13, // 17: apiary.ingest.v1.ImportService.ImportEvents:output_type -> apiary.ingest.v1.ImportEventsResponse
-	16, // 18: apiary.ingest.v1.ImportService.ExportEvents:output_type -> apiary.ingest.v1.ExportEventsResponse
-	19, // 19: apiary.ingest.v1.ImportService.ExportState:output_type -> apiary.ingest.v1.ExportStateResponse
-	12, // [12:20] is the sub-list for method output_type
-	4,  // [4:12] is the sub-list for method input_type
+	3,  // 5: apiary.ingest.v1.ImportService.FindEvents:input_type -> apiary.ingest.v1.FindEventsRequest
+	5,  // 6: apiary.ingest.v1.ImportService.ImportAuthors:input_type -> apiary.ingest.v1.ImportAuthorsRequest
+	8,  // 7: apiary.ingest.v1.ImportService.ImportEvents:input_type -> apiary.ingest.v1.ImportEventsRequest
+	11, // 8: apiary.ingest.v1.ImportService.ExportEvents:input_type -> apiary.ingest.v1.ExportEventsRequest
+	14, // 9: apiary.ingest.v1.ImportService.ExportState:input_type -> apiary.ingest.v1.ExportStateRequest
+	2,  // 10: apiary.ingest.v1.ImportService.FindCommunity:output_type -> apiary.ingest.v1.FindCommunityResponse
+	4,  // 11: apiary.ingest.v1.ImportService.FindEvents:output_type -> apiary.ingest.v1.FindEventsResponse
+	7,  // 12: apiary.ingest.v1.ImportService.ImportAuthors:output_type -> apiary.ingest.v1.ImportAuthorsResponse
+	9,  // 13: apiary.ingest.v1.ImportService.ImportEvents:output_type -> apiary.ingest.v1.ImportEventsResponse
+	12, // 14: apiary.ingest.v1.ImportService.ExportEvents:output_type -> apiary.ingest.v1.ExportEventsResponse
+	15, // 15: apiary.ingest.v1.ImportService.ExportState:output_type -> apiary.ingest.v1.ExportStateResponse
+	10, // [10:16] is the sub-list for method output_type
+	4,  // [4:10] is the sub-list for method input_type
 	4,  // [4:4] is the sub-list for extension type_name
 	4,  // [4:4] is the sub-list for extension extendee
 	0,  // [0:4] is the sub-list for field type_name
@@ -1373,7 +1110,7 @@ func file_apiary_ingest_v1_import_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_ingest_v1_import_proto_rawDesc), len(file_apiary_ingest_v1_import_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   19,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

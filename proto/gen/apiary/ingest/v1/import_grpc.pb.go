@@ -20,8 +20,6 @@ const _ = grpc.SupportPackageIsVersion9
 
 const (
 	ImportService_FindCommunity_FullMethodName = "/apiary.ingest.v1.ImportService/FindCommunity"
-	ImportService_ImportChannel_FullMethodName = "/apiary.ingest.v1.ImportService/ImportChannel"
-	ImportService_ImportMembers_FullMethodName = "/apiary.ingest.v1.ImportService/ImportMembers"
 	ImportService_FindEvents_FullMethodName    = "/apiary.ingest.v1.ImportService/FindEvents"
 	ImportService_ImportAuthors_FullMethodName = "/apiary.ingest.v1.ImportService/ImportAuthors"
 	ImportService_ImportEvents_FullMethodName  = "/apiary.ingest.v1.ImportService/ImportEvents"
@@ -38,10 +36,6 @@ const (
 type ImportServiceClient interface {
 	// FindCommunity resolves a hostname.
 	FindCommunity(ctx context.Context, in *FindCommunityRequest, opts ...grpc.CallOption) (*FindCommunityResponse, error)
-	// ImportChannel creates a channel from another relay's state. It never changes an existing one.
-	ImportChannel(ctx context.Context, in *ImportChannelRequest, opts ...grpc.CallOption) (*ImportChannelResponse, error)
-	// ImportMembers adds community members. It skips existing members and banned users.
-	ImportMembers(ctx context.Context, in *ImportMembersRequest, opts ...grpc.CallOption) (*ImportMembersResponse, error)
 	// FindEvents reports which events are stored.
 	FindEvents(ctx context.Context, in *FindEventsRequest, opts ...grpc.CallOption) (*FindEventsResponse, error)
 	// ImportAuthors registers the keys that stand for authors from another system. They can never
@@ -67,26 +61,6 @@ func (c *importServiceClient) FindCommunity(ctx context.Context, in *FindCommuni
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(FindCommunityResponse)
 	err := c.cc.Invoke(ctx, ImportService_FindCommunity_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *importServiceClient) ImportChannel(ctx context.Context, in *ImportChannelRequest, opts ...grpc.CallOption) (*ImportChannelResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ImportChannelResponse)
-	err := c.cc.Invoke(ctx, ImportService_ImportChannel_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *importServiceClient) ImportMembers(ctx context.Context, in *ImportMembersRequest, opts ...grpc.CallOption) (*ImportMembersResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ImportMembersResponse)
-	err := c.cc.Invoke(ctx, ImportService_ImportMembers_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -161,10 +135,6 @@ type ImportService_ExportStateClient = grpc.ServerStreamingClient[ExportStateRes
 type ImportServiceServer interface {
 	// FindCommunity resolves a hostname.
 	FindCommunity(context.Context, *FindCommunityRequest) (*FindCommunityResponse, error)
-	// ImportChannel creates a channel from another relay's state. It never changes an existing one.
-	ImportChannel(context.Context, *ImportChannelRequest) (*ImportChannelResponse, error)
-	// ImportMembers adds community members. It skips existing members and banned users.
-	ImportMembers(context.Context, *ImportMembersRequest) (*ImportMembersResponse, error)
 	// FindEvents reports which events are stored.
 	FindEvents(context.Context, *FindEventsRequest) (*FindEventsResponse, error)
 	// ImportAuthors registers the keys that stand for authors from another system. They can never
@@ -188,12 +158,6 @@ type UnimplementedImportServiceServer struct{}
 
 func (UnimplementedImportServiceServer) FindCommunity(context.Context, *FindCommunityRequest) (*FindCommunityResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method FindCommunity not implemented")
-}
-func (UnimplementedImportServiceServer) ImportChannel(context.Context, *ImportChannelRequest) (*ImportChannelResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ImportChannel not implemented")
-}
-func (UnimplementedImportServiceServer) ImportMembers(context.Context, *ImportMembersRequest) (*ImportMembersResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ImportMembers not implemented")
 }
 func (UnimplementedImportServiceServer) FindEvents(context.Context, *FindEventsRequest) (*FindEventsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method FindEvents not implemented")
@@ -245,42 +209,6 @@ func _ImportService_FindCommunity_Handler(srv interface{}, ctx context.Context, 
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(ImportServiceServer).FindCommunity(ctx, req.(*FindCommunityRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _ImportService_ImportChannel_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ImportChannelRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(ImportServiceServer).ImportChannel(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: ImportService_ImportChannel_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(ImportServiceServer).ImportChannel(ctx, req.(*ImportChannelRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _ImportService_ImportMembers_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ImportMembersRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(ImportServiceServer).ImportMembers(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: ImportService_ImportMembers_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(ImportServiceServer).ImportMembers(ctx, req.(*ImportMembersRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -378,14 +306,6 @@ var ImportService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "FindCommunity",
 			Handler:    _ImportService_FindCommunity_Handler,
-		},
-		{
-			MethodName: "ImportChannel",
-			Handler:    _ImportService_ImportChannel_Handler,
-		},
-		{
-			MethodName: "ImportMembers",
-			Handler:    _ImportService_ImportMembers_Handler,
 		},
 		{
 			MethodName: "FindEvents",

@@ -79,7 +79,7 @@ func (c *Import) Run(ctx context.Context, env command.Env) (err error) {
 		return command.Usagef("--buzz.endpoint: %w", err)
 	}
 	session := postgres.Session{Name: "apiary-import", Foreign: true, Unlimited: true}
-conn, err := session.Connect(ctx, c.Buzz.PostgresURL.Reveal())
+	conn, err := session.Connect(ctx, c.Buzz.PostgresURL.Reveal())
 	if err != nil {
 		return command.WithCode(command.Unavailable, fmt.Errorf("connect to Buzz's database: %w", err))
 	}

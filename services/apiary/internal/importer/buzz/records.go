@@ -175,7 +175,9 @@ func (s *recordSync) send(ctx context.Context, changes []*record, done func(r *r
 			if err != nil {
 				return err
 			}
-			copy(rejections, resp.GetRejections())
+			for i, result := range resp.GetResults() {
+				rejections[i] = result.GetRejection()
+			}
 		}
 		for i, r := range changes[:n] {
 			if rejections[i] == "" && len(r.GetDigest()) > 0 {
