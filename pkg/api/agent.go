@@ -12,7 +12,7 @@ import (
 // ScopeAgent is the only scope of a runner credential, which claims a hosted agent's turns.
 const ScopeAgent = "agent"
 
-// ScopeTurn marks the credential of a turn. It permits nothing itself.
+// ScopeTurn marks the credential of a turn. It adds edits and conversations to what a turn may publish.
 const ScopeTurn = "turn"
 
 // IsRunner reports whether g is that of a runner credential.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
 
 // Operations on timelines. A timeline is a channel's top level or one of its threads, and a user has one
@@ -54,10 +55,7 @@ const ArrivalWindow = 960
 // MessageKinds returns the kinds that count as unread messages. The index events_arrival and the view
 // workflow.recent_messages repeat them.
 func MessageKinds() []nostr.Kind {
-	return []nostr.Kind{
-		nostr.KindChat, nostr.KindStreamMessageV2, nostr.KindMessageDiff, nostr.KindForumPost, nostr.KindForumComment,
-		nostr.KindApprovalRequested, nostr.KindHuddleStarted,
-	}
+	return append(kind.Messages(), nostr.KindApprovalRequested, nostr.KindHuddleStarted)
 }
 
 // Timeline identifies a channel's top level or a thread.

@@ -88,6 +88,8 @@ type Settings struct {
 	Agents *string `json:"agents,omitempty" role:"owner"`
 	// SessionDays is the maximum age of a session. Lowering it also shortens the existing ones.
 	SessionDays *int `json:"session_days,omitempty" role:"owner"`
+	// TokenDays is the maximum age of an API token or an assistant's grant. Lowering it also shortens the existing ones.
+	TokenDays *int `json:"token_days,omitempty" role:"owner"`
 	// KeyExport lets people export the key that the relay holds for them. An exported key cannot be revoked
 	// except by replacing it.
 	KeyExport *bool `json:"key_export,omitempty" role:"owner"`
@@ -187,6 +189,9 @@ func (s *Settings) Validate() error {
 		upTo("min_retention_days", s.MinRetentionDays, MaxRetentionDays),
 		upTo("max_retention_days", s.MaxRetentionDays, MaxRetentionDays),
 	)
+	if s.TokenDays != nil && (*s.TokenDays < 1 || *s.TokenDays > MaxTokenDays) {
+		err = cmp.Or(err, fmt.Errorf("token_days must be from 1 to %d", MaxTokenDays))
+	}
 	if s.SessionDays != nil && (*s.SessionDays < 1 || *s.SessionDays > MaxSessionDays) {
 		err = cmp.Or(err, fmt.Errorf("session_days must be from 1 to %d", MaxSessionDays))
 	}

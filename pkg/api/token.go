@@ -22,7 +22,7 @@ var (
 	// ListTokens lists a user's unexpired API tokens and sessions, oldest first.
 	ListTokens = define[TokenQuery, TokenList](Route{Pattern: "GET /api/tokens", Service: Ingest, Caller: Member})
 	// RevokeToken revokes a credential immediately, with the credentials, push devices and agents that it
-	// made. The caller must be its issuer, an owner or an admin.
+	// made, and suspends its other delegations. The caller must be its issuer, an owner or an admin.
 	RevokeToken = define[TokenRef, Empty](Route{Pattern: "DELETE /api/tokens/{id}", Service: Ingest, Caller: Member})
 	// RevokeTokens is like RevokeToken for all of a user's credentials, except the caller's own session.
 	RevokeTokens = define[TokenQuery, Empty](Route{Pattern: "DELETE /api/tokens", Service: Ingest, Caller: Member})
@@ -34,7 +34,8 @@ const TokenPrefix = "apiary_"
 // Limits of a token.
 const (
 	DefaultTokenTTL   = 30 * 24 * time.Hour
-	MaxTokenTTL       = 365 * 24 * time.Hour
+	MaxTokenDays      = 365
+	MaxTokenTTL       = MaxTokenDays * 24 * time.Hour
 	MaxTokenChannels  = 64
 	MaxTokenNameBytes = 100
 )
@@ -93,7 +94,7 @@ type TokenRequest struct {
 	// Name describes the token's purpose. It need not be unique.
 	Name string `json:"name"`
 	Grant
-	// TTLSeconds is the token's lifetime. Zero selects DefaultTokenTTL.
+	// TTLSeconds is the token's lifetime. Zero selects DefaultTokenTTL, or token_days if that is shorter.
 	TTLSeconds int64 `json:"ttl_secs,omitempty"`
 }
 
@@ -137,6 +138,15 @@ func CheckTokenName(name string) error {
 	return nil
 }
 
+// Values of Token.Kind.
+const (
+	SessionCredential   = "session"
+	TokenCredential     = "token"
+	AssistantCredential = "assistant"
+	RunnerCredential    = "runner"
+	TurnCredential      = "turn"
+)
+
 // Token describes an API token or a session. Times are in Unix seconds.
 type Token struct {
 	ID string `json:"id"`
@@ -152,8 +162,11 @@ type Token struct {
 	LastUsedAt int64 `json:"last_used_at,omitempty"`
 	// Parent is the ID of the session that made this credential, if one did. It may have ended since.
 	Parent string `json:"parent,omitempty"`
-	// Assistant is true for an OAuth grant, whose Name is the client's own claim.
-	Assistant bool `json:"assistant,omitempty"`
+	// Kind is session, token, assistant, runner or turn. An assistant's Name is its own claim.
+	Kind string `json:"kind"`
+	// Host is where an assistant received its authorization: a website's host, a loopback address, or an app's
+	// scheme such as "cursor://".
+	Host string `json:"host,omitempty"`
 	// Current is true for the session that made the request.
 	Current bool `json:"current,omitempty"`
 }

@@ -1,20 +1,26 @@
 package commitlog
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"maps"
 
 	"github.com/jackc/pgx/v5"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/apiary-relay/apiary/pkg/origin"
 	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
 
 // AppendAudit queues audit records in tx, so that they are delivered if and only if tx commits. The
-// ingest, workflow and media roles may call it. Strings must be valid UTF-8.
+// ingest, workflow and media roles may call it. Strings must be valid UTF-8. The records get the origin in ctx.
 func AppendAudit(ctx context.Context, tx pgx.Tx, records ...*busv1.AuditRecord) error {
+	for _, r := range records {
+		Attribute(r, origin.From(ctx))
+	}
 	b := &pgx.Batch{}
 	if err := QueueAudit(b, records...); err != nil || b.Len() == 0 {
 		return err
@@ -41,4 +47,26 @@ func QueueAudit(b *pgx.Batch, records ...*busv1.AuditRecord) error {
 		sqlAppendAudit(community, data).Queue(b)
 	}
 	return nil
+}
+
+// Attribute adds the details "means" and "credential" to r, unless o is empty, and returns r. A record in a channel
+// also gets "person", unless that is its actor, and the earlier steps as "chain". Other records do not, because
+// every admin reads them, and the chain can have begun in a private channel.
+func Attribute(r *busv1.AuditRecord, o origin.Origin) *busv1.AuditRecord {
+	if o == "" {
+		return r
+	}
+	last := o.Last()
+	details := map[string]string{"means": string(last.Means), "credential": last.Credential}
+	if r.GetChannel() != "" {
+		if !last.Person.IsZero() && !bytes.Equal(last.Person[:], r.GetActor()) {
+			details["person"] = last.Person.String()
+		}
+		if chain := o.Chain(); chain != "" {
+			details["chain"] = string(chain)
+		}
+	}
+	maps.Copy(details, r.GetDetails()) // that map can be shared with other records
+	r.Details = details
+	return r
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/apiary-relay/apiary/pkg/origin"
 	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
@@ -28,6 +29,8 @@ type Message struct {
 	// Envelope is a committed event. Its header has the event's own fields, the community, the
 	// channel, seq and traceparent.
 	Envelope *commonv1.Envelope
+	// Origin is what was stored with the event; see origin.Of.
+	Origin origin.Origin
 	// Removed is set if the event was replaced or deleted before it was read. That can also happen to
 	// any other event while the batch is being handled.
 	Removed bool

@@ -9,6 +9,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/origin"
 	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
@@ -29,7 +30,7 @@ SELECT type, community, coalesce(seq, 0) AS seq, ref, coalesce(letter, 0) AS let
     coalesce(committed_at, now()) AS committed_at, coalesce(created_at, 0) AS created_at, coalesce(kind, 0) AS kind,
     coalesce(channel_id, 0) AS channel_id, coalesce(channel, '') AS channel, id, pubkey,
     coalesce(traceparent, '') AS traceparent, body, coalesce(more, false) AS more, coalesce(dropped, 0) AS dropped,
-    coalesce(history, 0) AS history
+    coalesce(history, 0) AS history, coalesce(origin, '') AS origin
 FROM commitlog.read(@consumer, @replica, @communities, @kinds, @with_bodies, @poll)`)
 
 // row is a result of commitlog.read, which describes the types.
@@ -47,6 +48,7 @@ type row struct {
 	ID          []byte
 	PubKey      []byte
 	Traceparent string
+	Origin      origin.Origin
 	Body        []byte
 	More        bool
 	Dropped     int64
@@ -138,6 +140,6 @@ func (r *row) eventEntry() *entry {
 			envelope.Header.Channel, _ = event.Tags.First("h")
 		}
 	}
-	e.messages = []*Message{{Time: r.CommittedAt, Envelope: envelope, Removed: r.Type == "removed"}}
+	e.messages = []*Message{{Time: r.CommittedAt, Envelope: envelope, Origin: r.Origin, Removed: r.Type == "removed"}}
 	return e
 }

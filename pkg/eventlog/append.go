@@ -7,6 +7,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/origin"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
@@ -33,7 +34,7 @@ SELECT a.after_histories, a.after_seqs, h.id AS history, (extract(epoch FROM a.a
 FROM (SELECT ` + postgres.HistoryID + ` AS id OFFSET 0) AS h,
     commitlog.append(h.id, @imported, @communities, @lengths, @versions, @history, @valid_until, @logs, @offsets, @ords,
     @author_keys, @created, @channels, @expires, @kinds, @sizes, @in_threads, @ids, @pubkeys, @traceparents, @bodies,
-    @tags_from, @tags_to, @tags, @audience_from, @audience_to, @audiences) AS a`)
+    @tags_from, @tags_to, @tags, @audience_from, @audience_to, @audiences, @origins) AS a`)
 
 // Position is a point in a community's log, after the entry Seq. The zero value is the start.
 // Sequence numbers of different histories are not comparable; see commitlog.resolve.
@@ -65,6 +66,7 @@ type Event struct {
 	// InThread is set for a reply that is shown only in its thread.
 	InThread    bool
 	Traceparent string
+	Origin      origin.Origin
 }
 
 // Log is one community's part of an [Append].
@@ -157,7 +159,7 @@ type columns struct {
 	Ords, AuthorKeys, Created, Channels, Expires []int64
 	InThreads                                    []bool
 	IDs, PubKeys, Bodies                         [][]byte
-	Traceparents                                 []string
+	Traceparents, Origins                        []string
 	TagsFrom, TagsTo, AudienceFrom, AudienceTo   []int32
 	Tags                                         []int64
 	Audiences                                    [][]byte
@@ -177,6 +179,7 @@ func (c *columns) add(log, offset int32, salt Salt, e Event) {
 	c.IDs = append(c.IDs, e.Event.ID[:])
 	c.PubKeys = append(c.PubKeys, e.Event.PubKey[:])
 	c.Traceparents = append(c.Traceparents, e.Traceparent)
+	c.Origins = append(c.Origins, string(e.Origin.Compact(e.Event.PubKey)))
 	c.Bodies = append(c.Bodies, Pack(e.JSON))
 
 	from := int32(len(c.Tags) + 1)

@@ -9,6 +9,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/origin"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
@@ -49,6 +50,8 @@ type Caller struct {
 	Credential string `json:"credential,omitempty"`
 	// Session is the ID of the session that the request has, if it has one.
 	Session string `json:"session,omitempty"`
+	// Origin is that of the credential's writes, if Grant is set.
+	Origin origin.Origin `json:"origin,omitempty"`
 }
 
 // Network returns the unit of per-IP limits: an IPv4 address, or the /64 of an IPv6 address.
@@ -79,12 +82,12 @@ func (c Caller) SignedOrigin() *url.URL {
 
 type callerKey struct{}
 
-// WithCaller returns a context that carries c and, for logging, its community.
+// WithCaller returns a context that carries c, its origin and, for logging, its community.
 func WithCaller(ctx context.Context, c Caller) context.Context {
 	if c.Community != 0 {
 		ctx = tenant.With(ctx, c.Community)
 	}
-	return context.WithValue(ctx, callerKey{}, c)
+	return context.WithValue(origin.With(ctx, c.Origin), callerKey{}, c)
 }
 
 // CallerFrom returns the Caller in ctx, or the zero Caller, for which no token is valid.

@@ -19,9 +19,7 @@ import (
 const searchPageSize = 100
 
 // messageKinds are the kinds of channel messages.
-var messageKinds = []nostr.Kind{
-	nostr.KindChat, nostr.KindStreamMessageV2, nostr.KindMessageDiff, nostr.KindForumPost, nostr.KindForumComment,
-}
+var messageKinds = kind.Messages()
 
 // Message is an event as a chat client shows it, with its latest edit and its reactions applied.
 type Message struct {
@@ -34,6 +32,8 @@ type Message struct {
 	AuthorName string `json:"author_name,omitempty"`
 	// Webhook is the name of the incoming webhook that posted the message, if one did.
 	Webhook string `json:"webhook,omitempty"`
+	// Workflow is true if a workflow posted the message.
+	Workflow bool `json:"workflow,omitempty"`
 	// Assistant is the name that an assistant gave itself, if it posted the message for Author.
 	Assistant string    `json:"assistant,omitempty"`
 	Time      time.Time `json:"time"`
@@ -196,12 +196,12 @@ func (c *Client) renderWith(ctx context.Context, events, related []Event) ([]Mes
 	messages := make([]Message, len(events))
 	byID := map[string]*Message{}
 	for i, e := range events {
-		assistant, author := kind.AssistantOf(e.Event)
+		author := Author(e.Event)
 		messages[i] = Message{
-			ID: e.ID, Author: author, AuthorName: authors[author].name, Time: time.Unix(e.CreatedAt, 0).UTC(),
-			Assistant: assistant,
-			Text:      textOf(e), ReplyTo: Parent(e.Event), Reactions: map[string]int{}, Webhook: WebhookName(e.Event),
+			ID: e.ID, AuthorName: authors[author].name, Time: time.Unix(e.CreatedAt, 0).UTC(),
+			Text: textOf(e), ReplyTo: Parent(e.Event), Reactions: map[string]int{},
 		}
+		messages[i].SetByline(e.Event)
 		if current := authors[author].key; current != author {
 			messages[i].CurrentKey = current
 		}

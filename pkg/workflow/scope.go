@@ -13,6 +13,8 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/origin"
 )
 
 // Trigger describes the cause of a run. Keys and event IDs are in hex.
@@ -35,8 +37,10 @@ type Trigger struct {
 	Inputs map[string]string `json:"inputs,omitempty"`
 	// AgentReply is the value of the event's kind.AgentReplyTag, if that is an event ID.
 	AgentReply string `json:"agent_reply,omitempty"`
-	// PostedFor is the owner of the workflow, or the creator of the incoming webhook, that posted the
-	// triggering message.
+	// Origin says who caused the trigger. It is empty for a schedule, and for a request that no workflow sent.
+	Origin origin.Origin `json:"origin,omitempty"`
+	// PostedFor stands in for Origin in the runs that version 0.2 started. It is the owner of the workflow, or the
+	// creator of the incoming webhook, that posted the triggering message.
 	PostedFor string `json:"posted_for,omitempty"`
 	// Depth is the number of workflow runs in the chain that led to this trigger.
 	Depth int `json:"depth,omitempty"`
@@ -45,10 +49,20 @@ type Trigger struct {
 	Chain *uuid.UUID `json:"-"`
 }
 
-// Initiators returns the hex keys of the users who caused the trigger. It is empty, but not nil, for
-// a schedule or webhook trigger.
+// Initiators returns the hex keys of everyone in the chain that caused the trigger. It is never nil.
 func (t *Trigger) Initiators() []string {
-	return slices.DeleteFunc([]string{t.Author, t.PostedFor}, func(key string) bool { return key == "" })
+	keys := []string{t.Author, t.PostedFor}
+	for _, key := range t.Origin.Parties() {
+		keys = append(keys, key.String())
+	}
+	slices.Sort(keys)
+	return slices.DeleteFunc(slices.Compact(keys), func(key string) bool { return key == "" })
+}
+
+// OriginOfRun returns the origin of what a run with this trigger writes.
+func (t *Trigger) OriginOfRun(workflow, run uuid.UUID, owner nostr.PubKey) origin.Origin {
+	step := origin.Step{Means: origin.Workflow, Credential: workflow.String(), Person: owner, Instance: run.String()}
+	return t.Origin.Then(step).AtDepth(t.Depth + 1)
 }
 
 // ParseInputs converts a JSON object to trigger inputs. Strings are unquoted, and other values stay

@@ -65,6 +65,7 @@ func (s *Service) consume(ctx context.Context, b *commitlog.Batch) error {
 				ObjectType: "event", ObjectId: hex.EncodeToString(h.GetId()), Channel: h.GetChannel(),
 				Details: map[string]string{"kind": strconv.Itoa(int(h.GetKind()))},
 			}
+			commitlog.Attribute(record, m.Origin)
 		}
 		if record == nil {
 			continue

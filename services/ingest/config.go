@@ -10,8 +10,8 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/escrow"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
-	"github.com/apiary-relay/apiary/services/ingest/internal/signin/account"
 )
 
 // Config holds the ingest.* settings. See package config for the struct tags.
@@ -82,7 +82,7 @@ func (c *Config) Validate() error {
 			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
-	_, secretErr := account.NewKeyring(c.EscrowSecret.Reveal())
+	_, secretErr := escrow.NewKeyring(c.EscrowSecret.Reveal())
 	check(secretErr == nil, "escrow-secret: %w", secretErr)
 	_, err := nostr.ParsePubKey(c.PreviousRelayPubkey)
 	check(err == nil || c.PreviousRelayPubkey == "", "previous-relay-pubkey must be 64 hex digits")

@@ -24,6 +24,8 @@ func (s *Service) buildHandler(deps Deps) (http.Handler, error) {
 	s.members.Handle(m)
 	s.moderation.Handle(m)
 	s.tokens.Handle(m)
+	s.oauth.Handle(m)
+	s.escrow.Handle(m)
 	s.agents.Handle(m)
 	s.groups.Handle(m)
 	s.login.Handle(m)

@@ -30,6 +30,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/commit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/credential"
+	"github.com/apiary-relay/apiary/services/ingest/internal/escrow"
 	"github.com/apiary-relay/apiary/services/ingest/internal/eventquota"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/groups"
@@ -39,6 +40,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/names"
+	"github.com/apiary-relay/apiary/services/ingest/internal/oauth"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/presence"
 	"github.com/apiary-relay/apiary/services/ingest/internal/reads"
@@ -109,8 +111,10 @@ type Service struct {
 	moderation  *moderation.Store
 	people      *account.Store
 	login       *oidc.Server
-	keyring     *account.Keyring
+	keyring     *escrow.Keyring
 	tokens      *credential.Server
+	oauth       *oauth.Server
+	escrow      *escrow.Server
 	agents      *agents.Server
 	huddles     *huddle.Server
 	communities *communities.Store
@@ -173,7 +177,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if err != nil {
 		return nil, fmt.Errorf("configure ingest: %w", err)
 	}
-	if s.keyring, err = account.NewKeyring(cfg.EscrowSecret.Reveal()); err != nil {
+	if s.keyring, err = escrow.NewKeyring(cfg.EscrowSecret.Reveal()); err != nil {
 		return nil, fmt.Errorf("configure ingest: %w", err)
 	}
 	s.publisher = commit.NewPublisher(deps.Bus, func(ctx context.Context) { x.unpublished.Add(ctx, 1) })
@@ -191,7 +195,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	s.members.OnLeaseDue = s.login.Wake
 	limits := wire.DefaultLimits()
 	limits.Frame = batchBytes
-	s.tokens.Limits = limits
+	s.escrow.Limits = limits
 	workers, large := cfg.workers()
 	s.verifier = verify.New(verify.Config{
 		Workers: workers, LargeWorkers: large, Wire: limits, Now: deps.Now, Log: s.sampledLog,
@@ -206,10 +210,10 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if s.handler, err = s.buildHandler(deps); err != nil {
 		return nil, err
 	}
-	s.tokens.Relay = &relayServer{service: s, key: key, commands: commands}
+	s.escrow.Relay = &relayServer{service: s, key: key, commands: commands}
 	s.register = func(r grpc.ServiceRegistrar) {
 		ingestv1.RegisterIngestServiceServer(r, s)
-		ingestv1.RegisterRelayServiceServer(r, s.tokens.Relay)
+		ingestv1.RegisterRelayServiceServer(r, s.escrow.Relay)
 		ingestv1.RegisterImportServiceServer(r, &importer.HistoryServer{
 			Store: s.store, Communities: s.communities, Verifier: s.verifier, Key: key, Now: s.now,
 			OnPurgePending: s.vanished.Fire, Imported: x.imported, Identities: s.identities,
@@ -219,7 +223,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		ingestv1.RegisterPresenceServiceServer(r, s.presence)
 		ingestv1.RegisterHuddleServiceServer(r, s.huddles)
 		ingestv1.RegisterAgentServiceServer(r, &membership.AgentServer{Store: s.members, MaxAgents: cfg.AgentsPerOwner})
-		ingestv1.RegisterTokenServiceServer(r, s.tokens)
+		ingestv1.RegisterTokenServiceServer(r, s.escrow)
 		ingestv1.RegisterReadServiceServer(r, &reads.Server{
 			DB: s.store, Bus: deps.Bus, Key: key, Now: s.now, Moved: x.readMarks, Log: s.sampledLog,
 		})

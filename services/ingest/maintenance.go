@@ -105,7 +105,7 @@ func (s *Service) jobs() []lifecycle.Job {
 			lifecycle.WhileFull(rowPage, s.olderThan(pruneGrace, s.store.PruneCommands)),
 			lifecycle.WhileFull(rowPage, s.olderThan(pruneGrace, s.members.PruneInvites)),
 			lifecycle.WhileFull(rowPage, s.olderThan(pruneGrace, s.tokens.Prune)),
-			lifecycle.WhileFull(rowPage, s.olderThan(0, s.tokens.PruneLogins)),
+			lifecycle.WhileFull(rowPage, s.olderThan(0, s.oauth.PruneLogins)),
 			lifecycle.WhileFull(rowPage, s.olderThan(pruneGrace, s.channels.PruneInvites)),
 			lifecycle.WhileFull(rowPage, s.olderThan(agents.Retention, s.agents.Prune)),
 			lifecycle.WhileFull(rowPage, s.moderation.ExpireBans),

@@ -81,6 +81,7 @@ type metrics struct {
 	released    metric.Int64Counter
 	turns       metric.Int64Counter
 	approvals   metric.Int64Counter
+	kept        metric.Int64Counter
 	modelTokens metric.Int64Counter
 	holds       metric.Int64Gauge
 	backupAge   metric.Float64Gauge
@@ -136,6 +137,7 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 		turns:       counter("agent_turns", "Turns of hosted agents that ended, by outcome."),
 		approvals:   counter("agent_approvals", "Approvals of hosted agents that were settled, by status."),
 		modelTokens: counter("agent_model_tokens", "Tokens that the harnesses of hosted agents reported."),
+		kept:        counter("delegations_kept", "Delegations that people kept, before or after a revocation, by type."),
 		backupAge:   age("backup_age", "Age of the latest backup of all communities, or else of the installation."),
 		sweepLag:    age("retention_lag", "Age of the oldest unfinished retention sweep."),
 	}

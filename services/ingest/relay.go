@@ -7,6 +7,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/origin"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -93,6 +94,7 @@ func (r *relayServer) prepare(it *relayItem, community tenant.ID, draft *ingestv
 	sub := policy.Submission{Community: community, Principal: []nostr.PubKey{r.key.PubKey()}, RelaySigned: true}
 	if user := draft.GetOnBehalfOf(); len(user) == len(sub.OnBehalfOf) {
 		sub.OnBehalfOf = nostr.PubKey(user)
+		sub.Origin = origin.Origin(draft.GetOrigin())
 	}
 	ev := &nostr.Event{Kind: nostr.Kind(draft.GetKind()), CreatedAt: draft.GetCreatedAt(), Content: draft.GetContent()}
 	for _, tag := range draft.GetTags() {

@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/credential"
+	"github.com/apiary-relay/apiary/services/ingest/internal/escrow"
 	"github.com/apiary-relay/apiary/services/ingest/internal/eventquota"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/groups"
@@ -20,6 +21,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/names"
+	"github.com/apiary-relay/apiary/services/ingest/internal/oauth"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/reads"
 	"github.com/apiary-relay/apiary/services/ingest/internal/relaykey"
@@ -52,14 +54,15 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey, meter metr
 	previous, _ := nostr.ParsePubKey(s.cfg.PreviousRelayPubkey) // zero if unset
 	s.relayKeys = relaykey.New(s.store, key, previous)
 	s.repos = &repos.Store{DB: s.store, Key: key, MaxPerKey: s.cfg.RepositoriesPerKey}
-	s.tokens = &credential.Server{DB: s.store, Now: s.now, EscrowedKey: s.people.EscrowedKey}
+	s.tokens = &credential.Server{DB: s.store, Now: s.now, Kept: s.metrics.kept}
+	s.oauth = &oauth.Server{DB: s.store, Credentials: s.tokens}
 	s.agents = agents.New(agents.Config{
 		DB: s.store, Tokens: s.tokens, Keys: s.people, MaxAgents: s.cfg.AgentsPerOwner,
 		Limits:    policy.Limits{Content: s.cfg.MaxContentSize, Skew: s.cfg.MaxClockSkew, Commands: commands},
 		Broadcast: s.broadcast, Draining: s.draining,
 		Turns: s.metrics.turns, Approvals: s.metrics.approvals, ModelTokens: s.metrics.modelTokens,
 	})
-	s.tokens.WriteInTurn = s.agents.Write
+	s.escrow = &escrow.Server{Server: s.tokens, EscrowedKey: s.people.EscrowedKey, WriteInTurn: s.agents.Write}
 	s.groups = &groups.Store{DB: s.store, Wake: s.regrouped.Fire, Observe: s.metrics.recordGroupSync}
 	s.people.OnClaims(func(ctx context.Context, tx *txn.Tx, p account.Person) error {
 		return s.groups.FollowProvider(ctx, tx, p.PubKey)

@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/origin"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
@@ -189,6 +190,7 @@ func (st *stream) start(ctx context.Context, in *ingestv1.Submission, gateway st
 func (s *Service) parseSubmission(in *ingestv1.Submission) (policy.Submission, policy.Verdict) {
 	maxEvent := s.maxEventBytes()
 	out := policy.Submission{Community: tenant.ID(in.GetCommunity()), Raw: in.GetRaw(), Connection: in.GetConnection()}
+	out.Origin = origin.Origin(in.GetOrigin())
 	keys := in.GetPrincipal().GetPubkeys()
 	switch {
 	case out.Community == 0:

@@ -119,7 +119,11 @@ func (s *scene) newHolder(kind holderKind, host string, cfg client.Config) *hold
 // sign returns the JSON of a new event from the holder.
 func (h *holder) sign(k nostr.Kind, opts ...nostrtest.Option) string {
 	event := &nostr.Event{Kind: k, CreatedAt: time.Now().Unix()}
-	for _, opt := range append(opts, unique()) {
+	distinct := unique()
+	if h.kind.isToken() { // it can set only the listed tags
+		distinct = nostrtest.Content(rand.Text())
+	}
+	for _, opt := range append(opts, distinct) {
 		opt(event)
 	}
 	require.NoError(h, event.Sign(h.cfg.Key))

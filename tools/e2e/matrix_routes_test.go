@@ -248,7 +248,7 @@ var adminRows = []row{
 	routeRow("GET /moderation/restricted", "", "", moderate, ""),
 	routeRow("POST /api/invites", "", `{}`, moderate, ""),
 	{
-		name: "admit someone with an earlier invite", outlivesSession: true,
+		name:   "admit someone with an earlier invite",
 		covers: []string{"POST /api/invites/claim"}, needs: moderate,
 		prepare: func(h *holder) func() bool {
 			var invite struct {

@@ -17,6 +17,14 @@ import (
 var signInRows = []row{
 	routeRow(api.StartSession.Pattern, "", `{"name":"matrix"}`, holdKey, ""),
 	routeRow(api.RevokeTokens.Pattern, "?issuer="+nostrtest.PubKey("nobody").String(), "", moderate, ""),
+	routeRow(api.ListDelegations.Pattern, "", "", enter, ""),
+	{
+		// TestDelegations checks whose delegations a member can keep.
+		name: "ask to keep a delegation", covers: []string{api.KeepDelegation.Pattern}, needs: enter,
+		try: func(h *holder) bool {
+			return h.sees("none of your sessions", http.MethodPut, "/api/delegations/token/0", "")
+		},
+	},
 	loginRow(api.GetLogin.Route, ""),
 	loginRow(api.ApproveLogin.Route, "{}"),
 	loginRow(api.DenyLogin.Route, ""),

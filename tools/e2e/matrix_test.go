@@ -81,7 +81,7 @@ type row struct {
 	notInTurn bool
 	// tokenOnly is set if only API tokens try the row.
 	tokenOnly bool
-	// outlivesSession is set if the row uses something that belongs to the person, whichever session made it.
+	// outlivesSession is set if the row does not depend on the session or on anything that it made.
 	outlivesSession bool
 	// try makes the attempt and reports whether it succeeded. It fails the test on a server error.
 	try func(h *holder) bool

@@ -35,7 +35,7 @@ var webhookRows = []row{
 	},
 	{
 		name: "post through an own webhook", covers: []string{"POST /webhooks/{id}", "POST /webhooks/{id}/{secret}"},
-		needs: post | manageChannel | ownWorkflows, outlivesSession: true,
+		needs: post | manageChannel | ownWorkflows,
 		prepare: func(h *holder) func() bool {
 			created := h.createWebhook()
 			path := "/webhooks/" + created.ID.String()

@@ -21,6 +21,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/origin"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 )
 
@@ -135,7 +136,7 @@ func testOfficialOAuthClient(t *testing.T, o *office) {
 	})
 
 	id := shortEventID.FindString(tools.call(t, "send_message", "channel", "general", "text", "On my way"))
-	require.Regexp(t, id+` \S+ Alice's assistant: On my way`, tools.call(t, "read_channel", "channel", "general"))
+	require.Regexp(t, id+` \S+ \[assistant\] Alice: On my way`, tools.call(t, "read_channel", "channel", "general"))
 	hidden := mustPost(t, o.bob, sdk.NewMessage(o.private, "layoffs")).ID.String()
 	require.Contains(t, tools.fail(t, "read_channel", "channel", o.private), "no channel")
 	tools.fail(t, "read_message", "message_id", hidden)
@@ -310,8 +311,7 @@ func signsForAssistant(co *company) {
 	posted, err := person.Event(co.Context(), mustPost(co.T, assistant, sdk.NewMessage(channel, "Done")).ID)
 	require.NoError(co, err)
 	require.Equal(co, person.PubKey(), posted.PubKey)
-	name, _ := kind.AssistantOf(posted.Event)
-	require.Equal(co, "Helper", name)
+	require.Equal(co, "Helper", origin.BylineOf(posted.Event).Name)
 	require.ErrorIs(co, errOf(assistant.EditMessage(co.Context(), posted.Event, "x")), sdk.ErrDenied)
 	require.ErrorIs(co, errOf(assistant.Publish(co.Context(), note("as the person"))), sdk.ErrDenied)
 }

@@ -434,8 +434,8 @@ func readsWithoutWriting(co *company) {
 func evictsSessions(co *company) {
 	first := co.session("ada", "first")
 	co.count(`INSERT INTO ingest.credentials
-		(community_id, id, secret_hash, issuer, name, scopes, channel_ids, expires_at, signed_in)
-	SELECT community_id, n::text, secret_hash, issuer, name, scopes, channel_ids, expires_at, true
+		(community_id, id, secret_hash, kind, issuer, name, scopes, channel_ids, expires_at, signed_in)
+	SELECT community_id, n::text, secret_hash, kind, issuer, name, scopes, channel_ids, expires_at, true
 	FROM ingest.credentials, generate_series(1, 49) n WHERE community_id = @community`)
 	latest := co.session("ada", "latest")
 	require.NoError(co, co.read(co.tokenOf(latest)))

@@ -81,7 +81,7 @@ func TestAPITokens(t *testing.T) {
 		{limited, "POST", "/events", event(bob, 9, "b"), 403, "token's channels"},
 		{limited, "POST", "/events", event(bob, 0, "a"), 403, "cannot be published"},
 		{limited, "POST", "/events", event(bob, nostr.KindDeleteGroup, "a"), 403, "cannot be published"},
-		{limited, "POST", "/events", event(alice, 9, "a"), 403, "signed by"},
+		{limited, "POST", "/events", event(alice, 9, "a"), 403, "issuer as its author"},
 		{other, "PUT", "/upload", "report", 200, blob},
 		{other, "GET", blob, "", 200, "^report$"},
 		{other, "GET", "/audit/entries", "", 403, "admin"},
@@ -109,9 +109,10 @@ func TestAPITokens(t *testing.T) {
 		t.Cleanup(client.Close)
 		return client
 	}
+	bob.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel("a"))
 	events, err := sdk.Collect(connect(sdk.Config{Token: reader.Secret}).Events(t.Context(), byAuthor("bob")))
 	require.NoError(t, err)
-	require.Len(t, events, 1)
+	require.Len(t, events, 1, "the relay has signed the token's message")
 
 	// Admins can list and revoke a member's tokens. Other members cannot.
 	admin, member := connect(sdk.Config{Key: nostrtest.Key("alice")}), connect(sdk.Config{Key: nostrtest.Key("carol")})

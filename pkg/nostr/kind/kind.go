@@ -84,6 +84,11 @@ const WorkflowTag = "apiary:workflow"
 // ID, a nonce and its creator's public key. Clients cannot set it.
 const WebhookTag = "apiary:webhook"
 
+// AssistantTag marks an event that the relay signed for a person's assistant. Its values are the name that
+// the assistant gave itself, and the person's public key. Only the relay can name another key than the
+// event's author.
+const AssistantTag = "apiary:assistant"
+
 // NoticeTag marks a message in which the relay itself tells a channel something. Its value is the type
 // of the notice. Clients cannot set it. Such a message triggers no workflow.
 const NoticeTag = "apiary:notice"
@@ -167,6 +172,16 @@ func IsCommand(ev *nostr.Event) bool {
 	r := Of(ev.Kind)
 	return r.Sender == Command || r.CommandTag != "" && ev.Tags.Count(r.CommandTag) > 0
 }
+
+// Messages returns the kinds of channel messages, which people write, edit and reply to.
+func Messages() []nostr.Kind {
+	return []nostr.Kind{
+		nostr.KindChat, nostr.KindStreamMessageV2, nostr.KindMessageDiff, nostr.KindForumPost, nostr.KindForumComment,
+	}
+}
+
+// IsMessage reports whether k is among Messages.
+func IsMessage(k nostr.Kind) bool { return slices.Contains(Messages(), k) }
 
 // IsState reports whether ev describes the channel in its d tag. A thread summary does not, although
 // it shares its kind with the pin list.

@@ -147,7 +147,7 @@ BEGIN
 END
 $$;
 
-CREATE FUNCTION commitlog.append(current_history bigint, imported boolean, communities bigint[], lengths integer[], versions bigint[], cached_history bigint, valid_until bigint, logs integer[], offsets integer[], ords bigint[], author_keys bigint[], created bigint[], channels bigint[], expires bigint[], kinds integer[], sizes integer[], in_threads boolean[], ids bytea[], pubkeys bytea[], traceparents text[], bodies bytea[], tags_from integer[], tags_to integer[], tags bigint[], audience_from integer[], audience_to integer[], audiences bytea[], OUT after_histories bigint[], OUT after_seqs bigint[], OUT appended_at timestamp with time zone) RETURNS record
+CREATE FUNCTION commitlog.append(current_history bigint, imported boolean, communities bigint[], lengths integer[], versions bigint[], cached_history bigint, valid_until bigint, logs integer[], offsets integer[], ords bigint[], author_keys bigint[], created bigint[], channels bigint[], expires bigint[], kinds integer[], sizes integer[], in_threads boolean[], ids bytea[], pubkeys bytea[], traceparents text[], bodies bytea[], tags_from integer[], tags_to integer[], tags bigint[], audience_from integer[], audience_to integer[], audiences bytea[], origins text[], OUT after_histories bigint[], OUT after_seqs bigint[], OUT appended_at timestamp with time zone) RETURNS record
     LANGUAGE plpgsql
     SET plan_cache_mode TO 'force_generic_plan'
     SET enable_seqscan TO 'off'
@@ -192,18 +192,18 @@ BEGIN
     END LOOP;
     -- In the select list, unnest streams its rows. In FROM, it would copy every body first.
     INSERT INTO ingest.events (community_id, seq, ord, author_key, created_at, committed_at, channel_id, expires_at,
-        kind, size, in_thread, imported, id, pubkey, tag_keys, audience, traceparent, body)
+        kind, size, in_thread, imported, id, pubkey, tag_keys, audience, traceparent, body, origin)
     SELECT communities[q.log], after_seqs[q.log] + q.n, q.ord, q.author_key, q.created_at, appended_at,
         nullif(q.channel, 0), nullif(q.expires_at, 0), q.kind, q.size, q.in_thread, append.imported, q.id, q.pubkey,
         tags[nullif(q.tag_from, 0):q.tag_to], audiences[nullif(q.reader_from, 0):q.reader_to],
-        nullif(q.traceparent, ''), q.body
+        nullif(q.traceparent, ''), q.body, nullif(q.origin, '')
     FROM (
         SELECT unnest(logs), unnest(offsets), unnest(ords), unnest(author_keys), unnest(created), unnest(channels),
             unnest(expires), unnest(kinds), unnest(sizes), unnest(in_threads), unnest(ids), unnest(pubkeys),
             unnest(traceparents), unnest(bodies), unnest(tags_from), unnest(tags_to), unnest(audience_from),
-            unnest(audience_to)
+            unnest(audience_to), unnest(origins)
     ) AS q (log, n, ord, author_key, created_at, channel, expires_at, kind, size, in_thread, id, pubkey, traceparent,
-        body, tag_from, tag_to, reader_from, reader_to)
+        body, tag_from, tag_to, reader_from, reader_to, origin)
     WHERE after_seqs[q.log] IS NOT NULL;
     IF cardinality(tags) > 0 THEN
         INSERT INTO ingest.event_tags (key, ord, community_id, seq, kind)
@@ -299,7 +299,7 @@ BEGIN
 END
 $$;
 
-CREATE FUNCTION commitlog.read(consumer_name text, replica bigint, communities bigint[], kinds integer[], with_bodies boolean, poll boolean) RETURNS TABLE(type text, community bigint, seq bigint, ref bigint, letter bigint, committed_at timestamp with time zone, created_at bigint, kind integer, channel_id bigint, channel text, id bytea, pubkey bytea, traceparent text, body bytea, more boolean, dropped bigint, history bigint)
+CREATE FUNCTION commitlog.read(consumer_name text, replica bigint, communities bigint[], kinds integer[], with_bodies boolean, poll boolean) RETURNS TABLE(type text, community bigint, seq bigint, ref bigint, letter bigint, committed_at timestamp with time zone, created_at bigint, kind integer, channel_id bigint, channel text, id bytea, pubkey bytea, traceparent text, origin text, body bytea, more boolean, dropped bigint, history bigint)
     LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET plan_cache_mode TO 'force_generic_plan'
@@ -338,33 +338,34 @@ BEGIN
         dropped := NULL;
         history := NULL;
         FOR type, seq, ref, letter, committed_at, created_at, kind, channel_id, channel, id, pubkey,
-            traceparent, body
+            traceparent, origin, body
         IN
             SELECT q.type, q.seq, q.ref, q.letter, q.committed_at, q.created_at, q.kind, q.channel_id, c.h,
-                q.id, q.pubkey, q.traceparent,
+                q.id, q.pubkey, q.traceparent, q.origin,
                 -- Once a channel is gone, only the event's tags name it.
                 CASE WHEN with_bodies OR q.type = 'audit' OR (q.channel_id IS NOT NULL AND c.h IS NULL) THEN q.body END
             FROM (
                 SELECT 'event' AS type, e.seq, NULL::bigint AS ref, NULL::bigint AS letter, e.committed_at,
-                    e.created_at, e.kind, e.channel_id, e.id, e.pubkey, e.traceparent, e.body
+                    e.created_at, e.kind, e.channel_id, e.id, e.pubkey, e.traceparent, e.origin, e.body
                 FROM ingest.events e
                 WHERE e.community_id = wanted AND e.seq > after AND e.seq <= upto
                     AND (me.wants_imports OR NOT e.imported) AND (kinds IS NULL OR e.kind = ANY (kinds))
                 UNION ALL
                 SELECT 'removed', e.seq, NULL, NULL, e.committed_at, e.created_at, e.kind, e.channel_id, e.id, e.pubkey,
-                    NULL, e.body
+                    NULL, e.origin, e.body
                 FROM commitlog.entries e
                 WHERE e.community_id = wanted AND e.seq > after AND e.seq <= upto AND e.type = 'removed'
                     AND (kinds IS NULL OR e.kind = ANY (kinds))
                 UNION ALL (
-                    SELECT 'audit', r.after_seq, r.id, NULL, r.created_at, NULL, NULL, NULL, NULL, NULL, NULL, r.records
+                    SELECT 'audit', r.after_seq, r.id, NULL, r.created_at, NULL, NULL, NULL, NULL, NULL, NULL, NULL,
+                        r.records
                     FROM commitlog.audit_records r
                     WHERE me.wants_audit AND r.community_id = wanted
                         AND (r.after_seq <= upto OR upto = head OR upto IS NULL)
                     ORDER BY r.id LIMIT max_entries)
                 UNION ALL (
                     SELECT CASE WHEN d.records IS NULL THEN 'event' ELSE 'audit' END, d.seq, NULL, d.id, d.committed_at,
-                        e.created_at, e.kind, e.channel_id, e.id, e.pubkey, NULL, coalesce(d.records, e.body)
+                        e.created_at, e.kind, e.channel_id, e.id, e.pubkey, NULL, e.origin, coalesce(d.records, e.body)
                     FROM commitlog.dead_letters d
                     LEFT JOIN LATERAL (
                         SELECT * FROM ingest.events e
@@ -448,9 +449,9 @@ BEGIN
         AND EXISTS (SELECT FROM ingest.communities c WHERE c.id = OLD.community_id AND c.deleting_at IS NULL)
     THEN
         INSERT INTO commitlog.entries (community_id, seq, committed_at, created_at, channel_id, kind, type,
-            id, pubkey, body)
+            id, pubkey, body, origin)
         VALUES (OLD.community_id, OLD.seq, OLD.committed_at, OLD.created_at, OLD.channel_id, OLD.kind, 'removed',
-            OLD.id, OLD.pubkey, OLD.body);
+            OLD.id, OLD.pubkey, OLD.body, OLD.origin);
     END IF;
     RETURN NULL;
 END
@@ -718,6 +719,18 @@ BEGIN
 END
 $$;
 
+CREATE FUNCTION ingest.upgrade_credentials(community bigint) RETURNS void
+    LANGUAGE sql
+    AS $$
+UPDATE ingest.credentials SET kind = CASE
+    WHEN 'account' = ANY (scopes) THEN 'session'
+    WHEN 'agent' = ANY (scopes) THEN 'runner'
+    WHEN 'turn' = ANY (scopes) THEN 'turn'
+    WHEN access_until IS NOT NULL THEN 'assistant'
+    ELSE 'token' END
+WHERE community_id = community
+$$;
+
 CREATE FUNCTION ingest.upgrade_settings(community bigint) RETURNS void
     LANGUAGE sql
     AS $$
@@ -947,6 +960,16 @@ BEGIN
 END
 $$;
 
+CREATE FUNCTION workflow.is_revoked(community bigint, made_by text) RETURNS boolean
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    RETURN made_by IS NOT NULL
+        AND NOT EXISTS (SELECT FROM ingest.credentials WHERE community_id = community AND id = made_by);
+END
+$$;
+
 CREATE FUNCTION workflow.is_unread(community bigint, channel bigint, user_key bytea, message bytea) RETURNS boolean
     LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -1106,6 +1129,7 @@ CREATE TABLE ingest.communities (
     hold_changed_at timestamp with time zone,
     approved_client_id text DEFAULT ''::text NOT NULL,
     default_channels text[] DEFAULT '{}'::text[] NOT NULL,
+    token_days integer DEFAULT 365 NOT NULL,
     CONSTRAINT communities_access_check CHECK ((access = ANY (ARRAY['open'::text, 'closed'::text, 'public'::text]))),
     CONSTRAINT communities_agents_check CHECK ((agents = ANY (ARRAY['admit'::text, 'refuse'::text]))),
     CONSTRAINT communities_deleting_check CHECK (((deleting_at IS NULL) OR (archived_at IS NOT NULL))),
@@ -1208,6 +1232,7 @@ CREATE TABLE commitlog.entries (
     id bytea NOT NULL,
     pubkey bytea NOT NULL,
     body bytea,
+    origin text,
     CONSTRAINT entries_check CHECK (((body IS NULL) = (type = 'reminder'::text))),
     CONSTRAINT entries_type_check CHECK ((type = ANY (ARRAY['removed'::text, 'summary'::text, 'reminder'::text])))
 )
@@ -1395,6 +1420,7 @@ CREATE TABLE ingest.channel_invites (
     code_hash bytea NOT NULL,
     created_by bytea NOT NULL,
     expires_at timestamp with time zone NOT NULL,
+    made_by text,
     CONSTRAINT channel_invites_code_hash_check CHECK ((octet_length(code_hash) = 32)),
     CONSTRAINT channel_invites_created_by_check CHECK ((octet_length(created_by) = 32))
 );
@@ -1534,7 +1560,10 @@ CREATE TABLE ingest.credentials (
     renewal_hash bytea,
     family_hash bytea,
     earlier_secrets jsonb,
+    kind text DEFAULT 'token'::text NOT NULL,
+    host text DEFAULT ''::text NOT NULL,
     CONSTRAINT credentials_issuer_check CHECK ((octet_length(issuer) = 32)),
+    CONSTRAINT credentials_kind_check CHECK ((kind = ANY (ARRAY['session'::text, 'token'::text, 'assistant'::text, 'runner'::text, 'turn'::text]))),
     CONSTRAINT credentials_secret_hash_check CHECK ((octet_length(secret_hash) = 32))
 );
 
@@ -1545,6 +1574,194 @@ CREATE TABLE ingest.decided_reports (
     decided_at timestamp with time zone DEFAULT now() NOT NULL,
     CONSTRAINT decided_reports_target_id_check CHECK ((octet_length(target_id) = 32))
 );
+
+CREATE TABLE ingest.events (
+    community_id bigint NOT NULL,
+    seq bigint NOT NULL,
+    ord bigint NOT NULL,
+    author_key bigint NOT NULL,
+    created_at bigint NOT NULL,
+    committed_at timestamp with time zone NOT NULL,
+    channel_id bigint,
+    expires_at bigint,
+    kind integer NOT NULL,
+    size integer NOT NULL,
+    in_thread boolean NOT NULL,
+    imported boolean NOT NULL,
+    id bytea NOT NULL,
+    pubkey bytea NOT NULL,
+    tag_keys bigint[],
+    audience bytea[],
+    traceparent text,
+    body bytea NOT NULL,
+    origin text
+);
+
+CREATE TABLE ingest.hosted_agents (
+    community_id bigint NOT NULL,
+    pubkey bytea NOT NULL,
+    sealed_key bytea NOT NULL,
+    name text NOT NULL,
+    anyone boolean NOT NULL,
+    prompters bytea[] NOT NULL,
+    daily_tokens bigint NOT NULL,
+    day date DEFAULT '-infinity'::date NOT NULL,
+    day_tokens bigint DEFAULT 0 NOT NULL,
+    total_tokens bigint DEFAULT 0 NOT NULL,
+    profile_at bigint NOT NULL,
+    profile_due boolean DEFAULT true NOT NULL,
+    seen_at timestamp with time zone DEFAULT '-infinity'::timestamp with time zone NOT NULL,
+    created_at timestamp with time zone DEFAULT now() NOT NULL,
+    CONSTRAINT hosted_agents_pubkey_check CHECK ((octet_length(pubkey) = 32))
+);
+
+CREATE TABLE ingest.invites (
+    community_id bigint NOT NULL,
+    code_hash bytea NOT NULL,
+    role text NOT NULL,
+    created_by bytea NOT NULL,
+    expires_at timestamp with time zone NOT NULL,
+    max_uses integer,
+    uses integer DEFAULT 0 NOT NULL,
+    made_by text,
+    CONSTRAINT invites_check CHECK (((max_uses IS NULL) OR (uses <= max_uses))),
+    CONSTRAINT invites_code_hash_check CHECK ((octet_length(code_hash) = 32)),
+    CONSTRAINT invites_created_by_check CHECK ((octet_length(created_by) = 32)),
+    CONSTRAINT invites_max_uses_check CHECK ((max_uses > 0)),
+    CONSTRAINT invites_role_check CHECK ((role = ANY (ARRAY['owner'::text, 'admin'::text, 'member'::text, 'guest'::text])))
+);
+
+CREATE TABLE ingest.revoked_agents (
+    community_id bigint NOT NULL,
+    owner bytea NOT NULL,
+    pubkey bytea NOT NULL,
+    CONSTRAINT revoked_agents_owner_check CHECK ((octet_length(owner) = 32)),
+    CONSTRAINT revoked_agents_pubkey_check CHECK ((octet_length(pubkey) = 32))
+);
+
+CREATE TABLE workflow.definitions (
+    key uuid NOT NULL,
+    community_id bigint NOT NULL,
+    id uuid NOT NULL,
+    channel_id bigint NOT NULL,
+    owner bytea NOT NULL,
+    version bytea NOT NULL,
+    trigger_type text NOT NULL,
+    enabled boolean DEFAULT true NOT NULL,
+    needs_admin boolean DEFAULT false NOT NULL,
+    secret_hash bytea,
+    signing_key bytea,
+    next_fire_at timestamp with time zone,
+    created_at timestamp with time zone DEFAULT now() NOT NULL,
+    suspended boolean DEFAULT false NOT NULL,
+    made_by text,
+    name text DEFAULT ''::text NOT NULL
+);
+
+CREATE TABLE workflow.email_addresses (
+    community_id bigint NOT NULL,
+    pubkey bytea NOT NULL,
+    address text NOT NULL,
+    token text NOT NULL,
+    subscribed boolean DEFAULT true NOT NULL,
+    mail_after timestamp with time zone DEFAULT now() NOT NULL,
+    verified_at timestamp with time zone DEFAULT now() NOT NULL,
+    made_by text
+);
+
+CREATE TABLE workflow.webhooks (
+    id uuid NOT NULL,
+    community_id bigint NOT NULL,
+    channel_id bigint NOT NULL,
+    name text NOT NULL,
+    creator bytea NOT NULL,
+    secret_hash bytea NOT NULL,
+    created_at timestamp with time zone DEFAULT now() NOT NULL,
+    last_event_time bigint DEFAULT 0 NOT NULL,
+    last_delivery bytea,
+    last_posted_at timestamp with time zone,
+    made_by text
+);
+
+CREATE VIEW ingest.delegations AS
+ SELECT credentials.community_id,
+    credentials.issuer AS person,
+    credentials.parent AS made_by,
+    credentials.kind AS type,
+    credentials.id,
+    credentials.name,
+    NULL::bigint AS channel_id
+   FROM ingest.credentials
+  WHERE (credentials.parent IS NOT NULL)
+UNION ALL
+ SELECT t.community_id,
+    t.issuer AS person,
+    t.id AS made_by,
+    'agent'::text AS type,
+    encode(agent.agent, 'hex'::text) AS id,
+    COALESCE(( SELECT hosted_agents.name
+           FROM ingest.hosted_agents
+          WHERE ((hosted_agents.community_id = t.community_id) AND (hosted_agents.pubkey = agent.agent))), ''::text) AS name,
+    NULL::bigint AS channel_id
+   FROM ingest.credentials t,
+    LATERAL unnest(t.agents) agent(agent)
+  WHERE (NOT (EXISTS ( SELECT
+           FROM ingest.revoked_agents
+          WHERE ((revoked_agents.community_id = t.community_id) AND (revoked_agents.owner = t.issuer) AND (revoked_agents.pubkey = agent.agent))
+         OFFSET 0)))
+UNION ALL
+ SELECT invites.community_id,
+    invites.created_by AS person,
+    invites.made_by,
+    'invite'::text AS type,
+    encode(SUBSTRING(invites.code_hash FROM 1 FOR 8), 'hex'::text) AS id,
+    invites.role AS name,
+    NULL::bigint AS channel_id
+   FROM ingest.invites
+  WHERE ((invites.made_by IS NOT NULL) AND (invites.expires_at > now()) AND COALESCE((invites.uses < invites.max_uses), true))
+UNION ALL
+ SELECT channel_invites.community_id,
+    channel_invites.created_by AS person,
+    channel_invites.made_by,
+    'channel_invite'::text AS type,
+    encode(SUBSTRING(sha256((int8send(channel_invites.channel_id) || channel_invites.code_hash)) FROM 1 FOR 8), 'hex'::text) AS id,
+    ''::text AS name,
+    channel_invites.channel_id
+   FROM ingest.channel_invites
+  WHERE ((channel_invites.made_by IS NOT NULL) AND (channel_invites.expires_at > now()))
+UNION ALL
+ SELECT d.community_id,
+    d.owner AS person,
+    d.made_by,
+    'workflow'::text AS type,
+    (d.id)::text AS id,
+    d.name,
+    d.channel_id
+   FROM workflow.definitions d
+  WHERE ((d.made_by IS NOT NULL) AND (EXISTS ( SELECT
+           FROM ingest.events e
+          WHERE ((e.community_id = d.community_id) AND (e.id = d.version))
+         OFFSET 0)))
+UNION ALL
+ SELECT webhooks.community_id,
+    webhooks.creator AS person,
+    webhooks.made_by,
+    'webhook'::text AS type,
+    (webhooks.id)::text AS id,
+    webhooks.name,
+    webhooks.channel_id
+   FROM workflow.webhooks
+  WHERE (webhooks.made_by IS NOT NULL)
+UNION ALL
+ SELECT email_addresses.community_id,
+    email_addresses.pubkey AS person,
+    email_addresses.made_by,
+    'email'::text AS type,
+    'address'::text AS id,
+    email_addresses.address AS name,
+    NULL::bigint AS channel_id
+   FROM workflow.email_addresses
+  WHERE (email_addresses.made_by IS NOT NULL);
 
 CREATE TABLE ingest.deleted_channels (
     community_id bigint NOT NULL,
@@ -1651,27 +1868,6 @@ UNION ALL
            FROM ingest.timeouts t_1
           WHERE ((t_1.community_id = a.community_id) AND (t_1.pubkey = a.owner) AND (t_1.expires_at > now()))
          OFFSET 0) t);
-
-CREATE TABLE ingest.events (
-    community_id bigint NOT NULL,
-    seq bigint NOT NULL,
-    ord bigint NOT NULL,
-    author_key bigint NOT NULL,
-    created_at bigint NOT NULL,
-    committed_at timestamp with time zone NOT NULL,
-    channel_id bigint,
-    expires_at bigint,
-    kind integer NOT NULL,
-    size integer NOT NULL,
-    in_thread boolean NOT NULL,
-    imported boolean NOT NULL,
-    id bytea NOT NULL,
-    pubkey bytea NOT NULL,
-    tag_keys bigint[],
-    audience bytea[],
-    traceparent text,
-    body bytea NOT NULL
-);
 
 CREATE VIEW ingest.event_json AS
  SELECT community_id,
@@ -1844,21 +2040,6 @@ CREATE TABLE ingest.imported_records (
     CONSTRAINT imported_records_source_check CHECK (((octet_length(source) >= 1) AND (octet_length(source) <= 128)))
 );
 
-CREATE TABLE ingest.invites (
-    community_id bigint NOT NULL,
-    code_hash bytea NOT NULL,
-    role text NOT NULL,
-    created_by bytea NOT NULL,
-    expires_at timestamp with time zone NOT NULL,
-    max_uses integer,
-    uses integer DEFAULT 0 NOT NULL,
-    CONSTRAINT invites_check CHECK (((max_uses IS NULL) OR (uses <= max_uses))),
-    CONSTRAINT invites_code_hash_check CHECK ((octet_length(code_hash) = 32)),
-    CONSTRAINT invites_created_by_check CHECK ((octet_length(created_by) = 32)),
-    CONSTRAINT invites_max_uses_check CHECK ((max_uses > 0)),
-    CONSTRAINT invites_role_check CHECK ((role = ANY (ARRAY['owner'::text, 'admin'::text, 'member'::text, 'guest'::text])))
-);
-
 CREATE TABLE ingest.key_notices (
     community_id bigint NOT NULL,
     channel_id bigint NOT NULL,
@@ -2009,14 +2190,6 @@ CREATE TABLE ingest.report_decisions (
     CONSTRAINT report_decisions_decided_by_check CHECK ((octet_length(decided_by) = 32)),
     CONSTRAINT report_decisions_report_id_check CHECK ((octet_length(report_id) = 32)),
     CONSTRAINT report_decisions_status_check CHECK ((status = ANY (ARRAY['resolved'::text, 'dismissed'::text, 'escalated'::text])))
-);
-
-CREATE TABLE ingest.revoked_agents (
-    community_id bigint NOT NULL,
-    owner bytea NOT NULL,
-    pubkey bytea NOT NULL,
-    CONSTRAINT revoked_agents_owner_check CHECK ((octet_length(owner) = 32)),
-    CONSTRAINT revoked_agents_pubkey_check CHECK ((octet_length(pubkey) = 32))
 );
 
 CREATE TABLE ingest.scim_members (
@@ -2497,23 +2670,6 @@ CREATE VIEW workflow.communities AS
     provider_email
    FROM ingest.communities;
 
-CREATE TABLE workflow.definitions (
-    key uuid NOT NULL,
-    community_id bigint NOT NULL,
-    id uuid NOT NULL,
-    channel_id bigint NOT NULL,
-    owner bytea NOT NULL,
-    version bytea NOT NULL,
-    trigger_type text NOT NULL,
-    enabled boolean DEFAULT true NOT NULL,
-    needs_admin boolean DEFAULT false NOT NULL,
-    secret_hash bytea,
-    signing_key bytea,
-    next_fire_at timestamp with time zone,
-    created_at timestamp with time zone DEFAULT now() NOT NULL,
-    suspended boolean DEFAULT false NOT NULL
-);
-
 CREATE TABLE workflow.devices (
     community_id bigint NOT NULL,
     id text NOT NULL,
@@ -2534,16 +2690,6 @@ CREATE TABLE workflow.digest_items (
     message bytea NOT NULL,
     reasons integer NOT NULL,
     created_at timestamp with time zone DEFAULT now() NOT NULL
-);
-
-CREATE TABLE workflow.email_addresses (
-    community_id bigint NOT NULL,
-    pubkey bytea NOT NULL,
-    address text NOT NULL,
-    token text NOT NULL,
-    subscribed boolean DEFAULT true NOT NULL,
-    mail_after timestamp with time zone DEFAULT now() NOT NULL,
-    verified_at timestamp with time zone DEFAULT now() NOT NULL
 );
 
 CREATE TABLE workflow.email_codes (
@@ -2582,7 +2728,7 @@ CREATE VIEW workflow.live_definitions AS
     d.created_at,
     ch.h,
     COALESCE(workflow.channel_role(d.community_id, d.channel_id, d.owner, true), ''::text) AS owner_role,
-    d.suspended
+    (d.suspended OR workflow.is_revoked(d.community_id, d.made_by)) AS suspended
    FROM (workflow.definitions d
      JOIN ingest.channels ch ON (((ch.community_id = d.community_id) AND (ch.id = d.channel_id))))
   WHERE (EXISTS ( SELECT
@@ -2613,19 +2759,6 @@ CREATE TABLE workflow.webhook_threads (
     root bytea NOT NULL,
     resolved boolean NOT NULL,
     expires_at timestamp with time zone NOT NULL
-);
-
-CREATE TABLE workflow.webhooks (
-    id uuid NOT NULL,
-    community_id bigint NOT NULL,
-    channel_id bigint NOT NULL,
-    name text NOT NULL,
-    creator bytea NOT NULL,
-    secret_hash bytea NOT NULL,
-    created_at timestamp with time zone DEFAULT now() NOT NULL,
-    last_event_time bigint DEFAULT 0 NOT NULL,
-    last_delivery bytea,
-    last_posted_at timestamp with time zone
 );
 
 CREATE VIEW workflow.live_webhook_threads AS
@@ -3291,6 +3424,8 @@ CREATE INDEX banned_pubkeys_expiry ON ingest.banned_pubkeys USING btree (expires
 
 CREATE INDEX channel_invites_expiry ON ingest.channel_invites USING btree (expires_at);
 
+CREATE INDEX channel_invites_maker ON ingest.channel_invites USING btree (created_by, community_id) WHERE (made_by IS NOT NULL);
+
 CREATE INDEX channel_members_hidden ON ingest.channel_members USING btree (community_id, pubkey) WHERE (hidden_at IS NOT NULL);
 
 CREATE INDEX channel_members_order ON ingest.channel_members USING btree (((community_id + 0)), ((channel_id + 0)), ingest.list_position(role, added_at, pubkey));
@@ -3364,6 +3499,8 @@ CREATE INDEX huddle_chats_parent ON ingest.huddle_chats USING btree (parent_id) 
 CREATE INDEX huddles_ends_at ON ingest.huddles USING btree (ends_at);
 
 CREATE INDEX invites_expiry ON ingest.invites USING btree (expires_at);
+
+CREATE INDEX invites_maker ON ingest.invites USING btree (created_by, community_id) WHERE (made_by IS NOT NULL);
 
 CREATE INDEX leases_until ON ingest.leases USING btree (until) WHERE (until > '-infinity'::timestamp with time zone);
 
@@ -3450,6 +3587,8 @@ CREATE INDEX definitions_due ON workflow.definitions USING btree (next_fire_at) 
 
 CREATE INDEX definitions_id ON workflow.definitions USING btree (id, community_id);
 
+CREATE INDEX definitions_maker ON workflow.definitions USING btree (owner, community_id) WHERE (made_by IS NOT NULL);
+
 CREATE INDEX devices_user ON workflow.devices USING btree (pubkey, community_id);
 
 CREATE INDEX email_addresses_token ON workflow.email_addresses USING btree (token);
@@ -3489,6 +3628,8 @@ CREATE INDEX webhook_deliveries_expiry ON workflow.webhook_deliveries USING btre
 CREATE INDEX webhook_threads_expiry ON workflow.webhook_threads USING btree (expires_at);
 
 CREATE INDEX webhooks_channel ON workflow.webhooks USING btree (community_id, channel_id);
+
+CREATE INDEX webhooks_maker ON workflow.webhooks USING btree (creator, community_id) WHERE (made_by IS NOT NULL);
 
 CREATE TRIGGER fence AFTER INSERT ON commitlog.audit_records FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
 
@@ -3846,8 +3987,8 @@ GRANT ALL ON FUNCTION commitlog.advance(move jsonb) TO apiary_search;
 GRANT ALL ON FUNCTION commitlog.advance(move jsonb) TO apiary_audit;
 GRANT ALL ON FUNCTION commitlog.advance(move jsonb) TO apiary_workflow;
 
-REVOKE ALL ON FUNCTION commitlog.append(current_history bigint, imported boolean, communities bigint[], lengths integer[], versions bigint[], cached_history bigint, valid_until bigint, logs integer[], offsets integer[], ords bigint[], author_keys bigint[], created bigint[], channels bigint[], expires bigint[], kinds integer[], sizes integer[], in_threads boolean[], ids bytea[], pubkeys bytea[], traceparents text[], bodies bytea[], tags_from integer[], tags_to integer[], tags bigint[], audience_from integer[], audience_to integer[], audiences bytea[], OUT after_histories bigint[], OUT after_seqs bigint[], OUT appended_at timestamp with time zone) FROM PUBLIC;
-GRANT ALL ON FUNCTION commitlog.append(current_history bigint, imported boolean, communities bigint[], lengths integer[], versions bigint[], cached_history bigint, valid_until bigint, logs integer[], offsets integer[], ords bigint[], author_keys bigint[], created bigint[], channels bigint[], expires bigint[], kinds integer[], sizes integer[], in_threads boolean[], ids bytea[], pubkeys bytea[], traceparents text[], bodies bytea[], tags_from integer[], tags_to integer[], tags bigint[], audience_from integer[], audience_to integer[], audiences bytea[], OUT after_histories bigint[], OUT after_seqs bigint[], OUT appended_at timestamp with time zone) TO apiary_ingest;
+REVOKE ALL ON FUNCTION commitlog.append(current_history bigint, imported boolean, communities bigint[], lengths integer[], versions bigint[], cached_history bigint, valid_until bigint, logs integer[], offsets integer[], ords bigint[], author_keys bigint[], created bigint[], channels bigint[], expires bigint[], kinds integer[], sizes integer[], in_threads boolean[], ids bytea[], pubkeys bytea[], traceparents text[], bodies bytea[], tags_from integer[], tags_to integer[], tags bigint[], audience_from integer[], audience_to integer[], audiences bytea[], origins text[], OUT after_histories bigint[], OUT after_seqs bigint[], OUT appended_at timestamp with time zone) FROM PUBLIC;
+GRANT ALL ON FUNCTION commitlog.append(current_history bigint, imported boolean, communities bigint[], lengths integer[], versions bigint[], cached_history bigint, valid_until bigint, logs integer[], offsets integer[], ords bigint[], author_keys bigint[], created bigint[], channels bigint[], expires bigint[], kinds integer[], sizes integer[], in_threads boolean[], ids bytea[], pubkeys bytea[], traceparents text[], bodies bytea[], tags_from integer[], tags_to integer[], tags bigint[], audience_from integer[], audience_to integer[], audiences bytea[], origins text[], OUT after_histories bigint[], OUT after_seqs bigint[], OUT appended_at timestamp with time zone) TO apiary_ingest;
 
 REVOKE ALL ON FUNCTION commitlog.append_audit(community bigint, records bytea) FROM PUBLIC;
 GRANT ALL ON FUNCTION commitlog.append_audit(community bigint, records bytea) TO apiary_ingest;
@@ -3889,6 +4030,8 @@ REVOKE ALL ON FUNCTION ingest.backup_running() FROM PUBLIC;
 GRANT ALL ON FUNCTION ingest.backup_running() TO apiary_media;
 
 REVOKE ALL ON FUNCTION ingest.begin_backup() FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION ingest.upgrade_credentials(community bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION media.blob_changed() FROM PUBLIC;
 
@@ -3932,6 +4075,10 @@ GRANT ALL ON FUNCTION workflow.channel_role(community bigint, channel bigint, us
 
 REVOKE ALL ON FUNCTION workflow.community_role(community bigint, user_key bytea) FROM PUBLIC;
 GRANT ALL ON FUNCTION workflow.community_role(community bigint, user_key bytea) TO apiary_workflow;
+
+REVOKE ALL ON FUNCTION workflow.is_revoked(community bigint, made_by text) FROM PUBLIC;
+GRANT ALL ON FUNCTION workflow.is_revoked(community bigint, made_by text) TO apiary_workflow;
+GRANT ALL ON FUNCTION workflow.is_revoked(community bigint, made_by text) TO apiary_ingest;
 
 REVOKE ALL ON FUNCTION workflow.is_unread(community bigint, channel bigint, user_key bytea, message bytea) FROM PUBLIC;
 GRANT ALL ON FUNCTION workflow.is_unread(community bigint, channel bigint, user_key bytea, message bytea) TO apiary_workflow;
@@ -4062,6 +4209,38 @@ GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.credentials TO apiary_ingest;
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.decided_reports TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.decided_reports TO apiary_search;
 
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.events TO apiary_ingest;
+GRANT SELECT ON TABLE ingest.events TO apiary_search;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.hosted_agents TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.invites TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE ON TABLE ingest.revoked_agents TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.definitions TO apiary_workflow;
+GRANT SELECT,INSERT,UPDATE ON TABLE workflow.definitions TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.email_addresses TO apiary_workflow;
+
+GRANT SELECT(community_id) ON TABLE workflow.email_addresses TO apiary_ingest;
+
+GRANT SELECT(pubkey) ON TABLE workflow.email_addresses TO apiary_ingest;
+
+GRANT SELECT(made_by),UPDATE(made_by) ON TABLE workflow.email_addresses TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.webhooks TO apiary_workflow;
+
+GRANT SELECT(id) ON TABLE workflow.webhooks TO apiary_ingest;
+
+GRANT SELECT(community_id) ON TABLE workflow.webhooks TO apiary_ingest;
+
+GRANT SELECT(creator) ON TABLE workflow.webhooks TO apiary_ingest;
+
+GRANT SELECT(made_by),UPDATE(made_by) ON TABLE workflow.webhooks TO apiary_ingest;
+
+GRANT SELECT ON TABLE ingest.delegations TO apiary_ingest;
+
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.deleted_channels TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.device_logins TO apiary_ingest;
@@ -4083,9 +4262,6 @@ GRANT SELECT ON TABLE ingest.timeouts TO apiary_search;
 GRANT SELECT ON TABLE ingest.effective_timeouts TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.effective_timeouts TO apiary_media;
 
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.events TO apiary_ingest;
-GRANT SELECT ON TABLE ingest.events TO apiary_search;
-
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.event_tags TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.event_tags TO apiary_search;
 
@@ -4104,8 +4280,6 @@ GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.groups TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.held_events TO apiary_ingest;
 
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.hosted_agents TO apiary_ingest;
-
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.huddle_chats TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.huddle_peers TO apiary_ingest;
@@ -4115,8 +4289,6 @@ GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.huddles TO apiary_ingest;
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.identity_providers TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.imported_records TO apiary_ingest;
-
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.invites TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.key_notices TO apiary_ingest;
 
@@ -4144,8 +4316,6 @@ GRANT SELECT ON TABLE ingest.reply_counts TO apiary_search;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.report_decisions TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.report_decisions TO apiary_search;
-
-GRANT SELECT,INSERT,DELETE ON TABLE ingest.revoked_agents TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.scim_members TO apiary_ingest;
 
@@ -4224,14 +4394,9 @@ GRANT SELECT ON TABLE workflow.channel_moderators TO apiary_workflow;
 
 GRANT SELECT ON TABLE workflow.communities TO apiary_workflow;
 
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.definitions TO apiary_workflow;
-GRANT SELECT,INSERT,UPDATE ON TABLE workflow.definitions TO apiary_ingest;
-
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.devices TO apiary_workflow;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.digest_items TO apiary_workflow;
-
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.email_addresses TO apiary_workflow;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.email_codes TO apiary_workflow;
 
@@ -4241,8 +4406,6 @@ GRANT SELECT ON TABLE workflow.live_definitions TO apiary_workflow;
 GRANT SELECT ON TABLE workflow.live_definitions TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.webhook_threads TO apiary_workflow;
-
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.webhooks TO apiary_workflow;
 
 GRANT SELECT ON TABLE workflow.live_webhook_threads TO apiary_workflow;
 

@@ -72,13 +72,7 @@ func userLabel(name string, key nostr.PubKey) string {
 }
 
 func authorLabel(m *sdk.Message) string {
-	switch {
-	case m.Webhook != "":
-		return "[bot] " + oneLine(m.Webhook, maxName)
-	case m.Assistant != "":
-		return userLabel(m.AuthorName, m.Author) + "'s assistant"
-	}
-	return userLabel(m.AuthorName, m.Author)
+	return oneLine(m.Label(), maxName)
 }
 
 // notes returns what a chat client shows below a message.

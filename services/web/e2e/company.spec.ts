@@ -153,6 +153,8 @@ test("a company account is the same person in a new browser", async ({ owner, ne
     await cli.login(page);
     expect(cli.run("client", "whoami")).toContain(pubkey);
     cli.run("client", "send", "general", "from the terminal");
+    cli.run("client", "channel", "create", "alerts");
+    for (const name of ["Mine", "Doubtful"]) cli.run("webhook", "create", name, "--channel", "alerts");
     await page.goto(`${owner.origin}/#/channels/general`);
     await expect(message(page, "from the terminal")).toBeVisible();
     expect(existsSync(info.outputPath("cli.key"))).toBe(false);
@@ -160,7 +162,13 @@ test("a company account is the same person in a new browser", async ({ owner, ne
     await page.getByRole("menuitem", { name: "Sessions" }).click();
     await check(page, "sessions", "This browser");
     await button(page.getByRole("row").filter({ hasText: "terminal" }), "Revoke").click();
+    await page.getByLabel("Webhook Mine in #alerts").check();
     await submitDialog(page, "Revoke");
+    const row = (name: string) => page.getByRole("row").filter({ hasText: name });
+    await expect(row("Doubtful")).toContainText("Suspended");
+    await expect(row("Webhook Mine")).toContainText("Active");
+    await button(row("Doubtful"), "Keep").click();
+    await expect(row("Doubtful")).toContainText("Active");
     expect(() => cli.run("client", "history", "general")).toThrow(/run apiary login/);
   });
 

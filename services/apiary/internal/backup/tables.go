@@ -26,6 +26,8 @@ const (
 	externalIDSchema = 144
 	// renamedSchema is the migration that renamed the tables in formerNames.
 	renamedSchema = 160
+	// kindsSchema is the migration that gave each credential a kind.
+	kindsSchema = 183
 )
 
 // formerNames maps a table to its name in the archives from before renamedSchema.
@@ -52,6 +54,7 @@ var upgrades = []struct {
 UPDATE ingest.people p SET external_id = NULL FROM ingest.identity_providers i
 WHERE p.community_id = $1 AND i.community_id = $1 AND i.external_id_claim = 'email'
     AND p.subject IS NOT NULL AND p.user_name IS NULL AND p.active AND lower(p.external_id) <> p.verified_email`},
+	{kindsSchema, `SELECT ingest.upgrade_credentials($1)`},
 }
 
 // objectKey is the column that refers to the object store. It is archived first, and without the

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/sdk/lookup"
@@ -180,10 +181,7 @@ type queryCmd struct {
 }
 
 // messageKinds are the kinds that query shows by default.
-var messageKinds = []nostr.Kind{
-	nostr.KindText, nostr.KindChat, nostr.KindArticle, nostr.KindStreamMessageV2, nostr.KindMessageEdit,
-	nostr.KindMessageDiff, nostr.KindForumPost, nostr.KindForumComment,
-}
+var messageKinds = append(kind.Messages(), nostr.KindText, nostr.KindArticle, nostr.KindMessageEdit)
 
 func (c *queryCmd) queryFilter() (nostr.Filter, error) {
 	filter, err := c.filter()

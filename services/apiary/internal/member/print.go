@@ -89,9 +89,9 @@ func (p *eventPrinter) loadNames(ctx context.Context, events []sdk.Event) {
 func formatEvent(e *nostr.Event, author, channel string, showID bool, now time.Time) string {
 	m := sdk.Message{
 		ID: e.ID, Channel: cmp.Or(channel, channelOf(e)), AuthorName: author,
-		Time: time.Unix(e.CreatedAt, 0), Text: e.Content, Webhook: sdk.WebhookName(e),
+		Time: time.Unix(e.CreatedAt, 0), Text: e.Content,
 	}
-	m.Assistant, m.Author = kind.AssistantOf(e)
+	m.SetByline(e)
 	return formatMessage(m, label(e), showID, now)
 }
 
@@ -210,12 +210,6 @@ func formatTime(createdAt int64, now time.Time) string {
 
 // formatAuthor names a message's author, or the incoming webhook that posted it. It marks an assistant.
 func formatAuthor(m sdk.Message) string {
-	if m.Webhook != "" {
-		return "[bot] " + abbreviate(m.Webhook)
-	}
-	user := formatUser(cmp.Or(m.CurrentKey, m.Author), m.AuthorName)
-	if m.Assistant != "" {
-		return "[assistant] " + user
-	}
-	return user
+	m.Webhook = abbreviate(m.Webhook)
+	return m.LabelAs(formatUser(cmp.Or(m.CurrentKey, m.Author), m.AuthorName))
 }

@@ -14,7 +14,9 @@ import (
 type tokenCmd struct {
 	Create tokenCreateCmd `cmd:"" help:"Create an API token and print its secret."`
 	List   tokenListCmd   `cmd:"" help:"List API tokens and sessions. A session has the scope account."`
-	Revoke tokenRevokeCmd `cmd:"" help:"Revoke an API token or a session immediately, with all that it has made."`
+	Revoke tokenRevokeCmd `cmd:"" help:"Revoke an API token or a session immediately. A session's tokens and agents end, and what else it has made is suspended."`
+	Made   tokenMadeCmd   `cmd:"" help:"List the tokens, agents, workflows, webhooks, invites and email address that your sessions have made."`
+	Keep   tokenKeepCmd   `cmd:"" help:"Keep something that another session has made, and resume it if it is suspended."`
 }
 
 type tokenCreateCmd struct {
@@ -23,13 +25,15 @@ type tokenCreateCmd struct {
 	Name    string            `arg:"" help:"Purpose of the token."`
 	Scope   []string          `help:"Scopes to grant: messages:read, messages:write, repos:read, repos:write, files:read, files:write, audit:read, workflows:read or scim." required:"" env:"-"`
 	Channel []command.Channel `help:"Channels to limit the token to." sep:"none" env:"-"`
-	Expires command.Duration  `help:"Lifetime of the token, at most 365d." default:"30d" env:"-"`
+	Expires *command.Duration `help:"Lifetime of the token, at most the community's token_days. The default is 30d, or that limit." env:"-"`
 }
 
 func (c *tokenCreateCmd) Run(ctx context.Context, env command.Env) error {
 	request := api.TokenRequest{
 		Name: c.Name, Grant: api.Grant{Scopes: c.Scope, Channels: command.ChannelIDs(c.Channel)},
-		TTLSeconds: max(int64(time.Duration(c.Expires)/time.Second), 1),
+	}
+	if c.Expires != nil {
+		request.TTLSeconds = max(int64(time.Duration(*c.Expires)/time.Second), 1)
 	}
 	if err := request.Validate(); err != nil {
 		return command.WithCode(command.Usage, err)
@@ -71,6 +75,9 @@ func (c *tokenListCmd) Run(ctx context.Context, env command.Env) error {
 			if t.Issuer != relay.PubKey() {
 				channels = "(hidden)"
 			}
+			if t.Host != "" {
+				t.Name += " (at " + t.Host + ")"
+			}
 			return []any{t.ID, t.Name, strings.Join(t.Scopes, ","), channels, tokenTime(t.ExpiresAt), tokenTime(t.LastUsedAt)}
 		})
 	})
@@ -96,12 +103,63 @@ func (c *tokenRevokeCmd) Run(ctx context.Context, env command.Env) error {
 			if _, err := api.RevokeTokens.Call(ctx, relay, api.TokenQuery{Issuer: c.Issuer.Key}); err != nil {
 				return err
 			}
+			noteSuspended(ctx, env, relay)
 			return env.Print(command.Fields{"all": true}, "Revoked all API tokens and sessions.")
 		}
 		if _, err := api.RevokeToken.Call(ctx, relay, api.TokenRef{ID: c.ID}); err != nil {
 			return err
 		}
+		noteSuspended(ctx, env, relay)
 		return env.Print(command.Fields{"id": c.ID}, "Revoked token %s.", c.ID)
+	})
+}
+
+// noteSuspended lists the user's suspended delegations. It says nothing if it cannot, as when the user has just
+// revoked this device's own session.
+func noteSuspended(ctx context.Context, env command.Env, relay *sdk.Client) {
+	list, _ := api.ListDelegations.Call(ctx, relay, api.Empty{})
+	for _, d := range list.Delegations {
+		if d.Suspended {
+			env.Notef("Suspended: %s %q. If you made it, run: apiary client token keep %s %s",
+				d.Type, cmp.Or(d.Name, d.ChannelName), d.Type, d.ID)
+		}
+	}
+}
+
+type tokenMadeCmd struct {
+	command.RequestFlags `embed:""`
+}
+
+func (c *tokenMadeCmd) Run(ctx context.Context, env command.Env) error {
+	return c.Do(ctx, env, "list what sessions have made", func(ctx context.Context, relay *sdk.Client) error {
+		list, err := api.ListDelegations.Call(ctx, relay, api.Empty{})
+		if err != nil {
+			return err
+		}
+		header := []any{"TYPE", "ID", "NAME", "CHANNEL", "SESSION", "DEVICE", "STATE"}
+		return command.List(env, list.Delegations, header, func(d api.Delegation) []any {
+			state := "active"
+			if d.Suspended {
+				state = "suspended"
+			}
+			return []any{d.Type, d.ID, d.Name, d.ChannelName, d.MadeBy, d.Device, state}
+		})
+	})
+}
+
+type tokenKeepCmd struct {
+	command.RequestFlags `embed:""`
+
+	Type string `arg:"" help:"Type, as shown by client token made."`
+	ID   string `arg:"" help:"ID, as shown by client token made."`
+}
+
+func (c *tokenKeepCmd) Run(ctx context.Context, env command.Env) error {
+	return c.Do(ctx, env, "keep "+c.Type, func(ctx context.Context, relay *sdk.Client) error {
+		if _, err := api.KeepDelegation.Call(ctx, relay, api.DelegationRef{Type: c.Type, ID: c.ID}); err != nil {
+			return err
+		}
+		return env.Print(command.Fields{"type": c.Type, "id": c.ID}, "Kept %s %s.", c.Type, c.ID)
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/auth"
+	"github.com/apiary-relay/apiary/pkg/origin"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
@@ -24,6 +25,7 @@ type Credential struct {
 	ID     string
 	Issuer nostr.PubKey
 	Grant  api.Grant
+	Origin origin.Origin
 	// Partner is the other person, if this is an agent's turn in a conversation of two.
 	Partner nostr.PubKey
 
@@ -52,6 +54,7 @@ func (a *Authorizer) Verify(
 	}
 	c := &Credential{
 		ID: resp.GetId(), Grant: api.Grant{Scopes: resp.GetScopes(), Channels: resp.GetChannels()}, secret: secret,
+		Origin: origin.Origin(resp.GetOrigin()),
 	}
 	copy(c.Issuer[:], resp.GetIssuer())
 	copy(c.Partner[:], resp.GetPartner())

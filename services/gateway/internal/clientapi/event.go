@@ -38,9 +38,6 @@ func (a *API) authorizePublisher(ctx context.Context, signed *httpapi.Request) e
 	if err != nil {
 		return err
 	}
-	if err := req.checkTokenWrite(ev); err != nil {
-		return withPrefix(err)
-	}
 	req.Owner, err = a.Authz.AuthorizePublish(ctx,
 		req.community, req.client, req.PubKey, attestationFor(signed, ev), signed.Consume, ev)
 	signed.Owner = req.Owner
@@ -61,7 +58,8 @@ func (a *API) publish(ctx context.Context, c httpapi.Caller, body api.RawEvent) 
 	req := a.newRequest(ctx, c)
 	credential, _ := ctx.Value(credentialKey{}).(*authz.Credential)
 	out = api.Published{EventID: ev.ID, Accepted: true}
-	if req.Grant.IsTurn() || credential != nil && ev.Sig == (nostr.Sig{}) {
+	// A scoped credential's event is signed anew even if it has a signature, so that it cannot lack its mark.
+	if req.Grant.IsScoped() || credential != nil && ev.Sig == (nostr.Sig{}) {
 		signed, err := a.Authz.Entrust(ctx, req.community.ID, credential, raw)
 		out.Message = signed.GetMessage()
 		if id := api.IDOf(signed.GetId()); !id.IsZero() && id != ev.ID {
@@ -75,6 +73,7 @@ func (a *API) publish(ctx context.Context, c httpapi.Caller, body api.RawEvent) 
 	}
 	v := a.Publisher.Publish(ctx, submit.Event{
 		Community: req.community.ID, Principal: req.principal(), Person: req.Person(), ID: out.EventID, Raw: raw,
+		Origin: c.Origin,
 	})
 	text := fault.FrameText(v.Reason, v.Message)
 	switch {

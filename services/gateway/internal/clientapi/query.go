@@ -162,11 +162,6 @@ func (a *API) count(
 	if err != nil {
 		return out, err
 	}
-	isHidden := func(k nostr.Kind) bool { return !req.Grant.MayRead(k) }
-	unbounded := func(f nostr.Filter) bool { return len(f.Kinds) == 0 || slices.ContainsFunc(f.Kinds, isHidden) }
-	if !req.Grant.HasScope(api.ScopeAccount) && slices.ContainsFunc(filters, unbounded) {
-		return out, fault.New(fault.Restricted, "this credential can count only the public kinds that its filters name")
-	}
 	n, hll, err := a.Queries.Count(ctx, req.queryCaller(), filters)
 	if fault.ReasonOf(err) == fault.Restricted {
 		// The filter is too broad. That is a bad request, not a lack of permission.
@@ -181,7 +176,7 @@ func (a *API) count(
 func (a *API) completeID(ctx context.Context, c httpapi.Caller, in api.IDPrefix) (out api.IDList, err error) {
 	req := a.newRequest(ctx, c)
 	out.IDs, err = a.Queries.CompleteID(ctx, req.queryCaller(), in.Prefix)
-	if err != nil || len(out.IDs) == 0 || !req.Grant.LimitsChannels() {
+	if err != nil || len(out.IDs) == 0 || !req.Grant.IsScoped() {
 		return out, err
 	}
 	f := nostr.Filter{IDs: out.IDs}
@@ -191,7 +186,7 @@ func (a *API) completeID(ctx context.Context, c httpapi.Caller, in api.IDPrefix)
 	out.IDs = []nostr.ID{}
 	err = a.Queries.Stored(ctx, req.queryCaller(), []nostr.Filter{f}, func(raw []byte) error {
 		ev, err := wire.DecodeEvent(raw, wire.Limits{})
-		if err == nil && !req.hides(raw) {
+		if err == nil {
 			out.IDs = append(out.IDs, ev.ID)
 		}
 		return err

@@ -18,9 +18,12 @@ func (a *API) history(
 	if err := req.checkTokenChannels(page.Channel); err != nil {
 		return out, err
 	}
+	if len(page.Kinds) == 0 {
+		page.Kinds = api.MessageKinds()
+	}
+	page.Kinds = req.limitKinds(page.Kinds)
 	out, err = a.Queries.Timeline(ctx, req.queryCaller(), page)
 	hidden := func(ev api.RawEvent) bool { return req.hides(ev) }
-	out.Messages = slices.DeleteFunc(out.Messages, hidden)
 	out.Related = slices.DeleteFunc(out.Related, hidden)
 	return out, err
 }

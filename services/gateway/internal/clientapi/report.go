@@ -42,6 +42,6 @@ func (a *API) publishReport(ctx context.Context, req request, raw []byte) error 
 		return err
 	}
 	v := a.Publisher.Publish(ctx,
-		submit.Event{Community: req.community.ID, Principal: req.principal(), ID: ev.ID, Raw: raw})
+		submit.Event{Community: req.community.ID, Principal: req.principal(), ID: ev.ID, Raw: raw, Origin: req.Origin})
 	return v.Err()
 }

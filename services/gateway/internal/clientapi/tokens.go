@@ -59,6 +59,7 @@ func useCredential(r *http.Request, caller *httpapi.Caller, c *authz.Credential,
 	caller.PubKey = c.Issuer
 	caller.Grant = &c.Grant
 	caller.Credential = c.ID
+	caller.Origin = c.Origin
 	switch {
 	case c.Grant.IsSession():
 		caller.Session = c.ID
@@ -75,9 +76,27 @@ func useCredential(r *http.Request, caller *httpapi.Caller, c *authz.Credential,
 
 var errNotForTurns = fault.New(fault.Restricted, "a turn's credential cannot do this")
 
-// limitFilter confines f to the channels of the request's credential. It adds #h if f has none, and rejects
-// a filter that names another channel.
+// limitKinds returns those of the kinds that the request's credential may read. As in a filter, none stands for all.
+func (r request) limitKinds(kinds []nostr.Kind) []nostr.Kind {
+	if !r.Grant.IsScoped() {
+		return kinds
+	}
+	allowed := slices.DeleteFunc(r.Grant.ReadableKinds(), func(k nostr.Kind) bool {
+		return len(kinds) > 0 && !slices.Contains(kinds, k)
+	})
+	if len(allowed) == 0 {
+		return []nostr.Kind{nostr.KindWindowBounds} // it is never stored, so hidden events look like missing ones
+	}
+	return allowed
+}
+
+// limitFilter confines f to the kinds and channels of the request's credential. It adds #h if f has none, and
+// rejects a filter that names another channel. It runs before the query, so that pages are full and counts are right.
 func (r request) limitFilter(f *nostr.Filter) error {
+	if f.Graph != nil && r.Grant.IsScoped() {
+		return fault.New(fault.Restricted, "a graph query cannot be limited to an API token's channels and kinds")
+	}
+	f.Kinds = r.limitKinds(f.Kinds)
 	if !r.Grant.LimitsChannels() {
 		return nil
 	}
@@ -86,40 +105,18 @@ func (r request) limitFilter(f *nostr.Filter) error {
 		channels = r.Grant.Channels
 		f.Tags = append(f.Tags, nostr.TagCondition{Name: 'h', Values: slices.Clone(channels)})
 	}
-	// A graph query ignores #h.
-	if f.Graph != nil || len(channels) == 0 || r.checkTokenChannels(channels...) != nil {
+	if len(channels) == 0 || r.checkTokenChannels(channels...) != nil {
 		return fault.New(fault.Restricted, "#h must have only the API token's channels")
 	}
 	return nil
 }
 
-// hides reports whether the request's credential must not see an event that its issuer can read.
+// hides reports whether the request's credential must not see an event. It serves the events that search attaches
+// to a page, such as edits and reactions, which no filter selects.
 func (r request) hides(raw []byte) bool {
-	if r.Grant.HasScope(api.ScopeAccount) {
+	if !r.Grant.IsScoped() {
 		return false
 	}
 	ev, err := wire.DecodeEvent(raw, wire.Limits{})
 	return err != nil || !r.Grant.MayRead(ev.Kind)
-}
-
-// checkTokenWrite rejects events that the request's API token may not publish.
-func (r request) checkTokenWrite(ev *nostr.Event) error {
-	switch {
-	case r.Grant == nil, r.Grant.IsSession():
-		return nil
-	case ev.PubKey != r.PubKey:
-		return fault.New(fault.Restricted, "the event must be signed by the API token's issuer")
-	case r.Grant.IsTurn(): // publish leaves the decision to ingest
-		return nil
-	case !r.Grant.MayPublish(ev.Kind):
-		return fault.New(fault.Restricted, "this kind cannot be published by an assistant or with an API token")
-	}
-	channel, _ := ev.Tags.First("h")
-	if ev.Tags.Count("h") != 1 {
-		channel = ""
-	}
-	if !r.Grant.HasChannel(channel) {
-		return fault.New(fault.Restricted, "the event must belong to one of the API token's channels")
-	}
-	return nil
 }

@@ -43,6 +43,9 @@ func (s *Session) handleEvent(f *wire.Frame, start time.Time) {
 	ev := submit.Event{
 		Community: s.community.ID, Principal: principal, Person: s.sender(principal).Person(), ID: id, Raw: raw,
 	}
+	if credential := s.auth.credential.Load(); credential != nil {
+		ev.Origin = credential.Origin
+	}
 	err = s.srv.Publisher.PublishAsync(s.ctx, s.id, ev, func(v submit.Verdict) {
 		defer finish()
 		defer s.recoverPanic()

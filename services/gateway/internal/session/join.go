@@ -82,6 +82,9 @@ func (s *Session) sendInvite(
 			continue
 		}
 		caller := httpapi.Caller{Community: s.community.ID, PubKey: nostr.PubKey(key)}
+		if session := s.auth.credential.Load(); session != nil && session.Issuer == caller.PubKey {
+			caller.Origin = session.Origin
+		}
 		raw, err := api.CreateInviteEvent.Call(ctx, httpapi.Client{Transport: s.srv.Ingest, Caller: caller}, api.Empty{})
 		if err != nil {
 			s.srv.Log.LogAttrs(ctx, slog.LevelDebug, "invite creation failed", slog.Any(telemetry.KeyError, err))

@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/origin"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
@@ -30,6 +31,8 @@ type Event struct {
 	ID     nostr.ID
 	// Raw is the JSON as received. It is copied, so the caller may reuse the buffer.
 	Raw []byte
+	// Origin is that of the sender's credential, if it has one.
+	Origin origin.Origin
 }
 
 // Publisher wraps a Submitter with tracing and a process-wide limit on in-flight bytes. It is safe
@@ -79,6 +82,7 @@ func (p *Publisher) PublishAsync(ctx context.Context, affinity uint64, ev Event,
 			Community:   int64(ev.Community),
 			Raw:         bytes.Clone(ev.Raw),
 			Principal:   ev.Principal,
+			Origin:      string(ev.Origin),
 			Connection:  affinity,
 			Traceparent: telemetry.TraceParent(ctx),
 		},

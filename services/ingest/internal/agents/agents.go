@@ -334,6 +334,10 @@ func (s *Server) update(ctx context.Context, c httpapi.Caller, in api.AgentUpdat
 		if err := checkOwner(ctx, tx.Reader, in.Agent); err != nil {
 			return "", err
 		}
+		// The settings decide who may prompt the agent, so they must not outlast a stolen session.
+		if err := credential.RecordAgent(ctx, tx, c.Session, in.Agent); err != nil {
+			return "", err
+		}
 		tx.Audit(audit.AgentConfigured, settingsObject(in.Agent, in.AgentSettings))
 		return "", tx.Exec(ctx, "update agent", sqlUpdateAgent, settingsOf(tx, in.Agent, in.AgentSettings)...)
 	})

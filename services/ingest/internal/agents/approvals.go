@@ -23,6 +23,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/origin"
 	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
@@ -84,7 +85,7 @@ SELECT t.turn, ch.h, ` + decision + `, ` + access.Owns("$1", "$3", "t.agent") + 
 	// Index: turn_approvals_pending.
 	sqlDecided = `
 SELECT t.ref, t.agent, ` + access.OwnerOf("$1", "t.agent") + `, turn.thread, coalesce(ch.h, ''), t.event,
-    t.destination, t.destination_private,
+    t.destination, t.destination_private, turn.origin, turn.asker, t.turn,
     t.decision, ` + decision + `, t.result` + fromApprovals + `t.status = 'pending' AND ` + decision + ` <> 'pending'
 LIMIT $2`
 
@@ -151,7 +152,7 @@ func (t *turn) args(more ...any) []any {
 // returns the outcome.
 func (s *Server) hold(ctx context.Context, t *turn, ev *nostr.Event) (result string, err error) {
 	ev.Sig = nostr.Sig{}
-	q := request{id: ev.ID, tool: heldKinds[ev.Kind], event: ev.AppendJSON(nil), recipients: []string{}}
+	q := request{id: ev.ID, tool: toolNames[ev.Kind], event: ev.AppendJSON(nil), recipients: []string{}}
 	if len(q.event) > maxHeldBytes {
 		return "", fault.New(fault.Invalid, fmt.Sprintf("too large for an approval (maximum %d bytes)", maxHeldBytes))
 	}
@@ -254,11 +255,14 @@ func (q *request) bind(ctx context.Context, tx *txn.Tx, w *heldWrite, channels [
 	q.private = ch.Private
 	w.Readers = "everyone who can read open channels"
 	if ch.Private {
-		w.Readers = fmt.Sprintf("its %d members (private)", ch.Members)
+		w.Readers = "only its members (private)"
 	}
-	// The thread's readers see the card, so it names only a channel that they can read.
+	// The thread's readers see the card, so it gives the name and size only of a channel that they can read.
 	if slices.Contains(channels, w.Channel) {
 		w.ChannelName = ch.Name
+		if ch.Private {
+			w.Readers = fmt.Sprintf("its %d members (private)", ch.Members)
+		}
 	}
 	return nil
 }
@@ -403,6 +407,10 @@ type decided struct {
 	Event                     []byte
 	Destination               int64
 	Private                   bool
+	// Origin is that of the prompt of the turn with the ID Turn.
+	Origin origin.Origin
+	Asker  nostr.PubKey
+	Turn   string
 	// Stored is the decision in the row, and Outcome also reflects expiry.
 	Stored, Outcome, Result string
 }
@@ -434,6 +442,7 @@ func (s *Server) apply(ctx context.Context, community tenant.ID, d *decided) err
 	limits := s.Limits
 	limits.Skew = 0 // hold has checked its time
 	committed := false
+	ctx = origin.With(ctx, credential.TurnOrigin(d.Origin, d.Turn, d.Asker, nostr.PubKey(d.Agent)))
 	result, err := s.commit(ctx, community, nostr.PubKey(d.Agent), ev, limits, func(tx *txn.Tx, v policy.Verdict) error {
 		if !d.matchesDestination(tx, ev) {
 			return errDestinationChanged

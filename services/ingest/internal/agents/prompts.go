@@ -17,6 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/origin"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	"github.com/apiary-relay/apiary/services/ingest/internal/names"
@@ -38,7 +39,7 @@ WHERE c.community_id = $1`
 	// Indexes: events_pkey, events_id, hosted_agents_pkey, channels_pkey, channel_members_pkey, replies_pkey,
 	// replies_newest.
 	sqlMessages = `
-SELECT e.body, e.channel_id, coalesce(r.root_id, e.id),
+SELECT e.body, coalesce(e.origin, ''), e.channel_id, coalesce(r.root_id, e.id),
     EXISTS (SELECT FROM ingest.relay_keys k WHERE k.pubkey = e.pubkey),
     ARRAY(SELECT pubkey FROM ingest.channel_members WHERE community_id = $1 AND channel_id = e.channel_id
         AND (SELECT type = 'dm' FROM ingest.channels WHERE community_id = $1 AND id = e.channel_id)),
@@ -57,7 +58,7 @@ SELECT e.body, e.channel_id, coalesce(r.root_id, e.id),
             WHERE earlier.seq < e.seq ORDER BY earlier.seq DESC LIMIT 1)))
 FROM (SELECT * FROM ingest.events WHERE community_id = $1 AND seq > $2 AND seq <= $3 OFFSET 0) AS e
 LEFT JOIN LATERAL (SELECT * FROM ingest.replies WHERE community_id = $1 AND id = e.id OFFSET 0) AS r ON true
-WHERE e.kind IN (9, 40002, 45001, 45003) AND NOT e.imported AND e.channel_id IS NOT NULL
+WHERE e.kind = ANY ($4::integer[]) AND NOT e.imported AND e.channel_id IS NOT NULL
     AND NOT EXISTS (SELECT FROM ingest.hosted_agents WHERE community_id = $1 AND pubkey = e.pubkey OFFSET 0)
 ORDER BY e.seq`
 
@@ -85,6 +86,7 @@ type message struct {
 	*nostr.Event
 	channel int64
 	thread  []byte
+	origin  origin.Origin
 	byRelay bool
 	// participants is set in a conversation. answered holds the authors of the messages that this one follows.
 	participants, answered [][]byte
@@ -92,7 +94,7 @@ type message struct {
 
 func scanMessage(row pgx.CollectableRow) (m message, err error) {
 	var body eventlog.JSON
-	if err := row.Scan(&body, &m.channel, &m.thread, &m.byRelay, &m.participants, &m.answered); err != nil {
+	if err := row.Scan(&body, &m.origin, &m.channel, &m.thread, &m.byRelay, &m.participants, &m.answered); err != nil {
 		return m, err
 	}
 	m.Event, err = wire.DecodeEvent(body, wire.Limits{})
@@ -139,7 +141,7 @@ func (s *Server) scan(ctx context.Context, community tenant.ID) error {
 		if err := r.Conn.QueryRow(ctx, sqlScanRange, community, scanPage).Scan(&from, &to); err != nil {
 			return err
 		}
-		rows, _ := r.Conn.Query(ctx, sqlMessages, community, from, to) // CollectRows returns the error
+		rows, _ := r.Conn.Query(ctx, sqlMessages, community, from, to, kind.Messages()) // CollectRows returns the error
 		messages, err := pgx.CollectRows(rows, scanMessage)
 		if err != nil {
 			return err
@@ -183,10 +185,12 @@ func (s *Server) scan(ctx context.Context, community tenant.ID) error {
 // prompts returns a prompt for each key that m addresses.
 func (m message) prompts(ctx context.Context, r txn.Reader) (list []prompt, err error) {
 	p := prompt{id: m.ID, chain: m.ID, channel: m.channel, thread: nostr.ID(m.thread), asker: m.PubKey}
+	p.origin = origin.Of(m.Event, m.origin)
 	var addressed []nostr.PubKey
 	switch {
 	case m.Tags.Count(kind.AgentReplyTag) > 0:
-	case m.Tags.Count(kind.AssistantTag) > 0: // the agent would read and do more than the assistant was granted
+	case len(p.origin.Filter(origin.Token, origin.Assistant)) > 0:
+		// The turn would read and do more than that credential was granted, also if a workflow passed its text on.
 	case m.byRelay: // of the relay's messages, only a workflow's have a person's authority
 		addressed, err = m.fromWorkflow(ctx, r, &p)
 	case len(m.participants) == 2:
@@ -227,13 +231,12 @@ func (m message) named(ctx context.Context, r txn.Reader) ([]nostr.PubKey, error
 // owner. Only the relay can set the tags that it reads.
 func (m message) fromWorkflow(ctx context.Context, r txn.Reader, p *prompt) ([]nostr.PubKey, error) {
 	steps := slices.Collect(m.Tags.All(kind.WorkflowTag)) // name, workflow, run, step and depth
-	owners := taggedKeys(m.Event, "p")
 	addressed := taggedKeys(m.Event, kind.PromptTag)
 	isStep := len(steps) == 1 && len(steps[0]) >= 4 && uuid.Validate(steps[0][1]) == nil
-	if !isStep || len(owners) == 0 || len(addressed) == 0 {
+	if !isStep || len(addressed) == 0 {
 		return nil, nil
 	}
-	p.asker = owners[0]
+	p.asker = p.origin.Last().Person
 	var source string
 	switch err := r.Conn.QueryRow(ctx, sqlWorkflowSource, r.Community, steps[0][1], p.asker[:]).Scan(&source); {
 	case errors.Is(err, pgx.ErrNoRows):

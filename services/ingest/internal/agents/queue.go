@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/origin"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -113,8 +114,8 @@ FROM ingest.turns WHERE asker = $3 AND community_id = $1 AND agent = $2 AND crea
 
 const sqlInsertTurn = `
 INSERT INTO ingest.turns
-    (community_id, agent, prompt, channel_id, thread, asker, template, chain, callers, notice, corrects, state)
-VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, CASE $10 WHEN '' THEN 'open' ELSE 'ending' END)
+    (community_id, agent, prompt, channel_id, thread, asker, template, chain, callers, notice, corrects, origin, state)
+VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, CASE $10 WHEN '' THEN 'open' ELSE 'ending' END)
 ON CONFLICT DO NOTHING`
 
 // prompt is a message that addresses an agent.
@@ -124,6 +125,8 @@ type prompt struct {
 	agent, asker      nostr.PubKey
 	callers           []nostr.PubKey
 	template          string
+	// origin is that of the message.
+	origin origin.Origin
 	// implicit is set if the message only follows the agent's. A refusal is then not told.
 	implicit bool
 }
@@ -184,7 +187,7 @@ func (s *Server) enqueue(ctx context.Context, tx *txn.Tx, p prompt) error {
 	}
 	s.notify(tx, p.agent)
 	return tx.Exec(ctx, "queue turn", sqlInsertTurn, tx.Community, p.agent[:], p.id[:], p.channel, p.thread[:],
-		p.asker[:], p.template, p.chain[:], bytesOf(p.callers), string(reason), corrects)
+		p.asker[:], p.template, p.chain[:], bytesOf(p.callers), string(reason), corrects, p.origin)
 }
 
 // promptOf returns t's message ev as a prompt that has no agent yet.
@@ -206,6 +209,7 @@ func (s *Server) handOff(
 		caller = t.callers[n-1]
 	}
 	next := t.promptOf(ev)
+	next.origin = tx.Origin
 	targets, err := keepHosted(ctx, tx.Reader, next.to(named))
 	if err != nil {
 		return fmt.Errorf("find mentioned agents: %w", err)

@@ -77,7 +77,7 @@ func (s *Server) postNotice(ctx context.Context, t *turn) error {
 		t.progress = api.TurnProgress{}
 	}
 	reply := t.reply(noticeTexts[t.notice], nil, t.notice)
-	_, err := s.commit(ctx, t.community, t.agent, reply, s.Limits, func(tx *txn.Tx, _ policy.Verdict) error {
+	_, err := s.commit(t.acting(ctx), t.community, t.agent, reply, s.Limits, func(tx *txn.Tx, _ policy.Verdict) error {
 		if !t.isIn(tx) {
 			return errForbidden
 		}

@@ -37,7 +37,7 @@ const (
 // replies_pkey.
 var selectTurns = `
 SELECT t.agent, t.prompt, t.channel_id, t.thread, t.asker, t.template, t.chain, t.callers, t.state, t.notice,
-    coalesce(t.id, ''), t.attempts, ` + isLeased("t.id") + `, ` + access.OwnerOf("$1", "t.agent") + `,
+    t.origin, coalesce(t.id, ''), t.attempts, ` + isLeased("t.id") + `, ` + access.OwnerOf("$1", "t.agent") + `,
     coalesce(ch.h, ''), coalesce(ch.type = 'forum', false), coalesce(ch.previous_required, false),
     coalesce((SELECT depth FROM ingest.replies WHERE community_id = $1 AND id = t.prompt), 0),
     EXISTS (SELECT FROM ingest.events e WHERE e.community_id = $1 AND e.id = t.prompt OFFSET 0),
@@ -154,7 +154,7 @@ func queryTurns(ctx context.Context, r txn.Reader, query string, args ...any) ([
 		var agent, id, thread, asker, chain, owner []byte
 		var callers [][]byte
 		err := row.Scan(&agent, &id, &t.channel, &thread, &asker, &t.template, &chain, &callers, &t.state, &t.notice,
-			&t.credential, &t.attempts, &t.leased, &owner, &t.h, &t.forum, &t.previousRequired, &t.depth, &t.stored,
+			&t.origin, &t.credential, &t.attempts, &t.leased, &owner, &t.h, &t.forum, &t.previousRequired, &t.depth, &t.stored,
 			&t.direct, &t.corrects, &t.progress, &t.earlier, &t.waiting, &t.online)
 		copy(t.agent[:], agent)
 		copy(t.id[:], id)

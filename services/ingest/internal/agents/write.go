@@ -13,7 +13,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/origin"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/names"
@@ -27,8 +29,8 @@ const maxHeldBytes = 64 << 10
 // Index: replies_pkey.
 const sqlThreadOf = `SELECT coalesce((SELECT root_id FROM ingest.replies WHERE community_id = $1 AND id = $2), $2)`
 
-// heldKinds names what a turn may write outside its thread, once the owner approves.
-var heldKinds = map[nostr.Kind]string{
+// toolNames names the tool that the card of a held event shows.
+var toolNames = map[nostr.Kind]string{
 	nostr.KindChat:             "send_message",
 	nostr.KindForumPost:        "send_message",
 	nostr.KindForumComment:     "send_message",
@@ -38,14 +40,13 @@ var heldKinds = map[nostr.Kind]string{
 }
 
 var (
-	errForbidden = fault.New(fault.Restricted,
-		"a turn can publish only messages, reactions and canvases with one h tag, edit in its thread, and open DMs")
-	errHeld = fault.New(fault.Restricted, "this is outside the turn's thread, so the agent's owner must approve it").
-		WithCode(errcode.ApprovalRequired)
+	errForbidden = fault.New(fault.Restricted, "a turn can do this only in its own thread")
+	errHeld      = fault.New(fault.Restricted, "this is outside the turn's thread, so the agent's owner must approve it").
+			WithCode(errcode.ApprovalRequired)
 )
 
-// Write handles an unsigned event from a turn's credential. It commits one that is in the turn's thread,
-// holds one of heldKinds for approval, and rejects any other. It returns the text of the OK message.
+// Write handles an unsigned event that the scopes of a turn's credential allow. It commits one that is in the turn's
+// thread, and holds others for approval. It returns the text of the OK message.
 func (s *Server) Write(ctx context.Context, community tenant.ID, credential string, ev *nostr.Event) (string, error) {
 	var t *turn
 	var inThread bool
@@ -61,23 +62,17 @@ func (s *Server) Write(ctx context.Context, community tenant.ID, credential stri
 		named = append(named, mentioned...)
 		return err
 	})
-	channels := 1
-	if ev.Kind == nostr.KindOpenConversation {
-		channels = 0
-	}
 	switch {
 	case err != nil:
 		return "", err
-	case ev.PubKey != t.agent, ev.Tags.Count("h") != channels:
-		return "", errForbidden
 	case inThread:
 		return s.commitInTurn(ctx, t, ev, func(tx *txn.Tx) error {
-			if !policy.IsMessage(ev.Kind) {
+			if !kind.IsMessage(ev.Kind) {
 				return nil
 			}
 			return s.handOff(ctx, tx, t, ev, named, false)
 		})
-	case heldKinds[ev.Kind] == "":
+	case ev.Kind == nostr.KindMessageEdit: // a card could not show what it replaces
 		return "", errForbidden
 	}
 	return s.hold(ctx, t, ev)
@@ -96,9 +91,9 @@ func (t *turn) contains(ctx context.Context, r txn.Reader, ev *nostr.Event) (boo
 		if reaction, ok := policy.ReactionOf(ev); ok {
 			target = &reaction.Target
 		}
-	case t.direct && policy.IsMessage(ev.Kind) && policy.ReplyOf(ev) == nil:
+	case t.direct && kind.IsMessage(ev.Kind) && policy.ReplyOf(ev) == nil:
 		return true, nil
-	case policy.IsMessage(ev.Kind):
+	case kind.IsMessage(ev.Kind):
 		if reply := policy.ReplyOf(ev); reply != nil && !reply.Broadcast && cmp.Or(reply.Root, t.thread) == t.thread {
 			target = &reply.Parent
 		}
@@ -130,9 +125,14 @@ func (t *turn) isIn(tx *txn.Tx) bool {
 	return tx.State.Channels[policy.ChannelKey{Community: t.community, H: t.h}].ID == t.channel
 }
 
+// acting returns a context for the writes that t makes.
+func (t *turn) acting(ctx context.Context) context.Context {
+	return origin.With(ctx, credential.TurnOrigin(t.origin, t.credential, t.asker, t.agent))
+}
+
 // commitInTurn stores ev and fn's changes if t permits it.
 func (s *Server) commitInTurn(ctx context.Context, t *turn, ev *nostr.Event, fn func(*txn.Tx) error) (string, error) {
-	return s.commit(ctx, t.community, t.agent, ev, s.Limits, func(tx *txn.Tx, _ policy.Verdict) error {
+	return s.commit(t.acting(ctx), t.community, t.agent, ev, s.Limits, func(tx *txn.Tx, _ policy.Verdict) error {
 		if !t.isIn(tx) {
 			return errForbidden
 		}
@@ -182,6 +182,7 @@ func (s *Server) sign(
 		return nil, fault.New(fault.Invalid, err.Error())
 	}
 	sub := policy.Submission{Community: community, Principal: []nostr.PubKey{agent}, Raw: ev.AppendJSON(nil)}
+	sub.Origin = origin.From(ctx)
 	if _, err := wire.DecodeEvent(sub.Raw, wire.DefaultLimits()); err != nil { // clients must be able to read it
 		return nil, fault.New(fault.Invalid, err.Error())
 	}

@@ -115,6 +115,8 @@ const (
 
 	RetentionUpdated Action = "retention.updated"
 
+	DelegationKept Action = "delegation.kept"
+
 	TokenCreated Action = "token.created"
 	TokenRevoked Action = "token.revoked"
 

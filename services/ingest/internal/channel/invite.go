@@ -27,14 +27,15 @@ type putInviteArgs struct {
 	CodeHash  []byte
 	Actor     nostr.PubKey
 	ExpiresAt time.Time
+	MadeBy    string
 }
 
 // Creating an existing code renews it.
 var sqlPutInvite = stmt.Exec[putInviteArgs](`
-INSERT INTO ingest.channel_invites (community_id, channel_id, code_hash, created_by, expires_at)
-VALUES (@community, @channel_id, @code_hash, @actor, @expires_at)
+INSERT INTO ingest.channel_invites (community_id, channel_id, code_hash, created_by, expires_at, made_by)
+VALUES (@community, @channel_id, @code_hash, @actor, @expires_at, nullif(@made_by, ''))
 ON CONFLICT (community_id, channel_id, code_hash) DO UPDATE
-SET created_by = excluded.created_by, expires_at = excluded.expires_at`)
+SET created_by = excluded.created_by, expires_at = excluded.expires_at, made_by = excluded.made_by`)
 
 // A code is valid only while its creator manages the channel and is neither banned nor a guest.
 var sqlInviteValid = stmt.Query3[tenant.ID, int64, []byte, bool](`
@@ -43,6 +44,7 @@ JOIN ingest.channel_members m ON m.community_id = i.community_id AND m.channel_i
     AND m.pubkey = i.created_by
     AND m.role IN ('owner', 'admin')
 WHERE i.community_id = $1 AND i.channel_id = $2 AND i.code_hash = $3
+    AND NOT workflow.is_revoked(i.community_id, i.made_by)
     AND NOT ` + access.Banned("$1", "i.created_by") + `
     AND NOT ` + access.Guest("$1", "i.created_by"))
 
@@ -132,6 +134,7 @@ func createInvite(ctx context.Context, tx *txn.Tx, c *CreateInvite) (policy.Verd
 	return policy.Verdict{}, tx.Run(ctx, "store channel invite", sqlPutInvite(putInviteArgs{
 		Community: tx.Community, ChannelID: ch.ID, CodeHash: policy.HashInviteCode(c.Code), Actor: actor,
 		ExpiresAt: time.Unix(c.ExpiresAt, 0),
+		MadeBy:    tx.Origin.Session(),
 	}))
 }
 

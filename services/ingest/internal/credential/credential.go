@@ -11,20 +11,19 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"go.opentelemetry.io/otel/metric"
 
-	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/nip44"
-	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/origin"
 	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
@@ -36,71 +35,86 @@ import (
 // MaxPerIssuer is the maximum number of API tokens per user and community, and also that of sessions.
 const MaxPerIssuer = 50
 
-// Returns the surrogate keys of the channels in $3 that user $2 can see. Index: channels_h_key.
-var sqlResolveChannels = `
-SELECT ARRAY(SELECT ch.id FROM ingest.channels ch
-    WHERE ch.community_id = $1 AND ch.h = ANY ($3::text[]) AND ` + access.SeesChannel("$1", "ch", "$2") + `)`
-
+// SQL fragments about the row t of ingest.credentials.
 const (
-	// The channels of token t that still exist. Index: channels_pkey.
+	// The channels of t that still exist.
 	fromChannels = `FROM ingest.channels ch WHERE ch.community_id = t.community_id AND ch.id = ANY (t.channel_ids)`
 
-	// The columns that scan reads.
-	tokenColumns = `t.id, t.name, t.issuer, t.scopes, ARRAY(SELECT ch.h ` + fromChannels + ` ORDER BY ch.h) AS channels,
-    t.created_at, t.expires_at, coalesce(t.last_used_at, 'epoch') AS last_used_at, coalesce(t.parent, '') AS parent,
-    t.access_until IS NOT NULL AS assistant`
+	// The columns of an api.Token.
+	columns = `t.id, t.kind, t.name, t.host, t.issuer, t.scopes, coalesce(t.parent, '') AS parent,
+    ARRAY(SELECT ch.h ` + fromChannels + ` ORDER BY ch.h) AS channels,
+    floor(extract(epoch FROM t.created_at))::bigint AS created_at,
+    floor(extract(epoch FROM t.expires_at))::bigint AS expires_at,
+    coalesce(floor(extract(epoch FROM t.last_used_at))::bigint, 0) AS last_used_at`
 
-	isSession = `(t.scopes = '{` + api.ScopeAccount + `}')`
-
-	// A token ends with its last channel. Callers would take its empty list to mean all channels.
-	isUsable = `(t.expires_at > now() AND (t.signed_in OR NOT ` + isSession + `)
+	// IsUsable is true until t ends. A token ends with its last channel, because callers would take its empty list
+	// to mean all channels.
+	IsUsable = `(t.expires_at > now() AND (t.signed_in OR t.kind <> 'session')
     AND (t.channel_ids = '{}' OR EXISTS (SELECT ` + fromChannels + `)))`
 
-	// When the secret with the hash $3 expires. It is null if credential t has no such secret.
-	validUntil = `(CASE WHEN t.secret_hash = $3 THEN coalesce(t.access_until, 'infinity')
-    ELSE (t.earlier_secrets ->> encode($3, 'hex'))::timestamptz END)`
+	// ValidUntil is when the secret whose hash is the parameter @hash expires. It is null if t has no such secret.
+	ValidUntil = `(CASE WHEN t.secret_hash = @hash THEN coalesce(t.access_until, 'infinity')
+    ELSE (t.earlier_secrets ->> encode(@hash, 'hex'))::timestamptz END)`
 
-	// Nothing that credential t has made remains. Index: credentials_issuer.
-	isLeaf = `(t.agents = '{}' AND NOT EXISTS (SELECT FROM ingest.credentials child
-    WHERE child.community_id = t.community_id AND child.issuer = t.issuer AND child.parent = t.id))`
+	// Nothing that t has made remains. Deleting any other session would suspend its delegations.
+	isLeaf = `NOT EXISTS (SELECT FROM ingest.delegations d
+    WHERE d.community_id = t.community_id AND d.person = t.issuer AND d.made_by = t.id OFFSET 0)`
+)
 
-	// Index: credentials_issuer.
-	sqlDeleteUnusable = `
-DELETE FROM ingest.credentials t WHERE t.community_id = $1 AND t.issuer = $2 AND NOT ` + isUsable + ` AND ` + isLeaf
+type insertArgs struct {
+	api.Token
+	Community  tenant.ID
+	Hash       []byte
+	ChannelIDs []int64
+	TTL        time.Duration
+	SID        string
+}
 
-	// Index: credentials_issuer.
-	sqlInsert = `
+// sqlInsert stores a credential. A session ends no later than its parent, or a thief could renew one forever.
+var sqlInsert = stmt.Query[insertArgs, api.Token](`
 INSERT INTO ingest.credentials AS t
-    (community_id, issuer, id, secret_hash, name, scopes, channel_ids, expires_at, parent)
-SELECT $1, $2, $3, $4, $5, $6, $7, now() + make_interval(secs => $8), nullif($10, '')
-WHERE (SELECT count(*) FROM ingest.credentials t WHERE community_id = $1 AND issuer = $2 AND NOT ` + isSession + `) < $9
-RETURNING ` + tokenColumns
+    (community_id, id, kind, issuer, secret_hash, name, host, scopes, channel_ids, parent, sid, signed_in, expires_at)
+VALUES (@community, @id, @kind, @issuer, @hash, @name, @host, @scopes, @channel_ids, nullif(@parent, ''),
+    nullif(@sid, ''), @kind = 'session', least(now() + @ttl::interval, (SELECT expires_at FROM ingest.credentials
+        WHERE community_id = @community AND id = @parent AND @kind = 'session')))
+RETURNING ` + columns)
 
-	// Index: credentials_issuer.
-	sqlList = `SELECT ` + tokenColumns + `
-FROM ingest.credentials t WHERE t.community_id = $1 AND t.issuer = $2 AND ` + isUsable + ` ORDER BY t.created_at, t.id`
+var sqlDeleteUnusable = stmt.Exec2[tenant.ID, nostr.PubKey](`
+DELETE FROM ingest.credentials t WHERE t.community_id = $1 AND t.issuer = $2 AND NOT `+IsUsable+` AND `+isLeaf,
+	usesDelegations)
 
-	// Index: credentials_pkey.
-	sqlByID = `SELECT ` + tokenColumns + `
-FROM ingest.credentials t WHERE t.community_id = $1 AND t.id = $2 AND ` + isUsable
+var sqlList = stmt.Query2[tenant.ID, nostr.PubKey, api.Token](`
+SELECT `+columns+` FROM ingest.credentials t
+WHERE t.community_id = $1 AND t.issuer = $2 AND `+IsUsable+` ORDER BY t.created_at, t.id`,
+	stmt.Uses("credentials_issuer"))
 
-	// Writes at most once a minute per token, and for a session only if $4. Index: credentials_pkey.
-	sqlVerify = `
+var sqlByID = stmt.Query2[tenant.ID, string, api.Token](`
+SELECT ` + columns + ` FROM ingest.credentials t WHERE t.community_id = $1 AND t.id = $2 AND ` + IsUsable)
+
+type verifyArgs struct {
+	Community  tenant.ID
+	ID         string
+	Hash       []byte
+	Connecting bool
+}
+
+// sqlVerify writes at most once a minute per credential, and for a session only when it opens a socket.
+var sqlVerify = stmt.Query[verifyArgs, api.Token](`
 WITH touched AS (
     UPDATE ingest.credentials t SET last_used_at = now()
-    WHERE community_id = $1 AND id = $2 AND ` + validUntil + ` > now() AND ($4 OR NOT ` + isSession + `)
+    WHERE community_id = @community AND id = @id AND ` + ValidUntil + ` > now() AND (@connecting OR kind <> 'session')
         AND coalesce(last_used_at, 'epoch') < now() - interval '1 minute')
-SELECT ` + tokenColumns + `
-FROM ingest.credentials t WHERE t.community_id = $1 AND t.id = $2 AND ` + validUntil + ` > now() AND ` + isUsable
-)
+SELECT ` + columns + ` FROM ingest.credentials t
+WHERE t.community_id = @community AND t.id = @id AND ` + ValidUntil + ` > now() AND ` + IsUsable)
 
 var sqlPrune = stmt.Exec2[time.Time, int](`
 DELETE FROM ingest.credentials t
 USING (
     SELECT community_id, id FROM ingest.credentials t
-    WHERE expires_at < $1 AND ` + isLeaf + ` ORDER BY expires_at LIMIT $2
+    WHERE expires_at < $1 AND `+isLeaf+` ORDER BY expires_at LIMIT $2
     FOR UPDATE SKIP LOCKED) AS q
-WHERE t.community_id = q.community_id AND t.id = q.id`)
+WHERE t.community_id = q.community_id AND t.id = q.id`,
+	stmt.Uses("credentials_expiry"), usesDelegations)
 
 var (
 	errNotFound = fault.New(fault.NotFound, "API token not found")
@@ -108,25 +122,20 @@ var (
 		fmt.Sprintf("too many API tokens (maximum %d); revoke one first", MaxPerIssuer)).WithCode(errcode.LimitReached)
 	errNotIssuer = fault.New(fault.Restricted,
 		"only owners and admins may manage another user's API tokens").WithCode(errcode.ModeratorRequired)
-	errEnded = fault.New(fault.AuthRequired, "the session or API token is invalid, expired or revoked").
+	// ErrEnded means that a credential is unknown, has expired or was revoked.
+	ErrEnded = fault.New(fault.AuthRequired, "the session or API token is invalid, expired or revoked").
 			WithCode(errcode.CredentialEnded)
 )
 
-// Server serves the operations on credentials, and implements ingestv1.TokenServiceServer. It is safe for
-// concurrent use.
+// Server serves the operations on credentials, and all of ingestv1.TokenServiceServer but SignEvent. It is
+// safe for concurrent use.
 type Server struct {
 	ingestv1.UnimplementedTokenServiceServer
 	DB *events.Store
 	// Now is the clock that validates the expiration of a used NIP-98 token.
 	Now func() time.Time
-	// Limits applies to the events that SignEvent decodes.
-	Limits wire.Limits
-	// EscrowedKey returns the key that the relay holds for a user, or nil if it holds none.
-	EscrowedKey func(context.Context, txn.Reader, nostr.PubKey) (*nostr.SecretKey, error)
-	// WriteInTurn commits, holds or rejects an unsigned event from the turn with the given ID.
-	WriteInTurn func(ctx context.Context, community tenant.ID, turn string, ev *nostr.Event) (message string, err error)
-	// Relay commits an assistant's message for a user whose key the relay does not hold.
-	Relay ingestv1.RelayServiceServer
+	// Kept counts the delegations that people have kept. It may be nil.
+	Kept metric.Int64Counter
 }
 
 // Handle registers the operations on credentials.
@@ -137,61 +146,54 @@ func (s *Server) Handle(m *httpapi.Mux) {
 	httpapi.Handle(m, api.RevokeTokens, s.RevokeTokens)
 	httpapi.Handle(m, api.StartSession, s.startSession)
 	httpapi.Handle(m, api.EndSession, s.endSession)
-	httpapi.Handle(m, api.AttestAgent, s.attest)
-	httpapi.Handle(m, api.EncryptForSelf, s.cipher(nip44.Encrypt))
-	httpapi.Handle(m, api.DecryptForSelf, s.cipher(nip44.Decrypt))
-	httpapi.Handle(m, api.ExportKey, s.export)
-	httpapi.Handle(m, api.GetLogin, s.getLogin)
-	httpapi.Handle(m, api.ApproveLogin, s.approveLogin)
-	httpapi.Handle(m, api.DenyLogin, s.denyLogin)
-	m.HandleRaw(oauthEndpoint(m, s.authorizeDevice), api.AuthorizeDevice)
-	m.HandleRaw(oauthEndpoint(m, s.issueToken), api.OAuthToken)
-	m.HandleRaw(oauthEndpoint(m, s.revokeGrant), api.RevokeGrant)
-	m.HandleRaw(registerClient, api.RegisterClient)
-	httpapi.Handle(m, api.CheckConsent, checkConsent)
-	httpapi.Handle(m, api.GiveConsent, s.giveConsent)
+	httpapi.Handle(m, api.ListDelegations, s.listDelegations)
+	httpapi.Handle(m, api.KeepDelegation, s.keepDelegation)
 }
 
-// digest returns a secret's public ID and its hash. Secrets have 128 random bits, so a fast hash is
+// Digest returns a secret's public ID and its hash. Secrets have 128 random bits, so a fast hash is
 // sufficient.
-func digest(secret string) (id string, hash []byte) {
+func Digest(secret string) (id string, hash []byte) {
 	sum := sha256.Sum256([]byte(secret))
-	id, _ = splitSecret(secret)
+	id, _ = SplitSecret(secret)
 	return cmp.Or(id, hex.EncodeToString(sum[:8])), sum[:]
 }
 
 func object(id string) audit.Object { return audit.Object{Type: "token", ID: id} }
 
-func scan(row pgx.Row) (t api.Token, err error) {
-	var issuer []byte
-	var created, expires, used time.Time
-	err = row.Scan(&t.ID, &t.Name, &issuer, &t.Scopes, &t.Channels, &created, &expires, &used, &t.Parent, &t.Assistant)
-	copy(t.Issuer[:], issuer)
-	t.CreatedAt = created.Unix()
-	t.ExpiresAt = expires.Unix()
-	t.LastUsedAt = used.Unix()
-	return t, err
+// insert stores t with a new secret, and returns it with that secret. channels holds surrogate keys, and sid is the
+// provider's ID for a session's sign-in.
+func insert(
+	ctx context.Context, tx *txn.Tx, t api.Token, channels []int64, ttl time.Duration, sid string,
+) (api.Token, error) {
+	t.Secret = api.TokenPrefix + rand.Text()
+	var hash []byte
+	t.ID, hash = Digest(t.Secret)
+	args := insertArgs{Token: t, Community: tx.Community, Hash: hash, ChannelIDs: channels, TTL: ttl, SID: sid}
+	if err := sqlInsert(args).Scan(ctx, tx.Conn, &t); err != nil {
+		return api.Token{}, fmt.Errorf("store credential: %w", err)
+	}
+	return t, nil
 }
 
 func distinct(values []string) []string { return slices.Compact(slices.Sorted(slices.Values(values))) }
 
-// usable returns the credential with the given ID, or errEnded.
-func usable(ctx context.Context, r txn.Reader, id string) (api.Token, error) {
-	t, err := scan(r.Conn.QueryRow(ctx, sqlByID, r.Community, id))
+// Usable returns the credential with the given ID, or ErrEnded.
+func Usable(ctx context.Context, r txn.Reader, id string) (api.Token, error) {
+	t, err := sqlByID(r.Community, id).One(ctx, r.Conn)
 	if errors.Is(err, pgx.ErrNoRows) {
-		return t, errEnded
+		return t, ErrEnded
 	}
 	return t, err
 }
 
-// modify calls fn under the community lock. It checks the caller's session again there, because what a
+// Modify calls fn under the community lock. It checks the caller's session again there, because what a
 // session made just after its revocation would otherwise survive.
-func (s *Server) modify(ctx context.Context, c httpapi.Caller, fn func(*txn.Tx) error) error {
+func (s *Server) Modify(ctx context.Context, c httpapi.Caller, fn func(*txn.Tx) error) error {
 	_, err := s.DB.Modify(ctx, c.Community, c.PubKey, func(tx *txn.Tx) error {
 		if c.Session == "" {
 			return fn(tx)
 		}
-		if _, err := usable(ctx, tx.Reader, c.Session); err != nil {
+		if _, err := Usable(ctx, tx.Reader, c.Session); err != nil {
 			return err
 		}
 		return fn(tx)
@@ -211,45 +213,6 @@ func checkManages(ctx context.Context, r txn.Reader, issuer nostr.PubKey) error 
 	return err
 }
 
-// CreateToken implements api.CreateToken.
-func (s *Server) CreateToken(ctx context.Context, c httpapi.Caller, in api.TokenRequest) (t api.Token, err error) {
-	scopes := distinct(in.Scopes)
-	ttl := cmp.Or(float64(in.TTLSeconds), api.DefaultTokenTTL.Seconds())
-	err = s.modify(ctx, c, func(tx *txn.Tx) error {
-		channels, err := resolveChannels(ctx, tx, distinct(in.Channels))
-		if err != nil {
-			return err
-		}
-		if err := tx.Exec(ctx, "delete unusable tokens", sqlDeleteUnusable, tx.Community, tx.Actor[:]); err != nil {
-			return err
-		}
-		secret := api.TokenPrefix + rand.Text()
-		id, hash := digest(secret)
-		t, err = scan(tx.Conn.QueryRow(ctx, sqlInsert,
-			tx.Community, tx.Actor[:], id, hash, in.Name, scopes, channels, ttl, MaxPerIssuer, c.Session))
-		if errors.Is(err, pgx.ErrNoRows) {
-			return errTooMany
-		}
-		t.Secret = secret
-		// Channel IDs are omitted: the log's readers may not know that a private channel exists.
-		tx.Audit(audit.TokenCreated, object(id).Until(t.ExpiresAt).With("scopes", strings.Join(scopes, ",")))
-		return err
-	})
-	return t, err
-}
-
-// resolveChannels returns the surrogate keys for a list of distinct h values. It fails in the same way
-// for a channel that is missing and one that is hidden from the actor.
-func resolveChannels(ctx context.Context, tx *txn.Tx, names []string) (keys []int64, err error) {
-	if err := tx.Conn.QueryRow(ctx, sqlResolveChannels, tx.Community, tx.Actor[:], names).Scan(&keys); err != nil {
-		return nil, fmt.Errorf("resolve channels: %w", err)
-	}
-	if len(keys) != len(names) {
-		return nil, fault.New(fault.Invalid, "channel not found; a token can name only channels that you can read")
-	}
-	return keys, nil
-}
-
 // ListTokens implements api.ListTokens.
 func (s *Server) ListTokens(ctx context.Context, c httpapi.Caller, in api.TokenQuery) (list api.TokenList, err error) {
 	issuer := cmp.Or(in.Issuer, c.PubKey)
@@ -257,15 +220,14 @@ func (s *Server) ListTokens(ctx context.Context, c httpapi.Caller, in api.TokenQ
 		if err := checkManages(ctx, r, issuer); err != nil {
 			return err
 		}
-		rows, _ := r.Conn.Query(ctx, sqlList, r.Community, issuer[:]) // CollectRows returns the error
-		list.Tokens, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (api.Token, error) {
-			t, err := scan(row)
+		list.Tokens, err = sqlList(r.Community, issuer).All(ctx, r.Conn)
+		for i := range list.Tokens {
+			t := &list.Tokens[i]
 			t.Current = t.ID == c.Session
 			if issuer != c.PubKey {
 				t.Channels = nil // they may be hidden from the caller
 			}
-			return t, err
-		})
+		}
 		return err
 	})
 	return list, err
@@ -275,37 +237,67 @@ func (s *Server) ListTokens(ctx context.Context, c httpapi.Caller, in api.TokenQ
 func (s *Server) VerifyToken(
 	ctx context.Context, req *ingestv1.VerifyTokenRequest,
 ) (*ingestv1.VerifyTokenResponse, error) {
-	var t api.Token
+	var t Verified
 	var partner []byte
 	err := s.DB.Precheck(ctx, tenant.ID(req.GetCommunity()), nostr.PubKey{}, func(r txn.Reader) (err error) {
-		t, err = verify(ctx, r, req.GetSecret(), req.GetConnecting())
+		t, err = Verify(ctx, r, req.GetSecret(), req.GetConnecting())
 		if err == nil && t.IsTurn() {
 			partner, err = sqlPartner(r.Community, t.ID).One(ctx, r.Conn)
 		}
 		return err
 	})
-	if errors.Is(err, errEnded) {
-		return nil, errEnded
+	if errors.Is(err, ErrEnded) {
+		return nil, ErrEnded
 	}
 	return &ingestv1.VerifyTokenResponse{
-		Id: t.ID, Issuer: t.Issuer[:], Scopes: t.Scopes, Channels: t.Channels, Partner: partner,
+		Id: t.ID, Issuer: t.Issuer[:], Scopes: t.Scopes, Channels: t.Channels, Partner: partner, Origin: string(t.Origin),
 	}, txn.RPCError(err, "verify the API token")
 }
 
-// verify returns the credential that has the secret, or errEnded.
-func verify(ctx context.Context, r txn.Reader, secret []byte, connecting bool) (api.Token, error) {
-	id, hash := digest(string(secret))
-	t, err := scan(r.Conn.QueryRow(ctx, sqlVerify, r.Community, id, hash, connecting))
-	if errors.Is(err, pgx.ErrNoRows) {
-		return t, errEnded
+// Verified is a credential whose secret a client has presented.
+type Verified struct {
+	api.Token
+	// Origin is that of the writes that the credential makes.
+	Origin origin.Origin
+}
+
+// Verify returns the credential that has the secret, or ErrEnded. connecting is true if the client opens a socket.
+func Verify(ctx context.Context, r txn.Reader, secret []byte, connecting bool) (Verified, error) {
+	id, hash := Digest(string(secret))
+	t, err := sqlVerify(verifyArgs{Community: r.Community, ID: id, Hash: hash, Connecting: connecting}).One(ctx, r.Conn)
+	switch {
+	case errors.Is(err, pgx.ErrNoRows):
+		return Verified{}, ErrEnded
+	case err != nil:
+		return Verified{}, fmt.Errorf("read credential: %w", err)
+	case t.Kind == api.TurnCredential:
+		turn, err := readTurn(ctx, r, id)
+		t.Channels = turn.Channels
+		return Verified{t, TurnOrigin(turn.Origin, id, turn.Asker, t.Issuer)}, err
 	}
-	if err == nil && t.IsTurn() {
-		t.Channels, err = TurnChannels(ctx, r, id)
-	}
-	return t, err
+	return Verified{t, origin.New(origin.Step{Means: origin.Means(t.Kind), Credential: id, Person: t.Issuer})}, nil
 }
 
 // Prune deletes up to limit tokens that expired before the given time and returns their number.
 func (s *Server) Prune(ctx context.Context, before time.Time, limit int) (int, error) {
 	return s.DB.Prune(ctx, "prune API tokens", sqlPrune(before, limit))
+}
+
+// grantSecretForm captures the ID in a secret of a grant, and the first random part. In a refresh token, that
+// part is the family, which identifies the token in a revocation that names no client.
+var grantSecretForm = regexp.MustCompile(`^` + api.TokenPrefix + `([0-9a-f]{16})\.([A-Z2-7]+)`)
+
+// GrantSecret returns an OAuth code or token. It contains the grant's ID, which must not change, or a thief could
+// evade a revocation by refreshing.
+func GrantSecret(id, random string) string {
+	return api.TokenPrefix + id + "." + random
+}
+
+// SplitSecret returns the ID and the family in a secret from GrantSecret, or empty strings.
+func SplitSecret(secret string) (id, family string) {
+	parts := grantSecretForm.FindStringSubmatch(secret)
+	if parts == nil {
+		return "", ""
+	}
+	return parts[1], parts[2]
 }

@@ -16,34 +16,42 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// The update changes nothing, but makes a retry count as one affected row. Index: used_auth_events_pkey.
-	sqlConsumeToken = `
+type consumeArgs struct {
+	Community tenant.ID
+	ID        nostr.ID
+	Expires   time.Time
+	RequestID string
+}
+
+var (
+	// The update changes nothing, but makes a retry count as one affected row.
+	sqlConsumeToken = stmt.Exec[consumeArgs](`
 INSERT INTO ingest.used_auth_events AS t (community_id, event_id, expires_at, request_id)
-VALUES ($1, $2, $3, nullif($4, ''))
-ON CONFLICT (community_id, event_id) DO UPDATE SET request_id = t.request_id WHERE t.request_id = excluded.request_id`
+VALUES (@community, @id, @expires, nullif(@request_id, ''))
+ON CONFLICT (community_id, event_id) DO UPDATE SET request_id = t.request_id WHERE t.request_id = excluded.request_id`)
 
-	// Index: used_operator_auth_events_pkey.
-	sqlConsumeOperatorToken = `
+	sqlConsumeOperatorToken = stmt.Exec3[nostr.ID, time.Time, string](`
 INSERT INTO ingest.used_operator_auth_events AS t (event_id, expires_at, request_id) VALUES ($1, $2, nullif($3, ''))
-ON CONFLICT (event_id) DO UPDATE SET request_id = t.request_id WHERE t.request_id = excluded.request_id`
-)
+ON CONFLICT (event_id) DO UPDATE SET request_id = t.request_id WHERE t.request_id = excluded.request_id`)
 
-var sqlPruneOperatorTokens = stmt.Exec2[time.Time, int](`
-DELETE FROM ingest.used_operator_auth_events t
-USING (
-    SELECT event_id FROM ingest.used_operator_auth_events
-    WHERE expires_at < $1 ORDER BY expires_at LIMIT $2
-    FOR UPDATE SKIP LOCKED) AS q
-WHERE t.event_id = q.event_id`)
-
-var sqlPruneTokens = stmt.Exec2[time.Time, int](`
+	sqlPruneTokens = stmt.Exec2[time.Time, int](`
 DELETE FROM ingest.used_auth_events t
 USING (
     SELECT community_id, event_id FROM ingest.used_auth_events
     WHERE expires_at < $1 ORDER BY expires_at LIMIT $2
     FOR UPDATE SKIP LOCKED) AS q
-WHERE t.community_id = q.community_id AND t.event_id = q.event_id`)
+WHERE t.community_id = q.community_id AND t.event_id = q.event_id`,
+		stmt.Uses("used_auth_events_expiry"))
+
+	sqlPruneOperatorTokens = stmt.Exec2[time.Time, int](`
+DELETE FROM ingest.used_operator_auth_events t
+USING (
+    SELECT event_id FROM ingest.used_operator_auth_events
+    WHERE expires_at < $1 ORDER BY expires_at LIMIT $2
+    FOR UPDATE SKIP LOCKED) AS q
+WHERE t.event_id = q.event_id`,
+		stmt.Uses("used_operator_auth_events_expiry"))
+)
 
 // ErrReplayed means that a NIP-98 token was replayed.
 var ErrReplayed = errors.New("token already used")
@@ -53,13 +61,11 @@ var ErrReplayed = errors.New("token already used")
 func Consume(
 	ctx context.Context, db txn.DB, community tenant.ID, id nostr.ID, expires time.Time, requestID string,
 ) error {
-	query := sqlConsumeToken
-	args := []any{community, id[:], expires, requestID}
+	consume := sqlConsumeToken(consumeArgs{Community: community, ID: id, Expires: expires, RequestID: requestID})
 	if community == 0 {
-		query = sqlConsumeOperatorToken
-		args = args[1:]
+		consume = sqlConsumeOperatorToken(id, expires, requestID)
 	}
-	tag, err := db.Pool.Exec(ctx, query, args...)
+	tag, err := consume.Exec(ctx, db.Pool)
 	switch {
 	case postgres.IsForeignKeyViolation(err):
 		return txn.ErrNoCommunity

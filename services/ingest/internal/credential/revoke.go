@@ -6,38 +6,60 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// Index: credentials_pkey.
-	sqlIssuerOf = `SELECT issuer FROM ingest.credentials WHERE community_id = $1 AND id = $2`
+var sqlIssuerOf = stmt.Query2[tenant.ID, string, nostr.PubKey](`
+SELECT (SELECT issuer FROM ingest.credentials WHERE community_id = $1 AND id = $2)`)
 
-	// Index: credentials_sid.
-	sqlIssuerOfSID = `SELECT issuer FROM ingest.credentials WHERE sid = $2 AND community_id = $1 LIMIT 1`
+var sqlIssuerOfSID = stmt.Query2[tenant.ID, string, nostr.PubKey](`
+SELECT (SELECT issuer FROM ingest.credentials WHERE sid = $2 AND community_id = $1 LIMIT 1)`,
+	stmt.Uses("credentials_sid"))
 
-	// Deletes the credentials of $2 that a Selection describes, and their descendants.
-	// Indexes: credentials_issuer, credentials_pkey.
-	sqlRevoke = `
+type revokeArgs struct {
+	Selection
+	Community tenant.ID
+	Issuer    nostr.PubKey
+}
+
+type revokedRow struct {
+	ID, Kind string
+	Agents   []nostr.PubKey
+}
+
+// sqlRevoke ends the credentials that a Selection describes, their descendants, and the turns that they prompted.
+var sqlRevoke = stmt.Query[revokeArgs, revokedRow](`
 WITH RECURSIVE own AS MATERIALIZED (
-    SELECT id, parent, sid FROM ingest.credentials WHERE community_id = $1 AND issuer = $2 AND id <> $5
+    SELECT id, kind, agents, parent, sid FROM ingest.credentials
+    WHERE community_id = @community AND issuer = @issuer AND id <> @except
 ), revoked AS (
-    SELECT id FROM own WHERE $3 IN ('', id) AND $4 IN ('', sid)
+    SELECT id, kind, agents FROM own WHERE @id IN ('', id) AND @sid IN ('', sid)
     UNION
-    SELECT own.id FROM own JOIN revoked ON own.parent = revoked.id
+    SELECT own.id, own.kind, own.agents FROM own JOIN revoked ON own.parent = revoked.id
+), expired AS (
+    UPDATE ingest.credentials SET expires_at = least(expires_at, now()), signed_in = false, sid = NULL, agents = '{}'
+    WHERE community_id = @community
+        AND id = ANY (ARRAY(SELECT id FROM revoked WHERE @by_provider AND kind = 'session'))
+), deleted AS (
+    DELETE FROM ingest.credentials
+    WHERE community_id = @community
+        AND id = ANY (ARRAY(SELECT id FROM revoked WHERE NOT (@by_provider AND kind = 'session')))
+), stopped AS (
+    UPDATE ingest.turns SET state = 'ending', notice = 'stopped', template = ''
+    WHERE asker = @issuer AND community_id = @community AND state = 'open'
+        AND split_part(origin, ':', 2) IN (SELECT id FROM revoked)
 )
-DELETE FROM ingest.credentials t WHERE community_id = $1 AND id = ANY (ARRAY(SELECT id FROM revoked))
-RETURNING id, agents, ` + isSession + ` AS session`
-)
+SELECT id, kind, agents FROM revoked`,
+	stmt.Uses("credentials_issuer", "turns_asker"))
 
 // Selection narrows the credentials that Revoke ends. The zero value selects all.
 type Selection struct {
@@ -47,26 +69,24 @@ type Selection struct {
 	SID string
 	// Except is the ID of a credential to keep.
 	Except string
+	// ByProvider is set if the identity provider has ended the sign-in, which is usually routine. The sessions then
+	// expire instead of being deleted, so their workflows, webhooks, invites and email address are not suspended.
+	ByProvider bool
 }
 
-// Revoke deletes credentials of issuer with all that they have made, and closes their sockets. It requires
-// the community lock.
+// Revoke ends credentials of issuer with the credentials and agents that they have made, suspends their other
+// delegations, and closes their sockets. It requires the community lock.
 func Revoke(ctx context.Context, tx *txn.Tx, issuer nostr.PubKey, s Selection) error {
-	rows, _ := tx.Conn.Query(ctx, sqlRevoke, tx.Community, issuer[:], s.ID, s.SID, s.Except)
-	revoked, err := pgx.CollectRows(rows, pgx.RowToStructByName[struct {
-		ID      string
-		Agents  [][]byte
-		Session bool
-	}])
+	revoked, err := sqlRevoke(revokeArgs{Selection: s, Community: tx.Community, Issuer: issuer}).All(ctx, tx.Conn)
 	if err != nil {
 		return fmt.Errorf("revoke credentials: %w", err)
 	}
 	hadSession := false
 	for _, credential := range revoked {
-		hadSession = hadSession || credential.Session
+		hadSession = hadSession || credential.Kind == api.SessionCredential
 		tx.Audit(audit.TokenRevoked, object(credential.ID))
 		for _, agent := range credential.Agents {
-			tx.Effects.RevokedAgents = append(tx.Effects.RevokedAgents, txn.Agent{Key: nostr.PubKey(agent), Owner: issuer})
+			tx.Effects.RevokedAgents = append(tx.Effects.RevokedAgents, txn.Agent{Key: agent, Owner: issuer})
 		}
 	}
 	if hadSession {
@@ -77,18 +97,7 @@ func Revoke(ctx context.Context, tx *txn.Tx, issuer nostr.PubKey, s Selection) e
 
 // IssuerOfSID returns the key that has a session from the provider's sign-in sid, or the zero key.
 func IssuerOfSID(ctx context.Context, r txn.Reader, sid string) (nostr.PubKey, error) {
-	return queryIssuer(ctx, r, sqlIssuerOfSID, sid)
-}
-
-func queryIssuer(ctx context.Context, r txn.Reader, query, value string) (nostr.PubKey, error) {
-	var issuer []byte
-	switch err := r.Conn.QueryRow(ctx, query, r.Community, value).Scan(&issuer); {
-	case errors.Is(err, pgx.ErrNoRows):
-		return nostr.PubKey{}, nil
-	case err != nil:
-		return nostr.PubKey{}, fmt.Errorf("find credential: %w", err)
-	}
-	return nostr.PubKey(issuer), nil
+	return sqlIssuerOfSID(r.Community, sid).One(ctx, r.Conn)
 }
 
 // revokeAs is Revoke for an actor who may manage the issuer's credentials. An admin must not revoke an
@@ -111,8 +120,8 @@ func revokeAs(ctx context.Context, tx *txn.Tx, issuer nostr.PubKey, s Selection)
 
 // RevokeToken implements api.RevokeToken.
 func (s *Server) RevokeToken(ctx context.Context, c httpapi.Caller, in api.TokenRef) (api.Empty, error) {
-	return api.Empty{}, s.modify(ctx, c, func(tx *txn.Tx) error {
-		issuer, err := queryIssuer(ctx, tx.Reader, sqlIssuerOf, in.ID)
+	return api.Empty{}, s.Modify(ctx, c, func(tx *txn.Tx) error {
+		issuer, err := sqlIssuerOf(tx.Community, in.ID).One(ctx, tx.Conn)
 		if err != nil {
 			return err
 		}
@@ -130,7 +139,7 @@ func (s *Server) RevokeToken(ctx context.Context, c httpapi.Caller, in api.Token
 // RevokeTokens implements api.RevokeTokens.
 func (s *Server) RevokeTokens(ctx context.Context, c httpapi.Caller, in api.TokenQuery) (api.Empty, error) {
 	issuer := cmp.Or(in.Issuer, c.PubKey)
-	return api.Empty{}, s.modify(ctx, c, func(tx *txn.Tx) error {
+	return api.Empty{}, s.Modify(ctx, c, func(tx *txn.Tx) error {
 		if err := checkManages(ctx, tx.Reader, issuer); err != nil {
 			return err
 		}

@@ -36,6 +36,7 @@ func (t *transaction) execute(ctx context.Context, conn *pgx.Conn) error {
 		tx := t.newTx(conn)
 		tx.Community = e.Community
 		tx.Actor = e.Actor()
+		tx.Origin = e.Origin
 		tx.Event = e.Event
 		tx.Channel = e.Channel
 		if err := t.executeEntry(ctx, tx, e); err != nil {
@@ -88,6 +89,7 @@ func (t *transaction) executeDeletions(ctx context.Context, conn *pgx.Conn) (err
 		tx := t.newTx(conn)
 		tx.Community = e.Community
 		tx.Actor = e.Actor()
+		tx.Origin = e.Origin
 		if e.verdict, err = t.cfg.Commands.Delete(ctx, tx, targets); err != nil {
 			return fmt.Errorf("execute deletion: %w", err)
 		}

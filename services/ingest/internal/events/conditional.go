@@ -34,6 +34,7 @@ func (s *Store) CommitWith(
 		tx := t.newTx(conn)
 		tx.Community = c.Community
 		tx.Actor = c.Actor()
+		tx.Origin = c.Origin
 		if err := fn(tx, e.verdict); err != nil {
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/origin"
 	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -62,6 +63,9 @@ func (t *transaction) sign(ctx context.Context, tx *txn.Tx, traceparent string, 
 		e := &entry{Candidate: &policy.Candidate{Channel: d.Channel}}
 		e.Community = tx.Community
 		e.Traceparent = traceparent
+		if d.Channel != "" && tx.Origin.Last().Means == origin.Agent { // a card or a record, whose content the turn chose
+			e.Origin = tx.Origin
+		}
 		e.Principal = []nostr.PubKey{tx.Key.PubKey()}
 		e.channel = t.state.Channels[e.ChannelKey()]
 		if len(previous[i].foreign) > 0 {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/origin"
 	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
@@ -36,6 +37,7 @@ func (s *Store) transact(ctx context.Context, fn func(*transaction, *txn.Tx) err
 			return fmt.Errorf("begin: %w", err)
 		}
 		tx := t.newTx(conn)
+		tx.Origin = origin.From(ctx)
 		if err := fn(t, tx); err != nil {
 			return err
 		}

@@ -116,7 +116,8 @@ func (t *transaction) queueEffects(b *pgx.Batch, e *entry) {
 
 // audit records an action requested by e.
 func (t *transaction) audit(e *entry, action audit.Action, object audit.Object) {
-	t.records = append(t.records, audit.NewRecord(e.Community, e.Event.PubKey, e.Event, action, object))
+	record := audit.NewRecord(e.Community, e.Event.PubKey, e.Event, action, object)
+	t.records = append(t.records, commitlog.Attribute(record, e.Origin))
 }
 
 // queueRecords queues the audit records and purges. They refer to the end of the log, so they come
@@ -149,7 +150,7 @@ func (t *transaction) queueAppend(b *pgx.Batch, stored, unstored []*entry, cache
 		if i < len(stored) {
 			l.Events = append(l.Events, eventlog.Event{
 				Event: e.Event, JSON: e.Raw, ChannelID: e.channel.ID, ExpiresAt: e.ExpiresAt,
-				InThread: e.Reply != nil && e.Reply.InThread(), Traceparent: e.Traceparent,
+				InThread: e.Reply != nil && e.Reply.InThread(), Traceparent: e.Traceparent, Origin: e.Origin,
 			})
 		} else {
 			l.Reserved++

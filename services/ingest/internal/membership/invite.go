@@ -32,11 +32,13 @@ type insertInviteArgs struct {
 	Actor     nostr.PubKey
 	TTL       float64
 	Uses      int
+	MadeBy    string
 }
 
 var sqlInsertInvite = stmt.Query[insertInviteArgs, time.Time](`
-INSERT INTO ingest.invites (community_id, code_hash, role, created_by, expires_at, max_uses)
-VALUES (@community, @code_hash, @role, @actor, now() + make_interval(secs => @ttl), nullif(@uses, 0))
+INSERT INTO ingest.invites (community_id, code_hash, role, created_by, expires_at, max_uses, made_by)
+VALUES (@community, @code_hash, @role, @actor, now() + make_interval(secs => @ttl), nullif(@uses, 0),
+    nullif(@made_by, ''))
 RETURNING expires_at`)
 
 type checkClaimRow struct {
@@ -56,6 +58,7 @@ SELECT ` + access.Banned("$1", "$2") + ` AS banned,
         false) AS used_up
 FROM (SELECT) AS one
 LEFT JOIN ingest.invites i ON i.community_id = $1 AND i.code_hash = $3
+    AND NOT workflow.is_revoked(i.community_id, i.made_by)
     AND (i.role = 'owner' OR ` + access.Moderator("$1", "i.created_by") + `)`)
 
 // sqlDeleteInvitesBy scans at most MaxInvites rows.
@@ -132,6 +135,7 @@ func (s *Store) MintInvite(
 		args := insertInviteArgs{
 			Community: community, CodeHash: policy.HashInviteCode(invite.Code), Role: role, Actor: actor,
 			TTL: ttl.Seconds(), Uses: uses,
+			MadeBy: tx.Origin.Session(),
 		}
 		err := sqlInsertInvite(args).Scan(ctx, tx.Conn, &invite.ExpiresAt)
 		if err != nil {
@@ -169,6 +173,7 @@ func InviteOwner(ctx context.Context, tx *txn.Tx) (string, error) {
 	return code, tx.Run(ctx, "invite owner", sqlInsertInvite(insertInviteArgs{
 		Community: tx.Community, CodeHash: policy.HashInviteCode(code), Role: policy.RoleOwner,
 		Actor: noCreator, TTL: ttl.Seconds(), Uses: 1,
+		MadeBy: tx.Origin.Session(),
 	}).Command)
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
@@ -65,7 +66,7 @@ type Blob struct {
 // parseAttachments sets c.Attachments and c.Files.
 func (c *Candidate) parseAttachments() Verdict {
 	defer c.parseFiles()
-	if c.Channel == "" || !IsMessage(c.Event.Kind) && c.Event.Kind != nostr.KindMessageEdit {
+	if c.Channel == "" || !kind.IsMessage(c.Event.Kind) && c.Event.Kind != nostr.KindMessageEdit {
 		return Verdict{}
 	}
 	for tag := range c.Event.Tags.All("imeta") {

@@ -8,6 +8,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/origin"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
@@ -30,6 +31,8 @@ type Submission struct {
 	RelaySigned bool
 	// OnBehalfOf is the user whose permissions apply to a relay-signed event, if any.
 	OnBehalfOf nostr.PubKey
+	// Origin says who caused the event. It is empty if the sender has no credential.
+	Origin origin.Origin
 	// Import is set if the operator is importing the event.
 	Import *Import
 }

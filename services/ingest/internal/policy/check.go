@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/origin"
 )
 
 // Limits configures Check.
@@ -46,6 +47,10 @@ var checks = []func(*Candidate, Limits, time.Time) Verdict{
 // verification. The candidate is nil if the event is rejected.
 func Check(s Submission, ev *nostr.Event, lim Limits, now time.Time) (*Candidate, Verdict) {
 	c := &Candidate{Submission: s, Event: ev}
+	// A session is not the cause of another key's event, and must not reveal the sender of a gift wrap (NIP-59).
+	if last := s.Origin.Last(); last.Means == origin.Session && last.Person != ev.PubKey {
+		c.Origin = ""
+	}
 	list := checks
 	if s.Import != nil {
 		list = importChecks

@@ -6,6 +6,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/origin"
 )
 
 // Mention is the way in which an event refers to a file.
@@ -79,8 +80,10 @@ func (c *Candidate) FileReader() (nostr.PubKey, bool) {
 	if c.Import == nil && c.Forwarded && c.Channel != "" {
 		return nostr.PubKey{}, false
 	}
-	_, person := kind.AssistantOf(c.Event) // an assistant attaches only what its person can
-	return person, true
+	if by := origin.BylineOf(c.Event); by.Means == origin.Assistant { // it attaches only what its person can
+		return by.Person, true
+	}
+	return c.Event.PubKey, true
 }
 
 // SharedFiles returns the files that the readers of an accepted event may download.

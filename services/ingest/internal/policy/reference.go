@@ -5,6 +5,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
 
 // referenceRule constrains the target of a kind that refers to another event in its channel.
@@ -31,7 +32,7 @@ var references = map[nostr.Kind]referenceRule{
 		missing:       notEditable,
 		needsRelation: true,
 		authorize: func(c *Candidate, t Target, s Relation) Verdict {
-			if !IsMessage(t.Kind) || (t.PubKey != c.Event.PubKey && !s.OwnsAuthor) {
+			if !kind.IsMessage(t.Kind) || (t.PubKey != c.Event.PubKey && !s.OwnsAuthor) {
 				return notEditable
 			}
 			return Verdict{}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
 
 // Reply is a message's position in a thread (NIP-10 marked e tags).
@@ -46,18 +47,8 @@ var (
 	threadTooDeep = Invalid(fmt.Sprintf("thread depth limit exceeded (maximum %d)", MaxDepth))
 )
 
-// IsMessage reports whether k is a channel message kind that can be part of a thread.
-func IsMessage(k nostr.Kind) bool {
-	switch k {
-	case nostr.KindChat, nostr.KindStreamMessageV2, nostr.KindMessageDiff, nostr.KindForumPost, nostr.KindForumComment:
-		return true
-	default:
-		return false
-	}
-}
-
 // CanReply reports whether an event of kind k can be a reply: a message, or an agent's approval request.
-func CanReply(k nostr.Kind) bool { return IsMessage(k) || k == nostr.KindApprovalRequested }
+func CanReply(k nostr.Kind) bool { return kind.IsMessage(k) || k == nostr.KindApprovalRequested }
 
 // markedTag returns the value of the first e tag with the given marker.
 func markedTag(tags nostr.Tags, marker string) (string, bool) {

@@ -54,8 +54,13 @@ func applyEffects(ctx context.Context, tx *txn.Tx, changed *api.Settings) error 
 			return err
 		}
 	}
+	if changed.TokenDays != nil {
+		if err := credential.Shorten(ctx, tx, *changed.TokenDays, api.TokenCredential, api.AssistantCredential); err != nil {
+			return err
+		}
+	}
 	if changed.SessionDays != nil {
-		if err := credential.ShortenSessions(ctx, tx, *changed.SessionDays); err != nil {
+		if err := credential.Shorten(ctx, tx, *changed.SessionDays, api.SessionCredential); err != nil {
 			return err
 		}
 	}

@@ -76,7 +76,7 @@ func changed() api.Settings {
 		Access: new(api.AccessOpen), RetentionDays: new(90), Agents: new("refuse"), UnknownKinds: new("registry-only"),
 		AllowedAccess: &[]api.Access{api.AccessOpen, api.AccessPublic}, MinRetentionDays: new(7), MaxRetentionDays: new(400),
 		ApprovedClientID: new("apiary"), Quotas: &api.Quotas{"connections": 50}, DefaultChannels: &[]string{"lobby"},
-		SessionDays: new(7), KeyExport: new(true), ForbidVanishing: new(true), LegalHold: new(true),
+		SessionDays: new(7), TokenDays: new(9), KeyExport: new(true), ForbidVanishing: new(true), LegalHold: new(true),
 		ProviderNames: new(true), ProviderEmail: new(true), AllowTakeover: new(true),
 	}
 }
@@ -89,6 +89,7 @@ func TestUpdate_RequiresRoleOfEachField(t *testing.T) {
 		"name": "admin", "description": "admin", "icon": "admin", "min_pow": "admin", "outgoing_webhooks": "admin",
 		"downloads": "admin", "attachments": "admin", "hide_notification_text": "admin", "default_channels": "admin",
 		"access": "owner", "retention_days": "owner", "agents": "owner", "session_days": "owner", "key_export": "owner",
+		"token_days":       "owner",
 		"forbid_vanishing": "owner", "legal_hold": "owner", "provider_names": "owner", "provider_email": "owner",
 		"allow_takeover": "operator",
 		"unknown_kinds":  "operator", "allowed_access": "operator", "min_retention_days": "operator",

@@ -1,7 +1,6 @@
 package txn
 
 import (
-	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
@@ -11,6 +10,6 @@ import (
 var EndCredentials = stmt.Exec2[tenant.ID, [][]byte](`
 WITH sessions AS (
     UPDATE ingest.credentials SET expires_at = least(expires_at, now()), name = ''
-    WHERE community_id = $1 AND issuer = ANY ($2::bytea[]) AND scopes = '{` + api.ScopeAccount + `}')
+    WHERE community_id = $1 AND issuer = ANY ($2::bytea[]) AND kind = 'session')
 DELETE FROM ingest.credentials
-WHERE community_id = $1 AND issuer = ANY ($2::bytea[]) AND scopes <> '{` + api.ScopeAccount + `}'`)
+WHERE community_id = $1 AND issuer = ANY ($2::bytea[]) AND kind <> 'session'`)

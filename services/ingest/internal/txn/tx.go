@@ -8,7 +8,9 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/origin"
 	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
@@ -70,6 +72,8 @@ type Tx struct {
 	// are zero in RPCs and background jobs.
 	Event   *nostr.Event
 	Channel string
+	// Origin says who caused the command or request. It is empty if no credential did.
+	Origin origin.Origin
 	// Key is the relay's signing key, or nil if none is configured.
 	Key *nostr.SecretKey
 	// Now is the transaction's start time in Unix seconds, by the database clock.
@@ -136,9 +140,10 @@ func (tx *Tx) Run(ctx context.Context, op string, statement stmt.Command) error 
 	return nil
 }
 
-// Audit writes an audit record, attributed to tx.Actor, in this transaction.
+// Audit writes an audit record, attributed to tx.Actor and tx.Origin, in this transaction.
 func (tx *Tx) Audit(action audit.Action, object audit.Object) {
-	tx.Effects.Audit = append(tx.Effects.Audit, audit.NewRecord(tx.Community, tx.Actor, tx.Event, action, object))
+	record := audit.NewRecord(tx.Community, tx.Actor, tx.Event, action, object)
+	tx.Effects.Audit = append(tx.Effects.Audit, commitlog.Attribute(record, tx.Origin))
 }
 
 // Erase deletes a stored event and its dependent rows after the handler returns. It does not

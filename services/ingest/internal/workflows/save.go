@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -80,6 +81,8 @@ type saveArgs struct {
 	Content       string
 	Enabled       bool
 	CallsWebhooks bool
+	Name          string
+	MadeBy        string
 }
 
 // An update keeps a scheduled instant that is due but has not fired yet.
@@ -87,11 +90,12 @@ var sqlSave = stmt.Exec[saveArgs](`
 WITH saved AS (
     INSERT INTO workflow.definitions AS d
         (key, community_id, id, channel_id, owner, version, trigger_type, secret_hash, signing_key, next_fire_at,
-        enabled, needs_admin)
+        enabled, needs_admin, name, made_by)
     VALUES (@key, @community, @id, @channel, @pubkey, @version, @trigger_type, @webhook_hash, @signing_key, @next_fire,
-        @enabled, @calls_webhooks)
+        @enabled, @calls_webhooks, left(@name, 100), nullif(@made_by, ''))
     ON CONFLICT (key) DO UPDATE SET version = @version, trigger_type = @trigger_type, secret_hash = @webhook_hash,
     signing_key = @signing_key, enabled = @enabled, needs_admin = @calls_webhooks,
+        name = excluded.name, made_by = excluded.made_by,
         next_fire_at = CASE WHEN @next_fire IS NOT NULL AND d.next_fire_at <= now() THEN d.next_fire_at
             ELSE @next_fire END
 )
@@ -206,6 +210,7 @@ func (s save) store(ctx context.Context, tx *txn.Tx, ev *nostr.Event, key uuid.U
 		TriggerType: s.definition.On, WebhookHash: k.webhookHash, SigningKey: k.signingKey,
 		NextFire: nextFire, Content: ev.Content, Enabled: s.definition.Enabled,
 		CallsWebhooks: s.definition.CallsWebhooks(),
+		Name:          strings.ReplaceAll(s.definition.Name, "\x00", ""), MadeBy: tx.Origin.Session(),
 	}))
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/origin"
 	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/workflow"
@@ -98,5 +99,6 @@ func triggerWorkflow(ctx context.Context, tx *txn.Tx, t trigger) (policy.Verdict
 	}
 	return t.response(), tx.Run(ctx, "insert run", sqlInsertRun(t.run, row.Key, workflow.Trigger{
 		Type: workflow.OnManual, Channel: row.H, Timestamp: tx.Now, Author: tx.Actor.String(), Inputs: t.inputs,
+		Origin: origin.Of(tx.Event, tx.Origin),
 	}))
 }

@@ -10,9 +10,14 @@ import { formatDateTime } from "../ui/format";
 import { DataTable, Page } from "../ui/layout";
 import { Async, Status } from "../ui/states";
 import { startSignIn } from "./company";
+import { Delegations, KeepChoices, keep, keyOf } from "./Delegations";
 import { KeyBackup } from "./KeyBackup";
 
-const isSession = (token: Token) => token.scopes.includes("account");
+const isSession = (token: Token) => token.kind === "session";
+
+/** An assistant chooses its name, but not the host that received its authorization. */
+const nameOf = ({ name, kind, host }: Token) =>
+  kind === "assistant" ? `${name} (assistant${host ? ` at ${host}` : ""})` : name;
 
 async function exportKey() {
   const once = generateSecretKey();
@@ -41,23 +46,36 @@ const confirmExport = async () =>
 export default function Sessions() {
   const result = useApi("GET /api/tokens");
   const canExport = useApi("GET /api/settings").data?.key_export && relaySigns();
-  const confirm = async (title: string, revoke: () => Promise<unknown>) =>
+  const made = useApi("GET /api/delegations");
+  const refresh = () => Promise.all([result.mutate(), made.mutate()]);
+  const tokens = result.data?.tokens ?? [];
+  const own = tokens.find(({ current }) => current)?.id;
+  /** Revokes one credential or, without an ID, all but this browser's session. */
+  const confirm = async (title: string, id?: string) => {
+    const { delegations } = await api("GET /api/delegations");
+    const sessions = [id, ...tokens.filter(({ parent }) => parent === id).map((token) => token.id)];
+    const affected = delegations.filter(
+      ({ made_by, suspended }) => !suspended && (id ? sessions.includes(made_by) : made_by !== own),
+    );
+    // Revoking everything ends every token, whichever session has made it.
+    const offered = affected.filter(({ type }) => id || (type !== "token" && type !== "assistant"));
     openForm({
       title,
-      body: "This also revokes the API tokens, devices and agents that were added from there.",
+      body: <KeepChoices all={!id} delegations={offered} />,
       submit: "Revoke",
       destructive: true,
-      onSubmit: () => revoke().then(() => result.mutate()),
+      onSubmit: async (field) => {
+        for (const delegation of offered) if (field(keyOf(delegation))) await keep(delegation);
+        await (id ? api("DELETE /api/tokens/{id}", { path: { id } }) : api("DELETE /api/tokens"));
+        await refresh();
+      },
     });
+  };
   const actions = ({ id, name, current }: Token) =>
     current ? (
       <Status tone="good">This browser</Status>
     ) : (
-      <ActionButton
-        action={() => confirm(`Revoke ${name}?`, () => api("DELETE /api/tokens/{id}", { path: { id } }))}
-      >
-        Revoke
-      </ActionButton>
+      <ActionButton action={() => confirm(`Revoke ${name}?`, id)}>Revoke</ActionButton>
     );
   return (
     <Page title="Sessions">
@@ -68,12 +86,12 @@ export default function Sessions() {
           {!relaySigns() && " A device that has your secret key can always start a new session."}
         </Text>
         <Async result={result}>
-          {({ tokens }) => (
+          {() => (
             <DataTable
-              rows={tokens ?? []}
+              rows={tokens}
               rowKey={({ id }) => id}
               columns={{
-                Name: ({ name, assistant }) => (assistant ? `${name} (assistant)` : name),
+                Name: nameOf,
                 Access: (token) => (isSession(token) ? "Session" : token.scopes.join(", ")),
                 "Last active": (token) => formatDateTime(token.last_used_at || token.created_at),
                 Expires: ({ expires_at }) => formatDateTime(expires_at),
@@ -83,11 +101,15 @@ export default function Sessions() {
           )}
         </Async>
         <Group>
-          <ActionButton action={() => confirm("Revoke all others?", () => api("DELETE /api/tokens"))}>
-            Revoke all others
-          </ActionButton>
+          <ActionButton action={() => confirm("Revoke all others?")}>Revoke all others</ActionButton>
           {canExport && <ActionButton action={confirmExport}>Export key</ActionButton>}
         </Group>
+        <Delegations
+          delegations={made.data?.delegations ?? []}
+          sessions={tokens.map(({ id }) => id)}
+          onKept={refresh}
+          revoke={confirm}
+        />
       </Stack>
     </Page>
   );

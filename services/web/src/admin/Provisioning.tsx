@@ -6,9 +6,6 @@ import { ActionButton, CopyField, openDialog } from "../ui/actions";
 import { formatDateTime, formatNumber, plural } from "../ui/format";
 import { Async } from "../ui/states";
 
-/** The longest lifetime that the relay allows. */
-const tokenSeconds = 365 * 24 * 3600;
-
 /** Opens the dialog in which an owner connects an identity provider's SCIM client. */
 export const openProvisioning = () => openDialog("Provisioning with SCIM", <Provisioning />);
 
@@ -46,6 +43,8 @@ function Tokens() {
   const [created, setCreated] = useState<Token>();
   const tokens = list.data?.tokens.filter(({ scopes }) => scopes.includes("scim")) ?? [];
   const create = async () => {
+    const { token_days = 0 } = await api("GET /api/settings");
+    const tokenSeconds = token_days * 24 * 3600; // the longest that the community allows
     setCreated(
       await api("POST /api/tokens", { body: { name: "SCIM", scopes: ["scim"], ttl_secs: tokenSeconds } }),
     );

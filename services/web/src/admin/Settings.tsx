@@ -162,6 +162,7 @@ function Sections(props: Props) {
         submit="Save session settings"
         read={(field) => ({
           session_days: Number(field("session_days")),
+          token_days: Number(field("token_days")),
           key_export: field("key_export") === "true",
         })}
       >
@@ -170,6 +171,16 @@ function Sections(props: Props) {
           {...bind("session_days")}
           type="number"
           label="Days until a device must sign in again"
+          min={1}
+          max={365}
+          required
+        />
+        <TextInput
+          key={key("token_days")}
+          {...bind("token_days")}
+          type="number"
+          label="Days until an API token or an assistant expires"
+          description="Lowering it also shortens the existing ones, including SCIM tokens."
           min={1}
           max={365}
           required
@@ -220,7 +231,9 @@ function Sections(props: Props) {
             key={key(name)}
             {...bind(name)}
             {...text}
-            data={optionsOf({ false: off, true: on })}
+            data={optionsOf(
+              name === "legal_hold" && settings.legal_hold ? { true: on } : { false: off, true: on },
+            )}
           />
         ))}
       </Section>

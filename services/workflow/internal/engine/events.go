@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/google/uuid"
@@ -18,6 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/origin"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
@@ -27,8 +27,6 @@ import (
 )
 
 const (
-	// maxDepth is the maximum length of a chain of runs that trigger each other.
-	maxDepth = 3
 	// maxChainRuns is the number of runs at which a chain's events stop triggering workflows. Depth
 	// alone is not enough, because each run can post 50 messages that each trigger 49 workflows.
 	maxChainRuns = 100
@@ -291,6 +289,7 @@ func (s *starter) handle(ctx context.Context, m *commitlog.Message, listeners []
 	if err != nil {
 		return err
 	}
+	t.Origin = origin.Of(ev, m.Origin)
 	chainRuns, err := s.joinChain(ctx, src.community, ev, t)
 	if err != nil {
 		return err
@@ -300,9 +299,8 @@ func (s *starter) handle(ctx context.Context, m *commitlog.Message, listeners []
 		s.eventTime = m.Time
 		s.eventClocks.Add(src.community, m.Time)
 	}
-	origin, _ := ev.Tags.First(kind.WorkflowTag)
 	for _, w := range listeners {
-		reason := loopReason(w, t, origin, chainRuns)
+		reason := loopReason(w, t, chainRuns)
 		switch {
 		case m.Time.Before(w.CreatedAt): // the event predates the workflow
 		case start.Sub(m.Time) > maxEventAge:
@@ -318,19 +316,16 @@ func (s *starter) handle(ctx context.Context, m *commitlog.Message, listeners []
 	return nil
 }
 
-// joinChain sets t.Chain and t.Depth. If a run published ev, it returns the number of runs in that
+// joinChain sets t.Chain and t.Depth. If a run caused ev, it returns the number of runs in that
 // run's chain. Any other event starts a new chain.
 func (s *starter) joinChain(
 	ctx context.Context, community tenant.ID, ev *nostr.Event, t *workflow.Trigger,
 ) (int, error) {
 	t.Chain = new(uuid.NewSHA1(uuid.Nil, fmt.Appendf(nil, "%d:%s", community, ev.ID)))
 	var row chainRow
-	for tag := range ev.Tags.All(kind.WorkflowTag) {
-		if len(tag) != 5 { // name, workflow, run, step and depth; see publishAsOwner
-			continue
-		}
-		parent, _ := uuid.Parse(tag[2])
-		t.Depth, _ = strconv.Atoi(tag[4])
+	if callers := t.Origin.Filter(origin.Workflow); len(callers) > 0 {
+		t.Depth = len(callers)
+		parent, _ := uuid.Parse(callers[t.Depth-1].Instance)
 		if err := sqlChain(parent).Scan(ctx, s.tx, &row); err != nil {
 			return 0, fmt.Errorf("count chained runs: %w", err)
 		}
@@ -345,24 +340,12 @@ func (s *starter) eventTrigger(ctx context.Context, src source, ev *nostr.Event)
 		Type: src.on, Channel: src.channel, Timestamp: ev.CreatedAt,
 		Text: ev.Content, Author: ev.PubKey.String(), MessageID: ev.ID.String(),
 	}
-	for tag := range ev.Tags.All(kind.WebhookTag) {
-		if len(tag) == 5 { // tag name, webhook name, ID, nonce and creator
-			t.Webhook = tag[1]
-			t.PostedFor = tag[4]
-		}
-	}
-	if _, person := kind.AssistantOf(ev); person != ev.PubKey {
-		t.PostedFor = person.String()
+	if by := origin.BylineOf(ev); by.Means == origin.Webhook {
+		t.Webhook = by.Name
 	}
 	repliedTo, _ := ev.Tags.First(kind.AgentReplyTag)
 	if id, err := nostr.ParseID(repliedTo); err == nil {
 		t.AgentReply = id.String()
-	}
-	if ev.Kind == nostr.KindChat && ev.Tags.Count(kind.WorkflowTag) > 0 {
-		owner, _ := ev.Tags.First("p") // see Engine.post
-		if key, err := nostr.ParsePubKey(owner); err == nil {
-			t.PostedFor = key.String()
-		}
 	}
 	if src.on == workflow.OnReaction {
 		t.Emoji = ev.Content

@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/origin"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 )
 
@@ -52,5 +53,5 @@ func TestStartHook_LimitsChainAcrossCommunities(t *testing.T) {
 	ping = f.create(onWebhook, f.hookServer(&pong))
 	pong = f.create(onWebhook, f.hookServer(&ping))
 	f.trigger(ping)
-	require.Equal(t, maxDepth, f.finishAll())
+	require.Equal(t, origin.MaxDepth, f.finishAll())
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/origin"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
@@ -46,7 +47,7 @@ func (e *Engine) flushOutbox(ctx context.Context, r *run) error {
 	if len(r.outbox) == 0 || r.deleted {
 		return nil
 	}
-	results, err := e.publish(ctx, r.community, nil, r.outbox...)
+	results, err := e.publish(ctx, r.community, "", r.outbox...)
 	if err != nil {
 		return err
 	}
@@ -65,13 +66,16 @@ func (e *Engine) flushOutbox(ctx context.Context, r *run) error {
 	return nil
 }
 
-// publish returns one result per draft, or an error if any outcome is not final.
+// publish returns one result per draft, or an error if any outcome is not final. cause is empty for status events.
 func (e *Engine) publish(
-	ctx context.Context, community tenant.ID, onBehalfOf []byte, drafts ...draft,
+	ctx context.Context, community tenant.ID, cause origin.Origin, drafts ...draft,
 ) ([]*ingestv1.RelayResult, error) {
 	req := &ingestv1.PublishAsRelayRequest{Community: int64(community)}
 	for _, d := range drafts {
-		pb := &ingestv1.RelayDraft{Kind: uint32(d.Kind), CreatedAt: d.CreatedAt, Content: d.Content, OnBehalfOf: onBehalfOf}
+		pb := &ingestv1.RelayDraft{Kind: uint32(d.Kind), CreatedAt: d.CreatedAt, Content: d.Content, Origin: string(cause)}
+		if owner := cause.Last().Person; !owner.IsZero() {
+			pb.OnBehalfOf = owner[:]
+		}
 		for _, tag := range d.Tags {
 			pb.Tags = append(pb.Tags, &ingestv1.OverlayTag{Values: tag})
 		}
@@ -99,7 +103,7 @@ func (e *Engine) publishAsOwner(ctx context.Context, r *run, d draft) (*ingestv1
 	if r.trigger.AgentReply != "" && kind.Of(d.Kind).Triggers {
 		d.Tags = append(d.Tags, nostr.Tag{kind.AgentReplyTag, r.trigger.AgentReply})
 	}
-	results, err := e.publish(ctx, r.community, r.owner, d)
+	results, err := e.publish(ctx, r.community, r.trigger.OriginOfRun(r.workflowID, r.id, nostr.PubKey(r.owner)), d)
 	if err != nil {
 		return nil, err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/origin"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/workflow"
@@ -30,8 +31,12 @@ type readSecretsRow struct {
 var sqlReadSecrets = stmt.Query2[uuid.UUID, []string, readSecretsRow](`
 SELECT name, origin, value FROM workflow.secrets WHERE definition = $1 AND name = ANY ($2)`)
 
-// sqlLockDefinition keeps the count in sqlPutSecret exact.
-var sqlLockDefinition = stmt.Exec1[uuid.UUID](`SELECT FROM workflow.definitions WHERE key = $1 FOR NO KEY UPDATE`)
+// sqlSetMaker records the session that sets a secret, because a secret can decide who receives a request. A
+// suspended workflow stays so. The row lock keeps the count in sqlPutSecret exact.
+var sqlSetMaker = stmt.Exec2[uuid.UUID, string](`
+UPDATE workflow.definitions
+SET made_by = CASE WHEN workflow.is_revoked(community_id, made_by) THEN made_by ELSE nullif($2, '') END
+WHERE key = $1`)
 
 type putSecretArgs struct {
 	Key        uuid.UUID
@@ -67,7 +72,7 @@ func (h *History) SetSecret(ctx context.Context, name string, secret api.SecretV
 	if err := workflow.CheckSecretName(name); err != nil {
 		return fault.New(fault.Invalid, err.Error())
 	}
-	origin, err := workflow.Origin(secret.Origin)
+	site, err := workflow.Origin(secret.Origin)
 	if err != nil {
 		return fault.New(fault.Invalid, err.Error())
 	}
@@ -76,11 +81,11 @@ func (h *History) SetSecret(ctx context.Context, name string, secret api.SecretV
 		return fault.New(fault.Invalid, "the origin must have only a scheme, a host and a port")
 	}
 	return h.change(ctx, "workflow.secret_set", func(tx pgx.Tx) error {
-		if _, err := sqlLockDefinition(h.key).Exec(ctx, tx); err != nil {
+		if _, err := sqlSetMaker(h.key, origin.From(ctx).Session()).Exec(ctx, tx); err != nil {
 			return err
 		}
 		args := putSecretArgs{
-			Key: h.key, Name: name, Origin: origin, Value: []byte(secret.Value), MaxSecrets: workflow.MaxSecrets,
+			Key: h.key, Name: name, Origin: site, Value: []byte(secret.Value), MaxSecrets: workflow.MaxSecrets,
 		}
 		tag, err := sqlPutSecret(args).Exec(ctx, tx)
 		if err == nil && tag.RowsAffected() == 0 {

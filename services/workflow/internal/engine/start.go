@@ -17,12 +17,14 @@ import (
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/limit"
+	"github.com/apiary-relay/apiary/pkg/origin"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	"github.com/apiary-relay/apiary/services/workflow/internal/budget"
+	"github.com/apiary-relay/apiary/services/workflow/internal/chain"
 )
 
 const selectWorkflows = `
@@ -388,29 +390,33 @@ func (s *starter) joinCallerChain(
 	if header == "" {
 		return skipped, nil
 	}
-	chain, err := workflow.ParseChain(header)
+	caller, err := workflow.ParseChain(header)
 	if err != nil {
 		return nil, fault.New(fault.Invalid, err.Error())
 	}
-	t.Chain = &chain.ID
-	t.Depth = chain.Depth
-	t.AgentReply = chain.AgentReply
+	if t.Origin, err = chain.Origin(ctx, s.db, w.Community, caller); err != nil {
+		return nil, err
+	}
+	t.Chain = &caller.ID
+	t.Depth = caller.Depth
+	t.AgentReply = caller.AgentReply
 	var runs int
-	err = sqlChainLength(chain.ID).Scan(ctx, s.db, &runs)
+	err = sqlChainLength(caller.ID).Scan(ctx, s.db, &runs)
 	if err != nil {
 		return nil, fmt.Errorf("count chained runs: %w", err)
 	}
-	if skipped = loopReason(w, t, chain.Caller.String(), runs); skipped != nil {
+	if skipped = loopReason(w, t, runs); skipped != nil {
 		_ = s.skip(w, t, skipped)
 	}
 	return skipped, nil
 }
 
-// loopReason returns the loop limit that keeps t from starting w, or nil. caller is the ID of the
-// workflow that caused t, if any, and chainRuns is the size of its chain.
-func loopReason(w *liveWorkflow, t *workflow.Trigger, caller string, chainRuns int) *failure {
+// loopReason returns the loop limit that keeps t from starting w, or nil. chainRuns is the size of t's chain.
+// A workflow can react to the reply of an agent that it has prompted, but not to its own message or request.
+func loopReason(w *liveWorkflow, t *workflow.Trigger, chainRuns int) *failure {
+	callers := t.Origin.Filter(origin.Workflow, origin.Agent)
 	switch {
-	case caller == w.ID.String() || t.Depth >= maxDepth:
+	case len(callers) > 0 && callers[len(callers)-1].Credential == w.ID.String(), t.Depth >= origin.MaxDepth:
 		return errLoop
 	case chainRuns >= maxChainRuns:
 		return errChainFull

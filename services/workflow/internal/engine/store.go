@@ -47,7 +47,8 @@ var sqlLoadRun = stmt.Query1[uuid.UUID, loadRunRow](`
 SELECT r.revision, r.status, r.state, r.trigger, r.step_started_at, r.outbox, r.community_id, r.version,
     d.key, d.id, d.channel_id, d.owner, d.signing_key,
     (SELECT owner_role FROM workflow.live_definitions WHERE key = r.definition) AS owner_role,
-    d.suspended, coalesce(r.chain, r.id) AS chain,
+    d.suspended OR workflow.is_revoked(d.community_id, d.made_by) AS suspended,
+    coalesce(r.chain, r.id) AS chain,
     EXISTS (SELECT FROM workflow.communities c WHERE c.id = r.community_id AND c.outgoing_webhooks) AS may_call,
     r.person, (SELECT overrides FROM workflow.quotas WHERE community_id = r.community_id) AS quotas
 FROM workflow.runs r JOIN workflow.definitions d ON d.key = r.definition

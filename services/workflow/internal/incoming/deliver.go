@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/origin"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
@@ -97,8 +98,9 @@ SET root = excluded.root, resolved = excluded.resolved, expires_at = excluded.ex
 type delivery struct {
 	hook    *hook
 	message payload.Message
-	// chain holds the tags from chainTags.
-	chain nostr.Tags
+	origin  origin.Origin
+	// agentReply is the calling run's Trigger.AgentReply, if a workflow sent the request.
+	agentReply string
 	// key is shared by the request's retries, which are recognized for window after it is posted. With
 	// a window of 0, every request that succeeds posts a message.
 	key    []byte
@@ -204,9 +206,12 @@ func (s *Service) publish(ctx context.Context, d delivery, r reservation) ([]byt
 	if r.Root != nil {
 		tags = append(tags, nostr.Tag{"e", hex.EncodeToString(r.Root), "", "reply"})
 	}
-	tags = append(tags, d.chain...)
+	if d.agentReply != "" {
+		tags = append(tags, nostr.Tag{kind.AgentReplyTag, d.agentReply})
+	}
 	draft := &ingestv1.RelayDraft{
 		Kind: uint32(nostr.KindChat), CreatedAt: r.EventTime, Content: d.message.Text, OnBehalfOf: d.hook.Creator,
+		Origin: string(d.origin),
 	}
 	for _, tag := range tags {
 		draft.Tags = append(draft.Tags, &ingestv1.OverlayTag{Values: tag})

@@ -69,11 +69,12 @@ type createArgs struct {
 	Hash          []byte
 	MaxPerChannel int
 	MaxPerCreator int
+	MadeBy        string
 }
 
 var sqlCreate = stmt.Query[createArgs, int64](`
-INSERT INTO workflow.webhooks (id, community_id, channel_id, creator, name, secret_hash)
-SELECT @id, @community, @key, @pubkey, @name, @hash
+INSERT INTO workflow.webhooks (id, community_id, channel_id, creator, name, secret_hash, made_by)
+SELECT @id, @community, @key, @pubkey, @name, @hash, nullif(@made_by, '')
 FROM workflow.webhooks w JOIN workflow.webhook_channels c ON c.community_id = w.community_id AND c.id = w.channel_id
 WHERE w.community_id = @community
 HAVING count(*) FILTER (WHERE w.channel_id = @key) < @max_per_channel
@@ -83,7 +84,8 @@ RETURNING floor(extract(epoch FROM created_at))::bigint`)
 var sqlList = stmt.Query2[tenant.ID, int64, api.Webhook](`
 SELECT id, name, creator, floor(extract(epoch FROM created_at))::bigint AS created_at,
     coalesce(floor(extract(epoch FROM last_posted_at))::bigint, 0) AS last_posted_at,
-    coalesce(workflow.channel_role($1, $2, creator, true), '') NOT IN ('owner', 'admin') AS paused
+    coalesce(workflow.channel_role($1, $2, creator, true), '') NOT IN ('owner', 'admin')
+        OR workflow.is_revoked($1, made_by) AS paused
 FROM workflow.webhooks WHERE community_id = $1 AND channel_id = $2 ORDER BY webhooks.created_at, id`)
 
 var sqlRevoke = stmt.Exec1[uuid.UUID](`DELETE FROM workflow.webhooks WHERE id = $1`)
@@ -179,6 +181,7 @@ func (s *Service) Create(
 		args := createArgs{
 			ID: w.ID, Community: community, Key: ch.Key, PubKey: caller.PubKey, Name: name, Hash: hash[:],
 			MaxPerChannel: maxPerChannel, MaxPerCreator: maxPerCreator,
+			MadeBy: caller.Session,
 		}
 		if err := sqlCreate(args).Scan(ctx, tx, &w.CreatedAt); err != nil {
 			return err

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strconv"
 	"strings"
 	"time"
 
@@ -20,11 +19,12 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/origin"
 	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	"github.com/apiary-relay/apiary/services/workflow/internal/budget"
+	"github.com/apiary-relay/apiary/services/workflow/internal/chain"
 	"github.com/apiary-relay/apiary/services/workflow/internal/payload"
 )
 
@@ -44,11 +44,12 @@ SELECT w.id, w.community_id AS community, c.h AS channel, w.name, w.creator, w.s
     coalesce(workflow.channel_role($1, c.id, w.creator, true), '') IN ('owner', 'admin') AS active,
     workflow.person($1, w.creator) AS person, (SELECT overrides FROM workflow.quotas WHERE community_id = $1) AS quotas
 FROM workflow.webhooks w JOIN workflow.webhook_channels c ON c.community_id = w.community_id AND c.id = w.channel_id
-WHERE w.community_id = $1 AND w.id = $2 AND workflow.channel_role($1, c.id, w.creator, false) IS NOT NULL`)
+WHERE w.community_id = $1 AND w.id = $2 AND workflow.channel_role($1, c.id, w.creator, false) IS NOT NULL
+    AND NOT workflow.is_revoked($1, w.made_by)`)
 
 var (
 	errUnknown = fault.New(fault.NotFound,
-		"no such webhook: the URL, secret or signature is wrong, or it was revoked, or its creator lost access")
+		"no such webhook: the URL, secret or signature is wrong, or it was revoked or suspended, or its creator lost access")
 	errSignature = fault.New(fault.Restricted,
 		signatureHeader+" is missing or wrong; enter the webhook's secret in GitHub's Secret field")
 	errArchived = fault.New(fault.Restricted, "the webhook is paused, because its channel is archived")
@@ -121,7 +122,7 @@ func (s *Service) accept(ctx context.Context, req Request) (d delivery, err erro
 		return d, fault.New(fault.Invalid, err.Error())
 	}
 	d.identify(cmp.Or(req.Header.Get("Idempotency-Key"), req.Header.Get("X-GitHub-Delivery")), req.Body)
-	if d.chain, err = chainTags(req.Header.Get(workflow.ChainHeader)); err != nil {
+	if err := s.trace(ctx, &d, req.Header.Get(workflow.ChainHeader)); err != nil {
 		return d, err
 	}
 	if err := s.budget.Admit(d.hook.account(), time.Now()); err != nil {
@@ -192,20 +193,20 @@ func hashOf(parts ...string) []byte {
 	return hash[:]
 }
 
-// chainTags converts the header of a request that a workflow sent. The tags keep the message in the
-// workflow's chain of runs, and marked as the result of an agent's reply if the run was. Workflows,
-// webhooks and agents therefore cannot trigger each other forever.
-func chainTags(header string) (nostr.Tags, error) {
-	if header == "" {
-		return nil, nil
+// trace sets d's origin. If a workflow sent the request, header keeps the message in that workflow's chain of runs,
+// so workflows, webhooks and agents cannot trigger each other forever.
+func (s *Service) trace(ctx context.Context, d *delivery, header string) error {
+	if header != "" {
+		caller, err := workflow.ParseChain(header)
+		if err != nil {
+			return fault.New(fault.Invalid, err.Error())
+		}
+		d.agentReply = caller.AgentReply
+		if d.origin, err = chain.Origin(ctx, s.db, d.hook.Community, caller); err != nil {
+			return err
+		}
 	}
-	chain, err := workflow.ParseChain(header)
-	if err != nil {
-		return nil, fault.New(fault.Invalid, err.Error())
-	}
-	tags := nostr.Tags{{kind.WorkflowTag, chain.Caller.String(), chain.ID.String(), "", strconv.Itoa(chain.Depth)}}
-	if chain.AgentReply != "" {
-		tags = append(tags, nostr.Tag{kind.AgentReplyTag, chain.AgentReply})
-	}
-	return tags, nil
+	creator := nostr.PubKey(d.hook.Creator)
+	d.origin = d.origin.Then(origin.Step{Means: origin.Webhook, Credential: d.hook.ID.String(), Person: creator})
+	return nil
 }

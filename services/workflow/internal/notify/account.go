@@ -39,8 +39,10 @@ const onlyProviderAddresses = `(SELECT provider_email FROM workflow.communities 
 const providerAddress = `coalesce((SELECT address FROM workflow.provider_addresses
     WHERE community_id = @community AND pubkey = @pubkey), '')`
 
-// mayMail is true if the community allows email to a, the row of user $2 in workflow.email_addresses.
-const mayMail = `(NOT ` + onlyProviderAddresses + ` OR a.address = ` + providerAddress + `)`
+// mayMail is true if the community allows email to a, the row of user $2 in workflow.email_addresses,
+// and the address is not suspended.
+const mayMail = `(NOT ` + onlyProviderAddresses + ` OR a.address = ` + providerAddress + `)
+    AND NOT workflow.is_revoked(a.community_id, a.made_by)`
 
 type accountArgs struct {
 	Community tenant.ID

@@ -61,13 +61,14 @@ type saveAddressArgs struct {
 	PubKey    nostr.PubKey
 	Address   string
 	Token     string
+	MadeBy    string
 }
 
 // A new address gets a new token, so that the old one's reader cannot unsubscribe it.
 var sqlSaveAddress = stmt.Exec[saveAddressArgs](`
-INSERT INTO workflow.email_addresses AS a (community_id, pubkey, address, token) VALUES (@community, @pubkey, @address,
-    @token)
-ON CONFLICT (community_id, pubkey) DO UPDATE SET address = @address, subscribed = true,
+INSERT INTO workflow.email_addresses AS a (community_id, pubkey, address, token, made_by)
+VALUES (@community, @pubkey, @address, @token, nullif(@made_by, ''))
+ON CONFLICT (community_id, pubkey) DO UPDATE SET address = @address, subscribed = true, made_by = excluded.made_by,
     token = CASE WHEN a.address = @address THEN a.token ELSE @token END,
     verified_at = CASE WHEN a.address = @address THEN a.verified_at ELSE now() END`)
 
@@ -188,6 +189,7 @@ func saveAddress(ctx context.Context, tx pgx.Tx, caller httpapi.Caller, address 
 	sqlWithdrawCodes(caller.Community, caller.PubKey).Queue(b)
 	sqlSaveAddress(saveAddressArgs{
 		Community: caller.Community, PubKey: caller.PubKey, Address: address, Token: rand.Text(),
+		MadeBy: caller.Session,
 	}).Queue(b)
 	return tx.SendBatch(ctx, b).Close()
 }

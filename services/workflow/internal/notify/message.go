@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/origin"
 )
 
 const (
@@ -79,23 +80,6 @@ func mentionsChannel(ev *nostr.Event) bool {
 		}
 	}
 	return false
-}
-
-// postedFor returns the user whose webhook, workflow or assistant posted ev as the relay.
-// Clients cannot set these tags.
-func postedFor(ev *nostr.Event) (key nostr.PubKey, ok bool) {
-	if _, person := kind.AssistantOf(ev); person != ev.PubKey {
-		return person, true
-	}
-	var text string
-	for tag := range ev.Tags.All(kind.WebhookTag) {
-		text = tag[len(tag)-1]
-	}
-	if ev.Kind == nostr.KindChat && ev.Tags.Count(kind.WorkflowTag) > 0 {
-		text, _ = ev.Tags.First("p")
-	}
-	key, err := nostr.ParsePubKey(text)
-	return key, err == nil
 }
 
 // previewColumns selects a preview from m, a row of workflow.recent_messages.
@@ -191,16 +175,17 @@ func withoutMarkup(text string) string {
 }
 
 func (p *preview) author(ev *nostr.Event) string {
-	if name, ok := ev.Tags.First(kind.WebhookTag); ok {
-		return oneLine(name, maxNameLength) + " (bot)"
+	by := origin.BylineOf(ev)
+	if by.Means == origin.Webhook {
+		return oneLine(by.Name, maxNameLength) + " (bot)"
 	}
 	if _, ok := askingAgent(ev); ok {
 		return "Agent"
 	}
-	if ev.Tags.Count(kind.AssistantTag) > 0 {
+	if by.Means == origin.Assistant {
 		return "Assistant" // its name is its own claim
 	}
-	if _, ok := postedFor(ev); ok || ev.Kind == nostr.KindApprovalRequested {
+	if by.Means == origin.Workflow || ev.Kind == nostr.KindApprovalRequested {
 		return "Workflow"
 	}
 	if _, ok := pusherOf(ev); ok {

@@ -94,7 +94,9 @@ type Submission struct {
 	// traceparent is the W3C trace context of the submission, empty when it is not sampled.
 	Traceparent string `protobuf:"bytes,5,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
 	// connection distinguishes a gateway's anonymous clients for ordering and fair queueing.
-	Connection    uint64 `protobuf:"varint,6,opt,name=connection,proto3" json:"connection,omitempty"`
+	Connection uint64 `protobuf:"varint,6,opt,name=connection,proto3" json:"connection,omitempty"`
+	// origin is that of the client's credential, if it has one; see package origin.
+	Origin        string `protobuf:"bytes,7,opt,name=origin,proto3" json:"origin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -169,6 +171,13 @@ func (x *Submission) GetConnection() uint64 {
 		return x.Connection
 	}
 	return 0
+}
+
+func (x *Submission) GetOrigin() string {
+	if x != nil {
+		return x.Origin
+	}
+	return ""
 }
 
 // PublishResponse is a batch of verdicts.
@@ -297,7 +306,7 @@ const file_apiary_ingest_v1_ingest_proto_rawDesc = "" +
 	"\x1dapiary/ingest/v1/ingest.proto\x12\x10apiary.ingest.v1\x1a\x1capiary/common/v1/event.proto\x1a\x1dapiary/common/v1/reason.proto\"j\n" +
 	"\x0ePublishRequest\x12>\n" +
 	"\vsubmissions\x18\x01 \x03(\v2\x1c.apiary.ingest.v1.SubmissionR\vsubmissions\x12\x18\n" +
-	"\agateway\x18\x02 \x01(\tR\agateway\"\xcb\x01\n" +
+	"\agateway\x18\x02 \x01(\tR\agateway\"\xe3\x01\n" +
 	"\n" +
 	"Submission\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\x04R\x03ref\x12\x1c\n" +
@@ -307,7 +316,8 @@ const file_apiary_ingest_v1_ingest_proto_rawDesc = "" +
 	"\vtraceparent\x18\x05 \x01(\tR\vtraceparent\x12\x1e\n" +
 	"\n" +
 	"connection\x18\x06 \x01(\x04R\n" +
-	"connection\"H\n" +
+	"connection\x12\x16\n" +
+	"\x06origin\x18\a \x01(\tR\x06origin\"H\n" +
 	"\x0fPublishResponse\x125\n" +
 	"\bverdicts\x18\x01 \x03(\v2\x19.apiary.ingest.v1.VerdictR\bverdicts\"{\n" +
 	"\aVerdict\x12\x10\n" +

@@ -90,7 +90,9 @@ type RelayDraft struct {
 	Content string `protobuf:"bytes,4,opt,name=content,proto3" json:"content,omitempty"`
 	// on_behalf_of is the 32-byte key of the user whose permissions apply. If it is empty, the event
 	// needs only a channel that is not archived.
-	OnBehalfOf    []byte `protobuf:"bytes,5,opt,name=on_behalf_of,json=onBehalfOf,proto3" json:"on_behalf_of,omitempty"`
+	OnBehalfOf []byte `protobuf:"bytes,5,opt,name=on_behalf_of,json=onBehalfOf,proto3" json:"on_behalf_of,omitempty"`
+	// origin says who caused the event, if it has on_behalf_of; see package origin.
+	Origin        string `protobuf:"bytes,6,opt,name=origin,proto3" json:"origin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -158,6 +160,13 @@ func (x *RelayDraft) GetOnBehalfOf() []byte {
 		return x.OnBehalfOf
 	}
 	return nil
+}
+
+func (x *RelayDraft) GetOrigin() string {
+	if x != nil {
+		return x.Origin
+	}
+	return ""
 }
 
 // PublishAsRelayResponse holds one result per draft.
@@ -369,7 +378,7 @@ const file_apiary_ingest_v1_relay_proto_rawDesc = "" +
 	"\x1capiary/ingest/v1/relay.proto\x12\x10apiary.ingest.v1\x1a\x1dapiary/common/v1/reason.proto\x1a\x1eapiary/ingest/v1/overlay.proto\"k\n" +
 	"\x15PublishAsRelayRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x124\n" +
-	"\x06drafts\x18\x02 \x03(\v2\x1c.apiary.ingest.v1.RelayDraftR\x06drafts\"\xad\x01\n" +
+	"\x06drafts\x18\x02 \x03(\v2\x1c.apiary.ingest.v1.RelayDraftR\x06drafts\"\xc5\x01\n" +
 	"\n" +
 	"RelayDraft\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x1d\n" +
@@ -378,7 +387,8 @@ const file_apiary_ingest_v1_relay_proto_rawDesc = "" +
 	"\x04tags\x18\x03 \x03(\v2\x1c.apiary.ingest.v1.OverlayTagR\x04tags\x12\x18\n" +
 	"\acontent\x18\x04 \x01(\tR\acontent\x12 \n" +
 	"\fon_behalf_of\x18\x05 \x01(\fR\n" +
-	"onBehalfOf\"Q\n" +
+	"onBehalfOf\x12\x16\n" +
+	"\x06origin\x18\x06 \x01(\tR\x06origin\"Q\n" +
 	"\x16PublishAsRelayResponse\x127\n" +
 	"\aresults\x18\x01 \x03(\v2\x1d.apiary.ingest.v1.RelayResultR\aresults\"i\n" +
 	"\vRelayResult\x12\x0e\n" +

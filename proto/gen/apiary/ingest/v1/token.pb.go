@@ -98,6 +98,8 @@ type VerifyTokenResponse struct {
 	Channels []string `protobuf:"bytes,4,rep,name=channels,proto3" json:"channels,omitempty"`
 	// id is the credential's public ID.
 	Id string `protobuf:"bytes,5,opt,name=id,proto3" json:"id,omitempty"`
+	// origin is that of the credential's writes; see package origin.
+	Origin string `protobuf:"bytes,6,opt,name=origin,proto3" json:"origin,omitempty"`
 	// partner is set for an agent's turn in a conversation of two. It is the other person's public key, 32 bytes.
 	Partner       []byte `protobuf:"bytes,10,opt,name=partner,proto3" json:"partner,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -158,6 +160,13 @@ func (x *VerifyTokenResponse) GetChannels() []string {
 func (x *VerifyTokenResponse) GetId() string {
 	if x != nil {
 		return x.Id
+	}
+	return ""
+}
+
+func (x *VerifyTokenResponse) GetOrigin() string {
+	if x != nil {
+		return x.Origin
 	}
 	return ""
 }
@@ -277,7 +286,7 @@ type SignEventRequest struct {
 	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
 	// secret is the credential as the client sent it.
 	Secret []byte `protobuf:"bytes,2,opt,name=secret,proto3" json:"secret,omitempty"`
-	// event is the JSON of an event whose ID is correct and whose signature is all zeros.
+	// event is the JSON of an event whose ID is correct. Its signature is ignored.
 	Event         []byte `protobuf:"bytes,3,opt,name=event,proto3" json:"event,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -519,12 +528,13 @@ const file_apiary_ingest_v1_token_proto_rawDesc = "" +
 	"\x06secret\x18\x02 \x01(\fR\x06secret\x12\x1e\n" +
 	"\n" +
 	"connecting\x18\x03 \x01(\bR\n" +
-	"connecting\"\x91\x01\n" +
+	"connecting\"\xa9\x01\n" +
 	"\x13VerifyTokenResponse\x12\x16\n" +
 	"\x06issuer\x18\x02 \x01(\fR\x06issuer\x12\x16\n" +
 	"\x06scopes\x18\x03 \x03(\tR\x06scopes\x12\x1a\n" +
 	"\bchannels\x18\x04 \x03(\tR\bchannels\x12\x0e\n" +
-	"\x02id\x18\x05 \x01(\tR\x02id\x12\x18\n" +
+	"\x02id\x18\x05 \x01(\tR\x02id\x12\x16\n" +
+	"\x06origin\x18\x06 \x01(\tR\x06origin\x12\x18\n" +
 	"\apartner\x18\n" +
 	" \x01(\fR\apartnerJ\x04\b\x01\x10\x02\"F\n" +
 	"\x14CheckSessionsRequest\x12\x1c\n" +

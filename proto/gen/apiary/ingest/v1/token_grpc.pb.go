@@ -36,8 +36,8 @@ type TokenServiceClient interface {
 	VerifyToken(ctx context.Context, in *VerifyTokenRequest, opts ...grpc.CallOption) (*VerifyTokenResponse, error)
 	// CheckSessions reports which sessions have ended.
 	CheckSessions(ctx context.Context, in *CheckSessionsRequest, opts ...grpc.CallOption) (*CheckSessionsResponse, error)
-	// SignEvent signs an event with the escrowed key that a credential acts for. The caller checks the
-	// credential's scopes, and must not give the signature to the client before the event is accepted.
+	// SignEvent signs an event with the escrowed key that a credential acts for. It checks the
+	// credential's scopes. The caller must not give the signature to the client before the event is accepted.
 	// For a turn's credential, it decides on the event and commits it instead (ADR 115). It also commits
 	// an API token's message if it does not hold the key (ADR 116).
 	SignEvent(ctx context.Context, in *SignEventRequest, opts ...grpc.CallOption) (*SignEventResponse, error)
@@ -104,8 +104,8 @@ type TokenServiceServer interface {
 	VerifyToken(context.Context, *VerifyTokenRequest) (*VerifyTokenResponse, error)
 	// CheckSessions reports which sessions have ended.
 	CheckSessions(context.Context, *CheckSessionsRequest) (*CheckSessionsResponse, error)
-	// SignEvent signs an event with the escrowed key that a credential acts for. The caller checks the
-	// credential's scopes, and must not give the signature to the client before the event is accepted.
+	// SignEvent signs an event with the escrowed key that a credential acts for. It checks the
+	// credential's scopes. The caller must not give the signature to the client before the event is accepted.
 	// For a turn's credential, it decides on the event and commits it instead (ADR 115). It also commits
 	// an API token's message if it does not hold the key (ADR 116).
 	SignEvent(context.Context, *SignEventRequest) (*SignEventResponse, error)

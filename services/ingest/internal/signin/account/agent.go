@@ -10,6 +10,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/services/ingest/internal/escrow"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -50,7 +51,7 @@ func (s *Store) SealAgentKey(ctx context.Context, r txn.Reader, key *nostr.Secre
 		return nil, fmt.Errorf("read community: %w", err)
 	}
 	sealed, err := s.keyring.Seal(key.Hex(), k.label()...)
-	if errors.Is(err, ErrNoSecret) {
+	if errors.Is(err, escrow.ErrNoSecret) {
 		return nil, errNoAgentSecret
 	}
 	return sealed, err

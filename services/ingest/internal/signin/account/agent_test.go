@@ -8,6 +8,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/escrow"
 	"github.com/apiary-relay/apiary/services/ingest/internal/signin/account"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -17,7 +18,7 @@ func TestAgentKey_SurvivesRotationAndIsNotEscrowed(t *testing.T) {
 	f := storetest.New(t)
 	ctx := t.Context()
 	under := func(secrets ...string) *account.Store {
-		keyring, err := account.NewKeyring(strings.Join(secrets, ","))
+		keyring, err := escrow.NewKeyring(strings.Join(secrets, ","))
 		require.NoError(t, err)
 		return account.New(f.Events, keyring)
 	}

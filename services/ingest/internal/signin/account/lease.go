@@ -159,7 +159,7 @@ func leaseFor(key nostr.PubKey) time.Duration {
 // connections. It also revokes the person's credentials, or that sign-in would revive a thief's.
 // Memberships remain.
 func EndLease(ctx context.Context, tx *txn.Tx, p Person, reason Reason) error {
-	return endLease(ctx, tx, p, reason, credential.Selection{})
+	return endLease(ctx, tx, p, reason, credential.Selection{ByProvider: true})
 }
 
 // endLease is like EndLease, but revokes only some credentials.
@@ -373,7 +373,7 @@ func (s *Store) LogOut(ctx context.Context, provider Provider, subject, sid stri
 		case err != nil:
 			return err
 		}
-		return endLease(ctx, tx, p, LoggedOut, credential.Selection{SID: sid})
+		return endLease(ctx, tx, p, LoggedOut, credential.Selection{SID: sid, ByProvider: true})
 	})
 	return err
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
+	"github.com/apiary-relay/apiary/services/ingest/internal/escrow"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -134,12 +135,12 @@ func ByKey(ctx context.Context, r txn.Reader, key nostr.PubKey) (Person, error) 
 // hooks are registered.
 type Store struct {
 	db      *events.Store
-	keyring *Keyring
+	keyring *escrow.Keyring
 	hooks   []func(context.Context, *txn.Tx, Person) error
 }
 
 // New returns a Store that writes through db.
-func New(db *events.Store, keyring *Keyring) *Store { return &Store{db: db, keyring: keyring} }
+func New(db *events.Store, keyring *escrow.Keyring) *Store { return &Store{db: db, keyring: keyring} }
 
 // Register makes a vanish request erase what the provider has said about the user. The account stays
 // bound to its key. Renewals stop, so the lease ends when the next one would have been due at the latest.

@@ -9,6 +9,13 @@ import (
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
+// The first label of a sealed value.
+const (
+	purposeKey          = "key"
+	purposeRefreshToken = "refresh token"
+	purposeClientSecret = "client secret"
+)
+
 // These statements read whole tables. They run only during a rotation and for "apiary doctor".
 
 var sqlStalePeople = stmt.Query2[[][]byte, int, *personRow](`
@@ -51,24 +58,21 @@ WHERE community_id = @community_id AND id = @id`)
 var sqlResealProvider = stmt.Exec3[tenant.ID, []byte, []byte](`
 UPDATE ingest.identity_providers SET client_secret = $3 WHERE community_id = $1 AND client_secret = $2`)
 
-// previous returns the IDs of all secrets but the current one.
-func (k *Keyring) previous() [][]byte { return append([][]byte{}, k.ids[min(len(k.ids), 1):]...) }
-
 // Reseal encrypts up to limit each of people, providers and agents again, if they depend on a previous secret.
 // It returns how many it has changed.
 func (s *Store) Reseal(ctx context.Context, limit int) (changed int, err error) {
-	if len(s.keyring.previous()) == 0 {
+	if len(s.keyring.PreviousIDs()) == 0 {
 		return 0, nil
 	}
-	people, err := sqlStalePeople(s.keyring.previous(), limit).All(ctx, s.db.Pool)
+	people, err := sqlStalePeople(s.keyring.PreviousIDs(), limit).All(ctx, s.db.Pool)
 	if err != nil {
 		return 0, fmt.Errorf("find people to encrypt again: %w", err)
 	}
-	providers, err := sqlStaleProviders(s.keyring.previous(), limit).All(ctx, s.db.Pool)
+	providers, err := sqlStaleProviders(s.keyring.PreviousIDs(), limit).All(ctx, s.db.Pool)
 	if err != nil {
 		return 0, fmt.Errorf("find providers to encrypt again: %w", err)
 	}
-	agents, err := sqlStaleAgents(s.keyring.previous(), limit).All(ctx, s.db.Pool)
+	agents, err := sqlStaleAgents(s.keyring.PreviousIDs(), limit).All(ctx, s.db.Pool)
 	if err != nil {
 		return 0, fmt.Errorf("find agents to encrypt again: %w", err)
 	}
@@ -85,8 +89,8 @@ func (s *Store) Reseal(ctx context.Context, limit int) (changed int, err error) 
 	}
 	for _, row := range people {
 		p := row.person()
-		key, keyErr := s.keyring.reseal(p.sealedKey, p.label(purposeKey)...)
-		token, tokenErr := s.keyring.reseal(p.sealedToken, p.label(purposeRefreshToken)...)
+		key, keyErr := s.keyring.Reseal(p.sealedKey, p.label(purposeKey)...)
+		token, tokenErr := s.keyring.Reseal(p.sealedToken, p.label(purposeRefreshToken)...)
 		update(errors.Join(keyErr, tokenErr), sqlResealPerson(resealPersonArgs{
 			personRow: *row, NewKey: key,
 			NewToken: token,
@@ -94,11 +98,11 @@ func (s *Store) Reseal(ctx context.Context, limit int) (changed int, err error) 
 	}
 	for _, row := range providers {
 		p := row.provider()
-		secret, sealErr := s.keyring.reseal(p.sealedSecret, p.label()...)
+		secret, sealErr := s.keyring.Reseal(p.sealedSecret, p.label()...)
 		update(sealErr, sqlResealProvider(p.Community, p.sealedSecret, secret))
 	}
 	for _, k := range agents {
-		key, sealErr := s.keyring.reseal(k.Sealed, k.label()...)
+		key, sealErr := s.keyring.Reseal(k.Sealed, k.label()...)
 		update(sealErr, sqlResealAgent(k.Community, k.PubKey, key))
 	}
 	return changed, err
@@ -108,7 +112,7 @@ func (s *Store) Reseal(ctx context.Context, limit int) (changed int, err error) 
 // on a secret that this replica does not have.
 func (s *Store) SecretsInUse(ctx context.Context) (previous, unknown bool, err error) {
 	var row secretsInUseRow
-	err = sqlSecretsInUse(s.keyring.previous(), append([][]byte{}, s.keyring.ids...)).Scan(ctx, s.db.Pool, &row)
+	err = sqlSecretsInUse(s.keyring.PreviousIDs(), s.keyring.IDs()).Scan(ctx, s.db.Pool, &row)
 	previous = row.Previous
 	unknown = row.Unknown
 	return previous, unknown, err

@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/services/ingest/internal/escrow"
 	"github.com/apiary-relay/apiary/services/ingest/internal/signin/account"
 )
 
@@ -22,7 +23,7 @@ const maxLogoutBytes = 64 << 10
 // Deps holds the dependencies of a Server.
 type Deps struct {
 	People  *account.Store
-	Keyring *account.Keyring
+	Keyring *escrow.Keyring
 	// Allow lists the internal hosts at which providers may be. See safehttp.Config.
 	Allow []string
 	// Log should be sampled, because an outage fails every renewal.

@@ -1,4 +1,4 @@
-package credential
+package oauth
 
 import (
 	"context"
@@ -13,17 +13,26 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/services/ingest/internal/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
 // codeTTL is how long a client has to redeem an authorization code.
 const codeTTL = 5 * time.Minute
 
-// Makes a token a grant that only its authorization code can redeem. Index: credentials_pkey.
-const sqlAwaitCode = `
-UPDATE ingest.credentials SET access_until = now(), renewal_hash = $3, expires_at = now() + $4::interval
-WHERE community_id = $1 AND id = $2`
+type codeArgs struct {
+	Community tenant.ID
+	ID        string
+	Proof     []byte
+	TTL       time.Duration
+}
+
+// sqlAwaitCode lets only its authorization code redeem a new grant.
+var sqlAwaitCode = stmt.Exec[codeArgs](`
+UPDATE ingest.credentials SET access_until = now(), renewal_hash = @proof, expires_at = now() + @ttl::interval
+WHERE community_id = @community AND id = @id`)
 
 // s256Challenge is the form of a SHA-256 hash in Base64 (RFC 7636).
 var s256Challenge = regexp.MustCompile(`^[\w-]{43}$`)
@@ -116,23 +125,37 @@ func (s *Server) giveConsent(ctx context.Context, c httpapi.Caller, in api.Conse
 	if err != nil {
 		return out, err
 	}
-	request := api.TokenRequest{Name: a.name, Grant: in.Grant, TTLSeconds: int64(api.GrantTTL.Seconds())}
+	request := api.TokenRequest{Name: a.name, Grant: in.Grant}
 	if err := request.Validate(); err != nil {
 		return out, fault.New(fault.Invalid, err.Error())
 	}
 	if slices.ContainsFunc(in.Scopes, func(s string) bool { return !slices.Contains(a.scopes, s) }) {
 		return out, fault.New(fault.Invalid, "scopes must be among those that the assistant asks for")
 	}
-	// Nobody learns this token's first secret, so it is useless until the code is redeemed.
-	token, err := s.CreateToken(ctx, c, request)
-	if err != nil {
-		return out, err
-	}
-	code := grantSecret(token.ID, rand.Text())
-	proof := renewalHash(a.params.Get("client_id"), code, a.params.Get("redirect_uri"), a.params.Get("code_challenge"))
-	err = s.DB.Precheck(ctx, c.Community, c.PubKey, func(r txn.Reader) error {
-		_, err := r.Conn.Exec(ctx, sqlAwaitCode, r.Community, token.ID, proof, codeTTL)
-		return err
+	asked := api.Token{Kind: api.AssistantCredential, Name: a.name, Host: a.host(), Grant: in.Grant, Parent: c.Session}
+	err = s.Credentials.Modify(ctx, c, func(tx *txn.Tx) error {
+		maxTTL, err := credential.MaxTokenTTL(ctx, tx.Reader)
+		if err != nil {
+			return err
+		}
+		// Nobody learns the grant's first secret, so it is useless until the code is redeemed.
+		grant, err := credential.Issue(ctx, tx, asked, min(api.GrantTTL, maxTTL))
+		if err != nil {
+			return err
+		}
+		code := credential.GrantSecret(grant.ID, rand.Text())
+		out.URL = a.answer(c, "code", code)
+		proof := renewalHash(a.params.Get("client_id"), code, a.params.Get("redirect_uri"), a.params.Get("code_challenge"))
+		return tx.Run(ctx, "store code",
+			sqlAwaitCode(codeArgs{Community: tx.Community, ID: grant.ID, Proof: proof, TTL: codeTTL}))
 	})
-	return api.ConsentResult{URL: a.answer(c, "code", code)}, err
+	return out, err
+}
+
+// host returns api.Token.Host. An app can put any host after its scheme, so only the scheme identifies it.
+func (a *authorization) host() string {
+	if isApp(a.redirect) {
+		return a.redirect.Scheme + "://"
+	}
+	return a.redirect.Hostname()
 }

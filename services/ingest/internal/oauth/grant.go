@@ -1,4 +1,4 @@
-package credential
+package oauth
 
 import (
 	"context"
@@ -8,14 +8,17 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"regexp"
 	"strings"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/services/ingest/internal/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -28,49 +31,43 @@ const (
 // maxAccessTokens limits the valid access tokens of one grant. A further refresh ends the oldest.
 const maxAccessTokens = 64
 
-const (
-	// Gives a grant a new access token, and keeps up to $9 earlier ones. A code works once, because the hash of the
-	// refresh token replaces it. Index: credentials_pkey.
-	sqlRenewGrant = `
-UPDATE ingest.credentials t SET secret_hash = $4, renewal_hash = $5, family_hash = $6,
-    access_until = now() + $7::interval, expires_at = created_at + $8::interval,
+type renewArgs struct {
+	Community                                  tenant.ID
+	ID                                         string
+	Proof, AccessHash, RenewalHash, FamilyHash []byte
+	AccessTTL, GrantTTL                        time.Duration
+	Earlier                                    int
+}
+
+// sqlRenewGrant gives a grant a new access token, and keeps some earlier ones. A code works once, because the hash
+// of the refresh token replaces it. Only the code sets the grant's expiry, so a refresh never extends it.
+var sqlRenewGrant = stmt.Query[renewArgs, api.Token](`
+UPDATE ingest.credentials t SET secret_hash = @access_hash, renewal_hash = @renewal_hash, family_hash = @family_hash,
+    access_until = now() + @access_ttl::interval,
+    expires_at = CASE WHEN t.family_hash IS NOT NULL THEN t.expires_at ELSE t.created_at + least(@grant_ttl::interval,
+        (SELECT token_days * interval '24 hours' FROM ingest.communities WHERE id = @community)) END,
     earlier_secrets = (SELECT jsonb_object_agg(hash, until) FROM (
         SELECT key AS hash, value::timestamptz AS until FROM jsonb_each_text(t.earlier_secrets)
         UNION ALL SELECT encode(t.secret_hash, 'hex'), t.access_until
-        ORDER BY until DESC LIMIT $9) AS latest WHERE until > now())
-WHERE community_id = $1 AND id = $2 AND renewal_hash = $3 AND ` + isUsable + `
-RETURNING issuer, scopes`
+        ORDER BY until DESC LIMIT @earlier) AS latest WHERE until > now())
+WHERE community_id = @community AND id = @id AND renewal_hash = @proof AND ` + credential.IsUsable + `
+RETURNING issuer, scopes`)
 
-	// Index: credentials_pkey.
-	sqlGrantIssuer = `
+type issuerArgs struct {
+	Community        tenant.ID
+	ID               string
+	Hash, FamilyHash []byte
+}
+
+var sqlGrantIssuer = stmt.Query[issuerArgs, nostr.PubKey](`
 SELECT issuer FROM ingest.credentials t
-WHERE community_id = $1 AND id = $2 AND family_hash IS NOT NULL
-    AND (` + validUntil + ` IS NOT NULL OR family_hash = $4)`
-)
+WHERE community_id = @community AND id = @id AND family_hash IS NOT NULL
+    AND (` + credential.ValidUntil + ` IS NOT NULL OR family_hash = @family_hash)`)
 
 var (
 	errGrant    = &oauthError{"invalid_grant", "the code or refresh token is wrong, used, expired or revoked"}
 	errResource = &oauthError{"invalid_target", "resource must be this community's URL, or its /mcp"}
 )
-
-// grantSecretForm captures the ID in a secret of a grant, and the first random part. In a refresh token, that
-// part is the family, which identifies the token in a revocation that names no client.
-var grantSecretForm = regexp.MustCompile(`^` + api.TokenPrefix + `([0-9a-f]{16})\.([A-Z2-7]+)`)
-
-// grantSecret returns a code or a token. It contains the grant's ID, which must not change, or a thief could
-// evade a revocation by refreshing.
-func grantSecret(id, random string) string {
-	return api.TokenPrefix + id + "." + random
-}
-
-// splitSecret returns the parts that grantSecretForm captures, or empty strings.
-func splitSecret(secret string) (id, family string) {
-	parts := grantSecretForm.FindStringSubmatch(secret)
-	if parts == nil {
-		return "", ""
-	}
-	return parts[1], parts[2]
-}
 
 // renewalHash binds a code or a refresh token to the other values that must come with it.
 func renewalHash(values ...string) []byte {
@@ -88,11 +85,11 @@ func (s *Server) issueToken(ctx context.Context, c httpapi.Caller, form url.Valu
 	case deviceGrant:
 		return s.redeemDeviceCode(ctx, c, form)
 	case codeGrant:
-		id, _ := splitSecret(form.Get("code"))
+		id, _ := credential.SplitSecret(form.Get("code"))
 		verifier := sha256.Sum256([]byte(form.Get("code_verifier")))
 		challenge := base64.RawURLEncoding.EncodeToString(verifier[:])
 		proof := renewalHash(client, form.Get("code"), form.Get("redirect_uri"), challenge)
-		return s.renewGrant(ctx, c, grantSecret(id, rand.Text()), client, proof)
+		return s.renewGrant(ctx, c, credential.GrantSecret(id, rand.Text()), client, proof)
 	case refreshGrant:
 		token := form.Get("refresh_token")
 		// The token does not rotate, because a client's concurrent calls and windows share it (ADR 131).
@@ -105,24 +102,25 @@ func (s *Server) issueToken(ctx context.Context, c httpapi.Caller, form url.Valu
 func (s *Server) renewGrant(
 	ctx context.Context, c httpapi.Caller, refreshToken, client string, proof []byte,
 ) (api.OAuthGrant, error) {
-	id, family := splitSecret(refreshToken)
+	id, family := credential.SplitSecret(refreshToken)
 	out := api.OAuthGrant{
-		AccessToken: grantSecret(id, rand.Text()), RefreshToken: refreshToken,
+		AccessToken: credential.GrantSecret(id, rand.Text()), RefreshToken: refreshToken,
 		TokenType: "Bearer", ExpiresIn: int64(api.AccessTokenTTL.Seconds()),
 	}
-	_, accessHash := digest(out.AccessToken)
-	var issuer []byte
-	var scopes []string
+	_, accessHash := credential.Digest(out.AccessToken)
+	var grant api.Token
 	err := s.DB.Precheck(ctx, c.Community, nostr.PubKey{}, func(r txn.Reader) error {
-		return r.Conn.QueryRow(ctx, sqlRenewGrant, r.Community, id, proof, accessHash,
-			renewalHash(client, out.RefreshToken), renewalHash(family), api.AccessTokenTTL, api.GrantTTL, maxAccessTokens-1,
-		).Scan(&issuer, &scopes)
+		return sqlRenewGrant(renewArgs{
+			Community: r.Community, ID: id, Proof: proof, AccessHash: accessHash,
+			RenewalHash: renewalHash(client, out.RefreshToken), FamilyHash: renewalHash(family),
+			AccessTTL: api.AccessTokenTTL, GrantTTL: api.GrantTTL, Earlier: maxAccessTokens - 1,
+		}).Scan(ctx, r.Conn, &grant)
 	})
 	if errors.Is(err, pgx.ErrNoRows) {
 		return api.OAuthGrant{}, errGrant
 	}
-	copy(out.PubKey[:], issuer)
-	out.Scope = strings.Join(scopes, " ")
+	out.PubKey = grant.Issuer
+	out.Scope = strings.Join(grant.Scopes, " ")
 	return out, err
 }
 
@@ -136,12 +134,13 @@ func (s *Server) revokeGrant(ctx context.Context, c httpapi.Caller, form url.Val
 
 // endGrant revokes the grant, if any, that has token as an access token or as its refresh token.
 func (s *Server) endGrant(ctx context.Context, c httpapi.Caller, token string) error {
-	id, family := splitSecret(token)
-	_, hash := digest(token)
+	id, family := credential.SplitSecret(token)
+	_, hash := credential.Digest(token)
 	// Anyone can ask, so a wrong token must not take the community lock.
-	var issuer []byte
+	var issuer nostr.PubKey
 	err := s.DB.Precheck(ctx, c.Community, nostr.PubKey{}, func(r txn.Reader) error {
-		return r.Conn.QueryRow(ctx, sqlGrantIssuer, r.Community, id, hash, renewalHash(family)).Scan(&issuer)
+		args := issuerArgs{Community: r.Community, ID: id, Hash: hash, FamilyHash: renewalHash(family)}
+		return sqlGrantIssuer(args).Scan(ctx, r.Conn, &issuer)
 	})
 	if errors.Is(err, pgx.ErrNoRows) {
 		return nil
@@ -150,8 +149,8 @@ func (s *Server) endGrant(ctx context.Context, c httpapi.Caller, token string) e
 		return err
 	}
 	_, err = s.DB.ModifyActive(ctx, c.Community, nostr.PubKey{}, func(tx *txn.Tx) error {
-		tx.Actor = nostr.PubKey(issuer)
-		return Revoke(ctx, tx, tx.Actor, Selection{ID: id})
+		tx.Actor = issuer
+		return credential.Revoke(ctx, tx, tx.Actor, credential.Selection{ID: id})
 	})
 	return err
 }

@@ -1,4 +1,4 @@
-package account
+package escrow
 
 import (
 	"bytes"
@@ -24,13 +24,6 @@ const (
 
 // minSecretBytes is the minimum length of an escrow secret.
 const minSecretBytes = 32
-
-// The first label of a sealed value.
-const (
-	purposeKey          = "key"
-	purposeRefreshToken = "refresh token"
-	purposeClientSecret = "client secret"
-)
 
 var (
 	// ErrNoSecret means that the operator has not configured an escrow secret.
@@ -95,8 +88,8 @@ func (k *Keyring) Open(sealed []byte, labels ...string) (string, error) {
 	return string(text), nil
 }
 
-// reseal returns a value sealed under the current secret. nil stays nil.
-func (k *Keyring) reseal(sealed []byte, labels ...string) ([]byte, error) {
+// Reseal returns a value sealed under the current secret. nil stays nil.
+func (k *Keyring) Reseal(sealed []byte, labels ...string) ([]byte, error) {
 	if sealed == nil {
 		return nil, nil
 	}
@@ -106,3 +99,9 @@ func (k *Keyring) reseal(sealed []byte, labels ...string) ([]byte, error) {
 	}
 	return k.Seal(text, labels...)
 }
+
+// IDs returns the IDs of all secrets, and is never nil. A sealed value starts with the 4-byte ID of its secret.
+func (k *Keyring) IDs() [][]byte { return append([][]byte{}, k.ids...) }
+
+// PreviousIDs is like IDs, without the current secret.
+func (k *Keyring) PreviousIDs() [][]byte { return k.IDs()[min(len(k.ids), 1):] }

@@ -1,0 +1,47 @@
+package sdk
+
+import (
+	"cmp"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/origin"
+)
+
+// Author returns the key that signed an event, or the person for whose assistant the relay signed it.
+func Author(event *nostr.Event) nostr.PubKey {
+	if by := origin.BylineOf(event); by.Means == origin.Assistant {
+		return by.Person
+	}
+	return event.PubKey
+}
+
+// SetByline sets Author, Webhook, Assistant and Workflow from the message's event.
+func (m *Message) SetByline(event *nostr.Event) {
+	m.Author = Author(event)
+	switch by := origin.BylineOf(event); by.Means {
+	case origin.Webhook:
+		m.Webhook = by.Name
+	case origin.Assistant:
+		m.Assistant = by.Name
+	default:
+		m.Workflow = by.Means == origin.Workflow
+	}
+}
+
+// Label returns who to show as the message's author, such as "Vera", "[assistant] Vera", "[bot] Alerts" or
+// "[workflow]". The mark comes first, so a webhook that is named "Vera" cannot pass for her, even in a label that is
+// cut short. Users choose the names, so escape the result.
+func (m *Message) Label() string { return m.LabelAs(cmp.Or(m.AuthorName, m.Author.String()[:8])) }
+
+// LabelAs is like Label, with another name for Author.
+func (m *Message) LabelAs(author string) string {
+	switch {
+	case m.Webhook != "":
+		return "[bot] " + m.Webhook
+	case m.Assistant != "":
+		return "[assistant] " + author
+	case m.Workflow:
+		return "[workflow]"
+	}
+	return author
+}
