@@ -69,6 +69,8 @@ const (
 	PolicyAttempts
 	// SignInAttempts limits the sign-ins from a network.
 	SignInAttempts
+	// StoredEvents charges the request's body to its person and community as an event, because the relay stores it in one.
+	StoredEvents
 )
 
 // FrameLimit is the MaxBody that selects the gateway's limit on a WebSocket message.

@@ -107,6 +107,9 @@ type Settings struct {
 	UnknownKinds *string `json:"unknown_kinds,omitempty" role:"operator"`
 	// AllowTakeover lets two moderators give one of them another person's channels and conversations.
 	AllowTakeover *bool `json:"allow_takeover,omitempty" role:"operator"`
+	// AllowLoneTransfer lets an owner replace a key or assign an imported author alone, while the community has no two
+	// moderators who could approve it. A community's first 7 days need no such permission.
+	AllowLoneTransfer *bool `json:"allow_lone_transfer,omitempty" role:"operator"`
 	// AllowedAccess lists the values of access that an owner may choose.
 	AllowedAccess *[]Access `json:"allowed_access,omitempty" role:"operator"`
 	// MinRetentionDays is the shortest period that an owner may choose.

@@ -47,13 +47,13 @@ var (
 	// RequestApproval asks the agent's owner about a tool that runs outside the relay.
 	RequestApproval = define[ToolApprovalRequest, TurnApproval](Route{
 		Pattern: "POST /api/turn-approvals", Service: Ingest, Caller: Member, Scopes: []string{ScopeMessagesWrite},
-		MaxBody: 128 << 10,
+		MaxBody: 128 << 10, RateLimit: StoredEvents,
 	})
 	// RequestPushApproval asks the agent's owner to let the turn push its branch to a repository of another
 	// channel than the thread's. Repeating it returns the same approval.
 	RequestPushApproval = define[PushApprovalRequest, TurnApproval](Route{
 		Pattern: "POST /api/turn-approvals/push", Service: Ingest, Caller: Member, Scopes: []string{ScopeReposWrite},
-		MaxBody: 1 << 10,
+		MaxBody: 1 << 10, RateLimit: StoredEvents,
 	})
 	// AwaitApproval returns an approval once it is decided, or after MaxTurnWait.
 	AwaitApproval = define[TurnApprovalRef, TurnApproval](Route{

@@ -128,7 +128,9 @@ func formatEntry(e *auditlog.Entry) string {
 		fmt.Fprintf(&b, " channel=%s", e.Channel)
 	}
 	for _, key := range slices.Sorted(maps.Keys(e.Details)) {
-		fmt.Fprintf(&b, " %s=%s", key, e.Details[key])
+		if key != "credential" && key != "person" && key != "chain" { // they would fill several lines
+			fmt.Fprintf(&b, " %s=%s", key, e.Details[key])
+		}
 	}
 	return b.String()
 }

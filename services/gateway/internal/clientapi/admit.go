@@ -138,6 +138,9 @@ func (a *API) authorize(ctx context.Context, route *api.Route, req *httpapi.Requ
 	if err != nil {
 		return err
 	}
+	if route.RateLimit == api.StoredEvents {
+		return a.chargeEvent(a.newRequest(ctx, req.Caller), len(req.Body))
+	}
 	return a.checkRateLimit(route.RateLimit, req.Caller)
 }
 

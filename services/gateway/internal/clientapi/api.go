@@ -70,8 +70,8 @@ type API struct {
 
 	cfg Config
 	// Operators have their own Authenticator, so that the communities' load cannot lock them out.
-	members, operators *httpapi.Authenticator
-	toolCalls          *limit.Shares
+	members, operators   *httpapi.Authenticator
+	toolCalls, toolWaits *limit.Shares
 }
 
 // New returns an API. The caller must add the gateway's raw routes to its Mux.
@@ -83,6 +83,7 @@ func New(cfg Config, deps Deps) *API {
 		members:   httpapi.NewAuthenticator(deps.Tokens, cfg.MaxRequests, cfg.Timeout, meter),
 		operators: httpapi.NewAuthenticator(deps.Tokens, cfg.MaxRequests, cfg.Timeout, meter),
 		toolCalls: limit.NewShares(meter, "gateway.tool-calls", toolCalls),
+		toolWaits: limit.NewShares(meter, "gateway.tool-waits", toolWaits),
 	}
 	a.members.Observe = deps.AccessLog.HTTP
 	a.operators.Observe = deps.AccessLog.HTTP

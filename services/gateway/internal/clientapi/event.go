@@ -44,10 +44,15 @@ func (a *API) authorizePublisher(ctx context.Context, signed *httpapi.Request) e
 	if err != nil {
 		return withPrefix(err)
 	}
-	if err := req.client.CheckPersonEvent(req.sender(), len(raw), time.Now()); err != nil {
-		return withPrefix(err)
+	return withPrefix(a.chargeEvent(req, len(raw)))
+}
+
+// chargeEvent charges an event of the given size, in bytes, to the request's person and community.
+func (a *API) chargeEvent(req request, size int) error {
+	if err := req.client.CheckPersonEvent(req.sender(), size, time.Now()); err != nil {
+		return err
 	}
-	return withPrefix(a.Limiter.CheckQuota(req.community.ID, quota.EventRate, time.Now()))
+	return a.Limiter.CheckQuota(req.community.ID, quota.EventRate, time.Now())
 }
 
 func (a *API) publish(ctx context.Context, c httpapi.Caller, body api.RawEvent) (out api.Published, err error) {

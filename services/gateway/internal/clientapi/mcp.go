@@ -14,7 +14,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
-	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
@@ -23,13 +22,6 @@ import (
 
 // toolTimeout allows two waits for an approval, and is below the minute after which MCP clients give up.
 const toolTimeout = 50 * time.Second
-
-// toolCalls limits the requests that call the API themselves. One can last for toolTimeout.
-var toolCalls = limit.Capped(
-	limit.Cap{Per: limit.PerKnownPerson, Max: 16},
-	limit.Cap{Per: limit.PerCommunity, Max: 96},
-	limit.Cap{Per: limit.Total, Max: 128},
-)
 
 var errNeedsCredential = fault.New(fault.AuthRequired, "this endpoint takes a bearer token instead of a signature")
 
@@ -60,14 +52,14 @@ func (a *API) delegate(
 	if err != nil {
 		return err
 	}
-	slot, refusal := a.toolCalls.TryAcquire(caller.Payer(), 1)
-	if refusal != nil {
-		return fault.New(fault.RateLimited, "too many concurrent tool calls").After(time.Second)
+	call := &toolCall{api: a, payer: caller.Payer(), size: int64(len(body)), next: loopback{a.Router, r}}
+	if err := call.start(); err != nil {
+		return err
 	}
-	defer slot.Release()
+	defer call.end()
 	// This fails only if the connection is closed.
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(timeout + a.cfg.Timeout))
-	cfg := sdk.Config{URL: caller.BaseURL(), Issuer: caller.PubKey, Transport: loopback{a.Router, r}}
+	cfg := sdk.Config{URL: caller.BaseURL(), Issuer: caller.PubKey, Transport: call}
 	if credential, ok := r.Context().Value(credentialKey{}).(*authz.Credential); ok {
 		cfg.Token = credential.Secret()
 	}

@@ -89,6 +89,9 @@ func (t *transaction) sign(ctx context.Context, tx *txn.Tx, traceparent string, 
 			return err
 		}
 		e.Raw = e.Event.AppendJSON(nil)
+		if v := policy.AuthorizeEmitted(tx.CommunityState(), tx.Origin, len(e.Raw)); !v.Accepted() {
+			return &txn.RejectedError{Verdict: v}
+		}
 		size += len(e.Raw) + policy.EnvelopeOverhead
 		if !d.Thread.IsZero() {
 			e.Reply = &policy.Reply{Parent: d.Thread, Root: d.Thread, Depth: 1}

@@ -105,6 +105,15 @@ DELETE FROM ingest.transfer_approvals WHERE community_id = $1 AND pubkey = $2`)
 var sqlWithdraw = stmt.Exec3[tenant.ID, nostr.PubKey, nostr.PubKey](`
 DELETE FROM ingest.transfer_approvals WHERE community_id = $1 AND pubkey = $2 AND approver = $3`)
 
+// sqlAllowsLoneOwner reports whether an owner may act without a second moderator. The lack of one is not enough,
+// because an owner can demote the others. In a community that is younger than $2, nobody can have tenure yet.
+var sqlAllowsLoneOwner = stmt.Query2[tenant.ID, time.Duration, bool](`
+SELECT allow_lone_transfer OR created_at > now() - $2::interval FROM ingest.communities WHERE id = $1`)
+
+// NeedsOperator rejects the transfer of an owner who has no second moderator.
+var NeedsOperator = policy.Restricted("a transfer needs two moderators who have had their role for 7 days; " +
+	"without them, ask the relay's operator to set allow_lone_transfer")
+
 // Pending is the OK response for a request that was recorded, and waits for another moderator.
 var Pending = policy.Response(map[string]any{"pending": true})
 
@@ -162,7 +171,10 @@ func (s *Store) approve(ctx context.Context, tx *txn.Tx, r *request) ([]nostr.Pu
 	case areTwoPeople(approving) && (!takeover || slices.Contains(approvers, r.successor)):
 		return approvers, policy.Verdict{}, nil
 	case !areTwoPeople(all) && slices.ContainsFunc(approving, func(m moderator) bool { return m.Owner }):
-		return approvers, policy.Verdict{}, nil // a small community must be able to recover a key
+		if allowed, err := sqlAllowsLoneOwner(tx.Community, tenure).One(ctx, tx.Conn); err != nil || !allowed {
+			return nil, NeedsOperator, err
+		}
+		return approvers, policy.Verdict{}, nil
 	}
 	v, err := s.recordApproval(ctx, tx, r)
 	return nil, v, err

@@ -229,3 +229,19 @@ func TestApproval_Expires(t *testing.T) {
 	f.Exec(`UPDATE ingest.transfer_approvals SET approved_at = now() - interval '8 days' WHERE community_id = $1`)
 	require.Equal(t, keytransfer.Pending, f.replace("second", "bob", "new"))
 }
+
+func TestApproval_AnOwnerCannotDemoteItAway(t *testing.T) {
+	t.Parallel()
+	f := newSettledTeam(t)
+	f.Exec(`UPDATE ingest.communities SET created_at = now() - interval '8 days' WHERE id = $1`)
+	require.Equal(t, keytransfer.Pending, f.replace("owner", "bob", "new"))
+	for _, admin := range []string{"admin", "second"} {
+		for _, role := range []string{"member", "admin"} {
+			f.must("owner", nostr.KindRelayChangeRole, storetest.P(admin), nostrtest.Tag("role", role))
+		}
+	}
+	require.Contains(t, f.replace("owner", "bob", "new").Message, "allow_lone_transfer")
+
+	f.Set(`{"allow_lone_transfer":true}`)
+	require.Equal(t, transferred("new"), f.replace("owner", "bob", "new"))
+}

@@ -3,6 +3,7 @@ package policy
 import (
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/origin"
 )
 
 // maxExemptBytes is the size of the largest command, report, deletion or vanish request that a full
@@ -13,6 +14,16 @@ const maxExemptBytes = 4 << 10
 var StorageFull = Restricted(
 	"the community has reached its storage quota; delete channels, or ask the operator to raise event-size").
 	WithCode(errcode.LimitReached)
+
+// AuthorizeEmitted applies the storage quota to an event of the given size that the relay emits for a request with
+// origin o. A turn chooses the content of its cards, so they get no more room than a command. Other emitted events
+// describe state, such as a member list, which must stay true in a full community.
+func AuthorizeEmitted(community Community, o origin.Origin, size int) Verdict {
+	if community.Full && o.Last().Means == origin.Agent && size > maxExemptBytes {
+		return StorageFull
+	}
+	return Verdict{}
+}
 
 // allowedWhenFull reports whether a full community accepts c. People must still be able to delete, report,
 // moderate and manage access. Package events rejects a deletion that turns out to remove nothing.

@@ -16,6 +16,8 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
+var sqlReleaseBlocked = stmt.Exec1[tenant.ID](`SELECT media.release_blocked($1)`)
+
 var sqlHasMembers = stmt.Query1[tenant.ID, bool](`
 SELECT EXISTS (SELECT 1 FROM ingest.community_members WHERE community_id = $1)`)
 
@@ -66,6 +68,9 @@ func applyEffects(ctx context.Context, tx *txn.Tx, changed *api.Settings) error 
 	}
 	if changed.LegalHold != nil {
 		if err := tx.Run(ctx, "record change of hold", sqlHoldChanged(tx.Community)); err != nil {
+			return err
+		}
+		if err := tx.Run(ctx, "delete blocked files", sqlReleaseBlocked(tx.Community)); err != nil {
 			return err
 		}
 	}

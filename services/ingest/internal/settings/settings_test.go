@@ -77,7 +77,7 @@ func changed() api.Settings {
 		AllowedAccess: &[]api.Access{api.AccessOpen, api.AccessPublic}, MinRetentionDays: new(7), MaxRetentionDays: new(400),
 		ApprovedClientID: new("apiary"), Quotas: &api.Quotas{"connections": 50}, DefaultChannels: &[]string{"lobby"},
 		SessionDays: new(7), TokenDays: new(9), KeyExport: new(true), ForbidVanishing: new(true), LegalHold: new(true),
-		ProviderNames: new(true), ProviderEmail: new(true), AllowTakeover: new(true),
+		ProviderNames: new(true), ProviderEmail: new(true), AllowTakeover: new(true), AllowLoneTransfer: new(true),
 	}
 }
 
@@ -91,8 +91,8 @@ func TestUpdate_RequiresRoleOfEachField(t *testing.T) {
 		"access": "owner", "retention_days": "owner", "agents": "owner", "session_days": "owner", "key_export": "owner",
 		"token_days":       "owner",
 		"forbid_vanishing": "owner", "legal_hold": "owner", "provider_names": "owner", "provider_email": "owner",
-		"allow_takeover": "operator",
-		"unknown_kinds":  "operator", "allowed_access": "operator", "min_retention_days": "operator",
+		"allow_takeover": "operator", "allow_lone_transfer": "operator",
+		"unknown_kinds": "operator", "allowed_access": "operator", "min_retention_days": "operator",
 		"max_retention_days": "operator", "approved_client_id": "operator", "quotas": "operator",
 	}
 	refusals := map[string]map[string]errcode.Code{
@@ -124,6 +124,7 @@ func TestUpdate_RequiresRoleOfEachField(t *testing.T) {
 	want.ApprovedClientID = nil
 	want.Quotas = nil
 	want.AllowTakeover = nil
+	want.AllowLoneTransfer = nil
 	require.Equal(t, api.SettingsView{Settings: want, Editable: []string{}}, f.get("bob"))
 }
 

@@ -66,7 +66,7 @@ var (
 )
 
 // Block removes a blob on behalf of a moderator and prevents it from being uploaded again. The blob
-// does not have to exist.
+// does not have to exist. Under a legal hold, the blob is hidden now and removed when the hold ends.
 func (c *Catalog) Block(ctx context.Context, u User, hash blossom.Hash) error {
 	return c.change(ctx, u, u.record("blob.blocked", hash), sqlBlock(u.Community, hash[:]))
 }

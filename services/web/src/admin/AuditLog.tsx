@@ -149,6 +149,12 @@ function Target({ object_type: type = "", object_id: id = "", channel, details }
   return (
     <span>
       {type === "pubkey" ? <Name pubkey={id} /> : objectLabel(type, id, details?.kind)}
+      {details?.means && details.means !== "session" && (
+        <Text span inherit c="dimmed" title={details.credential}>
+          {" "}
+          via {details.means}
+        </Text>
+      )}
       {details?.role && (
         <Text span c="dimmed">
           {" "}

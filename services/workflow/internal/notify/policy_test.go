@@ -85,3 +85,28 @@ RETURNING true`, f.community)
 	title, _ = previews[1].render(false)
 	require.Regexp(t, `^Maya \(\w{6}\) in #ops$`, title)
 }
+
+func TestDigest_StopsWhenItsSessionIsRevoked(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.subscribe(nil, "member")
+	f.post("author", "a secret")
+	user := keyOf("member")
+	message := nostr.ID{1}
+	column[bool](f, `
+WITH t AS (INSERT INTO ingest.credentials (community_id, id, secret_hash, issuer, name, scopes, channel_ids, expires_at)
+    VALUES ($1, 'thief', sha256(''), $2, '', '{}', '{}', now())),
+a AS (INSERT INTO workflow.email_addresses VALUES ($1, $2, 'mal@home.example', 'token'))
+INSERT INTO workflow.digest_items (community_id, pubkey, message, reasons) VALUES ($1, $2, $3, 1) RETURNING true`,
+		f.community, user, message)
+	thief := httpapi.Caller{Community: f.community, PubKey: user, Session: "thief"}
+	require.NoError(t, f.SetAddress(t.Context(), thief, api.EmailRequest{Address: "mal@home.example"}))
+	isDue := func() bool {
+		box, err := sqlDigest(digestQueryArgs{Community: f.community, PubKey: user, Message: message}).One(t.Context(), f.db)
+		require.NoError(t, err)
+		return box.Due
+	}
+	require.True(t, isDue(), "expired")
+	column[bool](f, `DELETE FROM ingest.credentials RETURNING true`)
+	require.False(t, isDue(), "revoked")
+}

@@ -1,0 +1,46 @@
+package clientapi
+
+import (
+	"net/http"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/limit"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/pkg/tenant"
+)
+
+// undecided is a relay on which no approval is ever decided.
+type undecided struct{ waiting chan<- struct{} }
+
+func (u undecided) RoundTrip(r *http.Request) (*http.Response, error) {
+	u.waiting <- struct{}{}
+	<-r.Context().Done()
+	return nil, r.Context().Err()
+}
+
+func TestToolCall_HoldsNoSlotWhileItWaits(t *testing.T) {
+	t.Parallel()
+	a := &API{toolCalls: limit.NewShares(nil, "calls", toolCalls), toolWaits: limit.NewShares(nil, "waits", toolWaits)}
+	var calls sync.WaitGroup
+	t.Cleanup(calls.Wait)
+	waiting := make(chan struct{})
+	for n := range 8 * 17 { // more than one person, and all together, may run at once
+		payer := limit.Payer{Community: tenant.ID(1 + n%2), Person: nostr.PubKey{1, byte(n % 8)}}
+		call := &toolCall{api: a, payer: payer, size: 100, next: undecided{waiting}}
+		require.NoError(t, call.start())
+		calls.Go(func() {
+			defer call.end()
+			relay := sdk.New(sdk.Config{URL: "http://team.example", Token: "apiary_turn", Transport: call})
+			defer relay.Close()
+			api.AwaitApproval.Call(t.Context(), relay, api.TurnApprovalRef{ID: "1"})
+		})
+		<-waiting
+	}
+	third := &toolCall{api: a, payer: limit.Payer{Community: 3, Person: nostr.PubKey{2}}}
+	require.NoError(t, third.start())
+}
