@@ -18,7 +18,9 @@ var identityRows = []row{
 		name: "look up names", covers: []string{api.LookUpNames.Pattern}, scope: api.ScopeMessagesRead, limitable: true,
 		try: func(h *holder) bool { return h.can(http.MethodPost, api.LookUpNames.Path(), `{"pubkeys":[]}`) },
 	},
-	// The scene has no hold. Ending one needs the operator, which package settings tests.
-	settingRow("leave the legal hold off", `{"legal_hold":false}`, own),
+	// No holder is an owner, so testLegalHold tries both changes with every role, under a real hold.
+	settingRow("place a legal hold", `{"legal_hold":true}`, own),
+	settingRow("let an owner transfer alone", `{"allow_lone_transfer":true}`, operate),
+	settingRow("limit the age of tokens", `{"token_days":364}`, own),
 	settingRow("allow takeovers", `{"allow_takeover":true}`, operate),
 }

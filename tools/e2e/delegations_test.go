@@ -1,0 +1,148 @@
+package e2e_test
+
+import (
+	"crypto/rand"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/pkg/testkit/oidctest"
+	"github.com/apiary-relay/apiary/tools/e2e"
+)
+
+// delegationMakers make one delegation with a session of alice, who owns the private channel hr. Each returns a
+// function that reports whether the delegation works. Package notify tests email addresses.
+var delegationMakers = map[string]func(h hosting, d bearer) (works func() bool){
+	"token": func(h hosting, d bearer) func() bool {
+		token, err := api.CreateToken.Call(h.t.Context(), d, api.TokenRequest{Name: "script", Grant: writeOnly})
+		require.NoError(h.t, err)
+		return func() bool {
+			return errOf(h.holding("alice", token).Publish(h.t.Context(), sdk.NewMessage("hr", "hi"))) == nil
+		}
+	},
+	"agent": func(h hosting, d bearer) func() bool {
+		h.create(teammate{api: d.Client}, api.AgentSettings{Name: "Helper"})
+		return func() bool {
+			list, err := api.ListAgents.Call(h.t.Context(), h.person("alice").api, api.AgentQuery{})
+			require.NoError(h.t, err)
+			return len(list.Agents) == 1
+		}
+	},
+	"workflow": func(h hosting, d bearer) func() bool {
+		d.send(forwardToBob("hr"))
+		return func() bool {
+			sent := h.publish(h.person("alice"), sdk.NewMessage("hr", "news "+rand.Text()))
+			return strings.Contains(h.messagesOf("bob"), sent.Content)
+		}
+	},
+	"webhook": func(h hosting, d bearer) func() bool {
+		hook, err := api.CreateWebhook.Call(h.t.Context(), d, api.WebhookRequest{Channel: "hr", Name: "Alerts"})
+		require.NoError(h.t, err)
+		return func() bool {
+			path := "/webhooks/" + hook.ID.String() + "/" + hook.Secret
+			status, _ := e2e.HTTP(h.t, http.MethodPost, h.cluster.Gateway(0), h.host, path, http.Header{}, `{"text":"hi"}`)
+			return status == http.StatusOK
+		}
+	},
+	"invite": func(h hosting, d bearer) func() bool {
+		invite, err := api.CreateInvite.Call(h.t.Context(), d, api.InviteRequest{})
+		require.NoError(h.t, err)
+		return func() bool {
+			stranger := h.connect(sdk.Config{Key: nostrtest.Key(rand.Text())})
+			return errOf(api.ClaimInvite.Call(h.t.Context(), stranger, api.Claim{Code: invite.Code})) == nil
+		}
+	},
+	"channel_invite": func(h hosting, d bearer) func() bool {
+		d.send(inviteCodeFor("hr"))
+		return func() bool {
+			name := rand.Text()
+			h.cluster.PutMember(h.t, h.host, name)
+			return h.joinsWithCode(name, "hr")
+		}
+	},
+}
+
+func (d bearer) onlyDelegation() api.Delegation {
+	d.h.t.Helper()
+	list, err := api.ListDelegations.Call(d.h.t.Context(), d, api.Empty{})
+	require.NoError(d.h.t, err)
+	require.Len(d.h.t, list.Delegations, 1)
+	return list.Delegations[0]
+}
+
+func (d bearer) keep(made api.Delegation) error {
+	return errOf(api.KeepDelegation.Call(d.h.t.Context(), d, api.DelegationRef{Type: made.Type, ID: made.ID}))
+}
+
+func TestDelegations(t *testing.T) {
+	t.Parallel()
+	tests := map[string]func(*testing.T, hosting){
+		"invite from a socket":   testSocketInvite,
+		"logout at the provider": testProviderLogout,
+	}
+	for name := range delegationMakers {
+		tests[name] = func(t *testing.T, h hosting) {
+			t.Helper()
+			testDelegation(t, h, name)
+		}
+	}
+	runHosted(t, tests)
+}
+
+func testDelegation(t *testing.T, h hosting, name string) {
+	t.Helper()
+	h.channel(h.person("alice"), "hr", "private")
+	first := h.signIn("alice")
+	works := delegationMakers[name](h, first)
+	require.NoError(t, errOf(api.EndSession.Call(t.Context(), first, api.Empty{})))
+	second := h.signIn("alice") // it deletes the sessions that have ended, and have left nothing
+	require.True(t, works(), "signed out")
+
+	made := second.onlyDelegation()
+	require.Equal(t, name, made.Type)
+	require.Equal(t, first.ID, made.MadeBy)
+	require.ErrorIs(t, h.signIn("bob").keep(made), sdk.ErrNotFound)
+	require.NoError(t, second.keep(made))
+	first.revoke()
+	require.True(t, works(), "kept before the revocation")
+
+	second.revoke()
+	require.False(t, works(), "revoked")
+	third := h.signIn("alice")
+	if name == "token" || name == "agent" { // these end for good
+		require.ErrorIs(t, third.keep(made), sdk.ErrNotFound)
+		return
+	}
+	require.True(t, third.onlyDelegation().Suspended)
+	require.NoError(t, third.keep(made))
+	require.True(t, works(), "kept after the revocation")
+	awaitAudit(t, h.cluster, h.host, "alice", `delegation.kept.*"credential":"`+third.ID)
+}
+
+// A subscription to kind 28935 creates an invite (NIP-43).
+func testSocketInvite(t *testing.T, h hosting) {
+	t.Helper()
+	alice := h.signIn("alice")
+	_, err := alice.dial().Query(t.Context(), nostr.Filter{Kinds: []nostr.Kind{nostr.KindRelayInvite}})
+	require.NoError(t, err)
+	require.Equal(t, alice.ID, alice.onlyDelegation().MadeBy)
+}
+
+func testProviderLogout(t *testing.T, h hosting) {
+	t.Helper()
+	co := connectProvider(t, h.cluster, h.host, nostrtest.Key("alice"))
+	vera := co.session("vera", "laptop")
+	channel := mustPost(t, vera.Client, sdk.CreateChannel(sdk.ChannelOptions{Name: "plans"})).Channel
+	mustPost(t, vera.Client, forwardToBob(channel))
+	require.Equal(t, http.StatusOK, co.logOut(co.provider.LogoutToken(oidctest.Claims{"sub": "vera"})))
+	phone := bearer{Client: co.session("vera", "phone").Client, h: h}
+	require.False(t, phone.onlyDelegation().Suspended)
+	require.NoError(t, errOf(api.RevokeTokens.Call(t.Context(), phone, api.TokenQuery{})))
+	require.True(t, phone.onlyDelegation().Suspended)
+}
