@@ -50,7 +50,7 @@ func QueueAudit(b *pgx.Batch, records ...*busv1.AuditRecord) error {
 }
 
 // Attribute adds the details "means" and "credential" to r, unless o is empty, and returns r. A record in a channel
-// also gets "person", unless that is its actor, and the earlier steps as "chain". Other records do not, because
+// also gets "on_behalf_of", unless that is its actor, and the earlier steps as "chain". Other records do not, because
 // every admin reads them, and the chain can have begun in a private channel.
 func Attribute(r *busv1.AuditRecord, o origin.Origin) *busv1.AuditRecord {
 	if o == "" {
@@ -60,7 +60,7 @@ func Attribute(r *busv1.AuditRecord, o origin.Origin) *busv1.AuditRecord {
 	details := map[string]string{"means": string(last.Means), "credential": last.Credential}
 	if r.GetChannel() != "" {
 		if !last.Person.IsZero() && !bytes.Equal(last.Person[:], r.GetActor()) {
-			details["person"] = last.Person.String()
+			details["on_behalf_of"] = last.Person.String()
 		}
 		if chain := o.Chain(); chain != "" {
 			details["chain"] = string(chain)

@@ -246,7 +246,7 @@ func testAuditedOrigin(t *testing.T, h hosting) {
 		prompt.ID.String()+`.*"credential":"`+bob.ID+`".*"means":"session"`,
 		`blob.uploaded.*"credential":"`+bob.ID,
 		`"action":"channel\..*"credential":"`+bob.ID,
-		`event.created.*"chain":"session:`+bob.ID+`.*"credential":"`+turn.ID+`".*"person":"`+bob.Issuer.String())
+		`event.created.*"chain":"session:`+bob.ID+`.*"credential":"`+turn.ID+`".*"on_behalf_of":"`+bob.Issuer.String())
 }
 
 func testAuditedHost(t *testing.T, h hosting) {

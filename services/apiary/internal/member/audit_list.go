@@ -128,7 +128,7 @@ func formatEntry(e *auditlog.Entry) string {
 		fmt.Fprintf(&b, " channel=%s", e.Channel)
 	}
 	for _, key := range slices.Sorted(maps.Keys(e.Details)) {
-		if key != "credential" && key != "person" && key != "chain" { // they would fill several lines
+		if key != "credential" && key != "on_behalf_of" && key != "chain" { // they would fill several lines
 			fmt.Fprintf(&b, " %s=%s", key, e.Details[key])
 		}
 	}
