@@ -44,3 +44,19 @@ VALUES (1, 'https://id.example', 'eve', 'cfo@corp.example')`)
 		texts(`SELECT subject FROM ingest.people WHERE client_id IS NULL AND role_limit = '' AND external_id IS NOT NULL`),
 		"only an unverified address loses its external ID")
 }
+
+func TestCredentials_GetTheirKinds(t *testing.T) {
+	t.Parallel()
+	provider, conn := migrateTo(t, 159)
+	_, err := conn.Exec(t.Context(), `
+INSERT INTO ingest.communities (id) OVERRIDING SYSTEM VALUE VALUES (1);
+INSERT INTO ingest.api_tokens
+    (community_id, id, secret_hash, issuer, name, scopes, channel_ids, expires_at, access_until)
+SELECT 1, id, sha256(''), sha256(''), '', scopes::text[], '{}', now(), until
+FROM (VALUES ('session', '{account}', NULL), ('token', '{scim}', NULL), ('assistant', '{messages:read}', now()),
+    ('runner', '{agent}', NULL), ('turn', '{turn,messages:read}', NULL)) AS old (id, scopes, until)`)
+	require.NoError(t, err)
+	_, err = provider.Up(t.Context())
+	require.NoError(t, err)
+	require.Len(t, collect(t, conn, pgx.RowTo[string], `SELECT id FROM ingest.credentials WHERE kind = id`), 5)
+}

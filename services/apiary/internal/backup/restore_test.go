@@ -154,8 +154,8 @@ func TestRestore_LoadsRenamedTablesOfOldArchive(t *testing.T) {
 	hash := `\\x` + strings.Repeat("ab", 32)
 	f.add("ingest.http_tokens", "event_id expires_at", hash+" infinity")
 	f.add("ingest.api_tokens", "id name scopes channel_ids expires_at secret_hash issuer family_hash",
-		"1 script {scim} {} infinity"+strings.Repeat(" "+hash, 3))
+		"1 laptop {account} {} infinity"+strings.Repeat(" "+hash, 3))
 	require.NoError(t, relay.restore(f.encode(t)))
-	require.Equal(t, 1, relay.number(`count(*) FROM ingest.credentials`))
+	require.Equal(t, 1, relay.number(`count(*) FROM ingest.credentials WHERE kind = 'session'`))
 	require.Equal(t, 1, relay.number(`count(*) FROM ingest.used_auth_events`))
 }
