@@ -22,7 +22,7 @@ var (
 	postedKinds = []nostr.Kind{7, 9, 40100, 45001, 45003}
 	chatKinds   = []nostr.Kind{
 		0, 1, 5, 7, 9, 8002, 9005, 10100, 13535, 30023, 30315, 39000, 39001, 39002, 39005, 40002, 40003, 40004, 40008,
-		40099, 40100, 45001, 45002, 45003, 46010, 46011, 46012, 48100, 48103,
+		40099, 40100, 44201, 45001, 45002, 45003, 46010, 46011, 46012, 48100, 48103,
 	}
 	gitKinds        = []nostr.Kind{1617, 1618, 1619, 1621, 1630, 1631, 1632, 1633, 30617, 30618}
 	automationKinds = []nostr.Kind{30620, 46001, 46002, 46003, 46004, 46005, 46006, 46007}
@@ -61,7 +61,7 @@ func TestScopes_CrossEveryKind(t *testing.T) {
 		{"assistant", "messages:read", chatKinds, nil},
 		{"assistant", "messages:write", nil, postedKinds},
 		{"runner", "", nil, nil},
-		{"turn", "", chatKinds, slices.Concat(postedKinds, []nostr.Kind{40003, 41010})},
+		{"turn", "", slices.Concat(chatKinds, gitKinds), slices.Concat(postedKinds, []nostr.Kind{40003, 41010})},
 	} {
 		tests[c.credential+" "+c.scopes] = c.run
 	}
