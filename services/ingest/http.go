@@ -59,9 +59,6 @@ func status(ctx context.Context, reporter *clusterstatus.Reporter, req *statusv1
 
 // classify gives a reason to the errors that any transaction can return.
 func classify(err error) error {
-	if rejected, ok := errors.AsType[*txn.RejectedError](err); ok {
-		return rejected.Verdict.Fault(err)
-	}
 	if errors.Is(err, txn.ErrNoCommunity) {
 		return fault.Wrap(fault.NotFound, "community not found", err)
 	}

@@ -49,7 +49,7 @@ func TestCauses(t *testing.T) {
 // runHosted runs each test in its own community, which alice owns. Bob and carol are members.
 func runHosted(t *testing.T, tests map[string]func(*testing.T, hosting)) {
 	t.Helper()
-	c := e2e.New(t)
+	c := e2e.New(t, e2e.Configure(allowLoopbackProviders))
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -245,7 +245,7 @@ func testAuditedOrigin(t *testing.T, h hosting) {
 	awaitAudit(t, h.cluster, h.host, "alice",
 		prompt.ID.String()+`.*"credential":"`+bob.ID+`".*"means":"session"`,
 		`blob.uploaded.*"credential":"`+bob.ID,
-		`"action":"channel\..*"credential":"`+bob.ID,
+		`channel_member.left.*"credential":"`+bob.ID,
 		`event.created.*"chain":"session:`+bob.ID+`.*"credential":"`+turn.ID+`".*"on_behalf_of":"`+bob.Issuer.String())
 }
 

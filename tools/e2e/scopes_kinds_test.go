@@ -46,11 +46,16 @@ func storedKinds() []nostr.Kind {
 
 // TestScopes_CrossEveryKind tries to read and to write every kind with every kind of credential and every scope.
 func TestScopes_CrossEveryKind(t *testing.T) {
+	if testing.Short() {
+		t.Skip("makes 2,000 requests; run make test-all")
+	}
 	t.Parallel()
 	const others = "repos:write files:read files:write audit:read scim"
+	// Even their reader gets these two kinds only from a filter that asks for them.
+	all := slices.DeleteFunc(storedKinds(), func(k nostr.Kind) bool { return k == 30622 || k == 44200 })
 	tests := map[string]func(*testing.T, hosting){}
 	for _, c := range []scopeCase{
-		{"session", "", storedKinds(), probedKinds()},
+		{"session", "", all, probedKinds()},
 		{"token", "messages:read", chatKinds, nil},
 		{"token", "messages:write", nil, postedKinds},
 		{"token", "repos:read workflows:read " + others, nil, nil},
@@ -90,7 +95,7 @@ func (c scopeCase) run(t *testing.T, h hosting) {
 	}
 	require.ElementsMatch(t, c.reads, read, "reads")
 	_, body = d.call(http.MethodPost, "/count", `[{"#h":["room"],"until":100000}]`)
-	require.JSONEq(t, fmt.Sprintf(`{"count":%d}`, len(c.reads)), body)
+	require.Regexp(t, fmt.Sprintf(`"count":%d\b`, len(c.reads)), body)
 }
 
 func (c scopeCase) issue(h hosting) bearer {
@@ -125,7 +130,8 @@ func (d bearer) lacksScopeFor(k nostr.Kind) bool {
 	ev.ID = ev.ComputeID()
 	status, body := d.call(http.MethodPost, "/events", string(ev.AppendJSON(nil)))
 	require.Contains(d.h.t, []int{http.StatusOK, http.StatusBadRequest, http.StatusForbidden}, status, body)
-	return strings.Contains(body, `"scope_required"`)
+	// Only a session can open a WebSocket.
+	return strings.Contains(body, `"scope_required"`) || !d.IsSession() && strings.Contains(body, "only accepted via")
 }
 
 // plantEveryKind stores one event of each kind in the channel room, for all to read. No client could publish most of

@@ -81,7 +81,7 @@ func TestAPITokens(t *testing.T) {
 		{limited, "POST", "/events", event(bob, 9, "b"), 403, "token's channels"},
 		{limited, "POST", "/events", event(bob, 0, "a"), 403, "cannot be published"},
 		{limited, "POST", "/events", event(bob, nostr.KindDeleteGroup, "a"), 403, "cannot be published"},
-		{limited, "POST", "/events", event(alice, 9, "a"), 403, "issuer as its author"},
+		{limited, "POST", "/events", event(alice, 9, "a"), 403, "key as its author"},
 		{other, "PUT", "/upload", "report", 200, blob},
 		{other, "GET", blob, "", 200, "^report$"},
 		{other, "GET", "/audit/entries", "", 403, "admin"},

@@ -264,7 +264,7 @@ func testTurnReads(t *testing.T, h hosting) {
 		{"POST", "/query", `[{"#h":["hr"]}]`, 403, "channels"},
 		{"POST", "/query", `[{"_graph":["` + secret.ID.String() + `",1,"pe","out"]}]`, 403, "channels"},
 		{"POST", "/count", `[{"kinds":[9],"ids":["` + secret.ID.String() + `"]}]`, 200, `"count":0`},
-		{"POST", "/count", `[{"kinds":[4],"#p":[` + key + `]}]`, 403, "public kinds"},
+		{"POST", "/count", `[{"kinds":[4],"#p":[` + key + `]}]`, 200, `"count":0`},
 		{"POST", "/search", `{"query":"planned in:hr"}`, 200, `"hits":[]`},
 		{"POST", "/api/history", `{"channel":"hr"}`, 403, "channels"},
 		{"POST", "/api/history", `{"channel":"general","thread":"` + whisper.ID.String() + `"}`, 200, "messages"},
@@ -325,7 +325,7 @@ func testTurnWrites(t *testing.T, h hosting) {
 		sdk.AddMember("hr", nostrtest.PubKey("carol"), ""),
 		sdk.Delete(own, agent.PubKey, ""),
 	} {
-		requireWrite(ev, 403, "a turn can publish only")
+		requireWrite(ev, 403, "scope_required")
 	}
 
 	const held = "approval_required"

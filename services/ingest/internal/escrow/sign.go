@@ -72,7 +72,7 @@ func (s *Server) SignEvent(ctx context.Context, req *ingestv1.SignEventRequest) 
 // permit returns an error unless ev and its effects are within what t was granted.
 func permit(ctx context.Context, r txn.Reader, t api.Token, ev *nostr.Event) error {
 	if t.Issuer != ev.PubKey {
-		return fault.New(fault.Restricted, "the event must have the credential's issuer as its author")
+		return fault.New(fault.Restricted, "the event must have the credential's key as its author")
 	}
 	if err := t.CheckPublish(ev); err != nil {
 		return fault.New(fault.Restricted, err.Error()).WithCode(errcode.ScopeRequired)

@@ -30,8 +30,11 @@ func IsTransient(err error) bool {
 }
 
 // RPCError converts a transient error to a retryable fault that names op, such as "update the
-// directory". It returns context errors and permanent errors unchanged.
+// directory", and a RejectedError to its verdict. It returns other errors unchanged.
 func RPCError(err error, op string) error {
+	if rejected, ok := errors.AsType[*RejectedError](err); ok {
+		return rejected.Verdict.Fault(err)
+	}
 	if !IsTransient(err) || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return err
 	}
