@@ -51,11 +51,9 @@ func TestScopes_CrossEveryKind(t *testing.T) {
 	}
 	t.Parallel()
 	const others = "repos:write files:read files:write audit:read scim"
-	// Even their reader gets these two kinds only from a filter that asks for them.
-	all := slices.DeleteFunc(storedKinds(), func(k nostr.Kind) bool { return k == 30622 || k == 44200 })
 	tests := map[string]func(*testing.T, hosting){}
 	for _, c := range []scopeCase{
-		{"session", "", all, probedKinds()},
+		{"session", "", storedKinds(), probedKinds()},
 		{"token", "messages:read", chatKinds, nil},
 		{"token", "messages:write", nil, postedKinds},
 		{"token", "repos:read workflows:read " + others, nil, nil},
@@ -134,7 +132,7 @@ func (d bearer) lacksScopeFor(k nostr.Kind) bool {
 	return strings.Contains(body, `"scope_required"`) || !d.IsSession() && strings.Contains(body, "only accepted via")
 }
 
-// plantEveryKind stores one event of each kind in the channel room, for all to read. No client could publish most of
+// plantEveryKind stores one event of each kind in the channel room, for author to read. No client could publish most of
 // them. They come before the start of the log, so no consumer sees them.
 func plantEveryKind(h hosting, author nostr.PubKey) {
 	var rows []string
@@ -148,9 +146,9 @@ func plantEveryKind(h hosting, author nostr.PubKey) {
 	}
 	h.execSQL(`
 INSERT INTO ingest.events (community_id, seq, ord, author_key, created_at, committed_at, channel_id, kind, size,
-    in_thread, imported, id, pubkey, body)
+    in_thread, imported, id, pubkey, audience, body)
 SELECT ch.community_id, -1 - e.kind, ingest.ord(e.kind + 1, e.id), ingest.author_key(e.pubkey), e.kind + 1, now(),
-    ch.id, e.kind, length(e.body), false, true, e.id, e.pubkey, e.body
+    ch.id, e.kind, length(e.body), false, true, e.id, e.pubkey, ARRAY[e.pubkey], e.body
 FROM ingest.channels ch, (VALUES ` + strings.Join(rows, ", ") + `) AS e (kind, id, pubkey, body)
 WHERE ch.community_id = @community AND ch.h = 'room'`)
 }
