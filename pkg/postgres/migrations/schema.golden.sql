@@ -768,7 +768,8 @@ CREATE FUNCTION media.block_blob(community bigint, hash bytea) RETURNS void
     AS $$
     SELECT media.lock_community(community);
     INSERT INTO media.blocked VALUES (community, hash) ON CONFLICT DO NOTHING;
-    DELETE FROM media.uploads WHERE community_id = community AND sha256 = hash;
+    DELETE FROM media.uploads WHERE community_id = community AND sha256 = hash
+        AND NOT EXISTS (SELECT FROM ingest.communities WHERE id = community AND legal_hold);
 $$;
 
 CREATE FUNCTION media.expire_blob(community bigint, hash bytea, last_upload bigint) RETURNS boolean
@@ -803,6 +804,15 @@ BEGIN
     END IF;
     RETURN NULL;
 END
+$$;
+
+CREATE FUNCTION media.release_blocked(community bigint) RETURNS void
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    SELECT count(media.block_blob(community, b.sha256)) FROM media.blocked b
+    WHERE b.community_id = community
+        AND EXISTS (SELECT FROM media.uploads u WHERE u.community_id = community AND u.sha256 = b.sha256 OFFSET 0);
 $$;
 
 CREATE FUNCTION media.upload_changed() RETURNS trigger
@@ -1130,6 +1140,7 @@ CREATE TABLE ingest.communities (
     approved_client_id text DEFAULT ''::text NOT NULL,
     default_channels text[] DEFAULT '{}'::text[] NOT NULL,
     token_days integer DEFAULT 365 NOT NULL,
+    allow_lone_transfer boolean DEFAULT false NOT NULL,
     CONSTRAINT communities_access_check CHECK ((access = ANY (ARRAY['open'::text, 'closed'::text, 'public'::text]))),
     CONSTRAINT communities_agents_check CHECK ((agents = ANY (ARRAY['admit'::text, 'refuse'::text]))),
     CONSTRAINT communities_deleting_check CHECK (((deleting_at IS NULL) OR (archived_at IS NOT NULL))),
@@ -1612,6 +1623,9 @@ CREATE TABLE ingest.hosted_agents (
     profile_due boolean DEFAULT true NOT NULL,
     seen_at timestamp with time zone DEFAULT '-infinity'::timestamp with time zone NOT NULL,
     created_at timestamp with time zone DEFAULT now() NOT NULL,
+    instructions text DEFAULT ''::text NOT NULL,
+    host jsonb DEFAULT '{}'::jsonb NOT NULL,
+    failed boolean DEFAULT false NOT NULL,
     CONSTRAINT hosted_agents_pubkey_check CHECK ((octet_length(pubkey) = 32))
 );
 
@@ -1952,27 +1966,6 @@ CREATE TABLE ingest.held_events (
     body bytea NOT NULL
 );
 
-CREATE TABLE ingest.hosted_agents (
-    community_id bigint NOT NULL,
-    pubkey bytea NOT NULL,
-    sealed_key bytea NOT NULL,
-    name text NOT NULL,
-    anyone boolean NOT NULL,
-    prompters bytea[] NOT NULL,
-    daily_tokens bigint NOT NULL,
-    day date DEFAULT '-infinity'::date NOT NULL,
-    day_tokens bigint DEFAULT 0 NOT NULL,
-    total_tokens bigint DEFAULT 0 NOT NULL,
-    profile_at bigint NOT NULL,
-    profile_due boolean DEFAULT true NOT NULL,
-    seen_at timestamp with time zone DEFAULT '-infinity'::timestamp with time zone NOT NULL,
-    created_at timestamp with time zone DEFAULT now() NOT NULL,
-    instructions text DEFAULT ''::text NOT NULL,
-    host jsonb DEFAULT '{}'::jsonb NOT NULL,
-    failed boolean DEFAULT false NOT NULL,
-    CONSTRAINT hosted_agents_pubkey_check CHECK ((octet_length(pubkey) = 32))
-);
-
 CREATE TABLE ingest.huddle_chats (
     community_id bigint NOT NULL,
     channel_id bigint NOT NULL,
@@ -2268,6 +2261,7 @@ CREATE TABLE ingest.turns (
     tokens bigint DEFAULT 0 NOT NULL,
     all_tokens bigint DEFAULT 0 NOT NULL,
     created_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
+    origin text DEFAULT ''::text NOT NULL,
     progress json DEFAULT '{}'::json NOT NULL,
     earlier_progress json DEFAULT '{}'::json NOT NULL,
     corrects boolean DEFAULT false NOT NULL,
@@ -2379,10 +2373,13 @@ CREATE VIEW media.live_uploads AS
     uploaded_at,
     credential
    FROM media.uploads u
-  WHERE (NOT (EXISTS ( SELECT
+  WHERE ((NOT (EXISTS ( SELECT
            FROM ingest.vanished v
           WHERE ((v.community_id = u.community_id) AND (v.pubkey = u.pubkey) AND (v.until >= u.signed_at))
-         OFFSET 0)));
+         OFFSET 0))) AND (NOT (EXISTS ( SELECT
+           FROM media.blocked b
+          WHERE ((b.community_id = u.community_id) AND (b.sha256 = u.sha256))
+         OFFSET 0))));
 
 CREATE VIEW media.live_blobs AS
  SELECT community_id,
@@ -4046,6 +4043,9 @@ REVOKE ALL ON FUNCTION media.lock_community(community bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION media.lock_community(community bigint) TO apiary_media;
 
 REVOKE ALL ON FUNCTION media.pack_changed() FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION media.release_blocked(community bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION media.release_blocked(community bigint) TO apiary_ingest;
 
 REVOKE ALL ON FUNCTION media.upload_changed() FROM PUBLIC;
 

@@ -268,6 +268,34 @@ paths:
             application/json: {schema: {$ref: '#/components/schemas/ConsentPrompt'}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
+  /api/delegations:
+    get:
+      operationId: ListDelegations
+      tags: [delegation]
+      summary: Lists what the caller's sessions have made, the suspended delegations first
+      description: 'Caller: member.'
+      security: [{nip98: []}, {apiToken: [account]}]
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/DelegationList'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/delegations/{type}/{id}:
+    put:
+      operationId: KeepDelegation
+      tags: [delegation]
+      summary: Records the calling session as the maker of one of the caller's delegations
+      description: 'That resumes a suspended delegation, and protects any other from the revocation of its former session. Caller: member.'
+      security: [{nip98: []}, {apiToken: [account]}]
+      parameters:
+        - {name: type, in: path, required: true, schema: {type: string}}
+        - {name: id, in: path, required: true, schema: {type: string}}
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
   /api/groups:
     get:
       operationId: ListGroups
@@ -1276,7 +1304,7 @@ paths:
     delete:
       operationId: RevokeToken
       tags: [token]
-      summary: Revokes a credential immediately, with the credentials, push devices and agents that it made
+      summary: Revokes a credential immediately, with the credentials, push devices and agents that it made, and suspends its other delegations
       description: 'The caller must be its issuer, an owner or an admin. Caller: member.'
       security: [{nip98: []}, {apiToken: [account]}]
       parameters: [{name: id, in: path, required: true, schema: {type: string}}]
@@ -3536,6 +3564,39 @@ components:
       type: object
       required: [community_id, host, status, max_communities_per_owner]
       description: CreatedCommunity is a new or existing community.
+    Delegation:
+      properties:
+        type:
+          type: string
+          description: type is token, assistant, agent, workflow, webhook, invite, channel_invite or email.
+        id:
+          type: string
+          description: id is unique among the caller's delegations of this type.
+        name:
+          type: string
+          description: name is the delegation's name, an invite's role or the email address. It can be empty.
+        channel:
+          type: string
+          description: channel is the id of the channel of a workflow, webhook or channel invite, and channel_name is its name.
+        channel_name: {type: string}
+        made_by:
+          type: string
+          description: made_by is the id of the session. RevokeToken accepts it even if that session has signed out or expired.
+        device:
+          type: string
+          description: device is the name of that session, unless it was revoked.
+        suspended:
+          type: boolean
+          description: suspended is true if the session was revoked. The delegation then has no effect until it is kept.
+      type: object
+      required: [type, id, name, made_by, suspended]
+      description: Delegation is something that a session has made or last changed.
+    DelegationList:
+      properties:
+        delegations: {items: {$ref: '#/components/schemas/Delegation'}, type: array}
+      type: object
+      required: [delegations]
+      description: DelegationList lists delegations.
     Deletion:
       properties:
         community_id: {type: string}
@@ -3902,6 +3963,9 @@ components:
         session_days:
           type: integer
           description: 'session_days is the maximum age of a session. Lowering it also shortens the existing ones. Changed by: owner.'
+        token_days:
+          type: integer
+          description: 'token_days is the maximum age of an API token or an assistant''s grant. Lowering it also shortens the existing ones. Changed by: owner.'
         key_export:
           type: boolean
           description: 'key_export lets people export the key that the relay holds for them. An exported key cannot be revoked except by replacing it. Changed by: owner.'
@@ -3923,6 +3987,9 @@ components:
         allow_takeover:
           type: boolean
           description: 'allow_takeover lets two moderators give one of them another person''s channels and conversations. Changed by: operator.'
+        allow_lone_transfer:
+          type: boolean
+          description: 'allow_lone_transfer lets an owner replace a key or assign an imported author alone, while the community has no two moderators who could approve it. A community''s first 7 days need no such permission. Changed by: operator.'
         allowed_access:
           items: {$ref: '#/components/schemas/Access'}
           type: array
@@ -4892,6 +4959,9 @@ components:
         session_days:
           type: integer
           description: 'session_days is the maximum age of a session. Lowering it also shortens the existing ones. Changed by: owner.'
+        token_days:
+          type: integer
+          description: 'token_days is the maximum age of an API token or an assistant''s grant. Lowering it also shortens the existing ones. Changed by: owner.'
         key_export:
           type: boolean
           description: 'key_export lets people export the key that the relay holds for them. An exported key cannot be revoked except by replacing it. Changed by: owner.'
@@ -4913,6 +4983,9 @@ components:
         allow_takeover:
           type: boolean
           description: 'allow_takeover lets two moderators give one of them another person''s channels and conversations. Changed by: operator.'
+        allow_lone_transfer:
+          type: boolean
+          description: 'allow_lone_transfer lets an owner replace a key or assign an imported author alone, while the community has no two moderators who could approve it. A community''s first 7 days need no such permission. Changed by: operator.'
         allowed_access:
           items: {$ref: '#/components/schemas/Access'}
           type: array
@@ -4973,6 +5046,9 @@ components:
         session_days:
           type: integer
           description: 'session_days is the maximum age of a session. Lowering it also shortens the existing ones. Changed by: owner.'
+        token_days:
+          type: integer
+          description: 'token_days is the maximum age of an API token or an assistant''s grant. Lowering it also shortens the existing ones. Changed by: owner.'
         key_export:
           type: boolean
           description: 'key_export lets people export the key that the relay holds for them. An exported key cannot be revoked except by replacing it. Changed by: owner.'
@@ -4994,6 +5070,9 @@ components:
         allow_takeover:
           type: boolean
           description: 'allow_takeover lets two moderators give one of them another person''s channels and conversations. Changed by: operator.'
+        allow_lone_transfer:
+          type: boolean
+          description: 'allow_lone_transfer lets an owner replace a key or assign an imported author alone, while the community has no two moderators who could approve it. A community''s first 7 days need no such permission. Changed by: operator.'
         allowed_access:
           items: {$ref: '#/components/schemas/Access'}
           type: array
@@ -5181,14 +5260,17 @@ components:
         parent:
           type: string
           description: parent is the id of the session that made this credential, if one did. It may have ended since.
-        assistant:
-          type: boolean
-          description: assistant is true for an OAuth grant, whose name is the client's own claim.
+        kind:
+          type: string
+          description: kind is session, token, assistant, runner or turn. An assistant's name is its own claim.
+        host:
+          type: string
+          description: 'host is where an assistant received its authorization: a website''s host, a loopback address, or an app''s scheme such as "cursor://".'
         current:
           type: boolean
           description: current is true for the session that made the request.
       type: object
-      required: [id, name, issuer, scopes, created_at, expires_at]
+      required: [id, name, issuer, scopes, created_at, expires_at, kind]
       description: Token describes an API token or a session. Times are in Unix seconds.
     TokenList:
       properties: {tokens: {items: {$ref: '#/components/schemas/Token'}, type: array}}
@@ -5207,7 +5289,7 @@ components:
           description: channels limits the token to these channel IDs, unless it is empty.
         ttl_secs:
           type: integer
-          description: ttl_secs is the token's lifetime. Zero selects DefaultTokenTTL.
+          description: ttl_secs is the token's lifetime. Zero selects DefaultTokenTTL, or token_days if that is shorter.
       type: object
       required: [name, scopes]
       description: TokenRequest describes a token to create.

@@ -256,6 +256,46 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/delegations": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Lists what the caller's sessions have made, the suspended delegations first
+         * @description Caller: member.
+         */
+        get: operations["ListDelegations"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/delegations/{type}/{id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /**
+         * Records the calling session as the maker of one of the caller's delegations
+         * @description That resumes a suspended delegation, and protects any other from the revocation of its former session. Caller: member.
+         */
+        put: operations["KeepDelegation"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/groups": {
         parameters: {
             query?: never;
@@ -1327,7 +1367,7 @@ export interface paths {
         put?: never;
         post?: never;
         /**
-         * Revokes a credential immediately, with the credentials, push devices and agents that it made
+         * Revokes a credential immediately, with the credentials, push devices and agents that it made, and suspends its other delegations
          * @description The caller must be its issuer, an owner or an admin. Caller: member.
          */
         delete: operations["RevokeToken"];
@@ -3532,6 +3572,28 @@ export interface components {
             /** @description differences names the attributes in which an existing community differs from the request. */
             differences?: string[];
         };
+        /** @description Delegation is something that a session has made or last changed. */
+        Delegation: {
+            /** @description type is token, assistant, agent, workflow, webhook, invite, channel_invite or email. */
+            type: string;
+            /** @description id is unique among the caller's delegations of this type. */
+            id: string;
+            /** @description name is the delegation's name, an invite's role or the email address. It can be empty. */
+            name: string;
+            /** @description channel is the id of the channel of a workflow, webhook or channel invite, and channel_name is its name. */
+            channel?: string;
+            channel_name?: string;
+            /** @description made_by is the id of the session. RevokeToken accepts it even if that session has signed out or expired. */
+            made_by: string;
+            /** @description device is the name of that session, unless it was revoked. */
+            device?: string;
+            /** @description suspended is true if the session was revoked. The delegation then has no effect until it is kept. */
+            suspended: boolean;
+        };
+        /** @description DelegationList lists delegations. */
+        DelegationList: {
+            delegations: components["schemas"]["Delegation"][];
+        };
         /** @description Deletion is the progress of a deletion. */
         Deletion: {
             community_id: string;
@@ -3805,6 +3867,8 @@ export interface components {
             agents?: string;
             /** @description session_days is the maximum age of a session. Lowering it also shortens the existing ones. Changed by: owner. */
             session_days?: number;
+            /** @description token_days is the maximum age of an API token or an assistant's grant. Lowering it also shortens the existing ones. Changed by: owner. */
+            token_days?: number;
             /** @description key_export lets people export the key that the relay holds for them. An exported key cannot be revoked except by replacing it. Changed by: owner. */
             key_export?: boolean;
             /** @description forbid_vanishing refuses requests to erase all of a user's events (NIP-62). Changed by: owner. */
@@ -3819,6 +3883,8 @@ export interface components {
             unknown_kinds?: string;
             /** @description allow_takeover lets two moderators give one of them another person's channels and conversations. Changed by: operator. */
             allow_takeover?: boolean;
+            /** @description allow_lone_transfer lets an owner replace a key or assign an imported author alone, while the community has no two moderators who could approve it. A community's first 7 days need no such permission. Changed by: operator. */
+            allow_lone_transfer?: boolean;
             /** @description allowed_access lists the values of access that an owner may choose. Changed by: operator. */
             allowed_access?: components["schemas"]["Access"][];
             /** @description min_retention_days is the shortest period that an owner may choose. Changed by: operator. */
@@ -4482,6 +4548,8 @@ export interface components {
             agents?: string;
             /** @description session_days is the maximum age of a session. Lowering it also shortens the existing ones. Changed by: owner. */
             session_days?: number;
+            /** @description token_days is the maximum age of an API token or an assistant's grant. Lowering it also shortens the existing ones. Changed by: owner. */
+            token_days?: number;
             /** @description key_export lets people export the key that the relay holds for them. An exported key cannot be revoked except by replacing it. Changed by: owner. */
             key_export?: boolean;
             /** @description forbid_vanishing refuses requests to erase all of a user's events (NIP-62). Changed by: owner. */
@@ -4496,6 +4564,8 @@ export interface components {
             unknown_kinds?: string;
             /** @description allow_takeover lets two moderators give one of them another person's channels and conversations. Changed by: operator. */
             allow_takeover?: boolean;
+            /** @description allow_lone_transfer lets an owner replace a key or assign an imported author alone, while the community has no two moderators who could approve it. A community's first 7 days need no such permission. Changed by: operator. */
+            allow_lone_transfer?: boolean;
             /** @description allowed_access lists the values of access that an owner may choose. Changed by: operator. */
             allowed_access?: components["schemas"]["Access"][];
             /** @description min_retention_days is the shortest period that an owner may choose. Changed by: operator. */
@@ -4535,6 +4605,8 @@ export interface components {
             agents?: string;
             /** @description session_days is the maximum age of a session. Lowering it also shortens the existing ones. Changed by: owner. */
             session_days?: number;
+            /** @description token_days is the maximum age of an API token or an assistant's grant. Lowering it also shortens the existing ones. Changed by: owner. */
+            token_days?: number;
             /** @description key_export lets people export the key that the relay holds for them. An exported key cannot be revoked except by replacing it. Changed by: owner. */
             key_export?: boolean;
             /** @description forbid_vanishing refuses requests to erase all of a user's events (NIP-62). Changed by: owner. */
@@ -4549,6 +4621,8 @@ export interface components {
             unknown_kinds?: string;
             /** @description allow_takeover lets two moderators give one of them another person's channels and conversations. Changed by: operator. */
             allow_takeover?: boolean;
+            /** @description allow_lone_transfer lets an owner replace a key or assign an imported author alone, while the community has no two moderators who could approve it. A community's first 7 days need no such permission. Changed by: operator. */
+            allow_lone_transfer?: boolean;
             /** @description allowed_access lists the values of access that an owner may choose. Changed by: operator. */
             allowed_access?: components["schemas"]["Access"][];
             /** @description min_retention_days is the shortest period that an owner may choose. Changed by: operator. */
@@ -4683,8 +4757,10 @@ export interface components {
             last_used_at?: number;
             /** @description parent is the id of the session that made this credential, if one did. It may have ended since. */
             parent?: string;
-            /** @description assistant is true for an OAuth grant, whose name is the client's own claim. */
-            assistant?: boolean;
+            /** @description kind is session, token, assistant, runner or turn. An assistant's name is its own claim. */
+            kind: string;
+            /** @description host is where an assistant received its authorization: a website's host, a loopback address, or an app's scheme such as "cursor://". */
+            host?: string;
             /** @description current is true for the session that made the request. */
             current?: boolean;
         };
@@ -4699,7 +4775,7 @@ export interface components {
             scopes: string[];
             /** @description channels limits the token to these channel IDs, unless it is empty. */
             channels?: string[];
-            /** @description ttl_secs is the token's lifetime. Zero selects DefaultTokenTTL. */
+            /** @description ttl_secs is the token's lifetime. Zero selects DefaultTokenTTL, or token_days if that is shorter. */
             ttl_secs?: number;
         };
         /** @description ToolApprovalRequest describes a tool call as the agent reported it. */
@@ -5042,6 +5118,8 @@ export type ConsentResult = components['schemas']['ConsentResult'];
 export type Contents = components['schemas']['Contents'];
 export type Count = components['schemas']['Count'];
 export type CreatedCommunity = components['schemas']['CreatedCommunity'];
+export type Delegation = components['schemas']['Delegation'];
+export type DelegationList = components['schemas']['DelegationList'];
 export type Deletion = components['schemas']['Deletion'];
 export type DeletionRequest = components['schemas']['DeletionRequest'];
 export type Descriptor = components['schemas']['Descriptor'];
@@ -5560,6 +5638,51 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["ConsentPrompt"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    ListDelegations: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["DelegationList"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    KeepDelegation: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                type: string;
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Empty"];
                 };
             };
             default: components["responses"]["Error"];
