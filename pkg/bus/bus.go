@@ -255,12 +255,16 @@ func (b *Bus) Changed() <-chan struct{} {
 // Connected reports whether the client is currently connected.
 func (b *Bus) Connected() bool { return !b.down.Load() && b.conn.IsConnected() }
 
-// Ping makes a round trip to the server. It returns ErrDisconnected if there is no connection.
+// Ping makes a round trip to the server. It returns ErrDisconnected if there is no connection. A reply
+// can queue behind messages, so a timeout is not an error if any of those arrived meanwhile.
 func (b *Bus) Ping(ctx context.Context) error {
 	if !b.Connected() {
 		return ErrDisconnected
 	}
-	if err := b.Flush(ctx); err != nil {
+	received := atomic.LoadUint64(&b.conn.InMsgs) // Conn.Stats would wait for a blocked write
+	err := b.Flush(ctx)
+	slow := errors.Is(err, context.DeadlineExceeded) && atomic.LoadUint64(&b.conn.InMsgs) != received
+	if err != nil && !slow {
 		return fmt.Errorf("ping NATS: %w", err)
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"go.opentelemetry.io/contrib/instrumentation/google.golang.org/grpc/otelgrpc"
 	"google.golang.org/grpc"
@@ -32,17 +33,19 @@ var ErrTarget = errors.New("malformed target")
 // addresses), unix:///path or mem:///name. It connects lazily and reconnects automatically. The
 // caller must close it. Use Peers to address individual replicas.
 func Dial(target string, deps Deps) (*grpc.ClientConn, error) {
-	return dial(target, deps.withDefaults(), (&link{deps: deps}).dial)
+	return dial(target, deps.withDefaults(), &link{deps: deps}, grpc.WithKeepaliveParams(keepalive.ClientParameters{
+		Time: keepaliveInterval, Timeout: keepaliveTimeout, PermitWithoutStream: true,
+	}))
 }
 
-func dial(target string, deps Deps, dialer func(context.Context, string) (net.Conn, error)) (*grpc.ClientConn, error) {
+func dial(target string, deps Deps, l *link, extra ...grpc.DialOption) (*grpc.ClientConn, error) {
 	if err := checkTarget(target); err != nil {
 		return nil, err
 	}
 	opts := []grpc.DialOption{
 		// The dialer adds TLS, because HTTP shares the listener.
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithContextDialer(dialer),
+		grpc.WithContextDialer(l.dial),
 		grpc.WithNoProxy(),
 		grpc.WithDisableServiceConfig(),
 		grpc.WithIdleTimeout(0),
@@ -51,11 +54,8 @@ func dial(target string, deps Deps, dialer func(context.Context, string) (net.Co
 		grpc.WithInitialConnWindowSize(connWindow),
 		grpc.WithWriteBufferSize(ioBuffer),
 		grpc.WithReadBufferSize(ioBuffer),
-		grpc.WithKeepaliveParams(keepalive.ClientParameters{
-			Time: clientKeepalive, Timeout: clientKeepaliveTimeout, PermitWithoutStream: true,
-		}),
 		grpc.WithConnectParams(grpc.ConnectParams{
-			MinConnectTimeout: connectTimeout,
+			MinConnectTimeout: handshakeTimeout,
 			Backoff:           backoff.Config{BaseDelay: backoffBase, Multiplier: 1.6, Jitter: 0.2, MaxDelay: backoffMax},
 		}),
 		grpc.WithStatsHandler(otelgrpc.NewClientHandler(
@@ -78,7 +78,7 @@ func dial(target string, deps Deps, dialer func(context.Context, string) (net.Co
 			opts = append(opts, grpc.WithAuthority("localhost")) // a path is not a valid authority
 		}
 	}
-	conn, err := grpc.NewClient(resolved, opts...)
+	conn, err := grpc.NewClient(resolved, append(opts, extra...)...)
 	if err != nil {
 		return nil, fmt.Errorf("dial %s: %w", target, err)
 	}
@@ -120,7 +120,8 @@ func withDeadline(
 // link is a dialer that tracks its latest connection so that it can be closed. grpc-go has no API
 // for dropping a transport that is established but unresponsive.
 type link struct {
-	deps Deps
+	deps  Deps
+	heard atomic.Bool // set whenever bytes arrive
 
 	mu   sync.Mutex
 	conn net.Conn // guarded by mu
@@ -131,6 +132,7 @@ func (l *link) dial(ctx context.Context, addr string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	conn = heardConn{conn, &l.heard}
 	l.mu.Lock()
 	l.conn = conn
 	l.mu.Unlock()
@@ -147,7 +149,7 @@ func (l *link) open(ctx context.Context, addr string) (net.Conn, error) {
 		}
 		return l.deps.Memory.Dial(ctx, name)
 	}
-	var d net.Dialer
+	d := net.Dialer{Timeout: connectTimeout}
 	if path, ok := strings.CutPrefix(addr, schemeUnix); ok {
 		return d.DialContext(ctx, "unix", path)
 	}
@@ -162,4 +164,18 @@ func (l *link) disconnect() {
 		_ = l.conn.Close()
 		l.conn = nil
 	}
+}
+
+// heardConn sets a flag whenever it receives bytes.
+type heardConn struct {
+	net.Conn
+	heard *atomic.Bool
+}
+
+func (c heardConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if n > 0 {
+		c.heard.Store(true)
+	}
+	return n, err
 }

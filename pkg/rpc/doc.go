@@ -35,19 +35,20 @@ const (
 	maxStreams   = 10_000
 	ioBuffer     = 64 << 10
 
-	// This is the shortest ping interval that grpc-go allows. Peers detects frozen replicas sooner,
-	// with health checks.
-	clientKeepalive        = 10 * time.Second
-	clientKeepaliveTimeout = 2 * time.Second
-	// Server pings detect clients that disappear without closing the connection.
-	serverKeepalive        = 5 * time.Second
-	serverKeepaliveTimeout = 5 * time.Second
-	minClientPing          = 500 * time.Millisecond
+	// gRPC's keepalive covers the ends of a connection that Peers does not watch: servers, and the clients from
+	// Dial. The interval is the shortest that grpc-go allows a client.
+	keepaliveInterval = 10 * time.Second
+	keepaliveTimeout  = 15 * time.Second
+	minClientPing     = 500 * time.Millisecond
 
 	// These values bring a recovered replica back into use within about a second.
 	connectTimeout = time.Second
 	backoffBase    = 50 * time.Millisecond
 	backoffMax     = 400 * time.Millisecond
+
+	// handshakeTimeout is longer than connectTimeout, because the kernel accepts a connection for a busy replica,
+	// but only the replica can complete the handshake.
+	handshakeTimeout = 5 * time.Second
 
 	// defaultCallTimeout applies to unary calls whose context has no deadline.
 	defaultCallTimeout = 10 * time.Second

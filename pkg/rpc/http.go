@@ -160,7 +160,7 @@ func newHTTPTransport(deps Deps) *http.Transport {
 			if name, ok := strings.CutPrefix(string(name), schemeMem); ok {
 				return deps.Memory.dialHTTP(name)
 			}
-			ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+			ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 			defer cancel()
 			return (&link{deps: deps}).dial(ctx, string(name))
 		},

@@ -2,14 +2,15 @@ package rpc
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/connectivity"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
-	"google.golang.org/grpc/status"
 
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 )
@@ -17,11 +18,17 @@ import (
 // healthRetryDelay prevents a busy loop when health checks fail immediately.
 const healthRetryDelay = 50 * time.Millisecond
 
+// lastReplicaPatience multiplies PeersConfig.PingTimeout while no other replica could take over. Giving up then
+// only fails work that may be about to finish, and its retries add to the load.
+const lastReplicaPatience = 10
+
+var errSilent = errors.New("the replica is not responding")
+
 // peer watches one replica. Its run goroutine owns the connection:
 //
-//	connecting ──▶ checking ──▶ watching ──▶ checking …
-//	     ▲             │            │
-//	     └─────────────┴────────────┘  transport lost or health check failed
+//	connecting ──▶ watching
+//	     ▲             │
+//	     └─────────────┘  transport lost, or replica silent for too long
 //
 // live and retiring are guarded by Peers.mu.
 type peer struct {
@@ -30,6 +37,8 @@ type peer struct {
 	conn   *grpc.ClientConn
 	health healthpb.HealthClient
 	link   *link
+	// silence is the number of consecutive ping intervals in which nothing has arrived.
+	silence atomic.Int64
 
 	ctx    context.Context // canceled when the peer is removed
 	cancel context.CancelFunc
@@ -40,7 +49,7 @@ type peer struct {
 
 func newPeer(ctx context.Context, name string, owner *Peers) (*peer, error) {
 	l := &link{deps: owner.deps}
-	conn, err := dial(name, owner.deps, l.dial)
+	conn, err := dial(name, owner.deps, l)
 	if err != nil {
 		return nil, err
 	}
@@ -73,10 +82,7 @@ func (q *peer) run() {
 		q.owner.remove(q)
 	}()
 	for q.connect() {
-		w := q.startWatch()
-		reason := q.supervise(w)
-		w.stop()
-		q.owner.setLive(q, false, reason)
+		q.owner.setLive(q, false, q.supervise().Error())
 		if !lifecycle.Sleep(q.ctx, healthRetryDelay) {
 			return
 		}
@@ -102,103 +108,57 @@ func (q *peer) connect() bool {
 	}
 }
 
-// supervise monitors the replica until it fails and returns the reason. The watch reports status
-// changes and lost connections immediately. Periodic checks detect a replica that is connected but
-// unresponsive.
-func (q *peer) supervise(w *watch) (reason string) {
-	updates := w.updates
-	for {
-		serving, err := q.check()
-		if err != nil {
-			if status.Code(err) == codes.DeadlineExceeded {
-				q.link.disconnect() // fail the calls that are waiting on the replica
-			}
-			return err.Error()
+// supervise monitors a connection until it fails, and returns the reason.
+func (q *peer) supervise() error {
+	ctx, cancel := context.WithCancelCause(q.ctx)
+	var running sync.WaitGroup
+	defer running.Wait()
+	running.Go(func() { cancel(q.watchHealth(ctx)) })
+	pings := make(chan struct{})
+	defer close(pings)
+	running.Go(func() {
+		for range pings {
+			_, _ = q.health.Check(ctx, &healthpb.HealthCheckRequest{}) // any response ends the silence
 		}
-		q.owner.setLive(q, serving, "health check")
-		next := time.NewTimer(q.owner.cfg.PingInterval)
-	waiting:
-		for {
-			select {
-			case <-q.ctx.Done():
-				next.Stop()
-				return "stopped"
-			case <-next.C:
-				break waiting
-			case serving, ok := <-updates:
-				if ok {
-					q.owner.setLive(q, serving, "health watch")
-					continue
-				}
-				next.Stop()
-				if w.err != nil && status.Code(w.err) != codes.Unimplemented {
-					return w.err.Error()
-				}
-				updates = nil // Watch is unsupported, so rely on polling
-				break waiting
-			}
+	})
+	if q.awaitSilence(ctx, pings) {
+		cancel(errSilent)
+		q.link.disconnect() // fail the calls that are waiting on the replica
+	}
+	return context.Cause(ctx)
+}
+
+// watchHealth applies the status that the replica reports, until the stream fails.
+func (q *peer) watchHealth(ctx context.Context) error {
+	stream, err := q.health.Watch(ctx, &healthpb.HealthCheckRequest{})
+	for err == nil {
+		var resp *healthpb.HealthCheckResponse
+		if resp, err = stream.Recv(); err == nil {
+			q.owner.setLive(q, resp.GetStatus() == healthpb.HealthCheckResponse_SERVING, "health watch")
 		}
 	}
+	return fmt.Errorf("watch health: %w", err)
 }
 
-// check reports whether the replica is serving. After a timeout it retries once with a quarter of
-// the timeout, in case the delay was a stall in this process.
-func (q *peer) check() (serving bool, err error) {
-	serving, err = q.checkOnce(q.owner.cfg.PingTimeout)
-	if status.Code(err) == codes.DeadlineExceeded {
-		serving, err = q.checkOnce(q.owner.cfg.PingTimeout / 4)
-	}
-	return serving, err
-}
-
-func (q *peer) checkOnce(timeout time.Duration) (serving bool, err error) {
-	ctx, cancel := context.WithTimeout(q.ctx, timeout)
-	defer cancel()
-	resp, err := q.health.Check(ctx, &healthpb.HealthCheckRequest{})
-	if err != nil {
-		return false, fmt.Errorf("check health: %w", err)
-	}
-	return resp.GetStatus() == healthpb.HealthCheckResponse_SERVING, nil
-}
-
-// watch is a health v1 Watch stream. Its goroutine sets err before it closes updates.
-type watch struct {
-	updates chan bool
-	err     error
-	cancel  context.CancelFunc
-	done    chan struct{}
-}
-
-func (q *peer) startWatch() *watch {
-	ctx, cancel := context.WithCancel(q.ctx)
-	w := &watch{updates: make(chan bool), cancel: cancel, done: make(chan struct{})}
-	go func() {
-		defer close(w.done)
-		defer close(w.updates)
-		stream, err := q.health.Watch(ctx, &healthpb.HealthCheckRequest{})
-		if err != nil {
-			w.err = fmt.Errorf("watch health: %w", err)
-			return
+// awaitSilence returns true when the replica must be given up, or false when ctx is done. Any byte from the
+// replica is a sign of life, so only a quiet connection is pinged. It counts intervals instead of reading the
+// clock, so that a pause of this process is not held against the replica.
+func (q *peer) awaitSilence(ctx context.Context, pings chan<- struct{}) bool {
+	cfg := q.owner.cfg
+	q.silence.Store(0)
+	for lifecycle.Sleep(ctx, cfg.PingInterval) {
+		if q.link.heard.Swap(false) {
+			q.silence.Store(0)
+			continue
 		}
-		for {
-			resp, err := stream.Recv()
-			if err != nil {
-				w.err = fmt.Errorf("watch health: %w", err)
-				return
-			}
-			select {
-			case w.updates <- resp.GetStatus() == healthpb.HealthCheckResponse_SERVING:
-			case <-ctx.Done():
-				w.err = ctx.Err()
-				return
-			}
+		silent := time.Duration(q.silence.Add(1)) * cfg.PingInterval
+		if silent >= lastReplicaPatience*cfg.PingTimeout || silent >= cfg.PingTimeout && q.owner.hasSubstitute(q) {
+			return true
 		}
-	}()
-	return w
-}
-
-// stop ends the stream and waits for its goroutine.
-func (w *watch) stop() {
-	w.cancel()
-	<-w.done
+		select {
+		case pings <- struct{}{}:
+		default: // the previous ping is unanswered
+		}
+	}
+	return false
 }

@@ -22,17 +22,17 @@ import (
 type PeersConfig struct {
 	Targets []string `help:"Replica addresses: HOST:PORT, unix:///PATH, or dns:///NAME:PORT to use every address of a DNS name." placeholder:"TARGET"`
 
-	// PingInterval is the interval between health checks of a replica.
-	PingInterval time.Duration `default:"500ms" group:"internal"`
-	// PingTimeout is the time after which an unresponsive replica is considered down.
-	PingTimeout time.Duration `default:"1s" group:"internal"`
+	// PingInterval is how long a connection may be quiet before the replica is pinged.
+	PingInterval time.Duration `default:"250ms" group:"internal"`
+	// PingTimeout is the silence after which a replica is considered down, if another one responds.
+	PingTimeout time.Duration `default:"1500ms" group:"internal"`
 	// ResolveInterval is the interval between DNS lookups of dns:/// targets.
 	ResolveInterval time.Duration `default:"2s" group:"internal"`
 }
 
 const (
-	defaultPingInterval    = 500 * time.Millisecond
-	defaultPingTimeout     = time.Second
+	defaultPingInterval    = 250 * time.Millisecond
+	defaultPingTimeout     = 1500 * time.Millisecond
 	defaultResolveInterval = 2 * time.Second
 
 	// discoveryTimeout is how long Run delays readiness while DNS targets have no live replica.
@@ -60,12 +60,13 @@ type Peer struct {
 	Conn *grpc.ClientConn
 }
 
-// Peers tracks the live replicas of a service. A replica is live while it is connected and its
-// health checks return SERVING.
+// Peers tracks the live replicas of a service. A replica is live while it is connected and
+// reports SERVING. Users of Peers need no failure detector of their own.
 //
 //   - A crashed replica is removed immediately.
-//   - An unresponsive replica is removed within PingInterval + 5/4 PingTimeout (1.75 s by
-//     default), and its pending calls fail.
+//   - A slow replica stays, as long as anything arrives from it.
+//   - A silent replica is removed within PingInterval + PingTimeout (1.75 s by default), and its
+//     pending calls fail. If no other replica responds either, it gets ten times as long.
 //   - A draining replica is removed, but its connection keeps working.
 //
 // Peers is a lifecycle.Service and is safe for concurrent use. Run must be called only once.
@@ -312,6 +313,18 @@ func (p *Peers) setLive(q *peer, live bool, reason string) {
 	}
 	p.deps.Log.LogAttrs(q.ctx, level, "peer changed",
 		slog.String("peer", q.name), slog.Bool("live", live), slog.String("reason", reason))
+}
+
+// hasSubstitute reports whether a replica other than q is live and answers its pings promptly.
+func (p *Peers) hasSubstitute(q *peer) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, other := range p.peers {
+		if other != q && other.live && other.retiring == nil && other.silence.Load() <= 1 {
+			return true
+		}
+	}
+	return false
 }
 
 // remove deletes q when its goroutine exits.

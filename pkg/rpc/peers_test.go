@@ -7,10 +7,14 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/health"
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
@@ -18,8 +22,8 @@ import (
 )
 
 const (
-	// removalTimeout is below the gRPC keepalive, so a frozen replica must be found by health checks.
-	removalTimeout  = clientKeepalive
+	// removalTimeout is below the time that the last replica gets.
+	removalTimeout  = 10 * time.Second
 	recoveryTimeout = time.Minute
 )
 
@@ -49,23 +53,80 @@ func TestPeers_CrashAndRecovery(t *testing.T) {
 
 func TestPeers_FreezeAndRecovery(t *testing.T) {
 	a := startProcess(t, "127.0.0.1:0")
-	p := newPeers(t, Deps{}, a.addr)
+	b := startProcess(t, "127.0.0.1:0")
+	p := newPeers(t, Deps{}, a.addr, b.addr)
 	changed := p.Subscribe()
 	startPeers(t, p)
-	require.NoError(t, p.Await(t.Context(), 1))
-	stream := openStream(t, p.Live()[0].Conn)
+	require.NoError(t, p.Await(t.Context(), 2))
+	frozen, _ := p.Get(a.addr)
+	stream := openStream(t, frozen.Conn)
 
 	a.signal(t, syscall.SIGSTOP)
-	t.Logf("removed after %s", waitForPeers(t, p, removalTimeout, changed))
+	t.Logf("removed after %s", waitForPeers(t, p, removalTimeout, changed, b.addr))
 	err := stream.RecvMsg(&wrapperspb.StringValue{})
 	require.Equal(t, codes.Unavailable, status.Code(err), "streams to a frozen replica must fail")
 	require.Equal(t, fault.Overloaded, fault.ReasonOf(err))
 
 	// Wait long enough for reconnection attempts to reach the frozen process.
-	require.Never(t, func() bool { return len(p.Live()) > 0 }, 2*time.Second, 100*time.Millisecond)
+	require.Never(t, func() bool { return len(p.Live()) > 1 }, 2*time.Second, 100*time.Millisecond)
 	a.signal(t, syscall.SIGCONT)
-	t.Logf("recovered after %s", waitForPeers(t, p, recoveryTimeout, changed, a.addr))
-	openStream(t, p.Live()[0].Conn)
+	t.Logf("recovered after %s", waitForPeers(t, p, recoveryTimeout, changed, sorted(p.cfg.Targets)...))
+	openStream(t, frozen.Conn)
+}
+
+func TestPeers_KeepsPausedReplicasWithoutASubstitute(t *testing.T) {
+	t.Parallel()
+	a := startProcess(t, "127.0.0.1:0")
+	b := startProcess(t, "127.0.0.1:0")
+	p := newPeers(t, Deps{}, a.addr, b.addr)
+	startPeers(t, p)
+	require.NoError(t, p.Await(t.Context(), 2))
+	a.signal(t, syscall.SIGSTOP)
+	b.signal(t, syscall.SIGSTOP)
+	require.Never(t, func() bool { return len(p.Live()) == 0 }, 2*defaultPingTimeout, 10*time.Millisecond)
+}
+
+func TestPeers_GivesUpOnTheLastReplicaEventually(t *testing.T) {
+	t.Parallel()
+	a := startProcess(t, "127.0.0.1:0")
+	p := newPeers(t, Deps{}, a.addr)
+	p.cfg.PingTimeout = p.cfg.PingInterval
+	changed := p.Subscribe()
+	startPeers(t, p)
+	require.NoError(t, p.Await(t.Context(), 1))
+	a.signal(t, syscall.SIGSTOP)
+	waitForPeers(t, p, recoveryTimeout, changed)
+}
+
+// busyHealth reports SERVING, and never answers a ping.
+type busyHealth struct{ *health.Server }
+
+func (busyHealth) Check(ctx context.Context, _ *healthpb.HealthCheckRequest) (*healthpb.HealthCheckResponse, error) {
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+func TestPeers_CountsAnyMessageAsLife(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		deps := Deps{Memory: NewMemory()}
+		listener, err := deps.Memory.Listen("busy")
+		require.NoError(t, err)
+		busy := grpc.NewServer()
+		healthpb.RegisterHealthServer(busy, busyHealth{health.NewServer()})
+		registerEcho(busy)
+		go busy.Serve(listener)
+		defer busy.Stop()
+		start(t, ServerConfig{}, ServerOptions{Deps: deps, MemoryName: "idle"})
+		p := newPeers(t, deps, "mem:///busy", "mem:///idle")
+		startPeers(t, p)
+		require.NoError(t, p.Await(t.Context(), 2))
+		stream := openStream(t, p.Live()[0].Conn)
+		for range 60 {
+			<-time.After(time.Second)
+			exchange(t, stream)
+		}
+	})
 }
 
 func TestPeers_ReplicaStartsLate(t *testing.T) {

@@ -5,8 +5,8 @@
 //
 //   - A connection fails if a read or write makes no progress for the timeout.
 //   - A request that has had no response for two seconds starts a probe on a new connection.
-//   - If the probe times out too, the server is stalled. All its connections are closed, and dials
-//     fail at once until a probe ends in any other way.
+//   - If the probe times out too, and no other connection has received anything meanwhile, the server is
+//     stalled. All its connections are closed, and dials fail at once until a probe ends in any other way.
 //
 // A probe is always in flight during a stall, so calls succeed as soon as the server responds again.
 // A server that refuses connections needs none of this, because its callers already fail at once.
@@ -36,6 +36,7 @@ type Guard struct {
 	dial    DialFunc
 	timeout time.Duration
 	probe   func(context.Context) error
+	heard   atomic.Bool // a connection has received bytes during the current probe
 
 	mu      sync.Mutex
 	conns   map[*conn]struct{}
@@ -85,7 +86,10 @@ func (g *Guard) check(ctx context.Context) {
 	g.probing = true
 	g.mu.Unlock()
 	for again {
-		again = g.record(errors.Is(g.probe(ctx), context.DeadlineExceeded))
+		g.heard.Store(false)
+		timedOut := errors.Is(g.probe(ctx), context.DeadlineExceeded)
+		slow := timedOut && g.heard.Load()
+		again = slow || g.record(timedOut)
 	}
 }
 
@@ -122,6 +126,7 @@ func (c *conn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	c.wait(-1)
 	if n > 0 {
+		c.guard.heard.Store(true)
 		c.slow.Stop()
 	}
 	return n, c.explain("read", err)

@@ -129,3 +129,15 @@ func TestGuard_AllowsLongTransferThatMakesProgress(t *testing.T) {
 		require.Zero(t, s.probes.Load())
 	})
 }
+
+func TestGuard_KeepsAServerThatIsTooBusyForNewConnections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newServer()
+		defer close(s.thawed)
+		conn := s.connect(t)
+		for range 10 {
+			time.AfterFunc(3*time.Second, func() { _, _ = s.peer.Write([]byte{1}) })
+			require.NoError(t, call(conn))
+		}
+	})
+}

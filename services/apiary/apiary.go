@@ -6,7 +6,6 @@ import (
 	"context"
 	"log/slog"
 	"net"
-	"time"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/boot"
@@ -17,11 +16,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/serviceauth"
 	"github.com/apiary-relay/apiary/services/gateway"
 )
-
-// inProcessPingTimeout replaces the health check timeout. A service in this process has no replica
-// to fail over to, and is slow only when the machine is overloaded. Dropping its connection would
-// then fail or repeat requests that were about to succeed.
-const inProcessPingTimeout = time.Minute
 
 // Service runs one instance of every service. It drains them in reverse start order, so the gateway
 // closes client connections while the other services can still finish their requests.
@@ -54,7 +48,7 @@ func New(ctx context.Context, cfg Config, base boot.Host, listen map[string]stri
 		host.Peers = map[string]*rpc.PeersConfig{}
 		host.MinPeers = map[string]int{}
 		for _, peer := range d.Peers {
-			host.Peers[peer] = &rpc.PeersConfig{Targets: []string{"mem:///" + peer}, PingTimeout: inProcessPingTimeout}
+			host.Peers[peer] = &rpc.PeersConfig{Targets: []string{"mem:///" + peer}}
 			host.MinPeers[peer] = 1 // otherwise the first client requests could fail
 		}
 		inst, err := boot.NewInstance(ctx, d, host)

@@ -210,17 +210,18 @@ func (ls *linkSet) add(l *deliver.Link) bool {
 	return true
 }
 
-// broadcastBusStatus sends the NATS status to every gateway and reports whether it changed. An
-// unchanged status is still sent because it serves as the node's heartbeat.
+// broadcastBusStatus reports whether the NATS status has changed, and if so sends it to every gateway.
 func (ls *linkSet) broadcastBusStatus(unavailable bool) bool {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
+	if ls.busUnavailable == unavailable {
+		return false
+	}
+	ls.busUnavailable = unavailable
 	for l := range ls.open {
 		l.BusStatus(unavailable)
 	}
-	changed := ls.busUnavailable != unavailable
-	ls.busUnavailable = unavailable
-	return changed
+	return true
 }
 
 func (ls *linkSet) isBusUnavailable() bool {

@@ -6,7 +6,6 @@ import (
 	"io"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/pkg/testkit/faultproxy"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	fanoutv1 "github.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1"
 )
@@ -22,6 +22,7 @@ import (
 // Fanout is a fake fanout node. By default it confirms every Subscribe and reports it as caught
 // up. It ignores all filter conditions but #h.
 type Fanout struct {
+	Proxy *faultproxy.Proxy // set by WithFanoutProxies
 	fanoutv1.UnimplementedFanoutServiceServer
 
 	Subscribed   chan *fanoutv1.Subscribe // every Subscribe received
@@ -46,22 +47,14 @@ func (f *Fanout) Attach(stream grpc.BidiStreamingServer[fanoutv1.AttachRequest, 
 	defer f.drop(l)
 	done := make(chan error, 1)
 	go func() { done <- f.serve(l) }()
-	heartbeat := time.NewTicker(50 * time.Millisecond)
-	defer heartbeat.Stop()
-	for {
-		select {
-		case err := <-done:
-			if errors.Is(err, io.EOF) {
-				return nil
-			}
-			return err
-		case <-heartbeat.C:
-			if down := l.busDown.Load(); down != nil {
-				l.sendBusState(*down)
-			}
-		case <-ctx.Done():
-			return context.Cause(ctx)
+	select {
+	case err := <-done:
+		if errors.Is(err, io.EOF) {
+			return nil
 		}
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
 	}
 }
 
@@ -148,11 +141,10 @@ func (f *Fanout) Publish(sequence uint64, env *commonv1.Envelope) {
 
 // Link is the fanout side of a gateway's Attach stream.
 type Link struct {
-	stream  grpc.BidiStreamingServer[fanoutv1.AttachRequest, fanoutv1.AttachResponse]
-	Cancel  context.CancelCauseFunc
-	mu      sync.Mutex // serializes Send and guards subs
-	subs    map[uint64]*fanoutv1.Subscribe
-	busDown atomic.Pointer[bool] // bus state sent in heartbeats; nil disables them
+	stream grpc.BidiStreamingServer[fanoutv1.AttachRequest, fanoutv1.AttachResponse]
+	Cancel context.CancelCauseFunc
+	mu     sync.Mutex // serializes Send and guards subs
+	subs   map[uint64]*fanoutv1.Subscribe
 }
 
 // SendAttached confirms s.
@@ -172,16 +164,8 @@ func (l *Link) SendLost(reason fault.Reason, handles ...uint64) {
 	l.Send(&fanoutv1.Item{Item: &fanoutv1.Item_Lost{Lost: &fanoutv1.Lost{Handles: handles, Reason: reason}}})
 }
 
-// SetBusDown reports the node's bus state now and in every heartbeat.
+// SetBusDown reports the node's bus state.
 func (l *Link) SetBusDown(down bool) {
-	l.busDown.Store(&down)
-	l.sendBusState(down)
-}
-
-// StopHeartbeats stops the heartbeats started by SetBusDown.
-func (l *Link) StopHeartbeats() { l.busDown.Store(nil) }
-
-func (l *Link) sendBusState(down bool) {
 	l.Send(&fanoutv1.Item{Item: &fanoutv1.Item_Bus{Bus: &fanoutv1.Bus{Unavailable: down}}})
 }
 

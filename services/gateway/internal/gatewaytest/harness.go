@@ -8,6 +8,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/rpc"
+	"github.com/apiary-relay/apiary/pkg/testkit/faultproxy"
 	auditv1 "github.com/apiary-relay/apiary/proto/gen/apiary/audit/v1"
 	fanoutv1 "github.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
@@ -51,6 +53,7 @@ type Harness struct {
 	backend http.Handler
 	memory  *rpc.Memory
 	stops   map[string]func()
+	proxied bool
 
 	Ingests []*Ingest
 	Fanouts []*Fanout
@@ -87,6 +90,11 @@ func WithFanouts(n int) Option {
 			h.Fanouts = append(h.Fanouts, newFanout())
 		}
 	}
+}
+
+// WithFanoutProxies puts a proxy before each fanout node, and uses the production timeouts for those nodes.
+func WithFanoutProxies() Option {
+	return func(h *Harness, _ *gateway.Config) { h.proxied = true }
 }
 
 // WithHTTPBackend serves the HTTP operations of all other services with handler.
@@ -179,9 +187,16 @@ func (h *Harness) StartIngest(i int) string {
 
 // StartFanout starts fanout node i, or restarts it after Stop, and returns its target.
 func (h *Harness) StartFanout(i int) string {
-	return h.serve(fmt.Sprintf("fanout-%d", i), func(r grpc.ServiceRegistrar) {
-		fanoutv1.RegisterFanoutServiceServer(r, h.Fanouts[i])
-	})
+	name := fmt.Sprintf("fanout-%d", i)
+	register := func(r grpc.ServiceRegistrar) { fanoutv1.RegisterFanoutServiceServer(r, h.Fanouts[i]) }
+	if !h.proxied {
+		return h.serve(name, register)
+	}
+	server := rpc.NewServer(rpc.ServerConfig{Listen: "127.0.0.1:0"}, rpc.ServerOptions{})
+	server.Register(register)
+	h.run(name, server.Run)
+	h.Fanouts[i].Proxy = faultproxy.New(h.TB, server.Addr().String())
+	return h.Fanouts[i].Proxy.Addr()
 }
 
 // serve runs a gRPC server in memory and returns its target.
@@ -200,10 +215,11 @@ func (h *Harness) peers(targets []string) *rpc.Peers {
 	if len(targets) == 0 {
 		targets = []string{"mem:///unreachable"}
 	}
-	// The long ping timeout keeps a CPU-starved test from marking its replicas unhealthy.
-	p, err := rpc.NewPeers(rpc.PeersConfig{
-		Targets: targets, PingInterval: 50 * time.Millisecond, PingTimeout: Timeout,
-	}, rpc.Deps{Memory: h.memory})
+	cfg := rpc.PeersConfig{Targets: targets}
+	if strings.HasPrefix(targets[0], "mem:") {
+		cfg.PingTimeout = Timeout // keeps a CPU-starved test from marking its replicas unhealthy
+	}
+	p, err := rpc.NewPeers(cfg, rpc.Deps{Memory: h.memory})
 	require.NoError(h.TB, err)
 	h.run("peers of "+targets[0], p.Run)
 	if targets[0] != "mem:///unreachable" {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
-	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
@@ -26,17 +25,10 @@ const (
 	// maxQueued is the queue length at which a node is considered failed. Two more commands are
 	// allowed per registration, to absorb a mass failover.
 	maxQueued = 1 << 17
-
-	// heartbeatTimeout is how long a node may send nothing before it is considered frozen or
-	// unreachable.
-	heartbeatTimeout = 1500 * time.Millisecond
-	// stallThreshold is the gap between ticks that indicates that this process itself was stalled.
-	stallThreshold = 500 * time.Millisecond
 )
 
 var (
 	errQueueFull = errors.New("command queue is full")
-	errHeartbeat = errors.New("heartbeat timeout")
 	errDrained   = errors.New("node drained")
 )
 
@@ -51,17 +43,14 @@ type link struct {
 	registrations map[uint64]*Registration // by handle
 	progress      map[tenant.ID]*progress  // by community
 	queue         []*fanoutv1.Command
-	leaving       bool      // the node is shutting down
-	busDown       bool      // the node cannot reach NATS
-	lastReceived  time.Time // zero before the first heartbeat
+	leaving       bool // the node is shutting down
+	busDown       bool // the node cannot reach NATS
 }
 
 // serve keeps a link to n open until ctx is done, or until n has left and has no registrations.
 func (lv *Live) serve(ctx context.Context, n rpc.Peer, left <-chan struct{}) {
-	timedOut := false
 	rpc.Reconnect(ctx, left, func() (bool, error) {
-		err := lv.runLink(ctx, n, left, timedOut)
-		timedOut = errors.Is(err, errHeartbeat)
+		err := lv.runLink(ctx, n, left)
 		return errors.Is(err, errDrained), err
 	}, func(err error) {
 		lv.log.LogAttrs(ctx, slog.LevelWarn, "fan-out stream failed, reconnecting",
@@ -69,9 +58,9 @@ func (lv *Live) serve(ctx context.Context, n rpc.Peer, left <-chan struct{}) {
 	})
 }
 
-// runLink opens a stream, runs it until it fails, and moves its registrations. If the previous
-// stream timed out, the new one gets none until its first message arrives.
-func (lv *Live) runLink(ctx context.Context, n rpc.Peer, left <-chan struct{}, timedOut bool) error {
+// runLink opens a stream, runs it until it fails, and moves its registrations. rpc.Peers fails the
+// stream of a node that is frozen or unreachable.
+func (lv *Live) runLink(ctx context.Context, n rpc.Peer, left <-chan struct{}) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	stream, err := fanoutv1.NewFanoutServiceClient(n.Conn).Attach(ctx)
@@ -92,17 +81,13 @@ func (lv *Live) runLink(ctx context.Context, n rpc.Peer, left <-chan struct{}, t
 		}
 	})
 	lv.metrics.Linked(ctx, 1)
-	up := sync.OnceFunc(func() { lv.onUp(l) })
-	if !timedOut {
-		up()
-	}
+	lv.onUp(l)
 	for {
 		resp, err := stream.Recv()
 		if err != nil {
 			cancel(err)
 			break
 		}
-		up()
 		lv.receive(ctx, l, resp.GetItems())
 	}
 	wg.Wait()
@@ -149,20 +134,6 @@ func (lv *Live) onDown(ctx context.Context, l *link) {
 		lv.metrics.Resumed(ctx, metrics.OutcomeNodeLost, n)
 		lv.log.LogAttrs(ctx, slog.LevelInfo, "resuming subscriptions after losing a fan-out node",
 			slog.String(telemetry.KeyPeer, l.name), slog.Int64("subscriptions", n))
-	}
-}
-
-// checkHeartbeats closes links whose heartbeats have stopped. After a stall of this process, it
-// first allows a full timeout for buffered messages to be read. It requires Live.mu.
-func (lv *Live) checkHeartbeats(now time.Time) {
-	if now.Sub(lv.lastTick) > stallThreshold {
-		lv.runningSince = now
-	}
-	lv.lastTick = now
-	for l := range lv.links {
-		if !l.lastReceived.IsZero() && min(now.Sub(l.lastReceived), now.Sub(lv.runningSince)) > heartbeatTimeout {
-			l.cancel(errHeartbeat)
-		}
 	}
 }
 

@@ -47,9 +47,6 @@ type Live struct {
 	recipients  []*Registration // a buffer for deliverOnce
 	rebalanceAt time.Time       // when to reconsider every community; zero if no change is pending
 	lastSample  time.Time
-	lastTick    time.Time
-	// runningSince is the end of this process's last stall.
-	runningSince time.Time
 }
 
 // inbox holds the changes that callers make without Live.mu.
@@ -180,7 +177,6 @@ func (lv *Live) onTick(ctx context.Context) {
 	lv.mu.Lock()
 	defer lv.mu.Unlock()
 	now := time.Now()
-	lv.checkHeartbeats(now)
 	for r := range lv.behind {
 		switch {
 		case now.Sub(r.behindSince) > lv.cfg.ResumeTimeout:

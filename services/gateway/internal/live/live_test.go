@@ -191,8 +191,23 @@ func TestLive_EvacuatesNodeUntilItRegainsBus(t *testing.T) {
 		[]string{c.Expect(wire.LabelEvent).SubID, c.Expect(wire.LabelEvent).SubID})
 }
 
-func TestLive_AvoidsNodeUntilHeartbeatsResume(t *testing.T) {
-	gw := gatewaytest.New(t, gatewaytest.WithFanouts(2))
+func TestLive_MovesNothingWhenTheOnlyNodePauses(t *testing.T) {
+	t.Parallel()
+	gw := gatewaytest.New(t, gatewaytest.WithFanoutProxies())
+	c := gw.Login(gatewaytest.OpenHost, "alice")
+	c.Send(`["REQ","s",{"limit":0}]`)
+	c.ExpectEOSE("s")
+	node := gw.Fanouts[0]
+	gatewaytest.Receive(t, node.Subscribed)
+	node.Proxy.Blackhole()
+	time.AfterFunc(2500*time.Millisecond, node.Proxy.Heal)
+	node.Publish(5, gatewaytest.NumberedEnvelope(t, 5))
+	expectNumbered(t, c, "s", 5)
+	require.Empty(t, node.Subscribed)
+}
+
+func TestLive_AvoidsNodeUntilItResponds(t *testing.T) {
+	gw := gatewaytest.New(t, gatewaytest.WithFanouts(2), gatewaytest.WithFanoutProxies())
 	gw.WaitForLinks()
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	c.Send(`["REQ","s",{"limit":0}]`)
@@ -201,20 +216,14 @@ func TestLive_AvoidsNodeUntilHeartbeatsResume(t *testing.T) {
 	frozen, other := gw.Fanouts[first], gw.Fanouts[1-first]
 	frozen.Publish(5, gatewaytest.NumberedEnvelope(t, 5))
 	expectNumbered(t, c, "s", 5)
-	before := frozen.Link(t)
-	before.SetBusDown(false)
-	before.StopHeartbeats()
+	frozen.Proxy.Blackhole()
 	require.Equal(t, int64(5), gatewaytest.Receive(t, other.Subscribed).GetAfter().GetSeq())
 
-	require.Eventually(t, func() bool {
-		links := frozen.Links()
-		return len(links) == 1 && links[0] != before
-	}, gatewaytest.Timeout, time.Millisecond, "the gateway must reconnect")
 	c.Send(`["REQ","new",{"limit":0}]`)
 	c.ExpectEOSE("new")
 	gatewaytest.Receive(t, other.Subscribed)
 	require.Empty(t, frozen.Subscribed)
-	frozen.Link(t).SetBusDown(false)
+	frozen.Proxy.Heal()
 	gatewaytest.Receive(t, frozen.Subscribed)
 	gatewaytest.Receive(t, frozen.Subscribed)
 	gatewaytest.Receive(t, other.Unsubscribed)

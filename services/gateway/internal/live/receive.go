@@ -23,9 +23,6 @@ const busDownGrace = 300 * time.Millisecond
 func (lv *Live) receive(ctx context.Context, l *link, items []*fanoutv1.Item) {
 	lv.mu.Lock()
 	defer lv.mu.Unlock()
-	if !l.lastReceived.IsZero() {
-		l.lastReceived = time.Now()
-	}
 	for len(items) > 0 {
 		n := 1
 		switch item := items[0].GetItem().(type) {
@@ -46,7 +43,7 @@ func (lv *Live) receive(ctx context.Context, l *link, items []*fanoutv1.Item) {
 		case *fanoutv1.Item_Lost:
 			lv.onLost(ctx, l, item.Lost)
 		case *fanoutv1.Item_Bus:
-			lv.onHeartbeat(ctx, l, item.Bus.GetUnavailable())
+			lv.onBusStatus(ctx, l, item.Bus.GetUnavailable())
 		}
 		items = items[n:]
 	}
@@ -137,9 +134,8 @@ func (lv *Live) onLost(ctx context.Context, l *link, lost *fanoutv1.Lost) {
 	}
 }
 
-// onHeartbeat handles a heartbeat, which carries the state of the node's NATS connection.
-func (lv *Live) onHeartbeat(ctx context.Context, l *link, busDown bool) {
-	l.lastReceived = time.Now()
+// onBusStatus handles the state of the node's NATS connection.
+func (lv *Live) onBusStatus(ctx context.Context, l *link, busDown bool) {
 	if busDown == l.busDown {
 		return
 	}

@@ -185,14 +185,13 @@ func TestAttach_FailoverFreesSlots(t *testing.T) {
 		return fmt.Sprintf(`["REQ","large",{"limit":0,"authors":[%s]}]`, quotedList(values, "%064x"))
 	}
 	frozen.OnSubscribe(func(*gatewaytest.Link, *fanoutv1.Subscribe) bool { return true })
-	frozen.Link(t).SetBusDown(false)
 	attackers := []*gatewaytest.Client{gw.Login(gatewaytest.OpenHost, "alice"), gw.Login(gatewaytest.OpenHost, "carol")}
 	for _, a := range attackers {
 		a.Send(large(4500))
 		gatewaytest.Receive(t, frozen.Subscribed)
 	}
 	c.Send(large(600))
-	frozen.Link(t).StopHeartbeats()
+	frozen.Link(t).Cancel(nil) // as rpc.Peers does
 	c.ExpectEOSE("large")
 	for _, a := range attackers {
 		a.ExpectEOSE("large")

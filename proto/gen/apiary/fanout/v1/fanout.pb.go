@@ -737,8 +737,8 @@ func (x *Lost) GetMessage() string {
 	return ""
 }
 
-// Bus reports whether the node can reach NATS. It doubles as a heartbeat: the node sends it when the
-// stream opens and then at least once per second. Without NATS, stored events are delayed and
+// Bus reports whether the node can reach NATS. The node sends it when the stream opens, and
+// whenever the status changes. Without NATS, stored events are delayed and
 // ephemeral ones are lost, so the gateway prefers another node.
 type Bus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`

@@ -48,10 +48,9 @@ func TestMonitorBus_ReportsOutageAndRecovery(t *testing.T) {
 				d.Bus = c.server.ConnectWith(t, cfg)
 			})
 			g := n.attach()
+			g.waitBusStatus(false)
 			g.send(subscribe(1, "hive", nostr.Filter{}))
 			g.requireAttached(1)
-			g.waitBusStatus(false)
-			g.waitBusStatus(false) // the unchanged status is repeated as a heartbeat
 
 			disconnect(proxy)
 			g.waitBusStatus(true)
