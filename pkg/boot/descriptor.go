@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/replicas"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 )
 
@@ -62,6 +63,8 @@ type Env struct {
 	DB Pool
 	// Peers holds the replicas of each service in Descriptor.Peers.
 	Peers map[string]*rpc.Peers
+	// Replicas holds this service's own replicas.
+	Replicas *replicas.Set
 	// Checks is initially empty. New may add dependency checks to it, by name.
 	Checks map[string]admin.Check
 	// Status reports this replica to operators. New may add probes and settings to it.

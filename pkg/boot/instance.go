@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/replicas"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/serviceauth"
 )
@@ -134,6 +135,8 @@ func (i *Instance) connect(ctx context.Context, d Descriptor, h Host) (err error
 	if err != nil {
 		return err
 	}
+	i.env.Replicas = replicas.NewSet(d.Name, i.env.Bus, i.env.Draining, h.RPC.Log)
+	i.add("replicas", i.env.Replicas)
 	for _, name := range d.Peers {
 		h.RPC.Service = name
 		peers, err := rpc.NewPeers(*h.Peers[name], h.RPC)

@@ -14,7 +14,7 @@ import (
 )
 
 // Permissions lists what a service may do on NATS. Every service may also receive its own replies,
-// call Bus.Check and respond to status requests.
+// call Bus.Check, respond to status requests and exchange reports among its replicas.
 type Permissions struct {
 	// Publish and Subscribe hold subjects, with optional wildcards.
 	Publish, Subscribe []string
@@ -23,9 +23,9 @@ type Permissions struct {
 }
 
 // publishSubjects returns Publish plus the subjects of the JetStream API calls that p implies.
-func (p Permissions) publishSubjects() []string {
+func (p Permissions) publishSubjects(service string) []string {
 	const api = "$JS.API."
-	list := append([]string{subject.AllStatusReplies}, p.Publish...)
+	list := append([]string{subject.AllStatusReplies, subject.Replicas(service)}, p.Publish...)
 	for _, bucket := range p.Buckets {
 		stream := bucketStreamPrefix + bucket
 		list = append(list, api+"INFO", bucketSubject(bucket, ">"),
@@ -50,9 +50,10 @@ func UsersConfig(keys serviceauth.Keyring, services map[string]Permissions) stri
 			continue
 		}
 		_, public := nkey(keys[name])
-		subscribe := append([]string{subject.Inbox(service) + ".>", subject.AllStatusRequests}, p.Subscribe...)
+		subscribe := []string{subject.Inbox(service) + ".>", subject.AllStatusRequests, subject.Replicas(service)}
+		subscribe = append(subscribe, p.Subscribe...)
 		fmt.Fprintf(&b, "  # %s\n  {\n    nkey: %s\n    permissions: {\n      publish: %s\n      subscribe: %s\n    }\n  }\n",
-			name, public, quote(p.publishSubjects()), quote(subscribe))
+			name, public, quote(p.publishSubjects(service)), quote(subscribe))
 	}
 	return "users: [\n" + b.String() + "]\n"
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/replicas"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
@@ -26,6 +27,8 @@ import (
 const (
 	// pollInterval is how often a consumer looks for work that NATS has not announced.
 	pollInterval = time.Second
+	// maxPollStretch limits the factor by which a consumer with several replicas polls less often.
+	maxPollStretch = 4
 	// queryTimeout limits each of the consumer's own statements.
 	queryTimeout = 10 * time.Second
 	// defaultWorkers leaves most of a default pool to the rest of the service.
@@ -40,6 +43,8 @@ type Consumer struct {
 	DB *pgxpool.Pool
 	// Bus wakes the consumer when events are committed. If it is nil, the consumer only polls.
 	Bus *bus.Bus
+	// Replicas, if set, divides the communities, so that a commit wakes only one replica. It requires Bus.
+	Replicas *replicas.Set
 	// Log is required.
 	Log *slog.Logger
 	// Tracer, if set, continues the traces of sampled events.
@@ -93,14 +98,15 @@ func (c *Consumer) Run(ctx context.Context, ready func()) error {
 	return nil
 }
 
-// dispatcher reads batches and hands each to a goroutine. Only run's goroutine uses turns.
+// dispatcher reads batches and hands each to a goroutine. Only run's goroutine uses turns and foreign.
 type dispatcher struct {
 	*Consumer
 	turns    turns
-	woken    chan []int64  // communities that NATS has announced
-	finished chan outcome  // has room for every batch in progress
-	purges   chan []int64  // the purges that a poll found
-	workers  chan struct{} // limits the calls to Handle
+	foreign  map[tenant.ID]bool // other replicas' communities that were pending at the last poll
+	woken    chan []int64       // communities that NATS has announced
+	finished chan outcome       // has room for every batch in progress
+	purges   chan []int64       // the purges that a poll found
+	workers  chan struct{}      // limits the calls to Handle
 	running  sync.WaitGroup
 }
 
@@ -128,7 +134,7 @@ func (d *dispatcher) run(ctx context.Context) {
 		now := time.Now()
 		poll := !now.Before(nextPoll)
 		if poll {
-			nextPoll = now.Add(pollInterval)
+			nextPoll = now.Add(pollInterval * time.Duration(min(1+len(d.Replicas.Others()), maxPollStretch)))
 			d.turns.forgetIdle(now)
 		}
 		communities, next := d.turns.take(now, nextPoll)
@@ -152,7 +158,9 @@ func (d *dispatcher) receive(ctx context.Context, deadline time.Time) {
 		select {
 		case communities := <-d.woken:
 			for _, community := range communities {
-				d.turns.add(tenant.ID(community))
+				if d.Replicas.Owns(tenant.ID(community)) {
+					d.turns.add(tenant.ID(community))
+				}
 			}
 		case o := <-d.finished:
 			d.turns.finish(o, time.Now())
@@ -168,10 +176,8 @@ func (d *dispatcher) dispatch(ctx context.Context, communities []tenant.ID, poll
 	if err != nil {
 		d.logFailure(ctx, err)
 	}
-	for _, community := range w.pending {
-		if !d.turns.states[community].busy { // otherwise, the poll probably saw the batch in progress
-			d.turns.add(community)
-		}
+	if poll {
+		d.addPending(w.pending)
 	}
 	for _, community := range communities {
 		if b := w.batches[community]; b != nil {
@@ -188,6 +194,22 @@ func (d *dispatcher) dispatch(ctx context.Context, communities []tenant.ID, poll
 	}
 	if postgres.IsUnavailable(err) {
 		lifecycle.Sleep(ctx, pollInterval)
+	}
+}
+
+// addPending queues the communities that a poll found. It takes one from another replica only if the previous poll
+// found it too, because that replica then seems unable to work.
+func (d *dispatcher) addPending(pending []tenant.ID) {
+	overdue := d.foreign
+	d.foreign = map[tenant.ID]bool{}
+	for _, community := range pending {
+		switch {
+		case d.turns.states[community].busy: // the poll probably saw the batch in progress
+		case overdue[community] || d.Replicas.Owns(community):
+			d.turns.add(community)
+		default:
+			d.foreign[community] = true
+		}
 	}
 }
 

@@ -16,12 +16,15 @@ import (
 const (
 	defaultJobTimeout = 30 * time.Second
 	defaultJobRetry   = 5 * time.Second
+	// standbyIntervals is how rarely a job runs on standby. It must still run, because the replica that has
+	// the job may be unable to reach the database.
+	standbyIntervals = 30
 )
 
 // Step does a bounded amount of work and reports whether to run again immediately.
 type Step func(ctx context.Context) (more bool, err error)
 
-// Job is a maintenance task that runs at startup and then periodically. Every replica runs every job,
+// Job is a maintenance task that runs at startup and then periodically. Any replica may run any job,
 // so steps coordinate through the database.
 type Job struct {
 	// Name is unique within the service.
@@ -37,6 +40,11 @@ type Job struct {
 	Delay time.Duration
 	// Wake, if set, is called before each step. Its channel starts the next run early.
 	Wake func() <-chan struct{}
+	// Local marks a job that every replica needs for itself, such as one that sets a gauge.
+	Local bool
+	// Standby, if set, reports whether another replica has the job; see replicas.Set.Divide. This replica then
+	// runs it only at startup, when woken, after a failure, and every 30 intervals.
+	Standby func() bool
 }
 
 // RunJobs runs jobs concurrently until ctx is done. A step that fails, times out or panics is logged,
@@ -73,21 +81,34 @@ func (j Job) run(ctx context.Context, log *slog.Logger, failed func()) {
 			return err
 		})
 		cancel()
-		delay := j.Interval
 		if err != nil && ctx.Err() == nil {
 			failed()
 			log.LogAttrs(ctx, slog.LevelWarn, "maintenance job failed, retrying",
 				slog.String("job", j.Name), slog.Any("error", err))
-			delay = min(delay, cmp.Or(j.Retry, defaultJobRetry))
-		} else if more {
-			continue
-		}
-		select {
-		case <-time.After(delay):
-		case <-wake:
-		case <-ctx.Done():
+			sleepOrWake(ctx, min(j.Interval, cmp.Or(j.Retry, defaultJobRetry)), wake)
+		} else if !more {
+			j.awaitNextRun(ctx, wake)
 		}
 	}
+}
+
+func (j Job) awaitNextRun(ctx context.Context, wake <-chan struct{}) {
+	for range standbyIntervals {
+		if !sleepOrWake(ctx, j.Interval, wake) || j.Standby == nil || !j.Standby() {
+			return
+		}
+	}
+}
+
+// sleepOrWake reports whether d has passed before wake delivered or ctx was done.
+func sleepOrWake(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-wake:
+	case <-ctx.Done():
+	}
+	return false
 }
 
 // Once returns a step that calls fn once per run.

@@ -81,3 +81,20 @@ func TestRunJobs_SkipsDisabledJob(t *testing.T) {
 		require.Equal(t, map[string]int64{"test.a": 0}, runJobs(t, lifecycle.Job{Name: "a", Step: fail}))
 	})
 }
+
+func TestRunJobs_RunsRarelyOnStandby(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start := time.Now()
+		ctx, cancel := context.WithTimeout(t.Context(), 41500*time.Millisecond)
+		defer cancel()
+		var seconds []float64
+		lifecycle.RunJobs(ctx, "test", slog.New(slog.DiscardHandler), nil, lifecycle.Job{
+			Interval: time.Second, Standby: func() bool { return time.Since(start) < 40*time.Second },
+			Step: func(context.Context) (bool, error) {
+				seconds = append(seconds, time.Since(start).Seconds())
+				return false, nil
+			},
+		})
+		require.Equal(t, []float64{0, 30, 40, 41}, seconds)
+	})
+}

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/apiary-relay/apiary/pkg/commitlog"
+	"github.com/apiary-relay/apiary/pkg/replicas"
 	auditv1 "github.com/apiary-relay/apiary/proto/gen/apiary/audit/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/audit/internal/routes"
@@ -32,10 +33,13 @@ type Deps struct {
 	Log    *slog.Logger
 	Meter  metric.Meter
 	Tracer trace.Tracer
+	// Replicas divides the background work. If it is nil, this replica does all of it.
+	Replicas *replicas.Set
 }
 
 // Service is one replica. Its Handler serves the routes that the gateway proxies.
 type Service struct {
+	replicas *replicas.Set
 	auditv1.UnimplementedAuditServiceServer
 	http.Handler
 
@@ -57,7 +61,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create audit metrics: %w", err)
 	}
-	s := &Service{cfg: cfg, log: deps.Log, tracer: deps.Tracer, meter: deps.Meter, metrics: m}
+	s := &Service{replicas: deps.Replicas, cfg: cfg, log: deps.Log, tracer: deps.Tracer, meter: deps.Meter, metrics: m}
 	s.store = store.New(deps.DB, secret)
 	s.store.OnAppend = s.observeAppend
 	if s.Handler, err = routes.New(s.store, deps.Search, deps.Log, deps.Meter); err != nil {

@@ -35,6 +35,7 @@ func Describe(cfg *Config) boot.Descriptor {
 			return New(*cfg, Deps{
 				DB: database.Pool(env), Search: searchv1.NewSearchServiceClient(env.Peers["search"]),
 				Log: env.Log, Meter: env.Meter, Tracer: env.Tracer,
+				Replicas: env.Replicas,
 			})
 		},
 	}

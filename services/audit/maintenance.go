@@ -27,7 +27,7 @@ func (s *Service) runJobs(ctx context.Context) {
 	})
 }
 
-// maintain verifies every log and prunes the intact ones. A corrupt log is kept as evidence.
+// maintain verifies this replica's share of the logs and prunes the intact ones. A corrupt log is kept as evidence.
 func (s *Service) maintain(ctx context.Context) error {
 	communities, err := s.store.Communities(ctx)
 	if err != nil {
@@ -42,6 +42,9 @@ func (s *Service) maintain(ctx context.Context) error {
 		cutoff = time.Now().Add(-s.cfg.Retention)
 	}
 	for _, community := range communities {
+		if !s.replicas.Owns(community) {
+			continue
+		}
 		log, err := s.store.Verify(ctx, community, cutoff)
 		if err == nil && s.cfg.Retention > 0 {
 			err = s.store.Prune(ctx, log, cutoff)

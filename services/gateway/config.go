@@ -75,6 +75,8 @@ type Config struct {
 
 	PingInterval time.Duration `help:"Interval between WebSocket pings. 0 disables pings." default:"30s" min:"0" advanced:""`
 
+	RebalanceInterval time.Duration `help:"Interval at which a gateway with more than its share of the connections asks 1% of them to reconnect. Set it to 0 if gateways differ in size or share no load balancer." default:"2s" min:"0" advanced:""`
+
 	DrainWindow time.Duration `help:"Period over which client connections are closed at shutdown. Capped by --drain.timeout." default:"20s" min:"0" advanced:"" group:"Startup and shutdown"`
 
 	TotalSendQueueSize int64 `help:"Combined size of all send queues above which each is limited to 256 KiB instead of 8 MiB. 0 disables the limit." default:"1GiB" type:"size" min:"0" advanced:""`

@@ -46,6 +46,7 @@ func Describe(cfg *Config) boot.Descriptor {
 				Audit: env.Peers["audit"], Workflow: env.Peers["workflow"], Media: env.Peers["media"],
 				Control: env.Bus, Pairing: env.Bus, Gateways: env.Bus, Status: env.Status, Version: buildinfo.Read().Version,
 				Huddles: env.Bus, Log: env.Log, Meter: env.Meter, Tracer: env.Tracer, Draining: env.Unready,
+				Replicas: env.Replicas,
 			})
 		},
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/querymux"
 	"github.com/apiary-relay/apiary/pkg/quota/usage"
+	"github.com/apiary-relay/apiary/pkg/replicas"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	auditv1 "github.com/apiary-relay/apiary/proto/gen/apiary/audit/v1"
@@ -66,7 +67,7 @@ type Deps struct {
 	Huddles huddle.Bus
 	// Status receives the probe of the reverse proxy. It may be nil.
 	Status *clusterstatus.Reporter
-	// Gateways carries quota usage and load between gateways. If it is nil, this gateway acts as the only one.
+	// Gateways carries quota usage and admission notices. If it is nil, this gateway acts as the only one.
 	Gateways bus.Broadcaster
 	// Draining is closed when /_readiness must start to fail. It may be nil.
 	Draining <-chan struct{}
@@ -76,6 +77,8 @@ type Deps struct {
 	Log    *slog.Logger
 	Meter  metric.Meter
 	Tracer trace.Tracer
+	// Replicas has the other gateways' load. If it is nil, connections are not rebalanced.
+	Replicas *replicas.Set
 }
 
 func (d Deps) withDefaults() (Deps, error) {
@@ -97,6 +100,7 @@ func (d Deps) withDefaults() (Deps, error) {
 // Service is a gateway instance. To stop it gracefully, call Drain and then cancel the context
 // passed to Run.
 type Service struct {
+	replicas *replicas.Set
 	cfg      Config
 	log      *slog.Logger
 	metrics  *metrics.Metrics
@@ -140,7 +144,8 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	id := rand.Text()
 	presenceClient := ingestv1.NewPresenceServiceClient(deps.Ingest)
 	s := &Service{
-		cfg: cfg, log: deps.Log, metrics: m,
+		replicas: deps.Replicas,
+		cfg:      cfg, log: deps.Log, metrics: m,
 		search: searchv1.NewSearchServiceClient(deps.Search),
 		conns:  hub.NewConns(),
 		submit: submit.New(cfg.submit(id), deps.Ingest, log, m),
@@ -156,6 +161,9 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	s.gateways = deps.Gateways
 	if s.gate, err = admission.New(deps.Gateways, s.roster.Connected, deps.Meter); err != nil {
 		return nil, fmt.Errorf("create admission gate: %w", err)
+	}
+	if deps.Replicas != nil {
+		deps.Replicas.Load = s.load
 	}
 	if err := s.usage.RegisterMetrics(deps.Meter); err != nil {
 		return nil, fmt.Errorf("create gateway metrics: %w", err)
@@ -285,6 +293,7 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 	background.Go(func() { s.submit.Run(backgroundCtx) })
 	background.Go(func() { s.live.Run(backgroundCtx) })
 	background.Go(func() { s.usage.Run(backgroundCtx, s.gateways, s.log) })
+	background.Go(func() { s.rebalance(backgroundCtx) })
 	background.Go(func() { s.gate.Run(backgroundCtx, s.log) })
 	background.Go(func() { s.roster.Run(backgroundCtx) })
 	background.Go(func() { s.revalidator.Run(backgroundCtx) })

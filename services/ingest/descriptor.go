@@ -64,6 +64,7 @@ func Describe(cfg *Config) boot.Descriptor {
 			s, err := New(*cfg, Deps{
 				DB: database.Pool(env), Writable: database.Writable(env), Bus: env.Bus, Draining: env.Draining,
 				Status: env.Status, Log: env.Log, Meter: env.Meter, Tracer: env.Tracer,
+				Replicas: env.Replicas,
 			})
 			if err != nil {
 				return nil, err

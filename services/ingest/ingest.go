@@ -22,6 +22,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/replicas"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	importerv1 "github.com/apiary-relay/apiary/proto/gen/apiary/importer/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
@@ -86,10 +87,13 @@ type Deps struct {
 	// Now is the clock for validating submitted events. The default is time.Now. Deletions and
 	// reminders use the database's clock instead.
 	Now func() time.Time
+	// Replicas divides the background work. If it is nil, this replica does all of it.
+	Replicas *replicas.Set
 }
 
 // Service is the ingest service. It implements lifecycle.Service and lifecycle.Drainer.
 type Service struct {
+	replicas *replicas.Set
 	ingestv1.UnimplementedIngestServiceServer
 
 	cfg        Config
@@ -159,6 +163,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		return nil, fmt.Errorf("create metrics: %w", err)
 	}
 	s := &Service{
+		replicas:   deps.Replicas,
 		cfg:        cfg,
 		log:        deps.Log,
 		sampledLog: telemetry.Sampled(deps.Log, logSampleInterval),
@@ -270,7 +275,7 @@ func (s *Service) assemble(meter metric.Meter) {
 	s.group.Add("presence", s.presence)
 	s.group.Add("ephemerals", s.ephemerals, "presence")
 	s.group.Add("maintenance", lifecycle.Background(func(ctx context.Context) {
-		lifecycle.RunJobs(ctx, "ingest", s.sampledLog, meter, s.jobs()...)
+		lifecycle.RunJobs(ctx, "ingest", s.sampledLog, meter, s.replicas.Divide(s.jobs()...)...)
 	}), "ephemerals", "publisher")
 	s.group.Add("leases", s.login, "publisher")
 	s.group.Add("verifier", s.verifier)

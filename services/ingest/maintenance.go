@@ -43,20 +43,20 @@ func (s *Service) jobs() []lifecycle.Job {
 	return []lifecycle.Job{
 		{
 			Name: "presence-bucket", Interval: 30 * time.Second, Retry: time.Second, Wake: s.bus.Changed,
-			Step: s.ensureBucket,
+			Step: s.ensureBucket, Local: true,
 		},
 		{Name: "postgres-settings", Interval: time.Hour, Step: s.checkDurability},
-		{Name: "relay-key", Interval: 10 * time.Second, Step: lifecycle.WhileFull(channelPage, s.syncRelayKey)},
-		{Name: "escrow-secret", Interval: time.Hour, Step: lifecycle.UntilEmpty(expiryPage, s.people.Reseal)},
+		{Name: "relay-key", Local: true, Interval: 10 * time.Second, Step: lifecycle.WhileFull(channelPage, s.syncRelayKey)},
+		{Name: "escrow-secret", Local: true, Interval: time.Hour, Step: lifecycle.UntilEmpty(expiryPage, s.people.Reseal)},
 		{Name: "channel-tags", Interval: time.Hour, Step: lifecycle.WhileFull(rowPage, s.store.IndexChannelTags)},
 		{Name: "retention", Interval: time.Minute, Timeout: retention.Lease, Step: s.applyRetention},
-		{Name: "storage-quotas", Interval: 5 * time.Second, Step: s.storage.Step},
+		{Name: "storage-quotas", Local: true, Interval: 5 * time.Second, Step: s.storage.Step},
 		{Name: "names", Interval: 10 * time.Minute, Step: lifecycle.WhileFull(rowPage, s.names.Backfill)},
-		{Name: "legal-holds", Interval: time.Minute, Step: lifecycle.Sequence(
+		{Name: "legal-holds", Local: true, Interval: time.Minute, Step: lifecycle.Sequence(
 			s.countHolds,
 			lifecycle.WhileFull(rowPage, s.olderThan(retention.HoldGrace, s.releaseHeldEvents)),
 		)},
-		{Name: "age-metrics", Interval: time.Minute, Step: lifecycle.Sequence(
+		{Name: "age-metrics", Local: true, Interval: time.Minute, Step: lifecycle.Sequence(
 			sample(s.metrics.backupAge, s.store.BackupAge),
 			sample(s.metrics.sweepLag, s.retention.Lag),
 		)},
@@ -69,7 +69,7 @@ func (s *Service) jobs() []lifecycle.Job {
 			Step: lifecycle.WhileFull(reminderPage, s.olderThan(0, s.publishReminders)),
 		},
 		{Name: "agent-turns", Interval: 5 * time.Second, Wake: s.agents.Due.Fired, Step: s.agents.Work},
-		{Name: "agent-claims", Interval: time.Second, Step: lifecycle.Once(s.agents.WakeClaims)},
+		{Name: "agent-claims", Local: true, Interval: time.Second, Step: lifecycle.Once(s.agents.WakeClaims)},
 		{Name: "attestations", Interval: time.Second, Step: lifecycle.WhileFull(rowPage, s.members.ExpireAttestations)},
 		{
 			Name: "moderation-log", Interval: time.Hour,
@@ -110,7 +110,7 @@ func (s *Service) jobs() []lifecycle.Job {
 			lifecycle.WhileFull(rowPage, s.olderThan(agents.Retention, s.agents.Prune)),
 			lifecycle.WhileFull(rowPage, s.moderation.ExpireBans),
 		)},
-		{Name: "commit-log", Interval: 5 * time.Second, Step: lifecycle.Sequence(
+		{Name: "commit-log", Local: true, Interval: 5 * time.Second, Step: lifecycle.Sequence(
 			lifecycle.WhileFull(rowPage, s.trimLog),
 			s.updateLogMetrics,
 		)},

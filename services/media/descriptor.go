@@ -32,6 +32,7 @@ func Describe(cfg *Config) boot.Descriptor {
 				DB: database.Pool(env), Agents: ingestv1.NewAgentServiceClient(env.Peers["ingest"]),
 				Relay:    ingestv1.NewRelayServiceClient(env.Peers["ingest"]),
 				Writable: database.Writable(env), DataDir: env.DataDir, Log: env.Log, Meter: env.Meter,
+				Replicas: env.Replicas,
 			})
 			if err != nil {
 				return nil, err

@@ -23,6 +23,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/objstore"
+	"github.com/apiary-relay/apiary/pkg/replicas"
 	importerv1 "github.com/apiary-relay/apiary/proto/gen/apiary/importer/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/media/internal/catalog"
@@ -52,10 +53,13 @@ type Deps struct {
 	DataDir string
 	Log     *slog.Logger
 	Meter   metric.Meter
+	// Replicas divides the background work. If it is nil, this replica does all of it.
+	Replicas *replicas.Set
 }
 
 // Service is one replica of the media service.
 type Service struct {
+	replicas *replicas.Set
 	// Handler serves the requests that the gateway forwards.
 	http.Handler
 
@@ -85,7 +89,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create upload spool: %w; set --data to a writable directory", err)
 	}
-	s := &Service{log: deps.Log, meter: deps.Meter, dataDir: deps.DataDir, gitTimeout: cfg.Git.Timeout}
+	s := &Service{replicas: deps.Replicas, log: deps.Log, meter: deps.Meter, dataDir: deps.DataDir, gitTimeout: cfg.Git.Timeout}
 	s.catalog = &catalog.Catalog{
 		DB: deps.DB, Writable: deps.Writable, Objects: objects,
 		KeyQuota: cfg.KeyQuota, CommunityQuota: cfg.CommunityQuota, MaxRepositorySize: cfg.Git.MaxRepoSize,
@@ -138,13 +142,15 @@ func (s *Service) jobs() []lifecycle.Job {
 	job := func(name string, timeout time.Duration, step lifecycle.Step) lifecycle.Job {
 		return lifecycle.Job{Name: name, Interval: jobInterval, Retry: jobInterval, Timeout: timeout, Step: redacted(step)}
 	}
-	return []lifecycle.Job{
-		job("disk", jobTimeout, lifecycle.Once(s.watchDisk)),
-		job("totals", jobTimeout, lifecycle.Once(s.recordTotals)),
+	shared := s.replicas.Divide(
 		job("garbage", jobTimeout, s.collect),
 		job("deleted-repositories", jobTimeout, lifecycle.Once(s.catalog.DeleteOrphans)),
+	)
+	return append(shared,
+		job("disk", jobTimeout, lifecycle.Once(s.watchDisk)),
+		job("totals", jobTimeout, lifecycle.Once(s.recordTotals)),
 		job("repack", s.gitTimeout+jobTimeout, s.git.Maintain),
-	}
+	)
 }
 
 // redacted keeps the hashes in step's errors out of the log.

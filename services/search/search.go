@@ -20,6 +20,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/querymux"
+	"github.com/apiary-relay/apiary/pkg/replicas"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
@@ -48,6 +49,8 @@ type Deps struct {
 	Meter metric.Meter
 	// Now is the clock for event expiration. It defaults to time.Now.
 	Now func() time.Time
+	// Replicas divides the background work. If it is nil, this replica does all of it.
+	Replicas *replicas.Set
 }
 
 // Service implements the search gRPC services. Call Register and then Run.
@@ -99,7 +102,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	}
 	var ix *index.Index
 	if deps.Bus != nil {
-		if ix, err = index.New(deps.DB, deps.Bus, st, deps.Log, deps.Meter); err != nil {
+		if ix, err = index.New(deps.DB, deps.Bus, deps.Replicas, st, deps.Log, deps.Meter); err != nil {
 			return nil, fmt.Errorf("create indexer: %w", err)
 		}
 	}

@@ -97,15 +97,17 @@ func newService(cfg Config, env *boot.Env) (lifecycle.Service, error) {
 	}))
 	group.Add("jobs", eng)
 	group.Add("maintenance", lifecycle.Background(func(ctx context.Context) {
-		lifecycle.RunJobs(ctx, "workflow", env.Log, env.Meter,
-			lifecycle.Job{Name: "schedules", Interval: engine.TickInterval, Step: lifecycle.Once(eng.Tick)},
+		jobs := env.Replicas.Divide(
+			// Tick does nothing except on River's leader.
+			lifecycle.Job{Name: "schedules", Local: true, Interval: engine.TickInterval, Step: lifecycle.Once(eng.Tick)},
 			pruneJob("old-runs", eng.Prune),
 			pruneJob("old-webhook-requests", webhooks.Prune),
 			pruneJob("old-notifications", notifier.Prune),
 		)
+		lifecycle.RunJobs(ctx, "workflow", env.Log, env.Meter, jobs...)
 	}))
 	group.Add("triggers", &commitlog.Consumer{
-		Name: "workflow", DB: db, Bus: env.Bus, Log: env.Log, Tracer: env.Tracer, Linger: linger,
+		Name: "workflow", DB: db, Bus: env.Bus, Replicas: env.Replicas, Log: env.Log, Tracer: env.Tracer, Linger: linger,
 		Kinds: engine.EventKinds(), Handle: eng.HandleEvents, Purge: purgeAll(webhooks.Purge, notifier.Purge, eng.Purge),
 	})
 	handler, err := routes.New(eng, webhooks, notifier, env.Log, env.Meter)

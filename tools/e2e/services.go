@@ -52,6 +52,8 @@ func testConfig() apiary.Config {
 	cfg.Gateway.AccessLogInterval = time.Second
 	// A socket answers pings only while its test reads from it.
 	cfg.Gateway.PingInterval = 0
+	// Tests choose their gateways.
+	cfg.Gateway.RebalanceInterval = 0
 	cfg.Ingest.PresenceTTL = presenceTTL
 	cfg.Ingest.CommitTimeout = slowTimeout
 	cfg.Gateway.SubmitTimeout = slowTimeout + 5*time.Second

@@ -21,6 +21,7 @@ const (
 	controlPrefix   = "apiary.v1.control."
 	huddlePrefix    = "apiary.v1.huddle."
 	pairingPrefix   = "apiary.v1.pair."
+	replicasPrefix  = "apiary.v1.replicas."
 	statusPrefix    = "apiary.v1.status."
 )
 
@@ -85,6 +86,9 @@ func HuddleRoster(room string) string { return huddlePrefix + room + ".roster" }
 func Pairing(community tenant.ID, recipient [32]byte) string {
 	return pairingPrefix + community.String() + "." + hex.EncodeToString(recipient[:])
 }
+
+// Replicas returns the subject on which a service's replicas report to each other.
+func Replicas(service string) string { return replicasPrefix + service }
 
 // StatusRequest returns the subject for a status request to all replicas. id is a random token.
 func StatusRequest(id string) string { return statusPrefix + id }

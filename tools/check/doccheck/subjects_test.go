@@ -25,6 +25,7 @@ var subjectNames = map[string]string{
 	"Inbox":          subject.Inbox("<service>"),
 	"Committed":      subject.Committed,
 	"Admission":      subject.Admission,
+	"Replicas":       subject.Replicas("<service>"),
 	"Usage":          subject.Usage,
 	"Pairing":        "apiary.v1.pair.<community>.<pubkey>",
 	"BucketPresence": subject.BucketPresence,

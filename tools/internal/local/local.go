@@ -112,13 +112,22 @@ func (c *Cluster) prepare(ctx context.Context) (err error) {
 		Bin: c.cfg.Bin, NATSServer: c.cfg.NATSServer, Data: c.dir.Path(),
 		Replicas: c.cfg.Replicas, SpareFanouts: c.cfg.SpareFanouts,
 		Port: c.cfg.Port, DatabaseURL: database, PrivateDatabase: c.cfg.DatabaseURL == "", NATSCluster: c.cfg.HA,
-		Environment: append(os.Environ(), c.cfg.Environment...), Via: c.cfg.Via,
+		Environment: c.environment(), Via: c.cfg.Via,
 	})
 	c.Plan = plan
 	if err == nil && c.cfg.HA {
 		err = c.planPooler()
 	}
 	return err
+}
+
+// environment returns the environment of every process.
+func (c *Cluster) environment() []string {
+	env := os.Environ()
+	if c.cfg.Port == 0 { // without a load balancer, clients choose their gateways
+		env = append(env, "APIARY_GATEWAY_REBALANCE_INTERVAL=0")
+	}
+	return append(env, c.cfg.Environment...)
 }
 
 // resetLogs creates the log directory and removes the logs of the previous run.

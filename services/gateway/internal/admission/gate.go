@@ -98,6 +98,13 @@ func (g *Gate) Waiting() int {
 	return len(g.tickets)
 }
 
+// Saturated reports whether some newcomers wait, or might have to.
+func (g *Gate) Saturated() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return len(g.tickets) > 0 || g.line.load >= busyPerAddress
+}
+
 // Busy counts c as busy until done is called. It does not block.
 func (g *Gate) Busy(c Client) (done func()) {
 	g.mu.Lock()

@@ -11,7 +11,7 @@ import (
 
 // notice is the payload of subject.Admission. A load balancer can send a user's socket and HTTP requests to
 // different gateways, and the user must not wait at each. Gateways send notices only about users who
-// wait. A notice grants no access.
+// wait or move. A notice grants no access.
 type notice struct {
 	User
 	Type string `json:"type"`
@@ -23,8 +23,8 @@ const (
 	noticeWanted = "wanted"
 	// noticeConnected says that the user has one, and admits their reads.
 	noticeConnected = "connected"
-	// noticeReading says that the user's reads have had their turn, and also admits one login.
-	noticeReading = "reading"
+	// noticeExpected also admits one login. The user's reads have had their turn, or their socket is being moved.
+	noticeExpected = "expected"
 )
 
 // Run handles other gateways' notices until ctx is done or the subscription fails.
@@ -53,7 +53,7 @@ func (g *Gate) apply(n notice) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.allow(purpose{User: n.User})
-	if n.Type == noticeReading {
+	if n.Type == noticeExpected {
 		g.allow(purpose{User: n.User, login: true})
 	}
 }
@@ -65,9 +65,12 @@ func (g *Gate) ask(ctx context.Context, u User) {
 	}
 }
 
+// Expect lets u's next login pass on any gateway, because this one is about to close u's socket.
+func (g *Gate) Expect(ctx context.Context, u User) { g.announce(ctx, purpose{User: u}) }
+
 // announce admits the rest of a user's start on all gateways, including this one, after p has had its turn.
 func (g *Gate) announce(ctx context.Context, p purpose) {
-	n := notice{p.User, noticeReading}
+	n := notice{p.User, noticeExpected}
 	if p.login {
 		n.Type = noticeConnected
 	}

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/replicas"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
-	"github.com/apiary-relay/apiary/services/gateway/internal/placement"
 )
 
 const (
@@ -118,7 +118,7 @@ func (lv *Live) preferredLink(r *Registration, avoid *link) *link {
 	c := r.community
 	if c.ranked == nil {
 		c.ranked = lv.candidates()
-		slices.SortFunc(c.ranked, func(a, b *link) int { return placement.Compare(r.spec.Community, a.name, b.name) })
+		slices.SortFunc(c.ranked, func(a, b *link) int { return replicas.Compare(r.spec.Community, a.name, b.name) })
 	}
 	for i := range c.ranked {
 		first := int(r.spec.Connection % uint64(min(c.width, len(c.ranked))))

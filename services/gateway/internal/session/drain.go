@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/coder/websocket"
+
+	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 )
 
 // requestTracker counts in-flight requests so that a graceful close can wait for their responses.
@@ -54,6 +56,24 @@ func (t *requestTracker) close() <-chan struct{} {
 		}
 	}
 	return t.idle
+}
+
+// isIdle reports whether the connection is open and has no request in flight.
+func (t *requestTracker) isIdle() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.count == 0 && !t.closed
+}
+
+// Move asks the client to reconnect, with status 1012, so that it may reach a lighter gateway. It does so only for
+// an idle connection with access that was opened before the given time, and reports whether it did.
+func (s *Session) Move(openedBefore time.Time) bool {
+	if !s.opened.Before(openedBefore) || s.requestPrincipal() == nil || !s.inFlight.isIdle() {
+		return false
+	}
+	s.srv.Gate.Expect(s.ctx, s.admissionClient(s.sender(s.Principal()).Key).User)
+	s.closeGracefully(DrainTimeout, websocket.StatusServiceRestart, "rebalancing", metrics.OutcomeRebalanced)
+	return true
 }
 
 // DrainTimeout is how long a closing connection waits for its in-flight requests. It must be

@@ -34,6 +34,7 @@ type Session struct {
 	conn           *conn.Conn
 	ctx            context.Context // canceled when the connection closes
 	id             uint64
+	opened         time.Time
 	community      *authz.Community
 	hosts          atomic.Pointer[[]string] // hosts that an AUTH event may name
 	client         *ratelimit.Client
@@ -66,6 +67,7 @@ func (srv *Server) Start(
 ) {
 	s := &Session{
 		srv: srv, conn: c, ctx: c.Context(), id: srv.lastID.Add(1), community: community, client: client,
+		opened:  time.Now(),
 		queries: semaphore.NewWeighted(srv.cfg.MaxQueriesPerConn),
 		subs:    make(map[string]*subscription),
 	}

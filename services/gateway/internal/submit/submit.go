@@ -9,11 +9,11 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/replicas"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
-	"github.com/apiary-relay/apiary/services/gateway/internal/placement"
 )
 
 // Config configures a Submitter.
@@ -121,7 +121,7 @@ func (s *Submitter) Submit(sub Submission) {
 func (s *Submitter) dispatchLocked(j *job) bool {
 	if len(s.streams) > 0 {
 		community := tenant.ID(j.Event.GetCommunity())
-		slices.MinFunc(s.streams, func(a, b *stream) int { return placement.Compare(community, a.name, b.name) }).enqueue(j)
+		slices.MinFunc(s.streams, func(a, b *stream) int { return replicas.Compare(community, a.name, b.name) }).enqueue(j)
 		return true
 	}
 	if s.stopped {

@@ -20,6 +20,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/replicas"
 	"github.com/apiary-relay/apiary/services/search/internal/fulltext"
 	"github.com/apiary-relay/apiary/services/search/internal/store"
 )
@@ -46,7 +47,9 @@ type Index struct {
 }
 
 // New returns an Index. db must be the pool that s uses. b may be nil; see commitlog.Consumer.
-func New(db *pgxpool.Pool, b *bus.Bus, s *store.Store, log *slog.Logger, meter metric.Meter) (*Index, error) {
+func New(
+	db *pgxpool.Pool, b *bus.Bus, set *replicas.Set, s *store.Store, log *slog.Logger, meter metric.Meter,
+) (*Index, error) {
 	added, err := meter.Int64Counter("apiary_search_indexed_documents",
 		metric.WithDescription("Documents submitted to the full-text index."))
 	if err != nil {
@@ -59,7 +62,7 @@ func New(db *pgxpool.Pool, b *bus.Bus, s *store.Store, log *slog.Logger, meter m
 	}
 	x := &Index{store: s, log: log, meter: meter, added: added, removed: removed}
 	x.consumer = &commitlog.Consumer{
-		Name: "search", DB: db, Bus: b, Log: log, Linger: linger,
+		Name: "search", DB: db, Bus: b, Replicas: set, Log: log, Linger: linger,
 		Kinds: append(fulltext.Kinds(), nostr.KindMessageEdit), Handle: x.handle, Purge: x.purge,
 	}
 	return x, nil
@@ -70,8 +73,8 @@ func (x *Index) Run(ctx context.Context, ready func()) error {
 	var loop sync.WaitGroup
 	defer loop.Wait()
 	loop.Go(func() {
-		lifecycle.RunJobs(ctx, "search", x.log, x.meter,
-			lifecycle.Job{Name: "index", Interval: pollInterval, Step: x.maintain})
+		jobs := x.consumer.Replicas.Divide(lifecycle.Job{Name: "index", Interval: pollInterval, Step: x.maintain})
+		lifecycle.RunJobs(ctx, "search", x.log, x.meter, jobs...)
 	})
 	return x.consumer.Run(ctx, ready)
 }

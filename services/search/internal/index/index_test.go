@@ -42,7 +42,7 @@ func readOnly(t *testing.T) *pgxpool.Pool {
 func newIndex(t *testing.T) (*Index, *fixture.DB) {
 	t.Helper()
 	pool := readOnly(t)
-	x, err := New(pool, nil, store.New(pool, waitTimeout, waitTimeout, nil), slog.New(slog.DiscardHandler),
+	x, err := New(pool, nil, nil, store.New(pool, waitTimeout, waitTimeout, nil), slog.New(slog.DiscardHandler),
 		noop.NewMeterProvider().Meter(""))
 	require.NoError(t, err)
 	return x, fixture.New(t.Context(), pgtest.New(t))

@@ -1,8 +1,4 @@
-// Package placement chooses the replicas that serve a community, by rendezvous hashing.
-//
-// Gateways agree on the choice without coordination. Any replica can serve any community, so
-// gateways that see different sets of replicas lose only efficiency.
-package placement
+package replicas
 
 import (
 	"cmp"
@@ -14,7 +10,8 @@ import (
 )
 
 // Compare orders two replicas, given by name, for a community. It returns a negative number if a is
-// preferred. Removing a replica moves only the communities that preferred it.
+// preferred. Removing a replica moves only the communities that preferred it (rendezvous hashing), and
+// processes agree on the order without coordination.
 func Compare(community tenant.ID, a, b string) int {
 	return cmp.Or(cmp.Compare(score(community, b), score(community, a)), cmp.Compare(a, b))
 }

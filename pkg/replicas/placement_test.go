@@ -1,4 +1,4 @@
-package placement_test
+package replicas_test
 
 import (
 	"slices"
@@ -6,12 +6,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/replicas"
 	"github.com/apiary-relay/apiary/pkg/tenant"
-	"github.com/apiary-relay/apiary/services/gateway/internal/placement"
 )
 
 func preferred(community tenant.ID, names ...string) string {
-	return slices.MinFunc(names, func(a, b string) int { return placement.Compare(community, a, b) })
+	return slices.MinFunc(names, func(a, b string) int { return replicas.Compare(community, a, b) })
 }
 
 func TestCompare_BalancesCommunities(t *testing.T) {
