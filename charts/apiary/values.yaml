@@ -138,7 +138,7 @@ defaults:
     # -- Liveness probe timing. The probe does not check dependencies.
     liveness: {periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
     # -- Readiness probe timing. A pod is ready from the end of startup until it drains.
-    readiness: {periodSeconds: 3, timeoutSeconds: 3, failureThreshold: 2}
+    readiness: {periodSeconds: 3, timeoutSeconds: 3, failureThreshold: 5}
   topologySpread:
     # -- Spread pods across zones and nodes.
     enabled: true

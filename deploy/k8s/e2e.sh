@@ -42,10 +42,16 @@ await() {
 	done
 }
 pods() { k get pods -l "app.kubernetes.io/component in ($1)" "${@:2}"; }
-# fanouts N succeeds if there are exactly N fanout pods and all are ready.
-fanouts() {
-	[ "$(pods fanout -o name | wc -l)" -eq "$1" ] &&
-		[ "$(k get deployment apiary-fanout -o 'jsonpath={.status.readyReplicas}')" = "$1" ]
+# replicas SERVICE N succeeds if the service has exactly N pods and all are ready.
+replicas() {
+	[ "$(pods "$1" -o name | wc -l)" -eq "$2" ] &&
+		[ "$(k get deployment "apiary-$1" -o 'jsonpath={.status.readyReplicas}')" = "$2" ]
+}
+# balanced succeeds if four gateways hold the 300 sockets, and none has over 35% of the connections.
+balanced() {
+	operator status >"$work/status.log" &&
+		awk '$1 == "gateway" {n++; sum += $5; if ($5 > max) max = $5}
+			END {exit !(n == 4 && sum >= 300 && max <= 0.35 * sum)}' "$work/status.log"
 }
 connected() {
 	kill -0 "$load" 2>/dev/null || fail "the clients exited"
@@ -120,9 +126,9 @@ step "connect 300 sockets and wait for the autoscaler to add fanout pods"
 GOOS=linux GOARCH=$(k exec clients -- dpkg --print-architecture) CGO_ENABLED=${CGO_ENABLED:-0} \
 	go build -o "$work/chaos" ./tools/chaos
 k exec -i clients -- sh -c 'cat >/tmp/chaos && chmod +x /tmp/chaos' <"$work/chaos"
-await fanouts 1
+await replicas fanout 1
 k exec clients -- sh -c 'echo $$ >/tmp/pid; exec /tmp/chaos watch --url ws://chat.example \
-	--connect apiary-gateway:80 --subscribers 300 --private 2 --mixed --seconds 1800' >"$work/load.log" 2>&1 &
+	--connect apiary-gateway:80 --subscribers 300 --private 2 --mixed --seconds 2400' >"$work/load.log" 2>&1 &
 load=$!
 await connected
 if [ -n "$(k get hpa apiary-fanout -o 'jsonpath={.spec.metrics[*].resource.name}')" ]; then
@@ -130,9 +136,23 @@ if [ -n "$(k get hpa apiary-fanout -o 'jsonpath={.spec.metrics[*].resource.name}
 	release+=(--set fanout.autoscaling.targetCPU=2)
 	helm upgrade "${release[@]}" >/dev/null
 fi
-await fanouts 3
+await replicas fanout 3
 k get hpa
 await operator status
+
+step "go from two gateways to four, and wait for the connections to follow"
+await replicas gateway 2
+gateways=$(pods gateway -o name)
+helm upgrade "${release[@]}" --set gateway.autoscaling.minReplicas=4,gateway.autoscaling.maxReplicas=4 >/dev/null
+await replicas gateway 4
+scaled=$SECONDS
+await balanced
+echo "balanced after $((SECONDS - scaled)) s"
+grep -E '^(SERVICE|gateway)' "$work/status.log"
+# shellcheck disable=SC2086 # one argument per pod
+k get $gateways >/dev/null || fail "the connections moved because a gateway was replaced"
+helm upgrade "${release[@]}" >/dev/null
+await replicas gateway 2
 
 step "upgrade all seven services"
 services=gateway,ingest,fanout,search,audit,workflow,media
@@ -146,7 +166,7 @@ k wait --for=delete --timeout=5m $old >/dev/null
 step "raise the target and wait for the autoscaler to remove fanout pods"
 metrics=$(k get hpa apiary-fanout -o 'jsonpath={.spec.metrics}' | sed -E 's/"average(Value|Utilization)":"?[0-9]+/&00/g')
 k patch hpa apiary-fanout --type merge --patch "{\"spec\":{\"metrics\":$metrics}}"
-await fanouts 1
+await replicas fanout 1
 
 step verify
 selftest

@@ -45,6 +45,8 @@ sed "s/OWNER_PUBKEY/$(printf 'a%.0s' {1..64})/; s/AGE_RECIPIENT/age1example/" "$
 
 render -f "$example" -f "$chart/examples/cell-a.yaml" >"$work/cell.yaml"
 conforms "cell" "$work/cell.yaml"
+render -f "$example" -f "$chart/examples/autoscaling.yaml" >"$work/autoscaling.yaml"
+conforms "autoscaling" "$work/autoscaling.yaml"
 
 # Examples and edge cases that must render valid resources.
 for values in "$chart"/testdata/valid/*.yaml "$example"; do

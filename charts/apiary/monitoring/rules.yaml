@@ -191,6 +191,14 @@ groups:
         annotations:
           summary: "Expired history is not being deleted."
           runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiaryretentionfailing
+      # The reconnects after a gateway's crash can take a few minutes, and need no operator.
+      - alert: ApiaryOverloaded
+        expr: sum by (relay) (rate(apiary_gateway_admission_refusals_total{relay!=""}[2m])) > 0.1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Gateways are turning new clients away because reads are at capacity."
+          runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiaryoverloaded
       - alert: ApiaryConnectionLimitReached
         expr: sum by (relay) (rate(apiary_gateway_upgrades_total{relay!="", outcome="connection_limit"}[5m])) > 0
         for: 10m

@@ -20,6 +20,22 @@ tests:
       - expr: *firing
         eval_time: 30m
         exp_samples: []
+  - name: a short reconnect storm, and then a lasting overload
+    interval: 1m
+    input_series:
+      - {series: 'up{relay="r", job="gateway"}', values: 1x60}
+      - {series: 'apiary_gateway_admission_refusals_total{relay="r"}', values: 0 3000 6000x18 6600+600x9 12000x20}
+    promql_expr_test:
+      - expr: max_over_time(ALERTS{alertstate="firing"}[20m])
+        eval_time: 20m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 28m
+        exp_samples:
+          - {labels: '{alertname="ApiaryOverloaded"}', value: 1}
+      - expr: *firing
+        eval_time: 35m
+        exp_samples: []
   - name: outage and recovery
     interval: 1m
     input_series:

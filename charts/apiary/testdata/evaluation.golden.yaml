@@ -1507,7 +1507,7 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 2
+            failureThreshold: 5
             periodSeconds: 3
             timeoutSeconds: 3
           lifecycle:
@@ -1618,7 +1618,7 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 2
+            failureThreshold: 5
             periodSeconds: 3
             timeoutSeconds: 3
           lifecycle:
@@ -1731,7 +1731,7 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 2
+            failureThreshold: 5
             periodSeconds: 3
             timeoutSeconds: 3
           lifecycle:
@@ -1846,7 +1846,7 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 2
+            failureThreshold: 5
             periodSeconds: 3
             timeoutSeconds: 3
           lifecycle:
@@ -1958,7 +1958,7 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 2
+            failureThreshold: 5
             periodSeconds: 3
             timeoutSeconds: 3
           lifecycle:
@@ -2078,7 +2078,7 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 2
+            failureThreshold: 5
             periodSeconds: 3
             timeoutSeconds: 3
           lifecycle:
@@ -2191,7 +2191,7 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 2
+            failureThreshold: 5
             periodSeconds: 3
             timeoutSeconds: 3
           lifecycle:

@@ -603,7 +603,7 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 2
+            failureThreshold: 5
             periodSeconds: 3
             timeoutSeconds: 3
           lifecycle:
@@ -714,7 +714,7 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 2
+            failureThreshold: 5
             periodSeconds: 3
             timeoutSeconds: 3
           lifecycle:
@@ -825,7 +825,7 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 2
+            failureThreshold: 5
             periodSeconds: 3
             timeoutSeconds: 3
           lifecycle:
@@ -938,7 +938,7 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 2
+            failureThreshold: 5
             periodSeconds: 3
             timeoutSeconds: 3
           lifecycle:
@@ -1050,7 +1050,7 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 2
+            failureThreshold: 5
             periodSeconds: 3
             timeoutSeconds: 3
           lifecycle:
@@ -1170,7 +1170,7 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 2
+            failureThreshold: 5
             periodSeconds: 3
             timeoutSeconds: 3
           lifecycle:
@@ -1283,7 +1283,7 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 2
+            failureThreshold: 5
             periodSeconds: 3
             timeoutSeconds: 3
           lifecycle:

@@ -1515,7 +1515,7 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 2
+            failureThreshold: 5
             periodSeconds: 3
             timeoutSeconds: 3
           lifecycle:
@@ -1662,7 +1662,7 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 2
+            failureThreshold: 5
             periodSeconds: 3
             timeoutSeconds: 3
           lifecycle:
@@ -1806,7 +1806,7 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 2
+            failureThreshold: 5
             periodSeconds: 3
             timeoutSeconds: 3
           lifecycle:
@@ -1954,7 +1954,7 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 2
+            failureThreshold: 5
             periodSeconds: 3
             timeoutSeconds: 3
           lifecycle:
@@ -2106,7 +2106,7 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 2
+            failureThreshold: 5
             periodSeconds: 3
             timeoutSeconds: 3
           lifecycle:
@@ -2262,7 +2262,7 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 2
+            failureThreshold: 5
             periodSeconds: 3
             timeoutSeconds: 3
           lifecycle:
@@ -2419,7 +2419,7 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 2
+            failureThreshold: 5
             periodSeconds: 3
             timeoutSeconds: 3
           lifecycle:

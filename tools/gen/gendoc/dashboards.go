@@ -19,7 +19,7 @@ const gridWidth = 24
 
 var datasource = object{"type": "prometheus", "uid": "${datasource}"}
 
-// panel is an entry in dashboards.yaml. It has one of Expr, Rate and Quantiles.
+// panel is an entry in dashboards.yaml. It has one of Expr, Rate, Quantiles and Row.
 type panel struct {
 	Title, Help string
 	Expr        string // PromQL
@@ -28,6 +28,7 @@ type panel struct {
 	By          string // labels that name each series, separated by ", "
 	Unit        string // Grafana unit ID
 	Stat        bool   // show the current value instead of a chart
+	Row         bool   // a heading for the following panels; the line before it must be full
 }
 
 // dashboards returns the Grafana dashboards by their path in the chart.
@@ -71,6 +72,12 @@ func layOut(panels []panel) (result []object) {
 	y := 0
 	for i := range panels {
 		p := &panels[i]
+		if p.Row {
+			position := object{"x": 0, "y": y, "w": gridWidth, "h": 1}
+			result = append(result, object{"id": i + 1, "type": "row", "title": p.Title, "gridPos": position})
+			y++
+			continue
+		}
 		kind := "timeseries"
 		width := gridWidth / 3
 		height := 8

@@ -20,6 +20,30 @@ overview:
     - {title: Write latency, quantiles: apiary_gateway_event_duration_seconds}
     - {title: Delivery latency, quantiles: apiary_fanout_commit_to_delivery_seconds}
     - {title: Read latency, quantiles: apiary_gateway_req_duration_seconds}
+    - {title: What to scale, row: true}
+    - title: Newcomers waiting
+      help: A lasting line means overload. The other panels of this row show where.
+      expr: "sum(apiary_gateway_admission_waiting{})"
+    - {title: Newcomers refused, rate: apiary_gateway_admission_refusals_total}
+    - title: CPU use of the busiest replica
+      help: Share of the cores that the process may use. Add replicas of a service that is near 100%.
+      expr: "max by (job) (rate(process_cpu_seconds_total{}[]) / go_sched_gomaxprocs_threads{})"
+      by: job
+      unit: percentunit
+    - title: Wait for a CPU
+      help: p99 of the time that goroutines wait to run. Above 10 ms, the service needs replicas, or its node is full.
+      quantiles: go_sched_latencies_seconds
+      by: job
+    - title: Queued requests by pool
+      help: Each pool is named after its service. Gateway pools also fill when search or Postgres is slow.
+      expr: "topk(5, sum by (pool) (rate(apiary_pool_wait_seconds_sum{}[])))"
+      by: pool
+    - title: Share of Postgres connections in use
+      help: If this is high while the service has CPU to spare, check the load of Postgres before you add replicas.
+      expr: "sum by (job) (pgxpool_acquired_connections{}) / sum by (job) (pgxpool_max_connections{})"
+      by: job
+      unit: percentunit
+    - {title: Resources and limits, row: true}
     - {title: CPU cores, rate: process_cpu_seconds_total, by: job, unit: short}
     - {title: Memory of the largest replica, expr: "max by (job) (process_resident_memory_bytes{})", by: job, unit: bytes}
     - {title: Replicas by version, expr: "count by (service_version) (target_info{})", by: service_version}

@@ -1,0 +1,23 @@
+# Apply on top of apiary-values.yaml. Each service scales on its CPU use, and on the gauges below. The gauges need
+# keda.enabled or prometheus-adapter.yaml.
+gateway:
+  autoscaling:
+    enabled: true
+    targetGauges:
+      apiary_gateway_connections: 5000
+      # Each gateway adds query slots. That helps until Postgres is saturated.
+      apiary_gateway_admission_waiting: 50
+    # Connections take minutes to move. Without this limit, the autoscaler would keep adding pods meanwhile.
+    behavior:
+      scaleUp:
+        stabilizationWindowSeconds: 60
+        policies: [{type: Percent, value: 100, periodSeconds: 300}]
+fanout:
+  autoscaling:
+    enabled: true
+    targetGauges: {apiary_fanout_subscriptions: 50000}
+# Each of these replicas opens its own Postgres connections.
+search:
+  autoscaling: {enabled: true, maxReplicas: 4}
+ingest:
+  autoscaling: {enabled: true, maxReplicas: 4}
