@@ -89,7 +89,9 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create upload spool: %w; set --data to a writable directory", err)
 	}
-	s := &Service{replicas: deps.Replicas, log: deps.Log, meter: deps.Meter, dataDir: deps.DataDir, gitTimeout: cfg.Git.Timeout}
+	s := &Service{
+		replicas: deps.Replicas, log: deps.Log, meter: deps.Meter, dataDir: deps.DataDir, gitTimeout: cfg.Git.Timeout,
+	}
 	s.catalog = &catalog.Catalog{
 		DB: deps.DB, Writable: deps.Writable, Objects: objects,
 		KeyQuota: cfg.KeyQuota, CommunityQuota: cfg.CommunityQuota, MaxRepositorySize: cfg.Git.MaxRepoSize,
