@@ -36,6 +36,7 @@ var cases = []testCase{
 	{"only the author can delete an event", testDeletion},
 	{"a user is present until the last connection ends", testPresence},
 	{"latest status wins across connections", testLatestStatus},
+	{"an unchanged status is not delivered", testUnchangedStatus},
 	{"bulk presence query", testBulkPresence},
 	{"presence is isolated per community", testPresencePerCommunity},
 	{"typing indicators respect channel access", testTyping},

@@ -37,7 +37,7 @@ func statuses(t *testing.T, events []*nostr.Event) map[nostr.PubKey]string {
 	for _, e := range events {
 		require.Equal(t, nostr.KindPresence, e.Kind)
 		require.Equal(t, nostrtest.PubKey(e2e.RelayKey), e.PubKey, "signed by the relay")
-		require.InDelta(t, time.Now().Unix(), e.CreatedAt, 30)
+		require.InDelta(t, time.Now().Unix(), e.CreatedAt, 120+30, "a signed status is reused for two minutes")
 		value, ok := e.Tags.First("p")
 		require.True(t, ok)
 		subject, err := nostr.ParsePubKey(value)
@@ -145,6 +145,22 @@ func testLatestStatus(t *testing.T, c *e2e.Cluster) {
 	f := inChannel(h)
 	f.Kinds = []nostr.Kind{nostr.KindPresence}
 	require.Empty(t, watcher.Query(f))
+}
+
+func testUnchangedStatus(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
+	alice := user(t, "alice")
+	laptop := e2e.Dial(t, c.Gateway(0), alice)
+	phone := e2e.Dial(t, c.Gateway(1), alice)
+	live := e2e.Dial(t, c.Gateway(1), user(t, "bob")).Subscribe(presenceFilter(alice))
+	heartbeat := func(nonce string) *nostr.Event {
+		return laptop.MustPublish(
+			nostrtest.Kind(nostr.KindPresence), nostrtest.Content("online"), nostrtest.Tag("nonce", nonce))
+	}
+	require.Equal(t, heartbeat("1"), live.Next())
+	heartbeat("2")
+	require.Equal(t, announce(phone, "away"), live.Next(), "the repeated status was delivered")
+	require.Equal(t, heartbeat("3"), live.Next(), "after the phone's status, the laptop's is a change")
 }
 
 func testBulkPresence(t *testing.T, c *e2e.Cluster) {

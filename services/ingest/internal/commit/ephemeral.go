@@ -29,6 +29,8 @@ type Bus interface {
 
 // Presence tracks online users. *presence.Service implements it.
 type Presence interface {
+	// Repeats returns the presence events that leave their author's status as it is.
+	Repeats(ctx context.Context, announcements []*policy.Candidate) map[*policy.Candidate]bool
 	// Announce records accepted presence events. It is called before the client gets its OK, so later
 	// queries see the new status.
 	Announce(ctx context.Context, announcements []*policy.Candidate)
@@ -84,13 +86,14 @@ func (e *Ephemeral) flush(ctx context.Context, batch []Item) {
 		completeAll(batch, policy.Overloaded)
 		return
 	}
+	repeats := e.repeats(ctx, candidates, verdicts)
 	authorized := make(map[tenant.ID][]Item)
 	for i, it := range batch {
 		v := verdicts[i]
 		if v.Accepted() {
 			v = e.Frames.allow(it.Candidate())
 		}
-		if !v.Accepted() || it.Candidate().IsDropped() {
+		if !v.Accepted() || it.Candidate().IsDropped() || repeats[it.Candidate()] {
 			it.Complete(v)
 			continue
 		}
@@ -105,6 +108,22 @@ func (e *Ephemeral) flush(ctx context.Context, batch []Item) {
 		}
 		e.accept(ctx, items)
 	}
+}
+
+// repeats returns the accepted presence events that no subscriber needs.
+func (e *Ephemeral) repeats(
+	ctx context.Context, candidates []*policy.Candidate, verdicts []policy.Verdict,
+) map[*policy.Candidate]bool {
+	var announcements []*policy.Candidate
+	for i, c := range candidates {
+		if verdicts[i].Accepted() && c.IsPresenceUpdate() {
+			announcements = append(announcements, c)
+		}
+	}
+	if len(announcements) == 0 {
+		return nil
+	}
+	return e.Presence.Repeats(ctx, announcements)
 }
 
 // publish sends one community's events in one message.

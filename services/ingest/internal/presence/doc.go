@@ -8,7 +8,8 @@
 // the gateway that received it, before the client gets its OK.
 //
 // A user keeps the latest announced status while any of their records exists, and each refresh
-// copies that status into the record. A user with no record or no announcement is offline.
+// copies that status into the record. A user with no record or no announcement is offline. An
+// announcement that repeats the status is neither recorded nor delivered.
 //
 // # Consistency
 //

@@ -19,9 +19,10 @@ import (
 const (
 	maxSessions = 512
 	maxKeys     = 500
-	// eventCacheSeconds is how long a signed status event is reused. Signing dominates the cost when
-	// many clients reconnect and query the same users.
-	eventCacheSeconds = 5
+	// eventCacheSeconds is how long the signed event of an unchanged status is reused. Buzz's desktop app
+	// polls each minute, and signing would otherwise be most of ingest's work. The value stays below the 180
+	// seconds for which a status is valid on Buzz.
+	eventCacheSeconds = 120
 	// reportAttempts limits retries when a report conflicts with concurrent announcements.
 	reportAttempts = 4
 )

@@ -294,7 +294,7 @@ type PresenceStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// pubkey is the key, 32 bytes.
 	Pubkey []byte `protobuf:"bytes,1,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
-	// event is the JSON of a kind 20001 event that the relay signed in the last few seconds. Its
+	// event is the JSON of a kind 20001 event that the relay signed in the last two minutes. Its
 	// content is the status, and its p tag is the user.
 	Event         []byte `protobuf:"bytes,2,opt,name=event,proto3" json:"event,omitempty"`
 	unknownFields protoimpl.UnknownFields
