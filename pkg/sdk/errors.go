@@ -8,17 +8,10 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"time"
 
-	"github.com/cenkalti/backoff/v5"
 	"github.com/coder/websocket"
 
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
-)
-
-const (
-	minBackoff = 250 * time.Millisecond
-	maxBackoff = 15 * time.Second
 )
 
 // Classes of errors, for use with [errors.Is]. A *[client.RejectedError] in the chain has the
@@ -70,40 +63,22 @@ func (c *Client) canRetryRead(err error) bool {
 // Retry calls attempt with backoff until it succeeds, its error is not retryable or ctx is done. In
 // the last case, the error also matches ctx.Err(). The Client's own methods already retry.
 func (c *Client) Retry(ctx context.Context, retryable func(error) bool, attempt func() error) error {
-	return c.retry(ctx, newBackoff(), retryable, attempt)
+	return c.retry(ctx, new(Backoff), retryable, attempt)
 }
 
-func newBackoff() backoff.BackOff {
-	b := backoff.NewExponentialBackOff()
-	b.InitialInterval = minBackoff
-	b.MaxInterval = maxBackoff
-	return b
-}
-
-func (c *Client) retry(
-	ctx context.Context, delays backoff.BackOff, retryable func(error) bool, attempt func() error,
-) error {
-	for !c.closed.Load() {
-		err := attempt()
-		if err == nil {
-			c.reached.Store(true)
-			return nil
+func (c *Client) retry(ctx context.Context, delays *Backoff, retryable func(error) bool, attempt func() error) error {
+	delays.OnRetry = c.OnRetry
+	whileOpen := func(err error) bool { return !errors.Is(err, ErrClientClosed) && retryable(err) }
+	err := delays.Retry(ctx, whileOpen, func() error {
+		if c.closed.Load() {
+			return ErrClientClosed
 		}
-		if !retryable(err) {
-			return err
-		}
-		// Adding the backoff spreads out the clients that received the same hint.
-		delay := client.RetryAfter(err) + delays.NextBackOff()
-		if c.OnRetry != nil && ctx.Err() == nil {
-			c.OnRetry(err, delay)
-		}
-		select {
-		case <-time.After(delay):
-		case <-ctx.Done():
-			return alsoError{err, ctx.Err()}
-		}
+		return attempt()
+	})
+	if err == nil {
+		c.reached.Store(true)
 	}
-	return ErrClientClosed
+	return err
 }
 
 // alsoError makes an error match a second one without changing its message.

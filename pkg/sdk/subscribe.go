@@ -8,8 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
-
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 )
@@ -47,7 +45,7 @@ func (c *Client) subscribe(ctx context.Context, filters []nostr.Filter, opts Sub
 	return func(yield func(Event, error) bool) {
 		s := &subscription{
 			client: c, filters: filters, opts: opts, yield: yield,
-			position: newTracker(cmp.Or(opts.Position, &Position{})), delays: newBackoff(),
+			position: newTracker(cmp.Or(opts.Position, &Position{})), delays: new(Backoff),
 		}
 		err := c.retry(ctx, s.delays, s.canRetry, func() error { return s.run(ctx) })
 		if ctx.Err() == nil && !errors.Is(err, errStopped) {
@@ -63,7 +61,7 @@ type subscription struct {
 	opts     SubscribeOptions
 	yield    func(Event, error) bool
 	position *tracker
-	delays   backoff.BackOff
+	delays   *Backoff
 }
 
 func (s *subscription) canRetry(err error) bool {

@@ -124,7 +124,7 @@ func SetPresence(status string) *nostr.Event {
 
 // KeepPresence publishes a status now and after each reconnect. It returns nil when ctx is done.
 func (c *Client) KeepPresence(ctx context.Context, status string) error {
-	delays := newBackoff()
+	delays := new(Backoff)
 	err := c.retry(ctx, delays, IsTemporary, func() error {
 		conn, err := c.socket(ctx)
 		if err != nil {

@@ -16,8 +16,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
-
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
@@ -83,8 +81,7 @@ func (r *run) relay(gateway int, key *nostr.SecretKey) client.Config {
 
 func (r *run) setUp(ctx context.Context, owner *sdk.Client) error {
 	create := sdk.CreateChannel(sdk.ChannelOptions{ID: channel, Name: channel, Private: true})
-	_, err := backoff.Retry(ctx, func() (sdk.Receipt, error) { return owner.Publish(ctx, create) },
-		backoff.WithMaxElapsedTime(recoveryTimeout))
+	_, err := owner.Publish(ctx, create)
 	if err != nil {
 		return err
 	}

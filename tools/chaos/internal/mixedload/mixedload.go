@@ -13,7 +13,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
 	"github.com/google/uuid"
 	"golang.org/x/sync/errgroup"
 
@@ -21,6 +20,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/pkg/sdk"
 )
 
 const (
@@ -96,12 +96,14 @@ func Run(ctx context.Context, stop <-chan struct{}, host, address string) (Resul
 }
 
 func (s *session) retry(ctx context.Context, request func(context.Context) error) error {
-	_, err := backoff.Retry(ctx, func() (struct{}, error) {
+	retrying, cancel := context.WithTimeout(ctx, retryTimeout)
+	defer cancel()
+	delays := sdk.Backoff{OnRetry: func(error, time.Duration) { s.retries.Add(1) }}
+	return delays.Retry(retrying, func(error) bool { return true }, func() error {
 		ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 		defer cancel()
-		return struct{}{}, request(ctx)
-	}, backoff.WithMaxElapsedTime(retryTimeout), backoff.WithNotify(func(error, time.Duration) { s.retries.Add(1) }))
-	return err
+		return request(ctx)
+	})
 }
 
 func (s *session) send(ctx context.Context, kind nostr.Kind, content string, tags ...nostr.Tag) error {

@@ -20,7 +20,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
 	"github.com/jackc/pgx/v5"
 	"golang.org/x/sync/errgroup"
 
@@ -116,8 +115,12 @@ func (s *session) newUser() (*sdk.Client, error) {
 
 // retry repeats a request whatever its error, because each is idempotent.
 func retry[T any](ctx context.Context, request func() (T, error)) error {
-	_, err := backoff.Retry(ctx, request, backoff.WithMaxElapsedTime(stallTimeout))
-	return err
+	ctx, cancel := context.WithTimeout(ctx, stallTimeout)
+	defer cancel()
+	return new(sdk.Backoff).Retry(ctx, func(error) bool { return true }, func() error {
+		_, err := request()
+		return err
+	})
 }
 
 func (s *session) publish(ctx context.Context, ev *nostr.Event) error {

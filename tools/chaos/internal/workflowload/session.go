@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
 	"github.com/google/uuid"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -49,9 +48,13 @@ func (s *session) open(ctx context.Context, cluster *local.Cluster, definition s
 	if s.key, err = nostr.GenerateSecretKey(); err != nil {
 		return err
 	}
-	s.Client, err = backoff.Retry(ctx, func() (*client.Client, error) {
-		return client.Connect(ctx, client.Config{URL: "ws://localhost", Addr: cluster.Plan.Gateways[0].Address, Key: s.key})
-	}, backoff.WithMaxElapsedTime(time.Minute))
+	ctx, cancel := context.WithTimeout(ctx, time.Minute+stallTimeout)
+	defer cancel()
+	cfg := client.Config{URL: "ws://localhost", Addr: cluster.Plan.Gateways[0].Address, Key: s.key}
+	err = new(sdk.Backoff).Retry(ctx, sdk.IsTemporary, func() (err error) {
+		s.Client, err = client.Connect(ctx, cfg)
+		return err
+	})
 	if err != nil {
 		return err
 	}
@@ -90,13 +93,13 @@ func (s *session) publish(ctx context.Context, ev *nostr.Event) error {
 	if err := ev.Sign(s.key); err != nil {
 		return err
 	}
-	_, err := backoff.Retry(ctx, func() (string, error) {
-		message, err := s.Publish(ctx, ev)
-		if rejected, ok := errors.AsType[*client.RejectedError](err); !ok || !rejected.Temporary() {
-			err = backoff.Permanent(err)
-		}
-		return message, err
-	}, backoff.WithMaxElapsedTime(stallTimeout))
+	ctx, cancel := context.WithTimeout(ctx, stallTimeout)
+	defer cancel()
+	whileConnected := func(err error) bool { return !errors.Is(err, client.ErrClosed) && sdk.IsTemporary(err) }
+	err := new(sdk.Backoff).Retry(ctx, whileConnected, func() error {
+		_, err := s.Publish(ctx, ev)
+		return err
+	})
 	if err != nil {
 		return fmt.Errorf("publish kind %d: %w", ev.Kind, err)
 	}
