@@ -89,6 +89,60 @@ test("unsent messages survive a reload, and an unusable cursor reloads history",
   await expect(texts(page)).toHaveText(["backdated", "queued"]);
 });
 
+test("after a reconnect, the app says that it is catching up and reads nothing until it has", async ({
+  owner,
+  newPage,
+}) => {
+  const page = await newPage();
+  const held: (() => void)[] = [];
+  const network = { holding: false, drop: () => {} };
+  await page.routeWebSocket(/./, (client) => {
+    network.drop = () => client.close();
+    const server = client.connectToServer();
+    client.onMessage((frame) => {
+      const carriesMessages = String(frame).startsWith('["REQ"') && frame.includes(`,${Kind.Typing}]`);
+      if (network.holding && carriesMessages) held.push(() => server.send(frame));
+      else server.send(frame);
+    });
+  });
+  await openAs(page, owner);
+  await say(page, "before");
+  await expect(page.getByText("Sending…")).toHaveCount(0);
+
+  const reads: string[] = [];
+  page.on("request", (request) => reads.push(...(request.url().match(/api\/(members|groups)/g) ?? [])));
+  network.holding = true;
+  network.drop();
+  await expect(page.getByRole("status")).toContainText("Catching up");
+  await owner.publish(Kind.Message, general, "missed");
+  await expect.poll(() => held.length).toBeGreaterThan(0);
+  expect(reads).toEqual([]);
+
+  network.holding = false;
+  for (const release of held) release();
+  await expect(texts(page)).toHaveText(["before", "missed"]);
+  await expect(page.getByText("Catching up")).toBeHidden();
+  await expect.poll(() => reads).toEqual(["api/members"]);
+});
+
+test("a login that the relay puts off is explained, and repeated", async ({ owner, newPage }) => {
+  const page = await newPage();
+  let busy = true;
+  await page.routeWebSocket(/./, (client) => {
+    const server = client.connectToServer();
+    client.onMessage((frame) => {
+      const [label, event] = JSON.parse(String(frame));
+      if (label !== "AUTH" || !busy) return server.send(frame);
+      client.send(JSON.stringify(["OK", event.id, false, "rate-limited: the relay is busy; retry in 1s"]));
+    });
+  });
+  const opened = openAs(page, owner);
+  await expect(page.getByRole("status")).toContainText("Many people are connecting");
+  busy = false;
+  await opened;
+  await expect(composer(page)).toBeVisible();
+});
+
 /** Inserts older copies of a message, one per second. Signing this many would take minutes. */
 function insertHistory(messageId: string, count: number) {
   const sql = `

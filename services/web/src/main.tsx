@@ -7,7 +7,7 @@ import { ModalsProvider } from "@mantine/modals";
 import { Notifications } from "@mantine/notifications";
 import { setNonce } from "get-nonce";
 import { createRoot } from "react-dom/client";
-import { SWRConfig } from "swr";
+import { SWRConfig, type SWRConfiguration } from "swr";
 import { Router } from "wouter";
 import { useHashLocation } from "wouter/use-hash-location";
 import { App } from "./App";
@@ -15,9 +15,17 @@ import { resumeSignIn } from "./account/company";
 import { dropStrayPush } from "./notifications/push";
 import { startWorker } from "./notifications/worker";
 import { isTransient } from "./relay/http";
+import { backoffMs } from "./relay/retry";
 import { restoreSession } from "./relay/session";
 import { Boundary } from "./ui/states";
 import { cssVariables, styleNonce, theme } from "./ui/theme";
+
+const requests: SWRConfiguration = {
+  dedupingInterval: 500,
+  shouldRetryOnError: isTransient,
+  onErrorRetry: (error, _key, _config, revalidate, options) =>
+    setTimeout(revalidate, backoffMs(options.retryCount, error), options),
+};
 
 setNonce(styleNonce); // for the scroll lock of dialogs
 restoreSession();
@@ -32,7 +40,7 @@ createRoot(document.getElementById("root") as HTMLElement).render(
     defaultColorScheme="auto"
     getStyleNonce={() => styleNonce}
   >
-    <SWRConfig value={{ shouldRetryOnError: isTransient, errorRetryInterval: 1000, dedupingInterval: 500 }}>
+    <SWRConfig value={requests}>
       <Router hook={useHashLocation}>
         <ModalsProvider>
           <Notifications position="top-center" />

@@ -3,10 +3,11 @@
 import { codesProtocol } from "../relay/errors";
 import { Kind, parseObject } from "../relay/events";
 import { apiUrl, relayUrl } from "../relay/http";
+import { backoffMs } from "../relay/retry";
 import { sign } from "../relay/session";
 
-/** The pauses between attempts to reconnect. They add up to about the relay's lease and grace period. */
-const retryDelaysMs = [0, 250, 500, 1000, 2000, 2000, 4000, 4000, 8000, 8000];
+/** The pauses between this many attempts add up to about the relay's lease and grace period. */
+const maxAttempts = 8;
 const handshakeTimeoutMs = 30_000;
 /** Audio is dropped while about a second of it is waiting to be sent. */
 const maxBufferedBytes = 4096;
@@ -79,9 +80,10 @@ export function openSocket(channel: string, id: string, events: SocketEvents) {
   function reconnect() {
     close();
     setPeers([]);
-    const delay = retryDelaysMs[failures++];
-    if (delay === undefined) fail(new Error("The connection to the huddle was lost."));
-    else timer = window.setTimeout(connect, delay);
+    if (failures === maxAttempts) return fail(new Error("The connection to the huddle was lost."));
+    // A call cannot wait, so the first attempt has no delay.
+    timer = window.setTimeout(connect, failures > 0 ? backoffMs(failures) : 0);
+    failures++;
   }
 
   async function authenticate(challenge: string) {

@@ -1,5 +1,5 @@
 import { lazy } from "react";
-import { onOnline } from "../relay/socket";
+import { onArrival, onOnline } from "../relay/socket";
 import { onMutesChange, syncLevels } from "../state/mute";
 import { useAccount } from "../state/notifications";
 import { openDialog } from "../ui/actions";
@@ -34,7 +34,8 @@ export function syncNotifications() {
     stop();
     checkPush(data).catch(console.warn);
   });
-  onOnline(refreshPreferences);
+  onArrival(refreshPreferences);
+  onOnline(() => useAccount.getState().error && refreshPreferences());
   addEventListener("focus", refreshPreferences);
   onMutesChange(syncLevels);
   reportActivity();

@@ -47,7 +47,10 @@ export async function request(url: string, init?: RequestInit, send: Transport =
     observeDate(response.headers.get("Date"), sentAt, Date.now());
   if (response.ok) return response;
   const { message, error, code } = parseObject<ErrorBody>(await response.text());
-  throw new HttpError(response.status, message ?? error ?? `The request failed (${response.status}).`, code);
+  const text = message ?? error ?? `The request failed (${response.status}).`;
+  const failure = new HttpError(response.status, text, code);
+  failure.retryAfterMs ||= 1000 * Number(response.headers.get("Retry-After")) || 0;
+  throw failure;
 }
 
 /** Returns the URL of one of the API's paths. */

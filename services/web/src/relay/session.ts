@@ -149,7 +149,8 @@ export function deviceName(): string {
   return system ? `${browser} on ${system}` : browser;
 }
 
-const retrySessionMs = 30_000;
+/** How long requests are signed one by one after the relay has not granted a session. */
+const withoutSessionMs = 30_000;
 let starting: { result: Promise<void>; at: number } | undefined;
 
 async function startSession() {
@@ -171,7 +172,7 @@ function savedSecret() {
  */
 export async function sessionSecret(): Promise<string | undefined> {
   if (savedSecret() || !me()) return savedSecret();
-  if (!starting || Date.now() - starting.at > retrySessionMs)
+  if (!starting || Date.now() - starting.at > withoutSessionMs)
     starting = { result: startSession().catch(() => {}), at: Date.now() };
   await starting.result;
   return savedSecret();

@@ -6,6 +6,7 @@ import { clockOffsetMs, isClockError } from "./clock";
 import { codesProtocol, RelayError } from "./errors";
 import { type Event, Kind, parseObject } from "./events";
 import { nonceTag, query, relayUrl, syncClock } from "./http";
+import { backoffMs, hintMs } from "./retry";
 import type { Code } from "./schema";
 import { sign } from "./session";
 
@@ -16,7 +17,8 @@ const maxResumeMs = 15 * 60_000;
 const idleTimeoutMs = 75_000;
 
 interface Connection {
-  status: "connecting" | "online" | "offline" | "denied";
+  /** "waiting" means that the relay is busy, and has told the app when to return. */
+  status: "connecting" | "online" | "offline" | "waiting" | "denied";
   /** Why access was denied. */
   reason?: Rejection;
 }
@@ -25,8 +27,19 @@ export const useConnection = create<Connection>(() => ({ status: "connecting" })
 
 export const isOnline = () => useConnection.getState().status === "online";
 
-/** Calls listener after each successful authentication. */
-export const onOnline = (listener: () => void) => useConnection.subscribe(() => isOnline() && listener());
+/** Whether the app is connected, but a subscription has yet to deliver what it missed. */
+export const useCatchingUp = create(() => false);
+
+/** Calls listener after each successful authentication, once live delivery has resumed. */
+export const onOnline = (listener: () => void) =>
+  useConnection.subscribe(() => isOnline() && afterResume(listener));
+
+/**
+ * Like onOnline, but skips a reconnect after a short absence. It suits data that has no live updates, and
+ * that a lost connection therefore makes no older.
+ */
+export const onArrival = (listener: () => void) =>
+  useConnection.subscribe(() => isOnline() && Date.now() - lastHeard > maxResumeMs && afterResume(listener));
 
 /** A refusal that resending the same event will not change. */
 export class Rejection extends RelayError {}
@@ -39,7 +52,7 @@ interface Subscription {
   onGap?(): void;
   /** Called after the stored events, but not after a successful resume. */
   onStart?(): void;
-  /** Called when the subscription is up to date: after onStart, and after each resume. */
+  /** Called when the subscription is up to date: after onStart, and once all have resumed. */
   onCaughtUp?(): void;
   /** Resumes the subscription when access to one of its channels ends. */
   outlivesChannels?: boolean;
@@ -55,15 +68,26 @@ type Frame =
   | ["CLOSED", subscription: string, message: string, code?: Code];
 
 const socketUrl = () => relayUrl().replace(/^http/, "ws");
-const subscriptions = new Map<
-  string,
-  Subscription & { cursor: string; cursorTime?: number; caughtUp?: boolean }
->();
+
+interface OpenSubscription extends Subscription {
+  cursor: string;
+  cursorTime?: number;
+  caughtUp?: boolean;
+  /** The number of times in a row that the relay has closed it, and the timer of the next attempt. */
+  failures: number;
+  timer?: number;
+}
+
+const subscriptions = new Map<string, OpenSubscription>();
+/** The work that waits until live delivery has resumed. */
+const deferred = new Set<() => void>();
 const awaitingOk = new Map<string, (accepted: boolean, message: string, code?: Code) => void>();
 let socket: WebSocket | undefined;
 let timer: number | undefined; // the idle timeout while connected, and the backoff otherwise
 let failures = 0;
 let lastId = 0;
+/** When the last cursor arrived, in Unix milliseconds. */
+let lastHeard = 0;
 
 const isRetryable = (message: string) => /^(error|rate-limited):/.test(message);
 
@@ -76,6 +100,27 @@ function schedule(action: () => void, delayMs: number) {
   timer = window.setTimeout(action, delayMs);
 }
 
+/** Returns the subscriptions that have been live, and are not now. */
+const interrupted = () =>
+  [...subscriptions.values()].filter(({ cursorTime, caughtUp }) => cursorTime && !caughtUp);
+
+/** Runs work once the subscriptions have resumed, so that its requests do not compete with new messages. */
+function afterResume(work: () => void) {
+  deferred.add(work);
+  checkProgress();
+}
+
+function checkProgress() {
+  const behind = interrupted();
+  if (behind.length === 0) useCatchingUp.setState(false, true);
+  // A subscription that the relay keeps refusing must not hold up everything else.
+  if (!isOnline() || behind.some((subscription) => subscription.failures === 0)) return;
+  for (const work of deferred) {
+    deferred.delete(work);
+    work();
+  }
+}
+
 /** Opens the connection and keeps it open until access is denied. */
 export function connect() {
   addEventListener("offline", () => socket && reconnect());
@@ -86,7 +131,7 @@ export function connect() {
 function open() {
   if (socket) return;
   socket = new WebSocket(socketUrl(), codesProtocol);
-  socket.onclose = reconnect;
+  socket.onclose = () => reconnect();
   socket.onmessage = ({ data }) => {
     schedule(reconnect, idleTimeoutMs);
     receive(JSON.parse(data));
@@ -99,13 +144,14 @@ function disconnect(state: Connection) {
   if (socket) socket.onclose = socket.onmessage = null;
   socket?.close();
   socket = undefined;
+  for (const subscription of subscriptions.values()) subscription.caughtUp = false;
   useConnection.setState(state);
   for (const finish of awaitingOk.values()) finish(false, "error: the connection was lost");
 }
 
-function reconnect() {
-  disconnect({ status: "offline" });
-  schedule(open, Math.min(500 * 2 ** failures++, 10_000) * (0.5 + Math.random() / 2));
+function reconnect(cause?: unknown) {
+  disconnect({ status: hintMs(cause) > 0 ? "waiting" : "offline" });
+  schedule(open, backoffMs(++failures, cause));
 }
 
 async function authenticate(challenge: string) {
@@ -118,14 +164,14 @@ async function authenticate(challenge: string) {
     ]);
     if (socket !== challenged) return;
     await exchange("AUTH", event);
-    failures = 0;
+    useCatchingUp.setState(interrupted().length > 0, true);
     useConnection.setState({ status: "online" });
     for (const id of subscriptions.keys()) sendRequest(id);
   } catch (error) {
     if (isClockError(error)) await syncClock();
     const isFinal = error instanceof Rejection && offsetMs === clockOffsetMs();
     if (isFinal) disconnect({ status: "denied", reason: error });
-    else if (socket === challenged) reconnect();
+    else if (socket === challenged) reconnect(error);
   }
 }
 
@@ -153,17 +199,29 @@ function handleCursor(id: string, cursor: string) {
   const subscription = subscriptions.get(id);
   if (!subscription) return;
   if (subscription.cursor === "") subscription.onStart?.();
-  if (!subscription.caughtUp) subscription.onCaughtUp?.();
+  if (subscription.caughtUp) {
+    // Only a later cursor shows that the subscription lasts. An overloaded relay may close it again at once.
+    subscription.failures = 0;
+  } else if (subscription.onCaughtUp) {
+    deferred.add(subscription.onCaughtUp);
+  }
+  lastHeard = Date.now();
   subscription.cursor = cursor;
-  subscription.cursorTime = Date.now();
+  subscription.cursorTime = lastHeard;
   subscription.caughtUp = true;
+  // A login alone does not end the backoff, because the relay may accept it and then fail every read.
+  if (interrupted().length === 0) failures = 0;
+  checkProgress();
 }
 
 function handleClosed(id: string, reason: string, code?: Code) {
   const subscription = subscriptions.get(id);
   if (!subscription) return;
   if (isRetryable(reason)) {
-    setTimeout(() => sendRequest(id), 1000 + Math.random() * 2000);
+    const delayMs = backoffMs(++subscription.failures, new RelayError(reason));
+    subscription.timer = window.setTimeout(sendRequest, delayMs, id);
+    subscription.caughtUp = false;
+    useCatchingUp.setState(interrupted().length > 0, true);
   } else if (subscription.outlivesChannels && code === "channel_access_revoked") {
     sendRequest(id);
   } else if (subscription.cursor && reason.startsWith("invalid:")) {
@@ -174,11 +232,13 @@ function handleClosed(id: string, reason: string, code?: Code) {
     subscriptions.delete(id);
     subscription.onRevoked?.();
   }
+  checkProgress();
 }
 
 function sendRequest(id: string) {
   const subscription = subscriptions.get(id);
   if (!subscription || !isOnline()) return;
+  clearTimeout(subscription.timer);
   if (subscription.cursor && Date.now() - (subscription.cursorTime ?? 0) > maxResumeMs) {
     subscription.cursor = "";
     subscription.onGap?.();
@@ -191,9 +251,12 @@ function sendRequest(id: string) {
 /** Opens a subscription that survives reconnects, and returns a function that closes it. */
 export function subscribe(subscription: Subscription) {
   const id = String(++lastId);
-  subscriptions.set(id, { ...subscription, cursor: "" });
+  subscriptions.set(id, { ...subscription, cursor: "", failures: 0 });
   sendRequest(id);
-  return () => subscriptions.delete(id) && send("CLOSE", id);
+  return () => {
+    if (subscriptions.delete(id)) send("CLOSE", id);
+    checkProgress();
+  };
 }
 
 const joining: Subscription[] = [];

@@ -6,7 +6,8 @@ import { useEffect, useMemo } from "react";
 import { create } from "zustand";
 import { useShallow } from "zustand/shallow";
 import { type Event, Kind, tagsNamed, tagValue, tagValues } from "../relay/events";
-import { api, isTransient } from "../relay/http";
+import { api } from "../relay/http";
+import { keepTrying } from "../relay/retry";
 import type { Channel as ListedChannel } from "../relay/schema";
 import { me } from "../relay/session";
 import { publish, queryStored, subscribe, subscribeForever, useConnection } from "../relay/socket";
@@ -20,7 +21,6 @@ const maxChannelsPerRequest = 100;
 const maxResults = 1000;
 /** The relay's limit on channels per page. */
 const maxPageSize = 500;
-const retryDelayMs = 2000;
 
 /** What only the relay's directory tells about a channel. */
 interface Standing {
@@ -179,14 +179,6 @@ async function loadJoined(): Promise<string[]> {
   } while (cursor);
   applyStandings(request, listed, [...standings.keys()]);
   return listed.map(({ id }) => id);
-}
-
-/** Runs load until it succeeds or fails for good. */
-function keepTrying(load: () => Promise<unknown>) {
-  load().catch((error) => {
-    console.warn(error);
-    if (isTransient(error)) setTimeout(keepTrying, retryDelayMs, load);
-  });
 }
 
 const stateFilters = (ids: string[]): Filter[] =>

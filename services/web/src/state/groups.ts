@@ -3,8 +3,9 @@
 import { create } from "zustand";
 import { type Event, tagValues } from "../relay/events";
 import { api } from "../relay/http";
+import { keepTrying } from "../relay/retry";
 import type { Group as UserGroup } from "../relay/schema";
-import { onOnline } from "../relay/socket";
+import { onArrival } from "../relay/socket";
 
 /** The name of the tag with which a message mentions a group. */
 export const groupTag = "G";
@@ -35,7 +36,7 @@ export function refreshGroups() {
 }
 
 export function syncGroups() {
-  onOnline(() => void loadGroups().catch(console.warn));
+  onArrival(() => keepTrying(loadGroups));
   addEventListener("focus", refreshGroups);
 }
 

@@ -3,11 +3,10 @@
 
 import { useEffect, useMemo, useState } from "react";
 import { create } from "zustand";
-import { isTransient } from "../relay/http";
+import { retry } from "../relay/retry";
 
 /** How long typing must pause before a list is searched. */
 const typingDelayMs = 120;
-const retryDelayMs = 2000;
 
 export interface Page<T> {
   items: T[];
@@ -77,20 +76,20 @@ export function useReader<T>(key: string | false, load: (read: Reader) => Promis
   const [result, setResult] = useState<{ data?: T; error?: unknown }>({});
   useEffect(() => {
     if (!enabled) return setResult((old) => (old.data === undefined && !old.error ? old : {}));
-    let current = true;
+    const outdated = new AbortController();
     const attempt = async () => {
       try {
         const data = await load(read);
-        if (current) setResult({ data });
+        if (!outdated.signal.aborted) setResult({ data });
       } catch (error) {
-        if (!current) return;
-        setResult(({ data }) => ({ data, error }));
-        if (isTransient(error)) timer = setTimeout(attempt, retryDelayMs);
+        if (!outdated.signal.aborted) setResult(({ data }) => ({ data, error }));
+        throw error;
       }
     };
-    let timer = setTimeout(attempt, result.data === undefined ? 0 : typingDelayMs);
+    const start = () => retry(attempt, outdated.signal).catch(() => {}); // the result has the error
+    const timer = setTimeout(start, result.data === undefined ? 0 : typingDelayMs);
     return () => {
-      current = false;
+      outdated.abort();
       clearTimeout(timer);
     };
   }, [key, read]);

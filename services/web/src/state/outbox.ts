@@ -4,12 +4,12 @@
 import { create } from "zustand";
 import { type Event, Kind, now, oldestFirst, tagValue, threadRoot } from "../relay/events";
 import { nonceTag } from "../relay/http";
+import { backoffMs, sleep } from "../relay/retry";
 import { sign } from "../relay/session";
 import { isOnline, onOnline, Rejection, submit } from "../relay/socket";
 import { acknowledge, loadedRows } from "./messages";
 
 const keyPrefix = "outbox:";
-const retryDelayMs = 2000;
 const maxLeadSeconds = 60;
 
 interface Outbox {
@@ -33,6 +33,7 @@ export function discard(event: Event) {
 }
 
 let sending = false;
+let failures = 0;
 
 async function sendNext() {
   const { events, errors } = useOutbox.getState();
@@ -41,11 +42,12 @@ async function sendNext() {
   sending = true;
   try {
     await submit(event);
+    failures = 0;
     acknowledge(event);
     discard(event);
   } catch (error) {
     if (error instanceof Rejection) useOutbox.setState({ errors: { ...errors, [event.id]: error } });
-    else await new Promise((resolve) => setTimeout(resolve, retryDelayMs));
+    else await sleep(backoffMs(++failures, error));
   }
   sending = false;
   void sendNext();

@@ -5,6 +5,7 @@ import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "react";
 import { useStore } from "zustand";
 import { type Event, Kind, messageKinds, parseObject, tagValue, threadRoot } from "../relay/events";
 import { api, isTransient, query } from "../relay/http";
+import { backoffMs } from "../relay/retry";
 import { me } from "../relay/session";
 import { type Anchor, History, type Page } from "./history";
 import { addEvents, attach, cachedHistory, feedOf, useFeed } from "./messages";
@@ -14,7 +15,6 @@ import { deletedBy, isRowOf, maxHuddleSeconds, placeholder, rowKinds, type Scope
 import { unreadIn, useUnreadLoaded } from "./unread";
 
 const pageSize = 50;
-const retryDelayMs = 2000;
 /** The relay accepts 128 filters in a query. */
 const maxDeletedRoots = 100;
 /** How far the clock of a huddle's starter can be ahead of the relay's. */
@@ -126,12 +126,17 @@ export function useHistory(channel: string, thread?: string, target?: string) {
     void (isFirst ? history.reopen(row) : history.open(row));
     setPositioned(history);
   }, [history, ready, target]);
+  const failures = useRef(0);
+  const { error } = state;
   useEffect(() => {
-    if (state.error) {
-      const timer = isTransient(state.error) ? setTimeout(history.retry, retryDelayMs) : undefined;
-      return () => clearTimeout(timer);
-    }
-    if (state.rows.length === 0) void (state.hasOlder ? history.loadOlder() : history.loadNewer());
+    failures.current = error ? failures.current + 1 : 0;
+    if (!error || !isTransient(error)) return;
+    const timer = setTimeout(history.retry, backoffMs(failures.current, error));
+    return () => clearTimeout(timer);
+  }, [history, error]);
+  useEffect(() => {
+    if (!state.error && state.rows.length === 0)
+      void (state.hasOlder ? history.loadOlder() : history.loadNewer());
   }, [history, state]);
 
   const outbox = useOutbox(({ events }) => events);

@@ -3,7 +3,8 @@ import { useEffect } from "react";
 import { create } from "zustand";
 import { useShallow } from "zustand/shallow";
 import { type Event, isHex32, Kind, now, parseObject, tagValue } from "../relay/events";
-import { api, isTransient, query } from "../relay/http";
+import { api, query } from "../relay/http";
+import { keepTrying, retry } from "../relay/retry";
 import type { Name, User } from "../relay/schema";
 import { me, useSession } from "../relay/session";
 import { onOnline, publish, queryStored, subscribeForever } from "../relay/socket";
@@ -20,7 +21,6 @@ const maxResults = 1000;
 const batchDelayMs = 30;
 /** How long the relay needs to index a name. Changes within this time also share a reload of the lists. */
 const indexDelayMs = 1000;
-const retryDelayMs = 2000;
 /** How long a list waits for its profiles. */
 const profileTimeoutMs = 3000;
 
@@ -172,7 +172,6 @@ function flushArrived() {
 
 const requested = new Set<string>();
 const queued: string[] = [];
-const failed: string[] = [];
 const postponed: string[] = [];
 
 /** Loads a user's profile once. Calls in quick succession share a request. */
@@ -205,9 +204,8 @@ async function fetchPeople(authors: string[]) {
 function flushLookups() {
   if (queued.length > 0) queued.push(...postponed.splice(0));
   while (queued.length > 0) {
-    // A failed lookup is repeated after the next reconnect.
     const keys = queued.splice(0, maxLookupKeys);
-    const lookup = fetchPeople(keys).catch(() => failed.push(...keys));
+    const lookup = retry(() => fetchPeople(keys)).catch(console.warn);
     lookups = lookups.then(() => lookup);
   }
 }
@@ -289,12 +287,8 @@ export function useRole(pubkey: string): string | undefined {
 }
 
 async function loadOwnRole() {
-  try {
-    await loadRole(me());
-    usePeople.setState({ loaded: true });
-  } catch (error) {
-    if (isTransient(error)) setTimeout(loadOwnRole, retryDelayMs);
-  }
+  await loadRole(me());
+  usePeople.setState({ loaded: true });
 }
 
 /** Orders people or channels by name. */
@@ -364,11 +358,9 @@ export function syncPeople(relayKey: string) {
       refreshLists();
     },
     // A user who has become a guest cannot read the event that says so.
-    onCaughtUp: loadOwnRole,
+    onCaughtUp: () => keepTrying(loadOwnRole),
   });
   onOnline(() => {
-    queued.push(...failed.splice(0));
-    flushLookups();
     publish(Kind.Presence, [], "online").catch(console.warn);
     const name = useSession.getState().pendingName;
     if (name) saveProfile({ name }).catch(console.warn);

@@ -35,8 +35,8 @@ export interface Environment {
   /** Returns the counts of the channels, or of all channels. */
   fetch(channels?: string[]): Promise<Answer>;
   save(marks: Mark[]): Promise<unknown>;
-  /** Waits between requests, given the number of consecutive failures. */
-  pause(failures: number): Promise<void>;
+  /** Waits between requests, given the number of consecutive failures and the last error. */
+  pause(failures: number, error: unknown): Promise<void>;
 }
 
 export interface Arrival extends Scope {
@@ -160,17 +160,19 @@ export class ReadState {
     if (this.#running) return;
     this.#running = true;
     let failures = 0;
+    let lastError: unknown;
     const isStale = () => this.#stale === "all" || this.#stale.size > 0;
     while (this.#marks.length > 0 || isStale()) {
       try {
         if (this.#marks.length > 0) await this.#save();
         if (isStale()) await this.#fetch();
         failures = 0;
-      } catch {
+      } catch (error) {
         failures++;
+        lastError = error;
       }
       this.#publish();
-      await this.environment.pause(failures);
+      await this.environment.pause(failures, lastError);
     }
     this.#running = false;
   }

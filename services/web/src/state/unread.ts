@@ -4,6 +4,7 @@ import { useStore } from "zustand";
 import { useShallow } from "zustand/shallow";
 import { type Event, Kind, messageKinds, now, parseObject } from "../relay/events";
 import { api, nonceTag } from "../relay/http";
+import { backoffMs, sleep } from "../relay/retry";
 import { me } from "../relay/session";
 import { isOnline, queryStored, subscribeForever } from "../relay/socket";
 import type { Channel } from "./channels";
@@ -14,7 +15,6 @@ import { names, type Scope, scopeKey, scopeOf } from "./timeline";
 export { maxUnread };
 
 const requestIntervalMs = 1000;
-const maxBackoffMs = 15_000;
 const mentionPollMs = 60_000;
 
 /** Identifies this tab's marks among the live ones. */
@@ -26,8 +26,7 @@ const readState = new ReadState({
   hasJoined: (channel) => joined.has(channel),
   fetch: (channel) => api("GET /api/unread", { query: { channel } }),
   save: (marks) => api("POST /api/read", { body: { marks, client } }),
-  pause: (failures) =>
-    new Promise((resolve) => setTimeout(resolve, Math.min(requestIntervalMs * 2 ** failures, maxBackoffMs))),
+  pause: (failures, error) => sleep(requestIntervalMs + (failures > 0 ? backoffMs(failures, error) : 0)),
 });
 
 /** The keys of the scopes that the user has marked as unread, and that scrolling must leave so. */

@@ -1,4 +1,4 @@
-import { Button, Group, Loader, Text } from "@mantine/core";
+import { Button, Text } from "@mantine/core";
 import { lazy, useEffect } from "react";
 import { Redirect, Route, Switch } from "wouter";
 import { confirmSignOut } from "../account/AccountMenu";
@@ -28,6 +28,7 @@ import { syncUnread, watchJoined } from "../state/unread";
 import { describeError } from "../ui/format";
 import { Shell, Welcome } from "../ui/layout";
 import { Async, Loading } from "../ui/states";
+import { ConnectionNotice } from "./ConnectionNotice";
 import { Home } from "./Home";
 import { Navigation, UserButton } from "./Navigation";
 import { useShortcuts } from "./shortcuts";
@@ -76,11 +77,11 @@ export function Workspace({ relayKey }: { relayKey: string }) {
     (channels.error.status === 403 || codeOf(channels.error) === "credential_ended")
   )
     return <NoAccess reason={channels.error} />;
+  if (status === "waiting" && !channels.data) return <ConnectionNotice />;
   return <Async result={channels}>{(all) => <Screens channels={all} />}</Async>;
 }
 
 function Screens({ channels }: { channels: Channel[] }) {
-  const offline = useConnection(({ status }) => status === "offline");
   const current = useCurrentChannelId();
   useShortcuts();
   useEffect(() => {
@@ -90,12 +91,7 @@ function Screens({ channels }: { channels: Channel[] }) {
   return (
     <Shell title={useCommunityName()} navigation={<Navigation />} footer={<UserButton />}>
       <Alerts />
-      {offline && (
-        <Group role="status" justify="center" gap="xs" p={6} bg="var(--highlight)" wrap="nowrap">
-          <Loader size={14} />
-          <Text data-tone="warn">Reconnecting. Your messages are saved.</Text>
-        </Group>
-      )}
+      <ConnectionNotice />
       <HuddleBar />
       <Switch>
         <Route<{ id: string; thread?: string; message?: string }> path={channelRoute}>

@@ -1,0 +1,38 @@
+// Every retry in the app takes its delay from here. Fixed delays would make all the apps that lost the same
+// gateway return together, again and again.
+
+import { RelayError } from "./errors";
+import { isTransient } from "./http";
+
+const firstDelayMs = 500;
+const maxDelayMs = 15_000;
+
+/** Returns how long the relay has asked the app to wait, or 0. */
+export const hintMs = (error: unknown) => (error instanceof RelayError ? error.retryAfterMs : 0);
+
+/**
+ * Returns the delay after a number of consecutive failures, which is at least 1. It is the relay's hint,
+ * plus a random time that doubles with each failure.
+ */
+export function backoffMs(failures: number, error?: unknown): number {
+  const limit = Math.min(firstDelayMs * 2 ** (failures - 1), maxDelayMs);
+  return hintMs(error) + (limit * (1 + Math.random())) / 2;
+}
+
+export const sleep = (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms));
+
+/** Calls attempt until it succeeds. It throws the last error if that is permanent, or if signal aborts. */
+export async function retry<T>(attempt: () => Promise<T>, signal?: AbortSignal): Promise<T> {
+  for (let failures = 1; ; failures++) {
+    try {
+      return await attempt();
+    } catch (error) {
+      if (!isTransient(error)) throw error;
+      await sleep(backoffMs(failures, error));
+      if (signal?.aborted) throw error;
+    }
+  }
+}
+
+/** Like retry, for work that nobody waits for. */
+export const keepTrying = (attempt: () => Promise<unknown>) => void retry(attempt).catch(console.warn);
