@@ -6,20 +6,18 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
-	"runtime"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/tools/internal/local"
-	"github.com/apiary-relay/apiary/tools/loadgen/internal/fixture"
-	"github.com/apiary-relay/apiary/tools/loadgen/internal/fleet"
-	"github.com/apiary-relay/apiary/tools/loadgen/internal/scenario"
-	"github.com/apiary-relay/apiary/tools/loadgen/internal/usage"
+	"github.com/apiary-relay/apiary/tools/internal/sim/fixture"
+	"github.com/apiary-relay/apiary/tools/internal/sim/fleet"
+	"github.com/apiary-relay/apiary/tools/internal/sim/scenario"
+	"github.com/apiary-relay/apiary/tools/internal/sim/usage"
 )
 
-const operatorHost = "operator.localhost"
+const operatorHost = scenario.LocalOperatorHost
 
 type localCmd struct {
 	scenarioFlags
@@ -50,13 +48,12 @@ func (c *localCmd) Run(ctx context.Context, std streams) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, r.stop(ctx)) }()
-	s.Target = scenario.Target{
-		WSURL: "ws://localhost", HTTPURL: "http://localhost", OperatorURL: "http://" + operatorHost,
-		HostTemplate: s.Target.HostTemplate, ConnectTimeout: s.Target.ConnectTimeout, Dial: dialer(r.gateways),
-	}
-	if r.processes["postgres"], err = postgresUsage(r.data); err != nil {
+	s.UseLocal(r.gateways...)
+	postgres, err := local.PostgresPID(r.data)
+	if err != nil {
 		return err
 	}
+	r.processes["postgres"] = usage.ProcessTree(postgres)
 	if err := fixture.Seed(ctx, s, operator, std.log); err != nil {
 		return err
 	}
@@ -117,18 +114,6 @@ func (c *localCmd) startCluster(ctx context.Context, operator nostr.PubKey, log 
 	}, nil
 }
 
-// dialer spreads users across gateways. On Linux, where all of 127.0.0.0/8 is local, each user also
-// gets a source address, so that the default per-IP limits apply as they would in production.
-func dialer(gateways []string) func(context.Context, nostr.PubKey, string) (net.Conn, error) {
-	return func(ctx context.Context, user nostr.PubKey, _ string) (net.Conn, error) {
-		var d net.Dialer
-		if runtime.GOOS == "linux" {
-			d.LocalAddr = &net.TCPAddr{IP: net.IPv4(127, 1+user[0]%254, user[1], user[2])}
-		}
-		return d.DialContext(ctx, "tcp", gateways[int(user[3])%len(gateways)])
-	}
-}
-
 func processesOf(cluster *local.Cluster) map[string]usage.Source {
 	processes := map[string]usage.Source{}
 	for _, p := range cluster.State().Processes {
@@ -139,15 +124,4 @@ func processesOf(cluster *local.Cluster) map[string]usage.Source {
 		}
 	}
 	return processes
-}
-
-func postgresUsage(data string) (usage.Source, error) {
-	//nolint:gosec // a temporary directory
-	pidFile, err := os.ReadFile(filepath.Join(data, "postgres", "data", "postmaster.pid"))
-	if err != nil {
-		return nil, err
-	}
-	var pid int
-	_, err = fmt.Sscan(string(pidFile), &pid)
-	return usage.ProcessTree(pid), err
 }

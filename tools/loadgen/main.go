@@ -18,11 +18,11 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/tools/loadgen/internal/fixture"
-	"github.com/apiary-relay/apiary/tools/loadgen/internal/fleet"
-	"github.com/apiary-relay/apiary/tools/loadgen/internal/report"
-	"github.com/apiary-relay/apiary/tools/loadgen/internal/scenario"
-	"github.com/apiary-relay/apiary/tools/loadgen/internal/usage"
+	"github.com/apiary-relay/apiary/tools/internal/sim/fixture"
+	"github.com/apiary-relay/apiary/tools/internal/sim/fleet"
+	"github.com/apiary-relay/apiary/tools/internal/sim/report"
+	"github.com/apiary-relay/apiary/tools/internal/sim/scenario"
+	"github.com/apiary-relay/apiary/tools/internal/sim/usage"
 )
 
 type commands struct {

@@ -26,9 +26,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/tools/e2e"
-	"github.com/apiary-relay/apiary/tools/loadgen/internal/fixture"
-	"github.com/apiary-relay/apiary/tools/loadgen/internal/report"
-	"github.com/apiary-relay/apiary/tools/loadgen/internal/scenario"
+	"github.com/apiary-relay/apiary/tools/internal/sim/fixture"
+	"github.com/apiary-relay/apiary/tools/internal/sim/report"
+	"github.com/apiary-relay/apiary/tools/internal/sim/scenario"
 )
 
 const small = `

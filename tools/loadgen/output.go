@@ -11,10 +11,10 @@ import (
 	"path/filepath"
 	"runtime"
 
-	"github.com/apiary-relay/apiary/tools/loadgen/internal/fleet"
-	"github.com/apiary-relay/apiary/tools/loadgen/internal/report"
-	"github.com/apiary-relay/apiary/tools/loadgen/internal/scenario"
-	"github.com/apiary-relay/apiary/tools/loadgen/internal/usage"
+	"github.com/apiary-relay/apiary/tools/internal/sim/fleet"
+	"github.com/apiary-relay/apiary/tools/internal/sim/report"
+	"github.com/apiary-relay/apiary/tools/internal/sim/scenario"
+	"github.com/apiary-relay/apiary/tools/internal/sim/usage"
 )
 
 type outputFlags struct {

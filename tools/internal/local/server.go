@@ -21,6 +21,15 @@ var NoRateLimits = []string{
 	"--gateway.max-unauthenticated-per-ip=0", "--gateway.max-connections-per-ip=0", "--gateway.ip-request-rate=0",
 }
 
+// NoRateLimitsEnvironment returns NoRateLimits as environment variables, for a cluster.
+func NoRateLimitsEnvironment() (variables []string) {
+	for _, flag := range NoRateLimits {
+		name := strings.NewReplacer("--", "APIARY_", ".", "_", "-", "_").Replace(flag)
+		variables = append(variables, strings.ToUpper(name))
+	}
+	return variables
+}
+
 // Server is an all-in-one Apiary process with a temporary data directory.
 type Server struct {
 	*Process

@@ -3,6 +3,7 @@ package local
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -29,6 +30,15 @@ func StartTemporary(ctx context.Context, cfg Config) (*Cluster, error) {
 
 // DataDir returns the directory that holds the services' data.
 func (c *Cluster) DataDir() string { return c.dir.Path() }
+
+// PostgresPID returns the process ID of the private Postgres in the data directory of a cluster or server.
+func PostgresPID(data string) (pid int, err error) {
+	text, err := os.ReadFile(filepath.Join(data, "postgres", "data", "postmaster.pid")) //nolint:gosec // not user input
+	if err == nil {
+		_, err = fmt.Sscan(string(text), &pid)
+	}
+	return pid, err
+}
 
 // GatewayHosts returns localhost:port for each gateway. Clients that use them reach the localhost
 // community without a load balancer.

@@ -107,7 +107,7 @@ type run struct {
 	relay  *relay
 	meter  *meter
 	pushes *pushService
-	crowd  []*app
+	crowd  []*client
 }
 
 func (r *run) check(err error) {

@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/tools/internal/sim"
 )
 
 // The operations that a required count refers to.
@@ -44,30 +45,35 @@ func (r *run) resumeByCursor(ctx context.Context) {
 SELECT seq FROM ingest.events WHERE community_id = @community
     AND ord > (SELECT max(ord) FROM ingest.events WHERE community_id = @community AND kind = 7) - ($1::bigint << 30)
 ORDER BY ord LIMIT 1`, day))
-	a := r.relay.app(typical)
+	a := r.relay.client(typical)
 	a.start(ctx)
-	a.disconnect()
+	a.Disconnect()
 	one[int64](ctx, r, moveHead, head)
-	r.measure(ctx, "Resume a day by cursor (not the web app)", 1, func() { a.resume(ctx) })
-	a.disconnect()
+	r.measure(ctx, "Resume a day by cursor (not the web app)", 1, func() {
+		a.connect(ctx)
+		r.check(a.Resume(ctx))
+	})
+	a.Disconnect()
 }
 
 // reads measures one user, with nobody else online.
 func (r *run) reads(ctx context.Context) {
-	var a *app
+	var a *client
 	r.measureEach(ctx, opStart, func(int) {
-		a = r.relay.app(typical)
+		a = r.relay.client(typical)
 		a.start(ctx)
 		a.open(ctx, everyone, "")
-		a.disconnect()
+		a.Disconnect()
 	})
 	r.measureEach(ctx, opWake, func(int) {
-		a.disconnect()
-		a.wake(ctx, everyone)
+		a.Disconnect()
+		a.connect(ctx)
+		r.check(a.Wake(ctx))
+		a.open(ctx, everyone, "")
 	})
-	defer a.disconnect()
+	defer a.Disconnect()
 	v := r.relay.client(veteran)
-	r.measureEach(ctx, "Unread summary", func(int) { get(ctx, a.client, api.GetUnread, api.UnreadQuery{}) })
+	r.measureEach(ctx, "Unread summary", func(int) { get(ctx, a, api.GetUnread, api.UnreadQuery{}) })
 	r.measureEach(ctx, "Unread summary, veteran", func(int) { get(ctx, v, api.GetUnread, api.UnreadQuery{}) })
 	messages := a.open(ctx, everyone, "")
 	if len(messages) < maxCalls {
@@ -80,7 +86,7 @@ func (r *run) reads(ctx context.Context) {
 			c.call(ctx, http.MethodPost, "/api/read", object{"marks": marks}, nil)
 		}
 	}
-	r.measureEach(ctx, "Mark read", mark(a.client))
+	r.measureEach(ctx, "Mark read", mark(a))
 	r.measureEach(ctx, "Mark read, veteran", mark(v))
 	r.measureEach(ctx, "Open #everyone", func(int) { a.open(ctx, everyone, "") })
 	thread := one[string](ctx, r, `
@@ -89,12 +95,12 @@ WHERE channel_id = 1 ORDER BY abs(descendants - 8), seq DESC LIMIT 1`)
 	r.measureEach(ctx, "Open a thread", func(int) { a.open(ctx, everyone, thread) })
 	r.measureEach(ctx, "Mentions inbox, veteran", func(int) {
 		v.call(ctx, http.MethodPost, "/query", []object{
-			{"#p": []string{v.me}, "kinds": rowKinds[:5], "limit": 50},
-			{"#p": []string{v.me}, "kinds": []int{46010}, "limit": 50},
+			{"#p": []string{v.Config.PubKey().String()}, "kinds": sim.MessageKinds, "limit": 50},
+			{"#p": []string{v.Config.PubKey().String()}, "kinds": []int{46010}, "limit": 50},
 		}, nil)
 	})
 	r.measureEach(ctx, "Canvas of #everyone, which has none", func(int) {
-		a.query(ctx, object{"kinds": []int{40100}, "#h": []string{everyone}, "limit": 1})
+		r.check(a.Stored(ctx, sim.Filter{"kinds": []int{40100}, "#h": []string{everyone}, "limit": 1}))
 	})
 }
 
@@ -112,7 +118,8 @@ func (r *run) searches(ctx context.Context) {
 		c := r.relay.client(s.user)
 		var page struct{ Hits []object }
 		r.measureEach(ctx, searchPrefix+s.name, func(int) {
-			c.call(ctx, http.MethodPost, "/search", object{"query": word(s.rank), "prefix": true, "kinds": rowKinds[:5]}, &page)
+			query := object{"query": word(s.rank), "prefix": true, "kinds": sim.MessageKinds}
+			c.call(ctx, http.MethodPost, "/search", query, &page)
 		})
 		if s.rank == 1 && len(page.Hits) == 0 {
 			r.check(fmt.Errorf("%s%s: no results", searchPrefix, s.name))
@@ -133,10 +140,10 @@ func (r *run) directory(ctx context.Context) {
 	found := 0
 	for i := range samples {
 		user := i * (r.users - 1) / (samples - 1)
-		a := r.relay.app(user)
-		a.listChannels(ctx)
-		slices.Sort(a.channels)
-		if slices.Equal(a.channels, r.channelsOf(ctx, user)) {
+		a := r.relay.client(user)
+		r.check(a.ListChannels(ctx))
+		slices.Sort(a.Channels)
+		if slices.Equal(a.Channels, r.channelsOf(ctx, user)) {
 			complete++
 		}
 		if find(user) {
@@ -159,7 +166,7 @@ SELECT ARRAY(SELECT c.h FROM ingest.channel_members m
 func (r *run) loneWrites(ctx context.Context) {
 	c := r.relay.client(typical)
 	c.connect(ctx)
-	defer c.disconnect()
+	defer c.Disconnect()
 	n := r.repeats(2000)
 	r.measure(ctx, opLoneWrite, n, func() {
 		for range n {
@@ -169,9 +176,9 @@ func (r *run) loneWrites(ctx context.Context) {
 }
 
 // recruit returns apps for users who are spread over the company. Different offsets select different users.
-func (r *run) recruit(offset int) (apps []*app) {
+func (r *run) recruit(offset int) (apps []*client) {
 	for i := range r.online {
-		apps = append(apps, r.relay.app(firstOrdinary+offset+i*(r.users-firstOrdinary-spare)/r.online))
+		apps = append(apps, r.relay.client(firstOrdinary+offset+i*(r.users-firstOrdinary-spare)/r.online))
 	}
 	return apps
 }
@@ -179,13 +186,13 @@ func (r *run) recruit(offset int) (apps []*app) {
 // gather connects the apps that stay online.
 func (r *run) gather(ctx context.Context) {
 	r.crowd = r.recruit(0)
-	r.measure(ctx, opConnect, len(r.crowd), func() { each(r.crowd, 4, func(a *app) { a.start(ctx) }) })
+	r.measure(ctx, opConnect, len(r.crowd), func() { each(r.crowd, 4, func(a *client) { a.start(ctx) }) })
 	if r.costs[opConnect].rechecks == 0 {
 		r.check(fmt.Errorf("no statement contains %q, so access checks cannot be counted", accessCheck))
 	}
 	c := r.relay.client(owner)
 	c.connect(ctx)
-	defer c.disconnect()
+	defer c.Disconnect()
 	r.postWidely(ctx, c)
 	// Fanout checks a subscription at its first event, and the global topic has had none.
 	c.publish(ctx, nostr.KindMetadata, fmt.Sprintf(`{"name":%q}`, nameOf(owner)))
@@ -208,7 +215,7 @@ func (r *run) postWidely(ctx context.Context, c *client) {
 func (r *run) writes(ctx context.Context) {
 	c := r.relay.client(typical)
 	c.connect(ctx)
-	defer c.disconnect()
+	defer c.Disconnect()
 	post := func(tags ...nostr.Tag) func(int) {
 		return func(int) { c.publish(ctx, nostr.KindChat, "see you at the standup in ten minutes", tags...) }
 	}
@@ -223,7 +230,7 @@ func (r *run) writes(ctx context.Context) {
 		visitor := r.relay.client(r.users - 3)
 		visitor.connect(ctx)
 		visitor.publish(ctx, nostr.KindPresence, "online")
-		visitor.disconnect()
+		visitor.Disconnect()
 	})
 }
 
@@ -232,7 +239,7 @@ func (r *run) memberships(ctx context.Context) {
 	newcomer := r.relay.client(r.users - 1)
 	for _, c := range []*client{admin, newcomer} {
 		c.connect(ctx)
-		defer c.disconnect()
+		defer c.Disconnect()
 	}
 	command := func(name string, c *client, kind nostr.Kind, tags ...nostr.Tag) {
 		r.measure(ctx, name, 1, func() { c.publish(ctx, kind, "", tags...) })
@@ -262,7 +269,7 @@ func (r *run) provision(ctx context.Context, admin *client) {
 	var issued struct{ Token string }
 	admin.call(ctx, http.MethodPost, "/api/tokens", object{"name": "directory", "scopes": []string{"scim"}}, &issued)
 	provider := r.relay.client(owner)
-	provider.bearer = issued.Token
+	provider.UseToken(issued.Token)
 	key := keyOf(r.users - 2).PubKey()
 	person := one[string](ctx, r, `SELECT scim_id::text FROM ingest.people WHERE pubkey = $1`, key[:])
 	group := one[string](ctx, r, `SELECT scim_id::text FROM ingest.groups WHERE handle = 'staff'`)
@@ -280,7 +287,7 @@ func (r *run) provision(ctx context.Context, admin *client) {
 func (r *run) announce(ctx context.Context) {
 	c := r.relay.client(owner)
 	c.connect(ctx)
-	defer c.disconnect()
+	defer c.Disconnect()
 	r.devices = one[int](ctx, r, `
 SELECT count(*) FROM workflow.devices JOIN ingest.channel_members USING (community_id, pubkey)
 WHERE channel_id = 1 AND role <> 'owner'`)
@@ -299,15 +306,15 @@ WHERE channel_id = 1 AND role <> 'owner'`)
 func (r *run) storms(ctx context.Context) {
 	storm := func(name string) {
 		r.measure(ctx, name, len(r.crowd), func() {
-			each(r.crowd, 64, (*app).disconnect)
-			each(r.crowd, len(r.crowd), func(a *app) { a.reconnect(ctx) })
+			each(r.crowd, 64, (*client).Disconnect)
+			each(r.crowd, len(r.crowd), func(a *client) { a.reconnect(ctx) })
 		})
 	}
 	storm(opReconnect)
 	more := r.recruit(1)
-	each(more, 4, func(a *app) { a.start(ctx) })
+	each(more, 4, func(a *client) { a.start(ctx) })
 	r.crowd = append(r.crowd, more...)
 	r.settle(ctx)
 	storm(opReconnectMore)
-	each(r.crowd, 64, (*app).disconnect)
+	each(r.crowd, 64, (*client).Disconnect)
 }

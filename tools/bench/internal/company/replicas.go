@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
@@ -47,10 +46,7 @@ func measureReplicas(ctx context.Context, o options, pg *postgres) (s shares, er
 	defer func() { err = errors.Join(err, db.drop(ctx)) }()
 	cfg := local.Config{
 		Bin: o.bin, NATSServer: o.natsServer, DatabaseURL: db.url, Replicas: map[string]int{"gateway": 1, "fanout": fanouts},
-	}
-	for _, flag := range local.NoRateLimits {
-		name := strings.NewReplacer("--", "APIARY_", ".", "_", "-", "_").Replace(flag)
-		cfg.Environment = append(cfg.Environment, strings.ToUpper(name))
+		Environment: local.NoRateLimitsEnvironment(),
 	}
 	cluster, err := local.StartTemporary(ctx, cfg)
 	if err != nil {
@@ -110,7 +106,7 @@ func (r replicas) oneCommunity(ctx context.Context) float64 {
 	for i := range clients {
 		clients[i] = r.client(i)
 	}
-	defer each(clients, 1, (*client).disconnect)
+	defer each(clients, 1, (*client).Disconnect)
 	each(clients, 4, func(c *client) {
 		c.connect(ctx)
 		for range spreadSubscriptions {
@@ -139,7 +135,7 @@ func (r replicas) manyCommunities(ctx context.Context) float64 {
 		team.host = fmt.Sprintf("team%d.example", i+1)
 		clients[i] = team.client(i)
 	}
-	defer each(clients, 1, (*client).disconnect)
+	defer each(clients, 1, (*client).Disconnect)
 	each(clients, 4, func(c *client) {
 		c.connect(ctx)
 		c.subscribe(ctx, object{"kinds": []int{1}, "limit": 0})

@@ -161,7 +161,7 @@ func (s *suite) execute(ctx context.Context, address string, sc scenario) error 
 	if err != nil {
 		return fmt.Errorf("prepare the client: %w", err)
 	}
-	defer u.close()
+	defer u.Close()
 	load := startLoad(ctx, u.operations())
 	defer load.stop()
 	if !load.awaitSuccess(ctx) {

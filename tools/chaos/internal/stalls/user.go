@@ -1,36 +1,38 @@
 package stalls
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
-	"errors"
 	"fmt"
-	"io"
 	"strings"
-	"time"
+	"sync"
+	"sync/atomic"
 
 	"github.com/google/uuid"
 
 	"github.com/apiary-relay/apiary/pkg/gitrepo"
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/tools/chaos/internal/gitclient"
+	"github.com/apiary-relay/apiary/tools/internal/sim"
 )
 
 // user is a member with a channel, a file and a repository. Each operation owns the list of the writes
 // that it had acknowledged.
 type user struct {
-	cfg     client.Config
-	socket  *client.Client
-	http    *client.HTTPClient
-	live    *client.Subscription
+	*sim.User
 	channel string
 	// file can be downloaded from the start.
 	file       blossom.Hash
 	repository gitclient.Repository
+
+	// delivered holds the IDs that the live subscription has received, until the relay has closed it.
+	delivered sync.Map
+	closed    atomic.Bool
 
 	messages []nostr.ID
 	files    []blossom.Hash
@@ -44,28 +46,31 @@ func newUser(ctx context.Context, address, gitDir string) (*user, error) {
 	}
 	host := strings.Replace(address, "127.0.0.1", "localhost", 1)
 	name := uuid.NewString() // of the channel and the repository
-	u := &user{cfg: client.Config{URL: "ws://" + host, Addr: address, Key: key}, channel: name}
-	u.repository = gitclient.Repository{Dir: gitDir, URL: "http://" + host + gitrepo.Path(key.PubKey(), name), User: u.cfg}
-	if u.socket, err = client.Connect(ctx, u.cfg); err != nil {
-		return nil, err
-	}
-	u.http = client.NewHTTP(u.cfg)
+	cfg := client.Config{URL: "ws://" + host, Addr: address, Key: key}
+	u := &user{User: sim.NewUser(cfg), channel: name}
+	u.repository = gitclient.Repository{Dir: gitDir, URL: "http://" + host + gitrepo.Path(key.PubKey(), name), User: cfg}
 	if err := u.prepare(ctx); err != nil {
-		u.close()
+		u.Close()
 		return nil, err
 	}
 	return u, nil
 }
 
-func (u *user) prepare(ctx context.Context) (err error) {
-	if _, err := u.send(ctx, nostr.KindCreateGroup, nostr.Tag{"h", u.channel}, nostr.Tag{"name", u.channel}); err != nil {
+func (u *user) prepare(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, recoveryTime)
+	defer cancel()
+	if err := u.Connect(ctx); err != nil {
 		return err
 	}
-	_, err = u.send(ctx, nostr.KindGitRepository, nostr.Tag{"d", u.channel}, nostr.Tag{"buzz-channel", u.channel})
+	if err := u.CreateProject(ctx, u.channel); err != nil {
+		return err
+	}
+	err := u.Socket().Subscribe(ctx, &sim.Subscription{
+		Filters:  []sim.Filter{sim.Messages(u.channel)},
+		OnEvent:  func(frame wire.RelayFrame, _ bool) { u.delivered.Store(frame.EventID, true) },
+		OnClosed: func(error, bool) { u.closed.Store(true) },
+	})
 	if err != nil {
-		return err
-	}
-	if u.live, err = u.socket.Subscribe(ctx, u.filter()); err != nil {
 		return err
 	}
 	if err := u.upload(ctx); err != nil {
@@ -75,43 +80,20 @@ func (u *user) prepare(ctx context.Context) (err error) {
 	return u.repository.Init(ctx)
 }
 
-func (u *user) close() {
-	u.socket.Close()
-	u.http.Close()
-}
-
 func (u *user) operations() []*operation {
 	return []*operation{
-		{name: "connect", do: u.connect},
+		{name: "connect", do: u.TryLogin},
 		{name: "publish", do: u.publish},
 		{name: "type", do: u.indicateTyping},
 		{name: "query", do: u.query},
 		{name: "upload", do: u.upload},
-		{name: "download", do: func(ctx context.Context) error { return u.download(ctx, u.file) }},
+		{name: "download", do: func(ctx context.Context) error { return u.Download(ctx, u.file) }},
 		{name: "push", do: u.push},
 		{name: "list refs", do: func(ctx context.Context) error {
 			_, err := u.repository.Run(ctx, "ls-remote", u.repository.URL)
 			return err
 		}},
 	}
-}
-
-func (u *user) filter() nostr.Filter {
-	return nostr.Filter{
-		Kinds: []nostr.Kind{nostr.KindChat}, Tags: []nostr.TagCondition{{Name: 'h', Values: []string{u.channel}}},
-	}
-}
-
-func (u *user) send(ctx context.Context, kind nostr.Kind, tags ...nostr.Tag) (nostr.ID, error) {
-	event := &nostr.Event{Kind: kind, CreatedAt: time.Now().Unix(), Tags: tags}
-	if kind == nostr.KindChat {
-		event.Content = string(noise(2 << 10)) // large enough to need new pages
-	}
-	if err := event.Sign(u.cfg.Key); err != nil {
-		return nostr.ID{}, err
-	}
-	_, err := u.socket.Publish(ctx, event)
-	return event.ID, err
 }
 
 // noise returns about size bytes of text that does not compress well.
@@ -123,16 +105,8 @@ func noise(size int) []byte {
 	return text
 }
 
-func (u *user) connect(ctx context.Context) error {
-	c, err := client.Connect(ctx, u.cfg)
-	if err == nil {
-		c.Close()
-	}
-	return err
-}
-
 func (u *user) publish(ctx context.Context) error {
-	id, err := u.send(ctx, nostr.KindChat, nostr.Tag{"h", u.channel})
+	id, err := u.Say(ctx, u.channel, string(noise(2<<10))) // large enough to need new pages
 	if err == nil {
 		u.messages = append(u.messages, id)
 	}
@@ -140,34 +114,21 @@ func (u *user) publish(ctx context.Context) error {
 }
 
 func (u *user) indicateTyping(ctx context.Context) error {
-	_, err := u.send(ctx, nostr.KindTyping, nostr.Tag{"h", u.channel})
+	_, err := u.Publish(ctx, nostr.KindTyping, "", nostr.Tag{"h", u.channel})
 	return err
 }
 
 func (u *user) query(ctx context.Context) error {
-	_, err := u.socket.Query(ctx, u.filter())
+	_, err := u.Query(ctx, sim.Messages(u.channel))
 	return err
 }
 
 func (u *user) upload(ctx context.Context) error {
 	file := noise(64 << 10)
 	hash := sha256.Sum256(file)
-	_, err := u.http.Upload(ctx, blossom.Upload, bytes.NewReader(file), int64(len(file)), hash)
+	_, err := u.Upload(ctx, file)
 	if err == nil {
 		u.files = append(u.files, hash)
-	}
-	return err
-}
-
-func (u *user) download(ctx context.Context, hash blossom.Hash) error {
-	body, _, err := u.http.Download(ctx, hash.String())
-	if err != nil {
-		return err
-	}
-	defer body.Close()
-	file, err := io.ReadAll(body)
-	if err == nil && sha256.Sum256(file) != hash {
-		return errors.New("the file has changed")
 	}
 	return err
 }
@@ -184,13 +145,13 @@ func (u *user) push(ctx context.Context) error {
 func (u *user) countMissed(ctx context.Context) (missed int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, recoveryTime)
 	defer cancel()
-	stored, err := u.socket.Query(ctx, nostr.Filter{IDs: u.messages})
+	stored, err := u.Query(ctx, sim.Filter{"ids": u.messages})
 	if err != nil {
 		return 0, fmt.Errorf("read the messages: %w", err)
 	}
-	missed = len(u.messages) - len(stored)
+	missed = len(u.messages) - stored
 	for _, hash := range u.files {
-		if u.download(ctx, hash) != nil {
+		if u.Download(ctx, hash) != nil {
 			missed++
 		}
 	}
@@ -200,19 +161,16 @@ func (u *user) countMissed(ctx context.Context) (missed int, err error) {
 
 // countUndelivered waits until the live subscription has every message, is closed, or ctx is done.
 func (u *user) countUndelivered(ctx context.Context) int {
-	waiting := map[nostr.ID]bool{}
-	for _, id := range u.messages {
-		waiting[id] = true
-	}
-	for len(waiting) > 0 {
-		event, err := u.live.Next(ctx)
-		if errors.As(err, new(*client.RejectedError)) {
-			return 0 // the client knows that it must subscribe again
+	for !u.closed.Load() {
+		missing := 0
+		for _, id := range u.messages {
+			if _, ok := u.delivered.Load(id); !ok {
+				missing++
+			}
 		}
-		if err != nil {
-			break
+		if missing == 0 || !lifecycle.Sleep(ctx, pause) {
+			return missing
 		}
-		delete(waiting, event.ID)
 	}
-	return len(waiting)
+	return 0 // the client knows that it must subscribe again
 }

@@ -45,7 +45,7 @@ func newAbuser(ctx context.Context, address string) (*abuser, error) {
 		err = ab.add(ctx, client.Config{Addr: address, Key: owner}, i >= ownConnections)
 	}
 	if err == nil {
-		_, err = ab.users[0].send(ctx, nostr.KindJoinRequest, "", nostr.Tag{"h", sharedChannel})
+		_, err = ab.users[0].Publish(ctx, nostr.KindJoinRequest, "", nostr.Tag{"h", sharedChannel})
 	}
 	if err != nil {
 		ab.close()
@@ -77,7 +77,7 @@ func (ab *abuser) add(ctx context.Context, cfg client.Config, asAgent bool) erro
 
 func (ab *abuser) close() {
 	for _, u := range ab.users {
-		u.close()
+		u.Close()
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/testkit/gittest"
+	"github.com/apiary-relay/apiary/tools/internal/sim"
 )
 
 type attack struct {
@@ -59,20 +60,20 @@ func (*abuser) postMessage(ctx context.Context, u *user) error {
 
 // changeTopic sends a command, which needs a commit to itself in the bystander's channel.
 func (*abuser) changeTopic(ctx context.Context, u *user) error {
-	_, err := u.send(ctx, nostr.KindEditMetadata, "", nostr.Tag{"h", sharedChannel}, nostr.Tag{"topic", rand.Text()})
+	_, err := u.Publish(ctx, nostr.KindEditMetadata, "", nostr.Tag{"h", sharedChannel}, nostr.Tag{"topic", rand.Text()})
 	return err
 }
 
 // readHistory uses HTTP without decoding the response, so that the relay does most of the work.
 func (*abuser) readHistory(ctx context.Context, u *user) error {
 	filter := `{"kinds":[9],"#h":["` + sharedChannel + `"],"limit":1000}`
-	_, err := api.QueryEvents.Call(ctx, u.http, []byte("["+filter+"]"))
+	_, err := api.QueryEvents.Call(ctx, u.HTTP, []byte("["+filter+"]"))
 	return err
 }
 
 func (*abuser) searchHistory(ctx context.Context, u *user) error {
-	filter := nostr.Filter{Kinds: []nostr.Kind{nostr.KindChat}, Search: "common", Limit: new(1)}
-	_, err := u.socket.Query(ctx, slices.Repeat([]nostr.Filter{filter}, 5)...)
+	filter := sim.Filter{"kinds": []nostr.Kind{nostr.KindChat}, "search": "common", "limit": 1}
+	_, err := u.Query(ctx, slices.Repeat([]sim.Filter{filter}, 5)...)
 	return err
 }
 
@@ -100,7 +101,7 @@ func hold(ctx context.Context, start string, request func(body io.Reader) error)
 
 func (*abuser) uploadSlowly(ctx context.Context, u *user) error {
 	return hold(ctx, strings.Repeat("a", 1<<20), func(body io.Reader) error {
-		_, err := u.http.Upload(ctx, blossom.Upload, body, 100<<20, blossom.Hash{1})
+		_, err := u.HTTP.Upload(ctx, blossom.Upload, body, 100<<20, blossom.Hash{1})
 		return err
 	})
 }
@@ -116,7 +117,7 @@ func (*abuser) stallFetch(ctx context.Context, u *user) error {
 // long.
 func (ab *abuser) uploadImageBomb(ctx context.Context, u *user) error {
 	sides := []uint16{7064, 3000}
-	_, err := u.upload(ctx, jpegBomb(sides[ab.images.Add(1)%2]))
+	_, err := u.Upload(ctx, jpegBomb(sides[ab.images.Add(1)%2]))
 	return err
 }
 
@@ -178,7 +179,7 @@ func (ab *abuser) saveSchedules(ctx context.Context) error {
 	for _, u := range slices.Repeat(ab.users[:ownConnections], channelsPerConnection) {
 		group.Go(func() error {
 			channel := rand.Text()
-			err := u.createChannel(groupCtx, channel)
+			err := u.CreateChannel(groupCtx, channel)
 			for i := 0; i < workflowsPerChannel && err == nil; i++ {
 				_, err = u.saveWorkflow(groupCtx, channel, `on: schedule, cron: "* * * * *"`, "spam", 1)
 				ab.served.Add(1)

@@ -8,14 +8,15 @@ import (
 	"fmt"
 	"image"
 	"image/png"
-	"io"
 	"net"
 	"strings"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/testkit/gittest"
+	"github.com/apiary-relay/apiary/tools/internal/sim"
 )
 
 const (
@@ -34,7 +35,7 @@ type operation struct {
 }
 
 var operations = []operation{
-	{"connect", (*bystander).reconnect},
+	{"connect", (*bystander).TryLogin},
 	{"publish", func(b *bystander, ctx context.Context) error { return b.say(ctx, sharedChannel, rand.Text()) }},
 	{"query", (*bystander).query},
 	{"search", (*bystander).search},
@@ -59,48 +60,36 @@ func newBystander(ctx context.Context, address, host string) (*bystander, error)
 	if err != nil {
 		return nil, err
 	}
-	if err = u.createChannel(ctx, sharedChannel); err == nil {
+	if err = u.CreateChannel(ctx, sharedChannel); err == nil {
 		_, err = u.saveWorkflow(ctx, u.home, "on: message_posted", "echo {{trigger.text}}", 1)
 	}
 	if err != nil {
-		u.close()
+		u.Close()
 		return nil, err
 	}
 	return &bystander{user: u}, nil
 }
 
-func (b *bystander) reconnect(ctx context.Context) error {
-	c, err := client.Connect(ctx, b.cfg)
-	if err == nil {
-		c.Close()
-	}
-	return err
-}
-
 func (b *bystander) query(ctx context.Context) error {
-	_, err := b.socket.Query(ctx, messagesIn(b.home, 20))
+	_, err := b.Query(ctx, sim.Messages(b.home).With("limit", 20))
 	return err
 }
 
 func (b *bystander) search(ctx context.Context) error {
-	filter := messagesIn(b.home, 20)
-	filter.Search = "echo"
-	_, err := b.http.Query(ctx, filter)
+	filter := nostr.Filter{
+		Kinds: []nostr.Kind{nostr.KindChat}, Tags: []nostr.TagCondition{{Name: 'h', Values: []string{b.home}}},
+		Search: "echo", Limit: new(20),
+	}
+	_, err := b.HTTP.Query(ctx, filter)
 	return err
 }
 
 func (b *bystander) transferFile(ctx context.Context) error {
-	stored, err := b.upload(ctx, []byte(prose(64<<10)))
+	stored, err := b.Upload(ctx, []byte(prose(64<<10)))
 	if err != nil {
 		return err
 	}
-	body, _, err := b.http.Download(ctx, stored.SHA256.String())
-	if err != nil {
-		return err
-	}
-	defer body.Close()
-	_, err = io.Copy(io.Discard, body)
-	return err
+	return b.Download(ctx, stored.SHA256)
 }
 
 func (b *bystander) uploadImage(ctx context.Context) error {
@@ -110,7 +99,7 @@ func (b *bystander) uploadImage(ctx context.Context) error {
 	if err := png.Encode(&file, picture); err != nil {
 		return err
 	}
-	stored, err := b.upload(ctx, file.Bytes())
+	stored, err := b.Upload(ctx, file.Bytes())
 	if err == nil && stored.Thumb == "" {
 		return errors.New("the image got no preview")
 	}
@@ -144,7 +133,7 @@ func (b *bystander) triggerWorkflow(ctx context.Context) error {
 // awaitSchedule takes scheduleLead, and up to five more seconds on an idle relay.
 func (b *bystander) awaitSchedule(ctx context.Context) error {
 	channel := rand.Text()
-	if err := b.createChannel(ctx, channel); err != nil {
+	if err := b.CreateChannel(ctx, channel); err != nil {
 		return err
 	}
 	return b.await(ctx, channel, "due", func() error {
@@ -156,17 +145,28 @@ func (b *bystander) awaitSchedule(ctx context.Context) error {
 
 // await calls cause, and then waits for a message with the given text.
 func (b *bystander) await(ctx context.Context, channel, text string, cause func() error) error {
-	live, err := b.socket.Subscribe(ctx, messagesIn(channel, 0))
-	if err != nil {
+	errArrived := errors.New("arrived")
+	waiting, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	live := &sim.Subscription{
+		Filters: []sim.Filter{sim.Messages(channel).With("limit", 0)},
+		OnEvent: func(frame wire.RelayFrame, _ bool) {
+			if event, err := wire.DecodeEvent(frame.RawEvent, wire.DefaultLimits()); err == nil && event.Content == text {
+				stop(errArrived)
+			}
+		},
+		OnClosed: func(err error, _ bool) { stop(err) },
+	}
+	defer b.Socket().Unsubscribe(ctx, live)
+	if err := b.Socket().Subscribe(ctx, live); err != nil {
 		return err
 	}
-	defer live.Close(ctx)
 	if err := cause(); err != nil {
 		return err
 	}
-	for {
-		if event, err := live.Next(ctx); err != nil || event.Content == text {
-			return err
-		}
+	<-waiting.Done()
+	if err := context.Cause(waiting); !errors.Is(err, errArrived) {
+		return err
 	}
+	return nil
 }

@@ -91,7 +91,7 @@ func (s *suite) runAttacks(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("prepare the bystander at %s: %w", host, err)
 		}
-		defer b.close()
+		defer b.Close()
 		s.bystanders = append(s.bystanders, b)
 	}
 	fmt.Fprint(s.table, "ATTACK\tSERVED\tREFUSED\tBYSTANDER\tERRORS")

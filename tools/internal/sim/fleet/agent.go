@@ -1,0 +1,69 @@
+package fleet
+
+import (
+	"context"
+	"encoding/base64"
+	"math/rand/v2"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/tools/internal/sim/scenario"
+)
+
+// runAgent polls and posts over HTTP, and sends observer frames (NIP-AO) over a WebSocket. The
+// agent's owner is the human with the same index, which need not be running.
+func runAgent(ctx context.Context, u *user, due time.Time) {
+	rates := u.run.Agent
+	u.poisson(ctx, "poll", rates.Polls, func(due time.Time, random *rand.Rand) error {
+		mentions := filter{"kinds": kinds(nostr.KindChat), "#p": u.self, "limit": 20}
+		return u.complete(ctx, "agent_poll", due, httpTimeout, u.fetch(channelWindow(pick(random, u.channels)), mentions))
+	})
+	u.poisson(ctx, "message", rates.Messages, func(due time.Time, random *rand.Rand) error {
+		return u.post(ctx, "agent_message", due, sdk.NewMessage(pick(random, u.channels), ""))
+	})
+	u.poisson(ctx, "frame", rates.Frames, func(due time.Time, random *rand.Rand) error {
+		return u.publish(ctx, "observer_frame", due, &nostr.Event{
+			Kind: nostr.KindAgentFrame, Content: ciphertext(random),
+			Tags: nostr.Tags{{"p", u.run.pubKey(u.Index)}, {"agent", u.self[0]}, {"frame", "telemetry"}},
+		})
+	})
+	u.stayConnected(ctx, due, func(ctx context.Context, s *socket) {
+		select {
+		case <-ctx.Done():
+		case <-s.Done():
+		}
+	})
+}
+
+// ciphertext returns random data that a relay cannot distinguish from a 256-byte NIP-44 message.
+func ciphertext(random *rand.Rand) string {
+	const (
+		version = 2
+		size    = 1 + 32 + 2 + 256 + 32
+	)
+	payload := []byte{version}
+	for len(payload) < size {
+		payload = append(payload, byte(random.Uint32()))
+	}
+	return base64.StdEncoding.EncodeToString(payload)
+}
+
+// startHotAuthor replies to and reads the hot thread over HTTP.
+func startHotAuthor(ctx context.Context, u *user) {
+	schedule := func(name string, perHour float64, do func(time.Time, *nostr.Event) error) {
+		u.poisson(ctx, name, perHour, func(due time.Time, _ *rand.Rand) error {
+			roots, err := u.findRoots(ctx, "thread_fetch", u.channels[0], scenario.HotThreadTag)
+			if err != nil {
+				return err
+			}
+			return do(due, roots[0])
+		})
+	}
+	schedule("reply", u.run.HotThread.Replies, func(due time.Time, root *nostr.Event) error {
+		return u.post(ctx, "hot_reply", due, sdk.Reply(root, ""))
+	})
+	schedule("fetch", u.run.HotThread.Fetches, func(due time.Time, root *nostr.Event) error {
+		return u.complete(ctx, "thread_fetch", due, httpTimeout, u.fetch(threadWindow(root, 100)))
+	})
+}

@@ -1,0 +1,82 @@
+package fleet
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+)
+
+// Prefixes that set operations apart from those of the people who are connected.
+const (
+	// DisplacedPrefix marks a human's operations from [Fleet.Displace] until the human has recovered.
+	DisplacedPrefix = "displaced_"
+	// VisitorPrefix marks the operations of [Fleet.Visit].
+	VisitorPrefix = "visitor_"
+)
+
+// OpRecovery measures the time from a storm until a client has loaded its data again.
+const OpRecovery = "storm_recovery"
+
+// visitTime is how long a visitor stays after its start. Leaving at once would tell the relay that the start
+// is over, which a real client does not do.
+const visitTime = 3 * time.Second
+
+// Displace announces that the selected humans are about to lose their connections, and returns their
+// number. The fleet measures the recovery of each one.
+func (r *Fleet) Displace(selected func(nostr.PubKey) bool) (n int) {
+	for _, h := range r.humans {
+		if selected(h.device.Config.PubKey()) {
+			h.displaced.Store(true)
+			n++
+		}
+	}
+	return n
+}
+
+// Settle waits until every human has loaded their data and none is displaced. It fails after timeout.
+func (r *Fleet) Settle(ctx context.Context, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	for r.unsettled() > 0 {
+		if !lifecycle.Sleep(ctx, expiryInterval) {
+			return fmt.Errorf("%d users have not loaded their data: %w", r.unsettled(), ctx.Err())
+		}
+	}
+	return nil
+}
+
+func (r *Fleet) unsettled() (n int) {
+	for _, h := range r.humans {
+		if !h.started.Load() || h.displaced.Load() {
+			n++
+		}
+	}
+	return n
+}
+
+// Visit starts the desktop app of a new person, who leaves soon afterward. It retries the login until ctx
+// is done. It returns nil as soon as the app has loaded, unless one of the app's reads has failed. Visit is
+// safe for concurrent use, but not with Stop.
+func (r *Fleet) Visit(ctx context.Context) error {
+	h := newHuman(newUser(r, r.Visitor(int(r.visitors.Add(1)))))
+	h.opPrefix = VisitorPrefix
+	start := h.expectLoad()
+	present, leave := context.WithCancelCause(r.running)
+	//nolint:contextcheck // the visitor outlives the call
+	r.spawn(func() {
+		defer h.device.Close()
+		h.desktop = newDesktop(present, h.user)
+		h.stayConnected(present, time.Now(), func(ctx context.Context, s *socket) { h.session(ctx, s) })
+	})
+	select {
+	case err := <-start:
+		time.AfterFunc(visitTime, func() { leave(errAbandoned) })
+		return err
+	case <-ctx.Done():
+		leave(errAbandoned)
+		return ctx.Err()
+	}
+}

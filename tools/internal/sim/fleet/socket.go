@@ -1,0 +1,80 @@
+package fleet
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/tools/internal/sim"
+)
+
+type filter = sim.Filter
+
+func kinds(k ...nostr.Kind) []nostr.Kind { return k }
+
+// socket is a connection whose failures and deliveries are recorded.
+type socket struct {
+	*sim.Socket
+	user  *user
+	inbox *inbox
+	// inFlight counts the publishes that an orderly disconnect waits for.
+	inFlight sync.WaitGroup
+}
+
+// subscription is a REQ without cursors. Its creator sets the first three fields.
+type subscription struct {
+	filters []filter
+	// channels are the channels whose live messages the subscription must deliver.
+	channels []string
+	// oneShot closes the subscription at EOSE.
+	oneShot bool
+
+	sent     *sim.Subscription
+	replayed atomic.Int64 // events before EOSE
+}
+
+func (s *socket) read(ctx context.Context) {
+	u := s.user
+	defer u.run.catchPanic()
+	defer u.run.ledger.unsubscribe(s.inbox, u.channels)
+	//nolint:contextcheck // killing the run must interrupt the read
+	defer context.AfterFunc(u.run.killed, func() { s.Close(errUnfinished) })()
+	if err := s.Read(ctx); err != nil {
+		u.record("connect", 0, err)
+	}
+}
+
+// subscribe waits for EOSE. If the relay closes a subscription that is not one-shot, the session ends.
+func (s *socket) subscribe(ctx context.Context, sub *subscription) error {
+	sub.sent = &sim.Subscription{
+		Filters: sub.filters, OneShot: sub.oneShot,
+		OnLive: func() { s.user.run.ledger.subscribe(s.inbox, sub.channels) },
+		OnEvent: func(frame wire.RelayFrame, live bool) {
+			if !live {
+				sub.replayed.Add(1)
+			} else if len(sub.channels) > 0 {
+				s.user.receive(s.inbox, frame, true)
+			}
+		},
+		OnClosed: func(err error, live bool) {
+			if sub.oneShot {
+				return
+			}
+			if live {
+				s.user.record("subscribe_eose", 0, err)
+			}
+			s.Close(err)
+		},
+	}
+	return s.Subscribe(ctx, sub.sent)
+}
+
+// offer sends v unless that would block.
+func offer[T any](ch chan<- T, v T) {
+	select {
+	case ch <- v:
+	default:
+	}
+}

@@ -1,0 +1,86 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/tools/internal/sim"
+)
+
+const (
+	// webPeers is the number of people in the sidebar of a web app that is preloaded.
+	webPeers            = 10
+	mentionPollInterval = time.Minute
+)
+
+// web runs the web app's profile across connections.
+type web struct {
+	*user
+	app *sim.Web
+	// caughtUp is the latest socket on which the app has loaded.
+	caughtUp atomic.Pointer[socket]
+	// loading keeps a session's load from overlapping with the end of the previous one.
+	loading sync.Mutex
+}
+
+func newWeb(ctx context.Context, u *user) *web {
+	w := &web{user: u, app: sim.NewWeb(u.device)}
+	in := &inbox{resumes: true, online: w.isCaughtUp}
+	w.app.Follow = func(sub *sim.Subscription, channels []string) {
+		sub.OnLive = func() { u.run.ledger.subscribe(in, channels) }
+		sub.OnEvent = func(frame wire.RelayFrame, live bool) { u.receive(in, frame, live) }
+	}
+	w.app.Measure = func(ctx context.Context, op string, attempt action) error {
+		err := u.try(ctx, op, time.Now(), requestTimeout, attempt)
+		if errors.Is(err, errTimeout) {
+			return context.DeadlineExceeded // which the app retries
+		}
+		return err
+	}
+	started := time.Now()
+	u.every(ctx, mentionPollInterval, func() {
+		if w.isCaughtUp() {
+			_ = w.app.PollMentions(ctx, started) // Measure has recorded the failure
+		}
+	})
+	return w
+}
+
+func (w *web) isCaughtUp() bool {
+	s := w.caughtUp.Load()
+	return s != nil && s.Err() == nil
+}
+
+// load starts or resumes the app. It reports whether it got to the end on this connection.
+func (w *web) load(ctx context.Context, s *socket) bool {
+	w.loading.Lock()
+	defer w.loading.Unlock()
+	if err := w.catchUp(ctx); err != nil {
+		if ctx.Err() == nil {
+			s.Close(err)
+		}
+		return false
+	}
+	w.caughtUp.Store(s)
+	return true
+}
+
+func (w *web) catchUp(ctx context.Context) error {
+	if w.caughtUp.Load() != nil {
+		return w.app.Reconnect(ctx)
+	}
+	if w.Preloaded {
+		w.app.Channels = w.channels
+		w.app.Peers = w.peers(webPeers)
+		return w.app.Attach(ctx)
+	}
+	if err := w.app.Start(ctx); err != nil {
+		return err
+	}
+	_, err := w.app.Open(ctx, w.channels[0], "")
+	return err
+}

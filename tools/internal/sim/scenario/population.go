@@ -1,0 +1,208 @@
+package scenario
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+)
+
+// Role is a type of identity. Each role has its own index range.
+type Role string
+
+// Roles. Owner i seeds community i and is not a simulated client.
+const (
+	Human     Role = "human"
+	Agent     Role = "agent"
+	HotAuthor Role = "hot-author"
+	Owner     Role = "owner"
+)
+
+// Values of the t tags by which clients find seeded thread roots.
+const (
+	ThreadTag    = "loadgen-thread"
+	HotThreadTag = "loadgen-hot-thread"
+)
+
+// Member is one simulated client.
+type Member struct {
+	Role             Role
+	Index, Community int
+	// At most one of Desktop and Web is set.
+	Desktop, Web bool
+	// Preloaded is set if the client starts as if it had been running for a long time.
+	Preloaded bool
+	// Channels holds channel indexes. The first Wide of them are wide channels.
+	Channels []int
+	Wide     int
+}
+
+func (s *Scenario) derive(parts ...any) [32]byte {
+	return sha256.Sum256(fmt.Appendln(nil, "apiary-loadgen", s.RunID, parts))
+}
+
+// Key returns an identity's key. Anyone who knows the run ID can compute it.
+func (s *Scenario) Key(role Role, index int) *nostr.SecretKey {
+	secret := s.derive("key", role, index)
+	key, err := nostr.ParseSecretKey(hex.EncodeToString(secret[:]))
+	if err != nil {
+		panic(err) // a hash is out of range with probability 2^-128
+	}
+	return key
+}
+
+// UUID returns an ID that depends only on the run ID and parts.
+func (s *Scenario) UUID(parts ...any) string {
+	name := s.derive(parts...)
+	return uuid.NewSHA1(uuid.Nil, name[:]).String()
+}
+
+// ChannelID returns a channel's ID, which is unique across communities.
+func (s *Scenario) ChannelID(community, channel int) string {
+	return s.UUID("channel", community, channel)
+}
+
+// Rand returns a random sequence for one purpose. It does not depend on the run ID, so runs with
+// the same settings have the same memberships and schedules.
+func (m Member) Rand(purpose string) *rand.Rand {
+	seed := sha256.Sum256(fmt.Appendln(nil, m.Role, m.Index, purpose))
+	return rand.New(rand.NewChaCha8(seed)) //nolint:gosec // must be reproducible
+}
+
+func (s *Scenario) member(role Role, index int) Member {
+	m := Member{Role: role, Index: index}
+	if role == HotAuthor {
+		m.Channels = []int{0}
+		return m
+	}
+	m.Community = index % s.Shape.Communities
+	count := s.Population.Channels
+	wide := s.Shape.WideChannels
+	if role == Human {
+		random := m.Rand("membership")
+		app := random.Float64()
+		m.Desktop = app < s.Desktop.Fraction
+		m.Web = !m.Desktop && app < s.Desktop.Fraction+s.Web.Fraction
+		m.Preloaded = s.Population.Preloaded
+		if random.Float64() < s.Population.WideFraction {
+			m.Wide = wide
+		}
+		draw := random.Float64()
+		for _, tier := range s.Population.Tiers {
+			draw -= tier.Fraction
+			if draw < 0 {
+				count = tier.Channels
+				break
+			}
+		}
+	}
+	for i := range m.Wide {
+		m.Channels = append(m.Channels, i)
+	}
+	first := index / s.Shape.Communities / max(1, s.Shape.ClientsPerChannel)
+	for i := range count {
+		m.Channels = append(m.Channels, wide+(first+i)%(s.Shape.Channels-wide))
+	}
+	return m
+}
+
+// mostClients returns the number of clients of the largest role at the last ramp step.
+func (s *Scenario) mostClients() int {
+	if len(s.Ramp) == 0 {
+		return 0
+	}
+	return int(math.Ceil(float64(max(s.Population.Humans, s.Population.Agents)) * s.Ramp[len(s.Ramp)-1].Users))
+}
+
+// addChannels applies Shape.ClientsPerChannel. With a fixed number of channels, twice the clients would
+// send twice the messages to twice the audience, which no growing company does.
+func (s *Scenario) addChannels() {
+	if clients := s.Shape.ClientsPerChannel * s.Shape.Communities; clients > 0 {
+		s.Shape.Channels = max(s.Shape.Channels, s.Shape.WideChannels+(s.mostClients()+clients-1)/clients)
+	}
+}
+
+// Visitor returns the nth user of the desktop app who is not part of the ramp. A visitor is a member of no
+// channel, so the channels must be open.
+func (s *Scenario) Visitor(n int) Member {
+	m := s.member(Human, s.mostClients()+n)
+	m.Desktop = true
+	m.Web = false
+	m.Preloaded = false
+	return m
+}
+
+// Added returns the members that a ramp step adds across all shards, in start order.
+func (s *Scenario) Added(step int) []Member {
+	previous := 0.0
+	if step > 0 {
+		previous = s.Ramp[step-1].Users
+	}
+	base := map[Role]int{Human: s.Population.Humans, Agent: s.Population.Agents, HotAuthor: s.HotThread.Authors}
+	var members []Member
+	for role, n := range base {
+		count := func(users float64) int { return int(math.Ceil(float64(n)*users - 1e-9)) }
+		for i := count(previous); i < count(s.Ramp[step].Users); i++ {
+			members = append(members, s.member(role, i))
+		}
+	}
+	// Interleave the roles in proportion to their sizes.
+	slices.SortFunc(members, func(a, b Member) int {
+		return cmp.Or(cmp.Compare(a.Index*base[b.Role], b.Index*base[a.Role]), cmp.Compare(a.Role, b.Role))
+	})
+	return members
+}
+
+// Rosters returns the members at the last ramp step, indexed by community and channel.
+func (s *Scenario) Rosters() [][][]*Member {
+	rosters := make([][][]*Member, s.Shape.Communities)
+	for c := range rosters {
+		rosters[c] = make([][]*Member, s.Shape.Channels)
+	}
+	for step := range s.Ramp {
+		for _, m := range s.Added(step) {
+			for _, channel := range m.Channels {
+				rosters[m.Community][channel] = append(rosters[m.Community][channel], &m)
+			}
+		}
+	}
+	return rosters
+}
+
+// Text pads prefix with words to the scenario's message size.
+func (s *Scenario) Text(prefix string) string {
+	text := []byte(prefix)
+	for len(text) < s.Shape.MessageBytes {
+		// A skewed vocabulary gives the search index both common and rare terms.
+		word := int64(math.Pow(50_000, rand.Float64())) //nolint:gosec // filler text
+		text = strconv.AppendInt(append(text, " word"...), word, 36)
+	}
+	return string(text[:max(len(prefix), s.Shape.MessageBytes)])
+}
+
+// Shard selects the clients that one of Count processes runs.
+type Shard struct{ Index, Count int }
+
+// Runs reports whether m belongs to the shard.
+func (s Shard) Runs(m Member) bool { return m.Index%s.Count == s.Index }
+
+// UnmarshalText parses "i/n".
+func (s *Shard) UnmarshalText(text []byte) error {
+	left, right, _ := strings.Cut(string(text), "/")
+	index, indexErr := strconv.Atoi(left)
+	count, countErr := strconv.Atoi(right)
+	if indexErr != nil || countErr != nil || index < 0 || index >= count {
+		return fmt.Errorf("invalid shard %q: expected i/n with 0 <= i < n", text)
+	}
+	*s = Shard{index, count}
+	return nil
+}

@@ -1,0 +1,163 @@
+// Package scenario parses load test descriptions and derives their identities, hosts and channel
+// memberships. Every process that reads the same scenario derives the same values.
+package scenario
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"time"
+)
+
+// Scenario describes a data set and the clients that use it. The settings are documented in
+// services/docs/reference/loadgen.md.
+//
+// Numbers must be between 0 and one billion, unless a min or max tag narrows the range.
+type Scenario struct {
+	RunID       string      `toml:"run_id"`
+	Target      Target      `toml:"target" json:"-"`
+	Shape       Shape       `toml:"shape"`
+	Population  Population  `toml:"population"`
+	Human       HumanRates  `toml:"human"`
+	Agent       AgentRates  `toml:"agent"`
+	Desktop     Desktop     `toml:"desktop"`
+	Web         Web         `toml:"web"`
+	HotThread   HotThread   `toml:"hot_thread"`
+	NoisyTenant NoisyTenant `toml:"noisy_tenant"`
+	Ramp        []Step      `toml:"ramp"`
+	Abort       Abort       `toml:"abort"`
+}
+
+// Seconds is a duration in seconds.
+type Seconds float64
+
+// Duration converts s to a time.Duration.
+func (s Seconds) Duration() time.Duration { return time.Duration(float64(s) * float64(time.Second)) }
+
+// Shape describes the seeded data.
+type Shape struct {
+	Communities       int  `toml:"communities" min:"1"`
+	Channels          int  `toml:"channels_per_community" min:"1"`
+	ClientsPerChannel int  `toml:"clients_per_channel"`
+	WideChannels      int  `toml:"wide_channels"`
+	PrivateChannels   bool `toml:"private_channels"`
+	History           int  `toml:"history_messages_per_channel"`
+	ThreadRoots       int  `toml:"thread_roots_per_channel"`
+	ThreadDepth       int  `toml:"thread_depth" max:"100"`
+	MessageBytes      int  `toml:"message_bytes" max:"65536"`
+	SeedConcurrency   int  `toml:"seed_concurrency" min:"1"`
+}
+
+// Population describes the clients of all communities and shards, at a multiplier of 1.
+type Population struct {
+	Humans       int      `toml:"humans"`
+	Agents       int      `toml:"agents"`
+	Channels     int      `toml:"channels_per_member" min:"1"`
+	ConnectRate  float64  `toml:"connect_rate_per_sec" min:"0.01"`
+	Preloaded    bool     `toml:"preloaded"`
+	WideFraction float64  `toml:"wide_member_fraction" max:"1"`
+	WideShare    *float64 `toml:"wide_activity_share" max:"1"`
+	Tiers        []Tier   `toml:"tiers"`
+}
+
+// Tier overrides the number of channels for a fraction of the humans.
+type Tier struct {
+	Fraction float64 `toml:"fraction" max:"1"`
+	Channels int     `toml:"channels" min:"1"`
+}
+
+// HumanRates describes the activity of one human.
+type HumanRates struct {
+	Messages      float64 `toml:"messages_per_hour" max:"3600000"`
+	Typing        float64 `toml:"typing_per_hour" max:"3600000"`
+	Reactions     float64 `toml:"reactions_per_hour" max:"3600000"`
+	Opens         float64 `toml:"opens_per_hour" max:"3600000"`
+	ReplyFraction float64 `toml:"thread_reply_fraction" max:"1"`
+	Presence      Seconds `toml:"presence_interval_secs" min:"1"`
+	MeanSession   Seconds `toml:"mean_session_secs"`
+	HistoryLimit  int     `toml:"history_limit"`
+}
+
+// AgentRates describes the activity of one agent.
+type AgentRates struct {
+	Polls    float64 `toml:"polls_per_hour" max:"3600000"`
+	Messages float64 `toml:"messages_per_hour" max:"3600000"`
+	Frames   float64 `toml:"observer_frames_per_hour" max:"3600000"`
+}
+
+// Values of Desktop.Mode.
+const (
+	ModeCurrent = "current"
+	ModeLegacy  = "legacy"
+)
+
+// Desktop describes the humans that behave like the Buzz desktop app.
+type Desktop struct {
+	Fraction float64 `toml:"fraction" max:"1"`
+	Mode     string  `toml:"mode"`
+	Windows  int     `toml:"windows"`
+	Threads  int     `toml:"threads"`
+	Tick     Seconds `toml:"tick_secs" min:"1"`
+	Backstop Seconds `toml:"backstop_secs"`
+	Renewal  Seconds `toml:"renewal_secs"`
+}
+
+// Web describes the humans that behave like Apiary's web app.
+type Web struct {
+	Fraction float64 `toml:"fraction" max:"1"`
+}
+
+// HotThread describes one growing thread in channel 0 of community 0.
+type HotThread struct {
+	SeedReplies int     `toml:"seed_replies"`
+	Authors     int     `toml:"authors"`
+	Replies     float64 `toml:"replies_per_hour" max:"3600000"`
+	Fetches     float64 `toml:"fetches_per_hour" max:"3600000"`
+}
+
+// Enabled reports whether the scenario has a hot thread.
+func (h HotThread) Enabled() bool { return h.SeedReplies > 0 || h.Authors > 0 }
+
+// NoisyTenant multiplies the rates of the clients in community 0.
+type NoisyTenant struct {
+	Multiplier float64 `toml:"multiplier" min:"1" max:"10000"`
+}
+
+// Step adds clients until the population is multiplied by Users, and then holds the load.
+type Step struct {
+	Users          float64 `toml:"users"`
+	Hold           Seconds `toml:"hold_secs" min:"1"`
+	MaxDeliveryP99 float64 `toml:"max_delivery_p99_ms"`
+	ReconnectAll   bool    `toml:"reconnect_all"`
+}
+
+// Abort holds the limits that fail a run.
+type Abort struct {
+	MaxP99           float64 `toml:"max_p99_ms" min:"1"`
+	MaxErrorRate     float64 `toml:"max_error_rate" max:"1"`
+	DeliveryTimeout  Seconds `toml:"delivery_timeout_secs" min:"1"`
+	TolerateOverload bool    `toml:"tolerate_overload"`
+}
+
+func defaults() *Scenario {
+	return &Scenario{
+		Target:      Target{WSURL: "ws://localhost:3000", ConnectTimeout: 10},
+		Shape:       Shape{Communities: 1, Channels: 10, MessageBytes: 200, SeedConcurrency: 8},
+		Population:  Population{Channels: 3, ConnectRate: 20},
+		Human:       HumanRates{Messages: 10, Typing: 30, Reactions: 5, ReplyFraction: 0.2, Presence: 60, HistoryLimit: 50},
+		Agent:       AgentRates{Polls: 360, Messages: 30, Frames: 600},
+		Desktop:     Desktop{Mode: ModeCurrent, Windows: 1, Threads: 1, Tick: 60, Backstop: 600},
+		HotThread:   HotThread{Replies: 120, Fetches: 120},
+		NoisyTenant: NoisyTenant{Multiplier: 1},
+		Abort:       Abort{MaxP99: 2000, MaxErrorRate: 0.01, DeliveryTimeout: 10},
+	}
+}
+
+// Workload returns a digest of all settings except the run ID and the target.
+func (s *Scenario) Workload() string {
+	settings := *s
+	settings.RunID = ""
+	encoded, _ := json.Marshal(settings) // validated numbers are finite
+	sum := sha256.Sum256(encoded)
+	return hex.EncodeToString(sum[:8])
+}

@@ -1,0 +1,170 @@
+// Package sim is the simulated user of the load generator, the benchmarks and the chaos suites.
+//
+// A [User] makes single requests, and does not retry them. A profile makes the requests of a real app:
+// [Web] those of the web app, and package fleet those of Buzz's desktop app. Package scenario describes
+// a company, package fixture builds it, and package fleet runs its members on a schedule.
+package sim
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"errors"
+	"io"
+	"sync/atomic"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/sdk"
+)
+
+// User is one person's device. It is safe for concurrent use.
+type User struct {
+	Config client.Config
+	// HTTP signs each request with the user's key.
+	HTTP *client.HTTPClient
+	// OnFrame, if set, sees each frame that follows a login. Set it before the first connection.
+	OnFrame func(frame []byte)
+
+	socket      atomic.Pointer[Socket]
+	lastRequest atomic.Int64 // subscription IDs are unique across the user's sockets
+}
+
+// NewUser returns a user that is not connected. The caller must call Close.
+func NewUser(cfg client.Config) *User { return &User{Config: cfg, HTTP: client.NewHTTP(cfg)} }
+
+// Dial logs in on a new socket, which later requests use. The caller must run its Read method.
+func (u *User) Dial(ctx context.Context) (*Socket, error) {
+	conn, err := u.logIn(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s := &Socket{
+		user: u, conn: conn, done: make(chan struct{}), acks: map[nostr.ID]chan error{}, requests: map[string]*request{},
+	}
+	u.socket.Store(s)
+	return s, nil
+}
+
+func (u *User) logIn(ctx context.Context) (*client.Conn, error) {
+	conn, err := client.Dial(ctx, u.Config)
+	if err != nil {
+		return nil, err
+	}
+	if err := conn.Authenticate(ctx); err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return conn, nil
+}
+
+// TryLogin logs in on a second connection, and closes that connection.
+func (u *User) TryLogin(ctx context.Context) error {
+	conn, err := u.logIn(ctx)
+	if err == nil {
+		conn.Close()
+	}
+	return err
+}
+
+// Connect is like Dial, but waits for its turn at a busy relay, and then reads in the background until
+// Disconnect is called.
+func (u *User) Connect(ctx context.Context) error {
+	return new(sdk.Backoff).Retry(ctx, sdk.IsTemporary, func() error {
+		s, err := u.Dial(ctx)
+		if err == nil {
+			go func() { _ = s.Read(context.WithoutCancel(ctx)) }() // the next request reports a failure
+		}
+		return err
+	})
+}
+
+// Socket returns the latest socket, or nil before the first login.
+func (u *User) Socket() *Socket { return u.socket.Load() }
+
+// Disconnect closes the socket, if there is one.
+func (u *User) Disconnect() {
+	if s := u.Socket(); s != nil {
+		s.Close(client.ErrClosed)
+	}
+}
+
+// Close closes the socket and the idle HTTP connections.
+func (u *User) Close() {
+	u.Disconnect()
+	u.HTTP.Close()
+}
+
+// Nonce returns a tag that keeps equal events of the same second distinct.
+func Nonce() nostr.Tag { return nostr.Tag{"nonce", rand.Text()} }
+
+// Publish signs an event, sends it on the socket and waits for its OK.
+func (u *User) Publish(ctx context.Context, kind nostr.Kind, content string, tags ...nostr.Tag) (nostr.ID, error) {
+	event := &nostr.Event{Kind: kind, CreatedAt: time.Now().Unix(), Content: content, Tags: tags}
+	if err := u.Config.Sign(event); err != nil {
+		return nostr.ID{}, err
+	}
+	return event.ID, u.Socket().Publish(ctx, event)
+}
+
+// Say posts a chat message.
+func (u *User) Say(ctx context.Context, channel, text string) (nostr.ID, error) {
+	return u.Publish(ctx, nostr.KindChat, text, nostr.Tag{"h", channel})
+}
+
+// CreateChannel creates an open channel whose name is also its ID.
+func (u *User) CreateChannel(ctx context.Context, name string) error {
+	_, err := u.Publish(ctx, nostr.KindCreateGroup, "", nostr.Tag{"h", name}, nostr.Tag{"name", name})
+	return err
+}
+
+// CreateProject creates a channel and a Git repository in it, which have the same name.
+func (u *User) CreateProject(ctx context.Context, name string) error {
+	if err := u.CreateChannel(ctx, name); err != nil {
+		return err
+	}
+	_, err := u.Publish(ctx, nostr.KindGitRepository, "", nostr.Tag{"d", name}, nostr.Tag{"buzz-channel", name})
+	return err
+}
+
+// Messages returns a filter for the chat messages of a channel.
+func Messages(channel string) Filter {
+	return Filter{"kinds": []nostr.Kind{nostr.KindChat}, "#h": []string{channel}}
+}
+
+// Query reads stored events on the socket, and returns their number.
+func (u *User) Query(ctx context.Context, filters ...Filter) (int, error) {
+	var stored atomic.Int64
+	err := u.Socket().Subscribe(ctx, &Subscription{
+		Filters: filters, OneShot: true,
+		OnEvent: func(_ wire.RelayFrame, live bool) {
+			if !live {
+				stored.Add(1)
+			}
+		},
+	})
+	return int(stored.Load()), err
+}
+
+// Upload stores a file.
+func (u *User) Upload(ctx context.Context, file []byte) (blossom.Descriptor, error) {
+	return u.HTTP.Upload(ctx, blossom.Upload, bytes.NewReader(file), int64(len(file)), sha256.Sum256(file))
+}
+
+// Download reads a file, and fails unless its content has the given hash.
+func (u *User) Download(ctx context.Context, hash blossom.Hash) error {
+	body, _, err := u.HTTP.Download(ctx, hash.String())
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	file, err := io.ReadAll(body)
+	if err == nil && sha256.Sum256(file) != hash {
+		return errors.New("the file has changed")
+	}
+	return err
+}

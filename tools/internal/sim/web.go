@@ -1,0 +1,223 @@
+package sim
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+)
+
+// The kinds of services/web/src/state/timeline.ts and messages.ts.
+var (
+	// MessageKinds are the kinds that can mention a person.
+	MessageKinds = []int{9, 40002, 40008, 45001, 45003}
+	rowKinds     = append(slices.Clone(MessageKinds), 46010)
+	liveKinds    = append(slices.Clone(rowKinds), 7, 40003, 5, 9005, 40099, 39005, 46011, 46012, 46006, 46007, 20002,
+		48101, 48103)
+)
+
+// maxPresences is the number of people whose presence the web app watches.
+const maxPresences = 50
+
+// Web sends what the web app sends. Keep it in step with services/web/src/state.
+//
+// The caller connects the user, and then calls one of Start, Attach, Reconnect and Wake. Those methods
+// must not run concurrently with each other.
+type Web struct {
+	*Browser
+	// Channels are the user's channels, and Peers are the people in the sidebar. ListChannels sets both.
+	Channels, Peers []string
+	// Follow, if set, can add OnLive and OnEvent to each subscription for the messages of channels.
+	Follow func(sub *Subscription, channels []string)
+
+	subs []*Subscription
+}
+
+// NewWeb returns a web app that has not started.
+func NewWeb(u *User) *Web { return &Web{Browser: &Browser{User: u}} }
+
+// steps calls each function in turn, and returns the first error.
+func steps(ctx context.Context, all ...func(context.Context) error) error {
+	for _, step := range all {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Start does what the web app does when it loads, except for opening a channel.
+func (w *Web) Start(ctx context.Context) error {
+	lookUpPeers := func(ctx context.Context) error { return w.lookUp(ctx, w.Peers) }
+	return steps(ctx, w.ListChannels, w.subscribeAll, lookUpPeers, w.announce, w.refresh, w.listGroups)
+}
+
+// Attach puts the app in the state that follows Start, without its reads. The caller sets Channels.
+func (w *Web) Attach(ctx context.Context) error {
+	return steps(ctx, w.StartSession, w.subscribeAll, w.announce)
+}
+
+// Reconnect follows a short absence. Live delivery comes first.
+func (w *Web) Reconnect(ctx context.Context) error {
+	return steps(ctx, w.Resume, w.announce, w.refresh)
+}
+
+// Wake follows an absence of over 15 minutes, after which the web app discards its cursors (ADR 117).
+func (w *Web) Wake(ctx context.Context) error {
+	for _, sub := range w.subs {
+		sub.cursor.Store("")
+	}
+	return steps(ctx, w.Reconnect, w.listGroups, w.ListChannels)
+}
+
+// Resume waits until all subscriptions have caught up from their cursors.
+func (w *Web) Resume(ctx context.Context) error {
+	var group errgroup.Group
+	for _, sub := range w.subs {
+		group.Go(func() error { return w.Subscribe(ctx, sub) })
+	}
+	return group.Wait()
+}
+
+// subscribeAll opens the subscriptions. After an interrupted start, they keep their cursors.
+func (w *Web) subscribeAll(ctx context.Context) error {
+	if w.subs == nil {
+		w.planSubscriptions()
+	}
+	for _, sub := range w.subs {
+		if err := w.Subscribe(ctx, sub); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (w *Web) planSubscriptions() {
+	add := func(filters ...Filter) *Subscription {
+		sub := &Subscription{Filters: filters, Resumable: true}
+		w.subs = append(w.subs, sub)
+		return sub
+	}
+	me := []string{w.me()}
+	add(Filter{"kinds": []int{0, 8000, 8001, 8002}, "limit": 0},
+		Filter{"kinds": []int{0}, "authors": me, "limit": 1},
+		Filter{"kinds": []int{30078}, "authors": me, "#d": []string{"channel-mutes", "channel-stars"}},
+		Filter{"kinds": []int{44100, 44101}, "#p": me, "limit": 0},
+		Filter{"kinds": []int{20078}, "#p": me, "limit": 0})
+	for ids := range slices.Chunk(w.Channels, 100) {
+		add(Filter{"kinds": []int{39000, 39005}, "#h": ids, "limit": 0},
+			Filter{"kinds": []int{39000}, "#d": ids, "limit": 1000},
+			Filter{"kinds": []int{39005}, "#d": ids, "limit": 1000})
+		messages := add(Filter{"kinds": liveKinds, "#h": ids, "limit": 0})
+		if w.Follow != nil {
+			w.Follow(messages, ids)
+		}
+	}
+	if len(w.Peers) > 0 {
+		add(Filter{"kinds": []int{20001}, "authors": w.watched(), "limit": 0},
+			Filter{"kinds": []int{20001}, "#p": w.watched(), "limit": 0})
+	}
+}
+
+func (w *Web) me() string { return w.Config.PubKey().String() }
+
+// watched returns the people whose presence is on screen.
+func (w *Web) watched() []string { return w.Peers[:min(len(w.Peers), maxPresences)] }
+
+// ListChannels loads the user's channels, and the other participants of the user's conversations.
+func (w *Web) ListChannels(ctx context.Context) error {
+	w.Channels = nil
+	w.Peers = nil
+	query := api.ChannelQuery{Joined: true, Paging: api.Paging{Limit: 500}}
+	for {
+		page, err := api.ListChannels.Call(ctx, w, query)
+		for _, ch := range page.Channels {
+			w.Channels = append(w.Channels, ch.ID)
+			for _, key := range ch.Participants {
+				if key != w.Config.PubKey() {
+					w.Peers = append(w.Peers, key.String())
+				}
+			}
+		}
+		if err != nil || page.Next == "" {
+			return err
+		}
+		query.Cursor = page.Next
+	}
+}
+
+func (w *Web) announce(ctx context.Context) error {
+	return w.onSocket(ctx, "presence", func(ctx context.Context, _ *Socket) error {
+		_, err := w.Publish(ctx, nostr.KindPresence, "online", Nonce())
+		return err
+	})
+}
+
+// refresh reads what a resumed subscription does not replay: presence, the user's role and unread counts.
+func (w *Web) refresh(ctx context.Context) error {
+	if len(w.Peers) > 0 {
+		if err := w.Stored(ctx, Filter{"kinds": []int{20001}, "authors": w.watched()}); err != nil {
+			return err
+		}
+	}
+	if err := w.Call(ctx, http.MethodGet, "/api/members?pubkey="+w.me(), nil, nil); err != nil {
+		return err
+	}
+	_, err := api.GetUnread.Call(ctx, w, api.UnreadQuery{})
+	return err
+}
+
+func (w *Web) listGroups(ctx context.Context) error {
+	_, err := api.ListGroups.Call(ctx, w, api.GroupQuery{})
+	return err
+}
+
+func (w *Web) lookUp(ctx context.Context, keys []string) error {
+	if len(keys) == 0 {
+		return nil
+	}
+	err := w.Stored(ctx, Filter{"kinds": []int{0}, "authors": keys}, Filter{"kinds": []int{8002}, "#p": keys})
+	if err != nil {
+		return err
+	}
+	return w.Call(ctx, http.MethodPost, api.LookUpNames.Path(), map[string]any{"pubkeys": keys}, nil)
+}
+
+// PollMentions looks for mentions in the channels that the user has not joined, as the app does each minute.
+func (w *Web) PollMentions(ctx context.Context, since time.Time) error {
+	kinds := append(slices.Clone(MessageKinds), 40003)
+	return w.Stored(ctx, Filter{"kinds": kinds, "#p": []string{w.me()}, "since": since.Unix(), "limit": 20})
+}
+
+// Open shows a channel, or a thread in it, and returns the IDs of the messages.
+func (w *Web) Open(ctx context.Context, channel, thread string) (ids []string, err error) {
+	request := map[string]any{"channel": channel, "kinds": append(slices.Clone(rowKinds), 5, 9005), "limit": 50}
+	if thread != "" {
+		request["thread"] = thread
+		request["kinds"] = rowKinds
+	} else if err := w.loadHuddles(ctx, channel); err != nil {
+		return nil, err
+	}
+	var page struct{ Messages []struct{ ID, PubKey string } }
+	if err := w.Call(ctx, http.MethodPost, api.GetHistory.Path(), request, &page); err != nil {
+		return nil, err
+	}
+	var authors []string
+	for _, m := range page.Messages {
+		ids = append(ids, m.ID)
+		authors = append(authors, m.PubKey)
+	}
+	slices.Sort(authors)
+	return ids, w.lookUp(ctx, slices.Compact(authors))
+}
+
+func (w *Web) loadHuddles(ctx context.Context, channel string) error {
+	since := time.Now().Add(-24 * time.Hour).Unix()
+	kinds := []int{48100, 48101, 48102, 48103}
+	return w.Stored(ctx, Filter{"kinds": kinds, "#h": []string{channel}, "since": since, "limit": 500})
+}
