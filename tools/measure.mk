@@ -38,6 +38,9 @@ bench/counts: build #: SQL statements and stored bytes of this build, in three m
 bench/company: go web build nats-server #: Everyday operations with 100 members and with 10,000 (ARGS=-reduced, or -data DIR)
 	@chromium=$$(tools/setup/web.sh chromium) && CHROMIUM=$$chromium bin/bench company $(ARGS)
 
+bench/scaleout: build nats-server #: Throughput with 1, 2 and 4 replicas that each have a CPU cap (needs root; ONLY)
+	@mkdir -p .data && bin/bench scaleout -only '$(ONLY)' -plot .data/scaleout.svg $(ARGS)
+
 bench/standby: build nats-server #: One community's writes with a synchronous standby (needs pgbouncer)
 	@bin/bench standby $(ARGS)
 
@@ -88,6 +91,9 @@ chaos/ha: build nats-server #: Failovers, a restore and a frozen writer (needs p
 
 chaos/stalls: build nats-server versitygw #: Freeze each dependency and fill the disk (needs root and pgbouncer; ONLY)
 	@unshare --mount bin/chaos stalls --only '$(ONLY)'
+
+chaos/overload: go web build nats-server #: Kill one of two gateways, then offer four times the capacity (needs root and haproxy)
+	@chromium=$$(tools/setup/web.sh chromium) && CHROMIUM=$$chromium bin/chaos overload $(ARGS)
 
 chaos/move: build nats-server #: Move a busy community between two clusters, and kill the move at each stage
 	@bin/chaos move $(ARGS)
@@ -146,6 +152,9 @@ loadgen/%: FORCE
 
 loadgen/smoke: $(LOADGEN) #: The default: every type of simulated client for under a minute
 	@$(call run_scenario,local-smoke,local-smoke) --replicas gateway=2
+
+loadgen/online: $(LOADGEN) #: 10,000 people online, who must get messages within 250 ms at p99
+	@$(call run_scenario,online,online) --replicas gateway=2
 
 loadgen/soak: $(LOADGEN) #: A mixed load for 30 minutes, with plots of the resource usage
 	@$(call run_scenario,soak,soak) --plots $(REPORTS)/soak

@@ -15,6 +15,7 @@ jobs:
           - chaos NAME=delivery
           - chaos NAME=ha
           - chaos NAME=stalls
+          - chaos NAME=overload
           - chaos NAME=move
           - chaos NAME=tenants
           - chaos NAME=agents
@@ -24,10 +25,11 @@ jobs:
           - chaos NAME=audit
           - chaos NAME=alerts
           - bench NAME=company
+          - bench NAME=scaleout
           - test-weekly
     runs-on: ubuntu-24.04
-    # The stalls and alerts suites mount a file system in order to fill it.
-    container: {image: "golang:1.26-trixie", options: --init --privileged --shm-size=1g}
+    # The stalls and alerts suites mount a file system in order to fill it. Overload and scaleout cap CPU time.
+    container: {image: "golang:1.26-trixie", options: --init --privileged --cgroupns=host --shm-size=1g}
     timeout-minutes: 180
     env: {GOFLAGS: -buildvcs=false}
     steps:
@@ -46,7 +48,7 @@ jobs:
             ~/.cache/apiary
           key: go-${{ hashFiles('**/go.sum') }}
           restore-keys: go-
-      - run: apt-get update -qq && apt-get install -y -qq chromium python3-aiosmtpd pgbouncer prometheus prometheus-alertmanager
+      - run: apt-get update -qq && apt-get install -y -qq chromium haproxy python3-aiosmtpd pgbouncer prometheus prometheus-alertmanager
         env: {DEBIAN_FRONTEND: noninteractive}
       - run: tools/setup/postgres.sh --chart >>"$GITHUB_PATH"
       - name: Run the suite

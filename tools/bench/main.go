@@ -2,6 +2,7 @@
 //
 //	bench compare  the cost of writes and queries, compared with another commit and other relays
 //	bench company  what everyday operations cost with 100 members and with 10,000
+//	bench scaleout throughput with 1, 2 and 4 replicas of a service, each with a CPU cap
 //	bench standby  one community's writes with three ingest replicas and a synchronous standby
 //	bench fanout   live delivery, compared with other servers
 //	bench media    media throughput compared with nginx, and memory use for a large file
@@ -30,10 +31,11 @@ import (
 	"github.com/apiary-relay/apiary/tools/bench/internal/company"
 	"github.com/apiary-relay/apiary/tools/bench/internal/compare"
 	"github.com/apiary-relay/apiary/tools/bench/internal/importer"
+	"github.com/apiary-relay/apiary/tools/bench/internal/scaleout"
 	"github.com/apiary-relay/apiary/tools/bench/internal/search"
 )
 
-const usage = "usage: bench compare|company|standby|fanout|hostile|search|media|audit|import|slack [flags]"
+const usage = "usage: bench compare|company|scaleout|standby|fanout|hostile|search|media|audit|import|slack [flags]"
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -75,6 +77,8 @@ func command(ctx context.Context, args []string) error {
 		return compare.Run(ctx, args, os.Stdout)
 	case "company":
 		return company.Run(ctx, args, os.Stdout)
+	case "scaleout":
+		return scaleout.Run(ctx, args, os.Stdout)
 	case "standby":
 		return runStandby(ctx, args, os.Stdout)
 	case "search":

@@ -8,6 +8,7 @@
 //	chaos agents [--opencode FILE]
 //	chaos alerts
 //	chaos move [--events 200000]
+//	chaos overload [--cores 1]
 //	chaos stalls [--only NAME]
 //	chaos tenants [--only NAME] [--duration 15s]
 //	chaos workflow [--runs 500] [--burst]
@@ -28,6 +29,8 @@
 // "chaos alerts" checks the dashboards and alerts; see package monitoring.
 //
 // "chaos move" moves a busy community between two clusters; see package moveload.
+//
+// "chaos overload" kills a gateway and then offers four times the capacity; see package overload.
 //
 // "chaos stalls" freezes dependencies and fills the disk; see package stalls.
 //
@@ -92,6 +95,8 @@ func command(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		do, err = agentsCommand(ctx, args[1:], stdout, stderr)
 	case len(args) > 0 && args[0] == "alerts":
 		do, err = alertsCommand(ctx, args[1:], stdout, stderr)
+	case len(args) > 0 && args[0] == "overload":
+		do, err = overloadCommand(ctx, args[1:], stdout, stderr)
 	case len(args) > 0 && args[0] == "stalls":
 		do, err = stallsCommand(ctx, args[1:], stdout, stderr)
 	case len(args) > 0 && args[0] == "tenants":

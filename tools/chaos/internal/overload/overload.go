@@ -1,0 +1,146 @@
+// Package overload checks guarantee P17: overload delays newcomers, and connected people keep working.
+//
+// The whole cluster, with Postgres and NATS, shares one CPU cap. It has 2,000 users per core, behind
+// HAProxy. The suite has four phases:
+//
+//  1. Steady. Nothing fails, which shows that the cluster can carry its users.
+//  2. Storm. One of the two gateways is killed, and its users reconnect to the other.
+//  3. Capacity. A few visitors at a time start the desktop app, which finds the best rate of starts.
+//  4. Flood. Visitors arrive at four times that rate, and those who are put off keep trying.
+//
+// A bystander is a user whose gateway survived, or who has recovered. A start or a recovery counts only if
+// none of its reads failed. The suite needs Linux, root, HAProxy, Node.js and Chromium.
+package overload
+
+import (
+	"context"
+	_ "embed" // for the scenario
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"time"
+
+	"github.com/apiary-relay/apiary/tools/internal/cpulimit"
+	"github.com/apiary-relay/apiary/tools/internal/local"
+	"github.com/apiary-relay/apiary/tools/internal/sim/fixture"
+	"github.com/apiary-relay/apiary/tools/internal/sim/fleet"
+	"github.com/apiary-relay/apiary/tools/internal/sim/scenario"
+	"github.com/apiary-relay/apiary/tools/internal/sim/usage"
+	"github.com/apiary-relay/apiary/tools/internal/topology"
+)
+
+//go:embed company.toml
+var company string
+
+const usersPerCore = 2000
+
+// Config configures Run.
+type Config struct {
+	// Cluster needs Bin, NATSServer, Data and Log. The binaries can be those of an older version.
+	Cluster local.Config
+	// Web is the directory in which Node.js finds Playwright.
+	Web string
+	// Report, if set, is the path of an HTML report to write.
+	Report string
+	// Cores is the cluster's CPU cap. The machine needs about as much again for the clients.
+	Cores float64
+	// Flood is the length of the last phase.
+	Flood time.Duration
+}
+
+type suite struct {
+	Config
+	out     io.Writer
+	cluster *local.Cluster
+	cpu     *cpulimit.Group
+	browser *browser
+	fleet   *fleet.Fleet
+	result  result
+}
+
+// Run prints each phase and a RESULT line. It fails if the cluster misses one of the required values.
+func Run(ctx context.Context, cfg Config, out io.Writer) (err error) {
+	s := &suite{Config: cfg, out: out}
+	if err := local.RaiseFileLimit(); err != nil {
+		return err
+	}
+	if s.cpu, err = cpulimit.New(cfg.Cores); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, s.cpu.Remove()) }()
+	cfg.Cluster.Replicas = map[string]int{"gateway": 2}
+	cfg.Cluster.Environment = []string{"APIARY_GATEWAY_TRUSTED_PROXIES=127.0.0.1"}
+	cfg.Cluster.PostgresLog = slog.New(slog.DiscardHandler)
+	if s.cluster, err = local.Start(ctx, cfg.Cluster); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, s.cpu.Lift(), s.cluster.Close(ctx)) }()
+	addr, err := topology.ReserveAddress(ctx)
+	if err != nil {
+		return err
+	}
+	balancer, err := startHAProxy(ctx, s.cluster, addr)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, balancer.Stop(ctx)) }()
+	return s.runClients(ctx, addr)
+}
+
+func (s *suite) runClients(ctx context.Context, addr string) (err error) {
+	s.result.Users = int(s.Cores * usersPerCore)
+	people, err := scenario.Parse("company.toml", company, fmt.Sprint("population.humans=", s.result.Users))
+	if err != nil {
+		return err
+	}
+	people.UseLocal(addr)
+	if err := fixture.Seed(ctx, people, nil, s.out); err != nil {
+		return err
+	}
+	if s.browser, err = startBrowser(ctx, s.Web, addr); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, s.browser.close()) }()
+	postgres, err := local.PostgresPID(s.cluster.DataDir())
+	if err != nil {
+		return err
+	}
+	processes := map[string]usage.Source{"postgres": usage.ProcessTree(postgres), "clients": usage.Process(os.Getpid())}
+	pids := []int{postgres}
+	for _, p := range s.cluster.State().Processes {
+		processes[p.Name] = usage.Process(p.PID)
+		pids = append(pids, p.PID)
+	}
+	s.fleet = fleet.Start(ctx, people, fleet.Options{Processes: processes, OnSample: s.printSample})
+	err = s.runPhases(ctx, pids)
+	details := s.fleet.Stop() //nolint:contextcheck // the shutdown outlives ctx
+	if err != nil {
+		return err
+	}
+	return s.conclude(details)
+}
+
+func (s *suite) runPhases(ctx context.Context, pids []int) error {
+	if err := s.gather(ctx); err != nil {
+		return err
+	}
+	for _, pid := range pids {
+		if err := s.cpu.Add(pid); err != nil {
+			return err
+		}
+	}
+	for _, phase := range []struct {
+		name string
+		run  func(context.Context) error
+	}{{"steady", s.holdSteady}, {"storm", s.storm}, {"capacity", s.findCapacity}, {"flood", s.flood}} {
+		var err error
+		step := s.fleet.During(func() { err = phase.run(ctx) })
+		printPhase(s.out, phase.name, step)
+		if err := errors.Join(err, ctx.Err()); err != nil {
+			return fmt.Errorf("%s: %w", phase.name, err)
+		}
+	}
+	return nil
+}

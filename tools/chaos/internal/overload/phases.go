@@ -1,0 +1,107 @@
+package overload
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
+)
+
+const (
+	// settleTimeout is the time that the displaced users have to recover.
+	settleTimeout = 4 * time.Minute
+	steadyTime    = 15 * time.Second
+	// lead lets the requests end that the displaced users began as bystanders.
+	lead = 3 * time.Second
+	// probeTime is the length of one measurement of the capacity.
+	probeTime   = 16 * time.Second
+	floodFactor = 4
+)
+
+// gather connects the users. The cluster has no cap yet.
+func (s *suite) gather(ctx context.Context) error {
+	if _, err := s.browser.do("ready"); err != nil {
+		return err
+	}
+	fmt.Fprintf(s.out, "connecting %d users\n", s.result.Users)
+	if step := s.fleet.Step(ctx, 0); step.AbortReason != "" {
+		printPhase(s.out, "connecting", step)
+		return fmt.Errorf("connect the users: %s", step.AbortReason)
+	}
+	return nil
+}
+
+func (*suite) holdSteady(ctx context.Context) error {
+	lifecycle.Sleep(ctx, steadyTime)
+	return nil
+}
+
+func (s *suite) storm(ctx context.Context) error {
+	s.result.Displaced = s.fleet.Displace(usesDoomedGateway)
+	lifecycle.Sleep(ctx, lead)
+	if err := s.cluster.Kill(s.cluster.Plan.Gateways[0].Spec.Name); err != nil {
+		return err
+	}
+	_ = s.fleet.Settle(ctx, settleTimeout) // those who remain lower the recovered share
+	state, err := s.browser.do("recover")
+	s.result.Lost += int64(state.Missing)
+	return err
+}
+
+// findCapacity tries two numbers of concurrent starts. One start has up to ten requests in flight, so the
+// lower number already keeps the CPU busy.
+func (s *suite) findCapacity(ctx context.Context) error {
+	for _, perCore := range []float64{4, 16} {
+		concurrency := max(2, int(perCore*s.Cores))
+		rate := s.startsPerSecond(ctx, probeTime, func(ctx context.Context, visitors *sync.WaitGroup, visit func()) {
+			for range concurrency {
+				visitors.Go(func() {
+					for ctx.Err() == nil {
+						visit()
+					}
+				})
+			}
+		})
+		fmt.Fprintf(s.out, "%d starts at a time: %.1f complete per second\n", concurrency, rate)
+		s.result.Capacity = max(s.result.Capacity, rate)
+	}
+	return nil
+}
+
+func (s *suite) flood(ctx context.Context) (err error) {
+	if _, err := s.browser.do("arrive"); err != nil {
+		return err
+	}
+	// A cluster that has not recovered from the storm has no capacity.
+	interval := time.Duration(float64(time.Second) / max(floodFactor*s.result.Capacity, 1))
+	s.result.Goodput = s.startsPerSecond(ctx, s.Flood, func(ctx context.Context, visitors *sync.WaitGroup, visit func()) {
+		for due := time.Now(); ctx.Err() == nil; due = due.Add(interval) {
+			visitors.Go(visit)
+			lifecycle.Sleep(ctx, time.Until(due))
+		}
+	})
+	s.result.Browser, err = s.browser.do("finish")
+	return err
+}
+
+// startsPerSecond runs offer for d, and returns the rate of the complete starts. It leaves out the first
+// quarter of the time, in which the queues are still short. offer calls visit on goroutines of visitors.
+func (s *suite) startsPerSecond(
+	ctx context.Context, d time.Duration, offer func(ctx context.Context, visitors *sync.WaitGroup, visit func()),
+) float64 {
+	ctx, cancel := context.WithTimeout(ctx, d)
+	defer cancel()
+	warm := time.Now().Add(d / 4)
+	var complete atomic.Int64
+	var visitors sync.WaitGroup
+	offer(ctx, &visitors, func() {
+		if s.fleet.Visit(ctx) == nil && time.Now().After(warm) {
+			complete.Add(1)
+		}
+	})
+	visitors.Wait()
+	return float64(complete.Load()) / (d - d/4).Seconds()
+}

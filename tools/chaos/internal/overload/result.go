@@ -1,0 +1,143 @@
+package overload
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/apiary-relay/apiary/tools/internal/sim/fleet"
+	"github.com/apiary-relay/apiary/tools/internal/sim/report"
+)
+
+const (
+	minRecoveredShare = 0.99
+	minGoodputRatio   = 0.8
+	// maxLagMillis is the clients' own delay, at p99, above which they no longer offer the intended load.
+	maxLagMillis = 500
+	// stormPhase is the position of the storm among the phases.
+	stormPhase = 1
+)
+
+// result is the RESULT line.
+type result struct {
+	// Lost counts the messages that never reached a subscriber. That includes what a web app missed while it
+	// was reconnecting. Late counts those that took over 30 seconds.
+	Lost       int64 `json:"lost"`
+	Late       int64 `json:"late"`
+	Duplicated int64 `json:"duplicated"`
+	// BystanderErrors counts the bystanders' failed or throttled requests, and their closed subscriptions
+	// and connections.
+	BystanderErrors   int64 `json:"bystander_errors"`
+	BystanderRequests int64 `json:"bystander_requests"`
+	// RecoveredShare is the share of the displaced users who recovered in time, without a failed read.
+	RecoveredShare float64 `json:"recovered_share"`
+	// GoodputRatio is Goodput divided by Capacity. Both are complete starts per second.
+	GoodputRatio float64 `json:"goodput_ratio"`
+	Capacity     float64 `json:"capacity"`
+	Goodput      float64 `json:"goodput"`
+
+	Users       int     `json:"users"`
+	Displaced   int     `json:"displaced"`
+	RecoveryP50 float64 `json:"recovery_p50_s"`
+	RecoveryMax float64 `json:"recovery_max_s"`
+	// DeliveryP99 and OpenP99 are the bystanders' latencies.
+	DeliveryP99 float64      `json:"delivery_p99_ms"`
+	OpenP99     float64      `json:"open_channel_p99_ms"`
+	LagP99      float64      `json:"generator_lag_p99_ms"`
+	GatewayMiB  float64      `json:"gateway_peak_mib"`
+	Browser     browserState `json:"browser"`
+}
+
+func isBystanders(op string) bool {
+	return !strings.HasPrefix(op, fleet.DisplacedPrefix) && !strings.HasPrefix(op, fleet.VisitorPrefix)
+}
+
+// printSample prints one line of progress.
+func (s *suite) printSample(sample report.Sample, _ int) {
+	var cores float64
+	for name, u := range sample.Usage {
+		if name != "clients" {
+			cores += u.Cores
+		}
+	}
+	ops := sample.Ops
+	fmt.Fprintf(s.out, "%4.0fs: cluster %.2f cores, clients %.2f, %d recovering, delivery p99 %.0f ms, open p99 %.0f ms\n",
+		sample.End, cores, sample.Usage["clients"].Cores, ops[fleet.DisplacedPrefix+fleet.OpRecovery].Pending,
+		ops[fleet.OpDeliver].P99, ops[fleet.OpOpen].P99)
+}
+
+func printPhase(out io.Writer, name string, step report.Step) {
+	fmt.Fprintf(out, "\n%s, %.0f s:\n", name, step.End-step.Start)
+	step.Ops.WriteTable(out, step.End-step.Start)
+	for _, message := range slices.Sorted(maps.Keys(step.Failures)) {
+		fmt.Fprintf(out, "%6d  %q\n", step.Failures[message], message)
+	}
+}
+
+// add fills in the values that come from the fleet.
+func (r *result) add(details *report.Report) {
+	deliveries := details.Total().Deliveries
+	r.Lost += deliveries.Lost + int64(r.Browser.Missing)
+	r.Late = deliveries.Late
+	r.Duplicated = deliveries.Duplicated
+
+	phases := &report.Report{Steps: details.Steps[1:], Shutdown: details.Shutdown} // the first step connects the users
+	ops := phases.Total().Ops
+	r.BystanderErrors = int64(len(r.Browser.Errors))
+	for name, op := range ops {
+		if isBystanders(name) && name != report.OpLag && name != fleet.OpDeliver {
+			r.BystanderRequests += op.Count
+			r.BystanderErrors += op.Errors + op.Throttled
+		}
+	}
+	recovery := phases.Steps[stormPhase].Ops[fleet.DisplacedPrefix+fleet.OpRecovery]
+	r.RecoveredShare = float64(recovery.Count-recovery.Errors) / float64(r.Displaced)
+	r.RecoveryP50 = recovery.P50 / 1000
+	r.RecoveryMax = recovery.Max / 1000
+	if r.Capacity > 0 {
+		r.GoodputRatio = r.Goodput / r.Capacity
+	}
+	r.DeliveryP99 = ops[fleet.OpDeliver].P99
+	r.OpenP99 = ops[fleet.OpOpen].P99
+	r.LagP99 = ops[report.OpLag].P99
+	for _, sample := range details.Timeline {
+		r.GatewayMiB = max(r.GatewayMiB, sample.Usage["gateway-2"].MemoryMiB)
+	}
+}
+
+// check returns an error for each required value that r misses.
+func (r *result) check() error {
+	var errs []error
+	require := func(ok bool, format string, args ...any) {
+		if !ok {
+			errs = append(errs, fmt.Errorf(format, args...))
+		}
+	}
+	require(r.Lost == 0, "%d deliveries were lost", r.Lost)
+	require(r.Duplicated == 0, "%d deliveries were duplicated", r.Duplicated)
+	require(r.BystanderErrors == 0, "%d requests of bystanders failed", r.BystanderErrors)
+	require(r.RecoveredShare >= minRecoveredShare, "only %.1f%% of the displaced users recovered without a failed read",
+		100*r.RecoveredShare)
+	require(r.GoodputRatio >= minGoodputRatio, "complete starts fell to %.0f%% of the capacity", 100*r.GoodputRatio)
+	require(r.DeliveryP99 > 0 && r.OpenP99 > 0, "no bystander received a message or opened a channel")
+	require(r.LagP99 <= maxLagMillis, "the clients ran %.0f ms late (p99); lower --cores", r.LagP99)
+	return errors.Join(errs...)
+}
+
+// conclude prints the RESULT line, writes the report and checks the required values.
+func (s *suite) conclude(details *report.Report) error {
+	s.result.add(details)
+	fmt.Fprint(s.out, "RESULT ")
+	err := errors.Join(json.NewEncoder(s.out).Encode(s.result), s.result.check(), s.fleet.Crash())
+	if s.Report == "" {
+		return err
+	}
+	var page bytes.Buffer
+	return errors.Join(err, details.WriteHTML(&page), os.WriteFile(s.Report, page.Bytes(), 0o600))
+}

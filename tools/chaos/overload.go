@@ -1,0 +1,42 @@
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"time"
+
+	"github.com/apiary-relay/apiary/tools/chaos/internal/overload"
+)
+
+// overloadCommand parses the arguments of "chaos overload" and returns a function that runs it.
+func overloadCommand(ctx context.Context, args []string, stdout, stderr io.Writer) (func(*slog.Logger) error, error) {
+	var cfg overload.Config
+	flags := flag.NewFlagSet("chaos overload", flag.ContinueOnError)
+	flags.SetOutput(stderr)
+	flags.StringVar(&cfg.Cluster.Bin, "bin", "bin", "directory containing the service binaries")
+	flags.StringVar(&cfg.Cluster.NATSServer, "nats-server", ".bin/nats-server", "path to the nats-server binary")
+	flags.StringVar(&cfg.Web, "web", "services/web", "directory of the web app, which has Playwright")
+	flags.StringVar(&cfg.Report, "report", "", "file for an HTML report with plots of every operation")
+	flags.Float64Var(&cfg.Cores, "cores", 1, "CPU cap of the whole cluster; there are 2,000 users per core")
+	flags.DurationVar(&cfg.Flood, "flood", time.Minute, "how long to offer four times the capacity")
+	if err := flags.Parse(args); err != nil {
+		return nil, err
+	}
+	if cfg.Cores < 0.1 {
+		return nil, fmt.Errorf("--cores must be at least 0.1, not %g", cfg.Cores)
+	}
+	return func(log *slog.Logger) (err error) {
+		cfg.Cluster.Log = log
+		if cfg.Cluster.Data, err = dataDir(""); err != nil {
+			return err
+		}
+		if err := overload.Run(ctx, cfg, stdout); err != nil {
+			return fmt.Errorf("%w; logs are in %s", err, cfg.Cluster.Data)
+		}
+		return os.RemoveAll(cfg.Cluster.Data)
+	}, nil
+}

@@ -1,0 +1,102 @@
+// Package cpulimit caps the CPU time of running processes with Linux control groups, version 1 or 2. A cap
+// gives a cluster a small, fixed capacity, and leaves the rest of the machine to the load generator. It
+// needs root.
+package cpulimit
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"syscall"
+	"time"
+
+	"github.com/prometheus/procfs"
+)
+
+const (
+	mount = "/sys/fs/cgroup"
+	// period is shorter than the default of 100 ms, so that a capped process is slow and not frozen.
+	period = 20 * time.Millisecond
+	// minQuota is the least CPU time per period that the kernel accepts.
+	minQuota = time.Millisecond
+)
+
+// Group is a set of processes that share a cap.
+type Group struct{ dir string }
+
+// New returns an empty group that may use a positive number of cores, such as 0.1. The caller must call
+// Remove after the group's processes have exited.
+func New(cores float64) (*Group, error) {
+	parent, isV1 := parentDir()
+	dir, err := os.MkdirTemp(parent, "apiary-")
+	if err != nil {
+		return nil, fmt.Errorf("create a control group: %w; CPU caps need Linux and root", err)
+	}
+	g := &Group{dir: dir}
+	quota := max(float64(minQuota.Microseconds()), cores*float64(period.Microseconds()))
+	quotaText := strconv.Itoa(int(quota))
+	periodText := strconv.Itoa(int(quota / cores))
+	if isV1 {
+		err = errors.Join(g.write("cpu.cfs_period_us", periodText), g.write("cpu.cfs_quota_us", quotaText))
+	} else {
+		err = g.write("cpu.max", quotaText+" "+periodText)
+	}
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("cap CPU time: %w; enable the cpu controller in %s", err, parent), g.Remove())
+	}
+	return g, nil
+}
+
+// parentDir returns the caller's own group in version 1. In version 2, a group that has processes cannot
+// have capped children, so it returns the root.
+func parentDir() (dir string, isV1 bool) {
+	self, err := procfs.Self()
+	if err != nil {
+		return mount, false
+	}
+	groups, _ := self.Cgroups() // without any, New fails with a better message
+	for _, group := range groups {
+		if slices.Contains(group.Controllers, "cpu") {
+			return filepath.Join(mount, "cpu", group.Path), true
+		}
+	}
+	return mount, false
+}
+
+func (g *Group) write(file, value string) error {
+	return os.WriteFile(filepath.Join(g.dir, file), []byte(value), 0o600)
+}
+
+// Add moves a process and its children into the group. Later children start in it.
+func (g *Group) Add(pid int) error {
+	if err := g.write("cgroup.procs", strconv.Itoa(pid)); err != nil {
+		return fmt.Errorf("cap process %d: %w", pid, err)
+	}
+	all, err := procfs.AllProcs()
+	if err != nil {
+		return err
+	}
+	for _, p := range all {
+		if stat, err := p.Stat(); err != nil || stat.PPID != pid {
+			continue
+		}
+		if err := g.write("cgroup.procs", strconv.Itoa(p.PID)); err != nil && !errors.Is(err, syscall.ESRCH) {
+			return fmt.Errorf("cap process %d: %w", p.PID, err)
+		}
+	}
+	return nil
+}
+
+// Lift ends the cap, so that the processes can shut down at full speed.
+func (g *Group) Lift() error {
+	if _, isV1 := parentDir(); isV1 {
+		return g.write("cpu.cfs_quota_us", "-1")
+	}
+	return g.write("cpu.max", "max")
+}
+
+// Remove deletes the group, which must have no processes.
+func (g *Group) Remove() error { return os.Remove(g.dir) }
