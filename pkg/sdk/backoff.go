@@ -2,6 +2,7 @@ package sdk
 
 import (
 	"context"
+	"math/rand/v2"
 	"time"
 
 	"github.com/cenkalti/backoff/v5"
@@ -14,8 +15,8 @@ const (
 	maxBackoff = 15 * time.Second
 )
 
-// Backoff paces the attempts of one task. Each delay is the time that the relay has asked for, plus a
-// random time that grows from about 250 milliseconds to about 15 seconds. The random part spreads out the
+// Backoff paces the attempts of one task. The delay is a random time that grows from about 250 milliseconds
+// to about 15 seconds, but is never shorter than the relay has asked for. The randomness spreads out the
 // clients that failed together.
 //
 // A [Client] uses a Backoff for every call. Use one directly with the lower-level package client. The zero
@@ -48,7 +49,10 @@ func (b *Backoff) Wait(ctx context.Context, err error) bool {
 		b.delays.InitialInterval = minBackoff
 		b.delays.MaxInterval = maxBackoff
 	}
-	delay := client.RetryAfter(err) + b.delays.NextBackOff()
+	delay := b.delays.NextBackOff()
+	if hint := client.RetryAfter(err); hint > 0 {
+		delay = max(delay, hint+rand.N(2*minBackoff)) //nolint:gosec // jitter
+	}
 	if b.OnRetry != nil && ctx.Err() == nil {
 		b.OnRetry(err, delay)
 	}

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coder/websocket"
+
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 )
@@ -50,7 +52,8 @@ var (
 	retryHint = regexp.MustCompile(`retry in (\d+)s`)
 )
 
-// RetryAfter returns how long the relay asked the client to wait, or 0 if err has no such hint.
+// RetryAfter returns how long the relay asked the client to wait, or 0 if err has no such hint. The hint
+// can be in a rejection, a Retry-After header or the reason of a close frame.
 func RetryAfter(err error) time.Duration {
 	var hint string
 	if status, ok := errors.AsType[*StatusError](err); ok {
@@ -58,6 +61,10 @@ func RetryAfter(err error) time.Duration {
 	} else if rejected, ok := errors.AsType[*RejectedError](err); ok {
 		hint = rejected.retryAfter
 		if match := retryHint.FindStringSubmatch(rejected.Message); match != nil {
+			hint = match[1]
+		}
+	} else if closed, ok := errors.AsType[websocket.CloseError](err); ok {
+		if match := retryHint.FindStringSubmatch(closed.Reason); match != nil {
 			hint = match[1]
 		}
 	}

@@ -131,9 +131,8 @@ test("a login that the relay puts off is explained, and repeated", async ({ owne
   await page.routeWebSocket(/./, (client) => {
     const server = client.connectToServer();
     client.onMessage((frame) => {
-      const [label, event] = JSON.parse(String(frame));
-      if (label !== "AUTH" || !busy) return server.send(frame);
-      client.send(JSON.stringify(["OK", event.id, false, "rate-limited: the relay is busy; retry in 1s"]));
+      if (busy) void client.close({ code: 1013, reason: "error: overloaded; retry in 1s" });
+      else server.send(frame);
     });
   });
   const opened = openAs(page, owner);

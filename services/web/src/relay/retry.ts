@@ -11,12 +11,13 @@ const maxDelayMs = 15_000;
 export const hintMs = (error: unknown) => (error instanceof RelayError ? error.retryAfterMs : 0);
 
 /**
- * Returns the delay after a number of consecutive failures, which is at least 1. It is the relay's hint,
- * plus a random time that doubles with each failure.
+ * Returns the delay after a number of consecutive failures, which is at least 1. It is a random time that
+ * doubles with each failure, but is never shorter than the relay's hint.
  */
 export function backoffMs(failures: number, error?: unknown): number {
   const limit = Math.min(firstDelayMs * 2 ** (failures - 1), maxDelayMs);
-  return hintMs(error) + (limit * (1 + Math.random())) / 2;
+  const jitter = (1 + Math.random()) / 2;
+  return Math.max(limit * jitter, hintMs(error) + firstDelayMs * jitter);
 }
 
 export const sleep = (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms));

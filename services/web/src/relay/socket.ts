@@ -131,7 +131,7 @@ export function connect() {
 function open() {
   if (socket) return;
   socket = new WebSocket(socketUrl(), codesProtocol);
-  socket.onclose = () => reconnect();
+  socket.onclose = ({ reason }) => reconnect(new RelayError(reason));
   socket.onmessage = ({ data }) => {
     schedule(reconnect, idleTimeoutMs);
     receive(JSON.parse(data));

@@ -90,6 +90,7 @@ func (r *result) add(details *report.Report) {
 	phases := &report.Report{Steps: details.Steps[1:], Shutdown: details.Shutdown} // the first step connects the users
 	ops := phases.Total().Ops
 	r.BystanderErrors = int64(len(r.Browser.Errors))
+	r.Browser.Errors = r.Browser.Errors[:min(len(r.Browser.Errors), 5)]
 	for name, op := range ops {
 		if isBystanders(name) && name != report.OpLag && name != fleet.OpDeliver {
 			r.BystanderRequests += op.Count

@@ -7,8 +7,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cenkalti/backoff/v5"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/sdk"
@@ -39,6 +41,19 @@ const (
 	presenceSub
 	firstChannelSub
 )
+
+// desktopPacer doubles its delay from 1 to 30 seconds. Like Buzz's apps, it ignores the relay's hint.
+type desktopPacer struct{ backoff.ExponentialBackOff }
+
+func newDesktopPacer() *desktopPacer {
+	return &desktopPacer{backoff.ExponentialBackOff{
+		InitialInterval: time.Second, Multiplier: 2, MaxInterval: 30 * time.Second, RandomizationFactor: 0.25,
+	}}
+}
+
+func (p *desktopPacer) Wait(ctx context.Context, _ error) bool {
+	return lifecycle.Sleep(ctx, p.NextBackOff())
+}
 
 // desktop models the subscriptions of the Buzz desktop app across connections.
 type desktop struct {

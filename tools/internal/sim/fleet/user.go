@@ -165,10 +165,23 @@ func exponential(random *rand.Rand, mean scenario.Seconds) time.Duration {
 
 func pick[T any](random *rand.Rand, items []T) T { return items[random.IntN(len(items))] }
 
+// pacer delays reconnects.
+type pacer interface {
+	Wait(ctx context.Context, cause error) bool
+	Reset()
+}
+
+func (u *user) newPacer() pacer {
+	if u.Desktop {
+		return newDesktopPacer()
+	}
+	return new(sdk.Backoff)
+}
+
 // stayConnected runs one session per connection until ctx ends. It reconnects immediately if a
 // session returns with its socket open, and otherwise with backoff. The last socket stays open.
 func (u *user) stayConnected(ctx context.Context, due time.Time, session func(context.Context, *socket)) {
-	var delays sdk.Backoff
+	delays := u.newPacer()
 	for ; ctx.Err() == nil; due = time.Now() {
 		s, err := u.connect(ctx, due)
 		if err != nil {
