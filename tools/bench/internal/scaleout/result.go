@@ -19,7 +19,7 @@ const (
 	maxIdleRatio   = 1.5
 )
 
-// A measurement is valid if a lone replica uses its cap, and the machine has CPU time to spare.
+// A measurement is valid if the replicas use their caps, and the machine has CPU time to spare.
 const (
 	minCapUsed     = 0.8
 	maxMachineUsed = 0.9
@@ -88,8 +88,8 @@ func (r *result) check() error {
 	for service, points := range r.Points {
 		require(r.Speedup[service] >= minSpeedup, "%s: the speedup is %.2f, below %d",
 			service, r.Speedup[service], minSpeedup)
-		require(points[0].CapUsed >= minCapUsed, "%s: one replica was not the bottleneck; lower -scale", service)
 		for _, p := range points {
+			require(p.CapUsed >= minCapUsed, "%s: %d replicas were not the bottleneck; lower -scale", service, p.Replicas)
 			require(p.MachineUsed <= maxMachineUsed, "%s: the machine was full with %d replicas; lower -scale",
 				service, p.Replicas)
 		}

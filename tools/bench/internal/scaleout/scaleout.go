@@ -2,8 +2,12 @@
 // work of Postgres.
 //
 // For each service, it caps every replica at a small share of a core, so that this service is the
-// bottleneck, and leaves all other processes free. The same clients then work as fast as they can with 1,
-// 2 and 4 replicas. The ratios are meaningful, and the absolute rates are not. It needs Linux and root.
+// bottleneck, and leaves all other processes free. Clients then work as fast as they can with 1, 2 and 4
+// replicas. The ratios are meaningful, and the absolute rates are not. It needs Linux and root.
+//
+// The number of clients grows with the replicas, so a speedup of 4 means four times the work at the same
+// latency. With a fixed number, a lone replica would have a queue four times as long, and would gain
+// throughput from larger batches at the cost of latency.
 package scaleout
 
 import (

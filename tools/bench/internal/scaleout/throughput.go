@@ -3,6 +3,7 @@ package scaleout
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -53,7 +54,8 @@ func (l *lab) measureThroughput(ctx context.Context, w workload, replicas int) (
 		if err != nil {
 			return err
 		}
-		rooms, err := openRooms(ctx, s, c.Plan.Backends)
+		share := float64(replicas) / float64(slices.Max(replicaCounts))
+		rooms, err := openRooms(ctx, s, share, c.Plan.Backends)
 		if err == nil {
 			p, err = t.run(ctx, rooms, l.duration)
 		}

@@ -14,12 +14,12 @@ import (
 	"github.com/apiary-relay/apiary/tools/internal/sim/scenario"
 )
 
-// The companies. Each person is in one channel.
+// The companies. Each person is in one channel. All channels are in use with four replicas.
 const (
 	oneTeam = `
 run_id = "team"
-shape.channels_per_community = 8
-population = {humans = 640, channels_per_member = 1}`
+shape.channels_per_community = 16
+population = {humans = 1280, channels_per_member = 1}`
 	readers = `
 run_id = "readers"
 shape = {channels_per_community = 16, history_messages_per_channel = 100}
@@ -27,8 +27,8 @@ population = {humans = 16, channels_per_member = 1}`
 	manyTeams = `
 run_id = "teams"
 target.community_host_template = "{run}-{i}.localhost"
-shape = {communities = 64, channels_per_community = 1}
-population = {humans = 128, channels_per_member = 1}`
+shape = {communities = 128, channels_per_community = 1}
+population = {humans = 256, channels_per_member = 1}`
 )
 
 // workload is the work that costs one service most. Every channel of the company repeats operate.
@@ -46,8 +46,8 @@ type workload struct {
 var workloads = []workload{
 	{service: "gateway", cores: 0.1, company: oneTeam, operate: (*room).broadcast, unit: "deliveries"},
 	{service: "fanout", cores: 0.02, company: manyTeams, operate: (*room).indicateTyping, unit: "typing events"},
-	{service: "search", cores: 0.05, company: readers, operate: (*room).read, unit: "pages"},
-	{service: "ingest", cores: 0.05, company: manyTeams, operate: (*room).write, unit: "messages"},
+	{service: "search", cores: 0.08, company: readers, operate: (*room).read, unit: "pages"},
+	{service: "ingest", cores: 0.03, company: manyTeams, operate: (*room).write, unit: "messages"},
 }
 
 // room is a channel whose members are connected and subscribed. The first member acts.
@@ -57,9 +57,9 @@ type room struct {
 	arrivals chan error // nil for each live event, or why a subscription was closed
 }
 
-// openRooms connects all people. Like a balancer, it gives each gateway the same number of each room's
-// members. The caller must close the rooms, also after an error.
-func openRooms(ctx context.Context, s *scenario.Scenario, gateways []string) (rooms []*room, _ error) {
+// openRooms connects the people of a share of the company's channels. Like a balancer, it spreads each room's
+// members evenly over the gateways. The caller must close the rooms, also after an error.
+func openRooms(ctx context.Context, s *scenario.Scenario, share float64, gateways []string) (rooms []*room, _ error) {
 	for community, rosters := range s.Rosters() {
 		for channel, roster := range rosters {
 			r := &room{channel: s.ChannelID(community, channel), arrivals: make(chan error, 2*len(roster))}
@@ -72,6 +72,7 @@ func openRooms(ctx context.Context, s *scenario.Scenario, gateways []string) (ro
 			}
 		}
 	}
+	rooms = rooms[:int(share*float64(len(rooms)))]
 	var group errgroup.Group
 	for _, r := range rooms {
 		group.Go(func() error { return r.connect(ctx) })
