@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -32,6 +33,8 @@ func (f Filter) With(key string, value any) Filter {
 // optional. They run on the socket's reader, and must not block.
 type Subscription struct {
 	Filters []Filter
+	// Initial holds further filters, which are left out when the subscription continues from a cursor.
+	Initial []Filter
 	// OneShot closes the subscription as soon as it is live.
 	OneShot bool
 	// Resumable asks for cursors, and continues from the latest one.
@@ -240,9 +243,13 @@ func (s *Socket) Subscribe(ctx context.Context, sub *Subscription) error {
 func (s *Socket) subscribe(ctx context.Context, sub *Subscription, onClosed func(err error, live bool)) error {
 	id := strconv.FormatInt(s.user.lastRequest.Add(1), 10)
 	fields := []any{"REQ", id}
-	for i, f := range sub.Filters {
+	filters := sub.Filters
+	cursor, _ := sub.cursor.Load().(string)
+	if cursor == "" {
+		filters = slices.Concat(filters, sub.Initial)
+	}
+	for i, f := range filters {
 		if i == 0 && sub.Resumable {
-			cursor, _ := sub.cursor.Load().(string)
 			f = f.With("cursor", cursor)
 		}
 		fields = append(fields, f)

@@ -104,15 +104,14 @@ func (w *Web) planSubscriptions() {
 		return sub
 	}
 	me := []string{w.me()}
-	add(Filter{"kinds": []int{0, 8000, 8001, 8002}, "limit": 0},
-		Filter{"kinds": []int{0}, "authors": me, "limit": 1},
+	own := add(Filter{"kinds": []int{0, 8000, 8001, 8002}, "limit": 0},
 		Filter{"kinds": []int{30078}, "authors": me, "#d": []string{"channel-mutes", "channel-stars"}},
 		Filter{"kinds": []int{44100, 44101}, "#p": me, "limit": 0},
 		Filter{"kinds": []int{20078}, "#p": me, "limit": 0})
+	own.Initial = []Filter{{"kinds": []int{0}, "authors": me, "limit": 1}}
 	for ids := range slices.Chunk(w.Channels, 100) {
 		add(Filter{"kinds": []int{39000, 39005}, "#h": ids, "limit": 0},
-			Filter{"kinds": []int{39000}, "#d": ids, "limit": 1000},
-			Filter{"kinds": []int{39005}, "#d": ids, "limit": 1000})
+			Filter{"kinds": []int{39000, 39005}, "#d": ids, "limit": 1000})
 		messages := add(Filter{"kinds": liveKinds, "#h": ids, "limit": 0})
 		if w.Follow != nil {
 			w.Follow(messages, ids)

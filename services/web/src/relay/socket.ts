@@ -46,6 +46,8 @@ export class Rejection extends RelayError {}
 
 interface Subscription {
   filters: Filter[];
+  /** Loads stored events of a kind that filters follows. A resume omits it, which saves the relay a query. */
+  initial?: Filter[];
   /** Receives each event at least once. */
   onEvent(event: Event): void;
   /** Called when the cursor is too old, so events were missed. The subscription then starts over. */
@@ -243,9 +245,10 @@ function sendRequest(id: string) {
     subscription.cursor = "";
     subscription.onGap?.();
   }
-  const [first, ...rest] = subscription.filters;
+  const { filters, initial = [], cursor } = subscription;
+  const [first, ...rest] = cursor ? filters : [...filters, ...initial];
   subscription.caughtUp = false;
-  send("REQ", id, { ...first, cursor: subscription.cursor }, ...rest);
+  send("REQ", id, { ...first, cursor }, ...rest);
 }
 
 /** Opens a subscription that survives reconnects, and returns a function that closes it. */
@@ -271,6 +274,7 @@ export function subscribeForever(subscription: Subscription) {
     };
     subscribe({
       filters: parts.flatMap(({ filters }) => filters),
+      initial: parts.flatMap(({ initial = [] }) => initial),
       onEvent: (event) => {
         for (const part of parts) if (matchFilters(part.filters, event)) part.onEvent(event);
       },

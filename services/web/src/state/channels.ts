@@ -201,7 +201,10 @@ function followGroup(ids: string[]): Promise<void> {
   return new Promise((resolve) => {
     let stored: Event[] | undefined = [];
     subscribe({
-      filters: [{ kinds: stateKinds, "#h": ids, limit: 0 }, ...stateFilters(ids)],
+      filters: [
+        { kinds: stateKinds, "#h": ids, limit: 0 },
+        { kinds: stateKinds, "#d": ids, limit: maxResults },
+      ],
       onEvent: (event) => {
         if (tagValue(event, "h")) return; // a thread summary
         if (stored) stored.push(event);

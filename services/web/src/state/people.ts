@@ -342,8 +342,8 @@ export function syncPeople(relayKey: string) {
   subscribeForever({
     filters: [
       { kinds: [Kind.Profile, Kind.MemberAdded, Kind.MemberRemoved, Kind.IdentityArchived], limit: 0 },
-      { kinds: [Kind.Profile], authors: [me()], limit: 1 },
     ],
+    initial: [{ kinds: [Kind.Profile], authors: [me()], limit: 1 }],
     onEvent: (event) => {
       if (!started) receive([event]);
       else if (arrived.push(event) === 1) setTimeout(flushArrived, batchDelayMs);

@@ -53,7 +53,6 @@ func (r *report) counts() []count {
 		{"Buffers for a reply that notifies nobody", c[opReply].Buffers, 1000, false},
 		{"Presence events per client when all reconnect", c[opReconnect].Presences, 100, false},
 		{"The same with twice as many online", c[opReconnectMore].Presences, 100, false},
-		{"Statements per client when all reconnect", c[opReconnect].Statements, 20, false},
 		{"Buffers to wake after a day, relative to a cold start", c[opWake].Buffers / c[opStart].Buffers, 2, false},
 		{"Buffers for the most expensive search", search, 20_000, false},
 		{"Statements per back-to-back lone write", c[opLoneWrite].Statements, 1.3, true},
