@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/jackc/pgx/v5"
 )
 
 // StartTemporary is like Start, but uses a data directory that Close removes. It logs exits to
@@ -38,6 +40,17 @@ func PostgresPID(data string) (pid int, err error) {
 		_, err = fmt.Sscan(string(text), &pid)
 	}
 	return pid, err
+}
+
+// Analyze updates the statistics of the cluster's private Postgres. Call it between a bulk load and a
+// measurement, or autovacuum will change the query plans in the middle.
+func (c *Cluster) Analyze(ctx context.Context) error {
+	db, err := pgx.Connect(ctx, c.State().DatabaseURL)
+	if err != nil {
+		return err
+	}
+	_, err = db.Exec(ctx, `VACUUM ANALYZE`)
+	return errors.Join(err, db.Close(ctx))
 }
 
 // GatewayHosts returns localhost:port for each gateway. Clients that use them reach the localhost

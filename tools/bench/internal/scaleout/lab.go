@@ -84,9 +84,7 @@ func (l *lab) company(ctx context.Context, c cluster, text string) (*scenario.Sc
 	if err := fixture.Seed(ctx, s, l.operator, io.Discard); err != nil {
 		return nil, err
 	}
-	// Otherwise, autovacuum could change the plans between two measurements.
-	_, err = c.db.Exec(ctx, `ANALYZE`)
-	return s, err
+	return s, c.Analyze(ctx)
 }
 
 // statementsDuring returns the number of statements that the services run during work.

@@ -57,6 +57,7 @@ type suite struct {
 	cpu     *cpulimit.Group
 	browser *browser
 	fleet   *fleet.Fleet
+	seeded  time.Time
 	result  result
 }
 
@@ -97,6 +98,10 @@ func (s *suite) runClients(ctx context.Context, addr string) (err error) {
 	}
 	people.UseLocal(addr)
 	if err := fixture.Seed(ctx, people, nil, s.out); err != nil {
+		return err
+	}
+	s.seeded = time.Now()
+	if err := s.cluster.Analyze(ctx); err != nil {
 		return err
 	}
 	if s.browser, err = startBrowser(ctx, s.Web, addr); err != nil {

@@ -16,6 +16,9 @@ const (
 	steadyTime    = 15 * time.Second
 	// lead lets the requests end that the displaced users began as bystanders.
 	lead = 3 * time.Second
+	// recentTime is how long the desktop app reads the seeded messages as unread ones. Starts become cheaper
+	// afterward, which must not happen between the measurements of the capacity and of the flood.
+	recentTime = 2 * time.Minute
 	// probeTime is the length of one measurement of the capacity.
 	probeTime   = 16 * time.Second
 	floodFactor = 4
@@ -54,6 +57,7 @@ func (s *suite) storm(ctx context.Context) error {
 // findCapacity tries two numbers of concurrent starts. One start has up to ten requests in flight, so the
 // lower number already keeps the CPU busy.
 func (s *suite) findCapacity(ctx context.Context) error {
+	lifecycle.Sleep(ctx, recentTime-time.Since(s.seeded))
 	for _, perCore := range []float64{4, 16} {
 		concurrency := max(2, int(perCore*s.Cores))
 		rate := s.startsPerSecond(ctx, probeTime, func(ctx context.Context, visitors *sync.WaitGroup, visit func()) {
