@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -21,13 +22,14 @@ func overloadCommand(ctx context.Context, args []string, stdout, stderr io.Write
 	flags.StringVar(&cfg.Cluster.NATSServer, "nats-server", ".bin/nats-server", "path to the nats-server binary")
 	flags.StringVar(&cfg.Web, "web", "services/web", "directory of the web app, which has Playwright")
 	flags.StringVar(&cfg.Report, "report", "", "file for an HTML report with plots of every operation")
-	flags.Float64Var(&cfg.Cores, "cores", 1, "CPU cap of the whole cluster; there are 2,000 users per core")
+	flags.Float64Var(&cfg.Cores, "cores", 1, "CPU cap of the whole cluster, in cores")
+	flags.IntVar(&cfg.Users, "users", 2000, "number of people online, half of whom lose their gateway")
 	flags.DurationVar(&cfg.Flood, "flood", time.Minute, "how long to offer four times the capacity")
 	if err := flags.Parse(args); err != nil {
 		return nil, err
 	}
-	if cfg.Cores < 0.1 {
-		return nil, fmt.Errorf("--cores must be at least 0.1, not %g", cfg.Cores)
+	if cfg.Cores < 0.1 || cfg.Users < 100 || cfg.Flood < time.Second {
+		return nil, errors.New("--cores must be at least 0.1, --users at least 100, and --flood at least 1s")
 	}
 	return func(log *slog.Logger) (err error) {
 		cfg.Cluster.Log = log

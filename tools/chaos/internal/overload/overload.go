@@ -1,6 +1,6 @@
 // Package overload checks guarantee P17: overload delays newcomers, and connected people keep working.
 //
-// The whole cluster, with Postgres and NATS, shares one CPU cap. It has 2,000 users per core, behind
+// The whole cluster, with Postgres and NATS, shares one CPU cap. By default, one core serves 2,000 users behind
 // HAProxy. The suite has four phases:
 //
 //  1. Steady. Nothing fails, which shows that the cluster can carry its users.
@@ -34,8 +34,6 @@ import (
 //go:embed company.toml
 var company string
 
-const usersPerCore = 2000
-
 // Config configures Run.
 type Config struct {
 	// Cluster needs Bin, NATSServer, Data and Log. The binaries can be those of an older version.
@@ -46,6 +44,8 @@ type Config struct {
 	Report string
 	// Cores is the cluster's CPU cap. The machine needs about as much again for the clients.
 	Cores float64
+	// Users is the number of people online. Half of them lose their gateway.
+	Users int
 	// Flood is the length of the last phase.
 	Flood time.Duration
 }
@@ -91,7 +91,7 @@ func Run(ctx context.Context, cfg Config, out io.Writer) (err error) {
 }
 
 func (s *suite) runClients(ctx context.Context, addr string) (err error) {
-	s.result.Users = int(s.Cores * usersPerCore)
+	s.result.Users = s.Users
 	people, err := scenario.Parse("company.toml", company, fmt.Sprint("population.humans=", s.result.Users))
 	if err != nil {
 		return err

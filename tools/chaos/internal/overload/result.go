@@ -127,7 +127,7 @@ func (r *result) check() error {
 		100*r.RecoveredShare)
 	require(r.GoodputRatio >= minGoodputRatio, "complete starts fell to %.0f%% of the capacity", 100*r.GoodputRatio)
 	require(r.DeliveryP99 > 0 && r.OpenP99 > 0, "no bystander received a message or opened a channel")
-	require(r.LagP99 <= maxLagMillis, "the clients ran %.0f ms late (p99); lower --cores", r.LagP99)
+	require(r.LagP99 <= maxLagMillis, "the clients ran %.0f ms late (p99); lower --cores and --users", r.LagP99)
 	return errors.Join(errs...)
 }
 
