@@ -8,7 +8,7 @@
 //	chaos agents [--opencode FILE]
 //	chaos alerts
 //	chaos move [--events 200000]
-//	chaos overload [--cores 1] [--users 2000]
+//	chaos overload [--cores 1] [--users 1400]
 //	chaos stalls [--only NAME]
 //	chaos tenants [--only NAME] [--duration 15s]
 //	chaos workflow [--runs 500] [--burst]

@@ -208,8 +208,8 @@ func testSeed(t *testing.T, relay string) {
 	require.Len(t, parents, 1+2*3+1, "no parent, two chains and the hot root")
 	require.Equal(t, 7, c.query(nostr.KindGroupMembers)[0].Tags.Count("p"))
 
-	// The connections get OKs for AUTH, the channel, five members, AUTH and the post.
-	for kind, nth := range map[string]int64{"kind 9000 ": 4, "kind 9 ": 9} {
+	// The connections get OKs for AUTH, the channel, the members, AUTH and the post.
+	for kind, nth := range map[string]int64{"kind 9000 ": 3, "kind 9 ": 5} {
 		var oks atomic.Int64
 		rejecting := proxy{frame: func(data []byte, send func([]byte)) {
 			if bytes.HasPrefix(data, []byte(`["OK"`)) && oks.Add(1) == nth {

@@ -29,14 +29,14 @@ defaults
 
 listen apiary
     bind %s
-    use-server doomed if { src 127.128.0.0/9 } || { req.cook(gateway) doomed }
+    use-server doomed if !{ src 127.0.0.0/10 } || { req.cook(gateway) doomed }
     use-server survivor if TRUE
     server doomed %s check inter 1s observe layer4 error-limit 1 on-error mark-down
     server survivor %s check inter 1s
 `
 
-// usesDoomedGateway mirrors the address rule of haproxyConfig.
-func usesDoomedGateway(user nostr.PubKey) bool { return scenario.SourceAddress(user).To4()[1] >= 128 }
+// usesDoomedGateway mirrors the address rule of haproxyConfig, which selects three quarters of the users.
+func usesDoomedGateway(user nostr.PubKey) bool { return scenario.SourceAddress(user).To4()[1] >= 64 }
 
 // startHAProxy balances addr over the cluster's gateways. The first gateway is the doomed one.
 func startHAProxy(ctx context.Context, cluster *local.Cluster, addr string) (*local.Process, error) {

@@ -1,7 +1,7 @@
 // Package overload checks guarantee P17: overload delays newcomers, and connected people keep working.
 //
-// The whole cluster, with Postgres and NATS, shares one CPU cap. By default, one core serves 2,000 users behind
-// HAProxy. The suite has four phases:
+// The whole cluster, with Postgres and NATS, shares one CPU cap. It runs behind HAProxy. By default,
+// 1,000 users reconnect to one core. The suite has four phases:
 //
 //  1. Steady. Nothing fails, which shows that the cluster can carry its users.
 //  2. Storm. One of the two gateways is killed, and its users reconnect to the other.
@@ -44,7 +44,7 @@ type Config struct {
 	Report string
 	// Cores is the cluster's CPU cap. The machine needs about as much again for the clients.
 	Cores float64
-	// Users is the number of people online. Half of them lose their gateway.
+	// Users is the number of people online. Three quarters of them lose their gateway.
 	Users int
 	// Flood is the length of the last phase.
 	Flood time.Duration

@@ -55,11 +55,10 @@ func (s *suite) storm(ctx context.Context) error {
 }
 
 // findCapacity tries two numbers of concurrent starts. One start has up to ten requests in flight, so the
-// lower number already keeps the CPU busy.
+// lower number already keeps a core busy.
 func (s *suite) findCapacity(ctx context.Context) error {
 	lifecycle.Sleep(ctx, recentTime-time.Since(s.seeded))
-	for _, perCore := range []float64{4, 16} {
-		concurrency := max(2, int(perCore*s.Cores))
+	for _, concurrency := range []int{6, 24} {
 		rate := s.startsPerSecond(ctx, probeTime, func(ctx context.Context, visitors *sync.WaitGroup, visit func()) {
 			for range concurrency {
 				visitors.Go(func() {
