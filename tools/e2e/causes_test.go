@@ -18,6 +18,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/quota"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/apiary"
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
@@ -49,7 +50,11 @@ func TestCauses(t *testing.T) {
 // runHosted runs each test in its own community, which alice owns. Bob and carol are members.
 func runHosted(t *testing.T, tests map[string]func(*testing.T, hosting)) {
 	t.Helper()
-	c := e2e.New(t, e2e.Configure(allowLoopbackProviders))
+	c := e2e.New(t, e2e.Configure(func(c *apiary.Config) {
+		allowLoopbackProviders(c)
+		c.Gateway.AgentEventsPerMinute = 0 // one turn tries every kind
+		c.Gateway.OwnerEventsPerMinute = 0
+	}))
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -140,7 +145,10 @@ func forwardToBob(channel string) *nostr.Event {
 
 // messagesOf returns the text of all that a person can read, once the workflows have run.
 func (h hosting) messagesOf(name string) (text string) {
-	h.cluster.Settle(h.t, h.host)
+	h.cluster.Settle(h.t, h.host) // the runs now exist
+	(&company{T: h.t}).await(func() bool {
+		return h.execSQL(`SELECT FROM workflow.runs WHERE community_id = @community AND completed_at IS NULL`) == 0
+	})
 	events, err := h.person(name).api.Query(h.t.Context(), nostr.Filter{Kinds: []nostr.Kind{nostr.KindChat}})
 	require.NoError(h.t, err)
 	for _, ev := range events {
