@@ -295,12 +295,14 @@ func testRevokedWorkflow(t *testing.T, h hosting) {
 	alice := h.person("alice")
 	h.channel(alice, "hr", "private")
 	thief := h.signIn("alice")
-	thief.send(forwardToBob("hr"))
+	saved := thief.send(forwardToBob("hr"))
 	h.publish(alice, sdk.NewMessage("hr", "old news"))
 	require.Contains(t, h.messagesOf("bob"), "old news")
 	thief.revoke()
 	h.publish(alice, sdk.NewMessage("hr", "fresh news"))
 	require.NotContains(t, h.messagesOf("bob"), "fresh news")
+	_, body := h.signIn("alice").call(http.MethodPost, "/workflows/"+saved.DTag()+"/enable", "")
+	require.Contains(t, body, "its owner can keep it")
 }
 
 func testRevokedTurn(t *testing.T, h hosting) {

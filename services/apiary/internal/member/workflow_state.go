@@ -17,7 +17,7 @@ func printState[In any](
 		if err != nil {
 			return err
 		}
-		rows := [][]any{{"disabled by an admin", state.Suspended}}
+		rows := [][]any{{"disabled by an admin or a revocation", state.Suspended}}
 		for _, secret := range state.Secrets {
 			rows = append(rows, []any{"secret " + secret.Name, secret.Origin})
 		}

@@ -48,7 +48,7 @@ function Suspension({ workflow }: { workflow: Workflow }) {
   };
   return (
     <>
-      {data.suspended && <Status tone="warn">Disabled by an admin</Status>}
+      {data.suspended && <Status tone="warn">Disabled by an admin or a revocation</Status>}
       {isAdmin && <ActionButton action={toggle}>{data.suspended ? "Enable" : "Disable"}</ActionButton>}
     </>
   );

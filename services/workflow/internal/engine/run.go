@@ -78,7 +78,7 @@ var (
 	errDenied      = &failure{Code: "approval_denied", Message: "the approval was denied"}
 	errExpired     = &failure{Code: "approval_expired", Message: "the approval expired"}
 	errNoApprover  = &failure{Code: "no_approver", Message: "no member of the group is a member of the channel"}
-	errSuspended   = &failure{Code: "workflow_disabled", Message: "a channel admin disabled the workflow"}
+	errSuspended   = &failure{Code: "workflow_disabled", Message: "an admin or a revocation disabled the workflow"}
 	errNoWebhooks  = &failure{Code: "webhooks_disabled", Message: workflow.WebhooksDisabled}
 	errStepTimeout = &failure{Code: "step_timeout", Message: "the step exceeded timeout_secs"}
 	errOwnerAccess = &failure{

@@ -14,7 +14,12 @@ import (
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
 
-var sqlSuspend = stmt.Exec2[uuid.UUID, bool](`UPDATE workflow.definitions SET suspended = $2 WHERE key = $1`)
+// sqlSuspend returns whether the session that made the workflow was revoked, which suspends it too.
+var sqlSuspend = stmt.Query2[uuid.UUID, bool, bool](`
+UPDATE workflow.definitions SET suspended = $2 WHERE key = $1 RETURNING workflow.is_revoked(community_id, made_by)`)
+
+var errMakerRevoked = fault.New(fault.Restricted,
+	"the session that saved this workflow was revoked; its owner can keep it under Sessions, or save it again")
 
 // State returns what the workflow's definition does not show.
 func (h *History) State(ctx context.Context) (api.WorkflowState, error) {
@@ -44,7 +49,10 @@ func (h *History) Suspend(ctx context.Context, suspended bool) error {
 	}
 	h.suspended = suspended
 	return h.change(ctx, action, func(tx pgx.Tx) error {
-		_, err := sqlSuspend(h.key, suspended).Exec(ctx, tx)
+		revoked, err := sqlSuspend(h.key, suspended).One(ctx, tx)
+		if revoked && !suspended {
+			return errMakerRevoked
+		}
 		return err
 	})
 }
