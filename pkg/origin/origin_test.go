@@ -38,10 +38,10 @@ func TestAtDepth_IsBounded(t *testing.T) {
 	require.Len(t, origin.New(origin.Step{Means: origin.Workflow}).AtDepth(1<<30).Steps(), origin.MaxDepth)
 }
 
-func TestBylineOf_IgnoresATagThatAnyoneCanSet(t *testing.T) {
+func TestOf_IgnoresATagThatAnyoneCanSet(t *testing.T) {
 	t.Parallel()
 	ev := &nostr.Event{Kind: nostr.KindForumPost, PubKey: nostrtest.PubKey("mal"), Tags: nostr.Tags{
 		{"p", nostrtest.PubKey("vera").String()}, {kind.WorkflowTag, "id"},
 	}}
-	require.Equal(t, origin.Byline{Means: origin.Key, Person: ev.PubKey}, origin.BylineOf(ev))
+	require.Equal(t, origin.Step{Means: origin.Key, Person: ev.PubKey}, origin.Of(ev, "").Last())
 }

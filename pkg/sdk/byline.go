@@ -4,12 +4,12 @@ import (
 	"cmp"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/origin"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
 
 // Author returns the key that signed an event, or the person for whose assistant the relay signed it.
 func Author(event *nostr.Event) nostr.PubKey {
-	if by := origin.BylineOf(event); by.Means == origin.Assistant {
+	if by := kind.BylineOf(event); by.Mark == kind.AssistantTag {
 		return by.Person
 	}
 	return event.PubKey
@@ -18,13 +18,13 @@ func Author(event *nostr.Event) nostr.PubKey {
 // SetByline sets Author, Webhook, Assistant and Workflow from the message's event.
 func (m *Message) SetByline(event *nostr.Event) {
 	m.Author = Author(event)
-	switch by := origin.BylineOf(event); by.Means {
-	case origin.Webhook:
+	switch by := kind.BylineOf(event); by.Mark {
+	case kind.WebhookTag:
 		m.Webhook = by.Name
-	case origin.Assistant:
+	case kind.AssistantTag:
 		m.Assistant = by.Name
 	default:
-		m.Workflow = by.Means == origin.Workflow
+		m.Workflow = by.Mark == kind.WorkflowTag
 	}
 }
 

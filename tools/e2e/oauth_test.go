@@ -21,7 +21,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
-	"github.com/apiary-relay/apiary/pkg/origin"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 )
 
@@ -311,7 +310,7 @@ func signsForAssistant(co *company) {
 	posted, err := person.Event(co.Context(), mustPost(co.T, assistant, sdk.NewMessage(channel, "Done")).ID)
 	require.NoError(co, err)
 	require.Equal(co, person.PubKey(), posted.PubKey)
-	require.Equal(co, "Helper", origin.BylineOf(posted.Event).Name)
+	require.Equal(co, "Helper", kind.BylineOf(posted.Event).Name)
 	require.ErrorIs(co, errOf(assistant.EditMessage(co.Context(), posted.Event, "x")), sdk.ErrDenied)
 	require.ErrorIs(co, errOf(assistant.Publish(co.Context(), note("as the person"))), sdk.ErrDenied)
 }

@@ -20,7 +20,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
-	"github.com/apiary-relay/apiary/pkg/origin"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/tools/e2e"
@@ -131,7 +130,7 @@ func alertBody(group, status, startsAt string) string {
 func testWebhookBotMarker(f *webhookFixture) {
 	message := f.post(`{"text":"*Deployed* <!channel>","username":"The CEO","channel":"#other"}`)
 	require.Equal(f, "**Deployed** @channel", message.Content)
-	require.Equal(f, "Alerts", origin.BylineOf(message).Name)
+	require.Equal(f, "Alerts", kind.BylineOf(message).Name)
 	require.Zero(f, message.Tags.Count("p"))
 	f.requireRejected("only the relay may set", f.member, nostr.KindChat, nostrtest.Tag(kind.WebhookTag, "Alerts"))
 

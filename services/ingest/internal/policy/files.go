@@ -6,7 +6,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
-	"github.com/apiary-relay/apiary/pkg/origin"
 )
 
 // Mention is the way in which an event refers to a file.
@@ -80,7 +79,7 @@ func (c *Candidate) FileReader() (nostr.PubKey, bool) {
 	if c.Import == nil && c.Forwarded && c.Channel != "" {
 		return nostr.PubKey{}, false
 	}
-	if by := origin.BylineOf(c.Event); by.Means == origin.Assistant { // it attaches only what its person can
+	if by := kind.BylineOf(c.Event); by.Mark == kind.AssistantTag { // it attaches only what its person can
 		return by.Person, true
 	}
 	return c.Event.PubKey, true

@@ -193,7 +193,7 @@ func (f *fixture) batch(community tenant.ID, author string, at time.Time, opts .
 	channel := column[int64](f, `SELECT id FROM ingest.channels WHERE community_id = $1`, community)[0]
 	envelope := &commonv1.Envelope{
 		Header: &commonv1.Header{Community: int64(community), Channel: "ops", ChannelId: channel, Kind: 9},
-		Raw:    nostrtest.Raw(nostrtest.Event(f, author, append(opts, nostrtest.CreatedAt(1000))...)),
+		Raw:    nostrtest.Raw(nostrtest.Event(f, author, append(opts, nostrtest.Kind(9), nostrtest.CreatedAt(1000))...)),
 	}
 	messages := []*commitlog.Message{{Time: at, Envelope: envelope}}
 	return &commitlog.Batch{Community: community, Messages: messages}

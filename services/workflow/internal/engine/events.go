@@ -340,7 +340,7 @@ func (s *starter) eventTrigger(ctx context.Context, src source, ev *nostr.Event)
 		Type: src.on, Channel: src.channel, Timestamp: ev.CreatedAt,
 		Text: ev.Content, Author: ev.PubKey.String(), MessageID: ev.ID.String(),
 	}
-	if by := origin.BylineOf(ev); by.Means == origin.Webhook {
+	if by := kind.BylineOf(ev); by.Mark == kind.WebhookTag {
 		t.Webhook = by.Name
 	}
 	repliedTo, _ := ev.Tags.First(kind.AgentReplyTag)

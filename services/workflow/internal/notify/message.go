@@ -13,7 +13,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
-	"github.com/apiary-relay/apiary/pkg/origin"
 )
 
 const (
@@ -175,17 +174,17 @@ func withoutMarkup(text string) string {
 }
 
 func (p *preview) author(ev *nostr.Event) string {
-	by := origin.BylineOf(ev)
-	if by.Means == origin.Webhook {
+	by := kind.BylineOf(ev)
+	if by.Mark == kind.WebhookTag {
 		return oneLine(by.Name, maxNameLength) + " (bot)"
 	}
 	if _, ok := askingAgent(ev); ok {
 		return "Agent"
 	}
-	if by.Means == origin.Assistant {
+	if by.Mark == kind.AssistantTag {
 		return "Assistant" // its name is its own claim
 	}
-	if by.Means == origin.Workflow || ev.Kind == nostr.KindApprovalRequested {
+	if by.Mark == kind.WorkflowTag || ev.Kind == nostr.KindApprovalRequested {
 		return "Workflow"
 	}
 	if _, ok := pusherOf(ev); ok {

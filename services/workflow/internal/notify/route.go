@@ -18,7 +18,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/origin"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
@@ -359,7 +359,7 @@ func (r *router) admit(ctx context.Context, a audience, key budget) audience {
 func (r *router) payerOf(ctx context.Context, m *message, ev *nostr.Event) (nostr.PubKey, error) {
 	person := m.Payer
 	var err error
-	if user := origin.BylineOf(ev).Person; user != ev.PubKey {
+	if user := kind.BylineOf(ev).Person; user != ev.PubKey {
 		err = sqlPerson(r.community, user).Scan(ctx, r.db, &person)
 	} else if user, ok := pusherOf(ev); ok {
 		err = sqlPerson(r.community, user).Scan(ctx, r.db, &person)
