@@ -110,7 +110,8 @@ func testTurnStates(t *testing.T, h hosting) {
 	requireStates(api.TurnQueued, api.AgentIdle)
 
 	turn = h.claim(d.agent)
-	require.NoError(t, errOf(api.FinishTurn.Call(t.Context(), turn.runner, api.TurnResult{Turn: turn.ID, Error: "no key"})))
+	result := api.TurnResult{Turn: turn.ID, Error: "no key"}
+	require.NoError(t, errOf(api.FinishTurn.Call(t.Context(), turn.runner, result)))
 	require.Equal(t, "I could not finish: no key", h.await(d.bob, "team", nostr.KindChat, "no key").Content)
 	require.Equal(t, api.AgentFailed, d.listed().Status)
 }
@@ -169,7 +170,8 @@ func testCorrection(t *testing.T, h hosting) {
 	require.True(t, next.Corrects)
 	require.Equal(t, turn.Conversation, next.Conversation)
 	require.True(t, turn.step().Stop)
-	require.Contains(t, h.await(d.bob, "team", nostr.KindChat, "Interrupted").Tags, nostr.Tag{"steps", "stopped", "1", "1"})
+	notice := h.await(d.bob, "team", nostr.KindChat, "Interrupted")
+	require.Contains(t, notice.Tags, nostr.Tag{"steps", "stopped", "1", "1"})
 }
 
 func testDirectConversation(t *testing.T, h hosting) {

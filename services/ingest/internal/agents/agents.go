@@ -22,6 +22,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
@@ -41,68 +42,96 @@ const (
 	today = `(now() AT TIME ZONE 'UTC')::date`
 	// tokensToday is that of hosted agent a.
 	tokensToday = `CASE WHEN a.day = ` + today + ` THEN a.day_tokens ELSE 0 END`
+)
 
-	// A new cursor starts at the end of the log. Indexes: hosted_agents_pkey, prompt_cursors_pkey.
-	sqlInsertAgent = `
+type settingsArgs struct {
+	api.AgentSettings
+	Community tenant.ID
+	Agent     nostr.PubKey
+	Now       int64
+}
+
+type insertAgentArgs struct {
+	settingsArgs
+	SealedKey []byte
+}
+
+// A new cursor starts at the end of the log.
+var sqlInsertAgent = stmt.Exec[insertAgentArgs](`
 WITH cursor AS (
-    INSERT INTO ingest.prompt_cursors SELECT community_id, seq FROM commitlog.heads WHERE community_id = $1
+    INSERT INTO ingest.prompt_cursors SELECT community_id, seq FROM commitlog.heads WHERE community_id = @community
     ON CONFLICT (community_id) DO UPDATE SET seq = excluded.seq
-    WHERE NOT EXISTS (SELECT FROM ingest.hosted_agents WHERE community_id = $1))
+    WHERE NOT EXISTS (SELECT FROM ingest.hosted_agents WHERE community_id = @community))
 INSERT INTO ingest.hosted_agents
     (community_id, pubkey, name, anyone, prompters, daily_tokens, profile_at, instructions, sealed_key)
-VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9)`
+VALUES (@community, @agent, @name, @anyone, coalesce(@prompters::bytea[], '{}'),
+    @daily_tokens, @now, @instructions, @sealed_key)`,
+	stmt.Uses("hosted_agents_pkey"))
 
-	// Index: hosted_agents_pkey.
-	sqlUpdateAgent = `
-UPDATE ingest.hosted_agents SET name = $3, anyone = $4, prompters = $5, daily_tokens = $6, instructions = $8,
-    profile_at = greatest($7, profile_at + 1), profile_due = true
-WHERE community_id = $1 AND pubkey = $2`
+var sqlUpdateAgent = stmt.Exec[settingsArgs](`
+UPDATE ingest.hosted_agents SET name = @name, anyone = @anyone, prompters = coalesce(@prompters::bytea[], '{}'),
+    daily_tokens = @daily_tokens, instructions = @instructions,
+    profile_at = greatest(@now, profile_at + 1), profile_due = true
+WHERE community_id = @community AND pubkey = @agent`)
 
-	// Removes user $2 from the lists of prompters, or puts $3 in their place. Index: hosted_agents_pkey.
-	sqlReplacePrompter = `
+// sqlReplacePrompter removes user $2 from the lists of prompters, or puts $3 in their place.
+var sqlReplacePrompter = stmt.Exec3[tenant.ID, nostr.PubKey, *nostr.PubKey](`
 UPDATE ingest.hosted_agents SET prompters = array_remove(array_replace(prompters, $2, $3), NULL),
     profile_at = profile_at + 1, profile_due = true
-WHERE community_id = $1 AND $2 = ANY (prompters)`
+WHERE community_id = $1 AND $2 = ANY (prompters)`,
+	stmt.Uses("hosted_agents_pkey"))
 
-	// Deletes the turns that user $2 asked for, and the user's agents. Indexes: turns_asker, hosted_agents_pkey.
-	sqlForgetUser = `
+// sqlForgetUser deletes the turns that user $2 asked for, and the user's agents.
+var sqlForgetUser = stmt.Exec2[tenant.ID, nostr.PubKey](`
 WITH asked AS (DELETE FROM ingest.turns WHERE asker = $2 AND community_id = $1), owned AS (
     DELETE FROM ingest.hosted_agents WHERE community_id = $1 AND pubkey = ANY (ARRAY(
         SELECT pubkey FROM ingest.agents WHERE owner = $2 AND community_id = $1))
     RETURNING pubkey)
-DELETE FROM ingest.credentials WHERE community_id = $1 AND issuer = ANY (ARRAY(SELECT pubkey FROM owned))`
-)
+DELETE FROM ingest.credentials WHERE community_id = $1 AND issuer = ANY (ARRAY(SELECT pubkey FROM owned))`,
+	stmt.Uses("turns_asker"))
 
-var (
-	// Index: hosted_agents_pkey.
-	sqlOwner = `
-SELECT ` + access.OwnerOf("$1", "$2") + ` FROM ingest.hosted_agents WHERE community_id = $1 AND pubkey = $2`
+var sqlOwner = stmt.Query2[tenant.ID, nostr.PubKey, nostr.PubKey](`
+SELECT ` + access.OwnerOf("$1", "$2") + ` FROM ingest.hosted_agents WHERE community_id = $1 AND pubkey = $2`)
 
-	sqlAdmitted = `SELECT ` + access.Admitted("$1", "$2") + `, ` + access.TimedOutUntil("$1", "$2")
+type admission struct {
+	Admitted bool
+	Timeout  *time.Time
+}
 
-	// Describes to user $2 the agent $3 or, if that is NULL, the agents that the user may prompt, or all if $4.
-	// Indexes: hosted_agents_pkey, channel_members_pubkey, turns_unfinished.
-	sqlList = `
-SELECT a.pubkey, own.owner, a.name, a.anyone, a.prompters, a.daily_tokens, ` + tokensToday + `, a.total_tokens,
-    CASE WHEN load.working > 0 THEN '` + api.AgentWorking + `' WHEN load.running > 0 THEN '` + api.AgentWaiting + `'
-        WHEN NOT ` + isOnline + ` THEN '` + api.AgentOffline + `'
-        WHEN a.failed THEN '` + api.AgentFailed + `' ELSE '` + api.AgentIdle + `' END,
-    load.waiting, a.host, CASE WHEN own.prompts THEN a.instructions ELSE '' END,
+var sqlAdmitted = stmt.Query2[tenant.ID, nostr.PubKey, admission](`
+SELECT ` + access.Admitted("$1", "$2") + ` AS admitted, ` + access.TimedOutUntil("$1", "$2") + ` AS timeout`)
+
+type listArgs struct {
+	Community tenant.ID
+	User      nostr.PubKey
+	Agent     *nostr.PubKey
+	All       bool
+}
+
+// sqlList describes to @user the @agent or, if that is NULL, the agents that the user may prompt, or all if @all.
+var sqlList = stmt.Query[listArgs, api.Agent](`
+SELECT a.pubkey, own.owner, a.name, a.anyone, a.prompters, a.daily_tokens, `+tokensToday+` AS tokens_today,
+    a.total_tokens AS tokens_total,
+    CASE WHEN load.working > 0 THEN '`+api.AgentWorking+`' WHEN load.running > 0 THEN '`+api.AgentWaiting+`'
+        WHEN NOT `+isOnline+` THEN '`+api.AgentOffline+`'
+        WHEN a.failed THEN '`+api.AgentFailed+`' ELSE '`+api.AgentIdle+`' END AS status,
+    load.waiting, a.host, CASE WHEN own.prompts THEN a.instructions ELSE '' END AS instructions,
     ARRAY(SELECT ch.h FROM ingest.channel_members m
-        JOIN ingest.channels ch ON ch.community_id = $1 AND ch.id = m.channel_id
-        WHERE m.community_id = $1 AND m.pubkey = a.pubkey AND ch.type <> 'dm'
-            AND ` + access.SeesChannel("$1", "ch", "$2") + ` ORDER BY ch.h)
+        JOIN ingest.channels ch ON ch.community_id = @community AND ch.id = m.channel_id
+        WHERE m.community_id = @community AND m.pubkey = a.pubkey AND ch.type <> 'dm'
+            AND `+access.SeesChannel("@community", "ch", "@user")+` ORDER BY ch.h) AS channels
 FROM ingest.hosted_agents a
-CROSS JOIN LATERAL (SELECT ` + access.OwnerOf("$1", "a.pubkey") + ` AS owner,
-    ` + access.MayPrompt("$1", "a", "$2") + ` AS prompts OFFSET 0) AS own
+CROSS JOIN LATERAL (SELECT `+access.OwnerOf("@community", "a.pubkey")+` AS owner,
+    `+access.MayPrompt("@community", "a", "@user")+` AS prompts OFFSET 0) AS own
 CROSS JOIN LATERAL (
-    SELECT count(*) FILTER (WHERE ` + isLeased("t.id") + `) AS running,
-        count(*) FILTER (WHERE ` + isLeased("t.id") + ` AND NOT ` + isWaiting + `) AS working,
-        count(*) FILTER (WHERE NOT ` + isLeased("t.id") + `) AS waiting
-    FROM ingest.turns t WHERE t.community_id = $1 AND t.agent = a.pubkey AND t.state = 'open') AS load
-WHERE a.community_id = $1 AND coalesce(a.pubkey = $3, $4 OR own.prompts)
-ORDER BY a.created_at, a.pubkey`
-)
+    SELECT count(*) FILTER (WHERE `+isLeased("t.id")+`) AS running,
+        count(*) FILTER (WHERE `+isLeased("t.id")+` AND NOT `+isWaiting+`) AS working,
+        count(*) FILTER (WHERE NOT `+isLeased("t.id")+`) AS waiting
+    FROM ingest.turns t WHERE t.community_id = @community AND t.agent = a.pubkey AND t.state = 'open') AS load
+WHERE a.community_id = @community AND coalesce(a.pubkey = @agent, @all OR own.prompts)
+ORDER BY a.created_at, a.pubkey`,
+	stmt.Uses("hosted_agents_pkey", "channel_members_pubkey", "turns_unfinished",
+		"turn_approvals_community_id_agent_prompt_turn_id_key"))
 
 var (
 	errNoAgent     = fault.New(fault.NotFound, "agent not found")
@@ -170,34 +199,18 @@ func (s *Server) Handle(m *httpapi.Mux) {
 func (s *Server) Register(r *command.Registry) {
 	r.DecideTurn = s.decide
 	r.OnVanish(func(ctx context.Context, tx *txn.Tx) error {
-		if err := tx.Exec(ctx, "delete hosted agents", sqlForgetUser, tx.Community, tx.Actor[:]); err != nil {
+		if err := tx.Run(ctx, "delete hosted agents", sqlForgetUser(tx.Community, tx.Actor)); err != nil {
 			return err
 		}
-		return tx.Exec(ctx, "remove prompter", sqlReplacePrompter, tx.Community, tx.Actor[:], nil)
+		return tx.Run(ctx, "remove prompter", sqlReplacePrompter(tx.Community, tx.Actor, nil))
 	})
 	r.OnReplace(func(ctx context.Context, tx *txn.Tx, k command.Replacement) error {
-		return tx.Exec(ctx, "replace prompter", sqlReplacePrompter, tx.Community, k.Old[:], k.New[:])
+		return tx.Run(ctx, "replace prompter", sqlReplacePrompter(tx.Community, k.Old, &k.New))
 	})
 }
 
-func settingsOf(tx *txn.Tx, agent nostr.PubKey, in api.AgentSettings) []any {
-	return []any{tx.Community, agent[:], in.Name, in.Anyone, bytesOf(in.Prompters), in.DailyTokens, tx.Now, in.Instructions}
-}
-
-func bytesOf(keys []nostr.PubKey) [][]byte {
-	list := make([][]byte, len(keys))
-	for i := range keys {
-		list[i] = keys[i][:]
-	}
-	return list
-}
-
-func keysOf(list [][]byte) []nostr.PubKey {
-	keys := make([]nostr.PubKey, len(list))
-	for i, key := range list {
-		keys[i] = nostr.PubKey(key)
-	}
-	return keys
+func settingsOf(tx *txn.Tx, agent nostr.PubKey, in api.AgentSettings) settingsArgs {
+	return settingsArgs{AgentSettings: in, Community: tx.Community, Agent: agent, Now: tx.Now}
 }
 
 func (s *Server) create(ctx context.Context, c httpapi.Caller, in api.AgentRequest) (api.Agent, error) {
@@ -215,8 +228,8 @@ func (s *Server) create(ctx context.Context, c httpapi.Caller, in api.AgentReque
 		if err != nil {
 			return "", err
 		}
-		err = tx.Exec(ctx, "store agent", sqlInsertAgent, append(settingsOf(tx, agent, in.AgentSettings), sealed)...)
-		if err != nil {
+		args := insertAgentArgs{settingsArgs: settingsOf(tx, agent, in.AgentSettings), SealedKey: sealed}
+		if err := tx.Run(ctx, "store agent", sqlInsertAgent(args)); err != nil {
 			return "", err
 		}
 		for _, h := range in.Channels {
@@ -239,15 +252,14 @@ func (s *Server) authorize(ctx context.Context, tx *txn.Tx, c httpapi.Caller, ag
 	if err := membership.AttestHosted(ctx, tx, agent, s.MaxAgents); err != nil {
 		return "", err
 	}
-	var admitted bool
-	var timeout *time.Time
-	switch err := tx.Conn.QueryRow(ctx, sqlAdmitted, tx.Community, agent[:]).Scan(&admitted, &timeout); {
+	found, err := sqlAdmitted(tx.Community, agent).One(ctx, tx.Conn)
+	switch {
 	case err != nil:
 		return "", err
-	case !admitted:
+	case !found.Admitted:
 		return "", errNotAdmitted
-	case timeout != nil:
-		return "", policy.TimedOut(timeout.Unix()).Fault(nil)
+	case found.Timeout != nil:
+		return "", policy.TimedOut(found.Timeout.Unix()).Fault(nil)
 	}
 	return credential.ReplaceRunner(ctx, tx, agent, c.Session)
 }
@@ -261,7 +273,7 @@ func (s *Server) change(
 		if err != nil {
 			return err
 		}
-		list, err := describe(ctx, tx.Reader, agent[:], false)
+		list, err := describe(ctx, tx.Reader, &agent, false)
 		if err != nil {
 			return err
 		}
@@ -276,23 +288,17 @@ func (s *Server) change(
 	return out, err
 }
 
-func describe(ctx context.Context, r txn.Reader, agent []byte, all bool) ([]api.Agent, error) {
-	rows, _ := r.Conn.Query(ctx, sqlList, r.Community, r.Actor[:], agent, all) // CollectRows returns the error
-	return pgx.CollectRows(rows, func(row pgx.CollectableRow) (a api.Agent, err error) {
-		var key, owner []byte
-		var prompters [][]byte
-		err = row.Scan(&key, &owner, &a.Name, &a.Anyone, &prompters, &a.DailyTokens, &a.TokensToday, &a.TokensTotal,
-			&a.Status, &a.Waiting, &a.Host, &a.Instructions, &a.Channels)
-		copy(a.PubKey[:], key)
-		copy(a.Owner[:], owner)
-		a.Prompters = keysOf(prompters)
+func describe(ctx context.Context, r txn.Reader, agent *nostr.PubKey, all bool) ([]api.Agent, error) {
+	list, err := sqlList(listArgs{Community: r.Community, User: r.Actor, Agent: agent, All: all}).All(ctx, r.Conn)
+	for i := range list {
+		a := &list[i]
 		if !all && a.Owner != r.Actor { // these count the work in channels that a prompter cannot see
 			a.Waiting = 0
 			a.TokensToday = 0
 			a.TokensTotal = 0
 		}
-		return a, err
-	})
+	}
+	return list, err
 }
 
 func (s *Server) list(ctx context.Context, c httpapi.Caller, in api.AgentQuery) (out api.AgentList, err error) {
@@ -312,12 +318,10 @@ func (s *Server) list(ctx context.Context, c httpapi.Caller, in api.AgentQuery) 
 
 // ownerOf returns the owner of a hosted agent, or errNoAgent.
 func ownerOf(ctx context.Context, r txn.Reader, agent nostr.PubKey) (owner nostr.PubKey, err error) {
-	var key []byte
-	err = r.Conn.QueryRow(ctx, sqlOwner, r.Community, agent[:]).Scan(&key)
+	owner, err = sqlOwner(r.Community, agent).One(ctx, r.Conn)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return owner, errNoAgent
 	}
-	copy(owner[:], key)
 	return owner, err
 }
 
@@ -339,7 +343,7 @@ func (s *Server) update(ctx context.Context, c httpapi.Caller, in api.AgentUpdat
 			return "", err
 		}
 		tx.Audit(audit.AgentConfigured, settingsObject(in.Agent, in.AgentSettings))
-		return "", tx.Exec(ctx, "update agent", sqlUpdateAgent, settingsOf(tx, in.Agent, in.AgentSettings)...)
+		return "", tx.Run(ctx, "update agent", sqlUpdateAgent(settingsOf(tx, in.Agent, in.AgentSettings)))
 	})
 }
 
@@ -365,7 +369,9 @@ func (s *Server) revoke(ctx context.Context, c httpapi.Caller, in api.AgentRef) 
 }
 
 // sqlAgentsTurns returns the newest $3 unfinished turns of agent $2.
-var sqlAgentsTurns = selectTurns + `t.agent = $2 AND t.state = 'open' ORDER BY t.created_at DESC LIMIT $3`
+var sqlAgentsTurns = stmt.Query3[tenant.ID, nostr.PubKey, int, *turn](
+	selectTurns("$1")+`t.agent = $2 AND t.state = 'open' ORDER BY t.created_at DESC LIMIT $3`,
+	stmt.Uses("turns_unfinished", "turn_approvals_community_id_agent_prompt_turn_id_key"))
 
 // dismissTurns answers the prompts of an agent that the caller is about to revoke, while its key still exists. It
 // ignores errors, because nothing may prevent a revocation.
@@ -377,11 +383,11 @@ func (s *Server) dismissTurns(ctx context.Context, c httpapi.Caller, agent nostr
 		if _, err := checkRevoker(ctx, r, agent); err != nil {
 			return err
 		}
-		list, err = queryTurns(ctx, r, sqlAgentsTurns, agent, workPage)
+		list, err = sqlAgentsTurns(r.Community, agent, workPage).All(ctx, r.Conn)
 		return err
 	})
 	for _, t := range list {
-		t.notice = revoked
+		t.Notice = revoked
 		_ = s.postNotice(ctx, t)
 	}
 }

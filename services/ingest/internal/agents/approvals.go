@@ -34,60 +34,52 @@ const (
 	// maxApprovals limits the cards of one turn.
 	maxApprovals = 100
 
-	// Indexes: turn_approvals_community_id_agent_prompt_turn_id_key.
-	ofTurn = ` FROM ingest.turn_approvals WHERE community_id = $1 AND agent = $2 AND prompt = $3 AND turn = $4`
+	ofTurn = `
+FROM ingest.turn_approvals WHERE community_id = @community AND agent = @agent AND prompt = @prompt AND turn = @turn`
+)
 
-	sqlApproval       = `SELECT status, result` + ofTurn + ` AND id = $5`
-	sqlCountApprovals = `SELECT count(*)` + ofTurn
-	// Returns the result and the participants of the conversations that the turn has opened.
-	sqlOpened = `SELECT result, recipients` + ofTurn + ` AND status = 'granted' AND recipients <> '{}'`
+type approvalArgs struct {
+	attempt
+	ID nostr.ID
+}
 
-	sqlInsertApproval = `
+var sqlApproval = stmt.Query[approvalArgs, api.TurnApproval](`
+SELECT encode(id, 'hex') AS id, status, result` + ofTurn + ` AND id = @id`)
+
+var sqlCountApprovals = stmt.Query[attempt, int](`
+SELECT count(*)`+ofTurn,
+	stmt.Uses("turn_approvals_community_id_agent_prompt_turn_id_key"))
+
+type openedConversation struct {
+	Result     string
+	Recipients []string
+}
+
+// sqlOpened returns the result and the participants of the conversations that the turn has opened.
+var sqlOpened = stmt.Query[attempt, openedConversation](`
+SELECT result, recipients`+ofTurn+` AND status = 'granted' AND recipients <> '{}'`,
+	stmt.Uses("turn_approvals_community_id_agent_prompt_turn_id_key"))
+
+type insertApprovalArgs struct {
+	attempt
+	ID, Ref              nostr.ID
+	Event                []byte
+	Recipients           []string
+	Expires, Destination int64
+	Private              bool
+	Repository           string
+}
+
+var sqlInsertApproval = stmt.Exec[insertApprovalArgs](`
 INSERT INTO ingest.turn_approvals
     (community_id, agent, prompt, turn, id, ref, event, recipients, expires_at, destination, destination_private,
     repository)
-VALUES ($1, $2, $3, $4, $5, $6, $7, $8, to_timestamp($9::bigint), $10, $11, $12)`
+VALUES (@community, @agent, @prompt, @turn, @id, @ref, @event, @recipients, to_timestamp(@expires::bigint),
+    @destination, @private, @repository)`)
 
-	// Index: turn_approvals_pkey.
-	sqlDecide = `UPDATE ingest.turn_approvals SET decision = $3 WHERE community_id = $1 AND ref = $2`
-
-	// Index: turn_approvals_pkey.
-	sqlSettle = `
-UPDATE ingest.turn_approvals SET decision = $3, result = $4, event = NULL
-WHERE community_id = $1 AND ref = $2 AND decision = 'granted' AND event IS NOT NULL`
-
-	// Index: turn_approvals_pkey.
-	sqlAnnounce = `
-UPDATE ingest.turn_approvals SET status = $3, decision = $3, event = NULL
-WHERE community_id = $1 AND ref = $2 AND status = 'pending' AND decision = $4`
-)
-
-var (
-	// decision is that of approval t, taking expiry into account.
-	decision = `CASE WHEN t.decision = 'pending' AND (t.expires_at <= now() OR NOT t.detached AND NOT ` +
-		isLeased("t.turn") + `) THEN 'expired' ELSE t.decision END`
-
-	fromApprovals = `
-FROM ingest.turn_approvals t JOIN ingest.turns turn USING (community_id, agent, prompt)
-LEFT JOIN ingest.channels ch ON ch.community_id = t.community_id AND ch.id = turn.channel_id
-WHERE t.community_id = $1 AND `
-
-	// Reads an approval that user $3 can see. Indexes: turn_approvals_pkey, turns_pkey, channels_pkey.
-	sqlVisibleApproval = `
-SELECT t.turn, ch.h, ` + decision + `, ` + access.Owns("$1", "$3", "t.agent") + fromApprovals + `t.ref = $2
-    AND ch.id IS NOT NULL AND ` + access.SeesChannel("$1", "ch", "$3")
-
-	// Index: turn_approvals_pending.
-	sqlDecided = `
-SELECT t.ref, t.agent, ` + access.OwnerOf("$1", "t.agent") + `, turn.thread, coalesce(ch.h, ''), t.event,
-    t.destination, t.destination_private, turn.origin, turn.asker, t.turn,
-    t.decision, ` + decision + `, t.result` + fromApprovals + `t.status = 'pending' AND ` + decision + ` <> 'pending'
-LIMIT $2`
-
-	sqlOwnerReads = `
+var sqlOwnerReads = stmt.Query3[tenant.ID, int64, nostr.PubKey, bool](`
 SELECT EXISTS (SELECT FROM ingest.channels ch WHERE ch.community_id = $1 AND ch.id = $2
-    AND ` + access.SeesChannel("$1", "ch", "$3") + `)`
-)
+    AND ` + access.SeesChannel("$1", "ch", "$3") + `)`)
 
 var sqlAttemptStart = stmt.Query2[tenant.ID, string, time.Time](`
 SELECT created_at FROM ingest.credentials WHERE community_id = $1 AND id = $2`)
@@ -139,8 +131,9 @@ type heldWrite struct {
 	Tags        nostr.Tags `json:"tags,omitempty"`
 }
 
-func (t *turn) args(more ...any) []any {
-	return append([]any{t.community, t.agent[:], t.id[:], t.credential}, more...)
+// approval returns an approval of t's latest attempt, or pgx.ErrNoRows.
+func (t *turn) approval(ctx context.Context, r txn.Reader, id nostr.ID) (api.TurnApproval, error) {
+	return sqlApproval(approvalArgs{attempt: t.attempt(), ID: id}).One(ctx, r.Conn)
 }
 
 // hold stores ev until the owner decides, and returns errHeld. For an event that is no longer pending, it
@@ -152,7 +145,7 @@ func (s *Server) hold(ctx context.Context, t *turn, ev *nostr.Event) (result str
 		return "", fault.New(fault.Invalid, fmt.Sprintf("too large for an approval (maximum %d bytes)", maxHeldBytes))
 	}
 	// The channel's rules apply only after a grant. They would tell the turn about channels that it cannot read.
-	sub := policy.Submission{Community: t.community, Principal: []nostr.PubKey{t.agent}}
+	sub := policy.Submission{Community: t.Community, Principal: []nostr.PubKey{t.Agent}}
 	c, v := policy.Check(sub, ev, s.Limits, time.Now())
 	if v.Accepted() {
 		v = c.CheckStrict(false)
@@ -161,13 +154,15 @@ func (s *Server) hold(ctx context.Context, t *turn, ev *nostr.Event) (result str
 		return "", v.Fault(nil)
 	}
 	var status string
-	_, err = s.DB.ModifyActive(ctx, t.community, t.agent, func(tx *txn.Tx) error {
+	_, err = s.DB.ModifyActive(ctx, t.Community, t.Agent, func(tx *txn.Tx) error {
 		channels, err := t.permit(ctx, tx, ev)
 		if err != nil {
 			return err
 		}
-		err = tx.Conn.QueryRow(ctx, sqlApproval, t.args(ev.ID[:])...).Scan(&status, &result)
+		known, err := t.approval(ctx, tx.Reader, ev.ID)
 		if !errors.Is(err, pgx.ErrNoRows) {
+			status = known.Status
+			result = known.Result
 			return err
 		}
 		if result, err = q.describe(ctx, tx, t, c, channels); err != nil || result != "" {
@@ -200,15 +195,13 @@ func (q *request) describe(
 		}
 		q.recipients = w.To
 	}
-	var result, opened string
-	var recipients []string
-	rows, _ := tx.Conn.Query(ctx, sqlOpened, t.args()...) // ForEachRow returns the error
-	_, err := pgx.ForEachRow(rows, []any{&result, &recipients}, func() error {
-		if slices.Equal(recipients, q.recipients) {
-			opened = result
+	var opened string
+	err := sqlOpened(t.attempt()).Each(ctx, tx.Conn, func(dm openedConversation) error {
+		if slices.Equal(dm.Recipients, q.recipients) {
+			opened = dm.Result
 		}
-		if c.Channel != "" && strings.Contains(result, `"channel_id":"`+c.Channel+`"`) {
-			w.To = slices.Clone(recipients)
+		if c.Channel != "" && strings.Contains(dm.Result, `"channel_id":"`+c.Channel+`"`) {
+			w.To = slices.Clone(dm.Recipients)
 		}
 		return nil
 	})
@@ -273,12 +266,12 @@ func encode(v any) string {
 
 // ask stores q and posts its card in t's thread.
 func ask(ctx context.Context, tx *txn.Tx, t *turn, q request) error {
-	var reads bool
-	if err := tx.Conn.QueryRow(ctx, sqlOwnerReads, tx.Community, t.channel, t.owner[:]).Scan(&reads); err != nil {
+	reads, err := sqlOwnerReads(tx.Community, t.Channel, t.Owner).One(ctx, tx.Conn)
+	if err != nil {
 		return err
 	}
-	var count int
-	switch err := tx.Conn.QueryRow(ctx, sqlCountApprovals, t.args()...).Scan(&count); {
+	count, err := sqlCountApprovals(t.attempt()).One(ctx, tx.Conn)
+	switch {
 	case err != nil:
 		return err
 	case tx.Key == nil:
@@ -288,35 +281,37 @@ func ask(ctx context.Context, tx *txn.Tx, t *turn, q request) error {
 	case count >= maxApprovals:
 		return errTooManyApprovals
 	}
-	if _, err := channel.Load(ctx, tx, t.h, t.agent); err != nil { // the card's envelope needs its state
+	if _, err := channel.Load(ctx, tx, t.H, t.Agent); err != nil { // the card's envelope needs its state
 		return err
 	}
 	token := uuid.New()
 	ref := api.ApprovalRef(token)
-	started, err := sqlAttemptStart(tx.Community, t.credential).One(ctx, tx.Conn)
+	started, err := sqlAttemptStart(tx.Community, t.Credential).One(ctx, tx.Conn)
 	if err != nil {
 		return fmt.Errorf("read turn's lease: %w", err)
 	}
 	// The card must not promise more time than the turn has left.
 	expires := min(tx.Now+int64(approvalTTL.Seconds()), started.Add(maxTurnTime).Unix())
 	tx.Emit(txn.Draft{
-		Kind: nostr.KindApprovalRequested, Channel: t.h,
+		Kind: nostr.KindApprovalRequested, Channel: t.H,
 		Tags: nostr.Tags{
 			{"d", ref.String()},
-			{"p", t.owner.String()},
-			{"h", t.h},
-			{"agent", t.agent.String()},
+			{"p", t.Owner.String()},
+			{"h", t.H},
+			{"agent", t.Agent.String()},
 		},
 		Content: encode(map[string]any{
-			"token": token, "message": q.summary, "step_id": q.tool, "approver_spec": t.owner.String(),
-			"expires_at": expires, "requested_by": t.asker.String(), "prompt": t.id.String(),
-			"agent": t.agent.String(), "tool": q.tool, "arguments": q.arguments,
+			"token": token, "message": q.summary, "step_id": q.tool, "approver_spec": t.Owner.String(),
+			"expires_at": expires, "requested_by": t.Asker.String(), "prompt": t.ID.String(),
+			"agent": t.Agent.String(), "tool": q.tool, "arguments": q.arguments,
 			"verified": q.event != nil || q.repository != "",
 		}),
 	}.InThread(t.root()))
 	tx.Audit(audit.ApprovalRequested, t.object().With("approval_ref", ref.String()))
-	return tx.Exec(ctx, "store approval", sqlInsertApproval,
-		t.args(q.id[:], ref[:], q.event, q.recipients, expires, q.destination, q.private, q.repository)...)
+	return tx.Run(ctx, "store approval", sqlInsertApproval(insertApprovalArgs{
+		attempt: t.attempt(), ID: q.id, Ref: ref, Event: q.event, Recipients: q.recipients, Expires: expires,
+		Destination: q.destination, Private: q.private, Repository: q.repository,
+	}))
 }
 
 func (s *Server) requestApproval(
@@ -354,7 +349,6 @@ func (s *Server) awaitApproval(
 	if err != nil {
 		return out, errNoApproval
 	}
-	out.ID = in.ID
 	poll := time.NewTicker(time.Second) // another replica may settle it
 	defer poll.Stop()
 	err = s.await(ctx, c.PubKey, poll.C, func() (bool, error) {
@@ -363,7 +357,8 @@ func (s *Server) awaitApproval(
 			if err != nil {
 				return err
 			}
-			return r.Conn.QueryRow(ctx, sqlApproval, t.args(id[:])...).Scan(&out.Status, &out.Result)
+			out, err = t.approval(ctx, r, id)
+			return err
 		})
 		return out.Status != pending, err
 	})

@@ -32,10 +32,9 @@ type background struct {
 	Continues    bool
 }
 
-var (
-	// sqlBackground finds the agent's earlier work in a conversation by its turns or, once those are pruned, by
-	// its latest messages.
-	sqlBackground = stmt.Query[backgroundArgs, background](`
+// sqlBackground finds the agent's earlier work in a conversation by its turns or, once those are pruned, by
+// its latest messages.
+var sqlBackground = stmt.Query[backgroundArgs, background](`
 SELECT a.instructions,
     EXISTS (SELECT FROM ingest.turns t
         WHERE t.channel_id = @channel AND t.community_id = @community AND t.agent = @agent AND t.attempts > 0
@@ -49,22 +48,23 @@ SELECT a.instructions,
             ORDER BY ord DESC LIMIT 100)) AS m
         WHERE m.pubkey = @agent AND m.created_at < @pruned) AS continues
 FROM ingest.hosted_agents a WHERE a.community_id = @community AND a.pubkey = @agent`,
-		stmt.Uses("turns_channel", "replies_newest", "events_channel"))
+	stmt.Uses("turns_channel", "replies_newest", "events_channel"))
 
-	// sqlCorrected returns the turn that agent $2 is running for person $3 in thread $5 of channel $4, or anywhere
-	// in a direct message channel. A workflow's turn is not its owner's to correct.
-	sqlCorrected = selectTurns + `t.agent = $2 AND t.asker = $3 AND t.channel_id = $4 AND t.state = 'open'
-    AND (t.thread = $5 OR ch.type = 'dm') AND t.template = '' AND ` + isLeased("t.id")
-)
+// sqlCorrected returns the turn that @agent is running for @asker in @thread of @channel, or anywhere in a direct
+// message channel. A workflow's turn is not its owner's to correct.
+var sqlCorrected = stmt.Query[promptArgs, *turn](
+	selectTurns("@community")+`t.agent = @agent AND t.asker = @asker AND t.channel_id = @channel AND t.state = 'open'
+    AND (t.thread = @thread OR ch.type = 'dm') AND t.template = '' AND `+isLeased("t.id"),
+	stmt.Uses("turns_channel", "turn_approvals_community_id_agent_prompt_turn_id_key"))
 
 // conversation returns the value of api.Turn.Conversation. It depends on the channel's key, because the h value
 // of a deleted channel can be given to another.
 func (t *turn) conversation() string {
-	thread := t.thread
-	if t.direct {
+	thread := t.Thread
+	if t.Direct {
 		thread = nostr.ID{}
 	}
-	sum := sha256.Sum256(fmt.Appendf(nil, "%d %s %s", t.channel, t.h, thread))
+	sum := sha256.Sum256(fmt.Appendf(nil, "%d %s %s", t.Channel, t.H, thread))
 	return hex.EncodeToString(sum[:16])
 }
 
@@ -72,29 +72,30 @@ func (t *turn) branch() string { return "agent/" + t.conversation()[:branchDigit
 
 // root returns the thread in which t posts, or zero for the top level of a direct message channel.
 func (t *turn) root() nostr.ID {
-	if t.direct && t.id == t.thread {
+	if t.Direct && t.ID == t.Thread {
 		return nostr.ID{}
 	}
-	return t.thread
+	return t.Thread
 }
 
 // begin records a new attempt at t with the given credential, and describes it for the harness.
 func (t *turn) begin(ctx context.Context, tx *txn.Tx, token api.Token) (*api.Turn, error) {
 	known, err := sqlBackground(backgroundArgs{
-		Community: tx.Community, Agent: t.agent, Channel: t.channel, Thread: t.thread, Direct: t.direct,
+		Community: tx.Community, Agent: t.Agent, Channel: t.Channel, Thread: t.Thread, Direct: t.Direct,
 		Pruned: time.Now().Add(-Retention).Unix(),
 	}).One(ctx, tx.Conn)
 	if err != nil {
 		return nil, fmt.Errorf("read conversation: %w", err)
 	}
-	if err := tx.Exec(ctx, "start turn", sqlStartTurn, tx.Community, t.agent, t.id, token.ID, t.branch()); err != nil {
+	start := sqlStartTurn(startTurnArgs{attempt: t.attempt(), Branch: t.branch()})
+	if err := tx.Run(ctx, "start turn", start); err != nil {
 		return nil, err
 	}
 	repositories, err := sqlRepositories(tx.Community, token.ID).All(ctx, tx.Conn)
 	return &api.Turn{
-		ID: token.ID, Token: token.Secret, Channel: t.h, Thread: t.thread, Prompt: t.id, Asker: t.asker,
-		Template: t.template, Channels: token.Channels, Conversation: t.conversation(), Direct: t.direct,
-		Instructions: known.Instructions, Attempt: t.attempts + 1, Continues: known.Continues, Corrects: t.corrects,
+		ID: token.ID, Token: token.Secret, Channel: t.H, Thread: t.Thread, Prompt: t.ID, Asker: t.Asker,
+		Template: t.Template, Channels: token.Channels, Conversation: t.conversation(), Direct: t.Direct,
+		Instructions: known.Instructions, Attempt: t.Attempts + 1, Continues: known.Continues, Corrects: t.Corrects,
 		Branch: t.branch(), Repositories: repositories,
 	}, err
 }
@@ -102,10 +103,10 @@ func (t *turn) begin(ctx context.Context, tx *txn.Tx, token api.Token) (*api.Tur
 // correct ends the turn that p's asker has running in p's conversation, and reports whether there was one. The
 // harness then continues that work with p. Handoffs and workflows correct nothing.
 func (s *Server) correct(ctx context.Context, tx *txn.Tx, p prompt) (bool, error) {
-	if p.id != p.chain || p.template != "" {
+	if p.ID != p.Chain || p.Template != "" {
 		return false, nil
 	}
-	running, err := queryTurns(ctx, tx.Reader, sqlCorrected, p.agent, p.asker, p.channel, p.thread)
+	running, err := sqlCorrected(promptArgs{Community: tx.Community, prompt: p}).All(ctx, tx.Conn)
 	if err != nil || len(running) == 0 {
 		return false, err
 	}

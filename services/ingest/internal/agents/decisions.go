@@ -2,7 +2,6 @@ package agents
 
 import (
 	"context"
-	"encoding/hex"
 	"errors"
 	"fmt"
 
@@ -10,12 +9,14 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/origin"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
@@ -24,35 +25,86 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
+var sqlDecide = stmt.Exec3[tenant.ID, nostr.ID, api.RunStatus](`
+UPDATE ingest.turn_approvals SET decision = $3 WHERE community_id = $1 AND ref = $2`)
+
+type settleArgs struct {
+	Community       tenant.ID
+	Ref             nostr.ID
+	Outcome, Result string
+}
+
+var sqlSettle = stmt.Exec[settleArgs](`
+UPDATE ingest.turn_approvals SET decision = @outcome, result = @result, event = NULL
+WHERE community_id = @community AND ref = @ref AND decision = 'granted' AND event IS NOT NULL`)
+
+type announceArgs struct {
+	Community tenant.ID
+	decided
+}
+
+var sqlAnnounce = stmt.Exec[announceArgs](`
+UPDATE ingest.turn_approvals SET status = @outcome, decision = @outcome, event = NULL
+WHERE community_id = @community AND ref = @ref AND status = 'pending' AND decision = @stored`)
+
+var (
+	// decision is that of approval t, taking expiry into account.
+	decision = `CASE WHEN t.decision = 'pending' AND (t.expires_at <= now() OR NOT t.detached AND NOT ` +
+		isLeased("t.turn") + `) THEN 'expired' ELSE t.decision END`
+
+	fromApprovals = `
+FROM ingest.turn_approvals t JOIN ingest.turns turn USING (community_id, agent, prompt)
+LEFT JOIN ingest.channels ch ON ch.community_id = t.community_id AND ch.id = turn.channel_id
+WHERE t.community_id = $1 AND `
+)
+
+type visibleApproval struct {
+	Turn, H, Status string
+	IsOwner         bool
+}
+
+// sqlVisibleApproval reads an approval that user $3 can see.
+var sqlVisibleApproval = stmt.Query3[tenant.ID, nostr.ID, nostr.PubKey, visibleApproval](`
+SELECT t.turn, ch.h, ` + decision + ` AS status,
+    ` + access.Owns("$1", "$3", "t.agent") + ` AS is_owner` + fromApprovals + `t.ref = $2
+    AND ch.id IS NOT NULL AND ` + access.SeesChannel("$1", "ch", "$3"))
+
+var sqlDecided = stmt.Query2[tenant.ID, int, decided](`
+SELECT t.ref, t.agent, `+access.OwnerOf("$1", "t.agent")+` AS owner, turn.thread, coalesce(ch.h, '') AS h, t.event,
+    t.destination, t.destination_private AS private, turn.origin, turn.asker, t.turn,
+    t.decision AS stored, `+decision+` AS outcome,
+    t.result`+fromApprovals+`t.status = 'pending' AND `+decision+` <> 'pending'
+LIMIT $2`,
+	stmt.Uses("turn_approvals_pending"))
+
 // decide records the decision of tx.Actor on an approval, which Work then applies.
 func (s *Server) decide(
 	ctx context.Context, tx *txn.Tx, ref nostr.ID, outcome api.RunStatus,
 ) (o audit.Object, v policy.Verdict, err error) {
-	var id, h, status string
-	var isOwner bool
-	err = tx.Conn.QueryRow(ctx, sqlVisibleApproval, tx.Community, ref[:], tx.Actor[:]).Scan(&id, &h, &status, &isOwner)
+	found, err := sqlVisibleApproval(tx.Community, ref, tx.Actor).One(ctx, tx.Conn)
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
 		return o, policy.Invalid("approval not found"), nil
 	case err != nil:
 		return o, v, fmt.Errorf("read approval: %w", err)
-	case !isOwner:
+	case !found.IsOwner:
 		return o, policy.Restricted("only the agent's owner can decide this").WithCode(errcode.ApproverRequired), nil
-	case status != pending:
-		return o, policy.Invalid("approval already " + status), nil
+	case found.Status != pending:
+		return o, policy.Invalid("approval already " + found.Status), nil
 	}
 	tx.Effects.Committed = append(tx.Effects.Committed, s.Due.Fire)
-	return audit.Object{Type: "turn", ID: id}.In(h), policy.Response(map[string]any{"status": outcome}),
-		tx.Exec(ctx, "record decision", sqlDecide, tx.Community, ref[:], outcome)
+	return audit.Object{Type: "turn", ID: found.Turn}.In(found.H), policy.Response(map[string]any{"status": outcome}),
+		tx.Run(ctx, "record decision", sqlDecide(tx.Community, ref, outcome))
 }
 
 // decided is a row of sqlDecided.
 type decided struct {
-	Ref, Agent, Owner, Thread []byte
-	H                         string
-	Event                     []byte
-	Destination               int64
-	Private                   bool
+	Ref, Thread  nostr.ID
+	Agent, Owner nostr.PubKey
+	H            string
+	Event        []byte
+	Destination  int64
+	Private      bool
 	// Origin is that of the prompt of the turn with the ID Turn.
 	Origin origin.Origin
 	Asker  nostr.PubKey
@@ -79,7 +131,8 @@ func (s *Server) apply(ctx context.Context, community tenant.ID, d *decided) err
 		return fmt.Errorf("decode held event: %w", err)
 	}
 	record := func(tx *txn.Tx, outcome, result string) error {
-		tag, err := tx.Conn.Exec(ctx, sqlSettle, community, d.Ref, outcome, result)
+		args := settleArgs{Community: community, Ref: d.Ref, Outcome: outcome, Result: result}
+		tag, err := sqlSettle(args).Exec(ctx, tx.Conn)
 		if err == nil && tag.RowsAffected() == 0 {
 			return errMoved
 		}
@@ -88,8 +141,8 @@ func (s *Server) apply(ctx context.Context, community tenant.ID, d *decided) err
 	limits := s.Limits
 	limits.Skew = 0 // hold has checked its time
 	committed := false
-	ctx = origin.With(ctx, credential.TurnOrigin(d.Origin, d.Turn, d.Asker, nostr.PubKey(d.Agent)))
-	result, err := s.commit(ctx, community, nostr.PubKey(d.Agent), ev, limits, func(tx *txn.Tx, v policy.Verdict) error {
+	ctx = origin.With(ctx, credential.TurnOrigin(d.Origin, d.Turn, d.Asker, d.Agent))
+	result, err := s.commit(ctx, community, d.Agent, ev, limits, func(tx *txn.Tx, v policy.Verdict) error {
 		if !d.matchesDestination(tx, ev) {
 			return errDestinationChanged
 		}
@@ -113,11 +166,11 @@ func (s *Server) apply(ctx context.Context, community tenant.ID, d *decided) err
 // announce closes the card of an approval that has nothing left to apply.
 func (s *Server) announce(ctx context.Context, community tenant.ID, d *decided) error {
 	_, err := s.DB.ModifyActive(ctx, community, nostr.PubKey{}, func(tx *txn.Tx) error {
-		tag, err := tx.Conn.Exec(ctx, sqlAnnounce, community, d.Ref, d.Outcome, d.Stored)
+		tag, err := sqlAnnounce(announceArgs{Community: community, decided: *d}).Exec(ctx, tx.Conn)
 		if err != nil || tag.RowsAffected() == 0 {
 			return err
 		}
-		s.notify(tx, nostr.PubKey(d.Agent))
+		s.notify(tx, d.Agent)
 		tx.Effects.Committed = append(tx.Effects.Committed, func() {
 			s.Approvals.Add(ctx, 1, metric.WithAttributes(attribute.String("status", d.Outcome)))
 		})
@@ -126,11 +179,11 @@ func (s *Server) announce(ctx context.Context, community tenant.ID, d *decided) 
 		}
 		// Expiry is announced as a denial, as for workflows.
 		draft := txn.Draft{Kind: nostr.KindApprovalDenied, Channel: d.H, Tags: nostr.Tags{
-			{"d", hex.EncodeToString(d.Ref)}, {"h", d.H}, {"e", hex.EncodeToString(d.Thread)},
+			{"d", d.Ref.String()}, {"h", d.H}, {"e", d.Thread.String()},
 		}}
-		content := map[string]string{"status": d.Outcome, "agent": hex.EncodeToString(d.Agent)}
+		content := map[string]string{"status": d.Outcome, "agent": d.Agent.String()}
 		if d.Stored != pending {
-			content["approver"] = hex.EncodeToString(d.Owner)
+			content["approver"] = d.Owner.String()
 		}
 		switch d.Outcome {
 		case granted:

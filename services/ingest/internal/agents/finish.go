@@ -27,7 +27,7 @@ func (s *Server) finish(ctx context.Context, c httpapi.Caller, in api.TurnResult
 		if t, err = runnersTurn(ctx, r, c, in.Turn); err != nil {
 			return err
 		}
-		if named, err = names.Mentioned(ctx, r, t.channel, text); err != nil {
+		if named, err = names.Mentioned(ctx, r, t.Channel, text); err != nil {
 			return err
 		}
 		return s.charge(ctx, r, t, clamp(in.InputTokens)+clamp(in.OutputTokens))
@@ -59,7 +59,7 @@ func (s *Server) finish(ctx context.Context, c httpapi.Caller, in api.TurnResult
 	}
 	if err == nil {
 		s.showProgress(ctx, t, outcome.state())
-		s.showQueued(ctx, t.community, t.promptOf(reply))
+		s.showQueued(ctx, t.Community, t.promptOf(reply))
 		s.publishMetric(ctx, t, in)
 	}
 	return api.Empty{}, ignoreMoved(err)
@@ -78,12 +78,12 @@ func replyText(in api.TurnResult) (text string, outcome notice) {
 
 // conclude ends t in the transaction that stores its reply.
 func (s *Server) conclude(ctx context.Context, tx *txn.Tx, t *turn, reply nostr.ID, outcome notice) error {
-	if err := tx.Exec(ctx, "keep held events", sqlDetachApprovals, tx.Community, t.credential); err != nil {
+	if err := tx.Run(ctx, "keep held events", sqlDetachApprovals(tx.Community, t.Credential)); err != nil {
 		return err
 	}
 	if err := s.end(ctx, tx, t, stateEnded, outcome); err != nil {
 		return err
 	}
 	t.emitRecord(tx, reply, outcome.state())
-	return tx.Run(ctx, "record outcome", sqlSetFailed(tx.Community, t.agent, outcome == failed))
+	return tx.Run(ctx, "record outcome", sqlSetFailed(tx.Community, t.Agent, outcome == failed))
 }

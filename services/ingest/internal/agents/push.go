@@ -48,11 +48,12 @@ func (s *Server) requestPush(
 		}
 		q, err := t.pushRequest(ctx, tx, in.Repository)
 		out = api.TurnApproval{ID: q.id.String(), Status: granted}
-		if err != nil || q.destination == t.channel {
+		if err != nil || q.destination == t.Channel {
 			return err
 		}
-		err = tx.Conn.QueryRow(ctx, sqlApproval, t.args(q.id)...).Scan(&out.Status, &out.Result)
+		known, err := t.approval(ctx, tx.Reader, q.id)
 		if !errors.Is(err, pgx.ErrNoRows) {
+			out = known
 			return err
 		}
 		out.Status = pending
@@ -64,12 +65,12 @@ func (s *Server) requestPush(
 // pushRequest returns the question whether t may push to a repository. Its ID depends only on the destination.
 func (t *turn) pushRequest(ctx context.Context, tx *txn.Tx, repository string) (request, error) {
 	q := request{tool: "push_branch", repository: repository, recipients: []string{}}
-	channels, err := credential.TurnChannels(ctx, tx.Reader, t.credential)
+	channels, err := credential.TurnChannels(ctx, tx.Reader, t.Credential)
 	if err != nil {
 		return q, err
 	}
 	w := heldWrite{Text: fmt.Sprintf("Branch %s of the repository %s", t.branch(), repository)}
-	w.Channel, err = sqlRepositoryChannel(tx.Community, t.credential, repository).One(ctx, tx.Conn)
+	w.Channel, err = sqlRepositoryChannel(tx.Community, t.Credential, repository).One(ctx, tx.Conn)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return q, errNoRepository
 	}

@@ -12,6 +12,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/origin"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -78,78 +80,100 @@ var noticeTexts = map[notice]string{
 	outOfChannel: "I stopped, because access to a channel changed while I was working. Ask me again.",
 }
 
-// isLeased is true while the turn credential with the given ID is valid. Index: credentials_pkey.
+// isLeased is true while the turn credential with the given ID is valid.
 func isLeased(id string) string {
 	return `EXISTS (SELECT FROM ingest.credentials lease
     WHERE lease.community_id = t.community_id AND lease.id = ` + id + ` AND lease.expires_at > now() OFFSET 0)`
 }
 
-var (
-	// Returns the standing with agent $2 of person $3 in channel $5, of the agents $6 that have handed the work
-	// on, and of chain $4. A person who has left the channel no longer limits what the turn reads, but could
-	// return for the reply. An agent's owner can choose what it says, and so must be allowed too.
-	// Indexes: hosted_agents_pkey, channels_pkey, agents_pkey, turns_chain.
-	sqlStanding = `
-SELECT ` + access.MayPrompt("$1", "a", "$3") + ` AND NOT EXISTS (SELECT FROM ingest.channels ch
-        WHERE ch.community_id = $1 AND ch.id = $5 AND NOT ` + access.SeesChannel("$1", "ch", "$3") + ` OFFSET 0),
-    NOT EXISTS (SELECT FROM unnest($6::bytea[]) AS caller (pubkey)
-        CROSS JOIN LATERAL (SELECT ` + access.OwnerOf("$1", "caller.pubkey") + ` AS owner OFFSET 0) AS own
-        WHERE caller.pubkey <> ALL (a.prompters) AND ` + access.MayPrompt("$1", "a", "own.owner") + ` IS NOT TRUE),
-    a.daily_tokens > 0 AND ` + tokensToday + ` >= a.daily_tokens, chain.handoffs, chain.tokens
+type promptArgs struct {
+	Community tenant.ID
+	prompt
+}
+
+type standing struct {
+	Allowed, CallersAllowed, Spent bool
+	Handoffs, Tokens               int64
+}
+
+// sqlStanding returns the standing with @agent of @asker in @channel, of the agents @callers that have handed the
+// work on, and of @chain. A person who has left the channel no longer limits what the turn reads, but could return
+// for the reply. An agent's owner can choose what it says, and so must be allowed too.
+var sqlStanding = stmt.Query[promptArgs, standing](`
+SELECT `+access.MayPrompt("@community", "a", "@asker")+` AND NOT EXISTS (SELECT FROM ingest.channels ch
+        WHERE ch.community_id = @community AND ch.id = @channel
+            AND NOT `+access.SeesChannel("@community", "ch", "@asker")+` OFFSET 0) AS allowed,
+    NOT EXISTS (SELECT FROM unnest(@callers::bytea[]) AS caller (pubkey)
+        CROSS JOIN LATERAL (SELECT `+access.OwnerOf("@community", "caller.pubkey")+` AS owner OFFSET 0) AS own
+        WHERE caller.pubkey <> ALL (a.prompters) AND `+access.MayPrompt("@community", "a", "own.owner")+` IS NOT TRUE)
+        AS callers_allowed,
+    a.daily_tokens > 0 AND `+tokensToday+` >= a.daily_tokens AS spent, chain.handoffs, chain.tokens
 FROM ingest.hosted_agents a, (
     SELECT count(*) FILTER (WHERE prompt <> chain) AS handoffs, coalesce(sum(all_tokens), 0)::bigint AS tokens
-    FROM ingest.turns WHERE chain = $4 AND community_id = $1) AS chain
-WHERE a.community_id = $1 AND a.pubkey = $2`
+    FROM ingest.turns WHERE chain = @chain AND community_id = @community) AS chain
+WHERE a.community_id = @community AND a.pubkey = @agent`,
+	stmt.Uses("turns_chain"))
 
-	// Counts the recent prompts of person $3 to agent $2. Also returns the notices that thread $4 has had, and
-	// whether a handoff in chain $5 is waiting. Index: turns_asker.
-	sqlRecent = `
-SELECT count(*), count(*) FILTER (WHERE state = 'open'),
-    count(*) FILTER (WHERE attempts = 0 AND notice <> '' AND created_at > now() - interval '1 minute'),
-    coalesce(array_agg(DISTINCT notice) FILTER (WHERE thread = $4 AND created_at > now() - interval '10 minutes'
-        AND (chain = prompt OR chain = $5)), '{}'),
-    count(*) FILTER (WHERE chain = $5 AND state = 'open' AND attempts = 0) > 0
-FROM ingest.turns WHERE asker = $3 AND community_id = $1 AND agent = $2 AND created_at > now() - interval '1 hour'`
-)
+type recentPrompts struct {
+	Hourly, Waiting, Refusals int
+	Told                      []string
+	Queued                    bool
+}
 
-const sqlInsertTurn = `
+// sqlRecent counts the recent prompts of @asker to @agent. Also returns the notices that @thread has had, and
+// whether a handoff in @chain is waiting.
+var sqlRecent = stmt.Query[promptArgs, recentPrompts](`
+SELECT count(*) AS hourly, count(*) FILTER (WHERE state = 'open') AS waiting,
+    count(*) FILTER (WHERE attempts = 0 AND notice <> '' AND created_at > now() - interval '1 minute') AS refusals,
+    coalesce(array_agg(DISTINCT notice) FILTER (WHERE thread = @thread AND created_at > now() - interval '10 minutes'
+        AND (chain = prompt OR chain = @chain)), '{}') AS told,
+    count(*) FILTER (WHERE chain = @chain AND state = 'open' AND attempts = 0) > 0 AS queued
+FROM ingest.turns
+WHERE asker = @asker AND community_id = @community AND agent = @agent AND created_at > now() - interval '1 hour'`,
+	stmt.Uses("turns_asker"))
+
+type insertTurnArgs struct {
+	promptArgs
+	Notice   notice
+	Corrects bool
+}
+
+var sqlInsertTurn = stmt.Exec[insertTurnArgs](`
 INSERT INTO ingest.turns
-    (community_id, agent, prompt, channel_id, thread, asker, template, chain, callers, notice, corrects, origin, state)
-VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, CASE $10 WHEN '' THEN 'open' ELSE 'ending' END)
-ON CONFLICT DO NOTHING`
+    (community_id, agent, prompt, channel_id, thread, asker, template, chain, callers, origin, notice, corrects, state)
+VALUES (@community, @agent, @id, @channel, @thread, @asker, @template, @chain, coalesce(@callers::bytea[], '{}'),
+    @origin, @notice, @corrects, CASE @notice WHEN '' THEN 'open' ELSE 'ending' END)
+ON CONFLICT DO NOTHING`)
 
 // prompt is a message that addresses an agent.
 type prompt struct {
-	id, thread, chain nostr.ID
-	channel           int64
-	agent, asker      nostr.PubKey
-	callers           []nostr.PubKey
-	template          string
-	// origin is that of the message.
-	origin origin.Origin
+	ID, Thread, Chain nostr.ID
+	Channel           int64
+	Agent, Asker      nostr.PubKey
+	Callers           []nostr.PubKey
+	Template          string
+	// Origin is that of the message.
+	Origin origin.Origin
 	// implicit is set if the message only follows the agent's. A refusal is then not told.
 	implicit bool
 }
 
 // refusal returns the reason why p's agent must not work on it now, or "". isNew is true if p has no turn.
 func (p *prompt) refusal(ctx context.Context, r txn.Reader, isNew bool) (notice, error) {
-	var allowed, callersAllowed, spent bool
-	var handoffs, used int64
-	err := r.Conn.QueryRow(ctx, sqlStanding, r.Community, p.agent[:], p.asker[:], p.chain[:], p.channel,
-		bytesOf(p.callers)).Scan(&allowed, &callersAllowed, &spent, &handoffs, &used)
-	isHandoff := p.id != p.chain
+	found, err := sqlStanding(promptArgs{Community: r.Community, prompt: *p}).One(ctx, r.Conn)
+	isHandoff := p.ID != p.Chain
 	switch {
 	case err != nil:
 		return "", fmt.Errorf("check prompt: %w", err)
-	case !allowed:
+	case !found.Allowed:
 		return notAllowed, nil
-	case !callersAllowed:
+	case !found.CallersAllowed:
 		return badHandoff, nil
-	case spent:
+	case found.Spent:
 		return overBudget, nil
-	case isHandoff && isNew && handoffs >= maxHandoffs:
+	case isHandoff && isNew && found.Handoffs >= maxHandoffs:
 		return overHops, nil
-	case isHandoff && used >= maxChainTokens:
+	case isHandoff && found.Tokens >= maxChainTokens:
 		return overChain, nil
 	}
 	return "", nil
@@ -164,19 +188,17 @@ func (s *Server) enqueue(ctx context.Context, tx *txn.Tx, p prompt) error {
 	if err != nil {
 		return err
 	}
-	var hourly, waiting, refusals int
-	var told []string
-	var queued bool
-	err = tx.Conn.QueryRow(ctx, sqlRecent, tx.Community, p.agent[:], p.asker[:], p.thread[:], p.chain[:]).
-		Scan(&hourly, &waiting, &refusals, &told, &queued)
+	args := promptArgs{Community: tx.Community, prompt: p}
+	recent, err := sqlRecent(args).One(ctx, tx.Conn)
 	if err != nil {
 		return fmt.Errorf("count prompts: %w", err)
 	}
-	if reason == "" && (hourly >= maxHourly || waiting >= maxWaiting) {
+	if reason == "" && (recent.Hourly >= maxHourly || recent.Waiting >= maxWaiting) {
 		reason = tooMany
 	}
-	silent := p.implicit && reason == notAllowed || refusals >= maxRefusals || slices.Contains(told, string(reason))
-	if queued || reason != "" && silent {
+	silent := p.implicit && reason == notAllowed || recent.Refusals >= maxRefusals ||
+		slices.Contains(recent.Told, string(reason))
+	if recent.Queued || reason != "" && silent {
 		return nil
 	}
 	var corrects bool
@@ -185,16 +207,15 @@ func (s *Server) enqueue(ctx context.Context, tx *txn.Tx, p prompt) error {
 			return err
 		}
 	}
-	s.notify(tx, p.agent)
-	return tx.Exec(ctx, "queue turn", sqlInsertTurn, tx.Community, p.agent[:], p.id[:], p.channel, p.thread[:],
-		p.asker[:], p.template, p.chain[:], bytesOf(p.callers), string(reason), corrects, p.origin)
+	s.notify(tx, p.Agent)
+	return tx.Run(ctx, "queue turn", sqlInsertTurn(insertTurnArgs{promptArgs: args, Notice: reason, Corrects: corrects}))
 }
 
 // promptOf returns t's message ev as a prompt that has no agent yet.
 func (t *turn) promptOf(ev *nostr.Event) prompt {
-	p := prompt{id: ev.ID, thread: t.thread, chain: t.chain, channel: t.channel, asker: t.asker}
+	p := prompt{ID: ev.ID, Thread: t.Thread, Chain: t.Chain, Channel: t.Channel, Asker: t.Asker}
 	if policy.ReplyOf(ev) == nil { // the top level of a direct message channel
-		p.thread = ev.ID
+		p.Thread = ev.ID
 	}
 	return p
 }
@@ -205,23 +226,23 @@ func (s *Server) handOff(
 	ctx context.Context, tx *txn.Tx, t *turn, ev *nostr.Event, named []nostr.PubKey, isReply bool,
 ) error {
 	var caller nostr.PubKey
-	if n := len(t.callers); n > 0 {
-		caller = t.callers[n-1]
+	if n := len(t.Callers); n > 0 {
+		caller = t.Callers[n-1]
 	}
 	next := t.promptOf(ev)
-	next.origin = tx.Origin
+	next.Origin = tx.Origin
 	targets, err := keepHosted(ctx, tx.Reader, next.to(named))
 	if err != nil {
 		return fmt.Errorf("find mentioned agents: %w", err)
 	}
-	targets = slices.DeleteFunc(targets, func(p prompt) bool { return p.agent == t.agent })
+	targets = slices.DeleteFunc(targets, func(p prompt) bool { return p.Agent == t.Agent })
 	if isReply && len(targets) == 0 && !caller.IsZero() {
 		targets = next.to([]nostr.PubKey{caller})
 	}
 	for _, p := range targets {
-		p.callers = append(slices.Clone(t.callers), t.agent)
-		if p.agent == caller {
-			p.callers = t.callers[:len(t.callers)-1]
+		p.Callers = append(slices.Clone(t.Callers), t.Agent)
+		if p.Agent == caller {
+			p.Callers = t.Callers[:len(t.Callers)-1]
 		}
 		if err := s.enqueue(ctx, tx, p); err != nil {
 			return err

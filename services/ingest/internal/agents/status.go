@@ -37,10 +37,6 @@ var (
 SELECT ch.id FROM ingest.channels ch WHERE ch.community_id = $1 AND ch.h = $2
     AND ` + access.Admitted("$1", "$3") + ` AND ` + access.SeesChannel("$1", "ch", "$3"))
 
-	// sqlUnfinished returns the unfinished turns of channel $2. Unless $3 is empty, it returns those of that thread.
-	sqlUnfinished = selectTurns + `t.channel_id = $2 AND t.state = 'open' AND $3::bytea IN ('', t.thread)
-ORDER BY t.created_at LIMIT 100`
-
 	// sqlSaveProgress skips an unchanged snapshot, which a harness repeats every second.
 	sqlSaveProgress = stmt.Exec3[tenant.ID, string, string](`
 UPDATE ingest.turns SET progress = $3::text::json
@@ -52,14 +48,20 @@ UPDATE ingest.hosted_agents SET seen_at = now()
 WHERE community_id = $1 AND pubkey = $2 AND seen_at < now() - interval '20 seconds'`)
 )
 
+// sqlUnfinished returns the unfinished turns of channel $2. Unless $3 is empty, it returns those of that thread.
+var sqlUnfinished = stmt.Query3[tenant.ID, int64, []byte, *turn](
+	selectTurns("$1")+`t.channel_id = $2 AND t.state = 'open' AND $3::bytea IN ('', t.thread)
+ORDER BY t.created_at LIMIT 100`,
+	stmt.Uses("turns_channel", "turn_approvals_community_id_agent_prompt_turn_id_key"))
+
 // openState returns the state of an unfinished turn, as people see it.
 func (t *turn) openState() string {
 	switch {
-	case t.leased && t.waiting:
+	case t.Leased && t.Waiting:
 		return api.TurnWaiting
-	case t.leased:
+	case t.Leased:
 		return api.TurnWorking
-	case t.online:
+	case t.Online:
 		return api.TurnQueued
 	}
 	return api.TurnOffline
@@ -67,25 +69,25 @@ func (t *turn) openState() string {
 
 func (t *turn) status(state string) api.TurnStatus {
 	return api.TurnStatus{
-		Turn: t.credential, Agent: t.agent, Asker: t.asker, Owner: t.owner, Thread: t.thread, Prompt: t.id,
-		State: state, Attempts: t.attempts, TurnProgress: t.progress,
+		Turn: t.Credential, Agent: t.Agent, Asker: t.Asker, Owner: t.Owner, Thread: t.Thread, Prompt: t.ID,
+		State: state, Attempts: t.Attempts, TurnProgress: t.Progress,
 	}
 }
 
 // setProgress applies a snapshot of t's latest attempt. The tool calls of earlier attempts stay in front.
 func (t *turn) setProgress(snapshot api.TurnProgress) {
-	snapshot.Tools = slices.Concat(t.earlier.Tools, snapshot.Tools)
-	snapshot.Omitted += t.earlier.Omitted
-	t.progress = snapshot.Trim()
+	snapshot.Tools = slices.Concat(t.Earlier.Tools, snapshot.Tools)
+	snapshot.Omitted += t.Earlier.Omitted
+	t.Progress = snapshot.Trim()
 }
 
 // saveProgress stores a snapshot of t. The caller must have checked that t has lost no channel.
 func (t *turn) saveProgress(ctx context.Context, r txn.Reader, snapshot api.TurnProgress) error {
 	t.setProgress(snapshot)
-	if _, err := sqlStillSeen(r.Community, t.agent).Exec(ctx, r.Conn); err != nil {
+	if _, err := sqlStillSeen(r.Community, t.Agent).Exec(ctx, r.Conn); err != nil {
 		return err
 	}
-	_, err := sqlSaveProgress(r.Community, t.credential, encode(t.progress)).Exec(ctx, r.Conn)
+	_, err := sqlSaveProgress(r.Community, t.Credential, encode(t.Progress)).Exec(ctx, r.Conn)
 	return err
 }
 
@@ -93,45 +95,45 @@ func hasSteps(p api.TurnProgress) bool { return len(p.Plan)+len(p.Tools) > 0 }
 
 // tagSteps summarizes t's record on its reply, so that clients need not load the record to show a failure.
 func (t *turn) tagSteps(reply *nostr.Event, state string) {
-	if !hasSteps(t.progress) {
+	if !hasSteps(t.Progress) {
 		return
 	}
 	failures := 0
-	for _, step := range t.progress.Tools {
+	for _, step := range t.Progress.Tools {
 		if step.Status == api.StepFailed {
 			failures++
 		}
 	}
-	calls := t.progress.Omitted + len(t.progress.Tools)
+	calls := t.Progress.Omitted + len(t.Progress.Tools)
 	reply.Tags = append(reply.Tags, nostr.Tag{kind.StepsTag, state, strconv.Itoa(calls), strconv.Itoa(failures)})
 }
 
 // emitRecord stores t's steps as an event that is deleted with its reply (ADR 144).
 func (t *turn) emitRecord(tx *txn.Tx, reply nostr.ID, state string) {
-	if !hasSteps(t.progress) {
+	if !hasSteps(t.Progress) {
 		return
 	}
 	record := t.status(state)
 	record.Text = "" // it can repeat the reply, whose text an edit must be able to remove
 	tx.Emit(txn.Draft{
-		Kind: nostr.KindTurnRecord, Channel: t.h, Content: encode(record),
-		Tags: nostr.Tags{{"h", t.h}, {"e", reply.String()}},
+		Kind: nostr.KindTurnRecord, Channel: t.H, Content: encode(record),
+		Tags: nostr.Tags{{"h", t.H}, {"e", reply.String()}},
 	})
 }
 
 // showProgress sends a snapshot of t to its channel's readers. Clients repair a lost one with api.ListTurns.
 func (s *Server) showProgress(ctx context.Context, t *turn, state string) policy.Verdict {
-	if t.h == "" {
+	if t.H == "" {
 		return policy.NotChannelMember
 	}
 	status := t.status(state)
 	status.TurnProgress = api.TurnProgress{}
 	if state == t.openState() {
-		status.TurnProgress = t.progress.WithoutOutput()
+		status.TurnProgress = t.Progress.WithoutOutput()
 	}
-	c, err := s.sign(ctx, t.community, t.agent, &nostr.Event{
+	c, err := s.sign(ctx, t.Community, t.Agent, &nostr.Event{
 		Kind: nostr.KindTurnProgress, CreatedAt: time.Now().Unix(), Content: encode(status),
-		Tags: nostr.Tags{{"h", t.h}, {"e", t.thread.String()}},
+		Tags: nostr.Tags{{"h", t.H}, {"e", t.Thread.String()}},
 	}, s.Limits)
 	if err != nil {
 		return policy.Undelivered
@@ -143,11 +145,11 @@ func (s *Server) showProgress(ctx context.Context, t *turn, state string) policy
 func (s *Server) showQueued(ctx context.Context, community tenant.ID, p prompt) {
 	var list []*turn
 	_ = s.DB.Precheck(ctx, community, nostr.PubKey{}, func(r txn.Reader) (err error) {
-		list, err = queryTurns(ctx, r, sqlUnfinished, p.channel, p.thread[:])
+		list, err = sqlUnfinished(r.Community, p.Channel, p.Thread[:]).All(ctx, r.Conn)
 		return err
 	})
 	for _, t := range list {
-		if t.id == p.id && !t.leased {
+		if t.ID == p.ID && !t.Leased {
 			s.showProgress(ctx, t, t.openState())
 		}
 	}
@@ -163,15 +165,15 @@ func (s *Server) listTurns(ctx context.Context, c httpapi.Caller, in api.TurnQue
 		if err != nil {
 			return err
 		}
-		list, err = queryTurns(ctx, r, sqlUnfinished, channel, api.IDBytes(in.Thread))
+		list, err = sqlUnfinished(r.Community, channel, api.IDBytes(in.Thread)).All(ctx, r.Conn)
 		return err
 	})
 	out := api.TurnList{Turns: []api.TurnStatus{}}
 	for _, t := range list {
 		if in.Thread.IsZero() {
-			t.progress = t.progress.WithoutOutput()
+			t.Progress = t.Progress.WithoutOutput()
 		}
-		if t.stored || t.leased { // deleting a prompt cancels a turn that waits
+		if t.Stored || t.Leased { // deleting a prompt cancels a turn that waits
 			out.Turns = append(out.Turns, t.status(t.openState()))
 		}
 	}

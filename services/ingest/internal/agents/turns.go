@@ -33,53 +33,62 @@ const (
 	maxReplyBytes = 64 << 10
 )
 
-// selectTurns reads turns t of community $1 for scanTurn. Indexes: channels_pkey, agents_pkey, events_id,
-// replies_pkey.
-var selectTurns = `
-SELECT t.agent, t.prompt, t.channel_id, t.thread, t.asker, t.template, t.chain, t.callers, t.state, t.notice,
-    t.origin, coalesce(t.id, ''), t.attempts, ` + isLeased("t.id") + `, ` + access.OwnerOf("$1", "t.agent") + `,
-    coalesce(ch.h, ''), coalesce(ch.type = 'forum', false), coalesce(ch.previous_required, false),
-    coalesce((SELECT depth FROM ingest.replies WHERE community_id = $1 AND id = t.prompt), 0),
-    EXISTS (SELECT FROM ingest.events e WHERE e.community_id = $1 AND e.id = t.prompt OFFSET 0),
-    coalesce(ch.type = 'dm', false), t.corrects, t.progress, t.earlier_progress, ` + isWaiting + `,
-    (SELECT ` + isOnline + ` FROM ingest.hosted_agents a WHERE a.community_id = $1 AND a.pubkey = t.agent)
-FROM ingest.turns t LEFT JOIN ingest.channels ch ON ch.community_id = $1 AND ch.id = t.channel_id
-WHERE t.community_id = $1 AND `
+// selectTurns starts a query for the turns t of a community, with their channels ch. A condition must follow.
+func selectTurns(community string) string {
+	return `
+SELECT t.community_id AS community, t.agent, t.prompt AS id, t.channel_id AS channel, t.thread, t.asker, t.template,
+    t.chain, t.callers, t.origin, t.state, t.notice, coalesce(t.id, '') AS credential, t.attempts, t.corrects,
+    t.progress, t.earlier_progress AS earlier, ` + isLeased("t.id") + ` AS leased, ` + isWaiting + ` AS waiting,
+    ` + access.OwnerOf(community, "t.agent") + ` AS owner, coalesce(ch.h, '') AS h,
+    coalesce(ch.type = 'forum', false) AS forum, coalesce(ch.type = 'dm', false) AS direct,
+    coalesce(ch.previous_required, false) AS previous_required,
+    coalesce((SELECT depth FROM ingest.replies WHERE community_id = t.community_id AND id = t.prompt), 0) AS depth,
+    EXISTS (SELECT FROM ingest.events e WHERE e.community_id = t.community_id AND e.id = t.prompt OFFSET 0) AS stored,
+    (SELECT ` + isOnline + ` FROM ingest.hosted_agents a
+        WHERE a.community_id = t.community_id AND a.pubkey = t.agent) AS online
+FROM ingest.turns t LEFT JOIN ingest.channels ch ON ch.community_id = t.community_id AND ch.id = t.channel_id
+WHERE t.community_id = ` + community + ` AND `
+}
 
-var (
-	// Index: turns_id.
-	sqlTurn = selectTurns + `t.id = $2`
+var sqlTurn = stmt.Query2[tenant.ID, string, *turn](
+	selectTurns("$1")+`t.id = $2`,
+	stmt.Uses("turn_approvals_community_id_agent_prompt_turn_id_key"))
 
-	// Returns the oldest turn of agent $2 in a conversation where it has none running, unless it is working on $3
-	// turns. Those that wait for an approval count only toward four times that limit.
-	// Index: turns_unfinished.
-	sqlNextTurn = `
+// sqlNextTurn returns the oldest turn of agent $2 in a conversation where it has none running, unless it is
+// working on $3 turns. Those that wait for an approval count only toward four times that limit.
+var sqlNextTurn = stmt.Query3[tenant.ID, nostr.PubKey, int, *turn](`
 WITH running AS MATERIALIZED (
-    SELECT channel_id, thread, ` + isWaiting + ` AS waiting FROM ingest.turns t
-    WHERE community_id = $1 AND agent = $2 AND state = 'open' AND ` + isLeased("t.id") + `)` + selectTurns + `
+    SELECT channel_id, thread, `+isWaiting+` AS waiting FROM ingest.turns t
+    WHERE community_id = $1 AND agent = $2 AND state = 'open' AND `+isLeased("t.id")+`)`+selectTurns("$1")+`
     t.agent = $2 AND t.state = 'open'
     AND NOT EXISTS (SELECT FROM running r WHERE r.channel_id = t.channel_id AND (r.thread = t.thread OR ch.type = 'dm'))
     AND (SELECT count(*) FILTER (WHERE NOT waiting) < $3 AND count(*) < 4 * $3 FROM running)
-ORDER BY t.created_at LIMIT 1`
-)
+ORDER BY t.created_at LIMIT 1`,
+	stmt.Uses("turns_unfinished", "turn_approvals_community_id_agent_prompt_turn_id_key"))
 
-const (
-	// Index: hosted_agents_pkey.
-	sqlSeen = `
-UPDATE ingest.hosted_agents SET seen_at = now(), host = $3 WHERE community_id = $1 AND pubkey = $2 RETURNING name`
+var sqlSeen = stmt.Query3[tenant.ID, nostr.PubKey, api.AgentHost, string](`
+UPDATE ingest.hosted_agents SET seen_at = now(), host = $3 WHERE community_id = $1 AND pubkey = $2 RETURNING name`)
 
-	// Index: turns_pkey.
-	sqlStartTurn = `
-UPDATE ingest.turns SET id = $4, attempts = attempts + 1, tokens = 0, branch = $5, earlier_progress = progress
-WHERE community_id = $1 AND agent = $2 AND prompt = $3`
+type startTurnArgs struct {
+	attempt
+	Branch string
+}
 
-	// Index: credentials_pkey.
-	sqlExtendLease = `
-UPDATE ingest.credentials SET expires_at = least(now() + $3::interval, created_at + $4::interval)
-WHERE community_id = $1 AND id = $2 AND expires_at > now()`
+var sqlStartTurn = stmt.Exec[startTurnArgs](`
+UPDATE ingest.turns SET id = @turn, attempts = attempts + 1, tokens = 0, branch = @branch, earlier_progress = progress
+WHERE community_id = @community AND agent = @agent AND prompt = @prompt`)
 
-	// Raises the tokens of turn $2 to $3, and returns the increase. Indexes: turns_id, hosted_agents_pkey.
-	sqlCharge = `
+type extendLeaseArgs struct {
+	attempt
+	Lease, MaxAge time.Duration
+}
+
+var sqlExtendLease = stmt.Exec[extendLeaseArgs](`
+UPDATE ingest.credentials SET expires_at = least(now() + @lease::interval, created_at + @max_age::interval)
+WHERE community_id = @community AND id = @turn AND expires_at > now()`)
+
+// sqlCharge raises the tokens of turn $2 to $3, and returns the increase.
+var sqlCharge = stmt.Query3[tenant.ID, string, int64, int64](`
 WITH charged AS (
     UPDATE ingest.turns t SET tokens = $3, all_tokens = t.all_tokens + $3 - t.tokens
     FROM (SELECT tokens FROM ingest.turns WHERE community_id = $1 AND id = $2 FOR NO KEY UPDATE) AS old
@@ -89,23 +98,29 @@ WITH charged AS (
     UPDATE ingest.hosted_agents a SET day_tokens = ` + tokensToday + ` + charged.added, day = ` + today + `,
         total_tokens = a.total_tokens + charged.added
     FROM charged WHERE a.community_id = $1 AND a.pubkey = charged.agent)
-SELECT coalesce((SELECT added FROM charged), 0)`
+SELECT coalesce((SELECT added FROM charged), 0)`)
 
-	// Moves a turn from state $4 to $5, and deletes its credential $7. Indexes: turns_pkey, credentials_pkey.
-	sqlEndTurn = `
+type endTurnArgs struct {
+	attempt
+	From, To string
+	Notice   notice
+}
+
+// sqlEndTurn moves a turn from state @from to @to, and deletes its credential @turn.
+var sqlEndTurn = stmt.Query[endTurnArgs, bool](`
 WITH ended AS (
-    UPDATE ingest.turns SET state = $5, notice = $6, template = '', earlier_progress = '{}',
-        progress = CASE $5 WHEN 'ended' THEN '{}' ELSE progress END
-    WHERE community_id = $1 AND agent = $2 AND prompt = $3 AND state = $4 AND coalesce(id, '') = $7
+    UPDATE ingest.turns SET state = @to, notice = @notice, template = '', earlier_progress = '{}',
+        progress = CASE @to WHEN 'ended' THEN '{}' ELSE progress END
+    WHERE community_id = @community AND agent = @agent AND prompt = @prompt AND state = @from
+        AND coalesce(id, '') = @turn
     RETURNING id
-), revoked AS (DELETE FROM ingest.credentials WHERE community_id = $1 AND id = (SELECT id FROM ended))
-SELECT EXISTS (SELECT FROM ended)`
+), revoked AS (DELETE FROM ingest.credentials WHERE community_id = @community AND id = (SELECT id FROM ended))
+SELECT EXISTS (SELECT FROM ended)`)
 
-	// Index: turn_approvals_pending.
-	sqlDetachApprovals = `
+var sqlDetachApprovals = stmt.Exec2[tenant.ID, string](`
 UPDATE ingest.turn_approvals SET detached = true
-WHERE community_id = $1 AND turn = $2 AND status = 'pending' AND event IS NOT NULL`
-)
+WHERE community_id = $1 AND turn = $2 AND status = 'pending' AND event IS NOT NULL`,
+	stmt.Uses("turn_approvals_pending"))
 
 // States of a turn. The migration describes them.
 const (
@@ -125,46 +140,38 @@ var (
 // turn is a row of selectTurns.
 type turn struct {
 	prompt
-	community tenant.ID
-	state     string
-	notice    notice
-	// credential is the ID of the latest attempt, and leased is true while it is valid.
-	credential string
-	attempts   int
-	leased     bool
-	owner      nostr.PubKey
-	// h is empty if the channel was deleted.
-	h                       string
-	forum, previousRequired bool
-	// depth is that of the prompt in its thread, and stored is false if the prompt was deleted.
-	depth  int
-	stored bool
-	// direct is true in a direct message channel, and corrects if the prompt interrupted another turn.
-	direct, corrects bool
-	// progress covers all attempts, and earlier those before the latest.
-	progress, earlier api.TurnProgress
-	// waiting is true while an approval is pending, and online while the agent's harness is connected.
-	waiting, online bool
+	Community tenant.ID
+	State     string
+	Notice    notice
+	// Credential is the ID of the latest attempt, and Leased is true while it is valid.
+	Credential string
+	Attempts   int
+	Leased     bool
+	Owner      nostr.PubKey
+	// H is empty if the channel was deleted.
+	H                       string
+	Forum, PreviousRequired bool
+	// Depth is that of the prompt in its thread, and Stored is false if the prompt was deleted.
+	Depth  int
+	Stored bool
+	// Direct is true in a direct message channel, and Corrects if the prompt interrupted another turn.
+	Direct, Corrects bool
+	// Progress covers all attempts, and Earlier those before the latest.
+	Progress, Earlier api.TurnProgress
+	// Waiting is true while an approval is pending, and Online while the agent's harness is connected.
+	Waiting, Online bool
 }
 
-func queryTurns(ctx context.Context, r txn.Reader, query string, args ...any) ([]*turn, error) {
-	rows, _ := r.Conn.Query(ctx, query, append([]any{r.Community}, args...)...) // CollectRows returns the error
-	return pgx.CollectRows(rows, func(row pgx.CollectableRow) (*turn, error) {
-		t := &turn{community: r.Community}
-		var agent, id, thread, asker, chain, owner []byte
-		var callers [][]byte
-		err := row.Scan(&agent, &id, &t.channel, &thread, &asker, &t.template, &chain, &callers, &t.state, &t.notice,
-			&t.origin, &t.credential, &t.attempts, &t.leased, &owner, &t.h, &t.forum, &t.previousRequired, &t.depth, &t.stored,
-			&t.direct, &t.corrects, &t.progress, &t.earlier, &t.waiting, &t.online)
-		copy(t.agent[:], agent)
-		copy(t.id[:], id)
-		copy(t.thread[:], thread)
-		copy(t.asker[:], asker)
-		copy(t.chain[:], chain)
-		copy(t.owner[:], owner)
-		t.callers = keysOf(callers)
-		return t, err
-	})
+// attempt identifies one start of a turn.
+type attempt struct {
+	Community tenant.ID
+	Agent     nostr.PubKey
+	Prompt    nostr.ID
+	Turn      string
+}
+
+func (t *turn) attempt() attempt {
+	return attempt{Community: t.Community, Agent: t.Agent, Prompt: t.ID, Turn: t.Credential}
 }
 
 // findTurn returns the turn whose latest attempt has the given ID, or errNoTurn.
@@ -172,7 +179,7 @@ func findTurn(ctx context.Context, r txn.Reader, id string) (*turn, error) {
 	if _, err := hex.DecodeString(id); err != nil {
 		return nil, errNoTurn
 	}
-	list, err := queryTurns(ctx, r, sqlTurn, id)
+	list, err := sqlTurn(r.Community, id).All(ctx, r.Conn)
 	if err != nil || len(list) == 0 {
 		return nil, cmp.Or(err, error(errNoTurn))
 	}
@@ -185,28 +192,27 @@ func runnersTurn(ctx context.Context, r txn.Reader, c httpapi.Caller, id string)
 		return nil, errNotRunner
 	}
 	t, err := findTurn(ctx, r, id)
-	if err == nil && t.agent != c.PubKey {
+	if err == nil && t.Agent != c.PubKey {
 		return nil, errNoTurn
 	}
 	return t, err
 }
 
-func (t *turn) isRunning() bool { return t.state == stateOpen && t.leased }
+func (t *turn) isRunning() bool { return t.State == stateOpen && t.Leased }
 
 func (t *turn) object() audit.Object {
-	return audit.Event(t.id).In(t.h).With("agent", t.agent.String()).With("asker", t.asker.String()).
-		With("turn", t.credential)
+	return audit.Event(t.ID).In(t.H).With("agent", t.Agent.String()).With("asker", t.Asker.String()).
+		With("turn", t.Credential)
 }
 
 // end moves t to a later state and ends its credential. It returns errMoved if t's state is out of date.
 func (s *Server) end(ctx context.Context, tx *txn.Tx, t *turn, state string, reason notice) error {
-	var moved bool
-	err := tx.Conn.QueryRow(ctx, sqlEndTurn,
-		tx.Community, t.agent[:], t.id[:], t.state, state, string(reason), t.credential).Scan(&moved)
+	args := endTurnArgs{attempt: t.attempt(), From: t.State, To: state, Notice: reason}
+	moved, err := sqlEndTurn(args).One(ctx, tx.Conn)
 	if err != nil || !moved {
 		return cmp.Or(err, errMoved)
 	}
-	s.notify(tx, t.agent)
+	s.notify(tx, t.Agent)
 	if state == stateEnded {
 		outcome := cmp.Or(string(reason), "replied")
 		tx.Audit(audit.TurnEnded, t.object().With("outcome", outcome))
@@ -224,7 +230,7 @@ func (s *Server) claim(ctx context.Context, c httpapi.Caller, host api.AgentHost
 	community := c.Community
 	out.Agent = c.PubKey
 	err = s.DB.Precheck(ctx, community, c.PubKey, func(r txn.Reader) error {
-		return r.Conn.QueryRow(ctx, sqlSeen, community, c.PubKey[:], host).Scan(&out.Name)
+		return sqlSeen(community, c.PubKey, host).Scan(ctx, r.Conn, &out.Name)
 	})
 	if errors.Is(err, pgx.ErrNoRows) {
 		return out, errNoAgent
@@ -235,7 +241,7 @@ func (s *Server) claim(ctx context.Context, c httpapi.Caller, host api.AgentHost
 	err = s.await(ctx, c.PubKey, nil, func() (bool, error) {
 		var next []*turn
 		err := s.DB.Precheck(ctx, community, c.PubKey, func(r txn.Reader) (err error) {
-			next, err = queryTurns(ctx, r, sqlNextTurn, c.PubKey[:], maxRunning)
+			next, err = sqlNextTurn(r.Community, c.PubKey, maxRunning).All(ctx, r.Conn)
 			return err
 		})
 		if err != nil || len(next) == 0 {
@@ -252,7 +258,7 @@ func (s *Server) claim(ctx context.Context, c httpapi.Caller, host api.AgentHost
 
 // start leases the next turn of agent tx.Actor to a runner. If that turn must not run, it ends it instead.
 func (s *Server) start(ctx context.Context, tx *txn.Tx, runner string) (*api.Turn, error) {
-	next, err := queryTurns(ctx, tx.Reader, sqlNextTurn, tx.Actor[:], maxRunning)
+	next, err := sqlNextTurn(tx.Community, tx.Actor, maxRunning).All(ctx, tx.Conn)
 	if err != nil || len(next) == 0 {
 		return nil, err
 	}
@@ -261,29 +267,28 @@ func (s *Server) start(ctx context.Context, tx *txn.Tx, runner string) (*api.Tur
 	switch {
 	case err != nil:
 		return nil, err
-	case !t.stored:
+	case !t.Stored:
 		return nil, s.end(ctx, tx, t, stateEnded, stopped)
-	case t.attempts >= maxAttempts:
+	case t.Attempts >= maxAttempts:
 		return nil, s.end(ctx, tx, t, stateEnding, abandoned)
 	case reason != "":
 		return nil, s.end(ctx, tx, t, stateEnding, reason)
 	}
-	token, err := credential.StartTurn(ctx, tx, t.agent, runner, t.channel)
+	token, err := credential.StartTurn(ctx, tx, t.Agent, runner, t.Channel)
 	if err != nil {
 		return nil, err
 	}
 	if token.ID == "" {
 		return nil, s.end(ctx, tx, t, stateEnded, outOfChannel)
 	}
-	t.credential = token.ID
+	t.Credential = token.ID
 	tx.Audit(audit.TurnStarted, t.object())
 	return t.begin(ctx, tx, token)
 }
 
 // charge records that t has used a number of the model's tokens so far.
 func (s *Server) charge(ctx context.Context, r txn.Reader, t *turn, used int64) error {
-	var added int64
-	err := r.Conn.QueryRow(ctx, sqlCharge, r.Community, t.credential, clamp(used)).Scan(&added)
+	added, err := sqlCharge(r.Community, t.Credential, clamp(used)).One(ctx, r.Conn)
 	s.ModelTokens.Add(ctx, added)
 	return err
 }
@@ -300,14 +305,14 @@ func (s *Server) renew(ctx context.Context, c httpapi.Caller, in api.TurnRenewal
 		if err := s.charge(ctx, r, t, in.Tokens); err != nil || !t.isRunning() {
 			return err
 		}
-		_, err = r.Conn.Exec(ctx, sqlExtendLease, r.Community, t.credential, api.TurnLease, maxTurnTime)
-		if err != nil {
+		lease := extendLeaseArgs{attempt: t.attempt(), Lease: api.TurnLease, MaxAge: maxTurnTime}
+		if _, err := sqlExtendLease(lease).Exec(ctx, r.Conn); err != nil {
 			return err
 		}
 		if reason, err = t.refusal(ctx, r, false); err != nil || reason != "" {
 			return err
 		}
-		if _, err := credential.TurnChannels(ctx, r, t.credential); err != nil {
+		if _, err := credential.TurnChannels(ctx, r, t.Credential); err != nil {
 			return err
 		}
 		return t.saveProgress(ctx, r, in.TurnProgress)
@@ -327,15 +332,15 @@ func (s *Server) renew(ctx context.Context, c httpapi.Caller, in api.TurnRenewal
 	if v := s.showProgress(ctx, t, t.openState()); v.Code == errcode.ChannelMembershipRequired {
 		return api.TurnOrder{Stop: true}, s.interrupt(ctx, c, t, outOfChannel)
 	}
-	return api.TurnOrder{Waiting: t.waiting}, nil
+	return api.TurnOrder{Waiting: t.Waiting}, nil
 }
 
 // interrupt ends t, unless it has ended, and posts the reason.
 func (s *Server) interrupt(ctx context.Context, c httpapi.Caller, t *turn, reason notice) error {
-	if t.state != stateOpen {
+	if t.State != stateOpen {
 		return nil
 	}
-	_, err := s.DB.ModifyActive(ctx, t.community, c.PubKey, func(tx *txn.Tx) error {
+	_, err := s.DB.ModifyActive(ctx, t.Community, c.PubKey, func(tx *txn.Tx) error {
 		if reason == stopped {
 			tx.Audit(audit.TurnStopped, t.object())
 		}
@@ -344,8 +349,8 @@ func (s *Server) interrupt(ctx context.Context, c httpapi.Caller, t *turn, reaso
 	if err != nil {
 		return ignoreMoved(err)
 	}
-	t.state = stateEnding
-	t.notice = reason
+	t.State = stateEnding
+	t.Notice = reason
 	return s.postNotice(ctx, t)
 }
 
@@ -371,7 +376,7 @@ func (s *Server) stop(ctx context.Context, c httpapi.Caller, in api.TurnRef) (ap
 	if err != nil {
 		return api.Empty{}, err
 	}
-	if c.PubKey != t.asker && c.PubKey != t.owner {
+	if c.PubKey != t.Asker && c.PubKey != t.Owner {
 		return api.Empty{}, errNoTurn
 	}
 	return api.Empty{}, s.interrupt(ctx, c, t, stopped)
@@ -386,11 +391,11 @@ func (s *Server) release(ctx context.Context, c httpapi.Caller, in api.TurnRef) 
 		if t, err = runnersTurn(ctx, tx.Reader, c, in.Turn); err != nil {
 			return err
 		}
-		s.notify(tx, t.agent)
-		return tx.Run(ctx, "release turn", sqlEndLease(tx.Community, t.credential))
+		s.notify(tx, t.Agent)
+		return tx.Run(ctx, "release turn", sqlEndLease(tx.Community, t.Credential))
 	})
 	if err == nil {
-		s.showQueued(ctx, t.community, t.prompt)
+		s.showQueued(ctx, t.Community, t.prompt)
 	}
 	return api.Empty{}, err
 }

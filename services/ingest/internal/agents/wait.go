@@ -5,11 +5,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -17,8 +16,10 @@ import (
 // needless query.
 const signalCount = 4096
 
-// Returns the agents that have a turn to claim. Index: turns_unfinished.
-var sqlClaimable = `SELECT DISTINCT agent FROM ingest.turns t WHERE t.state = 'open' AND NOT ` + isLeased("t.id")
+// sqlClaimable returns the agents that have a turn to claim, in all communities.
+var sqlClaimable = stmt.Query0[nostr.PubKey](`
+SELECT DISTINCT agent FROM ingest.turns t WHERE t.state = 'open' AND NOT `+isLeased("t.id"),
+	stmt.Scans("turns"))
 
 // signals wakes the requests that wait on this replica. The zero value is ready for use.
 type signals struct {
@@ -58,13 +59,10 @@ func (s *Server) WakeClaims(ctx context.Context) error {
 	if s.signals.waiting.Load() == 0 {
 		return nil
 	}
-	var agent []byte
-	rows, _ := s.DB.Pool.Query(ctx, sqlClaimable) // ForEachRow returns the error
-	_, err := pgx.ForEachRow(rows, []any{&agent}, func() error {
-		s.signals.wake(nostr.PubKey(agent))
+	return sqlClaimable().Each(ctx, s.DB.Pool, func(agent nostr.PubKey) error {
+		s.signals.wake(agent)
 		return nil
 	})
-	return err
 }
 
 // await calls try until it is done or fails, for up to api.MaxTurnWait. It calls it again when the agent is

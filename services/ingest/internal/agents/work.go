@@ -8,8 +8,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
@@ -34,28 +32,31 @@ USING (
     FOR UPDATE SKIP LOCKED) AS q
 WHERE t.community_id = q.community_id AND t.agent = q.agent AND t.prompt = q.prompt`)
 
-var (
-	// isOverdue is true if turn t has a notice to post, or has lost its last attempt. The index turns_overdue
-	// repeats maxAttempts.
-	isOverdue = `(t.state = 'ending' OR t.state = 'open' AND t.attempts >= ` + strconv.Itoa(maxAttempts) +
-		` AND NOT ` + isLeased("t.id") + `)`
+// isOverdue is true if turn t has a notice to post, or has lost its last attempt. The index turns_overdue
+// repeats maxAttempts.
+var isOverdue = `(t.state = 'ending' OR t.state = 'open' AND t.attempts >= ` + strconv.Itoa(maxAttempts) +
+	` AND NOT ` + isLeased("t.id") + `)`
 
-	// Returns each community that has hosted agents, with what is due there.
-	// Indexes: heads_pkey, hosted_agents_due, turns_overdue, turn_approvals_pending.
-	sqlDue = `
-SELECT c.community_id,
-    c.seq < (SELECT h.seq FROM commitlog.heads h WHERE h.community_id = c.community_id),
-    EXISTS (SELECT FROM ingest.hosted_agents a WHERE a.community_id = c.community_id AND ` + isProfileDue + ` OFFSET 0),
-    EXISTS (SELECT FROM ingest.turns t WHERE t.community_id = c.community_id AND ` + isOverdue + ` OFFSET 0),
+// sqlDue returns each community that has hosted agents, with what is due there.
+var sqlDue = stmt.Query0[due](`
+SELECT c.community_id AS community,
+    c.seq < (SELECT h.seq FROM commitlog.heads h WHERE h.community_id = c.community_id) AS messages,
+    EXISTS (SELECT FROM ingest.hosted_agents a WHERE a.community_id = c.community_id AND `+isProfileDue+` OFFSET 0)
+        AS profiles,
+    EXISTS (SELECT FROM ingest.turns t WHERE t.community_id = c.community_id AND `+isOverdue+` OFFSET 0)
+        AS notices,
     EXISTS (SELECT FROM ingest.turn_approvals t
-        WHERE t.community_id = c.community_id AND t.status = 'pending' AND ` + decision + ` <> 'pending' OFFSET 0)
+        WHERE t.community_id = c.community_id AND t.status = 'pending' AND `+decision+` <> 'pending' OFFSET 0)
+        AS approvals
 FROM ingest.prompt_cursors c
 WHERE EXISTS (SELECT FROM ingest.hosted_agents a WHERE a.community_id = c.community_id OFFSET 0)
-    AND EXISTS (SELECT FROM ingest.communities WHERE id = c.community_id AND archived_at IS NULL OFFSET 0)`
+    AND EXISTS (SELECT FROM ingest.communities WHERE id = c.community_id AND archived_at IS NULL OFFSET 0)`,
+	stmt.Uses("hosted_agents_pkey", "hosted_agents_due", "turns_overdue", "turn_approvals_pending"),
+	stmt.Scans("prompt_cursors"))
 
-	// Index: turns_overdue.
-	sqlOverdue = selectTurns + isOverdue + ` LIMIT $2`
-)
+var sqlOverdue = stmt.Query2[tenant.ID, int, *turn](
+	selectTurns("$1")+isOverdue+` LIMIT $2`,
+	stmt.Uses("turns_overdue", "turn_approvals_community_id_agent_prompt_turn_id_key"))
 
 // due is a row of sqlDue.
 type due struct {
@@ -77,8 +78,7 @@ func (s *Server) Committed(published events.Published) {
 // Work is a lifecycle.Step. It queues new prompts, and publishes what the relay owes to threads. Every
 // replica can run it.
 func (s *Server) Work(ctx context.Context) (more bool, err error) {
-	rows, _ := s.DB.Pool.Query(ctx, sqlDue) // CollectRows returns the error
-	list, err := pgx.CollectRows(rows, pgx.RowToStructByPos[due])
+	list, err := sqlDue().All(ctx, s.DB.Pool)
 	if err != nil {
 		return false, fmt.Errorf("find agents' work: %w", err)
 	}
@@ -110,11 +110,11 @@ func (s *Server) Work(ctx context.Context) (more bool, err error) {
 func (s *Server) postNotices(ctx context.Context, community tenant.ID) error {
 	var list []*turn
 	err := s.DB.Precheck(ctx, community, nostr.PubKey{}, func(r txn.Reader) (err error) {
-		list, err = queryTurns(ctx, r, sqlOverdue, workPage)
+		list, err = sqlOverdue(r.Community, workPage).All(ctx, r.Conn)
 		return err
 	})
 	for _, t := range list {
-		t.notice = cmp.Or(t.notice, abandoned)
+		t.Notice = cmp.Or(t.Notice, abandoned)
 		err = errors.Join(err, s.postNotice(ctx, t))
 	}
 	return err
@@ -122,14 +122,13 @@ func (s *Server) postNotices(ctx context.Context, community tenant.ID) error {
 
 // settle takes each decided approval one step further.
 func (s *Server) settle(ctx context.Context, community tenant.ID) error {
-	rows, _ := s.DB.Pool.Query(ctx, sqlDecided, community, workPage) // CollectRows returns the error
-	list, err := pgx.CollectRows(rows, pgx.RowToAddrOfStructByPos[decided])
+	list, err := sqlDecided(community, workPage).All(ctx, s.DB.Pool)
 	for _, d := range list {
 		step := s.announce
 		if d.Outcome == granted && d.Event != nil {
 			step = s.apply
 		}
-		err = errors.Join(err, ignoreMoved(step(ctx, community, d)))
+		err = errors.Join(err, ignoreMoved(step(ctx, community, &d)))
 	}
 	return err
 }

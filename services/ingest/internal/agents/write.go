@@ -1,7 +1,6 @@
 package agents
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -16,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/origin"
+	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/names"
@@ -26,8 +26,8 @@ import (
 // maxHeldBytes limits a held event, which its card must show in full.
 const maxHeldBytes = 64 << 10
 
-// Index: replies_pkey.
-const sqlThreadOf = `SELECT coalesce((SELECT root_id FROM ingest.replies WHERE community_id = $1 AND id = $2), $2)`
+var sqlThreadOf = stmt.Query2[tenant.ID, nostr.ID, nostr.ID](`
+SELECT coalesce((SELECT root_id FROM ingest.replies WHERE community_id = $1 AND id = $2), $2)`)
 
 // toolNames names the tool that the card of a held event shows.
 var toolNames = map[nostr.Kind]string{
@@ -58,7 +58,7 @@ func (s *Server) Write(ctx context.Context, community tenant.ID, credential stri
 		if inThread, err = t.contains(ctx, r, ev); err != nil || !inThread {
 			return err
 		}
-		mentioned, err := names.Mentioned(ctx, r, t.channel, ev.Content)
+		mentioned, err := names.Mentioned(ctx, r, t.Channel, ev.Content)
 		named = append(named, mentioned...)
 		return err
 	})
@@ -80,7 +80,7 @@ func (s *Server) Write(ctx context.Context, community tenant.ID, credential stri
 
 // contains reports whether ev is a message, reaction or edit that only the readers of t's thread will see.
 func (t *turn) contains(ctx context.Context, r txn.Reader, ev *nostr.Event) (bool, error) {
-	if h, _ := ev.Tags.First("h"); h != t.h || t.h == "" {
+	if h, _ := ev.Tags.First("h"); h != t.H || t.H == "" {
 		return false, nil
 	}
 	var target *nostr.ID
@@ -91,48 +91,47 @@ func (t *turn) contains(ctx context.Context, r txn.Reader, ev *nostr.Event) (boo
 		if reaction, ok := policy.ReactionOf(ev); ok {
 			target = &reaction.Target
 		}
-	case t.direct && kind.IsMessage(ev.Kind) && policy.ReplyOf(ev) == nil:
+	case t.Direct && kind.IsMessage(ev.Kind) && policy.ReplyOf(ev) == nil:
 		return true, nil
 	case kind.IsMessage(ev.Kind):
-		if reply := policy.ReplyOf(ev); reply != nil && !reply.Broadcast && cmp.Or(reply.Root, t.thread) == t.thread {
+		if reply := policy.ReplyOf(ev); reply != nil && !reply.Broadcast && cmp.Or(reply.Root, t.Thread) == t.Thread {
 			target = &reply.Parent
 		}
 	}
 	if target == nil {
 		return false, nil
 	}
-	if t.direct && ev.Kind == nostr.KindMessageEdit { // an edit's target is always in its channel
+	if t.Direct && ev.Kind == nostr.KindMessageEdit { // an edit's target is always in its channel
 		return true, nil
 	}
-	var root []byte
-	err := r.Conn.QueryRow(ctx, sqlThreadOf, r.Community, target[:]).Scan(&root)
-	return bytes.Equal(root, t.thread[:]), err
+	root, err := sqlThreadOf(r.Community, *target).One(ctx, r.Conn)
+	return root == t.Thread, err
 }
 
 // permit checks, under the community lock, that t still runs and that ev shares no file from beyond its
 // channels, which it returns.
 func (t *turn) permit(ctx context.Context, tx *txn.Tx, ev *nostr.Event) ([]string, error) {
-	channels, err := credential.TurnChannels(ctx, tx.Reader, t.credential)
+	channels, err := credential.TurnChannels(ctx, tx.Reader, t.Credential)
 	if err != nil {
 		return nil, err
 	}
-	token := api.Token{ID: t.credential, Issuer: t.agent, Grant: api.Grant{Channels: channels}}
+	token := api.Token{ID: t.Credential, Issuer: t.Agent, Grant: api.Grant{Channels: channels}}
 	return channels, credential.CheckFiles(ctx, tx.Reader, token, ev)
 }
 
 // isIn reports whether tx commits to t's channel. The ID of a deleted channel can be given to another.
 func (t *turn) isIn(tx *txn.Tx) bool {
-	return tx.State.Channels[policy.ChannelKey{Community: t.community, H: t.h}].ID == t.channel
+	return tx.State.Channels[policy.ChannelKey{Community: t.Community, H: t.H}].ID == t.Channel
 }
 
 // acting returns a context for the writes that t makes.
 func (t *turn) acting(ctx context.Context) context.Context {
-	return origin.With(ctx, credential.TurnOrigin(t.origin, t.credential, t.asker, t.agent))
+	return origin.With(ctx, credential.TurnOrigin(t.Origin, t.Credential, t.Asker, t.Agent))
 }
 
 // commitInTurn stores ev and fn's changes if t permits it.
 func (s *Server) commitInTurn(ctx context.Context, t *turn, ev *nostr.Event, fn func(*txn.Tx) error) (string, error) {
-	return s.commit(t.acting(ctx), t.community, t.agent, ev, s.Limits, func(tx *txn.Tx, _ policy.Verdict) error {
+	return s.commit(t.acting(ctx), t.Community, t.Agent, ev, s.Limits, func(tx *txn.Tx, _ policy.Verdict) error {
 		if !t.isIn(tx) {
 			return errForbidden
 		}
