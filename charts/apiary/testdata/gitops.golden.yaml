@@ -1363,7 +1363,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: apiary-migrate-48b0605b
+  name: apiary-migrate-07ea2c55
   namespace: "apiary"
   labels:
     app.kubernetes.io/component: migrate
@@ -1399,7 +1399,7 @@ spec:
         - name: migrate
           image: apiary/apiary:dev
           imagePullPolicy: Never
-          args: [migrate, up]
+          args: [migrate, up, --connections=118]
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

@@ -3133,7 +3133,7 @@ spec:
         - name: migrate
           image: registry.example/apiary/apiary:1.2.3
           imagePullPolicy: IfNotPresent
-          args: [migrate, up]
+          args: [migrate, up, --connections=631]
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
