@@ -115,6 +115,7 @@ suite/race: go web-if-possible build nats-server gotestsum
 test-weekly: go web-if-possible build nats-server versitygw dex gotestsum ## Run all Go tests with -race, and smoke-test the benchmarks
 	@$(call go_test,./tools/e2e work,-tags integration $(RACE) -shuffle=on)
 	@tools/interop/run.sh all-in-one
+	@$(call go_test,./services/apiary ./services/search/internal/plan -sweep,-run KeepTheirKeys)
 	@$(MAKE) bench NAME=go ARGS=-short
 	@$(MAKE) loadgen NAME=smoke ARGS=
 

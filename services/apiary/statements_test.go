@@ -1,6 +1,7 @@
 package apiary_test
 
 import (
+	"flag"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -22,5 +23,21 @@ func TestStatements_MatchTheirTypes(t *testing.T) {
 		if err := stmttest.CheckTypes(t.Context(), conn.Conn(), d); err != nil {
 			t.Errorf("%s: %v", d.Source, err)
 		}
+	}
+}
+
+var sweep = flag.Bool("sweep", false, "check plans at table sizes 10% apart, up to 50,000 rows")
+
+func TestStatements_KeepTheirKeys(t *testing.T) {
+	t.Parallel()
+	sizes := []int{30, 200, 1000}
+	if *sweep {
+		sizes = stmttest.Sweep()
+	}
+	for _, problem := range stmttest.CheckPlans(t, pgtest.URL(t), stmt.Declared(), sizes...) {
+		t.Error(problem)
+	}
+	if t.Failed() {
+		t.Log(`See "SQL" in .github/CONTRIBUTING.md.`)
 	}
 }

@@ -1,4 +1,4 @@
-// Package stmt declares SQL statements together with their Go types and their indexes.
+// Package stmt declares SQL statements together with their Go types and their indexes (ADR 124).
 //
 // A declaration is a package-level variable. Its value is a function that takes the statement's
 // arguments, so the compiler checks every call:
@@ -35,8 +35,8 @@ type Declaration struct {
 	Params []reflect.Type
 	// Row is the type of a result row, or nil if the caller reads none.
 	Row reflect.Type
-	// Uses and Scans hold the arguments of the options with those names.
-	Uses, Scans []string
+	// Uses, ScansCommunity and Scans hold the arguments of the options with those names.
+	Uses, ScansCommunity, Scans []string
 	// Err reports names in the text that do not match the argument struct.
 	Err error
 
@@ -53,15 +53,21 @@ func Declared() []*Declaration { return slices.Clone(declared) }
 // Option adds to a declaration.
 type Option func(*Declaration)
 
-// Uses lists the indexes of which the statement reads a range. The plan test fails if a plan omits
-// one of them, or reads a range of another index. A lookup by a whole unique key needs no entry, and
+// Uses lists the indexes of which the statement reads a range. The plan test fails if a plan reads
+// a range of another index. A lookup by a whole unique key needs no entry, and
 // neither does a fragment of package access.
 func Uses(indexes ...string) Option {
 	return func(d *Declaration) { d.Uses = append(d.Uses, indexes...) }
 }
 
+// ScansCommunity lists the tables, without their schemas, of which the statement may read all rows of a
+// community, through any index that starts with community_id.
+func ScansCommunity(tables ...string) Option {
+	return func(d *Declaration) { d.ScansCommunity = append(d.ScansCommunity, tables...) }
+}
+
 // Scans lists the tables, without their schemas, that the statement may read from end to end, across
-// all communities. The statement's comment should say why that is affordable.
+// all communities. That suits only a small table or a background job.
 func Scans(tables ...string) Option {
 	return func(d *Declaration) { d.Scans = append(d.Scans, tables...) }
 }

@@ -29,9 +29,9 @@ SELECT now(), (SELECT json_object_agg(encode(pubkey, 'hex'), state) FROM ingest.
 	// Returns the fields of Community. One that has moved belongs in the backups of its new cell.
 	sqlCommunities = `
 SELECT c.id, c.uuid::text, ` + sqlHosts + `,
-    (SELECT count(*) FROM ingest.events WHERE community_id = c.id),
+    (SELECT count(*) FROM ingest.events WHERE community_id = c.id AND seq >= 0),
     (SELECT count(*) FROM media.blobs WHERE community_id = c.id),
-    (SELECT count(*) FROM media.repositories WHERE community_id = c.id)
+    (SELECT count(*) FROM media.repositories WHERE community_id = c.id AND public.whole_community(community_id))
 FROM ingest.communities c
 WHERE c.deleting_at IS NULL
     AND NOT EXISTS (SELECT FROM commitlog.departures WHERE community_id = c.id AND state = 'moved')

@@ -27,7 +27,7 @@ const (
 	// ord depends on an event's ID, and expires_at is the only column that is ever updated.
 	sqlEventRanges = `
 SELECT seq / $2, concat_ws(' ', count(*), sum(ord), sum(expires_at # ord))
-FROM ingest.events WHERE community_id = $1 GROUP BY 1`
+FROM ingest.events WHERE community_id = $1 AND seq >= 0 GROUP BY 1`
 
 	sqlDeleteRange = `DELETE FROM ingest.events WHERE community_id = $1 AND seq BETWEEN $2 AND $3`
 )
@@ -173,7 +173,7 @@ func (c *copier) copyRange(ctx context.Context, snapshot, tx pgx.Tx, first, last
 	if _, err := tx.Exec(ctx, sqlDeleteRange, c.to.ID, first, last); err != nil {
 		return err
 	}
-	events := table{name: eventsTable, key: communityID}
+	events := eventRows
 	part := events.filter(fmt.Sprintf("seq BETWEEN %d AND %d", first, last))
 	if _, err := c.pipe(ctx, snapshot, tx, part, events, c.target.archive.Columns[eventsTable]); err != nil {
 		return err
@@ -200,7 +200,7 @@ func (c *copier) pipe(ctx context.Context, snapshot, tx pgx.Tx, from, to table, 
 func (c *copier) copyAll(ctx context.Context, snapshot pgx.Tx) error {
 	archive := c.target.archive
 	var events digest
-	err := table{name: eventsTable, key: communityID}.dump(ctx, snapshot, c.from, archive.Columns[eventsTable], &events)
+	err := eventRows.dump(ctx, snapshot, c.from, archive.Columns[eventsTable], &events)
 	if err != nil {
 		return err
 	}

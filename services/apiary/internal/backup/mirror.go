@@ -9,10 +9,11 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
+// sqlPrimaryKey goes by name, because some keys are partial indexes instead of constraints (ADR 124).
 const sqlPrimaryKey = `
 SELECT array_agg(a.attname::text ORDER BY a.attname <> $2, a.attnum)
 FROM pg_index i JOIN pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = ANY (i.indkey)
-WHERE i.indrelid = $1::text::regclass AND i.indisprimary`
+WHERE i.indrelid = $1::text::regclass AND i.indexrelid = to_regclass($1 || '_pkey')`
 
 // mirror keeps the target's rows of one table equal to the source's. It finds inserted and updated
 // rows by their transaction IDs, and compares primary keys only if the row count shows deletions.
@@ -122,9 +123,10 @@ func (m *mirror) apply(ctx context.Context, c *copier) error {
 		action = "UPDATE SET " + strings.Join(assignments, ", ")
 	}
 	if _, err := c.target.tx.Exec(ctx, fmt.Sprintf(`
-INSERT INTO %[1]s (%[2]s) OVERRIDING SYSTEM VALUE SELECT %[2]s FROM %[3]s ON CONFLICT (%[4]s) DO %[5]s;
+INSERT INTO %[1]s (%[2]s) OVERRIDING SYSTEM VALUE SELECT %[2]s FROM %[3]s
+ON CONFLICT (%[4]s) WHERE %[6]s DO %[5]s;
 DROP TABLE %[3]s`, m.name, strings.Join(quote(columns), ", "), m.changes().name,
-		strings.Join(quote(m.primaryKey), ", "), action)); err != nil {
+		strings.Join(quote(m.primaryKey), ", "), action, m.everyRow())); err != nil {
 		return err
 	}
 	var rows int64

@@ -77,7 +77,7 @@ SELECT ARRAY(SELECT DISTINCT encode(substr(sealed, 1, 4), 'hex') FROM (
 
 	sqlDeleteSomeEvents = `
 DELETE FROM ingest.events WHERE community_id = $1
-    AND seq = ANY (ARRAY(SELECT seq FROM ingest.events WHERE community_id = $1 ORDER BY seq LIMIT 5000))`
+    AND seq = ANY (ARRAY(SELECT seq FROM ingest.events WHERE community_id = $1 AND seq >= 0 ORDER BY seq LIMIT 5000))`
 )
 
 // Move transfers one community between two relays while it is in use (ADR 96).

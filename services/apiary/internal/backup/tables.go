@@ -52,7 +52,8 @@ var upgrades = []struct {
 	{settingsSchema, `SELECT ingest.upgrade_settings($1)`},
 	{externalIDSchema, `
 UPDATE ingest.people p SET external_id = NULL FROM ingest.identity_providers i
-WHERE p.community_id = $1 AND i.community_id = $1 AND i.external_id_claim = 'email'
+WHERE p.community_id = $1 AND public.whole_community(p.community_id) AND i.community_id = $1
+    AND i.external_id_claim = 'email'
     AND p.subject IS NOT NULL AND p.user_name IS NULL AND p.active AND lower(p.external_id) <> p.verified_email`},
 	{kindsSchema, `SELECT ingest.upgrade_credentials($1)`},
 }
@@ -82,9 +83,14 @@ const (
 	communityID      = "community_id"
 	communitiesTable = "ingest.communities"
 	auditRecords     = "commitlog.audit_records"
-	ofDefinition     = `definition IN (SELECT key FROM workflow.definitions WHERE community_id = $1)`
-	ofWebhook        = `webhook IN (SELECT id FROM workflow.webhooks WHERE community_id = $1)`
+	ofDefinition     = `definition IN (SELECT key FROM workflow.definitions
+    WHERE community_id = $1 AND public.whole_community(community_id))`
+	ofWebhook = `webhook IN (SELECT id FROM workflow.webhooks
+    WHERE community_id = $1 AND public.whole_community(community_id))`
 )
+
+// eventRows bounds seq, so that Postgres can read the events in the order in which they are stored.
+var eventRows = table{name: eventsTable, key: communityID, where: `community_id = $1 AND seq >= 0`}
 
 // tables lists referenced tables before those that refer to them. TestTables_CoverSchema gives the
 // reason for each table that is left out.
@@ -94,7 +100,7 @@ var tables = slices.Concat(
 		{name: "media.communities", key: "id"},
 		{name: "ingest.channels", key: communityID, omit: []string{"acl_version", "member_count"}},
 		{name: "ingest.huddles", key: communityID}, // so that a restore publishes their ends
-		{name: "ingest.events", key: communityID},
+		eventRows,
 		{name: "commitlog.heads", key: communityID, omit: []string{"history"}},
 		{name: "commitlog.cursors", key: communityID, omit: []string{"moved_by", "moved_at"}},
 		{name: "commitlog.entries", key: communityID},
@@ -189,14 +195,25 @@ func (t table) checkColumns(ctx context.Context, tx pgx.Tx, columns []string) er
 	return nil
 }
 
+// condition selects the rows of community $1.
+func (t table) condition() string { return cmp.Or(t.where, t.key+" = $1 AND "+t.everyRow()) }
+
+// everyRow is a condition that all rows meet, and that implies the predicate of the table's key.
+func (t table) everyRow() string {
+	if t.key == "" {
+		return "true"
+	}
+	return "public.whole_community(" + t.key + ")"
+}
+
 // of returns the condition that selects a community's rows. It has no parameters, which COPY lacks.
 func (t table) of(c Community) string {
-	return strings.ReplaceAll(cmp.Or(t.where, t.key+" = $1"), "$1", strconv.FormatInt(int64(c.ID), 10))
+	return strings.ReplaceAll(t.condition(), "$1", strconv.FormatInt(int64(c.ID), 10))
 }
 
 // filter returns the part of t that meets a condition.
 func (t table) filter(condition string) table {
-	t.where = "(" + cmp.Or(t.where, t.key+" = $1") + ") AND " + condition
+	t.where = "(" + t.condition() + ") AND " + condition
 	return t
 }
 

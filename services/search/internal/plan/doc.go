@@ -20,6 +20,7 @@
 //	         addressable kinds
 //	action   one #p, and only needs-action kinds   event_tags_action, events_pkey
 //	tag      a selective tag other than #h         event_tags_key, events_pkey
+//	channel  #h, and kinds other than 9            channels_h_key, events_channel_kind
 //	channel  #h                                    channels_h_key, events_channel
 //	authors  authors                               events_author
 //	tag      an unselective tag (#k, #l)           event_tags_key, events_pkey
@@ -40,7 +41,7 @@
 //
 // Each statement has only one good plan, and statistics describe neither a new table nor a single
 // community. OFFSET 0 stops Postgres from flattening a subquery, which keeps it a
-// per-candidate lookup. Package store also disables the other join and scan methods. It enables
+// per-candidate lookup. The pool disables the other join and scan methods. Package store enables
 // bitmap scans only for full-text search, because GIN indexes require them.
 //
 // # Full-text search

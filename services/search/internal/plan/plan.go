@@ -119,6 +119,8 @@ func buildPage(f *nostr.Filter, r access.Reader, out output, page *Page, limit i
 		a["value"] = tags[0].values[0]
 		a["values"] = tags[0].values
 		tags = tags[1:]
+	case DriverChannel:
+		s.ByKind = !s.TopLevel && scansByKind(f.Kinds, a["channels"].([]string))
 	case DriverAuthors:
 		a["authorkeys"] = authorKeys(a["authors"].([][]byte))
 	default:
@@ -259,6 +261,14 @@ func chooseDriver(f *nostr.Filter, channels []string, tags []condition) Driver {
 	default:
 		return DriverTime
 	}
+}
+
+// maxKindScans is the maximum number of (channel, kind) pairs that a query scans separately.
+const maxKindScans = 4096
+
+// scansByKind reports whether events_channel_kind can serve a filter. That index omits chat messages.
+func scansByKind(kinds []nostr.Kind, channels []string) bool {
+	return len(kinds) > 0 && len(kinds)*len(channels) <= maxKindScans && !slices.Contains(kinds, nostr.KindChat)
 }
 
 // allAddressed reports whether kinds is non-empty and all are replaceable or addressable.

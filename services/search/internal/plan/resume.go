@@ -42,10 +42,7 @@ func Resume(f *nostr.Filter, r access.Reader, w Window) (Plan, bool) {
 var onGlobalTopic = `(e.channel_id IS NULL OR e.kind IN (` +
 	kindList(func(r kind.Rules) bool { return r.Scope == kind.State }) + `))`
 
-// renderResume returns the SQL for a shape with DriverLog. It compares created_at, because a
-// condition on ord would let the planner scan by time.
-//
-// Index: events_pkey, entries_pkey, events_id.
+// renderResume returns the SQL for a shape with DriverLog.
 func renderResume(s Shape) string {
 	branch := func(alias, scan, condition string) string {
 		seq := alias + ".seq"

@@ -80,6 +80,8 @@ type Shape struct {
 	Driver Driver
 	// MultiValue is true if DriverTag scans several values and may produce duplicates.
 	MultiValue bool
+	// ByKind is true if DriverChannel scans each kind separately.
+	ByKind bool
 	// Stepped is true if the query scans recent time ranges first.
 	Stepped bool
 	// Tags is true if there are tag conditions other than the driver's.
@@ -101,6 +103,9 @@ func (s Shape) String() string {
 	name := s.Driver.String()
 	if s.MultiValue {
 		name += ".many"
+	}
+	if s.ByKind {
+		name += ".kinds"
 	}
 	if s.Stepped {
 		name += ".stepped"
@@ -141,10 +146,10 @@ var statements = sync.OnceValue(func() map[Shape]statement {
 // shapes yields every reachable shape. It enumerates field combinations as the bits of a number.
 func shapes(yield func(Shape) bool) {
 	for d := range numDrivers {
-		for i := range 128 * 6 {
+		for i := range 256 * 6 {
 			s := Shape{
 				Driver: d, MultiValue: i&1 != 0, Tags: i&2 != 0, Channel: i&4 != 0, Audience: i&8 != 0,
-				Stepped: i&16 != 0, Paged: i&32 != 0, TopLevel: i&64 != 0, out: output(i / 128),
+				Stepped: i&16 != 0, Paged: i&32 != 0, TopLevel: i&64 != 0, ByKind: i&128 != 0, out: output(i / 256),
 			}
 			if !possible(s) {
 				continue
@@ -159,6 +164,9 @@ func shapes(yield func(Shape) bool) {
 // possible reports whether buildPage or Resume can produce s.
 func possible(s Shape) bool {
 	if s.Stepped && (!s.Driver.canStep() || s.out != outRows) {
+		return false
+	}
+	if s.ByKind && (s.Driver != DriverChannel || s.TopLevel) {
 		return false
 	}
 	if s.out == outHits && (!s.Paged || s.Driver != DriverText) {

@@ -133,7 +133,7 @@ var sources = [numDrivers]source{
 	DriverTime: {
 		// Index: events_time.
 		scan:       `ingest.events e`,
-		conditions: `e.community_id = @community AND ` + eventInRange,
+		conditions: `e.community_id = @community AND public.whole_community(e.community_id) AND ` + eventInRange,
 		order:      "e.ord",
 	},
 }
@@ -145,13 +145,10 @@ var readableChannels = `unnest(@channels::text[]) AS q (h)
             WHERE ch.community_id = @community AND ch.h = q.h AND ` + access.ReadableChannel + ` OFFSET 0
         ) AS d`
 
-// channelRange selects the events of channel d that have a value of in_thread, newest first. The
-// planner would simplify a comparison with a constant, and then prefer events_time on an empty table.
-//
-// Index: events_channel.
+// channelRange selects the events of channel d that have a value of in_thread, newest first.
 func channelRange(inThread string) string {
 	return `SELECT * FROM ingest.events e
-            WHERE e.community_id = @community AND e.channel_id = d.id AND e.in_thread = (SELECT ` + inThread + `)
+            WHERE e.community_id = @community AND e.channel_id = d.id AND e.in_thread = ` + inThread + `
                 AND ` + eventInRange + `
             ORDER BY e.ord DESC`
 }
@@ -162,6 +159,15 @@ var topLevelSource = source{
 	scan:       `(` + channelRange("false") + ` OFFSET 0) AS e`,
 	conditions: kindMatches + ` AND ` + authorMatches,
 	order:      "e.ord",
+}
+
+// byKindSource is the source for DriverChannel that reads only the wanted kinds.
+var byKindSource = source{
+	outer: readableChannels + ` CROSS JOIN unnest(@kinds::int[]) AS wanted (kind)`,
+	scan:  `ingest.events e`,
+	conditions: `e.community_id = @community AND e.channel_id = d.id AND nullif(e.kind, 9) = wanted.kind AND ` +
+		eventInRange + ` AND ` + authorMatches,
+	order: "e.ord",
 }
 
 // kindList returns the comma-separated kinds whose rules match.
@@ -197,6 +203,8 @@ func render(s Shape) string {
 		return with + renderResume(s)
 	case s.MultiValue:
 		src = multiValueSource
+	case s.ByKind:
+		src = byKindSource
 	case s.Driver == DriverChannel && s.TopLevel:
 		src = topLevelSource
 	}

@@ -217,6 +217,15 @@ FROM ingest.events`, root[:])
 	}
 }
 
+func TestRows_ReadsNothingForAKindThatAChannelLacks(t *testing.T) {
+	t.Parallel()
+	s := New(pgtest.NewAs(t, "apiary_search"), time.Minute, time.Minute, nil)
+	fixture.New(t.Context(), pgtest.New(t)).Seed(t, 2000)
+	c := planCase{filter: nostr.Filter{Kinds: []nostr.Kind{nostr.KindCanvas}, Tags: []nostr.TagCondition{tag('h', "c1")}}}
+	tree := s.explain(t, c.plan(t), true)
+	require.Zero(t, tree.rowsRead())
+}
+
 // A page must not read the earlier or later events of its second.
 func TestRows_BoundsRowsScannedWithinSecond(t *testing.T) {
 	s := New(pgtest.New(t), time.Minute, time.Minute, nil)
