@@ -24,7 +24,7 @@ WITH letters AS (DELETE FROM commitlog.dead_letters WHERE community_id = $1 AND 
 gaps AS (DELETE FROM commitlog.gaps WHERE community_id = $1 AND $2::bytea IS NULL)
 INSERT INTO commitlog.purges (consumer, community_id, pubkey, until, last_seq)
 SELECT name, $1, $2, $3, coalesce((SELECT seq FROM commitlog.heads WHERE community_id = $1), 0)
-FROM commitlog.consumers`)
+FROM commitlog.consumers`, stmt.Scans("consumers", "dead_letters", "gaps"))
 
 type startedPurge struct {
 	Purge

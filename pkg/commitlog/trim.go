@@ -80,7 +80,8 @@ WITH entries AS (
 )
 SELECT (SELECT count(*) FROM entries) + (SELECT count(*) FROM records) + (SELECT count(*) FROM letters)
         + (SELECT count(*) FROM histories) AS trimmed,
-    (SELECT count(*) FROM lost) AS dropped`)
+    (SELECT count(*) FROM lost) AS dropped`,
+	stmt.Scans("audit_records", "consumers", "cursors", "dead_letters", "entries", "histories"))
 
 // Trim deletes up to limit rows from each of the log's side tables, in one statement, and returns
 // how many it deleted in total. More may remain if that is at least limit. pool must use ingest's role.
@@ -141,7 +142,8 @@ ARRAY(
             (SELECT min(created_at) FROM commitlog.audit_records WHERE c.wants_audit))),
         (SELECT count(*) FROM commitlog.dead_letters WHERE consumer = c.name),
         (SELECT count(*) FROM commitlog.purges WHERE consumer = c.name))
-    FROM commitlog.consumers c ORDER BY c.name) AS consumers`)
+    FROM commitlog.consumers c ORDER BY c.name) AS consumers`,
+	stmt.Scans("audit_records", "consumers", "cursors", "heads"))
 
 // ReadStats returns the size of the log and each consumer's backlog, using one statement. pool must
 // use ingest's role.

@@ -18,12 +18,14 @@ ALTER TABLE ingest.turns
     ADD COLUMN corrects         boolean NOT NULL DEFAULT false,
     -- The short name of the branch that the turn may push. It is set when the turn starts.
     ADD COLUMN branch           text    NOT NULL DEFAULT '';
-CREATE INDEX turns_channel ON ingest.turns (channel_id, community_id, state, created_at);
+CREATE INDEX turns_channel ON ingest.turns (channel_id, community_id, state, created_at)
+WHERE channel_id IS NOT NULL;
 
 -- The repository in channel destination that the turn asks to push to, if any.
 ALTER TABLE ingest.turn_approvals ADD COLUMN repository text NOT NULL DEFAULT '';
 
-CREATE INDEX IF NOT EXISTS repositories_channel ON media.repositories (channel_id, community_id);
+CREATE INDEX IF NOT EXISTS repositories_channel ON media.repositories (channel_id, community_id)
+WHERE channel_id IS NOT NULL;
 
 -- The repositories that each running turn can read. Only members read a repository, but every reader of the
 -- turn's thread could join one of the turn's channels that is not closed.

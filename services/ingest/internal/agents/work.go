@@ -26,11 +26,10 @@ const (
 )
 
 var sqlPrune = stmt.Exec2[time.Time, int](`
-DELETE FROM ingest.turns t
-USING (
-    SELECT community_id, agent, prompt FROM ingest.turns WHERE created_at < $1 ORDER BY created_at LIMIT $2
-    FOR UPDATE SKIP LOCKED) AS q
-WHERE t.community_id = q.community_id AND t.agent = q.agent AND t.prompt = q.prompt`)
+DELETE FROM ingest.turns WHERE ctid = ANY (ARRAY(
+    SELECT ctid FROM ingest.turns WHERE public.by_deadline(created_at) AND created_at < $1
+    ORDER BY created_at LIMIT $2
+    FOR UPDATE SKIP LOCKED))`)
 
 // isOverdue is true if turn t has a notice to post, or has lost its last attempt. The index turns_overdue
 // repeats maxAttempts.

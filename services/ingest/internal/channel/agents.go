@@ -43,7 +43,9 @@ type ceilingRow struct {
 var sqlCeiling = stmt.Query[ceilingArgs, ceilingRow](`
 SELECT coalesce((
     SELECT o.role FROM ingest.agents a
-    JOIN ingest.channel_members o ON o.community_id = @community AND o.channel_id = @channel_id AND o.pubkey = a.owner
+    CROSS JOIN LATERAL (
+        SELECT * FROM ingest.channel_members o WHERE o.community_id = @community AND o.channel_id = @channel_id
+            AND o.pubkey = a.owner OFFSET 0) AS o
     LEFT JOIN ingest.channel_members m ON m.community_id = @community AND m.channel_id = @channel_id
         AND m.pubkey = @target
     WHERE a.community_id = @community AND a.pubkey = @target

@@ -24,14 +24,14 @@ type hideConversationArgs struct {
 // sqlHideConversation sets the hidden flag to @hide. Affects no row if the flag already has that value.
 var sqlHideConversation = stmt.Exec[hideConversationArgs](`
 UPDATE ingest.channel_members m SET hidden_at = CASE WHEN @hide THEN now() END
-FROM ingest.channels c
-WHERE c.community_id = @community AND c.h = @h AND m.community_id = @community AND m.channel_id = c.id
-    AND m.pubkey = @actor
+WHERE m.community_id = @community AND m.pubkey = @actor
+    AND m.channel_id = (SELECT id FROM ingest.channels WHERE community_id = @community AND h = @h)
     AND (m.hidden_at IS NOT NULL) <> @hide`)
 
 var sqlHidden = stmt.Query3[tenant.ID, nostr.PubKey, int, string](`
 SELECT c.h FROM ingest.channel_members m
-JOIN ingest.channels c ON c.community_id = m.community_id AND c.id = m.channel_id
+CROSS JOIN LATERAL (
+    SELECT * FROM ingest.channels c WHERE c.community_id = m.community_id AND c.id = m.channel_id OFFSET 0) AS c
 WHERE m.community_id = $1 AND m.pubkey = $2 AND m.hidden_at IS NOT NULL
 ORDER BY m.hidden_at, c.id LIMIT $3`)
 

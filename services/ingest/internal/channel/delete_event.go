@@ -38,7 +38,7 @@ type channelEventRow struct {
 var sqlChannelEvent = stmt.Query[channelEventArgs, channelEventRow](`
 SELECT e.body, ` + access.Owns("@community", "@actor", "e.pubkey") + ` AS owns_author
 FROM ingest.events e
-WHERE e.community_id = @community AND e.id = @id AND e.channel_id = @channel_id
+WHERE e.community_id = @community AND e.id = @id AND e.channel_id IS NOT DISTINCT FROM @channel_id
     AND ` + access.Live("@community", "e", access.DatabaseTime))
 
 type banChannelEventArgs struct {

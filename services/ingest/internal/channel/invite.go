@@ -40,21 +40,20 @@ SET created_by = excluded.created_by, expires_at = excluded.expires_at, made_by 
 // A code is valid only while its creator manages the channel and is neither banned nor a guest.
 var sqlInviteValid = stmt.Query3[tenant.ID, int64, []byte, bool](`
 SELECT i.expires_at > now() FROM ingest.channel_invites i
-JOIN ingest.channel_members m ON m.community_id = i.community_id AND m.channel_id = i.channel_id
+CROSS JOIN LATERAL (
+    SELECT * FROM ingest.channel_members m WHERE m.community_id = i.community_id AND m.channel_id = i.channel_id
     AND m.pubkey = i.created_by
-    AND m.role IN ('owner', 'admin')
+    AND m.role IN ('owner', 'admin') OFFSET 0) AS m
 WHERE i.community_id = $1 AND i.channel_id = $2 AND i.code_hash = $3
     AND NOT workflow.is_revoked(i.community_id, i.made_by)
     AND NOT ` + access.Banned("$1", "i.created_by") + `
     AND NOT ` + access.Guest("$1", "i.created_by"))
 
 var sqlPruneInvites = stmt.Exec2[time.Time, int](`
-DELETE FROM ingest.channel_invites i
-USING (
-    SELECT community_id, channel_id, code_hash FROM ingest.channel_invites
+DELETE FROM ingest.channel_invites WHERE ctid = ANY (ARRAY(
+    SELECT ctid FROM ingest.channel_invites
     WHERE expires_at < $1 ORDER BY expires_at LIMIT $2
-    FOR UPDATE SKIP LOCKED) AS q
-WHERE i.community_id = q.community_id AND i.channel_id = q.channel_id AND i.code_hash = q.code_hash`)
+    FOR UPDATE SKIP LOCKED))`)
 
 const (
 	// MaxInviteTTL is the default and maximum lifetime of an invite.

@@ -32,7 +32,7 @@ SELECT snapshot_due FROM ingest.channels WHERE community_id = $1 AND id = $2`)
 var sqlChannelMembersDue = stmt.Query1[int, policy.ChannelKey](`
 SELECT c.community_id AS community, c.h FROM ingest.channels c
 WHERE c.members_due_at <= now()
-    AND EXISTS (SELECT FROM ingest.communities k WHERE k.id = c.community_id AND k.deleting_at IS NULL)
+    AND (SELECT k.deleting_at IS NULL FROM ingest.communities k WHERE k.id = c.community_id)
 ORDER BY c.members_due_at LIMIT $1`)
 
 var sqlAreChannelMembersDue = stmt.Query2[tenant.ID, int64, bool](`
@@ -43,7 +43,8 @@ var sqlIdleChannels = stmt.Query2[time.Time, int, policy.ChannelKey](`
 SELECT community_id AS community, h FROM ingest.channels c
 WHERE archived_at IS NULL AND ttl_deadline <= $1
     AND NOT EXISTS (SELECT FROM ingest.huddles r
-        WHERE r.community_id = c.community_id AND c.id IN (r.channel_id, r.parent_id) OFFSET 0)
+        WHERE r.community_id = c.community_id AND public.whole_community(r.community_id) AND c.id IN (r.channel_id,
+            r.parent_id) OFFSET 0)
 ORDER BY ttl_deadline LIMIT $2`)
 
 // sqlLastActivity returns the time of the newest event that is not a system message or a state event.

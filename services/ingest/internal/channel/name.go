@@ -26,7 +26,7 @@ type namesakeArgs struct {
 // It scans the community's channels, which the quota bounds.
 var sqlNamesake = stmt.Query[namesakeArgs, bool](`
 SELECT ch.archived_at IS NOT NULL FROM ingest.channels ch
-WHERE ch.community_id = @community AND ch.h <> @channel AND ch.type <> 'dm'
+WHERE ch.community_id = @community AND public.whole_community(ch.community_id) AND ch.h <> @channel AND ch.type <> 'dm'
     AND ingest.fold_case(ch.name) = (SELECT ingest.fold_case(@name))
     AND ` + access.SeesChannel("@community", "ch", "@actor") + `
 ORDER BY 1 LIMIT 1`)

@@ -29,7 +29,7 @@ SELECT e.body FROM ingest.addresses a, LATERAL (
 ) AS e
 WHERE a.community_id = $1 AND a.kind = 39005 AND a.d = $3 AND e.channel_id = $2
     AND a.pubkey = ANY (ARRAY(SELECT pubkey FROM ingest.relay_keys))
-ORDER BY a.created_at DESC LIMIT 1`)
+ORDER BY a.created_at DESC LIMIT 1`, stmt.Scans("relay_keys"))
 
 // MaxPins is the maximum length of a channel's pin list.
 const MaxPins = 100

@@ -36,7 +36,7 @@ WITH member AS MATERIALIZED (
 ), creator AS MATERIALIZED (
     SELECT key FROM member
     UNION ALL
-    SELECT a.pubkey FROM member JOIN ingest.agents a ON a.owner = member.key AND a.community_id = @community
+    SELECT a.pubkey FROM ingest.agents a WHERE a.owner = (SELECT key FROM member) AND a.community_id = @community
 )
 SELECT
     (SELECT count(*) FROM (
@@ -48,7 +48,7 @@ SELECT
     (SELECT count(*) FROM (
         SELECT FROM unnest(@types::text[]) AS t (type)
         CROSS JOIN LATERAL (SELECT FROM ingest.channels c WHERE c.type = t.type AND c.community_id = @community
-            LIMIT @community_limit) AS c
+            AND public.whole_community(c.community_id) LIMIT @community_limit) AS c
         LIMIT @community_limit) AS created) AS total,
     ` + access.Moderator("@community", "@actor") + ` AS is_moderator`)
 

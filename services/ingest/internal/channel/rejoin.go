@@ -13,7 +13,8 @@ import (
 var sqlMemberships = stmt.Query2[tenant.ID, nostr.PubKey, Former](`
 SELECT c.id, CASE m.role WHEN 'owner' THEN 'admin' ELSE m.role END AS role, c.visibility = 'private' AS private
 FROM ingest.channel_members m
-JOIN ingest.channels c ON c.community_id = $1 AND c.id = m.channel_id AND c.type <> 'dm'
+CROSS JOIN LATERAL (
+    SELECT * FROM ingest.channels c WHERE c.community_id = $1 AND c.id = m.channel_id AND c.type <> 'dm' OFFSET 0) AS c
 WHERE m.community_id = $1 AND m.pubkey = $2 AND NOT m.from_group`)
 
 // sqlRestorable returns those of memberships $2 that can be restored.

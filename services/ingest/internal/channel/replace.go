@@ -42,8 +42,8 @@ WITH queued AS (
         SELECT m.channel_id FROM ingest.channel_members m WHERE m.community_id = @community AND m.pubkey = @old))
     RETURNING channel_id
 ), due AS (
-    UPDATE ingest.channels c SET members_due_at = least(members_due_at, now())
-    FROM queued q WHERE c.community_id = @community AND c.id = q.channel_id
+    UPDATE ingest.channels c SET members_due_at = least(members_due_at, now()) WHERE c.community_id = @community
+        AND c.id = ANY (ARRAY(SELECT channel_id FROM queued))
     RETURNING c.id, c.type
 )
 SELECT ARRAY(SELECT id FROM due) AS channels, ARRAY(SELECT id FROM due WHERE type = 'dm') AS conversations`)
@@ -58,7 +58,7 @@ FROM (
         WHERE m.community_id = $1 AND m.channel_id = ids.id) AS hash
     FROM unnest($2::bigint[]) AS ids (id) ORDER BY hash, ids.id
 ) AS q
-WHERE c.community_id = $1 AND c.id = q.id
+WHERE c.community_id = $1 AND c.id = ANY ($2) AND c.id = q.id
     AND NOT EXISTS (SELECT FROM ingest.channels o WHERE o.community_id = $1 AND o.participants = q.hash OFFSET 0)`)
 
 type keyNoticeRow struct {

@@ -61,7 +61,8 @@ WITH stored AS (
     INSERT INTO ingest.channel_members AS m (community_id, channel_id, pubkey, role, added_by, from_group)
     SELECT @community, q.* FROM unnest(@channels::bigint[], @keys::bytea[], @roles::text[], @added_by::bytea[],
         @from_group::boolean[]) AS q
-    ON CONFLICT (community_id, channel_id, pubkey) DO UPDATE SET role = excluded.role, added_by = excluded.added_by
+    ON CONFLICT (community_id, channel_id, pubkey) WHERE channel_id IS NOT NULL DO UPDATE SET role = excluded.role,
+    added_by = excluded.added_by
     WHERE @overwrite::boolean
     RETURNING m.channel_id, m.pubkey, m.role, ` + position + ` AS position
 ), invites AS (

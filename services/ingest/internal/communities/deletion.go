@@ -35,7 +35,10 @@ SELECT request_id, community_id, uuid::text, owner, hosts, requested_at, lease_u
     finished_at IS NOT NULL
         AND NOT EXISTS (SELECT FROM commitlog.purges p WHERE p.community_id = d.community_id
             AND p.pubkey IS NULL) AS finished
-FROM ingest.community_deletions d WHERE request_id = $1 OR community_id = $2
+FROM (
+    SELECT * FROM ingest.community_deletions WHERE request_id = $1
+    UNION ALL SELECT * FROM ingest.community_deletions WHERE community_id = $2
+) AS d
 ORDER BY request_id = $1 DESC LIMIT 1`)
 
 var sqlRequestDeletion = stmt.Exec3[string, tenant.ID, nostr.PubKey](`

@@ -19,7 +19,8 @@ import (
 
 var sqlCountOwned = stmt.Query1[nostr.PubKey, int](`
 SELECT count(*) FROM ingest.community_members m
-JOIN ingest.communities c ON c.id = m.community_id AND c.deleting_at IS NULL
+CROSS JOIN LATERAL (
+    SELECT * FROM ingest.communities c WHERE c.id = m.community_id AND c.deleting_at IS NULL OFFSET 0) AS c
 WHERE m.pubkey = $1 AND m.role = 'owner'`)
 
 var sqlFirstOwner = stmt.Query1[tenant.ID, []byte](`

@@ -18,11 +18,10 @@ import (
 var sqlLease = stmt.Query2[string, float64, PurgeStep](`
 UPDATE ingest.community_deletions d
 SET lease_holder = $1, lease_until = now() + make_interval(secs => $2)
-FROM (
+WHERE d.request_id = (
     SELECT request_id FROM ingest.community_deletions
     WHERE finished_at IS NULL AND (lease_holder = $1 OR lease_until < now())
-    ORDER BY requested_at, request_id LIMIT 1 FOR UPDATE SKIP LOCKED) AS q
-WHERE d.request_id = q.request_id
+    ORDER BY requested_at, request_id LIMIT 1 FOR UPDATE SKIP LOCKED)
 RETURNING d.request_id, d.community_id AS community`)
 
 var sqlAddRemoved = stmt.Exec2[string, int](`
@@ -70,8 +69,9 @@ var purgeStatements = []func(tenant.ID, int) stmt.Command{
 // community_id. The rows are no longer updated, so their ctids are stable.
 func purgeTable(table string) func(tenant.ID, int) stmt.Command {
 	return stmt.Exec2[tenant.ID, int](`
-DELETE FROM ingest.` + table + ` WHERE ctid = ANY (ARRAY(
-    SELECT ctid FROM ingest.` + table + ` WHERE community_id = $1 LIMIT $2))`)
+DELETE FROM ingest.`+table+` WHERE ctid = ANY (ARRAY(
+    SELECT ctid FROM ingest.`+table+` WHERE community_id = $1 AND public.whole_community(community_id) LIMIT $2))`,
+		stmt.ScansCommunity(table))
 }
 
 // PurgeStep is the result of one PurgeCommunity call.

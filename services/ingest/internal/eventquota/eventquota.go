@@ -36,7 +36,7 @@ SELECT c.id AS community, q.quota, u.community_id IS NOT NULL AS counted, coales
 FROM ingest.communities c
 CROSS JOIN LATERAL (SELECT coalesce((c.quotas ->> $1::text)::bigint, $2) AS quota) AS q
 LEFT JOIN LATERAL (SELECT * FROM ingest.event_usage u WHERE u.community_id = c.id OFFSET 0) AS u ON true
-WHERE c.archived_at IS NULL AND (q.quota > 0 OR u.community_id IS NOT NULL)`)
+WHERE c.archived_at IS NULL AND (q.quota > 0 OR u.community_id IS NOT NULL)`, stmt.Scans("communities"))
 
 type claimRow struct {
 	Seq  int64

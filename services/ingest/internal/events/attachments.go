@@ -42,10 +42,10 @@ SELECT community_id, sha256, event_id, edited_id, nullif(channel_id, 0), pubkey,
 FROM q`)
 
 var sqlEraseAttachments = stmt.Exec2[[]tenant.ID, [][]byte](`
-DELETE FROM ingest.attachments a
-WHERE (a.event_id = ANY ($2::bytea[]) OR a.edited_id = ANY ($2::bytea[]))
-    AND EXISTS (SELECT FROM unnest($1::bigint[], $2::bytea[]) AS q (community_id, id)
-        WHERE q.community_id = a.community_id AND q.id IN (a.event_id, a.edited_id) OFFSET 0)`)
+DELETE FROM ingest.attachments WHERE ctid = ANY (ARRAY(
+    SELECT a.ctid FROM unnest($1::bigint[], $2::bytea[]) AS q (community_id, id) CROSS JOIN LATERAL (
+        SELECT ctid FROM ingest.attachments WHERE community_id = q.community_id AND event_id = q.id
+        UNION SELECT ctid FROM ingest.attachments WHERE community_id = q.community_id AND edited_id = q.id) AS a))`)
 
 // queueAttachments records the files that the entries share.
 func queueAttachments(b *pgx.Batch, entries []*entry, st *policy.State) {

@@ -19,7 +19,7 @@ type canvasRow struct {
 // sqlCanvas returns the current canvas of a channel.
 var sqlCanvas = stmt.Query2[tenant.ID, int64, canvasRow](`
 SELECT e.id, e.created_at FROM ingest.events e
-WHERE e.community_id = $1 AND e.kind = 40100 AND e.ord IS NOT NULL AND e.channel_id + 0 = $2
+WHERE e.community_id = $1 AND e.channel_id = $2 AND nullif(e.kind, 9) = 40100
     AND ` + access.Live("$1", "e", access.DatabaseTime) + `
 ORDER BY e.ord DESC LIMIT 1`)
 

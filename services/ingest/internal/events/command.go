@@ -20,12 +20,10 @@ var sqlRecordCommand = stmt.Exec3[tenant.ID, nostr.ID, time.Time](`
 INSERT INTO ingest.commands (community_id, id, expires_at) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING`)
 
 var sqlPruneCommands = stmt.Exec2[time.Time, int](`
-DELETE FROM ingest.commands c
-USING (
-    SELECT community_id, id FROM ingest.commands
+DELETE FROM ingest.commands WHERE ctid = ANY (ARRAY(
+    SELECT ctid FROM ingest.commands
     WHERE expires_at < $1 ORDER BY expires_at LIMIT $2
-    FOR UPDATE SKIP LOCKED) AS q
-WHERE c.community_id = q.community_id AND c.id = q.id`)
+    FOR UPDATE SKIP LOCKED))`)
 
 // execute runs the batch's commands and vanish hooks in order.
 func (t *transaction) execute(ctx context.Context, conn *pgx.Conn) error {

@@ -84,8 +84,9 @@ SELECT q.n, e.community_id,
     CASE WHEN sum(e.size) OVER (ORDER BY q.n ROWS UNBOUNDED PRECEDING) <= @limit THEN e.body END AS body
 FROM unnest(@communities::bigint[], @kinds::integer[], @pubkeys::bytea[], @ds::bytea[])
     WITH ORDINALITY AS q (community_id, kind, pubkey, d, n)
-JOIN ingest.addresses a
-    ON a.community_id = q.community_id AND a.kind = q.kind AND a.pubkey = q.pubkey AND a.d = q.d
+CROSS JOIN LATERAL (
+    SELECT * FROM ingest.addresses a WHERE a.community_id = q.community_id AND a.kind = q.kind AND a.pubkey = q.pubkey
+        AND a.d = q.d OFFSET 0) AS a
 CROSS JOIN LATERAL (SELECT e.* FROM ingest.events e WHERE e.community_id = a.community_id AND e.id = a.id OFFSET 0) AS e
 WHERE a.created_at <= @created_at`)
 

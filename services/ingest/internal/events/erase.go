@@ -43,7 +43,7 @@ CROSS JOIN LATERAL (
             IS DISTINCT FROM 1
     LIMIT 100
 ) AS d
-WHERE e.community_id = d.community_id AND e.seq = d.seq`)
+WHERE e.ctid = (SELECT ctid FROM ingest.events WHERE community_id = d.community_id AND seq = d.seq)`)
 
 type eraseAddressesArgs struct {
 	Communities []tenant.ID
@@ -58,7 +58,8 @@ var sqlEraseAddresses = stmt.Exec[eraseAddressesArgs](`
 DELETE FROM ingest.addresses a
 USING unnest(@communities::bigint[], @kinds::integer[], @pubkeys::bytea[], @ds::bytea[], @addressed::bytea[])
     AS q (community_id, kind, pubkey, d, id)
-WHERE a.community_id = q.community_id AND a.kind = q.kind AND a.pubkey = q.pubkey AND a.d = q.d AND a.id = q.id`)
+WHERE a.ctid = (SELECT ctid FROM ingest.addresses WHERE community_id = q.community_id AND kind = q.kind
+    AND pubkey = q.pubkey AND d = q.d AND id = q.id)`)
 
 // storedEvent holds what is needed to erase an event. It does not retain the event's JSON, because
 // one transaction can erase many large events.

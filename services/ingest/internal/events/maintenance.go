@@ -22,7 +22,7 @@ SELECT c.id FROM ingest.communities c
 CROSS JOIN LATERAL (
     SELECT expires_at FROM ingest.events WHERE community_id = c.id AND expires_at <= $1 ORDER BY expires_at LIMIT 1
 ) AS oldest
-ORDER BY oldest.expires_at LIMIT $2`)
+ORDER BY oldest.expires_at LIMIT $2`, stmt.Scans("communities"))
 
 var sqlExpired = stmt.Query3[int64, tenant.ID, int, Row](`
 SELECT community_id, body FROM ingest.events
@@ -49,7 +49,8 @@ func (s *Store) Now(ctx context.Context) (time.Time, error) {
 	return now, nil
 }
 
-var sqlBackupAge = stmt.Query0[time.Duration](`SELECT now() - snapshot_at FROM ingest.backup_state`)
+var sqlBackupAge = stmt.Query0[time.Duration](`
+SELECT now() - snapshot_at FROM ingest.backup_state`, stmt.Scans("backup_state"))
 
 // BackupAge returns the age of the latest backup of all communities, or of the installation if
 // there is none.

@@ -25,8 +25,8 @@ var sqlEraseReactions = stmt.Exec[reactionArgs](`
 DELETE FROM ingest.reactions r
 USING unnest(@communities::bigint[], @targets::bytea[], @pubkeys::bytea[], @emojis::bytea[], @ids::bytea[])
     AS q (community_id, target_id, pubkey, emoji, id)
-WHERE r.community_id = q.community_id AND r.target_id = q.target_id AND r.pubkey = q.pubkey AND r.emoji = q.emoji
-    AND r.id = q.id`)
+WHERE r.ctid = (SELECT ctid FROM ingest.reactions WHERE community_id = q.community_id AND target_id = q.target_id
+    AND pubkey = q.pubkey AND emoji = q.emoji AND id = q.id)`)
 
 // reactionRow is a row of ingest.reactions.
 type reactionRow struct {

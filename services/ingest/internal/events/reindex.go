@@ -16,7 +16,7 @@ WITH missing AS MATERIALIZED (
     SELECT e.community_id, e.seq, found.keys FROM ingest.communities c
     CROSS JOIN LATERAL (
         SELECT community_id, seq, tag_keys, body FROM ingest.events
-        WHERE community_id = c.id AND kind IN (30617, 30621) AND ord IS NOT NULL OFFSET 0) AS e
+        WHERE community_id = c.id AND kind IN (30617, 30621) AND ord >= 0 OFFSET 0) AS e
     CROSS JOIN LATERAL (
         SELECT array_agg(DISTINCT ingest.index_key(c.id, $2, convert_to(tag[1], 'UTF8'))) AS keys
         FROM regexp_matches(encode(e.body, 'escape'), '\[\s*"buzz-channel"\s*,\s*"([\w-]{1,64})"', 'g') AS tag) AS found
@@ -24,11 +24,12 @@ WITH missing AS MATERIALIZED (
     LIMIT $1
 ), updated AS (
     UPDATE ingest.events e SET tag_keys = e.tag_keys || m.keys FROM missing m
-    WHERE e.community_id = m.community_id AND e.seq = m.seq AND NOT m.keys && coalesce(e.tag_keys, '{}')
+    WHERE e.ctid = (SELECT ctid FROM ingest.events WHERE community_id = m.community_id AND seq = m.seq)
+        AND NOT m.keys && coalesce(e.tag_keys, '{}')
     RETURNING m.keys, e.ord, e.community_id, e.seq, e.kind
 )
 INSERT INTO ingest.event_tags (key, ord, community_id, seq, kind)
-SELECT unnest(keys), ord, community_id, seq, kind FROM updated`)
+SELECT unnest(keys), ord, community_id, seq, kind FROM updated`, stmt.Scans("communities"))
 
 // IndexChannelTags lets #buzz-channel filters find up to limit announcements that version 0.1.0 stored,
 // including those in its backups. It returns the number of tags that it indexed.

@@ -26,7 +26,8 @@ SELECT * FROM unnest($1::bigint[], $2::bigint[], $3::bytea[]) ON CONFLICT DO NOT
 var sqlCancelReminders = stmt.Exec3[[]int64, []int64, [][]byte](`
 DELETE FROM ingest.reminders r
 USING unnest($1::bigint[], $2::bigint[], $3::bytea[]) AS q (community_id, due_at, id)
-WHERE r.community_id = q.community_id AND r.due_at = q.due_at AND r.id = q.id`)
+WHERE r.ctid = (SELECT ctid FROM ingest.reminders WHERE community_id = q.community_id AND due_at = q.due_at
+    AND id = q.id)`)
 
 // sqlRemindCommunities returns the communities with due reminders, most overdue first. Archived
 // communities are skipped. If anything is due, it looks at each community, so that the backlog of one
@@ -36,8 +37,8 @@ SELECT c.id FROM ingest.communities c
 CROSS JOIN LATERAL (
     SELECT due_at FROM ingest.reminders WHERE community_id = c.id AND due_at <= $1 ORDER BY due_at, id LIMIT 1
 ) AS oldest
-WHERE c.archived_at IS NULL AND (SELECT min(due_at) FROM ingest.reminders) <= $1
-ORDER BY oldest.due_at LIMIT $2`)
+WHERE c.archived_at IS NULL AND EXISTS (SELECT FROM ingest.reminders WHERE public.by_deadline(due_at) AND due_at <= $1)
+ORDER BY oldest.due_at LIMIT $2`, stmt.Scans("communities"))
 
 type dueRemindersArgs struct {
 	Community        tenant.ID

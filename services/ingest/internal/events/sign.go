@@ -42,7 +42,7 @@ CROSS JOIN LATERAL (
 LEFT JOIN LATERAL (
     SELECT e.channel_id, e.body FROM ingest.events e
     WHERE e.community_id = q.community_id AND e.id = a.id OFFSET 0
-) AS e ON true`)
+) AS e ON true`, stmt.Scans("relay_keys"))
 
 var sqlIDExists = stmt.Query2[tenant.ID, nostr.ID, bool](`
 SELECT EXISTS (SELECT FROM ingest.events WHERE community_id = $1 AND id = $2)`)

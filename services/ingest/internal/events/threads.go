@@ -57,7 +57,7 @@ RETURNING community_id AS community, id, replies, descendants, summary_at`)
 var sqlEraseReplies = stmt.Query3[[]tenant.ID, [][]byte, int64, replyCount](`
 WITH deleted AS (
     DELETE FROM ingest.replies r USING unnest($1::bigint[], $2::bytea[]) AS q (community_id, id)
-    WHERE r.community_id = q.community_id AND r.id = q.id
+    WHERE r.ctid = (SELECT ctid FROM ingest.replies WHERE community_id = q.community_id AND id = q.id)
     RETURNING r.community_id, r.root_id, r.parent_id
 ), decrements AS (
     SELECT community_id, id, sum(replies) AS replies, sum(descendants) AS descendants
@@ -68,25 +68,29 @@ WITH deleted AS (
     ) AS each_reply (community_id, id, replies, descendants)
     GROUP BY community_id, id
 ), changes AS (
-    SELECT decrements.*, c.replies = decrements.replies AND c.descendants = decrements.descendants AND NOT EXISTS (
+    SELECT decrements.*, c.ctid AS address,
+        c.replies = decrements.replies AND c.descendants = decrements.descendants AND NOT EXISTS (
         SELECT FROM ingest.events e WHERE e.community_id = c.community_id AND e.id = c.id OFFSET 0) AS orphaned
-    FROM decrements JOIN ingest.reply_counts c ON c.community_id = decrements.community_id AND c.id = decrements.id
+    FROM decrements CROSS JOIN LATERAL (
+        SELECT c.ctid, c.* FROM ingest.reply_counts c
+        WHERE c.community_id = decrements.community_id AND c.id = decrements.id OFFSET 0) AS c
 ), orphaned AS (
     DELETE FROM ingest.reply_counts c USING changes
-    WHERE changes.orphaned AND c.community_id = changes.community_id AND c.id = changes.id
+    WHERE changes.orphaned AND c.ctid = changes.address
 )
 UPDATE ingest.reply_counts c
 SET replies = c.replies - decrements.replies, descendants = c.descendants - decrements.descendants,
     summary_at = greatest($3::bigint, c.summary_at + 1)
 FROM changes AS decrements
-WHERE NOT decrements.orphaned AND c.community_id = decrements.community_id AND c.id = decrements.id
+WHERE NOT decrements.orphaned AND c.ctid = decrements.address
 RETURNING c.community_id AS community, c.id, c.replies, c.descendants, c.summary_at,
     decrements.descendants > 0 AS root`)
 
 // sqlEraseReplyCounts deletes the count rows of erased events that have no replies left.
 var sqlEraseReplyCounts = stmt.Exec2[[]tenant.ID, [][]byte](`
 DELETE FROM ingest.reply_counts c USING unnest($1::bigint[], $2::bytea[]) AS q (community_id, id)
-WHERE c.community_id = q.community_id AND c.id = q.id AND c.replies = 0 AND c.descendants = 0`)
+WHERE c.ctid = (SELECT ctid FROM ingest.reply_counts WHERE community_id = q.community_id AND id = q.id)
+    AND c.replies = 0 AND c.descendants = 0`)
 
 // replyCount is a row returned by sqlInsertReplies or sqlEraseReplies. Only the latter sets root.
 type replyCount struct {

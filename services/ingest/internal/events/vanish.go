@@ -54,12 +54,12 @@ FROM ingest.vanished v, LATERAL (SELECT ingest.ord(v.until, int8send(0))) AS las
 WHERE EXISTS (
         SELECT FROM ingest.events e
         WHERE e.community_id = v.community_id AND e.author_key = ingest.author_key(v.pubkey) AND e.ord <= last.ord
-            AND e.pubkey = v.pubkey AND e.kind <> 62 OFFSET 0)
+            AND e.pubkey = v.pubkey AND e.kind IS DISTINCT FROM 62 OFFSET 0)
     OR EXISTS (
         SELECT FROM ingest.event_tags t
         WHERE t.key = ingest.index_key(v.community_id, 'p', ingest.tag_key(v.pubkey)) AND t.ord <= last.ord
             AND t.community_id = v.community_id AND t.kind = 1059 OFFSET 0)
-LIMIT $1`)
+LIMIT $1`, stmt.Scans("vanished"))
 
 // vanishPage is the maximum number of events, and separately of gift wraps, that one transaction
 // erases for a vanish request (NIP-62). It bounds the time under the community lock. The

@@ -28,7 +28,7 @@ WHERE g.community_id = $1 AND g.source <> 'manual' AND wanted.member <> EXISTS (
 // sqlClaimants returns the keys of the current provider's people who have claim value $2.
 var sqlClaimants = stmt.Query2[tenant.ID, string, nostr.PubKey](`
 SELECT p.pubkey FROM ingest.people p
-WHERE p.community_id = $1 AND $2 = ANY (p.groups) AND p.pubkey IS NOT NULL
+WHERE p.community_id = $1 AND public.whole_community(p.community_id) AND $2 = ANY (p.groups) AND p.pubkey IS NOT NULL
     AND p.issuer = (SELECT i.issuer FROM ingest.identity_providers i WHERE i.community_id = $1)`)
 
 // FollowProvider gives a person's key exactly the claim and SCIM groups that the provider has named.

@@ -17,7 +17,9 @@ import (
 var sqlManualMemberships = stmt.Query2[tenant.ID, nostr.PubKey, Former](`
 SELECT m.handle, g.created_at, m.added_by IS NOT DISTINCT FROM m.pubkey AS self_added, m.added_by, m.added_at
 FROM ingest.group_members m
-JOIN ingest.groups g ON g.community_id = $1 AND g.handle = m.handle AND g.source = 'manual'
+CROSS JOIN LATERAL (
+    SELECT * FROM ingest.groups g WHERE g.community_id = $1 AND g.handle = m.handle AND g.source = 'manual' OFFSET 0)
+        AS g
 WHERE m.pubkey = $2 AND m.community_id = $1`)
 
 type rejoinArgs struct {
@@ -35,7 +37,9 @@ SELECT @community, g.handle, @key, CASE WHEN q.self_added THEN @key::bytea ELSE 
     q.added_at
 FROM jsonb_to_recordset(@former::jsonb)
     AS q (handle text, created_at timestamptz, self_added boolean, added_by text, added_at timestamptz)
-JOIN ingest.groups g ON g.community_id = @community AND g.handle = q.handle AND g.created_at = q.created_at
+CROSS JOIN LATERAL (
+    SELECT * FROM ingest.groups g WHERE g.community_id = @community AND g.handle = q.handle
+        AND g.created_at = q.created_at OFFSET 0) AS g
 WHERE ` + access.RoleOf("@community", "@key") + ` <> ''
     AND ` + memberCount + ` < @max_group_members
 ON CONFLICT DO NOTHING

@@ -41,7 +41,9 @@ WHERE g.community_id = @community AND @handle::text IN ('', g.handle)
     AND ` + access.Admitted("@community", "@actor") + `
     AND (own.joined OR NOT viewer.guest)
     AND (@channel::text = '' OR EXISTS (SELECT FROM ingest.channels ch
-        JOIN ingest.group_channels l ON l.community_id = @community AND l.channel_id = ch.id AND l.handle = g.handle
+        CROSS JOIN LATERAL (
+            SELECT * FROM ingest.group_channels l WHERE l.community_id = @community AND l.channel_id = ch.id
+                AND l.handle = g.handle OFFSET 0) AS l
         WHERE ch.community_id = @community AND ch.h = @channel
             AND ` + access.SeesChannel("@community", "ch", "@actor") + ` OFFSET 0))
 ORDER BY g.handle`)
@@ -52,7 +54,8 @@ SELECT pubkey FROM ingest.group_members WHERE community_id = $1 AND handle = $2 
 // sqlLinkedChannels returns the linked channels that user $3 can see.
 var sqlLinkedChannels = stmt.Query3[tenant.ID, string, nostr.PubKey, []string](`
 SELECT ARRAY(SELECT ch.h FROM ingest.group_channels l
-    JOIN ingest.channels ch ON ch.community_id = $1 AND ch.id = l.channel_id
+    CROSS JOIN LATERAL (
+        SELECT * FROM ingest.channels ch WHERE ch.community_id = $1 AND ch.id = l.channel_id OFFSET 0) AS ch
     WHERE l.handle = $2 AND l.community_id = $1 AND ` + access.SeesChannel("$1", "ch", "$3") + ` ORDER BY ch.h)`)
 
 // sqlIneligible returns one of users $2 who is an agent or not a member.

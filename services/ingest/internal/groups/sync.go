@@ -51,7 +51,7 @@ const mergeQueued = `ON CONFLICT (community_id, channel_id) DO UPDATE SET pubkey
 var sqlQueuedCommunities = stmt.Query1[int, tenant.ID](`
 SELECT s.community_id FROM ingest.group_syncs s
 WHERE EXISTS (SELECT FROM ingest.communities c WHERE c.id = s.community_id AND c.deleting_at IS NULL OFFSET 0)
-GROUP BY s.community_id ORDER BY min(s.queued_at) LIMIT $1`)
+GROUP BY s.community_id ORDER BY min(s.queued_at) LIMIT $1`, stmt.Scans("group_syncs"))
 
 var sqlIsQueued = stmt.Query1[tenant.ID, bool](`
 SELECT EXISTS (SELECT FROM ingest.group_syncs WHERE community_id = $1)`)
@@ -89,7 +89,8 @@ WHERE m.from_group AND (m.role <> 'owner' OR EXISTS (SELECT FROM ingest.channel_
     WHERE o.community_id + 0 = $1 AND o.channel_id + 0 = $2
         AND ingest.list_position(o.role, o.added_at, o.pubkey) < '\x01' AND NOT (o.from_group AND o.pubkey = ANY ($3))
         AND NOT EXISTS (SELECT FROM ingest.agents a
-            WHERE a.community_id = $1 AND a.pubkey = o.pubkey AND a.owner = o.added_by AND a.owner = ANY ($3))))`)
+            WHERE a.community_id = $1 AND a.pubkey = o.pubkey AND a.owner = o.added_by
+                AND a.owner = ANY ($3) OFFSET 0)))`)
 
 type grantArgs struct {
 	Community tenant.ID
@@ -112,7 +113,9 @@ WITH fresh AS (
     SELECT q.pubkey, cause.handle, cause.actor FROM (
         SELECT unnest(@keys::bytea[])
         UNION SELECT m.pubkey FROM ingest.group_channels l
-        JOIN ingest.group_members m ON m.community_id = @community AND m.handle = l.handle
+        CROSS JOIN LATERAL (
+            SELECT * FROM ingest.group_members m WHERE m.community_id = @community AND m.handle = l.handle OFFSET 0)
+                AS m
         WHERE l.community_id = @community AND l.channel_id = @channel_id AND @keys IS NULL
         ORDER BY 1 OFFSET 0
     ) AS q (pubkey)

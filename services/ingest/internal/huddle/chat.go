@@ -20,7 +20,7 @@ WITH r AS (DELETE FROM ingest.huddles WHERE community_id = $1 AND id = $2 RETURN
 INSERT INTO ingest.huddle_chats (community_id, channel_id, parent_id)
 SELECT $1, r.channel_id, r.parent_id FROM r
 WHERE EXISTS (SELECT FROM ingest.channels b WHERE b.community_id = $1 AND b.id = r.channel_id OFFSET 0)
-ON CONFLICT (community_id, channel_id) DO UPDATE SET parent_id = excluded.parent_id`)
+ON CONFLICT (community_id, channel_id) WHERE channel_id IS NOT NULL DO UPDATE SET parent_id = excluded.parent_id`)
 
 type strayReadersRow struct {
 	H      string

@@ -53,8 +53,10 @@ SELECT r.h AS backing, b.id IS NOT NULL AS has_backing, coalesce(p.h, '') AS par
     coalesce(` + speaks("s.pubkey") + ` AND ` + access.InChannel("@community", "r.channel_id", "s.pubkey") + `,
         false) AS allowed
 FROM ingest.huddles r
-LEFT JOIN ingest.channels b ON b.community_id = @community AND b.id = r.channel_id
-LEFT JOIN ingest.channels p ON p.community_id = @community AND p.id = r.parent_id
+LEFT JOIN LATERAL (
+    SELECT * FROM ingest.channels b WHERE b.community_id = @community AND b.id = r.channel_id OFFSET 0) AS b ON true
+LEFT JOIN LATERAL (
+    SELECT * FROM ingest.channels p WHERE p.community_id = @community AND p.id = r.parent_id OFFSET 0) AS p ON true
 LEFT JOIN ingest.huddle_peers s ON s.community_id = @community AND s.huddle_id = r.id
 WHERE r.community_id = @community AND r.id = @id
 ORDER BY s.joined_revision`)
@@ -62,7 +64,8 @@ ORDER BY s.joined_revision`)
 // sqlAffected finds all huddles if $2 is true, and otherwise those that depend on channels $3.
 var sqlAffected = stmt.Query3[tenant.ID, bool, []int64, uuid.UUID](`
 SELECT id FROM ingest.huddles
-WHERE community_id = $1 AND ($2 OR channel_id = ANY ($3::bigint[]) OR parent_id = ANY ($3::bigint[]))`)
+WHERE community_id = $1 AND public.whole_community(community_id) AND ($2 OR channel_id = ANY ($3::bigint[])
+    OR parent_id = ANY ($3::bigint[]))`)
 
 type unentitledArgs struct {
 	Community tenant.ID
@@ -73,8 +76,11 @@ type unentitledArgs struct {
 // members. They could otherwise go on reading the huddle's chat and transcript.
 var sqlUnentitled = stmt.Query[unentitledArgs, nostr.PubKey](`
 SELECT m.pubkey FROM ingest.huddles r
-JOIN ingest.channels p ON p.community_id = @community AND p.id = r.parent_id
-JOIN ingest.channel_members m ON m.community_id = @community AND m.channel_id = r.channel_id
+CROSS JOIN LATERAL (
+    SELECT * FROM ingest.channels p WHERE p.community_id = @community AND p.id = r.parent_id OFFSET 0) AS p
+CROSS JOIN LATERAL (
+    SELECT * FROM ingest.channel_members m WHERE m.community_id = @community AND m.channel_id = r.channel_id OFFSET 0)
+        AS m
 WHERE r.community_id = @community AND r.id = @id AND NOT ` + entitled("m.pubkey"))
 
 type saveRoomArgs struct {

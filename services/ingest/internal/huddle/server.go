@@ -32,8 +32,10 @@ type joinableArgs struct {
 // may join it.
 var sqlJoinable = stmt.Query[joinableArgs, uuid.UUID](`
 SELECT r.id FROM ingest.channels b
-JOIN ingest.huddles r ON r.community_id = @community AND r.channel_id = b.id
-JOIN ingest.channels p ON p.community_id = @community AND p.id = r.parent_id
+CROSS JOIN LATERAL (
+    SELECT * FROM ingest.huddles r WHERE r.community_id = @community AND r.channel_id = b.id OFFSET 0) AS r
+CROSS JOIN LATERAL (
+    SELECT * FROM ingest.channels p WHERE p.community_id = @community AND p.id = r.parent_id OFFSET 0) AS p
 WHERE b.community_id = @community AND b.h = @channel AND p.h = @parent AND b.archived_at IS NULL
     AND p.archived_at IS NULL
     AND ` + speaks("@actor"))
@@ -66,8 +68,8 @@ SELECT r.community_id AS community, r.id FROM ingest.huddles r
 WHERE r.ends_at <= now()
     AND NOT EXISTS (SELECT FROM ingest.huddle_peers s
         WHERE s.community_id = r.community_id AND s.huddle_id = r.id
-            AND s.left_revision IS NULL AND s.expires_at > now())
-    AND EXISTS (SELECT FROM ingest.communities c WHERE c.id = r.community_id AND c.deleting_at IS NULL)
+            AND s.left_revision IS NULL AND s.expires_at > now() OFFSET 0)
+    AND (SELECT c.deleting_at IS NULL FROM ingest.communities c WHERE c.id = r.community_id)
 ORDER BY r.ends_at LIMIT $1`)
 
 // Server implements ingestv1.HuddleServiceServer. It is safe for concurrent use.

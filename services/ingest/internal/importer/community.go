@@ -66,7 +66,7 @@ SELECT $1, $2, $3, '-infinity'
 WHERE NOT EXISTS (SELECT FROM ingest.agents WHERE community_id = $1 AND pubkey = $3)
     AND NOT EXISTS (SELECT FROM ingest.agents WHERE owner = $2 AND community_id = $1)
     AND NOT EXISTS (SELECT FROM ingest.revoked_agents WHERE community_id = $1 AND owner = $3 AND pubkey = $2)
-ON CONFLICT (community_id, pubkey) DO UPDATE SET provisional = a.provisional AND a.owner <> $3
+ON CONFLICT (community_id, pubkey) WHERE pubkey IS NOT NULL DO UPDATE SET provisional = a.provisional AND a.owner <> $3
 RETURNING owner`)
 
 type insertInviteArgs struct {

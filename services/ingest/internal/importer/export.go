@@ -53,9 +53,9 @@ SELECT created_at, id, h, body FROM (
         LEFT JOIN LATERAL (
             SELECT h FROM ingest.channels c WHERE c.community_id = @community AND c.id = e.channel_id OFFSET 0
         ) AS c ON true
-        WHERE e.community_id = @community AND e.ord BETWEEN @low AND @high
+        WHERE e.community_id = @community AND public.whole_community(e.community_id) AND e.ord BETWEEN @low AND @high
             AND (e.ord > @low OR @after_id::bytea IS NULL OR e.id < @after_id)
-            AND e.kind <> ALL (@state_kinds::integer[])
+            AND array_position(@state_kinds::integer[], e.kind) IS NULL
             AND (e.channel_id IS NULL OR c.h IS NOT NULL)
             AND ` + access.Unexpired("e", access.DatabaseTime) + `
             AND (e.kind = 62 OR NOT ` + access.Vanished("@community", "e.pubkey", "e.created_at") + `)
@@ -64,7 +64,8 @@ SELECT created_at, id, h, body FROM (
 WHERE total - size < @page_bytes
 ORDER BY ord, id DESC LIMIT @limit`)
 
-var sqlChannels = stmt.Query1[tenant.ID, string](`SELECT h FROM ingest.channels WHERE community_id = $1 ORDER BY id`)
+var sqlChannels = stmt.Query1[tenant.ID, string](`
+SELECT h FROM ingest.channels WHERE community_id = $1 AND public.whole_community(community_id) ORDER BY id`)
 
 // sqlMemberTags lists the members who are not banned, and then each ban and timeout with its expiry in
 // Unix seconds, or 0. A replaced key counts as banned, because a thief may hold it.
@@ -77,7 +78,8 @@ SELECT ARRAY['banned', encode(pubkey, 'hex'), coalesce(ceil(extract(epoch FROM e
 FROM ingest.banned_pubkeys WHERE community_id = $1 AND (expires_at IS NULL OR expires_at > now())
 UNION ALL
 SELECT ARRAY['banned', encode(pubkey, 'hex'), '0']
-FROM ingest.archived_identities WHERE community_id = $1 AND replaced_by IS NOT NULL AND NOT imported
+FROM ingest.archived_identities WHERE community_id = $1 AND public.whole_community(community_id)
+    AND replaced_by IS NOT NULL AND NOT imported
 UNION ALL
 SELECT ARRAY['timeout', encode(pubkey, 'hex'), ceil(extract(epoch FROM expires_at))::bigint::text]
 FROM ingest.timeouts WHERE community_id = $1 AND expires_at > now()`)

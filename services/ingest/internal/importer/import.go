@@ -38,7 +38,8 @@ type sourceChannelsArgs struct {
 
 var sqlSourceChannels = stmt.Query[sourceChannelsArgs, int64](`
 SELECT id FROM ingest.channels
-WHERE community_id = @community AND (@complete OR id = ANY (@channels::bigint[]))
+WHERE community_id = @community AND public.whole_community(community_id)
+    AND (@complete OR id = ANY (@channels::bigint[]))
     AND created_by = ANY (@origins::bytea[]) ORDER BY id`)
 
 // deferred is the verdict of an event whose target may arrive in a later request.

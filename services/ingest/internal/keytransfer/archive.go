@@ -26,20 +26,22 @@ import (
 // sqlArchived lists up to $2 keys, imported authors last.
 var sqlArchived = stmt.Query2[tenant.ID, int, []string](`
 SELECT array(SELECT encode(pubkey, 'hex') FROM ingest.archived_identities WHERE community_id = $1
+    AND public.whole_community(community_id)
     ORDER BY imported, pubkey LIMIT $2)`)
 
 // sqlArchive inserts nothing if $3 keys are archived that could be unarchived.
 var sqlArchive = stmt.Exec3[tenant.ID, nostr.PubKey, int](`
 INSERT INTO ingest.archived_identities (community_id, pubkey)
 SELECT $1, $2 WHERE $3 > (SELECT count(*) FROM ingest.archived_identities
-    WHERE community_id = $1 AND NOT imported AND replaced_by IS NULL)`)
+    WHERE community_id = $1 AND public.whole_community(community_id) AND NOT imported AND replaced_by IS NULL)`)
 
 var sqlUnarchive = stmt.Exec2[tenant.ID, nostr.PubKey](`
 DELETE FROM ingest.archived_identities WHERE community_id = $1 AND pubkey = $2`)
 
 var sqlUserProfile = stmt.Query2[tenant.ID, nostr.PubKey, eventlog.JSON](`
 SELECT e.body FROM ingest.addresses a
-JOIN ingest.events e ON e.community_id = a.community_id AND e.id = a.id
+CROSS JOIN LATERAL (
+    SELECT * FROM ingest.events e WHERE e.community_id = a.community_id AND e.id = a.id OFFSET 0) AS e
 WHERE a.community_id = $1 AND a.kind = 0 AND a.pubkey = $2 AND a.d = ''`)
 
 // These limits keep the list, at 73 bytes per key, and the announcement within policy.MaxEmitBytes,

@@ -25,7 +25,7 @@ import (
 // address.
 var sqlImportAuthor = stmt.Query3[tenant.ID, nostr.PubKey, []byte, []byte](`
 INSERT INTO ingest.archived_identities (community_id, pubkey, imported, email_hash) VALUES ($1, $2, true, $3)
-ON CONFLICT (community_id, pubkey) DO UPDATE SET imported = true, email_hash = $3
+ON CONFLICT (community_id, pubkey) WHERE pubkey IS NOT NULL DO UPDATE SET imported = true, email_hash = $3
 RETURNING (SELECT v.pubkey FROM ingest.verified_emails v WHERE v.community_id = $1 AND v.email_hash = $3)`)
 
 type verifyEmailArgs struct {

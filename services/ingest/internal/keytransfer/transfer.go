@@ -26,14 +26,15 @@ import (
 // ends, so that it does not inherit a stranger's bans.
 var sqlRetire = stmt.Exec3[tenant.ID, nostr.PubKey, nostr.PubKey](`
 WITH earlier AS (
-    UPDATE ingest.archived_identities SET replaced_by = $3 WHERE community_id = $1 AND replaced_by = $2
+    UPDATE ingest.archived_identities SET replaced_by = $3 WHERE community_id = $1
+        AND public.whole_community(community_id) AND replaced_by = $2
 ), attestation AS (
     DELETE FROM ingest.agents WHERE community_id = $1 AND pubkey = $3 AND provisional
 ), approvals AS (
     DELETE FROM ingest.transfer_approvals WHERE community_id = $1 AND pubkey = $2
 )
 INSERT INTO ingest.archived_identities (community_id, pubkey, replaced_by) VALUES ($1, $2, $3)
-ON CONFLICT (community_id, pubkey) DO UPDATE SET replaced_by = $3, email_hash = NULL`)
+ON CONFLICT (community_id, pubkey) WHERE pubkey IS NOT NULL DO UPDATE SET replaced_by = $3, email_hash = NULL`)
 
 // sqlHasPast returns whether key $2 has an account, agents or events in a channel. Being added to a
 // channel does not count, because anyone can do that to a key.

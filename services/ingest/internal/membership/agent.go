@@ -81,7 +81,7 @@ type attestArgs struct {
 var sqlAttest = stmt.Exec[attestArgs](`
 INSERT INTO ingest.agents (community_id, pubkey, owner, until, provisional) VALUES (@community, @agent, @owner, @until,
     @provisional)
-ON CONFLICT (community_id, pubkey) DO UPDATE
+ON CONFLICT (community_id, pubkey) WHERE pubkey IS NOT NULL DO UPDATE
 SET owner = excluded.owner, provisional = agents.provisional AND excluded.provisional, suspended = false,
     until = CASE WHEN agents.owner <> excluded.owner THEN excluded.until
     WHEN agents.until IS NULL OR excluded.until IS NULL THEN NULL
@@ -114,11 +114,9 @@ SELECT ARRAY(SELECT community_id FROM ingest.agents WHERE until > '-infinity' AN
 // sqlExpireAttestations marks expired attestations as handled by setting until to -infinity.
 var sqlExpireAttestations = stmt.Query2[tenant.ID, int, nostr.PubKey](`
 UPDATE ingest.agents a SET until = '-infinity'
-FROM (
+WHERE a.community_id = $1 AND a.pubkey = ANY (ARRAY(
     SELECT pubkey FROM ingest.agents
-    WHERE until > '-infinity' AND until <= now() AND community_id = $1 ORDER BY until LIMIT $2
-) AS q
-WHERE a.community_id = $1 AND a.pubkey = q.pubkey
+    WHERE until > '-infinity' AND until <= now() AND community_id = $1 ORDER BY until LIMIT $2))
 RETURNING a.pubkey`)
 
 // Errors returned by Attest.

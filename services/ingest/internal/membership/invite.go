@@ -69,12 +69,10 @@ var sqlUseInvite = stmt.Exec2[tenant.ID, []byte](`
 UPDATE ingest.invites SET uses = uses + 1 WHERE community_id = $1 AND code_hash = $2`)
 
 var sqlPruneInvites = stmt.Exec2[time.Time, int](`
-DELETE FROM ingest.invites i
-USING (
-    SELECT community_id, code_hash FROM ingest.invites
-    WHERE expires_at < $1 ORDER BY expires_at LIMIT $2
-    FOR UPDATE SKIP LOCKED) AS q
-WHERE i.community_id = q.community_id AND i.code_hash = q.code_hash`)
+DELETE FROM ingest.invites WHERE ctid = ANY (ARRAY(
+    SELECT ctid FROM ingest.invites
+    WHERE public.by_deadline(expires_at) AND expires_at < $1 ORDER BY expires_at LIMIT $2
+    FOR UPDATE SKIP LOCKED))`)
 
 // MaxInvites is the maximum number of invites per community, including expired ones that have not
 // been pruned.

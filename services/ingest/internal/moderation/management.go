@@ -33,7 +33,8 @@ type eventRow struct {
 
 var sqlEvent = stmt.Query2[tenant.ID, nostr.ID, eventRow](`
 SELECT e.body, coalesce(c.h, '') AS h FROM ingest.events e
-LEFT JOIN ingest.channels c ON c.community_id = e.community_id AND c.id = e.channel_id
+LEFT JOIN LATERAL (
+    SELECT * FROM ingest.channels c WHERE c.community_id = e.community_id AND c.id = e.channel_id OFFSET 0) AS c ON true
 WHERE e.community_id = $1 AND e.id = $2`)
 
 type banEventArgs struct {

@@ -20,8 +20,9 @@ import (
 // sqlAgentRole returns the highest moderator role among an owner's agents.
 var sqlAgentRole = stmt.Query2[tenant.ID, nostr.PubKey, policy.Role](`
 SELECT m.role FROM ingest.agents a
-JOIN ingest.community_members m ON m.community_id = a.community_id AND m.pubkey = a.pubkey
-    AND ` + access.ModeratorRole("m.role") + `
+CROSS JOIN LATERAL (
+    SELECT * FROM ingest.community_members m WHERE m.community_id = a.community_id AND m.pubkey = a.pubkey
+    AND ` + access.ModeratorRole("m.role") + ` OFFSET 0) AS m
 WHERE a.owner = $2 AND a.community_id = $1
 ORDER BY m.role DESC LIMIT 1`)
 
@@ -62,8 +63,9 @@ SET reason = excluded.reason, decided_by = excluded.decided_by, decided_at = exc
     expires_at = excluded.expires_at`)
 
 var sqlExpiredBans = stmt.Query1[int, tenant.ID](`
-SELECT community_id FROM ingest.banned_pubkeys WHERE expires_at <= now()
-GROUP BY community_id ORDER BY min(expires_at) LIMIT $1`)
+SELECT community_id FROM (
+    SELECT * FROM ingest.banned_pubkeys WHERE public.by_deadline(expires_at) AND expires_at <= now() OFFSET 0
+) AS due GROUP BY community_id ORDER BY min(expires_at) LIMIT $1`)
 
 // The limit keeps the events about the restored members within one bus message.
 var sqlDeleteExpiredBans = stmt.Query1[tenant.ID, liftedBan](`
@@ -72,12 +74,10 @@ DELETE FROM ingest.banned_pubkeys WHERE community_id = $1 AND pubkey = ANY (ARRA
 RETURNING pubkey, former_role AS role, former_channels AS channels, former_groups AS groups`)
 
 var sqlPruneTimeouts = stmt.Exec2[time.Time, int](`
-DELETE FROM ingest.timeouts t
-USING (
-    SELECT community_id, pubkey FROM ingest.timeouts
-    WHERE expires_at < $1 ORDER BY expires_at LIMIT $2
-    FOR UPDATE SKIP LOCKED) AS q
-WHERE t.community_id = q.community_id AND t.pubkey = q.pubkey`)
+DELETE FROM ingest.timeouts WHERE ctid = ANY (ARRAY(
+    SELECT ctid FROM ingest.timeouts
+    WHERE public.by_deadline(expires_at) AND expires_at < $1 ORDER BY expires_at LIMIT $2
+    FOR UPDATE SKIP LOCKED))`)
 
 var (
 	// ModeratorsOnly rejects an actor who is not an owner or admin.

@@ -49,7 +49,8 @@ USING (
     WHERE old.decided_at < $1
     LIMIT $2
 ) AS q
-WHERE a.community_id = q.community_id AND a.id = q.id`)
+WHERE a.ctid = (SELECT ctid FROM ingest.moderation_actions WHERE community_id = q.community_id AND id = q.id)`,
+	stmt.Scans("communities"))
 
 // Action names. Resolving a report logs the report's action instead.
 const (

@@ -72,7 +72,7 @@ JOIN ingest.communities c ON c.id = p.community_id AND c.archived_at IS NULL
 WHERE p.pubkey IS NOT NULL AND p.name <> '' AND NOT EXISTS (
     SELECT FROM ingest.names n
     WHERE n.community_id = p.community_id AND n.pubkey = p.pubkey AND n.from_provider OFFSET 0)
-LIMIT $1`)
+LIMIT $1`, stmt.Scans("communities", "people"))
 
 type recordArgs struct {
 	Community    tenant.ID

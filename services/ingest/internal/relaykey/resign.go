@@ -28,7 +28,7 @@ FROM ingest.relay_keys k, ingest.communities c, LATERAL (
 WHERE k.active_until IS NOT NULL AND c.deleting_at IS NULL
     AND EXISTS (SELECT FROM ingest.relay_keys WHERE active_until IS NOT NULL)
     AND EXISTS (SELECT FROM ingest.relay_keys WHERE pubkey = $1 AND state = 'current')
-LIMIT $3`)
+LIMIT $3`, stmt.Scans("communities", "relay_keys"))
 
 type versionsRow struct {
 	Body eventlog.JSON
@@ -50,7 +50,8 @@ ORDER BY a.created_at`)
 
 var sqlFinish = stmt.Exec1[nostr.PubKey](`
 UPDATE ingest.relay_keys SET active_until = NULL
-WHERE active_until < now() AND EXISTS (SELECT FROM ingest.relay_keys WHERE pubkey = $1 AND state = 'current')`)
+WHERE active_until < now() AND EXISTS (SELECT FROM ingest.relay_keys WHERE pubkey = $1 AND state = 'current')`,
+	stmt.Scans("relay_keys"))
 
 // relayKinds are the kinds that clients cannot publish. Re-signing any other kind would let the
 // holder of a leaked key obtain signatures from the new one.

@@ -23,18 +23,23 @@ const maxStateBytes = 64 << 10
 
 var sqlOne = stmt.Query2[tenant.ID, string, location](`
 SELECT r.community_id AS community, r.name, ch.h AS channel FROM media.repositories r
-JOIN ingest.channels ch ON ch.community_id = r.community_id AND ch.id = r.channel_id
+CROSS JOIN LATERAL (
+    SELECT * FROM ingest.channels ch WHERE ch.community_id = r.community_id AND ch.id = r.channel_id OFFSET 0) AS ch
 JOIN ingest.communities c ON c.id = r.community_id AND c.deleting_at IS NULL
 WHERE r.community_id = $1 AND r.name = $2`)
 
 // sqlOutdated includes state that was signed before a key rotation.
 var sqlOutdated = stmt.Query2[nostr.PubKey, int, location](`
-SELECT r.community_id AS community, r.name, ch.h AS channel FROM media.repositories r
-JOIN ingest.channels ch ON ch.community_id = r.community_id AND ch.id = r.channel_id
-JOIN ingest.communities c ON c.id = r.community_id AND c.deleting_at IS NULL
-WHERE r.state_key IS NULL
-    OR r.state_key = ANY (ARRAY(SELECT pubkey FROM ingest.relay_keys WHERE state <> 'current' AND pubkey <> $1))
-LIMIT $2`)
+SELECT r.community_id AS community, r.name, ch.h AS channel FROM (
+    SELECT * FROM media.repositories WHERE state_key IS NULL
+    UNION ALL SELECT * FROM media.repositories
+    WHERE state_key = ANY (ARRAY(SELECT pubkey FROM ingest.relay_keys WHERE state <> 'current' AND pubkey <> $1))
+) AS r
+CROSS JOIN LATERAL (
+    SELECT * FROM ingest.channels ch WHERE ch.community_id = r.community_id AND ch.id = r.channel_id OFFSET 0) AS ch
+CROSS JOIN LATERAL (
+    SELECT * FROM ingest.communities c WHERE c.id = r.community_id AND c.deleting_at IS NULL OFFSET 0) AS c
+LIMIT $2`, stmt.Scans("relay_keys"))
 
 type takeStateArgs struct {
 	Community tenant.ID

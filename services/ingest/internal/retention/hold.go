@@ -59,9 +59,10 @@ var sqlRelease = stmt.Exec2[time.Time, int](`
 DELETE FROM ingest.held_events WHERE ctid = ANY (ARRAY(
     SELECT h.ctid FROM ingest.communities c
     CROSS JOIN LATERAL (SELECT h.ctid FROM ingest.held_events h WHERE h.community_id = c.id LIMIT $2) AS h
-    WHERE NOT c.legal_hold AND c.hold_changed_at < $1 LIMIT $2))`)
+    WHERE NOT c.legal_hold AND c.hold_changed_at < $1 LIMIT $2))`, stmt.Scans("communities"))
 
-var sqlCountHolds = stmt.Query0[int64](`SELECT count(*) FROM ingest.communities WHERE legal_hold`)
+var sqlCountHolds = stmt.Query0[int64](`
+SELECT count(*) FROM ingest.communities WHERE legal_hold`, stmt.Scans("communities"))
 
 // Holds exports and releases the events that a legal hold has kept (ADR 107). A trigger on
 // ingest.events does the keeping. Holds is safe for concurrent use.

@@ -34,7 +34,8 @@ type policyRow struct {
 var sqlPolicy = stmt.Query2[tenant.ID, string, policyRow](`
 SELECT extract(epoch FROM now())::bigint AS now, retention_days AS days, (
     SELECT json_object_agg(id, json_build_object('H', h, 'Days', coalesce(retention_days, -1)))
-    FROM ingest.channels WHERE community_id = $1 AND (retention_days IS NOT NULL OR h = $2)) AS channels
+    FROM ingest.channels WHERE community_id = $1 AND public.whole_community(community_id)
+        AND (retention_days IS NOT NULL OR h = $2)) AS channels
 FROM ingest.communities WHERE id = $1`)
 
 var sqlSetChannelPeriod = stmt.Exec3[tenant.ID, string, int32](`

@@ -37,7 +37,8 @@ type eventRow struct {
 var sqlEvents = stmt.Query[eventsArgs, eventRow](`
 SELECT ord, created_at, id, kind, coalesce(channel_id, 0) AS channel_id, CASE WHEN @raw THEN body END AS body FROM (
     SELECT * FROM ingest.events
-    WHERE community_id = @community AND ord <= @ord AND (ord < @ord OR id > @id)
+    WHERE community_id = @community AND public.whole_community(community_id) AND ord <= @ord
+        AND (ord < @ord OR id > @id)
     ORDER BY ord DESC FETCH FIRST (@limit) ROWS WITH TIES
 ) AS page ORDER BY ord DESC, id LIMIT @limit`)
 
@@ -65,7 +66,7 @@ var sqlHorizon = stmt.Query1[tenant.ID, int64](`SELECT seq FROM commitlog.heads 
 var sqlNewReferences = stmt.Query2[tenant.ID, int64, eventlog.JSON](`
 SELECT convert_to(icon || ' ' || description, 'UTF8') FROM ingest.communities WHERE id = $1
 UNION ALL SELECT convert_to(concat_ws(' ', picture, banner, about, topic, purpose), 'UTF8')
-    FROM ingest.channels WHERE community_id = $1
+    FROM ingest.channels WHERE community_id = $1 AND public.whole_community(community_id)
 UNION ALL SELECT body FROM ingest.events WHERE community_id = $1 AND seq > $2`)
 
 // event is a row of sqlEvents.

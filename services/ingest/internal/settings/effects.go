@@ -26,7 +26,7 @@ SELECT EXISTS (SELECT FROM ingest.identity_providers WHERE community_id = $1 AND
 
 // Without a closed community they admit nobody, but would still pass on bans.
 var sqlDeleteProvisionalAgents = stmt.Exec1[tenant.ID](`
-DELETE FROM ingest.agents WHERE community_id = $1 AND provisional`)
+DELETE FROM ingest.agents WHERE community_id = $1 AND public.whole_community(community_id) AND provisional`)
 
 // sqlHoldChanged starts the grace period of a hold that has ended.
 var sqlHoldChanged = stmt.Exec1[tenant.ID](`UPDATE ingest.communities SET hold_changed_at = now() WHERE id = $1`)

@@ -48,8 +48,10 @@ SELECT a.run_id, d.h, a.approver, role,
         WHERE g.community_id = $1 AND g.handle = substring(a.approver, '^group:(.*)')
             AND g.pubkey = $3 AND g.added_at < a.created_at OFFSET 0) AS in_group
 FROM workflow.approvals a
-JOIN workflow.runs r ON r.id = a.run_id
-JOIN workflow.live_definitions d ON d.key = r.definition
+CROSS JOIN LATERAL (
+    SELECT * FROM workflow.runs r WHERE r.id = a.run_id OFFSET 0) AS r
+CROSS JOIN LATERAL (
+    SELECT * FROM workflow.live_definitions d WHERE d.key = r.definition OFFSET 0) AS d
 CROSS JOIN workflow.channel_role($1, d.channel_id, $3, false) AS role
 WHERE a.ref = $2 AND d.community_id = $1 AND role IS NOT NULL
 FOR UPDATE OF a`)

@@ -49,7 +49,8 @@ type totalsRow struct {
 }
 
 var sqlTotals = stmt.Query0[totalsRow](`
-SELECT coalesce(sum(bytes), 0) AS bytes, (SELECT count(*) FROM media.garbage) AS garbage FROM media.communities`)
+SELECT coalesce(sum(bytes), 0) AS bytes, (SELECT count(*) FROM media.garbage) AS garbage FROM media.communities`,
+	stmt.Scans("communities", "garbage"))
 
 // Totals returns the quota bytes of all communities and the number of objects awaiting deletion.
 func (c *Catalog) Totals(ctx context.Context) (bytes, garbage int64, err error) {

@@ -90,8 +90,9 @@ type listArgs struct {
 }
 
 var sqlList = stmt.Query[listArgs, Blob](`
-SELECT sha256 AS hash, ` + blobColumns + `, uploaded_at FROM media.live_uploads JOIN media.blobs USING (community_id,
-    sha256)
+SELECT sha256 AS hash, ` + blobColumns + `, uploaded_at FROM media.live_uploads u
+CROSS JOIN LATERAL (
+    SELECT ` + blobColumns + ` FROM media.blobs WHERE community_id = u.community_id AND sha256 = u.sha256 OFFSET 0) AS b
 WHERE community_id = @community AND pubkey = @pubkey AND uploaded_at >= @since AND uploaded_at < @end
     AND (uploaded_at, sha256) < (@cursor_time, @cursor)
 ORDER BY uploaded_at DESC, sha256 DESC LIMIT @limit`)

@@ -33,15 +33,18 @@ type purgeUserArgs struct {
 
 var sqlPurgeUser = stmt.Exec[purgeUserArgs](`
 DELETE FROM media.uploads WHERE ctid = ANY (ARRAY(
-    SELECT ctid FROM media.uploads WHERE community_id = @community AND pubkey = @pubkey AND signed_at <= @until
+    SELECT ctid FROM media.uploads WHERE community_id = @community AND pubkey = @pubkey AND uploaded_at > '-infinity'
+        AND signed_at <= @until
         LIMIT @limit))`)
 
 var sqlPurgeCommunity = stmt.Exec2[tenant.ID, int](`
-DELETE FROM media.uploads WHERE ctid = ANY (ARRAY(SELECT ctid FROM media.uploads WHERE community_id = $1 LIMIT $2))`)
+DELETE FROM media.uploads WHERE ctid = ANY (ARRAY(SELECT ctid FROM media.uploads WHERE community_id = $1
+    AND public.whole_community(community_id) LIMIT $2))`)
 
 var sqlPurgeRepository = stmt.Exec1[tenant.ID](`
 DELETE FROM media.repositories
-WHERE community_id = $1 AND name = (SELECT min(name) FROM media.repositories WHERE community_id = $1)`)
+WHERE community_id = $1 AND name = (SELECT min(name) FROM media.repositories WHERE community_id = $1
+    AND public.whole_community(community_id))`)
 
 var sqlDeleteCommunity = stmt.Exec2[tenant.ID, bool](`
 DELETE FROM media.communities WHERE id = $1 AND blobs = 0

@@ -182,7 +182,8 @@ func dropPacks(ctx context.Context, tx pgx.Tx, id RepositoryID, refs gitrepo.Ref
 }
 
 var sqlOrphans = stmt.Query1[int, RepositoryID](`
-SELECT community_id AS community, name FROM media.repositories WHERE ` + isExpired + ` LIMIT $1`)
+SELECT community_id AS community, name FROM media.repositories WHERE `+isExpired+` LIMIT $1`,
+	stmt.Scans("repositories"))
 
 type deleteOrphanArgs struct {
 	Community tenant.ID

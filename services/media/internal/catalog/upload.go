@@ -99,7 +99,7 @@ type commitUploadArgs struct {
 var sqlCommitUpload = stmt.Query[commitUploadArgs, time.Time](`
 INSERT INTO media.uploads AS u (community_id, pubkey, sha256, quota_bytes, signed_at, credential)
 VALUES (@community, @pubkey, @hash, @quota_bytes, @signed_at, nullif(@credential, ''))
-ON CONFLICT (community_id, sha256, pubkey) DO UPDATE
+ON CONFLICT (community_id, sha256, pubkey) WHERE sha256 IS NOT NULL DO UPDATE
 SET signed_at = greatest(u.signed_at, @signed_at), credential = excluded.credential
 RETURNING uploaded_at`)
 

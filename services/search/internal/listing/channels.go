@@ -62,6 +62,7 @@ FROM (
         UNION ALL
         SELECT * FROM ingest.channels ch
         WHERE @ids::text[] IS NULL AND NOT @joined AND ch.community_id = @community AND ch.type <> 'dm'
+            AND public.whole_community(ch.community_id)
     ) AS ch
     CROSS JOIN LATERAL (
         SELECT ingest.fold_case(ch.name) AS name, (SELECT ingest.fold_case(@search)) AS search OFFSET 0) AS folded

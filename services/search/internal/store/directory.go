@@ -60,10 +60,12 @@ SELECT c.id, c.name, c.description, c.icon, c.access = 'closed' AS closed, c.acc
     c.uuid::text, c.archived_at IS NOT NULL AS archived, pg_catalog.pg_is_in_recovery() AS standby
 FROM (
     SELECT h.community_id FROM unnest($1::text[]) WITH ORDINALITY AS w (host, rank)
-    JOIN ingest.community_hosts h ON h.host = w.host
+    CROSS JOIN LATERAL (
+        SELECT * FROM ingest.community_hosts h WHERE h.host = w.host OFFSET 0) AS h
     ORDER BY w.rank LIMIT 1
 ) AS h
-JOIN ingest.communities c ON c.id = h.community_id`)
+CROSS JOIN LATERAL (
+    SELECT * FROM ingest.communities c WHERE c.id = h.community_id OFFSET 0) AS c`)
 
 // CommunityByHost returns the community for the first registered host and reports whether it found
 // one. hosts must be normalized and in order of preference.

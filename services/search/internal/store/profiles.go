@@ -53,9 +53,9 @@ SELECT e.body AS raw, e.added_at IS NOT NULL AS member FROM (
 WHERE e.size <= @max_profile_bytes
     AND EXISTS (SELECT FROM ingest.communities c WHERE c.id = @community AND c.archived_at IS NULL
         AND (c.access <> 'closed' OR e.added_at IS NOT NULL) OFFSET 0)
-    AND NOT ` + access.Banned("@community", "e.pubkey") + `
-    AND NOT ` + access.Vanished("@community", "e.pubkey", "e.created_at") + `
-ORDER BY e.added_at, e.pubkey LIMIT @limit`)
+    AND NOT `+access.Banned("@community", "e.pubkey")+`
+    AND NOT `+access.Vanished("@community", "e.pubkey", "e.created_at")+`
+ORDER BY e.added_at, e.pubkey LIMIT @limit`, stmt.Uses("documents_words"))
 
 // Profile is a kind 0 event.
 type Profile struct {

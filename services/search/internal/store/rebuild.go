@@ -37,7 +37,8 @@ type rebuildPageRow struct {
 var sqlRebuildPage = stmt.Query3[tenant.ID, int64, int, rebuildPageRow](`
 SELECT array_agg(ord) AS ords, array_agg(seq) AS seqs FROM (
     (SELECT ord, seq FROM ingest.events
-    WHERE community_id = $1 AND ord <= $2 ORDER BY ord DESC FETCH FIRST ($3) ROWS WITH TIES)
+    WHERE community_id = $1 AND public.whole_community(community_id) AND ord <= $2
+    ORDER BY ord DESC FETCH FIRST ($3) ROWS WITH TIES)
     UNION
     (SELECT ord, seq FROM search.documents
     WHERE community_id = $1 AND ord <= $2 ORDER BY ord DESC FETCH FIRST ($3) ROWS WITH TIES)
@@ -58,7 +59,8 @@ var sqlRebuildProgress = stmt.Query1[tenant.ID, progressRow](`
 SELECT coalesce(max(scanned), 0) AS scanned, count(*) = 0 AS done FROM search.rebuilds WHERE community_id = $1`)
 
 var sqlCountEvents = stmt.Query2[tenant.ID, int, int64](`
-SELECT count(*) FROM (SELECT FROM ingest.events WHERE community_id = $1 LIMIT $2) AS counted`)
+SELECT count(*) FROM (SELECT FROM ingest.events WHERE community_id = $1 AND public.whole_community(community_id)
+    LIMIT $2) AS counted`)
 
 // RequestRebuild starts or restarts the rebuild of a community's full-text index.
 func (s *Store) RequestRebuild(ctx context.Context, community tenant.ID) error {

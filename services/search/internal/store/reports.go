@@ -78,10 +78,13 @@ SELECT coalesce(r.status, CASE
     coalesce(r.action, '') AS action, r.decided_by, r.decided_at,
     coalesce((SELECT c.h FROM (SELECT e.channel_id FROM ingest.events e
             WHERE e.community_id = @community AND e.id = q.target OFFSET 0) AS e
-        JOIN ingest.channels c ON c.community_id = @community AND c.id = e.channel_id
+        CROSS JOIN LATERAL (
+            SELECT * FROM ingest.channels c WHERE c.community_id = @community AND c.id = e.channel_id OFFSET 0) AS c
         WHERE ` + access.SeesChannel("@community", "c", "@actor") + `), '') AS channel
 FROM unnest(@ids::bytea[], @targets::bytea[], @reported::bigint[]) WITH ORDINALITY AS q (id, target, reported_at, n)
-LEFT JOIN ingest.report_decisions r ON r.community_id = @community AND r.report_id = q.id
+LEFT JOIN LATERAL (
+    SELECT * FROM ingest.report_decisions r WHERE r.community_id = @community AND r.report_id = q.id OFFSET 0) AS r
+        ON true
 ORDER BY q.n`)
 
 type reportsArgs struct {

@@ -51,7 +51,7 @@ const selectRuns = `
 SELECT id, encode(version, 'hex') AS version, trigger AS cause, status, state, created_at AS created,
     floor(extract(epoch FROM started_at))::bigint AS started_at,
     floor(extract(epoch FROM completed_at))::bigint AS completed_at, octet_length(state::text) AS size
-FROM workflow.runs WHERE definition = @definition AND `
+FROM workflow.runs WHERE `
 
 type skipRow struct {
 	api.Skip
@@ -143,7 +143,8 @@ type runsArgs struct {
 }
 
 var sqlRuns = stmt.Query[runsArgs, *runRow](
-	selectRuns + `(created_at, id) < (@before, @before_id) ORDER BY created_at DESC, id DESC LIMIT @limit`)
+	selectRuns + `definition = @definition AND (created_at, id) < (@before, @before_id) ORDER BY created_at DESC, id DESC
+    LIMIT @limit`)
 
 // Runs returns up to limit runs that precede the cursor. The zero cursor selects the newest runs.
 func (h *History) Runs(ctx context.Context, cursor api.RunCursor, limit int) (api.RunList, error) {
@@ -189,7 +190,7 @@ type runQueryArgs struct {
 	ID         uuid.UUID
 }
 
-var sqlRun = stmt.Query[runQueryArgs, *runRow](selectRuns + `id = @id`)
+var sqlRun = stmt.Query[runQueryArgs, *runRow](selectRuns + `id = @id AND definition IS NOT DISTINCT FROM @definition`)
 
 // Run returns one run, or a fault.NotFound error.
 func (h *History) Run(ctx context.Context, id uuid.UUID) (api.Run, error) {

@@ -24,18 +24,20 @@ var sqlIsLeader = stmt.Query1[string, bool](`SELECT EXISTS (SELECT FROM workflow
 
 // Conditions for sweep.Delete.
 const (
-	whereRunOfDeleted = `definition IN (SELECT key FROM workflow.definitions t WHERE ` + whereDeleted + `)`
-	whereDeleted      = `NOT EXISTS (SELECT FROM workflow.live_definitions l WHERE l.key = t.key)`
+	whereRunOfDeleted = `definition = ANY (ARRAY(SELECT key FROM workflow.definitions t WHERE ` + whereDeleted + `))`
+	whereDeleted      = `NOT EXISTS (SELECT FROM workflow.live_definitions l WHERE l.key = t.key OFFSET 0)`
 
 	whereUnusedVersion = `created_at < $1
-AND NOT EXISTS (SELECT FROM workflow.definitions d WHERE d.key = t.definition AND d.version = t.version)
-AND NOT EXISTS (SELECT FROM workflow.runs r WHERE r.definition = t.definition AND r.version = t.version)`
+AND NOT EXISTS (SELECT FROM workflow.definitions d WHERE d.key = t.definition AND d.version = t.version OFFSET 0)
+AND NOT EXISTS (SELECT FROM workflow.runs r WHERE r.definition = t.definition AND r.version = t.version OFFSET 0)`
 
 	// Matches all of community @community if @user is NULL, or else what user @user created before @before.
-	wherePurgedDefinition = `community_id = @community AND (@user::bytea IS NULL OR owner = @user
+	wherePurgedDefinition = `community_id = @community AND public.whole_community(community_id) AND (@user::bytea IS NULL
+    OR owner = @user
     AND created_at < @before)`
 
-	wherePurgedRun = `definition IN (SELECT key FROM workflow.definitions WHERE community_id = @community) AND (
+	wherePurgedRun = `definition = ANY (ARRAY(SELECT key FROM workflow.definitions WHERE community_id = @community
+    AND public.whole_community(community_id))) AND (
     definition IN (SELECT key FROM workflow.definitions WHERE ` + wherePurgedDefinition + `)
     OR author = @user AND triggered_at < @before
     OR EXISTS (SELECT FROM workflow.approvals a WHERE a.run_id = t.id AND a.decided_by = @user
@@ -44,11 +46,12 @@ AND NOT EXISTS (SELECT FROM workflow.runs r WHERE r.definition = t.definition AN
 
 var sqlPruneRuns = stmt.Query1[time.Time, bool](sweep.Delete("runs", `completed_at < $1`))
 
-var sqlPruneRunsOfDeleted = stmt.Query0[bool](sweep.Delete("runs", whereRunOfDeleted))
+var sqlPruneRunsOfDeleted = stmt.Query0[bool](sweep.Delete("runs", whereRunOfDeleted), stmt.Scans("definitions"))
 
-var sqlPruneDefinitions = stmt.Query0[bool](sweep.Delete("definitions", whereDeleted))
+var sqlPruneDefinitions = stmt.Query0[bool](sweep.Delete("definitions", whereDeleted), stmt.Scans("definitions"))
 
-var sqlPruneVersions = stmt.Query1[time.Time, bool](sweep.Delete("versions", whereUnusedVersion))
+var sqlPruneVersions = stmt.Query1[time.Time, bool](
+	sweep.Delete("versions", whereUnusedVersion), stmt.Scans("versions"))
 
 var sqlPurgeRuns = stmt.Query[sweep.Scope, bool](sweep.Delete("runs", wherePurgedRun))
 

@@ -72,7 +72,7 @@ var sqlDue = stmt.Query3[time.Time, int, int, uuid.UUID](`
 SELECT key FROM (
     SELECT key, community_id, next_fire_at, row_number() OVER (
         PARTITION BY community_id, workflow.person(community_id, owner) ORDER BY next_fire_at) AS turn
-    FROM workflow.live_definitions WHERE next_fire_at <= $1
+    FROM workflow.live_definitions WHERE public.by_deadline(next_fire_at) AND next_fire_at <= $1
 ) AS due WHERE turn <= $3
 ORDER BY row_number() OVER (PARTITION BY community_id ORDER BY turn, next_fire_at), next_fire_at LIMIT $2`)
 

@@ -12,16 +12,18 @@ import (
 // Conditions for sweep.Delete.
 const (
 	whereChannelDeleted = `NOT EXISTS (
-    SELECT FROM workflow.webhook_channels c WHERE c.community_id = t.community_id AND c.id = t.channel_id)`
+    SELECT FROM workflow.webhook_channels c WHERE c.community_id = t.community_id AND c.id = t.channel_id OFFSET 0)`
 
-	wherePurged = `community_id = @community AND (@user::bytea IS NULL OR creator = @user AND created_at < @before)`
+	wherePurged = `community_id = @community AND public.whole_community(community_id) AND (@user::bytea IS NULL
+    OR creator = @user AND created_at < @before)`
 )
 
 var sqlPruneWebhookDeliveries = stmt.Query1[time.Time, bool](sweep.Delete("webhook_deliveries", `expires_at < $1`))
 
-var sqlPruneWebhookThreads = stmt.Query1[time.Time, bool](sweep.Delete("webhook_threads", `expires_at < $1`))
+var sqlPruneWebhookThreads = stmt.Query1[time.Time, bool](
+	sweep.Delete("webhook_threads", `public.by_deadline(expires_at) AND expires_at < $1`))
 
-var sqlPruneWebhooks = stmt.Query0[bool](sweep.Delete("webhooks", whereChannelDeleted))
+var sqlPruneWebhooks = stmt.Query0[bool](sweep.Delete("webhooks", whereChannelDeleted), stmt.Scans("webhooks"))
 
 var sqlPurgeWebhooks = stmt.Query[sweep.Scope, bool](sweep.Delete("webhooks", wherePurged))
 

@@ -119,8 +119,8 @@ INSERT INTO workflow.devices AS d (community_id, pubkey, id, name, endpoint, p25
 SELECT @community, @pubkey, @hash, @name, @endpoint, @p256dh, @auth, nullif(@session, '')
 WHERE (SELECT count(*) FROM workflow.devices d
     WHERE community_id = @community AND pubkey = @pubkey AND id <> @hash AND ` + isSignedIn + `) < @max_devices
-ON CONFLICT (community_id, id) DO UPDATE SET pubkey = @pubkey, name = @name, p256dh = @p256dh, auth = @auth,
-    session = excluded.session
+ON CONFLICT (community_id, id) WHERE id IS NOT NULL DO UPDATE SET pubkey = @pubkey, name = @name, p256dh = @p256dh,
+    auth = @auth, session = excluded.session
 WHERE d.pubkey = @pubkey OR d.auth = @auth`)
 
 var sqlReportActivity = stmt.Exec3[tenant.ID, nostr.PubKey, time.Duration](`

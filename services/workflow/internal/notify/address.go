@@ -130,12 +130,13 @@ type codeToSendRow struct {
 var sqlCodeToSend = stmt.Query2[tenant.ID, uuid.UUID, codeToSendRow](`
 SELECT c.address, c.code, s.base_url
 FROM (SELECT * FROM workflow.email_codes WHERE community_id = $1 AND id = $2 AND ` + isUsable + `) AS c
-JOIN workflow.subscribers s ON s.community_id = $1 AND s.pubkey = c.pubkey`)
+CROSS JOIN LATERAL (
+    SELECT * FROM workflow.subscribers s WHERE s.community_id = $1 AND s.pubkey = c.pubkey OFFSET 0) AS s`)
 
 var sqlUnsubscribe = stmt.Query2[tenant.ID, string, bool](`
 WITH a AS (
     UPDATE workflow.email_addresses SET subscribed = false WHERE community_id = $1 AND token = $2 RETURNING pubkey),
-items AS (DELETE FROM workflow.digest_items WHERE community_id = $1 AND pubkey IN (SELECT pubkey FROM a))
+items AS (DELETE FROM workflow.digest_items WHERE community_id = $1 AND pubkey = ANY (ARRAY(SELECT pubkey FROM a)))
 SELECT EXISTS (SELECT FROM a)`)
 
 var (

@@ -15,7 +15,8 @@ import (
 const (
 	// A renewal can still restore an overdue lease, and nobody would notice that push had stopped.
 	whereNotAdmitted = `workflow.community_role(community_id, pubkey) IS NULL
-AND NOT EXISTS (SELECT FROM workflow.overdue_leases l WHERE l.community_id = t.community_id AND l.pubkey = t.pubkey)`
+AND NOT EXISTS (SELECT FROM workflow.overdue_leases l WHERE l.community_id = t.community_id
+    AND l.pubkey = t.pubkey OFFSET 0)`
 
 	wherePurgedSubscriber = `community_id = @community AND (@user::bytea IS NULL OR pubkey = @user
     AND created_at < @before)`
@@ -24,11 +25,13 @@ AND NOT EXISTS (SELECT FROM workflow.overdue_leases l WHERE l.community_id = t.c
 	wherePurgedCommunity = `community_id = $1 AND $2::bytea IS NULL`
 )
 
-var sqlPruneDevices = stmt.Query0[bool](sweep.Delete("devices", whereNotAdmitted))
+var sqlPruneDevices = stmt.Query0[bool](sweep.Delete("devices", whereNotAdmitted), stmt.Scans("devices"))
 
-var sqlPruneEmailCodes = stmt.Query1[time.Time, bool](sweep.Delete("email_codes", `created_at < $1`))
+var sqlPruneEmailCodes = stmt.Query1[time.Time, bool](
+	sweep.Delete("email_codes", `created_at < $1`), stmt.Scans("email_codes"))
 
-var sqlPruneDigestItems = stmt.Query1[time.Time, bool](sweep.Delete("digest_items", `created_at < $1`))
+var sqlPruneDigestItems = stmt.Query1[time.Time, bool](
+	sweep.Delete("digest_items", `created_at < $1`), stmt.Scans("digest_items"))
 
 var sqlPurgeSubscribers = stmt.Query[sweep.Scope, bool](sweep.Delete("subscribers", wherePurgedSubscriber))
 

@@ -24,7 +24,8 @@ var sqlAgentKey = stmt.Query2[tenant.ID, nostr.PubKey, agentKey](
 	selectAgentKeys + ` WHERE a.community_id = $1 AND a.pubkey = $2`)
 
 var sqlStaleAgents = stmt.Query2[[][]byte, int, agentKey](
-	selectAgentKeys + ` WHERE substr(a.sealed_key, 1, 4) = ANY ($1::bytea[]) LIMIT $2`)
+	selectAgentKeys+` WHERE substr(a.sealed_key, 1, 4) = ANY ($1::bytea[]) LIMIT $2`,
+	stmt.Scans("communities", "hosted_agents"))
 
 var sqlResealAgent = stmt.Exec3[tenant.ID, []byte, []byte](`
 UPDATE ingest.hosted_agents SET sealed_key = $3 WHERE community_id = $1 AND pubkey = $2`)

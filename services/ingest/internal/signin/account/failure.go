@@ -44,7 +44,8 @@ SELECT p.failures,
         AND l.until > now()) AS leased,
     (SELECT coalesce(avg((others.failures = 0)::integer) >= 0.5, false) FROM (
         SELECT o.failures FROM ingest.people o
-        WHERE o.community_id = @community AND o.id <> @id AND o.renew_at > o.signed_in_at + @renewal_interval::interval
+        WHERE o.community_id = @community AND public.whole_community(o.community_id) AND o.id <> @id
+            AND o.renew_at > o.signed_in_at + @renewal_interval::interval
             AND EXISTS (SELECT FROM ingest.leases l
                 WHERE l.community_id = @community AND l.pubkey = o.pubkey AND l.until > now() OFFSET 0)
         ORDER BY o.id LIMIT @limit) AS others) AS others_renew

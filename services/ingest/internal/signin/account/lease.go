@@ -34,7 +34,7 @@ var sqlEndSession = stmt.Exec2[tenant.ID, string](`
 UPDATE ingest.people SET ` + endSession + ` WHERE community_id = $1 AND id = $2`)
 
 var sqlEndLease = stmt.Exec2[tenant.ID, nostr.PubKey](`
-UPDATE ingest.leases SET until = '-infinity' WHERE community_id = $1 AND pubkey = $2 AND until > '-infinity'`)
+UPDATE ingest.leases SET until = '-infinity' WHERE community_id = $1 AND pubkey = $2 AND until <> '-infinity'`)
 
 // sqlCreateLease creates a lease that has ended, or ends the key's lease.
 var sqlCreateLease = stmt.Exec2[tenant.ID, nostr.PubKey](`
@@ -81,12 +81,14 @@ WHERE community_id = $1 AND pubkey = $2 AND until > now() + $3::interval`)
 // sqlLacksRefreshToken returns whether key $2 has no refresh token although another key has one.
 var sqlLacksRefreshToken = stmt.Query2[tenant.ID, nostr.PubKey, bool](`
 SELECT p.refresh_token IS NULL
-    AND EXISTS (SELECT FROM ingest.people other WHERE other.community_id = $1 AND other.refresh_token IS NOT NULL)
+    AND EXISTS (SELECT FROM ingest.people other WHERE other.community_id = $1
+        AND public.whole_community(other.community_id) AND other.refresh_token IS NOT NULL)
 FROM ingest.people p WHERE p.community_id = $1 AND p.pubkey = $2`)
 
 var sqlExpiredLeases = stmt.Query1[int, tenant.ID](`
-SELECT community_id FROM ingest.leases WHERE until > '-infinity' AND until <= now()
-GROUP BY community_id ORDER BY min(until) LIMIT $1`)
+SELECT community_id FROM (
+    SELECT * FROM ingest.leases WHERE until > '-infinity' AND until <= now() OFFSET 0
+) AS due GROUP BY community_id ORDER BY min(until) LIMIT $1`)
 
 var sqlExpireLeases = stmt.Query2[tenant.ID, int, []byte](`
 UPDATE ingest.leases SET until = '-infinity' WHERE community_id = $1 AND pubkey = ANY (ARRAY(
@@ -104,6 +106,7 @@ WITH p AS (
     UPDATE ingest.people SET renew_at = now() + $3::interval
     WHERE community_id = $1 AND id = ANY (ARRAY(
         SELECT due.id FROM ingest.people due WHERE due.renew_at <= now() AND due.community_id = $1
+            AND public.whole_community(due.community_id)
         ORDER BY due.renew_at LIMIT $2 FOR UPDATE SKIP LOCKED))
     RETURNING *
 )

@@ -66,13 +66,14 @@ VALUES (@community, @issuer, @client_id, @sealed_secret, @scopes, @groups_claim,
     @member_groups, @guest_groups, @required, NOT @forbid_escrow, @exempt_key, @prompt_consent, @domains,
     @groups_author)`)
 
-var sqlEndSessions = stmt.Exec1[tenant.ID](`UPDATE ingest.people SET ` + endSession + ` WHERE community_id = $1`)
+var sqlEndSessions = stmt.Exec1[tenant.ID](`
+UPDATE ingest.people SET ` + endSession + ` WHERE community_id = $1 AND public.whole_community(community_id)`)
 
 // sqlForgetExternalIDs identifiers from one provider mean nothing to another. $3 includes the people who
 // never signed in.
 var sqlForgetExternalIDs = stmt.Exec3[tenant.ID, string, bool](`
 UPDATE ingest.people SET external_id = NULL, user_name = NULL, scim_attributes = '{}'
-WHERE community_id = $1 AND coalesce(issuer <> $2, $3)`)
+WHERE community_id = $1 AND public.whole_community(community_id) AND coalesce(issuer <> $2, $3)`)
 
 var sqlDeleteLeases = stmt.Exec1[tenant.ID](`DELETE FROM ingest.leases WHERE community_id = $1`)
 
@@ -80,8 +81,9 @@ var sqlDeleteLeases = stmt.Exec1[tenant.ID](`DELETE FROM ingest.leases WHERE com
 var sqlBanLapsed = stmt.Exec2[tenant.ID, nostr.PubKey](`
 INSERT INTO ingest.banned_pubkeys (community_id, pubkey, reason, decided_by)
 SELECT $1, p.pubkey, 'Company sign-in had ended when the provider was removed.', $2
-FROM ingest.people p JOIN ingest.leases l ON l.community_id = $1 AND l.pubkey = p.pubkey
-WHERE p.community_id = $1 AND l.until <= now()
+FROM ingest.people p CROSS JOIN LATERAL (
+    SELECT * FROM ingest.leases l WHERE l.community_id = $1 AND l.pubkey = p.pubkey OFFSET 0) AS l
+WHERE p.community_id = $1 AND public.whole_community(p.community_id) AND l.until <= now()
 ON CONFLICT (community_id, pubkey) DO UPDATE SET expires_at = NULL`)
 
 // sqlSyncLeases leaves leases for exactly the keys that need one. Those of people always do. If sign-in
@@ -89,7 +91,8 @@ ON CONFLICT (community_id, pubkey) DO UPDATE SET expires_at = NULL`)
 // key.
 var sqlSyncLeases = stmt.Exec3[tenant.ID, bool, nostr.PubKey](`
 WITH needed AS (
-    SELECT p.pubkey FROM ingest.people p WHERE p.community_id = $1 AND p.pubkey IS NOT NULL
+    SELECT p.pubkey FROM ingest.people p WHERE p.community_id = $1 AND public.whole_community(p.community_id)
+        AND p.pubkey IS NOT NULL
     UNION
     SELECT coalesce(` + access.OwnerOf("$1", "m.pubkey") + `, m.pubkey)
     FROM ingest.community_members m WHERE m.community_id = $1 AND $2

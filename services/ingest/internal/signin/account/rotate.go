@@ -19,12 +19,13 @@ const (
 // These statements read whole tables. They run only during a rotation and for "apiary doctor".
 
 var sqlStalePeople = stmt.Query2[[][]byte, int, *personRow](`
-SELECT ` + personColumns + ` FROM ingest.people p
-WHERE substr(p.escrowed_key, 1, 4) = ANY ($1::bytea[]) OR substr(p.refresh_token, 1, 4) = ANY ($1::bytea[]) LIMIT $2`)
+SELECT `+personColumns+` FROM ingest.people p
+WHERE substr(p.escrowed_key, 1, 4) = ANY ($1::bytea[]) OR substr(p.refresh_token, 1, 4) = ANY ($1::bytea[]) LIMIT $2`,
+	stmt.Scans("people"))
 
 var sqlStaleProviders = stmt.Query2[[][]byte, int, *providerRow](`
-SELECT ` + providerColumns + ` FROM ingest.identity_providers p
-WHERE substr(p.client_secret, 1, 4) = ANY ($1::bytea[]) LIMIT $2`)
+SELECT `+providerColumns+` FROM ingest.identity_providers p
+WHERE substr(p.client_secret, 1, 4) = ANY ($1::bytea[]) LIMIT $2`, stmt.Scans("identity_providers"))
 
 type secretsInUseRow struct {
 	Previous bool
@@ -41,7 +42,7 @@ FROM (
     UNION SELECT substr(escrowed_key, 1, 4) FROM ingest.people WHERE escrowed_key IS NOT NULL
     UNION SELECT substr(refresh_token, 1, 4) FROM ingest.people WHERE refresh_token IS NOT NULL
     UNION SELECT substr(sealed_key, 1, 4) FROM ingest.hosted_agents
-) AS used (id)`)
+) AS used (id)`, stmt.Scans("hosted_agents", "identity_providers", "people"))
 
 // A value that has changed since it was read is left alone.
 

@@ -38,7 +38,8 @@ const userDocument = `p.scim_attributes || jsonb_strip_nulls(jsonb_build_object(
 const selectUsers = `SELECT p.scim_id::text AS id, ` + userDocument + ` AS doc FROM ingest.people p
 WHERE p.community_id = $1 AND p.user_name IS NOT NULL`
 
-var sqlUsers = stmt.Query3[tenant.ID, int, int, resource](selectUsers + ` ORDER BY p.scim_id OFFSET $2 LIMIT $3`)
+var sqlUsers = stmt.Query3[tenant.ID, int, int, resource](
+	selectUsers + ` AND public.whole_community(p.community_id) ORDER BY p.scim_id OFFSET $2 LIMIT $3`)
 
 var sqlUserByID = stmt.Query2[tenant.ID, string, resource](selectUsers + ` AND p.scim_id = $2`)
 
@@ -60,14 +61,17 @@ type usersByEmailArgs struct {
 
 var sqlUsersByEmail = stmt.Query[usersByEmailArgs, resource](`
 SELECT p.scim_id::text AS id, ` + userDocument + ` AS doc FROM ingest.people p
-WHERE p.community_id = @community AND p.user_name IS NOT NULL` + withEmail("@element") + `
+WHERE p.community_id = @community AND public.whole_community(p.community_id)
+    AND p.user_name IS NOT NULL` + withEmail("@element") + `
 ORDER BY p.scim_id OFFSET @offset LIMIT @limit`)
 
 var sqlCountUsersByEmail = stmt.Query2[tenant.ID, string, int](`
-SELECT count(*) FROM ingest.people p WHERE p.community_id = $1 AND p.user_name IS NOT NULL` + withEmail("$2"))
+SELECT count(*) FROM ingest.people p WHERE p.community_id = $1 AND public.whole_community(p.community_id)
+    AND p.user_name IS NOT NULL` + withEmail("$2"))
 
 var sqlCountUsers = stmt.Query1[tenant.ID, int](`
-SELECT count(*) FROM ingest.people WHERE community_id = $1 AND user_name IS NOT NULL`)
+SELECT count(*) FROM ingest.people WHERE community_id = $1 AND public.whole_community(community_id)
+    AND user_name IS NOT NULL`)
 
 var sqlPersonOfUser = stmt.Query2[tenant.ID, string, string](`
 SELECT id::text FROM ingest.people WHERE community_id = $1 AND scim_id = $2 AND user_name IS NOT NULL`)
@@ -92,13 +96,14 @@ SELECT coalesce(holder.id::text, '') AS holder, coalesce(holder.user_name IS NOT
     false) AS id_taken,
     EXISTS (SELECT FROM ingest.people
         WHERE ingest.fold_case(user_name) = (SELECT ingest.fold_case(@name)) AND community_id = @community
-        AND scim_id <> @id) AS name_taken
+        AND scim_id IS DISTINCT FROM @id) AS name_taken
 FROM (SELECT) AS one LEFT JOIN ingest.people holder ON holder.external_id = @external_id
     AND holder.community_id = @community`)
 
 var sqlInsertPerson = stmt.Query2[tenant.ID, int, string](`
 INSERT INTO ingest.people (community_id)
-SELECT $1 WHERE (SELECT count(*) FROM ingest.people WHERE community_id = $1) < $2
+SELECT $1 WHERE (SELECT count(*) FROM ingest.people WHERE community_id = $1
+    AND public.whole_community(community_id)) < $2
 RETURNING id::text`)
 
 // sqlMergePerson gives person $3 the groups of person $2, and deletes the latter.
