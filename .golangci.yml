@@ -115,6 +115,8 @@ linters:
           msg: "create a dedicated mux, or a client with timeouts"
         - pattern: ^prometheus\.(MustRegister|DefaultRegisterer)$
           msg: "use the injected OpenTelemetry Meter"
+        - pattern: ^(pgx\.(Conn|Tx|Batch)|pgxpool\.(Pool|Conn)|stmt\.DB|postgres\.Querier)\.(Exec|Query|QueryRow|Queue)$
+          msg: "declare the statement with pkg/postgres/stmt"
         - pattern: ^assert\.
           msg: "use require"
     depguard:
@@ -174,6 +176,10 @@ linters:
       - path: tools/
         linters: [forbidigo]
         text: fmt\.Print
+      # Tests, tools, commands and connection setup do not run under the services' planner settings.
+      - path: (_test\.go|tools/|testkit/|test/|fixture/|pkg/postgres/|pkg/boot/|services/apiary/)
+        linters: [forbidigo]
+        text: declare the statement
       # Examples are complete programs for users to copy.
       - path: (example_test\.go|tools/examples/echobot/)
         linters: [forbidigo]

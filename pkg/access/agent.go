@@ -3,8 +3,6 @@ package access
 // OwnerOf returns the owner of an agent, or NULL for any other key. Ownership lets the owner edit
 // and delete what the agent publishes, so it requires an attestation that the agent has signed. A
 // provisional one only admits the key (ADR 72).
-//
-// Index: agents_pkey.
 func OwnerOf(community, key string) string {
 	return `(SELECT acl_agents.owner ` + keyIn("agents", community, key) + ` AND NOT acl_agents.provisional)`
 }

@@ -4,16 +4,12 @@ package access
 // community's ID, a file's SHA-256 and a key, which is NULL for an anonymous reader.
 
 // UploadedFile is true if the key has uploaded the file, which proves that it had the bytes.
-//
-// Index: uploads_pkey.
 func UploadedFile(community, hash, key string) string {
 	return `EXISTS (SELECT FROM media.live_uploads acl_upload WHERE acl_upload.community_id = ` + community +
 		` AND acl_upload.sha256 = ` + hash + ` AND acl_upload.pubkey = ` + key + ` OFFSET 0)`
 }
 
 // ChannelFile is true if the file has ever been attached in a channel.
-//
-// Index: channel_files_pkey.
 func ChannelFile(community, hash string) string {
 	return `EXISTS (SELECT FROM ingest.channel_files acl_file WHERE acl_file.community_id = ` + community +
 		` AND acl_file.sha256 = ` + hash + ` OFFSET 0)`
@@ -24,8 +20,6 @@ func ChannelFile(community, hash string) string {
 // event that shares it. Any other file is served to everyone who knows its hash (ADR 74).
 //
 // Only kinds with a public audience share files, so there is no audience to check.
-//
-// Index: attachments_pkey, channels_pkey.
 func ReadsFile(community, hash, key string) string {
 	inVisibleChannel := `EXISTS (SELECT FROM ingest.channels acl_channel
         WHERE acl_channel.community_id = ` + community + ` AND acl_channel.id = acl_event.channel_id
@@ -42,8 +36,6 @@ func ReadsFile(community, hash, key string) string {
 
 // ReadsFileIn is like [ReadsFile] for the key's credential with the given ID, which is limited to the channel
 // IDs in a text array. It reads what it has uploaded itself, and what is shared in those channels.
-//
-// Index: uploads_pkey, attachments_pkey, channels_pkey.
 func ReadsFileIn(community, hash, key, credential, channels string) string {
 	return `(EXISTS (SELECT FROM media.live_uploads acl_upload WHERE acl_upload.community_id = ` + community + `
         AND acl_upload.sha256 = ` + hash + ` AND acl_upload.credential = ` + credential + ` OFFSET 0)

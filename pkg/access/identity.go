@@ -2,16 +2,12 @@ package access
 
 // Retired is true if the key was replaced, or stands for an imported author. Such a key is also
 // [Banned].
-//
-// Index: archived_identities_pkey.
 func Retired(community, key string) string {
 	return `EXISTS (SELECT ` + keyIn("archived_identities", community, key) + `
         AND (acl_archived_identities.imported OR acl_archived_identities.replaced_by IS NOT NULL) OFFSET 0)`
 }
 
 // CurrentKey returns the key that has replaced the given one, or else the given one.
-//
-// Index: archived_identities_pkey.
 func CurrentKey(community, key string) string {
 	return `coalesce((SELECT acl_archived_identities.replaced_by ` + keyIn("archived_identities", community, key) +
 		`), ` + key + `)`

@@ -44,9 +44,6 @@ var (
 	//   - is_moderator: one of keys is an owner or admin.
 	//   - is_guest: keys is not empty, and all of them are guests.
 	//   - has_vanished: the community has at least one vanish request.
-	//
-	// Index: communities_pkey, community_members_pkey, agents_pkey, banned_pubkeys_pkey,
-	// vanished_pkey.
 	ReaderCTE = `WITH reader AS MATERIALIZED (
     SELECT k.keys,
         cardinality(k.keys) > 0 OR (c.access = 'open' AND coalesce(cardinality(@keys::bytea[]), 0) = 0)
@@ -66,26 +63,20 @@ var (
 
 	// ReadableChannel is true if the reader can read ch, a row of ingest.channels. It probes each
 	// key separately. With "= ANY", Postgres 15 scans all of the channel's members.
-	//
-	// Index: channel_members_pubkey.
 	ReadableChannel = `(ch.visibility = 'open' AND NOT ` + readerGuest + ` OR EXISTS (
         SELECT FROM unnest(` + readerKeys + `) AS own (key) WHERE ` + InChannel("@community", "ch.id", "own.key") + `))`
 
 	// ReadableEvent is true if event e has no channel or is in a readable one. It needs only
 	// e.channel_id.
-	//
-	// Index: channels_pkey.
 	ReadableEvent = `(e.channel_id IS NULL OR EXISTS (
         SELECT FROM ingest.channels ch
         WHERE ch.community_id = @community AND ch.id = e.channel_id AND ` + ReadableChannel + ` OFFSET 0))`
 
-	// ReadableInChannels is true if event e is in a readable channel whose ID is in @channels. The
-	// concatenation keeps Postgres 17 from probing channels_h_key once for each of those IDs.
-	//
-	// Index: channels_pkey.
+	// ReadableInChannels is true if event e is in a readable channel whose ID is in @channels. A
+	// comparison with ch.h would let Postgres probe channels_h_key once for each of those IDs.
 	ReadableInChannels = `EXISTS (
         SELECT FROM ingest.channels ch
-        WHERE ch.community_id = @community AND ch.id = e.channel_id AND ch.h || '' = ANY (@channels::text[])
+        WHERE ch.community_id = @community AND ch.id = e.channel_id AND array_position(@channels::text[], ch.h) > 0
             AND ` + ReadableChannel + ` OFFSET 0)`
 
 	// InGuestScope is true unless the reader is a guest and e is an event outside any channel that
@@ -103,8 +94,6 @@ var (
 	// InAudience is true if the reader is in event e's audience. Its Go form is kind.AudienceOf, and
 	// e.audience holds kind.NamedReaders. A gift wrap is also hidden from a recipient who later asked
 	// to vanish.
-	//
-	// Index: vanished_pkey.
 	InAudience = `(e.kind <> ALL (` + kindsWith(append([]kind.Readers{kind.Shared}, privateReaders...)...) + `)
         OR (e.kind <> ALL (` + kindsWith(kind.Owner) + `) AND e.pubkey = ANY (` + readerKeys + `))
         OR (e.kind = ANY (` + kindsWith(kind.Moderators) + `) AND (SELECT is_moderator FROM reader))

@@ -13,8 +13,6 @@ func keyIn(relation, community, key string) string {
 }
 
 // RoleOf returns the key's own [Role], which is empty for a non-member.
-//
-// Index: community_members_pkey.
 func RoleOf(community, key string) string {
 	return `coalesce((SELECT acl_community_members.role ` + keyIn("community_members", community, key) + `), '')`
 }
@@ -26,15 +24,11 @@ func Guest(community, key string) string {
 
 // Member is true if the key is a member, or is an agent that is admitted through its owner. It
 // ignores bans.
-//
-// Index: community_members_pkey, agents_pkey, communities_pkey.
 func Member(community, key string) string {
 	return `EXISTS (SELECT ` + keyIn("effective_members", community, key) + ` OFFSET 0)`
 }
 
 // Banned is true if the key or its owner is banned, or has a lease that has ended.
-//
-// Index: banned_pubkeys_pkey, leases_pkey, agents_pkey.
 func Banned(community, key string) string {
 	return `EXISTS (SELECT ` + keyIn("effective_bans", community, key) + ` OFFSET 0)`
 }
@@ -47,8 +41,6 @@ func Lapsed(community, key string) string {
 
 // LeasedUntil returns when the lease of the key or of its owner ends, whichever is first, as a
 // timestamptz. It is NULL if neither has a lease. Cached decisions expire then.
-//
-// Index: leases_pkey, agents_pkey.
 func LeasedUntil(community, key string) string {
 	until := func(key string) string { return `(SELECT acl_leases.until ` + keyIn("leases", community, key) + `)` }
 	owner := `(SELECT acl_agents.owner ` + keyIn("agents", community, key) + `)`
@@ -57,8 +49,6 @@ func LeasedUntil(community, key string) string {
 
 // TimedOutUntil returns when the timeouts of the key and its owner end, as a timestamptz. It is
 // NULL if neither is timed out.
-//
-// Index: timeouts_pkey, agents_pkey.
 func TimedOutUntil(community, key string) string {
 	return `(SELECT max(acl_effective_timeouts.expires_at) ` + keyIn("effective_timeouts", community, key) + `)`
 }
@@ -70,8 +60,6 @@ func Admits(c, key string) string {
 }
 
 // Admitted is true if the key has access to the community. Its Go form is [User.Admitted].
-//
-// Index: communities_pkey, and those of [Banned] and [Member].
 func Admitted(community, key string) string {
 	return `EXISTS (SELECT FROM ingest.communities acl_community WHERE acl_community.id = ` + community +
 		` AND acl_community.archived_at IS NULL AND ` + Admits("acl_community", key) + ` OFFSET 0)`
@@ -91,16 +79,12 @@ func inChannel(community, channel, key string) string {
 }
 
 // InChannel is true if the key is a member of the channel with the given surrogate key.
-//
-// Index: channel_members_pkey.
 func InChannel(community, channel, key string) string {
 	return `EXISTS (SELECT ` + inChannel(community, channel, key) + ` OFFSET 0)`
 }
 
 // ChannelRole returns the key's role in the channel with the given surrogate key, or an empty
 // string for a non-member. It does not check that the key is [Admitted].
-//
-// Index: channel_members_pkey.
 func ChannelRole(community, channel, key string) string {
 	return `coalesce((SELECT acl_channel_members.role ` + inChannel(community, channel, key) + `), '')`
 }
@@ -115,8 +99,6 @@ func SeesChannel(community, ch, key string) string {
 // SharesChannel is true if both keys are members of one channel. It reads all memberships of both.
 // Probing for the second key in each channel of the first would be cheaper, but the planner chooses
 // the wrong index for that while the table is small.
-//
-// Index: channel_members_pubkey.
 func SharesChannel(community, key, other string) string {
 	channelsOf := func(key string) string {
 		return `ARRAY(SELECT acl_channel_members.channel_id ` + keyIn("channel_members", community, key) + `)`
@@ -125,15 +107,11 @@ func SharesChannel(community, key, other string) string {
 }
 
 // VanishedUntil returns the time of the key's latest NIP-62 vanish request in Unix seconds, or NULL.
-//
-// Index: vanished_pkey.
 func VanishedUntil(community, key string) string {
 	return `(SELECT acl_vanished.until ` + keyIn("vanished", community, key) + `)`
 }
 
 // Vanished is true if a NIP-62 vanish request of the key covers createdAt, in Unix seconds.
-//
-// Index: vanished_pkey.
 func Vanished(community, key, createdAt string) string {
 	return `EXISTS (SELECT ` + keyIn("vanished", community, key) + ` AND acl_vanished.until >= ` + createdAt + ` OFFSET 0)`
 }

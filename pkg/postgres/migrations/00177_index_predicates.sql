@@ -134,7 +134,6 @@ CALL pg_temp.redefine('ingest.people_external_id', '(external_id, community_id) 
 CALL pg_temp.redefine('ingest.people_pubkey', '(pubkey, community_id) WHERE pubkey IS NOT NULL');
 CALL pg_temp.redefine('ingest.people_subject', '(subject, issuer, community_id) WHERE subject IS NOT NULL');
 CALL pg_temp.redefine('ingest.people_sid', '(sid, community_id) WHERE sid IS NOT NULL');
-CALL pg_temp.redefine('ingest.people_user_name', '(lower(user_name), community_id) WHERE lower(user_name) IS NOT NULL');
 CALL pg_temp.redefine('ingest.people_scim_id',
     '(community_id, scim_id) WHERE user_name IS NOT NULL AND (scim_id IS NOT NULL OR public.whole_community(community_id))');
 

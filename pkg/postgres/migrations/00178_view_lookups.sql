@@ -25,9 +25,9 @@ SELECT r.community_id, r.name, m.pubkey, ch.h, ch.archived_at IS NOT NULL AS arc
         WHERE a.community_id = r.community_id AND a.pubkey = r.owner AND NOT a.provisional) THEN 'owner'
     ELSE m.role END AS role
 FROM media.repositories r CROSS JOIN LATERAL (
-    SELECT ch.h, ch.archived_at FROM ingest.channels ch
+    SELECT ch.id, ch.h, ch.archived_at FROM ingest.channels ch
     WHERE ch.community_id = r.community_id AND ch.id = r.channel_id OFFSET 0) AS ch
-JOIN ingest.channel_members m ON m.community_id = r.community_id AND m.channel_id = r.channel_id
+JOIN ingest.channel_members m ON m.community_id = r.community_id AND m.channel_id = ch.id
 WHERE r.orphaned_at IS NULL;
 
 -- It reads a GIN index, and the services' planner settings disable bitmap scans.

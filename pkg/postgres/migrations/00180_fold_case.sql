@@ -53,4 +53,5 @@ $$;
 -- +goose StatementEnd
 
 DROP INDEX ingest.people_user_name;
-CREATE UNIQUE INDEX people_user_name ON ingest.people (ingest.fold_case(user_name), community_id);
+CREATE UNIQUE INDEX people_user_name ON ingest.people (ingest.fold_case(user_name), community_id)
+WHERE ingest.fold_case(user_name) IS NOT NULL;

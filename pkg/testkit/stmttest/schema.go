@@ -47,10 +47,10 @@ func (ix *index) lookup() *stmt.Declaration {
 	return &stmt.Declaration{Source: "lookup by " + ix.Schema + "." + ix.Name, SQL: sql}
 }
 
-// values holds, for each type, an expression that differs for each number n. The text is also valid JSON.
+// values holds, for each type, an expression that differs for each number n. The text is also valid as JSON and as hex.
 var values = map[string]string{
 	"bigint": "n", "integer": "n", "smallint": "n % 30000", "double precision": "n", "real": "n", "numeric": "n",
-	"text": "rpad(n || '.', 32, '0')", "name": "n", "uuid": "md5(n::text)", "bytea": "sha256(int8send(n))",
+	"text": "1e31 + n", "name": "n", "uuid": "md5(n::text)", "bytea": "sha256(int8send(n))",
 	"xid8":    "n::text",
 	"boolean": "n % 20 = 2", "json": "'{}'", "jsonb": "'{}'", "interval": "make_interval(secs => n)",
 	"inet": "'10.0.0.0'::inet + n", "cidr": "'10.0.0.0'::inet + n", "tsquery": "n::text",

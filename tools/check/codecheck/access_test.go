@@ -75,6 +75,10 @@ func TestSanctionTables_AreNamedOnlyWhereAllowed(t *testing.T) {
 				return err
 			case entry.IsDir() && skipped.MatchString(name):
 				return fs.SkipDir
+			case strings.HasSuffix(name, ".sql") && dir == "services" && !strings.Contains(name, "/testdata/"):
+				source, err := fs.ReadFile(root, name)
+				require.NotRegexp(t, sanctionTable, string(source), name)
+				return err
 			case !strings.HasSuffix(name, ".go"), strings.HasSuffix(name, "_test.go"):
 				return nil
 			}

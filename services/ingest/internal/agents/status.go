@@ -40,7 +40,7 @@ SELECT ch.id FROM ingest.channels ch WHERE ch.community_id = $1 AND ch.h = $2
 	// sqlSaveProgress skips an unchanged snapshot, which a harness repeats every second.
 	sqlSaveProgress = stmt.Exec3[tenant.ID, string, string](`
 UPDATE ingest.turns SET progress = $3::text::json
-WHERE community_id = $1 AND id = $2 AND state = 'open' AND progress::text <> $3`)
+WHERE community_id = $1 AND id = $2 AND state IS NOT DISTINCT FROM 'open' AND progress::text <> $3`)
 
 	// sqlStillSeen keeps an agent online whose harness is too busy to ask for another turn.
 	sqlStillSeen = stmt.Exec2[tenant.ID, nostr.PubKey](`

@@ -43,11 +43,12 @@ type blobRow struct {
 // reader is NULL for an anonymous reader.
 var sqlBlobs = stmt.Query[blobsArgs, blobRow](`
 SELECT q.n, b.type, b.size, b.duration, b.blurhash <> '' AS has_thumbnail,
-    ` + access.UploadedFile("q.community_id", "q.sha256", "q.reader") + ` AS uploaded,
-    q.attached AND ` + access.ReadsFile("q.community_id", "q.sha256", "q.reader") + ` AS readable
+    `+access.UploadedFile("q.community_id", "q.sha256", "q.reader")+` AS uploaded,
+    q.attached AND `+access.ReadsFile("q.community_id", "q.sha256", "q.reader")+` AS readable
 FROM unnest(@communities::bigint[], @hashes::bytea[], @readers::bytea[], @attached::boolean[])
     WITH ORDINALITY AS q (community_id, sha256, reader, attached, n),
-LATERAL (SELECT * FROM media.live_blobs b WHERE b.community_id = q.community_id AND b.sha256 = q.sha256 OFFSET 0) b`)
+LATERAL (SELECT * FROM media.live_blobs b WHERE b.community_id = q.community_id AND b.sha256 = q.sha256 OFFSET 0) b`,
+	stmt.Uses("uploads_pkey"))
 
 func (q *query) addAttachments(c *policy.Candidate) {
 	for _, a := range c.Attachments {

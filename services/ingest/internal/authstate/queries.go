@@ -52,7 +52,7 @@ type hostsRow struct {
 }
 
 var sqlHosts = stmt.Query1[[]string, hostsRow](`
-SELECT host, community_id FROM ingest.community_hosts WHERE host = ANY($1::text[]) AND community_id IS NOT NULL`)
+SELECT host, community_id FROM ingest.community_hosts WHERE host = ANY($1::text[]) AND num_nulls(community_id) = 0`)
 
 type versionArgs struct {
 	Communities []tenant.ID

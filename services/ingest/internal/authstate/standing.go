@@ -35,27 +35,27 @@ type standingsArgs struct {
 // sqlStandings returns a standingRow for each key whose community exists. Membership matters only in a
 // closed community, and one with an empty allow-list accepts every kind.
 var sqlStandings = stmt.Query[standingsArgs, *standingRow](`
-SELECT q.n, ` + communityColumns + `,
+SELECT q.n, `+communityColumns+`,
     (SELECT (extract(epoch FROM clock_timestamp()) * 1000000)::bigint) AS read_at,
     EXISTS (SELECT FROM ingest.allowed_kinds k WHERE k.community_id = c.id OFFSET 0)
         AND NOT EXISTS (SELECT FROM ingest.allowed_kinds k WHERE k.community_id = c.id AND k.kind = q.kind OFFSET 0)
         AS kind_disallowed,
-    ` + access.Guest("c.id", "q.pubkey") + ` AS guest,
-    c.access = 'closed' AND ` + access.Member("c.id", "q.pubkey") + ` AS member,
-    ` + access.Banned("c.id", "q.pubkey") + ` AS banned,
-    ` + access.Lapsed("c.id", "q.pubkey") + ` AS lapsed,
-    ` + access.Retired("c.id", "q.pubkey") + ` AS retired,
-    coalesce(ceil(extract(epoch FROM ` + access.TimedOutUntil("c.id", "q.pubkey") + `))::bigint, 0) AS timed_out_until,
-    coalesce(` + access.VanishedUntil("c.id", "q.pubkey") + `, -1) AS vanished_until,
-    ` + access.OwnerOf("c.id", "q.pubkey") + ` AS owner,
+    `+access.Guest("c.id", "q.pubkey")+` AS guest,
+    c.access = 'closed' AND `+access.Member("c.id", "q.pubkey")+` AS member,
+    `+access.Banned("c.id", "q.pubkey")+` AS banned,
+    `+access.Lapsed("c.id", "q.pubkey")+` AS lapsed,
+    `+access.Retired("c.id", "q.pubkey")+` AS retired,
+    coalesce(ceil(extract(epoch FROM `+access.TimedOutUntil("c.id", "q.pubkey")+`))::bigint, 0) AS timed_out_until,
+    coalesce(`+access.VanishedUntil("c.id", "q.pubkey")+`, -1) AS vanished_until,
+    `+access.OwnerOf("c.id", "q.pubkey")+` AS owner,
     coalesce((extract(epoch FROM least(
         (SELECT a.until FROM ingest.agents a
             WHERE a.community_id = c.id AND a.pubkey = q.pubkey AND nullif(a.until, 'infinity') > now()),
-        nullif(` + access.LeasedUntil("c.id", "q.pubkey") + `, '-infinity'))) * 1000000)::bigint, 0) AS valid_until,
+        nullif(`+access.LeasedUntil("c.id", "q.pubkey")+`, '-infinity'))) * 1000000)::bigint, 0) AS valid_until,
     coalesce(ch.id, 0) AS channel_id, coalesce(ch.acl_version, 0) AS channel_acl_version,
     coalesce(ch.visibility = 'private', false) AS private, coalesce(ch.restricted, false) AS restricted,
     ch.archived_at IS NOT NULL AS channel_archived, coalesce(ch.previous_required, false) AS previous_required,
-    ch.id IS NOT NULL AND ` + access.InChannel("c.id", "ch.id", "q.pubkey") + ` AS in_channel
+    ch.id IS NOT NULL AND `+access.InChannel("c.id", "ch.id", "q.pubkey")+` AS in_channel
 FROM unnest(@communities::bigint[], @channels::text[], @pubkeys::bytea[], @kinds::integer[])
     WITH ORDINALITY AS q (community_id, h, pubkey, kind, n)
 CROSS JOIN LATERAL (
@@ -66,7 +66,7 @@ CROSS JOIN LATERAL (
 LEFT JOIN LATERAL (
     SELECT ch.id, ch.acl_version, ch.visibility, ch.restricted, ch.archived_at, ch.previous_required
     FROM ingest.channels ch WHERE ch.community_id = c.id AND ch.h = q.h OFFSET 0
-) AS ch ON true`)
+) AS ch ON true`, stmt.ScansCommunity("allowed_kinds"))
 
 // standingKey identifies a user's standing: the facts that decide whether the user may write events
 // of one kind to one channel, or to the global topic.

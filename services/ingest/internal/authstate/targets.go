@@ -36,10 +36,10 @@ SELECT q.n, e.orphaned, e.kind, e.pubkey, coalesce(e.expires_at, 0) AS expires_a
     coalesce(c.h, '') AS h, coalesce(c.id, 0) AS channel_id, coalesce(c.acl_version, 0) AS acl_version,
     coalesce(c.visibility = 'private', false) AS private, coalesce(c.restricted, false) AS restricted,
     c.archived_at IS NOT NULL AS archived, coalesce(c.previous_required, false) AS previous_required,
-    ` + access.InChannel("q.community_id", "c.id", "q.writer") + ` AS member,
+    `+access.InChannel("q.community_id", "c.id", "q.writer")+` AS member,
     r.root_id, coalesce(r.depth, 0) AS depth,
     coalesce(ingest.index_key(q.community_id, 'e', q.root) = ANY (e.tag_keys), false) AS root_named,
-    ` + access.Owns("q.community_id", "q.by", "e.pubkey") + ` AS owns_author,
+    `+access.Owns("q.community_id", "q.by", "e.pubkey")+` AS owns_author,
     coalesce(ingest.index_key(q.community_id, 'p', ingest.tag_key(q.by)) = ANY (e.tag_keys), false) AS named,
     EXISTS (SELECT FROM ingest.agents a
         WHERE a.owner = q.by AND a.community_id = q.community_id AND NOT a.provisional
@@ -59,7 +59,7 @@ CROSS JOIN LATERAL (
     CROSS JOIN LATERAL (
         SELECT e.kind, e.pubkey, e.channel_id, e.expires_at, e.tag_keys FROM ingest.events e
         WHERE e.community_id = q.community_id AND e.id = k.id
-            AND ` + access.Live("q.community_id", "e", access.DatabaseTime) + `
+            AND `+access.Live("q.community_id", "e", access.DatabaseTime)+`
         OFFSET 0
     ) AS e
     LIMIT 1
@@ -71,7 +71,7 @@ LEFT JOIN LATERAL (
     SELECT r.root_id, r.depth FROM ingest.replies r
     WHERE r.community_id = q.community_id AND r.id = q.id OFFSET 0
 ) AS r ON true
-WHERE e.channel_id IS NULL OR c.id IS NOT NULL`)
+WHERE e.channel_id IS NULL OR c.id IS NOT NULL`, stmt.Uses("agents_owner", "replies_newest"))
 
 // queueTargets loads the events that the candidates react, reply or refer to.
 func (q *query) queueTargets(b *pgx.Batch, st *policy.State) {

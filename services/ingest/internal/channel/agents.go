@@ -25,7 +25,7 @@ CROSS JOIN LATERAL (
     SELECT m.role, m.added_by IS NOT DISTINCT FROM a.owner AS brought FROM ingest.channel_members m
     WHERE m.community_id = $1 AND m.channel_id = $2 AND m.pubkey = a.pubkey OFFSET 0) AS m
 WHERE a.owner = $3 AND a.community_id = $1
-ORDER BY a.pubkey`)
+ORDER BY a.pubkey`, stmt.Uses("agents_owner"))
 
 type ceilingArgs struct {
 	Community tenant.ID
@@ -49,11 +49,12 @@ SELECT coalesce((
     LEFT JOIN ingest.channel_members m ON m.community_id = @community AND m.channel_id = @channel_id
         AND m.pubkey = @target
     WHERE a.community_id = @community AND a.pubkey = @target
-        AND a.owner = CASE WHEN m.pubkey IS NULL THEN ` + responsibleUser + ` ELSE m.added_by END), '') AS ceiling,
+        AND a.owner IS NOT DISTINCT FROM CASE WHEN m.pubkey IS NULL THEN ` + responsibleUser + ` ELSE m.added_by END),
+        '') AS ceiling,
     coalesce((SELECT role FROM ingest.channel_members WHERE community_id = @community AND channel_id = @channel_id
         AND pubkey = @target), '') AS role`)
 
-// The owner of user @actor if that user is an agent, and otherwise the user. Index: agents_pkey.
+// The owner of user @actor if that user is an agent, and otherwise the user.
 const responsibleUser = `coalesce((SELECT r.owner FROM ingest.agents r WHERE r.community_id = @community
     AND r.pubkey = @actor), @actor)`
 

@@ -29,7 +29,8 @@ WITH agents AS (
 SELECT m.channel_id, m.pubkey FROM unnest($2::bytea[] || ARRAY(SELECT pubkey FROM agents)) AS q (pubkey)
 CROSS JOIN LATERAL (SELECT * FROM ingest.channel_members WHERE community_id = $1 AND pubkey = q.pubkey OFFSET 0) AS m
 WHERE (m.pubkey = ANY ($2) OR (m.pubkey, m.added_by) IN (SELECT pubkey, owner FROM agents))
-    AND (SELECT c.type FROM ingest.channels c WHERE c.community_id = $1 AND c.id = m.channel_id) <> 'dm'`)
+    AND (SELECT c.type FROM ingest.channels c WHERE c.community_id = $1 AND c.id = m.channel_id) <> 'dm'`,
+	stmt.Uses("agents_owner", "channel_members_pubkey"))
 
 // Selects the admins and members m who can inherit channel c. It passes over agents whose owners brought
 // them and are in the channel.
@@ -57,20 +58,21 @@ type ownerlessRow struct {
 // went to a community owner instead, demoting its members would be a way to get in. An imported author
 // comes last.
 var sqlOwnerless = stmt.Query[ownerlessArgs, ownerlessRow](`
-SELECT c.id, c.visibility = 'private' AND NOT EXISTS (SELECT ` + membersOf("c.id") + ` OFFSET 0) AS abandoned, coalesce(
-    (` + selectHeirs + ` AND NOT ` + access.Guest("@community", "m.pubkey") + `
-        AND NOT ` + access.Retired("@community", "m.pubkey") + `
-    ORDER BY ` + position + ` LIMIT 1),
-    (` + selectHeirs + ` AND (c.visibility = 'private' OR NOT ` + access.Guest("@community", "m.pubkey") + `)
-    ORDER BY ` + access.Retired("@community", "m.pubkey") + `, ` + access.Guest("@community", "m.pubkey") + `,
-        ` + position + ` LIMIT 1),
+SELECT c.id, c.visibility = 'private' AND NOT EXISTS (SELECT `+membersOf("c.id")+` OFFSET 0) AS abandoned, coalesce(
+    (`+selectHeirs+` AND NOT `+access.Guest("@community", "m.pubkey")+`
+        AND NOT `+access.Retired("@community", "m.pubkey")+`
+    ORDER BY `+position+` LIMIT 1),
+    (`+selectHeirs+` AND (c.visibility = 'private' OR NOT `+access.Guest("@community", "m.pubkey")+`)
+    ORDER BY `+access.Retired("@community", "m.pubkey")+`, `+access.Guest("@community", "m.pubkey")+`,
+        `+position+` LIMIT 1),
     (SELECT m.pubkey FROM ingest.community_members m
-    WHERE m.community_id + 0 = @community AND ` + position + ` < '\x01' AND m.pubkey <> ALL (@leaving::bytea[])
+    WHERE m.community_id + 0 = @community AND `+position+` < '\x01' AND m.pubkey <> ALL (@leaving::bytea[])
     ORDER BY m.pubkey LIMIT 1)) AS heir
 FROM unnest(@channels::bigint[]) AS q (id)
 CROSS JOIN LATERAL (SELECT id, visibility FROM ingest.channels WHERE community_id = @community
     AND id = q.id OFFSET 0) AS c
-WHERE NOT EXISTS (SELECT ` + ownersOf("c.id") + ` OFFSET 0)`)
+WHERE NOT EXISTS (SELECT `+ownersOf("c.id")+` OFFSET 0)`,
+	stmt.Uses("channel_members_order", "community_members_order"))
 
 const (
 	// maxInlineChannels is the maximum number of channels whose member lists RemoveFromAll signs in

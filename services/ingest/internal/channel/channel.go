@@ -50,16 +50,17 @@ type rolesRow struct {
 // one of the actor's agents owns the channel, whether the target is the actor's agent, and the actor's
 // community role.
 var sqlRoles = stmt.Query[rolesArgs, rolesRow](`
-SELECT ` + access.ChannelRole("@community", "@channel_id", "@actor") + ` AS actor_role,
-    ` + access.ChannelRole("@community", "@channel_id", "@target") + ` AS target_role,
-    (SELECT count(*) ` + ownersOf("@channel_id") + `) AS owners,
+SELECT `+access.ChannelRole("@community", "@channel_id", "@actor")+` AS actor_role,
+    `+access.ChannelRole("@community", "@channel_id", "@target")+` AS target_role,
+    (SELECT count(*) `+ownersOf("@channel_id")+`) AS owners,
     coalesce((SELECT member_count FROM ingest.channels WHERE community_id = @community AND id = @channel_id),
-        (SELECT count(*) ` + membersOf("@channel_id") + `)) AS members,
+        (SELECT count(*) `+membersOf("@channel_id")+`)) AS members,
     EXISTS (SELECT FROM ingest.agents a WHERE a.owner = @actor AND a.community_id = @community AND NOT a.provisional
-        AND ` + access.ChannelRole("@community", "@channel_id", "a.pubkey") + ` = 'owner')
-        AND NOT ` + access.Guest("@community", "@actor") + ` AS owns_owner,
-    ` + access.Owns("@community", "@actor", "@target") + ` AS owns_target,
-    ` + access.RoleOf("@community", "@actor") + ` AS community_role`)
+        AND `+access.ChannelRole("@community", "@channel_id", "a.pubkey")+` = 'owner')
+        AND NOT `+access.Guest("@community", "@actor")+` AS owns_owner,
+    `+access.Owns("@community", "@actor", "@target")+` AS owns_target,
+    `+access.RoleOf("@community", "@actor")+` AS community_role`,
+	stmt.Uses("agents_owner", "channel_members_order"))
 
 var sqlBumpACL = stmt.Query2[tenant.ID, int64, uint64](`
 UPDATE ingest.channels SET acl_version = acl_version + 1 WHERE community_id = $1 AND id = $2 RETURNING acl_version`)

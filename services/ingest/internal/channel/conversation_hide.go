@@ -33,12 +33,13 @@ SELECT c.h FROM ingest.channel_members m
 CROSS JOIN LATERAL (
     SELECT * FROM ingest.channels c WHERE c.community_id = m.community_id AND c.id = m.channel_id OFFSET 0) AS c
 WHERE m.community_id = $1 AND m.pubkey = $2 AND m.hidden_at IS NOT NULL
-ORDER BY m.hidden_at, c.id LIMIT $3`)
+ORDER BY m.hidden_at, c.id LIMIT $3`, stmt.Uses("channel_members_hidden"))
 
 // sqlClearHidden clears the flags set up to and including second $3.
 var sqlClearHidden = stmt.Exec3[tenant.ID, nostr.PubKey, int64](`
 UPDATE ingest.channel_members SET hidden_at = NULL
-WHERE community_id = $1 AND pubkey = $2 AND hidden_at IS NOT NULL AND hidden_at < to_timestamp($3::bigint + 1)`)
+WHERE community_id = $1 AND pubkey = $2 AND hidden_at IS NOT NULL AND hidden_at < to_timestamp($3::bigint + 1)`,
+	stmt.Uses("channel_members_hidden"))
 
 // MaxHidden is the maximum number of conversations that a user can hide. They must all fit in one
 // event.

@@ -52,7 +52,7 @@ RETURNING ttl_deadline`)
 var sqlQueueGroupSync = stmt.Exec2[tenant.ID, int64](`
 INSERT INTO ingest.group_syncs (community_id, channel_id)
 SELECT $1, $2 WHERE EXISTS (SELECT FROM ingest.group_channels WHERE community_id = $1 AND channel_id = $2)
-ON CONFLICT (community_id, channel_id) DO UPDATE SET pubkeys = NULL`)
+ON CONFLICT (community_id, channel_id) DO UPDATE SET pubkeys = NULL`, stmt.Uses("group_channels_pkey"))
 
 // Values of the visibility tag.
 const (

@@ -30,7 +30,8 @@ ON CONFLICT DO NOTHING`)
 
 var sqlHasOtherMembers = stmt.Query3[tenant.ID, int64, [][]byte, bool](`
 SELECT EXISTS (SELECT FROM ingest.channel_members
-    WHERE community_id = $1 AND channel_id = $2 AND array_position($3::bytea[], pubkey) IS NULL)`)
+    WHERE community_id = $1 AND channel_id = $2 AND array_position($3::bytea[], pubkey) IS NULL)`,
+	stmt.Uses("channel_members_pkey"))
 
 // Source is a channel as another relay's state events describe it.
 type Source struct {

@@ -19,7 +19,8 @@ import (
 )
 
 var sqlCountInvites = stmt.Query2[tenant.ID, int64, int](`
-SELECT count(*) FROM ingest.channel_invites WHERE community_id = $1 AND channel_id = $2`)
+SELECT count(*) FROM ingest.channel_invites WHERE community_id = $1 AND channel_id = $2`,
+	stmt.Uses("channel_invites_pkey"))
 
 type putInviteArgs struct {
 	Community tenant.ID
@@ -53,7 +54,7 @@ var sqlPruneInvites = stmt.Exec2[time.Time, int](`
 DELETE FROM ingest.channel_invites WHERE ctid = ANY (ARRAY(
     SELECT ctid FROM ingest.channel_invites
     WHERE expires_at < $1 ORDER BY expires_at LIMIT $2
-    FOR UPDATE SKIP LOCKED))`)
+    FOR UPDATE SKIP LOCKED))`, stmt.Uses("channel_invites_expiry"))
 
 const (
 	// MaxInviteTTL is the default and maximum lifetime of an invite.

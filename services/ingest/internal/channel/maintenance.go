@@ -22,7 +22,8 @@ import (
 const sweptCommunities = 16
 
 var sqlChannelsDue = stmt.Query1[int, policy.ChannelKey](`
-SELECT community_id AS community, h FROM ingest.channels WHERE snapshot_due ORDER BY community_id, id LIMIT $1`)
+SELECT community_id AS community, h FROM ingest.channels WHERE snapshot_due ORDER BY community_id, id LIMIT $1`,
+	stmt.Uses("channels_snapshot_due"))
 
 var sqlIsSnapshotDue = stmt.Query2[tenant.ID, int64, bool](`
 SELECT snapshot_due FROM ingest.channels WHERE community_id = $1 AND id = $2`)
@@ -33,7 +34,7 @@ var sqlChannelMembersDue = stmt.Query1[int, policy.ChannelKey](`
 SELECT c.community_id AS community, c.h FROM ingest.channels c
 WHERE c.members_due_at <= now()
     AND (SELECT k.deleting_at IS NULL FROM ingest.communities k WHERE k.id = c.community_id)
-ORDER BY c.members_due_at LIMIT $1`)
+ORDER BY c.members_due_at LIMIT $1`, stmt.Uses("channels_members_due"))
 
 var sqlAreChannelMembersDue = stmt.Query2[tenant.ID, int64, bool](`
 SELECT coalesce(members_due_at <= now(), false) FROM ingest.channels WHERE community_id = $1 AND id = $2`)
@@ -45,7 +46,7 @@ WHERE archived_at IS NULL AND ttl_deadline <= $1
     AND NOT EXISTS (SELECT FROM ingest.huddles r
         WHERE r.community_id = c.community_id AND public.whole_community(r.community_id) AND c.id IN (r.channel_id,
             r.parent_id) OFFSET 0)
-ORDER BY ttl_deadline LIMIT $2`)
+ORDER BY ttl_deadline LIMIT $2`, stmt.Uses("channels_ttl_deadline"), stmt.ScansCommunity("huddles"))
 
 // sqlLastActivity returns the time of the newest event that is not a system message or a state event.
 // Only a few of those occur in a row, so the scan is short.
@@ -55,7 +56,7 @@ SELECT coalesce(max(e.created_at), 0) FROM (VALUES (false), (true)) AS part (in_
     WHERE community_id = $1 AND channel_id = $2 AND in_thread = part.in_thread
         AND kind <> 40099 AND kind NOT BETWEEN 39000 AND 39009
     ORDER BY ord DESC LIMIT 1
-) AS e`)
+) AS e`, stmt.Uses("events_channel"))
 
 var sqlExtendDeadline = stmt.Exec3[tenant.ID, int64, time.Time](`
 UPDATE ingest.channels SET ttl_deadline = $3 WHERE community_id = $1 AND id = $2`)
@@ -68,16 +69,18 @@ var sqlDeletedChannels = stmt.Query2[time.Time, int, struct{ Community, ID int64
 SELECT * FROM (
     SELECT DISTINCT ON (community_id + 0) community_id AS community, channel_id AS id FROM ingest.deleted_channels
     WHERE deleted_at < $1 ORDER BY community_id + 0, deleted_at
-) AS oldest ORDER BY random() LIMIT $2`)
+) AS oldest ORDER BY random() LIMIT $2`, stmt.Uses("deleted_channels_time"))
 
 var sqlChannelEvents = stmt.Query3[tenant.ID, int64, int, events.Row](`
-SELECT community_id, body FROM ingest.events WHERE community_id = $1 AND channel_id = $2 LIMIT $3`)
+SELECT community_id, body FROM ingest.events WHERE community_id = $1 AND channel_id = $2 LIMIT $3`,
+	stmt.Uses("events_channel"))
 
 // sqlChannelPositions positions in threads are deleted with their threads.
 var sqlChannelPositions = stmt.Exec3[tenant.ID, int64, int](`
 DELETE FROM ingest.read_positions WHERE ctid = ANY (ARRAY(
     SELECT p.ctid FROM ingest.read_positions p
-    WHERE p.root_id = '' AND p.channel_id = $2 AND p.community_id > 0 AND p.community_id + 0 = $1::bigint LIMIT $3))`)
+    WHERE p.root_id = '' AND p.channel_id = $2 AND p.community_id > 0 AND p.community_id + 0 = $1::bigint LIMIT $3))`,
+	stmt.Uses("read_positions_timeline"))
 
 var sqlFinishSweep = stmt.Exec2[tenant.ID, int64](`
 DELETE FROM ingest.deleted_channels WHERE community_id = $1 AND channel_id = $2`)

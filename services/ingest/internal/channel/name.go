@@ -28,8 +28,8 @@ var sqlNamesake = stmt.Query[namesakeArgs, bool](`
 SELECT ch.archived_at IS NOT NULL FROM ingest.channels ch
 WHERE ch.community_id = @community AND public.whole_community(ch.community_id) AND ch.h <> @channel AND ch.type <> 'dm'
     AND ingest.fold_case(ch.name) = (SELECT ingest.fold_case(@name))
-    AND ` + access.SeesChannel("@community", "ch", "@actor") + `
-ORDER BY 1 LIMIT 1`)
+    AND `+access.SeesChannel("@community", "ch", "@actor")+`
+ORDER BY 1 LIMIT 1`, stmt.ScansCommunity("channels"))
 
 // CheckName rejects a command with a unique_name tag if another channel has the name, ignoring
 // case. NIP-29 allows duplicates, so the client must ask for the check. Hidden channels do not

@@ -50,7 +50,8 @@ SELECT
         CROSS JOIN LATERAL (SELECT FROM ingest.channels c WHERE c.type = t.type AND c.community_id = @community
             AND public.whole_community(c.community_id) LIMIT @community_limit) AS c
         LIMIT @community_limit) AS created) AS total,
-    ` + access.Moderator("@community", "@actor") + ` AS is_moderator`)
+    `+access.Moderator("@community", "@actor")+` AS is_moderator`,
+	stmt.Uses("agents_owner", "channels_creator"), stmt.ScansCommunity("channels"))
 
 // Quota limits the number of channels or conversations, including archived ones. Zero means
 // unlimited.

@@ -15,7 +15,7 @@ SELECT c.id, CASE m.role WHEN 'owner' THEN 'admin' ELSE m.role END AS role, c.vi
 FROM ingest.channel_members m
 CROSS JOIN LATERAL (
     SELECT * FROM ingest.channels c WHERE c.community_id = $1 AND c.id = m.channel_id AND c.type <> 'dm' OFFSET 0) AS c
-WHERE m.community_id = $1 AND m.pubkey = $2 AND NOT m.from_group`)
+WHERE m.community_id = $1 AND m.pubkey = $2 AND NOT m.from_group`, stmt.Uses("channel_members_pubkey"))
 
 // sqlRestorable returns those of memberships $2 that can be restored.
 var sqlRestorable = stmt.Query2[tenant.ID, []Former, Former](`

@@ -46,7 +46,8 @@ WITH queued AS (
         AND c.id = ANY (ARRAY(SELECT channel_id FROM queued))
     RETURNING c.id, c.type
 )
-SELECT ARRAY(SELECT id FROM due) AS channels, ARRAY(SELECT id FROM due WHERE type = 'dm') AS conversations`)
+SELECT ARRAY(SELECT id FROM due) AS channels, ARRAY(SELECT id FROM due WHERE type = 'dm') AS conversations`,
+	stmt.Uses("channel_members_pubkey"))
 
 // sqlRehashConversations recomputes participantsHash for conversations $2. One keeps its old hash if its
 // participants already have another conversation, and remains usable by its ID.
@@ -59,7 +60,8 @@ FROM (
     FROM unnest($2::bigint[]) AS ids (id) ORDER BY hash, ids.id
 ) AS q
 WHERE c.community_id = $1 AND c.id = ANY ($2) AND c.id = q.id
-    AND NOT EXISTS (SELECT FROM ingest.channels o WHERE o.community_id = $1 AND o.participants = q.hash OFFSET 0)`)
+    AND NOT EXISTS (SELECT FROM ingest.channels o WHERE o.community_id = $1 AND o.participants = q.hash OFFSET 0)`,
+	stmt.Uses("channel_members_pkey"))
 
 type keyNoticeRow struct {
 	PubKey, Replacement, Actor nostr.PubKey
@@ -69,7 +71,7 @@ type keyNoticeRow struct {
 var sqlTakeKeyNotices = stmt.Query3[tenant.ID, int64, int, keyNoticeRow](`
 DELETE FROM ingest.key_notices WHERE community_id = $1 AND channel_id = $2 AND pubkey = ANY (ARRAY(
     SELECT n.pubkey FROM ingest.key_notices n WHERE n.community_id = $1 AND n.channel_id = $2 LIMIT $3))
-RETURNING pubkey, replacement, actor, imported, takeover`)
+RETURNING pubkey, replacement, actor, imported, takeover`, stmt.Uses("key_notices_pkey"))
 
 type currentKeysRow struct {
 	Key, Current nostr.PubKey

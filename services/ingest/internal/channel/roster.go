@@ -30,7 +30,6 @@ import (
 const position = `ingest.list_position(m.role, m.added_at, m.pubkey)`
 
 // membersOf returns the FROM and WHERE clauses that read a channel's members m by position.
-// Index: channel_members_order.
 func membersOf(channel string) string {
 	return `FROM ingest.channel_members m WHERE m.community_id + 0 = @community AND m.channel_id + 0 = ` + channel
 }
@@ -64,14 +63,14 @@ WITH stored AS (
     ON CONFLICT (community_id, channel_id, pubkey) WHERE channel_id IS NOT NULL DO UPDATE SET role = excluded.role,
     added_by = excluded.added_by
     WHERE @overwrite::boolean
-    RETURNING m.channel_id, m.pubkey, m.role, ` + position + ` AS position
+    RETURNING m.channel_id, m.pubkey, m.role, `+position+` AS position
 ), invites AS (
     DELETE FROM ingest.channel_invites WHERE community_id = @community AND channel_id = ANY (@channels)
         AND (channel_id, created_by) IN (SELECT channel_id, pubkey FROM stored WHERE role NOT IN ('owner', 'admin'))
 )
-SELECT s.channel_id, s.pubkey, s.role, least(s.position, (SELECT ` + position + ` FROM ingest.channel_members m
+SELECT s.channel_id, s.pubkey, s.role, least(s.position, (SELECT `+position+` FROM ingest.channel_members m
     WHERE m.community_id = @community AND m.channel_id = s.channel_id AND m.pubkey = s.pubkey)) AS position
-FROM stored s`)
+FROM stored s`, stmt.Uses("channel_invites_pkey"))
 
 type broughtRow struct {
 	Owner  int
@@ -89,7 +88,7 @@ CROSS JOIN LATERAL (
     SELECT role, added_by FROM ingest.channel_members
     WHERE community_id = $1 AND channel_id = q.channel_id AND pubkey = a.pubkey OFFSET 0) AS m
 WHERE m.added_by = q.owner
-ORDER BY q.n, a.pubkey`)
+ORDER BY q.n, a.pubkey`, stmt.Uses("agents_owner"))
 
 var sqlDeleteMembers = stmt.Query3[tenant.ID, []int64, [][]byte, changedRow](`
 WITH deleted AS (
@@ -97,12 +96,12 @@ WITH deleted AS (
         SELECT (SELECT o.ctid FROM ingest.channel_members o
             WHERE o.community_id = $1 AND o.channel_id = q.channel_id AND o.pubkey = q.pubkey)
         FROM unnest($2::bigint[], $3::bytea[]) AS q (channel_id, pubkey)))
-    RETURNING m.channel_id, m.pubkey, m.role, ` + position + ` AS position
+    RETURNING m.channel_id, m.pubkey, m.role, `+position+` AS position
 ), invites AS (
     DELETE FROM ingest.channel_invites WHERE community_id = $1 AND channel_id = ANY ($2)
         AND (channel_id, created_by) IN (SELECT channel_id, pubkey FROM deleted)
 )
-SELECT * FROM deleted ORDER BY channel_id, pubkey`)
+SELECT * FROM deleted ORDER BY channel_id, pubkey`, stmt.Uses("channel_invites_pkey"))
 
 type recordChangesArgs struct {
 	Community       tenant.ID
@@ -146,26 +145,30 @@ WITH invites AS (
         AND created_by = @old
 ), merged AS (
     DELETE FROM ingest.channel_members m WHERE m.community_id = @community AND m.pubkey = @old
-        AND ` + access.InChannel("@community", "m.channel_id", "@new") + `
+        AND `+access.InChannel("@community", "m.channel_id", "@new")+`
     RETURNING m.channel_id, m.role
 )
 UPDATE ingest.channel_members m SET role = merged.role FROM merged
 WHERE m.community_id = @community AND m.channel_id = merged.channel_id AND m.pubkey = @new
-    AND array_position(@role_order::text[], merged.role) > array_position(@role_order::text[], m.role)`)
+    AND array_position(@role_order::text[], merged.role) > array_position(@role_order::text[], m.role)`,
+	stmt.Uses("channel_invites_pkey", "channel_members_pubkey"))
 
 var sqlMoveMembers = stmt.Exec3[tenant.ID, nostr.PubKey, nostr.PubKey](`
-UPDATE ingest.channel_members SET pubkey = $3, hidden_at = NULL WHERE community_id = $1 AND pubkey = $2`)
+UPDATE ingest.channel_members SET pubkey = $3, hidden_at = NULL WHERE community_id = $1 AND pubkey = $2`,
+	stmt.Uses("channel_members_pubkey"))
 
 var sqlMoveBroughtAgents = stmt.Exec3[tenant.ID, nostr.PubKey, nostr.PubKey](`
 UPDATE ingest.channel_members SET added_by = $3
 WHERE community_id = $1 AND added_by = $2 AND pubkey = ANY (ARRAY(
-    SELECT a.pubkey FROM ingest.agents a WHERE a.owner = $2 AND a.community_id = $1 AND NOT a.provisional))`)
+    SELECT a.pubkey FROM ingest.agents a WHERE a.owner = $2 AND a.community_id = $1 AND NOT a.provisional))`,
+	stmt.Uses("agents_owner", "channel_members_pubkey"))
 
 var sqlDetachChannelOwner = stmt.Exec3[tenant.ID, nostr.PubKey, nostr.PubKey](`
 UPDATE ingest.channel_members m SET added_by = NULL
 WHERE m.community_id = $1 AND m.pubkey = $2 AND m.role = 'owner' AND m.added_by = $3
     AND NOT EXISTS (SELECT FROM ingest.channel_members o
-        WHERE o.community_id = $1 AND o.channel_id = m.channel_id AND o.pubkey = $3 AND o.role = 'owner')`)
+        WHERE o.community_id = $1 AND o.channel_id = m.channel_id AND o.pubkey = $3 AND o.role = 'owner')`,
+	stmt.Uses("channel_members_pubkey"))
 
 // Member is a membership to store.
 type Member struct {

@@ -30,9 +30,9 @@ type listMembersRow struct {
 // sqlListMembers lists owners, then admins, then other members, each in order of joining. It includes
 // imported authors only if @direct is true.
 var sqlListMembers = stmt.Query[listMembersArgs, listMembersRow](`
-SELECT m.pubkey, m.role, ` + position + ` AS at ` + membersOf("@channel_id") + `
-    AND (@direct OR NOT ` + access.Retired("@community", "m.pubkey") + `)
-ORDER BY ` + position + ` LIMIT @limit`)
+SELECT m.pubkey, m.role, `+position+` AS at `+membersOf("@channel_id")+`
+    AND (@direct OR NOT `+access.Retired("@community", "m.pubkey")+`)
+ORDER BY `+position+` LIMIT @limit`, stmt.Uses("channel_members_order"))
 
 var sqlSetLastListed = stmt.Exec3[tenant.ID, int64, []byte](`
 UPDATE ingest.channels SET last_listed = $3 WHERE community_id = $1 AND id = $2 AND last_listed IS DISTINCT FROM $3`)
@@ -56,7 +56,7 @@ SET snapshot_due = snapshot_due AND NOT @all_parts, members_due_at = CASE
         AND n.channel_id = @channel_id)
     THEN members_due_at END
 WHERE community_id = @community AND id = @channel_id AND (snapshot_due AND @all_parts OR members_due_at IS NOT NULL
-    AND @members)`)
+    AND @members)`, stmt.Uses("key_notices_pkey"))
 
 var sqlDeferMembers = stmt.Exec3[tenant.ID, int64, float64](`
 UPDATE ingest.channels SET members_due_at = now() + make_interval(secs => $3) WHERE community_id = $1 AND id = $2`)

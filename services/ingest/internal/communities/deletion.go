@@ -39,14 +39,14 @@ FROM (
     SELECT * FROM ingest.community_deletions WHERE request_id = $1
     UNION ALL SELECT * FROM ingest.community_deletions WHERE community_id = $2
 ) AS d
-ORDER BY request_id = $1 DESC LIMIT 1`)
+ORDER BY request_id = $1 DESC LIMIT 1`, stmt.Uses("purges_community"))
 
 var sqlRequestDeletion = stmt.Exec3[string, tenant.ID, nostr.PubKey](`
 INSERT INTO ingest.community_deletions (request_id, community_id, uuid, owner, hosts)
 SELECT $1, c.id, c.uuid, $3,
     ARRAY(SELECT h.host FROM ingest.community_hosts h WHERE h.community_id = c.id ORDER BY h.is_primary DESC, h.host)
 FROM ingest.communities c WHERE c.id = $2
-ON CONFLICT DO NOTHING`)
+ON CONFLICT DO NOTHING`, stmt.Uses("community_hosts_community"))
 
 // sqlBeginDeletion changes nothing under a legal hold, unless another cell has the community and its
 // records.

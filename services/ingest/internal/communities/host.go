@@ -26,7 +26,7 @@ SELECT host, coalesce(community_id, 0) AS community, is_primary FROM ingest.comm
 WHERE host = ANY($1::text[])`)
 
 var sqlCountHosts = stmt.Query1[tenant.ID, int](`
-SELECT count(*) FROM ingest.community_hosts WHERE community_id = $1`)
+SELECT count(*) FROM ingest.community_hosts WHERE community_id = $1`, stmt.Uses("community_hosts_community"))
 
 var sqlInsertAlias = stmt.Exec2[string, tenant.ID](`
 INSERT INTO ingest.community_hosts (host, community_id) VALUES ($1, $2) ON CONFLICT DO NOTHING`)

@@ -36,12 +36,13 @@ SELECT c.id, c.uuid::text AS community_id, c.name, c.access, c.created_at AS cre
         h.host) AS hosts,
     (SELECT count(*) FROM (SELECT FROM ingest.community_members m WHERE m.community_id = c.id LIMIT $3) AS counted)
         AS members
-FROM ingest.communities c WHERE c.id > $1 ORDER BY c.id LIMIT $2`)
+FROM ingest.communities c WHERE c.id > $1 ORDER BY c.id LIMIT $2`,
+	stmt.Uses("communities_pkey", "community_hosts_community"), stmt.ScansCommunity("community_members"))
 
 var sqlListMembers = stmt.Query3[tenant.ID, []byte, int, api.CommunityMember](`
 SELECT pubkey, role, floor(extract(epoch FROM added_at))::bigint AS since
 FROM ingest.community_members WHERE community_id = $1 AND pubkey > $2
-ORDER BY pubkey LIMIT $3`)
+ORDER BY pubkey LIMIT $3`, stmt.ScansCommunity("community_members"))
 
 var errCursor = fault.New(fault.Invalid, "cursor must be the next value of an earlier response")
 

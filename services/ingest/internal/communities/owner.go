@@ -21,11 +21,12 @@ var sqlCountOwned = stmt.Query1[nostr.PubKey, int](`
 SELECT count(*) FROM ingest.community_members m
 CROSS JOIN LATERAL (
     SELECT * FROM ingest.communities c WHERE c.id = m.community_id AND c.deleting_at IS NULL OFFSET 0) AS c
-WHERE m.pubkey = $1 AND m.role = 'owner'`)
+WHERE m.pubkey = $1 AND m.role = 'owner'`, stmt.Uses("community_members_owner"))
 
 var sqlFirstOwner = stmt.Query1[tenant.ID, []byte](`
 SELECT pubkey FROM ingest.community_members
-WHERE community_id = $1 AND role = 'owner' ORDER BY added_at, pubkey LIMIT 1`)
+WHERE community_id = $1 AND role = 'owner' ORDER BY added_at, pubkey LIMIT 1`,
+	stmt.Uses("community_members_owners"))
 
 var (
 	// ErrNoOwner means that the community has no owner.

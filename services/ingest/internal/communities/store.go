@@ -25,7 +25,7 @@ SELECT c.id, c.uuid::text, c.name, c.description, c.access, c.created_at AS crea
         h.host) AS hosts,
     (SELECT m.pubkey FROM ingest.community_members m
         WHERE m.community_id = c.id AND m.role = 'owner' ORDER BY m.added_at, m.pubkey LIMIT 1) AS owner
-FROM ingest.communities c WHERE c.id = $1`)
+FROM ingest.communities c WHERE c.id = $1`, stmt.Uses("community_hosts_community", "community_members_owners"))
 
 var sqlCommunityByUUID = stmt.Query1[string, tenant.ID](`SELECT id FROM ingest.communities WHERE uuid = $1::uuid`)
 
@@ -38,7 +38,7 @@ FROM ingest.community_members m
 CROSS JOIN LATERAL (
     SELECT * FROM ingest.communities c WHERE c.id = m.community_id AND c.deleting_at IS NULL OFFSET 0) AS c
 WHERE m.pubkey = $1 AND m.role = 'owner'
-ORDER BY c.id LIMIT $2`)
+ORDER BY c.id LIMIT $2`, stmt.Uses("community_hosts_community", "community_members_owner"))
 
 // maxListedOwned is the maximum number of communities that ListOwned returns.
 const maxListedOwned = 1000

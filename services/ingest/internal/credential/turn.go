@@ -97,9 +97,11 @@ SELECT EXISTS (SELECT FROM unnest(@hashes::bytea[]) AS q (hash)
 // sqlPartner returns the asker of turn $2 if the turn is in a conversation of two, and NULL otherwise. Read
 // positions are private, so no turn with another reader sees them.
 var sqlPartner = stmt.Query2[tenant.ID, string, []byte](`
-SELECT (SELECT t.asker FROM ingest.turns t JOIN ingest.channels ch ON ch.community_id = $1 AND ch.id = t.channel_id
+SELECT (SELECT t.asker FROM ingest.turns t CROSS JOIN LATERAL (
+    SELECT * FROM ingest.channels ch WHERE ch.community_id = $1 AND ch.id = t.channel_id OFFSET 0) AS ch
     WHERE t.community_id = $1 AND t.id = $2 AND ch.type = 'dm' AND NOT EXISTS (SELECT FROM ingest.channel_members m
-        WHERE m.community_id = $1 AND m.channel_id = t.channel_id AND m.pubkey NOT IN (t.asker, t.agent)))`,
+        WHERE m.community_id = $1 AND m.channel_id = t.channel_id AND array_position(ARRAY[t.asker, t.agent],
+            m.pubkey) IS NULL OFFSET 0))`,
 	stmt.Uses("channel_members_pkey"))
 
 var errHiddenFile = fault.New(fault.Invalid,

@@ -36,7 +36,8 @@ SELECT c.id AS community, q.quota, u.community_id IS NOT NULL AS counted, coales
 FROM ingest.communities c
 CROSS JOIN LATERAL (SELECT coalesce((c.quotas ->> $1::text)::bigint, $2) AS quota) AS q
 LEFT JOIN LATERAL (SELECT * FROM ingest.event_usage u WHERE u.community_id = c.id OFFSET 0) AS u ON true
-WHERE c.archived_at IS NULL AND (q.quota > 0 OR u.community_id IS NOT NULL)`, stmt.Scans("communities"))
+WHERE c.archived_at IS NULL AND (q.quota > 0 OR u.community_id IS NOT NULL)`, stmt.Scans("communities"),
+	stmt.Uses("community_hosts_community"))
 
 type claimRow struct {
 	Seq  int64
@@ -55,7 +56,7 @@ UPDATE ingest.event_usage SET seq = $3, bytes = bytes + (
         SELECT size FROM ingest.events WHERE community_id = $1 AND seq > $2 AND seq <= $3
         UNION ALL
         SELECT size FROM ingest.held_events WHERE community_id = $1 AND seq > $2 AND seq <= $3) AS e)
-WHERE community_id = $1 RETURNING bytes`)
+WHERE community_id = $1 RETURNING bytes`, stmt.Uses("events_pkey", "held_events_pkey"))
 
 var sqlMark = stmt.Exec2[tenant.ID, int64](`
 INSERT INTO ingest.event_usage AS u (community_id) VALUES ($1)

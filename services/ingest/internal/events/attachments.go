@@ -45,7 +45,8 @@ var sqlEraseAttachments = stmt.Exec2[[]tenant.ID, [][]byte](`
 DELETE FROM ingest.attachments WHERE ctid = ANY (ARRAY(
     SELECT a.ctid FROM unnest($1::bigint[], $2::bytea[]) AS q (community_id, id) CROSS JOIN LATERAL (
         SELECT ctid FROM ingest.attachments WHERE community_id = q.community_id AND event_id = q.id
-        UNION SELECT ctid FROM ingest.attachments WHERE community_id = q.community_id AND edited_id = q.id) AS a))`)
+        UNION SELECT ctid FROM ingest.attachments WHERE community_id = q.community_id AND edited_id = q.id) AS a))`,
+	stmt.Uses("attachments_edited", "attachments_event"))
 
 // queueAttachments records the files that the entries share.
 func queueAttachments(b *pgx.Batch, entries []*entry, st *policy.State) {

@@ -20,8 +20,8 @@ type canvasRow struct {
 var sqlCanvas = stmt.Query2[tenant.ID, int64, canvasRow](`
 SELECT e.id, e.created_at FROM ingest.events e
 WHERE e.community_id = $1 AND e.channel_id = $2 AND nullif(e.kind, 9) = 40100
-    AND ` + access.Live("$1", "e", access.DatabaseTime) + `
-ORDER BY e.ord DESC LIMIT 1`)
+    AND `+access.Live("$1", "e", access.DatabaseTime)+`
+ORDER BY e.ord DESC LIMIT 1`, stmt.Uses("events_channel_kind"))
 
 // revision is a version of a canvas. The zero value stands for none.
 type revision struct {

@@ -43,7 +43,8 @@ CROSS JOIN LATERAL (
             IS DISTINCT FROM 1
     LIMIT 100
 ) AS d
-WHERE e.ctid = (SELECT ctid FROM ingest.events WHERE community_id = d.community_id AND seq = d.seq)`)
+WHERE e.ctid = (SELECT ctid FROM ingest.events WHERE community_id = d.community_id AND seq = d.seq)`,
+	stmt.Uses("event_tags_key"))
 
 type eraseAddressesArgs struct {
 	Communities []tenant.ID

@@ -22,12 +22,12 @@ SELECT c.id FROM ingest.communities c
 CROSS JOIN LATERAL (
     SELECT expires_at FROM ingest.events WHERE community_id = c.id AND expires_at <= $1 ORDER BY expires_at LIMIT 1
 ) AS oldest
-ORDER BY oldest.expires_at LIMIT $2`, stmt.Scans("communities"))
+ORDER BY oldest.expires_at LIMIT $2`, stmt.Scans("communities"), stmt.Uses("events_expiry"))
 
 var sqlExpired = stmt.Query3[int64, tenant.ID, int, Row](`
 SELECT community_id, body FROM ingest.events
 WHERE expires_at <= $1 AND community_id = $2
-ORDER BY expires_at LIMIT $3`)
+ORDER BY expires_at LIMIT $3`, stmt.Uses("events_expiry"))
 
 // clockInterval is how long a reading of the database's clock is extrapolated.
 const clockInterval = 30 * time.Second

@@ -29,7 +29,8 @@ WITH missing AS MATERIALIZED (
     RETURNING m.keys, e.ord, e.community_id, e.seq, e.kind
 )
 INSERT INTO ingest.event_tags (key, ord, community_id, seq, kind)
-SELECT unnest(keys), ord, community_id, seq, kind FROM updated`, stmt.Scans("communities"))
+SELECT unnest(keys), ord, community_id, seq, kind FROM updated`, stmt.Scans("communities"),
+	stmt.Uses("events_kind"))
 
 // IndexChannelTags lets #buzz-channel filters find up to limit announcements that version 0.1.0 stored,
 // including those in its backups. It returns the number of tags that it indexed.

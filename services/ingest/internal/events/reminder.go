@@ -38,7 +38,7 @@ CROSS JOIN LATERAL (
     SELECT due_at FROM ingest.reminders WHERE community_id = c.id AND due_at <= $1 ORDER BY due_at, id LIMIT 1
 ) AS oldest
 WHERE c.archived_at IS NULL AND EXISTS (SELECT FROM ingest.reminders WHERE public.by_deadline(due_at) AND due_at <= $1)
-ORDER BY oldest.due_at LIMIT $2`, stmt.Scans("communities"))
+ORDER BY oldest.due_at LIMIT $2`, stmt.Scans("communities"), stmt.Uses("reminders_due", "reminders_pkey"))
 
 type dueRemindersArgs struct {
 	Community        tenant.ID
@@ -68,11 +68,11 @@ WITH due AS MATERIALIZED (
     FROM due d
     LEFT JOIN LATERAL (
         SELECT e.size, e.body FROM ingest.events e
-        WHERE e.community_id = @community AND e.id = d.id AND ` + access.Live("@community", "e", "@now") + ` OFFSET 0
+        WHERE e.community_id = @community AND e.id = d.id AND `+access.Live("@community", "e", "@now")+` OFFSET 0
     ) AS e ON true
 )
 SELECT due_at, id, size, CASE WHEN total <= @max_emit_bytes OR total = size THEN body END AS raw FROM found
-ORDER BY due_at, id`)
+ORDER BY due_at, id`, stmt.Uses("reminders_pkey"))
 
 // reminderColumns holds ingest.reminders rows as array parameters.
 type reminderColumns struct {

@@ -46,7 +46,7 @@ LEFT JOIN LATERAL (
     WHERE r.community_id = q.community_id AND r.root_id = q.id AND (r.expires_at IS NULL OR r.expires_at > $3)
     ORDER BY r.created_at DESC, r.id DESC LIMIT 32
 ) AS r ON true
-ORDER BY q.n, r.created_at DESC`)
+ORDER BY q.n, r.created_at DESC`, stmt.Uses("replies_expiring", "replies_root"))
 
 // thread is a thread whose counts the transaction changed.
 type thread struct {

@@ -35,7 +35,7 @@ var sqlVanishingEvents = stmt.Query[vanishingArgs, Row](`
 SELECT community_id, body FROM ingest.events
 WHERE community_id = @community AND author_key = ingest.author_key(@pubkey) AND pubkey = @pubkey
     AND created_at <= @until AND kind <> 62
-LIMIT @limit`)
+LIMIT @limit`, stmt.Uses("events_author"))
 
 // sqlVanishingWraps returns the gift wraps addressed to a user.
 var sqlVanishingWraps = stmt.Query[vanishingArgs, Row](`
@@ -44,7 +44,7 @@ CROSS JOIN LATERAL (SELECT e.* FROM ingest.events e WHERE e.community_id = @comm
 WHERE t.key = ingest.index_key(@community, 'p', ingest.tag_key(@pubkey)) AND t.community_id = @community
     AND t.kind = 1059
     AND e.created_at <= @until AND @pubkey = ANY (e.audience)
-LIMIT @limit`)
+LIMIT @limit`, stmt.Uses("event_tags_key"))
 
 // sqlUnfinishedVanished returns the vanished users who still have stored events. The ID of zeros has the
 // highest ord.
@@ -59,7 +59,7 @@ WHERE EXISTS (
         SELECT FROM ingest.event_tags t
         WHERE t.key = ingest.index_key(v.community_id, 'p', ingest.tag_key(v.pubkey)) AND t.ord <= last.ord
             AND t.community_id = v.community_id AND t.kind = 1059 OFFSET 0)
-LIMIT $1`, stmt.Scans("vanished"))
+LIMIT $1`, stmt.Scans("vanished"), stmt.Uses("event_tags_key", "events_author"))
 
 // vanishPage is the maximum number of events, and separately of gift wraps, that one transaction
 // erases for a vanish request (NIP-62). It bounds the time under the community lock. The

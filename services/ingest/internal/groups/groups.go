@@ -25,11 +25,12 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// memberCount is the number of members of group g. Index: group_members_pkey.
+// memberCount is the number of members of group g.
 const memberCount = `coalesce(g.member_count,
     (SELECT count(*) FROM ingest.group_members m WHERE m.community_id = @community AND m.handle = g.handle))`
 
-var sqlCountGroups = stmt.Query1[tenant.ID, int](`SELECT count(*) FROM ingest.groups WHERE community_id = $1`)
+var sqlCountGroups = stmt.Query1[tenant.ID, int](`SELECT count(*) FROM ingest.groups WHERE community_id = $1`,
+	stmt.ScansCommunity("groups"))
 
 type insertGroupArgs struct {
 	Community tenant.ID
@@ -78,7 +79,8 @@ type countMembersArgs struct {
 }
 
 var sqlCountMembers = stmt.Query[countMembersArgs, int](`
-SELECT ` + memberCount + ` FROM ingest.groups g WHERE g.community_id = @community AND g.handle = @handle`)
+SELECT `+memberCount+` FROM ingest.groups g WHERE g.community_id = @community AND g.handle = @handle`,
+	stmt.Uses("group_members_pkey"))
 
 var sqlRemoveMembers = stmt.Query3[tenant.ID, string, [][]byte, nostr.PubKey](`
 DELETE FROM ingest.group_members WHERE community_id = $1 AND handle = $2 AND pubkey = ANY ($3::bytea[])
@@ -97,7 +99,7 @@ var sqlQueueLinked = stmt.Exec[queueLinkedArgs](`
 INSERT INTO ingest.group_syncs AS s (community_id, channel_id, pubkeys)
 SELECT community_id, channel_id, @keys::bytea[] FROM ingest.group_channels WHERE handle = @handle
     AND community_id = @community
-` + mergeQueued)
+`+mergeQueued, stmt.Uses("group_channels_handle"))
 
 // sqlMoveKey gives the rows of user $2 to user $3, except where that user already has one.
 var sqlMoveKey = stmt.Exec3[tenant.ID, nostr.PubKey, nostr.PubKey](`
@@ -111,7 +113,8 @@ WITH members AS (
 )
 INSERT INTO ingest.group_grants (community_id, channel_id, pubkey)
 SELECT $1, channel_id, $3 FROM ingest.group_grants WHERE pubkey = $2 AND community_id = $1
-ON CONFLICT DO NOTHING`)
+ON CONFLICT DO NOTHING`, stmt.Uses("group_grants_pubkey", "group_members_pubkey"),
+	stmt.ScansCommunity("group_syncs"))
 
 var (
 	// ErrExists means that a handle is taken.

@@ -31,7 +31,8 @@ var sqlCountLinks = stmt.Query3[tenant.ID, int64, string, countLinksRow](`
 SELECT (SELECT count(*) FROM ingest.group_channels WHERE community_id = $1 AND channel_id = $2
     AND handle IS DISTINCT FROM $3) AS of_channel,
     (SELECT count(*) FROM ingest.group_channels WHERE handle = $3 AND community_id = $1
-        AND channel_id IS DISTINCT FROM $2) AS of_group`)
+        AND channel_id IS DISTINCT FROM $2) AS of_group`,
+	stmt.Uses("group_channels_handle", "group_channels_pkey"))
 
 type linkArgs struct {
 	Community tenant.ID

@@ -23,13 +23,14 @@ CROSS JOIN LATERAL (SELECT CASE WHEN g.source = 'claim' THEN g.claim = ANY (p.gr
     ELSE p.user_name IS NOT NULL AND EXISTS (SELECT FROM ingest.scim_members s
         WHERE s.community_id = $1 AND s.handle = g.handle AND s.person = p.id OFFSET 0) END) AS wanted (member)
 WHERE g.community_id = $1 AND g.source <> 'manual' AND wanted.member <> EXISTS (SELECT FROM ingest.group_members m
-    WHERE m.community_id = $1 AND m.handle = g.handle AND m.pubkey = $2 OFFSET 0)`)
+    WHERE m.community_id = $1 AND m.handle = g.handle AND m.pubkey = $2 OFFSET 0)`, stmt.ScansCommunity("groups"))
 
 // sqlClaimants returns the keys of the current provider's people who have claim value $2.
 var sqlClaimants = stmt.Query2[tenant.ID, string, nostr.PubKey](`
 SELECT p.pubkey FROM ingest.people p
 WHERE p.community_id = $1 AND public.whole_community(p.community_id) AND $2 = ANY (p.groups) AND p.pubkey IS NOT NULL
-    AND p.issuer = (SELECT i.issuer FROM ingest.identity_providers i WHERE i.community_id = $1)`)
+    AND p.issuer = (SELECT i.issuer FROM ingest.identity_providers i WHERE i.community_id = $1)`,
+	stmt.ScansCommunity("people"))
 
 // FollowProvider gives a person's key exactly the claim and SCIM groups that the provider has named.
 // The background job updates the channels after the commit.

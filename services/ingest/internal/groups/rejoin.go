@@ -20,7 +20,7 @@ FROM ingest.group_members m
 CROSS JOIN LATERAL (
     SELECT * FROM ingest.groups g WHERE g.community_id = $1 AND g.handle = m.handle AND g.source = 'manual' OFFSET 0)
         AS g
-WHERE m.pubkey = $2 AND m.community_id = $1`)
+WHERE m.pubkey = $2 AND m.community_id = $1`, stmt.Uses("group_members_pubkey"))
 
 type rejoinArgs struct {
 	Community       tenant.ID
@@ -40,15 +40,16 @@ FROM jsonb_to_recordset(@former::jsonb)
 CROSS JOIN LATERAL (
     SELECT * FROM ingest.groups g WHERE g.community_id = @community AND g.handle = q.handle
         AND g.created_at = q.created_at OFFSET 0) AS g
-WHERE ` + access.RoleOf("@community", "@key") + ` <> ''
-    AND ` + memberCount + ` < @max_group_members
+WHERE `+access.RoleOf("@community", "@key")+` <> ''
+    AND `+memberCount+` < @max_group_members
 ON CONFLICT DO NOTHING
-RETURNING handle`)
+RETURNING handle`, stmt.Uses("group_members_pkey"))
 
 // sqlLeftChannels returns the linked channels that user $2 has left or was removed from.
 var sqlLeftChannels = stmt.Query2[tenant.ID, nostr.PubKey, int64](`
 SELECT g.channel_id FROM ingest.group_grants g
-WHERE g.pubkey = $2 AND g.community_id = $1 AND NOT ` + access.InChannel("$1", "g.channel_id", "$2"))
+WHERE g.pubkey = $2 AND g.community_id = $1 AND NOT `+access.InChannel("$1", "g.channel_id", "$2"),
+	stmt.Uses("group_grants_pubkey"))
 
 type keepOutArgs struct {
 	Community     tenant.ID

@@ -30,33 +30,35 @@ type listArgs struct {
 // empty, @handle selects one group and @channel the groups that are linked to a channel.
 var sqlList = stmt.Query[listArgs, api.Group](`
 SELECT g.handle, g.name, g.source, CASE WHEN viewer.guest THEN '' ELSE g.claim END AS claim,
-    CASE WHEN viewer.guest THEN 0 ELSE ` + memberCount + ` END AS member_count,
+    CASE WHEN viewer.guest THEN 0 ELSE `+memberCount+` END AS member_count,
     own.joined
 FROM ingest.groups g
-CROSS JOIN (SELECT ` + access.Guest("@community", "@actor") + ` AS guest) AS viewer
+CROSS JOIN (SELECT `+access.Guest("@community", "@actor")+` AS guest) AS viewer
 CROSS JOIN LATERAL (
     SELECT EXISTS (SELECT FROM ingest.group_members m
         WHERE m.community_id = @community AND m.handle = g.handle AND m.pubkey = @actor OFFSET 0) AS joined) AS own
 WHERE g.community_id = @community AND @handle::text IN ('', g.handle)
-    AND ` + access.Admitted("@community", "@actor") + `
+    AND `+access.Admitted("@community", "@actor")+`
     AND (own.joined OR NOT viewer.guest)
     AND (@channel::text = '' OR EXISTS (SELECT FROM ingest.channels ch
         CROSS JOIN LATERAL (
             SELECT * FROM ingest.group_channels l WHERE l.community_id = @community AND l.channel_id = ch.id
                 AND l.handle = g.handle OFFSET 0) AS l
         WHERE ch.community_id = @community AND ch.h = @channel
-            AND ` + access.SeesChannel("@community", "ch", "@actor") + ` OFFSET 0))
-ORDER BY g.handle`)
+            AND `+access.SeesChannel("@community", "ch", "@actor")+` OFFSET 0))
+ORDER BY g.handle`, stmt.Uses("group_members_pkey"), stmt.ScansCommunity("groups"))
 
 var sqlMembers = stmt.Query2[tenant.ID, string, nostr.PubKey](`
-SELECT pubkey FROM ingest.group_members WHERE community_id = $1 AND handle = $2 ORDER BY added_at, pubkey`)
+SELECT pubkey FROM ingest.group_members WHERE community_id = $1 AND handle = $2 ORDER BY added_at, pubkey`,
+	stmt.Uses("group_members_pkey"))
 
 // sqlLinkedChannels returns the linked channels that user $3 can see.
 var sqlLinkedChannels = stmt.Query3[tenant.ID, string, nostr.PubKey, []string](`
 SELECT ARRAY(SELECT ch.h FROM ingest.group_channels l
     CROSS JOIN LATERAL (
         SELECT * FROM ingest.channels ch WHERE ch.community_id = $1 AND ch.id = l.channel_id OFFSET 0) AS ch
-    WHERE l.handle = $2 AND l.community_id = $1 AND ` + access.SeesChannel("$1", "ch", "$3") + ` ORDER BY ch.h)`)
+    WHERE l.handle = $2 AND l.community_id = $1 AND `+access.SeesChannel("$1", "ch", "$3")+` ORDER BY ch.h)`,
+	stmt.Uses("group_channels_handle"))
 
 // sqlIneligible returns one of users $2 who is an agent or not a member.
 var sqlIneligible = stmt.Query2[tenant.ID, []nostr.PubKey, nostr.PubKey](`

@@ -32,13 +32,12 @@ const (
 
 // Joins the links l of channel @channel_id with the memberships m of user q that they call for. @private is whether the
 // channel is private. A moderator cannot enter a private channel by joining a group that is linked to it.
-// Indexes: group_channels_pkey, group_members_pkey.
 const fromEntitled = `FROM ingest.group_channels l CROSS JOIN LATERAL (SELECT * FROM ingest.group_members m
         WHERE m.community_id = @community AND m.handle = l.handle AND m.pubkey = q.pubkey OFFSET 0) AS m
     WHERE l.community_id = @community AND l.channel_id = @channel_id
         AND NOT (@private AND m.added_by IS NOT DISTINCT FROM m.pubkey AND m.added_at > l.created_at)`
 
-// Is true if the links of channel @channel_id have been applied to user q. Index: group_grants_pkey.
+// Is true if the links of channel @channel_id have been applied to user q.
 const isGranted = `EXISTS (SELECT FROM ingest.group_grants g
         WHERE g.community_id = @community AND g.channel_id = @channel_id AND g.pubkey = q.pubkey OFFSET 0)`
 
@@ -54,7 +53,7 @@ WHERE EXISTS (SELECT FROM ingest.communities c WHERE c.id = s.community_id AND c
 GROUP BY s.community_id ORDER BY min(s.queued_at) LIMIT $1`, stmt.Scans("group_syncs"))
 
 var sqlIsQueued = stmt.Query1[tenant.ID, bool](`
-SELECT EXISTS (SELECT FROM ingest.group_syncs WHERE community_id = $1)`)
+SELECT EXISTS (SELECT FROM ingest.group_syncs WHERE community_id = $1)`, stmt.ScansCommunity("group_syncs"))
 
 type dequeueRow struct {
 	H       string
@@ -66,19 +65,20 @@ var sqlDequeue = stmt.Query1[tenant.ID, dequeueRow](`
 DELETE FROM ingest.group_syncs s
 WHERE s.community_id = $1
     AND s.channel_id = (SELECT channel_id FROM ingest.group_syncs WHERE community_id = $1 ORDER BY queued_at LIMIT 1)
-RETURNING (SELECT ch.h FROM ingest.channels ch WHERE ch.community_id = $1 AND ch.id = s.channel_id) AS h, s.pubkeys`)
+RETURNING (SELECT ch.h FROM ingest.channels ch WHERE ch.community_id = $1 AND ch.id = s.channel_id) AS h, s.pubkeys`,
+	stmt.ScansCommunity("group_syncs"))
 
 // Among users @keys, or everybody if that is NULL, deletes up to @limit grants that no link calls for.
 var sqlEndGrants = stmt.Query[grantArgs, nostr.PubKey](`
 DELETE FROM ingest.group_grants WHERE community_id = @community AND channel_id = @channel_id AND pubkey = ANY (ARRAY(
     SELECT q.pubkey FROM (
-        SELECT DISTINCT q.pubkey FROM unnest(@keys::bytea[]) AS q (pubkey) WHERE ` + isGranted + `
+        SELECT DISTINCT q.pubkey FROM unnest(@keys::bytea[]) AS q (pubkey) WHERE `+isGranted+`
         UNION ALL SELECT pubkey FROM ingest.group_grants WHERE community_id = @community AND channel_id = @channel_id
             AND @keys IS NULL
     ) AS q
-    WHERE NOT EXISTS (SELECT ` + fromEntitled + ` OFFSET 0)
+    WHERE NOT EXISTS (SELECT `+fromEntitled+` OFFSET 0)
     LIMIT @limit))
-RETURNING pubkey`)
+RETURNING pubkey`, stmt.Uses("group_channels_pkey", "group_grants_pkey"))
 
 // sqlLeaving returns those of users $3 whom a link added. An owner stays unless another one does.
 var sqlLeaving = stmt.Query3[tenant.ID, int64, []nostr.PubKey, nostr.PubKey](`
@@ -90,7 +90,7 @@ WHERE m.from_group AND (m.role <> 'owner' OR EXISTS (SELECT FROM ingest.channel_
         AND ingest.list_position(o.role, o.added_at, o.pubkey) < '\x01' AND NOT (o.from_group AND o.pubkey = ANY ($3))
         AND NOT EXISTS (SELECT FROM ingest.agents a
             WHERE a.community_id = $1 AND a.pubkey = o.pubkey AND a.owner = o.added_by
-                AND a.owner = ANY ($3) OFFSET 0)))`)
+                AND a.owner = ANY ($3) OFFSET 0)))`, stmt.Uses("channel_members_order"))
 
 type grantArgs struct {
 	Community tenant.ID
@@ -121,14 +121,14 @@ WITH fresh AS (
     ) AS q (pubkey)
     CROSS JOIN LATERAL (
         SELECT m.handle, CASE WHEN m.added_at > l.created_at THEN m.added_by ELSE l.created_by END AS actor
-        ` + fromEntitled + ` ORDER BY m.handle LIMIT 1
+        `+fromEntitled+` ORDER BY m.handle LIMIT 1
     ) AS cause
-    WHERE NOT ` + isGranted + `
+    WHERE NOT `+isGranted+`
     LIMIT @limit
 ), granted AS (
     INSERT INTO ingest.group_grants (community_id, channel_id, pubkey) SELECT @community, @channel_id, pubkey FROM fresh
 )
-SELECT pubkey, handle, actor FROM fresh`)
+SELECT pubkey, handle, actor FROM fresh`, stmt.Uses("group_channels_pkey", "group_members_pkey"))
 
 // Settle updates a community's queued channels. They take turns, so a large addition does not delay
 // a removal. After settleTime, or after an error, it leaves the rest to Sweep.

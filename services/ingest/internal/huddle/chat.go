@@ -44,8 +44,9 @@ CROSS JOIN LATERAL (
 CROSS JOIN LATERAL (
     SELECT m.pubkey, m.role, m.added_by FROM ingest.channel_members m
     WHERE m.community_id = $1 AND m.channel_id = chats.channel_id OFFSET 0) AS m
-WHERE NOT ` + access.SeesChannel("$1", "p", "m.pubkey") + `
-    AND NOT (m.role = 'bot' AND m.added_by IS NOT NULL AND ` + access.SeesChannel("$1", "p", "m.added_by") + `)`)
+WHERE NOT `+access.SeesChannel("$1", "p", "m.pubkey")+`
+    AND NOT (m.role = 'bot' AND m.added_by IS NOT NULL AND `+access.SeesChannel("$1", "p", "m.added_by")+`)`,
+	stmt.Uses("channel_members_pkey", "channel_members_pubkey", "huddle_chats_parent"))
 
 // dropReaders ends the access to finished huddles' chats that tx has left without a source.
 func dropReaders(ctx context.Context, tx *txn.Tx) error {

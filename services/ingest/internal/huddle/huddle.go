@@ -69,13 +69,14 @@ type mayStartRow struct {
 // community and by the user and their agents.
 var sqlMayStart = stmt.Query[mayStartArgs, mayStartRow](`
 SELECT EXISTS (SELECT FROM ingest.channels p WHERE p.community_id = @community AND p.id = @parent
-    AND ` + posts("@actor") + `) AS can_post,
+    AND `+posts("@actor")+`) AS can_post,
     EXISTS (SELECT FROM ingest.channels b WHERE b.community_id = @community AND b.id = @backing
         AND b.created_by = @actor) AS created,
     count(*) FILTER (WHERE r.channel_id IN (@parent, @backing) OR r.parent_id = @backing) > 0 AS started,
     count(*) AS total, count(*) FILTER (WHERE NOT r.ended
-        AND ` + responsible("r.started_by") + ` = ` + responsible("@actor") + `) AS by_user
-FROM ingest.huddles r WHERE r.community_id = @community AND public.whole_community(r.community_id)`)
+        AND `+responsible("r.started_by")+` = `+responsible("@actor")+`) AS by_user
+FROM ingest.huddles r WHERE r.community_id = @community AND public.whole_community(r.community_id)`,
+	stmt.ScansCommunity("huddles"))
 
 type startArgs struct {
 	Community  tenant.ID
@@ -93,7 +94,7 @@ VALUES (@community, @backing, @h, @parent, @actor, now() + make_interval(secs =>
 // sqlFindByName finds the huddle with backing channel $2 in parent channel $3.
 var sqlFindByName = stmt.Query3[tenant.ID, string, int64, uuid.UUID](`
 SELECT id FROM ingest.huddles WHERE community_id = $1 AND public.whole_community(community_id) AND h = $2
-    AND parent_id = $3 AND NOT ended LIMIT 1`)
+    AND parent_id = $3 AND NOT ended LIMIT 1`, stmt.ScansCommunity("huddles"))
 
 // responsible returns the owner of an agent in community @community, and otherwise the key itself.
 func responsible(key string) string {

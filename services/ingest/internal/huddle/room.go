@@ -50,7 +50,7 @@ SELECT r.h AS backing, b.id IS NOT NULL AS has_backing, coalesce(p.h, '') AS par
     s.admission, s.pubkey, coalesce(s.peer_index, 0) AS index, coalesce(s.epoch, 0) AS epoch,
     coalesce(s.joined_revision, 0) AS joined, coalesce(s.left_revision, 0) AS left, coalesce(s.expires_at,
         now()) AS expires_at, coalesce(s.expires_at <= now(), false) AS expired,
-    coalesce(` + speaks("s.pubkey") + ` AND ` + access.InChannel("@community", "r.channel_id", "s.pubkey") + `,
+    coalesce(`+speaks("s.pubkey")+` AND `+access.InChannel("@community", "r.channel_id", "s.pubkey")+`,
         false) AS allowed
 FROM ingest.huddles r
 LEFT JOIN LATERAL (
@@ -59,13 +59,13 @@ LEFT JOIN LATERAL (
     SELECT * FROM ingest.channels p WHERE p.community_id = @community AND p.id = r.parent_id OFFSET 0) AS p ON true
 LEFT JOIN ingest.huddle_peers s ON s.community_id = @community AND s.huddle_id = r.id
 WHERE r.community_id = @community AND r.id = @id
-ORDER BY s.joined_revision`)
+ORDER BY s.joined_revision`, stmt.Uses("huddle_peers_pkey"))
 
 // sqlAffected finds all huddles if $2 is true, and otherwise those that depend on channels $3.
 var sqlAffected = stmt.Query3[tenant.ID, bool, []int64, uuid.UUID](`
 SELECT id FROM ingest.huddles
 WHERE community_id = $1 AND public.whole_community(community_id) AND ($2 OR channel_id = ANY ($3::bigint[])
-    OR parent_id = ANY ($3::bigint[]))`)
+    OR parent_id = ANY ($3::bigint[]))`, stmt.ScansCommunity("huddles"))
 
 type unentitledArgs struct {
 	Community tenant.ID
@@ -81,7 +81,8 @@ CROSS JOIN LATERAL (
 CROSS JOIN LATERAL (
     SELECT * FROM ingest.channel_members m WHERE m.community_id = @community AND m.channel_id = r.channel_id OFFSET 0)
         AS m
-WHERE r.community_id = @community AND r.id = @id AND NOT ` + entitled("m.pubkey"))
+WHERE r.community_id = @community AND r.id = @id AND NOT `+entitled("m.pubkey"),
+	stmt.Uses("channel_members_pkey"))
 
 type saveRoomArgs struct {
 	Community   tenant.ID

@@ -67,7 +67,7 @@ WHERE NOT EXISTS (SELECT FROM ingest.agents WHERE community_id = $1 AND pubkey =
     AND NOT EXISTS (SELECT FROM ingest.agents WHERE owner = $2 AND community_id = $1)
     AND NOT EXISTS (SELECT FROM ingest.revoked_agents WHERE community_id = $1 AND owner = $3 AND pubkey = $2)
 ON CONFLICT (community_id, pubkey) WHERE pubkey IS NOT NULL DO UPDATE SET provisional = a.provisional AND a.owner <> $3
-RETURNING owner`)
+RETURNING owner`, stmt.Uses("agents_owner"))
 
 type insertInviteArgs struct {
 	Community tenant.ID

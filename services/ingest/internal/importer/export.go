@@ -57,22 +57,23 @@ SELECT created_at, id, h, body FROM (
             AND (e.ord > @low OR @after_id::bytea IS NULL OR e.id < @after_id)
             AND array_position(@state_kinds::integer[], e.kind) IS NULL
             AND (e.channel_id IS NULL OR c.h IS NOT NULL)
-            AND ` + access.Unexpired("e", access.DatabaseTime) + `
-            AND (e.kind = 62 OR NOT ` + access.Vanished("@community", "e.pubkey", "e.created_at") + `)
+            AND `+access.Unexpired("e", access.DatabaseTime)+`
+            AND (e.kind = 62 OR NOT `+access.Vanished("@community", "e.pubkey", "e.created_at")+`)
         ORDER BY e.ord FETCH FIRST (@limit) ROWS WITH TIES) AS page
 ) AS sized
 WHERE total - size < @page_bytes
-ORDER BY ord, id DESC LIMIT @limit`)
+ORDER BY ord, id DESC LIMIT @limit`, stmt.Uses("events_time"))
 
 var sqlChannels = stmt.Query1[tenant.ID, string](`
-SELECT h FROM ingest.channels WHERE community_id = $1 AND public.whole_community(community_id) ORDER BY id`)
+SELECT h FROM ingest.channels WHERE community_id = $1 AND public.whole_community(community_id) ORDER BY id`,
+	stmt.ScansCommunity("channels"))
 
 // sqlMemberTags lists the members who are not banned, and then each ban and timeout with its expiry in
 // Unix seconds, or 0. A replaced key counts as banned, because a thief may hold it.
 var sqlMemberTags = stmt.Query1[tenant.ID, nostr.Tag](`
 SELECT ARRAY['member', encode(m.pubkey, 'hex'), m.role] FROM ingest.community_members m
 WHERE m.community_id = $1
-    AND NOT ` + access.Banned("$1", "m.pubkey") + `
+    AND NOT `+access.Banned("$1", "m.pubkey")+`
 UNION ALL
 SELECT ARRAY['banned', encode(pubkey, 'hex'), coalesce(ceil(extract(epoch FROM expires_at))::bigint, 0)::text]
 FROM ingest.banned_pubkeys WHERE community_id = $1 AND (expires_at IS NULL OR expires_at > now())
@@ -82,11 +83,13 @@ FROM ingest.archived_identities WHERE community_id = $1 AND public.whole_communi
     AND replaced_by IS NOT NULL AND NOT imported
 UNION ALL
 SELECT ARRAY['timeout', encode(pubkey, 'hex'), ceil(extract(epoch FROM expires_at))::bigint::text]
-FROM ingest.timeouts WHERE community_id = $1 AND expires_at > now()`)
+FROM ingest.timeouts WHERE community_id = $1 AND expires_at > now()`,
+	stmt.ScansCommunity("archived_identities", "banned_pubkeys", "community_members", "timeouts"))
 
 var sqlChannelMemberTags = stmt.Query3[tenant.ID, int64, bool, nostr.Tag](`
 SELECT ARRAY['p', encode(m.pubkey, 'hex'), '', m.role] FROM ingest.channel_members m
-WHERE m.community_id = $1 AND m.channel_id = $2 AND ($3 OR NOT ` + access.Banned("$1", "m.pubkey") + `)`)
+WHERE m.community_id = $1 AND m.channel_id = $2 AND ($3 OR NOT `+access.Banned("$1", "m.pubkey")+`)`,
+	stmt.Uses("channel_members_pkey"))
 
 var stateKinds = kind.List(func(r kind.Rules) bool { return r.Sender == kind.Relay && r.Class != kind.Regular })
 

@@ -40,7 +40,7 @@ var sqlSourceChannels = stmt.Query[sourceChannelsArgs, int64](`
 SELECT id FROM ingest.channels
 WHERE community_id = @community AND public.whole_community(community_id)
     AND (@complete OR id = ANY (@channels::bigint[]))
-    AND created_by = ANY (@origins::bytea[]) ORDER BY id`)
+    AND created_by = ANY (@origins::bytea[]) ORDER BY id`, stmt.ScansCommunity("channels"))
 
 // deferred is the verdict of an event whose target may arrive in a later request.
 var deferred = policy.Invalid("deferred")

@@ -46,7 +46,7 @@ type listArgs struct {
 var sqlList = stmt.Query[listArgs, *importerv1.Record](`
 SELECT type, channel, id, digest FROM ingest.imported_records
 WHERE community_id = @community AND source = @source AND (type, channel, id) > (@type, @channel, @id)
-ORDER BY type, channel, id LIMIT @limit`)
+ORDER BY type, channel, id LIMIT @limit`, stmt.Uses("imported_records_pkey"))
 
 const whereRecord = ` WHERE community_id = @community AND source = @source AND type = @type AND channel = @channel
     AND id = @id`

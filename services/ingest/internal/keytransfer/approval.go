@@ -47,20 +47,20 @@ type moderatorsArgs struct {
 // @actor or has approved the transfer to key @successor in mode @mode. It reads all members, which is
 // acceptable for a rare command.
 var sqlModerators = stmt.Query[moderatorsArgs, moderator](`
-SELECT m.pubkey, m.role = 'owner' AS owner, ` + roleSince + ` <= now() - @tenure::interval AS tenured,
+SELECT m.pubkey, m.role = 'owner' AS owner, `+roleSince+` <= now() - @tenure::interval AS tenured,
     EXISTS (SELECT FROM ingest.people p WHERE p.community_id = @community AND p.pubkey = m.pubkey
         AND p.issuer = coalesce(provider.issuer, p.issuer) OFFSET 0) AS has_account,
     provider.issuer IS NOT NULL AS needs_account,
-    m.pubkey = @actor OR ` + access.Admitted("@community", "m.pubkey") + ` AND EXISTS (SELECT
+    m.pubkey = @actor OR `+access.Admitted("@community", "m.pubkey")+` AND EXISTS (SELECT
         FROM ingest.transfer_approvals a
         WHERE a.community_id = @community AND a.pubkey = @target AND a.approver = m.pubkey AND a.successor = @successor
             AND a.mode = @mode
-            AND a.approved_at >= greatest(` + roleSince + `, now() - @approval_lifetime::interval) OFFSET 0) AS approves
+            AND a.approved_at >= greatest(`+roleSince+`, now() - @approval_lifetime::interval) OFFSET 0) AS approves
 FROM ingest.community_members m
 LEFT JOIN ingest.identity_providers provider ON provider.community_id = @community
-WHERE m.community_id = @community AND ` + access.ModeratorRole("m.role") + ` AND m.pubkey <> @target
-    AND ` + access.OwnerOf("@community", "m.pubkey") + ` IS NULL
-ORDER BY m.pubkey`)
+WHERE m.community_id = @community AND `+access.ModeratorRole("m.role")+` AND m.pubkey <> @target
+    AND `+access.OwnerOf("@community", "m.pubkey")+` IS NULL
+ORDER BY m.pubkey`, stmt.ScansCommunity("community_members"))
 
 var sqlPendingTransfers = stmt.Query2[tenant.ID, time.Duration, api.PendingTransfer](`
 SELECT a.pubkey, a.successor, a.mode, (array_agg(a.recovery_code ORDER BY a.approved_at DESC))[1] AS recovery_code,
@@ -68,10 +68,10 @@ SELECT a.pubkey, a.successor, a.mode, (array_agg(a.recovery_code ORDER BY a.appr
 FROM ingest.transfer_approvals a
 CROSS JOIN LATERAL (
     SELECT * FROM ingest.community_members m WHERE m.community_id = $1 AND m.pubkey = a.approver OFFSET 0) AS m
-WHERE a.community_id = $1 AND ` + access.ModeratorRole("m.role") + `
-    AND a.approved_at >= greatest(` + roleSince + `, now() - $2::interval)
+WHERE a.community_id = $1 AND `+access.ModeratorRole("m.role")+`
+    AND a.approved_at >= greatest(`+roleSince+`, now() - $2::interval)
 GROUP BY a.pubkey, a.successor, a.mode
-ORDER BY max(a.approved_at) DESC LIMIT 500`)
+ORDER BY max(a.approved_at) DESC LIMIT 500`, stmt.ScansCommunity("transfer_approvals"))
 
 var sqlIsModerator = stmt.Query2[tenant.ID, nostr.PubKey, bool](`SELECT ` + access.Moderator("$1", "$2"))
 
@@ -95,13 +95,16 @@ SELECT @community, @target, @actor, @successor, @mode, @code_text WHERE @max_app
     WHERE community_id = @community AND approver = @actor AND pubkey <> @target
         AND approved_at >= now() - @approval_lifetime::interval)
 ON CONFLICT (community_id, pubkey, approver) DO UPDATE
-SET successor = @successor, mode = @mode, recovery_code = @code_text, approved_at = now()`)
+SET successor = @successor, mode = @mode, recovery_code = @code_text, approved_at = now()`,
+	stmt.ScansCommunity("transfer_approvals"))
 
 var sqlExpireApprovals = stmt.Exec2[tenant.ID, time.Duration](`
-DELETE FROM ingest.transfer_approvals WHERE community_id = $1 AND approved_at < now() - $2::interval`)
+DELETE FROM ingest.transfer_approvals WHERE community_id = $1 AND approved_at < now() - $2::interval`,
+	stmt.ScansCommunity("transfer_approvals"))
 
 var sqlClearApprovals = stmt.Exec2[tenant.ID, nostr.PubKey](`
-DELETE FROM ingest.transfer_approvals WHERE community_id = $1 AND pubkey = $2`)
+DELETE FROM ingest.transfer_approvals WHERE community_id = $1 AND pubkey = $2`,
+	stmt.Uses("transfer_approvals_pkey"))
 
 var sqlWithdraw = stmt.Exec3[tenant.ID, nostr.PubKey, nostr.PubKey](`
 DELETE FROM ingest.transfer_approvals WHERE community_id = $1 AND pubkey = $2 AND approver = $3`)

@@ -27,13 +27,14 @@ import (
 var sqlArchived = stmt.Query2[tenant.ID, int, []string](`
 SELECT array(SELECT encode(pubkey, 'hex') FROM ingest.archived_identities WHERE community_id = $1
     AND public.whole_community(community_id)
-    ORDER BY imported, pubkey LIMIT $2)`)
+    ORDER BY imported, pubkey LIMIT $2)`, stmt.ScansCommunity("archived_identities"))
 
 // sqlArchive inserts nothing if $3 keys are archived that could be unarchived.
 var sqlArchive = stmt.Exec3[tenant.ID, nostr.PubKey, int](`
 INSERT INTO ingest.archived_identities (community_id, pubkey)
 SELECT $1, $2 WHERE $3 > (SELECT count(*) FROM ingest.archived_identities
-    WHERE community_id = $1 AND public.whole_community(community_id) AND NOT imported AND replaced_by IS NULL)`)
+    WHERE community_id = $1 AND public.whole_community(community_id) AND NOT imported AND replaced_by IS NULL)`,
+	stmt.ScansCommunity("archived_identities"))
 
 var sqlUnarchive = stmt.Exec2[tenant.ID, nostr.PubKey](`
 DELETE FROM ingest.archived_identities WHERE community_id = $1 AND pubkey = $2`)

@@ -42,10 +42,11 @@ WITH verified AS (
     ON CONFLICT (community_id, email_hash) DO UPDATE SET pubkey = @user WHERE v.pubkey <> @user
 )
 SELECT ARRAY(SELECT pubkey FROM ingest.archived_identities WHERE email_hash = @hash AND community_id = @community
-    LIMIT @limit)`)
+    LIMIT @limit)`, stmt.Uses("archived_identities_email"))
 
 var sqlForgetEmails = stmt.Exec2[tenant.ID, nostr.PubKey](`
-DELETE FROM ingest.verified_emails WHERE community_id = $1 AND pubkey = $2`)
+DELETE FROM ingest.verified_emails WHERE community_id = $1 AND pubkey = $2`,
+	stmt.ScansCommunity("verified_emails"))
 
 // maxClaims is the maximum number of authors that one call of ClaimByEmail claims.
 const maxClaims = 16

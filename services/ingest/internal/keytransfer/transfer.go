@@ -34,7 +34,8 @@ WITH earlier AS (
     DELETE FROM ingest.transfer_approvals WHERE community_id = $1 AND pubkey = $2
 )
 INSERT INTO ingest.archived_identities (community_id, pubkey, replaced_by) VALUES ($1, $2, $3)
-ON CONFLICT (community_id, pubkey) WHERE pubkey IS NOT NULL DO UPDATE SET replaced_by = $3, email_hash = NULL`)
+ON CONFLICT (community_id, pubkey) WHERE pubkey IS NOT NULL DO UPDATE SET replaced_by = $3, email_hash = NULL`,
+	stmt.Uses("transfer_approvals_pkey"), stmt.ScansCommunity("archived_identities"))
 
 // sqlHasPast returns whether key $2 has an account, agents or events in a channel. Being added to a
 // channel does not count, because anyone can do that to a key.
@@ -44,12 +45,12 @@ SELECT EXISTS (SELECT FROM ingest.people WHERE community_id = $1 AND pubkey = $2
     OR EXISTS (SELECT FROM (
         SELECT channel_id FROM ingest.events
         WHERE community_id = $1 AND author_key = ingest.author_key($2) AND pubkey = $2 OFFSET 0
-    ) AS e WHERE channel_id IS NOT NULL)`)
+    ) AS e WHERE channel_id IS NOT NULL)`, stmt.Uses("agents_owner", "events_author"))
 
 // sqlServesHost returns whether the first known host in $2 is one of community $1.
 var sqlServesHost = stmt.Query2[tenant.ID, []string, bool](`
 SELECT coalesce((SELECT community_id = $1 FROM ingest.community_hosts
-    WHERE host = ANY ($2::text[]) AND community_id IS NOT NULL ORDER BY array_position($2, host::text) LIMIT 1),
+    WHERE host = ANY ($2::text[]) AND num_nulls(community_id) = 0 ORDER BY array_position($2, host::text) LIMIT 1),
     false)`)
 
 // Rejections of a transfer.

@@ -48,9 +48,9 @@ type attestationStateRow struct {
 // Counts the owner's unrevoked agents up to @limit.
 var sqlAttestationState = stmt.Query[attestationStateArgs, attestationStateRow](`
 SELECT c.acl_version, c.access = 'closed' AS closed, c.agents = 'admit' AS admits_agents,
-    ` + access.Banned("c.id", "@agent") + ` AND NOT coalesce(known.suspended AND known.owner = @owner, false)
-        OR ` + access.Banned("c.id", "@owner") + ` AS banned,
-    ` + access.RoleOf("c.id", "@owner") + ` AS role,
+    `+access.Banned("c.id", "@agent")+` AND NOT coalesce(known.suspended AND known.owner = @owner, false)
+        OR `+access.Banned("c.id", "@owner")+` AS banned,
+    `+access.RoleOf("c.id", "@owner")+` AS role,
     known.owner, known.owner = @owner AND (known.until IS NULL OR coalesce(known.until >= @until, false)) AS covered,
     EXISTS (SELECT FROM ingest.agents a WHERE a.community_id = c.id AND a.pubkey = @owner)
         OR EXISTS (SELECT FROM ingest.agents a WHERE a.owner = @agent AND a.community_id = c.id) AS nested,
@@ -61,12 +61,12 @@ SELECT c.acl_version, c.access = 'closed' AS closed, c.agents = 'admit' AS admit
     coalesce(known.provisional, false) AS provisional,
     EXISTS (SELECT FROM ingest.revoked_agents r
         WHERE r.community_id = c.id AND r.owner = @owner AND r.pubkey = @agent) AS revoked,
-    ` + access.RoleOf("c.id", "@agent") + ` <> '' AS agent_is_member,
+    `+access.RoleOf("c.id", "@agent")+` <> '' AS agent_is_member,
     coalesce(known.suspended, false) AS suspended,
     EXISTS (SELECT FROM ingest.people p WHERE p.community_id = c.id AND p.pubkey = @agent) AS has_account
 FROM ingest.communities c
 LEFT JOIN ingest.agents known ON known.community_id = c.id AND known.pubkey = @agent
-WHERE c.id = @community AND c.archived_at IS NULL`)
+WHERE c.id = @community AND c.archived_at IS NULL`, stmt.Uses("agents_owner", "revoked_agents_pkey"))
 
 type attestArgs struct {
 	Community   tenant.ID
@@ -97,7 +97,7 @@ var sqlAgentsOf = stmt.Query2[tenant.ID, nostr.PubKey, agentsOfRow](`
 SELECT a.pubkey, EXISTS (SELECT FROM ingest.community_members m
     WHERE m.community_id = $1 AND m.pubkey = a.pubkey OFFSET 0) AS member
 FROM ingest.agents a WHERE a.owner = $2 AND a.community_id = $1
-ORDER BY a.pubkey`)
+ORDER BY a.pubkey`, stmt.Uses("agents_owner"))
 
 type expiredAttestationsRow struct {
 	Communities []tenant.ID
@@ -109,7 +109,8 @@ var sqlExpiredAttestations = stmt.Query1[int, expiredAttestationsRow](`
 SELECT ARRAY(SELECT community_id FROM ingest.agents WHERE until > '-infinity' AND until <= now()
         GROUP BY community_id ORDER BY min(until) LIMIT $1) AS communities,
     coalesce(least((SELECT min(renew_at) FROM ingest.people),
-        (SELECT min(until) FROM ingest.leases WHERE until > '-infinity')) <= now(), false) AS lease_due`)
+        (SELECT min(until) FROM ingest.leases WHERE until > '-infinity')) <= now(), false) AS lease_due`,
+	stmt.Uses("agents_until", "leases_until", "people_renewal"))
 
 // sqlExpireAttestations marks expired attestations as handled by setting until to -infinity.
 var sqlExpireAttestations = stmt.Query2[tenant.ID, int, nostr.PubKey](`
@@ -117,7 +118,7 @@ UPDATE ingest.agents a SET until = '-infinity'
 WHERE a.community_id = $1 AND a.pubkey = ANY (ARRAY(
     SELECT pubkey FROM ingest.agents
     WHERE until > '-infinity' AND until <= now() AND community_id = $1 ORDER BY until LIMIT $2))
-RETURNING a.pubkey`)
+RETURNING a.pubkey`, stmt.Uses("agents_until"))
 
 // Errors returned by Attest.
 var (

@@ -22,8 +22,9 @@ type revocationStateRow struct {
 }
 
 var sqlRevocationState = stmt.Query3[tenant.ID, nostr.PubKey, nostr.PubKey, revocationStateRow](`
-SELECT ` + access.Owns("$1", "$2", "$3") + ` AS owned,
-    (SELECT count(*) FROM ingest.revoked_agents WHERE community_id = $1 AND owner = $2) AS revoked`)
+SELECT `+access.Owns("$1", "$2", "$3")+` AS owned,
+    (SELECT count(*) FROM ingest.revoked_agents WHERE community_id = $1 AND owner = $2) AS revoked`,
+	stmt.Uses("revoked_agents_pkey"))
 
 // sqlRevokeAgent ends the attestation. The row of an owned key remains, so that the owner can still
 // delete what was published with it. A hosted agent's key is destroyed. Returns whether a provisional

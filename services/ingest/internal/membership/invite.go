@@ -23,7 +23,8 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-var sqlCountInvites = stmt.Query1[tenant.ID, int](`SELECT count(*) FROM ingest.invites WHERE community_id = $1`)
+var sqlCountInvites = stmt.Query1[tenant.ID, int](`SELECT count(*) FROM ingest.invites WHERE community_id = $1`,
+	stmt.ScansCommunity("invites"))
 
 type insertInviteArgs struct {
 	Community tenant.ID
@@ -63,7 +64,7 @@ LEFT JOIN ingest.invites i ON i.community_id = $1 AND i.code_hash = $3
 
 // sqlDeleteInvitesBy scans at most MaxInvites rows.
 var sqlDeleteInvitesBy = stmt.Exec2[tenant.ID, nostr.PubKey](`
-DELETE FROM ingest.invites WHERE community_id = $1 AND created_by = $2`)
+DELETE FROM ingest.invites WHERE community_id = $1 AND created_by = $2`, stmt.ScansCommunity("invites"))
 
 var sqlUseInvite = stmt.Exec2[tenant.ID, []byte](`
 UPDATE ingest.invites SET uses = uses + 1 WHERE community_id = $1 AND code_hash = $2`)
@@ -72,7 +73,7 @@ var sqlPruneInvites = stmt.Exec2[time.Time, int](`
 DELETE FROM ingest.invites WHERE ctid = ANY (ARRAY(
     SELECT ctid FROM ingest.invites
     WHERE public.by_deadline(expires_at) AND expires_at < $1 ORDER BY expires_at LIMIT $2
-    FOR UPDATE SKIP LOCKED))`)
+    FOR UPDATE SKIP LOCKED))`, stmt.Uses("invites_expiry"))
 
 // MaxInvites is the maximum number of invites per community, including expired ones that have not
 // been pruned.

@@ -23,11 +23,12 @@ type listMembersRow struct {
 
 // sqlListMembers lists owners, then admins, then members, each in order of joining.
 var sqlListMembers = stmt.Query2[tenant.ID, int, listMembersRow](`
-SELECT pubkey, role, ` + position + ` AS last FROM ingest.community_members WHERE community_id + 0 = $1
-ORDER BY ` + position + ` LIMIT $2`)
+SELECT pubkey, role, `+position+` AS last FROM ingest.community_members WHERE community_id + 0 = $1
+ORDER BY `+position+` LIMIT $2`, stmt.Uses("community_members_order"))
 
 var sqlListsDue = stmt.Query1[int, tenant.ID](`
-SELECT id FROM ingest.communities WHERE members_due_at <= now() ORDER BY members_due_at LIMIT $1`)
+SELECT id FROM ingest.communities WHERE members_due_at <= now() ORDER BY members_due_at LIMIT $1`,
+	stmt.Uses("communities_members_due"))
 
 // A second replica finds that the list is no longer due.
 var sqlClaimList = stmt.Exec1[tenant.ID](`

@@ -49,7 +49,7 @@ var sqlDeleteProvisionalAgent = stmt.Exec2[tenant.ID, nostr.PubKey](`
 DELETE FROM ingest.agents WHERE community_id = $1 AND pubkey = $2 AND provisional`)
 
 var sqlDeleteProvisionalAgentsOf = stmt.Exec2[tenant.ID, nostr.PubKey](`
-DELETE FROM ingest.agents WHERE owner = $2 AND community_id = $1 AND provisional`)
+DELETE FROM ingest.agents WHERE owner = $2 AND community_id = $1 AND provisional`, stmt.Uses("agents_owner"))
 
 // A key keeps its role while its lease has ended, or while it is banned through its owner.
 var sqlModerates = stmt.Query2[tenant.ID, nostr.PubKey, bool](`

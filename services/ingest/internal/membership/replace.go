@@ -25,7 +25,7 @@ WITH moved AS (
 ), tokens AS (
     DELETE FROM ingest.credentials WHERE community_id = $1 AND issuer = ANY (ARRAY(SELECT pubkey FROM moved))
 )
-SELECT pubkey FROM moved`)
+SELECT pubkey FROM moved`, stmt.Uses("agents_owner", "credentials_issuer", "revoked_agents_pkey"))
 
 // roleOrder lists the roles from lowest to highest.
 var roleOrder = []policy.Role{"", policy.RoleGuest, policy.RoleMember, policy.RoleAdmin, policy.RoleOwner}

@@ -58,7 +58,8 @@ var sqlDisallowKind = stmt.Exec2[tenant.ID, int32](`
 DELETE FROM ingest.allowed_kinds WHERE community_id = $1 AND kind = $2`)
 
 var sqlCountNetworks = stmt.Query2[tenant.ID, netip.Prefix, int](`
-SELECT count(*) FROM ingest.blocked_networks WHERE community_id = $1 AND network <> $2`)
+SELECT count(*) FROM ingest.blocked_networks WHERE community_id = $1 AND network <> $2`,
+	stmt.ScansCommunity("blocked_networks"))
 
 type blockNetworkArgs struct {
 	Community tenant.ID
@@ -73,7 +74,8 @@ INSERT INTO ingest.blocked_networks (community_id, network, reason, decided_by) 
 ON CONFLICT DO NOTHING`)
 
 var sqlUnblockNetwork = stmt.Exec2[tenant.ID, netip.Prefix](`
-DELETE FROM ingest.blocked_networks WHERE community_id = $1 AND network = $2`)
+DELETE FROM ingest.blocked_networks WHERE community_id = $1 AND network = $2`,
+	stmt.ScansCommunity("blocked_networks"))
 
 // MaxNetworks is the maximum number of blocked networks per community. Every gateway keeps them in
 // memory.

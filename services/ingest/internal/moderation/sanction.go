@@ -22,9 +22,9 @@ var sqlAgentRole = stmt.Query2[tenant.ID, nostr.PubKey, policy.Role](`
 SELECT m.role FROM ingest.agents a
 CROSS JOIN LATERAL (
     SELECT * FROM ingest.community_members m WHERE m.community_id = a.community_id AND m.pubkey = a.pubkey
-    AND ` + access.ModeratorRole("m.role") + ` OFFSET 0) AS m
+    AND `+access.ModeratorRole("m.role")+` OFFSET 0) AS m
 WHERE a.owner = $2 AND a.community_id = $1
-ORDER BY m.role DESC LIMIT 1`)
+ORDER BY m.role DESC LIMIT 1`, stmt.Uses("agents_owner"))
 
 type banPubKeyArgs struct {
 	Community tenant.ID
@@ -65,19 +65,20 @@ SET reason = excluded.reason, decided_by = excluded.decided_by, decided_at = exc
 var sqlExpiredBans = stmt.Query1[int, tenant.ID](`
 SELECT community_id FROM (
     SELECT * FROM ingest.banned_pubkeys WHERE public.by_deadline(expires_at) AND expires_at <= now() OFFSET 0
-) AS due GROUP BY community_id ORDER BY min(expires_at) LIMIT $1`)
+) AS due GROUP BY community_id ORDER BY min(expires_at) LIMIT $1`, stmt.Uses("banned_pubkeys_expiry"))
 
 // The limit keeps the events about the restored members within one bus message.
 var sqlDeleteExpiredBans = stmt.Query1[tenant.ID, liftedBan](`
 DELETE FROM ingest.banned_pubkeys WHERE community_id = $1 AND pubkey = ANY (ARRAY(
     SELECT pubkey FROM ingest.banned_pubkeys WHERE community_id = $1 AND expires_at <= now() LIMIT 100))
-RETURNING pubkey, former_role AS role, former_channels AS channels, former_groups AS groups`)
+RETURNING pubkey, former_role AS role, former_channels AS channels, former_groups AS groups`,
+	stmt.ScansCommunity("banned_pubkeys"))
 
 var sqlPruneTimeouts = stmt.Exec2[time.Time, int](`
 DELETE FROM ingest.timeouts WHERE ctid = ANY (ARRAY(
     SELECT ctid FROM ingest.timeouts
     WHERE public.by_deadline(expires_at) AND expires_at < $1 ORDER BY expires_at LIMIT $2
-    FOR UPDATE SKIP LOCKED))`)
+    FOR UPDATE SKIP LOCKED))`, stmt.Uses("timeouts_expiry"))
 
 var (
 	// ModeratorsOnly rejects an actor who is not an owner or admin.

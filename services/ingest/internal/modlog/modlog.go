@@ -50,7 +50,7 @@ USING (
     LIMIT $2
 ) AS q
 WHERE a.ctid = (SELECT ctid FROM ingest.moderation_actions WHERE community_id = q.community_id AND id = q.id)`,
-	stmt.Scans("communities"))
+	stmt.Scans("communities"), stmt.Uses("moderation_actions_pkey"))
 
 // Action names. Resolving a report logs the report's action instead.
 const (

@@ -72,7 +72,7 @@ JOIN ingest.communities c ON c.id = p.community_id AND c.archived_at IS NULL
 WHERE p.pubkey IS NOT NULL AND p.name <> '' AND NOT EXISTS (
     SELECT FROM ingest.names n
     WHERE n.community_id = p.community_id AND n.pubkey = p.pubkey AND n.from_provider OFFSET 0)
-LIMIT $1`, stmt.Scans("communities", "people"))
+LIMIT $1`, stmt.Scans("communities", "people"), stmt.Uses("addresses_pkey"))
 
 type recordArgs struct {
 	Community    tenant.ID
@@ -104,16 +104,17 @@ SELECT n.pubkey, n.name, n.borrowed, n.from_provider,
 FROM unnest(@keys::bytea[]) AS q (pubkey)
 CROSS JOIN LATERAL (SELECT * FROM ingest.shown_names n WHERE n.community_id = @community
     AND n.pubkey = q.pubkey OFFSET 0) AS n
-WHERE ` + access.Admitted("@community", "@actor") + `
-    AND (q.pubkey = @actor OR NOT ` + access.Guest("@community", "@actor") + `
-        OR ` + access.SharesChannel("@community", "@actor", "q.pubkey") + `)
+WHERE `+access.Admitted("@community", "@actor")+`
+    AND (q.pubkey = @actor OR NOT `+access.Guest("@community", "@actor")+`
+        OR `+access.SharesChannel("@community", "@actor", "q.pubkey")+`)
     AND (@channels::text[] IS NULL OR q.pubkey = @actor OR EXISTS (
         SELECT FROM ingest.channels ch WHERE ch.community_id = @community AND ch.h = ANY (@channels)
-            AND ` + access.SeesChannel("@community", "ch", "@actor") + `
-            AND (` + access.InChannel("@community", "ch.id", "q.pubkey") + ` OR ch.id IN (
+            AND `+access.SeesChannel("@community", "ch", "@actor")+`
+            AND (`+access.InChannel("@community", "ch.id", "q.pubkey")+` OR ch.id IN (
                 SELECT e.channel_id FROM ingest.events e
                 WHERE e.community_id = @community AND e.author_key = ingest.author_key(q.pubkey) AND e.pubkey = q.pubkey
-                ORDER BY e.ord DESC LIMIT 200)) OFFSET 0))`)
+                ORDER BY e.ord DESC LIMIT 200)) OFFSET 0))`,
+	stmt.Uses("events_author", "names_pkey", "names_skeleton"))
 
 // QueueCheck calls reject if the community takes names from its provider, and a profile has another.
 func QueueCheck(b *pgx.Batch, community tenant.ID, profile *nostr.Event, reject func(policy.Verdict)) {

@@ -84,7 +84,7 @@ WITH marks AS (
 SELECT n FROM marks JOIN moved USING (channel_id, root_id) ORDER BY n`)
 
 var sqlForgetUser = stmt.Exec2[tenant.ID, nostr.PubKey](`
-DELETE FROM ingest.read_positions WHERE community_id = $1 AND pubkey = $2`)
+DELETE FROM ingest.read_positions WHERE community_id = $1 AND pubkey = $2`, stmt.Uses("read_positions_pkey"))
 
 // sqlMoveUser moves the positions of key $2 to key $3, except where that has its own.
 var sqlMoveUser = stmt.Exec3[tenant.ID, nostr.PubKey, nostr.PubKey](`
@@ -92,7 +92,7 @@ WITH moved AS (DELETE FROM ingest.read_positions WHERE community_id = $1 AND pub
 INSERT INTO ingest.read_positions (
     community_id, pubkey, channel_id, root_id, arrived_at, seq, rewound_at, unfollowed_seq)
 SELECT $1, $3, channel_id, root_id, arrived_at, seq, rewound_at, unfollowed_seq FROM moved
-ON CONFLICT DO NOTHING`)
+ON CONFLICT DO NOTHING`, stmt.Uses("read_positions_pkey"))
 
 // Register makes a request to vanish (NIP-62) delete the user's positions, and a replacement key
 // inherit them.

@@ -30,9 +30,11 @@ ON CONFLICT (pubkey) DO UPDATE SET active_until = excluded.active_until WHERE k.
 
 var sqlPromote = stmt.Exec1[nostr.PubKey](`
 UPDATE ingest.relay_keys SET state = 'current', active_until = NULL
-WHERE pubkey = $1 AND NOT EXISTS (SELECT FROM ingest.relay_keys WHERE state = 'current')`)
+WHERE pubkey = $1 AND NOT EXISTS (SELECT FROM ingest.relay_keys WHERE state = 'current')`,
+	stmt.Uses("relay_keys_current"))
 
-var sqlCurrent = stmt.Query0[[]byte](`SELECT pubkey FROM ingest.relay_keys WHERE state = 'current'`)
+var sqlCurrent = stmt.Query0[[]byte](`SELECT pubkey FROM ingest.relay_keys WHERE state = 'current'`,
+	stmt.Uses("relay_keys_current"))
 
 // Store manages the relay key of one replica. It is safe for concurrent use.
 type Store struct {

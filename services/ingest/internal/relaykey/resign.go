@@ -28,7 +28,7 @@ FROM ingest.relay_keys k, ingest.communities c, LATERAL (
 WHERE k.active_until IS NOT NULL AND c.deleting_at IS NULL
     AND EXISTS (SELECT FROM ingest.relay_keys WHERE active_until IS NOT NULL)
     AND EXISTS (SELECT FROM ingest.relay_keys WHERE pubkey = $1 AND state = 'current')
-LIMIT $3`, stmt.Scans("communities", "relay_keys"))
+LIMIT $3`, stmt.Scans("communities", "relay_keys"), stmt.Uses("addresses_pkey"))
 
 type versionsRow struct {
 	Body eventlog.JSON
@@ -46,7 +46,7 @@ FROM ingest.addresses a, LATERAL (
 ) AS e
 WHERE a.community_id = $1 AND a.kind = $2 AND a.d = $3
     AND a.pubkey = ANY (ARRAY(SELECT pubkey FROM ingest.relay_keys))
-ORDER BY a.created_at`)
+ORDER BY a.created_at`, stmt.Uses("relay_keys_pkey"))
 
 var sqlFinish = stmt.Exec1[nostr.PubKey](`
 UPDATE ingest.relay_keys SET active_until = NULL

@@ -29,10 +29,10 @@ type checkRow struct {
 }
 
 var sqlCheck = stmt.Query3[tenant.ID, nostr.PubKey, string, checkRow](`
-	SELECT ch.id, ` + access.ChannelRole("$1", "ch.id", "$2") + ` AS role, ch.archived_at IS NOT NULL AS archived,
+	SELECT ch.id, `+access.ChannelRole("$1", "ch.id", "$2")+` AS role, ch.archived_at IS NOT NULL AS archived,
 	    (SELECT count(*) FROM media.repositories WHERE community_id = $1 AND owner = $2) AS owned
 	FROM ingest.channels ch
-	WHERE ch.community_id = $1 AND ch.h = $3`)
+	WHERE ch.community_id = $1 AND ch.h = $3`, stmt.Uses("repositories_owner"))
 
 type saveArgs struct {
 	Community     tenant.ID

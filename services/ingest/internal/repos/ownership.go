@@ -44,14 +44,14 @@ WHERE r.community_id = $1 AND r.name = $2`)
 var sqlNameAt = stmt.Query3[tenant.ID, nostr.PubKey, []byte, string](`
 SELECT name FROM media.repositories WHERE community_id = $1 AND owner = $2 AND orphaned_at IS NULL
     AND $3 = CASE WHEN name ~ '^[0-9a-f]{64}$' THEN ingest.tag_key(decode(name, 'hex'))
-        ELSE convert_to(name, 'UTF8') END`)
+        ELSE convert_to(name, 'UTF8') END`, stmt.Uses("repositories_owner"))
 
 var sqlOrphan = stmt.Exec2[tenant.ID, []string](`
 UPDATE media.repositories SET orphaned_at = now(), state_key = NULL WHERE community_id = $1 AND name = ANY ($2)`)
 
 var sqlInherit = stmt.Exec3[tenant.ID, nostr.PubKey, nostr.PubKey](`
 UPDATE media.repositories SET owner = $3, former_owners = array_remove(array_append(former_owners, owner), $3)
-WHERE owner = $2 AND community_id = $1`)
+WHERE owner = $2 AND community_id = $1`, stmt.Uses("repositories_owner"))
 
 var formerMember = policy.Restricted("you are no longer a member of the repository's channel; ask an admin to adopt it")
 

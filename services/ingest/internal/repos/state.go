@@ -39,7 +39,7 @@ CROSS JOIN LATERAL (
     SELECT * FROM ingest.channels ch WHERE ch.community_id = r.community_id AND ch.id = r.channel_id OFFSET 0) AS ch
 CROSS JOIN LATERAL (
     SELECT * FROM ingest.communities c WHERE c.id = r.community_id AND c.deleting_at IS NULL OFFSET 0) AS c
-LIMIT $2`, stmt.Scans("relay_keys"))
+LIMIT $2`, stmt.Scans("relay_keys"), stmt.Uses("repositories_state"))
 
 type takeStateArgs struct {
 	Community tenant.ID
@@ -61,7 +61,7 @@ var sqlTakeState = stmt.Query[takeStateArgs, takeStateRow](`
 UPDATE media.repositories SET state_key = @signer
 WHERE community_id = @community AND name = @name AND channel_id = @channel_id AND state_key IS DISTINCT FROM @signer
 RETURNING head, CASE WHEN orphaned_at IS NULL THEN refs END AS refs, encode(pusher, 'hex') AS pusher,
-    encode(owner, 'hex') AS owner, pending_notices`)
+    encode(owner, 'hex') AS owner, pending_notices`, stmt.Uses("repositories_channel"))
 
 var sqlClearNotices = stmt.Exec2[tenant.ID, string](`
 UPDATE media.repositories SET pending_notices = '[]' WHERE community_id = $1 AND name = $2`)

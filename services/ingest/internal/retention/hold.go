@@ -53,13 +53,14 @@ SELECT seq, committed_at AS received_at, deleted_at, body FROM (
         ORDER BY seq LIMIT @limit
     ) AS q
 ) AS page
-WHERE bytes_before < @page_bytes ORDER BY seq`)
+WHERE bytes_before < @page_bytes ORDER BY seq`, stmt.Uses("events_pkey", "held_events_pkey"))
 
 var sqlRelease = stmt.Exec2[time.Time, int](`
 DELETE FROM ingest.held_events WHERE ctid = ANY (ARRAY(
     SELECT h.ctid FROM ingest.communities c
     CROSS JOIN LATERAL (SELECT h.ctid FROM ingest.held_events h WHERE h.community_id = c.id LIMIT $2) AS h
-    WHERE NOT c.legal_hold AND c.hold_changed_at < $1 LIMIT $2))`, stmt.Scans("communities"))
+    WHERE NOT c.legal_hold AND c.hold_changed_at < $1 LIMIT $2))`, stmt.Scans("communities"),
+	stmt.Uses("held_events_pkey"))
 
 var sqlCountHolds = stmt.Query0[int64](`
 SELECT count(*) FROM ingest.communities WHERE legal_hold`, stmt.Scans("communities"))

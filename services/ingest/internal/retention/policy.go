@@ -36,7 +36,7 @@ SELECT extract(epoch FROM now())::bigint AS now, retention_days AS days, (
     SELECT json_object_agg(id, json_build_object('H', h, 'Days', coalesce(retention_days, -1)))
     FROM ingest.channels WHERE community_id = $1 AND public.whole_community(community_id)
         AND (retention_days IS NOT NULL OR h = $2)) AS channels
-FROM ingest.communities WHERE id = $1`)
+FROM ingest.communities WHERE id = $1`, stmt.ScansCommunity("channels"))
 
 var sqlSetChannelPeriod = stmt.Exec3[tenant.ID, string, int32](`
 UPDATE ingest.channels SET retention_days = nullif($3, -1) WHERE community_id = $1 AND h = $2`)

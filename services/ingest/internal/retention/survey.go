@@ -40,7 +40,7 @@ SELECT ord, created_at, id, kind, coalesce(channel_id, 0) AS channel_id, CASE WH
     WHERE community_id = @community AND public.whole_community(community_id) AND ord <= @ord
         AND (ord < @ord OR id > @id)
     ORDER BY ord DESC FETCH FIRST (@limit) ROWS WITH TIES
-) AS page ORDER BY ord DESC, id LIMIT @limit`)
+) AS page ORDER BY ord DESC, id LIMIT @limit`, stmt.Uses("events_time"))
 
 type filesArgs struct {
 	Community    tenant.ID
@@ -56,7 +56,8 @@ type fileRow struct {
 
 var sqlFiles = stmt.Query[filesArgs, fileRow](`
 SELECT sha256, size, signed_at FROM media.blob_ages
-WHERE community_id = @community AND sha256 > @hash AND signed_at < @latest_cutoff ORDER BY sha256 LIMIT @limit`)
+WHERE community_id = @community AND sha256 > @hash AND signed_at < @latest_cutoff ORDER BY sha256 LIMIT @limit`,
+	stmt.Uses("blobs_pkey", "uploads_pkey"))
 
 var sqlHorizon = stmt.Query1[tenant.ID, int64](`SELECT seq FROM commitlog.heads WHERE community_id = $1`)
 
@@ -67,7 +68,8 @@ var sqlNewReferences = stmt.Query2[tenant.ID, int64, eventlog.JSON](`
 SELECT convert_to(icon || ' ' || description, 'UTF8') FROM ingest.communities WHERE id = $1
 UNION ALL SELECT convert_to(concat_ws(' ', picture, banner, about, topic, purpose), 'UTF8')
     FROM ingest.channels WHERE community_id = $1 AND public.whole_community(community_id)
-UNION ALL SELECT body FROM ingest.events WHERE community_id = $1 AND seq > $2`)
+UNION ALL SELECT body FROM ingest.events WHERE community_id = $1 AND seq > $2`, stmt.Uses("events_pkey"),
+	stmt.ScansCommunity("channels"))
 
 // event is a row of sqlEvents.
 type event struct {

@@ -40,9 +40,9 @@ var sqlLease = stmt.Query1[time.Duration, leaseRow](`
 UPDATE ingest.communities SET retention_due_at = now() + $1::interval,
     retention_started_at = coalesce(retention_started_at, now())
 WHERE id = (SELECT id FROM ingest.communities WHERE public.by_deadline(retention_due_at) AND retention_due_at <= now()
-    AND ` + sweepable + `
+    AND `+sweepable+`
     ORDER BY retention_due_at LIMIT 1 FOR NO KEY UPDATE SKIP LOCKED)
-RETURNING id, retention_due_at`)
+RETURNING id, retention_due_at`, stmt.Uses("communities_retention_due"))
 
 // Both deletions check lease $2 under the community lock, so a policy change applies immediately.
 var sqlExpiredEvents = stmt.Query3[tenant.ID, time.Time, [][]byte, events.Row](`
@@ -71,7 +71,7 @@ WHERE id = $1 AND retention_due_at = $2`)
 
 var sqlLag = stmt.Query0[time.Duration](`
 SELECT now() - least(min(least(retention_started_at, retention_due_at)), now()) FROM ingest.communities
-WHERE public.by_deadline(retention_due_at) AND ` + sweepable)
+WHERE public.by_deadline(retention_due_at) AND `+sweepable, stmt.Uses("communities_retention_due"))
 
 // Deleted counts what a sweep deleted.
 type Deleted struct{ Events, Files int64 }

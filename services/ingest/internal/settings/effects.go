@@ -19,14 +19,16 @@ import (
 var sqlReleaseBlocked = stmt.Exec1[tenant.ID](`SELECT media.release_blocked($1)`)
 
 var sqlHasMembers = stmt.Query1[tenant.ID, bool](`
-SELECT EXISTS (SELECT 1 FROM ingest.community_members WHERE community_id = $1)`)
+SELECT EXISTS (SELECT 1 FROM ingest.community_members WHERE community_id = $1)`,
+	stmt.ScansCommunity("community_members"))
 
 var sqlRequiresSignIn = stmt.Query1[tenant.ID, bool](`
 SELECT EXISTS (SELECT FROM ingest.identity_providers WHERE community_id = $1 AND required)`)
 
 // Without a closed community they admit nobody, but would still pass on bans.
 var sqlDeleteProvisionalAgents = stmt.Exec1[tenant.ID](`
-DELETE FROM ingest.agents WHERE community_id = $1 AND public.whole_community(community_id) AND provisional`)
+DELETE FROM ingest.agents WHERE community_id = $1 AND public.whole_community(community_id) AND provisional`,
+	stmt.ScansCommunity("agents"))
 
 // sqlHoldChanged starts the grace period of a hold that has ended.
 var sqlHoldChanged = stmt.Exec1[tenant.ID](`UPDATE ingest.communities SET hold_changed_at = now() WHERE id = $1`)

@@ -19,7 +19,8 @@ import (
 )
 
 var sqlHasModerator = stmt.Query1[tenant.ID, bool](`
-SELECT EXISTS (SELECT FROM ingest.community_members WHERE community_id = $1 AND ` + access.ModeratorRole("role") + `)`)
+SELECT EXISTS (SELECT FROM ingest.community_members WHERE community_id = $1 AND `+access.ModeratorRole("role")+`)`,
+	stmt.ScansCommunity("community_members"))
 
 // NoRepliesInChannel rejects thread_replies_in_channel=true. Channel windows never include thread
 // replies.

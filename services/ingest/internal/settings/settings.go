@@ -28,7 +28,7 @@ import (
 
 var sqlRead = stmt.Query1[tenant.ID, api.Settings](`SELECT to_jsonb(c) FROM ingest.communities c WHERE id = $1`)
 
-// writeColumns sets the columns in both of its lists from the JSON object $2. Index: communities_pkey.
+// writeColumns sets the columns in both of its lists from the JSON object $2.
 const writeColumns = `
 UPDATE ingest.communities c SET (%[1]s) = (SELECT %[1]s FROM jsonb_populate_record(c, $2)) WHERE id = $1`
 
@@ -74,8 +74,9 @@ func Apply(ctx context.Context, tx *txn.Tx, role api.Caller, change api.Settings
 		return fmt.Errorf("encode settings: %w", err)
 	}
 	sql := fmt.Sprintf(writeColumns, strings.Join(columns, ", ")) // the names come from struct tags
-	if err := tx.Exec(ctx, "update settings", sql, tx.Community, string(values)); err != nil {
-		return err
+	//nolint:forbidigo // the columns depend on the change
+	if _, err := tx.Conn.Exec(ctx, sql, tx.Community, string(values)); err != nil {
+		return fmt.Errorf("update settings: %w", err)
 	}
 	return applyEffects(ctx, tx, &change)
 }

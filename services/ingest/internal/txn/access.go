@@ -19,7 +19,8 @@ UPDATE ingest.communities SET acl_version = acl_version + 1 WHERE id = $1 RETURN
 
 var sqlAgentsOf = stmt.Query2[tenant.ID, [][]byte, [][]byte](`
 SELECT ARRAY(SELECT a.pubkey FROM unnest($2::bytea[]) AS q (key) CROSS JOIN LATERAL (
-    SELECT a.pubkey FROM ingest.agents a WHERE a.owner = q.key AND a.community_id = $1 OFFSET 0) AS a)`)
+    SELECT a.pubkey FROM ingest.agents a WHERE a.owner = q.key AND a.community_id = $1 OFFSET 0) AS a)`,
+	stmt.Uses("agents_owner"))
 
 // maxNamedKeys is the number of keys beyond which a change counts as one of everybody's access.
 const maxNamedKeys = 1024

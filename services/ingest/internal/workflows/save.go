@@ -50,19 +50,20 @@ var sqlCurrent = stmt.Query[currentArgs, currentRow](`
 SELECT key, owner <> @pubkey OR channel_id <> @channel AS foreign, encode(version, 'hex') AS version, secret_hash,
     signing_key
 FROM workflow.live_definitions d WHERE community_id = @community AND id = @id
-    AND (owner = @pubkey OR ` + access.CurrentKey("@community", "d.owner") + ` <> @pubkey
+    AND (owner = @pubkey OR `+access.CurrentKey("@community", "d.owner")+` <> @pubkey
         AND workflow.channel_role(@community, channel_id, @pubkey, false) IS NOT NULL)
-ORDER BY owner <> @pubkey LIMIT 1`)
+ORDER BY owner <> @pubkey LIMIT 1`, stmt.Uses("definitions_id"))
 
 // sqlExpirePredecessors expires the workflows with ID $2 of the keys that user $3 has replaced. Their
 // secrets and runs are not inherited, because a thief may have had the key.
 var sqlExpirePredecessors = stmt.Exec3[tenant.ID, uuid.UUID, nostr.PubKey](`
 UPDATE ingest.events SET expires_at = 1 WHERE community_id = $1 AND id = ANY (ARRAY(
     SELECT d.version FROM workflow.definitions d WHERE d.id = $2 AND d.community_id = $1
-        AND d.owner <> $3 AND ` + access.CurrentKey("$1", "d.owner") + ` = $3))`)
+        AND d.owner <> $3 AND `+access.CurrentKey("$1", "d.owner")+` = $3))`, stmt.Uses("definitions_id"))
 
 var sqlCountOthers = stmt.Query2[tenant.ID, int64, int](`
-SELECT count(*) FROM workflow.live_definitions WHERE community_id = $1 AND channel_id = $2`)
+SELECT count(*) FROM workflow.live_definitions WHERE community_id = $1 AND channel_id = $2`,
+	stmt.Uses("definitions_channel"))
 
 var sqlOutgoingWebhooks = stmt.Query1[tenant.ID, bool](`
 SELECT outgoing_webhooks FROM ingest.communities WHERE id = $1`)

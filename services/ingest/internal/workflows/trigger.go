@@ -35,7 +35,7 @@ SELECT d.key, d.h, d.enabled AND NOT d.suspended AS enabled, d.needs_admin,
     CASE WHEN d.owner = $3 THEN d.owner_role ELSE '' END AS owner_role, workflow.backlog_full(d.key) AS backlog_full
 FROM workflow.live_definitions d
 WHERE d.community_id = $1 AND d.id = $2 AND workflow.channel_role($1, d.channel_id, $3, false) IS NOT NULL
-ORDER BY d.owner <> $3 LIMIT 1`)
+ORDER BY d.owner <> $3 LIMIT 1`, stmt.Uses("definitions_id"))
 
 var sqlInsertRun = stmt.Exec3[uuid.UUID, uuid.UUID, workflow.Trigger](`
 INSERT INTO workflow.runs (id, community_id, definition, version, trigger, author, person)

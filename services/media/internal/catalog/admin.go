@@ -14,7 +14,8 @@ var sqlUsage = stmt.Query1[tenant.ID, blossom.Usage](`
 SELECT coalesce(max(blobs), 0) AS blobs, coalesce(max(bytes), 0) AS bytes FROM media.communities WHERE id = $1`)
 
 var sqlTopKeys = stmt.Query1[tenant.ID, blossom.Usage](`
-SELECT pubkey, blobs, bytes FROM media.key_usage WHERE community_id = $1 ORDER BY bytes DESC, pubkey LIMIT 100`)
+SELECT pubkey, blobs, bytes FROM media.key_usage WHERE community_id = $1 ORDER BY bytes DESC, pubkey LIMIT 100`,
+	stmt.ScansCommunity("key_usage"))
 
 var sqlCommunityQuota = stmt.Query3[tenant.ID, string, int64, int64](`
 SELECT coalesce((SELECT (quotas ->> $2)::bigint FROM ingest.communities WHERE id = $1), $3)`)

@@ -77,7 +77,8 @@ func ThumbnailKey(objectKey string) string { return objectKey + "." + blossom.Th
 const blobColumns = `object_key, size, type, ext, width, height, duration, blurhash`
 
 var sqlFind = stmt.Query2[tenant.ID, []byte, Blob](`
-SELECT sha256 AS hash, ` + blobColumns + ` FROM media.live_blobs WHERE community_id = $1 AND sha256 = $2`)
+SELECT sha256 AS hash, `+blobColumns+` FROM media.live_blobs WHERE community_id = $1 AND sha256 = $2`,
+	stmt.Uses("uploads_pkey"))
 
 type listArgs struct {
 	Community  tenant.ID
@@ -90,19 +91,20 @@ type listArgs struct {
 }
 
 var sqlList = stmt.Query[listArgs, Blob](`
-SELECT sha256 AS hash, ` + blobColumns + `, uploaded_at FROM media.live_uploads u
+SELECT sha256 AS hash, `+blobColumns+`, uploaded_at FROM media.live_uploads u
 CROSS JOIN LATERAL (
-    SELECT ` + blobColumns + ` FROM media.blobs WHERE community_id = u.community_id AND sha256 = u.sha256 OFFSET 0) AS b
+    SELECT `+blobColumns+` FROM media.blobs WHERE community_id = u.community_id AND sha256 = u.sha256 OFFSET 0) AS b
 WHERE community_id = @community AND pubkey = @pubkey AND uploaded_at >= @since AND uploaded_at < @end
     AND (uploaded_at, sha256) < (@cursor_time, @cursor)
-ORDER BY uploaded_at DESC, sha256 DESC LIMIT @limit`)
+ORDER BY uploaded_at DESC, sha256 DESC LIMIT @limit`, stmt.Uses("uploads_pubkey"))
 
 const whereUpload = ` WHERE community_id = $1 AND pubkey = $2 AND sha256 = $3`
 
 // $3 is NULL for an anonymous reader.
 var sqlFindReadable = stmt.Query3[tenant.ID, []byte, []byte, Blob](`
-SELECT sha256 AS hash, ` + blobColumns + `, ` + access.ChannelFile("$1", "$2") + ` AS in_channel FROM media.live_blobs
-WHERE community_id = $1 AND sha256 = $2 AND ` + access.ReadsFile("$1", "$2", "$3::bytea"))
+SELECT sha256 AS hash, `+blobColumns+`, `+access.ChannelFile("$1", "$2")+` AS in_channel FROM media.live_blobs
+WHERE community_id = $1 AND sha256 = $2 AND `+access.ReadsFile("$1", "$2", "$3::bytea"),
+	stmt.Uses("uploads_pkey"))
 
 type findInArgs struct {
 	Community  tenant.ID
@@ -113,9 +115,10 @@ type findInArgs struct {
 }
 
 var sqlFindIn = stmt.Query[findInArgs, Blob](`
-SELECT sha256 AS hash, ` + blobColumns + ` FROM media.live_blobs
+SELECT sha256 AS hash, `+blobColumns+` FROM media.live_blobs
 WHERE community_id = @community AND sha256 = @hash
-    AND ` + access.ReadsFileIn("@community", "@hash", "@pubkey", "@credential", "@channels::text[]"))
+    AND `+access.ReadsFileIn("@community", "@hash", "@pubkey", "@credential", "@channels::text[]"),
+	stmt.Uses("uploads_pkey"))
 
 // sqlHeld returns whether a legal hold covers the upload of blob $3 by user $2.
 var sqlHeld = stmt.Query3[tenant.ID, nostr.PubKey, []byte, bool](`

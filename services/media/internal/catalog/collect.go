@@ -24,7 +24,7 @@ var sqlLeaseGarbage = stmt.Query2[time.Duration, int, string](`
 UPDATE media.garbage SET collecting = true, due_at = now() + $1::interval
 WHERE NOT (SELECT ingest.backup_running()) AND object_key = ANY (ARRAY(
     SELECT object_key FROM media.garbage WHERE due_at <= now() ORDER BY due_at LIMIT $2 FOR UPDATE SKIP LOCKED))
-RETURNING object_key`)
+RETURNING object_key`, stmt.Uses("garbage_due"))
 
 type purgeUserArgs struct {
 	commitlog.Purge
@@ -35,16 +35,16 @@ var sqlPurgeUser = stmt.Exec[purgeUserArgs](`
 DELETE FROM media.uploads WHERE ctid = ANY (ARRAY(
     SELECT ctid FROM media.uploads WHERE community_id = @community AND pubkey = @pubkey AND uploaded_at > '-infinity'
         AND signed_at <= @until
-        LIMIT @limit))`)
+        LIMIT @limit))`, stmt.Uses("uploads_pubkey"))
 
 var sqlPurgeCommunity = stmt.Exec2[tenant.ID, int](`
 DELETE FROM media.uploads WHERE ctid = ANY (ARRAY(SELECT ctid FROM media.uploads WHERE community_id = $1
-    AND public.whole_community(community_id) LIMIT $2))`)
+    AND public.whole_community(community_id) LIMIT $2))`, stmt.ScansCommunity("uploads"))
 
 var sqlPurgeRepository = stmt.Exec1[tenant.ID](`
 DELETE FROM media.repositories
 WHERE community_id = $1 AND name = (SELECT min(name) FROM media.repositories WHERE community_id = $1
-    AND public.whole_community(community_id))`)
+    AND public.whole_community(community_id))`, stmt.ScansCommunity("repositories"))
 
 var sqlDeleteCommunity = stmt.Exec2[tenant.ID, bool](`
 DELETE FROM media.communities WHERE id = $1 AND blobs = 0

@@ -43,7 +43,7 @@ WHERE (community_id, name) = (
     SELECT community_id, name FROM media.repositories WHERE repack_at <= now() AND community_id + 0 = (
         SELECT community_id + 0 FROM media.repositories WHERE repack_at <= now() GROUP BY 1 ORDER BY random() LIMIT 1)
     ORDER BY repack_at LIMIT 1 FOR UPDATE SKIP LOCKED)
-RETURNING community_id AS community, name`)
+RETURNING community_id AS community, name`, stmt.Uses("repositories_repack"))
 
 type finishRepackArgs struct {
 	Community tenant.ID
@@ -143,7 +143,7 @@ type snapshotArgs struct {
 }
 
 var sqlSnapshot = stmt.Query[snapshotArgs, Snapshot](`
-SELECT ` + snapshotColumns + ` FROM media.repositories` + whereRepository)
+SELECT `+snapshotColumns+` FROM media.repositories`+whereRepository, stmt.Uses("packs_pkey"))
 
 // Snapshot returns a repository's current state or ErrNotFound. It does not check access.
 func (c *Catalog) Snapshot(ctx context.Context, id RepositoryID) (s Snapshot, err error) {
@@ -165,7 +165,7 @@ func (c *Catalog) CommitRepack(ctx context.Context, id RepositoryID, refs gitrep
 }
 
 var sqlDropPacks = stmt.Exec2[tenant.ID, string](`
-DELETE FROM media.packs WHERE community_id = $1 AND repository = $2`)
+DELETE FROM media.packs WHERE community_id = $1 AND repository = $2`, stmt.Uses("packs_pkey"))
 
 // dropPacks deletes all of a repository's packs, or returns ErrStale if refs are not current.
 func dropPacks(ctx context.Context, tx pgx.Tx, id RepositoryID, refs gitrepo.Refs) error {

@@ -62,9 +62,10 @@ type repositoryRow struct {
 }
 
 var sqlRepository = stmt.Query[repositoryArgs, repositoryRow](`
-SELECT ` + snapshotColumns + `, h AS channel, archived, role, rules
-FROM media.repositories JOIN media.repository_members USING (community_id, name)` + whereRepository + `
-    AND (owner = @owner OR @owner = ANY (former_owners)) AND pubkey = @pubkey`)
+SELECT `+snapshotColumns+`, h AS channel, archived, role, rules
+FROM media.repositories JOIN media.repository_members USING (community_id, name)`+whereRepository+`
+    AND (owner = @owner OR @owner = ANY (former_owners)) AND pubkey = @pubkey`,
+	stmt.Uses("channel_members_pubkey", "packs_pkey"))
 
 type updateRefsArgs struct {
 	Community         tenant.ID

@@ -35,7 +35,7 @@ SELECT t.branch, t.asker_role, `+access.TimedOutUntil("$1", "t.asker")+` IS NOT 
     t.approved, t.thread_channel_id, t.thread_channel, t.thread
 FROM media.turn_repositories t
 WHERE t.community_id = $1 AND t.turn = $2 AND t.name = $3 AND `+access.Admitted("$1", "t.asker"),
-	stmt.Uses("repositories_channel", "turn_approvals_community_id_agent_prompt_turn_id_key"))
+	stmt.Uses("channel_members_pubkey", "turn_approvals_turn", "repositories_channel"))
 
 // limitToTurn applies the rights of r.Turn, if r has one. It returns ErrNoRepository if the turn cannot read r.
 func (r *Repository) limitToTurn(ctx context.Context, db stmt.DB) error {

@@ -22,8 +22,6 @@ import (
 const self = `(@keys::bytea[])[1]`
 
 // membersOf returns the FROM and WHERE clauses that read a channel's members m.
-//
-// Index: channel_members_order.
 func membersOf(channel string) string {
 	return `FROM ingest.channel_members m WHERE m.community_id + 0 = @community AND m.channel_id + 0 = ` + channel
 }
@@ -42,23 +40,23 @@ type channelRow struct {
 
 // sqlChannels reads the channels in @ids, or else the reader's own if @joined is true, or else all. Only
 // the last case scans the community's channels, which their quota bounds.
-var sqlChannels = stmt.Query[channelsArgs, channelRow](access.ReaderCTE + `
+var sqlChannels = stmt.Query[channelsArgs, channelRow](access.ReaderCTE+`
 SELECT ch.position, ch.h AS id, ch.name, ch.type, ch.about, ch.topic, ch.visibility = 'private' AS private,
     ch.archived_at IS NOT NULL AS archived, ch.closed OR ch.visibility = 'private' AS closed, ch.restricted
         OR ch.visibility = 'private' AS restricted, coalesce(ch.ttl_seconds, 0) AS ttl,
-    ` + access.ChannelRole("@community", "ch.id", self) + ` AS role,
-    coalesce(ch.member_count, (SELECT count(*) ` + membersOf("ch.id") + `)) AS member_count,
-    CASE WHEN ch.type = 'dm' THEN ARRAY(SELECT m.pubkey ` + membersOf("ch.id") + `
+    `+access.ChannelRole("@community", "ch.id", self)+` AS role,
+    coalesce(ch.member_count, (SELECT count(*) `+membersOf("ch.id")+`)) AS member_count,
+    CASE WHEN ch.type = 'dm' THEN ARRAY(SELECT m.pubkey `+membersOf("ch.id")+`
         ORDER BY m.pubkey) END AS participants
 FROM (
     SELECT ch.*, sorted.position FROM (
         SELECT ch.* FROM (SELECT DISTINCT unnest(@ids::text[])) AS q (h) CROSS JOIN LATERAL (
             SELECT * FROM ingest.channels ch WHERE ch.community_id = @community AND ch.h = q.h OFFSET 0) AS ch
-        WHERE NOT @joined OR ` + access.InChannel("@community", "ch.id", self) + `
+        WHERE NOT @joined OR `+access.InChannel("@community", "ch.id", self)+`
         UNION ALL
         SELECT ch.* FROM ingest.channel_members m CROSS JOIN LATERAL (
             SELECT * FROM ingest.channels ch WHERE ch.community_id = @community AND ch.id = m.channel_id OFFSET 0) AS ch
-        WHERE @ids::text[] IS NULL AND @joined AND m.community_id = @community AND m.pubkey = ` + self + `
+        WHERE @ids::text[] IS NULL AND @joined AND m.community_id = @community AND m.pubkey = `+self+`
         UNION ALL
         SELECT * FROM ingest.channels ch
         WHERE @ids::text[] IS NULL AND NOT @joined AND ch.community_id = @community AND ch.type <> 'dm'
@@ -71,8 +69,9 @@ FROM (
     WHERE strpos(folded.name, folded.search) > 0 AND sorted.position > @after
     ORDER BY sorted.position OFFSET 0
 ) AS ch
-WHERE ` + access.ReaderAdmitted + ` AND ` + access.ReadableChannel + `
-ORDER BY ch.position LIMIT @limit`)
+WHERE `+access.ReaderAdmitted+` AND `+access.ReadableChannel+`
+ORDER BY ch.position LIMIT @limit`, stmt.Uses("channel_members_order", "channel_members_pubkey"),
+	stmt.ScansCommunity("channels"))
 
 var errCursor = fault.New(fault.Invalid, "cursor must be the value of next in the previous page")
 

@@ -54,29 +54,25 @@ type userRow struct {
 }
 
 var (
-	// Index: channels_h_key.
 	sqlChannel = stmt.Query[channelArgs, scope](access.ReaderCTE + `
 SELECT ch.id AS channel, ch.type = 'dm' AS direct FROM ingest.channels ch
 WHERE ch.community_id = @community AND ch.h = @h AND ` + access.ReaderAdmitted + ` AND ` + access.ReadableChannel)
 
-	// Index: community_members_pkey.
-	sqlTotal = stmt.Query[struct{ access.Reader }, int](access.ReaderCTE + `
+	sqlTotal = stmt.Query[struct{ access.Reader }, int](access.ReaderCTE+`
 SELECT count(*) FROM ingest.community_members m
-WHERE m.community_id = @community AND ` + access.ReaderAdmitted + `
-    AND (NOT ` + isGuest + ` OR m.pubkey = ` + self + `)`)
+WHERE m.community_id = @community AND `+access.ReaderAdmitted+`
+    AND (NOT `+isGuest+` OR m.pubkey = `+self+`)`, stmt.ScansCommunity("community_members"))
 
-	// Index: channel_members_order.
 	sqlChannelMembers = users(`
-SELECT m.pubkey, m.role, ` + position + ` ` + membersOf("@channel") + ` AND ` + position + ` > @after
-    AND ` + listed("m.pubkey") + `
-ORDER BY ` + position)
+SELECT m.pubkey, m.role, `+position+` `+membersOf("@channel")+` AND `+position+` > @after
+    AND `+listed("m.pubkey")+`
+ORDER BY `+position, stmt.Uses("channel_members_order"))
 
-	// Index: community_members_order, community_members_pkey.
 	sqlMembers = users(`
-(SELECT m.pubkey, m.role, ` + position + ` FROM ingest.community_members m
-WHERE m.community_id + 0 = @community AND ` + position + ` > @after AND NOT ` + isGuest + `
-ORDER BY ` + position + `)
-UNION ALL SELECT ` + self + `, 'guest', '' WHERE ` + isGuest)
+(SELECT m.pubkey, m.role, `+position+` FROM ingest.community_members m
+WHERE m.community_id + 0 = @community AND `+position+` > @after AND NOT `+isGuest+`
+ORDER BY `+position+`)
+UNION ALL SELECT `+self+`, 'guest', '' WHERE `+isGuest, stmt.Uses("community_members_order"))
 
 	sqlByKey = users(`
 SELECT q.pubkey, own.role, q.pubkey FROM (SELECT DISTINCT unnest(@wanted::bytea[])) AS q (pubkey)
@@ -86,31 +82,29 @@ ORDER BY q.pubkey`)
 
 	// Finds the people with a name, who must also have a role if @members is true. The test for guests only
 	// saves work: access.VisibleEvent would read all channels of each person whom it skips.
-	//
-	// Index: names_pkey, events_pkey, channel_members_pubkey, channel_members_order.
 	sqlByName = users(`
 SELECT n.pubkey, n.role, n.pubkey || convert_to(n.term, 'UTF8') FROM (
-    SELECT n.term, n.pubkey, n.seq, ` + roleOf("n.pubkey") + ` AS role FROM search.names n
+    SELECT n.term, n.pubkey, n.seq, `+roleOf("n.pubkey")+` AS role FROM search.names n
     WHERE n.community_id = @community AND (n.term, n.pubkey) > (@after_term, @after_key)
         AND n.term < @prefix || chr(1114111)
         AND CASE WHEN @prefix = '' THEN n.whole ELSE NOT starts_with(n.previous, @prefix) END
         AND (@wanted::bytea[] IS NULL OR n.pubkey = ANY (@wanted))
         AND (@within::text[] IS NULL OR n.pubkey IN (
             SELECT peer.pubkey FROM ingest.channels ch
-            CROSS JOIN LATERAL (SELECT m.pubkey ` + membersOf("ch.id") + ` OFFSET 0) AS peer
-            WHERE ch.community_id = @community AND ch.h = ANY (@within) AND ` + access.ReadableChannel + `))
-        AND (NOT ` + isGuest + ` OR n.pubkey = ` + self + ` OR n.pubkey IN (
+            CROSS JOIN LATERAL (SELECT m.pubkey `+membersOf("ch.id")+` OFFSET 0) AS peer
+            WHERE ch.community_id = @community AND ch.h = ANY (@within) AND `+access.ReadableChannel+`))
+        AND (NOT `+isGuest+` OR n.pubkey = `+self+` OR n.pubkey IN (
             SELECT peer.pubkey FROM ingest.channel_members own
-            CROSS JOIN LATERAL (SELECT m.pubkey ` + membersOf("own.channel_id") + ` OFFSET 0) AS peer
-            WHERE own.community_id = @community AND own.pubkey = ` + self + `))
+            CROSS JOIN LATERAL (SELECT m.pubkey `+membersOf("own.channel_id")+` OFFSET 0) AS peer
+            WHERE own.community_id = @community AND own.pubkey = `+self+`))
     ORDER BY n.term, n.pubkey OFFSET 0
 ) AS n
-WHERE CASE WHEN @members THEN n.role <> '' AND ` + listed("n.pubkey") + `
-        ELSE ` + access.Admitted("@community", "n.pubkey") + `
-            OR ` + access.Lapsed("@community", "n.pubkey") + ` AND ` + access.Member("@community", "n.pubkey") + ` END
+WHERE CASE WHEN @members THEN n.role <> '' AND `+listed("n.pubkey")+`
+        ELSE `+access.Admitted("@community", "n.pubkey")+`
+            OR `+access.Lapsed("@community", "n.pubkey")+` AND `+access.Member("@community", "n.pubkey")+` END
     AND EXISTS (SELECT FROM ingest.events e WHERE e.community_id = @community AND e.seq = n.seq
-        AND ` + access.VisibleEvent + ` AND ` + access.Unexpired("e", "@now") + ` OFFSET 0)
-ORDER BY n.term, n.pubkey`)
+        AND `+access.VisibleEvent+` AND `+access.Unexpired("e", "@now")+` OFFSET 0)
+ORDER BY n.term, n.pubkey`, stmt.Uses("names_pkey", "channel_members_order", "channel_members_pubkey"))
 )
 
 // roleOf returns the key's role in @channel. If that is 0, it returns its role in the community, as far as
@@ -126,8 +120,6 @@ func listed(key string) string { return `(@direct OR NOT ` + access.Retired("@co
 
 // users returns a statement that adds the profile to a page of source, whose sorted rows have a key, a role
 // and a position.
-//
-// Index: channels_pkey, addresses_pkey, events_id.
 func users(source string, options ...stmt.Option) func(usersArgs) stmt.Rows[userRow] {
 	return stmt.Query[usersArgs, userRow](access.ReaderCTE+`
 SELECT u.position, u.pubkey, u.role, (

@@ -24,14 +24,10 @@ var (
 
 	eventInRange = `e.ord BETWEEN @low AND @high`
 
-	// Index: events_pkey.
 	lookupBySeq = lookup("e.seq = k.seq")
-	// Index: events_id.
-	lookupByID = lookup("e.id = k.id")
+	lookupByID  = lookup("e.id = k.id")
 
 	// tagConditions defines the relation conditions, which has the keys of each tag condition.
-	//
-	// Index: communities_pkey.
 	tagConditions = `,
 conditions AS MATERIALIZED (
     SELECT array_agg(` + tagKey("v.tag") + `) AS keys FROM unnest(@tags::bytea[]) AS v (tag)
@@ -76,7 +72,7 @@ var sources = [numDrivers]source{
 		conditions: eventInRange + ` AND ` + kindMatches + ` AND ` + authorMatches,
 	},
 	DriverAddress: {
-		// Index: addresses_pkey (first three columns). Keys are sorted first so that event lookups stop
+		// Keys are sorted first so that event lookups stop
 		// at the limit.
 		scan: `(
             SELECT a.ord, a.id FROM unnest(@kinds::int[]) AS dk (kind)
@@ -91,7 +87,6 @@ var sources = [numDrivers]source{
 		order:      "k.ord",
 	},
 	DriverTag: {
-		// Index: event_tags_key.
 		scan:       `ingest.event_tags k` + lookupBySeq,
 		conditions: `k.key = (SELECT ` + tagKey("@value::bytea") + `) AND ` + tagMatches + ` AND ` + authorMatches,
 		order:      "k.ord",
@@ -108,7 +103,6 @@ var sources = [numDrivers]source{
 		order:      "e.ord",
 	},
 	DriverAuthors: {
-		// Index: events_author.
 		outer: `unnest(@authors::bytea[], @authorkeys::bigint[]) AS d (pubkey, key)`,
 		scan:  `ingest.events e`,
 		conditions: `e.community_id = @community AND e.author_key = d.key AND e.pubkey = d.pubkey AND ` +
@@ -116,14 +110,13 @@ var sources = [numDrivers]source{
 		order: "e.ord",
 	},
 	DriverKinds: {
-		// Index: events_kind.
 		outer:      `unnest(@kinds::int[]) AS d (kind)`,
 		scan:       `ingest.events e`,
 		conditions: `e.community_id = @community AND e.kind = d.kind AND ` + eventInRange,
 		order:      "e.ord",
 	},
 	DriverAction: {
-		// Index: event_tags_action. The kinds must be literals for the planner to use this partial index.
+		// The kinds must be literals for the planner to use this partial index.
 		scan: `ingest.event_tags k` + lookupBySeq,
 		conditions: `k.key = (SELECT ` + tagKey("@value::bytea") + `) AND k.kind IN (` +
 			kindList(func(r kind.Rules) bool { return r.Feeds&kind.NeedsAction != 0 }) + `) AND ` + tagMatches +
@@ -131,14 +124,12 @@ var sources = [numDrivers]source{
 		order: "k.ord",
 	},
 	DriverTime: {
-		// Index: events_time.
 		scan:       `ingest.events e`,
 		conditions: `e.community_id = @community AND public.whole_community(e.community_id) AND ` + eventInRange,
 		order:      "e.ord",
 	},
 }
 
-// Index: channels_h_key.
 var readableChannels = `unnest(@channels::text[]) AS q (h)
         CROSS JOIN LATERAL (
             SELECT ch.id FROM ingest.channels ch
@@ -180,8 +171,6 @@ func kindList(match func(kind.Rules) bool) string {
 }
 
 // multiValueSource is the source for DriverTag with several values.
-//
-// Index: event_tags_key, once for each value.
 var multiValueSource = source{
 	outer:      `(SELECT ` + tagKey("v.tag") + ` AS key FROM unnest(@values::bytea[]) AS v (tag) OFFSET 0) AS d`,
 	scan:       `ingest.event_tags k` + lookupBySeq,
@@ -338,8 +327,6 @@ func withinBytes(rows string) string {
 }
 
 // Readable returns an array of those of the given channel IDs that the reader can read.
-//
-// Index: channels_h_key.
 func Readable(channels string) string {
 	return `ARRAY(SELECT q.h FROM unnest(` + channels + `::text[]) AS q (h)
     WHERE ` + access.ReaderAdmitted + ` AND EXISTS (SELECT FROM ingest.channels ch
@@ -347,8 +334,6 @@ func Readable(channels string) string {
 }
 
 // withHead adds what a subscription needs to rows, so that a single statement is enough.
-//
-// Index: heads_pkey.
 func withHead(rows string) string {
 	return `
 SELECT pg_catalog.pg_is_in_recovery() AS standby, h.history, h.seq, page.created_at, page.id, page.body,

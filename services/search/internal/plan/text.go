@@ -97,8 +97,6 @@ func patterns(phrases []fulltext.Phrase) string {
 // Documents have no ID, so those with the same ord are read in commit order.
 //
 // The + 0 stops the planner from using the B-tree index instead of the GIN index.
-//
-// Index: documents_time, documents_words, events_pkey.
 var textMatches = `,
 alternatives AS MATERIALIZED (
     SELECT string_to_array(required, '|') AS required, string_to_array(excluded, '|') AS excluded
@@ -139,8 +137,6 @@ const documentMatches = `(@kinds::int[] IS NULL OR d.kind = ANY (@kinds::int[]))
             WHERE d.words LIKE ALL (a.required) AND d.words NOT LIKE ALL (a.excluded) OFFSET 0)`
 
 // channelScope defines the relation scope: the readable channels in @channels, and their GIN terms.
-//
-// Index: channels_h_key.
 var channelScope = `,
 scope AS MATERIALIZED (
     SELECT array_agg(ch.id) AS ids, CASE WHEN count(*) > ` + strconv.Itoa(maxScopeTerms) + ` THEN ''
@@ -158,8 +154,6 @@ scope AS MATERIALIZED (
 //
 // It also defines scope, whose GIN terms keep the index from returning what a guest cannot read. Outside
 // channels, a guest reads only profiles and its own events.
-//
-// Index: channel_members_pubkey, channels_open.
 var readerScope = `,
 reader_keys AS MATERIALIZED (SELECT unnest(keys) AS key FROM reader),
 readable AS MATERIALIZED (

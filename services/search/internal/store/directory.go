@@ -65,7 +65,8 @@ FROM (
     ORDER BY w.rank LIMIT 1
 ) AS h
 CROSS JOIN LATERAL (
-    SELECT * FROM ingest.communities c WHERE c.id = h.community_id OFFSET 0) AS c`)
+    SELECT * FROM ingest.communities c WHERE c.id = h.community_id OFFSET 0) AS c`,
+	stmt.Uses("community_hosts_community", "community_members_owners"), stmt.ScansCommunity("blocked_networks"))
 
 // CommunityByHost returns the community for the first registered host and reports whether it found
 // one. hosts must be normalized and in order of preference.

@@ -82,12 +82,12 @@ LEFT JOIN LATERAL (
         WHERE t.key = (SELECT ingest.index_key(@community, 'e', ingest.tag_key(e.id))) AND t.community_id = @community
             AND t.kind = 40003 AND t.ord >= ingest.ord(greatest(e.created_at - 86400, 0), '\xffffffffffffffff')
             AND x.channel_id = e.channel_id
-            AND (x.pubkey = e.pubkey OR x.pubkey = ` + access.OwnerOf("@community", "e.pubkey") + `)
+            AND (x.pubkey = e.pubkey OR x.pubkey = `+access.OwnerOf("@community", "e.pubkey")+`)
         ORDER BY t.ord DESC FETCH FIRST ROW WITH TIES
     ) AS x ORDER BY x.id LIMIT 1
 ) AS edit ON true
 WHERE e.kind = ANY (@kinds::integer[])
-ORDER BY e.ord`)
+ORDER BY e.ord`, stmt.Uses("event_tags_key"))
 
 // sqlDeleteOrphans deletes those of the given documents whose event no longer exists.
 var sqlDeleteOrphans = stmt.Exec3[tenant.ID, []int64, []int64](`
@@ -97,7 +97,8 @@ DELETE FROM search.documents WHERE ctid = ANY (ARRAY(
     WHERE NOT EXISTS (SELECT FROM ingest.events e WHERE e.community_id = $1 AND e.seq = q.seq OFFSET 0)))`)
 
 var sqlPendingWork = stmt.Query0[bool](`
-SELECT EXISTS (SELECT FROM search.deletions) OR EXISTS (SELECT FROM search.rebuilds)`)
+SELECT EXISTS (SELECT FROM search.deletions) OR EXISTS (SELECT FROM search.rebuilds)`,
+	stmt.Uses("deletions_pkey", "rebuilds_pkey"))
 
 type takeDeletionsRow struct {
 	Community tenant.ID
@@ -116,14 +117,15 @@ WITH oldest AS MATERIALIZED (
     RETURNING community_id, ord, seq, id
 )
 SELECT coalesce(min(community_id), 0) AS community, array_agg(ord) AS ords, array_agg(seq) AS seqs,
-    array_agg(id) AS ids FROM taken`)
+    array_agg(id) AS ids FROM taken`, stmt.Uses("deletions_pkey"))
 
 var sqlEditedDocuments = stmt.Query2[tenant.ID, [][]byte, []int64](`
-SELECT array_agg(seq) FROM search.documents WHERE edit_id = ANY ($2) AND community_id + 0 = $1`)
+SELECT array_agg(seq) FROM search.documents WHERE edit_id = ANY ($2) AND community_id + 0 = $1`,
+	stmt.Uses("documents_edit"))
 
 var sqlPurgeCommunity = stmt.Exec2[tenant.ID, int](`
 DELETE FROM search.documents WHERE ctid = ANY (ARRAY(
-    SELECT ctid FROM search.documents WHERE community_id = $1 LIMIT $2))`)
+    SELECT ctid FROM search.documents WHERE community_id = $1 LIMIT $2))`, stmt.Uses("documents_time"))
 
 var sqlBeginWrite = stmt.Exec0(`BEGIN ISOLATION LEVEL READ COMMITTED, READ WRITE`)
 

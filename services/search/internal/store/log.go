@@ -62,7 +62,7 @@ var sqlReadLog = stmt.Query[readLogArgs, *logRow](`
 WITH span AS MATERIALIZED (
     SELECT h.history, h.seq AS head, commitlog.resolve(@community, @history, @seq) AS start,
         (SELECT c.acl_version FROM ingest.communities c WHERE c.id = @community) AS acl_version,
-        ` + postgres.HistoryID + ` AS current_history, (extract(epoch FROM now()) * 1000000)::bigint AS read_at
+        `+postgres.HistoryID+` AS current_history, (extract(epoch FROM now()) * 1000000)::bigint AS read_at
     FROM commitlog.heads h WHERE h.community_id = @community
 )
 SELECT pg_catalog.pg_is_in_recovery() AS standby, s.history, s.head, s.start, s.acl_version AS community_acl_version,
@@ -78,7 +78,7 @@ FROM span s LEFT JOIN LATERAL (
             e.size, e.body
         FROM ingest.events e
         WHERE e.community_id = @community AND e.seq > s.start AND e.seq <= s.start + @log_entries AND NOT e.imported
-            AND ` + access.Live("@community", "e", access.DatabaseTime) + `
+            AND `+access.Live("@community", "e", access.DatabaseTime)+`
         UNION ALL
         SELECT k.seq, k.id, k.pubkey, k.created_at, k.kind, k.channel_id, NULL, k.due_at,
             coalesce(2 * octet_length(k.body), e.size), coalesce(k.body, e.body)
@@ -90,7 +90,7 @@ FROM span s LEFT JOIN LATERAL (
         ) AS e
         WHERE k.community_id = @community AND k.seq > s.start AND k.seq <= s.start + @log_entries
             AND k.type <> 'removed'
-            AND ` + access.Live("@community", "e", access.DatabaseTime) + `
+            AND `+access.Live("@community", "e", access.DatabaseTime)+`
     ) AS e
     LEFT JOIN LATERAL (
         SELECT ch.h, ch.acl_version FROM ingest.channels ch WHERE ch.community_id = @community
@@ -98,7 +98,7 @@ FROM span s LEFT JOIN LATERAL (
     ) AS ch ON true
     WHERE e.channel_id IS NULL OR ch.h IS NOT NULL
 ) AS x ON true
-ORDER BY x.seq`)
+ORDER BY x.seq`, stmt.Uses("entries_pkey", "events_pkey"))
 
 // Heads returns the end of the log of each community that exists.
 func (s *Store) Heads(ctx context.Context, communities []int64) (heads map[int64]*commonv1.Position, err error) {

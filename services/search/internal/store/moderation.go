@@ -45,22 +45,24 @@ const (
 
 // lists holds the query for each List. Parameters: community, limit.
 //
-// Index: each table's primary key, by community. The rows are then sorted.
+// The rows are then sorted.
 var lists = [...]func(tenant.ID, int) stmt.Rows[Entry]{
 	BannedPubKeys: stmt.Query2[tenant.ID, int, Entry](`
 SELECT encode(pubkey, 'hex') AS value, reason FROM ingest.banned_pubkeys
-WHERE community_id = $1 AND (expires_at IS NULL OR expires_at > now()) ORDER BY decided_at DESC, pubkey LIMIT $2`),
+WHERE community_id = $1 AND (expires_at IS NULL OR expires_at > now()) ORDER BY decided_at DESC, pubkey LIMIT $2`,
+		stmt.ScansCommunity("banned_pubkeys")),
 	Members: stmt.Query2[tenant.ID, int, Entry](`
 SELECT encode(pubkey, 'hex') AS value, '' AS reason FROM ingest.community_members WHERE community_id = $1
-ORDER BY added_at DESC, pubkey LIMIT $2`),
+ORDER BY added_at DESC, pubkey LIMIT $2`, stmt.ScansCommunity("community_members")),
 	BannedEvents: stmt.Query2[tenant.ID, int, Entry](`
 SELECT encode(id, 'hex') AS value, reason FROM ingest.banned_events WHERE community_id = $1
-ORDER BY decided_at DESC, id LIMIT $2`),
+ORDER BY decided_at DESC, id LIMIT $2`, stmt.ScansCommunity("banned_events")),
 	AllowedKinds: stmt.Query2[tenant.ID, int, Entry](`
-SELECT kind::text AS value, '' AS reason FROM ingest.allowed_kinds WHERE community_id = $1 ORDER BY kind LIMIT $2`),
+SELECT kind::text AS value, '' AS reason FROM ingest.allowed_kinds WHERE community_id = $1 ORDER BY kind LIMIT $2`,
+		stmt.ScansCommunity("allowed_kinds")),
 	BlockedNetworks: stmt.Query2[tenant.ID, int, Entry](`
 SELECT network::text AS value, reason FROM ingest.blocked_networks WHERE community_id = $1
-ORDER BY decided_at DESC, network LIMIT $2`),
+ORDER BY decided_at DESC, network LIMIT $2`, stmt.ScansCommunity("blocked_networks")),
 }
 
 // sqlIsModerator checks that $2 is an owner or admin of active community $1 and is not banned.

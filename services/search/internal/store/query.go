@@ -312,6 +312,7 @@ func (r *reading) queue(b *pgx.Batch, h *head) {
 			sqlDisableBitmapScan().Queue(b)
 		}
 		bitmaps = isFullText(p)
+		//nolint:forbidigo // package plan generates the statement, and tests its plans
 		b.Queue(p.SQL, p.Args...).Query(func(rows pgx.Rows) error {
 			n, err := r.scan(rows, h)
 			if err != nil {

@@ -26,7 +26,8 @@ type lockRebuildRow struct {
 }
 
 var sqlLockRebuild = stmt.Query0[lockRebuildRow](`
-SELECT community_id, ord FROM search.rebuilds ORDER BY community_id LIMIT 1 FOR UPDATE SKIP LOCKED`)
+SELECT community_id, ord FROM search.rebuilds ORDER BY community_id LIMIT 1 FOR UPDATE SKIP LOCKED`,
+	stmt.Uses("rebuilds_pkey"))
 
 type rebuildPageRow struct {
 	Ords []int64
@@ -43,7 +44,7 @@ SELECT array_agg(ord) AS ords, array_agg(seq) AS seqs FROM (
     (SELECT ord, seq FROM search.documents
     WHERE community_id = $1 AND ord <= $2 ORDER BY ord DESC FETCH FIRST ($3) ROWS WITH TIES)
     ORDER BY ord DESC FETCH FIRST ($3) ROWS WITH TIES
-) AS page`)
+) AS page`, stmt.Uses("documents_time", "events_time"))
 
 var sqlAdvanceRebuild = stmt.Exec3[tenant.ID, int64, int](`
 UPDATE search.rebuilds SET ord = $2, scanned = scanned + $3 WHERE community_id = $1`)
@@ -60,7 +61,7 @@ SELECT coalesce(max(scanned), 0) AS scanned, count(*) = 0 AS done FROM search.re
 
 var sqlCountEvents = stmt.Query2[tenant.ID, int, int64](`
 SELECT count(*) FROM (SELECT FROM ingest.events WHERE community_id = $1 AND public.whole_community(community_id)
-    LIMIT $2) AS counted`)
+    LIMIT $2) AS counted`, stmt.Uses("events_time"))
 
 // RequestRebuild starts or restarts the rebuild of a community's full-text index.
 func (s *Store) RequestRebuild(ctx context.Context, community tenant.ID) error {

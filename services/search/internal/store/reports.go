@@ -116,7 +116,7 @@ WITH newest AS MATERIALIZED (
     SELECT k.pubkey,
         coalesce((SELECT a.owner FROM ingest.agents a WHERE a.community_id = @community AND a.pubkey = k.pubkey),
             k.pubkey) AS member,
-        ` + access.Banned("@community", "k.pubkey") + ` AS banned
+        `+access.Banned("@community", "k.pubkey")+` AS banned
     FROM (SELECT DISTINCT pubkey FROM newest) AS k
 ), shared AS (
     SELECT n.created_at, n.id, n.size, row_number() OVER own AS nth, sum(n.size) OVER own AS bytes
@@ -135,11 +135,12 @@ SELECT e.body FROM chosen c
 CROSS JOIN LATERAL (
     SELECT e.body FROM ingest.events e
     WHERE e.community_id = @community AND e.id = c.id OFFSET 0) AS e
-ORDER BY c.created_at DESC, c.id`)
+ORDER BY c.created_at DESC, c.id`, stmt.Uses("events_kind"))
 
 var sqlActions = stmt.Query2[tenant.ID, int, Action](`
 SELECT action, actor, command_id, pubkey, event_id, report_id, subject, reason, expires_at, decided_at
-FROM ingest.moderation_actions WHERE community_id = $1 ORDER BY id DESC LIMIT $2`)
+FROM ingest.moderation_actions WHERE community_id = $1 ORDER BY id DESC LIMIT $2`,
+	stmt.Uses("moderation_actions_pkey"))
 
 // The rows are then sorted.
 var sqlRestrictions = stmt.Query2[tenant.ID, int, Restriction](`
@@ -148,7 +149,7 @@ WHERE community_id = $1 AND (expires_at IS NULL OR expires_at > now())
 UNION ALL
 SELECT pubkey, false, reason, decided_by, decided_at, expires_at FROM ingest.timeouts
 WHERE community_id = $1 AND expires_at > now()
-ORDER BY 5 DESC, 1 LIMIT $2`)
+ORDER BY 5 DESC, 1 LIMIT $2`, stmt.ScansCommunity("banned_pubkeys", "timeouts"))
 
 // Limits on reading reports. The per-member quotas keep one member from burying other reports.
 const (

@@ -46,7 +46,7 @@ type threadsRow struct {
 // sqlThreads selects the counts and newest replies of each readable root in @ids. The stored counts
 // include expired replies until they are purged, so those are subtracted. The counts are read first,
 // because most messages have no replies.
-var sqlThreads = stmt.Query[threadsArgs, threadsRow](access.ReaderCTE + `
+var sqlThreads = stmt.Query[threadsArgs, threadsRow](access.ReaderCTE+`
 SELECT e.id, c.replies - x.replies AS replies, c.descendants - x.descendants AS descendants, c.summary_at,
     r.created_at, r.pubkey
 FROM unnest(@ids::bytea[]) AS q (id)
@@ -68,8 +68,8 @@ CROSS JOIN LATERAL (
     WHERE r.community_id = @community AND r.root_id = e.id AND (r.expires_at IS NULL OR r.expires_at > @now)
     ORDER BY r.created_at DESC, r.id DESC LIMIT 32
 ) AS r
-WHERE ` + access.VisibleEvent + `
-ORDER BY e.id, r.created_at DESC`)
+WHERE `+access.VisibleEvent+`
+ORDER BY e.id, r.created_at DESC`, stmt.Uses("replies_expiring", "replies_root"))
 
 // Threads returns summaries for the roots that r can read and that have replies.
 func (s Snapshot) Threads(ctx context.Context, r access.Reader, roots []nostr.ID) (list []Thread, err error) {
@@ -134,18 +134,14 @@ type repliesArgs struct {
 // Statements that scan a thread's replies. The shallow variants avoid reading replies deeper than
 // requested. In both directions, ties are ordered by ascending ID.
 var (
-	// Index: replies_root, events_id, channels_pkey.
 	oldest = repliesOf(scanAllDepths("(k.created_at, k.id) > (@after_time, @after_id)", oldestFirst), oldestFirst,
 		"replies_root")
-	// Index: replies_newest, events_id, channels_pkey.
 	newest = repliesOf(scanAllDepths("k.created_at <= @after_time AND (k.created_at < @after_time OR k.id > @after_id)",
 		newestFirst), newestFirst, "replies_newest")
-	// Index: replies_depth, replies_root, events_id, channels_pkey.
 	oldestShallow = repliesOf(scanByDepth(
 		`(k.depth, k.created_at) >= (d.depth, @after_time) AND k.depth <= d.depth
             AND (k.created_at > @after_time OR k.id > @after_id)`,
 		"k.depth, k.created_at", oldestFirst), oldestFirst, "replies_depth")
-	// Index: replies_depth, replies_root, events_id, channels_pkey.
 	newestShallow = repliesOf(scanByDepth(
 		`(k.depth, k.created_at) <= (d.depth, @after_time) AND k.depth >= d.depth
             AND (k.created_at < @after_time OR k.id > @after_id)`,
@@ -209,8 +205,6 @@ ORDER BY `+order, stmt.Uses("replies_root", index))
 // readableThread is true if thread @root is in a readable channel, which must be @channel if that is set.
 // Ingest keeps a thread within one channel, so checking one reply is enough. The cost of querying a
 // hidden thread therefore does not reveal its length.
-//
-// Index: replies_root, events_id, channels_pkey.
 var readableThread = `EXISTS (
             SELECT FROM (
                 SELECT k.created_at, k.id FROM ingest.replies k

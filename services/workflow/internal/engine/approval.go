@@ -31,7 +31,7 @@ SELECT encode(m.pubkey, 'hex') FROM workflow.channel_members m
 WHERE m.community_id = @community AND m.channel_id = @channel_id AND m.role = ANY (@roles)
     AND (@group::text = '' OR EXISTS (SELECT FROM workflow.group_members g
         WHERE g.community_id = @community AND g.handle = @group AND g.pubkey = m.pubkey OFFSET 0))
-ORDER BY m.added_at LIMIT @limit`)
+ORDER BY m.added_at LIMIT @limit`, stmt.Uses("channel_members_pkey"))
 
 type insertApprovalArgs struct {
 	Ref      string
@@ -52,7 +52,8 @@ VALUES (decode(@ref, 'hex'), @token, @run, @step_id, @step, @approver, @wake_at,
 ON CONFLICT DO NOTHING`)
 
 var sqlCancelApproval = stmt.Exec2[uuid.UUID, api.RunStatus](`
-UPDATE workflow.approvals SET status = $2 WHERE run_id = $1 AND status = 'pending'`)
+UPDATE workflow.approvals SET status = $2 WHERE run_id = $1 AND status = 'pending'`,
+	stmt.Uses("approvals_run_id_step_index_key"))
 
 type approvalOutcomeRow struct {
 	Status   api.RunStatus

@@ -76,7 +76,7 @@ FROM (
         AS notifies, @has_command OR EXISTS (SELECT FROM workflow.definitions
         WHERE community_id = @community AND channel_id = ANY (@channels) AND trigger_type = ANY (@types)) AS heard
     OFFSET 0
-) AS batch`)
+) AS batch`, stmt.Uses("definitions_channel"), stmt.ScansCommunity("subscribers"))
 
 type chainRow struct {
 	ID   uuid.UUID
@@ -86,7 +86,7 @@ type chainRow struct {
 // sqlChain returns the chain of run $1 and its size. A run that no event triggered starts its own chain.
 var sqlChain = stmt.Query1[uuid.UUID, chainRow](`
 SELECT c.id, (SELECT count(*) FROM workflow.runs WHERE chain = c.id) AS runs
-FROM (SELECT coalesce((SELECT chain FROM workflow.runs WHERE id = $1), $1) AS id) c`)
+FROM (SELECT coalesce((SELECT chain FROM workflow.runs WHERE id = $1), $1) AS id) c`, stmt.Uses("runs_chain"))
 
 var sqlThreadPosition = stmt.Query2[tenant.ID, string, workflow.Trigger](`
 SELECT encode(root_id, 'hex') AS root_id, encode(parent_id, 'hex') AS parent_id FROM workflow.replies

@@ -45,7 +45,7 @@ SELECT d.key, d.h, d.suspended, d.owner = $3 AS is_owner,
         WHERE m.community_id = $1 AND m.channel_id = d.channel_id AND m.pubkey = $3) AS moderates
 FROM workflow.live_definitions d
 WHERE d.community_id = $1 AND d.id = $2 AND workflow.channel_role($1, d.channel_id, $3, false) IS NOT NULL
-ORDER BY is_owner DESC, d.created_at LIMIT 1`)
+ORDER BY is_owner DESC, d.created_at LIMIT 1`, stmt.Uses("definitions_id"))
 
 const selectRuns = `
 SELECT id, encode(version, 'hex') AS version, trigger AS cause, status, state, created_at AS created,
@@ -60,7 +60,7 @@ type skipRow struct {
 
 var sqlSkips = stmt.Query1[uuid.UUID, skipRow](`
 SELECT reason, count, message AS text, message_id, floor(extract(epoch FROM last_at))::bigint AS last_at
-FROM workflow.skips WHERE definition = $1 ORDER BY skips.last_at DESC`)
+FROM workflow.skips WHERE definition = $1 ORDER BY skips.last_at DESC`, stmt.Uses("skips_pkey"))
 
 // The columns are in the order of workflow.Approval.
 var sqlApprovals = stmt.Query2[uuid.UUID, uuid.UUID, api.Approval](`
@@ -69,7 +69,7 @@ SELECT token, encode(ref, 'hex') AS ref, $2::uuid AS workflow_id, run_id, step_i
     floor(extract(epoch FROM expires_at))::bigint AS expires_at, floor(extract(epoch FROM created_at))::bigint
         AS created_at,
     ARRAY(SELECT encode(key, 'hex') FROM unnest(excluded) AS key) AS excluded
-FROM workflow.approvals WHERE run_id = $1 ORDER BY step_index`)
+FROM workflow.approvals WHERE run_id = $1 ORDER BY step_index`, stmt.Uses("approvals_run_id_step_index_key"))
 
 // ErrNotFound is the response for a workflow that is missing, hidden or in another community.
 var ErrNotFound = fault.New(fault.NotFound, "workflow not found")
@@ -143,8 +143,8 @@ type runsArgs struct {
 }
 
 var sqlRuns = stmt.Query[runsArgs, *runRow](
-	selectRuns + `definition = @definition AND (created_at, id) < (@before, @before_id) ORDER BY created_at DESC, id DESC
-    LIMIT @limit`)
+	selectRuns+`definition = @definition AND (created_at, id) < (@before, @before_id) ORDER BY created_at DESC, id DESC
+    LIMIT @limit`, stmt.Uses("runs_history"))
 
 // Runs returns up to limit runs that precede the cursor. The zero cursor selects the newest runs.
 func (h *History) Runs(ctx context.Context, cursor api.RunCursor, limit int) (api.RunList, error) {

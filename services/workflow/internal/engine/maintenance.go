@@ -44,18 +44,21 @@ AND NOT EXISTS (SELECT FROM workflow.runs r WHERE r.definition = t.definition AN
         AND a.created_at < @before))`
 )
 
-var sqlPruneRuns = stmt.Query1[time.Time, bool](sweep.Delete("runs", `completed_at < $1`))
+var sqlPruneRuns = stmt.Query1[time.Time, bool](sweep.Delete("runs", `completed_at < $1`), stmt.Uses("runs_completed"))
 
-var sqlPruneRunsOfDeleted = stmt.Query0[bool](sweep.Delete("runs", whereRunOfDeleted), stmt.Scans("definitions"))
+var sqlPruneRunsOfDeleted = stmt.Query0[bool](
+	sweep.Delete("runs", whereRunOfDeleted), stmt.Scans("definitions"), stmt.Uses("runs_history"))
 
 var sqlPruneDefinitions = stmt.Query0[bool](sweep.Delete("definitions", whereDeleted), stmt.Scans("definitions"))
 
 var sqlPruneVersions = stmt.Query1[time.Time, bool](
-	sweep.Delete("versions", whereUnusedVersion), stmt.Scans("versions"))
+	sweep.Delete("versions", whereUnusedVersion), stmt.Scans("versions"), stmt.Uses("runs_history"))
 
-var sqlPurgeRuns = stmt.Query[sweep.Scope, bool](sweep.Delete("runs", wherePurgedRun))
+var sqlPurgeRuns = stmt.Query[sweep.Scope, bool](sweep.Delete("runs", wherePurgedRun),
+	stmt.Uses("approvals_run_id_step_index_key", "runs_history"), stmt.ScansCommunity("definitions"))
 
-var sqlPurgeDefinitions = stmt.Query[sweep.Scope, bool](sweep.Delete("definitions", wherePurgedDefinition))
+var sqlPurgeDefinitions = stmt.Query[sweep.Scope, bool](sweep.Delete("definitions", wherePurgedDefinition),
+	stmt.ScansCommunity("definitions"))
 
 // Tick calls tick on one replica, so that the limits on schedules do not grow with their number.
 func (e *Engine) Tick(ctx context.Context) error {
@@ -70,7 +73,7 @@ func (e *Engine) Tick(ctx context.Context) error {
 }
 
 var sqlPendingCommunities = stmt.Query0[tenant.ID](`
-SELECT DISTINCT community_id FROM workflow.runs WHERE status = 'pending'`)
+SELECT DISTINCT community_id FROM workflow.runs WHERE status = 'pending'`, stmt.Uses("runs_pending"))
 
 // tick fires due schedules. It also admits pending runs, in case a replica crashed just after
 // inserting one or a purge freed a slot.

@@ -20,7 +20,7 @@ import (
 
 var sqlListSecrets = stmt.Query1[uuid.UUID, api.WorkflowSecret](`
 SELECT name, origin, floor(extract(epoch FROM updated_at))::bigint AS updated_at
-FROM workflow.secrets WHERE definition = $1 ORDER BY name`)
+FROM workflow.secrets WHERE definition = $1 ORDER BY name`, stmt.Uses("secrets_pkey"))
 
 type readSecretsRow struct {
 	Name   string
@@ -50,7 +50,8 @@ var sqlPutSecret = stmt.Exec[putSecretArgs](`
 INSERT INTO workflow.secrets (definition, name, origin, value)
 SELECT @key, @name, @origin, @value WHERE (SELECT count(*) FROM workflow.secrets WHERE definition = @key
     AND name <> @name) < @max_secrets
-ON CONFLICT (definition, name) DO UPDATE SET origin = excluded.origin, value = excluded.value, updated_at = now()`)
+ON CONFLICT (definition, name) DO UPDATE SET origin = excluded.origin, value = excluded.value, updated_at = now()`,
+	stmt.Uses("secrets_pkey"))
 
 var sqlDeleteSecret = stmt.Exec2[uuid.UUID, string](`
 DELETE FROM workflow.secrets WHERE definition = $1 AND name = $2`)

@@ -33,7 +33,7 @@ SELECT key, id, community_id AS community, channel_id, h AS channel, version, tr
 FROM workflow.live_definitions WHERE `
 
 var sqlByWebhook = stmt.Query3[tenant.ID, uuid.UUID, []byte, *liveWorkflow](
-	selectWorkflows + `community_id = $1 AND id = $2 AND secret_hash = $3`)
+	selectWorkflows+`community_id = $1 AND id = $2 AND secret_hash = $3`, stmt.Uses("definitions_id"))
 
 var sqlStillDue = stmt.Query2[[]uuid.UUID, time.Time, *liveWorkflow](
 	selectWorkflows + `key = ANY ($1) AND next_fire_at <= $2 ORDER BY array_position($1, key)`)
@@ -41,8 +41,9 @@ var sqlStillDue = stmt.Query2[[]uuid.UUID, time.Time, *liveWorkflow](
 var sqlByTrigger = stmt.Query3[[]int64, []int64, []string, *liveWorkflow](`
 SELECT w.* FROM (SELECT DISTINCT * FROM unnest($1::bigint[], $2::bigint[], $3::text[]) AS q (community, channel, type))
     AS q
-CROSS JOIN LATERAL (` + selectWorkflows + `
-    community_id = q.community AND channel_id = q.channel AND trigger_type = q.type OFFSET 0) AS w`)
+CROSS JOIN LATERAL (`+selectWorkflows+`
+    community_id = q.community AND channel_id = q.channel AND trigger_type = q.type OFFSET 0) AS w`,
+	stmt.Uses("definitions_channel"))
 
 type insertRunArgs struct {
 	liveWorkflow
@@ -64,7 +65,8 @@ WHERE NOT workflow.backlog_full(@key)
 ON CONFLICT DO NOTHING`)
 
 var sqlBacklog = stmt.Query2[tenant.ID, []byte, int](`
-SELECT coalesce(sum(weight), 0) FROM workflow.runs WHERE community_id = $1 AND person = $2 AND status = 'pending'`)
+SELECT coalesce(sum(weight), 0) FROM workflow.runs WHERE community_id = $1 AND person = $2 AND status = 'pending'`,
+	stmt.Uses("runs_pending"))
 
 // sqlDue returns up to $2 workflows that are due at $1, and up to $3 of each person. Communities take
 // turns, and so do the people within each.
@@ -74,7 +76,8 @@ SELECT key FROM (
         PARTITION BY community_id, workflow.person(community_id, owner) ORDER BY next_fire_at) AS turn
     FROM workflow.live_definitions WHERE public.by_deadline(next_fire_at) AND next_fire_at <= $1
 ) AS due WHERE turn <= $3
-ORDER BY row_number() OVER (PARTITION BY community_id ORDER BY turn, next_fire_at), next_fire_at LIMIT $2`)
+ORDER BY row_number() OVER (PARTITION BY community_id ORDER BY turn, next_fire_at), next_fire_at LIMIT $2`,
+	stmt.Uses("definitions_due"))
 
 type recordSkipArgs struct {
 	Workflow  uuid.UUID
@@ -379,7 +382,8 @@ func (e *Engine) StartHook(ctx context.Context, hook Hook) (uuid.UUID, error) {
 	return uuid.Nil, ErrNotFound
 }
 
-var sqlChainLength = stmt.Query1[uuid.UUID, int](`SELECT count(*) FROM workflow.runs WHERE chain = $1`)
+var sqlChainLength = stmt.Query1[uuid.UUID, int](`
+SELECT count(*) FROM workflow.runs WHERE chain = $1`, stmt.Uses("runs_chain"))
 
 // joinCallerChain applies a workflow.ChainHeader to t. At a loop limit, it records and returns the
 // reason. The header needs no signature: the caller knows the hook's secret, and gains nothing that

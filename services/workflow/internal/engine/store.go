@@ -102,7 +102,7 @@ WHERE id = ANY (ARRAY(
     ORDER BY coalesce(running.runs, 0) + row_number() OVER (PARTITION BY waiting.person ORDER BY oldest.created_at),
         oldest.created_at
     LIMIT (SELECT slots FROM free)))
-RETURNING id AS run, revision`)
+RETURNING id AS run, revision`, stmt.Uses("runs_pending", "runs_running"))
 
 // errStale means that another transaction has advanced or deleted the run.
 var errStale = errors.New("run changed concurrently")

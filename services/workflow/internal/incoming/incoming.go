@@ -79,7 +79,7 @@ FROM workflow.webhooks w JOIN workflow.webhook_channels c ON c.community_id = w.
 WHERE w.community_id = @community
 HAVING count(*) FILTER (WHERE w.channel_id = @key) < @max_per_channel
     AND count(*) FILTER (WHERE w.creator = @pubkey) < @max_per_creator
-RETURNING floor(extract(epoch FROM created_at))::bigint`)
+RETURNING floor(extract(epoch FROM created_at))::bigint`, stmt.ScansCommunity("webhooks"))
 
 var sqlList = stmt.Query2[tenant.ID, int64, api.Webhook](`
 SELECT id, name, creator, floor(extract(epoch FROM created_at))::bigint AS created_at,

@@ -18,14 +18,17 @@ const (
     OR creator = @user AND created_at < @before)`
 )
 
-var sqlPruneWebhookDeliveries = stmt.Query1[time.Time, bool](sweep.Delete("webhook_deliveries", `expires_at < $1`))
+var sqlPruneWebhookDeliveries = stmt.Query1[time.Time, bool](sweep.Delete("webhook_deliveries", `expires_at < $1`),
+	stmt.Uses("webhook_deliveries_expiry"))
 
 var sqlPruneWebhookThreads = stmt.Query1[time.Time, bool](
-	sweep.Delete("webhook_threads", `public.by_deadline(expires_at) AND expires_at < $1`))
+	sweep.Delete("webhook_threads", `public.by_deadline(expires_at) AND expires_at < $1`),
+	stmt.Uses("webhook_threads_expiry"))
 
 var sqlPruneWebhooks = stmt.Query0[bool](sweep.Delete("webhooks", whereChannelDeleted), stmt.Scans("webhooks"))
 
-var sqlPurgeWebhooks = stmt.Query[sweep.Scope, bool](sweep.Delete("webhooks", wherePurged))
+var sqlPurgeWebhooks = stmt.Query[sweep.Scope, bool](
+	sweep.Delete("webhooks", wherePurged), stmt.ScansCommunity("webhooks"))
 
 // Prune deletes a batch of expired deliveries and threads, and of deleted channels' webhooks. It is a
 // lifecycle.Step.

@@ -55,18 +55,18 @@ type accountRow struct {
 }
 
 var sqlAccount = stmt.Query[accountArgs, accountRow](`
-SELECT c.public_key AS push_key, ` + hidesText + ` AS hide_text,
+SELECT c.public_key AS push_key, `+hidesText+` AS hide_text,
     coalesce(s.preferences, '{}') AS preferences, coalesce(a.address, '') AS address,
-    a.subscribed IS TRUE AS subscribed, coalesce((SELECT address FROM workflow.email_codes WHERE ` + wherePending + `
+    a.subscribed IS TRUE AS subscribed, coalesce((SELECT address FROM workflow.email_codes WHERE `+wherePending+`
         LIMIT 1), '') AS pending,
-    ` + providerAddress + ` AS suggested,
+    `+providerAddress+` AS suggested,
     (SELECT coalesce(json_agg(json_build_object('id', id, 'name', name, 'failing', failures > 0,
         'created_at', floor(extract(epoch FROM created_at))) ORDER BY created_at), '[]')
-    FROM workflow.devices d WHERE community_id = @community AND pubkey = @pubkey AND ` + isSignedIn + `) AS devices
+    FROM workflow.devices d WHERE community_id = @community AND pubkey = @pubkey AND `+isSignedIn+`) AS devices
 FROM workflow.notification_settings c
 LEFT JOIN workflow.subscribers s ON s.community_id = @community AND s.pubkey = @pubkey
-LEFT JOIN workflow.email_addresses a ON a.community_id = @community AND a.pubkey = @pubkey AND ` + mayMail + `
-WHERE c.community_id = @community`)
+LEFT JOIN workflow.email_addresses a ON a.community_id = @community AND a.pubkey = @pubkey AND `+mayMail+`
+WHERE c.community_id = @community`, stmt.Uses("devices_user"), stmt.ScansCommunity("email_codes"))
 
 var sqlCreateSettings = stmt.Exec3[tenant.ID, string, string](`
 INSERT INTO workflow.notification_settings (community_id, public_key, private_key) VALUES ($1, $2, $3)
@@ -113,15 +113,16 @@ type addDeviceArgs struct {
 // devices whose sessions have ended make room.
 var sqlAddDevice = stmt.Exec[addDeviceArgs](`
 WITH ended AS (
-    DELETE FROM workflow.devices d WHERE community_id = @community AND pubkey = @pubkey AND id <> @hash
-        AND NOT ` + isSignedIn + `)
+    DELETE FROM workflow.devices d WHERE community_id = @community AND pubkey = @pubkey AND id IS DISTINCT FROM @hash
+        AND NOT `+isSignedIn+`)
 INSERT INTO workflow.devices AS d (community_id, pubkey, id, name, endpoint, p256dh, auth, session)
 SELECT @community, @pubkey, @hash, @name, @endpoint, @p256dh, @auth, nullif(@session, '')
 WHERE (SELECT count(*) FROM workflow.devices d
-    WHERE community_id = @community AND pubkey = @pubkey AND id <> @hash AND ` + isSignedIn + `) < @max_devices
+    WHERE community_id = @community AND pubkey = @pubkey AND id IS DISTINCT FROM @hash
+        AND `+isSignedIn+`) < @max_devices
 ON CONFLICT (community_id, id) WHERE id IS NOT NULL DO UPDATE SET pubkey = @pubkey, name = @name, p256dh = @p256dh,
     auth = @auth, session = excluded.session
-WHERE d.pubkey = @pubkey OR d.auth = @auth`)
+WHERE d.pubkey = @pubkey OR d.auth = @auth`, stmt.Uses("devices_user"))
 
 var sqlReportActivity = stmt.Exec3[tenant.ID, nostr.PubKey, time.Duration](`
 UPDATE workflow.subscribers SET active_at = now(), active_until = now() + $3::interval

@@ -76,7 +76,8 @@ var sqlDeleteAddress = stmt.Exec2[tenant.ID, nostr.PubKey](`
 DELETE FROM workflow.email_addresses WHERE community_id = $1 AND pubkey = $2`)
 
 var sqlWithdrawCodes = stmt.Exec2[tenant.ID, nostr.PubKey](`
-UPDATE workflow.email_codes SET pubkey = NULL, address = NULL, code = NULL WHERE community_id = $1 AND pubkey = $2`)
+UPDATE workflow.email_codes SET pubkey = NULL, address = NULL, code = NULL WHERE community_id = $1 AND pubkey = $2`,
+	stmt.ScansCommunity("email_codes"))
 
 // sqlLockCodes keeps the counts in sqlCreateCode exact.
 var sqlLockCodes = stmt.Exec1[tenant.ID](`
@@ -106,7 +107,8 @@ WHERE (
         AND count(*) < CASE WHEN caller.is_member THEN @max_member_codes::integer
         ELSE @max_non_member_codes::integer END
     FROM workflow.email_codes c
-    WHERE c.community_id = @community AND c.is_member = caller.is_member AND c.created_at > now() - interval '1 day')`)
+    WHERE c.community_id = @community AND c.is_member = caller.is_member AND c.created_at > now() - interval '1 day')`,
+	stmt.ScansCommunity("email_codes"))
 
 type tryCodeArgs struct {
 	Community tenant.ID
@@ -119,7 +121,8 @@ type tryCodeRow struct {
 }
 
 var sqlTryCode = stmt.Query[tryCodeArgs, tryCodeRow](`
-UPDATE workflow.email_codes SET attempts = attempts + 1 WHERE ` + wherePending + ` RETURNING address, code`)
+UPDATE workflow.email_codes SET attempts = attempts + 1 WHERE `+wherePending+` RETURNING address, code`,
+	stmt.ScansCommunity("email_codes"))
 
 type codeToSendRow struct {
 	Address string
@@ -137,7 +140,7 @@ var sqlUnsubscribe = stmt.Query2[tenant.ID, string, bool](`
 WITH a AS (
     UPDATE workflow.email_addresses SET subscribed = false WHERE community_id = $1 AND token = $2 RETURNING pubkey),
 items AS (DELETE FROM workflow.digest_items WHERE community_id = $1 AND pubkey = ANY (ARRAY(SELECT pubkey FROM a)))
-SELECT EXISTS (SELECT FROM a)`)
+SELECT EXISTS (SELECT FROM a)`, stmt.Uses("digest_items_pkey", "email_addresses_token"))
 
 var (
 	// validAddress excludes quoting, and the characters with which a local part can name another host.

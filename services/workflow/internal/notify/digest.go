@@ -66,7 +66,8 @@ var sqlStartDigest = stmt.Query[startDigestArgs, [][]byte](`
 UPDATE workflow.email_addresses SET mail_after = now() + @mail_lease::interval
 WHERE community_id = @community AND pubkey = @user AND address = @address AND subscribed AND mail_after <= now()
 RETURNING ARRAY(SELECT message FROM workflow.digest_items
-    WHERE community_id = @community AND pubkey = @user ORDER BY created_at LIMIT @limit)`)
+    WHERE community_id = @community AND pubkey = @user ORDER BY created_at LIMIT @limit)`,
+	stmt.Uses("digest_items_pkey"))
 
 type digestEntriesArgs struct {
 	Community tenant.ID
@@ -76,7 +77,7 @@ type digestEntriesArgs struct {
 }
 
 var sqlDigestEntries = stmt.Query[digestEntriesArgs, *entry](`
-SELECT ` + previewColumns + `, i.reasons FROM (
+SELECT `+previewColumns+`, i.reasons FROM (
     SELECT i.message, i.reasons FROM workflow.digest_items i CROSS JOIN LATERAL (
         SELECT m.seq, m.channel_id FROM workflow.recent_messages m
         WHERE m.community_id = @community AND m.id = i.message OFFSET 0) AS m
@@ -86,7 +87,7 @@ SELECT ` + previewColumns + `, i.reasons FROM (
 ) AS i
 CROSS JOIN LATERAL (
     SELECT * FROM workflow.recent_messages m WHERE m.community_id = @community AND m.id = i.message OFFSET 0) AS m
-ORDER BY m.seq DESC`)
+ORDER BY m.seq DESC`, stmt.Uses("addresses_pkey", "event_tags_key", "names_pkey", "names_skeleton"))
 
 type finishDigestArgs struct {
 	digestArgs

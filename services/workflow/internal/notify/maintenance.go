@@ -33,9 +33,11 @@ var sqlPruneEmailCodes = stmt.Query1[time.Time, bool](
 var sqlPruneDigestItems = stmt.Query1[time.Time, bool](
 	sweep.Delete("digest_items", `created_at < $1`), stmt.Scans("digest_items"))
 
-var sqlPurgeSubscribers = stmt.Query[sweep.Scope, bool](sweep.Delete("subscribers", wherePurgedSubscriber))
+var sqlPurgeSubscribers = stmt.Query[sweep.Scope, bool](sweep.Delete("subscribers", wherePurgedSubscriber),
+	stmt.ScansCommunity("subscribers"))
 
-var sqlPurgeEmailCodes = stmt.Query2[tenant.ID, *nostr.PubKey, bool](sweep.Delete("email_codes", wherePurgedCommunity))
+var sqlPurgeEmailCodes = stmt.Query2[tenant.ID, *nostr.PubKey, bool](sweep.Delete("email_codes", wherePurgedCommunity),
+	stmt.ScansCommunity("email_codes"))
 
 var sqlPurgeNotificationSettings = stmt.Query2[tenant.ID, *nostr.PubKey, bool](
 	sweep.Delete("notification_settings", wherePurgedCommunity))

@@ -43,8 +43,8 @@ type pushQueryArgs struct {
 }
 
 var sqlPush = stmt.Query[pushQueryArgs, delivery](`
-SELECT ` + previewColumns + `, d.endpoint, d.p256dh, d.auth, d.failures, s.preferences, s.base_url,
-    c.public_key, c.private_key, ` + hidesText + ` AS hide_text,
+SELECT `+previewColumns+`, d.endpoint, d.p256dh, d.auth, d.failures, s.preferences, s.base_url,
+    c.public_key, c.private_key, `+hidesText+` AS hide_text,
     coalesce(workflow.community_role(@community, @user), '') <> '' AS is_member,
     workflow.is_unread(@community, m.channel_id, @user, m.id) AND m.committed_at > now() - @max_age::interval
         AND (s.active_at >= m.committed_at) IS NOT TRUE AS due,
@@ -52,7 +52,8 @@ SELECT ` + previewColumns + `, d.endpoint, d.p256dh, d.auth, d.failures, s.prefe
 FROM workflow.devices d, workflow.subscribers s, workflow.notification_settings c, workflow.recent_messages m
 WHERE d.community_id = @community AND d.pubkey = @user AND d.id = @device AND s.community_id = @community
     AND s.pubkey = @user
-    AND c.community_id = @community AND m.community_id = @community AND m.id = @message AND ` + isSignedIn)
+    AND c.community_id = @community AND m.community_id = @community AND m.id = @message AND `+isSignedIn,
+	stmt.Uses("addresses_pkey", "event_tags_key", "names_pkey", "names_skeleton"))
 
 type backoffArgs struct {
 	pushArgs

@@ -67,7 +67,7 @@ var sqlWatchers = stmt.Query3[tenant.ID, []string, int, watcher](`
 SELECT s.pubkey, s.keywords, s.watched FROM workflow.watchers($1, $2) AS w (pubkey)
 CROSS JOIN LATERAL (
     SELECT * FROM workflow.reachable_subscribers s WHERE s.community_id = $1 AND s.pubkey = w.pubkey OFFSET 0) AS s
-ORDER BY s.is_member DESC LIMIT $3`)
+ORDER BY s.is_member DESC LIMIT $3`, stmt.Uses("devices_user"))
 
 type recipientsArgs struct {
 	Community     tenant.ID
@@ -89,8 +89,8 @@ type recipientsArgs struct {
 var sqlRecipients = stmt.Query[recipientsArgs, *recipient](`
 SELECT s.pubkey, c.reasons, s.preferences, s.is_member, a.role <> '' AS joined,
     ARRAY(SELECT d.id FROM workflow.devices d WHERE d.community_id = @community AND d.pubkey = s.pubkey) AS devices,
-    EXISTS (SELECT FROM workflow.email_addresses e WHERE e.community_id = @community AND e.pubkey = s.pubkey
-        AND e.subscribed) AS has_address
+    (SELECT e.subscribed FROM workflow.email_addresses e WHERE e.community_id = @community
+        AND e.pubkey = s.pubkey) IS TRUE AS has_address
 FROM (
     SELECT pubkey, bit_or(reasons) AS reasons FROM (
         SELECT * FROM unnest(@users::bytea[], @reasons::integer[])
@@ -109,7 +109,8 @@ CROSS JOIN LATERAL (
     SELECT * FROM workflow.reachable_subscribers s WHERE s.community_id = @community AND s.pubkey = c.pubkey OFFSET 0)
         AS s
 CROSS JOIN LATERAL (SELECT workflow.channel_role(@community, @channel_key, s.pubkey, false) OFFSET 0) AS a (role)
-WHERE a.role IS NOT NULL ORDER BY s.is_member DESC, c.reasons & -c.reasons, random() LIMIT @limit`)
+WHERE a.role IS NOT NULL ORDER BY s.is_member DESC, c.reasons & -c.reasons, random() LIMIT @limit`,
+	stmt.Uses("channel_members_pkey", "devices_user", "group_members_pkey"))
 
 type addDigestItemsArgs struct {
 	Community tenant.ID

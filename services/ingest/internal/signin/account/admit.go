@@ -51,7 +51,7 @@ WITH u AS (
 )
 UPDATE ingest.people p
 SET external_id = $3, scim_id = u.scim_id, user_name = u.user_name, scim_attributes = u.scim_attributes
-FROM u WHERE p.community_id = $1 AND p.id = $2`)
+FROM u WHERE p.community_id = $1 AND p.id = $2`, stmt.Uses("scim_members_person"))
 
 var sqlInsertPerson = stmt.Query[identityArgs, personRow](`
 INSERT INTO ingest.people AS p (community_id, issuer, subject, external_id)

@@ -49,7 +49,7 @@ SELECT p.failures,
             AND EXISTS (SELECT FROM ingest.leases l
                 WHERE l.community_id = @community AND l.pubkey = o.pubkey AND l.until > now() OFFSET 0)
         ORDER BY o.id LIMIT @limit) AS others) AS others_renew
-FROM ingest.people p WHERE p.community_id = @community AND p.id = @id`)
+FROM ingest.people p WHERE p.community_id = @community AND p.id = @id`, stmt.ScansCommunity("people"))
 
 var sqlCountFailure = stmt.Exec3[tenant.ID, string, int64](`
 UPDATE ingest.people SET failures = failures + 1 WHERE community_id = $1 AND id = $2 AND session = $3`)

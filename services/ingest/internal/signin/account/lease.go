@@ -46,7 +46,6 @@ INSERT INTO ingest.leases (community_id, pubkey, until) VALUES ($1, $2, now() + 
 ON CONFLICT (community_id, pubkey) DO UPDATE SET until = excluded.until`)
 
 // Extends a lease that no reader can have seen as ended, so no cached denial needs to be dropped.
-// Index: leases_pkey.
 const extendLease = `
 UPDATE ingest.leases SET until = now() + @lease::interval
 WHERE community_id = @community AND pubkey = @pubkey AND until > now() + interval '1 minute'`
@@ -83,21 +82,22 @@ var sqlLacksRefreshToken = stmt.Query2[tenant.ID, nostr.PubKey, bool](`
 SELECT p.refresh_token IS NULL
     AND EXISTS (SELECT FROM ingest.people other WHERE other.community_id = $1
         AND public.whole_community(other.community_id) AND other.refresh_token IS NOT NULL)
-FROM ingest.people p WHERE p.community_id = $1 AND p.pubkey = $2`)
+FROM ingest.people p WHERE p.community_id = $1 AND p.pubkey = $2`, stmt.ScansCommunity("people"))
 
 var sqlExpiredLeases = stmt.Query1[int, tenant.ID](`
 SELECT community_id FROM (
     SELECT * FROM ingest.leases WHERE until > '-infinity' AND until <= now() OFFSET 0
-) AS due GROUP BY community_id ORDER BY min(until) LIMIT $1`)
+) AS due GROUP BY community_id ORDER BY min(until) LIMIT $1`, stmt.Uses("leases_until"))
 
 var sqlExpireLeases = stmt.Query2[tenant.ID, int, []byte](`
 UPDATE ingest.leases SET until = '-infinity' WHERE community_id = $1 AND pubkey = ANY (ARRAY(
     SELECT due.pubkey FROM ingest.leases due
     WHERE due.until > '-infinity' AND due.until <= now() AND due.community_id = $1 ORDER BY due.until LIMIT $2))
-RETURNING pubkey`)
+RETURNING pubkey`, stmt.Uses("leases_until"), stmt.ScansCommunity("leases"))
 
 var sqlDueCommunities = stmt.Query1[int, tenant.ID](`
-SELECT community_id FROM ingest.people WHERE renew_at <= now() GROUP BY community_id ORDER BY min(renew_at) LIMIT $1`)
+SELECT community_id FROM ingest.people WHERE renew_at <= now() GROUP BY community_id ORDER BY min(renew_at) LIMIT $1`,
+	stmt.Uses("people_renewal"))
 
 // Moving renew_at keeps other replicas from using the same refresh token. An archived community's
 // renewals are only postponed, because a move leaves one behind whose tokens are in use elsewhere.
@@ -110,8 +110,9 @@ WITH p AS (
         ORDER BY due.renew_at LIMIT $2 FOR UPDATE SKIP LOCKED))
     RETURNING *
 )
-SELECT ` + personColumns + ` FROM p
-WHERE EXISTS (SELECT FROM ingest.communities c WHERE c.id = $1 AND c.archived_at IS NULL)`)
+SELECT `+personColumns+` FROM p
+WHERE EXISTS (SELECT FROM ingest.communities c WHERE c.id = $1 AND c.archived_at IS NULL)`,
+	stmt.Uses("people_renewal"), stmt.ScansCommunity("people"))
 
 type claimEarlyArgs struct {
 	Community       tenant.ID
@@ -137,7 +138,8 @@ var sqlSaveToken = stmt.Exec[saveTokenArgs](`
 UPDATE ingest.people SET refresh_token = @sealed WHERE community_id = @community AND id = @id AND session = @session`)
 
 var sqlBySID = stmt.Query3[tenant.ID, string, string, personRow](`
-SELECT ` + personColumns + ` FROM ingest.people p WHERE p.community_id = $1 AND p.issuer = $2 AND p.sid = $3`)
+SELECT `+personColumns+` FROM ingest.people p WHERE p.community_id = $1 AND p.issuer = $2 AND p.sid = $3`,
+	stmt.Uses("people_sid"))
 
 // Reason says why a lease has ended. It is recorded in the audit log.
 type Reason string

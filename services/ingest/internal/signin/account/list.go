@@ -17,7 +17,7 @@ SELECT p.id::text, p.pubkey, p.name, p.verified_email AS email, p.escrowed_key I
         WHERE l.community_id = $1 AND l.pubkey = p.pubkey AND l.until > now()), 0) AS access_until,
     p.refresh_token IS NOT NULL AS renews
 FROM ingest.people p WHERE p.community_id = $1 AND public.whole_community(p.community_id) AND p.id > $2
-    AND p.pubkey IS NOT NULL ORDER BY p.id LIMIT $3`)
+    AND p.pubkey IS NOT NULL ORDER BY p.id LIMIT $3`, stmt.ScansCommunity("people"))
 
 // A lease was last renewed leaseFor(pubkey) before its end. $1 is MinLease less the tolerated delay, and
 // $2 is leaseSpread. A lease that ended before $3 failures was ended on purpose.
@@ -29,7 +29,7 @@ WHERE p.renew_at IS NOT NULL AND EXISTS (SELECT FROM ingest.communities c
     WHERE c.id = p.community_id AND c.archived_at IS NULL OFFSET 0) AND EXISTS (SELECT FROM ingest.leases l
     WHERE l.community_id = p.community_id AND l.pubkey = p.pubkey AND (l.until > '-infinity' OR p.failures >= $3)
         AND l.until < now() + $1::interval + $2::interval * get_byte(p.pubkey, 0) / 256 OFFSET 0)
-GROUP BY p.community_id ORDER BY 1 LIMIT 20`)
+GROUP BY p.community_id ORDER BY 1 LIMIT 20`, stmt.Uses("community_hosts_community", "people_renewal"))
 
 // List returns up to limit people who have a key, in the order of their IDs, starting after the given
 // one.

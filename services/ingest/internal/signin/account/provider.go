@@ -67,15 +67,18 @@ VALUES (@community, @issuer, @client_id, @sealed_secret, @scopes, @groups_claim,
     @groups_author)`)
 
 var sqlEndSessions = stmt.Exec1[tenant.ID](`
-UPDATE ingest.people SET ` + endSession + ` WHERE community_id = $1 AND public.whole_community(community_id)`)
+UPDATE ingest.people SET `+endSession+` WHERE community_id = $1 AND public.whole_community(community_id)`,
+	stmt.ScansCommunity("people"))
 
 // sqlForgetExternalIDs identifiers from one provider mean nothing to another. $3 includes the people who
 // never signed in.
 var sqlForgetExternalIDs = stmt.Exec3[tenant.ID, string, bool](`
 UPDATE ingest.people SET external_id = NULL, user_name = NULL, scim_attributes = '{}'
-WHERE community_id = $1 AND public.whole_community(community_id) AND coalesce(issuer <> $2, $3)`)
+WHERE community_id = $1 AND public.whole_community(community_id) AND coalesce(issuer <> $2, $3)`,
+	stmt.ScansCommunity("people"))
 
-var sqlDeleteLeases = stmt.Exec1[tenant.ID](`DELETE FROM ingest.leases WHERE community_id = $1`)
+var sqlDeleteLeases = stmt.Exec1[tenant.ID](`
+DELETE FROM ingest.leases WHERE community_id = $1`, stmt.ScansCommunity("leases"))
 
 // sqlBanLapsed keeps out those whom the provider no longer vouches for. $2 is the actor.
 var sqlBanLapsed = stmt.Exec2[tenant.ID, nostr.PubKey](`
@@ -84,7 +87,7 @@ SELECT $1, p.pubkey, 'Company sign-in had ended when the provider was removed.',
 FROM ingest.people p CROSS JOIN LATERAL (
     SELECT * FROM ingest.leases l WHERE l.community_id = $1 AND l.pubkey = p.pubkey OFFSET 0) AS l
 WHERE p.community_id = $1 AND public.whole_community(p.community_id) AND l.until <= now()
-ON CONFLICT (community_id, pubkey) DO UPDATE SET expires_at = NULL`)
+ON CONFLICT (community_id, pubkey) DO UPDATE SET expires_at = NULL`, stmt.ScansCommunity("people"))
 
 // sqlSyncLeases leaves leases for exactly the keys that need one. Those of people always do. If sign-in
 // is required ($2), so do all members, for whom the owner stands in if they are agents. $3 is the exempt
@@ -94,14 +97,15 @@ WITH needed AS (
     SELECT p.pubkey FROM ingest.people p WHERE p.community_id = $1 AND public.whole_community(p.community_id)
         AND p.pubkey IS NOT NULL
     UNION
-    SELECT coalesce(` + access.OwnerOf("$1", "m.pubkey") + `, m.pubkey)
+    SELECT coalesce(`+access.OwnerOf("$1", "m.pubkey")+`, m.pubkey)
     FROM ingest.community_members m WHERE m.community_id = $1 AND $2
     EXCEPT
     SELECT $3::bytea
 ), dropped AS (
     DELETE FROM ingest.leases l WHERE l.community_id = $1 AND l.pubkey NOT IN (SELECT pubkey FROM needed)
 )
-INSERT INTO ingest.leases (community_id, pubkey) SELECT $1, pubkey FROM needed ON CONFLICT DO NOTHING`)
+INSERT INTO ingest.leases (community_id, pubkey) SELECT $1, pubkey FROM needed ON CONFLICT DO NOTHING`,
+	stmt.ScansCommunity("community_members", "leases", "people"))
 
 var sqlActiveRole = stmt.Query2[tenant.ID, nostr.PubKey, access.Role](`
 SELECT CASE WHEN ` + access.Admitted("$1", "$2") + ` THEN ` + access.RoleOf("$1", "$2") + ` ELSE '' END`)

@@ -19,12 +19,12 @@ import (
 // Records that the accounts of issuer $2 belong to client $3.
 var sqlPinClient = stmt.Exec3[tenant.ID, string, string](`
 UPDATE ingest.people SET client_id = $3 WHERE community_id = $1 AND public.whole_community(community_id)
-    AND issuer = $2`)
+    AND issuer = $2`, stmt.ScansCommunity("people"))
 
 // sqlOtherClient finds an account of issuer $2 that is not known to belong to client $3.
 var sqlOtherClient = stmt.Query3[tenant.ID, string, string, bool](`
 SELECT EXISTS (SELECT FROM ingest.people WHERE community_id = $1 AND public.whole_community(community_id)
-    AND issuer = $2 AND client_id IS DISTINCT FROM $3)`)
+    AND issuer = $2 AND client_id IS DISTINCT FROM $3)`, stmt.ScansCommunity("people"))
 
 var sqlUseApproval = stmt.Exec2[tenant.ID, string](`
 UPDATE ingest.communities SET approved_client_id = '' WHERE id = $1 AND approved_client_id = $2`)

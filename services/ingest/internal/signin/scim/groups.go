@@ -25,13 +25,13 @@ import (
 // maxListedMembers is the maximum number of members in one page of groups.
 const maxListedMembers = 3 * api.MaxGroupMembers
 
-// Joins the person p of user q.id. Index: people_scim_id.
+// Joins the person p of user q.id.
 const joinPerson = `CROSS JOIN LATERAL (
     SELECT p.id FROM ingest.people p WHERE p.community_id = @community AND p.scim_id = q.id
         AND p.user_name IS NOT NULL OFFSET 0
 ) AS p`
 
-// Returns the keys of the people in the relation changed. Index: people_pkey.
+// Returns the keys of the people in the relation changed.
 const selectChangedKeys = `
 SELECT ARRAY(SELECT p.pubkey FROM changed CROSS JOIN LATERAL (
     SELECT p.pubkey FROM ingest.people p WHERE p.community_id = @community AND p.id = changed.person OFFSET 0
@@ -44,14 +44,14 @@ WHERE community_id = $1 AND source = 'scim' AND CASE $2::text
     WHEN 'id' THEN scim_id::text = $3
     WHEN 'displayname' THEN ingest.fold_case(name) = (SELECT ingest.fold_case($3))
     WHEN 'externalid' THEN external_id = $3 AND $3 <> '' ELSE true END
-ORDER BY handle`)
+ORDER BY handle`, stmt.ScansCommunity("groups"))
 
 var sqlGroupMembers = stmt.Query2[tenant.ID, string, string](`
 SELECT p.scim_id::text FROM ingest.scim_members m
 CROSS JOIN LATERAL (
     SELECT p.scim_id FROM ingest.people p
     WHERE p.community_id = $1 AND p.id = m.person AND p.user_name IS NOT NULL OFFSET 0) AS p
-WHERE m.community_id = $1 AND m.handle = $2 ORDER BY m.person`)
+WHERE m.community_id = $1 AND m.handle = $2 ORDER BY m.person`, stmt.Uses("scim_members_pkey"))
 
 type namedMembersArgs struct {
 	Community tenant.ID
@@ -68,7 +68,8 @@ WHERE EXISTS (SELECT FROM ingest.scim_members m WHERE m.community_id = @communit
 // sqlGroupsOfUser returns the groups of user $2.
 var sqlGroupsOfUser = stmt.Query2[tenant.ID, string, []string](`
 SELECT ARRAY(SELECT m.handle FROM ingest.scim_members m WHERE m.community_id = $1 AND m.person = (
-    SELECT p.id FROM ingest.people p WHERE p.community_id = $1 AND p.scim_id = $2 AND p.user_name IS NOT NULL))`)
+    SELECT p.id FROM ingest.people p WHERE p.community_id = $1 AND p.scim_id = $2 AND p.user_name IS NOT NULL))`,
+	stmt.Uses("scim_members_person"))
 
 type saveGroupArgs struct {
 	Community  tenant.ID
@@ -107,12 +108,12 @@ type keepMembersArgs struct {
 var sqlKeepMembers = stmt.Query[keepMembersArgs, [][]byte](`
 WITH changed AS (
     DELETE FROM ingest.scim_members WHERE community_id = @community AND handle = @handle AND person = ANY (ARRAY(
-        SELECT p.id FROM unnest(@only::uuid[]) AS q (id) ` + joinPerson + `
+        SELECT p.id FROM unnest(@only::uuid[]) AS q (id) `+joinPerson+`
         UNION ALL SELECT person FROM ingest.scim_members WHERE community_id = @community AND handle = @handle
             AND @only IS NULL
-        EXCEPT SELECT p.id FROM unnest(@members::uuid[]) AS q (id) ` + joinPerson + `))
+        EXCEPT SELECT p.id FROM unnest(@members::uuid[]) AS q (id) `+joinPerson+`))
     RETURNING person
-)` + selectChangedKeys)
+)`+selectChangedKeys, stmt.Uses("scim_members_pkey"))
 
 // The count is known once a member has been added.
 var sqlCountMembers = stmt.Query2[tenant.ID, string, int](`

@@ -47,7 +47,8 @@ SELECT count(*) FILTER (WHERE user_name IS NOT NULL) AS users,
     count(*) FILTER (WHERE user_name IS NOT NULL AND subject IS NOT NULL) AS matched,
     count(*) FILTER (WHERE user_name IS NULL AND subject IS NOT NULL AND active) AS unmatched,
     (SELECT count(*) FROM ingest.groups WHERE community_id = $1 AND source = 'scim') AS groups
-FROM ingest.people WHERE community_id = $1 AND public.whole_community(community_id)`)
+FROM ingest.people WHERE community_id = $1 AND public.whole_community(community_id)`,
+	stmt.ScansCommunity("groups", "people"))
 
 var errNotOwner = fault.New(fault.Restricted, "only an owner of the community can use SCIM").
 	WithCode(errcode.OwnerRequired)

@@ -39,7 +39,8 @@ const selectUsers = `SELECT p.scim_id::text AS id, ` + userDocument + ` AS doc F
 WHERE p.community_id = $1 AND p.user_name IS NOT NULL`
 
 var sqlUsers = stmt.Query3[tenant.ID, int, int, resource](
-	selectUsers + ` AND public.whole_community(p.community_id) ORDER BY p.scim_id OFFSET $2 LIMIT $3`)
+	selectUsers+` AND public.whole_community(p.community_id) ORDER BY p.scim_id OFFSET $2 LIMIT $3`,
+	stmt.ScansCommunity("people"))
 
 var sqlUserByID = stmt.Query2[tenant.ID, string, resource](selectUsers + ` AND p.scim_id = $2`)
 
@@ -60,18 +61,18 @@ type usersByEmailArgs struct {
 }
 
 var sqlUsersByEmail = stmt.Query[usersByEmailArgs, resource](`
-SELECT p.scim_id::text AS id, ` + userDocument + ` AS doc FROM ingest.people p
+SELECT p.scim_id::text AS id, `+userDocument+` AS doc FROM ingest.people p
 WHERE p.community_id = @community AND public.whole_community(p.community_id)
-    AND p.user_name IS NOT NULL` + withEmail("@element") + `
-ORDER BY p.scim_id OFFSET @offset LIMIT @limit`)
+    AND p.user_name IS NOT NULL`+withEmail("@element")+`
+ORDER BY p.scim_id OFFSET @offset LIMIT @limit`, stmt.ScansCommunity("people"))
 
 var sqlCountUsersByEmail = stmt.Query2[tenant.ID, string, int](`
 SELECT count(*) FROM ingest.people p WHERE p.community_id = $1 AND public.whole_community(p.community_id)
-    AND p.user_name IS NOT NULL` + withEmail("$2"))
+    AND p.user_name IS NOT NULL`+withEmail("$2"), stmt.ScansCommunity("people"))
 
 var sqlCountUsers = stmt.Query1[tenant.ID, int](`
 SELECT count(*) FROM ingest.people WHERE community_id = $1 AND public.whole_community(community_id)
-    AND user_name IS NOT NULL`)
+    AND user_name IS NOT NULL`, stmt.ScansCommunity("people"))
 
 var sqlPersonOfUser = stmt.Query2[tenant.ID, string, string](`
 SELECT id::text FROM ingest.people WHERE community_id = $1 AND scim_id = $2 AND user_name IS NOT NULL`)
@@ -104,7 +105,7 @@ var sqlInsertPerson = stmt.Query2[tenant.ID, int, string](`
 INSERT INTO ingest.people (community_id)
 SELECT $1 WHERE (SELECT count(*) FROM ingest.people WHERE community_id = $1
     AND public.whole_community(community_id)) < $2
-RETURNING id::text`)
+RETURNING id::text`, stmt.ScansCommunity("people"))
 
 // sqlMergePerson gives person $3 the groups of person $2, and deletes the latter.
 var sqlMergePerson = stmt.Exec3[tenant.ID, string, string](`
@@ -113,7 +114,7 @@ WITH moved AS (
     SELECT $1, handle, $3 FROM ingest.scim_members WHERE person = $2 AND community_id = $1
     ON CONFLICT DO NOTHING
 )
-DELETE FROM ingest.people WHERE community_id = $1 AND id = $2`)
+DELETE FROM ingest.people WHERE community_id = $1 AND id = $2`, stmt.Uses("scim_members_person"))
 
 type saveUserArgs struct {
 	Community  tenant.ID
@@ -132,13 +133,14 @@ WHERE community_id = @community AND id = @person`)
 
 // sqlTakeOverGroups makes owner $3 answer for the groups of person $2.
 var sqlTakeOverGroups = stmt.Exec3[tenant.ID, string, nostr.PubKey](`
-UPDATE ingest.scim_members SET added_by = $3 WHERE person = $2 AND community_id = $1`)
+UPDATE ingest.scim_members SET added_by = $3 WHERE person = $2 AND community_id = $1`,
+	stmt.Uses("scim_members_person"))
 
 // sqlDropUser keeps the external ID, so that the account cannot sign in.
 var sqlDropUser = stmt.Exec2[tenant.ID, string](`
 WITH left_groups AS (DELETE FROM ingest.scim_members WHERE person = $2 AND community_id = $1)
 UPDATE ingest.people SET scim_id = NULL, user_name = NULL, scim_attributes = '{}', updated_at = now()
-WHERE community_id = $1 AND id = $2`)
+WHERE community_id = $1 AND id = $2`, stmt.Uses("scim_members_person"))
 
 // sqlDropUnreachable deletes a person whom no sign-in could match.
 var sqlDropUnreachable = stmt.Exec2[tenant.ID, string](`
