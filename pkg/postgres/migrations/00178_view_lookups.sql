@@ -8,14 +8,6 @@ SELECT m.community_id, m.channel_id, m.pubkey, m.role, m.added_at, (
         WHERE a.community_id = m.community_id AND a.kind = 0 AND a.pubkey = m.pubkey AND a.d = '')) AS profile
 FROM ingest.channel_members m;
 
-CREATE OR REPLACE VIEW workflow.live_definitions AS
-SELECT d.key, d.community_id, d.id, d.channel_id, d.owner, d.version, d.trigger_type, d.enabled, d.needs_admin,
-    d.secret_hash, d.signing_key, d.next_fire_at, d.created_at, ch.h,
-    coalesce(workflow.channel_role(d.community_id, d.channel_id, d.owner, true), '') AS owner_role, d.suspended
-FROM workflow.definitions d CROSS JOIN LATERAL (
-    SELECT ch.h FROM ingest.channels ch WHERE ch.community_id = d.community_id AND ch.id = d.channel_id OFFSET 0) AS ch
-WHERE EXISTS (SELECT FROM ingest.events e WHERE e.community_id = d.community_id AND e.id = d.version OFFSET 0);
-
 CREATE OR REPLACE VIEW media.repository_members AS
 SELECT r.community_id, r.name, m.pubkey, ch.h, ch.archived_at IS NOT NULL AS archived, CASE
     WHEN m.role = 'guest' THEN m.role

@@ -180,11 +180,9 @@ BEGIN
                     WHERE d.consumer = me.name AND d.community_id = wanted AND d.requeued
                     ORDER BY d.id LIMIT max_entries)
             ) AS q
-            -- With an equality, a plan that was cached for an empty table could scan any index of channels
-            -- for each entry. Only the primary key provides this order.
             LEFT JOIN LATERAL (
                 SELECT c.h FROM ingest.channels c
-                WHERE c.community_id = wanted AND c.id BETWEEN q.channel_id AND q.channel_id ORDER BY c.id LIMIT 1
+                WHERE c.community_id = wanted AND c.id = q.channel_id LIMIT 1
             ) AS c ON true
             ORDER BY q.seq, q.ref NULLS FIRST, q.letter NULLS FIRST
         LOOP

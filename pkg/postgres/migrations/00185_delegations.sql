@@ -12,10 +12,14 @@ ALTER TABLE workflow.definitions ADD COLUMN made_by text, ADD COLUMN name text N
 ALTER TABLE workflow.webhooks ADD COLUMN made_by text;
 ALTER TABLE workflow.email_addresses ADD COLUMN made_by text;
 
-CREATE INDEX invites_maker ON ingest.invites (created_by, community_id) WHERE made_by IS NOT NULL;
-CREATE INDEX channel_invites_maker ON ingest.channel_invites (created_by, community_id) WHERE made_by IS NOT NULL;
-CREATE INDEX definitions_maker ON workflow.definitions (owner, community_id) WHERE made_by IS NOT NULL;
-CREATE INDEX webhooks_maker ON workflow.webhooks (creator, community_id) WHERE made_by IS NOT NULL;
+CREATE INDEX invites_maker ON ingest.invites (created_by, community_id)
+WHERE made_by IS NOT NULL AND created_by IS NOT NULL;
+CREATE INDEX channel_invites_maker ON ingest.channel_invites (created_by, community_id)
+WHERE made_by IS NOT NULL AND created_by IS NOT NULL;
+CREATE INDEX definitions_maker ON workflow.definitions (owner, community_id)
+WHERE made_by IS NOT NULL AND owner IS NOT NULL;
+CREATE INDEX webhooks_maker ON workflow.webhooks (creator, community_id)
+WHERE made_by IS NOT NULL AND creator IS NOT NULL;
 
 -- Reports whether a row with the given made_by is suspended. Ingest calls it too.
 -- +goose StatementBegin
@@ -35,7 +39,8 @@ SELECT d.key, d.community_id, d.id, d.channel_id, d.owner, d.version, d.trigger_
     d.secret_hash, d.signing_key, d.next_fire_at, d.created_at, ch.h,
     coalesce(workflow.channel_role(d.community_id, d.channel_id, d.owner, true), '') AS owner_role,
     d.suspended OR workflow.is_revoked(d.community_id, d.made_by) AS suspended
-FROM workflow.definitions d JOIN ingest.channels ch ON ch.community_id = d.community_id AND ch.id = d.channel_id
+FROM workflow.definitions d CROSS JOIN LATERAL (
+    SELECT ch.h FROM ingest.channels ch WHERE ch.community_id = d.community_id AND ch.id = d.channel_id OFFSET 0) AS ch
 WHERE EXISTS (SELECT FROM ingest.events e WHERE e.community_id = d.community_id AND e.id = d.version OFFSET 0);
 
 -- All that sessions have made. Select from it by community_id and person.

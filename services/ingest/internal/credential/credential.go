@@ -108,12 +108,10 @@ SELECT ` + columns + ` FROM ingest.credentials t
 WHERE t.community_id = @community AND t.id = @id AND ` + ValidUntil + ` > now() AND ` + IsUsable)
 
 var sqlPrune = stmt.Exec2[time.Time, int](`
-DELETE FROM ingest.credentials t
-USING (
-    SELECT community_id, id FROM ingest.credentials t
-    WHERE expires_at < $1 AND `+isLeaf+` ORDER BY expires_at LIMIT $2
-    FOR UPDATE SKIP LOCKED) AS q
-WHERE t.community_id = q.community_id AND t.id = q.id`,
+DELETE FROM ingest.credentials WHERE ctid = ANY (ARRAY(
+    SELECT ctid FROM ingest.credentials t
+    WHERE public.by_deadline(expires_at) AND expires_at < $1 AND `+isLeaf+` ORDER BY expires_at LIMIT $2
+    FOR UPDATE SKIP LOCKED))`,
 	stmt.Uses("credentials_expiry"), usesDelegations)
 
 var (

@@ -35,21 +35,17 @@ INSERT INTO ingest.used_operator_auth_events AS t (event_id, expires_at, request
 ON CONFLICT (event_id) DO UPDATE SET request_id = t.request_id WHERE t.request_id = excluded.request_id`)
 
 	sqlPruneTokens = stmt.Exec2[time.Time, int](`
-DELETE FROM ingest.used_auth_events t
-USING (
-    SELECT community_id, event_id FROM ingest.used_auth_events
+DELETE FROM ingest.used_auth_events WHERE ctid = ANY (ARRAY(
+    SELECT ctid FROM ingest.used_auth_events
     WHERE expires_at < $1 ORDER BY expires_at LIMIT $2
-    FOR UPDATE SKIP LOCKED) AS q
-WHERE t.community_id = q.community_id AND t.event_id = q.event_id`,
+    FOR UPDATE SKIP LOCKED))`,
 		stmt.Uses("used_auth_events_expiry"))
 
 	sqlPruneOperatorTokens = stmt.Exec2[time.Time, int](`
-DELETE FROM ingest.used_operator_auth_events t
-USING (
-    SELECT event_id FROM ingest.used_operator_auth_events
+DELETE FROM ingest.used_operator_auth_events WHERE ctid = ANY (ARRAY(
+    SELECT ctid FROM ingest.used_operator_auth_events
     WHERE expires_at < $1 ORDER BY expires_at LIMIT $2
-    FOR UPDATE SKIP LOCKED) AS q
-WHERE t.event_id = q.event_id`,
+    FOR UPDATE SKIP LOCKED))`,
 		stmt.Uses("used_operator_auth_events_expiry"))
 )
 

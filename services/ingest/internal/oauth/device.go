@@ -81,12 +81,10 @@ WHERE community_id = @community AND user_code = @code AND ` + isPending)
 DELETE FROM ingest.device_logins WHERE ` + ofDevice + ` RETURNING name, approver AS issuer, parent, sealed_key`)
 
 	sqlPruneLogins = stmt.Exec2[time.Time, int](`
-DELETE FROM ingest.device_logins l
-USING (
-    SELECT community_id, user_code FROM ingest.device_logins
+DELETE FROM ingest.device_logins WHERE ctid = ANY (ARRAY(
+    SELECT ctid FROM ingest.device_logins
     WHERE expires_at < $1 ORDER BY expires_at LIMIT $2
-    FOR UPDATE SKIP LOCKED) AS q
-WHERE l.community_id = q.community_id AND l.user_code = q.user_code`,
+    FOR UPDATE SKIP LOCKED))`,
 		stmt.Uses("device_logins_expiry"))
 )
 

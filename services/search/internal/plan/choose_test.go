@@ -47,7 +47,7 @@ func TestRows_ChoosesShape(t *testing.T) {
 		{"tag.many/rows", nostr.Filter{Kinds: []nostr.Kind{40007}, Tags: tags(p2)}},
 		{"tag/rows", nostr.Filter{Kinds: []nostr.Kind{40007, 9}, Tags: tags(tag('p', "x"))}},
 		{"channel+channel+audience/rows", nostr.Filter{Authors: keys(1), Tags: tags(h)}},
-		{"channel+tags+channel/rows", nostr.Filter{Kinds: []nostr.Kind{7}, Tags: tags(k, h)}},
+		{"channel.kinds+tags+channel/rows", nostr.Filter{Kinds: []nostr.Kind{7}, Tags: tags(k, h)}},
 		{"channel+channel/rows", nostr.Filter{Kinds: []nostr.Kind{9, 39002}, Tags: tags(h)}},
 		{"authors+tags/rows", nostr.Filter{Kinds: []nostr.Kind{7}, Authors: keys(1), Tags: tags(k)}},
 		{"tag/rows", nostr.Filter{Kinds: []nostr.Kind{7}, Tags: tags(k)}},
