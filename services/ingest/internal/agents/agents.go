@@ -117,7 +117,8 @@ SELECT a.pubkey, own.owner, a.name, a.anyone, a.prompters, a.daily_tokens, `+tok
         WHEN a.failed THEN '`+api.AgentFailed+`' ELSE '`+api.AgentIdle+`' END AS status,
     load.waiting, a.host, CASE WHEN own.prompts THEN a.instructions ELSE '' END AS instructions,
     ARRAY(SELECT ch.h FROM ingest.channel_members m
-        JOIN ingest.channels ch ON ch.community_id = @community AND ch.id = m.channel_id
+        CROSS JOIN LATERAL (
+            SELECT * FROM ingest.channels ch WHERE ch.community_id = @community AND ch.id = m.channel_id OFFSET 0) AS ch
         WHERE m.community_id = @community AND m.pubkey = a.pubkey AND ch.type <> 'dm'
             AND `+access.SeesChannel("@community", "ch", "@user")+` ORDER BY ch.h) AS channels
 FROM ingest.hosted_agents a
@@ -131,7 +132,7 @@ CROSS JOIN LATERAL (
 WHERE a.community_id = @community AND coalesce(a.pubkey = @agent, @all OR own.prompts)
 ORDER BY a.created_at, a.pubkey`,
 	stmt.Uses("hosted_agents_pkey", "channel_members_pubkey", "turns_unfinished",
-		"turn_approvals_community_id_agent_prompt_turn_id_key"))
+		"turn_approvals_turn"))
 
 var (
 	errNoAgent     = fault.New(fault.NotFound, "agent not found")
@@ -371,7 +372,7 @@ func (s *Server) revoke(ctx context.Context, c httpapi.Caller, in api.AgentRef) 
 // sqlAgentsTurns returns the newest $3 unfinished turns of agent $2.
 var sqlAgentsTurns = stmt.Query3[tenant.ID, nostr.PubKey, int, *turn](
 	selectTurns("$1")+`t.agent = $2 AND t.state = 'open' ORDER BY t.created_at DESC LIMIT $3`,
-	stmt.Uses("turns_unfinished", "turn_approvals_community_id_agent_prompt_turn_id_key"))
+	stmt.Uses("turns_unfinished", "turn_approvals_turn"))
 
 // dismissTurns answers the prompts of an agent that the caller is about to revoke, while its key still exists. It
 // ignores errors, because nothing may prevent a revocation.

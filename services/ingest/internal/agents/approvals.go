@@ -48,7 +48,7 @@ SELECT encode(id, 'hex') AS id, status, result` + ofTurn + ` AND id = @id`)
 
 var sqlCountApprovals = stmt.Query[attempt, int](`
 SELECT count(*)`+ofTurn,
-	stmt.Uses("turn_approvals_community_id_agent_prompt_turn_id_key"))
+	stmt.Uses("turn_approvals_turn"))
 
 type openedConversation struct {
 	Result     string
@@ -58,7 +58,7 @@ type openedConversation struct {
 // sqlOpened returns the result and the participants of the conversations that the turn has opened.
 var sqlOpened = stmt.Query[attempt, openedConversation](`
 SELECT result, recipients`+ofTurn+` AND status = 'granted' AND recipients <> '{}'`,
-	stmt.Uses("turn_approvals_community_id_agent_prompt_turn_id_key"))
+	stmt.Uses("turn_approvals_turn"))
 
 type insertApprovalArgs struct {
 	attempt

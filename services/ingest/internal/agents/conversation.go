@@ -55,7 +55,7 @@ FROM ingest.hosted_agents a WHERE a.community_id = @community AND a.pubkey = @ag
 var sqlCorrected = stmt.Query[promptArgs, *turn](
 	selectTurns("@community")+`t.agent = @agent AND t.asker = @asker AND t.channel_id = @channel AND t.state = 'open'
     AND (t.thread = @thread OR ch.type = 'dm') AND t.template = '' AND `+isLeased("t.id"),
-	stmt.Uses("turns_channel", "turn_approvals_community_id_agent_prompt_turn_id_key"))
+	stmt.Uses("turns_channel", "turn_approvals_turn"))
 
 // conversation returns the value of api.Turn.Conversation. It depends on the channel's key, because the h value
 // of a deleted channel can be given to another.

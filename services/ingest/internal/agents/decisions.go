@@ -53,8 +53,12 @@ var (
 		isLeased("t.turn") + `) THEN 'expired' ELSE t.decision END`
 
 	fromApprovals = `
-FROM ingest.turn_approvals t JOIN ingest.turns turn USING (community_id, agent, prompt)
-LEFT JOIN ingest.channels ch ON ch.community_id = t.community_id AND ch.id = turn.channel_id
+FROM ingest.turn_approvals t CROSS JOIN LATERAL (
+    SELECT * FROM ingest.turns WHERE community_id = t.community_id AND agent = t.agent AND prompt = t.prompt OFFSET 0
+) AS turn
+LEFT JOIN LATERAL (
+    SELECT * FROM ingest.channels ch WHERE ch.community_id = t.community_id AND ch.id = turn.channel_id OFFSET 0) AS ch
+        ON true
 WHERE t.community_id = $1 AND `
 )
 

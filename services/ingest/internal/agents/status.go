@@ -52,7 +52,7 @@ WHERE community_id = $1 AND pubkey = $2 AND seen_at < now() - interval '20 secon
 var sqlUnfinished = stmt.Query3[tenant.ID, int64, []byte, *turn](
 	selectTurns("$1")+`t.channel_id = $2 AND t.state = 'open' AND $3::bytea IN ('', t.thread)
 ORDER BY t.created_at LIMIT 100`,
-	stmt.Uses("turns_channel", "turn_approvals_community_id_agent_prompt_turn_id_key"))
+	stmt.Uses("turns_channel", "turn_approvals_turn"))
 
 // openState returns the state of an unfinished turn, as people see it.
 func (t *turn) openState() string {

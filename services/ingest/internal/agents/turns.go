@@ -46,13 +46,15 @@ SELECT t.community_id AS community, t.agent, t.prompt AS id, t.channel_id AS cha
     EXISTS (SELECT FROM ingest.events e WHERE e.community_id = t.community_id AND e.id = t.prompt OFFSET 0) AS stored,
     (SELECT ` + isOnline + ` FROM ingest.hosted_agents a
         WHERE a.community_id = t.community_id AND a.pubkey = t.agent) AS online
-FROM ingest.turns t LEFT JOIN ingest.channels ch ON ch.community_id = t.community_id AND ch.id = t.channel_id
+FROM ingest.turns t LEFT JOIN LATERAL (
+    SELECT * FROM ingest.channels ch WHERE ch.community_id = t.community_id AND ch.id = t.channel_id OFFSET 0) AS ch
+        ON true
 WHERE t.community_id = ` + community + ` AND `
 }
 
 var sqlTurn = stmt.Query2[tenant.ID, string, *turn](
 	selectTurns("$1")+`t.id = $2`,
-	stmt.Uses("turn_approvals_community_id_agent_prompt_turn_id_key"))
+	stmt.Uses("turn_approvals_turn"))
 
 // sqlNextTurn returns the oldest turn of agent $2 in a conversation where it has none running, unless it is
 // working on $3 turns. Those that wait for an approval count only toward four times that limit.
@@ -64,7 +66,7 @@ WITH running AS MATERIALIZED (
     AND NOT EXISTS (SELECT FROM running r WHERE r.channel_id = t.channel_id AND (r.thread = t.thread OR ch.type = 'dm'))
     AND (SELECT count(*) FILTER (WHERE NOT waiting) < $3 AND count(*) < 4 * $3 FROM running)
 ORDER BY t.created_at LIMIT 1`,
-	stmt.Uses("turns_unfinished", "turn_approvals_community_id_agent_prompt_turn_id_key"))
+	stmt.Uses("turns_unfinished", "turn_approvals_turn"))
 
 var sqlSeen = stmt.Query3[tenant.ID, nostr.PubKey, api.AgentHost, string](`
 UPDATE ingest.hosted_agents SET seen_at = now(), host = $3 WHERE community_id = $1 AND pubkey = $2 RETURNING name`)

@@ -27,9 +27,8 @@ const (
 
 var sqlPrune = stmt.Exec2[time.Time, int](`
 DELETE FROM ingest.turns WHERE ctid = ANY (ARRAY(
-    SELECT ctid FROM ingest.turns WHERE public.by_deadline(created_at) AND created_at < $1
-    ORDER BY created_at LIMIT $2
-    FOR UPDATE SKIP LOCKED))`, stmt.Uses("turns_age"))
+    SELECT ctid FROM ingest.turns WHERE public.by_deadline(created_at) AND created_at < $1 ORDER BY created_at LIMIT $2
+    FOR UPDATE SKIP LOCKED))`)
 
 // isOverdue is true if turn t has a notice to post, or has lost its last attempt. The index turns_overdue
 // repeats maxAttempts.
@@ -55,7 +54,7 @@ WHERE EXISTS (SELECT FROM ingest.hosted_agents a WHERE a.community_id = c.commun
 
 var sqlOverdue = stmt.Query2[tenant.ID, int, *turn](
 	selectTurns("$1")+isOverdue+` LIMIT $2`,
-	stmt.Uses("turns_overdue", "turn_approvals_community_id_agent_prompt_turn_id_key"))
+	stmt.Uses("turns_overdue", "turn_approvals_turn"))
 
 // due is a row of sqlDue.
 type due struct {

@@ -124,14 +124,6 @@ func (tx *Tx) Enter(ctx context.Context, community tenant.ID) error {
 // ACL version.
 func (tx *Tx) CommunityState() policy.Community { return tx.State.Communities[tx.Community] }
 
-// Exec runs a statement and discards its result. op describes the operation in errors.
-func (tx *Tx) Exec(ctx context.Context, op, query string, args ...any) error {
-	if _, err := tx.Conn.Exec(ctx, query, args...); err != nil {
-		return fmt.Errorf("%s: %w", op, err)
-	}
-	return nil
-}
-
 // Run runs a statement and discards its result. op describes the operation in errors.
 func (tx *Tx) Run(ctx context.Context, op string, statement stmt.Command) error {
 	if _, err := statement.Exec(ctx, tx.Conn); err != nil {
