@@ -91,6 +91,8 @@ CALL pg_temp.redefine('ingest.turns_age', '(created_at) WHERE public.by_deadline
 CALL pg_temp.redefine('ingest.timeouts_expiry', '(expires_at) WHERE public.by_deadline(expires_at)');
 CALL pg_temp.redefine('ingest.banned_pubkeys_expiry', '(expires_at) WHERE public.by_deadline(expires_at)');
 CALL pg_temp.redefine('ingest.invites_expiry', '(expires_at) WHERE public.by_deadline(expires_at)');
+CALL pg_temp.redefine('ingest.channel_invites_expiry', '(expires_at) WHERE public.by_deadline(expires_at)');
+CALL pg_temp.redefine('ingest.device_logins_expiry', '(expires_at) WHERE public.by_deadline(expires_at)');
 CALL pg_temp.redefine('ingest.credentials_expiry', '(expires_at) WHERE public.by_deadline(expires_at)');
 CALL pg_temp.redefine('workflow.webhook_threads_expiry', '(expires_at) WHERE public.by_deadline(expires_at)');
 
@@ -99,6 +101,8 @@ CALL pg_temp.redefine('ingest.community_members_owner', $$(pubkey, community_id)
 CREATE INDEX community_members_owners ON ingest.community_members (community_id, pubkey)
 WHERE role = 'owner' AND community_id IS NOT NULL;
 CALL pg_temp.restrict_key('ingest.archived_identities', 'pubkey');
+CALL pg_temp.restrict_key('ingest.invites', 'code_hash');
+CALL pg_temp.restrict_key('ingest.channel_invites', 'channel_id, code_hash');
 CALL pg_temp.restrict_key('ingest.huddle_chats', 'channel_id');
 
 CALL pg_temp.reorder_key('ingest.channels', 'id, community_id');
@@ -141,7 +145,11 @@ CALL pg_temp.reorder_key('ingest.turns', 'agent, community_id, prompt');
 CALL pg_temp.redefine('ingest.turns_asker', '(asker, community_id, created_at) WHERE asker IS NOT NULL');
 CALL pg_temp.redefine('ingest.turns_chain', '(chain, community_id) WHERE chain IS NOT NULL');
 CALL pg_temp.redefine('ingest.turns_id', '(id, community_id) WHERE id IS NOT NULL');
+CALL pg_temp.redefine('ingest.turns_unfinished',
+    $$(community_id, agent, created_at) WHERE state <> 'ended' AND agent IS NOT NULL$$);
+CALL pg_temp.redefine('ingest.turns_overdue', $$(community_id) WHERE state = 'ending' OR state = 'open' AND attempts >= 3$$);
 CALL pg_temp.restrict_key('ingest.turn_approvals', 'ref');
+CALL pg_temp.redefine('ingest.turn_approvals_pending', $$(community_id, ref) WHERE status = 'pending'$$);
 ALTER INDEX ingest.turn_approvals_community_id_agent_prompt_turn_id_key RENAME TO turn_approvals_turn;
 CALL pg_temp.redefine('ingest.turn_approvals_turn', '(community_id, agent, prompt, turn, id) WHERE agent IS NOT NULL');
 

@@ -373,11 +373,9 @@ BEGIN
                     WHERE d.consumer = me.name AND d.community_id = wanted AND d.requeued
                     ORDER BY d.id LIMIT max_entries)
             ) AS q
-            -- With an equality, a plan that was cached for an empty table could scan any index of channels
-            -- for each entry. Only the primary key provides this order.
             LEFT JOIN LATERAL (
                 SELECT c.h FROM ingest.channels c
-                WHERE c.community_id = wanted AND c.id BETWEEN q.channel_id AND q.channel_id ORDER BY c.id LIMIT 1
+                WHERE c.community_id = wanted AND c.id = q.channel_id LIMIT 1
             ) AS c ON true
             ORDER BY q.seq, q.ref NULLS FIRST, q.letter NULLS FIRST
         LOOP
@@ -838,6 +836,18 @@ CREATE FUNCTION public.apiary_oldest_version(OUT migration bigint, OUT release t
     LANGUAGE sql STABLE
     AS $$ SELECT 160::bigint, '0.3.0' $$;
 
+CREATE FUNCTION public.by_deadline(deadline bigint) RETURNS boolean
+    LANGUAGE sql IMMUTABLE PARALLEL SAFE
+    RETURN ((~ deadline) IS NOT NULL);
+
+CREATE FUNCTION public.by_deadline(deadline timestamp with time zone) RETURNS boolean
+    LANGUAGE sql IMMUTABLE PARALLEL SAFE
+    RETURN (isfinite(deadline) IS NOT NULL);
+
+CREATE FUNCTION public.whole_community(community_id bigint) RETURNS boolean
+    LANGUAGE sql IMMUTABLE PARALLEL SAFE
+    RETURN (abs(community_id) IS NOT NULL);
+
 CREATE FUNCTION search.index_name() RETURNS trigger
     LANGUAGE plpgsql
     AS $$
@@ -1069,6 +1079,7 @@ CREATE FUNCTION workflow.watchers(community bigint, wanted text[]) RETURNS SETOF
     SET plan_cache_mode TO 'force_generic_plan'
     SET enable_seqscan TO 'off'
     SET jit TO 'off'
+    SET enable_bitmapscan TO 'on'
     AS $$
 BEGIN
     RETURN QUERY
@@ -1319,6 +1330,8 @@ CREATE TABLE ingest.agents (
     CONSTRAINT agents_pubkey_check CHECK ((octet_length(pubkey) = 32))
 );
 
+ALTER TABLE ONLY ingest.agents REPLICA IDENTITY FULL;
+
 CREATE TABLE ingest.allowed_kinds (
     community_id bigint NOT NULL,
     kind integer NOT NULL,
@@ -1335,6 +1348,8 @@ CREATE TABLE ingest.archived_identities (
     CONSTRAINT archived_identities_email_hash_check CHECK ((octet_length(email_hash) = 32)),
     CONSTRAINT archived_identities_pubkey_check CHECK ((octet_length(pubkey) = 32))
 );
+
+ALTER TABLE ONLY ingest.archived_identities REPLICA IDENTITY FULL;
 
 CREATE TABLE ingest.names (
     community_id bigint NOT NULL,
@@ -1382,6 +1397,8 @@ CREATE TABLE ingest.attachments (
     created_at bigint NOT NULL,
     expires_at bigint
 );
+
+ALTER TABLE ONLY ingest.attachments REPLICA IDENTITY FULL;
 
 CREATE TABLE ingest.backup_state (
     id integer NOT NULL,
@@ -1449,6 +1466,8 @@ CREATE TABLE ingest.channel_members (
     CONSTRAINT channel_members_pubkey_check CHECK ((octet_length(pubkey) = 32)),
     CONSTRAINT channel_members_role_check CHECK ((role = ANY (ARRAY['owner'::text, 'admin'::text, 'member'::text, 'guest'::text, 'bot'::text])))
 );
+
+ALTER TABLE ONLY ingest.channel_members REPLICA IDENTITY FULL;
 
 CREATE SEQUENCE ingest.channel_versions
     START WITH 268435456
@@ -1578,6 +1597,8 @@ CREATE TABLE ingest.credentials (
     CONSTRAINT credentials_secret_hash_check CHECK ((octet_length(secret_hash) = 32))
 );
 
+ALTER TABLE ONLY ingest.credentials REPLICA IDENTITY FULL;
+
 CREATE TABLE ingest.decided_reports (
     community_id bigint NOT NULL,
     target_id bytea NOT NULL,
@@ -1607,6 +1628,8 @@ CREATE TABLE ingest.events (
     body bytea NOT NULL,
     origin text
 );
+
+ALTER TABLE ONLY ingest.events REPLICA IDENTITY FULL;
 
 CREATE TABLE ingest.hosted_agents (
     community_id bigint NOT NULL,
@@ -1902,6 +1925,8 @@ CREATE TABLE ingest.event_tags (
     kind integer NOT NULL
 );
 
+ALTER TABLE ONLY ingest.event_tags REPLICA IDENTITY FULL;
+
 CREATE TABLE ingest.event_usage (
     community_id bigint NOT NULL,
     seq bigint DEFAULT 0 NOT NULL,
@@ -1919,11 +1944,15 @@ CREATE TABLE ingest.group_channels (
     CONSTRAINT group_channels_created_by_check CHECK ((octet_length(created_by) = 32))
 );
 
+ALTER TABLE ONLY ingest.group_channels REPLICA IDENTITY FULL;
+
 CREATE TABLE ingest.group_grants (
     community_id bigint NOT NULL,
     channel_id bigint NOT NULL,
     pubkey bytea NOT NULL
 );
+
+ALTER TABLE ONLY ingest.group_grants REPLICA IDENTITY FULL;
 
 CREATE TABLE ingest.group_members (
     community_id bigint NOT NULL,
@@ -1933,6 +1962,8 @@ CREATE TABLE ingest.group_members (
     added_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
     CONSTRAINT group_members_added_by_check CHECK ((octet_length(added_by) = 32))
 );
+
+ALTER TABLE ONLY ingest.group_members REPLICA IDENTITY FULL;
 
 CREATE TABLE ingest.group_syncs (
     community_id bigint NOT NULL,
@@ -1971,6 +2002,8 @@ CREATE TABLE ingest.huddle_chats (
     channel_id bigint NOT NULL,
     parent_id bigint NOT NULL
 );
+
+ALTER TABLE ONLY ingest.huddle_chats REPLICA IDENTITY FULL;
 
 CREATE TABLE ingest.huddle_peers (
     community_id bigint NOT NULL,
@@ -2163,6 +2196,8 @@ CREATE TABLE ingest.replies (
     CONSTRAINT replies_depth_check CHECK ((depth > 0))
 );
 
+ALTER TABLE ONLY ingest.replies REPLICA IDENTITY FULL;
+
 CREATE TABLE ingest.reply_counts (
     community_id bigint NOT NULL,
     id bytea NOT NULL,
@@ -2191,6 +2226,8 @@ CREATE TABLE ingest.scim_members (
     person uuid NOT NULL,
     added_by bytea
 );
+
+ALTER TABLE ONLY ingest.scim_members REPLICA IDENTITY FULL;
 
 CREATE VIEW ingest.shown_names AS
  SELECT community_id,
@@ -2243,6 +2280,8 @@ CREATE TABLE ingest.turn_approvals (
     destination_private boolean DEFAULT false NOT NULL,
     repository text DEFAULT ''::text NOT NULL
 );
+
+ALTER TABLE ONLY ingest.turn_approvals REPLICA IDENTITY FULL;
 
 CREATE TABLE ingest.turns (
     community_id bigint NOT NULL,
@@ -2325,6 +2364,8 @@ CREATE TABLE media.uploads (
     credential text,
     CONSTRAINT uploads_pubkey_check CHECK ((octet_length(pubkey) = 32))
 );
+
+ALTER TABLE ONLY media.uploads REPLICA IDENTITY FULL;
 
 CREATE VIEW media.blob_ages AS
  SELECT community_id,
@@ -2436,18 +2477,22 @@ CREATE VIEW media.repository_members AS
     (ch.archived_at IS NOT NULL) AS archived,
         CASE
             WHEN (m.role = 'guest'::text) THEN m.role
-            WHEN (EXISTS ( SELECT
+            WHEN (( SELECT g.role
                FROM ingest.community_members g
-              WHERE ((g.community_id = r.community_id) AND (g.pubkey = m.pubkey) AND (g.role = 'guest'::text))
-             OFFSET 0)) THEN 'member'::text
+              WHERE ((g.community_id = r.community_id) AND (g.pubkey = m.pubkey))) = 'guest'::text) THEN 'member'::text
             WHEN ((m.pubkey = r.owner) OR (m.pubkey = ( SELECT a.owner
                FROM ingest.agents a
               WHERE ((a.community_id = r.community_id) AND (a.pubkey = r.owner) AND (NOT a.provisional))))) THEN 'owner'::text
             ELSE m.role
         END AS role
    FROM ((media.repositories r
-     JOIN ingest.channels ch ON (((ch.community_id = r.community_id) AND (ch.id = r.channel_id))))
-     JOIN ingest.channel_members m ON (((m.community_id = r.community_id) AND (m.channel_id = r.channel_id))))
+     CROSS JOIN LATERAL ( SELECT ch_1.id,
+            ch_1.h,
+            ch_1.archived_at
+           FROM ingest.channels ch_1
+          WHERE ((ch_1.community_id = r.community_id) AND (ch_1.id = r.channel_id))
+         OFFSET 0) ch)
+     JOIN ingest.channel_members m ON (((m.community_id = r.community_id) AND (m.channel_id = ch.id))))
   WHERE (r.orphaned_at IS NULL);
 
 CREATE VIEW media.turn_repositories AS
@@ -2647,9 +2692,10 @@ CREATE VIEW workflow.channel_members AS
     role,
     added_at,
     ( SELECT e.body
-           FROM (ingest.addresses a
-             JOIN ingest.events e ON (((e.community_id = a.community_id) AND (e.created_at = a.created_at) AND (e.id = a.id))))
-          WHERE ((a.community_id = m.community_id) AND (a.kind = 0) AND (a.pubkey = m.pubkey))) AS profile
+           FROM ingest.events e
+          WHERE ((e.community_id = m.community_id) AND (e.id = ( SELECT a.id
+                   FROM ingest.addresses a
+                  WHERE ((a.community_id = m.community_id) AND (a.kind = 0) AND (a.pubkey = m.pubkey) AND (a.d = '\x'::bytea)))))) AS profile
    FROM ingest.channel_members m;
 
 CREATE VIEW workflow.channel_moderators AS
@@ -2680,6 +2726,8 @@ CREATE TABLE workflow.devices (
     created_at timestamp with time zone DEFAULT now() NOT NULL,
     session text
 );
+
+ALTER TABLE ONLY workflow.devices REPLICA IDENTITY FULL;
 
 CREATE TABLE workflow.digest_items (
     community_id bigint NOT NULL,
@@ -2727,7 +2775,10 @@ CREATE VIEW workflow.live_definitions AS
     COALESCE(workflow.channel_role(d.community_id, d.channel_id, d.owner, true), ''::text) AS owner_role,
     (d.suspended OR workflow.is_revoked(d.community_id, d.made_by)) AS suspended
    FROM (workflow.definitions d
-     JOIN ingest.channels ch ON (((ch.community_id = d.community_id) AND (ch.id = d.channel_id))))
+     CROSS JOIN LATERAL ( SELECT ch_1.h
+           FROM ingest.channels ch_1
+          WHERE ((ch_1.community_id = d.community_id) AND (ch_1.id = d.channel_id))
+         OFFSET 0) ch)
   WHERE (EXISTS ( SELECT
            FROM ingest.events e
           WHERE ((e.community_id = d.community_id) AND (e.id = d.version))
@@ -3101,17 +3152,8 @@ ALTER TABLE ONLY ingest.address_tombstones
 ALTER TABLE ONLY ingest.addresses
     ADD CONSTRAINT addresses_pkey PRIMARY KEY (community_id, kind, pubkey, d);
 
-ALTER TABLE ONLY ingest.agents
-    ADD CONSTRAINT agents_pkey PRIMARY KEY (community_id, pubkey);
-
 ALTER TABLE ONLY ingest.allowed_kinds
     ADD CONSTRAINT allowed_kinds_pkey PRIMARY KEY (community_id, kind);
-
-ALTER TABLE ONLY ingest.archived_identities
-    ADD CONSTRAINT archived_identities_pkey PRIMARY KEY (community_id, pubkey);
-
-ALTER TABLE ONLY ingest.attachments
-    ADD CONSTRAINT attachments_pkey PRIMARY KEY (community_id, sha256, event_id);
 
 ALTER TABLE ONLY ingest.backup_state
     ADD CONSTRAINT backup_state_pkey PRIMARY KEY (id);
@@ -3131,14 +3173,8 @@ ALTER TABLE ONLY ingest.channel_files
 ALTER TABLE ONLY ingest.channel_invites
     ADD CONSTRAINT channel_invites_pkey PRIMARY KEY (community_id, channel_id, code_hash);
 
-ALTER TABLE ONLY ingest.channel_members
-    ADD CONSTRAINT channel_members_pkey PRIMARY KEY (community_id, channel_id, pubkey);
-
 ALTER TABLE ONLY ingest.channels
-    ADD CONSTRAINT channels_h_key UNIQUE (h, community_id);
-
-ALTER TABLE ONLY ingest.channels
-    ADD CONSTRAINT channels_pkey PRIMARY KEY (community_id, id);
+    ADD CONSTRAINT channels_pkey PRIMARY KEY (id, community_id);
 
 ALTER TABLE ONLY ingest.commands
     ADD CONSTRAINT commands_pkey PRIMARY KEY (community_id, id);
@@ -3161,9 +3197,6 @@ ALTER TABLE ONLY ingest.community_hosts
 ALTER TABLE ONLY ingest.community_members
     ADD CONSTRAINT community_members_pkey PRIMARY KEY (community_id, pubkey);
 
-ALTER TABLE ONLY ingest.credentials
-    ADD CONSTRAINT credentials_pkey PRIMARY KEY (community_id, id);
-
 ALTER TABLE ONLY ingest.decided_reports
     ADD CONSTRAINT decided_reports_pkey PRIMARY KEY (community_id, target_id);
 
@@ -3175,18 +3208,6 @@ ALTER TABLE ONLY ingest.device_logins
 
 ALTER TABLE ONLY ingest.event_usage
     ADD CONSTRAINT event_usage_pkey PRIMARY KEY (community_id);
-
-ALTER TABLE ONLY ingest.events
-    ADD CONSTRAINT events_pkey PRIMARY KEY (community_id, seq);
-
-ALTER TABLE ONLY ingest.group_channels
-    ADD CONSTRAINT group_channels_pkey PRIMARY KEY (community_id, channel_id, handle);
-
-ALTER TABLE ONLY ingest.group_grants
-    ADD CONSTRAINT group_grants_pkey PRIMARY KEY (community_id, channel_id, pubkey);
-
-ALTER TABLE ONLY ingest.group_members
-    ADD CONSTRAINT group_members_pkey PRIMARY KEY (community_id, handle, pubkey);
 
 ALTER TABLE ONLY ingest.group_syncs
     ADD CONSTRAINT group_syncs_pkey PRIMARY KEY (community_id, channel_id);
@@ -3200,17 +3221,11 @@ ALTER TABLE ONLY ingest.held_events
 ALTER TABLE ONLY ingest.hosted_agents
     ADD CONSTRAINT hosted_agents_pkey PRIMARY KEY (community_id, pubkey);
 
-ALTER TABLE ONLY ingest.huddle_chats
-    ADD CONSTRAINT huddle_chats_pkey PRIMARY KEY (community_id, channel_id);
-
 ALTER TABLE ONLY ingest.huddle_peers
     ADD CONSTRAINT huddle_peers_pkey PRIMARY KEY (community_id, huddle_id, admission);
 
 ALTER TABLE ONLY ingest.huddles
-    ADD CONSTRAINT huddles_channel_key UNIQUE (community_id, channel_id);
-
-ALTER TABLE ONLY ingest.huddles
-    ADD CONSTRAINT huddles_pkey PRIMARY KEY (community_id, id);
+    ADD CONSTRAINT huddles_pkey PRIMARY KEY (id, community_id);
 
 ALTER TABLE ONLY ingest.identity_providers
     ADD CONSTRAINT identity_providers_pkey PRIMARY KEY (community_id);
@@ -3234,7 +3249,7 @@ ALTER TABLE ONLY ingest.names
     ADD CONSTRAINT names_pkey PRIMARY KEY (community_id, pubkey, from_provider);
 
 ALTER TABLE ONLY ingest.people
-    ADD CONSTRAINT people_pkey PRIMARY KEY (community_id, id);
+    ADD CONSTRAINT people_pkey PRIMARY KEY (id, community_id);
 
 ALTER TABLE ONLY ingest.prompt_cursors
     ADD CONSTRAINT prompt_cursors_pkey PRIMARY KEY (community_id);
@@ -3251,9 +3266,6 @@ ALTER TABLE ONLY ingest.relay_keys
 ALTER TABLE ONLY ingest.reminders
     ADD CONSTRAINT reminders_pkey PRIMARY KEY (community_id, due_at, id);
 
-ALTER TABLE ONLY ingest.replies
-    ADD CONSTRAINT replies_pkey PRIMARY KEY (community_id, id);
-
 ALTER TABLE ONLY ingest.reply_counts
     ADD CONSTRAINT reply_counts_pkey PRIMARY KEY (community_id, id);
 
@@ -3262,9 +3274,6 @@ ALTER TABLE ONLY ingest.report_decisions
 
 ALTER TABLE ONLY ingest.revoked_agents
     ADD CONSTRAINT revoked_agents_pkey PRIMARY KEY (community_id, owner, pubkey);
-
-ALTER TABLE ONLY ingest.scim_members
-    ADD CONSTRAINT scim_members_pkey PRIMARY KEY (community_id, handle, person);
 
 ALTER TABLE ONLY ingest.timeouts
     ADD CONSTRAINT timeouts_pkey PRIMARY KEY (community_id, pubkey);
@@ -3275,14 +3284,8 @@ ALTER TABLE ONLY ingest.tombstones
 ALTER TABLE ONLY ingest.transfer_approvals
     ADD CONSTRAINT transfer_approvals_pkey PRIMARY KEY (community_id, pubkey, approver);
 
-ALTER TABLE ONLY ingest.turn_approvals
-    ADD CONSTRAINT turn_approvals_community_id_agent_prompt_turn_id_key UNIQUE (community_id, agent, prompt, turn, id);
-
-ALTER TABLE ONLY ingest.turn_approvals
-    ADD CONSTRAINT turn_approvals_pkey PRIMARY KEY (community_id, ref);
-
 ALTER TABLE ONLY ingest.turns
-    ADD CONSTRAINT turns_pkey PRIMARY KEY (community_id, agent, prompt);
+    ADD CONSTRAINT turns_pkey PRIMARY KEY (agent, community_id, prompt);
 
 ALTER TABLE ONLY ingest.used_auth_events
     ADD CONSTRAINT used_auth_events_pkey PRIMARY KEY (community_id, event_id);
@@ -3315,10 +3318,7 @@ ALTER TABLE ONLY media.packs
     ADD CONSTRAINT packs_pkey PRIMARY KEY (community_id, repository, object_key);
 
 ALTER TABLE ONLY media.repositories
-    ADD CONSTRAINT repositories_pkey PRIMARY KEY (community_id, name);
-
-ALTER TABLE ONLY media.uploads
-    ADD CONSTRAINT uploads_pkey PRIMARY KEY (community_id, sha256, pubkey);
+    ADD CONSTRAINT repositories_pkey PRIMARY KEY (name, community_id);
 
 ALTER TABLE ONLY public.apiary_migrations
     ADD CONSTRAINT apiary_migrations_pkey PRIMARY KEY (id);
@@ -3341,14 +3341,11 @@ ALTER TABLE ONLY workflow.approvals
 ALTER TABLE ONLY workflow.definitions
     ADD CONSTRAINT definitions_pkey PRIMARY KEY (key);
 
-ALTER TABLE ONLY workflow.devices
-    ADD CONSTRAINT devices_pkey PRIMARY KEY (community_id, id);
-
 ALTER TABLE ONLY workflow.digest_items
     ADD CONSTRAINT digest_items_pkey PRIMARY KEY (community_id, pubkey, message);
 
 ALTER TABLE ONLY workflow.email_addresses
-    ADD CONSTRAINT email_addresses_pkey PRIMARY KEY (community_id, pubkey);
+    ADD CONSTRAINT email_addresses_pkey PRIMARY KEY (pubkey, community_id);
 
 ALTER TABLE ONLY workflow.email_codes
     ADD CONSTRAINT email_codes_pkey PRIMARY KEY (community_id, id);
@@ -3399,7 +3396,7 @@ CREATE INDEX blocks_actions ON audit.blocks USING btree (community_id, first_seq
 
 CREATE INDEX blocks_pruned ON audit.blocks USING btree (community_id, first_seq) WHERE (pruned_before IS NOT NULL);
 
-CREATE INDEX checkpoints_time ON audit.checkpoints USING btree (community_id, created_at);
+CREATE INDEX checkpoints_time ON audit.checkpoints USING btree (community_id, created_at) WHERE (created_at IS NOT NULL);
 
 CREATE INDEX recent_keys_time ON audit.recent_keys USING btree (created_at);
 
@@ -3407,33 +3404,45 @@ CREATE UNIQUE INDEX arrivals_unfinished ON commitlog.arrivals USING btree (uuid)
 
 CREATE INDEX purges_community ON commitlog.purges USING btree (community_id) WHERE (pubkey IS NULL);
 
-CREATE INDEX agents_owner ON ingest.agents USING btree (owner) INCLUDE (community_id);
+CREATE INDEX agents_owner ON ingest.agents USING btree (owner, community_id, pubkey) WHERE (owner IS NOT NULL);
+
+CREATE UNIQUE INDEX agents_pkey ON ingest.agents USING btree (community_id, pubkey) WHERE ((pubkey IS NOT NULL) OR public.whole_community(community_id));
 
 CREATE INDEX agents_until ON ingest.agents USING btree (until) WHERE (until > '-infinity'::timestamp with time zone);
 
 CREATE INDEX archived_identities_email ON ingest.archived_identities USING btree (email_hash) WHERE (email_hash IS NOT NULL);
 
+CREATE UNIQUE INDEX archived_identities_pkey ON ingest.archived_identities USING btree (community_id, pubkey) WHERE ((pubkey IS NOT NULL) OR public.whole_community(community_id));
+
 CREATE INDEX attachments_edited ON ingest.attachments USING btree (edited_id) WHERE (edited_id IS NOT NULL);
 
-CREATE INDEX attachments_event ON ingest.attachments USING btree (event_id);
+CREATE INDEX attachments_event ON ingest.attachments USING btree (event_id, community_id, sha256) WHERE (event_id IS NOT NULL);
 
-CREATE INDEX banned_pubkeys_expiry ON ingest.banned_pubkeys USING btree (expires_at) WHERE (expires_at IS NOT NULL);
+CREATE UNIQUE INDEX attachments_pkey ON ingest.attachments USING btree (community_id, sha256, event_id) WHERE ((sha256 IS NOT NULL) OR public.whole_community(community_id));
+
+CREATE INDEX banned_pubkeys_expiry ON ingest.banned_pubkeys USING btree (expires_at) WHERE public.by_deadline(expires_at);
 
 CREATE INDEX channel_invites_expiry ON ingest.channel_invites USING btree (expires_at);
 
-CREATE INDEX channel_invites_maker ON ingest.channel_invites USING btree (created_by, community_id) WHERE (made_by IS NOT NULL);
+CREATE INDEX channel_invites_maker ON ingest.channel_invites USING btree (created_by, community_id) WHERE ((made_by IS NOT NULL) AND (created_by IS NOT NULL));
 
-CREATE INDEX channel_members_hidden ON ingest.channel_members USING btree (community_id, pubkey) WHERE (hidden_at IS NOT NULL);
+CREATE INDEX channel_members_hidden ON ingest.channel_members USING btree (community_id, pubkey, channel_id) WHERE (hidden_at IS NOT NULL);
 
 CREATE INDEX channel_members_order ON ingest.channel_members USING btree (((community_id + 0)), ((channel_id + 0)), ingest.list_position(role, added_at, pubkey));
 
-CREATE INDEX channel_members_pubkey ON ingest.channel_members USING btree (community_id, pubkey, channel_id);
+CREATE UNIQUE INDEX channel_members_pkey ON ingest.channel_members USING btree (community_id, channel_id, pubkey) WHERE ((channel_id IS NOT NULL) OR public.whole_community(community_id));
 
-CREATE INDEX channels_creator ON ingest.channels USING btree (type, community_id, created_by) WHERE (type IS NOT NULL);
+CREATE INDEX channel_members_pubkey ON ingest.channel_members USING btree (community_id, pubkey, channel_id) WHERE (pubkey IS NOT NULL);
+
+CREATE INDEX channels_community ON ingest.channels USING btree (community_id, id) WHERE public.whole_community(community_id);
+
+CREATE INDEX channels_creator ON ingest.channels USING btree (community_id, type, created_by) WHERE ((type IS NOT NULL) AND ((created_by IS NOT NULL) OR public.whole_community(community_id)));
+
+CREATE UNIQUE INDEX channels_h_key ON ingest.channels USING btree (h, community_id) WHERE (h IS NOT NULL);
 
 CREATE INDEX channels_members_due ON ingest.channels USING btree (members_due_at) WHERE (members_due_at IS NOT NULL);
 
-CREATE INDEX channels_open ON ingest.channels USING btree (community_id) INCLUDE (id) WHERE (visibility = 'open'::text);
+CREATE INDEX channels_open ON ingest.channels USING btree (community_id, id) WHERE (visibility = 'open'::text);
 
 CREATE UNIQUE INDEX channels_participants ON ingest.channels USING btree (community_id, participants) WHERE (participants IS NOT NULL);
 
@@ -3445,19 +3454,23 @@ CREATE INDEX commands_expiry ON ingest.commands USING btree (expires_at);
 
 CREATE INDEX communities_members_due ON ingest.communities USING btree (members_due_at) WHERE (members_due_at IS NOT NULL);
 
-CREATE INDEX communities_retention_due ON ingest.communities USING btree (retention_due_at) WHERE (retention_due_at IS NOT NULL);
+CREATE INDEX communities_retention_due ON ingest.communities USING btree (retention_due_at) WHERE public.by_deadline(retention_due_at);
 
 CREATE INDEX community_deletions_open ON ingest.community_deletions USING btree (requested_at) WHERE (finished_at IS NULL);
 
-CREATE INDEX community_hosts_community ON ingest.community_hosts USING btree (community_id);
+CREATE INDEX community_hosts_community ON ingest.community_hosts USING btree (community_id, host) WHERE (community_id IS NOT NULL);
 
 CREATE INDEX community_members_order ON ingest.community_members USING btree (((community_id + 0)), ingest.list_position(role, added_at, pubkey));
 
-CREATE INDEX community_members_owner ON ingest.community_members USING btree (pubkey) WHERE (role = 'owner'::text);
+CREATE INDEX community_members_owner ON ingest.community_members USING btree (pubkey, community_id) WHERE ((role = 'owner'::text) AND (pubkey IS NOT NULL));
 
-CREATE INDEX credentials_expiry ON ingest.credentials USING btree (expires_at);
+CREATE INDEX community_members_owners ON ingest.community_members USING btree (community_id, pubkey) WHERE ((role = 'owner'::text) AND (community_id IS NOT NULL));
 
-CREATE INDEX credentials_issuer ON ingest.credentials USING btree (issuer);
+CREATE INDEX credentials_expiry ON ingest.credentials USING btree (expires_at) WHERE public.by_deadline(expires_at);
+
+CREATE INDEX credentials_issuer ON ingest.credentials USING btree (issuer, community_id, id) WHERE (issuer IS NOT NULL);
+
+CREATE UNIQUE INDEX credentials_pkey ON ingest.credentials USING btree (community_id, id) WHERE ((id IS NOT NULL) OR public.whole_community(community_id));
 
 CREATE INDEX credentials_sid ON ingest.credentials USING btree (sid, community_id) WHERE (sid IS NOT NULL);
 
@@ -3475,47 +3488,65 @@ CREATE INDEX events_author ON ingest.events USING btree (community_id, author_ke
 
 CREATE INDEX events_channel ON ingest.events USING btree (community_id, channel_id, in_thread, ord) WHERE (channel_id IS NOT NULL);
 
+CREATE INDEX events_channel_kind ON ingest.events USING btree (community_id, channel_id, NULLIF(kind, 9), ord) WHERE ((channel_id IS NOT NULL) AND (NULLIF(kind, 9) IS NOT NULL));
+
 CREATE INDEX events_expiry ON ingest.events USING btree (community_id, expires_at) WHERE (expires_at IS NOT NULL);
 
 CREATE UNIQUE INDEX events_id ON ingest.events USING btree (community_id, id) WHERE (id IS NOT NULL);
 
 CREATE INDEX events_kind ON ingest.events USING btree (community_id, kind, ord) WHERE ((kind IS NOT NULL) AND (ord IS NOT NULL));
 
-CREATE INDEX events_time ON ingest.events USING btree (community_id, ord) WHERE (ord IS NOT NULL);
+CREATE UNIQUE INDEX events_pkey ON ingest.events USING btree (community_id, seq) WHERE (seq IS NOT NULL);
 
-CREATE INDEX group_channels_handle ON ingest.group_channels USING btree (handle, community_id);
+CREATE INDEX events_time ON ingest.events USING btree (community_id, ord) WHERE public.whole_community(community_id);
 
-CREATE INDEX group_grants_pubkey ON ingest.group_grants USING btree (pubkey, community_id);
+CREATE INDEX group_channels_handle ON ingest.group_channels USING btree (handle, community_id, channel_id) WHERE (handle IS NOT NULL);
 
-CREATE INDEX group_members_pubkey ON ingest.group_members USING btree (pubkey, community_id);
+CREATE UNIQUE INDEX group_channels_pkey ON ingest.group_channels USING btree (community_id, channel_id, handle) WHERE ((channel_id IS NOT NULL) OR public.whole_community(community_id));
+
+CREATE UNIQUE INDEX group_grants_pkey ON ingest.group_grants USING btree (community_id, channel_id, pubkey) WHERE ((channel_id IS NOT NULL) OR public.whole_community(community_id));
+
+CREATE INDEX group_grants_pubkey ON ingest.group_grants USING btree (pubkey, community_id, channel_id) WHERE (pubkey IS NOT NULL);
+
+CREATE UNIQUE INDEX group_members_pkey ON ingest.group_members USING btree (community_id, handle, pubkey) WHERE ((handle IS NOT NULL) OR public.whole_community(community_id));
+
+CREATE INDEX group_members_pubkey ON ingest.group_members USING btree (pubkey, community_id, handle) WHERE (pubkey IS NOT NULL);
 
 CREATE INDEX hosted_agents_due ON ingest.hosted_agents USING btree (community_id) WHERE profile_due;
 
 CREATE INDEX huddle_chats_parent ON ingest.huddle_chats USING btree (parent_id) WHERE (parent_id IS NOT NULL);
 
+CREATE UNIQUE INDEX huddle_chats_pkey ON ingest.huddle_chats USING btree (community_id, channel_id) WHERE ((channel_id IS NOT NULL) OR public.whole_community(community_id));
+
+CREATE UNIQUE INDEX huddles_channel_key ON ingest.huddles USING btree (community_id, channel_id) WHERE (channel_id IS NOT NULL);
+
+CREATE INDEX huddles_community ON ingest.huddles USING btree (community_id, id) WHERE public.whole_community(community_id);
+
 CREATE INDEX huddles_ends_at ON ingest.huddles USING btree (ends_at);
 
-CREATE INDEX invites_expiry ON ingest.invites USING btree (expires_at);
+CREATE INDEX invites_expiry ON ingest.invites USING btree (expires_at) WHERE public.by_deadline(expires_at);
 
-CREATE INDEX invites_maker ON ingest.invites USING btree (created_by, community_id) WHERE (made_by IS NOT NULL);
+CREATE INDEX invites_maker ON ingest.invites USING btree (created_by, community_id) WHERE ((made_by IS NOT NULL) AND (created_by IS NOT NULL));
 
 CREATE INDEX leases_until ON ingest.leases USING btree (until) WHERE (until > '-infinity'::timestamp with time zone);
 
 CREATE INDEX names_skeleton ON ingest.names USING btree (community_id, skeleton, from_provider DESC, since) WHERE (skeleton IS NOT NULL);
 
-CREATE UNIQUE INDEX people_external_id ON ingest.people USING btree (external_id, community_id);
+CREATE INDEX people_community ON ingest.people USING btree (community_id, id) WHERE public.whole_community(community_id);
 
-CREATE UNIQUE INDEX people_pubkey ON ingest.people USING btree (pubkey, community_id);
+CREATE UNIQUE INDEX people_external_id ON ingest.people USING btree (external_id, community_id) WHERE (external_id IS NOT NULL);
+
+CREATE UNIQUE INDEX people_pubkey ON ingest.people USING btree (pubkey, community_id) WHERE (pubkey IS NOT NULL);
 
 CREATE INDEX people_renewal ON ingest.people USING btree (renew_at) WHERE (renew_at IS NOT NULL);
 
-CREATE UNIQUE INDEX people_scim_id ON ingest.people USING btree (community_id, scim_id) WHERE (user_name IS NOT NULL);
+CREATE UNIQUE INDEX people_scim_id ON ingest.people USING btree (community_id, scim_id) WHERE ((user_name IS NOT NULL) AND ((scim_id IS NOT NULL) OR public.whole_community(community_id)));
 
-CREATE INDEX people_sid ON ingest.people USING btree (sid) WHERE (sid IS NOT NULL);
+CREATE INDEX people_sid ON ingest.people USING btree (sid, community_id) WHERE (sid IS NOT NULL);
 
-CREATE UNIQUE INDEX people_subject ON ingest.people USING btree (subject, issuer, community_id);
+CREATE UNIQUE INDEX people_subject ON ingest.people USING btree (subject, issuer, community_id) WHERE (subject IS NOT NULL);
 
-CREATE UNIQUE INDEX people_user_name ON ingest.people USING btree (ingest.fold_case(user_name), community_id);
+CREATE UNIQUE INDEX people_user_name ON ingest.people USING btree (ingest.fold_case(user_name), community_id) WHERE (ingest.fold_case(user_name) IS NOT NULL);
 
 CREATE INDEX read_positions_rewound ON ingest.read_positions USING btree (community_id, pubkey, rewound_at) WHERE (rewound_at IS NOT NULL);
 
@@ -3523,29 +3554,39 @@ CREATE INDEX read_positions_timeline ON ingest.read_positions USING btree (root_
 
 CREATE UNIQUE INDEX relay_keys_current ON ingest.relay_keys USING btree (state) WHERE (state = 'current'::text);
 
-CREATE INDEX reminders_due ON ingest.reminders USING btree (due_at);
+CREATE INDEX reminders_due ON ingest.reminders USING btree (due_at) WHERE public.by_deadline(due_at);
 
-CREATE INDEX replies_depth ON ingest.replies USING btree (community_id, root_id, depth, created_at) WHERE (root_id IS NOT NULL);
+CREATE INDEX replies_depth ON ingest.replies USING btree (community_id, root_id, depth, created_at) WHERE (depth IS NOT NULL);
 
 CREATE INDEX replies_expiring ON ingest.replies USING btree (community_id, root_id, expires_at) WHERE (expires_at IS NOT NULL);
 
 CREATE INDEX replies_newest ON ingest.replies USING btree (community_id, root_id, created_at DESC, id) WHERE (root_id IS NOT NULL);
 
+CREATE UNIQUE INDEX replies_pkey ON ingest.replies USING btree (community_id, id) WHERE ((id IS NOT NULL) OR public.whole_community(community_id));
+
 CREATE INDEX replies_root ON ingest.replies USING btree (community_id, root_id, created_at, id) WHERE (root_id IS NOT NULL);
 
-CREATE INDEX scim_members_person ON ingest.scim_members USING btree (person, community_id);
+CREATE INDEX scim_members_person ON ingest.scim_members USING btree (person, community_id, handle) WHERE (person IS NOT NULL);
 
-CREATE INDEX timeouts_expiry ON ingest.timeouts USING btree (expires_at);
+CREATE UNIQUE INDEX scim_members_pkey ON ingest.scim_members USING btree (community_id, handle, person) WHERE ((handle IS NOT NULL) OR public.whole_community(community_id));
+
+CREATE INDEX timeouts_expiry ON ingest.timeouts USING btree (expires_at) WHERE public.by_deadline(expires_at);
 
 CREATE INDEX turn_approvals_pending ON ingest.turn_approvals USING btree (community_id) WHERE (status = 'pending'::text);
 
-CREATE INDEX turns_age ON ingest.turns USING btree (created_at);
+CREATE UNIQUE INDEX turn_approvals_pkey ON ingest.turn_approvals USING btree (community_id, ref) WHERE ((ref IS NOT NULL) OR public.whole_community(community_id));
 
-CREATE INDEX turns_asker ON ingest.turns USING btree (asker, community_id, created_at);
+CREATE UNIQUE INDEX turn_approvals_turn ON ingest.turn_approvals USING btree (community_id, agent, prompt, turn, id) WHERE (agent IS NOT NULL);
 
-CREATE INDEX turns_chain ON ingest.turns USING btree (chain, community_id);
+CREATE INDEX turns_age ON ingest.turns USING btree (created_at) WHERE public.by_deadline(created_at);
 
-CREATE INDEX turns_channel ON ingest.turns USING btree (channel_id, community_id, state, created_at);
+CREATE INDEX turns_asker ON ingest.turns USING btree (asker, community_id, created_at) WHERE (asker IS NOT NULL);
+
+CREATE INDEX turns_chain ON ingest.turns USING btree (chain, community_id) WHERE (chain IS NOT NULL);
+
+CREATE INDEX turns_channel ON ingest.turns USING btree (channel_id, community_id, state, created_at) WHERE (channel_id IS NOT NULL);
+
+CREATE INDEX turns_community ON ingest.turns USING btree (community_id, agent) WHERE public.whole_community(community_id);
 
 CREATE UNIQUE INDEX turns_id ON ingest.turns USING btree (id, community_id) WHERE (id IS NOT NULL);
 
@@ -3559,36 +3600,46 @@ CREATE INDEX used_operator_auth_events_expiry ON ingest.used_operator_auth_event
 
 CREATE INDEX garbage_due ON media.garbage USING btree (due_at);
 
-CREATE INDEX repositories_channel ON media.repositories USING btree (channel_id, community_id);
+CREATE INDEX repositories_channel ON media.repositories USING btree (channel_id, community_id) WHERE (channel_id IS NOT NULL);
 
-CREATE INDEX repositories_owner ON media.repositories USING btree (owner, community_id);
+CREATE INDEX repositories_community ON media.repositories USING btree (community_id, name) WHERE public.whole_community(community_id);
+
+CREATE INDEX repositories_owner ON media.repositories USING btree (owner, community_id, name) WHERE (owner IS NOT NULL);
 
 CREATE INDEX repositories_repack ON media.repositories USING btree (repack_at) WHERE (repack_at IS NOT NULL);
 
 CREATE INDEX repositories_state ON media.repositories USING btree (state_key);
 
-CREATE INDEX uploads_pubkey ON media.uploads USING btree (pubkey, community_id, uploaded_at, sha256);
+CREATE UNIQUE INDEX uploads_pkey ON media.uploads USING btree (community_id, sha256, pubkey) WHERE ((sha256 IS NOT NULL) OR public.whole_community(community_id));
+
+CREATE INDEX uploads_pubkey ON media.uploads USING btree (pubkey, community_id, uploaded_at, sha256) WHERE (uploaded_at IS NOT NULL);
 
 CREATE INDEX documents_edit ON search.documents USING btree (edit_id) WHERE (edit_id IS NOT NULL);
 
 CREATE UNIQUE INDEX documents_time ON search.documents USING btree (community_id, ord, seq);
 
+ALTER TABLE ONLY search.documents REPLICA IDENTITY USING INDEX documents_time;
+
 CREATE INDEX documents_words ON search.documents USING gin (search.terms(words, community_id, channel_id, author));
 ALTER INDEX search.documents_words ALTER COLUMN 1 SET STATISTICS 0;
 
-CREATE INDEX names_profile ON search.names USING btree (seq, ((community_id + 0)));
+CREATE INDEX names_profile ON search.names USING btree (seq, ((community_id + 0))) WHERE ((community_id + 0) IS NOT NULL);
 
-CREATE INDEX definitions_channel ON workflow.definitions USING btree (community_id, channel_id);
+CREATE INDEX definitions_channel ON workflow.definitions USING btree (community_id, channel_id) WHERE ((channel_id IS NOT NULL) OR public.whole_community(community_id));
 
-CREATE INDEX definitions_due ON workflow.definitions USING btree (next_fire_at) WHERE (next_fire_at IS NOT NULL);
+CREATE INDEX definitions_due ON workflow.definitions USING btree (next_fire_at) WHERE public.by_deadline(next_fire_at);
 
-CREATE INDEX definitions_id ON workflow.definitions USING btree (id, community_id);
+CREATE INDEX definitions_id ON workflow.definitions USING btree (id, community_id) WHERE (id IS NOT NULL);
 
-CREATE INDEX definitions_maker ON workflow.definitions USING btree (owner, community_id) WHERE (made_by IS NOT NULL);
+CREATE INDEX definitions_maker ON workflow.definitions USING btree (owner, community_id) WHERE ((made_by IS NOT NULL) AND (owner IS NOT NULL));
 
-CREATE INDEX devices_user ON workflow.devices USING btree (pubkey, community_id);
+CREATE UNIQUE INDEX devices_pkey ON workflow.devices USING btree (community_id, id) WHERE ((id IS NOT NULL) OR public.whole_community(community_id));
 
-CREATE INDEX email_addresses_token ON workflow.email_addresses USING btree (token);
+CREATE INDEX devices_user ON workflow.devices USING btree (pubkey, community_id, id) WHERE (pubkey IS NOT NULL);
+
+CREATE INDEX email_addresses_community ON workflow.email_addresses USING btree (community_id, pubkey) WHERE public.whole_community(community_id);
+
+CREATE INDEX email_addresses_token ON workflow.email_addresses USING btree (token, community_id) WHERE (token IS NOT NULL);
 
 CREATE INDEX river_job_args_index ON workflow.river_job USING gin (args);
 
@@ -3610,7 +3661,7 @@ CREATE INDEX runs_chain ON workflow.runs USING btree (chain) WHERE (chain IS NOT
 
 CREATE INDEX runs_completed ON workflow.runs USING btree (completed_at) WHERE (completed_at IS NOT NULL);
 
-CREATE INDEX runs_history ON workflow.runs USING btree (definition, created_at, id);
+CREATE INDEX runs_history ON workflow.runs USING btree (definition, created_at, id) WHERE (definition IS NOT NULL);
 
 CREATE INDEX runs_pending ON workflow.runs USING btree (community_id, person, created_at) INCLUDE (weight) WHERE (status = 'pending'::text);
 
@@ -3622,11 +3673,11 @@ CREATE INDEX subscribers_terms ON workflow.subscribers USING gin (workflow.scope
 
 CREATE INDEX webhook_deliveries_expiry ON workflow.webhook_deliveries USING btree (expires_at);
 
-CREATE INDEX webhook_threads_expiry ON workflow.webhook_threads USING btree (expires_at);
+CREATE INDEX webhook_threads_expiry ON workflow.webhook_threads USING btree (expires_at) WHERE public.by_deadline(expires_at);
 
-CREATE INDEX webhooks_channel ON workflow.webhooks USING btree (community_id, channel_id);
+CREATE INDEX webhooks_channel ON workflow.webhooks USING btree (community_id, channel_id) WHERE ((channel_id IS NOT NULL) OR public.whole_community(community_id));
 
-CREATE INDEX webhooks_maker ON workflow.webhooks USING btree (creator, community_id) WHERE (made_by IS NOT NULL);
+CREATE INDEX webhooks_maker ON workflow.webhooks USING btree (creator, community_id) WHERE ((made_by IS NOT NULL) AND (creator IS NOT NULL));
 
 CREATE TRIGGER fence AFTER INSERT ON commitlog.audit_records FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
 

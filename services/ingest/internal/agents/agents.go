@@ -131,8 +131,8 @@ CROSS JOIN LATERAL (
     FROM ingest.turns t WHERE t.community_id = @community AND t.agent = a.pubkey AND t.state = 'open') AS load
 WHERE a.community_id = @community AND coalesce(a.pubkey = @agent, @all OR own.prompts)
 ORDER BY a.created_at, a.pubkey`,
-	stmt.Uses("hosted_agents_pkey", "channel_members_pubkey", "turns_unfinished",
-		"turn_approvals_turn"))
+	stmt.Uses("turns_pkey", "hosted_agents_pkey", "channel_members_pubkey", "turns_unfinished",
+		"turn_approvals_turn"), stmt.ScansCommunity("hosted_agents"))
 
 var (
 	errNoAgent     = fault.New(fault.NotFound, "agent not found")

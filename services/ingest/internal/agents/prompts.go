@@ -78,9 +78,10 @@ var sqlAdvance = stmt.Exec3[tenant.ID, int64, int64](`
 UPDATE ingest.prompt_cursors SET seq = $3 WHERE community_id = $1 AND seq = $2`)
 
 var sqlWorkflowSource = stmt.Query3[tenant.ID, string, nostr.PubKey, string](`
-SELECT v.source FROM workflow.definitions d JOIN workflow.versions v ON v.definition = d.key AND v.version = d.version
+SELECT v.source FROM workflow.definitions d CROSS JOIN LATERAL (
+    SELECT * FROM workflow.versions v WHERE v.definition = d.key AND v.version = d.version OFFSET 0) AS v
 WHERE d.community_id = $1 AND d.id = $2::text::uuid AND d.owner = $3 ORDER BY d.created_at DESC LIMIT 1`,
-	stmt.Uses("definitions_pkey"))
+	stmt.Uses("definitions_id"))
 
 // sqlHosted returns the indexes at which $3 has a hosted agent that is a member of the channel in $2.
 var sqlHosted = stmt.Query3[tenant.ID, []int64, []nostr.PubKey, int](`

@@ -23,11 +23,12 @@ var (
 	sqlRepositories = stmt.Query2[tenant.ID, string, api.TurnRepository](`
 SELECT owner, name, channel, substr(head, length('refs/heads/') + 1) AS default_branch, has_branch
 FROM media.turn_repositories WHERE community_id = $1 AND turn = $2
-ORDER BY channel_id <> thread_channel_id, has_branch DESC, name LIMIT 50`, stmt.Uses("repositories_channel"))
+ORDER BY channel_id <> thread_channel_id, has_branch DESC, name LIMIT 50`,
+		stmt.Uses("channel_members_pubkey", "repositories_channel"))
 
 	sqlRepositoryChannel = stmt.Query3[tenant.ID, string, string, string](`
 SELECT channel FROM media.turn_repositories WHERE community_id = $1 AND turn = $2 AND name = $3`,
-		stmt.Uses("repositories_channel"))
+		stmt.Uses("channel_members_pubkey", "repositories_channel"))
 )
 
 var errNoRepository = fault.New(fault.NotFound, "repository not found")

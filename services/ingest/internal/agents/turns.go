@@ -66,7 +66,7 @@ WITH running AS MATERIALIZED (
     AND NOT EXISTS (SELECT FROM running r WHERE r.channel_id = t.channel_id AND (r.thread = t.thread OR ch.type = 'dm'))
     AND (SELECT count(*) FILTER (WHERE NOT waiting) < $3 AND count(*) < 4 * $3 FROM running)
 ORDER BY t.created_at LIMIT 1`,
-	stmt.Uses("turns_unfinished", "turn_approvals_turn"))
+	stmt.Uses("turns_pkey", "turns_unfinished", "turn_approvals_turn"))
 
 var sqlSeen = stmt.Query3[tenant.ID, nostr.PubKey, api.AgentHost, string](`
 UPDATE ingest.hosted_agents SET seen_at = now(), host = $3 WHERE community_id = $1 AND pubkey = $2 RETURNING name`)
@@ -99,7 +99,7 @@ WITH charged AS (
 ), total AS (
     UPDATE ingest.hosted_agents a SET day_tokens = ` + tokensToday + ` + charged.added, day = ` + today + `,
         total_tokens = a.total_tokens + charged.added
-    FROM charged WHERE a.community_id = $1 AND a.pubkey = charged.agent)
+    FROM charged WHERE a.community_id = $1 AND a.pubkey = (SELECT agent FROM charged))
 SELECT coalesce((SELECT added FROM charged), 0)`)
 
 type endTurnArgs struct {
@@ -117,7 +117,7 @@ WITH ended AS (
         AND coalesce(id, '') = @turn
     RETURNING id
 ), revoked AS (DELETE FROM ingest.credentials WHERE community_id = @community AND id = (SELECT id FROM ended))
-SELECT EXISTS (SELECT FROM ended)`)
+SELECT EXISTS (SELECT FROM ended)`, stmt.Uses("turns_unfinished"))
 
 var sqlDetachApprovals = stmt.Exec2[tenant.ID, string](`
 UPDATE ingest.turn_approvals SET detached = true

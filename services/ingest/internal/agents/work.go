@@ -28,7 +28,7 @@ const (
 var sqlPrune = stmt.Exec2[time.Time, int](`
 DELETE FROM ingest.turns WHERE ctid = ANY (ARRAY(
     SELECT ctid FROM ingest.turns WHERE public.by_deadline(created_at) AND created_at < $1 ORDER BY created_at LIMIT $2
-    FOR UPDATE SKIP LOCKED))`)
+    FOR UPDATE SKIP LOCKED))`, stmt.Uses("turns_age"))
 
 // isOverdue is true if turn t has a notice to post, or has lost its last attempt. The index turns_overdue
 // repeats maxAttempts.

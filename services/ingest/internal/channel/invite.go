@@ -35,7 +35,7 @@ type putInviteArgs struct {
 var sqlPutInvite = stmt.Exec[putInviteArgs](`
 INSERT INTO ingest.channel_invites (community_id, channel_id, code_hash, created_by, expires_at, made_by)
 VALUES (@community, @channel_id, @code_hash, @actor, @expires_at, nullif(@made_by, ''))
-ON CONFLICT (community_id, channel_id, code_hash) DO UPDATE
+ON CONFLICT (community_id, channel_id, code_hash) WHERE channel_id IS NOT NULL DO UPDATE
 SET created_by = excluded.created_by, expires_at = excluded.expires_at, made_by = excluded.made_by`)
 
 // A code is valid only while its creator manages the channel and is neither banned nor a guest.
@@ -53,7 +53,7 @@ WHERE i.community_id = $1 AND i.channel_id = $2 AND i.code_hash = $3
 var sqlPruneInvites = stmt.Exec2[time.Time, int](`
 DELETE FROM ingest.channel_invites WHERE ctid = ANY (ARRAY(
     SELECT ctid FROM ingest.channel_invites
-    WHERE expires_at < $1 ORDER BY expires_at LIMIT $2
+    WHERE public.by_deadline(expires_at) AND expires_at < $1 ORDER BY expires_at LIMIT $2
     FOR UPDATE SKIP LOCKED))`, stmt.Uses("channel_invites_expiry"))
 
 const (

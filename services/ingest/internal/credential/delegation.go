@@ -33,8 +33,12 @@ var usesDelegations = stmt.Uses(
 // not one, because it must end with that session. Those in a channel that the person cannot see have no effect.
 var fromDelegations = `
 FROM ingest.delegations d
-LEFT JOIN ingest.credentials maker ON maker.community_id = @community AND maker.id = d.made_by
-LEFT JOIN ingest.channels ch ON ch.community_id = @community AND ch.id = d.channel_id
+LEFT JOIN LATERAL (
+    SELECT * FROM ingest.credentials maker WHERE maker.community_id = @community AND maker.id = d.made_by OFFSET 0
+) AS maker ON true
+LEFT JOIN LATERAL (
+    SELECT * FROM ingest.channels ch WHERE ch.community_id = @community AND ch.id = d.channel_id OFFSET 0
+) AS ch ON true
 WHERE d.community_id = @community AND d.person = @person AND d.type NOT IN ('session', 'turn')
     AND (d.channel_id IS NULL OR ch.id IS NOT NULL AND ` + access.SeesChannel("@community", "ch", "@person") + `)`
 

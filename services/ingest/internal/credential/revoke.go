@@ -40,7 +40,7 @@ type revokedRow struct {
 var sqlRevoke = stmt.Query[revokeArgs, revokedRow](`
 WITH RECURSIVE own AS MATERIALIZED (
     SELECT id, kind, agents, parent, sid FROM ingest.credentials
-    WHERE community_id = @community AND issuer = @issuer AND id <> @except
+    WHERE community_id = @community AND issuer = @issuer AND id IS DISTINCT FROM @except
 ), revoked AS (
     SELECT id, kind, agents FROM own WHERE @id IN ('', id) AND @sid IN ('', sid)
     UNION

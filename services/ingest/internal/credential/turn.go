@@ -72,7 +72,8 @@ var sqlTurnChannels = stmt.Query2[tenant.ID, string, turnRow](`
 SELECT ARRAY(SELECT h FROM (`+audienceChannels("$1", "turn.agent", "turn.channel_id")+`) AS q
     WHERE q.id = ANY (t.channel_ids)) AS channels, cardinality(t.channel_ids) AS granted, turn.origin, turn.asker
 FROM ingest.credentials t
-JOIN ingest.turns turn ON turn.community_id = $1 AND turn.id = $2 AND turn.agent = t.issuer AND turn.state = 'open'
+JOIN ingest.turns turn ON turn.community_id = $1 AND turn.id = $2 AND turn.agent IS NOT DISTINCT FROM t.issuer
+    AND turn.state = 'open'
 WHERE t.community_id = $1 AND t.id = $2 AND t.expires_at > now()`,
 	stmt.Uses("channel_members_pubkey", "channel_members_pkey"))
 

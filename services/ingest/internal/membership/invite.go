@@ -23,7 +23,8 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-var sqlCountInvites = stmt.Query1[tenant.ID, int](`SELECT count(*) FROM ingest.invites WHERE community_id = $1`,
+var sqlCountInvites = stmt.Query1[tenant.ID, int](`
+SELECT count(*) FROM ingest.invites WHERE community_id = $1 AND public.whole_community(community_id)`,
 	stmt.ScansCommunity("invites"))
 
 type insertInviteArgs struct {
@@ -64,7 +65,8 @@ LEFT JOIN ingest.invites i ON i.community_id = $1 AND i.code_hash = $3
 
 // sqlDeleteInvitesBy scans at most MaxInvites rows.
 var sqlDeleteInvitesBy = stmt.Exec2[tenant.ID, nostr.PubKey](`
-DELETE FROM ingest.invites WHERE community_id = $1 AND created_by = $2`, stmt.ScansCommunity("invites"))
+DELETE FROM ingest.invites WHERE community_id = $1 AND public.whole_community(community_id) AND created_by = $2`,
+	stmt.ScansCommunity("invites"))
 
 var sqlUseInvite = stmt.Exec2[tenant.ID, []byte](`
 UPDATE ingest.invites SET uses = uses + 1 WHERE community_id = $1 AND code_hash = $2`)

@@ -25,13 +25,15 @@ var sqlListInvites = stmt.Query2[tenant.ID, int, api.Invite](`
 SELECT encode(substr(i.code_hash, 1, $2), 'hex') AS id, i.role, i.created_by,
     floor(extract(epoch FROM i.expires_at))::bigint AS expires_at, i.uses, coalesce(i.max_uses, 0) AS max_uses
 FROM ingest.invites i
-WHERE i.community_id = $1 AND i.role <> 'owner' AND i.expires_at > now() AND coalesce(i.uses < i.max_uses, true)
+WHERE i.community_id = $1 AND public.whole_community(i.community_id) AND i.role <> 'owner' AND i.expires_at > now()
+    AND coalesce(i.uses < i.max_uses, true)
     AND `+access.Moderator("$1", "i.created_by")+`
 ORDER BY i.expires_at DESC, i.code_hash`, stmt.ScansCommunity("invites"))
 
 var sqlRevokeInvite = stmt.Exec2[tenant.ID, []byte](`
 DELETE FROM ingest.invites
-WHERE community_id = $1 AND role <> 'owner' AND substring(code_hash FOR octet_length($2::bytea)) = $2`,
+WHERE community_id = $1 AND public.whole_community(community_id) AND role <> 'owner'
+    AND substring(code_hash FOR octet_length($2::bytea)) = $2`,
 	stmt.ScansCommunity("invites"))
 
 var errNoSuchInvite = fault.New(fault.NotFound, "invite not found")

@@ -83,7 +83,7 @@ DELETE FROM ingest.device_logins WHERE ` + ofDevice + ` RETURNING name, approver
 	sqlPruneLogins = stmt.Exec2[time.Time, int](`
 DELETE FROM ingest.device_logins WHERE ctid = ANY (ARRAY(
     SELECT ctid FROM ingest.device_logins
-    WHERE expires_at < $1 ORDER BY expires_at LIMIT $2
+    WHERE public.by_deadline(expires_at) AND expires_at < $1 ORDER BY expires_at LIMIT $2
     FOR UPDATE SKIP LOCKED))`,
 		stmt.Uses("device_logins_expiry"))
 )
