@@ -1453,6 +1453,8 @@ CREATE TABLE ingest.channel_invites (
     CONSTRAINT channel_invites_created_by_check CHECK ((octet_length(created_by) = 32))
 );
 
+ALTER TABLE ONLY ingest.channel_invites REPLICA IDENTITY FULL;
+
 CREATE TABLE ingest.channel_members (
     community_id bigint NOT NULL,
     channel_id bigint NOT NULL,
@@ -1667,6 +1669,8 @@ CREATE TABLE ingest.invites (
     CONSTRAINT invites_max_uses_check CHECK ((max_uses > 0)),
     CONSTRAINT invites_role_check CHECK ((role = ANY (ARRAY['owner'::text, 'admin'::text, 'member'::text, 'guest'::text])))
 );
+
+ALTER TABLE ONLY ingest.invites REPLICA IDENTITY FULL;
 
 CREATE TABLE ingest.revoked_agents (
     community_id bigint NOT NULL,
@@ -3170,9 +3174,6 @@ ALTER TABLE ONLY ingest.blocked_networks
 ALTER TABLE ONLY ingest.channel_files
     ADD CONSTRAINT channel_files_pkey PRIMARY KEY (community_id, sha256);
 
-ALTER TABLE ONLY ingest.channel_invites
-    ADD CONSTRAINT channel_invites_pkey PRIMARY KEY (community_id, channel_id, code_hash);
-
 ALTER TABLE ONLY ingest.channels
     ADD CONSTRAINT channels_pkey PRIMARY KEY (id, community_id);
 
@@ -3232,9 +3233,6 @@ ALTER TABLE ONLY ingest.identity_providers
 
 ALTER TABLE ONLY ingest.imported_records
     ADD CONSTRAINT imported_records_pkey PRIMARY KEY (community_id, source, type, channel, id);
-
-ALTER TABLE ONLY ingest.invites
-    ADD CONSTRAINT invites_pkey PRIMARY KEY (community_id, code_hash);
 
 ALTER TABLE ONLY ingest.key_notices
     ADD CONSTRAINT key_notices_pkey PRIMARY KEY (community_id, channel_id, pubkey);
@@ -3422,9 +3420,11 @@ CREATE UNIQUE INDEX attachments_pkey ON ingest.attachments USING btree (communit
 
 CREATE INDEX banned_pubkeys_expiry ON ingest.banned_pubkeys USING btree (expires_at) WHERE public.by_deadline(expires_at);
 
-CREATE INDEX channel_invites_expiry ON ingest.channel_invites USING btree (expires_at);
+CREATE INDEX channel_invites_expiry ON ingest.channel_invites USING btree (expires_at) WHERE public.by_deadline(expires_at);
 
 CREATE INDEX channel_invites_maker ON ingest.channel_invites USING btree (created_by, community_id) WHERE ((made_by IS NOT NULL) AND (created_by IS NOT NULL));
+
+CREATE UNIQUE INDEX channel_invites_pkey ON ingest.channel_invites USING btree (community_id, channel_id, code_hash) WHERE ((channel_id IS NOT NULL) OR public.whole_community(community_id));
 
 CREATE INDEX channel_members_hidden ON ingest.channel_members USING btree (community_id, pubkey, channel_id) WHERE (hidden_at IS NOT NULL);
 
@@ -3476,7 +3476,7 @@ CREATE INDEX credentials_sid ON ingest.credentials USING btree (sid, community_i
 
 CREATE INDEX deleted_channels_time ON ingest.deleted_channels USING btree (deleted_at);
 
-CREATE INDEX device_logins_expiry ON ingest.device_logins USING btree (expires_at);
+CREATE INDEX device_logins_expiry ON ingest.device_logins USING btree (expires_at) WHERE public.by_deadline(expires_at);
 
 CREATE INDEX event_tags_action ON ingest.event_tags USING btree (key, ord) WHERE (kind = ANY (ARRAY[40007, 46010]));
 
@@ -3528,6 +3528,8 @@ CREATE INDEX invites_expiry ON ingest.invites USING btree (expires_at) WHERE pub
 
 CREATE INDEX invites_maker ON ingest.invites USING btree (created_by, community_id) WHERE ((made_by IS NOT NULL) AND (created_by IS NOT NULL));
 
+CREATE UNIQUE INDEX invites_pkey ON ingest.invites USING btree (community_id, code_hash) WHERE ((code_hash IS NOT NULL) OR public.whole_community(community_id));
+
 CREATE INDEX leases_until ON ingest.leases USING btree (until) WHERE (until > '-infinity'::timestamp with time zone);
 
 CREATE INDEX names_skeleton ON ingest.names USING btree (community_id, skeleton, from_provider DESC, since) WHERE (skeleton IS NOT NULL);
@@ -3572,7 +3574,7 @@ CREATE UNIQUE INDEX scim_members_pkey ON ingest.scim_members USING btree (commun
 
 CREATE INDEX timeouts_expiry ON ingest.timeouts USING btree (expires_at) WHERE public.by_deadline(expires_at);
 
-CREATE INDEX turn_approvals_pending ON ingest.turn_approvals USING btree (community_id) WHERE (status = 'pending'::text);
+CREATE INDEX turn_approvals_pending ON ingest.turn_approvals USING btree (community_id, ref) WHERE (status = 'pending'::text);
 
 CREATE UNIQUE INDEX turn_approvals_pkey ON ingest.turn_approvals USING btree (community_id, ref) WHERE ((ref IS NOT NULL) OR public.whole_community(community_id));
 
@@ -3592,7 +3594,7 @@ CREATE UNIQUE INDEX turns_id ON ingest.turns USING btree (id, community_id) WHER
 
 CREATE INDEX turns_overdue ON ingest.turns USING btree (community_id) WHERE ((state = 'ending'::text) OR ((state = 'open'::text) AND (attempts >= 3)));
 
-CREATE INDEX turns_unfinished ON ingest.turns USING btree (community_id, agent, created_at) WHERE (state <> 'ended'::text);
+CREATE INDEX turns_unfinished ON ingest.turns USING btree (community_id, agent, created_at) WHERE ((state <> 'ended'::text) AND (agent IS NOT NULL));
 
 CREATE INDEX used_auth_events_expiry ON ingest.used_auth_events USING btree (expires_at);
 

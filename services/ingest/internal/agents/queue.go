@@ -130,7 +130,7 @@ SELECT count(*) AS hourly, count(*) FILTER (WHERE state = 'open') AS waiting,
     count(*) FILTER (WHERE chain = @chain AND state = 'open' AND attempts = 0) > 0 AS queued
 FROM ingest.turns
 WHERE asker = @asker AND community_id = @community AND agent = @agent AND created_at > now() - interval '1 hour'`,
-	stmt.Uses("turns_asker"))
+	stmt.Uses("turns_pkey", "turns_asker"))
 
 type insertTurnArgs struct {
 	promptArgs

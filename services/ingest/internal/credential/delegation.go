@@ -75,11 +75,12 @@ WITH kept AS MATERIALIZED (
 ), invite AS (
     UPDATE ingest.invites SET made_by = nullif(@session, '')
     WHERE (SELECT type FROM kept) = 'invite' AND community_id = @community AND created_by = @person
-        AND made_by IS NOT NULL AND encode(substring(code_hash FOR 8), 'hex') = @id
+        AND made_by IS NOT NULL AND encode(substring(code_hash FOR 8), 'hex') IS NOT DISTINCT FROM @id
 ), channel_invite AS (
     UPDATE ingest.channel_invites SET made_by = nullif(@session, '')
     WHERE (SELECT type FROM kept) = 'channel_invite' AND community_id = @community AND created_by = @person
-        AND made_by IS NOT NULL AND encode(substring(sha256(int8send(channel_id) || code_hash) FOR 8), 'hex') = @id
+        AND made_by IS NOT NULL AND encode(substring(sha256(int8send(channel_id) || code_hash) FOR 8),
+            'hex') IS NOT DISTINCT FROM @id
 ), definition AS (
     UPDATE workflow.definitions SET made_by = nullif(@session, '')
     WHERE (SELECT type FROM kept) = 'workflow' AND community_id = @community AND owner = @person

@@ -93,7 +93,7 @@ SELECT EXISTS (SELECT FROM unnest(@hashes::bytea[]) AS q (hash)
 		"confined":        access.ChannelFile("@community", "q.hash"),
 		"issuerReads":     access.ReadsFile("@community", "q.hash", "@issuer"),
 		"credentialReads": access.ReadsFileIn("@community", "q.hash", "@issuer", "@id", "@channels::text[]"),
-	}))
+	}), stmt.Uses("uploads_pkey"))
 
 // sqlPartner returns the asker of turn $2 if the turn is in a conversation of two, and NULL otherwise. Read
 // positions are private, so no turn with another reader sees them.

@@ -12,4 +12,4 @@ WITH sessions AS (
     UPDATE ingest.credentials SET expires_at = least(expires_at, now()), name = ''
     WHERE community_id = $1 AND issuer = ANY ($2::bytea[]) AND kind = 'session')
 DELETE FROM ingest.credentials
-WHERE community_id = $1 AND issuer = ANY ($2::bytea[]) AND kind <> 'session'`)
+WHERE community_id = $1 AND issuer = ANY ($2::bytea[]) AND kind <> 'session'`, stmt.Uses("credentials_issuer"))

@@ -88,7 +88,8 @@ SELECT id, name, creator, floor(extract(epoch FROM created_at))::bigint AS creat
     coalesce(floor(extract(epoch FROM last_posted_at))::bigint, 0) AS last_posted_at,
     coalesce(workflow.channel_role($1, $2, creator, true), '') NOT IN ('owner', 'admin')
         OR workflow.is_revoked($1, made_by) AS paused
-FROM workflow.webhooks WHERE community_id = $1 AND channel_id = $2 ORDER BY webhooks.created_at, id`)
+FROM workflow.webhooks WHERE community_id = $1 AND channel_id = $2 ORDER BY webhooks.created_at, id`,
+	stmt.Uses("webhooks_channel"))
 
 var sqlRevoke = stmt.Exec1[uuid.UUID](`DELETE FROM workflow.webhooks WHERE id = $1`)
 
