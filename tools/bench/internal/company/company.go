@@ -75,6 +75,9 @@ func Run(ctx context.Context, args []string, out io.Writer) (err error) {
 	if r.large, err = measureCompany(ctx, o, server, big, out); err != nil {
 		return fmt.Errorf("%s company: %w", big.name, err)
 	}
+	if r.desktop, err = measureDesktop(ctx, o, server, out); err != nil {
+		return fmt.Errorf("desktop app: %w", err)
+	}
 	if r.shares, err = measureReplicas(ctx, o, server); err != nil {
 		return fmt.Errorf("four fanout replicas: %w", err)
 	}
@@ -126,24 +129,30 @@ func measureCompany(ctx context.Context, o options, pg *postgres, s size, out io
 		return results{}, err
 	}
 	defer r.pushes.Close()
-	if r.server, err = r.db.serve(ctx, o.bin); err != nil {
-		return results{}, err
+	fmt.Fprintf(out, "measuring %d members, %d messages and %d apps online\n", s.users, s.messages, s.online)
+	err = r.serve(ctx,
+		r.calibrate, r.resumeByCursor, r.reads, r.searches, r.directory, r.browse, r.loneWrites,
+		r.gather, r.writes, r.memberships, r.announce, r.storms,
+	)
+	return r.results, err
+}
+
+// serve starts a server on r.db, and runs the steps until one fails.
+func (r *run) serve(ctx context.Context, all ...func(context.Context)) (err error) {
+	if r.server, err = r.db.serve(ctx, r.bin); err != nil {
+		return err
 	}
 	defer func() { err = errors.Join(err, r.server.Stop(ctx)) }()
 	steps, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	r.cancel = cancel
 	r.relay = newRelay(r.server.Addr, r.check)
-	r.meter = &meter{db: r.db, relay: r.relay, pids: []int{r.server.PID, pg.pid}}
-	fmt.Fprintf(out, "measuring %d members, %d messages and %d apps online\n", s.users, s.messages, s.online)
-	for _, step := range []func(context.Context){
-		r.calibrate, r.resumeByCursor, r.reads, r.searches, r.directory, r.browse, r.loneWrites,
-		r.gather, r.writes, r.memberships, r.announce, r.storms,
-	} {
+	r.meter = &meter{db: r.db, relay: r.relay, pids: []int{r.server.PID, r.db.server.pid}}
+	for _, step := range all {
 		step(steps)
 		if steps.Err() != nil {
 			break
 		}
 	}
-	return r.results, cmp.Or(context.Cause(steps), ctx.Err())
+	return cmp.Or(context.Cause(steps), ctx.Err())
 }

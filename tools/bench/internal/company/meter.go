@@ -39,9 +39,9 @@ type cost struct {
 	Presences float64 `json:"presence_events"`
 	// CPU is that of Apiary and Postgres, in milliseconds.
 	CPU float64 `json:"cpu_ms"`
-	// rechecks is the part of Buffers that access checks used.
-	rechecks   float64
-	statements []statement
+	// checks and rechecks are the parts of Statements and Buffers that separate access checks used.
+	checks, rechecks float64
+	statements       []statement
 }
 
 type statement struct {
@@ -167,6 +167,7 @@ func (r *run) take(ctx context.Context, n int, work func()) cost {
 		c.Statements += st.calls
 		c.Buffers += st.buffers
 		if strings.Contains(st.text, accessCheck) {
+			c.checks += st.calls
 			c.rechecks += st.buffers
 		}
 	}

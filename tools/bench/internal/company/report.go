@@ -20,6 +20,7 @@ const (
 type report struct {
 	small, large results
 	shares       shares
+	desktop      cost
 }
 
 // count is a measurement in the larger company that has a maximum.
@@ -53,6 +54,9 @@ func (r *report) counts() []count {
 		{"Buffers for a reply that notifies nobody", c[opReply].Buffers, 1000, false},
 		{"Presence events per client when all reconnect", c[opReconnect].Presences, 100, false},
 		{"The same with twice as many online", c[opReconnectMore].Presences, 100, false},
+		{"Statements to reconnect the web app", c[opReconnect].Statements, 20, false},
+		{"Statements to start Buzz's desktop app", r.desktop.Statements, 65, false},
+		{"Separate access checks among them", r.desktop.checks, 2, false},
 		{"Buffers to wake after a day, relative to a cold start", c[opWake].Buffers / c[opStart].Buffers, 2, false},
 		{"Buffers for the most expensive search", search, 20_000, false},
 		{"Statements per back-to-back lone write", c[opLoneWrite].Statements, 1.3, true},
