@@ -1,18 +1,18 @@
 // A scripted agent on the official TypeScript ACP SDK. The first word of a message selects its behavior.
-import { readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { randomBytes, randomUUID } from 'node:crypto'
+import { appendFileSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { Readable, Writable } from 'node:stream'
 import * as acp from '@agentclientprotocol/sdk'
 
 const { agent, client } = acp.methods
-let mcpServer, cwd, onCancel, busy
-let turns = 0
+let mcpServer, onCancel, busy
 
 async function turn({ params: { sessionId, prompt }, client: peer }) {
   const update = (update) => peer.notify(client.session.update, { sessionId, update })
   const say = (text) => update({ sessionUpdate: 'agent_message_chunk', content: { type: 'text', text } })
   const [background, message] = prompt.map((block) => block.text)
   const [verb, argument] = message.split(' ')
-  turns++
+  appendFileSync(sessionId, 'x')
   if (verb === 'wait') {
     await update({ sessionUpdate: 'plan', entries: [{ content: 'Think', priority: 'high', status: 'in_progress' }] })
     await update({ sessionUpdate: 'tool_call', toolCallId: '1', title: 'sleep', status: 'in_progress' })
@@ -29,23 +29,26 @@ async function turn({ params: { sessionId, prompt }, client: peer }) {
       await say(background)
       break
     case 'turns':
-      await say(String(turns))
+      await say(String(readFileSync(sessionId).length))
       break
     case 'env':
       await say(JSON.stringify(Object.keys(process.env).filter((name) => name.startsWith('APIARY_'))))
       break
     case 'files': {
       const link = prompt.find((block) => block.type === 'resource_link')
-      writeFileSync(`${cwd}/outbox/upper.txt`, readFileSync(new URL(link.uri), 'utf8').toUpperCase())
-      symlinkSync('/proc/self/environ', `${cwd}/outbox/environ`)
+      writeFileSync('outbox/upper.txt', readFileSync(new URL(link.uri), 'utf8').toUpperCase())
+      symlinkSync('/proc/self/environ', 'outbox/environ')
       await say(link.name)
       break
     }
+    case 'fill':
+      writeFileSync('large', randomBytes(2 << 20))
+      break
     case 'flood':
       await Promise.all(Array.from({ length: 3000 }, () => say('x')))
       break
     case 'permission': {
-      await update({ sessionUpdate: 'tool_call', toolCallId: '1', title: 'tool', kind: argument, rawInput: { run: 'ls' } })
+      await update({ sessionUpdate: 'tool_call', toolCallId: '1', title: 'apiary_tool', kind: argument, rawInput: { run: 'ls' } })
       const options = ['allow_always', 'allow_once', 'reject_once'].map((kind) => ({ kind, name: kind, optionId: kind }))
       const request = { sessionId, options, toolCall: { toolCallId: '1' } }
       await say((await peer.request(client.session.requestPermission, request)).outcome.optionId)
@@ -70,11 +73,14 @@ async function turn({ params: { sessionId, prompt }, client: peer }) {
 
 acp
   .agent({ name: 'scripted' })
-  .onRequest(agent.initialize, () => ({ protocolVersion: acp.PROTOCOL_VERSION }))
+  .onRequest(agent.initialize, () => ({ protocolVersion: acp.PROTOCOL_VERSION, agentCapabilities: { loadSession: true } }))
   .onRequest(agent.session.new, ({ params }) => {
     mcpServer = params.mcpServers[0]
-    cwd = params.cwd
-    return { sessionId: 'session' }
+    return { sessionId: randomUUID() }
+  })
+  .onRequest(agent.session.load, ({ params }) => {
+    mcpServer = params.mcpServers[0]
+    return {}
   })
   .onRequest(agent.session.prompt, (request) => {
     if (busy) throw new Error('overlapping turns')

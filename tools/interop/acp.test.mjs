@@ -4,6 +4,7 @@ import { execFile, spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
+import { dirname } from 'node:path'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
@@ -37,9 +38,10 @@ async function workspace(t) {
       w.events.find((e) => e.kind === kind && e.tags.some((tag) => tag[1] === root.id) && matches(e)))
   w.replyTo = async (message) => (await w.find(9, message, (e) => e.pubkey === w.bot.pubkey)).content
   w.ask = async (...args) => w.replyTo(await w.mention(...args))
-  w.start = () => {
-    const args = ['agent', 'run', '--relay', readURL, '--allow', 'read', '--', process.execPath, agent]
-    const child = spawn(apiary, args, { env: { ...process.env, APIARY_TOKEN: w.bot.token } })
+  w.start = (...flags) => {
+    const sandbox = ['--data', `${w.key}.threads`, '--read', dirname(agent), '--max-thread-size', '1MiB']
+    const args = ['agent', 'run', '--relay', readURL, ...sandbox, ...flags, '--', process.execPath, agent]
+    const child = spawn(apiary, args, { env: { PATH: process.env.PATH, APIARY_TOKEN: w.bot.token } })
     let log = ''
     child.stderr.on('data', (data) => (log += data))
     child.exited = once(child, 'exit')
@@ -59,7 +61,7 @@ async function workspace(t) {
 test('ACP: an agent answers through the harness', async (t) => {
   const w = await workspace(t)
   const early = await w.mention('early')
-  const harness = w.start()
+  const harness = w.start('--ask', 'always')
   const replyTag = (root) => [['e', root.id, '', 'reply']]
 
   await t.test('a prompt waits for the harness, and its tokens are counted', async () => {
@@ -73,6 +75,11 @@ test('ACP: an agent answers through the harness', async (t) => {
     assert.equal(await w.ask('turns elsewhere'), '1')
     assert.equal(await w.ask('turns again', replyTag(first)), '2')
   })
+  await t.test('a directory that is too large is deleted, and the next turn says so', async () => {
+    const root = await w.mention('fill')
+    assert.match(await w.replyTo(root), /exceeded 1.0 MiB/)
+    assert.match(await w.ask('turns', replyTag(root)), /^1\s+\(My earlier session is not available/)
+  })
   await t.test('thread context', async () => {
     const root = await w.publish(9, 'the topic is wax', [['h', w.channel]])
     const context = await w.ask('context', replyTag(root))
@@ -85,7 +92,7 @@ test('ACP: an agent answers through the harness', async (t) => {
     await w.watch(dm)
     assert.equal(await w.replyTo(await w.publish(9, 'psst', [['h', dm]])), 'echo: psst')
   })
-  await t.test('the agent gets no token', async () => assert.equal(await w.ask('env'), '["APIARY_KEY"]'))
+  await t.test('the agent gets no token', async () => assert.equal(await w.ask('env'), '[]'))
   await t.test('MCP server', async () => assert.match(await w.ask('channels'), /agents/))
   await t.test('files in and out', async () => {
     writeFileSync(`${w.key}.txt`, `wax ${w.channel}`)
@@ -96,11 +103,10 @@ test('ACP: an agent answers through the harness', async (t) => {
     assert.equal(await w.run('client', 'download', urls[0], '--output', '-'), `wax ${w.channel}`.toUpperCase())
   })
   await t.test('permission requests', async () => {
-    assert.equal(await w.ask('permission read'), 'allow_once')
     for (const [decision, option] of [['deny', 'reject_once'], ['approve', 'allow_once']]) {
-      const message = await w.mention(`permission execute ${decision}`)
+      const message = await w.mention(`permission other ${decision}`)
       const card = JSON.parse((await w.inThread(approvalKind, message)).content)
-      assert.deepEqual([card.tool, card.arguments, Boolean(card.verified)], ['tool', '{"run":"ls"}', false])
+      assert.deepEqual([card.tool, card.arguments, Boolean(card.verified)], ['apiary_tool', '{"run":"ls"}', false])
       await w.run('workflow', decision, card.token)
       assert.equal(await w.replyTo(message), option)
     }
@@ -126,12 +132,25 @@ test('ACP: an agent answers through the harness', async (t) => {
     await w.inThread(progressKind, slow, (e) => e.content.includes('so far'))
     assert.equal(await w.ask('instead', replyTag(slow)), 'echo: instead')
     assert.match(await w.replyTo(slow), /interrupted/i)
+    assert.equal(await w.ask('turns', replyTag(slow)), '3', 'the session must go on')
   })
   await t.test('replacing the token ends the harness', async () => {
     await w.json('agent', 'token', w.bot.name)
     await w.mention('wake up')
     assert.deepEqual(await within(harness.exited, 'exit', 90000), [4, null])
   })
+})
+
+test('ACP: a turn that waits for an approval holds no slot, and survives a restart', async (t) => {
+  const w = await workspace(t)
+  const harness = w.start('--ask', 'always', '--max-turns', '1')
+  const blocked = await w.mention('permission execute')
+  await w.inThread(approvalKind, blocked)
+  assert.equal(await w.ask('meanwhile'), 'echo: meanwhile')
+  harness.kill()
+  await harness.exited
+  w.start('--ask', 'never')
+  assert.equal(await w.replyTo(blocked), 'allow_once')
 })
 
 test('ACP: two harnesses give each prompt one reply', async (t) => {

@@ -2,13 +2,18 @@
 package main
 
 import (
+	"context"
 	"os"
 
 	"github.com/apiary-relay/apiary/pkg/boot"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/sandbox"
 	"github.com/apiary-relay/apiary/services/apiary/internal/cli"
 )
 
 func main() {
+	if status, isHelper := sandbox.Main(context.Background(), os.Args); isHelper {
+		os.Exit(status)
+	}
 	commands := cli.New(os.Args, os.Stdin)
 	boot.Command("apiary", "A Nostr relay for team workspaces.", commands, commands.Run)
 }

@@ -1,7 +1,9 @@
 // Package agent runs a hosted agent's turns with an Agent Client Protocol (ACP) program.
 //
 // The relay decides what a prompt is, orders the turns and enforces what each may read and write. The
-// harness keeps no state: a turn that it abandons is claimed again when its lease ends.
+// harness keeps one directory per thread, and starts the program there for each turn, in a sandbox. The
+// program's traffic goes through a proxy that holds the credentials. A directory is only a cache: without it,
+// a turn continues from the thread and its branch.
 package agent
 
 import (
@@ -13,6 +15,7 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 )
 
@@ -20,40 +23,61 @@ import (
 type Config struct {
 	// Relay has an http:// or https:// URL, and the agent's runner credential as its Token.
 	Relay sdk.Config
-	// Command is the program and its arguments. It inherits the environment, except for Apiary's settings.
+	// Command is "claude", "codex", "gemini" or "opencode", or another program and its arguments.
 	Command []string
-	// Apiary is the absolute path of the apiary program, for an agent that supports MCP only over stdio.
+	// Apiary is the absolute path of the apiary program, which supervises the sandbox and serves MCP over stdio.
 	Apiary string
-	// WorkDir is the absolute path of a directory in which all sessions work. If it is empty, each has a
-	// temporary one.
-	WorkDir string
-	// Allow lists the ACP tool kinds whose permission requests are granted without asking, or "all".
-	Allow []string
-	// MaxTurns is the maximum number of concurrent turns, and of processes kept between turns.
+	// Environ is the harness's environment, with the model's key.
+	Environ []string
+
+	// Sandbox is "auto", "landlock", "none", or the command line of a wrapper.
+	Sandbox string
+	// Ask is "auto", "always" or "never". It says whether the program's own tools need the owner's approval.
+	Ask string
+	// Read lists further absolute paths that the program can read.
+	Read []string
+	// AllowHosts lists what the program can connect to, as HOST:PORT, or as HOST for port 443.
+	AllowHosts []string
+	// Env and Secrets list further variables for the program, as NAME=VALUE, or as NAME for the harness's value.
+	Env, Secrets []string
+	// SecretFiles are absolute paths in the owner's home directory. Each thread's home directory gets a copy.
+	SecretFiles []string
+
+	// Data is the absolute path of the directory that holds the threads' directories.
+	Data string
+	// Keep is how long a directory lasts after its latest turn.
+	Keep time.Duration
+	// MaxThreadBytes limits one directory, and MaxBytes all of them.
+	MaxThreadBytes, MaxBytes int64
+	// MaxTurns is the maximum number of concurrent turns, apart from those that wait for an approval.
 	MaxTurns int
-	// TurnTimeout limits one turn.
+	// TurnTimeout limits one turn, apart from its waits for approvals.
 	TurnTimeout time.Duration
 	// Stderr receives the program's standard error. It must be safe for concurrent use.
 	Stderr io.Writer
 	Log    *slog.Logger
 }
 
+func (c Config) hasSecrets() bool { return len(c.Secrets)+len(c.SecretFiles) > 0 }
+
+// sweepInterval is how often old directories are removed.
+const sweepInterval = time.Minute
+
 type runner struct {
-	Config
+	*host
 	relay *sdk.Client
-	idle  pool
+	slots chan struct{}
 }
 
 // Run works on turns until ctx is done, and then returns nil. It fails if the program does not start or
 // the relay rejects the credential.
 func Run(ctx context.Context, cfg Config) error {
-	r := &runner{Config: cfg, relay: sdk.New(cfg.Relay), idle: pool{limit: cfg.MaxTurns}}
+	r := &runner{relay: sdk.New(cfg.Relay), slots: make(chan struct{}, cfg.MaxTurns)}
 	defer r.relay.Close()
-	defer r.idle.close()
 	r.relay.OnRetry = func(err error, _ time.Duration) {
 		r.Log.WarnContext(ctx, "relay request failed, retrying", slog.Any("error", err))
 	}
-	err := r.serve(ctx)
+	err := r.serve(ctx, cfg)
 	select {
 	case <-ctx.Done():
 		return nil
@@ -62,41 +86,47 @@ func Run(ctx context.Context, cfg Config) error {
 	}
 }
 
-func (r *runner) serve(ctx context.Context) error {
-	// A broken command is reported now instead of in a thread.
-	probe, err := startProcess(ctx, r.Config)
+func (r *runner) serve(ctx context.Context, cfg Config) (err error) {
+	if r.host, err = newHost(cfg, r.relay.HTTP().Unauthenticated().Transport); err == nil {
+		err = r.selfTest(ctx)
+	}
 	if err != nil {
 		return fmt.Errorf("start agent: %w", err)
 	}
-	probe.stop()
-	r.Log.InfoContext(ctx, "agent started", slog.String("relay", r.Relay.URL))
+	r.Log.InfoContext(ctx, "agent started", slog.String("relay", r.Relay.URL),
+		slog.Bool("sandboxed", r.status.Sandboxed), slog.Bool("asks", r.status.Asks))
 
 	var turns sync.WaitGroup
 	defer turns.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	slots := make(chan struct{}, r.MaxTurns)
+	turns.Go(func() { r.sweep(ctx) })
 	for {
 		select {
-		case slots <- struct{}{}:
+		case r.slots <- struct{}{}:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		claim, err := r.claim(ctx)
+		claim, err := r.nextTurn(ctx)
 		if err != nil {
 			return err
 		}
-		turns.Go(func() {
-			r.answer(ctx, claim)
-			<-slots
-		})
+		turns.Go(func() { r.answer(ctx, claim) })
 	}
 }
 
-// claim blocks until there is a turn.
-func (r *runner) claim(ctx context.Context) (claim api.TurnClaim, err error) {
+func (r *runner) sweep(ctx context.Context) {
+	for ok := true; ok; ok = lifecycle.Sleep(ctx, sweepInterval) {
+		if err := r.store.sweep(time.Now().Add(-r.Keep), r.MaxBytes); err != nil {
+			r.Log.WarnContext(ctx, "removing old directories failed", slog.Any("error", err))
+		}
+	}
+}
+
+// nextTurn blocks until there is a turn.
+func (r *runner) nextTurn(ctx context.Context) (claim api.TurnClaim, err error) {
 	for claim.Turn == nil && err == nil {
-		claim, err = call(ctx, r.relay, api.ClaimTurn, api.AgentHost{})
+		claim, err = call(ctx, r.relay, api.ClaimTurn, r.status)
 	}
 	return claim, err
 }

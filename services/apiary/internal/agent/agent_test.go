@@ -13,8 +13,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
-	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/sdk"
 )
 
 // tools/interop tests the harness with a real relay. These tests cover what it cannot trigger reliably.
@@ -24,8 +22,11 @@ var discard = slog.New(slog.DiscardHandler)
 // startScript starts an agent that responds to initialize, and then runs a shell script.
 func startScript(t *testing.T, script string, stderr io.Writer) *process {
 	t.Helper()
-	command := []string{"sh", "-c", `read _; echo '{"id":1,"result":{"protocolVersion":1}}'; ` + script}
-	p, err := startProcess(t.Context(), Config{Command: command, Stderr: stderr, Log: discard})
+	cfg := scriptConfig(t, script)
+	cfg.Stderr = stderr
+	h, err := newHost(cfg, nil)
+	require.NoError(t, err)
+	p, err := startProcess(t.Context(), h, openThread(t, h.store, "a"), api.TurnClaim{Turn: &api.Turn{}}, nil)
 	require.NoError(t, err)
 	t.Cleanup(p.stop)
 	return p
@@ -42,45 +43,6 @@ func TestPrompt_KillsAgentThatIgnoresCancel(t *testing.T) {
 	}()
 	require.ErrorIs(t, p.prompt(ctx, []acp.ContentBlock{acp.TextBlock("hello")}, &work{}), errStopped)
 	require.True(t, p.hasExited())
-	require.NoDirExists(t, p.dir)
-}
-
-func TestPool_ContinuesSessionOnlyInItsThreadAndWithItsChannels(t *testing.T) {
-	t.Parallel()
-	turn := func(thread byte, channels ...string) *api.Turn {
-		return &api.Turn{Channel: channels[0], Thread: nostr.ID{thread}, Channels: channels}
-	}
-	p := startScript(t, "cat >/dev/null", nil)
-	p.last = turn(1, "team", "hr")
-	idle := pool{limit: 1}
-	idle.put(p)
-	require.Nil(t, idle.take(turn(2, "team", "hr")))
-	require.Nil(t, idle.take(turn(1, "hr", "team")))
-	require.Same(t, p, idle.take(turn(1, "team", "hr", "sales")))
-
-	idle.put(p)
-	require.Nil(t, idle.take(turn(1, "team", "sales")))
-	require.True(t, p.hasExited())
-}
-
-func TestPermit_ExemptsOnlyTheRelaysTools(t *testing.T) {
-	t.Parallel()
-	relay := sdk.New(sdk.Config{})
-	relay.Close() // asking the owner fails
-	for _, tt := range []struct {
-		title string
-		kind  acp.ToolKind
-		want  bool
-	}{
-		{"apiary_send_dm", acp.ToolKindOther, true},
-		{"mcp__apiary__reply", acp.ToolKindOther, true},
-		{"cat", acp.ToolKindRead, true},
-		{"apiary_reply", acp.ToolKindExecute, false},
-		{"apiary_reply; rm -r /", acp.ToolKindOther, false},
-	} {
-		granted, _ := permit(t.Context(), relay, []string{"read"}, toolCall{title: tt.title, kind: tt.kind})
-		require.Equal(t, tt.want, granted, tt.title)
-	}
 }
 
 func TestSession_GrantsPermissionOnlyDuringTurn(t *testing.T) {
@@ -89,10 +51,28 @@ func TestSession_GrantsPermissionOnlyDuringTurn(t *testing.T) {
 	s := &session{log: discard}
 	require.Nil(t, s.decide(t.Context(), request).Selected)
 	ctx, cancel := context.WithCancel(t.Context())
-	s.work.Store(&work{permit: func(tool toolCall) (bool, error) { return permit(ctx, nil, []string{"all"}, tool) }})
+	unattended := &turn{runner: &runner{host: &host{}}}
+	s.work.Store(&work{permit: func(tool toolCall) error { return unattended.permit(ctx, tool) }})
 	require.NotNil(t, s.decide(t.Context(), request).Selected)
 	cancel()
 	require.Nil(t, s.decide(t.Context(), request).Selected)
+}
+
+func TestWork_RepliesWithOnlyTheFinalText(t *testing.T) {
+	t.Parallel()
+	var w work
+	w.apply(acp.UpdateAgentMessageText("Let me run the tests."))
+	w.apply(acp.StartToolCall("1", "make test"))
+	w.apply(acp.UpdateAgentMessageText("They "))
+	w.apply(acp.UpdateAgentMessageText("pass."))
+	result, _ := w.result()
+	require.Equal(t, "They pass.", result.Text)
+}
+
+func TestFormatDiff_OmitsUnchangedEnds(t *testing.T) {
+	t.Parallel()
+	diff := &acp.ToolCallContentDiff{Path: "f", OldText: new("a\nb\nc\n"), NewText: "a\nB\nc\n"}
+	require.Equal(t, "f\n-b\n+B\n", formatDiff(diff))
 }
 
 func TestWork_TruncatesLongResponse(t *testing.T) {
@@ -125,16 +105,16 @@ func TestReadUpdates_SurvivesLargeMessages(t *testing.T) {
 		return `{"method":"session/update","params":{"sessionId":"s","update":{` + fields + "}}}\n"
 	}
 	toolCall := func(output string) string {
-		return update(`"sessionUpdate":"tool_call","toolCallId":"t","title":"cat","rawOutput":` + output + `,"kind":"read"`)
+		return update(`"sessionUpdate":"tool_call","toolCallId":"t","title":"","rawOutput":` + output + `,"status":"failed"`)
 	}
 	answer := update(`"sessionUpdate":"agent_message_chunk","content":{"type":"text","text":"done"}`)
 	large := `"` + strings.Repeat(`\u00e9\"\\x`, maxLineBytes/10) + `"`
 	for name, tc := range map[string]struct {
 		line      string
-		kind      acp.ToolKind
+		status    acp.ToolCallStatus
 		forwarded bool
 	}{
-		"long string": {line: toolCall(large), kind: acp.ToolKindRead},
+		"long string": {line: toolCall(large), status: acp.ToolCallStatusFailed},
 		"long list":   {line: toolCall("[" + strings.Repeat("1234567,", maxLineBytes/8) + "1]")},
 		"permission request": {
 			line: `{"id":1,"method":"session/request_permission","params":` + large + "}\n", forwarded: true,
@@ -147,7 +127,7 @@ func TestReadUpdates_SurvivesLargeMessages(t *testing.T) {
 			var rest bytes.Buffer
 			require.NoError(t, s.readUpdates(strings.NewReader(tc.line+answer), &rest))
 			require.Equal(t, "done", w.snapshot().Text)
-			require.Equal(t, tc.kind, w.tool("t").kind)
+			require.Equal(t, tc.status, w.tool("t").status)
 			require.Equal(t, tc.forwarded, json.Valid(rest.Bytes()))
 		})
 	}

@@ -8,12 +8,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/coder/acp-go-sdk"
 
@@ -24,8 +26,6 @@ import (
 )
 
 const (
-	// outboxDir is the subdirectory of a process's directory whose files are attached to the reply.
-	outboxDir = "outbox"
 	// maxFiles and maxFileBytes limit the files of a turn, in each direction.
 	maxFiles     = 10
 	maxFileBytes = 25 << 20
@@ -35,24 +35,24 @@ const (
 
 var errFileTooLarge = errors.New("the file exceeds 25 MiB")
 
-// receiveFiles saves the attachments in tags (NIP-92) for a process. It returns blocks that refer to them,
+// receiveFiles saves the attachments in tags (NIP-92) for a thread. It returns blocks that refer to them,
 // and a line for each that it could not get. It downloads only from the relay.
 func receiveFiles(
-	ctx context.Context, relay *sdk.Client, p *process, tags nostr.Tags,
+	ctx context.Context, relay *sdk.Client, dir *thread, supports acp.PromptCapabilities, tags nostr.Tags,
 ) (blocks []acp.ContentBlock, failures string) {
 	attachments := slices.Collect(tags.All("imeta"))
 	imageBudget := maxImageBytes
 	var lines strings.Builder
 	for _, tag := range attachments[:min(len(attachments), maxFiles)] {
 		name := filepath.Base(cmp.Or(field(tag, "filename"), field(tag, "url")))
-		path, data, err := download(ctx, relay, field(tag, "x"), p.dir, name)
+		path, data, err := download(ctx, relay, field(tag, "x"), dir, name)
 		if err != nil {
 			fmt.Fprintf(&lines, "Its attachment %q is not available: %v\n", name, err)
 			continue
 		}
 		blocks = append(blocks, acp.ResourceLinkBlock(name, (&url.URL{Scheme: "file", Path: path}).String()))
 		mimeType := http.DetectContentType(data)
-		if p.supports.PromptCapabilities.Image && strings.HasPrefix(mimeType, "image/") && len(data) <= imageBudget {
+		if supports.Image && strings.HasPrefix(mimeType, "image/") && len(data) <= imageBudget {
 			imageBudget -= len(data)
 			blocks = append(blocks, acp.ImageBlock(base64.StdEncoding.EncodeToString(data), mimeType))
 		}
@@ -69,9 +69,9 @@ func field(imeta nostr.Tag, name string) string {
 	return ""
 }
 
-// download saves a blob in dir. The file's name starts with the hash, so that a sender cannot plant a file
-// that configures the agent.
-func download(ctx context.Context, relay *sdk.Client, hash, dir, name string) (path string, data []byte, err error) {
+// download saves a blob in dir, and returns its path and content. The file's name starts with the hash, so that
+// a sender cannot plant a file that configures the agent.
+func download(ctx context.Context, relay *sdk.Client, hash string, dir *thread, name string) (string, []byte, error) {
 	parsed, _, err := blossom.ParseName(hash)
 	if err != nil {
 		return "", nil, err
@@ -81,11 +81,12 @@ func download(ctx context.Context, relay *sdk.Client, hash, dir, name string) (p
 		return "", nil, err
 	}
 	defer body.Close()
-	if data, err = readFile(body); err != nil {
+	data, err := readFile(body)
+	if err != nil {
 		return "", nil, err
 	}
-	path = filepath.Join(dir, parsed.String()[:8]+"-"+name)
-	return path, data, os.WriteFile(path, data, 0o600)
+	name = filepath.Join(workDir, parsed.String()[:8]+"-"+name)
+	return dir.dir(name), data, dir.write(name, data)
 }
 
 func readFile(r io.Reader) ([]byte, error) {
@@ -98,7 +99,7 @@ func readFile(r io.Reader) ([]byte, error) {
 
 // sendFiles uploads the images and the regular files in the outbox of dir, and attaches them to result.
 func sendFiles(
-	ctx context.Context, relay *sdk.Client, dir string, images []acp.ContentBlockImage, result *api.TurnResult,
+	ctx context.Context, relay *sdk.Client, dir *os.Root, images []acp.ContentBlockImage, result *api.TurnResult,
 ) error {
 	attach := func(name string, content io.Reader) error {
 		if len(result.Attachments) == maxFiles {
@@ -124,13 +125,16 @@ func sendFiles(
 			return err
 		}
 	}
-	entries, _ := os.ReadDir(filepath.Join(dir, outboxDir)) // the agent may have removed it
+	if info, _ := dir.Lstat(outboxDir); info == nil || !info.IsDir() {
+		return nil // the program has removed or replaced it
+	}
+	entries, err := fs.ReadDir(dir.FS(), outboxDir)
 	for _, entry := range entries {
 		if !entry.Type().IsRegular() {
 			continue
 		}
 		// A link must not make the harness read what only it can, such as its own environment.
-		file, err := os.OpenInRoot(dir, filepath.Join(outboxDir, entry.Name()))
+		file, err := dir.OpenFile(filepath.Join(outboxDir, entry.Name()), os.O_RDONLY|syscall.O_NONBLOCK, 0)
 		if err != nil {
 			return err
 		}
@@ -138,5 +142,5 @@ func sendFiles(
 			return err
 		}
 	}
-	return nil
+	return err
 }

@@ -7,11 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"os"
 	"os/exec"
-	"path/filepath"
-	"slices"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -32,13 +28,10 @@ const (
 
 var errNoResponse = errors.New("no response; check that the command speaks ACP on standard input and output")
 
-// process is a running agent program with one session, which serves one thread. Threads share no process,
-// so none can use another's credential, and a crash or a forced stop affects only one turn.
+// process is a running agent program with one session, which serves one turn.
 type process struct {
-	// last is the latest turn, or nil.
-	last *api.Turn
-	// dir is a temporary directory for the thread's files.
-	dir      string
+	// kill ends the program and its descendants.
+	kill     context.CancelFunc
 	proxy    *proxy
 	cmd      *exec.Cmd
 	stdin    io.Closer
@@ -49,17 +42,21 @@ type process struct {
 	session  *session
 }
 
-// startProcess starts the program and negotiates the protocol. The caller must call stop.
-func startProcess(ctx context.Context, cfg Config) (_ *process, err error) {
-	p := &process{exited: make(chan struct{}), session: &session{log: cfg.Log}}
-	if p.proxy, err = startProxy(ctx, cfg.Relay); err != nil {
+// startProcess starts the program and negotiates the protocol. The caller must call stop. fail is called if the
+// turn cannot succeed.
+func startProcess(ctx context.Context, h *host, t *thread, claim api.TurnClaim, fail func(error)) (*process, error) {
+	via, err := startProxy(ctx, h, claim.Turn.Token, fail)
+	if err != nil {
 		return nil, err
 	}
-	if p.dir, err = os.MkdirTemp("", "apiary-agent-"); err == nil {
-		err = p.launch(ctx, cfg)
+	lifetime, kill := context.WithCancel(context.WithoutCancel(ctx))
+	p := &process{proxy: via, kill: kill, exited: make(chan struct{}), session: &session{log: h.Log}}
+	if p.cmd, err = h.command(lifetime, t, via, claim); err == nil {
+		err = p.launch(h.Stderr)
 	}
 	if err != nil {
-		p.release()
+		kill()
+		via.close()
 		return nil, err
 	}
 	hello, err := request[acp.InitializeResponse](ctx, p, acp.AgentMethodInitialize, acp.InitializeRequest{
@@ -77,18 +74,15 @@ func startProcess(ctx context.Context, cfg Config) (_ *process, err error) {
 	return p, nil
 }
 
-func (p *process) launch(ctx context.Context, cfg Config) error {
-	//nolint:gosec // the user chooses the command
-	p.cmd = exec.CommandContext(context.WithoutCancel(ctx), cfg.Command[0], cfg.Command[1:]...)
-	p.cmd.Env = slices.DeleteFunc(os.Environ(), func(entry string) bool { return strings.HasPrefix(entry, "APIARY_") })
-	// Otherwise the apiary program would act as the owner, with the key or session in their home directory.
-	p.cmd.Env = append(p.cmd.Env, "APIARY_KEY="+filepath.Join(p.dir, "client.key"))
-	// A process group shields the agent from Ctrl-C, and lets kill reach its children.
+func (p *process) launch(stderr io.Writer) error {
+	// SIGKILL would keep a sandbox from ending its processes. It follows after WaitDelay.
+	p.cmd.Cancel = func() error { return p.signal(syscall.SIGTERM) }
+	// A process group shields the agent from Ctrl-C, and lets signals reach its children.
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	output, outputWriter := io.Pipe()
 	p.cmd.Stdout = outputWriter
-	p.cmd.Stderr = cfg.Stderr
-	p.cmd.WaitDelay = time.Second
+	p.cmd.Stderr = stderr
+	p.cmd.WaitDelay = gracePeriod
 	stdin, err := p.cmd.StdinPipe()
 	if err == nil {
 		err = p.cmd.Start()
@@ -110,6 +104,7 @@ func (p *process) launch(ctx context.Context, cfg Config) error {
 	}()
 	go func() {
 		_ = p.cmd.Wait() // the status is in cmd.ProcessState
+		_ = p.signal(syscall.SIGKILL)
 		p.kill()
 		close(p.exited)
 		_ = outputWriter.Close()
@@ -128,18 +123,27 @@ func request[T any](ctx context.Context, p *process, method string, params any) 
 	return response, err
 }
 
-// openSession must be called during a turn, because the agent connects to the MCP server.
-func (p *process) openSession(ctx context.Context, cfg Config) error {
-	created, err := request[acp.NewSessionResponse](ctx, p, acp.AgentMethodSessionNew, acp.NewSessionRequest{
-		Cwd:        cmp.Or(cfg.WorkDir, p.dir),
-		McpServers: []acp.McpServer{p.proxy.mcpServer(p.supports.McpCapabilities, cfg.Apiary)},
-	})
+// openSession resumes the thread's session. If the program cannot, it starts another and clears t.Session.
+func (p *process) openSession(ctx context.Context, t *thread) error {
+	servers := []acp.McpServer{p.proxy.mcpServer(p.supports.McpCapabilities)}
+	if t.Session != "" && p.supports.LoadSession {
+		p.id = t.Session
+		_, err := request[acp.LoadSessionResponse](ctx, p, acp.AgentMethodSessionLoad,
+			acp.LoadSessionRequest{SessionId: p.id, Cwd: t.dir(workDir), McpServers: servers})
+		if err == nil || ctx.Err() != nil {
+			return err
+		}
+		t.isNew = true
+	}
+	t.Session = ""
+	created, err := request[acp.NewSessionResponse](ctx, p, acp.AgentMethodSessionNew,
+		acp.NewSessionRequest{Cwd: t.dir(workDir), McpServers: servers})
 	p.id = created.SessionId
 	return err
 }
 
 // prompt runs one turn and records its output in w. When ctx is done, it cancels the turn and waits for it
-// to end, so that turns never overlap.
+// to end, so that the program saves its session.
 func (p *process) prompt(ctx context.Context, blocks []acp.ContentBlock, w *work) error {
 	if err := context.Cause(ctx); err != nil {
 		return err
@@ -163,15 +167,13 @@ func (p *process) prompt(ctx context.Context, blocks []acp.ContentBlock, w *work
 	close(ended)
 	canceler.Wait()
 	if err != nil {
-		err = p.explain(ctx, err)
-		p.stop() // the session may be unusable
-		return err
+		return p.explain(ctx, err)
 	}
 	w.setUsage(response.Usage)
 	if response.StopReason != acp.StopReasonEndTurn {
 		return cmp.Or(context.Cause(ctx), fmt.Errorf("the agent stopped early (%s)", response.StopReason))
 	}
-	return nil
+	return context.Cause(ctx)
 }
 
 // explain returns the cause of a failed request. Other users may see it, so the details of an ACP
@@ -199,17 +201,14 @@ func (p *process) hasExited() bool {
 	}
 }
 
-// stop closes the program's input, waits for it to exit and removes its files. It can be repeated.
+// stop closes the program's input and waits for it to exit. It can be repeated.
 func (p *process) stop() {
 	defer time.AfterFunc(gracePeriod, p.kill).Stop()
 	p.stdin.Close()
 	<-p.exited
-	p.release()
-}
-
-func (p *process) release() {
 	p.proxy.close()
-	os.RemoveAll(p.dir)
 }
 
-func (p *process) kill() { _ = syscall.Kill(-p.cmd.Process.Pid, syscall.SIGKILL) }
+func (p *process) signal(signal syscall.Signal) error {
+	return syscall.Kill(-p.cmd.Process.Pid, signal)
+}

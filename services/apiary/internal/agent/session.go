@@ -17,7 +17,7 @@ import (
 // session handles the messages that an agent initiates. It is safe for concurrent use.
 type session struct {
 	log *slog.Logger
-	// work is the current turn's, or nil between turns.
+	// work is nil except during the prompt, so the history that session/load replays is ignored.
 	work atomic.Pointer[work]
 }
 
@@ -73,14 +73,13 @@ func (s *session) decide(ctx context.Context, request acp.RequestPermissionReque
 	}
 	tool := w.describe(request.ToolCall)
 	i := option(acp.PermissionOptionKindAllowOnce)
-	var granted bool
-	var err error
+	err := errors.New("the program did not offer to allow this call alone")
 	if i >= 0 {
-		granted, err = w.permit(tool)
+		err = w.permit(tool)
 	}
-	s.log.InfoContext(ctx, "permission requested", slog.String("tool", tool.title), slog.String("kind", string(tool.kind)),
-		slog.Bool("granted", granted), slog.Any("error", err))
-	if !granted {
+	if err != nil {
+		s.log.InfoContext(ctx, "tool call refused", slog.String("tool", tool.title), slog.Any("reason", err))
+		w.refuse(tool.id, err)
 		i = option(acp.PermissionOptionKindRejectOnce)
 	}
 	if i < 0 || errors.Is(err, context.Canceled) {

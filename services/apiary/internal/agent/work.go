@@ -1,10 +1,7 @@
 package agent
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/json"
-	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -17,31 +14,24 @@ import (
 const (
 	// maxReplyBytes leaves room for a failure and attachments within the relay's limit of 64 KiB.
 	maxReplyBytes = 60 << 10
-	// The next three keep a snapshot within the limit of api.RenewTurn, even if it is all escaped.
-	maxSteps         = 20
-	maxTitleRunes    = 120
-	maxProgressBytes = 4 << 10
+	// maxSteps is the number of tool calls in a turn's record.
+	maxSteps = 100
 )
-
-// toolCall is what an agent has reported about a tool call.
-type toolCall struct {
-	id        acp.ToolCallId
-	title     string
-	kind      acp.ToolKind
-	status    acp.ToolCallStatus
-	arguments json.RawMessage
-}
 
 // work collects an agent's output during one turn. It is safe for concurrent use.
 type work struct {
-	// permit blocks until there is a decision about a tool call.
-	permit func(toolCall) (bool, error)
+	// permit blocks until there is a decision about a tool call. It returns the reason for a refusal.
+	permit func(toolCall) error
 
-	mu     sync.Mutex
-	text   []byte
-	images []acp.ContentBlockImage
-	plan   []api.TurnStep
-	tools  []toolCall // the latest maxSteps
+	mu sync.Mutex
+	// text is the latest message. If a tool call has followed, it was narration, and the next text replaces it.
+	text        []byte
+	message     acp.MessageId
+	isNarration bool
+	images      []acp.ContentBlockImage
+	plan        []api.TurnStep
+	tools       []toolCall // the latest maxSteps
+	omitted     int
 	// firstContext and lastContext are sizes of the model's context, in tokens.
 	firstContext, lastContext int64
 	usage                     *acp.Usage
@@ -53,8 +43,8 @@ func (w *work) apply(u acp.SessionUpdate) {
 	switch {
 	case u.AgentMessageChunk != nil:
 		content := u.AgentMessageChunk.Content
-		if content.Text != nil && len(w.text) <= maxReplyBytes {
-			w.text = append(w.text, content.Text.Text...)
+		if content.Text != nil {
+			w.say(u.AgentMessageChunk.MessageId, content.Text.Text)
 		}
 		if content.Image != nil && len(w.images) < maxFiles {
 			w.images = append(w.images, *content.Image)
@@ -62,18 +52,34 @@ func (w *work) apply(u acp.SessionUpdate) {
 	case u.Plan != nil:
 		w.plan = nil
 		for _, entry := range u.Plan.Entries[:min(len(u.Plan.Entries), maxSteps)] {
-			w.plan = append(w.plan, step(entry.Content, string(entry.Status)))
+			w.plan = append(w.plan, api.TurnStep{Title: entry.Content, Status: string(entry.Status)})
 		}
 	case u.ToolCall != nil:
 		c := u.ToolCall
-		*w.tool(c.ToolCallId) = toolCall{c.ToolCallId, c.Title, c.Kind, c.Status, c.RawInput}
-		w.text = append(bytes.TrimRight(w.text, "\n"), "\n\n"...) // later text is a new paragraph
+		tool := w.tool(c.ToolCallId)
+		*tool = toolCall{id: c.ToolCallId, status: c.Status, title: shorten(c.Title), arguments: shorten(string(c.RawInput))}
+		tool.setOutput(c.Content, c.RawOutput)
 	case u.ToolCallUpdate != nil:
 		c := u.ToolCallUpdate
-		w.tool(c.ToolCallId).patch(acp.ToolCallUpdate{Title: c.Title, Kind: c.Kind, Status: c.Status, RawInput: c.RawInput})
+		w.tool(c.ToolCallId).patch(acp.ToolCallUpdate{
+			Title: c.Title, Status: c.Status, RawInput: c.RawInput, Content: c.Content, RawOutput: c.RawOutput, Meta: c.Meta,
+		})
 	case u.UsageUpdate != nil:
 		w.lastContext = u.UsageUpdate.Used
 		w.firstContext = cmp.Or(w.firstContext, w.lastContext)
+	}
+}
+
+// say adds a chunk of a message, whose ID is optional. The caller must hold w.mu.
+func (w *work) say(id *acp.MessageId, chunk string) {
+	message := *cmp.Or(id, &w.message)
+	if (w.isNarration || message != w.message) && strings.TrimSpace(chunk) != "" {
+		w.text = nil
+		w.message = message
+		w.isNarration = false
+	}
+	if len(w.text) <= maxReplyBytes {
+		w.text = append(w.text, chunk...)
 	}
 }
 
@@ -84,25 +90,11 @@ func (w *work) tool(id acp.ToolCallId) *toolCall {
 	}
 	if len(w.tools) == maxSteps {
 		w.tools = slices.Delete(w.tools, 0, 1)
+		w.omitted++
 	}
+	w.isNarration = true
 	w.tools = append(w.tools, toolCall{id: id})
 	return &w.tools[len(w.tools)-1]
-}
-
-// patch changes the fields that an update sets.
-func (c *toolCall) patch(update acp.ToolCallUpdate) {
-	if value, ok := update.Title.Value(); ok {
-		c.title = value
-	}
-	if value, ok := update.Kind.Value(); ok {
-		c.kind = value
-	}
-	if value, ok := update.Status.Value(); ok {
-		c.status = value
-	}
-	if value, ok := update.RawInput.Value(); ok {
-		c.arguments = value
-	}
 }
 
 // describe returns all that is known about the call in a permission request.
@@ -111,8 +103,7 @@ func (w *work) describe(update acp.ToolCallUpdate) toolCall {
 	defer w.mu.Unlock()
 	c := w.tool(update.ToolCallId)
 	c.patch(update)
-	c.kind = cmp.Or(c.kind, acp.ToolKindOther)
-	c.title = cmp.Or(c.title, string(c.kind))
+	c.title = cmp.Or(c.title, "Unnamed tool")
 	return *c
 }
 
@@ -122,11 +113,10 @@ func (w *work) setUsage(usage *acp.Usage) {
 	w.usage = usage
 }
 
-func step(title, status string) api.TurnStep {
-	if !slices.Contains([]string{"in_progress", "completed", "failed"}, status) {
-		status = "pending"
-	}
-	return api.TurnStep{Title: fmt.Sprintf("%.*s", maxTitleRunes, title), Status: status}
+func (w *work) refuse(id acp.ToolCallId, reason error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.tool(id).refusal = reason.Error()
 }
 
 // snapshot returns the progress so far. ACP reports usage only after a turn, so the growth of the context
@@ -134,13 +124,11 @@ func step(title, status string) api.TurnStep {
 func (w *work) snapshot() api.TurnRenewal {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	renewal := api.TurnRenewal{Tokens: max(w.lastContext-w.firstContext, 0)}
-	renewal.Plan = w.plan
+	progress := api.TurnProgress{Plan: w.plan, Omitted: w.omitted, Text: strings.TrimSpace(string(w.text))}
 	for _, c := range w.tools {
-		renewal.Tools = append(renewal.Tools, step(c.title, string(c.status)))
+		progress.Tools = append(progress.Tools, c.step())
 	}
-	renewal.Text = strings.TrimSpace(strings.ToValidUTF8(string(w.text[max(len(w.text)-maxProgressBytes, 0):]), ""))
-	return renewal
+	return api.TurnRenewal{TurnProgress: progress.Trim(), Tokens: max(w.lastContext-w.firstContext, 0)}
 }
 
 // result returns the reply, the tokens used and the images. Tokens that were read from the provider's cache

@@ -1,0 +1,119 @@
+package agent
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/coder/acp-go-sdk"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+)
+
+// maxFieldBytes limits each text that is kept about a tool call. Two of them fit in a request for approval,
+// even if they are all escaped.
+const maxFieldBytes = 8 << 10
+
+// codeBlock matches a text that is one Markdown code block.
+var codeBlock = regexp.MustCompile("(?s)^```\\w*\n(.*)\n```$")
+
+// toolCall is what an agent has reported about a tool call.
+type toolCall struct {
+	id                       acp.ToolCallId
+	status                   acp.ToolCallStatus
+	title, arguments, output string
+	// refusal is the harness's reason for not allowing the call.
+	refusal string
+}
+
+// patch changes the fields that an update sets.
+func (c *toolCall) patch(update acp.ToolCallUpdate) {
+	if value, ok := update.Title.Value(); ok {
+		c.title = shorten(value)
+	}
+	if value, ok := update.Status.Value(); ok {
+		c.status = value
+	}
+	if value, ok := update.RawInput.Value(); ok {
+		c.arguments = shorten(string(value))
+	}
+	if meta, ok := update.Meta.Value(); ok {
+		c.output = shorten(c.output + outputDelta(meta))
+	}
+	content, _ := update.Content.Value()
+	raw, _ := update.RawOutput.Value()
+	c.setOutput(content, raw)
+}
+
+// setOutput prefers content, which is meant for people.
+func (c *toolCall) setOutput(content []acp.ToolCallContent, raw json.RawMessage) {
+	var text strings.Builder
+	for _, part := range content {
+		if part.Content != nil && part.Content.Content.Text != nil {
+			fmt.Fprintln(&text, codeBlock.ReplaceAllString(part.Content.Content.Text.Text, "$1"))
+		}
+		if part.Diff != nil {
+			text.WriteString(formatDiff(part.Diff))
+		}
+	}
+	c.output = shorten(cmp.Or(strings.TrimSpace(text.String()), c.output, formatRaw(raw)))
+}
+
+// outputDelta returns the next part of a command's output. Codex reports it only in this extension of ACP.
+func outputDelta(meta acp.Meta) string {
+	var delta struct {
+		Data string `json:"data"`
+	}
+	_ = json.Unmarshal(meta["terminal_output_delta"], &delta) // any other shape leaves it empty
+	return delta.Data
+}
+
+// formatRaw unwraps a string, and leaves other values as JSON.
+func formatRaw(raw json.RawMessage) (text string) {
+	if json.Unmarshal(raw, &text) != nil {
+		return string(raw)
+	}
+	return text
+}
+
+// formatDiff shows the lines from the first change to the last.
+func formatDiff(diff *acp.ToolCallContentDiff) string {
+	before := slices.Collect(strings.Lines(*cmp.Or(diff.OldText, new(string))))
+	after := slices.Collect(strings.Lines(diff.NewText))
+	for len(before) > 0 && len(after) > 0 && before[0] == after[0] {
+		before = before[1:]
+		after = after[1:]
+	}
+	for len(before) > 0 && len(after) > 0 && before[len(before)-1] == after[len(after)-1] {
+		before = before[:len(before)-1]
+		after = after[:len(after)-1]
+	}
+	var text strings.Builder
+	fmt.Fprintln(&text, diff.Path)
+	for _, line := range before {
+		fmt.Fprintln(&text, "-"+strings.TrimSuffix(line, "\n"))
+	}
+	for _, line := range after {
+		fmt.Fprintln(&text, "+"+strings.TrimSuffix(line, "\n"))
+	}
+	return text.String()
+}
+
+// shorten leaves out the middle of a long text, because a command's result is usually at its end.
+func shorten(text string) string {
+	const gap = "\n[text left out]\n"
+	if len(text) <= maxFieldBytes+len(gap) {
+		return text
+	}
+	return strings.ToValidUTF8(text[:maxFieldBytes/2]+gap+text[len(text)-maxFieldBytes/2:], "")
+}
+
+func (c *toolCall) step() api.TurnStep {
+	if c.refusal != "" {
+		return api.TurnStep{Title: c.title, Status: api.StepFailed, Output: "Not allowed: " + c.refusal}
+	}
+	return api.TurnStep{Title: c.title, Status: string(c.status), Output: c.output}
+}
