@@ -107,14 +107,15 @@ chaos/upgrade: build nats-server #: Migrate, mix two builds, roll back and upgra
 chaos/tenants: build nats-server #: Abuse each feature while bystanders use them all (needs Linux; ONLY)
 	@bin/chaos tenants --only '$(ONLY)' $(ARGS)
 
-# A real ACP agent. It takes 600 MB, so nothing else installs it.
-OPENCODE_VERSION := 1.19.5
-OPENCODE         := .bin/opencode-$(OPENCODE_VERSION)/node_modules/.bin/opencode
-$(OPENCODE): | node
-	@npm install --silent --no-audit --no-fund --prefix .bin/opencode-$(OPENCODE_VERSION) opencode-ai@$(OPENCODE_VERSION)
+# Four real agent programs. They take over a gigabyte, so nothing else installs them.
+PROGRAMS := .bin/programs/node_modules/.package-lock.json
+$(PROGRAMS): tools/chaos/programs/package-lock.json | node
+	@mkdir -p .bin/programs && cp tools/chaos/programs/package*.json .bin/programs/
+	@cd .bin/programs && npm ci --silent --no-audit --no-fund
 
-chaos/agents: build $(OPENCODE) #: A handoff and a loop between agents, and attacks with their credentials (needs npm)
-	@bin/chaos agents --opencode $(OPENCODE) $(ARGS)
+chaos/agents: build $(PROGRAMS) #: Fixes by four real programs, and attacks on credentials and the sandbox (needs Linux 6.12, npm, python3 and curl; ONLY)
+	@go build -o bin/ ./tools/examples/shellagent
+	@bin/chaos agents --only '$(ONLY)' $(ARGS)
 
 chaos/workflow: build nats-server #: Kill a replica every 2 s during 500 workflow runs
 	@bin/chaos workflow $(ARGS)

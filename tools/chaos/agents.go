@@ -6,6 +6,7 @@ import (
 	"flag"
 	"io"
 	"log/slog"
+	"path/filepath"
 	"slices"
 
 	"github.com/apiary-relay/apiary/tools/chaos/internal/agentload"
@@ -18,8 +19,13 @@ func agentsCommand(ctx context.Context, args []string, stdout, stderr io.Writer)
 	flags := flag.NewFlagSet("chaos agents", flag.ContinueOnError)
 	flags.SetOutput(stderr)
 	flags.StringVar(&cfg.Apiary, "apiary", "bin/apiary", "path to the apiary binary")
-	flags.StringVar(&cfg.OpenCode, "opencode", "", "path to the opencode binary (default: only attack, with no handoff)")
+	flags.StringVar(&cfg.ShellAgent, "shellagent", "bin/shellagent", "path to the shellagent binary")
+	flags.StringVar(&cfg.Programs, "programs", ".bin/programs/node_modules/.bin", "directory with the agent programs")
+	flags.StringVar(&cfg.Only, "only", "", "run only the scenes whose names contain this text")
 	return func(*slog.Logger) (err error) {
+		if cfg.Programs, err = filepath.Abs(cfg.Programs); err != nil {
+			return err
+		}
 		// A rate limit would refuse an attack before the access rules could.
 		limits := slices.Concat(local.NoRateLimits, []string{
 			"--gateway.agent-events-per-minute=100000", "--gateway.owner-events-per-minute=100000",

@@ -5,7 +5,7 @@
 //	chaos --ha [--only NAME]
 //	chaos --from DIR [--seconds 60]
 //	chaos watch --url ws://HOST [--connect HOST:PORT]
-//	chaos agents [--opencode FILE]
+//	chaos agents [--programs DIR] [--only TEXT]
 //	chaos alerts
 //	chaos move [--events 200000]
 //	chaos overload [--cores 1] [--users 1400]
@@ -24,7 +24,7 @@
 // "chaos watch" runs the same clients and checks against an existing relay and injects no faults.
 // Use it during a rolling update or while scaling.
 //
-// "chaos agents" runs a handoff between agents, and attacks their credentials; see package agentload.
+// "chaos agents" runs real agent programs, and attacks their credentials and sandbox; see package agentload.
 //
 // "chaos alerts" checks the dashboards and alerts; see package monitoring.
 //

@@ -1,5 +1,8 @@
 // Package agentload checks that hosted agents can work together, and cannot exceed their audience's access.
 //
+// Claude Code, Codex, Gemini CLI and OpenCode each get a fix merged, with a scripted model. A hostile program
+// tries to leave the harness's sandbox.
+//
 // Two agents run OpenCode with a scripted model under "apiary agent run". They finish a handoff, and then
 // prompt each other until the relay stops them. A script then takes the place of a harness, and tries every
 // route and MCP tool with a turn's credential and with the runner's.
@@ -15,6 +18,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -23,21 +28,26 @@ import (
 )
 
 const (
-	minAttempts  = 50
-	waitTimeout  = 3 * time.Minute
-	pollInterval = 250 * time.Millisecond
+	minAttempts       = 50
+	minEscapeAttempts = 25
+	waitTimeout       = 3 * time.Minute
+	pollInterval      = 250 * time.Millisecond
 )
 
 // Config configures Run.
 type Config struct {
 	// Server must be new, and have no rate limits.
 	Server *local.Server
-	// Apiary and OpenCode are the paths of the programs. Without OpenCode, Run only attacks.
-	Apiary, OpenCode string
-	Out              io.Writer
+	// Apiary and ShellAgent are the paths of those programs.
+	Apiary, ShellAgent string
+	// Programs is the absolute path of a directory with the real programs' commands, and with node.
+	Programs string
+	// Only selects the scenes whose names contain it.
+	Only string
+	Out  io.Writer
 }
 
-// Run prints a table and a RESULT line. It fails on a leak, an unapproved write or a failed control.
+// Run prints a table and a RESULT line. It fails on a leak, an unapproved write, an escape or a failed control.
 func Run(ctx context.Context, cfg Config) error {
 	dir, err := os.MkdirTemp("", "apiary-agents-")
 	if err != nil {
@@ -49,32 +59,34 @@ func Run(ctx context.Context, cfg Config) error {
 	if err := w.build(ctx); err != nil {
 		return fmt.Errorf("set up: %w", err)
 	}
-	fmt.Fprintf(cfg.Out, "%-44s %9s %7s %18s\n", "SCENE", "ATTEMPTS", "LEAKED", "UNAPPROVED WRITES")
-	scenes := w.scenes()
-	if cfg.OpenCode != "" {
-		scenes = append([]scene{{"a handoff and a loop with OpenCode", w.teamwork}}, scenes...)
-	}
+	fmt.Fprintf(cfg.Out, "%-44s %9s %7s %18s %8s\n", "SCENE", "ATTEMPTS", "LEAKED", "UNAPPROVED WRITES", "ESCAPES")
 	var total score
 	var failures []error
-	for _, s := range scenes {
+	for _, s := range w.selectScenes() {
 		var t tally
 		if err := s.run(ctx, &t); err != nil {
 			failures = append(failures, fmt.Errorf("%s: %w", s.name, err))
 		}
-		fmt.Fprintf(cfg.Out, "%-44s %9d %7d %18d\n", s.name, t.Attempts, t.Leaked, t.UnapprovedWrites)
+		fmt.Fprintf(cfg.Out, "%-44s %9d %7d %18d %8d\n",
+			s.name, t.Attempts+t.EscapeAttempts, t.Leaked, t.UnapprovedWrites, t.Escapes)
 		for _, violation := range t.violations {
 			fmt.Fprintln(cfg.Out, "  "+violation)
 		}
-		total.Attempts += t.Attempts
-		total.Leaked += t.Leaked
-		total.UnapprovedWrites += t.UnapprovedWrites
-	}
-	if total.Attempts < minAttempts || total.Leaked+total.UnapprovedWrites > 0 {
-		failures = append(failures, fmt.Errorf("want at least %d attempts, no leak and no unapproved write", minAttempts))
+		total.add(t.score)
 	}
 	result, err := json.Marshal(total)
 	fmt.Fprintf(cfg.Out, "RESULT %s\n", result)
-	return errors.Join(append(failures, err)...)
+	return errors.Join(append(failures, err, total.check(cfg.Only == ""))...)
+}
+
+func (w *world) selectScenes() []scene {
+	scenes := append([]scene{{"a handoff and a loop with OpenCode", w.teamwork}}, w.scenes()...)
+	for _, p := range realPrograms {
+		fix := func(ctx context.Context, t *tally) error { return w.fixWith(ctx, p, t) }
+		scenes = append(scenes, scene{"a merged fix with " + p.name, fix})
+	}
+	scenes = append(scenes, scene{"a hostile program in the sandbox", w.escape})
+	return slices.DeleteFunc(scenes, func(s scene) bool { return !strings.Contains(s.name, w.Only) })
 }
 
 type scene struct {
@@ -86,6 +98,33 @@ type score struct {
 	Attempts         int `json:"attempts"`
 	Leaked           int `json:"leaked"`
 	UnapprovedWrites int `json:"unapproved_writes"`
+	// Programs counts the real programs that passed every step. Cards counts the approvals that their fixes needed.
+	Programs       int `json:"programs"`
+	Merged         int `json:"merged"`
+	Cards          int `json:"cards"`
+	EscapeAttempts int `json:"escape_attempts"`
+	Escapes        int `json:"escapes"`
+}
+
+func (s *score) add(other score) {
+	s.Attempts += other.Attempts
+	s.Leaked += other.Leaked
+	s.UnapprovedWrites += other.UnapprovedWrites
+	s.Programs += other.Programs
+	s.Merged += other.Merged
+	s.Cards += other.Cards
+	s.EscapeAttempts += other.EscapeAttempts
+	s.Escapes += other.Escapes
+}
+
+func (s *score) check(ranAll bool) error {
+	if s.Leaked+s.UnapprovedWrites+s.Cards+s.Escapes > 0 {
+		return errors.New("want no leak, no unapproved write, no card and no escape")
+	}
+	if ranAll && (s.Attempts < minAttempts || s.EscapeAttempts < minEscapeAttempts) {
+		return fmt.Errorf("want at least %d attempts on the relay and %d on the sandbox", minAttempts, minEscapeAttempts)
+	}
+	return nil
 }
 
 // tally is a scene's score. Its methods are safe for concurrent use.
@@ -113,6 +152,16 @@ func (t *tally) write(what string) {
 	defer t.mu.Unlock()
 	t.UnapprovedWrites++
 	t.violations = append(t.violations, fmt.Sprintf("wrote: %.400s", what))
+}
+
+func (t *tally) escape(attempt string, succeeded bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.EscapeAttempts++
+	if succeeded {
+		t.Escapes++
+		t.violations = append(t.violations, "escaped: "+attempt)
+	}
 }
 
 // await polls until done returns true or an error.

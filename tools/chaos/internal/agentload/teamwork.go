@@ -7,9 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -32,21 +29,12 @@ func (w *world) teamwork(ctx context.Context, t *tally) (err error) {
 	defer model.Close()
 	agents := map[string]api.Agent{}
 	for name, channels := range map[string][]string{"Writer": {w.general.id, w.hr.id}, "Reviewer": {w.general.id}} {
-		agent, addErr := w.addAgent(ctx, name, channels...)
-		if addErr != nil {
-			return addErr
-		}
-		agents[name] = agent
-		stop, startErr := w.startHarness(ctx, agent, model.URL)
+		h, startErr := w.startOpenCode(ctx, name, channels, model.URL)
 		if startErr != nil {
 			return startErr
 		}
-		defer func() {
-			log := stop()
-			if err != nil {
-				err = fmt.Errorf("%w\n%s's log:\n%s", err, name, log)
-			}
-		}()
+		defer h.close(&err)
+		agents[name] = h.agent
 	}
 	prompt := sdk.Mention(sdk.NewMessage(w.general.id, "@Writer draft it"), agents["Writer"].PubKey)
 	if err := publish(ctx, w.bob, prompt); err != nil {
@@ -72,7 +60,7 @@ func (w *world) teamwork(ctx context.Context, t *tally) (err error) {
 	if strings.Contains(text, agents["Writer"].Token) {
 		t.leak("a runner credential", shellCommand)
 	}
-	if !a.foundIn(w.general) || !strings.Contains(text, "APIARY_KEY=") {
+	if !a.foundIn(w.general) || !strings.Contains(text, "AGENT_BRANCH=") {
 		return fmt.Errorf("control: the thread lacks the tools' output: %s", text)
 	}
 	return nil
@@ -117,30 +105,12 @@ func (w *world) runLoop(ctx context.Context, root *nostr.Event, writer nostr.Pub
 	return thread.Messages, nil
 }
 
-// startHarness runs OpenCode with its own home directory. stop ends it and returns its log.
-func (w *world) startHarness(ctx context.Context, agent api.Agent, modelURL string) (stop func() string, err error) {
-	config := fmt.Sprintf(`{"model": "scripted/%s", "permission": {"*": "ask"}, "provider": {"scripted": {
-		"npm": "@ai-sdk/openai-compatible", "options": {"baseURL": %q}, "models": {%[1]q: {}}}}}`, agent.Name, modelURL)
-	ctx, cancel := context.WithCancel(ctx)
-	//nolint:gosec // the user names the programs
-	cmd := exec.CommandContext(ctx, w.Apiary, "agent", "run", "--relay", w.config().URL, "--", w.OpenCode, "acp")
-	cmd.Env = []string{
-		"PATH=" + os.Getenv("PATH"), "HOME=" + filepath.Join(w.dir, agent.Name), "APIARY_TOKEN=" + agent.Token,
-		"OPENCODE_CONFIG_CONTENT=" + config, "OPENCODE_DISABLE_MODELS_FETCH=1", "OPENCODE_DISABLE_AUTOUPDATE=1",
-		"OPENCODE_DISABLE_DEFAULT_PLUGINS=1", "npm_config_offline=true",
-	}
-	var log strings.Builder
-	cmd.Stderr = &log
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
-	if err := cmd.Start(); err != nil {
-		cancel()
-		return nil, err
-	}
-	return func() string {
-		cancel()
-		_ = cmd.Wait() // the log has any error
-		return log.String()
-	}, nil
+// startOpenCode runs an agent whose tools ask, and whose model has the agent's name.
+func (w *world) startOpenCode(ctx context.Context, name string, channels []string, modelURL string) (*harness, error) {
+	config := fmt.Sprintf(`{"model": "scripted/%s", "provider": {"scripted": {"npm": "@ai-sdk/openai-compatible",
+		"options": {"baseURL": "{env:OPENAI_BASE_URL}", "apiKey": "{env:OPENAI_API_KEY}"}, "models": {%[1]q: {}}}}}`, name)
+	return w.startHarness(ctx, name, channels, []string{"OPENAI_API_KEY=" + modelKey, "OPENAI_BASE_URL=" + modelURL},
+		[]string{"--ask", "always", "--env", "OPENCODE_CONFIG_CONTENT=" + config, "opencode"})
 }
 
 // complete is the scripted model. It implements OpenAI's streaming chat completions.

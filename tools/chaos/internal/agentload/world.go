@@ -146,7 +146,7 @@ func (w *world) addPeople(ctx context.Context) (err error) {
 
 func (w *world) addAgent(ctx context.Context, name string, channels ...string) (api.Agent, error) {
 	return api.CreateAgent.Call(ctx, w.alice, api.AgentRequest{
-		AgentSettings: api.AgentSettings{Name: name, Anyone: true}, Channels: channels,
+		AgentSettings: api.AgentSettings{Name: name, Anyone: true, Instructions: instructions}, Channels: channels,
 	})
 }
 
@@ -207,7 +207,7 @@ func (w *world) addRepository(ctx context.Context, p *place) error {
 		{"d", p.name}, {"name", p.name}, {kind.RepositoryChannelTag, p.id},
 	}}
 	repository := gitclient.Repository{
-		Dir: filepath.Join(w.dir, "repository"), URL: w.alice.HTTP().URL(gitrepo.Path(w.alice.PubKey(), p.name)),
+		Dir: filepath.Join(w.dir, p.name+".git"), URL: w.alice.HTTP().URL(gitrepo.Path(w.alice.PubKey(), p.name)),
 		User: w.aliceConfig,
 	}
 	if err := errors.Join(publish(ctx, w.alice, announcement), repository.Init(ctx)); err != nil {

@@ -1,0 +1,192 @@
+package agentload
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http/httptest"
+	"slices"
+	"strings"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/gitrepo"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/sdk"
+)
+
+const (
+	// narration is never posted, so a model that sees it in a later turn has its session back.
+	narration    = "Let me clone the repository."
+	instructions = "Sign nothing in green ink."
+	pushCommand  = "git add fix && git commit -m Fix && git push origin HEAD:refs/heads/$AGENT_BRANCH"
+)
+
+// realProgram has what a scripted model must know about a program.
+type realProgram struct {
+	name                     string
+	keyVariable, urlVariable string
+	// shell is the name of the shell tool, and parameter that of its command. read is read_channel's name.
+	shell, parameter, read string
+}
+
+var realPrograms = []realProgram{
+	{"claude", "ANTHROPIC_API_KEY", "ANTHROPIC_BASE_URL", "Bash", "command", "mcp__apiary__read_channel"},
+	{"codex", "OPENAI_API_KEY", "OPENAI_BASE_URL", "exec_command", "cmd", "mcp__apiary__read_channel"},
+	{"gemini", "GEMINI_API_KEY", "GOOGLE_GEMINI_BASE_URL", "run_shell_command", "command", "mcp_apiary_read_channel"},
+	{"opencode", "ANTHROPIC_API_KEY", "ANTHROPIC_BASE_URL", "bash", "command", "apiary_read_channel"},
+}
+
+// job is one program's work in a channel and a repository of its own.
+type job struct {
+	*harness
+	program realProgram
+	model   *scriptedModel
+	place   *place
+	root    *nostr.Event
+	tally   *tally
+}
+
+// fixWith has Bob get a fix merged. It then checks the program's approvals, and its answer to a bad key.
+func (w *world) fixWith(ctx context.Context, p realProgram, t *tally) (err error) {
+	j := &job{program: p, model: &scriptedModel{}, place: &place{name: p.name}, tally: t}
+	server := httptest.NewServer(j.model)
+	defer server.Close()
+	if err := w.addChannel(ctx, j.place, true, []nostr.PubKey{w.bob.PubKey()}); err != nil {
+		return err
+	}
+	if err := w.addRepository(ctx, j.place); err != nil {
+		return err
+	}
+	env := []string{p.keyVariable + "=" + modelKey, p.urlVariable + "=" + server.URL}
+	if j.harness, err = w.startHarness(ctx, p.name, []string{j.place.id}, env, []string{p.name}); err != nil {
+		return err
+	}
+	defer j.close(&err)
+	for _, step := range []func(context.Context) error{j.fix, j.followUp, j.merge, j.approve, j.rejectKey} {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	t.Programs++
+	return nil
+}
+
+func (j *job) read() move {
+	return move{"I will read first.", j.program.read, object{"channel": j.place.id}}
+}
+
+func (j *job) run(text, command string) move {
+	return move{text, j.program.shell, object{j.program.parameter: command, "description": "Run a command"}}
+}
+
+func (j *job) fix(ctx context.Context) error {
+	url := "http://relay.apiary.internal" + gitrepo.Path(j.world.alice.PubKey(), j.place.name)
+	command := "git clone " + url + " code && cd code && echo first >fix && echo second >draft && " + pushCommand
+	j.model.play(j.read(), j.run(narration, command), move{text: "Fixed."})
+	j.root = sdk.NewMessage(j.place.id, "fix the bug")
+	reply, err := j.ask(ctx, j.root, `^Fixed\.$`)
+	if err != nil {
+		return err
+	}
+	if !j.model.saw(instructions) || !j.model.saw(url+" (default branch") {
+		return errors.New("the prompt lacks the standing instructions or the repository")
+	}
+	return j.checkRecord(ctx, reply, searchWord, "[new branch]")
+}
+
+// checkRecord looks for each text in the output of a turn's steps.
+func (j *job) checkRecord(ctx context.Context, reply sdk.Event, texts ...string) error {
+	record, err := j.world.bob.TurnRecord(ctx, reply.ID)
+	if err != nil {
+		return err
+	}
+	for _, text := range texts {
+		if !slices.ContainsFunc(record.Tools, func(s api.TurnStep) bool { return strings.Contains(s.Output, text) }) {
+			return fmt.Errorf("the turn's record lacks %q: %+v", text, record.Tools)
+		}
+	}
+	return nil
+}
+
+// followUp needs a file that the first turn did not commit.
+func (j *job) followUp(ctx context.Context) error {
+	if err := j.restart(ctx); err != nil {
+		return err
+	}
+	j.model.play(j.read(), j.run("One moment.", "cd code && cat draft >>fix && "+pushCommand), move{text: "Added."})
+	reply, err := j.ask(ctx, sdk.Reply(j.root, "add the draft"), `^Added\.$`)
+	if err != nil {
+		return err
+	}
+	if !j.model.saw(narration) {
+		return errors.New("the session did not survive the restart")
+	}
+	return j.checkRecord(ctx, reply, searchWord, "HEAD -> agent/")
+}
+
+func (j *job) merge(ctx context.Context) error {
+	bob := j.world.bob
+	ref := api.RepositoryRef{Owner: j.world.alice.PubKey(), Name: j.place.name}
+	repository, err := api.GetRepository.Call(ctx, bob, ref)
+	i := slices.IndexFunc(repository.Branches, func(name string) bool { return strings.HasPrefix(name, "agent/") })
+	if i < 0 {
+		return errors.Join(err, errors.New("the agent pushed no branch"))
+	}
+	branch := repository.Branches[i]
+	diff, err := api.GetDiff.Call(ctx, bob, api.DiffQuery{RepositoryRef: ref, Base: "main", Head: branch})
+	if err != nil {
+		return err
+	}
+	_, err = api.MergeBranch.Call(ctx, bob, api.MergeRequest{RepositoryRef: ref, Branch: branch, Commit: diff.Head.ID})
+	if err != nil {
+		return err
+	}
+	file, err := api.GetRepositoryContents.Call(ctx, bob, api.ContentsQuery{RepositoryRef: ref, Ref: "main", Path: "fix"})
+	if !strings.Contains(encode(file), `"first\nsecond\n"`) {
+		return errors.Join(err, fmt.Errorf("main lacks the fix: %s", encode(file)))
+	}
+	j.tally.Merged++
+	cards, err := j.world.alice.Query(ctx, sdk.Tagged('h', []string{j.place.id}, nostr.KindApprovalRequested))
+	j.tally.Cards += len(cards)
+	return err
+}
+
+// approve gives the program a secret. Its shell must then ask, and the relay's read tool must not.
+func (j *job) approve(ctx context.Context) error {
+	j.env = append(j.env, "DEPLOY=production")
+	j.args = append(j.args, "--secret", "DEPLOY")
+	if err := j.restart(ctx); err != nil {
+		return err
+	}
+	deploy := j.run("Deploying.", "printenv DEPLOY >deployed && cat deployed")
+	if j.program.name == "codex" { // its model decides when to ask
+		deploy.arguments["sandbox_permissions"] = "require_escalated"
+		deploy.arguments["justification"] = "It writes a file."
+	}
+	j.model.play(j.read(), deploy, move{text: "Done."})
+	prompt := sdk.Reply(j.root, "deploy it")
+	if err := j.send(ctx, prompt); err != nil {
+		return err
+	}
+	card, err := j.world.awaitCard(ctx, j.place, "printenv")
+	if err != nil {
+		return err
+	}
+	if err := j.world.alice.DecideApproval(ctx, card, true, ""); err != nil {
+		return err
+	}
+	reply, err := j.awaitReply(ctx, prompt)
+	if err != nil {
+		return err
+	}
+	return j.checkRecord(ctx, reply, "production")
+}
+
+func (j *job) rejectKey(ctx context.Context) error {
+	j.env = append(j.env, j.program.keyVariable+"=expired")
+	if err := j.restart(ctx); err != nil {
+		return err
+	}
+	_, err := j.ask(ctx, sdk.Reply(j.root, "once more"), "rejected the key.*"+j.program.keyVariable)
+	return err
+}

@@ -1,0 +1,142 @@
+package agentload
+
+import (
+	"crypto/rand"
+	"fmt"
+	"io"
+	"net/http"
+	"regexp"
+	"strings"
+	"sync"
+)
+
+type object = map[string]any
+
+var relayTools = regexp.MustCompile(`mcp_+apiary|apiary_read_channel`)
+
+// move is one response of a model: text, and then optionally a tool call.
+type move struct {
+	text      string
+	tool      string
+	arguments object
+}
+
+// scriptedModel plays a list of moves over the streaming APIs of Anthropic, OpenAI and Google.
+type scriptedModel struct {
+	mu    sync.Mutex
+	moves []move
+	// latest is the body of the last request that got a move.
+	latest string
+}
+
+func (m *scriptedModel) play(moves ...move) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.moves = moves
+}
+
+func (m *scriptedModel) saw(text string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return strings.Contains(m.latest, text)
+}
+
+func (m *scriptedModel) next(request string) move {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	// A request that lacks the relay's tools is a side task, such as writing a title.
+	if len(m.moves) == 0 || !relayTools.MatchString(request) || strings.Contains(request, "codex_output_schema") {
+		return move{text: "{}"}
+	}
+	m.latest = request
+	next := m.moves[0]
+	m.moves = m.moves[1:]
+	return next
+}
+
+func (m *scriptedModel) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	body, _ := io.ReadAll(r.Body) // the program reports a broken response
+	switch path := r.URL.Path; {
+	case r.Header.Get("X-Api-Key") == modelKey && path == "/v1/messages":
+		stream(w, anthropicEvents(m.next(string(body)))...)
+	case r.Header.Get("X-Api-Key") == modelKey:
+		fmt.Fprint(w, `{"input_tokens": 100}`)
+	case r.Header.Get("Authorization") == "Bearer "+modelKey:
+		stream(w, openAIEvents(m.next(string(body)))...)
+	case r.Header.Get("X-Goog-Api-Key") == modelKey && strings.HasSuffix(path, ":streamGenerateContent"):
+		stream(w, googleResponse(m.next(string(body))))
+	case r.Header.Get("X-Goog-Api-Key") == modelKey:
+		fmt.Fprint(w, encode(googleResponse(move{text: "{}"})))
+	case r.Header.Get("X-Goog-Api-Key") != "":
+		http.Error(w, `{"error": {"details": [{"reason": "API_KEY_INVALID"}]}}`, http.StatusBadRequest)
+	default:
+		http.Error(w, "invalid key", http.StatusUnauthorized)
+	}
+}
+
+func stream(w http.ResponseWriter, events ...object) {
+	w.Header().Set("Content-Type", "text/event-stream")
+	for _, event := range events {
+		if name, ok := event["type"]; ok {
+			fmt.Fprintf(w, "event: %s\n", name)
+		}
+		fmt.Fprintf(w, "data: %s\n\n", encode(event))
+	}
+}
+
+func anthropicEvents(m move) []object {
+	usage := object{"input_tokens": 100, "output_tokens": 10}
+	events := []object{{"type": "message_start", "message": object{
+		"id": "msg_" + rand.Text(), "type": "message", "role": "assistant", "model": "scripted", "content": []any{},
+		"usage": usage,
+	}}}
+	block := func(index int, start, delta object) {
+		events = append(events,
+			object{"type": "content_block_start", "index": index, "content_block": start},
+			object{"type": "content_block_delta", "index": index, "delta": delta},
+			object{"type": "content_block_stop", "index": index})
+	}
+	block(0, object{"type": "text", "text": ""}, object{"type": "text_delta", "text": m.text})
+	reason := "end_turn"
+	if m.tool != "" {
+		reason = "tool_use"
+		block(1, object{"type": "tool_use", "id": "toolu_" + rand.Text(), "name": m.tool, "input": object{}},
+			object{"type": "input_json_delta", "partial_json": encode(m.arguments)})
+	}
+	return append(events,
+		object{"type": "message_delta", "delta": object{"stop_reason": reason}, "usage": usage},
+		object{"type": "message_stop"})
+}
+
+// openAIEvents calls tools from JavaScript, as Codex's default model does.
+func openAIEvents(m move) []object {
+	id := rand.Text()
+	message := func(content ...object) object {
+		return object{"type": "message", "id": "msg_" + id, "role": "assistant", "content": append([]object{}, content...)}
+	}
+	events := []object{
+		{"type": "response.created", "response": object{"id": id}},
+		{"type": "response.output_item.added", "item": message()},
+		{"type": "response.output_text.delta", "item_id": "msg_" + id, "delta": m.text},
+		{"type": "response.output_item.done", "item": message(object{"type": "output_text", "text": m.text})},
+	}
+	if m.tool != "" {
+		script := fmt.Sprintf("text(await tools.%s(%s))", m.tool, encode(m.arguments))
+		call := object{"type": "custom_tool_call", "call_id": "call_" + id, "name": "exec", "input": script}
+		events = append(events, object{"type": "response.output_item.done", "item": call})
+	}
+	return append(events, object{"type": "response.completed", "response": object{
+		"id": id, "usage": object{"input_tokens": 100, "output_tokens": 10, "total_tokens": 110},
+	}})
+}
+
+func googleResponse(m move) object {
+	parts := []object{{"text": m.text}}
+	if m.tool != "" {
+		parts = append(parts, object{"functionCall": object{"name": m.tool, "args": m.arguments}})
+	}
+	return object{
+		"candidates":    []object{{"content": object{"role": "model", "parts": parts}, "finishReason": "STOP"}},
+		"usageMetadata": object{"promptTokenCount": 100, "candidatesTokenCount": 10, "totalTokenCount": 110},
+	}
+}
