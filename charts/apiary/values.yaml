@@ -269,8 +269,8 @@ communities: []
 
 # -- Agents to run, one pod each. Fields: name, relay (the community's URL), existingSecret, image and
 # command, and optionally flags, resources, extraEnv, extraVolumes, extraVolumeMounts, podAnnotations,
-# nodeSelector and tolerations. The Secret's entries become environment variables, and must include
-# APIARY_TOKEN.
+# nodeSelector, tolerations, and storage (20Gi) and storageClassName for the threads' volume. The Secret's
+# entries become the harness's environment variables, and must include APIARY_TOKEN.
 agents: []
 
 migrations:

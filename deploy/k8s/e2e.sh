@@ -64,6 +64,7 @@ rejected() {
 	! k exec operator -- /service doctor --strict --ingest apiary-ingest-peers:7401 >"$work/doctor.log" 2>&1 &&
 		[ "$(grep -o '^ERROR [a-z-]*' "$work/doctor.log" | sort -u)" = "ERROR keys" ]
 }
+answered() { client thread "$prompt" | grep "$1"; }
 no_volumes() { [ -z "$(k get pvc -o name)" ]; }
 ended() { k get job "$1" -o 'jsonpath={.status.conditions[*].type}' | grep -qwE 'Complete|Failed'; }
 # finish JOB waits for a Job and prints its log.
@@ -121,6 +122,19 @@ link=$(operator community invite-owner team.example --link https://team.example 
 client join "$link"
 client channel create welcome
 client send welcome "hello, hive"
+
+step "prompt an agent before and after its pod is replaced"
+token=$(k exec clients -- /service agent add Probe --channel welcome --relay wss://team.example)
+k create secret generic probe --from-literal "APIARY_TOKEN=$token"
+sed "s|IMAGE|$image|; s|GATEWAY_ADDRESS|$address|" deploy/k8s/e2e-agent.yaml |
+	helm template "${release[@]}" --kube-version 1.30.0 -f - --show-only templates/agents.yaml >"$work/agent.yaml"
+k apply -f "$work/agent.yaml"
+prompt=$(client send welcome "@Probe report")
+await answered "turn 1, confined"
+k delete pod -l app.kubernetes.io/component=agent-probe
+client reply "$prompt" "@Probe report again"
+await answered "turn 2, confined"
+k delete -f "$work/agent.yaml"
 
 step "connect 300 sockets and wait for the autoscaler to add fanout pods"
 GOOS=linux GOARCH=$(k exec clients -- dpkg --print-architecture) CGO_ENABLED=${CGO_ENABLED:-0} \

@@ -19,8 +19,8 @@ agents:
     relay: https://team.example
     existingSecret: scout
     image: registry.example/opencode:1
-    command: [opencode, acp]
-    flags: ["--allow=read,search"]
+    command: [opencode]
+    flags: [--sandbox=landlock]
 defaults:
   config: {log.level: warn}
   autoscaling: {enabled: true, minReplicas: 3, targetMemory: 80}

@@ -46,8 +46,8 @@ spec:
           image: {{ .image | quote }}
           command: [/apiary/apiary, agent, run]
           args:
-            {{- concat (list (printf "--relay=%s" .relay)) (default list .flags) (list "--") .command | toYaml | nindent 12 }}
-          # The agent could read a mounted token, but not the harness's environment.
+            {{- concat (list (printf "--relay=%s" .relay) "--data=/data") (default list .flags) (list "--") .command | toYaml | nindent 12 }}
+          # Without a sandbox, the agent could read a mounted token, but not the harness's environment.
           envFrom:
             - secretRef: {name: {{ .existingSecret | quote }}}
           env:
@@ -58,6 +58,7 @@ spec:
             {{- .resources | default (dict "requests" (dict "cpu" "100m" "memory" "512Mi") "limits" (dict "memory" "4Gi")) | toYaml | nindent 12 }}
           volumeMounts:
             - {name: apiary, mountPath: /apiary, readOnly: true}
+            - {name: data, mountPath: /data}
             - {name: home, mountPath: /home/agent}
             - {name: tmp, mountPath: /tmp}
             {{- with .extraVolumeMounts }}
@@ -65,11 +66,25 @@ spec:
             {{- end }}
       volumes:
         - {name: apiary, emptyDir: {}}
+        - name: data
+          persistentVolumeClaim: {claimName: {{ (include "apiary.metadata" $ctx | fromYaml).name }}}
         - {name: home, emptyDir: {}}
         - {name: tmp, emptyDir: {}}
         {{- with .extraVolumes }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  {{- include "apiary.metadata" $ctx | nindent 2 }}
+spec:
+  accessModes: [ReadWriteOnce]
+  {{- with .storageClassName }}
+  storageClassName: {{ . | quote }}
+  {{- end }}
+  resources:
+    requests: {storage: {{ .storage | default "20Gi" | quote }}}
 {{- if $.Values.networkPolicy.enabled }}
 ---
 apiVersion: networking.k8s.io/v1

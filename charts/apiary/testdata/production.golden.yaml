@@ -1072,6 +1072,28 @@ data:
   APIARY_MAX_CONTENT_SIZE: "256KiB"
   APIARY_MAX_LIMIT: "1000"
 ---
+# Source: apiary/templates/agents.yaml
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: apiary-agent-scout
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: agent-scout
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.2.0
+    team: chat
+  annotations:
+    owner: platform
+spec:
+  accessModes: [ReadWriteOnce]
+  resources:
+    requests: {storage: "20Gi"}
+---
 # Source: apiary/templates/clients.yaml
 apiVersion: v1
 kind: Service
@@ -1371,11 +1393,11 @@ spec:
           command: [/apiary/apiary, agent, run]
           args:
             - --relay=https://team.example
-            - --allow=read,search
+            - --data=/data
+            - --sandbox=landlock
             - --
             - opencode
-            - acp
-          # The agent could read a mounted token, but not the harness's environment.
+          # Without a sandbox, the agent could read a mounted token, but not the harness's environment.
           envFrom:
             - secretRef: {name: "scout"}
           env:
@@ -1393,10 +1415,13 @@ spec:
               memory: 512Mi
           volumeMounts:
             - {name: apiary, mountPath: /apiary, readOnly: true}
+            - {name: data, mountPath: /data}
             - {name: home, mountPath: /home/agent}
             - {name: tmp, mountPath: /tmp}
       volumes:
         - {name: apiary, emptyDir: {}}
+        - name: data
+          persistentVolumeClaim: {claimName: apiary-agent-scout}
         - {name: home, emptyDir: {}}
         - {name: tmp, emptyDir: {}}
 ---

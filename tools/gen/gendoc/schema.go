@@ -70,7 +70,7 @@ var (
 
 			"image": name, "flags": listOf(name), "resources": resources, "podAnnotations": stringMap,
 			"extraEnv": objectList, "extraVolumes": objectList, "extraVolumeMounts": objectList,
-			"nodeSelector": stringMap, "tolerations": objectList,
+			"nodeSelector": stringMap, "tolerations": objectList, "storage": name, "storageClassName": name,
 		},
 	})
 )
