@@ -22,7 +22,10 @@ const healthRetryDelay = 50 * time.Millisecond
 // only fails work that may be about to finish, and its retries add to the load.
 const lastReplicaPatience = 10
 
-var errSilent = errors.New("the replica is not responding")
+var (
+	errSilent  = errors.New("the replica is not responding")
+	errClosing = errors.New("the connection was closed")
+)
 
 // peer watches one replica. Its run goroutine owns the connection:
 //
@@ -114,6 +117,12 @@ func (q *peer) supervise() error {
 	var running sync.WaitGroup
 	defer running.Wait()
 	running.Go(func() { cancel(q.watchHealth(ctx)) })
+	// A draining replica refuses pings, and waits for all streams to end, including the watch. Its calls in
+	// progress must not be cut off for silence.
+	running.Go(func() {
+		q.conn.WaitForStateChange(ctx, connectivity.Ready)
+		cancel(errClosing)
+	})
 	pings := make(chan struct{})
 	defer close(pings)
 	running.Go(func() {

@@ -157,6 +157,24 @@ func TestPeers_DrainingReplicaKeepsStreams(t *testing.T) {
 	require.NoError(t, err, "calls must succeed until Drain")
 }
 
+func TestPeers_LetsADrainFinishItsCalls(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		deps := Deps{Memory: NewMemory()}
+		s := start(t, ServerConfig{}, ServerOptions{Deps: deps, MemoryName: "a"})
+		p := newPeers(t, deps, "mem:///a")
+		startPeers(t, p)
+		require.NoError(t, p.Await(t.Context(), 1))
+		stream := openStream(t, p.Live()[0].Conn)
+		drained := make(chan error, 1)
+		go func() { drained <- s.Drain(t.Context()) }()
+		<-time.After(time.Minute)
+		exchange(t, stream)
+		require.NoError(t, stream.CloseSend())
+		require.NoError(t, <-drained)
+	})
+}
+
 func TestPeers_Pick(t *testing.T) {
 	mem := NewMemory()
 	deps := Deps{Memory: mem}
