@@ -9,8 +9,15 @@ import { channelPath } from "../state/channels";
 import { isRunning } from "../state/turns";
 import { ActionButton } from "../ui/actions";
 import { Name } from "../ui/people";
-import type { WorkProps } from ".";
 import { Steps } from "./Steps";
+
+export interface WorkProps {
+  channel: string;
+  /** Without a thread, the work in the whole channel is shown. */
+  thread?: string;
+  /** Shows only a link to the thread. */
+  brief?: boolean;
+}
 
 const outputRefreshMs = 3000;
 

@@ -7,17 +7,10 @@ import { type Event, tagsNamed } from "../relay/events";
 import { useTurns } from "../state/turns";
 import { plural } from "../ui/format";
 import { Status } from "../ui/states";
+import type { WorkProps } from "./Work";
 
 const Work = lazy(() => import("./Work"));
 const Record = lazy(() => import("./Record"));
-
-export interface WorkProps {
-  channel: string;
-  /** Without a thread, the work in the whole channel is shown. */
-  thread?: string;
-  /** Shows only a link to the thread. */
-  brief?: boolean;
-}
 
 /** Shows agents' unfinished turns. */
 export function AgentWork(props: WorkProps) {

@@ -1,7 +1,7 @@
 // Looks up an operation's types in the generated schema by its route, such as "GET /api/groups/{handle}".
 
+import type { Event } from "./events";
 import type { paths } from "./schema";
-import type { sign } from "./session";
 
 type Method = "get" | "post" | "put" | "patch" | "delete";
 
@@ -17,7 +17,7 @@ type Body<O> = O extends { requestBody: { content: infer C } } ? { body: C[keyof
 
 export interface Options {
   /** Signs the request (NIP-98) in place of the user's session. With null, the request is anonymous. */
-  signer?: typeof sign | null;
+  signer?: ((kind: number, tags: string[][]) => Promise<Event>) | null;
 }
 
 /** The parameters of a route, in path and query, and its body. */

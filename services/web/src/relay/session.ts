@@ -10,7 +10,7 @@ import { bytesToHex, hexToBytes } from "nostr-tools/utils";
 import { create } from "zustand";
 import { persist } from "zustand/middleware";
 import { type Event, isHex32, Kind, now, parseObject } from "./events";
-import { api } from "./http";
+import { call, withSession } from "./transport";
 
 interface Signer {
   getPublicKey(): Promise<string>;
@@ -96,8 +96,10 @@ function relaySigner(secret: string): Signer {
       return { ...event, id: getEventHash(event), sig: "0".repeat(128) };
     },
     nip44: {
-      encrypt: async (_, text) => (await api("POST /api/key/encrypt", { body: { text } })).text,
-      decrypt: async (_, text) => (await api("POST /api/key/decrypt", { body: { text } })).text,
+      encrypt: async (_, text) =>
+        (await call("POST /api/key/encrypt", { body: { text } }, withSession(secret))).text,
+      decrypt: async (_, text) =>
+        (await call("POST /api/key/decrypt", { body: { text } }, withSession(secret))).text,
     },
   };
 }
@@ -154,7 +156,7 @@ const withoutSessionMs = 30_000;
 let starting: { result: Promise<void>; at: number } | undefined;
 
 async function startSession() {
-  const { token = "" } = await api("POST /api/session", { body: { name: deviceName() }, signer: sign });
+  const { token = "" } = await call("POST /api/session", { body: { name: deviceName() }, signer: sign });
   if (!useSession.getState().escrowed) return void useSession.setState({ bearer: token });
   // An earlier version gave this browser the key from escrow, which it no longer needs.
   useSession.setState({ credentials: { type: "session", secret: token } });
@@ -190,7 +192,9 @@ const signOutTimeoutMs = 3000;
 /** Ends the session, and erases the key, drafts, unsent messages and saved profiles from this browser. */
 export async function signOut() {
   const timeout = new Promise((resolve) => setTimeout(resolve, signOutTimeoutMs));
-  if (savedSecret()) await Promise.race([api("DELETE /api/session").catch(console.warn), timeout]);
+  const secret = savedSecret();
+  if (secret)
+    await Promise.race([call("DELETE /api/session", {}, withSession(secret)).catch(console.warn), timeout]);
   localStorage.clear();
   sessionStorage.clear();
   location.reload();

@@ -6,8 +6,7 @@ import { useApi } from "../relay/http";
 import type { Commit } from "../relay/schema";
 import { formatDateTime } from "../ui/format";
 import { Async, Empty } from "../ui/states";
-import type { Location } from "./Files";
-import { type Repo, repoPath } from "./paths";
+import { type Location, type Repo, repoPath } from "./paths";
 import { revealName } from "./reveal";
 
 export const subjectOf = ({ message }: Commit) =>

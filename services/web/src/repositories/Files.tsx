@@ -8,7 +8,7 @@ import { formatBytes } from "../ui/format";
 import { Markdown, SourceCode } from "../ui/Markdown";
 import { Async, Empty, Status } from "../ui/states";
 import { CommitRow } from "./Commits";
-import { linkedPath, type Repo, viewPath } from "./paths";
+import { type Location, linkedPath, viewPath } from "./paths";
 import { hasHidden, reveal, revealMarkdown, revealName } from "./reveal";
 
 /** Longer files are cut off, because laying them out would freeze the tab. */
@@ -19,12 +19,6 @@ const icons: Record<string, LucideIcon> = { directory: Folder, symlink: FileSyml
 const extensionOf = (name: string) => name.split(".").at(-1)?.toLowerCase() ?? "";
 
 const isMarkdown = (name: string) => /\.(md|markdown)$/i.test(name);
-
-export interface Location {
-  at: Repo;
-  revision: string;
-  path: string;
-}
 
 /** A directory or a file. */
 export function Files(location: Location) {

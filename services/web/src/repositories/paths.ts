@@ -40,3 +40,10 @@ export function linkedPath(directory: string, href: string): string | undefined 
   }
   return path.join("/");
 }
+
+/** A file or directory at one revision. */
+export interface Location {
+  at: Repo;
+  revision: string;
+  path: string;
+}

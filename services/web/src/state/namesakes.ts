@@ -2,13 +2,17 @@
 // The relay decides which of them is borrowed, and that one has it everywhere.
 
 import { npubEncode } from "nostr-tools/nip19";
-import type { Profile } from "./people";
+
+interface Named {
+  pubkey: string;
+  name: string;
+}
 
 /** Returns the end of a user's public key, which tells people with the same name apart. */
 export const keySuffix = (pubkey: string) => npubEncode(pubkey).slice(-6);
 
 /** Returns the name of a user who has a namesake. */
-export function qualifiedName({ name, pubkey }: Profile) {
+export function qualifiedName({ name, pubkey }: Named) {
   const suffix = ` (${keySuffix(pubkey)})`;
   return name.endsWith(suffix) ? name : name + suffix;
 }
@@ -22,7 +26,7 @@ export const nameKey = (name: string) =>
     .replace(/(\([a-z0-9]{6}\))+$/, "");
 
 /** Returns the profiles in the same order, with qualified names for namesakes. */
-export function tellApart<T extends Profile>(people: T[]): T[] {
+export function tellApart<T extends Named>(people: T[]): T[] {
   const counts = new Map<string, number>();
   for (const key of people.map(({ name }) => nameKey(name))) counts.set(key, (counts.get(key) ?? 0) + 1);
   return people.map((person) =>
