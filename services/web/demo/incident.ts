@@ -45,32 +45,23 @@ const notification = (status: string) => ({
 });
 
 /** Waits for an event, and then for the next second, so that whatever follows sorts after it. */
-async function awaitEvent(reader: Client, kind: number, text: string): Promise<Event> {
+export async function awaitEvent(reader: Client, kind: number, text: string): Promise<Event> {
   for (const deadline = Date.now() + 60_000; Date.now() < deadline; await setTimeout(200)) {
-    const events = await reader.post<Event[]>("/query", [{ kinds: [kind], "#h": [h] }]);
+    const events = await reader.post<Event[]>("/query", [{ kinds: [kind] }]);
     const found = events.find((event) => event.content.includes(text));
     if (found && found.created_at < now()) return found;
   }
-  throw new Error(`no event in #${h} contains "${text}"`);
+  throw new Error(`no event contains "${text}"`);
 }
 
-/** Plays one incident in the seeded workspace, from the alert to its resolution. */
-export async function seedIncident(owner: Client, { priya, scout }: { priya: Client; scout: Client }) {
+/** Plays one incident, from the alert to its resolution. The agent Scout must be running. */
+export async function seedIncident(owner: Client, approver: Client) {
   const { url } = await owner.post<{ url: string }>("/api/webhooks", { channel: h, name: "Alertmanager" });
   await owner.publish(Kind.Workflow, { d: randomUUID(), h }, triageWorkflow);
   await owner.callWebhook(url, notification("firing"));
-  const answer = async (request: string, text: string) => {
-    const prompt = await awaitEvent(owner, Kind.Message, request);
-    await scout.publish(Kind.Message, { h, e: [tagValue(prompt, "e"), "", "reply"] }, text);
-    await awaitEvent(owner, Kind.Message, text);
-  };
-
-  await answer(
-    "investigate",
-    "Both workers are stuck on one malformed receipt. I propose to move it to the dead-letter queue.",
-  );
+  await awaitEvent(owner, Kind.Message, "I propose");
   const approval = await awaitEvent(owner, Kind.ApprovalRequested, "Apply the fix");
-  await priya.publish(Kind.Approve, { d: tagValue(approval, "d") }, "Checked the receipt. Go ahead.");
-  await answer("is approved", "Done. The queue went from **4,210** receipts to 0.");
+  await approver.publish(Kind.Approve, { d: tagValue(approval, "d") }, "Checked the receipt. Go ahead.");
+  await awaitEvent(owner, Kind.Message, "The queue went");
   await owner.callWebhook(url, notification("resolved"));
 }

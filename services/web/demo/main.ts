@@ -1,8 +1,10 @@
 // Runs the all-in-one with a sample workspace, which is deleted on exit. Usage: main.ts [PORT]
 
 import { execFileSync } from "node:child_process";
+import { Kind } from "../src/relay/events";
+import { addAgents, approveRequests, runAgent } from "./agents";
 import { Client } from "./client";
-import { seedIncident } from "./incident";
+import { awaitEvent, seedIncident } from "./incident";
 import { checkout, push } from "./repository";
 import { seed } from "./seed";
 import { repositoryRoot, startServer } from "./server";
@@ -16,7 +18,16 @@ const relay = await startServer(
   ["serve", "--owner-link", "--listen", `127.0.0.1:${port}`],
   /(?<=\/invite\/)\S+/,
 );
-process.on("SIGTERM", relay.stop);
+let harnesses: (() => Promise<void>)[] = [];
+const stopAgents = () => Promise.all(harnesses.map((stop) => stop()));
+const stop = () => stopAgents().then(relay.stop);
+process.on("SIGTERM", stop);
+void relay.exited.then(stopAgents);
+
+/** How long the agents pause between steps, so that a visitor can watch them. */
+const pauseMs = 1200;
+const channels = ["general", "engineering", "incidents"];
+const request = "@Pilot the retry delay overflows, as reported in #security. Can you fix it?";
 
 const origin = `http://localhost:${port}`;
 let ownerLink: string;
@@ -26,20 +37,29 @@ try {
   const invite = ["community", "invite-owner", "localhost", "--data", relay.data, "--link", origin];
   ownerLink = execFileSync("bin/apiary", invite, { cwd: repositoryRoot, encoding: "utf8" }).trim();
   const team = await seed(owner);
-  try {
-    push(team.tomas, `/git/${team.tomas.pubkey}/checkout`, checkout, ["main", "fix/jitter"]);
-  } catch (error) {
-    console.warn(`The sample repository is empty. Is git installed? ${error}`);
-  }
-  await seedIncident(owner, team);
-  await owner.patch("/api/settings", { default_channels: ["general", "engineering", "incidents"] });
+  push(team.tomas, `/git/${team.tomas.pubkey}/checkout`, checkout, ["main", "fix/jitter"]);
+  const agents = await addAgents(owner, [...channels, "random"]);
+  harnesses = agents.map((agent) => runAgent(agent, origin, `${relay.data}/agents`, pauseMs));
+  approveRequests(owner);
+  await owner.publish(
+    Kind.Message,
+    { h: "engineering" },
+    "In this demo, Pilot and Scout follow a **script** instead of a model. Their tools and permissions are real.",
+  );
+  await team.tomas.publish(Kind.Message, { h: "engineering" }, request);
+  await seedIncident(owner, team.priya);
+  await awaitEvent(owner, Kind.Message, "ready to merge");
+  await owner.patch("/api/settings", { default_channels: channels });
 } catch (error) {
-  await relay.stop();
+  await stop();
   throw error;
 }
 
 console.log(`Open this link to join the sample workspace as an owner (it works once):
     ${ownerLink}
+
+In #engineering, the agent Pilot has a branch for you to review and merge. To watch it work, first write
+"@Pilot fix the retry delay". Pilot and Scout follow a script, so they need no model.
 
 For the operator view, sign in with the key in ${relay.data}/operator.key:
     http://operator.localhost:${port}

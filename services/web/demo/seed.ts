@@ -81,13 +81,13 @@ Run \`deploy checkout 2.3.9\`, and post in #incidents.
 `;
 
 /** Adds a repository, a diff, a canvas and a forum. */
-async function seedDocuments(owner: Client, author: Client, agent: Client) {
+async function seedDocuments(owner: Client, author: Client, reviewer: Client) {
   await author.publish(Kind.Repository, {
     d: "checkout",
     "buzz-channel": "engineering",
     description: "The checkout service",
   });
-  await agent.publish(
+  await reviewer.publish(
     Kind.Diff,
     {
       h: "engineering",
@@ -108,7 +108,7 @@ async function seedDocuments(owner: Client, author: Client, agent: Client) {
     "# Send receipts from a queue\n\nCheckout would no longer wait for the mail server.",
   );
   await owner.publish(Kind.ForumComment, { h, e: [e, "", "reply"] }, "Agreed, if we alert on its depth.");
-  for (const voter of [owner, agent]) await voter.publish(Kind.ForumVote, { h, e }, "+");
+  for (const voter of [owner, reviewer]) await voter.publish(Kind.ForumVote, { h, e }, "+");
   await owner.publish(Kind.ForumPost, { h }, "# No deploys on Fridays\n\nLet's try it for **one month**.");
 }
 
@@ -118,13 +118,11 @@ export async function seed(owner: Client) {
   await owner.publish(Kind.Profile, {}, JSON.stringify({ name: "Maya Chen", about: "Engineering lead" }));
   const priya = await owner.addMember("Priya Nair", "Site reliability", "admin");
   const tomas = await owner.addMember("Tomás Rivera", "Payments");
-  const scout = await owner.addMember("Scout", "Code review agent");
-  const profile = JSON.stringify({ name: "Scout", about: "Code review agent" });
-  await scout.publish(Kind.Profile, { auth: tomas.attest(scout.pubkey) }, profile, now() + 1);
+  const noor = await owner.addMember("Noor Haddad", "Platform");
   const spammer = await owner.addMember("Dale Deals");
   for (const [h, about] of Object.entries(channels)) {
     await owner.publish(Kind.CreateChannel, { h, name: h, about });
-    for (const member of [priya, tomas, scout]) await member.publish(Kind.JoinChannel, { h });
+    for (const member of [priya, tomas, noor]) await member.publish(Kind.JoinChannel, { h });
   }
 
   let clock = now() - 12 * 60; // the relay rejects messages that are over 15 minutes old
@@ -158,7 +156,7 @@ export async function seed(owner: Client) {
   await owner.publish(Kind.UpdatePins, { h: "general", e: fix });
   const inThread = { e: [fix, "", "reply"] };
   await say(
-    scout,
+    noor,
     "general",
     "I reviewed the patch:\n- All **214** tests pass\n- `charge` is idempotent, so retries are safe\n- Consider adding jitter",
     inThread,
@@ -166,12 +164,12 @@ export async function seed(owner: Client) {
   await say(tomas, "general", "Good call. Jitter added.", inThread);
   await say(priya, "general", "Staging p99 dropped from 2.1 s to **180 ms**. Ship it!", inThread);
   for (const fan of [owner, priya]) await fan.publish(Kind.Reaction, { h: "general", e: fix }, "🎉");
-  await scout.publish(Kind.Reaction, { h: "general", e: fix }, "✅");
+  await noor.publish(Kind.Reaction, { h: "general", e: fix }, "✅");
 
-  await seedDocuments(owner, tomas, scout);
+  await seedDocuments(owner, tomas, noor);
 
   await priya.publish(Kind.Workflow, { d: randomUUID(), h: "engineering" }, standupWorkflow);
   await owner.publish(Kind.Workflow, { d: randomUUID(), h: "general" }, deployWorkflow);
   await say(priya, "general", "!deploy checkout 2.4.0");
-  return { priya, tomas, scout };
+  return { priya, tomas };
 }

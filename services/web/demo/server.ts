@@ -7,7 +7,7 @@ import { join } from "node:path";
 export const repositoryRoot = join(import.meta.dirname, "../../..");
 
 /** Relay settings are dropped, so that sample data never reaches the user's own database or bucket. */
-const inherited = Object.entries(process.env).filter(
+export const inherited = Object.entries(process.env).filter(
   ([name]) => name === "APIARY_GATEWAY_STATIC_DIR" || !/^(APIARY_|DATABASE_URL)/.test(name),
 );
 
@@ -35,5 +35,5 @@ export async function startServer(program: string, args: string[], ready: RegExp
     child.kill("SIGINT");
     await exited;
   };
-  return { data, match, stop };
+  return { data, match, stop, exited };
 }

@@ -42,10 +42,10 @@ test("an owner manages the sample workspace", async ({ owner, newPage }) => {
 
   await test.step("change a role, time out, and delete reported content", async () => {
     await openAdmin(page, "Members");
-    await chooseFromMenu(button(page, "Manage Scout"), "Make guest");
-    await expect(page.getByRole("row", { name: "Scout" })).toContainText("Guest");
-    await chooseFromMenu(button(page, "Manage Scout"), "Make admin");
-    await expect(page.getByRole("row", { name: "Scout" })).toContainText("Admin");
+    await chooseFromMenu(button(page, "Manage Noor Haddad"), "Make guest");
+    await expect(page.getByRole("row", { name: "Noor Haddad" })).toContainText("Guest");
+    await chooseFromMenu(button(page, "Manage Noor Haddad"), "Make admin");
+    await expect(page.getByRole("row", { name: "Noor Haddad" })).toContainText("Admin");
     await chooseFromMenu(button(page, "Manage Dale Deals"), "Time out");
     await submitDialog(page, "Time out");
     await openAdmin(page, "Moderation");

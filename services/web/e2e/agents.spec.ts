@@ -4,6 +4,7 @@ import { spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { expect, type Page } from "@playwright/test";
+import { programDirectory } from "../demo/agents";
 import { repositoryRoot } from "../demo/server";
 import { check } from "./check";
 import { replica, run } from "./cluster";
@@ -27,8 +28,10 @@ test.afterEach(() => Promise.all(stops.splice(0).map((stop) => stop())));
 
 /** Runs the command of the Agents page with the scripted agent. Not every system resolves the test's host. */
 function startHarness(command: string, origin: string) {
-  const agent = `"${process.execPath}" "${import.meta.dirname}/acpAgent.js"`;
-  const line = command.replace("-- opencode acp", `--connect 127.0.0.1:${new URL(origin).port} -- ${agent}`);
+  const agent = `"${process.execPath}" "${import.meta.dirname}/acpAgent.mjs"`;
+  const sandbox = `--data "${test.info().outputPath("agent")}" --read "${import.meta.dirname}" --read "${programDirectory}"`;
+  const flags = `--connect 127.0.0.1:${new URL(origin).port} ${sandbox} --ask always`;
+  const line = command.replace("-- PROGRAM", `${flags} -- ${agent}`);
   const child = spawn("sh", ["-c", `exec env ${line}`], {
     env: { ...process.env, PATH: `${repositoryRoot}/bin:${process.env.PATH}` },
     stdio: ["ignore", "ignore", "inherit"],
@@ -81,12 +84,15 @@ test("an owner goes from the owner link to an approved tool call", async ({ oper
     await button(maya, "Add an agent").click();
     await pick("Channels", "#general");
     await check(maya, "agent-add", "Who may prompt it");
-    await submitDialog(maya, "Add agent", { Name: "Helper" });
-    await expect(card).toContainText("Offline");
+    await submitDialog(maya, "Add agent", { Name: "Helper", Instructions: "Be brief." });
+    await expect(card).toContainText(/Offline.*Be brief/s);
+    await expect(card.locator("pre")).toHaveText(/^ANTHROPIC_API_KEY=.* claude$/);
+    await card.getByLabel("Run it with").selectOption("Another ACP program");
     const command = await card.locator("pre").innerText();
-    expect(command).toMatch(RegExp(`^APIARY_TOKEN=\\S+ apiary agent run --relay ${origin} -- opencode acp$`));
+    expect(command).toMatch(RegExp(`^APIARY_TOKEN=\\S+ apiary agent run --relay ${origin} -- PROGRAM$`));
     startHarness(command, origin);
     await check(maya, "agents", "Idle");
+    await expect(card).toContainText("Its tools ask its owner first.");
   });
 
   await test.step("everyone sees the work, and the owner approves a tool call", async () => {
@@ -127,7 +133,7 @@ test("an owner goes from the owner link to an approved tool call", async ({ oper
     await expect(message(thread(maya), "The tool said")).toBeVisible();
   });
 
-  await test.step("a person whom the owner chooses can prompt the agent and stop it", async () => {
+  await test.step("a person whom the owner chooses can prompt the agent, correct it and stop it", async () => {
     await go(maya, "Agents");
     await expect(card).toContainText("Tokens today2,400");
     await manage("Settings");
@@ -138,6 +144,11 @@ test("an owner goes from the owner link to an approved tool call", async ({ oper
     await expect(card).toContainText(/Maya, Sam.*2,400 of 50,000/);
     await ask(sam, "please ponder");
     await openWork(sam, "please ponder");
+    await expect(progress(sam)).toContainText("Let me think");
+    await say(thread(sam), "wait, please hurry");
+    await expect(thread(sam)).toContainText("Interrupted by your next message.");
+    await expect(message(thread(sam), "the short answer")).toBeVisible();
+    await say(thread(sam), "please ponder again");
     await expect(progress(sam)).toContainText("Let me think");
     await button(progress(sam), "Stop").click();
     await expect(thread(sam)).toContainText("Stopped.");

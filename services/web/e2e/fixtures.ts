@@ -1,4 +1,6 @@
 import { randomUUID } from "node:crypto";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
 import {
   type BrowserContext,
   type BrowserContextOptions,
@@ -8,7 +10,9 @@ import {
   type Page,
 } from "@playwright/test";
 import { bytesToHex } from "nostr-tools/utils";
+import { runAgent } from "../demo/agents";
 import { Client } from "../demo/client";
+import type { Agent } from "../src/relay/schema";
 import { cluster, operatorSecret, startCluster } from "./cluster";
 
 interface Fixtures {
@@ -17,6 +21,8 @@ interface Fixtures {
   owner: Client;
   /** Opens a blank page in a new browser profile. Uncaught errors and CSP violations fail the test. */
   newPage(options?: BrowserContextOptions): Promise<Page>;
+  /** Runs one of the demo's agents until the test ends, or until the returned function is called. */
+  startAgent(agent: Agent): () => Promise<void>;
 }
 
 export const originOf = (subdomain: string) => cluster().url.replace("ws://", `http://${subdomain}.`);
@@ -44,6 +50,18 @@ export const test = base.extend<Fixtures, { runningCluster: undefined }>({
       initial_owner_pubkey: owner.pubkey,
     });
     await use(owner);
+  },
+
+  startAgent: async ({ owner }, use) => {
+    const data = mkdtempSync(`${tmpdir()}/apiary-agents-`);
+    const stops: (() => Promise<void>)[] = [];
+    await use((agent) => {
+      const stop = runAgent(agent, owner.origin, data);
+      stops.push(stop);
+      return stop;
+    });
+    await Promise.all(stops.map((stop) => stop()));
+    rmSync(data, { recursive: true, force: true });
   },
 
   newPage: async ({ browser }, use) => {

@@ -3,12 +3,16 @@ import { seedIncident } from "../demo/incident";
 import { Kind } from "../src/relay/events";
 import { button, chooseFromMenu, field, link, message, openAs, test } from "./fixtures";
 
-test("an admin manages webhooks, and the sample incident is one thread", async ({ owner, newPage }) => {
+test("an admin manages webhooks, and the sample incident is one thread", async ({
+  owner,
+  newPage,
+  startAgent,
+}) => {
   const priya = await owner.addMember("Priya");
-  const scout = await owner.addMember("Scout");
   await owner.publish(Kind.CreateChannel, { h: "incidents", name: "incidents" });
-  for (const member of [priya, scout]) await member.publish(Kind.JoinChannel, { h: "incidents" });
-  await seedIncident(owner, { priya, scout });
+  await priya.publish(Kind.JoinChannel, { h: "incidents" });
+  startAgent(await owner.post("/api/agents", { name: "Scout", channels: ["incidents"] }));
+  await seedIncident(owner, priya);
   const page = await openAs(await newPage(), owner);
 
   await chooseFromMenu(button(page, "Channel menu"), "Incoming webhooks");

@@ -1,0 +1,29 @@
+// A scripted agent with awkward requests. The word after "please" in a prompt selects the script.
+
+import { serve } from "../demo/program/acp.mjs";
+
+const scripts = {
+  async deploy(turn) {
+    const command = `./rollout --note '<img src=x> **now**' --image ${"f".repeat(128)} \u202e&& echo done`;
+    turn.plan(["Run the tests", "Roll out"], 1);
+    const { ok } = await turn.step("Shell", "execute", async (toolCallId) => {
+      turn.say("The tests pass. ");
+      return { ok: await turn.ask({ toolCallId, rawInput: { command } }), text: "" };
+    });
+    return ok ? "It is live." : "I was not allowed.";
+  },
+  async announce(turn) {
+    const { text } = await turn.tool("Post", "send_message", {
+      channel: "general",
+      text: "Version 2 is **out**",
+    });
+    return `The tool said: ${text}`;
+  },
+  ponder(turn) {
+    turn.say("Let me think.");
+    return new Promise(() => {});
+  },
+  hurry: () => "Here is the short answer.",
+};
+
+serve((turn) => scripts[turn.message.match(/please (\w+)/)[1]](turn));
