@@ -21,6 +21,7 @@ func Protect() error { return unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0) }
 // supervise runs command, whose first word must be a path. When the command exits, SIGTERM arrives or the
 // harness dies, supervise kills every process in the sandbox. It returns the command's exit status.
 func supervise(ctx context.Context, policy Policy, command []string) (status int, err error) {
+	runtime.LockOSThread() // PR_SET_PDEATHSIG belongs to a thread, which must not become the disposable one
 	ctx, stop := signal.NotifyContext(ctx, unix.SIGTERM)
 	defer stop()
 	exits := make(chan os.Signal, 1)
