@@ -14,6 +14,7 @@ spec:
   containers:
     - name: clients
       image: IMAGE
+      imagePullPolicy: PULL_POLICY
       command: [sleep, "3600"]
       env:
         - name: APIARY_AUTH_KEY

@@ -8,6 +8,8 @@ cd "$(dirname "$0")/../.."
 namespace=apiary-e2e-$RANDOM
 example=charts/apiary/examples
 image=${REGISTRY:+$REGISTRY/}apiary/apiary:${TAG:=dev}
+# Without a registry, the name would resolve to an unrelated account on Docker Hub.
+if [ -n "${REGISTRY:-}" ]; then pull_policy=IfNotPresent; else pull_policy=Never; fi
 chart=(apiary charts/apiary -n "$namespace" --wait --timeout 20m --set-string "image.registry=${REGISTRY:-},image.tag=$TAG")
 # No public authority issues a certificate for team.example.
 infrastructure=(infrastructure "$example/infrastructure" -n "$namespace"
@@ -89,7 +91,7 @@ kubectl label namespace "$namespace" pod-security.kubernetes.io/{enforce,warn}=r
 step "install the evaluation mode, which doctor must reject"
 helm install "${chart[@]}" -f charts/apiary/ci/evaluation-values.yaml >/dev/null
 selftest
-sed "s|IMAGE|$image|" deploy/k8s/e2e-operator.yaml | k apply -f -
+sed "s|IMAGE|$image|; s|PULL_POLICY|$pull_policy|" deploy/k8s/e2e-operator.yaml | k apply -f -
 await rejected
 grep -E '^(ERROR|WARNING|Checked)' "$work/doctor.log"
 helm uninstall apiary -n "$namespace" --wait >/dev/null
@@ -102,8 +104,9 @@ owner=$("$work/apiary" client whoami --key "$work/owner.key" | tail -n 1)
 communities='[{"host":"team.example","owner":"'$owner'"},{"host":"chat.example","access":"open"}]'
 release=("${chart[@]}" -f "$example/apiary-values.yaml" -f deploy/k8s/e2e-values.yaml --set-json "communities=$communities" "$@")
 k apply -f deploy/k8s/e2e-s3.yaml
-# These are the five commands of the example's README.
+# These are the commands of the example's README.
 "$work/apiary" auth keygen "$work/keys" --relay >/dev/null
+"$example/logins.sh" | k create -f -
 helm install "${infrastructure[@]}" >/dev/null
 k create secret generic apiary-keys --from-file="$work/keys"
 helm install nats "${nats_chart[@]}" -n "$namespace" -f "$example/nats.yaml" --set container.resources.requests.cpu=50m >/dev/null
@@ -114,7 +117,7 @@ selftest
 step "run doctor --strict, and sign in through the Gateway"
 k wait --for=condition=Programmed --timeout=5m gateway/apiary
 address=$(k get gateway apiary -o 'jsonpath={.status.addresses[0].value}')
-sed "s|IMAGE|$image|; s|GATEWAY_ADDRESS|$address|" deploy/k8s/e2e-clients.yaml | k apply -f -
+sed "s|IMAGE|$image|; s|PULL_POLICY|$pull_policy|; s|GATEWAY_ADDRESS|$address|" deploy/k8s/e2e-clients.yaml | k apply -f -
 k wait --for=condition=Ready --timeout=5m pod/clients
 await doctor
 cat "$work/doctor.log"

@@ -20,7 +20,8 @@ spec:
       securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}
       containers:
         - name: loadgen
-          image: apiary/loadgen:dev
+          # Name your own registry. The account "apiary" on Docker Hub is unrelated.
+          image: registry.example/apiary/loadgen:dev
           args: [run, /etc/loadgen/scenario.toml, --allow-remote, "--shard=$(JOB_COMPLETION_INDEX)/4", --report=-]
           # There is no CPU limit, because throttling would appear as relay latency.
           resources:

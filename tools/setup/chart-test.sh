@@ -35,8 +35,13 @@ for values in "$chart"/ci/*-values.yaml; do
 done
 
 conforms "load generator" deploy/k8s/loadgen-job.yaml
+if grep -rn 'image: apiary/' deploy/k8s; then fail "an image without a registry would come from Docker Hub"; fi
+"$chart/examples/logins.sh" >"$work/logins.yaml"
+conforms "logins" "$work/logins.yaml"
 conforms "cells" "$chart/examples/cells.yaml"
-helm template infrastructure "$chart/examples/infrastructure" --namespace apiary | sed '/^$/d' >"$work/infrastructure.yaml"
+infrastructure() { helm template infrastructure "$chart/examples/infrastructure" --namespace apiary | sed '/^$/d'; }
+infrastructure >"$work/infrastructure.yaml"
+infrastructure | cmp - "$work/infrastructure.yaml" || fail "infrastructure: rendering is not deterministic"
 conforms "infrastructure" "$work/infrastructure.yaml"
 
 if render -f "$chart/examples/apiary-values.yaml" >/dev/null 2>&1; then fail "the example's placeholders were accepted"; fi
@@ -44,6 +49,7 @@ example=$work/example.yaml
 sed "s/OWNER_PUBKEY/$(printf 'a%.0s' {1..64})/; s/AGE_RECIPIENT/age1example/" "$chart/examples/apiary-values.yaml" >"$example"
 
 render -f "$example" -f "$chart/examples/cell-a.yaml" >"$work/cell.yaml"
+render -f "$example" | cmp - <(render -f "$example") || fail "the example: rendering is not deterministic"
 conforms "cell" "$work/cell.yaml"
 render -f "$example" -f "$chart/examples/autoscaling.yaml" >"$work/autoscaling.yaml"
 conforms "autoscaling" "$work/autoscaling.yaml"

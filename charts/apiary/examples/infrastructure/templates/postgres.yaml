@@ -1,27 +1,5 @@
-{{- /* Passwords are generated once, and then read back from their Secrets. */ -}}
-{{- $services := list "ingest" "search" "audit" "workflow" "media" }}
-{{- $urls := dict }}
-{{- range $services }}
-{{- $secret := printf "apiary-db-%s" . }}
-{{- $password := lookup "v1" "Secret" $.Release.Namespace $secret | dig "data" "password" "" | b64dec | default (randAlphaNum 32) }}
-{{- $_ := set $urls . (printf "postgres://apiary_%s:%s@apiary-db-rw:5432/apiary" . $password) }}
----
-apiVersion: v1
-kind: Secret
-metadata:
-  name: {{ $secret }}
-  labels: {cnpg.io/reload: "true"}
-type: kubernetes.io/basic-auth
-stringData: {username: apiary_{{ . }}, password: {{ $password | quote }}}
-{{- end }}
----
-apiVersion: v1
-kind: Secret
-metadata:
-  name: apiary-db-logins
-stringData:
-  {{- toYaml $urls | nindent 2 }}
----
+{{- $services := list "ingest" "search" "audit" "workflow" "media" -}}
+# The Secrets with the services' passwords come from logins.sh.
 # For CloudNativePG 1.24 or newer, which creates the Secrets apiary-db-app and apiary-db-ca.
 apiVersion: postgresql.cnpg.io/v1
 kind: Cluster
