@@ -18,7 +18,7 @@ var (
 		Pattern: "GET /api/repositories/{owner}/{repo}", Service: Media, Caller: Member,
 		Scopes: []string{ScopeReposRead},
 	})
-	// GetRepositoryContents returns a directory or a file. It does not follow symbolic links.
+	// GetRepositoryContents returns a directory or a file. It follows symbolic links only to a README.
 	GetRepositoryContents = define[ContentsQuery, Contents](Route{
 		Pattern: "GET /api/repositories/{owner}/{repo}/contents", Service: Media, Caller: Member,
 		Scopes: []string{ScopeReposRead},
@@ -110,6 +110,8 @@ const (
 
 // TreeEntry is an item in a directory.
 type TreeEntry struct {
+	// Name is a Go string literal, such as "b\xfcro.txt" with the quotes, if the name is not UTF-8 or starts
+	// with a quote. The segments of every path in requests and responses have this form.
 	Name string `json:"name"`
 	// Type is directory, file, symlink or submodule.
 	Type string `json:"type"`
@@ -125,12 +127,14 @@ type Contents struct {
 	Entry  TreeEntry `json:"entry"`
 	// Entries lists up to 1,000 items of a directory, with subdirectories first.
 	Entries []TreeEntry `json:"entries,omitempty"`
-	// Readme is the name of the directory's README, if Text holds one.
+	// Readme is the path of the directory's README from the repository's root, if Text holds one.
 	Readme string `json:"readme,omitempty"`
-	// Text is a text file, the target of a symbolic link, or a directory's README. U+FFFD replaces
-	// invalid UTF-8.
+	// Text is a text file, the target of a symbolic link, or a directory's README.
 	Text string `json:"text,omitempty"`
-	// Data is a binary file, in base64.
+	// Encoding is set if Text was converted from an encoding other than UTF-8, such as windows-1252. Without
+	// a byte order mark, the encoding is a guess.
+	Encoding string `json:"encoding,omitempty"`
+	// Data holds the bytes of a file that is not UTF-8 text, in base64.
 	Data []byte `json:"data,omitempty"`
 	// Truncated is set if a directory has more items, or if a file is omitted because it exceeds 1 MiB.
 	Truncated bool `json:"truncated,omitempty"`
@@ -219,6 +223,8 @@ type FileDiff struct {
 	NewMode string `json:"new_mode,omitempty"`
 	// Patch holds the hunks of a unified diff, without file headers.
 	Patch string `json:"patch,omitempty"`
+	// Encoding is the guessed encoding of the lines of Patch that were not UTF-8, if there are any.
+	Encoding string `json:"encoding,omitempty"`
 	// Binary is set instead of Patch if either version is binary or exceeds 1 MiB.
 	Binary bool `json:"binary,omitempty"`
 	// Omitted is set instead of Patch if the response has no room for it.

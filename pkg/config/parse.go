@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/alecthomas/kong"
 )
@@ -143,6 +144,11 @@ func load(name string, cfg any, args []string, opts Options) (*Loaded, error) {
 	presetDefaults(k.Model)
 	// kong's aliases tag cannot be used: it collides with the flag itself when there is no prefix.
 	eachFlag(k.Model.Node, func(f *kong.Flag) { f.Aliases = append(f.Aliases, f.Tag.GetAll("shorthand")...) })
+	// kong passes strings through JSON, which would replace the invalid bytes.
+	if i := slices.IndexFunc(args, func(arg string) bool { return !utf8.ValidString(arg) }); i >= 0 {
+		cause := fmt.Errorf("argument %d is not UTF-8 text; convert it, or use a UTF-8 locale", i+1)
+		return nil, &UsageError{Command: name, cause: cause}
+	}
 	if err := l.resolver.readFile(args); err != nil {
 		return nil, err
 	}

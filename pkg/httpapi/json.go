@@ -70,6 +70,9 @@ func decodeParams(route *api.Route, r *http.Request, in any) error {
 // decodeJSON unmarshals body, which must be exactly one JSON object, into v. It rejects unknown fields
 // so that a typo cannot silently select a default. Errors have reason fault.Invalid.
 func decodeJSON(body []byte, v any) error {
+	if !utf8.Valid(body) { // encoding/json would replace the invalid bytes
+		return fault.New(fault.Invalid, "the body must be UTF-8 text")
+	}
 	if !bytes.HasPrefix(bytes.TrimLeft(body, " \t\r\n"), []byte{'{'}) {
 		return fault.New(fault.Invalid, "the body must be a JSON object")
 	}

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"mime"
 	"net/url"
+
+	"github.com/apiary-relay/apiary/pkg/charset"
 )
 
 const (
@@ -20,6 +22,7 @@ const (
 // that the definition reads, because inputs are stored with the run and loaded for every step. Its
 // errors are safe to show to the sender.
 func (d *Definition) ReadPayload(contentType string, body []byte) (map[string]string, error) {
+	body = []byte(charset.Text(body, contentType))
 	payload, err := decodePayload(contentType, bytes.TrimSpace(bytes.TrimPrefix(body, []byte("\uFEFF"))))
 	if err != nil {
 		return nil, err
@@ -48,17 +51,22 @@ func decodePayload(contentType string, body []byte) (*document, error) {
 	case mediaType == "text/plain":
 		return documentOf(map[string]string{"text": string(body)}), nil
 	case mediaType == "application/x-www-form-urlencoded" && !looksLikeJSON:
-		return decodeForm(string(body))
+		return decodeForm(string(body), contentType)
 	}
 	return nil, errors.New("the body must be a JSON object or list, a URL-encoded form, or text/plain")
 }
 
 // decodeForm unwraps the JSON that GitHub and Slack-style senders put in the field "payload". A
 // repeated field becomes a list.
-func decodeForm(body string) (*document, error) {
+func decodeForm(body, contentType string) (*document, error) {
 	form, err := url.ParseQuery(body)
 	if err != nil {
 		return nil, fmt.Errorf("the form is malformed: %w", err)
+	}
+	for _, values := range form {
+		for i, value := range values {
+			values[i] = charset.Text([]byte(value), contentType)
+		}
 	}
 	if payload := []byte(form.Get("payload")); bytes.IndexAny(payload, "{[") == 0 && json.Valid(payload) {
 		return &document{text: string(payload)}, nil

@@ -177,8 +177,8 @@ func testWebhookRetries(f *webhookFixture) {
 func testWebhookSimilarMessages(f *webhookFixture) {
 	require.Equal(f, "> 🔴 deploy shop", f.post(`{"attachments":[{"color":"danger","text":"deploy shop"}]}`).Content)
 	require.Equal(f, "> 🟢 deploy shop", f.post(`{"attachments":[{"color":"good","text":"deploy shop"}]}`).Content)
-	f.deliver(`{"text":"down","username":"a"}`)
-	f.deliver(`{"text":"down","username":"b"}`)
+	require.Equal(f, "`a`\n\ndown", f.post(`{"text":"down","username":"a"}`).Content)
+	require.Equal(f, "`b`\n\ndown", f.post(`{"text":"down","username":"b"}`).Content)
 	f.requireMessages(4)
 	f.deliverConcurrently(6, `{"text":"down"}`)
 	f.requireMessages(10)

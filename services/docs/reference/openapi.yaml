@@ -953,7 +953,7 @@ paths:
       operationId: GetRepositoryContents
       tags: [repository]
       summary: Returns a directory or a file
-      description: 'It does not follow symbolic links. Caller: member.'
+      description: 'It follows symbolic links only to a README. Caller: member.'
       security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['repos:read']}]
       parameters:
         - name: owner
@@ -3527,14 +3527,17 @@ components:
           description: entries lists up to 1,000 items of a directory, with subdirectories first.
         readme:
           type: string
-          description: readme is the name of the directory's README, if text holds one.
+          description: readme is the path of the directory's README from the repository's root, if text holds one.
         text:
           type: string
-          description: text is a text file, the target of a symbolic link, or a directory's README. U+FFFD replaces invalid UTF-8.
+          description: text is a text file, the target of a symbolic link, or a directory's README.
+        encoding:
+          type: string
+          description: encoding is set if text was converted from an encoding other than UTF-8, such as windows-1252. Without a byte order mark, the encoding is a guess.
         data:
           type: string
           contentEncoding: base64
-          description: data is a binary file, in base64.
+          description: data holds the bytes of a file that is not UTF-8 text, in base64.
         truncated:
           type: boolean
           description: truncated is set if a directory has more items, or if a file is omitted because it exceeds 1 MiB.
@@ -3771,6 +3774,9 @@ components:
         patch:
           type: string
           description: patch holds the hunks of a unified diff, without file headers.
+        encoding:
+          type: string
+          description: encoding is the guessed encoding of the lines of patch that were not UTF-8, if there are any.
         binary:
           type: boolean
           description: binary is set instead of patch if either version is binary or exceeds 1 MiB.
@@ -5342,7 +5348,9 @@ components:
       description: Transferred is the result of a transfer.
     TreeEntry:
       properties:
-        name: {type: string}
+        name:
+          type: string
+          description: name is a Go string literal, such as "b\xfcro.txt" with the quotes, if the name is not UTF-8 or starts with a quote. The segments of every path in requests and responses have this form.
         type:
           type: string
           description: type is directory, file, symlink or submodule.

@@ -11,6 +11,7 @@ import (
 	"text/tabwriter"
 	"unicode"
 
+	"github.com/apiary-relay/apiary/pkg/charset"
 	"github.com/apiary-relay/apiary/pkg/config"
 )
 
@@ -95,7 +96,8 @@ func (e Env) Notef(format string, args ...any) {
 	fmt.Fprintln(e.Err, Printable(text))
 }
 
-// ReadText returns argument, or up to 1 MiB of standard input if argument is "-".
+// ReadText returns argument, or up to 1 MiB of standard input if argument is "-". It converts other
+// encodings to UTF-8, and says so.
 func (e Env) ReadText(argument string) (string, error) {
 	if argument != "-" {
 		return argument, nil
@@ -107,7 +109,14 @@ func (e Env) ReadText(argument string) (string, error) {
 	if len(text) > maxStdinBytes {
 		return "", Usagef("read standard input: content exceeds 1 MiB")
 	}
-	return strings.TrimSuffix(string(text), "\n"), nil
+	decoded, encoding, ok := charset.Decode(text, "")
+	if !ok {
+		return "", Usagef("the input is not text; convert it to UTF-8, or send it as a file")
+	}
+	if encoding != "" {
+		e.Notef("converted the text from %s", encoding)
+	}
+	return strings.TrimSuffix(decoded, "\n"), nil
 }
 
 // WriteJSON writes value on one line, without HTML escaping.

@@ -66,6 +66,8 @@ func (c *gitShowCmd) Run(ctx context.Context, env command.Env) error {
 			return env.Table(contents, rows)
 		case contents.Entry.Type == api.EntrySubmodule:
 			return env.Print(contents, "submodule at %s", contents.Entry.ID)
+		case contents.Encoding != "":
+			env.Notef("converted from %s; --json also gives the original bytes", contents.Encoding)
 		case !env.JSON && (contents.Truncated || contents.Data != nil):
 			return errors.New("the file is binary or larger than 1 MiB; clone the repository to get it")
 		}
@@ -114,6 +116,9 @@ func (c *gitDiffCmd) Run(ctx context.Context, env command.Env) error {
 		for _, file := range diff.Files {
 			fmt.Fprintf(&text, "--- %s\n+++ %s\n%s", diffName("a/", cmp.Or(file.OldPath, file.Path), file.OldMode),
 				diffName("b/", file.Path, file.NewMode), file.Patch)
+			if file.Encoding != "" {
+				env.Notef("converted %s from %s", file.Path, file.Encoding)
+			}
 			if file.Binary || file.Omitted {
 				text.WriteString("Not shown, because the file is binary or the diff is too large\n")
 			}

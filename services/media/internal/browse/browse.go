@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/charset"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/gitrepo"
 	"github.com/apiary-relay/apiary/services/media/internal/catalog"
@@ -114,7 +115,7 @@ func (r *Reader) Commits(ctx context.Context, q api.CommitQuery) (api.CommitPage
 	}
 	args := []string{"--skip=" + strconv.Itoa(q.Skip), head.ID, "--"}
 	if q.Path != "" {
-		args = append(args, q.Path)
+		args = append(args, unquotePath(q.Path))
 	}
 	commits, more, err := r.log(ctx, args...)
 	page := api.CommitPage{Head: head.ID, Commits: commits}
@@ -155,4 +156,7 @@ func parseCommit(record string) api.Commit {
 	return c
 }
 
-func cut(text string, maxBytes int) string { return text[:min(len(text), maxBytes)] }
+// cut returns the start of a commit's field in UTF-8. Git converts only the commits that name their encoding.
+func cut(text string, maxBytes int) string {
+	return charset.Cut(charset.Text([]byte(text), ""), maxBytes)
+}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/charset"
 	"github.com/apiary-relay/apiary/pkg/fault"
 )
 
@@ -21,8 +22,6 @@ const (
 
 var (
 	errNoPath = fault.New(fault.NotFound, "file or directory not found")
-	// readmeNames are in lowercase, and in order of preference.
-	readmeNames = []string{"readme.md", "readme.markdown", "readme", "readme.txt", "readme.rst"}
 	// entryTypes maps Git's file modes. Any other is a file.
 	entryTypes = map[string]string{"040000": api.EntryDirectory, "120000": api.EntrySymlink, "160000": api.EntrySubmodule}
 )
@@ -32,17 +31,18 @@ func (r *Reader) Contents(ctx context.Context, q api.ContentsQuery) (c api.Conte
 	if c.Commit, err = r.resolve(ctx, q.Ref); err != nil {
 		return c, err
 	}
-	if c.Entry, err = r.find(ctx, c.Commit.ID, q.Path); err != nil {
+	name := unquotePath(q.Path)
+	if c.Entry, err = r.find(ctx, c.Commit.ID, name); err != nil {
 		return c, err
 	}
 	switch {
 	case c.Entry.Type == api.EntrySubmodule:
 	case c.Entry.Type == api.EntryDirectory:
-		err = r.readDirectory(ctx, &c)
+		err = r.readDirectory(ctx, &c, name)
 	case c.Entry.Size > maxFileSize:
 		c.Truncated = true
 	default:
-		c.Text, c.Data, err = r.readFile(ctx, c.Entry.ID)
+		err = r.readFile(ctx, &c)
 	}
 	return c, err
 }
@@ -57,14 +57,14 @@ func (r *Reader) find(ctx context.Context, commit, name string) (api.TreeEntry, 
 	if err != nil {
 		return api.TreeEntry{}, err
 	}
-	if len(entries) == 0 || entries[0].Name != name {
+	if len(entries) == 0 || entries[0].Name != quotePath(name) {
 		return api.TreeEntry{}, errNoPath
 	}
-	entries[0].Name = path.Base(name)
+	entries[0].Name = path.Base(entries[0].Name)
 	return entries[0], nil
 }
 
-func (r *Reader) readDirectory(ctx context.Context, c *api.Contents) error {
+func (r *Reader) readDirectory(ctx context.Context, c *api.Contents, name string) error {
 	entries, truncated, err := r.list(ctx, c.Entry.ID)
 	if err != nil {
 		return err
@@ -79,19 +79,7 @@ func (r *Reader) readDirectory(ctx context.Context, c *api.Contents) error {
 	}
 	c.Entries = slices.Concat(directories, others)[:min(len(entries), maxEntries)]
 	c.Truncated = truncated || len(entries) > maxEntries
-	for _, name := range readmeNames {
-		i := slices.IndexFunc(others, func(e api.TreeEntry) bool {
-			return strings.EqualFold(e.Name, name) && e.Type == api.EntryFile && e.Size <= maxFileSize
-		})
-		if i < 0 {
-			continue
-		}
-		if c.Text, _, err = r.readFile(ctx, others[i].ID); c.Text != "" {
-			c.Readme = others[i].Name
-		}
-		return err
-	}
-	return nil
+	return r.addReadme(ctx, c, name, entries)
 }
 
 // list runs ls-tree, whose records have the form "MODE TYPE ID SIZE\tNAME".
@@ -102,7 +90,7 @@ func (r *Reader) list(ctx context.Context, args ...string) (entries []api.TreeEn
 		header, name, _ := strings.Cut(record, "\t")
 		var fields [4]string
 		copy(fields[:], strings.Fields(header))
-		e := api.TreeEntry{Name: name, Type: api.EntryFile, ID: fields[2]}
+		e := api.TreeEntry{Name: quotePath(name), Type: api.EntryFile, ID: fields[2]}
 		if special, ok := entryTypes[fields[0]]; ok {
 			e.Type = special
 		}
@@ -112,11 +100,11 @@ func (r *Reader) list(ctx context.Context, args ...string) (entries []api.TreeEn
 	return entries, truncated, err
 }
 
-// readFile returns a blob as text, or as data if it has a NUL.
-func (r *Reader) readFile(ctx context.Context, id string) (text string, data []byte, err error) {
-	data, _, err = r.dir.Read(ctx, maxFileSize, "cat-file", "blob", id)
-	if bytes.IndexByte(data, 0) >= 0 {
-		return "", data, err
+// readFile sets the content of c's entry. Only UTF-8 text comes without its bytes.
+func (r *Reader) readFile(ctx context.Context, c *api.Contents) error {
+	data, _, err := r.dir.Read(ctx, maxFileSize, "cat-file", "blob", c.Entry.ID)
+	if c.Text, c.Encoding, _ = charset.Decode(data, ""); c.Text != string(data) {
+		c.Data = data
 	}
-	return string(data), nil, err
+	return err
 }

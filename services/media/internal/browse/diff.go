@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/charset"
 	"github.com/apiary-relay/apiary/services/media/internal/gitdir"
 )
 
@@ -41,11 +42,15 @@ func (r *Reader) Diff(ctx context.Context, q api.DiffQuery) (d api.Diff, err err
 	} else if len(d.Head.Parents) > 0 {
 		d.Base = d.Head.Parents[0]
 	}
+	paths := make([]string, len(q.Paths))
+	for i, path := range q.Paths {
+		paths[i] = unquotePath(path)
+	}
 	run := func(options ...string) ([]byte, bool, error) {
 		// Git treats a file above the threshold as binary.
 		command := []string{"-c", "core.bigFileThreshold=" + strconv.Itoa(maxFileSize), "diff-tree", "-r", "-z", "--raw"}
 		commits := []string{cmp.Or(d.Base, emptyTree), d.Head.ID, "--"}
-		return r.dir.Read(ctx, maxDiffOutput, slices.Concat(command, options, commits, q.Paths)...)
+		return r.dir.Read(ctx, maxDiffOutput, slices.Concat(command, options, commits, paths)...)
 	}
 	out, truncated, err := run("--patch", "--find-renames", "-l"+strconv.Itoa(maxFiles))
 	if errors.Is(err, gitdir.ErrOutOfMemory) {
@@ -102,8 +107,13 @@ func parseDiff(out string, truncated bool, shares int) (files []api.FileDiff, mo
 			}
 			file.Binary = file.Binary || strings.Contains(section, "\nBinary files ")
 		}
+		incomplete := truncated && patches == ""
+		if incomplete {
+			file.Patch = "" // it can end within a character
+		}
+		decodePatch(&file)
 		lines := strings.Count(file.Patch, "\n")
-		file.Omitted = !file.Binary && (truncated && patches == "" ||
+		file.Omitted = !file.Binary && (incomplete ||
 			len(file.Patch) > min(bytesLeft, maxPatchBytes/shares) || lines > min(linesLeft, maxPatchLines/shares))
 		if file.Omitted || file.Binary {
 			file.Patch = ""
@@ -114,6 +124,15 @@ func parseDiff(out string, truncated bool, shares int) (files []api.FileDiff, mo
 		files = append(files, file)
 	}
 	return files, records != "" || truncated && !listed
+}
+
+// decodePatch converts a file's paths and patch to UTF-8. A patch that is not text makes the file binary.
+func decodePatch(file *api.FileDiff) {
+	file.Path = quotePath(file.Path)
+	file.OldPath = quotePath(file.OldPath)
+	var isText bool
+	file.Patch, file.Encoding, isText = charset.Decode([]byte(file.Patch), "")
+	file.Binary = file.Binary || !isText
 }
 
 // parseRecord parses ":MODE MODE ID ID STATUS", a path, and a second path for a rename. It returns the

@@ -142,7 +142,7 @@ func TestBrowse_ShowsEveryTypeOfEntry(t *testing.T) {
 	require.Len(t, root.Entries, 8)
 	require.Equal(t, "src", root.Entries[0].Name)
 	require.Equal(t, "package main\n", b.contents("", "src/main.go").Text)
-	require.Equal(t, "caf\uFFFD", b.contents("", "latin1").Text)
+	require.Equal(t, "café", b.contents("", "latin1").Text)
 	require.Equal(t, []byte("\x89PNG\x00"), b.contents("", "logo.png").Data)
 
 	huge := b.contents("", "huge")
@@ -151,7 +151,7 @@ func TestBrowse_ShowsEveryTypeOfEntry(t *testing.T) {
 	link := b.contents("", "passwd")
 	require.Equal(t, api.EntrySymlink, link.Entry.Type)
 	require.Equal(t, "/etc/passwd", link.Text)
-	require.Empty(t, b.contents("", "src").Readme, "a symbolic link is not followed")
+	require.Equal(t, "ReadMe.md", b.contents("", "src").Readme)
 	require.Equal(t, api.TreeEntry{Name: "vendor", Type: api.EntrySubmodule, ID: submodule},
 		b.contents("", "vendor").Entry)
 	for _, path := range []string{"code/main.go", "vendor/file", "src/main.go/x", "config"} {

@@ -1001,7 +1001,7 @@ export interface paths {
         };
         /**
          * Returns a directory or a file
-         * @description It does not follow symbolic links. Caller: member.
+         * @description It follows symbolic links only to a README. Caller: member.
          */
         get: operations["GetRepositoryContents"];
         put?: never;
@@ -3546,11 +3546,13 @@ export interface components {
             entry: components["schemas"]["TreeEntry"];
             /** @description entries lists up to 1,000 items of a directory, with subdirectories first. */
             entries?: components["schemas"]["TreeEntry"][];
-            /** @description readme is the name of the directory's README, if text holds one. */
+            /** @description readme is the path of the directory's README from the repository's root, if text holds one. */
             readme?: string;
-            /** @description text is a text file, the target of a symbolic link, or a directory's README. U+FFFD replaces invalid UTF-8. */
+            /** @description text is a text file, the target of a symbolic link, or a directory's README. */
             text?: string;
-            /** @description data is a binary file, in base64. */
+            /** @description encoding is set if text was converted from an encoding other than UTF-8, such as windows-1252. Without a byte order mark, the encoding is a guess. */
+            encoding?: string;
+            /** @description data holds the bytes of a file that is not UTF-8 text, in base64. */
             data?: string;
             /** @description truncated is set if a directory has more items, or if a file is omitted because it exceeds 1 MiB. */
             truncated?: boolean;
@@ -3729,6 +3731,8 @@ export interface components {
             new_mode?: string;
             /** @description patch holds the hunks of a unified diff, without file headers. */
             patch?: string;
+            /** @description encoding is the guessed encoding of the lines of patch that were not UTF-8, if there are any. */
+            encoding?: string;
             /** @description binary is set instead of patch if either version is binary or exceeds 1 MiB. */
             binary?: boolean;
             /** @description omitted is set instead of patch if the response has no room for it. */
@@ -4817,6 +4821,7 @@ export interface components {
         };
         /** @description TreeEntry is an item in a directory. */
         TreeEntry: {
+            /** @description name is a Go string literal, such as "b\xfcro.txt" with the quotes, if the name is not UTF-8 or starts with a quote. The segments of every path in requests and responses have this form. */
             name: string;
             /** @description type is directory, file, symlink or submodule. */
             type: string;

@@ -18,6 +18,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/charset"
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/safehttp"
@@ -58,7 +59,7 @@ func (e *Engine) callWebhook(ctx context.Context, r *run, args workflow.Args) (f
 		body = nil
 	}
 	output := fields{
-		"status": status, "body": string(body[:min(len(body), maxOutputBytes)]), "truncated": len(body) > maxOutputBytes,
+		"status": status, "body": charset.Cut(string(body), maxOutputBytes), "truncated": len(body) > maxOutputBytes,
 	}
 	transient := status >= 500 || status == http.StatusRequestTimeout || status == http.StatusTooManyRequests
 	if transient && r.step().Retry.Attempts > 0 {
@@ -95,7 +96,7 @@ func (e *Engine) send(ctx context.Context, r *run, request *workflow.Request) (s
 	}
 	defer resp.Body.Close()
 	body, err = io.ReadAll(resp.Body)
-	return resp.StatusCode, body, err
+	return resp.StatusCode, []byte(charset.Text(body, resp.Header.Get("Content-Type"))), err
 }
 
 // sign computes a signature as defined by the Standard Webhooks specification.

@@ -120,7 +120,8 @@ func (s *Service) accept(ctx context.Context, req Request) (d delivery, err erro
 	case !d.hook.Active:
 		return d, errCreator
 	}
-	if d.message, err = payload.Parse(req.Body, req.Header.Get("X-GitHub-Event")); err != nil {
+	d.message, err = payload.Parse(req.Body, req.Header.Get("Content-Type"), req.Header.Get("X-GitHub-Event"))
+	if err != nil {
 		return d, fault.New(fault.Invalid, err.Error())
 	}
 	d.identify(cmp.Or(req.Header.Get("Idempotency-Key"), req.Header.Get("X-GitHub-Delivery")), req.Body)

@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/apiary-relay/apiary/pkg/charset"
 	"github.com/apiary-relay/apiary/pkg/jsonvalue"
 	"github.com/apiary-relay/apiary/pkg/markdown"
 )
@@ -44,10 +45,10 @@ type Message struct {
 }
 
 // Parse converts a body that is a JSON object, or a URL-encoded form with one in the field
-// "payload". githubEvent is the request's X-GitHub-Event header, if any. Errors are safe to show to
-// the sender.
-func Parse(body []byte, githubEvent string) (m Message, err error) {
-	root, err := decode(body)
+// "payload". contentType and githubEvent are the request's Content-Type and X-GitHub-Event headers, if
+// any. Errors are safe to show to the sender.
+func Parse(body []byte, contentType, githubEvent string) (m Message, err error) {
+	root, err := decode(body, contentType)
 	if err != nil {
 		return m, err
 	}
@@ -63,14 +64,15 @@ func Parse(body []byte, githubEvent string) (m Message, err error) {
 	return m, err
 }
 
-// decode ignores the Content-Type, because curl and many scripts label JSON as a form.
-func decode(body []byte) (jsonvalue.Value, error) {
+// decode takes only the charset from contentType, because curl and many scripts label JSON as a form.
+func decode(body []byte, contentType string) (jsonvalue.Value, error) {
+	body = []byte(charset.Text(body, contentType))
 	body = bytes.TrimSpace(bytes.TrimPrefix(body, []byte("\uFEFF")))
 	if len(body) == 0 {
 		return jsonvalue.Value{}, errors.New(`the body is empty; send JSON such as {"text": "Hello"}`)
 	}
 	if bytes.IndexAny(body, "{[") != 0 {
-		body = formPayload(string(body))
+		body = []byte(charset.Text(formPayload(string(body)), contentType))
 	}
 	if len(body) == 0 {
 		return jsonvalue.Value{}, errors.New(`the body must be JSON, or a form with JSON in the field "payload"`)

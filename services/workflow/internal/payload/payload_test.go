@@ -100,7 +100,7 @@ var conversions = []struct{ name, event, body, want string }{
 
 func TestParse_ConvertsEachFormat(t *testing.T) {
 	for _, tt := range conversions {
-		m, err := Parse([]byte(tt.body), tt.event)
+		m, err := Parse([]byte(tt.body), "", tt.event)
 		require.NoError(t, err, tt.name)
 		require.Equal(t, tt.want, m.Text, tt.name)
 	}
@@ -121,14 +121,14 @@ func TestParse_ExplainsBadInput(t *testing.T) {
 		`{"status":"fine","alerts":[{}]}`:  `"status" must be`,
 		`{"attachments":[{"color":"no"}]}`: "nothing to post",
 	} {
-		_, err := Parse([]byte(body), "")
+		_, err := Parse([]byte(body), "", "")
 		require.ErrorContains(t, err, want, body)
 	}
 }
 
 func TestParse_KeepsIssueAndItsCommentsInOneThread(t *testing.T) {
 	thread := func(event, body string) string {
-		m, err := Parse([]byte(body), event)
+		m, err := Parse([]byte(body), "", event)
 		require.NoError(t, err)
 		return m.Thread
 	}
@@ -141,7 +141,7 @@ func TestParse_KeepsIssueAndItsCommentsInOneThread(t *testing.T) {
 func TestParse_IdentifiesAlertsOnlyByWhatTheRequestStates(t *testing.T) {
 	occurrence := func(last string) string {
 		listed := strings.Repeat(`{"status":"firing","startsAt":"1"},`, maxListedAlerts)
-		m, err := Parse([]byte(`{"status":"firing","alerts":[`+listed+last+`]}`), "")
+		m, err := Parse([]byte(`{"status":"firing","alerts":[`+listed+last+`]}`), "", "")
 		require.NoError(t, err)
 		return m.Occurrence
 	}
@@ -167,10 +167,23 @@ func FuzzParse(f *testing.F) {
 	}
 	f.Add(`{"text":"`+strings.Repeat("é", MaxTextSize)+`"}`, "")
 	f.Fuzz(func(t *testing.T, body, event string) {
-		if m, err := Parse([]byte(body), event); err == nil {
+		if m, err := Parse([]byte(body), "", event); err == nil {
 			require.NotEmpty(t, m.Text)
 			require.LessOrEqual(t, len(m.Text), MaxTextSize)
 			require.True(t, utf8.ValidString(m.Text))
 		}
 	})
+}
+
+func TestParse_DecodesOtherEncodings(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct{ body, contentType, want string }{
+		{"{\"text\":\"Gr\xf6\xdfe\"}", "application/json", "Größe"},
+		{"payload=%7B%22text%22:%22%E4%E0%22%7D", "application/x-www-form-urlencoded; charset=cp1251", "да"},
+		{"\xff\xfe" + strings.Join(strings.Split(`{"text":"a"}`, ""), "\x00") + "\x00", "", "a"},
+	} {
+		m, err := Parse([]byte(tt.body), tt.contentType, "")
+		require.NoError(t, err)
+		require.Equal(t, tt.want, m.Text)
+	}
 }

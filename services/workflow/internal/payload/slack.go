@@ -6,10 +6,12 @@ import (
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/jsonvalue"
+	"github.com/apiary-relay/apiary/pkg/markdown"
 	"github.com/apiary-relay/apiary/pkg/mrkdwn"
 )
 
-// parseSlack ignores channel, username and the icon fields. A webhook has one channel and one name.
+// parseSlack ignores channel and the icon fields. It puts username into the text, so that senders who share a
+// webhook can be told apart, and none can pose as the message's author.
 func parseSlack(root jsonvalue.Value) (Message, error) {
 	for _, name := range []string{"blocks", "attachments"} {
 		// Slack's Web API takes these lists as JSON in a string, and some senders do so here too.
@@ -25,6 +27,9 @@ func parseSlack(root jsonvalue.Value) (Message, error) {
 	m := Message{Format: Slack, Text: mrkdwn.Converter{}.Message(root)}
 	if strings.TrimSpace(m.Text) == "" {
 		return m, errors.New(`there is nothing to post; set "text" to a string, or send "blocks", "attachments" or "alerts"`)
+	}
+	if name := markdown.OneLine(root.Text("username")); name != "" {
+		m.Text = markdown.Code(fmt.Sprintf("%.80s", name)) + "\n\n" + m.Text
 	}
 	if thread := root.Text("thread_ts"); thread != "" {
 		m.Thread = "slack:" + thread

@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	scimerrors "github.com/elimity-com/scim/errors"
 	"github.com/elimity-com/scim/optional"
@@ -73,7 +74,7 @@ func normalize(r *http.Request) (selection, error) {
 		return selection{}, scimerrors.ScimError{Status: http.StatusMethodNotAllowed, Detail: "this resource is read-only"}
 	}
 	body, err := io.ReadAll(io.LimitReader(r.Body, maxBody))
-	if err != nil {
+	if err != nil || !utf8.Valid(body) {
 		return selection{}, errSyntax
 	}
 	split := func(name string) []string {
