@@ -13,12 +13,14 @@ const (
 	KindRepost                   Kind = 6     // NIP-18 repost of a text note
 	KindReaction                 Kind = 7     // NIP-25 reaction
 	KindChat                     Kind = 9     // NIP-C7 chat message in a channel
+	KindThread                   Kind = 11    // NIP-7D thread
 	KindGenericRepost            Kind = 16    // NIP-18 repost of another kind
 	KindPublicChatMetadata       Kind = 41    // NIP-28 public chat metadata
 	KindVanish                   Kind = 62    // NIP-62 request to vanish
 	KindAppData                  Kind = 78    // NIP-78 application data that is not replaceable
 	KindGiftWrap                 Kind = 1059  // NIP-59 gift wrap, signed with a one-time key
 	KindFileMetadata             Kind = 1063  // NIP-94 file metadata
+	KindComment                  Kind = 1111  // NIP-22 comment
 	KindGitPatch                 Kind = 1617  // NIP-34 patch
 	KindGitPullRequest           Kind = 1618  // NIP-34 pull request
 	KindGitPullRequestUpdate     Kind = 1619  // NIP-34 pull request update

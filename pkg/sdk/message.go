@@ -121,7 +121,8 @@ func (c *Client) read(ctx context.Context, in api.Timeline, page Page) (result M
 func (c *Client) Search(ctx context.Context, query string, limit int) (result Messages, err error) {
 	var events []Event
 	var snippets []string
-	request := api.SearchRequest{Query: query, Kinds: messageKinds}
+	kinds := append([]nostr.Kind{nostr.KindThread, nostr.KindComment}, messageKinds...)
+	request := api.SearchRequest{Query: query, Kinds: kinds}
 	for more := true; more && len(events) < limit; {
 		request.Limit = min(limit-len(events), searchPageSize)
 		page, err := api.SearchText.Call(ctx, c, request)

@@ -41,6 +41,7 @@ var standardKinds = []Info{
 		First: nostr.KindChat, Name: "Chat", Description: "chat message in a channel", Source: "NIP-C7",
 		Rules: Rules{Scope: Channel, Searchable: true, Triggers: true, Feeds: Mentions | Activity},
 	},
+	{First: nostr.KindThread, Name: "Thread", Description: "thread", Source: "NIP-7D", Rules: Rules{Searchable: true}},
 	{First: nostr.KindGenericRepost, Name: "GenericRepost", Description: "repost of another kind", Source: "NIP-18"},
 	{
 		First: nostr.KindPublicChatMetadata, Name: "PublicChatMetadata",
@@ -63,6 +64,7 @@ var standardKinds = []Info{
 		First: nostr.KindFileMetadata, Name: "FileMetadata", Description: "file metadata", Source: "NIP-94",
 		Rules: Rules{Searchable: true},
 	},
+	{First: nostr.KindComment, Name: "Comment", Description: "comment", Source: "NIP-22", Rules: Rules{Searchable: true}},
 	{
 		First: nostr.KindGitPatch, Name: "GitPatch", Description: "patch", Source: "NIP-34",
 		Rules: Rules{Scope: Global},

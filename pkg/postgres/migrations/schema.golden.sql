@@ -3719,7 +3719,7 @@ CREATE TRIGGER forget_thread AFTER DELETE ON ingest.reply_counts FOR EACH ROW EX
 
 CREATE TRIGGER hold_event AFTER DELETE ON ingest.events FOR EACH ROW WHEN (((old.kind <> ALL (ARRAY[3, 30078, 30618])) AND ((old.kind < 10000) OR (old.kind > 19999)) AND ((old.kind < 39000) OR (old.kind > 39009)) AND (current_setting('apiary.restoring'::text, true) IS DISTINCT FROM 'on'::text))) EXECUTE FUNCTION ingest.hold_event();
 
-CREATE TRIGGER record_deletion AFTER DELETE ON ingest.events FOR EACH ROW WHEN ((old.kind = ANY (ARRAY[0, 1, 9, 1063, 1618, 1621, 30023, 40002, 40003, 45001, 45003]))) EXECUTE FUNCTION search.record_deletion();
+CREATE TRIGGER record_deletion AFTER DELETE ON ingest.events FOR EACH ROW WHEN ((old.kind = ANY (ARRAY[0, 1, 9, 11, 1063, 1111, 1618, 1621, 30023, 40002, 40003, 45001, 45003]))) EXECUTE FUNCTION search.record_deletion();
 
 CREATE TRIGGER remove_event AFTER DELETE ON ingest.events FOR EACH ROW EXECUTE FUNCTION commitlog.remove_event();
 

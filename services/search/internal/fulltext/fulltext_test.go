@@ -13,7 +13,7 @@ import (
 
 func TestKinds(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, []nostr.Kind{0, 1, 9, 1063, 1618, 1621, 30023, 40002, 45001, 45003}, Kinds())
+	require.Equal(t, []nostr.Kind{0, 1, 9, 11, 1063, 1111, 1618, 1621, 30023, 40002, 45001, 45003}, Kinds())
 	for _, k := range []nostr.Kind{4, 1059, 21059, 7, 1984} {
 		require.False(t, IsIndexed(k), k)
 	}
@@ -50,7 +50,7 @@ func matches(q *Query, text string) bool {
 func TestParse_Matching(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ text, hits, misses string }{
-		{"le Café re\u0301sume\u0301", "cafe|CAFÉ|résumé|caf*", "caf|cafes"},
+		{"le Café re\u0301sume\u0301", "cafe|CAFÉ|résumé|caf*|cafes", `caf|"cafes"`},
 		{"Straße Łódź İstanbul ΟΔΌΣ ｆｕｌｌ ﬁle co\u00adop", "strasse|lodz|istanbul|οδος|full|file|coop", "co"},
 		{"明天下午开会，请重启nginx服务", "开会|会|天下午|nginx|启nginx服", "会开|明下|会请"},
 		{"ｻｰﾊﾞｰを再起動 학교에서 ประชุมพรุ่งนี้", "サーバー|再起動|학교|พรุ่งนี้", "サーハー|하"},
@@ -157,4 +157,15 @@ func FuzzParse(f *testing.F) {
 		require.True(t, slices.ContainsFunc(snippet, func(f Fragment) bool { return f.Match }))
 		require.False(t, slices.ContainsFunc(snippet, func(f Fragment) bool { return !utf8.ValidString(f.Text) }))
 	})
+}
+
+func TestParse_APluralFindsItsSingular(t *testing.T) {
+	t.Parallel()
+	const text = "a new bug in the query patch cache"
+	for query, want := range map[string]bool{
+		"bugs": true, "Queries patches": true, "caches": true, "bug -bugs": true,
+		`"bugs"`: false, "bugs*": false, "news": false, "bugs -cache": false, "bugs tests": false,
+	} {
+		require.Equal(t, want, matches(Parse(query, false), text), query)
+	}
 }

@@ -28,12 +28,14 @@ type Alternative struct{ Required, Excluded []Phrase }
 type Phrase struct {
 	tokens []token
 	prefix bool // the last token matches any token that starts with it
+	// singulars are the other words that may match, until withSingulars has made alternatives of them.
+	singulars []string
 }
 
 func newPhrase(text string, prefix bool) Phrase {
 	tokens := tokenize(text)
 	// In a document, a final unspaced character may be the first half of a bigram.
-	return Phrase{tokens, prefix || len(tokens) > 0 && tokens[len(tokens)-1].class == unspaced}
+	return Phrase{tokens: tokens, prefix: prefix || len(tokens) > 0 && tokens[len(tokens)-1].class == unspaced}
 }
 
 // String returns the substring that a matching Document contains.
@@ -79,7 +81,7 @@ func Parse(query string, prefix bool) *Query {
 		return c
 	})
 	q.literal = newPhrase(text, false)
-	q.Alternatives = parseAlternatives(clauses, prefix)
+	q.Alternatives = withSingulars(parseAlternatives(clauses, prefix))
 
 	filtered := len(q.From)+len(q.In)+len(q.has) > 0 || q.Since > math.MinInt64 || q.Until < math.MaxInt64
 	if !filtered { // an exclusion by itself would match nearly everything
@@ -114,6 +116,9 @@ func parseAlternatives(clauses []string, prefix bool) []Alternative {
 		}
 		open := strings.HasSuffix(c, "*") || prefix && last && strings.TrimRight(c, quotes) == c
 		if p := newPhrase(strings.TrimLeft(c, quotes), open); len(p.tokens) > 0 {
+			if len(p.tokens) == 1 && !strings.ContainsAny(c, quotes+"*") {
+				p.singulars = singularsOf(p.tokens[0].text)
+			}
 			*phrases = append(*phrases, p)
 		}
 	}
