@@ -44,6 +44,8 @@ func (c Converter) Message(m jsonvalue.Value) string {
 	p := &parser{Converter: c, room: maxSourceBytes, labels: labelsIn(m.Text("text"))}
 	body := p.blocks(m.List("blocks"))
 	switch {
+	case p.lostElement && len(m.List("blocks")) == 1 && strings.Contains(m.Text("text"), "<http"):
+		body = p.mrkdwn(m.Text("text")) // Slack derived the text from the block, and kept the link
 	case markdown.Render(body...) != "": // as in Slack, the text is only a fallback
 	case m.Text("mrkdwn") == "false":
 		body = p.unformatted(m.Text("text"))
@@ -68,6 +70,8 @@ type parser struct {
 
 	// labels holds the names that the message's text gives to IDs. Its blocks have only the IDs.
 	labels map[string]string
+	// lostElement is set if an inline element had nothing to show, such as a mention without its URL.
+	lostElement bool
 	// room is the number of bytes left of maxSourceBytes.
 	room int
 	// depth is the number of blocks that enclose the current one.

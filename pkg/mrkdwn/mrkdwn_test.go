@@ -256,3 +256,14 @@ func FuzzMessage(f *testing.F) {
 		}
 	})
 }
+
+func TestMessage_KeepsTheLinkOfAMessageMention(t *testing.T) {
+	const want = "see [this](https://a.test/p1)"
+	const see = `{"type":"text","text":"see "},`
+	checkJSON(t, inSection, map[string]string{
+		see + `{"Type":"message_mention","Raw":"{\"text\":\"this\",\"url\":\"https://a.test/p1\"}"}`: want,
+	})
+	checkJSON(t, `{"text":"see <https://a.test/p1|this>",`+inSection[1:], map[string]string{
+		see + `{"type":"message_mention","channel_id":"C1","message_ts":"1.2"}`: want,
+	})
+}

@@ -2,6 +2,7 @@ package mrkdwn
 
 import (
 	"cmp"
+	"encoding/json"
 	"slices"
 	"strconv"
 	"strings"
@@ -126,6 +127,10 @@ func (p *parser) richSection(section jsonvalue.Value) tree {
 
 // richSpan parses an inline element. Unlike mrkdwn, its text has no entities.
 func (p *parser) richSpan(e jsonvalue.Value) markdown.Span {
+	// slackdump writes an element that it does not know as {"Type": ..., "Raw": JSON}.
+	if e.Has("Raw") {
+		e, _ = jsonvalue.Decode(json.NewDecoder(strings.NewReader(e.Text("Raw")))) // malformed JSON has no fields
+	}
 	labeled := func(sign, field string, resolve func(id, label string) string) markdown.Span {
 		return mention(sign, e.Text(field), p.take(p.labels[e.Text(field)]), resolve)
 	}
@@ -152,6 +157,7 @@ func (p *parser) richSpan(e jsonvalue.Value) markdown.Span {
 	default: // text, links, colors, and mentions of messages, files and other objects
 		span = link(cmp.Or(e.Text("text"), e.Text("label"), e.Text("value")), e.Text("url"))
 		span.Text = cmp.Or(span.Text, e.Text("file_id"))
+		p.lostElement = p.lostElement || span.Text == "" && e.Text("type") != "text"
 	}
 	span.Text = p.take(span.Text)
 	for name, style := range richStyles {
