@@ -27,11 +27,20 @@ type office struct {
 	alice, bob *sdk.Client
 	// general and private are channel IDs.
 	general, private string
+	// If proxyURL is set, clients reach the community there, through the transport proxy.
+	proxyURL string
+	proxy    http.RoundTripper
 }
 
 func newOffice(t *testing.T) *office {
 	t.Helper()
 	o := &office{c: e2e.AllInOne(t)}
+	o.populate(t)
+	return o
+}
+
+func (o *office) populate(t *testing.T) {
+	t.Helper()
 	o.alice = o.connect(t, sdk.Config{Key: nostrtest.Key("alice")})
 	o.bob = o.connect(t, sdk.Config{Key: nostrtest.Key("bob")})
 	for name, user := range map[string]*sdk.Client{"Alice": o.alice, "Bob Stone": o.bob} {
@@ -46,10 +55,14 @@ func newOffice(t *testing.T) *office {
 		found, err := api.FindUsers.Call(t.Context(), o.alice, api.Paging{})
 		return err == nil && len(found.Users) == 2
 	}, time.Minute, 20*time.Millisecond, "the names must be indexed")
-	return o
 }
 
 func (o *office) config(cfg sdk.Config) sdk.Config {
+	if o.proxyURL != "" {
+		cfg.URL = o.proxyURL
+		cfg.Transport = o.proxy
+		return cfg
+	}
 	cfg.Addr = strings.TrimPrefix(o.c.Gateway(0), "ws://")
 	cfg.URL = "http://localhost" + cfg.Addr[strings.LastIndexByte(cfg.Addr, ':'):]
 	return cfg
@@ -225,6 +238,10 @@ func TestMCP(t *testing.T) {
 		script := o.connect(t, sdk.Config{Token: o.token(t, api.Grant{Scopes: []string{api.ScopeMessagesRead}})})
 		require.Equal(t, http.StatusBadRequest, post(script.HTTP(), " [{}]"), "a batch")
 	})
+
+	t.Run("harmless arguments are accepted", func(t *testing.T) { testHarmlessArguments(t, writer) })
+	t.Run("harmless headers are accepted", func(t *testing.T) { testHarmlessHeaders(t, o) })
+	t.Run("a file in Latin-1 is converted", func(t *testing.T) { testLatin1File(t, writer) })
 }
 
 func testToolsInTurn(t *testing.T, o *office) {

@@ -3,17 +3,16 @@ package mcpserver
 import (
 	"bytes"
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"regexp"
 	"slices"
-	"unicode/utf8"
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
+	"github.com/apiary-relay/apiary/pkg/charset"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 )
@@ -50,10 +49,16 @@ func (w workspace) readFile(ctx context.Context, in readFileArgs) (mcp.Content, 
 		return nil, fmt.Errorf("the file is larger than %d MiB", maxFile>>20)
 	case slices.Contains(imageTypes, mediaType):
 		return &mcp.ImageContent{Data: data, MIMEType: mediaType}, nil
-	case !utf8.Valid(data) || bytes.IndexByte(data, 0) >= 0:
+	}
+	text, encoding, ok := charset.Decode(data, "")
+	if !ok {
 		return nil, fmt.Errorf("the file is neither text nor an image (%s, %d bytes)", mediaType, len(data))
 	}
-	return &mcp.TextContent{Text: page(string(data), in.Offset)}, nil
+	text = page(text, in.Offset)
+	if encoding != "" {
+		text = "(Converted from " + encoding + ".)\n" + text
+	}
+	return &mcp.TextContent{Text: text}, nil
 }
 
 // download returns at most one byte more than maxFile.
@@ -81,7 +86,7 @@ func (w workspace) sendFile(ctx context.Context, in sendFileArgs) (_ string, err
 	}
 	data := []byte(in.Content)
 	if in.Base64 {
-		if data, err = base64.StdEncoding.DecodeString(in.Content); err != nil {
+		if data, err = decodeBase64(in.Content); err != nil {
 			return "", fmt.Errorf("decode content: %w", err)
 		}
 	}

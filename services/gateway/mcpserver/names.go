@@ -4,23 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/google/uuid"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
-	"github.com/apiary-relay/apiary/pkg/mention"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/sdk/lookup"
 )
-
-// maxMentions is the number of @names in one text that are looked up.
-const maxMentions = 10
 
 // hasCode reports whether err is a rejection with the given code.
 func hasCode(err error, code errcode.Code) bool {
@@ -117,34 +111,4 @@ func (w workspace) message(ctx context.Context, text string) (sdk.Event, error) 
 		return sdk.Event{}, err
 	}
 	return w.relay.Event(ctx, id)
-}
-
-// atName matches the first word of a mention.
-var atName = regexp.MustCompile(`[@＠]([\pL\pN]{1,32})`)
-
-// tagMentions tags the members of an event's channel whom its text names as @Name.
-func (w workspace) tagMentions(ctx context.Context, event *nostr.Event) error {
-	if !mention.Any(event.Content) {
-		return nil
-	}
-	var q api.ChannelMemberQuery
-	q.Channel, _ = event.Channel()
-	keysByName := map[string][]nostr.PubKey{}
-	for _, match := range atName.FindAllStringSubmatch(event.Content, maxMentions) {
-		q.Search = match[1]
-		list, err := api.ListChannelMembers.Call(ctx, w.relay, q)
-		if errors.Is(err, sdk.ErrDenied) || errors.Is(err, sdk.ErrNotFound) { // the write may still be allowed
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		for _, u := range list.Users {
-			if !slices.Contains(keysByName[u.Name], u.PubKey) {
-				keysByName[u.Name] = append(keysByName[u.Name], u.PubKey)
-			}
-		}
-	}
-	sdk.Mention(event, mention.Find(event.Content, keysByName)...)
-	return nil
 }

@@ -40,7 +40,8 @@ type Options struct {
 
 type server struct {
 	Options
-	mcp *mcp.Server
+	mcp     *mcp.Server
+	schemas map[string]*jsonschema.Schema // of each tool's input
 }
 
 type clientKey struct{}
@@ -57,7 +58,8 @@ func workspaceFrom(ctx context.Context) workspace { return ctx.Value(clientKey{}
 
 // New returns a server that any number of users can share. See [WithClient].
 func New(opts Options) *mcp.Server {
-	s := &server{Options: opts, mcp: newServer()}
+	s := &server{Options: opts, mcp: newServer(), schemas: map[string]*jsonschema.Schema{}}
+	s.mcp.AddReceivingMiddleware(s.normalizeCalls)
 	add(s, "list_channels", reads, workspace.listChannels,
 		"List your channels and direct message conversations, or find any channel by name. Also says who you are.")
 	add(s, "get_channel", reads, workspace.getChannel, "Get a channel's description and members.")
@@ -128,8 +130,9 @@ func addRich[In any](s *server, name string, e effect, run toolFunc[In, mcp.Cont
 	if s.ReadOnly && e != reads {
 		return
 	}
+	s.schemas[name] = portable(schemaFor[In]())
 	tool := &mcp.Tool{
-		Name: name, Description: description, InputSchema: portable(schemaFor[In]()),
+		Name: name, Description: description, InputSchema: s.schemas[name],
 		Annotations: &mcp.ToolAnnotations{ReadOnlyHint: e == reads, DestructiveHint: new(e == overwrites)},
 	}
 	mcp.AddTool(s.mcp, tool, func(ctx context.Context, _ *mcp.CallToolRequest, in In) (*mcp.CallToolResult, any, error) {

@@ -59,7 +59,7 @@ func (w workspace) compose(ctx context.Context, channel, parent, text string) (e
 	default:
 		event = sdk.Mention(sdk.NewMessage(c.ID, text), w.others(&c)...)
 	}
-	return event, w.tagMentions(ctx, event)
+	return event, w.relay.MentionNames(ctx, event)
 }
 
 // others returns the other participants, if c is a conversation.

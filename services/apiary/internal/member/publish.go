@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
@@ -95,13 +96,19 @@ func (f *eventFlags) event(env command.Env) (*nostr.Event, error) {
 }
 
 type mentionFlag struct {
-	Mention      []command.User `help:"Name or public key of a user to notify. Repeatable." env:"-" placeholder:"USER"`
+	Mention      []command.User `help:"Name or public key of a user to notify, besides the channel members that the text names as @Name. Repeatable." env:"-" placeholder:"USER"`
 	MentionGroup []string       `help:"Handle of a group to notify. Repeatable." env:"-" placeholder:"HANDLE"`
 }
 
-// tag adds the mentions to an unsigned event, and returns the event.
-func (f mentionFlag) tag(event *nostr.Event) *nostr.Event {
-	return sdk.MentionGroups(sdk.Mention(event, command.UserKeys(f.Mention)...), f.MentionGroup...)
+// publish sends an unsigned event that mentions whom the flags name, and whom a message's text names as @Name.
+func (f mentionFlag) publish(ctx context.Context, relay *sdk.Client, event *nostr.Event) (sdk.Receipt, error) {
+	sdk.MentionGroups(sdk.Mention(event, command.UserKeys(f.Mention)...), f.MentionGroup...)
+	if kind.Of(event.Kind).Feeds&kind.Mentions != 0 { // in a command, a p tag would name its target
+		if err := relay.MentionNames(ctx, event); err != nil {
+			return sdk.Receipt{}, err
+		}
+	}
+	return relay.Publish(ctx, event)
 }
 
 type attachFlag struct {
@@ -128,7 +135,7 @@ func (c *publishCmd) Run(ctx context.Context, env command.Env) error {
 		sdk.Attach(event, d, filepath.Base(file))
 	}
 	return c.send(ctx, env, func(ctx context.Context, relay *sdk.Client) (sdk.Receipt, error) {
-		return relay.Publish(ctx, c.tag(event))
+		return c.publish(ctx, relay, event)
 	})
 }
 
@@ -201,7 +208,7 @@ func (c *replyCmd) Run(ctx context.Context, env command.Env) error {
 		return err
 	}
 	return c.onTarget(ctx, env, func(ctx context.Context, relay *sdk.Client, target *nostr.Event) (sdk.Receipt, error) {
-		return relay.Publish(ctx, c.tag(sdk.Reply(target, text)))
+		return c.publish(ctx, relay, sdk.Reply(target, text))
 	})
 }
 

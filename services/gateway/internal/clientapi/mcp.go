@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"slices"
 	"time"
+	"unicode/utf8"
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
@@ -91,10 +92,16 @@ func (a *API) mcpHandler() httpapi.RawHandler {
 			switch {
 			case httpapi.CallerFrom(ctx).Grant == nil:
 				return errNeedsCredential
+			case !utf8.Valid(body):
+				return fault.New(fault.Invalid, "the body must be UTF-8 text")
 			case bytes.HasPrefix(bytes.TrimSpace(body), []byte{'['}): // its calls would share one slot
 				return fault.New(fault.Invalid, "JSON-RPC batches are not supported")
 			}
-			r := r.WithContext(ctx)
+			r := r.Clone(ctx)
+			// The library requires these headers, and simple clients omit them. Every response is JSON, and
+			// the bearer token already rules out cross-site requests.
+			r.Header.Set("Accept", "application/json, text/event-stream")
+			r.Header.Set("Content-Type", "application/json")
 			r.Body = io.NopCloser(bytes.NewReader(body))
 			handler.ServeHTTP(w, r)
 			return nil
