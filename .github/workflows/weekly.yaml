@@ -48,7 +48,7 @@ jobs:
             ~/.cache/apiary
           key: go-${{ hashFiles('**/go.sum') }}
           restore-keys: go-
-      - run: apt-get update -qq && apt-get install -y -qq chromium haproxy python3-aiosmtpd pgbouncer prometheus prometheus-alertmanager
+      - run: apt-get update -qq && apt-get install -y -qq chromium haproxy nginx python3-aiosmtpd pgbouncer prometheus prometheus-alertmanager
         env: {DEBIAN_FRONTEND: noninteractive}
       - run: tools/setup/postgres.sh --chart >>"$GITHUB_PATH"
       - name: Run the suite

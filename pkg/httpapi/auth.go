@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -257,10 +256,6 @@ func (req *Request) verifyToken(r *http.Request) error {
 	// NIP-98 makes the payload tag optional. Without it, an intercepted token would fit any body.
 	if r.ContentLength > 0 && !auth.SignsBody(token) {
 		return unauthorized(auth.ErrPayload)
-	}
-	signed, _ := token.Tags.First("u")
-	if u, err := url.Parse(signed); err == nil {
-		req.SignedURL = (&url.URL{Scheme: u.Scheme, Host: u.Host}).String()
 	}
 	req.Token = token
 	req.PubKey = token.PubKey

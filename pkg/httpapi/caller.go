@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"net/netip"
-	"net/url"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/limit"
@@ -25,8 +24,8 @@ type Caller struct {
 	Operator bool `json:"operator,omitempty"`
 	// Closed reports whether the community is restricted to members.
 	Closed bool `json:"closed,omitempty"`
-	// Scheme is "http" or "https", as seen by the client. It is suitable for building URLs in
-	// responses but not for security decisions.
+	// Scheme is "http" or "https", as --gateway.public-scheme sets it for Host. It does not tell whether
+	// this request used TLS.
 	Scheme string `json:"scheme"`
 	// Host is the normalized host of the request.
 	Host string `json:"host"`
@@ -39,8 +38,6 @@ type Caller struct {
 	IP netip.Addr `json:"ip"`
 	// PubKey is the key that signed the request. It is zero until the request is authenticated.
 	PubKey nostr.PubKey `json:"pubkey,omitzero"`
-	// SignedURL is the scheme and host of the URL in the NIP-98 token, or else a session's Origin header.
-	SignedURL string `json:"signed_url,omitempty"`
 	// Owner is the verified owner of PubKey if that key is an agent (NIP-OA), and zero otherwise.
 	Owner nostr.PubKey `json:"owner,omitzero"`
 	// Grant is set if the request has a valid API token or session instead of a signature. PubKey is then
@@ -68,17 +65,9 @@ func (c Caller) Payer() limit.Payer {
 	return limit.Payer{Community: c.Community, Person: c.Person(), Network: c.Network()}
 }
 
-// BaseURL returns the relay's public HTTP URL, without a trailing slash.
+// BaseURL returns the relay's public HTTP URL, without a trailing slash. Every URL that the relay
+// publishes starts with it.
 func (c Caller) BaseURL() string { return c.Scheme + "://" + c.Host + c.PathPrefix }
-
-// SignedOrigin returns the scheme and host at which the client says that it reaches the relay. A proxy
-// that omits X-Forwarded-Proto cannot make it wrong.
-func (c Caller) SignedOrigin() *url.URL {
-	if u, err := url.Parse(c.SignedURL); err == nil && u.Host != "" {
-		return u
-	}
-	return &url.URL{Scheme: c.Scheme, Host: c.Host}
-}
 
 type callerKey struct{}
 

@@ -224,7 +224,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	router := &edge.Router{
 		Log: log, Metrics: m, Directory: s.directory, TrustForwardedHost: cfg.TrustForwardedHost, TrustedProxies: proxies,
 		PathPrefix: cfg.PathPrefix, AllowedOrigins: cfg.AllowedOrigins, Limiter: limiter, Draining: deps.Draining,
-		OperatorHosts: operatorHosts,
+		OperatorHosts: operatorHosts, Scheme: cfg.scheme,
 	}
 	if deps.Status != nil {
 		deps.Status.Probes["proxy"] = router.DiagnoseProxy
@@ -261,8 +261,10 @@ func (s *Service) Addr() net.Addr {
 const (
 	readTimeout    = 10 * time.Second
 	writeTimeout   = 30 * time.Second
-	idleTimeout    = 30 * time.Second
 	maxHeaderBytes = 32 << 10
+	// idleTimeout outlasts the idle timeouts of load balancers: 60 seconds at AWS, 4 minutes at Azure and 10
+	// minutes at Google Cloud. A balancer answers 502 if it reuses a connection that the gateway is closing.
+	idleTimeout = 620 * time.Second
 	// apiTimeout limits an API request. It is below writeTimeout so that the error can still be sent.
 	apiTimeout = 20 * time.Second
 )

@@ -46,6 +46,7 @@ func testConfig() apiary.Config {
 	cfg.Ingest.RelayKey = config.NewSecret(nostrtest.Key(RelayKey).Hex())
 	cfg.Ingest.EscrowSecret = config.NewSecret(nostrtest.Key("escrow").Hex())
 	cfg.Gateway.RelayPubkey = nostrtest.PubKey(RelayKey).String()
+	cfg.Gateway.PublicScheme = "http"
 	cfg.Gateway.OperatorHosts = []string{OperatorHost}
 	cfg.Gateway.OperatorKeys = []string{nostrtest.PubKey(OperatorKey).String()}
 	cfg.Audit.SigningKey = config.NewSecret(nostrtest.Key("audit").Hex())

@@ -129,7 +129,7 @@ func alertBody(group, status, startsAt string) string {
 
 func testWebhookBotMarker(f *webhookFixture) {
 	message := f.post(`{"text":"*Deployed* <!channel>","username":"The CEO","channel":"#other"}`)
-	require.Equal(f, "**Deployed** @channel", message.Content)
+	require.Equal(f, "`The CEO`\n\n**Deployed** @channel", message.Content)
 	require.Equal(f, "Alerts", kind.BylineOf(message).Name)
 	require.Zero(f, message.Tags.Count("p"))
 	f.requireRejected("only the relay may set", f.member, nostr.KindChat, nostrtest.Tag(kind.WebhookTag, "Alerts"))

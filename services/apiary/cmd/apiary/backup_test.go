@@ -55,8 +55,8 @@ func newSite(t *testing.T, database string) *site {
 	return s
 }
 
-func (s *site) start() {
-	server := serve(s.T, s.dir, "--postgres.url="+s.database)
+func (s *site) start(flags ...string) {
+	server := serve(s.T, s.dir, append(flags, "--postgres.url="+s.database)...)
 	s.url = server.url
 	s.Cleanup(func() { // also stops a local Postgres
 		require.NoError(s, server.cmd.Process.Signal(os.Interrupt))

@@ -220,12 +220,11 @@ VALUES ('stopped', 0, 1, now(), 'broken')`)
 		"untrusted proxy": {func(r *relay) {
 			r.proxy(func(out *http.Request) {
 				out.Header.Del("Upgrade")
-				out.Header.Del("X-Forwarded-Proto")
 				out.Host = "backend"
 			})
 		}, []string{
 			`proxy: 127.0.0.1 sends X-Forwarded-For.*\n  Fix: .*--gateway.trusted-proxies`,
-			`proxy: .*removes the Upgrade header`, `proxy: .*omits X-Forwarded-Proto`, `proxy: .*rewrites the Host`,
+			`proxy: .*removes the Upgrade header`, `proxy: .*rewrites the Host`,
 			`ERROR relay: `,
 		}},
 		"trusted proxy and no database": {func(r *relay) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +15,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	statusv1 "github.com/apiary-relay/apiary/proto/gen/apiary/status/v1"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
@@ -37,7 +40,7 @@ func (c *Doctor) Run(ctx context.Context, env command.Env) error {
 	if c.Email != "" && (&api.TestEmail{Address: c.Email}).Validate() != nil {
 		return command.Usagef("--email must be an address, such as you@example.com")
 	}
-	dialErr := c.dialRelay(ctx) // first, so that a gateway sees the proxy's headers
+	relayFindings := c.checkRelay(ctx) // first, so that a gateway sees the proxy's headers
 	resp, err := c.status(ctx, &statusv1.GetStatusRequest{Diagnose: true, Email: c.Email})
 	if err != nil {
 		return err
@@ -47,12 +50,7 @@ func (c *Doctor) Run(ctx context.Context, env command.Env) error {
 		f.Check = check
 		resp.Findings = append(resp.Findings, f)
 	}
-	if dialErr != nil {
-		addError("relay", dialErr.Error(),
-			`Check DNS, the certificate and the proxy, and that "apiary community list" shows the host.`)
-	}
-	if strings.HasPrefix(c.Relay, "ws://") || strings.HasPrefix(c.Relay, "http://") {
-		f := clusterstatus.Warning("clients connect without TLS", "Serve the community through a TLS proxy.")
+	for _, f := range relayFindings {
 		f.Check = "relay"
 		resp.Findings = append(resp.Findings, f)
 	}
@@ -73,17 +71,61 @@ func (c *Doctor) Run(ctx context.Context, env command.Env) error {
 	return c.print(env, resp)
 }
 
-func (c *Doctor) dialRelay(ctx context.Context) error {
+// checkRelay uses the community at --relay as a client does.
+func (c *Doctor) checkRelay(ctx context.Context) (found []*statusv1.Finding) {
 	if c.Relay == "" {
 		return nil
+	}
+	if strings.HasPrefix(c.Relay, "ws://") || strings.HasPrefix(c.Relay, "http://") {
+		found = append(found,
+			clusterstatus.Warning("clients connect without TLS", "Serve the community through a TLS proxy."))
 	}
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	conn, err := client.Dial(ctx, client.Config{URL: c.Relay})
-	if err == nil {
-		conn.Close()
+	if err != nil {
+		return append(found, clusterstatus.Error(err.Error(),
+			`Check DNS, the certificate and the proxy, and that "apiary community list" shows the host.`))
 	}
-	return err
+	conn.Close()
+	if f := checkPublicURL(ctx, c.Relay); f != nil {
+		found = append(found, f)
+	}
+	return found
+}
+
+// checkPublicURL compares the URL that a community publishes with relayURL, at which the community was
+// reached. It returns nil if they agree.
+func checkPublicURL(ctx context.Context, relayURL string) *statusv1.Finding {
+	relay := sdk.New(sdk.Config{URL: relayURL})
+	defer relay.Close()
+	metadata, err := api.GetResourceMetadata.Call(ctx, relay, api.Empty{})
+	if err != nil {
+		return clusterstatus.Error("read OAuth metadata: "+err.Error(),
+			"Make the proxy forward every path, including those below /.well-known/.")
+	}
+	published := splitURL(strings.TrimSuffix(metadata.Resource, api.CallMCP.Path()))
+	reached := splitURL(relay.HTTP().URL(""))
+	problem := fmt.Sprintf("clients use %s, but the relay publishes links to %s", reached, published)
+	switch {
+	case published.Host != reached.Host:
+		return clusterstatus.Error(problem, "Make every proxy preserve the Host header, including its port.")
+	case published.Scheme != reached.Scheme:
+		return clusterstatus.Error(problem, "Set --gateway.public-scheme to "+reached.Scheme+".")
+	case published.Path != reached.Path:
+		return clusterstatus.Error(problem, fmt.Sprintf("Set --gateway.path-prefix to %q.", reached.Path))
+	}
+	return nil
+}
+
+// splitURL returns a URL's scheme, normalized host and path. The parts of a malformed URL are empty.
+func splitURL(text string) *url.URL {
+	u, err := url.Parse(text)
+	if err != nil {
+		return &url.URL{}
+	}
+	host, _ := tenant.NormalizeHost(u.Host)
+	return &url.URL{Scheme: u.Scheme, Host: host, Path: strings.TrimSuffix(u.Path, "/")}
 }
 
 // print writes the findings, and returns an error if they should fail the command.

@@ -130,7 +130,9 @@ func (a *API) authorize(ctx context.Context, route *api.Route, req *httpapi.Requ
 	case api.Member, api.Moderator, api.Owner:
 		err = a.authorizeMember(ctx, req)
 	case api.Publisher:
-		err = a.authorizePublisher(ctx, req)
+		if err = a.authorizePublisher(ctx, req); err != nil {
+			a.logVerdict(ctx, req.PubKey, req.Body, err)
+		}
 	case api.AnyKey, api.Anyone:
 	default:
 		err = fmt.Errorf("the gateway cannot authorize the caller of %s", route.Pattern)

@@ -55,7 +55,18 @@ func (a *API) chargeEvent(req request, size int) error {
 	return a.Limiter.CheckQuota(req.community.ID, quota.EventRate, time.Now())
 }
 
+// logVerdict logs the outcome of the event in a request's body. err is nil if the event was accepted.
+func (a *API) logVerdict(ctx context.Context, sender nostr.PubKey, body []byte, err error) {
+	var v submit.Verdict
+	if err != nil {
+		v = submit.Rejection(err)
+	}
+	submit.Summarize(ctx, a.Log, body).Log(ctx, a.Log, v, sender[:])
+}
+
 func (a *API) publish(ctx context.Context, c httpapi.Caller, body api.RawEvent) (out api.Published, err error) {
+	var v submit.Verdict
+	defer func() { a.logVerdict(ctx, c.PubKey, body, cmp.Or(v.Err(), err)) }()
 	ev, raw, err := a.decodeEvent(body)
 	if err != nil {
 		return out, err
@@ -76,7 +87,7 @@ func (a *API) publish(ctx context.Context, c httpapi.Caller, body api.RawEvent) 
 			return out, withPrefix(err)
 		}
 	}
-	v := a.Publisher.Publish(ctx, submit.Event{
+	v = a.Publisher.Publish(ctx, submit.Event{
 		Community: req.community.ID, Principal: req.principal(), Person: req.Person(), ID: out.EventID, Raw: raw,
 		Origin: c.Origin,
 	})

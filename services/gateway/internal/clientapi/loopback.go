@@ -20,10 +20,9 @@ func (l loopback) RoundTrip(out *http.Request) (*http.Response, error) {
 	in := out.Clone(ctx)
 	in.Host = l.origin.Host
 	in.RemoteAddr = l.origin.RemoteAddr
-	in.TLS = l.origin.TLS
 	in.Body = cmp.Or(in.Body, io.ReadCloser(http.NoBody))
 	in.Header.Del("Expect")
-	for _, name := range []string{"X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto"} {
+	for _, name := range []string{"X-Forwarded-For", "X-Forwarded-Host"} {
 		in.Header[name] = l.origin.Header[name]
 	}
 	body, pipe := io.Pipe()

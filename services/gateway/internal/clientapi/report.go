@@ -18,7 +18,8 @@ func (a *API) reportBlob(ctx context.Context, c httpapi.Caller, body api.RawEven
 	return api.Empty{}, a.publishReport(ctx, a.newRequest(ctx, c), bytes.TrimSpace(body))
 }
 
-func (a *API) publishReport(ctx context.Context, req request, raw []byte) error {
+func (a *API) publishReport(ctx context.Context, req request, raw []byte) (err error) {
+	defer func() { a.logVerdict(ctx, req.PubKey, raw, err) }()
 	ev, err := wire.DecodeEvent(raw, a.cfg.Wire)
 	if err == nil {
 		err = ev.Verify()

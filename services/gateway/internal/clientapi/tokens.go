@@ -31,7 +31,7 @@ func (a *API) allowToken(next http.Handler, scopes []string) http.HandlerFunc {
 		}
 		credential, err := a.Authz.Verify(r.Context(), caller.Payer(), secret, false)
 		if err == nil {
-			err = useCredential(r, &caller, credential, scopes)
+			err = useCredential(&caller, credential, scopes)
 		}
 		a.Metrics.TokenChecked(r.Context(), fault.ReasonOf(err))
 		if err != nil {
@@ -55,7 +55,7 @@ func lacksScope(scopes ...string) error {
 }
 
 // useCredential records c in the caller, and checks that it may call a route with the given scopes.
-func useCredential(r *http.Request, caller *httpapi.Caller, c *authz.Credential, scopes []string) error {
+func useCredential(caller *httpapi.Caller, c *authz.Credential, scopes []string) error {
 	caller.PubKey = c.Issuer
 	caller.Grant = &c.Grant
 	caller.Credential = c.ID
@@ -63,9 +63,6 @@ func useCredential(r *http.Request, caller *httpapi.Caller, c *authz.Credential,
 	switch {
 	case c.Grant.IsSession():
 		caller.Session = c.ID
-		if origin := r.Header.Get("Origin"); origin == "https://"+caller.Host {
-			caller.SignedURL = origin
-		}
 	case len(scopes) == 0:
 		return httpapi.ErrSignatureRequired
 	case !slices.ContainsFunc(scopes, c.Grant.HasScope):

@@ -13,7 +13,7 @@ import (
 func TestInvitePage_ExplainsHowToJoin(t *testing.T) {
 	gw := gatewaytest.New(t)
 	status, header, body := gw.Request(http.MethodGet, gatewaytest.OpenHost, "/invite/v2.abc-DEF_123",
-		http.Header{"X-Forwarded-Proto": {"https"}})
+		http.Header{"X-Forwarded-Proto": {"https,http"}})
 	require.Equal(t, http.StatusOK, status)
 	require.Equal(t, "text/plain; charset=utf-8", header.Get("Content-Type"))
 	require.Equal(t, "no-store", header.Get("Cache-Control"))

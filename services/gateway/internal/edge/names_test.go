@@ -28,10 +28,10 @@ func TestNames_ResolvesPerHost(t *testing.T) {
 		return response
 	}
 	key := alice.String()
-	require.JSONEq(t, `{"names":{"alice":"`+key+`"},"relays":{"`+key+`":["ws://open.example"]}}`,
+	require.JSONEq(t, `{"names":{"alice":"`+key+`"},"relays":{"`+key+`":["wss://open.example"]}}`,
 		fetch(gatewaytest.OpenHost, "?name=alice", nil))
 	require.JSONEq(t, `{"names":{"Alice":"`+key+`"},"relays":{"`+key+`":["wss://open.example"]}}`,
-		fetch(gatewaytest.OpenHost, "?name=Alice", http.Header{"X-Forwarded-Proto": {"https"}}))
+		fetch(gatewaytest.OpenHost, "?name=Alice", http.Header{"X-Forwarded-Proto": {"http"}}))
 	require.Contains(t, fetch(gatewaytest.ClosedHost, "?name=alice", nil), other.String(), "names are scoped to the host")
 	names.WithLock(func() { names.Calls = 0 })
 	for _, query := range []string{

@@ -40,12 +40,6 @@ var proxyMistakes = [...]struct {
 	"Make the proxy append the client's address to X-Forwarded-For.",
 }, {
 	func(r *http.Request, _, _ bool) bool {
-		return r.Header.Get("X-Forwarded-For") != "" && r.Header.Get("X-Forwarded-Proto") == ""
-	},
-	"omits X-Forwarded-Proto, so generated links use http",
-	"Make the proxy set X-Forwarded-Proto.",
-}, {
-	func(r *http.Request, _, _ bool) bool {
 		return r.Header.Get("Sec-Websocket-Key") != "" && r.Header.Get("Upgrade") == ""
 	},
 	"removes the Upgrade header, so WebSocket connections fail",

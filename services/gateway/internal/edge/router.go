@@ -38,6 +38,8 @@ type Router struct {
 	TrustForwardedHost bool
 	// TrustedProxies lists the networks whose X-Forwarded-For header is trusted.
 	TrustedProxies []netip.Prefix
+	// Scheme returns the public scheme of a normalized host: "http" or "https".
+	Scheme func(host string) string
 	// PathPrefix is the relay's public path, or "". Requests may arrive with or without it.
 	PathPrefix string
 	// AllowedOrigins lists the other websites that may use localhost. See [ValidOrigin].
@@ -133,9 +135,8 @@ func (rt *Router) dispatch(w http.ResponseWriter, r *http.Request) {
 		httpapi.NotFound(w, r)
 		return
 	}
-	caller := httpapi.Caller{Scheme: "http", Host: host, PathPrefix: rt.PathPrefix, IP: clientAddr(r, rt.TrustedProxies)}
-	if r.TLS != nil || r.Header.Get("X-Forwarded-Proto") == "https" {
-		caller.Scheme = "https"
+	caller := httpapi.Caller{
+		Scheme: rt.Scheme(host), Host: host, PathPrefix: rt.PathPrefix, IP: clientAddr(r, rt.TrustedProxies),
 	}
 	network := caller.Network()
 	slot, err := rt.Limiter.BeginRequest(network, time.Now())

@@ -101,7 +101,8 @@ func (s *Session) stopAuthTimerLocked() {
 // closed community gets OK but no access, and may authenticate again after joining.
 func (s *Session) handleAuth(f *wire.Frame) {
 	start := time.Now()
-	reject := func(err error) { s.respond(f.EventID, submit.Rejection(err), start) }
+	summary := s.summarize(f)
+	reject := func(err error) { s.respond(summary, submit.Rejection(err), start) }
 	switch anonymous := s.Principal() == nil && len(s.nonMembers()) == 0; {
 	case anonymous && s.auth.failures.Load() > 0:
 		reject(fault.New(fault.Restricted, alreadyFailed))
@@ -149,7 +150,7 @@ func (s *Session) handleAuth(f *wire.Frame) {
 	known := slices.ContainsFunc(keys, func(k []byte) bool { return string(k) == string(ev.PubKey[:]) })
 	switch {
 	case known:
-		s.respond(f.EventID, submit.Verdict{}, start)
+		s.respond(summary, submit.Verdict{}, start)
 		return
 	case len(keys)+len(s.nonMembers()) >= s.srv.cfg.MaxKeys && !slices.Contains(s.nonMembers(), ev.PubKey),
 		s.auth.nonMemberChecks >= maxNonMemberChecks:

@@ -20,14 +20,14 @@ const probationEvents = 16
 // handleEvent submits an EVENT to ingest. It blocks while the connection or the process has too
 // much in flight, which applies TCP backpressure to the client.
 func (s *Session) handleEvent(f *wire.Frame, start time.Time) {
-	id := f.EventID
+	summary := s.summarize(f)
 	principal, onAccept, err := s.authorizeEvent(f, start)
 	var raw []byte
 	if err == nil {
 		raw, err = s.signed(f)
 	}
 	if err != nil {
-		s.respond(id, submit.Rejection(err), start)
+		s.respond(summary, submit.Rejection(err), start)
 		return
 	}
 	release, ok := s.acquireEventSlot()
@@ -41,7 +41,7 @@ func (s *Session) handleEvent(f *wire.Frame, start time.Time) {
 	}
 	s.srv.Live.Expedite(s.community.ID)
 	ev := submit.Event{
-		Community: s.community.ID, Principal: principal, Person: s.sender(principal).Person(), ID: id, Raw: raw,
+		Community: s.community.ID, Principal: principal, Person: s.sender(principal).Person(), ID: f.EventID, Raw: raw,
 	}
 	if credential := s.auth.credential.Load(); credential != nil {
 		ev.Origin = credential.Origin
@@ -54,11 +54,18 @@ func (s *Session) handleEvent(f *wire.Frame, start time.Time) {
 		}
 		s.repeatDisconnect()
 		s.updateTrust(v.Reason)
-		s.respond(id, v, start)
+		s.respond(summary, v, start)
 	})
 	if err != nil {
 		finish() // the connection has closed
 	}
+}
+
+// summarize returns what respond needs of an EVENT or AUTH. The result outlives f's buffer.
+func (s *Session) summarize(f *wire.Frame) submit.Summary {
+	summary := submit.Summarize(s.ctx, s.srv.Log, f.RawEvent)
+	summary.ID = f.EventID
+	return summary
 }
 
 // signed returns the JSON of f's event, which the relay signs if the connection has a session. It blocks the

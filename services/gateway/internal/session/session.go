@@ -214,7 +214,7 @@ func (s *Session) rejectIfRateLimited(f *wire.Frame, now time.Time) bool {
 	case wire.LabelEvent:
 		err := s.checkEventRate(len(f.RawEvent), now)
 		if err != nil {
-			s.respond(f.EventID, submit.Verdict{Reason: fault.RateLimited, Message: fault.Message(err)}, now)
+			s.respond(s.summarize(f), submit.Verdict{Reason: fault.RateLimited, Message: fault.Message(err)}, now)
 		}
 		return err != nil
 	case wire.LabelReq:
@@ -332,7 +332,7 @@ func (s *Session) rejectMalformed(err error, start time.Time) {
 	}
 	switch {
 	case de.HaveID && (de.Label == wire.LabelEvent || de.Label == wire.LabelAuth):
-		s.respond(de.EventID, submit.Verdict{Reason: reason, Message: de.Msg}, start)
+		s.respond(submit.Summary{ID: de.EventID}, submit.Verdict{Reason: reason, Message: de.Msg}, start)
 	case de.SubID != "" && de.Label == wire.LabelReq:
 		s.rejectReq(de.SubID, fault.New(reason, de.Msg))
 	case de.SubID != "" && (de.Label == wire.LabelNegOpen || de.Label == wire.LabelNegMsg):
@@ -374,9 +374,10 @@ func (s *Session) sendClosed(subID string, err error) {
 	}))
 }
 
-// respond sends the OK for an EVENT or AUTH and records its latency.
-func (s *Session) respond(id nostr.ID, v submit.Verdict, start time.Time) {
-	s.sendOK(id, v)
+// respond sends the OK for an EVENT or AUTH, logs it and records its latency.
+func (s *Session) respond(event submit.Summary, v submit.Verdict, start time.Time) {
+	event.Log(s.ctx, s.srv.Log, v, s.Principal().GetPubkeys()...)
+	s.sendOK(event.ID, v)
 	s.srv.Metrics.OK(s.ctx, v.Reason, time.Since(start).Seconds())
 }
 

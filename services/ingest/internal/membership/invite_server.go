@@ -63,7 +63,7 @@ func (s *Store) createInvite(ctx context.Context, c httpapi.Caller, in api.Invit
 	}
 	return api.NewInvite{
 		Code: invite.Code, ExpiresAt: invite.ExpiresAt.Unix(), MaxUses: in.MaxUses, UsesRemaining: in.MaxUses,
-		URL: c.SignedOrigin().String() + c.PathPrefix + "/invite/" + url.PathEscape(invite.Code),
+		URL: c.BaseURL() + "/invite/" + url.PathEscape(invite.Code),
 	}, err
 }
 
@@ -79,7 +79,7 @@ func (s *Store) createInviteEvent(ctx context.Context, c httpapi.Caller, _ api.E
 }
 
 func (s *Store) claimInvite(ctx context.Context, c httpapi.Caller, in api.Claim) (api.Claimed, error) {
-	out := api.Claimed{Status: "joined", CommunityID: c.CommunityUUID, Host: c.SignedOrigin().Host}
+	out := api.Claimed{Status: "joined", CommunityID: c.CommunityUUID, Host: c.Host}
 	if len(in.Code) > maxCodeBytes {
 		return out, buzzError(fault.Restricted, errcode.InviteInvalid)
 	}
