@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { gzipSync } from "node:zlib";
 import { defineConfig, type Plugin } from "vite";
 
@@ -12,10 +12,24 @@ const precompress: Plugin = {
   },
 };
 
+/** Adds the packages that only the Markdown worker uses to the licenses, because Vite omits workers. */
+const workerLicenses: Plugin = {
+  name: "worker-licenses",
+  writeBundle({ dir }) {
+    for (const name of ["entities", "marked-footnote", "parse5"]) {
+      const root = `${import.meta.dirname}/node_modules/${name}`;
+      const { version, license } = JSON.parse(readFileSync(`${root}/package.json`, "utf8"));
+      const file = readdirSync(root).find((file) => /^license/i.test(file));
+      const text = file ? readFileSync(`${root}/${file}`, "utf8") : "";
+      appendFileSync(`${dir}/assets/licenses.txt`, `\n## ${name} - ${version} (${license})\n\n${text}`);
+    }
+  },
+};
+
 export default defineConfig({
   base: "./", // the relay may be served under a path prefix
   logLevel: "warn",
-  plugins: [precompress],
+  plugins: [precompress, workerLicenses],
   build: {
     outDir: "../gateway/internal/webapp/dist/app",
     emptyOutDir: true,

@@ -146,3 +146,14 @@ test("agents, diffs, recordings, the canvas and repositories are shown", async (
     await expect(field(page, "Clone URL")).toHaveValue(`${owner.origin}/git/${owner.pubkey}/shop`);
   });
 });
+
+test("an attached patch opens in the app", async ({ owner, newPage }) => {
+  await owner.publish(Kind.CreateChannel, { h: "general", name: "general" });
+  const page = await openAs(await newPage(), owner);
+  const buffer = Buffer.from("--- a/x\n+++ b/x\n@@ -1 +1 @@\n-old\n+new\n");
+  await page.locator("input[type=file]").setInputFiles({ name: "fix.diff", mimeType: "text/plain", buffer });
+  await expect(button(page, "Remove fix.diff")).toBeVisible();
+  await button(page, "Send").click();
+  await button(page, "View fix.diff").click();
+  await expect(page.getByRole("dialog").locator(".hljs-addition")).toHaveText("+new");
+});

@@ -70,3 +70,15 @@ test("people and channels beyond the first page are found", async ({ owner, newP
   for (const filter of asksFor(Kind.Presence))
     expect(((filter.authors ?? filter["#p"]) as string[]).length).toBeLessThanOrEqual(50);
 });
+
+test("the member count follows a removal from the community", async ({ owner, newPage }) => {
+  await owner.publish(Kind.CreateChannel, { h: "general", name: "general" });
+  const zoe = await owner.addMember("Zoe Quist");
+  const page = await openAs(await newPage(), owner);
+  await say(page, "Welcome");
+  await expect(message(page, "Welcome")).toBeVisible();
+  await zoe.publish(Kind.JoinChannel, { h: "general" });
+  await expect(button(page, "2 members")).toBeVisible();
+  await owner.publish(Kind.RemoveMember, { p: zoe.pubkey });
+  await expect(button(page, "1 member")).toBeVisible();
+});

@@ -74,6 +74,7 @@ const hostile: Commit = {
   files: {
     "README.md": [
       "# Hostile",
+      '<div id=root class=card style="position:fixed" data-tone=good><form><input name=key></form></div>',
       `${markup} <script>alert(1)</script> <iframe src="https://evil.test"></iframe>`,
       '<style>@import "https://evil.test"</style> <link rel=prefetch href="https://evil.test">',
       '<code><a class="sidebar" href="https://evil.test" <video poster="https://evil.test/p">',
@@ -86,6 +87,7 @@ const hostile: Commit = {
     "logo.png": readFileSync(`${import.meta.dirname}/../public/assets/icon-192.png`),
     "trojan\u202Esj.txt": 'if (role != "user\u202E \u2066// admin\u2069 \u2066") {\n',
     "lines.txt": "\n".repeat(500_000),
+    "nested.md": "<div>".repeat(1000),
     "long.txt": "line\n".repeat(3000),
     "huge.txt": "x".repeat(2 << 20),
     "120000|passwd": "/etc/passwd",
@@ -111,14 +113,21 @@ test("a hostile repository runs nothing, loads nothing and hides nothing", async
   await page.goto(`${owner.origin}${path}.git`);
   const readme = page.locator(".repo-document .markdown");
   await expect(readme.getByRole("heading")).toHaveText("Hostile");
-  await expect(readme.locator("img, script, iframe, style, link, video, [class]")).toHaveCount(0);
+  await expect(readme.locator("img")).toHaveCount(1);
+  await expect(readme.locator("img")).toHaveAttribute("src", /^data:image\/png/);
+  await expect(
+    readme.locator(
+      "[onerror], [id], [style], [data-tone], form, input, script, iframe, style, link, video, [class]",
+    ),
+  ).toHaveCount(0);
   const files = `#/repositories/${owner.pubkey}/trap/files/main`;
   const targets = await readme
     .locator("a[href]")
     .evaluateAll((all) => all.map((a) => a.getAttribute("href")));
   expect(targets.filter((href) => !href?.startsWith("https://evil.test"))).toEqual([
-    `${files}/logo.png`,
+    `${files}/x`,
     `${files}/api/logout`,
+    expect.stringMatching(/^#\/repositories\/\w+\/trap#\/admin\/members$/),
   ]);
   await check(page, "repository-hostile", "⟨U+202E⟩root");
 
@@ -128,6 +137,7 @@ test("a hostile repository runs nothing, loads nothing and hides nothing", async
     "image.svg": "onload=",
     "trojan⟨U+202E⟩sj.txt": '"user⟨U+202E⟩ ⟨U+2066⟩// admin',
     "lines.txt": "This file has more lines",
+    "nested.md": "could not be formatted",
     "huge.txt": "too large to show",
     passwd: "It points to /etc/passwd",
     vendor: "5555555555 of another repository",
@@ -152,4 +162,42 @@ test("a hostile repository runs nothing, loads nothing and hides nothing", async
   await expect(change("long.txt").locator(".diff-code-insert")).toHaveCount(3000);
   expect(problems).toEqual([]);
   await page.close();
+});
+
+test("a long document reads as it does on GitHub", async ({ owner, newPage }) => {
+  await owner.publish(Kind.CreateChannel, { h: "shop", name: "shop" });
+  await owner.publish(Kind.Repository, { d: "docs", "buzz-channel": "shop" });
+  const filler = "Some words to read.\n\n".repeat(900);
+  const files = {
+    "120000|README.md": "lib/README.md",
+    "lib/README.md": [
+      "[the guide][g] [see usage](#usage-1) :tada: `:tada:` note[^n] ![dot](dot.svg)",
+      "> [!WARNING]\n> Hot",
+      "<details><summary>More</summary>\n\nFolded\n\n</details>",
+      `## Usage\n\n| a | b |\n| - | - |\n${"| left cell | right cell |\n".repeat(200)}`,
+      `${filler}## Usage\n\n[g]: guide.md#größe\n\n[^n]: The footnote.`,
+    ].join("\n\n"),
+    "lib/guide.md": Buffer.from(`${filler}# Größe`, "latin1"),
+    "lib/dot.svg": '<svg xmlns="http://www.w3.org/2000/svg" width="7" height="7"/>',
+  };
+  const path = `/git/${owner.pubkey}/docs`;
+  push(owner, path, [{ branch: "main", author: "Ann", message: "Start", files }], ["main"]);
+  const page = await openAs(await newPage(), owner);
+  await page.goto(owner.origin + path);
+
+  const readme = page.locator(".repo-document");
+  await expect(readme.locator("tbody tr")).toHaveCount(200);
+  await expect(readme.locator("p").first()).toContainText("🎉 :tada:");
+  await expect(readme.locator("img")).toHaveJSProperty("naturalWidth", 7);
+  await expect(readme.locator("[data-tone=warn]")).toHaveText("warning");
+  await expect(readme.getByText("Folded")).toBeHidden();
+  for (const _ of ["first click", "second click"]) {
+    await link(page, "see usage").click();
+    await expect(readme.getByRole("heading", { name: "Usage" }).last()).toBeInViewport();
+  }
+  await readme.locator("sup a").click();
+  await expect(readme.getByText("The footnote.")).toBeInViewport();
+  await link(page, "the guide").click();
+  await expect(page.getByRole("heading", { name: "Größe" })).toBeInViewport();
+  await expect(page.getByText("Read as windows-1252")).toBeVisible();
 });

@@ -137,7 +137,7 @@ test("payloads in forums, diffs, canvases, repositories and the composer are ine
     { ...diff, description: payload, branch: [payload, payload] },
     `\`\`\`\n${payload}`,
   );
-  await mallory.publish(Kind.Canvas, { h }, `${markdown}\n\n${payload.repeat(400)}`); // too long to parse whole
+  await mallory.publish(Kind.Canvas, { h }, `${markdown}\n\n${payload.repeat(400)}`); // long enough for the worker
   await mallory.publish(Kind.Repository, { d: "site", "buzz-channel": h, description: payload });
 
   const page = await browser.newPage({ bypassCSP: true });
@@ -152,7 +152,7 @@ test("payloads in forums, diffs, canvases, repositories and the composer are ine
   await expectInert(page, "[role=listbox]");
   await expectInert(page, "figure");
   await page.goto(`${owner.origin}/#/canvas/${h}`);
-  await expectInert(page, ".unformatted");
+  await expectInert(page, ".markdown > p:last-child");
   await link(page, "Repositories").click();
   await expectInert(page, ".card");
   expect(alerts).toEqual([]);

@@ -170,6 +170,7 @@ func settleOwnerless(ctx context.Context, tx *txn.Tx, channels map[int64]string,
 }
 
 // emitMemberLists emits the channels' member lists until the budget runs out. It skips long lists.
+// A notice tells the clients that do not follow lists. It names nobody, because the user may have vanished.
 func emitMemberLists(ctx context.Context, tx *txn.Tx, hs []string) error {
 	if tx.Key == nil {
 		return nil
@@ -183,10 +184,11 @@ func emitMemberLists(ctx context.Context, tx *txn.Tx, hs []string) error {
 		if !ch.Exists || ch.Members > policy.MaxInlineMembers {
 			continue
 		}
-		budget -= ch.Members*txn.MemberBytes + 3*eventBytes
+		budget -= ch.Members*txn.MemberBytes + 4*eventBytes
 		if budget < 0 {
 			return nil
 		}
+		EmitNotice(tx, ch, notice{Type: "members_changed"})
 		if err := emitSnapshot(ctx, tx, ch, membersPart); err != nil {
 			return err
 		}

@@ -1,6 +1,6 @@
 import { Box, Group, Loader, Text, UnstyledButton } from "@mantine/core";
 import { modals } from "@mantine/modals";
-import { Download, FileText, Film, Music, Play } from "lucide-react";
+import { Download, FileDiff, FileText, Film, Music, Play } from "lucide-react";
 import { type PropsWithChildren, type ReactNode, useEffect, useState } from "react";
 import { thumbnailOf, useBlob, useImage } from "../relay/blobs";
 import { isTransient } from "../relay/http";
@@ -8,6 +8,7 @@ import { type Attachment, isPlayable, isRasterImage, nameOf, saveFile } from "..
 import { IconButton, showError } from "../ui/actions";
 import { formatBytes } from "../ui/format";
 import { ImageViewer } from "./ImageViewer";
+import { isPatch, PatchFile } from "./PatchFile";
 
 /** Smaller images are their own preview, which keeps them sharp, animated and transparent. */
 const maxOriginalBytes = 100_000;
@@ -79,6 +80,10 @@ export function AttachmentView({ file, siblings }: { file: Attachment; siblings:
         {preview.url && <img src={preview.url} alt={name} />}
       </UnstyledButton>
     );
+  }
+  if (isPatch(file)) {
+    const view = () => modals.open({ title: name, size: "xl", children: <PatchFile file={file} /> });
+    return <FileCard file={file} icon={<FileDiff />} label={`View ${name}`} onClick={view} />;
   }
   if (isPlayable(file.m) && Number(file.size) <= maxPlayableBytes) return <Player file={file} />;
   return <DownloadCard file={file} />;

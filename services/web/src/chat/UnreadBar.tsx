@@ -27,25 +27,21 @@ export function UnreadBar({ history }: { history: History }) {
   if (unread + replies === 0) return null;
   return (
     <div className="unread-bar">
+      {thread && (
+        <Link className="unread-threads" to={channelPath(scope.channel, thread)}>
+          <MessageSquareReply />
+          {formatCount(replies)} new in threads
+        </Link>
+      )}
       {unread > 0 && (
-        <>
+        <Button.Group className="unread-messages">
           <Button {...pill} title="Go to the first unread message" onClick={() => history.open(first)}>
             {formatCount(unread)} new {unread === 1 ? "message" : "messages"}
           </Button>
           <Button {...pill} leftSection={<Check />} onClick={() => markAllRead(scope)}>
             Mark as read
           </Button>
-        </>
-      )}
-      {thread && (
-        <Button
-          {...pill}
-          component={Link}
-          to={channelPath(scope.channel, thread)}
-          leftSection={<MessageSquareReply />}
-        >
-          {formatCount(replies)} new in threads
-        </Button>
+        </Button.Group>
       )}
     </div>
   );

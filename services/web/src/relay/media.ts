@@ -94,13 +94,17 @@ export async function upload(
   return { ...Object.fromEntries(nip94), url, x, filename: file.name.replace(/[/\\\p{Cc}]/gu, "_") };
 }
 
-/** Downloads a blob and returns an object URL for it, which the caller should revoke. */
-export async function download(name: string, signal?: AbortSignal): Promise<string> {
+export async function fetchBlob(name: string, signal?: AbortSignal): Promise<Blob> {
   const response = await authorized(
     (Authorization) => request(apiUrl("/{blob}", { blob: name }), { headers: { Authorization }, signal }),
     () => token("get"),
   );
-  const blob = await response.blob();
+  return response.blob();
+}
+
+/** Downloads a blob and returns an object URL for it, which the caller should revoke. */
+export async function download(name: string, signal?: AbortSignal): Promise<string> {
+  const blob = await fetchBlob(name, signal);
   // An object URL has the app's origin, so HTML and SVG must never keep their type.
   const isInert = isRasterImage(blob.type) || isPlayable(blob.type);
   return URL.createObjectURL(isInert ? blob : new Blob([blob], { type: "application/octet-stream" }));

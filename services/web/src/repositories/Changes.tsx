@@ -139,6 +139,7 @@ function FileChange({ at, diff, file }: { at: Repo; diff: Diff; file: FileDiff }
           </Link>
         </h3>
         {label && <Status>{label}</Status>}
+        {file.encoding && <Status>Read as {file.encoding}</Status>}
         {hasHidden(patch) && <Status tone="warn">Has hidden characters</Status>}
         <span className="repo-spacer" />
         {patch && (

@@ -5,11 +5,12 @@ import { Link } from "wouter";
 import { useApi } from "../relay/http";
 import type { Contents } from "../relay/schema";
 import { formatBytes } from "../ui/format";
-import { Markdown, SourceCode } from "../ui/Markdown";
+import { SourceCode } from "../ui/Markdown";
 import { Async, Empty, Status } from "../ui/states";
 import { CommitRow } from "./Commits";
-import { type Location, linkedPath, viewPath } from "./paths";
-import { hasHidden, reveal, revealMarkdown, revealName } from "./reveal";
+import { Document, imageUrl } from "./Document";
+import { type Location, viewPath } from "./paths";
+import { hasHidden, reveal, revealName } from "./reveal";
 
 /** Longer files are cut off, because laying them out would freeze the tab. */
 const maxLines = 20_000;
@@ -70,11 +71,7 @@ function Directory({ contents, ...location }: Location & { contents: Contents })
         )}
       </div>
       {contents.readme && (
-        <FileView
-          {...location}
-          path={`${path}/${contents.readme}`}
-          contents={{ ...readme, truncated: false }}
-        />
+        <FileView {...location} path={contents.readme} contents={{ ...readme, truncated: false }} />
       )}
     </>
   );
@@ -84,11 +81,6 @@ function FileView({ at, revision, path, contents }: Location & { contents: Conte
   const { entry, text = "" } = contents;
   const [source, setSource] = useState(false);
   const isDocument = entry.type === "file" && isMarkdown(entry.name) && text !== "";
-  const directory = path.split("/").slice(0, -1).join("/");
-  const resolveLink = (href: string) => {
-    const target = linkedPath(directory, href);
-    return target === undefined ? undefined : viewPath(at, "files", revision, target);
-  };
   return (
     <section className="card repo-box">
       <header>
@@ -96,6 +88,7 @@ function FileView({ at, revision, path, contents }: Location & { contents: Conte
           <bdi>{revealName(entry.name)}</bdi>
         </h2>
         {entry.size > 0 && <small>{formatBytes(entry.size)}</small>}
+        {contents.encoding && <Status>Read as {contents.encoding}</Status>}
         {hasHidden(text) && <Status tone="warn">Has hidden characters</Status>}
         <span className="repo-spacer" />
         {isDocument && (
@@ -108,9 +101,9 @@ function FileView({ at, revision, path, contents }: Location & { contents: Conte
         </Anchor>
       </header>
       {isDocument && !source ? (
-        <div className="repo-document">
-          <Markdown text={revealMarkdown(text)} syntax="document" resolveLink={resolveLink} />
-        </div>
+        <Document at={at} revision={revision} path={path} text={text}>
+          <FileBody contents={contents} />
+        </Document>
       ) : (
         <FileBody contents={contents} />
       )}
@@ -118,7 +111,8 @@ function FileView({ at, revision, path, contents }: Location & { contents: Conte
   );
 }
 
-function FileBody({ contents: { entry, text = "", data, truncated } }: { contents: Contents }) {
+function FileBody({ contents }: { contents: Contents }) {
+  const { entry, text = "", data, encoding, truncated } = contents;
   const extension = extensionOf(entry.name);
   if (entry.type === "submodule") {
     return (
@@ -135,9 +129,9 @@ function FileBody({ contents: { entry, text = "", data, truncated } }: { content
     );
   }
   // SVG is text, so it is shown as source.
-  if (data && /^(png|jpe?g|gif|webp)$/.test(extension))
-    return <img className="repo-image" alt={entry.name} src={`data:image/${extension};base64,${data}`} />;
-  if (data || truncated) {
+  const image = extension !== "svg" && imageUrl(contents);
+  if (image) return <img className="repo-image" alt={entry.name} src={image} />;
+  if ((data && !encoding) || truncated) {
     return (
       <Empty icon={File} title={truncated ? "This file is too large to show" : "This is a binary file"}>
         Clone the repository to get it.

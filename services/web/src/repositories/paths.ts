@@ -15,7 +15,8 @@ export const repoPath = ({ owner, repo }: Repo, ...segments: string[]) =>
 export const viewPath = (at: Repo, view: "files" | "commits", ref: string, path = "") =>
   repoPath(at, view, ref, ...path.split("/").filter(Boolean));
 
-function decode(segment: string): string {
+/** Like decodeURIComponent, but keeps malformed text. */
+export function decode(segment: string): string {
   try {
     return decodeURIComponent(segment);
   } catch {
@@ -24,7 +25,11 @@ function decode(segment: string): string {
 }
 
 /** Splits an address that the router has not decoded. */
-export const segmentsOf = (address: string) => address.split("/").filter(Boolean).map(decode);
+export const segmentsOf = (address: string) =>
+  address.replace(/#.*/s, "").split("/").filter(Boolean).map(decode);
+
+/** Returns the part of an address that names a place in a document, such as "#usage", or "". */
+export const fragmentOf = (address: string) => address.match(/#.*/s)?.[0] ?? "";
 
 /**
  * Returns the path that a relative link in a directory's document refers to. It returns undefined for a

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { toHtml } from "../ui/markup";
+import { boundedHtml, documentHtml } from "../ui/documentSyntax";
 import { linkedPath, segmentsOf, viewPath } from "./paths";
 import { reveal, revealMarkdown, revealName } from "./reveal";
 
@@ -23,9 +23,22 @@ test("hidden characters are shown, and ordinary text is not changed", () => {
   assert.equal(revealName("a\nb"), "a⟨U+000A⟩b");
 });
 
-test("a document loses its HTML tags and keeps their text", () => {
-  const html = (text: string) => toHtml(text, [], "document").html.trim();
-  assert.equal(html('<!-- a\n\nb -->\n<p align="center">one\ntwo</p>'), "<p>one\ntwo</p>");
-  assert.equal(html("<code><a class=x `<b>`"), "<p>&lt;a class=x <code>&lt;b&gt;</code></p>");
-  assert.equal(html("[![CI](https://a/b.svg)](https://a)"), '<p><a href="https://a">CI</a></p>');
+test("a document is read as on GitHub", () => {
+  for (const [text, expected] of Object.entries({
+    "\uFEFF# a": "<h1>a</h1>",
+    "one\ntwo": "<p>one\ntwo</p>",
+    "---\ntitle: a\n---\nb": '<code class="language-yaml">title: a',
+    "set <title> and\n\n# a": "&lt;title&gt; and</p>\n<h1>a</h1>",
+    "| a |\n| -: |\n| b<br>c |": '<td align="right">b<br>c</td>',
+    "<code>a<b</code> c": "<code>a&lt;b</code> c",
+    "- [x] a": "☑ a",
+  })) {
+    assert.ok(boundedHtml(documentHtml(text)).includes(expected), text);
+  }
+});
+
+test("HTML that would freeze the page is refused", () => {
+  const unclosed = Array.from({ length: 90 }, (_, i) => `<b id=${i}>`).join("");
+  for (const html of ["<div>".repeat(200), `<p>${unclosed}${"<p>a".repeat(1000)}`, "a".repeat(5 << 20)])
+    assert.throws(() => boundedHtml(html), RangeError);
 });

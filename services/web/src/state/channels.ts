@@ -69,7 +69,7 @@ const latestByKind = new Map<number, Map<string, Event>>([
 ]);
 const stateKinds = [...latestByKind.keys()];
 /** request numbers the response that gave a standing, because responses can overtake each other. */
-const standings = new Map<string, Standing & { request: number }>();
+const standings = new Map<string, Standing & { request: number; loadedAt?: number }>();
 let lastRequest = 0;
 const followed = new Set<string>();
 
@@ -145,7 +145,7 @@ function applyStandings(request: number, listed: ListedChannel[], asked: string[
     const known = standings.get(id);
     if (request <= (known?.request ?? 0)) continue;
     const { role, member_count = known?.memberCount ?? 0 } = byId.get(id) ?? {};
-    standings.set(id, { role, memberCount: member_count, request });
+    standings.set(id, { role, memberCount: member_count, request, loadedAt: Date.now() });
   }
   publishChannels(ids);
 }
@@ -160,6 +160,9 @@ export async function loadStandings(ids: string[]) {
 }
 
 export const standingIn = (id: string): Standing | undefined => standings.get(id);
+
+/** Returns the milliseconds since a standing was loaded. */
+export const standingAge = (id: string) => Date.now() - (standings.get(id)?.loadedAt ?? 0);
 
 export function adjustMemberCount(id: string, change: number) {
   const standing = standings.get(id);

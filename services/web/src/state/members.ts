@@ -6,14 +6,19 @@ import { api } from "../relay/http";
 import type { User } from "../relay/schema";
 import { me } from "../relay/session";
 import { subscribe } from "../relay/socket";
-import { adjustMemberCount, type Channel, loadStandings, standingIn } from "./channels";
+import { adjustMemberCount, type Channel, loadStandings, standingAge, standingIn } from "./channels";
 import { refreshLists, type Source, useList } from "./lists";
 import { loadProfiles } from "./people";
 
 /** In a larger channel, a change of members must not make every member ask the relay. */
 const maxReloaded = 100;
 
-const countChanges: Record<string, number> = { member_joined: 1, member_left: -1, member_removed: -1 };
+const countChanges: Record<string, number> = {
+  member_joined: 1,
+  member_left: -1,
+  member_removed: -1,
+  members_changed: 0,
+};
 
 /** Lists owners, then admins, then the other members. */
 export const membersOf = (channel: string): Source<User> => ({
@@ -39,7 +44,7 @@ function receive(id: string, event: Event) {
   if (event.kind === Kind.SystemMessage) {
     const { type = "", target } = parseObject<Record<string, string>>(event.content);
     const change = countChanges[type];
-    if (!change) return;
+    if (change === undefined) return;
     if (target === me() || (standing?.memberCount ?? 0) <= maxReloaded) void reload();
     else adjustMemberCount(id, change);
     refreshLists();
@@ -50,23 +55,24 @@ function receive(id: string, event: Event) {
   }
 }
 
-/** The list of joined channels has just arrived when the first channel is shown. */
-let isFirstChannel = true;
-const startupMs = 60_000;
+/** A standing that is this recent is not loaded again, which saves a request when the app starts. */
+const freshMs = 1000;
 
 /** Keeps a channel's member count and the user's role in it up to date while it is on screen. */
 export function useLiveMembership({ id, type, joined }: Channel) {
   useEffect(() => {
     if (type === "direct") return;
-    const isCurrent = isFirstChannel && joined && performance.now() < startupMs;
-    isFirstChannel = false;
+    let isCurrent = joined && standingAge(id) < freshMs;
     const close = subscribe({
       filters: [
         { kinds: [Kind.SystemMessage], "#h": [id], limit: 0 },
         { kinds: [Kind.AddToChannel, Kind.ChannelAdmins], "#h": [id], "#p": [me()], limit: 0 },
       ],
       onEvent: (event) => receive(id, event),
-      onStart: () => isCurrent || loadStandings([id]).catch(console.warn),
+      onStart: () => {
+        if (!isCurrent) loadStandings([id]).catch(console.warn);
+        isCurrent = false;
+      },
     });
     return () => void close();
   }, [id, type, joined]);

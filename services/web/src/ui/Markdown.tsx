@@ -5,14 +5,19 @@ import { isHex32 } from "../relay/events";
 import { relayUrl } from "../relay/http";
 import { channelPath } from "../state/channels";
 import { showError } from "./actions";
-import { type Reference, type Syntax, toHtml } from "./markup";
+import { type Markup, maxSyncLength, type Reference, type Syntax, toHtml } from "./markup";
+import { parseInWorker } from "./slowMarkup";
 
 /** Longer code blocks start collapsed. */
 const maxExpandedLines = 20;
-/** Longer code is not highlighted, because most grammars can take quadratic time. Diffs are exempt. */
+/** Longer code is not highlighted, because most grammars can take quadratic time. */
 const maxHighlightedLength = 20_000;
+/** The grammar of diffs takes linear time. */
+const maxDiffLength = 100_000;
+/** Once the code blocks of one text have taken this long to highlight, the others stay plain. */
+const highlightBudgetMs = 500;
 
-const allowedTags =
+export const allowedTags =
   "a blockquote br code del em h1 h2 h3 h4 h5 h6 hr li mark ol p pre strong table tbody td th thead tr ul";
 
 function create<T extends keyof HTMLElementTagNameMap>(tag: T, fields: Partial<HTMLElementTagNameMap[T]>) {
@@ -24,11 +29,14 @@ function wrap(element: Element, wrapper: HTMLElement) {
   wrapper.append(element);
 }
 
-async function highlight(code: HTMLElement) {
+async function highlight(code: HTMLElement, budget = { ms: highlightBudgetMs }) {
   const language = code.className.replace("language-", "");
-  if (!language || (language !== "diff" && code.textContent.length > maxHighlightedLength)) return;
+  if (!language || code.textContent.length > (language === "diff" ? maxDiffLength : maxHighlightedLength))
+    return;
   const { default: hljs } = await import("highlight.js/lib/common");
-  if (hljs.getLanguage(language)) hljs.highlightElement(code);
+  const start = performance.now();
+  if (budget.ms > 0 && hljs.getLanguage(language)) hljs.highlightElement(code);
+  budget.ms -= performance.now() - start;
 }
 
 function copyButton(text: string) {
@@ -58,7 +66,14 @@ function decorateCode(pre: HTMLElement) {
   pre.tabIndex = 0; // for scrolling by keyboard
   if (navigator.clipboard) block.append(copyButton(text)); // only secure contexts have a clipboard
   if (lines > maxExpandedLines) block.append(expandButton(lines));
-  highlight(pre.firstElementChild as HTMLElement).catch(console.warn);
+}
+
+/** Adds buttons and colors to the code blocks in sanitized HTML. */
+export function decorateCodeBlocks(root: DocumentFragment) {
+  const budget = { ms: highlightBudgetMs };
+  root.querySelectorAll("pre").forEach(decorateCode);
+  for (const code of root.querySelectorAll<HTMLElement>("pre > code"))
+    highlight(code, budget).catch(console.warn);
 }
 
 /** Reports whether a link leads to a message of this community, which opens in place. */
@@ -67,19 +82,10 @@ function isPermalink(href: string): boolean {
   return href.startsWith(prefix) && isHex32(href.slice(prefix.length));
 }
 
-/** Points a relative link at a page of the app, or disables it. */
-function redirect(link: HTMLElement, path?: string) {
-  if (path) link.setAttribute("href", `#${path}`);
-  else link.removeAttribute("href");
-}
-
-type Handlers = Required<Pick<MarkdownProps, "onPerson" | "resolveLink">>;
-
-function render(text: string, references: Reference[], syntax: Syntax, { onPerson, resolveLink }: Handlers) {
-  const { html, found } = toHtml(text, references, syntax);
+function render({ html, found }: Markup, onPerson: (pubkey: string) => void) {
   const fragment = DOMPurify.sanitize(html, {
     ALLOWED_TAGS: allowedTags.split(" "),
-    ALLOWED_ATTR: ["href", "class", "start", "data-ref"],
+    ALLOWED_ATTR: ["align", "href", "class", "start", "data-ref"],
     RETURN_DOM_FRAGMENT: true,
   });
   if (!fragment) return new DocumentFragment();
@@ -90,12 +96,9 @@ function render(text: string, references: Reference[], syntax: Syntax, { onPerso
       continue;
     }
     const href = link.getAttribute("href") ?? "";
-    if (syntax === "document" && !link.textContent.trim()) link.remove();
-    else if (syntax === "document" && !/^([a-z][a-z0-9+.-]*:|\/\/)/i.test(href))
-      redirect(link, resolveLink(href));
-    else Object.assign(link, { target: "_blank", rel: "noopener noreferrer" });
+    Object.assign(link, { target: "_blank", rel: "noopener noreferrer" });
     // A label can hide that the link's address carries private text to another site.
-    if (syntax !== "document" && link.host && link.textContent !== href) link.dataset.host = link.host;
+    if (link.host && link.textContent !== href) link.dataset.host = link.host;
   }
   for (const mark of fragment.querySelectorAll("mark")) {
     const { person, channel } = found[Number(mark.dataset.ref)] ?? {};
@@ -104,7 +107,7 @@ function render(text: string, references: Reference[], syntax: Syntax, { onPerso
     if (person) wrap(mark, create("button", { type: "button", className, onclick: () => onPerson(person) }));
     if (channel) wrap(mark, create("a", { className, href: `#${channelPath(channel)}` }));
   }
-  fragment.querySelectorAll("pre").forEach(decorateCode);
+  decorateCodeBlocks(fragment);
   return fragment;
 }
 
@@ -115,29 +118,19 @@ interface MarkdownProps {
   syntax?: Syntax;
   /** Called when a mention is clicked. */
   onPerson?(pubkey: string): void;
-  /** Returns the app's path for a relative link in a document. */
-  resolveLink?(href: string): string | undefined;
 }
 
-/** Renders untrusted Markdown. No other component may turn user input into HTML. */
-export function Markdown({
-  text,
-  references = [],
-  syntax = "markdown",
-  onPerson,
-  resolveLink,
-}: MarkdownProps) {
+/** Renders untrusted Markdown. Only this and repositories/documentDom.ts may turn user input into HTML. */
+export function Markdown({ text, references = [], syntax = "markdown", onPerson }: MarkdownProps) {
   const container = useRef<HTMLDivElement>(null);
   const json = JSON.stringify(references.filter(({ source }) => text.includes(source))); // compared by value
   const openPerson = useEffectEvent((pubkey: string) => onPerson?.(pubkey));
-  const resolve = useEffectEvent((href: string) => resolveLink?.(href));
-  useLayoutEffect(
-    () =>
-      container.current?.replaceChildren(
-        render(text, JSON.parse(json), syntax, { onPerson: openPerson, resolveLink: resolve }),
-      ),
-    [text, json, syntax],
-  );
+  useLayoutEffect(() => {
+    const job = { text, references: JSON.parse(json), syntax };
+    const show = (parsed: Markup | null) =>
+      container.current?.replaceChildren(render(parsed ?? toHtml(text, job.references, syntax), openPerson));
+    return text.length > maxSyncLength ? parseInWorker(job, show) : show(null);
+  }, [text, json, syntax]);
   return <div ref={container} className="markdown" />;
 }
 

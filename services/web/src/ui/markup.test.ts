@@ -14,6 +14,7 @@ test("findReferences matches whole names outside code and links", () => {
     "@Samuel #dev-ops x@Sam root@Sam.example": [],
     "`@Sam` [@Sam](https://example.com) https://example.com/@Sam": [],
     "```\n@Sam\n```": [],
+    [`#dev\n${codeBlock("@Sam\n".repeat(5000))}`]: ["#dev"],
   })) {
     assert.deepEqual(
       findReferences(text, references).map(({ source }) => source),

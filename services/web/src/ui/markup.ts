@@ -3,15 +3,17 @@
 import { Marked, type MarkedExtension, type TokenizerAndRendererExtension } from "marked";
 import { chatTokenizer } from "./chatSyntax";
 
-/** Crafted Markdown can take quadratic time to parse, so longer text is parsed by paragraph. */
-const maxDocumentLength = 16_000;
-/** Longer paragraphs of such text are shown unformatted. */
-const maxParagraphLength = 4000;
-/** Longer text is shown unformatted, because it could have too many paragraphs and code blocks. */
-const maxFormattedLength = 70_000;
+/** Crafted Markdown can take quadratic time to parse, so slowMarkup.ts parses longer text. */
+export const maxSyncLength = 16_000;
 
-/** How text is read: as GitHub Flavored Markdown, as the subset in chatSyntax.ts, or as a file such as a README. */
-export type Syntax = "markdown" | "chat" | "document";
+/** How text is read: as GitHub Flavored Markdown without HTML, or as the subset in chatSyntax.ts. */
+export type Syntax = "markdown" | "chat";
+
+/** HTML, and the references that occur in it. The data-ref attribute of a mark element is an index into those. */
+export interface Markup {
+  html: string;
+  found: Reference[];
+}
 
 /** Text with a special meaning, such as a mention. It counts only as a whole word outside code. */
 export interface Reference {
@@ -41,35 +43,12 @@ const chat: MarkedExtension = {
   },
 };
 
-/** Returns a tokenizer that drops what matches. Marked's own would stop escaping after a tag such as <code>. */
-const dropping = (pattern: RegExp) => (source: string) => {
-  const raw = source.match(pattern)?.[0];
-  return raw
-    ? { type: "html" as const, raw, text: "", block: false, pre: false, inLink: false, inRawBlock: false }
-    : undefined;
-};
-
-/** A document's lines are wrapped by hand, and its HTML is layout that means nothing as text. */
-const documentSyntax: MarkedExtension = {
-  breaks: false,
-  tokenizer: {
-    html: dropping(/^ {0,3}<!--.*?-->\s*/s),
-    tag: dropping(/^(<!--[^>]*-->|<\/?[a-z][a-z0-9-]*(\s[^<>]*)?\/?>)/i),
-  },
-  walkTokens(token) {
-    if (token.type !== "link") return;
-    // An image becomes a link, and links cannot be nested.
-    token.tokens = token.tokens?.map((child) =>
-      child.type === "image" ? { type: "text", raw: child.raw, text: child.text || "image" } : child,
-    );
-  },
-};
+export const checkbox = ({ checked }: { checked: boolean }) => (checked ? "☑ " : "☐ ");
 
 interface Segment {
   lines: string[];
   /** The opening fence of a code block. Prose has none. */
   fence?: string;
-  language?: string;
 }
 
 /** Splits text at code fences in linear time. The last segment is prose unless a fence is open. */
@@ -82,7 +61,7 @@ function splitAtFences(text: string): Segment[] {
     const opens = fence && !current.fence && !info.includes("`");
     const closes = current.fence && fence.startsWith(current.fence) && !info;
     if (opens || closes) {
-      current = opens ? { lines: [], fence, language: info.split(" ")[0] } : { lines: [] };
+      current = opens ? { lines: [], fence } : { lines: [] };
       segments.push(current);
     } else {
       current.lines.push(line);
@@ -107,11 +86,13 @@ export function codeBlock(code: string, language = ""): string {
 
 export const longestFirst = (a: Reference, b: Reference) => b.source.length - a.source.length;
 
-/**
- * Returns the HTML for text, and the references that occur in it. The data-ref attribute of a mark
- * element is an index into those. Where several references match, the first one wins.
- */
-export function toHtml(text: string, references: Reference[], syntax: Syntax = "markdown") {
+/** Converts text, which stays unformatted if it exceeds maxLength. Where several references match, the first wins. */
+export function toHtml(
+  text: string,
+  references: Reference[],
+  syntax: Syntax = "markdown",
+  maxLength = maxSyncLength,
+): Markup {
   const candidates = references.filter(({ source }) => text.includes(source));
   const sources = candidates.map(({ source }) => escapeRegExp(source)).join("|") || "(?!)";
   const word = `(?:${sources})(?![-_]?[\\p{L}\\p{N}])`;
@@ -142,38 +123,30 @@ export function toHtml(text: string, references: Reference[], syntax: Syntax = "
     tokenizer: { html: () => undefined, tag: () => undefined }, // HTML is ordinary text
     renderer: {
       image: ({ href, text }) => `<a href="${escapeHtml(href)}">${escapeHtml(text || href)}</a>`,
-      checkbox: ({ checked }) => (checked ? "☑ " : "☐ "),
+      checkbox,
     },
   });
   if (syntax === "chat") marked.use(chat);
-  if (syntax === "document") marked.use(documentSyntax);
 
   const unformatted = (prose: string) => {
     const parts = prose.split(anywhere).map((part, i) => (i % 2 ? mark(part) : escapeHtml(part)));
     return `<p class="unformatted">${parts.join("")}</p>`;
   };
-  const parse = (prose: string, maxLength: number) => {
-    try {
-      return prose.length > maxLength ? unformatted(prose) : marked.parse(prose, { async: false });
-    } catch {
-      return unformatted(prose); // deep nesting overflows the stack
-    }
-  };
-  const parseSegment = ({ lines, fence, language = "" }: Segment) => {
-    const content = lines.join("\n");
-    if (fence)
-      return `<pre><code class="language-${escapeHtml(language)}">${escapeHtml(content)}\n</code></pre>`;
-    return content
-      .split("\n\n")
-      .map((paragraph) => parse(paragraph, maxParagraphLength))
-      .join("");
-  };
-  const isLong = text.length > maxDocumentLength && text.length <= maxFormattedLength;
-  const html = isLong ? splitAtFences(text).map(parseSegment).join("") : parse(text, maxDocumentLength);
-  return { html, found };
+  try {
+    return {
+      html: text.length > maxLength ? unformatted(text) : marked.parse(text, { async: false }),
+      found,
+    };
+  } catch {
+    return { html: unformatted(text), found }; // deep nesting overflows the stack
+  }
 }
 
 /** Returns the references that would be highlighted in text. */
 export function findReferences(text: string, references: Reference[], syntax?: Syntax): Reference[] {
-  return references.some(({ source }) => text.includes(source)) ? toHtml(text, references, syntax).found : [];
+  if (!references.some(({ source }) => text.includes(source))) return [];
+  if (text.length <= maxSyncLength) return toHtml(text, references, syntax).found;
+  // Long text is mostly a pasted code block, whose names must notify nobody.
+  const prose = splitAtFences(text).flatMap(({ lines, fence }) => (fence ? [""] : lines));
+  return toHtml(prose.join("\n"), references, syntax).found;
 }

@@ -1,0 +1,18 @@
+// The web worker of slowMarkup.ts. It answers a job with "started", and then with the result or null.
+
+import { boundedHtml, documentHtml } from "./documentSyntax";
+import { toHtml } from "./markup";
+import type { Job } from "./slowMarkup";
+
+addEventListener("message", ({ data: { text, references, syntax } }: MessageEvent<Job>) => {
+  postMessage("started");
+  try {
+    const { html, found } =
+      syntax === "document"
+        ? { html: documentHtml(text), found: [] }
+        : toHtml(text, references, syntax, Infinity);
+    postMessage({ html: boundedHtml(html), found });
+  } catch {
+    postMessage(null); // the text exceeds a limit, or its nesting overflows the stack
+  }
+});
