@@ -85,7 +85,8 @@ var (
         OR e.pubkey = ANY (` + readerKeys + `)
         OR e.kind = ANY (` + kindsWith(privateReaders...) + `)
         OR e.kind = ANY (` + kindArray(profileKinds) + `)
-            AND ` + SharesChannel("@community", "ANY ("+readerKeys+")", "e.pubkey") + `)`
+            AND ARRAY(SELECT unnest(` + channelsOf("@community", "own.key") + `)
+                FROM unnest(` + readerKeys + `) AS own (key)) && ` + channelsOf("@community", "e.pubkey") + `)`
 
 	// NotVanished is true unless a NIP-62 vanish request from its author covers event e.
 	NotVanished = `(NOT (SELECT has_vanished FROM reader) OR NOT ` +

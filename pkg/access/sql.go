@@ -100,10 +100,12 @@ func SeesChannel(community, ch, key string) string {
 // Probing for the second key in each channel of the first would be cheaper, but the planner chooses
 // the wrong index for that while the table is small.
 func SharesChannel(community, key, other string) string {
-	channelsOf := func(key string) string {
-		return `ARRAY(SELECT acl_channel_members.channel_id ` + keyIn("channel_members", community, key) + `)`
-	}
-	return `(` + channelsOf(key) + ` && ` + channelsOf(other) + `)`
+	return `(` + channelsOf(community, key) + ` && ` + channelsOf(community, other) + `)`
+}
+
+// channelsOf returns an array of the channels that the key is a member of.
+func channelsOf(community, key string) string {
+	return `ARRAY(SELECT acl_channel_members.channel_id ` + keyIn("channel_members", community, key) + `)`
 }
 
 // VanishedUntil returns the time of the key's latest NIP-62 vanish request in Unix seconds, or NULL.

@@ -42,7 +42,6 @@ const (
 type planner struct {
 	tb       testing.TB
 	conn     *pgx.Conn
-	major    int
 	indexes  []index
 	subjects []*subject
 	// problems maps each fault to the states in which it occurs.
@@ -58,8 +57,6 @@ type planner struct {
 //   - Analyzed at the last size, for a community that is new since then, with a custom plan.
 //   - The same, with a generic plan.
 //
-// Before Postgres 17, a key that is lost to an "= ANY" filter is only logged.
-//
 // url names an empty, migrated database, which is of no use afterwards.
 func CheckPlans(tb testing.TB, url string, statements []*stmt.Declaration, sizes ...int) (problems []string) {
 	tb.Helper()
@@ -67,8 +64,6 @@ func CheckPlans(tb testing.TB, url string, statements []*stmt.Declaration, sizes
 	require.NoError(tb, err)
 	defer conn.Close(context.WithoutCancel(tb.Context())) //nolint:errcheck // close errors are irrelevant
 	p := &planner{tb: tb, conn: conn, problems: map[string][]string{}}
-	version := conn.QueryRow(tb.Context(), `SELECT current_setting('server_version_num')::int / 10000`)
-	require.NoError(tb, version.Scan(&p.major))
 	p.indexes, err = readIndexes(tb.Context(), conn)
 	require.NoError(tb, err)
 	for i := range p.indexes {
@@ -225,9 +220,6 @@ func (p *planner) judge(s *subject, scan *node) string {
 	case s.lookup == ix, s.lookup != nil && containsAll(key, s.lookup.Columns):
 	case slices.Contains(s.ScansCommunity, scan.Table) && slices.Contains(key, communityID):
 	case slices.Contains(s.Uses, ix.Name) && slices.ContainsFunc(key, func(c string) bool { return c != communityID }):
-	case lost != "" && p.major < 17 && slices.ContainsFunc(rivals, scan.filtersByList):
-		// These versions may apply "= ANY" as a filter even on the right index, so no schema can prevent it.
-		p.tb.Logf("%s: %s on Postgres %d", s.Source, found, p.major)
 	case lost != "":
 		return found + ", without " + lost
 	case slices.Contains(s.Uses, ix.Name):

@@ -83,13 +83,6 @@ func (n *node) lostColumn(ix *index) string {
 	return ""
 }
 
-// filtersByList reports whether the scan's filter compares a column of ix with a list.
-func (n *node) filtersByList(ix *index) bool {
-	return slices.ContainsFunc(ix.Columns, func(column string) bool {
-		return strings.Contains(n.Filter, "("+n.Alias+"."+column+" = ANY ")
-	})
-}
-
 func containsAll(list, wanted []string) bool {
 	return !slices.ContainsFunc(wanted, func(item string) bool { return !slices.Contains(list, item) })
 }

@@ -223,7 +223,8 @@ func (l *Log) tip(ctx context.Context) (tree auditlog.Frontier, last tlog.Hash, 
 }
 
 var sqlExistingKeys = stmt.Query2[tenant.ID, []string, []string](`
-SELECT array_agg(key) FROM audit.recent_keys WHERE community_id = $1 AND key = ANY ($2)`)
+SELECT array_agg(q.key) FROM unnest($2::text[]) AS q (key)
+WHERE (SELECT true FROM audit.recent_keys WHERE community_id = $1 AND key = q.key)`)
 
 // deduplicate returns a copy of records without the keys that are repeated or already in the log.
 func (l *Log) deduplicate(ctx context.Context, records []Record) ([]Record, error) {

@@ -88,7 +88,7 @@ WITH asked AS (DELETE FROM ingest.turns WHERE asker = $2 AND community_id = $1),
         SELECT pubkey FROM ingest.agents WHERE owner = $2 AND community_id = $1))
     RETURNING pubkey)
 DELETE FROM ingest.credentials WHERE community_id = $1 AND issuer = ANY (ARRAY(SELECT pubkey FROM owned))`,
-	stmt.Uses("agents_owner", "credentials_issuer", "turns_asker"))
+	stmt.Uses("agents_owner", "credentials_issuer", "turns_asker"), stmt.ScansCommunity("hosted_agents"))
 
 var sqlOwner = stmt.Query2[tenant.ID, nostr.PubKey, nostr.PubKey](`
 SELECT ` + access.OwnerOf("$1", "$2") + ` FROM ingest.hosted_agents WHERE community_id = $1 AND pubkey = $2`)

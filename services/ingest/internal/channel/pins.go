@@ -24,11 +24,12 @@ import (
 // sqlPins returns the pin list of channel $2, whose h value has the key $3. A deleted channel can have
 // left a list with the same address.
 var sqlPins = stmt.Query3[tenant.ID, int64, []byte, eventlog.JSON](`
-SELECT e.body FROM ingest.addresses a, LATERAL (
+SELECT e.body FROM ingest.relay_keys k CROSS JOIN LATERAL (
+    SELECT * FROM ingest.addresses WHERE community_id = $1 AND kind = 39005 AND pubkey = k.pubkey AND d = $3 OFFSET 0
+) AS a, LATERAL (
     SELECT body, channel_id FROM ingest.events WHERE community_id = $1 AND id = a.id OFFSET 0
 ) AS e
-WHERE a.community_id = $1 AND a.kind = 39005 AND a.d = $3 AND e.channel_id = $2
-    AND a.pubkey = ANY (ARRAY(SELECT pubkey FROM ingest.relay_keys))
+WHERE e.channel_id = $2
 ORDER BY a.created_at DESC LIMIT 1`, stmt.Scans("relay_keys"))
 
 // MaxPins is the maximum length of a channel's pin list.

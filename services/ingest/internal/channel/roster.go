@@ -65,7 +65,10 @@ WITH stored AS (
     WHERE @overwrite::boolean
     RETURNING m.channel_id, m.pubkey, m.role, `+position+` AS position
 ), invites AS (
-    DELETE FROM ingest.channel_invites WHERE community_id = @community AND channel_id = ANY (@channels)
+    DELETE FROM ingest.channel_invites WHERE ctid = ANY (ARRAY(
+        SELECT unnest(ARRAY(SELECT ctid FROM ingest.channel_invites WHERE community_id = @community
+            AND channel_id = q.id))
+        FROM (SELECT DISTINCT channel_id FROM stored) AS q (id)))
         AND (channel_id, created_by) IN (SELECT channel_id, pubkey FROM stored WHERE role NOT IN ('owner', 'admin'))
 )
 SELECT s.channel_id, s.pubkey, s.role, least(s.position, (SELECT `+position+` FROM ingest.channel_members m
@@ -98,7 +101,9 @@ WITH deleted AS (
         FROM unnest($2::bigint[], $3::bytea[]) AS q (channel_id, pubkey)))
     RETURNING m.channel_id, m.pubkey, m.role, `+position+` AS position
 ), invites AS (
-    DELETE FROM ingest.channel_invites WHERE community_id = $1 AND channel_id = ANY ($2)
+    DELETE FROM ingest.channel_invites WHERE ctid = ANY (ARRAY(
+        SELECT unnest(ARRAY(SELECT ctid FROM ingest.channel_invites WHERE community_id = $1 AND channel_id = q.id))
+        FROM (SELECT DISTINCT channel_id FROM deleted) AS q (id)))
         AND (channel_id, created_by) IN (SELECT channel_id, pubkey FROM deleted)
 )
 SELECT * FROM deleted ORDER BY channel_id, pubkey`, stmt.Uses("channel_invites_pkey"))
@@ -141,7 +146,10 @@ type mergeMembersArgs struct {
 // removes key @old and gives key @new the role that is later in @role_order.
 var sqlMergeMembers = stmt.Exec[mergeMembersArgs](`
 WITH invites AS (
-    DELETE FROM ingest.channel_invites WHERE community_id = @community AND channel_id = ANY (@channels::bigint[])
+    DELETE FROM ingest.channel_invites WHERE ctid = ANY (ARRAY(
+        SELECT unnest(ARRAY(SELECT ctid FROM ingest.channel_invites WHERE community_id = @community
+            AND channel_id = q.id))
+        FROM unnest(@channels::bigint[]) AS q (id)))
         AND created_by = @old
 ), merged AS (
     DELETE FROM ingest.channel_members m WHERE m.community_id = @community AND m.pubkey = @old
@@ -159,8 +167,9 @@ UPDATE ingest.channel_members SET pubkey = $3, hidden_at = NULL WHERE community_
 
 var sqlMoveBroughtAgents = stmt.Exec3[tenant.ID, nostr.PubKey, nostr.PubKey](`
 UPDATE ingest.channel_members SET added_by = $3
-WHERE community_id = $1 AND added_by = $2 AND pubkey = ANY (ARRAY(
-    SELECT a.pubkey FROM ingest.agents a WHERE a.owner = $2 AND a.community_id = $1 AND NOT a.provisional))`,
+WHERE added_by = $2 AND ctid = ANY (ARRAY(
+    SELECT unnest(ARRAY(SELECT ctid FROM ingest.channel_members WHERE community_id = $1 AND pubkey = a.pubkey))
+    FROM ingest.agents a WHERE a.owner = $2 AND a.community_id = $1 AND NOT a.provisional))`,
 	stmt.Uses("agents_owner", "channel_members_pubkey"))
 
 var sqlDetachChannelOwner = stmt.Exec3[tenant.ID, nostr.PubKey, nostr.PubKey](`

@@ -28,8 +28,8 @@ var sqlAddRemoved = stmt.Exec2[string, int](`
 UPDATE ingest.community_deletions SET removed = removed + $2 WHERE request_id = $1`)
 
 var sqlPurgeEntries = stmt.Exec2[tenant.ID, int](`
-DELETE FROM commitlog.entries WHERE community_id = $1
-    AND seq = ANY (ARRAY(SELECT seq FROM commitlog.entries WHERE community_id = $1 LIMIT $2))`,
+DELETE FROM commitlog.entries WHERE ctid = ANY (ARRAY(
+    SELECT ctid FROM commitlog.entries WHERE community_id = $1 LIMIT $2))`,
 	stmt.Uses("entries_pkey"))
 
 // The community's hosts remain and become retired.

@@ -47,12 +47,12 @@ WITH RECURSIVE own AS MATERIALIZED (
     SELECT own.id, own.kind, own.agents FROM own JOIN revoked ON own.parent = revoked.id
 ), expired AS (
     UPDATE ingest.credentials SET expires_at = least(expires_at, now()), signed_in = false, sid = NULL, agents = '{}'
-    WHERE community_id = @community
-        AND id = ANY (ARRAY(SELECT id FROM revoked WHERE @by_provider AND kind = 'session'))
+    WHERE community_id = @community AND issuer = @issuer
+        AND array_position(ARRAY(SELECT id FROM revoked WHERE @by_provider AND kind = 'session'), id) > 0
 ), deleted AS (
     DELETE FROM ingest.credentials
-    WHERE community_id = @community
-        AND id = ANY (ARRAY(SELECT id FROM revoked WHERE NOT (@by_provider AND kind = 'session')))
+    WHERE community_id = @community AND issuer = @issuer
+        AND array_position(ARRAY(SELECT id FROM revoked WHERE NOT (@by_provider AND kind = 'session')), id) > 0
 ), stopped AS (
     UPDATE ingest.turns SET state = 'ending', notice = 'stopped', template = ''
     WHERE asker = @issuer AND community_id = @community AND state = 'open'

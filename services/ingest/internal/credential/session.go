@@ -22,9 +22,9 @@ const maxCheckedSessions = 4096
 // sqlEvictSessions ends all but the $3 sessions that were used last. Refusing a new session instead would let a
 // thief lock the person out.
 var sqlEvictSessions = stmt.Exec3[tenant.ID, nostr.PubKey, int](`
-UPDATE ingest.credentials SET expires_at = now() WHERE community_id = $1 AND id = ANY (ARRAY(
+UPDATE ingest.credentials SET expires_at = now() WHERE community_id = $1 AND issuer = $2 AND array_position(ARRAY(
     SELECT id FROM ingest.credentials WHERE community_id = $1 AND issuer = $2 AND signed_in AND expires_at > now()
-    ORDER BY coalesce(last_used_at, created_at) DESC OFFSET $3))`,
+    ORDER BY coalesce(last_used_at, created_at) DESC OFFSET $3), id) > 0`,
 	stmt.Uses("credentials_issuer"))
 
 var sqlEndSession = stmt.Exec2[tenant.ID, string](`

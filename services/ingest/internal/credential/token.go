@@ -20,8 +20,10 @@ import (
 
 // sqlResolveChannels returns the surrogate keys of the channels in $3 that user $2 can see.
 var sqlResolveChannels = stmt.Query3[tenant.ID, nostr.PubKey, []string, int64](`
-SELECT ch.id FROM ingest.channels ch
-WHERE ch.community_id = $1 AND ch.h = ANY ($3::text[]) AND ` + access.SeesChannel("$1", "ch", "$2"))
+SELECT DISTINCT ch.id FROM unnest($3::text[]) AS wanted (key) CROSS JOIN LATERAL (
+    SELECT * FROM ingest.channels WHERE community_id = $1 AND h = wanted.key OFFSET 0
+) AS ch
+WHERE ` + access.SeesChannel("$1", "ch", "$2"))
 
 var sqlCountTokens = stmt.Query2[tenant.ID, nostr.PubKey, int](`
 SELECT count(*) FROM ingest.credentials WHERE community_id = $1 AND issuer = $2 AND kind <> 'session'`,

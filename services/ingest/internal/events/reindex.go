@@ -13,10 +13,11 @@ import (
 // changes only runs of 64 hex digits.
 var sqlIndexChannelTags = stmt.Exec2[int, string](`
 WITH missing AS MATERIALIZED (
-    SELECT e.community_id, e.seq, found.keys FROM ingest.communities c
+    SELECT e.community_id, e.seq, found.keys FROM ingest.communities c CROSS JOIN (VALUES (30617),
+        (30621)) AS wanted (kind)
     CROSS JOIN LATERAL (
         SELECT community_id, seq, tag_keys, body FROM ingest.events
-        WHERE community_id = c.id AND kind IN (30617, 30621) AND ord >= 0 OFFSET 0) AS e
+        WHERE community_id = c.id AND kind = wanted.kind AND ord >= 0 OFFSET 0) AS e
     CROSS JOIN LATERAL (
         SELECT array_agg(DISTINCT ingest.index_key(c.id, $2, convert_to(tag[1], 'UTF8'))) AS keys
         FROM regexp_matches(encode(e.body, 'escape'), '\[\s*"buzz-channel"\s*,\s*"([\w-]{1,64})"', 'g') AS tag) AS found

@@ -83,7 +83,10 @@ SELECT `+memberCount+` FROM ingest.groups g WHERE g.community_id = @community AN
 	stmt.Uses("group_members_pkey"))
 
 var sqlRemoveMembers = stmt.Query3[tenant.ID, string, [][]byte, nostr.PubKey](`
-DELETE FROM ingest.group_members WHERE community_id = $1 AND handle = $2 AND pubkey = ANY ($3::bytea[])
+DELETE FROM ingest.group_members WHERE ctid = ANY (ARRAY(
+    SELECT unnest(ARRAY(SELECT ctid FROM ingest.group_members WHERE community_id = $1 AND handle = $2
+        AND pubkey = q.key))
+    FROM unnest($3::bytea[]) AS q (key)))
 RETURNING pubkey`)
 
 type queueLinkedArgs struct {

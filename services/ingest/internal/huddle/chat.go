@@ -34,8 +34,12 @@ var sqlStrayReaders = stmt.Query3[tenant.ID, []int64, [][]byte, strayReadersRow]
 WITH chats AS (
     SELECT channel_id, parent_id FROM ingest.huddle_chats WHERE parent_id = ANY ($2::bigint[]) AND community_id = $1
     UNION
-    SELECT channel_id, parent_id FROM ingest.huddle_chats WHERE community_id = $1 AND channel_id = ANY ($2 || ARRAY(
-        SELECT g.channel_id FROM ingest.channel_members g WHERE g.community_id = $1 AND g.pubkey = ANY ($3::bytea[])))
+    SELECT channel_id, parent_id FROM unnest($2 || ARRAY(
+        SELECT unnest(ARRAY(SELECT channel_id FROM ingest.channel_members WHERE community_id = $1 AND pubkey = q.key))
+        FROM unnest($3::bytea[]) AS q (key))
+    ) AS wanted (key) CROSS JOIN LATERAL (
+        SELECT * FROM ingest.huddle_chats WHERE community_id = $1 AND channel_id = wanted.key OFFSET 0
+    ) AS chat
 )
 SELECT (SELECT b.h FROM ingest.channels b WHERE b.community_id = $1 AND b.id = chats.channel_id) AS h, m.pubkey
 FROM chats

@@ -55,7 +55,7 @@ WHERE community_id = @community AND huddle_id = @huddle_id AND admission = ANY (
     SELECT admission FROM ingest.huddle_peers
     WHERE community_id = @community AND huddle_id = @huddle_id AND admission = ANY (@admissions::uuid[])
         AND left_revision IS NULL
-    FOR UPDATE SKIP LOCKED))`)
+    FOR UPDATE SKIP LOCKED))`, stmt.Uses("huddle_peers_pkey"))
 
 type abandonedRow struct {
 	Community tenant.ID

@@ -115,8 +115,8 @@ SELECT ARRAY(SELECT community_id FROM ingest.agents WHERE until > '-infinity' AN
 // sqlExpireAttestations marks expired attestations as handled by setting until to -infinity.
 var sqlExpireAttestations = stmt.Query2[tenant.ID, int, nostr.PubKey](`
 UPDATE ingest.agents a SET until = '-infinity'
-WHERE a.community_id = $1 AND a.pubkey = ANY (ARRAY(
-    SELECT pubkey FROM ingest.agents
+WHERE a.ctid = ANY (ARRAY(
+    SELECT ctid FROM ingest.agents
     WHERE until > '-infinity' AND until <= now() AND community_id = $1 ORDER BY until LIMIT $2))
 RETURNING a.pubkey`, stmt.Uses("agents_until"))
 

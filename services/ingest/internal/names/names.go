@@ -108,8 +108,10 @@ WHERE `+access.Admitted("@community", "@actor")+`
     AND (q.pubkey = @actor OR NOT `+access.Guest("@community", "@actor")+`
         OR `+access.SharesChannel("@community", "@actor", "q.pubkey")+`)
     AND (@channels::text[] IS NULL OR q.pubkey = @actor OR EXISTS (
-        SELECT FROM ingest.channels ch WHERE ch.community_id = @community AND ch.h = ANY (@channels)
-            AND `+access.SeesChannel("@community", "ch", "@actor")+`
+        SELECT FROM unnest(@channels) AS wanted (key) CROSS JOIN LATERAL (
+            SELECT * FROM ingest.channels WHERE community_id = @community AND h = wanted.key OFFSET 0
+        ) AS ch
+        WHERE `+access.SeesChannel("@community", "ch", "@actor")+`
             AND (`+access.InChannel("@community", "ch.id", "q.pubkey")+` OR ch.id IN (
                 SELECT e.channel_id FROM ingest.events e
                 WHERE e.community_id = @community AND e.author_key = ingest.author_key(q.pubkey) AND e.pubkey = q.pubkey

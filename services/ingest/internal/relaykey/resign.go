@@ -21,9 +21,9 @@ import (
 // reads only relay_keys.
 var sqlStale = stmt.Query3[nostr.PubKey, []int32, int, coordinate](`
 SELECT a.community_id AS community, a.kind, a.d
-FROM ingest.relay_keys k, ingest.communities c, LATERAL (
+FROM ingest.relay_keys k, ingest.communities c, unnest($2::integer[]) AS wanted (kind), LATERAL (
     SELECT community_id, kind, d FROM ingest.addresses
-    WHERE community_id = c.id AND kind = ANY ($2) AND pubkey = k.pubkey OFFSET 0
+    WHERE community_id = c.id AND kind = wanted.kind AND pubkey = k.pubkey OFFSET 0
 ) AS a
 WHERE k.active_until IS NOT NULL AND c.deleting_at IS NULL
     AND EXISTS (SELECT FROM ingest.relay_keys WHERE active_until IS NOT NULL)
@@ -40,13 +40,13 @@ type versionsRow struct {
 var sqlVersions = stmt.Query3[tenant.ID, int32, []byte, versionsRow](`
 SELECT e.body, CASE WHEN e.channel_id IS NULL THEN '' ELSE
     (SELECT h FROM ingest.channels WHERE community_id = $1 AND id = e.channel_id) END AS h
-FROM ingest.addresses a, LATERAL (
+FROM ingest.relay_keys k CROSS JOIN LATERAL (
+    SELECT * FROM ingest.addresses WHERE community_id = $1 AND kind = $2 AND pubkey = k.pubkey AND d = $3 OFFSET 0
+) AS a, LATERAL (
     SELECT body, channel_id FROM ingest.events
     WHERE community_id = $1 AND id = a.id OFFSET 0
 ) AS e
-WHERE a.community_id = $1 AND a.kind = $2 AND a.d = $3
-    AND a.pubkey = ANY (ARRAY(SELECT pubkey FROM ingest.relay_keys))
-ORDER BY a.created_at`, stmt.Uses("relay_keys_pkey"))
+ORDER BY a.created_at`, stmt.Scans("relay_keys"))
 
 var sqlFinish = stmt.Exec1[nostr.PubKey](`
 UPDATE ingest.relay_keys SET active_until = NULL

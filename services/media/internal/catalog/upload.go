@@ -47,10 +47,11 @@ type checkBlobRow struct {
 var sqlCheckBlob = stmt.Query3[tenant.ID, nostr.PubKey, []byte, checkBlobRow](`
 WITH person (pubkey) AS (SELECT coalesce(`+access.OwnerOf("$1", "$2")+`, $2))
 SELECT EXISTS (SELECT FROM media.blocked WHERE community_id = $1 AND sha256 = $3) AS blocked,
-    (SELECT coalesce((SELECT sum(bytes)::bigint FROM media.key_usage WHERE community_id = $1 AND pubkey = ANY (ARRAY(
-            SELECT pubkey FROM person UNION ALL
+    (SELECT coalesce((
+        SELECT sum((SELECT bytes FROM media.key_usage WHERE community_id = $1 AND pubkey = q.pubkey))::bigint FROM (
+            SELECT pubkey FROM person UNION
             SELECT pubkey FROM ingest.agents
-            WHERE owner = (SELECT pubkey FROM person) AND community_id = $1 AND NOT provisional))), 0)
+            WHERE owner = (SELECT pubkey FROM person) AND community_id = $1 AND NOT provisional) AS q), 0)
         WHERE NOT EXISTS (SELECT FROM media.uploads`+whereUpload+`)) AS key_bytes,
     (SELECT coalesce((SELECT bytes FROM media.communities WHERE id = $1), 0)
         WHERE NOT EXISTS (SELECT FROM media.uploads`+whereUpload+`)) AS community_bytes`,

@@ -90,9 +90,11 @@ SELECT n.pubkey, n.role, n.pubkey || convert_to(n.term, 'UTF8') FROM (
         AND CASE WHEN @prefix = '' THEN n.whole ELSE NOT starts_with(n.previous, @prefix) END
         AND (@wanted::bytea[] IS NULL OR n.pubkey = ANY (@wanted))
         AND (@within::text[] IS NULL OR n.pubkey IN (
-            SELECT peer.pubkey FROM ingest.channels ch
+            SELECT peer.pubkey FROM unnest(@within) AS wanted (key) CROSS JOIN LATERAL (
+                SELECT * FROM ingest.channels WHERE community_id = @community AND h = wanted.key OFFSET 0
+            ) AS ch
             CROSS JOIN LATERAL (SELECT m.pubkey `+membersOf("ch.id")+` OFFSET 0) AS peer
-            WHERE ch.community_id = @community AND ch.h = ANY (@within) AND `+access.ReadableChannel+`))
+            WHERE `+access.ReadableChannel+`))
         AND (NOT `+isGuest+` OR n.pubkey = `+self+` OR n.pubkey IN (
             SELECT peer.pubkey FROM ingest.channel_members own
             CROSS JOIN LATERAL (SELECT m.pubkey `+membersOf("own.channel_id")+` OFFSET 0) AS peer

@@ -73,8 +73,10 @@ SELECT notifies, CASE WHEN notifies OR heard THEN false
 FROM (
     SELECT @has_messages AND (SELECT pubkey FROM workflow.subscribers WHERE community_id = @community
         ORDER BY pubkey LIMIT 1) IS NOT NULL
-        AS notifies, @has_command OR EXISTS (SELECT FROM workflow.definitions
-        WHERE community_id = @community AND channel_id = ANY (@channels) AND trigger_type = ANY (@types)) AS heard
+        AS notifies, @has_command OR EXISTS (SELECT
+            FROM unnest(@channels::bigint[]) AS wanted (key) CROSS JOIN LATERAL (
+            SELECT * FROM workflow.definitions WHERE community_id = @community AND channel_id = wanted.key OFFSET 0
+        ) AS d WHERE trigger_type = ANY (@types)) AS heard
     OFFSET 0
 ) AS batch`, stmt.Uses("definitions_channel"), stmt.ScansCommunity("subscribers"))
 

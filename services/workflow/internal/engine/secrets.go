@@ -29,7 +29,7 @@ type readSecretsRow struct {
 }
 
 var sqlReadSecrets = stmt.Query2[uuid.UUID, []string, readSecretsRow](`
-SELECT name, origin, value FROM workflow.secrets WHERE definition = $1 AND name = ANY ($2)`)
+SELECT name, origin, value FROM workflow.secrets WHERE definition = $1 AND name = ANY ($2)`, stmt.Uses("secrets_pkey"))
 
 // sqlSetMaker records the session that sets a secret, because a secret can decide who receives a request. A
 // suspended workflow stays so. The row lock keeps the count in sqlPutSecret exact.

@@ -139,7 +139,7 @@ CROSS JOIN LATERAL (
 var sqlUnsubscribe = stmt.Query2[tenant.ID, string, bool](`
 WITH a AS (
     UPDATE workflow.email_addresses SET subscribed = false WHERE community_id = $1 AND token = $2 RETURNING pubkey),
-items AS (DELETE FROM workflow.digest_items WHERE community_id = $1 AND pubkey = ANY (ARRAY(SELECT pubkey FROM a)))
+items AS (DELETE FROM workflow.digest_items WHERE community_id = $1 AND pubkey = (SELECT pubkey FROM a LIMIT 1))
 SELECT EXISTS (SELECT FROM a)`, stmt.Uses("digest_items_pkey", "email_addresses_token"))
 
 var (

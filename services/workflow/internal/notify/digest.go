@@ -87,7 +87,8 @@ SELECT `+previewColumns+`, i.reasons FROM (
 ) AS i
 CROSS JOIN LATERAL (
     SELECT * FROM workflow.recent_messages m WHERE m.community_id = @community AND m.id = i.message OFFSET 0) AS m
-ORDER BY m.seq DESC`, stmt.Uses("addresses_pkey", "event_tags_key", "names_pkey", "names_skeleton"))
+ORDER BY m.seq DESC`,
+	stmt.Uses("digest_items_pkey", "addresses_pkey", "event_tags_key", "names_pkey", "names_skeleton"))
 
 type finishDigestArgs struct {
 	digestArgs
@@ -99,7 +100,7 @@ var sqlFinishDigest = stmt.Exec[finishDigestArgs](`
 WITH done AS (DELETE FROM workflow.digest_items WHERE community_id = @community AND pubkey = @user
     AND message = ANY (@items))
 UPDATE workflow.email_addresses SET mail_after = now() + @pause::interval WHERE community_id = @community
-    AND pubkey = @user`)
+    AND pubkey = @user`, stmt.Uses("digest_items_pkey"))
 
 // digestArgs is the job that makes sure that one message is mailed, unless it is read first. The first
 // such job of a user takes all waiting messages, and the others then find nothing to do.

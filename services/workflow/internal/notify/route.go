@@ -101,8 +101,9 @@ FROM (
         SELECT f, @follows_thread::integer FROM workflow.thread_followers(@community, @channel_key, @thread, @seq) AS f
         WHERE @thread::bytea IS NOT NULL
         UNION ALL
-        SELECT pubkey, @in_audience::integer FROM workflow.group_members WHERE community_id = @community
-            AND handle = ANY (@groups)
+        SELECT pubkey, @in_audience::integer FROM unnest(@groups::text[]) AS wanted (key) CROSS JOIN LATERAL (
+            SELECT * FROM workflow.group_members WHERE community_id = @community AND handle = wanted.key OFFSET 0
+        ) AS m
     ) AS c (pubkey, reasons) GROUP BY pubkey
 ) AS c
 CROSS JOIN LATERAL (
