@@ -4,10 +4,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/objstore"
 	"github.com/apiary-relay/apiary/pkg/testkit/gittest"
+	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
 
 // branched returns a fixture whose branch fix is one commit ahead of main, and the IDs of both commits.
@@ -29,6 +31,23 @@ func TestMerge_FastForwards(t *testing.T) {
 	merged, err := f.publish().merge(fix)
 	require.NoError(t, err)
 	require.Equal(t, api.Merge{Base: "main", Commit: fix}, merged)
+}
+
+func TestMerge_IsAuditedAsAPush(t *testing.T) {
+	t.Parallel()
+	f, base, fix := branched(t)
+	_, err := f.publish().merge(fix)
+	require.NoError(t, err)
+
+	var data []byte
+	err = f.db.QueryRow(t.Context(), `SELECT records FROM commitlog.audit_records ORDER BY id DESC`).Scan(&data)
+	require.NoError(t, err)
+	var batch busv1.AuditBatch
+	require.NoError(t, proto.Unmarshal(data, &batch))
+	record := batch.GetRecords()[0]
+	require.Equal(t, "repository.pushed", record.GetAction())
+	require.Equal(t, site.Owner[:], record.GetActor())
+	require.Subset(t, record.GetDetails(), map[string]string{"ref": "refs/heads/main", "old": base, "new": fix})
 }
 
 func TestMerge_StoresOneMergeCommit(t *testing.T) {
