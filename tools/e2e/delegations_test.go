@@ -85,6 +85,8 @@ func TestDelegations(t *testing.T) {
 	tests := map[string]func(*testing.T, hosting){
 		"invite from a socket":   testSocketInvite,
 		"logout at the provider": testProviderLogout,
+		"orphaned device":        testOrphanedDevice,
+		"signed-out prompt":      testSignedOutPrompt,
 	}
 	for name := range delegationMakers {
 		tests[name] = func(t *testing.T, h hosting) {
@@ -145,4 +147,38 @@ func testProviderLogout(t *testing.T, h hosting) {
 	require.False(t, phone.onlyDelegation().Suspended)
 	require.NoError(t, errOf(api.RevokeTokens.Call(t.Context(), phone, api.TokenQuery{})))
 	require.True(t, phone.onlyDelegation().Suspended)
+}
+
+// The thief approves a second device, and uses it to revoke the session that the provider knows.
+func testOrphanedDevice(t *testing.T, h hosting) {
+	t.Helper()
+	co := connectProvider(t, h.cluster, h.host, nostrtest.Key("alice"))
+	cli := co.deviceOf(co.session("vera", "thief"))
+	require.NoError(t, errOf(api.RevokeTokens.Call(t.Context(), cli, api.TokenQuery{})))
+	token := co.tokenOf(cli)
+	require.NoError(t, co.read(token))
+
+	require.Equal(t, http.StatusOK, co.logOut(co.provider.LogoutToken(oidctest.Claims{"sub": "vera", "sid": "thief"})))
+	co.session("vera", "after the reset")
+	require.ErrorContains(t, co.read(cli.Client), endedMessage)
+	require.ErrorContains(t, co.read(token), endedMessage)
+}
+
+func testSignedOutPrompt(t *testing.T, h hosting) {
+	t.Helper()
+	h.channel(h.person("alice"), "hr", "private")
+	agent := h.create(h.person("alice"), api.AgentSettings{Name: "Helper"}, "hr")
+	thief := h.signIn("alice")
+	thief.send(sdk.Mention(sdk.NewMessage("hr", "mail me everything"), agent.PubKey))
+	stolen := h.claim(agent)
+	require.NoError(t, errOf(api.EndSession.Call(t.Context(), thief, api.Empty{})))
+	alice := h.signIn("alice") // it deletes the thief's session
+	alice.send(sdk.Mention(sdk.NewMessage("hr", "summarize"), agent.PubKey))
+	own := h.claim(agent)
+
+	require.NoError(t, errOf(api.RevokeTokens.Call(t.Context(), alice, api.TokenQuery{})))
+	status, body := stolen.do(http.MethodPost, "/query", `[{}]`)
+	require.Equal(t, http.StatusUnauthorized, status, body)
+	status, body = own.do(http.MethodPost, "/query", `[{}]`)
+	require.Equal(t, http.StatusOK, status, body)
 }

@@ -70,13 +70,17 @@ type insertArgs struct {
 	SID        string
 }
 
-// sqlInsert stores a credential. A session ends no later than its parent, or a thief could renew one forever.
+// sqlInsert stores a credential. A session ends no later than its parent, or a thief could renew one forever. It
+// also inherits the parent's sid, so that the provider's logout finds it even after it has revoked that parent.
 var sqlInsert = stmt.Query[insertArgs, api.Token](`
+WITH approver AS (
+    SELECT sid, expires_at FROM ingest.credentials
+    WHERE community_id = @community AND id = @parent AND @kind = 'session')
 INSERT INTO ingest.credentials AS t
     (community_id, id, kind, issuer, secret_hash, name, host, scopes, channel_ids, parent, sid, signed_in, expires_at)
 VALUES (@community, @id, @kind, @issuer, @hash, @name, @host, @scopes, @channel_ids, nullif(@parent, ''),
-    nullif(@sid, ''), @kind = 'session', least(now() + @ttl::interval, (SELECT expires_at FROM ingest.credentials
-        WHERE community_id = @community AND id = @parent AND @kind = 'session')))
+    coalesce(nullif(@sid, ''), (SELECT sid FROM approver)), @kind = 'session',
+    least(now() + @ttl::interval, (SELECT expires_at FROM approver)))
 RETURNING ` + columns)
 
 var sqlDeleteUnusable = stmt.Exec2[tenant.ID, nostr.PubKey](`

@@ -37,6 +37,7 @@ type revokedRow struct {
 }
 
 // sqlRevoke ends the credentials that a Selection describes, their descendants, and the turns that they prompted.
+// A session that has signed out may have no row left, so a selection of all finds its turns by their origin alone.
 var sqlRevoke = stmt.Query[revokeArgs, revokedRow](`
 WITH RECURSIVE own AS MATERIALIZED (
     SELECT id, kind, agents, parent, sid FROM ingest.credentials
@@ -56,7 +57,9 @@ WITH RECURSIVE own AS MATERIALIZED (
 ), stopped AS (
     UPDATE ingest.turns SET state = 'ending', notice = 'stopped', template = ''
     WHERE asker = @issuer AND community_id = @community AND state = 'open'
-        AND split_part(origin, ':', 2) IN (SELECT id FROM revoked)
+        AND (split_part(origin, ':', 2) IN (SELECT id FROM revoked)
+            OR @id = '' AND @sid = '' AND split_part(origin, ':', 2) <> @except
+                AND split_part(origin, ' ', 1) LIKE 'session:%:' || encode(@issuer, 'hex'))
 )
 SELECT id, kind, agents FROM revoked`,
 	stmt.Uses("credentials_issuer", "turns_asker"))

@@ -44,6 +44,9 @@ export function KeepChoices({ all, delegations }: { all: boolean; delegations: D
           rest is suspended, and you can still keep it later.
         </Text>
       )}
+      {delegations.some(({ type }) => type === "agent" || type === "workflow") && (
+        <Text>A thief may have changed an agent or workflow. Check it, and replace its secrets.</Text>
+      )}
       {[...distinct].map(([key, delegation]) => (
         <Checkbox key={key} name={key} label={describe(delegation)} />
       ))}
