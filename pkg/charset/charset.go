@@ -7,7 +7,7 @@ package charset
 import (
 	"bytes"
 	"cmp"
-	"encoding/hex"
+	"fmt"
 	"mime"
 	"slices"
 	"strings"
@@ -44,7 +44,8 @@ var marks = []struct {
 // unchanged, with an empty name. ok is false if data is not text.
 //
 // Other encodings are taken from a byte order mark, or else from contentType, which is a Content-Type header
-// or "". Without either, Decode guesses. A guess can be wrong, so show the name to the reader.
+// or "". Without either, Decode guesses. A guess can be wrong, so show the name to the reader. UTF-8 with
+// a few invalid bytes has the name "utf-8", and those bytes are escaped as in [Text].
 func Decode(data []byte, contentType string) (text, name string, ok bool) {
 	hasNUL := bytes.IndexByte(data, 0) >= 0
 	if !hasNUL && utf8.Valid(data) {
@@ -62,23 +63,31 @@ func Decode(data []byte, contentType string) (text, name string, ok bool) {
 	if text, name, ok = decodeAs(data, params["charset"], convert); ok || hasNUL {
 		return text, name, ok
 	}
-	if text, name, ok = decodeAs(data, detect(data), convertLines); ok {
+	sample := sampleOf(data)
+	if isMostlyUTF8(sample) {
+		return escape(data), "utf-8", true
+	}
+	if text, name, ok = decodeAs(data, detect(sample), convertLines); ok {
 		return text, name, true
 	}
 	return decodeAs(data, fallback, convertLines)
 }
 
 // Text is like [Decode] for callers that have no way to pass bytes on. If data is not text, Text writes each
-// byte that is not UTF-8 as an escape, such as \x81.
+// byte that is not UTF-8 as an escape, such as ⟨0x81⟩. A backslash would make a JSON string malformed.
 func Text(data []byte, contentType string) string {
 	if text, _, ok := Decode(data, contentType); ok {
 		return text
 	}
+	return escape(data)
+}
+
+func escape(data []byte) string {
 	var out []byte
 	for len(data) > 0 {
 		r, size := utf8.DecodeRune(data)
 		if r == utf8.RuneError && size == 1 {
-			out = hex.AppendEncode(append(out, `\x`...), data[:1])
+			out = fmt.Appendf(out, "⟨0x%X⟩", data[0])
 		} else {
 			out = append(out, data[:size]...)
 		}
@@ -131,15 +140,34 @@ func convertLines(data []byte, enc encoding.Encoding) (string, bool) {
 	return out.String(), true
 }
 
-// detect returns the label of the likeliest encoding of the lines that are not UTF-8, or "". The other lines
-// of a source file would make every file look English.
-func detect(data []byte) string {
+// sampleOf returns the lines that are not UTF-8. The other lines of a source file would make every file look
+// English.
+func sampleOf(data []byte) []byte {
 	var sample []byte
 	for line := range bytes.Lines(data) {
 		if !utf8.Valid(line) {
-			sample = append(sample, line[:min(len(line), sampleBytes-len(sample))]...)
+			sample = append(sample, line...)
 		}
 	}
+	return sample
+}
+
+// isMostlyUTF8 reports whether at least two thirds of the bytes outside ASCII are valid UTF-8, as in text that
+// a program cut within a character. Reading such text in another encoding would garble its intact characters.
+func isMostlyUTF8(sample []byte) bool {
+	nonASCII := 0
+	for _, b := range sample {
+		if b >= utf8.RuneSelf {
+			nonASCII++
+		}
+	}
+	invalid := len(sample) - len(bytes.ToValidUTF8(sample, nil))
+	return 3*invalid <= nonASCII
+}
+
+// detect returns the label of the likeliest encoding of sample, or "".
+func detect(sample []byte) string {
+	sample = sample[:min(len(sample), sampleBytes)]
 	if !hasNonASCIIRun(sample) {
 		return ""
 	}

@@ -18,6 +18,7 @@ func TestDecode_ReturnsTheTextOrNothing(t *testing.T) {
 		{"Gr\xf6\xdfe", "", "Größe", "windows-1252"},
 		{"5 \x80", "application/json; charset=utf-8", "5 €", "windows-1252"},
 		{"-caf\xe9\n+café\n", "", "-café\n+café\n", "windows-1252"},
+		{"Größe \xc3", "", "Größe ⟨0xC3⟩", "utf-8"},
 		{"\xe4\xe0", "text/plain; charset=CP1251", "да", "windows-1251"},
 		{"\xff\xfea\x00\xf6\x00", "", "aö", "utf-16le"},
 		{"\xfe\xff\x00a", "", "a", "utf-16be"},
@@ -52,7 +53,7 @@ func TestDecode_DetectsTheEncodingOfComments(t *testing.T) {
 
 func TestText_EscapesWhatItCannotDecode(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, `é\x81`, charset.Text([]byte("é\x81"), ""))
+	require.Equal(t, "é⟨0x81⟩⟨0x8D⟩", charset.Text([]byte("é\x81\x8d"), ""))
 }
 
 func FuzzText(f *testing.F) {

@@ -126,13 +126,17 @@ func parseDiff(out string, truncated bool, shares int) (files []api.FileDiff, mo
 	return files, records != "" || truncated && !listed
 }
 
-// decodePatch converts a file's paths and patch to UTF-8. A patch that is not text makes the file binary.
+// decodePatch converts a file's paths and patch to UTF-8. A patch that cannot be decoded is still shown,
+// because one stray byte in a comment would otherwise hide a change from its reviewer.
 func decodePatch(file *api.FileDiff) {
 	file.Path = quotePath(file.Path)
 	file.OldPath = quotePath(file.OldPath)
+	patch := []byte(file.Patch)
 	var isText bool
-	file.Patch, file.Encoding, isText = charset.Decode([]byte(file.Patch), "")
-	file.Binary = file.Binary || !isText
+	if file.Patch, file.Encoding, isText = charset.Decode(patch, ""); !isText {
+		file.Patch = charset.Text(patch, "")
+		file.Encoding = "utf-8"
+	}
 }
 
 // parseRecord parses ":MODE MODE ID ID STATUS", a path, and a second path for a rename. It returns the

@@ -27,6 +27,14 @@ func TestBrowse_DecodesOtherEncodings(t *testing.T) {
 	require.Equal(t, "windows-1252", change.Encoding)
 }
 
+func TestBrowse_ShowsAChangeThatHasAStrayByte(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, objstore.Config{})
+	f.commit("main", "", "Start", files{"run.sh": "rm -r data # \x81\n"})
+
+	require.Contains(t, f.publish().diff("", "main").Files[0].Patch, "+rm -r data # ⟨0x81⟩\n")
+}
+
 func TestBrowse_OpensEveryListedName(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, objstore.Config{})

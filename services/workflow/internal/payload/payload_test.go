@@ -179,6 +179,9 @@ func TestParse_DecodesOtherEncodings(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ body, contentType, want string }{
 		{"{\"text\":\"Gr\xf6\xdfe\"}", "application/json", "Größe"},
+		{"{\"text\":\"Größe \xe2\x82\"}", "application/json", "Größe ⟨0xE2⟩⟨0x82⟩"},
+		{"{\"text\":\"сбой \xd0\"}", "application/json; charset=utf-8", "сбой ⟨0xD0⟩"},
+		{"{\"text\":\"a\x81\"}", "application/json", "a⟨0x81⟩"},
 		{"payload=%7B%22text%22:%22%E4%E0%22%7D", "application/x-www-form-urlencoded; charset=cp1251", "да"},
 		{"\xff\xfe" + strings.Join(strings.Split(`{"text":"a"}`, ""), "\x00") + "\x00", "", "a"},
 	} {
