@@ -140,7 +140,8 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create gateway metrics: %w", err)
 	}
-	log := telemetry.Sampled(deps.Log, time.Second)
+	// Debug lines are not sampled, because an operator looks there for the verdict of one event.
+	log := telemetry.SampledIf(deps.Log, time.Second, func(level slog.Level) bool { return level > slog.LevelDebug })
 	id := rand.Text()
 	presenceClient := ingestv1.NewPresenceServiceClient(deps.Ingest)
 	s := &Service{
