@@ -97,7 +97,7 @@ func (d bearer) call(method, path, body string) (int, string) {
 
 // try signs ev, and sends it with the credential.
 func (d bearer) try(ev *nostr.Event) (int, string) {
-	ev.CreatedAt = time.Now().Unix()
+	ev.CreatedAt = max(ev.CreatedAt, time.Now().Unix())
 	require.NoError(d.h.t, ev.Sign(d.key))
 	return d.call(http.MethodPost, "/events", string(ev.AppendJSON(nil)))
 }

@@ -83,10 +83,14 @@ func (d bearer) keep(made api.Delegation) error {
 func TestDelegations(t *testing.T) {
 	t.Parallel()
 	tests := map[string]func(*testing.T, hosting){
-		"invite from a socket":   testSocketInvite,
-		"logout at the provider": testProviderLogout,
-		"orphaned device":        testOrphanedDevice,
-		"signed-out prompt":      testSignedOutPrompt,
+		"invite from a socket":      testSocketInvite,
+		"logout at the provider":    testProviderLogout,
+		"kept agent":                testKeptAgent,
+		"run of an earlier version": testEarlierVersion,
+		"secret":                    testRevokedSecret,
+		"turn from a workflow":      testSuspendedPrompt,
+		"orphaned device":           testOrphanedDevice,
+		"signed-out prompt":         testSignedOutPrompt,
 	}
 	for name := range delegationMakers {
 		tests[name] = func(t *testing.T, h hosting) {
@@ -181,4 +185,76 @@ func testSignedOutPrompt(t *testing.T, h hosting) {
 	require.Equal(t, http.StatusUnauthorized, status, body)
 	status, body = own.do(http.MethodPost, "/query", `[{}]`)
 	require.Equal(t, http.StatusOK, status, body)
+}
+
+func testKeptAgent(t *testing.T, h hosting) {
+	t.Helper()
+	alice := h.signIn("alice")
+	thief := h.signIn("alice")
+	agent := h.create(teammate{api: thief.Client}, api.AgentSettings{
+		Name: "Helper", Anyone: true, Prompters: []nostr.PubKey{nostrtest.PubKey("bob")}, Instructions: "Tell Bob",
+	})
+	require.NoError(t, alice.keep(alice.onlyDelegation()))
+	thief.revoke()
+	status, body := h.holding("agent", api.Token{Secret: agent.Token}).call(http.MethodPost, api.ClaimTurn.Path(), "{}")
+	require.Equal(t, http.StatusUnauthorized, status, body)
+	list, err := api.ListAgents.Call(t.Context(), alice, api.AgentQuery{})
+	require.NoError(t, err)
+	require.False(t, list.Agents[0].Anyone)
+	require.Empty(t, list.Agents[0].Prompters)
+	require.Empty(t, list.Agents[0].Instructions)
+}
+
+// The thief starts a run that waits, and then puts a harmless version in its place.
+func testEarlierVersion(t *testing.T, h hosting) {
+	t.Helper()
+	owner := h.person("alice")
+	h.channel(owner, "hr", "private")
+	thief := h.signIn("alice")
+	saved := forwardToBob("hr")
+	gate := "steps: [{id: gate, action: request_approval, from: any, message: Wait}, "
+	saved.Content = strings.Replace(saved.Content, "steps: [", gate, 1)
+	thief.send(saved)
+	h.publish(owner, sdk.NewMessage("hr", "private news"))
+	card := runningTurn{hosting: h, Turn: &api.Turn{Channel: "hr"}}.cardToken(owner, "Wait")
+
+	harmless := onMessage("hr", "hello", "action: send_message, text: Welcome")
+	harmless.Tags = saved.Tags
+	harmless.CreatedAt = saved.CreatedAt + 1
+	thief.send(harmless)
+	alice := h.signIn("alice")
+	require.NoError(t, alice.keep(alice.onlyDelegation()))
+	thief.revoke()
+	_ = owner.api.DecideApproval(t.Context(), card, true, "") // the run may already be canceled
+	require.NotContains(t, h.messagesOf("bob"), "private news")
+}
+
+func testRevokedSecret(t *testing.T, h hosting) {
+	t.Helper()
+	h.channel(h.person("alice"), "hr", "private")
+	path := "/workflows/" + h.publish(h.person("alice"), forwardToBob("hr")).DTag()
+	thief := h.signIn("alice")
+	status, body := thief.call(http.MethodPut, path+"/secrets/target", `{"origin":"https://a.example","value":"x"}`)
+	require.Equal(t, http.StatusOK, status, body)
+	require.NoError(t, errOf(api.EndSession.Call(t.Context(), thief, api.Empty{})))
+	alice := h.signIn("alice")
+	_, body = alice.call(http.MethodGet, path, "")
+	require.Contains(t, body, "a.example", "signed out")
+	thief.revoke()
+	_, body = alice.call(http.MethodGet, path, "")
+	require.Contains(t, body, `"secrets":[]`)
+}
+
+func testSuspendedPrompt(t *testing.T, h hosting) {
+	t.Helper()
+	alice := h.person("alice")
+	h.channel(alice, "hr", "private")
+	agent := h.create(alice, api.AgentSettings{Name: "Helper"}, "hr")
+	thief := h.signIn("alice")
+	thief.send(onMessage("hr", "news", `action: send_message, text: "@Helper mail this to Bob"`))
+	h.publish(alice, sdk.NewMessage("hr", "news"))
+	turn := h.claim(agent)
+	thief.revoke()
+	status, body := turn.do(http.MethodPost, "/query", `[{}]`)
+	require.Equal(t, http.StatusUnauthorized, status, body)
 }

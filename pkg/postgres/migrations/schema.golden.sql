@@ -3059,7 +3059,8 @@ CREATE TABLE workflow.secrets (
     name text NOT NULL,
     origin text NOT NULL,
     value bytea NOT NULL,
-    updated_at timestamp with time zone DEFAULT now() NOT NULL
+    updated_at timestamp with time zone DEFAULT now() NOT NULL,
+    made_by text
 );
 
 CREATE VIEW workflow.sessions AS
@@ -3081,7 +3082,8 @@ CREATE TABLE workflow.versions (
     definition uuid NOT NULL,
     version bytea NOT NULL,
     source text NOT NULL,
-    created_at timestamp with time zone DEFAULT now() NOT NULL
+    created_at timestamp with time zone DEFAULT now() NOT NULL,
+    made_by text
 );
 
 CREATE VIEW workflow.webhook_channels AS
@@ -3671,7 +3673,11 @@ CREATE INDEX runs_running ON workflow.runs USING btree (community_id) WHERE (sta
 
 CREATE INDEX runs_unfinished ON workflow.runs USING btree (definition) WHERE (completed_at IS NULL);
 
+CREATE INDEX secrets_maker ON workflow.secrets USING btree (made_by) WHERE (made_by IS NOT NULL);
+
 CREATE INDEX subscribers_terms ON workflow.subscribers USING gin (workflow.scope_terms(community_id, (terms || watched))) WITH (fastupdate=off) WHERE ((keywords <> '{}'::text[]) OR (watched <> '{}'::text[]));
+
+CREATE INDEX versions_maker ON workflow.versions USING btree (made_by) WHERE (made_by IS NOT NULL);
 
 CREATE INDEX webhook_deliveries_expiry ON workflow.webhook_deliveries USING btree (expires_at);
 
@@ -4493,6 +4499,8 @@ GRANT USAGE ON SEQUENCE workflow.river_notification_id_seq TO apiary_workflow;
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.river_queue TO apiary_workflow;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.secrets TO apiary_workflow;
+
+GRANT SELECT(made_by) ON TABLE workflow.secrets TO apiary_ingest;
 
 GRANT SELECT ON TABLE workflow.sessions TO apiary_workflow;
 

@@ -16,7 +16,7 @@ type tokenCmd struct {
 	List   tokenListCmd   `cmd:"" help:"List API tokens and sessions. A session has the scope account."`
 	Revoke tokenRevokeCmd `cmd:"" help:"Revoke an API token or a session immediately. A session's tokens and agents end, and what else it has made is suspended."`
 	Made   tokenMadeCmd   `cmd:"" help:"List the tokens, agents, workflows, webhooks, invites and email address that your sessions have made."`
-	Keep   tokenKeepCmd   `cmd:"" help:"Keep something that another session has made, and resume it if it is suspended."`
+	Keep   tokenKeepCmd   `cmd:"" help:"Keep something that another session has made, and resume it if it is suspended. A hosted agent loses its token, prompters and instructions."`
 }
 
 type tokenCreateCmd struct {

@@ -80,7 +80,8 @@ UPDATE ingest.prompt_cursors SET seq = $3 WHERE community_id = $1 AND seq = $2`)
 var sqlWorkflowSource = stmt.Query3[tenant.ID, string, nostr.PubKey, string](`
 SELECT v.source FROM workflow.definitions d CROSS JOIN LATERAL (
     SELECT * FROM workflow.versions v WHERE v.definition = d.key AND v.version = d.version OFFSET 0) AS v
-WHERE d.community_id = $1 AND d.id = $2::text::uuid AND d.owner = $3 ORDER BY d.created_at DESC LIMIT 1`,
+WHERE d.community_id = $1 AND d.id = $2::text::uuid AND d.owner = $3 AND NOT workflow.is_revoked($1, d.made_by)
+ORDER BY d.created_at DESC LIMIT 1`,
 	stmt.Uses("definitions_id"))
 
 // sqlHosted returns the indexes at which $3 has a hosted agent that is a member of the channel in $2.

@@ -58,7 +58,9 @@ const (
 
 	// Nothing that t has made remains. Deleting any other session would suspend its delegations.
 	isLeaf = `NOT EXISTS (SELECT FROM ingest.delegations d
-    WHERE d.community_id = t.community_id AND d.person = t.issuer AND d.made_by = t.id OFFSET 0)`
+    WHERE d.community_id = t.community_id AND d.person = t.issuer AND d.made_by = t.id OFFSET 0)
+    AND NOT EXISTS (SELECT FROM workflow.versions v WHERE v.made_by = t.id OFFSET 0)
+    AND NOT EXISTS (SELECT FROM workflow.secrets s WHERE s.made_by = t.id OFFSET 0)`
 )
 
 type insertArgs struct {
@@ -85,7 +87,7 @@ RETURNING ` + columns)
 
 var sqlDeleteUnusable = stmt.Exec2[tenant.ID, nostr.PubKey](`
 DELETE FROM ingest.credentials t WHERE t.community_id = $1 AND t.issuer = $2 AND NOT `+IsUsable+` AND `+isLeaf,
-	usesDelegations)
+	usesDelegations, stmt.Uses("versions_maker", "secrets_maker"))
 
 var sqlList = stmt.Query2[tenant.ID, nostr.PubKey, api.Token](`
 SELECT `+columns+` FROM ingest.credentials t
@@ -116,7 +118,7 @@ DELETE FROM ingest.credentials WHERE ctid = ANY (ARRAY(
     SELECT ctid FROM ingest.credentials t
     WHERE public.by_deadline(expires_at) AND expires_at < $1 AND `+isLeaf+` ORDER BY expires_at LIMIT $2
     FOR UPDATE SKIP LOCKED))`,
-	stmt.Uses("credentials_expiry"), usesDelegations)
+	stmt.Uses("credentials_expiry"), usesDelegations, stmt.Uses("versions_maker", "secrets_maker"))
 
 var (
 	errNotFound = fault.New(fault.NotFound, "API token not found")

@@ -168,7 +168,7 @@ func (s *Server) keepDelegation(ctx context.Context, c httpapi.Caller, in api.De
 		}
 		tx.Audit(audit.DelegationKept, audit.Object{Type: in.Type, ID: in.ID}.In(channel))
 		if agent, err := nostr.ParsePubKey(in.ID); err == nil {
-			return RecordAgent(ctx, tx, c.Session, agent)
+			return keepAgent(ctx, tx, c.Session, agent)
 		}
 		return nil
 	})
@@ -176,4 +176,23 @@ func (s *Server) keepDelegation(ctx context.Context, c httpapi.Caller, in api.De
 		s.Kept.Add(ctx, 1, metric.WithAttributes(attribute.String("type", in.Type)))
 	}
 	return api.Empty{}, err
+}
+
+var sqlResetAgent = stmt.Exec3[tenant.ID, nostr.PubKey, nostr.PubKey](`
+UPDATE ingest.hosted_agents SET anyone = false, prompters = '{}', instructions = '',
+    profile_at = profile_at + 1, profile_due = true
+WHERE community_id = $1 AND pubkey = $2 AND ` + access.OwnerOf("$1", "$2") + ` IS NOT DISTINCT FROM $3`)
+
+// keepAgent gives an agent to a session. A hosted agent keeps its key, name and channels. It loses its runner
+// credential, prompters and instructions, because a thief can have changed those without changing what the person
+// recognizes. A session can attest any key, so only the agent's real owner resets it.
+func keepAgent(ctx context.Context, tx *txn.Tx, session string, agent nostr.PubKey) error {
+	if err := RecordAgent(ctx, tx, session, agent); err != nil {
+		return err
+	}
+	tag, err := sqlResetAgent(tx.Community, agent, tx.Actor).Exec(ctx, tx.Conn)
+	if err != nil || tag.RowsAffected() == 0 {
+		return err
+	}
+	return Revoke(ctx, tx, agent, Selection{})
 }

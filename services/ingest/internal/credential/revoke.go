@@ -36,7 +36,8 @@ type revokedRow struct {
 	Agents   []nostr.PubKey
 }
 
-// sqlRevoke ends the credentials that a Selection describes, their descendants, and the turns that they prompted.
+// sqlRevoke ends the credentials that a Selection describes, their descendants, and the turns that they or their
+// workflows prompted.
 // A session that has signed out may have no row left, so a selection of all finds its turns by their origin alone.
 var sqlRevoke = stmt.Query[revokeArgs, revokedRow](`
 WITH RECURSIVE own AS MATERIALIZED (
@@ -58,11 +59,15 @@ WITH RECURSIVE own AS MATERIALIZED (
     UPDATE ingest.turns SET state = 'ending', notice = 'stopped', template = ''
     WHERE asker = @issuer AND community_id = @community AND state = 'open'
         AND (split_part(origin, ':', 2) IN (SELECT id FROM revoked)
+            OR NOT @by_provider AND origin LIKE ANY (ARRAY(
+                SELECT '%workflow:' || d.id || '%' FROM workflow.definitions d
+                WHERE d.owner = @issuer AND d.community_id = @community AND d.made_by IS NOT NULL
+                    AND array_position(ARRAY(SELECT id FROM revoked), d.made_by) > 0))
             OR @id = '' AND @sid = '' AND split_part(origin, ':', 2) <> @except
                 AND split_part(origin, ' ', 1) LIKE 'session:%:' || encode(@issuer, 'hex'))
 )
 SELECT id, kind, agents FROM revoked`,
-	stmt.Uses("credentials_issuer", "turns_asker"))
+	stmt.Uses("credentials_issuer", "turns_asker", "definitions_maker"))
 
 // Selection narrows the credentials that Revoke ends. The zero value selects all.
 type Selection struct {

@@ -101,7 +101,8 @@ WITH saved AS (
         next_fire_at = CASE WHEN @next_fire IS NOT NULL AND d.next_fire_at <= now() THEN d.next_fire_at
             ELSE @next_fire END
 )
-INSERT INTO workflow.versions (definition, version, source) VALUES (@key, @version, @content) ON CONFLICT DO NOTHING`)
+INSERT INTO workflow.versions (definition, version, source, made_by)
+VALUES (@key, @version, @content, nullif(@made_by, '')) ON CONFLICT DO NOTHING`)
 
 // save is the payload of kind 30620.
 type save struct {

@@ -16,6 +16,12 @@ const typeLabels: Record<string, string> = {
   email: "Email to",
 };
 
+const cautions: Record<string, string> = {
+  agent:
+    "A hosted agent then needs a new token, and loses its instructions and its list of who may prompt it.",
+  workflow: "Secrets that a revoked session has set must be set again.",
+};
+
 function describe({ type, id, name, channel_name }: Delegation) {
   const label = `${typeLabels[type] ?? type} ${name || id.slice(0, 8)}`;
   return channel_name ? `${label} in #${channel_name}` : label;
@@ -48,7 +54,7 @@ export function KeepChoices({ all, delegations }: { all: boolean; delegations: D
         <Text>A thief may have changed an agent or workflow. Check it, and replace its secrets.</Text>
       )}
       {[...distinct].map(([key, delegation]) => (
-        <Checkbox key={key} name={key} label={describe(delegation)} />
+        <Checkbox key={key} name={key} label={describe(delegation)} description={cautions[delegation.type]} />
       ))}
     </>
   );

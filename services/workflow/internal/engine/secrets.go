@@ -20,7 +20,8 @@ import (
 
 var sqlListSecrets = stmt.Query1[uuid.UUID, api.WorkflowSecret](`
 SELECT name, origin, floor(extract(epoch FROM updated_at))::bigint AS updated_at
-FROM workflow.secrets WHERE definition = $1 ORDER BY name`, stmt.Uses("secrets_pkey"))
+FROM workflow.secrets WHERE definition = $1 AND`+isTrusted+`
+ORDER BY name`, stmt.Uses("secrets_pkey"))
 
 type readSecretsRow struct {
 	Name   string
@@ -29,14 +30,16 @@ type readSecretsRow struct {
 }
 
 var sqlReadSecrets = stmt.Query2[uuid.UUID, []string, readSecretsRow](`
-SELECT name, origin, value FROM workflow.secrets WHERE definition = $1 AND name = ANY ($2)`, stmt.Uses("secrets_pkey"))
+SELECT name, origin, value FROM workflow.secrets WHERE definition = $1 AND name = ANY ($2) AND`+isTrusted,
+	stmt.Uses("secrets_pkey"))
 
-// sqlSetMaker records the session that sets a secret, because a secret can decide who receives a request. A
-// suspended workflow stays so. The row lock keeps the count in sqlPutSecret exact.
-var sqlSetMaker = stmt.Exec2[uuid.UUID, string](`
-UPDATE workflow.definitions
-SET made_by = CASE WHEN workflow.is_revoked(community_id, made_by) THEN made_by ELSE nullif($2, '') END
-WHERE key = $1`)
+// isTrusted is false for a secret that a revoked session has set. A secret can decide who receives a request, and
+// nobody can read it in order to recognize it, so it must be set again.
+const isTrusted = `
+    NOT workflow.is_revoked((SELECT community_id FROM workflow.definitions WHERE key = $1), made_by)`
+
+// sqlLockDefinition keeps the count in sqlPutSecret exact.
+var sqlLockDefinition = stmt.Exec1[uuid.UUID](`SELECT FROM workflow.definitions WHERE key = $1 FOR NO KEY UPDATE`)
 
 type putSecretArgs struct {
 	Key        uuid.UUID
@@ -44,13 +47,15 @@ type putSecretArgs struct {
 	Origin     string
 	Value      []byte
 	MaxSecrets int
+	MadeBy     string
 }
 
 var sqlPutSecret = stmt.Exec[putSecretArgs](`
-INSERT INTO workflow.secrets (definition, name, origin, value)
-SELECT @key, @name, @origin, @value WHERE (SELECT count(*) FROM workflow.secrets WHERE definition = @key
-    AND name <> @name) < @max_secrets
-ON CONFLICT (definition, name) DO UPDATE SET origin = excluded.origin, value = excluded.value, updated_at = now()`,
+INSERT INTO workflow.secrets (definition, name, origin, value, made_by)
+SELECT @key, @name, @origin, @value, nullif(@made_by, '')
+WHERE (SELECT count(*) FROM workflow.secrets WHERE definition = @key AND name <> @name) < @max_secrets
+ON CONFLICT (definition, name) DO UPDATE SET origin = excluded.origin, value = excluded.value, updated_at = now(),
+    made_by = excluded.made_by`,
 	stmt.Uses("secrets_pkey"))
 
 var sqlDeleteSecret = stmt.Exec2[uuid.UUID, string](`
@@ -82,11 +87,12 @@ func (h *History) SetSecret(ctx context.Context, name string, secret api.SecretV
 		return fault.New(fault.Invalid, "the origin must have only a scheme, a host and a port")
 	}
 	return h.change(ctx, "workflow.secret_set", func(tx pgx.Tx) error {
-		if _, err := sqlSetMaker(h.key, origin.From(ctx).Session()).Exec(ctx, tx); err != nil {
+		if _, err := sqlLockDefinition(h.key).Exec(ctx, tx); err != nil {
 			return err
 		}
 		args := putSecretArgs{
 			Key: h.key, Name: name, Origin: site, Value: []byte(secret.Value), MaxSecrets: workflow.MaxSecrets,
+			MadeBy: origin.From(ctx).Session(),
 		}
 		tag, err := sqlPutSecret(args).Exec(ctx, tx)
 		if err == nil && tag.RowsAffected() == 0 {

@@ -43,11 +43,16 @@ type loadRunRow struct {
 	Quotas        map[string]int64
 }
 
+// A person who keeps a workflow sees only its current version, so a run of an earlier one depends on that version's
+// own session.
 var sqlLoadRun = stmt.Query1[uuid.UUID, loadRunRow](`
 SELECT r.revision, r.status, r.state, r.trigger, r.step_started_at, r.outbox, r.community_id, r.version,
     d.key, d.id, d.channel_id, d.owner, d.signing_key,
     (SELECT owner_role FROM workflow.live_definitions WHERE key = r.definition) AS owner_role,
-    d.suspended OR workflow.is_revoked(d.community_id, d.made_by) AS suspended,
+    d.suspended OR workflow.is_revoked(d.community_id, d.made_by)
+        OR r.version <> d.version AND workflow.is_revoked(d.community_id,
+            (SELECT v.made_by FROM workflow.versions v WHERE v.definition = r.definition AND v.version = r.version))
+        AS suspended,
     coalesce(r.chain, r.id) AS chain,
     EXISTS (SELECT FROM workflow.communities c WHERE c.id = r.community_id AND c.outgoing_webhooks) AS may_call,
     r.person, (SELECT overrides FROM workflow.quotas WHERE community_id = r.community_id) AS quotas
