@@ -37,6 +37,10 @@ tests:
     set: {ingress: {enabled: true, hosts: [a.example]}}
     asserts:
       - matchRegexRaw: {pattern: "WARNING: gateway.trusted-proxies is not set"}
+  - it: names the public scheme for an Ingress without TLS
+    set: {ingress: {enabled: true, hosts: [a.example]}}
+    asserts:
+      - matchRegexRaw: {pattern: "gateway.public-scheme: http"}
   - it: warns about an HTTPRoute without trusted proxies
     set: {httpRoute: {enabled: true, parentRefs: [{name: public}]}}
     asserts:
