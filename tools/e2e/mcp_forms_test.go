@@ -33,6 +33,8 @@ func testHarmlessArguments(t *testing.T, tools toolCaller) {
 		require.NoError(t, err, arguments)
 		require.False(t, result.IsError, "%s: %v", arguments, result.Content[0])
 	}
+	tools.call(t, "list_channels", "action", "sendMessage")
+	require.Contains(t, tools.fail(t, "react", "message_id", "0123abcd", "emoji", "+", "action", "remove"), `"action"`)
 	require.Regexp(t, "missing.*channel", tools.fail(t, "read_channel", "channel", nil))
 	require.Contains(t, tools.fail(t, "send_message", "channel", "general", "text", "a", "thread_id", "b"), "thread_id")
 }

@@ -15,9 +15,13 @@ import (
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 )
 
-// hostArguments are added to calls by hosts: the first by Cursor, and the others by n8n. Other unknown
-// arguments stay errors, because ignoring one such as thread_id would post in the wrong place.
-var hostArguments = []string{"random_string", "toolCallId", "sessionId", "chatInput", "action", "tool"}
+// isHostArgument reports whether a host added an argument to the model's: Cursor adds random_string, and n8n
+// the others. All other unknown arguments stay errors, because ignoring one such as "action": "remove" would do
+// what the model did not ask for.
+func isHostArgument(name string, value any) bool {
+	return slices.Contains([]string{"random_string", "toolCallId", "sessionId", "chatInput", "tool"}, name) ||
+		name == "action" && value == "sendMessage"
+}
 
 // normalizeCalls is middleware that applies normalize before the library validates a call.
 func (s *server) normalizeCalls(next mcp.MethodHandler) mcp.MethodHandler {
@@ -46,7 +50,7 @@ func normalize(raw json.RawMessage, schema *jsonschema.Schema) json.RawMessage {
 	for name, value := range arguments {
 		if property := schema.Properties[name]; property != nil {
 			value = coerce(value, property)
-		} else if slices.Contains(hostArguments, name) {
+		} else if isHostArgument(name, value) {
 			continue
 		}
 		if value != nil {
