@@ -1,34 +1,91 @@
 package conn
 
 import (
+	"container/list"
 	"net"
+	"net/http"
 	"net/netip"
 	"sync"
 )
 
-// LimitListener returns a listener that keeps at most n connections open. Further clients wait in
-// the kernel's backlog. Unlike netutil.LimitListener, it preserves the methods of *net.TCPConn,
-// which vectored writes need.
+// LimitListener returns a listener that keeps at most n connections open. At the limit, it closes the
+// connection that has been idle longest (see [TrackIdle]). If none is idle, clients wait in the kernel's
+// backlog. Unlike netutil.LimitListener, it preserves the methods of *net.TCPConn, which
+// vectored writes need.
 //
 // admit is called with the peer address of each new connection. It returns a function to call when
 // the connection closes, or nil to close it immediately.
 func LimitListener(l *net.TCPListener, n int, admit func(netip.Addr) (release func())) net.Listener {
-	return &limitListener{TCPListener: l, admit: admit, slots: make(chan struct{}, n), closed: make(chan struct{})}
+	return &limitListener{
+		TCPListener: l, admit: admit, slots: make(chan struct{}, n), closed: make(chan struct{}),
+		becameIdle: make(chan struct{}, 1),
+	}
 }
 
 type limitListener struct {
 	*net.TCPListener
-	admit     func(netip.Addr) func()
-	slots     chan struct{}
-	closeOnce sync.Once
-	closed    chan struct{}
+	admit      func(netip.Addr) func()
+	slots      chan struct{}
+	closeOnce  sync.Once
+	closed     chan struct{}
+	becameIdle chan struct{}
+
+	mu   sync.Mutex
+	idle list.List // of *limitConn, longest idle first
+}
+
+// TrackIdle is the http.Server.ConnState of a server that uses a [LimitListener]. Without it, unused
+// keep-alive connections could hold every slot for minutes.
+func TrackIdle(conn net.Conn, state http.ConnState) {
+	c := conn.(*limitConn)
+	l := c.listener
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if c.idle != nil {
+		l.idle.Remove(c.idle)
+		c.idle = nil
+	}
+	if state == http.StateIdle {
+		c.idle = l.idle.PushBack(c)
+		select {
+		case l.becameIdle <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// takeIdle returns the connection that has been idle longest, or nil.
+func (l *limitListener) takeIdle() *limitConn {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.idle.Len() == 0 {
+		return nil
+	}
+	return l.idle.Remove(l.idle.Front()).(*limitConn)
+}
+
+// acquire blocks until it has a slot or the listener is closed.
+func (l *limitListener) acquire() error {
+	for {
+		if len(l.slots) == cap(l.slots) {
+			if c := l.takeIdle(); c != nil {
+				_ = c.Close()
+				continue // c may have been closed already, and then has freed no slot
+			}
+		}
+		select {
+		case l.slots <- struct{}{}:
+			return nil
+		case <-l.closed:
+			return net.ErrClosed
+		case <-l.becameIdle:
+		}
+	}
 }
 
 func (l *limitListener) Accept() (net.Conn, error) {
-	select {
-	case l.slots <- struct{}{}:
-	case <-l.closed:
-		return nil, net.ErrClosed
+	if err := l.acquire(); err != nil {
+		return nil, err
 	}
 	for {
 		c, err := l.AcceptTCP()
@@ -37,7 +94,7 @@ func (l *limitListener) Accept() (net.Conn, error) {
 			return nil, err // not wrapped: net/http inspects its type
 		}
 		if release := l.admit(c.RemoteAddr().(*net.TCPAddr).AddrPort().Addr()); release != nil {
-			return &limitConn{TCPConn: c, slots: l.slots, release: release}, nil
+			return &limitConn{TCPConn: c, listener: l, release: release}, nil
 		}
 		_ = c.Close()
 	}
@@ -50,15 +107,16 @@ func (l *limitListener) Close() error {
 
 type limitConn struct {
 	*net.TCPConn
-	slots   chan struct{}
-	release func()
-	once    sync.Once
+	listener *limitListener
+	idle     *list.Element // guarded by listener.mu
+	release  func()
+	once     sync.Once
 }
 
 func (c *limitConn) Close() error {
 	c.once.Do(func() {
 		c.release()
-		<-c.slots
+		<-c.listener.slots
 	})
 	return c.TCPConn.Close()
 }
