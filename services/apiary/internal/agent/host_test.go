@@ -136,3 +136,19 @@ func TestProxy_AddsTheKeyOnlyToATurnsInference(t *testing.T) {
 	require.Equal(t, http.StatusForbidden, post("/openai/files", p.secret).Code)
 	require.Equal(t, http.StatusProxyAuthRequired, post(upstream.URL+"/openai/responses", p.secret).Code)
 }
+
+func TestHost_KeepsTheProgramFromReadingItsLog(t *testing.T) {
+	t.Parallel()
+	terminal, err := os.CreateTemp(t.TempDir(), "")
+	require.NoError(t, err)
+	defer terminal.Close()
+	_, err = terminal.WriteAt([]byte("password\n"), 0)
+	require.NoError(t, err)
+	cfg := scriptConfig(t, `read typed <&2; echo "got [$typed]" >&2`)
+	cfg.Stderr = terminal
+	_, err = startHost(t, cfg)
+	require.NoError(t, err)
+	output, err := os.ReadFile(terminal.Name())
+	require.NoError(t, err)
+	require.Contains(t, string(output), "got []")
+}

@@ -81,7 +81,10 @@ func (p *process) launch(stderr io.Writer) error {
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	output, outputWriter := io.Pipe()
 	p.cmd.Stdout = outputWriter
-	p.cmd.Stderr = stderr
+	if stderr != nil {
+		// Given a file, exec would pass its descriptor. The program could then read what the owner types.
+		p.cmd.Stderr = struct{ io.Writer }{stderr}
+	}
 	p.cmd.WaitDelay = gracePeriod
 	stdin, err := p.cmd.StdinPipe()
 	if err == nil {
