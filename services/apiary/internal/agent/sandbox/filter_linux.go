@@ -34,6 +34,7 @@ const (
 	sysChmod       = 90
 	allBits        = 0xffffffff
 	socketTypeBits = 0xf
+	newListener    = unix.SECCOMP_FILTER_FLAG_NEW_LISTENER
 )
 
 // rule matches a call if the low 32 bits of its argument number arg, masked, equal value. Without a mask, it
@@ -57,6 +58,8 @@ func filterRules(unixSockets bool) []rule {
 		{call: unix.SYS_SENDTO, arg: 3, mask: unix.MSG_FASTOPEN, value: unix.MSG_FASTOPEN, action: unsupported},
 		{call: unix.SYS_SENDMSG, arg: 2, mask: unix.MSG_FASTOPEN, value: unix.MSG_FASTOPEN, action: unsupported},
 		{call: unix.SYS_SENDMMSG, arg: 3, mask: unix.MSG_FASTOPEN, value: unix.MSG_FASTOPEN, action: unsupported},
+		// A process that outlived the supervisor could otherwise become the broker, and approve its own calls.
+		{call: unix.SYS_SECCOMP, arg: 1, mask: newListener, value: newListener, action: deny},
 		// A process may change only its own limits. A CPU limit would kill another process.
 		{call: unix.SYS_PRLIMIT64, mask: allBits, value: 0, action: allow},
 		// Unlike a pair of datagram sockets, these pairs cannot send to other addresses.
@@ -127,7 +130,7 @@ func applyFilter(unixSockets bool) (listener uintptr, err error) {
 	}
 	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
 	listener, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER,
-		unix.SECCOMP_FILTER_FLAG_NEW_LISTENER|unix.SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV,
+		newListener|unix.SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV,
 		uintptr(unsafe.Pointer(&program))) //nolint:gosec // package unix has no wrapper
 	if errno != 0 {
 		return 0, errno
