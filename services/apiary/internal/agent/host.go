@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -151,6 +153,22 @@ func (h *host) toolPaths() []string {
 	return paths
 }
 
+// plaintextPorts returns the ports to which the harness sends a credential without TLS. A program that listened
+// on one, for example while a local relay restarts, would receive the credential.
+func (h *host) plaintextPorts() (ports []uint16) {
+	targets := []*url.URL{{Scheme: h.relayURL.Scheme, Host: cmp.Or(h.Relay.Addr, h.relayURL.Host)}}
+	for _, m := range h.models {
+		targets = append(targets, m.url)
+	}
+	for _, target := range targets {
+		port, err := strconv.ParseUint(cmp.Or(target.Port(), "80"), 10, 16)
+		if err == nil && target.Scheme == "http" {
+			ports = append(ports, uint16(port))
+		}
+	}
+	return ports
+}
+
 // selfTest chooses the sandbox and starts the program once, so that a fault is reported now and not in a thread.
 func (h *host) selfTest(ctx context.Context) error {
 	t, err := h.store.open(ctx, rand.Text(), nil)
@@ -212,7 +230,8 @@ func (h *host) command(ctx context.Context, t *thread, via *proxy, claim api.Tur
 			return nil, err
 		}
 	}
-	line := h.sandbox(sandbox.Policy{Dir: t.dir(), Read: h.readable, Port: uint16(via.address.Port)}, h.program.command)
+	policy := sandbox.Policy{Dir: t.dir(), Read: h.readable, Port: uint16(via.address.Port), Reserved: h.plaintextPorts()}
+	line := h.sandbox(policy, h.program.command)
 	cmd := exec.CommandContext(ctx, line[0], line[1:]...) //nolint:gosec // the owner chooses the command
 	cmd.Dir = t.dir(workDir)
 	for name, value := range l.env {

@@ -152,3 +152,13 @@ func TestHost_KeepsTheProgramFromReadingItsLog(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(output), "got []")
 }
+
+func TestHost_ReservesThePortsThatGetCredentialsInPlaintext(t *testing.T) {
+	t.Parallel()
+	cfg := scriptConfig(t, "")
+	cfg.Relay.URL = "http://localhost:3000"
+	cfg.Environ = append(cfg.Environ, "OPENAI_BASE_URL=http://localhost:4000/v1", "ANTHROPIC_API_KEY=over-tls")
+	h, err := newHost(cfg, nil)
+	require.NoError(t, err)
+	require.Equal(t, []uint16{3000, 4000}, h.plaintextPorts())
+}

@@ -2,6 +2,7 @@ package sandbox
 
 import (
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -69,11 +70,32 @@ func applyLandlock(policy Policy) error {
 		}
 	}
 	config := landlock.V9.BestEffort()
-	config.HandledAccessNet = ll.AccessNetConnectTCP // a test suite may listen on any port
+	config.HandledAccessNet = ll.AccessNetConnectTCP
+	if binds := bindRules(policy.Reserved); binds != nil {
+		config.HandledAccessNet |= ll.AccessNetBindTCP
+		rules = append(rules, binds...)
+	}
 	ruleset, flags, err := config.NewRulesetFD(rules...)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = unix.Close(ruleset) }()
 	return ll.LandlockRestrictSelf(ruleset, flags)
+}
+
+// firstEphemeralPort starts the range from which Linux assigns ports by default, without asking Landlock.
+const firstEphemeralPort = 32768
+
+// bindRules allows every port that is not reserved, because a test suite may listen on any. Landlock has no
+// ranges, and takes about 0.2 seconds for these rules. So bindRules returns nil if they would protect nothing.
+func bindRules(reserved []uint16) (rules []landlock.Rule) {
+	if len(reserved) == 0 || slices.Min(reserved) >= firstEphemeralPort {
+		return nil
+	}
+	for port := range math.MaxUint16 + 1 {
+		if !slices.Contains(reserved, uint16(port)) {
+			rules = append(rules, landlock.BindTCP(uint16(port)))
+		}
+	}
+	return rules
 }

@@ -33,6 +33,8 @@ type Policy struct {
 	Read []string
 	// Port is a TCP port on loopback. The program can also connect to ports on which it listens itself.
 	Port uint16
+	// Reserved lists TCP ports on which the program cannot listen. Ports from 32768 up cannot be reserved.
+	Reserved []uint16
 }
 
 // Sandbox returns the command line that runs command under a policy. The caller should end it with SIGTERM.

@@ -37,3 +37,19 @@ func TestFilter_RefusesASecondBroker(t *testing.T) {
 	}
 	require.ErrorIs(t, attemptAfter(t, listenAndLeave, listenAndLeave), unix.EPERM)
 }
+
+func TestLandlock_RefusesOnlyReservedPorts(t *testing.T) {
+	t.Parallel()
+	const reserved = 3000 // never bound
+	policy := Policy{Dir: t.TempDir(), Reserved: []uint16{reserved}}
+	bind := func(port int) error {
+		fd, err := loopbackSocket(unix.AF_INET, 0)
+		require.NoError(t, err)
+		defer func() { _ = unix.Close(fd) }()
+		return attemptAfter(t,
+			func() error { return applyLandlock(policy) },
+			func() error { return unix.Bind(fd, &unix.SockaddrInet4{Port: port}) })
+	}
+	require.ErrorIs(t, bind(reserved), unix.EACCES)
+	require.NoError(t, bind(0))
+}
