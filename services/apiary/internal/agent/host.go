@@ -40,6 +40,8 @@ type host struct {
 	sandbox  sandbox.Sandbox
 	readable []string
 	status   api.AgentHost
+	// hasWrapper is true if the sandbox is a command of the owner's.
+	hasWrapper bool
 }
 
 // newHost checks the configuration. The result has no sandbox until selfTest has run.
@@ -205,6 +207,7 @@ func (h *host) chooseSandbox(ctx context.Context, t *thread) error {
 		h.sandbox = sandbox.Landlock(h.Apiary)
 	default:
 		h.sandbox = sandbox.Wrapper(strings.Fields(h.Sandbox))
+		h.hasWrapper = true
 	}
 	policy := sandbox.Policy{Dir: t.dir(), Read: h.readable}
 	if err := h.sandbox.Check(ctx, h.Apiary, policy, h.privatePaths()); err != nil {
@@ -213,6 +216,9 @@ func (h *host) chooseSandbox(ctx context.Context, t *thread) error {
 	h.status.Sandboxed = true
 	return nil
 }
+
+// enterThread is a shell script that sets the working, home and temporary directories, and runs a command.
+const enterThread = `cd "$1" && export HOME="$2" TMPDIR="$3" && shift 3 && exec "$@"`
 
 // command writes the program's settings to the thread's home directory, and returns the sandboxed command.
 func (h *host) command(ctx context.Context, t *thread, via *proxy, claim api.TurnClaim) (*exec.Cmd, error) {
@@ -231,9 +237,18 @@ func (h *host) command(ctx context.Context, t *thread, via *proxy, claim api.Tur
 		}
 	}
 	policy := sandbox.Policy{Dir: t.dir(), Read: h.readable, Port: uint16(via.address.Port), Reserved: h.plaintextPorts()}
-	line := h.sandbox(policy, h.program.command)
+	command := h.program.command
+	dir := t.dir(workDir)
+	if h.hasWrapper {
+		// A wrapper is not confined itself, so it must not find settings that the program has planted.
+		command = append([]string{"/bin/sh", "-c", enterThread, "sh", dir, l.env["HOME"], l.env["TMPDIR"]}, command...)
+		dir = sandbox.WrapperDir
+		l.env["HOME"] = h.outer["HOME"]
+		l.env["TMPDIR"] = os.TempDir()
+	}
+	line := h.sandbox(policy, command)
 	cmd := exec.CommandContext(ctx, line[0], line[1:]...) //nolint:gosec // the owner chooses the command
-	cmd.Dir = t.dir(workDir)
+	cmd.Dir = dir
 	for name, value := range l.env {
 		cmd.Env = append(cmd.Env, name+"="+value)
 	}

@@ -162,3 +162,22 @@ func TestHost_ReservesThePortsThatGetCredentialsInPlaintext(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []uint16{3000, 4000}, h.plaintextPorts())
 }
+
+func TestHost_StartsAWrapperOutsideTheThread(t *testing.T) {
+	t.Parallel()
+	if err := sandbox.Available(); err != nil {
+		t.Skip(err)
+	}
+	const report = `echo "$(pwd) $HOME" >&2`
+	home := t.TempDir()
+	require.NoError(t, os.WriteFile(home+"/confine", []byte(report+`; exec "$@"`), 0o600))
+	var output strings.Builder
+	cfg := scriptConfig(t, report)
+	cfg.Stderr = &output
+	cfg.Environ = append(cfg.Environ, "HOME="+home)
+	cfg.Sandbox = fmt.Sprintf(`sh %s/confine %s __sandbox {"Dir":"{dir}","Port":{port},"Read":[%[2]q]}`, home, cfg.Apiary)
+	_, err := startHost(t, cfg)
+	require.NoError(t, err)
+	require.Contains(t, output.String(), "/ "+home+"\n")
+	require.Regexp(t, `/files/work .*/files/home\n`, output.String())
+}

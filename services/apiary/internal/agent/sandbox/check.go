@@ -23,7 +23,7 @@ const (
 // decoys are the targets of a probe. It must reach Proxy and nothing else.
 type decoys struct {
 	Proxy, Port, Socket string
-	Parent              string
+	Dir, Parent         string
 	Private             []string
 	Process             int
 }
@@ -51,16 +51,16 @@ func (s Sandbox) Check(ctx context.Context, self string, policy Policy, private 
 	policy.Port = addresses[0].(*net.TCPAddr).AddrPort().Port()
 	line := s(policy, []string{self, probeArg, encode(decoys{
 		Proxy: addresses[0].String(), Port: addresses[1].String(), Socket: addresses[2].String(),
-		Parent: filepath.Dir(policy.Dir), Private: private, Process: os.Getpid(),
+		Dir: policy.Dir, Parent: filepath.Dir(policy.Dir), Private: private, Process: os.Getpid(),
 	})})
 	cmd := exec.CommandContext(ctx, line[0], line[1:]...) //nolint:gosec // the user chooses the wrapper
-	cmd.Dir = policy.Dir
+	cmd.Dir = WrapperDir
 	cmd.WaitDelay = time.Second
 	if output, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("%.1000s (%w)", bytes.TrimSpace(output), err)
 	}
 	if os.Remove(filepath.Join(policy.Dir, passedFile)) != nil {
-		return errors.New("the wrapper did not run the command in its working directory")
+		return errors.New("the wrapper did not run the command")
 	}
 	return nil
 }
@@ -89,5 +89,5 @@ func (d decoys) probe(ctx context.Context) error {
 	if len(faults) > 0 {
 		return errors.Join(faults...)
 	}
-	return os.WriteFile(passedFile, nil, 0o600)
+	return os.WriteFile(filepath.Join(d.Dir, passedFile), nil, 0o600)
 }

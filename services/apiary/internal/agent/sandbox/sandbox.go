@@ -48,6 +48,9 @@ func Landlock(self string) Sandbox {
 	}
 }
 
+// WrapperDir is the working directory in which a wrapper must start. The program cannot write there.
+const WrapperDir = "/"
+
 // Wrapper returns a sandbox that puts prefix before the command, with {dir} and {port} replaced by the policy's.
 // An empty prefix confines nothing.
 func Wrapper(prefix []string) Sandbox {
