@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -182,10 +183,27 @@ func (t *thread) clear() error {
 		return err
 	}
 	if root, err := os.OpenRoot(t.dir()); err == nil {
-		diskUsage(root, 0) // makes the directories writable
+		if diskUsage(root, 0) >= unlimited { // measuring makes the directories writable, down to maxDepth
+			flatten(root)
+		}
 		_ = root.Close()
 	}
 	return os.RemoveAll(t.dir())
+}
+
+// flatten makes every directory writable and moves it to the top, so that a tree of any depth can be removed.
+// It ignores errors, because the removal reports what is left.
+func flatten(root *os.Root) {
+	for queue := []string{"."}; len(queue) > 0; queue = queue[1:] {
+		entries, _ := fs.ReadDir(root.FS(), queue[0])
+		for _, entry := range entries {
+			name := filepath.Join(queue[0], entry.Name())
+			moved := rand.Text()
+			if entry.IsDir() && root.Chmod(name, 0o700) == nil && root.Rename(name, moved) == nil {
+				queue = append(queue, moved)
+			}
+		}
+	}
 }
 
 func (t *thread) remove() error { return errors.Join(t.clear(), os.RemoveAll(t.path)) }

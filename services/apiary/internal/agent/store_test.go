@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -80,4 +81,14 @@ func TestSweep_RemovesIdleDirectoriesByAgeAndSize(t *testing.T) {
 	require.DirExists(t, dirs[0].path)
 	require.NoDirExists(t, dirs[1].path)
 	require.DirExists(t, dirs[3].path)
+}
+
+func TestStore_RemovesATreeThatIsTooDeepToMeasure(t *testing.T) {
+	t.Parallel()
+	dir := openThread(t, store(t.TempDir()), "a")
+	deep := dir.dir(strings.Repeat("d/", maxDepth+5))
+	require.NoError(t, os.MkdirAll(deep+"/hidden", 0o700))
+	require.NoError(t, os.Chmod(deep, 0))
+	require.NoError(t, dir.remove())
+	require.NoDirExists(t, dir.path)
 }
