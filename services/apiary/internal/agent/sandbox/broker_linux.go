@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -51,6 +52,9 @@ type broker struct {
 	policy   Policy
 	// servers are the latest sockets on which the sandbox has listened, in the form "socket:[INODE]".
 	servers []string
+	ports   portRange
+	// groupsFrozen keeps processes from leaving their process groups.
+	groupsFrozen atomic.Bool
 }
 
 func ioctl[T any](fd, request uintptr, argument *T) (int, error) {
@@ -98,6 +102,11 @@ func (b *broker) handle(c *call) (int, error) {
 		return 0, b.listen(c)
 	case unix.SYS_CONNECT:
 		return 0, b.connect(c)
+	case unix.SYS_SETSID, unix.SYS_SETPGID:
+		if b.groupsFrozen.Load() {
+			return 0, unix.EPERM
+		}
+		return 0, errContinue
 	case unix.SYS_FCHMOD:
 		return 0, b.chmod(c.descriptor(c.int(0)), c.int(1))
 	case unix.SYS_FCHMODAT:

@@ -60,6 +60,8 @@ func filterRules(unixSockets bool) []rule {
 		{call: unix.SYS_SENDMMSG, arg: 3, mask: unix.MSG_FASTOPEN, value: unix.MSG_FASTOPEN, action: unsupported},
 		// A process that outlived the supervisor could otherwise become the broker, and approve its own calls.
 		{call: unix.SYS_SECCOMP, arg: 1, mask: newListener, value: newListener, action: deny},
+		// The broker sets this option to keep a socket off the reserved ports.
+		{call: unix.SYS_SETSOCKOPT, arg: 2, mask: allBits, value: unix.IP_LOCAL_PORT_RANGE, action: deny},
 		// A process may change only its own limits. A CPU limit would kill another process.
 		{call: unix.SYS_PRLIMIT64, mask: allBits, value: 0, action: allow},
 		// Unlike a pair of datagram sockets, these pairs cannot send to other addresses.
@@ -78,6 +80,7 @@ func filterRules(unixSockets bool) []rule {
 	}
 	return slices.Concat(rules,
 		always(askBroker, unix.SYS_SOCKET, unix.SYS_LISTEN, unix.SYS_CONNECT, unix.SYS_FCHMOD, unix.SYS_FCHMODAT),
+		always(askBroker, unix.SYS_SETSID, unix.SYS_SETPGID),
 		always(deny, unix.SYS_PRLIMIT64, unix.SYS_SOCKETPAIR),
 		// Programs fall back from these calls to others that the filter sees.
 		always(unknown, unix.SYS_IO_URING_SETUP, unix.SYS_FCHMODAT2, unix.SYS_SETXATTRAT, unix.SYS_REMOVEXATTRAT),

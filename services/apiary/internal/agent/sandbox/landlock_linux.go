@@ -83,13 +83,10 @@ func applyLandlock(policy Policy) error {
 	return ll.LandlockRestrictSelf(ruleset, flags)
 }
 
-// firstEphemeralPort starts the range from which Linux assigns ports by default, without asking Landlock.
-const firstEphemeralPort = 32768
-
 // bindRules allows every port that is not reserved, because a test suite may listen on any. Landlock has no
 // ranges, and takes about 0.2 seconds for these rules. So bindRules returns nil if they would protect nothing.
 func bindRules(reserved []uint16) (rules []landlock.Rule) {
-	if len(reserved) == 0 || slices.Min(reserved) >= firstEphemeralPort {
+	if len(reserved) == 0 {
 		return nil
 	}
 	for port := range math.MaxUint16 + 1 {

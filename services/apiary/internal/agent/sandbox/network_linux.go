@@ -32,20 +32,45 @@ func (b *broker) socket(c *call) (int, error) {
 	if flags&socketTypeBits != unix.SOCK_STREAM || protocol != 0 && protocol != unix.IPPROTO_TCP {
 		return 0, unix.EPROTONOSUPPORT
 	}
-	fd, err := loopbackSocket(family, flags)
+	fd, err := loopbackSocket(family, flags, b.ports)
 	if err != nil {
 		return 0, err
 	}
 	return b.give(c, fd, transfer{targetFlags: uint32(flags & unix.O_CLOEXEC)})
 }
 
+// portRange limits the ports that the kernel assigns to a socket. The zero value is no limit.
+type portRange struct{ first, last int }
+
+// ephemeralPorts returns a part of the system's range that has no reserved port. Landlock checks only the ports
+// that a program names, and not those that the kernel assigns.
+func ephemeralPorts(reserved []uint16) (r portRange, err error) {
+	setting, err := os.ReadFile("/proc/sys/net/ipv4/ip_local_port_range")
+	if err != nil {
+		return r, err
+	}
+	_, err = fmt.Sscan(string(setting), &r.first, &r.last)
+	for _, port := range reserved {
+		if int(port) < (r.first+r.last)/2 {
+			r.first = max(r.first, int(port)+1)
+		} else {
+			r.last = min(r.last, int(port)-1)
+		}
+	}
+	return r, err
+}
+
 // loopbackSocket returns a socket that is bound to the loopback interface. Undoing that needs CAP_NET_RAW.
-func loopbackSocket(family, flags int) (int, error) {
+func loopbackSocket(family, flags int, ports portRange) (int, error) {
 	fd, err := unix.Socket(family, unix.SOCK_STREAM|unix.SOCK_CLOEXEC|flags&unix.O_NONBLOCK, 0)
 	if err != nil {
 		return 0, err
 	}
-	if err := unix.BindToDevice(fd, "lo"); err != nil {
+	err = cmp.Or(
+		unix.BindToDevice(fd, "lo"),
+		unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_LOCAL_PORT_RANGE, ports.last<<16|ports.first),
+	)
+	if err != nil {
 		_ = unix.Close(fd)
 		return 0, err
 	}
@@ -83,7 +108,7 @@ func (b *broker) connect(c *call) error {
 	if err != nil {
 		return err
 	}
-	fd, err := loopbackSocket(family, flags)
+	fd, err := loopbackSocket(family, flags, b.ports)
 	if err != nil {
 		return err
 	}

@@ -33,7 +33,7 @@ type Policy struct {
 	Read []string
 	// Port is a TCP port on loopback. The program can also connect to ports on which it listens itself.
 	Port uint16
-	// Reserved lists TCP ports on which the program cannot listen. Ports from 32768 up cannot be reserved.
+	// Reserved lists TCP ports on which the program cannot listen.
 	Reserved []uint16
 }
 

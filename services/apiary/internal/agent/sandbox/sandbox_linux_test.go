@@ -43,7 +43,7 @@ func TestLandlock_RefusesOnlyReservedPorts(t *testing.T) {
 	const reserved = 3000 // never bound
 	policy := Policy{Dir: t.TempDir(), Reserved: []uint16{reserved}}
 	bind := func(port int) error {
-		fd, err := loopbackSocket(unix.AF_INET, 0)
+		fd, err := loopbackSocket(unix.AF_INET, 0, portRange{})
 		require.NoError(t, err)
 		defer func() { _ = unix.Close(fd) }()
 		return attemptAfter(t,
@@ -52,4 +52,25 @@ func TestLandlock_RefusesOnlyReservedPorts(t *testing.T) {
 	}
 	require.ErrorIs(t, bind(reserved), unix.EACCES)
 	require.NoError(t, bind(0))
+}
+
+func TestLoopbackSocket_IsAssignedNoReservedPort(t *testing.T) {
+	t.Parallel()
+	if err := Available(); err != nil {
+		t.Skip(err)
+	}
+	all, err := ephemeralPorts(nil)
+	require.NoError(t, err)
+	reserved := (all.first + all.last) / 2
+	ports, err := ephemeralPorts([]uint16{uint16(reserved)})
+	require.NoError(t, err)
+	for range 50 {
+		fd, err := loopbackSocket(unix.AF_INET, 0, ports)
+		require.NoError(t, err)
+		require.NoError(t, unix.Listen(fd, 1))
+		address, err := unix.Getsockname(fd)
+		require.NoError(t, err)
+		require.NoError(t, unix.Close(fd))
+		require.Less(t, address.(*unix.SockaddrInet4).Port, reserved)
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
+	"runtime/debug"
 	"strconv"
 	"syscall"
 
@@ -35,15 +36,19 @@ func supervise(ctx context.Context, policy Policy, command []string) (status int
 	if err != nil {
 		return 0, err
 	}
+	b := &broker{policy: policy}
+	if b.ports, err = ephemeralPorts(policy.Reserved); err != nil {
+		return 0, err
+	}
 	var program int
 	err = onDisposableThread(func() (err error) {
-		program, err = startConfined(policy, command)
+		program, err = startConfined(b, command)
 		return err
 	})
 	if err != nil {
 		return 0, err
 	}
-	defer killDescendants()
+	defer killDescendants(b)
 	for {
 		select {
 		case <-ctx.Done():
@@ -72,7 +77,7 @@ func onDisposableThread(fn func() error) error {
 }
 
 // startConfined restricts the calling thread, and starts a process that inherits the restrictions.
-func startConfined(policy Policy, command []string) (pid int, err error) {
+func startConfined(b *broker, command []string) (pid int, err error) {
 	// Together, these two leave even root without capabilities after exec.
 	var none [2]unix.CapUserData
 	err = errors.Join(
@@ -82,14 +87,17 @@ func startConfined(policy Policy, command []string) (pid int, err error) {
 	if err != nil {
 		return 0, fmt.Errorf("drop privileges: %w", err)
 	}
-	if err := applyLandlock(policy); err != nil {
+	if err := applyLandlock(b.policy); err != nil {
 		return 0, err
 	}
-	listener, err := applyFilter(landlockVersion() >= unixSocketVersion)
+	b.listener, err = applyFilter(landlockVersion() >= unixSocketVersion)
 	if err != nil {
 		return 0, fmt.Errorf("install the seccomp filter: %w", err)
 	}
-	go (&broker{listener: listener, policy: policy}).serve()
+	go b.serve()
+	// The broker must answer the child's setsid call while ForkExec holds a processor and cannot be preempted.
+	runtime.GOMAXPROCS(2)
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	pid, err = syscall.ForkExec(command[0], command, &syscall.ProcAttr{
 		Env: os.Environ(), Files: []uintptr{0, 1, 2}, Sys: &syscall.SysProcAttr{Setsid: true},
 	})
@@ -117,9 +125,16 @@ func reap(program int) (status int, exited bool) {
 
 // killDescendants kills one generation at a time, because each orphan becomes a child. The kernel does not
 // reuse a child's ID before the wait, so no other process can be hit.
-func killDescendants() {
+//
+// A process that keeps forking would outrun signals to single processes, but not a signal to its group. The
+// program has its own session, so such a group has no member outside the sandbox.
+func killDescendants(b *broker) {
+	b.groupsFrozen.Store(true)
 	for generation := children(); len(generation) > 0; generation = children() {
 		for _, pid := range generation {
+			if group, err := unix.Getpgid(pid); err == nil && group > 1 && group != unix.Getpgrp() {
+				_ = unix.Kill(-group, unix.SIGKILL)
+			}
 			_ = unix.Kill(pid, unix.SIGKILL) // it may have exited
 		}
 		// Waiting for a particular child could block forever, if a grandchild traces it.
