@@ -132,3 +132,15 @@ func TestReadUpdates_SurvivesLargeMessages(t *testing.T) {
 		})
 	}
 }
+
+func TestProgramLog_IsBoundedAndPlain(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	log := &programLog{out: &out}
+	for range 3 {
+		_, err := io.WriteString(log, "\x1b[2J\u009b"+strings.Repeat("x", maxLogBytes))
+		require.NoError(t, err)
+	}
+	require.Equal(t, "[2Jx", out.String()[:4])
+	require.Less(t, out.Len(), maxLogBytes+100)
+}

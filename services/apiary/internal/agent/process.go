@@ -83,7 +83,7 @@ func (p *process) launch(stderr io.Writer) error {
 	p.cmd.Stdout = outputWriter
 	if stderr != nil {
 		// Given a file, exec would pass its descriptor. The program could then read what the owner types.
-		p.cmd.Stderr = struct{ io.Writer }{stderr}
+		p.cmd.Stderr = &programLog{out: stderr}
 	}
 	p.cmd.WaitDelay = gracePeriod
 	stdin, err := p.cmd.StdinPipe()

@@ -117,7 +117,8 @@ func readState(dir string) (state threadState, used time.Time) {
 
 func (t *thread) prepare(channels []string) (err error) {
 	isLost := func(channel string) bool { return !slices.Contains(channels, channel) }
-	if t.isNew || slices.ContainsFunc(t.Channels, isLost) {
+	t.Bytes = t.measure() // after a crash, the size is out of date and directories can be locked
+	if t.isNew || t.Bytes >= unlimited || slices.ContainsFunc(t.Channels, isLost) {
 		if err := t.clear(); err != nil {
 			return err
 		}
@@ -135,6 +136,16 @@ func (t *thread) prepare(channels []string) (err error) {
 		}
 	}
 	return errors.Join(t.files.RemoveAll(outboxDir), t.files.Mkdir(outboxDir, 0o700))
+}
+
+// measure applies diskUsage to the sandbox's directory, which need not exist.
+func (t *thread) measure() int64 {
+	root, err := os.OpenRoot(t.dir())
+	if err != nil {
+		return 0
+	}
+	defer func() { _ = root.Close() }()
+	return diskUsage(root, 0)
 }
 
 // ensureDir replaces anything but a directory, such as a link that the program has put in its place.

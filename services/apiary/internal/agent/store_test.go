@@ -92,3 +92,14 @@ func TestStore_RemovesATreeThatIsTooDeepToMeasure(t *testing.T) {
 	require.NoError(t, dir.remove())
 	require.NoDirExists(t, dir.path)
 }
+
+func TestStore_OpensADirectoryThatWasLockedBeforeACrash(t *testing.T) {
+	t.Parallel()
+	s := store(t.TempDir())
+	dir := openThread(t, s, "a")
+	require.NoError(t, dir.files.Chmod(workDir, 0))
+	dir.close()
+	info, err := openThread(t, s, "a").files.Stat(workDir)
+	require.NoError(t, err)
+	require.EqualValues(t, 0o700, info.Mode().Perm())
+}

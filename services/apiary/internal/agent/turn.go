@@ -179,7 +179,7 @@ func (t *turn) run(ctx context.Context) (api.TurnResult, error) {
 	if err == nil && dir.isNew && t.claim.Turn.Continues {
 		result.Text += startedOver
 	}
-	dir.Bytes = diskUsage(dir.files, 0)
+	dir.Bytes = dir.measure()
 	if dir.Bytes > t.MaxThreadBytes {
 		return result, errors.Join(fmt.Errorf("%w, so I deleted them", t.tooLarge()), dir.remove())
 	}
@@ -198,7 +198,7 @@ func (t *turn) watchDisk(ctx context.Context, dir *thread) (stop func()) {
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
 		for lifecycle.Sleep(ctx, diskInterval) {
-			if diskUsage(dir.files, 0) > t.MaxThreadBytes {
+			if dir.measure() > t.MaxThreadBytes {
 				t.fail(t.tooLarge())
 			}
 		}
