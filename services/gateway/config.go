@@ -35,7 +35,7 @@ type Config struct {
 	Listen             string   `help:"Address to listen on for WebSocket and HTTP clients. Short form: --listen." default:"127.0.0.1:3000" hostport:"" shorthand:"listen"`
 	TrustForwardedHost bool     `help:"Select the community by the last X-Forwarded-Host value. Enable only behind a proxy that sets this header."`
 	TrustedProxies     []string `help:"IP addresses or CIDR ranges of proxies whose X-Forwarded-For header is trusted." placeholder:"CIDR"`
-	PublicScheme       string   `help:"Scheme of the URLs that the relay publishes: https, http or auto. auto is https, except for localhost, IP addresses and hosts with the port of --gateway.listen." default:"auto" enum:"auto,https,http"`
+	PublicScheme       string   `help:"Scheme of the URLs that the relay publishes: https, http or auto. auto is https, except for localhost, IP addresses and hosts with the port of --gateway.listen." default:"auto" enum:"auto,https,http" advanced:""`
 	PathPrefix         string   `help:"Path under which a proxy exposes the relay, such as /relay. The proxy may strip it or pass it through." placeholder:"PATH"`
 	AllowedOrigins     []string `help:"Other websites that may use the community at localhost, such as https://app.example, or * for all. Other hosts allow every origin." placeholder:"ORIGIN"`
 	DisableWebApp      bool     `help:"Do not serve the web app."`

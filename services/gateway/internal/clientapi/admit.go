@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"slices"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/quota"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
 )
 
@@ -113,7 +115,9 @@ func (a *API) admit(
 		}
 	}
 	return authenticator.Do(w, r, policy, func(ctx context.Context, req *httpapi.Request) error {
-		return serve(httpapi.WithCaller(ctx, req.Caller), req.Body)
+		caller := req.Caller
+		caller.Host = hostWithPort(req)
+		return serve(httpapi.WithCaller(ctx, caller), req.Body)
 	})
 }
 
@@ -189,4 +193,22 @@ func (a *API) checkRateLimit(name api.RateLimit, c httpapi.Caller) error {
 		return errSignInAttempts
 	}
 	return nil
+}
+
+// hostWithPort returns the host of an authenticated request. If a proxy has dropped the port, as nginx's $host does,
+// it takes the port from the NIP-98 token, whose URL was checked against the community's hostnames.
+func hostWithPort(req *httpapi.Request) string {
+	if req.Token == nil {
+		return req.Host
+	}
+	signed, _ := req.Token.Tags.First("u")
+	u, err := url.Parse(signed)
+	if err != nil || u.Hostname() != req.Host {
+		return req.Host
+	}
+	host, err := tenant.NormalizeHost(u.Host)
+	if err != nil {
+		return req.Host
+	}
+	return host
 }
