@@ -83,13 +83,13 @@ func (im *copier) readState(ctx context.Context) error {
 	return nil
 }
 
-// hexKey scans a public key in hex.
-type hexKey struct{ *nostr.PubKey }
+// hexKey scans a public key in hex. Embedding the key would make pgx prefer the key's own ScanBytes.
+type hexKey struct{ key *nostr.PubKey }
 
 // Scan implements sql.Scanner.
 func (k hexKey) Scan(value any) (err error) {
 	text, _ := value.(string)
-	*k.PubKey, err = nostr.ParsePubKey(strings.ToLower(text))
+	*k.key, err = nostr.ParsePubKey(strings.ToLower(text))
 	return err
 }
 
