@@ -28,7 +28,7 @@ var sampleWildcards = strings.NewReplacer(
 	"{id}", uuid.NewString(), "{run}", uuid.NewString(), "{blob}", strings.Repeat("a", 64), "{prefix}", "01234567",
 	"{handle}", "design", "{channel}", "general", "{name}", "KEY", "{method}", "listbannedpubkeys", "{path}", "Users",
 	"{pubkey}", strings.Repeat("a", 64), "{owner}", strings.Repeat("a", 64), "{repo}", "tools", "{code}", "BCDFGHJK",
-	"{agent}", strings.Repeat("a", 64), "{turn}", "0123456789abcdef",
+	"{agent}", strings.Repeat("a", 64), "{turn}", "0123456789abcdef", "{type}", "workflow",
 )
 
 var sampleBodies = map[*api.Route]string{

@@ -156,6 +156,7 @@ test("a company account is the same person in a new browser", async ({ owner, ne
     cli.run("client", "channel", "create", "alerts");
     for (const name of ["Mine", "Doubtful"]) cli.run("webhook", "create", name, "--channel", "alerts");
     const made = cli.run("client", "token", "made").match(/^webhook +(\S+)/m)?.[1] ?? "";
+    expect(cli.run("client", "token", "made", "--json")).toContain(`"id":"${made}"`);
     expect(JSON.parse(cli.run("client", "token", "keep", "webhook", made, "--json")).id).toBe(made);
     await page.goto(`${owner.origin}/#/channels/general`);
     await expect(message(page, "from the terminal")).toBeVisible();

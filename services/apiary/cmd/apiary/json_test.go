@@ -30,6 +30,7 @@ import (
 // testedElsewhere lists the commands for which testdata/json.txtar checks only a failure.
 var testedElsewhere = map[string]string{
 	"client token keep":                  "services/web/e2e/company.spec.ts",
+	"client token made":                  "services/web/e2e/company.spec.ts",
 	"import buzz":                        "TestImportBuzz runs it with --json",
 	"serve":                              "TestCommands_SupportJSON starts it with --json",
 	"login":                              "it needs a browser; see the TestLogin tests",
