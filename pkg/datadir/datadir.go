@@ -206,6 +206,8 @@ func (d *Dir) Path(names ...string) string {
 
 // Close releases the lock.
 func (d *Dir) Close() error {
+	// A child that another goroutine has just forked shares the descriptor, and would keep the lock until its exec.
+	_ = syscall.Flock(int(d.lock.Fd()), syscall.LOCK_UN)
 	return d.lock.Close()
 }
 
@@ -213,7 +215,7 @@ func (d *Dir) Close() error {
 // Use it instead of Close when startup fails.
 func (d *Dir) Discard() error {
 	if !d.created.lock {
-		return d.lock.Close()
+		return d.Close()
 	}
 	// Remove the file before unlocking, so that checkLock fails in any process that locks it next.
 	err := errors.Join(os.Remove(d.lock.Name()), d.lock.Close())
