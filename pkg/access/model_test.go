@@ -165,6 +165,7 @@ type community struct {
 
 	uploads                map[pair]int64 // the time of the signature
 	attached, channelFiles map[string]bool
+	blocked                map[string]bool // files that a legal hold keeps
 }
 
 func newCommunity(name, mode string) *community {
@@ -256,6 +257,7 @@ func differingCommunities() []*community {
 		thin(c.channels, c.name+" channels")
 		thin(c.channelRoles, c.name+" channel roles")
 		thin(c.uploads, c.name+" uploads")
+		c.blocked = map[string]bool{"note": true}
 		thin(c.attached, c.name+" attachments")
 		thin(c.channelFiles, c.name+" channel files")
 		maps.DeleteFunc(c.channelRoles, func(p pair, _ string) bool { return !c.hasChannel(p.object) })
@@ -373,7 +375,7 @@ func (c *community) repositoryRole(user, name string) any {
 
 func (c *community) uploaded(user, file string) bool {
 	at, ok := c.uploads[pair{file, user}]
-	return ok && !c.hasVanished(user, at)
+	return ok && !c.hasVanished(user, at) && !c.blocked[file]
 }
 
 func (c *community) readsFile(user, file string) bool {

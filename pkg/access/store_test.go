@@ -155,6 +155,9 @@ func insertMedia(b *pgx.Batch, c *community) {
 		b.Queue(`INSERT INTO media.uploads (community_id, sha256, pubkey, quota_bytes, signed_at, credential)
 			VALUES ($1, $2, $3, 1, $4, $5)`, c.id, bytesOf(upload.object), bytesOf(upload.user), signedAt, upload.user)
 	}
+	for file := range c.blocked {
+		b.Queue(`INSERT INTO media.blocked (community_id, sha256) VALUES ($1, $2)`, c.id, bytesOf(file))
+	}
 	for file := range c.channelFiles {
 		b.Queue(`INSERT INTO ingest.channel_files (community_id, sha256) VALUES ($1, $2)`, c.id, bytesOf(file))
 	}

@@ -89,6 +89,7 @@ RETURNING true`, f.community)
 func TestDigest_StopsWhenItsSessionIsRevoked(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
+	f.mailer = &mailer.Mailer{}
 	f.subscribe(nil, "member")
 	f.post("author", "a secret")
 	user := keyOf("member")
