@@ -4,7 +4,6 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/text/encoding/htmlindex"
 
@@ -29,7 +28,7 @@ func TestDecode_ReturnsTheTextOrNothing(t *testing.T) {
 		{"a\x81", "", "", ""},
 	} {
 		text, name, ok := charset.Decode([]byte(tt.data), tt.contentType)
-		assert.Equal(t, []any{tt.text, tt.name, tt.text != ""}, []any{text, name, ok}, "%q", tt.data)
+		require.Equal(t, []any{tt.text, tt.name, tt.text != ""}, []any{text, name, ok}, "%q", tt.data)
 	}
 }
 
@@ -47,7 +46,7 @@ func TestDecode_DetectsTheEncodingOfComments(t *testing.T) {
 		require.NoError(t, err)
 		data, err := enc.NewEncoder().Bytes([]byte(want))
 		require.NoError(t, err)
-		assert.Equal(t, want, charset.Text(data, ""), label)
+		require.Equal(t, want, charset.Text(data, ""), label)
 	}
 }
 

@@ -151,10 +151,11 @@ func (h hosting) messagesOf(name string) (text string) {
 	})
 	events, err := h.person(name).api.Query(h.t.Context(), nostr.Filter{Kinds: []nostr.Kind{nostr.KindChat}})
 	require.NoError(h.t, err)
+	var lines strings.Builder
 	for _, ev := range events {
-		text += ev.Content + "\n"
+		lines.WriteString(ev.Content + "\n")
 	}
-	return text
+	return lines.String()
 }
 
 func inviteCodeFor(channel string) *nostr.Event {

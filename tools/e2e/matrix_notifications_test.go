@@ -59,7 +59,7 @@ var notificationRows = []row{
 			return func() bool {
 				key := h.cfg.Key.PubKey()
 				message := h.say(nostrtest.Tag("p", key.String()))
-				h.c.Settle(h, h.scene.host)
+				h.c.Settle(h, h.host)
 				return slices.Contains(d.tags(), message.ID.String())
 			}
 		},

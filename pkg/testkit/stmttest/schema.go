@@ -40,10 +40,11 @@ CROSS JOIN LATERAL (
 
 // lookup returns a statement that selects rows by the whole key of the index.
 func (ix *index) lookup() *stmt.Declaration {
-	sql := fmt.Sprintf("SELECT * FROM %s.%s WHERE %s", ix.Schema, ix.Table, ix.Predicate)
+	conditions := []string{ix.Predicate}
 	for i, column := range ix.Columns {
-		sql += fmt.Sprintf(" AND %s = $%d::%s", column, i+1, ix.Types[i])
+		conditions = append(conditions, fmt.Sprintf("%s = $%d::%s", column, i+1, ix.Types[i]))
 	}
+	sql := fmt.Sprintf("SELECT * FROM %s.%s WHERE %s", ix.Schema, ix.Table, strings.Join(conditions, " AND "))
 	return &stmt.Declaration{Source: "lookup by " + ix.Schema + "." + ix.Name, SQL: sql}
 }
 

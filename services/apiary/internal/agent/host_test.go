@@ -94,7 +94,7 @@ func TestHost_AcceptsAWrapperThatConfines(t *testing.T) {
 		t.Skip(err)
 	}
 	cfg := scriptConfig(t, "")
-	cfg.Sandbox = fmt.Sprintf(`%s __sandbox {"Dir":"{dir}","Port":{port},"Read":[%[1]q]}`, cfg.Apiary)
+	cfg.Sandbox = fmt.Sprintf(`%s __sandbox {"Dir":"{dir}","Port":{port},"Read":[%q]}`, cfg.Apiary, cfg.Apiary)
 	h, err := startHost(t, cfg)
 	require.NoError(t, err)
 	require.True(t, h.status.Sandboxed)

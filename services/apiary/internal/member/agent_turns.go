@@ -47,7 +47,7 @@ func currentTurn(ctx context.Context, relay *sdk.Client, message sdk.Event) (api
 	if err != nil {
 		return api.TurnStatus{}, err
 	}
-	list, err := api.ListTurns.Call(ctx, relay, api.TurnQuery{Channel: thread.Channel, Thread: thread.Thread})
+	list, err := api.ListTurns.Call(ctx, relay, api.TurnQuery(thread))
 	if err != nil {
 		return api.TurnStatus{}, err
 	}

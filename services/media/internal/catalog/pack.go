@@ -137,19 +137,13 @@ func (c *Catalog) LeaseRepack(ctx context.Context, lease time.Duration) (id Repo
 	return id, notFound(err)
 }
 
-type snapshotArgs struct {
-	Community tenant.ID
-	Name      string
-}
-
-var sqlSnapshot = stmt.Query[snapshotArgs, Snapshot](`
+var sqlSnapshot = stmt.Query[RepositoryID, Snapshot](`
 SELECT `+snapshotColumns+` FROM media.repositories`+whereRepository, stmt.Uses("packs_pkey"))
 
 // Snapshot returns a repository's current state or ErrNotFound. It does not check access.
 func (c *Catalog) Snapshot(ctx context.Context, id RepositoryID) (s Snapshot, err error) {
 	s.Community = id.Community
-	args := snapshotArgs{Community: id.Community, Name: id.Name}
-	err = sqlSnapshot(args).Scan(ctx, c.DB, &s)
+	err = sqlSnapshot(id).Scan(ctx, c.DB, &s)
 	return s, notFound(err)
 }
 
@@ -185,12 +179,7 @@ var sqlOrphans = stmt.Query1[int, RepositoryID](`
 SELECT community_id AS community, name FROM media.repositories WHERE `+isExpired+` LIMIT $1`,
 	stmt.Scans("repositories"))
 
-type deleteOrphanArgs struct {
-	Community tenant.ID
-	Name      string
-}
-
-var sqlDeleteOrphan = stmt.Exec[deleteOrphanArgs](`
+var sqlDeleteOrphan = stmt.Exec[RepositoryID](`
 DELETE FROM media.repositories` + whereRepository + ` AND ` + isExpired)
 
 // DeleteOrphans removes a batch of repositories that their owners deleted over a week ago.
@@ -198,8 +187,7 @@ func (c *Catalog) DeleteOrphans(ctx context.Context) error {
 	ids, err := sqlOrphans(batchSize).All(ctx, c.DB)
 	for _, id := range ids {
 		err = errors.Join(err, c.locked(ctx, id.Community, func(tx pgx.Tx) error {
-			args := deleteOrphanArgs{Community: id.Community, Name: id.Name}
-			tag, err := sqlDeleteOrphan(args).Exec(ctx, tx)
+			tag, err := sqlDeleteOrphan(id).Exec(ctx, tx)
 			if err != nil || tag.RowsAffected() == 0 {
 				return err
 			}

@@ -110,8 +110,8 @@ func (c *client) reconnect(ctx context.Context) {
 	c.check(c.Reconnect(ctx))
 }
 
-func (c *client) open(ctx context.Context, channel, thread string) []string {
-	ids, err := c.Open(ctx, channel, thread)
+func (c *client) openEveryone(ctx context.Context, thread string) []string {
+	ids, err := c.Open(ctx, everyone, thread)
 	c.check(err)
 	return ids
 }

@@ -62,20 +62,20 @@ func (r *run) reads(ctx context.Context) {
 	r.measureEach(ctx, opStart, func(int) {
 		a = r.relay.client(typical)
 		a.start(ctx)
-		a.open(ctx, everyone, "")
+		a.openEveryone(ctx, "")
 		a.Disconnect()
 	})
 	r.measureEach(ctx, opWake, func(int) {
 		a.Disconnect()
 		a.connect(ctx)
 		r.check(a.Wake(ctx))
-		a.open(ctx, everyone, "")
+		a.openEveryone(ctx, "")
 	})
 	defer a.Disconnect()
 	v := r.relay.client(veteran)
 	r.measureEach(ctx, "Unread summary", func(int) { get(ctx, a, api.GetUnread, api.UnreadQuery{}) })
 	r.measureEach(ctx, "Unread summary, veteran", func(int) { get(ctx, v, api.GetUnread, api.UnreadQuery{}) })
-	messages := a.open(ctx, everyone, "")
+	messages := a.openEveryone(ctx, "")
 	if len(messages) < maxCalls {
 		r.check(errors.New("#everyone has too few messages"))
 		return
@@ -88,11 +88,11 @@ func (r *run) reads(ctx context.Context) {
 	}
 	r.measureEach(ctx, "Mark read", mark(a))
 	r.measureEach(ctx, "Mark read, veteran", mark(v))
-	r.measureEach(ctx, "Open #everyone", func(int) { a.open(ctx, everyone, "") })
+	r.measureEach(ctx, "Open #everyone", func(int) { a.openEveryone(ctx, "") })
 	thread := one[string](ctx, r, `
 SELECT encode(id, 'hex') FROM ingest.reply_counts JOIN ingest.events USING (community_id, id)
 WHERE channel_id = 1 ORDER BY abs(descendants - 8), seq DESC LIMIT 1`)
-	r.measureEach(ctx, "Open a thread", func(int) { a.open(ctx, everyone, thread) })
+	r.measureEach(ctx, "Open a thread", func(int) { a.openEveryone(ctx, thread) })
 	r.measureEach(ctx, "Mentions inbox, veteran", func(int) {
 		v.call(ctx, http.MethodPost, "/query", []object{
 			{"#p": []string{v.Config.PubKey().String()}, "kinds": sim.MessageKinds, "limit": 50},

@@ -60,6 +60,8 @@ func (r *Fleet) unsettled() (n int) {
 // Visit starts the desktop app of a new person, who leaves soon afterward. It retries the login until ctx
 // is done. It returns nil as soon as the app has loaded, unless one of the app's reads has failed. Visit is
 // safe for concurrent use, but not with Stop.
+//
+//nolint:contextcheck // the visitor stays after the call returns
 func (r *Fleet) Visit(ctx context.Context) error {
 	h := newHuman(newUser(r, r.Visitor(int(r.visitors.Add(1)))))
 	h.opPrefix = VisitorPrefix

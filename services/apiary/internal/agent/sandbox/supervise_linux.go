@@ -98,6 +98,7 @@ func startConfined(b *broker, command []string) (pid int, err error) {
 	// The broker must answer the child's setsid call while ForkExec holds a processor and cannot be preempted.
 	runtime.GOMAXPROCS(2)
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	//nolint:gosec // the owner chooses the program
 	pid, err = syscall.ForkExec(command[0], command, &syscall.ProcAttr{
 		Env: os.Environ(), Files: []uintptr{0, 1, 2}, Sys: &syscall.SysProcAttr{Setsid: true},
 	})
