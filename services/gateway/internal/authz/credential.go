@@ -81,10 +81,13 @@ func (a *Authorizer) Authenticate(
 	// Nothing signs the other tags, so an attestation among them must not make the key an agent.
 	ev.Tags = nil
 	session, err := a.Verify(ctx, payer, secret, true)
-	if err == nil && (!session.Grant.IsSession() || session.Issuer != ev.PubKey) {
+	if err != nil {
+		return nil, fault.From(err) // IsOutage would take a bare gRPC status for the client's fault
+	}
+	if !session.Grant.IsSession() || session.Issuer != ev.PubKey {
 		return nil, fault.New(fault.AuthRequired, "the credential must be a session of the event's author")
 	}
-	return session, err
+	return session, nil
 }
 
 // IsOutage reports whether an error from Authenticate says nothing about the client.

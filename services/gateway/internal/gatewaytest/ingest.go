@@ -141,6 +141,16 @@ func (m *Tokens) ConsumeToken(
 	return &ingestv1.ConsumeTokenResponse{}, nil
 }
 
+// VerifyToken implements ingestv1.TokenServiceServer. It knows no credential.
+func (m *Tokens) VerifyToken(context.Context, *ingestv1.VerifyTokenRequest) (*ingestv1.VerifyTokenResponse, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.Down {
+		return nil, fault.New(fault.Overloaded, "")
+	}
+	return nil, fault.New(fault.AuthRequired, "unknown credential")
+}
+
 // WithLock calls f with the fake locked.
 func (m *Tokens) WithLock(f func()) {
 	m.mu.Lock()

@@ -9,6 +9,7 @@ import (
 	"github.com/coder/websocket"
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
@@ -194,6 +195,20 @@ func TestAuth_MayRetryAfterSearchOutage(t *testing.T) {
 	gw.Search.WithLock(func() { gw.Search.AccessErr = nil })
 	c.Auth("alice")
 	require.True(t, c.Expect(wire.LabelOK).OK)
+}
+
+// The web app stops reconnecting after "auth-required", and retries after "error".
+func TestAuth_TellsAnOutageFromAnEndedSession(t *testing.T) {
+	t.Parallel()
+	gw := gatewaytest.New(t)
+	for down, want := range map[bool]string{true: "^error: ", false: "^auth-required: unknown credential$"} {
+		gw.Tokens.WithLock(func() { gw.Tokens.Down = down })
+		c := gw.Dial(gatewaytest.OpenHost)
+		login := nostrtest.Auth(t, "alice", c.Challenge, "ws://"+gatewaytest.OpenHost, time.Now().Unix(),
+			nostrtest.Tag(api.CredentialTag, "secret"))
+		c.Send(string(wire.AppendClientAuth(nil, nostrtest.Raw(login))))
+		require.Regexp(t, want, c.Expect(wire.LabelOK).Message)
+	}
 }
 
 func TestAuth_MultipleKeys(t *testing.T) {
