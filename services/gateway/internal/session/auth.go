@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"net/http"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -177,20 +178,32 @@ func (s *Session) handleAuth(f *wire.Frame) {
 			s.sendOK(f.EventID, submit.Verdict{})
 			return
 		}
-		// A backend outage does not count as a failed attempt.
-		reason := fault.ReasonOf(err)
-		if reason == fault.Restricted || reason == fault.Blocked {
-			s.auth.failures.Add(1)
-		}
-		reject(err)
-		if reason == fault.Blocked && s.Principal() == nil {
-			s.closeGracefully(DrainTimeout, websocket.StatusPolicyViolation, fault.Frame(err), metrics.OutcomeAuth)
-		}
+		s.refuseKey(summary, err, attestation != nil, start)
 		return
 	}
 	s.addKey(ev.PubKey, owner)
 	s.RevalidateIfChanged(mark)
 	s.sendOK(f.EventID, submit.Verdict{})
+}
+
+// refuseKey answers an AUTH whose access check failed. A backend outage does not count as a failed attempt. It
+// ends an app's first login with status 1013, for the reason given at awaitTurn.
+func (s *Session) refuseKey(login submit.Summary, err error, agent bool, start time.Time) {
+	reason := fault.ReasonOf(err)
+	outage := fault.HTTPStatus(reason) >= http.StatusInternalServerError
+	if outage && s.Principal() == nil && !agent && !s.conn.IsProgram() {
+		login.Log(s.ctx, s.srv.Log, submit.Rejection(err))
+		s.srv.Metrics.OK(s.ctx, reason, time.Since(start).Seconds())
+		s.closeGracefully(DrainTimeout, websocket.StatusTryAgainLater, fault.Frame(err), metrics.OutcomeOverloaded)
+		return
+	}
+	if reason == fault.Restricted || reason == fault.Blocked {
+		s.auth.failures.Add(1)
+	}
+	s.respond(login, submit.Rejection(err), start)
+	if reason == fault.Blocked && s.Principal() == nil {
+		s.closeGracefully(DrainTimeout, websocket.StatusPolicyViolation, fault.Frame(err), metrics.OutcomeAuth)
+	}
 }
 
 // recordAccess counts a result for the audit log. key is zero if the client is unauthenticated.

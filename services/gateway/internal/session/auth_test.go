@@ -180,14 +180,24 @@ func TestAuth_NonMemberMayOnlyJoin(t *testing.T) {
 	require.Contains(t, last.Expect(wire.LabelOK).Message, "rate-limited: ")
 }
 
-func TestAuth_MayRetryAfterSearchOutage(t *testing.T) {
+func TestAuth_SearchOutageClosesWithoutRejectingTheLogin(t *testing.T) {
 	t.Parallel()
 	gw := gatewaytest.New(t)
-	gw.Search.WithLock(func() {
-		gw.Search.AccessErr = fault.New(fault.Overloaded, "")
-		gw.Search.Allow = func([]byte) bool { return true }
-	})
+	gw.Search.WithLock(func() { gw.Search.AccessErr = fault.New(fault.Overloaded, "") })
 	c := gw.Dial(gatewaytest.ClosedHost)
+	c.Auth("alice")
+	require.Equal(t, wire.LabelUnknown, gatewaytest.Receive(t, c.Frames).Label, "no frame may precede the close")
+	code, reason := c.WaitClosed()
+	require.Equal(t, websocket.StatusTryAgainLater, code)
+	require.Contains(t, reason, "error: ")
+}
+
+func TestAuth_SecondKeyMayRetryAfterSearchOutage(t *testing.T) {
+	t.Parallel()
+	gw := gatewaytest.New(t)
+	gw.Search.WithLock(func() { gw.Search.Allow = func([]byte) bool { return true } })
+	c := gw.Login(gatewaytest.ClosedHost, "bob")
+	gw.Search.WithLock(func() { gw.Search.AccessErr = fault.New(fault.Overloaded, "") })
 	c.Auth("alice")
 	f := c.Expect(wire.LabelOK)
 	require.False(t, f.OK)
