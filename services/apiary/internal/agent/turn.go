@@ -65,7 +65,8 @@ func (r *runner) answer(ctx context.Context, claim api.TurnClaim) {
 	renewing.Go(func() { endLease(t.keepLease(leaseCtx)) })
 
 	result, err := t.run(workCtx)
-	switch cause := context.Cause(leaseCtx); {
+	cause := context.Cause(leaseCtx)
+	switch {
 	case ctx.Err() != nil:
 		renewing.Wait() // a renewal would undo the release
 		t.release(ctx)

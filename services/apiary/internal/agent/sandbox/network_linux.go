@@ -121,7 +121,11 @@ func (b *broker) connect(c *call) error {
 
 // ownsPort reports whether the sandbox listens on a port, and nothing else does at any address.
 func (b *broker) ownsPort(port int) (owned bool) {
-	const addressField, stateField, inodeField = 1, 3, 9
+	const (
+		addressField = 1
+		stateField   = 3
+		inodeField   = 9
+	)
 	suffix := fmt.Sprintf(":%04X", port)
 	for _, path := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
 		table, _ := os.ReadFile(path) //nolint:gosec // a constant, which is missing without IPv6
