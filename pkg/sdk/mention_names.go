@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/apiary-relay/apiary/pkg/api"
-	"github.com/apiary-relay/apiary/pkg/mention"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/mention"
 )
 
 // maxMentions is the number of @names in one text that are looked up.
