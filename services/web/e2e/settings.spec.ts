@@ -48,7 +48,7 @@ test("an owner closes the community and sets retention within the operator's lim
     const admin = await openAs(await newPage(), await owner.addMember("Ada", "", "admin"));
     await openAdmin(admin, "Settings");
     await expect(admin.getByLabel("Days to keep messages and files")).toHaveValue("90");
-    await expect(admin.getByRole("main").locator(":is(input, select):disabled")).toHaveCount(9);
+    await expect(admin.getByRole("main").locator(":is(input, select):disabled")).toHaveCount(10);
     await admin.getByLabel("Message text").selectOption("Hidden");
     await button(admin, "Save notification settings").click();
     await expect.poll(stored).toMatchObject({ hide_notification_text: true });
