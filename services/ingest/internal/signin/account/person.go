@@ -24,7 +24,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// personColumns are the values that scanPerson reads, for a row p of ingest.people.
+// personColumns are the columns of a personRow, for a row p of ingest.people.
 const personColumns = `p.id::text, coalesce(p.issuer, '') AS issuer, coalesce(p.subject, '') AS subject, p.pubkey,
     p.active, coalesce(p.external_id, '') AS external_id, p.name, p.verified_email, p.groups, p.role,
     p.community_id, (SELECT c.uuid::text FROM ingest.communities c WHERE c.id = p.community_id) AS community_uuid,
