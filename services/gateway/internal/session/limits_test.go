@@ -172,9 +172,8 @@ func TestAttach_ThrottlesOnlyLargeSubscriptions(t *testing.T) {
 // An unresponsive node ties up attach slots only until the gateway fails over to another node.
 func TestAttach_FailoverFreesSlots(t *testing.T) {
 	t.Parallel()
-	gw := gatewaytest.New(t, gatewaytest.WithFanouts(2), gatewaytest.WithConfig(func(c *gateway.Config) {
-		c.AttachTimeout = gatewaytest.Timeout
-	}))
+	gw := gatewaytest.New(t, gatewaytest.WithFanouts(2), gatewaytest.WithFanoutProxies(),
+		gatewaytest.WithConfig(func(c *gateway.Config) { c.AttachTimeout = gatewaytest.Timeout }))
 	gw.WaitForLinks()
 	c := gw.Login(gatewaytest.OpenHost, "bob")
 	c.Send(`["REQ","first",{"limit":0}]`)
@@ -191,7 +190,7 @@ func TestAttach_FailoverFreesSlots(t *testing.T) {
 		gatewaytest.Receive(t, frozen.Subscribed)
 	}
 	c.Send(large(600))
-	frozen.Link(t).Cancel(nil) // as rpc.Peers does
+	frozen.Proxy.Cut()
 	c.ExpectEOSE("large")
 	for _, a := range attackers {
 		a.ExpectEOSE("large")
