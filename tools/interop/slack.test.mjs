@@ -30,7 +30,7 @@ describe("Slack's webhook client", () => {
   it('posts text as a bot', async () => {
     assert.deepEqual(await slack.send('Build <https://ci.example/7|#7> *passed* :tada:'), { text: 'ok' })
     const message = await live.next()
-    assert.equal(message.content, 'Build [#7](https://ci.example/7) **passed** 🎉')
+    assert.equal(message.content, '`Someone else`\n\nBuild [#7](https://ci.example/7) **passed** 🎉')
     assert.equal(message.tags.find(([name]) => name === 'apiary:webhook')[1], 'CI')
   })
 
@@ -40,7 +40,7 @@ describe("Slack's webhook client", () => {
       blocks: [{ type: 'header', text: { type: 'plain_text', text: 'Release' } }],
       attachments: [{ color: 'good', fields: [{ title: 'Version', value: '2.4', short: true }] }],
     })
-    assert.equal((await live.next()).content, '**Release**\n\n> 🟢 **Version**: 2.4')
+    assert.equal((await live.next()).content, '`Someone else`\n\n**Release**\n\n> 🟢 **Version**: 2.4')
   })
 
   it('reports an empty message and a revoked URL', async () => {
