@@ -207,7 +207,7 @@ func (r *run) measureEach(ctx context.Context, name string, op func(call int)) {
 	r.measureMedian(ctx, name, max(r.repeats(maxCalls), 3), op)
 }
 
-// measureMedian records the call of op that has the median number of buffers, with the mean CPU time. A
+// measureMedian records the median buffers and statements of the calls of op, and their mean CPU time. A
 // mean of the buffers would include the catalog reads of each Postgres backend that plans a statement.
 func (r *run) measureMedian(ctx context.Context, name string, calls int, op func(call int)) {
 	costs := make([]cost, calls)
@@ -219,5 +219,8 @@ func (r *run) measureMedian(ctx context.Context, name string, calls int, op func
 	slices.SortFunc(costs, func(a, b cost) int { return cmp.Compare(a.Buffers, b.Buffers) })
 	median := costs[len(costs)/2]
 	median.CPU = cpu / float64(len(costs))
+	// A periodic job adds many statements but few buffers to the call that it overlaps.
+	slices.SortFunc(costs, func(a, b cost) int { return cmp.Compare(a.Statements, b.Statements) })
+	median.Statements = costs[len(costs)/2].Statements
 	r.record(name, median)
 }
