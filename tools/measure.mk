@@ -108,10 +108,11 @@ chaos/tenants: build nats-server #: Abuse each feature while bystanders use them
 	@bin/chaos tenants --only '$(ONLY)' $(ARGS)
 
 # Four real agent programs. They take over a gigabyte, so nothing else installs them.
+# The lock file lacks their builds for other systems, which npm install accepts and npm ci does not.
 PROGRAMS := .bin/programs/node_modules/.package-lock.json
 $(PROGRAMS): tools/chaos/programs/package-lock.json | node
 	@mkdir -p .bin/programs && cp tools/chaos/programs/package*.json .bin/programs/
-	@cd .bin/programs && npm ci --silent --no-audit --no-fund
+	@cd .bin/programs && npm install --no-audit --no-fund --loglevel=error
 
 chaos/agents: build $(PROGRAMS) #: Fixes by four real programs, and attacks on credentials and the sandbox (needs Linux 6.12, npm, python3 and curl; ONLY)
 	@go build -o bin/ ./tools/examples/shellagent
