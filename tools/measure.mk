@@ -21,10 +21,7 @@ bench/% chaos/%: FORCE
 	@exit 2
 
 SECONDS   ?= 60
-MB        ?= 200
 BENCHTIME ?= 1x
-# Prints the output of go test -v with its RESULT line last.
-result_last = awk '/^RESULT /{result=$$0; next} /^ok /{ok=1} !/^=== /{print} END{print result; exit !ok}'
 
 bench/compare: build khatru #: Write and query costs against another commit and other relays (BASE)
 	@dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && \
@@ -47,37 +44,6 @@ bench/standby: build nats-server #: One community's writes with a synchronous st
 bench/fanout: build peers #: Live delivery against khatru, rely and Centrifugo
 	@command -v taskset >/dev/null || { echo "taskset is not on the PATH: install util-linux" >&2; exit 1; }
 	@taskset --cpu-list 1 bin/bench fanout $(ARGS)
-
-bench/hostile: build #: The effect of abusive traffic on other clients (MB)
-	@bin/bench hostile -mb $(MB) $(ARGS)
-
-bench/search: build #: Full-text and graph queries on one million messages
-	@bin/bench search $(ARGS)
-
-bench/scale: go #: Query plans and latency on five million events
-	@go run ./tools/pgtmp -- go -C services/search/internal/store test -timeout 1h -run AtScale -scale 5000000 | grep -vE '^(PASS|ok)'
-
-bench/media: build nats-server #: Media throughput against nginx, and memory use for a 1 GiB file
-	@bin/bench media $(ARGS)
-
-bench/git: go #: Git hosting against git http-backend (COMMITS)
-	@go run ./tools/pgtmp -- go test -count=1 -v ./tools/e2e -run '^TestGit' -git-commits $(or $(COMMITS),2000) | $(result_last)
-
-bench/import: build #: Import a million events with two kills, then verify an export
-	@bin/bench import $(ARGS)
-
-bench/slack: build #: Import a Slack export of 500,000 messages with one kill
-	@bin/bench slack $(ARGS)
-
-bench/backup: go #: Back up a busy community, restore it and compare the two (EVENTS)
-	@go run ./tools/pgtmp -- go test -tags integration -count=1 -timeout 30m -v ./services/apiary/cmd/apiary \
-		-run '^TestBackup' -backup-events $(or $(EVENTS),200000) | $(result_last)
-
-bench/workflow: build nats-server #: Workflow latency and a burst of 2,000 runs
-	@bin/chaos workflow --burst --runs 2000 $(ARGS)
-
-bench/audit: build nats-server #: How fast the audit log is appended and verified
-	@bin/bench audit $(ARGS)
 
 bench/go: go #: The Go benchmarks (BENCHTIME; ARGS=-short uses small data sets)
 	@go run ./tools/pgtmp -- go test -vet=off -run '^$$' -bench . -benchtime=$(BENCHTIME) $(ARGS) \
@@ -106,6 +72,12 @@ chaos/upgrade: build nats-server #: Migrate, mix two builds, roll back and upgra
 
 chaos/tenants: build nats-server #: Abuse each feature while bystanders use them all (needs Linux; ONLY)
 	@bin/chaos tenants --only '$(ONLY)' $(ARGS)
+
+chaos/hostile: build #: Send malformed frames, floods and a 1 GiB file while bystanders chat (needs Linux; ONLY)
+	@bin/chaos hostile --only '$(ONLY)' $(ARGS)
+
+chaos/import: build #: Kill and resume an import of events and one of a Slack export (needs Linux)
+	@bin/chaos import $(ARGS)
 
 # Four real agent programs. They take over a gigabyte, so nothing else installs them.
 # The lock file lacks their builds for other systems, which npm install accepts and npm ci does not.

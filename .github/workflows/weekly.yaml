@@ -18,6 +18,8 @@ jobs:
           - chaos NAME=overload
           - chaos NAME=move
           - chaos NAME=tenants
+          - chaos NAME=hostile
+          - chaos NAME=import
           - chaos NAME=agents
           - chaos NAME=workflow
           - chaos NAME=notify

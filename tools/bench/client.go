@@ -8,7 +8,6 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
-	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 )
 
 // user is an authenticated connection with its own random key. It works on raw frames, so latencies
@@ -23,11 +22,6 @@ func connect(ctx context.Context, url string) (*user, error) {
 	if err != nil {
 		return nil, err
 	}
-	return connectAs(ctx, url, secret)
-}
-
-// connectAs opens a connection that is authenticated with secret.
-func connectAs(ctx context.Context, url string, secret *nostr.SecretKey) (*user, error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	conn, err := client.Dial(ctx, client.Config{URL: url, Key: secret})
@@ -39,22 +33,6 @@ func connectAs(ctx context.Context, url string, secret *nostr.SecretKey) (*user,
 		return nil, err
 	}
 	return &user{Conn: conn, secret: secret}, nil
-}
-
-// subscribe sends a REQ, waits for EOSE and returns the number of stored events.
-func (u *user) subscribe(ctx context.Context, id string, filter nostr.Filter) (int, error) {
-	if err := u.Write(ctx, wire.AppendReq(nil, id, filter)); err != nil {
-		return 0, err
-	}
-	for stored := 0; ; stored++ {
-		frame, err := u.Read(ctx)
-		if err != nil || frame.Label == wire.LabelEOSE {
-			return stored, err
-		}
-		if frame.Label != wire.LabelEvent {
-			return stored, fmt.Errorf("expected EVENT or EOSE, got %s %s", frame.Label, frame.Message)
-		}
-	}
 }
 
 // samples holds latencies in milliseconds.

@@ -3,11 +3,8 @@
 package main
 
 import (
-	"encoding/json"
 	"path/filepath"
-	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -28,19 +25,4 @@ func TestFanout_DeliversExactlyOnce(t *testing.T) {
 			require.Zero(t, res["apiary"].Lost+res["apiary"].Duplicates)
 		})
 	}
-}
-
-func TestHostile_RelaySurvivesWithoutLoss(t *testing.T) {
-	var out strings.Builder
-	h := hostile{
-		binary: allInOne(t), megabytes: 8, seed: 1, sockets: 24, slowClients: 4, rounds: 1, baseline: time.Second,
-		rssLimit: 4096,
-	}
-	require.NoError(t, runHostile(t.Context(), h, &out), out.String())
-	t.Log(out.String())
-	line := out.String()[strings.Index(out.String(), "RESULT ")+len("RESULT "):]
-	var res hostileResult
-	require.NoError(t, json.Unmarshal([]byte(line), &res))
-	require.GreaterOrEqual(t, res.HostileMB, 8.0)
-	require.Positive(t, res.P99Ratio)
 }

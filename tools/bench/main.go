@@ -5,12 +5,6 @@
 //	bench scaleout throughput with 1, 2 and 4 replicas of a service, each with a CPU cap
 //	bench standby  one community's writes with three ingest replicas and a synchronous standby
 //	bench fanout   live delivery, compared with other servers
-//	bench media    media throughput compared with nginx, and memory use for a large file
-//	bench audit    appending to and verifying the audit log
-//	bench search   full-text and graph queries on a large community
-//	bench import   importing and exporting history, with two interruptions
-//	bench slack    importing a Slack export, with one interruption
-//	bench hostile  the effect of attacks on well-behaved clients
 //
 // Each prints a table and then a final line with "RESULT" and the measurements as JSON.
 //
@@ -30,12 +24,10 @@ import (
 
 	"github.com/apiary-relay/apiary/tools/bench/internal/company"
 	"github.com/apiary-relay/apiary/tools/bench/internal/compare"
-	"github.com/apiary-relay/apiary/tools/bench/internal/importer"
 	"github.com/apiary-relay/apiary/tools/bench/internal/scaleout"
-	"github.com/apiary-relay/apiary/tools/bench/internal/search"
 )
 
-const usage = "usage: bench compare|company|scaleout|standby|fanout|hostile|search|media|audit|import|slack [flags]"
+const usage = "usage: bench compare|company|scaleout|standby|fanout [flags]"
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -55,24 +47,12 @@ func command(ctx context.Context, args []string) error {
 	name := args[0]
 	args = args[1:]
 	switch name {
-	case "hostile":
-		h := hostile{subprocess: true}
-		if err := h.flags("bench hostile").Parse(args); err != nil {
-			return err
-		}
-		return runHostile(ctx, h, os.Stdout)
 	case "fanout":
 		f := fanout{workloads: workloads}
 		if err := f.flags("bench fanout").Parse(args); err != nil {
 			return err
 		}
 		return runFanout(ctx, f, os.Stdout)
-	case "media":
-		var m media
-		if err := m.flags().Parse(args); err != nil {
-			return err
-		}
-		return m.run(ctx, os.Stdout)
 	case "compare":
 		return compare.Run(ctx, args, os.Stdout)
 	case "company":
@@ -81,18 +61,6 @@ func command(ctx context.Context, args []string) error {
 		return scaleout.Run(ctx, args, os.Stdout)
 	case "standby":
 		return runStandby(ctx, args, os.Stdout)
-	case "search":
-		return search.Run(ctx, args, os.Stdout)
-	case "audit":
-		return runAudit(ctx, args, os.Stdout)
-	case "import":
-		return importer.Run(ctx, args, os.Stdout)
-	case "slack":
-		return importer.RunSlack(ctx, args, os.Stdout)
-	case "attack": // internal: subprocess of bench hostile
-		if len(args) == 1 {
-			return runAttack(ctx, args[0], os.Stdout)
-		}
 	case "-h", "-help", "--help":
 		fmt.Println(usage)
 		return nil

@@ -107,3 +107,17 @@ func (u *user) timeWrite(ctx context.Context, event nostr.Event) (time.Duration,
 	}
 	return time.Since(start), err
 }
+
+// topics is the number of distinct t tag values among the sample events.
+const topics = 500
+
+// sampleEvent returns the ith unsigned sample, a typical text note.
+func sampleEvent(i int) nostr.Event {
+	const text = "the quick brown fox jumps over the lazy dog, and the dog does not mind at all"
+	return nostr.Event{
+		Kind:      nostr.KindText,
+		CreatedAt: time.Now().Unix() - int64(i%600),
+		Tags:      nostr.Tags{{"t", fmt.Sprintf("topic-%d", i%topics)}, {"client", "bench"}},
+		Content:   fmt.Sprintf("message %d: %s", i, text),
+	}
+}

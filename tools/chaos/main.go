@@ -7,11 +7,13 @@
 //	chaos watch --url ws://HOST [--connect HOST:PORT]
 //	chaos agents [--programs DIR] [--only TEXT]
 //	chaos alerts
+//	chaos hostile [--mb 200] [--only TEXT] [--seed N]
+//	chaos import [--events 1000000] [--messages 500000]
 //	chaos move [--events 200000]
 //	chaos overload [--cores 1] [--users 1400]
 //	chaos stalls [--only NAME]
 //	chaos tenants [--only NAME] [--duration 15s]
-//	chaos workflow [--runs 500] [--burst]
+//	chaos workflow [--runs 500]
 //	chaos notify [--mentions 1000]
 //	chaos huddle [--seconds 60] [--speakers 5]
 //
@@ -27,6 +29,10 @@
 // "chaos agents" runs real agent programs, and attacks their credentials and sandbox; see package agentload.
 //
 // "chaos alerts" checks the dashboards and alerts; see package monitoring.
+//
+// "chaos hostile" sends malformed and abusive traffic; see package hostile.
+//
+// "chaos import" kills and resumes large imports; see package importload.
 //
 // "chaos move" moves a busy community between two clusters; see package moveload.
 //
@@ -78,29 +84,30 @@ func main() {
 	os.Exit(code)
 }
 
+// suiteCommand parses the arguments of a suite and returns a function that runs the suite.
+type suiteCommand func(ctx context.Context, args []string, stdout, stderr io.Writer) (func(*slog.Logger) error, error)
+
+var suites = map[string]suiteCommand{
+	"agents":   agentsCommand,
+	"alerts":   alertsCommand,
+	"hostile":  hostileCommand,
+	"huddle":   huddleCommand,
+	"import":   importCommand,
+	"move":     moveCommand,
+	"notify":   notifyCommand,
+	"overload": overloadCommand,
+	"stalls":   stallsCommand,
+	"tenants":  tenantsCommand,
+	"workflow": workflowCommand,
+}
+
 // command runs the program and returns its exit code.
 func command(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	var do func(*slog.Logger) error
 	var err error
 	switch {
-	case len(args) > 0 && args[0] == "workflow":
-		do, err = workflowCommand(ctx, args[1:], stdout, stderr)
-	case len(args) > 0 && args[0] == "notify":
-		do, err = notifyCommand(ctx, args[1:], stdout, stderr)
-	case len(args) > 0 && args[0] == "huddle":
-		do, err = huddleCommand(ctx, args[1:], stdout, stderr)
-	case len(args) > 0 && args[0] == "move":
-		do, err = moveCommand(ctx, args[1:], stdout, stderr)
-	case len(args) > 0 && args[0] == "agents":
-		do, err = agentsCommand(ctx, args[1:], stdout, stderr)
-	case len(args) > 0 && args[0] == "alerts":
-		do, err = alertsCommand(ctx, args[1:], stdout, stderr)
-	case len(args) > 0 && args[0] == "overload":
-		do, err = overloadCommand(ctx, args[1:], stdout, stderr)
-	case len(args) > 0 && args[0] == "stalls":
-		do, err = stallsCommand(ctx, args[1:], stdout, stderr)
-	case len(args) > 0 && args[0] == "tenants":
-		do, err = tenantsCommand(ctx, args[1:], stdout, stderr)
+	case len(args) > 0 && suites[args[0]] != nil:
+		do, err = suites[args[0]](ctx, args[1:], stdout, stderr)
 	case len(args) > 0 && args[0] == "watch":
 		var opts watchOptions
 		opts, err = parseWatch(args[1:], stderr)

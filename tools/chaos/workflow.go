@@ -28,20 +28,14 @@ func workflowCommand(ctx context.Context, args []string, stdout, stderr io.Write
 	flags.StringVar(&cfg.Bin, "bin", "bin", "directory containing the service binaries")
 	flags.StringVar(&cfg.NATSServer, "nats-server", ".bin/nats-server", "path to the nats-server binary")
 	runs := flags.Uint("runs", 500, "number of workflow runs")
-	burst := flags.Bool("burst", false, "inject no faults; measure idle latency and the throughput of a burst")
 	return func(log *slog.Logger) (err error) {
-		workload := workflowload.Chaos
-		if *burst {
-			workload = workflowload.Burst
-			cfg.Replicas = nil
-		}
 		cfg.Log = log
 		if cfg.Data, err = dataDir(""); err != nil {
 			return err
 		}
 		cluster, err := local.Start(ctx, cfg)
 		if err == nil {
-			err = errors.Join(workload(ctx, cluster, int(*runs), stdout), cluster.Close(ctx))
+			err = errors.Join(workflowload.Run(ctx, cluster, int(*runs), stdout), cluster.Close(ctx))
 		}
 		if err != nil {
 			return fmt.Errorf("%w; logs are in %s", err, cfg.Data)

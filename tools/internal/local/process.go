@@ -79,9 +79,6 @@ func (p *Process) Restart(ctx context.Context) error {
 	return p.start(ctx)
 }
 
-// Alive reports whether the process is still running.
-func (p *Process) Alive() bool { return p.supervisor.Statuses()[0].PID != 0 }
-
 // Stop sends SIGTERM and waits for the process to exit. It ignores the exit status, and fails if it
 // has to kill the process after a minute. It ignores the cancellation of ctx. Call it once.
 func (p *Process) Stop(ctx context.Context) error {

@@ -19,9 +19,9 @@ func listen(t *testing.T) string {
 func TestProcess_StopRemovesItsDirectory(t *testing.T) {
 	p, err := StartProcess(t.Context(), AnyCPU, listen(t), "sleep", "1000")
 	require.NoError(t, err)
-	require.True(t, p.Alive())
+	require.NotZero(t, p.supervisor.Statuses()[0].PID)
 	require.NoError(t, p.Stop(t.Context()))
-	require.False(t, p.Alive())
+	require.Zero(t, p.supervisor.Statuses()[0].PID)
 	require.NoDirExists(t, p.dir)
 }
 

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"crypto/rand"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"image"
 	"image/png"
@@ -31,7 +30,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
-var backupEvents = flag.Int("backup-events", 200, "number of events in the community that TestBackup backs up")
+const backupEvents = 200
 
 const approvalWorkflow = `
 name: Ask
@@ -195,7 +194,6 @@ func (s *site) killRestore(archive, identity string) {
 	require.ErrorContains(s, cmd.Wait(), "killed")
 }
 
-// "make bench NAME=backup" runs this test at full size.
 func TestBackup_RestoresBusyCommunity(t *testing.T) {
 	t.Parallel()
 	source := newSite(t, pgtest.URL(t))
@@ -203,7 +201,7 @@ func TestBackup_RestoresBusyCommunity(t *testing.T) {
 	source.run("community member-add localhost %s --role admin", hexKey("alice"))
 	source.run("client channel create Den --id den")
 	var history strings.Builder
-	for i, now := 0, time.Now().Unix(); i < *backupEvents; i++ {
+	for i, now := 0, time.Now().Unix(); i < backupEvents; i++ {
 		history.WriteString(jsonLines(nostrtest.Event(t, "alice", nostrtest.Kind(nostr.KindChat), nostrtest.Channel("den"),
 			nostrtest.CreatedAt(now-int64(i%100)*86400-3600), nostrtest.Tag("p", hexKey("bob")),
 			nostrtest.Content(fmt.Sprintf("honey\t%d\n\\ 🐝", i)))))
@@ -232,19 +230,14 @@ func TestBackup_RestoresBusyCommunity(t *testing.T) {
 	identity, err := age.GenerateX25519Identity()
 	require.NoError(t, err)
 
-	var backupTime time.Duration
 	busy := source.whileBusy(func() {
-		start := time.Now()
 		source.run("backup archive --recipient %s", identity.Recipient())
-		backupTime = time.Since(start)
 	})
 	archive, key := filepath.Join(source.dir, "archive"), source.write("age.key", identity.String())
 	restore := fmt.Sprintf("restore %s --identity %s", archive, key)
 	fresh := newSite(t, "")
 	fresh.killRestore(archive, key)
-	start := time.Now()
 	fresh.run("%s", restore)
-	restoreTime := time.Since(start)
 	fresh.start()
 
 	// The snapshot must hold everything but a suffix of the concurrent messages.
@@ -259,10 +252,8 @@ func TestBackup_RestoresBusyCommunity(t *testing.T) {
 			mismatched++
 		}
 	}
-	fmt.Fprintf(os.Stdout, `RESULT {"events":%d,"mismatched":%d,"backup_s":%.1f,"restore_s":%.1f}`+"\n",
-		len(got), mismatched, backupTime.Seconds(), restoreTime.Seconds())
 	require.Zero(t, mismatched)
-	require.Greater(t, len(got), *backupEvents)
+	require.Greater(t, len(got), backupEvents)
 
 	requireWorks := func(s *site) {
 		log := s.await("backup.restored", "audit export")

@@ -15,7 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/tools/bench/internal/monitor"
 	"github.com/apiary-relay/apiary/tools/bench/internal/pubsub"
-	"github.com/apiary-relay/apiary/tools/bench/internal/rawws"
+	"github.com/apiary-relay/apiary/tools/internal/rawws"
 )
 
 const (

@@ -14,7 +14,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/tools/internal/local"
 )
 
@@ -37,28 +36,6 @@ func Replicas(c *local.Cluster, service string) []*Process {
 		}
 	}
 	return all
-}
-
-// Goroutines returns the current number of goroutines.
-func (p *Process) Goroutines(ctx context.Context) (int, error) {
-	var n float64
-	err := p.Metrics(ctx, map[string]*float64{"go_goroutines": &n})
-	return int(n), err
-}
-
-// WaitForGoroutines waits until there are at most limit goroutines or timeout passes, and returns
-// the last count.
-func (p *Process) WaitForGoroutines(ctx context.Context, limit int, timeout time.Duration) (int, error) {
-	end := time.Now().Add(timeout)
-	for {
-		n, err := p.Goroutines(ctx)
-		if err != nil || n <= limit || time.Now().After(end) {
-			return n, err
-		}
-		if !lifecycle.Sleep(ctx, time.Second) {
-			return 0, ctx.Err()
-		}
-	}
 }
 
 // Metrics scrapes the process and stores the sum of each named metric's series in wanted. A missing

@@ -33,23 +33,3 @@ func TreeCPU(pid int) (time.Duration, error) {
 	}
 	return sum, nil
 }
-
-// RSSKiB returns a process's resident memory in KiB.
-func RSSKiB(pid int) (float64, error) {
-	status, err := readStatus(pid)
-	return float64(status.VmRSS) / 1024, err
-}
-
-// PeakRSSKiB returns the highest resident memory since a process started, in KiB.
-func PeakRSSKiB(pid int) (float64, error) {
-	status, err := readStatus(pid)
-	return float64(status.VmHWM) / 1024, err
-}
-
-func readStatus(pid int) (procfs.ProcStatus, error) {
-	p, err := procfs.NewProc(pid)
-	if err != nil {
-		return procfs.ProcStatus{}, err
-	}
-	return p.NewStatus()
-}

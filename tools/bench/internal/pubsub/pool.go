@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/tools/bench/internal/rawws"
+	"github.com/apiary-relay/apiary/tools/internal/rawws"
 )
 
 // Config describes a Pool.

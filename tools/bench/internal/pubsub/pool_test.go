@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
-	"github.com/apiary-relay/apiary/tools/bench/internal/rawws"
+	"github.com/apiary-relay/apiary/tools/internal/rawws"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -117,7 +117,7 @@ func (s *session) record(effect, id string) {
 }
 
 // observe records events until it has seen the given totals or stallTimeout passes without an
-// event. It passes each approval request to onApproval, which is nil if the workflow has none.
+// event. It passes each approval request to onApproval.
 func (s *session) observe(ctx context.Context, ended, effects int, onApproval func(ref string)) error {
 	for !s.reached(ended, effects) {
 		waitCtx, cancel := context.WithTimeout(ctx, stallTimeout)
@@ -153,7 +153,7 @@ type figure struct {
 }
 
 // report prints a table and the RESULT line. It fails unless each run and effect happened once.
-func (s *session) report(out io.Writer, runs, effects int, extra ...figure) error {
+func (s *session) report(out io.Writer, runs, effects int) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	stuck := runs - len(s.ended)
@@ -163,9 +163,9 @@ func (s *session) report(out io.Writer, runs, effects int, extra ...figure) erro
 		double += len(ids) - 1
 	}
 	var fields []string
-	for _, f := range append([]figure{
+	for _, f := range []figure{
 		{"runs", runs}, {"ended", len(s.ended)}, {"stuck", stuck}, {"double_effects", double}, {"lost_effects", lost},
-	}, extra...) {
+	} {
 		fmt.Fprintf(out, "%-18s %6d\n", f.name, f.value)
 		fields = append(fields, fmt.Sprintf("%q:%d", f.name, f.value))
 	}

@@ -98,6 +98,16 @@ func ProcessTree(pid int) Source {
 	}
 }
 
+// PeakMiB returns the highest resident memory of a local process since it started.
+func PeakMiB(pid int) (float64, error) {
+	p, err := procfs.NewProc(pid)
+	if err != nil {
+		return 0, err
+	}
+	status, err := p.NewStatus()
+	return float64(status.VmHWM) / mib, err
+}
+
 // Sampler turns CPU times and delivery counts into rates. It is not safe for concurrent use.
 type Sampler struct {
 	Sources  map[string]Source

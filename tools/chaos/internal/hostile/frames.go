@@ -1,4 +1,4 @@
-package attack
+package hostile
 
 import (
 	"encoding/hex"

@@ -1,6 +1,6 @@
-// Package rawws is a minimal WebSocket client (RFC 6455) for benchmarks. Unlike a library, it can
-// send invalid frames, and it reads without allocating so that the client's cost does not distort
-// measurements.
+// Package rawws is a minimal WebSocket client (RFC 6455) for benchmarks and attacks. Unlike a
+// library, it can send invalid frames, and it reads without allocating so that the client's cost does
+// not distort measurements.
 package rawws
 
 import (

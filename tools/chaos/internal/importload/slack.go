@@ -1,20 +1,15 @@
-package importer
+package importload
 
 import (
 	"archive/zip"
 	"context"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"time"
-
-	"github.com/apiary-relay/apiary/tools/bench/internal/monitor"
-	"github.com/apiary-relay/apiary/tools/internal/local"
 )
 
 // messagesPerDay is the size of one channel's day file.
@@ -22,76 +17,27 @@ const messagesPerDay = 25
 
 type object = map[string]any
 
-// RunSlack runs "bench slack", which imports a generated Slack export. It kills and resumes the import
-// once, and checks that every message is stored exactly once.
-func RunSlack(ctx context.Context, args []string, out io.Writer) error {
-	b := &bench{out: out}
-	flags := flag.NewFlagSet("bench slack", flag.ContinueOnError)
-	flags.StringVar(&b.binary, "apiary", "bin/apiary", "path to the apiary binary")
-	flags.IntVar(&b.events, "messages", 500_000, "number of messages to generate")
-	if err := flags.Parse(args); err != nil {
-		return err
+// importSlack imports a generated Slack export with one kill. It returns the difference between the
+// number of stored messages and total.
+func (s *suite) importSlack(ctx context.Context, total int) (mismatched int, err error) {
+	file := filepath.Join(s.dir, "export.zip")
+	if err := writeSlackExport(file, total); err != nil {
+		return 0, err
 	}
-	return b.runSlack(ctx)
-}
-
-func (b *bench) runSlack(ctx context.Context) (err error) {
-	if b.events < minEvents {
-		return fmt.Errorf("--messages must be at least %d", minEvents)
-	}
-	if b.dir, err = os.MkdirTemp("", "apiary-import-"); err != nil {
-		return err
-	}
-	defer os.RemoveAll(b.dir)
-	file := filepath.Join(b.dir, "export.zip")
-	if err := writeSlackExport(file, b.events); err != nil {
-		return err
-	}
-	if b.server, err = local.StartServer(ctx, local.AnyCPU, b.binary); err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, b.server.Stop(ctx)) }()
-
-	start := time.Now()
-	var commandCPU time.Duration
-	for _, killAt := range []int{2 * b.events / 3, 0} {
-		cmd := b.command(ctx, "import", file, "--work-dir", b.dir, "--widen-access")
-		cmd.Args = append([]string{b.binary, "import", "slack"}, cmd.Args[2:]...)
-		if err := b.watch(cmd, killAt); err != nil {
-			return fmt.Errorf("import: %w", err)
+	for _, killAt := range []int{2 * total / 3, 0} {
+		cmd := s.command(ctx, "import", "slack", "localhost", file, "--work-dir", s.dir, "--widen-access")
+		if err := s.watch(cmd, killAt); err != nil {
+			return 0, err
 		}
-		commandCPU += cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
 	}
-	elapsed := time.Since(start)
-	serverCPU, err := monitor.TreeCPU(b.server.PID)
+	db, err := s.server.Database(ctx)
 	if err != nil {
-		return err
-	}
-	db, err := b.server.Database(ctx)
-	if err != nil {
-		return err
+		return 0, err
 	}
 	defer func() { _ = db.Close(ctx) }()
 	var stored int
 	err = db.QueryRow(ctx, `SELECT count(*) FROM ingest.events WHERE kind = 9 AND imported`).Scan(&stored)
-	if err != nil {
-		return err
-	}
-	fmt.Fprintf(b.out, `import, including a restart  %.0f s
-CPU time of the command      %.0f s
-CPU time of the server       %.0f s, including Postgres
-peak memory of the command   %.0f MiB
-peak memory of the server    %.0f MiB at the kill and at the end
-RESULT {"messages":%d,"stored":%d,"seconds":%.0f,"command_mib":%.0f}
-`, elapsed.Seconds(), commandCPU.Seconds(), serverCPU.Seconds(), b.commandMiB, b.serverMiB,
-		b.events, stored, elapsed.Seconds(), b.commandMiB)
-	switch {
-	case stored != b.events:
-		return errors.New("messages were lost or repeated")
-	case b.commandMiB > maxCommandMiB, b.serverMiB[1]-b.serverMiB[0] > maxGrowthMiB:
-		return errors.New("memory use is not flat")
-	}
-	return nil
+	return max(stored-total, total-stored), err
 }
 
 // writeSlackExport writes an export with the given number of messages.

@@ -1,4 +1,4 @@
-package attack
+package hostile
 
 import (
 	"bytes"
@@ -9,7 +9,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
-	"github.com/apiary-relay/apiary/tools/bench/internal/rawws"
+	"github.com/apiary-relay/apiary/tools/internal/rawws"
 )
 
 // attack is one kind of abuse. step is called repeatedly until the connection ends.

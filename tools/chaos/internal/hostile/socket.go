@@ -1,4 +1,4 @@
-package attack
+package hostile
 
 import (
 	"context"
@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/tools/bench/internal/rawws"
+	"github.com/apiary-relay/apiary/tools/internal/rawws"
 )
 
 // stage is how much of the connection setup an attack completes first.

@@ -1,9 +1,4 @@
-// Package attack sends malformed, abusive and expensive traffic to a relay under test. A seed
-// determines the content; the timing depends on how the relay throttles.
-//
-// Being rejected, disconnected or ignored is not an error. The caller measures the effect on other
-// clients.
-package attack
+package hostile
 
 import (
 	"cmp"
@@ -19,31 +14,16 @@ import (
 	"time"
 )
 
-// Config configures Run.
-type Config struct {
-	// Addr is the relay's HOST:PORT.
-	Addr string
-	// Seed makes the traffic reproducible.
-	Seed uint64
-	// Bytes is the total amount of traffic to send.
-	Bytes int64
-	// Sockets is the number of concurrent attacking connections.
-	Sockets int
-	// SlowClients is the number of extra connections that send ten bytes per second or never read.
-	SlowClients int
-	// MaxDuration, if positive, ends the run even if fewer than Bytes were sent.
-	MaxDuration time.Duration
-	// Only selects the attacks whose name contains it.
-	Only string
-}
-
-// Stats counts the bytes sent and connections opened by one attack.
-type Stats struct {
-	Bytes    int64 `json:"bytes"`
-	Sessions int64 `json:"sessions"`
+// traffic counts the bytes sent and connections opened by one attack.
+type traffic struct {
+	bytes, sessions int64
 }
 
 const (
+	// sockets is the number of concurrent attacking connections.
+	sockets = 32
+	// slowSockets is the number of extra connections that send ten bytes per second or never read.
+	slowSockets = 8
 	// sessionDuration limits each connection, so that attackers rotate through all attacks.
 	sessionDuration     = 5 * time.Second
 	slowSessionDuration = 40 * time.Second
@@ -55,10 +35,10 @@ const (
 	retryDelay = 50 * time.Millisecond
 )
 
-// Run attacks until cfg.Bytes are sent and returns statistics by attack name. It fails if ctx is
-// done or the relay is unreachable.
-func Run(ctx context.Context, cfg Config) (map[string]Stats, error) {
-	r := &run{cfg: cfg, stats: map[string]Stats{}}
+// runAttacks attacks the relay at addr until cfg.Bytes are sent, and returns the traffic by attack name.
+// It fails if ctx is done or the relay is unreachable, but not if the relay rejects an attacker.
+func runAttacks(ctx context.Context, addr string, cfg Config) (map[string]traffic, error) {
+	r := &run{cfg: cfg, addr: addr, stats: map[string]traffic{}}
 	chosen := slices.DeleteFunc(slices.Clone(attacks), func(a attack) bool {
 		return !strings.Contains(a.name, cfg.Only)
 	})
@@ -67,16 +47,13 @@ func Run(ctx context.Context, cfg Config) (map[string]Stats, error) {
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	if cfg.MaxDuration > 0 {
-		defer time.AfterFunc(cfg.MaxDuration, func() { cancel(errTimeUp) }).Stop()
-	}
 	var slowClients, attackers sync.WaitGroup
-	for i := range cfg.SlowClients {
+	for i := range slowSockets {
 		slowClients.Go(func() { _ = r.repeat(ctx, i, slowAttacks) }) // the main attackers report failures
 	}
-	for i := range cfg.Sockets {
+	for i := range sockets {
 		attackers.Go(func() {
-			if err := r.repeat(ctx, cfg.SlowClients+i, chosen); err != nil {
+			if err := r.repeat(ctx, slowSockets+i, chosen); err != nil {
 				cancel(err)
 			}
 		})
@@ -85,20 +62,16 @@ func Run(ctx context.Context, cfg Config) (map[string]Stats, error) {
 	err := context.Cause(ctx)
 	cancel(nil)
 	slowClients.Wait()
-	if errors.Is(err, errTimeUp) {
-		err = nil
-	}
 	return r.stats, err
 }
 
-var errTimeUp = errors.New("maximum duration reached")
-
 type run struct {
 	cfg  Config
+	addr string
 	sent atomic.Int64
 
 	mu    sync.Mutex
-	stats map[string]Stats // guarded by mu
+	stats map[string]traffic // guarded by mu
 }
 
 // repeat cycles through the attacks, one per connection, until all bytes are sent. Each attacker
@@ -130,8 +103,8 @@ func (r *run) record(name string, sent int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	t := r.stats[name]
-	t.Bytes += sent
-	t.Sessions++
+	t.bytes += sent
+	t.sessions++
 	r.stats[name] = t
 }
 
@@ -142,7 +115,7 @@ var errConnect = errors.New("connection setup failed")
 func (r *run) session(ctx context.Context, a attack, rng *rand.Rand) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(a.duration, sessionDuration))
 	defer cancel()
-	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", r.cfg.Addr)
+	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", r.addr)
 	if err != nil {
 		return 0, errors.Join(errConnect, err)
 	}
@@ -153,7 +126,7 @@ func (r *run) session(ctx context.Context, a attack, rng *rand.Rand) (int64, err
 	}
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	s := &socket{
-		ctx: ctx, Conn: conn, addr: r.cfg.Addr, rng: rng, total: &r.sent, maxTotal: r.cfg.Bytes,
+		ctx: ctx, Conn: conn, addr: r.addr, rng: rng, total: &r.sent, maxTotal: r.cfg.Bytes,
 		maxSent: r.cfg.Bytes / int64(2*len(attacks)),
 	}
 	if err := s.setUp(a.stage); err != nil {
