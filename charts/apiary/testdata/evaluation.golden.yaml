@@ -12,7 +12,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -73,7 +73,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -158,7 +158,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -215,7 +215,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -264,7 +264,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -346,7 +346,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -408,7 +408,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -469,7 +469,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -531,7 +531,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -592,7 +592,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -647,7 +647,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   maxUnavailable: 1
   # Unhealthy pods must not block a node drain.
@@ -671,7 +671,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   maxUnavailable: 1
   # Unhealthy pods must not block a node drain.
@@ -695,7 +695,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   maxUnavailable: 1
   # Unhealthy pods must not block a node drain.
@@ -719,7 +719,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   maxUnavailable: 1
   # Unhealthy pods must not block a node drain.
@@ -743,7 +743,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   maxUnavailable: 1
   # Unhealthy pods must not block a node drain.
@@ -767,7 +767,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   maxUnavailable: 1
   # Unhealthy pods must not block a node drain.
@@ -791,7 +791,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -807,7 +807,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -823,7 +823,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -839,7 +839,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -855,7 +855,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -871,7 +871,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -887,7 +887,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/evaluation.yaml
@@ -904,7 +904,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 stringData:
   postgres-password: "evaluation"
   postgres-url: postgres://apiary:evaluation@apiary-postgres:5432/apiary?sslmode=disable
@@ -946,7 +946,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 data:
   nats.conf: |
     server_name: $POD_NAME
@@ -979,7 +979,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -1002,7 +1002,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -1025,7 +1025,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_AUDIT_TARGETS: "dns:///apiary-audit-peers:7404"
@@ -1053,7 +1053,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -1076,7 +1076,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DATA: "/data"
@@ -1100,7 +1100,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -1122,7 +1122,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -1145,7 +1145,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
   annotations:
     helm.sh/resource-policy: keep
 spec:
@@ -1166,7 +1166,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   type: ClusterIP
   selector:
@@ -1189,7 +1189,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   clusterIP: None
   selector:
@@ -1212,7 +1212,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   clusterIP: None
   # NATS servers must discover each other to become ready.
@@ -1239,7 +1239,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1265,7 +1265,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1291,7 +1291,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1317,7 +1317,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1343,7 +1343,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1369,7 +1369,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1395,7 +1395,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1420,7 +1420,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   replicas: 2
   revisionHistoryLimit: 5
@@ -1533,7 +1533,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   replicas: 2
   revisionHistoryLimit: 5
@@ -1644,7 +1644,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   replicas: 2
   revisionHistoryLimit: 5
@@ -1757,7 +1757,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   replicas: 2
   revisionHistoryLimit: 5
@@ -1872,7 +1872,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -1991,7 +1991,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   replicas: 2
   revisionHistoryLimit: 5
@@ -2104,7 +2104,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   replicas: 2
   revisionHistoryLimit: 5
@@ -2217,7 +2217,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   serviceName: apiary-postgres
   replicas: 1
@@ -2299,7 +2299,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   serviceName: apiary-nats
   replicas: 3
@@ -2386,7 +2386,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
   annotations:
     helm.sh/hook: post-install,pre-upgrade
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -2424,7 +2424,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation
@@ -2474,7 +2474,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
   annotations:
     helm.sh/hook: post-install,post-upgrade
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -2541,7 +2541,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
   annotations:
     helm.sh/hook: post-install,pre-upgrade
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded

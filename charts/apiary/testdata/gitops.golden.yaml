@@ -12,7 +12,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -28,7 +28,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -44,7 +44,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -60,7 +60,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -76,7 +76,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -92,7 +92,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -108,7 +108,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -124,7 +124,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -147,7 +147,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -170,7 +170,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_AUDIT_TARGETS: "dns:///apiary-audit-peers:7404"
@@ -198,7 +198,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -221,7 +221,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DATA: "/data"
@@ -245,7 +245,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -267,7 +267,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -290,7 +290,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
   annotations:
     helm.sh/resource-policy: keep
 spec:
@@ -311,7 +311,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   type: ClusterIP
   selector:
@@ -335,7 +335,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -361,7 +361,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -387,7 +387,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -413,7 +413,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -439,7 +439,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -465,7 +465,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -491,7 +491,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -516,7 +516,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -629,7 +629,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -740,7 +740,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -851,7 +851,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -964,7 +964,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -1083,7 +1083,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -1196,7 +1196,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -1309,7 +1309,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   activeDeadlineSeconds: 900
   backoffLimit: 10
@@ -1372,7 +1372,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   activeDeadlineSeconds: 900
   backoffLimit: 10
@@ -1430,7 +1430,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
 spec:
   parentRefs:
     - name: public
@@ -1456,7 +1456,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     release: prometheus
 spec:
   jobLabel: app.kubernetes.io/component
@@ -1487,7 +1487,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation

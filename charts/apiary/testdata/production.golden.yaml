@@ -12,7 +12,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -41,7 +41,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -100,7 +100,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -155,7 +155,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -248,7 +248,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -314,7 +314,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -377,7 +377,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -441,7 +441,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -504,7 +504,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -564,7 +564,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -591,7 +591,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -618,7 +618,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -645,7 +645,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -672,7 +672,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -699,7 +699,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -726,7 +726,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -753,7 +753,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -772,7 +772,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -791,7 +791,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -810,7 +810,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -829,7 +829,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -848,7 +848,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -867,7 +867,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -886,7 +886,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -913,7 +913,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -940,7 +940,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -974,7 +974,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -1001,7 +1001,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -1032,7 +1032,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -1058,7 +1058,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -1085,7 +1085,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -1107,7 +1107,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     lb.example/kind: tcp
@@ -1136,7 +1136,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -1165,7 +1165,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -1194,7 +1194,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -1223,7 +1223,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -1252,7 +1252,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -1281,7 +1281,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -1310,7 +1310,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -1338,7 +1338,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -1438,7 +1438,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -1588,7 +1588,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -1735,7 +1735,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -1875,7 +1875,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -2027,7 +2027,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -2183,7 +2183,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -2344,7 +2344,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -2492,7 +2492,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -2524,7 +2524,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -2556,7 +2556,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -2588,7 +2588,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -2620,7 +2620,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -2652,7 +2652,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -2684,7 +2684,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -2717,7 +2717,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -2741,7 +2741,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -2765,7 +2765,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -2789,7 +2789,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -2813,7 +2813,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -2837,7 +2837,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     owner: platform
@@ -2861,7 +2861,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     helm.sh/hook: pre-install,pre-upgrade
@@ -2899,7 +2899,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
     tier: jobs
   annotations:
@@ -2978,7 +2978,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     helm.sh/hook: post-install,post-upgrade
@@ -3114,7 +3114,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.2.0
+    helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
     helm.sh/hook: pre-install,pre-upgrade

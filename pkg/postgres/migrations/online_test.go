@@ -15,7 +15,7 @@ import (
 )
 
 // released is the newest migration of the latest release. Later ones run while that release serves clients.
-const released = 159
+const released = 194
 
 // notRepeatable starts the only finding that also applies to an upgrade with a stop.
 const notRepeatable = "cannot be repeated after an interruption: "
