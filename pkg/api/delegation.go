@@ -1,7 +1,7 @@
 package api
 
 // Operations on delegations. A delegation is something that a session has made, and that grants or forwards access
-// after the session has ended (ADR 129). Revoking the session ends its tokens, assistants and agents, and suspends
+// after the session has ended (ADR 105). Revoking the session ends its tokens, assistants and agents, and suspends
 // its other delegations. Signing out and expiry change nothing.
 var (
 	// ListDelegations lists what the caller's sessions have made, the suspended delegations first.

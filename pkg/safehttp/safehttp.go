@@ -6,7 +6,7 @@
 //
 // Clients use the proxy in HTTPS_PROXY or HTTP_PROXY, except for the hosts in NO_PROXY, and also trust
 // the certificate authorities in SSL_CERT_FILE. The proxy is given the checked address. It resolves only
-// the names that the operator or the program has listed (ADR 102).
+// the names that the operator or the program has listed.
 package safehttp
 
 import (

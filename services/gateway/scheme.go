@@ -7,7 +7,7 @@ import (
 )
 
 // scheme returns the scheme at which clients reach a normalized host. X-Forwarded-Proto plays no part,
-// because the second of two proxies usually overwrites it with "http" (ADR 135).
+// because the second of two proxies usually overwrites it with "http".
 func (c *Config) scheme(host string) string {
 	if c.PublicScheme != "auto" {
 		return c.PublicScheme

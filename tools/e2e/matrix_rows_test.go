@@ -205,7 +205,7 @@ var socketWriteRows = []row{
 	},
 	{
 		// The relay accepts a reaction to a hidden event, as it does one to a missing event, but keeps it
-		// outside the channel (ADR 7).
+		// outside the channel.
 		name: "react without naming the channel", covers: []string{"EVENT"}, needs: writeData,
 		prepare: onSocket(func(s *socket) bool {
 			content := rand.Text()

@@ -37,7 +37,7 @@ CREATE TABLE workflow.versions (
     PRIMARY KEY (definition, version)
 );
 
--- Values for outgoing webhooks. No API returns them, and each is sent only to its origin (ADR 73).
+-- Values for outgoing webhooks. No API returns them, and each is sent only to its origin (ADR 38).
 CREATE TABLE workflow.secrets (
     definition uuid        NOT NULL REFERENCES workflow.definitions ON DELETE CASCADE,
     name       text        NOT NULL,

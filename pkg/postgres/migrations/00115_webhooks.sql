@@ -1,4 +1,4 @@
--- Incoming webhooks: URLs that post to a channel (ADR 82).
+-- Incoming webhooks: URLs that post to a channel (ADR 38).
 
 -- +goose Up
 

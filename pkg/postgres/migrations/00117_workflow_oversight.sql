@@ -1,4 +1,4 @@
--- Approvals that need a second person, and community moderators' powers over workflows (ADR 87).
+-- Approvals that need a second person, and community moderators' powers over workflows (ADR 69).
 
 -- +goose Up
 

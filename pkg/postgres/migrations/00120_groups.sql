@@ -1,4 +1,4 @@
--- Groups of users, for mentions, channel membership and approvals (ADR 90).
+-- Groups of users, for mentions, channel membership and approvals (ADR 109).
 
 -- +goose Up
 

@@ -1,4 +1,4 @@
--- What an identity provider has provisioned through SCIM (ADR 90).
+-- What an identity provider has provisioned through SCIM.
 
 -- +goose Up
 

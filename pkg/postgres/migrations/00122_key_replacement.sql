@@ -1,4 +1,4 @@
--- Replaced keys and imported authors (ADR 91).
+-- Replaced keys and imported authors (ADR 107).
 
 -- +goose Up
 

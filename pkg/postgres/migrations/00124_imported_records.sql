@@ -1,4 +1,4 @@
--- What an import last copied of each item of its source's state (ADR 93). A later import applies only
+-- What an import last copied of each item of its source's state (ADR 50). A later import applies only
 -- the items whose digest differs, so changes that were made here in the meantime stay.
 
 -- +goose Up

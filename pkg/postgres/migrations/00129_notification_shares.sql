@@ -1,4 +1,4 @@
--- Keeps an open community's non-members from using up its notifications (ADR 98).
+-- Keeps an open community's non-members from using up its notifications (ADR 92).
 
 -- +goose Up
 

@@ -1,4 +1,4 @@
--- People by name (ADR 110). The rows follow the profiles in search.documents, so they are rebuilt,
+-- People by name (ADR 109). The rows follow the profiles in search.documents, so they are rebuilt,
 -- deleted and purged with those.
 
 -- +goose Up

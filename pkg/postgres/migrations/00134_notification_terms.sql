@@ -1,4 +1,4 @@
--- Finds the recipients of a message without reading a community's other subscribers (ADR 111).
+-- Finds the recipients of a message without reading a community's other subscribers (ADR 92).
 
 -- +goose NO TRANSACTION
 -- +goose Up

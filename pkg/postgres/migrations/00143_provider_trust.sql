@@ -1,4 +1,4 @@
--- The provider's settings are a trust boundary, and unclear refusals end leases (ADR 108).
+-- The provider's settings are a trust boundary, and unclear refusals end leases (ADR 89).
 
 -- +goose Up
 

@@ -1,4 +1,4 @@
--- Lets users leave threads, and lets arrival order have an index. See ADR 112.
+-- Lets users leave threads, and lets arrival order have an index. See ADR 84.
 
 -- +goose Up
 

@@ -1,4 +1,4 @@
--- Notifies of calls and of mentions that an edit adds, and not of unfollowed threads (ADR 112).
+-- Notifies of calls and of mentions that an edit adds, and not of unfollowed threads (ADR 84).
 
 -- +goose Up
 

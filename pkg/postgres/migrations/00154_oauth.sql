@@ -1,4 +1,4 @@
--- An assistant's OAuth grant is an API token whose secret changes at each refresh (ADR 116).
+-- An assistant's OAuth grant is an API token whose secret changes at each refresh (ADR 131).
 
 -- +goose Up
 

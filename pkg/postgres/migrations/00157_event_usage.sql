@@ -1,4 +1,4 @@
--- Counts the stored events of the communities that have an event-size quota (ADR 121).
+-- Counts the stored events of the communities that have an event-size quota (ADR 95).
 
 -- +goose Up
 

@@ -1,4 +1,4 @@
--- An approval is valid only for the channel that its card described (ADR 132).
+-- An approval is valid only for the channel that its card described (ADR 115).
 
 -- +goose Up
 

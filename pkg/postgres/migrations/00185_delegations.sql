@@ -1,4 +1,4 @@
--- Whatever grants or forwards access records the session that made it (ADR 129).
+-- Whatever grants or forwards access records the session that made it (ADR 105).
 --
 -- made_by is NULL if a signature made the row, or if the row predates this migration. It has no foreign key, because
 -- a revocation deletes the session, and a made_by that names no session is what suspends a row. A session that only

@@ -1,4 +1,4 @@
--- Neither an owner nor an admin can get around a legal hold or the rule of two moderators (ADR 130).
+-- Neither an owner nor an admin can get around a legal hold or the rule of two moderators (ADR 107).
 
 -- +goose Up
 

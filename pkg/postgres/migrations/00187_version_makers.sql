@@ -1,5 +1,5 @@
 -- A workflow's versions and secrets record their own sessions, so keeping the workflow does not keep a thief's earlier
--- version or secret (ADR 129). Migration 185 describes made_by.
+-- version or secret (ADR 105). Migration 185 describes made_by.
 
 -- +goose Up
 

@@ -1,4 +1,4 @@
--- A turn records its progress, and works on one Git branch (ADRs 144 and 145).
+-- A turn records its progress, and works on one Git branch (ADRs 114 and 115).
 
 -- +goose Up
 

@@ -67,7 +67,7 @@ func (w *Web) Reconnect(ctx context.Context) error {
 	return steps(ctx, w.Resume, w.announce, w.refresh)
 }
 
-// Wake follows an absence of over 15 minutes, after which the web app discards its cursors (ADR 117).
+// Wake follows an absence of over 15 minutes, after which the web app discards its cursors (ADR 79).
 func (w *Web) Wake(ctx context.Context) error {
 	for _, sub := range w.subs {
 		sub.cursor.Store("")

@@ -13,7 +13,7 @@ import (
 )
 
 // selfCheckingReads are the routes that have no effect, and whose data comes only from statements that
-// apply the access rules. A key that had access recently calls them without a separate check (ADR 126).
+// apply the access rules. A key that had access recently calls them without a separate check.
 var selfCheckingReads = []*api.Route{
 	api.QueryEvents.Route, api.GetHistory.Route, api.GetUnread.Route, api.SearchText.Route,
 }

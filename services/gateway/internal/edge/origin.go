@@ -25,7 +25,7 @@ func ValidOrigin(text string) bool {
 //
 // The community at localhost is open to any key, and relies on being unreachable from other
 // machines. A browser would lend its access to any website. Other hosts allow every origin, as
-// Nostr's web clients expect (ADR 71).
+// Nostr's web clients expect.
 func (rt *Router) allowsOrigin(r *http.Request, host string) bool {
 	origin := r.Header.Get("Origin")
 	if origin == "" || !slices.Contains(tenant.Candidates(host), "localhost") || isInfoRequest(r) {

@@ -18,7 +18,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Media enforces a turn's Git access from the same view (ADR 145).
+// Media enforces a turn's Git access from the same view (ADR 115).
 var (
 	sqlRepositories = stmt.Query2[tenant.ID, string, api.TurnRepository](`
 SELECT owner, name, channel, substr(head, length('refs/heads/') + 1) AS default_branch, has_branch

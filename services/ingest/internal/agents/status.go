@@ -108,7 +108,7 @@ func (t *turn) tagSteps(reply *nostr.Event, state string) {
 	reply.Tags = append(reply.Tags, nostr.Tag{kind.StepsTag, state, strconv.Itoa(calls), strconv.Itoa(failures)})
 }
 
-// emitRecord stores t's steps as an event that is deleted with its reply (ADR 144).
+// emitRecord stores t's steps as an event that is deleted with its reply (ADR 114).
 func (t *turn) emitRecord(tx *txn.Tx, reply nostr.ID, state string) {
 	if !hasSteps(t.Progress) {
 		return

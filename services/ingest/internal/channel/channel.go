@@ -202,7 +202,7 @@ func bumpACL(ctx context.Context, tx *txn.Tx, ch *Channel) error {
 }
 
 // ActingRole returns the role whose powers the actor has. A moderator of the community acts as an
-// owner of every channel that they can see, except conversations (ADR 87).
+// owner of every channel that they can see, except conversations (ADR 69).
 func (ch *Channel) ActingRole() Role {
 	if ch.actor.Role.Moderates() && ch.Type != Direct && !ch.Hidden() {
 		return RoleOwner

@@ -1,4 +1,4 @@
-// Package eventquota counts each community's stored events against its event-size quota (ADR 121).
+// Package eventquota counts each community's stored events against its event-size quota (ADR 95).
 //
 // A commit counts nothing. A job adds the events that were appended since its last run, and a trigger
 // subtracts the deleted ones. Package policy rejects new content while a community is marked as full.

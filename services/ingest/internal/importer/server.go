@@ -1,6 +1,6 @@
 // Package importer applies the state that another system keeps outside its events: members, bans,
 // channels, invites, workflows and repositories. It stores a digest of each applied record, from which
-// the client finds the source's changes (ADR 93).
+// the client finds the source's changes (ADR 50).
 //
 // A record never brings back what was removed here, and never takes over what was created here.
 package importer

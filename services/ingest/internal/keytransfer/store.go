@@ -1,6 +1,6 @@
 // Package keytransfer archives keys (NIP-IA), and transfers a key's access to another one. A transfer
-// replaces a lost or stolen key, or gives an imported author's history to the person who wrote it
-// (ADR 91). Unless the new key is in escrow, it needs two moderators (ADR 107).
+// replaces a lost or stolen key, or gives an imported author's history to the person who wrote it.
+// Unless the new key is in escrow, it needs two moderators (ADR 107).
 //
 // A function that takes a txn.Tx requires the community lock.
 package keytransfer

@@ -1,5 +1,5 @@
 // Package oauth is the relay's OAuth 2.1 authorization server. It signs devices in (RFC 8628), and gives assistants
-// their grants (ADR 116). Package credential stores the results.
+// their grants (ADR 131). Package credential stores the results.
 package oauth
 
 import (

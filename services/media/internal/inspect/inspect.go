@@ -107,7 +107,7 @@ func MayHavePosition(mediaType string) bool {
 }
 
 // Strip returns only the parts of a file that are needed to display or play it, which include the
-// orientation and color profile (ADR 75). It does not re-encode anything. It returns
+// orientation and color profile. It does not re-encode anything. It returns
 // ErrNotStripped if it cannot tell those parts from the rest.
 func Strip(file *io.SectionReader, mediaType string) (stripped io.Reader, err error) {
 	switch {

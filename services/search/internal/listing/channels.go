@@ -1,4 +1,4 @@
-// Package listing pages through a community's channels and people (ADR 110).
+// Package listing pages through a community's channels and people (ADR 109).
 //
 // A cursor encodes only the last entry that the reader was given, so it reveals nothing hidden. Every
 // function needs a connection with the planner settings of postgres.IndexPlans, and a reader with one key.

@@ -2,7 +2,7 @@
 // thread summaries that a client needs to display them.
 //
 // All statements share one snapshot. A reader who loses access meanwhile therefore gets the whole page
-// or nothing, and the relay never signs the bounds of a partial page (ADR 126).
+// or nothing, and the relay never signs the bounds of a partial page.
 package page
 
 import (

@@ -2,7 +2,7 @@
 // has not read (ADR 84).
 //
 // Arrival order is (ingest.arrival, seq). Only a channel's top-level messages have an index in that
-// order (ADR 112). An event's arrival is within api.ArrivalWindow of its created_at, so the other
+// order. An event's arrival is within api.ArrivalWindow of its created_at, so the other
 // scans use an index on created_at with that margin, and sort the result.
 package timeline
 

@@ -11,7 +11,7 @@ import type { Code } from "./schema";
 import { sign } from "./session";
 
 const acknowledgeTimeoutMs = 20_000;
-/** After a longer absence, starting over costs less than receiving everything that was missed (ADR 117). */
+/** After a longer absence, starting over costs less than receiving everything that was missed (ADR 79). */
 const maxResumeMs = 15 * 60_000;
 /** The relay sends a cursor every 30 seconds, so a longer silence means that the link is dead. */
 const idleTimeoutMs = 75_000;

@@ -1,4 +1,4 @@
-// Turns a document's hostile HTML into elements that run nothing and contact no other server (ADR 136).
+// Turns a document's hostile HTML into elements that run nothing and contact no other server.
 
 import DOMPurify from "dompurify";
 import Slugger from "github-slugger";

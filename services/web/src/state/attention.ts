@@ -1,5 +1,5 @@
 // What needs the user's attention. The title, the sidebar, the inbox and alerts all ask this module, and
-// the relay applies the same rules to push (ADR 112).
+// the relay applies the same rules to push (ADR 84).
 
 import { joinedChannels, useChannels } from "./channels";
 import { levelOf, useMutedChannels } from "./mute";

@@ -1,5 +1,5 @@
 // The subset of Markdown for text that people type or paste into a chat. It formats only what is
-// unlikely to be a path, an identifier, a pattern or a configuration file (ADR 104).
+// unlikely to be a path, an identifier, a pattern or a configuration file.
 
 import { Tokenizer, type TokenizerObject } from "marked";
 

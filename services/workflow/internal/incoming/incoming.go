@@ -131,7 +131,7 @@ type channel struct {
 	Archived bool
 	IsAdmin  bool
 	CanWrite bool
-	// Moderates is set for an owner or admin of the community (ADR 87).
+	// Moderates is set for an owner or admin of the community (ADR 69).
 	Moderates bool
 }
 

@@ -39,7 +39,7 @@ type TokenServiceClient interface {
 	// SignEvent signs an event with the escrowed key that a credential acts for. It checks the
 	// credential's scopes. The caller must not give the signature to the client before the event is accepted.
 	// For a turn's credential, it decides on the event and commits it instead (ADR 115). It also commits
-	// an API token's message if it does not hold the key (ADR 116).
+	// an API token's message if it does not hold the key.
 	SignEvent(ctx context.Context, in *SignEventRequest, opts ...grpc.CallOption) (*SignEventResponse, error)
 	// ConsumeToken marks a NIP-98 token as used. It returns RESTRICTED if another request used it.
 	ConsumeToken(ctx context.Context, in *ConsumeTokenRequest, opts ...grpc.CallOption) (*ConsumeTokenResponse, error)
@@ -107,7 +107,7 @@ type TokenServiceServer interface {
 	// SignEvent signs an event with the escrowed key that a credential acts for. It checks the
 	// credential's scopes. The caller must not give the signature to the client before the event is accepted.
 	// For a turn's credential, it decides on the event and commits it instead (ADR 115). It also commits
-	// an API token's message if it does not hold the key (ADR 116).
+	// an API token's message if it does not hold the key.
 	SignEvent(context.Context, *SignEventRequest) (*SignEventResponse, error)
 	// ConsumeToken marks a NIP-98 token as used. It returns RESTRICTED if another request used it.
 	ConsumeToken(context.Context, *ConsumeTokenRequest) (*ConsumeTokenResponse, error)

@@ -1,4 +1,4 @@
-// Package slack converts a Slack workspace export to signed events (ADR 94).
+// Package slack converts a Slack workspace export to signed events (ADR 50).
 //
 // [Open] validates the whole export. An [Import] then copies its files and writes its events. Memory
 // use depends on the numbers of people, day files and threads, but not on the number of messages.

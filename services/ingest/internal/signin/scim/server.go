@@ -1,5 +1,5 @@
 // Package scim serves SCIM 2.0 (RFC 7643 and RFC 7644), with which an identity provider
-// creates, deactivates and groups a community's people (ADR 90). The library routes and validates
+// creates, deactivates and groups a community's people. The library routes and validates
 // requests. This package stores the resources and applies patches.
 package scim
 
