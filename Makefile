@@ -169,7 +169,6 @@ gen-api: $(API_MODULES) ## Regenerate the OpenAPI file and the web app's API typ
 
 doc: build ## Regenerate the reference pages and the chart's README and schema
 	@go run ./tools/gen/gendoc --bin bin
-	@go run ./tools/conformance/cmd/conformance list -o services/docs/reference/conformance-cases.md
 
 chart-golden: $(CHART_STAMP) ## Update the chart's golden files, then test the chart
 	@tools/setup/chart-test.sh --update

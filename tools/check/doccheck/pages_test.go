@@ -70,13 +70,6 @@ func TestREADME_ListsAdvertisedNIPs(t *testing.T) {
 	require.Equal(t, captures(`^\| (\d+) \| ● \|`, page(t, "reference/nips.md")), captures(`(\d+)`, lists[0]))
 }
 
-func TestNIPs_LinkToConformanceCases(t *testing.T) {
-	t.Parallel()
-	nips := captures(`^## NIP-(\d+)$`, page(t, "reference/conformance-cases.md"))
-	require.NotEmpty(t, nips)
-	require.Equal(t, nips, captures(`conformance-cases\.md#nip-(\d+)`, page(t, "reference/nips.md")))
-}
-
 func TestServiceMap_ListsEveryTable(t *testing.T) {
 	t.Parallel()
 	text := readFile(t, "services/README.md")

@@ -12,7 +12,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -41,23 +40,7 @@ func main() {
 type arguments struct {
 	Run   runCommand   `cmd:"" default:"withargs" help:"Test a running relay (default command)."`
 	Local localCommand `cmd:"" help:"Start and test the all-in-one, then a cluster with two replicas per service."`
-	List  listCommand  `cmd:"" help:"Print all cases as Markdown."`
-}
-
-// listCommand writes the case reference.
-type listCommand struct {
-	Output string `short:"o" help:"Output file. Defaults to standard output." type:"path"`
-}
-
-func (c *listCommand) run(stdout io.Writer) error {
-	if c.Output == "" {
-		return conformance.WriteCatalog(stdout)
-	}
-	var page bytes.Buffer
-	if err := conformance.WriteCatalog(&page); err != nil {
-		return err
-	}
-	return os.WriteFile(c.Output, page.Bytes(), 0o644) //nolint:gosec // documentation is world-readable
+	List  struct{}     `cmd:"" help:"Print all cases as Markdown."`
 }
 
 // runCommand tests a running relay.
@@ -94,7 +77,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	case "local":
 		err = cfg.Local.run(ctx, stdout)
 	case "list":
-		err = cfg.List.run(stdout)
+		err = conformance.WriteCatalog(stdout)
 	default:
 		err = cfg.Run.run(ctx, stdout)
 	}
