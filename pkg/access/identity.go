@@ -7,7 +7,7 @@ func Retired(community, key string) string {
         AND (acl_archived_identities.imported OR acl_archived_identities.replaced_by IS NOT NULL) OFFSET 0)`
 }
 
-// CurrentKey returns the key that has replaced the given one, or else the given one.
+// CurrentKey returns the key that has replaced key, or key itself if it was never replaced.
 func CurrentKey(community, key string) string {
 	return `coalesce((SELECT acl_archived_identities.replaced_by ` + keyIn("archived_identities", community, key) +
 		`), ` + key + `)`

@@ -18,7 +18,7 @@ const ScopeTurn = "turn"
 // IsRunner reports whether g is that of a runner credential.
 func (g *Grant) IsRunner() bool { return g != nil && slices.Contains(g.Scopes, ScopeAgent) }
 
-// IsTurn reports whether g is that of a turn's credential. Such a grant always limits channels.
+// IsTurn reports whether g belongs to a turn's credential. Such a grant always limits channels.
 func (g *Grant) IsTurn() bool { return g != nil && slices.Contains(g.Scopes, ScopeTurn) }
 
 // Operations on hosted agents, whose keys the relay holds. They require the key itself or a session.
@@ -29,7 +29,7 @@ var (
 	})
 	// ListAgents lists the hosted agents that the caller owns or may prompt, oldest first.
 	ListAgents = define[AgentQuery, AgentList](Route{Pattern: "GET /api/agents", Service: Ingest, Caller: Member})
-	// UpdateAgent replaces an agent's settings. Only its owner may.
+	// UpdateAgent replaces an agent's settings. The caller must own the agent.
 	UpdateAgent = define[AgentUpdate, Agent](Route{
 		Pattern: "PUT /api/agents/{agent}", Service: Ingest, Caller: Member, MaxBody: 96 << 10,
 	})

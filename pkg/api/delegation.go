@@ -1,21 +1,22 @@
 package api
 
-// Operations on delegations. A delegation is something that a session has made, and that grants or forwards access
-// after the session has ended (ADR 105). Revoking the session ends its tokens, assistants and agents, and suspends
-// its other delegations. Signing out and expiry change nothing.
+// Operations on delegations. A delegation is something that a session has made, such as a webhook
+// or an invite, and that still gives access after the session has ended (ADR 105). Revoking the
+// session ends its tokens, assistants and agents, and suspends its other delegations. Signing out
+// and expiry change nothing.
 var (
 	// ListDelegations lists what the caller's sessions have made, the suspended delegations first.
 	ListDelegations = define[Empty, DelegationList](Route{
 		Pattern: "GET /api/delegations", Service: Ingest, Caller: Member,
 	})
 	// KeepDelegation records the calling session as the maker of one of the caller's delegations. That resumes a
-	// suspended delegation, and protects any other from the revocation of its former session.
+	// suspended delegation, and protects an active delegation from the revocation of its former session.
 	KeepDelegation = define[DelegationRef, Empty](Route{
 		Pattern: "PUT /api/delegations/{type}/{id}", Service: Ingest, Caller: Member,
 	})
 )
 
-// MaxListedDelegations is the maximum length of a DelegationList. A revocation also applies to any beyond it.
+// MaxListedDelegations is the maximum length of a DelegationList. A revocation also covers unlisted delegations.
 const MaxListedDelegations = 2000
 
 // Delegation is something that a session has made or last changed.

@@ -18,8 +18,8 @@ var (
 	ListChannelMembers = define[ChannelMemberQuery, UserPage](directoryRoute("GET /api/channels/{channel}/members"))
 	// ListMembers is like ListChannelMembers for the community. A guest finds only themselves.
 	ListMembers = define[UserQuery, UserPage](directoryRoute("GET /api/members"))
-	// FindUsers lists everybody who has access and a name, including agents, by name. A guest finds those
-	// who share a channel with them.
+	// FindUsers lists everybody who has access and a name, including agents, by name. A guest finds
+	// only the users who share a channel with them.
 	FindUsers = define[Paging, UserPage](directoryRoute("GET /api/users"))
 )
 
@@ -59,7 +59,8 @@ func (p *Paging) Validate() error {
 // ChannelQuery selects channels.
 type ChannelQuery struct {
 	Paging
-	// Joined selects the caller's own channels and conversations. Without it or id, conversations are omitted.
+	// Joined selects the caller's own channels and conversations. Conversations are listed only if
+	// joined or id is set.
 	Joined bool `json:"-" query:"joined"`
 	// IDs selects up to 100 channels.
 	IDs []string `json:"-" query:"id"`
@@ -140,7 +141,7 @@ type User struct {
 	PubKey nostr.PubKey `json:"pubkey"`
 	// Name is the profile's display name, cut at 256 bytes. Names are not unique.
 	Name string `json:"name,omitempty"`
-	// Role is the role in the channel for a channel's members, and otherwise that in the community. Guests
+	// Role is the channel role in a list of a channel's members, and the community role in other lists. Guests
 	// see only their own role in the community.
 	Role string `json:"role,omitempty"`
 }

@@ -85,7 +85,7 @@ type SearchPage struct {
 	Hits []SearchHit `json:"hits"`
 	// NextCursor is empty on the last page.
 	NextCursor string `json:"next_cursor,omitempty"`
-	// AnyWord is true if nothing has all of the query's words, so that the hits have only some of them.
+	// AnyWord is true if no event has all of the query's words. Each hit then has at least one word.
 	AnyWord bool `json:"any_word,omitempty"`
 }
 

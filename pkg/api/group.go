@@ -182,8 +182,8 @@ type Provisioning struct {
 	// Users and Groups count what the identity provider has provisioned.
 	Users  int `json:"users"`
 	Groups int `json:"groups"`
-	// Matched counts the users who have signed in. Unmatched counts the active people who have signed
-	// in but match no user, and whom SCIM therefore cannot deactivate.
+	// Matched counts the SCIM users who have signed in. Unmatched counts the active people who have signed
+	// in but match no SCIM user. SCIM cannot deactivate those people.
 	Matched   int `json:"matched"`
 	Unmatched int `json:"unmatched"`
 }

@@ -19,7 +19,7 @@ var (
 		Pattern: "DELETE /api/transfers/{pubkey}", Service: Ingest, Caller: Moderator,
 	})
 
-	// LookUpNames returns the name to show for each key that has one. A guest gets only those of keys that
+	// LookUpNames returns the name to show for each key that has one. A guest gets only the names of keys that
 	// share a channel with it, and a token that is limited to channels gets none.
 	LookUpNames = define[NameLookup, NameList](Route{
 		Pattern: "POST /api/names", Service: Ingest, Caller: Member, Scopes: []string{ScopeMessagesRead},
@@ -93,7 +93,8 @@ type Name struct {
 	PubKey nostr.PubKey `json:"pubkey"`
 	// Name is one line of at most 80 characters.
 	Name string `json:"name"`
-	// Borrowed is true if another person had a name like it first. Show the end of the key with it.
+	// Borrowed is true if another person had a similar name first. Clients should then show the end of
+	// the key beside the name.
 	Borrowed bool `json:"borrowed"`
 	// FromProvider is true if the name comes from company sign-in, and the user cannot change it.
 	FromProvider bool `json:"from_provider"`

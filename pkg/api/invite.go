@@ -28,8 +28,9 @@ var (
 	ClaimInvite = define[Claim, Claimed](Route{
 		Pattern: "POST /api/invites/claim", Service: Ingest, Caller: AnyKey, MaxBody: 4 << 10, RateLimit: JoinAttempts,
 	})
-	// CheckInvite fails as ClaimInvite would if a code is unknown, expired or used up. It lets a client say so
-	// before the user creates a key. Any new key could learn the same by claiming.
+	// CheckInvite fails as ClaimInvite would if a code is unknown, expired or used up. A client can
+	// therefore report a bad code before the user creates a key. It reveals no more than ClaimInvite
+	// does.
 	CheckInvite = define[InviteCode, Empty](Route{
 		Pattern: "POST /api/invites/check", Service: Ingest, Caller: Anyone, MaxBody: 4 << 10,
 		RateLimit: PolicyAttempts, ReadOnly: true,

@@ -21,7 +21,7 @@ var (
 type MessageRequest struct {
 	// Channel is a channel's ID or name.
 	Channel string `json:"channel"`
-	// Text is Markdown. The relay tags those whom it mentions as @Name.
+	// Text is Markdown. The relay adds a p tag for each @Name in the text.
 	Text string `json:"text"`
 	// ReplyTo is the ID of a message in the channel.
 	ReplyTo nostr.ID `json:"reply_to,omitzero"`

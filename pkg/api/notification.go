@@ -10,7 +10,7 @@ var (
 	AddDevice = ofAccount[PushSubscription]("POST /api/notifications/devices", 4<<10)
 	// RemoveDevice stops push notifications to a device.
 	RemoveDevice = ofAccount[DeviceRef]("DELETE /api/notifications/devices/{id}", 0)
-	// SetEmail asks for digests at an address. Unless that is already verified, the relay mails it a code.
+	// SetEmail asks for digests at an address. Unless the address is already verified, the relay mails it a code.
 	SetEmail = ofAccount[EmailRequest]("PUT /api/notifications/email", 1<<10)
 	// VerifyEmail confirms the pending address. A code allows five attempts within an hour.
 	VerifyEmail = ofAccount[EmailVerification]("POST /api/notifications/email/verify", 1<<10)
@@ -26,7 +26,8 @@ var (
 	ConfirmUnsubscribe = defineRaw[Empty, Stream](Route{
 		Pattern: "GET /unsubscribe/{token}", Service: Workflow, Caller: SecretHolder, Produces: "text/html",
 	})
-	// Unsubscribe stops email. It serves that form and a mail client's one-click request (RFC 8058).
+	// Unsubscribe stops email. It serves ConfirmUnsubscribe's form and a mail client's one-click
+	// request (RFC 8058).
 	Unsubscribe = defineRaw[Empty, Stream](Route{
 		Pattern: "POST /unsubscribe/{token}", Service: Workflow, Caller: SecretHolder, Produces: "text/html",
 	})

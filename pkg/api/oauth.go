@@ -109,7 +109,7 @@ type ConsentPrompt struct {
 	Destination string `json:"destination"`
 	// RedirectURI is the whole address of the destination.
 	RedirectURI string `json:"redirect_uri"`
-	// Scopes are those that the client asks for.
+	// Scopes lists the scopes that the client requests.
 	Scopes []string `json:"scopes"`
 	// DenyURL tells the client that the person refused.
 	DenyURL string `json:"deny_url"`

@@ -8,8 +8,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// Operations for operators. The apiary program's community commands call the same ones. Public keys in
-// their inputs are in hex or npub form. Buzz defines those that it has.
+// Operations for operators, which "apiary community" also calls. Public keys in
+// their inputs are in hex or npub form. An operation that also exists in Buzz keeps Buzz's path and body.
 var (
 	// GetStatus returns the state of all replicas that are connected to NATS. It takes 0.5 to 8 seconds.
 	GetStatus = operate[StatusQuery, Status]("GET /operator/status")
@@ -22,8 +22,8 @@ var (
 	ListOwnedCommunities = operate[OwnerQuery, OwnedCommunities]("GET /operator/communities")
 	// CheckHost reports whether a community can be created for a hostname.
 	CheckHost = operate[HostQuery, Availability]("GET /operator/communities/availability")
-	// CreateCommunity creates a community. If the hostname has one, it replaces that one's owner instead,
-	// unless create_only or keep_owner is set.
+	// CreateCommunity creates a community. If the hostname already has a community, it replaces that
+	// community's owner instead, unless create_only or keep_owner is set.
 	CreateCommunity = operate[CommunityRequest, CreatedCommunity]("POST /operator/communities")
 	// ArchiveCommunity takes a community offline and keeps its data. If the gateways cannot be told, it
 	// fails with status 503 although the change is committed. Repeat it to tell them.
@@ -103,7 +103,7 @@ type TestEmail struct {
 	Address string `json:"address"`
 }
 
-// Validate checks that the address is a bare one.
+// Validate checks that the address has no display name or angle brackets.
 func (e *TestEmail) Validate() error {
 	if parsed, err := mail.ParseAddress(e.Address); err != nil || parsed.Address != e.Address {
 		return errors.New("address must be an email address, such as you@example.com")
@@ -348,7 +348,8 @@ type HostSettings struct {
 	Settings
 }
 
-// RetentionChange gives a period to a channel or, in a preview without one, to the community.
+// RetentionChange sets a channel's retention period. A preview can omit the channel to try a period
+// for the whole community.
 type RetentionChange struct {
 	Host    string `json:"host"`
 	Channel string `json:"channel,omitempty"`

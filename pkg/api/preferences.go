@@ -198,8 +198,8 @@ func HasKeyword(text string, keywords []string) bool {
 	return false
 }
 
-// Terms yields the words of text, and every other character that is neither ASCII nor a space. A text
-// for which HasKeyword finds a keyword has all of that keyword's terms.
+// Terms yields the words of text, and every other character that is neither ASCII nor a space. If
+// HasKeyword finds a keyword in a text, the text's terms include all of the keyword's terms.
 func Terms(text string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for rest := text; rest != ""; {

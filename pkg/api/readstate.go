@@ -32,7 +32,8 @@ var (
 
 // Limits of requests and responses.
 const (
-	// MaxMarks is the maximum number of marks in a request, and of channels that a summary is limited to.
+	// MaxMarks is the maximum number of marks in a request. It also limits the channels that a request
+	// for a summary can name.
 	MaxMarks = 100
 	// MaxClientBytes is the maximum length of Update.Client.
 	MaxClientBytes = 64
@@ -72,7 +73,7 @@ type Mark struct {
 	Message nostr.ID `json:"message,omitzero"`
 	// Unread puts the position just before Message. Without it, the position never moves back.
 	Unread bool `json:"unread,omitempty"`
-	// Follow starts or stops counting the replies of Thread, and marks those so far as read. It cannot be
+	// Follow starts or stops counting the replies of Thread, and marks the existing replies as read. It cannot be
 	// combined with Message.
 	Follow *bool `json:"follow,omitempty"`
 }
@@ -135,7 +136,7 @@ type Unread struct {
 	Mentions int      `json:"mentions"`
 	First    nostr.ID `json:"first_unread"`
 	Last     nostr.ID `json:"last_unread"`
-	// MentionIDs lists the newest unread mentions, oldest first. An edit that adds a mention is one.
+	// MentionIDs lists the newest unread mentions, oldest first. An edit that adds a mention is listed too.
 	MentionIDs []nostr.ID `json:"mention_ids"`
 }
 

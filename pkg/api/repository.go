@@ -28,7 +28,7 @@ var (
 		Pattern: "GET /api/repositories/{owner}/{repo}/commits", Service: Media, Caller: Member,
 		Scopes: []string{ScopeReposRead},
 	})
-	// GetDiff returns the changes of one commit, or those of a branch since it left another.
+	// GetDiff returns the changes of one commit, or the changes of a branch since it diverged from a base.
 	GetDiff = define[DiffQuery, Diff](Route{
 		Pattern: "GET /api/repositories/{owner}/{repo}/diff", Service: Media, Caller: Member,
 		Scopes: []string{ScopeReposRead},
@@ -115,7 +115,7 @@ type TreeEntry struct {
 	Name string `json:"name"`
 	// Type is directory, file, symlink or submodule.
 	Type string `json:"type"`
-	// ID is the ID of the Git object. That of a submodule names a commit in another repository.
+	// ID is the ID of the Git object. A submodule's ID names a commit in another repository.
 	ID string `json:"id"`
 	// Size is in bytes. It is 0 for a directory or a submodule.
 	Size int64 `json:"size"`

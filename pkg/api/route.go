@@ -59,7 +59,7 @@ const (
 // RateLimit names a limit that applies to a route in addition to its caller's.
 type RateLimit int
 
-// Rate limits. Keys are free, so a route for AnyKey or Anyone that does real work needs one.
+// Rate limits. Anyone can generate keys, so an expensive route for AnyKey or Anyone needs a rate limit.
 const (
 	// InviteAttempts limits the invites that a key creates.
 	InviteAttempts RateLimit = iota + 1
@@ -69,7 +69,8 @@ const (
 	PolicyAttempts
 	// SignInAttempts limits the sign-ins from a network.
 	SignInAttempts
-	// StoredEvents charges the request's body to its person and community as an event, because the relay stores it in one.
+	// StoredEvents counts the request toward the event limits of its person and community, because the
+	// relay stores the body in an event.
 	StoredEvents
 )
 

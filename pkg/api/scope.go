@@ -13,8 +13,8 @@ import (
 // allowance lists what one scope permits. The issuer's own permissions apply too.
 type allowance struct {
 	reads, writes []nostr.Kind
-	// tags lists the tags that a published event may have. It omits all that have an effect of their own, such as
-	// expiration, and all that readers believe because only the relay sets them.
+	// tags lists the tags that a published event may have. It omits tags with side effects, such as
+	// expiration, and tags that readers trust because only the relay sets them.
 	tags []string
 }
 

@@ -119,7 +119,8 @@ type Text struct {
 
 // KeyRequest asks for the caller's secret key.
 type KeyRequest struct {
-	// Recipient is a one-time key. The response has the hex secret key, encrypted by itself to this one.
+	// Recipient is a one-time key. The response has the hex secret key, encrypted with the exported
+	// key as the sender and this key as the recipient.
 	Recipient nostr.PubKey `json:"recipient"`
 }
 
@@ -168,7 +169,7 @@ type Login struct {
 // LoginApproval approves the login with a user code.
 type LoginApproval struct {
 	Code string `json:"-" path:"code"`
-	// Key is the caller's hex secret key, encrypted by itself to Login.Recipient (NIP-44). Only a browser
+	// Key is the caller's hex secret key, encrypted from the caller to Login.Recipient (NIP-44). Only a browser
 	// that holds the key sends it, because the relay cannot sign for that person.
 	Key string `json:"key,omitempty"`
 }

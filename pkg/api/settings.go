@@ -67,8 +67,8 @@ type Settings struct {
 	MinPow *int `json:"min_pow,omitempty" role:"moderator"`
 	// OutgoingWebhooks allows workflows to call other servers.
 	OutgoingWebhooks *bool `json:"outgoing_webhooks,omitempty" role:"moderator"`
-	// Downloads is public, members, or auto for members only while the community is closed. Only the
-	// operator can choose public if allowed_access has neither open nor public.
+	// Downloads is public, members or auto. Auto means members in a closed community, and public
+	// otherwise. Only the operator can choose public if allowed_access has neither open nor public.
 	Downloads *string `json:"downloads,omitempty" role:"moderator"`
 	// Attachments is local if messages may attach only the community's files, or any.
 	Attachments *string `json:"attachments,omitempty" role:"moderator"`
@@ -105,7 +105,8 @@ type Settings struct {
 
 	// UnknownKinds is allow, or registry-only to reject the kinds that the relay does not know.
 	UnknownKinds *string `json:"unknown_kinds,omitempty" role:"operator"`
-	// AllowTakeover lets two moderators give one of them another person's channels and conversations.
+	// AllowTakeover lets a moderator take over a person's channels and conversations, if a second
+	// moderator approves.
 	AllowTakeover *bool `json:"allow_takeover,omitempty" role:"operator"`
 	// AllowLoneTransfer lets an owner replace a key or assign an imported author alone, while the community has no two
 	// moderators who could approve it. A community's first 7 days need no such permission.

@@ -57,7 +57,7 @@ type SignInInfo struct {
 	Enabled bool `json:"enabled"`
 	// Required is true if members have no access until they sign in.
 	Required bool `json:"required"`
-	// Escrow is true if the relay keeps keys, so that a sign-in does not need one.
+	// Escrow is true if the relay keeps keys, so that a person can sign in without a key of their own.
 	Escrow bool `json:"escrow"`
 }
 

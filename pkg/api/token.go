@@ -162,7 +162,7 @@ type Token struct {
 	LastUsedAt int64 `json:"last_used_at,omitempty"`
 	// Parent is the ID of the session that made this credential, if one did. It may have ended since.
 	Parent string `json:"parent,omitempty"`
-	// Kind is session, token, assistant, runner or turn. An assistant's Name is its own claim.
+	// Kind is session, token, assistant, runner or turn. An assistant chooses its own Name, which is not verified.
 	Kind string `json:"kind"`
 	// Host is where an assistant received its authorization: a website's host, a loopback address, or an app's
 	// scheme such as "cursor://".

@@ -15,7 +15,7 @@ var (
 	ListTurns = define[TurnQuery, TurnList](Route{
 		Pattern: "GET /api/channels/{channel}/turns", Service: Ingest, Caller: Member,
 	})
-	// StopTurn stops a turn that has started. The person who asked and the agent's owner may.
+	// StopTurn stops a turn that has started. The caller must be the asker or the agent's owner.
 	StopTurn = define[TurnRef, Empty](Route{Pattern: "POST /api/turns/{turn}/stop", Service: Ingest, Caller: Member})
 )
 
@@ -49,8 +49,8 @@ var (
 		Pattern: "POST /api/turn-approvals", Service: Ingest, Caller: Member, Scopes: []string{ScopeMessagesWrite},
 		MaxBody: 128 << 10, RateLimit: StoredEvents,
 	})
-	// RequestPushApproval asks the agent's owner to let the turn push its branch to a repository of another
-	// channel than the thread's. Repeating it returns the same approval.
+	// RequestPushApproval asks the agent's owner to let the turn push its branch to a repository
+	// outside the thread's channel. Repeating it returns the same approval.
 	RequestPushApproval = define[PushApprovalRequest, TurnApproval](Route{
 		Pattern: "POST /api/turn-approvals/push", Service: Ingest, Caller: Member, Scopes: []string{ScopeReposWrite},
 		MaxBody: 1 << 10, RateLimit: StoredEvents,
@@ -94,13 +94,14 @@ type Turn struct {
 	Thread nostr.ID `json:"thread"`
 	// Prompt is the ID of the message to answer.
 	Prompt nostr.ID `json:"prompt"`
-	// Asker is the person who started the chain of handoffs, or who owns the workflow that did.
+	// Asker is the person who wrote the first prompt, before any handoffs between agents. If a
+	// workflow wrote that prompt, Asker is the workflow's owner.
 	Asker nostr.PubKey `json:"asker"`
 	// Template is the text that a workflow's owner wrote, if the prompt is from a workflow.
 	Template string `json:"template,omitempty"`
 	// Channels are the IDs of the channels that the credential can read now.
 	Channels []string `json:"channels"`
-	// Conversation is 32 hex digits that the turns of one thread share, or those of one direct message channel.
+	// Conversation identifies the thread, in 32 hex digits. A direct message channel counts as one thread.
 	Conversation string `json:"conversation"`
 	// Direct is true in a direct message channel. There, the reply to a top-level prompt starts no thread.
 	Direct bool `json:"direct,omitempty"`
@@ -122,7 +123,7 @@ type Turn struct {
 type TurnRepository struct {
 	Owner nostr.PubKey `json:"owner"`
 	Name  string       `json:"name"`
-	// Channel is the ID of the repository's channel. Unless that is the turn's, a push needs an approval.
+	// Channel is the ID of the repository's channel. A push outside the turn's channel needs an approval.
 	Channel       string `json:"channel"`
 	DefaultBranch string `json:"default_branch"`
 	// HasBranch is true if the turn's branch exists in the repository.
@@ -153,11 +154,12 @@ type TurnOrder struct {
 // TurnResult is the outcome of a turn.
 type TurnResult struct {
 	Turn string `json:"-" path:"turn"`
-	// Text is the reply. The relay truncates it to 64 KiB, and tags those whom it mentions as @Name.
+	// Text is the reply. The relay truncates it to 64 KiB, and adds a p tag for each @Name.
 	Text string `json:"text"`
 	// Error is set if the turn failed. The relay adds up to 1,000 characters of it to the reply.
 	Error string `json:"error,omitempty"`
-	// Progress is the last snapshot, which becomes the turn's record. The default is that of the last renewal.
+	// Progress is the last snapshot, which becomes the turn's record. The default is the snapshot from
+	// the last renewal.
 	Progress TurnProgress `json:"progress,omitzero"`
 	// Attachments are NIP-92 imeta tags, for files that the turn uploaded.
 	Attachments [][]string `json:"attachments,omitempty"`

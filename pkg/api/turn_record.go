@@ -126,8 +126,8 @@ func jsonSize(v any) int {
 	return len(data)
 }
 
-// TurnStatus describes a turn to the readers of its thread. It is also the content of events of kind 24201,
-// which have no output of tool calls, and of kind 44201.
+// TurnStatus describes a turn to the readers of its thread. It is also the content of events of
+// kinds 24201 and 44201. Kind 24201 omits the output of tool calls.
 type TurnStatus struct {
 	// Turn is the ID of the latest attempt. It is empty until the turn starts.
 	Turn   string       `json:"turn"`
@@ -136,7 +136,7 @@ type TurnStatus struct {
 	Owner  nostr.PubKey `json:"owner"`
 	Thread nostr.ID     `json:"thread"`
 	Prompt nostr.ID     `json:"prompt"`
-	// State is "queued", "offline", "working" or "waiting", and at last "done", "failed" or "stopped".
+	// State is "queued", "offline", "working" or "waiting". A finished turn is "done", "failed" or "stopped".
 	State string `json:"state"`
 	// Attempts is the number of times that the turn has started. Tools has the calls of all attempts.
 	Attempts int `json:"attempts"`

@@ -13,11 +13,12 @@ var (
 	CreateWebhook = define[WebhookRequest, Webhook](Route{
 		Pattern: "POST /api/webhooks", Service: Workflow, Caller: Member, MaxBody: 4 << 10,
 	})
-	// ListWebhooks lists a channel's webhooks for its admins, and for the community's.
+	// ListWebhooks lists a channel's webhooks. The caller must administer the channel or the community.
 	ListWebhooks = define[WebhookQuery, WebhookList](Route{
 		Pattern: "GET /api/webhooks", Service: Workflow, Caller: Member,
 	})
-	// RevokeWebhook deletes a webhook immediately and keeps its messages. It has ListWebhooks' callers.
+	// RevokeWebhook deletes a webhook immediately and keeps its messages. It requires the same role as
+	// ListWebhooks.
 	RevokeWebhook = define[WebhookRef, Empty](Route{
 		Pattern: "DELETE /api/webhooks/{id}", Service: Workflow, Caller: Member,
 	})

@@ -49,9 +49,10 @@ func QueueAudit(b *pgx.Batch, records ...*busv1.AuditRecord) error {
 	return nil
 }
 
-// Attribute adds the details "means" and "credential" to r, unless o is empty, and returns r. A record in a channel
-// also gets "on_behalf_of", unless that is its actor, and the earlier steps as "chain". Other records do not, because
-// every admin reads them, and the chain can have begun in a private channel.
+// Attribute adds the details "means" and "credential" to r, unless o is empty, and returns r. A
+// record in a channel also gets "on_behalf_of", unless that person is the record's actor, and the
+// earlier steps as "chain". Records outside channels get neither, because every admin reads them,
+// and the chain can have begun in a private channel.
 func Attribute(r *busv1.AuditRecord, o origin.Origin) *busv1.AuditRecord {
 	if o == "" {
 		return r

@@ -87,9 +87,9 @@ SELECT (SELECT count(*) FROM entries) + (SELECT count(*) FROM records) + (SELECT
 // how many it deleted in total. More may remain if that is at least limit. pool must use ingest's role.
 //
 // A removed event is kept until every cursor has passed it. Removed events, audit records and dead
-// letters that are older than maxRetention are deleted regardless, unless their consumer is catching
-// up. dropped counts them once for each consumer that had not processed them, which learns of that
-// through Batch.Gap. Stored events never expire this way.
+// letters that are older than maxRetention are deleted regardless, unless their consumer is
+// catching up. dropped counts them once for each consumer that had not processed them. That
+// consumer learns of the loss through Batch.Gap. Stored events never expire this way.
 func Trim(
 	ctx context.Context, pool *pgxpool.Pool, maxRetention time.Duration, limit int,
 ) (trimmed, dropped int, err error) {

@@ -83,8 +83,9 @@ type Cap struct {
 	// Reserve is the last part of Max, which only light users get. It keeps a few heavy users from taking
 	// everything together.
 	Reserve int64
-	// Light defines light users. A payer is one if, with the request, it stays within every nonzero Light
-	// of the policy, and there is one.
+	// Light is the most that a light user holds in this scope, including the request. A payer must
+	// stay within every nonzero Light of the policy. If the policy sets no Light, nobody is a light
+	// user.
 	Light int64
 	// Unit, if set, makes n units count as 1 + n/Unit toward this cap. One cap can then limit both the
 	// number and the size of requests.

@@ -60,7 +60,8 @@ type Set struct {
 	others map[string]report
 }
 
-// NewSet returns the Set of a new replica. The replica stops reporting when leaving, which may be nil, is closed.
+// NewSet returns the Set of a new replica. The replica stops reporting when the channel leaving is
+// closed. leaving may be nil.
 func NewSet(service string, b bus.Broadcaster, leaving <-chan struct{}, log *slog.Logger) *Set {
 	return &Set{
 		Load: func() Load { return Load{} },

@@ -7,7 +7,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
 
-// Author returns the key that signed an event, or the person for whose assistant the relay signed it.
+// Author returns the key that signed an event. If the relay signed for a person's assistant, Author
+// returns that person.
 func Author(event *nostr.Event) nostr.PubKey {
 	if by := kind.BylineOf(event); by.Mark == kind.AssistantTag {
 		return by.Person

@@ -67,8 +67,9 @@ type Messages struct {
 	AnyWord bool `json:"any_word,omitempty"`
 }
 
-// History returns a channel's top-level messages, or ErrNotFound. Like the web app, it orders messages
-// by their arrival at the relay, so one that was written offline follows those that were sent meanwhile.
+// History returns a channel's top-level messages, or ErrNotFound. Like the web app, it orders
+// messages by their arrival at the relay, so a message that was written offline follows the
+// messages that were sent meanwhile.
 func (c *Client) History(ctx context.Context, channel string, page Page) (Messages, error) {
 	return c.read(ctx, api.Timeline{Channel: channel}, page)
 }

@@ -1,6 +1,7 @@
 // Package gateway implements the client-facing service: Nostr over WebSocket and the HTTP API. It
-// keeps state only in memory, calls ingest, fanout and search over gRPC, and uses the bus only to
-// receive revocations. It has no database access and leaves event validation to ingest.
+// keeps state only in memory, calls ingest, fanout and search over gRPC, and uses the bus for
+// revocations and to reach other gateways. It has no database access and leaves event validation to
+// ingest.
 //
 // This package wires together the internal packages, which maintain these invariants:
 //

@@ -88,7 +88,7 @@ const (
 	LimitReached Code = "limit_reached"
 )
 
-// Codes for invites. They are those of Buzz.
+// Codes for invites. Buzz uses the same codes.
 const (
 	// InviteInvalid (403) means that the invite is unknown or was revoked.
 	InviteInvalid Code = "invite_invalid"
@@ -110,7 +110,7 @@ const (
 	HostTaken Code = "host_taken"
 	// HostRetired (409) means that the hostname belonged to a deleted community and is still reserved.
 	HostRetired Code = "host_retired"
-	// OwnerConflict (409) means that the community has another owner than the expected one.
+	// OwnerConflict (409) means that the community is not owned by the key that the request expects.
 	OwnerConflict Code = "owner_conflict"
 	// NotArchived (409) means that the community must be archived first.
 	NotArchived Code = "not_archived"
@@ -140,7 +140,7 @@ const (
 )
 
 // Codes for rejected events. The status of a rejected event follows from its NIP-01 prefix, as in Buzz.
-// It can therefore be 400 even if the code is that of a refusal.
+// A missing permission can therefore have status 400 instead of 403.
 const (
 	// TimestampOutOfRange means that the event's created_at is too far from the relay's time.
 	TimestampOutOfRange Code = "timestamp_out_of_range"

@@ -70,11 +70,11 @@ func allChannels(ctx context.Context, c *sdk.Client) ([]sdk.Event, error) {
 	return events, err
 }
 
-// Channel returns the ID of the only channel that has text as its ID or, in any case, as its name, or
-// whose ID starts with these 8 or more hex digits. An ID does not win over a name, because any member
-// can create a channel whose ID is another channel's name. Text after a "#" is only a name. A UUID is
-// only an ID, and so is text after [IDPrefix], which is not looked up. The error is ErrNotFound if no
-// channel matches, and ErrInvalid if several do.
+// Channel returns the ID of the only channel that text names. text is an ID, the first 8 or more
+// hex digits of an ID, or a case-insensitive name. An ID does not win over a name, because any
+// member can create a channel whose ID is another channel's name. Text after a "#" is only a name.
+// A UUID is only an ID, and so is text after [IDPrefix], which is not looked up. The error is
+// ErrNotFound if no channel matches, and ErrInvalid if several do.
 func Channel(ctx context.Context, c *sdk.Client, text string) (string, error) {
 	if id, ok := strings.CutPrefix(text, IDPrefix); ok && nostr.ValidChannelID(id) {
 		return id, nil
@@ -118,8 +118,8 @@ func ChannelNames(ctx context.Context, c *sdk.Client, ids ...string) (map[string
 	return names, nil
 }
 
-// User returns the only user whose key starts with text, if that satisfies [IsShortID], and otherwise
-// the only one whose [sdk.Profile.Label] it is, in any case and with an optional "@". Other profile
+// User returns the only user whom text names. Text that satisfies [IsShortID] is the start of a
+// key. Other text is a case-insensitive [sdk.Profile.Label], with an optional "@". Other profile
 // fields do not count, because nobody would notice a false claim in them. Keys are taken from
 // profiles, the member list and the latest events. The errors are those of [Channel]. Users choose
 // their own names, so a name proves nothing about who has it.

@@ -122,7 +122,7 @@ paths:
       operationId: UpdateAgent
       tags: [agent]
       summary: Replaces an agent's settings
-      description: 'Only its owner may. Caller: member. Maximum body: 96 KiB.'
+      description: 'The caller must own the agent. Caller: member. Maximum body: 96 KiB.'
       security: [{nip98: []}, {apiToken: [account]}]
       parameters:
         - name: agent
@@ -176,7 +176,7 @@ paths:
           schema: {type: integer}
         - name: joined
           in: query
-          description: joined selects the caller's own channels and conversations. Without it or id, conversations are omitted.
+          description: joined selects the caller's own channels and conversations. Conversations are listed only if joined or id is set.
           schema: {type: boolean}
         - name: id
           in: query
@@ -286,7 +286,7 @@ paths:
       operationId: KeepDelegation
       tags: [delegation]
       summary: Records the calling session as the maker of one of the caller's delegations
-      description: 'That resumes a suspended delegation, and protects any other from the revocation of its former session. Caller: member.'
+      description: 'That resumes a suspended delegation, and protects an active delegation from the revocation of its former session. Caller: member.'
       security: [{nip98: []}, {apiToken: [account]}]
       parameters:
         - {name: type, in: path, required: true, schema: {type: string}}
@@ -482,7 +482,7 @@ paths:
       operationId: CheckInvite
       tags: [invite]
       summary: Fails as ClaimInvite would if a code is unknown, expired or used up
-      description: 'It lets a client say so before the user creates a key. Any new key could learn the same by claiming. Caller: anyone. Maximum body: 4 KiB.'
+      description: 'A client can therefore report a bad code before the user creates a key. It reveals no more than ClaimInvite does. Caller: anyone. Maximum body: 4 KiB.'
       security: []
       requestBody:
         content: {application/json: {schema: {$ref: '#/components/schemas/InviteCode'}}}
@@ -753,7 +753,7 @@ paths:
       operationId: LookUpNames
       tags: [identity]
       summary: Returns the name to show for each key that has one
-      description: 'A guest gets only those of keys that share a channel with it, and a token that is limited to channels gets none. Caller: member. Maximum body: 64 KiB.'
+      description: 'A guest gets only the names of keys that share a channel with it, and a token that is limited to channels gets none. Caller: member. Maximum body: 64 KiB.'
       security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['messages:read']}]
       requestBody:
         content: {application/json: {schema: {$ref: '#/components/schemas/NameLookup'}}}
@@ -839,7 +839,7 @@ paths:
       operationId: SetEmail
       tags: [notification]
       summary: Asks for digests at an address
-      description: 'Unless that is already verified, the relay mails it a code. Caller: member. Maximum body: 1 KiB.'
+      description: 'Unless the address is already verified, the relay mails it a code. Caller: member. Maximum body: 1 KiB.'
       security: [{nip98: []}, {apiToken: [account]}]
       requestBody:
         content:
@@ -978,7 +978,7 @@ paths:
     get:
       operationId: GetDiff
       tags: [repository]
-      summary: Returns the changes of one commit, or those of a branch since it left another
+      summary: Returns the changes of one commit, or the changes of a branch since it diverged from a base
       description: 'Caller: member.'
       security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['repos:read']}]
       parameters:
@@ -1364,7 +1364,7 @@ paths:
     post:
       operationId: RequestPushApproval
       tags: [turn]
-      summary: Asks the agent's owner to let the turn push its branch to a repository of another channel than the thread's
+      summary: Asks the agent's owner to let the turn push its branch to a repository outside the thread's channel
       description: 'Repeating it returns the same approval. Caller: member. Maximum body: 1 KiB.'
       security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['repos:write']}]
       requestBody:
@@ -1461,7 +1461,7 @@ paths:
       operationId: StopTurn
       tags: [turn]
       summary: Stops a turn that has started
-      description: 'The person who asked and the agent''s owner may. Caller: member.'
+      description: 'The caller must be the asker or the agent''s owner. Caller: member.'
       security: [{nip98: []}, {apiToken: [account]}]
       parameters: [{name: turn, in: path, required: true, schema: {type: string}}]
       responses:
@@ -1492,7 +1492,7 @@ paths:
       operationId: FindUsers
       tags: [directory]
       summary: Lists everybody who has access and a name, including agents, by name
-      description: 'A guest finds those who share a channel with them. Caller: member.'
+      description: 'A guest finds only the users who share a channel with them. Caller: member.'
       security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['messages:read']}]
       parameters:
         - name: q
@@ -1516,8 +1516,8 @@ paths:
     get:
       operationId: ListWebhooks
       tags: [webhook]
-      summary: Lists a channel's webhooks for its admins, and for the community's
-      description: 'Caller: member.'
+      summary: Lists a channel's webhooks
+      description: 'The caller must administer the channel or the community. Caller: member.'
       security: [{nip98: []}, {apiToken: [account]}]
       parameters: [{name: channel, in: query, schema: {type: string}}]
       responses:
@@ -1545,7 +1545,7 @@ paths:
       operationId: RevokeWebhook
       tags: [webhook]
       summary: Deletes a webhook immediately and keeps its messages
-      description: 'It has ListWebhooks'' callers. Caller: member.'
+      description: 'It requires the same role as ListWebhooks. Caller: member.'
       security: [{nip98: []}, {apiToken: [account]}]
       parameters:
         - name: id
@@ -2053,7 +2053,7 @@ paths:
       operationId: CreateCommunity
       tags: [operator]
       summary: Creates a community
-      description: 'If the hostname has one, it replaces that one''s owner instead, unless create_only or keep_owner is set. Caller: operator. Maximum body: 128 KiB.'
+      description: 'If the hostname already has a community, it replaces that community''s owner instead, unless create_only or keep_owner is set. Caller: operator. Maximum body: 128 KiB.'
       security: [{nip98: []}]
       requestBody:
         content:
@@ -2608,7 +2608,7 @@ paths:
       operationId: Unsubscribe
       tags: [notification]
       summary: Stops email
-      description: 'It serves that form and a mail client''s one-click request (RFC 8058). Caller: holder of the secret.'
+      description: 'It serves ConfirmUnsubscribe''s form and a mail client''s one-click request (RFC 8058). Caller: holder of the secret.'
       security: []
       parameters: [{name: token, in: path, required: true, schema: {type: string}}]
       responses:
@@ -3349,7 +3349,7 @@ components:
         - `join_policy_not_configured` (404) means that the relay has no such policy.
         - `host_taken` (409) means that the hostname belongs to another community or to the operator API.
         - `host_retired` (409) means that the hostname belonged to a deleted community and is still reserved.
-        - `owner_conflict` (409) means that the community has another owner than the expected one.
+        - `owner_conflict` (409) means that the community is not owned by the key that the request expects.
         - `not_archived` (409) means that the community must be archived first.
         - `moved` (409) means that another cell serves the community.
         - `deletion_conflict` (409) means that the request ID does not match the community's deletion.
@@ -3494,7 +3494,7 @@ components:
         scopes:
           items: {type: string}
           type: array
-          description: scopes are those that the client asks for.
+          description: scopes lists the scopes that the client requests.
         deny_url:
           type: string
           description: deny_url tells the client that the person refused.
@@ -3946,7 +3946,7 @@ components:
           description: 'outgoing_webhooks allows workflows to call other servers. Changed by: moderator.'
         downloads:
           type: string
-          description: 'downloads is public, members, or auto for members only while the community is closed. Only the operator can choose public if allowed_access has neither open nor public. Changed by: moderator.'
+          description: 'downloads is public, members or auto. Auto means members in a closed community, and public otherwise. Only the operator can choose public if allowed_access has neither open nor public. Changed by: moderator.'
         attachments:
           type: string
           description: 'attachments is local if messages may attach only the community''s files, or any. Changed by: moderator.'
@@ -3992,7 +3992,7 @@ components:
           description: 'unknown_kinds is allow, or registry-only to reject the kinds that the relay does not know. Changed by: operator.'
         allow_takeover:
           type: boolean
-          description: 'allow_takeover lets two moderators give one of them another person''s channels and conversations. Changed by: operator.'
+          description: 'allow_takeover lets a moderator take over a person''s channels and conversations, if a second moderator approves. Changed by: operator.'
         allow_lone_transfer:
           type: boolean
           description: 'allow_lone_transfer lets an owner replace a key or assign an imported author alone, while the community has no two moderators who could approve it. A community''s first 7 days need no such permission. Changed by: operator.'
@@ -4079,7 +4079,7 @@ components:
         recipient:
           type: string
           pattern: ^[0-9a-f]{64}$
-          description: recipient is a one-time key. The response has the hex secret key, encrypted by itself to this one.
+          description: recipient is a one-time key. The response has the hex secret key, encrypted with the exported key as the sender and this key as the recipient.
       type: object
       required: [recipient]
       description: KeyRequest asks for the caller's secret key.
@@ -4108,7 +4108,7 @@ components:
       properties:
         key:
           type: string
-          description: key is the caller's hex secret key, encrypted by itself to Login.Recipient (NIP-44). Only a browser that holds the key sends it, because the relay cannot sign for that person.
+          description: key is the caller's hex secret key, encrypted from the caller to Login.Recipient (NIP-44). Only a browser that holds the key sends it, because the relay cannot sign for that person.
       type: object
       description: LoginApproval approves the login with a user code.
     ManagementCall:
@@ -4142,7 +4142,7 @@ components:
           description: unread puts the position just before message. Without it, the position never moves back.
         follow:
           type: boolean
-          description: follow starts or stops counting the replies of thread, and marks those so far as read. It cannot be combined with message.
+          description: follow starts or stops counting the replies of thread, and marks the existing replies as read. It cannot be combined with message.
       type: object
       required: [channel]
       description: Mark moves a read position.
@@ -4203,7 +4203,7 @@ components:
         channel: {type: string, description: channel is a channel's ID or name.}
         text:
           type: string
-          description: text is Markdown. The relay tags those whom it mentions as @Name.
+          description: text is Markdown. The relay adds a p tag for each @Name in the text.
         reply_to:
           type: string
           pattern: ^[0-9a-f]{64}$
@@ -4257,7 +4257,7 @@ components:
           description: name is one line of at most 80 characters.
         borrowed:
           type: boolean
-          description: borrowed is true if another person had a name like it first. Show the end of the key with it.
+          description: borrowed is true if another person had a similar name first. Clients should then show the end of the key beside the name.
         from_provider:
           type: boolean
           description: from_provider is true if the name comes from company sign-in, and the user cannot change it.
@@ -4589,7 +4589,7 @@ components:
         groups: {type: integer}
         matched:
           type: integer
-          description: matched counts the users who have signed in. unmatched counts the active people who have signed in but match no user, and whom SCIM therefore cannot deactivate.
+          description: matched counts the SCIM users who have signed in. unmatched counts the active people who have signed in but match no SCIM user. SCIM cannot deactivate those people.
         unmatched: {type: integer}
       type: object
       required: [url, users, groups, matched, unmatched]
@@ -4801,7 +4801,7 @@ components:
           description: days is 0 for forever, and -1 for the community's period. A preview can omit it.
       type: object
       required: [host]
-      description: RetentionChange gives a period to a channel or, in a preview without one, to the community.
+      description: RetentionChange sets a channel's retention period. A preview can omit the channel to try a period for the whole community.
     Run:
       properties:
         id: {type: string, format: uuid}
@@ -4886,7 +4886,7 @@ components:
         next_cursor: {type: string, description: next_cursor is empty on the last page.}
         any_word:
           type: boolean
-          description: any_word is true if nothing has all of the query's words, so that the hits have only some of them.
+          description: any_word is true if no event has all of the query's words. Each hit then has at least one word.
       type: object
       required: [hits]
       description: SearchPage is a page of matches.
@@ -4942,7 +4942,7 @@ components:
           description: 'outgoing_webhooks allows workflows to call other servers. Changed by: moderator.'
         downloads:
           type: string
-          description: 'downloads is public, members, or auto for members only while the community is closed. Only the operator can choose public if allowed_access has neither open nor public. Changed by: moderator.'
+          description: 'downloads is public, members or auto. Auto means members in a closed community, and public otherwise. Only the operator can choose public if allowed_access has neither open nor public. Changed by: moderator.'
         attachments:
           type: string
           description: 'attachments is local if messages may attach only the community''s files, or any. Changed by: moderator.'
@@ -4988,7 +4988,7 @@ components:
           description: 'unknown_kinds is allow, or registry-only to reject the kinds that the relay does not know. Changed by: operator.'
         allow_takeover:
           type: boolean
-          description: 'allow_takeover lets two moderators give one of them another person''s channels and conversations. Changed by: operator.'
+          description: 'allow_takeover lets a moderator take over a person''s channels and conversations, if a second moderator approves. Changed by: operator.'
         allow_lone_transfer:
           type: boolean
           description: 'allow_lone_transfer lets an owner replace a key or assign an imported author alone, while the community has no two moderators who could approve it. A community''s first 7 days need no such permission. Changed by: operator.'
@@ -5029,7 +5029,7 @@ components:
           description: 'outgoing_webhooks allows workflows to call other servers. Changed by: moderator.'
         downloads:
           type: string
-          description: 'downloads is public, members, or auto for members only while the community is closed. Only the operator can choose public if allowed_access has neither open nor public. Changed by: moderator.'
+          description: 'downloads is public, members or auto. Auto means members in a closed community, and public otherwise. Only the operator can choose public if allowed_access has neither open nor public. Changed by: moderator.'
         attachments:
           type: string
           description: 'attachments is local if messages may attach only the community''s files, or any. Changed by: moderator.'
@@ -5075,7 +5075,7 @@ components:
           description: 'unknown_kinds is allow, or registry-only to reject the kinds that the relay does not know. Changed by: operator.'
         allow_takeover:
           type: boolean
-          description: 'allow_takeover lets two moderators give one of them another person''s channels and conversations. Changed by: operator.'
+          description: 'allow_takeover lets a moderator take over a person''s channels and conversations, if a second moderator approves. Changed by: operator.'
         allow_lone_transfer:
           type: boolean
           description: 'allow_lone_transfer lets an owner replace a key or assign an imported author alone, while the community has no two moderators who could approve it. A community''s first 7 days need no such permission. Changed by: operator.'
@@ -5140,7 +5140,7 @@ components:
           description: required is true if members have no access until they sign in.
         escrow:
           type: boolean
-          description: escrow is true if the relay keeps keys, so that a sign-in does not need one.
+          description: escrow is true if the relay keeps keys, so that a person can sign in without a key of their own.
       type: object
       required: [enabled, required, escrow]
       description: SignInInfo tells anyone how to sign in to a community.
@@ -5268,7 +5268,7 @@ components:
           description: parent is the id of the session that made this credential, if one did. It may have ended since.
         kind:
           type: string
-          description: kind is session, token, assistant, runner or turn. An assistant's name is its own claim.
+          description: kind is session, token, assistant, runner or turn. An assistant chooses its own name, which is not verified.
         host:
           type: string
           description: 'host is where an assistant received its authorization: a website''s host, a loopback address, or an app''s scheme such as "cursor://".'
@@ -5356,7 +5356,7 @@ components:
           description: type is directory, file, symlink or submodule.
         id:
           type: string
-          description: id is the id of the Git object. That of a submodule names a commit in another repository.
+          description: id is the id of the Git object. A submodule's id names a commit in another repository.
         size:
           type: integer
           description: size is in bytes. It is 0 for a directory or a submodule.
@@ -5391,7 +5391,7 @@ components:
         asker:
           type: string
           pattern: ^[0-9a-f]{64}$
-          description: asker is the person who started the chain of handoffs, or who owns the workflow that did.
+          description: asker is the person who wrote the first prompt, before any handoffs between agents. If a workflow wrote that prompt, asker is the workflow's owner.
         template:
           type: string
           description: template is the text that a workflow's owner wrote, if the prompt is from a workflow.
@@ -5401,7 +5401,7 @@ components:
           description: channels are the IDs of the channels that the credential can read now.
         conversation:
           type: string
-          description: conversation is 32 hex digits that the turns of one thread share, or those of one direct message channel.
+          description: conversation identifies the thread, in 32 hex digits. A direct message channel counts as one thread.
         direct:
           type: boolean
           description: direct is true in a direct message channel. There, the reply to a top-level prompt starts no thread.
@@ -5507,7 +5507,7 @@ components:
         name: {type: string}
         channel:
           type: string
-          description: channel is the ID of the repository's channel. Unless that is the turn's, a push needs an approval.
+          description: channel is the ID of the repository's channel. A push outside the turn's channel needs an approval.
         default_branch: {type: string}
         has_branch:
           type: boolean
@@ -5519,13 +5519,13 @@ components:
       properties:
         text:
           type: string
-          description: text is the reply. The relay truncates it to 64 KiB, and tags those whom it mentions as @Name.
+          description: text is the reply. The relay truncates it to 64 KiB, and adds a p tag for each @Name.
         error:
           type: string
           description: error is set if the turn failed. The relay adds up to 1,000 characters of it to the reply.
         progress:
           $ref: '#/components/schemas/TurnProgress'
-          description: progress is the last snapshot, which becomes the turn's record. The default is that of the last renewal.
+          description: progress is the last snapshot, which becomes the turn's record. The default is the snapshot from the last renewal.
         attachments:
           items: {items: {type: string}, type: array}
           type: array
@@ -5549,7 +5549,7 @@ components:
         prompt: {type: string, pattern: '^[0-9a-f]{64}$'}
         state:
           type: string
-          description: state is "queued", "offline", "working" or "waiting", and at last "done", "failed" or "stopped".
+          description: state is "queued", "offline", "working" or "waiting". A finished turn is "done", "failed" or "stopped".
         attempts:
           type: integer
           description: attempts is the number of times that the turn has started. tools has the calls of all attempts.
@@ -5562,7 +5562,7 @@ components:
         text: {type: string, description: text is the agent's latest narration.}
       type: object
       required: [turn, agent, asker, owner, thread, prompt, state, attempts]
-      description: TurnStatus describes a turn to the readers of its thread. It is also the content of events of kind 24201, which have no output of tool calls, and of kind 44201.
+      description: TurnStatus describes a turn to the readers of its thread. It is also the content of events of kinds 24201 and 44201. Kind 24201 omits the output of tool calls.
     TurnStep:
       properties:
         title: {type: string}
@@ -5591,7 +5591,7 @@ components:
         mention_ids:
           items: {type: string, pattern: '^[0-9a-f]{64}$'}
           type: array
-          description: mention_ids lists the newest unread mentions, oldest first. An edit that adds a mention is one.
+          description: mention_ids lists the newest unread mentions, oldest first. An edit that adds a mention is listed too.
       type: object
       required: [channel, unread, mentions, first_unread, last_unread, mention_ids]
       description: Unread describes the unread messages of a timeline.
@@ -5632,7 +5632,7 @@ components:
           description: name is the profile's display name, cut at 256 bytes. Names are not unique.
         role:
           type: string
-          description: role is the role in the channel for a channel's members, and otherwise that in the community. Guests see only their own role in the community.
+          description: role is the channel role in a list of a channel's members, and the community role in other lists. Guests see only their own role in the community.
       type: object
       required: [pubkey]
       description: User is an entry of a list of people.

@@ -1,5 +1,5 @@
 // Package agents hosts agents (ADR 114). It holds their keys, finds their prompts, leases each prompt to a
-// harness as a turn, and decides what a turn may write (ADR 115). Package tokens decides what it may read.
+// harness as a turn, and decides what a turn may write (ADR 115). Package credential decides what it may read.
 //
 // Every event that a harness or a model has chosen goes through write.go. Changes of a turn's state hold
 // the community lock, and a turn ends in the transaction that stores its reply.

@@ -73,8 +73,8 @@ func (s *Server) Committed(published events.Published) {
 	}
 }
 
-// Work is a lifecycle.Step. It queues new prompts, and publishes what the relay owes to threads. Every
-// replica can run it.
+// Work is a lifecycle.Step. It queues new prompts, publishes agents' profiles and notices, and
+// applies decided approvals. Every replica can run it.
 func (s *Server) Work(ctx context.Context) (more bool, err error) {
 	list, err := sqlDue().All(ctx, s.DB.Pool)
 	if err != nil {

@@ -1,5 +1,5 @@
 // Package channel implements NIP-29 groups: their commands, their relay-signed state events and
-// their background jobs. It also stores the channels that package conversation opens.
+// their background jobs. It also implements direct message conversations.
 //
 // A function that takes a txn.Tx requires the community lock. Channels work without a relay key;
 // their state is signed once a key is configured.

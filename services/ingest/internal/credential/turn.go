@@ -113,7 +113,7 @@ var errHiddenFile = fault.New(fault.Invalid,
 var ErrLostChannel = fault.Wrap(fault.AuthRequired, "the turn has lost access to a channel", ErrEnded).
 	WithCode(errcode.CredentialEnded)
 
-// TurnChannels returns the channels that a turn's credential can read, which are never none. It returns
+// TurnChannels returns the channels that a turn's credential can read. The list is never empty. It returns
 // ErrLostChannel, or another error with the code credential_ended if the turn is not running.
 func TurnChannels(ctx context.Context, r txn.Reader, id string) ([]string, error) {
 	turn, err := readTurn(ctx, r, id)

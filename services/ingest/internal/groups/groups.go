@@ -1,5 +1,5 @@
-// Package groups stores groups of users, and keeps the channels that they are linked to in step with
-// them (ADR 109).
+// Package groups stores groups of users, and copies each group's members to its linked channels
+// (ADR 109).
 //
 // A function that takes a txn.Tx requires the community lock and authorizes nobody. It only queues
 // the affected channels, so call Store.Settle after the commit.

@@ -2,7 +2,7 @@
 // channels, invites, workflows and repositories. It stores a digest of each applied record, from which
 // the client finds the source's changes (ADR 50).
 //
-// A record never brings back what was removed here, and never takes over what was created here.
+// A record never restores an item that was removed on this relay, or takes over an item that was created on it.
 package importer
 
 import (

@@ -1,5 +1,5 @@
 // Package membership manages access to a community: members and their roles (NIP-43), invites and
-// agents (NIP-OA). It provides the commands and the gRPC services for them.
+// agents (NIP-OA). It provides the commands and the APIs for them.
 //
 // Unless noted otherwise, a function that takes a txn.Tx requires the community lock.
 package membership

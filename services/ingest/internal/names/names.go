@@ -1,4 +1,4 @@
-// Package names decides what each key is called, and whether that name is borrowed (ADR 107). It
+// Package names decides what each key is called, and whether another person had a similar name first (ADR 107). It
 // records the names in profiles and from company sign-in. The view ingest.shown_names has the rules.
 package names
 

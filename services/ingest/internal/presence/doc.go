@@ -17,9 +17,9 @@
 // request or expiring a record, the replica waits until it has applied the bucket's latest
 // revision. If it cannot, the request fails.
 //
-// When an online user's last record ends, every replica publishes a relay-signed offline event with
-// the same message ID, and JetStream keeps one copy. These departure events are best effort: if one
-// is lost, the user appears online until the client queries again.
+// When an online user's last record ends, every replica tries to claim the departure in the bucket,
+// and the winner publishes a relay-signed offline event. These departure events are best effort: if
+// one is lost, the user appears online until the client queries again.
 //
 // # Concurrency
 //

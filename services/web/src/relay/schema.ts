@@ -122,7 +122,7 @@ export interface paths {
         get?: never;
         /**
          * Replaces an agent's settings
-         * @description Only its owner may. Caller: member. Maximum body: 96 KiB.
+         * @description The caller must own the agent. Caller: member. Maximum body: 96 KiB.
          */
         put: operations["UpdateAgent"];
         post?: never;
@@ -286,7 +286,7 @@ export interface paths {
         get?: never;
         /**
          * Records the calling session as the maker of one of the caller's delegations
-         * @description That resumes a suspended delegation, and protects any other from the revocation of its former session. Caller: member.
+         * @description That resumes a suspended delegation, and protects an active delegation from the revocation of its former session. Caller: member.
          */
         put: operations["KeepDelegation"];
         post?: never;
@@ -467,7 +467,7 @@ export interface paths {
         put?: never;
         /**
          * Fails as ClaimInvite would if a code is unknown, expired or used up
-         * @description It lets a client say so before the user creates a key. Any new key could learn the same by claiming. Caller: anyone. Maximum body: 4 KiB.
+         * @description A client can therefore report a bad code before the user creates a key. It reveals no more than ClaimInvite does. Caller: anyone. Maximum body: 4 KiB.
          */
         post: operations["CheckInvite"];
         delete?: never;
@@ -779,7 +779,7 @@ export interface paths {
         put?: never;
         /**
          * Returns the name to show for each key that has one
-         * @description A guest gets only those of keys that share a channel with it, and a token that is limited to channels gets none. Caller: member. Maximum body: 64 KiB.
+         * @description A guest gets only the names of keys that share a channel with it, and a token that is limited to channels gets none. Caller: member. Maximum body: 64 KiB.
          */
         post: operations["LookUpNames"];
         delete?: never;
@@ -878,7 +878,7 @@ export interface paths {
         get?: never;
         /**
          * Asks for digests at an address
-         * @description Unless that is already verified, the relay mails it a code. Caller: member. Maximum body: 1 KiB.
+         * @description Unless the address is already verified, the relay mails it a code. Caller: member. Maximum body: 1 KiB.
          */
         put: operations["SetEmail"];
         post?: never;
@@ -1020,7 +1020,7 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * Returns the changes of one commit, or those of a branch since it left another
+         * Returns the changes of one commit, or the changes of a branch since it diverged from a base
          * @description Caller: member.
          */
         get: operations["GetDiff"];
@@ -1446,7 +1446,7 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Asks the agent's owner to let the turn push its branch to a repository of another channel than the thread's
+         * Asks the agent's owner to let the turn push its branch to a repository outside the thread's channel
          * @description Repeating it returns the same approval. Caller: member. Maximum body: 1 KiB.
          */
         post: operations["RequestPushApproval"];
@@ -1567,7 +1567,7 @@ export interface paths {
         put?: never;
         /**
          * Stops a turn that has started
-         * @description The person who asked and the agent's owner may. Caller: member.
+         * @description The caller must be the asker or the agent's owner. Caller: member.
          */
         post: operations["StopTurn"];
         delete?: never;
@@ -1605,7 +1605,7 @@ export interface paths {
         };
         /**
          * Lists everybody who has access and a name, including agents, by name
-         * @description A guest finds those who share a channel with them. Caller: member.
+         * @description A guest finds only the users who share a channel with them. Caller: member.
          */
         get: operations["FindUsers"];
         put?: never;
@@ -1624,8 +1624,8 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * Lists a channel's webhooks for its admins, and for the community's
-         * @description Caller: member.
+         * Lists a channel's webhooks
+         * @description The caller must administer the channel or the community. Caller: member.
          */
         get: operations["ListWebhooks"];
         put?: never;
@@ -1652,7 +1652,7 @@ export interface paths {
         post?: never;
         /**
          * Deletes a webhook immediately and keeps its messages
-         * @description It has ListWebhooks' callers. Caller: member.
+         * @description It requires the same role as ListWebhooks. Caller: member.
          */
         delete: operations["RevokeWebhook"];
         options?: never;
@@ -2259,7 +2259,7 @@ export interface paths {
         put?: never;
         /**
          * Creates a community
-         * @description If the hostname has one, it replaces that one's owner instead, unless create_only or keep_owner is set. Caller: operator. Maximum body: 128 KiB.
+         * @description If the hostname already has a community, it replaces that community's owner instead, unless create_only or keep_owner is set. Caller: operator. Maximum body: 128 KiB.
          */
         post: operations["CreateCommunity"];
         delete?: never;
@@ -2843,7 +2843,7 @@ export interface paths {
         put?: never;
         /**
          * Stops email
-         * @description It serves that form and a mail client's one-click request (RFC 8058). Caller: holder of the secret.
+         * @description It serves ConfirmUnsubscribe's form and a mail client's one-click request (RFC 8058). Caller: holder of the secret.
          */
         post: operations["Unsubscribe"];
         delete?: never;
@@ -3408,7 +3408,7 @@ export interface components {
          *     - `join_policy_not_configured` (404) means that the relay has no such policy.
          *     - `host_taken` (409) means that the hostname belongs to another community or to the operator API.
          *     - `host_retired` (409) means that the hostname belonged to a deleted community and is still reserved.
-         *     - `owner_conflict` (409) means that the community has another owner than the expected one.
+         *     - `owner_conflict` (409) means that the community is not owned by the key that the request expects.
          *     - `not_archived` (409) means that the community must be archived first.
          *     - `moved` (409) means that another cell serves the community.
          *     - `deletion_conflict` (409) means that the request ID does not match the community's deletion.
@@ -3525,7 +3525,7 @@ export interface components {
             destination: string;
             /** @description redirect_uri is the whole address of the destination. */
             redirect_uri: string;
-            /** @description scopes are those that the client asks for. */
+            /** @description scopes lists the scopes that the client requests. */
             scopes: string[];
             /** @description deny_url tells the client that the person refused. */
             deny_url: string;
@@ -3855,7 +3855,7 @@ export interface components {
             min_pow?: number;
             /** @description outgoing_webhooks allows workflows to call other servers. Changed by: moderator. */
             outgoing_webhooks?: boolean;
-            /** @description downloads is public, members, or auto for members only while the community is closed. Only the operator can choose public if allowed_access has neither open nor public. Changed by: moderator. */
+            /** @description downloads is public, members or auto. Auto means members in a closed community, and public otherwise. Only the operator can choose public if allowed_access has neither open nor public. Changed by: moderator. */
             downloads?: string;
             /** @description attachments is local if messages may attach only the community's files, or any. Changed by: moderator. */
             attachments?: string;
@@ -3885,7 +3885,7 @@ export interface components {
             provider_email?: boolean;
             /** @description unknown_kinds is allow, or registry-only to reject the kinds that the relay does not know. Changed by: operator. */
             unknown_kinds?: string;
-            /** @description allow_takeover lets two moderators give one of them another person's channels and conversations. Changed by: operator. */
+            /** @description allow_takeover lets a moderator take over a person's channels and conversations, if a second moderator approves. Changed by: operator. */
             allow_takeover?: boolean;
             /** @description allow_lone_transfer lets an owner replace a key or assign an imported author alone, while the community has no two moderators who could approve it. A community's first 7 days need no such permission. Changed by: operator. */
             allow_lone_transfer?: boolean;
@@ -3951,7 +3951,7 @@ export interface components {
         };
         /** @description KeyRequest asks for the caller's secret key. */
         KeyRequest: {
-            /** @description recipient is a one-time key. The response has the hex secret key, encrypted by itself to this one. */
+            /** @description recipient is a one-time key. The response has the hex secret key, encrypted with the exported key as the sender and this key as the recipient. */
             recipient: string;
         };
         /** @description Keys holds a subscription's encryption keys (RFC 8291), in base64url without padding. */
@@ -3973,7 +3973,7 @@ export interface components {
         };
         /** @description LoginApproval approves the login with a user code. */
         LoginApproval: {
-            /** @description key is the caller's hex secret key, encrypted by itself to Login.Recipient (NIP-44). Only a browser that holds the key sends it, because the relay cannot sign for that person. */
+            /** @description key is the caller's hex secret key, encrypted from the caller to Login.Recipient (NIP-44). Only a browser that holds the key sends it, because the relay cannot sign for that person. */
             key?: string;
         };
         /** @description ManagementCall is a NIP-86 request. Unknown fields are ignored. */
@@ -3996,7 +3996,7 @@ export interface components {
             message?: string;
             /** @description unread puts the position just before message. Without it, the position never moves back. */
             unread?: boolean;
-            /** @description follow starts or stops counting the replies of thread, and marks those so far as read. It cannot be combined with message. */
+            /** @description follow starts or stops counting the replies of thread, and marks the existing replies as read. It cannot be combined with message. */
             follow?: boolean;
         };
         /** @description MemberPage is a page of members. */
@@ -4041,7 +4041,7 @@ export interface components {
         MessageRequest: {
             /** @description channel is a channel's ID or name. */
             channel: string;
-            /** @description text is Markdown. The relay tags those whom it mentions as @Name. */
+            /** @description text is Markdown. The relay adds a p tag for each @Name in the text. */
             text: string;
             /** @description reply_to is the ID of a message in the channel. */
             reply_to?: string;
@@ -4076,7 +4076,7 @@ export interface components {
             pubkey: string;
             /** @description name is one line of at most 80 characters. */
             name: string;
-            /** @description borrowed is true if another person had a name like it first. Show the end of the key with it. */
+            /** @description borrowed is true if another person had a similar name first. Clients should then show the end of the key beside the name. */
             borrowed: boolean;
             /** @description from_provider is true if the name comes from company sign-in, and the user cannot change it. */
             from_provider: boolean;
@@ -4303,7 +4303,7 @@ export interface components {
             /** @description users and groups count what the identity provider has provisioned. */
             users: number;
             groups: number;
-            /** @description matched counts the users who have signed in. unmatched counts the active people who have signed in but match no user, and whom SCIM therefore cannot deactivate. */
+            /** @description matched counts the SCIM users who have signed in. unmatched counts the active people who have signed in but match no SCIM user. SCIM cannot deactivate those people. */
             matched: number;
             unmatched: number;
         };
@@ -4436,7 +4436,7 @@ export interface components {
             /** @description expired is set only in a preview. */
             expired?: components["schemas"]["Expired"];
         };
-        /** @description RetentionChange gives a period to a channel or, in a preview without one, to the community. */
+        /** @description RetentionChange sets a channel's retention period. A preview can omit the channel to try a period for the whole community. */
         RetentionChange: {
             host: string;
             channel?: string;
@@ -4495,7 +4495,7 @@ export interface components {
             hits: components["schemas"]["SearchHit"][];
             /** @description next_cursor is empty on the last page. */
             next_cursor?: string;
-            /** @description any_word is true if nothing has all of the query's words, so that the hits have only some of them. */
+            /** @description any_word is true if no event has all of the query's words. Each hit then has at least one word. */
             any_word?: boolean;
         };
         /** @description SearchRequest selects a page of matches. */
@@ -4536,7 +4536,7 @@ export interface components {
             min_pow?: number;
             /** @description outgoing_webhooks allows workflows to call other servers. Changed by: moderator. */
             outgoing_webhooks?: boolean;
-            /** @description downloads is public, members, or auto for members only while the community is closed. Only the operator can choose public if allowed_access has neither open nor public. Changed by: moderator. */
+            /** @description downloads is public, members or auto. Auto means members in a closed community, and public otherwise. Only the operator can choose public if allowed_access has neither open nor public. Changed by: moderator. */
             downloads?: string;
             /** @description attachments is local if messages may attach only the community's files, or any. Changed by: moderator. */
             attachments?: string;
@@ -4566,7 +4566,7 @@ export interface components {
             provider_email?: boolean;
             /** @description unknown_kinds is allow, or registry-only to reject the kinds that the relay does not know. Changed by: operator. */
             unknown_kinds?: string;
-            /** @description allow_takeover lets two moderators give one of them another person's channels and conversations. Changed by: operator. */
+            /** @description allow_takeover lets a moderator take over a person's channels and conversations, if a second moderator approves. Changed by: operator. */
             allow_takeover?: boolean;
             /** @description allow_lone_transfer lets an owner replace a key or assign an imported author alone, while the community has no two moderators who could approve it. A community's first 7 days need no such permission. Changed by: operator. */
             allow_lone_transfer?: boolean;
@@ -4593,7 +4593,7 @@ export interface components {
             min_pow?: number;
             /** @description outgoing_webhooks allows workflows to call other servers. Changed by: moderator. */
             outgoing_webhooks?: boolean;
-            /** @description downloads is public, members, or auto for members only while the community is closed. Only the operator can choose public if allowed_access has neither open nor public. Changed by: moderator. */
+            /** @description downloads is public, members or auto. Auto means members in a closed community, and public otherwise. Only the operator can choose public if allowed_access has neither open nor public. Changed by: moderator. */
             downloads?: string;
             /** @description attachments is local if messages may attach only the community's files, or any. Changed by: moderator. */
             attachments?: string;
@@ -4623,7 +4623,7 @@ export interface components {
             provider_email?: boolean;
             /** @description unknown_kinds is allow, or registry-only to reject the kinds that the relay does not know. Changed by: operator. */
             unknown_kinds?: string;
-            /** @description allow_takeover lets two moderators give one of them another person's channels and conversations. Changed by: operator. */
+            /** @description allow_takeover lets a moderator take over a person's channels and conversations, if a second moderator approves. Changed by: operator. */
             allow_takeover?: boolean;
             /** @description allow_lone_transfer lets an owner replace a key or assign an imported author alone, while the community has no two moderators who could approve it. A community's first 7 days need no such permission. Changed by: operator. */
             allow_lone_transfer?: boolean;
@@ -4666,7 +4666,7 @@ export interface components {
             enabled: boolean;
             /** @description required is true if members have no access until they sign in. */
             required: boolean;
-            /** @description escrow is true if the relay keeps keys, so that a sign-in does not need one. */
+            /** @description escrow is true if the relay keeps keys, so that a person can sign in without a key of their own. */
             escrow: boolean;
         };
         /** @description SignInReport is the result of a test. */
@@ -4761,7 +4761,7 @@ export interface components {
             last_used_at?: number;
             /** @description parent is the id of the session that made this credential, if one did. It may have ended since. */
             parent?: string;
-            /** @description kind is session, token, assistant, runner or turn. An assistant's name is its own claim. */
+            /** @description kind is session, token, assistant, runner or turn. An assistant chooses its own name, which is not verified. */
             kind: string;
             /** @description host is where an assistant received its authorization: a website's host, a loopback address, or an app's scheme such as "cursor://". */
             host?: string;
@@ -4825,7 +4825,7 @@ export interface components {
             name: string;
             /** @description type is directory, file, symlink or submodule. */
             type: string;
-            /** @description id is the id of the Git object. That of a submodule names a commit in another repository. */
+            /** @description id is the id of the Git object. A submodule's id names a commit in another repository. */
             id: string;
             /** @description size is in bytes. It is 0 for a directory or a submodule. */
             size: number;
@@ -4849,13 +4849,13 @@ export interface components {
             thread: string;
             /** @description prompt is the id of the message to answer. */
             prompt: string;
-            /** @description asker is the person who started the chain of handoffs, or who owns the workflow that did. */
+            /** @description asker is the person who wrote the first prompt, before any handoffs between agents. If a workflow wrote that prompt, asker is the workflow's owner. */
             asker: string;
             /** @description template is the text that a workflow's owner wrote, if the prompt is from a workflow. */
             template?: string;
             /** @description channels are the IDs of the channels that the credential can read now. */
             channels: string[];
-            /** @description conversation is 32 hex digits that the turns of one thread share, or those of one direct message channel. */
+            /** @description conversation identifies the thread, in 32 hex digits. A direct message channel counts as one thread. */
             conversation: string;
             /** @description direct is true in a direct message channel. There, the reply to a top-level prompt starts no thread. */
             direct?: boolean;
@@ -4922,7 +4922,7 @@ export interface components {
         TurnRepository: {
             owner: string;
             name: string;
-            /** @description channel is the ID of the repository's channel. Unless that is the turn's, a push needs an approval. */
+            /** @description channel is the ID of the repository's channel. A push outside the turn's channel needs an approval. */
             channel: string;
             default_branch: string;
             /** @description has_branch is true if the turn's branch exists in the repository. */
@@ -4930,11 +4930,11 @@ export interface components {
         };
         /** @description TurnResult is the outcome of a turn. */
         TurnResult: {
-            /** @description text is the reply. The relay truncates it to 64 KiB, and tags those whom it mentions as @Name. */
+            /** @description text is the reply. The relay truncates it to 64 KiB, and adds a p tag for each @Name. */
             text: string;
             /** @description error is set if the turn failed. The relay adds up to 1,000 characters of it to the reply. */
             error?: string;
-            /** @description progress is the last snapshot, which becomes the turn's record. The default is that of the last renewal. */
+            /** @description progress is the last snapshot, which becomes the turn's record. The default is the snapshot from the last renewal. */
             progress?: components["schemas"]["TurnProgress"];
             /** @description attachments are NIP-92 imeta tags, for files that the turn uploaded. */
             attachments?: string[][];
@@ -4942,7 +4942,7 @@ export interface components {
             input_tokens: number;
             output_tokens: number;
         };
-        /** @description TurnStatus describes a turn to the readers of its thread. It is also the content of events of kind 24201, which have no output of tool calls, and of kind 44201. */
+        /** @description TurnStatus describes a turn to the readers of its thread. It is also the content of events of kinds 24201 and 44201. Kind 24201 omits the output of tool calls. */
         TurnStatus: {
             /** @description turn is the ID of the latest attempt. It is empty until the turn starts. */
             turn: string;
@@ -4951,7 +4951,7 @@ export interface components {
             owner: string;
             thread: string;
             prompt: string;
-            /** @description state is "queued", "offline", "working" or "waiting", and at last "done", "failed" or "stopped". */
+            /** @description state is "queued", "offline", "working" or "waiting". A finished turn is "done", "failed" or "stopped". */
             state: string;
             /** @description attempts is the number of times that the turn has started. tools has the calls of all attempts. */
             attempts: number;
@@ -4980,7 +4980,7 @@ export interface components {
             mentions: number;
             first_unread: string;
             last_unread: string;
-            /** @description mention_ids lists the newest unread mentions, oldest first. An edit that adds a mention is one. */
+            /** @description mention_ids lists the newest unread mentions, oldest first. An edit that adds a mention is listed too. */
             mention_ids: string[];
         };
         /** @description UnreadSummary lists the timelines that have unread messages, most recent first. */
@@ -5007,7 +5007,7 @@ export interface components {
             pubkey: string;
             /** @description name is the profile's display name, cut at 256 bytes. Names are not unique. */
             name?: string;
-            /** @description role is the role in the channel for a channel's members, and otherwise that in the community. Guests see only their own role in the community. */
+            /** @description role is the channel role in a list of a channel's members, and the community role in other lists. Guests see only their own role in the community. */
             role?: string;
         };
         /** @description UserPage is a page of people. */
@@ -5517,7 +5517,7 @@ export interface operations {
                 cursor?: string;
                 /** @description limit is 1 to 500. The default is 100. */
                 limit?: number;
-                /** @description joined selects the caller's own channels and conversations. Without it or id, conversations are omitted. */
+                /** @description joined selects the caller's own channels and conversations. Conversations are listed only if joined or id is set. */
                 joined?: boolean;
                 /** @description id selects up to 100 channels. */
                 id?: string[];

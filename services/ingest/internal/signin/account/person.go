@@ -1,5 +1,5 @@
 // Package account stores what company sign-in knows: each community's provider, the accounts that
-// have signed in, their escrowed keys and their leases (ADR 89). Package login talks to providers.
+// have signed in, their escrowed keys and their leases (ADR 89). Package oidc talks to providers.
 //
 // Unless noted otherwise, a function that takes a txn.Tx requires the community lock.
 package account
