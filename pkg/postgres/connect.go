@@ -21,7 +21,7 @@ var ErrPooled = errors.New("migrations and `apiary serve` hold session locks, so
 	"pool_mode=transaction; connect directly to Postgres, or through a session pooler")
 
 // Session says what a connection is for. Every connection to the relay's database is made from a Session,
-// so that none depends on the defaults of the server, the database or the user.
+// so that none depends on the defaults of the server, the database or the user (ADR 127).
 type Session struct {
 	// Name is the application_name shown in pg_stat_activity.
 	Name string
