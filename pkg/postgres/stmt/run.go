@@ -15,6 +15,9 @@ type DB interface {
 }
 
 // Command is a statement with its arguments. Nothing happens until one of its methods is called.
+//
+// Rows is compiled again for each of several hundred row types, and for each package that sees the type.
+// The go:noinline directives keep these copies small, which shortens every build.
 type Command struct {
 	declaration *Declaration
 	args        []any
@@ -40,6 +43,8 @@ func (c Command) Exec(ctx context.Context, db DB) (pgconn.CommandTag, error) {
 }
 
 // Queue adds the statement to a batch.
+//
+//go:noinline
 func (c Command) Queue(b *pgx.Batch) *pgx.QueuedQuery { return b.Queue(c.declaration.SQL, c.args...) }
 
 // reader consumes the result of a statement.
@@ -55,6 +60,8 @@ func (c Command) query(ctx context.Context, db DB, read reader) error {
 }
 
 // each returns a reader that scans every row into the same destination, and calls visit after each.
+//
+//go:noinline
 func (c Command) each(row any, visit func() error) reader {
 	return func(rows pgx.Rows) error {
 		var targets []any
@@ -77,6 +84,8 @@ func (c Command) each(row any, visit func() error) reader {
 }
 
 // first returns a reader that scans the first row.
+//
+//go:noinline
 func (c Command) first(row any) reader {
 	return func(rows pgx.Rows) error {
 		found := false
@@ -138,6 +147,7 @@ func (r Rows[R]) QueueAll(b *pgx.Batch, use func([]R) error) {
 	})
 }
 
+//go:noinline
 func (r Rows[R]) appendTo(all *[]R) reader {
 	return r.visitor(func(row R) error {
 		*all = append(*all, row)
@@ -145,6 +155,7 @@ func (r Rows[R]) appendTo(all *[]R) reader {
 	})
 }
 
+//go:noinline
 func (r Rows[R]) visitor(visit func(R) error) reader {
 	var row, zero R
 	return r.each(&row, func() error {
