@@ -101,7 +101,7 @@ slow_packages = $(shell tools/setup/slow-packages.sh '$(QUICK)' '$(CONCURRENT) .
 # The end-to-end cases and the access matrix run on separate services in the race suite, and on the
 # all-in-one in the weekly run.
 suite/go: go web-if-possible build nats-server versitygw dex gotestsum
-	@$(call go_test,./tools/e2e ./services/apiary/cmd/apiary $(slow_packages),-tags integration -p 3 -shuffle=on -skip '^Test(AccessMatrix_)?(Split|AllInOne)$$')
+	@$(call go_test,./tools/e2e ./services/apiary/cmd/apiary $(slow_packages),-tags integration -p 3 -shuffle=on -skip '^Test(AccessMatrix_)?Split$$|^Test.*AllInOne$$')
 
 # Packages whose goroutines share memory.
 CONCURRENT := $(patsubst %,./pkg/%/...,bus commitlog eventlog lifecycle limit nostr/client querymux recent rpc sdk) \

@@ -64,6 +64,9 @@ var fileCases = map[string]func(*fileFixture){
 }
 
 func TestFiles(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow; run make test-all")
+	}
 	t.Parallel()
 	cluster := e2e.AllInOne(t)
 	db := pgtest.New(t)

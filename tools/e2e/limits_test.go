@@ -143,6 +143,9 @@ func (p limitProbe) send(frames ...[]byte) string {
 
 // Each limit must be advertised, usable up to its value, and stated in the rejection beyond it.
 func TestLimits_FollowSettings(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow; run make test-all")
+	}
 	t.Parallel()
 	topologies := map[string]func(testing.TB, ...e2e.Option) *e2e.Cluster{"all-in-one": e2e.AllInOne, "split": e2e.New}
 	for topology, start := range topologies {

@@ -133,6 +133,9 @@ func (a *actor) requireStored(t *rapid.T, h string, m *channelmodel.Channel) {
 // Four users send random commands through two ingest replicas. Verdicts, live events and stored
 // state must match the model after every step.
 func TestChannels_MatchModel(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow; run make test-all")
+	}
 	t.Parallel()
 	c := e2e.New(t, e2e.Gateways(2), e2e.Ingests(2), e2e.Fanouts(2), e2e.Searches(2), e2e.Paired())
 	var actors []*actor

@@ -20,6 +20,9 @@ import (
 
 // Each rate and quota must allow its configured amount, then reject and state the limit.
 func TestLimits_RatesAndQuotasFollowSettings(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow; run make test-all")
+	}
 	t.Parallel()
 	topologies := map[string]func(testing.TB, ...e2e.Option) *e2e.Cluster{"all-in-one": e2e.AllInOne, "split": e2e.New}
 	for topology, start := range topologies {

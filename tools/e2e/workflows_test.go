@@ -24,13 +24,16 @@ var allowLoopbackWebhooks = e2e.Configure(func(c *apiary.Config) { c.Workflow.We
 
 func TestWorkflows_AllInOne(t *testing.T) {
 	if testing.Short() {
-		t.Skip("repeats TestWorkflows_Split; run make test-all")
+		t.Skip("repeats TestWorkflows_Split; run make test-weekly")
 	}
 	t.Parallel()
 	workflowSuite(t, e2e.AllInOne(t, allowLoopbackWebhooks))
 }
 
 func TestWorkflows_Split(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow; run make test-all")
+	}
 	t.Parallel()
 	workflowSuite(t, e2e.New(t, allowLoopbackWebhooks, e2e.Gateways(2), e2e.Ingests(2), e2e.Replicas("workflow", 2)))
 }
