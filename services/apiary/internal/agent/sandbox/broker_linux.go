@@ -160,10 +160,11 @@ func (c *call) int(arg int) int { return int(int32(c.args[arg])) }
 // bytes returns the memory to which an argument points. What cannot be read is zero.
 func (c *call) bytes(arg, size int) []byte {
 	data := make([]byte, size)
-	local := unix.Iovec{Base: &data[0]}
-	local.SetLen(size)
-	remote := unix.RemoteIovec{Base: uintptr(c.args[arg]), Len: size}
-	_, _ = unix.ProcessVMReadv(int(c.pid), []unix.Iovec{local}, []unix.RemoteIovec{remote}, 0)
+	// The default seccomp profile of containerd 1.6 refuses process_vm_readv.
+	if fd, err := unix.Open(c.proc("mem"), unix.O_RDONLY|unix.O_CLOEXEC, 0); err == nil {
+		_, _ = unix.Pread(fd, data, int64(c.args[arg]))
+		_ = unix.Close(fd)
+	}
 	return data
 }
 
