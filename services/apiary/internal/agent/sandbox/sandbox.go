@@ -14,11 +14,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 )
 
 // The first argument with which Main recognizes a helper process.
 const (
 	superviseArg = "__sandbox"
+	sessionArg   = "__sandbox-session"
 	probeArg     = "__sandbox-probe"
 )
 
@@ -40,8 +42,8 @@ type Policy struct {
 // Sandbox returns the command line that runs command under a policy. The caller should end it with SIGTERM.
 type Sandbox func(policy Policy, command []string) []string
 
-// Landlock returns the built-in sandbox. self is the path of a binary that calls Main. When the command ends,
-// no process is left in the sandbox.
+// Landlock returns the built-in sandbox. self is the path of a binary that calls Main, and the policy must
+// make it readable. When the command ends, no process is left in the sandbox.
 func Landlock(self string) Sandbox {
 	return func(policy Policy, command []string) []string {
 		return slices.Concat([]string{self, superviseArg, encode(policy)}, command)
@@ -72,6 +74,8 @@ func Main(ctx context.Context, args []string) (status int, isHelper bool) {
 		if err = json.Unmarshal([]byte(args[2]), &policy); err == nil {
 			status, err = supervise(ctx, policy, args[3:])
 		}
+	case len(args) > 2 && args[1] == sessionArg:
+		err = execInNewSession(args[2:])
 	case len(args) == 3 && args[1] == probeArg:
 		var targets decoys
 		if err = json.Unmarshal([]byte(args[2]), &targets); err == nil {
@@ -85,6 +89,15 @@ func Main(ctx context.Context, args []string) (status int, isHelper bool) {
 		return exitFailure, true
 	}
 	return status, true
+}
+
+// execInNewSession replaces the process with command. It returns only if that fails.
+func execInNewSession(command []string) error {
+	if _, err := syscall.Setsid(); err != nil {
+		return fmt.Errorf("start a session: %w", err)
+	}
+	err := syscall.Exec(command[0], command, os.Environ()) //nolint:gosec // the owner chooses the program
+	return fmt.Errorf("run %s in the sandbox: %w", command[0], err)
 }
 
 func encode(value any) string {

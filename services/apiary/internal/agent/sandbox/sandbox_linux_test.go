@@ -1,11 +1,38 @@
 package sandbox
 
 import (
+	"context"
+	"os"
+	"os/exec"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 )
+
+//nolint:forbidigo // the test binary stands in for apiary
+func TestMain(m *testing.M) {
+	if status, isHelper := Main(context.Background(), os.Args); isHelper {
+		os.Exit(status)
+	}
+	m.Run()
+}
+
+// With one processor, the broker cannot run during a fork. A garbage collection can have the same effect.
+func TestLandlock_StartsASessionWithOneProcessor(t *testing.T) {
+	t.Parallel()
+	if err := Available(); err != nil {
+		t.Skip(err)
+	}
+	self, err := os.Executable()
+	require.NoError(t, err)
+	const leadsItsGroup = "kill -0 -$$"
+	line := Landlock(self)(Policy{Dir: t.TempDir(), Read: []string{self}}, []string{"/bin/sh", "-c", leadsItsGroup})
+	cmd := exec.CommandContext(t.Context(), line[0], line[1:]...)
+	cmd.Env = []string{"GOMAXPROCS=1"}
+	output, err := cmd.CombinedOutput()
+	require.NoError(t, err, "%s", output)
+}
 
 // attemptAfter runs both functions on one thread, and returns the error of the second.
 func attemptAfter(t *testing.T, restrict, attempt func() error) (outcome error) {

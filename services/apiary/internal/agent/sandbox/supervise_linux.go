@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
-	"runtime/debug"
 	"strconv"
 	"syscall"
 
@@ -95,15 +94,13 @@ func startConfined(b *broker, command []string) (pid int, err error) {
 		return 0, fmt.Errorf("install the seccomp filter: %w", err)
 	}
 	go b.serve()
-	// The broker must answer the child's setsid call while ForkExec holds a processor and cannot be preempted.
-	runtime.GOMAXPROCS(2)
-	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	// Until the child has called exec, ForkExec blocks the garbage collector, which can block the broker. So the
+	// child must not need the broker until then, and a helper calls setsid afterward.
+	helper := append([]string{os.Args[0], sessionArg}, command...)
 	//nolint:gosec // the owner chooses the program
-	pid, err = syscall.ForkExec(command[0], command, &syscall.ProcAttr{
-		Env: os.Environ(), Files: []uintptr{0, 1, 2}, Sys: &syscall.SysProcAttr{Setsid: true},
-	})
+	pid, err = syscall.ForkExec(helper[0], helper, &syscall.ProcAttr{Env: os.Environ(), Files: []uintptr{0, 1, 2}})
 	if err != nil {
-		return 0, fmt.Errorf("run %s in the sandbox: %w", command[0], err)
+		return 0, fmt.Errorf("run %s in the sandbox: %w", helper[0], err)
 	}
 	return pid, nil
 }
