@@ -42,6 +42,8 @@ type Config struct {
 	Web string
 	// Report, if set, is the path of an HTML report to write.
 	Report string
+	// Plot, if set, is the path of an SVG plot of the storm.
+	Plot string
 	// Cores is the cluster's CPU cap. The machine needs about as much again for the clients.
 	Cores float64
 	// Users is the number of people online. Three quarters of them lose their gateway.

@@ -54,8 +54,15 @@ type result struct {
 	Browser     browserState `json:"browser"`
 }
 
-func isBystanders(op string) bool {
-	return !strings.HasPrefix(op, fleet.DisplacedPrefix) && !strings.HasPrefix(op, fleet.VisitorPrefix)
+func countBystanderRequests(ops report.Ops) (total, failed int64) {
+	for name, op := range ops {
+		isNewcomer := strings.HasPrefix(name, fleet.DisplacedPrefix) || strings.HasPrefix(name, fleet.VisitorPrefix)
+		if !isNewcomer && name != report.OpLag && name != fleet.OpDeliver {
+			total += op.Count
+			failed += op.Errors + op.Throttled
+		}
+	}
+	return total, failed
 }
 
 // printSample prints one line of progress.
@@ -89,14 +96,9 @@ func (r *result) add(details *report.Report) {
 
 	phases := &report.Report{Steps: details.Steps[1:], Shutdown: details.Shutdown} // the first step connects the users
 	ops := phases.Total().Ops
-	r.BystanderErrors = int64(len(r.Browser.Errors))
+	r.BystanderRequests, r.BystanderErrors = countBystanderRequests(ops)
+	r.BystanderErrors += int64(len(r.Browser.Errors))
 	r.Browser.Errors = r.Browser.Errors[:min(len(r.Browser.Errors), 5)]
-	for name, op := range ops {
-		if isBystanders(name) && name != report.OpLag && name != fleet.OpDeliver {
-			r.BystanderRequests += op.Count
-			r.BystanderErrors += op.Errors + op.Throttled
-		}
-	}
 	recovery := phases.Steps[stormPhase].Ops[fleet.DisplacedPrefix+fleet.OpRecovery]
 	r.RecoveredShare = float64(recovery.Count-recovery.Errors) / float64(r.Displaced)
 	r.RecoveryP50 = recovery.P50 / 1000
@@ -135,7 +137,7 @@ func (r *result) check() error {
 func (s *suite) conclude(details *report.Report) error {
 	s.result.add(details)
 	fmt.Fprint(s.out, "RESULT ")
-	err := errors.Join(json.NewEncoder(s.out).Encode(s.result), s.result.check(), s.fleet.Crash())
+	err := errors.Join(json.NewEncoder(s.out).Encode(s.result), s.result.check(), s.fleet.Crash(), s.writePlot(details))
 	if s.Report == "" {
 		return err
 	}

@@ -1,0 +1,47 @@
+package overload
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+
+	"github.com/apiary-relay/apiary/tools/internal/sim/fleet"
+	"github.com/apiary-relay/apiary/tools/internal/sim/report"
+)
+
+// writePlot draws running totals from the loss of the gateway to the end of the storm.
+func (s *suite) writePlot(details *report.Report) error {
+	if s.Plot == "" {
+		return nil
+	}
+	storm := details.Steps[1+stormPhase] // the first step connects the users
+	seconds := []int{0}
+	series := map[string][]float64{}
+	add := func(name string, n int64) {
+		totals := series[name]
+		if totals == nil {
+			totals = []float64{0}
+		}
+		series[name] = append(totals, totals[len(totals)-1]+float64(n))
+	}
+	for _, sample := range details.Timeline {
+		if sample.End <= storm.Start {
+			continue
+		}
+		seconds = append(seconds, int(sample.End-storm.Start))
+		recovery := sample.Ops[fleet.DisplacedPrefix+fleet.OpRecovery]
+		_, failed := countBystanderRequests(sample.Ops)
+		add("back, no errors", recovery.Count-recovery.Errors)
+		add("back, with errors", recovery.Errors)
+		add("bystander errors", failed)
+		if sample.End >= storm.End {
+			break
+		}
+	}
+	var svg bytes.Buffer
+	title := fmt.Sprintf("Seconds after %d people lose their gateway", s.result.Displaced)
+	if err := report.WritePlot(&svg, title, seconds, series); err != nil {
+		return err
+	}
+	return os.WriteFile(s.Plot, svg.Bytes(), 0o600)
+}
