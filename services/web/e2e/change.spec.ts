@@ -58,6 +58,7 @@ test("a member gets a fix merged, with a follow-up across a restart", async ({
     const fold = reply.getByRole("button", { name: /steps.*1 failed/ });
     await fold.click();
     await expect(reply).toContainText(/Read #security.*no channel that you can see/);
+    await expect(button(thread, "Jump to latest")).toBeVisible(); // unfolding does not scroll
     await reply.getByText("git diff").click();
     await check(tom, "change-steps", "min(attempt, 6)");
     await fold.click();

@@ -17,7 +17,7 @@ const marks = new Map<string, Mark>([
 
 export function Steps({ turn: { plan, tools, omitted = 0, attempts } }: { turn: TurnStatus }) {
   return (
-    <div className="steps">
+    <div className="turn-steps">
       {attempts > 1 && <small>The agent was restarted, so it may have repeated some steps.</small>}
       <List title="Plan" steps={plan} />
       <List title="Tool calls" steps={tools} first={omitted} />

@@ -1,6 +1,7 @@
 import { type RefObject, useCallback, useLayoutEffect, useRef, useState } from "react";
 
 const tolerancePixels = 40;
+const folded = '.fold[aria-expanded="false"], details:not([open]) > summary';
 
 /**
  * Keeps an element scrolled to the bottom as it or its content resizes, until the user scrolls up.
@@ -32,12 +33,18 @@ export function useStickToBottom(scroller: RefObject<HTMLElement | null>, enable
       previous = { top, max };
       setAtBottom(following.current);
     };
+    // Following the bottom would push the start of what the user unfolds off the screen.
+    const onClick = ({ target }: MouseEvent) => {
+      if ((target as Element).closest(folded)) following.current = false;
+    };
     const observer = new ResizeObserver(() => (following.current ? scrollToBottom() : measure()));
     for (const target of [element, ...element.children]) observer.observe(target);
     element.addEventListener("scroll", measure);
+    element.addEventListener("click", onClick);
     return () => {
       observer.disconnect();
       element.removeEventListener("scroll", measure);
+      element.removeEventListener("click", onClick);
     };
   }, [scroller, enabled, scrollToBottom]);
 
