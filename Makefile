@@ -146,7 +146,7 @@ fuzz: go ## Run every fuzz target (FUZZTIME)
 	@tools/setup/fuzz.sh $(FUZZTIME)
 
 ##@ Develop
-.PHONY: fmt lint gen gen-api doc chart-golden kube-schemas tidy ci clean
+.PHONY: fmt lint gen gen-api doc screenshots chart-golden kube-schemas tidy ci clean
 
 fmt: $(TOOLS_STAMP) ## Format Go and protobuf
 	@golangci-lint fmt $(foreach m,$(filter-out proto,$(MODULES)),./$(m)/...)
@@ -169,6 +169,11 @@ gen-api: $(API_MODULES) ## Regenerate the OpenAPI file and the web app's API typ
 
 doc: build ## Regenerate the reference pages and the chart's README and schema
 	@go run ./tools/gen/gendoc --bin bin
+
+screenshots: go web ## Regenerate the documentation's screenshots from the demo (PORT; needs Chromium and pngquant)
+	@command -v pngquant >/dev/null || { echo "install pngquant, which compresses the screenshots" >&2; exit 1; }
+	@$(MAKE) -s bin/apiary
+	@chromium=$$(tools/setup/web.sh chromium) && cd services/web && CHROMIUM=$$chromium node --import tsx e2e/screenshots.ts $(PORT)
 
 chart-golden: $(CHART_STAMP) ## Update the chart's golden files, then test the chart
 	@tools/setup/chart-test.sh --update

@@ -12,6 +12,8 @@ import { repositoryRoot, startServer } from "./server";
 // The terminal also interrupts the relay. Stay alive until it exits, to delete its data.
 process.on("SIGINT", () => {});
 
+console.log("Preparing the sample workspace, which takes up to a minute.");
+
 const port = process.argv[2] ?? "3000";
 const relay = await startServer(
   "bin/apiary",
@@ -46,7 +48,7 @@ try {
     { h: "engineering" },
     "In this demo, Pilot and Scout follow a **script** instead of a model. Their tools and permissions are real.",
   );
-  await team.tomas.publish(Kind.Message, { h: "engineering" }, request);
+  await team.tomas.publish(Kind.Message, { h: "engineering", p: agents[0]?.pubkey ?? "" }, request);
   await seedIncident(owner, team.priya);
   await awaitEvent(owner, Kind.Message, "ready to merge");
   await owner.patch("/api/settings", { default_channels: channels });
@@ -58,8 +60,8 @@ try {
 console.log(`Open this link to join the sample workspace as an owner (it works once):
     ${ownerLink}
 
-In #engineering, the agent Pilot has a branch for you to review and merge. To watch it work, first write
-"@Pilot fix the retry delay". Pilot and Scout follow a script, so they need no model.
+In #engineering, send "@Pilot fix the retry delay", and open the thread to watch the agent work. Then
+choose Review and Merge. The agents follow a script, so they need no model key.
 
 For the operator view, sign in with the key in ${relay.data}/operator.key:
     http://operator.localhost:${port}

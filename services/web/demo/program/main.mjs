@@ -57,7 +57,7 @@ async function fix(turn) {
   await pause();
   await commitAndPush(turn, run, "Keep the retry delay from overflowing");
   turn.plan(plan, 3);
-  const caveat = report.ok ? "" : " I may not read #security from this thread.";
+  const caveat = report.ok ? "" : " I could not check #security for reports, because it is private.";
   return `The shift overflowed after 36 attempts, so I capped it.${caveat} @Scout please review my branch.`;
 }
 
