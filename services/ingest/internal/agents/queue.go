@@ -102,7 +102,7 @@ type standing struct {
 var sqlStanding = stmt.Query[promptArgs, standing](`
 SELECT `+access.MayPrompt("@community", "a", "@asker")+` AND NOT EXISTS (SELECT FROM ingest.channels ch
         WHERE ch.community_id = @community AND ch.id = @channel
-            AND NOT `+access.SeesChannel("@community", "ch", "@asker")+` OFFSET 0) AS allowed,
+            AND NOT `+access.SeesChannel("@community", "ch", "@asker")+`) AS allowed,
     NOT EXISTS (SELECT FROM unnest(@callers::bytea[]) AS caller (pubkey)
         CROSS JOIN LATERAL (SELECT `+access.OwnerOf("@community", "caller.pubkey")+` AS owner OFFSET 0) AS own
         WHERE caller.pubkey <> ALL (a.prompters) AND `+access.MayPrompt("@community", "a", "own.owner")+` IS NOT TRUE)

@@ -34,7 +34,7 @@ WHERE EXISTS (
         SELECT e.channel_id, e.kind FROM ingest.events e
         WHERE e.community_id = q.community_id AND e.id BETWEEN q.low AND q.high OFFSET 0
     ) AS e
-    WHERE e.channel_id = c.id AND e.kind <> ALL (@restricted_kinds::integer[]) OFFSET 0)`, stmt.Uses("events_id"))
+    WHERE e.channel_id = c.id AND e.kind <> ALL (@restricted_kinds::integer[]))`, stmt.Uses("events_id"))
 
 // restrictedKinds are the kinds that not every reader of a channel can see.
 var restrictedKinds = kind.List(func(r kind.Rules) bool { return r.Readers != kind.Public })

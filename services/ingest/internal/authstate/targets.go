@@ -43,8 +43,7 @@ SELECT q.n, e.orphaned, e.kind, e.pubkey, coalesce(e.expires_at, 0) AS expires_a
     coalesce(ingest.index_key(q.community_id, 'p', ingest.tag_key(q.by)) = ANY (e.tag_keys), false) AS named,
     EXISTS (SELECT FROM ingest.agents a
         WHERE a.owner = q.by AND a.community_id = q.community_id AND NOT a.provisional
-            AND ingest.index_key(q.community_id, 'p', ingest.tag_key(a.pubkey)) = ANY (e.tag_keys)
-        OFFSET 0) AS owns_named
+            AND ingest.index_key(q.community_id, 'p', ingest.tag_key(a.pubkey)) = ANY (e.tag_keys)) AS owns_named
 FROM unnest(@communities::bigint[], @ids::bytea[], @writers::bytea[], @roots::bytea[], @authors::bytea[],
     @parents::boolean[])
     WITH ORDINALITY AS q (community_id, id, writer, root, by, parent, n)

@@ -44,7 +44,7 @@ CROSS JOIN LATERAL (
 WHERE own.community_id = ` + community + ` AND own.id = ` + thread + `
     AND ` + access.InChannel(community, "own.id", agent) + `
     AND (other.id = own.id OR other.visibility = 'open' AND NOT EXISTS (
-        SELECT FROM guests WHERE NOT ` + access.InChannel(community, "other.id", "guests.pubkey") + ` OFFSET 0))
+        SELECT FROM guests WHERE NOT ` + access.InChannel(community, "other.id", "guests.pubkey") + `))
 ORDER BY other.id <> own.id, other.id`
 }
 

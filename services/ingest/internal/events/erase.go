@@ -38,7 +38,7 @@ CROSS JOIN LATERAL (
     SELECT t.community_id, t.seq FROM ingest.event_tags t
     WHERE t.key = ingest.index_key(q.community_id, 'e', ingest.tag_key(q.id)) AND t.community_id = q.community_id
         AND t.kind = k.kind
-        AND NOT EXISTS (SELECT FROM ingest.events x WHERE x.community_id = q.community_id AND x.id = q.id OFFSET 0)
+        AND NOT EXISTS (SELECT FROM ingest.events x WHERE x.community_id = q.community_id AND x.id = q.id)
         AND (SELECT x.expires_at FROM ingest.events x WHERE x.community_id = t.community_id AND x.seq = t.seq)
             IS DISTINCT FROM 1
     LIMIT 100

@@ -54,11 +54,11 @@ FROM ingest.vanished v, LATERAL (SELECT ingest.ord(v.until, int8send(0))) AS las
 WHERE EXISTS (
         SELECT FROM ingest.events e
         WHERE e.community_id = v.community_id AND e.author_key = ingest.author_key(v.pubkey) AND e.ord <= last.ord
-            AND e.pubkey = v.pubkey AND e.kind IS DISTINCT FROM 62 OFFSET 0)
+            AND e.pubkey = v.pubkey AND e.kind IS DISTINCT FROM 62)
     OR EXISTS (
         SELECT FROM ingest.event_tags t
         WHERE t.key = ingest.index_key(v.community_id, 'p', ingest.tag_key(v.pubkey)) AND t.ord <= last.ord
-            AND t.community_id = v.community_id AND t.kind = 1059 OFFSET 0)
+            AND t.community_id = v.community_id AND t.kind = 1059)
 LIMIT $1`, stmt.Scans("vanished"), stmt.Uses("event_tags_key", "events_author"))
 
 // vanishPage is the maximum number of events, and separately of gift wraps, that one transaction

@@ -45,7 +45,7 @@ WHERE g.community_id = @community AND @handle::text IN ('', g.handle)
             SELECT * FROM ingest.group_channels l WHERE l.community_id = @community AND l.channel_id = ch.id
                 AND l.handle = g.handle OFFSET 0) AS l
         WHERE ch.community_id = @community AND ch.h = @channel
-            AND `+access.SeesChannel("@community", "ch", "@actor")+` OFFSET 0))
+            AND `+access.SeesChannel("@community", "ch", "@actor")+`))
 ORDER BY g.handle`, stmt.Uses("group_members_pkey"), stmt.ScansCommunity("groups"))
 
 var sqlMembers = stmt.Query2[tenant.ID, string, nostr.PubKey](`

@@ -76,7 +76,7 @@ DELETE FROM ingest.group_grants WHERE community_id = @community AND channel_id =
         UNION ALL SELECT pubkey FROM ingest.group_grants WHERE community_id = @community AND channel_id = @channel_id
             AND @keys IS NULL
     ) AS q
-    WHERE NOT EXISTS (SELECT `+fromEntitled+` OFFSET 0)
+    WHERE NOT EXISTS (SELECT `+fromEntitled+`)
     LIMIT @limit))
 RETURNING pubkey`, stmt.Uses("group_channels_pkey", "group_grants_pkey"))
 

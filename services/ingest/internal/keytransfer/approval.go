@@ -49,13 +49,13 @@ type moderatorsArgs struct {
 var sqlModerators = stmt.Query[moderatorsArgs, moderator](`
 SELECT m.pubkey, m.role = 'owner' AS owner, `+roleSince+` <= now() - @tenure::interval AS tenured,
     EXISTS (SELECT FROM ingest.people p WHERE p.community_id = @community AND p.pubkey = m.pubkey
-        AND p.issuer = coalesce(provider.issuer, p.issuer) OFFSET 0) AS has_account,
+        AND p.issuer = coalesce(provider.issuer, p.issuer)) AS has_account,
     provider.issuer IS NOT NULL AS needs_account,
     m.pubkey = @actor OR `+access.Admitted("@community", "m.pubkey")+` AND EXISTS (SELECT
         FROM ingest.transfer_approvals a
         WHERE a.community_id = @community AND a.pubkey = @target AND a.approver = m.pubkey AND a.successor = @successor
             AND a.mode = @mode
-            AND a.approved_at >= greatest(`+roleSince+`, now() - @approval_lifetime::interval) OFFSET 0) AS approves
+            AND a.approved_at >= greatest(`+roleSince+`, now() - @approval_lifetime::interval)) AS approves
 FROM ingest.community_members m
 LEFT JOIN ingest.identity_providers provider ON provider.community_id = @community
 WHERE m.community_id = @community AND `+access.ModeratorRole("m.role")+` AND m.pubkey <> @target

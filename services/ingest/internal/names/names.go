@@ -44,7 +44,7 @@ DELETE FROM ingest.names WHERE community_id = $1 AND pubkey = $2 AND from_provid
 
 var sqlRequiredName = stmt.Query2[tenant.ID, nostr.PubKey, string](`
 SELECT coalesce((SELECT p.name FROM ingest.people p WHERE p.community_id = $1 AND p.pubkey = $2
-    AND EXISTS (SELECT FROM ingest.communities c WHERE c.id = $1 AND c.provider_names OFFSET 0)), '')`)
+    AND EXISTS (SELECT FROM ingest.communities c WHERE c.id = $1 AND c.provider_names)), '')`)
 
 type unrecordedRow struct {
 	CommunityID tenant.ID
@@ -115,7 +115,7 @@ WHERE `+access.Admitted("@community", "@actor")+`
             AND (`+access.InChannel("@community", "ch.id", "q.pubkey")+` OR ch.id IN (
                 SELECT e.channel_id FROM ingest.events e
                 WHERE e.community_id = @community AND e.author_key = ingest.author_key(q.pubkey) AND e.pubkey = q.pubkey
-                ORDER BY e.ord DESC LIMIT 200)) OFFSET 0))`,
+                ORDER BY e.ord DESC LIMIT 200))))`,
 	stmt.Uses("events_author", "names_pkey", "names_skeleton"))
 
 // QueueCheck calls reject if the community takes names from its provider, and a profile has another.

@@ -46,7 +46,7 @@ SELECT a.run_id, d.h, a.approver, role,
             = coalesce(` + access.OwnerOf("$1", "$3") + `, $3)) AS is_excluded,
     EXISTS (SELECT FROM ingest.group_members g
         WHERE g.community_id = $1 AND g.handle = substring(a.approver, '^group:(.*)')
-            AND g.pubkey = $3 AND g.added_at < a.created_at OFFSET 0) AS in_group
+            AND g.pubkey = $3 AND g.added_at < a.created_at) AS in_group
 FROM workflow.approvals a
 CROSS JOIN LATERAL (
     SELECT * FROM workflow.runs r WHERE r.id = a.run_id OFFSET 0) AS r

@@ -71,16 +71,16 @@ var sqlDecisions = stmt.Query[decisionsArgs, decisionsRow](`
 SELECT coalesce(r.status, CASE
         WHEN EXISTS (SELECT FROM ingest.decided_reports d
                 WHERE d.community_id = @community AND d.target_id = q.target
-                    AND extract(epoch FROM d.decided_at) >= q.reported_at OFFSET 0)
+                    AND extract(epoch FROM d.decided_at) >= q.reported_at)
             OR EXISTS (SELECT FROM ingest.banned_events b WHERE b.community_id = @community
                 AND b.id = q.target OFFSET 0)
         THEN 'resolved' ELSE 'open' END) AS status,
     coalesce(r.action, '') AS action, r.decided_by, r.decided_at,
-    coalesce((SELECT c.h FROM (SELECT e.channel_id FROM ingest.events e
-            WHERE e.community_id = @community AND e.id = q.target OFFSET 0) AS e
+    coalesce((SELECT c.h FROM ingest.events e
         CROSS JOIN LATERAL (
             SELECT * FROM ingest.channels c WHERE c.community_id = @community AND c.id = e.channel_id OFFSET 0) AS c
-        WHERE ` + access.SeesChannel("@community", "c", "@actor") + `), '') AS channel
+        WHERE e.community_id = @community AND e.id = q.target
+            AND ` + access.SeesChannel("@community", "c", "@actor") + `), '') AS channel
 FROM unnest(@ids::bytea[], @targets::bytea[], @reported::bigint[]) WITH ORDINALITY AS q (id, target, reported_at, n)
 LEFT JOIN LATERAL (
     SELECT * FROM ingest.report_decisions r WHERE r.community_id = @community AND r.report_id = q.id OFFSET 0) AS r

@@ -61,7 +61,7 @@ CROSS JOIN LATERAL (
 ) AS e
 CROSS JOIN LATERAL (
     SELECT count(*) FILTER (WHERE x.parent_id = e.id) AS replies, count(*) AS descendants FROM ingest.replies x
-    WHERE x.community_id = @community AND x.root_id = e.id AND x.expires_at <= @now OFFSET 0
+    WHERE x.community_id = @community AND x.root_id = e.id AND x.expires_at <= @now
 ) AS x
 CROSS JOIN LATERAL (
     SELECT r.created_at, r.pubkey FROM ingest.replies r
@@ -219,7 +219,7 @@ var readableThread = `EXISTS (
                 WHERE ch.community_id = @community AND ch.id = e.channel_id AND (@channel::text = ''
                     OR ch.h = @channel) OFFSET 0
             ) AS ch
-            WHERE ` + access.ReadableChannel + ` OFFSET 0)`
+            WHERE ` + access.ReadableChannel + `)`
 
 // statement returns the query that scans up to maxRows replies after p's cursor.
 func (p *Page) statement(r access.Reader, maxRows, maxBytes int) stmt.Rows[candidate] {

@@ -42,7 +42,7 @@ type anchorRow struct{ ArrivedAt, Seq *int64 }
 // sqlAnchor returns the position of an event in a channel, which is NULL if the event is missing or
 // hidden. It returns no row if the channel is.
 var sqlAnchor = stmt.Query[anchorArgs, anchorRow](access.ReaderCTE + `
-SELECT ` + arrival + ` AS arrived_at, e.seq FROM (` + readableChannel + ` OFFSET 0) AS ch
+SELECT ` + arrival + ` AS arrived_at, e.seq FROM (` + readableChannel + `) AS ch
 LEFT JOIN LATERAL (
     SELECT e.* FROM (SELECT * FROM ingest.events e WHERE e.community_id = @community AND e.id = @id OFFSET 0) AS e
     WHERE e.channel_id = ch.id AND ` + visible + ` OFFSET 0
@@ -94,7 +94,7 @@ func declareSide(source scan, direction, index string) func(sideArgs) stmt.Rows[
 	order := `k.arrived_at ` + direction + `, k.seq ` + direction
 	return stmt.Query[sideArgs, eventlog.JSON](access.ReaderCTE+`,
 t AS MATERIALIZED (
-    SELECT ch.id AS channel_id, @thread::bytea AS root_id FROM (`+readableChannel+` OFFSET 0) AS ch
+    SELECT ch.id AS channel_id, @thread::bytea AS root_id FROM (`+readableChannel+`) AS ch
     WHERE @thread = '' OR ingest.thread_channel(@community, @thread) = ch.id
 ),
 rough AS MATERIALIZED (`+matches(rough)+` LIMIT @limit)

@@ -50,7 +50,7 @@ func scanThread(low, high, direction string) string {
             SELECT k.id FROM ingest.replies k
             WHERE k.community_id = @community AND k.root_id = t.root_id
                 AND k.created_at BETWEEN ` + low + ` AND ` + high + `
-            ORDER BY k.created_at ` + direction + `, k.id OFFSET 0
+            ORDER BY k.created_at ` + direction + `, k.id
         ) AS k` + lookup("e.id = k.id")
 }
 

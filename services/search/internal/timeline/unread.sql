@@ -74,7 +74,7 @@ tagged AS (
             AND (c.key = n.key OR EXISTS (
                 SELECT FROM (SELECT k.seq FROM ingest.event_tags k WHERE k.key = c.key ORDER BY k.ord DESC LIMIT 1) AS k
                 {{event_by_seq}}
-                WHERE {{in_scope}} AND {{readable}} OFFSET 0))
+                WHERE {{in_scope}} AND {{readable}}))
         LIMIT CASE WHEN c.key = n.key THEN n.scan / 4 END
     ) AS k
     LIMIT {{max_mentions}}
