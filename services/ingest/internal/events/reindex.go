@@ -11,6 +11,9 @@ import (
 // sqlIndexChannelTags adds the keys of the buzz-channel tags to up to $1 repository and project
 // announcements that lack them. $2 is the tag's code. A body can be searched as text, because Pack
 // changes only runs of 64 hex digits.
+//
+// The statement takes the community locks, because an update changes the event's ctid. A concurrent
+// deletion that had already looked up the ctid would leave the event in place.
 var sqlIndexChannelTags = stmt.Exec2[int, string](`
 WITH missing AS MATERIALIZED (
     SELECT e.community_id, e.seq, found.keys FROM ingest.communities c CROSS JOIN (VALUES (30617),
@@ -23,9 +26,13 @@ WITH missing AS MATERIALIZED (
         FROM regexp_matches(encode(e.body, 'escape'), '\[\s*"buzz-channel"\s*,\s*"([\w-]{1,64})"', 'g') AS tag) AS found
     WHERE NOT found.keys && coalesce(e.tag_keys, '{}')
     LIMIT $1
+), locked AS MATERIALIZED (
+    SELECT community_id FROM commitlog.heads WHERE community_id = ANY (ARRAY(SELECT community_id FROM missing))
+    ORDER BY community_id FOR NO KEY UPDATE
 ), updated AS (
     UPDATE ingest.events e SET tag_keys = e.tag_keys || m.keys FROM missing m
     WHERE e.ctid = (SELECT ctid FROM ingest.events WHERE community_id = m.community_id AND seq = m.seq)
+        AND m.community_id = ANY (ARRAY(SELECT community_id FROM locked))
         AND NOT m.keys && coalesce(e.tag_keys, '{}')
     RETURNING m.keys, e.ord, e.community_id, e.seq, e.kind
 )
