@@ -52,6 +52,30 @@ END
 $$;
 -- +goose StatementEnd
 
+-- In the locale C, the old index allowed both Émile and émile. The identity provider finds users by
+-- name, so the operator must know of a rename. The previous release no longer runs on this schema.
+-- +goose StatementBegin
+DO $$
+DECLARE
+    renames text;
+BEGIN
+    SELECT string_agg(format('UPDATE ingest.people SET user_name = %L WHERE community_id = %s AND id = %L;',
+        user_name || '.duplicate' || n, community_id, id), ' ') INTO renames
+    FROM (
+        SELECT community_id, id, user_name, row_number() OVER (PARTITION BY community_id, ingest.fold_case(user_name)
+            ORDER BY active DESC, signed_in_at DESC NULLS LAST, id) AS n
+        FROM ingest.people WHERE user_name IS NOT NULL
+    ) AS ranked
+    WHERE n > 1;
+    IF renames IS NOT NULL THEN
+        RAISE EXCEPTION 'some SCIM user names differ only in case; rename those users in the identity provider, run '
+            'the following SQL, and repeat the upgrade (without SQL access, first go back to the previous release '
+            'and its backup, so that the provider can send the new names): %', renames;
+    END IF;
+END
+$$;
+-- +goose StatementEnd
+
 DROP INDEX ingest.people_user_name;
 CREATE UNIQUE INDEX people_user_name ON ingest.people (ingest.fold_case(user_name), community_id)
 WHERE ingest.fold_case(user_name) IS NOT NULL;

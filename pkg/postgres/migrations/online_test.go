@@ -28,10 +28,10 @@ func connect(t *testing.T, url string) *pgx.Conn {
 	return conn
 }
 
-// migrateTo returns a new database with the migrations up to version.
-func migrateTo(t *testing.T, version int64) (*goose.Provider, *pgx.Conn) {
+// migrateTo returns a new database with the migrations up to version. options are those of pgtest.Empty.
+func migrateTo(t *testing.T, version int64, options ...string) (*goose.Provider, *pgx.Conn) {
 	t.Helper()
-	url := pgtest.Empty(t)
+	url := pgtest.Empty(t, options...)
 	db, err := sql.Open("pgx", url)
 	require.NoError(t, err)
 	t.Cleanup(func() { db.Close() })
