@@ -53,7 +53,8 @@ FROM ingest.hosted_agents a WHERE a.community_id = @community AND a.pubkey = @ag
 // sqlCorrected returns the turn that @agent is running for @asker in @thread of @channel, or anywhere in a direct
 // message channel. A workflow's turn is not its owner's to correct.
 var sqlCorrected = stmt.Query[promptArgs, *turn](
-	selectTurns("@community")+`t.agent = @agent AND t.asker = @asker AND t.channel_id = @channel AND t.state = 'open'
+	selectTurns("@community")+`t.channel_id = @channel AND t.state = 'open'
+    AND t.agent IS NOT DISTINCT FROM @agent AND t.asker IS NOT DISTINCT FROM @asker
     AND (t.thread = @thread OR ch.type = 'dm') AND t.template = '' AND `+isLeased("t.id"),
 	stmt.Uses("turns_channel", "turn_approvals_turn"))
 

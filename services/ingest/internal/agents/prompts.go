@@ -56,8 +56,8 @@ SELECT e.body, coalesce(e.origin, '') AS origin, e.channel_id, coalesce(r.root_i
         AS participants,
     coalesce((
         SELECT array_agg(agent) FROM ingest.turns t WHERE r.root_id IS NOT NULL AND t.channel_id = e.channel_id
-            AND t.community_id = @community AND t.state = 'open' AND t.thread = r.root_id AND t.asker = e.pubkey
-            AND t.template = ''
+            AND t.community_id = @community AND t.state = 'open' AND t.thread = r.root_id
+            AND t.asker IS NOT DISTINCT FROM e.pubkey AND t.template = ''
     ), ARRAY(SELECT pubkey FROM ingest.events WHERE community_id = @community AND id = r.parent_id
         UNION ALL (
             SELECT recent.pubkey FROM (
