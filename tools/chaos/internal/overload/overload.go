@@ -48,7 +48,7 @@ type Config struct {
 	Cores float64
 	// Users is the number of people online. Three quarters of them lose their gateway.
 	Users int
-	// Flood is the length of the last phase.
+	// Flood is the length of the last phase, and of each measurement of the capacity.
 	Flood time.Duration
 }
 

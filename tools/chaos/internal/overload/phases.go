@@ -18,9 +18,7 @@ const (
 	lead = 3 * time.Second
 	// recentTime is how long the desktop app reads the seeded messages as unread ones. Starts become cheaper
 	// afterward, which must not happen between the measurements of the capacity and of the flood.
-	recentTime = 2 * time.Minute
-	// probeTime is the length of one measurement of the capacity.
-	probeTime   = 16 * time.Second
+	recentTime  = 2 * time.Minute
 	floodFactor = 4
 )
 
@@ -59,7 +57,7 @@ func (s *suite) storm(ctx context.Context) error {
 func (s *suite) findCapacity(ctx context.Context) error {
 	lifecycle.Sleep(ctx, recentTime-time.Since(s.seeded))
 	for _, concurrency := range []int{6, 24} {
-		rate := s.startsPerSecond(ctx, probeTime, func(ctx context.Context, visitors *sync.WaitGroup, visit func()) {
+		rate := s.startsPerSecond(ctx, func(ctx context.Context, visitors *sync.WaitGroup, visit func()) {
 			for range concurrency {
 				visitors.Go(func() {
 					for ctx.Err() == nil {
@@ -80,7 +78,7 @@ func (s *suite) flood(ctx context.Context) (err error) {
 	}
 	// A cluster that has not recovered from the storm has no capacity.
 	interval := time.Duration(float64(time.Second) / max(floodFactor*s.result.Capacity, 1))
-	s.result.Goodput = s.startsPerSecond(ctx, s.Flood, func(ctx context.Context, visitors *sync.WaitGroup, visit func()) {
+	s.result.Goodput = s.startsPerSecond(ctx, func(ctx context.Context, visitors *sync.WaitGroup, visit func()) {
 		for due := time.Now(); ctx.Err() == nil; due = due.Add(interval) {
 			visitors.Go(visit)
 			lifecycle.Sleep(ctx, time.Until(due))
@@ -90,11 +88,15 @@ func (s *suite) flood(ctx context.Context) (err error) {
 	return err
 }
 
-// startsPerSecond runs offer for d, and returns the rate of the complete starts. It leaves out the first
+// startsPerSecond runs offer for s.Flood, and returns the rate of the complete starts. It leaves out the first
 // quarter of the time, in which the queues are still short. offer calls visit on goroutines of visitors.
+//
+// The time must be much longer than one start. Concurrent starts finish in waves, and a short measurement
+// counts a whole wave whose work was done before the measurement began.
 func (s *suite) startsPerSecond(
-	ctx context.Context, d time.Duration, offer func(ctx context.Context, visitors *sync.WaitGroup, visit func()),
+	ctx context.Context, offer func(ctx context.Context, visitors *sync.WaitGroup, visit func()),
 ) float64 {
+	d := s.Flood
 	ctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
 	warm := time.Now().Add(d / 4)
