@@ -39,7 +39,7 @@ func (s *suite) writePlot(details *report.Report) error {
 		}
 	}
 	var svg bytes.Buffer
-	title := fmt.Sprintf("Seconds after %d people lose their gateway", s.result.Displaced)
+	title := fmt.Sprintf("Recovery of %d people, by seconds since the crash", s.result.Displaced)
 	if err := report.WritePlot(&svg, title, seconds, series); err != nil {
 		return err
 	}

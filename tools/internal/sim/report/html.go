@@ -89,13 +89,18 @@ func (r *Report) plots() (plots []plot) {
 	}
 	for _, group := range []map[string]chart{charts, latencies} {
 		for _, title := range slices.Sorted(maps.Keys(group)) {
+			maps.DeleteFunc(group[title], isAlwaysZero)
 			plots = append(plots, group[title].layout(title, start))
 		}
 	}
 	return plots
 }
 
-// layout scales the series and omits those that are always zero.
+func isAlwaysZero(_ string, points []point) bool {
+	return !slices.ContainsFunc(points, func(pt point) bool { return pt.y > 0 })
+}
+
+// layout scales the series.
 func (c chart) layout(title string, seconds float64) plot {
 	highest := 0.0
 	for _, points := range c {
@@ -108,9 +113,6 @@ func (c chart) layout(title string, seconds float64) plot {
 	p.XTicks, maxX = axis(seconds, plotWidth)
 	p.YTicks, maxY = axis(highest, -plotHeight)
 	for _, name := range slices.Sorted(maps.Keys(c)) {
-		if !slices.ContainsFunc(c[name], func(pt point) bool { return pt.y > 0 }) {
-			continue
-		}
 		var points strings.Builder
 		for _, pt := range append(c[name][:1:1], c[name]...) { // a lone point is drawn only if repeated
 			fmt.Fprintf(&points, "%.1f,%.1f ", pt.x/maxX*plotWidth, -pt.y/maxY*plotHeight)
