@@ -234,7 +234,7 @@ func TestIndexChannelTags_DoesNotDefeatConcurrentDeletion(t *testing.T) {
 	// The row lock makes the deletion find the announcement before the job has updated it.
 	tx, err := f.Admin.Begin(t.Context())
 	require.NoError(t, err)
-	defer tx.Rollback(t.Context()) //nolint:errcheck // needed only if the test fails early
+	defer tx.Rollback(t.Context())
 	_, err = tx.Exec(t.Context(), `SELECT FROM ingest.events WHERE kind = 30617 FOR UPDATE`)
 	require.NoError(t, err)
 
