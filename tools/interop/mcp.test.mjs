@@ -54,7 +54,7 @@ test('MCP: lists and calls every tool', async (t) => {
   await until('a hit', async () => (await call('search_messages', { query: `honey in:${channel}` })).includes(question.id.slice(0, 8)))
   assert.deepEqual([...uncalled], ['await_approval', 'request_push']) // only a hosted agent's writes are held
 
-  assert.match(await call('read_channel', { channel, limit: 1000 }), /list\.txt/, 'a large limit is lowered')
+  assert.match(await call('read_channel', { channel, limit: 1000 }), /Wax too/, 'a large limit is lowered')
   for (const [args, reason] of [[{ channel: 'missing' }, /no channel/], [{ channel, limit: 'many' }, /limit/]]) {
     const failed = await mcp.callTool({ name: 'read_channel', arguments: args })
     assert.ok(failed.isError)
