@@ -8,6 +8,7 @@ require (
 	github.com/apiary-relay/apiary/proto v0.0.0
 	github.com/btcsuite/btcd/btcec/v2 v2.5.0
 	github.com/cenkalti/backoff/v5 v5.0.3
+	github.com/cespare/xxhash/v2 v2.3.0
 	github.com/coder/websocket v1.8.15
 	github.com/consensys/gnark-crypto v0.21.0
 	github.com/exaring/otelpgx v0.13.0
@@ -38,10 +39,7 @@ require (
 	pgregory.net/rapid v1.3.0
 )
 
-require (
-	github.com/bits-and-blooms/bitset v1.24.6 // indirect
-	github.com/cespare/xxhash/v2 v2.3.0 // indirect
-)
+require github.com/bits-and-blooms/bitset v1.24.6 // indirect
 
 require (
 	cel.dev/expr v0.25.3 // indirect
