@@ -86,7 +86,8 @@ SELECT `+previewColumns+`, i.reasons FROM (
     ORDER BY m.seq DESC LIMIT @limit
 ) AS i
 CROSS JOIN LATERAL (
-    SELECT * FROM workflow.recent_messages m WHERE m.community_id = @community AND m.id = i.message OFFSET 0) AS m
+    SELECT * FROM workflow.recent_messages m WHERE m.community_id = @community AND m.id = i.message OFFSET 0
+) AS m`+previewAuthor+`
 ORDER BY m.seq DESC`,
 	stmt.Uses("digest_items_pkey", "addresses_pkey", "event_tags_key", "names_pkey", "names_skeleton"))
 

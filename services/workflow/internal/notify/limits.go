@@ -54,20 +54,20 @@ var sendPolicy = limit.Capped(
 	limit.Cap{Per: limit.Total, Max: maxSends},
 )
 
-func pushPayer(job pushArgs, host string, isMember bool) limit.Payer {
-	return limit.Payer{Community: job.Community, Person: job.User, Via: host, NonMember: !isMember}
+func pushPayer(job pushArgs, host string) limit.Payer {
+	return limit.Payer{Community: job.Community, Person: job.User, Via: host, NonMember: job.NonMember}
 }
 
 // pushSlot returns a slot for a push, or errBusy. An announcement queues thousands of pushes at once.
 // If those without a slot were all snoozed, their backoff would leave the slots idle, so they wait
 // briefly instead.
-func (s *Service) pushSlot(ctx context.Context, job pushArgs, host string, isMember bool) (*limit.Grant, error) {
-	payer := pushPayer(job, host, isMember)
+func (s *Service) pushSlot(ctx context.Context, job pushArgs, host string) (*limit.Grant, error) {
+	payer := pushPayer(job, host)
 	slot, refusal := s.sends.TryAcquire(payer, 1)
 	if refusal == nil {
 		return slot, nil
 	}
-	if job.Reasons&direct != 0 || !isMember || refusal.Scope == perRecipient.Name {
+	if job.Reasons&direct != 0 || job.NonMember || refusal.Scope == perRecipient.Name {
 		return nil, errBusy
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, announcementWait, errBusy)

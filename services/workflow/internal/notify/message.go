@@ -83,8 +83,14 @@ func mentionsChannel(ev *nostr.Event) bool {
 
 // previewColumns selects a preview from m, a row of workflow.recent_messages.
 const previewColumns = `m.id, m.committed_at AS time, m.h AS channel, m.channel_name, m.in_conversation,
-    CASE WHEN m.in_thread THEN m.root_id END AS thread, m.body, m.edit, m.profile,
-    (SELECT to_json(n) FROM workflow.author_names n WHERE n.community_id = m.community_id AND n.seq = m.seq) AS author`
+    CASE WHEN m.in_thread THEN m.root_id END AS thread, m.body, m.edit,
+    CASE WHEN a.author IS NULL THEN m.profile END AS profile, a.author`
+
+// previewAuthor must follow m in the FROM clause of previewColumns.
+const previewAuthor = `
+LEFT JOIN LATERAL (
+    SELECT to_json(n) FROM workflow.author_names n WHERE n.community_id = m.community_id AND n.seq = m.seq LIMIT 1
+) AS a (author) ON true`
 
 // preview holds what a notification shows of a message.
 type preview struct {

@@ -63,8 +63,8 @@ func TestRouter_BoundsTheJobsBetweenTwoUsers(t *testing.T) {
 // fillSlots takes push slots for different users until one is refused.
 func fillSlots(s *limit.Shares, community tenant.ID, host string, isMember bool) (releases []func()) {
 	for {
-		job := pushArgs{Community: community, User: nostr.PubKey{byte(len(releases))}}
-		slot, refusal := s.TryAcquire(pushPayer(job, host, isMember), 1)
+		job := pushArgs{Community: community, User: nostr.PubKey{byte(len(releases))}, NonMember: !isMember}
+		slot, refusal := s.TryAcquire(pushPayer(job, host), 1)
 		if refusal != nil {
 			return releases
 		}
@@ -95,7 +95,7 @@ func TestPushSlot_LetsOnlyAnAnnouncementWait(t *testing.T) {
 		s := &Service{sends: limit.NewShares(nil, "", sendPolicy)}
 		releases := fillSlots(s.sends, 1, "a", true)
 		acquire := func(why reasons) error {
-			_, err := s.pushSlot(t.Context(), pushArgs{Community: 1, User: nostr.PubKey{255}, Reasons: why}, "a", true)
+			_, err := s.pushSlot(t.Context(), pushArgs{Community: 1, User: nostr.PubKey{255}, Reasons: why}, "a")
 			return err
 		}
 		require.ErrorIs(t, acquire(inAudience), errBusy)

@@ -77,7 +77,8 @@ INSERT INTO ingest.names VALUES ($1, sha256('maya'), false, 'Maya', 'm', now() -
 RETURNING true`, f.community)
 	f.post("maya", "")
 	f.post("tom", "")
-	rows, _ := f.db.Query(t.Context(), `SELECT `+previewColumns+` FROM workflow.recent_messages m ORDER BY m.seq`)
+	rows, _ := f.db.Query(t.Context(),
+		`SELECT `+previewColumns+` FROM workflow.recent_messages m`+previewAuthor+` ORDER BY m.seq`)
 	previews, err := pgx.CollectRows(rows, pgx.RowToStructByPos[preview])
 	require.NoError(t, err)
 	title, _ := previews[0].render(false)

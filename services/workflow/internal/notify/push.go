@@ -45,11 +45,11 @@ type pushQueryArgs struct {
 var sqlPush = stmt.Query[pushQueryArgs, delivery](`
 SELECT `+previewColumns+`, d.endpoint, d.p256dh, d.auth, d.failures, s.preferences, s.base_url,
     c.public_key, c.private_key, `+hidesText+` AS hide_text,
-    coalesce(workflow.community_role(@community, @user), '') <> '' AS is_member,
     workflow.is_unread(@community, m.channel_id, @user, m.id) AND m.committed_at > now() - @max_age::interval
         AND (s.active_at >= m.committed_at) IS NOT TRUE AS due,
     greatest(d.retry_at, s.active_until, now()) - now() AS wait
-FROM workflow.devices d, workflow.subscribers s, workflow.notification_settings c, workflow.recent_messages m
+FROM workflow.devices d, workflow.subscribers s, workflow.notification_settings c,
+    workflow.recent_messages m`+previewAuthor+`
 WHERE d.community_id = @community AND d.pubkey = @user AND d.id = @device AND s.community_id = @community
     AND s.pubkey = @user
     AND c.community_id = @community AND m.community_id = @community AND m.id = @message AND `+isSignedIn,
@@ -75,6 +75,9 @@ type pushArgs struct {
 	Device    string       `json:"device"`
 	Message   nostr.ID     `json:"message"`
 	Reasons   reasons      `json:"reasons"`
+	// NonMember is true if the user was not a member of the community when the job was queued. It selects
+	// the pool of slots, and has no effect on access.
+	NonMember bool `json:"non_member,omitempty"`
 }
 
 func (pushArgs) Kind() string { return "push" }
@@ -87,7 +90,7 @@ type delivery struct {
 	Preferences            api.Preferences
 	BaseURL                string
 	PublicKey, PrivateKey  string
-	HideText, IsMember     bool
+	HideText               bool
 	// Due is false if the user cannot read the message, has read it, or has used the app since.
 	Due bool
 	// Wait is the rest of the device's backoff or of the user's activity. A user who left just before
@@ -114,7 +117,7 @@ func (s *Service) push(ctx context.Context, job pushArgs) (time.Duration, error)
 		return d.Wait, nil
 	}
 	host := hostOf(d.Endpoint)
-	slot, err := s.pushSlot(ctx, job, host, d.IsMember)
+	slot, err := s.pushSlot(ctx, job, host)
 	if err != nil {
 		return 0, err
 	}

@@ -464,7 +464,7 @@ func (r *router) deliver(ctx context.Context, id nostr.ID, to *recipient, key bu
 	}
 	delay := r.budgets.spend(key, time.Now())
 	for _, device := range to.Devices {
-		r.insert(pushArgs{r.community, user, device, id, to.Reasons}, key.priority(), delay)
+		r.insert(pushArgs{r.community, user, device, id, to.Reasons, !to.IsMember}, key.priority(), delay)
 	}
 	// A copy of every message in a channel would make the digest useless.
 	if why := to.Reasons &^ watchesChannel; why != 0 && to.HasAddress && r.mailer != nil {
