@@ -22,6 +22,10 @@ const (
 	// maxLoginWait leaves time for the access check within the shortest known timeout for AUTH, which is
 	// nostr-tools' 4.4 s. Buzz's mobile app waits 8 s, and its desktop app 25 s.
 	maxLoginWait = 3 * time.Second
+	// maxRetries is how often the Gate rejoins the line for a client that it has refused within passTTL. That
+	// saves the client's reconnects, which would take a fifth of the capacity during a flood. The whole wait
+	// stays below the web app's timeout of 20 s.
+	maxRetries = 5
 	// maxReadWait leaves an HTTP request its own timeout within the server's write timeout.
 	maxReadWait = 8 * time.Second
 	// maxHint is the longest that a refused client is told to stay away.
@@ -71,6 +75,7 @@ type Gate struct {
 	line       line
 	tickets    map[purpose]*ticket
 	passes     *simplelru.LRU[purpose, time.Time] // the times at which they expire
+	refused    *simplelru.LRU[purpose, time.Time] // the times of the latest refusals of logins
 	turns      int64                              // given so far
 	ramping    bool                               // a timer will call advance
 	lastReturn time.Time                          // the latest time at which a refused client is expected
@@ -83,8 +88,12 @@ func New(b bus.Broadcaster, connected func(tenant.ID, nostr.PubKey) bool, meter 
 	if err != nil {
 		return nil, err
 	}
+	refused, err := simplelru.NewLRU[purpose, time.Time](maxPasses, nil)
+	if err != nil {
+		return nil, err
+	}
 	g := &Gate{
-		bus: b, connected: connected, tickets: map[purpose]*ticket{}, passes: passes,
+		bus: b, connected: connected, tickets: map[purpose]*ticket{}, passes: passes, refused: refused,
 		line: line{communities: map[tenant.ID]*community{}, busy: map[Client]int{}},
 	}
 	g.metrics, err = newMetrics(meter, g.Waiting)
@@ -120,8 +129,9 @@ func (g *Gate) endRead(c Client) {
 	g.advance()
 }
 
-// Login waits up to three seconds until a new socket of c may start, and is then like Busy. Unless ctx
-// is done, an error has reason fault.Overloaded and says when to retry.
+// Login waits up to three seconds until a new socket of c may start, and is then like Busy. A client
+// that was refused in the last minute waits up to 18 seconds. Unless ctx is done, an error has reason
+// fault.Overloaded and says when to retry.
 func (g *Gate) Login(ctx context.Context, c Client) (done func(), err error) {
 	return g.enter(ctx, c, purpose{User: c.User, login: true}, maxLoginWait, fault.Overloaded)
 }
@@ -140,23 +150,41 @@ func (g *Gate) enter(
 	ctx context.Context, c Client, p purpose, maxWait time.Duration, reason fault.Reason,
 ) (done func(), err error) {
 	start := time.Now()
-	t, turns := g.join(c, p)
-	if t == nil {
-		return g.Busy(c), nil
-	}
-	if !t.isAdmitted() {
-		g.await(ctx, t, maxWait)
-		if g.leave(t) {
+	for retries := g.retriesFor(p); ; retries-- {
+		t, turns := g.join(c, p)
+		if t == nil {
+			return g.Busy(c), nil
+		}
+		if g.await(ctx, t, maxWait) {
+			if t.hadTurn {
+				g.metrics.admitted(ctx, time.Since(start))
+			}
+			return func() { g.endRead(t.client) }, nil
+		}
+		if retries == 0 || ctx.Err() != nil {
+			g.noteRefusal(p)
 			return nil, g.refusal(ctx, reason, maxWait, turns)
 		}
-		if t.hadTurn {
-			g.announce(ctx, p)
-		}
 	}
-	if t.hadTurn {
-		g.metrics.admitted(ctx, time.Since(start))
+}
+
+// retriesFor returns how often p rejoins the line. It rejoins at the end, or the clients with a short
+// timeout would never reach the front.
+func (g *Gate) retriesFor(p purpose) int {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if at, _ := g.refused.Peek(p); time.Since(at) < passTTL {
+		return maxRetries
 	}
-	return func() { g.endRead(t.client) }, nil
+	return 0
+}
+
+func (g *Gate) noteRefusal(p purpose) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if p.login {
+		g.refused.Add(p, time.Now())
+	}
 }
 
 // join adds a request to the ticket for p, and also returns Gate.turns. The ticket is nil if p has a pass.
@@ -188,7 +216,11 @@ func (t *ticket) isAdmitted() bool {
 	}
 }
 
-func (g *Gate) await(ctx context.Context, t *ticket, maxWait time.Duration) {
+// await reports whether t is admitted in time. If not, the request has left the line.
+func (g *Gate) await(ctx context.Context, t *ticket, maxWait time.Duration) bool {
+	if t.isAdmitted() {
+		return true
+	}
 	if !t.purpose.login {
 		g.ask(ctx, t.purpose.User)
 	}
@@ -197,6 +229,13 @@ func (g *Gate) await(ctx context.Context, t *ticket, maxWait time.Duration) {
 	case <-time.After(maxWait):
 	case <-ctx.Done():
 	}
+	if g.leave(t) {
+		return false
+	}
+	if t.hadTurn {
+		g.announce(ctx, t.purpose)
+	}
+	return true
 }
 
 // leave withdraws a request from t. It returns false if t has been admitted.

@@ -106,6 +106,42 @@ func TestLogin_GetsATurnWhileOthersStayBusy(t *testing.T) {
 	})
 }
 
+func TestLogin_WaitsLongerAfterARefusal(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g := newGate(t, nil, nobody)
+		release := saturate(g)
+		for _, want := range []time.Duration{3 * time.Second, 18 * time.Second} {
+			start := time.Now()
+			_, err := g.Login(t.Context(), client(1, 1, 1))
+			require.Equal(t, fault.Overloaded, fault.ReasonOf(err))
+			require.Equal(t, want, time.Since(start))
+		}
+		time.AfterFunc(10*time.Second, release)
+		_, err := g.Login(t.Context(), client(1, 1, 1))
+		require.NoError(t, err)
+	})
+}
+
+func TestLogin_DoesNotStayAheadOfNewcomersAfterARefusal(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g := newGate(t, nil, nobody)
+		saturate(g)
+		_, err := g.Login(t.Context(), client(1, 1, 1))
+		require.Error(t, err)
+		go g.Login(t.Context(), client(1, 1, 1))
+		time.AfterFunc(4*time.Second, func() {
+			for range 256 { // one turn
+				g.Busy(client(1, 1000, 1000))()
+			}
+		})
+		<-time.After(2 * time.Second)
+		_, err = g.Login(t.Context(), client(1, 2, 2))
+		require.NoError(t, err)
+	})
+}
+
 func TestLogin_SpreadsTheReturnOfRefusedClients(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -1,8 +1,6 @@
 package session
 
 import (
-	"context"
-
 	"github.com/coder/websocket"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
@@ -21,7 +19,7 @@ func (s *Session) awaitTurn(key nostr.PubKey, agent bool) (done func(), ok bool)
 	if s.started || agent || s.conn.IsProgram() {
 		return s.srv.Gate.Busy(client), true
 	}
-	done, err := s.srv.Gate.Login(context.WithoutCancel(s.ctx), client)
+	done, err := s.srv.Gate.Login(s.ctx, client)
 	if err != nil {
 		s.closeGracefully(DrainTimeout, websocket.StatusTryAgainLater, fault.Frame(err), metrics.OutcomeOverloaded)
 		return nil, false
