@@ -5,8 +5,9 @@ SHELL := /bin/bash
 MAKEFLAGS += --no-print-directory
 
 export PATH := $(CURDIR)/.bin:$(CURDIR)/.bin/nodejs/bin:$(PATH)
-# Builds and tests use the same flags so that they share the build cache.
-export GOFLAGS += -trimpath
+# Builds and tests use the same flags so that they share the build cache. Linking is a fifth faster
+# without DWARF, which only debuggers need. Stack traces and profiles do not use it.
+export GOFLAGS += -trimpath -gcflags=all=-dwarf=false -ldflags=-w
 MODULES  := proto pkg services tools
 SERVICES := gateway ingest fanout search audit workflow media
 # Stamp files are named after the go.sum hash, so tools are rebuilt only when their versions change.
@@ -91,7 +92,7 @@ QUICK := ./tools/e2e ./services/... ./pkg/... ./tools/check/codecheck ./tools/ch
 
 # With -short, property tests try a fifth of their cases, and a few slow tests are skipped.
 test: go gotestsum ## Run the unit and in-process end-to-end tests (PACKAGES, ARGS)
-	@$(call go_test,$(QUICK),-short -p $(overcommit))
+	@GOGC=400 $(call go_test,$(QUICK),-short -p $(overcommit))
 
 test-all: ## Run what make test leaves out: the suites go, race, interop and web (ONLY, PACKAGES, ARGS, SPECS)
 	@tools/setup/suites.sh $(or $(ONLY),go race interop web)
@@ -146,7 +147,7 @@ fuzz: go ## Run every fuzz target (FUZZTIME)
 	@tools/setup/fuzz.sh $(FUZZTIME)
 
 ##@ Develop
-.PHONY: fmt lint gen gen-api doc screenshots chart-golden kube-schemas tidy ci clean
+.PHONY: fmt lint gen gen-api doc screenshots chart-golden kube-schemas tidy modules ci clean
 
 fmt: $(TOOLS_STAMP) ## Format Go and protobuf
 	@golangci-lint fmt $(foreach m,$(filter-out proto,$(MODULES)),./$(m)/...)
@@ -186,6 +187,10 @@ kube-schemas: go ## Regenerate the Kubernetes schemas used by chart-test
 tidy: ## Tidy every module and the workspace
 	@go work sync
 	@for m in $(MODULES); do (cd $$m && GOWORK=off go mod tidy); done
+
+# go list -export compiles without linking.
+modules: ## Check that each module is tidy and builds outside the workspace
+	@export GOWORK=off; for m in $(MODULES); do go -C $$m list -export ./... >/dev/null; go -C $$m mod tidy -diff; done
 
 ci: ## Run the full CI pipeline
 	@.ci/run
