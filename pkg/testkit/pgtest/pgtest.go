@@ -9,6 +9,7 @@ package pgtest
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"net/url"
 	"os"
@@ -154,7 +155,31 @@ func template(ctx context.Context, conn *pgx.Conn, server *url.URL) (string, err
 	if err := postgres.Migrate(ctx, withDatabase(server, building)); err != nil {
 		return "", err
 	}
+	if err := compactCatalogs(ctx, withDatabase(server, building)); err != nil {
+		return "", err
+	}
 	return name, exec(ctx, conn, "ALTER DATABASE %s RENAME TO %s", building, name)
+}
+
+// compactCatalogs removes the dead rows that migrations leave in the system catalogs, which every
+// clone would copy and read. Apiary's own tables stay without statistics, as in a new database.
+func compactCatalogs(ctx context.Context, dbURL string) error {
+	statements := []string{
+		`VACUUM (FULL, FREEZE) pg_attribute, pg_class, pg_constraint, pg_depend, pg_index, pg_proc, pg_trigger, pg_type`,
+		// The vacuum deletes the relation cache file. The next connection writes it again.
+		`SELECT`,
+	}
+	for _, statement := range statements {
+		conn, err := pgx.Connect(ctx, dbURL)
+		if err != nil {
+			return err
+		}
+		_, err = conn.Exec(ctx, statement)
+		if err := errors.Join(err, conn.Close(ctx)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // admin runs fn on a connection to the server's default database. It ignores cancellation of the
