@@ -36,8 +36,8 @@ export function Command({ token }: { token: string }) {
         onChange={({ target }) => setName(target.value)}
       />
       <Text>
-        The agent's machine needs <code>apiary</code>, which is the program that runs this relay. Get it from
-        Apiary's releases, or with <code>make build</code>.{" "}
+        The agent's machine needs <code>apiary</code>, which is the program that runs this relay. Build it
+        with <code>make build</code>, and add <code>bin/</code> to your <code>PATH</code>.{" "}
         {program && (
           <>
             Install {program.label} with <code>npm install -g {program.npm}</code>.{" "}
