@@ -80,10 +80,12 @@ func TestEvent_LimitsInFlightPerConnection(t *testing.T) {
 	for _, ev := range gatewaytest.UnsignedEvents(20, "a") {
 		c.Publish(ev)
 	}
+	received := gw.Ingests[0].Received
+	require.Eventually(t, func() bool { return len(received()) >= 4 }, gatewaytest.Timeout, time.Millisecond)
 	other := gw.Login(gatewaytest.OpenHost, "bob")
 	other.Publish(nostrtest.Event(t, "bob"))
 	require.True(t, other.Expect(wire.LabelOK).OK)
-	require.Len(t, gw.Ingests[0].Received(), 4+1, "want four events from alice and one from bob")
+	require.Len(t, received(), 4+1, "want four events from alice and one from bob")
 }
 
 func TestEvent_ProbationLimitsInFlight(t *testing.T) {
