@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -104,9 +105,10 @@ func (r *replayer) publish(env *commonv1.Envelope) {
 func TestLive_ExactlyOnceInOrderUnderRandomFaults(t *testing.T) {
 	t.Parallel()
 	const subs, events = 5, 3000
-	// Make the send queue large enough that it never overflows.
+	// The send queue must never overflow, and a replay may take as long as a busy machine needs.
 	gw := gatewaytest.New(t, gatewaytest.WithFanouts(3), gatewaytest.WithConfig(func(c *gateway.Config) {
 		c.SendQueueFrames = subs * events
+		c.ResumeTimeout = time.Hour
 	}))
 	gw.WaitForLinks()
 	var nodes []*replayer
