@@ -88,7 +88,11 @@ go_test = APIARY_TEST_CHECKSUM='$(checksum)' go run $(FAST_TOOLS) ./tools/pgtmp 
 	gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg --hide-summary skipped -- \
 	$(FAST_TOOLS) -vet=off -timeout=45m $(2) $(ARGS) $(or $(PACKAGES),$(1))
 
-QUICK := ./tools/e2e ./services/... ./pkg/... ./tools/check/codecheck ./tools/check/doccheck ./tools/gen/genapi
+# These packages' tests start many processes, such as the CLI, Git and Postgres. They run in test-all.
+SLOW := services/apiary/cmd/apiary services/apiary/internal/backup services/apiary/internal/operator \
+	services/media/internal/git pkg/postgres
+QUICK = ./tools/e2e $(filter-out $(addprefix %/,$(SLOW)),$(shell go list -e ./services/... ./pkg/...)) \
+	./tools/check/codecheck ./tools/check/doccheck ./tools/gen/genapi
 
 # With -short, property tests try a fifth of their cases, and a few slow tests are skipped.
 test: go gotestsum ## Run the unit and in-process end-to-end tests (PACKAGES, ARGS)

@@ -137,6 +137,9 @@ func (w *accessWatcher) requireDeliveries(owner *e2e.Client, steps []string) {
 // Fanout keeps its decisions about the keys that a change does not name. Random changes of roles, bans,
 // agents, leases, groups and channels must never leave it with a wrong one (P4).
 func TestAccess_LiveDeliveryMatchesModel(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow; run make test-all")
+	}
 	t.Parallel()
 	c := e2e.New(t, e2e.Configure(allowLoopbackProviders))
 	for _, access := range []api.Access{api.AccessClosed, api.AccessOpen} {
@@ -214,10 +217,7 @@ func runAccessModel(co *company) {
 		weighted = append(weighted, slices.Repeat([]int{i}, a.weight)...)
 	}
 	w := newAccessWatcher(co, "owner", "ann", "ann's agent", "ben", "ben's agent")
-	length := 200
-	if testing.Short() {
-		length = 30
-	}
+	const length = 200
 	var steps []string
 	for range length {
 		w.requireDeliveries(owner, steps) // caches the denials of the subscriptions that the last step ended
