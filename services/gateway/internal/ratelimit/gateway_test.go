@@ -93,15 +93,16 @@ func TestGateway_ThrottlesAfterViolations(t *testing.T) {
 func TestGateway_ThrottlesSmallFrames(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.ReadRate, c.ReadBurst = 4<<10, 4<<10 }))
 	c := gw.Login(gatewaytest.OpenHost, "alice")
+	start := time.Now()
 	for range 10 { // each frame is charged 1 KiB
 		c.Send(`["CLOSE","s"]`)
 	}
 	c.Send(`["REQ","a",{"kinds":[1]}]`)
 	c.ExpectEOSE("a")
-	start := time.Now()
 	c.Send(`["REQ","b",{"kinds":[1]}]`) // the delay applies to the next read
 	c.ExpectEOSE("b")
-	require.GreaterOrEqual(t, time.Since(start), 200*time.Millisecond)
+	// The excess costs at least the longest pause. A busy machine can only add to that.
+	require.GreaterOrEqual(t, time.Since(start), time.Second)
 }
 
 func TestGateway_ThrottlesExcessBytesPerIP(t *testing.T) {
