@@ -73,6 +73,7 @@ func testAccessMatrix(t *testing.T, c *e2e.Cluster) {
 	live := mx.subscribeAll()
 	mx.publishAll()
 	mx.checkLive(live)
+	c.Settle(t, mx.host) // a workflow run's status events would change the counts
 	mx.checkStored()
 	mx.checkModes()
 }
@@ -468,7 +469,6 @@ func (mx *accessMatrix) queryModes() []queryMode {
 
 func (mx *accessMatrix) checkModes() {
 	mx.Helper()
-	// Wait for asynchronous indexing.
 	searchable := 0
 	for _, e := range mx.events {
 		if kind.Of(e.Kind).Searchable && e.Content == searchWord {
@@ -477,7 +477,7 @@ func (mx *accessMatrix) checkModes() {
 	}
 	require.Positive(mx, searchable)
 	found := nostr.Filter{Search: searchWord, Authors: byAuthor(user(mx.T, "author")).Authors}
-	mx.clients["author"].QueryUntil(func(events []*nostr.Event) bool { return len(events) == searchable }, found)
+	require.Len(mx, mx.clients["author"].Query(found), searchable)
 	for _, reader := range matrixReaders {
 		for _, m := range mx.queryModes() {
 			got := mx.query(reader, "{"+m.fields+"}")

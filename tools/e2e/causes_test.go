@@ -145,10 +145,7 @@ func forwardToBob(channel string) *nostr.Event {
 
 // messagesOf returns the text of all that a person can read, once the workflows have run.
 func (h hosting) messagesOf(name string) (text string) {
-	h.cluster.Settle(h.t, h.host) // the runs now exist
-	(&company{T: h.t}).await(func() bool {
-		return h.execSQL(`SELECT FROM workflow.runs WHERE community_id = @community AND completed_at IS NULL`) == 0
-	})
+	h.cluster.Settle(h.t, h.host)
 	events, err := h.person(name).api.Query(h.t.Context(), nostr.Filter{Kinds: []nostr.Kind{nostr.KindChat}})
 	require.NoError(h.t, err)
 	var lines strings.Builder

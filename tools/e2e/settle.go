@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// pendingWork names the unfinished background work of the community at a host. A push that waits
-// for up to a minute counts as due, because pushes are delayed briefly on purpose.
+// pendingWork names the unfinished background work of the community at a host. A push or a workflow
+// run that waits for up to a minute counts as due, because pushes and retries are delayed briefly on purpose.
 const pendingWork = `
 WITH community AS (SELECT community_id FROM ingest.community_hosts WHERE host = $1)
 SELECT 'consumer ' || c.consumer
@@ -20,13 +20,20 @@ SELECT 'audit record' FROM community JOIN commitlog.audit_records USING (communi
 UNION ALL
 SELECT 'group sync' FROM community JOIN ingest.group_syncs USING (community_id)
 UNION ALL
+SELECT 'workflow run' FROM community JOIN workflow.runs r USING (community_id)
+WHERE r.status = 'pending' OR EXISTS (
+    SELECT FROM workflow.river_job
+    WHERE args = jsonb_build_object('run', r.id, 'revision', r.revision)
+        AND finalized_at IS NULL AND scheduled_at < now() + interval '1 minute')
+UNION ALL
 SELECT 'job ' || kind FROM community JOIN workflow.river_job ON (args ->> 'community')::bigint = community_id
 WHERE finalized_at IS NULL
     AND scheduled_at < now() + CASE WHEN kind IN ('route', 'push') THEN interval '1 minute' ELSE '0' END`
 
 // Settle waits until the community at host has no background work left: search, audit and workflow
-// have consumed its log, its groups are synchronized, and its due notification jobs have run. Call it
-// before asserting that something did or did not happen. Other tests must not write to the community.
+// have consumed its log, its groups are synchronized, its due notification jobs have run, and each of its
+// workflow runs has ended or has begun a long wait, such as for an approval. Call it before asserting that
+// something did or did not happen. Other tests must not write to the community.
 func (c *Cluster) Settle(tb testing.TB, host string) {
 	tb.Helper()
 	conn, err := pgx.Connect(tb.Context(), c.database)
