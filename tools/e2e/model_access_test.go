@@ -103,32 +103,50 @@ func (w *accessWatcher) resubscribe() {
 	}
 }
 
-// requireDeliveries posts in each topic. Fanout must deliver to exactly the keys that search, which
-// caches nothing, allows.
+// allowed reports for each key whether search, which caches nothing, lets it read a topic.
+func (w *accessWatcher) allowed(topic string) []bool {
+	truth, err := searchv1.NewSearchServiceClient(w.search).CheckAccess(w.Context(),
+		&searchv1.CheckAccessRequest{Community: int64(w.community), Channel: topic, Pubkeys: w.keys})
+	require.NoError(w, err)
+	allowed := truth.GetAllowed()
+	for _, guest := range truth.GetGuests() {
+		if topic == "" { // a guest is admitted, but reads no notes
+			allowed[slices.IndexFunc(w.keys, func(key []byte) bool { return bytes.Equal(key, guest.GetPubkey()) })] = false
+		}
+	}
+	return allowed
+}
+
+// post publishes in a topic, and reports for each key whether fanout delivered the event to it.
+func (w *accessWatcher) post(owner *e2e.Client, topic string) []bool {
+	opts := []nostrtest.Option{nostrtest.Kind(nostr.KindText), unique()}
+	if topic != "" {
+		opts = []nostrtest.Option{nostrtest.Kind(nostr.KindChat), nostrtest.Channel(topic), unique()}
+	}
+	event := owner.MustPublish(opts...)
+	delivery := w.next().GetDelivery()
+	for !bytes.Equal(delivery.GetEnvelope().GetHeader().GetId(), event.ID[:]) {
+		delivery = w.next().GetDelivery()
+	}
+	firstHandle := slices.Index(accessTopics, topic) * len(w.keys)
+	delivered := make([]bool, len(w.keys))
+	for k := range delivered {
+		delivered[k] = slices.Contains(delivery.GetHandles(), uint64(firstHandle+k))
+	}
+	return delivered
+}
+
+// requireDeliveries posts in each topic. Fanout must deliver to exactly the keys that search allows.
 func (w *accessWatcher) requireDeliveries(owner *e2e.Client, steps []string) {
 	w.resubscribe()
-	for i, topic := range accessTopics {
-		opts := []nostrtest.Option{nostrtest.Kind(nostr.KindText), unique()}
-		if topic != "" {
-			opts = []nostrtest.Option{nostrtest.Kind(nostr.KindChat), nostrtest.Channel(topic), unique()}
-		}
-		event := owner.MustPublish(opts...)
-		delivery := w.next().GetDelivery()
-		for !bytes.Equal(delivery.GetEnvelope().GetHeader().GetId(), event.ID[:]) {
-			delivery = w.next().GetDelivery()
-		}
-		truth, err := searchv1.NewSearchServiceClient(w.search).CheckAccess(w.Context(),
-			&searchv1.CheckAccessRequest{Community: int64(w.community), Channel: topic, Pubkeys: w.keys})
-		require.NoError(w, err)
-		got := make([]bool, len(w.keys))
-		for k := range got {
-			got[k] = slices.Contains(delivery.GetHandles(), uint64(i*len(w.keys)+k))
-		}
-		want := truth.GetAllowed()
-		for _, guest := range truth.GetGuests() {
-			if topic == "" { // a guest is admitted, but reads no notes
-				want[slices.IndexFunc(w.keys, func(key []byte) bool { return bytes.Equal(key, guest.GetPubkey()) })] = false
-			}
+	for _, topic := range accessTopics {
+		before := w.allowed(topic)
+		got := w.post(owner, topic)
+		want := w.allowed(topic)
+		if !slices.Equal(before, want) {
+			// After an unban, a periodic job returns the person to their group's channel. The job has
+			// just run, either before or after the post.
+			got = w.post(owner, topic)
 		}
 		require.Equal(w, want, got, "topic %q after %q", topic, steps[max(0, len(steps)-20):])
 	}
