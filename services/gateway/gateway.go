@@ -281,15 +281,21 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 	if err != nil {
 		return fmt.Errorf("listen for clients: %w", err)
 	}
-	s.mu.Lock()
-	s.addr = tcp.Addr()
-	s.mu.Unlock()
 	maxTCP := math.MaxInt32
 	if s.cfg.MaxConnections > 0 {
 		maxTCP = s.cfg.MaxConnections + spareConnections
 	}
 	// An IP address has separate allowances for WebSocket and HTTP connections.
 	listener := conn.LimitListener(tcp.(*net.TCPListener), maxTCP, s.router.LimitPeers(ctx, 2*s.cfg.MaxConnectionsPerIP))
+	return s.Serve(ctx, listener, ready)
+}
+
+// Serve is like Run, but accepts clients from listener and does not limit their TCP connections. It
+// closes listener before it returns.
+func (s *Service) Serve(ctx context.Context, listener net.Listener, ready func()) (err error) {
+	s.mu.Lock()
+	s.addr = listener.Addr()
+	s.mu.Unlock()
 
 	// Background components must keep running until the last connection has closed.
 	backgroundCtx, stopBackground := context.WithCancel(context.WithoutCancel(ctx))
@@ -304,7 +310,7 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 	background.Go(func() { s.accessLog.Run(backgroundCtx, s.cfg.AccessLogInterval) })
 
 	s.metrics.Init(ctx)
-	s.log.LogAttrs(ctx, slog.LevelInfo, "listening for clients", slog.String("address", tcp.Addr().String()))
+	s.log.LogAttrs(ctx, slog.LevelInfo, "listening for clients", slog.String("address", listener.Addr().String()))
 	ready()
 
 	stopClose := context.AfterFunc(ctx, func() { _ = s.server.Close() })

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/coder/websocket"
@@ -21,42 +22,46 @@ import (
 )
 
 func TestDrain_ClosesGraduallyAndRejectsUpgrades(t *testing.T) {
-	const n = 20
-	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.DrainWindow = time.Second }))
-	clients := make([]*gatewaytest.Client, n)
-	for i := range clients {
-		clients[i] = gw.Login(gatewaytest.OpenHost, "alice")
-		clients[i].Send(`["REQ","s",{"limit":0}]`)
-		clients[i].ExpectEOSE("s")
-	}
-	// This client does not answer its close frame, which keeps the drain running.
-	straggler, err := gw.LoginWithBuffer(t.Context(), "bob", 64<<10)
-	require.NoError(t, err)
-	e := gatewaytest.Envelope(t, "")
-	for range 50 {
-		gw.Fanouts[0].Publish(uint64(1+len(gw.Fanouts[0].Unsubscribed)), e)
-	}
-	start := time.Now()
-	drained := make(chan error, 1)
-	ctx, cancel := context.WithTimeout(t.Context(), gatewaytest.Timeout)
-	defer cancel()
-	go func() { drained <- gw.Service.Drain(ctx) }()
-
-	var last time.Duration
-	for i, c := range clients {
-		code, reason := c.WaitClosed()
-		require.Equal(t, websocket.StatusServiceRestart, code)
-		require.Equal(t, "service restart", reason)
-		last = max(last, time.Since(start))
-		if i == 0 {
-			resp := gw.DialRejected(gatewaytest.OpenHost)
-			require.Equal(t, http.StatusServiceUnavailable, resp.StatusCode)
-			require.NotEmpty(t, resp.Header.Get("Retry-After"))
+	synctest.Test(t, func(t *testing.T) {
+		const n = 20
+		gw := gatewaytest.NewInMemory(t, gatewaytest.WithConfig(func(c *gateway.Config) {
+			c.DrainWindow = time.Second
+		}))
+		clients := make([]*gatewaytest.Client, n)
+		for i := range clients {
+			clients[i] = gw.Login(gatewaytest.OpenHost, "alice")
+			clients[i].Send(`["REQ","s",{"limit":0}]`)
+			clients[i].ExpectEOSE("s")
 		}
-	}
-	straggler.Close()
-	require.NoError(t, gatewaytest.Receive(t, drained))
-	require.Greater(t, last, 500*time.Millisecond, "closes should be spread over the drain window")
+		// This client does not answer its close frame, which keeps the drain running.
+		straggler, err := gw.LoginWithBuffer(t.Context(), "bob", 64<<10)
+		require.NoError(t, err)
+		e := gatewaytest.Envelope(t, "")
+		for range 50 {
+			gw.Fanouts[0].Publish(uint64(1+len(gw.Fanouts[0].Unsubscribed)), e)
+		}
+		start := time.Now()
+		drained := make(chan error, 1)
+		ctx, cancel := context.WithTimeout(t.Context(), gatewaytest.Timeout)
+		defer cancel()
+		go func() { drained <- gw.Service.Drain(ctx) }()
+
+		var last time.Duration
+		for i, c := range clients {
+			code, reason := c.WaitClosed()
+			require.Equal(t, websocket.StatusServiceRestart, code)
+			require.Equal(t, "service restart", reason)
+			last = max(last, time.Since(start))
+			if i == 0 {
+				resp := gw.DialRejected(gatewaytest.OpenHost)
+				require.Equal(t, http.StatusServiceUnavailable, resp.StatusCode)
+				require.NotEmpty(t, resp.Header.Get("Retry-After"))
+			}
+		}
+		straggler.Close()
+		require.NoError(t, gatewaytest.Receive(t, drained))
+		require.Greater(t, last, 500*time.Millisecond, "closes should be spread over the drain window")
+	})
 }
 
 func TestDrain_FlushesQueuedFrames(t *testing.T) {
@@ -84,35 +89,37 @@ func TestDrain_WaitsForVerdicts(t *testing.T) {
 		ok      bool
 	}{"in time": {700 * time.Millisecond, true}, "never": {0, false}} {
 		t.Run(name, func(t *testing.T) {
-			gw := gatewaytest.New(t)
-			release := make(chan struct{})
-			gw.Ingests[0].OnSubmit(func(*ingestv1.Submission) *ingestv1.Verdict {
-				if tt.verdict == 0 {
-					return nil
+			synctest.Test(t, func(t *testing.T) {
+				gw := gatewaytest.NewInMemory(t)
+				release := make(chan struct{})
+				gw.Ingests[0].OnSubmit(func(*ingestv1.Submission) *ingestv1.Verdict {
+					if tt.verdict == 0 {
+						return nil
+					}
+					<-release
+					return &ingestv1.Verdict{}
+				})
+				clients := make([]*gatewaytest.Client, 10)
+				for i := range clients {
+					clients[i] = gw.Login(gatewaytest.OpenHost, "alice")
+					clients[i].Publish(nostrtest.Event(t, "alice", nostrtest.Content(strconv.Itoa(i))))
+					clients[i].Send(`["REQ","s",{"limit":0}]`)
+					clients[i].ExpectEOSE("s") // proves that the event is in flight
 				}
-				<-release
-				return &ingestv1.Verdict{}
+				ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second) // similar to the all-in-one's drain timeout
+				defer cancel()
+				time.AfterFunc(tt.verdict, func() { close(release) })
+				drained := make(chan error, 1)
+				go func() { drained <- gw.Service.Drain(ctx) }()
+				for _, c := range clients {
+					if tt.ok {
+						require.True(t, c.Expect(wire.LabelOK).OK)
+					}
+					code, reason := c.WaitClosed()
+					require.Equal(t, websocket.StatusServiceRestart, code, reason)
+				}
+				require.NoError(t, gatewaytest.Receive(t, drained))
 			})
-			clients := make([]*gatewaytest.Client, 10)
-			for i := range clients {
-				clients[i] = gw.Login(gatewaytest.OpenHost, "alice")
-				clients[i].Publish(nostrtest.Event(t, "alice", nostrtest.Content(strconv.Itoa(i))))
-				clients[i].Send(`["REQ","s",{"limit":0}]`)
-				clients[i].ExpectEOSE("s") // proves that the event is in flight
-			}
-			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second) // similar to the all-in-one's drain timeout
-			defer cancel()
-			time.AfterFunc(tt.verdict, func() { close(release) })
-			drained := make(chan error, 1)
-			go func() { drained <- gw.Service.Drain(ctx) }()
-			for _, c := range clients {
-				if tt.ok {
-					require.True(t, c.Expect(wire.LabelOK).OK)
-				}
-				code, reason := c.WaitClosed()
-				require.Equal(t, websocket.StatusServiceRestart, code, reason)
-			}
-			require.NoError(t, gatewaytest.Receive(t, drained))
 		})
 	}
 }
@@ -152,12 +159,18 @@ func TestDrain_WaitsForHTTPRequests(t *testing.T) {
 }
 
 func TestDrain_KillsUnresponsiveClients(t *testing.T) {
-	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.DrainWindow = 0 }))
-	gw.SlowLogin(t, `["REQ","s",{"limit":0}]`)                     // never reads the close frame
-	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second) // less than the 5 s handshake timeout
-	defer cancel()
-	require.NoError(t, gw.Service.Drain(ctx))
-	require.NoError(t, ctx.Err())
+	synctest.Test(t, func(t *testing.T) {
+		gw := gatewaytest.NewInMemory(t, gatewaytest.WithConfig(func(c *gateway.Config) {
+			c.DrainWindow = 0
+		}))
+		gw.SlowLogin(t, `["REQ","s",{"limit":0}]`)                     // never reads the close frame
+		ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second) // less than the 5 s handshake timeout
+		defer cancel()
+		start := time.Now()
+		require.NoError(t, gw.Service.Drain(ctx))
+		require.NoError(t, ctx.Err())
+		require.Equal(t, 3600*time.Millisecond, time.Since(start), "the client is killed after nine tenths of the time")
+	})
 }
 
 func TestRun_ClosesConnectionsOnStop(t *testing.T) {

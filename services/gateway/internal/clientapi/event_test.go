@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -154,31 +155,34 @@ func TestSubmit_NonMemberMayOnlyRequestToJoin(t *testing.T) {
 }
 
 func TestAPI_RateLimitsPerKey(t *testing.T) {
-	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) {
-		c.EventRate, c.EventBurst, c.ReqRate, c.ReqBurst = 1, 2, 1, 3
-	}))
-	for range 2 {
-		status, v := postEvent(gw, "alice", nostrtest.Event(t, "alice"))
-		require.Equal(t, http.StatusOK, status, v.Error)
-	}
-	body := string(nostrtest.Raw(nostrtest.Event(t, "alice")))
-	status, header, response := gw.RequestWithBody(http.MethodPost, gatewaytest.OpenHost, "/events",
-		gatewaytest.Token(t, "alice", "/events", body), body)
-	require.Equal(t, http.StatusTooManyRequests, status)
-	require.JSONEq(t,
-		`{"code":"rate_limited","error":"rate-limited: quota exceeded; retry in 1s (maximum 1 events per second)"}`, response)
-	require.Equal(t, "1", header.Get("Retry-After"))
-	for range 3 {
-		status, response = gw.Post("alice", "/count", `[{}]`)
+	synctest.Test(t, func(t *testing.T) {
+		gw := gatewaytest.NewInMemory(t, gatewaytest.WithConfig(func(c *gateway.Config) {
+			c.EventRate, c.EventBurst, c.ReqRate, c.ReqBurst = 1, 2, 1, 3
+		}))
+		for range 2 {
+			status, v := postEvent(gw, "alice", nostrtest.Event(t, "alice"))
+			require.Equal(t, http.StatusOK, status, v.Error)
+		}
+		body := string(nostrtest.Raw(nostrtest.Event(t, "alice")))
+		status, header, response := gw.RequestWithBody(http.MethodPost, gatewaytest.OpenHost, "/events",
+			gatewaytest.Token(t, "alice", "/events", body), body)
+		require.Equal(t, http.StatusTooManyRequests, status)
+		require.JSONEq(t,
+			`{"code":"rate_limited","error":"rate-limited: quota exceeded; retry in 1s (maximum 1 events per second)"}`,
+			response)
+		require.Equal(t, "1", header.Get("Retry-After"))
+		for range 3 {
+			status, response = gw.Post("alice", "/count", `[{}]`)
+			require.Equal(t, http.StatusOK, status, response)
+		}
+		status, response = gw.Post("alice", "/query", `[{}]`)
+		require.Equal(t, http.StatusTooManyRequests, status)
+		require.JSONEq(t,
+			`{"code":"rate_limited","error":"quota exceeded; retry in 1s (maximum 1 requests per second)"}`, response)
+		status, response = gw.Post("bob", "/count", `[{}]`)
 		require.Equal(t, http.StatusOK, status, response)
-	}
-	status, response = gw.Post("alice", "/query", `[{}]`)
-	require.Equal(t, http.StatusTooManyRequests, status)
-	require.JSONEq(t,
-		`{"code":"rate_limited","error":"quota exceeded; retry in 1s (maximum 1 requests per second)"}`, response)
-	status, response = gw.Post("bob", "/count", `[{}]`)
-	require.Equal(t, http.StatusOK, status, response)
-	require.Len(t, gw.Ingests[0].Received(), 2)
+		require.Len(t, gw.Ingests[0].Received(), 2)
+	})
 }
 
 func TestSubmit_TimesOut(t *testing.T) {

@@ -35,9 +35,12 @@ type limitListener struct {
 }
 
 // TrackIdle is the http.Server.ConnState of a server that uses a [LimitListener]. Without it, unused
-// keep-alive connections could hold every slot for minutes.
+// keep-alive connections could hold every slot for minutes. It ignores the connections of other listeners.
 func TrackIdle(conn net.Conn, state http.ConnState) {
-	c := conn.(*limitConn)
+	c, limited := conn.(*limitConn)
+	if !limited {
+		return
+	}
 	l := c.listener
 	l.mu.Lock()
 	defer l.mu.Unlock()

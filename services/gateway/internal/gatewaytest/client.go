@@ -42,7 +42,7 @@ func (h *Harness) Dial(host string) *Client {
 func (h *Harness) TryDial(host string) (*Client, error) {
 	ctx, cancel := context.WithTimeout(h.TB.Context(), Timeout)
 	defer cancel()
-	conn, err := client.Dial(ctx, client.Config{URL: "ws://" + host, Addr: h.Addr})
+	conn, err := client.Dial(ctx, client.Config{URL: "ws://" + host, Addr: h.Addr, DialContext: h.dial})
 	if err != nil {
 		return nil, err
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.opentelemetry.io/otel/metric"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/rpc"
@@ -54,6 +55,8 @@ type Harness struct {
 	memory  *rpc.Memory
 	stops   map[string]func()
 	proxied bool
+	// listener is set only by NewInMemory.
+	listener *bufconn.Listener
 
 	Ingests []*Ingest
 	Fanouts []*Fanout
@@ -169,8 +172,7 @@ func New(tb testing.TB, opts ...Option) *Harness {
 	var err error
 	h.Service, err = gateway.New(cfg, deps)
 	require.NoError(tb, err)
-	h.run("gateway", h.Service.Run)
-	h.Addr = h.Service.Addr().String()
+	h.startGateway()
 	return h
 }
 

@@ -5,7 +5,6 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"io"
-	"net"
 	"net/http"
 	"strconv"
 	"strings"
@@ -38,7 +37,7 @@ func (h *Harness) RequestWithBody(
 	for k, v := range header {
 		req.Header[k] = v
 	}
-	tr := &http.Transport{DisableKeepAlives: true, DialContext: (&net.Dialer{Timeout: Timeout}).DialContext}
+	tr := &http.Transport{DisableKeepAlives: true, DialContext: h.dial}
 	resp, err := (&http.Client{Transport: tr}).Do(req)
 	require.NoError(h.TB, err)
 	defer resp.Body.Close()

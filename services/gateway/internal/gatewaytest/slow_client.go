@@ -62,11 +62,11 @@ func (h *Harness) LoginWithBuffer(ctx context.Context, name string, size int) (*
 	conn, err := client.Dial(ctx, client.Config{
 		URL: "ws://" + OpenHost, Addr: h.Addr, Key: nostrtest.Key(name),
 		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
-			c, err := new(net.Dialer).DialContext(ctx, network, addr)
-			if err != nil {
-				return nil, err
+			c, err := h.dial(ctx, network, addr)
+			if socket, ok := c.(*net.TCPConn); ok {
+				err = socket.SetReadBuffer(size)
 			}
-			return c, c.(*net.TCPConn).SetReadBuffer(size)
+			return c, err
 		},
 	})
 	if err != nil {

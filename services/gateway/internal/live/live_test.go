@@ -3,6 +3,7 @@ package live_test
 import (
 	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -267,37 +268,47 @@ func TestLive_RetriesOnlyNodeAfterOverload(t *testing.T) {
 
 func TestLive_ReportsGapAsLagged(t *testing.T) {
 	t.Run("resume position expired", func(t *testing.T) {
-		gw := gatewaytest.New(t)
-		c := gw.Login(gatewaytest.OpenHost, "alice")
-		c.Send(`["REQ","s",{"limit":0}]`)
-		c.ExpectEOSE("s")
-		s := gatewaytest.Receive(t, gw.Fanouts[0].Subscribed)
-		gw.Fanouts[0].Link(t).SendLost(fault.NotFound, s.GetHandle())
-		f := c.Expect(wire.LabelClosed)
-		require.Equal(t, "s", f.SubID)
-		require.Equal(t, gatewaytest.Lagged, f.Message)
-		gw.Fanouts[0].Link(t).Deliver(1, gatewaytest.NumberedEnvelope(t, 1), s.GetHandle())
-		c.Send(`["REQ","s",{"limit":0}]`)
-		c.ExpectEOSE("s")
+		synctest.Test(t, func(t *testing.T) {
+			gw := gatewaytest.NewInMemory(t)
+			c := gw.Login(gatewaytest.OpenHost, "alice")
+			c.Send(`["REQ","s",{"limit":0}]`)
+			c.ExpectEOSE("s")
+			s := gatewaytest.Receive(t, gw.Fanouts[0].Subscribed)
+			gw.Fanouts[0].Link(t).SendLost(fault.NotFound, s.GetHandle())
+			f := c.Expect(wire.LabelClosed)
+			require.Equal(t, "s", f.SubID)
+			require.Equal(t, gatewaytest.Lagged, f.Message)
+			gw.Fanouts[0].Link(t).Deliver(1, gatewaytest.NumberedEnvelope(t, 1), s.GetHandle())
+			c.Send(`["REQ","s",{"limit":0}]`)
+			c.ExpectEOSE("s")
+		})
 	})
 	t.Run("no node for too long", func(t *testing.T) {
-		gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.ResumeTimeout = 300 * time.Millisecond }))
-		c := gw.Login(gatewaytest.OpenHost, "alice")
-		c.Send(`["REQ","s",{"limit":0}]`)
-		c.ExpectEOSE("s")
-		gw.Stop("fanout-0")
-		require.Equal(t, gatewaytest.Lagged, c.Expect(wire.LabelClosed).Message)
+		synctest.Test(t, func(t *testing.T) {
+			gw := gatewaytest.NewInMemory(t, gatewaytest.WithConfig(func(c *gateway.Config) {
+				c.ResumeTimeout = 300 * time.Millisecond
+			}))
+			c := gw.Login(gatewaytest.OpenHost, "alice")
+			c.Send(`["REQ","s",{"limit":0}]`)
+			c.ExpectEOSE("s")
+			gw.Stop("fanout-0")
+			require.Equal(t, gatewaytest.Lagged, c.Expect(wire.LabelClosed).Message)
+		})
 	})
 	t.Run("never catches up", func(t *testing.T) {
-		gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.ResumeTimeout = time.Second }))
-		gw.Fanouts[0].OnSubscribe(func(l *gatewaytest.Link, s *fanoutv1.Subscribe) bool {
-			l.SendAttached(s)
-			return true
+		synctest.Test(t, func(t *testing.T) {
+			gw := gatewaytest.NewInMemory(t, gatewaytest.WithConfig(func(c *gateway.Config) {
+				c.ResumeTimeout = time.Second
+			}))
+			gw.Fanouts[0].OnSubscribe(func(l *gatewaytest.Link, s *fanoutv1.Subscribe) bool {
+				l.SendAttached(s)
+				return true
+			})
+			c := gw.Login(gatewaytest.OpenHost, "alice")
+			c.Send(`["REQ","s",{"limit":0}]`)
+			c.ExpectEOSE("s")
+			require.Equal(t, gatewaytest.Lagged, c.Expect(wire.LabelClosed).Message)
 		})
-		c := gw.Login(gatewaytest.OpenHost, "alice")
-		c.Send(`["REQ","s",{"limit":0}]`)
-		c.ExpectEOSE("s")
-		require.Equal(t, gatewaytest.Lagged, c.Expect(wire.LabelClosed).Message)
 	})
 }
 

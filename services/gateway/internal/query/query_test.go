@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -155,18 +156,22 @@ func TestRun_RetriesBeforeFirstResponse(t *testing.T) {
 
 func TestRun_TimesOut(t *testing.T) {
 	t.Parallel()
-	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.RPCTimeout = time.Second }))
-	release := make(chan struct{})
-	defer close(release)
-	gw.Search.WithLock(func() {
-		gw.Search.OnQuery = func(*searchv1.QueryRequest, func(*searchv1.QueryResponse) error) error {
-			<-release
-			return nil
-		}
+	synctest.Test(t, func(t *testing.T) {
+		gw := gatewaytest.NewInMemory(t, gatewaytest.WithConfig(func(c *gateway.Config) {
+			c.RPCTimeout = time.Second
+		}))
+		release := make(chan struct{})
+		defer close(release)
+		gw.Search.WithLock(func() {
+			gw.Search.OnQuery = func(*searchv1.QueryRequest, func(*searchv1.QueryResponse) error) error {
+				<-release
+				return nil
+			}
+		})
+		c := gw.Login(gatewaytest.OpenHost, "alice")
+		c.Send(`["REQ","s",{}]`)
+		require.Contains(t, c.Expect(wire.LabelClosed).Message, "error: timed out")
 	})
-	c := gw.Login(gatewaytest.OpenHost, "alice")
-	c.Send(`["REQ","s",{}]`)
-	require.Contains(t, c.Expect(wire.LabelClosed).Message, "error: timed out")
 }
 
 func TestCount_ReturnsSearchResult(t *testing.T) {

@@ -3,6 +3,7 @@ package revalidate_test
 import (
 	"net/http"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/coder/websocket"
@@ -175,20 +176,22 @@ func TestRevocation_DisconnectsBlockedNetwork(t *testing.T) {
 
 // The client stops reading, so it never completes the closing handshake.
 func TestRevocation_UpdatesPresenceImmediately(t *testing.T) {
-	control, option := gatewaytest.NewControl()
-	gw := gatewaytest.New(t, option)
-	gw.Search.WithLock(func() { gw.Search.Allow = func([]byte) bool { return true } })
-	gw.SlowLogin(t, `["REQ","s",{"limit":0}]`)
-	key := nostrtest.PubKey(gatewaytest.SlowUser)
-	require.False(t, gatewaytest.Receive(t, gw.Presence.Sessions).GetDisconnected())
+	synctest.Test(t, func(t *testing.T) {
+		control, option := gatewaytest.NewControl()
+		gw := gatewaytest.NewInMemory(t, option)
+		gw.Search.WithLock(func() { gw.Search.Allow = func([]byte) bool { return true } })
+		gw.SlowLogin(t, `["REQ","s",{"limit":0}]`)
+		key := nostrtest.PubKey(gatewaytest.SlowUser)
+		require.False(t, gatewaytest.Receive(t, gw.Presence.Sessions).GetDisconnected())
 
-	gw.Search.WithLock(func() { gw.Search.Allow = func([]byte) bool { return false } })
-	start := time.Now()
-	control.Revoke(t, gatewaytest.OpenCommunity, keyRevocation(key))
-	report := gatewaytest.Receive(t, gw.Presence.Sessions)
-	require.True(t, report.GetDisconnected())
-	require.Equal(t, key[:], report.GetPubkey())
-	require.Less(t, time.Since(start), 5*time.Second, "must not wait for the 5 s handshake timeout")
+		gw.Search.WithLock(func() { gw.Search.Allow = func([]byte) bool { return false } })
+		start := time.Now()
+		control.Revoke(t, gatewaytest.OpenCommunity, keyRevocation(key))
+		report := gatewaytest.Receive(t, gw.Presence.Sessions)
+		require.True(t, report.GetDisconnected())
+		require.Equal(t, key[:], report.GetPubkey())
+		require.Less(t, time.Since(start), 5*time.Second, "must not wait for the 5 s handshake timeout")
+	})
 }
 
 func allowAllExcept(keys ...string) func([]byte) bool {

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/coder/websocket"
@@ -103,31 +104,41 @@ func TestAuth_RejectsOtherRelayURL(t *testing.T) {
 }
 
 func TestAuth_TimesOut(t *testing.T) {
-	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.AuthTimeout = 50 * time.Millisecond }))
-	code, reason := gw.Dial(gatewaytest.OpenHost).WaitClosed()
-	require.Equal(t, websocket.StatusPolicyViolation, code)
-	require.Contains(t, reason, "auth-required")
+	synctest.Test(t, func(t *testing.T) {
+		gw := gatewaytest.NewInMemory(t, gatewaytest.WithConfig(func(c *gateway.Config) {
+			c.AuthTimeout = 50 * time.Millisecond
+		}))
+		code, reason := gw.Dial(gatewaytest.OpenHost).WaitClosed()
+		require.Equal(t, websocket.StatusPolicyViolation, code)
+		require.Contains(t, reason, "auth-required")
 
-	gw = gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.AuthTimeout = time.Second }))
-	c := gw.Login(gatewaytest.OpenHost, "alice")
-	<-time.After(1200 * time.Millisecond) // outlast the timeout
-	c.Send(`["COUNT","n",{}]`)
-	c.Expect(wire.LabelCount)
+		gw = gatewaytest.NewInMemory(t, gatewaytest.WithConfig(func(c *gateway.Config) {
+			c.AuthTimeout = time.Second
+		}))
+		c := gw.Login(gatewaytest.OpenHost, "alice")
+		<-time.After(1200 * time.Millisecond) // outlast the timeout
+		c.Send(`["COUNT","n",{}]`)
+		c.Expect(wire.LabelCount)
+	})
 }
 
 func TestAuth_SlowAccessCheckExtendsTimeout(t *testing.T) {
-	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.AuthTimeout = time.Second }))
-	release := make(chan struct{})
-	gw.Search.WithLock(func() { gw.Search.BeforeCheck = func() { <-release } })
-	c := gw.Dial(gatewaytest.OpenHost)
-	c.Auth("alice")
-	ev := nostrtest.Event(t, "alice")
-	c.Publish(ev)
-	<-time.After(2 * time.Second) // outlast the timeout
-	require.Empty(t, c.Frames)
-	close(release)
-	require.True(t, c.Expect(wire.LabelOK).OK)
-	require.Equal(t, ev.ID, c.Expect(wire.LabelOK).EventID)
+	synctest.Test(t, func(t *testing.T) {
+		gw := gatewaytest.NewInMemory(t, gatewaytest.WithConfig(func(c *gateway.Config) {
+			c.AuthTimeout = time.Second
+		}))
+		release := make(chan struct{})
+		gw.Search.WithLock(func() { gw.Search.BeforeCheck = func() { <-release } })
+		c := gw.Dial(gatewaytest.OpenHost)
+		c.Auth("alice")
+		ev := nostrtest.Event(t, "alice")
+		c.Publish(ev)
+		<-time.After(2 * time.Second) // outlast the timeout
+		require.Empty(t, c.Frames)
+		close(release)
+		require.True(t, c.Expect(wire.LabelOK).OK)
+		require.Equal(t, ev.ID, c.Expect(wire.LabelOK).EventID)
+	})
 }
 
 func TestAuth_NonMemberMayOnlyJoin(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/coder/websocket"
 	"github.com/stretchr/testify/require"
@@ -52,50 +53,52 @@ func TestSession_FinishesInFlightRequestsBeforeClosing(t *testing.T) {
 		}, websocket.StatusPolicyViolation, wire.LabelClosed},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			revocations, option := gatewaytest.NewControl()
-			gw := gatewaytest.New(t, option, gatewaytest.WithConfig(func(c *gateway.Config) {
-				c.MaxMessageSize, c.DrainWindow = 2000, 0
-			}))
-			release := make(chan struct{})
-			arrived := make(chan struct{}, events+1)
-			wait := func() {
-				arrived <- struct{}{}
-				<-release
-			}
-			gw.Ingests[0].OnSubmit(func(*ingestv1.Submission) *ingestv1.Verdict {
-				wait()
-				return &ingestv1.Verdict{}
-			})
-			gw.Search.WithLock(func() {
-				gw.Search.OnCount = func(*searchv1.CountRequest) (uint64, error) {
-					wait()
-					return 0, nil
+			synctest.Test(t, func(t *testing.T) {
+				revocations, option := gatewaytest.NewControl()
+				gw := gatewaytest.NewInMemory(t, option, gatewaytest.WithConfig(func(c *gateway.Config) {
+					c.MaxMessageSize, c.DrainWindow = 2000, 0
+				}))
+				release := make(chan struct{})
+				arrived := make(chan struct{}, events+1)
+				wait := func() {
+					arrived <- struct{}{}
+					<-release
 				}
-			})
-			c := gw.Login(gatewaytest.OpenHost, "alice")
-			c.Send(`["REQ","s",{"limit":0}]`)
-			c.ExpectEOSE("s")
-			c.Send(`["COUNT","n",{"kinds":[1]}]`)
-			gatewaytest.Receive(t, arrived)
-			for i := range events {
-				c.Publish(nostrtest.Event(t, "alice", nostrtest.Content(strconv.Itoa(i))))
-			}
-			gatewaytest.Receive(t, arrived)
-			c.Send(`["REQ","last",{"limit":0}]`)
-			c.ExpectEOSE("last")
+				gw.Ingests[0].OnSubmit(func(*ingestv1.Submission) *ingestv1.Verdict {
+					wait()
+					return &ingestv1.Verdict{}
+				})
+				gw.Search.WithLock(func() {
+					gw.Search.OnCount = func(*searchv1.CountRequest) (uint64, error) {
+						wait()
+						return 0, nil
+					}
+				})
+				c := gw.Login(gatewaytest.OpenHost, "alice")
+				c.Send(`["REQ","s",{"limit":0}]`)
+				c.ExpectEOSE("s")
+				c.Send(`["COUNT","n",{"kinds":[1]}]`)
+				gatewaytest.Receive(t, arrived)
+				for i := range events {
+					c.Publish(nostrtest.Event(t, "alice", nostrtest.Content(strconv.Itoa(i))))
+				}
+				gatewaytest.Receive(t, arrived)
+				c.Send(`["REQ","last",{"limit":0}]`)
+				c.ExpectEOSE("last")
 
-			tt.end(t, gw, revocations, c)
-			c.ExpectNoFrame()
-			close(release)
-			labels := map[wire.Label]int{}
-			for range events + 1 {
-				f := c.Next()
-				labels[f.Label]++
-				require.Equal(t, f.Label == wire.LabelOK, f.OK)
-			}
-			require.Equal(t, map[wire.Label]int{wire.LabelOK: events, tt.count: 1}, labels)
-			code, _ := c.WaitClosed()
-			require.Equal(t, tt.code, code)
+				tt.end(t, gw, revocations, c)
+				c.ExpectNoFrame()
+				close(release)
+				labels := map[wire.Label]int{}
+				for range events + 1 {
+					f := c.Next()
+					labels[f.Label]++
+					require.Equal(t, f.Label == wire.LabelOK, f.OK)
+				}
+				require.Equal(t, map[wire.Label]int{wire.LabelOK: events, tt.count: 1}, labels)
+				code, _ := c.WaitClosed()
+				require.Equal(t, tt.code, code)
+			})
 		})
 	}
 }

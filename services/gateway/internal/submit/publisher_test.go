@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/coder/websocket"
@@ -66,19 +67,23 @@ func TestPublish_RetriesOnlyOnce(t *testing.T) {
 }
 
 func TestPublish_TimesOut(t *testing.T) {
-	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.SubmitTimeout = 200 * time.Millisecond }))
-	late := make(chan *ingestv1.Submission, 1)
-	gw.Ingests[0].OnSubmit(func(s *ingestv1.Submission) *ingestv1.Verdict {
-		late <- s
-		return nil
+	synctest.Test(t, func(t *testing.T) {
+		gw := gatewaytest.NewInMemory(t, gatewaytest.WithConfig(func(c *gateway.Config) {
+			c.SubmitTimeout = 200 * time.Millisecond
+		}))
+		late := make(chan *ingestv1.Submission, 1)
+		gw.Ingests[0].OnSubmit(func(s *ingestv1.Submission) *ingestv1.Verdict {
+			late <- s
+			return nil
+		})
+		c := gw.Login(gatewaytest.OpenHost, "alice")
+		c.Publish(nostrtest.Event(t, "alice"))
+		gatewaytest.Receive(t, late)
+		f := c.Expect(wire.LabelOK)
+		require.False(t, f.OK)
+		require.Contains(t, f.Message, "error: timed out")
+		c.ExpectNoFrame()
 	})
-	c := gw.Login(gatewaytest.OpenHost, "alice")
-	c.Publish(nostrtest.Event(t, "alice"))
-	gatewaytest.Receive(t, late)
-	f := c.Expect(wire.LabelOK)
-	require.False(t, f.OK)
-	require.Contains(t, f.Message, "error: timed out")
-	c.ExpectNoFrame()
 }
 
 func TestPublish_FailsWithoutIngest(t *testing.T) {
