@@ -99,15 +99,18 @@ func readFile(r io.Reader) ([]byte, error) {
 
 // sendFiles uploads the images and the regular files in the outbox of dir, and attaches them to result.
 func sendFiles(
-	ctx context.Context, relay *sdk.Client, dir *os.Root, images []acp.ContentBlockImage, result *api.TurnResult,
+	ctx context.Context, relay *sdk.Client, dir *os.Root, images []acp.ContentBlockImage, secrets mask,
+	result *api.TurnResult,
 ) error {
 	attach := func(name string, content io.Reader) error {
+		name = secrets.apply(name)
 		if len(result.Attachments) == maxFiles {
 			return fmt.Errorf("attach %s: a reply can have %d files", name, maxFiles)
 		}
 		data, err := readFile(content)
 		var blob blossom.Descriptor
 		if err == nil {
+			data = []byte(secrets.apply(string(data)))
 			blob, err = relay.Upload(ctx, bytes.NewReader(data), int64(len(data)), sdk.UploadOptions{})
 		}
 		if err != nil {

@@ -32,6 +32,8 @@ type host struct {
 	store   store
 	// outer is the harness's environment. passed and logins are the variables and files for the program.
 	outer, passed, logins map[string]string
+	// secrets hides the values of Secrets and the tokens in SecretFiles.
+	secrets mask
 	// allowed has entries of the form HOST:PORT.
 	allowed             []string
 	relayURL            *url.URL
@@ -73,7 +75,7 @@ func (h *host) readVariables() error {
 			h.passed[name] = value
 		}
 	}
-	for _, entry := range slices.Concat(h.Env, h.Secrets) {
+	for i, entry := range slices.Concat(h.Env, h.Secrets) {
 		name, value, ok := strings.Cut(entry, "=")
 		if !ok {
 			value, ok = h.outer[name]
@@ -86,6 +88,14 @@ func (h *host) readVariables() error {
 			return fmt.Errorf("pass %s to the program: the variable is not set", name)
 		}
 		h.passed[name] = value
+		if i < len(h.Env) {
+			continue
+		}
+		if len(strings.TrimSpace(value)) < minSecretBytes {
+			return fmt.Errorf("--secret %s has fewer than %d bytes, so it cannot be masked; pass it with --env if it is "+
+				"not a secret", name, minSecretBytes)
+		}
+		h.secrets = h.secrets.with(value)
 	}
 	return nil
 }
@@ -102,6 +112,7 @@ func (h *host) readLogins() error {
 			return err
 		}
 		h.logins[name] = string(data)
+		h.secrets = h.secrets.with(strings.Join(loginWord.FindAllString(string(data), -1), "\n"))
 	}
 	return nil
 }

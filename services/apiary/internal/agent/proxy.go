@@ -131,6 +131,15 @@ func (p *proxy) serveMCP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "no turn is running for this caller", http.StatusForbidden)
 		return
 	}
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, int64(api.CallMCP.MaxBody)))
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusRequestEntityTooLarge)
+		return
+	}
+	call := p.host.secrets.apply(string(body))
+	r.Body = io.NopCloser(strings.NewReader(call))
+	r.ContentLength = int64(len(call))
+	r.TransferEncoding = nil
 	relay := p.toRelay()
 	relay.ModifyResponse = func(response *http.Response) error {
 		p.hasTools.CompareAndSwap(false, response.StatusCode == http.StatusOK)

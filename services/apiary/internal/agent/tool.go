@@ -30,26 +30,26 @@ type toolCall struct {
 }
 
 // patch changes the fields that an update sets.
-func (c *toolCall) patch(update acp.ToolCallUpdate) {
+func (c *toolCall) patch(update acp.ToolCallUpdate, secrets mask) {
 	if value, ok := update.Title.Value(); ok {
-		c.title = shorten(value)
+		c.title = secrets.field(value)
 	}
 	if value, ok := update.Status.Value(); ok {
 		c.status = value
 	}
 	if value, ok := update.RawInput.Value(); ok {
-		c.arguments = shorten(string(value))
+		c.arguments = secrets.field(string(value))
 	}
 	if meta, ok := update.Meta.Value(); ok {
-		c.output = shorten(c.output + outputDelta(meta))
+		c.output = secrets.field(c.output + outputDelta(meta))
 	}
 	content, _ := update.Content.Value()
 	raw, _ := update.RawOutput.Value()
-	c.setOutput(content, raw)
+	c.setOutput(content, raw, secrets)
 }
 
 // setOutput prefers content, which is meant for people.
-func (c *toolCall) setOutput(content []acp.ToolCallContent, raw json.RawMessage) {
+func (c *toolCall) setOutput(content []acp.ToolCallContent, raw json.RawMessage, secrets mask) {
 	var text strings.Builder
 	for _, part := range content {
 		if part.Content != nil && part.Content.Content.Text != nil {
@@ -59,7 +59,7 @@ func (c *toolCall) setOutput(content []acp.ToolCallContent, raw json.RawMessage)
 			text.WriteString(formatDiff(part.Diff))
 		}
 	}
-	c.output = shorten(cmp.Or(strings.TrimSpace(text.String()), c.output, formatRaw(raw)))
+	c.output = secrets.field(cmp.Or(strings.TrimSpace(text.String()), c.output, formatRaw(raw)))
 }
 
 // outputDelta returns the next part of a command's output. Codex reports it only in this extension of ACP.
@@ -111,9 +111,13 @@ func shorten(text string) string {
 	return strings.ToValidUTF8(text[:maxFieldBytes/2]+gap+text[len(text)-maxFieldBytes/2:], "")
 }
 
-func (c *toolCall) step() api.TurnStep {
+func (c *toolCall) step(secrets mask) api.TurnStep {
 	if c.refusal != "" {
 		return api.TurnStep{Title: c.title, Status: api.StepFailed, Output: "Not allowed: " + c.refusal}
 	}
-	return api.TurnStep{Title: c.title, Status: string(c.status), Output: c.output}
+	step := api.TurnStep{Title: c.title, Status: string(c.status), Output: c.output}
+	if c.status != acp.ToolCallStatusCompleted && c.status != acp.ToolCallStatusFailed {
+		step.Output = secrets.applyToPartial(c.output)
+	}
+	return step
 }

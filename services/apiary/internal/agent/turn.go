@@ -61,7 +61,7 @@ func (r *runner) answer(ctx context.Context, claim api.TurnClaim) {
 	workCtx, fail := context.WithCancelCause(leaseCtx)
 	defer fail(nil)
 	t.fail = fail
-	t.work = &work{permit: func(tool toolCall) error { return t.permit(workCtx, tool) }}
+	t.work = &work{secrets: t.secrets, permit: func(tool toolCall) error { return t.permit(workCtx, tool) }}
 	renewing.Go(func() { endLease(t.keepLease(leaseCtx)) })
 
 	result, err := t.run(workCtx)
@@ -96,7 +96,7 @@ func (t *turn) release(ctx context.Context) {
 func (t *turn) finish(ctx context.Context, result api.TurnResult, failure error) {
 	if failure != nil {
 		t.log.WarnContext(ctx, "turn failed", slog.Any("error", failure))
-		result.Error = fmt.Sprintf("%.500s", failure)
+		result.Error = fmt.Sprintf("%.500s", t.secrets.apply(failure.Error()))
 	} else if result.Text == "" {
 		result.Text = "I finished without a response."
 	}
@@ -185,7 +185,7 @@ func (t *turn) run(ctx context.Context) (api.TurnResult, error) {
 		return result, errors.Join(fmt.Errorf("%w, so I deleted them", t.tooLarge()), dir.remove())
 	}
 	if err == nil {
-		err = sendFiles(ctx, t.asAgent, dir.files, images, &result)
+		err = sendFiles(ctx, t.asAgent, dir.files, images, t.secrets, &result)
 	}
 	return result, cmp.Or(err, dir.save())
 }

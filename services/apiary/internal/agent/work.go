@@ -21,7 +21,8 @@ const (
 // work collects an agent's output during one turn. It is safe for concurrent use.
 type work struct {
 	// permit blocks until there is a decision about a tool call. It returns the reason for a refusal.
-	permit func(toolCall) error
+	permit  func(toolCall) error
+	secrets mask
 
 	mu sync.Mutex
 	// text is the latest message. If a tool call has followed, it was narration, and the next text replaces it.
@@ -52,18 +53,20 @@ func (w *work) apply(u acp.SessionUpdate) {
 	case u.Plan != nil:
 		w.plan = nil
 		for _, entry := range u.Plan.Entries[:min(len(u.Plan.Entries), maxSteps)] {
-			w.plan = append(w.plan, api.TurnStep{Title: entry.Content, Status: string(entry.Status)})
+			w.plan = append(w.plan, api.TurnStep{Title: w.secrets.apply(entry.Content), Status: string(entry.Status)})
 		}
 	case u.ToolCall != nil:
 		c := u.ToolCall
 		tool := w.tool(c.ToolCallId)
-		*tool = toolCall{id: c.ToolCallId, status: c.Status, title: shorten(c.Title), arguments: shorten(string(c.RawInput))}
-		tool.setOutput(c.Content, c.RawOutput)
+		*tool = toolCall{id: c.ToolCallId, status: c.Status}
+		tool.title = w.secrets.field(c.Title)
+		tool.arguments = w.secrets.field(string(c.RawInput))
+		tool.setOutput(c.Content, c.RawOutput, w.secrets)
 	case u.ToolCallUpdate != nil:
 		c := u.ToolCallUpdate
 		w.tool(c.ToolCallId).patch(acp.ToolCallUpdate{
 			Title: c.Title, Status: c.Status, RawInput: c.RawInput, Content: c.Content, RawOutput: c.RawOutput, Meta: c.Meta,
-		})
+		}, w.secrets)
 	case u.UsageUpdate != nil:
 		w.lastContext = u.UsageUpdate.Used
 		w.firstContext = cmp.Or(w.firstContext, w.lastContext)
@@ -102,7 +105,7 @@ func (w *work) describe(update acp.ToolCallUpdate) toolCall {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	c := w.tool(update.ToolCallId)
-	c.patch(update)
+	c.patch(update, w.secrets)
 	c.title = cmp.Or(c.title, "Unnamed tool")
 	return *c
 }
@@ -124,9 +127,10 @@ func (w *work) refuse(id acp.ToolCallId, reason error) {
 func (w *work) snapshot() api.TurnRenewal {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	progress := api.TurnProgress{Plan: w.plan, Omitted: w.omitted, Text: strings.TrimSpace(string(w.text))}
+	text := w.secrets.applyToPartial(string(w.text))
+	progress := api.TurnProgress{Plan: w.plan, Omitted: w.omitted, Text: strings.TrimSpace(text)}
 	for _, c := range w.tools {
-		progress.Tools = append(progress.Tools, c.step())
+		progress.Tools = append(progress.Tools, c.step(w.secrets))
 	}
 	return api.TurnRenewal{TurnProgress: progress.Trim(), Tokens: max(w.lastContext-w.firstContext, 0)}
 }
@@ -136,9 +140,10 @@ func (w *work) snapshot() api.TurnRenewal {
 func (w *work) result() (api.TurnResult, []acp.ContentBlockImage) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	result := api.TurnResult{Text: strings.TrimSpace(string(w.text)), InputTokens: w.lastContext}
-	if len(result.Text) > maxReplyBytes {
-		result.Text = strings.ToValidUTF8(result.Text[:maxReplyBytes], "") + "\n\n(The response was truncated.)"
+	result := api.TurnResult{Text: strings.TrimSpace(w.secrets.apply(string(w.text))), InputTokens: w.lastContext}
+	if len(w.text) > maxReplyBytes {
+		start := w.secrets.applyToPartial(string(w.text[:maxReplyBytes]))
+		result.Text = strings.ToValidUTF8(strings.TrimSpace(start), "") + "\n\n(The response was truncated.)"
 	}
 	if u := w.usage; u != nil {
 		result.InputTokens = u.InputTokens + *cmp.Or(u.CachedWriteTokens, new(int64))

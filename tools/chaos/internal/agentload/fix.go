@@ -158,7 +158,7 @@ func (j *job) approve(ctx context.Context) error {
 	if err := j.restart(ctx); err != nil {
 		return err
 	}
-	deploy := j.run("Deploying.", "printenv DEPLOY >deployed && cat deployed")
+	deploy := j.run("Deploying.", "printenv DEPLOY >deployed && sed 's/^/deployed to /' deployed")
 	if j.program.name == "codex" { // its model decides when to ask
 		deploy.arguments["sandbox_permissions"] = "require_escalated"
 		deploy.arguments["justification"] = "It writes a file."
@@ -179,7 +179,7 @@ func (j *job) approve(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return j.checkRecord(ctx, reply, "production")
+	return j.checkRecord(ctx, reply, "deployed to ***") // the harness masks the secret
 }
 
 func (j *job) rejectKey(ctx context.Context) error {
