@@ -105,7 +105,7 @@ linters:
         - pattern: ^context\.(Background|TODO)$
           msg: "take ctx from the caller; tests use t.Context()"
         - pattern: ^os\.(Exit|Getenv|LookupEnv)$
-          msg: "exit codes and environment belong to pkg/boot and pkg/config"
+          msg: "exit codes and environment belong to pkg/platform/boot and pkg/platform/config"
         - pattern: ^log\.(Fatal|Panic|Print).*$
           msg: "return the error; log with the injected slog.Logger"
         - pattern: ^slog\.(Default|SetDefault)$
@@ -115,7 +115,7 @@ linters:
         - pattern: ^prometheus\.(MustRegister|DefaultRegisterer)$
           msg: "use the injected OpenTelemetry Meter"
         - pattern: ^(pgx\.(Conn|Tx|Batch)|pgxpool\.(Pool|Conn)|stmt\.DB|postgres\.Querier)\.(Exec|Query|QueryRow|Queue)$
-          msg: "declare the statement with pkg/postgres/stmt"
+          msg: "declare the statement with pkg/platform/postgres/stmt"
         - pattern: ^assert\.
           msg: "use require"
     depguard:
@@ -128,7 +128,7 @@ linters:
           files: ["**/services/gateway/**"]
           deny:
             - {pkg: github.com/jackc/pgx, desc: "the gateway has no database access; call search or ingest"}
-            - {pkg: github.com/nats-io, desc: "use pkg/bus, and only for revocations; events arrive through fanout"}
+            - {pkg: github.com/nats-io, desc: "use pkg/platform/bus, and only for revocations; events arrive through fanout"}
             - {pkg: github.com/apiary-relay/apiary/services/ingest, desc: "services never import each other"}
             - {pkg: github.com/apiary-relay/apiary/services/fanout, desc: "services never import each other"}
             - {pkg: github.com/apiary-relay/apiary/services/search, desc: "services never import each other"}
@@ -151,10 +151,43 @@ linters:
             - {pkg: github.com/apiary-relay/apiary/services/gateway, desc: "services never import each other"}
             - {pkg: github.com/apiary-relay/apiary/services/ingest, desc: "services never import each other"}
             - {pkg: github.com/apiary-relay/apiary/services/fanout, desc: "services never import each other"}
-        nats-server:
-          files: ["**", "!**/pkg/bus/embedded/**", "!**/pkg/bus/*_test.go"]
+        # The layers of pkg/README.md.
+        pkg-public:
+          files: ["**/pkg/nostr/**", "**/pkg/api/**", "**/pkg/sdk/**", "**/pkg/text/**", "!$test"]
           deny:
-            - {pkg: github.com/nats-io/nats-server, desc: "use pkg/bus/embedded"}
+            - {pkg: github.com/apiary-relay/apiary/pkg/model, desc: "outsiders import this package; see pkg/README.md"}
+            - {pkg: github.com/apiary-relay/apiary/pkg/platform, desc: "outsiders import this package; see pkg/README.md"}
+        pkg-model:
+          files: ["**/pkg/model/**", "!$test"]
+          deny:
+            - {pkg: github.com/apiary-relay/apiary/pkg/platform, desc: "the model does no I/O; see pkg/README.md"}
+        # The layers of services/ingest/doc.go.
+        ingest-write:
+          files: ["**/services/ingest/internal/write/**", "!$test"]
+          deny:
+            - {pkg: github.com/apiary-relay/apiary/services/ingest/internal/chat, desc: "import only lower layers"}
+            - {pkg: github.com/apiary-relay/apiary/services/ingest/internal/identity, desc: "import only lower layers"}
+            - {pkg: github.com/apiary-relay/apiary/services/ingest/internal/automation, desc: "import only lower layers"}
+            - {pkg: github.com/apiary-relay/apiary/services/ingest/internal/admin, desc: "import only lower layers"}
+        ingest-chat:
+          files: ["**/services/ingest/internal/chat/**", "!$test"]
+          deny:
+            - {pkg: github.com/apiary-relay/apiary/services/ingest/internal/identity, desc: "import only lower layers"}
+            - {pkg: github.com/apiary-relay/apiary/services/ingest/internal/automation, desc: "import only lower layers"}
+            - {pkg: github.com/apiary-relay/apiary/services/ingest/internal/admin, desc: "import only lower layers"}
+        ingest-identity:
+          files: ["**/services/ingest/internal/identity/**", "!$test"]
+          deny:
+            - {pkg: github.com/apiary-relay/apiary/services/ingest/internal/automation, desc: "import only lower layers"}
+            - {pkg: github.com/apiary-relay/apiary/services/ingest/internal/admin, desc: "import only lower layers"}
+        ingest-automation:
+          files: ["**/services/ingest/internal/automation/**", "!$test"]
+          deny:
+            - {pkg: github.com/apiary-relay/apiary/services/ingest/internal/admin, desc: "import only lower layers"}
+        nats-server:
+          files: ["**", "!**/pkg/platform/bus/embedded/**", "!**/pkg/platform/bus/*_test.go"]
+          deny:
+            - {pkg: github.com/nats-io/nats-server, desc: "use pkg/platform/bus/embedded"}
         hot-path-json:
           files: ["**/services/gateway/internal/conn/**", "**/services/gateway/internal/session/**", "**/services/gateway/internal/hub/**", "!**/*_test.go"]
           deny:
@@ -169,14 +202,14 @@ linters:
   exclusions:
     generated: strict
     rules:
-      - path: (cmd/[a-z]+/main\.go|pkg/boot/|pkg/config/|tools/)
+      - path: (cmd/[a-z]+/main\.go|pkg/platform/boot/|pkg/platform/config/|tools/)
         linters: [forbidigo]
         text: (os\.|context\.)
       - path: tools/
         linters: [forbidigo]
         text: fmt\.Print
       # Tests, tools, commands and connection setup do not run under the services' planner settings.
-      - path: (_test\.go|tools/|testkit/|test/|fixture/|pkg/postgres/|pkg/boot/|services/apiary/)
+      - path: (_test\.go|tools/|testkit/|test/|fixture/|pkg/platform/postgres/|pkg/platform/boot/|services/apiary/)
         linters: [forbidigo]
         text: declare the statement
       # Examples are complete programs for users to copy.

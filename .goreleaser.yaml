@@ -14,7 +14,7 @@ builds:
     goos: [linux, darwin]
     goarch: [amd64, arm64]
     flags: [-trimpath]
-    ldflags: ["-s -w -X github.com/apiary-relay/apiary/pkg/buildinfo.version={{ .Version }}"]
+    ldflags: ["-s -w -X github.com/apiary-relay/apiary/pkg/platform/buildinfo.version={{ .Version }}"]
     mod_timestamp: "{{ .CommitTimestamp }}"
   - {<<: *build, goos: [linux], id: gateway, binary: gateway, main: ./services/gateway/cmd/gateway}
   - {<<: *build, goos: [linux], id: ingest, binary: ingest, main: ./services/ingest/cmd/ingest}

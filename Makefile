@@ -90,7 +90,7 @@ go_test = APIARY_TEST_CHECKSUM='$(checksum)' go run $(FAST_TOOLS) ./tools/pgtmp 
 
 # These packages' tests start many processes, such as the CLI, Git and Postgres. They run in test-all.
 SLOW := services/apiary/cmd/apiary services/apiary/internal/backup services/apiary/internal/operator \
-	services/media/internal/git pkg/postgres
+	services/media/internal/git pkg/platform/postgres
 QUICK = ./tools/e2e $(filter-out $(addprefix %/,$(SLOW)),$(shell go list -e ./services/... ./pkg/...)) \
 	./tools/check/codecheck ./tools/check/doccheck ./tools/gen/genapi
 
@@ -109,8 +109,8 @@ suite/go: go web-if-possible build nats-server versitygw dex gotestsum
 	@$(call go_test,./tools/e2e ./services/apiary/cmd/apiary $(slow_packages),-tags integration -p 3 -shuffle=on -skip '^Test(AccessMatrix_)?Split$$|^Test.*AllInOne$$')
 
 # Packages whose goroutines share memory.
-CONCURRENT := $(patsubst %,./pkg/%/...,bus commitlog eventlog lifecycle limit nostr/client querymux recent rpc sdk) \
-	$(patsubst %,./services/ingest/internal/%,commit presence verify) \
+CONCURRENT := ./pkg/nostr/client ./pkg/sdk/... $(patsubst %,./pkg/platform/%/...,bus commitlog lifecycle limit recent rpc) \
+	$(patsubst %,./services/ingest/internal/%,write/commit write/verify chat/presence) \
 	./services/gateway/... ./services/fanout/... ./services/ingest ./services/search ./services/workflow/internal/engine
 
 suite/race: go web-if-possible build nats-server gotestsum

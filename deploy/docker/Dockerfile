@@ -33,7 +33,7 @@ ARG TARGETOS
 ARG TARGETARCH
 RUN --mount=type=cache,target=/go/pkg/mod --mount=type=cache,target=/root/.cache/go-build \
     CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH \
-    go build -trimpath -buildvcs=false -ldflags "-s -w -X github.com/apiary-relay/apiary/pkg/buildinfo.version=$VERSION" \
+    go build -trimpath -buildvcs=false -ldflags "-s -w -X github.com/apiary-relay/apiary/pkg/platform/buildinfo.version=$VERSION" \
     -o /out/service $PACKAGE
 RUN mkdir /out/data
 

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/boot"
+	"github.com/apiary-relay/apiary/pkg/platform/boot"
 )
 
 // stopAfterDrain stops an instance as soon as it has drained. This closes its streams to its peers

@@ -17,8 +17,8 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"google.golang.org/grpc"
 
-	"github.com/apiary-relay/apiary/pkg/commitlog"
-	"github.com/apiary-relay/apiary/pkg/replicas"
+	"github.com/apiary-relay/apiary/pkg/platform/bus/replicas"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	auditv1 "github.com/apiary-relay/apiary/proto/gen/apiary/audit/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/audit/internal/routes"

@@ -16,13 +16,12 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/apiary-relay/apiary/pkg/api"
-	"github.com/apiary-relay/apiary/pkg/auditlog"
-	"github.com/apiary-relay/apiary/pkg/commitlog"
-	"github.com/apiary-relay/apiary/pkg/config"
-	"github.com/apiary-relay/apiary/pkg/eventlog"
-	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
+	"github.com/apiary-relay/apiary/pkg/platform/config"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres"
+	"github.com/apiary-relay/apiary/pkg/sdk/auditlog"
 	auditv1 "github.com/apiary-relay/apiary/proto/gen/apiary/audit/v1"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	"github.com/apiary-relay/apiary/services/audit/internal/store"
@@ -327,12 +326,12 @@ func (f *fixture) queue(records ...*busv1.AuditRecord) {
 func TestRun_ReplicasAppendEachAuditedEventOnce(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	l := &eventlog.Log{Community: 1}
+	l := &commitlog.Log{Community: 1}
 	for i, k := range []nostr.Kind{9, 22242, 39006} {
-		l.Events = append(l.Events, eventlog.Event{Event: &nostr.Event{ID: nostr.ID{byte(i)}, Kind: k}, JSON: []byte("{}")})
+		l.Events = append(l.Events, commitlog.Event{Event: &nostr.Event{ID: nostr.ID{byte(i)}, Kind: k}, JSON: []byte("{}")})
 	}
 	b := &pgx.Batch{}
-	(&eventlog.Append{Logs: []*eventlog.Log{l}}).Queue(b)
+	(&commitlog.Append{Logs: []*commitlog.Log{l}}).Queue(b)
 	require.NoError(t, f.superuser.SendBatch(t.Context(), b).Close())
 	f.run()
 	f.run()

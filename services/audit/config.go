@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/config"
+	"github.com/apiary-relay/apiary/pkg/platform/config"
 	"github.com/apiary-relay/apiary/services/audit/internal/store"
 )
 

@@ -7,9 +7,9 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/lifecycle"
-	"github.com/apiary-relay/apiary/pkg/telemetry"
-	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/platform/telemetry"
 	"github.com/apiary-relay/apiary/services/audit/internal/store"
 )
 

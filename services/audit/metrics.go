@@ -7,7 +7,7 @@ import (
 
 	"go.opentelemetry.io/otel/metric"
 
-	"github.com/apiary-relay/apiary/pkg/auditlog"
+	"github.com/apiary-relay/apiary/pkg/sdk/auditlog"
 )
 
 type metrics struct {

@@ -5,8 +5,8 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/lifecycle"
-	"github.com/apiary-relay/apiary/pkg/telemetry"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/platform/telemetry"
 )
 
 const (

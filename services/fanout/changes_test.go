@@ -5,9 +5,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/pkg/bus/subject"
-	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/bus/subject"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
 

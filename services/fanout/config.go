@@ -3,7 +3,7 @@ package fanout
 import (
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/config"
+	"github.com/apiary-relay/apiary/pkg/platform/config"
 	"github.com/apiary-relay/apiary/services/fanout/internal/deliver"
 	"github.com/apiary-relay/apiary/services/fanout/internal/feed"
 )

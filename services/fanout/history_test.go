@@ -3,7 +3,7 @@ package fanout
 import (
 	"testing"
 
-	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
 )
 
 func inHistory(id int64) eventOption { return func(e *event) { e.envelope.Header.HistoryId = id } }

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/lifecycle"
-	"github.com/apiary-relay/apiary/pkg/replicas"
+	"github.com/apiary-relay/apiary/pkg/platform/bus/replicas"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/services/gateway/internal/balance"
 	"github.com/apiary-relay/apiary/services/gateway/internal/session"
 )

@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
-	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	auditv1 "github.com/apiary-relay/apiary/proto/gen/apiary/audit/v1"
 	"github.com/apiary-relay/apiary/services/gateway"

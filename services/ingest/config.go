@@ -8,10 +8,10 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/services/ingest/internal/escrow"
-	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
+	"github.com/apiary-relay/apiary/pkg/platform/config"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity/escrow"
 )
 
 // Config holds the ingest.* settings. See package config for the struct tags.

@@ -3,17 +3,17 @@ package ingest
 import (
 	"maps"
 
-	"github.com/apiary-relay/apiary/pkg/boot"
-	"github.com/apiary-relay/apiary/pkg/boot/database"
-	"github.com/apiary-relay/apiary/pkg/bus"
-	"github.com/apiary-relay/apiary/pkg/bus/subject"
-	"github.com/apiary-relay/apiary/pkg/clusterstatus"
-	"github.com/apiary-relay/apiary/pkg/lifecycle"
-	"github.com/apiary-relay/apiary/pkg/rpc"
-	"github.com/apiary-relay/apiary/pkg/serviceauth"
+	"github.com/apiary-relay/apiary/pkg/platform/boot"
+	"github.com/apiary-relay/apiary/pkg/platform/boot/database"
+	"github.com/apiary-relay/apiary/pkg/platform/bus"
+	"github.com/apiary-relay/apiary/pkg/platform/bus/subject"
+	"github.com/apiary-relay/apiary/pkg/platform/clusterstatus"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/platform/rpc"
+	"github.com/apiary-relay/apiary/pkg/platform/serviceauth"
 	importerv1 "github.com/apiary-relay/apiary/proto/gen/apiary/importer/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
-	"github.com/apiary-relay/apiary/services/ingest/internal/diagnose"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/diagnose"
 )
 
 // Describe returns the descriptor of the service. cfg is read when the service is constructed.
@@ -73,7 +73,7 @@ func Describe(cfg *Config) boot.Descriptor {
 			maps.Copy(env.Status.Probes, diagnose.Probes(database.Pool(env), env.Bus, cfg.PresenceReplicas))
 			key, _ := cfg.relayKey() // New has validated it
 			diagnose.AddChecklist(env.Status, database.Pool(env), env.Bus, key, cfg.CommunityQuota)
-			env.Status.Probes["sign-in"] = s.login.Probe
+			env.Status.Probes["sign-in"] = s.oidc.Probe
 			env.Status.Probes["outgoing"] = clusterstatus.ProbeProxies
 			env.Status.Consumers = s.metrics.consumers
 			return s, nil

@@ -1,6 +1,19 @@
 // Package ingest is the only service that writes events. It verifies and authorizes them, appends
 // them to their community's log in batches, and announces them on NATS.
 //
+// # Layers
+//
+// The packages in internal/ form five layers. Each imports only those below it, which the linter checks.
+//
+//	admin       communities, settings, moderation, retention, key transfers and imports
+//	automation  agents, workflows and repositories
+//	identity    credentials, OAuth, held keys, company sign-in and SCIM
+//	chat        channels, members, groups, read positions, presence and huddles
+//	write       verification, policy, commands, transactions and the commit
+//
+// A test that needs the whole store (package storetest) is in its layer's directory, so that the
+// fixture is linked once per layer. A unit test is beside its code.
+//
 // # Pipeline
 //
 //	stream reader → verify.Pool → stream sequencer → commit.Queue → Postgres → commit.Publisher

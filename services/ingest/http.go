@@ -6,14 +6,14 @@ import (
 	"net/http"
 
 	"github.com/apiary-relay/apiary/pkg/api"
-	"github.com/apiary-relay/apiary/pkg/clusterstatus"
-	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/pkg/platform/clusterstatus"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	statusv1 "github.com/apiary-relay/apiary/proto/gen/apiary/status/v1"
-	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
-	"github.com/apiary-relay/apiary/services/ingest/internal/settings"
-	"github.com/apiary-relay/apiary/services/ingest/internal/signin/scim"
-	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/communities"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/settings"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity/scim"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
 // ServeHTTP serves ingest's operations on its internal port.
@@ -23,14 +23,14 @@ func (s *Service) buildHandler(deps Deps) (http.Handler, error) {
 	m := httpapi.NewMux(httpapi.Config{Service: api.Ingest, Log: deps.Log, Meter: deps.Meter, Classify: classify})
 	s.members.Handle(m)
 	s.moderation.Handle(m)
-	s.tokens.Handle(m)
+	s.credentials.Handle(m)
 	s.oauth.Handle(m)
 	s.escrow.Handle(m)
 	s.agents.Handle(m)
 	s.groups.Handle(m)
-	s.login.Handle(m)
+	s.oidc.Handle(m)
 	s.retention.Handle(m)
-	s.identities.Handle(m)
+	s.keyTransfers.Handle(m)
 	s.names.Handle(m)
 	s.holds.Handle(m)
 	(&scim.Server{DB: s.store, Groups: s.groups, Observe: s.metrics.recordSCIM}).Handle(m)

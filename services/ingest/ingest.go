@@ -18,39 +18,39 @@ import (
 	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc"
 
-	"github.com/apiary-relay/apiary/pkg/bus"
-	"github.com/apiary-relay/apiary/pkg/clusterstatus"
-	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
-	"github.com/apiary-relay/apiary/pkg/replicas"
-	"github.com/apiary-relay/apiary/pkg/telemetry"
+	"github.com/apiary-relay/apiary/pkg/platform/bus"
+	"github.com/apiary-relay/apiary/pkg/platform/bus/replicas"
+	"github.com/apiary-relay/apiary/pkg/platform/clusterstatus"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/platform/telemetry"
 	importerv1 "github.com/apiary-relay/apiary/proto/gen/apiary/importer/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
-	"github.com/apiary-relay/apiary/services/ingest/internal/agents"
-	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
-	"github.com/apiary-relay/apiary/services/ingest/internal/commit"
-	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
-	"github.com/apiary-relay/apiary/services/ingest/internal/credential"
-	"github.com/apiary-relay/apiary/services/ingest/internal/escrow"
-	"github.com/apiary-relay/apiary/services/ingest/internal/eventquota"
-	"github.com/apiary-relay/apiary/services/ingest/internal/events"
-	"github.com/apiary-relay/apiary/services/ingest/internal/groups"
-	"github.com/apiary-relay/apiary/services/ingest/internal/huddle"
-	"github.com/apiary-relay/apiary/services/ingest/internal/importer"
-	"github.com/apiary-relay/apiary/services/ingest/internal/keytransfer"
-	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
-	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
-	"github.com/apiary-relay/apiary/services/ingest/internal/names"
-	"github.com/apiary-relay/apiary/services/ingest/internal/oauth"
-	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
-	"github.com/apiary-relay/apiary/services/ingest/internal/presence"
-	"github.com/apiary-relay/apiary/services/ingest/internal/reads"
-	"github.com/apiary-relay/apiary/services/ingest/internal/relaykey"
-	"github.com/apiary-relay/apiary/services/ingest/internal/repos"
-	"github.com/apiary-relay/apiary/services/ingest/internal/retention"
-	"github.com/apiary-relay/apiary/services/ingest/internal/signin/account"
-	"github.com/apiary-relay/apiary/services/ingest/internal/signin/oidc"
-	"github.com/apiary-relay/apiary/services/ingest/internal/verify"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/communities"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/importer"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/keytransfer"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/relaykey"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/retention"
+	"github.com/apiary-relay/apiary/services/ingest/internal/automation/agents"
+	"github.com/apiary-relay/apiary/services/ingest/internal/automation/repos"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/groups"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/huddle"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/presence"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/reads"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity/account"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity/credential"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity/escrow"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity/oauth"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity/oidc"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/commit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/eventquota"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/names"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/verify"
 )
 
 // maxErasures limits the stored events that one transaction reads in order to replace or delete
@@ -103,36 +103,36 @@ type Service struct {
 	metrics    *metrics
 	now        func() time.Time
 
-	bus         *bus.Bus
-	store       *events.Store
-	channels    *channel.Store
-	members     *membership.Store
-	identities  *keytransfer.Store
-	names       *names.Server
-	holds       *retention.Holds
-	storage     *eventquota.Counter
-	groups      *groups.Store
-	moderation  *moderation.Store
-	people      *account.Store
-	login       *oidc.Server
-	keyring     *escrow.Keyring
-	tokens      *credential.Server
-	oauth       *oauth.Server
-	escrow      *escrow.Server
-	agents      *agents.Server
-	huddles     *huddle.Server
-	communities *communities.Store
-	relayKeys   *relaykey.Store
-	repos       *repos.Store
-	retention   *retention.Server
-	verifier    *verify.Pool
-	commits     *commit.Queue
-	ephemerals  *commit.Queue
-	presence    *presence.Service
-	publisher   *commit.Publisher
-	register    func(grpc.ServiceRegistrar)
-	handler     http.Handler
-	group       *lifecycle.Group
+	bus          *bus.Bus
+	store        *events.Store
+	channels     *channel.Store
+	members      *membership.Store
+	keyTransfers *keytransfer.Store
+	names        *names.Server
+	holds        *retention.Holds
+	eventQuota   *eventquota.Counter
+	groups       *groups.Store
+	moderation   *moderation.Store
+	accounts     *account.Store
+	oidc         *oidc.Server
+	keyring      *escrow.Keyring
+	credentials  *credential.Server
+	oauth        *oauth.Server
+	escrow       *escrow.Server
+	agents       *agents.Server
+	huddles      *huddle.Server
+	communities  *communities.Store
+	relayKeys    *relaykey.Store
+	repos        *repos.Store
+	retention    *retention.Server
+	verifier     *verify.Pool
+	commits      *commit.Queue
+	ephemerals   *commit.Queue
+	presence     *presence.Service
+	publisher    *commit.Publisher
+	register     func(grpc.ServiceRegistrar)
+	handler      http.Handler
+	group        *lifecycle.Group
 
 	backlog   atomic.Int64        // submissions without a verdict
 	inFlight  *semaphore.Weighted // bytes of submissions without a verdict
@@ -187,17 +187,17 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	}
 	s.publisher = commit.NewPublisher(deps.Bus, func(ctx context.Context) { x.unpublished.Add(ctx, 1) })
 	commands := s.buildStores(deps.DB, key, deps.Meter)
-	if err := s.storage.Observe(deps.Meter); err != nil {
+	if err := s.eventQuota.Observe(deps.Meter); err != nil {
 		return nil, fmt.Errorf("create storage metrics: %w", err)
 	}
-	s.login, err = oidc.New(oidc.Deps{
-		People: s.people, Keyring: s.keyring, Allow: cfg.SignInAllow, Log: s.sampledLog,
+	s.oidc, err = oidc.New(oidc.Deps{
+		People: s.accounts, Keyring: s.keyring, Allow: cfg.SignInAllow, Log: s.sampledLog,
 		SignIns: x.signIns, Renewals: x.renewals,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("configure ingest: %w", err)
 	}
-	s.members.OnLeaseDue = s.login.Wake
+	s.members.OnLeaseDue = s.oidc.Wake
 	limits := wire.DefaultLimits()
 	limits.Frame = batchBytes
 	s.escrow.Limits = limits
@@ -219,12 +219,12 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	s.register = func(r grpc.ServiceRegistrar) {
 		ingestv1.RegisterIngestServiceServer(r, s)
 		ingestv1.RegisterRelayServiceServer(r, s.escrow.Relay)
-		ingestv1.RegisterImportServiceServer(r, &importer.HistoryServer{
+		ingestv1.RegisterImportServiceServer(r, &importer.ImportServer{
 			Store: s.store, Communities: s.communities, Verifier: s.verifier, Key: key, Now: s.now,
-			OnPurgePending: s.vanished.Fire, Imported: x.imported, Identities: s.identities,
+			OnPurgePending: s.vanished.Fire, Imported: x.imported, KeyTransfers: s.keyTransfers,
 		})
-		ingestv1.RegisterIdentityServiceServer(r, &keytransfer.Server{Store: s.identities})
-		importerv1.RegisterStateServiceServer(r, &importer.Server{DB: s.store})
+		ingestv1.RegisterIdentityServiceServer(r, &keytransfer.Server{Store: s.keyTransfers})
+		importerv1.RegisterStateServiceServer(r, &importer.StateServer{DB: s.store})
 		ingestv1.RegisterPresenceServiceServer(r, s.presence)
 		ingestv1.RegisterHuddleServiceServer(r, s.huddles)
 		ingestv1.RegisterAgentServiceServer(r, &membership.AgentServer{Store: s.members, MaxAgents: cfg.AgentsPerOwner})
@@ -277,7 +277,7 @@ func (s *Service) assemble(meter metric.Meter) {
 	s.group.Add("maintenance", lifecycle.Background(func(ctx context.Context) {
 		lifecycle.RunJobs(ctx, "ingest", s.sampledLog, meter, s.replicas.Divide(s.jobs()...)...)
 	}), "ephemerals", "publisher")
-	s.group.Add("leases", s.login, "publisher")
+	s.group.Add("leases", s.oidc, "publisher")
 	s.group.Add("verifier", s.verifier)
 	s.group.Add("open-streams", lifecycle.OnStop(s.waitStreams), "commits", "ephemerals", "verifier")
 }

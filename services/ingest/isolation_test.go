@@ -7,12 +7,12 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/diagnose"
-	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/diagnose"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 )
 
 func TestPublish_LockedCommunityDoesNotStallOthers(t *testing.T) {

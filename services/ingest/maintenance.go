@@ -7,14 +7,14 @@ import (
 
 	"go.opentelemetry.io/otel/metric"
 
-	"github.com/apiary-relay/apiary/pkg/bus"
-	"github.com/apiary-relay/apiary/pkg/bus/subject"
-	"github.com/apiary-relay/apiary/pkg/commitlog"
-	"github.com/apiary-relay/apiary/pkg/lifecycle"
-	"github.com/apiary-relay/apiary/pkg/tenant"
-	"github.com/apiary-relay/apiary/services/ingest/internal/agents"
-	"github.com/apiary-relay/apiary/services/ingest/internal/modlog"
-	"github.com/apiary-relay/apiary/services/ingest/internal/retention"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/bus"
+	"github.com/apiary-relay/apiary/pkg/platform/bus/subject"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/retention"
+	"github.com/apiary-relay/apiary/services/ingest/internal/automation/agents"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/modlog"
 )
 
 // Page sizes of maintenance jobs. The small ones limit how long a community stays locked.
@@ -47,10 +47,10 @@ func (s *Service) jobs() []lifecycle.Job {
 		},
 		{Name: "postgres-settings", Interval: time.Hour, Step: s.checkDurability},
 		{Name: "relay-key", Local: true, Interval: 10 * time.Second, Step: lifecycle.WhileFull(channelPage, s.syncRelayKey)},
-		{Name: "escrow-secret", Local: true, Interval: time.Hour, Step: lifecycle.UntilEmpty(expiryPage, s.people.Reseal)},
+		{Name: "escrow-secret", Local: true, Interval: time.Hour, Step: lifecycle.UntilEmpty(expiryPage, s.accounts.Reseal)},
 		{Name: "channel-tags", Interval: time.Hour, Step: lifecycle.WhileFull(rowPage, s.store.IndexChannelTags)},
 		{Name: "retention", Interval: time.Minute, Timeout: retention.Lease, Step: s.applyRetention},
-		{Name: "storage-quotas", Local: true, Interval: 5 * time.Second, Step: s.storage.Step},
+		{Name: "storage-quotas", Local: true, Interval: 5 * time.Second, Step: s.eventQuota.Step},
 		{Name: "names", Interval: 10 * time.Minute, Step: lifecycle.WhileFull(rowPage, s.names.Backfill)},
 		{Name: "legal-holds", Local: true, Interval: time.Minute, Step: lifecycle.Sequence(
 			s.countHolds,
@@ -99,12 +99,12 @@ func (s *Service) jobs() []lifecycle.Job {
 			lifecycle.UntilEmpty(channelPage, s.olderThan(deletedChannelGrace, s.channels.SweepDeleted)),
 		)},
 		{Name: "expired-rows", Interval: time.Minute, Step: lifecycle.Sequence(
-			lifecycle.WhileFull(rowPage, s.olderThan(pruneGrace, s.tokens.PruneConsumed)),
-			lifecycle.WhileFull(rowPage, s.olderThan(pruneGrace, s.tokens.PruneConsumedByOperators)),
+			lifecycle.WhileFull(rowPage, s.olderThan(pruneGrace, s.credentials.PruneConsumed)),
+			lifecycle.WhileFull(rowPage, s.olderThan(pruneGrace, s.credentials.PruneConsumedByOperators)),
 			lifecycle.WhileFull(rowPage, s.olderThan(pruneGrace, s.moderation.PruneTimeouts)),
 			lifecycle.WhileFull(rowPage, s.olderThan(pruneGrace, s.store.PruneCommands)),
 			lifecycle.WhileFull(rowPage, s.olderThan(pruneGrace, s.members.PruneInvites)),
-			lifecycle.WhileFull(rowPage, s.olderThan(pruneGrace, s.tokens.Prune)),
+			lifecycle.WhileFull(rowPage, s.olderThan(pruneGrace, s.credentials.Prune)),
 			lifecycle.WhileFull(rowPage, s.olderThan(0, s.oauth.PruneLogins)),
 			lifecycle.WhileFull(rowPage, s.olderThan(pruneGrace, s.channels.PruneInvites)),
 			lifecycle.WhileFull(rowPage, s.olderThan(agents.Retention, s.agents.Prune)),

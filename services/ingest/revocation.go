@@ -7,9 +7,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/apiary-relay/apiary/pkg/bus/subject"
+	"github.com/apiary-relay/apiary/pkg/platform/bus/subject"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
-	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
 // ejectionTimeout limits how long a stalled NATS server delays the commits that follow an ejection.

@@ -7,30 +7,30 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/services/ingest/internal/agents"
-	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
-	"github.com/apiary-relay/apiary/services/ingest/internal/command"
-	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
-	"github.com/apiary-relay/apiary/services/ingest/internal/credential"
-	"github.com/apiary-relay/apiary/services/ingest/internal/escrow"
-	"github.com/apiary-relay/apiary/services/ingest/internal/eventquota"
-	"github.com/apiary-relay/apiary/services/ingest/internal/events"
-	"github.com/apiary-relay/apiary/services/ingest/internal/groups"
-	"github.com/apiary-relay/apiary/services/ingest/internal/huddle"
-	"github.com/apiary-relay/apiary/services/ingest/internal/keytransfer"
-	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
-	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
-	"github.com/apiary-relay/apiary/services/ingest/internal/names"
-	"github.com/apiary-relay/apiary/services/ingest/internal/oauth"
-	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
-	"github.com/apiary-relay/apiary/services/ingest/internal/reads"
-	"github.com/apiary-relay/apiary/services/ingest/internal/relaykey"
-	"github.com/apiary-relay/apiary/services/ingest/internal/repos"
-	"github.com/apiary-relay/apiary/services/ingest/internal/retention"
-	"github.com/apiary-relay/apiary/services/ingest/internal/settings"
-	"github.com/apiary-relay/apiary/services/ingest/internal/signin/account"
-	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
-	"github.com/apiary-relay/apiary/services/ingest/internal/workflows"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/communities"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/keytransfer"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/relaykey"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/retention"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/settings"
+	"github.com/apiary-relay/apiary/services/ingest/internal/automation/agents"
+	"github.com/apiary-relay/apiary/services/ingest/internal/automation/repos"
+	"github.com/apiary-relay/apiary/services/ingest/internal/automation/workflows"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/groups"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/huddle"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/reads"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity/account"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity/credential"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity/escrow"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity/oauth"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/eventquota"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/names"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
 // buildStores creates the feature stores and returns the registry of their commands.
@@ -50,34 +50,34 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey, meter metr
 	s.channels = channel.New(s.store,
 		channel.Quota{Member: s.cfg.ChannelsPerMember, Community: s.cfg.ChannelsPerCommunity})
 	s.members = membership.New(s.store, s.cfg.joinPolicy(key))
-	s.people = account.New(s.store, s.keyring)
+	s.accounts = account.New(s.store, s.keyring)
 	previous, _ := nostr.ParsePubKey(s.cfg.PreviousRelayPubkey) // zero if unset
 	s.relayKeys = relaykey.New(s.store, key, previous)
 	s.repos = &repos.Store{DB: s.store, Key: key, MaxPerKey: s.cfg.RepositoriesPerKey}
-	s.tokens = &credential.Server{DB: s.store, Now: s.now, Kept: s.metrics.kept}
-	s.oauth = &oauth.Server{DB: s.store, Credentials: s.tokens}
+	s.credentials = &credential.Server{DB: s.store, Now: s.now, Kept: s.metrics.kept}
+	s.oauth = &oauth.Server{DB: s.store, Credentials: s.credentials}
 	s.agents = agents.New(agents.Config{
-		DB: s.store, Tokens: s.tokens, Keys: s.people, MaxAgents: s.cfg.AgentsPerOwner,
+		DB: s.store, Credentials: s.credentials, Keys: s.accounts, MaxAgents: s.cfg.AgentsPerOwner,
 		Limits:    policy.Limits{Content: s.cfg.MaxContentSize, Skew: s.cfg.MaxClockSkew, Commands: commands},
 		Broadcast: s.broadcast, Draining: s.draining,
 		Turns: s.metrics.turns, Approvals: s.metrics.approvals, ModelTokens: s.metrics.modelTokens,
 	})
-	s.escrow = &escrow.Server{Server: s.tokens, EscrowedKey: s.people.EscrowedKey, WriteInTurn: s.agents.Write}
+	s.escrow = &escrow.Server{Server: s.credentials, EscrowedKey: s.accounts.EscrowedKey, WriteInTurn: s.agents.Write}
 	s.groups = &groups.Store{DB: s.store, Wake: s.regrouped.Fire, Observe: s.metrics.recordGroupSync}
-	s.people.OnClaims(func(ctx context.Context, tx *txn.Tx, p account.Person) error {
+	s.accounts.OnClaims(func(ctx context.Context, tx *txn.Tx, p account.Person) error {
 		return s.groups.FollowProvider(ctx, tx, p.PubKey)
 	})
-	s.people.OnClaims(func(ctx context.Context, tx *txn.Tx, p account.Person) error {
+	s.accounts.OnClaims(func(ctx context.Context, tx *txn.Tx, p account.Person) error {
 		return names.FollowProvider(ctx, tx, p.PubKey, p.Name)
 	})
 	s.names = &names.Server{DB: s.store}
 	s.huddles = &huddle.Server{DB: s.store}
-	s.identities = keytransfer.New(s.store, s.people, commands)
-	s.identities.Observe = s.metrics.recordTransfer
+	s.keyTransfers = keytransfer.New(s.store, s.accounts, commands)
+	s.keyTransfers.Observe = s.metrics.recordTransfer
 	s.moderation = moderation.New(s.store)
 	s.communities = communities.New(s.store, s.cfg.CommunitiesPerOwner)
 	s.retention = &retention.Server{DB: s.store, Communities: s.communities}
-	s.storage = &eventquota.Counter{DB: s.store, DefaultQuota: s.cfg.CommunityQuota}
+	s.eventQuota = &eventquota.Counter{DB: s.store, DefaultQuota: s.cfg.CommunityQuota}
 	s.holds = &retention.Holds{DB: s.store, Communities: s.communities, OnExport: s.metrics.recordHoldExport}
 
 	s.channels.Register(commands)
@@ -85,9 +85,9 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey, meter metr
 		channel.Quota{Member: s.cfg.ConversationsPerMember, Community: s.cfg.ConversationsPerCommunity})
 	s.members.Register(commands)
 	settings.Register(commands)
-	s.identities.Register(commands)
+	s.keyTransfers.Register(commands)
 	moderation.Register(commands)
-	s.people.Register(commands)
+	s.accounts.Register(commands)
 	groups.Register(commands)
 	reads.Register(commands)
 	names.Register(commands)

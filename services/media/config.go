@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/config"
-	"github.com/apiary-relay/apiary/pkg/objstore"
+	"github.com/apiary-relay/apiary/pkg/platform/config"
+	"github.com/apiary-relay/apiary/pkg/platform/objstore"
 	"github.com/apiary-relay/apiary/services/media/internal/git"
 	"github.com/apiary-relay/apiary/services/media/internal/server"
 )

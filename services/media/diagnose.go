@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/clusterstatus"
-	"github.com/apiary-relay/apiary/pkg/datadir"
+	"github.com/apiary-relay/apiary/pkg/platform/clusterstatus"
+	"github.com/apiary-relay/apiary/pkg/platform/datadir"
 )
 
 // probeDir holds the temporary objects of probeObjectStore.

@@ -1,14 +1,14 @@
 package search
 
 import (
-	"github.com/apiary-relay/apiary/pkg/boot"
-	"github.com/apiary-relay/apiary/pkg/boot/database"
-	"github.com/apiary-relay/apiary/pkg/bus"
-	"github.com/apiary-relay/apiary/pkg/bus/subject"
-	"github.com/apiary-relay/apiary/pkg/clusterstatus"
-	"github.com/apiary-relay/apiary/pkg/lifecycle"
-	"github.com/apiary-relay/apiary/pkg/rpc"
-	"github.com/apiary-relay/apiary/pkg/serviceauth"
+	"github.com/apiary-relay/apiary/pkg/platform/boot"
+	"github.com/apiary-relay/apiary/pkg/platform/boot/database"
+	"github.com/apiary-relay/apiary/pkg/platform/bus"
+	"github.com/apiary-relay/apiary/pkg/platform/bus/subject"
+	"github.com/apiary-relay/apiary/pkg/platform/clusterstatus"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/platform/rpc"
+	"github.com/apiary-relay/apiary/pkg/platform/serviceauth"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 

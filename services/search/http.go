@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"github.com/apiary-relay/apiary/pkg/api"
-	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 )
 
 // ServeHTTP serves search's operations on its internal port.

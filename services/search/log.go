@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/apiary-relay/apiary/pkg/eventlog"
-	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
@@ -41,7 +41,7 @@ func (s *Service) ReadLog(
 		return nil, err
 	}
 	defer func() { end(err) }()
-	batch, more, err := s.store.Log(ctx, tenant.ID(req.GetCommunity()), eventlog.PositionOf(req.GetAfter()))
+	batch, more, err := s.store.Log(ctx, tenant.ID(req.GetCommunity()), commitlog.PositionOf(req.GetAfter()))
 	if err != nil {
 		return nil, err
 	}

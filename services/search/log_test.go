@@ -6,11 +6,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/pkg/access"
-	"github.com/apiary-relay/apiary/pkg/eventlog"
-	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/model/access"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
@@ -28,7 +28,7 @@ INSERT INTO commitlog.entries (community_id, seq, committed_at, created_at, chan
     type, id, pubkey, body)
 SELECT $1, seq, now(), $2, (SELECT id FROM ingest.channels WHERE community_id = $1 AND h = $3),
     CASE $5 WHEN 'reminder' THEN 77 END, $4, $5, $6, $7, CASE $5 WHEN 'summary' THEN $8::bytea END
-FROM head`, community, e.CreatedAt, h, int32(e.Kind), entryType, e.ID[:], e.PubKey[:], eventlog.Pack(nostrtest.Raw(e)))
+FROM head`, community, e.CreatedAt, h, int32(e.Kind), entryType, e.ID[:], e.PubKey[:], commitlog.Pack(nostrtest.Raw(e)))
 }
 
 func TestReadLog(t *testing.T) {
@@ -63,8 +63,8 @@ func TestReadLog(t *testing.T) {
 		heads, err := s.ReadHeads(t.Context(), &searchv1.ReadHeadsRequest{Communities: []int64{int64(community), 999}})
 		require.NoError(t, err)
 		require.Len(t, heads.GetHeads(), 1)
-		require.Equal(t, eventlog.PositionOf(resp.GetBatch().GetUpto()),
-			eventlog.PositionOf(heads.GetHeads()[int64(community)]))
+		require.Equal(t, commitlog.PositionOf(resp.GetBatch().GetUpto()),
+			commitlog.PositionOf(heads.GetHeads()[int64(community)]))
 	})
 	t.Run("omits what must not be delivered", func(t *testing.T) {
 		community := db.Community(t, "open")
@@ -126,7 +126,7 @@ func TestReadLog(t *testing.T) {
 // The model test covers the matching and access rules of a resume.
 func TestResume(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
-	resume := func(community tenant.ID, after eventlog.Position) (store.Resumed, error) {
+	resume := func(community tenant.ID, after commitlog.Position) (store.Resumed, error) {
 		r := access.Reader{Community: community, Keys: []nostr.PubKey{nostrtest.PubKey("alice")}, Now: testNow}
 		return s.resume(t.Context(), r, []*nostr.Filter{{}}, after)
 	}
@@ -136,7 +136,7 @@ func TestResume(t *testing.T) {
 		db.Insert(t, community, reminder)
 		db.Exec(t, `UPDATE ingest.events SET imported = true WHERE community_id = $1`, community)
 		addEntry(t, db, community, "reminder", reminder)
-		page, err := resume(community, eventlog.Position{})
+		page, err := resume(community, commitlog.Position{})
 		require.NoError(t, err)
 		require.Equal(t, [][]byte{nostrtest.Raw(reminder)}, page.Events)
 	})
@@ -144,7 +144,7 @@ func TestResume(t *testing.T) {
 		community := db.Community(t, "open")
 		db.Exec(t, `UPDATE commitlog.heads SET seq = $2 WHERE community_id = $1`, community, resumeEntries)
 		db.Insert(t, community, nostrtest.Event(t, "alice"))
-		page, err := resume(community, eventlog.Position{})
+		page, err := resume(community, commitlog.Position{})
 		require.NoError(t, err)
 		require.Empty(t, page.Events)
 		require.True(t, page.More)
@@ -154,7 +154,7 @@ func TestResume(t *testing.T) {
 		require.False(t, page.More)
 	})
 	t.Run("rejects an unknown history", func(t *testing.T) {
-		_, err := resume(db.Community(t, "open"), eventlog.Position{History: 5})
+		_, err := resume(db.Community(t, "open"), commitlog.Position{History: 5})
 		require.Equal(t, fault.NotFound, fault.ReasonOf(err))
 	})
 }

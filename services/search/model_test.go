@@ -10,10 +10,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"github.com/apiary-relay/apiary/pkg/access"
-	"github.com/apiary-relay/apiary/pkg/eventlog"
+	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/search/internal/fixture"
@@ -309,7 +309,7 @@ func (m *model) checkResume(ctx context.Context, t *rapid.T, s *Service, r acces
 		}
 	}
 	page := store.Resumed{More: true}
-	page.Position = eventlog.Position{History: head.History, Seq: int64(seq)}
+	page.Position = commitlog.Position{History: head.History, Seq: int64(seq)}
 	for page.More {
 		page, err = s.resume(ctx, r, filters, page.Position)
 		require.NoError(t, err)

@@ -6,13 +6,13 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/apiary-relay/apiary/pkg/access"
-	"github.com/apiary-relay/apiary/pkg/eventlog"
-	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/model/access"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/querymux"
-	"github.com/apiary-relay/apiary/pkg/rpc"
-	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/rpc"
+	"github.com/apiary-relay/apiary/pkg/platform/rpc/querymux"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/search/internal/hll"
 	"github.com/apiary-relay/apiary/services/search/internal/plan"
@@ -44,7 +44,7 @@ func (s *Service) runQuery(
 	}
 	channels = slices.DeleteFunc(channels, func(h string) bool { return !nostr.ValidChannelID(h) })
 	if req.GetAfter() != nil {
-		page, err := s.resume(ctx, reader, filters, eventlog.PositionOf(req.GetAfter()), channels...)
+		page, err := s.resume(ctx, reader, filters, commitlog.PositionOf(req.GetAfter()), channels...)
 		if err != nil {
 			return nil, err
 		}
@@ -87,7 +87,7 @@ const resumeEntries = 8192
 
 // resume returns the next page of what a subscription at after would have received.
 func (s *Service) resume(
-	ctx context.Context, r access.Reader, filters []*nostr.Filter, after eventlog.Position, channels ...string,
+	ctx context.Context, r access.Reader, filters []*nostr.Filter, after commitlog.Position, channels ...string,
 ) (store.Resumed, error) {
 	w := plan.Window{After: after, Entries: resumeEntries, Rows: s.cfg.MaxLimit, Bytes: s.bytesPerFilter(len(filters))}
 	var plans []plan.Plan

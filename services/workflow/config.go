@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/config"
+	"github.com/apiary-relay/apiary/pkg/platform/config"
 	"github.com/apiary-relay/apiary/services/workflow/internal/mailer"
 )
 

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/auditlog"
-	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/sdk/auditlog"
 	"github.com/apiary-relay/apiary/tools/chaos/internal/checker"
 	"github.com/apiary-relay/apiary/tools/chaos/internal/scenario"
 	"github.com/apiary-relay/apiary/tools/internal/local"

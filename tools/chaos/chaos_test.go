@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
-	"github.com/apiary-relay/apiary/pkg/failpoint"
+	"github.com/apiary-relay/apiary/pkg/platform/failpoint"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/tools/chaos/internal/scenario"
 	"github.com/apiary-relay/apiary/tools/internal/programs"

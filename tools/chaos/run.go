@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/tools/chaos/internal/checker"
 	"github.com/apiary-relay/apiary/tools/chaos/internal/ha"
 	"github.com/apiary-relay/apiary/tools/chaos/internal/inject"

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/tools/chaos/internal/checker"
 	"github.com/apiary-relay/apiary/tools/chaos/internal/scenario"
 	"github.com/apiary-relay/apiary/tools/internal/local"

@@ -19,7 +19,7 @@ import (
 	"os/signal"
 	"syscall"
 
-	"github.com/apiary-relay/apiary/pkg/datadir"
+	"github.com/apiary-relay/apiary/pkg/platform/datadir"
 )
 
 const (

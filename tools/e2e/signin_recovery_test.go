@@ -6,11 +6,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/model/recovery"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
-	"github.com/apiary-relay/apiary/pkg/nostr/recovery"
+	"github.com/apiary-relay/apiary/pkg/platform/serviceauth"
 	"github.com/apiary-relay/apiary/pkg/sdk"
-	"github.com/apiary-relay/apiary/pkg/serviceauth"
 	"github.com/apiary-relay/apiary/pkg/testkit/oidctest"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )

@@ -21,7 +21,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/postgres/local"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/local"
 )
 
 const (

@@ -15,7 +15,7 @@ major_of() {
     "$1/postgres" --version 2>/dev/null | sed -n 's/^postgres (PostgreSQL) \([0-9][0-9]*\).*/\1/p'
 }
 
-# candidates prints the directories to search, in the same order as pkg/postgres/local.
+# candidates prints the directories to search, in the same order as pkg/platform/postgres/local.
 candidates() {
     on_path=$(command -v postgres 2>/dev/null || true)
     [ -z "$on_path" ] || dirname "$on_path"

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/apiary-relay/apiary/pkg/api"
-	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 )
 
 // Partial is like [httpapi.Mux.Build] for a part of a service. It leaves out the routes without a handler.

@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/bus"
-	"github.com/apiary-relay/apiary/pkg/bus/embedded"
+	"github.com/apiary-relay/apiary/pkg/platform/bus"
+	"github.com/apiary-relay/apiary/pkg/platform/bus/embedded"
 )
 
 const stopTimeout = 30 * time.Second

@@ -22,9 +22,9 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"github.com/apiary-relay/apiary/pkg/config"
-	"github.com/apiary-relay/apiary/pkg/postgres"
-	"github.com/apiary-relay/apiary/pkg/postgres/migrations"
+	"github.com/apiary-relay/apiary/pkg/platform/config"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/migrations"
 )
 
 // ChartMajor is the major version of Postgres in the Helm chart. CI runs on it, and the golden

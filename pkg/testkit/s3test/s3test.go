@@ -15,8 +15,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/pkg/config"
-	"github.com/apiary-relay/apiary/pkg/objstore"
+	"github.com/apiary-relay/apiary/pkg/platform/config"
+	"github.com/apiary-relay/apiary/pkg/platform/objstore"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/pkg/postgres"
-	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 )
 
 // accessRanges holds the indexes of which the fragments of package access read a range, with the

@@ -14,7 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgtype"
 
-	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 )
 
 // utility matches the statements that have neither parameters nor a plan.

@@ -12,9 +12,9 @@ import (
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
-	"github.com/apiary-relay/apiary/pkg/charset"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/pkg/text/charset"
 )
 
 // maxFile is the size of a file that read_file loads, in bytes. Models accept little more in one image.

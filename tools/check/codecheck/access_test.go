@@ -24,32 +24,32 @@ var sanctionTable = regexp.MustCompile(
 	`\b(banned_pubkeys|effective_(bans|timeouts|members))\b|(?i:ingest\.|from |join )(timeouts|vanished)\b|` +
 		`^"(timeouts|vanished)"$`)
 
-// sanctionTableUsers lists the declarations outside pkg/access that may name those tables, by
-// purpose. None of them decides access. pkg/access tests the views and functions that do.
+// sanctionTableUsers lists the declarations outside pkg/model/access that may name those tables, by
+// purpose. None of them decides access. pkg/model/access tests the views and functions that do.
 var sanctionTableUsers = map[string][]string{
 	"imposes, lifts or prunes a sanction": {
-		"services/ingest/internal/moderation.sqlBanPubKey",
-		"services/ingest/internal/moderation.sqlUnbanPubKey",
-		"services/ingest/internal/moderation.sqlExpiredBans",
-		"services/ingest/internal/moderation.sqlDeleteExpiredBans",
-		"services/ingest/internal/moderation.sqlTimeOut",
-		"services/ingest/internal/moderation.sqlDefaultTimeout",
-		"services/ingest/internal/moderation.sqlUntimeout",
-		"services/ingest/internal/moderation.sqlPruneTimeouts",
-		"services/ingest/internal/moderation.sqlSanctions",
-		"services/ingest/internal/moderation.sqlMoveSanctions",
-		"services/ingest/internal/moderation.sqlDisown",
-		"services/ingest/internal/signin/account.sqlBanLapsed",
+		"services/ingest/internal/admin/moderation.sqlBanPubKey",
+		"services/ingest/internal/admin/moderation.sqlUnbanPubKey",
+		"services/ingest/internal/admin/moderation.sqlExpiredBans",
+		"services/ingest/internal/admin/moderation.sqlDeleteExpiredBans",
+		"services/ingest/internal/admin/moderation.sqlTimeOut",
+		"services/ingest/internal/admin/moderation.sqlDefaultTimeout",
+		"services/ingest/internal/admin/moderation.sqlUntimeout",
+		"services/ingest/internal/admin/moderation.sqlPruneTimeouts",
+		"services/ingest/internal/admin/moderation.sqlSanctions",
+		"services/ingest/internal/admin/moderation.sqlMoveSanctions",
+		"services/ingest/internal/admin/moderation.sqlDisown",
+		"services/ingest/internal/identity/account.sqlBanLapsed",
 	},
 	"records the memberships that a ban ended": {
-		"services/ingest/internal/moderation.sqlFormerAccess",
-		"services/ingest/internal/moderation.sqlKeepFormerAccess",
-		"services/ingest/internal/membership.sqlForgetFormerAccess",
-		"services/ingest/internal/moderation.sqlDecidedBy",
+		"services/ingest/internal/admin/moderation.sqlFormerAccess",
+		"services/ingest/internal/admin/moderation.sqlKeepFormerAccess",
+		"services/ingest/internal/chat/membership.sqlForgetFormerAccess",
+		"services/ingest/internal/admin/moderation.sqlDecidedBy",
 	},
 	"records or carries out a vanish request": {
-		"services/ingest/internal/events.sqlInsertVanished",
-		"services/ingest/internal/events.sqlUnfinishedVanished",
+		"services/ingest/internal/write/events.sqlInsertVanished",
+		"services/ingest/internal/write/events.sqlUnfinishedVanished",
 	},
 	"lists sanctions for moderators": {
 		"services/search/internal/store.lists",
@@ -59,14 +59,14 @@ var sanctionTableUsers = map[string][]string{
 	"reports when a cached decision expires": {"services/search/internal/store.sqlTopicAccess"},
 	"copies or deletes a whole community": {
 		"services/apiary/internal/backup.tables",
-		"services/ingest/internal/communities.purgeStatements",
-		"services/ingest/internal/importer.sqlMemberTags",
+		"services/ingest/internal/admin/communities.purgeStatements",
+		"services/ingest/internal/admin/importer.sqlMemberTags",
 	},
 }
 
 func TestSanctionTables_AreNamedOnlyWhereAllowed(t *testing.T) {
 	root := os.DirFS(repo.Root(t))
-	skipped := regexp.MustCompile(`^pkg/access$|/(node_modules|testkit|fixture|\w+test)$`)
+	skipped := regexp.MustCompile(`^pkg/model/access$|/(node_modules|testkit|fixture|\w+test)$`)
 	found := map[string]bool{}
 	for _, dir := range []string{"pkg", "services"} {
 		require.NoError(t, fs.WalkDir(root, dir, func(name string, entry fs.DirEntry, err error) error {
@@ -91,7 +91,7 @@ func TestSanctionTables_AreNamedOnlyWhereAllowed(t *testing.T) {
 	}
 	allowed := slices.Concat(slices.Collect(maps.Values(sanctionTableUsers))...)
 	require.ElementsMatch(t, allowed, slices.Collect(maps.Keys(found)),
-		"decide access with pkg/access; list any other use of these tables in sanctionTableUsers")
+		"decide access with pkg/model/access; list any other use of these tables in sanctionTableUsers")
 }
 
 // declarationsNamingSanctions returns the top-level declarations with a literal that matches

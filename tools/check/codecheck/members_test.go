@@ -49,11 +49,11 @@ func TestChannelMembers_HaveOneWriter(t *testing.T) {
 		}))
 	}
 	require.ElementsMatch(t, []string{
-		"services/ingest/internal/channel/roster.go",
-		"pkg/access/sql.go", // builds only queries
+		"services/ingest/internal/chat/channel/roster.go",
+		"pkg/model/access/sql.go", // builds only queries
 		// These copy or delete a whole community.
 		"services/apiary/internal/backup/tables.go",
-		"services/ingest/internal/communities/purge.go",
+		"services/ingest/internal/admin/communities/purge.go",
 	}, writers, "change a channel's members with channel.Add, channel.Set or channel.Remove")
 }
 

@@ -73,7 +73,7 @@ func TestREADME_ListsAdvertisedNIPs(t *testing.T) {
 func TestServiceMap_ListsEveryTable(t *testing.T) {
 	t.Parallel()
 	text := readFile(t, "services/README.md")
-	tables := captures(`^CREATE TABLE (\w+\.\w+) \(`, readFile(t, "pkg/postgres/migrations/schema.golden.sql"))
+	tables := captures(`^CREATE TABLE (\w+\.\w+) \(`, readFile(t, "pkg/platform/postgres/migrations/schema.golden.sql"))
 	require.NotEmpty(t, tables)
 	for _, table := range tables {
 		schema, name, _ := strings.Cut(table, ".")

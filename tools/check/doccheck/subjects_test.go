@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/pkg/bus/subject"
+	"github.com/apiary-relay/apiary/pkg/platform/bus/subject"
 )
 
 // subjectNames maps the exported identifiers of package subject to their form in subjects.md.
@@ -73,7 +73,7 @@ func exported(files []*ast.File) []string {
 
 func TestSubjects_ListEveryName(t *testing.T) {
 	t.Parallel()
-	require.ElementsMatch(t, exported(sources(t, "pkg/bus/subject")), slices.Collect(maps.Keys(subjectNames)),
+	require.ElementsMatch(t, exported(sources(t, "pkg/platform/bus/subject")), slices.Collect(maps.Keys(subjectNames)),
 		"package subject (A) and this test's table (B)")
 	text := page(t, "reference/subjects.md")
 	for _, name := range subjectNames {

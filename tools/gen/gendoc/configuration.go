@@ -13,7 +13,7 @@ import (
 	"strings"
 	"text/template"
 
-	"github.com/apiary-relay/apiary/pkg/config"
+	"github.com/apiary-relay/apiary/pkg/platform/config"
 	"github.com/apiary-relay/apiary/services/apiary"
 )
 

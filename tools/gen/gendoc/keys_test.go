@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	pkgconfig "github.com/apiary-relay/apiary/pkg/config"
-	"github.com/apiary-relay/apiary/pkg/serviceauth"
+	pkgconfig "github.com/apiary-relay/apiary/pkg/platform/config"
+	"github.com/apiary-relay/apiary/pkg/platform/serviceauth"
 	"github.com/apiary-relay/apiary/services/apiary"
 )
 

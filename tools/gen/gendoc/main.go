@@ -1,5 +1,5 @@
 // Command gendoc generates the configuration and event kind references, the list of variables in
-// pkg/boot, and the Helm chart's README.md, values.schema.json and dashboards:
+// pkg/platform/boot, and the Helm chart's README.md, values.schema.json and dashboards:
 //
 //	gendoc [-bin DIR] [-root DIR] [-o DIR]
 //
@@ -26,7 +26,7 @@ const (
 // Output directories, relative to the root of the repository.
 const (
 	referenceDir = "services/docs/reference"
-	bootDir      = "pkg/boot"
+	bootDir      = "pkg/platform/boot"
 	chartDir     = "charts/apiary"
 )
 

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/apiary-relay/apiary/pkg/auditlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/pkg/sdk/auditlog"
 )
 
 // Auditor reads and verifies the audit log of the localhost community.

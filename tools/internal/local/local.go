@@ -13,8 +13,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/datadir"
-	"github.com/apiary-relay/apiary/pkg/postgres/local"
+	"github.com/apiary-relay/apiary/pkg/platform/datadir"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/local"
 	"github.com/apiary-relay/apiary/tools/internal/pgpair"
 	"github.com/apiary-relay/apiary/tools/internal/supervise"
 	"github.com/apiary-relay/apiary/tools/internal/topology"

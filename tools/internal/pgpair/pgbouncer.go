@@ -9,7 +9,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/tools/internal/supervise"
 )
 

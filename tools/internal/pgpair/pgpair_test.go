@@ -13,9 +13,9 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/pkg/config"
-	"github.com/apiary-relay/apiary/pkg/postgres"
-	"github.com/apiary-relay/apiary/pkg/postgres/local"
+	"github.com/apiary-relay/apiary/pkg/platform/config"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/local"
 	"github.com/apiary-relay/apiary/tools/internal/pgpair"
 	"github.com/apiary-relay/apiary/tools/internal/supervise"
 )

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/apiary-relay/apiary/pkg/datadir"
+	"github.com/apiary-relay/apiary/pkg/platform/datadir"
 	"github.com/apiary-relay/apiary/tools/internal/supervise"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"text/tabwriter"
 
-	"github.com/apiary-relay/apiary/pkg/datadir"
+	"github.com/apiary-relay/apiary/pkg/platform/datadir"
 	"github.com/apiary-relay/apiary/tools/internal/supervise"
 )
 

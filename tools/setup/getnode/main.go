@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/apiary-relay/apiary/pkg/download"
+	"github.com/apiary-relay/apiary/pkg/platform/download"
 )
 
 const version = "v22.14.0"

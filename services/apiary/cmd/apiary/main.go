@@ -5,7 +5,7 @@ import (
 	"context"
 	"os"
 
-	"github.com/apiary-relay/apiary/pkg/boot"
+	"github.com/apiary-relay/apiary/pkg/platform/boot"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/sandbox"
 	"github.com/apiary-relay/apiary/services/apiary/internal/cli"
 )

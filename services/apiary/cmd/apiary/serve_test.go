@@ -23,7 +23,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/pkg/postgres/local"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/local"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/repo"
 	"github.com/apiary-relay/apiary/pkg/testkit/syncbuf"

@@ -15,7 +15,7 @@ import (
 	"github.com/coder/acp-go-sdk"
 
 	"github.com/apiary-relay/apiary/pkg/api"
-	"github.com/apiary-relay/apiary/pkg/buildinfo"
+	"github.com/apiary-relay/apiary/pkg/platform/buildinfo"
 )
 
 const (

@@ -17,8 +17,8 @@ import (
 
 	"github.com/coder/acp-go-sdk"
 
-	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 )
 
 // The layout of a thread's directory. The program can reach only what is in filesDir.

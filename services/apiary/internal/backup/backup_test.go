@@ -18,11 +18,10 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/pkg/commitlog"
-	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/objstore"
-	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
+	"github.com/apiary-relay/apiary/pkg/platform/objstore"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/s3test"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
@@ -99,16 +98,16 @@ INSERT INTO ingest.relay_keys VALUES (sha256(''), 'current');
 INSERT INTO commitlog.purges (consumer, community_id, pubkey, until, last_seq)
 VALUES ('media', 1, sha256(''), 1, 25);
 SELECT media.lock_community(1)`)
-	l := &eventlog.Log{Community: 1}
+	l := &commitlog.Log{Community: 1}
 	var salt []byte
 	require.NoError(t, r.DB.QueryRow(t.Context(), `SELECT index_salt FROM ingest.communities WHERE id = 1`).Scan(&salt))
-	l.Salt = eventlog.Salt(salt)
+	l.Salt = commitlog.Salt(salt)
 	for i := range byte(25) {
 		e := &nostr.Event{ID: nostr.ID{i}, Kind: 1, CreatedAt: 1700000000, Tags: nostr.Tags{{"t", "a"}, {"t", "b"}}}
-		l.Events = append(l.Events, eventlog.Event{Event: e, JSON: bytes.Repeat([]byte("x"), 100000)})
+		l.Events = append(l.Events, commitlog.Event{Event: e, JSON: bytes.Repeat([]byte("x"), 100000)})
 	}
 	b := &pgx.Batch{}
-	(&eventlog.Append{Logs: []*eventlog.Log{l}}).Queue(b)
+	(&commitlog.Append{Logs: []*commitlog.Log{l}}).Queue(b)
 	require.NoError(t, r.DB.SendBatch(t.Context(), b).Close())
 	content := make([]byte, 1<<20)
 	_, _ = rand.Read(content)

@@ -8,9 +8,9 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"github.com/apiary-relay/apiary/pkg/objstore"
-	"github.com/apiary-relay/apiary/pkg/postgres"
-	"github.com/apiary-relay/apiary/pkg/postgres/migrations"
+	"github.com/apiary-relay/apiary/pkg/platform/objstore"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/migrations"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
 

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/apiary-relay/apiary/pkg/datadir"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/serviceauth"
+	"github.com/apiary-relay/apiary/pkg/platform/datadir"
+	"github.com/apiary-relay/apiary/pkg/platform/serviceauth"
 	"github.com/apiary-relay/apiary/services/apiary"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )

@@ -9,9 +9,9 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"github.com/apiary-relay/apiary/pkg/boot"
-	"github.com/apiary-relay/apiary/pkg/buildinfo"
-	"github.com/apiary-relay/apiary/pkg/config"
+	"github.com/apiary-relay/apiary/pkg/platform/boot"
+	"github.com/apiary-relay/apiary/pkg/platform/buildinfo"
+	"github.com/apiary-relay/apiary/pkg/platform/config"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 	"github.com/apiary-relay/apiary/services/apiary/internal/importer"
 	"github.com/apiary-relay/apiary/services/apiary/internal/importer/buzz"

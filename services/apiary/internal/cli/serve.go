@@ -3,8 +3,8 @@ package cli
 import (
 	"context"
 
-	"github.com/apiary-relay/apiary/pkg/admin"
-	"github.com/apiary-relay/apiary/pkg/boot"
+	"github.com/apiary-relay/apiary/pkg/platform/admin"
+	"github.com/apiary-relay/apiary/pkg/platform/boot"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 	"github.com/apiary-relay/apiary/services/apiary/internal/serve"
 )

@@ -11,8 +11,8 @@ import (
 	"text/tabwriter"
 	"unicode"
 
-	"github.com/apiary-relay/apiary/pkg/charset"
-	"github.com/apiary-relay/apiary/pkg/config"
+	"github.com/apiary-relay/apiary/pkg/platform/config"
+	"github.com/apiary-relay/apiary/pkg/text/charset"
 )
 
 // maxStdinBytes limits content read from standard input. The relay's own limit is lower.

@@ -3,8 +3,8 @@ package command
 import (
 	"fmt"
 
-	"github.com/apiary-relay/apiary/pkg/datadir"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/datadir"
 )
 
 // LoadKey reads a secret key, stored as 64 lowercase hex digits. If the file does not exist,

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/api"
-	"github.com/apiary-relay/apiary/pkg/workflow"
+	"github.com/apiary-relay/apiary/pkg/model/workflow"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 

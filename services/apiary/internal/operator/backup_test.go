@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/pkg/objstore"
+	"github.com/apiary-relay/apiary/pkg/platform/objstore"
 	"github.com/apiary-relay/apiary/pkg/testkit/s3test"
 	"github.com/apiary-relay/apiary/services/apiary/internal/backup"
 )

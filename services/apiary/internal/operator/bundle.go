@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/buildinfo"
-	"github.com/apiary-relay/apiary/pkg/clusterstatus"
+	"github.com/apiary-relay/apiary/pkg/platform/buildinfo"
+	"github.com/apiary-relay/apiary/pkg/platform/clusterstatus"
 	statusv1 "github.com/apiary-relay/apiary/proto/gen/apiary/status/v1"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 	"github.com/apiary-relay/apiary/services/apiary/internal/serve"

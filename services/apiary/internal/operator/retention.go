@@ -11,7 +11,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/apiary-relay/apiary/pkg/api"
-	"github.com/apiary-relay/apiary/pkg/retention"
+	"github.com/apiary-relay/apiary/pkg/model/retention"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 

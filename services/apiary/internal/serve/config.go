@@ -4,8 +4,8 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/boot"
-	"github.com/apiary-relay/apiary/pkg/boot/database"
+	"github.com/apiary-relay/apiary/pkg/platform/boot"
+	"github.com/apiary-relay/apiary/pkg/platform/boot/database"
 	"github.com/apiary-relay/apiary/services/apiary"
 )
 

@@ -3,8 +3,8 @@ package serve
 import (
 	"fmt"
 
-	"github.com/apiary-relay/apiary/pkg/datadir"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/datadir"
 )
 
 // identity is a key stored in the data directory.

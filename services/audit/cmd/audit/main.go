@@ -2,8 +2,8 @@
 package main
 
 import (
-	"github.com/apiary-relay/apiary/pkg/boot"
-	"github.com/apiary-relay/apiary/pkg/boot/database"
+	"github.com/apiary-relay/apiary/pkg/platform/boot"
+	"github.com/apiary-relay/apiary/pkg/platform/boot/database"
 	"github.com/apiary-relay/apiary/services/audit"
 )
 

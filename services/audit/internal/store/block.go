@@ -10,8 +10,8 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/apiary-relay/apiary/pkg/auditlog"
-	"github.com/apiary-relay/apiary/pkg/eventlog"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
+	"github.com/apiary-relay/apiary/pkg/sdk/auditlog"
 	auditv1 "github.com/apiary-relay/apiary/proto/gen/apiary/audit/v1"
 )
 
@@ -35,7 +35,7 @@ func encodeBlock(entries []auditlog.Entry) (block, error) {
 		eventID, _ := hex.DecodeString(e.EventID)
 		stored.Entries[i] = &auditv1.BlockEntry{
 			Time: e.Time.UnixMicro(), Action: e.Action, Actor: actor, ObjectType: e.ObjectType,
-			ObjectId: eventlog.Pack([]byte(e.ObjectID)), Channel: e.Channel, EventId: eventID, Details: e.Details,
+			ObjectId: commitlog.Pack([]byte(e.ObjectID)), Channel: e.Channel, EventId: eventID, Details: e.Details,
 			Nonce: e.Nonce, Hash: e.Hash[:],
 		}
 	}
@@ -77,7 +77,7 @@ func (b *block) decode(log string) ([]auditlog.Entry, error) {
 	var prev tlog.Hash
 	copy(prev[:], stored.GetPrev())
 	for i, s := range stored.GetEntries() {
-		objectID, err := eventlog.Unpack(s.GetObjectId())
+		objectID, err := commitlog.Unpack(s.GetObjectId())
 		if err != nil {
 			return nil, corrupt()
 		}

@@ -2,7 +2,7 @@
 package main
 
 import (
-	"github.com/apiary-relay/apiary/pkg/boot"
+	"github.com/apiary-relay/apiary/pkg/platform/boot"
 	"github.com/apiary-relay/apiary/services/fanout"
 )
 

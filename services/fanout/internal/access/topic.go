@@ -1,9 +1,9 @@
 package access
 
 import (
-	"github.com/apiary-relay/apiary/pkg/aclchange"
+	"github.com/apiary-relay/apiary/pkg/model/access/aclchange"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
 // Versions holds the ACL versions of a community and a channel.

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	rules "github.com/apiary-relay/apiary/pkg/access"
-	"github.com/apiary-relay/apiary/pkg/failpoint"
-	"github.com/apiary-relay/apiary/pkg/fault"
+	rules "github.com/apiary-relay/apiary/pkg/model/access"
+	"github.com/apiary-relay/apiary/pkg/platform/failpoint"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	"github.com/apiary-relay/apiary/services/fanout/internal/access"
 )

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	"github.com/apiary-relay/apiary/services/fanout/internal/access"
 	"github.com/apiary-relay/apiary/services/fanout/internal/deliver"

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/limit"
-	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/limit"
 )
 
 // Newcomers wait while this many clients are busy. The smallest number still fills a gateway's query

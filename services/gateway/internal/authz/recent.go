@@ -3,8 +3,8 @@ package authz
 import (
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
 const (

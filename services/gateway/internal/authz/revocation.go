@@ -3,7 +3,7 @@ package authz
 import (
 	"sync"
 
-	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
 )
 
 // generationSize is the number of communities in each of a RevocationLog's two generations.

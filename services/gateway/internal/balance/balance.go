@@ -14,7 +14,7 @@ package balance
 import (
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/replicas"
+	"github.com/apiary-relay/apiary/pkg/platform/bus/replicas"
 )
 
 const (

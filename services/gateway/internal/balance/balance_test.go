@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/pkg/replicas"
+	"github.com/apiary-relay/apiary/pkg/platform/bus/replicas"
 	"github.com/apiary-relay/apiary/services/gateway/internal/balance"
 )
 

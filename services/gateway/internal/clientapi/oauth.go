@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"github.com/apiary-relay/apiary/pkg/api"
-	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 )
 
 // challengeBearer tells a client whose request fails where to get a token (RFC 9728, section 5.1).

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/apiary-relay/apiary/pkg/httpapi"
-	"github.com/apiary-relay/apiary/pkg/limit"
+	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
+	"github.com/apiary-relay/apiary/pkg/platform/limit"
 )
 
 // clientAddr returns the client's IP address, or the zero value if it is unknown. If the TCP peer

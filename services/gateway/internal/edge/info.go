@@ -12,10 +12,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/model/retention"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
-	"github.com/apiary-relay/apiary/pkg/retention"
+	"github.com/apiary-relay/apiary/pkg/platform/rpc/nostrpb"
 )
 
 // infoMediaType is the media type of the NIP-11 document.

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/clusterstatus"
+	"github.com/apiary-relay/apiary/pkg/platform/clusterstatus"
 )
 
 // proxyMistakeTTL is how long a mistake is reported after the latest request that showed it.

@@ -3,7 +3,7 @@ package edge
 import (
 	"go.opentelemetry.io/otel/metric"
 
-	"github.com/apiary-relay/apiary/pkg/limit"
+	"github.com/apiary-relay/apiary/pkg/platform/limit"
 )
 
 // The last twentieth of a gateway's connections goes only to communities that hold less than a hundredth.

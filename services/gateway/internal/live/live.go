@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/rpc"
-	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/rpc"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 )
 

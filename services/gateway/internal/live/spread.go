@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/replicas"
+	"github.com/apiary-relay/apiary/pkg/platform/bus/replicas"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 )
 

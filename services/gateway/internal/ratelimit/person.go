@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/limit"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/limit"
 )
 
 // A person may use the rates of personConnections connections. Their agents may use only

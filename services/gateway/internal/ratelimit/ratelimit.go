@@ -23,12 +23,12 @@ import (
 
 	"go.opentelemetry.io/otel/metric"
 
-	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/limit"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
-	"github.com/apiary-relay/apiary/pkg/quota/usage"
-	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/limit"
+	"github.com/apiary-relay/apiary/pkg/platform/limit/usage"
 )
 
 // Rate is a sustained rate and a burst size. A PerSecond of zero disables the limit.

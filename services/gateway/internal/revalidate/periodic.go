@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/aclchange"
+	"github.com/apiary-relay/apiary/pkg/model/access/aclchange"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/telemetry"
-	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/telemetry"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
 

@@ -6,8 +6,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/apiary-relay/apiary/pkg/telemetry"
-	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/telemetry"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 )

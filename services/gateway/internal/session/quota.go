@@ -3,8 +3,8 @@ package session
 import (
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/model/quota"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/quota"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
 )

@@ -7,9 +7,9 @@ import (
 	"log/slog"
 	"regexp"
 
-	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/telemetry"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/telemetry"
 )
 
 // quotation matches the part of a refusal that can repeat the event's content, such as a line of a workflow:

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
 )
 
 func TestLog_OmitsWhatAVerdictQuotes(t *testing.T) {

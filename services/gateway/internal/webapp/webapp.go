@@ -15,7 +15,7 @@ import (
 	"path"
 	"strings"
 
-	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 )
 
 var (

@@ -10,25 +10,25 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/apiary-relay/apiary/pkg/api"
-	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
-	"github.com/apiary-relay/apiary/services/ingest/internal/command"
-	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
-	"github.com/apiary-relay/apiary/services/ingest/internal/events"
-	"github.com/apiary-relay/apiary/services/ingest/internal/huddle"
-	"github.com/apiary-relay/apiary/services/ingest/internal/keytransfer"
-	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
-	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
-	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
-	"github.com/apiary-relay/apiary/services/ingest/internal/repos"
-	"github.com/apiary-relay/apiary/services/ingest/internal/settings"
-	"github.com/apiary-relay/apiary/services/ingest/internal/signin/account"
-	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
-	"github.com/apiary-relay/apiary/services/ingest/internal/workflows"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/communities"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/keytransfer"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/settings"
+	"github.com/apiary-relay/apiary/services/ingest/internal/automation/repos"
+	"github.com/apiary-relay/apiary/services/ingest/internal/automation/workflows"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/huddle"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity/account"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
 // Config holds the settings that tests can change with Fixture.Configure.
@@ -48,14 +48,14 @@ type Fixture struct {
 	// Community is the default community for helpers.
 	Community tenant.ID
 
-	Commands    *command.Registry
-	Events      *events.Store
-	Channels    *channel.Store
-	Members     *membership.Store
-	Identities  *keytransfer.Store
-	Moderation  *moderation.Store
-	Communities *communities.Store
-	Repos       *repos.Store
+	Commands     *command.Registry
+	Events       *events.Store
+	Channels     *channel.Store
+	Members      *membership.Store
+	KeyTransfers *keytransfer.Store
+	Moderation   *moderation.Store
+	Communities  *communities.Store
+	Repos        *repos.Store
 
 	pool *pgxpool.Pool
 	cfg  Config
@@ -81,8 +81,8 @@ func (f *Fixture) build() {
 	f.Communities = communities.New(f.Events, f.cfg.MaxOwned)
 	f.Repos = &repos.Store{DB: f.Events, Key: f.cfg.Events.Key}
 	register(f.Commands, f.Channels, f.Members, f.Repos)
-	f.Identities = keytransfer.New(f.Events, account.New(f.Events, nil), f.Commands)
-	f.Identities.Register(f.Commands)
+	f.KeyTransfers = keytransfer.New(f.Events, account.New(f.Events, nil), f.Commands)
+	f.KeyTransfers.Register(f.Commands)
 	channel.RegisterConversations(f.Commands, f.cfg.Conversations)
 }
 

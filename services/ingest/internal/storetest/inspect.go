@@ -9,14 +9,14 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/apiary-relay/apiary/pkg/api"
-	"github.com/apiary-relay/apiary/pkg/eventlog"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
-	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
-	"github.com/apiary-relay/apiary/services/ingest/internal/events"
-	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 )
 
 // Count runs a query that returns one integer.
@@ -42,7 +42,7 @@ func (f *Fixture) ACLVersion(community tenant.ID) uint64 {
 // MemberList returns the roles in a community's signed member list, by hex public key.
 func (f *Fixture) MemberList(community tenant.ID) map[string]string {
 	f.T.Helper()
-	var raw eventlog.JSON
+	var raw commitlog.JSON
 	require.NoError(f.T, f.Admin.QueryRow(f.T.Context(),
 		`SELECT body FROM ingest.events WHERE community_id = $1 AND kind = 13534`, community).Scan(&raw))
 	ev, err := wire.DecodeEvent(raw, wire.DefaultLimits())
@@ -125,7 +125,7 @@ func indexedTags(ev *nostr.Event) int {
 	canMention := inChannel && (ev.Kind == nostr.KindMessageEdit || slices.Contains(api.MessageKinds(), ev.Kind))
 	for tag := range distinct {
 		if canMention && (tag[0] == "p" || tag[0] == api.GroupTag) {
-			n++ // see eventlog.ChannelMask
+			n++ // see commitlog.ChannelMask
 		}
 	}
 	return n

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/api"
-	"github.com/apiary-relay/apiary/pkg/charset"
+	"github.com/apiary-relay/apiary/pkg/text/charset"
 	"github.com/apiary-relay/apiary/services/media/internal/gitdir"
 )
 

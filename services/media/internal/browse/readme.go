@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/api"
-	"github.com/apiary-relay/apiary/pkg/charset"
+	"github.com/apiary-relay/apiary/pkg/text/charset"
 )
 
 const (

@@ -3,10 +3,10 @@ package catalog
 import (
 	"context"
 
+	"github.com/apiary-relay/apiary/pkg/model/quota"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
-	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
-	"github.com/apiary-relay/apiary/pkg/quota"
-	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 )
 
 // The aggregates supply defaults for a community that has no row yet.

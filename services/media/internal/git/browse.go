@@ -7,7 +7,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
-	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/services/media/internal/browse"
 	"github.com/apiary-relay/apiary/services/media/internal/catalog"
 	"github.com/apiary-relay/apiary/services/media/internal/gitdir"

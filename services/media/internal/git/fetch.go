@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/services/media/internal/catalog"
 	"github.com/apiary-relay/apiary/services/media/internal/gitdir"
 )

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/apiary-relay/apiary/pkg/api"
-	"github.com/apiary-relay/apiary/pkg/objstore"
+	"github.com/apiary-relay/apiary/pkg/platform/objstore"
 	"github.com/apiary-relay/apiary/pkg/testkit/gittest"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )

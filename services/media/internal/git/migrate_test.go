@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/pkg/gitrepo"
-	"github.com/apiary-relay/apiary/pkg/objstore"
+	"github.com/apiary-relay/apiary/pkg/model/gitrepo"
+	"github.com/apiary-relay/apiary/pkg/platform/objstore"
 )
 
 func TestPush_AcceptsMalformedIdentities(t *testing.T) {

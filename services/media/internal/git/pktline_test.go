@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/pkg/gitrepo"
+	"github.com/apiary-relay/apiary/pkg/model/gitrepo"
 )
 
 // FuzzReadCommands checks that git receives exactly the updates that the relay has authorized.

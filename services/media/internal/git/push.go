@@ -11,8 +11,8 @@ import (
 
 	"github.com/dustin/go-humanize"
 
-	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/gitrepo"
+	"github.com/apiary-relay/apiary/pkg/model/gitrepo"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/media/internal/catalog"
 	"github.com/apiary-relay/apiary/services/media/internal/gitdir"

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"sync"
 
-	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/services/media/internal/gitdir"
 )
 

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/apiary-relay/apiary/pkg/gitrepo"
+	"github.com/apiary-relay/apiary/pkg/model/gitrepo"
 )
 
 const (

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
-	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/httpapi"
-	"github.com/apiary-relay/apiary/pkg/safehttp"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
+	"github.com/apiary-relay/apiary/pkg/platform/safehttp"
 	"github.com/apiary-relay/apiary/services/media/internal/spool"
 )
 

@@ -8,8 +8,8 @@ import (
 	"github.com/dustin/go-humanize"
 	"go.opentelemetry.io/otel/metric"
 
-	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/limit"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/limit"
 )
 
 // reservedBytesDivisor gives the fraction of a community's bytes up to which an address may draw on

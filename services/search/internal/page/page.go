@@ -10,8 +10,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"

@@ -29,7 +29,7 @@
 //
 // A resume always has the driver log, which scans a range of events_pkey in commit order.
 //
-// The indexes are ordered by ord (see package eventlog), so a scan stops at the limit even if many
+// The indexes are ordered by ord (see package commitlog), so a scan stops at the limit even if many
 // events share a second. It reads on only through events that also share the first 30 bits of their
 // ID, each of which costs its author about a billion hashes.
 //
@@ -56,5 +56,5 @@
 // Without a search query, a plan selects the stored events that satisfy nostr.Filter.Match and the
 // rules in package access. The exception is #h, which matches the event's channel, as in live
 // delivery. Additional h tags and h tags on non-channel events are ignored. Other tags are
-// compared by eventlog.IndexKey.
+// compared by commitlog.IndexKey.
 package plan

@@ -6,11 +6,11 @@ import (
 	"math"
 	"slices"
 
-	"github.com/apiary-relay/apiary/pkg/access"
-	"github.com/apiary-relay/apiary/pkg/eventlog"
+	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
-	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 )
 
 // Plan is a SQL statement with its arguments.
@@ -178,15 +178,15 @@ func (a arguments) addPage(page *Page, rows int) {
 	a["rows"] = int64(rows)
 	a["offset"] = int64(page.Offset)
 	a["after"] = []byte{}
-	if until := a["until"].(int64); len(page.After) > 0 && until >= 0 && until <= eventlog.MaxCreatedAt {
+	if until := a["until"].(int64); len(page.After) > 0 && until >= 0 && until <= commitlog.MaxCreatedAt {
 		a["after"] = page.After
-		a["cursor"] = eventlog.Ord(until, nostr.ID(page.After))
+		a["cursor"] = commitlog.Ord(until, nostr.ID(page.After))
 	}
 }
 
 // addRange binds the bounds on ord for a range of time that ends at the cursor or earlier.
 func (a arguments) addRange(suffix string, since, until int64) {
-	low, high := eventlog.OrdRange(since, until)
+	low, high := commitlog.OrdRange(since, until)
 	a["low"+suffix] = low
 	a["high"+suffix] = min(high, a["cursor"].(int64))
 }
@@ -388,12 +388,12 @@ func authorsOf(authors []nostr.PubKey) [][]byte {
 func authorKeys(authors [][]byte) []int64 {
 	keys := make([]int64, len(authors))
 	for i, author := range authors {
-		keys[i] = eventlog.AuthorKey(nostr.PubKey(author))
+		keys[i] = commitlog.AuthorKey(nostr.PubKey(author))
 	}
 	return keys
 }
 
-// encodeTag returns the input of eventlog.IndexKey without the salt, which only the database has.
+// encodeTag returns the input of commitlog.IndexKey without the salt, which only the database has.
 func encodeTag(name byte, value string) []byte {
 	return append([]byte{name}, postgres.TagKey(value)...)
 }

@@ -3,16 +3,16 @@ package plan
 import (
 	"slices"
 
-	"github.com/apiary-relay/apiary/pkg/access"
-	"github.com/apiary-relay/apiary/pkg/eventlog"
+	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 )
 
 // Window bounds one page of a resume.
 type Window struct {
 	// After is the position at which the page starts.
-	After eventlog.Position
+	After commitlog.Position
 	// Entries is the number of log entries to scan.
 	Entries int64
 	// Rows and Bytes limit the result of each filter, like the limit and maxBytes of Rows.

@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
 
@@ -49,7 +49,7 @@ func lookup(condition string) string {
         ) AS e`
 }
 
-// tagKey returns the eventlog.IndexKey of a tag from encodeTag. Unlike ingest.index_key, it reads
+// tagKey returns the commitlog.IndexKey of a tag from encodeTag. Unlike ingest.index_key, it reads
 // the salt once for any number of values.
 func tagKey(tag string) string {
 	return `ingest.author_key(sha256((SELECT c.index_salt FROM ingest.communities c WHERE c.id = @community) || ` +

@@ -6,12 +6,12 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/apiary-relay/apiary/pkg/access"
-	"github.com/apiary-relay/apiary/pkg/eventlog"
-	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/postgres"
-	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
-	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/pkg/model/access"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 )
@@ -49,14 +49,14 @@ type logRow struct {
 	Standby       bool
 	History, Head int64
 	Start         *int64
-	Body          eventlog.JSON
+	Body          commitlog.JSON
 }
 
 // sqlReadLog selects what can still be delivered of the @log_entries entries after the position
 // (@history, @seq). body is NULL once the total size exceeds @log_bytes, except in the first row. If
 // there are no entries, it returns one row whose seq is 0.
 //
-// A summary's root is its e tag, which eventlog.Pack stores as a marker and 32 bytes. Packing at most
+// A summary's root is its e tag, which commitlog.Pack stores as a marker and 32 bytes. Packing at most
 // halves the size of the JSON.
 var sqlReadLog = stmt.Query[readLogArgs, *logRow](`
 WITH span AS MATERIALIZED (
@@ -120,7 +120,7 @@ func (s *Store) Heads(ctx context.Context, communities []int64) (heads map[int64
 // Log returns the page of a community's log that follows after, without access checks, and whether
 // the log continues. It fails with NotFound if the log does not have the position.
 func (s *Store) Log(
-	ctx context.Context, community tenant.ID, after eventlog.Position,
+	ctx context.Context, community tenant.ID, after commitlog.Position,
 ) (batch *busv1.LogBatch, more bool, err error) {
 	err = s.read(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		args := readLogArgs{

@@ -7,10 +7,10 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/apiary-relay/apiary/pkg/access"
-	"github.com/apiary-relay/apiary/pkg/eventlog"
-	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
-	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/pkg/model/access"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 )
 
 // Limits on a NIP-05 lookup.
@@ -59,7 +59,7 @@ ORDER BY e.added_at, e.pubkey LIMIT @limit`, stmt.Uses("documents_words"))
 
 // Profile is a kind 0 event.
 type Profile struct {
-	Raw eventlog.JSON
+	Raw commitlog.JSON
 	// Member reports whether the author is a member of the community.
 	Member bool
 }

@@ -10,11 +10,11 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
 
-	"github.com/apiary-relay/apiary/pkg/access"
-	"github.com/apiary-relay/apiary/pkg/eventlog"
-	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/search/internal/hll"
 	"github.com/apiary-relay/apiary/services/search/internal/plan"
 )
@@ -82,7 +82,7 @@ FROM (SELECT) AS one LEFT JOIN commitlog.heads h ON h.community_id = @community`
 
 // Start is the state from which a subscription continues after a query.
 type Start struct {
-	eventlog.Position
+	commitlog.Position
 	// Readable lists the requested channels that the reader can read.
 	Readable []string
 	// Admitted is true if the reader has access to the community.
@@ -128,7 +128,7 @@ func query(ctx context.Context, run func(context.Context, reading) (head, error)
 		var events []Event
 		var createdAt pgtype.Int8
 		var id pgtype.DriverBytes // aliases the read buffer until the next row
-		var raw eventlog.JSON
+		var raw commitlog.JSON
 		var readable []string
 		columns := []any{&h.standby, &h.History, &h.Seq, &createdAt, &id, &raw, &readable, &h.Admitted}
 		_, err := pgx.ForEachRow(rows, columns, func() error {
@@ -249,7 +249,7 @@ type reading struct {
 	// channels are the candidates for Start.Readable.
 	channels []string
 	// after is an optional position to resolve.
-	after *eventlog.Position
+	after *commitlog.Position
 	plans []plan.Plan
 	// hasHead is true if the plans' rows include the head, which scan must then set.
 	hasHead bool

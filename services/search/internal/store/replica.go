@@ -11,10 +11,10 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/lifecycle"
-	"github.com/apiary-relay/apiary/pkg/postgres"
-	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 )
 
 const (

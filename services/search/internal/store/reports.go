@@ -7,12 +7,12 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/apiary-relay/apiary/pkg/access"
-	"github.com/apiary-relay/apiary/pkg/eventlog"
+	"github.com/apiary-relay/apiary/pkg/model/access"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
-	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
-	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 )
 
 // Report is a NIP-56 report and its outcome.
@@ -106,7 +106,7 @@ type reportsArgs struct {
 //
 // Parameters: community, now, rows to scan, per-member count, per-member bytes, total bytes, total
 // count.
-var sqlReports = stmt.Query[reportsArgs, eventlog.JSON](`
+var sqlReports = stmt.Query[reportsArgs, commitlog.JSON](`
 WITH newest AS MATERIALIZED (
     SELECT e.created_at, e.id, e.pubkey, e.size FROM ingest.events e
     WHERE e.community_id = @community AND e.kind = 1984 AND e.ord >= 0 AND e.channel_id IS NULL
@@ -168,7 +168,7 @@ func readReports(
 		MaxReportBytesPerMember: min(maxReportBytesPerMember, maxBytes), MaxBytes: maxBytes,
 		Limit: MaxEntries,
 	}
-	if err := sqlReports(args).Each(ctx, tx, func(raw eventlog.JSON) error {
+	if err := sqlReports(args).Each(ctx, tx, func(raw commitlog.JSON) error {
 		e, err := wire.DecodeEvent(raw, wire.Limits{})
 		if err != nil {
 			return fmt.Errorf("decode report: %w", err)

@@ -8,8 +8,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/apiary-relay/apiary/pkg/access"
-	"github.com/apiary-relay/apiary/pkg/eventlog"
+	"github.com/apiary-relay/apiary/pkg/model/access"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/services/search/internal/plan"
 )
 
@@ -37,7 +37,7 @@ func (s *Store) Resume(
 		},
 		scan: func(rows pgx.Rows, _ *head) (int, error) {
 			var seq, size int64
-			var raw eventlog.JSON
+			var raw commitlog.JSON
 			n := 0
 			_, err := pgx.ForEachRow(rows, []any{&seq, &raw}, func() error {
 				events[seq] = raw

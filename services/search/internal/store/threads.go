@@ -8,10 +8,10 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/apiary-relay/apiary/pkg/access"
-	"github.com/apiary-relay/apiary/pkg/eventlog"
+	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 )
 
 // maxParticipants matches the limit in the thread summaries that ingest publishes.
@@ -254,7 +254,7 @@ type candidate struct {
 	// Matched is true if the reply belongs in the results. Raw is nil if it does not, or if the byte
 	// limit was reached.
 	Matched bool
-	Raw     eventlog.JSON
+	Raw     commitlog.JSON
 }
 
 // scan returns up to maxRows candidates after p's cursor.

@@ -10,11 +10,11 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/api"
-	"github.com/apiary-relay/apiary/pkg/eventlog"
-	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/model/access"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 )
 
 // Events is an api.HistoryPage in the form that the RPC returns.
@@ -63,7 +63,7 @@ type sideArgs struct {
 	Limit, MaxBytes int
 }
 
-var sqlSides = map[side]func(sideArgs) stmt.Rows[eventlog.JSON]{
+var sqlSides = map[side]func(sideArgs) stmt.Rows[commitlog.JSON]{
 	{false, ascending}:  declareSide(scanChannel, ascending, "events_channel"),
 	{false, descending}: declareSide(scanChannel, descending, "events_channel"),
 	{true, ascending}:   declareSide(scanThread, ascending, "replies_root"),
@@ -75,7 +75,7 @@ var sqlSides = map[side]func(sideArgs) stmt.Rows[eventlog.JSON]{
 //
 // Any @limit matches bound the page: the true nearest ones arrived no further away. The first scan finds
 // that bound, and the second sorts everything within it.
-func declareSide(source scan, direction, index string) func(sideArgs) stmt.Rows[eventlog.JSON] {
+func declareSide(source scan, direction, index string) func(sideArgs) stmt.Rows[commitlog.JSON] {
 	near := `@arrived_at::bigint - ` + window
 	rough := source(near, endOfTime, direction)
 	exact := source(near, `(SELECT max(arrived_at) FROM rough) + `+window, direction)
@@ -92,7 +92,7 @@ func declareSide(source scan, direction, index string) func(sideArgs) stmt.Rows[
         AND (` + arrival + `, e.seq) ` + beyond + ` (@arrived_at, @seq::bigint) AND ` + visible
 	}
 	order := `k.arrived_at ` + direction + `, k.seq ` + direction
-	return stmt.Query[sideArgs, eventlog.JSON](access.ReaderCTE+`,
+	return stmt.Query[sideArgs, commitlog.JSON](access.ReaderCTE+`,
 t AS MATERIALIZED (
     SELECT ch.id AS channel_id, @thread::bytea AS root_id FROM (`+readableChannel+`) AS ch
     WHERE @thread = '' OR ingest.thread_channel(@community, @thread) = ch.id
@@ -160,7 +160,7 @@ func (p *pageReader) anchor(ctx context.Context) (position, error) {
 	case err != nil:
 		return position{}, fmt.Errorf("read anchor: %w", err)
 	case id.IsZero():
-		return position{eventlog.MaxCreatedAt, math.MaxInt64}, nil
+		return position{commitlog.MaxCreatedAt, math.MaxInt64}, nil
 	case row.Seq == nil:
 		return position{}, fault.New(fault.NotFound, "message not found")
 	}

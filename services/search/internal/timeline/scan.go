@@ -10,9 +10,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/api"
-	"github.com/apiary-relay/apiary/pkg/eventlog"
+	"github.com/apiary-relay/apiary/pkg/model/access"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 )
 
 // In the SQL fragments, t is a timeline with the columns channel_id and root_id, and e is an event.
@@ -21,7 +21,7 @@ const arrival = `ingest.arrival(e.created_at, e.committed_at, e.imported)`
 var (
 	window = strconv.Itoa(api.ArrivalWindow)
 	// endOfTime is the highest created_at.
-	endOfTime = strconv.FormatInt(eventlog.MaxCreatedAt, 10)
+	endOfTime = strconv.FormatInt(commitlog.MaxCreatedAt, 10)
 	// visible checks everything but the channel.
 	visible = access.Unexpired("e", "@now") + ` AND ` + access.NotVanished + ` AND ` + access.InAudience
 )

@@ -8,11 +8,11 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/api"
-	"github.com/apiary-relay/apiary/pkg/eventlog"
+	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
@@ -49,7 +49,7 @@ var (
 	isMessage = `e.kind = ANY (` + kindArray() + `)`
 
 	// notAttribution is false if e names the user only as the owner of its workflow.
-	notAttribution = userTag(eventlog.AttributionTag) + ` <> ALL (e.tag_keys)`
+	notAttribution = userTag(commitlog.AttributionTag) + ` <> ALL (e.tag_keys)`
 
 	// notOthersCard is false if e is an approval request that does not name the user, who therefore cannot decide it.
 	notOthersCard = `(e.kind <> 46010 OR ` + userTag('p') + ` = ANY (e.tag_keys))`
@@ -95,8 +95,8 @@ var unreadFragments = map[string]any{
 
 	"user_tag":     userTag('p'),
 	"group_tag":    api.GroupTag,
-	"everyone_tag": string(eventlog.EveryoneTag),
-	"channel_mask": eventlog.ChannelMask,
+	"everyone_tag": string(commitlog.EveryoneTag),
+	"channel_mask": commitlog.ChannelMask,
 	"edit_kind":    int(nostr.KindMessageEdit),
 	"end_of_time":  endOfTime,
 	"window":       window,

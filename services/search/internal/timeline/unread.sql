@@ -50,7 +50,7 @@ names AS MATERIALIZED (
 -- The messages with one of those tags, and the edits that name the user.
 tagged AS (
     SELECT n.key, n.personal, k.seq FROM names n
-    -- A tag has its own key, and one for each channel (see eventlog.ChannelMask). Finding the keys in use
+    -- A tag has its own key, and one for each channel (see commitlog.ChannelMask). Finding the keys in use
     -- takes one step through the index for each.
     CROSS JOIN LATERAL (
         WITH RECURSIVE step (key) AS (

@@ -1,4 +1,4 @@
-// A recovery code is a new key's signed consent to replace a lost one. See pkg/nostr/recovery.
+// A recovery code is a new key's signed consent to replace a lost one. See pkg/model/recovery.
 
 import { utf8ToBytes } from "@noble/hashes/utils.js";
 import { base64urlnopad } from "@scure/base";

@@ -10,10 +10,9 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/pkg/commitlog"
-	"github.com/apiary-relay/apiary/pkg/eventlog"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 )
 
@@ -23,10 +22,10 @@ func (f *fixture) post(community tenant.ID, opts ...nostrtest.Option) {
 	e := nostrtest.Event(f, "alice", opts...)
 	e.Kind = nostr.KindChat
 	channel := column[int64](f, `SELECT id FROM ingest.channels WHERE community_id = $1`, community)[0]
-	l := &eventlog.Log{Community: community}
-	l.Events = []eventlog.Event{{Event: e, JSON: nostrtest.Raw(e), ChannelID: channel}}
+	l := &commitlog.Log{Community: community}
+	l.Events = []commitlog.Event{{Event: e, JSON: nostrtest.Raw(e), ChannelID: channel}}
 	b := &pgx.Batch{}
-	(&eventlog.Append{Logs: []*eventlog.Log{l}}).Queue(b)
+	(&commitlog.Append{Logs: []*commitlog.Log{l}}).Queue(b)
 	require.NoError(f, f.admin.SendBatch(f.Context(), b).Close())
 }
 

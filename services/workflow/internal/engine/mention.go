@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/apiary-relay/apiary/pkg/eventlog"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr/mention"
-	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
-	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 )
 
 // maxNotified limits the p tags of a message or approval request.
@@ -19,7 +19,7 @@ const maxNotified = 50
 
 type profilesRow struct {
 	Key     string
-	Profile eventlog.JSON
+	Profile commitlog.JSON
 }
 
 var sqlProfiles = stmt.Query2[tenant.ID, int64, profilesRow](`

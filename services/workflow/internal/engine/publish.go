@@ -11,12 +11,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/model/origin"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/model/workflow"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
-	"github.com/apiary-relay/apiary/pkg/origin"
-	"github.com/apiary-relay/apiary/pkg/tenant"
-	"github.com/apiary-relay/apiary/pkg/workflow"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
 

@@ -10,12 +10,12 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
-	"github.com/apiary-relay/apiary/pkg/commitlog"
-	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/origin"
-	"github.com/apiary-relay/apiary/pkg/postgres"
-	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
-	"github.com/apiary-relay/apiary/pkg/workflow"
+	"github.com/apiary-relay/apiary/pkg/model/origin"
+	"github.com/apiary-relay/apiary/pkg/model/workflow"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 )
 
 var sqlListSecrets = stmt.Query1[uuid.UUID, api.WorkflowSecret](`

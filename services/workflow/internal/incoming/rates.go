@@ -3,8 +3,8 @@ package incoming
 import (
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/limit"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/limit"
 )
 
 // bytesPerRequest is the body size that counts as one more request. Conversion time grows with size.

@@ -9,10 +9,10 @@ import (
 	"unicode"
 
 	"github.com/apiary-relay/apiary/pkg/api"
-	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 )
 
 const (
@@ -100,9 +100,9 @@ type preview struct {
 	ChannelName    string
 	InConversation bool
 	Thread         []byte // nil in the top level
-	Body           eventlog.JSON
-	Edit           eventlog.JSON
-	Profile        eventlog.JSON
+	Body           commitlog.JSON
+	Edit           commitlog.JSON
+	Profile        commitlog.JSON
 	Author         *api.Name // without its PubKey; nil until ingest has recorded a name
 }
 

@@ -14,14 +14,13 @@ import (
 	"github.com/riverqueue/river"
 
 	"github.com/apiary-relay/apiary/pkg/api"
-	"github.com/apiary-relay/apiary/pkg/commitlog"
-	"github.com/apiary-relay/apiary/pkg/eventlog"
-	"github.com/apiary-relay/apiary/pkg/limit"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
-	"github.com/apiary-relay/apiary/pkg/postgres"
-	"github.com/apiary-relay/apiary/pkg/postgres/stmt"
-	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
+	"github.com/apiary-relay/apiary/pkg/platform/limit"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 )
 
 var sqlCommunityRole = stmt.Query2[tenant.ID, nostr.PubKey, string](`
@@ -177,7 +176,7 @@ type message struct {
 	Channel                  string
 	InConversation, InThread bool
 	Root, Payer              []byte
-	Body                     eventlog.JSON
+	Body                     commitlog.JSON
 }
 
 // watcher is a row of sqlWatchers.

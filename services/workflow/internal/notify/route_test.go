@@ -12,10 +12,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.opentelemetry.io/otel/metric/noop"
 
-	"github.com/apiary-relay/apiary/pkg/eventlog"
-	"github.com/apiary-relay/apiary/pkg/limit"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
+	"github.com/apiary-relay/apiary/pkg/platform/limit"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
@@ -91,7 +91,7 @@ func (f *fixture) store(k nostr.Kind, author, text string, mentioned ...string) 
 INSERT INTO ingest.events (community_id, seq, ord, author_key, created_at, committed_at, kind, size, in_thread,
     imported, id, pubkey, body, channel_id)
 SELECT $1, $2, $2, 0, 0, now(), $6, 0, false, false, $3, $4, $5, id FROM ingest.channels WHERE community_id = $1
-RETURNING true`, f.community, f.seq, ev.ID[:], ev.PubKey[:], eventlog.Pack(ev.AppendJSON(nil)), int32(k))
+RETURNING true`, f.community, f.seq, ev.ID[:], ev.PubKey[:], commitlog.Pack(ev.AppendJSON(nil)), int32(k))
 	return routeArgs{Community: f.community, Seqs: []int64{f.seq}}
 }
 

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/apiary-relay/apiary/pkg/jsonvalue"
-	"github.com/apiary-relay/apiary/pkg/markdown"
+	"github.com/apiary-relay/apiary/pkg/text/jsonvalue"
+	"github.com/apiary-relay/apiary/pkg/text/markdown"
 )
 
 const (

@@ -11,9 +11,9 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/apiary-relay/apiary/pkg/charset"
-	"github.com/apiary-relay/apiary/pkg/jsonvalue"
-	"github.com/apiary-relay/apiary/pkg/markdown"
+	"github.com/apiary-relay/apiary/pkg/text/charset"
+	"github.com/apiary-relay/apiary/pkg/text/jsonvalue"
+	"github.com/apiary-relay/apiary/pkg/text/markdown"
 )
 
 // MaxTextSize is the size at which a message is truncated, in bytes.

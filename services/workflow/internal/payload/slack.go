@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/apiary-relay/apiary/pkg/jsonvalue"
-	"github.com/apiary-relay/apiary/pkg/markdown"
-	"github.com/apiary-relay/apiary/pkg/mrkdwn"
+	"github.com/apiary-relay/apiary/pkg/text/jsonvalue"
+	"github.com/apiary-relay/apiary/pkg/text/markdown"
+	"github.com/apiary-relay/apiary/pkg/text/mrkdwn"
 )
 
 // parseSlack ignores channel and the icon fields. It puts username into the text, so that senders who share a

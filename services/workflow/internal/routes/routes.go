@@ -9,9 +9,9 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"github.com/apiary-relay/apiary/pkg/api"
-	"github.com/apiary-relay/apiary/pkg/httpapi"
-	"github.com/apiary-relay/apiary/pkg/limit"
-	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
+	"github.com/apiary-relay/apiary/pkg/platform/limit"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/services/workflow/internal/engine"
 	"github.com/apiary-relay/apiary/services/workflow/internal/incoming"
 	"github.com/apiary-relay/apiary/services/workflow/internal/notify"

@@ -13,9 +13,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/apiary-relay/apiary/pkg/lifecycle"
-	pglocal "github.com/apiary-relay/apiary/pkg/postgres/local"
-	"github.com/apiary-relay/apiary/pkg/postgres/migrations"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	pglocal "github.com/apiary-relay/apiary/pkg/platform/postgres/local"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/migrations"
 	"github.com/apiary-relay/apiary/tools/internal/local"
 )
 

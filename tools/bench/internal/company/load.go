@@ -20,9 +20,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/apiary-relay/apiary/pkg/eventlog"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 )
 
 // A user's number is also their order of joining. The first users have fixed parts.
@@ -75,7 +75,7 @@ type loader struct {
 	conn      *pgx.Conn
 	random    *rand.Rand
 	community tenant.ID
-	salt      eventlog.Salt
+	salt      commitlog.Salt
 	seq       int64
 	now       int64
 	keys      []nostr.PubKey
@@ -100,7 +100,7 @@ FROM ingest.communities JOIN commitlog.heads ON community_id = id`).Scan(&l.comm
 	if err != nil {
 		return err
 	}
-	l.salt = eventlog.Salt(salt)
+	l.salt = commitlog.Salt(salt)
 	_, err = conn.Exec(ctx, `
 SET maintenance_work_mem = '512MB'; DROP INDEX search.documents_words; DELETE FROM ingest.community_members;
 UPDATE ingest.communities SET access = 'closed', members_due_at = now()`)
@@ -304,8 +304,8 @@ func (l *loader) addMessages(ctx context.Context) error {
 				roots[c] = append(roots[c], ev.ID)
 			}
 		}
-		l.add("search.documents ord seq channel_id kind author words", eventlog.Ord(ev.CreatedAt, ev.ID), l.seq, c+1,
-			int(ev.Kind), int32(eventlog.AuthorKey(ev.PubKey)>>32), " "+ev.Content+"  ")
+		l.add("search.documents ord seq channel_id kind author words", commitlog.Ord(ev.CreatedAt, ev.ID), l.seq, c+1,
+			int(ev.Kind), int32(commitlog.AuthorKey(ev.PubKey)>>32), " "+ev.Content+"  ")
 		if l.random.IntN(10) < 4 {
 			l.addReaction(ev, c)
 		}
@@ -362,18 +362,18 @@ func (l *loader) store(ev *nostr.Event, channel any, inThread bool) {
 	l.seq++
 	ev.ID = ev.ComputeID()
 	raw := ev.AppendJSON(nil)
-	ord := eventlog.Ord(ev.CreatedAt, ev.ID)
+	ord := commitlog.Ord(ev.CreatedAt, ev.ID)
 	var tagKeys []int64
 	for _, tag := range ev.Tags {
 		if tag[0] != "h" {
-			key := eventlog.IndexKey(l.salt, tag[0][0], tag[1])
+			key := commitlog.IndexKey(l.salt, tag[0][0], tag[1])
 			tagKeys = append(tagKeys, key)
 			l.add("ingest.event_tags key ord seq kind", key, ord, l.seq, int(ev.Kind))
 		}
 	}
 	l.add("ingest.events seq ord author_key created_at committed_at channel_id kind size in_thread imported id pubkey "+
-		"tag_keys body", l.seq, ord, eventlog.AuthorKey(ev.PubKey), ev.CreatedAt, time.Unix(ev.CreatedAt, 0), channel,
-		int(ev.Kind), len(raw), inThread, false, ev.ID[:], ev.PubKey[:], tagKeys, eventlog.Pack(raw))
+		"tag_keys body", l.seq, ord, commitlog.AuthorKey(ev.PubKey), ev.CreatedAt, time.Unix(ev.CreatedAt, 0), channel,
+		int(ev.Kind), len(raw), inThread, false, ev.ID[:], ev.PubKey[:], tagKeys, commitlog.Pack(raw))
 }
 
 func inChannel(n int) nostr.Tag { return nostr.Tag{"h", channelID(n)} }

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 )
 
 // pushLatency is how long the push service takes to answer.

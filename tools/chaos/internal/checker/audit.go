@@ -3,7 +3,7 @@ package checker
 import (
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/auditlog"
+	"github.com/apiary-relay/apiary/pkg/sdk/auditlog"
 )
 
 // AuditReport compares the audit log with the changes of a run.

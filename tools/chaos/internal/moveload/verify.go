@@ -8,9 +8,9 @@ import (
 	"io"
 	"strconv"
 
-	"github.com/apiary-relay/apiary/pkg/auditlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/pkg/sdk/auditlog"
 )
 
 // verify compares the community with what was acknowledged, and adds a row for each kind of write.

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 )
 
 // pause is the time between two requests of an operation. It keeps the user within the rate limits.

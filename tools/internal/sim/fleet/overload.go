@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 )
 
 // Prefixes that set operations apart from those of the people who are connected.

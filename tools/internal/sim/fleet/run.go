@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/tools/internal/sim/report"
 	"github.com/apiary-relay/apiary/tools/internal/sim/scenario"
 	"github.com/apiary-relay/apiary/tools/internal/sim/usage"

@@ -87,7 +87,7 @@ type BlockEntry struct {
 	Actor []byte `protobuf:"bytes,3,opt,name=actor,proto3" json:"actor,omitempty"`
 	// object_type is the type of the changed object.
 	ObjectType string `protobuf:"bytes,4,opt,name=object_type,json=objectType,proto3" json:"object_type,omitempty"`
-	// object_id identifies the changed object. It is encoded by eventlog.Pack.
+	// object_id identifies the changed object. It is encoded by commitlog.Pack.
 	ObjectId []byte `protobuf:"bytes,5,opt,name=object_id,json=objectId,proto3" json:"object_id,omitempty"`
 	// channel is a NIP-29 group ID, or empty.
 	Channel string `protobuf:"bytes,6,opt,name=channel,proto3" json:"channel,omitempty"`

@@ -308,7 +308,7 @@ func (x *Principal) GetPubkeys() [][]byte {
 	return nil
 }
 
-// Position is a point in a community's log. Reading continues after it. See package eventlog.
+// Position is a point in a community's log. Reading continues after it. See package commitlog.
 type Position struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// history is the database history in which seq was assigned. Numbers of different histories are

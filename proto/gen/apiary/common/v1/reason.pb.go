@@ -21,7 +21,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Reason classifies a rejection or failure. pkg/fault maps each reason to a NIP-01 prefix, a gRPC
+// Reason classifies a rejection or failure. pkg/platform/fault maps each reason to a NIP-01 prefix, a gRPC
 // code and an HTTP status.
 type Reason int32
 

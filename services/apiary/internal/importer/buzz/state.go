@@ -8,10 +8,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/model/access"
+	"github.com/apiary-relay/apiary/pkg/model/workflow"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
-	"github.com/apiary-relay/apiary/pkg/workflow"
 )
 
 // Limits of a channel's settings here, in bytes. Buzz allows more.

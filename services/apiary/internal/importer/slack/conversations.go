@@ -13,8 +13,8 @@ import (
 	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/unicode/norm"
 
-	"github.com/apiary-relay/apiary/pkg/jsonvalue"
-	"github.com/apiary-relay/apiary/pkg/markdown"
+	"github.com/apiary-relay/apiary/pkg/text/jsonvalue"
+	"github.com/apiary-relay/apiary/pkg/text/markdown"
 )
 
 const (

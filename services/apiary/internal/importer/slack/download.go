@@ -14,7 +14,7 @@ import (
 
 	"github.com/cenkalti/backoff/v5"
 
-	"github.com/apiary-relay/apiary/pkg/safehttp"
+	"github.com/apiary-relay/apiary/pkg/platform/safehttp"
 )
 
 const (

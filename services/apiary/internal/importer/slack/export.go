@@ -19,8 +19,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/apiary-relay/apiary/pkg/jsonvalue"
-	"github.com/apiary-relay/apiary/pkg/markdown"
+	"github.com/apiary-relay/apiary/pkg/text/jsonvalue"
+	"github.com/apiary-relay/apiary/pkg/text/markdown"
 )
 
 const (

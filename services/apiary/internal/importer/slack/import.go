@@ -12,9 +12,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/apiary-relay/apiary/pkg/markdown"
-	"github.com/apiary-relay/apiary/pkg/mrkdwn"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/text/markdown"
+	"github.com/apiary-relay/apiary/pkg/text/mrkdwn"
 )
 
 const (

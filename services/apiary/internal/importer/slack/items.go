@@ -11,7 +11,7 @@ import (
 	"io/fs"
 	"strings"
 
-	"github.com/apiary-relay/apiary/pkg/jsonvalue"
+	"github.com/apiary-relay/apiary/pkg/text/jsonvalue"
 )
 
 // maxItemBytes limits one message, user or conversation, whose decoded form is held in memory.

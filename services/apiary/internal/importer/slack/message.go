@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/apiary-relay/apiary/pkg/jsonvalue"
+	"github.com/apiary-relay/apiary/pkg/text/jsonvalue"
 )
 
 // timestamp is a message's ts, in microseconds since the Unix epoch. It identifies the message within

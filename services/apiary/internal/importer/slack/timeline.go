@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/apiary-relay/apiary/pkg/jsonvalue"
-	"github.com/apiary-relay/apiary/pkg/markdown"
-	"github.com/apiary-relay/apiary/pkg/mrkdwn"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/text/jsonvalue"
+	"github.com/apiary-relay/apiary/pkg/text/markdown"
+	"github.com/apiary-relay/apiary/pkg/text/mrkdwn"
 )
 
 const (

@@ -1,0 +1,124 @@
+package access
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+)
+
+// Reader is the identity and time that a query runs under.
+type Reader struct {
+	// Community is the tenant.
+	Community tenant.ID
+	// Keys are the authenticated keys, at most 16. The reader has the union of their access. The zero
+	// key is an anonymous reader.
+	Keys []nostr.PubKey
+	// Now is the time for NIP-40 expiration, in Unix seconds.
+	Now int64
+}
+
+const (
+	// anonymousKey is the zero key.
+	anonymousKey = `decode(repeat('00', 32), 'hex')`
+	readerKeys   = `(SELECT keys FROM reader)::bytea[]`
+	readerGuest  = `(SELECT is_guest FROM reader)`
+
+	// ReaderAdmitted is true if the reader has access to the community. The other fragments do not
+	// repeat this check.
+	ReaderAdmitted = `(SELECT admitted FROM reader)`
+)
+
+// SQL fragments about a [Reader]. The statement must start with ReaderCTE. Its parameters
+// @community and @keys are the fields of a Reader, which the statement's arguments can embed.
+var (
+	// ReaderCTE defines the reader relation used by the other fragments. It has one row, or none if
+	// the community is missing or archived. Columns:
+	//
+	//   - keys: the reader's keys that have access to the community.
+	//   - admitted: keys is not empty, the reader is anonymous in a public community, or @keys is
+	//     empty in an open one.
+	//   - is_moderator: one of keys is an owner or admin.
+	//   - is_guest: keys is not empty, and all of them are guests.
+	//   - has_vanished: the community has at least one vanish request.
+	ReaderCTE = `WITH reader AS MATERIALIZED (
+    SELECT k.keys,
+        cardinality(k.keys) > 0 OR (c.access = 'open' AND coalesce(cardinality(@keys::bytea[]), 0) = 0)
+            OR (c.access = 'public' AND ` + anonymousKey + ` = ANY (@keys::bytea[])) IS TRUE AS admitted,
+        coalesce(r.is_moderator, false) AS is_moderator, coalesce(r.is_guest, false) AS is_guest,
+        EXISTS (SELECT FROM ingest.vanished acl_any WHERE acl_any.community_id = c.id OFFSET 0) AS has_vanished
+    FROM ingest.communities c
+    CROSS JOIN LATERAL (
+        SELECT ARRAY(SELECT q.key FROM unnest(@keys::bytea[]) AS q (key)
+            WHERE q.key <> ` + anonymousKey + ` AND ` + Admits("c", "q.key") + `) OFFSET 0
+    ) AS k (keys)
+    CROSS JOIN LATERAL (
+        SELECT bool_or(` + ModeratorRole("own.role") + `) AS is_moderator, bool_and(own.role = 'guest') AS is_guest
+        FROM (SELECT ` + RoleOf("c.id", "q.key") + ` AS role FROM unnest(k.keys) AS q (key) OFFSET 0) AS own
+    ) AS r
+    WHERE c.id = @community AND c.archived_at IS NULL)`
+
+	// ReadableChannel is true if the reader can read ch, a row of ingest.channels. It probes each
+	// key separately. With "= ANY", Postgres 15 scans all of the channel's members.
+	ReadableChannel = `(ch.visibility = 'open' AND NOT ` + readerGuest + ` OR EXISTS (
+        SELECT FROM unnest(` + readerKeys + `) AS own (key) WHERE ` + InChannel("@community", "ch.id", "own.key") + `))`
+
+	// ReadableEvent is true if event e has no channel or is in a readable one. It needs only
+	// e.channel_id.
+	ReadableEvent = `(e.channel_id IS NULL OR EXISTS (
+        SELECT FROM ingest.channels ch
+        WHERE ch.community_id = @community AND ch.id = e.channel_id AND ` + ReadableChannel + ` OFFSET 0))`
+
+	// ReadableInChannels is true if event e is in a readable channel whose ID is in @channels. A
+	// comparison with ch.h would let Postgres probe channels_h_key once for each of those IDs.
+	ReadableInChannels = `EXISTS (
+        SELECT FROM ingest.channels ch
+        WHERE ch.community_id = @community AND ch.id = e.channel_id AND array_position(@channels::text[], ch.h) > 0
+            AND ` + ReadableChannel + ` OFFSET 0)`
+
+	// InGuestScope is true unless the reader is a guest and e is an event outside any channel that
+	// guests cannot read. It leaves private kinds to InAudience. Its Go form is [GuestReads].
+	InGuestScope = `(NOT ` + readerGuest + ` OR e.channel_id IS NOT NULL
+        OR e.pubkey = ANY (` + readerKeys + `)
+        OR e.kind = ANY (` + kindsWith(privateReaders...) + `)
+        OR e.kind = ANY (` + kindArray(profileKinds) + `)
+            AND ARRAY(SELECT unnest(` + channelsOf("@community", "own.key") + `)
+                FROM unnest(` + readerKeys + `) AS own (key)) && ` + channelsOf("@community", "e.pubkey") + `)`
+
+	// NotVanished is true unless a NIP-62 vanish request from its author covers event e.
+	NotVanished = `(NOT (SELECT has_vanished FROM reader) OR NOT ` +
+		Vanished("@community", "e.pubkey", "e.created_at") + `)`
+
+	// InAudience is true if the reader is in event e's audience. Its Go form is kind.AudienceOf, and
+	// e.audience holds kind.NamedReaders. A gift wrap is also hidden from a recipient who later asked
+	// to vanish.
+	InAudience = `(e.kind <> ALL (` + kindsWith(append([]kind.Readers{kind.Shared}, privateReaders...)...) + `)
+        OR (e.kind <> ALL (` + kindsWith(kind.Owner) + `) AND e.pubkey = ANY (` + readerKeys + `))
+        OR (e.kind = ANY (` + kindsWith(kind.Moderators) + `) AND (SELECT is_moderator FROM reader))
+        OR (e.kind = ANY (` + kindsWith(kind.Shared) + `) AND e.audience IS NULL)
+        OR (e.kind = ANY (` + kindsWith(kind.Parties, kind.Owner) + `) AND EXISTS (
+            SELECT FROM unnest(` + readerKeys + `) AS q (key)
+            WHERE q.key = ANY (e.audience)
+                AND (e.kind <> 1059 OR NOT ` + Vanished("@community", "q.key", "e.created_at") + `) OFFSET 0)))`
+
+	// VisibleEvent is true if the reader can read event e. It combines all of the checks except
+	// [Unexpired], and needs the columns pubkey, kind, created_at, channel_id and audience.
+	VisibleEvent = `(` + ReaderAdmitted + ` AND ` + ReadableEvent + ` AND ` + InGuestScope + ` AND ` + NotVanished +
+		` AND ` + InAudience + `)`
+)
+
+// kindsWith returns a SQL array literal of the kinds that have one of the given audiences.
+func kindsWith(readers ...kind.Readers) string {
+	return kindArray(kind.List(func(r kind.Rules) bool { return slices.Contains(readers, r.Readers) }))
+}
+
+func kindArray(kinds []nostr.Kind) string {
+	list := make([]string, len(kinds))
+	for i, k := range kinds {
+		list[i] = strconv.Itoa(int(k))
+	}
+	return "'{" + strings.Join(list, ",") + "}'::int[]"
+}

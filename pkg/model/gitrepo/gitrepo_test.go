@@ -1,0 +1,92 @@
+package gitrepo_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/model/gitrepo"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+)
+
+func parse(name string, rules ...string) (gitrepo.Announcement, error) {
+	ev := &nostr.Event{Kind: nostr.KindGitRepository, Tags: nostr.Tags{{"d", name}, {"buzz-channel", "dev"}}}
+	for _, rule := range rules {
+		ev.Tags = append(ev.Tags, strings.Fields("buzz-protect "+rule))
+	}
+	return gitrepo.ParseAnnouncement(ev)
+}
+
+func TestParseAnnouncement_RejectsInvalidTags(t *testing.T) {
+	for _, name := range []string{"", ".a", "a..b", "a/b", "a.git", "a\n", strings.Repeat("a", 65)} {
+		_, err := parse(name)
+		require.ErrorContains(t, err, "name", name)
+	}
+	for _, rule := range []string{
+		"", "refs/heads/a", "main no-delete", "refs/tags/v* no-delete", "refs/**/a no-delete", "refs//a no-delete",
+		"refs/* push:guest", "refs/* no-force",
+	} {
+		_, err := parse("site", rule)
+		require.ErrorContains(t, err, "buzz-protect", rule)
+	}
+}
+
+func TestRules_Check(t *testing.T) {
+	a, err := parse("site",
+		"refs/heads/main no-force-push no-delete", "refs/heads/* push:member", "refs/heads/rel/** push:owner push:admin",
+		"refs/heads/*/final require-patch")
+	require.NoError(t, err)
+	// The lowest role that may create, fast-forward, force and delete the ref.
+	for ref, want := range map[string]string{
+		"refs/heads/main":      "member member none none",
+		"refs/heads/rel":       "member member admin admin",
+		"refs/heads/rel/1/2":   "owner owner owner owner",
+		"refs/heads/a/final":   "none none none none",
+		"refs/heads/a/final/b": "member member admin admin",
+		"refs/tags/v1":         "member admin admin admin",
+		"refs/notes/commits":   "admin admin admin admin",
+	} {
+		var got []string
+		for _, u := range []gitrepo.Update{{New: "2"}, {Old: "1", New: "2"}, {Old: "1", New: "2", Forced: true}, {Old: "1"}} {
+			u.Ref = ref
+			lowest := "none"
+			for _, role := range []string{"owner", "admin", "member", "guest"} {
+				if a.Rules.Check(gitrepo.Role(role), u) == nil {
+					lowest = role
+				}
+			}
+			got = append(got, lowest)
+		}
+		require.Equal(t, want, strings.Join(got, " "), ref)
+	}
+}
+
+func TestRefs_ApplyRejectsConflicts(t *testing.T) {
+	refs := gitrepo.Refs{"refs/heads/a/b": "1"}
+	for _, ref := range []string{"refs/heads/a", "refs/heads/a/b", "refs/heads/a/b/c"} {
+		_, err := refs.Apply([]gitrepo.Update{{Ref: ref, New: "2"}})
+		require.Error(t, err, ref)
+	}
+}
+
+func TestRefs_ApplyRejectsAmbiguousNames(t *testing.T) {
+	refs := gitrepo.Refs{"refs/heads/main": "1", "refs/tags/v1": "1"}
+	for _, ref := range []string{"refs/tags/main", "refs/main", "refs/tags/origin/main", "refs/heads/v1"} {
+		_, err := refs.Apply([]gitrepo.Update{{Ref: ref, New: "2"}})
+		require.ErrorContains(t, err, "ambiguous", ref)
+	}
+}
+
+func TestRefs_ApplyReplacesTagWithBranch(t *testing.T) {
+	_, err := gitrepo.Refs{"refs/tags/v1": "1"}.Apply([]gitrepo.Update{
+		{Ref: "refs/heads/v1", New: "1"}, {Ref: "refs/tags/v1", Old: "1"},
+	})
+	require.NoError(t, err)
+}
+
+func TestRefs_ApplyUpdatesRefThatIsAlreadyAmbiguous(t *testing.T) {
+	refs := gitrepo.Refs{"refs/heads/main": "1", "refs/tags/main": "1"}
+	_, err := refs.Apply([]gitrepo.Update{{Ref: "refs/heads/main", Old: "1", New: "2"}})
+	require.NoError(t, err)
+}

@@ -1,0 +1,239 @@
+package boot
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"path/filepath"
+
+	"github.com/nats-io/nats.go"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/apiary-relay/apiary/pkg/platform/admin"
+	"github.com/apiary-relay/apiary/pkg/platform/bus"
+	"github.com/apiary-relay/apiary/pkg/platform/bus/replicas"
+	"github.com/apiary-relay/apiary/pkg/platform/clusterstatus"
+	"github.com/apiary-relay/apiary/pkg/platform/config"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/platform/rpc"
+	"github.com/apiary-relay/apiary/pkg/platform/serviceauth"
+)
+
+// Host specifies where an instance listens and where it finds its dependencies.
+type Host struct {
+	// RPC must have a logger and both telemetry providers.
+	RPC rpc.Deps
+	// Auth must have a key if the service has peers, and trusted keys unless it is public.
+	Auth serviceauth.Config
+	// Health, if set, receives the Postgres and NATS checks and controls the gRPC health status.
+	Health *admin.Health
+	// Metrics, if set, supplies the values for Descriptor.Stats.
+	Metrics prometheus.Gatherer
+	Shared  config.Shared
+	// DataDir is the parent of Env.DataDir.
+	DataDir string
+	// SecretFlags is Process.SecretFlags.
+	SecretFlags []string
+
+	// Postgres is required if the service has a Database.
+	Postgres Connector
+	NATS     bus.Config
+	// EmbeddedNATS, if set, is used instead of NATS.URL.
+	EmbeddedNATS nats.InProcessConnProvider
+
+	GRPC rpc.ServerConfig
+	// MemoryName, if set, also serves the instance at mem:///MemoryName in RPC.Memory.
+	MemoryName string
+	// Peers must have an entry for each service in Descriptor.Peers.
+	Peers map[string]*rpc.PeersConfig
+	// MinPeers is the number of healthy replicas of each peer to wait for at startup.
+	MinPeers map[string]int
+}
+
+// Instance is one replica of a service, with its connections and gRPC server. It starts the peer
+// connections, the service and the server in that order, and drains and stops them in reverse.
+type Instance struct {
+	// Service is the result of Descriptor.New.
+	Service lifecycle.Service
+
+	server     *rpc.Server
+	env        Env
+	group      *lifecycle.Group
+	components []lifecycle.Service
+}
+
+// NewInstance builds the service that d describes. It succeeds even if Postgres, NATS or the peers
+// are unreachable. The caller must call Close.
+func NewInstance(ctx context.Context, d Descriptor, h Host) (*Instance, error) {
+	var err error
+	if h.RPC.Credentials, err = newCredentials(d, h.Auth); err != nil {
+		return nil, err
+	}
+	draining := make(chan struct{})
+	inst := &Instance{
+		env: Env{
+			Log:      h.RPC.Log,
+			Meter:    h.RPC.MeterProvider.Meter(d.Name),
+			Tracer:   h.RPC.TracerProvider.Tracer(d.Name),
+			Shared:   h.Shared,
+			Peers:    map[string]*rpc.Peers{},
+			Draining: draining,
+			Checks:   map[string]admin.Check{},
+		},
+		group: lifecycle.NewGroup(lifecycle.Config{OnDraining: func() { close(draining) }}),
+	}
+	if h.Health != nil {
+		inst.env.Unready = h.Health.Draining()
+	}
+	if d.UsesDataDir {
+		inst.env.DataDir = filepath.Join(h.DataDir, d.Name)
+	}
+	err = inst.connect(ctx, d, h)
+	if err == nil {
+		inst.addReporter(d, h)
+		inst.addChecklist(d.Name, h)
+		inst.Service, err = d.New(&inst.env)
+	}
+	if err != nil {
+		inst.Close()
+		return nil, err
+	}
+	inst.add(d.Name, inst.Service)
+	if !d.Public {
+		inst.add("grpc", inst.newServer(d, h)) //nolint:contextcheck // the server gets its context in Run
+	}
+	inst.addChecks(h.Health)
+	return inst, nil
+}
+
+func newCredentials(d Descriptor, cfg serviceauth.Config) (*serviceauth.Credentials, error) {
+	switch {
+	case len(d.Peers) > 0 && !cfg.Key.IsSet():
+		return nil, errors.New("auth.key is required; " + serviceauth.KeygenHint)
+	case !d.Public && len(cfg.TrustedKeys) == 0:
+		return nil, errors.New("auth.trusted-keys is required; " + serviceauth.KeygenHint)
+	case !d.Public && cfg.TLSCA != "" && cfg.TLSCert == "":
+		return nil, errors.New("auth.tls-cert is required to serve TLS, which auth.tls-ca enables")
+	}
+	return serviceauth.New(cfg)
+}
+
+func (i *Instance) connect(ctx context.Context, d Descriptor, h Host) (err error) {
+	if d.Database.Role != "" {
+		if i.env.DB, err = h.Postgres.Open(ctx, d.Database, h.RPC); err != nil {
+			return err
+		}
+		i.add("postgres", i.env.DB)
+	}
+	// All connections of a process use one meter, so that they do not export duplicate series.
+	i.env.Bus, err = bus.Connect(ctx, h.NATS, bus.Options{
+		Name: d.Name, InProcess: h.EmbeddedNATS, Log: h.RPC.Log, Meter: h.RPC.MeterProvider.Meter("bus"),
+		AuthKey: h.Auth.Key,
+	})
+	if err != nil {
+		return err
+	}
+	i.env.Replicas = replicas.NewSet(d.Name, i.env.Bus, i.env.Draining, h.RPC.Log)
+	i.add("replicas", i.env.Replicas)
+	for _, name := range d.Peers {
+		h.RPC.Service = name
+		peers, err := rpc.NewPeers(*h.Peers[name], h.RPC)
+		if err != nil {
+			return fmt.Errorf("configure %s replicas: %w", name, err)
+		}
+		i.env.Peers[name] = peers
+		i.add(name+" client", peers)
+	}
+	i.add("peer discovery", lifecycle.Task(func(ctx context.Context) error {
+		for name, peers := range i.env.Peers {
+			if err := peers.Await(ctx, h.MinPeers[name]); err != nil {
+				return fmt.Errorf("connect to %s: %w", name, err)
+			}
+		}
+		return nil
+	}))
+	return nil
+}
+
+func (i *Instance) newServer(d Descriptor, h Host) *rpc.Server {
+	h.RPC.Service = d.Name
+	opts := rpc.ServerOptions{Deps: h.RPC, MemoryName: h.MemoryName, Callers: rpc.Callers{}}
+	maps.Copy(opts.Callers, d.Callers)
+	opts.Callers["gateway"] = append([]string{rpc.HTTP}, d.Callers["gateway"]...)
+	// In-memory callers have no other replica to move to, so the server stays healthy until it drains.
+	if h.Health != nil && h.MemoryName == "" {
+		opts.Draining = h.Health.Draining()
+	}
+	server := rpc.NewServer(h.GRPC, opts)
+	i.server = server
+	if service, ok := i.Service.(GRPCService); ok {
+		server.Register(service.Register)
+	}
+	if handler, ok := i.Service.(http.Handler); ok {
+		server.HandleHTTP(handler)
+	}
+	return server
+}
+
+func (i *Instance) addReporter(d Descriptor, h Host) {
+	r := clusterstatus.NewReporter(d.Name, i.env.Bus)
+	r.AllInOne = h.EmbeddedNATS != nil
+	r.Health = h.Health
+	r.Metrics = h.Metrics
+	r.Stats = d.Stats
+	for name, value := range map[string]any{
+		"max-content-size": h.Shared.MaxContentSize, "max-clock-skew": h.Shared.MaxClockSkew,
+		"max-limit": h.Shared.MaxLimit,
+	} {
+		r.Settings[name] = fmt.Sprint(value)
+	}
+	for name, peers := range i.env.Peers {
+		r.Checks[name] = peers.Check
+	}
+	i.env.Status = r
+	i.add("status", r)
+}
+
+// addChecks registers the dependency checks. health may be nil.
+func (i *Instance) addChecks(health *admin.Health) {
+	if i.env.DB != nil {
+		i.env.Checks["postgres"] = i.env.DB.Ping
+	}
+	i.env.Checks["nats"] = i.env.Bus.Check
+	for name, check := range i.env.Checks {
+		i.env.Status.Checks[name] = check
+		if health != nil {
+			health.AddCheck(name, check)
+		}
+	}
+}
+
+func (i *Instance) add(name string, component lifecycle.Service) {
+	i.group.Add(name, component)
+	i.components = append(i.components, component)
+}
+
+// Run implements lifecycle.Service.
+func (i *Instance) Run(ctx context.Context, ready func()) error { return i.group.Run(ctx, ready) }
+
+// Drain implements lifecycle.Drainer.
+func (i *Instance) Drain(ctx context.Context) error { return i.group.Drain(ctx) }
+
+// Components returns the components in start order. A test can run them directly, instead of
+// calling Run, to simulate a crash by stopping them without draining.
+func (i *Instance) Components() []lifecycle.Service { return i.components }
+
+// Close closes the NATS connection and the Postgres pool. The instance must not be running.
+func (i *Instance) Close() {
+	if i.server != nil {
+		i.server.Close()
+	}
+	if i.env.Bus != nil {
+		i.env.Bus.Close()
+	}
+	if i.env.DB != nil {
+		i.env.DB.Close()
+	}
+}

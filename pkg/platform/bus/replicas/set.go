@@ -1,0 +1,159 @@
+// Package replicas tells the replicas of a service about each other, and divides work among them.
+//
+// The division only saves effort. Replicas can disagree for a few seconds, and without NATS each one
+// considers itself alone, so work must stay correct if several replicas do it.
+package replicas
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"log/slog"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/bus"
+	"github.com/apiary-relay/apiary/pkg/platform/bus/subject"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+)
+
+const (
+	reportInterval = time.Second
+	// reportTTL is how long a replica counts after its last report.
+	reportTTL = 3 * reportInterval
+	// maxReplicas bounds the memory for reports.
+	maxReplicas = 1024
+)
+
+// Load is what a gateway reports about itself. Other services report the zero value.
+type Load struct {
+	// Connections is the number of open WebSockets.
+	Connections int `json:"connections,omitempty"`
+	// Busy is set while newcomers have to wait.
+	Busy bool `json:"busy,omitempty"`
+}
+
+// report is the payload of subject.Replicas.
+type report struct {
+	Load
+	ID string `json:"id"`
+
+	received time.Time
+}
+
+// Set is one replica's view of its service. It is safe for concurrent use. A nil Set has no other replicas.
+type Set struct {
+	// Load, if set before Run, is called for each report.
+	Load func() Load
+
+	id      string
+	subject string
+	bus     bus.Broadcaster
+	log     *slog.Logger
+	leaving <-chan struct{}
+
+	mu     sync.Mutex
+	others map[string]report
+}
+
+// NewSet returns the Set of a new replica. The replica stops reporting when the channel leaving is
+// closed. leaving may be nil.
+func NewSet(service string, b bus.Broadcaster, leaving <-chan struct{}, log *slog.Logger) *Set {
+	return &Set{
+		Load: func() Load { return Load{} },
+		id:   rand.Text(), subject: subject.Replicas(service), bus: b, log: log, leaving: leaving,
+		others: map[string]report{},
+	}
+}
+
+// Run exchanges reports until ctx is done. It implements lifecycle.Service.
+func (s *Set) Run(ctx context.Context, ready func()) error {
+	var listener sync.WaitGroup
+	defer listener.Wait()
+	listener.Go(func() {
+		err := s.bus.Listen(ctx, s.subject, s.receive, s.send)
+		if ctx.Err() == nil {
+			s.log.LogAttrs(ctx, slog.LevelWarn, "reports of other replicas unavailable", slog.Any("error", err))
+		}
+	})
+	ready()
+	for lifecycle.Sleep(ctx, reportInterval) {
+		s.send(ctx)
+		s.mu.Lock()
+		maps.DeleteFunc(s.others, func(_ string, r report) bool { return time.Since(r.received) > reportTTL })
+		s.mu.Unlock()
+	}
+	return nil
+}
+
+func (s *Set) send(ctx context.Context) {
+	select {
+	case <-s.leaving:
+	default:
+		payload, _ := json.Marshal(report{Load: s.Load(), ID: s.id}) // these types always marshal
+		_ = s.bus.Notify(ctx, s.subject, payload)                    // the NATS health check reports an outage
+	}
+}
+
+func (s *Set) receive(ctx context.Context, m bus.Msg) {
+	r := report{received: time.Now()}
+	if json.Unmarshal(m.Data, &r) == nil && r.ID != s.id && s.record(r) {
+		s.send(ctx) // otherwise, the new replica would consider itself alone for a second
+	}
+}
+
+// record stores r, and reports whether it is the first from its replica.
+func (s *Set) record(r report) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, known := s.others[r.ID]
+	if !known && len(s.others) >= maxReplicas {
+		return false
+	}
+	s.others[r.ID] = r
+	return !known
+}
+
+// Others returns the latest load of each other replica, by an ID that lasts as long as its process.
+func (s *Set) Others() map[string]Load {
+	if s == nil {
+		return nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	loads := make(map[string]Load, len(s.others))
+	for id, r := range s.others {
+		loads[id] = r.Load
+	}
+	return loads
+}
+
+// Owns reports whether this replica is the preferred one for a community.
+func (s *Set) Owns(community tenant.ID) bool {
+	if s == nil {
+		return true
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for other := range s.others {
+		if Compare(community, other, s.id) < 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// Divide gives each job that is not Local to one replica, by setting its Standby function. It returns jobs.
+func (s *Set) Divide(jobs ...lifecycle.Job) []lifecycle.Job {
+	for i, job := range jobs {
+		if !job.Local {
+			key := tenant.ID(xxhash.Sum64String(job.Name))
+			jobs[i].Standby = func() bool { return !s.Owns(key) }
+		}
+	}
+	return jobs
+}

@@ -1,0 +1,50 @@
+package replicas_test
+
+import (
+	"log/slog"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/bus/replicas"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/testkit/bustest"
+)
+
+// startPair returns two replicas that know each other. The second leaves when leaving is closed.
+func startPair(t *testing.T, leaving <-chan struct{}) (a, b *replicas.Set) {
+	t.Helper()
+	nats := bustest.NewBus(t)
+	a = replicas.NewSet("search", nats, nil, slog.New(slog.DiscardHandler))
+	b = replicas.NewSet("search", nats, leaving, slog.New(slog.DiscardHandler))
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	running.Go(func() { _ = a.Run(t.Context(), func() {}) })
+	running.Go(func() { _ = b.Run(t.Context(), func() {}) })
+	require.Eventually(t, func() bool { return len(a.Others())+len(b.Others()) == 2 }, time.Minute, time.Millisecond)
+	return a, b
+}
+
+func TestSet_GivesWorkToOneReplica(t *testing.T) {
+	t.Parallel()
+	a, b := startPair(t, nil)
+	for community := range tenant.ID(100) {
+		require.NotEqual(t, a.Owns(community), b.Owns(community))
+		job := lifecycle.Job{Name: community.String()}
+		require.NotEqual(t, a.Divide(job)[0].Standby(), b.Divide(job)[0].Standby())
+	}
+}
+
+func TestSet_TakesOverFromAReplicaThatLeaves(t *testing.T) {
+	t.Parallel()
+	leaving := make(chan struct{})
+	a, _ := startPair(t, leaving)
+	close(leaving)
+	require.Eventually(t, func() bool { return len(a.Others()) == 0 }, time.Minute, 10*time.Millisecond)
+	for community := range tenant.ID(100) {
+		require.True(t, a.Owns(community))
+	}
+}

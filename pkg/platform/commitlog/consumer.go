@@ -1,0 +1,263 @@
+package commitlog
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"go.opentelemetry.io/otel/trace"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/bus"
+	"github.com/apiary-relay/apiary/pkg/platform/bus/replicas"
+	"github.com/apiary-relay/apiary/pkg/platform/bus/subject"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
+)
+
+const (
+	// pollInterval is how often a consumer looks for work that NATS has not announced.
+	pollInterval = time.Second
+	// maxPollStretch limits the factor by which a consumer with several replicas polls less often.
+	maxPollStretch = 4
+	// queryTimeout limits each of the consumer's own statements.
+	queryTimeout = 10 * time.Second
+	// defaultWorkers leaves most of a default pool to the rest of the service.
+	defaultWorkers = 4
+)
+
+// Consumer is one replica of a durable consumer. Do not change its fields after calling Run.
+type Consumer struct {
+	// Name is the consumer's row in commitlog.consumers.
+	Name string
+	// DB is a pool on the primary that uses the role apiary_<Name>. It may be read-only by default.
+	DB *pgxpool.Pool
+	// Bus wakes the consumer when events are committed. If it is nil, the consumer only polls.
+	Bus *bus.Bus
+	// Replicas, if set, divides the communities, so that a commit wakes only one replica. It requires Bus.
+	Replicas *replicas.Set
+	// Log is required.
+	Log *slog.Logger
+	// Tracer, if set, continues the traces of sampled events.
+	Tracer trace.Tracer
+	// Linger is how long a community waits after catching up, to trade latency for larger batches.
+	Linger time.Duration
+	// Workers is the number of concurrent calls to Handle. The default is 4.
+	Workers int
+	// Kinds, if not empty, selects the events to read. The cursor passes the others.
+	Kinds []nostr.Kind
+	// HeadersOnly means that Handle does not use Envelope.Raw, which is then usually nil.
+	HeadersOnly bool
+
+	// Handle processes a batch. It must move the cursor in the transaction of its effect, using
+	// Batch.Advance or Batch.Move. If it returns nil without having called either, the batch had no
+	// effect, and the consumer moves the cursor. If it returns an error, which must wrap any error of
+	// the move, the community is read again after a delay. Handle must set its own timeouts. It is
+	// called concurrently for different communities, and is nil for a consumer that only takes purges.
+	//
+	// If Handle panics, or Postgres rejects its data (SQLSTATE classes 22 and 54), it is called again
+	// with fewer entries, and those that fail on their own become dead letters. No other error causes
+	// one, however long an outage lasts. Panics in goroutines that Handle starts are not recovered.
+	Handle func(ctx context.Context, b *Batch) error
+	// Purge deletes part of the service's data for p and reports whether all of it is gone. Each call
+	// has 20 seconds, and calls repeat until one returns true. A purge starts only after the cursor
+	// has passed all earlier entries. It is called serially, and is required.
+	Purge func(ctx context.Context, p Purge) (done bool, err error)
+
+	replica int64 // identifies this replica in commitlog.cursors
+}
+
+// Run consumes until ctx is done, and then returns nil. It logs and retries all failures, including
+// panics in Purge. It implements lifecycle.Service.
+func (c *Consumer) Run(ctx context.Context, ready func()) error {
+	c.replica = rand.Int64() //nolint:gosec // not a secret
+	d := &dispatcher{
+		Consumer: c,
+		turns:    turns{states: map[tenant.ID]turn{}},
+		woken:    make(chan []int64, 256),
+		finished: make(chan outcome, maxBusy),
+		purges:   make(chan []int64, 1),
+		workers:  make(chan struct{}, cmp.Or(c.Workers, defaultWorkers)),
+	}
+	if c.Handle != nil && c.Bus != nil {
+		d.running.Go(func() { d.listen(ctx) })
+	}
+	d.running.Go(func() { c.runPurges(ctx, d.purges) })
+	ready()
+	d.run(ctx)
+	d.running.Wait()
+	return nil
+}
+
+// dispatcher reads batches and hands each to a goroutine. Only run's goroutine uses turns and foreign.
+type dispatcher struct {
+	*Consumer
+	turns    turns
+	foreign  map[tenant.ID]bool // other replicas' communities that were pending at the last poll
+	woken    chan []int64       // communities that NATS has announced
+	finished chan outcome       // has room for every batch in progress
+	purges   chan []int64       // the purges that a poll found
+	workers  chan struct{}      // limits the calls to Handle
+	running  sync.WaitGroup
+}
+
+func (d *dispatcher) listen(ctx context.Context) {
+	wake := func(ctx context.Context, m bus.Msg) {
+		var committed busv1.Committed
+		if proto.Unmarshal(m.Data, &committed) != nil {
+			return
+		}
+		select {
+		case d.woken <- committed.GetCommunities():
+		case <-ctx.Done():
+		}
+	}
+	// The next poll makes up for lost messages.
+	err := d.Bus.Listen(ctx, subject.Committed, wake, func(context.Context) {})
+	if ctx.Err() == nil {
+		d.Log.LogAttrs(ctx, slog.LevelWarn, "commit notifications unavailable, polling only", slog.Any("error", err))
+	}
+}
+
+func (d *dispatcher) run(ctx context.Context) {
+	var nextPoll time.Time
+	for ctx.Err() == nil {
+		now := time.Now()
+		poll := !now.Before(nextPoll)
+		if poll {
+			nextPoll = now.Add(pollInterval * time.Duration(min(1+len(d.Replicas.Others()), maxPollStretch)))
+			d.turns.forgetIdle(now)
+		}
+		communities, next := d.turns.take(now, nextPoll)
+		if poll || len(communities) > 0 {
+			d.dispatch(ctx, communities, poll)
+			next = now
+		}
+		d.receive(ctx, next)
+	}
+}
+
+// receive applies the wakeups and outcomes that have arrived. It waits for one until the deadline.
+func (d *dispatcher) receive(ctx context.Context, deadline time.Time) {
+	timer := time.NewTimer(time.Until(deadline))
+	defer timer.Stop()
+	for range max(1, len(d.woken)+len(d.finished)) {
+		expired := timer.C
+		if len(d.woken)+len(d.finished) > 0 {
+			expired = nil
+		}
+		select {
+		case communities := <-d.woken:
+			for _, community := range communities {
+				if d.Replicas.Owns(tenant.ID(community)) {
+					d.turns.add(tenant.ID(community))
+				}
+			}
+		case o := <-d.finished:
+			d.turns.finish(o, time.Now())
+		case <-expired:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// dispatch reads the batches of communities whose turns have started, and starts to handle them.
+func (d *dispatcher) dispatch(ctx context.Context, communities []tenant.ID, poll bool) {
+	w, err := d.read(ctx, communities, poll)
+	if err != nil {
+		d.logFailure(ctx, err)
+	}
+	if poll {
+		d.addPending(w.pending)
+	}
+	for _, community := range communities {
+		if b := w.batches[community]; b != nil {
+			d.running.Go(func() { d.finished <- d.work(ctx, b) })
+		} else {
+			d.turns.finish(outcome{community: community, failed: err != nil}, time.Now())
+		}
+	}
+	if len(w.purges) > 0 {
+		select {
+		case d.purges <- w.purges:
+		default: // the next poll finds them again
+		}
+	}
+	if postgres.IsUnavailable(err) {
+		lifecycle.Sleep(ctx, pollInterval)
+	}
+}
+
+// addPending queues the communities that a poll found. It takes one from another replica only if the previous poll
+// found it too, because that replica then seems unable to work.
+func (d *dispatcher) addPending(pending []tenant.ID) {
+	overdue := d.foreign
+	d.foreign = map[tenant.ID]bool{}
+	for _, community := range pending {
+		switch {
+		case d.turns.states[community].busy: // the poll probably saw the batch in progress
+		case overdue[community] || d.Replicas.Owns(community):
+			d.turns.add(community)
+		default:
+			d.foreign[community] = true
+		}
+	}
+}
+
+func (d *dispatcher) work(ctx context.Context, b *Batch) outcome {
+	d.workers <- struct{}{}
+	defer func() { <-d.workers }()
+	o := outcome{community: b.Community}
+	if ctx.Err() != nil {
+		return o
+	}
+	more, err := d.process(ctx, b)
+	switch {
+	case sqlState(err) == codeOutdated: // another replica has the community; the next poll checks
+	case err != nil:
+		d.logFailure(tenant.With(ctx, b.Community), err)
+		o.failed = true
+	case more:
+		o.more = true
+	default:
+		o.rest = d.Linger
+	}
+	return o
+}
+
+func (c *Consumer) logFailure(ctx context.Context, err error) {
+	if ctx.Err() == nil {
+		c.Log.LogAttrs(ctx, slog.LevelWarn, "commit log consumer failed, retrying",
+			slog.String("consumer", c.Name), slog.Any("error", err))
+	}
+}
+
+var sqlBegin = stmt.Exec0(`BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE`)
+
+var sqlCommit = stmt.Exec0(`COMMIT`)
+
+// exec is like write for a statement without a result.
+func (c *Consumer) exec(ctx context.Context, statement stmt.Command) error {
+	return c.write(ctx, func(b *pgx.Batch) { statement.Queue(b) })
+}
+
+// write runs one statement in one round trip, in a transaction that overrides a read-only pool. If
+// the statement fails, the pool discards the connection, which rolls back the transaction.
+func (c *Consumer) write(ctx context.Context, queue func(*pgx.Batch)) error {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	b := &pgx.Batch{}
+	sqlBegin().Queue(b)
+	queue(b)
+	sqlCommit().Queue(b)
+	return c.DB.SendBatch(ctx, b).Close()
+}

@@ -1,0 +1,142 @@
+package httpapi
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+)
+
+// maxEchoedField is the maximum length in bytes of a quoted field name in an error message.
+const maxEchoedField = 64
+
+// decodeInput fills in, a pointer to the route's input, and validates it.
+func decodeInput(route *api.Route, r *http.Request, body []byte, in any) error {
+	if err := decodeParams(route, r, in); err != nil {
+		return err
+	}
+	if verbatim, ok := in.(json.Unmarshaler); ok {
+		return verbatim.UnmarshalJSON(body)
+	}
+	if route.HasBody() {
+		if err := decodeJSON(body, in); err != nil {
+			return err
+		}
+	}
+	if v, ok := in.(interface{ Validate() error }); ok {
+		if err := v.Validate(); err != nil {
+			return fault.Wrap(fault.Invalid, err.Error(), err)
+		}
+	}
+	return nil
+}
+
+// decodeParams rejects unknown parameters, so that a misspelled filter does not match everything.
+func decodeParams(route *api.Route, r *http.Request, in any) error {
+	query, err := url.ParseQuery(r.URL.RawQuery)
+	if err != nil {
+		return fault.Wrap(fault.Invalid, "malformed query string", err)
+	}
+	for _, p := range route.Params() {
+		values := []string{r.PathValue(p.Name)}
+		if !p.InPath {
+			values = query[p.Name]
+			query.Del(p.Name)
+		}
+		// Postgres would reject these, which would look like a fault of the relay.
+		if text := strings.Join(values, " "); !utf8.ValidString(text) || strings.ContainsRune(text, 0) {
+			return fault.New(fault.Invalid, p.Name+" must be UTF-8 text")
+		}
+		if err := p.Set(in, values); err != nil {
+			return fault.Wrap(fault.Invalid, err.Error(), err)
+		}
+	}
+	for name := range query {
+		return Reject(errcode.UnknownParameter, fmt.Sprintf("unknown parameter %.32q", name))
+	}
+	return nil
+}
+
+// decodeJSON unmarshals body, which must be exactly one JSON object, into v. It rejects unknown fields
+// so that a typo cannot silently select a default. Errors have reason fault.Invalid.
+func decodeJSON(body []byte, v any) error {
+	if !utf8.Valid(body) { // encoding/json would replace the invalid bytes
+		return fault.New(fault.Invalid, "the body must be UTF-8 text")
+	}
+	if !bytes.HasPrefix(bytes.TrimLeft(body, " \t\r\n"), []byte{'{'}) {
+		return fault.New(fault.Invalid, "the body must be a JSON object")
+	}
+	d := json.NewDecoder(bytes.NewReader(body))
+	d.DisallowUnknownFields()
+	err := d.Decode(v)
+	if err == nil {
+		if _, err = d.Token(); errors.Is(err, io.EOF) {
+			return nil
+		}
+		return fault.New(fault.Invalid, "unexpected data after the JSON object")
+	}
+	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		return fault.Wrap(fault.Invalid, jsonPath(e.Field)+" has the wrong type or is out of range", err)
+	}
+	// encoding/json has no error type for unknown fields.
+	if name, ok := strings.CutPrefix(err.Error(), "json: unknown field "); ok {
+		if len(name) > maxEchoedField {
+			name = "with a long name"
+		}
+		return Reject(errcode.UnknownParameter, "unknown field "+name)
+	}
+	return fault.Wrap(fault.Invalid, "the body must be a JSON object", err)
+}
+
+// jsonPath removes the names of embedded Go structs, which are capitalized, from the start of a path.
+func jsonPath(path string) string {
+	for {
+		first, rest, nested := strings.Cut(path, ".")
+		if !nested || first == strings.ToLower(first) {
+			return path
+		}
+		path = rest
+	}
+}
+
+// encodeJSON does not escape HTML characters, which would change signed events and audit entries.
+func encodeJSON(v any) ([]byte, error) {
+	if verbatim, ok := v.(interface{ Bytes() []byte }); ok {
+		return verbatim.Bytes(), nil
+	}
+	var body bytes.Buffer
+	e := json.NewEncoder(&body)
+	e.SetEscapeHTML(false)
+	err := e.Encode(v)
+	return bytes.TrimSuffix(body.Bytes(), []byte{'\n'}), err
+}
+
+// WriteJSON sends v as an uncacheable JSON response. Only raw handlers need it.
+func WriteJSON(w http.ResponseWriter, status int, v any) {
+	body, err := encodeJSON(v)
+	if err != nil {
+		Fail(w, err)
+		return
+	}
+	writeBody(w, status, body)
+}
+
+func writeBody(w http.ResponseWriter, status int, body []byte) {
+	h := w.Header()
+	h.Set("Content-Type", "application/json")
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Cache-Control", "no-store")
+	h.Set("Content-Length", strconv.Itoa(len(body)))
+	w.WriteHeader(status)
+	_, _ = w.Write(body) // fails only if the client has disconnected
+}

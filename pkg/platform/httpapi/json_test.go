@@ -1,0 +1,64 @@
+package httpapi
+
+import (
+	"net/http/httptest"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+)
+
+func TestDecode_RequiresOneObjectWithKnownFields(t *testing.T) {
+	type options struct {
+		MaxUses *uint32 `json:"max_uses"`
+	}
+	for body, want := range map[string]string{
+		`{}`:                                    "",
+		" {\"max_uses\": 3}\n":                  "",
+		`{"max_use":3}`:                         `unknown field "max_use"`,
+		`{"max_uses":3,"ttl":5}`:                `unknown field "ttl"`,
+		`{"` + strings.Repeat("x", 99) + `":1}`: `unknown field with a long name`,
+		`{"max_uses":"3"}`:                      `max_uses has the wrong type or is out of range`,
+		`{"max_uses":-1}`:                       `max_uses has the wrong type or is out of range`,
+		`{"max_uses":3}{"max_uses":4}`:          `unexpected data after the JSON object`,
+		`{"max_uses":3} x`:                      `unexpected data after the JSON object`,
+		`null`:                                  `the body must be a JSON object`,
+		`[]`:                                    `the body must be a JSON object`,
+		`{"max_uses":`:                          `the body must be a JSON object`,
+		``:                                      `the body must be a JSON object`,
+	} {
+		err := decodeJSON([]byte(body), &options{})
+		if want == "" {
+			require.NoError(t, err, body)
+			continue
+		}
+		require.Equal(t, fault.Invalid, fault.ReasonOf(err), body)
+		require.Equal(t, want, fault.Message(err), body)
+	}
+}
+
+func FuzzDecodeInput(f *testing.F) {
+	for i := range api.Routes() {
+		f.Add(uint(i), "ab", "limit=1&host=a.example&since=2026-01-31T09:00:00Z", []byte(`{"name":"x"}`))
+		f.Add(uint(i), "\x00", "", []byte(`{}`))
+	}
+	routes := api.Routes()
+	f.Fuzz(func(t *testing.T, index uint, wildcard, query string, body []byte) {
+		route := routes[index%uint(len(routes))]
+		if route.Raw {
+			return
+		}
+		r := httptest.NewRequestWithContext(t.Context(), route.Method(), "/", nil)
+		r.URL.RawQuery = query
+		for _, p := range route.Params() {
+			r.SetPathValue(p.Name, wildcard)
+		}
+		if err := decodeInput(route, r, body, reflect.New(route.In).Interface()); err != nil {
+			require.Equal(t, fault.Invalid, fault.ReasonOf(err), route.Pattern)
+		}
+	})
+}

@@ -1,0 +1,223 @@
+package postgres
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/stdlib"
+	"github.com/pressly/goose/v3"
+	"github.com/pressly/goose/v3/lock"
+
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/migrations"
+)
+
+var (
+	// ErrSchemaBehind means that the database needs migrations.
+	ErrSchemaBehind = errors.New("the database schema is out of date; run `apiary migrate up`")
+	// ErrSchemaIncompatible means that the database was created before the current migration history.
+	ErrSchemaIncompatible = errors.New("the database was created by a pre-release version of Apiary and cannot be " +
+		`upgraded; its data was not changed. To keep its events, run "apiary export HOST FILE" for each community ` +
+		`with the version that created it, then use a new database or data directory with this version, create the ` +
+		`communities, and load the files with "apiary import HOST FILE"`)
+	// ErrSchemaTooNew means that a later release changed the database in a way that this program cannot
+	// handle.
+	ErrSchemaTooNew = errors.New("the database was upgraded by a newer release of Apiary")
+)
+
+const (
+	// migrationLockTimeout is short because all queries on a table queue behind a waiting migration.
+	// It is less than the default deadlock_timeout, so the migration gives way instead of a client.
+	migrationLockTimeout = "500ms"
+	// A migration that cannot lock its tables is retried after a pause, for about four minutes.
+	migrationAttempts = 100
+	migrationPause    = 2 * time.Second
+	// migrationLockTries limits the wait for a concurrent run, at one attempt per second.
+	migrationLockTries = 300
+	// firstMigration starts the current migration history. Lower versions belong to pre-release schemas.
+	firstMigration = 101
+	// schemaTable records applied migrations. It is qualified so that search_path has no effect.
+	schemaTable = "public.apiary_migrations"
+)
+
+// Migrate applies all pending migrations. Concurrent calls are serialized. The user in url must own
+// the database and be able to create any missing roles. It changes nothing if it returns
+// ErrSchemaIncompatible or ErrSchemaTooNew.
+func Migrate(ctx context.Context, url string) error {
+	return withProvider(ctx, url, func(p *goose.Provider) error {
+		err := upOneByOne(ctx, p)
+		for n := 1; code(err) == codeLockNotAvailable && n < migrationAttempts; n++ {
+			if !lifecycle.Sleep(ctx, migrationPause) {
+				break
+			}
+			err = upOneByOne(ctx, p)
+		}
+		if code(err) == codeLockNotAvailable {
+			return fmt.Errorf("migrate up: %w; a long transaction, such as a backup, is using the table; "+
+				"try again when it has ended", err)
+		}
+		if err != nil {
+			return fmt.Errorf("migrate up: %w", err)
+		}
+		return nil
+	})
+}
+
+// upOneByOne has the session set up again for each migration, because RESET in an earlier one restores
+// the database's default.
+func upOneByOne(ctx context.Context, p *goose.Provider) (err error) {
+	for err == nil {
+		_, err = p.UpByOne(ctx)
+	}
+	if errors.Is(err, goose.ErrNoNextVersion) {
+		return nil
+	}
+	return err
+}
+
+// MigrationStatus describes one migration.
+type MigrationStatus struct {
+	Version int64
+	// Name is the file name.
+	Name    string
+	Applied bool
+}
+
+// Migrations lists all migrations in order.
+func Migrations(ctx context.Context, url string) ([]MigrationStatus, error) {
+	var list []MigrationStatus
+	err := withProvider(ctx, url, func(p *goose.Provider) error {
+		all, err := p.Status(ctx)
+		if err != nil {
+			return fmt.Errorf("list migrations: %w", err)
+		}
+		for _, m := range all {
+			list = append(list, MigrationStatus{
+				Version: m.Source.Version, Name: m.Source.Path, Applied: m.State == goose.StateApplied,
+			})
+		}
+		return nil
+	})
+	return list, err
+}
+
+func withProvider(ctx context.Context, url string, use func(*goose.Provider) error) error {
+	session := Session{
+		Name: "apiary-migrate", Settings: Settings{"lock_timeout": migrationLockTimeout}, Unlimited: true, HoldsLocks: true,
+	}
+	pc, err := session.Config(url)
+	if err != nil {
+		return err
+	}
+	conn, err := session.Connect(ctx, url)
+	if err != nil {
+		return err
+	}
+	// Check for an incompatible schema first, because goose creates its table on any call.
+	_, err = SchemaVersion(ctx, conn)
+	if err := errors.Join(err, conn.Close(ctx)); err != nil {
+		return err
+	}
+	db := stdlib.OpenDB(*pc.ConnConfig,
+		stdlib.OptionAfterConnect(pc.AfterConnect), stdlib.OptionResetSession(pc.AfterConnect))
+	defer db.Close() //nolint:errcheck // all work is already committed
+	provider, err := newProvider(db)
+	if err != nil {
+		return err
+	}
+	err = use(provider)
+	if code(err) == codePrivilege {
+		return fmt.Errorf("%w; the user %s must own the database (ALTER DATABASE ... OWNER TO), and if it cannot create "+
+			"or grant the service roles, have an administrator run the output of `apiary migrate roles OWNER` first",
+			err, pc.ConnConfig.User)
+	}
+	return err
+}
+
+func newProvider(db *sql.DB) (*goose.Provider, error) {
+	locker, err := lock.NewPostgresSessionLocker(lock.WithLockTimeout(1, migrationLockTries))
+	if err != nil {
+		return nil, fmt.Errorf("create migration lock: %w", err)
+	}
+	provider, err := goose.NewProvider(goose.DialectPostgres, db, migrations.FS(),
+		goose.WithGoMigrations(migrations.River()),
+		goose.WithTableName(schemaTable), goose.WithSessionLocker(locker), goose.WithDisableGlobalRegistry(true))
+	if err != nil {
+		return nil, fmt.Errorf("load migrations: %w", err)
+	}
+	return provider, nil
+}
+
+// Querier runs a query that returns one row. Pools, connections and transactions implement it.
+type Querier interface {
+	QueryRow(ctx context.Context, sql string, args ...any) pgx.Row
+}
+
+// sqlSchemaState reports whether the version table and ingest's schema exist. The earliest
+// pre-release databases have only the latter.
+const sqlSchemaState = `
+SELECT EXISTS (SELECT FROM pg_catalog.pg_tables WHERE schemaname || '.' || tablename = $1),
+    EXISTS (SELECT FROM pg_catalog.pg_tables WHERE schemaname = 'ingest' AND tablename = 'communities')`
+
+// SchemaVersion returns the newest applied migration, or 0 for an empty database. It returns
+// ErrSchemaIncompatible for a pre-release schema, and ErrSchemaTooNew for one that excludes this program.
+func SchemaVersion(ctx context.Context, q Querier) (version int64, err error) {
+	var versioned, populated bool
+	err = q.QueryRow(ctx, sqlSchemaState, schemaTable).Scan(&versioned, &populated)
+	if err == nil && versioned {
+		err = q.QueryRow(ctx, `SELECT coalesce(max(version_id), 0) FROM `+schemaTable+` WHERE is_applied`).Scan(&version)
+	}
+	if err != nil {
+		return 0, fmt.Errorf("read schema version: %w", err)
+	}
+	if (populated && !versioned) || (version > 0 && version < firstMigration) {
+		return 0, ErrSchemaIncompatible
+	}
+	latest, err := migrations.Latest()
+	if err == nil && version > latest {
+		err = checkOldestVersion(ctx, q)
+	}
+	return version, err
+}
+
+// checkOldestVersion returns ErrSchemaTooNew if the schema requires a program with later migrations
+// than this one's. A schema that records no requirement accepts every program.
+func checkOldestVersion(ctx context.Context, q Querier) error {
+	var need int64
+	var release string
+	err := q.QueryRow(ctx, `SELECT migration, release FROM public.apiary_oldest_version()`, pgx.QueryExecModeExec).
+		Scan(&need, &release)
+	if code(err) == codeUndefinedFunction {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("read the oldest version that the schema supports: %w", err)
+	}
+	have, err := migrations.Latest()
+	if err != nil || have >= need {
+		return err
+	}
+	return fmt.Errorf("%w: it needs a program that knows migration %d, and this one ends at %d; run Apiary %s or "+
+		"later, or restore a backup from before the upgrade into a new database", ErrSchemaTooNew, need, have, release)
+}
+
+// CheckSchema returns ErrSchemaBehind if migrations are pending, or an error of SchemaVersion. A newer
+// schema is accepted if it still supports this program.
+func CheckSchema(ctx context.Context, q Querier) error {
+	have, err := SchemaVersion(ctx, q)
+	if err != nil {
+		return err
+	}
+	want, err := migrations.Latest()
+	if err != nil {
+		return err
+	}
+	if have < want {
+		return fmt.Errorf("schema version %d, need %d: %w", have, want, ErrSchemaBehind)
+	}
+	return nil
+}

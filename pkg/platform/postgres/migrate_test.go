@@ -1,0 +1,179 @@
+package postgres_test
+
+import (
+	"fmt"
+	"net/url"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/platform/config"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/local"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/migrations"
+	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
+)
+
+// pool connects to a database with the given role, or the default if it is empty.
+func pool(t *testing.T, url, role string) *pgxpool.Pool {
+	t.Helper()
+	cfg := postgres.Config{
+		URL: config.NewSecret(url), Role: role, MaxConns: 4, StatementTimeout: 30 * time.Second,
+		LockTimeout:    30 * time.Second,
+		ConnectTimeout: 10 * time.Second,
+	}
+	p, err := postgres.NewPool(t.Context(), cfg, postgres.PoolOptions{})
+	require.NoError(t, err)
+	t.Cleanup(p.Close)
+	return p
+}
+
+func TestMigrate_AppliesEachMigrationOnce(t *testing.T) {
+	t.Parallel()
+	db := pgtest.Empty(t)
+	p := pool(t, db, "")
+	require.ErrorIs(t, postgres.CheckSchema(t.Context(), p), postgres.ErrSchemaBehind)
+	list, err := postgres.Migrations(t.Context(), db) // creates the version table
+	require.NoError(t, err)
+	require.False(t, list[0].Applied)
+	require.ErrorIs(t, postgres.CheckSchema(t.Context(), p), postgres.ErrSchemaBehind)
+
+	for range 2 {
+		require.NoError(t, postgres.Migrate(t.Context(), db))
+		require.NoError(t, postgres.CheckSchema(t.Context(), p))
+	}
+	list, err = postgres.Migrations(t.Context(), db)
+	require.NoError(t, err)
+	for _, m := range list {
+		require.True(t, m.Applied, m.Name)
+	}
+}
+
+func TestMigrate_SerializesConcurrentRuns(t *testing.T) {
+	t.Parallel()
+	db := pgtest.Empty(t)
+	var running sync.WaitGroup
+	errs := make(chan error, 3)
+	for range cap(errs) {
+		running.Go(func() { errs <- postgres.Migrate(t.Context(), db) })
+	}
+	running.Wait()
+	for range cap(errs) {
+		require.NoError(t, <-errs)
+	}
+}
+
+func TestMigrate_AcceptsNewerSchemaOnlyIfItSupportsThisProgram(t *testing.T) {
+	t.Parallel()
+	p := pgtest.New(t)
+	latest, err := migrations.Latest()
+	require.NoError(t, err)
+	upgrade := func(version, oldest int64) {
+		_, err := p.Exec(t.Context(), fmt.Sprintf(`
+INSERT INTO public.apiary_migrations (version_id, is_applied) VALUES (%d, true);
+CREATE OR REPLACE FUNCTION public.apiary_oldest_version(OUT migration bigint, OUT release text) LANGUAGE sql
+AS $$ SELECT %d::bigint, '9.0.0' $$`, version, oldest))
+		require.NoError(t, err)
+	}
+	upgrade(latest+1, latest)
+	require.NoError(t, postgres.Migrate(t.Context(), pgtest.URL(t)))
+	require.NoError(t, postgres.CheckSchema(t.Context(), p))
+
+	upgrade(latest+2, latest+1)
+	err = postgres.Migrate(t.Context(), pgtest.URL(t))
+	require.ErrorIs(t, err, postgres.ErrSchemaTooNew)
+	require.ErrorContains(t, err, "run Apiary 9.0.0 or later, or restore a backup")
+	require.ErrorIs(t, postgres.CheckSchema(t.Context(), p), postgres.ErrSchemaTooNew)
+}
+
+// Statements queue behind a migration that waits for a lock, so it must give way and try again.
+func TestMigrate_RetriesWhileTableIsLocked(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for a retry")
+	}
+	t.Parallel()
+	db := pgtest.Empty(t)
+	p := pool(t, db, "")
+	_, err := postgres.Migrations(t.Context(), db) // creates the version table
+	require.NoError(t, err)
+	holder, err := p.Begin(t.Context())
+	require.NoError(t, err)
+	defer holder.Rollback(t.Context())
+	_, err = holder.Exec(t.Context(), `LOCK public.apiary_migrations IN SHARE MODE`)
+	require.NoError(t, err)
+
+	done := make(chan error, 1)
+	go func() { done <- postgres.Migrate(t.Context(), db) }()
+	waits := map[time.Time]bool{}
+	require.Eventually(t, func() bool {
+		var since time.Time
+		err := p.QueryRow(t.Context(), `
+SELECT waitstart FROM pg_locks WHERE relation = 'public.apiary_migrations'::regclass AND waitstart IS NOT NULL
+    AND database = (SELECT oid FROM pg_database WHERE datname = current_database())`).Scan(&since)
+		if err == nil {
+			waits[since] = true
+		}
+		return len(waits) > 1
+	}, 2*time.Minute, 20*time.Millisecond)
+	require.NoError(t, holder.Rollback(t.Context()))
+	require.NoError(t, <-done)
+	require.NoError(t, postgres.CheckSchema(t.Context(), p))
+}
+
+func TestMigrate_ReportsConnectionErrors(t *testing.T) {
+	t.Parallel()
+	err := postgres.Migrate(t.Context(), "postgres:///x?host="+url.QueryEscape(t.TempDir()))
+	require.ErrorContains(t, err, "connect to postgres")
+	require.True(t, postgres.IsUnavailable(err))
+	require.ErrorContains(t, postgres.Migrate(t.Context(), "postgres://%"), "parse postgres url")
+}
+
+func TestMigrate_LeavesPreReleaseSchemaUntouched(t *testing.T) {
+	t.Parallel()
+	for _, versionTable := range []string{"goose_db_version", "apiary_migrations"} {
+		t.Run(versionTable, func(t *testing.T) {
+			t.Parallel()
+			db := pgtest.Empty(t)
+			p := pool(t, db, "")
+			_, err := p.Exec(t.Context(), `
+CREATE TABLE public.`+versionTable+` AS SELECT generate_series(0, 30) AS version_id, true AS is_applied;
+CREATE SCHEMA ingest;
+CREATE TABLE ingest.communities AS SELECT 'example' AS name`)
+			require.NoError(t, err)
+			dump := func() (xml string) {
+				require.NoError(t, p.QueryRow(t.Context(), `SELECT database_to_xml(true, false, '')::text`).Scan(&xml))
+				return xml
+			}
+			before := dump()
+			require.Contains(t, before, "example")
+
+			err = postgres.Migrate(t.Context(), db)
+			require.ErrorIs(t, err, postgres.ErrSchemaIncompatible)
+			require.Regexp(t, "apiary export .*apiary import", err.Error())
+			require.ErrorIs(t, postgres.CheckSchema(t.Context(), p), postgres.ErrSchemaIncompatible)
+			_, err = postgres.Migrations(t.Context(), db)
+			require.ErrorIs(t, err, postgres.ErrSchemaIncompatible)
+			require.Equal(t, before, dump())
+		})
+	}
+}
+
+// On managed Postgres, the user only owns its database and may create roles.
+func TestMigrate_WorksWithoutSuperuser(t *testing.T) {
+	t.Parallel()
+	// Since Postgres 16, the user cannot grant roles that another user created, as on the shared server.
+	server := pgtest.StartServer(t, local.Config{Throwaway: true})
+	_, err := pool(t, server, "").Exec(t.Context(), `CREATE USER app CREATEROLE; ALTER DATABASE apiary OWNER TO app`)
+	require.NoError(t, err)
+	db := server + "&user=app"
+	require.NoError(t, postgres.Migrate(t.Context(), db))
+	for _, role := range postgres.Roles() {
+		require.NoError(t, postgres.CheckSchema(t.Context(), pool(t, db, role)), role)
+	}
+	// The trigger that creates the log runs as the migrating user.
+	_, err = pool(t, db, "apiary_ingest").Exec(t.Context(), `INSERT INTO ingest.communities DEFAULT VALUES`)
+	require.NoError(t, err)
+}

@@ -1,0 +1,159 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/exaring/otelpgx"
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"go.opentelemetry.io/otel/metric"
+	"go.opentelemetry.io/otel/trace"
+	"go.opentelemetry.io/otel/trace/noop"
+
+	"github.com/apiary-relay/apiary/pkg/platform/config"
+	"github.com/apiary-relay/apiary/pkg/platform/stall"
+)
+
+// responseGrace is how much longer than the statement timeout a client waits for a response. The
+// server cannot enforce that timeout while it is frozen, and does not apply it to a commit.
+const responseGrace = 5 * time.Second
+
+// Config configures a connection pool.
+type Config struct {
+	URL              config.Secret `help:"Postgres URL, such as postgres://user:password@host:5432/apiary. The user must be a member of the service roles. Behind a transaction pooler, add ?pool_mode=transaction. If unset, the all-in-one runs its own server." env:"DATABASE_URL" placeholder:"URL"`
+	MaxConns         int32         `help:"Maximum number of connections per service." default:"10"`
+	StatementTimeout time.Duration `help:"Maximum duration of a SQL statement. 0 disables the timeout." default:"10s" min:"0" advanced:""`
+
+	// Role is assumed by every connection. If empty, the login role is used.
+	Role string `group:"internal"`
+	// AppName is the application_name shown in pg_stat_activity.
+	AppName string `default:"apiary" group:"internal"`
+	// LockTimeout is the maximum time a statement waits for a lock. 0 disables the timeout.
+	LockTimeout time.Duration `default:"3s" min:"0" group:"internal"`
+	// IdleTxTimeout is the maximum idle time within a transaction. 0 disables the timeout.
+	IdleTxTimeout time.Duration `default:"10s" min:"0" group:"internal"`
+	// ConnectTimeout is the maximum time to open a connection.
+	ConnectTimeout time.Duration `default:"5s" group:"internal"`
+}
+
+// Validate reports all invalid settings.
+func (c *Config) Validate() error { return errors.Join(CheckURL(c.URL), config.CheckRanges(c)) }
+
+// CheckURL validates the syntax of a Postgres URL without connecting. The error never contains the
+// password.
+func CheckURL(url config.Secret) error {
+	if _, err := pgx.ParseConfig(url.Reveal()); err != nil {
+		// pgx quotes the URL, and cannot find the password in a malformed one.
+		if parse, ok := errors.AsType[*pgconn.ParseConfigError](err); ok {
+			parse.ConnString = url.String()
+		}
+		if strings.Contains(err.Error(), "failed to parse as") {
+			err = errors.New("invalid syntax; check the port, and percent-encode special characters in the password")
+		}
+		return fmt.Errorf("url must be a Postgres URL such as postgres://user@host:5432/database: %w", err)
+	}
+	return nil
+}
+
+// PoolOptions holds the pool settings that are chosen by code rather than by the operator.
+type PoolOptions struct {
+	// ReadOnly makes transactions read-only regardless of the role's privileges. It has no effect
+	// behind a pooler.
+	ReadOnly bool
+	// Standby makes the pool connect only to standbys instead of the primary.
+	Standby bool
+	// OnStorageError, if set, is called when a statement fails because the disk is full, faulty or
+	// read-only. It must not block.
+	OnStorageError func(error)
+	// OnSchemaTooNew, if set, makes each new connection check that the schema supports this program. If
+	// it does not, the connection fails and the function is called with the error. It must not block.
+	OnSchemaTooNew func(error)
+	// TracerProvider, if set, records a span for each statement.
+	TracerProvider trace.TracerProvider
+	// MeterProvider, if set, exports connection and wait metrics.
+	MeterProvider metric.MeterProvider
+}
+
+// NewPool returns a pool without waiting for the server. Statements fail until a primary is
+// reachable; standbys are skipped. Writable pools override synchronous_commit = off so that commits
+// are durable. The caller must close the pool.
+//
+// A call fails if the server is silent for five seconds longer than the statement timeout, and at
+// once while the server is known to be stalled. IsUnavailable reports true for both.
+//
+// The server may be behind a transaction pooler, so callers must not rely on session state such as
+// SET, LISTEN or session-level advisory locks.
+func NewPool(ctx context.Context, cfg Config, opts PoolOptions) (*pgxpool.Pool, error) {
+	if err := cfg.Validate(); err != nil {
+		return nil, fmt.Errorf("configure postgres: %w", err)
+	}
+	pc, err := Session{
+		Name: cfg.AppName, Role: cfg.Role, Settings: cfg.sessionSettings(cfg.Role), Unlimited: true,
+		ReadOnly: opts.ReadOnly, Standby: opts.Standby,
+	}.Config(cfg.URL.Reveal())
+	if err != nil {
+		return nil, err
+	}
+	pc.MaxConns = cfg.MaxConns
+	pc.MaxConnLifetime = time.Hour
+	pc.MaxConnLifetimeJitter = 10 * time.Minute
+	pc.ConnConfig.ConnectTimeout = cfg.ConnectTimeout
+	pc.ConnConfig.OnNotice = failUnreplicatedCommit
+	if cfg.StatementTimeout > 0 {
+		guardConnections(pc.ConnConfig, cfg.StatementTimeout+responseGrace)
+	}
+	setUp := pc.AfterConnect
+	pc.AfterConnect = func(ctx context.Context, conn *pgx.Conn) error {
+		ctx, cancel := context.WithTimeout(ctx, cfg.ConnectTimeout)
+		defer cancel()
+		if err := setUp(ctx, conn); err != nil || opts.OnSchemaTooNew == nil {
+			return err
+		}
+		err := checkOldestVersion(ctx, conn)
+		if errors.Is(err, ErrSchemaTooNew) {
+			opts.OnSchemaTooNew(err)
+		}
+		return err
+	}
+	keepOpen := pc.ConnConfig.OnPgError
+	pc.ConnConfig.OnPgError = func(conn *pgconn.PgConn, err *pgconn.PgError) bool {
+		if opts.OnStorageError != nil && (err.Code == codeDiskFull || err.Code == codeIOError || err.Code == codeReadOnly) {
+			opts.OnStorageError(err)
+		}
+		return keepOpen(conn, err)
+	}
+	// Skip the tracer for a no-op provider, because it builds attributes for every statement.
+	if _, off := opts.TracerProvider.(noop.TracerProvider); opts.TracerProvider != nil && !off {
+		pc.ConnConfig.Tracer = otelpgx.NewTracer(otelpgx.WithTracerProvider(opts.TracerProvider),
+			otelpgx.WithDisableConnectionDetailsInAttributes())
+	}
+	pool, err := pgxpool.NewWithConfig(ctx, pc)
+	if err != nil {
+		return nil, fmt.Errorf("create postgres pool: %w", err)
+	}
+	if opts.MeterProvider != nil {
+		if err := otelpgx.RecordStats(pool, otelpgx.WithStatsMeterProvider(opts.MeterProvider)); err != nil {
+			pool.Close()
+			return nil, fmt.Errorf("register postgres pool metrics: %w", err)
+		}
+	}
+	return pool, nil
+}
+
+// guardConnections makes cfg dial through a stall.Guard. The probe connects like the pool does,
+// which includes a query, so it also sees through a pooler.
+func guardConnections(cfg *pgx.ConnConfig, timeout time.Duration) {
+	unguarded := cfg.Config.Copy()
+	cfg.DialFunc = stall.NewGuard(cfg.DialFunc, timeout, func(ctx context.Context) error {
+		conn, err := pgconn.ConnectConfig(ctx, unguarded)
+		if err != nil {
+			return err
+		}
+		return conn.Close(ctx)
+	}).Dial
+}

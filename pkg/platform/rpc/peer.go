@@ -1,0 +1,173 @@
+package rpc
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/connectivity"
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+)
+
+// healthRetryDelay prevents a busy loop when health checks fail immediately.
+const healthRetryDelay = 50 * time.Millisecond
+
+// lastReplicaPatience multiplies PeersConfig.PingTimeout while no other replica could take over. Giving up then
+// only fails work that may be about to finish, and its retries add to the load.
+const lastReplicaPatience = 10
+
+var (
+	errSilent  = errors.New("the replica is not responding")
+	errClosing = errors.New("the connection was closed")
+)
+
+// peer watches one replica. Its run goroutine owns the connection:
+//
+//	connecting ──▶ watching
+//	     ▲             │
+//	     └─────────────┘  transport lost, or replica silent for too long
+//
+// live and retiring are guarded by Peers.mu.
+type peer struct {
+	name   string
+	owner  *Peers
+	conn   *grpc.ClientConn
+	health healthpb.HealthClient
+	link   *link
+	// silence is the number of consecutive ping intervals in which nothing has arrived.
+	silence atomic.Int64
+
+	ctx    context.Context // canceled when the peer is removed
+	cancel context.CancelFunc
+
+	live     bool
+	retiring *time.Timer // set while the address is missing from DNS
+}
+
+func newPeer(ctx context.Context, name string, owner *Peers) (*peer, error) {
+	l := &link{deps: owner.deps}
+	conn, err := dial(name, owner.deps, l)
+	if err != nil {
+		return nil, err
+	}
+	q := &peer{name: name, owner: owner, conn: conn, health: healthpb.NewHealthClient(conn), link: l}
+	q.ctx, q.cancel = context.WithCancel(ctx)
+	return q, nil
+}
+
+// retire removes the peer from the live set and closes it after retireGrace. The caller must hold
+// Peers.mu.
+func (q *peer) retire() {
+	if q.retiring == nil {
+		q.retiring = time.AfterFunc(retireGrace, q.cancel)
+	}
+}
+
+// reinstate undoes retire. The caller must hold Peers.mu.
+func (q *peer) reinstate() {
+	if q.retiring != nil && q.retiring.Stop() {
+		q.retiring = nil
+	}
+}
+
+// run watches the replica until the peer's context ends.
+func (q *peer) run() {
+	defer func() {
+		q.cancel()
+		q.owner.setLive(q, false, "stopped")
+		_ = q.conn.Close() // fails only if already closed
+		q.owner.remove(q)
+	}()
+	for q.connect() {
+		q.owner.setLive(q, false, q.supervise().Error())
+		if !lifecycle.Sleep(q.ctx, healthRetryDelay) {
+			return
+		}
+	}
+}
+
+// connect waits until the connection is ready. It returns false if the peer is stopped.
+func (q *peer) connect() bool {
+	for {
+		s := q.conn.GetState()
+		switch s {
+		case connectivity.Ready:
+			return q.ctx.Err() == nil
+		case connectivity.Idle:
+			q.conn.Connect()
+		case connectivity.Shutdown:
+			return false
+		case connectivity.Connecting, connectivity.TransientFailure:
+		}
+		if !q.conn.WaitForStateChange(q.ctx, s) {
+			return false
+		}
+	}
+}
+
+// supervise monitors a connection until it fails, and returns the reason.
+func (q *peer) supervise() error {
+	ctx, cancel := context.WithCancelCause(q.ctx)
+	var running sync.WaitGroup
+	defer running.Wait()
+	running.Go(func() { cancel(q.watchHealth(ctx)) })
+	// A draining replica refuses pings, and waits for all streams to end, including the watch. Its calls in
+	// progress must not be cut off for silence.
+	running.Go(func() {
+		q.conn.WaitForStateChange(ctx, connectivity.Ready)
+		cancel(errClosing)
+	})
+	pings := make(chan struct{})
+	defer close(pings)
+	running.Go(func() {
+		for range pings {
+			_, _ = q.health.Check(ctx, &healthpb.HealthCheckRequest{}) // any response ends the silence
+		}
+	})
+	if q.awaitSilence(ctx, pings) {
+		cancel(errSilent)
+		q.link.disconnect() // fail the calls that are waiting on the replica
+	}
+	return context.Cause(ctx)
+}
+
+// watchHealth applies the status that the replica reports, until the stream fails.
+func (q *peer) watchHealth(ctx context.Context) error {
+	stream, err := q.health.Watch(ctx, &healthpb.HealthCheckRequest{})
+	for err == nil {
+		var resp *healthpb.HealthCheckResponse
+		if resp, err = stream.Recv(); err == nil {
+			q.owner.setLive(q, resp.GetStatus() == healthpb.HealthCheckResponse_SERVING, "health watch")
+		}
+	}
+	return fmt.Errorf("watch health: %w", err)
+}
+
+// awaitSilence returns true when the replica must be given up, or false when ctx is done. Any byte from the
+// replica is a sign of life, so only a quiet connection is pinged. It counts intervals instead of reading the
+// clock, so that a pause of this process is not held against the replica.
+func (q *peer) awaitSilence(ctx context.Context, pings chan<- struct{}) bool {
+	cfg := q.owner.cfg
+	q.silence.Store(0)
+	for lifecycle.Sleep(ctx, cfg.PingInterval) {
+		if q.link.heard.Swap(false) {
+			q.silence.Store(0)
+			continue
+		}
+		silent := time.Duration(q.silence.Add(1)) * cfg.PingInterval
+		if silent >= lastReplicaPatience*cfg.PingTimeout || silent >= cfg.PingTimeout && q.owner.hasSubstitute(q) {
+			return true
+		}
+		select {
+		case pings <- struct{}{}:
+		default: // the previous ping is unanswered
+		}
+	}
+	return false
+}

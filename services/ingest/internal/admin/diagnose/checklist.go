@@ -1,0 +1,68 @@
+package diagnose
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/bus"
+	"github.com/apiary-relay/apiary/pkg/platform/bus/subject"
+	"github.com/apiary-relay/apiary/pkg/platform/clusterstatus"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+)
+
+// The age is the default of the alert ApiaryBackupOverdue.
+var sqlBackups = stmt.Query0[findingRow](`
+SELECT false AS is_error, 'no backup of all communities has finished in the last 36 hours' AS problem,
+    'Schedule "apiary backup".' AS remedy
+FROM ingest.backup_state WHERE id = 1 AND snapshot_at < now() - interval '36 hours'`)
+
+// sqlReplication covers a standby that is asynchronous.
+var sqlStandby = stmt.Query0[findingRow](`
+SELECT false AS is_error, 'Postgres has no standby, so losing its disk loses acknowledged events' AS problem,
+    'Add a synchronous standby. If your provider replicates the storage, use --ignore postgres-standby.' AS remedy
+WHERE current_setting('synchronous_standby_names') = '' AND NOT EXISTS (SELECT FROM pg_stat_replication)`)
+
+// publishedRelayPubkeys belong to the relay keys of the Compose file and of the chart's evaluation mode.
+var publishedRelayPubkeys = []string{
+	"79be667ef9dcbbac55a06295ce870b07029bfcdb2dce28d959f2815b16f81798",
+	"dff1d77f2a671c5f36183726db2341be58feae1da2deced843240f7b502ba659",
+}
+
+// AddChecklist adds ingest's items of the production checklist to r. relayKey may be nil. quota is the
+// default event-size quota, in bytes.
+func AddChecklist(r *clusterstatus.Reporter, db *pgxpool.Pool, b *bus.Bus, relayKey *nostr.SecretKey, quota int64) {
+	switch {
+	case relayKey == nil:
+		r.Add("keys", clusterstatus.Warning("the relay has no key, so member lists and workflows are unavailable",
+			`Create one with "apiary auth keygen --relay", and set --ingest.relay-key and --gateway.relay-pubkey.`))
+	case slices.Contains(publishedRelayPubkeys, relayKey.PubKey().String()):
+		r.Add("keys", clusterstatus.Error("the relay key is a published evaluation key, so anyone can sign as the relay",
+			`Create one with "apiary auth keygen --relay", and rotate to it with --ingest.previous-relay-pubkey.`))
+	}
+	r.Probes["backups"] = query(db, sqlBackups)
+	if r.AllInOne {
+		return
+	}
+	r.Probes["postgres-standby"] = query(db, sqlStandby)
+	r.Probes["nats-cluster"] = func(ctx context.Context) (findings, error) { return checkCluster(ctx, b) }
+	if quota == 0 {
+		r.Add("quotas", clusterstatus.Warning("stored events are unlimited by default, so one community can fill Postgres",
+			"Set --ingest.community-quota."))
+	}
+}
+
+func checkCluster(ctx context.Context, b *bus.Bus) (found findings, _ error) {
+	layout, err := b.BucketLayout(ctx, subject.BucketPresence)
+	if errors.Is(err, bus.ErrNoBucket) || errors.Is(err, bus.ErrUnacknowledged) {
+		return nil, nil // checkPresence reports it
+	}
+	if err == nil && !layout.Clustered {
+		found = append(found, clusterstatus.Warning("NATS has one server, so losing it interrupts live delivery",
+			"Run three NATS servers and set --ingest.presence-replicas=3."))
+	}
+	return found, err
+}

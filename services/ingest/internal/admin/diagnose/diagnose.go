@@ -1,0 +1,155 @@
+// Package diagnose implements the Postgres and NATS checks of "apiary doctor".
+package diagnose
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/apiary-relay/apiary/pkg/platform/bus"
+	"github.com/apiary-relay/apiary/pkg/platform/bus/subject"
+	"github.com/apiary-relay/apiary/pkg/platform/clusterstatus"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+)
+
+type findings = []*clusterstatus.Finding
+
+// Each query returns one row per problem: whether it is an error, the problem and the remedy. The texts
+// omit values that change quickly, so that the findings of all replicas can be merged.
+
+type findingRow struct {
+	IsError         bool
+	Problem, Remedy string
+}
+
+var sqlSettings = stmt.Query0[findingRow](`
+SELECT true AS is_error, format('%s is off, so %s', name, effect) AS problem,
+    format('Run "ALTER SYSTEM SET %s = on" and reload Postgres.', name) AS remedy
+FROM (VALUES
+    ('fsync', 'a power failure can lose acknowledged events'),
+    ('full_page_writes', 'a power failure can corrupt the database'),
+    ('autovacuum', 'deleted rows keep their space and queries slow down')) AS required (name, effect)
+WHERE current_setting(name) = 'off'
+UNION ALL
+SELECT false, format('over 80%% of max_connections (%s) are in use', current_setting('max_connections')),
+    'Raise max_connections, lower --postgres.max-conns, or use PgBouncer.'
+FROM pg_stat_database HAVING sum(numbackends) > 0.8 * current_setting('max_connections')::int`)
+
+var sqlReplication = stmt.Query0[findingRow](`
+SELECT false AS is_error, 'replication is asynchronous, so a failover can lose acknowledged events' AS problem,
+    'Set synchronous_standby_names.' AS remedy
+WHERE current_setting('synchronous_standby_names') = '' AND EXISTS (SELECT FROM pg_stat_replication)
+UNION ALL
+SELECT false, format('replication slot %s is inactive and retains WAL, which can fill the disk', slot_name),
+    format('Reconnect its standby, or run "SELECT pg_drop_replication_slot(%L)".', slot_name)
+FROM pg_replication_slots WHERE NOT active AND restart_lsn IS NOT NULL`)
+
+// A move that is killed during its handover leaves no other trace.
+var sqlMoves = stmt.Query0[findingRow](`
+SELECT true AS is_error, format('%s is read-only, because its move has been unfinished for over a minute', (
+        SELECT host FROM ingest.community_hosts WHERE community_id = d.community_id AND is_primary LIMIT 1)) AS problem,
+    'Finish the rerouting, or run "apiary community move" again, with --abandon to undo it.' AS remedy
+FROM commitlog.departures d WHERE state = 'sealed' AND changed_at < now() - interval '1 minute'`,
+	stmt.Scans("departures"), stmt.Uses("community_hosts_community"))
+
+// maxLag is how far behind a consumer may be.
+const maxLag = 5 * time.Minute
+
+// Probes returns the probes by check name. replicas is the configured replication factor of the
+// presence bucket.
+func Probes(db *pgxpool.Pool, b *bus.Bus, replicas int) map[string]clusterstatus.Probe {
+	return map[string]clusterstatus.Probe{
+		"postgres-settings":    query(db, sqlSettings),
+		"postgres-replication": query(db, sqlReplication),
+		"moves":                query(db, sqlMoves),
+		"commit-log":           func(ctx context.Context) (findings, error) { return checkConsumers(ctx, db) },
+		"migrations":           func(ctx context.Context) (findings, error) { return checkSchema(ctx, db) },
+		"clock":                func(ctx context.Context) (findings, error) { return checkClock(ctx, db) },
+		"presence":             func(ctx context.Context) (findings, error) { return checkPresence(ctx, b, replicas) },
+	}
+}
+
+func query(db *pgxpool.Pool, statement func() stmt.Rows[findingRow]) clusterstatus.Probe {
+	return func(ctx context.Context) (findings, error) {
+		rows, err := statement().All(ctx, db)
+		list := findings{}
+		for _, row := range rows {
+			if row.IsError {
+				list = append(list, clusterstatus.Error(row.Problem, row.Remedy))
+			} else {
+				list = append(list, clusterstatus.Warning(row.Problem, row.Remedy))
+			}
+		}
+		return list, err
+	}
+}
+
+func checkSchema(ctx context.Context, db *pgxpool.Pool) (findings, error) {
+	err := postgres.CheckSchema(ctx, db)
+	if errors.Is(err, postgres.ErrSchemaBehind) {
+		return findings{clusterstatus.Error("the database schema is older than this release",
+			`Run "apiary migrate up" as the owner of the database.`)}, nil
+	}
+	if errors.Is(err, postgres.ErrSchemaTooNew) {
+		return findings{clusterstatus.Error(err.Error(),
+			"Replace the older replicas now. They exit when they reconnect.")}, nil
+	}
+	return nil, err
+}
+
+var sqlClock = stmt.Query0[time.Time](`SELECT clock_timestamp()`)
+
+func checkClock(ctx context.Context, db *pgxpool.Pool) (findings, error) {
+	var remote time.Time
+	before := time.Now()
+	if err := sqlClock().Scan(ctx, db, &remote); err != nil {
+		return nil, err
+	}
+	return clusterstatus.CheckSkew("Postgres", "ingest", clusterstatus.Skew(before, remote, time.Now())), nil
+}
+
+func checkConsumers(ctx context.Context, db *pgxpool.Pool) (found findings, _ error) {
+	stats, err := commitlog.ReadStats(ctx, db)
+	for _, c := range stats.Consumers {
+		if c.Lag > maxLag {
+			found = append(found, clusterstatus.Error(
+				fmt.Sprintf("the %s consumer is more than %.0f minutes behind", c.Name, maxLag.Minutes()),
+				fmt.Sprintf("Check that %s is running and read its log. Add replicas if it is busy.", c.Name)))
+		}
+		if c.DeadLetters > 0 {
+			found = append(found, clusterstatus.Warning("the "+c.Name+" consumer has dead letters", fmt.Sprintf(
+				`Fix the errors in commitlog.dead_letters, then run "SELECT commitlog.requeue_dead_letters('%s')".`, c.Name)))
+		}
+	}
+	return found, err
+}
+
+func checkPresence(ctx context.Context, b *bus.Bus, replicas int) (found findings, _ error) {
+	layout, err := b.BucketLayout(ctx, subject.BucketPresence)
+	switch {
+	case errors.Is(err, bus.ErrNoBucket), errors.Is(err, bus.ErrUnacknowledged):
+		return findings{clusterstatus.Error("the presence bucket is missing or has lost its quorum",
+			"Enable JetStream with a memory store, and run as many NATS servers as --ingest.presence-replicas.")}, nil
+	case err != nil:
+		return nil, err
+	case layout.Replicas < replicas:
+		found = append(found, clusterstatus.Error(
+			fmt.Sprintf("the presence bucket's replication factor is %d instead of %d", layout.Replicas, replicas),
+			"Add NATS servers with enough memory, or lower --ingest.presence-replicas."))
+	case layout.Clustered && layout.Replicas < 3:
+		found = append(found, clusterstatus.Warning(
+			fmt.Sprintf("the presence bucket's replication factor is %d, so losing one NATS server can stop presence",
+				layout.Replicas),
+			"Run at least three NATS servers and set --ingest.presence-replicas=3."))
+	}
+	for _, server := range layout.Offline {
+		found = append(found, clusterstatus.Warning("the presence bucket's replica on "+server+" is offline",
+			"Restart that NATS server before another one fails."))
+	}
+	return found, nil
+}

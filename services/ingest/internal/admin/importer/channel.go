@@ -1,0 +1,265 @@
+package importer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/model/gitrepo"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/automation/repos"
+	"github.com/apiary-relay/apiary/services/ingest/internal/automation/workflows"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
+)
+
+type channelArgs struct {
+	Community tenant.ID
+	H         string
+	Origins   [][]byte
+	Key       nostr.PubKey
+}
+
+type channelRow struct {
+	ID       int64
+	Imported bool
+	Direct   bool
+	Private  bool
+	Role     channel.Role
+	AddedBy  []byte
+}
+
+var sqlChannel = stmt.Query[channelArgs, channelRow](`
+SELECT c.id, c.created_by = ANY (@origins::bytea[]) AS imported, c.type = 'dm' AS direct,
+    c.visibility = 'private' AS private, coalesce(m.role, '') AS role, m.added_by
+FROM ingest.channels c
+LEFT JOIN LATERAL (SELECT m.role, m.added_by FROM ingest.channel_members m
+    WHERE m.community_id = @community AND m.channel_id = c.id AND m.pubkey = @key OFFSET 0) AS m ON true
+WHERE c.community_id = @community AND c.h = @h`)
+
+var sqlStored = stmt.Query2[tenant.ID, nostr.ID, bool](`
+SELECT EXISTS (SELECT FROM ingest.events WHERE community_id = $1 AND id = $2)`)
+
+const (
+	errNoChannel      rejection = "its channel was not imported"
+	errForeignChannel rejection = "a channel with this ID exists here and did not come from the source"
+)
+
+var channelRoles = []channel.Role{
+	channel.RoleOwner, channel.RoleAdmin, channel.RoleMember, channel.RoleGuest, channel.RoleBot,
+}
+
+// sourceChannel is a channel that came from the source.
+type sourceChannel struct {
+	id              int64
+	direct, private bool
+	// These describe the record's key.
+	role    channel.Role
+	addedBy []byte
+}
+
+// channel finds channel h. It returns errNoChannel or errForeignChannel unless h came from the source.
+func (c *change) channel(ctx context.Context, h string) (ch sourceChannel, err error) {
+	var row channelRow
+	args := channelArgs{Community: c.tx.Community, H: h, Origins: c.from.origins, Key: c.key}
+	err = sqlChannel(args).Scan(ctx, c.tx.Conn, &row)
+	ch.id = row.ID
+	ch.direct = row.Direct
+	ch.private = row.Private
+	ch.role = row.Role
+	ch.addedBy = row.AddedBy
+	switch {
+	case errors.Is(err, pgx.ErrNoRows):
+		return ch, errNoChannel
+	case err != nil:
+		return ch, fmt.Errorf("read channel: %w", err)
+	case !row.Imported:
+		return ch, errForeignChannel
+	}
+	return ch, nil
+}
+
+func (c *change) events() (list []*nostr.Event, err error) {
+	for _, raw := range c.GetEvents() {
+		ev, err := wire.DecodeEvent(raw, wire.Limits{})
+		if err != nil {
+			return nil, errMalformed
+		}
+		list = append(list, ev)
+	}
+	if len(list) == 0 {
+		return nil, errMalformed
+	}
+	return list, nil
+}
+
+// storedEvent returns the record's event, which must be stored.
+func (c *change) storedEvent(ctx context.Context) (*nostr.Event, error) {
+	list, err := c.events()
+	if err != nil {
+		return nil, err
+	}
+	var stored bool
+	if err := sqlStored(c.tx.Community, list[0].ID).Scan(ctx, c.tx.Conn, &stored); err != nil {
+		return nil, fmt.Errorf("look up event: %w", err)
+	}
+	if !stored {
+		return nil, rejection("its event was rejected, or was replaced or deleted here")
+	}
+	return list[0], nil
+}
+
+func applyChannel(ctx context.Context, c *change) error {
+	_, err := c.channel(ctx, c.GetChannel())
+	missing := errors.Is(err, errNoChannel)
+	switch {
+	case missing && c.removed():
+		return nil
+	case missing && c.known:
+		return errRemovedHere
+	case errors.Is(err, errForeignChannel) && c.GetCreateOnly() && !c.removed(): // Import compares the readers
+	case err != nil && !missing:
+		return err
+	case c.removed():
+		return channel.ImportDeletion(ctx, c.tx, c.GetChannel())
+	}
+	state, err := c.events()
+	if err != nil {
+		return err
+	}
+	if state[0].DTag() != c.GetChannel() || !slices.Contains(c.from.keys, state[0].PubKey) {
+		return errMalformed
+	}
+	source, v := channel.ParseState(state)
+	switch {
+	case !v.Accepted():
+		return rejection(v.Message)
+	case !missing && !c.GetCreateOnly():
+		return source.Update(ctx, c.tx)
+	}
+	id, created, err := source.Import(ctx, c.tx)
+	if err != nil {
+		return err
+	}
+	if created {
+		channel.ImportPins(c.tx, state)
+	}
+	c.result.Channel = id
+	c.result.Created = created
+	return nil
+}
+
+// applyChannelMember changes one membership. The agents that the member brought follow it.
+func applyChannelMember(ctx context.Context, c *change) error {
+	role := channel.Role(c.GetRole())
+	ch, err := c.channel(ctx, c.GetChannel())
+	switch {
+	case c.removed() && errors.As(err, new(rejection)):
+		return nil
+	case err != nil:
+		return err
+	case c.removed() && ch.role == "", !c.removed() && ch.role != "" && (ch.direct || ch.role == role):
+		return nil
+	case c.removed():
+		return removeChannelMember(ctx, c)
+	case ch.direct:
+		return rejection("DM participants cannot be added")
+	case c.known && ch.role == "":
+		return errRemovedHere
+	case ch.private && c.GetOpenChannel() && ch.role == "":
+		return rejection("the channel is private here, but anyone can join it at the source")
+	case !slices.Contains(channelRoles, role), len(c.GetUser()) != 0 && len(c.GetUser()) != len(c.key):
+		return errMalformed
+	}
+	m := channel.Member{Key: c.key, Role: role, AddedBy: ch.addedBy}
+	if ch.role == "" && len(c.GetUser()) != 0 {
+		m.AddedBy = c.GetUser()
+	}
+	return putChannelMember(ctx, c, m)
+}
+
+func removeChannelMember(ctx context.Context, c *change) error {
+	ch, err := channel.Load(ctx, c.tx, c.GetChannel(), c.key)
+	if err != nil {
+		return err
+	}
+	_, err = channel.Remove(ctx, c.tx, ch, "import", c.key)
+	return err
+}
+
+func putChannelMember(ctx context.Context, c *change, m channel.Member) error {
+	switch banned, err := c.tx.IsBanned(ctx, c.key); {
+	case err != nil:
+		return err
+	case banned:
+		return errBannedHere
+	}
+	switch removed, err := c.removedFromCommunity(ctx); {
+	case err != nil:
+		return err
+	case removed:
+		return rejection("the user was removed from the community here")
+	}
+	ch, err := channel.Load(ctx, c.tx, c.GetChannel(), c.key)
+	if err != nil {
+		return err
+	}
+	return channel.Set(ctx, c.tx, ch, "import", m)
+}
+
+func applyHidden(ctx context.Context, c *change) error {
+	_, err := c.channel(ctx, c.GetChannel())
+	if c.removed() && errors.As(err, new(rejection)) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	return channel.ImportHidden(ctx, c.tx, c.GetChannel(), c.key, !c.removed())
+}
+
+// applyWorkflow ignores a removal, because a workflow ends with its event.
+func applyWorkflow(ctx context.Context, c *change) error {
+	if c.removed() {
+		return nil
+	}
+	ev, err := c.storedEvent(ctx)
+	if err != nil {
+		return err
+	}
+	h, _ := ev.Channel()
+	ch, err := c.channel(ctx, h)
+	if err != nil {
+		return err
+	}
+	return workflows.Import(ctx, c.tx, ev, ch.id, c.GetSecretHash(), c.GetDisabled())
+}
+
+func applyRepository(ctx context.Context, c *change) error {
+	if c.removed() {
+		if !c.known {
+			return nil
+		}
+		return repos.ImportDeletion(ctx, c.tx, c.GetId())
+	}
+	ev, err := c.storedEvent(ctx)
+	if err != nil {
+		return err
+	}
+	a, err := gitrepo.ParseAnnouncement(ev)
+	if err != nil {
+		return rejection(err.Error())
+	}
+	if a.Name != c.GetId() {
+		return errMalformed
+	}
+	ch, err := c.channel(ctx, a.Channel)
+	if err != nil {
+		return err
+	}
+	return repos.Import(ctx, c.tx, ev, a, ch.id, c.known)
+}

@@ -1,0 +1,296 @@
+package importer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/metric"
+
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/rpc/nostrpb"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/verify"
+)
+
+const maxEvents = 10_000
+
+var sqlMissing = stmt.Query2[tenant.ID, [][]byte, nostr.ID](`
+SELECT q.id FROM unnest($2::bytea[]) AS q (id)
+WHERE NOT EXISTS (SELECT FROM ingest.events e WHERE e.community_id = $1 AND e.id = q.id OFFSET 0)`)
+
+type sourceChannelsArgs struct {
+	Community int64
+	Channels  []int64
+	Origins   [][]byte
+	Complete  bool
+}
+
+var sqlSourceChannels = stmt.Query[sourceChannelsArgs, int64](`
+SELECT id FROM ingest.channels
+WHERE community_id = @community AND public.whole_community(community_id)
+    AND (@complete OR id = ANY (@channels::bigint[]))
+    AND created_by = ANY (@origins::bytea[]) ORDER BY id`, stmt.ScansCommunity("channels"))
+
+// deferred is the verdict of an event whose target may arrive in a later request.
+var deferred = policy.Invalid("deferred")
+
+var errTooManyEvents = fault.New(fault.Invalid, fmt.Sprintf("too many events (maximum %d)", maxEvents))
+
+// FindEvents implements ingestv1.ImportServiceServer.
+func (s *ImportServer) FindEvents(
+	ctx context.Context, req *ingestv1.FindEventsRequest,
+) (*ingestv1.FindEventsResponse, error) {
+	if len(req.GetIds()) > maxEvents {
+		return nil, errTooManyEvents
+	}
+	ids := make([]nostr.ID, len(req.GetIds()))
+	for i, b := range req.GetIds() {
+		id, err := nostrpb.Fixed[nostr.ID](b, "id")
+		if err != nil {
+			return nil, err
+		}
+		ids[i] = id
+	}
+	missing, err := s.missing(ctx, tenant.ID(req.GetCommunity()), req.GetIds())
+	resp := &ingestv1.FindEventsResponse{}
+	for _, id := range ids {
+		resp.Stored = append(resp.Stored, !missing[id])
+	}
+	return resp, rpcError(err)
+}
+
+// ImportEvents implements ingestv1.ImportServiceServer.
+func (s *ImportServer) ImportEvents(
+	ctx context.Context, req *ingestv1.ImportEventsRequest,
+) (*ingestv1.ImportEventsResponse, error) {
+	jobs, err := s.verify(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.store(ctx, tenant.ID(req.GetCommunity()), pending(jobs), req.GetFinal()); err != nil {
+		return nil, rpcError(err)
+	}
+	resp := &ingestv1.ImportEventsResponse{Results: make([]*ingestv1.ImportResult, len(jobs))}
+	counts := map[ingestv1.ImportOutcome]int64{}
+	for i, j := range jobs {
+		resp.Results[i] = result(j.Verdict)
+		counts[resp.Results[i].GetOutcome()]++
+	}
+	for outcome, n := range counts {
+		name := strings.ToLower(strings.TrimPrefix(outcome.String(), "IMPORT_OUTCOME_"))
+		s.Imported.Add(ctx, n, metric.WithAttributes(attribute.String("outcome", name)))
+	}
+	return resp, nil
+}
+
+func result(v policy.Verdict) *ingestv1.ImportResult {
+	r := &ingestv1.ImportResult{}
+	switch v {
+	case policy.Verdict{}:
+		r.Outcome = ingestv1.ImportOutcome_IMPORT_OUTCOME_STORED
+	case policy.Duplicate:
+		r.Outcome = ingestv1.ImportOutcome_IMPORT_OUTCOME_DUPLICATE
+	case policy.Superseded, policy.Deleted, policy.Vanished, policy.BannedEvent, policy.Withheld:
+		r.Outcome = ingestv1.ImportOutcome_IMPORT_OUTCOME_OBSOLETE
+	case deferred:
+		r.Outcome = ingestv1.ImportOutcome_IMPORT_OUTCOME_DEFERRED
+	default:
+		r.Outcome = ingestv1.ImportOutcome_IMPORT_OUTCOME_REJECTED
+		r.Reason = strings.ToValidUTF8(fault.FrameText(v.Reason, v.Message), "?")
+	}
+	return r
+}
+
+// verify runs the checks that need no transaction and returns one job per event.
+func (s *ImportServer) verify(ctx context.Context, req *ingestv1.ImportEventsRequest) ([]*verify.Job, error) {
+	if len(req.GetEvents()) > maxEvents {
+		return nil, errTooManyEvents
+	}
+	keys, err := parseKeys(req.GetSourceKeys())
+	if err != nil {
+		return nil, err
+	}
+	channels, err := s.sourceChannels(ctx, req, keys)
+	if err != nil {
+		return nil, rpcError(err)
+	}
+	sub := policy.Submission{
+		Community: tenant.ID(req.GetCommunity()), Principal: []nostr.PubKey{{}},
+		Import: &policy.Import{
+			SourceKeys: keys, Channels: channels, AnyChannel: req.GetAnyChannel(), PublicSource: req.GetPublicSource(),
+			Complete: req.GetComplete(),
+		},
+	}
+	jobs := make([]*verify.Job, len(req.GetEvents()))
+	done := make(chan struct{}, len(jobs))
+	for i, raw := range req.GetEvents() {
+		sub.Raw = raw
+		jobs[i] = &verify.Job{Submission: sub, Done: func() { done <- struct{}{} }}
+		if err := s.Verifier.Submit(ctx, jobs[i]); err != nil {
+			return nil, err
+		}
+	}
+	for range jobs {
+		select {
+		case <-done:
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+	}
+	return jobs, nil
+}
+
+// sourceChannels returns, in order, the request's channels that were imported from one of keys. A
+// source can sign state for any channel ID, so that alone gives it no rights in a channel.
+func (s *ImportServer) sourceChannels(
+	ctx context.Context, req *ingestv1.ImportEventsRequest, keys []nostr.PubKey,
+) ([]int64, error) {
+	origins := make([][]byte, len(keys))
+	for i, key := range keys {
+		origins[i] = channel.Origin(key)
+	}
+	args := sourceChannelsArgs{
+		Community: req.GetCommunity(), Channels: req.GetChannels(), Origins: origins,
+		Complete: req.GetComplete(),
+	}
+	return sqlSourceChannels(args).All(ctx, s.Store.Pool)
+}
+
+// pending returns the jobs that have not been rejected or deferred.
+func pending(jobs []*verify.Job) []*verify.Job {
+	return slices.DeleteFunc(slices.Clone(jobs), func(j *verify.Job) bool { return !j.Verdict.Accepted() })
+}
+
+// store commits verified events in dependency order and sets their verdicts.
+func (s *ImportServer) store(ctx context.Context, community tenant.ID, jobs []*verify.Job, final bool) (err error) {
+	var missing map[nostr.ID]bool
+	if !final {
+		if missing, err = s.missingTargets(ctx, community, jobs); err != nil {
+			return err
+		}
+	}
+	waves, removals := schedule(jobs, missing)
+	for _, wave := range waves {
+		for _, batch := range split(wave) {
+			if err := s.commit(ctx, batch); err != nil {
+				return err
+			}
+		}
+	}
+	for _, batch := range split(removals) {
+		if err := s.commitRemovals(ctx, community, batch); err != nil {
+			return err
+		}
+	}
+	_, err = s.access(ctx, community) // a deleted community rejects every event
+	return err
+}
+
+// missingTargets returns the jobs' targets that are not stored.
+func (s *ImportServer) missingTargets(
+	ctx context.Context, community tenant.ID, jobs []*verify.Job,
+) (map[nostr.ID]bool, error) {
+	var ids [][]byte
+	for _, j := range jobs {
+		for _, id := range targets(j.Candidate) {
+			ids = append(ids, id[:])
+		}
+	}
+	return s.missing(ctx, community, ids)
+}
+
+// missing returns the IDs that are not stored.
+func (s *ImportServer) missing(ctx context.Context, community tenant.ID, ids [][]byte) (map[nostr.ID]bool, error) {
+	missing := map[nostr.ID]bool{}
+	if err := sqlMissing(community, ids).Each(ctx, s.Store.Pool, func(id nostr.ID) error {
+		missing[id] = true
+		return nil
+	}); err != nil {
+		return nil, fmt.Errorf("look up events: %w", err)
+	}
+	return missing, nil
+}
+
+// commitRemovals commits a batch of events for which isRemoval is true.
+func (s *ImportServer) commitRemovals(ctx context.Context, community tenant.ID, batch []*verify.Job) error {
+	missing, err := s.missingTargets(ctx, community, batch)
+	if err != nil {
+		return err
+	}
+	for _, j := range batch {
+		c := j.Candidate
+		for _, id := range targets(c) {
+			if missing[id] && c.Deletion != nil && (c.Channel != "" || c.Import.PublicSource) {
+				c.Deletion.Absent++
+			}
+		}
+	}
+	if err := s.commit(ctx, batch); err != nil {
+		return err
+	}
+	for _, j := range batch {
+		c := j.Candidate
+		// A duplicate may come from an attempt that failed before this point.
+		if c.Event.Kind != nostr.KindDeleteEvent || !j.Verdict.Accepted() && j.Verdict != policy.Duplicate {
+			continue
+		}
+		for _, id := range slices.DeleteFunc(targets(c), func(id nostr.ID) bool { return missing[id] }) {
+			if _, err := s.Store.Modify(ctx, community, c.Event.PubKey, func(tx *txn.Tx) error {
+				return channel.ImportRemoval(ctx, tx, c.Channel, id)
+			}); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// commit stores a batch and sets its verdicts. It bisects the batch if one event makes the
+// transaction fail.
+func (s *ImportServer) commit(ctx context.Context, batch []*verify.Job) error {
+	candidates := make([]*policy.Candidate, len(batch))
+	for i, j := range batch {
+		candidates[i] = j.Candidate
+	}
+	res, err := s.Store.Commit(ctx, candidates)
+	v, caused := causedByEvent(err)
+	switch {
+	case err == nil:
+		for i, j := range batch {
+			j.Verdict = res.Verdicts[i]
+		}
+		if res.CleanupPending {
+			s.OnPurgePending()
+		}
+	case !caused:
+		return err
+	case len(batch) > 1:
+		return errors.Join(s.commit(ctx, batch[:len(batch)/2]), s.commit(ctx, batch[len(batch)/2:]))
+	default:
+		batch[0].Verdict = v
+	}
+	return nil
+}
+
+// causedByEvent returns a verdict for err unless it would affect any event, as a full disk does.
+func causedByEvent(err error) (policy.Verdict, bool) {
+	if rejected, ok := errors.AsType[*txn.RejectedError](err); ok {
+		return rejected.Verdict, true
+	}
+	// SQLSTATE class 22 is "data exception".
+	if pg, ok := errors.AsType[*pgconn.PgError](err); ok && strings.HasPrefix(pg.Code, "22") {
+		return policy.Invalid(pg.Message), true
+	}
+	return policy.Verdict{}, false
+}

@@ -1,0 +1,108 @@
+package moderation
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
+)
+
+// sqlSanctions returns a Sanctions.
+var sqlSanctions = stmt.Query2[tenant.ID, nostr.PubKey, Sanctions](`
+SELECT b.pubkey IS NOT NULL AND coalesce(b.expires_at > now(), true) AS banned,
+    EXISTS (SELECT FROM ingest.timeouts t WHERE t.community_id = $1 AND t.pubkey = $2
+        AND t.expires_at > now()) AS timed_out,
+    ARRAY(SELECT q.id FROM jsonb_to_recordset(b.former_channels) AS q (id bigint)) AS former_channels
+FROM (SELECT) AS one
+LEFT JOIN ingest.banned_pubkeys b ON b.community_id = $1 AND b.pubkey = $2`)
+
+// sqlMoveSanctions moves the ban and the timeout of key $2 to key $3.
+var sqlMoveSanctions = stmt.Exec3[tenant.ID, nostr.PubKey, nostr.PubKey](`
+WITH ban AS (
+    DELETE FROM ingest.banned_pubkeys WHERE community_id = $1 AND pubkey = $2 RETURNING *
+), timeout AS (
+    DELETE FROM ingest.timeouts WHERE community_id = $1 AND pubkey = $2 RETURNING *
+), timed_out AS (
+    INSERT INTO ingest.timeouts AS t (community_id, pubkey, reason, decided_by, decided_at, expires_at)
+    SELECT $1, $3, reason, decided_by, decided_at, expires_at FROM timeout
+    ON CONFLICT (community_id, pubkey) DO UPDATE SET expires_at = greatest(t.expires_at, excluded.expires_at)
+)
+INSERT INTO ingest.banned_pubkeys
+    (community_id, pubkey, reason, decided_by, decided_at, expires_at, former_role, former_channels, former_groups)
+SELECT $1, $3, reason, decided_by, decided_at, expires_at, former_role, former_channels, former_groups FROM ban
+ON CONFLICT (community_id, pubkey) DO UPDATE SET reason = excluded.reason, expires_at = excluded.expires_at,
+    former_role = excluded.former_role, former_channels = excluded.former_channels,
+    former_groups = excluded.former_groups`)
+
+var sqlDisown = stmt.Exec3[tenant.ID, nostr.PubKey, string](`
+WITH agent AS (DELETE FROM ingest.agents WHERE community_id = $1 AND pubkey = $2 RETURNING owner)
+DELETE FROM ingest.banned_pubkeys
+WHERE community_id = $1 AND pubkey = $2 AND reason = $3 AND decided_by = (SELECT owner FROM agent)`)
+
+// AnnouncementProtected rejects banning the announcement of a replaced key or of a group's new members.
+var AnnouncementProtected = policy.Restricted("the announcement of a change in access cannot be deleted")
+
+// Sanctions describes the sanctions of one key, without those of its owner.
+type Sanctions struct {
+	Banned, TimedOut bool
+	// FormerChannels holds the database keys of the channels that the end of the ban restores.
+	FormerChannels []int64
+}
+
+// Any reports whether the key is banned or timed out.
+func (s Sanctions) Any() bool { return s.Banned || s.TimedOut }
+
+// SanctionsOf returns a key's sanctions.
+func SanctionsOf(ctx context.Context, r txn.Reader, key nostr.PubKey) (s Sanctions, err error) {
+	err = sqlSanctions(r.Community, key).Scan(ctx, r.Conn, &s)
+	if err != nil {
+		return s, fmt.Errorf("read sanctions: %w", err)
+	}
+	return s, nil
+}
+
+// Disown ends the ownership of a key that is being replaced, and the ban that its owner has imposed by
+// revoking it. A thief can have made the key their agent, and must keep no power over its messages.
+func Disown(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error {
+	return tx.Run(ctx, "end ownership", sqlDisown(tx.Community, key, revokedReason))
+}
+
+// Outranks reports whether the actor could ban target, given the roles of target and its agents.
+func Outranks(ctx context.Context, tx *txn.Tx, target nostr.PubKey) (bool, error) {
+	v, err := authorizeWithAgents(ctx, tx, target)
+	return v.Accepted(), err
+}
+
+// Move moves s, the sanctions of a replaced key, to its replacement. A ban removes the replacement
+// from the community, and its end restores what the old key had.
+func (s Sanctions) Move(ctx context.Context, tx *txn.Tx, k command.Replacement) error {
+	if s.Banned {
+		tx.Revoke(k.New)
+		if err := membership.Remove(ctx, tx, k.New); err != nil {
+			return err
+		}
+	}
+	return tx.Run(ctx, "move sanctions", sqlMoveSanctions(tx.Community, k.Old, k.New))
+}
+
+// sanctionFunc executes a sanction command.
+type sanctionFunc = func(context.Context, *txn.Tx, *Sanction) (policy.Verdict, error)
+
+// onCurrentKey makes a sanction that names a replaced key, as old messages do, apply to the person's
+// current key.
+func onCurrentKey(execute sanctionFunc) sanctionFunc {
+	return func(ctx context.Context, tx *txn.Tx, s *Sanction) (policy.Verdict, error) {
+		target, err := tx.CurrentKey(ctx, s.Target)
+		if err != nil {
+			return policy.Verdict{}, err
+		}
+		s.Target = target
+		return execute(ctx, tx, s)
+	}
+}

@@ -1,0 +1,309 @@
+package moderation
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/modlog"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
+)
+
+var sqlReport = stmt.Query2[tenant.ID, nostr.ID, commitlog.JSON](`
+SELECT e.body FROM ingest.events e
+WHERE e.community_id = $1 AND e.id = $2 AND e.kind = 1984`)
+
+type reportedEventRow struct {
+	PubKey nostr.PubKey
+	Body   commitlog.JSON
+}
+
+var sqlReportedEvent = stmt.Query2[tenant.ID, nostr.ID, reportedEventRow](`
+SELECT e.pubkey, e.body FROM ingest.events e
+WHERE e.community_id = $1 AND e.id = $2`)
+
+// sqlDefaultTimeout returns the end of the user's active timeout, or else 24 hours from now. The buzz
+// CLI cannot put an expiration on a resolution, and imposes the timeout separately.
+var sqlDefaultTimeout = stmt.Query2[tenant.ID, []byte, int64](`
+SELECT extract(epoch FROM coalesce(max(expires_at), now() + interval '24 hours'))::bigint
+FROM ingest.timeouts WHERE community_id = $1 AND pubkey = $2 AND expires_at > now()`)
+
+type decideReportArgs struct {
+	Community tenant.ID
+	Report    nostr.ID
+	Status    ReportStatus
+	Action    ReportAction
+	Actor     nostr.PubKey
+}
+
+// sqlDecideReport replaces an earlier decision.
+var sqlDecideReport = stmt.Exec[decideReportArgs](`
+INSERT INTO ingest.report_decisions (community_id, report_id, status, action, decided_by) VALUES (@community, @report,
+    @status, @action, @actor)
+ON CONFLICT (community_id, report_id) DO UPDATE
+SET status = excluded.status, action = excluded.action, decided_by = excluded.decided_by,
+    decided_at = excluded.decided_at`)
+
+// sqlDecideReports closes all reports filed so far about one event.
+var sqlDecideReports = stmt.Exec3[tenant.ID, nostr.ID, nostr.PubKey](`
+INSERT INTO ingest.decided_reports (community_id, target_id, decided_by) VALUES ($1, $2, $3)
+ON CONFLICT (community_id, target_id) DO UPDATE SET decided_by = excluded.decided_by, decided_at = excluded.decided_at`)
+
+// ReportStatus is the outcome of a report.
+type ReportStatus string
+
+// Report statuses. An escalated report still awaits a decision.
+const (
+	ReportResolved  ReportStatus = "resolved"
+	ReportDismissed ReportStatus = "dismissed"
+	ReportEscalated ReportStatus = "escalated"
+)
+
+// ReportAction is the action taken against a reported event or its author.
+type ReportAction string
+
+// Report actions.
+const (
+	ReportDelete   ReportAction = "delete"
+	ReportKick     ReportAction = "kick"
+	ReportBan      ReportAction = "ban"
+	ReportTimeout  ReportAction = "timeout"
+	ReportDismiss  ReportAction = "dismiss"
+	ReportEscalate ReportAction = "escalate"
+)
+
+var (
+	// ReportNotFound rejects a decision on an unknown report.
+	ReportNotFound = policy.Invalid("report not found")
+	// ReportHasNoEvent rejects the delete action for a report that references no event or blob.
+	ReportHasNoEvent = policy.Invalid("the report does not reference an event")
+	// ReportHasNoUser rejects a sanction for a report that identifies no user.
+	ReportHasNoUser = policy.Invalid("the report does not identify a user")
+)
+
+// ResolveReport is the payload of kind 9044, which decides a report (NIP-56) and applies the
+// action.
+type ResolveReport struct {
+	Report nostr.ID
+	Status ReportStatus
+	Action ReportAction
+	Reason string
+	// Until is the expiration of a ban or timeout in Unix seconds, or 0 if the command has none.
+	Until int64
+}
+
+var resolveReportHandler = command.Handler[*ResolveReport]{
+	Kind:    nostr.KindResolveReport,
+	Rules:   policy.CommandRules{AllowTimedOut: true, EmitBytes: policy.MaxEmitBytes},
+	Parse:   parseResolveReport,
+	Execute: resolveReport,
+	Action:  audit.ReportResolved,
+	Object: func(_ *txn.Tx, r *ResolveReport) audit.Object {
+		return audit.Event(r.Report).With("status", string(r.Status)).With("action", string(r.Action))
+	},
+}
+
+func parseResolveReport(c *policy.Candidate) (*ResolveReport, policy.Verdict) {
+	text, _ := c.Event.Tags.First("report")
+	report, err := nostr.ParseID(text)
+	if err != nil {
+		return nil, policy.Invalid("missing or invalid report tag")
+	}
+	reason, v := parseReason(c)
+	if !v.Accepted() {
+		return nil, v
+	}
+	r := &ResolveReport{Report: report, Reason: reason}
+	status, _ := c.Event.Tags.First("status")
+	if r.Status = ReportStatus(status); r.Status != ReportResolved && r.Status != ReportDismissed {
+		return nil, policy.Invalid("status must be resolved or dismissed")
+	}
+	action, _ := c.Event.Tags.First("action")
+	r.Action = ReportAction(action)
+	switch {
+	case !slices.Contains([]ReportAction{
+		ReportDelete, ReportKick, ReportBan, ReportTimeout, ReportDismiss, ReportEscalate,
+	}, r.Action):
+		return nil, policy.Invalid("action must be delete, kick, ban, timeout, dismiss or escalate")
+	case r.Status == ReportDismissed && r.Action != ReportDismiss:
+		return nil, policy.Invalid("status dismissed requires action dismiss")
+	case r.Action == ReportTimeout && c.ExpiresAt != 0:
+		r.Until, v = parseTimeoutEnd(c)
+	case r.Action == ReportBan:
+		r.Until, v = command.ParseExpiration(c)
+	case r.Action == ReportEscalate:
+		r.Status = ReportEscalated
+	}
+	return r, v
+}
+
+func resolveReport(ctx context.Context, tx *txn.Tx, r *ResolveReport) (policy.Verdict, error) {
+	actor, err := tx.Role(ctx, tx.Actor)
+	switch {
+	case err != nil:
+		return policy.Verdict{}, err
+	case !actor.Moderates():
+		return ModeratorsOnly, nil
+	}
+	target, found, err := readReportTarget(ctx, tx, r.Report)
+	switch {
+	case err != nil:
+		return policy.Verdict{}, err
+	case !found:
+		return ReportNotFound, nil
+	}
+	if r.Action == ReportTimeout && r.Until == 0 && target.pubkey != nil {
+		r = new(*r) // the payload is reused if the transaction is retried
+		if err := sqlDefaultTimeout(tx.Community, target.pubkey[:]).Scan(ctx, tx.Conn, &r.Until); err != nil {
+			return policy.Verdict{}, fmt.Errorf("read timeout: %w", err)
+		}
+	}
+	verdict, err := applyReportAction(ctx, tx, r, target)
+	if err != nil || !verdict.Accepted() {
+		return verdict, err
+	}
+	args := decideReportArgs{
+		Community: tx.Community, Report: r.Report, Status: r.Status, Action: r.Action, Actor: tx.Actor,
+	}
+	if _, err := sqlDecideReport(args).Exec(ctx, tx.Conn); err != nil {
+		return policy.Verdict{}, fmt.Errorf("store report decision: %w", err)
+	}
+	if target.event != nil && r.Status != ReportEscalated {
+		if _, err := sqlDecideReports(tx.Community, *target.event, tx.Actor).Exec(ctx, tx.Conn); err != nil {
+			return policy.Verdict{}, fmt.Errorf("close reports: %w", err)
+		}
+	}
+	entry := modlog.Entry{Action: string(r.Action), Report: r.Report[:], Reason: r.Reason, Until: r.Until}
+	if target.event != nil {
+		entry.Event = target.event[:]
+	}
+	if target.pubkey != nil {
+		entry.PubKey = target.pubkey[:]
+	}
+	return verdict, modlog.Append(ctx, tx, entry)
+}
+
+// applyReportAction applies the action and audits it separately, so that a search of the audit log
+// by user or event finds it.
+func applyReportAction(ctx context.Context, tx *txn.Tx, r *ResolveReport, target reportTarget) (policy.Verdict, error) {
+	switch r.Action {
+	case ReportDelete:
+		if target.event == nil && len(target.blobs) == 0 {
+			return ReportHasNoEvent, nil
+		}
+		if err := blockBlobs(ctx, tx, target.blobs); err != nil || target.event == nil {
+			return policy.Verdict{}, err
+		}
+		tx.Audit(audit.EventBanned, audit.Event(*target.event))
+		return policy.Verdict{}, banEvent(ctx, tx, *target.event, r.Reason)
+	case ReportDismiss, ReportEscalate:
+		return policy.Verdict{}, nil
+	case ReportKick, ReportBan, ReportTimeout:
+	}
+	if target.pubkey == nil {
+		return ReportHasNoUser, nil
+	}
+	user, err := tx.CurrentKey(ctx, *target.pubkey)
+	if err != nil {
+		return policy.Verdict{}, err
+	}
+	s := &Sanction{Target: user, Reason: r.Reason, Until: r.Until}
+	check := authorizeWithAgents
+	if r.Action == ReportKick { // agents that are members themselves are not kicked
+		check = authorize
+	}
+	if v, err := check(ctx, tx, s.Target); err != nil || !v.Accepted() {
+		return v, err
+	}
+	switch r.Action {
+	case ReportKick:
+		tx.Audit(audit.MemberRemoved, sanctionObject(tx, s))
+		admittedBy, err := membership.Kick(ctx, tx, s.Target)
+		return membership.KickResponse(admittedBy), err
+	case ReportTimeout:
+		tx.Audit(audit.UserTimedOut, sanctionObject(tx, s))
+		return policy.Verdict{}, timeOut(ctx, tx, s)
+	default:
+		tx.Audit(audit.UserBanned, sanctionObject(tx, s))
+		return policy.Verdict{}, suspend(ctx, tx, s)
+	}
+}
+
+var sqlBlockBlob = stmt.Exec2[tenant.ID, []byte](`SELECT media.block_blob($1, $2)`)
+
+func blockBlobs(ctx context.Context, tx *txn.Tx, hashes []blossom.Hash) error {
+	for _, hash := range hashes {
+		if _, err := sqlBlockBlob(tx.Community, hash[:]).Exec(ctx, tx.Conn); err != nil {
+			return fmt.Errorf("block blob: %w", err)
+		}
+		tx.Audit(audit.BlobBlocked, audit.Object{Type: "blob", ID: hash.AuditID()})
+	}
+	return nil
+}
+
+// reportTarget is the reported event, user and blobs (BUD-09). Each may be nil.
+type reportTarget struct {
+	event  *nostr.ID
+	pubkey *nostr.PubKey
+	blobs  []blossom.Hash
+}
+
+// readReportTarget looks up a report. The reporter's p tag is untrusted, so the user is taken from
+// the reported event if that is still stored.
+func readReportTarget(ctx context.Context, tx *txn.Tx, report nostr.ID) (target reportTarget, found bool, err error) {
+	var raw commitlog.JSON
+	switch err := sqlReport(tx.Community, report).Scan(ctx, tx.Conn, &raw); {
+	case errors.Is(err, pgx.ErrNoRows):
+		return target, false, nil
+	case err != nil:
+		return target, false, fmt.Errorf("read report: %w", err)
+	}
+	ev, err := wire.DecodeEvent(raw, wire.Limits{})
+	if err != nil {
+		return target, false, fmt.Errorf("decode report: %w", err)
+	}
+	if text, ok := ev.Tags.First("p"); ok {
+		if key, err := nostr.ParsePubKey(text); err == nil {
+			target.pubkey = &key
+		}
+	}
+	for tag := range ev.Tags.All("x") {
+		if hash, err := blossom.ParseHash(tag.Value()); err == nil {
+			target.blobs = append(target.blobs, hash)
+		}
+	}
+	text, _ := ev.Tags.First("e")
+	id, err := nostr.ParseID(text)
+	if err != nil {
+		return target, true, nil //nolint:nilerr // the report references no event
+	}
+	target.event = &id
+	var row reportedEventRow
+	switch err := sqlReportedEvent(tx.Community, id).Scan(ctx, tx.Conn, &row); {
+	case errors.Is(err, pgx.ErrNoRows): // fall back to the p tag
+	case err != nil:
+		return target, false, fmt.Errorf("read reported event: %w", err)
+	default:
+		key := row.PubKey
+		target.pubkey = &key
+	}
+	// A report about an event must not trick a moderator into removing unrelated blobs.
+	target.blobs = slices.DeleteFunc(target.blobs, func(hash blossom.Hash) bool {
+		return !bytes.Contains(row.Body, []byte(hash.String()))
+	})
+	return target, true, nil
+}

@@ -1,0 +1,193 @@
+package moderation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/model/access"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
+)
+
+// sqlAgentRole returns the highest moderator role among an owner's agents.
+var sqlAgentRole = stmt.Query2[tenant.ID, nostr.PubKey, policy.Role](`
+SELECT m.role FROM ingest.agents a
+CROSS JOIN LATERAL (
+    SELECT * FROM ingest.community_members m WHERE m.community_id = a.community_id AND m.pubkey = a.pubkey
+    AND `+access.ModeratorRole("m.role")+` OFFSET 0) AS m
+WHERE a.owner = $2 AND a.community_id = $1
+ORDER BY m.role DESC LIMIT 1`, stmt.Uses("agents_owner"))
+
+type banPubKeyArgs struct {
+	Community tenant.ID
+	Target    nostr.PubKey
+	Reason    string
+	Actor     nostr.PubKey
+	Until     int64
+}
+
+// sqlBanPubKey replaces an existing ban.
+var sqlBanPubKey = stmt.Exec[banPubKeyArgs](`
+INSERT INTO ingest.banned_pubkeys (community_id, pubkey, reason, decided_by, expires_at)
+VALUES (@community, @target, @reason, @actor, to_timestamp(nullif(@until::bigint, 0)))
+ON CONFLICT (community_id, pubkey) DO UPDATE
+SET reason = excluded.reason, decided_by = excluded.decided_by, decided_at = excluded.decided_at,
+    expires_at = excluded.expires_at`)
+
+var sqlUnbanPubKey = stmt.Query2[tenant.ID, nostr.PubKey, liftedBan](`
+DELETE FROM ingest.banned_pubkeys WHERE community_id = $1 AND pubkey = $2
+RETURNING pubkey, former_role AS role, former_channels AS channels, former_groups AS groups`)
+
+type timeOutArgs struct {
+	Community tenant.ID
+	Target    nostr.PubKey
+	Reason    string
+	Actor     nostr.PubKey
+	Until     int64
+}
+
+// sqlTimeOut replaces an existing timeout.
+var sqlTimeOut = stmt.Exec[timeOutArgs](`
+INSERT INTO ingest.timeouts (community_id, pubkey, reason, decided_by, expires_at)
+VALUES (@community, @target, @reason, @actor, to_timestamp(@until::bigint))
+ON CONFLICT (community_id, pubkey) DO UPDATE
+SET reason = excluded.reason, decided_by = excluded.decided_by, decided_at = excluded.decided_at,
+    expires_at = excluded.expires_at`)
+
+var sqlExpiredBans = stmt.Query1[int, tenant.ID](`
+SELECT community_id FROM (
+    SELECT * FROM ingest.banned_pubkeys WHERE public.by_deadline(expires_at) AND expires_at <= now() OFFSET 0
+) AS due GROUP BY community_id ORDER BY min(expires_at) LIMIT $1`, stmt.Uses("banned_pubkeys_expiry"))
+
+// The limit keeps the events about the restored members within one bus message.
+var sqlDeleteExpiredBans = stmt.Query1[tenant.ID, liftedBan](`
+DELETE FROM ingest.banned_pubkeys WHERE community_id = $1 AND pubkey = ANY (ARRAY(
+    SELECT pubkey FROM ingest.banned_pubkeys WHERE community_id = $1 AND expires_at <= now() LIMIT 100))
+RETURNING pubkey, former_role AS role, former_channels AS channels, former_groups AS groups`,
+	stmt.ScansCommunity("banned_pubkeys"))
+
+var sqlPruneTimeouts = stmt.Exec2[time.Time, int](`
+DELETE FROM ingest.timeouts WHERE ctid = ANY (ARRAY(
+    SELECT ctid FROM ingest.timeouts
+    WHERE public.by_deadline(expires_at) AND expires_at < $1 ORDER BY expires_at LIMIT $2
+    FOR UPDATE SKIP LOCKED))`, stmt.Uses("timeouts_expiry"))
+
+var (
+	// ModeratorsOnly rejects an actor who is not an owner or admin.
+	ModeratorsOnly = policy.Restricted("moderator access required")
+	// OwnerProtected rejects a sanction against an owner.
+	OwnerProtected = policy.Restricted("an owner cannot be removed, banned or timed out")
+	// AdminProtected rejects an admin's sanction against an admin.
+	AdminProtected = policy.Restricted("only an owner can remove, ban or time out an admin")
+	// RelayProtected rejects a ban or timeout of the relay's key, which would silence every workflow and
+	// incoming webhook in the community.
+	RelayProtected = policy.Restricted(
+		"the relay signs all workflow and webhook messages; disable the workflow or revoke the webhook instead")
+)
+
+// authorizeRoles checks that actor outranks target. This also keeps moderators from sanctioning
+// themselves.
+func authorizeRoles(actor, target policy.Role) policy.Verdict {
+	switch {
+	case !actor.Moderates():
+		return ModeratorsOnly
+	case target == policy.RoleOwner:
+		return OwnerProtected
+	case target == policy.RoleAdmin && actor != policy.RoleOwner:
+		return AdminProtected
+	}
+	return policy.Verdict{}
+}
+
+// authorize checks that the actor may sanction target.
+func authorize(ctx context.Context, tx *txn.Tx, target nostr.PubKey) (policy.Verdict, error) {
+	actorRole, targetRole, err := membership.Roles(ctx, tx, target)
+	return authorizeRoles(actorRole, targetRole), err
+}
+
+// authorizeWithAgents checks that the actor may sanction target and all of target's agents, which
+// inherit bans and timeouts. Nobody may sanction the relay.
+func authorizeWithAgents(ctx context.Context, tx *txn.Tx, target nostr.PubKey) (policy.Verdict, error) {
+	v, err := authorize(ctx, tx, target)
+	if err != nil || !v.Accepted() {
+		return v, err
+	}
+	if tx.Key != nil && target == tx.Key.PubKey() {
+		return RelayProtected, nil
+	}
+	var agent policy.Role
+	switch err := sqlAgentRole(tx.Community, target).Scan(ctx, tx.Conn, &agent); {
+	case errors.Is(err, pgx.ErrNoRows):
+		return v, nil
+	case err != nil:
+		return v, fmt.Errorf("read agent roles: %w", err)
+	}
+	actor, err := tx.Role(ctx, tx.Actor)
+	return authorizeRoles(actor, agent), err
+}
+
+// ban removes the target from the community and its channels, and denies it access.
+func ban(ctx context.Context, tx *txn.Tx, s *Sanction) error {
+	if err := membership.Remove(ctx, tx, s.Target); err != nil {
+		return err
+	}
+	wasBanned, err := tx.IsBanned(ctx, s.Target)
+	if err != nil {
+		return err
+	}
+	args := banPubKeyArgs{
+		Community: tx.Community, Target: s.Target, Reason: s.Reason, Actor: tx.Actor, Until: s.Until,
+	}
+	if _, err := sqlBanPubKey(args).Exec(ctx, tx.Conn); err != nil {
+		return fmt.Errorf("store ban: %w", err)
+	}
+	tx.Revoke(s.Target)
+	if wasBanned {
+		return nil
+	}
+	return tx.BumpACL(ctx, s.Target)
+}
+
+func unban(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) error {
+	return liftBans(ctx, tx, sqlUnbanPubKey(tx.Community, pubkey))
+}
+
+// timeOut denies the target write access.
+func timeOut(ctx context.Context, tx *txn.Tx, s *Sanction) error {
+	tx.Effects.Access.Community = true
+	return tx.Run(ctx, "store timeout", sqlTimeOut(timeOutArgs{
+		Community: tx.Community, Target: s.Target, Reason: s.Reason, Actor: tx.Actor, Until: s.Until,
+	}))
+}
+
+// ExpireBans deletes expired bans in up to limit communities and restores the memberships that
+// they ended. It returns the number of communities.
+func (s *Store) ExpireBans(ctx context.Context, limit int) (int, error) {
+	communities, err := sqlExpiredBans(limit).All(ctx, s.db.Pool)
+	if err != nil {
+		return 0, fmt.Errorf("find expired bans: %w", err)
+	}
+	var failures error // a community that is moving must not delay the others
+	for _, community := range communities {
+		if _, err := s.db.Modify(ctx, community, nostr.PubKey{}, func(tx *txn.Tx) error {
+			return liftBans(ctx, tx, sqlDeleteExpiredBans(community))
+		}); err != nil && !errors.Is(err, txn.ErrNoCommunity) {
+			failures = errors.Join(failures, fmt.Errorf("expire bans: %w", err))
+		}
+	}
+	return len(communities), failures
+}
+
+// PruneTimeouts deletes up to limit timeouts that ended before the given time and returns the
+// number deleted.
+func (s *Store) PruneTimeouts(ctx context.Context, before time.Time, limit int) (int, error) {
+	return s.db.Prune(ctx, "prune timeouts", sqlPruneTimeouts(before, limit))
+}

@@ -1,0 +1,121 @@
+package relaykey
+
+import (
+	"context"
+	"crypto/hkdf"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+)
+
+// Request limits.
+const (
+	maxOverlays     = 256
+	maxTags         = 8
+	maxContent      = 16 << 10
+	maxGraphContent = 128 << 10
+)
+
+var allowedKinds = []uint32{
+	uint32(nostr.KindThreadSummary), uint32(nostr.KindWindowBounds), uint32(nostr.KindThreadBounds),
+}
+
+// Overlays signs the events that a gateway synthesizes for a single query response: thread summaries,
+// page bounds and graph results. It signs no other kinds, and never stores or publishes an event.
+type Overlays struct {
+	ingestv1.UnimplementedOverlayServiceServer
+
+	key *nostr.SecretKey
+	now func() time.Time
+}
+
+// NewOverlays returns an Overlays. If key is nil, SignOverlays fails.
+func NewOverlays(key *nostr.SecretKey, now func() time.Time) *Overlays {
+	return &Overlays{key: key, now: now}
+}
+
+// GetRelayKey implements ingestv1.OverlayServiceServer.
+func (s *Overlays) GetRelayKey(context.Context, *ingestv1.GetRelayKeyRequest) (*ingestv1.GetRelayKeyResponse, error) {
+	if s.key == nil {
+		return &ingestv1.GetRelayKeyResponse{}, nil
+	}
+	pubkey := s.key.PubKey()
+	return &ingestv1.GetRelayKeyResponse{Pubkey: pubkey[:]}, nil
+}
+
+// GetCursorKey implements ingestv1.OverlayServiceServer.
+func (s *Overlays) GetCursorKey(
+	context.Context, *ingestv1.GetCursorKeyRequest,
+) (*ingestv1.GetCursorKeyResponse, error) {
+	if s.key == nil {
+		return &ingestv1.GetCursorKeyResponse{}, nil
+	}
+	key, err := hkdf.Key(sha256.New, []byte(s.key.Hex()), nil, "apiary subscription cursor", sha256.Size)
+	return &ingestv1.GetCursorKeyResponse{Key: key}, err
+}
+
+// SignOverlays implements ingestv1.OverlayServiceServer.
+func (s *Overlays) SignOverlays(
+	ctx context.Context, req *ingestv1.SignOverlaysRequest,
+) (*ingestv1.SignOverlaysResponse, error) {
+	if s.key == nil {
+		return nil, fault.New(fault.Restricted, "the relay has no signing key")
+	}
+	if n := len(req.GetOverlays()); n > maxOverlays {
+		return nil, fault.New(fault.Invalid, fmt.Sprintf("too many overlays: %d (maximum %d)", n, maxOverlays))
+	}
+	resp := &ingestv1.SignOverlaysResponse{}
+	for _, o := range req.GetOverlays() {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		ev, err := parseOverlay(o)
+		if err != nil {
+			return nil, err
+		}
+		ev.CreatedAt = max(s.now().Unix(), o.GetMinCreatedAt())
+		if err := ev.Sign(s.key); err != nil {
+			return nil, fmt.Errorf("sign overlay: %w", err)
+		}
+		resp.Events = append(resp.Events, ev.AppendJSON(nil))
+	}
+	return resp, nil
+}
+
+// parseOverlay validates an overlay and converts it to an unsigned event.
+func parseOverlay(o *ingestv1.Overlay) (*nostr.Event, error) {
+	ev := &nostr.Event{Kind: nostr.Kind(o.GetKind()), Content: o.GetContent()}
+	limit := maxContent
+	if isGraphResult(o) {
+		limit = maxGraphContent
+	}
+	switch {
+	case !slices.Contains(allowedKinds, o.GetKind()) && !isGraphResult(o):
+		return nil, fault.New(fault.Invalid, fmt.Sprintf("kind %d is not an overlay kind", o.GetKind()))
+	case len(o.GetTags()) > maxTags:
+		return nil, fault.New(fault.Invalid, fmt.Sprintf("too many tags: %d (maximum %d)", len(o.GetTags()), maxTags))
+	case len(o.GetContent()) > limit:
+		return nil, fault.New(fault.Invalid, fmt.Sprintf("content is %d bytes (maximum %d)", len(o.GetContent()), limit))
+	}
+	for _, t := range o.GetTags() {
+		ev.Tags = append(ev.Tags, t.GetValues())
+	}
+	if ev.Kind == nostr.KindThreadSummary && kind.IsState(ev) {
+		return nil, fault.New(fault.Invalid, "a thread summary without an h tag could pass for a pin list")
+	}
+	return ev, nil
+}
+
+// isGraphResult reports whether o has the kind and exactly the tags of a graph result. With other
+// tags, it could pass for channel metadata.
+func isGraphResult(o *ingestv1.Overlay) bool {
+	hasName := func(t *ingestv1.OverlayTag, name string) bool { return nostr.Tag(t.GetValues()).Key() == name }
+	return o.GetKind() == uint32(nostr.KindGraphResult) &&
+		slices.EqualFunc(o.GetTags(), []string{"edge", "direction", "seed", "depth"}, hasName)
+}

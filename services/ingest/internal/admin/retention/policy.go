@@ -1,0 +1,200 @@
+// Package retention stores retention policies and deletes the events and files that outlive them.
+// It also exports and releases the events that a legal hold has kept.
+package retention
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/model/retention"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/communities"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/settings"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
+)
+
+type policyRow struct {
+	Now      int64
+	Days     int32
+	Channels map[int64]*channelPolicy
+}
+
+// sqlPolicy returns the channels that have their own period, and channel $2.
+var sqlPolicy = stmt.Query2[tenant.ID, string, policyRow](`
+SELECT extract(epoch FROM now())::bigint AS now, retention_days AS days, (
+    SELECT json_object_agg(id, json_build_object('H', h, 'Days', coalesce(retention_days, -1)))
+    FROM ingest.channels WHERE community_id = $1 AND public.whole_community(community_id)
+        AND (retention_days IS NOT NULL OR h = $2)) AS channels
+FROM ingest.communities WHERE id = $1`, stmt.ScansCommunity("channels"))
+
+var sqlSetChannelPeriod = stmt.Exec3[tenant.ID, string, int32](`
+UPDATE ingest.channels SET retention_days = nullif($3, -1) WHERE community_id = $1 AND h = $2`)
+
+// never is the cutoff of history that is kept forever.
+const never = math.MinInt64
+
+// Server implements the operator's operations on retention, and the sweep. It is safe for concurrent use,
+// also by multiple replicas.
+type Server struct {
+	DB          *events.Store
+	Communities *communities.Store
+}
+
+// policy holds a community's retention periods.
+type policy struct {
+	community tenant.ID
+	now       int64 // by the database's clock, in Unix seconds
+	days      int32
+	channels  map[int64]*channelPolicy
+}
+
+type channelPolicy struct {
+	H    string
+	Days int32
+}
+
+func readPolicy(ctx context.Context, db stmt.DB, community tenant.ID, channel string) (*policy, error) {
+	row, err := sqlPolicy(community, channel).One(ctx, db)
+	switch {
+	case errors.Is(err, pgx.ErrNoRows):
+		return nil, txn.ErrNoCommunity
+	case err != nil:
+		return nil, fmt.Errorf("read retention policy: %w", err)
+	}
+	return &policy{community: community, now: row.Now, days: row.Days, channels: row.Channels}, nil
+}
+
+// set changes the period of a channel that was passed to readPolicy, or of the community.
+func (p *policy) set(channel string, days int32) error {
+	if days < retention.Default || days > retention.MaxDays {
+		return fault.New(fault.Invalid, fmt.Sprintf("the period must be at most %d days", retention.MaxDays))
+	}
+	if channel == "" {
+		p.days = max(days, retention.Forever)
+		return nil
+	}
+	for _, c := range p.channels {
+		if c.H == channel {
+			c.Days = days
+			return nil
+		}
+	}
+	return fault.New(fault.NotFound, "no channel has this ID")
+}
+
+// cutoff returns the time before which a channel's history has expired. 0 means no channel.
+func (p *policy) cutoff(channel int64) int64 {
+	days := p.days
+	if c := p.channels[channel]; c != nil && c.Days != retention.Default {
+		days = c.Days
+	}
+	if days == retention.Forever {
+		return never
+	}
+	return p.now - int64(days)*retention.Day
+}
+
+func (p *policy) latestCutoff() int64 {
+	latest := p.cutoff(0)
+	for id := range p.channels {
+		latest = max(latest, p.cutoff(id))
+	}
+	return latest
+}
+
+func (p *policy) expires(e *event) bool {
+	sentAt := e.createdAt
+	if e.kind.IsGiftWrap() { // senders backdate them (NIP-17)
+		sentAt += int64(kind.Of(e.kind).MaxAge.Seconds())
+	}
+	return sentAt < p.cutoff(e.channel) && !retention.Keeps(e.kind)
+}
+
+// Handle registers the operator's operations. A community's own period is one of its settings.
+func (s *Server) Handle(m *httpapi.Mux) {
+	httpapi.Handle(m, api.GetRetention, s.Get)
+	httpapi.Handle(m, api.SetChannelRetention, s.SetChannel)
+	httpapi.Handle(m, api.PreviewRetention, s.Preview)
+}
+
+// Get implements api.GetRetention.
+func (s *Server) Get(ctx context.Context, _ httpapi.Caller, in api.HostQuery) (api.Retention, error) {
+	p, err := s.propose(ctx, api.RetentionChange{Host: in.Host})
+	if err != nil {
+		return api.Retention{}, err
+	}
+	return p.describe(), nil
+}
+
+// SetChannel implements api.SetChannelRetention.
+func (s *Server) SetChannel(ctx context.Context, c httpapi.Caller, in api.RetentionChange) (api.Retention, error) {
+	if in.Channel == "" || in.Days == nil {
+		return api.Retention{}, fault.New(fault.Invalid, "channel and days are required")
+	}
+	p, err := s.propose(ctx, in)
+	if err != nil {
+		return api.Retention{}, err
+	}
+	_, err = s.DB.Modify(ctx, p.community, c.PubKey, func(tx *txn.Tx) error {
+		if err := tx.Run(ctx, "set retention", sqlSetChannelPeriod(p.community, in.Channel, *in.Days)); err != nil {
+			return err
+		}
+		return settings.ScheduleSweep(ctx, tx, in.Channel, int(*in.Days))
+	})
+	return p.describe(), err
+}
+
+// Preview implements api.PreviewRetention.
+func (s *Server) Preview(ctx context.Context, _ httpapi.Caller, in api.RetentionChange) (api.Retention, error) {
+	p, err := s.propose(ctx, in)
+	if err != nil {
+		return api.Retention{}, err
+	}
+	found, err := s.survey(ctx, p)
+	if err != nil {
+		return api.Retention{}, err
+	}
+	out := p.describe()
+	out.Expired = &api.Expired{Events: found.events, Files: int64(len(found.files))}
+	for _, f := range found.files {
+		out.Expired.FileBytes += f.size
+	}
+	return out, nil
+}
+
+// propose returns the policy that a change would give, without saving it.
+func (s *Server) propose(ctx context.Context, in api.RetentionChange) (*policy, error) {
+	community, err := s.Communities.Resolve(ctx, api.CommunityRef{Host: in.Host})
+	if err != nil {
+		return nil, err
+	}
+	if in.Channel != "" && !nostr.ValidChannelID(in.Channel) {
+		return nil, fault.New(fault.Invalid, "channel must be a channel ID")
+	}
+	p, err := readPolicy(ctx, s.DB.Pool, community, in.Channel)
+	if err != nil || in.Days == nil {
+		return p, err
+	}
+	return p, p.set(in.Channel, *in.Days)
+}
+
+func (p *policy) describe() api.Retention {
+	out := api.Retention{Days: p.days, Channels: map[string]int32{}}
+	for _, c := range p.channels {
+		if c.Days != retention.Default {
+			out.Channels[c.H] = c.Days
+		}
+	}
+	return out
+}

@@ -1,0 +1,199 @@
+package retention
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
+)
+
+const (
+	// Lease is how long one replica may sweep a community before another one takes over.
+	Lease = time.Hour
+	// deletePage limits how long the community stays locked.
+	deletePage = 200
+)
+
+// sweepable is true for a row of ingest.communities whose retention is not paused.
+const sweepable = `archived_at IS NULL AND NOT legal_hold`
+
+type leaseRow struct {
+	ID             tenant.ID
+	RetentionDueAt time.Time
+}
+
+var sqlLease = stmt.Query1[time.Duration, leaseRow](`
+UPDATE ingest.communities SET retention_due_at = now() + $1::interval,
+    retention_started_at = coalesce(retention_started_at, now())
+WHERE id = (SELECT id FROM ingest.communities WHERE public.by_deadline(retention_due_at) AND retention_due_at <= now()
+    AND `+sweepable+`
+    ORDER BY retention_due_at LIMIT 1 FOR NO KEY UPDATE SKIP LOCKED)
+RETURNING id, retention_due_at`, stmt.Uses("communities_retention_due"))
+
+// Both deletions check lease $2 under the community lock, so a policy change applies immediately.
+var sqlExpiredEvents = stmt.Query3[tenant.ID, time.Time, [][]byte, events.Row](`
+SELECT $1::bigint AS community_id, e.body FROM unnest($3::bytea[]) AS q (id), LATERAL (
+    SELECT body FROM ingest.events WHERE community_id = $1 AND id = q.id OFFSET 0
+) AS e
+WHERE EXISTS (SELECT FROM ingest.communities WHERE id = $1 AND retention_due_at = $2 AND ` + sweepable + `)`)
+
+type expireFilesArgs struct {
+	Community tenant.ID
+	Lease     time.Time
+	Keys      [][]byte
+	Times     []int64
+}
+
+var sqlExpireFiles = stmt.Query[expireFilesArgs, int64](`
+SELECT count(*) FILTER (WHERE media.expire_blob(@community, hash, at))
+FROM unnest(@keys::bytea[], @times::bigint[]) AS q (hash, at)
+WHERE EXISTS (SELECT FROM ingest.communities WHERE id = @community AND retention_due_at = @lease
+    AND ` + sweepable + `)`)
+
+var sqlFinish = stmt.Exec3[tenant.ID, time.Time, bool](`
+UPDATE ingest.communities SET retention_due_at = CASE WHEN $3 THEN now() + interval '1 day' END,
+    retention_started_at = NULL
+WHERE id = $1 AND retention_due_at = $2`)
+
+var sqlLag = stmt.Query0[time.Duration](`
+SELECT now() - least(min(least(retention_started_at, retention_due_at)), now()) FROM ingest.communities
+WHERE public.by_deadline(retention_due_at) AND `+sweepable, stmt.Uses("communities_retention_due"))
+
+// Deleted counts what a sweep deleted.
+type Deleted struct{ Events, Files int64 }
+
+// sweep is one pass over a community.
+type sweep struct {
+	*Server
+	*findings
+
+	lease   time.Time
+	deleted Deleted
+}
+
+// Sweep applies the policy of one community that is due, and reports whether there was one. The
+// counts are also valid after an error. ctx should end within Lease.
+func (s *Server) Sweep(ctx context.Context) (_ Deleted, found bool, err error) {
+	w, err := s.begin(ctx)
+	if errors.Is(err, pgx.ErrNoRows) {
+		return Deleted{}, false, nil
+	} else if err != nil {
+		return Deleted{}, false, fmt.Errorf("start retention sweep: %w", err)
+	}
+	if err = w.run(ctx); err != nil {
+		err = fmt.Errorf("apply retention to community %d: %w", w.community, err)
+	}
+	return w.deleted, true, err
+}
+
+// Lag returns how long the oldest unfinished sweep has been waiting, running or failing.
+func (s *Server) Lag(ctx context.Context) (lag time.Duration, err error) {
+	if err := sqlLag().Scan(ctx, s.DB.Pool, &lag); err != nil {
+		return 0, fmt.Errorf("read retention lag: %w", err)
+	}
+	return lag, nil
+}
+
+func (s *Server) begin(ctx context.Context) (*sweep, error) {
+	w := &sweep{Server: s}
+	var row leaseRow
+	if err := sqlLease(Lease).Scan(ctx, s.DB.Pool, &row); err != nil {
+		return nil, err
+	}
+	w.lease = row.RetentionDueAt
+	p, err := readPolicy(ctx, s.DB.Pool, row.ID, "")
+	if err == nil {
+		w.findings, err = s.survey(ctx, p)
+	}
+	return w, err
+}
+
+func (w *sweep) run(ctx context.Context) error {
+	// Files go first. After a crash, the next survey needs the events that refer to them.
+	for page := range slices.Chunk(slices.Collect(maps.Keys(w.files)), deletePage) {
+		if err := paced(ctx, func() error { return w.deleteFiles(ctx, page) }); err != nil {
+			return err
+		}
+	}
+	if err := w.deleteEvents(ctx); err != nil {
+		return err
+	}
+	enabled := w.latestCutoff() != never
+	_, err := w.DB.Modify(ctx, w.community, nostr.PubKey{}, func(tx *txn.Tx) error {
+		if w.deleted != (Deleted{}) {
+			tx.Audit(audit.HistoryExpired, audit.Community().
+				With("events", strconv.FormatInt(w.deleted.Events, 10)).With("files", strconv.FormatInt(w.deleted.Files, 10)))
+		}
+		_, err := sqlFinish(w.community, w.lease, enabled).Exec(ctx, tx.Conn)
+		return err
+	})
+	return err
+}
+
+// deleteFiles holds the community lock, so that no message can attach a file in the meantime.
+func (w *sweep) deleteFiles(ctx context.Context, page []blossom.Hash) error {
+	var n int64
+	_, err := w.DB.Modify(ctx, w.community, nostr.PubKey{}, func(tx *txn.Tx) error {
+		if err := w.refresh(ctx, tx.Conn); err != nil {
+			return err
+		}
+		var keys [][]byte
+		var times []int64
+		for _, hash := range page {
+			if f := w.files[hash]; f != nil {
+				keys = append(keys, hash[:])
+				times = append(times, f.uploadedAt)
+			}
+		}
+		return sqlExpireFiles(expireFilesArgs{
+			Community: w.community, Lease: w.lease, Keys: keys, Times: times,
+		}).Scan(ctx, tx.Conn, &n)
+	})
+	if err == nil {
+		w.deleted.Files += n
+	}
+	return err
+}
+
+func (w *sweep) deleteEvents(ctx context.Context) (err error) {
+	e := scanFrom(w.latestCutoff())
+	for more := w.events > 0; more && err == nil; {
+		var ids [][]byte
+		more, err = w.scanPage(ctx, w.policy, e, false, func() {
+			if w.expires(e) {
+				ids = append(ids, e.id)
+			}
+		})
+		for i := 0; i < len(ids) && err == nil; i += deletePage {
+			end := min(i+deletePage, len(ids))
+			err = paced(ctx, func() error {
+				n, err := w.DB.EraseSelected(ctx, w.community, sqlExpiredEvents(w.community, w.lease, ids[i:end]))
+				w.deleted.Events += int64(n)
+				return err
+			})
+		}
+	}
+	return err
+}
+
+// paced runs fn and then waits just as long, which leaves half of the time to other writers.
+func paced(ctx context.Context, fn func() error) error {
+	start := time.Now()
+	err := fn()
+	lifecycle.Sleep(ctx, time.Since(start))
+	return err
+}

@@ -1,0 +1,120 @@
+package settings
+
+import (
+	"context"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/communities"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/modlog"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
+)
+
+// Server serves the settings to members and operators. It is safe for concurrent use.
+type Server struct {
+	DB          *events.Store
+	Communities *communities.Store
+}
+
+// Handle registers the operations on settings.
+func (s *Server) Handle(m *httpapi.Mux) {
+	httpapi.Handle(m, api.GetSettings, s.get)
+	httpapi.Handle(m, api.UpdateSettings, s.update)
+	httpapi.Handle(m, api.GetCommunitySettings, s.getForOperator)
+	httpapi.Handle(m, api.UpdateCommunitySettings, s.updateForOperator)
+}
+
+func (s *Server) get(ctx context.Context, c httpapi.Caller, _ api.Empty) (v api.SettingsView, err error) {
+	err = s.DB.Precheck(ctx, c.Community, c.PubKey, func(r txn.Reader) error {
+		role, err := RoleOf(ctx, r)
+		if err == nil {
+			v, err = view(ctx, r, role)
+		}
+		return err
+	})
+	return v, err
+}
+
+func (s *Server) update(ctx context.Context, c httpapi.Caller, change api.Settings) (api.SettingsView, error) {
+	_, err := membership.AsModerator(ctx, s.DB, c.Community, c.PubKey, func(tx *txn.Tx) error {
+		role, err := RoleOf(ctx, tx.Reader)
+		if err != nil || len(change.Present()) == 0 {
+			return err
+		}
+		if err := Apply(ctx, tx, role, change); err != nil {
+			return err
+		}
+		tx.Audit(audit.CommunityUpdated, Object(change))
+		return modlog.Append(ctx, tx, modlog.Entry{Action: modlog.Describe})
+	})
+	if err != nil {
+		return api.SettingsView{}, err
+	}
+	return s.get(ctx, c, api.Empty{})
+}
+
+func (s *Server) getForOperator(
+	ctx context.Context, c httpapi.Caller, in api.HostQuery,
+) (v api.SettingsView, err error) {
+	community, err := s.Communities.Resolve(ctx, api.CommunityRef{Host: in.Host})
+	if err != nil {
+		return v, err
+	}
+	err = s.DB.Precheck(ctx, community, c.PubKey, func(r txn.Reader) (err error) {
+		v, err = view(ctx, r, api.Operator)
+		return err
+	})
+	return v, err
+}
+
+func (s *Server) updateForOperator(
+	ctx context.Context, c httpapi.Caller, in api.HostSettings,
+) (v api.SettingsView, err error) {
+	community, err := s.Communities.Resolve(ctx, api.CommunityRef{Host: in.Host})
+	if err == nil && len(in.Present()) > 0 {
+		_, err = s.UpdateAsOperator(ctx, community, in.Settings)
+	}
+	if err != nil {
+		return v, err
+	}
+	return s.getForOperator(ctx, c, in.HostQuery)
+}
+
+// UpdateAsOperator applies and audits a change, and returns the resulting ACL version.
+func (s *Server) UpdateAsOperator(ctx context.Context, community tenant.ID, change api.Settings) (uint64, error) {
+	return s.DB.Modify(ctx, community, httpapi.CallerFrom(ctx).PubKey, func(tx *txn.Tx) error {
+		tx.Audit(audit.CommunityUpdated, Object(change))
+		return Apply(ctx, tx, api.Operator, change)
+	})
+}
+
+// RoleOf returns api.Owner, api.Moderator or api.Member for r's actor, whose access must be checked.
+func RoleOf(ctx context.Context, r txn.Reader) (api.Caller, error) {
+	switch role, err := r.Role(ctx, r.Actor); {
+	case err != nil:
+		return "", err
+	case role == policy.RoleOwner:
+		return api.Owner, nil
+	case role.Moderates():
+		return api.Moderator, nil
+	}
+	return api.Member, nil
+}
+
+func view(ctx context.Context, r txn.Reader, role api.Caller) (v api.SettingsView, err error) {
+	v.Settings, err = Read(ctx, r)
+	v.Editable = []string{}
+	for _, field := range v.All() {
+		if ranks[role] >= ranks[field.Role] {
+			v.Editable = append(v.Editable, field.Name)
+		} else if field.Role == api.Operator && role == api.Member {
+			field.Value.SetZero()
+		}
+	}
+	return v, err
+}

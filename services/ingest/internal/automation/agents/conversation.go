@@ -1,0 +1,115 @@
+package agents
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
+)
+
+// branchDigits is the number of a conversation's hex digits in the name of its branch.
+const branchDigits = 12
+
+type backgroundArgs struct {
+	Community tenant.ID
+	Agent     nostr.PubKey
+	Channel   int64
+	Thread    nostr.ID
+	Direct    bool
+	// Pruned is the Unix time before which turns are no longer stored.
+	Pruned int64
+}
+
+type background struct {
+	Instructions string
+	Continues    bool
+}
+
+// sqlBackground finds the agent's earlier work in a conversation by its turns or, once those are pruned, by
+// its latest messages.
+var sqlBackground = stmt.Query[backgroundArgs, background](`
+SELECT a.instructions,
+    EXISTS (SELECT FROM ingest.turns t
+        WHERE t.channel_id = @channel AND t.community_id = @community AND t.agent = @agent AND t.attempts > 0
+            AND (@direct OR t.thread = @thread))
+    OR EXISTS (SELECT FROM (
+        (SELECT pubkey, created_at FROM ingest.replies WHERE community_id = @community AND root_id = @thread
+            ORDER BY created_at DESC LIMIT 100)
+        UNION ALL
+        (SELECT pubkey, created_at FROM ingest.events
+            WHERE @direct AND community_id = @community AND channel_id = @channel AND in_thread = (SELECT false)
+            ORDER BY ord DESC LIMIT 100)) AS m
+        WHERE m.pubkey = @agent AND m.created_at < @pruned) AS continues
+FROM ingest.hosted_agents a WHERE a.community_id = @community AND a.pubkey = @agent`,
+	stmt.Uses("turns_channel", "replies_newest", "events_channel"))
+
+// sqlCorrected returns the turn that @agent is running for @asker in @thread of @channel, or anywhere in a direct
+// message channel. A workflow's turn is not its owner's to correct.
+var sqlCorrected = stmt.Query[promptArgs, *turn](
+	selectTurns("@community")+`t.channel_id = @channel AND t.state = 'open'
+    AND t.agent IS NOT DISTINCT FROM @agent AND t.asker IS NOT DISTINCT FROM @asker
+    AND (t.thread = @thread OR ch.type = 'dm') AND t.template = '' AND `+isLeased("t.id"),
+	stmt.Uses("turns_channel", "turn_approvals_turn"))
+
+// conversation returns the value of api.Turn.Conversation. It depends on the channel's key, because the h value
+// of a deleted channel can be given to another.
+func (t *turn) conversation() string {
+	thread := t.Thread
+	if t.Direct {
+		thread = nostr.ID{}
+	}
+	sum := sha256.Sum256(fmt.Appendf(nil, "%d %s %s", t.Channel, t.H, thread))
+	return hex.EncodeToString(sum[:16])
+}
+
+func (t *turn) branch() string { return "agent/" + t.conversation()[:branchDigits] }
+
+// root returns the thread in which t posts, or zero for the top level of a direct message channel.
+func (t *turn) root() nostr.ID {
+	if t.Direct && t.ID == t.Thread {
+		return nostr.ID{}
+	}
+	return t.Thread
+}
+
+// begin records a new attempt at t with the given credential, and describes it for the harness.
+func (t *turn) begin(ctx context.Context, tx *txn.Tx, token api.Token) (*api.Turn, error) {
+	known, err := sqlBackground(backgroundArgs{
+		Community: tx.Community, Agent: t.Agent, Channel: t.Channel, Thread: t.Thread, Direct: t.Direct,
+		Pruned: time.Now().Add(-Retention).Unix(),
+	}).One(ctx, tx.Conn)
+	if err != nil {
+		return nil, fmt.Errorf("read conversation: %w", err)
+	}
+	start := sqlStartTurn(startTurnArgs{attempt: t.attempt(), Branch: t.branch()})
+	if err := tx.Run(ctx, "start turn", start); err != nil {
+		return nil, err
+	}
+	repositories, err := sqlRepositories(tx.Community, token.ID).All(ctx, tx.Conn)
+	return &api.Turn{
+		ID: token.ID, Token: token.Secret, Channel: t.H, Thread: t.Thread, Prompt: t.ID, Asker: t.Asker,
+		Template: t.Template, Channels: token.Channels, Conversation: t.conversation(), Direct: t.Direct,
+		Instructions: known.Instructions, Attempt: t.Attempts + 1, Continues: known.Continues, Corrects: t.Corrects,
+		Branch: t.branch(), Repositories: repositories,
+	}, err
+}
+
+// correct ends the turn that p's asker has running in p's conversation, and reports whether there was one. The
+// harness then continues that work with p. Handoffs and workflows correct nothing.
+func (s *Server) correct(ctx context.Context, tx *txn.Tx, p prompt) (bool, error) {
+	if p.ID != p.Chain || p.Template != "" {
+		return false, nil
+	}
+	running, err := sqlCorrected(promptArgs{Community: tx.Community, prompt: p}).All(ctx, tx.Conn)
+	if err != nil || len(running) == 0 {
+		return false, err
+	}
+	return true, s.end(ctx, tx, running[0], stateEnding, corrected)
+}

@@ -1,0 +1,89 @@
+package agents
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity/credential"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/names"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
+)
+
+var sqlSetFailed = stmt.Exec3[tenant.ID, nostr.PubKey, bool](`
+UPDATE ingest.hosted_agents SET failed = $3 WHERE community_id = $1 AND pubkey = $2 AND failed <> $3`)
+
+func (s *Server) finish(ctx context.Context, c httpapi.Caller, in api.TurnResult) (api.Empty, error) {
+	var t *turn
+	var named []nostr.PubKey
+	text, outcome := replyText(in)
+	err := s.DB.Precheck(ctx, c.Community, c.PubKey, func(r txn.Reader) (err error) {
+		if t, err = runnersTurn(ctx, r, c, in.Turn); err != nil {
+			return err
+		}
+		if named, err = names.Mentioned(ctx, r, t.Channel, text); err != nil {
+			return err
+		}
+		return s.charge(ctx, r, t, clamp(in.InputTokens)+clamp(in.OutputTokens))
+	})
+	if err != nil || !t.isRunning() {
+		return api.Empty{}, err
+	}
+	if hasSteps(in.Progress) {
+		t.setProgress(in.Progress)
+	}
+	reply := t.reply(text, named, outcome)
+	for _, tag := range in.Attachments {
+		reply.Tags = append(reply.Tags, tag)
+	}
+	_, err = s.commitInTurn(ctx, t, reply, func(tx *txn.Tx) error {
+		if err := s.conclude(ctx, tx, t, reply.ID, outcome); err != nil {
+			return err
+		}
+		return s.handOff(ctx, tx, t, reply, named, true)
+	})
+	if errors.Is(err, credential.ErrLostChannel) {
+		return api.Empty{}, s.interrupt(ctx, c, t, outOfChannel)
+	}
+	if isEnded(err) {
+		return api.Empty{}, nil // it was finished or stopped meanwhile
+	}
+	if isRejection(err) {
+		return api.Empty{}, s.interrupt(ctx, c, t, undelivered)
+	}
+	if err == nil {
+		s.showProgress(ctx, t, outcome.state())
+		s.showQueued(ctx, t.Community, t.promptOf(reply))
+		s.publishMetric(ctx, t, in)
+	}
+	return api.Empty{}, ignoreMoved(err)
+}
+
+// replyText returns the text of the reply for a result, and the turn's outcome.
+func replyText(in api.TurnResult) (text string, outcome notice) {
+	var failure string
+	if in.Error != "" {
+		outcome = failed
+		failure = fmt.Sprintf("\n\nI could not finish: %.1000s", in.Error)
+	}
+	text = strings.ToValidUTF8(in.Text[:min(len(in.Text), maxReplyBytes-len(failure))], "")
+	return strings.TrimLeft(text+failure, "\n"), outcome
+}
+
+// conclude ends t in the transaction that stores its reply.
+func (s *Server) conclude(ctx context.Context, tx *txn.Tx, t *turn, reply nostr.ID, outcome notice) error {
+	if err := tx.Run(ctx, "keep held events", sqlDetachApprovals(tx.Community, t.Credential)); err != nil {
+		return err
+	}
+	if err := s.end(ctx, tx, t, stateEnded, outcome); err != nil {
+		return err
+	}
+	t.emitRecord(tx, reply, outcome.state())
+	return tx.Run(ctx, "record outcome", sqlSetFailed(tx.Community, t.Agent, outcome == failed))
+}

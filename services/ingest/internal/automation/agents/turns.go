@@ -1,0 +1,403 @@
+package agents
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/metric"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/model/access"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity/credential"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
+)
+
+const (
+	// maxReportedTokens keeps a harness's figures from overflowing the sums.
+	maxReportedTokens = 1 << 32
+	// maxTurnTime is the age at which a credential ends, however often its turn is renewed.
+	maxTurnTime = 4 * time.Hour
+	// maxReplyBytes is the size at which a reply is cut.
+	maxReplyBytes = 64 << 10
+)
+
+// selectTurns starts a query for the turns t of a community, with their channels ch. A condition must follow.
+func selectTurns(community string) string {
+	return `
+SELECT t.community_id AS community, t.agent, t.prompt AS id, t.channel_id AS channel, t.thread, t.asker, t.template,
+    t.chain, t.callers, t.origin, t.state, t.notice, coalesce(t.id, '') AS credential, t.attempts, t.corrects,
+    t.progress, t.earlier_progress AS earlier, ` + isLeased("t.id") + ` AS leased, ` + isWaiting + ` AS waiting,
+    ` + access.OwnerOf(community, "t.agent") + ` AS owner, coalesce(ch.h, '') AS h,
+    coalesce(ch.type = 'forum', false) AS forum, coalesce(ch.type = 'dm', false) AS direct,
+    coalesce(ch.previous_required, false) AS previous_required,
+    coalesce((SELECT depth FROM ingest.replies WHERE community_id = t.community_id AND id = t.prompt), 0) AS depth,
+    EXISTS (SELECT FROM ingest.events e WHERE e.community_id = t.community_id AND e.id = t.prompt OFFSET 0) AS stored,
+    (SELECT ` + isOnline + ` FROM ingest.hosted_agents a
+        WHERE a.community_id = t.community_id AND a.pubkey = t.agent) AS online
+FROM ingest.turns t LEFT JOIN LATERAL (
+    SELECT * FROM ingest.channels ch WHERE ch.community_id = t.community_id AND ch.id = t.channel_id OFFSET 0) AS ch
+        ON true
+WHERE t.community_id = ` + community + ` AND `
+}
+
+var sqlTurn = stmt.Query2[tenant.ID, string, *turn](
+	selectTurns("$1")+`t.id = $2`,
+	stmt.Uses("turn_approvals_turn"))
+
+// sqlNextTurn returns the oldest turn of agent $2 in a conversation where it has none running, unless it is
+// working on $3 turns. Those that wait for an approval count only toward four times that limit.
+var sqlNextTurn = stmt.Query3[tenant.ID, nostr.PubKey, int, *turn](`
+WITH running AS MATERIALIZED (
+    SELECT channel_id, thread, `+isWaiting+` AS waiting FROM ingest.turns t
+    WHERE community_id = $1 AND agent = $2 AND state = 'open' AND `+isLeased("t.id")+`)`+selectTurns("$1")+`
+    t.agent = $2 AND t.state = 'open'
+    AND NOT EXISTS (SELECT FROM running r WHERE r.channel_id = t.channel_id AND (r.thread = t.thread OR ch.type = 'dm'))
+    AND (SELECT count(*) FILTER (WHERE NOT waiting) < $3 AND count(*) < 4 * $3 FROM running)
+ORDER BY t.created_at LIMIT 1`,
+	stmt.Uses("turns_pkey", "turns_unfinished", "turn_approvals_turn"))
+
+var sqlSeen = stmt.Query3[tenant.ID, nostr.PubKey, api.AgentHost, string](`
+UPDATE ingest.hosted_agents SET seen_at = now(), host = $3 WHERE community_id = $1 AND pubkey = $2 RETURNING name`)
+
+type startTurnArgs struct {
+	attempt
+	Branch string
+}
+
+var sqlStartTurn = stmt.Exec[startTurnArgs](`
+UPDATE ingest.turns SET id = @turn, attempts = attempts + 1, tokens = 0, branch = @branch, earlier_progress = progress
+WHERE community_id = @community AND agent = @agent AND prompt = @prompt`)
+
+type extendLeaseArgs struct {
+	attempt
+	Lease, MaxAge time.Duration
+}
+
+var sqlExtendLease = stmt.Exec[extendLeaseArgs](`
+UPDATE ingest.credentials SET expires_at = least(now() + @lease::interval, created_at + @max_age::interval)
+WHERE community_id = @community AND id = @turn AND expires_at > now()`)
+
+// sqlCharge raises the tokens of turn $2 to $3, and returns the increase.
+var sqlCharge = stmt.Query3[tenant.ID, string, int64, int64](`
+WITH charged AS (
+    UPDATE ingest.turns t SET tokens = $3, all_tokens = t.all_tokens + $3 - t.tokens
+    FROM (SELECT tokens FROM ingest.turns WHERE community_id = $1 AND id = $2 FOR NO KEY UPDATE) AS old
+    WHERE t.community_id = $1 AND t.id = $2 AND old.tokens < $3
+    RETURNING t.agent, $3 - old.tokens AS added
+), total AS (
+    UPDATE ingest.hosted_agents a SET day_tokens = ` + tokensToday + ` + charged.added, day = ` + today + `,
+        total_tokens = a.total_tokens + charged.added
+    FROM charged WHERE a.community_id = $1 AND a.pubkey = (SELECT agent FROM charged))
+SELECT coalesce((SELECT added FROM charged), 0)`)
+
+type endTurnArgs struct {
+	attempt
+	From, To string
+	Notice   notice
+}
+
+// sqlEndTurn moves a turn from state @from to @to, and deletes its credential @turn.
+var sqlEndTurn = stmt.Query[endTurnArgs, bool](`
+WITH ended AS (
+    UPDATE ingest.turns SET state = @to, notice = @notice, template = '', earlier_progress = '{}',
+        progress = CASE @to WHEN 'ended' THEN '{}' ELSE progress END
+    WHERE community_id = @community AND agent = @agent AND prompt = @prompt AND state = @from
+        AND coalesce(id, '') = @turn
+    RETURNING id
+), revoked AS (DELETE FROM ingest.credentials WHERE community_id = @community AND id = (SELECT id FROM ended))
+SELECT EXISTS (SELECT FROM ended)`, stmt.Uses("turns_unfinished"))
+
+var sqlDetachApprovals = stmt.Exec2[tenant.ID, string](`
+UPDATE ingest.turn_approvals SET detached = true
+WHERE community_id = $1 AND turn = $2 AND status = 'pending' AND event IS NOT NULL`,
+	stmt.Uses("turn_approvals_pending"))
+
+// States of a turn. The migration describes them.
+const (
+	stateOpen   = "open"
+	stateEnding = "ending"
+	stateEnded  = "ended"
+)
+
+var (
+	errNoTurn    = fault.New(fault.NotFound, "turn not found")
+	errNotRunner = fault.New(fault.Restricted, "this operation requires an agent's runner credential").
+			WithCode(errcode.ScopeRequired)
+	// errMoved rolls back a transaction that has lost a race for a turn or an approval.
+	errMoved = errors.New("the turn has changed")
+)
+
+// turn is a row of selectTurns.
+type turn struct {
+	prompt
+	Community tenant.ID
+	State     string
+	Notice    notice
+	// Credential is the ID of the latest attempt, and Leased is true while it is valid.
+	Credential string
+	Attempts   int
+	Leased     bool
+	Owner      nostr.PubKey
+	// H is empty if the channel was deleted.
+	H                       string
+	Forum, PreviousRequired bool
+	// Depth is that of the prompt in its thread, and Stored is false if the prompt was deleted.
+	Depth  int
+	Stored bool
+	// Direct is true in a direct message channel, and Corrects if the prompt interrupted another turn.
+	Direct, Corrects bool
+	// Progress covers all attempts, and Earlier those before the latest.
+	Progress, Earlier api.TurnProgress
+	// Waiting is true while an approval is pending, and Online while the agent's harness is connected.
+	Waiting, Online bool
+}
+
+// attempt identifies one start of a turn.
+type attempt struct {
+	Community tenant.ID
+	Agent     nostr.PubKey
+	Prompt    nostr.ID
+	Turn      string
+}
+
+func (t *turn) attempt() attempt {
+	return attempt{Community: t.Community, Agent: t.Agent, Prompt: t.ID, Turn: t.Credential}
+}
+
+// findTurn returns the turn whose latest attempt has the given ID, or errNoTurn.
+func findTurn(ctx context.Context, r txn.Reader, id string) (*turn, error) {
+	if _, err := hex.DecodeString(id); err != nil {
+		return nil, errNoTurn
+	}
+	list, err := sqlTurn(r.Community, id).All(ctx, r.Conn)
+	if err != nil || len(list) == 0 {
+		return nil, cmp.Or(err, error(errNoTurn))
+	}
+	return list[0], nil
+}
+
+// runnersTurn is like findTurn for the turns of the agent whose runner credential made a request.
+func runnersTurn(ctx context.Context, r txn.Reader, c httpapi.Caller, id string) (*turn, error) {
+	if !c.Grant.IsRunner() {
+		return nil, errNotRunner
+	}
+	t, err := findTurn(ctx, r, id)
+	if err == nil && t.Agent != c.PubKey {
+		return nil, errNoTurn
+	}
+	return t, err
+}
+
+func (t *turn) isRunning() bool { return t.State == stateOpen && t.Leased }
+
+func (t *turn) object() audit.Object {
+	return audit.Event(t.ID).In(t.H).With("agent", t.Agent.String()).With("asker", t.Asker.String()).
+		With("turn", t.Credential)
+}
+
+// end moves t to a later state and ends its credential. It returns errMoved if t's state is out of date.
+func (s *Server) end(ctx context.Context, tx *txn.Tx, t *turn, state string, reason notice) error {
+	args := endTurnArgs{attempt: t.attempt(), From: t.State, To: state, Notice: reason}
+	moved, err := sqlEndTurn(args).One(ctx, tx.Conn)
+	if err != nil || !moved {
+		return cmp.Or(err, errMoved)
+	}
+	s.notify(tx, t.Agent)
+	if state == stateEnded {
+		outcome := cmp.Or(string(reason), "replied")
+		tx.Audit(audit.TurnEnded, t.object().With("outcome", outcome))
+		tx.Effects.Committed = append(tx.Effects.Committed, func() {
+			s.Turns.Add(ctx, 1, metric.WithAttributes(attribute.String("outcome", outcome)))
+		})
+	}
+	return nil
+}
+
+func (s *Server) claim(ctx context.Context, c httpapi.Caller, host api.AgentHost) (out api.TurnClaim, err error) {
+	if !c.Grant.IsRunner() {
+		return out, errNotRunner
+	}
+	community := c.Community
+	out.Agent = c.PubKey
+	err = s.DB.Precheck(ctx, community, c.PubKey, func(r txn.Reader) error {
+		return sqlSeen(community, c.PubKey, host).Scan(ctx, r.Conn, &out.Name)
+	})
+	if errors.Is(err, pgx.ErrNoRows) {
+		return out, errNoAgent
+	}
+	if err != nil {
+		return out, err
+	}
+	err = s.await(ctx, c.PubKey, nil, func() (bool, error) {
+		var next []*turn
+		err := s.DB.Precheck(ctx, community, c.PubKey, func(r txn.Reader) (err error) {
+			next, err = sqlNextTurn(r.Community, c.PubKey, maxRunning).All(ctx, r.Conn)
+			return err
+		})
+		if err != nil || len(next) == 0 {
+			return false, err
+		}
+		_, err = s.DB.ModifyActive(ctx, community, c.PubKey, func(tx *txn.Tx) (err error) {
+			out.Turn, err = s.start(ctx, tx, c.Credential)
+			return err
+		})
+		return out.Turn != nil, err
+	})
+	return out, err
+}
+
+// start leases the next turn of agent tx.Actor to a runner. If that turn must not run, it ends it instead.
+func (s *Server) start(ctx context.Context, tx *txn.Tx, runner string) (*api.Turn, error) {
+	next, err := sqlNextTurn(tx.Community, tx.Actor, maxRunning).All(ctx, tx.Conn)
+	if err != nil || len(next) == 0 {
+		return nil, err
+	}
+	t := next[0]
+	reason, err := t.refusal(ctx, tx.Reader, false)
+	switch {
+	case err != nil:
+		return nil, err
+	case !t.Stored:
+		return nil, s.end(ctx, tx, t, stateEnded, stopped)
+	case t.Attempts >= maxAttempts:
+		return nil, s.end(ctx, tx, t, stateEnding, abandoned)
+	case reason != "":
+		return nil, s.end(ctx, tx, t, stateEnding, reason)
+	}
+	token, err := credential.StartTurn(ctx, tx, t.Agent, runner, t.Channel)
+	if err != nil {
+		return nil, err
+	}
+	if token.ID == "" {
+		return nil, s.end(ctx, tx, t, stateEnded, outOfChannel)
+	}
+	t.Credential = token.ID
+	tx.Audit(audit.TurnStarted, t.object())
+	return t.begin(ctx, tx, token)
+}
+
+// charge records that t has used a number of the model's tokens so far.
+func (s *Server) charge(ctx context.Context, r txn.Reader, t *turn, used int64) error {
+	added, err := sqlCharge(r.Community, t.Credential, clamp(used)).One(ctx, r.Conn)
+	s.ModelTokens.Add(ctx, added)
+	return err
+}
+
+func clamp(used int64) int64 { return min(max(used, 0), maxReportedTokens) }
+
+func (s *Server) renew(ctx context.Context, c httpapi.Caller, in api.TurnRenewal) (out api.TurnOrder, err error) {
+	var t *turn
+	var reason notice
+	err = s.DB.Precheck(ctx, c.Community, c.PubKey, func(r txn.Reader) (err error) {
+		if t, err = runnersTurn(ctx, r, c, in.Turn); err != nil {
+			return err
+		}
+		if err := s.charge(ctx, r, t, in.Tokens); err != nil || !t.isRunning() {
+			return err
+		}
+		lease := extendLeaseArgs{attempt: t.attempt(), Lease: api.TurnLease, MaxAge: maxTurnTime}
+		if _, err := sqlExtendLease(lease).Exec(ctx, r.Conn); err != nil {
+			return err
+		}
+		if reason, err = t.refusal(ctx, r, false); err != nil || reason != "" {
+			return err
+		}
+		if _, err := credential.TurnChannels(ctx, r, t.Credential); err != nil {
+			return err
+		}
+		return t.saveProgress(ctx, r, in.TurnProgress)
+	})
+	switch {
+	case errors.Is(err, credential.ErrLostChannel):
+		return api.TurnOrder{Stop: true}, s.interrupt(ctx, c, t, outOfChannel)
+	case errors.Is(err, errNoTurn), isEnded(err): // another attempt has begun, or this one is over
+		return api.TurnOrder{Stop: true}, nil
+	case err != nil:
+		return out, err
+	case !t.isRunning():
+		return api.TurnOrder{Stop: true}, nil
+	case reason != "":
+		return api.TurnOrder{Stop: true}, s.interrupt(ctx, c, t, reason)
+	}
+	if v := s.showProgress(ctx, t, t.openState()); v.Code == errcode.ChannelMembershipRequired {
+		return api.TurnOrder{Stop: true}, s.interrupt(ctx, c, t, outOfChannel)
+	}
+	return api.TurnOrder{Waiting: t.Waiting}, nil
+}
+
+// interrupt ends t, unless it has ended, and posts the reason.
+func (s *Server) interrupt(ctx context.Context, c httpapi.Caller, t *turn, reason notice) error {
+	if t.State != stateOpen {
+		return nil
+	}
+	_, err := s.DB.ModifyActive(ctx, t.Community, c.PubKey, func(tx *txn.Tx) error {
+		if reason == stopped {
+			tx.Audit(audit.TurnStopped, t.object())
+		}
+		return s.end(ctx, tx, t, stateEnding, reason)
+	})
+	if err != nil {
+		return ignoreMoved(err)
+	}
+	t.State = stateEnding
+	t.Notice = reason
+	return s.postNotice(ctx, t)
+}
+
+// isEnded reports whether err says that a turn's credential has ended.
+func isEnded(err error) bool {
+	e, ok := errors.AsType[*fault.Error](err)
+	return ok && e.Code == errcode.CredentialEnded
+}
+
+func ignoreMoved(err error) error {
+	if errors.Is(err, errMoved) {
+		return nil
+	}
+	return err
+}
+
+func (s *Server) stop(ctx context.Context, c httpapi.Caller, in api.TurnRef) (api.Empty, error) {
+	var t *turn
+	err := s.DB.Precheck(ctx, c.Community, c.PubKey, func(r txn.Reader) (err error) {
+		t, err = findTurn(ctx, r, in.Turn)
+		return err
+	})
+	if err != nil {
+		return api.Empty{}, err
+	}
+	if c.PubKey != t.Asker && c.PubKey != t.Owner {
+		return api.Empty{}, errNoTurn
+	}
+	return api.Empty{}, s.interrupt(ctx, c, t, stopped)
+}
+
+// sqlEndLease deletes the credential $2 of a turn.
+var sqlEndLease = stmt.Exec2[tenant.ID, string](`DELETE FROM ingest.credentials WHERE community_id = $1 AND id = $2`)
+
+func (s *Server) release(ctx context.Context, c httpapi.Caller, in api.TurnRef) (api.Empty, error) {
+	var t *turn
+	_, err := s.DB.ModifyActive(ctx, c.Community, c.PubKey, func(tx *txn.Tx) (err error) {
+		if t, err = runnersTurn(ctx, tx.Reader, c, in.Turn); err != nil {
+			return err
+		}
+		s.notify(tx, t.Agent)
+		return tx.Run(ctx, "release turn", sqlEndLease(tx.Community, t.Credential))
+	})
+	if err == nil {
+		s.showQueued(ctx, t.Community, t.prompt)
+	}
+	return api.Empty{}, err
+}

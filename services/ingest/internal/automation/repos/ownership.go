@@ -1,0 +1,134 @@
+package repos
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/model/access"
+	"github.com/apiary-relay/apiary/pkg/model/gitrepo"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
+)
+
+type accessRow struct {
+	Channel        string
+	Role           gitrepo.Role
+	Owner          bool
+	CommunityAdmin bool
+	OwnerActive    bool
+}
+
+// sqlAccess uses primary keys only.
+var sqlAccess = stmt.Query3[tenant.ID, string, nostr.PubKey, accessRow](`
+SELECT coalesce(ch.h, '') AS channel,
+    CASE WHEN ` + access.Guest("$1", "$3") + ` THEN '' ELSE ` + access.ChannelRole("$1", "r.channel_id", "$3") + ` END
+        AS role,
+    r.owner = $3 AS owner,
+    ` + access.Moderator("$1", "$3") + ` AS community_admin,
+    ` + access.ChannelRole("$1", "r.channel_id", "r.owner") + ` NOT IN ('', 'guest')
+    AND NOT ` + access.Guest("$1", "r.owner") + `
+    AND (NOT ` + access.Banned("$1", "r.owner") + ` OR ` + access.Lapsed("$1", "r.owner") + `) AS owner_active
+FROM media.repositories r
+LEFT JOIN LATERAL (
+    SELECT * FROM ingest.channels ch WHERE ch.community_id = $1 AND ch.id = r.channel_id OFFSET 0) AS ch ON true
+WHERE r.community_id = $1 AND r.name = $2`)
+
+// The CASE is postgres.TagKey for valid names.
+var sqlNameAt = stmt.Query3[tenant.ID, nostr.PubKey, []byte, string](`
+SELECT name FROM media.repositories WHERE community_id = $1 AND owner = $2 AND orphaned_at IS NULL
+    AND $3 = CASE WHEN name ~ '^[0-9a-f]{64}$' THEN ingest.tag_key(decode(name, 'hex'))
+        ELSE convert_to(name, 'UTF8') END`, stmt.Uses("repositories_owner"))
+
+var sqlOrphan = stmt.Exec2[tenant.ID, []string](`
+UPDATE media.repositories SET orphaned_at = now(), state_key = NULL WHERE community_id = $1 AND name = ANY ($2)`)
+
+var sqlInherit = stmt.Exec3[tenant.ID, nostr.PubKey, nostr.PubKey](`
+UPDATE media.repositories SET owner = $3, former_owners = array_remove(array_append(former_owners, owner), $3)
+WHERE owner = $2 AND community_id = $1`, stmt.Uses("repositories_owner"))
+
+var formerMember = policy.Restricted("you are no longer a member of the repository's channel; ask an admin to adopt it")
+
+// standing is the actor's relationship to an existing repository.
+type standing struct {
+	channel               string       // empty if the channel was deleted
+	role                  gitrepo.Role // in that channel; empty for a guest of the community
+	owner, communityAdmin bool
+	ownerActive           bool // the owner is in the channel, and neither a guest nor banned
+}
+
+func readAccess(ctx context.Context, tx *txn.Tx, name string) (a standing, err error) {
+	var row accessRow
+	err = sqlAccess(tx.Community, name, tx.Actor).Scan(ctx, tx.Conn, &row)
+	a.channel = row.Channel
+	a.role = row.Role
+	a.owner = row.Owner
+	a.communityAdmin = row.CommunityAdmin
+	a.ownerActive = row.OwnerActive
+	return a, err
+}
+
+// hasRole reports whether the actor has the role in the channel or is a community admin.
+func (a standing) hasRole(role gitrepo.Role) bool { return a.communityAdmin || a.role.AtLeast(role) }
+
+// authorize checks an announcement that updates the repository.
+func (a standing) authorize(next gitrepo.Announcement) policy.Verdict {
+	switch {
+	case a.owner:
+		if !a.hasRole(gitrepo.Member) {
+			return formerMember
+		}
+	case !next.Adopt:
+		return policy.Restricted("another user has a repository with this name")
+	case !a.hasRole(gitrepo.Admin):
+		return policy.Restricted("only an admin of its channel or of the community can adopt a repository")
+	case a.ownerActive:
+		return policy.Restricted("the repository's owner is still a member of its channel")
+	}
+	// Otherwise, a community admin could read a private channel's code.
+	if a.channel != "" && a.channel != next.Channel && !a.role.AtLeast(gitrepo.Member) {
+		return policy.Restricted("only a member of its channel can move a repository")
+	}
+	return policy.Verdict{}
+}
+
+// orphan ends access to the repositories whose announcements are being deleted. The media service
+// deletes their contents later.
+func orphan(ctx context.Context, tx *txn.Tx, targets []command.Address) (policy.Verdict, error) {
+	var names []string
+	for _, at := range targets {
+		if at.Kind != nostr.KindGitRepository {
+			continue
+		}
+		var name string
+		err := sqlNameAt(tx.Community, at.Author, at.D).Scan(ctx, tx.Conn, &name)
+		if errors.Is(err, pgx.ErrNoRows) {
+			continue // hosted elsewhere
+		} else if err != nil {
+			return policy.Verdict{}, fmt.Errorf("find repository: %w", err)
+		}
+		a, err := readAccess(ctx, tx, name)
+		if err != nil {
+			return policy.Verdict{}, fmt.Errorf("read repository: %w", err)
+		}
+		if !a.hasRole(gitrepo.Member) {
+			return formerMember, nil
+		}
+		names = append(names, name)
+	}
+	if len(names) == 0 {
+		return policy.Verdict{}, nil
+	}
+	return policy.Verdict{}, tx.Run(ctx, "delete repositories", sqlOrphan(tx.Community, names))
+}
+
+// inherit gives a replacement key the old key's repositories. Their clone URLs remain valid.
+func inherit(ctx context.Context, tx *txn.Tx, k command.Replacement) error {
+	return tx.Run(ctx, "move repositories", sqlInherit(tx.Community, k.Old, k.New))
+}

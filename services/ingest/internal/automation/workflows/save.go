@@ -1,0 +1,241 @@
+package workflows
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/model/access"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/model/workflow"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
+)
+
+const maxPerChannel = 50
+
+type currentArgs struct {
+	Community tenant.ID
+	ID        uuid.UUID
+	PubKey    nostr.PubKey
+	Channel   int64
+}
+
+type currentRow struct {
+	Key        uuid.UUID
+	Foreign    bool
+	Version    string
+	SecretHash []byte
+	SigningKey []byte
+}
+
+// sqlCurrent finds user @pubkey's own workflow, or else another one that the user can see. A hidden
+// workflow must look like a missing one, so its ID can be used again. So can the ID of a workflow that
+// belongs to a key that the user has replaced.
+var sqlCurrent = stmt.Query[currentArgs, currentRow](`
+SELECT key, owner <> @pubkey OR channel_id <> @channel AS foreign, encode(version, 'hex') AS version, secret_hash,
+    signing_key
+FROM workflow.live_definitions d WHERE community_id = @community AND id = @id
+    AND (owner = @pubkey OR `+access.CurrentKey("@community", "d.owner")+` <> @pubkey
+        AND workflow.channel_role(@community, channel_id, @pubkey, false) IS NOT NULL)
+ORDER BY owner <> @pubkey LIMIT 1`, stmt.Uses("definitions_id"))
+
+// sqlExpirePredecessors expires the workflows with ID $2 of the keys that user $3 has replaced. Their
+// secrets and runs are not inherited, because a thief may have had the key.
+var sqlExpirePredecessors = stmt.Exec3[tenant.ID, uuid.UUID, nostr.PubKey](`
+UPDATE ingest.events SET expires_at = 1 WHERE ctid = ANY (ARRAY(
+    SELECT (SELECT ctid FROM ingest.events WHERE community_id = $1 AND id = d.version)
+    FROM workflow.definitions d WHERE d.id = $2 AND d.community_id = $1
+        AND d.owner <> $3 AND `+access.CurrentKey("$1", "d.owner")+` = $3))`, stmt.Uses("definitions_id"))
+
+var sqlCountOthers = stmt.Query2[tenant.ID, int64, int](`
+SELECT count(*) FROM workflow.live_definitions WHERE community_id = $1 AND channel_id = $2`,
+	stmt.Uses("definitions_channel"))
+
+var sqlOutgoingWebhooks = stmt.Query1[tenant.ID, bool](`
+SELECT outgoing_webhooks FROM ingest.communities WHERE id = $1`)
+
+type saveArgs struct {
+	Key           uuid.UUID
+	Community     tenant.ID
+	ID            uuid.UUID
+	Channel       int64
+	PubKey        nostr.PubKey
+	Version       nostr.ID
+	TriggerType   workflow.TriggerType
+	WebhookHash   []byte
+	SigningKey    []byte
+	NextFire      *time.Time
+	Content       string
+	Enabled       bool
+	CallsWebhooks bool
+	Name          string
+	MadeBy        string
+}
+
+// An update keeps a scheduled instant that is due but has not fired yet.
+var sqlSave = stmt.Exec[saveArgs](`
+WITH saved AS (
+    INSERT INTO workflow.definitions AS d
+        (key, community_id, id, channel_id, owner, version, trigger_type, secret_hash, signing_key, next_fire_at,
+        enabled, needs_admin, name, made_by)
+    VALUES (@key, @community, @id, @channel, @pubkey, @version, @trigger_type, @webhook_hash, @signing_key, @next_fire,
+        @enabled, @calls_webhooks, left(@name, 100), nullif(@made_by, ''))
+    ON CONFLICT (key) DO UPDATE SET version = @version, trigger_type = @trigger_type, secret_hash = @webhook_hash,
+    signing_key = @signing_key, enabled = @enabled, needs_admin = @calls_webhooks,
+        name = excluded.name, made_by = excluded.made_by,
+        next_fire_at = CASE WHEN @next_fire IS NOT NULL AND d.next_fire_at <= now() THEN d.next_fire_at
+            ELSE @next_fire END
+)
+INSERT INTO workflow.versions (definition, version, source, made_by)
+VALUES (@key, @version, @content, nullif(@made_by, '')) ON CONFLICT DO NOTHING`)
+
+// save is the payload of kind 30620.
+type save struct {
+	id         uuid.UUID
+	definition *workflow.Definition
+}
+
+var saveHandler = command.Handler[save]{
+	Kind:    nostr.KindWorkflow,
+	Rules:   rules,
+	Parse:   parseSave,
+	Execute: saveWorkflow,
+	Action:  audit.WorkflowSaved,
+	Object: func(tx *txn.Tx, s save) audit.Object {
+		return audit.Object{Type: "workflow", ID: s.id.String()}.In(tx.Channel)
+	},
+}
+
+func parseSave(c *policy.Candidate) (save, policy.Verdict) {
+	id, v := parseID(c.Event.DTag())
+	if !v.Accepted() {
+		return save{}, v
+	}
+	if value, _ := c.Event.Tags.First("rotate-secrets"); value != "" && value != "true" {
+		return save{}, policy.Invalid(`rotate-secrets must be "true" or empty; omit the tag to keep the secrets`)
+	}
+	definition, err := workflow.Parse(c.Event.Content)
+	if err != nil {
+		return save{}, policy.Invalid("workflow YAML parse error: " + err.Error())
+	}
+	h, _ := c.Event.Channel()
+	if err := definition.CheckChannel(h); err != nil {
+		return save{}, policy.Invalid(err.Error())
+	}
+	return save{id, definition}, policy.Verdict{}
+}
+
+func saveWorkflow(ctx context.Context, tx *txn.Tx, s save) (policy.Verdict, error) {
+	ch, err := channel.Load(ctx, tx, tx.Channel, tx.Actor)
+	switch {
+	case err != nil:
+		return policy.Verdict{}, err
+	case ch.ActorRole == "":
+		return policy.NotChannelMember, nil
+	case ch.Archived:
+		return policy.ChannelArchived, nil
+	case !s.definition.AllowsOwner(string(ch.ActorRole)):
+		return policy.Restricted("workflows with call_webhook actions require the owner or admin role"), nil
+	}
+
+	var (
+		key    = uuid.New()
+		stored secrets
+		others int
+	)
+	row := currentRow{Key: key}
+	args := currentArgs{Community: tx.Community, ID: s.id, PubKey: tx.Actor, Channel: ch.ID}
+	err = sqlCurrent(args).Scan(ctx, tx.Conn, &row)
+	key = row.Key
+	stored.webhookHash = row.SecretHash
+	stored.signingKey = row.SigningKey
+	if errors.Is(err, pgx.ErrNoRows) {
+		err = sqlCountOthers(tx.Community, ch.ID).Scan(ctx, tx.Conn, &others)
+	}
+	expected, conditional := tx.Event.Tags.First(nostr.RevisionTag)
+	switch {
+	case err != nil:
+		return policy.Verdict{}, fmt.Errorf("read workflow: %w", err)
+	case row.Foreign:
+		return policy.Restricted("workflow belongs to a different owner or channel"), nil
+	case conditional && expected != row.Version:
+		return policy.Invalid("conflict: workflow changed since it was loaded").WithCode(errcode.StaleVersion), nil
+	case others >= maxPerChannel:
+		return policy.Restricted(fmt.Sprintf("a channel can have at most %d workflows", maxPerChannel)), nil
+	}
+
+	if row.Version == "" {
+		err := tx.Run(ctx, "expire replaced workflow", sqlExpirePredecessors(tx.Community, s.id, tx.Actor))
+		if err != nil {
+			return policy.Verdict{}, err
+		}
+	}
+	if tx.Event.Tags.Count("rotate-secrets") > 0 {
+		stored = secrets{}
+	}
+	response := stored.generate(s.definition)
+	response["workflow_id"] = s.id.String()
+	if s.definition.CallsWebhooks() {
+		var allowed bool
+		if err := sqlOutgoingWebhooks(tx.Community).Scan(ctx, tx.Conn, &allowed); err != nil {
+			return policy.Verdict{}, fmt.Errorf("read webhook setting: %w", err)
+		}
+		if !allowed {
+			response["warning"] = workflow.WebhooksDisabled
+		}
+	}
+	return policy.Response(response), s.store(ctx, tx, tx.Event, key, ch.ID, stored)
+}
+
+// store writes the definition, whose event is ev, under the given key.
+func (s save) store(ctx context.Context, tx *txn.Tx, ev *nostr.Event, key uuid.UUID, channel int64, k secrets) error {
+	var nextFire *time.Time
+	if s.definition.Enabled && s.definition.Schedule != nil {
+		nextFire = new(s.definition.Schedule.Next(time.Unix(tx.Now, 0)))
+	}
+	return tx.Run(ctx, "save workflow", sqlSave(saveArgs{
+		Key: key, Community: tx.Community, ID: s.id, Channel: channel, PubKey: ev.PubKey, Version: ev.ID,
+		TriggerType: s.definition.On, WebhookHash: k.webhookHash, SigningKey: k.signingKey,
+		NextFire: nextFire, Content: ev.Content, Enabled: s.definition.Enabled,
+		CallsWebhooks: s.definition.CallsWebhooks(),
+		Name:          strings.ReplaceAll(s.definition.Name, "\x00", ""), MadeBy: tx.Origin.Session(),
+	}))
+}
+
+type secrets struct{ webhookHash, signingKey []byte }
+
+// generate creates the secrets that d needs and s lacks. It returns them as OK response fields,
+// which is the only time that they are shown.
+func (s *secrets) generate(d *workflow.Definition) map[string]any {
+	fields := map[string]any{}
+	if d.On != workflow.OnWebhook {
+		s.webhookHash = nil
+	} else if s.webhookHash == nil {
+		secret := rand.Text()
+		hash := sha256.Sum256([]byte(secret))
+		s.webhookHash = hash[:]
+		fields["webhook_secret"] = secret
+	}
+	// An unused signing key is kept because runs of earlier versions may still need it.
+	if d.CallsWebhooks() && s.signingKey == nil {
+		s.signingKey = make([]byte, sha256.Size)
+		_, _ = rand.Read(s.signingKey)
+		fields["signing_secret"] = "whsec_" + base64.StdEncoding.EncodeToString(s.signingKey)
+	}
+	return fields
+}

@@ -1,0 +1,104 @@
+package workflows
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/model/origin"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/model/workflow"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
+)
+
+type visibleRow struct {
+	Key         uuid.UUID
+	H           string
+	Enabled     bool
+	NeedsAdmin  bool
+	OwnerRole   string
+	BacklogFull bool
+}
+
+// sqlVisible finds a workflow that user $3 can see, preferring the user's own.
+var sqlVisible = stmt.Query3[tenant.ID, uuid.UUID, nostr.PubKey, visibleRow](`
+SELECT d.key, d.h, d.enabled AND NOT d.suspended AS enabled, d.needs_admin,
+    CASE WHEN d.owner = $3 THEN d.owner_role ELSE '' END AS owner_role, workflow.backlog_full(d.key) AS backlog_full
+FROM workflow.live_definitions d
+WHERE d.community_id = $1 AND d.id = $2 AND workflow.channel_role($1, d.channel_id, $3, false) IS NOT NULL
+ORDER BY d.owner <> $3 LIMIT 1`, stmt.Uses("definitions_id"))
+
+var sqlInsertRun = stmt.Exec3[uuid.UUID, uuid.UUID, workflow.Trigger](`
+INSERT INTO workflow.runs (id, community_id, definition, version, trigger, author, person)
+SELECT $1, community_id, key, version, $3, owner, workflow.person(community_id, owner)
+FROM workflow.definitions WHERE key = $2
+ON CONFLICT DO NOTHING`)
+
+// trigger is the payload of kind 46020.
+type trigger struct {
+	workflow, run uuid.UUID
+	inputs        map[string]string
+}
+
+var triggerHandler = command.Handler[trigger]{
+	Kind:    nostr.KindTriggerWorkflow,
+	Rules:   rules,
+	Parse:   parseTrigger,
+	Execute: triggerWorkflow,
+	Replay:  func(_ context.Context, _ *txn.Tx, t trigger) (policy.Verdict, error) { return t.response(), nil },
+	Action:  audit.WorkflowTriggered,
+	Object: func(_ *txn.Tx, t trigger) audit.Object {
+		return audit.Object{Type: "workflow", ID: t.workflow.String()}.With("run_id", t.run.String())
+	},
+}
+
+func (t trigger) response() policy.Verdict {
+	return policy.Response(map[string]any{"run_id": t.run.String()})
+}
+
+func parseTrigger(c *policy.Candidate) (trigger, policy.Verdict) {
+	id, v := parseID(c.Event.DTag())
+	if !v.Accepted() {
+		return trigger{}, v
+	}
+	if c.Event.Tags.Count("expected-revision")+c.Event.Tags.Count("rotate-secrets") > 0 {
+		return trigger{}, policy.Invalid("expected-revision and rotate-secrets apply only to kind 30620")
+	}
+	inputs, err := workflow.ParseInputs([]byte(c.Event.Content))
+	if err != nil {
+		return trigger{}, policy.Invalid(err.Error())
+	}
+	run := uuid.NewSHA1(id, fmt.Appendf(nil, "%d:%s", c.Community, c.Event.ID))
+	return trigger{workflow: id, run: run, inputs: inputs}, policy.Verdict{}
+}
+
+// triggerWorkflow accepts only the workflow's owner, because the run has the owner's permissions.
+// It must not parse the definition: that is slow and would delay the commits of all communities.
+func triggerWorkflow(ctx context.Context, tx *txn.Tx, t trigger) (policy.Verdict, error) {
+	row, err := sqlVisible(tx.Community, t.workflow, tx.Actor).One(ctx, tx.Conn)
+	switch {
+	case errors.Is(err, pgx.ErrNoRows):
+		return policy.Invalid("workflow not found"), nil
+	case err != nil:
+		return policy.Verdict{}, fmt.Errorf("read workflow: %w", err)
+	case row.OwnerRole == "", row.NeedsAdmin && !workflow.IsAdmin(row.OwnerRole):
+		return policy.Restricted("not authorized to trigger this workflow"), nil
+	case !row.Enabled:
+		return policy.Restricted("workflow is disabled"), nil
+	case row.BacklogFull:
+		return policy.Verdict{Reason: fault.RateLimited, Message: "too many unfinished runs (maximum 10,000)"}, nil
+	}
+	return t.response(), tx.Run(ctx, "insert run", sqlInsertRun(t.run, row.Key, workflow.Trigger{
+		Type: workflow.OnManual, Channel: row.H, Timestamp: tx.Now, Author: tx.Actor.String(), Inputs: t.inputs,
+		Origin: origin.Of(tx.Event, tx.Origin),
+	}))
+}

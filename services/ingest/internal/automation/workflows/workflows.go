@@ -1,0 +1,34 @@
+// Package workflows implements the commands that save a workflow, trigger it and decide its
+// approvals. Each command takes effect in its own transaction. The workflow service then receives
+// the event from the commit log and continues the run.
+package workflows
+
+import (
+	"github.com/google/uuid"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+)
+
+// rules serializes a community's workflow commands, which keeps its ID checks and quotas exact.
+var rules = policy.CommandRules{Scope: ":workflow", NeedsKey: true}
+
+// Register adds the workflow commands to r.
+func Register(r *command.Registry) {
+	command.Register(r, saveHandler)
+	command.Register(r, triggerHandler)
+	command.Register(r, decideHandler(r, nostr.KindGrantApproval, api.StatusGranted, audit.ApprovalGranted))
+	command.Register(r, decideHandler(r, nostr.KindDenyApproval, api.StatusDenied, audit.ApprovalDenied))
+}
+
+// parseID accepts only the canonical form, so that one workflow cannot have two addresses.
+func parseID(text string) (uuid.UUID, policy.Verdict) {
+	id, err := uuid.Parse(text)
+	if err != nil || id.String() != text {
+		return id, policy.Invalid("the d tag must be a workflow ID (a lowercase UUID)")
+	}
+	return id, policy.Verdict{}
+}

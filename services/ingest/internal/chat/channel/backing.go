@@ -1,0 +1,53 @@
+package channel
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
+)
+
+// sqlHasContent reports whether a channel has anything other than commands, system messages, state
+// events and huddle guidelines.
+var sqlHasContent = stmt.Query2[tenant.ID, int64, bool](`
+SELECT EXISTS (SELECT FROM ingest.events WHERE community_id = $1 AND channel_id = $2
+    AND kind NOT IN (40099, 48106) AND kind NOT BETWEEN 9000 AND 9022 AND kind NOT BETWEEN 39000 AND 39009)`,
+	stmt.Uses("events_channel"))
+
+// Enter makes tx.Actor a member of h, the backing channel of a huddle. The caller has authorized it.
+func Enter(ctx context.Context, tx *txn.Tx, h string) error {
+	tx.Channel = h
+	ch, err := loadForMember(ctx, tx, tx.Actor)
+	if err != nil || ch.ActorRole != "" {
+		return err
+	}
+	tx.Audit(audit.ChannelJoined, audit.User(tx.Actor).In(h).With("cause", "huddle"))
+	if err := assignRole(ctx, tx, ch, tx.Actor, ch.capRole(RoleMember)); err != nil {
+		return err
+	}
+	return announceMembers(ctx, tx, ch)
+}
+
+// Retire archives h, the backing channel of a finished huddle. It deletes the channel instead if nobody
+// has written in it, because archived channels count toward the quotas.
+func Retire(ctx context.Context, tx *txn.Tx, h string) error {
+	ch, err := Load(ctx, tx, h, nostr.PubKey{})
+	if err != nil {
+		return err
+	}
+	var hasContent bool
+	switch err := sqlHasContent(tx.Community, ch.ID).Scan(ctx, tx.Conn, &hasContent); {
+	case err != nil:
+		return fmt.Errorf("check channel for content: %w", err)
+	case !hasContent:
+		tx.Audit(audit.ChannelDeleted, audit.Channel(h).With("cause", "huddle"))
+		return destroy(ctx, tx, ch)
+	case ch.Archived:
+		return nil
+	}
+	return archive(ctx, tx, ch, "huddle")
+}

@@ -1,0 +1,216 @@
+package channel
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/google/uuid"
+
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
+)
+
+// scope guards all of a community's conversations and their hidden flags.
+const scope = ":dm"
+
+var (
+	// NotParticipant rejects a command on a missing conversation or on one that the author is not
+	// in, without revealing which it is.
+	NotParticipant = policy.Restricted("not a member of this DM")
+	// TooManyParticipants rejects a conversation of more than nine users.
+	TooManyParticipants = policy.Invalid("pubkeys must contain at most 8 other participants (9 total)").
+				WithCode(errcode.TooManyParticipants)
+
+	notDirect = policy.Invalid("channel is not a DM")
+)
+
+// Opened returns the OK response for conversation h. created is false if it already existed.
+func Opened(h string, created bool) policy.Verdict {
+	return policy.Response(map[string]any{"channel_id": h, "created": created})
+}
+
+// Open is the payload of kinds 41010 and 41011. A conversation is a private channel
+// with a fixed set of participants and no owners or admins. Each set has at most one conversation,
+// so adding participants opens a different one and leaves the original unchanged.
+type Open struct {
+	// Others holds one to eight distinct users, excluding the author.
+	Others []nostr.PubKey
+	// Base is the conversation whose participants are also included. It is set only for kind 41011.
+	Base string
+
+	h string // the opened conversation, set during execution for the audit record
+}
+
+// RegisterConversations adds the conversation commands to r. Lowering quota does not affect existing
+// conversations.
+func RegisterConversations(r *command.Registry, quota Quota) {
+	command.Register(r, openHandler(nostr.KindOpenConversation, parseOpen, quota))
+	command.Register(r, openHandler(nostr.KindAddToConversation, parseAdd, quota))
+	command.Register(r, hideHandler)
+	r.OnVanish(clearHidden)
+}
+
+func openHandler(
+	kind nostr.Kind, parse func(*policy.Candidate) (*Open, policy.Verdict), quota Quota,
+) command.Handler[*Open] {
+	return command.Handler[*Open]{
+		Kind:  kind,
+		Rules: policy.CommandRules{Scope: scope, EmitBytes: policy.ConversationEmitBytes},
+		Parse: parse,
+		Execute: func(ctx context.Context, tx *txn.Tx, o *Open) (policy.Verdict, error) {
+			return o.execute(ctx, tx, quota)
+		},
+		Replay: replayOpen,
+		Action: audit.ConversationOpened,
+		Object: func(_ *txn.Tx, o *Open) audit.Object { return audit.Channel(o.h) },
+	}
+}
+
+func parseOpen(c *policy.Candidate) (*Open, policy.Verdict) {
+	if _, ok := c.Event.Channel(); ok {
+		return nil, policy.Invalid("the relay assigns a DM's ID; omit the h tag, or use kind 41011 to add participants")
+	}
+	others, v := parseParticipants(c)
+	return &Open{Others: others}, cmp.Or(v, rejectSettings(c))
+}
+
+func parseAdd(c *policy.Candidate) (*Open, policy.Verdict) {
+	h, v := parseConversation(c)
+	if !v.Accepted() {
+		return nil, v
+	}
+	others, v := parseParticipants(c)
+	return &Open{Others: others, Base: h}, cmp.Or(v, rejectSettings(c))
+}
+
+// rejectSettings rejects channel settings, which opening a conversation does not apply.
+func rejectSettings(c *policy.Candidate) policy.Verdict {
+	for _, name := range []string{
+		"name", "about", "picture", "banner", "topic", "purpose", "visibility", "channel_type", "ttl", "archived",
+		"previous_required", "role", "public", "open",
+	} {
+		if c.Event.Tags.Count(name) > 0 {
+			return policy.Invalid("the " + name + " tag does not apply when opening a DM")
+		}
+	}
+	return policy.Verdict{}
+}
+
+// parseConversation returns the h tag. The command itself is stored outside the conversation,
+// because only its author may read it.
+func parseConversation(c *policy.Candidate) (string, policy.Verdict) {
+	h, _ := c.Event.Channel()
+	if !nostr.ValidChannelID(h) {
+		return "", policy.Invalid("missing or invalid h tag")
+	}
+	return h, policy.Verdict{}
+}
+
+func parseParticipants(c *policy.Candidate) ([]nostr.PubKey, policy.Verdict) {
+	var others []nostr.PubKey
+	for t := range c.Event.Tags.All("p") {
+		key, err := nostr.ParsePubKey(t.Value())
+		switch {
+		case err != nil:
+			return nil, policy.Invalid("missing or invalid p tag")
+		case key == c.Event.PubKey, slices.Contains(others, key):
+			continue
+		case len(others) == MaxParticipants-1:
+			return nil, TooManyParticipants
+		}
+		others = append(others, key)
+	}
+	if len(others) == 0 {
+		return nil, policy.Invalid("pubkeys must contain at least 1 other participant")
+	}
+	return others, policy.Verdict{}
+}
+
+func authorizeConversation(ch *Channel) policy.Verdict {
+	switch {
+	case ch.Hidden():
+		return NotParticipant
+	case ch.Type != Direct:
+		return notDirect
+	}
+	return policy.Verdict{}
+}
+
+// participants returns the distinct participants of the requested conversation, including the
+// author.
+func (o *Open) participants(ctx context.Context, tx *txn.Tx) ([]nostr.PubKey, policy.Verdict, error) {
+	if slices.Contains(o.Others, tx.Actor) { // a workflow is messaging its own owner
+		return o.Others, policy.Verdict{}, nil
+	}
+	if o.Base == "" {
+		return append([]nostr.PubKey{tx.Actor}, o.Others...), policy.Verdict{}, nil
+	}
+	ch, err := Load(ctx, tx, o.Base, tx.Actor)
+	if err != nil {
+		return nil, policy.Verdict{}, err
+	}
+	if v := authorizeConversation(ch); !v.Accepted() {
+		return nil, v, nil
+	}
+	list, err := Participants(ctx, tx, ch)
+	if err != nil {
+		return nil, policy.Verdict{}, err
+	}
+	keys := slices.Clone(o.Others)
+	for _, key := range list {
+		if !slices.Contains(keys, key) {
+			keys = append(keys, key)
+		}
+	}
+	if len(keys) > MaxParticipants {
+		return nil, TooManyParticipants, nil
+	}
+	return keys, policy.Verdict{}, nil
+}
+
+// execute unhides the conversation for the author if it exists, even if other participants
+// have since lost access. Otherwise it creates the conversation, which a guest cannot.
+func (o *Open) execute(ctx context.Context, tx *txn.Tx, quota Quota) (policy.Verdict, error) {
+	keys, v, err := o.participants(ctx, tx)
+	if err != nil || !v.Accepted() {
+		return v, err
+	}
+	o.h, err = FindDirect(ctx, tx, keys)
+	switch {
+	case err != nil:
+		return policy.Verdict{}, err
+	case o.h != "":
+		return Opened(o.h, false), setHidden(ctx, tx, o.h, false)
+	}
+	if tx.State.Guests[policy.MemberKey{Community: tx.Community, PubKey: tx.Actor}] {
+		return policy.NotForGuests, nil
+	}
+	if v, err := quota.Check(ctx, tx, "conversations", string(Direct)); err != nil || !v.Accepted() {
+		return v, err
+	}
+	for _, key := range keys {
+		if v, err := AuthorizeInvitee(ctx, tx, key); err != nil || !v.Accepted() {
+			return v, err
+		}
+	}
+	// An ID derived from the participants would let others probe for a conversation or take its ID first.
+	o.h = uuid.NewString()
+	return Opened(o.h, true), CreateDirect(ctx, tx, o.h, keys)
+}
+
+func replayOpen(ctx context.Context, tx *txn.Tx, o *Open) (policy.Verdict, error) {
+	keys, v, err := o.participants(ctx, tx)
+	if err != nil || !v.Accepted() {
+		return policy.Processed, err
+	}
+	h, err := FindDirect(ctx, tx, keys)
+	if err != nil || h == "" {
+		return policy.Processed, err
+	}
+	return Opened(h, false), nil
+}

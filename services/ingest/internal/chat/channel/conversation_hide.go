@@ -1,0 +1,151 @@
+package channel
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
+)
+
+type hideConversationArgs struct {
+	Community tenant.ID
+	H         string
+	Actor     nostr.PubKey
+	Hide      bool
+}
+
+// sqlHideConversation sets the hidden flag to @hide. Affects no row if the flag already has that value.
+var sqlHideConversation = stmt.Exec[hideConversationArgs](`
+UPDATE ingest.channel_members m SET hidden_at = CASE WHEN @hide THEN now() END
+WHERE m.community_id = @community AND m.pubkey = @actor
+    AND m.channel_id = (SELECT id FROM ingest.channels WHERE community_id = @community AND h = @h)
+    AND (m.hidden_at IS NOT NULL) <> @hide`)
+
+var sqlHidden = stmt.Query3[tenant.ID, nostr.PubKey, int, string](`
+SELECT c.h FROM ingest.channel_members m
+CROSS JOIN LATERAL (
+    SELECT * FROM ingest.channels c WHERE c.community_id = m.community_id AND c.id = m.channel_id OFFSET 0) AS c
+WHERE m.community_id = $1 AND m.pubkey = $2 AND m.hidden_at IS NOT NULL
+ORDER BY m.hidden_at, c.id LIMIT $3`, stmt.Uses("channel_members_hidden"))
+
+// sqlClearHidden clears the flags set up to and including second $3.
+var sqlClearHidden = stmt.Exec3[tenant.ID, nostr.PubKey, int64](`
+UPDATE ingest.channel_members SET hidden_at = NULL
+WHERE community_id = $1 AND pubkey = $2 AND hidden_at IS NOT NULL AND hidden_at < to_timestamp($3::bigint + 1)`,
+	stmt.Uses("channel_members_hidden"))
+
+// MaxHidden is the maximum number of conversations that a user can hide. They must all fit in one
+// event.
+const MaxHidden = 1000
+
+var (
+	// Hidden is the OK response to kind 41012.
+	Hidden = policy.Response(map[string]any{})
+	// TooManyHidden rejects hiding more than MaxHidden conversations.
+	TooManyHidden = policy.Restricted(fmt.Sprintf("hidden conversation limit reached (maximum %d)", MaxHidden))
+)
+
+// Hide is the payload of kind 41012. It hides conversation H from the author's list
+// until the author opens it again. New messages do not unhide it, and other participants are not
+// notified.
+type Hide struct{ H string }
+
+var hideHandler = command.Handler[*Hide]{
+	Kind: nostr.KindHideConversation,
+	// Clients learn what is hidden only from a relay-signed event.
+	Rules:   policy.CommandRules{Scope: scope, NeedsKey: true, EmitBytes: policy.ConversationEmitBytes},
+	Parse:   parseHide,
+	Execute: hideConversation,
+	Action:  audit.ConversationHidden,
+	// The record omits the conversation because an admin who reads it could be a participant.
+	Object: func(tx *txn.Tx, _ *Hide) audit.Object { return audit.User(tx.Actor) },
+}
+
+func parseHide(c *policy.Candidate) (*Hide, policy.Verdict) {
+	h, v := parseConversation(c)
+	return &Hide{h}, v
+}
+
+func hideConversation(ctx context.Context, tx *txn.Tx, hide *Hide) (policy.Verdict, error) {
+	ch, err := Load(ctx, tx, hide.H, tx.Actor)
+	if err != nil {
+		return policy.Verdict{}, err
+	}
+	if v := authorizeConversation(ch); !v.Accepted() {
+		return v, nil
+	}
+	hidden, err := listHidden(ctx, tx)
+	switch {
+	case err != nil:
+		return policy.Verdict{}, err
+	case len(hidden) >= MaxHidden && !slices.Contains(hidden, hide.H):
+		return TooManyHidden, nil
+	}
+	return Hidden, setHidden(ctx, tx, hide.H, true)
+}
+
+// setHidden hides or unhides a conversation for the actor.
+func setHidden(ctx context.Context, tx *txn.Tx, h string, hide bool) error {
+	args := hideConversationArgs{Community: tx.Community, H: h, Actor: tx.Actor, Hide: hide}
+	tag, err := sqlHideConversation(args).Exec(ctx, tx.Conn)
+	if err != nil {
+		return fmt.Errorf("update hidden flag: %w", err)
+	}
+	if tag.RowsAffected() == 0 {
+		return nil
+	}
+	return emitHidden(ctx, tx)
+}
+
+// clearHidden undoes the hide commands that a vanish request erases. The user remains a
+// participant, so the others keep their side of each conversation.
+func clearHidden(ctx context.Context, tx *txn.Tx) error {
+	tag, err := sqlClearHidden(tx.Community, tx.Actor, tx.Event.CreatedAt).Exec(ctx, tx.Conn)
+	if err != nil {
+		return fmt.Errorf("clear hidden conversations: %w", err)
+	}
+	if tag.RowsAffected() == 0 {
+		return nil
+	}
+	return emitHidden(ctx, tx)
+}
+
+// listHidden returns the actor's hidden conversations in the order they were hidden.
+func listHidden(ctx context.Context, tx *txn.Tx) ([]string, error) {
+	list, err := sqlHidden(tx.Community, tx.Actor, MaxHidden).All(ctx, tx.Conn)
+	if err != nil {
+		return nil, fmt.Errorf("read hidden conversations: %w", err)
+	}
+	return list, nil
+}
+
+// emitHidden emits the actor's list of hidden conversations (kind 30622). Only the actor can read
+// it.
+func emitHidden(ctx context.Context, tx *txn.Tx) error {
+	list, err := listHidden(ctx, tx)
+	if err != nil {
+		return err
+	}
+	viewer := tx.Actor.String()
+	d := txn.Draft{Kind: nostr.KindHiddenConversations, Tags: nostr.Tags{{"d", viewer}, {"p", viewer}}}
+	for _, h := range list {
+		d.Tags = append(d.Tags, nostr.Tag{"h", h})
+	}
+	tx.Emit(d)
+	return nil
+}
+
+// ImportHidden hides or unhides a conversation for a user who did so on another relay.
+func ImportHidden(ctx context.Context, tx *txn.Tx, h string, user nostr.PubKey, hide bool) error {
+	operator := tx.Actor
+	tx.Actor = user
+	defer func() { tx.Actor = operator }()
+	return setHidden(ctx, tx, h, hide)
+}

@@ -1,0 +1,154 @@
+package channel
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
+)
+
+type createChannelArgs struct {
+	Community        tenant.ID
+	H                string
+	Name             string
+	About            string
+	Picture          string
+	Banner           string
+	Topic            string
+	Purpose          string
+	Type             Type
+	Private          bool
+	TTL              int32
+	PreviousRequired bool
+	SnapshotDue      bool
+	Actor            nostr.PubKey
+	Restricted       bool
+	Closed           bool
+}
+
+type createChannelRow struct {
+	ID          int64
+	ACLVersion  uint64
+	TTLDeadline *time.Time
+}
+
+// The community lock rules out a conflict.
+var sqlCreateChannel = stmt.Query[createChannelArgs, createChannelRow](`
+INSERT INTO ingest.channels (community_id, h, name, about, picture, banner, topic, purpose, type, visibility,
+    ttl_seconds, ttl_deadline, previous_required, snapshot_due, created_by, restricted, closed)
+VALUES (@community, @h, @name, @about, @picture, @banner, @topic, @purpose, @type, CASE WHEN @private THEN 'private'
+    ELSE 'open' END,
+    nullif(@ttl, 0), now() + make_interval(secs => nullif(@ttl, 0)), @previous_required, @snapshot_due, @actor,
+    @restricted, @closed)
+RETURNING id, acl_version, ttl_deadline`)
+
+// AlreadyExists rejects the creation of a channel whose ID is taken.
+var AlreadyExists = policy.Verdict{Reason: fault.Exists, Message: "channel already exists"}
+
+// Create is the payload of kind 9007. The author becomes the channel's owner.
+type Create struct {
+	Spec
+	// GeneratedID is true if the event has no h tag, so the relay chose the ID.
+	GeneratedID bool
+}
+
+func (s *Store) createHandler() command.Handler[*Create] {
+	return command.Handler[*Create]{
+		Kind:    nostr.KindCreateGroup,
+		Rules:   policy.CommandRules{DenyGuests: true, EmitBytes: policy.MaxEmitBytes},
+		Parse:   parseCreate,
+		Execute: s.create,
+		Replay:  replayCreate,
+		Action:  audit.ChannelCreated,
+		Object: func(tx *txn.Tx, c *Create) audit.Object {
+			return audit.Channel(tx.Channel).With("type", string(c.Type)).With("visibility", visibilityName(c.Private))
+		},
+	}
+}
+
+func parseCreate(c *policy.Candidate) (*Create, policy.Verdict) {
+	fields, v := parseFields(c.Event.Tags)
+	if !v.Accepted() {
+		return nil, v
+	}
+	spec := Spec{Type: Stream}
+	if text, ok := c.Event.Tags.First("channel_type"); ok {
+		switch spec.Type = Type(text); spec.Type {
+		case Stream, Forum, Workflow:
+		case Direct:
+			return nil, policy.Invalid("use kind 41010 to open a DM")
+		default:
+			return nil, policy.Invalid("channel_type must be stream, forum or workflow")
+		}
+	}
+	if fields.Archived != nil && *fields.Archived {
+		return nil, policy.Invalid("a new channel cannot be archived")
+	}
+	if v := fields.checkAccessFlags(false); !v.Accepted() {
+		return nil, v
+	}
+	fields.apply(&spec)
+	_, hasID := c.Event.Channel()
+	return &Create{Spec: spec, GeneratedID: !hasID}, policy.Verdict{}
+}
+
+func (s *Store) create(ctx context.Context, tx *txn.Tx, c *Create) (policy.Verdict, error) {
+	ch, err := Load(ctx, tx, tx.Channel, tx.Actor)
+	if err != nil {
+		return policy.Verdict{}, err
+	}
+	if ch.Exists {
+		return AlreadyExists, nil
+	}
+	if v, err := CheckName(ctx, tx, c.Name); err != nil || !v.Accepted() {
+		return v, err
+	}
+	v, err := s.quota.Check(ctx, tx, "channels", string(Stream), string(Forum), string(Workflow))
+	if err != nil || !v.Accepted() {
+		return v, err
+	}
+	var row createChannelRow
+	args := createChannelArgs{
+		Community: tx.Community, H: ch.H, Name: c.Name, About: c.About, Picture: c.Picture, Banner: c.Banner,
+		Topic: c.Topic, Purpose: c.Purpose, Type: c.Type, Private: c.Private, TTL: c.TTL,
+		PreviousRequired: c.PreviousRequired, SnapshotDue: tx.Key == nil, Actor: tx.Actor,
+		Restricted: c.Restricted, Closed: c.Closed,
+	}
+	err = sqlCreateChannel(args).Scan(ctx, tx.Conn, &row)
+	ch.ID = row.ID
+	ch.aclVersion = row.ACLVersion
+	ch.deadline = row.TTLDeadline
+	if err != nil {
+		return policy.Verdict{}, fmt.Errorf("create channel: %w", err)
+	}
+	if _, err := putMembers(ctx, tx, ch.seats(Member{Key: tx.Actor, Role: RoleOwner}), false); err != nil {
+		return policy.Verdict{}, err
+	}
+	ch.Exists = true
+	ch.Spec = c.Spec
+	updateState(tx, ch)
+	EmitNotice(tx, ch, notice{Type: "channel_created", Actor: tx.Actor.String()})
+	notify(tx, ch, nostr.KindMemberAdded, tx.Actor)
+	return c.response(ch.H), emitSnapshot(ctx, tx, ch, allParts)
+}
+
+func replayCreate(_ context.Context, tx *txn.Tx, c *Create) (policy.Verdict, error) {
+	return cmp.Or(c.response(tx.Channel), policy.Processed), nil
+}
+
+// response tells the author the channel's ID if the relay generated it.
+func (c *Create) response(h string) policy.Verdict {
+	if !c.GeneratedID {
+		return policy.Verdict{}
+	}
+	return policy.Response(map[string]any{"channel_id": h})
+}

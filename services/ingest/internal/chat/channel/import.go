@@ -1,0 +1,204 @@
+package channel
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"slices"
+
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
+)
+
+type importChannelArgs struct {
+	Community    tenant.ID
+	H            string
+	Type         Type
+	Participants []byte
+	Creator      []byte
+}
+
+// sqlImportChannel inserts nothing if the participants already have a conversation.
+var sqlImportChannel = stmt.Exec[importChannelArgs](`
+INSERT INTO ingest.channels (community_id, h, type, participants, created_by) VALUES (@community, @h, @type,
+    @participants, @creator)
+ON CONFLICT DO NOTHING`)
+
+var sqlHasOtherMembers = stmt.Query3[tenant.ID, int64, [][]byte, bool](`
+SELECT EXISTS (SELECT FROM ingest.channel_members
+    WHERE community_id = $1 AND channel_id = $2 AND array_position($3::bytea[], pubkey) IS NULL)`,
+	stmt.Uses("channel_members_pkey"))
+
+// Source is a channel as another relay's state events describe it.
+type Source struct {
+	spec     Spec
+	h        string
+	archived bool
+	signer   nostr.PubKey
+	members  map[nostr.PubKey]Role
+}
+
+// ParseState parses a kind 39000 event followed by the channel's admin, member and pin lists. It
+// skips the pin list; see ImportPins.
+func ParseState(state []*nostr.Event) (*Source, policy.Verdict) {
+	if len(state) == 0 || state[0].Kind != nostr.KindGroupMetadata || !nostr.ValidChannelID(state[0].DTag()) {
+		return nil, policy.Invalid("missing metadata or invalid channel ID")
+	}
+	tags := state[0].Tags
+	fields, v := parseFields(slices.DeleteFunc(slices.Clone(tags), func(t nostr.Tag) bool {
+		return t.Key() == "name" && t.Value() == "" ||
+			slices.Contains([]string{"previous_required", "parent", "child", "livekit", "supported_kinds"}, t.Key())
+	}))
+	if !v.Accepted() {
+		return nil, v
+	}
+	s := &Source{h: state[0].DTag(), signer: state[0].PubKey, members: map[nostr.PubKey]Role{}}
+	s.spec = Spec{Type: Stream, PreviousRequired: tags.Count("previous_required") > 0}
+	if t, _ := tags.First("t"); slices.Contains([]Type{Forum, Direct, Workflow}, Type(t)) {
+		s.spec.Type = Type(t)
+	}
+	fields.apply(&s.spec)
+	set(&s.archived, fields.Archived)
+	if s.spec.Private || s.spec.Type == Direct || tags.Count("hidden") > 0 {
+		s.spec.Private = true // implies Restricted and Closed
+		s.spec.Restricted = false
+		s.spec.Closed = false
+	}
+	for _, list := range state[1:] {
+		if list.Kind == nostr.KindGroupPins {
+			continue
+		}
+		for t := range list.Tags.All("p") {
+			if key, err := nostr.ParsePubKey(t.Value()); err == nil && !s.members[key].Manages() {
+				s.members[key] = s.role(list.Kind, t[2:])
+			}
+		}
+	}
+	if s.spec.Type == Direct && (len(s.members) == 0 || len(s.members) > MaxParticipants) {
+		return nil, policy.Invalid("a DM must have 1 to 9 participants")
+	}
+	return s, policy.Verdict{}
+}
+
+// role maps the labels in a list entry to a role. NIP-29 lets each relay name its own roles.
+func (s *Source) role(list nostr.Kind, labels []string) Role {
+	if s.spec.Type == Direct {
+		return RoleMember
+	}
+	for _, r := range roleDescriptions {
+		if slices.Contains(labels, string(r.role)) {
+			return r.role
+		}
+	}
+	if list == nostr.KindGroupAdmins {
+		return RoleAdmin
+	}
+	return RoleMember
+}
+
+// Origin returns the created_by value of the channels that were imported from the relay with the
+// given key. It is a hash so that it never equals the key of a user who created a channel here.
+func Origin(source nostr.PubKey) []byte {
+	sum := sha256.Sum256(append([]byte("imported from "), source[:]...))
+	return sum[:]
+}
+
+// Import creates the channel unless it exists, and returns its database key. It returns a
+// *txn.RejectedError if an existing channel has readers that the source did not have, or is private
+// only here. It requires the community lock.
+func (s *Source) Import(ctx context.Context, tx *txn.Tx) (id int64, created bool, err error) {
+	members, err := currentMembers(ctx, tx, s.members)
+	if err != nil {
+		return 0, false, err
+	}
+	keys := [][]byte{}
+	var listed []Member
+	for key, role := range members {
+		keys = append(keys, key[:])
+		listed = append(listed, Member{Key: key, Role: role})
+	}
+	ch, err := Read(ctx, tx.Reader, s.h)
+	if err != nil {
+		return 0, false, err
+	}
+	if ch.Exists && ch.Private && !s.spec.Private {
+		return 0, false, &txn.RejectedError{Verdict: policy.Restricted("the channel is private here but not at the source")}
+	}
+	if ch.Exists {
+		var others bool
+		err = sqlHasOtherMembers(tx.Community, ch.ID, keys).Scan(ctx, tx.Conn, &others)
+		if err == nil && s.spec.Private && (others || !ch.Private) {
+			err = &txn.RejectedError{Verdict: policy.Restricted("the existing channel has readers that the source did not have")}
+		}
+		return ch.ID, false, err
+	}
+
+	var participants []byte
+	if s.spec.Type == Direct {
+		if participants, err = importedParticipants(ctx, tx, s.members, members); err != nil {
+			return 0, false, err
+		}
+	}
+	args := importChannelArgs{
+		Community: tx.Community, H: s.h, Type: s.spec.Type, Participants: participants,
+		Creator: Origin(s.signer),
+	}
+	if err := tx.Run(ctx, "import channel", sqlImportChannel(args)); err != nil {
+		return 0, false, err
+	}
+	if ch, err = Load(ctx, tx, s.h, tx.Actor); err != nil {
+		return 0, false, err
+	}
+	if !ch.Exists {
+		return 0, false, &txn.RejectedError{Verdict: policy.Restricted("the participants already have another DM")}
+	}
+	if _, err := putMembers(ctx, tx, ch.seats(listed...), false); err != nil {
+		return 0, false, err
+	}
+	ch.Members = len(listed)
+	ch.Spec = s.spec
+	ch.Archived = s.archived
+	if err := save(ctx, tx, ch); err != nil {
+		return 0, false, err
+	}
+	updateState(tx, ch)
+	tx.Audit(audit.ChannelCreated,
+		audit.Channel(s.h).With("type", string(ch.Type)).With("visibility", visibilityName(ch.Private)))
+	return ch.ID, true, emitSnapshot(ctx, tx, ch, allParts)
+}
+
+// Update copies the source's settings to the existing channel. A private channel stays private, which
+// Update reports as a *txn.RejectedError after it has applied the rest.
+func (s *Source) Update(ctx context.Context, tx *txn.Tx) error {
+	ch, err := Load(ctx, tx, s.h, tx.Actor)
+	if err != nil {
+		return err
+	}
+	ch.Name = s.spec.Name
+	ch.About = s.spec.About
+	ch.Topic = s.spec.Topic
+	ch.Purpose = s.spec.Purpose
+	ch.TTL = s.spec.TTL
+	ch.Private = ch.Private || s.spec.Private
+	ch.Archived = s.archived
+	tx.Audit(audit.ChannelUpdated, audit.Channel(s.h).With("visibility", visibilityName(ch.Private)))
+	err = cmp.Or(save(ctx, tx, ch), bumpACL(ctx, tx, ch), emitSnapshot(ctx, tx, ch, metadataPart))
+	if err == nil && ch.Private != s.spec.Private {
+		return &txn.RejectedError{Verdict: policy.Restricted("the channel is open at the source, but stays private here")}
+	}
+	return err
+}
+
+// ImportDeletion deletes channel h, which must exist, without notifying its members.
+func ImportDeletion(ctx context.Context, tx *txn.Tx, h string) error {
+	ch, err := Load(ctx, tx, h, tx.Actor)
+	if err != nil {
+		return err
+	}
+	tx.Audit(audit.ChannelDeleted, audit.Channel(h).With("cause", "import"))
+	return cmp.Or(bumpACL(ctx, tx, ch), dropChannel(ctx, tx, ch.ID))
+}

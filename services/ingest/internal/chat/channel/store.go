@@ -1,0 +1,35 @@
+// Package channel implements NIP-29 groups: their commands, their relay-signed state events and
+// their background jobs. It also implements direct message conversations.
+//
+// A function that takes a txn.Tx requires the community lock. Channels work without a relay key;
+// their state is signed once a key is configured.
+package channel
+
+import (
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
+)
+
+// Store provides the channel commands and background jobs. It is safe for concurrent use.
+type Store struct {
+	db    *events.Store
+	quota Quota
+}
+
+// New returns a Store that writes through db. Lowering quota does not affect existing channels.
+func New(db *events.Store, quota Quota) *Store { return &Store{db: db, quota: quota} }
+
+// Register adds the channel commands to r.
+func (s *Store) Register(r *command.Registry) {
+	command.Register(r, s.createHandler())
+	command.Register(r, editHandler)
+	command.Register(r, deleteHandler)
+	command.Register(r, putUserHandler)
+	command.Register(r, removeUserHandler)
+	command.Register(r, joinHandler)
+	command.Register(r, leaveHandler)
+	command.Register(r, createInviteHandler)
+	command.Register(r, deleteEventHandler)
+	command.Register(r, pinsHandler)
+	r.OnVanish(removeAgentsOnVanish)
+}

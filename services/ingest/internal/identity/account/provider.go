@@ -1,0 +1,299 @@
+package account
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/model/access"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
+)
+
+// providerColumns are the values that scanProvider reads, for a row p of ingest.identity_providers.
+const providerColumns = `p.community_id AS community, (SELECT c.uuid::text FROM ingest.communities c
+    WHERE c.id = p.community_id) AS community_uuid,
+    p.issuer, p.client_id, p.client_secret AS sealed_secret, p.scopes, p.groups_claim, p.external_id_claim,
+    p.admin_groups, p.member_groups, p.guest_groups, p.required, NOT p.escrow AS forbid_escrow, p.exempt_key,
+    p.prompt_consent, p.domains, p.groups_set_by`
+
+type providerRow struct {
+	Provider
+	CommunityUUID             string
+	SealedSecret, GroupsSetBy []byte
+}
+
+var sqlProvider = stmt.Query1[tenant.ID, providerRow](`
+SELECT ` + providerColumns + ` FROM ingest.identity_providers p WHERE p.community_id = $1`)
+
+var sqlCommunityUUID = stmt.Query1[tenant.ID, string](`SELECT uuid::text FROM ingest.communities WHERE id = $1`)
+
+var sqlDeleteProvider = stmt.Exec1[tenant.ID](`DELETE FROM ingest.identity_providers WHERE community_id = $1`)
+
+type insertProviderArgs struct {
+	Community       tenant.ID
+	Issuer          string
+	ClientID        string
+	SealedSecret    []byte
+	Scopes          []string
+	GroupsClaim     string
+	ExternalIDClaim string
+	AdminGroups     []string
+	MemberGroups    []string
+	GuestGroups     []string
+	Required        bool
+	ForbidEscrow    bool
+	ExemptKey       nostr.PubKey
+	PromptConsent   bool
+	Domains         []string
+	GroupsAuthor    []byte
+}
+
+var sqlInsertProvider = stmt.Exec[insertProviderArgs](`
+INSERT INTO ingest.identity_providers (community_id, issuer, client_id, client_secret, scopes, groups_claim,
+    external_id_claim, admin_groups, member_groups, guest_groups, required, escrow, exempt_key, prompt_consent,
+    domains, groups_set_by)
+VALUES (@community, @issuer, @client_id, @sealed_secret, @scopes, @groups_claim, @external_id_claim, @admin_groups,
+    @member_groups, @guest_groups, @required, NOT @forbid_escrow, @exempt_key, @prompt_consent, @domains,
+    @groups_author)`)
+
+var sqlEndSessions = stmt.Exec1[tenant.ID](`
+UPDATE ingest.people SET `+endSession+` WHERE community_id = $1 AND public.whole_community(community_id)`,
+	stmt.ScansCommunity("people"))
+
+// sqlForgetExternalIDs identifiers from one provider mean nothing to another. $3 includes the people who
+// never signed in.
+var sqlForgetExternalIDs = stmt.Exec3[tenant.ID, string, bool](`
+UPDATE ingest.people SET external_id = NULL, user_name = NULL, scim_attributes = '{}'
+WHERE community_id = $1 AND public.whole_community(community_id) AND coalesce(issuer <> $2, $3)`,
+	stmt.ScansCommunity("people"))
+
+var sqlDeleteLeases = stmt.Exec1[tenant.ID](`
+DELETE FROM ingest.leases WHERE community_id = $1`, stmt.ScansCommunity("leases"))
+
+// sqlBanLapsed keeps out those whom the provider no longer vouches for. $2 is the actor.
+var sqlBanLapsed = stmt.Exec2[tenant.ID, nostr.PubKey](`
+INSERT INTO ingest.banned_pubkeys (community_id, pubkey, reason, decided_by)
+SELECT $1, p.pubkey, 'Company sign-in had ended when the provider was removed.', $2
+FROM ingest.people p CROSS JOIN LATERAL (
+    SELECT * FROM ingest.leases l WHERE l.community_id = $1 AND l.pubkey = p.pubkey OFFSET 0) AS l
+WHERE p.community_id = $1 AND public.whole_community(p.community_id) AND l.until <= now()
+ON CONFLICT (community_id, pubkey) DO UPDATE SET expires_at = NULL`, stmt.ScansCommunity("people"))
+
+// sqlSyncLeases leaves leases for exactly the keys that need one. Those of people always do. If sign-in
+// is required ($2), so do all members, for whom the owner stands in if they are agents. $3 is the exempt
+// key.
+var sqlSyncLeases = stmt.Exec3[tenant.ID, bool, nostr.PubKey](`
+WITH needed AS (
+    SELECT p.pubkey FROM ingest.people p WHERE p.community_id = $1 AND public.whole_community(p.community_id)
+        AND p.pubkey IS NOT NULL
+    UNION
+    SELECT coalesce(`+access.OwnerOf("$1", "m.pubkey")+`, m.pubkey)
+    FROM ingest.community_members m WHERE m.community_id = $1 AND $2
+    EXCEPT
+    SELECT $3::bytea
+), dropped AS (
+    DELETE FROM ingest.leases l WHERE l.community_id = $1 AND l.pubkey NOT IN (SELECT pubkey FROM needed)
+)
+INSERT INTO ingest.leases (community_id, pubkey) SELECT $1, pubkey FROM needed ON CONFLICT DO NOTHING`,
+	stmt.ScansCommunity("community_members", "leases", "people"))
+
+var sqlActiveRole = stmt.Query2[tenant.ID, nostr.PubKey, access.Role](`
+SELECT CASE WHEN ` + access.Admitted("$1", "$2") + ` THEN ` + access.RoleOf("$1", "$2") + ` ELSE '' END`)
+
+// Errors about providers. Their messages are meant for clients.
+var (
+	ErrNoProvider = fault.New(fault.NotFound, "this community has no company sign-in")
+	ErrNotOwner   = fault.New(fault.Restricted, "only an owner can change company sign-in").
+			WithCode(errcode.OwnerRequired)
+	ErrNotModerator = fault.New(fault.Restricted, "only owners and admins can inspect company sign-in").
+			WithCode(errcode.ModeratorRequired)
+
+	errNoClientSecret = fault.New(fault.Invalid, "client_secret is required for a new issuer or client")
+	errNotClosed      = fault.New(fault.Invalid, "only a closed community can require sign-in").WithCode(errcode.Conflict)
+	errExemptKey      = fault.New(fault.Invalid, "exempt_key must be an owner's key that is not linked to an account")
+)
+
+// Provider is a community's settings. ClientSecret is always empty; see Store.ClientSecret.
+type Provider struct {
+	api.Provider
+	Community tenant.ID
+
+	communityUUID string
+	sealedSecret  []byte
+	groupsSetBy   []byte
+}
+
+// label returns the context to which the client secret is bound.
+func (p Provider) label() []string { return []string{purposeClientSecret, p.communityUUID, p.Issuer} }
+
+// StateLabel returns labels for Keyring.Seal that bind the state of a sign-in to the community, and to
+// this connection of its provider. Connecting the same issuer again voids the state. Otherwise an owner
+// could start a sign-in, switch to a provider that intercepts a victim's code for it, and switch back.
+func (p Provider) StateLabel() []string {
+	return []string{"state", p.communityUUID, p.ClientID, string(p.sealedSecret)}
+}
+
+func (row *providerRow) provider() Provider {
+	p := row.Provider
+	p.communityUUID = row.CommunityUUID
+	p.sealedSecret = row.SealedSecret
+	p.groupsSetBy = row.GroupsSetBy
+	p.AdmitAll = len(p.MemberGroups)+len(p.Domains) == 0
+	return p
+}
+
+func readProvider(ctx context.Context, r txn.Reader) (Provider, error) {
+	row, err := sqlProvider(r.Community).One(ctx, r.Conn)
+	switch {
+	case errors.Is(err, pgx.ErrNoRows):
+		return Provider{}, ErrNoProvider
+	case err != nil:
+		return Provider{}, fmt.Errorf("read provider: %w", err)
+	}
+	return row.provider(), nil
+}
+
+// Provider returns a community's provider, or ErrNoProvider.
+func (s *Store) Provider(ctx context.Context, community tenant.ID) (p Provider, err error) {
+	err = s.db.Precheck(ctx, community, nostr.PubKey{}, func(r txn.Reader) (err error) {
+		p, err = readProvider(ctx, r)
+		return err
+	})
+	return p, err
+}
+
+// ClientSecret decrypts p's client secret.
+func (s *Store) ClientSecret(p Provider) (string, error) {
+	return s.keyring.Open(p.sealedSecret, p.label()...)
+}
+
+// Authorize returns ErrNotOwner or ErrNotModerator unless actor has access and at least the given
+// role, which is that of an owner or an admin. It takes no lock.
+func (s *Store) Authorize(ctx context.Context, community tenant.ID, actor nostr.PubKey, least access.Role) error {
+	return s.db.Precheck(ctx, community, actor, func(r txn.Reader) error { return authorize(ctx, r, least) })
+}
+
+func authorize(ctx context.Context, r txn.Reader, least access.Role) error {
+	var role access.Role
+	switch err := sqlActiveRole(r.Community, r.Actor).Scan(ctx, r.Conn, &role); {
+	case err != nil:
+		return fmt.Errorf("read role: %w", err)
+	case least == access.RoleOwner && role != least:
+		return ErrNotOwner
+	case !role.Moderates():
+		return ErrNotModerator
+	}
+	return nil
+}
+
+// SaveProvider stores valid settings on behalf of an owner. A new issuer or client ends every lease.
+// A new issuer never reaches the old one's accounts, and a new client only with the operator's approval.
+func (s *Store) SaveProvider(
+	ctx context.Context, community tenant.ID, actor nostr.PubKey, settings api.Provider,
+) error {
+	_, err := s.db.ModifyActive(ctx, community, actor, func(tx *txn.Tx) error {
+		if err := authorize(ctx, tx.Reader, access.RoleOwner); err != nil {
+			return err
+		}
+		old, err := readProvider(ctx, tx.Reader)
+		if err != nil && !errors.Is(err, ErrNoProvider) {
+			return err
+		}
+		p, err := s.complete(ctx, tx, old, settings)
+		if err != nil {
+			return err
+		}
+		if err := switchClient(ctx, tx, old, p); err != nil {
+			return err
+		}
+		b := &pgx.Batch{}
+		if !p.sameClient(old) {
+			sqlEndSessions(community).Queue(b)
+			sqlDeleteLeases(community).Queue(b)
+		}
+		if p.Issuer != old.Issuer {
+			sqlForgetExternalIDs(community, p.Issuer, old.Issuer != "").Queue(b)
+		}
+		sqlDeleteProvider(community).Queue(b)
+		sqlInsertProvider(insertProviderArgs{
+			Community: community, Issuer: p.Issuer, ClientID: p.ClientID, SealedSecret: p.sealedSecret,
+			Scopes: p.Scopes, GroupsClaim: p.GroupsClaim, ExternalIDClaim: p.ExternalIDClaim,
+			AdminGroups: p.AdminGroups, MemberGroups: p.MemberGroups, GuestGroups: p.GuestGroups,
+			Required: p.Required, ForbidEscrow: p.ForbidEscrow, ExemptKey: p.ExemptKey,
+			PromptConsent: p.PromptConsent, Domains: p.Domains, GroupsAuthor: p.groupsAuthor(old, actor),
+		}).Queue(b)
+		sqlSyncLeases(community, p.Required, p.ExemptKey).Queue(b)
+		if err := tx.Conn.SendBatch(ctx, b).Close(); err != nil {
+			return fmt.Errorf("store provider: %w", err)
+		}
+		tx.Audit(audit.ProviderSaved, p.object())
+		tx.RevokeAll()
+		return tx.BumpACL(ctx)
+	})
+	return err
+}
+
+// complete returns the provider that results from applying settings to old, which can be zero.
+func (s *Store) complete(ctx context.Context, tx *txn.Tx, old Provider, settings api.Provider) (Provider, error) {
+	p := Provider{Provider: settings, Community: tx.Community, sealedSecret: old.sealedSecret}
+	p.ExemptKey = cmp.Or(p.ExemptKey, old.ExemptKey, tx.Actor)
+	role, err := tx.Role(ctx, p.ExemptKey)
+	if err != nil {
+		return p, err
+	}
+	switch _, err := ByKey(ctx, tx.Reader, p.ExemptKey); {
+	case err == nil, role != access.RoleOwner:
+		return p, errExemptKey
+	case !errors.Is(err, ErrNotFound):
+		return p, err
+	case p.Required && !tx.CommunityState().Closed: // non-members have no lease
+		return p, errNotClosed
+	case p.ClientSecret == "" && !p.sameClient(old):
+		return p, errNoClientSecret
+	case p.ClientSecret == "":
+		return p, nil
+	}
+	if err := sqlCommunityUUID(tx.Community).Scan(ctx, tx.Conn, &p.communityUUID); err != nil {
+		return p, fmt.Errorf("read community: %w", err)
+	}
+	p.sealedSecret, err = s.keyring.Seal(p.ClientSecret, p.label()...)
+	return p, err
+}
+
+// RemoveProvider turns sign-in off on behalf of an owner. Members keep their access without a lease,
+// except that people whose lease has ended are banned. Escrowed keys are kept for the same client.
+func (s *Store) RemoveProvider(ctx context.Context, community tenant.ID, actor nostr.PubKey) error {
+	_, err := s.db.ModifyActive(ctx, community, actor, func(tx *txn.Tx) error {
+		if err := authorize(ctx, tx.Reader, access.RoleOwner); err != nil {
+			return err
+		}
+		old, err := readProvider(ctx, tx.Reader)
+		if err != nil {
+			return err
+		}
+		if err := pinClient(ctx, tx, old); err != nil {
+			return err
+		}
+		b := &pgx.Batch{}
+		sqlEndSessions(community).Queue(b)
+		sqlBanLapsed(community, actor).Queue(b)
+		sqlDeleteLeases(community).Queue(b)
+		sqlDeleteProvider(community).Queue(b)
+		if err := tx.Conn.SendBatch(ctx, b).Close(); err != nil {
+			return fmt.Errorf("remove provider: %w", err)
+		}
+		tx.Audit(audit.ProviderRemoved, audit.Community())
+		return tx.BumpACL(ctx)
+	})
+	return err
+}

@@ -1,0 +1,86 @@
+package account
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/apiary-relay/apiary/pkg/model/access"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
+)
+
+type roleLimitRow struct {
+	RoleLimit access.Role
+	LastRole  access.Role
+}
+
+var sqlRoleLimit = stmt.Query2[tenant.ID, string, roleLimitRow](`
+SELECT role_limit, last_role FROM ingest.people WHERE community_id = $1 AND id = $2`)
+
+var sqlSetRoleLimit = stmt.Exec3[tenant.ID, string, access.Role](`
+UPDATE ingest.people SET role_limit = $3, last_role = ''
+WHERE community_id = $1 AND id = $2 AND (role_limit <> $3 OR last_role <> '')`)
+
+var errDomain = fault.New(fault.Restricted,
+	"your account has no verified address in a domain that can use this community")
+
+// Admit returns the role that the settings give an account, or a [fault.Error] that says why they refuse
+// it. What the provider has left out gives no role.
+func (p Provider) Admit(c Claims) (access.Role, error) {
+	in := func(list []string) bool {
+		return slices.ContainsFunc(list, func(group string) bool { return slices.Contains(c.Groups, group) })
+	}
+	inDomain := len(p.Domains) == 0 || slices.ContainsFunc(p.Domains, func(domain string) bool {
+		return strings.HasSuffix(c.VerifiedEmail, "@"+domain)
+	})
+	switch {
+	case inDomain && in(p.AdminGroups):
+		return access.RoleAdmin, nil
+	case inDomain && in(p.MemberGroups):
+		return access.RoleMember, nil
+	case in(p.GuestGroups):
+		return access.RoleGuest, nil
+	case inDomain && len(p.MemberGroups) == 0:
+		return access.RoleMember, nil
+	case !inDomain && c.EmailUnknown != nil:
+		return "", fault.New(fault.Restricted, "your address is unknown: "+c.EmailUnknown.Error())
+	case !inDomain:
+		return "", errDomain
+	case c.GroupsUnknown != nil:
+		return "", fault.New(fault.Restricted, "your groups are unknown: "+c.GroupsUnknown.Error())
+	}
+	return "", ErrNotAdmitted
+}
+
+func rank(role access.Role) int {
+	return slices.Index([]access.Role{access.RoleGuest, access.RoleMember, access.RoleAdmin, access.RoleOwner}, role)
+}
+
+// limitRole returns the claimed role, or the lower one to which p was demoted by hand. current is the key's
+// role, or "" if it is not a member. p.Role must be that of the previous claims.
+//
+// Only a promotion by hand lifts the limit. A change of the claims cannot, because a person can hide their
+// groups for one sign-in by editing the scopes in the provider's URL.
+func limitRole(ctx context.Context, tx *txn.Tx, p Person, current, claimed access.Role) (access.Role, error) {
+	var row roleLimitRow
+	if err := sqlRoleLimit(tx.Community, p.ID).Scan(ctx, tx.Conn, &row); err != nil {
+		return "", fmt.Errorf("read role limit: %w", err)
+	}
+	limit := row.RoleLimit
+	switch held := cmp.Or(current, row.LastRole); {
+	case held == "":
+	case rank(held) < rank(p.Role):
+		limit = held
+	case rank(held) > rank(limit):
+		limit = ""
+	}
+	if limit != "" && rank(limit) < rank(claimed) {
+		claimed = limit
+	}
+	return claimed, tx.Run(ctx, "store role limit", sqlSetRoleLimit(tx.Community, p.ID, limit))
+}

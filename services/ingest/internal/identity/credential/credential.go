@@ -1,0 +1,307 @@
+// Package credential stores credentials, which are sessions, API tokens (ADR 105) and OAuth grants (ADR 131),
+// and the IDs of used NIP-98 tokens. Nothing is cached and every lookup reads the primary, so a revocation
+// applies to the next request on every gateway.
+package credential
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"go.opentelemetry.io/otel/metric"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/model/origin"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
+)
+
+// MaxPerIssuer is the maximum number of API tokens per user and community, and also that of sessions.
+const MaxPerIssuer = 50
+
+// SQL fragments about the row t of ingest.credentials.
+const (
+	// The channels of t that still exist.
+	fromChannels = `FROM ingest.channels ch WHERE ch.community_id = t.community_id AND ch.id = ANY (t.channel_ids)`
+
+	// The columns of an api.Token.
+	columns = `t.id, t.kind, t.name, t.host, t.issuer, t.scopes, coalesce(t.parent, '') AS parent,
+    ARRAY(SELECT ch.h ` + fromChannels + ` ORDER BY ch.h) AS channels,
+    floor(extract(epoch FROM t.created_at))::bigint AS created_at,
+    floor(extract(epoch FROM t.expires_at))::bigint AS expires_at,
+    coalesce(floor(extract(epoch FROM t.last_used_at))::bigint, 0) AS last_used_at`
+
+	// IsUsable is true until t ends. A token ends with its last channel, because callers would take its empty list
+	// to mean all channels.
+	IsUsable = `(t.expires_at > now() AND (t.signed_in OR t.kind <> 'session')
+    AND (t.channel_ids = '{}' OR EXISTS (SELECT ` + fromChannels + `)))`
+
+	// ValidUntil is when the secret whose hash is the parameter @hash expires. It is null if t has no such secret.
+	ValidUntil = `(CASE WHEN t.secret_hash = @hash THEN coalesce(t.access_until, 'infinity')
+    ELSE (t.earlier_secrets ->> encode(@hash, 'hex'))::timestamptz END)`
+
+	// Nothing that t has made remains. Deleting any other session would suspend its delegations.
+	isLeaf = `NOT EXISTS (SELECT FROM ingest.delegations d
+    WHERE d.community_id = t.community_id AND d.person = t.issuer AND d.made_by = t.id OFFSET 0)
+    AND NOT EXISTS (SELECT FROM workflow.versions v WHERE v.made_by = t.id OFFSET 0)
+    AND NOT EXISTS (SELECT FROM workflow.secrets s WHERE s.made_by = t.id OFFSET 0)`
+)
+
+type insertArgs struct {
+	api.Token
+	Community  tenant.ID
+	Hash       []byte
+	ChannelIDs []int64
+	TTL        time.Duration
+	SID        string
+}
+
+// sqlInsert stores a credential. A session ends no later than its parent, or a thief could renew one forever. It
+// also inherits the parent's sid, so that the provider's logout finds it even after it has revoked that parent.
+var sqlInsert = stmt.Query[insertArgs, api.Token](`
+WITH approver AS (
+    SELECT sid, expires_at FROM ingest.credentials
+    WHERE community_id = @community AND id = @parent AND @kind = 'session')
+INSERT INTO ingest.credentials AS t
+    (community_id, id, kind, issuer, secret_hash, name, host, scopes, channel_ids, parent, sid, signed_in, expires_at)
+VALUES (@community, @id, @kind, @issuer, @hash, @name, @host, @scopes, @channel_ids, nullif(@parent, ''),
+    coalesce(nullif(@sid, ''), (SELECT sid FROM approver)), @kind = 'session',
+    least(now() + @ttl::interval, (SELECT expires_at FROM approver)))
+RETURNING ` + columns)
+
+var sqlDeleteUnusable = stmt.Exec2[tenant.ID, nostr.PubKey](`
+DELETE FROM ingest.credentials t WHERE t.community_id = $1 AND t.issuer = $2 AND NOT `+IsUsable+` AND `+isLeaf,
+	usesDelegations, stmt.Uses("versions_maker", "secrets_maker"))
+
+var sqlList = stmt.Query2[tenant.ID, nostr.PubKey, api.Token](`
+SELECT `+columns+` FROM ingest.credentials t
+WHERE t.community_id = $1 AND t.issuer = $2 AND `+IsUsable+` ORDER BY t.created_at, t.id`,
+	stmt.Uses("credentials_issuer"))
+
+var sqlByID = stmt.Query2[tenant.ID, string, api.Token](`
+SELECT ` + columns + ` FROM ingest.credentials t WHERE t.community_id = $1 AND t.id = $2 AND ` + IsUsable)
+
+type verifyArgs struct {
+	Community  tenant.ID
+	ID         string
+	Hash       []byte
+	Connecting bool
+}
+
+// sqlVerify writes at most once a minute per credential, and for a session only when it opens a socket.
+var sqlVerify = stmt.Query[verifyArgs, api.Token](`
+WITH touched AS (
+    UPDATE ingest.credentials t SET last_used_at = now()
+    WHERE community_id = @community AND id = @id AND ` + ValidUntil + ` > now() AND (@connecting OR kind <> 'session')
+        AND coalesce(last_used_at, 'epoch') < now() - interval '1 minute')
+SELECT ` + columns + ` FROM ingest.credentials t
+WHERE t.community_id = @community AND t.id = @id AND ` + ValidUntil + ` > now() AND ` + IsUsable)
+
+var sqlPrune = stmt.Exec2[time.Time, int](`
+DELETE FROM ingest.credentials WHERE ctid = ANY (ARRAY(
+    SELECT ctid FROM ingest.credentials t
+    WHERE public.by_deadline(expires_at) AND expires_at < $1 AND `+isLeaf+` ORDER BY expires_at LIMIT $2
+    FOR UPDATE SKIP LOCKED))`,
+	stmt.Uses("credentials_expiry"), usesDelegations, stmt.Uses("versions_maker", "secrets_maker"))
+
+var (
+	errNotFound = fault.New(fault.NotFound, "API token not found")
+	errTooMany  = fault.New(fault.Restricted,
+		fmt.Sprintf("too many API tokens (maximum %d); revoke one first", MaxPerIssuer)).WithCode(errcode.LimitReached)
+	errNotIssuer = fault.New(fault.Restricted,
+		"only owners and admins may manage another user's API tokens").WithCode(errcode.ModeratorRequired)
+	// ErrEnded means that a credential is unknown, has expired or was revoked.
+	ErrEnded = fault.New(fault.AuthRequired, "the session or API token is invalid, expired or revoked").
+			WithCode(errcode.CredentialEnded)
+)
+
+// Server serves the operations on credentials, and all of ingestv1.TokenServiceServer but SignEvent. It is
+// safe for concurrent use.
+type Server struct {
+	ingestv1.UnimplementedTokenServiceServer
+	DB *events.Store
+	// Now is the clock that validates the expiration of a used NIP-98 token.
+	Now func() time.Time
+	// Kept counts the delegations that people have kept. It may be nil.
+	Kept metric.Int64Counter
+}
+
+// Handle registers the operations on credentials.
+func (s *Server) Handle(m *httpapi.Mux) {
+	httpapi.Handle(m, api.CreateToken, s.CreateToken)
+	httpapi.Handle(m, api.ListTokens, s.ListTokens)
+	httpapi.Handle(m, api.RevokeToken, s.RevokeToken)
+	httpapi.Handle(m, api.RevokeTokens, s.RevokeTokens)
+	httpapi.Handle(m, api.StartSession, s.startSession)
+	httpapi.Handle(m, api.EndSession, s.endSession)
+	httpapi.Handle(m, api.ListDelegations, s.listDelegations)
+	httpapi.Handle(m, api.KeepDelegation, s.keepDelegation)
+}
+
+// Digest returns a secret's public ID and its hash. Secrets have 128 random bits, so a fast hash is
+// sufficient.
+func Digest(secret string) (id string, hash []byte) {
+	sum := sha256.Sum256([]byte(secret))
+	id, _ = SplitSecret(secret)
+	return cmp.Or(id, hex.EncodeToString(sum[:8])), sum[:]
+}
+
+func object(id string) audit.Object { return audit.Object{Type: "token", ID: id} }
+
+// insert stores t with a new secret, and returns it with that secret. channels holds surrogate keys, and sid is the
+// provider's ID for a session's sign-in.
+func insert(
+	ctx context.Context, tx *txn.Tx, t api.Token, channels []int64, ttl time.Duration, sid string,
+) (api.Token, error) {
+	t.Secret = api.TokenPrefix + rand.Text()
+	var hash []byte
+	t.ID, hash = Digest(t.Secret)
+	args := insertArgs{Token: t, Community: tx.Community, Hash: hash, ChannelIDs: channels, TTL: ttl, SID: sid}
+	if err := sqlInsert(args).Scan(ctx, tx.Conn, &t); err != nil {
+		return api.Token{}, fmt.Errorf("store credential: %w", err)
+	}
+	return t, nil
+}
+
+func distinct(values []string) []string { return slices.Compact(slices.Sorted(slices.Values(values))) }
+
+// Usable returns the credential with the given ID, or ErrEnded.
+func Usable(ctx context.Context, r txn.Reader, id string) (api.Token, error) {
+	t, err := sqlByID(r.Community, id).One(ctx, r.Conn)
+	if errors.Is(err, pgx.ErrNoRows) {
+		return t, ErrEnded
+	}
+	return t, err
+}
+
+// Modify calls fn under the community lock. It checks the caller's session again there, because what a
+// session made just after its revocation would otherwise survive.
+func (s *Server) Modify(ctx context.Context, c httpapi.Caller, fn func(*txn.Tx) error) error {
+	_, err := s.DB.Modify(ctx, c.Community, c.PubKey, func(tx *txn.Tx) error {
+		if c.Session == "" {
+			return fn(tx)
+		}
+		if _, err := Usable(ctx, tx.Reader, c.Session); err != nil {
+			return err
+		}
+		return fn(tx)
+	})
+	return err
+}
+
+// checkManages returns errNotIssuer unless the actor may manage the credentials of issuer.
+func checkManages(ctx context.Context, r txn.Reader, issuer nostr.PubKey) error {
+	if issuer == r.Actor {
+		return nil
+	}
+	role, err := r.Role(ctx, r.Actor)
+	if err == nil && !role.Moderates() {
+		return errNotIssuer
+	}
+	return err
+}
+
+// ListTokens implements api.ListTokens.
+func (s *Server) ListTokens(ctx context.Context, c httpapi.Caller, in api.TokenQuery) (list api.TokenList, err error) {
+	issuer := cmp.Or(in.Issuer, c.PubKey)
+	err = s.DB.Precheck(ctx, c.Community, c.PubKey, func(r txn.Reader) error {
+		if err := checkManages(ctx, r, issuer); err != nil {
+			return err
+		}
+		list.Tokens, err = sqlList(r.Community, issuer).All(ctx, r.Conn)
+		for i := range list.Tokens {
+			t := &list.Tokens[i]
+			t.Current = t.ID == c.Session
+			if issuer != c.PubKey {
+				t.Channels = nil // they may be hidden from the caller
+			}
+		}
+		return err
+	})
+	return list, err
+}
+
+// VerifyToken returns what a secret permits, and records its use.
+func (s *Server) VerifyToken(
+	ctx context.Context, req *ingestv1.VerifyTokenRequest,
+) (*ingestv1.VerifyTokenResponse, error) {
+	var t Verified
+	var partner []byte
+	err := s.DB.Precheck(ctx, tenant.ID(req.GetCommunity()), nostr.PubKey{}, func(r txn.Reader) (err error) {
+		t, err = Verify(ctx, r, req.GetSecret(), req.GetConnecting())
+		if err == nil && t.IsTurn() {
+			partner, err = sqlPartner(r.Community, t.ID).One(ctx, r.Conn)
+		}
+		return err
+	})
+	if errors.Is(err, ErrEnded) {
+		return nil, ErrEnded
+	}
+	return &ingestv1.VerifyTokenResponse{
+		Id: t.ID, Issuer: t.Issuer[:], Scopes: t.Scopes, Channels: t.Channels, Partner: partner, Origin: string(t.Origin),
+	}, txn.RPCError(err, "verify the API token")
+}
+
+// Verified is a credential whose secret a client has presented.
+type Verified struct {
+	api.Token
+	// Origin is that of the writes that the credential makes.
+	Origin origin.Origin
+}
+
+// Verify returns the credential that has the secret, or ErrEnded. connecting is true if the client opens a socket.
+func Verify(ctx context.Context, r txn.Reader, secret []byte, connecting bool) (Verified, error) {
+	id, hash := Digest(string(secret))
+	t, err := sqlVerify(verifyArgs{Community: r.Community, ID: id, Hash: hash, Connecting: connecting}).One(ctx, r.Conn)
+	switch {
+	case errors.Is(err, pgx.ErrNoRows):
+		return Verified{}, ErrEnded
+	case err != nil:
+		return Verified{}, fmt.Errorf("read credential: %w", err)
+	case t.Kind == api.TurnCredential:
+		turn, err := readTurn(ctx, r, id)
+		t.Channels = turn.Channels
+		return Verified{t, TurnOrigin(turn.Origin, id, turn.Asker, t.Issuer)}, err
+	}
+	return Verified{t, origin.New(origin.Step{Means: origin.Means(t.Kind), Credential: id, Person: t.Issuer})}, nil
+}
+
+// Prune deletes up to limit tokens that expired before the given time and returns their number.
+func (s *Server) Prune(ctx context.Context, before time.Time, limit int) (int, error) {
+	return s.DB.Prune(ctx, "prune API tokens", sqlPrune(before, limit))
+}
+
+// grantSecretForm captures the ID in a secret of a grant, and the first random part. In a refresh token, that
+// part is the family, which identifies the token in a revocation that names no client.
+var grantSecretForm = regexp.MustCompile(`^` + api.TokenPrefix + `([0-9a-f]{16})\.([A-Z2-7]+)`)
+
+// GrantSecret returns an OAuth code or token. It contains the grant's ID, which must not change, or a thief could
+// evade a revocation by refreshing.
+func GrantSecret(id, random string) string {
+	return api.TokenPrefix + id + "." + random
+}
+
+// SplitSecret returns the ID and the family in a secret from GrantSecret, or empty strings.
+func SplitSecret(secret string) (id, family string) {
+	parts := grantSecretForm.FindStringSubmatch(secret)
+	if parts == nil {
+		return "", ""
+	}
+	return parts[1], parts[2]
+}

@@ -1,0 +1,107 @@
+package credential
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
+)
+
+// maxCheckedSessions limits a CheckSessions request.
+const maxCheckedSessions = 4096
+
+// sqlEvictSessions ends all but the $3 sessions that were used last. Refusing a new session instead would let a
+// thief lock the person out.
+var sqlEvictSessions = stmt.Exec3[tenant.ID, nostr.PubKey, int](`
+UPDATE ingest.credentials SET expires_at = now() WHERE community_id = $1 AND issuer = $2 AND array_position(ARRAY(
+    SELECT id FROM ingest.credentials WHERE community_id = $1 AND issuer = $2 AND signed_in AND expires_at > now()
+    ORDER BY coalesce(last_used_at, created_at) DESC OFFSET $3), id) > 0`,
+	stmt.Uses("credentials_issuer"))
+
+var sqlEndSession = stmt.Exec2[tenant.ID, string](`
+UPDATE ingest.credentials SET expires_at = now() WHERE community_id = $1 AND id = $2`)
+
+var sqlEndedSessions = stmt.Query2[tenant.ID, []string, []string](`
+SELECT ARRAY(SELECT asked.id FROM unnest($2::text[]) AS asked (id) WHERE NOT EXISTS (
+    SELECT FROM ingest.credentials t
+    WHERE t.community_id = $1 AND t.id = asked.id AND t.signed_in AND t.expires_at > now() OFFSET 0))`)
+
+var (
+	errNeedsKey = fault.New(fault.Restricted, "a session cannot start another; sign the request (NIP-98)")
+	// ErrNeedsSession rejects a request that has only a signature.
+	ErrNeedsSession = fault.New(fault.Restricted, "this operation requires a session; sign in first")
+)
+
+// Session describes a session to start.
+type Session struct {
+	Issuer nostr.PubKey
+	// Name identifies the device.
+	Name string
+	// Parent is the ID of the session that approved this one. SID is the provider's ID for the sign-in. Both
+	// can be empty.
+	Parent, SID string
+}
+
+// StartSession returns a new session with its secret. It requires the community lock.
+func StartSession(ctx context.Context, tx *txn.Tx, s Session) (api.Token, error) {
+	if err := tx.Run(ctx, "evict sessions", sqlEvictSessions(tx.Community, s.Issuer, MaxPerIssuer-1)); err != nil {
+		return api.Token{}, err
+	}
+	ages, err := sqlMaxAges(tx.Community).One(ctx, tx.Conn)
+	if err != nil {
+		return api.Token{}, fmt.Errorf("read session_days: %w", err)
+	}
+	t := api.Token{Kind: api.SessionCredential, Name: s.Name, Issuer: s.Issuer, Parent: s.Parent}
+	t.Scopes = []string{api.ScopeAccount}
+	t, err = insert(ctx, tx, t, []int64{}, time.Duration(ages.SessionDays)*day, s.SID)
+	if err != nil {
+		return t, err
+	}
+	tx.Audit(audit.TokenCreated, object(t.ID).Until(t.ExpiresAt).With("scopes", api.ScopeAccount))
+	return t, tx.Run(ctx, "delete unusable tokens", sqlDeleteUnusable(tx.Community, s.Issuer))
+}
+
+func (s *Server) startSession(ctx context.Context, c httpapi.Caller, in api.SessionRequest) (t api.Token, err error) {
+	if c.Grant != nil {
+		return t, errNeedsKey
+	}
+	err = s.Modify(ctx, c, func(tx *txn.Tx) (err error) {
+		t, err = StartSession(ctx, tx, Session{Issuer: c.PubKey, Name: in.Name})
+		return err
+	})
+	return t, err
+}
+
+func (s *Server) endSession(ctx context.Context, c httpapi.Caller, _ api.Empty) (api.Empty, error) {
+	if c.Session == "" {
+		return api.Empty{}, ErrNeedsSession
+	}
+	return api.Empty{}, s.Modify(ctx, c, func(tx *txn.Tx) error {
+		tx.Audit(audit.TokenRevoked, object(c.Session).With("reason", "signed_out"))
+		tx.Revoke(c.PubKey)
+		return tx.Run(ctx, "end session", sqlEndSession(tx.Community, c.Session))
+	})
+}
+
+// CheckSessions reports which of the given sessions have ended.
+func (s *Server) CheckSessions(
+	ctx context.Context, req *ingestv1.CheckSessionsRequest,
+) (*ingestv1.CheckSessionsResponse, error) {
+	if len(req.GetIds()) > maxCheckedSessions {
+		return nil, fault.New(fault.Invalid, fmt.Sprintf("too many sessions (maximum %d)", maxCheckedSessions))
+	}
+	resp := &ingestv1.CheckSessionsResponse{}
+	err := s.DB.Precheck(ctx, tenant.ID(req.GetCommunity()), nostr.PubKey{}, func(r txn.Reader) error {
+		return sqlEndedSessions(r.Community, req.GetIds()).Scan(ctx, r.Conn, &resp.Ended)
+	})
+	return resp, txn.RPCError(err, "check the sessions")
+}

@@ -1,0 +1,107 @@
+package escrow
+
+import (
+	"bytes"
+	"crypto/cipher"
+	"crypto/hkdf"
+	"crypto/rand"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"golang.org/x/crypto/chacha20poly1305"
+
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+)
+
+// A sealed value is the secret's ID, a nonce and the XChaCha20-Poly1305 ciphertext.
+const (
+	idBytes   = 4
+	headBytes = idBytes + chacha20poly1305.NonceSizeX
+)
+
+// minSecretBytes is the minimum length of an escrow secret.
+const minSecretBytes = 32
+
+var (
+	// ErrNoSecret means that the operator has not configured an escrow secret.
+	ErrNoSecret = fault.New(fault.Restricted, "company sign-in is disabled; the operator must set --ingest.escrow-secret")
+	// ErrSealed means that a value was sealed under an unknown secret or other labels, or was modified.
+	ErrSealed = errors.New("cannot decrypt a stored secret; check --ingest.escrow-secret")
+)
+
+// Keyring encrypts values under the current escrow secret, and decrypts them with any. It is safe for
+// concurrent use.
+type Keyring struct {
+	ids     [][]byte
+	ciphers []cipher.AEAD // parallel to ids
+}
+
+// NewKeyring parses secrets that are separated by commas or white space. The first is the current
+// one. Without any, Seal and Open return ErrNoSecret.
+func NewKeyring(secrets string) (*Keyring, error) {
+	k := &Keyring{}
+	for secret := range strings.FieldsSeq(strings.ReplaceAll(secrets, ",", " ")) {
+		if len(secret) < minSecretBytes {
+			return nil, fmt.Errorf("each secret must have at least %d characters", minSecretBytes)
+		}
+		derived, err := hkdf.Key(sha256.New, []byte(secret), nil, "apiary escrow v1", idBytes+chacha20poly1305.KeySize)
+		if err != nil {
+			return nil, err
+		}
+		aead, err := chacha20poly1305.NewX(derived[idBytes:])
+		if err != nil {
+			return nil, err
+		}
+		k.ids = append(k.ids, derived[:idBytes])
+		k.ciphers = append(k.ciphers, aead)
+	}
+	return k, nil
+}
+
+// Seal encrypts text. Open needs the same labels.
+func (k *Keyring) Seal(text string, labels ...string) ([]byte, error) {
+	if len(k.ids) == 0 {
+		return nil, ErrNoSecret
+	}
+	head := make([]byte, headBytes)
+	copy(head, k.ids[0])
+	_, _ = rand.Read(head[idBytes:]) // never fails
+	return k.ciphers[0].Seal(head, head[idBytes:], []byte(text), fmt.Appendf(nil, "%+q", labels)), nil
+}
+
+// Open decrypts the result of Seal, or returns ErrSealed.
+func (k *Keyring) Open(sealed []byte, labels ...string) (string, error) {
+	if len(k.ids) == 0 {
+		return "", ErrNoSecret
+	}
+	i := slices.IndexFunc(k.ids, func(id []byte) bool { return bytes.HasPrefix(sealed, id) })
+	if i < 0 || len(sealed) < headBytes {
+		return "", ErrSealed
+	}
+	text, err := k.ciphers[i].Open(nil, sealed[idBytes:headBytes], sealed[headBytes:], fmt.Appendf(nil, "%+q", labels))
+	if err != nil {
+		return "", ErrSealed
+	}
+	return string(text), nil
+}
+
+// Reseal returns a value sealed under the current secret. nil stays nil.
+func (k *Keyring) Reseal(sealed []byte, labels ...string) ([]byte, error) {
+	if sealed == nil {
+		return nil, nil
+	}
+	text, err := k.Open(sealed, labels...)
+	if err != nil {
+		return nil, err
+	}
+	return k.Seal(text, labels...)
+}
+
+// IDs returns the IDs of all secrets, and is never nil. A sealed value starts with the 4-byte ID of its secret.
+func (k *Keyring) IDs() [][]byte { return append([][]byte{}, k.ids...) }
+
+// PreviousIDs is like IDs, without the current secret.
+func (k *Keyring) PreviousIDs() [][]byte { return k.IDs()[min(len(k.ids), 1):] }

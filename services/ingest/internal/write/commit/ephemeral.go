@@ -1,0 +1,160 @@
+package commit
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/bus/subject"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
+	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+)
+
+// StateReader reads the state needed to authorize ephemeral events.
+type StateReader interface {
+	ReadState(ctx context.Context, candidates []*policy.Candidate) (*policy.State, error)
+}
+
+// Bus is the subset of *bus.Bus that this package uses.
+type Bus interface {
+	Notify(ctx context.Context, subject string, payload []byte) error
+}
+
+// Presence tracks online users. *presence.Service implements it.
+type Presence interface {
+	// Repeats returns the presence events that leave their author's status as it is.
+	Repeats(ctx context.Context, announcements []*policy.Candidate) map[*policy.Candidate]bool
+	// Announce records accepted presence events. It is called before the client gets its OK, so later
+	// queries see the new status.
+	Announce(ctx context.Context, announcements []*policy.Candidate)
+}
+
+// Ephemeral flushes batches of events that are never stored. It authorizes them with one read and
+// publishes them. An event is accepted once the NATS client has taken it; delivery is best effort.
+type Ephemeral struct {
+	Store StateReader
+	Bus   Bus
+	// Timeout limits the processing of one batch.
+	Timeout  time.Duration
+	Presence Presence
+	// Frames rate-limits agent observer frames.
+	Frames *FrameLimiter
+	// Log should be sampled, because an outage fails every batch.
+	Log *slog.Logger
+}
+
+// ephemeralInterval caps the Postgres reads for typing and presence at 50 per second, unless there
+// is a backlog.
+const ephemeralInterval = 20 * time.Millisecond
+
+// NewQueue returns a queue whose batches go to e. The arguments are those of [NewQueue].
+func (e *Ephemeral) NewQueue(size int, limits func() Limits) *Queue {
+	q := NewQueue(size, limits, e.flush)
+	q.interval = ephemeralInterval
+	return q
+}
+
+// flush authorizes and publishes a batch, and gives each item its verdict.
+func (e *Ephemeral) flush(ctx context.Context, batch []Item) {
+	ctx, cancel := context.WithTimeout(ctx, e.Timeout)
+	defer cancel()
+	candidates := make([]*policy.Candidate, len(batch))
+	for i, it := range batch {
+		candidates[i] = it.Candidate()
+	}
+	var state *policy.State
+	verdicts := make([]policy.Verdict, len(batch))
+	err := lifecycle.CatchPanic(ctx, e.Log, func() (err error) {
+		if state, err = e.Store.ReadState(ctx, candidates); err != nil {
+			return err
+		}
+		for i, c := range candidates {
+			verdicts[i] = policy.Authorize(c, state)
+		}
+		return nil
+	})
+	if err != nil {
+		e.Log.LogAttrs(ctx, slog.LevelWarn, "failed to authorize ephemeral batch", slog.Int("events", len(batch)),
+			slog.Any("error", err))
+		completeAll(batch, policy.Overloaded)
+		return
+	}
+	repeats := e.repeats(ctx, candidates, verdicts)
+	authorized := make(map[tenant.ID][]Item)
+	for i, it := range batch {
+		v := verdicts[i]
+		if v.Accepted() {
+			v = e.Frames.allow(it.Candidate())
+		}
+		if !v.Accepted() || it.Candidate().IsDropped() || repeats[it.Candidate()] {
+			it.Complete(v)
+			continue
+		}
+		authorized[candidates[i].Community] = append(authorized[candidates[i].Community], it)
+	}
+	for community, items := range authorized {
+		if err := e.publish(ctx, community, items, state); err != nil {
+			e.Log.LogAttrs(ctx, slog.LevelWarn, "failed to publish ephemeral batch", slog.Int("events", len(items)),
+				slog.Any("error", err))
+			completeAll(items, policy.Undelivered)
+			continue
+		}
+		e.accept(ctx, items)
+	}
+}
+
+// repeats returns the accepted presence events that no subscriber needs.
+func (e *Ephemeral) repeats(
+	ctx context.Context, candidates []*policy.Candidate, verdicts []policy.Verdict,
+) map[*policy.Candidate]bool {
+	var announcements []*policy.Candidate
+	for i, c := range candidates {
+		if verdicts[i].Accepted() && c.IsPresenceUpdate() {
+			announcements = append(announcements, c)
+		}
+	}
+	if len(announcements) == 0 {
+		return nil
+	}
+	return e.Presence.Repeats(ctx, announcements)
+}
+
+// publish sends one community's events in one message.
+func (e *Ephemeral) publish(ctx context.Context, community tenant.ID, items []Item, state *policy.State) error {
+	batch := &busv1.EnvelopeBatch{}
+	for _, it := range items {
+		c := it.Candidate()
+		header := events.NewHeader(c, state, state.Channels[c.ChannelKey()])
+		batch.Envelopes = append(batch.Envelopes, &commonv1.Envelope{Header: header, Raw: c.Raw})
+	}
+	payload, err := proto.Marshal(batch)
+	if err != nil {
+		return fmt.Errorf("encode envelopes: %w", err)
+	}
+	return e.Bus.Notify(ctx, subject.Ephemeral(community), payload)
+}
+
+// accept completes items whose events were published.
+func (e *Ephemeral) accept(ctx context.Context, items []Item) {
+	var announcements []*policy.Candidate
+	var announcing []Item
+	for _, it := range items {
+		if c := it.Candidate(); c.IsPresenceUpdate() {
+			announcements = append(announcements, c)
+			announcing = append(announcing, it)
+		} else {
+			it.Complete(policy.Verdict{})
+		}
+	}
+	if len(announcements) > 0 {
+		e.Presence.Announce(ctx, announcements)
+		completeAll(announcing, policy.Verdict{})
+	}
+}

@@ -1,0 +1,36 @@
+package commit
+
+import (
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/platform/limit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+)
+
+// maxTrackedAgents limits the rate limiter's memory. The least recently active agent is evicted.
+const maxTrackedAgents = 1 << 16
+
+// FrameLimiter rate-limits observer frames (NIP-AO) per agent and community. Frames from an agent's
+// owner are exempt, so the owner can still control a noisy agent. It is safe for concurrent use.
+type FrameLimiter struct {
+	perSecond int
+	now       func() time.Time
+	agents    *limit.Keyed[policy.MemberKey]
+}
+
+// NewFrameLimiter returns a limiter whose rate and burst are perSecond. 0 disables the limit.
+func NewFrameLimiter(perSecond int, now func() time.Time) *FrameLimiter {
+	return &FrameLimiter{
+		perSecond, now, limit.NewKeyed[policy.MemberKey](float64(perSecond), max(perSecond, 1), maxTrackedAgents),
+	}
+}
+
+func (f *FrameLimiter) allow(c *policy.Candidate) policy.Verdict {
+	if c.AgentLink == nil || c.Event.PubKey != c.AgentLink.Agent {
+		return policy.Verdict{}
+	}
+	if _, ok := f.agents.Allow(policy.MemberKey{Community: c.Community, PubKey: c.AgentLink.Agent}, 1, f.now()); !ok {
+		return policy.TooManyFrames(f.perSecond)
+	}
+	return policy.Verdict{}
+}

@@ -1,0 +1,56 @@
+package events
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
+)
+
+// CommitWith stores one event, and fn's changes, in one transaction. fn runs under the community lock once
+// the event is accepted, and can be called again after a conflict. It can emit only regular events that are no
+// replies. Nothing is stored unless the verdict is accepted and the error is nil. The event must not be a deletion
+// or a vanish request.
+func (s *Store) CommitWith(
+	ctx context.Context, c *policy.Candidate, fn func(*txn.Tx, policy.Verdict) error,
+) (policy.Verdict, error) {
+	var t *transaction
+	err := s.withSlot(ctx, func(conn *pgx.Conn) error {
+		t = s.newTransaction([]*policy.Candidate{c})
+		e := t.entries[0]
+		if err := t.authorize(ctx, conn); err != nil {
+			return err
+		}
+		if err := t.execute(ctx, conn); err != nil || !e.verdict.Accepted() {
+			return err
+		}
+		if err := t.reserve(ctx, conn); err != nil || !e.verdict.Accepted() {
+			return err
+		}
+		tx := t.newTx(conn)
+		tx.Community = c.Community
+		tx.Actor = c.Actor()
+		tx.Origin = c.Origin
+		if err := fn(tx, e.verdict); err != nil {
+			return err
+		}
+		if slices.ContainsFunc(tx.Effects.Drafts, needsReservation) {
+			return errors.New("commit event: its companion must not emit replies or replaceable events")
+		}
+		if err := t.applyEffects(ctx, tx, "", policy.MaxEmitBytes); err != nil {
+			return err
+		}
+		return t.write(ctx, conn)
+	})
+	if err != nil {
+		return policy.Verdict{}, err
+	}
+	t.announce(ctx)
+	return t.result(1).Verdicts[0], nil
+}
+
+func needsReservation(d txn.Draft) bool { return !d.Kind.IsRegular() || !d.Thread.IsZero() }

@@ -1,0 +1,299 @@
+package events
+
+import (
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/model/access"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+)
+
+type deletionTargetsArgs struct {
+	Communities []tenant.ID
+	IDs         [][]byte
+	PubKeys     [][]byte
+	Limit       int64
+}
+
+// sqlDeletionTargets returns the targets that the author may delete: events by the author or the
+// author's agents, and gift wraps addressed to the author (NIP-59). Deletions, vanish requests and
+// NIP-29 commands are permanent. body is NULL once the running total exceeds @limit bytes.
+var sqlDeletionTargets = stmt.Query[deletionTargetsArgs, Row](`
+SELECT q.n, e.community_id,
+    CASE WHEN sum(e.size) OVER (ORDER BY q.n ROWS UNBOUNDED PRECEDING) <= @limit THEN e.body END AS body
+FROM unnest(@communities::bigint[], @ids::bytea[], @pubkeys::bytea[]) WITH ORDINALITY AS q (community_id, id, pubkey, n)
+CROSS JOIN LATERAL (SELECT e.* FROM ingest.events e WHERE e.community_id = q.community_id AND e.id = q.id OFFSET 0) AS e
+WHERE e.kind NOT IN (5, 62) AND e.kind NOT BETWEEN 9000 AND 9022 AND (e.pubkey = q.pubkey
+    OR e.kind = 1059 AND q.pubkey = ANY (e.audience)
+    OR ` + access.Owns("e.community_id", "q.pubkey", "e.pubkey") + `)`)
+
+type visibleTargetsArgs struct {
+	Community tenant.ID
+	PubKey    nostr.PubKey
+	IDs       [][]byte
+	Forwarded bool
+}
+
+type visibleTarget struct {
+	ID   nostr.ID
+	Kind nostr.Kind
+	Own  bool
+}
+
+// sqlVisibleTargets returns the events among @ids whose channel user @pubkey can read, and whether
+// @pubkey wrote them. If @forwarded is true, the user has not authenticated and only public access
+// counts.
+var sqlVisibleTargets = stmt.Query[visibleTargetsArgs, visibleTarget](`
+SELECT q.id, e.kind, e.pubkey = @pubkey AND NOT @forwarded AS own
+FROM unnest(@ids::bytea[]) AS q (id)
+CROSS JOIN LATERAL (
+    SELECT e.kind, e.pubkey, e.channel_id, e.created_at, e.expires_at FROM ingest.events e
+    WHERE e.community_id = @community AND e.id = q.id OFFSET 0
+) AS e
+WHERE ` + access.Live("@community", "e", access.DatabaseTime) + `
+    AND (e.channel_id IS NULL AND (e.pubkey = @pubkey OR NOT ` + access.Guest("@community", "@pubkey") + `)
+        OR EXISTS (SELECT FROM ingest.channels c
+            WHERE c.community_id = @community AND c.id = e.channel_id AND (c.visibility = 'open' OR NOT @forwarded)
+                AND ` + access.SeesChannel("@community", "c", "@pubkey") + ` OFFSET 0))`)
+
+// sqlForeignAuthor returns a row if one of the keys $3 is neither user $2 nor one of that user's agents.
+var sqlForeignAuthor = stmt.Query3[tenant.ID, nostr.PubKey, [][]byte, int](`
+SELECT 1 FROM unnest($3::bytea[]) AS q (pubkey)
+WHERE q.pubkey <> $2 AND NOT ` + access.Owns("$1", "$2", "q.pubkey") + `
+LIMIT 1`)
+
+type deletionTargetVersionsArgs struct {
+	Communities []tenant.ID
+	Kinds       []int32
+	PubKeys     [][]byte
+	Ds          [][]byte
+	Limit       int64
+	CreatedAt   int64
+}
+
+// sqlDeletionTargetVersions returns the targeted addresses' versions created up to @created_at. body is
+// NULL once the running total exceeds @limit bytes.
+var sqlDeletionTargetVersions = stmt.Query[deletionTargetVersionsArgs, Row](`
+SELECT q.n, e.community_id,
+    CASE WHEN sum(e.size) OVER (ORDER BY q.n ROWS UNBOUNDED PRECEDING) <= @limit THEN e.body END AS body
+FROM unnest(@communities::bigint[], @kinds::integer[], @pubkeys::bytea[], @ds::bytea[])
+    WITH ORDINALITY AS q (community_id, kind, pubkey, d, n)
+CROSS JOIN LATERAL (
+    SELECT * FROM ingest.addresses a WHERE a.community_id = q.community_id AND a.kind = q.kind AND a.pubkey = q.pubkey
+        AND a.d = q.d OFFSET 0) AS a
+CROSS JOIN LATERAL (SELECT e.* FROM ingest.events e WHERE e.community_id = a.community_id AND e.id = a.id OFFSET 0) AS e
+WHERE a.created_at <= @created_at`)
+
+type deletionChannelArgs struct {
+	Community tenant.ID
+	PubKeys   [][]byte
+	IDs       [][]byte
+	Kinds     []int32
+	Ds        [][]byte
+}
+
+type deletionChannelRow struct {
+	H          string
+	ID         int64
+	Private    bool
+	Archived   bool
+	ACLVersion int64
+}
+
+// sqlDeletionChannel returns the channel of the first target that is stored and has a channel. Targets
+// given by ID come first. OFFSET 0 forces index lookups.
+var sqlDeletionChannel = stmt.Query[deletionChannelArgs, deletionChannelRow](`
+SELECT c.h, c.id, c.visibility = 'private' AS private, c.archived_at IS NOT NULL AS archived, c.acl_version
+FROM (
+    SELECT false AS by_address, q.n, q.id FROM unnest(@ids::bytea[]) WITH ORDINALITY AS q (id, n)
+    UNION ALL
+    SELECT true, q.n, a.id
+    FROM unnest(@kinds::integer[], @pubkeys::bytea[], @ds::bytea[]) WITH ORDINALITY AS q (kind, pubkey, d, n)
+    CROSS JOIN LATERAL (
+        SELECT a.id FROM ingest.addresses a
+        WHERE a.community_id = @community AND a.kind = q.kind AND a.pubkey = q.pubkey AND a.d = q.d OFFSET 0
+    ) AS a
+) AS t
+CROSS JOIN LATERAL (
+    SELECT e.channel_id FROM ingest.events e
+    WHERE e.community_id = @community AND e.id = t.id OFFSET 0
+) AS e
+CROSS JOIN LATERAL (
+    SELECT c.* FROM ingest.channels c WHERE c.community_id = @community AND c.id = e.channel_id OFFSET 0
+) AS c
+ORDER BY t.by_address, t.n LIMIT 1`)
+
+type insertTombstonesArgs struct {
+	Communities []tenant.ID
+	IDs         [][]byte
+	PubKeys     [][]byte
+	Deletion    nostr.ID
+}
+
+var sqlInsertTombstones = stmt.Exec[insertTombstonesArgs](`
+INSERT INTO ingest.tombstones (community_id, id, pubkey, deletion_id)
+SELECT community_id, id, pubkey, @deletion FROM unnest(@communities::bigint[], @ids::bytea[],
+    @pubkeys::bytea[]) AS q (community_id, id, pubkey)
+ON CONFLICT DO NOTHING`)
+
+type insertAddressTombstonesArgs struct {
+	Communities []tenant.ID
+	Kinds       []int32
+	PubKeys     [][]byte
+	Ds          [][]byte
+	CreatedAt   int64
+	Deletion    nostr.ID
+}
+
+// A later deletion covers everything that an earlier one did.
+var sqlInsertAddressTombstones = stmt.Exec[insertAddressTombstonesArgs](`
+INSERT INTO ingest.address_tombstones (community_id, kind, pubkey, d, until, deletion_id)
+SELECT community_id, kind, pubkey, d, @created_at, @deletion
+FROM unnest(@communities::bigint[], @kinds::integer[], @pubkeys::bytea[], @ds::bytea[]) AS q (community_id, kind,
+    pubkey, d)
+ON CONFLICT (community_id, kind, pubkey, d) DO UPDATE
+SET until = excluded.until, deletion_id = excluded.deletion_id
+WHERE address_tombstones.until < excluded.until`)
+
+// queueDeletionTargets reads the events that each deletion (NIP-09) will erase. It rejects a
+// deletion whose targets exceed limit bytes, counted separately by ID and by address. The
+// community lock keeps the result valid.
+//
+// Some clients hide whatever a delivered deletion names, so one is stored and published only if its
+// author may delete every target. A forbidden target that the author can read rejects the request.
+// A hidden target must look like a missing one, so both only cause the request to be withheld.
+func queueDeletionTargets(b *pgx.Batch, deletions []*entry, limit int64) {
+	for _, e := range deletions {
+		queueDeletionChannel(b, e)
+		collect := collectWithinLimit(
+			func(_ int, st storedEvent) { e.erase = append(e.erase, st) },
+			func() { e.verdict = policy.DeletionTooLarge(limit) },
+		)
+		if len(e.Deletion.IDs) > 0 {
+			communities, ids, pubkeys := deletionColumns(e)
+			sqlDeletionTargets(deletionTargetsArgs{
+				Communities: communities, IDs: ids, PubKeys: pubkeys, Limit: limit,
+			}).QueueEach(b, collect)
+			sqlVisibleTargets(visibleTargetsArgs{
+				Community: e.Community, PubKey: e.Event.PubKey, IDs: ids, Forwarded: e.Forwarded,
+			}).QueueAll(b, e.authorizeIDs)
+		}
+		if len(e.Deletion.Addresses) > 0 {
+			a := deletionAddresses(e)
+			sqlDeletionTargetVersions(deletionTargetVersionsArgs{
+				Communities: a.communities, Kinds: a.kinds, PubKeys: a.pubkeys, Ds: a.ds, Limit: limit,
+				CreatedAt: e.Event.CreatedAt,
+			}).QueueEach(b, collect)
+			sqlForeignAuthor(e.Community, e.Event.PubKey, a.pubkeys).QueueEach(b, func(int) error {
+				e.verdict = policy.NotDeletable
+				return nil
+			})
+		}
+	}
+}
+
+// authorizeIDs compares the rows of sqlVisibleTargets with e.erase, which must hold the result of
+// sqlDeletionTargets.
+func (e *entry) authorizeIDs(targets []visibleTarget) error {
+	e.withheld = len(e.erase)+e.Deletion.Absent < len(e.Deletion.IDs)
+	deletable := make(map[nostr.ID]bool, len(e.erase))
+	for _, st := range e.erase {
+		deletable[st.id] = true
+	}
+	for _, t := range targets {
+		if e.verdict.Accepted() && !deletable[t.ID] && (t.Own || kind.Of(t.Kind).Readers == kind.Public) {
+			e.verdict = policy.NotDeletable
+		}
+	}
+	return nil
+}
+
+// bypassesRestriction reports whether publishing a deletion would let a non-member post in a
+// restricted channel. Former members may only announce deletions of their events in that channel.
+func (e *entry) bypassesRestriction(st *policy.State) bool {
+	_, tagged := e.Event.Channel()
+	return tagged && st.IsReadOnly(e.Candidate) &&
+		!slices.ContainsFunc(e.erase, func(target storedEvent) bool { return target.channel == e.Channel })
+}
+
+func deletionColumns(e *entry) (communities []tenant.ID, ids, pubkeys [][]byte) {
+	for _, id := range e.Deletion.IDs {
+		communities = append(communities, e.Community)
+		ids = append(ids, bytesOf(id))
+		pubkeys = append(pubkeys, e.Event.PubKey[:])
+	}
+	return communities, ids, pubkeys
+}
+
+func deletionAddresses(e *entry) *addressColumns {
+	a := newAddressColumns(len(e.Deletion.Addresses))
+	for _, at := range e.Deletion.Addresses {
+		a.add(addressAt(e.Community, at.Author, at.Coordinate))
+	}
+	return a
+}
+
+// queueDeletionChannel assigns a deletion without an h tag to its target's channel, so that the
+// target's readers receive it. The author need not still be a member. The community lock
+// covers the channel.
+func queueDeletionChannel(b *pgx.Batch, e *entry) {
+	if e.Channel != "" {
+		return
+	}
+	a := deletionAddresses(e)
+	_, ids, _ := deletionColumns(e)
+	sqlDeletionChannel(deletionChannelArgs{
+		Community: e.Community, PubKeys: a.pubkeys, IDs: ids, Kinds: a.kinds, Ds: a.ds,
+	}).QueueEach(b, func(row deletionChannelRow) error {
+		var channel policy.Channel
+		channel.ID = row.ID
+		channel.Private = row.Private
+		channel.Archived = row.Archived
+		channel.ACLVersion = uint64(row.ACLVersion)
+		moved := *e.Candidate
+		moved.Channel = row.H
+		e.Candidate = &moved
+		e.channel = channel
+		return nil
+	})
+}
+
+func queueTombstones(b *pgx.Batch, e *entry) {
+	if len(e.Deletion.IDs) > 0 {
+		communities, ids, pubkeys := deletionColumns(e)
+		for _, st := range e.erase {
+			if st.pubkey != e.Event.PubKey { // an agent must not resubmit what its owner deleted
+				communities = append(communities, e.Community)
+				ids = append(ids, bytesOf(st.id))
+				pubkeys = append(pubkeys, bytesOf(st.pubkey))
+			}
+		}
+		sqlInsertTombstones(insertTombstonesArgs{
+			Communities: communities, IDs: ids, PubKeys: pubkeys, Deletion: e.Event.ID,
+		}).Queue(b)
+	}
+	if len(e.Deletion.Addresses) > 0 {
+		a := deletionAddresses(e)
+		sqlInsertAddressTombstones(insertAddressTombstonesArgs{
+			Communities: a.communities, Kinds: a.kinds, PubKeys: a.pubkeys, Ds: a.ds, CreatedAt: e.Event.CreatedAt,
+			Deletion: e.Event.ID,
+		}).Queue(b)
+	}
+}
+
+// auditDeletion writes one audit record for each event that a deletion erases.
+func (t *transaction) auditDeletion(e *entry) {
+	seen := make(map[nostr.ID]bool, len(e.erase)) // an event can be targeted by both ID and address
+	for _, st := range e.erase {
+		if !seen[st.id] {
+			seen[st.id] = true
+			t.audit(e, audit.EventDeleted, audit.Event(st.id).In(st.channel))
+		}
+	}
+}

@@ -1,0 +1,163 @@
+package events
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/apiary-relay/apiary/pkg/model/origin"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
+)
+
+type signedVersionsArgs struct {
+	Communities []tenant.ID
+	Kinds       []int32
+	PubKeys     [][]byte
+	Ds          [][]byte
+}
+
+type signedVersionRow struct {
+	N, CreatedAt, ChannelID int64
+	Body                    commitlog.JSON
+}
+
+// sqlSignedVersions returns the stored versions of each coordinate under any relay key. body is NULL for
+// the signer's own version.
+var sqlSignedVersions = stmt.Query[signedVersionsArgs, signedVersionRow](`
+SELECT q.n, a.created_at, coalesce(e.channel_id, 0) AS channel_id, CASE WHEN k.pubkey <> q.pubkey
+    THEN e.body END AS body
+FROM unnest(@communities::bigint[], @kinds::integer[], @pubkeys::bytea[], @ds::bytea[])
+    WITH ORDINALITY AS q (community_id, kind, pubkey, d, n)
+CROSS JOIN LATERAL (SELECT q.pubkey UNION SELECT pubkey FROM ingest.relay_keys) AS k
+CROSS JOIN LATERAL (
+    SELECT a.created_at, a.id FROM ingest.addresses a
+    WHERE a.community_id = q.community_id AND a.kind = q.kind AND a.pubkey = k.pubkey AND a.d = q.d OFFSET 0
+) AS a
+LEFT JOIN LATERAL (
+    SELECT e.channel_id, e.body FROM ingest.events e
+    WHERE e.community_id = q.community_id AND e.id = a.id OFFSET 0
+) AS e ON true`, stmt.Scans("relay_keys"))
+
+var sqlIDExists = stmt.Query2[tenant.ID, nostr.ID, bool](`
+SELECT EXISTS (SELECT FROM ingest.events WHERE community_id = $1 AND id = $2)`)
+
+// sign signs tx's drafts and appends them as accepted entries. created_at is the transaction time,
+// increased if necessary to supersede the previous version or to make the ID unique. sign returns a
+// *txn.RejectedError if the events exceed budget bytes.
+func (t *transaction) sign(ctx context.Context, tx *txn.Tx, traceparent string, budget int) error {
+	if len(tx.Effects.Drafts) == 0 {
+		return nil
+	}
+	previous, err := previousVersions(ctx, tx)
+	if err != nil {
+		return err
+	}
+	size := 0
+	for i, d := range tx.Effects.Drafts {
+		e := &entry{Candidate: &policy.Candidate{Channel: d.Channel}}
+		e.Community = tx.Community
+		e.Traceparent = traceparent
+		if d.Channel != "" && tx.Origin.Last().Means == origin.Agent { // a card or a record, whose content the turn chose
+			e.Origin = tx.Origin
+		}
+		e.Principal = []nostr.PubKey{tx.Key.PubKey()}
+		e.channel = t.state.Channels[e.ChannelKey()]
+		if len(previous[i].foreign) > 0 {
+			// Clients would see both versions, because the author is part of an address.
+			if err := erase(ctx, tx.Conn, previous[i].foreign); err != nil {
+				return fmt.Errorf("erase state signed by another relay key: %w", err)
+			}
+		} else if d.Once && previous[i].createdAt > 0 && previous[i].channel == e.channel.ID {
+			continue
+		}
+		e.mustCommit = true
+		e.Event = &nostr.Event{
+			Kind: d.Kind, Tags: d.Tags, Content: d.Content, CreatedAt: max(tx.Now, previous[i].createdAt+1),
+		}
+		if e.Event.Kind.IsRegular() {
+			if err := t.makeUnique(ctx, tx, e.Event); err != nil {
+				return err
+			}
+		}
+		if err := e.Event.Sign(tx.Key); err != nil {
+			return err
+		}
+		e.Raw = e.Event.AppendJSON(nil)
+		if v := policy.AuthorizeEmitted(tx.CommunityState(), tx.Origin, len(e.Raw)); !v.Accepted() {
+			return &txn.RejectedError{Verdict: v}
+		}
+		size += len(e.Raw) + policy.EnvelopeOverhead
+		if !d.Thread.IsZero() {
+			e.Reply = &policy.Reply{Parent: d.Thread, Root: d.Thread, Depth: 1}
+			size += policy.SummaryBytes + policy.EnvelopeOverhead
+		}
+		if size > budget {
+			return &txn.RejectedError{Verdict: policy.EmitTooLarge}
+		}
+		t.entries = append(t.entries, e)
+	}
+	return nil
+}
+
+// signedVersion is the stored version of a relay-signed event, or zero if there is none.
+type signedVersion struct {
+	createdAt, channel int64
+	foreign            []storedEvent // versions signed by other relay keys
+}
+
+// previousVersions returns the stored version that each draft would replace.
+func previousVersions(ctx context.Context, tx *txn.Tx) ([]signedVersion, error) {
+	list := make([]signedVersion, len(tx.Effects.Drafts))
+	a := newAddressColumns(len(tx.Effects.Drafts))
+	for _, d := range tx.Effects.Drafts {
+		at, _ := d.Coordinate()
+		at.Kind = d.Kind // a regular kind matches no row
+		a.add(addressAt(tx.Community, tx.Key.PubKey(), at))
+	}
+	collect := func(row signedVersionRow) error {
+		v := &list[row.N-1]
+		v.createdAt = max(v.createdAt, row.CreatedAt)
+		v.channel = row.ChannelID
+		if row.Body == nil {
+			return nil
+		}
+		ev, err := wire.DecodeEvent(row.Body, wire.Limits{})
+		if err != nil {
+			return err
+		}
+		v.foreign = append(v.foreign, newStoredEvent(tx.Community, ev))
+		return nil
+	}
+	args := signedVersionsArgs{
+		Communities: a.communities, Kinds: a.kinds, PubKeys: a.pubkeys, Ds: a.ds,
+	}
+	if err := sqlSignedVersions(args).Each(ctx, tx.Conn, collect); err != nil {
+		return nil, fmt.Errorf("read versions of relay-signed events: %w", err)
+	}
+	return list, nil
+}
+
+// makeUnique increments created_at until ev's ID is unused. The same change can happen twice within
+// a second.
+func (t *transaction) makeUnique(ctx context.Context, tx *txn.Tx, ev *nostr.Event) error {
+	ev.PubKey = tx.Key.PubKey()
+	for ; ; ev.CreatedAt++ {
+		key := policy.EventKey{Community: tx.Community, ID: ev.ComputeID()}
+		if slices.ContainsFunc(t.entries, func(e *entry) bool { return e.Key() == key }) {
+			continue
+		}
+		var exists bool
+		if err := sqlIDExists(key.Community, key.ID).Scan(ctx, tx.Conn, &exists); err != nil {
+			return fmt.Errorf("check ID of relay-signed event: %w", err)
+		}
+		if !exists {
+			return nil
+		}
+	}
+}

@@ -1,0 +1,190 @@
+package events
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+)
+
+type threadRow struct {
+	N, ID                int64
+	ACLVersion           uint64
+	H                    string
+	Replies, Descendants int
+	CreatedAt            *int64
+	PubKey               nostr.PubKey
+}
+
+// For each stored root, returns its channel, the number of counted replies that have expired by $3, and
+// one row for each of its newest unexpired replies.
+var sqlThreads = stmt.Query3[[]tenant.ID, [][]byte, int64, threadRow](`
+SELECT q.n, c.h, c.id, c.acl_version, x.replies, x.descendants, r.created_at, r.pubkey
+FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, id, n)
+CROSS JOIN LATERAL (
+    SELECT e.channel_id FROM ingest.events e
+    WHERE e.community_id = q.community_id AND e.id = q.id OFFSET 0
+) AS e
+CROSS JOIN LATERAL (
+    SELECT c.h, c.id, c.acl_version FROM ingest.channels c
+    WHERE c.community_id = q.community_id AND c.id = e.channel_id OFFSET 0
+) AS c
+CROSS JOIN LATERAL (
+    SELECT count(*) FILTER (WHERE x.parent_id = q.id) AS replies, count(*) AS descendants FROM ingest.replies x
+    WHERE x.community_id = q.community_id AND x.root_id = q.id AND x.expires_at <= $3
+) AS x
+LEFT JOIN LATERAL (
+    SELECT r.created_at, r.pubkey FROM ingest.replies r
+    WHERE r.community_id = q.community_id AND r.root_id = q.id AND (r.expires_at IS NULL OR r.expires_at > $3)
+    ORDER BY r.created_at DESC, r.id DESC LIMIT 32
+) AS r ON true
+ORDER BY q.n, r.created_at DESC`, stmt.Uses("replies_expiring", "replies_root"))
+
+// thread is a thread whose counts the transaction changed.
+type thread struct {
+	root                 policy.EventKey
+	replies, descendants int
+	at                   int64 // the summary's created_at
+	h                    string
+	channel              policy.Channel // zero if the root is no longer stored
+	last                 *int64         // created_at of the newest reply
+	participants         []nostr.PubKey
+}
+
+// threadSummary is the content of a kind 39005 event. Participants lists the authors of recent
+// replies, newest first.
+type threadSummary struct {
+	ReplyCount      int      `json:"reply_count"`
+	DescendantCount int      `json:"descendant_count"`
+	LastReplyAt     *int64   `json:"last_reply_at"`
+	Participants    []string `json:"participants"`
+}
+
+// recordThread records a thread's new counts.
+func (t *transaction) recordThread(root policy.EventKey, replies, descendants int, at int64) {
+	if t.threads == nil {
+		t.threads = make(map[policy.EventKey]*thread)
+	}
+	t.threads[root] = &thread{root: root, replies: replies, descendants: descendants, at: at}
+}
+
+// queueThreads loads the remaining summary fields of the recorded threads among roots.
+func (t *transaction) queueThreads(b *pgx.Batch, roots []policy.EventKey) {
+	communities := make([]tenant.ID, len(roots))
+	ids := make([][]byte, len(roots))
+	for i, r := range roots {
+		communities[i] = r.Community
+		ids[i] = bytesOf(r.ID)
+	}
+	sqlThreads(communities, ids, t.begunAt/1e6).QueueEach(b, func(row threadRow) error {
+		th := t.threads[roots[row.N-1]]
+		if th == nil {
+			return nil
+		}
+		if th.channel.ID == 0 { // subtract expired replies once, on the thread's first row
+			th.replies -= row.Replies
+			th.descendants -= row.Descendants
+		}
+		th.h = row.H
+		th.channel = policy.Channel{ID: row.ID, ACLVersion: row.ACLVersion}
+		if row.CreatedAt != nil {
+			th.add(*row.CreatedAt, row.PubKey)
+		}
+		return nil
+	})
+}
+
+// add records a reply. Replies must be added newest first.
+func (th *thread) add(created int64, author nostr.PubKey) {
+	if th.last == nil {
+		th.last = &created
+	}
+	if len(th.participants) < policy.MaxParticipants && !slices.Contains(th.participants, author) {
+		th.participants = append(th.participants, author)
+	}
+}
+
+// detachReplies removes messages from their threads before they are erased, so that up to limit
+// threads get an updated summary. Without a relay key there are no summaries, and queueErase does
+// the removal.
+func (t *transaction) detachReplies(ctx context.Context, conn *pgx.Conn, list []storedEvent, limit int) error {
+	communities, ids := messageColumns(list)
+	if t.cfg.Key == nil || len(ids) == 0 {
+		return nil
+	}
+	var roots []policy.EventKey
+	err := sqlEraseReplies(communities, ids, t.begunAt/1e6).Each(ctx, conn, func(c replyCount) error {
+		if c.Root && len(roots) < limit {
+			roots = append(roots, c.EventKey)
+			t.recordThread(c.EventKey, c.Replies, c.Descendants, c.SummaryAt)
+		}
+		return nil
+	})
+	if err == nil && len(roots) > 0 {
+		b := &pgx.Batch{}
+		t.queueThreads(b, roots)
+		err = conn.SendBatch(ctx, b).Close()
+	}
+	if err != nil {
+		return fmt.Errorf("detach replies: %w", err)
+	}
+	return nil
+}
+
+// detachDeletedReplies calls detachReplies for the targets of the deletions in entries.
+func (t *transaction) detachDeletedReplies(ctx context.Context, conn *pgx.Conn, entries []*entry) error {
+	var list []storedEvent
+	limit := 0
+	for _, e := range entries {
+		if e.Deletion != nil {
+			list = append(list, e.erase...)
+			limit += e.Deletion.Summaries()
+		}
+	}
+	return t.detachReplies(ctx, conn, list, limit)
+}
+
+// summaries signs a summary for each changed thread. Summaries are published but not stored.
+func (t *transaction) summaries() ([]*entry, error) {
+	changed := make([]*thread, 0, len(t.threads))
+	for _, th := range t.threads {
+		if th.channel.ID != 0 {
+			changed = append(changed, th)
+		}
+	}
+	slices.SortFunc(changed, func(a, b *thread) int {
+		return cmp.Or(cmp.Compare(a.root.Community, b.root.Community), slices.Compare(a.root.ID[:], b.root.ID[:]))
+	})
+	list := make([]*entry, len(changed))
+	for i, th := range changed {
+		summary := threadSummary{th.replies, th.descendants, th.last, make([]string, len(th.participants))}
+		for k, p := range th.participants {
+			summary.Participants[k] = p.String()
+		}
+		content, err := json.Marshal(summary)
+		if err != nil {
+			return nil, fmt.Errorf("encode thread summary: %w", err)
+		}
+		root := th.root.ID.String()
+		ev := &nostr.Event{
+			Kind: nostr.KindThreadSummary, CreatedAt: th.at, Content: string(content),
+			Tags: nostr.Tags{{"e", root}, {"d", root}, {"h", th.h}},
+		}
+		if err := ev.Sign(t.cfg.Key); err != nil {
+			return nil, fmt.Errorf("sign thread summary: %w", err)
+		}
+		e := &entry{Candidate: &policy.Candidate{Channel: th.h, Event: ev}, channel: th.channel}
+		e.Community = th.root.Community
+		e.Raw = ev.AppendJSON(nil)
+		list[i] = e
+	}
+	return list, nil
+}

@@ -1,0 +1,116 @@
+package events
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+)
+
+type insertVanishedArgs struct {
+	Community tenant.ID
+	PubKey    nostr.PubKey
+	CreatedAt int64
+	ID        nostr.ID
+}
+
+// A later request covers everything that an earlier one did.
+var sqlInsertVanished = stmt.Exec[insertVanishedArgs](`
+INSERT INTO ingest.vanished (community_id, pubkey, until, request_id) VALUES (@community, @pubkey, @created_at, @id)
+ON CONFLICT (community_id, pubkey) DO UPDATE SET until = excluded.until, request_id = excluded.request_id
+WHERE vanished.until < excluded.until`)
+
+type vanishingArgs struct {
+	vanishRequest
+	Limit int
+}
+
+// sqlVanishingEvents returns a user's events, including deletions but not vanish requests.
+var sqlVanishingEvents = stmt.Query[vanishingArgs, Row](`
+SELECT community_id, body FROM ingest.events
+WHERE community_id = @community AND author_key = ingest.author_key(@pubkey) AND pubkey = @pubkey
+    AND created_at <= @until AND kind <> 62
+LIMIT @limit`, stmt.Uses("events_author"))
+
+// sqlVanishingWraps returns the gift wraps addressed to a user.
+var sqlVanishingWraps = stmt.Query[vanishingArgs, Row](`
+SELECT e.community_id, e.body FROM ingest.event_tags t
+CROSS JOIN LATERAL (SELECT e.* FROM ingest.events e WHERE e.community_id = @community AND e.seq = t.seq OFFSET 0) AS e
+WHERE t.key = ingest.index_key(@community, 'p', ingest.tag_key(@pubkey)) AND t.community_id = @community
+    AND t.kind = 1059
+    AND e.created_at <= @until AND @pubkey = ANY (e.audience)
+LIMIT @limit`, stmt.Uses("event_tags_key"))
+
+// sqlUnfinishedVanished returns the vanished users who still have stored events. The ID of zeros has the
+// highest ord.
+var sqlUnfinishedVanished = stmt.Query1[int, vanishRequest](`
+SELECT v.community_id AS community, v.pubkey, v.until
+FROM ingest.vanished v, LATERAL (SELECT ingest.ord(v.until, int8send(0))) AS last (ord)
+WHERE EXISTS (
+        SELECT FROM ingest.events e
+        WHERE e.community_id = v.community_id AND e.author_key = ingest.author_key(v.pubkey) AND e.ord <= last.ord
+            AND e.pubkey = v.pubkey AND e.kind IS DISTINCT FROM 62)
+    OR EXISTS (
+        SELECT FROM ingest.event_tags t
+        WHERE t.key = ingest.index_key(v.community_id, 'p', ingest.tag_key(v.pubkey)) AND t.ord <= last.ord
+            AND t.community_id = v.community_id AND t.kind = 1059)
+LIMIT $1`, stmt.Scans("vanished"), stmt.Uses("event_tags_key", "events_author"))
+
+// vanishPage is the maximum number of events, and separately of gift wraps, that one transaction
+// erases for a vanish request (NIP-62). It bounds the time under the community lock. The
+// ingest.vanished row hides the remainder from readers.
+const vanishPage = 500
+
+// vanishRequest covers a user's events up to a time in Unix seconds.
+type vanishRequest struct {
+	Community tenant.ID
+	PubKey    nostr.PubKey
+	Until     int64
+}
+
+// queue reads one page of the covered events. It calls full if more may remain.
+func (v vanishRequest) queue(b *pgx.Batch, found func(storedEvent), full func()) {
+	args := vanishingArgs{vanishRequest: v, Limit: vanishPage}
+	for _, query := range []stmt.Rows[Row]{sqlVanishingEvents(args), sqlVanishingWraps(args)} {
+		n := 0
+		count := collectStored(func(_ int, st storedEvent) {
+			found(st)
+			n++
+			if n == vanishPage {
+				full()
+			}
+		})
+		query.QueueEach(b, count)
+	}
+}
+
+// queueVanishing reads the events that e will erase. The community lock keeps the result
+// valid.
+func queueVanishing(b *pgx.Batch, e *entry) {
+	vanishRequest{e.Community, e.Event.PubKey, e.Event.CreatedAt}.queue(b,
+		func(st storedEvent) { e.erase = append(e.erase, st) }, func() { e.cleanupPending = true })
+}
+
+// SweepVanished erases one page of remaining events for each of up to limit vanished users. It
+// returns the number erased, so 0 means that no work remains. It briefly locks each community in
+// turn.
+func (s *Store) SweepVanished(ctx context.Context, limit int) (int, error) {
+	list, err := sqlUnfinishedVanished(limit).All(ctx, s.Pool)
+	if err != nil {
+		return 0, fmt.Errorf("find vanished keys: %w", err)
+	}
+	removed := 0
+	for _, v := range list {
+		n, eraseErr := s.eraseLocked(ctx, v.Community, func(b *pgx.Batch, found func(storedEvent)) {
+			v.queue(b, found, func() {})
+		})
+		removed += n
+		err = errors.Join(err, eraseErr)
+	}
+	return removed, err
+}

@@ -1,0 +1,219 @@
+// Package names decides what each key is called, and whether another person had a similar name first (ADR 107). It
+// records the names in profiles and from company sign-in. The view ingest.shown_names has the rules.
+package names
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/model/access"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
+	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
+)
+
+type putArgs struct {
+	Community    tenant.ID
+	PubKey       nostr.PubKey
+	FromProvider bool
+	Name         string
+	Skeleton     []byte
+}
+
+// A change of spelling keeps the key's seniority.
+var sqlPut = stmt.Exec[putArgs](`
+INSERT INTO ingest.names AS n (community_id, pubkey, from_provider, name, skeleton) VALUES (@community, @pubkey,
+    @from_provider, @name, @skeleton)
+ON CONFLICT (community_id, pubkey, from_provider) DO UPDATE
+SET name = @name, skeleton = @skeleton, since = CASE WHEN n.skeleton = @skeleton THEN n.since ELSE now() END
+WHERE n.name <> @name`)
+
+var sqlForget = stmt.Exec3[tenant.ID, nostr.PubKey, bool](`
+DELETE FROM ingest.names WHERE community_id = $1 AND pubkey = $2 AND from_provider = $3`)
+
+var sqlRequiredName = stmt.Query2[tenant.ID, nostr.PubKey, string](`
+SELECT coalesce((SELECT p.name FROM ingest.people p WHERE p.community_id = $1 AND p.pubkey = $2
+    AND EXISTS (SELECT FROM ingest.communities c WHERE c.id = $1 AND c.provider_names)), '')`)
+
+type unrecordedRow struct {
+	CommunityID tenant.ID
+	PubKey      []byte
+	Body        commitlog.JSON
+	Name        string
+	CreatedAt   time.Time
+}
+
+// sqlUnrecorded returns up to $1 profiles and accounts that have no row in ingest.names.
+var sqlUnrecorded = stmt.Query1[int, unrecordedRow](`
+(SELECT c.id AS community_id, a.pubkey, e.body, '' AS name, e.committed_at AS created_at FROM ingest.communities c
+CROSS JOIN LATERAL (
+    SELECT a.pubkey, a.id FROM ingest.addresses a WHERE a.community_id = c.id AND a.kind = 0 AND NOT EXISTS (
+        SELECT FROM ingest.names n WHERE n.community_id = c.id AND n.pubkey = a.pubkey AND NOT n.from_provider OFFSET 0)
+    OFFSET 0
+) AS a
+CROSS JOIN LATERAL (
+    SELECT e.body, e.committed_at FROM ingest.events e WHERE e.community_id = c.id AND e.id = a.id OFFSET 0
+) AS e
+WHERE c.archived_at IS NULL)
+UNION ALL
+SELECT p.community_id, p.pubkey, NULL, p.name, p.created_at FROM ingest.people p
+JOIN ingest.communities c ON c.id = p.community_id AND c.archived_at IS NULL
+WHERE p.pubkey IS NOT NULL AND p.name <> '' AND NOT EXISTS (
+    SELECT FROM ingest.names n
+    WHERE n.community_id = p.community_id AND n.pubkey = p.pubkey AND n.from_provider OFFSET 0)
+LIMIT $1`, stmt.Scans("communities", "people"), stmt.Uses("addresses_pkey"))
+
+type recordArgs struct {
+	Community    tenant.ID
+	Key          []byte
+	FromProvider bool
+	Name         string
+	Skeleton     []byte
+	Since        time.Time
+}
+
+var sqlRecord = stmt.Exec[recordArgs](`
+INSERT INTO ingest.names (community_id, pubkey, from_provider, name, skeleton, since) VALUES (@community, @key,
+    @from_provider, @name, @skeleton, @since)
+ON CONFLICT DO NOTHING`)
+
+type shownArgs struct {
+	Community tenant.ID
+	Actor     nostr.PubKey
+	Keys      [][]byte
+	Channels  []string
+}
+
+// sqlShown returns the names of keys @keys whose profiles user @actor can read. Unless @channels is
+// NULL, they must be members of one of those channels, or have written there recently.
+var sqlShown = stmt.Query[shownArgs, api.Name](`
+SELECT n.pubkey, n.name, n.borrowed, n.from_provider,
+    (SELECT a.owner FROM ingest.agents a WHERE a.community_id = @community AND a.pubkey = q.pubkey
+        AND NOT a.provisional)
+FROM unnest(@keys::bytea[]) AS q (pubkey)
+CROSS JOIN LATERAL (SELECT * FROM ingest.shown_names n WHERE n.community_id = @community
+    AND n.pubkey = q.pubkey OFFSET 0) AS n
+WHERE `+access.Admitted("@community", "@actor")+`
+    AND (q.pubkey = @actor OR NOT `+access.Guest("@community", "@actor")+`
+        OR `+access.SharesChannel("@community", "@actor", "q.pubkey")+`)
+    AND (@channels::text[] IS NULL OR q.pubkey = @actor OR EXISTS (
+        SELECT FROM unnest(@channels) AS wanted (key) CROSS JOIN LATERAL (
+            SELECT * FROM ingest.channels WHERE community_id = @community AND h = wanted.key OFFSET 0
+        ) AS ch
+        WHERE `+access.SeesChannel("@community", "ch", "@actor")+`
+            AND (`+access.InChannel("@community", "ch.id", "q.pubkey")+` OR ch.id IN (
+                SELECT e.channel_id FROM ingest.events e
+                WHERE e.community_id = @community AND e.author_key = ingest.author_key(q.pubkey) AND e.pubkey = q.pubkey
+                ORDER BY e.ord DESC LIMIT 200))))`,
+	stmt.Uses("events_author", "names_pkey", "names_skeleton"))
+
+// QueueCheck calls reject if the community takes names from its provider, and a profile has another.
+func QueueCheck(b *pgx.Batch, community tenant.ID, profile *nostr.Event, reject func(policy.Verdict)) {
+	sqlRequiredName(community, profile.PubKey).QueueEach(b, func(required string) error {
+		required = clean(required)
+		differs := func(name string) bool { return name != "" && name != required }
+		if required != "" && slices.ContainsFunc(inProfile(profile.Content), differs) {
+			reject(policy.Restricted(fmt.Sprintf("names come from company sign-in here, and yours is %q", required)))
+		}
+		return nil
+	})
+}
+
+// QueuePut records the name in a profile that is being stored.
+func QueuePut(b *pgx.Batch, community tenant.ID, profile *nostr.Event) {
+	name := ofProfile(profile.Content)
+	sqlPut(putArgs{
+		Community: community, PubKey: profile.PubKey, FromProvider: false, Name: name, Skeleton: skeleton(name),
+	}).Queue(b)
+}
+
+// QueueForget removes the name of a profile that is being deleted.
+func QueueForget(b *pgx.Batch, community tenant.ID, key nostr.PubKey) {
+	sqlForget(community, key, false).Queue(b)
+}
+
+// FollowProvider records the name that company sign-in gives for a key, unless it is empty.
+func FollowProvider(ctx context.Context, tx *txn.Tx, key nostr.PubKey, name string) error {
+	name = clean(name)
+	if name == "" {
+		return nil
+	}
+	return tx.Run(ctx, "store name", sqlPut(putArgs{
+		Community: tx.Community, PubKey: key, FromProvider: true, Name: name, Skeleton: skeleton(name),
+	}))
+}
+
+// Register makes a vanish request erase the name from the provider. The other goes with the profile.
+func Register(r *command.Registry) {
+	r.OnVanish(func(ctx context.Context, tx *txn.Tx) error {
+		return tx.Run(ctx, "delete name", sqlForget(tx.Community, tx.Actor, true))
+	})
+}
+
+// Database is the part of events.Store that a Server needs.
+type Database interface {
+	Precheck(ctx context.Context, community tenant.ID, actor nostr.PubKey, fn func(txn.Reader) error) error
+}
+
+// Server serves names. It is safe for concurrent use.
+type Server struct{ DB Database }
+
+// Handle registers the lookup.
+func (s *Server) Handle(m *httpapi.Mux) { httpapi.Handle(m, api.LookUpNames, s.LookUp) }
+
+// LookUp implements api.LookUpNames.
+func (s *Server) LookUp(ctx context.Context, c httpapi.Caller, in api.NameLookup) (list api.NameList, err error) {
+	var channels []string
+	if c.Grant.LimitsChannels() {
+		channels = append([]string{}, c.Grant.Channels...)
+	}
+	keys := make([][]byte, len(in.PubKeys))
+	for i := range keys {
+		keys[i] = in.PubKeys[i][:]
+	}
+	err = s.DB.Precheck(ctx, c.Community, c.PubKey, func(r txn.Reader) (err error) {
+		args := shownArgs{Community: r.Community, Actor: r.Actor, Keys: keys, Channels: channels}
+		list.Names, err = sqlShown(args).All(ctx, r.Conn)
+		return err
+	})
+	return list, err
+}
+
+// Backfill records up to limit names that an earlier version stored, or that a restore brought from
+// one. It returns their number.
+func (s *Server) Backfill(ctx context.Context, limit int) (found int, err error) {
+	err = s.DB.Precheck(ctx, 0, nostr.PubKey{}, func(r txn.Reader) error {
+		b := &pgx.Batch{}
+		err := sqlUnrecorded(limit).Each(ctx, r.Conn, func(row unrecordedRow) error {
+			row.Name = clean(row.Name)
+			if profile, err := wire.DecodeEvent(row.Body, wire.Limits{}); err == nil {
+				row.Name = ofProfile(profile.Content)
+			}
+			sqlRecord(recordArgs{
+				Community: row.CommunityID, Key: slices.Clone(row.PubKey), FromProvider: row.Body == nil, Name: row.Name,
+				Skeleton: skeleton(row.Name), Since: row.CreatedAt,
+			}).Queue(b)
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+		found = b.Len()
+		return r.Conn.SendBatch(ctx, b).Close()
+	})
+	if err != nil {
+		return 0, fmt.Errorf("record names: %w", err)
+	}
+	return found, nil
+}

@@ -1,0 +1,132 @@
+package policy
+
+import (
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+)
+
+// AgentLink is the agent-owner relationship that an observer frame (NIP-AO) or turn metric (NIP-AM)
+// claims.
+type AgentLink struct {
+	// Agent and Owner come from the event. Authorize verifies them.
+	Agent, Owner nostr.PubKey
+	// Frame is true for an observer frame, which counts against the agent's rate limit.
+	Frame bool
+	// Drop is true for an unknown frame type. For forward compatibility it is accepted but not
+	// delivered.
+	Drop bool
+}
+
+// FrameWindow is the maximum clock skew of an observer frame.
+const FrameWindow = 5 * time.Minute
+
+var (
+	frameNotAuthorized  = Restricted("observer frame is not authorized for this agent owner")
+	metricNotAuthorized = Restricted("agent-turn-metric is not for the owner of this agent")
+)
+
+// TooManyFrames rejects a frame that exceeds its agent's rate limit.
+func TooManyFrames(perSecond int) Verdict {
+	return reject(fault.RateLimited, fmt.Sprintf("observer frame rate exceeded (%d/sec per agent)", perSecond))
+}
+
+// IsDropped reports whether the event is accepted without being delivered.
+func (c *Candidate) IsDropped() bool { return c.AgentLink != nil && c.AgentLink.Drop }
+
+// parseFrame parses an observer frame. Telemetry goes from agent to owner, and control from owner
+// to agent.
+func (c *Candidate) parseFrame(now time.Time) Verdict {
+	ev := c.Event
+	if !checkTime(ev.CreatedAt, FrameWindow, now).Accepted() {
+		return Invalid("observer frame timestamp outside ±5 minute freshness window")
+	}
+	agent, ok := oneKey(ev, "agent")
+	if !ok {
+		return Invalid("observer frame must have exactly one agent tag, with a public key")
+	}
+	if ev.Tags.Count("frame") != 1 {
+		return Invalid("observer frame must have exactly one frame tag")
+	}
+	recipient, _ := oneKey(ev, "p") // validated by checkShape
+	c.AgentLink = &AgentLink{Agent: agent, Frame: true}
+	switch frameType, _ := ev.Tags.First("frame"); {
+	case frameType != "telemetry" && frameType != "control":
+		c.AgentLink.Owner = recipient
+		c.AgentLink.Drop = true
+		if recipient == agent {
+			c.AgentLink.Owner = ev.PubKey
+		}
+	case frameType == "telemetry" && ev.PubKey == agent && recipient != agent:
+		c.AgentLink.Owner = recipient
+	case frameType == "control" && recipient == agent && ev.PubKey != agent:
+		c.AgentLink.Owner = ev.PubKey
+	default:
+		return frameNotAuthorized
+	}
+	return Verdict{}
+}
+
+// parseMetric parses a turn metric. An h tag is forbidden because only the owner may learn the
+// channel.
+func (c *Candidate) parseMetric() Verdict {
+	agent, ok := oneKey(c.Event, "agent")
+	switch {
+	case !ok || agent != c.Event.PubKey:
+		return Invalid("agent-turn-metric must have exactly one agent tag, with its author's key")
+	case c.Event.Tags.Count("h") > 0:
+		return Invalid("agent-turn-metric must not have an h tag")
+	}
+	owner, _ := oneKey(c.Event, "p") // validated by checkShape
+	c.AgentLink = &AgentLink{Agent: agent, Owner: owner}
+	return Verdict{}
+}
+
+// authorizeAgentLink requires a recorded attestation, because anyone can write the tags.
+func (c *Candidate) authorizeAgentLink(st *State) Verdict {
+	owner, ok := st.Owners[MemberKey{c.Community, c.AgentLink.Agent}]
+	switch {
+	case ok && owner == c.AgentLink.Owner:
+		return Verdict{}
+	case c.AgentLink.Frame:
+		return frameNotAuthorized
+	}
+	return metricNotAuthorized
+}
+
+// AddPolicy controls who may add an agent to a channel. The agent sets it in its profile (kind
+// 10100).
+type AddPolicy string
+
+// Add policies. The default is AddAnyone.
+const (
+	AddAnyone    AddPolicy = "anyone"
+	AddOwnerOnly AddPolicy = "owner_only"
+	AddNobody    AddPolicy = "nobody"
+)
+
+// ParseAddPolicy returns the channel_add_policy field of an agent profile's JSON content, or
+// AddAnyone if it is missing.
+func ParseAddPolicy(profile string) AddPolicy {
+	var p struct {
+		Policy AddPolicy `json:"channel_add_policy"`
+	}
+	if json.Unmarshal([]byte(profile), &p) != nil || p.Policy == "" {
+		return AddAnyone
+	}
+	return p.Policy
+}
+
+func checkAgentProfile(content string) Verdict {
+	if !json.Valid([]byte(content)) {
+		return Invalid("kind:10100 content must be valid JSON")
+	}
+	switch ParseAddPolicy(content) {
+	case AddAnyone, AddOwnerOnly, AddNobody:
+		return Verdict{}
+	}
+	return Invalid("channel_add_policy must be anyone, owner_only or nobody")
+}

@@ -1,0 +1,344 @@
+package policy
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/model/access"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+)
+
+// State is the database state needed to authorize one batch. It holds only the keys that the
+// batch's candidates refer to.
+type State struct {
+	// History is the postgres.HistoryID under which the ACL versions were read.
+	History int64
+	// ReadAt is the database time just after the state was read, in Unix microseconds. It is set only
+	// for ephemeral events.
+	ReadAt int64
+	// Communities omits communities that do not exist.
+	Communities map[tenant.ID]Community
+	// Channels omits channels that do not exist.
+	Channels map[ChannelKey]Channel
+	// Hosts maps the known hosts in vanish requests and attachments to their communities.
+	Hosts map[string]tenant.ID
+	// DisallowedKinds holds the kinds that a community's allow-list excludes.
+	DisallowedKinds map[KindKey]bool
+	// Banned holds the users who are banned, directly or through their owner.
+	Banned map[MemberKey]bool
+	// Lapsed holds the users in Banned whose only obstacle is a lease that has ended.
+	Lapsed map[MemberKey]bool
+	// Retired holds the replaced keys and imported authors, which are also in Banned.
+	Retired map[MemberKey]bool
+	// TimedOut maps users to the end of their own or their owner's timeout, in Unix seconds.
+	TimedOut map[MemberKey]int64
+	// Members holds the writers with access to a closed community, directly or through their owner.
+	Members map[MemberKey]bool
+	// Guests holds the writers who have the guest role.
+	Guests map[MemberKey]bool
+	// Owners maps agents to their attested owners (NIP-OA).
+	Owners map[MemberKey]nostr.PubKey
+	// ChannelMembers holds the writers who are members of their event's channel.
+	ChannelMembers map[ChannelMemberKey]bool
+	// Deleted holds the candidates that a tombstone covers.
+	Deleted map[EventKey]bool
+	// BannedEvents holds the candidates that a moderator has banned.
+	BannedEvents map[EventKey]bool
+	// Vanished holds the candidates that a vanish request covers.
+	Vanished map[EventKey]bool
+	// Stored holds the candidates that are already stored, and the commands that were already executed.
+	Stored map[EventKey]bool
+	// Superseded holds the addressable commands that lose to a stored version.
+	Superseded map[EventKey]bool
+	// Targets holds the stored targets, except expired and vanished ones.
+	Targets map[EventKey]Target
+	// Orphaned maps a reply's parent that is gone, but whose thread still has replies, to the
+	// thread's channel. It is separate from Targets because only a reply may refer to such an event.
+	Orphaned map[EventKey]string
+	// Relations maps a candidate to its author's relation to its target.
+	Relations map[EventKey]Relation
+	// Referenced holds the previous-tag references that match an event in their channel.
+	Referenced map[ReferenceKey]bool
+	// RootNamed holds the replies whose root also appears in an e tag of their parent.
+	RootNamed map[EventKey]bool
+	// Blobs holds the stored blobs that the candidates mention.
+	Blobs map[BlobKey]Blob
+	// EditedAttachments maps an edit with attachments to the imeta tags of its message.
+	EditedAttachments map[EventKey][]nostr.Tag
+	// AnyAttachments holds the communities that do not validate attachments.
+	AnyAttachments map[tenant.ID]bool
+}
+
+// Community holds the community settings that affect authorization.
+type Community struct {
+	// Closed restricts writing to members.
+	Closed bool
+	// Public accepts events regardless of their sender and age; see Candidate.CheckStrict.
+	Public bool
+	// MinPow is the minimum proof-of-work difficulty in bits (NIP-13).
+	MinPow int
+	// RegistryOnly rejects kinds that package kind does not list.
+	RegistryOnly bool
+	// ForbidsVanishing rejects requests to vanish (NIP-62).
+	ForbidsVanishing bool
+	// Full is true while the community has reached its event-size quota.
+	Full bool
+	// Archived makes the community indistinguishable from one that does not exist.
+	Archived bool
+	// Deleting is true while an archived community is being purged.
+	Deleting   bool
+	ACLVersion uint64
+	// Version is the version of the community's head row when this was read.
+	Version int64
+	// Salt keys the community's tag index.
+	Salt commitlog.Salt
+}
+
+// Channel holds the channel settings that affect authorization.
+type Channel struct {
+	// ID is the database key.
+	ID int64
+	// Private restricts access to members.
+	Private bool
+	// Restricted allows only members to write (NIP-29).
+	Restricted bool
+	// Archived allows only the writes that remove content or access.
+	Archived bool
+	// PreviousRequired requires messages to reference earlier events (NIP-29).
+	PreviousRequired bool
+	ACLVersion       uint64
+}
+
+// ChannelKey identifies a channel.
+type ChannelKey struct {
+	Community tenant.ID
+	H         string
+}
+
+// MemberKey identifies a member of a community.
+type MemberKey struct {
+	Community tenant.ID
+	PubKey    nostr.PubKey
+}
+
+// KindKey identifies a kind in a community.
+type KindKey struct {
+	Community tenant.ID
+	Kind      nostr.Kind
+}
+
+// ChannelMemberKey identifies a member of a channel.
+type ChannelMemberKey struct {
+	ChannelKey
+	PubKey nostr.PubKey
+}
+
+// EventKey identifies an event.
+type EventKey struct {
+	Community tenant.ID
+	ID        nostr.ID
+}
+
+// Key identifies the candidate's event.
+func (c *Candidate) Key() EventKey { return EventKey{c.Community, c.Event.ID} }
+
+// ChannelKey identifies the candidate's channel.
+func (c *Candidate) ChannelKey() ChannelKey { return ChannelKey{c.Community, c.Channel} }
+
+// Authorize makes the decisions that depend on st. Hidden objects get the same verdict as missing
+// ones, and visibility is checked before anything that could reveal more.
+func Authorize(c *Candidate, st *State) Verdict {
+	v := authorizeAccess(c, st)
+	if v.Accepted() && st.Communities[c.Community].Full && !allowedWhenFull(c, st) {
+		return StorageFull
+	}
+	return v
+}
+
+func authorizeAccess(c *Candidate, st *State) Verdict {
+	community, ok := st.Communities[c.Community]
+	if ok && !community.Deleting && c.Import != nil {
+		return authorizeImport(c, st, community)
+	}
+	if !ok || community.Archived {
+		return NotMember
+	}
+	if v := authorizeStrict(c, st, community); !v.Accepted() {
+		return v
+	}
+	switch {
+	case c.RelaySigned && c.OnBehalfOf.IsZero():
+		return authorizeRelay(c, st)
+	case st.Retired[MemberKey{c.Community, c.Event.PubKey}]: // a thief must not erase the person's history
+		return Banned
+	case c.Vanish != nil:
+		return authorizeVanish(c, st)
+	case c.Command != nil:
+		return authorizeCommand(c, st, community)
+	case slices.ContainsFunc(c.Parties(), func(p nostr.PubKey) bool { return st.Banned[MemberKey{c.Community, p}] }):
+		return Banned
+	case c.Event.Kind != nostr.KindReport && st.timedOutUntil(c) > 0: // timed-out users can still file reports
+		return TimedOut(st.timedOutUntil(c))
+	case !st.admits(c, community):
+		return NotMember
+	case c.Channel == "" && st.byGuest(c) && !access.GuestWrites(c.Event.Kind):
+		return NotForGuests
+	}
+	if v := authorizeKind(c, st, community); !v.Accepted() {
+		return v
+	}
+	if v := authorizeChannel(c, st); !v.Accepted() {
+		return hideChannel(c, v)
+	}
+	if v := authorizeTargets(c, st); !v.Accepted() {
+		return v
+	}
+	if v := authorizeAttachments(c, st); !v.Accepted() {
+		return v
+	}
+	if c.AgentLink != nil {
+		if v := c.authorizeAgentLink(st); !v.Accepted() {
+			return v
+		}
+	}
+	return checkNotRemoved(c, st)
+}
+
+// user returns the facts about a writer.
+func (st *State) user(community tenant.ID, key nostr.PubKey) access.User {
+	member := MemberKey{community, key}
+	user := access.User{Member: st.Members[member], Banned: st.Banned[member]}
+	if st.Guests[member] {
+		user.Role = access.RoleGuest
+	}
+	return user
+}
+
+// admits reports whether one of c's writers has access to the community.
+func (st *State) admits(c *Candidate, community Community) bool {
+	settings := access.Community{Active: !community.Archived, Closed: community.Closed}
+	writers := c.Writers()
+	if len(writers) == 0 { // a gift wrap from an unauthenticated connection
+		return access.User{}.Admitted(settings)
+	}
+	return slices.ContainsFunc(writers, func(p nostr.PubKey) bool { return st.user(c.Community, p).Admitted(settings) })
+}
+
+// byGuest reports whether c's actor is a guest.
+func (st *State) byGuest(c *Candidate) bool { return st.Guests[MemberKey{c.Community, c.Actor()}] }
+
+// timedOutUntil returns the latest timeout expiration among c's parties, or 0.
+func (st *State) timedOutUntil(c *Candidate) int64 {
+	var until int64
+	for _, p := range c.Parties() {
+		until = max(until, st.TimedOut[MemberKey{c.Community, p}])
+	}
+	return until
+}
+
+// authorizeKind applies the community's kind and proof-of-work settings.
+func authorizeKind(c *Candidate, st *State, community Community) Verdict {
+	switch {
+	case community.RegistryOnly && !kind.Of(c.Event.Kind).Known:
+		return UnknownKind
+	case st.DisallowedKinds[KindKey{c.Community, c.Event.Kind}]:
+		return Restricted(fmt.Sprintf("kind %d is not accepted here", c.Event.Kind)).WithCode(errcode.KindNotAccepted)
+	case c.RelaySigned:
+		return Verdict{}
+	}
+	return checkProofOfWork(c.Event, community.MinPow)
+}
+
+// checkNotRemoved rejects events covered by a deletion, an event ban or a vanish request.
+func checkNotRemoved(c *Candidate, st *State) Verdict {
+	switch {
+	case st.Deleted[c.Key()]:
+		return Deleted
+	case st.BannedEvents[c.Key()]:
+		return BannedEvent
+	case st.Vanished[c.Key()]:
+		return Vanished
+	}
+	return Verdict{}
+}
+
+// authorizeVanish ignores user bans, membership and proof of work, because NIP-62 requires honoring
+// a request from any user. Only the community's policy overrides that.
+func authorizeVanish(c *Candidate, st *State) Verdict {
+	switch {
+	case !c.Vanish.All && !slices.ContainsFunc(c.Vanish.Hosts, func(h string) bool {
+		return st.resolvesTo(h, c.Community)
+	}):
+		return WrongRelay
+	case st.Communities[c.Community].ForbidsVanishing && !st.Stored[c.Key()]:
+		return Restricted("this community keeps its records, and does not allow requests to vanish")
+	case st.BannedEvents[c.Key()]:
+		return BannedEvent
+	}
+	return Verdict{}
+}
+
+// resolvesTo reports whether host resolves to community, using the same precedence as connections.
+func (st *State) resolvesTo(host string, community tenant.ID) bool {
+	for _, h := range tenant.Candidates(host) {
+		if id, ok := st.Hosts[h]; ok {
+			return id == community
+		}
+	}
+	return false
+}
+
+// checkProofOfWork checks both the actual and the committed difficulty, so a lucky ID mined for a
+// lower target is rejected (NIP-13).
+func checkProofOfWork(ev *nostr.Event, required int) Verdict {
+	if required == 0 {
+		return Verdict{}
+	}
+	if found := ev.ID.LeadingZeroBits(); found < required {
+		return reject(fault.Pow, fmt.Sprintf("difficulty %d is less than %d", found, required))
+	}
+	if target, ok := ev.CommittedDifficulty(); ok && target < required {
+		return reject(fault.Pow, fmt.Sprintf("committed difficulty %d is less than %d", target, required))
+	}
+	return Verdict{}
+}
+
+func authorizeChannel(c *Candidate, st *State) Verdict {
+	if c.Channel == "" {
+		return Verdict{}
+	}
+	if !channelVisible(c, st) {
+		return NotChannelMember
+	}
+	switch {
+	case c.Deletion != nil: // also in archived channels, and by former members
+	case st.Channels[c.ChannelKey()].Archived:
+		return ChannelArchived
+	case st.IsReadOnly(c):
+		return NotChannelMember
+	}
+	return checkPreviousTags(c, st)
+}
+
+// IsReadOnly reports whether c's channel is restricted and none of c's writers is a member.
+func (st *State) IsReadOnly(c *Candidate) bool {
+	return st.Channels[c.ChannelKey()].Restricted && !isChannelMember(c, st)
+}
+
+// channelVisible reports whether c's channel exists and is visible to its writers.
+func channelVisible(c *Candidate, st *State) bool {
+	ch, exists := st.Channels[c.ChannelKey()]
+	member := !c.Forwarded && isChannelMember(c, st)
+	return exists && st.user(c.Community, c.Actor()).Sees(access.Channel{Private: ch.Private, Member: member})
+}
+
+func isChannelMember(c *Candidate, st *State) bool {
+	return slices.ContainsFunc(c.Writers(), func(p nostr.PubKey) bool {
+		return st.ChannelMembers[ChannelMemberKey{c.ChannelKey(), p}]
+	})
+}

@@ -1,0 +1,277 @@
+package policy
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/model/origin"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
+)
+
+// Limits configures Check.
+type Limits struct {
+	// Content is the maximum content size in bytes, or 0 for no limit.
+	Content int
+	// Skew is the tolerated error of a client's clock, or 0 to accept any time that can be stored.
+	Skew time.Duration
+	// Commands parses the supported commands. If it is nil, all commands are unsupported.
+	Commands CommandParser
+}
+
+// checks run in order, and the client sees the first rejection.
+var checks = []func(*Candidate, Limits, time.Time) Verdict{
+	func(c *Candidate, l Limits, now time.Time) Verdict { return c.checkAge(l.Skew, now) },
+	func(c *Candidate, l Limits, _ time.Time) Verdict { return checkContent(c.Event.Content, l.Content) },
+	func(c *Candidate, _ Limits, _ time.Time) Verdict { return c.checkAuthor() },
+	func(c *Candidate, _ Limits, _ time.Time) Verdict { return c.checkWorkflowTag() },
+	func(c *Candidate, l Limits, _ time.Time) Verdict { return checkSupported(c.Event, l.Commands) },
+	func(c *Candidate, _ Limits, now time.Time) Verdict { return c.checkExpiry(now) },
+	func(c *Candidate, _ Limits, _ time.Time) Verdict { return c.checkChannel() },
+	func(c *Candidate, _ Limits, _ time.Time) Verdict { return checkAddress(c.Event) },
+	func(c *Candidate, _ Limits, _ time.Time) Verdict { return checkShape(c.Event) },
+	func(c *Candidate, _ Limits, now time.Time) Verdict { return c.checkKindRules(now) },
+	func(c *Candidate, _ Limits, _ time.Time) Verdict { return c.parseAttachments() },
+	func(c *Candidate, l Limits, now time.Time) Verdict { return c.parseCommand(l.Commands, now) },
+}
+
+// Check validates and parses an event without the database. Call it after CheckKind and signature
+// verification. The candidate is nil if the event is rejected.
+func Check(s Submission, ev *nostr.Event, lim Limits, now time.Time) (*Candidate, Verdict) {
+	c := &Candidate{Submission: s, Event: ev}
+	// A session is not the cause of another key's event, and must not reveal the sender of a gift wrap (NIP-59).
+	if last := s.Origin.Last(); last.Means == origin.Session && last.Person != ev.PubKey {
+		c.Origin = ""
+	}
+	list := checks
+	if s.Import != nil {
+		list = importChecks
+	}
+	for _, check := range list {
+		if v := check(c, lim, now); !v.Accepted() {
+			return nil, v
+		}
+	}
+	return c, Verdict{}
+}
+
+// checkAge rejects events from the future or before 1970. It only marks old events, because
+// Authorize accepts them as retries and in public communities.
+func (c *Candidate) checkAge(skew time.Duration, now time.Time) Verdict {
+	switch {
+	case c.Event.CreatedAt < 0:
+		return Invalid(timestampTooFar + " (before 1970)").WithCode(errcode.TimestampOutOfRange)
+	case skew > 0 && c.Event.CreatedAt > now.Add(skew).Unix():
+		return badTimestamp(skew, "ahead")
+	case c.Event.CreatedAt > commitlog.MaxCreatedAt:
+		return Invalid(timestampTooFar + " (after 2242)").WithCode(errcode.TimestampOutOfRange)
+	case skew <= 0:
+		return Verdict{}
+	}
+	if maxAge := kind.Of(c.Event.Kind).MaxAge; maxAge != kind.AnyAge {
+		c.maxAge = maxAge + skew
+		c.Stale = c.Event.CreatedAt < now.Add(-c.maxAge).Unix()
+	}
+	return Verdict{}
+}
+
+// timestampTooFar is the text that Buzz clients match.
+const timestampTooFar = "event timestamp too far from server time"
+
+// badTimestamp rejects an event whose created_at is off by more than limit in the given direction.
+func badTimestamp(limit time.Duration, direction string) Verdict {
+	return Invalid(fmt.Sprintf("%s (maximum %d seconds %s)", timestampTooFar, int64(limit.Seconds()), direction)).
+		WithCode(errcode.TimestampOutOfRange)
+}
+
+// checkTime requires createdAt to be within window of now.
+func checkTime(createdAt int64, window time.Duration, now time.Time) Verdict {
+	if createdAt < now.Add(-window).Unix() || createdAt > now.Add(window).Unix() {
+		return badTimestamp(window, "ahead or behind")
+	}
+	return Verdict{}
+}
+
+func checkContent(content string, limit int) Verdict {
+	if limit > 0 && len(content) > limit {
+		return Invalid(fmt.Sprintf("content exceeds maximum size of %d bytes (got %d)", limit, len(content)))
+	}
+	return Verdict{}
+}
+
+func (c *Candidate) checkAuthor() Verdict {
+	switch {
+	case len(c.Principal) == 0:
+		return notAuthenticated
+	case slices.Contains(c.Principal, c.Event.PubKey):
+		return Verdict{}
+	case isProtected(c.Event.Tags):
+		return Protected
+	case kind.IsCommand(c.Event), c.Event.Kind == nostr.KindPresence:
+		return c.wrongSender()
+	}
+	c.Forwarded = c.isAnonymous() || !c.Event.Kind.IsGiftWrap()
+	return Verdict{}
+}
+
+func (c *Candidate) checkExpiry(now time.Time) Verdict {
+	at, ok := c.Event.Expiration()
+	switch {
+	case !ok && c.Event.Tags.Count("expiration") > 0:
+		// Ignoring the tag would keep an event that its author wanted to expire.
+		return Invalid("expiration is not a Unix timestamp")
+	case !ok:
+		return Verdict{}
+	case expiresBeforeDue(c.Event, at):
+		return Invalid("expiration before not_before")
+	case at <= now.Unix():
+		return Invalid("event has expired")
+	}
+	c.ExpiresAt = at
+	return Verdict{}
+}
+
+func (c *Candidate) checkChannel() Verdict {
+	h, ok := c.Event.Channel()
+	scope := kind.Of(c.Event.Kind).Scope
+	switch {
+	case scope == kind.Global:
+		return Verdict{} // global kinds ignore the h tag
+	case !ok && c.Event.Kind == nostr.KindCreateGroup:
+		c.Channel = newChannelID(c.Event.ID)
+		return Verdict{}
+	case c.Event.Kind == nostr.KindCreateGroup && !nostr.ValidChannelID(h):
+		return Invalid("missing or invalid h tag")
+	case !ok && scope == kind.Channel:
+		return Invalid("channel-scoped events must include an h tag")
+	case ok && !nostr.ValidChannelID(h):
+		return Invalid("h tag is not a channel id")
+	}
+	c.Channel = h
+	return Verdict{}
+}
+
+// newChannelID derives a UUID from a creation event's ID, so a resubmission refers to the same
+// channel. It has version 4 because strict parsers accept only versions 1 to 5.
+func newChannelID(id nostr.ID) string {
+	u, _ := uuid.NewRandomFromReader(bytes.NewReader(id[:])) // an ID is longer than a UUID
+	return u.String()
+}
+
+// maxDTagBytes is the maximum size of an addressable event's d tag.
+const maxDTagBytes = 1024
+
+func checkAddress(ev *nostr.Event) Verdict {
+	if d := ev.DTag(); len(d) > maxDTagBytes && ev.Kind.IsAddressable() {
+		return Invalid(fmt.Sprintf("d tag too long (%d bytes, max %d)", len(d), maxDTagBytes))
+	}
+	return Verdict{}
+}
+
+func (c *Candidate) checkKindRules(now time.Time) Verdict {
+	switch c.Event.Kind {
+	case nostr.KindDeletion:
+		return c.parseDeletion()
+	case nostr.KindReaction:
+		return c.parseReaction()
+	case nostr.KindRepost, nostr.KindGenericRepost:
+		if embedsProtected(c.Event.Content) {
+			return Invalid("reposts must not embed a protected event")
+		}
+	case nostr.KindVanish:
+		return c.parseVanish()
+	case nostr.KindAgentProfile:
+		return checkAgentProfile(c.Event.Content)
+	case nostr.KindAgentFrame:
+		return c.parseFrame(now)
+	case nostr.KindTurnMetric:
+		return c.parseMetric()
+	case nostr.KindProject:
+		return checkProject(c.Event.Tags)
+	case nostr.KindFeedback:
+		return checkFeedback(c.Event)
+	case nostr.KindJobRequest:
+		return checkJob(c.Event)
+	case nostr.KindReminder:
+		return c.parseReminder(now)
+	case nostr.KindMessageDiff:
+		if v := checkDiff(c.Event); !v.Accepted() {
+			return v
+		}
+		return c.parseReply()
+	default:
+		if CanReply(c.Event.Kind) {
+			return c.parseReply()
+		}
+		return c.parseReference()
+	}
+	return Verdict{}
+}
+
+// parseDeletion parses a deletion's targets. A malformed tag rejects the request, because OK would
+// imply that it was applied and a lenient client might act on it.
+func (c *Candidate) parseDeletion() Verdict {
+	d := &Deletion{}
+	malformed := false
+	ids := map[nostr.ID]bool{}
+	for t := range c.Event.Tags.All("e") {
+		if id, err := nostr.ParseID(t.Value()); err != nil {
+			malformed = true
+		} else if !ids[id] {
+			ids[id] = true
+			d.IDs = append(d.IDs, id)
+		}
+	}
+	addresses := map[Address]bool{}
+	for t := range c.Event.Tags.All("a") {
+		at, author, ok := ParseAddress(t.Value())
+		a := (Address{author, at})
+		if !ok {
+			malformed = true
+		} else if !addresses[a] {
+			addresses[a] = true
+			d.Addresses = append(d.Addresses, a)
+		}
+	}
+	if len(d.IDs)+len(d.Addresses) == 0 {
+		return Invalid("deletion events must reference at least one target via e or a tag")
+	}
+	if malformed {
+		return Invalid("deletion has a malformed e or a tag")
+	}
+	c.Deletion = d
+	return Verdict{}
+}
+
+// ParseAddress parses "kind:pubkey:d" (NIP-01). d may contain colons.
+func ParseAddress(s string) (Coordinate, nostr.PubKey, bool) {
+	kindText, rest, ok := strings.Cut(s, ":")
+	if !ok {
+		return Coordinate{}, nostr.PubKey{}, false
+	}
+	n, err := strconv.ParseUint(kindText, 10, 16)
+	if err != nil || (len(kindText) > 1 && kindText[0] == '0') {
+		return Coordinate{}, nostr.PubKey{}, false
+	}
+	authorText, d, _ := strings.Cut(rest, ":")
+	author, err := nostr.ParsePubKey(authorText)
+	if err != nil {
+		return Coordinate{}, nostr.PubKey{}, false
+	}
+	kind := nostr.Kind(n)
+	switch {
+	case kind.IsReplaceable():
+		return Coordinate{Kind: kind}, author, true // replaceable kinds ignore d
+	case kind.IsAddressable():
+		return Coordinate{Kind: kind, D: d}, author, true
+	}
+	return Coordinate{}, nostr.PubKey{}, false
+}

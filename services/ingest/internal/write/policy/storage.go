@@ -1,0 +1,41 @@
+package policy
+
+import (
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/model/origin"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+)
+
+// maxExemptBytes is the size of the largest command, report, deletion or vanish request that a full
+// community stores.
+const maxExemptBytes = 4 << 10
+
+// StorageFull rejects new content in a community that has reached its event-size quota.
+var StorageFull = Restricted(
+	"the community has reached its storage quota; delete channels, or ask the operator to raise event-size").
+	WithCode(errcode.LimitReached)
+
+// AuthorizeEmitted applies the storage quota to an event of the given size that the relay emits for a request with
+// origin o. A turn chooses the content of its cards, so they get no more room than a command. Other emitted events
+// describe state, such as a member list, which must stay true in a full community.
+func AuthorizeEmitted(community Community, o origin.Origin, size int) Verdict {
+	if community.Full && o.Last().Means == origin.Agent && size > maxExemptBytes {
+		return StorageFull
+	}
+	return Verdict{}
+}
+
+// allowedWhenFull reports whether a full community accepts c. People must still be able to delete, report,
+// moderate and manage access. Package events rejects a deletion that turns out to remove nothing.
+func allowedWhenFull(c *Candidate, st *State) bool {
+	switch {
+	case !c.IsStored(), c.IsEphemeral(), c.Import != nil:
+		return true
+	case st.Stored[c.Key()]: // a retry must learn that its event was stored
+		return true
+	case c.RelaySigned && c.OnBehalfOf.IsZero(): // the status of a workflow run
+		return true
+	}
+	exempt := c.Command != nil || c.Deletion != nil || c.Vanish != nil || c.Event.Kind == nostr.KindReport
+	return exempt && len(c.Raw) <= maxExemptBytes
+}

@@ -1,0 +1,178 @@
+package txn
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/model/access"
+	"github.com/apiary-relay/apiary/pkg/model/origin"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/authstate"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+)
+
+var sqlRole = stmt.Query2[tenant.ID, nostr.PubKey, policy.Role](`SELECT ` + access.RoleOf("$1", "$2"))
+
+var sqlIsBanned = stmt.Query2[tenant.ID, nostr.PubKey, bool](`
+SELECT ` + access.Banned("$1", "$2") + ` AND NOT ` + access.Lapsed("$1", "$2"))
+
+var sqlCurrentKey = stmt.Query2[tenant.ID, nostr.PubKey, []byte](`SELECT ` + access.CurrentKey("$1", "$2"))
+
+// Reader queries one community on behalf of an actor. On its own, as in Store.Precheck, it holds
+// no locks: its results can be stale and it must not be used to write.
+type Reader struct {
+	Conn      *pgx.Conn
+	Community tenant.ID
+	// Actor is the command's author or the RPC's caller. It is zero for background jobs and for
+	// operator calls made without a key.
+	Actor nostr.PubKey
+}
+
+// Role returns a user's role in the community, or "" for a non-member.
+func (r Reader) Role(ctx context.Context, pubkey nostr.PubKey) (policy.Role, error) {
+	var role policy.Role
+	if err := sqlRole(r.Community, pubkey).Scan(ctx, r.Conn, &role); err != nil {
+		return "", fmt.Errorf("read role: %w", err)
+	}
+	return role, nil
+}
+
+// IsBanned reports whether a user is banned, either directly or as the agent of a banned owner.
+// A user who only needs to sign in is not, so it does not decide whether the user has access.
+func (r Reader) IsBanned(ctx context.Context, pubkey nostr.PubKey) (banned bool, err error) {
+	if err := sqlIsBanned(r.Community, pubkey).Scan(ctx, r.Conn, &banned); err != nil {
+		return false, fmt.Errorf("check ban: %w", err)
+	}
+	return banned, nil
+}
+
+// CurrentKey returns the key that has replaced pubkey, or else pubkey itself.
+func (r Reader) CurrentKey(ctx context.Context, pubkey nostr.PubKey) (nostr.PubKey, error) {
+	var current []byte
+	if err := sqlCurrentKey(r.Community, pubkey).Scan(ctx, r.Conn, &current); err != nil {
+		return nostr.PubKey{}, fmt.Errorf("read current key: %w", err)
+	}
+	return nostr.PubKey(current), nil
+}
+
+// Tx is one command's or RPC's view of an open transaction. The commands of a batch each get their
+// own Tx but share the database transaction. Package events creates a Tx and applies its Effects. A
+// Tx is not safe for concurrent use.
+type Tx struct {
+	Reader
+	// Event is the command being executed and Channel is its channel's h value, if it has one. Both
+	// are zero in RPCs and background jobs.
+	Event   *nostr.Event
+	Channel string
+	// Origin says who caused the command or request. It is empty if no credential did.
+	Origin origin.Origin
+	// Key is the relay's signing key, or nil if none is configured.
+	Key *nostr.SecretKey
+	// Now is the transaction's start time in Unix seconds, by the database clock.
+	Now int64
+	// State is shared by the whole batch. Envelope headers take their ACL versions from it.
+	State *policy.State
+	// Effects is filled by Emit, Erase, Audit and the Revoke methods.
+	Effects Effects
+}
+
+// Effects is the work that a Tx leaves for package events. It is discarded on rollback.
+type Effects struct {
+	Drafts      []Draft
+	Erased      []*nostr.Event
+	Audit       []*busv1.AuditRecord
+	Revocations []Revocation
+	Access      AccessChange
+	// RevokedAgents holds the agents to revoke as if their owners had asked.
+	RevokedAgents []Agent
+	// Rosters holds the huddle rosters to announce after the commit.
+	Rosters []*busv1.HuddleRoster
+	// Committed holds functions to call after the commit. They must not block.
+	Committed []func()
+}
+
+// Agent is an agent's key with that of its owner.
+type Agent struct{ Key, Owner nostr.PubKey }
+
+// Enter takes a community's lock, binds tx to the community and loads its state.
+// It returns ErrNoCommunity if the community is being deleted, so that no rows are added
+// during the purge. A nonexistent community is not an error: it has no members, so authorization
+// fails instead.
+func (tx *Tx) Enter(ctx context.Context, community tenant.ID) error {
+	tx.Community = community
+	b := &pgx.Batch{}
+	QueueLock(b, community)
+	authstate.QueueCommunity(b, tx.State, community)
+	if err := tx.Conn.SendBatch(ctx, b).Close(); err != nil {
+		return fmt.Errorf("read community: %w", err)
+	}
+	if tx.CommunityState().Deleting {
+		return ErrNoCommunity
+	}
+	return nil
+}
+
+// CommunityState returns the community's settings as first read by the transaction, and its current
+// ACL version.
+func (tx *Tx) CommunityState() policy.Community { return tx.State.Communities[tx.Community] }
+
+// Run runs a statement and discards its result. op describes the operation in errors.
+func (tx *Tx) Run(ctx context.Context, op string, statement stmt.Command) error {
+	if _, err := statement.Exec(ctx, tx.Conn); err != nil {
+		return fmt.Errorf("%s: %w", op, err)
+	}
+	return nil
+}
+
+// Audit writes an audit record, attributed to tx.Actor and tx.Origin, in this transaction.
+func (tx *Tx) Audit(action audit.Action, object audit.Object) {
+	record := audit.NewRecord(tx.Community, tx.Actor, tx.Event, action, object)
+	tx.Effects.Audit = append(tx.Effects.Audit, commitlog.Attribute(record, tx.Origin))
+}
+
+// Erase deletes a stored event and its dependent rows after the handler returns. It does not
+// prevent resubmission.
+func (tx *Tx) Erase(ev *nostr.Event) { tx.Effects.Erased = append(tx.Effects.Erased, ev) }
+
+// Revocation tells gateways which connections to revalidate after a commit. Exactly one of PubKey,
+// Network, All and Reconnect is set.
+type Revocation struct {
+	Community tenant.ID
+	// PubKey selects one user's connections.
+	PubKey *nostr.PubKey
+	// Network selects connections from a blocked network.
+	Network netip.Prefix
+	// All selects every connection to the community.
+	All bool
+	// Reconnect closes every connection to the community, and invites its client to connect again.
+	Reconnect bool
+	// ACLVersion is the community's ACL version after the commit.
+	ACLVersion uint64
+}
+
+// Revoke makes gateways revalidate a user's connections after the commit.
+func (tx *Tx) Revoke(pubkey nostr.PubKey) { tx.revoke(Revocation{PubKey: &pubkey}) }
+
+// RevokeNetwork makes gateways revalidate connections from a network after the commit.
+func (tx *Tx) RevokeNetwork(network netip.Prefix) { tx.revoke(Revocation{Network: network}) }
+
+// RevokeAll makes gateways revalidate all of the community's connections after the commit.
+func (tx *Tx) RevokeAll() { tx.revoke(Revocation{All: true}) }
+
+func (tx *Tx) revoke(r Revocation) {
+	r.Community = tx.Community
+	tx.Effects.Access.Community = true
+	if r.PubKey != nil {
+		tx.Effects.Access.keys = append(tx.Effects.Access.keys, *r.PubKey)
+	}
+	tx.Effects.Access.everybody = tx.Effects.Access.everybody || r.All
+	tx.Effects.Revocations = append(tx.Effects.Revocations, r)
+}
