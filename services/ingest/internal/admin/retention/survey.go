@@ -16,8 +16,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 )
 
-// readPage is the number of rows per query.
-const readPage = 1000
+// ReadPage is the number of rows per query.
+const ReadPage = 1000
 
 type eventsArgs struct {
 	Community tenant.ID
@@ -87,7 +87,7 @@ func scanFrom(until int64) *event {
 
 // scanPage reads the events that follow e into it, newest first, and calls visit after each one.
 func (s *Server) scanPage(ctx context.Context, p *policy, e *event, raw bool, visit func()) (more bool, err error) {
-	args := eventsArgs{Community: p.community, Ord: e.ord, ID: e.id, Raw: raw, Limit: readPage}
+	args := eventsArgs{Community: p.community, Ord: e.ord, ID: e.id, Raw: raw, Limit: ReadPage}
 	read := 0
 	err = sqlEvents(args).Each(ctx, s.DB.Pool, func(row eventRow) error {
 		read++
@@ -98,7 +98,7 @@ func (s *Server) scanPage(ctx context.Context, p *policy, e *event, raw bool, vi
 	if err != nil {
 		return false, fmt.Errorf("scan events: %w", err)
 	}
-	return read == readPage, nil
+	return read == ReadPage, nil
 }
 
 type file struct {
@@ -139,7 +139,7 @@ func (s *Server) survey(ctx context.Context, p *policy) (*findings, error) {
 
 func (f *findings) loadOldFiles(ctx context.Context, conn *pgx.Conn) error {
 	for hash := []byte{}; ; {
-		args := filesArgs{Community: f.community, Hash: hash, LatestCutoff: f.latestCutoff(), Limit: readPage}
+		args := filesArgs{Community: f.community, Hash: hash, LatestCutoff: f.latestCutoff(), Limit: ReadPage}
 		rows, err := sqlFiles(args).All(ctx, conn)
 		if err != nil {
 			return err
@@ -148,7 +148,7 @@ func (f *findings) loadOldFiles(ctx context.Context, conn *pgx.Conn) error {
 			f.files[row.SHA256] = &file{size: row.Size, uploadedAt: row.SignedAt, expired: row.SignedAt < f.cutoff(0)}
 			hash = row.SHA256[:]
 		}
-		if len(rows) < readPage {
+		if len(rows) < ReadPage {
 			return sqlHorizon(f.community).Scan(ctx, conn, &f.horizon)
 		}
 	}

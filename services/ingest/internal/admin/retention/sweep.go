@@ -76,28 +76,28 @@ WHERE public.by_deadline(retention_due_at) AND `+sweepable, stmt.Uses("communiti
 // Deleted counts what a sweep deleted.
 type Deleted struct{ Events, Files int64 }
 
-// sweep is one pass over a community.
-type sweep struct {
+// Sweep is one application of a community's policy.
+type Sweep struct {
 	*Server
 	*findings
 
 	lease   time.Time
-	deleted Deleted
+	Deleted Deleted
 }
 
 // Sweep applies the policy of one community that is due, and reports whether there was one. The
 // counts are also valid after an error. ctx should end within Lease.
 func (s *Server) Sweep(ctx context.Context) (_ Deleted, found bool, err error) {
-	w, err := s.begin(ctx)
+	w, err := s.Begin(ctx)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return Deleted{}, false, nil
 	} else if err != nil {
 		return Deleted{}, false, fmt.Errorf("start retention sweep: %w", err)
 	}
-	if err = w.run(ctx); err != nil {
+	if err = w.Run(ctx); err != nil {
 		err = fmt.Errorf("apply retention to community %d: %w", w.community, err)
 	}
-	return w.deleted, true, err
+	return w.Deleted, true, err
 }
 
 // Lag returns how long the oldest unfinished sweep has been waiting, running or failing.
@@ -108,8 +108,9 @@ func (s *Server) Lag(ctx context.Context) (lag time.Duration, err error) {
 	return lag, nil
 }
 
-func (s *Server) begin(ctx context.Context) (*sweep, error) {
-	w := &sweep{Server: s}
+// Begin leases a community that is due, and finds what has expired. It returns pgx.ErrNoRows if none is due.
+func (s *Server) Begin(ctx context.Context) (*Sweep, error) {
+	w := &Sweep{Server: s}
 	var row leaseRow
 	if err := sqlLease(Lease).Scan(ctx, s.DB.Pool, &row); err != nil {
 		return nil, err
@@ -122,7 +123,11 @@ func (s *Server) begin(ctx context.Context) (*sweep, error) {
 	return w, err
 }
 
-func (w *sweep) run(ctx context.Context) error {
+// ExpiredFiles returns the number of files that Begin has found to be expired.
+func (w *Sweep) ExpiredFiles() int { return len(w.files) }
+
+// Run deletes what Begin has found, unless the policy or a file's use has changed since.
+func (w *Sweep) Run(ctx context.Context) error {
 	// Files go first. After a crash, the next survey needs the events that refer to them.
 	for page := range slices.Chunk(slices.Collect(maps.Keys(w.files)), deletePage) {
 		if err := paced(ctx, func() error { return w.deleteFiles(ctx, page) }); err != nil {
@@ -134,9 +139,9 @@ func (w *sweep) run(ctx context.Context) error {
 	}
 	enabled := w.latestCutoff() != never
 	_, err := w.DB.Modify(ctx, w.community, nostr.PubKey{}, func(tx *txn.Tx) error {
-		if w.deleted != (Deleted{}) {
+		if w.Deleted != (Deleted{}) {
 			tx.Audit(audit.HistoryExpired, audit.Community().
-				With("events", strconv.FormatInt(w.deleted.Events, 10)).With("files", strconv.FormatInt(w.deleted.Files, 10)))
+				With("events", strconv.FormatInt(w.Deleted.Events, 10)).With("files", strconv.FormatInt(w.Deleted.Files, 10)))
 		}
 		_, err := sqlFinish(w.community, w.lease, enabled).Exec(ctx, tx.Conn)
 		return err
@@ -145,7 +150,7 @@ func (w *sweep) run(ctx context.Context) error {
 }
 
 // deleteFiles holds the community lock, so that no message can attach a file in the meantime.
-func (w *sweep) deleteFiles(ctx context.Context, page []blossom.Hash) error {
+func (w *Sweep) deleteFiles(ctx context.Context, page []blossom.Hash) error {
 	var n int64
 	_, err := w.DB.Modify(ctx, w.community, nostr.PubKey{}, func(tx *txn.Tx) error {
 		if err := w.refresh(ctx, tx.Conn); err != nil {
@@ -164,12 +169,12 @@ func (w *sweep) deleteFiles(ctx context.Context, page []blossom.Hash) error {
 		}).Scan(ctx, tx.Conn, &n)
 	})
 	if err == nil {
-		w.deleted.Files += n
+		w.Deleted.Files += n
 	}
 	return err
 }
 
-func (w *sweep) deleteEvents(ctx context.Context) (err error) {
+func (w *Sweep) deleteEvents(ctx context.Context) (err error) {
 	e := scanFrom(w.latestCutoff())
 	for more := w.events > 0; more && err == nil; {
 		var ids [][]byte
@@ -182,7 +187,7 @@ func (w *sweep) deleteEvents(ctx context.Context) (err error) {
 			end := min(i+deletePage, len(ids))
 			err = paced(ctx, func() error {
 				n, err := w.DB.EraseSelected(ctx, w.community, sqlExpiredEvents(w.community, w.lease, ids[i:end]))
-				w.deleted.Events += int64(n)
+				w.Deleted.Events += int64(n)
 				return err
 			})
 		}

@@ -123,12 +123,12 @@ func (ch *Channel) targetIsLastOwner() bool {
 	return ch.TargetRole == RoleOwner && others == 0
 }
 
-// removalResponse names up to maxNotified of the target's agents that others added. They stay in
+// removalResponse names up to MaxNotified of the target's agents that others added. They stay in
 // the channel, where their owner can still read through them.
 func removalResponse(ch *Channel) policy.Verdict {
 	var remaining []string
 	for _, agent := range ch.targetAgents {
-		if !agent.Brought && len(remaining) < maxNotified {
+		if !agent.Brought && len(remaining) < MaxNotified {
 			remaining = append(remaining, nostr.PubKey(agent.PubKey).String())
 		}
 	}

@@ -75,9 +75,9 @@ WHERE NOT EXISTS (SELECT `+ownersOf("c.id")+` OFFSET 0)`,
 	stmt.Uses("channel_members_order", "community_members_order"))
 
 const (
-	// maxInlineChannels is the maximum number of channels whose member lists RemoveFromAll signs in
+	// MaxInlineChannels is the maximum number of channels whose member lists RemoveFromAll signs in
 	// its own transaction. Store.SignMemberLists signs the rest.
-	maxInlineChannels = 16
+	MaxInlineChannels = 16
 	// eventBytes is the approximate JSON size of an event without tags or content.
 	eventBytes = 512
 )
@@ -95,7 +95,7 @@ func RemoveFromAll(ctx context.Context, tx *txn.Tx, keys []nostr.PubKey) (bool, 
 	if err != nil {
 		return false, err
 	}
-	return len(hs) > 0, emitMemberLists(ctx, tx, hs[:min(len(hs), maxInlineChannels)])
+	return len(hs) > 0, emitMemberLists(ctx, tx, hs[:min(len(hs), MaxInlineChannels)])
 }
 
 // DismissAgents is like RemoveFromAll for agents, but needs no emit budget. Store.SignMemberLists

@@ -113,7 +113,7 @@ func leave(ctx context.Context, tx *txn.Tx, l *Leave) (policy.Verdict, error) {
 	return policy.Verdict{}, nil
 }
 
-// removeMember removes a member and the agents that it brought, and announces up to maxNotified of those.
+// removeMember removes a member and the agents that it brought, and announces up to MaxNotified of those.
 func removeMember(ctx context.Context, tx *txn.Tx, ch *Channel, key nostr.PubKey) error {
 	left, err := Remove(ctx, tx, ch, "", key)
 	if err != nil {
@@ -121,7 +121,7 @@ func removeMember(ctx context.Context, tx *txn.Tx, ch *Channel, key nostr.PubKey
 	}
 	announceDeparture(tx, ch, key)
 	agents := slices.DeleteFunc(left, func(other nostr.PubKey) bool { return other == key })
-	for _, agent := range agents[:min(len(agents), maxNotified)] {
+	for _, agent := range agents[:min(len(agents), MaxNotified)] {
 		announceDeparture(tx, ch, agent)
 	}
 	return emitSnapshot(ctx, tx, ch, membersPart)

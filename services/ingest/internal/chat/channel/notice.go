@@ -70,12 +70,12 @@ func notification(ch *Channel, kind nostr.Kind, key, actor nostr.PubKey) txn.Dra
 	return txn.Draft{Kind: kind, Tags: nostr.Tags{{"p", key.String()}, {"h", ch.H}}, Content: encode(content)}
 }
 
-// notifyMembers calls notify for up to maxNotified members.
+// notifyMembers calls notify for up to MaxNotified members.
 func notifyMembers(ctx context.Context, tx *txn.Tx, ch *Channel, kind nostr.Kind) error {
 	if tx.Key == nil {
 		return nil
 	}
-	list, err := listMembers(ctx, tx, ch, maxNotified)
+	list, err := listMembers(ctx, tx, ch, MaxNotified)
 	if err != nil {
 		return err
 	}

@@ -69,9 +69,9 @@ UPDATE ingest.channels SET members_due_at = now() + make_interval(secs => $3) WH
 // escaping. A list entry takes at most 88 bytes and a notification at most 512. NIP-29 allows
 // incomplete lists.
 const (
-	maxMembersListed = 1500
-	maxAdminsListed  = 200
-	maxNotified      = 128
+	MaxMembersListed = 1500
+	MaxAdminsListed  = 200
+	MaxNotified      = 128
 )
 
 // snapshotParts selects which of a channel's state events to emit.
@@ -131,7 +131,7 @@ func emitSnapshotNow(ctx context.Context, tx *txn.Tx, ch *Channel, parts snapsho
 		tx.Emit(ch.metadata(nil))
 		return nil
 	}
-	list, err := listMembers(ctx, tx, ch, maxMembersListed)
+	list, err := listMembers(ctx, tx, ch, MaxMembersListed)
 	if err != nil {
 		return err
 	}
@@ -143,7 +143,7 @@ func emitSnapshotNow(ctx context.Context, tx *txn.Tx, ch *Channel, parts snapsho
 	}
 	emitMembers(tx, ch, list)
 	var last []byte
-	if len(list) == maxMembersListed {
+	if len(list) == MaxMembersListed {
 		last = list[len(list)-1].position
 	}
 	return tx.Run(ctx, "record end of member list", sqlSetLastListed(tx.Community, ch.ID, last))
@@ -221,7 +221,7 @@ func emitMembers(tx *txn.Tx, ch *Channel, list []member) {
 	admins := txn.Draft{Kind: nostr.KindGroupAdmins, Channel: ch.H, Tags: nostr.Tags{{"d", ch.H}}}
 	all := txn.Draft{Kind: nostr.KindGroupMembers, Channel: ch.H, Tags: nostr.Tags{{"d", ch.H}}}
 	for i, m := range list {
-		if m.role.Manages() && i < maxAdminsListed {
+		if m.role.Manages() && i < MaxAdminsListed {
 			admins.Tags = append(admins.Tags, nostr.Tag{"p", m.key.String(), string(m.role)})
 		}
 		all.Tags = append(all.Tags, nostr.Tag{"p", m.key.String(), "", string(m.role)})

@@ -74,14 +74,14 @@ func (s *Server) Handle(m *httpapi.Mux) {
 	httpapi.Handle(m, api.GetProvisioning, s.status)
 	m.HandleRaw(func(w http.ResponseWriter, r *http.Request) error {
 		return m.Limit(r.Context(), func(ctx context.Context) error {
-			s.serve(w, r.Clone(ctx))
+			s.ServeHTTP(w, r.Clone(ctx))
 			return nil
 		})
 	}, api.ReadSCIM, api.CreateSCIM, api.ReplaceSCIM, api.PatchSCIM, api.DeleteSCIM)
 }
 
-// serve modifies r.
-func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
+// ServeHTTP serves a request whose caller has been authenticated. It modifies r.
+func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	allowStringValues()
 	r.URL.Path = strings.TrimPrefix(r.URL.Path, api.SCIMPath)
 	server, err := s.prepare(r)

@@ -45,9 +45,9 @@ func (c *addressColumns) add(a address) {
 	c.ds = append(c.ds, []byte(a.d))
 }
 
-// newer reports whether the first version wins over the other: the later one wins, and the lower ID
+// Newer reports whether the first version wins over the other: the later one wins, and the lower ID
 // breaks a tie (NIP-01).
-func newer(createdAt int64, id nostr.ID, otherCreatedAt int64, otherID nostr.ID) bool {
+func Newer(createdAt int64, id nostr.ID, otherCreatedAt int64, otherID nostr.ID) bool {
 	if createdAt != otherCreatedAt {
 		return createdAt > otherCreatedAt
 	}

@@ -58,7 +58,7 @@ func (r revision) advance(e *entry) revision {
 	if r.id.IsZero() {
 		current = nostr.NoRevision
 	}
-	wins := r.id.IsZero() || newer(e.Event.CreatedAt, e.Event.ID, r.createdAt, r.id)
+	wins := r.id.IsZero() || Newer(e.Event.CreatedAt, e.Event.ID, r.createdAt, r.id)
 	expected, conditional := e.Event.Tags.First(nostr.RevisionTag)
 	switch {
 	case conditional && expected != current:

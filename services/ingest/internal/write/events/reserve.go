@@ -119,7 +119,7 @@ func queueVersions(b *pgx.Batch, entries []*entry) error {
 		a.add(at)
 	}
 	compare := collectStored(func(i int, stored storedEvent) {
-		if e := entries[i]; newer(e.Event.CreatedAt, e.Event.ID, stored.createdAt, stored.id) {
+		if e := entries[i]; Newer(e.Event.CreatedAt, e.Event.ID, stored.createdAt, stored.id) {
 			e.erase = append(e.erase, stored)
 		} else {
 			e.verdict = policy.Superseded

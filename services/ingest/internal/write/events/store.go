@@ -26,9 +26,9 @@ const (
 	// defaultMaxEraseBytes bounds the time for which a deletion holds the community lock, because it
 	// must read every event that it erases.
 	defaultMaxEraseBytes = 64 << 20
-	// nonBatchPoolDivisor limits RPCs and background jobs to a quarter of the pool. They hold a
+	// NonBatchPoolDivisor limits RPCs and background jobs to a quarter of the pool. They hold a
 	// connection while they wait for locks, and must not starve batches.
-	nonBatchPoolDivisor = 4
+	NonBatchPoolDivisor = 4
 )
 
 // Config configures a Store. Commands is required.
@@ -66,7 +66,7 @@ type Store struct {
 // New returns a Store that uses pool.
 func New(pool *pgxpool.Pool, cfg Config) *Store {
 	cfg.MaxEraseBytes = cmp.Or(cfg.MaxEraseBytes, defaultMaxEraseBytes)
-	slots := max(int(pool.Config().MaxConns)/nonBatchPoolDivisor, 1)
+	slots := max(int(pool.Config().MaxConns)/NonBatchPoolDivisor, 1)
 	return &Store{
 		DB: txn.DB{Pool: pool}, cfg: cfg, cache: authstate.NewCache(),
 		slots: limit.NewShares(cfg.Meter, "ingest.connections", limit.Turns(slots)),

@@ -61,10 +61,10 @@ WHERE EXISTS (
             AND t.community_id = v.community_id AND t.kind = 1059)
 LIMIT $1`, stmt.Scans("vanished"), stmt.Uses("event_tags_key", "events_author"))
 
-// vanishPage is the maximum number of events, and separately of gift wraps, that one transaction
+// VanishPage is the maximum number of events, and separately of gift wraps, that one transaction
 // erases for a vanish request (NIP-62). It bounds the time under the community lock. The
 // ingest.vanished row hides the remainder from readers.
-const vanishPage = 500
+const VanishPage = 500
 
 // vanishRequest covers a user's events up to a time in Unix seconds.
 type vanishRequest struct {
@@ -75,13 +75,13 @@ type vanishRequest struct {
 
 // queue reads one page of the covered events. It calls full if more may remain.
 func (v vanishRequest) queue(b *pgx.Batch, found func(storedEvent), full func()) {
-	args := vanishingArgs{vanishRequest: v, Limit: vanishPage}
+	args := vanishingArgs{vanishRequest: v, Limit: VanishPage}
 	for _, query := range []stmt.Rows[Row]{sqlVanishingEvents(args), sqlVanishingWraps(args)} {
 		n := 0
 		count := collectStored(func(_ int, st storedEvent) {
 			found(st)
 			n++
-			if n == vanishPage {
+			if n == VanishPage {
 				full()
 			}
 		})

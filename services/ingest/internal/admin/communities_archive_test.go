@@ -1,0 +1,87 @@
+package admin_test
+
+import (
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
+	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
+)
+
+func TestArchiveCommunity_RejectsWritesUntilUnarchived(t *testing.T) {
+	f := storetest.New(t).WithKey()
+	other := f.NewCommunity("other.example", api.AccessOpen)
+	owner := nostrtest.PubKey("owner")
+	f.MustAccept(f.Candidate("alice", nostrtest.Content("before")))
+	before := f.Count(`SELECT acl_version FROM ingest.communities WHERE name = 'one.example'`)
+	c, version, err := f.Communities.ArchiveCommunity(t.Context(), f.Community, &owner)
+	require.NoError(t, err)
+	require.NotNil(t, c.Archived)
+	require.EqualValues(t, before+1, version)
+	again, _, err := f.Communities.ArchiveCommunity(t.Context(), f.Community, &owner)
+	require.NoError(t, err)
+	require.Equal(t, c.Archived, again.Archived)
+
+	missing := f.CandidateIn(1<<40, "alice", nostrtest.Content("after"))
+	want := f.Submit(missing)
+	require.Equal(t, want, f.Submit(f.Candidate("alice", nostrtest.Content("after"))))
+	require.Equal(t, want, f.Submit(f.Command(f.Community, "owner", nostr.KindRelayAddMember,
+		nostrtest.Tag("p", nostrtest.PubKey("bob").String()))))
+	_, err = f.Moderation.Moderate(t.Context(), moderation.Request{Community: f.Community, Actor: owner},
+		moderation.BanPubKey(nostrtest.PubKey("alice")))
+	require.ErrorIs(t, err, txn.ErrNoCommunity)
+	_, err = f.Members.MintInvite(t.Context(), f.Community, owner, policy.RoleMember, time.Hour, 0)
+	require.ErrorIs(t, err, txn.ErrNoCommunity)
+	f.MustAccept(f.CandidateIn(other, "alice", nostrtest.Content("elsewhere")))
+
+	_, _, err = f.Communities.ArchiveCommunity(t.Context(), f.Community, new(nostrtest.PubKey("mallory")))
+	require.ErrorIs(t, err, txn.ErrNoCommunity)
+	_, err = f.Communities.UnarchiveCommunity(t.Context(), f.Community, new(nostrtest.PubKey("mallory")))
+	require.ErrorIs(t, err, txn.ErrNoCommunity)
+	for range 2 {
+		c, err = f.Communities.UnarchiveCommunity(t.Context(), f.Community, &owner)
+		require.NoError(t, err)
+		require.Nil(t, c.Archived)
+	}
+	f.MustAccept(f.Candidate("alice", nostrtest.Content("back")))
+}
+
+func TestArchiveCommunity_WaitsForBatchesInFlight(t *testing.T) {
+	f := storetest.New(t)
+	var group errgroup.Group
+	var accepted atomic.Int64
+	for w := range 4 {
+		group.Go(func() error {
+			for n := range 200 {
+				result, err := f.Events.Commit(t.Context(),
+					[]*policy.Candidate{f.Candidate(fmt.Sprint(w, " ", n), nostrtest.Content("hello"))})
+				if err != nil {
+					return err
+				}
+				if !result.Verdicts[0].Accepted() {
+					return nil
+				}
+				accepted.Add(1)
+			}
+			return errors.New("the community was never archived")
+		})
+	}
+	require.Eventually(t, func() bool { return accepted.Load() > 20 }, 10*time.Second, time.Millisecond)
+	_, _, err := f.Communities.ArchiveCommunity(t.Context(), f.Community, nil)
+	require.NoError(t, err)
+	stored := f.Count(`SELECT count(*) FROM ingest.events`)
+	require.NoError(t, group.Wait())
+	require.Equal(t, stored, f.Count(`SELECT count(*) FROM ingest.events`))
+	require.EqualValues(t, stored, accepted.Load())
+}

@@ -1,0 +1,11 @@
+// These tests cover the admin layer with a real database:
+// communities, settings, moderation, retention, key transfers and imports.
+package admin_test
+
+import (
+	"testing"
+
+	"go.uber.org/goleak"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -1,0 +1,11 @@
+// These tests cover the automation layer with a real database:
+// agents, workflows and repositories.
+package automation_test
+
+import (
+	"testing"
+
+	"go.uber.org/goleak"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -1,0 +1,94 @@
+package automation_test
+
+import (
+	"testing"
+
+	"github.com/google/uuid"
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+)
+
+// workflowsFixture has a private channel "ops" that alice owns. Its member bob has saved a workflow.
+type workflowsFixture struct {
+	*storetest.Fixture
+	id    string
+	saved *policy.Candidate
+}
+
+func newWorkflowsFixture(t *testing.T) *workflowsFixture {
+	t.Helper()
+	f := &workflowsFixture{Fixture: storetest.New(t).WithKey(), id: uuid.NewString()}
+	f.MustAccept(
+		f.command("alice", nostr.KindCreateGroup, "ops", nostrtest.Tag("private")),
+		f.command("alice", nostr.KindPutUser, "ops", storetest.P("bob")),
+		f.command("alice", nostr.KindPutUser, "ops", storetest.P("carol")),
+	)
+	f.saved = f.save("bob", "ops")
+	require.True(t, f.Submit(f.saved).Accepted())
+	return f
+}
+
+func (f *workflowsFixture) command(author string, kind nostr.Kind, h string, opts ...nostrtest.Option) *policy.Candidate {
+	return f.Command(f.Community, author, kind, append(opts, nostrtest.Channel(h))...)
+}
+
+func (f *workflowsFixture) save(author, h string) *policy.Candidate {
+	return f.command(author, nostr.KindWorkflow, h, nostrtest.Tag("d", f.id),
+		nostrtest.Content("{name: x, trigger: {on: manual}, steps: [{id: a, action: delay, duration: 1}]}"))
+}
+
+func (f *workflowsFixture) live() int {
+	return f.Count(`SELECT count(*) FROM workflow.live_definitions`)
+}
+
+func TestDeleteEvent_LetsChannelAdminDeleteWorkflow(t *testing.T) {
+	f := newWorkflowsFixture(t)
+	f.MustAccept(f.command("alice", nostr.KindDeleteEvent, "ops", storetest.E(f.saved)))
+	require.Zero(t, f.live())
+	require.False(t, f.Submit(f.saved).Accepted(), "resubmission must be blocked")
+}
+
+func TestDeleteEvent_DoesNotLetMemberDeleteWorkflow(t *testing.T) {
+	f := newWorkflowsFixture(t)
+	require.False(t, f.Submit(f.command("carol", nostr.KindDeleteEvent, "ops", storetest.E(f.saved))).Accepted())
+	require.Equal(t, 1, f.live())
+}
+
+func TestSave_RejectsStepThatCanNeverSucceed(t *testing.T) {
+	for step, want := range map[string]string{
+		"action: send_message, text: x, channel: ops":           "",
+		"action: send_message, text: x, channel: dev":           "only to its own channel",
+		"action: send_message, text: '{{steps.b.output.body}}'": "unknown variable",
+		"action: add_reaction, emoji: x":                        "requires a message_posted",
+	} {
+		_, v := storetest.Check(nostrtest.Event(t, "bob", nostrtest.Kind(nostr.KindWorkflow), nostrtest.Channel("ops"),
+			nostrtest.Tag("d", uuid.NewString()),
+			nostrtest.Content("{name: x, trigger: {on: manual}, steps: [{id: a, "+step+"}]}")))
+		require.Equal(t, want == "", v.Accepted(), "%s: %s", step, v.Message)
+		require.Contains(t, v.Message, want)
+	}
+}
+
+func TestSave_TreatsHiddenIDAsUnused(t *testing.T) {
+	f := newWorkflowsFixture(t)
+	f.MustAccept(f.command("mallory", nostr.KindCreateGroup, "den"))
+	require.Equal(t, policy.Response(map[string]any{"workflow_id": f.id}), f.Submit(f.save("mallory", "den")))
+	require.Equal(t, 2, f.live())
+}
+
+func TestTrigger_PrefersOwnWorkflowWithSharedID(t *testing.T) {
+	f := newWorkflowsFixture(t)
+	f.MustAccept(f.command("mallory", nostr.KindCreateGroup, "den"))
+	require.True(t, f.Submit(f.save("mallory", "den")).Accepted())
+	f.MustAccept(f.command("alice", nostr.KindPutUser, "ops", storetest.P("mallory")))
+	for _, name := range []string{"bob", "mallory"} {
+		id := nostrtest.Tag("d", f.id)
+		v := f.Submit(f.Command(f.Community, name, nostr.KindTriggerWorkflow, id, nostrtest.Content("")))
+		require.True(t, v.Accepted(), v.Message)
+		require.Equal(t, 1, f.Count(`SELECT count(*) FROM workflow.runs WHERE author = $1`, storetest.Key(name)))
+	}
+}

@@ -1,8 +1,0 @@
-package channel
-
-const (
-	MaxInlineChannels = maxInlineChannels
-	MaxMembersListed  = maxMembersListed
-	MaxAdminsListed   = maxAdminsListed
-	MaxNotified       = maxNotified
-)

@@ -1,0 +1,109 @@
+package chat_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+)
+
+func TestPutUser_OwnerOnlyAddPolicy(t *testing.T) {
+	f := storetest.New(t)
+	closed := f.NewClosedCommunity()
+	require.NoError(t, f.Attest(closed, "bot", "bob", time.Time{}))
+	for _, name := range []string{"bob", "carol"} {
+		v := f.Submit(f.Command(closed, name, nostr.KindCreateGroup, nostrtest.Tag("h", name), nostrtest.Tag("name", name)))
+		require.Equal(t, policy.Verdict{}, v)
+	}
+	add := func(by, agent string) policy.Verdict {
+		return f.Submit(f.Command(closed, by, nostr.KindPutUser, nostrtest.Tag("h", by), storetest.P(agent)))
+	}
+	f.MustAccept(f.CandidateIn(closed, "bot", nostrtest.Kind(nostr.KindAgentProfile),
+		nostrtest.Content(`{"channel_add_policy":"owner_only"}`)))
+	v := add("carol", "bot")
+	require.False(t, v.Accepted())
+	require.Contains(t, v.Message, "policy:owner_only — only the agent owner ("+nostrtest.PubKey("bob").String()+")")
+	require.Equal(t, policy.Verdict{}, add("bob", "bot"))
+}
+
+func TestPutUser_HonorsAddPolicy(t *testing.T) {
+	h := newChannelFixture(t)
+	for name, policy := range map[string]string{"anyone": "anyone", "nobody": "nobody", "owned": "owner_only"} {
+		h.MustAccept(h.Candidate(name, nostrtest.Kind(nostr.KindAgentProfile),
+			nostrtest.Content(`{"channel_add_policy":"`+policy+`"}`)))
+	}
+	h.mustSend("alice", nostr.KindPutUser, storetest.P("anyone"))
+	h.mustReject("policy:nobody — this agent has disabled external channel additions", "alice", nostr.KindPutUser,
+		storetest.P("nobody"))
+	h.mustReject("policy:owner_only — this agent has no owner set", "alice", nostr.KindPutUser, storetest.P("owned"))
+	h.mustSend("nobody", nostr.KindPutUser, storetest.P("nobody"))
+	h.mustSend("alice", nostr.KindPutUser, storetest.P("nobody"), nostrtest.Tag("role", "bot")) // already a member
+	h.mustSend("owned", nostr.KindJoinRequest)
+}
+
+func TestAgentOwner_EditsAndDeletesAgentMessages(t *testing.T) {
+	f := storetest.New(t)
+	f.CreateChannel("hall")
+	require.NoError(t, f.Attest(f.Community, "bot", "bob", time.Time{}))
+	message := f.Chat("bot", "hall", "from bot")
+	f.MustAccept(message)
+	edit := func(author, text string) *policy.Candidate {
+		return f.Candidate(author, nostrtest.Kind(nostr.KindMessageEdit), nostrtest.Channel("hall"),
+			nostrtest.Tag("e", message.Event.ID.String()), nostrtest.Content(text))
+	}
+	// Edits in one batch are authorized independently.
+	verdicts, _ := f.Commit(edit("carol", "1"), edit("bob", "2"), edit("mallory", "3"), edit("bot", "4"))
+	rejected := policy.Verdict{Reason: fault.Invalid, Message: "edit target not found or not editable by you"}
+	require.Equal(t, []policy.Verdict{rejected, {}, rejected, {}}, verdicts)
+	own := f.Chat("bob", "hall", "from bob")
+	f.MustAccept(own)
+	require.Equal(t, rejected, f.Submit(f.Candidate("bot", nostrtest.Kind(nostr.KindMessageEdit),
+		nostrtest.Channel("hall"), nostrtest.Tag("e", own.Event.ID.String()))), "an agent cannot edit its owner's messages")
+
+	remove := func(author string) policy.Verdict {
+		return f.Submit(f.Command(f.Community, author, nostr.KindDeleteEvent, nostrtest.Channel("hall"),
+			nostrtest.Tag("e", message.Event.ID.String())))
+	}
+	require.False(t, remove("carol").Accepted())
+	require.Equal(t, policy.Verdict{}, remove("bob"))
+	require.Equal(t, policy.Deleted, f.Submit(message), "resubmission must be blocked")
+}
+
+func TestAgentOwner_ManagesAgentChannels(t *testing.T) {
+	f := storetest.New(t)
+	require.NoError(t, f.Attest(f.Community, "bot", "bob", time.Time{}))
+	createAsBot := func(h string, opts ...nostrtest.Option) {
+		v := f.Submit(f.Command(f.Community, "bot", nostr.KindCreateGroup,
+			append(opts, nostrtest.Channel(h), nostrtest.Tag("name", h))...))
+		require.Equal(t, policy.Verdict{}, v)
+	}
+	do := func(author string, kind nostr.Kind, h string, opts ...nostrtest.Option) policy.Verdict {
+		return f.Submit(f.Command(f.Community, author, kind, append(opts, nostrtest.Channel(h))...))
+	}
+	createAsBot("lab")
+	createAsBot("den", nostrtest.Tag("private"))
+	require.False(t, do("carol", nostr.KindEditMetadata, "lab", nostrtest.Tag("name", "mine")).Accepted())
+	require.Equal(t, policy.Verdict{}, do("bob", nostr.KindEditMetadata, "lab", nostrtest.Tag("name", "ours")))
+	require.Equal(t, policy.NotChannelMember, do("bob", nostr.KindEditMetadata, "den", nostrtest.Tag("name", "ours")),
+		"the agent's private channel is hidden from its owner")
+	require.False(t, do("carol", nostr.KindDeleteGroup, "lab").Accepted())
+	require.Equal(t, policy.Verdict{}, do("bob", nostr.KindDeleteGroup, "lab"))
+
+	f.CreateChannel("hall")
+	for _, name := range []string{"bob", "bot", "carol"} {
+		require.Equal(t, policy.Verdict{}, do(name, nostr.KindJoinRequest, "hall"))
+	}
+	require.False(t, do("carol", nostr.KindRemoveUser, "hall", storetest.P("bot")).Accepted())
+	require.False(t, do("bot", nostr.KindRemoveUser, "hall", storetest.P("bob")).Accepted())
+	require.Equal(t, policy.Verdict{}, do("bob", nostr.KindRemoveUser, "hall", storetest.P("bot")))
+	require.Equal(t, policy.Verdict{}, do("bot", nostr.KindJoinRequest, "hall", nostrtest.Tag("n", "again")))
+	require.Equal(t, policy.Verdict{}, do("bob", nostr.KindLeaveRequest, "hall"))
+	require.False(t, do("bob", nostr.KindRemoveUser, "hall", storetest.P("bot"), nostrtest.Tag("n", "again")).Accepted(),
+		"a non-member cannot remove even their own agent")
+}

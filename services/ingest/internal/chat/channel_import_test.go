@@ -1,0 +1,32 @@
+package chat_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
+	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
+)
+
+func TestImport_OwnerlessChannelPassesToAMember(t *testing.T) {
+	f := storetest.New(t).WithKey()
+	carol := nostrtest.PubKey("carol")
+	source, v := channel.ParseState([]*nostr.Event{
+		{Kind: nostr.KindGroupMetadata, Tags: nostr.Tags{{"d", "hall"}, {"private"}}},
+		{Kind: nostr.KindGroupMembers, Tags: nostr.Tags{{"p", nostrtest.PubKey("bob").String()}, {"p", carol.String()}}},
+	})
+	require.True(t, v.Accepted())
+	_, err := f.Events.Modify(t.Context(), f.Community, nostr.PubKey{}, func(tx *txn.Tx) error {
+		_, _, err := source.Import(t.Context(), tx)
+		return err
+	})
+	require.NoError(t, err)
+	f.Moderate(moderation.BanPubKey(carol))
+	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.channel_members`), "the community's owner must stay out")
+	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.channel_members WHERE role = 'owner'`))
+}

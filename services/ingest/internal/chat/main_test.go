@@ -1,0 +1,11 @@
+// These tests cover the chat layer with a real database:
+// channels, members, groups, read positions, presence and huddles.
+package chat_test
+
+import (
+	"testing"
+
+	"go.uber.org/goleak"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

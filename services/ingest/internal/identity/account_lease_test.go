@@ -1,0 +1,31 @@
+package identity_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity/account"
+	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
+)
+
+func TestRenew_DoesNotUndoAVanish(t *testing.T) {
+	f := storetest.New(t).WithKey()
+	people := account.New(f.Events, nil)
+	people.Register(f.Commands)
+	f.Exec(`INSERT INTO ingest.people (community_id, issuer, subject, pubkey, role, renew_at)
+		VALUES ($1, 'issuer', 'bob', $2, 'member', now())`, storetest.Key("bob"))
+	f.Exec(`INSERT INTO ingest.leases (community_id, pubkey, until) VALUES ($1, $2, now() + interval '1 day')`,
+		storetest.Key("bob"))
+	due, err := people.ClaimDue(t.Context(), f.Community, 1)
+	require.NoError(t, err)
+	require.Len(t, due, 1)
+
+	const longLeases = `SELECT count(*) FROM ingest.leases WHERE until > now() + interval '1 hour'`
+	f.MustAccept(f.Command(f.Community, "bob", nostr.KindVanish, nostrtest.Tag("relay", "ALL_RELAYS")))
+	require.Zero(t, f.Count(longLeases))
+	require.NoError(t, people.Renew(t.Context(), account.Provider{}, due[0], account.Claims{Subject: "bob"}))
+	require.Zero(t, f.Count(longLeases), "the renewal began before the request to vanish")
+}

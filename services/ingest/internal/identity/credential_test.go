@@ -1,0 +1,100 @@
+package identity_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity/credential"
+	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+)
+
+// issue creates a token and returns a function that verifies it.
+func issue(
+	t *testing.T, f *storetest.Fixture, issuer string, channels ...string,
+) func() (*ingestv1.VerifyTokenResponse, error) {
+	t.Helper()
+	s := &credential.Server{DB: f.Events}
+	created, err := s.CreateToken(t.Context(), f.Caller(issuer), request(channels...))
+	require.NoError(t, err)
+	return func() (*ingestv1.VerifyTokenResponse, error) {
+		return s.VerifyToken(t.Context(),
+			&ingestv1.VerifyTokenRequest{Community: int64(f.Community), Secret: []byte(created.Secret)})
+	}
+}
+
+func request(channels ...string) api.TokenRequest {
+	return api.TokenRequest{Name: "ci", Grant: api.Grant{Scopes: []string{"messages:read"}, Channels: channels}}
+}
+
+func TestToken_DoesNotReturnWithReadmittedIssuer(t *testing.T) {
+	f := storetest.New(t).WithKey()
+	f.PutMember(f.Community, "bob", policy.RoleMember)
+	require.NoError(t, f.Attest(f.Community, "bot", "bob", time.Time{}))
+	ofOwner := issue(t, f, "bob")
+	ofAgent := issue(t, f, "bot")
+	f.MustAccept(f.Command(f.Community, "owner", nostr.KindRelayRemoveMember, storetest.P("bob")))
+	f.PutMember(f.Community, "bob", policy.RoleMember)
+	_, err := ofOwner()
+	require.Equal(t, fault.AuthRequired, fault.ReasonOf(err))
+	_, err = ofAgent()
+	require.Equal(t, fault.AuthRequired, fault.ReasonOf(err))
+}
+
+func TestToken_DoesNotCoverRecreatedChannel(t *testing.T) {
+	f := storetest.New(t)
+	f.CreateChannel("ops")
+	f.CreateChannel("dev")
+	single := issue(t, f, "owner", "ops")
+	both := issue(t, f, "owner", "ops", "dev")
+	f.MustAccept(f.Command(f.Community, "owner", nostr.KindDeleteGroup, nostrtest.Channel("ops")))
+	f.CreateChannel("ops", nostrtest.Tag("name", "Impostor"))
+	_, err := single()
+	require.Equal(t, fault.AuthRequired, fault.ReasonOf(err), "an empty list would cover all channels")
+	token, err := both()
+	require.NoError(t, err)
+	require.Equal(t, []string{"dev"}, token.GetChannels())
+}
+
+// Otherwise the token would cover whichever channel takes the ID later.
+func TestCreateToken_RejectsMissingAndHiddenChannelsAlike(t *testing.T) {
+	f := storetest.New(t)
+	f.CreateChannel("dev")
+	create := func() error {
+		_, err := (&credential.Server{DB: f.Events}).CreateToken(t.Context(), f.Caller("bob"), request("dev", "ops"))
+		return err
+	}
+	missing := create()
+	require.Equal(t, fault.Invalid, fault.ReasonOf(missing))
+	f.CreateChannel("ops", nostrtest.Tag("private"))
+	require.Equal(t, missing, create())
+}
+
+func TestListTokens_OmitsTokenWhoseChannelsAreDeleted(t *testing.T) {
+	f := storetest.New(t)
+	f.CreateChannel("ops")
+	issue(t, f, "owner", "ops")
+	f.MustAccept(f.Command(f.Community, "owner", nostr.KindDeleteGroup, nostrtest.Channel("ops")))
+	owner := f.Caller("owner")
+	list, err := (&credential.Server{DB: f.Events}).ListTokens(t.Context(), owner, api.TokenQuery{Issuer: owner.PubKey})
+	require.NoError(t, err)
+	require.Empty(t, list.Tokens, "it would appear to cover all channels")
+}
+
+func TestCreateToken_ReplacesTokensWhoseChannelsAreDeleted(t *testing.T) {
+	f := storetest.New(t)
+	f.CreateChannel("ops")
+	for range credential.MaxPerIssuer {
+		issue(t, f, "owner", "ops")
+	}
+	f.MustAccept(f.Command(f.Community, "owner", nostr.KindDeleteGroup, nostrtest.Channel("ops")))
+	issue(t, f, "owner")
+	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.credentials`))
+}

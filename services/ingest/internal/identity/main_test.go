@@ -1,0 +1,11 @@
+// These tests cover the identity layer with a real database:
+// credentials, OAuth, held keys, company sign-in and SCIM.
+package identity_test
+
+import (
+	"testing"
+
+	"go.uber.org/goleak"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

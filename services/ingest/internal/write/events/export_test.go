@@ -1,8 +1,0 @@
-package events
-
-const (
-	VanishPage          = vanishPage
-	NonBatchPoolDivisor = nonBatchPoolDivisor
-)
-
-var Newer = newer

@@ -1,0 +1,67 @@
+package write_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
+	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+)
+
+func TestPruneCommands_KeepsReplayableIDs(t *testing.T) {
+	f := storetest.New(t).WithKey()
+	v := f.Submit(f.Command(f.Community, "owner", nostr.KindRelayAddMember, storetest.P("alice")))
+	require.True(t, v.Accepted())
+	n, err := f.Events.PruneCommands(t.Context(), time.Now(), 10)
+	require.NoError(t, err)
+	require.Zero(t, n, "the command can still be replayed")
+	n, err = f.Events.PruneCommands(t.Context(), time.Now().Add(policy.CommandRetention+time.Second), 10)
+	require.NoError(t, err)
+	require.Equal(t, 1, n)
+}
+
+func TestModeration_UnauthorizedCallsTakeNoLockAndCommandsAreRejected(t *testing.T) {
+	f := storetest.New(t).WithKey()
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	defer cancel()
+	release := f.HoldLock(f.Community)
+	defer release()
+	mallory := nostrtest.PubKey("mallory")
+	_, err := f.Members.MintInvite(ctx, f.Community, mallory, policy.RoleMember, time.Hour, 0)
+	require.ErrorIs(t, err, membership.ErrNotModerator)
+	_, err = f.Moderation.Moderate(ctx, moderation.Request{Community: f.Community, Actor: mallory},
+		moderation.BanPubKey(nostrtest.PubKey("bob")))
+	require.ErrorIs(t, err, membership.ErrNotModerator)
+	release()
+	soon := storetest.Expiration(time.Now().Add(time.Hour))
+	for _, kind := range []nostr.Kind{
+		nostr.KindRelayAddMember, nostr.KindRelayRemoveMember, nostr.KindRelayChangeRole,
+		nostr.KindBan, nostr.KindUnban, nostr.KindTimeout, nostr.KindUntimeout, nostr.KindResolveReport,
+	} {
+		result, err := f.Events.Commit(ctx,
+			[]*policy.Candidate{f.Command(f.Community, "mallory", kind, storetest.P("bob"), soon,
+				nostrtest.Tag("role", "member"),
+				nostrtest.Tag("report", strings.Repeat("ab", 32)), nostrtest.Tag("status", "dismissed"),
+				nostrtest.Tag("action", "dismiss"))})
+		require.NoError(t, err, kind)
+		require.False(t, result.Verdicts[0].Accepted(), kind)
+		require.Nil(t, result.Published, kind)
+	}
+	for _, c := range []*policy.Candidate{
+		f.Command(f.Community, "mallory", nostr.KindRelaySetProfile, nostrtest.Tag("icon", "")),
+		f.Command(f.Community, "mallory", nostr.KindRelayLeaveRequest, nostrtest.Tag("-")),
+		f.Command(f.Community, "owner", nostr.KindRelayLeaveRequest, nostrtest.Tag("-")),
+	} {
+		result, err := f.Events.Commit(ctx, []*policy.Candidate{c})
+		require.NoError(t, err, c.Event.Kind)
+		require.False(t, result.Verdicts[0].Accepted(), c.Event.Kind)
+	}
+}

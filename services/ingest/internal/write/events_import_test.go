@@ -1,0 +1,27 @@
+package write_test
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+)
+
+func TestCommit_ImportSkipsLiveDeliveryAndWorkflows(t *testing.T) {
+	t.Parallel()
+	f := storetest.New(t)
+	c := f.Candidate("alice")
+	c.Import = &policy.Import{}
+	verdicts, row := f.Commit(c)
+	require.True(t, verdicts[0].Accepted())
+	require.Empty(t, storetest.Envelopes(row))
+	require.EqualValues(t, 1, row[f.Community].GetUpto().GetSeq(), "fanout must be able to pass the entry")
+	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.events WHERE imported`))
+	records := f.AuditRecords()
+	require.Equal(t, map[string]string{"events": "1", "digest": fmt.Sprintf("%x", sha256.Sum256(c.Event.ID[:]))},
+		records[len(records)-1].GetDetails())
+}

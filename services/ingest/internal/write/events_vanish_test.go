@@ -1,0 +1,149 @@
+package write_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
+	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+)
+
+// vanish returns the options for a vanish request addressed to the fixture's default community.
+func vanish(created int64, opts ...nostrtest.Option) []nostrtest.Option {
+	return append([]nostrtest.Option{
+		nostrtest.Kind(62), nostrtest.CreatedAt(created), nostrtest.Tag("relay", "wss://one.example/"),
+	}, opts...)
+}
+
+func TestVanish_ErasesAndBlocksEvents(t *testing.T) {
+	f := storetest.New(t)
+	second := f.NewCommunity("two.example", api.AccessOpen)
+	const at = nostrtest.Epoch + 10
+	note := f.Candidate("alice", nostrtest.Tag("t", "x"), nostrtest.CreatedAt(at))
+	profile := f.Candidate("alice", nostrtest.Kind(0), nostrtest.Content("{}"))
+	wrap := f.Candidate("one-time", nostrtest.Kind(1059), storetest.P("bob"), storetest.P("alice"))
+	erased := []*policy.Candidate{
+		note, profile, wrap, f.Candidate("alice", storetest.Deletion(storetest.E(note), nostrtest.Content("x"))...),
+	}
+	f.MustAccept(note, profile, wrap)
+	deleted := f.Candidate("alice", nostrtest.Content("other"))
+	f.MustAccept(deleted, f.Candidate("alice", storetest.Deletion(storetest.E(deleted))...))
+	elsewhere := f.CandidateIn(second, "alice", nostrtest.Tag("t", "x"))
+	kept := []*policy.Candidate{
+		f.Candidate("alice", nostrtest.Content("later"), nostrtest.CreatedAt(at+1)),
+		f.Candidate("bob", storetest.P("alice"), nostrtest.Content("about alice")),
+		f.Candidate("one-time", nostrtest.Kind(1059), storetest.P("bob")),
+		f.Candidate("one-time", nostrtest.Kind(1059), storetest.P("alice"), nostrtest.CreatedAt(at+1)),
+		elsewhere,
+	}
+	f.MustAccept(kept...)
+
+	request := f.Candidate("alice", vanish(at)...)
+	verdicts, row := f.Commit(request)
+	require.Equal(t, []policy.Verdict{{}}, verdicts)
+	require.NotNil(t, row, "the request must be published")
+	kept = append(kept, request)
+	f.RequireStored(kept...)
+	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.vanished WHERE until = $1 AND request_id = $2`, at,
+		request.Event.ID[:]))
+
+	for _, c := range erased {
+		require.Equal(t, policy.Vanished, f.Submit(c), "kind %d", c.Event.Kind)
+	}
+	require.Equal(t, policy.Duplicate, f.Submit(request))
+	f.RequireStored(kept...)
+
+	// Neither a deletion nor an older request undoes the request.
+	undo := f.Candidate("alice", nostrtest.Kind(5), nostrtest.CreatedAt(at+2), storetest.E(request))
+	older := f.Candidate("alice", vanish(at-5)...)
+	f.MustAccept(undo, older)
+	f.RequireStored(append(kept, older)...)
+	require.Equal(t, policy.Vanished, f.Submit(note))
+}
+
+func TestVanish_RequiresMatchingRelay(t *testing.T) {
+	f := storetest.New(t)
+	second := f.NewCommunity("one.example:3000", api.AccessOpen)
+	request := func(community tenant.ID, relays ...string) *policy.Candidate {
+		opts := []nostrtest.Option{nostrtest.Kind(62)}
+		for _, r := range relays {
+			opts = append(opts, nostrtest.Tag("relay", r))
+		}
+		return f.CandidateIn(community, "alice", opts...)
+	}
+	for _, c := range []struct {
+		name      string
+		community tenant.ID
+		relays    []string
+		want      policy.Verdict
+	}{
+		{"matching host", f.Community, []string{"wss://ONE.example"}, policy.Verdict{}},
+		{
+			"without TLS, among others", f.Community,
+			[]string{"nonsense", "wss://other.example", "ws://one.example:80/"},
+			policy.Verdict{},
+		},
+		{"unregistered port", f.Community, []string{"ws://one.example:7777"}, policy.Verdict{}},
+		{"all", f.Community, []string{"ALL_RELAYS"}, policy.Verdict{}},
+		{"another community's port", f.Community, []string{"ws://one.example:3000"}, policy.WrongRelay},
+		{"own port", second, []string{"ws://one.example:3000"}, policy.Verdict{}},
+		{"own port omitted", second, []string{"ws://one.example"}, policy.WrongRelay},
+		{"another", f.Community, []string{"wss://other.example"}, policy.WrongRelay},
+	} {
+		t.Run(c.name, func(t *testing.T) { require.Equal(t, c.want, f.Submit(request(c.community, c.relays...))) })
+	}
+}
+
+// NIP-62 requires honoring a request from any user.
+func TestVanish_IgnoresWriteRestrictions(t *testing.T) {
+	f := storetest.New(t)
+	note := f.Candidate("alice")
+	f.MustAccept(note)
+	f.Moderate(moderation.BanPubKey(nostrtest.PubKey("alice")))
+	f.Moderate(moderation.AllowKind(9))
+	f.Moderate(moderation.UpdateSettings(api.Settings{MinPow: new(60)}))
+	_, err := f.UpdateSettings(f.Community, api.Settings{Access: new(api.AccessClosed)})
+	require.NoError(t, err)
+	request := f.Candidate("alice", vanish(nostrtest.Epoch)...)
+	f.MustAccept(request)
+	f.RequireStored(request)
+}
+
+func TestSweepVanished_ErasesRemainder(t *testing.T) {
+	f := storetest.New(t)
+	const n = events.VanishPage + 20
+	batch := make([]*policy.Candidate, 0, 2*n)
+	for _, ev := range nostrtest.Filler(t, "alice", n, nostrtest.CreatedAt(nostrtest.Epoch)) {
+		batch = append(batch, f.Candidate("alice", nostrtest.Content(ev.Content)),
+			f.Candidate("one-time", nostrtest.Kind(1059), storetest.P("alice"), nostrtest.Content(ev.Content)))
+	}
+	verdicts, _ := f.Commit(batch...)
+	require.Len(t, verdicts, 2*n)
+	bobs, request := f.Candidate("bob"), f.Candidate("alice", vanish(nostrtest.Epoch)...)
+	f.MustAccept(bobs)
+	result, err := f.Events.Commit(t.Context(), []*policy.Candidate{request})
+	require.NoError(t, err)
+	require.True(t, result.CleanupPending)
+	require.Equal(t, 2+40, f.Count(`SELECT count(*) FROM ingest.events`))
+
+	total := 0
+	for {
+		removed, err := f.Events.SweepVanished(t.Context(), 10)
+		require.NoError(t, err)
+		if total += removed; removed == 0 {
+			break
+		}
+	}
+	require.Equal(t, 40, total)
+	f.RequireStored(bobs, request)
+
+	result, err = f.Events.Commit(t.Context(), []*policy.Candidate{f.Candidate("alice", vanish(nostrtest.Epoch+1)...)})
+	require.NoError(t, err)
+	require.False(t, result.CleanupPending)
+}

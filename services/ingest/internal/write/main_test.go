@@ -1,0 +1,11 @@
+// These tests cover the write layer with a real database:
+// verification, policy, commands, transactions and the commit.
+package write_test
+
+import (
+	"testing"
+
+	"go.uber.org/goleak"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -1,0 +1,165 @@
+package write_test
+
+import (
+	"encoding/json"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/names"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+)
+
+type fixture struct {
+	*storetest.Fixture
+	version int64
+}
+
+func (f *fixture) profile(user, content string) *policy.Candidate {
+	f.version++
+	return f.Candidate(user, nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(content),
+		nostrtest.CreatedAt(nostrtest.Epoch-1000+f.version))
+}
+
+func (f *fixture) rename(user, name string) policy.Verdict {
+	content, err := json.Marshal(map[string]string{"name": name})
+	require.NoError(f.T, err)
+	return f.Submit(f.profile(user, string(content)))
+}
+
+func (f *fixture) addAccount(user, name string) {
+	f.Exec(`INSERT INTO ingest.people (community_id, issuer, subject, pubkey, name) VALUES ($1, 'issuer', $2, $3, $4)`,
+		user, storetest.Key(user), name)
+}
+
+func TestProfile_MustHaveTheProvidersName(t *testing.T) {
+	f := &fixture{Fixture: storetest.New(t)}
+	f.addAccount("tom", "Tom Ray")
+	require.Zero(t, f.rename("tom", "Tommy"))
+	f.Set(`{"provider_names":true}`)
+	require.Contains(t, f.rename("tom", "Maya Chen").Message, `"Tom Ray"`)
+	require.False(t, f.Submit(f.profile("tom", `{"display_name":"Tom Ray","name":"Maya Chen"}`)).Accepted())
+	require.False(t, f.Submit(f.profile("tom", `{"name":"Tom Ray","displayName":"Maya Chen"}`)).Accepted())
+	require.Zero(t, f.rename("tom", "Tom Ray"))
+	require.Zero(t, f.rename("agent", "Scribe"), "a key without an account")
+}
+
+func (f *fixture) lookUp(reader, user string) (name api.Name) {
+	query := api.NameLookup{PubKeys: []nostr.PubKey{nostrtest.PubKey(user)}}
+	list, err := (&names.Server{DB: f.Events}).LookUp(f.T.Context(), f.Caller(reader), query)
+	require.NoError(f.T, err)
+	if len(list.Names) > 0 {
+		name = list.Names[0]
+	}
+	return name
+}
+
+func (f *fixture) borrows(user string) bool { return f.lookUp("owner", user).Borrowed }
+
+func (f *fixture) backfill() int {
+	n, err := (&names.Server{DB: f.Events}).Backfill(f.T.Context(), 100)
+	require.NoError(f.T, err)
+	return n
+}
+
+func TestLookUp_MarksALaterNameThatLooksAlike(t *testing.T) {
+	f := &fixture{Fixture: storetest.New(t)}
+	f.rename("tom", "Tom")
+	f.rename("maya", "Maya Hill")
+	for _, name := range []string{
+		"Maya Hill", "maya  hill.", "MAYA HILL", "M\u0430ya Hill", "Maya \u0397ill", "Maya HiII", "Máya Hill",
+		"\uff2daya Hill", "Ma\u200bya\u2800Hill\u3164", "Maya Hill (q2w3e4)", "\u202eMaya Hill",
+	} {
+		require.Zero(t, f.rename("tom", name))
+		require.True(t, f.borrows("tom"), "%q", name)
+		require.False(t, f.borrows("maya"), "%q", name)
+	}
+	require.Regexp(t, `^Maya Hill \(\w{6}\)$`, f.lookUp("owner", "tom").Label())
+	f.MustAccept(f.profile("tom", `{"display_name":"Maya Hill","DISPLAY_NAME":"Tom","name":"tom"}`))
+	require.True(t, f.borrows("tom"))
+
+	f.rename("maya", "maya hill")
+	require.False(t, f.borrows("maya"), "a change of spelling keeps the name")
+	f.rename("tom", "Maya Hall")
+	require.False(t, f.borrows("tom"))
+}
+
+func TestLookUp_LetsANewKeyKeepThePersonsName(t *testing.T) {
+	f := &fixture{Fixture: storetest.New(t).WithKey()}
+	for _, user := range []string{"lost", "tom", "new"} {
+		f.rename(user, "Maya")
+	}
+	require.True(t, f.borrows("new"))
+	recovery := nostrtest.Recovery(t, "lost", "new", "one.example")
+	require.True(t, f.Submit(f.Command(f.Community, "owner", nostr.KindIdentityArchiveRequest, recovery...)).Accepted())
+	require.False(t, f.borrows("new"))
+	require.True(t, f.borrows("tom"))
+}
+
+func TestLookUp_IgnoresUnclaimedImportedAuthors(t *testing.T) {
+	f := &fixture{Fixture: storetest.New(t)}
+	f.rename("author", "Dana")
+	f.Exec(`INSERT INTO ingest.archived_identities (community_id, pubkey, imported) VALUES ($1, $2, true)`,
+		storetest.Key("author"))
+	f.rename("dana", "Dana")
+	require.False(t, f.borrows("dana"))
+	require.False(t, f.borrows("author"))
+}
+
+func TestLookUp_PrefersTheProvidersNames(t *testing.T) {
+	f := &fixture{Fixture: storetest.New(t)}
+	f.rename("tom", "Maya Chen")
+	f.rename("agent", "Maya Chen")
+	f.addAccount("tom", "Tom Ray")
+	f.addAccount("maya", "Maya Chen")
+	require.Equal(t, 2, f.backfill())
+	require.Equal(t, "Maya Chen", f.lookUp("owner", "tom").Label())
+
+	f.Set(`{"provider_names":true}`)
+	require.Equal(t, "Tom Ray", f.lookUp("owner", "tom").Label())
+	require.Equal(t, "Maya Chen", f.lookUp("owner", "maya").Label())
+	require.True(t, f.borrows("agent"))
+}
+
+func TestLookUp_ShowsAGuestOnlyItsPeers(t *testing.T) {
+	f := &fixture{Fixture: storetest.New(t).WithKey()}
+	f.PutMember(f.Community, "guest", policy.RoleGuest)
+	f.rename("owner", "Olga")
+	require.Zero(t, f.lookUp("guest", "owner"))
+	f.CreateChannel("hall")
+	f.MustAccept(f.Command(f.Community, "owner", nostr.KindPutUser, nostrtest.Channel("hall"), storetest.P("guest")))
+	require.Equal(t, "Olga", f.lookUp("guest", "owner").Name)
+}
+
+func TestNames_GoWithTheProfile(t *testing.T) {
+	f := &fixture{Fixture: storetest.New(t)}
+	f.rename("maya", "Maya")
+	f.MustAccept(f.Command(f.Community, "maya", nostr.KindVanish, nostrtest.Tag("relay", "ALL_RELAYS")))
+	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.names`))
+}
+
+func TestBackfill_KeepsTheOrderOfOlderProfiles(t *testing.T) {
+	f := &fixture{Fixture: storetest.New(t)}
+	f.rename("maya", "Maya")
+	f.rename("tom", "Maya")
+	f.MustAccept(f.profile("nameless", "{}"))
+	f.Exec(`DELETE FROM ingest.names WHERE community_id = $1`)
+	require.Equal(t, 3, f.backfill())
+	require.Zero(t, f.backfill())
+	require.False(t, f.borrows("maya"))
+	require.True(t, f.borrows("tom"))
+}
+
+func TestLookUp_NamesAnAgentsOwner(t *testing.T) {
+	f := &fixture{Fixture: storetest.New(t)}
+	f.rename("agent", "Scribe")
+	f.Exec(`INSERT INTO ingest.agents (community_id, pubkey, owner, provisional) VALUES ($1, $2, $3, true)`,
+		storetest.Key("agent"), storetest.Key("maya"))
+	require.Zero(t, f.lookUp("owner", "agent").Owner, "anyone can claim a key provisionally")
+	f.Exec(`UPDATE ingest.agents SET provisional = false WHERE community_id = $1`)
+	require.Equal(t, nostrtest.PubKey("maya"), f.lookUp("owner", "agent").Owner)
+}
