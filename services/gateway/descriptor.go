@@ -2,8 +2,6 @@ package gateway
 
 import (
 	"context"
-	"encoding/hex"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -14,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/gateway/internal/edge"
 )
 
 // Describe returns the descriptor of the service. cfg is read when the service is constructed.
@@ -39,7 +38,7 @@ func Describe(cfg *Config) boot.Descriptor {
 			cfg.Shared = env.Shared
 			cfg.addChecklist(env.Status)
 			env.Checks["relay-key"] = func(ctx context.Context) error {
-				return checkRelayKey(ctx, ingestv1.NewOverlayServiceClient(env.Peers["ingest"]), cfg.RelayPubkey)
+				return edge.CheckRelayKey(ctx, ingestv1.NewOverlayServiceClient(env.Peers["ingest"]), cfg.RelayPubkey)
 			}
 			return New(*cfg, Deps{
 				Ingest: env.Peers["ingest"], Fanout: env.Peers["fanout"], Search: env.Peers["search"],
@@ -69,14 +68,4 @@ func (c *Config) addChecklist(r *clusterstatus.Reporter) {
 		r.Add("quotas", clusterstatus.Warning("a community's connections, events or queries are unlimited by default",
 			"Set --gateway.community-connections, --gateway.community-event-rate and --gateway.community-req-rate."))
 	}
-}
-
-// checkRelayKey fails if ingest does not sign with the advertised key. Other checks report an
-// unreachable ingest.
-func checkRelayKey(ctx context.Context, ingest ingestv1.OverlayServiceClient, advertised string) error {
-	resp, err := ingest.GetRelayKey(ctx, &ingestv1.GetRelayKeyRequest{})
-	if actual := hex.EncodeToString(resp.GetPubkey()); err == nil && actual != advertised {
-		return fmt.Errorf("gateway.relay-pubkey does not match ingest.relay-key, whose public key is %q", actual)
-	}
-	return nil
 }

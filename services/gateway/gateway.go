@@ -225,7 +225,8 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	router := &edge.Router{
 		Log: log, Metrics: m, Directory: s.directory, TrustForwardedHost: cfg.TrustForwardedHost, TrustedProxies: proxies,
 		PathPrefix: cfg.PathPrefix, AllowedOrigins: cfg.AllowedOrigins, Limiter: limiter, Draining: deps.Draining,
-		OperatorHosts: operatorHosts, Scheme: cfg.scheme,
+		OperatorHosts: operatorHosts,
+		Scheme:        func(host string) string { return edge.Scheme(cfg.PublicScheme, cfg.Listen, host) },
 	}
 	if deps.Status != nil {
 		deps.Status.Probes["proxy"] = router.DiagnoseProxy

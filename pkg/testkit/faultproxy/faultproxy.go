@@ -29,9 +29,8 @@ const (
 
 // Proxy forwards connections to a target.
 type Proxy struct {
-	listener *net.TCPListener
-	network  string
-	target   string
+	listener net.Listener
+	dial     func(context.Context) (net.Conn, error)
 	ctx      context.Context // parent of all connection contexts
 	cancel   func()
 	wg       sync.WaitGroup
@@ -57,24 +56,39 @@ func New(tb testing.TB, target string) *Proxy {
 // Listen starts a proxy on a free loopback port. It runs until Close, even if ctx is canceled.
 // target is a host:port or the absolute path of a Unix socket, and need not be listening yet.
 func Listen(ctx context.Context, target string) (*Proxy, error) {
-	p := &Proxy{network: "tcp", target: target, changed: make(chan struct{}), links: make(map[*link]func())}
+	network := "tcp"
 	if filepath.IsAbs(target) {
-		p.network = "unix"
+		network = "unix"
 	}
-	var err error
-	p.listener, err = net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	listener, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
 		return nil, err
 	}
+	return start(ctx, listener, func(ctx context.Context) (net.Conn, error) {
+		return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, network, target)
+	}), nil
+}
+
+// Serve is like New, but forwards the connections of listener to those that dial opens. With in-memory
+// connections, the proxy can run inside synctest.Test.
+func Serve(tb testing.TB, listener net.Listener, dial func(context.Context) (net.Conn, error)) *Proxy {
+	tb.Helper()
+	p := start(tb.Context(), listener, dial)
+	tb.Cleanup(p.Close)
+	return p
+}
+
+func start(ctx context.Context, listener net.Listener, dial func(context.Context) (net.Conn, error)) *Proxy {
+	p := &Proxy{listener: listener, dial: dial, changed: make(chan struct{}), links: make(map[*link]func())}
 	p.ctx, p.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	p.wg.Go(p.accept)
-	return p, nil
+	return p
 }
 
 // Close stops the proxy, resets all connections, and waits for its goroutines to exit.
 func (p *Proxy) Close() {
 	p.cancel()
-	p.listener.Close() //nolint:errcheck // close errors are irrelevant
+	p.listener.Close()
 	p.Cut()
 	p.wg.Wait()
 }
@@ -156,7 +170,7 @@ func (p *Proxy) awaitOpen(ctx context.Context) bool {
 
 func (p *Proxy) accept() {
 	for {
-		conn, err := p.listener.AcceptTCP()
+		conn, err := p.listener.Accept()
 		if err != nil {
 			return // closed
 		}

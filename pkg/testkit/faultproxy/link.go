@@ -12,7 +12,7 @@ import (
 type link struct {
 	proxy  *Proxy
 	ctx    context.Context // canceled to reset the connection
-	client *net.TCPConn
+	client net.Conn
 }
 
 // halfCloser is implemented by TCP and Unix connections.
@@ -24,8 +24,7 @@ func (l *link) run() {
 	if !l.proxy.awaitOpen(l.ctx) {
 		return
 	}
-	dialer := net.Dialer{Timeout: dialTimeout}
-	server, err := dialer.DialContext(l.ctx, l.proxy.network, l.proxy.target)
+	server, err := l.proxy.dial(l.ctx)
 	if err != nil {
 		return
 	}
@@ -96,6 +95,8 @@ func (l *link) write(to net.Conn, queue <-chan chunk) {
 	if l.proxy.awaitOpen(l.ctx) {
 		if half, ok := to.(halfCloser); ok {
 			half.CloseWrite() //nolint:errcheck // fails only if already closed
+		} else {
+			to.Close()
 		}
 	}
 }

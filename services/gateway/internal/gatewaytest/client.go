@@ -42,14 +42,12 @@ func (h *Harness) Dial(host string) *Client {
 func (h *Harness) TryDial(host string) (*Client, error) {
 	ctx, cancel := context.WithTimeout(h.TB.Context(), Timeout)
 	defer cancel()
-	conn, err := client.Dial(ctx, client.Config{URL: "ws://" + host, Addr: h.Addr, DialContext: h.dial})
+	conn, err := client.Dial(ctx, client.Config{URL: "ws://" + host, Addr: h.Addr, DialContext: h.DialContext})
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{tb: h.TB, WS: conn.WebSocket(), Host: host, Frames: make(chan wire.RelayFrame, 1<<16)}
-	done := make(chan struct{})
+	c := &Client{tb: h.TB, WS: conn.WebSocket(), Host: host, Frames: make(chan wire.RelayFrame, 1<<12)}
 	go func() {
-		defer close(done)
 		defer close(c.Frames)
 		for {
 			f, err := conn.Read(context.WithoutCancel(h.TB.Context()))
@@ -62,7 +60,9 @@ func (h *Harness) TryDial(host string) (*Client, error) {
 	}()
 	h.TB.Cleanup(func() {
 		conn.Close()
-		<-done
+		for open := true; open; { // wait for the reader to exit
+			_, open = <-c.Frames
+		}
 	})
 	return c, nil
 }

@@ -244,19 +244,6 @@ func (h *Harness) NextSubscribe() (node int, s *fanoutv1.Subscribe) {
 	}
 }
 
-// WaitForLinks waits until the gateway is connected to every node, so that placement is stable.
-func (h *Harness) WaitForLinks() {
-	h.TB.Helper()
-	require.Eventually(h.TB, func() bool {
-		for _, f := range h.Fanouts {
-			if len(f.Links()) == 0 {
-				return false
-			}
-		}
-		return true
-	}, Timeout, time.Millisecond)
-}
-
 // Flood publishes env repeatedly on the first node until done returns true, and returns their
 // number.
 func (h *Harness) Flood(env *commonv1.Envelope, done func(sent int) bool) int {

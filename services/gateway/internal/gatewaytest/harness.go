@@ -1,14 +1,14 @@
-// Package gatewaytest runs a real gateway on loopback against fake ingest, fanout and search
+// Package gatewaytest runs a real gateway on a fake clock, against fake ingest, fanout and search
 // services. The fakes are in-memory gRPC servers whose responses the test controls.
 //
-// It imports the gateway, so only external test packages (package x_test) can use it.
+// It imports the whole gateway, so only the tests in services/gateway use it, and they link it once.
 package gatewaytest
 
 import (
 	"context"
 	"fmt"
+	"net"
 	"net/http"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -38,7 +38,7 @@ const (
 	ClosedCommunity = 12
 )
 
-// Timeout bounds every wait for an expected result. It is generous because CI machines are slow.
+// Timeout bounds every wait for an expected result.
 const Timeout = 20 * time.Second
 
 // QuietPeriod is how long ExpectNoFrame waits for an unwanted frame.
@@ -55,7 +55,7 @@ type Harness struct {
 	memory  *rpc.Memory
 	stops   map[string]func()
 	proxied bool
-	// listener is set only by NewInMemory.
+	// listener is nil in a harness from NewTCP.
 	listener *bufconn.Listener
 
 	Ingests []*Ingest
@@ -95,7 +95,7 @@ func WithFanouts(n int) Option {
 	}
 }
 
-// WithFanoutProxies puts a proxy before each fanout node, and uses the production timeouts for those nodes.
+// WithFanoutProxies puts a proxy before each fanout node.
 func WithFanoutProxies() Option {
 	return func(h *Harness, _ *gateway.Config) { h.proxied = true }
 }
@@ -120,12 +120,11 @@ func WithMeter(m metric.Meter) Option {
 	return func(h *Harness, _ *gateway.Config) { h.meter = m }
 }
 
-// New starts a gateway with, by default, one replica of each backend. Everything stops when the
-// test ends.
-func New(tb testing.TB, opts ...Option) *Harness {
+// start runs the fakes and a gateway that serves listener, or cfg.Listen if listener is nil.
+func start(tb testing.TB, listener *bufconn.Listener, cfg gateway.Config, opts []Option) *Harness {
 	tb.Helper()
 	h := &Harness{
-		TB: tb, memory: rpc.NewMemory(), stops: make(map[string]func()),
+		TB: tb, listener: listener, memory: rpc.NewMemory(), stops: make(map[string]func()),
 		Ingests: []*Ingest{{}}, Fanouts: []*Fanout{newFanout()}, Tokens: &Tokens{}, Agents: &Agents{},
 		Presence: &Presence{Sessions: make(chan *ingestv1.Session, 16)},
 		Search: &Search{Hosts: map[string]*searchv1.ResolveCommunityResponse{
@@ -136,8 +135,6 @@ func New(tb testing.TB, opts ...Option) *Harness {
 			ClosedHost: {Community: ClosedCommunity, Name: "Closed", Closed: true, Hosts: []string{ClosedHost}},
 		}},
 	}
-	cfg := gateway.DefaultConfig()
-	cfg.Listen = "127.0.0.1:0"
 	for _, o := range opts {
 		o(h, &cfg)
 	}
@@ -194,11 +191,13 @@ func (h *Harness) StartFanout(i int) string {
 	if !h.proxied {
 		return h.serve(name, register)
 	}
-	server := rpc.NewServer(rpc.ServerConfig{Listen: "127.0.0.1:0"}, rpc.ServerOptions{})
-	server.Register(register)
-	h.run(name, server.Run)
-	h.Fanouts[i].Proxy = faultproxy.New(h.TB, server.Addr().String())
-	return h.Fanouts[i].Proxy.Addr()
+	h.serve(name, register)
+	listener, err := h.memory.Listen("proxy-" + name)
+	require.NoError(h.TB, err)
+	h.Fanouts[i].Proxy = faultproxy.Serve(h.TB, listener, func(ctx context.Context) (net.Conn, error) {
+		return h.memory.Dial(ctx, name)
+	})
+	return "mem:///proxy-" + name
 }
 
 // serve runs a gRPC server in memory and returns its target.
@@ -218,7 +217,7 @@ func (h *Harness) peers(targets []string) *rpc.Peers {
 		targets = []string{"mem:///unreachable"}
 	}
 	cfg := rpc.PeersConfig{Targets: targets}
-	if strings.HasPrefix(targets[0], "mem:") {
+	if h.listener == nil {
 		cfg.PingTimeout = Timeout // keeps a CPU-starved test from marking its replicas unhealthy
 	}
 	p, err := rpc.NewPeers(cfg, rpc.Deps{Memory: h.memory})

@@ -37,8 +37,7 @@ func (h *Harness) RequestWithBody(
 	for k, v := range header {
 		req.Header[k] = v
 	}
-	tr := &http.Transport{DisableKeepAlives: true, DialContext: h.dial}
-	resp, err := (&http.Client{Transport: tr}).Do(req)
+	resp, err := h.HTTPClient().Do(req)
 	require.NoError(h.TB, err)
 	defer resp.Body.Close()
 	b, err := io.ReadAll(resp.Body)

@@ -62,7 +62,7 @@ func (h *Harness) LoginWithBuffer(ctx context.Context, name string, size int) (*
 	conn, err := client.Dial(ctx, client.Config{
 		URL: "ws://" + OpenHost, Addr: h.Addr, Key: nostrtest.Key(name),
 		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
-			c, err := h.dial(ctx, network, addr)
+			c, err := h.DialContext(ctx, network, addr)
 			if socket, ok := c.(*net.TCPConn); ok {
 				err = socket.SetReadBuffer(size)
 			}

@@ -1,0 +1,80 @@
+package gateway_test
+
+import (
+	"strconv"
+	"testing"
+	"testing/synctest"
+
+	"github.com/coder/websocket"
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
+	"github.com/apiary-relay/apiary/services/gateway"
+	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
+)
+
+// overloaded returns a gateway at which newcomers must wait, and a client that connected before that.
+func overloaded(t *testing.T) (*gatewaytest.Harness, *gatewaytest.Client) {
+	t.Helper()
+	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) {
+		c.MaxQueries = 32
+		c.RPCTimeout = 3 * gatewaytest.Timeout
+	}))
+	counting := make(chan struct{})
+	gw.Search.WithLock(func() {
+		gw.Search.OnCount = func(*searchv1.CountRequest) (uint64, error) {
+			counting <- struct{}{}
+			<-t.Context().Done()
+			return 0, nil
+		}
+	})
+	connected := gw.Login(gatewaytest.OpenHost, "alice")
+	for i := range 16 {
+		gw.Login(gatewaytest.OpenHost, "reader "+strconv.Itoa(i)).Send(`["COUNT","c",{"kinds":[1]}]`)
+		gatewaytest.Receive(t, counting)
+	}
+	return gw, connected
+}
+
+func TestOverload_ClosesANewcomerWithoutRejectingItsLogin(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		gw, _ := overloaded(t)
+		c := gw.Dial(gatewaytest.OpenHost)
+		c.Auth("bob")
+		require.Equal(t, wire.LabelUnknown, gatewaytest.Receive(t, c.Frames).Label, "no frame may precede the close")
+		code, reason := c.WaitClosed()
+		require.Equal(t, websocket.StatusTryAgainLater, code)
+		require.Regexp(t, `retry in \d+s`, reason)
+	})
+}
+
+func TestOverload_ServesAConnectedUser(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		gw, alice := overloaded(t)
+		alice.Send(`["REQ","s",{"kinds":[1]}]`)
+		alice.ExpectEOSE("s")
+		status, body := gw.Post("alice", "/query", `[{"kinds":[1]}]`)
+		require.Equal(t, 200, status, body)
+	})
+}
+
+func TestOverload_DoesNotDelayPrograms(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		gw, _ := overloaded(t)
+		for _, scheme := range []string{"http", "ws"} {
+			program := sdk.New(sdk.Config{
+				URL: scheme + "://" + gatewaytest.OpenHost, Addr: gw.Addr, DialContext: gw.DialContext, Key: nostrtest.Key(scheme),
+			})
+			t.Cleanup(program.Close)
+			_, err := program.Query(t.Context(), nostr.Filter{Kinds: []nostr.Kind{1}})
+			require.NoError(t, err, scheme)
+		}
+	})
+}
