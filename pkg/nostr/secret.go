@@ -79,7 +79,7 @@ func (e *Event) Sign(secret *SecretKey) error {
 	}
 	e.PubKey = secret.pub
 	e.ID = e.ComputeID()
-	sig, err := sign(secret, (*[32]byte)(&e.ID), [32]byte{})
+	sig, err := sign(secret, (*[32]byte)(&e.ID))
 	if err != nil {
 		return fmt.Errorf("sign event: %w", err)
 	}
@@ -93,16 +93,16 @@ func (k *SecretKey) SignDigest(digest *[32]byte) (Sig, error) {
 	if k == nil || k.key == nil {
 		return Sig{}, ErrBadSecret
 	}
-	sig, err := sign(k, digest, [32]byte{})
+	sig, err := sign(k, digest)
 	if err != nil {
 		return Sig{}, fmt.Errorf("sign digest: %w", err)
 	}
 	return sig, nil
 }
 
-// sign returns the BIP-340 signature of msg with auxiliary data aux.
-func sign(secret *SecretKey, msg *[32]byte, aux [32]byte) (Sig, error) {
-	s, err := schnorr.Sign(secret.key, msg[:], schnorr.CustomNonce(aux))
+// sign returns the BIP-340 signature of msg with all-zero auxiliary data.
+func sign(secret *SecretKey, msg *[32]byte) (Sig, error) {
+	s, err := schnorr.Sign(secret.key, msg[:], schnorr.CustomNonce([32]byte{}))
 	if err != nil {
 		return Sig{}, err
 	}

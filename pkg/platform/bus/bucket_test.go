@@ -140,13 +140,14 @@ func TestWatch_RestartsAfterBucketLoss(t *testing.T) {
 
 func TestWatch_RestartsWhenBucketIsRecreated(t *testing.T) {
 	t.Parallel()
-	b := bustest.NewBus(t)
+	server := bustest.New(t, bustest.Listening())
+	b := server.Connect(t)
 	ensureBucket(t, b, time.Hour)
 	begun, entries := watchBucket(t, b)
 	first := await(t, begun)
 	put(t, b, "a", []byte("old"))
 	await(t, entries)
-	require.NoError(t, b.JetStream().DeleteKeyValue(t.Context(), bucket))
+	require.NoError(t, connectJetStream(t, server.URL()).DeleteKeyValue(t.Context(), bucket))
 	ensureBucket(t, b, time.Hour)
 	put(t, b, "a", []byte("new"))
 	require.NotEqual(t, first, await(t, begun))

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/platform/bus"
+	"github.com/apiary-relay/apiary/pkg/platform/bus/internal/ordered"
 	"github.com/apiary-relay/apiary/pkg/testkit/bustest"
 )
 
@@ -93,12 +94,13 @@ func (f *frozenNode) CreateConsumer(
 
 func TestWatch_AbandonsFrozenNodeQuickly(t *testing.T) {
 	t.Parallel()
-	b, _ := startCluster(t)
+	b, nodes := startCluster(t)
 	ensureReplicated(t, b, 1)
-	frozen := &frozenNode{JetStream: b.JetStream()}
-	b.SetJetStream(frozen)
 	begun, _ := watchBucket(t, b)
 	await(t, begun)
+	frozen := &frozenNode{JetStream: connectJetStream(t, nodes[0].ClientURL())}
+	_, err := ordered.Create(t.Context(), frozen, "KV_"+bucket, jetstream.ConsumerConfig{})
+	require.NoError(t, err)
 	require.Greater(t, frozen.attempts, 3)
 	require.Less(t, frozen.wasted, 2*time.Second)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"net/http/httptest"
 	"regexp"
 	"strings"
 	"sync"
@@ -22,7 +23,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/platform/rpc"
 	"github.com/apiary-relay/apiary/pkg/platform/serviceauth"
-	"github.com/apiary-relay/apiary/pkg/testkit/apitest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 )
 
@@ -31,6 +31,29 @@ var (
 	operator = httpapi.Caller{Operator: true}
 	discard  = slog.New(slog.DiscardHandler)
 )
+
+// recorded is a transport that calls a handler directly. Package apitest has the same for services, but it
+// imports this package, and Go would compile it again for these tests.
+type recorded struct{ http.Handler }
+
+func (h recorded) RoundTrip(r *http.Request) (*http.Response, error) {
+	w := httptest.NewRecorder()
+	h.ServeHTTP(w, r.Clone(r.Context()))
+	return w.Result(), nil
+}
+
+func clientOf(h http.Handler, caller httpapi.Caller) httpapi.Client {
+	return httpapi.Client{Transport: recorded{h}, Caller: caller}
+}
+
+// partial serves only the given routes of m.
+func partial(m *httpapi.Mux, routes ...*api.Route) http.Handler {
+	mux := http.NewServeMux()
+	for _, route := range routes {
+		mux.Handle(route.Pattern, m.Handler(route))
+	}
+	return httpapi.Receive(mux)
+}
 
 // echo returns a service whose routes all respond with their caller.
 func echo(t *testing.T, service api.Service) http.Handler {
@@ -72,13 +95,13 @@ func TestBuild_KeepsOperatorsAndMembersApart(t *testing.T) {
 			if route.Service != service {
 				continue
 			}
-			_, err := seenAs(t, apitest.Client(h, member), route)
+			_, err := seenAs(t, clientOf(h, member), route)
 			require.Equal(t, route.Caller != api.Operator, err == nil, "a member calls %s: %v", route.Pattern, err)
-			_, err = seenAs(t, apitest.Client(h, operator), route)
+			_, err = seenAs(t, clientOf(h, operator), route)
 			require.Equal(t, route.Caller == api.Operator || route.AlsoOperator, err == nil,
 				"an operator calls %s: %v", route.Pattern, err)
 			for _, ambiguous := range []httpapi.Caller{{}, {Community: 1, Operator: true}} {
-				_, err = seenAs(t, apitest.Client(h, ambiguous), route)
+				_, err = seenAs(t, clientOf(h, ambiguous), route)
 				require.Equal(t, errcode.Forbidden, fault.CodeOf(err), route.Pattern)
 			}
 		}
@@ -129,7 +152,8 @@ func failWith(t *testing.T, log *slog.Logger, err error) error {
 	httpapi.Handle(m, api.RevokeInvite, func(context.Context, httpapi.Caller, api.InviteRef) (api.Empty, error) {
 		return api.Empty{}, err
 	})
-	_, err = api.RevokeInvite.Call(t.Context(), apitest.Client(apitest.Partial(m), member), api.InviteRef{ID: "hunter2"})
+	c := clientOf(partial(m, api.RevokeInvite.Route), member)
+	_, err = api.RevokeInvite.Call(t.Context(), c, api.InviteRef{ID: "hunter2"})
 	return err
 }
 
@@ -169,7 +193,7 @@ func TestHandle_RejectsBadInput(t *testing.T) {
 	m := httpapi.NewMux(httpapi.Config{Service: api.Workflow, Log: discard})
 	httpapi.Handle(m, api.ListRuns, nil)
 	httpapi.Handle(m, api.SetSecret, nil)
-	c := apitest.Client(apitest.Partial(m), member)
+	c := clientOf(partial(m, api.ListRuns.Route, api.SetSecret.Route), member)
 	workflow := "/workflows/" + uuid.NewString()
 	for _, tt := range []struct {
 		route      *api.Route

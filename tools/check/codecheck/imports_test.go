@@ -76,11 +76,34 @@ func TestSDK_LinksNoServerCode(t *testing.T) {
 // dependencies returns the import paths that a command links.
 func dependencies(t *testing.T, command string) []string {
 	t.Helper()
+	return strings.Fields(goList(t, "-deps", module+command))
+}
+
+// If a package has test files of its own, Go compiles it again for its tests. It then also compiles again
+// every package between those tests and the package, such as a fixture and all that the fixture imports.
+func TestTests_RecompileNoOtherPackage(t *testing.T) {
+	// go list names such a copy "PACKAGE [TESTED.test]", and ForTest is TESTED.
+	const format = `{{if .ForTest}}{{.ForTest}} {{.ImportPath}}{{end}}`
+	out := goList(t, "-test", "-deps", "-tags", "integration", "-f", format, "work")
+	require.NotEmpty(t, out)
+	for line := range strings.Lines(out) {
+		fields := strings.Fields(line)
+		tested := fields[0]
+		copied := fields[1]
+		if copied != tested && copied != tested+"_test" {
+			t.Errorf("the tests of %s recompile %s; see %q in services/docs/how-to/test.md",
+				tested, copied, "Choose where a test goes")
+		}
+	}
+}
+
+func goList(t *testing.T, args ...string) string {
+	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	list := exec.CommandContext(ctx, "go", "list", "-deps", module+command)
+	list := exec.CommandContext(ctx, "go", append([]string{"list"}, args...)...)
 	list.Dir = repo.Root(t)
 	out, err := list.Output()
-	require.NoError(t, err, "list the dependencies of %s", command)
-	return strings.Fields(string(out))
+	require.NoError(t, err, "go list %q", args)
+	return string(out)
 }

@@ -32,7 +32,9 @@ const (
 	// pollInterval is how often an idle replica checks for deletions and rebuilds.
 	pollInterval = 2500 * time.Millisecond
 
-	pageEvents    = 250
+	// PageEvents is the maximum number of deletions, and of rebuilt events, in one Step.
+	PageEvents = 250
+
 	pageDocuments = 1000
 )
 
@@ -112,26 +114,27 @@ func (x *Index) purge(ctx context.Context, p commitlog.Purge) (done bool, err er
 	return deleted == 0, err
 }
 
-// maintain applies a page of deletions and of a rebuild.
+// maintain runs one Step, and then pauses if more work may be left.
 func (x *Index) maintain(ctx context.Context) (more bool, err error) {
 	start := time.Now()
-	more, err = x.step(ctx)
+	more, err = x.Step(ctx)
 	if more {
 		lifecycle.Sleep(ctx, time.Since(start)) // use at most half of one database connection's time
 	}
 	return more, err
 }
 
-func (x *Index) step(ctx context.Context) (worked bool, err error) {
+// Step applies a page of deletions and of a rebuild, and reports whether there was any work.
+func (x *Index) Step(ctx context.Context) (worked bool, err error) {
 	if pending, err := x.store.NeedsMaintenance(ctx); err != nil || !pending {
 		return false, err
 	}
-	removed, err := x.store.ApplyDeletions(ctx, pageEvents)
+	removed, err := x.store.ApplyDeletions(ctx, PageEvents)
 	if err != nil {
 		return false, fmt.Errorf("apply deletions: %w", err)
 	}
 	x.removed.Add(ctx, int64(removed))
-	if worked, err = x.store.RebuildStep(ctx, pageEvents); err != nil {
+	if worked, err = x.store.RebuildStep(ctx, PageEvents); err != nil {
 		return false, fmt.Errorf("rebuild: %w", err)
 	}
 	return worked || removed > 0, nil

@@ -1,4 +1,4 @@
-package boot_test
+package database_test
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	metricnoop "go.opentelemetry.io/otel/metric/noop"
 	tracenoop "go.opentelemetry.io/otel/trace/noop"
+	"go.uber.org/goleak"
 
 	"github.com/apiary-relay/apiary/pkg/platform/admin"
 	"github.com/apiary-relay/apiary/pkg/platform/boot"
@@ -24,6 +25,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	statusv1 "github.com/apiary-relay/apiary/proto/gen/apiary/status/v1"
 )
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // unreachableHost returns a Host whose Postgres and NATS addresses refuse connections.
 func unreachableHost() boot.Host {

@@ -1,4 +1,4 @@
-package index
+package search_test
 
 import (
 	"context"
@@ -10,7 +10,6 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 	"go.opentelemetry.io/otel/metric/noop"
-	"go.uber.org/goleak"
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -21,10 +20,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/services/search/internal/fixture"
 	"github.com/apiary-relay/apiary/services/search/internal/fulltext"
+	"github.com/apiary-relay/apiary/services/search/internal/index"
 	"github.com/apiary-relay/apiary/services/search/internal/store"
 )
-
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const waitTimeout = 20 * time.Second
 
@@ -39,13 +37,19 @@ func readOnly(t *testing.T) *pgxpool.Pool {
 	return pool
 }
 
-func newIndex(t *testing.T) (*Index, *fixture.DB) {
+// testIndex is an index and the store that it writes to.
+type testIndex struct {
+	*index.Index
+	store *store.Store
+}
+
+func newIndex(t *testing.T) (testIndex, *fixture.DB) {
 	t.Helper()
 	pool := readOnly(t)
-	x, err := New(pool, nil, nil, store.New(pool, waitTimeout, waitTimeout, nil), slog.New(slog.DiscardHandler),
-		noop.NewMeterProvider().Meter(""))
+	s := store.New(pool, waitTimeout, waitTimeout, nil)
+	x, err := index.New(pool, nil, nil, s, slog.New(slog.DiscardHandler), noop.NewMeterProvider().Meter(""))
 	require.NoError(t, err)
-	return x, fixture.New(t.Context(), pgtest.New(t))
+	return testIndex{x, s}, fixture.New(t.Context(), pgtest.New(t))
 }
 
 // run runs a service until the test ends.
@@ -108,7 +112,7 @@ func TestIndex_IndexesSearchableStoredEvents(t *testing.T) {
 	db.Insert(t, community, first, corrupt, wrap, deleted, second)
 	db.Exec(t, `UPDATE ingest.events SET body = '{' WHERE id = $1`, corrupt.ID[:])
 	db.Exec(t, `DELETE FROM ingest.events WHERE id = $1`, deleted.ID[:])
-	run(t, x.consumer)
+	run(t, x)
 	awaitRows(t, pool, "commitlog.cursors WHERE consumer = 'search' AND seq = 5", 1)
 	awaitRows(t, pool, "commitlog.dead_letters", 1)
 	require.Equal(t, []nostr.ID{second.ID, first.ID}, documents(t, pool))
@@ -126,7 +130,7 @@ func TestIndex_PurgesDeletedCommunity(t *testing.T) {
 	commitlog.Purge{Community: 77}.Queue(b)
 	require.NoError(t, pool.SendBatch(t.Context(), b).Close())
 
-	run(t, x.consumer)
+	run(t, x)
 	awaitRows(t, pool, "commitlog.purges WHERE consumer = 'search'", 0)
 	require.Equal(t, []nostr.ID{kept.ID}, documents(t, pool))
 }
@@ -143,11 +147,11 @@ func TestIndex_RebuildsAfterGap(t *testing.T) {
 }
 
 // drain runs the background work until none is left.
-func drain(t *testing.T, x *Index) {
+func drain(t *testing.T, x testIndex) {
 	t.Helper()
 	for worked := true; worked; {
 		var err error
-		worked, err = x.step(t.Context())
+		worked, err = x.Step(t.Context())
 		require.NoError(t, err)
 	}
 }
@@ -242,7 +246,7 @@ func TestRebuild_AddsMissingAndRemovesOrphanedDocuments(t *testing.T) {
 	communities := []tenant.ID{db.Community(t, "open"), db.Community(t, "closed")}
 	var want []nostr.ID
 	for _, c := range communities {
-		events := nostrtest.Filler(t, "alice", pageEvents+3, nostrtest.Kind(nostr.KindChat),
+		events := nostrtest.Filler(t, "alice", index.PageEvents+3, nostrtest.Kind(nostr.KindChat),
 			nostrtest.CreatedAt(nostrtest.Epoch))
 		events = append(events, nostrtest.Event(t, "bob", nostrtest.Kind(nostr.KindArticle), nostrtest.Tag("d", "x")))
 		db.Insert(t, c, events...)
@@ -257,12 +261,12 @@ func TestRebuild_AddsMissingAndRemovesOrphanedDocuments(t *testing.T) {
 		for _, c := range communities {
 			require.NoError(t, x.store.RequestRebuild(t.Context(), c))
 		}
-		_, err := x.step(t.Context())
+		_, err := x.Step(t.Context())
 		require.NoError(t, err)
 		scanned, done, err := x.store.RebuildProgress(t.Context(), communities[0])
 		require.NoError(t, err)
 		require.False(t, done)
-		require.EqualValues(t, pageEvents, scanned)
+		require.EqualValues(t, index.PageEvents, scanned)
 		drain(t, x)
 		require.ElementsMatch(t, want, documents(t, pool))
 	}

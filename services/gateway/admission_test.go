@@ -1,4 +1,4 @@
-package admission_test
+package gateway_test
 
 import (
 	"context"
@@ -31,7 +31,7 @@ func newGate(t *testing.T, b bus.Broadcaster, connected func(tenant.ID, nostr.Pu
 	return g
 }
 
-func client(community, address, key int) admission.Client {
+func gateClient(community, address, key int) admission.Client {
 	ip := netip.AddrFrom4([4]byte{10, 0, byte(address >> 8), byte(address)})
 	c := admission.Client{Network: netip.PrefixFrom(ip, 32)}
 	c.Community = tenant.ID(community)
@@ -43,7 +43,7 @@ func client(community, address, key int) admission.Client {
 func saturate(g *admission.Gate) (release func()) {
 	var reads []func()
 	for i := 1000; i < 1100; i++ {
-		reads = append(reads, g.Busy(client(1, i, i)))
+		reads = append(reads, g.Busy(gateClient(1, i, i)))
 	}
 	return func() {
 		for _, done := range reads {
@@ -58,7 +58,7 @@ func TestLogin_HasNoFixedRate(t *testing.T) {
 		g := newGate(t, nil, nobody)
 		start := time.Now()
 		for i := range 10_000 {
-			done, err := g.Login(t.Context(), client(1, 1, i))
+			done, err := g.Login(t.Context(), gateClient(1, 1, i))
 			require.NoError(t, err)
 			done()
 		}
@@ -71,11 +71,11 @@ func TestLogin_IsNotDelayedByOneAddressWithManyKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGate(t, nil, nobody)
 		for i := range 1000 {
-			g.Busy(client(1, 1, i))
-			go g.Login(t.Context(), client(1, 1, i))
+			g.Busy(gateClient(1, 1, i))
+			go g.Login(t.Context(), gateClient(1, 1, i))
 		}
 		synctest.Wait()
-		_, err := g.Login(t.Context(), client(1, 2, 5000))
+		_, err := g.Login(t.Context(), gateClient(1, 2, 5000))
 		require.NoError(t, err)
 		require.Equal(t, 1000, g.Waiting())
 	})
@@ -86,7 +86,7 @@ func TestLogin_IsNotDelayedByAnotherCommunity(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGate(t, nil, nobody)
 		saturate(g)
-		_, err := g.Login(t.Context(), client(2, 1, 1))
+		_, err := g.Login(t.Context(), gateClient(2, 1, 1))
 		require.NoError(t, err)
 	})
 }
@@ -98,10 +98,10 @@ func TestLogin_GetsATurnWhileOthersStayBusy(t *testing.T) {
 		saturate(g)
 		time.AfterFunc(time.Second, func() {
 			for range 256 {
-				g.Busy(client(1, 1000, 1000))()
+				g.Busy(gateClient(1, 1000, 1000))()
 			}
 		})
-		_, err := g.Login(t.Context(), client(1, 1, 1))
+		_, err := g.Login(t.Context(), gateClient(1, 1, 1))
 		require.NoError(t, err)
 	})
 }
@@ -113,12 +113,12 @@ func TestLogin_WaitsLongerAfterARefusal(t *testing.T) {
 		release := saturate(g)
 		for _, want := range []time.Duration{3 * time.Second, 18 * time.Second} {
 			start := time.Now()
-			_, err := g.Login(t.Context(), client(1, 1, 1))
+			_, err := g.Login(t.Context(), gateClient(1, 1, 1))
 			require.Equal(t, fault.Overloaded, fault.ReasonOf(err))
 			require.Equal(t, want, time.Since(start))
 		}
 		time.AfterFunc(10*time.Second, release)
-		_, err := g.Login(t.Context(), client(1, 1, 1))
+		_, err := g.Login(t.Context(), gateClient(1, 1, 1))
 		require.NoError(t, err)
 	})
 }
@@ -128,16 +128,16 @@ func TestLogin_DoesNotStayAheadOfNewcomersAfterARefusal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGate(t, nil, nobody)
 		saturate(g)
-		_, err := g.Login(t.Context(), client(1, 1, 1))
+		_, err := g.Login(t.Context(), gateClient(1, 1, 1))
 		require.Error(t, err)
-		go g.Login(t.Context(), client(1, 1, 1))
+		go g.Login(t.Context(), gateClient(1, 1, 1))
 		time.AfterFunc(4*time.Second, func() {
 			for range 256 { // one turn
-				g.Busy(client(1, 1000, 1000))()
+				g.Busy(gateClient(1, 1000, 1000))()
 			}
 		})
 		<-time.After(2 * time.Second)
-		_, err = g.Login(t.Context(), client(1, 2, 2))
+		_, err = g.Login(t.Context(), gateClient(1, 2, 2))
 		require.NoError(t, err)
 	})
 }
@@ -150,7 +150,7 @@ func TestLogin_SpreadsTheReturnOfRefusedClients(t *testing.T) {
 		errs := make(chan error)
 		for i := range 100 {
 			go func() {
-				_, err := g.Login(t.Context(), client(1, i, i))
+				_, err := g.Login(t.Context(), gateClient(1, i, i))
 				errs <- err
 			}()
 		}
@@ -169,12 +169,12 @@ func TestRead_RefusesANewcomerButNotARecentReader(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g := newGate(t, nil, nobody)
-		_, err := g.Read(t.Context(), client(1, 1, 1))
+		_, err := g.Read(t.Context(), gateClient(1, 1, 1))
 		require.NoError(t, err)
 		saturate(g)
-		_, err = g.Read(t.Context(), client(1, 2, 2))
+		_, err = g.Read(t.Context(), gateClient(1, 2, 2))
 		require.Equal(t, fault.RateLimited, fault.ReasonOf(err))
-		_, err = g.Read(t.Context(), client(1, 1, 1))
+		_, err = g.Read(t.Context(), gateClient(1, 1, 1))
 		require.NoError(t, err)
 	})
 }
@@ -184,13 +184,13 @@ func TestRead_TurnAlsoAdmitsOneLogin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGate(t, nil, nobody)
 		time.AfterFunc(time.Second, saturate(g))
-		_, err := g.Read(t.Context(), client(1, 1, 1))
+		_, err := g.Read(t.Context(), gateClient(1, 1, 1))
 		require.NoError(t, err)
 		synctest.Wait()
 		saturate(g)
-		_, err = g.Login(t.Context(), client(1, 1, 1))
+		_, err = g.Login(t.Context(), gateClient(1, 1, 1))
 		require.NoError(t, err)
-		_, err = g.Login(t.Context(), client(1, 1, 1))
+		_, err = g.Login(t.Context(), gateClient(1, 1, 1))
 		require.Error(t, err)
 	})
 }
@@ -208,7 +208,7 @@ func TestRead_AdmitsAUserWithASocketOnAnotherGateway(t *testing.T) {
 	require.Eventually(t, func() bool { // until both gates have subscribed
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 		defer cancel()
-		_, err := here.Read(ctx, client(1, 1, 1))
+		_, err := here.Read(ctx, gateClient(1, 1, 1))
 		return err == nil
 	}, time.Minute, time.Millisecond)
 }

@@ -1,4 +1,4 @@
-package embedded_test
+package bus_test
 
 import (
 	"context"
@@ -12,33 +12,30 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/stretchr/testify/require"
-	"go.uber.org/goleak"
 
 	"github.com/apiary-relay/apiary/pkg/platform/bus/embedded"
 	"github.com/apiary-relay/apiary/pkg/testkit/syncbuf"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
-
-func start(t *testing.T, cfg embedded.Config) *embedded.Server {
+func startServer(t *testing.T, cfg embedded.Config) *embedded.Server {
 	t.Helper()
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
 	s, err := embedded.Start(t.Context(), cfg)
 	require.NoError(t, err)
-	t.Cleanup(func() { stop(t, s) })
+	t.Cleanup(func() { stopServer(t, s) })
 	return s
 }
 
-func stop(t *testing.T, s *embedded.Server) {
+func stopServer(t *testing.T, s *embedded.Server) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), time.Minute)
 	defer cancel()
 	require.NoError(t, s.Stop(ctx))
 }
 
-func connect(t *testing.T, url string, opts ...nats.Option) jetstream.JetStream {
+func connectJetStream(t *testing.T, url string, opts ...nats.Option) jetstream.JetStream {
 	t.Helper()
 	conn, err := nats.Connect(url, opts...)
 	require.NoError(t, err)
@@ -50,9 +47,9 @@ func connect(t *testing.T, url string, opts ...nats.Option) jetstream.JetStream 
 
 func TestServer_ServesInProcess(t *testing.T) {
 	t.Parallel()
-	s := start(t, embedded.Config{StoreDir: filepath.Join(t.TempDir(), "new directory")})
+	s := startServer(t, embedded.Config{StoreDir: filepath.Join(t.TempDir(), "new directory")})
 	require.Empty(t, s.URL())
-	js := connect(t, "", nats.InProcessServer(s), nats.NoReconnect())
+	js := connectJetStream(t, "", nats.InProcessServer(s), nats.NoReconnect())
 	kv, err := js.CreateKeyValue(t.Context(), jetstream.KeyValueConfig{Bucket: "b", Storage: jetstream.MemoryStorage})
 	require.NoError(t, err)
 	_, err = kv.Put(t.Context(), "k", make([]byte, 2<<20)) // above the NATS default of 1 MiB
@@ -61,15 +58,15 @@ func TestServer_ServesInProcess(t *testing.T) {
 
 func TestServer_ListensOnTCP(t *testing.T) {
 	t.Parallel()
-	s := start(t, embedded.Config{StoreDir: t.TempDir(), Listen: "127.0.0.1:0"})
+	s := startServer(t, embedded.Config{StoreDir: t.TempDir(), Listen: "127.0.0.1:0"})
 	require.True(t, strings.HasPrefix(s.URL(), "nats://127.0.0.1:"), s.URL())
-	_, err := connect(t, s.URL()).AccountInfo(t.Context())
+	_, err := connectJetStream(t, s.URL()).AccountInfo(t.Context())
 	require.NoError(t, err)
 }
 
 func TestStart_ReportsErrors(t *testing.T) {
 	t.Parallel()
-	taken := start(t, embedded.Config{StoreDir: t.TempDir(), Listen: "127.0.0.1:0"})
+	taken := startServer(t, embedded.Config{StoreDir: t.TempDir(), Listen: "127.0.0.1:0"})
 	aborted, cancel := context.WithCancelCause(t.Context())
 	cancel(errors.New("startup aborted"))
 	for name, c := range map[string]struct {
@@ -98,9 +95,9 @@ func TestStart_ReportsErrors(t *testing.T) {
 func TestServer_UsesConfiguredLogger(t *testing.T) {
 	t.Parallel()
 	var out syncbuf.Buffer
-	s := start(t, embedded.Config{
+	s := startServer(t, embedded.Config{
 		StoreDir: t.TempDir(), Log: slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelDebug})),
 	})
-	stop(t, s)
+	stopServer(t, s)
 	require.Contains(t, out.String(), `level=DEBUG msg=nats text="Server is ready"`)
 }

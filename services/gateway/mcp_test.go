@@ -1,4 +1,4 @@
-package mcpserver_test
+package gateway_test
 
 import (
 	"testing"

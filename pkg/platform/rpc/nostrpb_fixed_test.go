@@ -1,4 +1,4 @@
-package nostrpb_test
+package rpc_test
 
 import (
 	"testing"

@@ -1,4 +1,4 @@
-package replicas_test
+package bus_test
 
 import (
 	"log/slog"

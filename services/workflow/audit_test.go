@@ -1,4 +1,4 @@
-package routes
+package workflow_test
 
 import (
 	"encoding/json"
@@ -22,6 +22,7 @@ import (
 	"github.com/apiary-relay/apiary/services/workflow/internal/engine"
 	"github.com/apiary-relay/apiary/services/workflow/internal/incoming"
 	"github.com/apiary-relay/apiary/services/workflow/internal/notify"
+	"github.com/apiary-relay/apiary/services/workflow/internal/routes"
 )
 
 // sqlCreateWorkflow stores workflow $1, owned by $2 and with an empty secret, in a new community.
@@ -49,7 +50,7 @@ func TestAudit_CoversEveryWorkflowRoute(t *testing.T) {
 	require.NoError(t, err)
 	webhooks, err := incoming.New(db, nil, budget.New(nil), noop.Meter{})
 	require.NoError(t, err)
-	handler, err := New(e, webhooks, notifier, log, nil)
+	handler, err := routes.New(e, webhooks, notifier, log, nil)
 	require.NoError(t, err)
 	caller, err := json.Marshal(owner)
 	require.NoError(t, err)

@@ -1,4 +1,4 @@
-package nostr
+package nostr_test
 
 import (
 	"crypto/sha256"
@@ -10,31 +10,34 @@ import (
 	"testing"
 
 	"github.com/btcsuite/btcd/btcec/v2"
+	"github.com/btcsuite/btcd/btcec/v2/schnorr"
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
 // signedEvents returns n distinct events, signed round-robin by the given number of authors.
-func signedEvents(tb testing.TB, n, authors int) []*Event {
+func signedEvents(tb testing.TB, n, authors int) []*nostr.Event {
 	tb.Helper()
-	keys := make([]*SecretKey, authors)
+	keys := make([]*nostr.SecretKey, authors)
 	for i := range keys {
 		seed := sha256.Sum256(binary.BigEndian.AppendUint64(nil, uint64(i)))
-		k, err := ParseSecretKey(ID(seed).String())
+		k, err := nostr.ParseSecretKey(nostr.ID(seed).String())
 		require.NoError(tb, err)
 		keys[i] = k
 	}
-	events := make([]*Event, n)
+	events := make([]*nostr.Event, n)
 	for i := range events {
-		events[i] = &Event{Kind: KindText, CreatedAt: int64(i), Content: "event"}
+		events[i] = &nostr.Event{Kind: nostr.KindText, CreatedAt: int64(i), Content: "event"}
 		require.NoError(tb, events[i].Sign(keys[i%authors]))
 	}
 	return events
 }
 
 // cloneEvents returns shallow copies of events.
-func cloneEvents(events []*Event) []*Event {
-	out := make([]*Event, len(events))
+func cloneEvents(events []*nostr.Event) []*nostr.Event {
+	out := make([]*nostr.Event, len(events))
 	for i, e := range events {
 		c := *e
 		out[i] = &c
@@ -61,11 +64,11 @@ func TestVerifyEach_MatchesVerify(t *testing.T) {
 		if !bad {
 			want = nil
 		}
-		require.Equal(t, want, VerifyEach(events))
+		require.Equal(t, want, nostr.VerifyEach(events))
 	})
 }
 
-func corrupt(t *rapid.T, e *Event) {
+func corrupt(t *rapid.T, e *nostr.Event) {
 	switch rapid.IntRange(0, 6).Draw(t, "how") {
 	case 0:
 		e.Content += "!"
@@ -88,7 +91,7 @@ func corrupt(t *rapid.T, e *Event) {
 			e.Sig[32+i] = 0xff
 		}
 	case 6:
-		e.Sig = Sig{}
+		e.Sig = nostr.Sig{}
 	}
 }
 
@@ -96,7 +99,7 @@ func corrupt(t *rapid.T, e *Event) {
 func TestVerifyEach_RejectsOffsettingSignatures(t *testing.T) {
 	t.Parallel()
 	events := cloneEvents(signedEvents(t, 16, 16))
-	require.Nil(t, VerifyEach(events))
+	require.Nil(t, nostr.VerifyEach(events))
 	for i, delta := range map[int]uint32{3: 5, 11: 5} {
 		var s, d btcec.ModNScalar
 		s.SetByteSlice(events[i].Sig[32:])
@@ -107,11 +110,11 @@ func TestVerifyEach_RejectsOffsettingSignatures(t *testing.T) {
 		b := s.Add(&d).Bytes()
 		copy(events[i].Sig[32:], b[:])
 	}
-	errs := VerifyEach(events)
+	errs := nostr.VerifyEach(events)
 	require.Len(t, errs, len(events))
 	for i, err := range errs {
 		if i == 3 || i == 11 {
-			require.ErrorIs(t, err, ErrBadSignature)
+			require.ErrorIs(t, err, nostr.ErrBadSignature)
 		} else {
 			require.NoError(t, err)
 		}
@@ -136,16 +139,25 @@ func TestSign_BIP340Vectors(t *testing.T) {
 		if len(msg) != 32 {
 			continue
 		}
-		pub, want := PubKey(decode(row[2])), Sig(decode(row[5]))
-		require.Equal(t, row[6] == "TRUE", VerifySignature(&pub, (*[32]byte)(msg), &want), name)
+		pub, want := nostr.PubKey(decode(row[2])), nostr.Sig(decode(row[5]))
+		require.Equal(t, row[6] == "TRUE", nostr.VerifySignature(&pub, (*[32]byte)(msg), &want), name)
 		if secret == "" {
 			continue
 		}
-		key, err := ParseSecretKey(secret)
+		key, err := nostr.ParseSecretKey(secret)
 		require.NoError(t, err, name)
 		require.Equal(t, pub, key.PubKey(), name)
-		got, err := sign(key, (*[32]byte)(msg), [32]byte(decode(row[3])))
+
+		// SignDigest uses no auxiliary data, so compare it with a reference that reproduces the vector.
+		private, _ := btcec.PrivKeyFromBytes(decode(secret))
+		reference := func(aux [32]byte) nostr.Sig {
+			sig, err := schnorr.Sign(private, msg, schnorr.CustomNonce(aux))
+			require.NoError(t, err, name)
+			return nostr.Sig(sig.Serialize())
+		}
+		require.Equal(t, want, reference([32]byte(decode(row[3]))), name)
+		got, err := key.SignDigest((*[32]byte)(msg))
 		require.NoError(t, err, name)
-		require.Equal(t, want, got, name)
+		require.Equal(t, reference([32]byte{}), got, name)
 	}
 }

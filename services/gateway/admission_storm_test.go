@@ -1,4 +1,4 @@
-package admission_test
+package gateway_test
 
 import (
 	"context"
@@ -29,9 +29,9 @@ const (
 )
 
 var populations = map[string]func(i int) admission.Client{
-	"one office":       func(i int) admission.Client { return client(1, 1, i) },
-	"many addresses":   func(i int) admission.Client { return client(1, i, i) },
-	"many communities": func(i int) admission.Client { return client(i, i, i) },
+	"one office":       func(i int) admission.Client { return gateClient(1, 1, i) },
+	"many addresses":   func(i int) admission.Client { return gateClient(1, i, i) },
+	"many communities": func(i int) admission.Client { return gateClient(i, i, i) },
 }
 
 type relay struct {

@@ -1,4 +1,4 @@
-package recovery_test
+package model_test
 
 import (
 	"encoding/base64"

@@ -1,4 +1,4 @@
-package origin_test
+package model_test
 
 import (
 	"testing"

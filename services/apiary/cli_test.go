@@ -1,4 +1,4 @@
-package cli
+package apiary_test
 
 import (
 	"regexp"
@@ -9,11 +9,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/platform/config"
+	"github.com/apiary-relay/apiary/services/apiary/internal/cli"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
 func TestCommands_AllLeavesAreRunnable(t *testing.T) {
-	parser, err := kong.New(New([]string{"apiary"}, nil), kong.IgnoreFields(`\.Settings$`))
+	parser, err := kong.New(cli.New([]string{"apiary"}, nil), kong.IgnoreFields(`\.Settings$`))
 	require.NoError(t, err)
 	for _, leaf := range parser.Model.Leaves(false) {
 		require.Implements(t, (*command.Command)(nil), leaf.Target.Addr().Interface(), leaf.Path())
@@ -24,7 +25,7 @@ func TestCommands_AllLeavesAreRunnable(t *testing.T) {
 func TestServe_HelpListsAtMost40Flags(t *testing.T) {
 	var help strings.Builder
 	opts := config.Options{Environ: []string{}, Stdout: &help}
-	_, err := config.Parse("apiary", New([]string{"apiary"}, nil), []string{"serve", "--help"}, opts)
+	_, err := config.Parse("apiary", cli.New([]string{"apiary"}, nil), []string{"serve", "--help"}, opts)
 	require.ErrorIs(t, err, config.ErrHelp)
 	flags := regexp.MustCompile(`(?m)^ {2,6}(-\w, )?--[\w.-]+`).FindAllString(help.String(), -1)
 	require.Contains(t, strings.Join(flags, ""), "--gateway.listen")

@@ -1,4 +1,4 @@
-package incoming
+package workflow_test
 
 import (
 	"testing"
@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
+	"github.com/apiary-relay/apiary/services/workflow/internal/incoming"
 	"github.com/apiary-relay/apiary/services/workflow/internal/sweep"
 )
 
@@ -21,7 +22,7 @@ func TestMaintenance_DeletesRowsInBatches(t *testing.T) {
 	db, err := pgxpool.NewWithConfig(t.Context(), cfg)
 	require.NoError(t, err)
 	defer db.Close()
-	s, err := New(db, nil, nil, noop.Meter{})
+	s, err := incoming.New(db, nil, nil, noop.Meter{})
 	require.NoError(t, err)
 	column := func(query string) []int64 {
 		rows, _ := admin.Query(t.Context(), query)
