@@ -152,7 +152,7 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 		if err == nil {
 			break
 		}
-		if (errors.Is(err, postgres.ErrSchemaBehind) || errors.Is(err, postgres.ErrSchemaIncompatible)) && !logged {
+		if (errors.Is(err, postgres.ErrSchemaBehind) || errors.Is(err, postgres.ErrSchemaTooOld)) && !logged {
 			logged = true
 			s.log.LogAttrs(ctx, slog.LevelError, "database schema is out of date", slog.Any(telemetry.KeyError, err))
 		}

@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -12,18 +13,16 @@ import (
 	"github.com/pressly/goose/v3"
 	"github.com/pressly/goose/v3/lock"
 
+	"github.com/apiary-relay/apiary/pkg/model/schema"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
-	"github.com/apiary-relay/apiary/pkg/platform/postgres/migrations"
 )
 
 var (
 	// ErrSchemaBehind means that the database needs migrations.
 	ErrSchemaBehind = errors.New("the database schema is out of date; run `apiary migrate up`")
-	// ErrSchemaIncompatible means that the database was created before the current migration history.
-	ErrSchemaIncompatible = errors.New("the database was created by a pre-release version of Apiary and cannot be " +
-		`upgraded; its data was not changed. To keep its events, run "apiary export HOST FILE" for each community ` +
-		`with the version that created it, then use a new database or data directory with this version, create the ` +
-		`communities, and load the files with "apiary import HOST FILE"`)
+	// ErrSchemaTooOld means that the database is older than schema.BaselineVersion.
+	ErrSchemaTooOld = errors.New("the database is from before Apiary 0.3.0, and was not changed; upgrade to 0.3.0 " +
+		`first: run its "apiary migrate up", or its "apiary serve" for a data directory`)
 	// ErrSchemaTooNew means that a later release changed the database in a way that this program cannot
 	// handle.
 	ErrSchemaTooNew = errors.New("the database was upgraded by a newer release of Apiary")
@@ -38,17 +37,19 @@ const (
 	migrationPause    = 2 * time.Second
 	// migrationLockTries limits the wait for a concurrent run, at one attempt per second.
 	migrationLockTries = 300
-	// firstMigration starts the current migration history. Lower versions belong to pre-release schemas.
-	firstMigration = 101
 	// schemaTable records applied migrations. It is qualified so that search_path has no effect.
 	schemaTable = "public.apiary_migrations"
 )
 
-// Migrate applies all pending migrations. Concurrent calls are serialized. The user in url must own
-// the database and be able to create any missing roles. It changes nothing if it returns
-// ErrSchemaIncompatible or ErrSchemaTooNew.
+// Migrate applies all pending migrations, and then the definitions that have changed. Concurrent calls
+// are serialized. The user in url must own the database and be able to create any missing roles. It
+// changes nothing in a newer database, or if it returns ErrSchemaTooOld or ErrSchemaTooNew.
 func Migrate(ctx context.Context, url string) error {
-	return withProvider(ctx, url, func(p *goose.Provider) error {
+	return withProvider(ctx, url, func(p *goose.Provider, version int64) error {
+		// A newer database may have skipped this version, and goose would report it as missing.
+		if version >= schema.Version() {
+			return nil
+		}
 		err := upOneByOne(ctx, p)
 		for n := 1; code(err) == codeLockNotAvailable && n < migrationAttempts; n++ {
 			if !lifecycle.Sleep(ctx, migrationPause) {
@@ -82,7 +83,7 @@ func upOneByOne(ctx context.Context, p *goose.Provider) (err error) {
 // MigrationStatus describes one migration.
 type MigrationStatus struct {
 	Version int64
-	// Name is the file name.
+	// Name starts with the version, and is the file name of a SQL migration.
 	Name    string
 	Applied bool
 }
@@ -90,14 +91,14 @@ type MigrationStatus struct {
 // Migrations lists all migrations in order.
 func Migrations(ctx context.Context, url string) ([]MigrationStatus, error) {
 	var list []MigrationStatus
-	err := withProvider(ctx, url, func(p *goose.Provider) error {
+	err := withProvider(ctx, url, func(p *goose.Provider, version int64) error {
 		all, err := p.Status(ctx)
 		if err != nil {
 			return fmt.Errorf("list migrations: %w", err)
 		}
 		for _, m := range all {
 			list = append(list, MigrationStatus{
-				Version: m.Source.Version, Name: m.Source.Path, Applied: m.State == goose.StateApplied,
+				Version: m.Source.Version, Name: strings.TrimSuffix(m.Source.Path, ".go"), Applied: m.Source.Version <= version,
 			})
 		}
 		return nil
@@ -105,7 +106,8 @@ func Migrations(ctx context.Context, url string) ([]MigrationStatus, error) {
 	return list, err
 }
 
-func withProvider(ctx context.Context, url string, use func(*goose.Provider) error) error {
+// withProvider calls use with a migrator and the database's version.
+func withProvider(ctx context.Context, url string, use func(p *goose.Provider, version int64) error) error {
 	session := Session{
 		Name: "apiary-migrate", Settings: Settings{"lock_timeout": migrationLockTimeout}, Unlimited: true, HoldsLocks: true,
 	}
@@ -118,7 +120,7 @@ func withProvider(ctx context.Context, url string, use func(*goose.Provider) err
 		return err
 	}
 	// Check for an incompatible schema first, because goose creates its table on any call.
-	_, err = SchemaVersion(ctx, conn)
+	version, err := SchemaVersion(ctx, conn)
 	if err := errors.Join(err, conn.Close(ctx)); err != nil {
 		return err
 	}
@@ -129,7 +131,7 @@ func withProvider(ctx context.Context, url string, use func(*goose.Provider) err
 	if err != nil {
 		return err
 	}
-	err = use(provider)
+	err = use(provider, version)
 	if code(err) == codePrivilege {
 		return fmt.Errorf("%w; the user %s must own the database (ALTER DATABASE ... OWNER TO), and if it cannot create "+
 			"or grant the service roles, have an administrator run the output of `apiary migrate roles OWNER` first",
@@ -143,8 +145,8 @@ func newProvider(db *sql.DB) (*goose.Provider, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create migration lock: %w", err)
 	}
-	provider, err := goose.NewProvider(goose.DialectPostgres, db, migrations.FS(),
-		goose.WithGoMigrations(migrations.River()),
+	provider, err := goose.NewProvider(goose.DialectPostgres, db, schema.Migrations(),
+		goose.WithGoMigrations(steps()...),
 		goose.WithTableName(schemaTable), goose.WithSessionLocker(locker), goose.WithDisableGlobalRegistry(true))
 	if err != nil {
 		return nil, fmt.Errorf("load migrations: %w", err)
@@ -157,14 +159,14 @@ type Querier interface {
 	QueryRow(ctx context.Context, sql string, args ...any) pgx.Row
 }
 
-// sqlSchemaState reports whether the version table and ingest's schema exist. The earliest
-// pre-release databases have only the latter.
+// sqlSchemaState reports whether the version table and ingest's schema exist. The oldest
+// databases have only the latter.
 const sqlSchemaState = `
 SELECT EXISTS (SELECT FROM pg_catalog.pg_tables WHERE schemaname || '.' || tablename = $1),
     EXISTS (SELECT FROM pg_catalog.pg_tables WHERE schemaname = 'ingest' AND tablename = 'communities')`
 
 // SchemaVersion returns the newest applied migration, or 0 for an empty database. It returns
-// ErrSchemaIncompatible for a pre-release schema, and ErrSchemaTooNew for one that excludes this program.
+// ErrSchemaTooOld or ErrSchemaTooNew if this program cannot use the database.
 func SchemaVersion(ctx context.Context, q Querier) (version int64, err error) {
 	var versioned, populated bool
 	err = q.QueryRow(ctx, sqlSchemaState, schemaTable).Scan(&versioned, &populated)
@@ -174,11 +176,10 @@ func SchemaVersion(ctx context.Context, q Querier) (version int64, err error) {
 	if err != nil {
 		return 0, fmt.Errorf("read schema version: %w", err)
 	}
-	if (populated && !versioned) || (version > 0 && version < firstMigration) {
-		return 0, ErrSchemaIncompatible
+	if populated && version < schema.BaselineVersion {
+		return 0, ErrSchemaTooOld
 	}
-	latest, err := migrations.Latest()
-	if err == nil && version > latest {
+	if version > schema.Version() {
 		err = checkOldestVersion(ctx, q)
 	}
 	return version, err
@@ -197,9 +198,9 @@ func checkOldestVersion(ctx context.Context, q Querier) error {
 	if err != nil {
 		return fmt.Errorf("read the oldest version that the schema supports: %w", err)
 	}
-	have, err := migrations.Latest()
-	if err != nil || have >= need {
-		return err
+	have := schema.Version()
+	if have >= need {
+		return nil
 	}
 	return fmt.Errorf("%w: it needs a program that knows migration %d, and this one ends at %d; run Apiary %s or "+
 		"later, or restore a backup from before the upgrade into a new database", ErrSchemaTooNew, need, have, release)
@@ -212,11 +213,7 @@ func CheckSchema(ctx context.Context, q Querier) error {
 	if err != nil {
 		return err
 	}
-	want, err := migrations.Latest()
-	if err != nil {
-		return err
-	}
-	if have < want {
+	if want := schema.Version(); have < want {
 		return fmt.Errorf("schema version %d, need %d: %w", have, want, ErrSchemaBehind)
 	}
 	return nil

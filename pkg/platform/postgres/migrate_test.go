@@ -3,6 +3,8 @@ package postgres_test
 import (
 	"fmt"
 	"net/url"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -10,10 +12,10 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/model/schema"
 	"github.com/apiary-relay/apiary/pkg/platform/config"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/local"
-	"github.com/apiary-relay/apiary/pkg/platform/postgres/migrations"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
@@ -69,8 +71,7 @@ func TestMigrate_SerializesConcurrentRuns(t *testing.T) {
 func TestMigrate_AcceptsNewerSchemaOnlyIfItSupportsThisProgram(t *testing.T) {
 	t.Parallel()
 	p := pgtest.New(t)
-	latest, err := migrations.Latest()
-	require.NoError(t, err)
+	latest := schema.Version()
 	upgrade := func(version, oldest int64) {
 		_, err := p.Exec(t.Context(), fmt.Sprintf(`
 INSERT INTO public.apiary_migrations (version_id, is_applied) VALUES (%d, true);
@@ -83,10 +84,60 @@ AS $$ SELECT %d::bigint, '9.0.0' $$`, version, oldest))
 	require.NoError(t, postgres.CheckSchema(t.Context(), p))
 
 	upgrade(latest+2, latest+1)
-	err = postgres.Migrate(t.Context(), pgtest.URL(t))
+	err := postgres.Migrate(t.Context(), pgtest.URL(t))
 	require.ErrorIs(t, err, postgres.ErrSchemaTooNew)
 	require.ErrorContains(t, err, "run Apiary 9.0.0 or later, or restore a backup")
 	require.ErrorIs(t, postgres.CheckSchema(t.Context(), p), postgres.ErrSchemaTooNew)
+}
+
+// otherDefinition leaves the database as a program with another text of ingest.quota_bytes would have. That
+// program's version is this one's plus offset.
+func otherDefinition(t *testing.T, p *pgxpool.Pool, offset int64) (quotaBytes func() int) {
+	t.Helper()
+	definitions := schema.Definitions()
+	i := slices.IndexFunc(definitions, func(d schema.Definition) bool {
+		return strings.Contains(d.Heading(), "ingest.quota_bytes(")
+	})
+	_, err := p.Exec(t.Context(), fmt.Sprintf(`
+CREATE OR REPLACE FUNCTION ingest.quota_bytes(size integer) RETURNS bigint RETURN 7;
+UPDATE public.apiary_definitions SET hash = 'other' WHERE hash = '%s';
+UPDATE public.apiary_migrations SET version_id = version_id + %d WHERE version_id = %d`,
+		definitions[i].Hash, offset, schema.Version()))
+	require.NoError(t, err)
+	return func() (n int) {
+		require.NoError(t, p.QueryRow(t.Context(), `SELECT ingest.quota_bytes(0)`).Scan(&n))
+		return n
+	}
+}
+
+func TestMigrate_AppliesOnlyChangedDefinitions(t *testing.T) {
+	t.Parallel()
+	p := pgtest.New(t)
+	quotaBytes := otherDefinition(t, p, -1)
+	require.ErrorIs(t, postgres.CheckSchema(t.Context(), p), postgres.ErrSchemaBehind)
+	// This would block the replacement of a trigger and of a view.
+	busy, err := p.Begin(t.Context())
+	require.NoError(t, err)
+	defer busy.Rollback(t.Context())
+	_, err = busy.Exec(t.Context(), `DELETE FROM ingest.events; SELECT FROM ingest.effective_bans`)
+	require.NoError(t, err)
+
+	require.NoError(t, postgres.Migrate(t.Context(), pgtest.URL(t)))
+	require.NoError(t, postgres.CheckSchema(t.Context(), p))
+	require.Equal(t, 512, quotaBytes())
+	var recorded int
+	require.NoError(t, p.QueryRow(t.Context(), `SELECT count(*) FROM public.apiary_definitions`).Scan(&recorded))
+	require.Len(t, schema.Definitions(), recorded)
+}
+
+func TestMigrate_KeepsNewerDefinitions(t *testing.T) {
+	t.Parallel()
+	quotaBytes := otherDefinition(t, pgtest.New(t), 1)
+	require.NoError(t, postgres.Migrate(t.Context(), pgtest.URL(t)))
+	require.Equal(t, 7, quotaBytes())
+	list, err := postgres.Migrations(t.Context(), pgtest.URL(t))
+	require.NoError(t, err)
+	require.True(t, list[len(list)-1].Applied)
 }
 
 // Statements queue behind a migration that waits for a lock, so it must give way and try again.
@@ -131,7 +182,7 @@ func TestMigrate_ReportsConnectionErrors(t *testing.T) {
 	require.ErrorContains(t, postgres.Migrate(t.Context(), "postgres://%"), "parse postgres url")
 }
 
-func TestMigrate_LeavesPreReleaseSchemaUntouched(t *testing.T) {
+func TestMigrate_LeavesOlderSchemaUntouched(t *testing.T) {
 	t.Parallel()
 	for _, versionTable := range []string{"goose_db_version", "apiary_migrations"} {
 		t.Run(versionTable, func(t *testing.T) {
@@ -139,7 +190,7 @@ func TestMigrate_LeavesPreReleaseSchemaUntouched(t *testing.T) {
 			db := pgtest.Empty(t)
 			p := pool(t, db, "")
 			_, err := p.Exec(t.Context(), `
-CREATE TABLE public.`+versionTable+` AS SELECT generate_series(0, 30) AS version_id, true AS is_applied;
+CREATE TABLE public.`+versionTable+` AS SELECT generate_series(0, 189) AS version_id, true AS is_applied;
 CREATE SCHEMA ingest;
 CREATE TABLE ingest.communities AS SELECT 'example' AS name`)
 			require.NoError(t, err)
@@ -151,11 +202,11 @@ CREATE TABLE ingest.communities AS SELECT 'example' AS name`)
 			require.Contains(t, before, "example")
 
 			err = postgres.Migrate(t.Context(), db)
-			require.ErrorIs(t, err, postgres.ErrSchemaIncompatible)
-			require.Regexp(t, "apiary export .*apiary import", err.Error())
-			require.ErrorIs(t, postgres.CheckSchema(t.Context(), p), postgres.ErrSchemaIncompatible)
+			require.ErrorIs(t, err, postgres.ErrSchemaTooOld)
+			require.ErrorContains(t, err, "upgrade to 0.3.0 first")
+			require.ErrorIs(t, postgres.CheckSchema(t.Context(), p), postgres.ErrSchemaTooOld)
 			_, err = postgres.Migrations(t.Context(), db)
-			require.ErrorIs(t, err, postgres.ErrSchemaIncompatible)
+			require.ErrorIs(t, err, postgres.ErrSchemaTooOld)
 			require.Equal(t, before, dump())
 		})
 	}

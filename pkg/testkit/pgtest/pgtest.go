@@ -2,7 +2,7 @@
 // "make test" starts a temporary server with tools/pgtmp.
 //
 // Each database is cloned from a template and dropped when the test ends. The template is named
-// after the hash of the migrations. It is built under an advisory lock because test packages run in
+// after the hash of the schema. It is built under an advisory lock because test packages run in
 // separate processes.
 package pgtest
 
@@ -22,13 +22,13 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/apiary-relay/apiary/pkg/model/schema"
 	"github.com/apiary-relay/apiary/pkg/platform/config"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
-	"github.com/apiary-relay/apiary/pkg/platform/postgres/migrations"
 )
 
 // ChartMajor is the major version of Postgres in the Helm chart. CI runs on it, and the golden
-// schema and plans are from it.
+// plans are from it.
 const ChartMajor = 17
 
 // These environment variables hold a superuser URL for the server, and its major version.
@@ -124,11 +124,7 @@ func create(
 
 // template returns the name of the migrated template database, building it if necessary.
 func template(ctx context.Context, conn *pgx.Conn, server *url.URL) (string, error) {
-	hash, err := migrations.Hash()
-	if err != nil {
-		return "", err
-	}
-	name := "apiary_template_" + hash
+	name := "apiary_template_" + schema.Hash()
 	exists := func() (bool, error) {
 		var found bool
 		err := conn.QueryRow(ctx, `SELECT EXISTS (SELECT FROM pg_database WHERE datname = $1)`, name).Scan(&found)

@@ -67,7 +67,7 @@ func markdownFiles(t *testing.T) []string {
 // productionFiles is like findFiles but omits tests, test helper packages and golden files.
 func productionFiles(t *testing.T, suffix string, dirs ...string) []string {
 	t.Helper()
-	testOnly := regexp.MustCompile(`_test\.go$|test/|/testkit/|\.golden\.`)
+	testOnly := regexp.MustCompile(`_test\.go$|test/|/testkit/|/testdata/`)
 	return slices.DeleteFunc(findFiles(t, suffix, dirs...), testOnly.MatchString)
 }
 

@@ -70,22 +70,6 @@ func TestREADME_ListsAdvertisedNIPs(t *testing.T) {
 	require.Equal(t, captures(`^\| (\d+) \| ● \|`, page(t, "reference/nips.md")), captures(`(\d+)`, lists[0]))
 }
 
-func TestServiceMap_ListsEveryTable(t *testing.T) {
-	t.Parallel()
-	text := readFile(t, "services/README.md")
-	tables := captures(`^CREATE TABLE (\w+\.\w+) \(`, readFile(t, "pkg/platform/postgres/migrations/schema.golden.sql"))
-	require.NotEmpty(t, tables)
-	for _, table := range tables {
-		schema, name, _ := strings.Cut(table, ".")
-		if schema == "public" || strings.HasPrefix(name, "river_") { // goose and River own these tables
-			continue
-		}
-		if len(captures(`^\| `+schema+" .*`("+name+")`", text)) == 0 {
-			t.Errorf("services/README.md does not list the table %s", table)
-		}
-	}
-}
-
 func TestAlerts_HaveRunbooksAndTests(t *testing.T) {
 	t.Parallel()
 	rules := readFile(t, "charts/apiary/monitoring/rules.yaml")

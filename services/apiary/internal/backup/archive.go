@@ -49,7 +49,7 @@ var (
 	// ErrCorrupt means that an archive cannot be read to its end.
 	ErrCorrupt = errors.New("the archive is truncated or corrupt")
 	// ErrTooOld means that an archive was written before events were stored in one log per community.
-	ErrTooOld = errors.New("the archive has an earlier storage format, which this version cannot read")
+	ErrTooOld = errors.New("the archive is from before Apiary 0.3.0")
 )
 
 // Manifest describes an archive.
@@ -225,9 +225,8 @@ func Open(in io.Reader, identities ...age.Identity) (*Archive, error) {
 		return nil, corrupt(err)
 	}
 	if a.Schema < oldestSchema {
-		return nil, fmt.Errorf("%w (schema version %d). To keep its events, restore it with the version of apiary "+
-			`that wrote it, run that version's "apiary export HOST FILE" for each community, and load the files `+
-			`with this version's "apiary import HOST FILE"`, ErrTooOld, a.Schema)
+		return nil, fmt.Errorf("%w (schema version %d); restore it with Apiary 0.3.0, start that relay once, "+
+			"and then upgrade it", ErrTooOld, a.Schema)
 	}
 	return a, nil
 }

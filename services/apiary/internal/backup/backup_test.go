@@ -34,6 +34,7 @@ var excluded = map[string]string{
 	"rebuilt from the events":      "ingest.event_tags search.documents search.names search.deletions search.rebuilds",
 	"counted again":                "ingest.event_usage",
 	"written by migrations":        "public.apiary_migrations workflow.river_migration commitlog.consumers",
+	"describes the schema":         "public.apiary_definitions",
 	"only serves live delivery":    "commitlog.histories",
 	"coordinates running replicas": "workflow.river_leader workflow.river_notification workflow.river_queue",
 	"refers to deleted data":       "ingest.community_deletions media.garbage",

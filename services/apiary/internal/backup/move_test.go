@@ -290,7 +290,7 @@ func TestMove_RefusesOtherSchemaAndKeepsSettings(t *testing.T) {
 UPDATE ingest.communities SET downloads = 'members', hide_notification_text = true, max_retention_days = 90`)
 	target := newRelay(t, pgtest.Empty(t))
 	for side, r := range map[string]testRelay{"source": source, "target": target} {
-		r.exec(`UPDATE public.apiary_migrations SET version_id = -version_id WHERE version_id >= $1`, settingsSchema)
+		r.exec(`UPDATE public.apiary_migrations SET version_id = -version_id WHERE version_id > $1`, oldestSchema)
 		require.ErrorContains(t, newMove(source, target, nil).Run(t.Context()), side+": the database has schema version")
 		require.True(t, source.writable())
 		r.exec(`UPDATE public.apiary_migrations SET version_id = abs(version_id)`)

@@ -8,9 +8,9 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/apiary-relay/apiary/pkg/model/schema"
 	"github.com/apiary-relay/apiary/pkg/platform/objstore"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
-	"github.com/apiary-relay/apiary/pkg/platform/postgres/migrations"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
 
@@ -41,8 +41,7 @@ func (r *Relay) schema(ctx context.Context) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	want, err := migrations.Latest()
-	if err == nil && have != want {
+	if want := schema.Version(); have != want {
 		err = fmt.Errorf("the database has schema version %d instead of %d; "+
 			"use the version of apiary that last migrated it, or finish an interrupted migration", have, want)
 	}

@@ -215,7 +215,7 @@ func (s *restore) run(ctx context.Context) error {
 		return err
 	}
 	for _, t := range tables {
-		if err := t.checkColumns(ctx, s.tx, s.archive.Columns[s.archive.nameOf(t)]); err != nil {
+		if err := t.checkColumns(ctx, s.tx, s.archive.Columns[t.name]); err != nil {
 			return err
 		}
 	}
@@ -241,9 +241,6 @@ func (s *restore) run(ctx context.Context) error {
 		if _, err := s.tx.Exec(ctx, sqlIndexTags, c.ID, 0, maxSequence); err != nil {
 			return fmt.Errorf("index tags: %w", err)
 		}
-		if err := s.upgrade(ctx, c); err != nil {
-			return err
-		}
 		tag, err := s.tx.Exec(ctx, sqlDelayRetention, c.ID)
 		if err != nil {
 			return fmt.Errorf("delay retention: %w", err)
@@ -258,23 +255,10 @@ func (s *restore) run(ctx context.Context) error {
 	return nil
 }
 
-// upgrade applies the upgrades that are newer than the archive to a community.
-func (s *restore) upgrade(ctx context.Context, c Community) error {
-	for _, u := range upgrades {
-		if s.archive.Schema >= u.schema {
-			continue
-		}
-		if _, err := s.tx.Exec(ctx, u.statement, c.ID); err != nil {
-			return fmt.Errorf("upgrade rows to schema %d: %w", u.schema, err)
-		}
-	}
-	return nil
-}
-
 func (s *restore) load(ctx context.Context, e entry) error {
 	c, selected := s.targets[e.uuid]
 	group := path.Dir(e.name)
-	i := slices.IndexFunc(tables, func(t table) bool { return s.archive.nameOf(t) == group })
+	i := slices.IndexFunc(tables, func(t table) bool { return t.name == group })
 	switch {
 	case !selected:
 		return nil
@@ -303,7 +287,7 @@ func (s *restore) load(ctx context.Context, e entry) error {
 
 func (s *restore) verify(ctx context.Context, c Community) error {
 	for _, t := range tables {
-		columns := s.archive.Columns[s.archive.nameOf(t)]
+		columns := s.archive.Columns[t.name]
 		if len(columns) == 0 { // a table that is newer than the archive has no columns
 			continue
 		}
@@ -317,7 +301,7 @@ func (s *restore) verify(ctx context.Context, c Community) error {
 		if err := t.dump(ctx, s.tx, c, columns, &got); err != nil {
 			return err
 		}
-		if want := s.archive.digests[path.Join(c.UUID, rowsDir, s.archive.nameOf(t))]; got != want {
+		if want := s.archive.digests[path.Join(c.UUID, rowsDir, t.name)]; got != want {
 			return fmt.Errorf("%s has %d rows with checksum %x, but the archive has %d with checksum %x",
 				t.name, got.Rows, got.Sum, want.Rows, want.Sum)
 		}

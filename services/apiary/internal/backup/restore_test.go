@@ -11,8 +11,6 @@ import (
 
 	"filippo.io/age"
 	"github.com/stretchr/testify/require"
-
-	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
 // forgery is a valid archive with one empty community, to which a test adds hostile content.
@@ -100,62 +98,10 @@ func TestRestore_ConfinesArchiveToItsCommunities(t *testing.T) {
 	require.Equal(t, 3, relay.number(`count(*) FROM ingest.communities`))
 }
 
-func TestRestore_UpgradesSettingsOfOldArchive(t *testing.T) {
-	relay := newRelay(t, pgtest.URL(t))
-	const settings = `SELECT concat_ws(' ', downloads, attachments, hide_notification_text, retention_days,
-    min_retention_days, max_retention_days) FROM ingest.communities WHERE uuid = $1`
-	for schema, want := range map[int]string{
-		settingsSchema - 1: "members any t 7 7 7",
-		settingsSchema:     "auto local f 7 30 0", // its old columns are stale
-	} {
-		f := newForgery(schema)
-		f.Schema = int64(schema)
-		f.rows = nil
-		id := f.Communities[0].UUID
-		f.add("ingest.communities", "uuid retention_days", id+" 7")
-		f.add("media.communities", "downloads attachments", "members any")
-		f.add("commitlog.heads", "seq", "0")
-		f.add("workflow.notification_settings", "public_key private_key hide_text", "public private t")
-		require.NoError(t, relay.restore(f.encode(t)))
-		var got string
-		require.NoError(t, relay.DB.QueryRow(t.Context(), settings, id).Scan(&got))
-		require.Equal(t, want, got, "schema %d", schema)
-	}
-}
-
-// An unverified address would match a SCIM user who is created later, and take their groups.
-func TestRestore_ErasesUnverifiedExternalIDsOfOldArchive(t *testing.T) {
-	relay := newRelay(t, pgtest.URL(t))
-	f := newForgery(1)
-	f.Schema = externalIDSchema - 1
-	f.add("ingest.identity_providers", "issuer client_id client_secret external_id_claim exempt_key",
-		`issuer client \\x00 email \\x`+strings.Repeat("00", 32))
-	f.add("ingest.people", "issuer subject external_id verified_email",
-		"issuer eve cfo@corp.example \nissuer ann Ann@corp.example ann@corp.example")
-	require.NoError(t, relay.restore(f.encode(t)))
-	require.Equal(t, 1, relay.number(`count(*) FROM ingest.people WHERE subject = 'eve' AND external_id IS NULL`))
-	require.Equal(t, 1, relay.number(`count(external_id) FROM ingest.people WHERE subject = 'ann'`))
-}
-
 func TestOpen_ExplainsHowToConvertOldArchive(t *testing.T) {
 	f := newForgery(0)
-	f.Schema = 39
+	f.Schema = oldestSchema - 1
 	_, err := Open(bytes.NewReader(f.encode(t)), identity)
 	require.ErrorIs(t, err, ErrTooOld)
-	require.ErrorContains(t, err, "apiary export")
-	require.ErrorContains(t, err, "apiary import")
-}
-
-func TestRestore_LoadsRenamedTablesOfOldArchive(t *testing.T) {
-	t.Parallel()
-	relay := newRelay(t, pgtest.URL(t))
-	f := newForgery(1)
-	f.Schema = renamedSchema - 1
-	hash := `\\x` + strings.Repeat("ab", 32)
-	f.add("ingest.http_tokens", "event_id expires_at", hash+" infinity")
-	f.add("ingest.api_tokens", "id name scopes channel_ids expires_at secret_hash issuer family_hash",
-		"1 laptop {account} {} infinity"+strings.Repeat(" "+hash, 3))
-	require.NoError(t, relay.restore(f.encode(t)))
-	require.Equal(t, 1, relay.number(`count(*) FROM ingest.credentials WHERE kind = 'session'`))
-	require.Equal(t, 1, relay.number(`count(*) FROM ingest.used_auth_events`))
+	require.ErrorContains(t, err, "restore it with Apiary 0.3.0")
 }

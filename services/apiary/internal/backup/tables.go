@@ -12,51 +12,14 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/model/schema"
 )
 
 // oldestSchema is the oldest schema whose rows can be loaded unchanged. Columns are matched by
 // name, so migrations that add tables or columns with defaults do not affect it. Raise it with a
-// migration that drops or renames an archived column, or that rewrites rows and is not in upgrades.
-const oldestSchema = 113
-
-const (
-	// settingsSchema is the migration that moved all settings to ingest.communities.
-	settingsSchema = 130
-	// externalIDSchema is the migration that erased the external IDs from unverified addresses.
-	externalIDSchema = 144
-	// renamedSchema is the migration that renamed the tables in formerNames.
-	renamedSchema = 160
-	// kindsSchema is the migration that gave each credential a kind.
-	kindsSchema = 183
-)
-
-// formerNames maps a table to its name in the archives from before renamedSchema.
-var formerNames = map[string]string{
-	"ingest.credentials":      "ingest.api_tokens",
-	"ingest.used_auth_events": "ingest.http_tokens",
-}
-
-// nameOf returns the name that t has in the archive.
-func (m *Manifest) nameOf(t table) string {
-	if m.Schema < renamedSchema {
-		return cmp.Or(formerNames[t.name], t.name)
-	}
-	return t.name
-}
-
-// upgrades repeats, for community $1 of an older archive, the migrations that rewrote rows.
-var upgrades = []struct {
-	schema    int64
-	statement string
-}{
-	{settingsSchema, `SELECT ingest.upgrade_settings($1)`},
-	{externalIDSchema, `
-UPDATE ingest.people p SET external_id = NULL FROM ingest.identity_providers i
-WHERE p.community_id = $1 AND public.whole_community(p.community_id) AND i.community_id = $1
-    AND i.external_id_claim = 'email'
-    AND p.subject IS NOT NULL AND p.user_name IS NULL AND p.active AND lower(p.external_id) <> p.verified_email`},
-	{kindsSchema, `SELECT ingest.upgrade_credentials($1)`},
-}
+// migration that drops or renames an archived column, or that rewrites rows.
+const oldestSchema = schema.BaselineVersion
 
 // objectKey is the column that refers to the object store. It is archived first, and without the
 // prefix that holds the community ID.
@@ -153,9 +116,9 @@ var sequences = []string{"ingest.channels_id_seq", "ingest.moderation_actions_id
 // consumers lists the commit log consumers that an archive can refer to.
 var consumers = []string{"audit", "media", "search", "workflow"}
 
-func inSchema(schema string, names ...string) (list []table) {
+func inSchema(prefix string, names ...string) (list []table) {
 	for _, name := range names {
-		list = append(list, table{name: schema + "." + name, key: communityID})
+		list = append(list, table{name: prefix + "." + name, key: communityID})
 	}
 	return list
 }

@@ -13,9 +13,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/model/schema"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	pglocal "github.com/apiary-relay/apiary/pkg/platform/postgres/local"
-	"github.com/apiary-relay/apiary/pkg/platform/postgres/migrations"
 	"github.com/apiary-relay/apiary/tools/internal/local"
 )
 
@@ -118,13 +118,9 @@ func (p *postgres) create(ctx context.Context, name, template string) (*database
 
 // copyOf returns a copy of a company, which it builds unless an earlier run has done so for this schema.
 func (p *postgres) copyOf(ctx context.Context, bin string, s size, out io.Writer) (*database, error) {
-	schema, err := migrations.Latest()
-	if err != nil {
-		return nil, err
-	}
-	template := fmt.Sprintf("%s_%d", s.name, schema)
+	template := fmt.Sprintf("%s_%d", s.name, schema.Version())
 	var built bool
-	err = p.admin.QueryRow(ctx, `SELECT EXISTS (SELECT FROM pg_database WHERE datname = $1)`, template).Scan(&built)
+	err := p.admin.QueryRow(ctx, `SELECT EXISTS (SELECT FROM pg_database WHERE datname = $1)`, template).Scan(&built)
 	if err == nil && !built {
 		fmt.Fprintf(out, "building the %s company\n", s.name)
 		err = p.build(ctx, bin, s, template)

@@ -1,0 +1,182 @@
+-- The functions, views and triggers of media.
+
+-- Files
+-- =====
+
+-- The uploads that may be read. It hides those of a vanished user (NIP-62) without waiting for the
+-- purge, and those of a blocked file, which remain only while a legal hold keeps them.
+CREATE OR REPLACE VIEW media.live_uploads AS
+SELECT community_id, sha256, pubkey, quota_bytes, signed_at, uploaded_at, credential FROM media.uploads u
+WHERE NOT EXISTS (SELECT FROM ingest.vanished v
+        WHERE v.community_id = u.community_id AND v.pubkey = u.pubkey AND v.until >= u.signed_at OFFSET 0)
+    AND NOT EXISTS (SELECT FROM media.blocked b WHERE b.community_id = u.community_id AND b.sha256 = u.sha256 OFFSET 0);
+GRANT SELECT ON media.live_uploads TO apiary_media, apiary_ingest;
+
+-- The blobs that have a live upload.
+CREATE OR REPLACE VIEW media.live_blobs AS
+SELECT b.* FROM media.blobs b
+WHERE EXISTS (SELECT FROM media.live_uploads u
+    WHERE u.community_id = b.community_id AND u.sha256 = b.sha256 OFFSET 0);
+GRANT SELECT ON media.live_blobs TO apiary_media, apiary_ingest;
+
+-- signed_at is the time of a blob's latest upload, in Unix seconds.
+CREATE OR REPLACE VIEW media.blob_ages AS
+SELECT b.community_id, b.sha256, b.size,
+    (SELECT max(greatest(u.signed_at, extract(epoch FROM u.uploaded_at)::bigint)) FROM media.uploads u
+        WHERE u.community_id = b.community_id AND u.sha256 = b.sha256) AS signed_at
+FROM media.blobs b;
+GRANT SELECT ON media.blob_ages TO apiary_ingest;
+
+-- Locks a community's row, creating it if necessary.
+CREATE OR REPLACE FUNCTION media.lock_community(community bigint) RETURNS void LANGUAGE sql AS $$
+    INSERT INTO media.communities AS c VALUES (community) ON CONFLICT (id) DO UPDATE SET blobs = c.blobs WHERE false
+$$;
+REVOKE ALL ON FUNCTION media.lock_community FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION media.lock_community TO apiary_media;
+
+-- Removes a blob for all of its uploaders and blocks its hash. Ingest calls it to resolve a report.
+CREATE OR REPLACE FUNCTION media.block_blob(community bigint, hash bytea) RETURNS void
+LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT media.lock_community(community);
+    INSERT INTO media.blocked VALUES (community, hash) ON CONFLICT DO NOTHING;
+    DELETE FROM media.uploads WHERE community_id = community AND sha256 = hash
+        AND NOT EXISTS (SELECT FROM ingest.communities WHERE id = community AND legal_hold);
+$$;
+REVOKE ALL ON FUNCTION media.block_blob FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION media.block_blob TO apiary_media, apiary_ingest;
+
+-- Deletes the files that were blocked during a legal hold, unless the hold is still on.
+CREATE OR REPLACE FUNCTION media.release_blocked(community bigint) RETURNS void
+LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT count(media.block_blob(community, b.sha256)) FROM media.blocked b
+    WHERE b.community_id = community
+        AND EXISTS (SELECT FROM media.uploads u WHERE u.community_id = community AND u.sha256 = b.sha256 OFFSET 0);
+$$;
+REVOKE ALL ON FUNCTION media.release_blocked FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION media.release_blocked TO apiary_ingest;
+
+-- Deletes a blob unless it was uploaded again after last_upload, and returns whether it did.
+CREATE OR REPLACE FUNCTION media.expire_blob(community bigint, hash bytea, last_upload bigint) RETURNS boolean
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    PERFORM media.lock_community(community);
+    DELETE FROM media.uploads WHERE community_id = community AND sha256 = hash
+        AND last_upload >= (SELECT a.signed_at FROM media.blob_ages a
+            WHERE a.community_id = community AND a.sha256 = hash);
+    RETURN FOUND;
+END
+$$;
+REVOKE ALL ON FUNCTION media.expire_blob FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION media.expire_blob TO apiary_ingest;
+
+-- Keeps the community's usage, and queues the object of a deleted blob.
+CREATE OR REPLACE FUNCTION media.blob_changed() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+    IF TG_OP <> 'INSERT' THEN
+        UPDATE media.communities SET blobs = blobs - 1, bytes = bytes - OLD.quota_bytes
+        WHERE id = OLD.community_id;
+        -- The delay lets a download that has just read the row open the object.
+        INSERT INTO media.garbage VALUES (OLD.object_key, now() + interval '1 minute');
+    END IF;
+    IF TG_OP <> 'DELETE' THEN
+        UPDATE media.communities SET blobs = blobs + 1, bytes = bytes + NEW.quota_bytes
+        WHERE id = NEW.community_id;
+    END IF;
+    RETURN NULL;
+END
+$$;
+REVOKE ALL ON FUNCTION media.blob_changed FROM PUBLIC;
+
+-- A restore copies the usage counters. Updating one row per file in a single transaction would take
+-- quadratic time.
+CREATE OR REPLACE TRIGGER changed AFTER INSERT OR DELETE OR UPDATE OF object_key ON media.blobs FOR EACH ROW
+WHEN (current_setting('apiary.restoring', true) IS DISTINCT FROM 'on') EXECUTE FUNCTION media.blob_changed();
+
+-- Keeps the key's usage, and deletes a blob with its last upload.
+CREATE OR REPLACE FUNCTION media.upload_changed() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+    IF TG_OP = 'INSERT' THEN
+        INSERT INTO media.key_usage AS k VALUES (NEW.community_id, NEW.pubkey, 1, NEW.quota_bytes)
+        ON CONFLICT (community_id, pubkey) DO UPDATE SET blobs = k.blobs + 1, bytes = k.bytes + NEW.quota_bytes;
+    ELSE
+        DELETE FROM media.key_usage WHERE community_id = OLD.community_id AND pubkey = OLD.pubkey AND blobs = 1;
+        UPDATE media.key_usage SET blobs = blobs - 1, bytes = bytes - OLD.quota_bytes
+        WHERE community_id = OLD.community_id AND pubkey = OLD.pubkey;
+        DELETE FROM media.blobs WHERE community_id = OLD.community_id AND sha256 = OLD.sha256
+            AND NOT EXISTS (SELECT FROM media.uploads u
+                WHERE u.community_id = OLD.community_id AND u.sha256 = OLD.sha256);
+    END IF;
+    RETURN NULL;
+END
+$$;
+REVOKE ALL ON FUNCTION media.upload_changed FROM PUBLIC;
+
+CREATE OR REPLACE TRIGGER changed AFTER INSERT OR DELETE ON media.uploads FOR EACH ROW
+WHEN (current_setting('apiary.restoring', true) IS DISTINCT FROM 'on') EXECUTE FUNCTION media.upload_changed();
+
+-- Git
+-- ===
+
+-- A user's role in a repository. Deleting the repository or its channel ends all access in the same
+-- transaction. Owning a repository adds nothing for a guest of its channel. A guest of the community
+-- is at most a member.
+CREATE OR REPLACE VIEW media.repository_members AS
+SELECT r.community_id, r.name, m.pubkey, ch.h, ch.archived_at IS NOT NULL AS archived, CASE
+    WHEN m.role = 'guest' THEN m.role
+    WHEN (SELECT g.role FROM ingest.community_members g
+        WHERE g.community_id = r.community_id AND g.pubkey = m.pubkey) = 'guest' THEN 'member'
+    WHEN m.pubkey = r.owner OR m.pubkey = (SELECT a.owner FROM ingest.agents a
+        WHERE a.community_id = r.community_id AND a.pubkey = r.owner AND NOT a.provisional) THEN 'owner'
+    ELSE m.role END AS role
+FROM media.repositories r CROSS JOIN LATERAL (
+    SELECT ch.id, ch.h, ch.archived_at FROM ingest.channels ch
+    WHERE ch.community_id = r.community_id AND ch.id = r.channel_id OFFSET 0) AS ch
+JOIN ingest.channel_members m ON m.community_id = r.community_id AND m.channel_id = ch.id
+WHERE r.orphaned_at IS NULL;
+GRANT SELECT ON media.repository_members TO apiary_media;
+
+-- The repositories that each running turn can read. Only members read a repository, but every reader of the
+-- turn's thread could join one of the turn's channels that is not closed.
+CREATE OR REPLACE VIEW media.turn_repositories AS
+SELECT t.community_id, t.id AS turn, r.name, r.owner, r.head, r.channel_id, ch.h AS channel,
+    t.branch, r.refs ? ('refs/heads/' || t.branch) AS has_branch, t.asker, coalesce(asker.role, '') AS asker_role,
+    own.id AS thread_channel_id, own.h AS thread_channel,
+    CASE WHEN own.type <> 'dm' OR t.thread <> t.prompt THEN t.thread END AS thread,
+    r.channel_id = t.channel_id OR EXISTS (SELECT FROM ingest.turn_approvals a
+        WHERE a.community_id = t.community_id AND a.agent = t.agent AND a.prompt = t.prompt AND a.turn = t.id
+            AND a.repository = r.name AND a.destination = r.channel_id AND a.status = 'granted' OFFSET 0) AS approved
+FROM ingest.turns t
+CROSS JOIN LATERAL (
+    SELECT unnest(c.channel_ids) AS id FROM ingest.credentials c
+    WHERE c.community_id = t.community_id AND c.id = t.id AND c.expires_at > now() AND 'repos:read' = ANY (c.scopes)
+) AS readable
+CROSS JOIN LATERAL (
+    SELECT * FROM media.repositories r
+    WHERE r.channel_id = readable.id AND r.community_id = t.community_id AND r.orphaned_at IS NULL OFFSET 0) AS r
+CROSS JOIN LATERAL (
+    SELECT * FROM ingest.channels WHERE community_id = t.community_id AND id = r.channel_id OFFSET 0) AS ch
+CROSS JOIN LATERAL (
+    SELECT * FROM ingest.channels WHERE community_id = t.community_id AND id = t.channel_id OFFSET 0) AS own
+LEFT JOIN LATERAL (
+    SELECT m.role FROM media.repository_members m
+    WHERE m.community_id = t.community_id AND m.name = r.name AND m.pubkey = t.asker OFFSET 0) AS asker ON true
+WHERE ch.visibility = 'open' AND NOT ch.closed OR r.channel_id = t.channel_id AND asker.role IS NOT NULL;
+GRANT SELECT ON media.turn_repositories TO apiary_media, apiary_ingest;
+
+-- Keeps the community's usage, and queues the object of a deleted pack.
+CREATE OR REPLACE FUNCTION media.pack_changed() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+    IF TG_OP = 'INSERT' THEN
+        UPDATE media.communities SET bytes = bytes + NEW.size WHERE id = NEW.community_id;
+    ELSE
+        UPDATE media.communities SET bytes = bytes - OLD.size WHERE id = OLD.community_id;
+        -- The delay lets a fetch that has read the row download the pack.
+        INSERT INTO media.garbage VALUES (OLD.object_key, now() + interval '1 hour');
+    END IF;
+    RETURN NULL;
+END
+$$;
+REVOKE ALL ON FUNCTION media.pack_changed FROM PUBLIC;
+
+CREATE OR REPLACE TRIGGER changed AFTER INSERT OR DELETE ON media.packs FOR EACH ROW
+WHEN (current_setting('apiary.restoring', true) IS DISTINCT FROM 'on') EXECUTE FUNCTION media.pack_changed();

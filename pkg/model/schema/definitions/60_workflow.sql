@@ -1,0 +1,142 @@
+-- The functions and views of workflows and incoming webhooks. The service reads ingest's tables only
+-- through these and those of 61_notifications.sql.
+
+-- Access
+-- ======
+
+-- Returns a user's role in a channel: '' for a non-member who can read it, and NULL for a user who
+-- cannot. With writing set, archived channels and timeouts also give NULL.
+CREATE OR REPLACE FUNCTION workflow.channel_role(community bigint, channel bigint, user_key bytea, writing boolean)
+RETURNS text LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    RETURN (
+        SELECT coalesce(m.role, CASE WHEN ch.visibility = 'open' AND NOT EXISTS (SELECT FROM ingest.community_members
+            WHERE community_id = community AND pubkey = user_key AND role = 'guest') THEN '' END)
+        FROM ingest.channels ch
+        JOIN ingest.communities c ON c.id = ch.community_id AND c.archived_at IS NULL
+        LEFT JOIN ingest.channel_members m
+            ON m.community_id = community AND m.channel_id = channel AND m.pubkey = user_key
+        WHERE ch.community_id = community AND ch.id = channel
+            AND (c.access <> 'closed'
+                OR EXISTS (SELECT FROM ingest.effective_members WHERE community_id = community AND pubkey = user_key))
+            AND NOT EXISTS (SELECT FROM ingest.effective_bans WHERE community_id = community AND pubkey = user_key)
+            AND NOT (writing AND (ch.archived_at IS NOT NULL
+                OR EXISTS (SELECT FROM ingest.effective_timeouts
+                    WHERE community_id = community AND pubkey = user_key))));
+END
+$$;
+REVOKE ALL ON FUNCTION workflow.channel_role FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION workflow.channel_role TO apiary_workflow, apiary_ingest;
+
+-- Returns a user's role in a community: '' for an admitted non-member, and NULL for a user who is
+-- not admitted. It does not check whether the community is archived.
+CREATE OR REPLACE FUNCTION workflow.community_role(community bigint, user_key bytea)
+RETURNS text LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    RETURN (
+        SELECT coalesce((SELECT role FROM ingest.community_members
+            WHERE community_id = community AND pubkey = user_key), '')
+        FROM ingest.communities c
+        WHERE c.id = community
+            AND (c.access <> 'closed'
+                OR EXISTS (SELECT FROM ingest.effective_members WHERE community_id = community AND pubkey = user_key))
+            AND NOT EXISTS (SELECT FROM ingest.effective_bans WHERE community_id = community AND pubkey = user_key));
+END
+$$;
+REVOKE ALL ON FUNCTION workflow.community_role FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION workflow.community_role TO apiary_workflow;
+
+-- Returns the key that a user's work is charged to: an agent's owner, or else the key itself.
+CREATE OR REPLACE FUNCTION workflow.person(community bigint, user_key bytea) RETURNS bytea
+LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    RETURN coalesce(
+        (SELECT owner FROM ingest.agents WHERE community_id = community AND pubkey = user_key AND NOT provisional),
+        user_key);
+END
+$$;
+REVOKE ALL ON FUNCTION workflow.person FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION workflow.person TO apiary_workflow, apiary_ingest;
+
+-- Reports whether a row with the given made_by is suspended. Ingest calls it too.
+CREATE OR REPLACE FUNCTION workflow.is_revoked(community bigint, made_by text) RETURNS boolean
+LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    RETURN made_by IS NOT NULL
+        AND NOT EXISTS (SELECT FROM ingest.credentials WHERE community_id = community AND id = made_by);
+END
+$$;
+REVOKE ALL ON FUNCTION workflow.is_revoked FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION workflow.is_revoked TO apiary_workflow, apiary_ingest;
+
+-- Directory
+-- =========
+
+-- The settings that the service needs.
+CREATE OR REPLACE VIEW workflow.communities AS
+SELECT id, outgoing_webhooks, hide_notification_text, provider_email FROM ingest.communities;
+GRANT SELECT ON workflow.communities TO apiary_workflow;
+
+-- The operator's overrides of the default quotas. See package quota.
+CREATE OR REPLACE VIEW workflow.quotas AS SELECT id AS community_id, quotas AS overrides FROM ingest.communities;
+GRANT SELECT ON workflow.quotas TO apiary_workflow;
+
+-- profile is the body of the member's kind 0 event, or NULL.
+CREATE OR REPLACE VIEW workflow.channel_members AS
+SELECT m.community_id, m.channel_id, m.pubkey, m.role, m.added_at, (
+    SELECT e.body FROM ingest.events e WHERE e.community_id = m.community_id AND e.id = (
+        SELECT a.id FROM ingest.addresses a
+        WHERE a.community_id = m.community_id AND a.kind = 0 AND a.pubkey = m.pubkey AND a.d = '')) AS profile
+FROM ingest.channel_members m;
+GRANT SELECT ON workflow.channel_members TO apiary_workflow;
+
+-- Pairs each moderator with every channel but conversations. It does not check access, so use it
+-- together with workflow.channel_role.
+CREATE OR REPLACE VIEW workflow.channel_moderators AS
+SELECT ch.community_id, ch.id AS channel_id, m.pubkey
+FROM ingest.channels ch
+JOIN ingest.community_members m ON m.community_id = ch.community_id AND m.role IN ('owner', 'admin')
+WHERE ch.type <> 'dm';
+GRANT SELECT ON workflow.channel_moderators TO apiary_workflow;
+
+-- It does not check access, so use it together with workflow.channel_role.
+CREATE OR REPLACE VIEW workflow.group_members AS SELECT community_id, handle, pubkey, added_at FROM ingest.group_members;
+GRANT SELECT ON workflow.group_members TO apiary_workflow;
+
+-- The thread and the parent of each reply.
+CREATE OR REPLACE VIEW workflow.replies AS SELECT community_id, id, root_id, parent_id FROM ingest.replies;
+GRANT SELECT ON workflow.replies TO apiary_workflow;
+
+-- Workflows
+-- =========
+
+-- A workflow exists for as long as its event and its channel do. Every way of deleting either one
+-- therefore stops the workflow in the same transaction.
+CREATE OR REPLACE VIEW workflow.live_definitions AS
+SELECT d.key, d.community_id, d.id, d.channel_id, d.owner, d.version, d.trigger_type, d.enabled, d.needs_admin,
+    d.secret_hash, d.signing_key, d.next_fire_at, d.created_at, ch.h,
+    coalesce(workflow.channel_role(d.community_id, d.channel_id, d.owner, true), '') AS owner_role,
+    d.suspended OR workflow.is_revoked(d.community_id, d.made_by) AS suspended
+FROM workflow.definitions d CROSS JOIN LATERAL (
+    SELECT ch.h FROM ingest.channels ch WHERE ch.community_id = d.community_id AND ch.id = d.channel_id OFFSET 0) AS ch
+WHERE EXISTS (SELECT FROM ingest.events e WHERE e.community_id = d.community_id AND e.id = d.version OFFSET 0);
+GRANT SELECT ON workflow.live_definitions TO apiary_workflow, apiary_ingest;
+
+-- Reports whether a workflow has reached its limit of 10,000 unfinished runs.
+CREATE OR REPLACE FUNCTION workflow.backlog_full(definition_key uuid) RETURNS boolean LANGUAGE sql STABLE
+RETURN EXISTS (SELECT FROM workflow.runs WHERE definition = definition_key AND completed_at IS NULL OFFSET 9999);
+
+-- Incoming webhooks
+-- =================
+
+-- The channels that can have webhooks.
+CREATE OR REPLACE VIEW workflow.webhook_channels AS
+SELECT community_id, id, h, archived_at IS NOT NULL AS archived FROM ingest.channels WHERE type <> 'dm';
+GRANT SELECT ON workflow.webhook_channels TO apiary_workflow;
+
+-- A thread ends with its first message, because the channel would not show later replies.
+CREATE OR REPLACE VIEW workflow.live_webhook_threads AS
+SELECT t.webhook, t.key, t.root, t.resolved FROM workflow.webhook_threads t JOIN workflow.webhooks w ON w.id = t.webhook
+WHERE t.expires_at > now()
+    AND EXISTS (SELECT FROM ingest.events e WHERE e.community_id = w.community_id AND e.id = t.root OFFSET 0);
+GRANT SELECT ON workflow.live_webhook_threads TO apiary_workflow;

@@ -1,0 +1,91 @@
+package schema_test
+
+import (
+	"flag"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/platform/postgres"
+	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
+)
+
+var release = flag.Bool("release", false, "record the current schema as that of the latest release")
+
+const releasedFile = "testdata/released.sql"
+
+const releasedHead = `-- A new database of the latest release, from pg_dump. Do not edit.
+-- To replace it at a release, see .github/CONTRIBUTING.md.
+
+`
+
+// It fails if a change reaches only new databases: an edit to the baseline or to a released migration, or a
+// definition or grant that is deleted without a DROP or a REVOKE.
+func TestUpgrade_GivesTheSchemaOfANewDatabase(t *testing.T) {
+	if *release {
+		require.NoError(t, os.WriteFile(releasedFile, []byte(releasedHead+dump(t, pgtest.URL(t), "--inserts")), 0o644))
+	}
+	t.Parallel()
+	upgraded := releasedDatabase(t)
+	require.NoError(t, postgres.Migrate(t.Context(), upgraded))
+	// Loading a dump removes some parentheses, so both sides must have been through one.
+	normalize := func(url string) string { return dump(t, load(t, dump(t, url, "--schema-only")), "--schema-only") }
+	require.Equal(t, normalize(pgtest.URL(t)), normalize(upgraded))
+}
+
+// releasedDatabase returns the URL of a database that the latest release has created.
+func releasedDatabase(t *testing.T) string {
+	t.Helper()
+	pgtest.URL(t) // creates the roles
+	script, err := os.ReadFile(releasedFile)
+	require.NoError(t, err)
+	return load(t, string(script))
+}
+
+func connect(t *testing.T, url string) *pgx.Conn {
+	t.Helper()
+	conn, err := pgx.Connect(t.Context(), url)
+	require.NoError(t, err)
+	t.Cleanup(func() { conn.Close(t.Context()) })
+	return conn
+}
+
+// load returns the URL of a new database with the contents of a dump.
+func load(t *testing.T, script string) string {
+	t.Helper()
+	url := pgtest.Empty(t)
+	_, err := connect(t, url).Exec(t.Context(), "SET check_function_bodies = off;\n"+script)
+	require.NoError(t, err)
+	return url
+}
+
+// dump returns the output of pg_dump without version-specific or machine-specific lines.
+func dump(t *testing.T, url, option string) string {
+	t.Helper()
+	out, err := exec.CommandContext(t.Context(), pgtest.Program(t, "pg_dump"), option, "--no-owner",
+		"--dbname", url).Output()
+	require.NoError(t, err)
+	var b strings.Builder
+	blank := true
+	for line := range strings.Lines(string(out)) {
+		switch {
+		case strings.HasPrefix(line, "--"), strings.HasPrefix(line, "SET "),
+			strings.HasPrefix(line, "SELECT pg_catalog.set_config"),
+			strings.HasPrefix(line, `\`): // \restrict contains a random key
+			continue
+		case strings.TrimSpace(line) == "":
+			if !blank {
+				b.WriteString("\n")
+			}
+			blank = true
+		default:
+			b.WriteString(line)
+			blank = false
+		}
+	}
+	return strings.TrimRight(b.String(), "\n") + "\n"
+}
