@@ -8,6 +8,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/config"
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
@@ -27,7 +28,7 @@ func TestChannelTTL_ArchivesOnceAcrossReplicas(t *testing.T) {
 		h.start(name, withKey)
 	}
 	archived := func() bool { return h.count(`SELECT count(*) FROM ingest.channels WHERE archived_at IS NOT NULL`) == 1 }
-	require.Eventually(t, archived, waitTimeout, 10*time.Millisecond, "the channel was not archived")
+	jobtest.Eventually(t, archived, waitTimeout, 10*time.Millisecond, "the channel was not archived")
 	v := c.submit(submitAs(community, event(t, "alice", nostrtest.Kind(9), nostrtest.Channel("hall")), "alice"))
 	requireVerdict(t, invalid, "channel is archived", v)
 	require.Equal(t, "channel_archived", v.GetCode())

@@ -32,6 +32,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/rpc"
 	"github.com/apiary-relay/apiary/pkg/testkit/bustest"
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
@@ -114,7 +115,7 @@ func (h *harness) start(name string, opts ...option) *replica {
 		Meter: o.meter, Tracer: o.tracer, DB: pool, Bus: b, Now: o.now,
 	})
 	require.NoError(h.tb, err)
-	ctx, cancel := context.WithCancel(context.WithoutCancel(h.tb.Context()))
+	ctx, cancel := context.WithCancel(jobtest.Control(context.WithoutCancel(h.tb.Context()), h.tb))
 	server := rpc.NewServer(rpc.ServerConfig{}, rpc.ServerOptions{Deps: rpc.Deps{Memory: h.memory}, MemoryName: name})
 	server.Register(service.Register)
 	server.HandleHTTP(service)
@@ -358,6 +359,7 @@ func (h *harness) listen(filter string, add func(*listener, []byte) error) *list
 // await waits for at least n envelopes and returns all received so far.
 func (l *listener) await(tb testing.TB, n int) []*commonv1.Envelope {
 	tb.Helper()
+	defer jobtest.Await(tb)()
 	timeout := time.After(waitTimeout)
 	for {
 		l.mu.Lock()
@@ -378,7 +380,7 @@ func (l *listener) await(tb testing.TB, n int) []*commonv1.Envelope {
 func (h *harness) published() (list []*commonv1.Envelope) {
 	h.tb.Helper()
 	entries := h.count(`SELECT sum(seq) FROM commitlog.heads`)
-	require.Eventually(h.tb, func() bool {
+	jobtest.Eventually(h.tb, func() bool {
 		h.stored.mu.Lock()
 		defer h.stored.mu.Unlock()
 		list = slices.Clone(h.stored.envelopes)
@@ -394,7 +396,7 @@ func (h *harness) published() (list []*commonv1.Envelope) {
 func (h *harness) awaitBucket() {
 	h.tb.Helper()
 	b := h.nats.Connect(h.tb)
-	require.Eventually(h.tb, func() bool {
+	jobtest.Eventually(h.tb, func() bool {
 		_, err := b.BucketState(h.tb.Context(), subject.BucketPresence, time.Now())
 		return err == nil
 	}, waitTimeout, 10*time.Millisecond)

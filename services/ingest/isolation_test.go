@@ -9,6 +9,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/diagnose"
@@ -33,7 +34,7 @@ func TestPublish_LockedCommunityDoesNotStallOthers(t *testing.T) {
 	}
 	c := h.openStream(r)
 	refs := c.send(notes(t, locked, "alice", "waits", 3)...)
-	require.Eventually(t, func() bool {
+	jobtest.Eventually(t, func() bool {
 		return h.count(`
 SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`) >= 2
 	}, time.Minute, time.Millisecond)

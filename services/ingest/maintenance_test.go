@@ -10,6 +10,7 @@ import (
 	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest"
@@ -32,7 +33,7 @@ func TestMaintenance_DeletesExpiredEvents(t *testing.T) {
 	note(nostrtest.Content("stays a while"), nostrtest.Tag("expiration", "1900000000"))
 	_, err := h.admin.Exec(t.Context(), `UPDATE ingest.events SET expires_at = $1 WHERE expires_at IS NOT NULL`, at)
 	require.NoError(t, err)
-	require.Eventually(t, func() bool { return h.count(`SELECT count(*) FROM ingest.events`) == 1 }, waitTimeout,
+	jobtest.Eventually(t, func() bool { return h.count(`SELECT count(*) FROM ingest.events`) == 1 }, waitTimeout,
 		10*time.Millisecond)
 }
 
@@ -55,7 +56,7 @@ VALUES (0, 0, now() - interval '30 days', ''), (0, 0, now() - interval '1 hour',
 	h.start("one", func(o *options) { o.meter = sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)).Meter("") })
 
 	var lagSeconds int64
-	require.Eventually(t, func() bool {
+	jobtest.Eventually(t, func() bool {
 		var collected metricdata.ResourceMetrics
 		require.NoError(t, reader.Collect(t.Context(), &collected))
 		for _, m := range collected.ScopeMetrics[0].Metrics {
@@ -82,7 +83,7 @@ VALUES (now() - interval '7 hours', now() + interval '1 hour')`)
 	reader := sdkmetric.NewManualReader()
 	h.start("one", func(o *options) { o.meter = sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)).Meter("") })
 
-	require.Eventually(t, func() bool {
+	jobtest.Eventually(t, func() bool {
 		var collected metricdata.ResourceMetrics
 		require.NoError(t, reader.Collect(t.Context(), &collected))
 		hours := map[string]int{}
@@ -136,7 +137,7 @@ func TestMaintenance_UsesDatabaseClock(t *testing.T) {
 			_, err := h.admin.Exec(t.Context(), `UPDATE ingest.events SET expires_at = $1 WHERE expires_at IS NOT NULL`,
 				after(24*time.Hour))
 			require.NoError(t, err)
-			require.Eventually(t, func() bool { return h.count(`SELECT count(*) FROM ingest.reminders`) == 1 }, waitTimeout,
+			jobtest.Eventually(t, func() bool { return h.count(`SELECT count(*) FROM ingest.reminders`) == 1 }, waitTimeout,
 				10*time.Millisecond)
 			require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.reminders WHERE due_at > extract(epoch FROM now())`))
 			require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.events WHERE expires_at IS NOT NULL`))

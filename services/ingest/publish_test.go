@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/bustest"
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
@@ -196,7 +197,7 @@ func TestPublish_AnnouncesOnlyThePositionOfAnOversizedCommit(t *testing.T) {
 	h.openStream(r).mustAccept(submitAs(community, event(t, "alice", nostrtest.Kind(nostr.KindCreateGroup),
 		nostrtest.Channel("c"), nostrtest.Tag("about", strings.Repeat("x", 4000))), "alice"))
 	end := int64(h.count(`SELECT seq FROM commitlog.heads`))
-	require.Eventually(t, func() bool {
+	jobtest.Eventually(t, func() bool {
 		h.stored.mu.Lock()
 		defer h.stored.mu.Unlock()
 		return h.stored.omitted == end

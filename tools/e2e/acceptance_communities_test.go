@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
@@ -68,7 +69,7 @@ func testNamesPerCommunity(t *testing.T, c *e2e.Cluster) {
 		key := nostrtest.PubKey(user(t, name)).String()
 		want := `{"names":{"sam":"` + key + `"},"relays":{"` + key + `":["ws://` + x.hosts[i] + `"]}}`
 		indexed := func() bool { return lookupName(t, c.Gateway(i), x.hosts[i], "sam") == want }
-		require.Eventually(t, indexed, time.Minute, 20*time.Millisecond, "profile was not indexed")
+		jobtest.Eventually(t, indexed, time.Minute, 20*time.Millisecond, "profile was not indexed")
 	}
 }
 

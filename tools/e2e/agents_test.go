@@ -14,6 +14,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
@@ -109,6 +110,7 @@ func testAttestationExpiry(t *testing.T, c *e2e.Cluster) {
 	require.Equal(t, owner.MustPublish(nostrtest.Content("before expiry")), sub.Next())
 
 	// Expiry sends no revocation message. Publish across it to check that delivery stops anyway.
+	defer jobtest.Await(t)()
 	pace := time.NewTicker(10 * time.Millisecond)
 	defer pace.Stop()
 	var entitled []*nostr.Event

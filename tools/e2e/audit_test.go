@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/sdk/auditlog"
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/apiary"
 	"github.com/apiary-relay/apiary/tools/e2e"
@@ -26,7 +27,7 @@ func awaitAudit(t *testing.T, c *e2e.Cluster, host, name string, patterns ...str
 	})}
 	defer log.HTTP.Close()
 	var export bytes.Buffer
-	require.EventuallyWithT(t, func(collect *assert.CollectT) {
+	jobtest.EventuallyWithT(t, func(collect *assert.CollectT) {
 		export.Reset()
 		_, err := log.Export(t.Context(), &export, 0)
 		require.NoError(collect, err)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 )
 
@@ -89,8 +90,15 @@ func dialWithRetry(tb testing.TB, url, name string) (*Client, error) {
 	})
 }
 
-// poll calls try until it succeeds or waitTimeout passes, and returns its last result.
+// poll is like retry, but lets the periodic jobs run in the meantime.
 func poll[T any](tb testing.TB, try func() (T, error)) (T, error) {
+	tb.Helper()
+	defer jobtest.Await(tb)()
+	return retry(tb, try)
+}
+
+// retry calls try until it succeeds or waitTimeout passes, and returns its last result.
+func retry[T any](tb testing.TB, try func() (T, error)) (T, error) {
 	tb.Helper()
 	interval := backoff.NewConstantBackOff(20 * time.Millisecond)
 	return backoff.Retry(tb.Context(), try, backoff.WithBackOff(interval), backoff.WithMaxElapsedTime(waitTimeout))
@@ -138,6 +146,7 @@ func (c *Client) Done() <-chan struct{} { return c.relay.Done() }
 // WaitClosed waits for the relay's close frame and returns its status and reason.
 func (c *Client) WaitClosed() (websocket.StatusCode, string) {
 	c.tb.Helper()
+	defer jobtest.Await(c.tb)()
 	select {
 	case <-c.Done():
 	case <-time.After(waitTimeout):

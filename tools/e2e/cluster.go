@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"log/slog"
@@ -22,6 +23,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/rpc"
 	"github.com/apiary-relay/apiary/pkg/platform/serviceauth"
 	"github.com/apiary-relay/apiary/pkg/testkit/bustest"
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/services/apiary"
@@ -191,7 +193,9 @@ func (c *Cluster) start(tb testing.TB) {
 			n.kill(tb)
 		}
 	})
+	parent := jobtest.Control(context.WithoutCancel(tb.Context()), tb)
 	for _, n := range c.nodes {
+		n.parent = parent
 		n.start(tb)
 	}
 	operate(tb, c, api.CreateCommunity, api.CommunityRequest{Host: "localhost", Name: "localhost", Access: api.AccessOpen})

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
@@ -52,7 +53,7 @@ func TestCommunityDeletion_SurvivesIngestCrashes(t *testing.T) {
 		c.Kill(t, name)
 		c.Restart(t, name)
 	}
-	require.Eventually(t, func() bool { return deletionStage(t, c, request) == "deleted" }, 2*time.Minute,
+	jobtest.Eventually(t, func() bool { return deletionStage(t, c, request) == "deleted" }, 2*time.Minute,
 		200*time.Millisecond)
 	require.Equal(t, http.StatusNotFound, upgradeStatus(t, c.Gateway(0), host))
 	alice := e2e.DialHost(t, c.Gateway(0), other, user(t, "alice"))
@@ -82,7 +83,7 @@ func TestArchive_DuringNATSOutage(t *testing.T) {
 	_, reason := alice.WaitClosed()
 	require.Equal(t, "error: this community is no longer available", reason)
 	var again map[string]any
-	require.Eventually(t, func() bool { // ingest may reconnect later than the gateway
+	jobtest.Eventually(t, func() bool { // ingest may reconnect later than the gateway
 		status, text := e2e.OperatorRequest(t, c.Gateway(0), http.MethodPost, "/operator/communities/archive", owner)
 		return status == http.StatusOK && json.Unmarshal([]byte(text), &again) == nil
 	}, time.Minute, 100*time.Millisecond)

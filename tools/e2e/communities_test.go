@@ -15,6 +15,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
@@ -333,7 +334,7 @@ func testArchiveCommunity(t *testing.T, c *e2e.Cluster) {
 	}
 	back := callOperator(t, c, 1, http.StatusOK, http.MethodPost, "/unarchive", owner)
 	require.Equal(t, []any{"unarchived", nil}, []any{back["status"], back["archived_at"]})
-	require.Eventually(t, func() bool { return upgradeStatus(t, c.Gateway(0), host) == http.StatusSwitchingProtocols },
+	jobtest.Eventually(t, func() bool { return upgradeStatus(t, c.Gateway(0), host) == http.StatusSwitchingProtocols },
 		time.Minute, 100*time.Millisecond)
 	require.Len(t, e2e.DialHost(t, c.Gateway(0), host, user(t, "alice")).Query(nostr.Filter{IDs: []nostr.ID{event.ID}}), 1)
 }
@@ -364,7 +365,7 @@ func testDeleteCommunity(t *testing.T, c *e2e.Cluster) {
 	require.Equal(t, "requested", first["stage"])
 	require.Equal(t, "not_found", callOperator(t, c, 1, http.StatusNotFound, http.MethodPost, "/unarchive", owner)["code"])
 	var last map[string]any
-	require.Eventually(t, func() bool {
+	jobtest.Eventually(t, func() bool {
 		last = callOperator(t, c, 1, http.StatusOK, http.MethodPost, "/delete", request)
 		return last["stage"] == "deleted"
 	}, time.Minute, 50*time.Millisecond)
@@ -382,7 +383,7 @@ func testDeleteCommunity(t *testing.T, c *e2e.Cluster) {
 		fmt.Sprintf(`{"host":%q}`, host))["status"])
 	created := callOperator(t, c, 0, http.StatusOK, http.MethodPost, "", again)
 	require.NotEqual(t, first["community_id"], created["community_id"])
-	require.Eventually(t, func() bool { return upgradeStatus(t, c.Gateway(1), host) == http.StatusSwitchingProtocols },
+	jobtest.Eventually(t, func() bool { return upgradeStatus(t, c.Gateway(1), host) == http.StatusSwitchingProtocols },
 		time.Minute, 100*time.Millisecond)
 	bob := e2e.DialHost(t, c.Gateway(1), host, user(t, "bob"))
 	require.Empty(t, bob.Query(nostr.Filter{Kinds: []nostr.Kind{nostr.KindChat}}), "old events survived deletion")

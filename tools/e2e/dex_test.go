@@ -23,6 +23,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/tools/e2e"
@@ -68,7 +69,7 @@ func startDex(t *testing.T, redirect string) *dex {
 	t.Cleanup(func() { _ = cmd.Wait() }) // reports the kill signal
 	keys, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+web+"/keys", nil)
 	require.NoError(t, err)
-	require.Eventually(t, func() bool { // Dex generates its key after it has started to listen
+	jobtest.Eventually(t, func() bool { // Dex generates its key after it has started to listen
 		resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(keys)
 		return err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK
 	}, time.Minute, 100*time.Millisecond, "Dex did not start")

@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/gitrepo"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/gittest"
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
@@ -59,7 +60,7 @@ func TestGit(t *testing.T) {
 		require.Len(t, notices, 1)
 		require.Contains(t, notices[0].Content, "created branch `main`, created branch `topic` in `site`.")
 		require.Empty(t, outsider.Query(messages))
-		require.Eventually(t, func() bool {
+		jobtest.Eventually(t, func() bool {
 			_, entries := e2e.Get(t, c.Gateway(0), host, "alice", "/audit/entries")
 			return strings.Contains(entries, "repository.pushed") && strings.Contains(entries, tip)
 		}, time.Minute, 300*time.Millisecond)

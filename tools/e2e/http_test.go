@@ -11,6 +11,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
@@ -208,7 +209,7 @@ func testNIP05Names(t *testing.T, c *e2e.Cluster) {
 	lookup := func(name string) string { return lookupName(t, c.Gateway(1), host, name) }
 	key := nostrtest.PubKey(user(t, "alice")).String()
 	want := `{"names":{"alice":"` + key + `"},"relays":{"` + key + `":["ws://names.example"]}}`
-	require.Eventually(t, func() bool { return lookup("alice") == want }, time.Minute, 20*time.Millisecond,
+	jobtest.Eventually(t, func() bool { return lookup("alice") == want }, time.Minute, 20*time.Millisecond,
 		"profile was not indexed")
 	require.JSONEq(t, `{"names":{},"relays":{}}`, lookup("bob"))
 	alice.MustPublish(nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(`{"name":"Alice"}`),

@@ -14,6 +14,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/apiary"
 	"github.com/apiary-relay/apiary/tools/e2e"
@@ -70,6 +71,7 @@ func (f *huddleFixture) peer(name string, index byte) huddleclient.Peer {
 // next returns the next message, which must have the given type.
 func (f *huddleFixture) next(conn *huddleclient.Conn, typ string) huddleclient.Message {
 	f.Helper()
+	defer jobtest.Await(f)()
 	m, err := conn.Next(deadline(f.T))
 	require.NoError(f, err)
 	require.Equal(f, typ, m.Type)
@@ -108,6 +110,7 @@ func (f *huddleFixture) refused(cfg huddleclient.Config) huddleclient.Refusal {
 // ejected requires the next message to be an error that ends the connection, and returns its code.
 func (f *huddleFixture) ejected(conn *huddleclient.Conn) string {
 	f.Helper()
+	defer jobtest.Await(f)()
 	_, err := conn.Next(deadline(f.T))
 	code := f.refusal(err).Code
 	_, err = conn.Next(deadline(f.T))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
@@ -133,7 +134,7 @@ func testInviteRequests(t *testing.T, c *e2e.Cluster) {
 	require.Regexp(t, "^restricted: ", carol.Publish(carol.Sign(nostrtest.Content("one more"))).Message)
 
 	// Guessing codes is rate limited.
-	require.Eventually(t, func() bool {
+	jobtest.Eventually(t, func() bool {
 		status, _ := postJSON(t, c.Gateway(1), host, user(t, "mallory"), "/api/invites/claim", `{"code":"guess"}`)
 		return status == http.StatusTooManyRequests
 	}, time.Minute, time.Millisecond)

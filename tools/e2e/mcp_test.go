@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/gateway/mcpserver"
 	"github.com/apiary-relay/apiary/tools/e2e"
@@ -51,7 +52,7 @@ func (o *office) populate(t *testing.T) {
 	for _, channel := range []string{o.general, o.private} {
 		mustPost(t, o.alice, sdk.AddMember(channel, o.bob.PubKey(), "member"))
 	}
-	require.Eventually(t, func() bool {
+	jobtest.Eventually(t, func() bool {
 		found, err := api.FindUsers.Call(t.Context(), o.alice, api.Paging{})
 		return err == nil && len(found.Users) == 2
 	}, time.Minute, 20*time.Millisecond, "the names must be indexed")
@@ -196,7 +197,7 @@ func TestMCP(t *testing.T) {
 		require.Regexp(t, `(?s)^You act as Alice.*\(dm\): with Bob Stone`, reader.call(t, "list_channels"))
 		require.Contains(t, reader.call(t, "get_channel", "channel", "general"), "Alice (owner), Bob Stone")
 		require.Contains(t, writer.fail(t, "send_message", "channel", "genral", "text", "x"), "no channel")
-		require.Eventually(t, func() bool {
+		jobtest.Eventually(t, func() bool {
 			return strings.Contains(reader.call(t, "search_messages", "query", "honey wax"), "some of them")
 		}, time.Minute, 50*time.Millisecond)
 	})

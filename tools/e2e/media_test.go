@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/tools/e2e"
@@ -178,7 +179,7 @@ func TestMedia(t *testing.T) {
 		d := newMediaClient(t, c, "bob").mustUpload("diary")
 		member.MustPublish(nostrtest.Kind(nostr.KindVanish), nostrtest.Tag("relay", "ALL_RELAYS"))
 		require.Contains(t, newMediaClient(t, c, "alice").download(d), "not found")
-		require.Eventually(t, func() bool {
+		jobtest.Eventually(t, func() bool {
 			tag, err := db.Exec(t.Context(), `SELECT FROM media.blobs WHERE sha256 = $1`, d.SHA256[:])
 			return err == nil && tag.RowsAffected() == 0
 		}, time.Minute, 50*time.Millisecond, "the purge must delete the blob")

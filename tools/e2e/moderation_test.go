@@ -12,6 +12,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
@@ -157,7 +158,7 @@ func testTimeouts(t *testing.T, c *e2e.Cluster) {
 	mustCommand(t, alice, nostr.KindTimeout, pTag(user(t, "bob")),
 		nostrtest.Tag("expiration", strconv.FormatInt(soon.Unix(), 10)))
 	// Expiry sends no notification, so poll.
-	require.Eventually(t, func() bool { return bob.Publish(bob.Sign(nostrtest.Content(time.Now().String()))).OK },
+	jobtest.Eventually(t, func() bool { return bob.Publish(bob.Sign(nostrtest.Content(time.Now().String()))).OK },
 		20*time.Second, 100*time.Millisecond)
 	mustCommand(t, alice, nostr.KindTimeout, pTag(user(t, "bob")), nostrtest.Tag("expiration", until),
 		nostrtest.Tag("reason", "again"))

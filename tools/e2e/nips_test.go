@@ -12,6 +12,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
@@ -103,7 +104,7 @@ func testManagement(t *testing.T, c *e2e.Cluster) {
 	do("changerelayname", `["Beehive"]`)
 	do("blockip", `["203.0.113.0/24","noise"]`)
 	require.JSONEq(t, `{"result":[{"ip":"203.0.113.0/24","reason":"noise"}]}`, list("listblockedips"))
-	require.Eventually(t, func() bool {
+	jobtest.Eventually(t, func() bool {
 		_, info := e2e.HTTP(t, http.MethodGet, other, host, "/", http.Header{"Accept": {"application/nostr+json"}}, "")
 		return strings.Contains(info, `"name":"Beehive"`)
 	}, time.Minute, 100*time.Millisecond)

@@ -29,7 +29,8 @@ type process struct {
 type node struct {
 	name    string
 	build   builder
-	address string // client address, preserved across restarts
+	parent  context.Context // never done; puts the periodic jobs under the control of the cluster's test
+	address string          // client address, preserved across restarts
 
 	stop context.CancelFunc // nil while stopped
 	done chan error
@@ -40,7 +41,7 @@ func (n *node) start(tb testing.TB) {
 	tb.Helper()
 	require.Nil(tb, n.stop, "%s is already running", n.name)
 	// Nodes outlive a subtest that restarts them.
-	ctx, stop := context.WithCancel(context.WithoutCancel(tb.Context()))
+	ctx, stop := context.WithCancel(n.parent)
 	p, err := n.build(ctx, n.address)
 	if err != nil {
 		stop()

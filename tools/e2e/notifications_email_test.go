@@ -25,6 +25,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/config"
 	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	statusv1 "github.com/apiary-relay/apiary/proto/gen/apiary/status/v1"
@@ -176,7 +177,7 @@ func TestNotifications_Email(t *testing.T) {
 // awaitDiagnosis waits until workflow reports to "apiary doctor", with SMTP problems that match want.
 func awaitDiagnosis(t *testing.T, c *e2e.Cluster, want string) {
 	t.Helper()
-	require.EventuallyWithT(t, func(ct *assert.CollectT) {
+	jobtest.EventuallyWithT(t, func(ct *assert.CollectT) {
 		body, err := api.GetStatus.Call(t.Context(), c.Operator(t), api.StatusQuery{Diagnose: true})
 		require.NoError(ct, err)
 		var resp statusv1.GetStatusResponse

@@ -17,6 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/apiary"
@@ -88,6 +89,7 @@ func awaitSQL(t *testing.T, c *e2e.Cluster, query string, args ...any) {
 	conn, err := pgx.Connect(t.Context(), c.DatabaseURL())
 	require.NoError(t, err)
 	defer conn.Close(t.Context())
+	defer jobtest.Await(t)()
 	deadline := time.Now().Add(2 * time.Minute)
 	for {
 		var ok bool

@@ -14,6 +14,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/bus/subject"
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
@@ -344,7 +345,7 @@ func TestPresence_RecoversFromNATSOutage(t *testing.T) {
 	online := func(events []*nostr.Event) bool { return len(events) == 1 && events[0].Content == "online" }
 	watcher.QueryUntil(online, presenceFilter(alice))
 	bucket := c.NATS().Connect(t)
-	require.Eventually(t, func() bool { // wait for the gateway's next report
+	jobtest.Eventually(t, func() bool { // wait for the gateway's next report
 		state, err := bucket.BucketState(t.Context(), subject.BucketPresence, time.Now())
 		return err == nil && state.Messages == 2
 	}, time.Minute, 50*time.Millisecond)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/model/quota"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
@@ -22,6 +23,7 @@ func TestQuotas_HoldAcrossGateways(t *testing.T) {
 	// await repeats op until its result contains want.
 	await := func(want string, op func() string) {
 		t.Helper()
+		defer jobtest.Await(t)()
 		for ctx := deadline(t); !strings.Contains(op(), want); {
 			require.True(t, lifecycle.Sleep(ctx, 20*time.Millisecond), "no result contained %q", want)
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
@@ -56,7 +57,7 @@ func testSearchCurrentText(t *testing.T, c *e2e.Cluster) {
 	db, err := pgx.Connect(t.Context(), c.DatabaseURL())
 	require.NoError(t, err)
 	defer db.Close(t.Context())
-	require.Eventually(t, func() bool {
+	jobtest.Eventually(t, func() bool {
 		tag, err := db.Exec(t.Context(), `SELECT FROM search.documents WHERE (community_id, seq) NOT IN (
 			SELECT community_id, seq FROM ingest.events WHERE id NOT IN ($1, $2))`, message.ID[:], profile.ID[:])
 		return err == nil && tag.RowsAffected() == 0

@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/nip44"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/sdk/login"
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/oidctest"
 	"github.com/apiary-relay/apiary/services/apiary"
 	"github.com/apiary-relay/apiary/tools/e2e"
@@ -159,6 +160,7 @@ func (co *company) awaitAudit(action string) {
 
 func (co *company) awaitClose(conn *client.Client) {
 	co.Helper()
+	defer jobtest.Await(co)()
 	select {
 	case <-conn.Done():
 	case <-time.After(time.Minute):

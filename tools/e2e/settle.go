@@ -6,10 +6,12 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 )
 
-// pendingWork names the unfinished background work of the community at a host. A push or a workflow
-// run that waits for up to a minute counts as due, because pushes and retries are delayed briefly on purpose.
+// pendingWork names what the log's consumers and River have left to do for the community at a host. A push or a
+// workflow run that waits for up to a minute counts as due, because pushes and retries are delayed briefly on purpose.
 const pendingWork = `
 WITH community AS (SELECT community_id FROM ingest.community_hosts WHERE host = $1)
 SELECT 'consumer ' || c.consumer
@@ -17,8 +19,6 @@ FROM community JOIN commitlog.heads h USING (community_id) JOIN commitlog.cursor
 WHERE c.seq < h.seq
 UNION ALL
 SELECT 'audit record' FROM community JOIN commitlog.audit_records USING (community_id)
-UNION ALL
-SELECT 'group sync' FROM community JOIN ingest.group_syncs USING (community_id)
 UNION ALL
 SELECT 'workflow run' FROM community JOIN workflow.runs r USING (community_id)
 WHERE r.status = 'pending' OR EXISTS (
@@ -30,16 +30,25 @@ SELECT 'job ' || kind FROM community JOIN workflow.river_job ON (args ->> 'commu
 WHERE finalized_at IS NULL
     AND scheduled_at < now() + CASE WHEN kind IN ('route', 'push') THEN interval '1 minute' ELSE '0' END`
 
-// Settle waits until the community at host has no background work left: search, audit and workflow
-// have consumed its log, its groups are synchronized, its due notification jobs have run, and each of its
-// workflow runs has ended or has begun a long wait, such as for an approval. Call it before asserting that
+// Settle waits until the community at host has no background work left: the periodic jobs have run
+// (see jobtest.Settle), search, audit and workflow have consumed its log, its due notifications are sent, and each
+// of its workflow runs has ended or has begun a long wait, such as for an approval. Call it before asserting that
 // something did or did not happen. Other tests must not write to the community.
 func (c *Cluster) Settle(tb testing.TB, host string) {
+	tb.Helper()
+	// A consumer can make work for a job, and a job can append to the log.
+	c.awaitConsumers(tb, host)
+	_, err := retry(tb, func() (any, error) { return nil, jobtest.Settle(tb) })
+	require.NoError(tb, err)
+	c.awaitConsumers(tb, host)
+}
+
+func (c *Cluster) awaitConsumers(tb testing.TB, host string) {
 	tb.Helper()
 	conn, err := pgx.Connect(tb.Context(), c.database)
 	require.NoError(tb, err)
 	defer func() { require.NoError(tb, conn.Close(tb.Context())) }()
-	_, err = poll(tb, func() ([]string, error) {
+	_, err = retry(tb, func() ([]string, error) {
 		rows, err := conn.Query(tb.Context(), pendingWork, host)
 		require.NoError(tb, err)
 		pending, err := pgx.CollectRows(rows, pgx.RowTo[string])

@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip44"
 	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/oidctest"
 	"github.com/apiary-relay/apiary/services/apiary"
@@ -165,6 +166,7 @@ func (co *company) count(statement string) int64 {
 // await polls until done returns true.
 func (co *company) await(done func() bool) {
 	co.Helper()
+	defer jobtest.Await(co)()
 	for deadline, tick := time.Now().Add(time.Minute), time.Tick(250*time.Millisecond); !done(); <-tick {
 		require.True(co, time.Now().Before(deadline), "the condition was not met")
 	}

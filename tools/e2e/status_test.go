@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	statusv1 "github.com/apiary-relay/apiary/proto/gen/apiary/status/v1"
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
@@ -17,7 +18,7 @@ func TestStatus_ListsRunningReplicas(t *testing.T) {
 	t.Parallel()
 	c := e2e.New(t, e2e.Gateways(2))
 	awaitServices := func(want ...string) {
-		require.EventuallyWithT(t, func(ct *assert.CollectT) {
+		jobtest.EventuallyWithT(t, func(ct *assert.CollectT) {
 			code, body := e2e.OperatorRequest(t, c.Gateway(0), http.MethodGet, "/operator/status", "")
 			require.Equal(ct, http.StatusOK, code, body)
 			var resp statusv1.GetStatusResponse

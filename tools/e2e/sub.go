@@ -9,6 +9,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 )
 
 // Sub is an open subscription.
@@ -108,6 +109,7 @@ func (c *Client) CountHLL(filters ...nostr.Filter) (count uint64, hll []byte) {
 // Next waits for the next frame, which must be an event.
 func (s *Sub) Next() *nostr.Event {
 	s.client.tb.Helper()
+	defer jobtest.Await(s.client.tb)()
 	event, err := s.sub.Next(waitContext(s.client.tb))
 	require.NoError(s.client.tb, err, "wait for an event on %s", s.ID)
 	return event.Event
@@ -116,6 +118,7 @@ func (s *Sub) Next() *nostr.Event {
 // NextFrame waits for the next frame of any type.
 func (s *Sub) NextFrame() wire.RelayFrame {
 	s.client.tb.Helper()
+	defer jobtest.Await(s.client.tb)()
 	frame, err := s.sub.NextFrame(waitContext(s.client.tb))
 	require.NoError(s.client.tb, err, "wait for a frame on %s", s.ID)
 	return frame

@@ -19,6 +19,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
@@ -82,6 +83,7 @@ func (h hosting) create(owner teammate, settings api.AgentSettings, channels ...
 func (h hosting) claim(agent api.Agent) runningTurn {
 	h.t.Helper()
 	r := runningTurn{hosting: h, agent: agent.PubKey, runner: h.connect(sdk.Config{Token: agent.Token})}
+	defer jobtest.Await(h.t)()
 	for range 3 {
 		claim, err := api.ClaimTurn.Call(h.t.Context(), r.runner, api.AgentHost{})
 		require.NoError(h.t, err)
@@ -154,6 +156,7 @@ func (r runningTurn) finish(text string, tokens int64) {
 func (r runningTurn) decide(owner teammate, text, id string, grant bool) (approval api.TurnApproval) {
 	r.t.Helper()
 	require.NoError(r.t, owner.api.DecideApproval(r.t.Context(), r.cardToken(owner, text), grant, ""))
+	defer jobtest.Await(r.t)()
 	for approval.Status = "pending"; approval.Status == "pending"; {
 		var err error
 		approval, err = api.AwaitApproval.Call(r.t.Context(), r.model, api.TurnApprovalRef{ID: id})

@@ -21,6 +21,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
@@ -295,7 +296,7 @@ func testWebhookVanish(f *webhookFixture) {
 	f.mustPublish(f.owner, nostr.KindPutUser, pTag(user(f.T, "member")), nostrtest.Tag("role", "admin"))
 	f.create("member")
 	f.member.MustPublish(nostrtest.Kind(nostr.KindVanish), nostrtest.Tag("relay", "ALL_RELAYS"))
-	require.Eventually(f, func() bool {
+	jobtest.Eventually(f, func() bool {
 		return f.sql(`SELECT FROM workflow.webhooks WHERE id = $1`, f.webhook.ID) == 0
 	}, time.Minute, 50*time.Millisecond)
 	require.Equal(f, "200 ok", f.request(kept, `{"text":"hi"}`))
@@ -354,7 +355,7 @@ steps: [{id: a, action: call_webhook, url: "http://`+address+f.path()+`", body: 
 	echo := f.await(nostr.KindChat)
 	require.Equal(f, "hi!", echo.Content)
 	require.Contains(f, echo.Tags, nostr.Tag{"agent-reply", prompt}, "agents must not answer it")
-	require.EventuallyWithT(f, func(t *assert.CollectT) {
+	jobtest.EventuallyWithT(f, func(t *assert.CollectT) {
 		list, err := api.ListRuns.Call(f.Context(), f.api("owner"), api.RunQuery{Workflow: uuid.MustParse(f.workflow)})
 		require.NoError(t, err)
 		require.Len(t, list.Runs, 1)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/repo"
 	"github.com/apiary-relay/apiary/services/apiary"
@@ -143,7 +144,7 @@ func (f *workflowFixture) awaitRun(kind nostr.Kind) (run api.Run) {
 
 func (f *workflowFixture) awaitSkips(reason string, count int64) (list api.RunList) {
 	f.Helper()
-	require.Eventually(f, func() bool {
+	jobtest.Eventually(f, func() bool {
 		f.get("", &list)
 		return slices.ContainsFunc(list.Skipped, func(s api.Skip) bool { return s.Reason == reason && s.Count >= count })
 	}, time.Minute, 50*time.Millisecond, reason)
@@ -174,7 +175,7 @@ func (f *workflowFixture) fastForward(run string, d time.Duration) {
 	db, err := pgx.Connect(f.Context(), f.c.DatabaseURL())
 	require.NoError(f, err)
 	defer db.Close(f.Context())
-	require.Eventually(f, func() bool {
+	jobtest.Eventually(f, func() bool {
 		tag, err := db.Exec(f.Context(), `
 WITH job AS (
     UPDATE workflow.river_job SET scheduled_at = scheduled_at - $2::interval, state = 'available'

@@ -45,6 +45,19 @@ type Job struct {
 	// Standby, if set, reports whether another replica has the job; see replicas.Set.Divide. This replica then
 	// runs it only at startup, when woken, after a failure, and every 30 intervals.
 	Standby func() bool
+	// Paused, if set, reports whether intervals do not count. The job still runs at startup, when woken and after
+	// a failure.
+	Paused func() bool
+}
+
+// JobHook changes a job before it starts. ctx ends when the job must stop.
+type JobHook func(ctx context.Context, job Job) Job
+
+type jobHookKey struct{}
+
+// WithJobHook returns a context under which RunJobs passes each job through hook. Package jobtest uses it.
+func WithJobHook(ctx context.Context, hook JobHook) context.Context {
+	return context.WithValue(ctx, jobHookKey{}, hook)
 }
 
 // RunJobs runs jobs concurrently until ctx is done. A step that fails, times out or panics is logged,
@@ -58,6 +71,9 @@ func RunJobs(ctx context.Context, service string, log *slog.Logger, meter metric
 		metric.WithDescription("Steps of periodic jobs that failed, timed out or panicked."))
 	var running sync.WaitGroup
 	for _, j := range jobs {
+		if hook, ok := ctx.Value(jobHookKey{}).(JobHook); ok {
+			j = hook(ctx, j)
+		}
 		name := metric.WithAttributes(attribute.String("name", service+"."+j.Name))
 		failures.Add(ctx, 0, name) // so that an alert on the increase sees the first failure
 		running.Go(func() { j.run(ctx, log, func() { failures.Add(ctx, 1, name) }) })
@@ -93,8 +109,12 @@ func (j Job) run(ctx context.Context, log *slog.Logger, failed func()) {
 }
 
 func (j Job) awaitNextRun(ctx context.Context, wake <-chan struct{}) {
-	for range standbyIntervals {
-		if !sleepOrWake(ctx, j.Interval, wake) || j.Standby == nil || !j.Standby() {
+	for intervals := 0; sleepOrWake(ctx, j.Interval, wake); {
+		if j.Paused != nil && j.Paused() {
+			continue
+		}
+		intervals++
+		if intervals == standbyIntervals || j.Standby == nil || !j.Standby() {
 			return
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 )
 
 // runJobs runs jobs for two hours and returns their failures by name.
@@ -96,5 +98,36 @@ func TestRunJobs_RunsRarelyOnStandby(t *testing.T) {
 			},
 		})
 		require.Equal(t, []float64{0, 30, 40, 41}, seconds)
+	})
+}
+
+func TestRunJobs_UnderATestsControl(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(jobtest.Control(t.Context(), t))
+		defer cancel()
+		var runs, pages atomic.Int64
+		wake := lifecycle.NewTrigger()
+		go lifecycle.RunJobs(ctx, "test", slog.New(slog.DiscardHandler), nil, lifecycle.Job{
+			Name: "a", Interval: time.Second, Wake: wake.Fired, Step: func(context.Context) (bool, error) {
+				runs.Add(1)
+				return pages.Add(-1) > 0, nil
+			},
+		})
+		lifecycle.Sleep(ctx, time.Hour+time.Millisecond)
+		require.EqualValues(t, 1, runs.Load(), "only at startup")
+
+		wake.Fire()
+		synctest.Wait()
+		require.EqualValues(t, 2, runs.Load())
+
+		pages.Store(3)
+		require.NoError(t, jobtest.Settle(t))
+		require.EqualValues(t, 5, runs.Load())
+
+		done := jobtest.Await(t)
+		lifecycle.Sleep(ctx, 2500*time.Millisecond)
+		done()
+		lifecycle.Sleep(ctx, time.Hour)
+		require.EqualValues(t, 7, runs.Load())
 	})
 }
