@@ -48,10 +48,8 @@ func (s *Service) jobs() []lifecycle.Job {
 		{Name: "postgres-settings", Interval: time.Hour, Step: s.checkDurability},
 		{Name: "relay-key", Local: true, Interval: 10 * time.Second, Step: lifecycle.WhileFull(channelPage, s.syncRelayKey)},
 		{Name: "escrow-secret", Local: true, Interval: time.Hour, Step: lifecycle.UntilEmpty(expiryPage, s.accounts.Reseal)},
-		{Name: "channel-tags", Interval: time.Hour, Step: lifecycle.WhileFull(rowPage, s.store.IndexChannelTags)},
 		{Name: "retention", Interval: time.Minute, Timeout: retention.Lease, Step: s.applyRetention},
 		{Name: "storage-quotas", Local: true, Interval: 5 * time.Second, Step: s.eventQuota.Step},
-		{Name: "names", Interval: 10 * time.Minute, Step: lifecycle.WhileFull(rowPage, s.names.Backfill)},
 		{Name: "legal-holds", Local: true, Interval: time.Minute, Step: lifecycle.Sequence(
 			s.countHolds,
 			lifecycle.WhileFull(rowPage, s.olderThan(retention.HoldGrace, s.releaseHeldEvents)),

@@ -59,14 +59,6 @@ func requireSame(t *testing.T, listed, actual []string) {
 	require.Zero(t, len(missing)+len(stale), "in services/README.md, add %q and remove %q", missing, stale)
 }
 
-func TestREADME_ListsEveryTableUnderItsSchema(t *testing.T) {
-	t.Parallel()
-	requireSame(t, documented(t, "Data ownership", 1), selectTexts(t, `
-SELECT n.nspname || ' ' || c.relname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-WHERE c.relkind IN ('r', 'p') AND c.relname !~ '^river_'
-    AND n.nspname !~ '^(pg_|information_schema$|public$)'`))
-}
-
 func TestREADME_ListsEveryGrantAcrossServices(t *testing.T) {
 	t.Parallel()
 	// A function counts if it runs with its owner's privileges, or if not everyone may call it.

@@ -11,7 +11,8 @@
 //
 //	go test ./pkg/model/schema -run TestVersion -update
 //
-// services/docs/extending.md has the rules that keep the previous release working.
+// List each new table in tables.go. services/docs/extending.md has the rules that keep the previous
+// release working.
 package schema
 
 import (
@@ -30,6 +31,12 @@ const BaselineVersion = 194
 
 //go:embed baseline definitions migrations
 var files embed.FS
+
+// Unrepaired is a query for the data of BaselineVersion that release 0.3.0 was still converting in the
+// background. postgres.CheckRepaired runs it.
+//
+//go:embed unrepaired.sql
+var Unrepaired string
 
 // must unwraps a result that depends only on the embedded files, and so cannot fail once it has been tested.
 func must[T any](value T, err error) T {

@@ -37,6 +37,44 @@ func TestUpgrade_GivesTheSchemaOfANewDatabase(t *testing.T) {
 	require.Equal(t, normalize(pgtest.URL(t)), normalize(upgraded))
 }
 
+func TestUpgrade_WaitsForTheRepairsOfTheBaseline(t *testing.T) {
+	t.Parallel()
+	url := pgtest.URL(t)
+	conn := connect(t, url)
+	run := func(sql string) {
+		_, err := conn.Exec(t.Context(), sql)
+		require.NoError(t, err, sql)
+	}
+	run(`
+INSERT INTO ingest.communities (archived_at) VALUES (now());
+INSERT INTO ingest.community_hosts VALUES ('old.example', 1);
+INSERT INTO ingest.events (community_id, seq, ord, author_key, created_at, committed_at, kind, size, in_thread,
+    imported, id, pubkey, tag_keys, body)
+VALUES (1, 1, 1, 0, 0, now(), 0, 0, false, false, 'profile', sha256('ann'), NULL, '{}'),
+    (1, 2, 2, 0, 0, now(), 30617, 0, false, false, 'repository', sha256('ann'),
+        ARRAY[ingest.index_key(1, '$', 'hall')], '{"tags":[["buzz-channel","hall"]]}'),
+    (1, 3, 3, 0, 0, now(), 30617, 0, false, false, 'untagged', sha256('ann'), NULL, '{"tags":[]}');
+INSERT INTO ingest.addresses VALUES (1, 0, sha256('ann'), '', 0, 'profile');
+INSERT INTO ingest.people (community_id, pubkey, name) VALUES (1, sha256('ann'), 'Ann'), (1, sha256('new'), 'Bob');
+INSERT INTO ingest.archived_identities (community_id, pubkey, replaced_by) VALUES (1, sha256('lost'), sha256('new'));
+INSERT INTO ingest.names VALUES (1, sha256('ann'), false, 'Ann'), (1, sha256('ann'), true, 'Ann')`)
+	require.NoError(t, postgres.CheckRepaired(t.Context(), conn, nil))
+	for _, unrepair := range []string{
+		`DELETE FROM ingest.names WHERE from_provider`,
+		`DELETE FROM ingest.names WHERE NOT from_provider`,
+		`UPDATE ingest.events SET tag_keys = NULL`,
+	} {
+		run("BEGIN; " + unrepair)
+		require.ErrorIs(t, postgres.CheckRepaired(t.Context(), conn, nil), postgres.ErrUnrepaired, unrepair)
+		run("ROLLBACK")
+	}
+
+	run(`DELETE FROM ingest.names; DELETE FROM public.apiary_migrations WHERE version_id > 194`)
+	err := postgres.Migrate(t.Context(), url)
+	require.ErrorIs(t, err, postgres.ErrUnrepaired)
+	require.ErrorContains(t, err, "in old.example; run Apiary 0.3.0")
+}
+
 // releasedDatabase returns the URL of a database that the latest release has created.
 func releasedDatabase(t *testing.T) string {
 	t.Helper()

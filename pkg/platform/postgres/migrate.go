@@ -14,6 +14,7 @@ import (
 	"github.com/pressly/goose/v3/lock"
 
 	"github.com/apiary-relay/apiary/pkg/model/schema"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 )
 
@@ -23,6 +24,8 @@ var (
 	// ErrSchemaTooOld means that the database is older than schema.BaselineVersion.
 	ErrSchemaTooOld = errors.New("the database is from before Apiary 0.3.0, and was not changed; upgrade to 0.3.0 " +
 		`first: run its "apiary migrate up", or its "apiary serve" for a data directory`)
+	// ErrUnrepaired means that release 0.3.0 was stopped before it had converted all older data.
+	ErrUnrepaired = errors.New("names or repositories from Apiary 0.1.0 have not been converted yet")
 	// ErrSchemaTooNew means that a later release changed the database in a way that this program cannot
 	// handle.
 	ErrSchemaTooNew = errors.New("the database was upgraded by a newer release of Apiary")
@@ -43,12 +46,18 @@ const (
 
 // Migrate applies all pending migrations, and then the definitions that have changed. Concurrent calls
 // are serialized. The user in url must own the database and be able to create any missing roles. It
-// changes nothing in a newer database, or if it returns ErrSchemaTooOld or ErrSchemaTooNew.
+// changes nothing in a newer database, or if it returns ErrSchemaTooOld, ErrSchemaTooNew or
+// ErrUnrepaired.
 func Migrate(ctx context.Context, url string) error {
 	return withProvider(ctx, url, func(p *goose.Provider, version int64) error {
 		// A newer database may have skipped this version, and goose would report it as missing.
 		if version >= schema.Version() {
 			return nil
+		}
+		if version == schema.BaselineVersion {
+			if err := checkAllRepaired(ctx, url); err != nil {
+				return err
+			}
 		}
 		err := upOneByOne(ctx, p)
 		for n := 1; code(err) == codeLockNotAvailable && n < migrationAttempts; n++ {
@@ -66,6 +75,28 @@ func Migrate(ctx context.Context, url string) error {
 		}
 		return nil
 	})
+}
+
+func checkAllRepaired(ctx context.Context, url string) error {
+	conn, err := Session{Name: "apiary-migrate", Unlimited: true}.Connect(ctx, url)
+	if err != nil {
+		return err
+	}
+	return errors.Join(CheckRepaired(ctx, conn, nil), conn.Close(ctx))
+}
+
+// CheckRepaired returns ErrUnrepaired if data of schema.BaselineVersion still needs the background jobs
+// of release 0.3.0, which later releases lack. It checks one community, or all if community is nil.
+func CheckRepaired(ctx context.Context, q Querier, community *tenant.ID) error {
+	var hosts *string
+	if err := q.QueryRow(ctx, schema.Unrepaired, community).Scan(&hosts); err != nil {
+		return fmt.Errorf("look for unconverted data: %w", err)
+	}
+	if hosts == nil {
+		return nil
+	}
+	return fmt.Errorf("%w in %s; run Apiary 0.3.0 on this data for up to an hour, with those communities "+
+		"unarchived, and then upgrade", ErrUnrepaired, *hosts)
 }
 
 // upOneByOne has the session set up again for each migration, because RESET in an earlier one restores

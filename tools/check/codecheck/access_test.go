@@ -58,8 +58,7 @@ var sanctionTableUsers = map[string][]string{
 	"labels a row of the import's report":    {"services/apiary/internal/importer/buzz.typeNames"},
 	"reports when a cached decision expires": {"services/search/internal/store.sqlTopicAccess"},
 	"copies or deletes a whole community": {
-		"services/apiary/internal/backup.tables",
-		"services/ingest/internal/admin/communities.purgeStatements",
+		"pkg/model/schema.tables",
 		"services/ingest/internal/admin/importer.sqlMemberTags",
 	},
 }

@@ -50,10 +50,8 @@ func TestChannelMembers_HaveOneWriter(t *testing.T) {
 	}
 	require.ElementsMatch(t, []string{
 		"services/ingest/internal/chat/channel/roster.go",
-		"pkg/model/access/sql.go", // builds only queries
-		// These copy or delete a whole community.
-		"services/apiary/internal/backup/tables.go",
-		"services/ingest/internal/admin/communities/purge.go",
+		"pkg/model/access/sql.go",    // builds only queries
+		"pkg/model/schema/tables.go", // serves to copy or delete a whole community
 	}, writers, "change a channel's members with channel.Add, channel.Set or channel.Remove")
 }
 

@@ -225,7 +225,7 @@ func Open(in io.Reader, identities ...age.Identity) (*Archive, error) {
 		return nil, corrupt(err)
 	}
 	if a.Schema < oldestSchema {
-		return nil, fmt.Errorf("%w (schema version %d); restore it with Apiary 0.3.0, start that relay once, "+
+		return nil, fmt.Errorf("%w (schema version %d); restore it with Apiary 0.3.0, start that relay, "+
 			"and then upgrade it", ErrTooOld, a.Schema)
 	}
 	return a, nil

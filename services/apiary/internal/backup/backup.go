@@ -100,8 +100,8 @@ func (m *Manifest) describe(ctx context.Context, tx pgx.Tx, host string) (err er
 		return fault.New(fault.NotFound, "no community has the host "+host)
 	}
 	for _, t := range tables {
-		if m.Columns[t.name], err = t.columns(ctx, tx); err != nil {
-			return fmt.Errorf("list columns of %s: %w", t.name, err)
+		if m.Columns[t.Name], err = t.columns(ctx, tx); err != nil {
+			return fmt.Errorf("list columns of %s: %w", t.Name, err)
 		}
 	}
 	return nil
@@ -120,8 +120,8 @@ func (r *Relay) recordBackup(ctx context.Context, m *Manifest) error {
 
 func (r *Relay) writeCommunity(ctx context.Context, tx pgx.Tx, w *writer, m *Manifest, c Community) error {
 	for _, t := range tables {
-		rows := w.rows(path.Join(c.UUID, rowsDir, t.name))
-		if err := t.dump(ctx, tx, c, m.Columns[t.name], rows); err != nil {
+		rows := w.rows(path.Join(c.UUID, rowsDir, t.Name))
+		if err := t.dump(ctx, tx, c, m.Columns[t.Name], rows); err != nil {
 			return err
 		}
 		if err := rows.flush(); err != nil {

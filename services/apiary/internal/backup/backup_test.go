@@ -28,37 +28,6 @@ import (
 	"github.com/apiary-relay/apiary/services/audit"
 )
 
-// excluded lists the tables whose rows are not copied, by reason.
-var excluded = map[string]string{
-	"stored in the manifest":       "ingest.community_hosts ingest.relay_keys",
-	"rebuilt from the events":      "ingest.event_tags search.documents search.names search.deletions search.rebuilds",
-	"counted again":                "ingest.event_usage",
-	"written by migrations":        "public.apiary_migrations workflow.river_migration commitlog.consumers",
-	"describes the schema":         "public.apiary_definitions",
-	"only serves live delivery":    "commitlog.histories",
-	"coordinates running replicas": "workflow.river_leader workflow.river_notification workflow.river_queue",
-	"refers to deleted data":       "ingest.community_deletions media.garbage",
-	"cannot be processed":          "commitlog.dead_letters",
-	"describes this database":      "ingest.backup_state commitlog.arrivals commitlog.departures",
-	"only serves retries":          "audit.recent_keys",
-	"expires within minutes":       "ingest.used_operator_auth_events ingest.huddle_peers ingest.device_logins",
-	"would be sent late or twice":  "workflow.digest_items workflow.email_codes",
-}
-
-func TestTables_CoverSchema(t *testing.T) {
-	var known, actual []string
-	for _, names := range excluded {
-		known = append(known, strings.Fields(names)...)
-	}
-	for _, table := range tables {
-		known = append(known, table.name)
-	}
-	require.NoError(t, pgtest.New(t).QueryRow(t.Context(), `
-SELECT array_agg(nspname || '.' || relname) FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace
-WHERE relkind = 'r' AND nspname !~ '^(pg_|information_schema)'`).Scan(&actual))
-	require.ElementsMatch(t, actual, known, "add each new table to either tables or excluded")
-}
-
 type testRelay struct {
 	*Relay
 
@@ -144,7 +113,7 @@ func (r testRelay) restore(data []byte, edits ...func(*Archive)) error {
 func (r testRelay) requireEmpty() {
 	r.t.Helper()
 	for _, table := range tables {
-		require.Zero(r.t, r.number("count(*) FROM "+table.name), table.name)
+		require.Zero(r.t, r.number("count(*) FROM "+table.Name), table.Name)
 	}
 	for key := range r.Objects.List(r.t.Context(), "blobs") {
 		require.Fail(r.t, "leftover object", key)

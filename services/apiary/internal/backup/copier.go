@@ -58,14 +58,14 @@ func newCopier(ctx context.Context, m *Move, tx pgx.Tx) (*copier, error) {
 	for _, t := range tables {
 		mirror, err := newMirror(ctx, tx, t)
 		if err != nil {
-			return nil, fmt.Errorf("describe %s: %w", t.name, err)
+			return nil, fmt.Errorf("describe %s: %w", t.Name, err)
 		}
 		if mirror.primaryKey == nil {
 			c.queues = append(c.queues, t)
 			continue
 		}
-		archive.Columns[t.name] = mirror.names
-		if t.name != eventsTable {
+		archive.Columns[t.Name] = mirror.names
+		if t.Name != eventsTable {
 			c.mirrors = append(c.mirrors, mirror)
 		}
 	}
@@ -211,7 +211,7 @@ func (c *copier) copyAll(ctx context.Context, snapshot pgx.Tx) error {
 			return err
 		}
 		m.rows = sum.Rows
-		archive.digests[path.Join(c.to.UUID, rowsDir, m.name)] = sum
+		archive.digests[path.Join(c.to.UUID, rowsDir, m.Name)] = sum
 	}
 	return nil
 }
@@ -221,12 +221,12 @@ func (c *copier) copyAll(ctx context.Context, snapshot pgx.Tx) error {
 func (c *copier) copyChanges(ctx context.Context, snapshot pgx.Tx) error {
 	for _, m := range slices.Backward(c.mirrors) {
 		if err := m.stage(ctx, c, snapshot); err != nil {
-			return fmt.Errorf("find the changes in %s: %w", m.name, err)
+			return fmt.Errorf("find the changes in %s: %w", m.Name, err)
 		}
 	}
 	for _, m := range c.mirrors {
 		if err := m.apply(ctx, c); err != nil {
-			return fmt.Errorf("apply the changes to %s: %w", m.name, err)
+			return fmt.Errorf("apply the changes to %s: %w", m.Name, err)
 		}
 	}
 	return nil

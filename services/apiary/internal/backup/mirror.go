@@ -30,15 +30,15 @@ type mirror struct {
 }
 
 func newMirror(ctx context.Context, tx pgx.Tx, t table) (m *mirror, err error) {
-	t.session = nil
+	t.Session = nil
 	m = &mirror{table: t}
 	if m.names, err = t.columns(ctx, tx); err != nil {
 		return nil, err
 	}
-	if err := tx.QueryRow(ctx, sqlPrimaryKey, t.name, objectKey).Scan(&m.primaryKey); err != nil {
+	if err := tx.QueryRow(ctx, sqlPrimaryKey, t.Name, objectKey).Scan(&m.primaryKey); err != nil {
 		return nil, err
 	}
-	if slices.ContainsFunc(m.primaryKey, func(name string) bool { return slices.Contains(t.omit, name) }) {
+	if slices.ContainsFunc(m.primaryKey, func(name string) bool { return slices.Contains(t.Omit, name) }) {
 		m.primaryKey = nil
 	}
 	return m, nil
@@ -46,12 +46,12 @@ func newMirror(ctx context.Context, tx pgx.Tx, t table) (m *mirror, err error) {
 
 // changes is the temporary table for the rows to apply.
 func (m *mirror) changes() table {
-	return table{name: "changes_" + strings.ReplaceAll(m.name, ".", "_"), key: m.key}
+	return table{Name: "changes_" + strings.ReplaceAll(m.Name, ".", "_"), Key: m.Key}
 }
 
 // fetch copies the source's rows of from into a new temporary table on the target.
 func (m *mirror) fetch(ctx context.Context, c *copier, snapshot pgx.Tx, from, to table, columns []string) error {
-	create := fmt.Sprintf("CREATE TEMPORARY TABLE %s AS SELECT * FROM %s WITH NO DATA", to.name, m.name)
+	create := fmt.Sprintf("CREATE TEMPORARY TABLE %s AS SELECT * FROM %s WITH NO DATA", to.Name, m.Name)
 	if _, err := c.target.tx.Exec(ctx, create); err != nil {
 		return err
 	}
@@ -65,7 +65,7 @@ func (m *mirror) stage(ctx context.Context, c *copier, snapshot pgx.Tx) error {
 	recent := fmt.Sprintf("age(xmin) <= age('%d'::xid)", c.since)
 	before := m.rows
 	var written, added int64
-	count := fmt.Sprintf("SELECT count(*), count(*) FILTER (WHERE %s) FROM %s WHERE %s", recent, m.name, m.of(c.from))
+	count := fmt.Sprintf("SELECT count(*), count(*) FILTER (WHERE %s) FROM %s WHERE %s", recent, m.Name, m.of(c.from))
 	if err := snapshot.QueryRow(ctx, count, pgx.QueryExecModeExec).Scan(&m.rows, &written); err != nil {
 		return err
 	}
@@ -75,7 +75,7 @@ func (m *mirror) stage(ctx context.Context, c *copier, snapshot pgx.Tx) error {
 			return err
 		}
 		count := fmt.Sprintf("SELECT count(*) FROM %s s WHERE NOT EXISTS (SELECT FROM %s t WHERE %s OFFSET 0)",
-			m.changes().name, m.name, m.sameKey())
+			m.changes().Name, m.Name, m.sameKey())
 		if err := c.target.tx.QueryRow(ctx, count, pgx.QueryExecModeExec).Scan(&added); err != nil {
 			return err
 		}
@@ -87,11 +87,11 @@ func (m *mirror) stage(ctx context.Context, c *copier, snapshot pgx.Tx) error {
 }
 
 func (m *mirror) deleteMissing(ctx context.Context, c *copier, snapshot pgx.Tx) error {
-	columns := slices.DeleteFunc(slices.Clone(m.primaryKey), func(name string) bool { return name == m.key })
+	columns := slices.DeleteFunc(slices.Clone(m.primaryKey), func(name string) bool { return name == m.Key })
 	if len(columns) == 0 { // a community has one row at most
 		columns = m.names
 	}
-	keys := table{name: "remaining_keys", key: m.key}
+	keys := table{Name: "remaining_keys", Key: m.Key}
 	if err := m.fetch(ctx, c, snapshot, m.table, keys, columns); err != nil {
 		return err
 	}
@@ -99,7 +99,7 @@ func (m *mirror) deleteMissing(ctx context.Context, c *copier, snapshot pgx.Tx) 
 	list := strings.Join(quote(m.primaryKey), ", ")
 	_, err := c.target.tx.Exec(ctx, fmt.Sprintf(`
 DELETE FROM %[1]s t USING (SELECT %[2]s FROM %[1]s WHERE %[3]s EXCEPT SELECT %[2]s FROM %[4]s) s WHERE %[5]s;
-DROP TABLE %[4]s`, m.name, list, m.of(c.to), keys.name, m.sameKey()))
+DROP TABLE %[4]s`, m.Name, list, m.of(c.to), keys.Name, m.sameKey()))
 	return err
 }
 
@@ -109,8 +109,8 @@ func (m *mirror) apply(ctx context.Context, c *copier) error {
 		return nil
 	}
 	columns := slices.Clone(m.names)
-	if m.key != "" {
-		columns = append(columns, m.key)
+	if m.Key != "" {
+		columns = append(columns, m.Key)
 	}
 	var assignments []string
 	for _, name := range m.names {
@@ -125,12 +125,12 @@ func (m *mirror) apply(ctx context.Context, c *copier) error {
 	if _, err := c.target.tx.Exec(ctx, fmt.Sprintf(`
 INSERT INTO %[1]s (%[2]s) OVERRIDING SYSTEM VALUE SELECT %[2]s FROM %[3]s
 ON CONFLICT (%[4]s) WHERE %[6]s DO %[5]s;
-DROP TABLE %[3]s`, m.name, strings.Join(quote(columns), ", "), m.changes().name,
+DROP TABLE %[3]s`, m.Name, strings.Join(quote(columns), ", "), m.changes().Name,
 		strings.Join(quote(m.primaryKey), ", "), action, m.everyRow())); err != nil {
 		return err
 	}
 	var rows int64
-	count := fmt.Sprintf("SELECT count(*) FROM %s WHERE %s", m.name, m.of(c.to))
+	count := fmt.Sprintf("SELECT count(*) FROM %s WHERE %s", m.Name, m.of(c.to))
 	if err := c.target.tx.QueryRow(ctx, count, pgx.QueryExecModeExec).Scan(&rows); err != nil {
 		return err
 	}

@@ -55,15 +55,15 @@ func (r testRelay) digests() map[string]digest {
 	all := map[string]digest{}
 	require.NoError(r.t, r.inTx(ctx, pgx.TxOptions{}, func(tx pgx.Tx) error {
 		for _, t := range tables {
-			if t.name == auditRecords || t.name == "commitlog.cursors" {
+			if t.Name == auditRecords || t.Name == "commitlog.cursors" {
 				continue
 			}
-			t.session = nil
+			t.Session = nil
 			columns, err := t.columns(ctx, tx)
 			require.NoError(r.t, err)
 			var d digest
 			require.NoError(r.t, t.dump(ctx, tx, c, columns, &d))
-			all[t.name] = d
+			all[t.Name] = d
 		}
 		return nil
 	}))
@@ -186,40 +186,6 @@ func TestMove_KeepsSourceReadOnlyUntilRerouted(t *testing.T) {
 	require.ErrorContains(t, move.Run(t.Context()), "no route")
 	require.False(t, source.writable())
 	require.Zero(t, source.number(`count(archived_at) FROM ingest.communities`))
-}
-
-// unfenced lists the copied tables that need no fence trigger, by reason.
-var unfenced = map[string]string{
-	"written under the community lock, apart from pruning and the times of sweeps and token use": `
-ingest.communities ingest.channels ingest.huddles ingest.events commitlog.entries ingest.community_members
-ingest.invites ingest.agents ingest.revoked_agents ingest.credentials ingest.channel_members ingest.channel_invites
-ingest.deleted_channels ingest.key_notices ingest.verified_emails ingest.addresses ingest.tombstones
-ingest.address_tombstones ingest.vanished ingest.imported_records ingest.reactions ingest.replies ingest.reply_counts
-ingest.reminders ingest.commands ingest.attachments ingest.channel_files ingest.banned_pubkeys ingest.timeouts
-ingest.archived_identities ingest.banned_events ingest.decided_reports ingest.report_decisions ingest.allowed_kinds
-ingest.blocked_networks ingest.moderation_actions ingest.identity_providers ingest.groups ingest.group_members
-ingest.group_channels ingest.group_grants ingest.group_syncs ingest.scim_members workflow.versions
-ingest.transfer_approvals ingest.held_events ingest.names ingest.huddle_chats ingest.turn_approvals`,
-	"written together with a fenced row": `
-media.communities workflow.approvals workflow.secrets workflow.webhook_deliveries workflow.river_job`,
-	"written together with a cursor, apart from access records": "audit.logs audit.checkpoints audit.blocks",
-
-	"a lost write does no harm": "commitlog.gaps commitlog.purges workflow.skips workflow.webhook_threads",
-}
-
-func TestTables_AreFenced(t *testing.T) {
-	var covered, copied []string
-	require.NoError(t, pgtest.New(t).QueryRow(t.Context(), `
-SELECT array_agg(tgrelid::regclass::text) FROM pg_trigger
-WHERE tgname = 'fence' AND tgrelid::regclass::text <> ALL ($1)`,
-		strings.Fields(excluded["would be sent late or twice"])).Scan(&covered))
-	for _, names := range unfenced {
-		covered = append(covered, strings.Fields(names)...)
-	}
-	for _, table := range tables {
-		copied = append(copied, table.name)
-	}
-	require.ElementsMatch(t, copied, covered, "give each new table the trigger commitlog.fence, or add it to unfenced")
 }
 
 // addPeople gives one.example a provider, a person who has signed in, a group and a push device.

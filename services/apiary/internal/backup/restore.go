@@ -16,9 +16,11 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/model/schema"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/services/audit"
 )
 
@@ -161,13 +163,13 @@ func (r *Relay) Restore(ctx context.Context, a *Archive) error {
 
 // prepare checks for conflicts and assigns IDs.
 func (s *restore) prepare(ctx context.Context) error {
-	schema, err := s.schema(ctx)
+	version, err := s.schema(ctx)
 	if err != nil {
 		return err
 	}
-	if s.archive.Schema > schema {
+	if s.archive.Schema > version {
 		return fmt.Errorf("the archive has schema version %d, but this program reads versions up to %d; "+
-			"restore it with the version of apiary that wrote it", s.archive.Schema, schema)
+			"restore it with the version of apiary that wrote it", s.archive.Schema, version)
 	}
 	for _, c := range s.archive.Communities {
 		original := c.UUID
@@ -215,7 +217,7 @@ func (s *restore) run(ctx context.Context) error {
 		return err
 	}
 	for _, t := range tables {
-		if err := t.checkColumns(ctx, s.tx, s.archive.Columns[t.name]); err != nil {
+		if err := t.checkColumns(ctx, s.tx, s.archive.Columns[t.Name]); err != nil {
 			return err
 		}
 	}
@@ -241,6 +243,9 @@ func (s *restore) run(ctx context.Context) error {
 		if _, err := s.tx.Exec(ctx, sqlIndexTags, c.ID, 0, maxSequence); err != nil {
 			return fmt.Errorf("index tags: %w", err)
 		}
+		if err := s.checkRepaired(ctx, c); err != nil {
+			return err
+		}
 		tag, err := s.tx.Exec(ctx, sqlDelayRetention, c.ID)
 		if err != nil {
 			return fmt.Errorf("delay retention: %w", err)
@@ -255,10 +260,22 @@ func (s *restore) run(ctx context.Context) error {
 	return nil
 }
 
+// checkRepaired fails if the archive was written before release 0.3.0 had converted a community's older data.
+func (s *restore) checkRepaired(ctx context.Context, c Community) error {
+	if s.archive.Schema > schema.BaselineVersion {
+		return nil
+	}
+	err := postgres.CheckRepaired(ctx, s.tx, &c.ID)
+	if errors.Is(err, postgres.ErrUnrepaired) {
+		return s.damaged(fmt.Errorf("restore %s with Apiary 0.3.0: %w", c.Hosts[0], err))
+	}
+	return err
+}
+
 func (s *restore) load(ctx context.Context, e entry) error {
 	c, selected := s.targets[e.uuid]
 	group := path.Dir(e.name)
-	i := slices.IndexFunc(tables, func(t table) bool { return t.name == group })
+	i := slices.IndexFunc(tables, func(t table) bool { return t.Name == group })
 	switch {
 	case !selected:
 		return nil
@@ -287,23 +304,23 @@ func (s *restore) load(ctx context.Context, e entry) error {
 
 func (s *restore) verify(ctx context.Context, c Community) error {
 	for _, t := range tables {
-		columns := s.archive.Columns[t.name]
+		columns := s.archive.Columns[t.Name]
 		if len(columns) == 0 { // a table that is newer than the archive has no columns
 			continue
 		}
-		if s.archive.beside && (t.exclusive() || t.name == communitiesTable) {
+		if s.archive.beside && (t.exclusive() || t.Name == communitiesTable) {
 			continue
 		}
-		if t.lingers {
-			t.where += " AND xmin = pg_current_xact_id()::xid"
+		if t.Lingers {
+			t.Where += " AND xmin = pg_current_xact_id()::xid"
 		}
 		var got digest
 		if err := t.dump(ctx, s.tx, c, columns, &got); err != nil {
 			return err
 		}
-		if want := s.archive.digests[path.Join(c.UUID, rowsDir, t.name)]; got != want {
+		if want := s.archive.digests[path.Join(c.UUID, rowsDir, t.Name)]; got != want {
 			return fmt.Errorf("%s has %d rows with checksum %x, but the archive has %d with checksum %x",
-				t.name, got.Rows, got.Sum, want.Rows, want.Sum)
+				t.Name, got.Rows, got.Sum, want.Rows, want.Sum)
 		}
 	}
 	if err := s.checkLog(ctx, c); err != nil {

@@ -11,6 +11,9 @@ import (
 
 	"filippo.io/age"
 	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/platform/postgres"
+	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
 // forgery is a valid archive with one empty community, to which a test adds hostile content.
@@ -104,4 +107,14 @@ func TestOpen_ExplainsHowToConvertOldArchive(t *testing.T) {
 	_, err := Open(bytes.NewReader(f.encode(t)), identity)
 	require.ErrorIs(t, err, ErrTooOld)
 	require.ErrorContains(t, err, "restore it with Apiary 0.3.0")
+}
+
+func TestRestore_RefusesDataThatWasStillBeingConverted(t *testing.T) {
+	relay := newRelay(t, pgtest.URL(t))
+	f := newForgery(1)
+	f.add("ingest.people", "pubkey name", `\\x`+strings.Repeat("ab", 32)+" Ann")
+	require.ErrorIs(t, relay.restore(f.encode(t)), postgres.ErrUnrepaired)
+	relay.requireEmpty()
+	relay.AllowDamaged = true
+	require.NoError(t, relay.restore(f.encode(t)))
 }

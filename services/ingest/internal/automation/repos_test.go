@@ -2,7 +2,6 @@ package automation_test
 
 import (
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -205,12 +204,7 @@ func TestSave_AddsNothingToArchivedChannel(t *testing.T) {
 	f.MustAccept(f.announcement("alice", "site", "alice", nostrtest.Tag("buzz-protect", "refs/heads/*", "push:admin")))
 }
 
-// dropChannelTag leaves the announcements in Alice's channel as version 0.1.0 stored them.
-const dropChannelTag = `
-WITH dropped AS (DELETE FROM ingest.event_tags WHERE key = ingest.index_key($1, '$', 'alice'))
-UPDATE ingest.events SET tag_keys = array_remove(tag_keys, ingest.index_key($1, '$', 'alice'))`
-
-func TestIndexChannelTags_CompletesOlderAnnouncements(t *testing.T) {
+func TestSave_IndexesTheChannelTag(t *testing.T) {
 	f := newReposFixture(t)
 	f.MustAccept(f.announcement("alice", "site", "alice"))
 	f.MustAccept(f.announcement("bob", "tools", "bob"))
@@ -218,38 +212,4 @@ func TestIndexChannelTags_CompletesOlderAnnouncements(t *testing.T) {
 SELECT count(*) FROM ingest.event_tags t JOIN ingest.events e USING (community_id, seq, ord, kind)
 WHERE t.key = ingest.index_key(community_id, '$', 'alice') AND t.key = ANY (e.tag_keys)`
 	require.Equal(t, 1, f.Count(indexed))
-	f.Exec(dropChannelTag)
-	require.Zero(t, f.Count(indexed))
-
-	for _, want := range []int{1, 0} {
-		n, err := f.Events.IndexChannelTags(t.Context(), 10)
-		require.NoError(t, err)
-		require.Equal(t, want, n)
-		require.Equal(t, 1, f.Count(indexed))
-	}
-}
-
-func TestIndexChannelTags_DoesNotDefeatConcurrentDeletion(t *testing.T) {
-	f := newReposFixture(t)
-	f.MustAccept(f.announcement("alice", "site", "alice"))
-	f.Exec(dropChannelTag)
-	// The row lock makes the deletion find the announcement before the job has updated it.
-	tx, err := f.Admin.Begin(t.Context())
-	require.NoError(t, err)
-	defer tx.Rollback(t.Context())
-	_, err = tx.Exec(t.Context(), `SELECT FROM ingest.events WHERE kind = 30617 FOR UPDATE`)
-	require.NoError(t, err)
-
-	var running sync.WaitGroup
-	var rejection string
-	running.Go(func() { _, err = f.Events.IndexChannelTags(t.Context(), 10) })
-	f.AwaitWaiters(1)
-	running.Go(func() { rejection = f.delete("alice", "site") })
-	f.AwaitWaiters(2)
-	require.NoError(t, tx.Rollback(t.Context()))
-	running.Wait()
-
-	require.NoError(t, err)
-	require.Empty(t, rejection)
-	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.events WHERE kind = 30617`))
 }

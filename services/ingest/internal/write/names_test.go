@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/names"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
 type fixture struct {
@@ -60,10 +61,13 @@ func (f *fixture) lookUp(reader, user string) (name api.Name) {
 
 func (f *fixture) borrows(user string) bool { return f.lookUp("owner", user).Borrowed }
 
-func (f *fixture) backfill() int {
-	n, err := (&names.Server{DB: f.Events}).Backfill(f.T.Context(), 100)
-	require.NoError(f.T, err)
-	return n
+// signIn gives a user an account, and records its name as a sign-in does.
+func (f *fixture) signIn(user, name string) {
+	f.addAccount(user, name)
+	require.NoError(f.T, f.Events.Transact(f.T.Context(), func(tx *txn.Tx) error {
+		require.NoError(f.T, tx.Enter(f.T.Context(), f.Community))
+		return names.FollowProvider(f.T.Context(), tx, nostrtest.PubKey(user), name)
+	}))
 }
 
 func TestLookUp_MarksALaterNameThatLooksAlike(t *testing.T) {
@@ -114,9 +118,8 @@ func TestLookUp_PrefersTheProvidersNames(t *testing.T) {
 	f := &fixture{Fixture: storetest.New(t)}
 	f.rename("tom", "Maya Chen")
 	f.rename("agent", "Maya Chen")
-	f.addAccount("tom", "Tom Ray")
-	f.addAccount("maya", "Maya Chen")
-	require.Equal(t, 2, f.backfill())
+	f.signIn("tom", "Tom Ray")
+	f.signIn("maya", "Maya Chen")
 	require.Equal(t, "Maya Chen", f.lookUp("owner", "tom").Label())
 
 	f.Set(`{"provider_names":true}`)
@@ -142,16 +145,15 @@ func TestNames_GoWithTheProfile(t *testing.T) {
 	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.names`))
 }
 
-func TestBackfill_KeepsTheOrderOfOlderProfiles(t *testing.T) {
-	f := &fixture{Fixture: storetest.New(t)}
-	f.rename("maya", "Maya")
-	f.rename("tom", "Maya")
-	f.MustAccept(f.profile("nameless", "{}"))
-	f.Exec(`DELETE FROM ingest.names WHERE community_id = $1`)
-	require.Equal(t, 3, f.backfill())
-	require.Zero(t, f.backfill())
-	require.False(t, f.borrows("maya"))
-	require.True(t, f.borrows("tom"))
+func TestLookUp_GivesANewKeyTheAccountsName(t *testing.T) {
+	f := &fixture{Fixture: storetest.New(t).WithKey()}
+	names.Register(f.Commands)
+	f.rename("lost", "Maya")
+	f.signIn("lost", "Maya Chen")
+	f.Set(`{"provider_names":true}`)
+	recovery := nostrtest.Recovery(t, "lost", "new", "one.example")
+	require.True(t, f.Submit(f.Command(f.Community, "owner", nostr.KindIdentityArchiveRequest, recovery...)).Accepted())
+	require.Equal(t, "Maya Chen", f.lookUp("owner", "new").Label())
 }
 
 func TestLookUp_NamesAnAgentsOwner(t *testing.T) {

@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/model/schema"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
@@ -27,11 +30,6 @@ RETURNING d.request_id, d.community_id AS community`, stmt.Uses("community_delet
 var sqlAddRemoved = stmt.Exec2[string, int](`
 UPDATE ingest.community_deletions SET removed = removed + $2 WHERE request_id = $1`)
 
-var sqlPurgeEntries = stmt.Exec2[tenant.ID, int](`
-DELETE FROM commitlog.entries WHERE ctid = ANY (ARRAY(
-    SELECT ctid FROM commitlog.entries WHERE community_id = $1 LIMIT $2))`,
-	stmt.Uses("entries_pkey"))
-
 // The community's hosts remain and become retired.
 var sqlDropCommunity = stmt.Exec1[tenant.ID](`DELETE FROM ingest.communities WHERE id = $1`)
 
@@ -42,37 +40,23 @@ RETURNING community_id`, stmt.Uses("community_deletions_open"))
 
 // purgeStatements each delete up to $2 rows of community $1. Referencing rows go before referenced
 // ones, to avoid unbounded cascades.
-var purgeStatements = []func(tenant.ID, int) stmt.Command{
-	sqlPurgeEntries,
-	purgeTable("read_positions"), purgeTable("event_usage"),
-	purgeTable("events"), purgeTable("addresses"),
-	purgeTable("tombstones"), purgeTable("address_tombstones"),
-	purgeTable("reactions"), purgeTable("replies"), purgeTable("reply_counts"),
-	purgeTable("attachments"), purgeTable("channel_files"),
-	purgeTable("huddle_peers"), purgeTable("huddles"),
-	purgeTable("key_notices"), purgeTable("verified_emails"), purgeTable("transfer_approvals"),
-	purgeTable("held_events"), purgeTable("names"), purgeTable("huddle_chats"),
-	purgeTable("group_syncs"), purgeTable("group_grants"), purgeTable("group_channels"), purgeTable("group_members"),
-	purgeTable("scim_members"), purgeTable("groups"),
-	purgeTable("channel_invites"), purgeTable("channel_members"), purgeTable("channels"), purgeTable("deleted_channels"),
-	purgeTable("banned_pubkeys"), purgeTable("banned_events"), purgeTable("decided_reports"),
-	purgeTable("report_decisions"),
-	purgeTable("moderation_actions"), purgeTable("timeouts"), purgeTable("allowed_kinds"), purgeTable("blocked_networks"),
-	purgeTable("vanished"), purgeTable("reminders"), purgeTable("used_auth_events"), purgeTable("commands"),
-	purgeTable("invites"), purgeTable("credentials"), purgeTable("device_logins"), purgeTable("archived_identities"),
-	purgeTable("people"), purgeTable("leases"), purgeTable("identity_providers"),
-	purgeTable("imported_records"),
-	purgeTable("turn_approvals"), purgeTable("turns"), purgeTable("hosted_agents"), purgeTable("prompt_cursors"),
-	purgeTable("agents"), purgeTable("revoked_agents"), purgeTable("community_members"),
-}
+var purgeStatements = func() (list []func(tenant.ID, int) stmt.Command) {
+	for _, table := range slices.Backward(schema.Tables()) {
+		if table.NoPurge == "" {
+			list = append(list, purgeTable(table.Name))
+		}
+	}
+	return list
+}()
 
 // purgeTable returns the purge statement for a table with an index that starts with
 // community_id. The rows are no longer updated, so their ctids are stable.
 func purgeTable(table string) func(tenant.ID, int) stmt.Command {
+	_, name, _ := strings.Cut(table, ".")
 	return stmt.Exec2[tenant.ID, int](`
-DELETE FROM ingest.`+table+` WHERE ctid = ANY (ARRAY(
-    SELECT ctid FROM ingest.`+table+` WHERE community_id = $1 AND public.whole_community(community_id) LIMIT $2))`,
-		stmt.ScansCommunity(table))
+DELETE FROM `+table+` WHERE ctid = ANY (ARRAY(
+    SELECT ctid FROM `+table+` WHERE community_id = $1 AND public.whole_community(community_id) LIMIT $2))`,
+		stmt.ScansCommunity(name))
 }
 
 // PurgeStep is the result of one PurgeCommunity call.

@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -14,8 +13,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/wire"
-	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
@@ -46,47 +43,8 @@ var sqlRequiredName = stmt.Query2[tenant.ID, nostr.PubKey, string](`
 SELECT coalesce((SELECT p.name FROM ingest.people p WHERE p.community_id = $1 AND p.pubkey = $2
     AND EXISTS (SELECT FROM ingest.communities c WHERE c.id = $1 AND c.provider_names)), '')`)
 
-type unrecordedRow struct {
-	CommunityID tenant.ID
-	PubKey      []byte
-	Body        commitlog.JSON
-	Name        string
-	CreatedAt   time.Time
-}
-
-// sqlUnrecorded returns up to $1 profiles and accounts that have no row in ingest.names.
-var sqlUnrecorded = stmt.Query1[int, unrecordedRow](`
-(SELECT c.id AS community_id, a.pubkey, e.body, '' AS name, e.committed_at AS created_at FROM ingest.communities c
-CROSS JOIN LATERAL (
-    SELECT a.pubkey, a.id FROM ingest.addresses a WHERE a.community_id = c.id AND a.kind = 0 AND NOT EXISTS (
-        SELECT FROM ingest.names n WHERE n.community_id = c.id AND n.pubkey = a.pubkey AND NOT n.from_provider OFFSET 0)
-    OFFSET 0
-) AS a
-CROSS JOIN LATERAL (
-    SELECT e.body, e.committed_at FROM ingest.events e WHERE e.community_id = c.id AND e.id = a.id OFFSET 0
-) AS e
-WHERE c.archived_at IS NULL)
-UNION ALL
-SELECT p.community_id, p.pubkey, NULL, p.name, p.created_at FROM ingest.people p
-JOIN ingest.communities c ON c.id = p.community_id AND c.archived_at IS NULL
-WHERE p.pubkey IS NOT NULL AND p.name <> '' AND NOT EXISTS (
-    SELECT FROM ingest.names n
-    WHERE n.community_id = p.community_id AND n.pubkey = p.pubkey AND n.from_provider OFFSET 0)
-LIMIT $1`, stmt.Scans("communities", "people"), stmt.Uses("addresses_pkey"))
-
-type recordArgs struct {
-	Community    tenant.ID
-	Key          []byte
-	FromProvider bool
-	Name         string
-	Skeleton     []byte
-	Since        time.Time
-}
-
-var sqlRecord = stmt.Exec[recordArgs](`
-INSERT INTO ingest.names (community_id, pubkey, from_provider, name, skeleton, since) VALUES (@community, @key,
-    @from_provider, @name, @skeleton, @since)
-ON CONFLICT DO NOTHING`)
+var sqlAccountName = stmt.Query2[tenant.ID, nostr.PubKey, string](`
+SELECT coalesce((SELECT name FROM ingest.people WHERE community_id = $1 AND pubkey = $2), '')`)
 
 type shownArgs struct {
 	Community tenant.ID
@@ -155,7 +113,15 @@ func FollowProvider(ctx context.Context, tx *txn.Tx, key nostr.PubKey, name stri
 }
 
 // Register makes a vanish request erase the name from the provider. The other goes with the profile.
+// A replacement key gets the name of the account that it takes over.
 func Register(r *command.Registry) {
+	r.OnReplace(func(ctx context.Context, tx *txn.Tx, k command.Replacement) error {
+		var name string
+		if err := sqlAccountName(tx.Community, k.New).Scan(ctx, tx.Conn, &name); err != nil {
+			return fmt.Errorf("read account name: %w", err)
+		}
+		return FollowProvider(ctx, tx, k.New, name)
+	})
 	r.OnVanish(func(ctx context.Context, tx *txn.Tx) error {
 		return tx.Run(ctx, "delete name", sqlForget(tx.Community, tx.Actor, true))
 	})
@@ -188,32 +154,4 @@ func (s *Server) LookUp(ctx context.Context, c httpapi.Caller, in api.NameLookup
 		return err
 	})
 	return list, err
-}
-
-// Backfill records up to limit names that an earlier version stored, or that a restore brought from
-// one. It returns their number.
-func (s *Server) Backfill(ctx context.Context, limit int) (found int, err error) {
-	err = s.DB.Precheck(ctx, 0, nostr.PubKey{}, func(r txn.Reader) error {
-		b := &pgx.Batch{}
-		err := sqlUnrecorded(limit).Each(ctx, r.Conn, func(row unrecordedRow) error {
-			row.Name = clean(row.Name)
-			if profile, err := wire.DecodeEvent(row.Body, wire.Limits{}); err == nil {
-				row.Name = ofProfile(profile.Content)
-			}
-			sqlRecord(recordArgs{
-				Community: row.CommunityID, Key: slices.Clone(row.PubKey), FromProvider: row.Body == nil, Name: row.Name,
-				Skeleton: skeleton(row.Name), Since: row.CreatedAt,
-			}).Queue(b)
-			return nil
-		})
-		if err != nil {
-			return err
-		}
-		found = b.Len()
-		return r.Conn.SendBatch(ctx, b).Close()
-	})
-	if err != nil {
-		return 0, fmt.Errorf("record names: %w", err)
-	}
-	return found, nil
 }
