@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -43,22 +42,11 @@ func TestGroups(t *testing.T) {
 	t.Parallel()
 	c := e2e.New(t, e2e.Gateways(2), e2e.Ingests(2))
 	for name, test := range map[string]func(*groupFixture){
-		"a link follows the group":                 testGroupLink,
-		"only what the group gave is removed":      testGroupKeepsOtherMemberships,
-		"a removal ejects from a huddle":           testGroupHuddle,
-		"someone who leaves is not added again":    testGroupRespectsLeaving,
-		"unarchiving adds those who waited":        testGroupUnarchive,
-		"agents leave and the last owner stays":    testGroupAgentsAndOwners,
-		"an admin cannot enter a channel silently": testGroupEscalation,
-		"a notice cannot be hidden or forged":      testGroupNotice,
-		"a ban only suspends groups":               testGroupBan,
-		"a ban does not undo a removal":            testGroupBanKeepsRemoval,
-		"a replacement key inherits groups":        testGroupReplacement,
-		"guests see only their own groups":         testGroupGuests,
-		"invalid changes are refused":              testGroupRejections,
-		"a large group is applied in pages":        testLargeGroup,
-		"mentions are unread for members":          testGroupMentions,
-		"approvals need group and channel":         testGroupApprovals,
+		"a link follows the group":            testGroupLink,
+		"a removal ejects from a huddle":      testGroupHuddle,
+		"a notice cannot be hidden or forged": testGroupNotice,
+		"mentions are unread for members":     testGroupMentions,
+		"approvals need group and channel":    testGroupApprovals,
 	} {
 		t.Run(name, func(t *testing.T) { test(newGroupFixture(t, c)) })
 	}
@@ -137,21 +125,6 @@ func (f *groupFixture) workflows() *workflowFixture {
 	}
 }
 
-func (f *groupFixture) database() *pgx.Conn {
-	conn, err := pgx.Connect(f.Context(), f.c.DatabaseURL())
-	require.NoError(f, err)
-	f.Cleanup(func() { conn.Close(f.Context()) })
-	return conn
-}
-
-// count returns the number of the community's rows that meet a condition.
-func (f *groupFixture) count(db *pgx.Conn, table, condition string) (n int) {
-	require.NoError(f, db.QueryRow(f.Context(), `SELECT count(*) FROM ingest.`+table+`
-WHERE community_id = (SELECT community_id FROM ingest.community_hosts WHERE host = $1)
-    AND `+condition, f.host).Scan(&n))
-	return n
-}
-
 // requireMembers waits for the signed member list that the first of names can read. A loaded machine
 // may leave part of a change to the background job.
 func (f *groupFixture) requireMembers(names ...string) {
@@ -207,88 +180,6 @@ func testGroupLink(f *groupFixture) {
 	awaitAudit(f.T, f.c, f.host, user(f.T, "owner"), "group.deleted")
 }
 
-func testGroupKeepsOtherMemberships(f *groupFixture) {
-	f.inStudio(f.socket, nostr.KindPutUser, f.p("ann"))
-	f.create("brand")
-	f.add(design, "ann", "ben")
-	f.add("brand", "ben")
-	f.link(design)
-	f.link("brand")
-	require.NoError(f, errOf(api.UnlinkGroup.Call(f.Context(), f.lead, api.GroupLink{Handle: design, Channel: studio})))
-	f.requireMembers("lead", "ann", "ben")
-	f.remove("brand", "ben")
-	f.requireMembers("lead", "ann")
-}
-
-func testGroupUnarchive(f *groupFixture) {
-	f.link(design)
-	f.inStudio(f.socket, nostr.KindEditMetadata, nostrtest.Tag("archived", "true"))
-	f.add(design, "ann")
-	f.requireMembers("lead")
-	f.inStudio(f.socket, nostr.KindEditMetadata, nostrtest.Tag("archived", "false"))
-	f.add(design, "ben")
-	f.requireMembers("lead", "ann", "ben")
-}
-
-func testGroupRespectsLeaving(f *groupFixture) {
-	f.add(design, "ann")
-	f.link(design)
-	f.inStudio(f.dial("ann"), nostr.KindLeaveRequest)
-	f.add(design, "ben")
-	f.requireMembers("lead", "ben")
-
-	// Her next membership is not the group's.
-	f.inStudio(f.socket, nostr.KindPutUser, f.p("ann"))
-	f.remove(design, "ann", "ben")
-	f.requireMembers("lead", "ann")
-}
-
-func testGroupAgentsAndOwners(f *groupFixture) {
-	f.add(design, "ann", "ben")
-	f.link(design)
-	e2e.DialAgent(f.T, f.c.Gateway(0), f.host, user(f.T, "agent"), user(f.T, "ann"))
-	f.inStudio(f.dial("ann"), nostr.KindPutUser, f.p("agent"))
-	f.inStudio(f.socket, nostr.KindPutUser, f.p("ben"), nostrtest.Tag("role", "owner"))
-	f.inStudio(f.socket, nostr.KindLeaveRequest)
-	f.requireMembers("ben", "ann", "agent")
-	f.remove(design, "ann", "ben")
-	f.requireMembers("ben")
-}
-
-func testGroupEscalation(f *groupFixture) {
-	_, err := api.LinkGroup.Call(f.Context(), f.admin, api.GroupLink{Handle: design, Channel: studio})
-	require.ErrorIs(f, err, sdk.ErrNotFound)
-	f.inStudio(f.socket, nostr.KindPutUser, f.p("ben"))
-	_, err = api.LinkGroup.Call(f.Context(), f.client("ben"), api.GroupLink{Handle: design, Channel: studio})
-	require.ErrorIs(f, err, sdk.ErrDenied)
-	f.link(design)
-	details, err := api.GetGroup.Call(f.Context(), f.admin, api.GroupRef{Handle: design})
-	require.NoError(f, err)
-	require.Empty(f, details.Channels)
-	linked, err := api.ListGroups.Call(f.Context(), f.admin, api.GroupQuery{Channel: studio})
-	require.NoError(f, err)
-	require.Empty(f, linked.Groups)
-
-	// Adding oneself opens nothing, and adding an accomplice is announced.
-	f.add(design, "admin", "ann")
-	f.requireMembers("lead", "ben", "ann")
-	messages := f.socket.Query(studioChat())
-	require.Len(f, messages, 1)
-	require.Equal(f, nostrtest.PubKey(e2e.RelayKey), messages[0].PubKey)
-	require.Regexp(f, `^nostr:npub1\w+ joined through the group @design, added by nostr:npub1\w+\.$`, messages[0].Content)
-	notices := f.socket.Query(inChannel(studio))
-	require.True(f, slices.ContainsFunc(notices, func(ev *nostr.Event) bool {
-		return ev.Content == `{"type":"member_joined","actor":"`+f.key("admin").String()+`","target":"`+
-			f.key("ann").String()+`","group":"design"}`
-	}))
-
-	// Nobody would notice an addition to an archived channel.
-	f.inStudio(f.socket, nostr.KindEditMetadata, nostrtest.Tag("archived", "true"))
-	f.add(design, "owner")
-	f.remove(design, "ann")
-	f.requireMembers("lead", "ben")
-}
-
 func testGroupNotice(f *groupFixture) {
 	w := f.workflows()
 	w.accepted(w.save(f.socket, "name: Echo\ntrigger: {on: message_posted}\n"+
@@ -311,105 +202,6 @@ func testGroupNotice(f *groupFixture) {
 	var list api.RunList
 	require.NoError(f, callPath(f.Context(), f.lead, http.MethodGet, w.runsPath(), nil, &list))
 	require.Len(f, list.Runs, 1, "the notice must trigger nothing")
-}
-
-func testGroupBan(f *groupFixture) {
-	f.add(design, "ann", "ben")
-	f.link(design)
-	admin := f.dial("admin")
-	admin.MustPublish(nostrtest.Kind(nostr.KindBan), f.p("ann"))
-	f.requireMembers("lead", "ben")
-	admin.MustPublish(nostrtest.Kind(nostr.KindUnban), f.p("ann"))
-	f.remove(design, "ben")
-	f.requireMembers("lead", "ann")
-	f.remove(design, "ann")
-	f.requireMembers("lead")
-}
-
-func testGroupBanKeepsRemoval(f *groupFixture) {
-	f.add(design, "ann")
-	f.link(design)
-	f.requireMembers("lead", "ann")
-	f.inStudio(f.socket, nostr.KindRemoveUser, f.p("ann"))
-	admin := f.dial("admin")
-	admin.MustPublish(nostrtest.Kind(nostr.KindBan), f.p("ann"))
-	admin.MustPublish(nostrtest.Kind(nostr.KindUnban), f.p("ann"))
-	f.add(design, "ben")
-	f.requireMembers("lead", "ben")
-}
-
-func testGroupReplacement(f *groupFixture) {
-	f.add(design, "ann")
-	f.link(design)
-	f.c.SetRole(f.T, f.host, user(f.T, "second owner"), "owner")
-	f.dial("second owner").MustPublish(append(nostrtest.Recovery(f.T, user(f.T, "ann"), user(f.T, "new"), f.host),
-		nostrtest.Kind(nostr.KindIdentityArchiveRequest))...)
-	f.add(design, "ben")
-	f.requireMembers("lead", "new", "ben")
-	f.remove(design, "new")
-	f.requireMembers("lead", "ben")
-}
-
-func testGroupGuests(f *groupFixture) {
-	f.c.SetRole(f.T, f.host, user(f.T, "guest"), "guest")
-	f.create("board")
-	f.add(design, "guest", "ann")
-	guest := f.client("guest")
-	list, err := api.ListGroups.Call(f.Context(), guest, api.GroupQuery{})
-	require.NoError(f, err)
-	require.Equal(f, []api.Group{{Handle: design, Name: design, Source: api.SourceManual, Joined: true}}, list.Groups)
-	for _, handle := range []string{design, "board", "missing"} {
-		_, err = api.GetGroup.Call(f.Context(), guest, api.GroupRef{Handle: handle})
-		require.ErrorIs(f, err, sdk.ErrDenied)
-	}
-}
-
-func testGroupRejections(f *groupFixture) {
-	for _, req := range []api.GroupRequest{{Handle: "Design"}, {Handle: "here"}, {Handle: "a", Name: "\x00"}} {
-		_, err := api.CreateGroup.Call(f.Context(), f.admin, req)
-		require.ErrorIs(f, err, sdk.ErrInvalid)
-	}
-	_, err := api.CreateGroup.Call(f.Context(), f.admin, api.GroupRequest{Handle: design})
-	require.ErrorContains(f, err, "already exists")
-	staff := api.GroupRequest{Handle: "staff", Claim: "/staff"}
-	_, err = api.CreateGroup.Call(f.Context(), f.admin, staff)
-	require.ErrorIs(f, err, sdk.ErrDenied)
-	_, err = api.CreateGroup.Call(f.Context(), f.client("owner"), staff)
-	require.NoError(f, err)
-	require.ErrorIs(f, errOf(api.DeleteGroup.Call(f.Context(), f.admin, api.GroupRef{Handle: "staff"})), sdk.ErrDenied)
-	_, err = api.UpdateGroup.Call(f.Context(), f.admin, api.GroupUpdate{Handle: "staff", Add: f.keys("ann")})
-	require.ErrorContains(f, err, "provider")
-
-	rename := api.GroupUpdate{Handle: design, Name: "New", Add: f.keys("ann", "stranger")}
-	_, err = api.UpdateGroup.Call(f.Context(), f.admin, rename)
-	require.ErrorIs(f, err, sdk.ErrInvalid)
-	details, err := api.GetGroup.Call(f.Context(), f.lead, api.GroupRef{Handle: design})
-	require.NoError(f, err)
-	require.Equal(f, design, details.Name)
-	require.Empty(f, details.Members)
-}
-
-func testLargeGroup(f *groupFixture) {
-	const size = 160
-	db := f.database()
-	_, err := db.Exec(f.Context(), `
-WITH members AS (
-    INSERT INTO ingest.community_members (community_id, pubkey, role)
-    SELECT community_id, sha256(n::text::bytea), 'member' FROM ingest.community_hosts, generate_series(1, $2) AS n
-    WHERE host = $1 RETURNING community_id, pubkey)
-INSERT INTO ingest.group_members (community_id, handle, pubkey) SELECT community_id, $3, pubkey FROM members`,
-		f.host, size, design)
-	require.NoError(f, err)
-	await := func(n int) {
-		f.c.Settle(f, f.host)
-		require.Equal(f, n, f.count(db, "channel_members", "from_group"))
-	}
-	f.link(design)
-	await(size)
-	require.Len(f, f.socket.Query(studioChat()), 4, "each page of 50 is announced once")
-	require.NoError(f, errOf(api.UnlinkGroup.Call(f.Context(), f.lead, api.GroupLink{Handle: design, Channel: studio})))
-	await(0)
-	require.Zero(f, f.count(db, "group_grants", "true"))
 }
 
 func testGroupMentions(f *groupFixture) {

@@ -220,16 +220,9 @@ func testHuddleHandshake(t *testing.T, c *e2e.Cluster) {
 func testHuddleRefusals(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	f := newHuddle(t, c)
-	f.command(nostr.KindPutUser, f.id, pTag(user(t, "guest of the backing channel")))
-	unstarted := createBacking(f.alice)
 	for name, change := range map[string]func(*huddleclient.Config){
-		"outsider":          func(cfg *huddleclient.Config) { *cfg = f.config("eve", 1) },
-		"not in the parent": func(cfg *huddleclient.Config) { *cfg = f.config("guest of the backing channel", 1) },
-		"no parent":         func(cfg *huddleclient.Config) { cfg.Parent = "" },
-		"wrong parent":      func(cfg *huddleclient.Config) { cfg.Parent = unstarted },
-		"missing channel":   func(cfg *huddleclient.Config) { cfg.Channel = uuid.NewString() },
-		"not started":       func(cfg *huddleclient.Config) { cfg.Channel = unstarted },
-		"ordinary channel":  func(cfg *huddleclient.Config) { cfg.Channel = f.parent },
+		"outsider":  func(cfg *huddleclient.Config) { *cfg = f.config("eve", 1) },
+		"no parent": func(cfg *huddleclient.Config) { cfg.Parent = "" },
 	} {
 		cfg := f.config("alice", 1)
 		change(&cfg)

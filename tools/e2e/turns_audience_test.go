@@ -63,6 +63,19 @@ func testLostChannel(t *testing.T, h hosting) {
 	}
 }
 
+// Otherwise one prompt would let a harness read the channel for good.
+func testEndlessTurn(t *testing.T, h hosting) {
+	t.Helper()
+	alice := h.person("alice")
+	h.channel(alice, "hr", "private")
+	turn := h.ask(alice, h.create(alice, api.AgentSettings{Name: "Helper"}, "hr"), "hr")
+	turn.setCredential(`created_at = now() - interval '4 hours'`)
+	_, err := api.RenewTurn.Call(t.Context(), turn.runner, api.TurnRenewal{Turn: turn.ID})
+	require.NoError(t, err)
+	status, body := turn.do(http.MethodPost, "/query", `[{}]`)
+	require.Equal(t, http.StatusUnauthorized, status, body)
+}
+
 // Bob's harness receives whatever the turn can read.
 func testConversationReads(t *testing.T, h hosting) {
 	t.Helper()
@@ -74,17 +87,6 @@ func testConversationReads(t *testing.T, h hosting) {
 	require.NoError(t, err)
 	status, body := h.claim(agent).do(http.MethodPost, "/query", `[{"#h":["hr"]}]`)
 	require.Equal(t, http.StatusForbidden, status, body)
-}
-
-func testWhoAddsAgents(t *testing.T, h hosting) {
-	t.Helper()
-	bob := h.person("bob")
-	carol := h.person("carol")
-	agent := h.create(h.person("alice"), api.AgentSettings{Name: "Helper", Prompters: []nostr.PubKey{carol.api.PubKey()}})
-	h.channel(bob, "lure", "public", "carol")
-	_, err := bob.api.Publish(t.Context(), sdk.AddMember("lure", agent.PubKey, ""))
-	require.ErrorContains(t, err, "may prompt")
-	h.publish(carol, sdk.AddMember("lure", agent.PubKey, ""))
 }
 
 func testApprovalReaders(t *testing.T, h hosting) {

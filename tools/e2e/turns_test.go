@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/rand"
 	"encoding/json"
-	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -179,15 +178,9 @@ func TestHostedAgents(t *testing.T) {
 		"reads only what the audience reads": testTurnReads,
 		"holds writes outside the thread":    testTurnWrites,
 		"replies once to each prompt":        testTurnQueue,
-		"limits handoffs":                    testTurnHandoffs,
 		"takes prompts from workflows":       testTurnWorkflows,
-		"refuses handoffs of strangers":      testForeignHandoff,
-		"drops prompts of absent askers":     testAbsentAsker,
-		"ignores assistants":                 testAssistantPrompt,
-		"protects agents of owners":          testRevocationRanks,
 		"stops a turn that loses a channel":  testLostChannel,
 		"keeps private channels from DMs":    testConversationReads,
-		"lets only prompters add an agent":   testWhoAddsAgents,
 		"says who will read a held write":    testApprovalReaders,
 		"binds an approval to its channel":   testApprovalDestination,
 		"follows a model of the audience":    testAudienceModel,
@@ -440,28 +433,6 @@ func testTurnQueue(t *testing.T, h hosting) {
 	require.NoError(t, err)
 	require.Len(t, list.Agents, 1)
 	require.Equal(t, "Other", list.Agents[0].Name)
-}
-
-func testTurnHandoffs(t *testing.T, h hosting) {
-	t.Helper()
-	alice := h.person("alice")
-	h.channel(alice, "general", "public")
-	writer := h.create(alice, api.AgentSettings{Name: "Writer", Anyone: true}, "general")
-	reviewer := h.create(alice, api.AgentSettings{Name: "Reviewer"}, "general")
-
-	h.ask(h.person("bob"), writer, "general").finish("@Reviewer please", 1)
-	refusal := h.await(alice, "general", nostr.KindChat, "not allowed")
-	require.Equal(t, reviewer.PubKey, refusal.PubKey, "a handoff has only the authority of the person who asked")
-
-	turn := h.ask(alice, writer, "general")
-	for i := range 4 {
-		turn.finish(fmt.Sprint("@Reviewer draft ", i), 1)
-		h.claim(reviewer).finish(fmt.Sprint("review ", i), 1)
-		turn = h.claim(writer)
-		require.Equal(t, alice.api.PubKey(), turn.Asker)
-	}
-	turn.finish("@Reviewer once more", 1)
-	h.await(alice, "general", nostr.KindChat, "limit of 8 handoffs")
 }
 
 func testTurnWorkflows(t *testing.T, h hosting) {

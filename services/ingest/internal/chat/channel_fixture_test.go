@@ -97,22 +97,13 @@ func (h *channelFixture) channelVersion() uint64 {
 // stateEvent returns a channel's relay-signed event of the given kind, or nil if there is none.
 func stateEvent(f *storetest.Fixture, h string, kind nostr.Kind) *nostr.Event {
 	f.T.Helper()
-	rows, err := f.Admin.Query(f.T.Context(), `
-SELECT e.body FROM ingest.events e JOIN ingest.channels c ON c.community_id = e.community_id AND c.id = e.channel_id
-WHERE c.h = $1 AND e.kind = $2 AND c.community_id = $3`, h, kind, f.Community)
-	require.NoError(f.T, err)
-	var found *nostr.Event
-	for rows.Next() {
-		require.Nil(f.T, found, "more than one version is stored")
-		var raw commitlog.JSON
-		require.NoError(f.T, rows.Scan(&raw))
-		found, err = wire.DecodeEvent(raw, wire.DefaultLimits())
-		require.NoError(f.T, err)
-		require.NoError(f.T, found.Verify())
-		require.Equal(f.T, nostrtest.PubKey("relay"), found.PubKey)
+	stored := f.ChannelEvents(h, kind)
+	if len(stored) == 0 {
+		return nil
 	}
-	require.NoError(f.T, rows.Err())
-	return found
+	require.Len(f.T, stored, 1, "more than one version is stored")
+	require.Equal(f.T, nostrtest.PubKey("relay"), stored[0].PubKey)
+	return stored[0]
 }
 
 // requireSnapshots checks that a channel's state events match its rows.

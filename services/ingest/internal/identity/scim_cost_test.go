@@ -15,7 +15,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
-	"github.com/apiary-relay/apiary/services/ingest/internal/chat/groups"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/scim"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
@@ -94,10 +93,7 @@ UPDATE ingest.communities SET members_due_at = now() WHERE members_due_at IS NOT
 		t.Logf("%s: %d buffers", name, used)
 		require.LessOrEqual(t, used, limit, name)
 	}
-	s := &scim.Server{
-		DB: f.Events, Observe: func(context.Context, fault.Reason) {},
-		Groups: &groups.Store{DB: f.Events, Wake: func() {}, Observe: func(context.Context, int, int) {}},
-	}
+	s := &scim.Server{DB: f.Events, Groups: f.Groups, Observe: func(context.Context, fault.Reason) {}}
 	patchStaff := func(operation string, members int) {
 		r := httptest.NewRequestWithContext(httpapi.WithCaller(ctx, f.Caller("owner")), http.MethodPatch,
 			api.SCIMPath+"/Groups/"+staffID, strings.NewReader(

@@ -1,6 +1,7 @@
 package storetest
 
 import (
+	"crypto/rand"
 	"encoding/hex"
 	"strconv"
 	"time"
@@ -69,6 +70,31 @@ func (f *Fixture) Command(
 	}, ev, policy.Limits{Commands: f.Commands}, now)
 	require.True(f.T, v.Accepted(), v.Message)
 	return c
+}
+
+// Send commits a unique event that is created now, and returns its verdict. The event is in
+// channel h of the default community, or in none if h is empty.
+func (f *Fixture) Send(author string, kind nostr.Kind, h string, opts ...nostrtest.Option) policy.Verdict {
+	f.T.Helper()
+	return f.Submit(f.unique(author, kind, h, opts))
+}
+
+// MustSend is like Send, but requires that the event is accepted, and returns it.
+func (f *Fixture) MustSend(author string, kind nostr.Kind, h string, opts ...nostrtest.Option) *nostr.Event {
+	f.T.Helper()
+	c := f.unique(author, kind, h, opts)
+	v := f.Submit(c)
+	require.True(f.T, v.Accepted(), v.Message)
+	return c.Event
+}
+
+func (f *Fixture) unique(author string, kind nostr.Kind, h string, opts []nostrtest.Option) *policy.Candidate {
+	f.T.Helper()
+	opts = append(opts, nostrtest.Tag("serial", rand.Text()))
+	if h != "" {
+		opts = append(opts, nostrtest.Channel(h))
+	}
+	return f.Command(f.Community, author, kind, opts...)
 }
 
 // Chat returns a kind 9 message in channel h.

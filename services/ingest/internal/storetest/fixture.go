@@ -4,10 +4,13 @@ package storetest
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/stretchr/testify/require"
+	"go.opentelemetry.io/otel/metric/noop"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
@@ -19,17 +22,24 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/keytransfer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/settings"
+	"github.com/apiary-relay/apiary/services/ingest/internal/automation/agents"
 	"github.com/apiary-relay/apiary/services/ingest/internal/automation/repos"
 	"github.com/apiary-relay/apiary/services/ingest/internal/automation/workflows"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/groups"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/huddle"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/account"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity/credential"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity/escrow"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
+
+// maxAgents is the maximum number of agents per owner.
+const maxAgents = 2
 
 // Config holds the settings that tests can change with Fixture.Configure.
 type Config struct {
@@ -56,6 +66,10 @@ type Fixture struct {
 	Moderation   *moderation.Store
 	Communities  *communities.Store
 	Repos        *repos.Store
+	Groups       *groups.Store
+	Huddles      *huddle.Server
+	Credentials  *credential.Server
+	Agents       *agents.Server
 
 	pool *pgxpool.Pool
 	cfg  Config
@@ -84,6 +98,31 @@ func (f *Fixture) build() {
 	f.KeyTransfers = keytransfer.New(f.Events, account.New(f.Events, nil), f.Commands)
 	f.KeyTransfers.Register(f.Commands)
 	channel.RegisterConversations(f.Commands, f.cfg.Conversations)
+	f.Groups = &groups.Store{DB: f.Events, Wake: func() {}, Observe: func(context.Context, int, int) {}}
+	groups.Register(f.Commands)
+	f.Huddles = &huddle.Server{DB: f.Events}
+	f.Credentials = &credential.Server{DB: f.Events, Now: time.Now}
+	f.buildAgents()
+}
+
+func (f *Fixture) buildAgents() {
+	keyring, err := escrow.NewKeyring(strings.Repeat("s", 32))
+	require.NoError(f.T, err)
+	f.Agents = agents.New(agents.Config{
+		DB: f.Events, Credentials: f.Credentials, Keys: account.New(f.Events, keyring), MaxAgents: maxAgents,
+		Limits: policy.Limits{Commands: f.Commands}, Broadcast: f.authorize,
+		Turns: noop.Int64Counter{}, Approvals: noop.Int64Counter{}, ModelTokens: noop.Int64Counter{},
+	})
+	f.Agents.Register(f.Commands)
+}
+
+// authorize returns the verdict on an ephemeral event. A Fixture has no subscribers to deliver it to.
+func (f *Fixture) authorize(ctx context.Context, c *policy.Candidate) policy.Verdict {
+	state, err := f.Events.ReadState(ctx, []*policy.Candidate{c})
+	if err != nil {
+		return policy.Overloaded
+	}
+	return policy.Authorize(c, state)
 }
 
 func register(r *command.Registry, channels *channel.Store, members *membership.Store, repositories *repos.Store) {

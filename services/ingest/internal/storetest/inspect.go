@@ -66,6 +66,41 @@ WHERE e.community_id = $1 AND e.id = $2`, c.Community, c.Event.ID[:]).Scan(&h))
 	return h
 }
 
+// ChannelEvents returns the stored events of a kind in channel h of the default community, in the
+// order of their commits.
+func (f *Fixture) ChannelEvents(h string, kind nostr.Kind) (list []*nostr.Event) {
+	f.T.Helper()
+	rows, err := f.Admin.Query(f.T.Context(), `
+SELECT e.body FROM ingest.events e JOIN ingest.channels c ON c.community_id = e.community_id AND c.id = e.channel_id
+WHERE c.community_id = $1 AND c.h = $2 AND e.kind = $3 ORDER BY e.seq`, f.Community, h, kind)
+	require.NoError(f.T, err)
+	bodies, err := pgx.CollectRows(rows, pgx.RowTo[commitlog.JSON])
+	require.NoError(f.T, err)
+	for _, raw := range bodies {
+		ev, err := wire.DecodeEvent(raw, wire.DefaultLimits())
+		require.NoError(f.T, err)
+		require.NoError(f.T, ev.Verify())
+		list = append(list, ev)
+	}
+	return list
+}
+
+// ChannelMembers returns the roles in a channel's signed member list, by hex public key. It first
+// signs the lists that were deferred.
+func (f *Fixture) ChannelMembers(h string) map[string]string {
+	f.T.Helper()
+	f.MakeListsDue()
+	f.drain(f.Channels.SignMemberLists)
+	lists := f.ChannelEvents(h, nostr.KindGroupMembers)
+	require.Len(f.T, lists, 1)
+	roles := map[string]string{}
+	for tag := range lists[0].Tags.All("p") {
+		require.NotContains(f.T, roles, tag[1])
+		roles[tag[1]] = tag[3]
+	}
+	return roles
+}
+
 // RequireStored checks that exactly these events are stored, with no missing or orphaned tag or
 // address rows.
 func (f *Fixture) RequireStored(want ...*policy.Candidate) {

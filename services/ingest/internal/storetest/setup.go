@@ -85,8 +85,7 @@ func (f *Fixture) Attest(community tenant.ID, agent, owner string, end time.Time
 	f.T.Helper()
 	_, err := f.Members.Attest(f.T.Context(), membership.Attestation{
 		Community: community, Agent: nostrtest.PubKey(agent), Owner: nostrtest.PubKey(owner), Until: end,
-	},
-		2)
+	}, maxAgents)
 	return err
 }
 

@@ -19,23 +19,20 @@ import (
 )
 
 // huddles starts huddles in the channel "hall", which "owner" owns.
-type huddles struct {
-	*storetest.Fixture
-	server *huddle.Server
-}
+type huddles struct{ *storetest.Fixture }
 
 func newHuddles(t *testing.T) *huddles {
 	t.Helper()
 	f := storetest.New(t).WithKey()
 	f.CreateChannel("hall")
-	return &huddles{f, &huddle.Server{DB: f.Events}}
+	return &huddles{f}
 }
 
 // newPrivateHuddles makes "hall" private, and adds the named users to it and to the community.
 func newPrivateHuddles(t *testing.T, members ...string) *huddles {
 	t.Helper()
 	f := newHuddles(t)
-	require.Zero(t, f.send("owner", nostr.KindEditMetadata, "hall", nostrtest.Tag("visibility", "private")))
+	require.Zero(t, f.Send("owner", nostr.KindEditMetadata, "hall", nostrtest.Tag("visibility", "private")))
 	for _, name := range members {
 		f.PutMember(f.Community, name, access.RoleMember)
 		f.put("owner", "hall", name, "member")
@@ -44,7 +41,7 @@ func newPrivateHuddles(t *testing.T, members ...string) *huddles {
 }
 
 func (f *huddles) put(author, h, name, role string) {
-	require.Zero(f.T, f.send(author, nostr.KindPutUser, h, storetest.P(name), nostrtest.Tag("role", role)))
+	require.Zero(f.T, f.Send(author, nostr.KindPutUser, h, storetest.P(name), nostrtest.Tag("role", role)))
 }
 
 func (f *huddles) isMember(name, h string) bool {
@@ -53,19 +50,14 @@ func (f *huddles) isMember(name, h string) bool {
 		WHERE c.h = $1 AND m.pubkey = $2`, h, storetest.Key(name)) > 0
 }
 
-func (f *huddles) send(author string, k nostr.Kind, h string, opts ...nostrtest.Option) policy.Verdict {
-	opts = append(opts, nostrtest.Channel(h), nostrtest.Tag("serial", uuid.NewString()))
-	return f.Submit(f.Command(f.Community, author, k, opts...))
-}
-
 func (f *huddles) backing(author, visibility, ttl string) string {
 	id := uuid.NewString()
-	require.Zero(f.T, f.send(author, nostr.KindCreateGroup, id, nostrtest.Tag(visibility), nostrtest.Tag("ttl", ttl)))
+	require.Zero(f.T, f.Send(author, nostr.KindCreateGroup, id, nostrtest.Tag(visibility), nostrtest.Tag("ttl", ttl)))
 	return id
 }
 
 func (f *huddles) announce(author string, k nostr.Kind, parent, id string) string {
-	return f.send(author, k, parent, nostrtest.Content(fmt.Sprintf(`{"ephemeral_channel_id":%q}`, id))).Message
+	return f.Send(author, k, parent, nostrtest.Content(fmt.Sprintf(`{"ephemeral_channel_id":%q}`, id))).Message
 }
 
 func (f *huddles) start(author string) string {
@@ -74,18 +66,32 @@ func (f *huddles) start(author string) string {
 	return id
 }
 
-func (f *huddles) join(name, id, admission string) *busv1.HuddleRoster {
-	resp, err := f.server.JoinHuddle(f.T.Context(), &ingestv1.JoinHuddleRequest{
-		Community: int64(f.Community), Channel: id, Parent: "hall", Pubkey: storetest.Key(name), Admission: admission,
-		Protocol: 3,
-	})
+func (f *huddles) request(name, id string) *ingestv1.JoinHuddleRequest {
+	return &ingestv1.JoinHuddleRequest{
+		Community: int64(f.Community), Channel: id, Parent: "hall", Pubkey: storetest.Key(name),
+		Admission: uuid.NewString(), Protocol: 3,
+	}
+}
+
+// try asks to join. An admission then lasts until the test renews it or calls elapse.
+func (f *huddles) try(req *ingestv1.JoinHuddleRequest) *ingestv1.JoinHuddleResponse {
+	resp, err := f.Huddles.JoinHuddle(f.T.Context(), req)
 	require.NoError(f.T, err)
+	f.Exec(`UPDATE ingest.huddle_peers SET expires_at = expires_at + '1 day' WHERE community_id = $1 AND admission = $2`,
+		req.GetAdmission())
+	return resp
+}
+
+func (f *huddles) join(name, id, admission string) *busv1.HuddleRoster {
+	req := f.request(name, id)
+	req.Admission = admission
+	resp := f.try(req)
 	require.Zero(f.T, resp.GetRefusal())
 	return resp.GetRoster()
 }
 
 func (f *huddles) renew(room string, admissions ...string) *busv1.HuddleRoster {
-	resp, err := f.server.RenewHuddle(f.T.Context(),
+	resp, err := f.Huddles.RenewHuddle(f.T.Context(),
 		&ingestv1.RenewHuddleRequest{Community: int64(f.Community), Room: room, Admissions: admissions})
 	require.NoError(f.T, err)
 	return resp.GetRoster()
@@ -103,7 +109,7 @@ func (f *huddles) elapse() {
 
 func (f *huddles) sweep() {
 	f.elapse()
-	_, err := f.server.Sweep(f.T.Context(), 100)
+	_, err := f.Huddles.Sweep(f.T.Context(), 100)
 	require.NoError(f.T, err)
 }
 
@@ -209,7 +215,7 @@ func TestHuddle_ChatFollowsParentAfterKeyReplacement(t *testing.T) {
 		require.Equal(t, 1, f.Count(`SELECT count(left_revision) FROM ingest.huddle_peers WHERE admission = $1`, admission))
 		require.Empty(t, f.renew(room, admission).GetPeers())
 		require.True(t, f.isMember(successor, id))
-		require.Zero(t, f.send("owner", nostr.KindRemoveUser, "hall", storetest.P(successor)))
+		require.Zero(t, f.Send("owner", nostr.KindRemoveUser, "hall", storetest.P(successor)))
 		require.False(t, f.isMember(successor, id), successor)
 	}
 }
@@ -220,7 +226,7 @@ func TestHuddle_ChatFollowsParentAfterInheritance(t *testing.T) {
 	f.join("carol", id, uuid.NewString())
 	f.MustAccept(f.Command(f.Community, "owner", nostr.KindRelayRemoveMember, storetest.P("bob")))
 	require.True(t, f.isMember("carol", id))
-	require.Zero(t, f.send("owner", nostr.KindRemoveUser, "hall", storetest.P("carol")))
+	require.Zero(t, f.Send("owner", nostr.KindRemoveUser, "hall", storetest.P("carol")))
 	require.False(t, f.isMember("carol", id))
 }
 
@@ -233,12 +239,7 @@ func TestHuddle_GuestCannotBringOutsiders(t *testing.T) {
 	f.join("scribe", id, uuid.NewString())
 
 	f.put("guest", id, "eve", "bot")
-	resp, err := f.server.JoinHuddle(t.Context(), &ingestv1.JoinHuddleRequest{
-		Community: int64(f.Community), Channel: id, Parent: "hall", Pubkey: storetest.Key("eve"), Admission: uuid.NewString(),
-		Protocol: 3,
-	})
-	require.NoError(t, err)
-	require.Equal(t, ingestv1.HuddleRefusal_HUDDLE_REFUSAL_NOT_MEMBER, resp.GetRefusal())
+	require.Equal(t, ingestv1.HuddleRefusal_HUDDLE_REFUSAL_NOT_MEMBER, f.try(f.request("eve", id)).GetRefusal())
 	f.put("guest", id, "mallory", "member")
 	require.False(t, f.isMember("mallory", id))
 }
@@ -271,12 +272,12 @@ func TestHuddle_ChatFollowsParentAfterTheEnd(t *testing.T) {
 	f.sweep()
 	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.huddles`))
 
-	require.Zero(t, f.send("owner", nostr.KindRemoveUser, "hall", storetest.P("carol")))
+	require.Zero(t, f.Send("owner", nostr.KindRemoveUser, "hall", storetest.P("carol")))
 	require.False(t, f.isMember("carol", id))
 
 	// Dave goes on reading the parent while it is open, until he becomes a guest.
-	require.Zero(t, f.send("owner", nostr.KindEditMetadata, "hall", nostrtest.Tag("visibility", "open")))
-	require.Zero(t, f.send("owner", nostr.KindRemoveUser, "hall", storetest.P("dave")))
+	require.Zero(t, f.Send("owner", nostr.KindEditMetadata, "hall", nostrtest.Tag("visibility", "open")))
+	require.Zero(t, f.Send("owner", nostr.KindRemoveUser, "hall", storetest.P("dave")))
 	require.True(t, f.isMember("dave", id))
 	f.PutMember(f.Community, "dave", access.RoleGuest)
 	require.False(t, f.isMember("dave", id))

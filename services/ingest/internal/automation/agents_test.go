@@ -1,0 +1,143 @@
+package automation_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/model/access"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
+)
+
+// agentsFixture is a closed community with the owner Alice, the admin "admin" and the members Bob
+// and Carol. A test acts as the harness of its hosted agents.
+type agentsFixture struct{ *storetest.Fixture }
+
+// runningTurn is a claimed turn. Its lease lasts until the test changes it.
+type runningTurn struct {
+	*api.Turn
+	f      agentsFixture
+	runner api.Client
+}
+
+func newAgentsFixture(t *testing.T) agentsFixture {
+	t.Helper()
+	f := agentsFixture{storetest.New(t).WithKey()}
+	f.Community = f.NewClosedCommunity()
+	f.PutMember(f.Community, "alice", access.RoleOwner)
+	return f
+}
+
+func (f agentsFixture) channel(owner, h, visibility string, members ...string) {
+	f.T.Helper()
+	f.MustSend(owner, nostr.KindCreateGroup, h, nostrtest.Tag("name", h), nostrtest.Tag(visibility))
+	for _, name := range members {
+		f.MustSend(owner, nostr.KindPutUser, h, storetest.P(name))
+	}
+}
+
+func (f agentsFixture) create(owner string, settings api.AgentSettings, channels ...string) api.Agent {
+	f.T.Helper()
+	in := api.AgentRequest{AgentSettings: settings, Channels: channels}
+	agent, err := api.CreateAgent.Call(f.T.Context(), f.As(owner), in)
+	require.NoError(f.T, err)
+	return agent
+}
+
+func mention(agent api.Agent) nostrtest.Option { return nostrtest.Tag("p", agent.PubKey.String()) }
+
+// turns returns the unfinished turns in a channel that Alice can read, oldest first.
+func (f agentsFixture) turns(h string) []api.TurnStatus {
+	f.T.Helper()
+	f.SettleAgents()
+	list, err := api.ListTurns.Call(f.T.Context(), f.As("alice"), api.TurnQuery{Channel: h})
+	require.NoError(f.T, err)
+	return list.Turns
+}
+
+func (f agentsFixture) claim(agent api.Agent) runningTurn {
+	f.T.Helper()
+	f.SettleAgents()
+	runner, err := f.Bearer(agent.Token)
+	require.NoError(f.T, err)
+	claim, err := api.ClaimTurn.Call(f.T.Context(), runner, api.AgentHost{})
+	require.NoError(f.T, err)
+	require.NotNil(f.T, claim.Turn)
+	r := runningTurn{Turn: claim.Turn, f: f, runner: runner}
+	r.setCredential(`expires_at = now() + '1 day'`)
+	return r
+}
+
+// ask prompts an agent in a new thread, and claims the turn.
+func (f agentsFixture) ask(asker string, agent api.Agent, h string) runningTurn {
+	f.T.Helper()
+	prompt := f.MustSend(asker, nostr.KindChat, h, mention(agent))
+	r := f.claim(agent)
+	require.Equal(f.T, prompt.ID, r.Prompt)
+	return r
+}
+
+// said returns the messages in a channel that contain text, once all notices have been posted.
+func (f agentsFixture) said(h, text string) []*nostr.Event {
+	f.T.Helper()
+	f.SettleAgents()
+	return slices.DeleteFunc(f.ChannelEvents(h, nostr.KindChat),
+		func(ev *nostr.Event) bool { return !strings.Contains(ev.Content, text) })
+}
+
+// requireSaid checks that one message in a channel contains text, and that the agent wrote it.
+func (f agentsFixture) requireSaid(agent api.Agent, h, text string) {
+	f.T.Helper()
+	found := f.said(h, text)
+	require.Len(f.T, found, 1, text)
+	require.Equal(f.T, agent.PubKey, found[0].PubKey, text)
+}
+
+// setCredential applies an SQL assignment to the turn's credential.
+func (r runningTurn) setCredential(assignment string) {
+	r.f.T.Helper()
+	r.f.Exec(`UPDATE ingest.credentials SET `+assignment+` WHERE community_id = $1 AND id = $2`, r.ID)
+}
+
+func (r runningTurn) renew() api.TurnOrder {
+	r.f.T.Helper()
+	order, err := api.RenewTurn.Call(r.f.T.Context(), r.runner, api.TurnRenewal{Turn: r.ID})
+	require.NoError(r.f.T, err)
+	return order
+}
+
+func (r runningTurn) finish(text string) {
+	r.f.T.Helper()
+	_, err := api.FinishTurn.Call(r.f.T.Context(), r.runner, api.TurnResult{Turn: r.ID, Text: text, OutputTokens: 1})
+	require.NoError(r.f.T, err)
+}
+
+func TestAgents_OnlyPromptersAddThemToChannels(t *testing.T) {
+	t.Parallel()
+	f := newAgentsFixture(t)
+	agent := f.create("alice", api.AgentSettings{Name: "Helper", Prompters: []nostr.PubKey{nostrtest.PubKey("carol")}})
+	f.channel("bob", "lure", "public", "carol")
+	refused := f.Send("bob", nostr.KindPutUser, "lure", mention(agent))
+	require.False(t, refused.Accepted())
+	require.Contains(t, refused.Message, "may prompt")
+	f.MustSend("carol", nostr.KindPutUser, "lure", mention(agent))
+}
+
+// Revocation destroys the key, so an admin must not have that power over an owner.
+func TestAgents_AdminCannotRevokeThoseOfOwners(t *testing.T) {
+	t.Parallel()
+	f := newAgentsFixture(t)
+	revoke := func(owner string) error {
+		agent := f.create(owner, api.AgentSettings{Name: "Helper of " + owner})
+		_, err := api.RevokeAgent.Call(t.Context(), f.As("admin"), api.AgentRef{Agent: agent.PubKey})
+		return err
+	}
+	require.NoError(t, revoke("carol"))
+	require.Equal(t, fault.Restricted, fault.ReasonOf(revoke("alice")))
+}

@@ -1,0 +1,128 @@
+package chat_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/model/access"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
+)
+
+func TestGroups_RemoveOnlyWhatTheyGave(t *testing.T) {
+	t.Parallel()
+	f := newGroupFixture(t)
+	f.MustSend("lead", nostr.KindPutUser, studio, storetest.P("ann"))
+	f.create("brand")
+	f.add(design, "ann", "ben")
+	f.add("brand", "ben")
+	f.link(design)
+	f.link("brand")
+	f.unlink(design)
+	f.requireMembers("lead", "ann", "ben")
+	f.remove("brand", "ben")
+	f.requireMembers("lead", "ann")
+}
+
+func TestGroups_UnarchivingAddsThoseWhoWaited(t *testing.T) {
+	t.Parallel()
+	f := newGroupFixture(t)
+	f.link(design)
+	f.MustSend("lead", nostr.KindEditMetadata, studio, nostrtest.Tag("archived", "true"))
+	f.add(design, "ann")
+	f.requireMembers("lead")
+	f.MustSend("lead", nostr.KindEditMetadata, studio, nostrtest.Tag("archived", "false"))
+	f.add(design, "ben")
+	f.requireMembers("lead", "ann", "ben")
+}
+
+func TestGroups_DoNotAddThoseWhoLeft(t *testing.T) {
+	t.Parallel()
+	f := newGroupFixture(t)
+	f.add(design, "ann")
+	f.link(design)
+	f.MustSend("ann", nostr.KindLeaveRequest, studio)
+	f.add(design, "ben")
+	f.requireMembers("lead", "ben")
+
+	// Her next membership is not the group's.
+	f.MustSend("lead", nostr.KindPutUser, studio, storetest.P("ann"))
+	f.remove(design, "ann", "ben")
+	f.requireMembers("lead", "ann")
+}
+
+func TestGroups_AgentsLeaveAndLastOwnerStays(t *testing.T) {
+	t.Parallel()
+	f := newGroupFixture(t)
+	f.add(design, "ann", "ben")
+	f.link(design)
+	require.NoError(t, f.Attest(f.Community, "agent", "ann", time.Now().Add(time.Hour)))
+	f.MustSend("ann", nostr.KindPutUser, studio, storetest.P("agent"))
+	f.MustSend("lead", nostr.KindPutUser, studio, storetest.P("ben"), nostrtest.Tag("role", "owner"))
+	f.MustSend("lead", nostr.KindLeaveRequest, studio)
+	f.requireMembers("ben", "ann", "agent")
+	f.remove(design, "ann", "ben")
+	f.requireMembers("ben")
+}
+
+func TestGroups_BanOnlySuspendsMembership(t *testing.T) {
+	t.Parallel()
+	f := newGroupFixture(t)
+	f.add(design, "ann", "ben")
+	f.link(design)
+	f.MustSend("admin", nostr.KindBan, "", storetest.P("ann"))
+	f.requireMembers("lead", "ben")
+	f.MustSend("admin", nostr.KindUnban, "", storetest.P("ann"))
+	f.remove(design, "ben")
+	f.requireMembers("lead", "ann")
+	f.remove(design, "ann")
+	f.requireMembers("lead")
+}
+
+func TestGroups_BanDoesNotUndoRemoval(t *testing.T) {
+	t.Parallel()
+	f := newGroupFixture(t)
+	f.add(design, "ann")
+	f.link(design)
+	f.requireMembers("lead", "ann")
+	f.MustSend("lead", nostr.KindRemoveUser, studio, storetest.P("ann"))
+	f.MustSend("admin", nostr.KindBan, "", storetest.P("ann"))
+	f.MustSend("admin", nostr.KindUnban, "", storetest.P("ann"))
+	f.add(design, "ben")
+	f.requireMembers("lead", "ben")
+}
+
+func TestGroups_PassToReplacementKey(t *testing.T) {
+	t.Parallel()
+	f := newGroupFixture(t)
+	f.add(design, "ann")
+	f.link(design)
+	f.PutMember(f.Community, "second owner", access.RoleOwner)
+	f.MustSend("second owner", nostr.KindIdentityArchiveRequest, "", nostrtest.Recovery(t, "ann", "new", groupHost)...)
+	f.add(design, "ben")
+	f.requireMembers("lead", "new", "ben")
+	f.remove(design, "new")
+	f.requireMembers("lead", "ben")
+}
+
+func TestGroups_ApplyLargeGroupInPages(t *testing.T) {
+	t.Parallel()
+	const size = 160
+	f := newGroupFixture(t)
+	f.Exec(`
+WITH members AS (
+    INSERT INTO ingest.community_members (community_id, pubkey, role)
+    SELECT $1, sha256(n::text::bytea), 'member' FROM generate_series(1, $2) AS n RETURNING community_id, pubkey)
+INSERT INTO ingest.group_members (community_id, handle, pubkey) SELECT community_id, $3, pubkey FROM members`,
+		size, design)
+	const fromGroup = `SELECT count(*) FROM ingest.channel_members WHERE from_group`
+	f.link(design)
+	require.Equal(t, size, f.Count(fromGroup))
+	require.Len(t, f.ChannelEvents(studio, nostr.KindChat), 4, "each page of 50 is announced once")
+	f.unlink(design)
+	require.Zero(t, f.Count(fromGroup))
+	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.group_grants`))
+}

@@ -1,0 +1,42 @@
+package storetest
+
+import (
+	"context"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+)
+
+// maxSteps fails a job that never runs out of work.
+const maxSteps = 100
+
+// SettleGroups runs the job that applies groups to their channels until it has no work. A request
+// leaves to that job whatever it has no time for.
+func (f *Fixture) SettleGroups() {
+	f.T.Helper()
+	f.drain(f.Groups.Sweep)
+}
+
+// SettleAgents runs the job that queues prompts and posts agents' notices until it has no work.
+func (f *Fixture) SettleAgents() {
+	f.T.Helper()
+	f.finish(f.Agents.Work)
+}
+
+func (f *Fixture) drain(page func(ctx context.Context, limit int) (int, error)) {
+	f.T.Helper()
+	f.finish(lifecycle.UntilEmpty(10, page))
+}
+
+func (f *Fixture) finish(step lifecycle.Step) {
+	f.T.Helper()
+	for range maxSteps {
+		more, err := step(f.T.Context())
+		require.NoError(f.T, err)
+		if !more {
+			return
+		}
+	}
+	require.FailNow(f.T, "the job does not run out of work")
+}
