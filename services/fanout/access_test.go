@@ -133,9 +133,7 @@ func TestAccess_FailedCheckBlocksOnlyItsCommunity(t *testing.T) {
 func TestAccess_TimeoutDropsUncheckedSubscriptions(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	n := c.startNode(func(cfg *Config, _ *Deps) {
-		cfg.AccessTimeout, cfg.AccessRetryTimeout = 10*time.Millisecond, 100*time.Millisecond
-	})
+	n := c.startNode(withShortRetries)
 	g := n.attach()
 	g.send(subscribe(1, "hive", chats, asKeys(alice)))
 	g.requireAttached(1)

@@ -2,7 +2,6 @@ package fanout
 
 import (
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -46,9 +45,7 @@ func TestExpiry_FailsClosedWithoutSearch(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	c.search.setExpiry("hive", alice, expiry{at: 1000, allowed: true})
-	g := c.startNode(func(cfg *Config, _ *Deps) {
-		cfg.AccessTimeout, cfg.AccessRetryTimeout = 10*time.Millisecond, 100*time.Millisecond
-	}).attach()
+	g := c.startNode(withShortRetries).attach()
 	g.send(subscribe(1, "hive", chats, asKeys(alice)), subscribe(2, "hive", chats, asKeys(bob)))
 	g.requireAttached(1)
 	g.requireAttached(2)

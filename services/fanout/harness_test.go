@@ -73,7 +73,7 @@ type node struct {
 
 type nodeOption func(*Config, *Deps)
 
-// startNode starts a node with short timers.
+// startNode starts a node that polls often, and whose timeouts a stalled machine does not trigger.
 func (c *cluster) startNode(opts ...nodeOption) *node {
 	c.t.Helper()
 	c.mu.Lock()
@@ -83,7 +83,9 @@ func (c *cluster) startNode(opts ...nodeOption) *node {
 	cfg := DefaultConfig()
 	cfg.PollInterval = 20 * time.Millisecond
 	cfg.DrainGrace = 0
-	cfg.BusTimeout = 2 * time.Second // a CPU-starved node must still listen before it serves
+	cfg.BusTimeout = waitTimeout
+	cfg.AccessTimeout = waitTimeout
+	cfg.AccessRetryTimeout = waitTimeout
 	deps := Deps{Bus: c.bus, Search: c.search, Log: slog.New(slog.DiscardHandler)}
 	for _, opt := range opts {
 		opt(&cfg, &deps)

@@ -23,7 +23,7 @@ import (
 func TestCheckAccess(t *testing.T) {
 	var history int64
 	require.NoError(t, pgtest.New(t).QueryRow(t.Context(), `SELECT `+postgres.HistoryID).Scan(&history))
-	s, db := newService(t, DefaultConfig())
+	s, db := newService(t, testConfig())
 	c := serve(t, s)
 	alice, bob, carol := nostrtest.PubKey("alice"), nostrtest.PubKey("bob"), nostrtest.PubKey("carol")
 	open, closed := db.Community(t, "open"), db.Community(t, "closed", alice, carol)
@@ -102,7 +102,7 @@ var ignoreUUID = protocmp.IgnoreFields(&searchv1.ResolveCommunityResponse{}, "uu
 // Every RPC treats an archived community as nonexistent. The host:port of an archived or deleted
 // community must not fall back to the community registered without the port.
 func TestService_HidesArchivedCommunity(t *testing.T) {
-	s, db := newService(t, DefaultConfig())
+	s, db := newService(t, testConfig())
 	c := serve(t, s)
 	alice := nostrtest.PubKey("alice")
 	archived, other := db.Community(t, "open", alice), db.Community(t, "open", alice)
@@ -152,7 +152,7 @@ func TestService_HidesArchivedCommunity(t *testing.T) {
 }
 
 func TestResolveCommunity(t *testing.T) {
-	s, db := newService(t, DefaultConfig())
+	s, db := newService(t, testConfig())
 	c := serve(t, s)
 	plain, withPort := db.Community(t, "open"), db.Community(t, "closed")
 	db.Host(t, plain, "relay.example", "alias.example")
@@ -200,7 +200,7 @@ func TestResolveCommunity(t *testing.T) {
 
 // A result is valid until the earliest expiry of the key's attestation, or of its or its owner's ban or lease.
 func TestCheckAccess_ReportsExpiry(t *testing.T) {
-	cfg := DefaultConfig()
+	cfg := testConfig()
 	cfg.ReplicaLagTimeout = 50 * time.Millisecond
 	s, db := newService(t, cfg)
 	c := serve(t, s)

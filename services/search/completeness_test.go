@@ -17,7 +17,7 @@ func TestQuery_ReportsCompletenessOfVisibleEvents(t *testing.T) {
 		finished = searchv1.Completeness_COMPLETENESS_FINISHED
 		more     = searchv1.Completeness_COMPLETENESS_MORE
 	)
-	cfg := DefaultConfig()
+	cfg := testConfig()
 	cfg.MaxLimit = 5
 	cfg.MaxResponseSize = 100_000
 	s, db := newService(t, cfg)

@@ -16,7 +16,7 @@ import (
 )
 
 func TestBeginRequest_LeavesSlotsForOtherCommunities(t *testing.T) {
-	cfg := DefaultConfig()
+	cfg := testConfig()
 	s, _ := newService(t, cfg)
 	begin := func(community tenant.ID) (func(error), error) {
 		return s.beginRequest(tenant.With(t.Context(), community), callQuery)
@@ -40,7 +40,7 @@ func TestBeginRequest_LeavesSlotsForOtherCommunities(t *testing.T) {
 }
 
 func TestCountUnread_IgnoresMentionsInHiddenChannels(t *testing.T) {
-	s, db := newService(t, DefaultConfig())
+	s, db := newService(t, testConfig())
 	sam := nostrtest.PubKey("sam")
 	mallory := nostrtest.PubKey("mallory")
 	community := db.Community(t, "open")

@@ -95,7 +95,7 @@ func matchesQuery(e *nostr.Event, groups [][]string) bool {
 
 // A search returns the readable events that match both the query and the filter, ordered by rank.
 func TestFullText_AgreesWithModel(t *testing.T) {
-	s, db := newService(t, DefaultConfig())
+	s, db := newService(t, testConfig())
 	rapid.Check(t, func(rt *rapid.T) {
 		m := drawModel(rt)
 		m.drawContent(rt)
@@ -160,7 +160,7 @@ func rank(events []*nostr.Event, query string) map[nostr.ID]float64 {
 // Search results precede other results, without duplicates. Deleted events are omitted even while
 // they remain in the index, and queries without terms match nothing.
 func TestFullText_CombinedWithOtherFilters(t *testing.T) {
-	s, db := newService(t, DefaultConfig())
+	s, db := newService(t, testConfig())
 	c := serve(t, s)
 	community, other := db.Community(t, "open"), db.Community(t, "open")
 	message := func(at int64, text string) *nostr.Event {
@@ -193,7 +193,7 @@ func TestFullText_CombinedWithOtherFilters(t *testing.T) {
 
 // Worst-case texts must not exceed Postgres's tsvector limits.
 func TestFullText_IndexesLargeTexts(t *testing.T) {
-	s, db := newService(t, DefaultConfig())
+	s, db := newService(t, testConfig())
 	community := db.Community(t, "open")
 	var b strings.Builder
 	for i := 0; b.Len() < fulltext.MaxBytes; i++ {
@@ -223,7 +223,7 @@ func TestFullText_IndexesLargeTexts(t *testing.T) {
 }
 
 func TestFullText_Prefix(t *testing.T) {
-	s, db := newService(t, DefaultConfig())
+	s, db := newService(t, testConfig())
 	community := db.Community(t, "open")
 	texts := []string{"bees and beetles", "a beehive", "honey", "it's a bee's"}
 	for i, text := range texts {

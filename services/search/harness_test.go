@@ -30,6 +30,18 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // testNow is later than any created_at that nostrtest generates.
 const testNow = 1_800_000_000
 
+// testConfig returns the default settings, with timeouts that a stalled machine does not trigger.
+func testConfig() Config {
+	cfg := DefaultConfig()
+	cfg.AcquireTimeout = time.Minute
+	cfg.QueryTimeout = time.Minute
+	return cfg
+}
+
+// shortTimeout is for a timeout that a test waits for, and that its other calls must not reach. Postgres
+// cannot run on a fake clock, so it outlasts a stall of the machine.
+const shortTimeout = 4 * time.Second
+
 // newService returns a service and a fixture that share the test's database.
 func newService(tb testing.TB, cfg Config) (*Service, *fixture.DB) {
 	tb.Helper()

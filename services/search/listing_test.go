@@ -25,7 +25,7 @@ type office struct {
 
 func newOffice(t *testing.T) office {
 	t.Helper()
-	s, db := newService(t, DefaultConfig())
+	s, db := newService(t, testConfig())
 	serve(t, s)
 	key := nostrtest.PubKey
 	o := office{t, s, db, db.Community(t, "closed", key("Zoë Adams"), key("Ann Anders"), key("Banned Al"), key(""))}

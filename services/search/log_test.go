@@ -32,7 +32,7 @@ FROM head`, community, e.CreatedAt, h, int32(e.Kind), entryType, e.ID[:], e.PubK
 }
 
 func TestReadLog(t *testing.T) {
-	s, db := newService(t, DefaultConfig())
+	s, db := newService(t, testConfig())
 	read := func(t *testing.T, community tenant.ID, after *commonv1.Position) (*searchv1.ReadLogResponse, []string) {
 		t.Helper()
 		resp, err := s.ReadLog(t.Context(), &searchv1.ReadLogRequest{Community: int64(community), After: after})
@@ -125,7 +125,7 @@ func TestReadLog(t *testing.T) {
 
 // The model test covers the matching and access rules of a resume.
 func TestResume(t *testing.T) {
-	s, db := newService(t, DefaultConfig())
+	s, db := newService(t, testConfig())
 	resume := func(community tenant.ID, after commitlog.Position) (store.Resumed, error) {
 		r := access.Reader{Community: community, Keys: []nostr.PubKey{nostrtest.PubKey("alice")}, Now: testNow}
 		return s.resume(t.Context(), r, []*nostr.Filter{{}}, after)

@@ -14,7 +14,7 @@ import (
 
 func TestMetrics(t *testing.T) {
 	reader := sdkmetric.NewManualReader()
-	s, err := New(DefaultConfig(), Deps{
+	s, err := New(testConfig(), Deps{
 		DB: pgtest.NewAs(t, Role), Meter: sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)).Meter("search"),
 	})
 	require.NoError(t, err)

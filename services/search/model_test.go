@@ -266,10 +266,10 @@ func addCondition(tags []nostr.TagCondition, name byte, values []string) []nostr
 
 // Queries, counts, pagination and access checks must agree with the model on random communities.
 func TestQuery_AgreesWithModel(t *testing.T) {
-	cfg := DefaultConfig()
+	cfg := testConfig()
 	cfg.MaxLimit = 8
 	narrow, db := newService(t, cfg)
-	wide, err := New(DefaultConfig(), Deps{DB: narrow.db, Now: narrow.now})
+	wide, err := New(testConfig(), Deps{DB: narrow.db, Now: narrow.now})
 	require.NoError(t, err)
 	rapid.Check(t, func(rt *rapid.T) {
 		s := rapid.SampledFrom([]*Service{narrow, wide}).Draw(rt, "service")

@@ -15,7 +15,7 @@ import (
 )
 
 func TestReadManagement_RendersEachList(t *testing.T) {
-	s, db := newService(t, DefaultConfig())
+	s, db := newService(t, testConfig())
 	serve(t, s)
 	alice, bob, carol, dave := nostrtest.PubKey("alice"), nostrtest.PubKey("bob"), nostrtest.PubKey("carol"),
 		nostrtest.PubKey("dave")

@@ -18,7 +18,7 @@ import (
 )
 
 func TestResolveName(t *testing.T) {
-	s, db := newService(t, DefaultConfig())
+	s, db := newService(t, testConfig())
 	c := serve(t, s)
 	key := nostrtest.PubKey
 	community := db.Community(t, "closed", key("alice"), key("bob"), key("carol"), key("dave"), key("erin"),
@@ -98,7 +98,7 @@ func TestResolveName(t *testing.T) {
 
 // A profile stays in the table and in the index until a background job erases it.
 func TestResolveName_IgnoresVanishedProfiles(t *testing.T) {
-	s, db := newService(t, DefaultConfig())
+	s, db := newService(t, testConfig())
 	community := db.Community(t, "closed", nostrtest.PubKey("alice"))
 	profile := nostrtest.Event(t, "alice", nostrtest.Kind(nostr.KindMetadata),
 		nostrtest.Content(`{"nip05":"alice@acme.example"}`))
@@ -116,7 +116,7 @@ func TestResolveName_IgnoresVanishedProfiles(t *testing.T) {
 // A member keeps their name despite many non-member profiles that use it. An expired ban has no
 // effect.
 func TestResolveName_IgnoresNonMembers(t *testing.T) {
-	s, db := newService(t, DefaultConfig())
+	s, db := newService(t, testConfig())
 	c := serve(t, s)
 	bob := nostrtest.PubKey("bob")
 	community := db.Community(t, "open", bob)
@@ -148,7 +148,7 @@ func TestResolveName_TimesOut(t *testing.T) {
 	pool, err := postgres.NewPool(t.Context(), pc, postgres.PoolOptions{ReadOnly: true})
 	require.NoError(t, err)
 	t.Cleanup(pool.Close)
-	cfg := DefaultConfig()
+	cfg := testConfig()
 	cfg.QueryTimeout = time.Hour // the test hangs if this timeout applies
 	s, err := New(cfg, Deps{DB: pool})
 	require.NoError(t, err)

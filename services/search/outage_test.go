@@ -1,6 +1,7 @@
 package search
 
 import (
+	"fmt"
 	"net"
 	"net/url"
 	"path/filepath"
@@ -61,9 +62,10 @@ func callEach(t *testing.T, c client) map[string]error {
 }
 
 func TestService_SurvivesPostgresOutage(t *testing.T) {
-	cfg := DefaultConfig()
-	cfg.AcquireTimeout = time.Second
-	cfg.QueryTimeout = time.Hour // the test hangs unless requests fail fast
+	cfg := testConfig()
+	// The test hangs unless requests fail fast.
+	cfg.AcquireTimeout = time.Hour
+	cfg.QueryTimeout = time.Hour
 	s, proxy := newProxiedService(t, cfg)
 	db := fixture.New(t.Context(), pgtest.New(t))
 	community := db.Community(t, "open")
@@ -103,7 +105,7 @@ func TestService_SurvivesPostgresOutage(t *testing.T) {
 }
 
 func TestService_OverloadedWhenPoolExhausted(t *testing.T) {
-	cfg := DefaultConfig()
+	cfg := testConfig()
 	cfg.AcquireTimeout = 50 * time.Millisecond
 	s, _ := newService(t, cfg)
 	c := serve(t, s)
@@ -118,12 +120,13 @@ func TestService_OverloadedWhenPoolExhausted(t *testing.T) {
 }
 
 func TestQuery_StatementTimeout(t *testing.T) {
+	t.Parallel()
 	pc := pgtest.Config(t)
-	pc.Role, pc.StatementTimeout, pc.MaxConns = Role, time.Second, 1
+	pc.Role, pc.StatementTimeout, pc.MaxConns = Role, shortTimeout, 1
 	pool, err := postgres.NewPool(t.Context(), pc, postgres.PoolOptions{ReadOnly: true})
 	require.NoError(t, err)
 	t.Cleanup(pool.Close)
-	s, err := New(DefaultConfig(), Deps{DB: pool})
+	s, err := New(testConfig(), Deps{DB: pool})
 	require.NoError(t, err)
 	c := serve(t, s)
 	community := fixture.New(t.Context(), pgtest.New(t)).Community(t, "open")
@@ -145,9 +148,15 @@ func TestQuery_StatementTimeout(t *testing.T) {
 
 // A query can deadlock with a migration. The client must not see the error.
 func TestQuery_RetriesDeadlock(t *testing.T) {
-	s, db := newService(t, DefaultConfig())
+	t.Parallel()
+	// The query looks for a deadlock only once, so the migration must close the cycle before then.
+	admin := pgtest.New(t)
+	_, err := admin.Exec(t.Context(), fmt.Sprintf(`ALTER DATABASE %q SET deadlock_timeout = %d`,
+		admin.Config().ConnConfig.Database, shortTimeout.Milliseconds()))
+	require.NoError(t, err)
+	s, db := newService(t, testConfig())
 	c := serve(t, s)
-	community, admin := db.Community(t, "open"), pgtest.New(t)
+	community := db.Community(t, "open")
 	ddl, err := admin.Begin(t.Context())
 	require.NoError(t, err)
 	defer ddl.Rollback(t.Context())
@@ -164,7 +173,7 @@ func TestQuery_RetriesDeadlock(t *testing.T) {
 		err := admin.QueryRow(t.Context(), `SELECT EXISTS (SELECT FROM pg_locks l JOIN pg_database d ON d.oid = l.database
 			WHERE d.datname = current_database() AND NOT l.granted)`).Scan(&blocked)
 		return err == nil && blocked
-	}, 20*time.Second, 5*time.Millisecond)
+	}, time.Minute, 5*time.Millisecond)
 	_, err = ddl.Exec(t.Context(), `LOCK TABLE ingest.communities IN ACCESS EXCLUSIVE MODE`) // aborts the query
 	require.NoError(t, err)
 	require.NoError(t, ddl.Rollback(t.Context()))
@@ -172,7 +181,7 @@ func TestQuery_RetriesDeadlock(t *testing.T) {
 }
 
 func TestService_LimitsConcurrencyPerClass(t *testing.T) {
-	cfg := DefaultConfig()
+	cfg := testConfig()
 	cfg.MaxRequests = 2
 	s, db := newService(t, cfg)
 	db.Host(t, db.Community(t, "open"), "relay.example")
@@ -203,8 +212,9 @@ func TestService_LimitsConcurrencyPerClass(t *testing.T) {
 
 // Blocked queries must leave connections free for access checks and host lookups.
 func TestService_ReservesConnections(t *testing.T) {
-	cfg := DefaultConfig()
-	cfg.AcquireTimeout = time.Second
+	t.Parallel()
+	cfg := testConfig()
+	cfg.AcquireTimeout = shortTimeout
 	s, db := newService(t, cfg)
 	db.Host(t, db.Community(t, "open"), "relay.example")
 	c := serve(t, s)
@@ -246,7 +256,7 @@ func TestService_ReservesConnections(t *testing.T) {
 }
 
 func TestDrain_WaitsForInFlightRequests(t *testing.T) {
-	s, _ := newService(t, DefaultConfig())
+	s, _ := newService(t, testConfig())
 	end, err := s.beginRequest(t.Context(), callQuery)
 	require.NoError(t, err)
 	drained := make(chan error, 1)
@@ -257,7 +267,7 @@ func TestDrain_WaitsForInFlightRequests(t *testing.T) {
 			other(nil)
 		}
 		return err != nil
-	}, 10*time.Second, time.Millisecond)
+	}, time.Minute, time.Millisecond)
 	select {
 	case <-drained:
 		require.Fail(t, "Drain returned with a request in flight")

@@ -39,7 +39,7 @@ func texts(events [][]byte) []string {
 
 // A window returns non-replies and direct replies that were broadcast.
 func TestReadPage_WindowHasTheTopLevel(t *testing.T) {
-	s, db := newService(t, DefaultConfig())
+	s, db := newService(t, testConfig())
 	c := serve(t, s)
 	alice := nostrtest.PubKey("alice")
 	community := db.Community(t, "open")
@@ -94,7 +94,7 @@ type pageFixture struct {
 
 func newPageFixture(t *testing.T) (f pageFixture) {
 	t.Helper()
-	f.s, f.db = newService(t, DefaultConfig())
+	f.s, f.db = newService(t, testConfig())
 	f.community = f.db.Community(t, "open")
 	f.db.Channel(t, f.community, "team", "private", nostrtest.PubKey("alice"))
 	f.db.Channel(t, f.community, "other", "open")
@@ -177,7 +177,7 @@ func TestReadPage_WindowContinuesAfterItsByteLimit(t *testing.T) {
 
 func TestReadPage_RejectsInvalidRequests(t *testing.T) {
 	t.Parallel()
-	s, _ := newService(t, DefaultConfig())
+	s, _ := newService(t, testConfig())
 	type request = *searchv1.ReadPageRequest
 	id := make([]byte, 32)
 	replies := func(root []byte, rows *searchv1.ReplyRows) func(request) {

@@ -18,7 +18,7 @@ import (
 
 // With concurrent writers, each filter returns exactly the events up to the query's position.
 func TestQuery_PositionMatchesResults(t *testing.T) {
-	s, db := newService(t, DefaultConfig())
+	s, db := newService(t, testConfig())
 	community := db.Community(t, "open")
 	pool := pgtest.New(t)
 	var writers errgroup.Group
@@ -40,7 +40,7 @@ func TestQuery_PositionMatchesResults(t *testing.T) {
 }
 
 func TestQuery_ReturnsPositionWithoutMatches(t *testing.T) {
-	s, db := newService(t, DefaultConfig())
+	s, db := newService(t, testConfig())
 	community := db.Community(t, "open")
 	db.Insert(t, community, nostrtest.Filler(t, "alice", 2)...)
 	for _, f := range []*nostr.Filter{{Kinds: []nostr.Kind{7}}, {Limit: limitOf(0)}, {Search: "absent"}} {
@@ -53,7 +53,7 @@ func TestQuery_ReturnsPositionWithoutMatches(t *testing.T) {
 }
 
 func TestQuery_ReportsReadableChannels(t *testing.T) {
-	s, db := newService(t, DefaultConfig())
+	s, db := newService(t, testConfig())
 	c := serve(t, s)
 	alice := nostrtest.PubKey("alice")
 	community := db.Community(t, "closed", alice)
@@ -79,7 +79,7 @@ func TestQuery_ReportsReadableChannels(t *testing.T) {
 // The indexes cannot order events whose IDs share their first 30 bits, nor tell apart authors whose
 // keys share their first 64.
 func TestQuery_SettlesCollidingKeys(t *testing.T) {
-	s, db := newService(t, DefaultConfig())
+	s, db := newService(t, testConfig())
 	community := db.Community(t, "open")
 	db.Channel(t, community, "lobby", "open")
 	author := nostr.PubKey{31: 1}

@@ -20,7 +20,7 @@ import (
 )
 
 func TestQuery_ChunksResponses(t *testing.T) {
-	s, db := newService(t, DefaultConfig())
+	s, db := newService(t, testConfig())
 	c := serve(t, s)
 	community := db.Community(t, "open")
 	events := nostrtest.Filler(t, "alice", 100, nostrtest.Content(strings.Repeat("x", 2_500)))
@@ -45,7 +45,7 @@ func TestQuery_ChunksResponses(t *testing.T) {
 }
 
 func TestQuery_ResponseSizeLimit(t *testing.T) {
-	cfg := DefaultConfig()
+	cfg := testConfig()
 	cfg.MaxResponseSize = 100_000
 	s, db := newService(t, cfg)
 	c := serve(t, s)
@@ -83,7 +83,7 @@ func newestFirst(a, b *nostr.Event) int {
 }
 
 func TestQuery_EventLimit(t *testing.T) {
-	cfg := DefaultConfig()
+	cfg := testConfig()
 	cfg.MaxLimit = 5
 	s, db := newService(t, cfg)
 	c := serve(t, s)
@@ -116,7 +116,7 @@ func TestQuery_EventLimit(t *testing.T) {
 
 // An event that matches several values of a tag condition counts once toward the limit.
 func TestQuery_DeduplicatesTagMatches(t *testing.T) {
-	s, db := newService(t, DefaultConfig())
+	s, db := newService(t, testConfig())
 	c := serve(t, s)
 	community := db.Community(t, "open")
 	both := nostrtest.Filler(t, "alice", 3, nostrtest.Tag("t", "a"), nostrtest.Tag("t", "b"),
@@ -133,7 +133,7 @@ func TestQuery_DeduplicatesTagMatches(t *testing.T) {
 
 // Merging two sketches gives the sketch of all events. Hidden events do not contribute.
 func TestCount_SketchesMerge(t *testing.T) {
-	s, db := newService(t, DefaultConfig())
+	s, db := newService(t, testConfig())
 	c := serve(t, s)
 	target := nostrtest.Event(t, "alice")
 	reaction := func(author string, more ...nostrtest.Option) *nostr.Event {
@@ -167,7 +167,7 @@ func TestCount_SketchesMerge(t *testing.T) {
 
 // Hidden and nonexistent data must produce identical responses.
 func TestQuery_HiddenEqualsMissing(t *testing.T) {
-	s, db := newService(t, DefaultConfig())
+	s, db := newService(t, testConfig())
 	c := serve(t, s)
 	alice, bob := nostrtest.PubKey("alice"), nostrtest.PubKey("bob")
 	community := db.Community(t, "open")
@@ -225,7 +225,7 @@ func TestQuery_HiddenEqualsMissing(t *testing.T) {
 func at(sec int64) *int64 { return &sec }
 
 func TestCount_RejectsResultOverLimit(t *testing.T) {
-	cfg := DefaultConfig()
+	cfg := testConfig()
 	cfg.MaxCount = 5
 	s, db := newService(t, cfg)
 	c := serve(t, s)
@@ -253,7 +253,7 @@ func TestCount_RejectsResultOverLimit(t *testing.T) {
 }
 
 func TestQuery_RejectsInvalidRequests(t *testing.T) {
-	s, _ := newService(t, DefaultConfig())
+	s, _ := newService(t, testConfig())
 	c := serve(t, s)
 	ok := &commonv1.Filter{}
 	values := make([]uint32, maxValues+1)
@@ -280,7 +280,7 @@ func TestQuery_RejectsInvalidRequests(t *testing.T) {
 }
 
 func TestQuery_RejectsInvalidPaging(t *testing.T) {
-	s, _ := newService(t, DefaultConfig())
+	s, _ := newService(t, testConfig())
 	c := serve(t, s)
 	ok, until, id := &commonv1.Filter{}, &commonv1.Filter{Until: new(int64(testNow))}, make([]byte, 32)
 	for name, req := range map[string]*searchv1.QueryRequest{

@@ -15,7 +15,7 @@ import (
 )
 
 func TestModerationLists_ServeModeratorsOnly(t *testing.T) {
-	s, db := newService(t, DefaultConfig())
+	s, db := newService(t, testConfig())
 	serve(t, s)
 	alice, bob, carol := nostrtest.PubKey("alice"), nostrtest.PubKey("bob"), nostrtest.PubKey("carol")
 	community, other := db.Community(t, "open"), db.Community(t, "open")
@@ -105,7 +105,7 @@ func reportQuery(limit int, status string) api.ReportQuery {
 }
 
 func TestModerationLists_HaveBuzzForm(t *testing.T) {
-	s, db := newService(t, DefaultConfig())
+	s, db := newService(t, testConfig())
 	serve(t, s)
 	alice := nostrtest.PubKey("alice")
 	bob := nostrtest.PubKey("bob")
@@ -155,7 +155,7 @@ VALUES ($1, $2, $3, to_timestamp(7), '2999-01-01Z', 'loud')`, int64(community), 
 // A flood of reports from one member and their agent must not displace other reports. Banning the
 // member hides the flood.
 func TestListReports_PerMemberQuota(t *testing.T) {
-	cfg := DefaultConfig()
+	cfg := testConfig()
 	cfg.MaxResponseSize = 4 << 20
 	s, db := newService(t, cfg)
 	serve(t, s)

@@ -31,7 +31,7 @@ type corpus struct {
 
 func newCorpus(t *testing.T) corpus {
 	t.Helper()
-	s, db := newService(t, DefaultConfig())
+	s, db := newService(t, testConfig())
 	return corpus{s, db, db.Community(t, "open")}
 }
 

@@ -20,7 +20,7 @@ import (
 )
 
 func TestReadPage_SummarizesThreads(t *testing.T) {
-	s, db := newService(t, DefaultConfig())
+	s, db := newService(t, testConfig())
 	c := serve(t, s)
 	alice, bob := nostrtest.PubKey("alice"), nostrtest.PubKey("bob")
 	community := db.Community(t, "open")
@@ -99,7 +99,7 @@ func (q *threadQuery) request() *searchv1.ReadPageRequest {
 }
 
 func TestReadPage_PagesReplies(t *testing.T) {
-	s, db := newService(t, DefaultConfig())
+	s, db := newService(t, testConfig())
 	c := serve(t, s)
 	alice, bob := nostrtest.PubKey("alice"), nostrtest.PubKey("bob")
 	community := db.Community(t, "open")
@@ -225,7 +225,7 @@ func TestReadPage_PagesReplies(t *testing.T) {
 // Five matching replies are scattered among thousands that have the wrong kind, are too deep, or
 // have a vanished author.
 func TestReadPage_SkipsFilteredReplies(t *testing.T) {
-	s, db := newService(t, DefaultConfig())
+	s, db := newService(t, testConfig())
 	c := serve(t, s)
 	alice, vanished := nostrtest.PubKey("alice"), nostrtest.PubKey("vanished")
 	community := db.Community(t, "open")

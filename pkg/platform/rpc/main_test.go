@@ -44,7 +44,7 @@ func serveChild(listen string) error {
 	return s.Run(ctx, func() { _, _ = fmt.Fprintln(os.Stdout, s.Addr()) })
 }
 
-// process is a server in a child process, which tests can kill or freeze.
+// process is a server in a child process, which tests can kill.
 type process struct {
 	addr string
 	cmd  *exec.Cmd
@@ -64,11 +64,6 @@ func startProcess(t *testing.T, listen string) *process {
 	require.NoError(t, err, "read the child's address")
 	p.addr = strings.TrimSpace(line)
 	return p
-}
-
-func (p *process) signal(t *testing.T, s syscall.Signal) {
-	t.Helper()
-	require.NoError(t, p.cmd.Process.Signal(s))
 }
 
 // kill sends SIGKILL and waits for the process to exit.

@@ -3,9 +3,9 @@ package rpc
 import (
 	"context"
 	"errors"
+	"net"
 	"net/netip"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/testkit/faultproxy"
 )
 
 const (
@@ -51,51 +52,73 @@ func TestPeers_CrashAndRecovery(t *testing.T) {
 	require.Equal(t, "again", got)
 }
 
+// startPausable starts a replica at mem:///name. While the proxy is blackholed, the replica accepts connections
+// and is silent, like a stopped process.
+func startPausable(t *testing.T, deps Deps, name string) *faultproxy.Proxy {
+	t.Helper()
+	start(t, ServerConfig{}, ServerOptions{Deps: deps, MemoryName: name + "-server"})
+	listener, err := deps.Memory.Listen(name)
+	require.NoError(t, err)
+	return faultproxy.Serve(t, listener, func(ctx context.Context) (net.Conn, error) {
+		return deps.Memory.Dial(ctx, name+"-server")
+	})
+}
+
 func TestPeers_FreezeAndRecovery(t *testing.T) {
-	a := startProcess(t, "127.0.0.1:0")
-	b := startProcess(t, "127.0.0.1:0")
-	p := newPeers(t, Deps{}, a.addr, b.addr)
-	changed := p.Subscribe()
-	startPeers(t, p)
-	require.NoError(t, p.Await(t.Context(), 2))
-	frozen, _ := p.Get(a.addr)
-	stream := openStream(t, frozen.Conn)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		deps := Deps{Memory: NewMemory()}
+		a := startPausable(t, deps, "a")
+		startPausable(t, deps, "b")
+		p := newPeers(t, deps, "mem:///a", "mem:///b")
+		changed := p.Subscribe()
+		startPeers(t, p)
+		require.NoError(t, p.Await(t.Context(), 2))
+		frozen, _ := p.Get("mem:///a")
+		stream := openStream(t, frozen.Conn)
 
-	a.signal(t, syscall.SIGSTOP)
-	t.Logf("removed after %s", waitForPeers(t, p, removalTimeout, changed, b.addr))
-	err := stream.RecvMsg(&wrapperspb.StringValue{})
-	require.Equal(t, codes.Unavailable, status.Code(err), "streams to a frozen replica must fail")
-	require.Equal(t, fault.Overloaded, fault.ReasonOf(err))
+		a.Blackhole()
+		elapsed := waitForPeers(t, p, removalTimeout, changed, "mem:///b")
+		require.LessOrEqual(t, elapsed, defaultPingInterval+defaultPingTimeout)
+		err := stream.RecvMsg(&wrapperspb.StringValue{})
+		require.Equal(t, codes.Unavailable, status.Code(err), "streams to a frozen replica must fail")
+		require.Equal(t, fault.Overloaded, fault.ReasonOf(err))
 
-	// Wait long enough for reconnection attempts to reach the frozen process.
-	require.Never(t, func() bool { return len(p.Live()) > 1 }, 2*time.Second, 100*time.Millisecond)
-	a.signal(t, syscall.SIGCONT)
-	t.Logf("recovered after %s", waitForPeers(t, p, recoveryTimeout, changed, sorted(p.cfg.Targets)...))
-	openStream(t, frozen.Conn)
+		// Wait long enough for reconnection attempts to reach the frozen replica.
+		require.Never(t, func() bool { return len(p.Live()) > 1 }, 2*time.Second, 100*time.Millisecond)
+		a.Heal()
+		waitForPeers(t, p, recoveryTimeout, changed, "mem:///a", "mem:///b")
+		openStream(t, frozen.Conn)
+	})
 }
 
 func TestPeers_KeepsPausedReplicasWithoutASubstitute(t *testing.T) {
 	t.Parallel()
-	a := startProcess(t, "127.0.0.1:0")
-	b := startProcess(t, "127.0.0.1:0")
-	p := newPeers(t, Deps{}, a.addr, b.addr)
-	startPeers(t, p)
-	require.NoError(t, p.Await(t.Context(), 2))
-	a.signal(t, syscall.SIGSTOP)
-	b.signal(t, syscall.SIGSTOP)
-	require.Never(t, func() bool { return len(p.Live()) == 0 }, 2*defaultPingTimeout, 10*time.Millisecond)
+	synctest.Test(t, func(t *testing.T) {
+		deps := Deps{Memory: NewMemory()}
+		a := startPausable(t, deps, "a")
+		b := startPausable(t, deps, "b")
+		p := newPeers(t, deps, "mem:///a", "mem:///b")
+		startPeers(t, p)
+		require.NoError(t, p.Await(t.Context(), 2))
+		a.Blackhole()
+		b.Blackhole()
+		require.Never(t, func() bool { return len(p.Live()) == 0 }, 2*defaultPingTimeout, 10*time.Millisecond)
+	})
 }
 
 func TestPeers_GivesUpOnTheLastReplicaEventually(t *testing.T) {
 	t.Parallel()
-	a := startProcess(t, "127.0.0.1:0")
-	p := newPeers(t, Deps{}, a.addr)
-	p.cfg.PingTimeout = p.cfg.PingInterval
-	changed := p.Subscribe()
-	startPeers(t, p)
-	require.NoError(t, p.Await(t.Context(), 1))
-	a.signal(t, syscall.SIGSTOP)
-	waitForPeers(t, p, recoveryTimeout, changed)
+	synctest.Test(t, func(t *testing.T) {
+		deps := Deps{Memory: NewMemory()}
+		a := startPausable(t, deps, "a")
+		p := newPeers(t, deps, "mem:///a")
+		changed := p.Subscribe()
+		startPeers(t, p)
+		require.NoError(t, p.Await(t.Context(), 1))
+		a.Blackhole()
+		waitForPeers(t, p, recoveryTimeout, changed)
+	})
 }
 
 // busyHealth reports SERVING, and never answers a ping.

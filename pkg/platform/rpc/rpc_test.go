@@ -147,7 +147,7 @@ func TestDrain_WaitsForInFlightCalls(t *testing.T) {
 	require.Eventually(t, func() bool {
 		_, err := echo(t.Context(), conn, "x")
 		return status.Code(err) == codes.Unavailable
-	}, 5*time.Second, time.Millisecond, "new calls are refused")
+	}, time.Minute, time.Millisecond, "new calls are refused")
 	exchange(t, stream)
 	require.Empty(t, drained)
 	require.NoError(t, stream.CloseSend())

@@ -189,10 +189,11 @@ func (s *Set) pollHeads(ctx context.Context) {
 		if err != nil && ctx.Err() == nil {
 			s.Log.LogAttrs(ctx, slog.LevelWarn, "reading the heads of the logs failed", slog.Any(telemetry.KeyError, err))
 		}
+		now := time.Now()
 		if err == nil || !s.BusUnavailable() {
-			lastContact = time.Now()
+			lastContact = now
 		}
-		s.isolated.Store(time.Since(lastContact) >= s.cfg.RetryTimeout)
+		s.isolated.Store(now.Sub(lastContact) >= s.cfg.RetryTimeout)
 	}
 }
 
