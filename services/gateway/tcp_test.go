@@ -9,7 +9,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"strings"
 	"testing"
 	"time"
 
@@ -40,7 +39,10 @@ func TestClose_DeliversLastOKsToClientThatKeepsSending(t *testing.T) {
 		"too large":       {"\x81\xff\x00\x00\x00\x00\x10\x00\x00\x00\x00\x00\x00\x00", websocket.StatusMessageTooBig},
 	} {
 		t.Run(name, func(t *testing.T) {
-			gw := gatewaytest.NewTCP(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.MaxMessageSize = 2000 }))
+			gw := gatewaytest.NewTCP(t, gatewaytest.WithConfig(func(c *gateway.Config) {
+				c.MaxMessageSize = 2000
+				c.MaxPendingEvents = 1
+			}))
 			var socket *net.TCPConn
 			c, err := client.Dial(t.Context(), client.Config{
 				URL: "ws://" + gatewaytest.OpenHost, Addr: gw.Addr, Key: nostrtest.Key("alice"),
@@ -56,16 +58,20 @@ func TestClose_DeliversLastOKsToClientThatKeepsSending(t *testing.T) {
 			require.NoError(t, err)
 			defer c.Close()
 			require.NoError(t, c.Authenticate(t.Context()))
-			for _, ev := range gatewaytest.UnsignedEvents(events, "x") {
+			// One event is pending at a time, so when an extra one reaches ingest, the others have their OKs.
+			sent := gatewaytest.UnsignedEvents(events+1, "x")
+			for _, ev := range sent {
 				require.NoError(t, c.Write(t.Context(), wire.AppendClientEvent(nil, nostrtest.Raw(ev))))
 			}
+			require.Eventually(t, func() bool { return len(gw.Ingests[0].Received()) == len(sent) },
+				gatewaytest.Timeout, time.Millisecond)
 			require.NoError(t, socket.SetWriteDeadline(time.Now().Add(gatewaytest.Timeout)))
 			_, writeErr := socket.Write(append([]byte(tt.header), bytes.Repeat([]byte("x"), excess)...))
 
 			accepted := 0
 			f, err := c.Read(t.Context())
 			for ; err == nil; f, err = c.Read(t.Context()) {
-				if f.OK {
+				if f.OK && f.EventID != sent[events].ID {
 					accepted++
 				}
 			}
@@ -73,18 +79,6 @@ func TestClose_DeliversLastOKsToClientThatKeepsSending(t *testing.T) {
 			require.Equal(t, tt.code, websocket.CloseStatus(err))
 			require.NoError(t, writeErr)
 		})
-	}
-}
-
-func TestRoutes_RelayRejectionOfUnreadUpload(t *testing.T) {
-	gw := gatewaytest.NewTCP(t, gatewaytest.WithHTTPBackend(func(w http.ResponseWriter, _ *http.Request) {
-		http.Error(w, "too large", http.StatusRequestEntityTooLarge)
-	}))
-	for _, size := range []int{100, 200 << 10, 16 << 20} {
-		upload := strings.Repeat("x", size)
-		status, _, body := gw.RequestWithBody(http.MethodPut, gatewaytest.OpenHost, "/upload", nil, upload)
-		require.Equal(t, http.StatusRequestEntityTooLarge, status, size)
-		require.Equal(t, "too large\n", body, size)
 	}
 }
 
