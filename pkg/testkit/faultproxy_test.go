@@ -1,4 +1,4 @@
-package faultproxy_test
+package testkit_test
 
 import (
 	"errors"

@@ -1,4 +1,4 @@
-package pgtest_test
+package testkit_test
 
 import (
 	"testing"

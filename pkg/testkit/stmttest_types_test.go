@@ -1,4 +1,4 @@
-package stmttest_test
+package testkit_test
 
 import (
 	"testing"
