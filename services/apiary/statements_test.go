@@ -2,10 +2,12 @@ package apiary_test
 
 import (
 	"flag"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/stmttest"
@@ -23,6 +25,29 @@ func TestStatements_MatchTheirTypes(t *testing.T) {
 		if err := stmttest.CheckTypes(t.Context(), conn.Conn(), d); err != nil {
 			t.Errorf("%s: %v", d.Source, err)
 		}
+	}
+}
+
+func TestStatements_ArePermittedToTheirService(t *testing.T) {
+	t.Parallel()
+	for _, role := range postgres.Roles() {
+		t.Run(role, func(t *testing.T) {
+			conn, err := pgtest.NewAs(t, role).Acquire(t.Context())
+			require.NoError(t, err)
+			defer conn.Release()
+			folder := "/services/" + strings.TrimPrefix(role, "apiary_") + "/"
+			checked := 0
+			for _, d := range stmt.Declared() {
+				if !strings.Contains(d.Source, folder) {
+					continue
+				}
+				checked++
+				if err := stmttest.CheckPrivileges(t.Context(), conn.Conn(), d); err != nil {
+					t.Errorf("%s: %v", d.Source, err)
+				}
+			}
+			require.NotZero(t, checked)
+		})
 	}
 }
 

@@ -36,6 +36,6 @@
 //
 // The tests also disable each SQL clause in turn, and fail unless a result changes (ADR 69).
 //
-// Subqueries end in OFFSET 0 so that each one remains an index lookup. Statistics lag behind recent
-// writes, and the planner would otherwise turn some into joins that scan a whole community.
+// Subqueries call a lookup function or end in OFFSET 0, so that each one remains an index lookup
+// (ADR 124). The planner would otherwise turn some into joins that scan a whole community.
 package access

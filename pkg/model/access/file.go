@@ -21,9 +21,8 @@ func ChannelFile(community, hash string) string {
 //
 // Only kinds with a public audience share files, so there is no audience to check.
 func ReadsFile(community, hash, key string) string {
-	inVisibleChannel := `EXISTS (SELECT FROM ingest.channels acl_channel
-        WHERE acl_channel.community_id = ` + community + ` AND acl_channel.id = acl_event.channel_id
-            AND ` + SeesChannel(community, "acl_channel", key) + ` OFFSET 0)`
+	inVisibleChannel := `EXISTS (SELECT FROM ingest.channels_by_id(` + community + `, acl_event.channel_id) acl_channel
+        WHERE ` + SeesChannel(community, "acl_channel", key) + `)`
 	inGuestScope := `(NOT ` + Guest(community, key) + ` OR acl_event.kind = ANY (` + kindArray(profileKinds) + `)
         AND ` + SharesChannel(community, key, "acl_event.pubkey") + `)`
 	return `(NOT ` + ChannelFile(community, hash) + ` OR ` + UploadedFile(community, hash, key) + ` OR EXISTS (
@@ -42,9 +41,7 @@ func ReadsFileIn(community, hash, key, credential, channels string) string {
     OR EXISTS (SELECT FROM ingest.attachments acl_event
     WHERE acl_event.community_id = ` + community + ` AND acl_event.sha256 = ` + hash + `
         AND ` + Live(community, "acl_event", DatabaseTime) + `
-        AND EXISTS (SELECT FROM ingest.channels acl_channel
-            WHERE acl_channel.community_id = ` + community + ` AND acl_channel.id = acl_event.channel_id
-                AND acl_channel.h = ANY (` + channels + `)
-                AND ` + SeesChannel(community, "acl_channel", key) + ` OFFSET 0)
+        AND EXISTS (SELECT FROM ingest.channels_by_id(` + community + `, acl_event.channel_id) acl_channel
+            WHERE acl_channel.h = ANY (` + channels + `) AND ` + SeesChannel(community, "acl_channel", key) + `)
     OFFSET 0))`
 }

@@ -69,15 +69,12 @@ var (
 	// ReadableEvent is true if event e has no channel or is in a readable one. It needs only
 	// e.channel_id.
 	ReadableEvent = `(e.channel_id IS NULL OR EXISTS (
-        SELECT FROM ingest.channels ch
-        WHERE ch.community_id = @community AND ch.id = e.channel_id AND ` + ReadableChannel + ` OFFSET 0))`
+        SELECT FROM ingest.channels_by_id(@community, e.channel_id) AS ch WHERE ` + ReadableChannel + `))`
 
-	// ReadableInChannels is true if event e is in a readable channel whose ID is in @channels. A
-	// comparison with ch.h would let Postgres probe channels_h_key once for each of those IDs.
+	// ReadableInChannels is true if event e is in a readable channel whose ID is in @channels.
 	ReadableInChannels = `EXISTS (
-        SELECT FROM ingest.channels ch
-        WHERE ch.community_id = @community AND ch.id = e.channel_id AND array_position(@channels::text[], ch.h) > 0
-            AND ` + ReadableChannel + ` OFFSET 0)`
+        SELECT FROM ingest.channels_by_id(@community, e.channel_id) AS ch
+        WHERE ch.h = ANY (@channels::text[]) AND ` + ReadableChannel + `)`
 
 	// InGuestScope is true unless the reader is a guest and e is an event outside any channel that
 	// guests cannot read. It leaves private kinds to InAudience. Its Go form is [GuestReads].

@@ -229,6 +229,22 @@ var schemaProbes = []probe{
 		query: forUsers(nothing, `extract(epoch FROM `+access.TimedOutUntil("mc.id", "mu.key")+`)::bigint`),
 	},
 	{
+		name:  "ingest.channels_by_id",
+		query: forUsers(allChannels, `SELECT h FROM ingest.channels_by_id(mc.id, ch.id)`),
+		want:  func(_ *community, _, h string) any { return h },
+	},
+	{
+		name:  "ingest.community_members_by_pubkey",
+		query: forUsers(nothing, `SELECT role FROM ingest.community_members_by_pubkey(mc.id, mu.key)`),
+		want:  func(c *community, user, _ string) any { return orNull(c.roles[user]) },
+	},
+	{
+		name: "ingest.banned_pubkeys_by_pubkey",
+		query: forUsers(nothing, `EXISTS (SELECT FROM ingest.banned_pubkeys_by_pubkey(mc.id, mu.key)
+			WHERE expires_at IS NULL OR expires_at > now())`),
+		want: func(c *community, user, _ string) any { return c.hasBan(user) },
+	},
+	{
 		name: "workflow.channel_role",
 		query: forUsers(allChannels, `concat_ws(' ',
 			coalesce(workflow.channel_role(mc.id, ch.id, mu.key, false), '<nil>'),
@@ -380,7 +396,7 @@ SELECT name FROM (
     SELECT pronamespace::regnamespace || '.' || proname, pg_get_functiondef(oid) FROM pg_proc
     WHERE pronamespace::regnamespace::text !~ '^(pg_|information_)' AND prokind = 'f'
 ) AS objects
-WHERE definition ~ 'ingest\.(banned_pubkeys|timeouts|vanished|community_members|effective_\w+)\y'`)
+WHERE definition ~ 'ingest\.(banned_pubkeys|timeouts|vanished|community_members|effective_\w+)(_by_\w+)?\y'`)
 	names, err := pgx.CollectRows(rows, pgx.RowTo[string])
 	require.NoError(t, err)
 	require.NotEmpty(t, names)

@@ -2,8 +2,10 @@ package stmttest
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -20,6 +22,10 @@ import (
 var accessRanges = map[string]int{"channel_members_pubkey": 2, "attachments_pkey": 2, "vanished_pkey": 1}
 
 const communityID = "community_id"
+
+// lookupCall matches a call of a lookup function, such as ingest.events_by_id, in a plan. Only a
+// function that was not inlined appears there. It is planned again for every call, and hides its scan.
+var lookupCall = regexp.MustCompile(`(\w+\.\w+_by_\w+)\(`)
 
 // subject is a statement whose plans are checked.
 type subject struct {
@@ -49,8 +55,9 @@ type planner struct {
 }
 
 // CheckPlans explains the statements, and a lookup by the key of every index, under the services' planner
-// settings. It returns a line for each scan that reads more than its statement declares. It does so in
-// the states in which Postgres expects few rows, so that a wrong index looks as good as the right one:
+// settings. It returns a line for each scan that reads more than its statement declares, and for each
+// lookup function that Postgres does not inline. It checks the states in which Postgres expects few
+// rows, so that a wrong index looks as good as the right one:
 //
 //   - Never analyzed, at each of the sizes, which are rows per table in ascending order.
 //   - Analyzed while empty.
@@ -146,8 +153,7 @@ func (p *planner) prepare(s *subject) {
 		require.NoError(p.tb, err, s.Source)
 		args[i] = rowNumber.ReplaceAllString(value, "2")
 	}
-	s.explain = strings.TrimSuffix("EXPLAIN (VERBOSE, COSTS OFF, FORMAT JSON) EXECUTE "+name+
-		"("+strings.Join(args, ", ")+")", "()")
+	s.explain = "EXPLAIN (VERBOSE, COSTS OFF, FORMAT JSON) " + execute(name, args)
 	s.used = map[string]bool{}
 	p.subjects = append(p.subjects, s)
 }
@@ -180,10 +186,15 @@ func (p *planner) explain(s *subject) (problems []string) {
 		p.exec(`SET enable_bitmapscan = on`)
 		defer p.exec(`SET enable_bitmapscan = off`)
 	}
-	var plans []struct{ Plan node }
-	if err := p.conn.QueryRow(p.tb.Context(), s.explain, pgx.QueryExecModeSimpleProtocol).Scan(&plans); err != nil {
+	var text string
+	if err := p.conn.QueryRow(p.tb.Context(), s.explain, pgx.QueryExecModeSimpleProtocol).Scan(&text); err != nil {
 		return []string{err.Error()}
 	}
+	for _, call := range lookupCall.FindAllStringSubmatch(text, -1) {
+		problems = append(problems, "does not inline "+call[1])
+	}
+	var plans []struct{ Plan node }
+	require.NoError(p.tb, json.Unmarshal([]byte(text), &plans))
 	scans := plans[0].Plan.scans()
 	for i := range scans {
 		s.used[scans[i].Table] = true

@@ -1,5 +1,5 @@
-// Package stmttest checks declared statements against Postgres without running them: their Go types
-// and their plans.
+// Package stmttest checks declared statements against Postgres without running them: their Go types,
+// their privileges and their plans.
 package stmttest
 
 import (

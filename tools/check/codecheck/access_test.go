@@ -19,10 +19,10 @@ import (
 )
 
 // sanctionTable matches a string literal that names the table of bans, timeouts or vanish requests,
-// or a view that applies them to agents.
+// a view that applies them to agents, or a lookup function of either.
 var sanctionTable = regexp.MustCompile(
-	`\b(banned_pubkeys|effective_(bans|timeouts|members))\b|(?i:ingest\.|from |join )(timeouts|vanished)\b|` +
-		`^"(timeouts|vanished)"$`)
+	`(\b(banned_pubkeys|effective_(bans|timeouts|members))|(?i:ingest\.|from |join )(timeouts|vanished))` +
+		`(_by_\w+)?\b|^"(timeouts|vanished)"$`)
 
 // sanctionTableUsers lists the declarations outside pkg/model/access that may name those tables, by
 // purpose. None of them decides access. pkg/model/access tests the views and functions that do.
@@ -127,6 +127,9 @@ const sqlMuted = "SELECT FROM ingest.timeouts"
 const message = "the author has vanished"
 var sqlAllowed = "SELECT NOT " + access.Banned("$1", "$2")
 func isGone() { query("SELECT FROM ingest." + "vanished") }
-func isBanned() { const sql = "SELECT FROM ingest.effective_bans" }`
-	require.Equal(t, []string{"sqlMuted", "isGone", "isBanned"}, declarationsNamingSanctions(t, []byte(source)))
+func isBanned() { const sql = "SELECT FROM ingest.effective_bans" }
+const sqlBan = "SELECT FROM ingest.banned_pubkeys_by_pubkey($1, $2)"
+const sqlTimeout = "SELECT FROM ingest.timeouts_by_pubkey($1, $2)"`
+	require.Equal(t, []string{"sqlMuted", "isGone", "isBanned", "sqlBan", "sqlTimeout"},
+		declarationsNamingSanctions(t, []byte(source)))
 }

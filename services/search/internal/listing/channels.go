@@ -50,12 +50,12 @@ SELECT ch.position, ch.h AS id, ch.name, ch.type, ch.about, ch.topic, ch.visibil
         ORDER BY m.pubkey) END AS participants
 FROM (
     SELECT ch.*, sorted.position FROM (
-        SELECT ch.* FROM (SELECT DISTINCT unnest(@ids::text[])) AS q (h) CROSS JOIN LATERAL (
-            SELECT * FROM ingest.channels ch WHERE ch.community_id = @community AND ch.h = q.h OFFSET 0) AS ch
+        SELECT ch.* FROM (SELECT DISTINCT unnest(@ids::text[])) AS q (h)
+        CROSS JOIN ingest.channels_by_h(@community, q.h) AS ch
         WHERE NOT @joined OR `+access.InChannel("@community", "ch.id", self)+`
         UNION ALL
-        SELECT ch.* FROM ingest.channel_members m CROSS JOIN LATERAL (
-            SELECT * FROM ingest.channels ch WHERE ch.community_id = @community AND ch.id = m.channel_id OFFSET 0) AS ch
+        SELECT ch.* FROM ingest.channel_members m
+        CROSS JOIN ingest.channels_by_id(@community, m.channel_id) AS ch
         WHERE @ids::text[] IS NULL AND @joined AND m.community_id = @community AND m.pubkey = `+self+`
         UNION ALL
         SELECT * FROM ingest.channels ch

@@ -90,9 +90,8 @@ SELECT n.pubkey, n.role, n.pubkey || convert_to(n.term, 'UTF8') FROM (
         AND CASE WHEN @prefix = '' THEN n.whole ELSE NOT starts_with(n.previous, @prefix) END
         AND (@wanted::bytea[] IS NULL OR n.pubkey = ANY (@wanted))
         AND (@within::text[] IS NULL OR n.pubkey IN (
-            SELECT peer.pubkey FROM unnest(@within) AS wanted (key) CROSS JOIN LATERAL (
-                SELECT * FROM ingest.channels WHERE community_id = @community AND h = wanted.key OFFSET 0
-            ) AS ch
+            SELECT peer.pubkey FROM unnest(@within) AS wanted (key)
+            CROSS JOIN ingest.channels_by_h(@community, wanted.key) AS ch
             CROSS JOIN LATERAL (SELECT m.pubkey `+membersOf("ch.id")+` OFFSET 0) AS peer
             WHERE `+access.ReadableChannel+`))
         AND (NOT `+isGuest+` OR n.pubkey = `+self+` OR n.pubkey IN (
@@ -104,8 +103,8 @@ SELECT n.pubkey, n.role, n.pubkey || convert_to(n.term, 'UTF8') FROM (
 WHERE CASE WHEN @members THEN n.role <> '' AND `+listed("n.pubkey")+`
         ELSE `+access.Admitted("@community", "n.pubkey")+`
             OR `+access.Lapsed("@community", "n.pubkey")+` AND `+access.Member("@community", "n.pubkey")+` END
-    AND EXISTS (SELECT FROM ingest.events e WHERE e.community_id = @community AND e.seq = n.seq
-        AND `+access.VisibleEvent+` AND `+access.Unexpired("e", "@now")+` OFFSET 0)
+    AND EXISTS (SELECT FROM ingest.events_by_seq(@community, n.seq) AS e
+        WHERE `+access.VisibleEvent+` AND `+access.Unexpired("e", "@now")+`)
 ORDER BY n.term, n.pubkey`, stmt.Uses("names_pkey", "channel_members_order", "channel_members_pubkey"))
 )
 
@@ -125,8 +124,8 @@ func listed(key string) string { return `(@direct OR NOT ` + access.Retired("@co
 func users(source string, options ...stmt.Option) func(usersArgs) stmt.Rows[userRow] {
 	return stmt.Query[usersArgs, userRow](access.ReaderCTE+`
 SELECT u.position, u.pubkey, u.role, (
-    SELECT e.body FROM ingest.addresses a CROSS JOIN LATERAL (
-        SELECT * FROM ingest.events e WHERE e.community_id = @community AND e.id = a.id OFFSET 0) AS e
+    SELECT e.body FROM ingest.addresses a
+    CROSS JOIN ingest.events_by_id(@community, a.id) AS e
     WHERE a.community_id = @community AND a.kind = 0 AND a.pubkey = u.pubkey AND a.d = ''
         AND e.size <= `+maxProfileBytes+` AND `+access.VisibleEvent+` AND `+access.Unexpired("e", "@now")+`)
     AS profile

@@ -24,8 +24,8 @@ var (
 
 	eventInRange = `e.ord BETWEEN @low AND @high`
 
-	lookupBySeq = lookup("e.seq = k.seq")
-	lookupByID  = lookup("e.id = k.id")
+	lookupBySeq = ` CROSS JOIN ingest.events_by_seq(@community, k.seq) AS e`
+	lookupByID  = ` CROSS JOIN ingest.events_by_id(@community, k.id) AS e`
 
 	// tagConditions defines the relation conditions, which has the keys of each tag condition.
 	tagConditions = `,
@@ -39,15 +39,6 @@ conditions AS MATERIALIZED (
 	firstRows = "LIMIT @limit"
 	pageRows  = "LIMIT @rows OFFSET @offset"
 )
-
-// lookup joins the event that a unique condition selects. All other conditions stay outside the
-// subquery, where they cannot make the planner choose another index.
-func lookup(condition string) string {
-	return `
-        CROSS JOIN LATERAL (
-            SELECT * FROM ingest.events e WHERE e.community_id = @community AND ` + condition + ` OFFSET 0
-        ) AS e`
-}
 
 // tagKey returns the commitlog.IndexKey of a tag from encodeTag. Unlike ingest.index_key, it reads
 // the salt once for any number of values.
@@ -132,8 +123,7 @@ var sources = [numDrivers]source{
 
 var readableChannels = `unnest(@channels::text[]) AS q (h)
         CROSS JOIN LATERAL (
-            SELECT ch.id FROM ingest.channels ch
-            WHERE ch.community_id = @community AND ch.h = q.h AND ` + access.ReadableChannel + ` OFFSET 0
+            SELECT ch.id FROM ingest.channels_by_h(@community, q.h) AS ch WHERE ` + access.ReadableChannel + `
         ) AS d`
 
 // channelRange selects the events of channel d that have a value of in_thread, newest first.
@@ -329,8 +319,8 @@ func withinBytes(rows string) string {
 // Readable returns an array of those of the given channel IDs that the reader can read.
 func Readable(channels string) string {
 	return `ARRAY(SELECT q.h FROM unnest(` + channels + `::text[]) AS q (h)
-    WHERE ` + access.ReaderAdmitted + ` AND EXISTS (SELECT FROM ingest.channels ch
-        WHERE ch.community_id = @community AND ch.h = q.h AND ` + access.ReadableChannel + ` OFFSET 0))`
+    WHERE ` + access.ReaderAdmitted + ` AND EXISTS (SELECT FROM ingest.channels_by_h(@community, q.h) AS ch
+        WHERE ` + access.ReadableChannel + `))`
 }
 
 // withHead adds what a subscription needs to rows, so that a single statement is enough.

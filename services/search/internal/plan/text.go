@@ -142,9 +142,7 @@ scope AS MATERIALIZED (
     SELECT array_agg(ch.id) AS ids, CASE WHEN count(*) > ` + strconv.Itoa(maxScopeTerms) + ` THEN ''
         ELSE ' & (' || string_agg(quote_literal('!c' || ch.id), ' | ') || ')' END AS terms
     FROM unnest(@channels::text[]) AS d (h)
-    CROSS JOIN LATERAL (
-        SELECT ch.id, ch.visibility FROM ingest.channels ch WHERE ch.community_id = @community AND ch.h = d.h OFFSET 0
-    ) AS ch
+    CROSS JOIN ingest.channels_by_h(@community, d.h) AS ch
     WHERE ` + access.ReadableChannel + `
 )`
 

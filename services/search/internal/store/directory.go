@@ -64,8 +64,7 @@ FROM (
         SELECT * FROM ingest.community_hosts h WHERE h.host = w.host OFFSET 0) AS h
     ORDER BY w.rank LIMIT 1
 ) AS h
-CROSS JOIN LATERAL (
-    SELECT * FROM ingest.communities c WHERE c.id = h.community_id OFFSET 0) AS c`,
+CROSS JOIN ingest.communities_by_id(h.community_id) AS c`,
 	stmt.Uses("community_hosts_community", "community_members_owners"), stmt.ScansCommunity("blocked_networks"))
 
 // CommunityByHost returns the community for the first registered host and reports whether it found

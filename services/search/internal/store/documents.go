@@ -73,12 +73,11 @@ FROM (
     FROM unnest(@ids::bytea[]) AS q (id)
     UNION SELECT unnest(@seqs::bigint[])
 ) AS q (seq)
-CROSS JOIN LATERAL (SELECT * FROM ingest.events e WHERE e.community_id = @community AND e.seq = q.seq OFFSET 0) AS e
+CROSS JOIN ingest.events_by_seq(@community, q.seq) AS e
 LEFT JOIN LATERAL (
     SELECT x.id, x.body FROM (
         SELECT x.id, x.body FROM ingest.event_tags t
-        CROSS JOIN LATERAL (SELECT * FROM ingest.events x WHERE x.community_id = @community AND x.seq = t.seq OFFSET 0)
-            AS x
+        CROSS JOIN ingest.events_by_seq(@community, t.seq) AS x
         WHERE t.key = (SELECT ingest.index_key(@community, 'e', ingest.tag_key(e.id))) AND t.community_id = @community
             AND t.kind = 40003 AND t.ord >= ingest.ord(greatest(e.created_at - 86400, 0), '\xffffffffffffffff')
             AND x.channel_id = e.channel_id
@@ -94,7 +93,7 @@ var sqlDeleteOrphans = stmt.Exec3[tenant.ID, []int64, []int64](`
 DELETE FROM search.documents WHERE ctid = ANY (ARRAY(
     SELECT (SELECT d.ctid FROM search.documents d WHERE d.community_id = $1 AND d.ord = q.ord AND d.seq = q.seq)
     FROM unnest($2::bigint[], $3::bigint[]) AS q (ord, seq)
-    WHERE NOT EXISTS (SELECT FROM ingest.events e WHERE e.community_id = $1 AND e.seq = q.seq OFFSET 0)))`)
+    WHERE NOT EXISTS (SELECT FROM ingest.events_by_seq($1, q.seq))))`)
 
 var sqlPendingWork = stmt.Query0[bool](`
 SELECT EXISTS (SELECT FROM search.deletions) OR EXISTS (SELECT FROM search.rebuilds)`,

@@ -83,19 +83,13 @@ FROM span s LEFT JOIN LATERAL (
         SELECT k.seq, k.id, k.pubkey, k.created_at, k.kind, k.channel_id, NULL, k.due_at,
             coalesce(2 * octet_length(k.body), e.size), coalesce(k.body, e.body)
         FROM commitlog.entries k
-        CROSS JOIN LATERAL (
-            SELECT * FROM ingest.events e
-            WHERE e.community_id = @community AND e.id = CASE k.type WHEN 'reminder' THEN k.id
-                ELSE substr(k.body, position('["e","'::bytea IN k.body) + 7, 32) END OFFSET 0
-        ) AS e
+        CROSS JOIN ingest.events_by_id(@community, CASE k.type WHEN 'reminder' THEN k.id
+            ELSE substr(k.body, position('["e","'::bytea IN k.body) + 7, 32) END) AS e
         WHERE k.community_id = @community AND k.seq > s.start AND k.seq <= s.start + @log_entries
             AND k.type <> 'removed'
             AND `+access.Live("@community", "e", access.DatabaseTime)+`
     ) AS e
-    LEFT JOIN LATERAL (
-        SELECT ch.h, ch.acl_version FROM ingest.channels ch WHERE ch.community_id = @community
-            AND ch.id = e.channel_id OFFSET 0
-    ) AS ch ON true
+    LEFT JOIN ingest.channels_by_id(@community, e.channel_id) AS ch ON true
     WHERE e.channel_id IS NULL OR ch.h IS NOT NULL
 ) AS x ON true
 ORDER BY x.seq`, stmt.Uses("entries_pkey", "events_pkey"))

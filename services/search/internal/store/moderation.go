@@ -74,7 +74,7 @@ var sqlDecidedTargets = stmt.Query3[tenant.ID, [][]byte, []int64, nostr.ID](`
 SELECT q.id FROM unnest($2::bytea[], $3::bigint[]) AS q (id, reported_at)
 WHERE EXISTS (SELECT FROM ingest.decided_reports d
         WHERE d.community_id = $1 AND d.target_id = q.id AND extract(epoch FROM d.decided_at) >= q.reported_at)
-    OR EXISTS (SELECT FROM ingest.banned_events b WHERE b.community_id = $1 AND b.id = q.id OFFSET 0)`)
+    OR EXISTS (SELECT FROM ingest.banned_events_by_id($1, q.id))`)
 
 // Moderation returns a list, truncated to MaxEntries and 4 MiB. Kinds are in ascending order and
 // other lists are newest first. It fails with Restricted unless actor is a moderator.

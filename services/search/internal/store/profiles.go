@@ -37,22 +37,15 @@ type profilesByTextArgs struct {
 var sqlProfilesByText = stmt.Query[profilesByTextArgs, Profile](`
 SELECT e.body AS raw, e.added_at IS NOT NULL AS member FROM (
     SELECT e.*, m.added_at FROM search.documents d
-    CROSS JOIN LATERAL (
-        SELECT e.pubkey, e.size, e.body, e.created_at FROM ingest.events e
-        WHERE e.community_id = @community AND e.seq = d.seq
-            AND (e.expires_at IS NULL OR e.expires_at > @now) OFFSET 0
-    ) AS e
-    LEFT JOIN LATERAL (
-        SELECT m.added_at FROM ingest.community_members m WHERE m.community_id = @community
-            AND m.pubkey = e.pubkey OFFSET 0
-    ) AS m ON true
+    JOIN ingest.events_by_seq(@community, d.seq) AS e ON e.expires_at IS NULL OR e.expires_at > @now
+    LEFT JOIN ingest.community_members_by_pubkey(@community, e.pubkey) AS m ON true
     WHERE search.terms(d.words, d.community_id, d.channel_id, d.author) @@ @query::text::tsquery
             AND d.community_id + 0 = @community AND d.kind = 0
     OFFSET 0
 ) AS e
 WHERE e.size <= @max_profile_bytes
-    AND EXISTS (SELECT FROM ingest.communities c WHERE c.id = @community AND c.archived_at IS NULL
-        AND (c.access <> 'closed' OR e.added_at IS NOT NULL) OFFSET 0)
+    AND EXISTS (SELECT FROM ingest.communities_by_id(@community) AS c
+        WHERE c.archived_at IS NULL AND (c.access <> 'closed' OR e.added_at IS NOT NULL))
     AND NOT `+access.Banned("@community", "e.pubkey")+`
     AND NOT `+access.Vanished("@community", "e.pubkey", "e.created_at")+`
 ORDER BY e.added_at, e.pubkey LIMIT @limit`, stmt.Uses("documents_words"))

@@ -72,19 +72,15 @@ SELECT coalesce(r.status, CASE
         WHEN EXISTS (SELECT FROM ingest.decided_reports d
                 WHERE d.community_id = @community AND d.target_id = q.target
                     AND extract(epoch FROM d.decided_at) >= q.reported_at)
-            OR EXISTS (SELECT FROM ingest.banned_events b WHERE b.community_id = @community
-                AND b.id = q.target OFFSET 0)
+            OR EXISTS (SELECT FROM ingest.banned_events_by_id(@community, q.target))
         THEN 'resolved' ELSE 'open' END) AS status,
     coalesce(r.action, '') AS action, r.decided_by, r.decided_at,
     coalesce((SELECT c.h FROM ingest.events e
-        CROSS JOIN LATERAL (
-            SELECT * FROM ingest.channels c WHERE c.community_id = @community AND c.id = e.channel_id OFFSET 0) AS c
+        CROSS JOIN ingest.channels_by_id(@community, e.channel_id) AS c
         WHERE e.community_id = @community AND e.id = q.target
             AND ` + access.SeesChannel("@community", "c", "@actor") + `), '') AS channel
 FROM unnest(@ids::bytea[], @targets::bytea[], @reported::bigint[]) WITH ORDINALITY AS q (id, target, reported_at, n)
-LEFT JOIN LATERAL (
-    SELECT * FROM ingest.report_decisions r WHERE r.community_id = @community AND r.report_id = q.id OFFSET 0) AS r
-        ON true
+LEFT JOIN ingest.report_decisions_by_report_id(@community, q.id) AS r ON true
 ORDER BY q.n`)
 
 type reportsArgs struct {
@@ -122,8 +118,7 @@ WITH newest AS MATERIALIZED (
     SELECT n.created_at, n.id, n.size, row_number() OVER own AS nth, sum(n.size) OVER own AS bytes
     FROM newest n JOIN reporter r ON r.pubkey = n.pubkey
     WHERE NOT r.banned
-        OR EXISTS (SELECT FROM ingest.report_decisions d WHERE d.community_id = @community
-            AND d.report_id = n.id OFFSET 0)
+        OR EXISTS (SELECT FROM ingest.report_decisions_by_report_id(@community, n.id))
     WINDOW own AS (PARTITION BY r.member ORDER BY n.created_at DESC, n.id ROWS UNBOUNDED PRECEDING)
 ), chosen AS MATERIALIZED (
     SELECT created_at, id FROM (
@@ -132,9 +127,7 @@ WITH newest AS MATERIALIZED (
     WHERE bytes <= @max_bytes ORDER BY created_at DESC, id LIMIT @limit
 )
 SELECT e.body FROM chosen c
-CROSS JOIN LATERAL (
-    SELECT e.body FROM ingest.events e
-    WHERE e.community_id = @community AND e.id = c.id OFFSET 0) AS e
+CROSS JOIN ingest.events_by_id(@community, c.id) AS e
 ORDER BY c.created_at DESC, c.id`, stmt.Uses("events_kind"))
 
 var sqlActions = stmt.Query2[tenant.ID, int, Action](`

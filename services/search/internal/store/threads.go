@@ -50,15 +50,8 @@ var sqlThreads = stmt.Query[threadsArgs, threadsRow](access.ReaderCTE+`
 SELECT e.id, c.replies - x.replies AS replies, c.descendants - x.descendants AS descendants, c.summary_at,
     r.created_at, r.pubkey
 FROM unnest(@ids::bytea[]) AS q (id)
-CROSS JOIN LATERAL (
-    SELECT c.id, c.replies, c.descendants, c.summary_at FROM ingest.reply_counts c
-    WHERE c.community_id = @community AND c.id = q.id AND c.descendants > 0 OFFSET 0
-) AS c
-CROSS JOIN LATERAL (
-    SELECT e.id, e.pubkey, e.kind, e.created_at, e.channel_id, e.audience FROM ingest.events e
-    WHERE e.community_id = @community AND e.id = c.id
-        AND (e.expires_at IS NULL OR e.expires_at > @now) OFFSET 0
-) AS e
+JOIN ingest.reply_counts_by_id(@community, q.id) AS c ON c.descendants > 0
+JOIN ingest.events_by_id(@community, c.id) AS e ON e.expires_at IS NULL OR e.expires_at > @now
 CROSS JOIN LATERAL (
     SELECT count(*) FILTER (WHERE x.parent_id = e.id) AS replies, count(*) AS descendants FROM ingest.replies x
     WHERE x.community_id = @community AND x.root_id = e.id AND x.expires_at <= @now
@@ -190,13 +183,9 @@ FROM (
     FROM (`+scan+`
     ) AS k
     LEFT JOIN LATERAL (
-        SELECT e.size, e.body FROM (
-            SELECT * FROM ingest.events e
-            WHERE e.community_id = @community AND e.id = k.id
-                AND (e.expires_at IS NULL OR e.expires_at > @now)
-                AND (@kinds::int[] IS NULL OR e.kind = ANY (@kinds::int[])) OFFSET 0
-        ) AS e
-        WHERE `+access.ReadableEvent+` AND `+access.NotVanished+` AND `+access.InAudience+` OFFSET 0
+        SELECT e.size, e.body FROM ingest.events_by_id(@community, k.id) AS e
+        WHERE (e.expires_at IS NULL OR e.expires_at > @now) AND (@kinds::int[] IS NULL OR e.kind = ANY (@kinds::int[]))
+            AND `+access.ReadableEvent+` AND `+access.NotVanished+` AND `+access.InAudience+` OFFSET 0
     ) AS e ON true
 ) AS k
 ORDER BY `+order, stmt.Uses("replies_root", index))
@@ -210,15 +199,8 @@ var readableThread = `EXISTS (
                 SELECT k.created_at, k.id FROM ingest.replies k
                 WHERE k.community_id = @community AND k.root_id = @root ORDER BY k.created_at, k.id LIMIT 1
             ) AS k
-            CROSS JOIN LATERAL (
-                SELECT e.channel_id FROM ingest.events e
-                WHERE e.community_id = @community AND e.id = k.id OFFSET 0
-            ) AS e
-            CROSS JOIN LATERAL (
-                SELECT ch.id, ch.visibility FROM ingest.channels ch
-                WHERE ch.community_id = @community AND ch.id = e.channel_id AND (@channel::text = ''
-                    OR ch.h = @channel) OFFSET 0
-            ) AS ch
+            CROSS JOIN ingest.events_by_id(@community, k.id) AS e
+            JOIN ingest.channels_by_id(@community, e.channel_id) AS ch ON @channel::text = '' OR ch.h = @channel
             WHERE ` + access.ReadableChannel + `)`
 
 // statement returns the query that scans up to maxRows replies after p's cursor.

@@ -160,28 +160,23 @@ SELECT pg_catalog.pg_is_in_recovery() AS standby, (extract(epoch FROM now()) * 1
     ARRAY(SELECT ` + access.Banned("c.id", "q.key") + ` FROM unnest($3::bytea[]) AS q (key)) AS banned,
     ARRAY(SELECT q.key FROM unnest($3::bytea[]) AS q (key) WHERE ` + access.Lapsed("c.id", "q.key") + `) AS lapsed,
     ARRAY(SELECT a.pubkey || a.owner || boolsend(a.provisional)
-        FROM unnest($3::bytea[]) AS wanted (key) CROSS JOIN LATERAL (
-            SELECT * FROM ingest.agents WHERE community_id = c.id AND pubkey = wanted.key OFFSET 0
-        ) AS a WHERE $2 = '') AS agents,
+        FROM unnest($3::bytea[]) AS wanted (key)
+        CROSS JOIN ingest.agents_by_pubkey(c.id, wanted.key) AS a WHERE $2 = '') AS agents,
     coalesce(ch.id, 0) AS channel_id, coalesce(ch.visibility = 'private', false) AS private, coalesce(ch.acl_version,
         0) AS version,
     ARRAY(SELECT ch.id IS NOT NULL AND ` + access.InChannel("c.id", "ch.id", "q.key") + `
         FROM unnest($3::bytea[]) AS q (key)) AS channel_members,
     ARRAY(SELECT e.pubkey || int8send((extract(epoch FROM min(e.at)) * 1000000)::bigint)
         FROM (
-            SELECT a.pubkey, a.until FROM unnest($3::bytea[]) AS wanted (key) CROSS JOIN LATERAL (
-                SELECT * FROM ingest.agents WHERE community_id = c.id AND pubkey = wanted.key OFFSET 0
-            ) AS a
+            SELECT a.pubkey, a.until FROM unnest($3::bytea[]) AS wanted (key)
+            CROSS JOIN ingest.agents_by_pubkey(c.id, wanted.key) AS a
             UNION ALL
-            SELECT b.pubkey, b.expires_at FROM unnest($3::bytea[]) AS wanted (key) CROSS JOIN LATERAL (
-                SELECT * FROM ingest.banned_pubkeys WHERE community_id = c.id AND pubkey = wanted.key OFFSET 0
-            ) AS b
+            SELECT b.pubkey, b.expires_at FROM unnest($3::bytea[]) AS wanted (key)
+            CROSS JOIN ingest.banned_pubkeys_by_pubkey(c.id, wanted.key) AS b
             UNION ALL
-            SELECT a.pubkey, b.expires_at FROM unnest($3::bytea[]) AS wanted (key) CROSS JOIN LATERAL (
-                SELECT * FROM ingest.agents WHERE community_id = c.id AND pubkey = wanted.key OFFSET 0
-            ) AS a
-            CROSS JOIN LATERAL (SELECT o.expires_at FROM ingest.banned_pubkeys o
-                WHERE o.community_id = c.id AND o.pubkey = a.owner OFFSET 0) AS b
+            SELECT a.pubkey, b.expires_at FROM unnest($3::bytea[]) AS wanted (key)
+            CROSS JOIN ingest.agents_by_pubkey(c.id, wanted.key) AS a
+            CROSS JOIN ingest.banned_pubkeys_by_pubkey(c.id, a.owner) AS b
             UNION ALL
             SELECT q.key, ` + access.LeasedUntil("c.id", "q.key") + ` FROM unnest($3::bytea[]) AS q (key)
         ) AS e (pubkey, at)

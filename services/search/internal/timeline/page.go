@@ -44,7 +44,7 @@ type anchorRow struct{ ArrivedAt, Seq *int64 }
 var sqlAnchor = stmt.Query[anchorArgs, anchorRow](access.ReaderCTE + `
 SELECT ` + arrival + ` AS arrived_at, e.seq FROM (` + readableChannel + `) AS ch
 LEFT JOIN LATERAL (
-    SELECT e.* FROM (SELECT * FROM ingest.events e WHERE e.community_id = @community AND e.id = @id OFFSET 0) AS e
+    SELECT e.* FROM ingest.events_by_id(@community, @id) AS e
     WHERE e.channel_id = ch.id AND ` + visible + ` OFFSET 0
 ) AS e ON true`)
 
@@ -102,7 +102,8 @@ SELECT CASE WHEN sum(e.size) OVER (ORDER BY `+order+` ROWS UNBOUNDED PRECEDING) 
     THEN e.body END
 FROM (
     SELECT * FROM (`+matches(exact)+` AND EXISTS (SELECT FROM rough)) AS k ORDER BY `+order+` LIMIT @limit
-) AS k`+lookup("e.seq = k.seq")+`
+) AS k
+CROSS JOIN ingest.events_by_seq(@community, k.seq) AS e
 ORDER BY `+order, stmt.Uses(index))
 }
 

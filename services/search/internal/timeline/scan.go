@@ -51,20 +51,13 @@ func scanThread(low, high, direction string) string {
             WHERE k.community_id = @community AND k.root_id = t.root_id
                 AND k.created_at BETWEEN ` + low + ` AND ` + high + `
             ORDER BY k.created_at ` + direction + `, k.id
-        ) AS k` + lookup("e.id = k.id")
+        ) AS k
+        CROSS JOIN ingest.events_by_id(@community, k.id) AS e`
 }
 
 // firstOrd returns the lowest ord of a second, or of the nearest one that can be stored.
 func firstOrd(createdAt string) string {
 	return `(least(greatest(` + createdAt + `, 0), ` + endOfTime + `)::bigint << 30)`
-}
-
-// lookup joins the event that a unique condition selects.
-func lookup(condition string) string {
-	return `
-        CROSS JOIN LATERAL (
-            SELECT * FROM ingest.events e WHERE e.community_id = @community AND ` + condition + ` OFFSET 0
-        ) AS e`
 }
 
 // kindArray returns a SQL array of the kinds that count as unread.

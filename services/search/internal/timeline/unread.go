@@ -68,11 +68,8 @@ func userTag(name rune) string {
 const readPosition = `
 SELECT coalesce(p.arrived_at, 0) AS arrived_at, coalesce(p.seq, 0) AS seq, p.rewound_at,
     coalesce(p.unfollowed_seq, 0) AS unfollowed_seq
-FROM (SELECT) AS always LEFT JOIN (
-    SELECT * FROM ingest.read_positions p
-    WHERE p.community_id = @community AND p.pubkey = @user AND p.channel_id = t.channel_id AND p.root_id = t.root_id
-    OFFSET 0
-) AS p ON true`
+FROM (SELECT) AS always
+LEFT JOIN ingest.read_positions_by_key(@community, @user, t.channel_id, t.root_id) AS p ON true`
 
 var unreadFragments = map[string]any{
 	"with_reader": access.ReaderCTE,
@@ -88,10 +85,8 @@ var unreadFragments = map[string]any{
 	"unread_in_thread": afterPosition + ` AND e.in_thread AND (t.rewound OR NOT e.imported AND e.seq >= t.first_seq)
     AND ` + notOthersCard,
 
-	"arrival":      arrival,
-	"position":     readPosition,
-	"event_by_id":  lookup("e.id = k.id"),
-	"event_by_seq": lookup("e.seq = k.seq"),
+	"arrival":  arrival,
+	"position": readPosition,
 
 	"user_tag":     userTag('p'),
 	"group_tag":    api.GroupTag,

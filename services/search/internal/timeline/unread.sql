@@ -26,9 +26,7 @@ joined AS MATERIALIZED (
                 WHERE ch.community_id = @community AND ch.id = m.channel_id)) AS adder
             FROM ingest.channel_members m WHERE m.community_id = @community AND m.pubkey = @user OFFSET 0
         ) AS e
-        LEFT JOIN LATERAL (
-            SELECT a.owner FROM ingest.agents a WHERE a.community_id = @community AND a.pubkey = e.adder OFFSET 0
-        ) AS a ON true
+        LEFT JOIN ingest.agents_by_pubkey(@community, e.adder) AS a ON true
         WHERE {{admitted}} AND {{in_scope}}
         ORDER BY row_number() OVER (PARTITION BY coalesce(a.owner, e.adder) ORDER BY e.added_at DESC), e.added_at DESC
         LIMIT {{max_channels}}
@@ -73,7 +71,7 @@ tagged AS (
             -- The newest event with a channel's key tells whether to skip that channel.
             AND (c.key = n.key OR EXISTS (
                 SELECT FROM (SELECT k.seq FROM ingest.event_tags k WHERE k.key = c.key ORDER BY k.ord DESC LIMIT 1) AS k
-                {{event_by_seq}}
+                CROSS JOIN ingest.events_by_seq(@community, k.seq) AS e
                 WHERE {{in_scope}} AND {{readable}}))
         LIMIT CASE WHEN c.key = n.key THEN n.scan / 4 END
     ) AS k
@@ -87,7 +85,8 @@ involved AS MATERIALIZED (
         coalesce((SELECT r.root_id FROM ingest.replies r WHERE r.community_id = @community AND r.id = e.id),
             e.id) AS root_id
     FROM (
-        SELECT e.* FROM (SELECT DISTINCT * FROM tagged) AS k {{event_by_seq}}
+        SELECT e.* FROM (SELECT DISTINCT * FROM tagged) AS k
+        CROSS JOIN ingest.events_by_seq(@community, k.seq) AS e
         WHERE k.key = ANY (e.tag_keys) AND (NOT k.personal OR {{not_attribution}})
         UNION ALL
         (SELECT e.* FROM (
@@ -126,7 +125,7 @@ followed AS MATERIALIZED (
         greatest(p.arrived_at, CASE WHEN p.rewound_at IS NULL THEN t.first_at END) AS since
     FROM threads t
     CROSS JOIN LATERAL ({{position}}) AS p
-    CROSS JOIN LATERAL (SELECT * FROM ingest.events e WHERE e.community_id = @community AND e.id = t.latest_id OFFSET 0) AS e
+    CROSS JOIN ingest.events_by_id(@community, t.latest_id) AS e
     WHERE t.latest_id IS NOT NULL AND (p.rewound_at IS NOT NULL OR t.last_seq > p.unfollowed_seq)
     ORDER BY e.seq > p.seq AND e.pubkey <> @user DESC, t.active_at DESC LIMIT {{max_threads}}
 ),
@@ -160,14 +159,16 @@ unread (channel_id, root_id, arrived_at, seq, id, mention) AS (
             SELECT {{arrival}}, e.seq, e.id, {{mentions_user}} FROM (
                 SELECT id FROM replies WHERE created_at >= t.since - {{window}}
                 ORDER BY created_at DESC, id LIMIT {{max_scan}}
-            ) AS k {{event_by_id}}
+            ) AS k
+            CROSS JOIN ingest.events_by_id(@community, k.id) AS e
             WHERE {{unread_in_thread}} LIMIT {{max_count}}
         ), oldest AS (
             -- The second start is for a window with more replies than one scan examines.
             SELECT sample.* FROM (VALUES (t.since - {{window}}), (t.since)) AS start (at) CROSS JOIN LATERAL (
                 SELECT {{arrival}}, e.seq, e.id, {{mentions_user}} FROM (
                     SELECT id FROM replies WHERE created_at >= start.at ORDER BY created_at, id LIMIT {{max_scan}}
-                ) AS k {{event_by_id}}
+                ) AS k
+                CROSS JOIN ingest.events_by_id(@community, k.id) AS e
                 WHERE {{unread_in_thread}} LIMIT {{max_count}}
             ) AS sample
         )
@@ -190,7 +191,8 @@ unread (channel_id, root_id, arrived_at, seq, id, mention) AS (
         WHERE k.key = (SELECT ingest.index_key(@community, '{{everyone_tag}}', int8send(t.channel_id)))
             AND k.ord >= (greatest(t.since - {{window}}, 0) << 30)
         ORDER BY k.ord DESC LIMIT {{max_count}}
-    ) AS k {{event_by_seq}}
+    ) AS k
+    CROSS JOIN ingest.events_by_seq(@community, k.seq) AS e
     WHERE e.channel_id = t.channel_id AND {{unread_in_channel}}
 )
 

@@ -27,7 +27,7 @@ type runRow struct {
 var sqlCaller = stmt.Query3[tenant.ID, uuid.UUID, uuid.UUID, runRow](`
 SELECT r.id, d.owner, r.trigger
 FROM (SELECT * FROM workflow.runs WHERE chain = $3 UNION ALL SELECT * FROM workflow.runs WHERE id = $3) AS r
-CROSS JOIN LATERAL (SELECT * FROM workflow.definitions WHERE key = r.definition OFFSET 0) AS d
+CROSS JOIN workflow.definitions_by_key(r.definition) AS d
 WHERE d.community_id = $1 AND d.id = $2 ORDER BY r.created_at DESC LIMIT 1`,
 	stmt.Uses("runs_chain"))
 

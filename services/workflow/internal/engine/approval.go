@@ -67,8 +67,8 @@ UPDATE workflow.approvals SET status = CASE WHEN status = 'pending' AND $2 THEN 
 WHERE ref = $1 RETURNING status, coalesce(encode(decided_by, 'hex'), '') AS approver, note`)
 
 var sqlRunAwaiting = stmt.Query1[string, advanceArgs](`
-SELECT r.id AS run, r.revision FROM workflow.approvals a CROSS JOIN LATERAL (
-    SELECT * FROM workflow.runs r WHERE r.id = a.run_id OFFSET 0) AS r
+SELECT r.id AS run, r.revision FROM workflow.approvals a
+CROSS JOIN workflow.runs_by_id(a.run_id) AS r
 WHERE a.ref = decode($1, 'hex') AND r.status = 'waiting_approval'`)
 
 // requestApproval suspends the run. The request goes through the outbox, so that the approval

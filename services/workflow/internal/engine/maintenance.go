@@ -25,10 +25,10 @@ var sqlIsLeader = stmt.Query1[string, bool](`SELECT EXISTS (SELECT FROM workflow
 // Conditions for sweep.Delete.
 const (
 	whereRunOfDeleted = `definition = ANY (ARRAY(SELECT key FROM workflow.definitions t WHERE ` + whereDeleted + `))`
-	whereDeleted      = `NOT EXISTS (SELECT FROM workflow.live_definitions l WHERE l.key = t.key OFFSET 0)`
+	whereDeleted      = `NOT EXISTS (SELECT FROM workflow.live_definitions_by_key(t.key))`
 
 	whereUnusedVersion = `created_at < $1
-AND NOT EXISTS (SELECT FROM workflow.definitions d WHERE d.key = t.definition AND d.version = t.version OFFSET 0)
+AND NOT EXISTS (SELECT FROM workflow.definitions_by_key(t.definition) AS d WHERE d.version = t.version)
 AND NOT EXISTS (SELECT FROM workflow.runs r WHERE r.definition = t.definition AND r.version = t.version OFFSET 0)`
 
 	// Matches all of community @community if @user is NULL, or else what user @user created before @before.

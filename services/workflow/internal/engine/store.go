@@ -56,8 +56,8 @@ SELECT r.revision, r.status, r.state, r.trigger, r.step_started_at, r.outbox, r.
     coalesce(r.chain, r.id) AS chain,
     EXISTS (SELECT FROM workflow.communities c WHERE c.id = r.community_id AND c.outgoing_webhooks) AS may_call,
     r.person, (SELECT overrides FROM workflow.quotas WHERE community_id = r.community_id) AS quotas
-FROM workflow.runs r CROSS JOIN LATERAL (
-    SELECT * FROM workflow.definitions d WHERE d.key = r.definition OFFSET 0) AS d
+FROM workflow.runs r
+CROSS JOIN workflow.definitions_by_key(r.definition) AS d
 WHERE r.id = $1`)
 
 type saveRunArgs struct {

@@ -75,9 +75,8 @@ type createArgs struct {
 var sqlCreate = stmt.Query[createArgs, int64](`
 INSERT INTO workflow.webhooks (id, community_id, channel_id, creator, name, secret_hash, made_by)
 SELECT @id, @community, @key, @pubkey, @name, @hash, nullif(@made_by, '')
-FROM workflow.webhooks w CROSS JOIN LATERAL (
-    SELECT * FROM workflow.webhook_channels c WHERE c.community_id = w.community_id AND c.id = w.channel_id OFFSET 0)
-        AS c
+FROM workflow.webhooks w
+CROSS JOIN workflow.webhook_channels_by_id(w.community_id, w.channel_id) AS c
 WHERE w.community_id = @community AND public.whole_community(w.community_id)
 HAVING count(*) FILTER (WHERE w.channel_id = @key) < @max_per_channel
     AND count(*) FILTER (WHERE w.creator = @pubkey) < @max_per_creator

@@ -11,8 +11,7 @@ import (
 
 // Conditions for sweep.Delete.
 const (
-	whereChannelDeleted = `NOT EXISTS (
-    SELECT FROM workflow.webhook_channels c WHERE c.community_id = t.community_id AND c.id = t.channel_id OFFSET 0)`
+	whereChannelDeleted = `NOT EXISTS (SELECT FROM workflow.webhook_channels_by_id(t.community_id, t.channel_id))`
 
 	wherePurged = `community_id = @community AND public.whole_community(community_id) AND (@user::bytea IS NULL
     OR creator = @user AND created_at < @before)`

@@ -43,9 +43,8 @@ var sqlHook = stmt.Query2[tenant.ID, uuid.UUID, *hook](`
 SELECT w.id, w.community_id AS community, c.h AS channel, w.name, w.creator, w.secret_hash, c.archived,
     coalesce(workflow.channel_role($1, c.id, w.creator, true), '') IN ('owner', 'admin') AS active,
     workflow.person($1, w.creator) AS person, (SELECT overrides FROM workflow.quotas WHERE community_id = $1) AS quotas
-FROM workflow.webhooks w CROSS JOIN LATERAL (
-    SELECT * FROM workflow.webhook_channels c WHERE c.community_id = w.community_id AND c.id = w.channel_id OFFSET 0)
-        AS c
+FROM workflow.webhooks w
+CROSS JOIN workflow.webhook_channels_by_id(w.community_id, w.channel_id) AS c
 WHERE w.community_id = $1 AND w.id = $2 AND workflow.channel_role($1, c.id, w.creator, false) IS NOT NULL
     AND NOT workflow.is_revoked($1, w.made_by)`)
 

@@ -133,8 +133,7 @@ type codeToSendRow struct {
 var sqlCodeToSend = stmt.Query2[tenant.ID, uuid.UUID, codeToSendRow](`
 SELECT c.address, c.code, s.base_url
 FROM (SELECT * FROM workflow.email_codes WHERE community_id = $1 AND id = $2 AND ` + isUsable + `) AS c
-CROSS JOIN LATERAL (
-    SELECT * FROM workflow.subscribers s WHERE s.community_id = $1 AND s.pubkey = c.pubkey OFFSET 0) AS s`)
+CROSS JOIN workflow.subscribers_by_pubkey($1, c.pubkey) AS s`)
 
 var sqlUnsubscribe = stmt.Query2[tenant.ID, string, bool](`
 WITH a AS (

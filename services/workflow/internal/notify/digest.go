@@ -78,16 +78,13 @@ type digestEntriesArgs struct {
 
 var sqlDigestEntries = stmt.Query[digestEntriesArgs, *entry](`
 SELECT `+previewColumns+`, i.reasons FROM (
-    SELECT i.message, i.reasons FROM workflow.digest_items i CROSS JOIN LATERAL (
-        SELECT m.seq, m.channel_id FROM workflow.recent_messages m
-        WHERE m.community_id = @community AND m.id = i.message OFFSET 0) AS m
+    SELECT i.message, i.reasons FROM workflow.digest_items i
+    CROSS JOIN workflow.recent_messages_by_id(@community, i.message) AS m
     WHERE i.community_id = @community AND i.pubkey = @user AND i.message = ANY (@items)
         AND workflow.is_unread(@community, m.channel_id, @user, i.message)
     ORDER BY m.seq DESC LIMIT @limit
 ) AS i
-CROSS JOIN LATERAL (
-    SELECT * FROM workflow.recent_messages m WHERE m.community_id = @community AND m.id = i.message OFFSET 0
-) AS m`+previewAuthor+`
+CROSS JOIN workflow.recent_messages_by_id(@community, i.message) AS m`+previewAuthor+`
 ORDER BY m.seq DESC`,
 	stmt.Uses("digest_items_pkey", "addresses_pkey", "event_tags_key", "names_pkey", "names_skeleton"))
 

@@ -52,8 +52,8 @@ var messageKinds = append(api.MessageKinds(), nostr.KindMessageEdit)
 var sqlMessages = stmt.Query3[tenant.ID, []int64, time.Duration, *message](`
 SELECT m.seq, m.channel_id AS channel_key, m.h AS channel, m.in_conversation, m.in_thread, m.root_id AS root, m.payer,
     m.body
-FROM unnest($2::bigint[]) AS q (seq) CROSS JOIN LATERAL (
-    SELECT * FROM workflow.recent_messages m WHERE m.community_id = $1 AND m.seq = q.seq OFFSET 0) AS m
+FROM unnest($2::bigint[]) AS q (seq)
+CROSS JOIN workflow.recent_messages_by_seq($1, q.seq) AS m
 WHERE m.committed_at > now() - $3::interval ORDER BY m.seq`)
 
 var sqlPerson = stmt.Query2[tenant.ID, nostr.PubKey, []byte](`SELECT workflow.person($1, $2)`)
@@ -64,8 +64,7 @@ SELECT coalesce((SELECT nullif(person, '') FROM workflow.runs WHERE community_id
 
 var sqlWatchers = stmt.Query3[tenant.ID, []string, int, watcher](`
 SELECT s.pubkey, s.keywords, s.watched FROM workflow.watchers($1, $2) AS w (pubkey)
-CROSS JOIN LATERAL (
-    SELECT * FROM workflow.reachable_subscribers s WHERE s.community_id = $1 AND s.pubkey = w.pubkey OFFSET 0) AS s
+CROSS JOIN workflow.reachable_subscribers_by_pubkey($1, w.pubkey) AS s
 ORDER BY s.is_member DESC LIMIT $3`, stmt.Uses("devices_user"))
 
 type recipientsArgs struct {
@@ -105,9 +104,7 @@ FROM (
         ) AS m
     ) AS c (pubkey, reasons) GROUP BY pubkey
 ) AS c
-CROSS JOIN LATERAL (
-    SELECT * FROM workflow.reachable_subscribers s WHERE s.community_id = @community AND s.pubkey = c.pubkey OFFSET 0)
-        AS s
+CROSS JOIN workflow.reachable_subscribers_by_pubkey(@community, c.pubkey) AS s
 CROSS JOIN LATERAL (SELECT workflow.channel_role(@community, @channel_key, s.pubkey, false) OFFSET 0) AS a (role)
 WHERE a.role IS NOT NULL ORDER BY s.is_member DESC, c.reasons & -c.reasons, random() LIMIT @limit`,
 	stmt.Uses("channel_members_pkey", "devices_user", "group_members_pkey"))

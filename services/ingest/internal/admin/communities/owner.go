@@ -19,8 +19,7 @@ import (
 
 var sqlCountOwned = stmt.Query1[nostr.PubKey, int](`
 SELECT count(*) FROM ingest.community_members m
-CROSS JOIN LATERAL (
-    SELECT * FROM ingest.communities c WHERE c.id = m.community_id AND c.deleting_at IS NULL OFFSET 0) AS c
+JOIN ingest.communities_by_id(m.community_id) AS c ON c.deleting_at IS NULL
 WHERE m.pubkey = $1 AND m.role = 'owner'`, stmt.Uses("community_members_owner"))
 
 var sqlFirstOwner = stmt.Query1[tenant.ID, []byte](`

@@ -35,8 +35,7 @@ SELECT c.id, c.uuid::text, c.name, c.description, c.access, c.created_at AS crea
     ARRAY(SELECT h.host FROM ingest.community_hosts h WHERE h.community_id = c.id AND h.is_primary) AS hosts,
     m.pubkey AS owner
 FROM ingest.community_members m
-CROSS JOIN LATERAL (
-    SELECT * FROM ingest.communities c WHERE c.id = m.community_id AND c.deleting_at IS NULL OFFSET 0) AS c
+JOIN ingest.communities_by_id(m.community_id) AS c ON c.deleting_at IS NULL
 WHERE m.pubkey = $1 AND m.role = 'owner'
 ORDER BY c.id LIMIT $2`, stmt.Uses("community_hosts_community", "community_members_owner"))
 

@@ -38,8 +38,7 @@ var sqlChannel = stmt.Query[channelArgs, channelRow](`
 SELECT c.id, c.created_by = ANY (@origins::bytea[]) AS imported, c.type = 'dm' AS direct,
     c.visibility = 'private' AS private, coalesce(m.role, '') AS role, m.added_by
 FROM ingest.channels c
-LEFT JOIN LATERAL (SELECT m.role, m.added_by FROM ingest.channel_members m
-    WHERE m.community_id = @community AND m.channel_id = c.id AND m.pubkey = @key OFFSET 0) AS m ON true
+LEFT JOIN ingest.channel_members_by_key(@community, c.id, @key) AS m ON true
 WHERE c.community_id = @community AND c.h = @h`)
 
 var sqlStored = stmt.Query2[tenant.ID, nostr.ID, bool](`

@@ -50,9 +50,7 @@ SELECT created_at, id, h, body FROM (
     SELECT *, sum(size) OVER (ORDER BY ord, id DESC ROWS UNBOUNDED PRECEDING) AS total FROM (
         SELECT e.ord, e.created_at, e.id, coalesce(c.h, '') AS h, e.size, e.body
         FROM ingest.events e
-        LEFT JOIN LATERAL (
-            SELECT h FROM ingest.channels c WHERE c.community_id = @community AND c.id = e.channel_id OFFSET 0
-        ) AS c ON true
+        LEFT JOIN ingest.channels_by_id(@community, e.channel_id) AS c ON true
         WHERE e.community_id = @community AND public.whole_community(e.community_id) AND e.ord BETWEEN @low AND @high
             AND (e.ord > @low OR @after_id::bytea IS NULL OR e.id < @after_id)
             AND array_position(@state_kinds::integer[], e.kind) IS NULL

@@ -27,7 +27,7 @@ const maxEvents = 10_000
 
 var sqlMissing = stmt.Query2[tenant.ID, [][]byte, nostr.ID](`
 SELECT q.id FROM unnest($2::bytea[]) AS q (id)
-WHERE NOT EXISTS (SELECT FROM ingest.events e WHERE e.community_id = $1 AND e.id = q.id OFFSET 0)`)
+WHERE NOT EXISTS (SELECT FROM ingest.events_by_id($1, q.id))`)
 
 type sourceChannelsArgs struct {
 	Community int64

@@ -75,8 +75,8 @@ ON CONFLICT (community_id, source, type, channel, id) DO UPDATE SET digest = exc
 
 var sqlSourceEvent = stmt.Query3[tenant.ID, []byte, [][]byte, commitlog.JSON](`
 SELECT e.body FROM ingest.events e
-WHERE e.community_id = $1 AND e.id = $2 AND (e.channel_id IS NULL OR EXISTS (SELECT FROM ingest.channels c
-    WHERE c.community_id = $1 AND c.id = e.channel_id AND c.created_by = ANY ($3::bytea[]) OFFSET 0))`)
+WHERE e.community_id = $1 AND e.id = $2 AND (e.channel_id IS NULL
+    OR EXISTS (SELECT FROM ingest.channels_by_id($1, e.channel_id) AS c WHERE c.created_by = ANY ($3::bytea[])))`)
 
 // StateServer implements importerv1.StateServiceServer.
 type StateServer struct {

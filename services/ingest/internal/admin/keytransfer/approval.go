@@ -66,8 +66,7 @@ var sqlPendingTransfers = stmt.Query2[tenant.ID, time.Duration, api.PendingTrans
 SELECT a.pubkey, a.successor, a.mode, (array_agg(a.recovery_code ORDER BY a.approved_at DESC))[1] AS recovery_code,
     array_agg(a.approver ORDER BY a.approved_at) AS approved_by, max(a.approved_at) + $2::interval AS expires_at
 FROM ingest.transfer_approvals a
-CROSS JOIN LATERAL (
-    SELECT * FROM ingest.community_members m WHERE m.community_id = $1 AND m.pubkey = a.approver OFFSET 0) AS m
+CROSS JOIN ingest.community_members_by_pubkey($1, a.approver) AS m
 WHERE a.community_id = $1 AND `+access.ModeratorRole("m.role")+`
     AND a.approved_at >= greatest(`+roleSince+`, now() - $2::interval)
 GROUP BY a.pubkey, a.successor, a.mode

@@ -41,8 +41,7 @@ DELETE FROM ingest.archived_identities WHERE community_id = $1 AND pubkey = $2`)
 
 var sqlUserProfile = stmt.Query2[tenant.ID, nostr.PubKey, commitlog.JSON](`
 SELECT e.body FROM ingest.addresses a
-CROSS JOIN LATERAL (
-    SELECT * FROM ingest.events e WHERE e.community_id = a.community_id AND e.id = a.id OFFSET 0) AS e
+CROSS JOIN ingest.events_by_id(a.community_id, a.id) AS e
 WHERE a.community_id = $1 AND a.kind = 0 AND a.pubkey = $2 AND a.d = ''`)
 
 // These limits keep the list, at 73 bytes per key, and the announcement within policy.MaxEmitBytes,

@@ -33,8 +33,7 @@ type eventRow struct {
 
 var sqlEvent = stmt.Query2[tenant.ID, nostr.ID, eventRow](`
 SELECT e.body, coalesce(c.h, '') AS h FROM ingest.events e
-LEFT JOIN LATERAL (
-    SELECT * FROM ingest.channels c WHERE c.community_id = e.community_id AND c.id = e.channel_id OFFSET 0) AS c ON true
+LEFT JOIN ingest.channels_by_id(e.community_id, e.channel_id) AS c ON true
 WHERE e.community_id = $1 AND e.id = $2`)
 
 type banEventArgs struct {

@@ -20,9 +20,7 @@ import (
 // sqlAgentRole returns the highest moderator role among an owner's agents.
 var sqlAgentRole = stmt.Query2[tenant.ID, nostr.PubKey, policy.Role](`
 SELECT m.role FROM ingest.agents a
-CROSS JOIN LATERAL (
-    SELECT * FROM ingest.community_members m WHERE m.community_id = a.community_id AND m.pubkey = a.pubkey
-    AND `+access.ModeratorRole("m.role")+` OFFSET 0) AS m
+JOIN ingest.community_members_by_pubkey(a.community_id, a.pubkey) AS m ON `+access.ModeratorRole("m.role")+`
 WHERE a.owner = $2 AND a.community_id = $1
 ORDER BY m.role DESC LIMIT 1`, stmt.Uses("agents_owner"))
 

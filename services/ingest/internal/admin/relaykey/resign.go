@@ -40,12 +40,9 @@ type versionsRow struct {
 var sqlVersions = stmt.Query3[tenant.ID, int32, []byte, versionsRow](`
 SELECT e.body, CASE WHEN e.channel_id IS NULL THEN '' ELSE
     (SELECT h FROM ingest.channels WHERE community_id = $1 AND id = e.channel_id) END AS h
-FROM ingest.relay_keys k CROSS JOIN LATERAL (
-    SELECT * FROM ingest.addresses WHERE community_id = $1 AND kind = $2 AND pubkey = k.pubkey AND d = $3 OFFSET 0
-) AS a, LATERAL (
-    SELECT body, channel_id FROM ingest.events
-    WHERE community_id = $1 AND id = a.id OFFSET 0
-) AS e
+FROM ingest.relay_keys k
+CROSS JOIN ingest.addresses_by_key($1, $2, k.pubkey, $3) AS a
+CROSS JOIN ingest.events_by_id($1, a.id) AS e
 ORDER BY a.created_at`, stmt.Scans("relay_keys"))
 
 var sqlFinish = stmt.Exec1[nostr.PubKey](`

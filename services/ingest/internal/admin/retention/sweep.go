@@ -46,9 +46,8 @@ RETURNING id, retention_due_at`, stmt.Uses("communities_retention_due"))
 
 // Both deletions check lease $2 under the community lock, so a policy change applies immediately.
 var sqlExpiredEvents = stmt.Query3[tenant.ID, time.Time, [][]byte, events.Row](`
-SELECT $1::bigint AS community_id, e.body FROM unnest($3::bytea[]) AS q (id), LATERAL (
-    SELECT body FROM ingest.events WHERE community_id = $1 AND id = q.id OFFSET 0
-) AS e
+SELECT $1::bigint AS community_id, e.body FROM unnest($3::bytea[]) AS q (id)
+CROSS JOIN ingest.events_by_id($1, q.id) AS e
 WHERE EXISTS (SELECT FROM ingest.communities WHERE id = $1 AND retention_due_at = $2 AND ` + sweepable + `)`)
 
 type expireFilesArgs struct {

@@ -117,8 +117,7 @@ SELECT a.pubkey, own.owner, a.name, a.anyone, a.prompters, a.daily_tokens, `+tok
         WHEN a.failed THEN '`+api.AgentFailed+`' ELSE '`+api.AgentIdle+`' END AS status,
     load.waiting, a.host, CASE WHEN own.prompts THEN a.instructions ELSE '' END AS instructions,
     ARRAY(SELECT ch.h FROM ingest.channel_members m
-        CROSS JOIN LATERAL (
-            SELECT * FROM ingest.channels ch WHERE ch.community_id = @community AND ch.id = m.channel_id OFFSET 0) AS ch
+        CROSS JOIN ingest.channels_by_id(@community, m.channel_id) AS ch
         WHERE m.community_id = @community AND m.pubkey = a.pubkey AND ch.type <> 'dm'
             AND `+access.SeesChannel("@community", "ch", "@user")+` ORDER BY ch.h) AS channels
 FROM ingest.hosted_agents a

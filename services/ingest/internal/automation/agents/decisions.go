@@ -53,12 +53,9 @@ var (
 		isLeased("t.turn") + `) THEN 'expired' ELSE t.decision END`
 
 	fromApprovals = `
-FROM ingest.turn_approvals t CROSS JOIN LATERAL (
-    SELECT * FROM ingest.turns WHERE community_id = t.community_id AND agent = t.agent AND prompt = t.prompt OFFSET 0
-) AS turn
-LEFT JOIN LATERAL (
-    SELECT * FROM ingest.channels ch WHERE ch.community_id = t.community_id AND ch.id = turn.channel_id OFFSET 0) AS ch
-        ON true
+FROM ingest.turn_approvals t
+CROSS JOIN ingest.turns_by_key(t.community_id, t.agent, t.prompt) AS turn
+LEFT JOIN ingest.channels_by_id(t.community_id, turn.channel_id) AS ch ON true
 WHERE t.community_id = $1 AND `
 )
 

@@ -64,13 +64,12 @@ SELECT e.body, coalesce(e.origin, '') AS origin, e.channel_id, coalesce(r.root_i
                 SELECT id, pubkey FROM ingest.replies
                 WHERE community_id = @community AND root_id = r.root_id AND r.parent_id = r.root_id
                 ORDER BY created_at DESC LIMIT 10) AS recent
-            CROSS JOIN LATERAL (
-                SELECT seq FROM ingest.events WHERE community_id = @community AND id = recent.id OFFSET 0) AS earlier
+            CROSS JOIN ingest.events_by_id(@community, recent.id) AS earlier
             WHERE earlier.seq < e.seq ORDER BY earlier.seq DESC LIMIT 1))) AS answered
 FROM (SELECT * FROM ingest.events WHERE community_id = @community AND seq > @after AND seq <= @until OFFSET 0) AS e
-LEFT JOIN LATERAL (SELECT * FROM ingest.replies WHERE community_id = @community AND id = e.id OFFSET 0) AS r ON true
+LEFT JOIN ingest.replies_by_id(@community, e.id) AS r ON true
 WHERE e.kind = ANY (@kinds::integer[]) AND NOT e.imported AND e.channel_id IS NOT NULL
-    AND NOT EXISTS (SELECT FROM ingest.hosted_agents WHERE community_id = @community AND pubkey = e.pubkey OFFSET 0)
+    AND NOT EXISTS (SELECT FROM ingest.hosted_agents_by_pubkey(@community, e.pubkey))
 ORDER BY e.seq`,
 	stmt.Uses("events_pkey", "channel_members_pkey", "replies_newest", "turns_channel"))
 
@@ -78,8 +77,8 @@ var sqlAdvance = stmt.Exec3[tenant.ID, int64, int64](`
 UPDATE ingest.prompt_cursors SET seq = $3 WHERE community_id = $1 AND seq = $2`)
 
 var sqlWorkflowSource = stmt.Query3[tenant.ID, string, nostr.PubKey, string](`
-SELECT v.source FROM workflow.definitions d CROSS JOIN LATERAL (
-    SELECT * FROM workflow.versions v WHERE v.definition = d.key AND v.version = d.version OFFSET 0) AS v
+SELECT v.source FROM workflow.definitions d
+CROSS JOIN workflow.versions_by_key(d.key, d.version) AS v
 WHERE d.community_id = $1 AND d.id = $2::text::uuid AND d.owner = $3 AND NOT workflow.is_revoked($1, d.made_by)
 ORDER BY d.created_at DESC LIMIT 1`,
 	stmt.Uses("definitions_id"))
@@ -87,7 +86,7 @@ ORDER BY d.created_at DESC LIMIT 1`,
 // sqlHosted returns the indexes at which $3 has a hosted agent that is a member of the channel in $2.
 var sqlHosted = stmt.Query3[tenant.ID, []int64, []nostr.PubKey, int](`
 SELECT q.n - 1 FROM unnest($2::bigint[], $3::bytea[]) WITH ORDINALITY AS q (channel_id, pubkey, n)
-WHERE EXISTS (SELECT FROM ingest.hosted_agents WHERE community_id = $1 AND pubkey = q.pubkey OFFSET 0)
+WHERE EXISTS (SELECT FROM ingest.hosted_agents_by_pubkey($1, q.pubkey))
     AND ` + access.InChannel("$1", "q.channel_id", "q.pubkey") + `
 ORDER BY q.n`)
 

@@ -82,8 +82,8 @@ var noticeTexts = map[notice]string{
 
 // isLeased is true while the turn credential with the given ID is valid.
 func isLeased(id string) string {
-	return `EXISTS (SELECT FROM ingest.credentials lease
-    WHERE lease.community_id = t.community_id AND lease.id = ` + id + ` AND lease.expires_at > now() OFFSET 0)`
+	return `EXISTS (SELECT FROM ingest.credentials_by_id(t.community_id, ` + id + `) AS lease
+    WHERE lease.expires_at > now())`
 }
 
 type promptArgs struct {

@@ -43,12 +43,11 @@ SELECT t.community_id AS community, t.agent, t.prompt AS id, t.channel_id AS cha
     coalesce(ch.type = 'forum', false) AS forum, coalesce(ch.type = 'dm', false) AS direct,
     coalesce(ch.previous_required, false) AS previous_required,
     coalesce((SELECT depth FROM ingest.replies WHERE community_id = t.community_id AND id = t.prompt), 0) AS depth,
-    EXISTS (SELECT FROM ingest.events e WHERE e.community_id = t.community_id AND e.id = t.prompt OFFSET 0) AS stored,
+    EXISTS (SELECT FROM ingest.events_by_id(t.community_id, t.prompt)) AS stored,
     (SELECT ` + isOnline + ` FROM ingest.hosted_agents a
         WHERE a.community_id = t.community_id AND a.pubkey = t.agent) AS online
-FROM ingest.turns t LEFT JOIN LATERAL (
-    SELECT * FROM ingest.channels ch WHERE ch.community_id = t.community_id AND ch.id = t.channel_id OFFSET 0) AS ch
-        ON true
+FROM ingest.turns t
+LEFT JOIN ingest.channels_by_id(t.community_id, t.channel_id) AS ch ON true
 WHERE t.community_id = ` + community + ` AND `
 }
 

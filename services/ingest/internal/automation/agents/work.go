@@ -48,7 +48,7 @@ SELECT c.community_id AS community,
         AS approvals
 FROM ingest.prompt_cursors c
 WHERE EXISTS (SELECT FROM ingest.hosted_agents a WHERE a.community_id = c.community_id OFFSET 0)
-    AND EXISTS (SELECT FROM ingest.communities WHERE id = c.community_id AND archived_at IS NULL OFFSET 0)`,
+    AND EXISTS (SELECT FROM ingest.communities_by_id(c.community_id) WHERE archived_at IS NULL)`,
 	stmt.Uses("hosted_agents_pkey", "hosted_agents_due", "turns_overdue", "turn_approvals_pending"),
 	stmt.Scans("prompt_cursors"))
 

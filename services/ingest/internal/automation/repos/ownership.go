@@ -36,8 +36,7 @@ SELECT coalesce(ch.h, '') AS channel,
     AND NOT ` + access.Guest("$1", "r.owner") + `
     AND (NOT ` + access.Banned("$1", "r.owner") + ` OR ` + access.Lapsed("$1", "r.owner") + `) AS owner_active
 FROM media.repositories r
-LEFT JOIN LATERAL (
-    SELECT * FROM ingest.channels ch WHERE ch.community_id = $1 AND ch.id = r.channel_id OFFSET 0) AS ch ON true
+LEFT JOIN ingest.channels_by_id($1, r.channel_id) AS ch ON true
 WHERE r.community_id = $1 AND r.name = $2`)
 
 // The CASE is postgres.TagKey for valid names.

@@ -23,8 +23,7 @@ const maxStateBytes = 64 << 10
 
 var sqlOne = stmt.Query2[tenant.ID, string, location](`
 SELECT r.community_id AS community, r.name, ch.h AS channel FROM media.repositories r
-CROSS JOIN LATERAL (
-    SELECT * FROM ingest.channels ch WHERE ch.community_id = r.community_id AND ch.id = r.channel_id OFFSET 0) AS ch
+CROSS JOIN ingest.channels_by_id(r.community_id, r.channel_id) AS ch
 JOIN ingest.communities c ON c.id = r.community_id AND c.deleting_at IS NULL
 WHERE r.community_id = $1 AND r.name = $2`)
 
@@ -35,10 +34,8 @@ SELECT r.community_id AS community, r.name, ch.h AS channel FROM (
     UNION ALL SELECT * FROM media.repositories
     WHERE state_key = ANY (ARRAY(SELECT pubkey FROM ingest.relay_keys WHERE state <> 'current' AND pubkey <> $1))
 ) AS r
-CROSS JOIN LATERAL (
-    SELECT * FROM ingest.channels ch WHERE ch.community_id = r.community_id AND ch.id = r.channel_id OFFSET 0) AS ch
-CROSS JOIN LATERAL (
-    SELECT * FROM ingest.communities c WHERE c.id = r.community_id AND c.deleting_at IS NULL OFFSET 0) AS c
+CROSS JOIN ingest.channels_by_id(r.community_id, r.channel_id) AS ch
+JOIN ingest.communities_by_id(r.community_id) AS c ON c.deleting_at IS NULL
 LIMIT $2`, stmt.Scans("relay_keys"), stmt.Uses("repositories_state"))
 
 type takeStateArgs struct {

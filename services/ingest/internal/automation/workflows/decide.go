@@ -48,10 +48,8 @@ SELECT a.run_id, d.h, a.approver, role,
         WHERE g.community_id = $1 AND g.handle = substring(a.approver, '^group:(.*)')
             AND g.pubkey = $3 AND g.added_at < a.created_at) AS in_group
 FROM workflow.approvals a
-CROSS JOIN LATERAL (
-    SELECT * FROM workflow.runs r WHERE r.id = a.run_id OFFSET 0) AS r
-CROSS JOIN LATERAL (
-    SELECT * FROM workflow.live_definitions d WHERE d.key = r.definition OFFSET 0) AS d
+CROSS JOIN workflow.runs_by_id(a.run_id) AS r
+CROSS JOIN workflow.live_definitions_by_key(r.definition) AS d
 CROSS JOIN workflow.channel_role($1, d.channel_id, $3, false) AS role
 WHERE a.ref = $2 AND d.community_id = $1 AND role IS NOT NULL
 FOR UPDATE OF a`)

@@ -19,11 +19,9 @@ import (
 
 // sqlAgentsInChannel returns the agents of user $3 that are in the channel.
 var sqlAgentsInChannel = stmt.Query3[tenant.ID, int64, nostr.PubKey, agentMember](`
-SELECT a.pubkey, m.role, m.brought
+SELECT a.pubkey, m.role, m.added_by IS NOT DISTINCT FROM a.owner AS brought
 FROM ingest.agents a
-CROSS JOIN LATERAL (
-    SELECT m.role, m.added_by IS NOT DISTINCT FROM a.owner AS brought FROM ingest.channel_members m
-    WHERE m.community_id = $1 AND m.channel_id = $2 AND m.pubkey = a.pubkey OFFSET 0) AS m
+CROSS JOIN ingest.channel_members_by_key($1, $2, a.pubkey) AS m
 WHERE a.owner = $3 AND a.community_id = $1
 ORDER BY a.pubkey`, stmt.Uses("agents_owner"))
 
@@ -43,9 +41,7 @@ type ceilingRow struct {
 var sqlCeiling = stmt.Query[ceilingArgs, ceilingRow](`
 SELECT coalesce((
     SELECT o.role FROM ingest.agents a
-    CROSS JOIN LATERAL (
-        SELECT * FROM ingest.channel_members o WHERE o.community_id = @community AND o.channel_id = @channel_id
-            AND o.pubkey = a.owner OFFSET 0) AS o
+    CROSS JOIN ingest.channel_members_by_key(@community, @channel_id, a.owner) AS o
     LEFT JOIN ingest.channel_members m ON m.community_id = @community AND m.channel_id = @channel_id
         AND m.pubkey = @target
     WHERE a.community_id = @community AND a.pubkey = @target

@@ -35,8 +35,8 @@ WHERE (m.pubkey = ANY ($2) OR (m.pubkey, m.added_by) IN (SELECT pubkey, owner FR
 // Selects the admins and members m who can inherit channel c. It passes over agents whose owners brought
 // them and are in the channel.
 var selectHeirs = `SELECT m.pubkey ` + membersOf("c.id") + ` AND m.role IN ('admin', 'member')
-        AND NOT EXISTS (SELECT FROM ingest.agents a WHERE a.community_id = @community AND a.pubkey = m.pubkey
-            AND a.owner = m.added_by AND ` + access.InChannel("@community", "c.id", "a.owner") + ` OFFSET 0)`
+        AND NOT EXISTS (SELECT FROM ingest.agents_by_pubkey(@community, m.pubkey) AS a
+            WHERE a.owner = m.added_by AND ` + access.InChannel("@community", "c.id", "a.owner") + `)`
 
 type ownerlessArgs struct {
 	Community tenant.ID
@@ -69,8 +69,7 @@ SELECT c.id, c.visibility = 'private' AND NOT EXISTS (SELECT `+membersOf("c.id")
     WHERE m.community_id + 0 = @community AND `+position+` < '\x01' AND m.pubkey <> ALL (@leaving::bytea[])
     ORDER BY m.pubkey LIMIT 1)) AS heir
 FROM unnest(@channels::bigint[]) AS q (id)
-CROSS JOIN LATERAL (SELECT id, visibility FROM ingest.channels WHERE community_id = @community
-    AND id = q.id OFFSET 0) AS c
+CROSS JOIN ingest.channels_by_id(@community, q.id) AS c
 WHERE NOT EXISTS (SELECT `+ownersOf("c.id")+` OFFSET 0)`,
 	stmt.Uses("channel_members_order", "community_members_order"))
 

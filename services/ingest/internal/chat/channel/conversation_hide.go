@@ -30,8 +30,7 @@ WHERE m.community_id = @community AND m.pubkey = @actor
 
 var sqlHidden = stmt.Query3[tenant.ID, nostr.PubKey, int, string](`
 SELECT c.h FROM ingest.channel_members m
-CROSS JOIN LATERAL (
-    SELECT * FROM ingest.channels c WHERE c.community_id = m.community_id AND c.id = m.channel_id OFFSET 0) AS c
+CROSS JOIN ingest.channels_by_id(m.community_id, m.channel_id) AS c
 WHERE m.community_id = $1 AND m.pubkey = $2 AND m.hidden_at IS NOT NULL
 ORDER BY m.hidden_at, c.id LIMIT $3`, stmt.Uses("channel_members_hidden"))
 

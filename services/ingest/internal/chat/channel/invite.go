@@ -41,10 +41,7 @@ SET created_by = excluded.created_by, expires_at = excluded.expires_at, made_by 
 // A code is valid only while its creator manages the channel and is neither banned nor a guest.
 var sqlInviteValid = stmt.Query3[tenant.ID, int64, []byte, bool](`
 SELECT i.expires_at > now() FROM ingest.channel_invites i
-CROSS JOIN LATERAL (
-    SELECT * FROM ingest.channel_members m WHERE m.community_id = i.community_id AND m.channel_id = i.channel_id
-    AND m.pubkey = i.created_by
-    AND m.role IN ('owner', 'admin') OFFSET 0) AS m
+JOIN ingest.channel_members_by_key(i.community_id, i.channel_id, i.created_by) AS m ON m.role IN ('owner', 'admin')
 WHERE i.community_id = $1 AND i.channel_id = $2 AND i.code_hash = $3
     AND NOT workflow.is_revoked(i.community_id, i.made_by)
     AND NOT ` + access.Banned("$1", "i.created_by") + `

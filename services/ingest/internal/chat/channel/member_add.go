@@ -56,8 +56,7 @@ SELECT ` + access.Admits("c", "$2") + ` OR ` + access.Lapsed("c.id", "$2") + `
     AND ` + access.Member("c.id", "$2") + ` AS has_access,
     ` + access.OwnerOf("c.id", "$2") + ` AS owner,
     (SELECT e.body FROM ingest.addresses a
-        CROSS JOIN LATERAL (
-            SELECT * FROM ingest.events e WHERE e.community_id = a.community_id AND e.id = a.id OFFSET 0) AS e
+        CROSS JOIN ingest.events_by_id(a.community_id, a.id) AS e
         WHERE a.community_id = c.id AND a.kind = 10100 AND a.pubkey = $2 AND a.d = '') AS raw
 FROM ingest.communities c WHERE c.id = $1`)
 

@@ -24,11 +24,9 @@ import (
 // sqlPins returns the pin list of channel $2, whose h value has the key $3. A deleted channel can have
 // left a list with the same address.
 var sqlPins = stmt.Query3[tenant.ID, int64, []byte, commitlog.JSON](`
-SELECT e.body FROM ingest.relay_keys k CROSS JOIN LATERAL (
-    SELECT * FROM ingest.addresses WHERE community_id = $1 AND kind = 39005 AND pubkey = k.pubkey AND d = $3 OFFSET 0
-) AS a, LATERAL (
-    SELECT body, channel_id FROM ingest.events WHERE community_id = $1 AND id = a.id OFFSET 0
-) AS e
+SELECT e.body FROM ingest.relay_keys k
+CROSS JOIN ingest.addresses_by_key($1, 39005, k.pubkey, $3) AS a
+CROSS JOIN ingest.events_by_id($1, a.id) AS e
 WHERE e.channel_id = $2
 ORDER BY a.created_at DESC LIMIT 1`, stmt.Scans("relay_keys"))
 

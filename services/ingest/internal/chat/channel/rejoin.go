@@ -13,14 +13,13 @@ import (
 var sqlMemberships = stmt.Query2[tenant.ID, nostr.PubKey, Former](`
 SELECT c.id, CASE m.role WHEN 'owner' THEN 'admin' ELSE m.role END AS role, c.visibility = 'private' AS private
 FROM ingest.channel_members m
-CROSS JOIN LATERAL (
-    SELECT * FROM ingest.channels c WHERE c.community_id = $1 AND c.id = m.channel_id AND c.type <> 'dm' OFFSET 0) AS c
+JOIN ingest.channels_by_id($1, m.channel_id) AS c ON c.type <> 'dm'
 WHERE m.community_id = $1 AND m.pubkey = $2 AND NOT m.from_group`, stmt.Uses("channel_members_pubkey"))
 
 // sqlRestorable returns those of memberships $2 that can be restored.
 var sqlRestorable = stmt.Query2[tenant.ID, []Former, Former](`
 SELECT q.id, q.role, q.private FROM jsonb_to_recordset($2::jsonb) AS q (id bigint, role text, private boolean)
-CROSS JOIN LATERAL (SELECT visibility FROM ingest.channels WHERE community_id = $1 AND id = q.id OFFSET 0) AS c
+CROSS JOIN ingest.channels_by_id($1, q.id) AS c
 WHERE q.private OR c.visibility = 'open'`)
 
 // Former is a channel membership that Rejoin can restore.

@@ -87,9 +87,7 @@ var sqlBroughtAgents = stmt.Query3[tenant.ID, []int64, [][]byte, broughtRow](`
 SELECT q.n - 1 AS owner, a.pubkey, m.role FROM unnest($2::bigint[], $3::bytea[])
     WITH ORDINALITY AS q (channel_id, owner, n)
 CROSS JOIN LATERAL (SELECT pubkey FROM ingest.agents WHERE owner = q.owner AND community_id = $1 OFFSET 0) AS a
-CROSS JOIN LATERAL (
-    SELECT role, added_by FROM ingest.channel_members
-    WHERE community_id = $1 AND channel_id = q.channel_id AND pubkey = a.pubkey OFFSET 0) AS m
+CROSS JOIN ingest.channel_members_by_key($1, q.channel_id, a.pubkey) AS m
 WHERE m.added_by = q.owner
 ORDER BY q.n, a.pubkey`, stmt.Uses("agents_owner"))
 

@@ -20,10 +20,11 @@ var sqlProviderChanges = stmt.Query2[tenant.ID, nostr.PubKey, providerChange](`
 SELECT g.handle, wanted.member FROM ingest.groups g
 JOIN ingest.people p ON p.pubkey = $2 AND p.community_id = $1
 CROSS JOIN LATERAL (SELECT CASE WHEN g.source = 'claim' THEN g.claim = ANY (p.groups)
-    ELSE p.user_name IS NOT NULL AND EXISTS (SELECT FROM ingest.scim_members s
-        WHERE s.community_id = $1 AND s.handle = g.handle AND s.person = p.id OFFSET 0) END) AS wanted (member)
-WHERE g.community_id = $1 AND g.source <> 'manual' AND wanted.member <> EXISTS (SELECT FROM ingest.group_members m
-    WHERE m.community_id = $1 AND m.handle = g.handle AND m.pubkey = $2 OFFSET 0)`, stmt.ScansCommunity("groups"))
+    ELSE p.user_name IS NOT NULL AND EXISTS (SELECT FROM ingest.scim_members_by_key($1, g.handle, p.id))
+    END) AS wanted (member)
+WHERE g.community_id = $1 AND g.source <> 'manual'
+    AND wanted.member <> EXISTS (SELECT FROM ingest.group_members_by_key($1, g.handle, $2))`,
+	stmt.ScansCommunity("groups"))
 
 // sqlClaimants returns the keys of the current provider's people who have claim value $2.
 var sqlClaimants = stmt.Query2[tenant.ID, string, nostr.PubKey](`

@@ -17,9 +17,7 @@ import (
 var sqlManualMemberships = stmt.Query2[tenant.ID, nostr.PubKey, Former](`
 SELECT m.handle, g.created_at, m.added_by IS NOT DISTINCT FROM m.pubkey AS self_added, m.added_by, m.added_at
 FROM ingest.group_members m
-CROSS JOIN LATERAL (
-    SELECT * FROM ingest.groups g WHERE g.community_id = $1 AND g.handle = m.handle AND g.source = 'manual' OFFSET 0)
-        AS g
+JOIN ingest.groups_by_handle($1, m.handle) AS g ON g.source = 'manual'
 WHERE m.pubkey = $2 AND m.community_id = $1`, stmt.Uses("group_members_pubkey"))
 
 type rejoinArgs struct {
@@ -37,9 +35,7 @@ SELECT @community, g.handle, @key, CASE WHEN q.self_added THEN @key::bytea ELSE 
     q.added_at
 FROM jsonb_to_recordset(@former::jsonb)
     AS q (handle text, created_at timestamptz, self_added boolean, added_by text, added_at timestamptz)
-CROSS JOIN LATERAL (
-    SELECT * FROM ingest.groups g WHERE g.community_id = @community AND g.handle = q.handle
-        AND g.created_at = q.created_at OFFSET 0) AS g
+JOIN ingest.groups_by_handle(@community, q.handle) AS g ON g.created_at = q.created_at
 WHERE `+access.RoleOf("@community", "@key")+` <> ''
     AND `+memberCount+` < @max_group_members
 ON CONFLICT DO NOTHING
@@ -64,8 +60,7 @@ var sqlKeepOut = stmt.Exec[keepOutArgs](`
 WITH granted AS (
     INSERT INTO ingest.group_grants (community_id, channel_id, pubkey)
     SELECT @community, c.id, @key FROM jsonb_to_recordset(@former::jsonb) AS q (left_channel bigint)
-    CROSS JOIN LATERAL (SELECT id FROM ingest.channels WHERE community_id = @community
-        AND id = q.left_channel OFFSET 0) AS c
+    CROSS JOIN ingest.channels_by_id(@community, q.left_channel) AS c
     WHERE ` + access.RoleOf("@community", "@key") + ` <> ''
     ON CONFLICT DO NOTHING RETURNING channel_id
 )

@@ -35,15 +35,12 @@ SELECT g.handle, g.name, g.source, CASE WHEN viewer.guest THEN '' ELSE g.claim E
 FROM ingest.groups g
 CROSS JOIN (SELECT `+access.Guest("@community", "@actor")+` AS guest) AS viewer
 CROSS JOIN LATERAL (
-    SELECT EXISTS (SELECT FROM ingest.group_members m
-        WHERE m.community_id = @community AND m.handle = g.handle AND m.pubkey = @actor OFFSET 0) AS joined) AS own
+    SELECT EXISTS (SELECT FROM ingest.group_members_by_key(@community, g.handle, @actor)) AS joined) AS own
 WHERE g.community_id = @community AND @handle::text IN ('', g.handle)
     AND `+access.Admitted("@community", "@actor")+`
     AND (own.joined OR NOT viewer.guest)
     AND (@channel::text = '' OR EXISTS (SELECT FROM ingest.channels ch
-        CROSS JOIN LATERAL (
-            SELECT * FROM ingest.group_channels l WHERE l.community_id = @community AND l.channel_id = ch.id
-                AND l.handle = g.handle OFFSET 0) AS l
+        CROSS JOIN ingest.group_channels_by_key(@community, ch.id, g.handle) AS l
         WHERE ch.community_id = @community AND ch.h = @channel
             AND `+access.SeesChannel("@community", "ch", "@actor")+`))
 ORDER BY g.handle`, stmt.Uses("group_members_pkey"), stmt.ScansCommunity("groups"))
@@ -55,8 +52,7 @@ SELECT pubkey FROM ingest.group_members WHERE community_id = $1 AND handle = $2 
 // sqlLinkedChannels returns the linked channels that user $3 can see.
 var sqlLinkedChannels = stmt.Query3[tenant.ID, string, nostr.PubKey, []string](`
 SELECT ARRAY(SELECT ch.h FROM ingest.group_channels l
-    CROSS JOIN LATERAL (
-        SELECT * FROM ingest.channels ch WHERE ch.community_id = $1 AND ch.id = l.channel_id OFFSET 0) AS ch
+    CROSS JOIN ingest.channels_by_id($1, l.channel_id) AS ch
     WHERE l.handle = $2 AND l.community_id = $1 AND `+access.SeesChannel("$1", "ch", "$3")+` ORDER BY ch.h)`,
 	stmt.Uses("group_channels_handle"))
 

@@ -32,14 +32,13 @@ const (
 
 // Joins the links l of channel @channel_id with the memberships m of user q that they call for. @private is whether the
 // channel is private. A moderator cannot enter a private channel by joining a group that is linked to it.
-const fromEntitled = `FROM ingest.group_channels l CROSS JOIN LATERAL (SELECT * FROM ingest.group_members m
-        WHERE m.community_id = @community AND m.handle = l.handle AND m.pubkey = q.pubkey OFFSET 0) AS m
+const fromEntitled = `FROM ingest.group_channels l
+    CROSS JOIN ingest.group_members_by_key(@community, l.handle, q.pubkey) AS m
     WHERE l.community_id = @community AND l.channel_id = @channel_id
         AND NOT (@private AND m.added_by IS NOT DISTINCT FROM m.pubkey AND m.added_at > l.created_at)`
 
 // Is true if the links of channel @channel_id have been applied to user q.
-const isGranted = `EXISTS (SELECT FROM ingest.group_grants g
-        WHERE g.community_id = @community AND g.channel_id = @channel_id AND g.pubkey = q.pubkey OFFSET 0)`
+const isGranted = `EXISTS (SELECT FROM ingest.group_grants_by_key(@community, @channel_id, q.pubkey))`
 
 // Adds to a queued row s. More than @max_queued_keys users stand for everybody.
 const mergeQueued = `ON CONFLICT (community_id, channel_id) DO UPDATE SET pubkeys = CASE
@@ -49,7 +48,7 @@ const mergeQueued = `ON CONFLICT (community_id, channel_id) DO UPDATE SET pubkey
 // sqlQueuedCommunities skips communities that are being deleted.
 var sqlQueuedCommunities = stmt.Query1[int, tenant.ID](`
 SELECT s.community_id FROM ingest.group_syncs s
-WHERE EXISTS (SELECT FROM ingest.communities c WHERE c.id = s.community_id AND c.deleting_at IS NULL OFFSET 0)
+WHERE EXISTS (SELECT FROM ingest.communities_by_id(s.community_id) AS c WHERE c.deleting_at IS NULL)
 GROUP BY s.community_id ORDER BY min(s.queued_at) LIMIT $1`, stmt.Scans("group_syncs"))
 
 var sqlIsQueued = stmt.Query1[tenant.ID, bool](`
@@ -83,14 +82,12 @@ RETURNING pubkey`, stmt.Uses("group_channels_pkey", "group_grants_pkey"))
 // sqlLeaving returns those of users $3 whom a link added. An owner stays unless another one does.
 var sqlLeaving = stmt.Query3[tenant.ID, int64, []nostr.PubKey, nostr.PubKey](`
 SELECT m.pubkey FROM unnest($3::bytea[]) AS q (pubkey)
-CROSS JOIN LATERAL (SELECT * FROM ingest.channel_members m
-    WHERE m.community_id = $1 AND m.channel_id = $2 AND m.pubkey = q.pubkey OFFSET 0) AS m
+CROSS JOIN ingest.channel_members_by_key($1, $2, q.pubkey) AS m
 WHERE m.from_group AND (m.role <> 'owner' OR EXISTS (SELECT FROM ingest.channel_members o
     WHERE o.community_id + 0 = $1 AND o.channel_id + 0 = $2
         AND ingest.list_position(o.role, o.added_at, o.pubkey) < '\x01' AND NOT (o.from_group AND o.pubkey = ANY ($3))
-        AND NOT EXISTS (SELECT FROM ingest.agents a
-            WHERE a.community_id = $1 AND a.pubkey = o.pubkey AND a.owner = o.added_by
-                AND a.owner = ANY ($3) OFFSET 0)))`, stmt.Uses("channel_members_order"))
+        AND NOT EXISTS (SELECT FROM ingest.agents_by_pubkey($1, o.pubkey) AS a
+            WHERE a.owner = o.added_by AND a.owner = ANY ($3))))`, stmt.Uses("channel_members_order"))
 
 type grantArgs struct {
 	Community tenant.ID

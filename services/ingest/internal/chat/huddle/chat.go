@@ -19,7 +19,7 @@ var sqlFinishRoom = stmt.Exec2[tenant.ID, uuid.UUID](`
 WITH r AS (DELETE FROM ingest.huddles WHERE community_id = $1 AND id = $2 RETURNING channel_id, parent_id)
 INSERT INTO ingest.huddle_chats (community_id, channel_id, parent_id)
 SELECT $1, r.channel_id, r.parent_id FROM r
-WHERE EXISTS (SELECT FROM ingest.channels b WHERE b.community_id = $1 AND b.id = r.channel_id OFFSET 0)
+WHERE EXISTS (SELECT FROM ingest.channels_by_id($1, r.channel_id))
 ON CONFLICT (community_id, channel_id) WHERE channel_id IS NOT NULL DO UPDATE SET parent_id = excluded.parent_id`)
 
 type strayReadersRow struct {
@@ -37,14 +37,12 @@ WITH chats AS (
     SELECT channel_id, parent_id FROM unnest($2 || ARRAY(
         SELECT unnest(ARRAY(SELECT channel_id FROM ingest.channel_members WHERE community_id = $1 AND pubkey = q.key))
         FROM unnest($3::bytea[]) AS q (key))
-    ) AS wanted (key) CROSS JOIN LATERAL (
-        SELECT * FROM ingest.huddle_chats WHERE community_id = $1 AND channel_id = wanted.key OFFSET 0
-    ) AS chat
+    ) AS wanted (key)
+    CROSS JOIN ingest.huddle_chats_by_channel_id($1, wanted.key) AS chat
 )
 SELECT (SELECT b.h FROM ingest.channels b WHERE b.community_id = $1 AND b.id = chats.channel_id) AS h, m.pubkey
 FROM chats
-CROSS JOIN LATERAL (
-    SELECT p.id, p.visibility FROM ingest.channels p WHERE p.community_id = $1 AND p.id = chats.parent_id OFFSET 0) AS p
+CROSS JOIN ingest.channels_by_id($1, chats.parent_id) AS p
 CROSS JOIN LATERAL (
     SELECT m.pubkey, m.role, m.added_by FROM ingest.channel_members m
     WHERE m.community_id = $1 AND m.channel_id = chats.channel_id OFFSET 0) AS m

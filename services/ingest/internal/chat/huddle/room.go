@@ -53,10 +53,8 @@ SELECT r.h AS backing, b.id IS NOT NULL AS has_backing, coalesce(p.h, '') AS par
     coalesce(`+speaks("s.pubkey")+` AND `+access.InChannel("@community", "r.channel_id", "s.pubkey")+`,
         false) AS allowed
 FROM ingest.huddles r
-LEFT JOIN LATERAL (
-    SELECT * FROM ingest.channels b WHERE b.community_id = @community AND b.id = r.channel_id OFFSET 0) AS b ON true
-LEFT JOIN LATERAL (
-    SELECT * FROM ingest.channels p WHERE p.community_id = @community AND p.id = r.parent_id OFFSET 0) AS p ON true
+LEFT JOIN ingest.channels_by_id(@community, r.channel_id) AS b ON true
+LEFT JOIN ingest.channels_by_id(@community, r.parent_id) AS p ON true
 LEFT JOIN ingest.huddle_peers s ON s.community_id = @community AND s.huddle_id = r.id
 WHERE r.community_id = @community AND r.id = @id
 ORDER BY s.joined_revision`, stmt.Uses("huddle_peers_pkey"))
@@ -76,8 +74,7 @@ type unentitledArgs struct {
 // members. They could otherwise go on reading the huddle's chat and transcript.
 var sqlUnentitled = stmt.Query[unentitledArgs, nostr.PubKey](`
 SELECT m.pubkey FROM ingest.huddles r
-CROSS JOIN LATERAL (
-    SELECT * FROM ingest.channels p WHERE p.community_id = @community AND p.id = r.parent_id OFFSET 0) AS p
+CROSS JOIN ingest.channels_by_id(@community, r.parent_id) AS p
 CROSS JOIN LATERAL (
     SELECT * FROM ingest.channel_members m WHERE m.community_id = @community AND m.channel_id = r.channel_id OFFSET 0)
         AS m

@@ -32,10 +32,8 @@ type joinableArgs struct {
 // may join it.
 var sqlJoinable = stmt.Query[joinableArgs, uuid.UUID](`
 SELECT r.id FROM ingest.channels b
-CROSS JOIN LATERAL (
-    SELECT * FROM ingest.huddles r WHERE r.community_id = @community AND r.channel_id = b.id OFFSET 0) AS r
-CROSS JOIN LATERAL (
-    SELECT * FROM ingest.channels p WHERE p.community_id = @community AND p.id = r.parent_id OFFSET 0) AS p
+CROSS JOIN ingest.huddles_by_channel_id(@community, b.id) AS r
+CROSS JOIN ingest.channels_by_id(@community, r.parent_id) AS p
 WHERE b.community_id = @community AND b.h = @channel AND p.h = @parent AND b.archived_at IS NULL
     AND p.archived_at IS NULL
     AND ` + speaks("@actor"))

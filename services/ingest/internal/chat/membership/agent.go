@@ -94,8 +94,7 @@ type agentsOfRow struct {
 
 // sqlAgentsOf returns an owner's agents and whether each one is a member in its own right.
 var sqlAgentsOf = stmt.Query2[tenant.ID, nostr.PubKey, agentsOfRow](`
-SELECT a.pubkey, EXISTS (SELECT FROM ingest.community_members m
-    WHERE m.community_id = $1 AND m.pubkey = a.pubkey OFFSET 0) AS member
+SELECT a.pubkey, EXISTS (SELECT FROM ingest.community_members_by_pubkey($1, a.pubkey)) AS member
 FROM ingest.agents a WHERE a.owner = $2 AND a.community_id = $1
 ORDER BY a.pubkey`, stmt.Uses("agents_owner"))
 

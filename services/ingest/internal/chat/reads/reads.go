@@ -51,14 +51,10 @@ WITH marks AS (
         least(target.arrived_at, floor(date_part('epoch', clock_timestamp()))::bigint) AS arrived_at
     FROM unnest(@channels::text[], @roots::bytea[], @ids::bytea[], @unread::boolean[], @follow::boolean[])
         WITH ORDINALITY AS q (h, root_id, id, unread, follow, n)
-    CROSS JOIN LATERAL (
-        SELECT ch.id FROM ingest.channels ch
-        WHERE ch.community_id = @community AND ch.h = q.h AND ` + access.SeesChannel("@community", "ch", "@reader") + `
-            OFFSET 0
-    ) AS ch
+    JOIN ingest.channels_by_h(@community, q.h) AS ch ON ` + access.SeesChannel("@community", "ch", "@reader") + `
     CROSS JOIN LATERAL (
         SELECT ingest.arrival(e.created_at, e.committed_at, e.imported) AS arrived_at, e.seq
-        FROM (SELECT * FROM ingest.events e WHERE e.community_id = @community AND e.id = q.id OFFSET 0) AS e
+        FROM ingest.events_by_id(@community, q.id) AS e
         WHERE e.channel_id = ch.id AND e.audience IS NULL
             AND ` + access.Live("@community", "e", access.DatabaseTime) + `
         UNION ALL

@@ -46,8 +46,7 @@ SELECT p.failures,
         SELECT o.failures FROM ingest.people o
         WHERE o.community_id = @community AND public.whole_community(o.community_id) AND o.id <> @id
             AND o.renew_at > o.signed_in_at + @renewal_interval::interval
-            AND EXISTS (SELECT FROM ingest.leases l
-                WHERE l.community_id = @community AND l.pubkey = o.pubkey AND l.until > now() OFFSET 0)
+            AND EXISTS (SELECT FROM ingest.leases_by_pubkey(@community, o.pubkey) AS l WHERE l.until > now())
         ORDER BY o.id LIMIT @limit) AS others) AS others_renew
 FROM ingest.people p WHERE p.community_id = @community AND p.id = @id`, stmt.ScansCommunity("people"))
 

@@ -25,10 +25,11 @@ var sqlUnrenewed = stmt.Query3[time.Duration, time.Duration, int, string](`
 SELECT (SELECT h.host FROM ingest.community_hosts h WHERE h.community_id = p.community_id
     ORDER BY h.is_primary DESC, h.host LIMIT 1)
 FROM ingest.people p
-WHERE p.renew_at IS NOT NULL AND EXISTS (SELECT FROM ingest.communities c
-    WHERE c.id = p.community_id AND c.archived_at IS NULL OFFSET 0) AND EXISTS (SELECT FROM ingest.leases l
-    WHERE l.community_id = p.community_id AND l.pubkey = p.pubkey AND (l.until > '-infinity' OR p.failures >= $3)
-        AND l.until < now() + $1::interval + $2::interval * get_byte(p.pubkey, 0) / 256 OFFSET 0)
+WHERE p.renew_at IS NOT NULL
+    AND EXISTS (SELECT FROM ingest.communities_by_id(p.community_id) AS c WHERE c.archived_at IS NULL)
+    AND EXISTS (SELECT FROM ingest.leases_by_pubkey(p.community_id, p.pubkey) AS l
+        WHERE (l.until > '-infinity' OR p.failures >= $3)
+            AND l.until < now() + $1::interval + $2::interval * get_byte(p.pubkey, 0) / 256)
 GROUP BY p.community_id ORDER BY 1 LIMIT 20`, stmt.Uses("community_hosts_community", "people_renewal"))
 
 // List returns up to limit people who have a key, in the order of their IDs, starting after the given

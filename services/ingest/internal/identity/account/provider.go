@@ -84,8 +84,8 @@ DELETE FROM ingest.leases WHERE community_id = $1`, stmt.ScansCommunity("leases"
 var sqlBanLapsed = stmt.Exec2[tenant.ID, nostr.PubKey](`
 INSERT INTO ingest.banned_pubkeys (community_id, pubkey, reason, decided_by)
 SELECT $1, p.pubkey, 'Company sign-in had ended when the provider was removed.', $2
-FROM ingest.people p CROSS JOIN LATERAL (
-    SELECT * FROM ingest.leases l WHERE l.community_id = $1 AND l.pubkey = p.pubkey OFFSET 0) AS l
+FROM ingest.people p
+CROSS JOIN ingest.leases_by_pubkey($1, p.pubkey) AS l
 WHERE p.community_id = $1 AND public.whole_community(p.community_id) AND l.until <= now()
 ON CONFLICT (community_id, pubkey) DO UPDATE SET expires_at = NULL`, stmt.ScansCommunity("people"))
 

@@ -33,12 +33,8 @@ var usesDelegations = stmt.Uses(
 // not one, because it must end with that session. Those in a channel that the person cannot see have no effect.
 var fromDelegations = `
 FROM ingest.delegations d
-LEFT JOIN LATERAL (
-    SELECT * FROM ingest.credentials maker WHERE maker.community_id = @community AND maker.id = d.made_by OFFSET 0
-) AS maker ON true
-LEFT JOIN LATERAL (
-    SELECT * FROM ingest.channels ch WHERE ch.community_id = @community AND ch.id = d.channel_id OFFSET 0
-) AS ch ON true
+LEFT JOIN ingest.credentials_by_id(@community, d.made_by) AS maker ON true
+LEFT JOIN ingest.channels_by_id(@community, d.channel_id) AS ch ON true
 WHERE d.community_id = @community AND d.person = @person AND d.type NOT IN ('session', 'turn')
     AND (d.channel_id IS NULL OR ch.id IS NOT NULL AND ` + access.SeesChannel("@community", "ch", "@person") + `)`
 
@@ -112,8 +108,8 @@ WHERE community_id = @community AND id = @session AND (
 
 // sqlForgetAgents forgets the agents that user $2 has revoked since.
 var sqlForgetAgents = stmt.Exec2[tenant.ID, nostr.PubKey](`
-UPDATE ingest.credentials t SET agents = ARRAY(SELECT a FROM unnest(t.agents) AS a WHERE NOT EXISTS (
-    SELECT FROM ingest.revoked_agents r WHERE r.community_id = $1 AND r.owner = $2 AND r.pubkey = a OFFSET 0))
+UPDATE ingest.credentials t SET agents = ARRAY(
+    SELECT a FROM unnest(t.agents) AS a WHERE NOT EXISTS (SELECT FROM ingest.revoked_agents_by_key($1, $2, a)))
 WHERE community_id = $1 AND issuer = $2 AND agents <> '{}'`,
 	stmt.Uses("credentials_issuer"))
 

@@ -32,8 +32,7 @@ UPDATE ingest.credentials SET expires_at = now() WHERE community_id = $1 AND id 
 
 var sqlEndedSessions = stmt.Query2[tenant.ID, []string, []string](`
 SELECT ARRAY(SELECT asked.id FROM unnest($2::text[]) AS asked (id) WHERE NOT EXISTS (
-    SELECT FROM ingest.credentials t
-    WHERE t.community_id = $1 AND t.id = asked.id AND t.signed_in AND t.expires_at > now() OFFSET 0))`)
+    SELECT FROM ingest.credentials_by_id($1, asked.id) AS t WHERE t.signed_in AND t.expires_at > now()))`)
 
 var (
 	errNeedsKey = fault.New(fault.Restricted, "a session cannot start another; sign the request (NIP-98)")

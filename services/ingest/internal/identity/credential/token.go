@@ -20,9 +20,8 @@ import (
 
 // sqlResolveChannels returns the surrogate keys of the channels in $3 that user $2 can see.
 var sqlResolveChannels = stmt.Query3[tenant.ID, nostr.PubKey, []string, int64](`
-SELECT DISTINCT ch.id FROM unnest($3::text[]) AS wanted (key) CROSS JOIN LATERAL (
-    SELECT * FROM ingest.channels WHERE community_id = $1 AND h = wanted.key OFFSET 0
-) AS ch
+SELECT DISTINCT ch.id FROM unnest($3::text[]) AS wanted (key)
+CROSS JOIN ingest.channels_by_h($1, wanted.key) AS ch
 WHERE ` + access.SeesChannel("$1", "ch", "$2"))
 
 var sqlCountTokens = stmt.Query2[tenant.ID, nostr.PubKey, int](`

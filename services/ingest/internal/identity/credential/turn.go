@@ -39,8 +39,7 @@ SELECT other.id, other.h FROM ingest.channels own
 CROSS JOIN LATERAL (
     SELECT channel_id FROM ingest.channel_members
     WHERE community_id = ` + community + ` AND pubkey = ` + agent + ` OFFSET 0) AS joined
-CROSS JOIN LATERAL (
-    SELECT * FROM ingest.channels WHERE community_id = ` + community + ` AND id = joined.channel_id OFFSET 0) AS other
+CROSS JOIN ingest.channels_by_id(` + community + `, joined.channel_id) AS other
 WHERE own.community_id = ` + community + ` AND own.id = ` + thread + `
     AND ` + access.InChannel(community, "own.id", agent) + `
     AND (other.id = own.id OR other.visibility = 'open' AND NOT EXISTS (
@@ -98,8 +97,8 @@ SELECT EXISTS (SELECT FROM unnest(@hashes::bytea[]) AS q (hash)
 // sqlPartner returns the asker of turn $2 if the turn is in a conversation of two, and NULL otherwise. Read
 // positions are private, so no turn with another reader sees them.
 var sqlPartner = stmt.Query2[tenant.ID, string, []byte](`
-SELECT (SELECT t.asker FROM ingest.turns t CROSS JOIN LATERAL (
-    SELECT * FROM ingest.channels ch WHERE ch.community_id = $1 AND ch.id = t.channel_id OFFSET 0) AS ch
+SELECT (SELECT t.asker FROM ingest.turns t
+    CROSS JOIN ingest.channels_by_id($1, t.channel_id) AS ch
     WHERE t.community_id = $1 AND t.id = $2 AND ch.type = 'dm' AND NOT EXISTS (SELECT FROM ingest.channel_members m
         WHERE m.community_id = $1 AND m.channel_id = t.channel_id AND array_position(ARRAY[t.asker, t.agent],
             m.pubkey) IS NULL OFFSET 0))`,

@@ -33,9 +33,8 @@ const joinPerson = `CROSS JOIN LATERAL (
 
 // Returns the keys of the people in the relation changed.
 const selectChangedKeys = `
-SELECT ARRAY(SELECT p.pubkey FROM changed CROSS JOIN LATERAL (
-    SELECT p.pubkey FROM ingest.people p WHERE p.community_id = @community AND p.id = changed.person OFFSET 0
-) AS p WHERE p.pubkey IS NOT NULL)`
+SELECT ARRAY(SELECT p.pubkey FROM changed
+    CROSS JOIN ingest.people_by_id(@community, changed.person) AS p WHERE p.pubkey IS NOT NULL)`
 
 // sqlGroups returns the groups whose attribute $2 equals $3, or all if $2 is empty. A community has few.
 var sqlGroups = stmt.Query3[tenant.ID, string, string, groupRow](`
@@ -48,9 +47,7 @@ ORDER BY handle`, stmt.ScansCommunity("groups"))
 
 var sqlGroupMembers = stmt.Query2[tenant.ID, string, string](`
 SELECT p.scim_id::text FROM ingest.scim_members m
-CROSS JOIN LATERAL (
-    SELECT p.scim_id FROM ingest.people p
-    WHERE p.community_id = $1 AND p.id = m.person AND p.user_name IS NOT NULL OFFSET 0) AS p
+JOIN ingest.people_by_id($1, m.person) AS p ON p.user_name IS NOT NULL
 WHERE m.community_id = $1 AND m.handle = $2 ORDER BY m.person`, stmt.Uses("scim_members_pkey"))
 
 type namedMembersArgs struct {
@@ -62,8 +59,7 @@ type namedMembersArgs struct {
 // Is like sqlGroupMembers for users @only.
 var sqlNamedMembers = stmt.Query[namedMembersArgs, string](`
 SELECT q.id::text FROM unnest(@only::uuid[]) AS q (id) ` + joinPerson + `
-WHERE EXISTS (SELECT FROM ingest.scim_members m WHERE m.community_id = @community AND m.handle = @handle
-    AND m.person = p.id OFFSET 0)`)
+WHERE EXISTS (SELECT FROM ingest.scim_members_by_key(@community, @handle, p.id))`)
 
 // sqlGroupsOfUser returns the groups of user $2.
 var sqlGroupsOfUser = stmt.Query2[tenant.ID, string, []string](`

@@ -17,7 +17,7 @@ import (
 
 var sqlAnyAttachments = stmt.Query1[[]tenant.ID, int](`
 SELECT q.n FROM unnest($1::bigint[]) WITH ORDINALITY AS q (id, n)
-WHERE EXISTS (SELECT FROM ingest.communities c WHERE c.id = q.id AND c.attachments = 'any' OFFSET 0)`)
+WHERE EXISTS (SELECT FROM ingest.communities_by_id(q.id) AS c WHERE c.attachments = 'any')`)
 
 type editedMessagesRow struct {
 	N    int64
@@ -25,8 +25,8 @@ type editedMessagesRow struct {
 }
 
 var sqlEditedMessages = stmt.Query2[[]tenant.ID, [][]byte, editedMessagesRow](`
-SELECT q.n, e.body FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, id, n),
-LATERAL (SELECT e.body FROM ingest.events e WHERE e.community_id = q.community_id AND e.id = q.id OFFSET 0) e`)
+SELECT q.n, e.body FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, id, n)
+CROSS JOIN ingest.events_by_id(q.community_id, q.id) AS e`)
 
 type blobsArgs struct {
 	Communities []tenant.ID

@@ -25,10 +25,7 @@ var sqlReferenced = stmt.Query[referencedArgs, int](`
 SELECT q.n
 FROM unnest(@communities::bigint[], @hs::text[], @lows::bytea[], @highs::bytea[])
     WITH ORDINALITY AS q (community_id, h, low, high, n)
-CROSS JOIN LATERAL (
-    SELECT c.id FROM ingest.channels c
-    WHERE c.community_id = q.community_id AND c.h = q.h AND c.previous_required OFFSET 0
-) AS c
+JOIN ingest.channels_by_h(q.community_id, q.h) AS c ON c.previous_required
 WHERE EXISTS (
     SELECT FROM (
         SELECT e.channel_id, e.kind FROM ingest.events e

@@ -28,13 +28,10 @@ type eventsRow struct {
 var sqlEvents = stmt.Query[eventsArgs, eventsRow](`
 SELECT n, stored, banned, deleted FROM (
     SELECT q.n,
-        EXISTS (SELECT FROM ingest.events e WHERE e.community_id = q.community_id AND e.id = q.id OFFSET 0)
-            OR q.command AND EXISTS (SELECT FROM ingest.commands c
-                WHERE c.community_id = q.community_id AND c.id = q.id OFFSET 0) AS stored,
-        EXISTS (SELECT FROM ingest.banned_events b
-            WHERE b.community_id = q.community_id AND b.id = q.id OFFSET 0) AS banned,
-        EXISTS (SELECT FROM ingest.tombstones t
-            WHERE t.community_id = q.community_id AND t.id = q.id AND t.pubkey = q.deleter OFFSET 0) AS deleted
+        EXISTS (SELECT FROM ingest.events_by_id(q.community_id, q.id))
+            OR q.command AND EXISTS (SELECT FROM ingest.commands_by_id(q.community_id, q.id)) AS stored,
+        EXISTS (SELECT FROM ingest.banned_events_by_id(q.community_id, q.id)) AS banned,
+        EXISTS (SELECT FROM ingest.tombstones_by_key(q.community_id, q.id, q.deleter)) AS deleted
     FROM unnest(@communities::bigint[], @ids::bytea[], @deleters::bytea[], @commands::boolean[])
         WITH ORDINALITY AS q (community_id, id, deleter, command, n)
     OFFSET 0
@@ -65,9 +62,8 @@ var sqlAddressTombstones = stmt.Query[versionArgs, int](`
 SELECT q.n
 FROM unnest(@communities::bigint[], @kinds::integer[], @pubkeys::bytea[], @ds::bytea[], @created::bigint[])
     WITH ORDINALITY AS q (community_id, kind, pubkey, d, created_at, n)
-WHERE EXISTS (SELECT FROM ingest.address_tombstones t
-    WHERE t.community_id = q.community_id AND t.kind = q.kind AND t.pubkey = q.pubkey AND t.d = q.d
-        AND q.created_at <= t.until OFFSET 0)`)
+WHERE EXISTS (SELECT FROM ingest.address_tombstones_by_key(q.community_id, q.kind, q.pubkey, q.d) AS t
+    WHERE q.created_at <= t.until)`)
 
 type supersededArgs struct {
 	versionArgs
@@ -80,6 +76,5 @@ SELECT q.n
 FROM unnest(@communities::bigint[], @kinds::integer[], @pubkeys::bytea[], @ds::bytea[], @created::bigint[],
     @ids::bytea[])
     WITH ORDINALITY AS q (community_id, kind, pubkey, d, created_at, event_id, n)
-WHERE EXISTS (SELECT FROM ingest.addresses a
-    WHERE a.community_id = q.community_id AND a.kind = q.kind AND a.pubkey = q.pubkey AND a.d = q.d
-        AND (a.created_at > q.created_at OR a.created_at = q.created_at AND a.id < q.event_id) OFFSET 0)`)
+WHERE EXISTS (SELECT FROM ingest.addresses_by_key(q.community_id, q.kind, q.pubkey, q.d) AS a
+    WHERE a.created_at > q.created_at OR a.created_at = q.created_at AND a.id < q.event_id)`)

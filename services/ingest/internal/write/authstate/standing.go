@@ -58,15 +58,8 @@ SELECT q.n, `+communityColumns+`,
     ch.id IS NOT NULL AND `+access.InChannel("c.id", "ch.id", "q.pubkey")+` AS in_channel
 FROM unnest(@communities::bigint[], @channels::text[], @pubkeys::bytea[], @kinds::integer[])
     WITH ORDINALITY AS q (community_id, h, pubkey, kind, n)
-CROSS JOIN LATERAL (
-    SELECT c.id, c.acl_version, c.index_salt, c.access, c.min_pow, c.unknown_kinds, c.archived_at, c.deleting_at,
-        c.forbid_vanishing, c.legal_hold
-    FROM ingest.communities c WHERE c.id = q.community_id OFFSET 0
-) AS c
-LEFT JOIN LATERAL (
-    SELECT ch.id, ch.acl_version, ch.visibility, ch.restricted, ch.archived_at, ch.previous_required
-    FROM ingest.channels ch WHERE ch.community_id = c.id AND ch.h = q.h OFFSET 0
-) AS ch ON true`, stmt.ScansCommunity("allowed_kinds"))
+CROSS JOIN ingest.communities_by_id(q.community_id) AS c
+LEFT JOIN ingest.channels_by_h(c.id, q.h) AS ch ON true`, stmt.ScansCommunity("allowed_kinds"))
 
 // standingKey identifies a user's standing: the facts that decide whether the user may write events
 // of one kind to one channel, or to the global topic.

@@ -28,9 +28,6 @@ type readTargetsArgs struct {
 // NULL. - root: the root that a reply names if the target is its parent, else NULL. - by: the
 // candidate's author if its relation to the target matters, else NULL. - parent: whether the target is
 // the candidate's parent.
-//
-// OFFSET 0 keeps each subquery an index lookup. Statistics lag behind recent writes, so the planner
-// might otherwise scan all of a community's events.
 var sqlReadTargets = stmt.Query[readTargetsArgs, targetRow](`
 SELECT q.n, e.orphaned, e.kind, e.pubkey, coalesce(e.expires_at, 0) AS expires_at,
     coalesce(c.h, '') AS h, coalesce(c.id, 0) AS channel_id, coalesce(c.acl_version, 0) AS acl_version,
@@ -55,21 +52,11 @@ CROSS JOIN LATERAL (
             WHERE q.parent AND r.community_id = q.community_id AND r.root_id = q.id
             ORDER BY r.created_at DESC, r.id LIMIT 32)
     ) AS k
-    CROSS JOIN LATERAL (
-        SELECT e.kind, e.pubkey, e.channel_id, e.expires_at, e.tag_keys FROM ingest.events e
-        WHERE e.community_id = q.community_id AND e.id = k.id
-            AND `+access.Live("q.community_id", "e", access.DatabaseTime)+`
-        OFFSET 0
-    ) AS e
+    JOIN ingest.events_by_id(q.community_id, k.id) AS e ON `+access.Live("q.community_id", "e", access.DatabaseTime)+`
     LIMIT 1
 ) AS e
-LEFT JOIN LATERAL (
-    SELECT c.* FROM ingest.channels c WHERE c.community_id = q.community_id AND c.id = e.channel_id OFFSET 0
-) AS c ON true
-LEFT JOIN LATERAL (
-    SELECT r.root_id, r.depth FROM ingest.replies r
-    WHERE r.community_id = q.community_id AND r.id = q.id OFFSET 0
-) AS r ON true
+LEFT JOIN ingest.channels_by_id(q.community_id, e.channel_id) AS c ON true
+LEFT JOIN ingest.replies_by_id(q.community_id, q.id) AS r ON true
 WHERE e.channel_id IS NULL OR c.id IS NOT NULL`, stmt.Uses("agents_owner", "replies_newest"))
 
 // queueTargets loads the events that the candidates react, reply or refer to.

@@ -32,8 +32,8 @@ WITH q AS (
 ), confined AS (
     INSERT INTO ingest.channel_files (community_id, sha256)
     SELECT community_id, sha256 FROM q
-    WHERE confines AND NOT EXISTS (SELECT FROM ingest.communities c
-        WHERE c.id = q.community_id AND strpos(c.icon, encode(q.sha256, 'hex')) > 0 OFFSET 0)
+    WHERE confines AND NOT EXISTS (SELECT FROM ingest.communities_by_id(q.community_id) AS c
+        WHERE strpos(c.icon, encode(q.sha256, 'hex')) > 0)
     ON CONFLICT DO NOTHING
 )
 INSERT INTO ingest.attachments

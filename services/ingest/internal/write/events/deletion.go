@@ -28,7 +28,7 @@ var sqlDeletionTargets = stmt.Query[deletionTargetsArgs, Row](`
 SELECT q.n, e.community_id,
     CASE WHEN sum(e.size) OVER (ORDER BY q.n ROWS UNBOUNDED PRECEDING) <= @limit THEN e.body END AS body
 FROM unnest(@communities::bigint[], @ids::bytea[], @pubkeys::bytea[]) WITH ORDINALITY AS q (community_id, id, pubkey, n)
-CROSS JOIN LATERAL (SELECT e.* FROM ingest.events e WHERE e.community_id = q.community_id AND e.id = q.id OFFSET 0) AS e
+CROSS JOIN ingest.events_by_id(q.community_id, q.id) AS e
 WHERE e.kind NOT IN (5, 62) AND e.kind NOT BETWEEN 9000 AND 9022 AND (e.pubkey = q.pubkey
     OR e.kind = 1059 AND q.pubkey = ANY (e.audience)
     OR ` + access.Owns("e.community_id", "q.pubkey", "e.pubkey") + `)`)
@@ -52,15 +52,12 @@ type visibleTarget struct {
 var sqlVisibleTargets = stmt.Query[visibleTargetsArgs, visibleTarget](`
 SELECT q.id, e.kind, e.pubkey = @pubkey AND NOT @forwarded AS own
 FROM unnest(@ids::bytea[]) AS q (id)
-CROSS JOIN LATERAL (
-    SELECT e.kind, e.pubkey, e.channel_id, e.created_at, e.expires_at FROM ingest.events e
-    WHERE e.community_id = @community AND e.id = q.id OFFSET 0
-) AS e
+CROSS JOIN ingest.events_by_id(@community, q.id) AS e
 WHERE ` + access.Live("@community", "e", access.DatabaseTime) + `
     AND (e.channel_id IS NULL AND (e.pubkey = @pubkey OR NOT ` + access.Guest("@community", "@pubkey") + `)
-        OR EXISTS (SELECT FROM ingest.channels c
-            WHERE c.community_id = @community AND c.id = e.channel_id AND (c.visibility = 'open' OR NOT @forwarded)
-                AND ` + access.SeesChannel("@community", "c", "@pubkey") + ` OFFSET 0))`)
+        OR EXISTS (SELECT FROM ingest.channels_by_id(@community, e.channel_id) AS c
+            WHERE (c.visibility = 'open' OR NOT @forwarded)
+                AND ` + access.SeesChannel("@community", "c", "@pubkey") + `))`)
 
 // sqlForeignAuthor returns a row if one of the keys $3 is neither user $2 nor one of that user's agents.
 var sqlForeignAuthor = stmt.Query3[tenant.ID, nostr.PubKey, [][]byte, int](`
@@ -84,10 +81,8 @@ SELECT q.n, e.community_id,
     CASE WHEN sum(e.size) OVER (ORDER BY q.n ROWS UNBOUNDED PRECEDING) <= @limit THEN e.body END AS body
 FROM unnest(@communities::bigint[], @kinds::integer[], @pubkeys::bytea[], @ds::bytea[])
     WITH ORDINALITY AS q (community_id, kind, pubkey, d, n)
-CROSS JOIN LATERAL (
-    SELECT * FROM ingest.addresses a WHERE a.community_id = q.community_id AND a.kind = q.kind AND a.pubkey = q.pubkey
-        AND a.d = q.d OFFSET 0) AS a
-CROSS JOIN LATERAL (SELECT e.* FROM ingest.events e WHERE e.community_id = a.community_id AND e.id = a.id OFFSET 0) AS e
+CROSS JOIN ingest.addresses_by_key(q.community_id, q.kind, q.pubkey, q.d) AS a
+CROSS JOIN ingest.events_by_id(a.community_id, a.id) AS e
 WHERE a.created_at <= @created_at`)
 
 type deletionChannelArgs struct {
@@ -107,7 +102,7 @@ type deletionChannelRow struct {
 }
 
 // sqlDeletionChannel returns the channel of the first target that is stored and has a channel. Targets
-// given by ID come first. OFFSET 0 forces index lookups.
+// given by ID come first.
 var sqlDeletionChannel = stmt.Query[deletionChannelArgs, deletionChannelRow](`
 SELECT c.h, c.id, c.visibility = 'private' AS private, c.archived_at IS NOT NULL AS archived, c.acl_version
 FROM (
@@ -115,18 +110,10 @@ FROM (
     UNION ALL
     SELECT true, q.n, a.id
     FROM unnest(@kinds::integer[], @pubkeys::bytea[], @ds::bytea[]) WITH ORDINALITY AS q (kind, pubkey, d, n)
-    CROSS JOIN LATERAL (
-        SELECT a.id FROM ingest.addresses a
-        WHERE a.community_id = @community AND a.kind = q.kind AND a.pubkey = q.pubkey AND a.d = q.d OFFSET 0
-    ) AS a
+    CROSS JOIN ingest.addresses_by_key(@community, q.kind, q.pubkey, q.d) AS a
 ) AS t
-CROSS JOIN LATERAL (
-    SELECT e.channel_id FROM ingest.events e
-    WHERE e.community_id = @community AND e.id = t.id OFFSET 0
-) AS e
-CROSS JOIN LATERAL (
-    SELECT c.* FROM ingest.channels c WHERE c.community_id = @community AND c.id = e.channel_id OFFSET 0
-) AS c
+CROSS JOIN ingest.events_by_id(@community, t.id) AS e
+CROSS JOIN ingest.channels_by_id(@community, e.channel_id) AS c
 ORDER BY t.by_address, t.n LIMIT 1`)
 
 type insertTombstonesArgs struct {

@@ -66,10 +66,7 @@ WITH due AS MATERIALIZED (
     SELECT d.due_at, d.id, e.body, coalesce(e.size + @envelope_overhead, 0) AS size,
         sum(coalesce(e.size + @envelope_overhead, 0)) OVER (ORDER BY d.due_at, d.id ROWS UNBOUNDED PRECEDING) AS total
     FROM due d
-    LEFT JOIN LATERAL (
-        SELECT e.size, e.body FROM ingest.events e
-        WHERE e.community_id = @community AND e.id = d.id AND `+access.Live("@community", "e", "@now")+` OFFSET 0
-    ) AS e ON true
+    LEFT JOIN ingest.events_by_id(@community, d.id) AS e ON `+access.Live("@community", "e", "@now")+`
 )
 SELECT due_at, id, size, CASE WHEN total <= @max_emit_bytes OR total = size THEN body END AS raw FROM found
 ORDER BY due_at, id`, stmt.Uses("reminders_pkey"))

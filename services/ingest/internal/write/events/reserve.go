@@ -27,13 +27,8 @@ var sqlVersions = stmt.Query[versionsArgs, Row](`
 SELECT q.n, q.community_id, e.body
 FROM unnest(@communities::bigint[], @kinds::integer[], @pubkeys::bytea[], @ds::bytea[])
     WITH ORDINALITY AS q (community_id, kind, pubkey, d, n)
-CROSS JOIN LATERAL (
-    SELECT a.id FROM ingest.addresses a
-    WHERE a.community_id = q.community_id AND a.kind = q.kind AND a.pubkey = q.pubkey AND a.d = q.d OFFSET 0
-) AS a
-CROSS JOIN LATERAL (
-    SELECT e.body FROM ingest.events e WHERE e.community_id = q.community_id AND e.id = a.id OFFSET 0
-) AS e`)
+CROSS JOIN ingest.addresses_by_key(q.community_id, q.kind, q.pubkey, q.d) AS a
+CROSS JOIN ingest.events_by_id(q.community_id, a.id) AS e`)
 
 type putAddressesArgs struct {
 	Communities []tenant.ID

@@ -35,14 +35,8 @@ SELECT q.n, a.created_at, coalesce(e.channel_id, 0) AS channel_id, CASE WHEN k.p
 FROM unnest(@communities::bigint[], @kinds::integer[], @pubkeys::bytea[], @ds::bytea[])
     WITH ORDINALITY AS q (community_id, kind, pubkey, d, n)
 CROSS JOIN LATERAL (SELECT q.pubkey UNION SELECT pubkey FROM ingest.relay_keys) AS k
-CROSS JOIN LATERAL (
-    SELECT a.created_at, a.id FROM ingest.addresses a
-    WHERE a.community_id = q.community_id AND a.kind = q.kind AND a.pubkey = k.pubkey AND a.d = q.d OFFSET 0
-) AS a
-LEFT JOIN LATERAL (
-    SELECT e.channel_id, e.body FROM ingest.events e
-    WHERE e.community_id = q.community_id AND e.id = a.id OFFSET 0
-) AS e ON true`, stmt.Scans("relay_keys"))
+CROSS JOIN ingest.addresses_by_key(q.community_id, q.kind, k.pubkey, q.d) AS a
+LEFT JOIN ingest.events_by_id(q.community_id, a.id) AS e ON true`, stmt.Scans("relay_keys"))
 
 var sqlIDExists = stmt.Query2[tenant.ID, nostr.ID, bool](`
 SELECT EXISTS (SELECT FROM ingest.events WHERE community_id = $1 AND id = $2)`)

@@ -29,14 +29,8 @@ type threadRow struct {
 var sqlThreads = stmt.Query3[[]tenant.ID, [][]byte, int64, threadRow](`
 SELECT q.n, c.h, c.id, c.acl_version, x.replies, x.descendants, r.created_at, r.pubkey
 FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, id, n)
-CROSS JOIN LATERAL (
-    SELECT e.channel_id FROM ingest.events e
-    WHERE e.community_id = q.community_id AND e.id = q.id OFFSET 0
-) AS e
-CROSS JOIN LATERAL (
-    SELECT c.h, c.id, c.acl_version FROM ingest.channels c
-    WHERE c.community_id = q.community_id AND c.id = e.channel_id OFFSET 0
-) AS c
+CROSS JOIN ingest.events_by_id(q.community_id, q.id) AS e
+CROSS JOIN ingest.channels_by_id(q.community_id, e.channel_id) AS c
 CROSS JOIN LATERAL (
     SELECT count(*) FILTER (WHERE x.parent_id = q.id) AS replies, count(*) AS descendants FROM ingest.replies x
     WHERE x.community_id = q.community_id AND x.root_id = q.id AND x.expires_at <= $3

@@ -69,8 +69,8 @@ WITH deleted AS (
     GROUP BY community_id, id
 ), changes AS (
     SELECT decrements.*, c.ctid AS address,
-        c.replies = decrements.replies AND c.descendants = decrements.descendants AND NOT EXISTS (
-        SELECT FROM ingest.events e WHERE e.community_id = c.community_id AND e.id = c.id OFFSET 0) AS orphaned
+        c.replies = decrements.replies AND c.descendants = decrements.descendants
+            AND NOT EXISTS (SELECT FROM ingest.events_by_id(c.community_id, c.id)) AS orphaned
     FROM decrements CROSS JOIN LATERAL (
         SELECT c.ctid, c.* FROM ingest.reply_counts c
         WHERE c.community_id = decrements.community_id AND c.id = decrements.id OFFSET 0) AS c

@@ -40,7 +40,7 @@ LIMIT @limit`, stmt.Uses("events_author"))
 // sqlVanishingWraps returns the gift wraps addressed to a user.
 var sqlVanishingWraps = stmt.Query[vanishingArgs, Row](`
 SELECT e.community_id, e.body FROM ingest.event_tags t
-CROSS JOIN LATERAL (SELECT e.* FROM ingest.events e WHERE e.community_id = @community AND e.seq = t.seq OFFSET 0) AS e
+CROSS JOIN ingest.events_by_seq(@community, t.seq) AS e
 WHERE t.key = ingest.index_key(@community, 'p', ingest.tag_key(@pubkey)) AND t.community_id = @community
     AND t.kind = 1059
     AND e.created_at <= @until AND @pubkey = ANY (e.audience)

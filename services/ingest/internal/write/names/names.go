@@ -66,9 +66,8 @@ WHERE `+access.Admitted("@community", "@actor")+`
     AND (q.pubkey = @actor OR NOT `+access.Guest("@community", "@actor")+`
         OR `+access.SharesChannel("@community", "@actor", "q.pubkey")+`)
     AND (@channels::text[] IS NULL OR q.pubkey = @actor OR EXISTS (
-        SELECT FROM unnest(@channels) AS wanted (key) CROSS JOIN LATERAL (
-            SELECT * FROM ingest.channels WHERE community_id = @community AND h = wanted.key OFFSET 0
-        ) AS ch
+        SELECT FROM unnest(@channels) AS wanted (key)
+        CROSS JOIN ingest.channels_by_h(@community, wanted.key) AS ch
         WHERE `+access.SeesChannel("@community", "ch", "@actor")+`
             AND (`+access.InChannel("@community", "ch.id", "q.pubkey")+` OR ch.id IN (
                 SELECT e.channel_id FROM ingest.events e
