@@ -18,6 +18,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/rpc/nostrpb"
 	"github.com/apiary-relay/apiary/pkg/platform/rpc/querymux"
 	"github.com/apiary-relay/apiary/pkg/testkit/apitest"
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
@@ -59,7 +60,7 @@ func serve(tb testing.TB, s *Service) client {
 	group := lifecycle.NewGroup(lifecycle.Config{})
 	group.Add("service", s)
 	group.Add("grpc", server, "service")
-	ctx, cancel := context.WithCancel(context.WithoutCancel(tb.Context()))
+	ctx, cancel := context.WithCancel(jobtest.Control(context.WithoutCancel(tb.Context()), tb))
 	ready, done := make(chan struct{}), make(chan error, 1)
 	go func() { done <- group.Run(ctx, func() { close(ready) }) }()
 	tb.Cleanup(func() {

@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/services/search/internal/fixture"
@@ -55,7 +56,7 @@ func newIndex(t *testing.T) (testIndex, *fixture.DB) {
 // run runs a service until the test ends.
 func run(t *testing.T, service lifecycle.Service) {
 	t.Helper()
-	ctx, cancel := context.WithCancel(t.Context())
+	ctx, cancel := context.WithCancel(jobtest.Control(t.Context(), t))
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -72,7 +73,7 @@ func run(t *testing.T, service lifecycle.Service) {
 // awaitRows waits until a table has n rows.
 func awaitRows(t *testing.T, pool *pgxpool.Pool, table string, n int) {
 	t.Helper()
-	require.Eventually(t, func() bool {
+	jobtest.Eventually(t, func() bool {
 		var got int
 		return pool.QueryRow(t.Context(), `SELECT count(*) FROM `+table).Scan(&got) == nil && got == n
 	}, waitTimeout, 10*time.Millisecond, table)
