@@ -126,15 +126,17 @@ func TestRoutes_EnforceTheirCaller(t *testing.T) {
 }
 
 func TestRoutes_RelayRejectionOfUnreadUpload(t *testing.T) {
-	gw := gatewaytest.NewTCP(t, gatewaytest.WithHTTPBackend(func(w http.ResponseWriter, _ *http.Request) {
-		http.Error(w, "too large", http.StatusRequestEntityTooLarge)
-	}))
-	for _, size := range []int{100, 200 << 10, 16 << 20} {
-		upload := strings.Repeat("x", size)
-		status, _, body := gw.RequestWithBody(http.MethodPut, gatewaytest.OpenHost, "/upload", nil, upload)
-		require.Equal(t, http.StatusRequestEntityTooLarge, status, size)
-		require.Equal(t, "too large\n", body, size)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		gw := gatewaytest.New(t, gatewaytest.WithHTTPBackend(func(w http.ResponseWriter, _ *http.Request) {
+			http.Error(w, "too large", http.StatusRequestEntityTooLarge)
+		}))
+		for _, size := range []int{100, 200 << 10, 16 << 20} {
+			upload := strings.Repeat("x", size)
+			status, _, body := gw.RequestWithBody(http.MethodPut, gatewaytest.OpenHost, "/upload", nil, upload)
+			require.Equal(t, http.StatusRequestEntityTooLarge, status, size)
+			require.Equal(t, "too large\n", body, size)
+		}
+	})
 }
 
 // rejectionLog is an audit service that keeps the records of rejected requests.
