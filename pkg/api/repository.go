@@ -28,7 +28,7 @@ var (
 		Pattern: "GET /api/repositories/{owner}/{repo}/commits", Service: Media, Caller: Member,
 		Scopes: []string{ScopeReposRead},
 	})
-	// GetDiff returns the changes of one commit, or the changes of a branch since it diverged from a base.
+	// GetDiff returns the changes of one commit, or what merging a branch would change in a base.
 	GetDiff = define[DiffQuery, Diff](Route{
 		Pattern: "GET /api/repositories/{owner}/{repo}/diff", Service: Media, Caller: Member,
 		Scopes: []string{ScopeReposRead},
@@ -37,16 +37,16 @@ var (
 
 // Operations that change a Git repository.
 var (
-	// MergeBranch merges the commit that the caller has reviewed. It is a push by the caller to the base branch, so
-	// the protection rules apply. It fails with the code conflict if the branch has moved or if files conflict.
-	// Repeating a merge has no effect. A turn's credential cannot merge.
+	// MergeBranch makes the change that the caller has reviewed. It is a push by the caller to the base branch, so
+	// the protection rules apply. It fails with the code conflict if the branch has moved, if the merge would now
+	// make another change, or if files conflict. Repeating a merge has no effect. A turn's credential cannot merge.
 	MergeBranch = define[MergeRequest, Merge](Route{
 		Pattern: "POST /api/repositories/{owner}/{repo}/merge", Service: Media, Caller: Member,
 		Scopes: []string{ScopeReposWrite}, MaxBody: 4 << 10,
 	})
 )
 
-var commitID = regexp.MustCompile(`^[0-9a-f]{40}$`)
+var reviewID = regexp.MustCompile(`^[0-9a-f]{40}-[0-9a-f]{40}$`)
 
 const (
 	maxRepositoryPath = 4096 // bytes
@@ -141,6 +141,7 @@ type Contents struct {
 }
 
 // Commit is a Git commit. Whoever wrote it chose its author and time, and the relay does not verify them.
+// Its texts show each invisible character as its code point, such as ⟨U+202E⟩.
 type Commit struct {
 	ID string `json:"id"`
 	// Parents has up to 16 IDs.
@@ -182,8 +183,7 @@ type CommitPage struct {
 type DiffQuery struct {
 	RepositoryRef
 	Head string `json:"-" query:"head"`
-	// Base selects the changes since its common ancestor with Head, as in "git diff BASE...HEAD". Without
-	// it, Head is compared with its first parent.
+	// Base selects what merging Head would change in it. Without it, Head is compared with its first parent.
 	Base string `json:"-" query:"base"`
 	// Paths limits the diff to up to 10 files or directories. One file may then fill the whole response.
 	Paths []string `json:"-" query:"path"`
@@ -197,12 +197,21 @@ func (q DiffQuery) Validate() error {
 	return checkRepositoryPaths(q.Paths...)
 }
 
-// Diff is the difference between two commits. Its patches total at most 1 MiB and 10,000 lines, and one
-// file may use a fifth of that.
+// Diff is the change that a commit made, or that a merge would make. Its patches total at most 1 MiB and
+// 10,000 lines, and one file may use a fifth of that.
 type Diff struct {
-	// Base is the ID of the commit that Head was compared with. It is empty if Head has no parent.
+	// Base is the ID of the commit that the change applies to. It is empty if Head has no parent.
 	Base string `json:"base"`
 	Head Commit `json:"head"`
+	// Diverged is set if each of Base and Head has commits that the other lacks. The new versions of the files
+	// are then those of the merge, and can differ from Head's.
+	Diverged bool `json:"diverged,omitempty"`
+	// Review identifies Head and the whole change, for MergeBranch. It is set if the query has a Base and no
+	// Paths, and there is no Conflict.
+	Review string `json:"review,omitempty"`
+	// Conflict says why Head cannot be merged. The patches then have Git's conflict markers, or compare
+	// unrelated histories directly.
+	Conflict string `json:"conflict,omitempty"`
 	// Commits lists the newest 50 commits that the query's Base lacks, if it has a Base.
 	Commits []Commit `json:"commits,omitempty"`
 	// MoreCommits is set if Commits may be incomplete.
@@ -217,11 +226,17 @@ type FileDiff struct {
 	Path string `json:"path"`
 	// OldPath is set if the file was renamed.
 	OldPath string `json:"old_path,omitempty"`
+	// Title is the path to show, such as "old → new" for a rename.
+	Title string `json:"title"`
+	// Warnings are short phrases, such as "Now executable", for what a reader of Patch could miss: modes, links,
+	// submodules, invisible characters, a guessed encoding, and a patch that is not shown.
+	Warnings []string `json:"warnings,omitempty"`
 	// OldMode and NewMode are Git's file modes, such as 100644. OldMode is empty for an added file, and
 	// NewMode for a deleted one.
 	OldMode string `json:"old_mode,omitempty"`
 	NewMode string `json:"new_mode,omitempty"`
-	// Patch holds the hunks of a unified diff, without file headers.
+	// Patch holds the hunks of a unified diff, without file headers. Like Title, it shows each invisible
+	// character as its code point, such as ⟨U+202E⟩.
 	Patch string `json:"patch,omitempty"`
 	// Encoding is the guessed encoding of the lines of Patch that were not UTF-8, if there are any.
 	Encoding string `json:"encoding,omitempty"`
@@ -236,18 +251,19 @@ type MergeRequest struct {
 	RepositoryRef
 	// Branch is the short name of the branch to merge. The merge does not delete it.
 	Branch string `json:"branch"`
-	// Commit is the full ID of the commit that was reviewed. Branch must still point to it.
-	Commit string `json:"commit"`
+	// Review is the value from the Diff of Branch and Base that the caller has read. Base may have moved since, if
+	// the merge still changes the same files in the same way.
+	Review string `json:"review"`
 	// Base is the short name of the branch to merge into. The default is the default branch.
 	Base string `json:"base,omitempty"`
 	// Author is the name in a merge commit. Its email address always has the caller's public key.
 	Author string `json:"author,omitempty"`
 }
 
-// Validate requires a full commit ID, because a branch's author could make two commits with one prefix.
+// Validate reports a malformed review ID.
 func (r MergeRequest) Validate() error {
-	if !commitID.MatchString(r.Commit) {
-		return errors.New("commit must be all 40 hex digits of the commit that you reviewed")
+	if !reviewID.MatchString(r.Review) {
+		return errors.New("review must be the review ID of the diff that you read, which needs a base")
 	}
 	return nil
 }

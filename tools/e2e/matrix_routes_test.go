@@ -218,7 +218,7 @@ var gitRows = []row{
 		scope: api.ScopeReposWrite, limitable: true, notInTurn: true,
 		try: func(h *holder) bool {
 			path := strings.Replace(h.repository, "/git/", "/api/repositories/", 1) + "/merge"
-			return h.can(http.MethodPost, path, `{"branch":"main","commit":"`+h.commit.id+`"}`)
+			return h.can(http.MethodPost, path, `{"branch":"main","review":"`+h.commit.id+"-"+h.commit.id+`"}`)
 		},
 	},
 }

@@ -67,14 +67,26 @@ func testTurnChange(t *testing.T, h hosting) {
 	require.Equal(t, turn.Thread, sdk.Parent(notice))
 	require.Contains(t, notice.Tags, nostr.Tag{"pusher", w.agent.PubKey.String()})
 
-	merge := api.MergeRequest{RepositoryRef: w.site, Branch: turn.Branch, Commit: w.commit}
-	_, err := api.MergeBranch.Call(t.Context(), turn.model, merge)
+	diff, err := api.GetDiff.Call(t.Context(), w.alice.api,
+		api.DiffQuery{RepositoryRef: w.site, Base: "main", Head: turn.Branch})
+	require.NoError(t, err)
+	merge := api.MergeRequest{RepositoryRef: w.site, Branch: turn.Branch, Review: diff.Review}
+	_, err = api.MergeBranch.Call(t.Context(), turn.model, merge)
 	require.ErrorContains(t, err, "a turn cannot merge")
 	_, err = api.MergeBranch.Call(t.Context(), w.bob.api, merge)
 	require.ErrorContains(t, err, "requires admin role")
 	merged, err := api.MergeBranch.Call(t.Context(), w.alice.api, merge)
 	require.NoError(t, err)
 	require.Equal(t, w.commit, merged.Commit)
+	var parents []nostr.ID
+	notices, err := w.bob.api.Query(t.Context(), sdk.Tagged('h', []string{"dev"}, nostr.KindChat))
+	require.NoError(t, err)
+	for _, ev := range notices {
+		if strings.Contains(ev.Content, "merged `"+turn.Branch+"` into `main`") {
+			parents = append(parents, sdk.Parent(ev.Event))
+		}
+	}
+	require.ElementsMatch(t, []nostr.ID{{}, turn.Thread}, parents, "the channel and the thread learn of the merge")
 
 	turn.finish("pushed", 1)
 	h.publish(w.bob, turn.message("one more thing"))

@@ -27,6 +27,8 @@ type Notice struct {
 	More int
 	// Thread is set if an agent's turn pushed.
 	Thread *Thread `json:",omitempty"`
+	// Merged is the full name of the branch that the relay merged, if the push is such a merge.
+	Merged string `json:",omitempty"`
 }
 
 // Thread is where an agent was asked for a change.

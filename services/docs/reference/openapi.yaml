@@ -978,7 +978,7 @@ paths:
     get:
       operationId: GetDiff
       tags: [repository]
-      summary: Returns the changes of one commit, or the changes of a branch since it diverged from a base
+      summary: Returns the changes of one commit, or what merging a branch would change in a base
       description: 'Caller: member.'
       security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['repos:read']}]
       parameters:
@@ -990,7 +990,7 @@ paths:
         - {name: head, in: query, schema: {type: string}}
         - name: base
           in: query
-          description: base selects the changes since its common ancestor with head, as in "git diff BASE...HEAD". Without it, head is compared with its first parent.
+          description: base selects what merging head would change in it. Without it, head is compared with its first parent.
           schema: {type: string}
         - name: path
           in: query
@@ -1005,8 +1005,8 @@ paths:
     post:
       operationId: MergeBranch
       tags: [repository]
-      summary: Merges the commit that the caller has reviewed
-      description: 'It is a push by the caller to the base branch, so the protection rules apply. It fails with the code conflict if the branch has moved or if files conflict. Repeating a merge has no effect. A turn''s credential cannot merge. Caller: member. Maximum body: 4 KiB.'
+      summary: Makes the change that the caller has reviewed
+      description: 'It is a push by the caller to the base branch, so the protection rules apply. It fails with the code conflict if the branch has moved, if the merge would now make another change, or if files conflict. Repeating a merge has no effect. A turn''s credential cannot merge. Caller: member. Maximum body: 4 KiB.'
       security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['repos:write']}]
       parameters:
         - name: owner
@@ -3397,7 +3397,7 @@ components:
         message: {type: string, description: message is cut to 8 KiB.}
       type: object
       required: [id, parents, author, email, time, message]
-      description: Commit is a Git commit. Whoever wrote it chose its author and time, and the relay does not verify them.
+      description: Commit is a Git commit. Whoever wrote it chose its author and time, and the relay does not verify them. Its texts show each invisible character as its code point, such as ⟨U+202E⟩.
     CommitPage:
       properties:
         head:
@@ -3669,8 +3669,17 @@ components:
       properties:
         base:
           type: string
-          description: base is the ID of the commit that head was compared with. It is empty if head has no parent.
+          description: base is the ID of the commit that the change applies to. It is empty if head has no parent.
         head: {$ref: '#/components/schemas/Commit'}
+        diverged:
+          type: boolean
+          description: diverged is set if each of base and head has commits that the other lacks. The new versions of the files are then those of the merge, and can differ from Head's.
+        review:
+          type: string
+          description: review identifies head and the whole change, for MergeBranch. It is set if the query has a base and no Paths, and there is no conflict.
+        conflict:
+          type: string
+          description: conflict says why head cannot be merged. The patches then have Git's conflict markers, or compare unrelated histories directly.
         commits:
           items: {$ref: '#/components/schemas/Commit'}
           type: array
@@ -3685,7 +3694,7 @@ components:
         more_files: {type: boolean}
       type: object
       required: [base, head, files]
-      description: Diff is the difference between two commits. Its patches total at most 1 MiB and 10,000 lines, and one file may use a fifth of that.
+      description: Diff is the change that a commit made, or that a merge would make. Its patches total at most 1 MiB and 10,000 lines, and one file may use a fifth of that.
     Email:
       properties:
         available:
@@ -3767,13 +3776,20 @@ components:
       properties:
         path: {type: string}
         old_path: {type: string, description: old_path is set if the file was renamed.}
+        title:
+          type: string
+          description: title is the path to show, such as "old → new" for a rename.
+        warnings:
+          items: {type: string}
+          type: array
+          description: 'warnings are short phrases, such as "Now executable", for what a reader of patch could miss: modes, links, submodules, invisible characters, a guessed encoding, and a patch that is not shown.'
         old_mode:
           type: string
           description: old_mode and new_mode are Git's file modes, such as 100644. old_mode is empty for an added file, and new_mode for a deleted one.
         new_mode: {type: string}
         patch:
           type: string
-          description: patch holds the hunks of a unified diff, without file headers.
+          description: patch holds the hunks of a unified diff, without file headers. Like title, it shows each invisible character as its code point, such as ⟨U+202E⟩.
         encoding:
           type: string
           description: encoding is the guessed encoding of the lines of patch that were not UTF-8, if there are any.
@@ -3784,7 +3800,7 @@ components:
           type: boolean
           description: omitted is set instead of patch if the response has no room for it.
       type: object
-      required: [path]
+      required: [path, title]
       description: FileDiff is the change to one file.
     Fragment:
       properties: {text: {type: string}, match: {type: boolean}}
@@ -4186,9 +4202,9 @@ components:
         branch:
           type: string
           description: branch is the short name of the branch to merge. The merge does not delete it.
-        commit:
+        review:
           type: string
-          description: commit is the full ID of the commit that was reviewed. branch must still point to it.
+          description: review is the value from the Diff of branch and base that the caller has read. base may have moved since, if the merge still changes the same files in the same way.
         base:
           type: string
           description: base is the short name of the branch to merge into. The default is the default branch.
@@ -4196,7 +4212,7 @@ components:
           type: string
           description: author is the name in a merge commit. Its email address always has the caller's public key.
       type: object
-      required: [branch, commit]
+      required: [branch, review]
       description: MergeRequest describes a merge.
     MessageRequest:
       properties:

@@ -82,9 +82,9 @@ test("a member gets a fix merged, with a follow-up across a restart", async ({
     await expect(tom.getByText("2 changed files")).toBeVisible();
     await button(tom, "Merge").click();
     await expect(tom.getByText("Merged.")).toBeVisible();
-    await tom.goBack();
+    await link(tom, "View thread").click();
     await expect(changes.last()).toHaveText(/Document.*Merged/);
-    await expect(message(tom, "Tom Diaz pushed 2 commits to main")).toBeVisible();
+    await expect(thread).toContainText(/Tom Diaz merged agent\/\w+ into main/);
   });
 
   await test.step("the member finds an agent, and asks it what he missed", async () => {

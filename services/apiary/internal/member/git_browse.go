@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/pkg/text/charset"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
@@ -71,7 +72,7 @@ func (c *gitShowCmd) Run(ctx context.Context, env command.Env) error {
 		case !env.JSON && (contents.Truncated || contents.Data != nil):
 			return errors.New("the file is binary or larger than 1 MiB; clone the repository to get it")
 		}
-		return env.Print(contents, "%s", printableLines(strings.TrimSuffix(contents.Text, "\n"), ""))
+		return env.Print(contents, "%s", printableLines(strings.TrimSuffix(charset.Reveal(contents.Text), "\n"), ""))
 	})
 }
 
@@ -101,7 +102,7 @@ type gitDiffCmd struct {
 	target `embed:""`
 	Head   string   `arg:"" help:"Branch, tag or commit ID."`
 	Paths  []string `arg:"" optional:"" help:"Files or directories to limit the diff to."`
-	Base   string   `help:"Show all changes since HEAD left this branch, instead of those of one commit." env:"-" placeholder:"REF"`
+	Base   string   `help:"Show what merging HEAD would change in this branch, instead of the changes of one commit." env:"-" placeholder:"REF"`
 }
 
 // Run implements command.Command.
@@ -114,17 +115,18 @@ func (c *gitDiffCmd) Run(ctx context.Context, env command.Env) error {
 		}
 		var text strings.Builder
 		for _, file := range diff.Files {
+			for _, warning := range file.Warnings {
+				fmt.Fprintf(&text, "! %s: %s\n", file.Title, warning)
+			}
 			fmt.Fprintf(&text, "--- %s\n+++ %s\n%s", diffName("a/", cmp.Or(file.OldPath, file.Path), file.OldMode),
 				diffName("b/", file.Path, file.NewMode), file.Patch)
-			if file.Encoding != "" {
-				env.Notef("converted %s from %s", file.Path, file.Encoding)
-			}
-			if file.Binary || file.Omitted {
-				text.WriteString("Not shown, because the file is binary or the diff is too large\n")
-			}
 		}
-		if len(diff.Commits) > 0 && !env.JSON {
-			defer env.Notef(`these are the changes up to commit %s, which "apiary git merge" takes`, diff.Head.ID)
+		switch {
+		case env.JSON:
+		case diff.Conflict != "":
+			defer env.Notef("%s", diff.Conflict)
+		case diff.Review != "" && len(diff.Commits) > 0:
+			defer env.Notef(`to merge these changes, give "apiary git merge" the review ID %s`, diff.Review)
 		}
 		if diff.MoreFiles {
 			defer env.Notef("more files changed; name some paths, or clone the repository")
@@ -138,13 +140,13 @@ func diffName(prefix, path, mode string) string {
 	if mode == "" {
 		return "/dev/null"
 	}
-	return prefix + command.Printable(path)
+	return prefix + charset.RevealName(path)
 }
 
 type gitMergeCmd struct {
 	target `embed:""`
 	Branch string `arg:"" help:"Branch to merge."`
-	Commit string `arg:"" help:"Full ID of the commit that you reviewed, as printed by the diff command with --base."`
+	Review string `arg:"" help:"ID of the changes that you reviewed, as printed by the diff command with --base."`
 	Base   string `help:"Branch to merge into. The default is the default branch." env:"-" placeholder:"BRANCH"`
 }
 
@@ -153,7 +155,7 @@ func (c *gitMergeCmd) Run(ctx context.Context, env command.Env) error {
 	return c.open(ctx, env, "merge in", func(ctx context.Context, relay *sdk.Client, repo api.RepositoryRef) error {
 		names, _ := relay.Names(ctx, relay.PubKey()) // without a name, the relay uses the key
 		merged, err := api.MergeBranch.Call(ctx, relay, api.MergeRequest{
-			RepositoryRef: repo, Branch: c.Branch, Commit: c.Commit, Base: c.Base, Author: names[relay.PubKey()],
+			RepositoryRef: repo, Branch: c.Branch, Review: c.Review, Base: c.Base, Author: names[relay.PubKey()],
 		})
 		if err != nil {
 			return err

@@ -158,5 +158,5 @@ func parseCommit(record string) api.Commit {
 
 // cut returns the start of a commit's field in UTF-8. Git converts only the commits that name their encoding.
 func cut(text string, maxBytes int) string {
-	return charset.Cut(charset.Text([]byte(text), ""), maxBytes)
+	return charset.Cut(charset.Reveal(charset.Text([]byte(text), "")), maxBytes)
 }

@@ -20,7 +20,9 @@ func TestParseDiff_NeverPassesOffAPartAsTheWhole(t *testing.T) {
 		require.True(t, more || len(files) == len(whole), n)
 		for i, file := range files {
 			require.Equal(t, whole[i].Path, file.Path, n)
-			require.True(t, file.Omitted || file == whole[i], n)
+			if !file.Omitted {
+				require.Equal(t, whole[i], file, n)
+			}
 		}
 	}
 }

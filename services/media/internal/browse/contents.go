@@ -23,7 +23,9 @@ const (
 var (
 	errNoPath = fault.New(fault.NotFound, "file or directory not found")
 	// entryTypes maps Git's file modes. Any other is a file.
-	entryTypes = map[string]string{"040000": api.EntryDirectory, "120000": api.EntrySymlink, "160000": api.EntrySubmodule}
+	entryTypes = map[string]string{
+		"040000": api.EntryDirectory, symlinkMode: api.EntrySymlink, submoduleMode: api.EntrySubmodule,
+	}
 )
 
 // Contents returns a directory or a file.

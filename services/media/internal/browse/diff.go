@@ -1,7 +1,6 @@
 package browse
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -30,13 +29,14 @@ const (
 	noMode = "000000"
 )
 
-// Diff returns the changes of a commit or a branch.
+// Diff returns the changes of a commit, or those that a merge would make.
 func (r *Reader) Diff(ctx context.Context, q api.DiffQuery) (d api.Diff, err error) {
 	if d.Head, err = r.resolve(ctx, q.Head); err != nil {
 		return d, err
 	}
+	result := d.Head.ID
 	if q.Base != "" {
-		if err := r.compare(ctx, q.Base, &d); err != nil {
+		if result, err = r.compare(ctx, q, &d); err != nil {
 			return d, err
 		}
 	} else if len(d.Head.Parents) > 0 {
@@ -49,7 +49,7 @@ func (r *Reader) Diff(ctx context.Context, q api.DiffQuery) (d api.Diff, err err
 	run := func(options ...string) ([]byte, bool, error) {
 		// Git treats a file above the threshold as binary.
 		command := []string{"-c", "core.bigFileThreshold=" + strconv.Itoa(maxFileSize), "diff-tree", "-r", "-z", "--raw"}
-		commits := []string{cmp.Or(d.Base, emptyTree), d.Head.ID, "--"}
+		commits := []string{cmp.Or(d.Base, emptyTree), result, "--"}
 		return r.dir.Read(ctx, maxDiffOutput, slices.Concat(command, options, commits, paths)...)
 	}
 	out, truncated, err := run("--patch", "--find-renames", "-l"+strconv.Itoa(maxFiles))
@@ -68,19 +68,26 @@ func (r *Reader) Diff(ctx context.Context, q api.DiffQuery) (d api.Diff, err err
 	return d, err
 }
 
-// compare sets d's base and commits. Unrelated histories are compared directly.
-func (r *Reader) compare(ctx context.Context, revision string, d *api.Diff) error {
-	base, err := r.resolve(ctx, revision)
+// compare describes the merge of d.Head into q.Base, and returns its result: the ID of a commit or a tree.
+func (r *Reader) compare(ctx context.Context, q api.DiffQuery, d *api.Diff) (string, error) {
+	base, err := r.resolve(ctx, q.Base)
 	if err != nil {
-		return err
+		return "", err
 	}
-	ancestor, _, err := r.dir.Read(ctx, maxName, "merge-base", base.ID, d.Head.ID)
-	if err != nil && !gitRefused(err) {
-		return err
+	m, err := r.dir.Merge(ctx, base.ID, d.Head.ID)
+	if err != nil {
+		return "", err
 	}
-	d.Base = cmp.Or(string(bytes.TrimSpace(ancestor)), base.ID)
+	d.Base = m.Base
+	d.Diverged = m.Diverged()
+	d.Conflict = m.Conflict
+	if m.Conflict == "" && len(q.Paths) == 0 {
+		if d.Review, err = r.dir.ReviewID(ctx, m); err != nil {
+			return "", err
+		}
+	}
 	d.Commits, d.MoreCommits, err = r.log(ctx, d.Head.ID, "^"+base.ID, "--")
-	return err
+	return m.Result, err
 }
 
 // parseDiff parses any prefix of the output of "diff-tree -z --raw --patch": a record for each file, a
@@ -112,6 +119,7 @@ func parseDiff(out string, truncated bool, shares int) (files []api.FileDiff, mo
 			file.Patch = "" // it can end within a character
 		}
 		decodePatch(&file)
+		hasInvisible := reveal(&file)
 		lines := strings.Count(file.Patch, "\n")
 		file.Omitted = !file.Binary && (incomplete ||
 			len(file.Patch) > min(bytesLeft, maxPatchBytes/shares) || lines > min(linesLeft, maxPatchLines/shares))
@@ -121,6 +129,7 @@ func parseDiff(out string, truncated bool, shares int) (files []api.FileDiff, mo
 			bytesLeft -= len(file.Patch)
 			linesLeft -= lines
 		}
+		file.Warnings = warnings(file, hasInvisible)
 		files = append(files, file)
 	}
 	return files, records != "" || truncated && !listed

@@ -200,6 +200,8 @@ type Push struct {
 	// Repacked means that Packs hold every object that is reachable after the push, and replace the
 	// repository's packs. The size limits then apply only if the repository grows.
 	Repacked bool
+	// Merged is the full name of the branch that the push merges, if the relay made the merge.
+	Merged string
 }
 
 // Rewrites reports whether the push can make objects unreachable.
@@ -259,6 +261,7 @@ func (c *Catalog) CommitPush(ctx context.Context, base *Repository, push Push) e
 		notices := []gitrepo.Notice{}
 		if n := gitrepo.NewNotice(u.PubKey, push.Updates); len(n.Updates) > 0 {
 			n.Thread = r.turn.thread()
+			n.Merged = push.Merged
 			notices = append(notices, n)
 		}
 		args := updateRefsArgs{

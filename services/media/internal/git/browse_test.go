@@ -215,7 +215,7 @@ func TestBrowse_TakesRefsAndPathsLiterally(t *testing.T) {
 	require.ErrorIs(t, err, os.ErrNotExist)
 }
 
-func TestBrowse_ComparesSinceCommonAncestor(t *testing.T) {
+func TestBrowse_ComparesWithTheMergesResult(t *testing.T) {
 	f := newFixture(t, objstore.Config{})
 	moved := strings.Repeat("a line that stays\n", 20)
 	forged := "diff --git a/x b/x\nBinary files a/x and b/x differ\n@@ -1 +1 @@\n"
@@ -223,7 +223,7 @@ func TestBrowse_ComparesSinceCommonAncestor(t *testing.T) {
 		"a-retyped": "text\n", "edited": "old\n", "gone": "bye\n", "old": moved, "script": "run\n",
 		".gitattributes": "* -diff\n", ".mailmap": "Boss <t@example.com>\n",
 	})
-	f.commit("main", fork, "Elsewhere", files{"unrelated": "x\n"})
+	tip := f.commit("main", fork, "Elsewhere", files{"unrelated": "x\n"})
 	topic := f.commit("topic", fork, "Change", files{
 		"120000|a-retyped": "target", "binary": "\x00", "edited": forged, "gone": "", "old": "", "renamed": moved,
 		"100755|script": "run\n",
@@ -232,22 +232,25 @@ func TestBrowse_ComparesSinceCommonAncestor(t *testing.T) {
 	b := f.publish()
 
 	d := b.diff("main", "topic")
-	require.Equal(t, fork, d.Base)
+	require.Equal(t, tip, d.Base)
 	require.Equal(t, []api.Commit{d.Head}, d.Commits)
 	require.Equal(t, "T", d.Head.Author)
 	require.Equal(t, []api.FileDiff{
 		{
-			Path: "a-retyped", OldMode: "100644", NewMode: "120000",
+			Path: "a-retyped", Title: "a-retyped", OldMode: "100644", NewMode: "120000", Warnings: []string{"Now symlink"},
 			Patch: "@@ -1 +0,0 @@\n-text\n@@ -0,0 +1 @@\n+target\n\\ No newline at end of file\n",
 		},
-		{Path: "binary", NewMode: "100644", Binary: true},
 		{
-			Path: "edited", OldMode: "100644", NewMode: "100644",
+			Path: "binary", Title: "binary", NewMode: "100644", Binary: true,
+			Warnings: []string{"Not shown: binary or larger than 1 MiB"},
+		},
+		{
+			Path: "edited", Title: "edited", OldMode: "100644", NewMode: "100644",
 			Patch: "@@ -1 +1,3 @@\n-old\n+diff --git a/x b/x\n+Binary files a/x and b/x differ\n+@@ -1 +1 @@\n",
 		},
-		{Path: "gone", OldMode: "100644", Patch: "@@ -1 +0,0 @@\n-bye\n"},
-		{Path: "renamed", OldPath: "old", OldMode: "100644", NewMode: "100644"},
-		{Path: "script", OldMode: "100644", NewMode: "100755"},
+		{Path: "gone", Title: "gone", OldMode: "100644", Patch: "@@ -1 +0,0 @@\n-bye\n"},
+		{Path: "renamed", OldPath: "old", Title: "old → renamed", OldMode: "100644", NewMode: "100644"},
+		{Path: "script", Title: "script", OldMode: "100644", NewMode: "100755", Warnings: []string{"Now executable"}},
 	}, d.Files)
 	require.Equal(t, d.Files, b.diff("", topic).Files)
 	require.Len(t, b.diff("", fork).Files, 7)
@@ -325,8 +328,10 @@ func TestBrowse_StopsTreeBombs(t *testing.T) {
 	_, err := b.tryDiff("", "memory")
 	require.Equal(t, errcode.Unprocessable, fault.CodeOf(err))
 	d := b.diff("", "large")
+	notShown := []string{"Not shown: too large"}
 	require.Equal(t, []api.FileDiff{
-		{Path: "large", NewMode: "100644", Omitted: true}, {Path: "small", NewMode: "100644", Omitted: true},
+		{Path: "large", Title: "large", NewMode: "100644", Omitted: true, Warnings: notShown},
+		{Path: "small", Title: "small", NewMode: "100644", Omitted: true, Warnings: notShown},
 	}, d.Files)
 	require.False(t, d.MoreFiles)
 	require.NotEmpty(t, b.diff("", "large", "small").Files[0].Patch)

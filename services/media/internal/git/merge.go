@@ -20,8 +20,10 @@ import (
 var (
 	errNoBranch    = fault.New(fault.NotFound, "branch not found")
 	errBranchMoved = fault.New(fault.Conflict, "the branch has changed since you reviewed it; review it again")
-	errTurnMerges  = fault.New(fault.Restricted, "a turn cannot merge; a person must review the branch")
-	errMergeReads  = fault.New(fault.Restricted, "the API token lacks the scope "+api.ScopeReposRead).
+	errBaseMoved   = fault.New(fault.Conflict,
+		"the base has changed since your review, and the merge would now make another change; review it again")
+	errTurnMerges = fault.New(fault.Restricted, "a turn cannot merge; a person must review the branch")
+	errMergeReads = fault.New(fault.Restricted, "the API token lacks the scope "+api.ScopeReposRead).
 			WithCode(errcode.ScopeRequired)
 	errMergeTooCostly = httpapi.Reject(errcode.Unprocessable,
 		"this merge takes too much time or memory; clone the repository, and merge there")
@@ -34,51 +36,48 @@ func (s *Server) merge(ctx context.Context, c httpapi.Caller, in api.MergeReques
 	if !c.Grant.HasScope(api.ScopeReposRead) { // a conflict reveals paths
 		return out, errMergeReads
 	}
-	author := in.Author
-	if api.CheckTokenName(author) != nil || !strings.ContainsFunc(author, unicode.IsLetter) { // git would reject it
-		author = c.PubKey.String()[:8]
-	}
 	err = s.withRepository(ctx, "merge", c, in.RepositoryRef, func(repo *catalog.Repository) (err error) {
-		out.Base = cmp.Or(in.Base, strings.TrimPrefix(repo.Head, gitrepo.BranchPrefix))
-		m := gitdir.Merge{
-			Base: repo.Refs[gitrepo.BranchPrefix+out.Base], Head: repo.Refs[gitrepo.BranchPrefix+in.Branch],
-			Author: author, Email: c.PubKey.String() + "@" + c.Host,
-			Message: fmt.Sprintf("Merge branch '%s' into %s", in.Branch, out.Base),
-		}
-		switch {
-		case m.Base == "" || m.Head == "":
-			return errNoBranch
-		case m.Head != in.Commit:
-			return errBranchMoved
-		}
-		out.Commit, err = s.mergeInto(ctx, repo, gitrepo.BranchPrefix+out.Base, m)
+		in.Base = cmp.Or(in.Base, strings.TrimPrefix(repo.Head, gitrepo.BranchPrefix))
+		out.Base = in.Base
+		out.Commit, err = s.mergeInto(ctx, repo, c, in)
 		return err
 	})
 	return out, err
 }
 
-// mergeInto commits m as a push to ref, and returns the ref's new value.
-func (s *Server) mergeInto(ctx context.Context, repo *catalog.Repository, ref string, m gitdir.Merge) (string, error) {
-	update := gitrepo.Update{Ref: ref, Old: m.Base, New: m.Head}
+// mergeInto commits a merge as a push to its base, and returns the base's new commit. The push fails if the base
+// moves meanwhile.
+func (s *Server) mergeInto(
+	ctx context.Context, repo *catalog.Repository, c httpapi.Caller, in api.MergeRequest,
+) (string, error) {
+	ref := gitrepo.BranchPrefix + in.Base
+	head := repo.Refs[gitrepo.BranchPrefix+in.Branch]
+	update := gitrepo.Update{Ref: ref, Old: repo.Refs[ref], New: head}
+	switch {
+	case update.Old == "" || head == "":
+		return "", errNoBranch
+	case !strings.HasPrefix(in.Review, head):
+		return "", errBranchMoved
+	}
 	if _, err := repo.CheckPush([]gitrepo.Update{update}); err != nil {
 		return "", err
 	}
 	snapshot := repo.Snapshot
-	snapshot.Refs = nil // some versions of git would take merge drivers from the .gitattributes of HEAD
+	snapshot.Refs = nil // see Dir.Merge
 	dir, err := s.Cache.Open(ctx, snapshot)
 	if err != nil {
 		return "", err
 	}
 	defer dir.Close()
 	err = s.withinLimits(ctx, errMergeTooCostly, func(ctx context.Context) (err error) {
-		update.New, err = dir.Merge(ctx, m)
+		update.New, err = commitReviewed(ctx, dir, update, c, in)
 		return err
 	})
-	if err != nil || update.New == m.Base {
+	if err != nil || update.New == update.Old {
 		return update.New, err
 	}
-	if update.New != m.Head {
-		err := dir.Pack(ctx, gitrepo.Refs{ref: update.New}, gitrepo.Refs{"base": m.Base, "head": m.Head})
+	if update.New != head {
+		err := dir.Pack(ctx, gitrepo.Refs{ref: update.New}, gitrepo.Refs{"base": update.Old, "head": head})
 		if errors.Is(err, gitdir.ErrOutOfMemory) {
 			return "", errMergeTooCostly
 		}
@@ -87,9 +86,38 @@ func (s *Server) mergeInto(ctx context.Context, repo *catalog.Repository, ref st
 		}
 	}
 	update.Commits, _ = dir.CountCommits(ctx, update.Old, update.New) // the notice can do without
-	if err := s.commit(ctx, dir, repo, catalog.Push{Updates: []gitrepo.Update{update}}); err != nil {
+	push := catalog.Push{Updates: []gitrepo.Update{update}, Merged: gitrepo.BranchPrefix + in.Branch}
+	if err := s.commit(ctx, dir, repo, push); err != nil {
 		return "", err
 	}
 	s.publishState(ctx, repo)
 	return update.New, nil
+}
+
+// commitReviewed merges u.New into u.Old, if that makes the change that was reviewed, and returns the result.
+func commitReviewed(
+	ctx context.Context, dir *gitdir.Dir, u gitrepo.Update, c httpapi.Caller, in api.MergeRequest,
+) (string, error) {
+	m, err := dir.Merge(ctx, u.Old, u.New)
+	switch {
+	case err != nil:
+		return "", err
+	case m.Conflict != "":
+		return "", fault.New(fault.Conflict, m.Conflict)
+	case m.Result == m.Base: // it is already merged
+		return m.Base, nil
+	}
+	review, err := dir.ReviewID(ctx, m)
+	if err != nil {
+		return "", err
+	}
+	if review != in.Review {
+		return "", errBaseMoved
+	}
+	author := in.Author
+	if api.CheckTokenName(author) != nil || !strings.ContainsFunc(author, unicode.IsLetter) { // git would reject it
+		author = c.PubKey.String()[:8]
+	}
+	message := fmt.Sprintf("Merge branch '%s' into %s", in.Branch, in.Base)
+	return dir.CommitMerge(ctx, m, author, c.PubKey.String()+"@"+c.Host, message)
 }

@@ -20,15 +20,19 @@ func branched(t *testing.T) (f *fixture, base, fix string) {
 	return f, base, f.commit("fix", base, "Fix", files{"list.txt": "A\nb\nc\nd\ne\n"})
 }
 
-func (b browser) merge(commit string) (api.Merge, error) {
-	request := api.MergeRequest{RepositoryRef: site, Branch: "fix", Commit: commit, Author: "Alice"}
+func (b browser) merge(review string) (api.Merge, error) {
+	request := api.MergeRequest{RepositoryRef: site, Branch: "fix", Review: review, Author: "Alice"}
 	return api.MergeBranch.Call(b.Context(), b.client, request)
 }
+
+// review returns the review ID of the branch fix.
+func (b browser) review() string { return b.diff("main", "fix").Review }
 
 func TestMerge_FastForwards(t *testing.T) {
 	t.Parallel()
 	f, _, fix := branched(t)
-	merged, err := f.publish().merge(fix)
+	b := f.publish()
+	merged, err := b.merge(b.review())
 	require.NoError(t, err)
 	require.Equal(t, api.Merge{Base: "main", Commit: fix}, merged)
 }
@@ -36,7 +40,8 @@ func TestMerge_FastForwards(t *testing.T) {
 func TestMerge_IsAuditedAsAPush(t *testing.T) {
 	t.Parallel()
 	f, base, fix := branched(t)
-	_, err := f.publish().merge(fix)
+	b := f.publish()
+	_, err := b.merge(b.review())
 	require.NoError(t, err)
 
 	var data []byte
@@ -55,9 +60,10 @@ func TestMerge_StoresOneMergeCommit(t *testing.T) {
 	f, base, fix := branched(t)
 	moved := f.commit("main", base, "Move on", files{"list.txt": "a\nb\nc\nd\nE\n"})
 	b := f.publish()
-	merged, err := b.merge(fix)
+	review := b.review()
+	merged, err := b.merge(review)
 	require.NoError(t, err)
-	again, err := b.merge(fix)
+	again, err := b.merge(review)
 	require.NoError(t, err)
 	require.Equal(t, merged, again)
 
@@ -68,26 +74,27 @@ func TestMerge_StoresOneMergeCommit(t *testing.T) {
 
 func TestMerge_Refuses(t *testing.T) {
 	t.Parallel()
-	// Each case returns the commit that was reviewed.
-	for want, prepare := range map[string]func(f *fixture, base, fix string) string{
-		"changed since you reviewed": func(f *fixture, _, fix string) string {
+	// Each case happens after the review.
+	for want, change := range map[string]func(f *fixture, base, fix string){
+		"branch has changed": func(f *fixture, _, fix string) {
 			f.commit("fix", fix, "Sneak in", files{"backdoor": "x"})
-			return fix
 		},
-		`conflict ("list.txt")`: func(f *fixture, base, fix string) string {
+		"base has changed": func(f *fixture, base, _ string) {
+			f.commit("main", base, "Rename", files{"list.txt": "", "deploy.txt": "a\nb\nc\nd\ne\n"})
+		},
+		`conflict ("list.txt")`: func(f *fixture, base, _ string) {
 			f.commit("main", base, "Disagree", files{"list.txt": "1\nb\nc\nd\ne\n", ".gitattributes": "* merge=union\n"})
-			return fix
 		},
-		"no single common ancestor": func(f *fixture, _, _ string) string {
-			return f.commit("fix", "", "Unrelated", files{"other": "x"})
+		"no common ancestor": func(f *fixture, _, _ string) {
+			f.commit("main", "", "Unrelated", files{"other": "x"})
 		},
-		"all 40 hex digits": func(_ *fixture, _, fix string) string { return fix[:12] },
 	} {
 		t.Run(want[:8], func(t *testing.T) {
 			t.Parallel()
 			f, base, fix := branched(t)
-			reviewed := prepare(f, base, fix)
-			_, err := f.publish().merge(reviewed)
+			review := f.publish().review()
+			change(f, base, fix)
+			_, err := f.publish().merge(review)
 			require.ErrorContains(t, err, want)
 			f.requireMirrored()
 		})
@@ -96,13 +103,13 @@ func TestMerge_Refuses(t *testing.T) {
 
 func TestMerge_ObeysARuleThatArrivesMeanwhile(t *testing.T) {
 	t.Parallel()
-	f, base, fix := branched(t)
+	f, base, _ := branched(t)
 	f.commit("main", base, "Move on", files{"other": "x"})
 	b := f.publish()
 	f.store.beforeNextPut(func() {
 		f.exec(`UPDATE media.repositories SET rules = '[{"pattern":"refs/heads/main","require_patch":true}]'`)
 	})
-	_, err := b.merge(fix)
+	_, err := b.merge(b.review())
 	require.ErrorContains(t, err, "require-patch")
 	f.requireMirrored()
 }

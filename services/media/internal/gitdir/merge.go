@@ -2,57 +2,56 @@ package gitdir
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"hash"
 	"os/exec"
 	"strings"
-
-	"github.com/apiary-relay/apiary/pkg/platform/fault"
 )
 
 const (
 	// maxMergeOutput limits the list of conflicts, in bytes.
 	maxMergeOutput = 64 << 10
-	// maxNamedConflicts is the number of paths that an error names.
+	// maxNamedConflicts is the number of paths that Merge.Conflict names.
 	maxNamedConflicts = 10
 )
 
-// Merge describes a merge of commit Head into commit Base. The other fields apply to a merge commit.
+// Merge is the result of merging commit Head into commit Base. A review shows the difference between Base and
+// Result, and a merge commits Result, so that the two cannot disagree (ADR 153).
 type Merge struct {
-	Base, Head             string
-	Author, Email, Message string
+	Base, Head string
+	// Result is the ID of a new tree if the commits have diverged, and otherwise the commit that contains the
+	// other. It is Head if their histories are unrelated.
+	Result string
+	// Conflict is set if Result must not be committed. It says what a person must do.
+	Conflict string
 }
 
-// Merge returns a commit that contains both of m's commits. That is one of them if it contains the other. Otherwise
-// it is a new commit, which the caller must pack. Merge returns fault.Conflict if a person must resolve the merge.
-func (d *Dir) Merge(ctx context.Context, m Merge) (string, error) {
-	out, _, err := d.Read(ctx, maxMergeOutput, "merge-base", "--all", m.Base, m.Head)
-	ancestors := strings.Fields(string(out))
+// Diverged reports whether the merge needs a merge commit.
+func (m Merge) Diverged() bool { return m.Result != m.Base && m.Result != m.Head }
+
+// Merge merges commit head into commit base, and changes no ref. d must have no refs, because some versions of
+// git would take merge drivers from the .gitattributes of HEAD.
+func (d *Dir) Merge(ctx context.Context, base, head string) (Merge, error) {
+	m := Merge{Base: base, Head: head, Result: head}
+	out, _, err := d.Read(ctx, maxMergeOutput, "merge-base", base, head)
+	ancestor := strings.TrimSpace(string(out))
 	switch {
-	case err != nil && !answeredNo(err):
-		return "", err
-	case len(ancestors) != 1: // a diff against one of several ancestors does not show all that the merge changes
-		return "", fault.New(fault.Conflict,
-			"the branches have no single common ancestor; merge the base into the branch, and review it again")
-	case ancestors[0] == m.Head:
-		return m.Base, nil
-	case ancestors[0] == m.Base:
-		return m.Head, nil
+	case answeredNo(err):
+		m.Conflict = "the branches have no common ancestor; merge the base into the branch, and review it again"
+	case err != nil:
+		return m, err
+	case ancestor == head:
+		m.Result = base
+	case ancestor != base:
+		return d.mergeTrees(ctx, m)
 	}
-	tree, err := d.mergeTrees(ctx, m)
-	if err != nil {
-		return "", err
-	}
-	var id outputBuffer
-	_, err = d.run(ctx, command{
-		args: []string{"commit-tree", "-p", m.Base, "-p", m.Head, tree}, input: []byte(m.Message + "\n"), stdout: &id,
-		env: []string{"GIT_AUTHOR_NAME=" + m.Author, "GIT_COMMITTER_NAME=" + m.Author, "EMAIL=" + m.Email},
-	})
-	return strings.TrimSpace(string(id)), err
+	return m, nil
 }
 
-// mergeTrees writes the merged tree, and returns its ID.
-func (d *Dir) mergeTrees(ctx context.Context, m Merge) (string, error) {
+// mergeTrees writes the merged tree.
+func (d *Dir) mergeTrees(ctx context.Context, m Merge) (Merge, error) {
 	out := &limitedBuffer{limit: maxMergeOutput}
 	_, err := d.run(ctx, command{
 		args:   []string{"merge-tree", "--write-tree", "--name-only", "--no-messages", "-z", m.Base, m.Head},
@@ -60,8 +59,9 @@ func (d *Dir) mergeTrees(ctx context.Context, m Merge) (string, error) {
 	})
 	// The output is the tree's ID, and then each path that conflicts.
 	fields := strings.Split(strings.TrimRight(string(out.outputBuffer), "\x00"), "\x00")
+	m.Result = fields[0]
 	if !answeredNo(err) && !errors.Is(err, errOutputFull) {
-		return fields[0], err
+		return m, err
 	}
 	var names []string
 	for i, path := range fields[1:] {
@@ -71,8 +71,42 @@ func (d *Dir) mergeTrees(ctx context.Context, m Merge) (string, error) {
 		}
 		names = append(names, fmt.Sprintf("%.200q", path))
 	}
-	return "", fault.New(fault.Conflict,
-		"the branches conflict ("+strings.Join(names, ", ")+"); merge the base into the branch, and review it again")
+	m.Conflict = "the branches conflict (" + strings.Join(names, ", ") +
+		"); merge the base into the branch, and review it again"
+	return m, nil
+}
+
+// ReviewID returns m.Head, a dash, and 160 bits of a hash of the change to m.Base: the path, both modes and both
+// contents of every file that changes. The ID therefore survives a change to other files of the base.
+func (d *Dir) ReviewID(ctx context.Context, m Merge) (string, error) {
+	change := digest{sha256.New()}
+	_, err := d.run(ctx, command{
+		args:   []string{"diff-tree", "-r", "-z", "--raw", "--no-renames", m.Base, m.Result, "--"},
+		stdout: change, tiers: d.cache.memory[:readTiers],
+	})
+	return fmt.Sprintf("%s-%.20x", m.Head, change.Sum(nil)), err
+}
+
+// digest is an Output that keeps only a hash.
+type digest struct{ hash.Hash }
+
+func (d digest) Reset() error {
+	d.Hash.Reset()
+	return nil
+}
+
+// CommitMerge returns a commit that has m's result and contains both of its commits. If they have diverged, it is
+// a new commit, which the caller must pack.
+func (d *Dir) CommitMerge(ctx context.Context, m Merge, author, email, message string) (string, error) {
+	if !m.Diverged() {
+		return m.Result, nil
+	}
+	var id outputBuffer
+	_, err := d.run(ctx, command{
+		args: []string{"commit-tree", "-p", m.Base, "-p", m.Head, m.Result}, input: []byte(message + "\n"), stdout: &id,
+		env: []string{"GIT_AUTHOR_NAME=" + author, "GIT_COMMITTER_NAME=" + author, "EMAIL=" + email},
+	})
+	return strings.TrimSpace(string(id)), err
 }
 
 // answeredNo reports whether git exited with status 1, which these commands use for a negative result.

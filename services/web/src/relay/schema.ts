@@ -1020,7 +1020,7 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * Returns the changes of one commit, or the changes of a branch since it diverged from a base
+         * Returns the changes of one commit, or what merging a branch would change in a base
          * @description Caller: member.
          */
         get: operations["GetDiff"];
@@ -1042,8 +1042,8 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Merges the commit that the caller has reviewed
-         * @description It is a push by the caller to the base branch, so the protection rules apply. It fails with the code conflict if the branch has moved or if files conflict. Repeating a merge has no effect. A turn's credential cannot merge. Caller: member. Maximum body: 4 KiB.
+         * Makes the change that the caller has reviewed
+         * @description It is a push by the caller to the base branch, so the protection rules apply. It fails with the code conflict if the branch has moved, if the merge would now make another change, or if files conflict. Repeating a merge has no effect. A turn's credential cannot merge. Caller: member. Maximum body: 4 KiB.
          */
         post: operations["MergeBranch"];
         delete?: never;
@@ -3444,7 +3444,7 @@ export interface components {
          * @enum {string}
          */
         Code: "invalid" | "proof_of_work_required" | "unauthorized" | "forbidden" | "blocked" | "not_found" | "already_exists" | "conflict" | "rate_limited" | "internal" | "unsupported" | "unavailable" | "timeout" | "credential_ended" | "key_not_held" | "recent_sign_in_required" | "unknown_parameter" | "unknown_route" | "method_not_allowed" | "upload_too_slow" | "length_required" | "too_large" | "unsupported_type" | "unprocessable" | "origin_failed" | "relay_membership_required" | "moderator_required" | "owner_required" | "operator_required" | "channel_admin_required" | "scope_required" | "approval_required" | "limit_reached" | "invite_invalid" | "invite_expired" | "invite_exhausted" | "join_policy_required" | "join_policy_not_accepted" | "join_policy_not_configured" | "host_taken" | "host_retired" | "owner_conflict" | "not_archived" | "moved" | "deletion_conflict" | "no_members" | "sign_in_enforced" | "clock_skew" | "banned" | "sign_in_required" | "user_timed_out" | "channel_access_revoked" | "timestamp_out_of_range" | "kind_not_accepted" | "stale_version" | "channel_membership_required" | "channel_owner_required" | "channel_invite_required" | "channel_archived" | "last_owner" | "too_many_participants" | "already_member" | "target_not_member" | "target_not_in_channel" | "target_protected" | "target_banned" | "target_owner_banned" | "target_event_not_found" | "parent_not_found" | "reaction_exists" | "agent_not_addable" | "agent_owner_required" | "approver_required" | "successor_required";
-        /** @description Commit is a Git commit. Whoever wrote it chose its author and time, and the relay does not verify them. */
+        /** @description Commit is a Git commit. Whoever wrote it chose its author and time, and the relay does not verify them. Its texts show each invisible character as its code point, such as ⟨U+202E⟩. */
         Commit: {
             id: string;
             /** @description parents has up to 16 IDs. */
@@ -3650,11 +3650,17 @@ export interface components {
             expires_in: number;
             interval: number;
         };
-        /** @description Diff is the difference between two commits. Its patches total at most 1 MiB and 10,000 lines, and one file may use a fifth of that. */
+        /** @description Diff is the change that a commit made, or that a merge would make. Its patches total at most 1 MiB and 10,000 lines, and one file may use a fifth of that. */
         Diff: {
-            /** @description base is the ID of the commit that head was compared with. It is empty if head has no parent. */
+            /** @description base is the ID of the commit that the change applies to. It is empty if head has no parent. */
             base: string;
             head: components["schemas"]["Commit"];
+            /** @description diverged is set if each of base and head has commits that the other lacks. The new versions of the files are then those of the merge, and can differ from Head's. */
+            diverged?: boolean;
+            /** @description review identifies head and the whole change, for MergeBranch. It is set if the query has a base and no Paths, and there is no conflict. */
+            review?: string;
+            /** @description conflict says why head cannot be merged. The patches then have Git's conflict markers, or compare unrelated histories directly. */
+            conflict?: string;
             /** @description commits lists the newest 50 commits that the query's base lacks, if it has a base. */
             commits?: components["schemas"]["Commit"][];
             /** @description more_commits is set if commits may be incomplete. */
@@ -3726,10 +3732,14 @@ export interface components {
             path: string;
             /** @description old_path is set if the file was renamed. */
             old_path?: string;
+            /** @description title is the path to show, such as "old → new" for a rename. */
+            title: string;
+            /** @description warnings are short phrases, such as "Now executable", for what a reader of patch could miss: modes, links, submodules, invisible characters, a guessed encoding, and a patch that is not shown. */
+            warnings?: string[];
             /** @description old_mode and new_mode are Git's file modes, such as 100644. old_mode is empty for an added file, and new_mode for a deleted one. */
             old_mode?: string;
             new_mode?: string;
-            /** @description patch holds the hunks of a unified diff, without file headers. */
+            /** @description patch holds the hunks of a unified diff, without file headers. Like title, it shows each invisible character as its code point, such as ⟨U+202E⟩. */
             patch?: string;
             /** @description encoding is the guessed encoding of the lines of patch that were not UTF-8, if there are any. */
             encoding?: string;
@@ -4030,8 +4040,8 @@ export interface components {
         MergeRequest: {
             /** @description branch is the short name of the branch to merge. The merge does not delete it. */
             branch: string;
-            /** @description commit is the full ID of the commit that was reviewed. branch must still point to it. */
-            commit: string;
+            /** @description review is the value from the Diff of branch and base that the caller has read. base may have moved since, if the merge still changes the same files in the same way. */
+            review: string;
             /** @description base is the short name of the branch to merge into. The default is the default branch. */
             base?: string;
             /** @description author is the name in a merge commit. Its email address always has the caller's public key. */
@@ -6744,7 +6754,7 @@ export interface operations {
         parameters: {
             query?: {
                 head?: string;
-                /** @description base selects the changes since its common ancestor with head, as in "git diff BASE...HEAD". Without it, head is compared with its first parent. */
+                /** @description base selects what merging head would change in it. Without it, head is compared with its first parent. */
                 base?: string;
                 /** @description path limits the diff to up to 10 files or directories. One file may then fill the whole response. */
                 path?: string[];

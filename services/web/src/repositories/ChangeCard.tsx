@@ -7,7 +7,6 @@ import { plural } from "../ui/format";
 import { Status } from "../ui/states";
 import { LineCounts } from "./LineCounts";
 import { type Repo, repoPath } from "./paths";
-import { revealName } from "./reveal";
 
 const maxFiles = 5;
 
@@ -37,7 +36,7 @@ export default function ChangeCard(props: ChangeProps) {
       <Group gap="xs" wrap="nowrap">
         {isMerged ? <GitMerge data-tone="good" /> : <GitBranch />}
         <Text fw={600} flex={1} lineClamp={2}>
-          <bdi>{revealName(diff.head.message.split("\n")[0] ?? "")}</bdi>
+          <bdi>{diff.head.message.split("\n")[0]}</bdi>
         </Text>
         {isMerged ? (
           <Status tone="good">Merged</Status>
@@ -47,10 +46,10 @@ export default function ChangeCard(props: ChangeProps) {
           </Button>
         )}
       </Group>
-      {diff.files.slice(0, maxFiles).map(({ path, patch }) => (
+      {diff.files.slice(0, maxFiles).map(({ path, title, patch }) => (
         <Group key={path} gap="xs" wrap="nowrap">
           <Text size="xs" ff="monospace" flex={1} truncate>
-            <bdi>{revealName(path)}</bdi>
+            <bdi>{title}</bdi>
           </Text>
           {patch && <LineCounts patch={patch} />}
         </Group>

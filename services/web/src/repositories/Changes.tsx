@@ -5,20 +5,17 @@ import { Link } from "wouter";
 import { api, useApi } from "../relay/http";
 import type { Commit, Diff, FileDiff } from "../relay/schema";
 import { ActionButton } from "../ui/actions";
-import { plural } from "../ui/format";
+import { describeError, plural } from "../ui/format";
 import { Heading } from "../ui/layout";
 import { Async, Empty, Loading, Status } from "../ui/states";
 import { Byline, CommitLink, CommitList, subjectOf } from "./Commits";
 import { LineCounts } from "./LineCounts";
 import { Merge } from "./Merge";
 import { type Repo, viewPath } from "./paths";
-import { hasHidden, reveal, revealName } from "./reveal";
 
 const Patch = lazy(() => import("./Patch"));
 
 const diffRoute = "GET /api/repositories/{owner}/{repo}/diff";
-
-const specialModes: Record<string, string> = { 100755: "executable", 120000: "symlink", 160000: "submodule" };
 
 interface ChangesProps {
   at: Repo;
@@ -28,9 +25,9 @@ interface ChangesProps {
   mergeable?: boolean;
 }
 
-/** The changes of one commit, or those of head since it left base. */
+/** The changes of one commit, or what merging head would change in base. */
 export function Changes({ at, base, head, mergeable }: ChangesProps) {
-  // A merge takes the commit on the screen, so the screen must not change behind a reviewer's back.
+  // A merge makes the change on the screen, so the screen must not change behind a reviewer's back.
   const result = useApi(
     diffRoute,
     { path: at, query: { base, head } },
@@ -50,6 +47,7 @@ export function Changes({ at, base, head, mergeable }: ChangesProps) {
           {base && mergeable && (
             <Merge at={at} base={base} branch={head} diff={diff} reload={() => result.mutate()} />
           )}
+          {diff.conflict && !mergeable && <Text data-tone="warn">{describeError(diff.conflict)}</Text>}
           {diff.commits && (
             <>
               <Heading>
@@ -88,7 +86,7 @@ function CommitCard({ at, commit }: { at: Repo; commit: Commit }) {
       <Heading>
         <bdi>{subjectOf(commit)}</bdi>
       </Heading>
-      {body && <Text className="unformatted">{reveal(body)}</Text>}
+      {body && <Text className="unformatted">{body}</Text>}
       <Group gap="4px 12px">
         <Byline commit={commit} />
         <small>
@@ -107,19 +105,24 @@ function CommitCard({ at, commit }: { at: Repo; commit: Commit }) {
   );
 }
 
-/** Describes what the patch does not show. */
 function labelOf({ old_path, old_mode, new_mode }: FileDiff): string {
-  const mode = specialModes[new_mode ?? ""];
   if (!new_mode) return "Deleted";
-  if (!old_mode) return mode ? `New ${mode}` : "Added";
-  if (old_mode !== new_mode) return `Now ${mode ?? "a regular file"}`;
+  if (!old_mode) return "Added";
   return old_path ? "Renamed" : "";
+}
+
+/** Links to a file's new version, or to its old one if no commit has the new one. */
+function linkOf(at: Repo, diff: Diff, { path, old_path, old_mode, new_mode }: FileDiff): string {
+  const isStored = new_mode && !(diff.diverged && old_mode);
+  return isStored
+    ? viewPath(at, "files", diff.head.id, path)
+    : viewPath(at, "files", diff.base, old_path ?? path);
 }
 
 function FileChange({ at, diff, file }: { at: Repo; diff: Diff; file: FileDiff }) {
   const [loaded, setLoaded] = useState<FileDiff>();
   const [open, setOpen] = useState(true);
-  const { patch = "", binary, omitted } = loaded ?? file;
+  const { patch = "", omitted, warnings } = loaded ?? file;
   const paths = [file.old_path ?? [], file.path].flat();
   const label = labelOf(file);
   const load = async () => {
@@ -130,17 +133,19 @@ function FileChange({ at, diff, file }: { at: Repo; diff: Diff; file: FileDiff }
     setLoaded(files.find(({ path }) => path === file.path) ?? file);
   };
   return (
-    <section className="card repo-box" aria-label={revealName(file.path)}>
+    <section className="card repo-box" aria-label={file.title}>
       <header>
         <h3>
-          {file.old_path && <bdi>{revealName(file.old_path)} → </bdi>}
-          <Link to={viewPath(at, "files", file.new_mode ? diff.head.id : diff.base, file.path)}>
-            <bdi>{revealName(file.path)}</bdi>
+          <Link to={linkOf(at, diff, file)}>
+            <bdi dir="ltr">{file.title}</bdi>
           </Link>
         </h3>
         {label && <Status>{label}</Status>}
-        {file.encoding && <Status>Read as {file.encoding}</Status>}
-        {hasHidden(patch) && <Status tone="warn">Has hidden characters</Status>}
+        {warnings?.map((warning) => (
+          <Status key={warning} tone="warn">
+            {warning}
+          </Status>
+        ))}
         <span className="repo-spacer" />
         {patch && (
           <>
@@ -152,7 +157,6 @@ function FileChange({ at, diff, file }: { at: Repo; diff: Diff; file: FileDiff }
         )}
       </header>
       {patch && open && <Patch patch={patch} />}
-      {binary && <footer>This file is binary or larger than 1 MiB.</footer>}
       {omitted && (
         <footer>
           {loaded ? (

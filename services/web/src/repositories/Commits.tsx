@@ -7,15 +7,13 @@ import type { Commit } from "../relay/schema";
 import { formatDateTime } from "../ui/format";
 import { Async, Empty } from "../ui/states";
 import { type Location, type Repo, repoPath } from "./paths";
-import { revealName } from "./reveal";
 
-export const subjectOf = ({ message }: Commit) =>
-  revealName(message.split(/\r?\n/, 1)[0]?.slice(0, 200) || "No message");
+export const subjectOf = ({ message }: Commit) => message.split(/\r?\n/, 1)[0]?.slice(0, 200) || "No message";
 
 /** Names the author as the commit does. Anyone can write any name, so it gets no avatar or profile. */
 export const Byline = ({ commit: { author, email, time } }: { commit: Commit }) => (
   <small>
-    <bdi title={revealName(email)}>{revealName(author)}</bdi>
+    <bdi title={email}>{author}</bdi>
     {time > 0 && ` · ${formatDateTime(time)}`}
   </small>
 );

@@ -1,12 +1,17 @@
-import { Group, Text } from "@mantine/core";
+import { Anchor, Group, Text } from "@mantine/core";
 import { GitMerge } from "lucide-react";
 import { useState } from "react";
-import { api } from "../relay/http";
+import useSWR from "swr";
+import { Link } from "wouter";
+import { Kind } from "../relay/events";
+import { api, query } from "../relay/http";
 import type { Diff } from "../relay/schema";
 import { me } from "../relay/session";
+import { useCommunity } from "../state/community";
+import { contextPath } from "../state/links";
 import { useProfile } from "../state/people";
 import { ActionButton } from "../ui/actions";
-import { describeError } from "../ui/format";
+import { describeError, plural } from "../ui/format";
 import { CommitLink } from "./Commits";
 import type { Repo } from "./paths";
 import { revealName } from "./reveal";
@@ -15,9 +20,40 @@ interface MergeProps {
   at: Repo;
   base: string;
   branch: string;
-  /** What is on the screen. The relay merges its head commit, or nothing. */
+  /** What is on the screen. The relay makes this change, or none. */
   diff: Diff;
   reload(): Promise<unknown>;
+}
+
+/** Links to the thread in which an agent pushed the branch, if the user can read it. */
+function ThreadLink({ at, branch }: { at: Repo; branch: string }) {
+  const relay = useCommunity().data?.self;
+  const filter = {
+    kinds: [Kind.Message],
+    authors: [relay],
+    "#r": [`${at.repo}:refs/heads/${branch}`],
+    limit: 1,
+  };
+  const notice = useSWR(relay && ["branch thread", filter], () => query(filter)).data?.[0];
+  if (!notice) return null;
+  return (
+    <Anchor component={Link} size="sm" to={contextPath(notice)}>
+      View thread
+    </Anchor>
+  );
+}
+
+/** Counts the files that a reviewer could miss, so that Merge is never far from a warning. */
+function Warning({ diff: { files, more_files } }: { diff: Diff }) {
+  const hidden = files.filter((file) => file.binary || file.omitted).length;
+  const marked = files.filter((file) => file.warnings).length - hidden;
+  const parts = [
+    hidden > 0 && `${plural(hidden, "file")} whose change is not shown`,
+    marked > 0 && `${plural(marked, "file")} with a warning`,
+    more_files && "files that are not listed",
+  ].filter((part) => typeof part === "string");
+  if (parts.length === 0) return null;
+  return <b data-tone="warn"> They include {new Intl.ListFormat("en").format(parts)}.</b>;
 }
 
 /** Offers to merge a branch, and shows the outcome. */
@@ -28,13 +64,13 @@ export function Merge({ at, base, branch, diff, reload }: MergeProps) {
   const merge = () =>
     api("POST /api/repositories/{owner}/{repo}/merge", {
       path: at,
-      body: { base, branch, commit: diff.head.id, author },
+      body: { base, branch, review: diff.review ?? "", author },
     }).then(setOutcome, (error) => setOutcome({ error }));
   if (commit || !diff.commits) {
     return (
       <Group className="card" gap="sm" role="status" wrap="nowrap">
         <GitMerge data-tone="good" />
-        <Text>
+        <Text flex={1}>
           <b>Merged.</b> {target} has every commit of this branch
           {commit && (
             <>
@@ -43,24 +79,27 @@ export function Merge({ at, base, branch, diff, reload }: MergeProps) {
           )}
           .
         </Text>
+        <ThreadLink at={at} branch={branch} />
       </Group>
     );
   }
   return (
     <Group className="card" gap="sm">
-      {error ? (
+      {error || diff.conflict ? (
         <>
           <Text flex="1 16rem" role="alert" data-tone="bad">
-            Not merged. {describeError(error)}
+            Not merged. {describeError(error ?? diff.conflict)}
           </Text>
+          <ThreadLink at={at} branch={branch} />
           <ActionButton action={() => reload().then(() => setOutcome({}))}>Reload changes</ActionButton>
         </>
       ) : (
         <>
           <Text flex="1 16rem">
             Merge the changes below, up to <CommitLink at={at} id={diff.head.id} />, into {target}.
-            {diff.more_files && " That includes files that are not shown."}
+            <Warning diff={diff} />
           </Text>
+          <ThreadLink at={at} branch={branch} />
           <ActionButton variant="filled" leftSection={<GitMerge />} action={merge}>
             Merge
           </ActionButton>

@@ -1,6 +1,5 @@
 import { useMemo } from "react";
 import { Decoration, Diff, Hunk, markEdits, parseDiff, tokenize } from "react-diff-view";
-import { reveal } from "./reveal";
 
 /** Changed words are marked only in patches and lines up to these lengths, because that is quadratic. */
 const maxMarkedPatch = 20_000;
@@ -10,7 +9,7 @@ const maxMarkedLine = 200;
 const header = "diff --git a/f b/f\n--- a/f\n+++ b/f\n";
 
 function parse(patch: string) {
-  const text = reveal(patch).replaceAll("\r\n", "\n");
+  const text = patch.replaceAll("\r\n", "\n");
   const hunks = parseDiff(header + text)[0]?.hunks ?? [];
   const isSmall =
     text.length <= maxMarkedPatch &&

@@ -21,7 +21,8 @@ const To = ({ to, children }: PropsWithChildren<{ to: string }>) => (
   </Anchor>
 );
 
-function Update({ at, tag }: { at: Repo; tag: string[] }) {
+/** merged is the full name of the branch that the update merged, if any. */
+function Update({ at, tag, merged }: { at: Repo; tag: string[]; merged?: string }) {
   const [, ref = "", change, before = "", after = "", commits] = tag;
   const type = ref.startsWith("refs/tags/") ? "tag" : "branch";
   const name = ref.replace(/^refs\/\w+\//, "");
@@ -44,6 +45,14 @@ function Update({ at, tag }: { at: Repo; tag: string[] }) {
     );
   if (change === "forced") return <>force-pushed {target}</>;
   const changes = count === 1 ? repoPath(at, "commit", after) : repoPath(at, "compare", before, after);
+  if (merged)
+    return (
+      <>
+        merged{" "}
+        <To to={repoPath(at, "compare", before, after)}>{revealName(merged.replace("refs/heads/", ""))}</To>{" "}
+        into {target}
+      </>
+    );
   return (
     <>
       pushed <To to={changes}>{count > 0 && count < maxCommits ? plural(count, "commit") : "commits"}</To> to{" "}
@@ -67,7 +76,7 @@ export function PushNotice({ event }: { event: Event }) {
         {tagsNamed(event, "ref").map((tag, i) => (
           <span key={tag[1]}>
             {i > 0 && ", "}
-            <Update at={at} tag={tag} />
+            <Update at={at} tag={tag} merged={tagValue(event, "merged")} />
           </span>
         ))}
         {more && `, and changed ${more} more`} in <To to={repoPath(at)}>{repo}</To>.

@@ -141,8 +141,8 @@ function Views({ at, segments, summary }: RepositoryProps & { summary: Summary }
               {picker("Changes in", head, (next) => repoPath(at, "compare", ref, next))}
             </Group>
             <Group gap="xs">
-              <Text c="dimmed">since it left</Text>
-              {picker("Since it left", ref, (next) => repoPath(at, "compare", next, head))}
+              <Text c="dimmed">if merged into</Text>
+              {picker("If merged into", ref, (next) => repoPath(at, "compare", next, head))}
             </Group>
           </Group>
           {head === ref ? (

@@ -20,6 +20,7 @@ test("hidden characters are shown, and ordinary text is not changed", () => {
   assert.equal(reveal("a\u202Eb\u2066\rc\u{E0041}"), "a⟨U+202E⟩b⟨U+2066⟩⟨U+000D⟩c⟨U+E0041⟩");
   assert.equal(reveal("שלום\t👩‍💻\r\n"), "שלום\t👩‍💻\r\n");
   assert.equal(revealMarkdown("&#x202e;&#8238;&#169;&#99999999;"), "⟨U+202E⟩⟨U+202E⟩&#169;&#99999999;");
+  assert.equal(reveal("\u3164\u{E0100}⚠\uFE0F\uFE0F"), "⟨U+3164⟩⟨U+E0100⟩⚠\uFE0F⟨U+FE0F⟩");
   assert.equal(revealName("a\nb"), "a⟨U+000A⟩b");
 });
 

@@ -1,5 +1,13 @@
+// The relay reveals the text of diffs and commits. These functions apply the same rule to files and names.
+
+/** The selector or joiner within an emoji. */
+const inEmoji = /(?<=\p{ExtPict})\uFE0F|(?<=\p{ExtPict}[\uFE0F\p{EMod}]?)\u200D(?=\p{ExtPict})/u;
+
 /** Characters that reorder or hide text, such as those of Trojan Source (CVE-2021-42574). */
-const hidden = /(?![\t\n]|\r\n)[\p{Cc}\u200B\u2028-\u202E\u2060-\u2069\u{E0000}-\u{E007F}]/gu;
+const hidden = new RegExp(
+  String.raw`(?=[\p{Cc}\p{Cf}\p{DI}\u2028\u2029])(?![\t\n]|\r\n|^\uFEFF|${inEmoji.source}).`,
+  "gsu",
+);
 
 const codePoint = (char: string) => `⟨U+${char.codePointAt(0)?.toString(16).toUpperCase().padStart(4, "0")}⟩`;
 

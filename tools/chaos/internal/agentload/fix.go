@@ -137,7 +137,7 @@ func (j *job) merge(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, err = api.MergeBranch.Call(ctx, bob, api.MergeRequest{RepositoryRef: ref, Branch: branch, Commit: diff.Head.ID})
+	_, err = api.MergeBranch.Call(ctx, bob, api.MergeRequest{RepositoryRef: ref, Branch: branch, Review: diff.Review})
 	if err != nil {
 		return err
 	}

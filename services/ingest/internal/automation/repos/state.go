@@ -136,7 +136,7 @@ func emitState(ctx context.Context, tx *txn.Tx, at location) error {
 		return nil
 	}
 	for _, n := range row.PendingNotices {
-		if err := emitNotice(ctx, tx, at, row.Owner, n); err != nil {
+		if err := emitNotice(ctx, tx, at, ch, row.Owner, n); err != nil {
 			return err
 		}
 	}
