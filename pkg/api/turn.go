@@ -15,6 +15,12 @@ var (
 	ListTurns = define[TurnQuery, TurnList](Route{
 		Pattern: "GET /api/channels/{channel}/turns", Service: Ingest, Caller: Member,
 	})
+	// GetTurnOutput returns a turn's steps with their output, for 7 days after its prompt. The caller must be the
+	// asker or the agent's owner, and able to read the thread. The output is gone once the reply is deleted, or the
+	// thread has a reader who may not read all that the turn could.
+	GetTurnOutput = define[TurnRef, TurnProgress](Route{
+		Pattern: "GET /api/turns/{turn}/output", Service: Ingest, Caller: Member,
+	})
 	// StopTurn stops a turn that has started. The caller must be the asker or the agent's owner.
 	StopTurn = define[TurnRef, Empty](Route{Pattern: "POST /api/turns/{turn}/stop", Service: Ingest, Caller: Member})
 )
@@ -115,8 +121,18 @@ type Turn struct {
 	Corrects bool `json:"corrects,omitempty"`
 	// Branch is the short name of the only branch that the credential can push.
 	Branch string `json:"branch"`
-	// Repositories lists up to 50 repositories that the credential can clone. Those of Channel come first.
+	// Repositories lists the repositories that the credential can clone, up to 50. Those of Channel come first.
 	Repositories []TurnRepository `json:"repositories,omitempty"`
+}
+
+// Sources identifies all that the turn can read. If one of an earlier turn's sources is missing, a harness must
+// discard what it has kept of the conversation.
+func (t *Turn) Sources() []string {
+	sources := slices.Clone(t.Channels)
+	for _, r := range t.Repositories {
+		sources = append(sources, "repository "+r.Name)
+	}
+	return sources
 }
 
 // TurnRepository is a Git repository that a turn can clone.

@@ -49,7 +49,8 @@ type TurnStep struct {
 	Title string `json:"title"`
 	// Status is "pending", "in_progress", "completed" or "failed".
 	Status string `json:"status"`
-	// Output is what a tool call printed or changed. Beyond 2 KiB, its middle is left out.
+	// Output is what a tool call printed or changed. Beyond 2 KiB, its middle is left out. The relay
+	// returns it only from GetTurnOutput.
 	Output string `json:"output,omitempty"`
 }
 
@@ -127,7 +128,7 @@ func jsonSize(v any) int {
 }
 
 // TurnStatus describes a turn to the readers of its thread. It is also the content of events of
-// kinds 24201 and 44201. Kind 24201 omits the output of tool calls.
+// kinds 24201 and 44201. It omits the output of tool calls.
 type TurnStatus struct {
 	// Turn is the ID of the latest attempt. It is empty until the turn starts.
 	Turn   string       `json:"turn"`
@@ -146,7 +147,7 @@ type TurnStatus struct {
 // TurnQuery selects unfinished turns.
 type TurnQuery struct {
 	Channel string `json:"-" path:"channel"`
-	// Thread selects the turns of one thread by its root, and adds the output of their tool calls.
+	// Thread selects the turns of one thread by its root.
 	Thread nostr.ID `json:"-" query:"thread"`
 }
 

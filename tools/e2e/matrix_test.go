@@ -81,6 +81,8 @@ type row struct {
 	notInTurn bool
 	// tokenOnly is set if only API tokens try the row.
 	tokenOnly bool
+	// afterPrompt is set if only the columns that start a turn try the row.
+	afterPrompt bool
 	// outlivesSession is set if the row does not depend on the session or on anything that it made.
 	outlivesSession bool
 	// try makes the attempt and reports whether it succeeded. It fails the test on a server error.
@@ -165,7 +167,7 @@ func runColumn(s *scene, col *column) {
 			if h.kind.isToken() && !slices.ContainsFunc(r.covers, isRoute) {
 				continue // a WebSocket has no way to present a token
 			}
-			if r.tokenOnly && !h.kind.isToken() {
+			if r.tokenOnly && !h.kind.isToken() || r.afterPrompt && !col.turn {
 				continue
 			}
 			c := cell{name: string(h.kind) + "/" + r.name, want: col.allows(h.kind, &r)}

@@ -24,6 +24,7 @@ func (s *scene) startTurn() *holder {
 	h := hosting{s.T, s.c, s.home}
 	owner := h.person(s.key("person"))
 	s.turn = h.ask(owner, h.create(owner, api.AgentSettings{Name: "Helper"}, sceneChannel), sceneChannel)
+	s.turn.step(readPassword)
 	return s.newHolder(turnToken, s.target, client.Config{Key: nostrtest.Key(s.key("person")), Token: s.turn.Token})
 }
 
@@ -50,6 +51,12 @@ var hostedAgentRows = []row{
 	{
 		name: "list turns", covers: []string{"GET /api/channels/{channel}/turns"}, needs: readChannel,
 		try: func(h *holder) bool { return h.can(http.MethodGet, "/api/channels/"+sceneChannel+"/turns", "") },
+	},
+	{
+		// The person is the asker, unlike their agent. A request to vanish deletes the turn with their tokens.
+		name: "read a turn's output", covers: []string{"GET /api/turns/{turn}/output"}, afterPrompt: true,
+		needs: readData | subscribe | ownTokens,
+		try: func(h *holder) bool { return h.can(http.MethodGet, "/api/turns/"+h.turn.ID+"/output", "") },
 	},
 	{
 		name: "push a thread's branch", covers: []string{"POST /git/{owner}/{repo}/git-receive-pack"},

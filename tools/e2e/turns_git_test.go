@@ -151,6 +151,6 @@ func testHiddenRepositories(t *testing.T, h hosting) {
 		w.local.Fails("not found", w.remote(turn.Token, "fetch", "main")...)
 		_, err := api.RequestPushApproval.Call(t.Context(), turn.model, api.PushApprovalRequest{Repository: "site"})
 		require.ErrorIs(t, err, sdk.ErrNotFound)
-		w.local.Git(w.remote(h.ask(w.bob, w.agent, "dev").Token, "fetch", "main")...)
 	}
+	w.local.Git(w.remote(h.ask(w.bob, w.agent, "dev").Token, "fetch", "main")...)
 }

@@ -68,6 +68,7 @@ func (r runningTurn) step(steps ...api.TurnStep) api.TurnOrder {
 	renewal := api.TurnRenewal{Turn: r.ID, TurnProgress: api.TurnProgress{Tools: steps}}
 	order, err := api.RenewTurn.Call(r.t.Context(), r.runner, renewal)
 	require.NoError(r.t, err)
+	r.setCredential(`expires_at = now() + '1 day'`) // the renewal has shortened the lease that claim set
 	return order
 }
 
@@ -121,7 +122,9 @@ func testRecordedAttempts(t *testing.T, h hosting) {
 	d := newDesk(h)
 	first := h.ask(d.bob, d.agent, "team")
 	first.step(failedTest)
-	require.Equal(t, []api.TurnStep{failedTest}, d.only(first.Thread).Tools)
+	running, err := d.bob.api.WithTurnOutput(t.Context(), d.only(first.Thread))
+	require.NoError(t, err)
+	require.Equal(t, []api.TurnStep{failedTest}, running.Tools)
 	require.NoError(t, errOf(api.ReleaseTurn.Call(t.Context(), first.runner, api.TurnRef{Turn: first.ID})))
 	second := h.claim(d.agent)
 	require.Equal(t, 2, second.Attempt)

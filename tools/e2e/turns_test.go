@@ -200,6 +200,12 @@ func TestHostedAgents(t *testing.T) {
 		"lists agents to their prompters":    testPromptersList,
 		"answers a revoked agent's prompts":  testRevokedAgentsPrompts,
 		"tells the asker what they missed":   testCatchUp,
+		"reserves output for two people":     testOutputReaders,
+		"withdraws the access to output":     testOutputEnds,
+		"stores no output in a record":       testStoredRecord,
+		"withholds a lost channel's steps":   testStepsOfLostChannel,
+		"clones only what all readers may":   testClosedChannelsRepository,
+		"halts a turn that loses a clone":    testLostRepository,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -228,7 +228,7 @@ paths:
         - {name: channel, in: path, required: true, schema: {type: string}}
         - name: thread
           in: query
-          description: thread selects the turns of one thread by its root, and adds the output of their tool calls.
+          description: thread selects the turns of one thread by its root.
           schema: {type: string, pattern: '^[0-9a-f]{64}$'}
       responses:
         "200":
@@ -1425,6 +1425,20 @@ paths:
       responses:
         "200":
           content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/turns/{turn}/output:
+    get:
+      operationId: GetTurnOutput
+      tags: [turn]
+      summary: Returns a turn's steps with their output, for 7 days after its prompt
+      description: 'The caller must be the asker or the agent''s owner, and able to read the thread. The output is gone once the reply is deleted, or the thread has a reader who may not read all that the turn could. Caller: member.'
+      security: [{nip98: []}, {apiToken: [account]}]
+      parameters: [{name: turn, in: path, required: true, schema: {type: string}}]
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/TurnProgress'}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
   /api/turns/{turn}/progress:
@@ -5439,7 +5453,7 @@ components:
         repositories:
           items: {$ref: '#/components/schemas/TurnRepository'}
           type: array
-          description: repositories lists up to 50 repositories that the credential can clone. Those of channel come first.
+          description: repositories lists the repositories that the credential can clone, up to 50. Those of channel come first.
       type: object
       required:
         - id
@@ -5578,7 +5592,7 @@ components:
         text: {type: string, description: text is the agent's latest narration.}
       type: object
       required: [turn, agent, asker, owner, thread, prompt, state, attempts]
-      description: TurnStatus describes a turn to the readers of its thread. It is also the content of events of kinds 24201 and 44201. Kind 24201 omits the output of tool calls.
+      description: TurnStatus describes a turn to the readers of its thread. It is also the content of events of kinds 24201 and 44201. It omits the output of tool calls.
     TurnStep:
       properties:
         title: {type: string}
@@ -5587,7 +5601,7 @@ components:
           description: status is "pending", "in_progress", "completed" or "failed".
         output:
           type: string
-          description: output is what a tool call printed or changed. Beyond 2 KiB, its middle is left out.
+          description: output is what a tool call printed or changed. Beyond 2 KiB, its middle is left out. The relay returns it only from GetTurnOutput.
       type: object
       required: [title, status]
       description: TurnStep is an entry of an agent's plan, or a tool call.

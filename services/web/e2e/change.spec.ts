@@ -64,6 +64,16 @@ test("a member gets a fix merged, with a follow-up across a restart", async ({
     await fold.click();
   });
 
+  await test.step("another reader sees the steps without their output", async () => {
+    const reader = await openAs(await newPage(), await owner.addMember("Ada Park"));
+    await reader.goto(tom.url());
+    const reply = message(reader.getByRole("region", { name: "Thread", exact: true }), "I capped it");
+    await reply.getByRole("button", { name: /steps.*1 failed/ }).click();
+    await expect(reply).toContainText("Read #security");
+    await check(reader, "change-titles", "can see the output");
+    await expect(reply).not.toContainText("no channel that you can see");
+  });
+
   await test.step("a follow-up after a restart outdates the review", async () => {
     const address = tom.url();
     await link(changes, "Review").click();

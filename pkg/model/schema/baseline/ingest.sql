@@ -1280,8 +1280,8 @@ CREATE TABLE ingest.turns (
     created_at       timestamptz NOT NULL DEFAULT clock_timestamp(),
     -- The origin of the prompt.
     origin           text        NOT NULL DEFAULT '',
-    -- api.TurnProgress of all attempts, and of those before the latest. Both are cleared when the turn ends and
-    -- its record becomes an event. Unlike jsonb, json can hold a NUL character of a command's output.
+    -- api.TurnProgress of all attempts, and of those before the latest. The first outlasts the turn only if it
+    -- has a reply. Unlike jsonb, json can hold a NUL character of a command's output.
     progress         json        NOT NULL DEFAULT '{}',
     earlier_progress json        NOT NULL DEFAULT '{}',
     -- Whether the prompt interrupted another turn.

@@ -135,8 +135,17 @@ JOIN ingest.channel_members m ON m.community_id = r.community_id AND m.channel_i
 WHERE r.orphaned_at IS NULL;
 GRANT SELECT ON media.repository_members TO apiary_media;
 
--- The repositories that each running turn can read. Only members read a repository, but every reader of the
--- turn's thread could join one of the turn's channels that is not closed.
+-- Whether every reader of a thread in the channel thread may clone the repositories of a channel that the thread's
+-- turn reads (P16). Only members clone, but anyone who reads an open channel can join it, unless it is closed.
+CREATE OR REPLACE FUNCTION media.readers_may_clone(community bigint, channel bigint, thread bigint) RETURNS boolean
+LANGUAGE sql STABLE AS $$
+    SELECT CASE WHEN ch.visibility = 'open' THEN NOT ch.closed AND ch.archived_at IS NULL ELSE channel = thread END
+    FROM ingest.channels ch WHERE ch.community_id = community AND ch.id = channel
+$$;
+REVOKE ALL ON FUNCTION media.readers_may_clone FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION media.readers_may_clone TO apiary_media, apiary_ingest;
+
+-- The repositories that each running turn can read.
 CREATE OR REPLACE VIEW media.turn_repositories AS
 SELECT t.community_id, t.id AS turn, r.name, r.owner, r.head, r.channel_id, ch.h AS channel,
     t.branch, r.refs ? ('refs/heads/' || t.branch) AS has_branch, t.asker, coalesce(asker.role, '') AS asker_role,
@@ -160,7 +169,9 @@ CROSS JOIN LATERAL (
 LEFT JOIN LATERAL (
     SELECT m.role FROM media.repository_members m
     WHERE m.community_id = t.community_id AND m.name = r.name AND m.pubkey = t.asker OFFSET 0) AS asker ON true
-WHERE ch.visibility = 'open' AND NOT ch.closed OR r.channel_id = t.channel_id AND asker.role IS NOT NULL;
+WHERE media.readers_may_clone(t.community_id, r.channel_id, t.channel_id)
+    AND (ch.visibility = 'open' OR asker.role IS NOT NULL)
+    AND (t.repositories IS NULL OR array_position(t.repositories, r.name) IS NOT NULL);
 GRANT SELECT ON media.turn_repositories TO apiary_media, apiary_ingest;
 
 -- Keeps the community's usage, and queues the object of a deleted pack.

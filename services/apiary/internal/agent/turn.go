@@ -168,7 +168,7 @@ func (s *slot) set(hold bool) {
 
 // run works in the thread's directory. The result may be partial if there is an error.
 func (t *turn) run(ctx context.Context) (api.TurnResult, error) {
-	dir, err := t.store.open(ctx, t.claim.Agent.String()+t.claim.Turn.Conversation, t.claim.Turn.Channels)
+	dir, err := t.store.open(ctx, t.claim.Agent.String()+t.claim.Turn.Conversation, t.claim.Turn.Sources())
 	if err != nil {
 		return api.TurnResult{}, fmt.Errorf("open the thread's directory: %w", err)
 	}

@@ -73,8 +73,8 @@ func (c *agentStepsCmd) Run(ctx context.Context, env command.Env) error {
 		var turn api.TurnStatus
 		if message.Tags.Count(kind.StepsTag) > 0 {
 			turn, err = relay.TurnRecord(ctx, message.ID)
-		} else {
-			turn, err = currentTurn(ctx, relay, message)
+		} else if turn, err = currentTurn(ctx, relay, message); err == nil {
+			turn, err = relay.WithTurnOutput(ctx, turn)
 		}
 		if err != nil {
 			return err

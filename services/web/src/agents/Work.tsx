@@ -2,7 +2,7 @@ import { Group, Loader, Text } from "@mantine/core";
 import { Clock, Hand, Square, Unplug } from "lucide-react";
 import type { ReactNode } from "react";
 import { Link } from "wouter";
-import { api, useApi } from "../relay/http";
+import { api } from "../relay/http";
 import type { TurnStatus } from "../relay/schema";
 import { me } from "../relay/session";
 import { channelPath } from "../state/channels";
@@ -10,6 +10,7 @@ import { isRunning } from "../state/turns";
 import { ActionButton } from "../ui/actions";
 import { Name } from "../ui/people";
 import { Steps } from "./Steps";
+import { useOutput } from "./useOutput";
 
 export interface WorkProps {
   channel: string;
@@ -58,7 +59,7 @@ export default function Work({ turn, channel, brief }: WorkProps & { turn: TurnS
           </ActionButton>
         )}
       </Group>
-      {turn.turn && <Details turn={turn} channel={channel} />}
+      {turn.turn && <Details turn={turn} />}
       {turn.text && (
         <Text mt={4} flex="none" lineClamp={2} dir="auto">
           {turn.text.trim().split("\n").at(-1)}
@@ -73,16 +74,8 @@ export default function Work({ turn, channel, brief }: WorkProps & { turn: TurnS
   );
 }
 
-/** Progress events go to a whole channel, so they lack the output. This adds it from the stored turn. */
-function Details({ turn, channel }: { turn: TurnStatus; channel: string }) {
-  const { data } = useApi(
-    "GET /api/channels/{channel}/turns",
-    { path: { channel }, query: { thread: turn.thread } },
-    { refreshInterval: outputRefreshMs },
-  );
-  const stored = data?.turns.find((other) => other.turn === turn.turn);
-  const shift = (turn.omitted ?? 0) - (stored?.omitted ?? 0);
-  const tools = turn.tools?.map((step, i) => ({ ...step, output: stored?.tools?.[i + shift]?.output }));
+function Details({ turn }: { turn: TurnStatus }) {
+  const { tools } = useOutput(turn, outputRefreshMs);
   return (
     // biome-ignore lint/a11y/noNoninteractiveTabindex: keyboard users need focus to scroll
     <div className="work-details" tabIndex={0}>

@@ -1516,6 +1516,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/turns/{turn}/output": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Returns a turn's steps with their output, for 7 days after its prompt
+         * @description The caller must be the asker or the agent's owner, and able to read the thread. The output is gone once the reply is deleted, or the thread has a reader who may not read all that the turn could. Caller: member.
+         */
+        get: operations["GetTurnOutput"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/turns/{turn}/progress": {
         parameters: {
             query?: never;
@@ -4879,7 +4899,7 @@ export interface components {
             corrects?: boolean;
             /** @description branch is the short name of the only branch that the credential can push. */
             branch: string;
-            /** @description repositories lists up to 50 repositories that the credential can clone. Those of channel come first. */
+            /** @description repositories lists the repositories that the credential can clone, up to 50. Those of channel come first. */
             repositories?: components["schemas"]["TurnRepository"][];
         };
         /** @description TurnApproval is a question to an agent's owner. */
@@ -4952,7 +4972,7 @@ export interface components {
             input_tokens: number;
             output_tokens: number;
         };
-        /** @description TurnStatus describes a turn to the readers of its thread. It is also the content of events of kinds 24201 and 44201. Kind 24201 omits the output of tool calls. */
+        /** @description TurnStatus describes a turn to the readers of its thread. It is also the content of events of kinds 24201 and 44201. It omits the output of tool calls. */
         TurnStatus: {
             /** @description turn is the ID of the latest attempt. It is empty until the turn starts. */
             turn: string;
@@ -4977,7 +4997,7 @@ export interface components {
             title: string;
             /** @description status is "pending", "in_progress", "completed" or "failed". */
             status: string;
-            /** @description output is what a tool call printed or changed. Beyond 2 KiB, its middle is left out. */
+            /** @description output is what a tool call printed or changed. Beyond 2 KiB, its middle is left out. The relay returns it only from GetTurnOutput. */
             output?: string;
         };
         /** @description Unread describes the unread messages of a timeline. */
@@ -5585,7 +5605,7 @@ export interface operations {
     ListTurns: {
         parameters: {
             query?: {
-                /** @description thread selects the turns of one thread by its root, and adds the output of their tool calls. */
+                /** @description thread selects the turns of one thread by its root. */
                 thread?: string;
             };
             header?: never;
@@ -7455,6 +7475,29 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["Empty"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    GetTurnOutput: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                turn: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TurnProgress"];
                 };
             };
             default: components["responses"]["Error"];

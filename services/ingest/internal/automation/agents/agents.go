@@ -185,6 +185,7 @@ func (s *Server) Handle(m *httpapi.Mux) {
 	httpapi.Handle(m, api.ReplaceAgentToken, s.replaceToken)
 	httpapi.Handle(m, api.RevokeAgent, s.revoke)
 	httpapi.Handle(m, api.ListTurns, s.listTurns)
+	httpapi.Handle(m, api.GetTurnOutput, s.output)
 	httpapi.Handle(m, api.StopTurn, s.stop)
 	httpapi.Handle(m, api.ClaimTurn, s.claim)
 	httpapi.Handle(m, api.RenewTurn, s.renew)

@@ -88,11 +88,11 @@ func (t *turn) begin(ctx context.Context, tx *txn.Tx, token api.Token) (*api.Tur
 	if err != nil {
 		return nil, fmt.Errorf("read conversation: %w", err)
 	}
-	start := sqlStartTurn(startTurnArgs{attempt: t.attempt(), Branch: t.branch()})
+	start := sqlStartTurn(startTurnArgs{attempt: t.attempt(), Branch: t.branch(), Progress: encode(t.Progress)})
 	if err := tx.Run(ctx, "start turn", start); err != nil {
 		return nil, err
 	}
-	repositories, err := sqlRepositories(tx.Community, token.ID).All(ctx, tx.Conn)
+	repositories, err := t.grantRepositories(ctx, tx)
 	return &api.Turn{
 		ID: token.ID, Token: token.Secret, Channel: t.H, Thread: t.Thread, Prompt: t.ID, Asker: t.Asker,
 		Template: t.Template, Channels: token.Channels, Conversation: t.conversation(), Direct: t.Direct,

@@ -84,6 +84,8 @@ func (s *Server) conclude(ctx context.Context, tx *txn.Tx, t *turn, reply nostr.
 	if err := s.end(ctx, tx, t, stateEnded, outcome); err != nil {
 		return err
 	}
-	t.emitRecord(tx, reply, outcome.state())
+	if err := t.record(ctx, tx, reply, outcome.state()); err != nil {
+		return err
+	}
 	return tx.Run(ctx, "record outcome", sqlSetFailed(tx.Community, t.Agent, outcome == failed))
 }

@@ -26,12 +26,29 @@ FROM media.turn_repositories WHERE community_id = $1 AND turn = $2
 ORDER BY channel_id <> thread_channel_id, has_branch DESC, name LIMIT 50`,
 		stmt.Uses("channel_members_pubkey", "repositories_channel"))
 
+	sqlGrantRepositories = stmt.Exec3[tenant.ID, string, []string](`
+UPDATE ingest.turns SET repositories = $3 WHERE community_id = $1 AND id = $2`)
+
 	sqlRepositoryChannel = stmt.Query3[tenant.ID, string, string, string](`
 SELECT channel FROM media.turn_repositories WHERE community_id = $1 AND turn = $2 AND name = $3`,
 		stmt.Uses("channel_members_pubkey", "repositories_channel"))
 )
 
 var errNoRepository = fault.New(fault.NotFound, "repository not found")
+
+// grantRepositories limits a new attempt to the repositories that it can clone now, and returns them. It gains none
+// later, so that the relay and the harness know all that it may have read.
+func (t *turn) grantRepositories(ctx context.Context, tx *txn.Tx) ([]api.TurnRepository, error) {
+	repositories, err := sqlRepositories(tx.Community, t.Credential).All(ctx, tx.Conn)
+	if err != nil {
+		return nil, fmt.Errorf("list repositories: %w", err)
+	}
+	names := make([]string, len(repositories))
+	for i, r := range repositories {
+		names[i] = r.Name
+	}
+	return repositories, tx.Run(ctx, "grant repositories", sqlGrantRepositories(tx.Community, t.Credential, names))
+}
 
 func (s *Server) requestPush(
 	ctx context.Context, c httpapi.Caller, in api.PushApprovalRequest,

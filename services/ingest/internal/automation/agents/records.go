@@ -70,16 +70,22 @@ func (s *Server) postNotice(ctx context.Context, t *turn) error {
 		ended = true
 		return s.end(ctx, tx, t, stateEnded, t.Notice)
 	}
-	if t.Notice == outOfChannel { // the steps could quote the channel that was lost
+	if t.Notice == outOfChannel {
 		t.Progress = api.TurnProgress{}
 	}
+	err := s.DB.Precheck(ctx, t.Community, t.Agent, func(r txn.Reader) error { return t.withholdLostSteps(ctx, r) })
+	if err != nil {
+		return err
+	}
 	reply := t.reply(noticeTexts[t.Notice], nil, t.Notice)
-	_, err := s.commit(t.acting(ctx), t.Community, t.Agent, reply, s.Limits, func(tx *txn.Tx, _ policy.Verdict) error {
+	_, err = s.commit(t.acting(ctx), t.Community, t.Agent, reply, s.Limits, func(tx *txn.Tx, _ policy.Verdict) error {
 		if !t.isIn(tx) {
 			return errForbidden
 		}
-		t.emitRecord(tx, reply.ID, t.Notice.state())
-		return end(tx)
+		if err := end(tx); err != nil {
+			return err
+		}
+		return t.record(ctx, tx, reply.ID, t.Notice.state())
 	})
 	if isRejection(err) || err == nil && !ended {
 		_, err = s.DB.ModifyActive(ctx, t.Community, t.Agent, end)

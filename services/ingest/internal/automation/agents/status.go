@@ -54,6 +54,17 @@ var sqlUnfinished = stmt.Query3[tenant.ID, int64, []byte, *turn](
 ORDER BY t.created_at LIMIT 100`,
 	stmt.Uses("turns_channel", "turn_approvals_turn"))
 
+// unfinished returns the unfinished turns of a thread, or of the whole channel if thread is zero, to show there.
+func unfinished(ctx context.Context, r txn.Reader, channel int64, thread nostr.ID) ([]*turn, error) {
+	list, err := sqlUnfinished(r.Community, channel, api.IDBytes(thread)).All(ctx, r.Conn)
+	for _, t := range list {
+		if err := t.withholdLostSteps(ctx, r); err != nil {
+			return nil, err
+		}
+	}
+	return list, err
+}
+
 // openState returns the state of an unfinished turn, as people see it.
 func (t *turn) openState() string {
 	switch {
@@ -67,10 +78,11 @@ func (t *turn) openState() string {
 	return api.TurnOffline
 }
 
+// status describes t to the readers of its thread.
 func (t *turn) status(state string) api.TurnStatus {
 	return api.TurnStatus{
 		Turn: t.Credential, Agent: t.Agent, Asker: t.Asker, Owner: t.Owner, Thread: t.Thread, Prompt: t.ID,
-		State: state, Attempts: t.Attempts, TurnProgress: t.Progress,
+		State: state, Attempts: t.Attempts, TurnProgress: t.Progress.WithoutOutput(),
 	}
 }
 
@@ -108,28 +120,14 @@ func (t *turn) tagSteps(reply *nostr.Event, state string) {
 	reply.Tags = append(reply.Tags, nostr.Tag{kind.StepsTag, state, strconv.Itoa(calls), strconv.Itoa(failures)})
 }
 
-// emitRecord stores t's steps as an event that is deleted with its reply (ADR 114).
-func (t *turn) emitRecord(tx *txn.Tx, reply nostr.ID, state string) {
-	if !hasSteps(t.Progress) {
-		return
-	}
-	record := t.status(state)
-	record.Text = "" // it can repeat the reply, whose text an edit must be able to remove
-	tx.Emit(txn.Draft{
-		Kind: nostr.KindTurnRecord, Channel: t.H, Content: encode(record),
-		Tags: nostr.Tags{{"h", t.H}, {"e", reply.String()}},
-	})
-}
-
 // showProgress sends a snapshot of t to its channel's readers. Clients repair a lost one with api.ListTurns.
 func (s *Server) showProgress(ctx context.Context, t *turn, state string) policy.Verdict {
 	if t.H == "" {
 		return policy.NotChannelMember
 	}
 	status := t.status(state)
-	status.TurnProgress = api.TurnProgress{}
-	if state == t.openState() {
-		status.TurnProgress = t.Progress.WithoutOutput()
+	if state != t.openState() {
+		status.TurnProgress = api.TurnProgress{}
 	}
 	c, err := s.sign(ctx, t.Community, t.Agent, &nostr.Event{
 		Kind: nostr.KindTurnProgress, CreatedAt: time.Now().Unix(), Content: encode(status),
@@ -145,7 +143,7 @@ func (s *Server) showProgress(ctx context.Context, t *turn, state string) policy
 func (s *Server) showQueued(ctx context.Context, community tenant.ID, p prompt) {
 	var list []*turn
 	_ = s.DB.Precheck(ctx, community, nostr.PubKey{}, func(r txn.Reader) (err error) {
-		list, err = sqlUnfinished(r.Community, p.Channel, p.Thread[:]).All(ctx, r.Conn)
+		list, err = unfinished(ctx, r, p.Channel, p.Thread)
 		return err
 	})
 	for _, t := range list {
@@ -165,14 +163,11 @@ func (s *Server) listTurns(ctx context.Context, c httpapi.Caller, in api.TurnQue
 		if err != nil {
 			return err
 		}
-		list, err = sqlUnfinished(r.Community, channel, api.IDBytes(in.Thread)).All(ctx, r.Conn)
+		list, err = unfinished(ctx, r, channel, in.Thread)
 		return err
 	})
 	out := api.TurnList{Turns: []api.TurnStatus{}}
 	for _, t := range list {
-		if in.Thread.IsZero() {
-			t.Progress = t.Progress.WithoutOutput()
-		}
 		if t.Stored || t.Leased { // deleting a prompt cancels a turn that waits
 			out.Turns = append(out.Turns, t.status(t.openState()))
 		}

@@ -73,10 +73,14 @@ UPDATE ingest.hosted_agents SET seen_at = now(), host = $3 WHERE community_id = 
 type startTurnArgs struct {
 	attempt
 	Branch string
+	// Progress is the JSON of the earlier attempts' steps.
+	Progress string
 }
 
 var sqlStartTurn = stmt.Exec[startTurnArgs](`
-UPDATE ingest.turns SET id = @turn, attempts = attempts + 1, tokens = 0, branch = @branch, earlier_progress = progress
+UPDATE ingest.turns SET id = @turn, attempts = attempts + 1, tokens = 0, branch = @branch,
+    progress = @progress::text::json, earlier_progress = @progress::text::json, repositories = NULL,
+    channel_ids = (SELECT channel_ids FROM ingest.credentials WHERE community_id = @community AND id = @turn)
 WHERE community_id = @community AND agent = @agent AND prompt = @prompt`)
 
 type extendLeaseArgs struct {
@@ -274,6 +278,9 @@ func (s *Server) start(ctx context.Context, tx *txn.Tx, runner string) (*api.Tur
 		return nil, s.end(ctx, tx, t, stateEnding, abandoned)
 	case reason != "":
 		return nil, s.end(ctx, tx, t, stateEnding, reason)
+	}
+	if err := t.withholdLostSteps(ctx, tx.Reader); err != nil {
+		return nil, err
 	}
 	token, err := credential.StartTurn(ctx, tx, t.Agent, runner, t.Channel)
 	if err != nil {

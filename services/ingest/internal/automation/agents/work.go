@@ -21,7 +21,8 @@ const (
 	workPage = 32
 	// workPause keeps a busy community from making Work run once per commit.
 	workPause = 25 * time.Millisecond
-	// Retention is how long a turn is kept. A prompt that has waited so long is dropped.
+	// Retention is how long a turn is kept, with the output of its steps.
+	// A prompt that has waited so long is dropped.
 	Retention = 7 * 24 * time.Hour
 )
 

@@ -47,6 +47,19 @@ WHERE own.community_id = ` + community + ` AND own.id = ` + thread + `
 ORDER BY other.id <> own.id, other.id`
 }
 
+// keepsRepositories is true if all readers of the thread may still clone each repository that the row turn of
+// ingest.turns began with, in community $1.
+const keepsRepositories = `NOT EXISTS (SELECT FROM unnest(turn.repositories) AS granted (name) WHERE (
+    SELECT r.orphaned_at IS NULL AND r.channel_id = ANY (turn.channel_ids)
+        AND media.readers_may_clone($1, r.channel_id, turn.channel_id)
+    FROM media.repositories r WHERE r.community_id = $1 AND r.name = granted.name) IS NOT TRUE)`
+
+var sqlKeepsSources = stmt.Query2[tenant.ID, string, bool](`
+SELECT turn.channel_ids <@ ARRAY(SELECT id FROM (`+audienceChannels("$1", "turn.agent", "turn.channel_id")+`) AS q)
+    AND `+keepsRepositories+`
+FROM ingest.turns turn WHERE turn.community_id = $1 AND turn.id = $2`,
+	stmt.Uses("channel_members_pubkey", "channel_members_pkey"))
+
 type audienceRow struct {
 	IDs      []int64
 	Channels []string
@@ -61,6 +74,8 @@ type turnRow struct {
 	// Channels are those that the turn can still read, and Granted is the number that it began with.
 	Channels []string
 	Granted  int
+	// Clones is false if the turn has lost a repository.
+	Clones bool
 	// Origin is that of the prompt.
 	Origin origin.Origin
 	Asker  nostr.PubKey
@@ -69,7 +84,8 @@ type turnRow struct {
 // A credential never gains a channel, so that the harness knows all that a session may have read.
 var sqlTurnChannels = stmt.Query2[tenant.ID, string, turnRow](`
 SELECT ARRAY(SELECT h FROM (`+audienceChannels("$1", "turn.agent", "turn.channel_id")+`) AS q
-    WHERE q.id = ANY (t.channel_ids)) AS channels, cardinality(t.channel_ids) AS granted, turn.origin, turn.asker
+    WHERE q.id = ANY (t.channel_ids)) AS channels, cardinality(t.channel_ids) AS granted, turn.origin, turn.asker,
+    `+keepsRepositories+` AS clones
 FROM ingest.credentials t
 JOIN ingest.turns turn ON turn.community_id = $1 AND turn.id = $2 AND turn.agent IS NOT DISTINCT FROM t.issuer
     AND turn.state = 'open'
@@ -107,8 +123,8 @@ SELECT (SELECT t.asker FROM ingest.turns t
 var errHiddenFile = fault.New(fault.Invalid,
 	"this credential can share only the files that it uploaded, and those that it can read in its channels")
 
-// ErrLostChannel means that a turn may no longer read one of its channels. The turn must then write nothing,
-// because the model could repeat what it has already read there.
+// ErrLostChannel means that a turn may no longer read one of its channels or repositories. The turn must then
+// write nothing, because the model could repeat what it has already read there.
 var ErrLostChannel = fault.Wrap(fault.AuthRequired, "the turn has lost access to a channel", ErrEnded).
 	WithCode(errcode.CredentialEnded)
 
@@ -126,10 +142,20 @@ func readTurn(ctx context.Context, r txn.Reader, id string) (turnRow, error) {
 		return turnRow{}, ErrEnded
 	case err != nil:
 		return turnRow{}, err
-	case len(turn.Channels) == 0, len(turn.Channels) < turn.Granted:
+	case len(turn.Channels) == 0, len(turn.Channels) < turn.Granted, !turn.Clones:
 		return turnRow{}, ErrLostChannel
 	}
 	return turn, nil
+}
+
+// KeepsSources reports whether the readers of a turn's thread may still read all that its latest attempt could. That
+// attempt has the given ID, and need not be running.
+func KeepsSources(ctx context.Context, r txn.Reader, id string) (bool, error) {
+	keeps, err := sqlKeepsSources(r.Community, id).One(ctx, r.Conn)
+	if errors.Is(err, pgx.ErrNoRows) {
+		return false, nil
+	}
+	return keeps, err
 }
 
 // TurnOrigin returns the origin of what an agent writes in the turn with the given ID. prompt is the origin of the
