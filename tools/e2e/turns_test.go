@@ -201,6 +201,7 @@ func TestHostedAgents(t *testing.T) {
 		"answers a revoked agent's prompts":  testRevokedAgentsPrompts,
 		"tells the asker what they missed":   testCatchUp,
 		"reserves output for two people":     testOutputReaders,
+		"rechecks a slow write's credential": testSlowWrites,
 		"withdraws the access to output":     testOutputEnds,
 		"stores no output in a record":       testStoredRecord,
 		"withholds a lost channel's steps":   testStepsOfLostChannel,

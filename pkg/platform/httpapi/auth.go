@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/auth"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
@@ -44,6 +45,10 @@ const (
 // ErrSignatureRequired is the error for an API token on a route that has no scopes.
 var ErrSignatureRequired = fault.New(fault.AuthRequired,
 	"this endpoint does not accept API tokens; sign the request (NIP-98)")
+
+// ErrCredentialEnded means that a credential is unknown, has expired or was revoked.
+var ErrCredentialEnded = fault.New(fault.AuthRequired, "the session or API token is invalid, expired or revoked").
+	WithCode(errcode.CredentialEnded)
 
 // TokenStore records used tokens. Ingest's TokenServiceClient implements it.
 type TokenStore interface {

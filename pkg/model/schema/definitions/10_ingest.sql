@@ -325,6 +325,20 @@ FOR EACH STATEMENT EXECUTE FUNCTION ingest.uncount_events();
 CREATE OR REPLACE TRIGGER uncount AFTER DELETE ON ingest.held_events REFERENCING OLD TABLE AS removed
 FOR EACH STATEMENT EXECUTE FUNCTION ingest.uncount_events();
 
+-- Credentials
+-- ===========
+
+-- The credentials that have not ended. A service looks here when it commits a request that it accepted earlier.
+-- The credential of a turn that was stopped by a revocation remains until the turn's notice is posted.
+CREATE OR REPLACE VIEW ingest.usable_credentials AS
+SELECT t.community_id, t.id FROM ingest.credentials t
+WHERE t.expires_at > now() AND (t.signed_in OR t.kind <> 'session')
+    AND (t.channel_ids = '{}' OR EXISTS (
+        SELECT FROM ingest.channels ch WHERE ch.community_id = t.community_id AND ch.id = ANY (t.channel_ids)))
+    AND (t.kind <> 'turn'
+        OR 'open' = (SELECT state FROM ingest.turns WHERE community_id = t.community_id AND id = t.id));
+GRANT SELECT ON ingest.usable_credentials TO apiary_ingest, apiary_media;
+
 -- Backups
 -- =======
 

@@ -61,6 +61,12 @@ func (a *Authorizer) Verify(
 	return c, nil
 }
 
+// Confirm returns an error if a credential from Verify has ended since.
+func (a *Authorizer) Confirm(ctx context.Context, payer limit.Payer, c *Credential) error {
+	_, err := a.Verify(ctx, payer, c.secret, false)
+	return err
+}
+
 // Challenge is what a NIP-42 event must answer.
 type Challenge struct {
 	Text string

@@ -115,6 +115,9 @@ func (a *API) admit(
 		}
 	}
 	return authenticator.Do(w, r, policy, func(ctx context.Context, req *httpapi.Request) error {
+		if err := a.confirmCredential(ctx, r, route, req); err != nil {
+			return err
+		}
 		caller := req.Caller
 		caller.Host = hostWithPort(req)
 		return serve(httpapi.WithCaller(ctx, caller), req.Body)

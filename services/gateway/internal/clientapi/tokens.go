@@ -49,6 +49,17 @@ func (a *API) allowToken(next http.Handler, scopes []string) http.HandlerFunc {
 	}
 }
 
+// confirmCredential verifies the credential of a write again, because the client can delay the body. Ingest and
+// media need no such help: they check it when they commit. An event is signed, or goes to ingest with its secret.
+func (a *API) confirmCredential(ctx context.Context, r *http.Request, route *api.Route, req *httpapi.Request) error {
+	credential, ok := r.Context().Value(credentialKey{}).(*authz.Credential)
+	checksItself := route.Service == api.Ingest || route.Service == api.Media || route.Caller == api.Publisher
+	if !ok || len(req.Body) == 0 || route.ReadOnly || checksItself {
+		return nil
+	}
+	return a.Authz.Confirm(ctx, req.Payer(), credential)
+}
+
 func lacksScope(scopes ...string) error {
 	return fault.New(fault.Restricted, "the API token lacks the scope "+strings.Join(scopes, " or ")).
 		WithCode(errcode.ScopeRequired)

@@ -8,6 +8,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 )
 
@@ -36,6 +37,23 @@ SELECT c.access = 'closed' AS closed, ` + access.RoleOf("$1", "$2") + ` AS role,
     ` + access.TimedOutUntil("$1", "$2") + ` IS NOT NULL AS timed_out,
     ` + access.VanishedUntil("$1", "$2") + ` AS vanished_until
 FROM ingest.communities c WHERE c.id = $1 AND c.archived_at IS NULL`)
+
+var sqlIsUsable = stmt.Query2[tenant.ID, string, bool](`
+SELECT EXISTS (SELECT FROM ingest.usable_credentials WHERE community_id = $1 AND id = $2)`)
+
+// checkCredential returns an error if the request in ctx has a credential that has ended. The gateway checked it
+// when the request began, which can be many minutes ago.
+func checkCredential(ctx context.Context, db stmt.DB) error {
+	c := httpapi.CallerFrom(ctx)
+	if c.Credential == "" {
+		return nil
+	}
+	usable, err := sqlIsUsable(c.Community, c.Credential).One(ctx, db)
+	if err == nil && !usable {
+		return httpapi.ErrCredentialEnded
+	}
+	return err
+}
 
 var errTimedOut = fault.New(fault.Restricted, "you are timed out in this community")
 

@@ -223,7 +223,10 @@ func (c *Catalog) locked(ctx context.Context, community tenant.ID, fn func(pgx.T
 		if _, err := sqlLockCommunity(community).Exec(ctx, tx); err != nil {
 			return err
 		}
-		return fn(tx)
+		if err := fn(tx); err != nil {
+			return err
+		}
+		return checkCredential(ctx, tx) // last, because fn can wait for further locks
 	})
 }
 

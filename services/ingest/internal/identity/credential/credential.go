@@ -48,7 +48,7 @@ const (
     coalesce(floor(extract(epoch FROM t.last_used_at))::bigint, 0) AS last_used_at`
 
 	// IsUsable is true until t ends. A token ends with its last channel, because callers would take its empty list
-	// to mean all channels.
+	// to mean all channels. The view ingest.usable_credentials has the same rule for the services that commit.
 	IsUsable = `(t.expires_at > now() AND (t.signed_in OR t.kind <> 'session')
     AND (t.channel_ids = '{}' OR EXISTS (SELECT ` + fromChannels + `)))`
 
@@ -127,8 +127,7 @@ var (
 	errNotIssuer = fault.New(fault.Restricted,
 		"only owners and admins may manage another user's API tokens").WithCode(errcode.ModeratorRequired)
 	// ErrEnded means that a credential is unknown, has expired or was revoked.
-	ErrEnded = fault.New(fault.AuthRequired, "the session or API token is invalid, expired or revoked").
-			WithCode(errcode.CredentialEnded)
+	ErrEnded = httpapi.ErrCredentialEnded
 )
 
 // Server serves the operations on credentials, and all of ingestv1.TokenServiceServer but SignEvent. It is
@@ -190,18 +189,9 @@ func Usable(ctx context.Context, r txn.Reader, id string) (api.Token, error) {
 	return t, err
 }
 
-// Modify calls fn under the community lock. It checks the caller's session again there, because what a
-// session made just after its revocation would otherwise survive.
+// Modify calls fn under the community lock, unless the caller's credential has ended.
 func (s *Server) Modify(ctx context.Context, c httpapi.Caller, fn func(*txn.Tx) error) error {
-	_, err := s.DB.Modify(ctx, c.Community, c.PubKey, func(tx *txn.Tx) error {
-		if c.Session == "" {
-			return fn(tx)
-		}
-		if _, err := Usable(ctx, tx.Reader, c.Session); err != nil {
-			return err
-		}
-		return fn(tx)
-	})
+	_, err := s.DB.Modify(httpapi.WithCaller(ctx, c), c.Community, c.PubKey, fn)
 	return err
 }
 

@@ -1,6 +1,7 @@
 package events
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/origin"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/platform/limit"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
@@ -57,7 +59,7 @@ func (s *Store) transact(ctx context.Context, fn func(*transaction, *txn.Tx) err
 }
 
 // Modify runs fn on behalf of actor, holding the community lock. It returns the community's resulting
-// ACL version. See Transact.
+// ACL version. If ctx has a request that actor made with a credential, that must not have ended. See Transact.
 func (s *Store) Modify(
 	ctx context.Context, community tenant.ID, actor nostr.PubKey, fn func(*txn.Tx) error,
 ) (uint64, error) {
@@ -72,6 +74,9 @@ func (s *Store) Modify(
 		if err := tx.Enter(ctx, community); err != nil {
 			return err
 		}
+		if err := checkCredential(ctx, tx); err != nil {
+			return err
+		}
 		err := fn(tx)
 		version = tx.CommunityState().ACLVersion
 		return err
@@ -80,6 +85,24 @@ func (s *Store) Modify(
 		return 0, fmt.Errorf("modify community: %w", err)
 	}
 	return version, nil
+}
+
+var sqlIsUsable = stmt.Query2[tenant.ID, string, bool](`
+SELECT EXISTS (SELECT FROM ingest.usable_credentials WHERE community_id = $1 AND id = $2)`)
+
+// checkCredential repeats the gateway's check under the community lock, which a revocation also takes. A request can
+// wait for its body or for a slot, and what it made just after a revocation would otherwise survive.
+func checkCredential(ctx context.Context, tx *txn.Tx) error {
+	c := httpapi.CallerFrom(ctx)
+	id := cmp.Or(c.Credential, c.Session)
+	if id == "" || c.PubKey != tx.Actor {
+		return nil
+	}
+	usable, err := sqlIsUsable(c.Community, id).One(ctx, tx.Conn)
+	if err == nil && !usable {
+		return httpapi.ErrCredentialEnded
+	}
+	return err
 }
 
 // ModifyActive is like Modify but returns txn.ErrNoCommunity for an archived community. Use it for
