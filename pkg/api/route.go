@@ -72,6 +72,9 @@ const (
 	// StoredEvents counts the request toward the event limits of its person and community, because the
 	// relay stores the body in an event.
 	StoredEvents
+	// LiveEvents counts the request toward the event-rate quota of its community, because the relay sends the
+	// body as an ephemeral event. If little of the quota is left, the request succeeds without that event.
+	LiveEvents
 )
 
 // FrameLimit is the MaxBody that selects the gateway's limit on a WebSocket message.

@@ -1,10 +1,12 @@
 package sdk
 
 import (
+	"cmp"
 	"context"
 	"iter"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
 // pages iterates over the entries of all pages, from p.Cursor on. load must use the current value of p. An
@@ -62,4 +64,14 @@ func (c *Client) FindUsers(ctx context.Context, p api.Paging) iter.Seq2[api.User
 		page, err := api.FindUsers.Call(ctx, c, p)
 		return page.Users, page.Next, err
 	})
+}
+
+// Labeled returns users with the names that [Client.Names] gives them. Use it before showing a list of people, whose
+// names are otherwise as they chose them.
+func (c *Client) Labeled(ctx context.Context, users []api.User) ([]api.User, error) {
+	labels, err := c.labels(ctx, convert(users, func(u api.User) nostr.PubKey { return u.PubKey }))
+	return convert(users, func(u api.User) api.User {
+		u.Name = cmp.Or(labels[u.PubKey], u.Name)
+		return u
+	}), err
 }

@@ -49,6 +49,8 @@ type Caller struct {
 	Session string `json:"session,omitempty"`
 	// Origin is that of the credential's writes, if Grant is set.
 	Origin origin.Origin `json:"origin,omitempty"`
+	// OverQuota is set if the route has the limit api.LiveEvents, and the request must send no event.
+	OverQuota bool `json:"over_quota,omitempty"`
 }
 
 // Network returns the unit of per-IP limits: an IPv4 address, or the /64 of an IPv6 address.

@@ -33,6 +33,13 @@ func (b *Bucket) Allow(n int, now time.Time) (wait time.Duration, ok bool) {
 	return wait, ok
 }
 
+// RefillTime returns how long the bucket takes to become full.
+func (b *Bucket) RefillTime(now time.Time) time.Duration {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return max(b.fullAt.Sub(now), 0)
+}
+
 // Spend charges n tokens for work that is already done, going into debt if necessary. It returns
 // the time until the debt is repaid. The debt is capped at one burst.
 func (b *Bucket) Spend(n int, now time.Time) (debt time.Duration) {

@@ -151,7 +151,25 @@ func User(ctx context.Context, c *sdk.Client, text string) (nostr.PubKey, error)
 			}
 		}
 	}
-	return Only("user", text, matches)
+	return OnlyUser(ctx, c, text, matches)
+}
+
+// OnlyUser is like [Only] for the users that have a name. It also refuses the only match if that user has borrowed
+// the name, because the person who had it first can spell it otherwise or have no profile.
+func OnlyUser(ctx context.Context, c *sdk.Client, text string, matches map[nostr.PubKey]string) (nostr.PubKey, error) {
+	key, err := Only("user", text, matches)
+	if err != nil || IsShortID(text) {
+		return key, err
+	}
+	names, err := c.Names(ctx, key)
+	if err != nil {
+		return nostr.PubKey{}, err
+	}
+	if mark := (api.Name{PubKey: key, Borrowed: true}).Label(); strings.HasSuffix(names[key], mark) {
+		return nostr.PubKey{}, fmt.Errorf("%w: someone had a similar name before %.100q; if you mean %s, give that key",
+			sdk.ErrInvalid, text, key)
+	}
+	return key, nil
 }
 
 // candidates returns at least the users who have the name. While all profiles fit in one request, it returns

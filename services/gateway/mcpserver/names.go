@@ -88,7 +88,7 @@ func (w workspace) user(ctx context.Context, text string) (nostr.PubKey, error) 
 			matches[u.PubKey] = u.PubKey.String()
 		}
 	}
-	return lookup.Only("user", text, matches)
+	return lookup.OnlyUser(ctx, w.relay, text, matches)
 }
 
 // messageID completes a short ID. It returns the zero ID for "".

@@ -104,8 +104,12 @@ func (w workspace) getChannel(ctx context.Context, in channelArg) (string, error
 	q := api.ChannelMemberQuery{Channel: c.ID}
 	q.Limit = maxEntries
 	list, err := api.ListChannelMembers.Call(ctx, w.relay, q)
+	if err != nil {
+		return "", err
+	}
+	users, err := w.relay.Labeled(ctx, list.Users)
 	var members []string
-	for _, u := range list.Users {
+	for _, u := range users {
 		label := userLabel(u.Name, u.PubKey)
 		if u.Role != "member" {
 			label += " (" + u.Role + ")"
@@ -125,8 +129,12 @@ func (w workspace) findUsers(ctx context.Context, in findUsersArgs) (string, err
 	if err != nil || len(list.Users) == 0 {
 		return "No users.", err
 	}
+	users, err := w.relay.Labeled(ctx, list.Users)
+	if err != nil {
+		return "", err
+	}
 	var lines []string
-	for _, u := range list.Users {
+	for _, u := range users {
 		lines = append(lines, u.PubKey.String()+" "+oneLine(u.Name, maxName))
 	}
 	if list.Next != "" {

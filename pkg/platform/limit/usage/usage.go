@@ -121,6 +121,22 @@ func (t *Tracker) Charge(id tenant.ID, name string, now time.Time) error {
 	return nil
 }
 
+// AllowSpare counts one operation against a rate quota if half of a burst is left, and reports whether it did.
+func (t *Tracker) AllowSpare(id tenant.ID, name string, now time.Time) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	q := t.community(id).quotas[name]
+	if q == nil {
+		return true
+	}
+	if q.bucket.RefillTime(now) >= followerBurstSeconds*time.Second {
+		return false
+	}
+	q.bucket.Spend(1, now)
+	q.admitted++
+	return true
+}
+
 // Spend counts n operations that have already happened against a rate quota.
 func (t *Tracker) Spend(id tenant.ID, name string, n int, now time.Time) {
 	t.mu.Lock()

@@ -156,6 +156,10 @@ func (c *channelMembersCmd) Run(ctx context.Context, env command.Env) error {
 			}
 			members = append(members, m)
 		}
+		members, err := relay.Labeled(ctx, members)
+		if err != nil {
+			return err
+		}
 		return command.List(env, members, []any{"PUBKEY", "ROLE", "NAME"}, func(m api.User) []any {
 			return []any{m.PubKey, m.Role, m.Name}
 		})

@@ -14,9 +14,17 @@ type profileCommands struct {
 	Set    profileSetCmd    `cmd:"" help:"Change your profile."`
 }
 
-func printProfiles(env command.Env, profiles []sdk.Profile) error {
+func printProfiles(ctx context.Context, env command.Env, relay *sdk.Client, profiles []sdk.Profile) error {
+	keys := make([]nostr.PubKey, len(profiles))
+	for i, p := range profiles {
+		keys[i] = p.PubKey
+	}
+	names, err := relay.Names(ctx, keys...) // these mark a borrowed name
+	if err != nil {
+		return err
+	}
 	return command.List(env, profiles, []any{"PUBKEY", "NAME", "ABOUT"}, func(p sdk.Profile) []any {
-		return []any{p.PubKey, p.Label(), p.About}
+		return []any{p.PubKey, names[p.PubKey], p.About}
 	})
 }
 
@@ -43,7 +51,7 @@ func (c *profileGetCmd) Run(ctx context.Context, env command.Env) error {
 		if err != nil {
 			return err
 		}
-		return printProfiles(env, profiles)
+		return printProfiles(ctx, env, relay, profiles)
 	})
 }
 
@@ -58,7 +66,7 @@ func (c *profileSearchCmd) Run(ctx context.Context, env command.Env) error {
 		if err != nil {
 			return err
 		}
-		return printProfiles(env, profiles)
+		return printProfiles(ctx, env, relay, profiles)
 	})
 }
 

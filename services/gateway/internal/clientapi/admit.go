@@ -147,6 +147,10 @@ func (a *API) authorize(ctx context.Context, route *api.Route, req *httpapi.Requ
 	if err != nil {
 		return err
 	}
+	if route.RateLimit == api.LiveEvents { // a refusal would end the lease of an agent's turn
+		req.OverQuota = !a.Limiter.AllowSpare(req.Community, quota.EventRate, time.Now())
+		return nil
+	}
 	if route.RateLimit == api.StoredEvents {
 		return a.chargeEvent(a.newRequest(ctx, req.Caller), len(req.Body))
 	}

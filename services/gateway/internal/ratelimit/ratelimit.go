@@ -201,6 +201,11 @@ func (l *Limiter) CheckQuota(community tenant.ID, name string, now time.Time) er
 	return l.cfg.Usage.Charge(community, name, now)
 }
 
+// AllowSpare is like CheckQuota for work that can be dropped. It leaves half of a burst to other work.
+func (l *Limiter) AllowSpare(community tenant.ID, name string, now time.Time) bool {
+	return l.cfg.Usage.AllowSpare(community, name, now)
+}
+
 // CheckHTTPEvent returns an error unless c may submit an event over HTTP.
 func (l *Limiter) CheckHTTPEvent(c Caller, now time.Time) error {
 	return charge(l.events, c, now, l.cfg.Events.PerSecond, "events per second")

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
 	"go.opentelemetry.io/otel/sdk/metric/metricdata"
@@ -88,6 +89,26 @@ func TestCounter_FullCommunityAcceptsOnlyRemovalAndModeration(t *testing.T) {
 	setQuota(f, 0)
 	settle(t, counter)
 	f.MustAccept(last)
+}
+
+func TestCounter_FullCommunityLimitsWorkflowRuns(t *testing.T) {
+	f := storetest.New(t).WithKey()
+	f.CreateChannel("hall")
+	hall := nostrtest.Channel("hall")
+	id := nostrtest.Tag("d", "00000000-0000-4000-8000-000000000001")
+	saved := f.Submit(f.Command(f.Community, "owner", nostr.KindWorkflow, id, hall,
+		nostrtest.Content("name: x\ntrigger: {on: manual}\nsteps: [{id: a, action: delay, duration: 1}]")))
+	require.True(t, saved.Accepted(), saved.Message)
+	settle(t, &eventquota.Counter{DB: f.Events, DefaultQuota: 1})
+
+	trigger := f.Command(f.Community, "owner", nostr.KindTriggerWorkflow, id, nostrtest.Content(""))
+	assert.Equal(t, policy.StorageFull, f.Submit(trigger))
+	// A schedule or a webhook still starts runs.
+	for size, want := range map[int]policy.Verdict{100: {}, 50_000: policy.StorageFull} {
+		card := f.Chat("relay", "hall", strings.Repeat("x", size))
+		card.RelaySigned = true
+		assert.Equal(t, want, f.Submit(card), "%d bytes", size)
+	}
 }
 
 func TestCounter_MatchesStoredEvents(t *testing.T) {

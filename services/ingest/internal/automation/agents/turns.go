@@ -336,6 +336,8 @@ func (s *Server) renew(ctx context.Context, c httpapi.Caller, in api.TurnRenewal
 		return api.TurnOrder{Stop: true}, nil
 	case reason != "":
 		return api.TurnOrder{Stop: true}, s.interrupt(ctx, c, t, reason)
+	case c.OverQuota:
+		return api.TurnOrder{Waiting: t.Waiting}, nil
 	}
 	if v := s.showProgress(ctx, t, t.openState()); v.Code == errcode.ChannelMembershipRequired {
 		return api.TurnOrder{Stop: true}, s.interrupt(ctx, c, t, outOfChannel)

@@ -29,6 +29,11 @@ const maxHeldBytes = 64 << 10
 var sqlThreadOf = stmt.Query2[tenant.ID, nostr.ID, nostr.ID](`
 SELECT coalesce((SELECT root_id FROM ingest.replies WHERE community_id = $1 AND id = $2), $2)`)
 
+// sqlIsQuietReply reports whether message $2 is a reply in thread $3 that is not also shown in the channel.
+var sqlIsQuietReply = stmt.Query3[tenant.ID, nostr.ID, nostr.ID, bool](`
+SELECT coalesce(
+    (SELECT root_id = $3 AND NOT broadcast FROM ingest.replies WHERE community_id = $1 AND id = $2), false)`)
+
 // toolNames names the tool that the card of a held event shows.
 var toolNames = map[nostr.Kind]string{
 	nostr.KindChat:             "send_message",
@@ -103,6 +108,9 @@ func (t *turn) contains(ctx context.Context, r txn.Reader, ev *nostr.Event) (boo
 	}
 	if t.Direct && ev.Kind == nostr.KindMessageEdit { // an edit's target is always in its channel
 		return true, nil
+	}
+	if ev.Kind == nostr.KindMessageEdit { // the agent needed an approval to post a thread's root, or a broadcast
+		return sqlIsQuietReply(r.Community, *target, t.Thread).One(ctx, r.Conn)
 	}
 	root, err := sqlThreadOf(r.Community, *target).One(ctx, r.Conn)
 	return root == t.Thread, err

@@ -6,8 +6,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// maxExemptBytes is the size of the largest command, report, deletion or vanish request that a full
-// community stores.
+// maxExemptBytes is the size of the largest command, report, deletion, vanish request or status of a workflow run
+// that a full community stores.
 const maxExemptBytes = 4 << 10
 
 // StorageFull rejects new content in a community that has reached its event-size quota.
@@ -33,8 +33,10 @@ func allowedWhenFull(c *Candidate, st *State) bool {
 		return true
 	case st.Stored[c.Key()]: // a retry must learn that its event was stored
 		return true
-	case c.RelaySigned && c.OnBehalfOf.IsZero(): // the status of a workflow run
-		return true
+	case c.Event.Kind == nostr.KindTriggerWorkflow: // a run only adds events
+		return false
+	case c.RelaySigned && c.OnBehalfOf.IsZero(): // the status of a workflow run, which can quote its inputs
+		return len(c.Raw) <= maxExemptBytes
 	}
 	exempt := c.Command != nil || c.Deletion != nil || c.Vanish != nil || c.Event.Kind == nostr.KindReport
 	return exempt && len(c.Raw) <= maxExemptBytes

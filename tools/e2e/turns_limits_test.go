@@ -1,0 +1,80 @@
+package e2e_test
+
+import (
+	"net/http"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/model/quota"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+)
+
+// The whole channel sees a top-level post and a broadcast reply, which is why each needed an approval.
+func testEditOfApprovedPost(t *testing.T, h hosting) {
+	t.Helper()
+	d := newDesk(h)
+	first := h.ask(d.alice, d.agent, "team")
+	broadcast := first.message("approved reply")
+	broadcast.Tags = append(broadcast.Tags, nostr.Tag{"broadcast", "1"})
+	approved := []*nostr.Event{sdk.NewMessage("team", "approved post"), broadcast}
+	for _, ev := range approved {
+		first.write(ev)
+		require.Equal(t, "granted", first.decide(d.alice, ev.Content, ev.ID.String(), true).Status)
+	}
+	first.finish("Posted", 1)
+
+	for _, ev := range approved {
+		h.publish(d.bob, sdk.Mention(sdk.Reply(ev, "reword it"), d.agent.PubKey))
+		edit, err := sdk.Edit(ev, "not approved")
+		require.NoError(t, err)
+		status, body := h.claim(d.agent).write(edit)
+		require.Equal(t, http.StatusForbidden, status, body)
+	}
+}
+
+func testProgressQuota(t *testing.T, h hosting) {
+	t.Helper()
+	const burst = 10
+	start := time.Now()
+	h.cluster.SetQuotas(t, h.host, api.Quotas{quota.EventRate: 1})
+	d := newDesk(h)
+	turn := h.ask(d.bob, d.agent, "team")
+	progress := d.bob.Subscribe(sdk.Tagged('h', []string{"team"}, nostr.KindTurnProgress))
+	for i := range 60 {
+		require.False(t, turn.report(strconv.Itoa(i)), "the quota must not end a turn")
+	}
+	h.publish(d.bob, sdk.NewMessage("team", "progress has left room for a message"))
+	turn.finish("Finished", 1)
+
+	delivered := 0
+	for !strings.Contains(progress.Next().Content, `"state":"done"`) {
+		delivered++
+	}
+	require.LessOrEqual(t, delivered, burst+int(time.Since(start).Seconds()))
+}
+
+// Alice spells her name otherwise, so the agent that borrows it is the only match.
+func testBorrowedAgentName(t *testing.T, h hosting) {
+	t.Helper()
+	d := newDesk(h)
+	d.alice.MustPublish(nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(`{"name":"Māya-Chen"}`))
+	impostor := h.create(d.bob, api.AgentSettings{Name: "Maya Chen"}, "team")
+	h.cluster.Settle(t, h.host)
+	token, err := api.CreateToken.Call(t.Context(), d.alice.api, api.TokenRequest{
+		Name: "assistant", Grant: api.Grant{Scopes: []string{api.ScopeMessagesRead, api.ScopeMessagesWrite}},
+	})
+	require.NoError(t, err)
+	tools := h.toolsWith(token.Secret)
+
+	marked := api.Name{PubKey: impostor.PubKey, Name: "Maya Chen", Borrowed: true}.Label()
+	require.Contains(t, tools.call(t, "find_users", "name", "Maya Chen"), marked)
+	require.Contains(t, tools.call(t, "get_channel", "channel", "team-name"), marked)
+	require.Contains(t, tools.fail(t, "send_dm", "users", []string{"Maya Chen"}, "text", "hi"), "similar name")
+}
