@@ -11,8 +11,12 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/mention"
 )
 
-// maxMentions is the number of @names in one text that are looked up.
-const maxMentions = 10
+const (
+	// maxMentions is the number of @names in one text that are looked up.
+	maxMentions = 10
+	// maxOutsiders is the number of a message's mentions whose membership is checked.
+	maxOutsiders = 20
+)
 
 // atName matches the first word of a mention.
 var atName = regexp.MustCompile(`[@＠]([\pL\pN]{1,32})`)
@@ -24,17 +28,72 @@ func (c *Client) MentionNames(ctx context.Context, event *nostr.Event) error {
 	if !ok || !mention.Any(event.Content) {
 		return nil
 	}
-	var q api.ChannelMemberQuery
-	q.Channel = channel
-	keysByName := map[string][]nostr.PubKey{}
-	for _, match := range atName.FindAllStringSubmatch(event.Content, maxMentions) {
-		q.Search = match[1]
-		list, err := api.ListChannelMembers.Call(ctx, c, q)
-		if errors.Is(err, ErrDenied) || errors.Is(err, ErrNotFound) { // the write may still be allowed
-			return nil
+	members, err := named(event.Content, func(search string) (api.UserPage, error) {
+		q := api.ChannelMemberQuery{Channel: channel}
+		q.Search = search
+		return api.ListChannelMembers.Call(ctx, c, q)
+	})
+	if isHidden(err) { // the write may still be allowed
+		return nil
+	}
+	Mention(event, members...)
+	return err
+}
+
+// Outsiders returns the people and agents whom a message mentions, by a tag or as @Name, but who are not members of
+// its channel. An agent ignores such a mention, and a person may never see it. Outsiders returns nobody if the user
+// may not list the members.
+func (c *Client) Outsiders(ctx context.Context, event *nostr.Event) ([]api.User, error) {
+	channel, ok := event.Channel()
+	if !ok {
+		return nil, nil
+	}
+	keys, err := named(event.Content, func(search string) (api.UserPage, error) {
+		return api.FindUsers.Call(ctx, c, api.Paging{Search: search})
+	})
+	if err != nil && !isHidden(err) {
+		return nil, err
+	}
+	for _, tag := range event.Tags {
+		if key, err := nostr.ParsePubKey(tag.Value()); err == nil && tag.Key() == "p" && !slices.Contains(keys, key) {
+			keys = append(keys, key)
 		}
+	}
+	keys = slices.DeleteFunc(keys, func(key nostr.PubKey) bool { return key == c.PubKey() })
+	if len(keys) == 0 {
+		return nil, nil
+	}
+	keys = keys[:min(len(keys), maxOutsiders)]
+	q := api.ChannelMemberQuery{Channel: channel}
+	q.PubKeys = convert(keys, nostr.PubKey.String)
+	members, err := api.ListChannelMembers.Call(ctx, c, q)
+	if isHidden(err) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	var outsiders []api.User
+	for _, key := range keys {
+		if !slices.ContainsFunc(members.Users, func(u api.User) bool { return u.PubKey == key }) {
+			outsiders = append(outsiders, api.User{PubKey: key})
+		}
+	}
+	if len(outsiders) == 0 {
+		return nil, nil
+	}
+	return c.Labeled(ctx, outsiders)
+}
+
+func isHidden(err error) bool { return errors.Is(err, ErrDenied) || errors.Is(err, ErrNotFound) }
+
+// named returns the users of a list whom text names as @Name. find searches that list.
+func named(text string, find func(search string) (api.UserPage, error)) ([]nostr.PubKey, error) {
+	keysByName := map[string][]nostr.PubKey{}
+	for _, match := range atName.FindAllStringSubmatch(text, maxMentions) {
+		list, err := find(match[1])
 		if err != nil {
-			return err
+			return nil, err
 		}
 		for _, u := range list.Users {
 			if !slices.Contains(keysByName[u.Name], u.PubKey) {
@@ -42,6 +101,5 @@ func (c *Client) MentionNames(ctx context.Context, event *nostr.Event) error {
 			}
 		}
 	}
-	Mention(event, mention.Find(event.Content, keysByName)...)
-	return nil
+	return mention.Find(text, keysByName), nil
 }

@@ -78,3 +78,23 @@ func testBorrowedAgentName(t *testing.T, h hosting) {
 	require.Contains(t, tools.call(t, "get_channel", "channel", "team-name"), marked)
 	require.Contains(t, tools.fail(t, "send_dm", "users", []string{"Maya Chen"}, "text", "hi"), "similar name")
 }
+
+func testMentionOfOutsiders(t *testing.T, h hosting) {
+	t.Helper()
+	d := newDesk(h)
+	outside := h.create(d.alice, api.AgentSettings{Name: "Claude"})
+	h.cluster.Settle(t, h.host)
+	carol := nostrtest.PubKey("carol")
+	const text = "@Claude and @Helper, please look"
+	outsiders, err := d.bob.api.Outsiders(t.Context(), sdk.Mention(sdk.NewMessage("team", text), carol))
+	require.NoError(t, err)
+	require.Equal(t, []api.User{{PubKey: outside.PubKey, Name: "Claude"}, {PubKey: carol}}, outsiders)
+
+	token, err := api.CreateToken.Call(t.Context(), d.bob.api, api.TokenRequest{
+		Name: "assistant", Grant: api.Grant{Scopes: []string{api.ScopeMessagesRead, api.ScopeMessagesWrite}},
+	})
+	require.NoError(t, err)
+	result := h.toolsWith(token.Secret).call(t, "send_message", "channel", "team-name", "text", text)
+	require.Contains(t, result, "Claude is not in this channel")
+	require.NotContains(t, result, "Helper")
+}

@@ -205,6 +205,7 @@ func TestHostedAgents(t *testing.T) {
 		"preserves an approved post":         testEditOfApprovedPost,
 		"charges progress to the quota":      testProgressQuota,
 		"marks an agent's borrowed name":     testBorrowedAgentName,
+		"reports a mention of an outsider":   testMentionOfOutsiders,
 		"withdraws the access to output":     testOutputEnds,
 		"stores no output in a record":       testStoredRecord,
 		"withholds a lost channel's steps":   testStepsOfLostChannel,

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/sdk/lookup"
 )
@@ -69,7 +71,16 @@ func (w workspace) others(c *api.Channel) []nostr.PubKey {
 
 func (w workspace) publish(ctx context.Context, event *nostr.Event) (string, error) {
 	receipt, err := w.relay.Publish(ctx, event)
-	return w.outcome(ctx, receipt, err)
+	result, err := w.outcome(ctx, receipt, err)
+	if err != nil || !kind.IsMessage(event.Kind) {
+		return result, err
+	}
+	outsiders, _ := w.relay.Outsiders(ctx, event) // the message is sent, so the tool must not fail
+	lines := []string{result}
+	for _, u := range outsiders {
+		lines = append(lines, userLabel(u.Name, u.PubKey)+" is not in this channel, so a member must add them first.")
+	}
+	return strings.Join(lines, "\n"), nil
 }
 
 // outcome describes the result of a write. If the relay holds the write, it waits for the approval.

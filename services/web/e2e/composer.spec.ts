@@ -2,6 +2,7 @@ import { expect, type Locator, type Page } from "@playwright/test";
 import { npubEncode } from "nostr-tools/nip19";
 import type { Client } from "../demo/client";
 import { type Event, Kind, tagValues } from "../src/relay/events";
+import { check } from "./check";
 import { act, button, composer, field, link, message, openAs, say, submitDialog, test } from "./fixtures";
 
 const general = { h: "general" };
@@ -106,7 +107,13 @@ test("a mention tags the person who was picked, and nobody else", async ({ owner
   await test.step("someone outside a private channel", async () => {
     await link(page, "secret").click();
     await field(page, "Message #secret").fill("hello @Sam Lee!");
-    await expect(page.getByText("Sam Lee is not in this conversation")).toBeVisible();
+    await expect(page.getByText("Sam Lee is not in this channel and will not see this")).toBeVisible();
+    await page.keyboard.press("Enter");
+    await expect(message(page, "hello")).toBeVisible();
+    await check(page, "composer-outsider", "Sam Lee is not in this channel");
+    await button(page, "Add to channel").click();
+    await expect(page.getByText("Added Sam Lee. Mention them again")).toBeVisible();
+    await expect(button(page, "Add to channel")).toBeHidden();
   });
 
   await test.step("namesakes among the recipients of a direct message", async () => {

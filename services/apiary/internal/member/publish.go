@@ -1,6 +1,7 @@
 package member
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -10,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/pkg/sdk/lookup"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
@@ -101,14 +103,28 @@ type mentionFlag struct {
 }
 
 // publish sends an unsigned event that mentions whom the flags name, and whom a message's text names as @Name.
-func (f mentionFlag) publish(ctx context.Context, relay *sdk.Client, event *nostr.Event) (sdk.Receipt, error) {
+// It notes those who are not in the channel.
+func (f mentionFlag) publish(
+	ctx context.Context, env command.Env, relay *sdk.Client, event *nostr.Event,
+) (sdk.Receipt, error) {
 	sdk.MentionGroups(sdk.Mention(event, command.UserKeys(f.Mention)...), f.MentionGroup...)
-	if kind.Of(event.Kind).Feeds&kind.Mentions != 0 { // in a command, a p tag would name its target
-		if err := relay.MentionNames(ctx, event); err != nil {
-			return sdk.Receipt{}, err
-		}
+	if kind.Of(event.Kind).Feeds&kind.Mentions == 0 { // in a command, a p tag would name its target
+		return relay.Publish(ctx, event)
 	}
-	return relay.Publish(ctx, event)
+	if err := relay.MentionNames(ctx, event); err != nil {
+		return sdk.Receipt{}, err
+	}
+	receipt, err := relay.Publish(ctx, event)
+	if err != nil {
+		return receipt, err
+	}
+	outsiders, _ := relay.Outsiders(ctx, event) // the message is sent, so the command must not fail
+	channel, _ := event.Channel()
+	for _, u := range outsiders {
+		env.Notef(`%s is not in this channel; to reach them, run "apiary channel add %s %s" and mention them again`,
+			command.Printable(cmp.Or(u.Name, u.PubKey.String())), lookup.IDPrefix+channel, u.PubKey)
+	}
+	return receipt, nil
 }
 
 type attachFlag struct {
@@ -135,7 +151,7 @@ func (c *publishCmd) Run(ctx context.Context, env command.Env) error {
 		sdk.Attach(event, d, filepath.Base(file))
 	}
 	return c.send(ctx, env, func(ctx context.Context, relay *sdk.Client) (sdk.Receipt, error) {
-		return c.publish(ctx, relay, event)
+		return c.publish(ctx, env, relay, event)
 	})
 }
 
@@ -208,7 +224,7 @@ func (c *replyCmd) Run(ctx context.Context, env command.Env) error {
 		return err
 	}
 	return c.onTarget(ctx, env, func(ctx context.Context, relay *sdk.Client, target *nostr.Event) (sdk.Receipt, error) {
-		return c.publish(ctx, relay, sdk.Reply(target, text))
+		return c.publish(ctx, env, relay, sdk.Reply(target, text))
 	})
 }
 

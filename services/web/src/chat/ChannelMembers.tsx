@@ -22,10 +22,18 @@ const ranks = ["owner", "admin", "member", "bot", "guest"];
 
 export const openChannelMembers = (id: string) => openDialog("Channel members", <ChannelMembers id={id} />);
 
+/** Reports whether to offer adding someone. The relay has further rules, such as who may add an agent. */
+export function useMayAddPeople(channel?: Channel): boolean {
+  const role = useChannelRole(channel);
+  const isGuest = useIsGuest() || role === "guest";
+  if (!channel || channel.type === "direct" || channel.archived || isGuest) return false;
+  return Boolean(role) || !channel.closed;
+}
+
 function ChannelMembers({ id }: { id: string }) {
   const channel = useChannel(id);
   const role = useChannelRole(channel);
-  const isGuest = useIsGuest() || role === "guest";
+  const mayAdd = useMayAddPeople(channel);
   const [filter, setFilter] = useState("");
   const { data, showMore } = useUsers(membersOf(id), filter);
   if (!channel) return null;
@@ -41,7 +49,7 @@ function ChannelMembers({ id }: { id: string }) {
   return (
     <Stack gap="sm">
       <NameFilter value={filter} onChange={setFilter} />
-      {editable && !channel.archived && !isGuest && (role || !channel.closed) && (
+      {mayAdd && (
         <Button variant="default" leftSection={<UserPlus />} onClick={() => openAddPeople(channel)}>
           Add people
         </Button>

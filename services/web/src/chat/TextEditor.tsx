@@ -8,6 +8,7 @@ import { endsInCode, endsInCodeBlock, type Syntax } from "../ui/markup";
 import { EmojiButton } from "./EmojiButton";
 import { emojiNamed, useEmoji } from "./emoji";
 import { formatCode, insertText, toggleMarker, togglePrefix } from "./formatting";
+import { Outsider } from "./Outsider";
 import { RichText } from "./RichText";
 import type { Draft, UpdateDraft } from "./useDraft";
 import type { Mentions } from "./useMentions";
@@ -159,6 +160,15 @@ export function TextEditor(props: TextEditorProps) {
           <Text key={warning} size="xs" data-tone="warn" px={4} pb={4}>
             {warning}
           </Text>
+        ))}
+        {mentions?.outsiders.map((pubkey) => (
+          <Outsider
+            key={pubkey}
+            channel={channel}
+            pubkey={pubkey}
+            sent={!draft.text}
+            onAdded={mentions.onAdded}
+          />
         ))}
       </div>
       <div className="composer-tools">

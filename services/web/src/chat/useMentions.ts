@@ -1,4 +1,5 @@
-import { useEffect } from "react";
+import { useEffect, useState } from "react";
+import { me } from "../relay/session";
 import { type Channel, visibleChannels } from "../state/channels";
 import { groupTag, refreshGroups, useGroups } from "../state/groups";
 import { type Reader, readLeading, type Source, useReader } from "../state/lists";
@@ -85,6 +86,12 @@ function tagOf({ person, channel, group, handle, source }: Partial<Target>): str
 
 const isBound = (reference: Reference) => tagOf(reference).length > 0;
 
+/** Returns the mentioned people and agents who are known not to be in the channel. */
+function outsidersOf(references: Reference[], names?: Names): string[] {
+  const isOutside = (key: string) => key !== me() && names?.people.includes(key) && !names.members.has(key);
+  return [...new Set(references.flatMap(({ person }) => person ?? []))].filter(isOutside);
+}
+
 /**
  * Resolves the mentions and channel links in a draft. Text that was picked from the suggestions keeps
  * its key. Text that was typed counts only if it is the whole name of exactly one person.
@@ -113,25 +120,27 @@ export function useMentions(channel: Channel, { text, picked }: Draft, syntax: S
     return { targets, found: findReferences(text, references, syntax) };
   };
   const { targets, found } = resolve(useProfiles(known?.people ?? []), known);
-  const canRead = (pubkey: string) =>
-    channel.type === "open" || !known?.people.includes(pubkey) || known.members.has(pubkey);
-  const warnings = found.flatMap((reference) => {
-    const name = reference.source.slice(1);
-    if (!isBound(reference))
-      return `Several people are named ${name}. Pick one from the list to mention them.`;
-    if (!reference.person || canRead(reference.person)) return [];
-    return `${name} is not in this conversation and will not see this.`;
-  });
+  const warnings = found
+    .filter((reference) => !isBound(reference))
+    .map(
+      ({ source }) => `Several people are named ${source.slice(1)}. Pick one from the list to mention them.`,
+    );
+  // A message can be sent before its warning appears, so the warning stays until the next one is begun.
+  const [missed, setMissed] = useState<string[]>([]);
+  const outsiders = text ? outsidersOf(found, known) : missed;
+  const onAdded = (pubkey: string) => setMissed((keys) => keys.filter((key) => key !== pubkey));
 
   /** Returns the tags of the message. Pasted text can be sent before its names have been looked up. */
   const loadTags = async () => {
     const timeout = () => new Promise<undefined>((done) => setTimeout(done, lookupTimeoutMs));
     const latest = key ? await Promise.race([lookUp(read).catch(() => undefined), timeout()]) : undefined;
     const result = latest ?? known;
-    const tags = resolve(result?.people.map(profileOf) ?? [], result).found.flatMap(tagOf);
+    const references = resolve(result?.people.map(profileOf) ?? [], result).found;
+    setMissed(outsidersOf(references, result));
+    const tags = references.flatMap(tagOf);
     return [...new Map(tags.map((tag) => [tag.join(), tag])).values()];
   };
-  return { targets, warnings, loadTags, found: found.filter(isBound) };
+  return { targets, warnings, outsiders, onAdded, loadTags, found: found.filter(isBound) };
 }
 
 export type Mentions = ReturnType<typeof useMentions>;
