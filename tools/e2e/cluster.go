@@ -39,6 +39,9 @@ type Cluster struct {
 	tracers  trace.TracerProvider
 	spans    *tracetest.InMemoryExporter
 
+	// lifetime is never done, so that a node outlives a subtest that restarts it.
+	lifetime context.Context
+
 	dataDir string
 	config  apiary.Config
 	nodes   []*node // in start order
@@ -158,7 +161,7 @@ func newCluster(tb testing.TB, opts []Option) (*Cluster, options) {
 	c := &Cluster{
 		nats: nats, database: pgtest.URL(tb), memory: rpc.NewMemory(), dataDir: tb.TempDir(),
 		logs: tb.Output(), tracers: tracenoop.NewTracerProvider(), config: o.config,
-		keys: keys,
+		keys: keys, lifetime: jobtest.Control(context.WithoutCancel(tb.Context()), tb),
 	}
 	if o.traced {
 		c.trace(tb)
@@ -193,10 +196,8 @@ func (c *Cluster) start(tb testing.TB) {
 			n.kill(tb)
 		}
 	})
-	parent := jobtest.Control(context.WithoutCancel(tb.Context()), tb)
 	for _, n := range c.nodes {
-		n.parent = parent
-		n.start(tb)
+		n.start(c.lifetime, tb)
 	}
 	operate(tb, c, api.CreateCommunity, api.CommunityRequest{Host: "localhost", Name: "localhost", Access: api.AccessOpen})
 }
@@ -321,7 +322,7 @@ func (c *Cluster) Kill(tb testing.TB, name string) {
 // Restart starts a killed node with the same configuration and addresses.
 func (c *Cluster) Restart(tb testing.TB, name string) {
 	tb.Helper()
-	c.find(tb, name).start(tb)
+	c.find(tb, name).start(c.lifetime, tb)
 }
 
 // NATS returns the NATS server, which a test can stop and restart.

@@ -56,7 +56,7 @@ var hostedAgentRows = []row{
 		// The person is the asker, unlike their agent. A request to vanish deletes the turn with their tokens.
 		name: "read a turn's output", covers: []string{"GET /api/turns/{turn}/output"}, afterPrompt: true,
 		needs: readData | subscribe | ownTokens,
-		try: func(h *holder) bool { return h.can(http.MethodGet, "/api/turns/"+h.turn.ID+"/output", "") },
+		try:   func(h *holder) bool { return h.can(http.MethodGet, "/api/turns/"+h.turn.ID+"/output", "") },
 	},
 	{
 		name: "push a thread's branch", covers: []string{"POST /git/{owner}/{repo}/git-receive-pack"},

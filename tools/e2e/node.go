@@ -29,19 +29,17 @@ type process struct {
 type node struct {
 	name    string
 	build   builder
-	parent  context.Context // never done; puts the periodic jobs under the control of the cluster's test
-	address string          // client address, preserved across restarts
+	address string // client address, preserved across restarts
 
 	stop context.CancelFunc // nil while stopped
 	done chan error
 }
 
 // start builds the node and waits until it is ready.
-func (n *node) start(tb testing.TB) {
+func (n *node) start(ctx context.Context, tb testing.TB) {
 	tb.Helper()
 	require.Nil(tb, n.stop, "%s is already running", n.name)
-	// Nodes outlive a subtest that restarts them.
-	ctx, stop := context.WithCancel(n.parent)
+	ctx, stop := context.WithCancel(ctx)
 	p, err := n.build(ctx, n.address)
 	if err != nil {
 		stop()

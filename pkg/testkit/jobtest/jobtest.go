@@ -45,6 +45,7 @@ var (
 
 // Control returns a context under which a service's periodic jobs are controlled by tb and its subtests.
 func Control(ctx context.Context, tb testing.TB) context.Context {
+	tb.Helper()
 	s := &scope{test: tb.Name()}
 	scopesMu.Lock()
 	defer scopesMu.Unlock()
@@ -59,6 +60,7 @@ func Control(ctx context.Context, tb testing.TB) context.Context {
 
 // scopesOf returns the scopes of tb and of its parents.
 func scopesOf(tb testing.TB) (found []*scope) {
+	tb.Helper()
 	scopesMu.Lock()
 	defer scopesMu.Unlock()
 	for _, s := range scopes {
@@ -100,6 +102,7 @@ func (s *scope) adopt(ctx context.Context, job lifecycle.Job) lifecycle.Job {
 // Settle runs each job until it has nothing left to do, and returns the jobs' errors. It leaves out a job whose
 // interval exceeds a minute, unless something can wake it.
 func Settle(tb testing.TB) (err error) {
+	tb.Helper()
 	for _, s := range scopesOf(tb) {
 		s.mu.Lock()
 		jobs := slices.Clone(s.jobs)
@@ -114,6 +117,7 @@ func Settle(tb testing.TB) (err error) {
 // Await lets the jobs run at their intervals until the caller calls done. For example, a test that waits for
 // a reminder starts with "defer jobtest.Await(t)()".
 func Await(tb testing.TB) (done func()) {
+	tb.Helper()
 	found := scopesOf(tb)
 	add := func(delta int64) {
 		for _, s := range found {

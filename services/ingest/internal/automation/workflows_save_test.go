@@ -32,7 +32,9 @@ func newWorkflowsFixture(t *testing.T) *workflowsFixture {
 	return f
 }
 
-func (f *workflowsFixture) command(author string, kind nostr.Kind, h string, opts ...nostrtest.Option) *policy.Candidate {
+func (f *workflowsFixture) command(
+	author string, kind nostr.Kind, h string, opts ...nostrtest.Option,
+) *policy.Candidate {
 	return f.Command(f.Community, author, kind, append(opts, nostrtest.Channel(h))...)
 }
 
