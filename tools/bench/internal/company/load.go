@@ -354,6 +354,9 @@ func (l *loader) addProfiles() {
 		}
 		l.store(ev, nil, false)
 		l.add("ingest.addresses kind pubkey d created_at id", 0, ev.PubKey[:], []byte{}, ev.CreatedAt, ev.ID[:])
+		skeleton := sha256.Sum256([]byte(nameOf(u))) // not ingest's value, but as distinct
+		l.add("ingest.names pubkey from_provider name skeleton since", ev.PubKey[:], false, nameOf(u), skeleton[:],
+			l.joined(u))
 	}
 }
 
