@@ -157,7 +157,7 @@ func drain(t *testing.T, x testIndex) {
 	}
 }
 
-// The trigger that reports deletions has its own list of kinds, in a migration. If a searchable kind
+// The trigger that reports deletions has its own list of kinds, in the schema. If a searchable kind
 // were missing from it, the text of deleted events would stay in the index.
 func TestIndex_LearnsOfDeletionsOfExactlyTheIndexedKinds(t *testing.T) {
 	t.Parallel()

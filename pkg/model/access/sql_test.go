@@ -220,7 +220,7 @@ var readerProbes = []probe{
 // requestedChannels is the value of @channels.
 var requestedChannels = []string{"lobby", "team", "deleted"}
 
-// schemaProbes test the rules that migrations define.
+// schemaProbes test the rules that the schema defines.
 var schemaProbes = []probe{
 	{name: "ingest.effective_members", query: forUsers(nothing, access.Member("mc.id", "mu.key")), want: isMember},
 	{name: "ingest.effective_bans", query: forUsers(nothing, access.Banned("mc.id", "mu.key")), want: isBanned},

@@ -127,7 +127,7 @@ UPDATE ingest.turn_approvals SET detached = true
 WHERE community_id = $1 AND turn = $2 AND status = 'pending' AND event IS NOT NULL`,
 	stmt.Uses("turn_approvals_pending"))
 
-// States of a turn. The migration describes them.
+// States of a turn. The schema describes them at ingest.turns.
 const (
 	stateOpen   = "open"
 	stateEnding = "ending"
