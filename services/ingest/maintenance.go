@@ -57,6 +57,7 @@ func (s *Service) jobs() []lifecycle.Job {
 		{Name: "age-metrics", Local: true, Interval: time.Minute, Step: lifecycle.Sequence(
 			sample(s.metrics.backupAge, s.store.BackupAge),
 			sample(s.metrics.sweepLag, s.retention.Lag),
+			sample(s.metrics.promptWait, s.agents.LongestWait),
 		)},
 		{
 			Name: "expired-events", Interval: s.cfg.ExpiryInterval,

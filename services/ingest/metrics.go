@@ -86,6 +86,7 @@ type metrics struct {
 	holds       metric.Int64Gauge
 	backupAge   metric.Float64Gauge
 	sweepLag    metric.Float64Gauge
+	promptWait  metric.Float64Gauge
 	streams     metric.Int64UpDownCounter
 
 	logStats atomic.Pointer[commitlog.Stats] // nil until they are first read
@@ -140,6 +141,7 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 		kept:        counter("delegations_kept", "Delegations that people kept, before or after a revocation, by type."),
 		backupAge:   age("backup_age", "Age of the latest backup of all communities, or else of the installation."),
 		sweepLag:    age("retention_lag", "Age of the oldest unfinished retention sweep."),
+		promptWait:  age("agent_prompt_wait", "Age of the oldest prompt that a running harness has not yet claimed."),
 	}
 	var err error
 	x.batch, err = m.Int64Histogram("apiary_ingest_batch_events", metric.WithDescription("Events in one transaction."),

@@ -191,6 +191,13 @@ groups:
         annotations:
           summary: "Expired history is not being deleted."
           runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiaryretentionfailing
+      - alert: ApiaryPromptsWaiting
+        expr: max by (relay) (apiary_ingest_agent_prompt_wait_seconds{relay!=""}) / 60 > 15
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "An agent is too busy to start on its prompts."
+          runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiarypromptswaiting
       # The reconnects after a gateway's crash can take a few minutes, and need no operator.
       - alert: ApiaryOverloaded
         expr: sum by (relay) (rate(apiary_gateway_admission_refusals_total{relay!=""}[2m])) > 0.1

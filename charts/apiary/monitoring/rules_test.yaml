@@ -242,6 +242,21 @@ tests:
       - expr: *firing
         eval_time: 95m
         exp_samples: []
+  - name: waiting prompts
+    interval: 1m
+    input_series:
+      - {series: 'apiary_ingest_agent_prompt_wait_seconds{relay="r"}', values: 0+60x30 0x10}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 15m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 25m
+        exp_samples:
+          - {labels: '{alertname="ApiaryPromptsWaiting"}', value: 1}
+      - expr: *firing
+        eval_time: 35m
+        exp_samples: []
   - name: unfinished deletion
     interval: 1m
     input_series:

@@ -141,3 +141,10 @@ background:
       by: operation, result
     - {title: Git operations (p99), quantiles: apiary_media_git_duration_seconds, by: operation}
     - {title: Git cache size, expr: "apiary_media_git_cache_bytes{}", by: instance, unit: bytes}
+    - title: Agents' turns by outcome
+      expr: "sum by (outcome) (rate(apiary_ingest_agent_turns_total{}[])) or on () vector(0)"
+      by: outcome
+    - title: Longest wait of a prompt
+      help: It leaves out agents whose harness is off.
+      expr: "max(apiary_ingest_agent_prompt_wait_seconds{})"
+      unit: s

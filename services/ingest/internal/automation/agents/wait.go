@@ -2,6 +2,7 @@ package agents
 
 import (
 	"context"
+	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -20,6 +21,27 @@ const signalCount = 4096
 var sqlClaimable = stmt.Query0[nostr.PubKey](`
 SELECT DISTINCT agent FROM ingest.turns t WHERE t.state = 'open' AND NOT `+isLeased("t.id"),
 	stmt.Scans("turns"))
+
+// sqlLongestWait returns the age of the oldest prompt that has never been claimed, in all communities. It leaves
+// out an agent whose harness is off, such as one on a closed laptop. A harness that is full claims nothing, so it
+// counts as on while it holds a lease.
+var sqlLongestWait = stmt.Query0[time.Duration](`
+WITH unfinished AS MATERIALIZED (
+    SELECT community_id, agent, min(created_at) FILTER (WHERE attempts = 0) AS oldest,
+        bool_or(`+isLeased("t.id")+`) AS working
+    FROM ingest.turns t WHERE t.state = 'open' AND agent IS NOT NULL GROUP BY community_id, agent)
+SELECT coalesce(now() - min(oldest), '0') FROM unfinished u
+WHERE working OR (SELECT `+isOnline+` FROM ingest.hosted_agents a
+    WHERE a.community_id = u.community_id AND a.pubkey = u.agent)`,
+	stmt.Scans("turns"))
+
+// LongestWait returns how long the oldest prompt has waited for a harness that is running, or 0 if none waits.
+func (s *Server) LongestWait(ctx context.Context) (wait time.Duration, err error) {
+	if err := sqlLongestWait().Scan(ctx, s.DB.Pool, &wait); err != nil {
+		return 0, fmt.Errorf("read the wait of prompts: %w", err)
+	}
+	return wait, nil
+}
 
 // signals wakes the requests that wait on this replica. The zero value is ready for use.
 type signals struct {
