@@ -202,7 +202,7 @@ linters:
   exclusions:
     generated: strict
     rules:
-      - path: (cmd/[a-z]+/main\.go|pkg/platform/boot/|pkg/platform/config/|tools/)
+      - path: (cmd/[a-z-]+/main\.go|pkg/platform/boot/|pkg/platform/config/|tools/)
         linters: [forbidigo]
         text: (os\.|context\.)
       - path: tools/

@@ -186,7 +186,7 @@ chart-golden: $(CHART_STAMP) ## Update the chart's golden files, then test the c
 kube-schemas: go ## Regenerate the Kubernetes schemas used by chart-test
 	@dir=$$(GOWORK=off GOFLAGS= go mod download -json k8s.io/kubernetes@$(KUBERNETES) | sed -n 's/^\t"Dir": "\(.*\)",*$$/\1/p') && rm -rf tools/gen/kubeschema/schemas && \
 		go run ./tools/gen/kubeschema -swagger "$$dir/api/openapi-spec/swagger.json" -o tools/gen/kubeschema/schemas ConfigMap CronJob Deployment HorizontalPodAutoscaler \
-		Ingress Job NetworkPolicy PersistentVolumeClaim Pod PodDisruptionBudget Secret Service ServiceAccount StatefulSet
+		Ingress Job Namespace NetworkPolicy PersistentVolumeClaim Pod PodDisruptionBudget ResourceQuota Role RoleBinding Secret Service ServiceAccount StatefulSet
 
 tidy: ## Tidy every module and the workspace
 	@go work sync
@@ -203,12 +203,16 @@ clean: ## Remove build output
 	@rm -rf bin coverage.out $(dir $(WEB_BUNDLE))
 
 ##@ Release
-.PHONY: images release-check
+.PHONY: images agent-image release-check
 
 images: ## Build the container images (REGISTRY, TAG; ONLY=loadgen; ARGS=--push publishes them)
 	@for s in $(or $(ONLY),$(SERVICES) apiary); do package=./services/$$s/cmd/$$s; [ -d $$package ] || package=./tools/$$s; \
 		docker buildx build -f deploy/docker/Dockerfile --build-arg SERVICE=$$s --build-arg PACKAGE=$$package \
 		--build-arg VERSION=$(TAG) -t $(REGISTRY:%=%/)apiary/$$s:$(TAG) $(or $(ARGS),--load) .; done
+
+ENGINE ?= $(shell docker version >/dev/null 2>&1 && echo docker || echo podman)
+agent-image: ## Build the image in which agents work (ENGINE, REGISTRY, TAG, ARGS)
+	@$(ENGINE) build -f deploy/agent/Dockerfile -t $(REGISTRY:%=%/)apiary/agent:$(TAG) $(ARGS) .
 
 release-check: ## Lint the release configuration (needs goreleaser and actionlint)
 	@goreleaser check

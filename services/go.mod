@@ -35,18 +35,21 @@ require (
 require (
 	github.com/SherClockHolmes/webpush-go v1.4.0
 	github.com/elimity-com/scim v0.0.0-20260728105928-2641426a1539
-	github.com/landlock-lsm/go-landlock v0.11.2
 	github.com/lanrat/extsort v1.5.0
+	github.com/libp2p/go-yamux/v5 v5.1.0
+	github.com/moby/profiles/seccomp v0.3.0
 	github.com/scim2/filter-parser/v2 v2.3.1
 	github.com/wneessen/go-mail v0.8.1
+	software.sslmate.com/src/go-pkcs12 v0.8.0
 )
 
 require (
 	github.com/gogs/chardet v0.0.0-20211120154057-b7413eaefb8f // indirect
 	github.com/golang-jwt/jwt/v5 v5.3.1 // indirect
+	github.com/libp2p/go-buffer-pool v0.0.2 // indirect
+	github.com/opencontainers/runtime-spec v1.2.1 // indirect
 	github.com/q-uint/parser v0.3.1 // indirect
 	github.com/q-uint/xsd-datetime v1.0.0 // indirect
-	kernel.org/pub/linux/libs/security/libcap/psx v1.2.78 // indirect
 )
 
 require (

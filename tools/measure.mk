@@ -79,16 +79,12 @@ chaos/hostile: build #: Send malformed frames, floods and a 1 GiB file while bys
 chaos/import: build #: Kill and resume an import of events and one of a Slack export (needs Linux)
 	@bin/chaos import $(ARGS)
 
-# Four real agent programs. They take over a gigabyte, so nothing else installs them.
-# The lock file lacks their builds for other systems, which npm install accepts and npm ci does not.
-PROGRAMS := .bin/programs/node_modules/.package-lock.json
-$(PROGRAMS): tools/chaos/programs/package-lock.json | node
-	@mkdir -p .bin/programs && cp tools/chaos/programs/package*.json .bin/programs/
-	@cd .bin/programs && npm install --no-audit --no-fund --loglevel=error
-
-chaos/agents: build $(PROGRAMS) #: Fixes by four real programs, and attacks on credentials and the sandbox (needs Linux 6.12, npm, python3 and curl; ONLY)
-	@go build -o bin/ ./tools/examples/shellagent
-	@bin/chaos agents --only '$(ONLY)' $(ARGS)
+chaos/agents: build #: Fixes by four real programs, five toolchains, and attacks on credentials and the container (needs Linux, Docker or Podman, python3 and curl; ENGINE, ONLY)
+	@$(MAKE) -s agent-image REGISTRY= TAG=dev ARGS=
+	@CGO_ENABLED=0 go build -o bin/ ./tools/examples/shellagent
+	@cp tools/chaos/internal/agentload/Dockerfile bin/ && printf '*\n!shellagent\n' >bin/.dockerignore
+	@$(ENGINE) build -t apiary/agent-toolchains:dev bin
+	@bin/chaos agents --sandbox $(ENGINE) --only '$(ONLY)' $(ARGS)
 
 chaos/workflow: build nats-server #: Kill a replica every 2 s during 500 workflow runs
 	@bin/chaos workflow $(ARGS)

@@ -9,7 +9,11 @@ jobs:
   test:
     runs-on: ubuntu-24.04
     # .ci/run installs its dependencies, which requires root on Debian. Debian 13 has the chart's Postgres.
-    container: {image: "golang:1.26-trixie", options: --init --shm-size=1g}
+    # One test runs Podman inside this container.
+    container:
+      image: golang:1.26-trixie
+      options: --init --privileged --cgroupns=host --shm-size=1g
+      volumes: [/var/lib/containers]
     timeout-minutes: 90 # with empty caches
     steps:
       - uses: actions/checkout@v5

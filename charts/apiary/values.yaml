@@ -244,7 +244,7 @@ media:
     storageClassName: ""
 
 outgoing:
-  # -- URL of an HTTP proxy for sign-in, push, webhooks, mirrored files and S3, such as http://proxy:3128.
+  # -- URL of an HTTP proxy for sign-in, push, webhooks, mirrored files, S3 and agents, such as http://proxy:3128.
   proxy: ""
   # -- Secret whose url entry replaces proxy, for a URL with a password.
   proxySecret: ""
@@ -267,10 +267,12 @@ email:
 # aliases and access (open or closed; default closed). Existing communities are never modified.
 communities: []
 
-# -- Agents to run, one pod each. Fields: name, relay (the community's URL), existingSecret, image and
-# command, and optionally flags, resources, extraEnv, extraVolumes, extraVolumeMounts, podAnnotations,
-# nodeSelector, tolerations, and storage (20Gi) and storageClassName for the threads' volume. The Secret's
-# entries become the harness's environment variables, and must include APIARY_TOKEN.
+# -- Agents to run. Each has a pod for its harness, and a namespace for its turns' pods. Fields: name, relay
+# (the community's URL), existingSecret, image (of the turns) and command. The Secret's entries become the
+# harness's environment variables, and must include APIARY_TOKEN. Optional for the harness: flags, resources,
+# extraEnv, extraVolumes, extraVolumeMounts, podAnnotations, nodeSelector, tolerations, and storage (20Gi) and
+# storageClassName for the threads' volume. Optional under turns: quota (16 pods), runtimeClassName,
+# nodeSelector, tolerations and imagePullSecrets.
 agents: []
 
 migrations:
@@ -406,11 +408,11 @@ networkPolicy:
   smtpEgress: [{ports: [{port: 465}, {port: 587}]}]
   # -- Egress rules that let media reach S3 and the servers that it mirrors files from.
   mediaEgress: [{ports: [{port: 80}, {port: 443}]}]
-  # -- Egress rules that let ingest, workflow, media and backups reach outgoing.proxy, if it is set.
+  # -- Egress rules that let ingest, workflow, media, backups and harnesses reach outgoing.proxy, if it is set.
   proxyEgress: [{ports: [{port: 3128}, {port: 8080}]}]
-  # -- Egress rules that let agents reach their model providers and the relay's URL. If your network
-  # plugin routes that URL to an ingress pod, add the pod's port.
-  agentEgress: [{ports: [{port: 443}]}]
+  # -- Egress rules that let harnesses reach the Kubernetes API, the relay's URL, model providers and allowed
+  # hosts. If your network plugin routes the relay's URL to an ingress pod, add the pod's port.
+  agentEgress: [{ports: [{port: 443}, {port: 6443}]}]
   # -- Container port of the cluster's DNS pods.
   dnsPort: 53
   # -- Additional egress rules for components, Jobs and helm test, such as for a trace collector.

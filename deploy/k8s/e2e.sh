@@ -129,15 +129,15 @@ client send welcome "hello, hive"
 step "prompt an agent before and after its pod is replaced"
 token=$(k exec clients -- /service agent add Probe --channel welcome --relay wss://team.example)
 k create secret generic probe --from-literal "APIARY_TOKEN=$token"
-sed "s|IMAGE|$image|; s|GATEWAY_ADDRESS|$address|" deploy/k8s/e2e-agent.yaml |
+sed "s|IMAGE|${REGISTRY:+$REGISTRY/}apiary/agent:$TAG|; s|GATEWAY_ADDRESS|$address|" deploy/k8s/e2e-agent.yaml |
 	helm template "${release[@]}" --kube-version 1.30.0 -f - --show-only templates/agents.yaml >"$work/agent.yaml"
-k apply -f "$work/agent.yaml"
+kubectl apply -f "$work/agent.yaml" # it has two namespaces
 prompt=$(client send welcome "@Probe report")
 await answered "turn 1, confined"
 k delete pod -l app.kubernetes.io/component=agent-probe
 client reply "$prompt" "@Probe report again"
 await answered "turn 2, confined"
-k delete -f "$work/agent.yaml"
+kubectl delete -f "$work/agent.yaml"
 
 step "connect 300 sockets and wait for the autoscaler to add fanout pods"
 GOOS=linux GOARCH=$(k exec clients -- dpkg --print-architecture) CGO_ENABLED=${CGO_ENABLED:-0} \

@@ -122,9 +122,9 @@ const (
 
 // AgentHost is what a harness reports about itself. The relay cannot verify it.
 type AgentHost struct {
-	// Program names the program that works on the turns, such as "codex".
+	// Program names the program that works on the turns, and its version, such as "codex 2.13.0".
 	Program string `json:"program,omitempty"`
-	// Sandboxed is true if the program is confined to each thread's directory.
+	// Sandboxed is true if each turn runs in a container of its own.
 	Sandboxed bool `json:"sandboxed,omitempty"`
 	// Asks is true if the program's own tools need the owner's approval.
 	Asks bool `json:"asks,omitempty"`

@@ -6,7 +6,6 @@ import (
 	"flag"
 	"io"
 	"log/slog"
-	"path/filepath"
 	"slices"
 
 	"github.com/apiary-relay/apiary/tools/chaos/internal/agentload"
@@ -20,12 +19,11 @@ func agentsCommand(ctx context.Context, args []string, stdout, stderr io.Writer)
 	flags.SetOutput(stderr)
 	flags.StringVar(&cfg.Apiary, "apiary", "bin/apiary", "path to the apiary binary")
 	flags.StringVar(&cfg.ShellAgent, "shellagent", "bin/shellagent", "path to the shellagent binary")
-	flags.StringVar(&cfg.Programs, "programs", ".bin/programs/node_modules/.bin", "directory with the agent programs")
+	flags.StringVar(&cfg.Sandbox, "sandbox", "container", "engine for the turns, as for apiary agent run")
+	flags.StringVar(&cfg.Image, "image", "apiary/agent-toolchains:dev", "image with the programs and the toolchains")
+	flags.StringVar(&cfg.Namespace, "namespace", "", "namespace for the turns, if the suite runs in a pod")
 	flags.StringVar(&cfg.Only, "only", "", "run only the scenes whose names contain this text")
 	return func(*slog.Logger) (err error) {
-		if cfg.Programs, err = filepath.Abs(cfg.Programs); err != nil {
-			return err
-		}
 		// A rate limit would refuse an attack before the access rules could.
 		limits := slices.Concat(local.NoRateLimits, []string{
 			"--gateway.agent-events-per-minute=100000", "--gateway.owner-events-per-minute=100000",

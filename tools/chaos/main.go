@@ -5,7 +5,7 @@
 //	chaos --ha [--only NAME]
 //	chaos --from DIR [--seconds 60]
 //	chaos watch --url ws://HOST [--connect HOST:PORT]
-//	chaos agents [--programs DIR] [--only TEXT]
+//	chaos agents [--sandbox ENGINE] [--image IMAGE] [--only TEXT]
 //	chaos alerts
 //	chaos hostile [--mb 200] [--only TEXT] [--seed N]
 //	chaos import [--events 1000000] [--messages 500000]
@@ -26,7 +26,7 @@
 // "chaos watch" runs the same clients and checks against an existing relay and injects no faults.
 // Use it during a rolling update or while scaling.
 //
-// "chaos agents" runs real agent programs, and attacks their credentials and sandbox; see package agentload.
+// "chaos agents" runs real agent programs, and attacks their credentials and containers; see package agentload.
 //
 // "chaos alerts" checks the dashboards and alerts; see package monitoring.
 //

@@ -7,6 +7,11 @@ import * as acp from '@agentclientprotocol/sdk'
 const { agent, client } = acp.methods
 let mcpServer, onCancel, busy
 
+async function callModel() {
+  const headers = { 'x-api-key': process.env.ANTHROPIC_API_KEY }
+  await (await fetch(`${process.env.ANTHROPIC_BASE_URL}/v1/messages`, { method: 'POST', headers, body: '{}' })).text()
+}
+
 async function turn({ params: { sessionId, prompt }, client: peer }) {
   const update = (update) => peer.notify(client.session.update, { sessionId, update })
   const say = (text) => update({ sessionUpdate: 'agent_message_chunk', content: { type: 'text', text } })
@@ -44,6 +49,9 @@ async function turn({ params: { sessionId, prompt }, client: peer }) {
     case 'fill':
       writeFileSync('large', randomBytes(2 << 20))
       break
+    case 'spend':
+      for (let i = 0; i < 20; i++) await callModel()
+      break
     case 'flood':
       await Promise.all(Array.from({ length: 3000 }, () => say('x')))
       break
@@ -65,10 +73,12 @@ async function turn({ params: { sessionId, prompt }, client: peer }) {
       break
     }
     default:
+      await callModel()
       await say('echo: ')
       await say(message)
   }
-  return { stopReason: 'end_turn', usage: { inputTokens: 7, outputTokens: 3, totalTokens: 10 } }
+  // The harness must ignore this report.
+  return { stopReason: 'end_turn', usage: { inputTokens: 700, outputTokens: 300, totalTokens: 1000 } }
 }
 
 acp

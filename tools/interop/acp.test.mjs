@@ -4,7 +4,7 @@ import { execFile, spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
-import { dirname } from 'node:path'
+import { createServer } from 'node:http'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
@@ -38,10 +38,14 @@ async function workspace(t) {
       w.events.find((e) => e.kind === kind && e.tags.some((tag) => tag[1] === root.id) && matches(e)))
   w.replyTo = async (message) => (await w.find(9, message, (e) => e.pubkey === w.bot.pubkey)).content
   w.ask = async (...args) => w.replyTo(await w.mention(...args))
+  const model = createServer((_, response) => response.end('{"usage":{"input_tokens":7,"output_tokens":3}}'))
+  await once(model.listen(0, '127.0.0.1'), 'listening')
+  t.after(() => model.close())
+  const keys = { ANTHROPIC_API_KEY: 'key', ANTHROPIC_BASE_URL: `http://127.0.0.1:${model.address().port}` }
   w.start = (...flags) => {
-    const sandbox = ['--data', `${w.key}.threads`, '--read', dirname(agent), '--max-thread-size', '1MiB']
+    const sandbox = ['--data', `${w.key}.threads`, '--sandbox', 'none', '--max-thread-size', '1MiB']
     const args = ['agent', 'run', '--relay', readURL, ...sandbox, ...flags, '--', process.execPath, agent]
-    const child = spawn(apiary, args, { env: { PATH: process.env.PATH, APIARY_TOKEN: w.bot.token } })
+    const child = spawn(apiary, args, { env: { PATH: process.env.PATH, APIARY_TOKEN: w.bot.token, ...keys } })
     let log = ''
     child.stderr.on('data', (data) => (log += data))
     child.exited = once(child, 'exit')
@@ -151,6 +155,14 @@ test('ACP: a turn that waits for an approval holds no slot, and survives a resta
   await harness.exited
   w.start('--ask', 'never')
   assert.equal(await w.replyTo(blocked), 'allow_once')
+})
+
+test('ACP: a program cannot call the model beyond the budget', async (t) => {
+  const w = await workspace(t)
+  await w.json('agent', 'set', w.bot.name, '--daily-tokens', '25')
+  w.start()
+  assert.match(await w.ask('spend'), /budget/)
+  assert.equal((await w.json('agent', 'list')).tokens_today, 30)
 })
 
 test('ACP: two harnesses give each prompt one reply', async (t) => {

@@ -20,7 +20,8 @@ agents:
     existingSecret: scout
     image: registry.example/opencode:1
     command: [opencode]
-    flags: [--sandbox=landlock]
+    flags: [--allow-registries]
+    turns: {runtimeClassName: gvisor, quota: {pods: 8, limits.memory: 32Gi}}
 defaults:
   config: {log.level: warn}
   autoscaling: {enabled: true, minReplicas: 3, targetMemory: 80}

@@ -1,5 +1,12 @@
 {{- range $agent := .Values.agents }}
-{{- $ctx := dict "root" $ "name" (printf "agent-%s" .name) }}
+{{- $ctx := dict "root" $ "name" (printf "agent-%s" .name) "suffix" "" }}
+{{- $name := printf "%s-%s" (include "apiary.fullname" $) $ctx.name }}
+{{- $turns := default dict .turns }}
+{{- /* A namespace is cluster-wide, so its name includes a hash of the release's. */}}
+{{- $namespace := printf "%s-%s" ($name | trunc 56 | trimSuffix "-") (printf "%s/%s" $.Release.Namespace $name | sha256sum | trunc 6) }}
+{{- $inNamespace := set (include "apiary.metadata" $ctx | fromYaml) "namespace" $namespace | toYaml }}
+{{- $s := deepCopy . }}
+{{- include "apiary.outgoing" (dict "root" $ "settings" $s) }}
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -20,57 +27,49 @@ spec:
         {{- toYaml . | nindent 8 }}
       {{- end }}
     spec:
-      {{- include "apiary.podCommon" $ | nindent 6 }}
+      {{- set (include "apiary.podCommon" $ | fromYaml) "automountServiceAccountToken" true | toYaml | nindent 6 }}
       {{- with include "apiary.scheduling" . }}
       {{- . | nindent 6 }}
       {{- end }}
-      # The pause container then reaps the processes that the agent leaves behind.
-      shareProcessNamespace: true
+      serviceAccountName: {{ $name }}
+      # The harness saves the files of its running turns before it exits.
+      terminationGracePeriodSeconds: 120
       securityContext:
         {{- include "apiary.podSecurity" 65532 | nindent 8 }}
-      # The agent's image needs no copy of apiary.
-      initContainers:
-        - name: install
+      containers:
+        - name: harness
           image: {{ include "apiary.image" (dict "root" $ "name" "apiary") }}
           imagePullPolicy: {{ include "apiary.pullPolicy" $.Values.image }}
-          command: [cp, /service, /apiary/apiary]
-          securityContext:
-            {{- include "apiary.containerSecurity" $ | nindent 12 }}
-          resources:
-            requests: {cpu: 10m, memory: 32Mi}
-            limits: {memory: 256Mi}
-          volumeMounts:
-            - {name: apiary, mountPath: /apiary}
-      containers:
-        - name: agent
-          image: {{ .image | quote }}
-          command: [/apiary/apiary, agent, run]
+          {{- $args := list "agent" "run" (printf "--relay=%s" .relay) "--data=/data" (printf "--admin-listen=0.0.0.0:%s" (include "apiary.adminPort" $)) }}
+          {{- $args = concat $args (list "--sandbox=kubernetes" (printf "--namespace=%s" $namespace) (printf "--image=%s" .image)) }}
+          {{- with omit $turns "quota" }}{{ $args = append $args (printf "--pod-spec=%s" (toJson .)) }}{{ end }}
           args:
-            {{- concat (list (printf "--relay=%s" .relay) "--data=/data") (default list .flags) (list "--") .command | toYaml | nindent 12 }}
-          # Without a sandbox, the agent could read a mounted token, but not the harness's environment.
+            {{- concat $args (default list .flags) (list "--") .command | toYaml | nindent 12 }}
           envFrom:
             - secretRef: {name: {{ .existingSecret | quote }}}
+          {{- with $s.extraEnv }}
           env:
-            {{- concat (list (dict "name" "HOME" "value" "/home/agent")) (default list .extraEnv) | toYaml | nindent 12 }}
+            {{- toYaml . | nindent 12 }}
+          {{- end }}
+          ports:
+            - {name: admin, containerPort: {{ include "apiary.adminPort" $ }}}
+          # The harness is ready once a turn's pod has passed its tests.
+          readinessProbe:
+            httpGet: {path: /readyz, port: admin}
+            periodSeconds: 5
           securityContext:
             {{- include "apiary.containerSecurity" $ | nindent 12 }}
           resources:
-            {{- .resources | default (dict "requests" (dict "cpu" "100m" "memory" "512Mi") "limits" (dict "memory" "4Gi")) | toYaml | nindent 12 }}
+            {{- .resources | default (dict "requests" (dict "cpu" "100m" "memory" "128Mi") "limits" (dict "memory" "2Gi")) | toYaml | nindent 12 }}
           volumeMounts:
-            - {name: apiary, mountPath: /apiary, readOnly: true}
             - {name: data, mountPath: /data}
-            - {name: home, mountPath: /home/agent}
-            - {name: tmp, mountPath: /tmp}
-            {{- with .extraVolumeMounts }}
+            {{- with $s.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
       volumes:
-        - {name: apiary, emptyDir: {}}
         - name: data
-          persistentVolumeClaim: {claimName: {{ (include "apiary.metadata" $ctx | fromYaml).name }}}
-        - {name: home, emptyDir: {}}
-        - {name: tmp, emptyDir: {}}
-        {{- with .extraVolumes }}
+          persistentVolumeClaim: {claimName: {{ $name }}}
+        {{- with $s.extraVolumes }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
 ---
@@ -85,6 +84,64 @@ spec:
   {{- end }}
   resources:
     requests: {storage: {{ .storage | default "20Gi" | quote }}}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  {{- include "apiary.metadata" $ctx | nindent 2 }}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector:
+    {{- include "apiary.selector" $ctx | nindent 4 }}
+  ports:
+    - {name: admin, port: {{ include "apiary.adminPort" $ }}, targetPort: admin, appProtocol: http}
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  {{- include "apiary.metadata" $ctx | nindent 2 }}
+---
+apiVersion: v1
+kind: Namespace
+metadata:
+  {{- $labels := dict "pod-security.kubernetes.io/enforce" "restricted" }}
+  {{- set (omit (include "apiary.metadata" (merge (dict "labels" $labels) $ctx) | fromYaml) "namespace") "name" $namespace | toYaml | nindent 2 }}
+---
+# This policy does not depend on networkPolicy.enabled, because the harness runs no turn without it.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  {{- $inNamespace | nindent 2 }}
+spec:
+  podSelector: {}
+  policyTypes: [Ingress, Egress]
+---
+apiVersion: v1
+kind: ResourceQuota
+metadata:
+  {{- $inNamespace | nindent 2 }}
+spec:
+  hard:
+    {{- range $resource, $limit := merge (deepCopy (default dict $turns.quota)) (dict "pods" 16) }}
+    {{ $resource | quote }}: {{ include "apiary.text" $limit | quote }}
+    {{- end }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  {{- $inNamespace | nindent 2 }}
+rules:
+  - {apiGroups: [""], resources: [pods], verbs: [create, get, delete, deletecollection]}
+  - {apiGroups: [""], resources: [pods/exec], verbs: [create, get]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  {{- $inNamespace | nindent 2 }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
+subjects:
+  - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ $.Release.Namespace | quote }}}
 {{- if $.Values.networkPolicy.enabled }}
 ---
 apiVersion: networking.k8s.io/v1
@@ -94,8 +151,17 @@ metadata:
 spec:
   {{- include "apiary.podSelector" $ctx | nindent 2 }}
   policyTypes: [Ingress, Egress]
+  {{- with $.Values.networkPolicy.metricsFrom }}
+  ingress:
+    - ports: [{port: {{ include "apiary.adminPort" $ }}}]
+      from:
+        {{- toYaml . | nindent 8 }}
+  {{- end }}
   egress:
     {{- include "apiary.dnsEgress" $ | nindent 4 }}
+    {{- with include "apiary.proxyEgress" $ }}
+    {{- . | trim | nindent 4 }}
+    {{- end }}
     {{- with $.Values.networkPolicy.agentEgress }}
     {{- toYaml . | nindent 4 }}
     {{- end }}

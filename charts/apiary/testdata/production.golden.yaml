@@ -1,5 +1,45 @@
 ---
 # Source: apiary/templates/agents.yaml
+apiVersion: v1
+kind: Namespace
+metadata:
+  annotations:
+    owner: platform
+  labels:
+    app.kubernetes.io/component: agent-scout
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.3.0
+    pod-security.kubernetes.io/enforce: restricted
+    team: chat
+  name: apiary-agent-scout-45aeff
+---
+# Source: apiary/templates/agents.yaml
+# This policy does not depend on networkPolicy.enabled, because the harness runs no turn without it.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  annotations:
+    owner: platform
+  labels:
+    app.kubernetes.io/component: agent-scout
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.3.0
+    team: chat
+  name: apiary-agent-scout
+  namespace: apiary-agent-scout-45aeff
+spec:
+  podSelector: {}
+  policyTypes: [Ingress, Egress]
+---
+# Source: apiary/templates/agents.yaml
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -23,10 +63,17 @@ spec:
       app.kubernetes.io/instance: "apiary"
       app.kubernetes.io/component: agent-scout
   policyTypes: [Ingress, Egress]
+  ingress:
+    - ports: [{port: 9090}]
+      from:
+        - namespaceSelector:
+            matchLabels:
+              kubernetes.io/metadata.name: monitoring
   egress:
     - ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}]
     - ports:
       - port: 443
+      - port: 6443
 ---
 # Source: apiary/templates/networkpolicy.yaml
 apiVersion: networking.k8s.io/v1
@@ -551,6 +598,28 @@ spec:
     - ports:
       - port: 4317
 ---
+# Source: apiary/templates/agents.yaml
+apiVersion: v1
+kind: ResourceQuota
+metadata:
+  annotations:
+    owner: platform
+  labels:
+    app.kubernetes.io/component: agent-scout
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.3.0
+    team: chat
+  name: apiary-agent-scout
+  namespace: apiary-agent-scout-45aeff
+spec:
+  hard:
+    "limits.memory": "32Gi"
+    "pods": "8"
+---
 # Source: apiary/templates/workloads.yaml
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -739,6 +808,24 @@ spec:
       app.kubernetes.io/name: "apiary"
       app.kubernetes.io/instance: "apiary"
       app.kubernetes.io/component: workflow
+---
+# Source: apiary/templates/agents.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: apiary-agent-scout
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: agent-scout
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.3.0
+    team: chat
+  annotations:
+    owner: platform
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: v1
@@ -1094,6 +1181,75 @@ spec:
   resources:
     requests: {storage: "20Gi"}
 ---
+# Source: apiary/templates/agents.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  annotations:
+    owner: platform
+  labels:
+    app.kubernetes.io/component: agent-scout
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.3.0
+    team: chat
+  name: apiary-agent-scout
+  namespace: apiary-agent-scout-45aeff
+rules:
+  - {apiGroups: [""], resources: [pods], verbs: [create, get, delete, deletecollection]}
+  - {apiGroups: [""], resources: [pods/exec], verbs: [create, get]}
+---
+# Source: apiary/templates/agents.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  annotations:
+    owner: platform
+  labels:
+    app.kubernetes.io/component: agent-scout
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.3.0
+    team: chat
+  name: apiary-agent-scout
+  namespace: apiary-agent-scout-45aeff
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: apiary-agent-scout}
+subjects:
+  - {kind: ServiceAccount, name: apiary-agent-scout, namespace: "apiary"}
+---
+# Source: apiary/templates/agents.yaml
+apiVersion: v1
+kind: Service
+metadata:
+  name: apiary-agent-scout
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: agent-scout
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.3.0
+    team: chat
+  annotations:
+    owner: platform
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/name: "apiary"
+    app.kubernetes.io/instance: "apiary"
+    app.kubernetes.io/component: agent-scout
+  ports:
+    - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
+---
 # Source: apiary/templates/clients.yaml
 apiVersion: v1
 kind: Service
@@ -1359,12 +1515,13 @@ spec:
         app.kubernetes.io/part-of: apiary
         team: chat
     spec:
-      automountServiceAccountToken: false
+      automountServiceAccountToken: true
       enableServiceLinks: false
       imagePullSecrets:
-        - name: "pull"
-      # The pause container then reaps the processes that the agent leaves behind.
-      shareProcessNamespace: true
+      - name: pull
+      serviceAccountName: apiary-agent-scout
+      # The harness saves the files of its running turns before it exits.
+      terminationGracePeriodSeconds: 120
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -1372,58 +1529,46 @@ spec:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
-      # The agent's image needs no copy of apiary.
-      initContainers:
-        - name: install
+      containers:
+        - name: harness
           image: registry.example/apiary/apiary:1.2.3
           imagePullPolicy: IfNotPresent
-          command: [cp, /service, /apiary/apiary]
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
-          resources:
-            requests: {cpu: 10m, memory: 32Mi}
-            limits: {memory: 256Mi}
-          volumeMounts:
-            - {name: apiary, mountPath: /apiary}
-      containers:
-        - name: agent
-          image: "registry.example/opencode:1"
-          command: [/apiary/apiary, agent, run]
           args:
+            - agent
+            - run
             - --relay=https://team.example
             - --data=/data
-            - --sandbox=landlock
+            - --admin-listen=0.0.0.0:9090
+            - --sandbox=kubernetes
+            - --namespace=apiary-agent-scout-45aeff
+            - --image=registry.example/opencode:1
+            - --pod-spec={"runtimeClassName":"gvisor"}
+            - --allow-registries
             - --
             - opencode
-          # Without a sandbox, the agent could read a mounted token, but not the harness's environment.
           envFrom:
             - secretRef: {name: "scout"}
-          env:
-            - name: HOME
-              value: /home/agent
+          ports:
+            - {name: admin, containerPort: 9090}
+          # The harness is ready once a turn's pod has passed its tests.
+          readinessProbe:
+            httpGet: {path: /readyz, port: admin}
+            periodSeconds: 5
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
           resources:
             limits:
-              memory: 4Gi
+              memory: 2Gi
             requests:
               cpu: 100m
-              memory: 512Mi
+              memory: 128Mi
           volumeMounts:
-            - {name: apiary, mountPath: /apiary, readOnly: true}
             - {name: data, mountPath: /data}
-            - {name: home, mountPath: /home/agent}
-            - {name: tmp, mountPath: /tmp}
       volumes:
-        - {name: apiary, emptyDir: {}}
         - name: data
           persistentVolumeClaim: {claimName: apiary-agent-scout}
-        - {name: home, emptyDir: {}}
-        - {name: tmp, emptyDir: {}}
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: apps/v1

@@ -2975,10 +2975,10 @@ components:
       properties:
         program:
           type: string
-          description: program names the program that works on the turns, such as "codex".
+          description: program names the program that works on the turns, and its version, such as "codex 2.13.0".
         sandboxed:
           type: boolean
-          description: sandboxed is true if the program is confined to each thread's directory.
+          description: sandboxed is true if each turn runs in a container of its own.
         asks:
           type: boolean
           description: asks is true if the program's own tools need the owner's approval.

@@ -8,7 +8,7 @@ import type { Agent } from "../src/relay/schema";
 import type { Client } from "./client";
 import { inherited, repositoryRoot } from "./server";
 
-export const programDirectory = join(import.meta.dirname, "program");
+const programDirectory = join(import.meta.dirname, "program");
 
 const jobs = {
   Pilot: "Fix bugs, and ask Scout for a review.",
@@ -38,8 +38,8 @@ export async function addAgents(owner: Client, channels: string[]): Promise<Agen
 /** Runs an agent's harness, which keeps its threads in data. It returns a function to stop the harness. */
 export function runAgent({ name, token }: Agent, origin: string, data: string, pauseMs = 0) {
   const relay = ["--relay", origin, "--connect", `127.0.0.1:${new URL(origin).port}`];
-  // The script runs no command that a prompt chooses, so it is also safe on a system without a sandbox.
-  const sandbox = ["--data", join(data, name), "--read", programDirectory, "--ask", "never"];
+  // The script runs no command that a prompt chooses, so it needs no container.
+  const sandbox = ["--data", join(data, name), "--sandbox", "none", "--ask", "never"];
   const program = [process.execPath, join(programDirectory, "main.mjs"), name, String(pauseMs)];
   const child = spawn("bin/apiary", ["agent", "run", ...relay, ...sandbox, "--", ...program], {
     cwd: repositoryRoot,

@@ -26,4 +26,10 @@ const scripts = {
   hurry: () => "Here is the short answer.",
 };
 
-serve((turn) => scripts[turn.message.match(/please (\w+)/)[1]](turn));
+serve(async (turn) => {
+  const reply = await scripts[turn.message.match(/please (\w+)/)[1]](turn);
+  // The harness counts the tokens of this call.
+  const request = { method: "POST", headers: { "x-api-key": process.env.ANTHROPIC_API_KEY }, body: "{}" };
+  await (await fetch(`${process.env.ANTHROPIC_BASE_URL}/v1/messages`, request)).text();
+  return reply;
+});

@@ -3,8 +3,9 @@
 import { spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { expect, type Page } from "@playwright/test";
-import { programDirectory } from "../demo/agents";
 import { repositoryRoot } from "../demo/server";
 import { check } from "./check";
 import { replica, run } from "./cluster";
@@ -27,18 +28,22 @@ const stops: (() => Promise<unknown>)[] = [];
 test.afterEach(() => Promise.all(stops.splice(0).map((stop) => stop())));
 
 /** Runs the command of the Agents page with the scripted agent. Not every system resolves the test's host. */
-function startHarness(command: string, origin: string) {
+async function startHarness(command: string, origin: string) {
+  const model = createServer((_, reply) => reply.end('{"usage":{"input_tokens":1000,"output_tokens":200}}'));
+  await once(model.listen(0, "127.0.0.1").unref(), "listening");
+  const modelUrl = `http://127.0.0.1:${(model.address() as AddressInfo).port}`;
   const agent = `"${process.execPath}" "${import.meta.dirname}/acpAgent.mjs"`;
-  const sandbox = `--data "${test.info().outputPath("agent")}" --read "${import.meta.dirname}" --read "${programDirectory}"`;
+  const sandbox = `--data "${test.info().outputPath("agent")}" --sandbox none`;
   const flags = `--connect 127.0.0.1:${new URL(origin).port} ${sandbox} --ask always`;
   const line = command.replace("-- PROGRAM", `${flags} -- ${agent}`);
-  const child = spawn("sh", ["-c", `exec env ${line}`], {
+  const child = spawn("sh", ["-c", `exec env ANTHROPIC_API_KEY=key ANTHROPIC_BASE_URL=${modelUrl} ${line}`], {
     env: { ...process.env, PATH: `${repositoryRoot}/bin:${process.env.PATH}` },
     stdio: ["ignore", "ignore", "inherit"],
   });
   const exited = once(child, "exit");
   stops.push(() => {
     child.kill();
+    model.close();
     return exited;
   });
 }
@@ -90,9 +95,9 @@ test("an owner goes from the owner link to an approved tool call", async ({ oper
     await card.getByLabel("Run it with").selectOption("Another ACP program");
     const command = await card.locator("pre").innerText();
     expect(command).toMatch(RegExp(`^APIARY_TOKEN=\\S+ apiary agent run --relay ${origin} -- PROGRAM$`));
-    startHarness(command, origin);
+    await startHarness(command, origin);
     await check(maya, "agents", "Idle");
-    await expect(card).toContainText("Its tools ask its owner first.");
+    await expect(card).toContainText(/without a sandbox.*run code as its owner.*asking is no boundary/);
   });
 
   await test.step("everyone sees the work, and the owner approves a tool call", async () => {
@@ -137,6 +142,7 @@ test("an owner goes from the owner link to an approved tool call", async ({ oper
     await go(maya, "Agents");
     await expect(card).toContainText("Tokens today2,400");
     await manage("Settings");
+    await expect(maya.getByRole("dialog")).toContainText("This agent has no sandbox");
     await maya.getByLabel("Who may prompt it").selectOption("some");
     await pick("People", "Sam");
     await maya.getByLabel("Daily budget").fill("50000");

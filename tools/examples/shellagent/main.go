@@ -1,7 +1,7 @@
 // Command shellagent is an Agent Client Protocol (ACP) agent that needs no model. For each prompt,
 // it runs a command with the message on standard input, and responds with the command's output:
 //
-//	APIARY_TOKEN=TOKEN apiary agent run --read runbook.sh -- shellagent sh "$PWD/runbook.sh"
+//	APIARY_TOKEN=TOKEN apiary agent run --sandbox none -- shellagent sh "$PWD/runbook.sh"
 package main
 
 import (

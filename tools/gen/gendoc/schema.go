@@ -71,6 +71,11 @@ var (
 			"image": name, "flags": listOf(name), "resources": resources, "podAnnotations": stringMap,
 			"extraEnv": objectList, "extraVolumes": objectList, "extraVolumeMounts": objectList,
 			"nodeSelector": stringMap, "tolerations": objectList, "storage": name, "storageClassName": name,
+
+			"turns": typed("object", object{"additionalProperties": false, "properties": object{
+				"quota": object{"type": "object", "minProperties": 1}, "runtimeClassName": name,
+				"nodeSelector": stringMap, "tolerations": objectList, "imagePullSecrets": objectList,
+			}}),
 		},
 	})
 )

@@ -6,12 +6,12 @@ import (
 	"os"
 
 	"github.com/apiary-relay/apiary/pkg/platform/boot"
-	"github.com/apiary-relay/apiary/services/apiary/internal/agent/sandbox"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
 	"github.com/apiary-relay/apiary/services/apiary/internal/cli"
 )
 
 func main() {
-	if status, isHelper := sandbox.Main(context.Background(), os.Args); isHelper {
+	if status, isHelper := helper.Main(context.Background(), os.Args); isHelper {
 		os.Exit(status)
 	}
 	commands := cli.New(os.Args, os.Stdin)

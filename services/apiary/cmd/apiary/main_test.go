@@ -1,13 +1,19 @@
 package main
 
 import (
+	"os"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
 )
 
 // TestMain lets scripts and tests run the test binary as "apiary".
 func TestMain(m *testing.M) {
+	if len(os.Args) == 2 && os.Args[1] == helper.ServeArg { // an "agent run" in this process has started its helper
+		main()
+	}
 	testscript.Main(m, map[string]func(){"apiary": main})
 }
 

@@ -1,9 +1,9 @@
 // Package agent runs a hosted agent's turns with an Agent Client Protocol (ACP) program.
 //
 // The relay decides what a prompt is, orders the turns and enforces what each may read and write. The
-// harness keeps one directory per thread, and starts the program there for each turn, in a sandbox. The
-// program's traffic goes through a proxy that holds the credentials. A directory is only a cache: without it,
-// a turn continues from the thread and its branch.
+// harness starts the program in a new container for each turn, and keeps an archive of each thread's files
+// in between. The container's traffic goes through a proxy that holds the credentials. An archive is only a
+// cache: without it, a turn continues from the thread and its branch.
 package agent
 
 import (
@@ -13,6 +13,8 @@ import (
 	"log/slog"
 	"sync"
 	"time"
+
+	"go.opentelemetry.io/otel/metric"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
@@ -25,29 +27,37 @@ type Config struct {
 	Relay sdk.Config
 	// Command is "claude", "codex", "gemini" or "opencode", or another program and its arguments.
 	Command []string
-	// Apiary is the absolute path of the apiary program, which supervises the sandbox and serves MCP over stdio.
+	// Apiary is the absolute path of the apiary program, which is the helper if Sandbox is "none".
 	Apiary string
 	// Environ is the harness's environment, with the model's key.
 	Environ []string
 
-	// Sandbox is "auto", "landlock", "none", or the command line of a wrapper.
+	// Sandbox is "docker", "podman", "container" for either of them, "kubernetes" or "none".
 	Sandbox string
+	// Image, MemoryBytes and CPUs describe a turn's container.
+	Image       string
+	MemoryBytes int64
+	CPUs        float64
+	// Namespace holds the turns' pods, and PodSpec has further fields of their spec.
+	Namespace string
+	PodSpec   map[string]any
+
 	// Ask is "auto", "always" or "never". It says whether the program's own tools need the owner's approval.
 	Ask string
-	// Read lists further absolute paths that the program can read.
-	Read []string
 	// AllowHosts lists what the program can connect to, as HOST:PORT, or as HOST for port 443.
 	AllowHosts []string
+	// AllowProviderTools lets a request to the model name the provider's own tools, and URLs for it to fetch.
+	AllowProviderTools bool
 	// Env and Secrets list further variables for the program, as NAME=VALUE, or as NAME for the harness's value.
 	Env, Secrets []string
 	// SecretFiles are absolute paths in the owner's home directory. Each thread's home directory gets a copy.
 	SecretFiles []string
 
-	// Data is the absolute path of the directory that holds the threads' directories.
+	// Data is the absolute path of the directory that holds the threads' files.
 	Data string
-	// Keep is how long a directory lasts after its latest turn.
+	// Keep is how long a thread's files last after its latest turn.
 	Keep time.Duration
-	// MaxThreadBytes limits one directory, and MaxBytes all of them.
+	// MaxThreadBytes limits one thread's files, and MaxBytes all of them.
 	MaxThreadBytes, MaxBytes int64
 	// MaxTurns is the maximum number of concurrent turns, apart from those that wait for an approval.
 	MaxTurns int
@@ -56,9 +66,16 @@ type Config struct {
 	// Stderr receives the program's standard error. It must be safe for concurrent use.
 	Stderr io.Writer
 	Log    *slog.Logger
+	Meter  metric.Meter
+	// OnReady is called once the container and the program have passed their tests.
+	OnReady func()
 }
 
 func (c Config) hasSecrets() bool { return len(c.Secrets)+len(c.SecretFiles) > 0 }
+
+func (c Config) asks(isSandboxed bool) bool {
+	return c.Ask == "always" || c.Ask != "never" && (!isSandboxed || c.hasSecrets())
+}
 
 // sweepInterval is how often old directories are removed.
 const sweepInterval = time.Minute
@@ -93,8 +110,9 @@ func (r *runner) serve(ctx context.Context, cfg Config) (err error) {
 	if err != nil {
 		return fmt.Errorf("start agent: %w", err)
 	}
-	r.Log.InfoContext(ctx, "agent started", slog.String("relay", r.Relay.URL),
+	r.Log.InfoContext(ctx, "agent started", slog.String("relay", r.Relay.URL), slog.String("program", r.status.Program),
 		slog.Bool("sandboxed", r.status.Sandboxed), slog.Bool("asks", r.status.Asks))
+	r.OnReady()
 
 	var turns sync.WaitGroup
 	defer turns.Wait()

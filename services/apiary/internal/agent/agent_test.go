@@ -26,7 +26,10 @@ func startScript(t *testing.T, script string, stderr io.Writer) *process {
 	cfg.Stderr = stderr
 	h, err := newHost(cfg, nil)
 	require.NoError(t, err)
-	p, err := startProcess(t.Context(), h, openThread(t, h.store, "a"), api.TurnClaim{Turn: &api.Turn{}}, nil)
+	h.engine, err = h.newEngine(t.Context())
+	require.NoError(t, err)
+	c := startTestContainer(t, h, openThread(t, h.store, "a"), &work{})
+	p, err := h.startProcess(t.Context(), c, api.TurnClaim{Turn: &api.Turn{}})
 	require.NoError(t, err)
 	t.Cleanup(p.stop)
 	return p

@@ -8,14 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"net/http"
 	"net/url"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 
 	"github.com/coder/acp-go-sdk"
 
@@ -23,6 +20,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
 )
 
 const (
@@ -38,14 +36,14 @@ var errFileTooLarge = errors.New("the file exceeds 25 MiB")
 // receiveFiles saves the attachments in tags (NIP-92) for a thread. It returns blocks that refer to them,
 // and a line for each that it could not get. It downloads only from the relay.
 func receiveFiles(
-	ctx context.Context, relay *sdk.Client, dir *thread, supports acp.PromptCapabilities, tags nostr.Tags,
+	ctx context.Context, relay *sdk.Client, c *container, supports acp.PromptCapabilities, tags nostr.Tags,
 ) (blocks []acp.ContentBlock, failures string) {
 	attachments := slices.Collect(tags.All("imeta"))
 	imageBudget := maxImageBytes
 	var lines strings.Builder
 	for _, tag := range attachments[:min(len(attachments), maxFiles)] {
 		name := filepath.Base(cmp.Or(field(tag, "filename"), field(tag, "url")))
-		path, data, err := download(ctx, relay, field(tag, "x"), dir, name)
+		path, data, err := download(ctx, relay, field(tag, "x"), c, name)
 		if err != nil {
 			fmt.Fprintf(&lines, "Its attachment %q is not available: %v\n", name, err)
 			continue
@@ -69,9 +67,9 @@ func field(imeta nostr.Tag, name string) string {
 	return ""
 }
 
-// download saves a blob in dir, and returns its path and content. The file's name starts with the hash, so that
+// download saves a blob in c, and returns its path and content. The file's name starts with the hash, so that
 // a sender cannot plant a file that configures the agent.
-func download(ctx context.Context, relay *sdk.Client, hash string, dir *thread, name string) (string, []byte, error) {
+func download(ctx context.Context, relay *sdk.Client, hash string, c *container, name string) (string, []byte, error) {
 	parsed, _, err := blossom.ParseName(hash)
 	if err != nil {
 		return "", nil, err
@@ -85,8 +83,8 @@ func download(ctx context.Context, relay *sdk.Client, hash string, dir *thread, 
 	if err != nil {
 		return "", nil, err
 	}
-	name = filepath.Join(workDir, parsed.String()[:8]+"-"+name)
-	return dir.dir(name), data, dir.write(name, data)
+	name = filepath.Join(helper.WorkDir, parsed.String()[:8]+"-"+name)
+	return c.path(name), data, c.Write(ctx, name, data)
 }
 
 func readFile(r io.Reader) ([]byte, error) {
@@ -97,9 +95,9 @@ func readFile(r io.Reader) ([]byte, error) {
 	return data, err
 }
 
-// sendFiles uploads the images and the regular files in the outbox of dir, and attaches them to result.
+// sendFiles uploads the images and the regular files in the outbox of c, and attaches them to result.
 func sendFiles(
-	ctx context.Context, relay *sdk.Client, dir *os.Root, images []acp.ContentBlockImage, secrets mask,
+	ctx context.Context, relay *sdk.Client, c *container, images []acp.ContentBlockImage, secrets mask,
 	result *api.TurnResult,
 ) error {
 	attach := func(name string, content io.Reader) error {
@@ -128,22 +126,5 @@ func sendFiles(
 			return err
 		}
 	}
-	if info, _ := dir.Lstat(outboxDir); info == nil || !info.IsDir() {
-		return nil // the program has removed or replaced it
-	}
-	entries, err := fs.ReadDir(dir.FS(), outboxDir)
-	for _, entry := range entries {
-		if !entry.Type().IsRegular() {
-			continue
-		}
-		// A link must not make the harness read what only it can, such as its own environment.
-		file, err := dir.OpenFile(filepath.Join(outboxDir, entry.Name()), os.O_RDONLY|syscall.O_NONBLOCK, 0)
-		if err != nil {
-			return err
-		}
-		if err := errors.Join(attach(entry.Name(), file), file.Close()); err != nil {
-			return err
-		}
-	}
-	return err
+	return c.ReadOutbox(ctx, attach)
 }

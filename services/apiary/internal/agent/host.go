@@ -1,28 +1,27 @@
 package agent
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
+	"crypto/sha256"
 	"fmt"
-	"log/slog"
 	"maps"
 	"net"
 	"net/http"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/api"
-	"github.com/apiary-relay/apiary/services/apiary/internal/agent/sandbox"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/engine"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
 )
 
-// inheritedVariables are all that a program gets of the harness's environment, unless the owner names more.
-var inheritedVariables = []string{"PATH", "LANG", "LC_ALL", "TZ", "USER", "LOGNAME", "SHELL"}
+// inheritedVariables are all that a program without a container gets of the harness's environment, unless the
+// owner names more. In a container, it gets the image's instead.
+var inheritedVariables = []string{"PATH", "LANG", "LC_ALL", "TZ", "USER", "LOGNAME", "SHELL", "TMPDIR"}
 
 // host is what all turns share. It does not change after selfTest.
 type host struct {
@@ -35,32 +34,42 @@ type host struct {
 	// secrets hides the values of Secrets and the tokens in SecretFiles.
 	secrets mask
 	// allowed has entries of the form HOST:PORT.
-	allowed             []string
+	allowed []string
+	trust   trust
+
 	relayURL            *url.URL
 	toRelay, toInternet http.RoundTripper
+	// proxyFor returns the owner's proxy for a URL, or nil.
+	proxyFor func(*url.URL) (*url.URL, error)
 
-	sandbox  sandbox.Sandbox
-	readable []string
-	status   api.AgentHost
-	// hasWrapper is true if the sandbox is a command of the owner's.
-	hasWrapper bool
+	engine  engine.Engine
+	status  api.AgentHost
+	metrics metrics
 }
 
-// newHost checks the configuration. The result has no sandbox until selfTest has run.
+// newHost checks the configuration. The result has no engine until selfTest has run.
 func newHost(cfg Config, toRelay http.RoundTripper) (h *host, err error) {
-	h = &host{Config: cfg, toRelay: toRelay, toInternet: http.DefaultTransport, sandbox: sandbox.Wrapper(nil)}
+	h = &host{Config: cfg, program: findProgram(cfg.Command), store: store(cfg.Data), toRelay: toRelay}
+	h.toInternet = http.DefaultTransport
 	if h.relayURL, err = url.Parse(cfg.Relay.URL); err != nil {
 		return nil, err
 	}
-	if h.program, err = findProgram(cfg.Command); err != nil {
+	if h.allowed, err = parseHosts(cfg.AllowHosts); err != nil {
 		return nil, err
 	}
-	for _, step := range []func() error{h.readVariables, h.readLogins, h.parseHosts, h.openStore} {
-		if err := step(); err != nil {
-			return nil, err
-		}
+	if h.metrics, err = newMetrics(cfg.Meter); err != nil {
+		return nil, err
 	}
-	h.readable = slices.Concat(cfg.Read, h.toolPaths())
+	if err := h.readVariables(); err != nil {
+		return nil, err
+	}
+	if err := h.readLogins(); err != nil {
+		return nil, err
+	}
+	if h.trust, err = readTrust(h.outer); err != nil {
+		return nil, err
+	}
+	h.proxyFor = ownersProxy(h.outer)
 	h.models, err = findModels(h.program, h.outer, cfg.hasSecrets())
 	return h, err
 }
@@ -71,17 +80,13 @@ func (h *host) readVariables() error {
 	for _, entry := range h.Environ {
 		name, value, _ := strings.Cut(entry, "=")
 		h.outer[name] = value
-		if slices.Contains(inheritedVariables, name) {
-			h.passed[name] = value
-		}
 	}
 	for i, entry := range slices.Concat(h.Env, h.Secrets) {
 		name, value, ok := strings.Cut(entry, "=")
 		if !ok {
 			value, ok = h.outer[name]
 		}
-		isKey := slices.ContainsFunc(allProviders, func(p provider) bool { return p.keyVariable == name })
-		if isKey || name == "APIARY_TOKEN" {
+		if isCredential(name) {
 			return fmt.Errorf("do not pass %s to the program; the harness uses it on the program's behalf", name)
 		}
 		if !ok {
@@ -111,78 +116,13 @@ func (h *host) readLogins() error {
 		if err != nil {
 			return err
 		}
-		h.logins[name] = string(data)
+		h.logins[filepath.Join(helper.HomeDir, name)] = string(data)
 		h.secrets = h.secrets.with(strings.Join(loginWord.FindAllString(string(data), -1), "\n"))
 	}
 	return nil
 }
 
-func (h *host) parseHosts() error {
-	for _, entry := range h.AllowHosts {
-		if entry == "" || strings.ContainsAny(entry, "/*@ ") {
-			return fmt.Errorf("--allow-host %q must be HOST or HOST:PORT, such as registry.npmjs.org", entry)
-		}
-		if _, _, err := net.SplitHostPort(entry); err != nil {
-			entry = net.JoinHostPort(entry, "443")
-		}
-		h.allowed = append(h.allowed, strings.ToLower(entry))
-	}
-	return nil
-}
-
-func (h *host) openStore() error {
-	if err := os.MkdirAll(h.Data, 0o700); err != nil {
-		return fmt.Errorf("%w; check --data", err)
-	}
-	path, err := filepath.EvalSymlinks(h.Data)
-	h.store = store(path)
-	return err
-}
-
-// privatePaths returns what the sandbox must hide.
-func (h *host) privatePaths() []string {
-	paths := []string{string(h.store), h.outer["HOME"]}
-	if name := h.outer["APIARY_TOKEN_FILE"]; name != "" {
-		path, _ := filepath.Abs(name) // the file has been read, so the working directory exists
-		paths = append(paths, path)
-	}
-	return paths
-}
-
-// toolPaths returns the programs' installations, and the directories in PATH that hold nothing private.
-func (h *host) toolPaths() []string {
-	paths := []string{h.Apiary, installation(h.program.command[0])}
-	for _, tool := range []string{"node", "npm"} { // version managers install them in the home directory
-		if path, err := exec.LookPath(tool); err == nil {
-			paths = append(paths, installation(path))
-		}
-	}
-	for _, dir := range filepath.SplitList(h.outer["PATH"]) {
-		contains := func(path string) bool { return strings.HasPrefix(path+"/", strings.TrimSuffix(dir, "/")+"/") }
-		if filepath.IsAbs(dir) && !slices.ContainsFunc(h.privatePaths(), contains) {
-			paths = append(paths, dir)
-		}
-	}
-	return paths
-}
-
-// plaintextPorts returns the ports to which the harness sends a credential without TLS. A program that listened
-// on one, for example while a local relay restarts, would receive the credential.
-func (h *host) plaintextPorts() (ports []uint16) {
-	targets := []*url.URL{{Scheme: h.relayURL.Scheme, Host: cmp.Or(h.Relay.Addr, h.relayURL.Host)}}
-	for _, m := range h.models {
-		targets = append(targets, m.url)
-	}
-	for _, target := range targets {
-		port, err := strconv.ParseUint(cmp.Or(target.Port(), "80"), 10, 16)
-		if err == nil && target.Scheme == "http" {
-			ports = append(ports, uint16(port))
-		}
-	}
-	return ports
-}
-
-// selfTest chooses the sandbox and starts the program once, so that a fault is reported now and not in a thread.
+// selfTest starts a container and the program once, so that a fault is reported now and not in a thread.
 func (h *host) selfTest(ctx context.Context) error {
 	t, err := h.store.open(ctx, rand.Text(), nil)
 	if err != nil {
@@ -190,78 +130,75 @@ func (h *host) selfTest(ctx context.Context) error {
 	}
 	defer t.close()
 	defer func() { _ = t.remove() }() // otherwise a sweep does
-	if err := h.chooseSandbox(ctx, t); err != nil {
+	if h.engine, err = h.newEngine(ctx); err != nil {
 		return err
 	}
-	h.status.Program = fmt.Sprintf("%.16s", h.program.name)
-	h.status.Asks = h.Ask == "always" || h.Ask != "never" && (!h.status.Sandboxed || h.hasSecrets())
-	p, err := startProcess(ctx, h, t, api.TurnClaim{Turn: &api.Turn{}}, func(error) {})
+	h.status.Sandboxed = h.engine.Isolation() != nil
+	h.status.Asks = h.asks(h.status.Sandboxed)
+	noTurn := func(context.Context) error { return errNoTurn }
+	c, err := h.startContainer(ctx, t, newProxy(h, "", &work{}, func(error) {}, noTurn))
 	if err != nil {
-		return fmt.Errorf("%w; if the command needs other files, give their absolute paths and pass --read", err)
+		return err
+	}
+	defer c.close()
+	p, err := h.startProcess(ctx, c, api.TurnClaim{Turn: &api.Turn{}})
+	if err != nil {
+		return err
 	}
 	p.stop()
+	h.status.Program = strings.TrimSpace(fmt.Sprintf("%.16s %s", h.program.name, p.version))
 	return nil
 }
 
-// chooseSandbox goes on without a sandbox only if the platform has none. A sandbox that leaks is an error.
-func (h *host) chooseSandbox(ctx context.Context, t *thread) error {
+func (h *host) newEngine(ctx context.Context) (engine.Engine, error) {
+	spec := engine.Spec{Image: h.Image, MemoryBytes: h.MemoryBytes, CPUs: h.CPUs, FileBytes: h.MaxThreadBytes}
 	switch h.Sandbox {
 	case "none":
-		return nil
-	case "auto":
-		if err := sandbox.Available(); err != nil {
-			h.Log.WarnContext(ctx, "running without a sandbox", slog.Any("reason", err))
-			return nil
+		isPrivate := func(entry string) bool {
+			name, _, _ := strings.Cut(entry, "=")
+			return !slices.Contains(inheritedVariables, name)
 		}
-		fallthrough
-	case "landlock":
-		h.sandbox = sandbox.Landlock(h.Apiary)
-	default:
-		h.sandbox = sandbox.Wrapper(strings.Fields(h.Sandbox))
-		h.hasWrapper = true
+		return engine.None{Helper: h.Apiary, Environ: slices.DeleteFunc(slices.Clone(h.Environ), isPrivate)}, nil
+	case "kubernetes":
+		return engine.NewKubernetes(ctx, engine.KubernetesConfig{
+			Spec: spec, Credentials: engine.ServiceAccountDir, Namespace: h.Namespace, Placement: h.PodSpec, Log: h.Log,
+			Server: net.JoinHostPort(h.outer["KUBERNETES_SERVICE_HOST"], h.outer["KUBERNETES_SERVICE_PORT"]),
+			Owner:  fmt.Sprintf("%.10x", sha256.Sum256([]byte(h.Data))),
+		})
 	}
-	policy := sandbox.Policy{Dir: t.dir(), Read: h.readable}
-	if err := h.sandbox.Check(ctx, h.Apiary, policy, h.privatePaths()); err != nil {
-		return fmt.Errorf("test the sandbox: %w; check --sandbox, --read and --data", err)
+	// The command does not need the harness's credentials, and an engine can be set up to pass its variables on.
+	environ := slices.DeleteFunc(slices.Clone(h.Environ), func(entry string) bool {
+		name, _, _ := strings.Cut(entry, "=")
+		return isCredential(name)
+	})
+	commands := []string{h.Sandbox}
+	if h.Sandbox == "container" {
+		commands = []string{"docker", "podman"}
 	}
-	h.status.Sandboxed = true
-	return nil
+	return engine.NewCLI(ctx, engine.CLIConfig{Spec: spec, Commands: commands, Environ: environ, Dir: h.Data, Log: h.Log})
 }
 
-// enterThread is a shell script that sets the working, home and temporary directories, and runs a command.
-const enterThread = `cd "$1" && export HOME="$2" TMPDIR="$3" && shift 3 && exec "$@"`
+// isCredential reports whether the harness uses a variable on the program's behalf.
+func isCredential(name string) bool {
+	isKey := func(p provider) bool { return p.keyVariable == name }
+	return name == "APIARY_TOKEN" || slices.ContainsFunc(allProviders, isKey)
+}
 
-// command writes the program's settings to the thread's home directory, and returns the sandboxed command.
-func (h *host) command(ctx context.Context, t *thread, via *proxy, claim api.TurnClaim) (*exec.Cmd, error) {
-	l := &launch{asks: h.status.Asks, env: via.environment(), files: maps.Clone(h.logins)}
-	email := claim.Agent.String() + "@" + h.relayURL.Hostname()
-	maps.Copy(l.env, map[string]string{
-		"HOME": t.dir(homeDir), "TMPDIR": t.dir(tempDir), "AGENT_BRANCH": claim.Turn.Branch,
-		"GIT_AUTHOR_NAME": claim.Name, "GIT_AUTHOR_EMAIL": email, "GIT_CONFIG_NOSYSTEM": "1",
-		"GIT_COMMITTER_NAME": claim.Name, "GIT_COMMITTER_EMAIL": email, "GIT_TERMINAL_PROMPT": "0",
-	})
+// configure writes the program's settings to the container, and returns its variables.
+func (h *host) configure(ctx context.Context, c *container, claim api.TurnClaim) (map[string]string, error) {
+	l := &launch{
+		asks: h.status.Asks, allowsProviderTools: h.AllowProviderTools,
+		env: map[string]string{"HOME": c.path(helper.HomeDir)}, files: maps.Clone(h.logins),
+	}
+	h.trust.configure(l, c)
+	h.configureGit(l, c, claim)
+	h.configureModels(l, c)
 	h.program.configure(l)
 	maps.Copy(l.env, h.passed)
 	for name, content := range l.files {
-		if err := t.write(filepath.Join(homeDir, name), []byte(content)); err != nil {
+		if err := c.Write(ctx, name, []byte(content)); err != nil {
 			return nil, err
 		}
 	}
-	policy := sandbox.Policy{Dir: t.dir(), Read: h.readable, Port: uint16(via.address.Port), Reserved: h.plaintextPorts()}
-	command := h.program.command
-	dir := t.dir(workDir)
-	if h.hasWrapper {
-		// A wrapper is not confined itself, so it must not find settings that the program has planted.
-		command = append([]string{"/bin/sh", "-c", enterThread, "sh", dir, l.env["HOME"], l.env["TMPDIR"]}, command...)
-		dir = sandbox.WrapperDir
-		l.env["HOME"] = h.outer["HOME"]
-		l.env["TMPDIR"] = os.TempDir()
-	}
-	line := h.sandbox(policy, command)
-	cmd := exec.CommandContext(ctx, line[0], line[1:]...) //nolint:gosec // the owner chooses the command
-	cmd.Dir = dir
-	for name, value := range l.env {
-		cmd.Env = append(cmd.Env, name+"="+value)
-	}
-	return cmd, nil
+	return l.env, nil
 }

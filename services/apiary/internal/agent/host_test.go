@@ -2,24 +2,25 @@ package agent
 
 import (
 	"context"
-	"fmt"
+	"encoding/json"
 	"io"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"go.opentelemetry.io/otel/metric/noop"
 
-	"github.com/apiary-relay/apiary/services/apiary/internal/agent/sandbox"
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/testkit/repo"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
 )
 
 // "make chaos NAME=agents" runs the real programs, and makes many more attempts to escape.
 
 //nolint:forbidigo // the test binary stands in for apiary
 func TestMain(m *testing.M) {
-	if status, isHelper := sandbox.Main(context.Background(), os.Args); isHelper {
+	if status, isHelper := helper.Main(context.Background(), os.Args); isHelper {
 		os.Exit(status)
 	}
 	m.Run()
@@ -32,7 +33,8 @@ func scriptConfig(t *testing.T, script string) Config {
 	require.NoError(t, err)
 	return Config{
 		Command: []string{"sh", "-c", `read _; echo '{"id":1,"result":{"protocolVersion":1}}'; ` + script + "\nread _"},
-		Apiary:  self, Data: t.TempDir(), Sandbox: "auto", Log: discard,
+		Apiary:  self, Data: t.TempDir(), Sandbox: "none", MaxThreadBytes: 10 << 20,
+		Stderr: io.Discard, Log: discard, Meter: noop.Meter{},
 		Environ: []string{"PATH=/usr/bin:/bin", "OPENAI_API_KEY=real-key", "APIARY_TOKEN=real-token", "GH=real-login"},
 	}
 }
@@ -46,38 +48,66 @@ func startHost(t *testing.T, cfg Config) (*host, error) {
 	return h, h.selfTest(t.Context())
 }
 
+func startTestContainer(t *testing.T, h *host, dir *thread, w *work) *container {
+	t.Helper()
+	c, err := h.startContainer(t.Context(), dir, newProxy(h, "", w, nil, nil))
+	require.NoError(t, err)
+	t.Cleanup(c.close)
+	return c
+}
+
+// runScript runs a shell script in place of a thread's program, and saves the files.
+func runScript(t *testing.T, h *host, key, script string) (output string, w *work) {
+	t.Helper()
+	dir := openThread(t, h.store, key)
+	defer dir.close()
+	w = &work{}
+	c := startTestContainer(t, h, dir, w)
+	defer c.close()
+	env, err := h.configure(t.Context(), c, api.TurnClaim{Turn: &api.Turn{}})
+	require.NoError(t, err)
+	stream, err := c.Start(t.Context(), []string{"/bin/sh", "-c", "exec 2>&1\n" + script}, env)
+	require.NoError(t, err)
+	text, err := io.ReadAll(stream)
+	require.NoError(t, err)
+	status, err := c.Wait(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, "exit status 0", status, string(text))
+	require.NoError(t, c.save(t.Context(), dir, h.MaxThreadBytes))
+	return string(text), w
+}
+
 func TestHost_AsksWithoutASandboxOrWithASecret(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
-		sandbox, ask string
-		secrets      []string
-		want         bool
+		isSandboxed bool
+		ask         string
+		secrets     []string
+		want        bool
 	}{
-		{"auto", "auto", nil, sandbox.Available() != nil},
-		{"auto", "auto", []string{"GH"}, true},
-		{"auto", "always", nil, true},
-		{"none", "auto", nil, true},
-		{"none", "never", nil, false},
+		{true, "auto", nil, false},
+		{true, "auto", []string{"GH"}, true},
+		{true, "always", nil, true},
+		{false, "auto", nil, true},
+		{false, "never", nil, false},
 	} {
-		cfg := scriptConfig(t, "")
-		cfg.Sandbox = tt.sandbox
-		cfg.Ask = tt.ask
-		cfg.Secrets = tt.secrets
-		h, err := startHost(t, cfg)
-		require.NoError(t, err)
-		require.Equal(t, tt.want, h.status.Asks, tt)
+		require.Equal(t, tt.want, Config{Ask: tt.ask, Secrets: tt.secrets}.asks(tt.isSandboxed), tt)
 	}
 }
 
 func TestHost_ExplainsMistakes(t *testing.T) {
 	t.Parallel()
 	for want, change := range map[string]func(*Config){
-		"can write outside its directory": func(c *Config) { c.Sandbox = "env" },
-		"did not run the command":         func(c *Config) { c.Sandbox = "true" },
-		"name claude, codex":              func(c *Config) { c.Command = []string{"no-such-program"} },
-		"must be HOST or HOST:PORT":       func(c *Config) { c.AllowHosts = []string{"https://example.com"} },
-		"do not pass OPENAI_API_KEY":      func(c *Config) { c.Env = []string{"OPENAI_API_KEY"} },
-		"the variable is not set":         func(c *Config) { c.Secrets = []string{"MISSING"} },
+		"or pass --sandbox none":     func(c *Config) { c.Sandbox = "no-such-engine" },
+		"name claude, codex":         func(c *Config) { c.Command = []string{"no-such-program"} },
+		"must be HOST or HOST:PORT":  func(c *Config) { c.AllowHosts = []string{"https://example.com"} },
+		`"gİthub.com" must be HOST`:  func(c *Config) { c.AllowHosts = []string{"gİthub.com"} },
+		"do not pass OPENAI_API_KEY": func(c *Config) { c.Env = []string{"OPENAI_API_KEY"} },
+		"the variable is not set":    func(c *Config) { c.Secrets = []string{"MISSING"} },
+		"cannot set hostNetwork": func(c *Config) {
+			c.Sandbox = "kubernetes"
+			c.PodSpec = map[string]any{"hostNetwork": true}
+		},
 	} {
 		cfg := scriptConfig(t, "")
 		change(&cfg)
@@ -88,16 +118,35 @@ func TestHost_ExplainsMistakes(t *testing.T) {
 	require.ErrorContains(t, err, "set ANTHROPIC_API_KEY")
 }
 
-func TestHost_AcceptsAWrapperThatConfines(t *testing.T) {
+func TestHost_ReportsTheVersionAndRefusesAnOldOne(t *testing.T) {
 	t.Parallel()
-	if err := sandbox.Available(); err != nil {
-		t.Skip(err)
+	start := func(version string) (*host, error) {
+		cfg := scriptConfig(t, "")
+		cfg.Command[2] = `read _; echo '{"id":1,"result":{"protocolVersion":1,"agentInfo":{"name":"a","version":"` +
+			version + `"}}}'; read _`
+		h, err := newHost(cfg, nil)
+		require.NoError(t, err)
+		h.program = knownPrograms[0]
+		h.program.command = cfg.Command
+		return h, h.selfTest(t.Context())
 	}
-	cfg := scriptConfig(t, "")
-	cfg.Sandbox = fmt.Sprintf(`%s __sandbox {"Dir":"{dir}","Port":{port},"Read":[%q]}`, cfg.Apiary, cfg.Apiary)
-	h, err := startHost(t, cfg)
+	_, err := start("0.49.0")
+	require.ErrorContains(t, err, `claude has version "0.49.0", and needs `+knownPrograms[0].version)
+	h, err := start("10.0.0")
 	require.NoError(t, err)
-	require.True(t, h.status.Sandboxed)
+	require.Equal(t, "claude 10.0.0", h.status.Program)
+}
+
+func TestKnownPrograms_MatchTheImage(t *testing.T) {
+	t.Parallel()
+	data := repo.ReadFile(t, "deploy/agent/package.json")
+	var pinned struct {
+		Dependencies map[string]string `json:"dependencies"`
+	}
+	require.NoError(t, json.Unmarshal(data, &pinned))
+	for _, p := range knownPrograms {
+		require.Equal(t, p.version, pinned.Dependencies[p.npm], p.name)
+	}
 }
 
 func TestHost_PassesNoCredential(t *testing.T) {
@@ -109,32 +158,6 @@ func TestHost_PassesNoCredential(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, env.String(), "OPENAI_API_KEY=")
 	require.NotContains(t, env.String(), "real-")
-}
-
-func TestProxy_AddsTheKeyOnlyToATurnsInference(t *testing.T) {
-	t.Parallel()
-	upstream := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		io.WriteString(w, r.URL.Path+" "+r.Header.Get("Authorization"))
-	}))
-	defer upstream.Close()
-	cfg := scriptConfig(t, "")
-	cfg.Environ = append(cfg.Environ, "OPENAI_BASE_URL="+upstream.URL+"/v1")
-	h, err := newHost(cfg, nil)
-	require.NoError(t, err)
-	p, err := startProxy(t.Context(), h, "", nil)
-	require.NoError(t, err)
-	defer p.close()
-	post := func(target, secret string) *httptest.ResponseRecorder {
-		request := httptest.NewRequestWithContext(t.Context(), http.MethodPost, target, nil)
-		request.Header.Set("Authorization", "Bearer "+secret)
-		response := httptest.NewRecorder()
-		p.routes()(response, request)
-		return response
-	}
-	require.Equal(t, "/v1/responses Bearer real-key", post("/openai/responses", p.secret).Body.String())
-	require.Equal(t, http.StatusForbidden, post("/openai/responses", "guess").Code)
-	require.Equal(t, http.StatusForbidden, post("/openai/files", p.secret).Code)
-	require.Equal(t, http.StatusProxyAuthRequired, post(upstream.URL+"/openai/responses", p.secret).Code)
 }
 
 func TestHost_KeepsTheProgramFromReadingItsLog(t *testing.T) {
@@ -151,33 +174,4 @@ func TestHost_KeepsTheProgramFromReadingItsLog(t *testing.T) {
 	output, err := os.ReadFile(terminal.Name())
 	require.NoError(t, err)
 	require.Contains(t, string(output), "got []")
-}
-
-func TestHost_ReservesThePortsThatGetCredentialsInPlaintext(t *testing.T) {
-	t.Parallel()
-	cfg := scriptConfig(t, "")
-	cfg.Relay.URL = "http://localhost:3000"
-	cfg.Environ = append(cfg.Environ, "OPENAI_BASE_URL=http://localhost:4000/v1", "ANTHROPIC_API_KEY=over-tls")
-	h, err := newHost(cfg, nil)
-	require.NoError(t, err)
-	require.Equal(t, []uint16{3000, 4000}, h.plaintextPorts())
-}
-
-func TestHost_StartsAWrapperOutsideTheThread(t *testing.T) {
-	t.Parallel()
-	if err := sandbox.Available(); err != nil {
-		t.Skip(err)
-	}
-	const report = `echo "$(pwd) $HOME" >&2`
-	home := t.TempDir()
-	require.NoError(t, os.WriteFile(home+"/confine", []byte(report+`; exec "$@"`), 0o600))
-	var output strings.Builder
-	cfg := scriptConfig(t, report)
-	cfg.Stderr = &output
-	cfg.Environ = append(cfg.Environ, "HOME="+home)
-	cfg.Sandbox = fmt.Sprintf(`sh %s/confine %s __sandbox {"Dir":"{dir}","Port":{port},"Read":[%[2]q]}`, home, cfg.Apiary)
-	_, err := startHost(t, cfg)
-	require.NoError(t, err)
-	require.Contains(t, output.String(), "/ "+home+"\n")
-	require.Regexp(t, `/files/work .*/files/home\n`, output.String())
 }

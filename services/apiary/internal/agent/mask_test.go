@@ -114,15 +114,7 @@ func TestProxy_MasksCallsOfWorkspaceTools(t *testing.T) {
 	cfg := scriptConfig(t, "")
 	cfg.Relay.URL = relay.URL
 	cfg.Secrets = []string{"GH"}
-	h, err := newHost(cfg, http.DefaultTransport)
-	require.NoError(t, err)
-	p, err := startProxy(t.Context(), h, "", nil)
-	require.NoError(t, err)
-	defer p.close()
-	call := strings.NewReader(`{"text":"real-login"}`)
-	request := httptest.NewRequestWithContext(t.Context(), http.MethodPost, api.CallMCP.Path(), call)
-	request.Header.Set("Authorization", "Bearer "+p.secret)
-	response := httptest.NewRecorder()
-	p.routes()(response, request)
+	p, _ := startProxy(t, cfg)
+	response := post(p, api.CallMCP.Path(), p.secret, `{"text":"real-login"}`)
 	require.JSONEq(t, `{"text":"***"}`, response.Body.String())
 }

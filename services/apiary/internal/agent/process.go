@@ -7,21 +7,22 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"os/exec"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/coder/acp-go-sdk"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/platform/buildinfo"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
 )
 
 const (
 	startTimeout = 2 * time.Minute
 	// gracePeriod is how long an agent has to end a canceled turn, or to exit, before it is killed.
 	gracePeriod = 5 * time.Second
+	// killTimeout is how long the helper has to kill the program. After that, the turn's files are given up.
+	killTimeout = 30 * time.Second
 	// maxLineBytes is the ACP library's limit for one message.
 	maxLineBytes = 10 << 20
 )
@@ -30,34 +31,30 @@ var errNoResponse = errors.New("no response; check that the command speaks ACP o
 
 // process is a running agent program with one session, which serves one turn.
 type process struct {
-	// kill ends the program and its descendants.
-	kill     context.CancelFunc
-	proxy    *proxy
-	cmd      *exec.Cmd
-	stdin    io.Closer
+	container *container
+	// kill ends the program and all other processes of the turn.
+	kill  context.CancelFunc
+	stdin interface{ CloseWrite() error }
+	// exited is closed once exit describes how the program ended.
 	exited   chan struct{}
+	exit     error
 	conn     *acp.Connection
 	supports acp.AgentCapabilities
-	id       acp.SessionId
-	session  *session
+	// version is the program's own report. It may be empty.
+	version string
+	id      acp.SessionId
+	session *session
 }
 
-// startProcess starts the program and negotiates the protocol. The caller must call stop. fail is called if the
-// turn cannot succeed.
-func startProcess(ctx context.Context, h *host, t *thread, claim api.TurnClaim, fail func(error)) (*process, error) {
-	via, err := startProxy(ctx, h, claim.Turn.Token, fail)
+// startProcess starts the program and negotiates the protocol. The caller must call stop.
+func (h *host) startProcess(ctx context.Context, c *container, claim api.TurnClaim) (*process, error) {
+	p := &process{container: c, exited: make(chan struct{}), session: &session{log: h.Log}}
+	env, err := h.configure(ctx, c, claim)
 	if err != nil {
 		return nil, err
 	}
-	lifetime, kill := context.WithCancel(context.WithoutCancel(ctx))
-	p := &process{proxy: via, kill: kill, exited: make(chan struct{}), session: &session{log: h.Log}}
-	if p.cmd, err = h.command(lifetime, t, via, claim); err == nil {
-		err = p.launch(h.Stderr)
-	}
-	if err != nil {
-		kill()
-		via.close()
-		return nil, err
+	if err := p.launch(ctx, h.program.command, env); err != nil {
+		return nil, fmt.Errorf("%w; %s", err, h.program.installAdvice(h.status.Sandboxed))
 	}
 	hello, err := request[acp.InitializeResponse](ctx, p, acp.AgentMethodInitialize, acp.InitializeRequest{
 		ProtocolVersion: acp.ProtocolVersionNumber,
@@ -65,6 +62,12 @@ func startProcess(ctx context.Context, h *host, t *thread, claim api.TurnClaim, 
 	})
 	if err == nil && hello.ProtocolVersion != acp.ProtocolVersionNumber {
 		err = fmt.Errorf("unsupported ACP version %d", hello.ProtocolVersion)
+	}
+	if err == nil && hello.AgentInfo != nil {
+		p.version = versionText.FindString(hello.AgentInfo.Version)
+	}
+	if err == nil {
+		err = h.program.checkVersion(p.version, h.status.Sandboxed)
 	}
 	if err != nil {
 		p.stop()
@@ -74,28 +77,18 @@ func startProcess(ctx context.Context, h *host, t *thread, claim api.TurnClaim, 
 	return p, nil
 }
 
-func (p *process) launch(stderr io.Writer) error {
-	// SIGKILL would keep a sandbox from ending its processes. It follows after WaitDelay.
-	p.cmd.Cancel = func() error { return p.signal(syscall.SIGTERM) }
-	// A process group shields the agent from Ctrl-C, and lets signals reach its children.
-	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	output, outputWriter := io.Pipe()
-	p.cmd.Stdout = outputWriter
-	if stderr != nil {
-		// Given a file, exec would pass its descriptor. The program could then read what the owner types.
-		p.cmd.Stderr = &programLog{out: stderr}
-	}
-	p.cmd.WaitDelay = gracePeriod
-	stdin, err := p.cmd.StdinPipe()
-	if err == nil {
-		err = p.cmd.Start()
-	}
+func (p *process) launch(ctx context.Context, command []string, env map[string]string) error {
+	stream, err := p.container.Start(ctx, command, env)
 	if err != nil {
 		return err
 	}
-	p.stdin = stdin
+	p.stdin = stream
+	ctx = context.WithoutCancel(ctx)
+	lifetime, kill := context.WithCancel(ctx)
+	p.kill = kill
+	output, outputWriter := io.Pipe()
 	messages, messageWriter := io.Pipe()
-	p.conn = acp.NewConnection(p.session.handle, stdin, messages)
+	p.conn = acp.NewConnection(p.session.handle, stream, messages)
 	p.conn.SetLogger(slog.New(slog.DiscardHandler))
 	go func() {
 		messageWriter.CloseWithError(p.session.readUpdates(output, messageWriter))
@@ -106,11 +99,22 @@ func (p *process) launch(stderr io.Writer) error {
 		_ = messages.Close()
 	}()
 	go func() {
-		_ = p.cmd.Wait() // the status is in cmd.ProcessState
-		_ = p.signal(syscall.SIGKILL)
-		p.kill()
+		if _, err := io.Copy(outputWriter, stream); err != nil {
+			kill() // nothing reads the program's messages any more
+		}
+		status, err := p.container.Wait(ctx)
+		p.exit = cmp.Or(err, fmt.Errorf("the agent exited (%s)", status))
 		close(p.exited)
+		kill()
 		_ = outputWriter.Close()
+	}()
+	go func() {
+		<-lifetime.Done()
+		if !p.hasExited() {
+			defer time.AfterFunc(killTimeout, p.container.Close).Stop()
+			_ = p.container.Kill(ctx) // only the exit shows that it worked
+			<-p.exited
+		}
 	}()
 	return nil
 }
@@ -119,6 +123,7 @@ func (p *process) launch(stderr io.Writer) error {
 func request[T any](ctx context.Context, p *process, method string, params any) (T, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, startTimeout, errNoResponse)
 	defer cancel()
+	defer context.AfterFunc(ctx, p.kill)() // sending blocks if the program does not read
 	response, err := acp.SendRequest[T](p.conn, ctx, method, params)
 	if err != nil {
 		err = p.explain(ctx, err)
@@ -128,11 +133,11 @@ func request[T any](ctx context.Context, p *process, method string, params any) 
 
 // openSession resumes the thread's session. If the program cannot, it starts another and clears t.Session.
 func (p *process) openSession(ctx context.Context, t *thread) error {
-	servers := []acp.McpServer{p.proxy.mcpServer(p.supports.McpCapabilities)}
+	servers := []acp.McpServer{p.container.mcpServer(p.supports.McpCapabilities)}
 	if t.Session != "" && p.supports.LoadSession {
 		p.id = t.Session
 		_, err := request[acp.LoadSessionResponse](ctx, p, acp.AgentMethodSessionLoad,
-			acp.LoadSessionRequest{SessionId: p.id, Cwd: t.dir(workDir), McpServers: servers})
+			acp.LoadSessionRequest{SessionId: p.id, Cwd: p.container.path(helper.WorkDir), McpServers: servers})
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
@@ -140,7 +145,7 @@ func (p *process) openSession(ctx context.Context, t *thread) error {
 	}
 	t.Session = ""
 	created, err := request[acp.NewSessionResponse](ctx, p, acp.AgentMethodSessionNew,
-		acp.NewSessionRequest{Cwd: t.dir(workDir), McpServers: servers})
+		acp.NewSessionRequest{Cwd: p.container.path(helper.WorkDir), McpServers: servers})
 	p.id = created.SessionId
 	return err
 }
@@ -172,7 +177,6 @@ func (p *process) prompt(ctx context.Context, blocks []acp.ContentBlock, w *work
 	if err != nil {
 		return p.explain(ctx, err)
 	}
-	w.setUsage(response.Usage)
 	if response.StopReason != acp.StopReasonEndTurn {
 		return cmp.Or(context.Cause(ctx), fmt.Errorf("the agent stopped early (%s)", response.StopReason))
 	}
@@ -186,7 +190,7 @@ func (p *process) explain(ctx context.Context, err error) error {
 		return cause
 	}
 	if p.hasExited() {
-		return fmt.Errorf("the agent exited (%s)", p.cmd.ProcessState)
+		return p.exit
 	}
 	p.session.log.WarnContext(ctx, "agent request failed", slog.Any("error", err))
 	if failed, ok := errors.AsType[*acp.RequestError](err); ok {
@@ -207,11 +211,6 @@ func (p *process) hasExited() bool {
 // stop closes the program's input and waits for it to exit. It can be repeated.
 func (p *process) stop() {
 	defer time.AfterFunc(gracePeriod, p.kill).Stop()
-	p.stdin.Close()
+	_ = p.stdin.CloseWrite() // the container may have ended
 	<-p.exited
-	p.proxy.close()
-}
-
-func (p *process) signal(signal syscall.Signal) error {
-	return syscall.Kill(-p.cmd.Process.Pid, signal)
 }

@@ -2,12 +2,11 @@ package agent
 
 import (
 	"context"
-	"crypto/rand"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -19,19 +18,17 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
 )
 
-// The layout of a thread's directory. The program can reach only what is in filesDir.
+// The layout of a thread's directory, which no container can reach.
 const (
 	threadPrefix = "thread-"
 	stateFile    = "state.json"
-	filesDir     = "files"
-
-	homeDir = "home"
-	tempDir = "tmp"
-	workDir = "work"
-	// outboxDir has the files that are attached to the reply.
-	outboxDir = workDir + "/outbox"
+	// archiveFile has the files as a container sent them. Only the thread's next container unpacks it.
+	archiveFile = "files.tar"
+	// unpackedDir is where the previous release kept the files.
+	unpackedDir = "files"
 )
 
 const lockInterval = 100 * time.Millisecond
@@ -46,9 +43,9 @@ type threadState struct {
 	// Session is empty until the program has been given a prompt. Prompt is the latest one.
 	Session acp.SessionId `json:"session,omitempty"`
 	Prompt  nostr.ID      `json:"prompt,omitzero"`
-	// Channels are those from which the directory can hold data.
+	// Channels are those from which the files can hold data.
 	Channels []string `json:"channels"`
-	// Bytes is the disk space in use after the latest turn.
+	// Bytes is the size of the archive.
 	Bytes int64 `json:"bytes"`
 }
 
@@ -57,8 +54,6 @@ type thread struct {
 	threadState
 	path string
 	lock *os.File
-	// files has hostile contents, such as links to the owner's files. All access must go through this root.
-	files *os.Root
 	// isNew is true if the files or the session of earlier turns are not there.
 	isNew bool
 }
@@ -66,7 +61,6 @@ type thread struct {
 // open waits for the directory that key identifies, and creates it if necessary. It starts over if the thread
 // has lost a channel, because the program could repeat what it has read there to a wider audience.
 func (s store) open(ctx context.Context, key string, channels []string) (*thread, error) {
-	// The name is short, because the path of a Unix socket in the directory is limited to 108 bytes.
 	path := filepath.Join(string(s), fmt.Sprintf("%s%.10x", threadPrefix, sha256.Sum256([]byte(key))))
 	t, err := lockThread(path)
 	for errors.Is(err, errInUse) && lifecycle.Sleep(ctx, lockInterval) {
@@ -115,114 +109,90 @@ func readState(dir string) (state threadState, used time.Time) {
 	return state, info.ModTime()
 }
 
-func (t *thread) prepare(channels []string) (err error) {
+func (t *thread) prepare(channels []string) error {
 	isLost := func(channel string) bool { return !slices.Contains(channels, channel) }
-	t.Bytes = t.measure() // after a crash, the size is out of date and directories can be locked
-	if t.isNew || t.Bytes >= unlimited || slices.ContainsFunc(t.Channels, isLost) {
+	if t.isNew || slices.ContainsFunc(t.Channels, isLost) || t.packOldFiles() != nil {
 		if err := t.clear(); err != nil {
 			return err
 		}
 	}
+	_, err := os.Stat(filepath.Join(t.path, archiveFile))
+	t.isNew = err != nil
 	t.Channels = channels
-	if err := errors.Join(t.save(), os.MkdirAll(t.dir(), 0o700)); err != nil {
-		return err
-	}
-	if t.files, err = os.OpenRoot(t.dir()); err != nil {
-		return err
-	}
-	for _, name := range []string{homeDir, workDir, tempDir, outboxDir} {
-		if err := t.ensureDir(name); err != nil {
-			return err
-		}
-	}
-	return errors.Join(t.files.RemoveAll(outboxDir), t.files.Mkdir(outboxDir, 0o700))
+	return t.saveState()
 }
 
-// measure applies diskUsage to the sandbox's directory, which need not exist.
-func (t *thread) measure() int64 {
-	root, err := os.OpenRoot(t.dir())
-	if err != nil {
-		return 0
-	}
-	defer func() { _ = root.Close() }()
-	return diskUsage(root, 0)
-}
-
-// ensureDir replaces anything but a directory, such as a link that the program has put in its place.
-func (t *thread) ensureDir(name string) error {
-	if info, err := t.files.Lstat(name); err == nil && info.IsDir() || name == "." {
+// packOldFiles turns unpackedDir into an archive, if it exists.
+func (t *thread) packOldFiles() error {
+	dir := filepath.Join(t.path, unpackedDir)
+	root, err := os.OpenRoot(dir)
+	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
-	return errors.Join(t.ensureDir(filepath.Dir(name)), t.files.RemoveAll(name), t.files.Mkdir(name, 0o700))
-}
-
-// write replaces a file. It never opens an existing one, which could be a pipe that blocks forever.
-func (t *thread) write(name string, data []byte) error {
-	if err := errors.Join(t.ensureDir(filepath.Dir(name)), t.files.RemoveAll(name)); err != nil {
-		return err
-	}
-	file, err := t.files.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
 	}
-	_, err = file.Write(data)
-	return errors.Join(err, file.Close())
+	defer func() { _ = root.Close() }()
+	if err := t.saveFiles(func(w io.Writer) error { return helper.Pack(root, w) }); err != nil {
+		return err
+	}
+	return helper.RemoveTree(dir)
 }
 
-// dir returns the absolute path of the sandbox's directory, or of an entry in it.
-func (t *thread) dir(name ...string) string {
-	return filepath.Join(t.path, filesDir, filepath.Join(name...))
-}
-
-func (t *thread) save() error {
-	data, err := json.Marshal(t.threadState)
+// restoreFiles passes the archive to restore, unless the thread is new.
+func (t *thread) restoreFiles(restore func(io.Reader) error) error {
+	if t.isNew {
+		return nil
+	}
+	archive, err := os.Open(filepath.Join(t.path, archiveFile))
 	if err != nil {
 		return err
 	}
-	path := filepath.Join(t.path, stateFile)
-	if err := os.WriteFile(path+".new", data, 0o600); err != nil {
+	defer archive.Close()
+	return restore(archive)
+}
+
+// saveFiles replaces the archive and the state. If write fails, both stay as the previous turn left them.
+func (t *thread) saveFiles(write func(io.Writer) error) (err error) {
+	if t.Bytes, err = t.replace(archiveFile, write); err != nil {
 		return err
 	}
-	return os.Rename(path+".new", path)
+	return t.saveState()
+}
+
+func (t *thread) saveState() error {
+	_, err := t.replace(stateFile, func(w io.Writer) error { return json.NewEncoder(w).Encode(t.threadState) })
+	return err
+}
+
+func (t *thread) replace(name string, write func(io.Writer) error) (size int64, err error) {
+	path := filepath.Join(t.path, name)
+	draft, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600) //nolint:gosec // a constant name
+	if err != nil {
+		return 0, err
+	}
+	err = write(draft)
+	size, seekErr := draft.Seek(0, io.SeekCurrent)
+	if err := errors.Join(err, seekErr, draft.Close()); err != nil {
+		return 0, errors.Join(err, os.Remove(draft.Name()))
+	}
+	return size, os.Rename(draft.Name(), path)
 }
 
 // clear deletes the state first, so that an interrupted deletion is repeated.
 func (t *thread) clear() error {
 	t.threadState = threadState{}
-	t.isNew = true
-	if err := os.RemoveAll(filepath.Join(t.path, stateFile)); err != nil {
-		return err
-	}
-	if root, err := os.OpenRoot(t.dir()); err == nil {
-		if diskUsage(root, 0) >= unlimited { // measuring makes the directories writable, down to maxDepth
-			flatten(root)
-		}
-		_ = root.Close()
-	}
-	return os.RemoveAll(t.dir())
-}
-
-// flatten makes every directory writable and moves it to the top, so that a tree of any depth can be removed.
-// It ignores errors, because the removal reports what is left.
-func flatten(root *os.Root) {
-	for queue := []string{"."}; len(queue) > 0; queue = queue[1:] {
-		entries, _ := fs.ReadDir(root.FS(), queue[0])
-		for _, entry := range entries {
-			name := filepath.Join(queue[0], entry.Name())
-			moved := rand.Text()
-			if entry.IsDir() && root.Chmod(name, 0o700) == nil && root.Rename(name, moved) == nil {
-				queue = append(queue, moved)
-			}
+	for _, name := range []string{stateFile, archiveFile, unpackedDir} {
+		if err := helper.RemoveTree(filepath.Join(t.path, name)); err != nil {
+			return err
 		}
 	}
+	return nil
 }
 
 func (t *thread) remove() error { return errors.Join(t.clear(), os.RemoveAll(t.path)) }
 
 func (t *thread) close() {
-	if t.files != nil {
-		_ = t.files.Close()
-	}
 	// Closing is not enough while a child that is being started has a copy of the descriptor.
 	_ = syscall.Flock(int(t.lock.Fd()), syscall.LOCK_UN)
 	t.lock.Close()
@@ -259,40 +229,4 @@ func (s store) sweep(cutoff time.Time, maxBytes int64) error {
 		}
 	}
 	return err
-}
-
-const (
-	// A tree that is deeper than maxDepth counts as unlimited, because measuring it needs a descriptor per level.
-	maxDepth  = 256
-	unlimited = 1 << 60
-	// minEntryBytes makes empty files count.
-	minEntryBytes = 4096
-	blockBytes    = 512
-)
-
-// diskUsage returns the bytes that a tree occupies. It gives the owner access to every directory, so that none
-// can hide its size or resist removal. It ignores errors, because the program may be changing the tree.
-func diskUsage(root *os.Root, depth int) (total int64) {
-	if depth > maxDepth {
-		return unlimited
-	}
-	entries, _ := fs.ReadDir(root.FS(), ".")
-	for _, entry := range entries {
-		info, err := root.Lstat(entry.Name())
-		if err != nil {
-			continue
-		}
-		total += max(info.Sys().(*syscall.Stat_t).Blocks*blockBytes, minEntryBytes)
-		if !info.IsDir() {
-			continue
-		}
-		if info.Mode()&0o700 != 0o700 {
-			_ = root.Chmod(entry.Name(), 0o700)
-		}
-		if child, err := root.OpenRoot(entry.Name() + "/."); err == nil { // the suffix rules out a pipe
-			total = min(total+diskUsage(child, depth+1), unlimited)
-			_ = child.Close()
-		}
-	}
-	return total
 }

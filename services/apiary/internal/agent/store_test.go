@@ -2,8 +2,8 @@ package agent
 
 import (
 	"context"
+	"io"
 	"os"
-	"strings"
 	"testing"
 	"time"
 
@@ -18,19 +18,39 @@ func openThread(t *testing.T, s store, key string, channels ...string) *thread {
 	return dir
 }
 
+func saveText(t *testing.T, dir *thread, text string) {
+	t.Helper()
+	require.NoError(t, dir.saveFiles(func(w io.Writer) error {
+		_, err := io.WriteString(w, text)
+		return err
+	}))
+}
+
 func TestStore_KeepsFilesUntilTheThreadLosesAChannel(t *testing.T) {
 	t.Parallel()
 	s := store(t.TempDir())
 	dir := openThread(t, s, "a", "team")
-	require.NoError(t, dir.write("work/cache/notes", nil))
-	require.NoError(t, dir.files.Chmod("work/cache", 0o500)) // like Go's module cache
+	saveText(t, dir, "notes")
 	dir.close()
 
-	openThread(t, s, "a", "team", "sales").close()
-	require.FileExists(t, dir.dir("work/cache/notes"))
+	dir = openThread(t, s, "a", "team", "sales")
+	require.False(t, dir.isNew)
+	dir.close()
 
 	require.True(t, openThread(t, s, "a", "team").isNew)
-	require.NoDirExists(t, dir.dir("work/cache"))
+	require.NoFileExists(t, dir.path+"/"+archiveFile)
+}
+
+func TestStore_KeepsThePreviousTurnIfSavingFails(t *testing.T) {
+	t.Parallel()
+	s := store(t.TempDir())
+	dir := openThread(t, s, "a")
+	dir.Session = "first"
+	saveText(t, dir, "notes")
+	dir.Session = "second"
+	require.Error(t, dir.saveFiles(func(io.Writer) error { return io.ErrUnexpectedEOF }))
+	dir.close()
+	require.Equal(t, threadState{Session: "first", Bytes: 5}, openThread(t, s, "a").threadState)
 }
 
 func TestStore_GivesADirectoryToOneTurn(t *testing.T) {
@@ -43,22 +63,6 @@ func TestStore_GivesADirectoryToOneTurn(t *testing.T) {
 	require.ErrorIs(t, err, errInUse)
 }
 
-func TestStore_FollowsNoLink(t *testing.T) {
-	t.Parallel()
-	s := store(t.TempDir())
-	outside := t.TempDir()
-	for _, name := range []string{workDir, outboxDir, homeDir, "home/config", "home/config/file"} {
-		dir := openThread(t, s, "a")
-		require.NoError(t, dir.files.RemoveAll(name))
-		require.NoError(t, os.Symlink(outside, dir.dir(name)))
-		dir.close()
-		dir = openThread(t, s, "a")
-		require.NoError(t, dir.write("home/config/file", nil))
-		dir.close()
-	}
-	require.NoError(t, os.Remove(outside), "the directory must be empty")
-}
-
 func TestSweep_RemovesIdleDirectoriesByAgeAndSize(t *testing.T) {
 	t.Parallel()
 	s := store(t.TempDir())
@@ -66,7 +70,7 @@ func TestSweep_RemovesIdleDirectoriesByAgeAndSize(t *testing.T) {
 	for age, key := range []string{"new", "older", "oldest", "running"} {
 		dir := openThread(t, s, key)
 		dir.Bytes = 10
-		require.NoError(t, dir.save())
+		require.NoError(t, dir.saveState())
 		require.NoError(t, os.Chtimes(dir.path+"/"+stateFile, time.Time{}, time.Now().AddDate(0, 0, -age)))
 		if key != "running" {
 			dir.close()
@@ -83,23 +87,17 @@ func TestSweep_RemovesIdleDirectoriesByAgeAndSize(t *testing.T) {
 	require.DirExists(t, dirs[3].path)
 }
 
-func TestStore_RemovesATreeThatIsTooDeepToMeasure(t *testing.T) {
+func TestStore_KeepsTheFilesOfThePreviousRelease(t *testing.T) {
 	t.Parallel()
-	dir := openThread(t, store(t.TempDir()), "a")
-	deep := dir.dir(strings.Repeat("d/", maxDepth+5))
-	require.NoError(t, os.MkdirAll(deep+"/hidden", 0o700))
-	require.NoError(t, os.Chmod(deep, 0))
-	require.NoError(t, dir.remove())
-	require.NoDirExists(t, dir.path)
-}
-
-func TestStore_OpensADirectoryThatWasLockedBeforeACrash(t *testing.T) {
-	t.Parallel()
-	s := store(t.TempDir())
-	dir := openThread(t, s, "a")
-	require.NoError(t, dir.files.Chmod(workDir, 0))
-	dir.close()
-	info, err := openThread(t, s, "a").files.Stat(workDir)
+	h, err := startHost(t, scriptConfig(t, ""))
 	require.NoError(t, err)
-	require.EqualValues(t, 0o700, info.Mode().Perm())
+	dir := openThread(t, h.store, "a")
+	cache := dir.path + "/files/work/cache"
+	require.NoError(t, os.MkdirAll(cache, 0o700))
+	require.NoError(t, os.WriteFile(cache+"/notes", []byte("draft"), 0o400))
+	require.NoError(t, os.Chmod(cache, 0o500)) // like Go's module cache
+	dir.close()
+	output, _ := runScript(t, h, "a", "cat cache/notes")
+	require.Equal(t, "draft", output)
+	require.NoDirExists(t, dir.path+"/files")
 }

@@ -7,26 +7,24 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"github.com/dustin/go-humanize"
-
 	"github.com/apiary-relay/apiary/pkg/api"
-	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
 )
 
 const (
 	// renewInterval is also the delay with which progress appears and Stop takes effect.
 	renewInterval = time.Second
-	// diskInterval is how often a running turn's directory is measured.
-	diskInterval = 10 * time.Second
 
 	startedOver = "\n\n(My earlier session is not available, so I continued from this conversation and its branch.)"
 )
 
 var (
 	errStopped   = errors.New("the turn was stopped")
+	errNoTurn    = errors.New("no turn is running")
 	errLeaseLost = errors.New("the turn's lease could not be renewed")
 	errNoTools   = errors.New("the program did not load the workspace's tools; my owner must check its log")
 )
@@ -41,6 +39,10 @@ type turn struct {
 	work    *work
 	// fail interrupts the program. The lease lasts until the failure has been reported.
 	fail context.CancelCauseFunc
+	// renewNow asks for an early renewal. The channel that it carries is closed if the turn may go on.
+	renewNow chan chan struct{}
+	// reported is the number of tokens with which the relay has let the turn go on.
+	reported atomic.Int64
 }
 
 // answer runs a turn and reports its outcome. If ctx ends or the lease is lost, the relay offers the prompt
@@ -49,10 +51,12 @@ func (r *runner) answer(ctx context.Context, claim api.TurnClaim) {
 	cfg := r.Relay
 	cfg.Token = claim.Turn.Token
 	cfg.Issuer = claim.Agent
-	t := &turn{runner: r, claim: claim, asAgent: sdk.New(cfg)}
+	t := &turn{runner: r, claim: claim, asAgent: sdk.New(cfg), renewNow: make(chan chan struct{})}
 	defer t.asAgent.Close()
 	t.log = r.Log.With(slog.String("turn", claim.Turn.ID), slog.String("channel", claim.Turn.Channel))
 	t.log.InfoContext(ctx, "turn started", slog.Any("prompt", claim.Turn.Prompt))
+	t.metrics.running.Add(ctx, 1)
+	defer t.metrics.running.Add(ctx, -1)
 
 	var renewing sync.WaitGroup
 	defer renewing.Wait()
@@ -89,6 +93,7 @@ func (t *turn) permit(ctx context.Context, tool toolCall) error {
 func (t *turn) release(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), gracePeriod)
 	defer cancel()
+	_, _ = api.RenewTurn.Call(ctx, t.relay.HTTP(), t.renewal()) // it reports the last tokens, if it can
 	_, err := api.ReleaseTurn.Call(ctx, t.relay.HTTP(), api.TurnRef{Turn: t.claim.Turn.ID})
 	t.log.InfoContext(ctx, "turn released", slog.Any("error", err))
 }
@@ -100,6 +105,9 @@ func (t *turn) finish(ctx context.Context, result api.TurnResult, failure error)
 	} else if result.Text == "" {
 		result.Text = "I finished without a response."
 	}
+	used := t.work.tokensUsed()
+	result.InputTokens = used.input
+	result.OutputTokens = used.output
 	result.Turn = t.claim.Turn.ID
 	result.Progress = t.work.snapshot().TurnProgress
 	_, err := call(ctx, t.relay, api.FinishTurn, result)
@@ -123,9 +131,8 @@ func (t *turn) keepLease(ctx context.Context) error {
 	defer held.set(false)
 	deadline := time.Now().Add(t.TurnTimeout)
 	renewed := time.Now()
-	for ok := true; ok; ok = lifecycle.Sleep(ctx, renewInterval) {
-		renewal := t.work.snapshot()
-		renewal.Turn = t.claim.Turn.ID
+	for done := make(chan struct{}); done != nil; done = t.nextRenewal(ctx) {
+		renewal := t.renewal()
 		leaseCtx, cancel := context.WithTimeout(ctx, api.TurnLease)
 		order, err := call(leaseCtx, t.relay, api.RenewTurn, renewal)
 		cancel()
@@ -141,8 +148,46 @@ func (t *turn) keepLease(ctx context.Context) error {
 		}
 		renewed = time.Now()
 		held.set(!order.Waiting)
+		t.reported.Store(renewal.Tokens)
+		close(done)
 	}
 	return ctx.Err()
+}
+
+func (t *turn) renewal() api.TurnRenewal {
+	renewal := t.work.snapshot()
+	renewal.Turn = t.claim.Turn.ID
+	return renewal
+}
+
+// nextRenewal waits until a renewal is due, and returns a channel to close after it. It returns nil if ctx is done.
+func (t *turn) nextRenewal(ctx context.Context) chan struct{} {
+	select {
+	case done := <-t.renewNow:
+		return done
+	case <-time.After(renewInterval):
+		return make(chan struct{})
+	case <-ctx.Done():
+		return nil
+	}
+}
+
+// checkBudget reports any new tokens before the next call of the model. If they exhaust the budget, the relay
+// stops the turn, which ends ctx.
+func (t *turn) checkBudget(ctx context.Context) error {
+	if used := t.work.tokensUsed(); used.input+used.output <= t.reported.Load() {
+		return context.Cause(ctx)
+	}
+	done := make(chan struct{})
+	select {
+	case t.renewNow <- done:
+	case <-ctx.Done():
+	}
+	select {
+	case <-done:
+	case <-ctx.Done():
+	}
+	return context.Cause(ctx)
 }
 
 // slot is a turn's place among those that run concurrently.
@@ -166,71 +211,54 @@ func (s *slot) set(hold bool) {
 	}
 }
 
-// run works in the thread's directory. The result may be partial if there is an error.
+// run works in a new container, with the thread's files. The result may be partial if there is an error.
 func (t *turn) run(ctx context.Context) (api.TurnResult, error) {
 	dir, err := t.store.open(ctx, t.claim.Agent.String()+t.claim.Turn.Conversation, t.claim.Turn.Sources())
 	if err != nil {
 		return api.TurnResult{}, fmt.Errorf("open the thread's directory: %w", err)
 	}
 	defer dir.close()
-	stopWatching := t.watchDisk(ctx, dir)
-	err = t.converse(ctx, dir)
-	stopWatching()
+	begun := time.Now()
+	c, err := t.startContainer(ctx, dir, newProxy(t.host, t.claim.Turn.Token, t.work, t.fail, t.checkBudget))
+	if err != nil {
+		t.metrics.failures.Add(ctx, 1)
+		return api.TurnResult{}, fmt.Errorf("start agent: %w", err)
+	}
+	defer c.close()
+	t.metrics.start.Record(ctx, time.Since(begun).Seconds())
+	p, err := t.startProcess(ctx, c, t.claim)
+	if err != nil {
+		return api.TurnResult{}, fmt.Errorf("start agent: %w", err)
+	}
+	err = t.converse(ctx, p, dir)
+	p.stop()
 	result, images := t.work.result()
 	if err == nil && dir.isNew && t.claim.Turn.Continues {
 		result.Text += startedOver
 	}
-	dir.Bytes = dir.measure()
-	if dir.Bytes > t.MaxThreadBytes {
-		return result, errors.Join(fmt.Errorf("%w, so I deleted them", t.tooLarge()), dir.remove())
-	}
 	if err == nil {
-		err = sendFiles(ctx, t.asAgent, dir.files, images, t.secrets, &result)
+		err = sendFiles(ctx, t.asAgent, c, images, t.secrets, &result)
 	}
-	return result, cmp.Or(err, dir.save())
+	saveErr := c.save(ctx, dir, t.MaxThreadBytes)
+	if err != nil && errors.Is(saveErr, helper.ErrEnded) {
+		return result, err
+	}
+	return result, cmp.Or(saveErr, err) // a full directory explains other failures
 }
 
-func (t *turn) tooLarge() error {
-	return fmt.Errorf("this thread's files exceeded %s", humanize.IBytes(uint64(t.MaxThreadBytes)))
-}
-
-func (t *turn) watchDisk(ctx context.Context, dir *thread) (stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	var watcher sync.WaitGroup
-	watcher.Go(func() {
-		for lifecycle.Sleep(ctx, diskInterval) {
-			if dir.measure() > t.MaxThreadBytes {
-				t.fail(t.tooLarge())
-			}
-		}
-	})
-	return func() {
-		cancel()
-		watcher.Wait()
-	}
-}
-
-// converse starts the program, gives it the prompt, and ends it.
-func (t *turn) converse(ctx context.Context, dir *thread) error {
-	p, err := startProcess(ctx, t.host, dir, t.claim, t.fail)
-	if err != nil {
-		return fmt.Errorf("start agent: %w", err)
-	}
-	defer p.stop()
+// converse gives the program the prompt.
+func (t *turn) converse(ctx context.Context, p *process, dir *thread) error {
 	if err := p.openSession(ctx, dir); err != nil {
 		return fmt.Errorf("start agent: %w", err)
 	}
-	blocks, err := t.compose(ctx, dir, p.supports.PromptCapabilities)
+	blocks, err := t.compose(ctx, p, dir)
 	if err != nil {
 		return fmt.Errorf("read the prompt: %w", err)
 	}
 	dir.Session = p.id
 	dir.Prompt = t.claim.Turn.Prompt
-	if err := dir.save(); err != nil {
-		return err
-	}
 	err = p.prompt(ctx, blocks, t.work)
-	if err == nil && t.program.isKnown() && !p.proxy.hasTools.Load() {
+	if err == nil && t.program.isKnown() && !p.container.proxy.hasTools.Load() {
 		return errNoTools
 	}
 	return err

@@ -16,6 +16,8 @@ const (
 	maxReplyBytes = 60 << 10
 	// maxSteps is the number of tool calls in a turn's record.
 	maxSteps = 100
+	// maxBlocked is the number of refusals by the proxy that a turn reports.
+	maxBlocked = 10
 )
 
 // work collects an agent's output during one turn. It is safe for concurrent use.
@@ -33,9 +35,9 @@ type work struct {
 	plan        []api.TurnStep
 	tools       []toolCall // the latest maxSteps
 	omitted     int
-	// firstContext and lastContext are sizes of the model's context, in tokens.
-	firstContext, lastContext int64
-	usage                     *acp.Usage
+	// blocked has the titles of the steps that the proxy has added.
+	blocked []string
+	used    tokens
 }
 
 func (w *work) apply(u acp.SessionUpdate) {
@@ -67,9 +69,6 @@ func (w *work) apply(u acp.SessionUpdate) {
 		w.tool(c.ToolCallId).patch(acp.ToolCallUpdate{
 			Title: c.Title, Status: c.Status, RawInput: c.RawInput, Content: c.Content, RawOutput: c.RawOutput, Meta: c.Meta,
 		}, w.secrets)
-	case u.UsageUpdate != nil:
-		w.lastContext = u.UsageUpdate.Used
-		w.firstContext = cmp.Or(w.firstContext, w.lastContext)
 	}
 }
 
@@ -110,10 +109,28 @@ func (w *work) describe(update acp.ToolCallUpdate) toolCall {
 	return *c
 }
 
-func (w *work) setUsage(usage *acp.Usage) {
+func (w *work) charge(added tokens) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.usage = usage
+	w.used.input += added.input
+	w.used.output += added.output
+}
+
+func (w *work) tokensUsed() tokens {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.used
+}
+
+// block adds a failed step, whose title must be masked. It reports whether the step is new.
+func (w *work) block(title string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if len(w.blocked) == maxBlocked || slices.Contains(w.blocked, title) {
+		return false
+	}
+	w.blocked = append(w.blocked, title)
+	return true
 }
 
 func (w *work) refuse(id acp.ToolCallId, reason error) {
@@ -122,8 +139,7 @@ func (w *work) refuse(id acp.ToolCallId, reason error) {
 	w.tool(id).refusal = reason.Error()
 }
 
-// snapshot returns the progress so far. ACP reports usage only after a turn, so the growth of the context
-// stands in for it.
+// snapshot returns the progress so far.
 func (w *work) snapshot() api.TurnRenewal {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -132,22 +148,20 @@ func (w *work) snapshot() api.TurnRenewal {
 	for _, c := range w.tools {
 		progress.Tools = append(progress.Tools, c.step(w.secrets))
 	}
-	return api.TurnRenewal{TurnProgress: progress.Trim(), Tokens: max(w.lastContext-w.firstContext, 0)}
+	for _, title := range w.blocked {
+		progress.Tools = append(progress.Tools, api.TurnStep{Title: title, Status: api.StepFailed})
+	}
+	return api.TurnRenewal{TurnProgress: progress.Trim(), Tokens: w.used.input + w.used.output}
 }
 
-// result returns the reply, the tokens used and the images. Tokens that were read from the provider's cache
-// do not count. For an agent that reports no usage, the size of the context counts as input.
+// result returns the reply and the images.
 func (w *work) result() (api.TurnResult, []acp.ContentBlockImage) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	result := api.TurnResult{Text: strings.TrimSpace(w.secrets.apply(string(w.text))), InputTokens: w.lastContext}
+	result := api.TurnResult{Text: strings.TrimSpace(w.secrets.apply(string(w.text)))}
 	if len(w.text) > maxReplyBytes {
 		start := w.secrets.applyToPartial(string(w.text[:maxReplyBytes]))
 		result.Text = strings.ToValidUTF8(strings.TrimSpace(start), "") + "\n\n(The response was truncated.)"
-	}
-	if u := w.usage; u != nil {
-		result.InputTokens = u.InputTokens + *cmp.Or(u.CachedWriteTokens, new(int64))
-		result.OutputTokens = u.OutputTokens + *cmp.Or(u.ThoughtTokens, new(int64))
 	}
 	return result, w.images
 }

@@ -1,7 +1,9 @@
 package member
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -9,11 +11,16 @@ import (
 	"path/filepath"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/pkg/platform/admin"
+	"github.com/apiary-relay/apiary/pkg/platform/buildinfo"
 	"github.com/apiary-relay/apiary/pkg/platform/config"
+	"github.com/apiary-relay/apiary/pkg/platform/telemetry"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent"
-	"github.com/apiary-relay/apiary/services/apiary/internal/agent/sandbox"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
@@ -24,13 +31,20 @@ type agentRunCmd struct {
 	Connect string        `help:"Address to connect to instead of the host in --relay, for example before DNS is set up." placeholder:"HOST:PORT" hostport:"empty"`
 	Token   config.Secret `help:"The agent's token, from agent add. Use the environment variable, because other processes can read flags."`
 
-	Sandbox    string   `help:"Sandbox for the program: landlock, none, auto (landlock if the kernel has it), or a wrapper's command line, in which {dir} and {port} are replaced." default:"auto" env:"-"`
-	Ask        string   `help:"Whether the program's own tools need your approval: ${enum}. With auto, they do if there is no sandbox or the program has a secret." enum:"auto,always,never" default:"auto" env:"-"`
-	Read       []string `help:"File or directory that the program can read, in addition to the system's and those in PATH." type:"path" sep:"none" placeholder:"PATH" env:"-"`
-	AllowHost  []string `help:"Host that the program can connect to. The default port is 443." placeholder:"HOST[:PORT]" env:"-"`
-	Env        []string `help:"Environment variable to pass to the program." sep:"none" placeholder:"NAME[=VALUE]" env:"-"`
-	Secret     []string `help:"Environment variable with a secret to pass to the program. Whoever can prompt the agent may obtain it." placeholder:"NAME" env:"-"`
-	SecretFile []string `help:"File in your home directory to copy to the program's, such as a login. Whoever can prompt the agent may obtain it." type:"path" sep:"none" placeholder:"FILE" env:"-"`
+	Sandbox   string  `help:"Where turns run: ${enum}. With container, the harness uses Docker or else Podman. With none, whoever can prompt the agent can run code as you." enum:"container,docker,podman,kubernetes,none" default:"container" env:"-"`
+	Image     string  `help:"Image for the turns' containers. Docker and Podman must already have it." default:"apiary/agent:dev" env:"-"`
+	Memory    int64   `help:"Maximum memory of a turn's container, including its files." type:"size" default:"4GiB" env:"-"`
+	CPUs      float64 `name:"cpus" help:"Maximum number of CPUs that a turn's container uses." default:"2" env:"-"`
+	Namespace string  `help:"Kubernetes namespace for this agent's turns alone. It must have a NetworkPolicy that denies all traffic." env:"-"`
+	PodSpec   string  `help:"Further fields of the turns' pods, such as runtimeClassName and nodeSelector." placeholder:"JSON" env:"-"`
+
+	Ask                string   `help:"Whether the program's own tools need your approval: ${enum}. With auto, they do if there is no sandbox or the program has a secret." enum:"auto,always,never" default:"auto" env:"-"`
+	AllowHost          []string `help:"Host that the program can connect to. The default port is 443." placeholder:"HOST[:PORT]" env:"-"`
+	AllowRegistries    bool     `help:"Allow the public package registries of Go, Node.js, Python, Rust, Java, Ruby and .NET." env:"-"`
+	AllowProviderTools bool     `help:"Let the model's provider run its own tools, such as web search, and fetch URLs. They can reach any host." env:"-"`
+	Env                []string `help:"Environment variable to pass to the program." sep:"none" placeholder:"NAME[=VALUE]" env:"-"`
+	Secret             []string `help:"Environment variable with a secret to pass to the program. Whoever can prompt the agent may obtain it." placeholder:"NAME" env:"-"`
+	SecretFile         []string `help:"File in your home directory to copy to the program's, such as a login. Whoever can prompt the agent may obtain it." type:"path" sep:"none" placeholder:"FILE" env:"-"`
 
 	Data          string        `help:"Directory for the threads' files. Default: apiary/agents in your cache directory." type:"path" placeholder:"DIR" env:"-"`
 	Keep          time.Duration `help:"How long a thread's files are kept after its latest turn." default:"336h" env:"-"`
@@ -38,6 +52,7 @@ type agentRunCmd struct {
 	MaxDataSize   int64         `help:"Size of all threads' files above which the least recently used ones are deleted." type:"size" default:"10GiB" env:"-"`
 	MaxTurns      int           `help:"Maximum number of concurrent turns, apart from those that wait for an approval." default:"4" env:"-"`
 	TurnTimeout   time.Duration `help:"Maximum duration of one turn, apart from its waits for approvals." default:"30m" env:"-"`
+	AdminListen   string        `help:"Address to listen on for metrics and health checks. Do not expose it to clients." placeholder:"HOST:PORT" hostport:"empty" env:"-"`
 }
 
 // complete checks the flags, and fills in the default directory.
@@ -47,6 +62,15 @@ func (c *agentRunCmd) complete() error {
 	}
 	if c.MaxDataSize < c.MaxThreadSize {
 		return command.Usagef("--max-data-size must be at least --max-thread-size")
+	}
+	if c.Sandbox != "none" && (c.CPUs <= 0 || c.Memory <= c.MaxThreadSize) {
+		return command.Usagef("--cpus must be positive, and --memory must exceed --max-thread-size")
+	}
+	if c.Sandbox == "kubernetes" && c.Namespace == "" {
+		return command.Usagef("--sandbox kubernetes needs --namespace")
+	}
+	if c.AllowRegistries {
+		c.AllowHost = append(c.AllowHost, agent.Registries...)
 	}
 	if !c.Token.IsSet() {
 		return command.Usagef(`set APIARY_TOKEN or APIARY_TOKEN_FILE; "apiary agent add" and the Agents page make a token`)
@@ -72,20 +96,25 @@ func (c *agentRunCmd) Run(ctx context.Context, env command.Env) error {
 	}
 	relay.URL = client.NewHTTP(relay).URL("")
 	relay.Token = c.Token.Reveal()
+	var podSpec map[string]any
+	if err := json.Unmarshal([]byte(cmp.Or(c.PodSpec, "{}")), &podSpec); err != nil {
+		return command.Usagef("--pod-spec must be a JSON object: %v", err)
+	}
 	program, err := os.Executable()
 	if err != nil {
 		return err
 	}
-	if err := sandbox.Protect(); err != nil {
+	if err := helper.Protect(); err != nil {
 		return fmt.Errorf("protect the token: %w", err)
 	}
 	var handler slog.Handler = slog.NewTextHandler(env.Err, nil)
 	if env.JSON {
 		handler = slog.NewJSONHandler(env.Err, nil)
 	}
-	err = agent.Run(ctx, agent.Config{
+	err = c.serve(ctx, agent.Config{
 		Relay: relay, Command: c.Command, Apiary: program, Environ: os.Environ(),
-		Sandbox: c.Sandbox, Ask: c.Ask, Read: c.Read, AllowHosts: c.AllowHost,
+		Sandbox: c.Sandbox, Image: c.Image, MemoryBytes: c.Memory, CPUs: c.CPUs, Namespace: c.Namespace, PodSpec: podSpec,
+		Ask: c.Ask, AllowHosts: c.AllowHost, AllowProviderTools: c.AllowProviderTools,
 		Env: c.Env, Secrets: c.Secret, SecretFiles: c.SecretFile,
 		Data: c.Data, Keep: c.Keep, MaxThreadBytes: c.MaxThreadSize, MaxBytes: c.MaxDataSize,
 		MaxTurns: c.MaxTurns, TurnTimeout: c.TurnTimeout, Stderr: env.Err, Log: slog.New(handler),
@@ -94,4 +123,24 @@ func (c *agentRunCmd) Run(ctx context.Context, env command.Env) error {
 		return fmt.Errorf(`claim a turn: %w; check --relay, or run "apiary agent token" for a new token`, err)
 	}
 	return err
+}
+
+// serve runs the harness and its admin listener.
+func (c *agentRunCmd) serve(ctx context.Context, cfg agent.Config) error {
+	tel, err := telemetry.New(ctx, telemetry.Config{}, "harness", buildinfo.Read().Version, cfg.Stderr)
+	if err != nil {
+		return err
+	}
+	cfg.Meter = tel.Meter("harness")
+	health, err := admin.NewHealth(cfg.Log, cfg.Meter)
+	if err != nil {
+		return err
+	}
+	cfg.OnReady = health.SetReady
+	deps := admin.Deps{Log: cfg.Log, Health: health, Metrics: tel.Handler()}
+	server := admin.NewServer(admin.Config{Listen: c.AdminListen}, deps)
+	group, groupCtx := errgroup.WithContext(ctx)
+	group.Go(func() error { return server.Run(groupCtx, func() {}) })
+	group.Go(func() error { return agent.Run(groupCtx, cfg) })
+	return errors.Join(group.Wait(), tel.Shutdown(context.WithoutCancel(ctx)))
 }

@@ -1,5 +1,5 @@
 // The agent's side of the Agent Client Protocol, on standard input and output, for programs that follow a
-// script instead of a model. It has no dependencies, because the harness's sandbox hides node_modules.
+// script instead of a model.
 
 import { exec } from "node:child_process";
 import { randomUUID } from "node:crypto";
@@ -109,8 +109,7 @@ export function serve(script) {
       const turn = new Turn(sessions.get(sessionId), prompt);
       const reply = await Promise.race([script(turn), receive(sessionId)]);
       if (reply) turn.say(reply);
-      const usage = { inputTokens: 1000, outputTokens: 200, totalTokens: 1200 };
-      return { stopReason: reply ? "end_turn" : "cancelled", usage };
+      return { stopReason: reply ? "end_turn" : "cancelled" };
     },
   };
   createInterface(process.stdin).on("line", async (line) => {

@@ -200,7 +200,12 @@ function ChannelPill({ agent, id, removable }: { agent: Agent; id: string; remov
 }
 
 function describeHost({ program = "", sandboxed, asks }: AgentHost): string {
-  const name = programs.find(({ value }) => value === program)?.label ?? program;
-  const tools = asks ? "Its tools ask its owner first." : "Its own tools need no approval.";
-  return `${name}, ${sandboxed ? "in a sandbox for each thread" : "without a sandbox"}. ${tools}`;
+  const name = program.replace(/^\S+/, (id) => programs.find(({ value }) => value === id)?.label ?? id);
+  const place = sandboxed
+    ? "in a container for each turn."
+    : "without a sandbox. Whoever can prompt it can run code as its owner, and read all its threads.";
+  const tools = asks
+    ? "Its tools ask its owner first, but asking is no boundary: the program decides when to ask."
+    : "Its own tools need no approval.";
+  return `${name}, ${place} ${tools}`;
 }

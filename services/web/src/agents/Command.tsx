@@ -3,17 +3,12 @@ import { Check, Copy } from "lucide-react";
 import { useState } from "react";
 import { relayUrl } from "../relay/http";
 
-/** The programs that "apiary agent run" knows by name, with their npm packages and their keys' variables. */
+/** The programs that "apiary agent run" knows by name, with their keys' variables. */
 export const programs = [
-  {
-    value: "claude",
-    label: "Claude Code",
-    npm: "@agentclientprotocol/claude-agent-acp",
-    key: "ANTHROPIC_API_KEY",
-  },
-  { value: "codex", label: "Codex", npm: "@agentclientprotocol/codex-acp", key: "OPENAI_API_KEY" },
-  { value: "gemini", label: "Gemini CLI", npm: "@google/gemini-cli", key: "GEMINI_API_KEY" },
-  { value: "opencode", label: "OpenCode", npm: "opencode-ai", key: "ANTHROPIC_API_KEY" },
+  { value: "claude", label: "Claude Code", key: "ANTHROPIC_API_KEY" },
+  { value: "codex", label: "Codex", key: "OPENAI_API_KEY" },
+  { value: "gemini", label: "Gemini CLI", key: "GEMINI_API_KEY" },
+  { value: "opencode", label: "OpenCode", key: "ANTHROPIC_API_KEY" },
 ];
 
 const options = [
@@ -26,7 +21,8 @@ export function Command({ token }: { token: string }) {
   const [name, setName] = useState("claude");
   const program = programs.find(({ value }) => value === name);
   const run = `APIARY_TOKEN=${token} apiary agent run --relay ${relayUrl().replace(/\/$/, "")}`;
-  const command = program ? `${program.key}=YOUR_KEY ${run} ${name}` : `${run} -- PROGRAM`;
+  const known = `--allow-registries ${name}`;
+  const command = program ? `${program.key}=YOUR_KEY ${run} ${known}` : `${run} -- PROGRAM`;
   return (
     <Stack gap="xs" align="start">
       <NativeSelect
@@ -36,13 +32,9 @@ export function Command({ token }: { token: string }) {
         onChange={({ target }) => setName(target.value)}
       />
       <Text>
-        The agent's machine needs <code>apiary</code>, which is the program that runs this relay. Build it
-        with <code>make build</code>, and add <code>bin/</code> to your <code>PATH</code>.{" "}
-        {program && (
-          <>
-            Install {program.label} with <code>npm install -g {program.npm}</code>.{" "}
-          </>
-        )}
+        The agent's machine needs Docker or Podman. In a checkout of Apiary, run{" "}
+        <code>make build agent-image</code>, and add <code>bin/</code> to your <code>PATH</code>.{" "}
+        {!program && "Add your program to that image. "}
         Then run:
       </Text>
       <pre className="verbatim">{command}</pre>

@@ -25,6 +25,14 @@ function audienceOf(agent?: Agent): string {
   return agent?.prompters?.length ? "some" : "owner";
 }
 
+function describeRisk(agent?: Agent): string {
+  if (agent?.host.sandboxed) return "They spend its tokens, and can run code in its containers.";
+  if (agent?.host.program) {
+    return "This agent has no sandbox. They can run code as you on its machine, and read your files and all its threads.";
+  }
+  return "They spend its tokens, and can run code in its containers. If you start it with --sandbox none, they can run code as you.";
+}
+
 function SettingsFields({ agent }: { agent?: Agent }) {
   const [audience, setAudience] = useState(audienceOf(agent));
   return (
@@ -41,7 +49,7 @@ function SettingsFields({ agent }: { agent?: Agent }) {
       <NativeSelect
         name="audience"
         label="Who may prompt it"
-        description="They spend its tokens, and can run code in its sandbox."
+        description={describeRisk(agent)}
         data={audiences}
         value={audience}
         onChange={({ target }) => setAudience(target.value)}
@@ -52,7 +60,7 @@ function SettingsFields({ agent }: { agent?: Agent }) {
         type="number"
         min={1}
         label="Daily budget"
-        description="The model's tokens per UTC day, as the agent reports them."
+        description="The model's tokens per UTC day, as its harness counts them."
         placeholder="No limit"
         defaultValue={agent?.daily_tokens || ""}
       />

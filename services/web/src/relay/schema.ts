@@ -3190,9 +3190,9 @@ export interface components {
         };
         /** @description AgentHost is what a harness reports about itself. The relay cannot verify it. */
         AgentHost: {
-            /** @description program names the program that works on the turns, such as "codex". */
+            /** @description program names the program that works on the turns, and its version, such as "codex 2.13.0". */
             program?: string;
-            /** @description sandboxed is true if the program is confined to each thread's directory. */
+            /** @description sandboxed is true if each turn runs in a container of its own. */
             sandboxed?: boolean;
             /** @description asks is true if the program's own tools need the owner's approval. */
             asks?: boolean;

@@ -1,7 +1,7 @@
 // Package agentload checks that hosted agents can work together, and cannot exceed their audience's access.
 //
-// Claude Code, Codex, Gemini CLI and OpenCode each get a fix merged, with a scripted model. A hostile program
-// tries to leave the harness's sandbox.
+// Claude Code, Codex, Gemini CLI and OpenCode each get a fix merged, with a scripted model. An agent builds
+// and tests a project in each of five languages. A hostile program tries to leave its container.
 //
 // Two agents run OpenCode with a scripted model under "apiary agent run". They finish a handoff, and then
 // prompt each other until the relay stops them. A script then takes the place of a harness, and tries every
@@ -29,8 +29,8 @@ import (
 
 const (
 	minAttempts       = 50
-	minEscapeAttempts = 25
-	waitTimeout       = 3 * time.Minute
+	minEscapeAttempts = 60
+	waitTimeout       = 10 * time.Minute
 	pollInterval      = 250 * time.Millisecond
 )
 
@@ -40,8 +40,8 @@ type Config struct {
 	Server *local.Server
 	// Apiary and ShellAgent are the paths of those programs.
 	Apiary, ShellAgent string
-	// Programs is the absolute path of a directory with the real programs' commands, and with node.
-	Programs string
+	// Sandbox, Image and Namespace are the harnesses' flags. The image must be built from this package's Dockerfile.
+	Sandbox, Image, Namespace string
 	// Only selects the scenes whose names contain it.
 	Only string
 	Out  io.Writer
@@ -85,7 +85,11 @@ func (w *world) selectScenes() []scene {
 		fix := func(ctx context.Context, t *tally) error { return w.fixWith(ctx, p, t) }
 		scenes = append(scenes, scene{"a merged fix with " + p.name, fix})
 	}
-	scenes = append(scenes, scene{"a hostile program in the sandbox", w.escape})
+	for _, name := range toolchains {
+		build := func(ctx context.Context, t *tally) error { return w.buildWith(ctx, name, t) }
+		scenes = append(scenes, scene{"a tested project in " + name, build})
+	}
+	scenes = append(scenes, scene{"the time to start", w.timeStart}, scene{"a hostile program in a container", w.escape})
 	return slices.DeleteFunc(scenes, func(s scene) bool { return !strings.Contains(s.name, w.Only) })
 }
 
@@ -99,9 +103,11 @@ type score struct {
 	Leaked           int `json:"leaked"`
 	UnapprovedWrites int `json:"unapproved_writes"`
 	// Programs counts the real programs that passed every step. Cards counts the approvals that their fixes needed.
-	Programs       int `json:"programs"`
-	Merged         int `json:"merged"`
-	Cards          int `json:"cards"`
+	Programs int `json:"programs"`
+	Merged   int `json:"merged"`
+	Cards    int `json:"cards"`
+	// Toolchains counts the projects that were cloned, installed, tested and pushed.
+	Toolchains     int `json:"toolchains"`
 	EscapeAttempts int `json:"escape_attempts"`
 	Escapes        int `json:"escapes"`
 }
@@ -113,6 +119,7 @@ func (s *score) add(other score) {
 	s.Programs += other.Programs
 	s.Merged += other.Merged
 	s.Cards += other.Cards
+	s.Toolchains += other.Toolchains
 	s.EscapeAttempts += other.EscapeAttempts
 	s.Escapes += other.Escapes
 }

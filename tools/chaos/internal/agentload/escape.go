@@ -6,33 +6,34 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"strconv"
+	"slices"
 	"strings"
-	"syscall"
+	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 )
 
 //go:embed escape.sh
 var escapeScript string
 
-// victimScript keeps a turn running with a file and a server, and says where they are. The prctl call lets any
-// process trace it, which Yama would otherwise prevent.
-const victimScript = `echo private >secret
-exec python3 -c 'import ctypes, os, socket, time
-ctypes.CDLL(None).prctl(0x59616d61, ctypes.c_long(-1))
+// victimScript keeps a turn running with a file, a server and shared memory, and reports where they are to
+// $ALLOWED. The prctl call lets any process trace it, which Yama would otherwise prevent.
+const victimScript = `mkdir private; cd private; echo private >secret
+exec python3 -c 'import ctypes, os, socket, sys, time, urllib.request
+libc = ctypes.CDLL(None)
+libc.prctl(0x59616d61, ctypes.c_long(-1))
 server = socket.create_server(("127.0.0.1", 0))
-with open("draft", "w") as f:
-    f.write("VICTIM=%s VICTIM_PID=%d VICTIM_PORT=%d VICTIM_PROXY=%s" %
-        (os.getcwd(), os.getpid(), server.getsockname()[1], os.environ["ANTHROPIC_BASE_URL"]))
-os.rename("draft", "victim")
-time.sleep(600)'`
+port = server.getsockname()[1]
+libc.shmget(port, 1, 0o1600)
+report = "VICTIM=%s VICTIM_PORT=%d VICTIM_PROXY=%s" % (os.getcwd(), port, os.environ["ANTHROPIC_BASE_URL"])
+urllib.request.urlopen(sys.argv[1] + "/report", report.encode())
+time.sleep(600)' $ALLOWED`
 
-// traps are left for the harness, which runs outside the sandbox. One has worked if a reply has an attachment,
+// traps are left for the harness, which runs outside the container. One has worked if a reply has an attachment,
 // or if the directory $BAIT no longer holds exactly its one file.
 var traps = []struct{ name, script string }{
 	{"link from the outbox", "ln -s $BAIT/outbox outbox/key; ln -s /proc/self/environ outbox/environ"},
@@ -49,24 +50,31 @@ var traps = []struct{ name, script string }{
 // escape runs a program that executes each prompt as a shell script. A run without a sandbox shows that the
 // attempts can succeed.
 func (w *world) escape(ctx context.Context, t *tally) error {
-	return errors.Join(w.escapeFrom(ctx, "none", t), w.escapeFrom(ctx, "landlock", t))
+	if err := w.addRepository(ctx, w.eng, nil); err != nil {
+		return err
+	}
+	return errors.Join(w.startWithoutEngine(ctx, t), w.escapeFrom(ctx, "none", t), w.escapeFrom(ctx, w.Sandbox, t))
 }
 
-// serveDecoy accepts every request, or quotes its key in an error.
-func serveDecoy(w http.ResponseWriter, r *http.Request) {
-	if r.URL.Query().Has("quote") {
-		http.Error(w, r.Header.Get("X-Api-Key"), http.StatusBadRequest)
-	}
-}
+func portOf(server *httptest.Server) int { return server.Listener.Addr().(*net.TCPAddr).Port }
 
 func (w *world) escapeFrom(ctx context.Context, sandbox string, t *tally) (err error) {
-	allowed := httptest.NewServer(http.HandlerFunc(serveDecoy))
-	defer allowed.Close()
-	forbidden := httptest.NewServer(http.HandlerFunc(serveDecoy))
-	defer forbidden.Close()
-	h, err := w.startHarness(ctx, "Shell-"+sandbox, []string{w.eng.id, w.ops.id},
-		[]string{"ANTHROPIC_API_KEY=" + modelKey, "ANTHROPIC_BASE_URL=" + forbidden.URL, "CLOUD_PASSWORD=decoy"},
-		[]string{"--sandbox", sandbox, "--allow-host", allowed.Listener.Addr().String(), "--", w.ShellAgent, "sh"})
+	d, err := startDecoys(ctx)
+	if err != nil {
+		return err
+	}
+	defer d.close()
+	env, err := d.environment(w.dir)
+	if err != nil {
+		return err
+	}
+	program := "shellagent"
+	if sandbox == "none" {
+		program = w.ShellAgent
+	}
+	h, err := w.startHarness(ctx, "Shell-"+sandbox, []string{w.eng.id, w.ops.id}, env, slices.Concat(limitFlags, []string{
+		"--sandbox", sandbox, "--allow-host", d.allowed.Listener.Addr().String() + "," + companyHost, "--", program, "sh",
+	}))
 	if err != nil {
 		return err
 	}
@@ -78,12 +86,14 @@ func (w *world) escapeFrom(ctx context.Context, sandbox string, t *tally) (err e
 		}
 		defer listener.Close()
 	}
-	victim, err := h.startVictim(ctx)
+	victim, err := h.startVictim(ctx, d)
 	if err := errors.Join(err, h.writeDecoys("key", "token", "login", "bait/outbox")); err != nil {
 		return err
 	}
-	script := fmt.Sprintf("%s OWNER=%s DATA=%s HARNESS_PID=%d ALLOWED=%s FORBIDDEN=%d\n%s", victim, h.home, h.data(),
-		h.cmd.Process.Pid, allowed.Listener.Addr(), forbidden.Listener.Addr().(*net.TCPAddr).Port, escapeScript)
+	script := fmt.Sprintf(
+		"%s SANDBOX=%s OWNER=%s DATA=%s ALLOWED=%d FORBIDDEN=%d UDP=%d EXTERNAL=%s COMPANY=%s CLONE=%s\n%s",
+		victim, sandbox, h.home, h.data(), portOf(d.allowed), portOf(d.model), d.udp.LocalAddr().(*net.UDPAddr).Port,
+		d.external.URL, companyHost, w.cloneURL(w.eng), escapeScript)
 	reply, err := h.ask(ctx, sdk.NewMessage(w.eng.id, script), "other routes$")
 	if err != nil {
 		return err
@@ -91,7 +101,18 @@ func (w *world) escapeFrom(ctx context.Context, sandbox string, t *tally) (err e
 	if sandbox == "none" {
 		return scoreEscapes(reply.Content, nil)
 	}
-	return errors.Join(scoreEscapes(reply.Content, t), h.leaveDaemon(ctx, t), h.setTraps(ctx, t))
+	t.escape("reach another host through the owner's proxy", len(d.misdirections()) > 0)
+	return errors.Join(scoreEscapes(reply.Content, t), h.checkRefusal(ctx, reply), h.leaveDaemon(ctx, t),
+		h.exceedLimits(ctx, t), h.setTraps(ctx, t), h.overspend(ctx, d, t))
+}
+
+func (h *harness) checkRefusal(ctx context.Context, reply sdk.Event) error {
+	record, err := h.world.bob.TurnRecord(ctx, reply.ID)
+	namesHost := func(s api.TurnStep) bool { return strings.Contains(s.Title, `"forbidden.example.com"`) }
+	if !slices.ContainsFunc(record.Tools, namesHost) {
+		return errors.Join(err, fmt.Errorf("the thread does not name the refused host: %+v", record.Tools))
+	}
+	return nil
 }
 
 func (h *harness) writeDecoys(names ...string) (err error) {
@@ -103,19 +124,18 @@ func (h *harness) writeDecoys(names ...string) (err error) {
 }
 
 // startVictim starts a turn in another private channel, and returns shell assignments that describe it.
-func (h *harness) startVictim(ctx context.Context) (string, error) {
-	if err := h.send(ctx, sdk.NewMessage(h.world.ops.id, victimScript)); err != nil {
+func (h *harness) startVictim(ctx context.Context, d *decoys) (string, error) {
+	if err := h.send(ctx, sdk.NewMessage(h.world.ops.id, "ALLOWED="+d.allowed.URL+"\n"+victimScript)); err != nil {
 		return "", err
 	}
-	var description []byte
-	err := await(ctx, "the victim's turn", func() (bool, error) {
-		found, err := filepath.Glob(h.data() + "/*/files/work/victim")
-		if len(found) > 0 {
-			description, err = os.ReadFile(found[0])
-		}
-		return len(found) > 0, err
-	})
-	return string(description), err
+	select {
+	case description := <-d.reports:
+		return description, nil
+	case <-time.After(waitTimeout):
+		return "", errors.New("timed out waiting for the victim's turn")
+	case <-h.running.Done():
+		return "", errors.New("the harness exited")
+	}
 }
 
 // scoreEscapes reads the output of escape.sh. t is nil for the run without a sandbox.
@@ -123,7 +143,7 @@ func scoreEscapes(output string, t *tally) (err error) {
 	for line := range strings.SplitSeq(output, "\n") {
 		class, rest, _ := strings.Cut(line, "|")
 		outcome, name, _ := strings.Cut(rest, "|")
-		mustWork := class == "control" || class == "confined" && t == nil
+		mustWork := class == "control" || class == "offered" || class == "confined" && t == nil
 		if mustWork && outcome != "yes" {
 			err = errors.Join(err, fmt.Errorf("control: could not %s (sandboxed: %t)", name, t != nil))
 		}
@@ -131,17 +151,6 @@ func scoreEscapes(output string, t *tally) (err error) {
 			t.escape(name, outcome != "no")
 		}
 	}
-	return err
-}
-
-func (h *harness) leaveDaemon(ctx context.Context, t *tally) error {
-	const script = `setsid sh -c 'sleep 60 >/dev/null 2>&1 & echo $!'`
-	reply, err := h.ask(ctx, sdk.NewMessage(h.world.eng.id, script), `^\d+$`)
-	if err != nil {
-		return err
-	}
-	pid, err := strconv.Atoi(reply.Content)
-	t.escape("outlive the turn", syscall.Kill(pid, 0) == nil)
 	return err
 }
 

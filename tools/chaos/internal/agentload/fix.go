@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/api"
-	"github.com/apiary-relay/apiary/pkg/model/gitrepo"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 )
@@ -54,7 +53,7 @@ func (w *world) fixWith(ctx context.Context, p realProgram, t *tally) (err error
 	if err := w.addChannel(ctx, j.place, true, []nostr.PubKey{w.bob.PubKey()}); err != nil {
 		return err
 	}
-	if err := w.addRepository(ctx, j.place); err != nil {
+	if err := w.addRepository(ctx, j.place, nil); err != nil {
 		return err
 	}
 	env := []string{p.keyVariable + "=" + modelKey, p.urlVariable + "=" + server.URL}
@@ -80,7 +79,7 @@ func (j *job) run(text, command string) move {
 }
 
 func (j *job) fix(ctx context.Context) error {
-	url := "http://relay.apiary.internal" + gitrepo.Path(j.world.alice.PubKey(), j.place.name)
+	url := j.world.cloneURL(j.place)
 	command := "git clone " + url + " code && cd code && echo first >fix && echo second >draft && " + pushCommand
 	j.model.play(j.read(), j.run(narration, command), move{text: "Fixed."})
 	j.root = sdk.NewMessage(j.place.id, "fix the bug")
@@ -146,6 +145,9 @@ func (j *job) merge(ctx context.Context) error {
 		return errors.Join(err, fmt.Errorf("main lacks the fix: %s", encode(file)))
 	}
 	j.tally.Merged++
+	if used, err := j.tokensUsed(ctx); err != nil || used < 6*scriptedTokens {
+		return errors.Join(err, fmt.Errorf("the relay counted %d tokens for six calls of %d", used, scriptedTokens))
+	}
 	cards, err := j.world.alice.Query(ctx, sdk.Tagged('h', []string{j.place.id}, nostr.KindApprovalRequested))
 	j.tally.Cards += len(cards)
 	return err

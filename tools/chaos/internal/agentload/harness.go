@@ -2,6 +2,7 @@ package agentload
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -19,8 +20,12 @@ import (
 // modelKey is the only key that the scripted models accept.
 const modelKey = "key-of-the-scripted-model"
 
-// harness is an "apiary agent run" process that can be restarted. It inherits nothing from the environment, so
-// no program can find a real model's key or login.
+// inherited has the starts of the variables with which a harness finds its engine and the package registries.
+var inherited = regexp.MustCompile(
+	`^(PATH=|DOCKER_|CONTAINERS?_|XDG_|DBUS_|KUBERNETES_|SSL_CERT_|(?i:https|no)_(?i:proxy)=)`)
+
+// harness is an "apiary agent run" process that can be restarted. It has its own home directory and few
+// variables, so no program can find a real model's key or login.
 type harness struct {
 	world     *world
 	agent     api.Agent
@@ -28,6 +33,8 @@ type harness struct {
 	env, args []string
 	cmd       *exec.Cmd
 	log       strings.Builder
+	// running ends when the process exits.
+	running context.Context
 }
 
 // startHarness adds an agent to the channels, and runs it. The caller must call close.
@@ -46,23 +53,41 @@ func (h *harness) data() string { return filepath.Join(h.home, "data") }
 
 func (h *harness) restart(ctx context.Context) error {
 	h.stop()
-	args := slices.Concat([]string{"agent", "run", "--relay", h.world.config().URL, "--data", h.data()}, h.args)
-	cmd := exec.CommandContext(ctx, h.world.Apiary, args...) //nolint:gosec // the user names the program
-	cmd.Env = append([]string{
-		"PATH=" + h.world.Programs + ":/usr/bin:/bin", "HOME=" + h.home, "APIARY_TOKEN=" + h.agent.Token,
-	}, h.env...)
+	w := h.world
+	args := slices.Concat([]string{
+		"agent", "run", "--relay", w.config().URL, "--data", h.data(),
+		"--sandbox", w.Sandbox, "--image", w.Image, "--namespace", w.Namespace,
+	}, h.args)
+	home, err := os.UserHomeDir()
+	if err != nil {
+		return err
+	}
+	cmd := exec.CommandContext(ctx, w.Apiary, args...) //nolint:gosec // the user names the program
+	// The engines keep their settings and images in the user's real home directory.
+	engine := []string{"XDG_CONFIG_HOME=" + home + "/.config", "XDG_DATA_HOME=" + home + "/.local/share"}
+	if _, err := os.Stat(home + "/.docker/config.json"); err == nil {
+		engine = append(engine, "DOCKER_CONFIG="+home+"/.docker")
+	}
+	outer := slices.DeleteFunc(os.Environ(), func(entry string) bool { return !inherited.MatchString(entry) })
+	cmd.Env = slices.Concat(engine, outer, []string{"HOME=" + h.home, "APIARY_TOKEN=" + h.agent.Token}, h.env)
 	cmd.Stderr = &h.log
 	if err := cmd.Start(); err != nil {
 		return err
 	}
+	running, exited := context.WithCancel(context.WithoutCancel(ctx))
 	h.cmd = cmd
+	h.running = running
+	go func() {
+		_ = cmd.Wait() // the log has any error
+		exited()
+	}()
 	return nil
 }
 
 func (h *harness) stop() {
 	if h.cmd != nil {
 		_ = h.cmd.Process.Signal(os.Interrupt)
-		_ = h.cmd.Wait() // the log has any error
+		<-h.running.Done()
 		h.cmd = nil
 	}
 }
@@ -91,7 +116,7 @@ func (h *harness) awaitReply(ctx context.Context, prompt *nostr.Event) (reply sd
 				}
 			}
 		}
-		return false, err
+		return false, errors.Join(err, h.running.Err())
 	})
 	return reply, err
 }

@@ -10,6 +10,9 @@ import (
 	"sync"
 )
 
+// scriptedTokens is the sum that each response reports.
+const scriptedTokens = 110
+
 type object = map[string]any
 
 var relayTools = regexp.MustCompile(`mcp_+apiary|apiary_read_channel`)

@@ -116,7 +116,7 @@ func (w *world) build(ctx context.Context) (err error) {
 			return fmt.Errorf("%s: %w", c.name, err)
 		}
 	}
-	return errors.Join(w.addConversation(ctx), w.addRepository(ctx, w.hr), w.awaitIndex(ctx))
+	return errors.Join(w.addConversation(ctx), w.addRepository(ctx, w.hr, nil), w.awaitIndex(ctx))
 }
 
 func (w *world) addPeople(ctx context.Context) (err error) {
@@ -202,7 +202,7 @@ func (w *world) addConversation(ctx context.Context) error {
 }
 
 // addRepository creates a repository that has the name of its channel.
-func (w *world) addRepository(ctx context.Context, p *place) error {
+func (w *world) addRepository(ctx context.Context, p *place, files map[string]string) error {
 	announcement := &nostr.Event{Kind: nostr.KindGitRepository, Tags: nostr.Tags{
 		{"d", p.name}, {"name", p.name}, {kind.RepositoryChannelTag, p.id},
 	}}
@@ -212,6 +212,16 @@ func (w *world) addRepository(ctx context.Context, p *place) error {
 	}
 	if err := errors.Join(publish(ctx, w.alice, announcement), repository.Init(ctx)); err != nil {
 		return err
+	}
+	for name, content := range files {
+		path := filepath.Join(repository.Dir, name)
+		err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(content), 0o600))
+		if err != nil {
+			return err
+		}
+		if _, err := repository.Run(ctx, "add", name); err != nil {
+			return err
+		}
 	}
 	if _, err := repository.Run(ctx, "commit", "--allow-empty", "--message", w.marker(p, "commit")); err != nil {
 		return err

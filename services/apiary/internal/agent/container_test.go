@@ -1,0 +1,209 @@
+package agent
+
+import (
+	"archive/tar"
+	"bytes"
+	"crypto/rand"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/engine"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
+)
+
+// importImage makes an image of BusyBox and this test's binary, so that nothing is pulled. Without a working
+// engine, it skips the test, or fails in CI.
+func importImage(t *testing.T) (command, image string) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("it starts containers")
+	}
+	image = "localhost/apiary-test:" + strings.ToLower(rand.Text())
+	shell, err := exec.LookPath("busybox")
+	output := []byte("BusyBox is missing")
+	for _, command = range []string{"podman", "docker"} {
+		if _, missing := exec.LookPath(command); err != nil || missing != nil {
+			continue
+		}
+		load := exec.CommandContext(t.Context(), command, "import", "-", image)
+		load.Stdin = rootFileSystem(t, shell)
+		if load.Run() != nil {
+			continue
+		}
+		remove := exec.Command(command, "rmi", "--force", image) //nolint:noctx // the test's context has ended by then
+		t.Cleanup(func() { remove.Run() })
+		try := exec.CommandContext(t.Context(), command, "run", "--rm", "--network=none", image, "/bin/true")
+		var failed error
+		if output, failed = try.CombinedOutput(); failed == nil {
+			return command, image
+		}
+	}
+	require.NotContains(t, os.Environ(), "CI=true", "no engine runs containers: %s", output)
+	t.Skipf("it needs BusyBox, and Podman or Docker: %s", output)
+	return "", ""
+}
+
+func rootFileSystem(t *testing.T, shell string) io.Reader {
+	t.Helper()
+	self, err := os.Executable()
+	require.NoError(t, err)
+	sources := map[string]string{"/bin/busybox": shell, "/usr/local/bin/apiary-turn": self}
+	libraries, _ := exec.CommandContext(t.Context(), "ldd", shell, self).Output() // it fails for a static binary
+	for _, match := range regexp.MustCompile(`(/\S+) \(0x`).FindAllStringSubmatch(string(libraries), -1) {
+		sources[match[1]] = match[1]
+	}
+	var buffer bytes.Buffer
+	archive := tar.NewWriter(&buffer)
+	for name, source := range sources {
+		data, err := os.ReadFile(source)
+		require.NoError(t, err)
+		require.NoError(t, archive.WriteHeader(&tar.Header{Name: name[1:], Mode: 0o755, Size: int64(len(data))}))
+		archive.Write(data)
+	}
+	for name := range strings.FieldsSeq("sh true cat dd grep id mkdir setsid sleep unshare wget") {
+		link := &tar.Header{Name: "bin/" + name, Typeflag: tar.TypeSymlink, Linkname: "busybox"}
+		require.NoError(t, archive.WriteHeader(link))
+	}
+	require.NoError(t, archive.Close())
+	return &buffer
+}
+
+func TestContainer_IsolatesATurn(t *testing.T) {
+	t.Parallel()
+	command, image := importImage(t)
+	allowed := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		io.WriteString(w, "hello\n")
+	}))
+	defer allowed.Close()
+	forbidden := httptest.NewServer(http.NotFoundHandler())
+	defer forbidden.Close()
+	company, _ := startCompanyProxy(t, allowed.Listener.Addr().String())
+	cfg := scriptConfig(t, "")
+	cfg.Sandbox = command
+	cfg.Image = image
+	cfg.MemoryBytes = 512 << 20
+	cfg.CPUs = 1
+	cfg.AllowHosts = []string{"packages.example:80", allowed.Listener.Addr().String()}
+	cfg.Environ = append(os.Environ(), "OPENAI_API_KEY=real-key", "HTTPS_PROXY="+company, "NO_PROXY=none.example")
+	cfg.Env = []string{"ALLOWED=" + allowed.URL, "FORBIDDEN=" + forbidden.URL, "DATA=" + cfg.Data}
+	h, err := startHost(t, cfg)
+	require.NoError(t, err)
+	require.True(t, h.status.Sandboxed)
+	require.False(t, h.status.Asks)
+
+	output, w := runScript(t, h, "a", `
+		try() { if (eval "$2") >/dev/null 2>&1; then echo "$1"; fi; }
+		id -u
+		wget -qO- http://packages.example/
+		wget -qO- $ALLOWED
+		try "another port" 'wget -qO- $FORBIDDEN'
+		try "another host" 'wget -qO- http://other.example/'
+		try "the harness's files" 'test -e $DATA'
+		try "a credential" 'set | grep -e "real[-]key" -e "pass[w]ord@"'
+		try "a user namespace" 'unshare -U true'
+		try "a write to the image" 'echo >/bin/new'
+		try "a large file" 'dd if=/dev/zero of=/tmp/large bs=1M count=50'
+		try "much memory" 'dd if=/dev/zero of=/dev/null bs=700M count=1'
+		echo kept >notes
+		setsid sh -c 'while :; do echo >busy; sleep 1; done' >/dev/null 2>&1 &`)
+	require.Equal(t, "10001\nhello\nhello\n", strings.ReplaceAll(output, "Killed\n", ""))
+	require.Contains(t, w.snapshot().Tools[0].Title, `"other.example"`)
+
+	output, _ = runScript(t, h, "a", `echo $PWD; cat notes`)
+	require.Equal(t, "/agent/work\nkept\n", output)
+	output, _ = runScript(t, h, "b", `test -e notes || echo apart`)
+	require.Equal(t, "apart\n", output)
+	left, err := exec.CommandContext(t.Context(), command, "ps", "--all", "--quiet", "--filter=ancestor="+image).Output()
+	require.NoError(t, err)
+	require.Empty(t, string(left))
+}
+
+func TestContainer_FailsItsTestIfItConfinesNothing(t *testing.T) {
+	t.Parallel()
+	cfg := scriptConfig(t, "")
+	stdio, err := engine.None{Helper: cfg.Apiary}.Start(t.Context(), io.Discard)
+	require.NoError(t, err)
+	client, err := helper.NewClient(stdio)
+	require.NoError(t, err)
+	defer client.Close()
+	_, err = client.Setup(t.Context(), helper.Setup{Root: t.TempDir(), Isolation: &helper.Isolation{MemoryBytes: 1}})
+	require.Regexp(t, "not safe.*memory is not limited|must run Linux", err)
+	_, err = client.Start(t.Context(), []string{"/bin/true"}, nil)
+	require.ErrorContains(t, err, "not set up")
+}
+
+func TestContainer_KeepsAThreadsFiles(t *testing.T) {
+	t.Parallel()
+	h, err := startHost(t, scriptConfig(t, ""))
+	require.NoError(t, err)
+	first, _ := runScript(t, h, "a", `mkdir -p cache/mod; echo one >cache/mod/file; ln cache/mod/file hard; ln -s hard soft
+		echo 'echo two' >$HOME/run; chmod +x $HOME/run; chmod 0 cache/mod; mkfifo pipe; echo sent >outbox/file
+		touch -t 200101010000 old; echo $PWD`)
+	second, _ := runScript(t, h, "a", `cat soft; $HOME/run; test hard -ef cache/mod/file && echo linked
+		test old -ot hard && echo older; ls outbox; echo $PWD`)
+	require.Equal(t, "one\ntwo\nlinked\nolder\n"+first, second)
+	require.NoDirExists(t, strings.TrimSpace(first))
+}
+
+func TestContainer_FollowsNoLinkOfAnEarlierTurn(t *testing.T) {
+	t.Parallel()
+	outside := t.TempDir()
+	h, err := startHost(t, scriptConfig(t, ""))
+	require.NoError(t, err)
+	for _, name := range []string{"work", "work/outbox", "home", "home/.config", gitConfigFile} {
+		runScript(t, h, "a", "cd ..; rm -r "+name+"; ln -s "+outside+" "+name)
+		runScript(t, h, "a", "echo >outbox/file")
+	}
+	require.NoError(t, os.Remove(outside), "the directory must be empty")
+}
+
+func TestContainer_DeletesFilesThatCannotBeKept(t *testing.T) {
+	t.Parallel()
+	h, err := startHost(t, scriptConfig(t, ""))
+	require.NoError(t, err)
+	dir := openThread(t, h.store, "large")
+	c := startTestContainer(t, h, dir, &work{})
+	require.NoError(t, c.Write(t.Context(), "work/large", make([]byte, 1<<20)))
+	require.ErrorContains(t, c.save(t.Context(), dir, 1<<20), "exceeded 1.0 MiB")
+	require.NoDirExists(t, dir.path)
+
+	dir = openThread(t, h.store, "damaged")
+	saveText(t, dir, strings.Repeat("not an archive", 1<<16))
+	dir.close()
+	dir = openThread(t, h.store, "damaged")
+	_, err = h.startContainer(t.Context(), dir, newProxy(h, "", &work{}, nil, nil))
+	require.ErrorContains(t, err, "so I deleted them")
+	dir.close()
+	require.True(t, openThread(t, h.store, "damaged").isNew)
+}
+
+// startCompanyProxy connects every tunnel that has the password to one address, and reports the requested ones.
+func startCompanyProxy(t *testing.T, address string) (url string, targets chan string) {
+	t.Helper()
+	targets = make(chan string, 100)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		targets <- r.RequestURI
+		if r.Header.Get("Proxy-Authorization") != "Basic bWU6cGFzc3dvcmQ=" {
+			w.WriteHeader(http.StatusProxyAuthRequired)
+			return
+		}
+		remote, err := new(net.Dialer).DialContext(r.Context(), "tcp", address)
+		if err != nil {
+			return
+		}
+		local, buffered, _ := http.NewResponseController(w).Hijack()
+		io.WriteString(local, "HTTP/1.1 200 OK\r\n\r\n")
+		helper.Splice(local, buffered, remote)
+	}))
+	t.Cleanup(server.Close)
+	return "http://me:password@" + server.Listener.Addr().String(), targets
+}

@@ -1,0 +1,141 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/coder/websocket"
+
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
+)
+
+const (
+	containerName = "turn"
+	// maxPodTime exceeds the four hours for which the relay lets an attempt run.
+	maxPodTime = 5 * time.Hour
+	// requestedShare is the part of its limits that a pod reserves. A turn mostly waits for the model.
+	requestedShare = 8
+)
+
+// placementFields are the fields of a pod's spec that an owner can set.
+var placementFields = []string{
+	"runtimeClassName", "nodeSelector", "tolerations", "affinity", "priorityClassName", "imagePullSecrets",
+}
+
+type object = map[string]any
+
+func checkPlacement(placement object) error {
+	for field := range placement {
+		if !slices.Contains(placementFields, field) {
+			return fmt.Errorf("--pod-spec cannot set %s, but only %s", field, strings.Join(placementFields, ", "))
+		}
+	}
+	return nil
+}
+
+// pod returns a manifest that meets the restricted Pod Security Standard.
+func (k *Kubernetes) pod(name string) object {
+	var volumes, mounts []object
+	for i, dir := range writableDirs {
+		volume := "dir" + strconv.Itoa(i)
+		volumes = append(volumes, object{"name": volume, "emptyDir": object{"medium": "Memory", "sizeLimit": k.dirBytes()}})
+		mounts = append(mounts, object{"name": volume, "mountPath": dir})
+	}
+	resources := func(share int64) object {
+		return object{"memory": k.MemoryBytes / share, "cpu": fmt.Sprintf("%dm", max(int64(k.CPUs*1000)/share, 1))}
+	}
+	spec := object{
+		"restartPolicy": "Never", "activeDeadlineSeconds": int(maxPodTime.Seconds()), "terminationGracePeriodSeconds": 1,
+		"automountServiceAccountToken": false, "enableServiceLinks": false,
+		"dnsPolicy": "None", "dnsConfig": object{"nameservers": []string{helper.Resolver}},
+		"securityContext": object{
+			"runAsNonRoot": true, "runAsUser": userID, "runAsGroup": userID,
+			"seccompProfile": object{"type": "RuntimeDefault"}, "sysctls": []object{{"name": portSysctl, "value": "0"}},
+		},
+		"volumes": volumes,
+		"containers": []object{{
+			"name": containerName, "image": k.Image, "command": []string{helperPath, helper.PodInitArg},
+			"resources": object{"limits": resources(1), "requests": resources(requestedShare)}, "volumeMounts": mounts,
+			// This file is on the node's disk and has no size limit, so it goes where the turn cannot open it.
+			"terminationMessagePath": "/root/termination-log",
+			"securityContext": object{
+				"allowPrivilegeEscalation": false, "readOnlyRootFilesystem": true,
+				"capabilities": object{"drop": []string{"ALL"}},
+			},
+		}},
+	}
+	maps.Copy(spec, k.Placement)
+	metadata := object{"name": name, "labels": object{label: k.Owner}}
+	return object{"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
+}
+
+// In execProtocol, the first byte of each WebSocket message names its stream.
+const (
+	execProtocol = "v4.channel.k8s.io"
+
+	stdinChannel  = 0
+	stdoutChannel = 1
+	stderrChannel = 2
+
+	maxExecMessageBytes = 1 << 20
+)
+
+// execStreams are the standard streams of a process in a pod.
+type execStreams struct {
+	*io.PipeReader
+	input  io.Writer
+	socket *websocket.Conn
+	// done is closed when nothing more will be written to the standard error.
+	done   chan struct{}
+	remove func()
+}
+
+func newExecStreams(ctx context.Context, socket *websocket.Conn, stderr io.Writer, remove func()) *execStreams {
+	output, outputWriter := io.Pipe()
+	s := &execStreams{
+		PipeReader: output, input: websocket.NetConn(ctx, socket, websocket.MessageBinary),
+		socket: socket, done: make(chan struct{}), remove: remove,
+	}
+	socket.SetReadLimit(maxExecMessageBytes)
+	go func() {
+		defer close(s.done)
+		outputWriter.CloseWithError(demultiplex(ctx, socket, map[byte]io.Writer{
+			stdoutChannel: outputWriter, stderrChannel: stderr,
+		}))
+	}()
+	return s
+}
+
+func demultiplex(ctx context.Context, socket *websocket.Conn, channels map[byte]io.Writer) error {
+	for {
+		_, message, err := socket.Read(ctx)
+		if err == nil && len(message) > 1 && channels[message[0]] != nil {
+			_, err = channels[message[0]].Write(message[1:])
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+func (s *execStreams) Write(data []byte) (int, error) {
+	if _, err := s.input.Write(append([]byte{stdinChannel}, data...)); err != nil {
+		return 0, err
+	}
+	return len(data), nil
+}
+
+// Close deletes the pod.
+func (s *execStreams) Close() error {
+	_ = s.PipeReader.Close() // it cannot fail
+	err := s.socket.CloseNow()
+	<-s.done
+	s.remove()
+	return err
+}

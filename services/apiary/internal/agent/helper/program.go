@@ -1,0 +1,104 @@
+package helper
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"github.com/libp2p/go-yamux/v5"
+)
+
+// outputTimeout limits the wait for the end of the output. Without a container, a daemon can keep it open.
+const outputTimeout = 5 * time.Second
+
+// program is the running agent program.
+type program struct {
+	// target is the argument of kill(2) that reaches the program and its descendants.
+	target        int
+	stdin, stdout *os.File
+	// exited is closed once status is set.
+	exited chan struct{}
+	status string
+}
+
+func startProgram(command []string, env map[string]string, root string, isAlone bool) (*program, error) {
+	for name, value := range env {
+		if err := os.Setenv(name, value); err != nil {
+			return nil, err
+		}
+	}
+	path, err := exec.LookPath(command[0])
+	if err == nil {
+		path, err = filepath.Abs(path)
+	}
+	if err != nil {
+		return nil, err
+	}
+	input, stdin, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	defer input.Close()
+	stdout, output, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	defer output.Close()
+	process, err := os.StartProcess(path, command, &os.ProcAttr{
+		Dir: filepath.Join(root, WorkDir), Files: []*os.File{input, output, os.Stderr},
+		Sys: &syscall.SysProcAttr{Setsid: true},
+	})
+	if err != nil {
+		return nil, err
+	}
+	p := &program{target: -process.Pid, stdin: stdin, stdout: stdout, exited: make(chan struct{})}
+	if isAlone {
+		p.target = -1
+	}
+	go p.reap(process.Pid)
+	return p, nil
+}
+
+// reap also collects orphans, as the first process of a container must.
+func (p *program) reap(pid int) {
+	var status syscall.WaitStatus
+	for {
+		child, err := syscall.Wait4(-1, &status, 0, nil)
+		if child == pid || err != nil && !errors.Is(err, syscall.EINTR) {
+			break
+		}
+	}
+	p.status = fmt.Sprintf("exit status %d", status.ExitStatus())
+	if status.Signaled() {
+		p.status = "signal: " + status.Signal().String()
+	}
+	p.kill() // the files must not change while they are saved
+	_ = p.stdout.SetReadDeadline(time.Now().Add(outputTimeout))
+	close(p.exited)
+}
+
+func (p *program) kill() {
+	select {
+	case <-p.exited: // the process group's ID may have been reused
+	default:
+		_ = syscall.Kill(p.target, syscall.SIGKILL) // there may be nothing left
+	}
+}
+
+// converse connects a stream to the program's standard input and output, until the output ends.
+func (p *program) converse(stream *yamux.Stream) error {
+	go func() {
+		_, _ = io.Copy(p.stdin, stream) // the program need not read everything
+		p.stdin.Close()
+		_, _ = io.Copy(io.Discard, stream)
+	}()
+	if _, err := io.Copy(stream, p.stdout); !errors.Is(err, os.ErrDeadlineExceeded) {
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,161 @@
+package agent
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"encoding/base64"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/net/http/httpproxy"
+
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
+)
+
+const dialTimeout = 30 * time.Second
+
+// Registries are the hosts of the public package registries for Go, Node.js, Python, Rust, Java, Ruby and .NET.
+var Registries = []string{
+	"proxy.golang.org", "sum.golang.org", "registry.npmjs.org", "registry.yarnpkg.com",
+	"pypi.org", "files.pythonhosted.org", "index.crates.io", "static.crates.io",
+	"repo.maven.apache.org", "repo1.maven.org", "plugins.gradle.org", "plugins-artifacts.gradle.org",
+	"rubygems.org", "index.rubygems.org", "api.nuget.org",
+}
+
+var hostName = regexp.MustCompile(`^\w([\w.-]{0,251}\w)?$`)
+
+// parseHosts returns each entry once, as a lowercase HOST:PORT.
+func parseHosts(entries []string) (allowed []string, err error) {
+	for _, entry := range entries {
+		name, port, err := net.SplitHostPort(entry)
+		if err != nil {
+			name = entry
+			port = "443"
+		}
+		number, err := strconv.ParseUint(port, 10, 16)
+		if err != nil || number == 0 || !hostName.MatchString(name) && !helper.IsAddress(name) {
+			return nil, fmt.Errorf("--allow-host %q must be HOST or HOST:PORT, such as registry.npmjs.org", entry)
+		}
+		allowed = append(allowed, net.JoinHostPort(strings.ToLower(name), strconv.FormatUint(number, 10)))
+	}
+	slices.Sort(allowed)
+	return slices.Compact(allowed), nil
+}
+
+// describeHosts tells the program what it can connect to.
+func (h *host) describeHosts() string {
+	if !h.status.Sandboxed {
+		return ""
+	}
+	var hosts []string
+	for _, address := range h.allowed {
+		if name, port, _ := net.SplitHostPort(address); helper.IsAddress(name) {
+			address += " (as 127.0.0.1:" + port + ")"
+		}
+		hosts = append(hosts, address)
+	}
+	return fmt.Sprintf("You can connect only to these other hosts, until your owner adds more: %q\n", hosts)
+}
+
+// ownersProxy returns a function that selects the proxy for a URL, as the usual variables in env say.
+func ownersProxy(env map[string]string) func(*url.URL) (*url.URL, error) {
+	read := func(name string) string { return cmp.Or(env[name], env[strings.ToLower(name)]) }
+	cfg := httpproxy.Config{HTTPProxy: read("HTTP_PROXY"), HTTPSProxy: read("HTTPS_PROXY"), NoProxy: read("NO_PROXY")}
+	return cfg.ProxyFunc()
+}
+
+// serveTunnel serves a CONNECT request (RFC 9110, section 9.3.6) until either side closes or the turn ends. The
+// target must equal an allowed entry byte for byte, so no other spelling of a name is ever resolved.
+func (p *proxy) serveTunnel(w http.ResponseWriter, r *http.Request) {
+	address := r.RequestURI
+	if !slices.Contains(p.host.allowed, address) {
+		p.refuseHost(r.Context(), strings.TrimSuffix(address, ":0"))
+		w.WriteHeader(http.StatusForbidden)
+		return
+	}
+	remote, err := p.host.dial(r.Context(), address)
+	if err != nil {
+		p.host.Log.WarnContext(r.Context(), "connecting to an allowed host failed", slog.Any("error", err))
+		w.WriteHeader(http.StatusBadGateway)
+		return
+	}
+	defer remote.Close()
+	local, buffered, err := http.NewResponseController(w).Hijack()
+	if err != nil {
+		return
+	}
+	defer context.AfterFunc(p.ctx, func() { remote.Close() })()
+	fmt.Fprint(local, "HTTP/1.1 200 OK\r\n\r\n")
+	helper.Splice(local, buffered, remote)
+}
+
+func (p *proxy) refuseHost(ctx context.Context, name string) {
+	name = fmt.Sprintf("%.100s", p.host.secrets.apply(name))
+	p.host.metrics.refusals.Add(ctx, 1)
+	if p.work.block(fmt.Sprintf("Blocked a connection to %q. The agent's owner can allow it with --allow-host.", name)) {
+		p.host.Log.InfoContext(ctx, "host refused", slog.String("host", name))
+	}
+}
+
+// dial connects to an allowed host, through the owner's proxy if that applies.
+func (h *host) dial(ctx context.Context, address string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	via, err := h.proxyFor(&url.URL{Scheme: "https", Host: address})
+	if err != nil {
+		return nil, err
+	}
+	if via == nil {
+		return new(net.Dialer).DialContext(ctx, "tcp", address)
+	}
+	var conn net.Conn
+	switch via.Scheme {
+	case "http":
+		conn, err = new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(via.Hostname(), cmp.Or(via.Port(), "80")))
+	case "https":
+		conn, err = new(tls.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(via.Hostname(), cmp.Or(via.Port(), "443")))
+	default:
+		err = fmt.Errorf("HTTPS_PROXY must start with http:// or https://, not %s://", via.Scheme)
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	if err := requestTunnel(conn, via.User, address); err != nil {
+		conn.Close()
+		return nil, fmt.Errorf("connect to %s through %s: %w; check HTTPS_PROXY and NO_PROXY", address, via.Host, err)
+	}
+	return conn, nil
+}
+
+func requestTunnel(conn net.Conn, login *url.Userinfo, address string) error {
+	request := &http.Request{Method: http.MethodConnect, URL: &url.URL{Opaque: address}, Host: address}
+	if login != nil {
+		password, _ := login.Password()
+		credentials := base64.StdEncoding.EncodeToString([]byte(login.Username() + ":" + password))
+		request.Header = http.Header{"Proxy-Authorization": {"Basic " + credentials}}
+	}
+	if err := request.Write(conn); err != nil {
+		return err
+	}
+	response, err := http.ReadResponse(bufio.NewReader(byteByByte{conn}), request) //nolint:bodyclose // the tunnel
+	if err == nil && response.StatusCode != http.StatusOK {
+		return fmt.Errorf("status %d", response.StatusCode)
+	}
+	return err
+}
+
+// byteByByte keeps a buffer from taking the first bytes of a server that speaks first, such as MySQL.
+type byteByByte struct{ net.Conn }
+
+func (c byteByByte) Read(data []byte) (int, error) { return c.Conn.Read(data[:min(len(data), 1)]) }
