@@ -2,7 +2,7 @@ package e2e_test
 
 import (
 	"bufio"
-	"crypto/sha1" //nolint:gosec // the checksum of a Git pack
+	"crypto/sha1"
 	"fmt"
 	"io"
 	"net"
@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -58,8 +57,7 @@ func (w *workshop) slowPush(branch string) slowWrite {
 	return slowWrite{
 		method: http.MethodPost, path: gitrepo.Path(w.site.Owner, w.site.Name) + "/git-receive-pack",
 		contentType: "application/x-git-receive-pack-request",
-		//nolint:gosec // see the import
-		body: fmt.Sprintf("%04x%s0000%s%s", len(command)+4, command, emptyPack, sha1.Sum([]byte(emptyPack))),
+		body:        fmt.Sprintf("%04x%s0000%s%s", len(command)+4, command, emptyPack, sha1.Sum([]byte(emptyPack))),
 	}
 }
 
@@ -82,7 +80,7 @@ func testSlowWrites(t *testing.T, h hosting) {
 		response := write.send(h, session.Secret, func() {
 			require.NoError(t, errOf(api.RevokeToken.Call(t.Context(), w.alice.api, api.TokenRef{ID: session.ID})))
 		})
-		assert.Contains(t, response, credentialEnded, write.path)
+		require.Contains(t, response, credentialEnded, write.path)
 	}
 	repository, err := api.GetRepository.Call(t.Context(), w.alice.api, w.site)
 	require.NoError(t, err)

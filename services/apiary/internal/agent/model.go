@@ -167,7 +167,7 @@ func (p *proxy) callModel(w http.ResponseWriter, r *http.Request, m model, body 
 	// The call lasts as long as the turn, even if the program hangs up, because the count comes last.
 	ctx, cancel := context.WithCancel(context.WithoutCancel(r.Context()))
 	defer cancel()
-	defer context.AfterFunc(p.ctx, cancel)()
+	defer context.AfterFunc(p.ctx, cancel)() //nolint:contextcheck // the turn outlasts the request
 	r = r.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{WroteHeaders: func() { isSent.Store(true) }}))
 	for _, name := range append([]string{"Authorization"}, hidingHeaders...) {
 		r.Header.Del(name)

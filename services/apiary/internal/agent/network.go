@@ -94,7 +94,7 @@ func (p *proxy) serveTunnel(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		return
 	}
-	defer context.AfterFunc(p.ctx, func() { remote.Close() })()
+	defer context.AfterFunc(p.ctx, func() { remote.Close() })() //nolint:contextcheck // a tunnel outlasts its request
 	fmt.Fprint(local, "HTTP/1.1 200 OK\r\n\r\n")
 	helper.Splice(local, buffered, remote)
 }

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
 	"go.opentelemetry.io/otel/sdk/metric/metricdata"
@@ -102,12 +101,12 @@ func TestCounter_FullCommunityLimitsWorkflowRuns(t *testing.T) {
 	settle(t, &eventquota.Counter{DB: f.Events, DefaultQuota: 1})
 
 	trigger := f.Command(f.Community, "owner", nostr.KindTriggerWorkflow, id, nostrtest.Content(""))
-	assert.Equal(t, policy.StorageFull, f.Submit(trigger))
+	require.Equal(t, policy.StorageFull, f.Submit(trigger))
 	// A schedule or a webhook still starts runs.
 	for size, want := range map[int]policy.Verdict{100: {}, 50_000: policy.StorageFull} {
 		card := f.Chat("relay", "hall", strings.Repeat("x", size))
 		card.RelaySigned = true
-		assert.Equal(t, want, f.Submit(card), "%d bytes", size)
+		require.Equal(t, want, f.Submit(card), "%d bytes", size)
 	}
 }
 

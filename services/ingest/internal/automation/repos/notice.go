@@ -43,7 +43,8 @@ FROM ingest.events e WHERE e.community_id = @community AND e.seq = (
     SELECT t.seq FROM (SELECT seq FROM ingest.event_tags
         WHERE key = ingest.index_key(@community, 'r', @tag_key) AND community_id = @community
         ORDER BY ord LIMIT 100) AS t
-    WHERE (SELECT pubkey FROM ingest.events WHERE community_id = @community AND seq = t.seq) = @relay LIMIT 1)`, stmt.Uses("event_tags_key"))
+    WHERE (SELECT pubkey FROM ingest.events WHERE community_id = @community AND seq = t.seq) = @relay LIMIT 1)`,
+	stmt.Uses("event_tags_key"))
 
 // emitNotice announces a push in home, the repository's channel. The push of an agent's turn is announced in the
 // turn's thread instead, or in both places if the thread is in another channel. So is the merge of such a branch,
