@@ -23,10 +23,13 @@ bench/% chaos/%: FORCE
 SECONDS   ?= 60
 BENCHTIME ?= 1x
 
+# The arguments are a commit or a directory of its binaries, and the programs to put in bin/base.
+build_base = mkdir -p bin/base && if [ -d '$(1)' ]; then cp $(addprefix '$(1)'/,$(2)) bin/base/; else \
+	dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && git archive '$(1)' | tar -x -C "$$dir" && \
+	go -C "$$dir" build -o $(CURDIR)/bin/base/ $(foreach s,$(2),./services/$(s)/cmd/$(s)); fi
+
 bench/compare: build khatru #: Write and query costs against another commit and other relays (BASE)
-	@dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && \
-		git archive $(or $(BASE),$(error BASE is required; example: make bench NAME=compare BASE=main)) | tar -x -C "$$dir" && \
-		go -C "$$dir" build -o $(CURDIR)/bin/base/ ./services/apiary/cmd/apiary
+	@$(call build_base,$(or $(BASE),$(error BASE is required; example: make bench NAME=compare BASE=main)),apiary)
 	@taskset --cpu-list 1 bin/bench compare $(ARGS)
 
 bench/counts: build #: SQL statements and stored bytes of this build, in three minutes
@@ -35,8 +38,12 @@ bench/counts: build #: SQL statements and stored bytes of this build, in three m
 bench/company: go web build nats-server #: Everyday operations with 100 members and with 10,000 (ARGS=-reduced, or -data DIR)
 	@chromium=$$(tools/setup/web.sh chromium) && CHROMIUM=$$chromium bin/bench company $(ARGS)
 
-bench/scaleout: build nats-server #: Throughput with 1, 2 and 4 replicas that each have a CPU cap (needs root; ONLY)
-	@mkdir -p .data && bin/bench scaleout -only '$(ONLY)' -plot .data/scaleout.svg $(ARGS)
+bench/cost: build nats-server #: What a person online costs (BASE is a commit, or a directory of binaries, to run at the same time)
+	@$(if $(BASE),$(call build_base,$(BASE),$(SERVICES) apiary))
+	@bin/bench cost $(if $(BASE),-base bin/base -people 2000) $(ARGS)
+
+bench/scaleout: build nats-server #: One company on 1, 2 and 4 replicas of every service
+	@bin/bench scaleout $(ARGS)
 
 bench/standby: build nats-server #: One community's writes with a synchronous standby (needs pgbouncer)
 	@bin/bench standby $(ARGS)
@@ -58,16 +65,14 @@ chaos/ha: build nats-server #: Failovers, a restore and a frozen writer (needs p
 chaos/stalls: build nats-server versitygw #: Freeze each dependency and fill the disk (needs root and pgbouncer; ONLY)
 	@unshare --mount bin/chaos stalls --only '$(ONLY)'
 
-chaos/overload: go web build nats-server #: Kill one of two gateways, then offer four times the capacity (needs root and haproxy)
-	@chromium=$$(tools/setup/web.sh chromium) && CHROMIUM=$$chromium bin/chaos overload $(ARGS)
+chaos/overload: go web build nats-server #: Halve the CPU, kill a gateway, and offer four times the capacity (needs root and haproxy; ONLY=starved)
+	@chromium=$$(tools/setup/web.sh chromium) && CHROMIUM=$$chromium bin/chaos overload --only '$(ONLY)' $(ARGS)
 
 chaos/move: build nats-server #: Move a busy community between two clusters, and kill the move at each stage
 	@bin/chaos move $(ARGS)
 
 chaos/upgrade: build nats-server #: Migrate, mix two builds, roll back and upgrade under load (FROM, SECONDS)
-	@dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && \
-		git archive $(or $(FROM),$(error FROM is required; example: make chaos NAME=upgrade FROM=HEAD~1)) | tar -x -C "$$dir" && \
-		go -C "$$dir" build -o $(CURDIR)/bin/base/ $(foreach s,$(SERVICES) apiary,./services/$(s)/cmd/$(s))
+	@$(call build_base,$(or $(FROM),$(error FROM is required; example: make chaos NAME=upgrade FROM=HEAD~1)),$(SERVICES) apiary)
 	@bin/chaos --from bin/base --bin bin --nats-server .bin/nats-server --gateways 2 --fanouts 2 --spares 0 --seconds $(SECONDS) $(ARGS)
 
 chaos/tenants: build nats-server #: Abuse each feature while bystanders use them all (needs Linux; ONLY)
@@ -128,21 +133,6 @@ loadgen/online: $(LOADGEN) #: 10,000 people online, who must get messages within
 
 loadgen/soak: $(LOADGEN) #: A mixed load for 30 minutes, with plots of the resource usage
 	@$(call run_scenario,soak,soak) --plots $(REPORTS)/soak
-
-loadgen/costs: $(LOADGEN) #: The cost of connections, events, deliveries and queries
-	@$(call run_scenario,unit-cost,idle)
-	@$(call run_scenario,unit-cost,connections) --set population.humans=2100
-	@$(call run_scenario,unit-cost,events) --set human.messages_per_hour=900
-	@$(call run_scenario,unit-cost,deliveries) --set human.messages_per_hour=900 --set population.channels_per_member=100
-	@$(call run_scenario,unit-cost,typing) --set human.typing_per_hour=900
-	@$(call run_scenario,unit-cost,presence) --set human.presence_interval_secs=4
-	@$(call run_scenario,unit-cost,queries) --set shape.history_messages_per_channel=100 --set agent.polls_per_hour=3600
-	@$(call run_scenario,unit-cost,reconnects) --set 'shape={history_messages_per_channel=100,thread_roots_per_channel=1}' \
-		--set 'population={channels_per_member=8,connect_rate_per_sec=5}' --set 'desktop={fraction=1,windows=2}' \
-		--set human.mean_session_secs=40
-	@for pair in idle:connections idle:events events:deliveries idle:typing idle:presence idle:queries idle:reconnects; do \
-		echo "== $${pair#*:}"; \
-		bin/loadgen compare $(REPORTS)/$${pair%:*}.json $(REPORTS)/$${pair#*:}.json; done
 
 bin/loadgen: go
 	@go build -o $@ ./tools/loadgen

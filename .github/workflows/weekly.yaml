@@ -27,10 +27,11 @@ jobs:
           - chaos NAME=audit
           - chaos NAME=alerts
           - bench NAME=company
+          - bench NAME=cost
           - bench NAME=scaleout
           - test-weekly
     runs-on: ubuntu-24.04
-    # The stalls and alerts suites mount a file system in order to fill it. Overload and scaleout cap CPU time.
+    # The stalls and alerts suites mount a file system in order to fill it. Overload caps CPU time.
     container: {image: "golang:1.26-trixie", options: --init --privileged --cgroupns=host --shm-size=1g}
     timeout-minutes: 180
     env: {GOFLAGS: -buildvcs=false}

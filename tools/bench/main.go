@@ -2,7 +2,8 @@
 //
 //	bench compare  the cost of writes and queries, compared with another commit and other relays
 //	bench company  what everyday operations cost with 100 members and with 10,000
-//	bench scaleout throughput with 1, 2 and 4 replicas of a service, each with a CPU cap
+//	bench cost     what a person who is online costs, alone or compared with another commit
+//	bench scaleout how 1, 2 and 4 replicas of every service divide the work of one company
 //	bench standby  one community's writes with three ingest replicas and a synchronous standby
 //	bench fanout   live delivery, compared with other servers
 //
@@ -24,10 +25,10 @@ import (
 
 	"github.com/apiary-relay/apiary/tools/bench/internal/company"
 	"github.com/apiary-relay/apiary/tools/bench/internal/compare"
-	"github.com/apiary-relay/apiary/tools/bench/internal/scaleout"
+	"github.com/apiary-relay/apiary/tools/bench/internal/online"
 )
 
-const usage = "usage: bench compare|company|scaleout|standby|fanout [flags]"
+const usage = "usage: bench compare|company|cost|scaleout|standby|fanout [flags]"
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -57,8 +58,10 @@ func command(ctx context.Context, args []string) error {
 		return compare.Run(ctx, args, os.Stdout)
 	case "company":
 		return company.Run(ctx, args, os.Stdout)
+	case "cost":
+		return online.RunCost(ctx, args, os.Stdout)
 	case "scaleout":
-		return scaleout.Run(ctx, args, os.Stdout)
+		return online.RunScaleout(ctx, args, os.Stdout)
 	case "standby":
 		return runStandby(ctx, args, os.Stdout)
 	case "-h", "-help", "--help":

@@ -26,11 +26,15 @@ func overloadCommand(ctx context.Context, args []string, stdout, stderr io.Write
 	flags.Float64Var(&cfg.Cores, "cores", 1, "CPU cap of the whole cluster, in cores")
 	flags.IntVar(&cfg.Users, "users", 1400, "number of people online; three quarters lose their gateway")
 	flags.DurationVar(&cfg.Flood, "flood", time.Minute, "how long to offer four times the capacity")
+	flags.StringVar(&cfg.Only, "only", "", `"starved" stops after that phase, and needs no browser`)
 	if err := flags.Parse(args); err != nil {
 		return nil, err
 	}
 	if cfg.Cores < 0.1 || cfg.Users < 100 || cfg.Flood < time.Second {
 		return nil, errors.New("--cores must be at least 0.1, --users at least 100, and --flood at least 1s")
+	}
+	if cfg.Only != "" && cfg.Only != overload.Starved {
+		return nil, fmt.Errorf("--only must be %q or empty", overload.Starved)
 	}
 	return func(log *slog.Logger) (err error) {
 		cfg.Cluster.Log = log

@@ -54,6 +54,11 @@ func (c *localCmd) Run(ctx context.Context, std streams) (err error) {
 		return err
 	}
 	r.processes["postgres"] = usage.ProcessTree(postgres)
+	for _, pid := range append(r.pids, postgres) {
+		if err := local.Deprioritize(pid); err != nil {
+			return err
+		}
+	}
 	if err := fixture.Seed(ctx, s, operator, std.log); err != nil {
 		return err
 	}
@@ -64,6 +69,7 @@ func (c *localCmd) Run(ctx context.Context, std streams) (err error) {
 type relay struct {
 	gateways  []string // host:port
 	data      string   // the data directory
+	pids      []int    // without Postgres
 	processes map[string]usage.Source
 	stop      func(context.Context) error
 }
@@ -78,6 +84,7 @@ func (c *localCmd) startAllInOne(ctx context.Context, operator nostr.PubKey, log
 	return &relay{
 		gateways:  []string{server.Addr},
 		data:      server.DataDir(),
+		pids:      []int{server.PID},
 		processes: map[string]usage.Source{"apiary": usage.Metrics("http://" + server.Admin + "/metrics")},
 		stop:      server.Stop,
 	}, nil
@@ -106,7 +113,12 @@ func (c *localCmd) startCluster(ctx context.Context, operator nostr.PubKey, log 
 	if err != nil {
 		return nil, errors.Join(err, remove())
 	}
+	var pids []int
+	for _, p := range cluster.State().Processes {
+		pids = append(pids, p.PID)
+	}
 	return &relay{
+		pids:      pids,
 		gateways:  cluster.Plan.Backends,
 		data:      data,
 		processes: processesOf(cluster),

@@ -37,6 +37,7 @@ population = {humans = 4, agents = 1, channels_per_member = 1}
 human = {messages_per_hour = 0, history_limit = 0}
 ramp = [{users = 0.5, hold_secs = 1}, {users = 1, hold_secs = 3}]
 abort.max_p99_ms = 60000
+abort.max_generator_lag_ms = 60000
 [shape]
 channels_per_community = 1
 private_channels = true

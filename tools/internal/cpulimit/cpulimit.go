@@ -30,24 +30,27 @@ type Group struct{ dir string }
 // New returns an empty group that may use a positive number of cores, such as 0.1. The caller must call
 // Remove after the group's processes have exited.
 func New(cores float64) (*Group, error) {
-	parent, isV1 := parentDir()
+	parent, _ := parentDir()
 	dir, err := os.MkdirTemp(parent, "apiary-")
 	if err != nil {
 		return nil, fmt.Errorf("create a control group: %w; CPU caps need Linux and root", err)
 	}
 	g := &Group{dir: dir}
-	quota := max(float64(minQuota.Microseconds()), cores*float64(period.Microseconds()))
-	quotaText := strconv.Itoa(int(quota))
-	periodText := strconv.Itoa(int(quota / cores))
-	if isV1 {
-		err = errors.Join(g.write("cpu.cfs_period_us", periodText), g.write("cpu.cfs_quota_us", quotaText))
-	} else {
-		err = g.write("cpu.max", quotaText+" "+periodText)
-	}
-	if err != nil {
+	if err := g.Set(cores); err != nil {
 		return nil, errors.Join(fmt.Errorf("cap CPU time: %w; enable the cpu controller in %s", err, parent), g.Remove())
 	}
 	return g, nil
+}
+
+// Set changes the cap to a positive number of cores.
+func (g *Group) Set(cores float64) error {
+	quota := max(float64(minQuota.Microseconds()), cores*float64(period.Microseconds()))
+	quotaText := strconv.Itoa(int(quota))
+	periodText := strconv.Itoa(int(quota / cores))
+	if _, isV1 := parentDir(); isV1 {
+		return errors.Join(g.write("cpu.cfs_period_us", periodText), g.write("cpu.cfs_quota_us", quotaText))
+	}
+	return g.write("cpu.max", quotaText+" "+periodText)
 }
 
 // parentDir returns the caller's own group in version 1. In version 2, a group that has processes cannot

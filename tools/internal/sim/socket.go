@@ -64,6 +64,7 @@ type request struct {
 type Socket struct {
 	user   *User
 	conn   *client.Conn
+	lazy   *lazyConn // nil unless the user is lazy
 	done   chan struct{}
 	frames atomic.Int64
 
@@ -208,6 +209,8 @@ func (s *Socket) exchange(ctx context.Context, frame []byte, result <-chan error
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+	s.lazy.addWaiters(1)
+	defer s.lazy.addWaiters(-1)
 	s.write(ctx, frame)
 	select {
 	case err := <-result:

@@ -29,6 +29,9 @@ type User struct {
 	HTTP *client.HTTPClient
 	// OnFrame, if set, sees each frame that follows a login. Set it before the first connection.
 	OnFrame func(frame []byte)
+	// Lazy saves CPU time: while no request waits for an answer, frames are read up to five seconds late.
+	// Set it before the first connection.
+	Lazy bool
 
 	socket      atomic.Pointer[Socket]
 	lastRequest atomic.Int64 // subscription IDs are unique across the user's sockets
@@ -39,19 +42,25 @@ func NewUser(cfg client.Config) *User { return &User{Config: cfg, HTTP: client.N
 
 // Dial logs in on a new socket, which later requests use. The caller must run its Read method.
 func (u *User) Dial(ctx context.Context) (*Socket, error) {
-	conn, err := u.logIn(ctx)
+	cfg := u.Config
+	var lazy atomic.Pointer[lazyConn]
+	if u.Lazy {
+		cfg.DialContext = dialLazily(cfg.DialContext, lazy.Store)
+	}
+	conn, err := logIn(ctx, cfg)
 	if err != nil {
 		return nil, err
 	}
 	s := &Socket{
-		user: u, conn: conn, done: make(chan struct{}), acks: map[nostr.ID]chan error{}, requests: map[string]*request{},
+		user: u, conn: conn, lazy: lazy.Load(), done: make(chan struct{}),
+		acks: map[nostr.ID]chan error{}, requests: map[string]*request{},
 	}
 	u.socket.Store(s)
 	return s, nil
 }
 
-func (u *User) logIn(ctx context.Context) (*client.Conn, error) {
-	conn, err := client.Dial(ctx, u.Config)
+func logIn(ctx context.Context, cfg client.Config) (*client.Conn, error) {
+	conn, err := client.Dial(ctx, cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +73,7 @@ func (u *User) logIn(ctx context.Context) (*client.Conn, error) {
 
 // TryLogin logs in on a second connection, and closes that connection.
 func (u *User) TryLogin(ctx context.Context) error {
-	conn, err := u.logIn(ctx)
+	conn, err := logIn(ctx, u.Config)
 	if err == nil {
 		conn.Close()
 	}

@@ -2,7 +2,6 @@
 package monitor
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -38,37 +37,57 @@ func Replicas(c *local.Cluster, service string) []*Process {
 	return all
 }
 
+// Name returns the name of the replica, such as "gateway-1".
+func (p *Process) Name() string { return p.name }
+
+// Series holds the values of metrics, by name and labels, as in the Prometheus text format.
+type Series map[string]float64
+
+// Sum adds up the series of a metric, and reports whether there is one.
+func (s Series) Sum(metric string) (sum float64, found bool) {
+	for series, value := range s {
+		if name, _, _ := strings.Cut(series, "{"); name == metric {
+			sum += value
+			found = true
+		}
+	}
+	return sum, found
+}
+
+// Scrape returns all series of the process.
+func (p *Process) Scrape(ctx context.Context) (Series, error) {
+	var text strings.Builder
+	if err := httpGet(ctx, p.admin, "/metrics", &text); err != nil {
+		return nil, err
+	}
+	all := Series{}
+	for line := range strings.Lines(text.String()) {
+		space := strings.LastIndexByte(line, ' ') // labels may contain spaces too
+		if space < 0 || line[0] == '#' {
+			continue
+		}
+		value, err := strconv.ParseFloat(strings.TrimSpace(line[space:]), 64)
+		if err != nil {
+			return nil, fmt.Errorf("metric %s of %s: %w", line[:space], p.name, err)
+		}
+		all[line[:space]] = value
+	}
+	return all, nil
+}
+
 // Metrics scrapes the process and stores the sum of each named metric's series in wanted. A missing
 // metric is an error.
 func (p *Process) Metrics(ctx context.Context, wanted map[string]*float64) error {
-	var text strings.Builder
-	if err := httpGet(ctx, p.admin, "/metrics", &text); err != nil {
+	all, err := p.Scrape(ctx)
+	if err != nil {
 		return err
 	}
-	found := map[string]bool{}
-	lines := bufio.NewScanner(strings.NewReader(text.String()))
-	for lines.Scan() {
-		series, value, _ := strings.Cut(lines.Text(), " ")
-		name, _, _ := strings.Cut(series, "{")
-		dst := wanted[name]
-		if dst == nil {
-			continue
-		}
-		// Labels may contain spaces, so take the last field.
-		n, err := strconv.ParseFloat(value[strings.LastIndexByte(value, ' ')+1:], 64)
-		if err != nil {
-			return fmt.Errorf("metric %s of %s: %w", name, p.name, err)
-		}
-		if !found[name] {
-			*dst = 0
-		}
-		found[name] = true
-		*dst += n
-	}
-	for name := range wanted {
-		if !found[name] {
+	for name, dst := range wanted {
+		sum, found := all.Sum(name)
+		if !found {
 			return fmt.Errorf("%s has no metric %s", p.name, name)
 		}
+		*dst = sum
 	}
 	return nil
 }

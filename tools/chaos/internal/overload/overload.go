@@ -1,12 +1,14 @@
-// Package overload checks guarantee P17: overload delays newcomers, and connected people keep working.
+// Package overload checks guarantee P17: overload costs the least important work first, and connected
+// people keep working.
 //
 // The whole cluster, with Postgres and NATS, shares one CPU cap. It runs behind HAProxy. By default,
-// 1,000 users reconnect to one core. The suite has four phases:
+// 1,000 users reconnect to one core. The suite has five phases:
 //
 //  1. Steady. Nothing fails, which shows that the cluster can carry its users.
-//  2. Storm. One of the two gateways is killed, and its users reconnect to the other.
-//  3. Capacity. A few visitors at a time start the desktop app, which finds the best rate of starts.
-//  4. Flood. Visitors arrive at four times that rate, and those who are put off keep trying.
+//  2. Starved. The cap falls to half of what the steady phase used, and is restored after a minute.
+//  3. Storm. One of the two gateways is killed, and its users reconnect to the other.
+//  4. Capacity. A few visitors at a time start the desktop app, which finds the best rate of starts.
+//  5. Flood. Visitors arrive at four times that rate, and those who are put off keep trying.
 //
 // A bystander is a user whose gateway survived, or who has recovered. A start or a recovery counts only if
 // none of its reads failed. The suite needs Linux, root, HAProxy, Node.js and Chromium.
@@ -26,6 +28,7 @@ import (
 	"github.com/apiary-relay/apiary/tools/internal/local"
 	"github.com/apiary-relay/apiary/tools/internal/sim/fixture"
 	"github.com/apiary-relay/apiary/tools/internal/sim/fleet"
+	"github.com/apiary-relay/apiary/tools/internal/sim/report"
 	"github.com/apiary-relay/apiary/tools/internal/sim/scenario"
 	"github.com/apiary-relay/apiary/tools/internal/sim/usage"
 	"github.com/apiary-relay/apiary/tools/internal/topology"
@@ -50,6 +53,8 @@ type Config struct {
 	Users int
 	// Flood is the length of the last phase, and of each measurement of the capacity.
 	Flood time.Duration
+	// Only is empty, or Starved to stop after that phase.
+	Only string
 }
 
 type suite struct {
@@ -60,7 +65,12 @@ type suite struct {
 	browser *browser
 	fleet   *fleet.Fleet
 	seeded  time.Time
-	result  result
+	// pids holds the cluster's processes by name.
+	pids map[string]int
+	// stormStep is the result of the storm, and calm those of the phases in which no bystander may fail.
+	stormStep report.Step
+	calm      []report.Step
+	result    result
 }
 
 // Run prints each phase and a RESULT line. It fails if the cluster misses one of the required values.
@@ -106,22 +116,13 @@ func (s *suite) runClients(ctx context.Context, addr string) (err error) {
 	if err := s.cluster.Analyze(ctx); err != nil {
 		return err
 	}
-	if s.browser, err = startBrowser(ctx, s.Web, addr); err != nil {
+	if s.pids, err = s.cluster.PIDs(); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, s.browser.close()) }()
-	postgres, err := local.PostgresPID(s.cluster.DataDir())
-	if err != nil {
-		return err
-	}
-	processes := map[string]usage.Source{"postgres": usage.ProcessTree(postgres), "clients": usage.Process(os.Getpid())}
-	pids := []int{postgres}
-	for _, p := range s.cluster.State().Processes {
-		processes[p.Name] = usage.Process(p.PID)
-		pids = append(pids, p.PID)
-	}
+	processes := s.processes()
+	processes["clients"] = usage.Process(os.Getpid())
 	s.fleet = fleet.Start(ctx, people, fleet.Options{Processes: processes, OnSample: s.printSample})
-	err = s.runPhases(ctx, pids)
+	err = s.runPhases(ctx, addr)
 	details := s.fleet.Stop() //nolint:contextcheck // the shutdown outlives ctx
 	if err != nil {
 		return err
@@ -129,25 +130,54 @@ func (s *suite) runClients(ctx context.Context, addr string) (err error) {
 	return s.conclude(details)
 }
 
-func (s *suite) runPhases(ctx context.Context, pids []int) error {
+func (s *suite) processes() map[string]usage.Source {
+	processes := map[string]usage.Source{}
+	for name, pid := range s.pids {
+		processes[name] = usage.Process(pid)
+	}
+	processes[local.Postgres] = usage.ProcessTree(s.pids[local.Postgres])
+	return processes
+}
+
+func (s *suite) runPhases(ctx context.Context, addr string) (err error) {
 	if err := s.gather(ctx); err != nil {
 		return err
 	}
-	for _, pid := range pids {
+	for _, pid := range s.pids {
 		if err := s.cpu.Add(pid); err != nil {
 			return err
 		}
 	}
-	for _, phase := range []struct {
-		name string
-		run  func(context.Context) error
-	}{{"steady", s.holdSteady}, {"storm", s.storm}, {"capacity", s.findCapacity}, {"flood", s.flood}} {
-		var err error
-		step := s.fleet.During(func() { err = phase.run(ctx) })
-		printPhase(s.out, phase.name, step)
-		if err := errors.Join(err, ctx.Err()); err != nil {
-			return fmt.Errorf("%s: %w", phase.name, err)
-		}
+	if err := s.runPhase(ctx, "steady", s.holdSteady); err != nil {
+		return err
+	}
+	if err := s.starve(ctx); err != nil || s.Only == Starved {
+		return err
+	}
+	if s.browser, err = startBrowser(ctx, s.Web, addr); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, s.browser.close()) }()
+	if err := s.runPhase(ctx, "browser", s.awaitBrowser); err != nil {
+		return err
+	}
+	if err := s.runPhase(ctx, "storm", s.storm); err != nil {
+		return err
+	}
+	s.stormStep = s.calm[len(s.calm)-1]
+	if err := s.runPhase(ctx, "capacity", s.findCapacity); err != nil {
+		return err
+	}
+	return s.runPhase(ctx, "flood", s.flood)
+}
+
+// runPhase runs a phase in which no request of a bystander may fail.
+func (s *suite) runPhase(ctx context.Context, name string, run func(context.Context) error) (err error) {
+	step := s.fleet.During(func() { err = run(ctx) })
+	s.calm = append(s.calm, step)
+	printPhase(s.out, name, step)
+	if err := errors.Join(err, ctx.Err()); err != nil {
+		return fmt.Errorf("%s: %w", name, err)
 	}
 	return nil
 }

@@ -8,12 +8,15 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/tools/internal/sim/usage"
 )
 
 const (
 	// settleTimeout is the time that the displaced users have to recover.
 	settleTimeout = 4 * time.Minute
-	steadyTime    = 15 * time.Second
+	// warmUpTime lets the work end that follows the logins.
+	warmUpTime = 20 * time.Second
+	steadyTime = 20 * time.Second
 	// lead lets the requests end that the displaced users began as bystanders.
 	lead = 3 * time.Second
 	// recentTime is how long the desktop app reads the seeded messages as unread ones. Starts become cheaper
@@ -24,20 +27,34 @@ const (
 
 // gather connects the users. The cluster has no cap yet.
 func (s *suite) gather(ctx context.Context) error {
-	if _, err := s.browser.do("ready"); err != nil {
-		return err
-	}
 	fmt.Fprintf(s.out, "connecting %d users\n", s.result.Users)
-	if step := s.fleet.Step(ctx, 0); step.AbortReason != "" {
+	step := s.fleet.Step(ctx, 0)
+	if step.AbortReason != "" {
 		printPhase(s.out, "connecting", step)
 		return fmt.Errorf("connect the users: %s", step.AbortReason)
 	}
+	s.result.Logins = float64(s.result.Users) / (step.HoldStart - step.Start)
 	return nil
 }
 
-func (*suite) holdSteady(ctx context.Context) error {
+// holdSteady measures the CPU time that the users need.
+func (s *suite) holdSteady(ctx context.Context) error {
+	lifecycle.Sleep(ctx, warmUpTime)
+	sampler := usage.Sampler{Sources: s.processes()}
+	if _, err := sampler.Sample(ctx); err != nil {
+		return err
+	}
 	lifecycle.Sleep(ctx, steadyTime)
-	return nil
+	used, err := sampler.Sample(ctx)
+	for _, process := range used {
+		s.result.SteadyCores += process.Cores
+	}
+	return err
+}
+
+func (s *suite) awaitBrowser(context.Context) error {
+	_, err := s.browser.do("ready")
+	return err
 }
 
 func (s *suite) storm(ctx context.Context) error {

@@ -11,10 +11,10 @@ import (
 
 // writePlot draws running totals from the loss of the gateway to the end of the storm.
 func (s *suite) writePlot(details *report.Report) error {
-	if s.Plot == "" {
+	if s.Plot == "" || s.Only == Starved {
 		return nil
 	}
-	storm := details.Steps[1+stormPhase] // the first step connects the users
+	storm := s.stormStep
 	seconds := []int{0}
 	series := map[string][]float64{}
 	add := func(name string, n int64) {

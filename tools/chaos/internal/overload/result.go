@@ -20,8 +20,6 @@ const (
 	minGoodputRatio   = 0.8
 	// maxLagMillis is the clients' own delay, at p99, above which they no longer offer the intended load.
 	maxLagMillis = 500
-	// stormPhase is the position of the storm among the phases.
-	stormPhase = 1
 )
 
 // result is the RESULT line.
@@ -42,6 +40,11 @@ type result struct {
 	Capacity     float64 `json:"capacity"`
 	Goodput      float64 `json:"goodput"`
 
+	starvation
+
+	// Logins is the rate per second at which the users first connected, of the 100 offered, without a cap.
+	Logins      float64 `json:"logins_per_s"`
+	SteadyCores float64 `json:"steady_cores"`
 	Users       int     `json:"users"`
 	Displaced   int     `json:"displaced"`
 	RecoveryP50 float64 `json:"recovery_p50_s"`
@@ -88,19 +91,20 @@ func printPhase(out io.Writer, name string, step report.Step) {
 }
 
 // add fills in the values that come from the fleet.
-func (r *result) add(details *report.Report) {
+func (s *suite) add(details *report.Report) {
+	r := &s.result
 	deliveries := details.Total().Deliveries
 	r.Lost += deliveries.Lost + int64(r.Browser.Missing)
 	r.Late = deliveries.Late
 	r.Duplicated = deliveries.Duplicated
 
-	phases := &report.Report{Steps: details.Steps[1:], Shutdown: details.Shutdown} // the first step connects the users
+	phases := &report.Report{Steps: s.calm, Shutdown: details.Shutdown}
 	ops := phases.Total().Ops
 	r.BystanderRequests, r.BystanderErrors = countBystanderRequests(ops)
 	r.BystanderErrors += int64(len(r.Browser.Errors))
 	r.Browser.Errors = r.Browser.Errors[:min(len(r.Browser.Errors), 5)]
-	recovery := phases.Steps[stormPhase].Ops[fleet.DisplacedPrefix+fleet.OpRecovery]
-	r.RecoveredShare = float64(recovery.Count-recovery.Errors) / float64(r.Displaced)
+	recovery := s.stormStep.Ops[fleet.DisplacedPrefix+fleet.OpRecovery]
+	r.RecoveredShare = float64(recovery.Count-recovery.Errors) / float64(max(r.Displaced, 1))
 	r.RecoveryP50 = recovery.P50 / 1000
 	r.RecoveryMax = recovery.Max / 1000
 	if r.Capacity > 0 {
@@ -108,14 +112,15 @@ func (r *result) add(details *report.Report) {
 	}
 	r.DeliveryP99 = ops[fleet.OpDeliver].P99
 	r.OpenP99 = ops[fleet.OpOpen].P99
-	r.LagP99 = ops[report.OpLag].P99
+	r.LagP99 = details.Total().Ops[report.OpLag].P99
 	for _, sample := range details.Timeline {
 		r.GatewayMiB = max(r.GatewayMiB, sample.Usage["gateway-2"].MemoryMiB)
 	}
 }
 
-// check returns an error for each required value that r misses.
-func (r *result) check() error {
+// check returns an error for each required value that the result misses.
+func (s *suite) check() error {
+	r := &s.result
 	var errs []error
 	require := func(ok bool, format string, args ...any) {
 		if !ok {
@@ -125,19 +130,26 @@ func (r *result) check() error {
 	require(r.Lost == 0, "%d deliveries were lost", r.Lost)
 	require(r.Duplicated == 0, "%d deliveries were duplicated", r.Duplicated)
 	require(r.BystanderErrors == 0, "%d requests of bystanders failed", r.BystanderErrors)
+	require(r.DeliveryP99 > 0 && r.OpenP99 > 0, "no bystander received a message or opened a channel")
+	require(r.LagP99 <= maxLagMillis, "the clients ran %.0f ms late (p99); lower --cores and --users", r.LagP99)
+	require(r.StarvedOpens > 0 && r.StarvedMessages > 0, "nobody opened a channel or sent a message while starved")
+	require(r.StarvedFailedOpens == 0, "%d channel opens failed while starved", r.StarvedFailedOpens)
+	require(r.StarvedFailedMessages == 0, "%d messages failed while starved", r.StarvedFailedMessages)
+	require(r.StarvedLost == 0, "%d deliveries were lost while starved", r.StarvedLost)
+	if s.Only == Starved {
+		return errors.Join(errs...)
+	}
 	require(r.RecoveredShare >= minRecoveredShare, "only %.1f%% of the displaced users recovered without a failed read",
 		100*r.RecoveredShare)
 	require(r.GoodputRatio >= minGoodputRatio, "complete starts fell to %.0f%% of the capacity", 100*r.GoodputRatio)
-	require(r.DeliveryP99 > 0 && r.OpenP99 > 0, "no bystander received a message or opened a channel")
-	require(r.LagP99 <= maxLagMillis, "the clients ran %.0f ms late (p99); lower --cores and --users", r.LagP99)
 	return errors.Join(errs...)
 }
 
 // conclude prints the RESULT line, writes the report and checks the required values.
 func (s *suite) conclude(details *report.Report) error {
-	s.result.add(details)
+	s.add(details)
 	fmt.Fprint(s.out, "RESULT ")
-	err := errors.Join(json.NewEncoder(s.out).Encode(s.result), s.result.check(), s.fleet.Crash(), s.writePlot(details))
+	err := errors.Join(json.NewEncoder(s.out).Encode(s.result), s.check(), s.fleet.Crash(), s.writePlot(details))
 	if s.Report == "" {
 		return err
 	}

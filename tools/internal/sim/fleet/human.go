@@ -117,6 +117,9 @@ func (h *human) startActivity(ctx context.Context) {
 		if h.run.Shape.ThreadRoots == 0 || random.Float64() >= rates.ReplyFraction || !h.isOnline() {
 			return h.publish(ctx, "message", due, sdk.NewMessage(channel, ""))
 		}
+		if h.Preloaded {
+			return h.replyToLatest(ctx, due, channel)
+		}
 		roots, err := h.findRoots(ctx, "http_query", channel, scenario.ThreadTag)
 		if err != nil {
 			return err
@@ -124,16 +127,30 @@ func (h *human) startActivity(ctx context.Context) {
 		return h.publish(ctx, "reply", due, sdk.Reply(pick(random, roots), ""))
 	})
 	h.whileOnline(ctx, "reaction", rates.Reactions, func(due time.Time, random *rand.Rand) error {
-		wide := h.reactsAsWide(h.pickChannel(random))
-		h.mu.Lock()
-		target := h.latest[wide]
-		h.mu.Unlock()
+		target := h.latestLike(h.pickChannel(random))
 		if target == nil {
 			return nil
 		}
 		// The relay rejects a repeated reaction, so each one is different.
 		return h.publish(ctx, "reaction", due, sdk.React(target, due.Format("150405.000000")))
 	})
+}
+
+// latestLike returns the last message seen in the wide channels or in the others, whichever has channel. It
+// returns nil if there is none.
+func (h *human) latestLike(channel string) *nostr.Event {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.latest[h.reactsAsWide(channel)]
+}
+
+// replyToLatest answers a message that is on screen, so it needs no query. Without one, it posts in channel.
+func (h *human) replyToLatest(ctx context.Context, due time.Time, channel string) error {
+	parent := h.latestLike(channel)
+	if parent == nil {
+		return h.publish(ctx, "message", due, sdk.NewMessage(channel, ""))
+	}
+	return h.publish(ctx, "reply", due, sdk.Reply(parent, ""))
 }
 
 func (h *human) pickChannel(random *rand.Rand) string {

@@ -166,9 +166,26 @@ func (l *ledger) close() {
 	defer l.mu.Unlock()
 	for _, m := range l.messages {
 		for in := range m.awaited {
-			l.giveUp(m, in, in.online() && !m.confirmed.IsZero() && l.isOverdue(m))
+			l.giveUp(m, in, l.isLost(m, in))
 		}
 	}
+}
+
+// writeOff counts as lost what is overdue at a client that is online.
+func (l *ledger) writeOff() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, m := range l.messages {
+		for in := range m.awaited {
+			if l.isLost(m, in) {
+				l.giveUp(m, in, true)
+			}
+		}
+	}
+}
+
+func (l *ledger) isLost(m *message, in *inbox) bool {
+	return in.online() && !m.confirmed.IsZero() && l.isOverdue(m)
 }
 
 // giveUp requires l.mu.

@@ -138,6 +138,9 @@ func (r *reader) read(op string, due time.Time) error {
 		return r.inChunks(op, due, "#d", filter{"kinds": kinds(nostr.KindGroupMetadata)})
 	case readUnread:
 		since := due.Add(-resumeOverlap).Unix()
+		if u.Preloaded { // it has read the seeded messages
+			since = max(since, u.run.started.Unix())
+		}
 		return r.inChunks(op, due, "#h", filter{"kinds": kinds(nostr.KindChat), "since": since})
 	case readPresence:
 		f = filter{"kinds": kinds(nostr.KindPresence), "authors": r.authors[:min(len(r.authors), polledPeers)]}

@@ -31,8 +31,6 @@ const (
 	// gracePeriod is the time that operations in flight have to complete after the run stops.
 	gracePeriod    = 15 * time.Second
 	expiryInterval = 250 * time.Millisecond
-	// maxLagMillis is the p99 scheduling delay above which the generator counts as saturated.
-	maxLagMillis = 25
 	// maxThrottled is the share of an operation that can be throttled without a warning.
 	maxThrottled = 0.01
 )
@@ -58,7 +56,7 @@ type Fleet struct {
 	humans   []*human
 	clients  atomic.Int64
 	visitors atomic.Int64
-	crash    atomic.Pointer[string] // the first panic
+	crash    atomic.Pointer[string] // the first panic, or other failure of the generator itself
 
 	// work counts the goroutines that must end within the grace period. Socket readers outlive it to
 	// receive the last deliveries.
@@ -100,9 +98,13 @@ func Start(ctx context.Context, s *scenario.Scenario, opts Options) *Fleet {
 	}
 	r.background.Go(func() { r.result.Timeline, r.result.Warnings = r.sample(running) })
 	r.background.Go(func() {
-		// These timers also measure the lag while few operations are due.
-		for r.sleepUntil(running, time.Now().Add(expiryInterval)) {
+		for lifecycle.Sleep(running, expiryInterval) {
 			r.ledger.expire(time.Now())
+		}
+	})
+	r.background.Go(func() {
+		if err := r.watchLag(running); err != nil {
+			r.crash.CompareAndSwap(nil, new("measure the generator's lag: "+err.Error()))
 		}
 	})
 	return r
@@ -130,14 +132,9 @@ func (r *Fleet) During(work func()) report.Step {
 	return step
 }
 
-// warnings describes the steps whose results are misleading, because the generator fell behind its
-// schedule or the relay throttled the load.
+// warnings describes the steps whose results are misleading, because the relay throttled the load.
 func (r *Fleet) warnings(steps []report.Step) (warnings []string) {
 	for i, step := range steps {
-		if lag := step.Ops[report.OpLag].P99; lag > maxLagMillis {
-			warnings = append(warnings, fmt.Sprintf("shard %d was saturated in step %d: "+
-				"latencies include its own delay of %.0f ms (p99); add CPUs or shards", r.opts.Shard.Index, i+1, lag))
-		}
 		var throttled []string
 		for _, name := range step.Ops.Names() {
 			op := step.Ops[name]
@@ -160,7 +157,7 @@ func (r *Fleet) Step(ctx context.Context, index int) report.Step {
 	step := report.Step{Users: plan.Users, Start: r.elapsed()}
 	due := time.Now()
 	for _, m := range members {
-		if r.opts.Shard.Runs(m) && r.sleepUntil(ctx, due) {
+		if r.opts.Shard.Runs(m) && sleepUntil(ctx, due) {
 			r.start(r.running, m, due) //nolint:contextcheck // clients outlive the step
 		}
 		due = due.Add(scenario.Seconds(1 / r.Population.ConnectRate).Duration())
@@ -171,14 +168,14 @@ func (r *Fleet) Step(ctx context.Context, index int) report.Step {
 		}
 		due = time.Now()
 	}
-	if r.sleepUntil(ctx, due) && plan.ReconnectAll {
+	if sleepUntil(ctx, due) && plan.ReconnectAll {
 		for _, h := range r.humans {
 			offer(h.storm, due)
 		}
 	}
 	step.HoldStart = r.elapsed()
 	step.Clients = int(r.clients.Load())
-	if !r.sleepUntil(ctx, due.Add(plan.Hold.Duration())) {
+	if !sleepUntil(ctx, due.Add(plan.Hold.Duration())) {
 		step.AbortReason = "interrupted"
 	}
 	step = r.finish(step)
@@ -214,13 +211,20 @@ func (r *Fleet) shutdown(ctx context.Context, kill context.CancelCauseFunc) repo
 	if !grace.Stop() && !r.Abort.TolerateOverload {
 		step.AbortReason = fmt.Sprintf("clients were still busy after %s and were canceled", gracePeriod)
 	}
-	for cutoff := time.Now(); r.ledger.expire(cutoff) && ctx.Err() == nil; {
-		lifecycle.Sleep(ctx, expiryInterval)
-	}
+	r.AwaitDeliveries(ctx)
 	r.ledger.close()
 	kill(errUnfinished)
 	r.readers.Wait()
 	return r.finish(step)
+}
+
+// AwaitDeliveries waits until the messages that have been sent so far have arrived, or count as lost in the
+// current step.
+func (r *Fleet) AwaitDeliveries(ctx context.Context) {
+	for cutoff := time.Now(); r.ledger.expire(cutoff) && ctx.Err() == nil; {
+		lifecycle.Sleep(ctx, expiryInterval)
+	}
+	r.ledger.writeOff()
 }
 
 // finish fills in a step's results and applies the abort rules.
@@ -238,6 +242,10 @@ func (r *Fleet) finish(step report.Step) report.Step {
 // exceeded describes the limits that step exceeds, if any.
 func exceeded(step report.Step, limits scenario.Abort) string {
 	var reasons []string
+	if lag := step.Ops[report.OpLag].P99; lag > limits.MaxLag {
+		reasons = append(reasons, fmt.Sprintf("the generator was the bottleneck: it ran %.0f ms late (p99), above "+
+			"abort.max_generator_lag_ms; add CPUs or shards, or lower population.timed_fraction", lag))
+	}
 	if step.Lost > 0 {
 		reasons = append(reasons, fmt.Sprintf("%d deliveries were lost", step.Lost))
 	}
@@ -297,13 +305,9 @@ func (r *Fleet) sample(ctx context.Context) (timeline []report.Sample, warnings 
 
 func (r *Fleet) elapsed() float64 { return time.Since(r.started).Seconds() }
 
-// sleepUntil reports whether due arrived before ctx ended, and records how late it woke up.
-func (r *Fleet) sleepUntil(ctx context.Context, due time.Time) bool {
-	if !lifecycle.Sleep(ctx, time.Until(due)) || ctx.Err() != nil {
-		return false
-	}
-	r.recorder.record(report.OpLag, time.Since(due), nil)
-	return true
+// sleepUntil reports whether due arrived before ctx ended.
+func sleepUntil(ctx context.Context, due time.Time) bool {
+	return lifecycle.Sleep(ctx, time.Until(due)) && ctx.Err() == nil
 }
 
 // spawn runs client code in a goroutine.
@@ -314,7 +318,7 @@ func (r *Fleet) spawn(fn func()) {
 	})
 }
 
-// Crash returns the first panic of a client, or nil.
+// Crash returns the first panic of a client or other failure of the generator itself, or nil.
 func (r *Fleet) Crash() error {
 	if crash := r.crash.Load(); crash != nil {
 		return errors.New(*crash)

@@ -345,12 +345,28 @@ func TestRun_PlaintextAddressKeepsPublicURL(t *testing.T) {
 	require.NotEmpty(t, relay.matching("/query"))
 }
 
-func TestSaturation_WarnsAboutLateSchedule(t *testing.T) {
-	r := &Fleet{recorder: newRecorder()}
-	r.sleepUntil(t.Context(), time.Now().Add(-time.Second))
-	ops, _ := r.recorder.takeStep()
-	warnings := r.warnings([]report.Step{{}, {Ops: ops}})
-	require.Len(t, warnings, 1)
-	require.Contains(t, warnings[0], "saturated in step 2")
-	require.Empty(t, exceeded(report.Step{Ops: ops}, scenario.Abort{MaxP99: 1}))
+func TestExceeded_FailsIfGeneratorIsLate(t *testing.T) {
+	step := report.Step{Ops: report.Ops{report.OpLag: {Count: 1, P99: 101}}}
+	require.Contains(t, exceeded(step, scenario.Abort{MaxLag: 100, TolerateOverload: true}), "was the bottleneck")
+	require.Empty(t, exceeded(step, scenario.Abort{MaxLag: 101, MaxP99: 1}))
+}
+
+func TestRun_ProbesItsLagThroughoutAStep(t *testing.T) {
+	require.InDelta(t, 50, new(fakeRelay).run(t, brief).Total().Ops[report.OpLag].Count, 2)
+}
+
+func TestRun_ChecksDeliveriesThatItDoesNotTime(t *testing.T) {
+	relay := onePercent()
+	total := relay.run(t, oneRoom, "population.timed_fraction = 0").Total()
+	require.Equal(t, report.Deliveries{Lost: int64(relay.deliveries / 100)}, total.Deliveries)
+	require.Zero(t, total.Ops[OpDeliver].Count)
+}
+
+func TestFleet_AwaitDeliveriesCountsLossInTheCurrentStep(t *testing.T) {
+	onePercent().serve(t, []string{oneRoom}, func(ctx context.Context, s *scenario.Scenario) {
+		f := Start(ctx, s, Options{})
+		defer f.Stop()
+		require.Zero(t, f.Step(ctx, 0).Lost)
+		require.Positive(t, f.During(func() { f.AwaitDeliveries(ctx) }).Lost)
+	})
 }

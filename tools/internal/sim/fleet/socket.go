@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 
@@ -46,8 +47,29 @@ func (s *socket) read(ctx context.Context) {
 	}
 }
 
-// subscribe waits for EOSE. If the relay closes a subscription that is not one-shot, the session ends.
+// subscribe waits for EOSE. If the relay closes a subscription that is not one-shot, the session ends. The
+// desktop app first tries again after a rate limit.
 func (s *socket) subscribe(ctx context.Context, sub *subscription) error {
+	pause := s.user.socketCooldown
+	for retries := 0; ; retries++ {
+		if err := pause.wait(ctx); err != nil {
+			if !sub.oneShot && errors.Is(context.Cause(ctx), errTimeout) {
+				s.Close(errPaused) // the session would lack this subscription
+			}
+			return err
+		}
+		mayRetry := func(err error) bool { return retries < maxSubscribeRetries && pause.pausesSocket(err) }
+		err := s.request(ctx, sub, mayRetry)
+		pause.afterFrame(err, socketPause)
+		if !mayRetry(err) {
+			return err
+		}
+		s.user.record("desktop_refused_req", 0, err)
+	}
+}
+
+// request sends one REQ. mayRetry reports whether the caller deals with a refusal.
+func (s *socket) request(ctx context.Context, sub *subscription, mayRetry func(error) bool) error {
 	sub.sent = &sim.Subscription{
 		Filters: sub.filters, OneShot: sub.oneShot,
 		OnLive: func() { s.user.run.ledger.subscribe(s.inbox, sub.channels) },
@@ -59,7 +81,7 @@ func (s *socket) subscribe(ctx context.Context, sub *subscription) error {
 			}
 		},
 		OnClosed: func(err error, live bool) {
-			if sub.oneShot {
+			if sub.oneShot || !live && ctx.Err() == nil && mayRetry(err) {
 				return
 			}
 			if live {

@@ -41,6 +41,7 @@ type user struct {
 	scenario.Member
 	run      *Fleet
 	device   *sim.User
+	signer   *leakySigner
 	self     []string // the public key, as a filter value
 	channels []string
 	// opPrefix and speed distinguish the noisy tenant.
@@ -50,6 +51,8 @@ type user struct {
 	displaced atomic.Bool
 	// failures counts the reads that failed or were throttled.
 	failures atomic.Int64
+	// The cooldowns are nil unless the user has the desktop app.
+	socketCooldown, httpCooldown *cooldown
 
 	mu        sync.Mutex
 	socket    *socket       // nil while disconnected
@@ -62,17 +65,21 @@ type user struct {
 func newUser(r *Fleet, m scenario.Member) *user {
 	key := r.Key(m.Role, m.Index)
 	u := &user{
-		Member: m, run: r, self: []string{key.PubKey().String()}, speed: 1,
+		Member: m, run: r, signer: newLeakySigner(key), self: []string{key.PubKey().String()}, speed: 1,
 		connected: make(chan struct{}), latest: map[bool]*nostr.Event{}, roots: map[string][]*nostr.Event{},
 	}
-	u.device = &sim.User{Config: r.WebSocket(m.Community, key)}
+	u.device = &sim.User{Config: r.WebSocket(m.Community, key), Lazy: m.Lazy}
+	if m.Desktop {
+		u.socketCooldown = new(cooldown)
+		u.httpCooldown = new(cooldown)
+	}
 	if m.Role == scenario.Agent {
 		tag, _ := auth.Attest(r.Key(scenario.Human, m.Index), key.PubKey(), "") // valid for any two keys
 		u.device.Config.AuthTags = nostr.Tags{tag}
 	}
 	cfg := r.HTTP(m.Community, key)
 	cfg.AuthTags = u.device.Config.AuthTags
-	u.device.HTTP = client.NewHTTP(cfg)
+	u.device.HTTP = u.signer.newHTTP(cfg)
 	context.AfterFunc(r.killed, u.device.HTTP.Close)
 	for _, channel := range m.Channels {
 		u.channels = append(u.channels, r.ChannelID(m.Community, channel))
@@ -148,7 +155,7 @@ func (u *user) poisson(ctx context.Context, name string, perHour float64, fn fun
 	u.run.spawn(func() {
 		for {
 			next = next.Add(exponential(random, scenario.Seconds(3600/perHour/u.speed)))
-			if !u.run.sleepUntil(ctx, next) {
+			if !sleepUntil(ctx, next) {
 				return
 			}
 			due := next
@@ -245,12 +252,21 @@ func (u *user) isOnline() bool {
 func (u *user) publish(ctx context.Context, op string, due time.Time, event *nostr.Event) error {
 	stopped := ctx.Done()
 	return u.complete(ctx, op, due, requestTimeout, func(ctx context.Context) error {
+		if err := u.socketCooldown.wait(ctx); err != nil {
+			return err
+		}
 		s, err := u.acquireSocket(ctx, stopped)
 		if err != nil {
 			return err
 		}
 		defer s.inFlight.Done()
-		return u.send(event, due, func() error { return s.Publish(ctx, event) })
+		err = u.send(event, due, func() error { return s.Publish(ctx, event) })
+		if event.Kind == nostr.KindPresence {
+			u.socketCooldown.afterFrame(err, presencePause)
+		} else {
+			u.socketCooldown.afterFrame(err, socketPause)
+		}
+		return err
 	})
 }
 
@@ -297,9 +313,7 @@ func (u *user) send(event *nostr.Event, due time.Time, transmit func() error) er
 		// The tag keeps IDs distinct within a second.
 		event.Tags = append(event.Tags, nostr.Tag{"request", strconv.FormatInt(due.UnixNano(), 10)})
 	}
-	if err := event.Sign(u.device.Config.Key); err != nil {
-		return err
-	}
+	u.signer.sign(event)
 	if timed {
 		return u.run.ledger.publish(event, transmit)
 	}
@@ -321,7 +335,9 @@ func (u *user) receive(in *inbox, frame wire.RelayFrame, live bool) {
 	nanos, err := strconv.ParseInt(stamp, 10, 64)
 	d := delivery{inbox: in, subID: frame.SubID, event: event, sent: time.Unix(0, nanos), live: live}
 	if timed && err == nil && u.run.ledger.deliver(d) && live {
-		u.record(OpDeliver, arrived.Sub(d.sent), nil)
+		if !u.Lazy {
+			u.record(OpDeliver, arrived.Sub(d.sent), nil)
+		}
 		channel, _ := event.Channel()
 		u.mu.Lock()
 		defer u.mu.Unlock()
@@ -336,21 +352,30 @@ func (u *user) reactsAsWide(channel string) bool {
 
 // query calls POST /query and does not verify the results.
 func (u *user) query(ctx context.Context, filters ...filter) (events []json.RawMessage, err error) {
-	body, err := json.Marshal(filters)
-	if err != nil {
-		return nil, err
-	}
-	response, err := api.QueryEvents.Call(ctx, u.device.HTTP, body)
+	response, err := u.queryJSON(ctx, filters)
 	if err == nil {
 		err = json.Unmarshal(response, &events)
 	}
 	return events, err
 }
 
+func (u *user) queryJSON(ctx context.Context, filters []filter) ([]byte, error) {
+	if u.httpCooldown.remaining() > 0 {
+		return nil, errPaused
+	}
+	body, err := json.Marshal(filters)
+	if err != nil {
+		return nil, err
+	}
+	response, err := api.QueryEvents.Call(ctx, u.device.HTTP, body)
+	u.httpCooldown.afterResponse(err)
+	return response, err
+}
+
 // fetch returns an action that runs a query and discards the results.
 func (u *user) fetch(filters ...filter) action {
 	return func(ctx context.Context) error {
-		_, err := u.query(ctx, filters...)
+		_, err := u.queryJSON(ctx, filters)
 		return err
 	}
 }

@@ -16,7 +16,7 @@ import (
 // Version identifies the JSON format. It changes when a field is removed or changes its meaning.
 const Version = 3
 
-// OpLag is the pseudo-operation that measures how late the generator starts scheduled work.
+// OpLag is the pseudo-operation that measures how late the generator starts work and reads answers.
 const OpLag = "generator_lag"
 
 // Report is the result of one or more shards of a run.

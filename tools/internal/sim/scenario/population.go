@@ -41,6 +41,8 @@ type Member struct {
 	Desktop, Web bool
 	// Preloaded is set if the client starts as if it had been running for a long time.
 	Preloaded bool
+	// Lazy is set if the client reads its socket in batches, so that its deliveries are checked but not timed.
+	Lazy bool
 	// Channels holds channel indexes. The first Wide of them are wide channels.
 	Channels []int
 	Wide     int
@@ -93,6 +95,7 @@ func (s *Scenario) member(role Role, index int) Member {
 		m.Desktop = app < s.Desktop.Fraction
 		m.Web = !m.Desktop && app < s.Desktop.Fraction+s.Web.Fraction
 		m.Preloaded = s.Population.Preloaded
+		m.Lazy = m.Rand("timed").Float64() >= s.Population.Timed
 		if random.Float64() < s.Population.WideFraction {
 			m.Wide = wide
 		}

@@ -55,6 +55,7 @@ type Population struct {
 	Channels     int      `toml:"channels_per_member" min:"1"`
 	ConnectRate  float64  `toml:"connect_rate_per_sec" min:"0.01"`
 	Preloaded    bool     `toml:"preloaded"`
+	Timed        float64  `toml:"timed_fraction" max:"1"`
 	WideFraction float64  `toml:"wide_member_fraction" max:"1"`
 	WideShare    *float64 `toml:"wide_activity_share" max:"1"`
 	Tiers        []Tier   `toml:"tiers"`
@@ -134,6 +135,7 @@ type Step struct {
 // Abort holds the limits that fail a run.
 type Abort struct {
 	MaxP99           float64 `toml:"max_p99_ms" min:"1"`
+	MaxLag           float64 `toml:"max_generator_lag_ms" min:"1"`
 	MaxErrorRate     float64 `toml:"max_error_rate" max:"1"`
 	DeliveryTimeout  Seconds `toml:"delivery_timeout_secs" min:"1"`
 	TolerateOverload bool    `toml:"tolerate_overload"`
@@ -143,13 +145,13 @@ func defaults() *Scenario {
 	return &Scenario{
 		Target:      Target{WSURL: "ws://localhost:3000", ConnectTimeout: 10},
 		Shape:       Shape{Communities: 1, Channels: 10, MessageBytes: 200, SeedConcurrency: 8},
-		Population:  Population{Channels: 3, ConnectRate: 20},
+		Population:  Population{Channels: 3, ConnectRate: 20, Timed: 1},
 		Human:       HumanRates{Messages: 10, Typing: 30, Reactions: 5, ReplyFraction: 0.2, Presence: 60, HistoryLimit: 50},
 		Agent:       AgentRates{Polls: 360, Messages: 30, Frames: 600},
 		Desktop:     Desktop{Mode: ModeCurrent, Windows: 1, Threads: 1, Tick: 60, Backstop: 600},
 		HotThread:   HotThread{Replies: 120, Fetches: 120},
 		NoisyTenant: NoisyTenant{Multiplier: 1},
-		Abort:       Abort{MaxP99: 2000, MaxErrorRate: 0.01, DeliveryTimeout: 10},
+		Abort:       Abort{MaxP99: 2000, MaxLag: 100, MaxErrorRate: 0.01, DeliveryTimeout: 10},
 	}
 }
 

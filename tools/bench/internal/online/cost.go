@@ -1,0 +1,159 @@
+package online
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/apiary-relay/apiary/tools/internal/sim/fleet"
+	"github.com/apiary-relay/apiary/tools/internal/sim/report"
+)
+
+// The highest counts per person-hour. They apply from referencePeople on, because fewer people share less of
+// the periodic and the batched work.
+const (
+	referencePeople      = 4000
+	maxStatements        = 220
+	maxRPCs              = 75
+	maxWALSyncs          = 22
+	maxWritesPerDelivery = 0.75
+)
+
+// cost summarizes a measurement. The first five fields are per person-hour.
+type cost struct {
+	CPU        float64 `json:"cpu_ms"`
+	ServiceCPU tally   `json:"cpu_ms_by_service"`
+	Statements float64 `json:"statements"`
+	RPCs       float64 `json:"rpcs"`
+	WALSyncs   float64 `json:"wal_syncs"`
+	// WritesPerDelivery divides all writes to WebSockets by the live events that they delivered.
+	WritesPerDelivery float64 `json:"writes_per_delivery"`
+
+	People      int     `json:"people"`
+	Cores       float64 `json:"cores"`
+	DeliveryP50 float64 `json:"delivery_p50_ms"`
+	DeliveryP99 float64 `json:"delivery_p99_ms"`
+	OpenP50     float64 `json:"open_channel_p50_ms"`
+	OpenP99     float64 `json:"open_channel_p99_ms"`
+	Lost        int64   `json:"lost"`
+	// GeneratorCores covers the people of all clusters.
+	GeneratorCores float64 `json:"generator_cores"`
+	GeneratorLag   float64 `json:"generator_lag_p99_ms"`
+}
+
+func round(n float64) float64 { return math.Round(n*100) / 100 }
+
+func (m *measurement) perPersonHour(n float64) float64 {
+	return round(n / float64(m.people) / m.used.seconds * 3600)
+}
+
+func (m *measurement) cost() cost {
+	used := m.used
+	ops := m.step.Ops
+	c := cost{
+		CPU: m.perPersonHour(1000 * used.cpu.sum()), ServiceCPU: tally{},
+		Statements: m.perPersonHour(used.statements.sum()), RPCs: m.perPersonHour(used.rpcs.sum()),
+		WALSyncs:          m.perPersonHour(used.walSyncs),
+		WritesPerDelivery: round(used.socketWrites / max(used.deliveries.of("gateway").sum(), 1)),
+		People:            m.people, Cores: round(used.cpu.sum() / used.seconds), Lost: m.deliveries.Lost,
+		DeliveryP50: ops[fleet.OpDeliver].P50, DeliveryP99: ops[fleet.OpDeliver].P99,
+		OpenP50: ops[fleet.OpOpen].P50, OpenP99: ops[fleet.OpOpen].P99,
+		GeneratorCores: round(used.generatorCPU / used.seconds), GeneratorLag: ops[report.OpLag].P99,
+	}
+	for _, service := range slices.Concat(services, []string{"postgres", "nats"}) {
+		c.ServiceCPU[service] = m.perPersonHour(1000 * used.cpu.of(service).sum())
+	}
+	return c
+}
+
+func (m *measurement) print(out io.Writer, name string, explain bool) {
+	c := m.cost()
+	fmt.Fprintf(out, "\n%s: %d people use %.2f cores, and the generator %.2f\n", name, c.People, c.Cores, c.GeneratorCores)
+	fmt.Fprintf(out, "per person-hour: %.0f ms of CPU time, %.0f statements, %.0f RPCs, %.0f WAL syncs\n",
+		c.CPU, c.Statements, c.RPCs, c.WALSyncs)
+	fmt.Fprintf(out, "per delivery: %.2f socket writes\n\n", c.WritesPerDelivery)
+	m.step.Ops.WriteTable(out, m.used.seconds)
+	for _, message := range slices.Sorted(maps.Keys(m.step.Failures)) {
+		fmt.Fprintf(out, "%6d  %q\n", m.step.Failures[message], message)
+	}
+	if explain {
+		m.printLargest(out, "CPU milliseconds", m.used.cpu, 1000)
+		m.printLargest(out, "RPCs", m.used.rpcs, 1)
+		m.printLargest(out, "statements", m.used.statements, 1)
+	}
+}
+
+// printLargest lists the amounts that are over half a percent of their sum, multiplied by scale.
+func (m *measurement) printLargest(out io.Writer, title string, amounts tally, scale float64) {
+	fmt.Fprintln(out, title, "per person-hour:")
+	descending := func(a, b string) int { return cmp.Compare(amounts[b], amounts[a]) }
+	for _, name := range slices.SortedFunc(maps.Keys(amounts), descending) {
+		if amounts[name] > amounts.sum()/200 {
+			fmt.Fprintf(out, "%8.1f  %.150s\n", m.perPersonHour(scale*amounts[name]), name)
+		}
+	}
+}
+
+func (c cost) checkCounts() error {
+	var errs []error
+	limit := func(what string, n, highest float64) {
+		if n > highest && c.People >= referencePeople {
+			errs = append(errs, fmt.Errorf("%g %s, above %g; -explain shows more", n, what, highest))
+		}
+	}
+	limit("statements per person-hour", c.Statements, maxStatements)
+	limit("RPCs per person-hour", c.RPCs, maxRPCs)
+	limit("WAL syncs per person-hour", c.WALSyncs, maxWALSyncs)
+	limit("socket writes per delivery", c.WritesPerDelivery, maxWritesPerDelivery)
+	return errors.Join(errs...)
+}
+
+// costResult is the RESULT line of RunCost.
+type costResult struct {
+	// CPURatio is this build's CPU time, relative to that of the base.
+	CPURatio float64 `json:"cpu_ratio,omitempty"`
+	cost
+	Base *cost `json:"base,omitempty"`
+}
+
+// RunCost measures what a person costs in a cluster with two gateways. It takes command-line arguments. It
+// fails if a count is too high, if a cluster did not serve the whole load, or if the generator fell behind.
+func RunCost(ctx context.Context, args []string, out io.Writer) error {
+	var o options
+	flags := flag.NewFlagSet("bench cost", flag.ContinueOnError)
+	base := flags.String("base", "", "directory of other service binaries to run at the same time")
+	if err := o.parse(flags, args, referencePeople); err != nil {
+		return err
+	}
+	replicas := map[string]int{"gateway": 2}
+	sites := []*site{{name: "new", binaries: o.bin, replicas: replicas}}
+	if *base != "" {
+		sites = append(sites, &site{name: "base", binaries: *base, replicas: replicas})
+	}
+	return o.withSites(ctx, sites, func() error {
+		all, err := measureAll(ctx, sites, out)
+		if err != nil {
+			return err
+		}
+		r := costResult{cost: all[0].cost()}
+		err = errors.Join(all[0].check("new"), r.checkCounts())
+		if *base != "" {
+			r.Base = new(all[1].cost())
+			r.CPURatio = round(r.CPU / r.Base.CPU)
+			err = errors.Join(err, all[1].check("base"))
+		}
+		return errors.Join(printResult(out, r), err)
+	})
+}
+
+func printResult(out io.Writer, result any) error {
+	fmt.Fprint(out, "RESULT ")
+	return json.NewEncoder(out).Encode(result)
+}

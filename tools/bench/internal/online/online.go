@@ -1,0 +1,267 @@
+// Package online measures what a company costs while its people are online. It needs Linux.
+//
+// The speed of a shared machine drifts by tens of percent within a minute. So the clusters that a benchmark
+// compares run at the same time, and their people follow the same schedule.
+package online
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"sync/atomic"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/tools/internal/local"
+	"github.com/apiary-relay/apiary/tools/internal/sim/fixture"
+	"github.com/apiary-relay/apiary/tools/internal/sim/fleet"
+	"github.com/apiary-relay/apiary/tools/internal/sim/report"
+	"github.com/apiary-relay/apiary/tools/internal/sim/scenario"
+)
+
+// gcPercent trades the generator's memory for CPU time.
+const gcPercent = 400
+
+// services are all that a cluster runs, apart from Postgres and NATS.
+var services = []string{"gateway", "ingest", "fanout", "search", "audit", "workflow", "media"}
+
+// options holds the flags that the benchmarks share.
+type options struct {
+	bin, natsServer, scenario, profiles string
+	people                              int
+	warmUp, hold                        time.Duration
+	explain                             bool
+}
+
+// parse adds the shared flags to flags, and parses args. people is the default of its flag.
+func (o *options) parse(flags *flag.FlagSet, args []string, people int) error {
+	flags.StringVar(&o.bin, "bin", "bin", "directory of the service binaries")
+	flags.StringVar(&o.natsServer, "nats-server", ".bin/nats-server", "path to nats-server")
+	flags.StringVar(&o.scenario, "scenario", "tools/loadgen/scenarios/online.toml", "the company; its ramp is ignored")
+	flags.IntVar(&o.people, "people", people, "number of people online in each cluster")
+	flags.DurationVar(&o.warmUp, "warm-up", time.Minute, "time from the last login to the measurement")
+	flags.DurationVar(&o.hold, "hold", time.Minute, "length of the measurement")
+	flags.BoolVar(&o.explain, "explain", false, "list the processes, RPCs and statements behind the totals")
+	flags.StringVar(&o.profiles, "profiles", "", "directory for CPU profiles, which are taken after the measurement")
+	if err := flags.Parse(args); err != nil {
+		return err
+	}
+	if o.people < 1 || o.hold < time.Second {
+		return errors.New("-people must be at least 1, and -hold at least 1s")
+	}
+	return nil
+}
+
+// site is a database with the company, and the cluster that runs on it.
+type site struct {
+	name, binaries string
+	replicas       map[string]int
+
+	// withSites sets these.
+	options
+	config  local.Config
+	company *scenario.Scenario
+}
+
+// withSites builds the company at each site, calls use, and removes the data.
+func (o options) withSites(ctx context.Context, sites []*site, use func() error) error {
+	debug.SetGCPercent(gcPercent)
+	if err := local.RaiseFileLimit(); err != nil {
+		return err
+	}
+	dir, err := local.TempDir()
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	group, groupCtx := errgroup.WithContext(ctx)
+	for _, s := range sites {
+		s.options = o
+		s.config = local.Config{
+			Bin: s.binaries, NATSServer: o.natsServer, Data: filepath.Join(dir, s.name),
+			Log: slog.New(slog.NewTextHandler(os.Stderr, nil)), PostgresLog: slog.New(slog.DiscardHandler),
+		}
+		group.Go(func() error { return s.seed(groupCtx) })
+	}
+	if err := group.Wait(); err != nil {
+		return err
+	}
+	return use()
+}
+
+func (s *site) seed(ctx context.Context) error {
+	text, err := os.ReadFile(s.scenario)
+	if err != nil {
+		return err
+	}
+	s.company, err = scenario.Parse(s.scenario, string(text), fmt.Sprint("population.humans=", s.people),
+		"ramp=[{users=1, hold_secs=1}]", `target.community_host_template="{run}-{i}.localhost"`)
+	if err != nil {
+		return err
+	}
+	operator, err := nostr.GenerateSecretKey()
+	if err != nil {
+		return err
+	}
+	cfg := s.config
+	cfg.Environment = []string{
+		"APIARY_GATEWAY_OPERATOR_HOSTS=" + scenario.LocalOperatorHost,
+		"APIARY_GATEWAY_OPERATOR_KEYS=" + operator.PubKey().String(),
+	}
+	return s.withCluster(ctx, cfg, func(c *cluster) error {
+		if err := fixture.Seed(ctx, s.company, operator, io.Discard); err != nil {
+			return err
+		}
+		// Postgres loads the library at its next start. The checkpoint shortens its stop.
+		_, setErr := c.db.Exec(ctx, `ALTER SYSTEM SET shared_preload_libraries = pg_stat_statements`)
+		_, err := c.db.Exec(ctx, `CREATE EXTENSION pg_stat_statements; CHECKPOINT`)
+		return errors.Join(setErr, err)
+	})
+}
+
+// cluster is a running cluster with a superuser's connection to its database.
+type cluster struct {
+	*local.Cluster
+	db   *pgx.Conn
+	pids map[string]int
+}
+
+func (s *site) withCluster(ctx context.Context, cfg local.Config, use func(*cluster) error) (err error) {
+	c := new(cluster)
+	if c.Cluster, err = local.Start(ctx, cfg); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, c.Close(ctx)) }()
+	if c.pids, err = c.PIDs(); err != nil {
+		return err
+	}
+	for _, pid := range c.pids {
+		if err := local.Deprioritize(pid); err != nil {
+			return err
+		}
+	}
+	if c.db, err = pgx.Connect(ctx, c.State().DatabaseURL); err != nil {
+		return err
+	}
+	s.company.UseLocal(c.Plan.Backends...)
+	return errors.Join(use(c), c.db.Close(ctx))
+}
+
+// measureAll starts the sites' clusters and people, and measures all of them during the same time.
+func measureAll(ctx context.Context, sites []*site, out io.Writer) ([]*measurement, error) {
+	results := make([]*measurement, len(sites))
+	online := newBarrier(len(sites))
+	measured := newBarrier(len(sites))
+	group, ctx := errgroup.WithContext(ctx)
+	for i, s := range sites {
+		group.Go(func() error {
+			cfg := s.config
+			cfg.Replicas = s.replicas
+			return s.withCluster(ctx, cfg, func(c *cluster) (err error) {
+				results[i], err = s.run(ctx, c, online, measured)
+				return err
+			})
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return nil, err
+	}
+	for i, s := range sites {
+		results[i].print(out, s.name, s.explain)
+	}
+	return results, nil
+}
+
+func (s *site) run(ctx context.Context, c *cluster, online, measured *barrier) (m *measurement, err error) {
+	if err := c.Analyze(ctx); err != nil {
+		return nil, err
+	}
+	users := fleet.Start(ctx, s.company, fleet.Options{})
+	users.Step(ctx, 0) // its latencies do not matter here, and Settle fails unless everybody is online
+	err = users.Settle(ctx, time.Minute)
+	if err == nil {
+		online.wait(ctx)
+		users.During(func() { lifecycle.Sleep(ctx, s.warmUp) })
+		m, err = s.measure(ctx, c, users)
+	}
+	if err == nil {
+		measured.wait(ctx)
+		err = s.profile(ctx, c)
+	}
+	total := users.Stop().Total() //nolint:contextcheck // the shutdown outlives ctx
+	if err := errors.Join(err, ctx.Err()); err != nil {
+		return nil, fmt.Errorf("%s: %w", s.name, err)
+	}
+	m.deliveries = total.Deliveries
+	return m, nil
+}
+
+// measurement is what a cluster and its people did during the hold.
+type measurement struct {
+	people int
+	used   counters
+	step   report.Step
+	// deliveries covers the whole run.
+	deliveries report.Deliveries
+}
+
+func (s *site) measure(ctx context.Context, c *cluster, users *fleet.Fleet) (*measurement, error) {
+	before, err := c.read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	users.During(func() {}) // reading the counters delays both sides
+	step := users.During(func() { lifecycle.Sleep(ctx, s.hold) })
+	after, err := c.read(ctx)
+	return &measurement{people: s.people, used: after.minus(before), step: step}, err
+}
+
+// check fails unless the cluster has served the whole load, and the generator has kept up.
+func (m *measurement) check(name string) error {
+	var errs []error
+	if m.step.AbortReason != "" {
+		errs = append(errs, fmt.Errorf("%s: %s", name, m.step.AbortReason))
+	}
+	if d := m.deliveries; d.Lost+d.Duplicated > 0 {
+		errs = append(errs, fmt.Errorf("%s: %d deliveries were lost, and %d duplicated", name, d.Lost, d.Duplicated))
+	}
+	for op, result := range m.step.Ops {
+		if result.Throttled > 0 {
+			errs = append(errs, fmt.Errorf("%s: the cluster refused %s %d times; lower -people", name, op, result.Throttled))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// barrier lets a fixed number of goroutines wait for each other, once.
+type barrier struct {
+	missing atomic.Int64
+	open    chan struct{}
+}
+
+func newBarrier(parties int) *barrier {
+	b := &barrier{open: make(chan struct{})}
+	b.missing.Store(int64(parties))
+	return b
+}
+
+// wait also returns when ctx is done.
+func (b *barrier) wait(ctx context.Context) {
+	if b.missing.Add(-1) == 0 {
+		close(b.open)
+	}
+	select {
+	case <-b.open:
+	case <-ctx.Done():
+	}
+}

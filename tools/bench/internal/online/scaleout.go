@@ -1,0 +1,179 @@
+package online
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"slices"
+	"text/tabwriter"
+)
+
+// The limits for four replicas.
+const (
+	maxCPURatio     = 1.3
+	maxBusiestShare = 0.35
+)
+
+const scaleoutPeople = 2000
+
+var (
+	// replicaCounts starts with the reference, and ends with the count that the limits apply to.
+	replicaCounts = []int{1, 2, 4}
+	// divided are the services whose replicas must share the work of one community.
+	divided = []string{"gateway", "fanout", "search"}
+	// undivided are the parts in which one process does work that grows with the whole community. Every fanout
+	// replica reads all of its events, and the others have one process that does most of its work.
+	undivided = []string{"postgres", "nats", "ingest", "fanout", "audit", "workflow"}
+)
+
+// point describes one number of replicas. Each value is the median of the runs.
+type point struct {
+	Replicas int `json:"replicas"`
+	// CPURatio is the CPU time of the whole cluster, relative to one replica in the same run.
+	CPURatio      float64    `json:"cpu_ratio"`
+	CPURatioRange [2]float64 `json:"cpu_ratio_range"`
+	// BusiestShare is a service's largest share of one replica, in CPU time, deliveries or RPCs.
+	BusiestShare tally `json:"busiest_share"`
+	// PeoplePerCore extrapolates how many people would fill one core with the busiest process of a part. It is
+	// too low by the share of work that does not grow with the people.
+	PeoplePerCore tally `json:"people_per_core"`
+	// CPU, PostgresCPU and Statements are per person-hour.
+	CPU         float64 `json:"cpu_ms"`
+	PostgresCPU float64 `json:"postgres_cpu_ms"`
+	Statements  float64 `json:"statements"`
+}
+
+// scaleoutResult is the RESULT line of RunScaleout. It starts with the point that has the most replicas.
+type scaleoutResult struct {
+	point
+	People int     `json:"people"`
+	Runs   int     `json:"runs"`
+	Fewer  []point `json:"fewer_replicas"`
+}
+
+// RunScaleout runs one company on 1, 2 and 4 replicas of every service. It takes command-line arguments. It
+// fails if replicas multiply the work or do not divide it, or if a measurement is invalid as in [RunCost].
+func RunScaleout(ctx context.Context, args []string, out io.Writer) error {
+	var o options
+	flags := flag.NewFlagSet("bench scaleout", flag.ContinueOnError)
+	count := flags.Int("runs", 3, "number of runs, each with new processes")
+	if err := o.parse(flags, args, scaleoutPeople); err != nil {
+		return err
+	}
+	if *count < 1 {
+		return errors.New("-runs must be at least 1")
+	}
+	var sites []*site
+	for _, n := range replicaCounts {
+		s := &site{name: fmt.Sprint("replicas-", n), binaries: o.bin, replicas: map[string]int{}}
+		for _, service := range services {
+			s.replicas[service] = n
+		}
+		sites = append(sites, s)
+	}
+	return o.withSites(ctx, sites, func() error {
+		var runs [][]*measurement
+		var invalid error
+		for range *count {
+			run, err := measureAll(ctx, sites, out)
+			if err != nil {
+				return err
+			}
+			for i, m := range run {
+				invalid = errors.Join(invalid, m.check(sites[i].name))
+			}
+			runs = append(runs, run)
+		}
+		var points []point
+		for i := range sites {
+			points = append(points, summarize(runs, i))
+		}
+		last := len(points) - 1
+		r := scaleoutResult{point: points[last], People: o.people, Runs: *count, Fewer: points[:last]}
+		return errors.Join(printPoints(out, points), printResult(out, r), invalid, r.check())
+	})
+}
+
+// summarize returns the point of the site with the given index.
+func summarize(runs [][]*measurement, site int) point {
+	sorted := func(value func(m, reference *measurement) float64) (values []float64) {
+		for _, run := range runs {
+			values = append(values, round(value(run[site], run[0])))
+		}
+		slices.Sort(values)
+		return values
+	}
+	median := func(value func(*measurement) float64) float64 {
+		return sorted(func(m, _ *measurement) float64 { return value(m) })[len(runs)/2]
+	}
+	ratios := sorted(func(m, reference *measurement) float64 { return m.cost().CPU / reference.cost().CPU })
+	p := point{
+		Replicas: replicaCounts[site], BusiestShare: tally{}, PeoplePerCore: tally{},
+		CPURatio: ratios[len(runs)/2], CPURatioRange: [2]float64{ratios[0], ratios[len(runs)-1]},
+		CPU:         median(func(m *measurement) float64 { return m.cost().CPU }),
+		PostgresCPU: median(func(m *measurement) float64 { return m.cost().ServiceCPU["postgres"] }),
+		Statements:  median(func(m *measurement) float64 { return m.cost().Statements }),
+	}
+	for _, service := range services {
+		p.BusiestShare[service] = median(func(m *measurement) float64 { return m.busiestShare(service) })
+	}
+	for _, part := range undivided {
+		p.PeoplePerCore[part] = median(func(m *measurement) float64 { return m.peoplePerCore(part) })
+	}
+	return p
+}
+
+// busiestShare does not rely on CPU time alone, because the idle cost of the other replicas would hide that one
+// does all the work.
+func (m *measurement) busiestShare(service string) (share float64) {
+	for _, amounts := range []tally{m.used.cpu, m.used.deliveries, m.used.calls} {
+		if replicas := amounts.of(service); replicas.sum() > 0 {
+			share = max(share, replicas.highest()/replicas.sum())
+		}
+	}
+	return share
+}
+
+func (m *measurement) peoplePerCore(part string) float64 {
+	const tick = 0.01 // the resolution of CPU times
+	return float64(int(float64(m.people) * m.used.seconds / max(m.used.cpu.of(part).highest(), tick)))
+}
+
+func printPoints(out io.Writer, points []point) error {
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	row := func(title, format string, value func(point) any) {
+		fmt.Fprint(table, title)
+		for _, p := range points {
+			fmt.Fprintf(table, "\t"+format, value(p))
+		}
+		fmt.Fprintln(table)
+	}
+	row("REPLICAS", "%d", func(p point) any { return p.Replicas })
+	row("CPU ms per person-hour", "%.0f", func(p point) any { return p.CPU })
+	row("of those, Postgres", "%.0f", func(p point) any { return p.PostgresCPU })
+	row("CPU ratio", "%.2f", func(p point) any { return p.CPURatio })
+	row("its range", "%.2f", func(p point) any { return p.CPURatioRange })
+	for _, service := range services {
+		row("busiest share of "+service, "%.2f", func(p point) any { return p.BusiestShare[service] })
+	}
+	for _, part := range undivided {
+		row("people per core of "+part, "%.0f", func(p point) any { return p.PeoplePerCore[part] })
+	}
+	return table.Flush()
+}
+
+func (p point) check() error {
+	var errs []error
+	if p.CPURatio > maxCPURatio {
+		errs = append(errs, fmt.Errorf("%d replicas take %.2f times the CPU time of one, above %g",
+			p.Replicas, p.CPURatio, maxCPURatio))
+	}
+	for _, service := range divided {
+		if share := p.BusiestShare[service]; share > maxBusiestShare {
+			errs = append(errs, fmt.Errorf("the busiest %s does %.2f of the work, above %g", service, share, maxBusiestShare))
+		}
+	}
+	return errors.Join(errs...)
+}
