@@ -18,6 +18,7 @@ CHART_STAMP := .bin/.chart-tools-$(CHART_SUM)
 DEX_SUM     := $(firstword $(shell sha256sum tools/dev/dex/go.sum 2>/dev/null || shasum -a 256 tools/dev/dex/go.sum))
 # Kubernetes version that the chart is validated against.
 KUBERNETES  := v1.37.2
+GOVULNCHECK := v1.11.0
 
 PORT     ?= 3000
 GATEWAYS ?= 2
@@ -151,7 +152,7 @@ fuzz: go ## Run every fuzz target (FUZZTIME)
 	@tools/setup/fuzz.sh $(FUZZTIME)
 
 ##@ Develop
-.PHONY: fmt lint gen gen-api doc screenshots chart-golden kube-schemas tidy modules ci clean
+.PHONY: fmt lint gen gen-api doc screenshots chart-golden kube-schemas tidy modules advisories ci clean
 
 fmt: $(TOOLS_STAMP) ## Format Go and protobuf
 	@golangci-lint fmt $(foreach m,$(filter-out proto,$(MODULES)),./$(m)/...)
@@ -195,6 +196,13 @@ tidy: ## Tidy every module and the workspace
 # go list -export compiles without linking.
 modules: ## Check that each module is tidy and builds outside the workspace
 	@export GOWORK=off; for m in $(MODULES); do go -C $$m list -export ./... >/dev/null; go -C $$m mod tidy -diff; done
+
+# govulncheck reports the Go advisories whose code Apiary calls. The npm projects are those that users receive.
+advisories: go ## Check the Go and npm dependencies for security advisories (needs the network)
+	@status=0; \
+		go run golang.org/x/vuln/cmd/govulncheck@$(GOVULNCHECK) $(MODULES:%=./%/...) || status=1; \
+		for project in services/web deploy/agent; do npm --prefix $$project audit --omit=dev || status=1; done; \
+		exit $$status
 
 ci: ## Run the full CI pipeline
 	@.ci/run

@@ -60,3 +60,16 @@ jobs:
       - name: Summarize
         if: ${{ !cancelled() }}
         run: tail -n 100 /tmp/suite.log | sed 's/^/    /' >>"$GITHUB_STEP_SUMMARY"
+
+  advisories:
+    runs-on: ubuntu-24.04
+    container: {image: "golang:1.26-trixie"}
+    timeout-minutes: 30
+    env: {GOFLAGS: -buildvcs=false}
+    steps:
+      - uses: actions/checkout@v5
+        with: {persist-credentials: false}
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/setup-node@v5
+        with: {node-version: 24}
+      - run: make advisories
