@@ -28,6 +28,8 @@ const (
 	timeout      = 30 * time.Minute
 	maxBytes     = 256 << 20
 	progressStep = 4 << 20
+
+	moveCache = "set XDG_CACHE_HOME to a directory that you can write to"
 )
 
 // Archive is one pinned build of a program.
@@ -53,7 +55,7 @@ func (a Archive) cacheDir() (string, error) {
 	}
 	cache, err := os.UserCacheDir()
 	if err != nil {
-		return "", fmt.Errorf("find the cache directory: %w", err)
+		return "", fmt.Errorf("find the cache directory: %w; %s", err, moveCache)
 	}
 	return filepath.Join(cache, name), nil
 }
@@ -75,6 +77,9 @@ func (a Archive) installAt(ctx context.Context, dir string, progress io.Writer) 
 	if a.SHA256 == "" {
 		return fmt.Errorf("download %s: there is no build for %s", a.Name, Platform)
 	}
+	if err := checkWritable(filepath.Dir(dir)); err != nil {
+		return fmt.Errorf("create the cache for %s: %w; %s", a.Name, err, moveCache)
+	}
 	fmt.Fprintf(progress, "downloading %s into %s (once)\n", a.Name, dir)
 	data, err := a.fetch(ctx, progress)
 	if err != nil {
@@ -90,6 +95,18 @@ func (a Archive) installAt(ctx context.Context, dir string, progress io.Writer) 
 		return fmt.Errorf("unpack %s: %w", a.Name, err)
 	}
 	return nil
+}
+
+// checkWritable creates dir if necessary, so that a download is not wasted.
+func checkWritable(dir string) error {
+	if err := os.MkdirAll(dir, dirMode); err != nil {
+		return err
+	}
+	probe, err := os.MkdirTemp(dir, ".probe-")
+	if err != nil {
+		return err
+	}
+	return os.Remove(probe)
 }
 
 func (a Archive) fetch(ctx context.Context, progress io.Writer) ([]byte, error) {

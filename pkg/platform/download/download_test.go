@@ -86,3 +86,11 @@ func TestInstall_LeavesNothingAfterFailure(t *testing.T) {
 		require.Empty(t, left, path)
 	}
 }
+
+func TestInstall_ChecksTheCacheBeforeItDownloads(t *testing.T) {
+	t.Parallel()
+	var progress bytes.Buffer
+	err := publish(t, "tool").installAt(t.Context(), filepath.Join(os.DevNull, "tool"), &progress)
+	require.ErrorContains(t, err, "not a directory; set XDG_CACHE_HOME")
+	require.Empty(t, progress.String())
+}

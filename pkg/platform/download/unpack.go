@@ -25,9 +25,6 @@ func unpack(name string, data []byte, dir string) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := os.MkdirAll(filepath.Dir(dir), dirMode); err != nil {
-		return err
-	}
 	staging, err := os.MkdirTemp(filepath.Dir(dir), "partial-")
 	if err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -106,33 +107,27 @@ func usable(ctx context.Context, dirs []string, known []Binaries) []Binaries {
 		if info, err := os.Stat(filepath.Join(dir, "initdb")); err != nil || info.Mode()&0o111 == 0 {
 			continue
 		}
-		if major := majorVersion(ctx, path); major >= MinMajor {
+		if major, err := majorVersion(ctx, path); err == nil && major >= MinMajor {
 			list = append(list, Binaries{Dir: dir, Major: major})
 		}
 	}
 	return list
 }
 
-// majorVersion returns the major version of a postgres binary, or 0 if it cannot be determined.
-func majorVersion(ctx context.Context, path string) int {
-	out, err := exec.CommandContext(ctx, path, "--version").Output()
+// versionPattern matches "postgres (PostgreSQL) 15.18 (Debian 15.18-0+deb12u1)", and also 17beta1.
+var versionPattern = regexp.MustCompile(`\(PostgreSQL\) (\d+)`)
+
+// majorVersion runs a postgres binary to learn its major version. An error includes the output.
+func majorVersion(ctx context.Context, path string) (int, error) {
+	out, err := exec.CommandContext(ctx, path, "--version").CombinedOutput()
 	if err != nil {
-		return 0
+		return 0, fmt.Errorf("%w\n%s", err, out)
 	}
-	// postgres (PostgreSQL) 15.18 (Debian 15.18-0+deb12u1), or 17beta1
-	_, version, ok := strings.Cut(string(out), "(PostgreSQL) ")
-	if !ok {
-		return 0
+	match := versionPattern.FindSubmatch(out)
+	if match == nil {
+		return 0, fmt.Errorf("%s printed no version\n%s", path, out)
 	}
-	end := strings.IndexFunc(version, func(r rune) bool { return r < '0' || r > '9' })
-	if end < 0 {
-		end = len(version)
-	}
-	major, err := strconv.Atoi(version[:end])
-	if err != nil {
-		return 0
-	}
-	return major
+	return strconv.Atoi(string(match[1]))
 }
 
 // choose returns the installation to use for a data directory of the given major version, or the

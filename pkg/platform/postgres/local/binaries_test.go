@@ -61,3 +61,16 @@ func TestNeedsPinned_KeepsMajorVersionOfData(t *testing.T) {
 	require.False(t, needsPinned(nil, 15))
 	require.False(t, needsPinned([]Binaries{{Major: pinnedMajor}}, pinnedMajor))
 }
+
+func TestCheckPinned_NamesTheCause(t *testing.T) {
+	dir := install(t, t.TempDir(), "bin", "17.11")
+	program := filepath.Join(dir, "postgres")
+	require.NoError(t, os.WriteFile(program, []byte("#!/bin/sh\necho 'libz.so.1: not found' >&2; exit 127\n"), 0o755))
+	_, err := checkPinned(t.Context(), dir)
+	require.ErrorContains(t, err, "libz.so.1: not found")
+
+	require.NoError(t, os.Chmod(program, 0o644)) // fails as on a file system that is mounted noexec
+	_, err = checkPinned(t.Context(), dir)
+	require.ErrorContains(t, err, "permission denied")
+	require.ErrorContains(t, err, "XDG_CACHE_HOME")
+}

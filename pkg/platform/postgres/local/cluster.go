@@ -209,6 +209,10 @@ func initData(ctx context.Context, cfg Config, bin Binaries, acct account, dir *
 			return nil
 		}
 		output = strings.TrimSpace(string(out))
+		if strings.Contains(output, "could not look up effective user ID") {
+			return fmt.Errorf("initialize postgres data: initdb needs a user name, and %s has none; add the ID to "+
+				"/etc/passwd, run as a user that is in it, or pass --postgres.url", acct.name)
+		}
 		if !strings.Contains(output, "invalid locale") {
 			return fmt.Errorf("initialize postgres data as %s: %w\n%s", acct.name, err, output)
 		}
@@ -223,7 +227,9 @@ func createSocketDir(dir *datadir.Dir, acct account) (path string, remove func()
 	if err := removeSocketDir(socketDir); err != nil {
 		return "", nil, err
 	}
-	if len(socketDir)+len("/.s.PGSQL.")+len(port) <= maxSocketPath {
+	// Postgres and its clients read the directory as an item of a list, and only Postgres accepts quotes.
+	isListItem := !strings.Contains(socketDir, ",")
+	if isListItem && len(socketDir)+len("/.s.PGSQL.")+len(port) <= maxSocketPath {
 		if err := os.Mkdir(socketDir, 0o700); err != nil {
 			return "", nil, fmt.Errorf("create socket directory: %w", err)
 		}

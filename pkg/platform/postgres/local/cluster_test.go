@@ -119,6 +119,16 @@ func TestCluster_UnprivilegedUser(t *testing.T) {
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, string(out))
 	require.Equal(t, 4, strings.Count(string(out), "--- PASS"), string(out))
+
+	const namelessID = 54321
+	require.NoError(t, os.Chown(temp, namelessID, namelessID))
+	cmd = exec.CommandContext(t.Context(), copied, "-test.run", "^TestHelperProcess$", "-helper-dir", temp)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: namelessID, Gid: namelessID}}
+	cmd.Dir = temp
+	cmd.Env = []string{"PATH=/usr/local/bin:/usr/bin:/bin"}
+	out, err = cmd.CombinedOutput()
+	require.Error(t, err)
+	require.Contains(t, string(out), "user id 54321 has none; add the ID to /etc/passwd")
 }
 
 func TestStart_StopsOrphan(t *testing.T) {
@@ -310,6 +320,13 @@ func TestStart_LongPath(t *testing.T) {
 	require.NoError(t, os.Symlink(socketDir, filepath.Join(dir, "run")))
 	c = startIn(t, dir)
 	require.NoDirExists(t, socketDir)
+	stop(t, c)
+}
+
+func TestStart_PathWithComma(t *testing.T) {
+	t.Parallel()
+	c := startIn(t, filepath.Join(tempDir(t), "Acme, Inc"))
+	execSQL(t, c.URL(), `CREATE TABLE kept (x int)`)
 	stop(t, c)
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -56,12 +57,22 @@ func findOrDownload(ctx context.Context, dataMajor int, dataDir string) (Binarie
 	if err != nil {
 		return Binaries{}, fmt.Errorf("%w\nYou can also install PostgreSQL %d.\n%s", err, pinnedMajor, installHelp)
 	}
-	found := usable(ctx, []string{filepath.Join(dir, "bin")}, nil)
-	if len(found) == 0 {
-		return Binaries{}, fmt.Errorf("the PostgreSQL in %s does not run on this system: install PostgreSQL %d\n%s",
-			dir, pinnedMajor, installHelp)
+	return checkPinned(ctx, filepath.Join(dir, "bin"))
+}
+
+// checkPinned runs the downloaded build in dir, and explains why it cannot.
+func checkPinned(ctx context.Context, dir string) (Binaries, error) {
+	bin := Binaries{Dir: dir, Major: pinnedMajor}
+	_, err := majorVersion(ctx, bin.Command("postgres"))
+	if err == nil {
+		return bin, nil
 	}
-	return found[0], nil
+	remedy := "Install"
+	if errors.Is(err, fs.ErrPermission) {
+		remedy = "Its file system may be mounted noexec. Move the cache with XDG_CACHE_HOME, or install"
+	}
+	return Binaries{}, fmt.Errorf("run the downloaded PostgreSQL: %w%s PostgreSQL %d.\n%s",
+		err, remedy, pinnedMajor, installHelp)
 }
 
 // needsPinned reports whether the pinned build is the only one that can run the data directory.
