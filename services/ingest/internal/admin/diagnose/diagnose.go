@@ -49,6 +49,17 @@ SELECT false, format('replication slot %s is inactive and retains WAL, which can
     format('Reconnect its standby, or run "SELECT pg_drop_replication_slot(%L)".', slot_name)
 FROM pg_replication_slots WHERE NOT active AND restart_lsn IS NOT NULL`)
 
+// Text indexes are in the order of the database's collation. The locale C has no version, and never changes.
+var sqlCollation = stmt.Query0[findingRow](`
+SELECT true AS is_error,
+    format('the collation changed from version %s to %s, so indexes can miss rows and admit duplicates',
+        datcollversion, coalesce(pg_database_collation_actual_version(oid), 'none')) AS problem,
+    format('Run "REINDEX DATABASE CONCURRENTLY %1$I", and then "ALTER DATABASE %1$I REFRESH COLLATION VERSION".',
+        datname) AS remedy
+FROM pg_database
+WHERE datname = current_database() AND datcollversion IS NOT NULL
+    AND datcollversion IS DISTINCT FROM pg_database_collation_actual_version(oid)`)
+
 // A move that is killed during its handover leaves no other trace.
 var sqlMoves = stmt.Query0[findingRow](`
 SELECT true AS is_error, format('%s is read-only, because its move has been unfinished for over a minute', (
@@ -66,6 +77,7 @@ func Probes(db *pgxpool.Pool, b *bus.Bus, replicas int) map[string]clusterstatus
 	return map[string]clusterstatus.Probe{
 		"postgres-settings":    query(db, sqlSettings),
 		"postgres-replication": query(db, sqlReplication),
+		"postgres-collation":   query(db, sqlCollation),
 		"moves":                query(db, sqlMoves),
 		"commit-log":           func(ctx context.Context) (findings, error) { return checkConsumers(ctx, db) },
 		"migrations":           func(ctx context.Context) (findings, error) { return checkSchema(ctx, db) },
