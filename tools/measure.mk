@@ -103,8 +103,8 @@ chaos/huddle: build nats-server #: Kill gateways and remove members in a huddle 
 chaos/audit: FORCE #: Kill, freeze and stop audit for over two minutes each
 	@$(MAKE) chaos/delivery SECONDS=130 ONLY=kill-audit,pause-audit,stop-audit
 
-chaos/alerts: build nats-server #: Dashboards and alerts under faults (needs root, prometheus and pgbouncer)
-	@unshare --mount bin/chaos alerts
+chaos/alerts: build nats-server #: Dashboards and alerts under faults, and with each part starved (needs root, prometheus and pgbouncer; ONLY)
+	@unshare --mount bin/chaos alerts --only '$(ONLY)'
 
 SCENARIOS := tools/loadgen/scenarios
 REPORTS   := .data/loadgen

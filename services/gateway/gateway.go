@@ -188,6 +188,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		Log: log, Metrics: m, Authz: authorizer, Revocations: s.revocations, Queries: queries, Publisher: publisher,
 		Cursors: &cursor.Issuer{Ingest: ingestv1.NewOverlayServiceClient(deps.Ingest)},
 		Live:    s.live, Roster: s.roster, Ingest: deps.Ingest, AccessLog: s.accessLog, Gate: s.gate,
+		Tracer:     deps.Tracer,
 		Revalidate: func(sess *session.Session) { s.revalidator.Schedule(sess) },
 	})
 	proxies, err := edge.ParseNetworks(cfg.TrustedProxies)
@@ -225,8 +226,8 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	router := &edge.Router{
 		Log: log, Metrics: m, Directory: s.directory, TrustForwardedHost: cfg.TrustForwardedHost, TrustedProxies: proxies,
 		PathPrefix: cfg.PathPrefix, AllowedOrigins: cfg.AllowedOrigins, Limiter: limiter, Draining: deps.Draining,
-		OperatorHosts: operatorHosts,
-		Scheme:        func(host string) string { return edge.Scheme(cfg.PublicScheme, cfg.Listen, host) },
+		OperatorHosts: operatorHosts, Tracer: deps.Tracer,
+		Scheme: func(host string) string { return edge.Scheme(cfg.PublicScheme, cfg.Listen, host) },
 	}
 	if deps.Status != nil {
 		deps.Status.Probes["proxy"] = router.DiagnoseProxy

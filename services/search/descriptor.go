@@ -37,8 +37,7 @@ func Describe(cfg *Config) boot.Descriptor {
 			}
 			return New(*cfg, Deps{
 				DB: database.Pool(env), Replica: replica, Bus: env.Bus, Log: env.Log, Meter: env.Meter,
-				Draining: env.Draining,
-				Replicas: env.Replicas,
+				Tracer: env.Tracer, Draining: env.Draining, Replicas: env.Replicas,
 			})
 		},
 	}

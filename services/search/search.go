@@ -12,6 +12,8 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/metric/noop"
+	"go.opentelemetry.io/otel/trace"
+	tracenoop "go.opentelemetry.io/otel/trace/noop"
 	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc"
 
@@ -45,8 +47,9 @@ type Deps struct {
 	Draining <-chan struct{}
 	// Log may be nil.
 	Log *slog.Logger
-	// Meter may be nil.
-	Meter metric.Meter
+	// Meter and Tracer may be nil.
+	Meter  metric.Meter
+	Tracer trace.Tracer
 	// Now is the clock for event expiration. It defaults to time.Now.
 	Now func() time.Time
 	// Replicas divides the background work. If it is nil, this replica does all of it.
@@ -86,6 +89,9 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if deps.Log == nil {
 		deps.Log = slog.New(slog.DiscardHandler)
 	}
+	if deps.Tracer == nil {
+		deps.Tracer = tracenoop.Tracer{}
+	}
 	if deps.Meter == nil {
 		deps.Meter = noop.NewMeterProvider().Meter("search")
 	}
@@ -115,7 +121,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		requests:     semaphore.NewWeighted(math.MaxInt64),
 		metrics:      m, index: ix,
 	}
-	s.queries = querymux.NewServer(s.runQuery, deps.Draining, deps.Log)
+	s.queries = querymux.NewServer(s.runQuery, deps.Draining, deps.Log, deps.Tracer)
 	s.handler, err = s.buildHandler(deps)
 	return s, err
 }

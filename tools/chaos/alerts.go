@@ -19,12 +19,13 @@ func alertsCommand(ctx context.Context, args []string, stdout, stderr io.Writer)
 	flags.SetOutput(stderr)
 	flags.StringVar(&cfg.Bin, "bin", "bin", "directory containing the service binaries")
 	flags.StringVar(&cfg.NATSServer, "nats-server", ".bin/nats-server", "path to the nats-server binary")
+	only := flags.String("only", "", "run only alerts or bottlenecks")
 	return func(log *slog.Logger) (err error) {
 		cfg.Log = log
 		if cfg.Data, err = dataDir(""); err != nil {
 			return err
 		}
-		if err := monitoring.Run(ctx, cfg, stdout); err != nil {
+		if err := monitoring.Run(ctx, cfg, *only, stdout); err != nil {
 			return fmt.Errorf("%w; logs are in %s", err, cfg.Data)
 		}
 		return os.RemoveAll(cfg.Data)

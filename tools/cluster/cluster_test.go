@@ -14,6 +14,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -108,10 +109,9 @@ func (r *testCluster) process(name string, ok func(topology.ProcessState) bool) 
 }
 
 // client prepares an "apiary client" command.
-func (r *testCluster) client(command string, args ...string) *exec.Cmd {
-	args = append([]string{
-		"client", command, "--relay", r.state().URL, "--key", filepath.Join(r.opts.data, "client.key"),
-	}, args...)
+func (r *testCluster) client(args ...string) *exec.Cmd {
+	args = slices.Concat([]string{"client"}, args,
+		[]string{"--relay", r.state().URL, "--key", filepath.Join(r.opts.data, "client.key")})
 	return exec.CommandContext(r.t.Context(), filepath.Join(r.opts.bin, "apiary"), args...)
 }
 

@@ -1,12 +1,9 @@
-# Apply on top of apiary-values.yaml. Each service scales on its CPU use, and on the gauges below. The gauges need
-# keda.enabled or prometheus-adapter.yaml.
+# Apply on top of apiary-values.yaml. Each service scales on its CPU use. The gauges below bound its
+# memory, and need keda.enabled or prometheus-adapter.yaml.
 gateway:
   autoscaling:
     enabled: true
-    targetGauges:
-      apiary_gateway_connections: 5000
-      # Each gateway adds query slots. That helps until Postgres is saturated.
-      apiary_gateway_admission_waiting: 50
+    targetGauges: {apiary_gateway_connections: 5000}
     # Connections take minutes to move. Without this limit, the autoscaler would keep adding pods meanwhile.
     behavior:
       scaleUp:

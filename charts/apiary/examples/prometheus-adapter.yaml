@@ -3,7 +3,7 @@ prometheus: {url: "http://prometheus-operated.monitoring.svc"}
 rules:
   default: false
   custom:
-    - seriesQuery: '{__name__=~"apiary_(gateway_connections|gateway_admission_waiting|fanout_subscriptions)", pod!=""}'
+    - seriesQuery: '{__name__=~"apiary_(gateway_connections|fanout_subscriptions)", pod!=""}'
       resources:
         overrides: {namespace: {resource: namespace}, pod: {resource: pod}}
       metricsQuery: sum by (<<.GroupBy>>) (<<.Series>>{<<.LabelMatchers>>})

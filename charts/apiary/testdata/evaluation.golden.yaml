@@ -1492,6 +1492,8 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: audit.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: trusted-keys}}
+            - name: APIARY_CPU_REQUEST
+              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
           ports:
             - {name: grpc, containerPort: 7404}
             - {name: admin, containerPort: 9090}
@@ -1603,6 +1605,8 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: fanout.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: trusted-keys}}
+            - name: APIARY_CPU_REQUEST
+              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
           ports:
             - {name: grpc, containerPort: 7402}
             - {name: admin, containerPort: 9090}
@@ -1716,6 +1720,8 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: trusted-keys}}
             - name: APIARY_GATEWAY_RELAY_PUBKEY
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: "relay-pubkey"}}
+            - name: APIARY_CPU_REQUEST
+              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
           ports:
             - {name: http, containerPort: 3000}
             - {name: admin, containerPort: 9090}
@@ -1831,6 +1837,8 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: trusted-keys}}
             - name: APIARY_INGEST_RELAY_KEY
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: "relay-key"}}
+            - name: APIARY_CPU_REQUEST
+              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
           ports:
             - {name: grpc, containerPort: 7401}
             - {name: admin, containerPort: 9090}
@@ -1943,6 +1951,8 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: media.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: trusted-keys}}
+            - name: APIARY_CPU_REQUEST
+              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
           ports:
             - {name: grpc, containerPort: 7406}
             - {name: admin, containerPort: 9090}
@@ -2063,6 +2073,8 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: search.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: trusted-keys}}
+            - name: APIARY_CPU_REQUEST
+              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
           ports:
             - {name: grpc, containerPort: 7403}
             - {name: admin, containerPort: 9090}
@@ -2176,6 +2188,8 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: workflow.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: trusted-keys}}
+            - name: APIARY_CPU_REQUEST
+              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
           ports:
             - {name: grpc, containerPort: 7405}
             - {name: admin, containerPort: 9090}

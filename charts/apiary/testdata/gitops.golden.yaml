@@ -588,6 +588,8 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: audit.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
+            - name: APIARY_CPU_REQUEST
+              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
           ports:
             - {name: grpc, containerPort: 7404}
             - {name: admin, containerPort: 9090}
@@ -699,6 +701,8 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: fanout.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
+            - name: APIARY_CPU_REQUEST
+              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
           ports:
             - {name: grpc, containerPort: 7402}
             - {name: admin, containerPort: 9090}
@@ -810,6 +814,8 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: gateway.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
+            - name: APIARY_CPU_REQUEST
+              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
           ports:
             - {name: http, containerPort: 3000}
             - {name: admin, containerPort: 9090}
@@ -923,6 +929,8 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: ingest.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
+            - name: APIARY_CPU_REQUEST
+              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
           ports:
             - {name: grpc, containerPort: 7401}
             - {name: admin, containerPort: 9090}
@@ -1035,6 +1043,8 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: media.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
+            - name: APIARY_CPU_REQUEST
+              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
           ports:
             - {name: grpc, containerPort: 7406}
             - {name: admin, containerPort: 9090}
@@ -1155,6 +1165,8 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: search.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
+            - name: APIARY_CPU_REQUEST
+              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
           ports:
             - {name: grpc, containerPort: 7403}
             - {name: admin, containerPort: 9090}
@@ -1268,6 +1280,8 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: workflow.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
+            - name: APIARY_CPU_REQUEST
+              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
           ports:
             - {name: grpc, containerPort: 7405}
             - {name: admin, containerPort: 9090}

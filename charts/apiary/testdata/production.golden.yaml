@@ -1664,6 +1664,8 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: audit.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
+            - name: APIARY_CPU_REQUEST
+              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
             - name: APIARY_AUTH_TLS_CA
               value: /etc/apiary/tls/ca.crt
             - name: APIARY_AUTH_TLS_CERT
@@ -1811,6 +1813,8 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: fanout.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
+            - name: APIARY_CPU_REQUEST
+              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
             - name: APIARY_AUTH_TLS_CA
               value: /etc/apiary/tls/ca.crt
             - name: APIARY_AUTH_TLS_CERT
@@ -1959,6 +1963,8 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
             - name: APIARY_GATEWAY_RELAY_PUBKEY
               valueFrom: {secretKeyRef: {name: "apiary-relay-key", key: "relay-pubkey"}}
+            - name: APIARY_CPU_REQUEST
+              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
             - name: APIARY_AUTH_TLS_CA
               value: /etc/apiary/tls/ca.crt
           ports:
@@ -2103,6 +2109,8 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
             - name: APIARY_INGEST_RELAY_KEY
               valueFrom: {secretKeyRef: {name: "apiary-relay-key", key: "relay-key"}}
+            - name: APIARY_CPU_REQUEST
+              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
             - name: APIARY_AUTH_TLS_CA
               value: /etc/apiary/tls/ca.crt
             - name: APIARY_AUTH_TLS_CERT
@@ -2255,6 +2263,8 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: media.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
+            - name: APIARY_CPU_REQUEST
+              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
             - name: APIARY_AUTH_TLS_CA
               value: /etc/apiary/tls/ca.crt
             - name: APIARY_AUTH_TLS_CERT
@@ -2409,6 +2419,8 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: search.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
+            - name: APIARY_CPU_REQUEST
+              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
             - name: APIARY_AUTH_TLS_CA
               value: /etc/apiary/tls/ca.crt
             - name: APIARY_AUTH_TLS_CERT
@@ -2568,6 +2580,8 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: workflow.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
+            - name: APIARY_CPU_REQUEST
+              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
             - name: APIARY_AUTH_TLS_CA
               value: /etc/apiary/tls/ca.crt
             - name: APIARY_AUTH_TLS_CERT

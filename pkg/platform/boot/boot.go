@@ -31,6 +31,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/platform/admin"
 	"github.com/apiary-relay/apiary/pkg/platform/buildinfo"
+	"github.com/apiary-relay/apiary/pkg/platform/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/platform/config"
 	"github.com/apiary-relay/apiary/pkg/platform/datadir"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
@@ -42,6 +43,7 @@ import (
 type Config struct {
 	telemetry.Config `embed:"" group:"Observability"`
 	Admin            admin.Config  `embed:"" prefix:"admin." group:"Observability"`
+	CPURequest       int           `help:"CPU time that is reserved for this process, in millicores. Its utilization is relative to this or to its limit, whichever is less. 0 means none." name:"cpu-request" default:"0" min:"0" group:"Observability" advanced:""`
 	Drain            DrainConfig   `embed:"" prefix:"drain." group:"Startup and shutdown"`
 	StartTimeout     time.Duration `help:"Maximum time for the process to become ready." default:"1m" group:"Startup and shutdown" advanced:""`
 	// QuietFailure makes Serve return a fatal error without logging it, so that an interactive program
@@ -79,6 +81,8 @@ type Process struct {
 	Log       *slog.Logger
 	Health    *admin.Health
 	Telemetry *telemetry.Telemetry
+	// Utilization measures the process as a whole, also if it runs several services.
+	Utilization *clusterstatus.Utilization
 	// AdminAddr returns the address of the admin server, or nil if it is disabled or not yet
 	// listening.
 	AdminAddr func() net.Addr
@@ -179,12 +183,16 @@ func newProcess(
 	if err != nil {
 		return nil, nil, fmt.Errorf("create health checker: %w", err)
 	}
+	utilization, err := clusterstatus.NewUtilization(name, float64(cfg.CPURequest)/1000, tel.Meter(name))
+	if err != nil {
+		return nil, nil, fmt.Errorf("measure utilization: %w", err)
+	}
 	server := admin.NewServer(cfg.Admin, admin.Deps{
 		Log: tel.Log, Health: health, Metrics: tel.Handler(), Status: func() any { return changedSettings(loaded) },
 	})
 	return &Process{
 		Name: name, Log: health.Logger(), Health: health, Telemetry: tel, AdminAddr: server.Addr,
-		SecretFlags: secretFlags(loaded),
+		SecretFlags: secretFlags(loaded), Utilization: utilization,
 	}, server, nil
 }
 
@@ -210,6 +218,7 @@ func processGroup(
 	})
 	g.Add("admin", server)
 	g.Add("checks", proc.Health, "admin")
+	g.Add("utilization", proc.Utilization, "admin")
 	g.Add(proc.Name, service, "admin")
 	return g
 }

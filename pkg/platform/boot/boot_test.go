@@ -93,7 +93,6 @@ func TestRun_NamesInvalidSetting(t *testing.T) {
 		"--start-timeout=-1s":  "start-timeout must be positive, got -1s",
 		"--drain.delay=-2m":    "drain.delay must be at least 0, got -2m",
 		"--drain.timeout=0s":   "drain.timeout must be positive, got 0s",
-		"--trace.ratio=7":      "trace: ratio 7 must be between 0 and 1",
 		"--start-timeout=x":    `--start-timeout: expected duration but got "x": `,
 	} {
 		code, _, logs := start(t, mustNotBuild(t), arg)
@@ -145,7 +144,6 @@ func TestRun_ExitCodes(t *testing.T) {
 		{"unknown flag", mustNotBuild(t), []string{"--romms=1"}, exitConfig, "romms"},
 		{"invalid value", mustNotBuild(t), []string{"--rooms=-1"}, exitConfig, "rooms is negative"},
 		{"invalid process setting", mustNotBuild(t), []string{"--drain.timeout=0s"}, exitConfig, "drain.timeout"},
-		{"invalid trace ratio", mustNotBuild(t), []string{"--trace.ratio=2"}, exitConfig, "trace: "},
 		{"health check without a server", mustNotBuild(t), []string{"--healthcheck"}, exitFailure, "probe"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

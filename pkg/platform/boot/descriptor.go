@@ -56,7 +56,9 @@ type Env struct {
 	Log    *slog.Logger
 	Meter  metric.Meter
 	Tracer trace.Tracer
-	Shared config.Shared
+	// TracerProvider is the source of Tracer, for libraries that make their own.
+	TracerProvider trace.TracerProvider
+	Shared         config.Shared
 	// Bus is the service's own NATS connection. It reconnects in the background.
 	Bus *bus.Bus
 	// DB is the pool requested by Descriptor.Database. Use database.Pool to query it.
@@ -99,6 +101,8 @@ type Pool interface {
 	lifecycle.Service
 	// Ping reports whether the database is usable.
 	Ping(ctx context.Context) error
+	// IsCrowded reports whether most connections are in use.
+	IsCrowded() bool
 	// AddProbes adds the checks of the connection's security to r.
 	AddProbes(r *clusterstatus.Reporter)
 	Close()

@@ -31,7 +31,9 @@ type Host struct {
 	Health *admin.Health
 	// Metrics, if set, supplies the values for Descriptor.Stats.
 	Metrics prometheus.Gatherer
-	Shared  config.Shared
+	// Utilization, if set, is Process.Utilization.
+	Utilization *clusterstatus.Utilization
+	Shared      config.Shared
 	// DataDir is the parent of Env.DataDir.
 	DataDir string
 	// SecretFlags is Process.SecretFlags.
@@ -81,6 +83,8 @@ func NewInstance(ctx context.Context, d Descriptor, h Host) (*Instance, error) {
 			Peers:    map[string]*rpc.Peers{},
 			Draining: draining,
 			Checks:   map[string]admin.Check{},
+
+			TracerProvider: h.RPC.TracerProvider,
 		},
 		group: lifecycle.NewGroup(lifecycle.Config{OnDraining: func() { close(draining) }}),
 	}
@@ -99,6 +103,9 @@ func NewInstance(ctx context.Context, d Descriptor, h Host) (*Instance, error) {
 	if err != nil {
 		inst.Close()
 		return nil, err
+	}
+	if inst.env.DB != nil && h.Utilization != nil {
+		h.Utilization.AddPool(inst.env.DB.IsCrowded)
 	}
 	inst.add(d.Name, inst.Service)
 	if !d.Public {
@@ -183,6 +190,7 @@ func (i *Instance) addReporter(d Descriptor, h Host) {
 	r.Health = h.Health
 	r.Metrics = h.Metrics
 	r.Stats = d.Stats
+	r.Utilization = h.Utilization
 	for name, value := range map[string]any{
 		"max-content-size": h.Shared.MaxContentSize, "max-clock-skew": h.Shared.MaxClockSkew,
 		"max-limit": h.Shared.MaxLimit,

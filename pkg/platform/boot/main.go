@@ -76,6 +76,7 @@ func Main(d Descriptor, db Connector) {
 		host.Health = p.Health
 		host.SecretFlags = p.SecretFlags
 		host.Metrics = p.Telemetry.Registry
+		host.Utilization = p.Utilization
 		if d.UsesDataDir {
 			if host.DataDir, err = data.Dir(); err != nil {
 				return nil, err

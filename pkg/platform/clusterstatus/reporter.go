@@ -66,6 +66,8 @@ type Reporter struct {
 	// Metrics, if set, supplies the values for Stats.
 	Metrics prometheus.Gatherer
 	Stats   Stats
+	// Utilization, if set, adds the stats that start with UtilizationPrefix.
+	Utilization *Utilization
 	// Checks holds the replica's dependency checks, by name.
 	Checks map[string]admin.Check
 	// Probes holds the replica's diagnostics, by check name.
@@ -181,8 +183,14 @@ func ProbeProxies(ctx context.Context) (findings []*Finding, _ error) {
 }
 
 func (r *Reporter) readStats() map[string]float64 {
+	stats := map[string]float64{}
+	if r.Utilization != nil {
+		for part, value := range r.Utilization.Latest() {
+			stats[UtilizationPrefix+part] = value
+		}
+	}
 	if r.Metrics == nil {
-		return nil
+		return stats
 	}
 	families, _ := r.Metrics.Gather() // the result is usable even if one collector failed
 	sums := map[string]float64{}
@@ -192,7 +200,6 @@ func (r *Reporter) readStats() map[string]float64 {
 				float64(m.GetHistogram().GetSampleCount())
 		}
 	}
-	stats := map[string]float64{}
 	for key, name := range r.Stats {
 		stats[key] = sums[name]
 	}

@@ -88,8 +88,8 @@ func (c *Consumer) recordSpans(ctx context.Context, messages []*Message, start t
 		}
 		_, span := c.Tracer.Start(telemetry.WithTraceParent(ctx, parent), c.Name+".consume",
 			trace.WithSpanKind(trace.SpanKindConsumer), trace.WithTimestamp(start))
-		if err := cmp.Or(m.err, batchErr); err != nil {
-			span.SetStatus(codes.Error, err.Error())
+		if cmp.Or(m.err, batchErr) != nil {
+			span.SetStatus(codes.Error, "")
 		}
 		span.End()
 	}

@@ -132,6 +132,7 @@ func (m *Mux) register(route *api.Route, handle RawHandler) {
 		panic(fmt.Sprintf("httpapi: %s belongs to %s, which must register it once", route.Pattern, route.Service))
 	}
 	var h http.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		telemetry.SetRoute(r.Context(), route.Pattern)
 		if err := handle(w, r); err != nil {
 			Fail(w, m.Public(r, err))
 		}

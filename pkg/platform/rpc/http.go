@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/telemetry"
 )
 
 const (
@@ -31,10 +32,24 @@ const (
 // bodies have no deadline. Call it before Run.
 func (s *Server) HandleHTTP(h http.Handler) {
 	s.http = &http.Server{
-		Handler:           fault.Handler(s.opts.Log, s.authorizeHTTP(h)),
+		Handler:           fault.Handler(s.opts.Log, s.authorizeHTTP(s.traceHTTP(h))),
 		ReadHeaderTimeout: httpIdleTimeout,
 		IdleTimeout:       httpIdleTimeout,
 		ErrorLog:          slog.NewLogLogger(s.opts.Log.Handler(), slog.LevelDebug),
+	}
+}
+
+// traceHTTP continues the trace of the caller.
+func (s *Server) traceHTTP(next http.Handler) http.HandlerFunc {
+	tracer := s.opts.TracerProvider.Tracer(s.opts.Service)
+	return func(w http.ResponseWriter, r *http.Request) {
+		parent := r.Header.Get(telemetry.TraceParentHeader)
+		if parent == "" {
+			next.ServeHTTP(w, r)
+			return
+		}
+		ctx, _ := telemetry.StartRequest(telemetry.WithTraceParent(r.Context(), parent), tracer, "HTTP", time.Now())
+		telemetry.ServeHTTP(next, w, r.WithContext(ctx))
 	}
 }
 
@@ -259,6 +274,8 @@ func addressTo(ctx context.Context, req *http.Request, target string, deps Deps)
 	req = req.Clone(ctx)
 	req.URL.Scheme = "http"
 	req.URL.Host = hex.EncodeToString([]byte(target))
+	// This replaces a client's header, with which anyone could have all of their requests traced.
+	req.Header.Set(telemetry.TraceParentHeader, telemetry.TraceParent(ctx))
 	if deps.Credentials != nil {
 		req.Header.Set(tokenHeader, deps.Credentials.Token(deps.Service))
 	}

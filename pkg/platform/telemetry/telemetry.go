@@ -16,21 +16,17 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"go.opentelemetry.io/otel/attribute"
-	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracegrpc"
 	promexporter "go.opentelemetry.io/otel/exporters/prometheus"
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/propagation"
 	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
 	"go.opentelemetry.io/otel/sdk/resource"
-	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/trace"
-	tracenoop "go.opentelemetry.io/otel/trace/noop"
 )
 
-// Config configures logging and tracing.
+// Config configures logging. The standard OTEL_* variables configure tracing.
 type Config struct {
-	Log   LogConfig   `embed:"" prefix:"log."`
-	Trace TraceConfig `embed:"" prefix:"trace."`
+	Log LogConfig `embed:"" prefix:"log."`
 }
 
 // LogConfig sets the log level and format.
@@ -39,27 +35,13 @@ type LogConfig struct {
 	Format string     `help:"Log format: json or text." default:"json" enum:"json,text"`
 }
 
-// TraceConfig configures span sampling and export.
-type TraceConfig struct {
-	Endpoint string  `help:"OTLP/gRPC endpoint for traces, such as http://host:4317 (https for TLS). Empty disables tracing." env:"APIARY_TRACE_ENDPOINT,OTEL_EXPORTER_OTLP_ENDPOINT"`
-	Ratio    float64 `help:"Fraction of new traces to sample, from 0 to 1. Incoming sampled traces are always kept." default:"0.01" advanced:""`
-}
-
-// Validate reports invalid settings.
-func (c *TraceConfig) Validate() error {
-	if c.Ratio < 0 || c.Ratio > 1 {
-		return fmt.Errorf("ratio %g must be between 0 and 1", c.Ratio)
-	}
-	return nil
-}
-
 // Telemetry holds a process's logger and providers, which are safe for concurrent use.
 type Telemetry struct {
 	// Log writes to the writer given to New.
 	Log *slog.Logger
 	// MeterProvider feeds Registry.
 	MeterProvider metric.MeterProvider
-	// TracerProvider exports to the configured endpoint, or drops everything.
+	// TracerProvider exports the spans of sampled requests (see [StartRequest]), or drops everything.
 	TracerProvider trace.TracerProvider
 	// Registry holds the application, Go runtime and process metrics.
 	Registry *prometheus.Registry
@@ -74,7 +56,7 @@ func New(ctx context.Context, cfg Config, service, version string, w io.Writer) 
 	if err := t.initMetrics(res); err != nil {
 		return nil, err
 	}
-	if err := t.initTraces(ctx, cfg.Trace, res); err != nil {
+	if err := t.initTraces(ctx, res); err != nil {
 		return nil, errors.Join(err, t.Shutdown(ctx))
 	}
 	return t, nil
@@ -100,25 +82,6 @@ func (t *Telemetry) initMetrics(res *resource.Resource) error {
 // cardinalityLimit is the maximum number of attribute sets per instrument. Additional sets are
 // aggregated into one overflow series.
 const cardinalityLimit = 2000
-
-func (t *Telemetry) initTraces(ctx context.Context, cfg TraceConfig, res *resource.Resource) error {
-	if cfg.Endpoint == "" {
-		t.TracerProvider = tracenoop.NewTracerProvider()
-		return nil
-	}
-	exporter, err := otlptracegrpc.New(ctx, otlptracegrpc.WithEndpointURL(cfg.Endpoint))
-	if err != nil {
-		return fmt.Errorf("build trace exporter: %w", err)
-	}
-	p := sdktrace.NewTracerProvider(
-		sdktrace.WithBatcher(exporter),
-		sdktrace.WithResource(res),
-		sdktrace.WithSampler(sdktrace.ParentBased(sdktrace.TraceIDRatioBased(cfg.Ratio))),
-	)
-	t.TracerProvider = p
-	t.shutdown = append(t.shutdown, p.Shutdown)
-	return nil
-}
 
 // Meter returns the named meter. The name does not affect metric names.
 func (t *Telemetry) Meter(name string) metric.Meter { return t.MeterProvider.Meter(name) }

@@ -3,6 +3,8 @@ package telemetry_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -12,6 +14,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/metric"
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/trace"
@@ -167,23 +170,76 @@ func TestHandler_ServesMetrics(t *testing.T) {
 	require.NoError(t, tel.Shutdown(t.Context()), "Shutdown must be idempotent")
 }
 
-func TestNew_Tracing(t *testing.T) {
-	off, err := telemetry.New(t.Context(), telemetry.Config{}, "search", "v1", &strings.Builder{})
-	require.NoError(t, err)
-	_, span := off.Tracer("x").Start(t.Context(), "x")
-	span.End()
-	require.False(t, span.IsRecording())
-	require.NoError(t, off.Shutdown(t.Context()))
+func TestNew_TracesOnlyIfTheEnvironmentAsks(t *testing.T) {
+	for _, c := range []struct{ name, value, problem string }{
+		{"OTEL_EXPORTER_OTLP_ENDPOINT", "", ""},
+		{"OTEL_SDK_DISABLED", "TRUE", ""},
+		{"OTEL_TRACES_EXPORTER", "none", ""},
+		{"OTEL_TRACES_EXPORTER", "zipkin", "set it to otlp or none"},
+		{"OTEL_EXPORTER_OTLP_PROTOCOL", "http/json", "grpc or http/protobuf"},
+		{"OTEL_RESOURCE_ATTRIBUTES", "zone", "OTEL_RESOURCE_ATTRIBUTES"},
+	} {
+		t.Run(c.name+"="+c.value, func(t *testing.T) {
+			t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", "http://127.0.0.1:1")
+			t.Setenv("OTEL_TRACES_SAMPLER", "always_on")
+			t.Setenv(c.name, c.value)
+			tel, err := telemetry.New(t.Context(), telemetry.Config{}, "search", "v1", io.Discard)
+			if c.problem != "" {
+				require.ErrorContains(t, err, c.problem)
+				return
+			}
+			require.NoError(t, err)
+			_, span := telemetry.StartRequest(t.Context(), tel.Tracer("x"), "x", time.Now())
+			require.False(t, span.IsRecording())
+			require.NoError(t, tel.Shutdown(t.Context()))
+		})
+	}
+}
 
-	on, err := telemetry.New(t.Context(), telemetry.Config{
-		Trace: telemetry.TraceConfig{Endpoint: "http://127.0.0.1:1", Ratio: 1},
-	}, "search", "v1", &strings.Builder{})
+func TestNew_ExportsRequestsWithoutErrorTexts(t *testing.T) {
+	bodies := make(chan string, 8)
+	collector := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		bodies <- r.URL.Path + " " + string(body)
+	}))
+	defer collector.Close()
+	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", collector.URL)
+	t.Setenv("OTEL_EXPORTER_OTLP_PROTOCOL", "http/protobuf")
+	t.Setenv("OTEL_TRACES_SAMPLER", "always_on")
+	t.Setenv("OTEL_SERVICE_NAME", "renamed")
+	t.Setenv("OTEL_RESOURCE_ATTRIBUTES", "cloud.region=north")
+	tel, err := telemetry.New(t.Context(), telemetry.Config{}, "search", "v1", io.Discard)
 	require.NoError(t, err)
-	_, live := on.Tracer("x").Start(t.Context(), "x")
-	require.True(t, live.IsRecording(), "spans are recorded even if the collector is unreachable")
-	require.NoError(t, on.Shutdown(t.Context()))
-	live.End()
+	tracer := tel.Tracer("x")
 
-	require.Error(t, (&telemetry.TraceConfig{Ratio: 1.1}).Validate())
-	require.NoError(t, (&telemetry.TraceConfig{Ratio: 1}).Validate())
+	_, poll := tracer.Start(t.Context(), "background-poll")
+	poll.End()
+	ctx, request := telemetry.StartRequest(t.Context(), tracer, "the-request", time.Now())
+	_, statement := tracer.Start(ctx, "the-statement")
+	statement.RecordError(errors.New("cannot parse hunter2"))
+	statement.SetStatus(codes.Error, "cannot parse hunter2")
+	statement.End()
+	request.End()
+	require.NoError(t, tel.Shutdown(t.Context()))
+
+	var exported strings.Builder
+	for len(bodies) > 0 {
+		exported.WriteString(<-bodies)
+	}
+	for _, text := range []string{"/v1/traces", "the-request", "the-statement", "renamed", "north", "service.instance.id"} {
+		require.Contains(t, exported.String(), text)
+	}
+	require.NotContains(t, exported.String(), "background-poll")
+	require.NotContains(t, exported.String(), "hunter2")
+}
+
+// BenchmarkStartRequest_Off measures what each request pays for tracing when it is off.
+func BenchmarkStartRequest_Off(b *testing.B) {
+	tel, err := telemetry.New(b.Context(), telemetry.Config{}, "gateway", "v1", io.Discard)
+	require.NoError(b, err)
+	tracer := tel.Tracer("gateway")
+	for b.Loop() {
+		_, span := telemetry.StartRequest(b.Context(), tracer, "gateway.req", time.Now())
+		span.End()
+	}
 }

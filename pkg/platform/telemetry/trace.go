@@ -7,7 +7,8 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-const traceParentKey = "traceparent"
+// TraceParentHeader carries a span's context between services (W3C Trace Context).
+const TraceParentHeader = "traceparent"
 
 // TraceParent returns the W3C traceparent of the span in ctx. It returns "" unless the span is
 // sampled, so that untraced events carry no overhead.
@@ -17,7 +18,7 @@ func TraceParent(ctx context.Context) string {
 	}
 	carrier := propagation.MapCarrier{}
 	Propagator().Inject(ctx, carrier)
-	return carrier[traceParentKey]
+	return carrier[TraceParentHeader]
 }
 
 // WithTraceParent returns a context whose parent span is given by the traceparent s. If s is empty
@@ -26,7 +27,7 @@ func WithTraceParent(ctx context.Context, s string) context.Context {
 	if s == "" {
 		return ctx
 	}
-	return Propagator().Extract(ctx, propagation.MapCarrier{traceParentKey: s})
+	return Propagator().Extract(ctx, propagation.MapCarrier{TraceParentHeader: s})
 }
 
 // Link returns a link to the span given by the traceparent s, or false if s is invalid. Use links

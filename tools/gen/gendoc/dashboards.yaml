@@ -21,28 +21,19 @@ overview:
     - {title: Delivery latency, quantiles: apiary_fanout_commit_to_delivery_seconds}
     - {title: Read latency, quantiles: apiary_gateway_req_duration_seconds}
     - {title: What to scale, row: true}
-    - title: Newcomers waiting
-      help: A lasting line means overload. The other panels of this row show where.
-      expr: "sum(apiary_gateway_admission_waiting{})"
+    - title: Saturated parts
+      help: Empty if none is. Scale the node first, then Postgres, then a service. "apiary status" says the same.
+      expr: "max by (part) (avg_over_time(apiary_utilization_ratio{}[])) >= 0.8"
+      by: part
+      unit: percentunit
+    - title: Utilization
+      help: >-
+        For a service, its busiest replica's CPU use as a share of the request or limit, as for the autoscaler. For
+        Postgres, the share of the time in which statements hold most of a pool's connections.
+      expr: "max by (part) (avg_over_time(apiary_utilization_ratio{}[]))"
+      by: part
+      unit: percentunit
     - {title: Newcomers refused, rate: apiary_gateway_admission_refusals_total}
-    - title: CPU use of the busiest replica
-      help: Share of the cores that the process may use. Add replicas of a service that is near 100%.
-      expr: "max by (job) (rate(process_cpu_seconds_total{}[]) / go_sched_gomaxprocs_threads{})"
-      by: job
-      unit: percentunit
-    - title: Wait for a CPU
-      help: p99 of the time that goroutines wait to run. Above 10 ms, the service needs replicas, or its node is full.
-      quantiles: go_sched_latencies_seconds
-      by: job
-    - title: Queued requests by pool
-      help: Each pool is named after its service. Gateway pools also fill when search or Postgres is slow.
-      expr: "topk(5, sum by (pool) (rate(apiary_pool_wait_seconds_sum{}[])))"
-      by: pool
-    - title: Share of Postgres connections in use
-      help: If this is high while the service has CPU to spare, check the load of Postgres before you add replicas.
-      expr: "sum by (job) (pgxpool_acquired_connections{}) / sum by (job) (pgxpool_max_connections{})"
-      by: job
-      unit: percentunit
     - {title: Resources and limits, row: true}
     - {title: CPU cores, rate: process_cpu_seconds_total, by: job, unit: short}
     - {title: Memory of the largest replica, expr: "max by (job) (process_resident_memory_bytes{})", by: job, unit: bytes}

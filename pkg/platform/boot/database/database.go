@@ -69,7 +69,9 @@ func OpenStandby(env *boot.Env, url config.Secret) (standby *pgxpool.Pool, err e
 	if pool, ok := env.DB.(*checkedPool); ok && url.IsSet() {
 		cfg := pool.cfg
 		cfg.URL = url
-		standby, err = postgres.NewPool(context.Background(), cfg, postgres.PoolOptions{ReadOnly: true, Standby: true})
+		standby, err = postgres.NewPool(context.Background(), cfg, postgres.PoolOptions{
+			ReadOnly: true, Standby: true, TracerProvider: env.TracerProvider,
+		})
 		pool.standby = standby
 	}
 	return standby, err
@@ -122,6 +124,13 @@ func (p *checkedPool) Run(ctx context.Context, ready func()) error {
 	case <-ctx.Done():
 		return nil
 	}
+}
+
+// IsCrowded implements boot.Pool. It does not wait for a pool to be exhausted, because a service can keep
+// some connections in reserve.
+func (p *checkedPool) IsCrowded() bool {
+	most := max(p.cfg.MaxConns*2/3, 1)
+	return p.Stat().AcquiredConns() >= most || p.standby != nil && p.standby.Stat().AcquiredConns() >= most
 }
 
 // Close closes the pool and any standby pool.

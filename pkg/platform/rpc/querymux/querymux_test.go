@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.opentelemetry.io/otel/trace/noop"
 	"go.uber.org/goleak"
 	"google.golang.org/grpc"
 
@@ -52,7 +53,7 @@ func start(t *testing.T, handlers ...Handler) (*Client, []*replica) {
 	for i, handle := range handlers {
 		name := string(rune('a' + i))
 		r := &replica{draining: make(chan struct{})}
-		r.server = NewServer(handle, r.draining, slog.New(slog.DiscardHandler))
+		r.server = NewServer(handle, r.draining, slog.New(slog.DiscardHandler), noop.Tracer{})
 		r.rpc = rpc.NewServer(rpc.ServerConfig{}, rpc.ServerOptions{Deps: deps, MemoryName: name})
 		r.rpc.Register(func(s grpc.ServiceRegistrar) { searchv1.RegisterSearchServiceServer(s, r) })
 		running.Go(func() { _ = r.rpc.Run(t.Context(), func() {}) })

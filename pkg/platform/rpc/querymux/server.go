@@ -35,24 +35,22 @@ type Server struct {
 	handle   Handler
 	draining <-chan struct{}
 	report   grpc.UnaryServerInterceptor
+	tracer   trace.Tracer
 }
 
 // NewServer returns a Server that starts to drain when draining, which may be nil, is closed. It
 // logs errors and recovers from panics as a gRPC server does for other calls.
-func NewServer(handle Handler, draining <-chan struct{}, log *slog.Logger) *Server {
+func NewServer(handle Handler, draining <-chan struct{}, log *slog.Logger, tracer trace.Tracer) *Server {
 	return &Server{
 		handle: handle, draining: draining, report: fault.UnaryServerInterceptor(telemetry.Sampled(log, time.Second)),
+		tracer: tracer,
 	}
 }
 
 // Serve implements searchv1.SearchServiceServer.RunQueries.
 func (s *Server) Serve(stream searchv1.SearchService_RunQueriesServer) error {
-	// Queries do not belong to the trace of the stream, which lasts for days.
-	ctx, cancel := context.WithCancel(trace.ContextWithSpanContext(stream.Context(), trace.SpanContext{}))
-	st := &serverStream{
-		Server: s, stream: stream, queries: map[uint64]*serverQuery{}, idle: make(chan func()),
-		tracer: trace.SpanFromContext(stream.Context()).TracerProvider().Tracer("querymux"),
-	}
+	ctx, cancel := context.WithCancel(stream.Context())
+	st := &serverStream{Server: s, stream: stream, queries: map[uint64]*serverQuery{}, idle: make(chan func())}
 	defer func() {
 		st.refuse()
 		cancel()
@@ -74,7 +72,6 @@ func (s *Server) Serve(stream searchv1.SearchService_RunQueriesServer) error {
 type serverStream struct {
 	*Server
 	stream  searchv1.SearchService_RunQueriesServer
-	tracer  trace.Tracer
 	idle    chan func() // received by the workers that have no query
 	running sync.WaitGroup
 

@@ -37,10 +37,9 @@ func bundle(t *testing.T, dir, name string) map[string]string {
 func TestSupportBundle_HasNoSecretsOrMessages(t *testing.T) {
 	const secret = "hunter2"
 	dir := home(t)
-	s := serve(t, dir, "--log.level=error", "--max-limit=777", "--trace.ratio=0",
+	s := serve(t, dir, "--log.level=error", "--max-limit=777",
 		"--postgres.url="+pgtest.URL(t)+"&sslpassword="+secret,
-		"--trace.endpoint=http://me:"+secret+"@127.0.0.1:1?token="+secret,
-		"--media.s3.bucket=files", "--media.s3.endpoint=http://127.0.0.1:1",
+		"--media.s3.bucket=files", "--media.s3.endpoint=http://127.0.0.1:1?token="+secret,
 		"--media.s3.access-key="+secret, "--media.s3.secret-key="+secret)
 	for _, args := range [][]string{
 		{"publish", "the password is " + secret}, {"channel", "create", secret}, {"send", secret, secret}, {"search", secret},
@@ -71,7 +70,7 @@ func TestSupportBundle_HasNoSecretsOrMessages(t *testing.T) {
 			require.NotContains(t, text, value, name)
 		}
 	}
-	require.Contains(t, files["status.json"], `"http://redacted@127.0.0.1:1?redacted"`)
+	require.Contains(t, files["status.json"], `"http://127.0.0.1:1?redacted"`)
 
 	_, stderr, code := apiary(t, dir, "support-bundle", "--data", "data", "running.zip")
 	require.Equal(t, 1, code)

@@ -70,16 +70,16 @@ func printStatus(env command.Env, previous, current *statusv1.GetStatusResponse)
 	if env.JSON {
 		return printJSON(env, current)
 	}
-	rows := [][]any{{"SERVICE", "HOST", "VERSION", "UPTIME", "CONNS", "SUBS", "RATE", "BACKLOG", "STATE"}}
+	rows := [][]any{{"SERVICE", "HOST", "VERSION", "UPTIME", "CPU", "CONNS", "SUBS", "RATE", "BACKLOG", "STATE"}}
 	for _, r := range current.GetReplicas() {
 		rows = append(rows, []any{
 			r.GetService(), r.GetHost(), r.GetVersion(), r.GetTime().AsTime().Sub(r.GetStartTime().AsTime()).Round(time.Second),
-			gauge(r, clusterstatus.Connections), gauge(r, clusterstatus.Subscriptions), rate(previous, r),
+			cpu(r), gauge(r, clusterstatus.Connections), gauge(r, clusterstatus.Subscriptions), rate(previous, r),
 			gauge(r, clusterstatus.Backlog), state(r),
 		})
 	}
 	for _, service := range missingServices(current) {
-		rows = append(rows, []any{service, "-", "-", "-", "-", "-", "-", "-", "no response"})
+		rows = append(rows, []any{service, "-", "-", "-", "-", "-", "-", "-", "-", "no response"})
 	}
 	if len(current.GetConsumers()) > 0 {
 		rows = append(rows, nil, []any{"CONSUMER", "LAG", "DEAD LETTERS"})
@@ -87,7 +87,35 @@ func printStatus(env command.Env, previous, current *statusv1.GetStatusResponse)
 	for _, c := range current.GetConsumers() {
 		rows = append(rows, []any{c.GetName(), time.Duration(c.GetLagSeconds()) * time.Second, c.GetDeadLetters()})
 	}
-	return env.Table(nil, rows)
+	if err := env.Table(nil, rows); err != nil {
+		return err
+	}
+	for _, b := range clusterstatus.Bottlenecks(current.GetReplicas()) {
+		fmt.Fprintf(env.Out, "\nSaturated: %s (%.0f%% at %s). %s\n",
+			b.Part, 100*b.Utilization, clusterstatus.Name(b.Replica), remedy(b))
+	}
+	return nil
+}
+
+func remedy(b clusterstatus.Bottleneck) string {
+	switch b.Part {
+	case clusterstatus.PartNode:
+		return "The machine has no CPU time left. Add nodes, or use a larger one."
+	case clusterstatus.PartPostgres:
+		return "Enlarge Postgres, or add a read replica. If it has CPU and disk to spare, raise --postgres.max-conns."
+	case b.Replica.GetService():
+		return "Add replicas of it, or give them more CPU."
+	default: // the all-in-one
+		return "Give the process more CPU, or move to a cluster."
+	}
+}
+
+// cpu returns the utilization of the replica's process, which is absent for the services of an all-in-one.
+func cpu(r *statusv1.Replica) string {
+	if value, ok := r.GetStats()[clusterstatus.UtilizationPrefix+r.GetService()]; ok {
+		return fmt.Sprintf("%.0f%%", 100*value)
+	}
+	return "-"
 }
 
 func printJSON(env command.Env, resp *statusv1.GetStatusResponse) error {

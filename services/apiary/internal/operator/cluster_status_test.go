@@ -170,6 +170,7 @@ func TestDoctor_DiagnosesBrokenSetups(t *testing.T) {
 			r.exec(`CREATE SCHEMA skewed; GRANT USAGE ON SCHEMA skewed TO PUBLIC;
 CREATE FUNCTION skewed.clock_timestamp() RETURNS timestamptz RETURN now() + interval '10 minutes 30 seconds';
 DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET search_path = skewed, pg_catalog', current_database()); END $$`)
+			r.exec(`UPDATE pg_database SET datcollversion = '2.17' WHERE datname = current_database()`)
 			r.exec(`DELETE FROM public.apiary_migrations WHERE version_id > 194`)
 			r.exec(`INSERT INTO commitlog.consumers (name, wants_audit) VALUES ('stopped', true);
 UPDATE commitlog.consumers SET wants_audit = false WHERE name = 'audit';
@@ -179,6 +180,7 @@ INSERT INTO commitlog.dead_letters (consumer, community_id, seq, committed_at, e
 VALUES ('stopped', 0, 1, now(), 'broken')`)
 		}, []string{
 			`ERROR postgres-settings: fsync is off.*\n  Fix: .*SET fsync = on`,
+			`ERROR postgres-collation: the collation changed from version 2.17 .*\n  Fix: Run "REINDEX DATABASE`,
 			`ERROR clock: the clock of Postgres is 10m\d+s ahead of ingest\n  Fix: .*NTP`,
 			`ERROR migrations: .*\n  Fix: Run "apiary migrate up"`,
 			`ERROR commit-log: the stopped consumer is more than 5 minutes behind`,
@@ -278,8 +280,11 @@ func TestStatus_PrintsRatesAndFailures(t *testing.T) {
 	sample := func(id string, second int64, processed float64) *statusv1.Replica {
 		return &statusv1.Replica{
 			Id: id, Service: "gateway", Host: "pod", Version: "v1", State: "ready",
-			Time:         &timestamppb.Timestamp{Seconds: second},
-			Stats:        map[string]float64{clusterstatus.Processed: processed, clusterstatus.Connections: 7},
+			Time: &timestamppb.Timestamp{Seconds: second},
+			Stats: map[string]float64{
+				clusterstatus.Processed: processed, clusterstatus.Connections: 7,
+				clusterstatus.UtilizationPrefix + "gateway": 0.9,
+			},
 			Dependencies: []*statusv1.Dependency{{Name: "nats"}, {Name: "search", Error: "refused"}},
 		}
 	}
@@ -291,8 +296,8 @@ func TestStatus_PrintsRatesAndFailures(t *testing.T) {
 			Consumers: []*statusv1.Consumer{{Name: "audit", LagSeconds: 90, DeadLetters: 2}},
 		}))
 	for _, want := range []string{
-		"gateway pod v1 1m2s 7 - 25/s - ready, search down", "7 - - - ready", "media - - - - - - - no response",
-		"audit 1m30s 2",
+		"gateway pod v1 1m2s 90% 7 - 25/s - ready, search down", "7 - - - ready", "media - - - - - - - - no response",
+		"audit 1m30s 2", "Saturated: gateway (90% at gateway@pod). Add replicas",
 	} {
 		require.Contains(t, strings.Join(strings.Fields(out.String()), " "), want)
 	}

@@ -235,7 +235,7 @@ func (p *process) runServices(
 	services, err := apiary.New(ctx, p.cfg.Services, boot.Host{
 		RPC: p.env.RPC(), Health: p.env.Health, Metrics: p.env.Telemetry.Registry, DataDir: p.dir.Path(),
 		Postgres: &p.cfg.Postgres, NATS: config.MustDefault(bus.Config{}), EmbeddedNATS: nats,
-		SecretFlags: p.env.SecretFlags,
+		SecretFlags: p.env.SecretFlags, Utilization: p.env.Utilization,
 	}, listen)
 	if err != nil {
 		return err

@@ -15,6 +15,8 @@ import (
 	"strings"
 	"time"
 
+	"go.opentelemetry.io/otel/trace"
+
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/quota"
@@ -53,6 +55,7 @@ type Router struct {
 	Limiter   *ratelimit.Limiter
 	Log       *slog.Logger
 	Metrics   *metrics.Metrics
+	Tracer    trace.Tracer
 
 	communities, operators table
 	proxyLog               proxyLog
@@ -84,9 +87,13 @@ func (t *table) add(route *api.Route, h http.Handler, cors bool) {
 		t.paths[path] = &methods{handlers: map[string]http.Handler{}, cors: cors}
 		t.mux.Handle(path, t.paths[path])
 	}
-	t.paths[path].handlers[method] = h
+	named := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		telemetry.SetRoute(r.Context(), route.Pattern)
+		h.ServeHTTP(w, r)
+	})
+	t.paths[path].handlers[method] = named
 	if method == http.MethodGet {
-		t.paths[path].handlers[http.MethodHead] = h
+		t.paths[path].handlers[http.MethodHead] = named
 	}
 }
 
@@ -124,10 +131,18 @@ func (rt *Router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (rt *Router) dispatch(w http.ResponseWriter, r *http.Request) {
-	ctx := r.Context()
-	if rt.serveProbe(w, r) {
-		return
+	switch {
+	case rt.serveProbe(w, r):
+	case isUpgrade(r): // each frame has its own trace
+		rt.route(w, r)
+	default:
+		ctx, _ := telemetry.StartRequest(r.Context(), rt.Tracer, "HTTP", time.Now())
+		telemetry.ServeHTTP(http.HandlerFunc(rt.route), w, r.WithContext(ctx))
 	}
+}
+
+func (rt *Router) route(w http.ResponseWriter, r *http.Request) {
+	ctx := r.Context()
 	rt.inspectProxy(r)
 	r = rt.stripPrefix(r)
 	host, err := rt.host(r)
@@ -252,7 +267,7 @@ func (m *methods) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	h := w.Header()
 	if m.cors {
-		// dispatch has checked the origin, and no route uses cookies. "*" does not cover Authorization.
+		// Router.route has checked the origin, and no route uses cookies. "*" does not cover Authorization.
 		h.Set("Access-Control-Allow-Origin", "*")
 		h.Set("Access-Control-Allow-Headers", "*, Authorization")
 		h.Set("Access-Control-Allow-Methods", "GET, HEAD, POST, PUT, DELETE, PATCH, OPTIONS")

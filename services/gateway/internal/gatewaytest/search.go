@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"sync"
 
+	"go.opentelemetry.io/otel/trace/noop"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
@@ -72,7 +73,7 @@ func (s *Search) RunQueries(stream searchv1.SearchService_RunQueriesServer) erro
 	) (*searchv1.QueryResponse, error) {
 		return nil, s.query(req, send)
 	}
-	return querymux.NewServer(handle, nil, slog.New(slog.DiscardHandler)).Serve(stream)
+	return querymux.NewServer(handle, nil, slog.New(slog.DiscardHandler), noop.Tracer{}).Serve(stream)
 }
 
 func (s *Search) query(req *searchv1.QueryRequest, send querymux.SendFunc) error {

@@ -117,13 +117,15 @@ func (s *Session) handleAuth(f *wire.Frame) {
 	if s.ctx.Err() != nil {
 		return
 	}
+	ctx, span := s.startTrace("gateway.auth", start)
+	defer func() { s.endTrace(span, err) }()
 	mark := s.srv.Revocations.Mark()
 	s.auth.checking.Store(true)
 	defer s.auth.checking.Store(false)
 	var credential *authz.Credential
 	if err == nil {
 		payer := limit.Payer{Community: s.community.ID, Network: s.client.Network()}
-		credential, err = s.srv.Authz.Authenticate(context.WithoutCancel(s.ctx), payer, ev,
+		credential, err = s.srv.Authz.Authenticate(context.WithoutCancel(ctx), payer, ev,
 			authz.Challenge{Text: s.auth.challenge, Hosts: *s.hosts.Load(), Window: s.srv.cfg.AuthWindow})
 		if authz.IsOutage(err) {
 			reject(err)
@@ -164,7 +166,7 @@ func (s *Session) handleAuth(f *wire.Frame) {
 		return
 	}
 	defer done()
-	owner, err := s.authorize(ev.PubKey, attestation)
+	owner, err := s.authorize(ctx, ev.PubKey, attestation)
 	if err == nil {
 		err = s.client.Admit(s.community.ID)
 	}
@@ -222,8 +224,10 @@ func (s *Session) recordRateLimit() {
 
 // authorize checks the access of key within one RPC timeout. Like serveReq, it detaches from s.ctx
 // to save memory on idle connections.
-func (s *Session) authorize(key nostr.PubKey, attestation *auth.Attestation) (owner nostr.PubKey, err error) {
-	ctx, cancel := context.WithTimeoutCause(context.WithoutCancel(s.ctx), s.srv.cfg.RPCTimeout,
+func (s *Session) authorize(
+	ctx context.Context, key nostr.PubKey, attestation *auth.Attestation,
+) (owner nostr.PubKey, err error) {
+	ctx, cancel := context.WithTimeoutCause(context.WithoutCancel(ctx), s.srv.cfg.RPCTimeout,
 		fault.New(fault.Overloaded, ""))
 	defer cancel()
 	return s.srv.Authz.Authorize(ctx, *s.community, s.client, key, attestation, nil)

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"context"
 	"fmt"
 	"time"
 
@@ -53,7 +54,9 @@ func (s *Session) handleNegentropy(f *wire.Frame, now time.Time) {
 	}
 	msg := f.Negentropy
 	s.enqueue(func() {
-		response, err := s.reconcile(r, p, msg)
+		ctx, span := s.startTrace("gateway.negentropy", now)
+		response, err := s.reconcile(ctx, r, p, msg)
+		s.endTrace(span, err)
 		s.endRound(r, response, err)
 	})
 }
@@ -87,8 +90,8 @@ func (s *Session) beginRound(f *wire.Frame) (*reconciliation, string) {
 }
 
 // reconcile computes the response to msg.
-func (s *Session) reconcile(r *reconciliation, p *commonv1.Principal, msg []byte) ([]byte, error) {
-	if err := s.conn.WaitWritable(s.ctx); err != nil {
+func (s *Session) reconcile(ctx context.Context, r *reconciliation, p *commonv1.Principal, msg []byte) ([]byte, error) {
+	if err := s.conn.WaitWritable(ctx); err != nil {
 		return nil, err
 	}
 	s.mu.Lock()
@@ -96,8 +99,8 @@ func (s *Session) reconcile(r *reconciliation, p *commonv1.Principal, msg []byte
 	cached := r.expiry != nil
 	s.mu.Unlock()
 	if !cached {
-		if err := s.withQuerySlot(s.ctx, func() (err error) {
-			set, err = s.srv.Queries.IDs(s.ctx, s.caller(p), r.filter)
+		if err := s.withQuerySlot(ctx, func() (err error) {
+			set, err = s.srv.Queries.IDs(ctx, s.caller(p), r.filter)
 			return err
 		}); err != nil {
 			return nil, err

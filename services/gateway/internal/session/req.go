@@ -47,9 +47,12 @@ func (s *Session) handleReq(f *wire.Frame, start time.Time) {
 	// The job may stay queued for a long time. It does not capture the plan, so closing the
 	// subscription frees the filters.
 	s.enqueue(func() {
-		if err := s.serveReq(sub, p); err != nil {
+		ctx, span := s.startTrace("gateway.req", start)
+		err := s.serveReq(ctx, sub, p)
+		if err != nil {
 			sub.fail(err)
 		}
+		s.endTrace(span, err)
 		s.srv.Metrics.Req(s.ctx, time.Since(start).Seconds())
 	})
 }
@@ -111,10 +114,10 @@ var errEnded = fault.New(fault.Canceled, "")
 
 // serveReq sends a subscription's stored events and registers it for the later ones. The query
 // returns the position at which it ended, so no event falls between the two and none is in both.
-func (s *Session) serveReq(sub *subscription, p *commonv1.Principal) error {
+func (s *Session) serveReq(ctx context.Context, sub *subscription, p *commonv1.Principal) error {
 	// Closing the connection ends the subscription, which cancels ctx. Deriving directly from s.ctx
 	// would allocate a child map that lives as long as the connection.
-	ctx, cancel := context.WithCancelCause(context.WithoutCancel(s.ctx))
+	ctx, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer cancel(nil)
 	plan, ok := sub.startJob(func() { cancel(errEnded) })
 	if !ok {
@@ -219,10 +222,12 @@ func (s *Session) handleCount(f *wire.Frame, start time.Time) {
 	s.enqueue(func() {
 		var n uint64
 		var hll []byte
-		err := s.withQuerySlot(s.ctx, func() (err error) {
-			n, hll, err = s.srv.Queries.RunCount(s.ctx, s.caller(p), plan)
+		ctx, span := s.startTrace("gateway.count", start)
+		err := s.withQuerySlot(ctx, func() (err error) {
+			n, hll, err = s.srv.Queries.RunCount(ctx, s.caller(p), plan)
 			return err
 		})
+		s.endTrace(span, err)
 		s.mu.Lock()
 		s.pendingCounts--
 		if err == nil && s.closing {

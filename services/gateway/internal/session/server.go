@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"go.opentelemetry.io/otel/trace"
 	"golang.org/x/sync/semaphore"
 
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
@@ -61,6 +62,7 @@ type Config struct {
 type Deps struct {
 	Log         *slog.Logger
 	Metrics     *metrics.Metrics
+	Tracer      trace.Tracer
 	AccessLog   *accesslog.Recorder
 	Gate        *admission.Gate
 	Authz       *authz.Authorizer

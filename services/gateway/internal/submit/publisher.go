@@ -62,20 +62,20 @@ func NewPublisher(s *Submitter, maxBytes int64, tracer trace.Tracer, m *metrics.
 // PublishAsync blocks until ev fits within the byte limit and then submits it. It returns an error
 // only if ctx is done first. Otherwise done is called exactly once and must not block. Events with
 // the same affinity stay in order.
-//
-//nolint:spancheck // the Done callback ends the span
 func (p *Publisher) PublishAsync(ctx context.Context, affinity uint64, ev Event, done func(Verdict)) error {
+	start := time.Now()
 	payer := limit.Payer{Community: ev.Community, Person: ev.Person}
 	share, err := p.inFlight.Acquire(ctx, payer, int64(len(ev.Raw)))
 	if err != nil {
 		return err
 	}
-	ctx, span := p.tracer.Start(ctx, "gateway.event", trace.WithNewRoot(),
-		trace.WithSpanKind(trace.SpanKindServer),
-		trace.WithAttributes(
+	ctx, span := telemetry.StartRequest(ctx, p.tracer, "gateway.event", start)
+	if span.IsRecording() {
+		span.SetAttributes(
 			attribute.Int64(telemetry.KeyCommunity, int64(ev.Community)),
 			attribute.String(telemetry.KeyEventID, ev.ID.String()),
-		))
+		)
+	}
 	p.submitter.Submit(Submission{
 		Affinity: affinity,
 		Event: &ingestv1.Submission{

@@ -5,6 +5,7 @@ package monitoring
 import (
 	"context"
 	"crypto/rand"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -51,17 +52,47 @@ type test struct {
 	out        io.Writer
 }
 
-// Run starts a high-availability cluster, checks that every dashboard query returns data, and that
-// each fault fires its alerts. It must run as root, to put Postgres on a small file system.
-func Run(ctx context.Context, cfg local.Config, out io.Writer) (err error) {
-	rules, err := os.ReadFile(chartDir + "/rules.yaml")
+// Run checks that every dashboard query returns data, that each fault fires its alerts, and that a starved
+// part is named. only is "alerts" or "bottlenecks" to run one half, or "". It must run as root, to put
+// Postgres on a small file system and to cap CPU time.
+func Run(ctx context.Context, cfg local.Config, only string, out io.Writer) error {
+	queries, err := dashboardQueries(chartDir + "/dashboards")
 	if err != nil {
 		return err
+	}
+	// This query has a result only while a part is saturated.
+	i := slices.IndexFunc(queries, regexp.MustCompile(`apiary_utilization_ratio.*>=`).MatchString)
+	if i < 0 {
+		return errors.New("no dashboard names the saturated parts")
+	}
+	saturated := strings.Replace(queries[i], "[5m]", "[10s]", 1) // as Grafana would for this scrape interval
+	result := map[string]int{}
+	if only != "bottlenecks" {
+		result["queries"] = len(queries)
+		if result["faults_detected"], err = detectFaults(ctx, cfg, slices.Delete(queries, i, i+1), out); err != nil {
+			return err
+		}
+	}
+	if only != "alerts" {
+		if err := nameBottlenecks(ctx, cfg, saturated, out); err != nil {
+			return err
+		}
+		result["bottlenecks_named"] = len(starvedParts)
+	}
+	fmt.Fprint(out, "RESULT ")
+	return json.NewEncoder(out).Encode(result)
+}
+
+// detectFaults checks the queries and alerts on a high-availability cluster, and returns the number of faults.
+func detectFaults(ctx context.Context, cfg local.Config, queries []string, out io.Writer) (_ int, err error) {
+	rules, err := os.ReadFile(chartDir + "/rules.yaml")
+	if err != nil {
+		return 0, err
 	}
 	t := &test{bin: cfg.Bin, disk: filepath.Join(cfg.Data, "postgres-1"), out: out}
 	text, err := output(ctx, "mount", "-t", "tmpfs", "-o", "size=256m,mode=0711,X-mount.mkdir", "tmpfs", t.disk)
 	if err != nil {
-		return fmt.Errorf("mount a file system for Postgres: %w: %s", err, text)
+		return 0, fmt.Errorf("mount a file system for Postgres: %w: %s", err, text)
 	}
 	defer func() { _, _ = output(context.WithoutCancel(ctx), "umount", "--lazy", t.disk) }()
 	cfg.HA = true
@@ -72,33 +103,28 @@ func Run(ctx context.Context, cfg local.Config, out io.Writer) (err error) {
 		"APIARY_GATEWAY_COMMUNITY_CONNECTIONS=10000", "APIARY_GATEWAY_COMMUNITY_EVENT_RATE=10000",
 	}
 	if t.Cluster, err = local.Start(ctx, cfg); err != nil {
-		return err
+		return 0, err
 	}
 	defer func() { err = errors.Join(err, t.Close(ctx)) }()
 	if t.prometheus, err = startPrometheus(ctx, cfg.Data, string(rules), t.Plan); err != nil {
-		return err
+		return 0, err
 	}
 	defer t.prometheus.stop()
 	defer t.startLoad(ctx)()
 
-	queries, err := dashboardQueries(chartDir + "/dashboards")
-	if err != nil {
-		return err
-	}
 	// A rule with a misspelled metric or bucket would never fire.
 	inputs := regexp.MustCompile(`\b(apiary|process)_\w+(\{[^}]*le="[^}]*\})?`).FindAllString(string(rules), -1)
 	if err := t.awaitData(ctx, slices.Concat(queries, inputs)); err != nil {
-		return err
+		return 0, err
 	}
 	fmt.Fprintf(out, "all %d dashboard queries return data\n", len(queries))
 	faults := t.faults(ctx)
 	for _, f := range faults {
 		if err := t.check(ctx, f); err != nil {
-			return fmt.Errorf("%s: %w", f.name, err)
+			return 0, fmt.Errorf("%s: %w", f.name, err)
 		}
 	}
-	fmt.Fprintf(out, "RESULT {\"queries\":%d,\"faults_detected\":%d}\n", len(queries), len(faults))
-	return nil
+	return len(faults), nil
 }
 
 func (t *test) faults(ctx context.Context) []fault {
@@ -149,14 +175,15 @@ func (t *test) check(ctx context.Context, f fault) error {
 	return t.awaitAlerts(ctx, nil)
 }
 
-func (t *test) diagnose(ctx context.Context, want string) error {
-	key, err := os.ReadFile(t.Plan.OperatorKey)
-	if err != nil {
-		return err
-	}
+// operate runs an operator's command of the apiary program, and returns its output.
+func (t *test) operate(ctx context.Context, command string) (string, error) {
 	ingest := t.Plan.Inner[slices.IndexFunc(t.Plan.Inner, func(p topology.Process) bool { return p.Service == "ingest" })]
-	text, err := output(ctx, filepath.Join(t.bin, "apiary"), "doctor", "--ingest", ingest.Address,
-		"--auth.key", strings.TrimSpace(string(key)))
+	return output(ctx, filepath.Join(t.bin, "apiary"), command, "--ingest", ingest.Address,
+		"--auth.key-file", t.Plan.OperatorKey)
+}
+
+func (t *test) diagnose(ctx context.Context, want string) error {
+	text, err := t.operate(ctx, "doctor")
 	if err == nil || !strings.Contains(text, want) {
 		return fmt.Errorf("apiary doctor did not report %q:\n%s", want, text)
 	}

@@ -75,9 +75,10 @@ func (c *Committer) flushTraced(ctx context.Context, batch []Item, commit commit
 		}
 	}
 	if len(links) > 0 {
+		// A span has one parent, so the traces of the batch's other sampled events get a link.
 		var span trace.Span
-		ctx, span = c.Tracer.Start(ctx, "ingest.commit", trace.WithNewRoot(), trace.WithLinks(links...),
-			trace.WithAttributes(attribute.Int("events", len(batch))))
+		ctx, span = c.Tracer.Start(trace.ContextWithSpanContext(ctx, links[0].SpanContext), "ingest.commit",
+			trace.WithLinks(links[1:]...), trace.WithAttributes(attribute.Int("events", len(batch))))
 		defer span.End()
 	}
 	if batch = c.flushCached(ctx, batch); len(batch) == 0 {

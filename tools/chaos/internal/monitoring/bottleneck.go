@@ -1,0 +1,191 @@
+package monitoring
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/prometheus/procfs"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/tools/internal/cpulimit"
+	"github.com/apiary-relay/apiary/tools/internal/local"
+)
+
+const (
+	// Each writer and each reader waits for its answer and then pauses, so a slow part has a queue of them.
+	writers = 20
+	readers = 30
+	pause   = time.Second / 2
+	// starvedShare is the share of its usual CPU time that a starved part gets.
+	starvedShare = 0.25
+)
+
+var (
+	starvedParts = []string{"gateway", "ingest", "fanout", "search", "postgres"}
+	statusAnswer = regexp.MustCompile(`(?m)^Saturated: (\w+)`)
+)
+
+// nameBottlenecks starves each part of a cluster with one replica of everything. The dashboard and
+// "apiary status" must both name that part and no other.
+func nameBottlenecks(ctx context.Context, cfg local.Config, saturated string, out io.Writer) (err error) {
+	cfg.Data = filepath.Join(cfg.Data, "starved")
+	cfg.Environment = local.NoRateLimitsEnvironment()
+	t := &test{bin: cfg.Bin, out: out}
+	var groups []*cpulimit.Group
+	defer func() {
+		for _, group := range groups {
+			err = errors.Join(err, group.Remove())
+		}
+	}()
+	if t.Cluster, err = local.Start(ctx, cfg); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, t.Close(ctx)) }()
+	if t.prometheus, err = startPrometheus(ctx, cfg.Data, "", t.Plan); err != nil {
+		return err
+	}
+	defer t.prometheus.stop()
+	defer t.startUsers(ctx)()
+
+	for _, part := range starvedParts {
+		if err := t.awaitBottlenecks(ctx, saturated, nil); err != nil {
+			return err
+		}
+		pid, err := t.pid(part)
+		if err != nil {
+			return err
+		}
+		cores, err := usedCores(ctx, pid)
+		if err != nil {
+			return err
+		}
+		group, err := cpulimit.New(starvedShare * cores)
+		if err != nil {
+			return err
+		}
+		groups = append(groups, group)
+		start := time.Now()
+		if err = group.Add(pid); err == nil {
+			err = t.awaitBottlenecks(ctx, saturated, []string{part})
+		}
+		if err := errors.Join(err, group.Lift()); err != nil {
+			return fmt.Errorf("starved %s: %w", part, err)
+		}
+		fmt.Fprintf(out, "%-24s %6s  named at %.3f of %.3f cores\n",
+			"starved "+part, time.Since(start).Round(time.Second), starvedShare*cores, cores)
+	}
+	return nil
+}
+
+func (t *test) pid(part string) (int, error) {
+	for _, p := range t.State().Processes {
+		if p.Service == part {
+			return p.PID, nil
+		}
+	}
+	return local.PostgresPID(t.DataDir())
+}
+
+// usedCores measures the CPU use of a process and its children.
+func usedCores(ctx context.Context, pid int) (float64, error) {
+	const period = 5 * time.Second
+	read := func() (seconds float64, _ error) {
+		all, err := procfs.AllProcs()
+		for _, p := range all {
+			if stat, err := p.Stat(); err == nil && (p.PID == pid || stat.PPID == pid) {
+				seconds += stat.CPUTime()
+			}
+		}
+		return seconds, err
+	}
+	before, errBefore := read()
+	lifecycle.Sleep(ctx, period)
+	after, errAfter := read()
+	if after <= before {
+		return 0, errors.Join(fmt.Errorf("process %d is idle", pid), errBefore, errAfter, ctx.Err())
+	}
+	return (after - before) / period.Seconds(), nil
+}
+
+// awaitBottlenecks waits until the dashboard's query and "apiary status" name exactly the given parts.
+func (t *test) awaitBottlenecks(ctx context.Context, query string, want []string) error {
+	return await(ctx, func() error {
+		series, err := t.prometheus.query(ctx, query)
+		var shown []string
+		for _, labels := range series {
+			shown = append(shown, labels["part"])
+		}
+		if err != nil || !slices.Equal(shown, want) {
+			return errors.Join(fmt.Errorf("the dashboard names %v, want %v", shown, want), err)
+		}
+		text, err := t.operate(ctx, "status")
+		var named []string
+		for _, match := range statusAnswer.FindAllStringSubmatch(text, -1) {
+			named = append(named, match[1])
+		}
+		if err != nil || !slices.Equal(named, want) {
+			return errors.Join(fmt.Errorf("apiary status names %v, want %v:\n%s", named, want, text), err)
+		}
+		return nil
+	})
+}
+
+// startUsers runs the writers and readers until stop is called. They reconnect after an error.
+func (t *test) startUsers(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	for i := range writers + readers {
+		running.Go(func() {
+			for lifecycle.Sleep(ctx, pause+time.Duration(i)*pause/readers) {
+				_ = use(ctx, t.Plan.Gateways[0].Address, i < writers)
+			}
+		})
+	}
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+// use connects, and then repeats one operation until it fails. A writer waits for its note to be delivered.
+func use(ctx context.Context, address string, writes bool) error {
+	key, err := nostr.GenerateSecretKey()
+	if err != nil {
+		return err
+	}
+	c, err := client.Connect(ctx, client.Config{URL: "ws://localhost", Addr: address, Key: key})
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	notes := nostr.Filter{Kinds: []nostr.Kind{nostr.KindText}, Limit: new(20)}
+	for !writes && lifecycle.Sleep(ctx, pause) {
+		if _, err := c.Query(ctx, notes); err != nil {
+			return err
+		}
+	}
+	sub, err := c.Subscribe(ctx, notes)
+	for n := 0; err == nil && lifecycle.Sleep(ctx, pause); n++ {
+		note := &nostr.Event{Kind: nostr.KindText, CreatedAt: time.Now().Unix(), Content: strings.Repeat("note ", n%99)}
+		if err = note.Sign(key); err == nil {
+			_, err = c.Publish(ctx, note)
+		}
+		for err == nil {
+			var received client.Event
+			if received, err = sub.Next(ctx); err == nil && received.ID == note.ID {
+				break
+			}
+		}
+	}
+	return err
+}
