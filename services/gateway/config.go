@@ -256,7 +256,7 @@ func (c *Config) conn() conn.Config {
 func (c *Config) session() session.Config {
 	return session.Config{
 		Wire:        c.wire(),
-		AuthTimeout: c.AuthTimeout, AuthWindow: authWindow, MaxKeys: maxKeys,
+		AuthTimeout: c.AuthTimeout, AuthWindow: authWindow, MaxKeys: maxKeys, MaxClockSkew: c.MaxClockSkew,
 		MaxSubs: c.MaxSubscriptions, MaxSubValues: c.MaxFilterValues,
 		MaxPendingEvents: c.MaxPendingEvents,
 		MaxCounts:        maxCounts, Workers: c.Workers,

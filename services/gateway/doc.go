@@ -7,7 +7,9 @@
 //
 //   - The community is resolved from the host before a request is processed (edge).
 //   - A key needs access to the community, and losing it closes the session (authz, revalidate).
-//   - Every EVENT gets exactly one OK, which is true only if ingest accepted it (session, submit).
+//   - A NIP-98 token works once (clientapi, replay).
+//   - Every EVENT gets exactly one OK, which is true only if ingest accepted it, or if it repeats
+//     a status that ingest holds (session, submit).
 //   - A subscription receives each event after its history snapshot exactly once, even if a fanout
 //     node fails. Otherwise it is closed as lagged (session, live).
 //   - OK, EOSE, CLOSED, AUTH and NOTICE are never dropped on an open connection (conn).

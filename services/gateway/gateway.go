@@ -43,6 +43,7 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/presence"
 	"github.com/apiary-relay/apiary/services/gateway/internal/query"
 	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
+	"github.com/apiary-relay/apiary/services/gateway/internal/replay"
 	"github.com/apiary-relay/apiary/services/gateway/internal/revalidate"
 	"github.com/apiary-relay/apiary/services/gateway/internal/session"
 	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
@@ -67,7 +68,8 @@ type Deps struct {
 	Huddles huddle.Bus
 	// Status receives the probe of the reverse proxy. It may be nil.
 	Status *clusterstatus.Reporter
-	// Gateways carries quota usage and admission notices. If it is nil, this gateway acts as the only one.
+	// Gateways carries quota usage, admission notices, used tokens and changed statuses. If it is nil, this
+	// gateway acts as the only one.
 	Gateways bus.Broadcaster
 	// Draining is closed when /_readiness must start to fail. It may be nil.
 	Draining <-chan struct{}
@@ -117,6 +119,7 @@ type Service struct {
 	usage    *usage.Tracker
 	gateways bus.Broadcaster
 	gate     *admission.Gate
+	replays  *replay.Guard
 
 	directory   *edge.Directory
 	revocations *authz.RevocationLog
@@ -154,6 +157,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		live:   live.New(cfg.live(), deps.Fanout, log, m),
 
 		revocations: authz.NewRevocationLog(),
+		replays:     replay.NewGuard(id, deps.Gateways, deps.Replicas, log),
 	}
 	if deps.Audit != nil {
 		s.accessLog = accesslog.New(auditv1.NewAuditServiceClient(deps.Audit), log)
@@ -202,7 +206,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		DefaultLimit: cfg.DefaultLimit(), OperatorKeys: operatorKeys,
 	}, clientapi.Deps{
 		Log: log, Metrics: m, AccessLog: s.accessLog, Authz: authorizer, Limiter: limiter, Queries: queries,
-		Publisher: publisher, Tokens: tokens, Admission: s.gate,
+		Publisher: publisher, Tokens: tokens, Replays: s.replays, Admission: s.gate,
 		Reads: ingestv1.NewReadServiceClient(deps.Ingest), Backends: deps.backends(),
 	})
 	var app *webapp.App
@@ -308,6 +312,8 @@ func (s *Service) Serve(ctx context.Context, listener net.Listener, ready func()
 	background.Go(func() { s.rebalance(backgroundCtx) })
 	background.Go(func() { s.gate.Run(backgroundCtx, s.log) })
 	background.Go(func() { s.roster.Run(backgroundCtx) })
+	background.Go(func() { s.roster.Follow(backgroundCtx, s.gateways) })
+	background.Go(func() { s.replays.Run(backgroundCtx) })
 	background.Go(func() { s.revalidator.Run(backgroundCtx) })
 	background.Go(func() { s.accessLog.Run(backgroundCtx, s.cfg.AccessLogInterval) })
 

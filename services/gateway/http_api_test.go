@@ -75,13 +75,14 @@ func TestAuth_ValidatesToken(t *testing.T) {
 	})
 }
 
-func TestAuth_RejectsReplayedToken(t *testing.T) {
+func TestAuth_RejectsReplayedWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		gw := gatewaytest.New(t, gatewaytest.WithIngests(2))
-		header := gatewaytest.Token(t, "alice", "/count", `[{}]`)
-		status, _, _ := gw.RequestWithBody(http.MethodPost, gatewaytest.OpenHost, "/count", header, `[{}]`)
+		body := string(nostrtest.Raw(nostrtest.Event(t, "alice")))
+		header := gatewaytest.Token(t, "alice", "/events", body)
+		status, _, _ := gw.RequestWithBody(http.MethodPost, gatewaytest.OpenHost, "/events", header, body)
 		require.Equal(t, http.StatusOK, status)
-		status, _, response := gw.RequestWithBody(http.MethodPost, gatewaytest.OpenHost, "/count", header, `[{}]`)
+		status, _, response := gw.RequestWithBody(http.MethodPost, gatewaytest.OpenHost, "/events", header, body)
 		require.Equal(t, http.StatusUnauthorized, status)
 		require.JSONEq(t,
 			`{"code":"unauthorized","error":"replay detected: this authentication event was used before"}`, response)
@@ -94,7 +95,7 @@ func TestAuth_RejectsReplayedToken(t *testing.T) {
 		})
 
 		gw.Tokens.WithLock(func() { gw.Tokens.Down = true })
-		status, response = gw.Post("alice", "/count", `[{}]`)
+		status, response = gw.Post("alice", "/events", body)
 		require.Equal(t, http.StatusServiceUnavailable, status, "replay protection must fail closed")
 		require.Contains(t, response, `"error"`)
 	})

@@ -50,7 +50,7 @@ func Describe(cfg *Config) boot.Descriptor {
 		NATS: bus.Permissions{
 			Publish: []string{
 				subject.AllLogs, subject.AllEphemeral, subject.AllControl, subject.Committed, subject.AllStatusRequests,
-				subject.AllHuddleRosters,
+				subject.AllHuddleRosters, subject.Presence,
 			},
 			Subscribe: []string{subject.AllStatusReplies},
 			Buckets:   []string{subject.BucketPresence},

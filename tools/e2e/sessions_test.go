@@ -431,6 +431,14 @@ func readsWithoutWriting(co *company) {
 	require.Equal(co, before, co.count(signatures))
 	require.Zero(co, co.count(
 		`SELECT FROM ingest.credentials WHERE community_id = @community AND last_used_at IS NOT NULL`))
+
+	// A signed read commits only in a gateway's first seconds, and after NATS has failed.
+	co.await(func() bool {
+		before := co.count(signatures)
+		_, err := api.GetUnread.Call(co.Context(), co.as(co.owner), api.UnreadQuery{})
+		require.NoError(co, err)
+		return co.count(signatures) == before
+	})
 }
 
 func evictsSessions(co *company) {

@@ -25,8 +25,8 @@ import (
 )
 
 const (
-	// pollInterval is how often a consumer looks for work that NATS has not announced.
-	pollInterval = time.Second
+	// PollInterval is how often a consumer looks for work that NATS has not announced.
+	PollInterval = time.Second
 	// maxPollStretch limits the factor by which a consumer with several replicas polls less often.
 	maxPollStretch = 4
 	// queryTimeout limits each of the consumer's own statements.
@@ -134,7 +134,9 @@ func (d *dispatcher) run(ctx context.Context) {
 		now := time.Now()
 		poll := !now.Before(nextPoll)
 		if poll {
-			nextPoll = now.Add(pollInterval * time.Duration(min(1+len(d.Replicas.Others()), maxPollStretch)))
+			// Ingest announces a busy community on the same tick, so both lead to one batch.
+			skipped := time.Duration(min(len(d.Replicas.Others()), maxPollStretch-1))
+			nextPoll = time.Now().Add(lifecycle.UntilTick(PollInterval) + skipped*PollInterval)
 			d.turns.forgetIdle(now)
 		}
 		communities, next := d.turns.take(now, nextPoll)
@@ -193,7 +195,7 @@ func (d *dispatcher) dispatch(ctx context.Context, communities []tenant.ID, poll
 		}
 	}
 	if postgres.IsUnavailable(err) {
-		lifecycle.Sleep(ctx, pollInterval)
+		lifecycle.Sleep(ctx, PollInterval)
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/auth"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
@@ -50,6 +51,9 @@ var ErrSignatureRequired = fault.New(fault.AuthRequired,
 var ErrCredentialEnded = fault.New(fault.AuthRequired, "the session or API token is invalid, expired or revoked").
 	WithCode(errcode.CredentialEnded)
 
+// ErrReplayed is the error for a NIP-98 token that another request has used.
+var ErrReplayed = fault.New(fault.AuthRequired, "replay detected: this authentication event was used before")
+
 // TokenStore records used tokens. Ingest's TokenServiceClient implements it.
 type TokenStore interface {
 	ConsumeToken(context.Context, *ingestv1.ConsumeTokenRequest, ...grpc.CallOption) (
@@ -68,7 +72,15 @@ type Policy struct {
 	Enter EnterFunc
 	// Authorize, if set, can reject the request before its token is consumed. It may set Owner.
 	Authorize func(context.Context, *Request) error
+	// Claim, if set, checks for a replay without a commit. The route must have no effect, because its
+	// handler runs before the check is complete.
+	Claim ClaimFunc
 }
+
+// ClaimFunc starts the replay check of a token without blocking. Unless it returns an error, confirm
+// must be called once to complete the check. If confirm returns false, ingest must record the token too.
+// Both return ErrReplayed for a used token.
+type ClaimFunc func(tenant.ID, *nostr.Event) (confirm func(context.Context) (bool, error), err error)
 
 // EnterFunc blocks until a request may proceed. done is called when the request has ended.
 type EnterFunc func(context.Context, *Request) (done func(), err error)
@@ -92,7 +104,7 @@ type Request struct {
 //  1. The token's signature, URL, method and time. The body is not read until they pass.
 //  2. The body's size and hash.
 //  3. The route's authorization policy.
-//  4. Replay protection: ingest records the token as used for the whole cluster.
+//  4. Replay protection: ingest records the token as used for the whole cluster, or see Policy.Claim.
 //
 // A request is rejected if any check cannot be completed. If the gateway has accepted an API token
 // for the route (see Caller.Grant), only the size limit and the policy apply.
@@ -155,22 +167,24 @@ func (a *Authenticator) Do(
 			return unauthorized(err)
 		}
 	}
+	done := func() {}
 	if p.Enter != nil {
-		var done func()
 		if err := a.wait(r.Context(), req, func(ctx context.Context) (err error) {
 			done, err = p.Enter(ctx, req)
 			return err
 		}); err != nil {
 			return err
 		}
+		done = sync.OnceFunc(done)
 		defer done()
 	}
-	return a.serve(r.Context(), req, p, fn)
+	return a.serve(r.Context(), req, p, done, fn)
 }
 
-// serve authorizes a verified request and calls fn, within the concurrency limit and timeout.
+// serve authorizes a verified request and calls fn, within the concurrency limit and timeout. leave
+// undoes Policy.Enter.
 func (a *Authenticator) serve(
-	ctx context.Context, req *Request, p Policy, fn func(context.Context, *Request) error,
+	ctx context.Context, req *Request, p Policy, leave func(), fn func(context.Context, *Request) error,
 ) error {
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
@@ -178,22 +192,62 @@ func (a *Authenticator) serve(
 	if err != nil {
 		return err
 	}
-	defer slot.Release()
+	release := sync.OnceFunc(slot.Release)
+	defer release()
+	if len(req.Body) <= smallBody {
+		ctx = context.WithValue(ctx, yieldKey{}, func() {
+			release()
+			leave()
+		})
+	}
+	consumed := false
 	req.Consume = sync.OnceValue(func() error {
-		if req.Token == nil {
-			return nil
-		}
-		return a.consume(ctx, req)
+		consumed = true
+		return a.consume(ctx, req, p.Claim)
 	})
 	if p.Authorize != nil {
 		if err := p.Authorize(ctx, req); err != nil {
 			return err
 		}
 	}
+	if p.Claim != nil && req.Token != nil && !consumed {
+		return a.serveRead(ctx, req, p.Claim, fn)
+	}
 	if err := req.Consume(); err != nil {
 		return err
 	}
 	return fn(ctx, req)
+}
+
+// serveRead calls fn during the replay check, so that reads that end together share its messages.
+func (a *Authenticator) serveRead(
+	ctx context.Context, req *Request, claim ClaimFunc, fn func(context.Context, *Request) error,
+) (err error) {
+	confirm, err := claim(req.Community, req.Token)
+	if err != nil {
+		return err
+	}
+	defer func() {
+		sufficient, denial := confirm(ctx)
+		if denial == nil && !sufficient {
+			denial = a.record(ctx, req)
+		}
+		if denial != nil && (err == nil || ctx.Err() == nil) {
+			err = denial
+		}
+	}()
+	return fn(ctx, req)
+}
+
+type yieldKey struct{}
+
+// Yield stops counting ctx's request toward the Authenticator's concurrency limit and Policy.Enter. A
+// handler calls it before it waits for work that has its own limit, if little else remains to be done.
+// It does nothing for a request with a large body.
+func Yield(ctx context.Context) {
+	if yield, ok := ctx.Value(yieldKey{}).(func()); ok {
+		yield()
+	}
 }
 
 func (a *Authenticator) acquireSlot(ctx context.Context, req *Request) (slot *limit.Grant, err error) {
@@ -311,8 +365,27 @@ func (a *Authenticator) readBody(w http.ResponseWriter, r *http.Request, c Calle
 	return body, nil
 }
 
-// consume marks the token as used and fails if it already was.
-func (a *Authenticator) consume(ctx context.Context, req *Request) error {
+// consume marks the token of a request with an effect as used, and fails if it already was. claim is not
+// nil if the route is a read, which an unsigned attestation can give an effect. The token is then checked
+// in both places, because it is valid with and without that attestation.
+func (a *Authenticator) consume(ctx context.Context, req *Request, claim ClaimFunc) error {
+	if req.Token == nil {
+		return nil
+	}
+	if claim != nil {
+		confirm, err := claim(req.Community, req.Token)
+		if err != nil {
+			return err
+		}
+		if _, err := confirm(ctx); err != nil {
+			return err
+		}
+	}
+	return a.record(ctx, req)
+}
+
+// record stores the token in Postgres, and fails if it already was there.
+func (a *Authenticator) record(ctx context.Context, req *Request) error {
 	expires := time.Unix(req.Token.CreatedAt, 0).Add(auth.HTTPWindow + clockMargin)
 	_, err := a.tokens.ConsumeToken(ctx, &ingestv1.ConsumeTokenRequest{
 		Community: int64(req.Community), EventId: req.Token.ID[:], ExpiresAt: timestamppb.New(expires),
@@ -322,7 +395,7 @@ func (a *Authenticator) consume(ctx context.Context, req *Request) error {
 	case fault.Accepted, fault.Canceled:
 		return err
 	case fault.Restricted:
-		return fault.New(fault.AuthRequired, "replay detected: this authentication event was used before")
+		return ErrReplayed
 	default:
 		return fault.Wrap(fault.Overloaded, "", err) // fail closed: the token may be a replay
 	}

@@ -19,3 +19,14 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 		return false
 	}
 }
+
+// UntilTick returns the time until the wall clock is next a multiple of period, which must be positive.
+// Timers that use it share their wakeups, and so do the processes that they send messages to. It skips a
+// tick that is under a millisecond away, because a timer can fire just before the tick that it was set for.
+func UntilTick(period time.Duration) time.Duration {
+	left := period - time.Duration(time.Now().UnixNano())%period
+	if left < time.Millisecond {
+		left += period
+	}
+	return left
+}

@@ -155,7 +155,7 @@ func (q *peer) watchHealth(ctx context.Context) error {
 func (q *peer) awaitSilence(ctx context.Context, pings chan<- struct{}) bool {
 	cfg := q.owner.cfg
 	q.silence.Store(0)
-	for lifecycle.Sleep(ctx, cfg.PingInterval) {
+	for lifecycle.Sleep(ctx, lifecycle.UntilTick(cfg.PingInterval)) {
 		if q.link.heard.Swap(false) {
 			q.silence.Store(0)
 			continue

@@ -25,6 +25,8 @@ var subjectNames = map[string]string{
 	"Inbox":          subject.Inbox("<service>"),
 	"Committed":      subject.Committed,
 	"Admission":      subject.Admission,
+	"Presence":       subject.Presence,
+	"Tokens":         subject.Tokens,
 	"Replicas":       subject.Replicas("<service>"),
 	"Usage":          subject.Usage,
 	"Pairing":        "apiary.v1.pair.<community>.<pubkey>",

@@ -35,6 +35,8 @@ type Load struct {
 	Connections int `json:"connections,omitempty"`
 	// Busy is set while newcomers have to wait.
 	Busy bool `json:"busy,omitempty"`
+	// ClaimsTokens is set by a gateway that uses subject.Tokens. Older versions do not.
+	ClaimsTokens bool `json:"claims_tokens,omitempty"`
 }
 
 // report is the payload of subject.Replicas.

@@ -49,6 +49,10 @@ const (
 	Committed = "apiary.v1.committed"
 	// Admission carries the gateways' notices about users who wait for their turn to start.
 	Admission = "apiary.v1.admission"
+	// Presence carries the ingestv1.Announcements messages that tell gateways about changed statuses.
+	Presence = "apiary.v1.presence"
+	// Tokens carries the busv1.TokenClaims messages with which gateways prevent the replay of reads.
+	Tokens = "apiary.v1.tokens"
 	// Usage carries the reports of community quota usage.
 	Usage = "apiary.v1.usage"
 )

@@ -11,7 +11,8 @@ const (
 	// maxRecent is the number of keys that Recent knows. Each takes about 250 bytes.
 	maxRecent = 32 << 10
 	// recentFor limits how long a key that became an agent through another gateway is charged as a person.
-	recentFor = time.Minute
+	// It spans many of the polls that an app sends each minute.
+	recentFor = 15 * time.Minute
 )
 
 type communityKey struct {
@@ -24,7 +25,7 @@ type passedCheck struct {
 	at    time.Time
 }
 
-// Recent reports whether the key's last access check on this gateway succeeded, within the last minute.
+// Recent reports whether the key's last access check on this gateway succeeded, within 15 minutes.
 // owner is zero unless the key was an agent. The result says who pays for a read. It grants no access.
 func (a *Authorizer) Recent(community tenant.ID, key nostr.PubKey) (owner nostr.PubKey, ok bool) {
 	check, ok := a.recent.Peek(communityKey{community, key})

@@ -103,6 +103,9 @@ func (a *API) admit(
 			return nil
 		}
 	} else {
+		if hasNoEffect(route) {
+			policy.Claim = a.Replays.Claim
+		}
 		policy.Authorize = func(ctx context.Context, req *httpapi.Request) error {
 			owner, known := a.Authz.Recent(req.Community, req.PubKey)
 			// An attestation may have to be registered before the read.

@@ -24,6 +24,7 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 	"github.com/apiary-relay/apiary/services/gateway/internal/query"
 	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
+	"github.com/apiary-relay/apiary/services/gateway/internal/replay"
 	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
 )
 
@@ -55,6 +56,7 @@ type Deps struct {
 	Queries   *query.Executor
 	Publisher *submit.Publisher
 	Tokens    ingestv1.TokenServiceClient
+	Replays   *replay.Guard
 	Reads     ingestv1.ReadServiceClient
 	// Backends reaches the other services' internal ports. Only ingest and search must be present.
 	Backends map[api.Service]http.RoundTripper

@@ -3,6 +3,7 @@ package clientapi
 import (
 	"cmp"
 	"context"
+	"net/http"
 	"slices"
 	"time"
 
@@ -16,6 +17,13 @@ import (
 // apply the access rules. A key that had access recently calls them without a separate check.
 var selfCheckingReads = []*api.Route{
 	api.QueryEvents.Route, api.GetHistory.Route, api.GetUnread.Route, api.SearchText.Route,
+}
+
+// hasNoEffect reports whether a route only reads. Other services' reads do not count, because some of them
+// have effects, or use a person's key.
+func hasNoEffect(route *api.Route) bool {
+	return route.Caller == api.Member && (route.Service == api.Gateway || route.Service == api.Search) &&
+		(route.ReadOnly || route.Method() == http.MethodGet)
 }
 
 // serveFunc handles a request's verified body. The response is sent only if the whole gate succeeds.

@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
+	"github.com/apiary-relay/apiary/services/gateway/internal/query"
 )
 
 // defaultSearchLimit is the default limit of a filter with a search field.
@@ -111,6 +112,12 @@ func (a *API) split(req request, filters []nostr.Filter, exts []*extension) ([]s
 			return nil, err
 		}
 		parts = append(parts, run)
+	}
+	if len(parts) == 0 && query.IsPoll(plain) {
+		return []subquery{func(ctx context.Context, each func([]byte) error) error {
+			httpapi.Yield(ctx)
+			return a.Queries.Poll(ctx, req.queryCaller(), plain, each)
+		}}, nil
 	}
 	if len(plain) > 0 {
 		parts = slices.Insert(parts, 0, func(ctx context.Context, each func([]byte) error) error {

@@ -31,7 +31,7 @@ type Config struct {
 	ControlFrames, ControlBytes int
 	// FlushFrames and FlushBytes limit one vectored write. Coalesced frames count as one.
 	FlushFrames, FlushBytes int
-	// PingInterval is the time between pings. Zero disables them.
+	// PingInterval is the time between pings. A request and its response count as one. Zero disables them.
 	PingInterval time.Duration
 	// MissedPongs is the number of unanswered pings after which the connection is closed.
 	MissedPongs int
@@ -77,7 +77,11 @@ type Conn struct {
 	ws     *websocket.Conn
 
 	missedPongs atomic.Int32
-	timers      struct {
+	// lastMessage and lastControl are the times of the latest message from the client and of the latest
+	// control frame to it, as durations since opened.
+	lastMessage, lastControl atomic.Int64
+	opened                   time.Time
+	timers                   struct {
 		sync.Mutex
 		stopped             bool
 		ping, strike, close *time.Timer
@@ -102,7 +106,7 @@ func (u *Upgrader) Upgrade(
 	ctx context.Context, w http.ResponseWriter, r *http.Request, throttle Throttle,
 ) (*Conn, error) {
 	cfg := &u.Config
-	c := &Conn{cfg: cfg, log: u.Log, metrics: u.Metrics, program: api.IsProgram(r)}
+	c := &Conn{cfg: cfg, log: u.Log, metrics: u.Metrics, program: api.IsProgram(r), opened: time.Now()}
 	c.ctx, c.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	c.queue.control = budget{maxFrames: cfg.ControlFrames, maxBytes: cfg.ControlBytes}
 	c.queue.events = budget{maxFrames: cfg.QueueFrames, maxBytes: cfg.QueueBytes, pressure: cfg.Pressure}
@@ -170,6 +174,7 @@ func (c *Conn) Cause() string {
 // SendControl queues a frame that must not be dropped. It aborts the connection if the control
 // budget is exhausted.
 func (c *Conn) SendControl(f wsframe.Frame) {
+	c.lastControl.Store(int64(time.Since(c.opened)))
 	if !c.send(control, f) {
 		c.Abort(websocket.StatusPolicyViolation, "client is not reading", metrics.OutcomeStuck)
 	}
@@ -178,6 +183,22 @@ func (c *Conn) SendControl(f wsframe.Frame) {
 // SendEvents queues live event frames in order. If one does not fit, it drops that frame and all
 // later ones and returns false. A closing connection discards the frames and returns true.
 func (c *Conn) SendEvents(frames ...wsframe.Frame) bool { return c.send(event, frames...) }
+
+// HoldEvents is like SendEvents, but the frames wait for about a second unless another frame follows. A
+// write costs much the same for one frame as for several.
+func (c *Conn) HoldEvents(frames ...wsframe.Frame) bool {
+	ok, startFlusher := c.queue.hold(c.flushHeld, frames...)
+	if startFlusher {
+		go c.flush()
+	}
+	return ok
+}
+
+func (c *Conn) flushHeld() {
+	if _, startFlusher := c.queue.push(event); startFlusher {
+		c.flush()
+	}
+}
 
 // SendHistory queues a stored event regardless of the budget. Callers use WaitWritable first, so
 // each exceeds the budget by at most one frame.
@@ -281,17 +302,25 @@ func (c *Conn) startHeartbeat() {
 	c.timers.ping = time.AfterFunc(first, c.ping)
 }
 
+// ping sends a ping, unless frames have gone both ways within the interval. Those show that the client is
+// alive, and keep proxies from closing the connection.
 func (c *Conn) ping() {
 	if c.missedPongs.Load() >= int32(c.cfg.MissedPongs) {
 		c.Abort(websocket.StatusPolicyViolation, "no pong", metrics.OutcomeNoPong)
 		return
 	}
-	c.missedPongs.Add(1)
-	c.SendControl(wsframe.Ping())
+	next := c.cfg.PingInterval
+	exchanged := time.Duration(min(c.lastMessage.Load(), c.lastControl.Load()))
+	if left := exchanged + next - time.Since(c.opened); exchanged > 0 && left > 0 && c.missedPongs.Load() == 0 {
+		next = left
+	} else {
+		c.missedPongs.Add(1)
+		c.SendControl(wsframe.Ping())
+	}
 	c.timers.Lock()
 	defer c.timers.Unlock()
 	if !c.timers.stopped {
-		c.timers.ping.Reset(c.cfg.PingInterval)
+		c.timers.ping.Reset(next)
 	}
 }
 

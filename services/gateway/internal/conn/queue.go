@@ -3,6 +3,7 @@ package conn
 import (
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
@@ -75,6 +76,13 @@ func (b *budget) add(frames, bytes int) {
 	}
 }
 
+// Held events wait for up to holdTime, which spans five of the batches in which gateways submit typing
+// indicators, or until there are more than maxHeld.
+const (
+	holdTime = 1100 * time.Millisecond
+	maxHeld  = 32
+)
+
 // queue is a connection's send queue.
 type queue struct {
 	mu       sync.Mutex
@@ -82,8 +90,9 @@ type queue struct {
 	head     int
 	control  budget
 	events   budget
-	flushing bool // a flusher is running; stays true once closed is set
-	blocked  bool // a call to Handler.OnWritable is pending
+	flushing bool        // a flusher is running; stays true once closed is set
+	held     *time.Timer // not nil while frames wait without a flusher
+	blocked  bool        // a call to Handler.OnWritable is pending
 	strikes  int
 	closed   *closeState   // set once
 	wake     chan struct{} // closed to wake waiters; nil if there are none
@@ -96,25 +105,52 @@ var itemPool = sync.Pool{New: func() any { s := make([]item, 0, 64); return &s }
 func (q *queue) push(c class, frames ...wsframe.Frame) (ok, startFlusher bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	ok = q.appendLocked(c, frames)
+	return ok, len(q.items) > 0 && q.startLocked()
+}
+
+// hold is like push for events that may wait for a later frame. If none comes within holdTime, it calls
+// expire on a new goroutine, which must call push, with or without frames.
+func (q *queue) hold(expire func(), frames ...wsframe.Frame) (ok, startFlusher bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	ok = q.appendLocked(event, frames)
+	if q.flushing || !ok || q.events.frames > maxHeld || !q.events.writable() {
+		return ok, len(q.items) > 0 && q.startLocked()
+	}
+	if q.held == nil {
+		q.held = time.AfterFunc(holdTime, expire)
+	}
+	return true, false
+}
+
+func (q *queue) appendLocked(c class, frames []wsframe.Frame) bool {
 	if q.closed != nil {
-		return true, false
+		return true
 	}
 	b := q.budget(c)
 	for _, f := range frames {
 		if c != history && !b.fits(f) {
-			return false, startFlusher
+			return false
 		}
 		if q.items == nil {
 			q.items = *itemPool.Get().(*[]item)
 		}
 		b.add(f.Count(), f.Size())
 		q.items = append(q.items, item{frame: f, class: c})
-		if !q.flushing {
-			q.flushing = true
-			startFlusher = true
-		}
 	}
-	return true, startFlusher
+	return true
+}
+
+// startLocked ends the wait of held frames, and reports whether the caller must start the flusher.
+func (q *queue) startLocked() bool {
+	if q.held != nil {
+		q.held.Stop()
+		q.held = nil
+	}
+	start := !q.flushing
+	q.flushing = true
+	return start
 }
 
 func (q *queue) budget(c class) *budget {
@@ -212,8 +248,7 @@ func (q *queue) close(frame wsframe.Frame, cause string, discard bool) (startFlu
 		q.closed = &closeState{
 			frame: frame, cause: cause, readerDone: make(chan struct{}), flusherDone: make(chan struct{}),
 		}
-		startFlusher = !q.flushing
-		q.flushing = true
+		startFlusher = q.startLocked()
 	}
 	if discard {
 		q.releaseLocked()

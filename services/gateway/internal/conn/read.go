@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"sync"
+	"time"
 
 	"github.com/coder/websocket"
 
@@ -115,6 +116,7 @@ func (c *Conn) readMessage(text bool, r io.Reader) (tooLarge bool, tail func([]b
 		c.startCloseTimer()
 		return true, c.handler.OnTooBig(buf.Bytes()), nil
 	}
+	c.lastMessage.Store(int64(time.Since(c.opened)))
 	c.handler.OnMessage(text, buf.Bytes())
 	return false, nil, nil
 }

@@ -219,7 +219,9 @@ func Delivery(sequence uint64, env *commonv1.Envelope, handles ...uint64) *fanou
 	return &fanoutv1.Item{Item: &fanoutv1.Item_Delivery{Delivery: &fanoutv1.Delivery{
 		Handles: handles, History: History,
 		Envelope: &commonv1.Envelope{
-			Raw: env.GetRaw(), Header: &commonv1.Header{Id: env.GetHeader().GetId(), Seq: int64(sequence)},
+			Raw: env.GetRaw(), Header: &commonv1.Header{
+				Kind: env.GetHeader().GetKind(), Id: env.GetHeader().GetId(), Seq: int64(sequence),
+			},
 		},
 	}}}
 }

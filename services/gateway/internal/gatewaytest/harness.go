@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/test/bufconn"
 
+	"github.com/apiary-relay/apiary/pkg/platform/bus"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/platform/rpc"
 	"github.com/apiary-relay/apiary/pkg/testkit/faultproxy"
@@ -66,10 +67,11 @@ type Harness struct {
 	Agents   *Agents
 	Presence *Presence
 
-	control revalidate.Bus // nil unless the Option from NewControl is used
-	meter   metric.Meter
-	Service *gateway.Service
-	Addr    string
+	control  revalidate.Bus  // nil unless the Option from NewControl is used
+	gateways bus.Broadcaster // nil unless WithBus is used
+	meter    metric.Meter
+	Service  *gateway.Service
+	Addr     string
 }
 
 // Option changes the configuration or the fakes before the gateway starts.
@@ -138,7 +140,7 @@ func start(tb testing.TB, listener *bufconn.Listener, cfg gateway.Config, opts [
 	for _, o := range opts {
 		o(h, &cfg)
 	}
-	deps := gateway.Deps{Control: h.control, Meter: h.meter, Version: "test"}
+	deps := gateway.Deps{Control: h.control, Gateways: h.gateways, Meter: h.meter, Version: "test"}
 	var targets []string
 	for i := range h.Ingests {
 		targets = append(targets, h.StartIngest(i))

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
@@ -20,6 +21,7 @@ type Ingest struct {
 	mu       sync.Mutex
 	hook     func(*ingestv1.Submission) *ingestv1.Verdict
 	received []*ingestv1.Submission
+	batches  int
 	cancels  []context.CancelCauseFunc
 }
 
@@ -48,6 +50,7 @@ func (s *Ingest) serve(stream grpc.BidiStreamingServer[ingestv1.PublishRequest, 
 		resp := &ingestv1.PublishResponse{}
 		s.mu.Lock()
 		hook := s.hook
+		s.batches++
 		s.received = append(s.received, req.GetSubmissions()...)
 		s.mu.Unlock()
 		for _, sub := range req.GetSubmissions() {
@@ -92,24 +95,80 @@ func (s *Ingest) Received() []*ingestv1.Submission {
 	return append([]*ingestv1.Submission(nil), s.received...)
 }
 
-// Presence is a fake presence service that records session reports.
+// Batches returns the number of messages in which the submissions have arrived.
+func (s *Ingest) Batches() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.batches
+}
+
+// Presence is a fake presence service that records session reports and queries.
 type Presence struct {
 	ingestv1.UnimplementedPresenceServiceServer
 
 	Sessions chan *ingestv1.Session // reported sessions; dropped when the buffer is full
+
+	mu        sync.Mutex
+	announced map[nostr.PubKey]*ingestv1.Announcement
+	queries   int
+}
+
+// Announce sets a user's status in the open community. It returns the payload of ingest's notice.
+func (p *Presence) Announce(key nostr.PubKey, status string) []byte {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.announced == nil {
+		p.announced = map[nostr.PubKey]*ingestv1.Announcement{}
+	}
+	a := &ingestv1.Announcement{
+		Community: OpenCommunity, Pubkey: key[:], Status: status, AnnouncedAt: p.announced[key].GetAnnouncedAt() + 1,
+	}
+	p.announced[key] = a
+	payload, _ := proto.Marshal(&ingestv1.Announcements{Announcements: []*ingestv1.Announcement{a}})
+	return payload
+}
+
+// GetPresence implements ingestv1.PresenceServiceServer. Each event is the status as a JSON string.
+func (p *Presence) GetPresence(
+	_ context.Context, req *ingestv1.GetPresenceRequest,
+) (*ingestv1.GetPresenceResponse, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.queries++
+	resp := &ingestv1.GetPresenceResponse{}
+	for _, key := range req.GetPubkeys() {
+		if a := p.announced[nostr.PubKey(key)]; a != nil {
+			event := []byte(strconv.Quote(a.GetStatus()))
+			resp.Statuses = append(resp.Statuses, &ingestv1.PresenceStatus{Pubkey: key, Event: event})
+		}
+	}
+	return resp, nil
+}
+
+// Queries returns the number of calls to GetPresence.
+func (p *Presence) Queries() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.queries
 }
 
 // ReportSessions implements ingestv1.PresenceServiceServer.
 func (p *Presence) ReportSessions(
 	_ context.Context, req *ingestv1.ReportSessionsRequest,
 ) (*ingestv1.ReportSessionsResponse, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	resp := &ingestv1.ReportSessionsResponse{}
 	for _, session := range req.GetSessions() {
+		if a := p.announced[nostr.PubKey(session.GetPubkey())]; a != nil {
+			resp.Announcements = append(resp.Announcements, a)
+		}
 		select {
 		case p.Sessions <- session:
 		default:
 		}
 	}
-	return &ingestv1.ReportSessionsResponse{}, nil
+	return resp, nil
 }
 
 // Tokens is a fake token service that rejects reused NIP-98 tokens. Access its fields inside WithLock.

@@ -13,6 +13,9 @@ const (
 // Batch is a sequence of events for the same set of subscriptions. Delivering a batch to a
 // subscription costs little more than delivering one event. It is not safe for concurrent use.
 type Batch struct {
+	// OnlyTyping is set if all events are typing indicators.
+	OnlyTyping bool
+
 	events []*Event
 
 	lastID  string

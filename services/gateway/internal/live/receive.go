@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/failpoint"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/telemetry"
@@ -73,14 +74,17 @@ func (lv *Live) deliverOnce(l *link, items []*fanoutv1.Item) int {
 func (lv *Live) deliver(items []*fanoutv1.Item, recipients []*Registration) {
 	events := make([]*hub.Event, len(items))
 	var last position // stays zero if all events are ephemeral
+	onlyTyping := true
 	for i, item := range items {
 		d := item.GetDelivery()
+		onlyTyping = onlyTyping && d.GetEnvelope().GetHeader().GetKind() == uint32(nostr.KindTyping)
 		events[i] = hub.NewEvent(d.GetEnvelope().GetRaw())
 		if seq := d.GetEnvelope().GetHeader().GetSeq(); seq > 0 {
 			last = position{d.GetHistory(), seq}
 		}
 	}
 	batch := hub.NewBatch(events...)
+	batch.OnlyTyping = onlyTyping
 	delivered := 0
 	for _, r := range recipients {
 		if failpoint.Enabled && failpoint.Drops(events[0].Raw()) {

@@ -3,6 +3,8 @@
 //
 // Reports expire unless they are refreshed, so a crashed gateway needs no cleanup. They are batched
 // and sent one at a time, which bounds the load on ingest regardless of connection churn.
+//
+// The gateway also learns its users' statuses, so that it can answer a heartbeat that changes nothing.
 package presence
 
 import (
@@ -48,6 +50,9 @@ type Config struct {
 // refreshesPerTTL leaves time to retry a failed refresh before the record expires.
 const refreshesPerTTL = 3
 
+// earlyRefresh is the part of the refresh interval by which a user is reported early to share a report.
+const earlyRefresh = 12
+
 // userKey is a public key in a community.
 type userKey struct {
 	community tenant.ID
@@ -68,6 +73,10 @@ type user struct {
 	// dirty is set if the user connected or disconnected while a report was in flight.
 	dirty      bool
 	reportedAt time.Time
+	// status is the one that ingest holds, or empty if that is unknown. announcedAt is the time of the
+	// latest known announcement, in Unix milliseconds.
+	status      string
+	announcedAt int64
 }
 
 // Roster counts connections per key and reports changes. It is safe for concurrent use.
@@ -208,7 +217,7 @@ func (r *Roster) report(ctx context.Context) time.Duration {
 		r.log.LogAttrs(ctx, slog.LevelWarn, "presence report failed, retrying", slog.Int("keys", len(batch)),
 			slog.Any(telemetry.KeyError, err))
 	}
-	r.requeue(batch, err == nil, time.Now(), resp.GetTtl().AsDuration())
+	r.requeue(batch, err == nil, time.Now(), resp)
 	pause := r.cfg.MinInterval
 	if err != nil {
 		pause = r.cfg.RetryDelay
@@ -244,7 +253,7 @@ func (r *Roster) nextBatch(now time.Time) (batch []entry, next time.Duration) {
 	}
 	for e := r.reported.Front(); e != nil && len(batch) < r.cfg.BatchSize; e = r.reported.Front() {
 		u := userOf(e)
-		if wait := u.reportedAt.Add(r.refresh).Sub(now); wait > 0 {
+		if wait := u.reportedAt.Add(r.refresh).Sub(now); wait > r.refresh/earlyRefresh || wait > 0 && len(batch) == 0 {
 			return batch, wait
 		}
 		r.moveLocked(u, nil)
@@ -254,10 +263,10 @@ func (r *Roster) nextBatch(now time.Time) (batch []entry, next time.Duration) {
 }
 
 // requeue returns users to their lists after a report. A failed report may still have been applied.
-func (r *Roster) requeue(batch []entry, ok bool, now time.Time, ttl time.Duration) {
+func (r *Roster) requeue(batch []entry, ok bool, now time.Time, resp *ingestv1.ReportSessionsResponse) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if ok && ttl > 0 {
+	if ttl := resp.GetTtl().AsDuration(); ok && ttl > 0 {
 		r.refresh = ttl / refreshesPerTTL
 	}
 	for _, e := range batch {
@@ -265,6 +274,7 @@ func (r *Roster) requeue(batch []entry, ok bool, now time.Time, ttl time.Duratio
 		dirty := e.dirty
 		u.dirty = false
 		u.reportedAt = now
+		u.status = "" // unless the response has one
 		switch {
 		case !ok || dirty:
 			r.moveLocked(u, &r.changed)
@@ -274,6 +284,7 @@ func (r *Roster) requeue(batch []entry, ok bool, now time.Time, ttl time.Duratio
 			r.moveLocked(u, &r.reported)
 		}
 	}
+	r.learnLocked(resp.GetAnnouncements())
 }
 
 func userOf(e *list.Element) *user {

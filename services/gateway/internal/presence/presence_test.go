@@ -209,3 +209,48 @@ func TestRoster_DelaysDisconnect(t *testing.T) {
 		require.False(t, i.has(1))
 	})
 }
+
+func TestRoster_SharesRefreshes(t *testing.T) {
+	t.Parallel()
+	run(t, func(r *Roster, i *fakeIngest) {
+		for n := range 4 {
+			r.Join(1, key(n))
+			advance(200 * time.Millisecond)
+		}
+		advance(11 * time.Second)
+		require.Equal(t, []int{1, 1, 1, 1, 4}, i.reports)
+	})
+}
+
+func TestRoster_DoubtsStatuses(t *testing.T) {
+	t.Parallel()
+	learn := func(r *Roster, status string, at int64) {
+		k := key(1)
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.learnLocked([]*ingestv1.Announcement{{Community: 1, Pubkey: k[:], Status: status, AnnouncedAt: at}})
+	}
+	for name, event := range map[string]func(*Roster, *fakeIngest){
+		"a newer status":             func(r *Roster, _ *fakeIngest) { learn(r, "away", 6) },
+		"another at the same time":   func(r *Roster, _ *fakeIngest) { learn(r, "away", 5) },
+		"an older one arrives later": func(r *Roster, _ *fakeIngest) { learn(r, "away", 4) },
+		"a report names no status":   func(*Roster, *fakeIngest) { advance(11 * time.Second) },
+		"reports stall": func(_ *Roster, i *fakeIngest) {
+			i.mu.Lock()
+			i.block = make(chan struct{})
+			i.mu.Unlock()
+			advance(21 * time.Second)
+			time.AfterFunc(time.Second, func() { close(i.block) })
+		},
+	} {
+		run(t, func(r *Roster, i *fakeIngest) {
+			r.Join(1, key(1))
+			advance(time.Second)
+			learn(r, "online", 5)
+			require.True(t, r.HasStatus(1, key(1), "online"))
+			require.False(t, r.HasStatus(2, key(1), "online"))
+			event(r, i)
+			require.False(t, r.HasStatus(1, key(1), "online"), name)
+		})
+	}
+}

@@ -82,6 +82,7 @@ type Executor struct {
 	Deps
 
 	slots *limit.Shares
+	polls pollQueue
 }
 
 // New returns an Executor.
@@ -90,7 +91,7 @@ func New(cfg Config, deps Deps) *Executor {
 		limit.Cap{Per: limit.PerKnownPerson, Max: int64(max(cfg.MaxQueries/4, minPersonSlots))},
 		limit.Cap{Per: limit.Total, Max: int64(cfg.MaxQueries)},
 	))
-	return &Executor{cfg: cfg, Deps: deps, slots: slots}
+	return &Executor{cfg: cfg, Deps: deps, slots: slots, polls: pollQueue{next: map[tenant.ID]*pollBatch{}}}
 }
 
 // Validate returns the error that Plan would return for filters.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/model/access"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
@@ -65,6 +66,11 @@ func (e *Executor) emitPresence(ctx context.Context, c Caller, p *Plan, emit Emi
 	if err != nil {
 		return err
 	}
+	return p.emitStatuses(statuses, emit)
+}
+
+// emitStatuses emits the statuses that the plan's filters ask for.
+func (p *Plan) emitStatuses(statuses []*ingestv1.PresenceStatus, emit EmitFunc) error {
 	emitted := make([]int, len(p.presenceFilters))
 	for _, s := range statuses {
 		key := nostr.PubKey(s.GetPubkey())
@@ -102,10 +108,17 @@ func (e *Executor) fetchPresence(ctx context.Context, c Caller, keys [][]byte) (
 	keys = slices.DeleteFunc(slices.Clone(keys), func(key []byte) bool {
 		return !seesPresence(c.Principal.GetPubkeys(), checked, key)
 	})
+	return e.getPresence(ctx, c.Community, keys)
+}
+
+// getPresence returns the status of those keys that are online. It checks no access.
+func (e *Executor) getPresence(
+	ctx context.Context, community tenant.ID, keys [][]byte,
+) ([]*ingestv1.PresenceStatus, error) {
 	if len(keys) == 0 {
 		return nil, nil
 	}
-	resp, err := e.Presence.GetPresence(ctx, &ingestv1.GetPresenceRequest{Community: int64(c.Community), Pubkeys: keys})
+	resp, err := e.Presence.GetPresence(ctx, &ingestv1.GetPresenceRequest{Community: int64(community), Pubkeys: keys})
 	if err != nil {
 		return nil, rpcError(ctx, err)
 	}

@@ -22,6 +22,10 @@ const probationEvents = 16
 func (s *Session) handleEvent(f *wire.Frame, start time.Time) {
 	summary := s.summarize(f)
 	principal, onAccept, err := s.authorizeEvent(f, start)
+	indicator := s.decodeIndicator(f)
+	if err == nil && s.answerHeartbeat(indicator, summary, start) {
+		return
+	}
 	var raw []byte
 	if err == nil {
 		raw, err = s.signed(f)
@@ -42,6 +46,7 @@ func (s *Session) handleEvent(f *wire.Frame, start time.Time) {
 	s.srv.Live.Expedite(s.community.ID)
 	ev := submit.Event{
 		Community: s.community.ID, Principal: principal, Person: s.sender(principal).Person(), ID: f.EventID, Raw: raw,
+		Patient: s.batchesTyping(indicator, start),
 	}
 	if credential := s.auth.credential.Load(); credential != nil {
 		ev.Origin = credential.Origin

@@ -31,6 +31,8 @@ type Config struct {
 	AuthTimeout time.Duration
 	// AuthWindow is the maximum clock skew of an AUTH event.
 	AuthWindow time.Duration
+	// MaxClockSkew is how far from the current time ingest accepts an event's date. Zero means no limit.
+	MaxClockSkew time.Duration
 	// MaxKeys is the maximum number of authenticated keys per connection.
 	MaxKeys int
 	// MaxSubs is the maximum number of subscriptions per connection. Zero means unlimited.

@@ -40,6 +40,7 @@ type Session struct {
 	client         *ratelimit.Client
 	auth           authState
 	started        bool          // the connection has had its turn; read loop only
+	indicators     indicators    // read loop only
 	eventSlots     chan struct{} // semaphore for in-flight EVENTs; allocated on first use
 	probationSlots chan struct{} // additional, smaller semaphore used while trusted is false
 	trusted        atomic.Bool   // set by an accepted event, cleared by an invalid one

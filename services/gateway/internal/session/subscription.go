@@ -24,6 +24,7 @@ type subscription struct {
 	id       string
 	prefix   []byte        // encoded start of each EVENT frame
 	cost     int64         // charged to the session until it ends
+	broad    bool          // it has several channels, so most of them are not on screen
 	attached chan struct{} // closed when fanout has confirmed the subscription
 	resume   *resumeState  // nil unless the client asked for cursors
 
@@ -40,6 +41,7 @@ type subscription struct {
 func newSubscription(s *Session, id string, plan *query.Plan) *subscription {
 	return &subscription{
 		s: s, id: id, prefix: hub.Prefix(id), plan: plan, cost: plan.Cost(), attached: make(chan struct{}),
+		broad: len(plan.Topics) > 1,
 	}
 }
 
@@ -110,8 +112,14 @@ func (sub *subscription) enqueue(batch *hub.Batch) bool {
 	if sub.closed {
 		return true
 	}
-	sub.scheduleCursorLocked()
-	return sub.s.conn.SendEvents(batch.Frames(sub.id, sub.prefix)...)
+	frames := batch.Frames(sub.id, sub.prefix)
+	if batch.OnlyTyping && sub.broad {
+		return sub.s.conn.HoldEvents(frames...)
+	}
+	if !batch.OnlyTyping { // typing has no position
+		sub.scheduleCursorLocked()
+	}
+	return sub.s.conn.SendEvents(frames...)
 }
 
 // lag ends the subscription after a dropped event. CLOSED is sent once the send queue has capacity.

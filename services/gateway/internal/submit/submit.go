@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/bus/replicas"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/platform/rpc"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
@@ -36,6 +37,9 @@ type Config struct {
 type Submission struct {
 	// Affinity keeps a community's submissions with the same value in order.
 	Affinity uint64
+	// Patient lets the submission wait for up to sweepInterval, so that it shares its wakeups with others.
+	// The next submission with the same Affinity ends the wait.
+	Patient bool
 	// Event must not be modified until Done is called. The Submitter sets its Ref.
 	Event *ingestv1.Submission
 	// Done is called exactly once, possibly before Submit returns. It must not block.
@@ -68,8 +72,8 @@ func (v Verdict) Err() error {
 
 const maxAttempts = 2
 
-// job is an unfinished submission. It is in exactly one of Submitter.waiting, stream.queue and
-// stream.pending. The goroutine that removes it must complete or requeue it.
+// job is an unfinished submission. It is in exactly one of Submitter.held, Submitter.waiting,
+// stream.queue and stream.pending. The goroutine that removes it must complete or requeue it.
 type job struct {
 	Submission
 	attempts        int
@@ -94,14 +98,15 @@ type Submitter struct {
 
 	mu      sync.Mutex
 	stopped bool
-	streams []*stream // usable
-	leaving []*stream // no longer usable, still waiting for verdicts
-	waiting []*job    // submitted while no stream was usable
+	streams []*stream       // usable
+	leaving []*stream       // no longer usable, still waiting for verdicts
+	waiting []*job          // submitted while no stream was usable
+	held    map[uint64]*job // patient, by affinity
 }
 
 // New returns a Submitter. Submissions are queued until Run is called.
 func New(cfg Config, nodes *rpc.Peers, log *slog.Logger, m *metrics.Metrics) *Submitter {
-	return &Submitter{cfg: cfg, nodes: nodes, log: log, metrics: m}
+	return &Submitter{cfg: cfg, nodes: nodes, log: log, metrics: m, held: map[uint64]*job{}}
 }
 
 // Submit queues sub without blocking. The caller must limit the number of unfinished submissions.
@@ -109,11 +114,31 @@ func (s *Submitter) Submit(sub Submission) {
 	now := time.Now()
 	j := &job{Submission: sub, deadline: now.Add(s.cfg.Deadline), connectDeadline: now.Add(s.cfg.ConnectTimeout)}
 	s.mu.Lock()
-	queued := s.dispatchLocked(j)
+	queued := s.submitLocked(j)
 	s.mu.Unlock()
 	if !queued {
 		j.fail(fault.Overloaded)
 	}
+}
+
+// submitLocked holds or dispatches a new job. It returns false after Run has stopped.
+func (s *Submitter) submitLocked(j *job) bool {
+	if earlier := s.held[j.Affinity]; earlier != nil {
+		delete(s.held, j.Affinity)
+		s.dispatchLocked(earlier) // nothing is held after Run has stopped
+	} else if j.Patient && !s.stopped {
+		s.held[j.Affinity] = j
+		return true
+	}
+	return s.dispatchLocked(j)
+}
+
+// releaseHeldLocked dispatches the patient jobs. It must be called before stopped is set.
+func (s *Submitter) releaseHeldLocked() {
+	for _, j := range s.held {
+		s.dispatchLocked(j)
+	}
+	clear(s.held)
 }
 
 // dispatchLocked queues j on a stream, or in waiting if there is none. It returns false after Run
@@ -195,6 +220,7 @@ func (s *Submitter) Run(ctx context.Context) {
 	s.nodes.Each(ctx, s.serve)
 	wg.Wait()
 	s.mu.Lock()
+	s.releaseHeldLocked()
 	s.stopped = true
 	waiting := s.waiting
 	s.waiting = nil
@@ -204,25 +230,20 @@ func (s *Submitter) Run(ctx context.Context) {
 	}
 }
 
-// sweepInterval is the resolution of deadlines.
-const sweepInterval = 100 * time.Millisecond
+// sweepInterval is the resolution of deadlines, and the longest wait of a patient submission.
+const sweepInterval = 250 * time.Millisecond
 
-// sweepLoop periodically fails the jobs that have timed out.
+// sweepLoop periodically sends the patient jobs, and fails those that have timed out. All gateways do so
+// at the same time, which lets ingest and fanout handle their events together.
 func (s *Submitter) sweepLoop(ctx context.Context) {
-	tick := time.NewTicker(sweepInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case now := <-tick.C:
-			s.sweep(now)
-		}
+	for lifecycle.Sleep(ctx, lifecycle.UntilTick(sweepInterval)) {
+		s.sweep(time.Now())
 	}
 }
 
 func (s *Submitter) sweep(now time.Time) {
 	s.mu.Lock()
+	s.releaseHeldLocked()
 	streams := slices.Concat(s.streams, s.leaving)
 	var timedOut []*job
 	s.waiting = slices.DeleteFunc(s.waiting, func(j *job) bool {

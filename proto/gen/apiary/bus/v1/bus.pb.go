@@ -478,6 +478,126 @@ func (x *PresenceRecord) GetAnnouncedAt() int64 {
 	return 0
 }
 
+// TokenClaims tells all gateways, including the sender, that NIP-98 tokens were used for reads. It is
+// the payload of apiary.v1.tokens. The first claim of a token wins.
+type TokenClaims struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// gateway identifies the sender's process.
+	Gateway string `protobuf:"bytes,1,opt,name=gateway,proto3" json:"gateway,omitempty"`
+	// claims has at most 4,096 entries.
+	Claims        []*TokenClaim `protobuf:"bytes,2,rep,name=claims,proto3" json:"claims,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TokenClaims) Reset() {
+	*x = TokenClaims{}
+	mi := &file_apiary_bus_v1_bus_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TokenClaims) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TokenClaims) ProtoMessage() {}
+
+func (x *TokenClaims) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_bus_v1_bus_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TokenClaims.ProtoReflect.Descriptor instead.
+func (*TokenClaims) Descriptor() ([]byte, []int) {
+	return file_apiary_bus_v1_bus_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *TokenClaims) GetGateway() string {
+	if x != nil {
+		return x.Gateway
+	}
+	return ""
+}
+
+func (x *TokenClaims) GetClaims() []*TokenClaim {
+	if x != nil {
+		return x.Claims
+	}
+	return nil
+}
+
+// TokenClaim identifies a token. It is of no use as a credential.
+type TokenClaim struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// community is the community's internal ID.
+	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
+	// created_at is the token's date in Unix seconds.
+	CreatedAt int64 `protobuf:"varint,2,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	// id is the first 16 bytes of the token's event ID.
+	Id            []byte `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TokenClaim) Reset() {
+	*x = TokenClaim{}
+	mi := &file_apiary_bus_v1_bus_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TokenClaim) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TokenClaim) ProtoMessage() {}
+
+func (x *TokenClaim) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_bus_v1_bus_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TokenClaim.ProtoReflect.Descriptor instead.
+func (*TokenClaim) Descriptor() ([]byte, []int) {
+	return file_apiary_bus_v1_bus_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *TokenClaim) GetCommunity() int64 {
+	if x != nil {
+		return x.Community
+	}
+	return 0
+}
+
+func (x *TokenClaim) GetCreatedAt() int64 {
+	if x != nil {
+		return x.CreatedAt
+	}
+	return 0
+}
+
+func (x *TokenClaim) GetId() []byte {
+	if x != nil {
+		return x.Id
+	}
+	return nil
+}
+
 var File_apiary_bus_v1_bus_proto protoreflect.FileDescriptor
 
 const file_apiary_bus_v1_bus_proto_rawDesc = "" +
@@ -512,7 +632,16 @@ const file_apiary_bus_v1_bus_proto_rawDesc = "" +
 	"\x06target\"K\n" +
 	"\x0ePresenceRecord\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\tR\x06status\x12!\n" +
-	"\fannounced_at\x18\x02 \x01(\x03R\vannouncedAtB>Z<github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1;busv1b\x06proto3"
+	"\fannounced_at\x18\x02 \x01(\x03R\vannouncedAt\"Z\n" +
+	"\vTokenClaims\x12\x18\n" +
+	"\agateway\x18\x01 \x01(\tR\agateway\x121\n" +
+	"\x06claims\x18\x02 \x03(\v2\x19.apiary.bus.v1.TokenClaimR\x06claims\"Y\n" +
+	"\n" +
+	"TokenClaim\x12\x1c\n" +
+	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x1d\n" +
+	"\n" +
+	"created_at\x18\x02 \x01(\x03R\tcreatedAt\x12\x0e\n" +
+	"\x02id\x18\x03 \x01(\fR\x02idB>Z<github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1;busv1b\x06proto3"
 
 var (
 	file_apiary_bus_v1_bus_proto_rawDescOnce sync.Once
@@ -526,7 +655,7 @@ func file_apiary_bus_v1_bus_proto_rawDescGZIP() []byte {
 	return file_apiary_bus_v1_bus_proto_rawDescData
 }
 
-var file_apiary_bus_v1_bus_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_apiary_bus_v1_bus_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_apiary_bus_v1_bus_proto_goTypes = []any{
 	(*LogBatch)(nil),       // 0: apiary.bus.v1.LogBatch
 	(*AccessChange)(nil),   // 1: apiary.bus.v1.AccessChange
@@ -534,21 +663,24 @@ var file_apiary_bus_v1_bus_proto_goTypes = []any{
 	(*Committed)(nil),      // 3: apiary.bus.v1.Committed
 	(*Revocation)(nil),     // 4: apiary.bus.v1.Revocation
 	(*PresenceRecord)(nil), // 5: apiary.bus.v1.PresenceRecord
-	(*v1.Position)(nil),    // 6: apiary.common.v1.Position
-	(*v1.Envelope)(nil),    // 7: apiary.common.v1.Envelope
+	(*TokenClaims)(nil),    // 6: apiary.bus.v1.TokenClaims
+	(*TokenClaim)(nil),     // 7: apiary.bus.v1.TokenClaim
+	(*v1.Position)(nil),    // 8: apiary.common.v1.Position
+	(*v1.Envelope)(nil),    // 9: apiary.common.v1.Envelope
 }
 var file_apiary_bus_v1_bus_proto_depIdxs = []int32{
-	6, // 0: apiary.bus.v1.LogBatch.after:type_name -> apiary.common.v1.Position
-	6, // 1: apiary.bus.v1.LogBatch.upto:type_name -> apiary.common.v1.Position
-	7, // 2: apiary.bus.v1.LogBatch.envelopes:type_name -> apiary.common.v1.Envelope
+	8, // 0: apiary.bus.v1.LogBatch.after:type_name -> apiary.common.v1.Position
+	8, // 1: apiary.bus.v1.LogBatch.upto:type_name -> apiary.common.v1.Position
+	9, // 2: apiary.bus.v1.LogBatch.envelopes:type_name -> apiary.common.v1.Envelope
 	1, // 3: apiary.bus.v1.LogBatch.access_changes:type_name -> apiary.bus.v1.AccessChange
-	7, // 4: apiary.bus.v1.EnvelopeBatch.envelopes:type_name -> apiary.common.v1.Envelope
+	9, // 4: apiary.bus.v1.EnvelopeBatch.envelopes:type_name -> apiary.common.v1.Envelope
 	1, // 5: apiary.bus.v1.Revocation.change:type_name -> apiary.bus.v1.AccessChange
-	6, // [6:6] is the sub-list for method output_type
-	6, // [6:6] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	7, // 6: apiary.bus.v1.TokenClaims.claims:type_name -> apiary.bus.v1.TokenClaim
+	7, // [7:7] is the sub-list for method output_type
+	7, // [7:7] is the sub-list for method input_type
+	7, // [7:7] is the sub-list for extension type_name
+	7, // [7:7] is the sub-list for extension extendee
+	0, // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_apiary_bus_v1_bus_proto_init() }
@@ -569,7 +701,7 @@ func file_apiary_bus_v1_bus_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_bus_v1_bus_proto_rawDesc), len(file_apiary_bus_v1_bus_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -146,7 +146,9 @@ func (x *Session) GetDisconnected() bool {
 type ReportSessionsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// ttl is how long the reported sessions last without a refresh.
-	Ttl           *durationpb.Duration `protobuf:"bytes,1,opt,name=ttl,proto3" json:"ttl,omitempty"`
+	Ttl *durationpb.Duration `protobuf:"bytes,1,opt,name=ttl,proto3" json:"ttl,omitempty"`
+	// announcements has the latest one of each connected user in the report who has made any.
+	Announcements []*Announcement `protobuf:"bytes,2,rep,name=announcements,proto3" json:"announcements,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -188,6 +190,133 @@ func (x *ReportSessionsResponse) GetTtl() *durationpb.Duration {
 	return nil
 }
 
+func (x *ReportSessionsResponse) GetAnnouncements() []*Announcement {
+	if x != nil {
+		return x.Announcements
+	}
+	return nil
+}
+
+// Announcement is a status that a user has set. It lets a gateway recognize a heartbeat that changes nothing.
+type Announcement struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// community is the community's internal ID.
+	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
+	// pubkey is the user's key, 32 bytes.
+	Pubkey []byte `protobuf:"bytes,2,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
+	// status is empty if ingest does not know whether it was recorded.
+	Status string `protobuf:"bytes,3,opt,name=status,proto3" json:"status,omitempty"`
+	// announced_at orders a user's announcements. It is in Unix milliseconds by ingest's clock.
+	AnnouncedAt   int64 `protobuf:"varint,4,opt,name=announced_at,json=announcedAt,proto3" json:"announced_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Announcement) Reset() {
+	*x = Announcement{}
+	mi := &file_apiary_ingest_v1_presence_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Announcement) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Announcement) ProtoMessage() {}
+
+func (x *Announcement) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_presence_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Announcement.ProtoReflect.Descriptor instead.
+func (*Announcement) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_presence_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Announcement) GetCommunity() int64 {
+	if x != nil {
+		return x.Community
+	}
+	return 0
+}
+
+func (x *Announcement) GetPubkey() []byte {
+	if x != nil {
+		return x.Pubkey
+	}
+	return nil
+}
+
+func (x *Announcement) GetStatus() string {
+	if x != nil {
+		return x.Status
+	}
+	return ""
+}
+
+func (x *Announcement) GetAnnouncedAt() int64 {
+	if x != nil {
+		return x.AnnouncedAt
+	}
+	return 0
+}
+
+// Announcements tells gateways that statuses have changed. It is the payload of apiary.v1.presence.
+// Delivery is best effort; a gateway that misses it catches up with its next report.
+type Announcements struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// announcements is never empty.
+	Announcements []*Announcement `protobuf:"bytes,1,rep,name=announcements,proto3" json:"announcements,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Announcements) Reset() {
+	*x = Announcements{}
+	mi := &file_apiary_ingest_v1_presence_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Announcements) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Announcements) ProtoMessage() {}
+
+func (x *Announcements) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_presence_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Announcements.ProtoReflect.Descriptor instead.
+func (*Announcements) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_presence_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Announcements) GetAnnouncements() []*Announcement {
+	if x != nil {
+		return x.Announcements
+	}
+	return nil
+}
+
 // GetPresenceRequest is the request for GetPresence.
 type GetPresenceRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -201,7 +330,7 @@ type GetPresenceRequest struct {
 
 func (x *GetPresenceRequest) Reset() {
 	*x = GetPresenceRequest{}
-	mi := &file_apiary_ingest_v1_presence_proto_msgTypes[3]
+	mi := &file_apiary_ingest_v1_presence_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -213,7 +342,7 @@ func (x *GetPresenceRequest) String() string {
 func (*GetPresenceRequest) ProtoMessage() {}
 
 func (x *GetPresenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_presence_proto_msgTypes[3]
+	mi := &file_apiary_ingest_v1_presence_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -226,7 +355,7 @@ func (x *GetPresenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPresenceRequest.ProtoReflect.Descriptor instead.
 func (*GetPresenceRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_presence_proto_rawDescGZIP(), []int{3}
+	return file_apiary_ingest_v1_presence_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *GetPresenceRequest) GetCommunity() int64 {
@@ -254,7 +383,7 @@ type GetPresenceResponse struct {
 
 func (x *GetPresenceResponse) Reset() {
 	*x = GetPresenceResponse{}
-	mi := &file_apiary_ingest_v1_presence_proto_msgTypes[4]
+	mi := &file_apiary_ingest_v1_presence_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -266,7 +395,7 @@ func (x *GetPresenceResponse) String() string {
 func (*GetPresenceResponse) ProtoMessage() {}
 
 func (x *GetPresenceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_presence_proto_msgTypes[4]
+	mi := &file_apiary_ingest_v1_presence_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -279,7 +408,7 @@ func (x *GetPresenceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPresenceResponse.ProtoReflect.Descriptor instead.
 func (*GetPresenceResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_presence_proto_rawDescGZIP(), []int{4}
+	return file_apiary_ingest_v1_presence_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *GetPresenceResponse) GetStatuses() []*PresenceStatus {
@@ -303,7 +432,7 @@ type PresenceStatus struct {
 
 func (x *PresenceStatus) Reset() {
 	*x = PresenceStatus{}
-	mi := &file_apiary_ingest_v1_presence_proto_msgTypes[5]
+	mi := &file_apiary_ingest_v1_presence_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -315,7 +444,7 @@ func (x *PresenceStatus) String() string {
 func (*PresenceStatus) ProtoMessage() {}
 
 func (x *PresenceStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_presence_proto_msgTypes[5]
+	mi := &file_apiary_ingest_v1_presence_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -328,7 +457,7 @@ func (x *PresenceStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceStatus.ProtoReflect.Descriptor instead.
 func (*PresenceStatus) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_presence_proto_rawDescGZIP(), []int{5}
+	return file_apiary_ingest_v1_presence_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PresenceStatus) GetPubkey() []byte {
@@ -356,9 +485,17 @@ const file_apiary_ingest_v1_presence_proto_rawDesc = "" +
 	"\aSession\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x16\n" +
 	"\x06pubkey\x18\x02 \x01(\fR\x06pubkey\x12\"\n" +
-	"\fdisconnected\x18\x03 \x01(\bR\fdisconnected\"E\n" +
+	"\fdisconnected\x18\x03 \x01(\bR\fdisconnected\"\x8b\x01\n" +
 	"\x16ReportSessionsResponse\x12+\n" +
-	"\x03ttl\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\"L\n" +
+	"\x03ttl\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12D\n" +
+	"\rannouncements\x18\x02 \x03(\v2\x1e.apiary.ingest.v1.AnnouncementR\rannouncements\"\x7f\n" +
+	"\fAnnouncement\x12\x1c\n" +
+	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x16\n" +
+	"\x06pubkey\x18\x02 \x01(\fR\x06pubkey\x12\x16\n" +
+	"\x06status\x18\x03 \x01(\tR\x06status\x12!\n" +
+	"\fannounced_at\x18\x04 \x01(\x03R\vannouncedAt\"U\n" +
+	"\rAnnouncements\x12D\n" +
+	"\rannouncements\x18\x01 \x03(\v2\x1e.apiary.ingest.v1.AnnouncementR\rannouncements\"L\n" +
 	"\x12GetPresenceRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x18\n" +
 	"\apubkeys\x18\x02 \x03(\fR\apubkeys\"S\n" +
@@ -383,29 +520,33 @@ func file_apiary_ingest_v1_presence_proto_rawDescGZIP() []byte {
 	return file_apiary_ingest_v1_presence_proto_rawDescData
 }
 
-var file_apiary_ingest_v1_presence_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_apiary_ingest_v1_presence_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_apiary_ingest_v1_presence_proto_goTypes = []any{
 	(*ReportSessionsRequest)(nil),  // 0: apiary.ingest.v1.ReportSessionsRequest
 	(*Session)(nil),                // 1: apiary.ingest.v1.Session
 	(*ReportSessionsResponse)(nil), // 2: apiary.ingest.v1.ReportSessionsResponse
-	(*GetPresenceRequest)(nil),     // 3: apiary.ingest.v1.GetPresenceRequest
-	(*GetPresenceResponse)(nil),    // 4: apiary.ingest.v1.GetPresenceResponse
-	(*PresenceStatus)(nil),         // 5: apiary.ingest.v1.PresenceStatus
-	(*durationpb.Duration)(nil),    // 6: google.protobuf.Duration
+	(*Announcement)(nil),           // 3: apiary.ingest.v1.Announcement
+	(*Announcements)(nil),          // 4: apiary.ingest.v1.Announcements
+	(*GetPresenceRequest)(nil),     // 5: apiary.ingest.v1.GetPresenceRequest
+	(*GetPresenceResponse)(nil),    // 6: apiary.ingest.v1.GetPresenceResponse
+	(*PresenceStatus)(nil),         // 7: apiary.ingest.v1.PresenceStatus
+	(*durationpb.Duration)(nil),    // 8: google.protobuf.Duration
 }
 var file_apiary_ingest_v1_presence_proto_depIdxs = []int32{
 	1, // 0: apiary.ingest.v1.ReportSessionsRequest.sessions:type_name -> apiary.ingest.v1.Session
-	6, // 1: apiary.ingest.v1.ReportSessionsResponse.ttl:type_name -> google.protobuf.Duration
-	5, // 2: apiary.ingest.v1.GetPresenceResponse.statuses:type_name -> apiary.ingest.v1.PresenceStatus
-	0, // 3: apiary.ingest.v1.PresenceService.ReportSessions:input_type -> apiary.ingest.v1.ReportSessionsRequest
-	3, // 4: apiary.ingest.v1.PresenceService.GetPresence:input_type -> apiary.ingest.v1.GetPresenceRequest
-	2, // 5: apiary.ingest.v1.PresenceService.ReportSessions:output_type -> apiary.ingest.v1.ReportSessionsResponse
-	4, // 6: apiary.ingest.v1.PresenceService.GetPresence:output_type -> apiary.ingest.v1.GetPresenceResponse
-	5, // [5:7] is the sub-list for method output_type
-	3, // [3:5] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	8, // 1: apiary.ingest.v1.ReportSessionsResponse.ttl:type_name -> google.protobuf.Duration
+	3, // 2: apiary.ingest.v1.ReportSessionsResponse.announcements:type_name -> apiary.ingest.v1.Announcement
+	3, // 3: apiary.ingest.v1.Announcements.announcements:type_name -> apiary.ingest.v1.Announcement
+	7, // 4: apiary.ingest.v1.GetPresenceResponse.statuses:type_name -> apiary.ingest.v1.PresenceStatus
+	0, // 5: apiary.ingest.v1.PresenceService.ReportSessions:input_type -> apiary.ingest.v1.ReportSessionsRequest
+	5, // 6: apiary.ingest.v1.PresenceService.GetPresence:input_type -> apiary.ingest.v1.GetPresenceRequest
+	2, // 7: apiary.ingest.v1.PresenceService.ReportSessions:output_type -> apiary.ingest.v1.ReportSessionsResponse
+	6, // 8: apiary.ingest.v1.PresenceService.GetPresence:output_type -> apiary.ingest.v1.GetPresenceResponse
+	7, // [7:9] is the sub-list for method output_type
+	5, // [5:7] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_apiary_ingest_v1_presence_proto_init() }
@@ -419,7 +560,7 @@ func file_apiary_ingest_v1_presence_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_ingest_v1_presence_proto_rawDesc), len(file_apiary_ingest_v1_presence_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

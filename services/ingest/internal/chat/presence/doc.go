@@ -9,7 +9,8 @@
 //
 // A user keeps the latest announced status while any of their records exists, and each refresh
 // copies that status into the record. A user with no record or no announcement is offline. An
-// announcement that repeats the status is neither recorded nor delivered.
+// announcement that repeats the status is neither recorded nor delivered. Gateways answer most
+// of those themselves. They learn statuses from the responses to their reports, and changes from NATS.
 //
 // # Consistency
 //

@@ -229,8 +229,29 @@ func (s *Service) Announce(ctx context.Context, announcements []*policy.Candidat
 			Status: status, AnnouncedAt: max(s.Now().UnixMilli(), last+1),
 		}})
 	}
-	if err := s.write(ctx, writes); err != nil {
+	err := s.write(ctx, writes)
+	if err != nil {
 		s.Log.LogAttrs(ctx, slog.LevelWarn, "failed to record presence", slog.Any("error", err))
+	}
+	s.tellGateways(ctx, writes, err == nil)
+}
+
+// tellGateways keeps gateways from taking a user's previous status for a repeat. If writes may have
+// failed, it names no status, so that the next heartbeat records one.
+func (s *Service) tellGateways(ctx context.Context, writes []write, recorded bool) {
+	if len(writes) == 0 {
+		return
+	}
+	message := &ingestv1.Announcements{}
+	for _, w := range writes {
+		a := w.key.announcement("", w.record.GetAnnouncedAt())
+		if recorded {
+			a.Status = w.record.GetStatus()
+		}
+		message.Announcements = append(message.Announcements, a)
+	}
+	if payload, err := proto.Marshal(message); err == nil {
+		_ = s.Bus.Notify(ctx, subject.Presence, payload) // each gateway's next report makes up for a loss
 	}
 }
 

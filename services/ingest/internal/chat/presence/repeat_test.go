@@ -1,6 +1,8 @@
 package presence
 
 import (
+	"context"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -8,7 +10,9 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
+	"github.com/apiary-relay/apiary/pkg/platform/bus"
 	"github.com/apiary-relay/apiary/pkg/platform/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/testkit/bustest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
@@ -91,4 +95,35 @@ func TestGetPresence_SignsAgainOnlyAfterAChangeOrExpiry(t *testing.T) {
 	require.NotEqual(t, first, pollAfter(90))
 	s.Announce(t.Context(), fromAlice("G1", "away"))
 	require.Contains(t, pollAfter(0), `"away"`)
+}
+
+func TestAnnounce_TellsGateways(t *testing.T) {
+	t.Parallel()
+	server := bustest.New(t)
+	s := startReplica(t, server, nostrtest.Key("relay"))
+	listener := server.Connect(t)
+	ctx, cancel := context.WithCancel(t.Context())
+	notices := make(chan []byte, 1)
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer cancel()
+	running.Go(func() {
+		_ = listener.Listen(ctx, subject.Presence, func(_ context.Context, m bus.Msg) { notices <- m.Data },
+			func(context.Context) { notices <- nil })
+	})
+	<-notices
+	s.Announce(t.Context(), fromAlice("G1", "away"))
+	var notice ingestv1.Announcements
+	require.NoError(t, proto.Unmarshal(<-notices, &notice))
+	require.Len(t, notice.GetAnnouncements(), 1)
+	require.Equal(t, "away", notice.GetAnnouncements()[0].GetStatus())
+
+	alice := nostrtest.PubKey("alice")
+	bob := nostrtest.PubKey("bob")
+	resp, err := s.ReportSessions(t.Context(), &ingestv1.ReportSessionsRequest{
+		Gateway: "G2", Sessions: []*ingestv1.Session{{Community: 1, Pubkey: bob[:]}, {Community: 1, Pubkey: alice[:]}},
+	})
+	require.NoError(t, err)
+	require.Len(t, resp.GetAnnouncements(), 1)
+	require.True(t, proto.Equal(notice.GetAnnouncements()[0], resp.GetAnnouncements()[0]))
 }

@@ -53,7 +53,7 @@ func (s *Service) ReportSessions(
 		writes := s.planWrites(gateway, reports)
 		switch err := s.write(ctx, writes); {
 		case err == nil:
-			return &ingestv1.ReportSessionsResponse{Ttl: durationpb.New(s.cfg.TTL)}, nil
+			return &ingestv1.ReportSessionsResponse{Ttl: durationpb.New(s.cfg.TTL), Announcements: s.latest(req)}, nil
 		case attempt == reportAttempts || !errors.Is(err, bus.ErrRevision):
 			return nil, fault.Wrap(fault.Overloaded, msgUnavailable, err)
 		}
@@ -64,6 +64,23 @@ func (s *Service) ReportSessions(
 			}
 		}
 	}
+}
+
+// latest returns the announcements of the connected users in a valid report.
+func (s *Service) latest(req *ingestv1.ReportSessionsRequest) (all []*ingestv1.Announcement) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, r := range req.GetSessions() {
+		k := userKey{community: tenant.ID(r.GetCommunity()), pubkey: nostr.PubKey(r.GetPubkey())}
+		if status, at := s.registry.status(k); status != "" && !r.GetDisconnected() {
+			all = append(all, k.announcement(status, at))
+		}
+	}
+	return all
+}
+
+func (k userKey) announcement(status string, at int64) *ingestv1.Announcement {
+	return &ingestv1.Announcement{Community: int64(k.community), Pubkey: k.pubkey[:], Status: status, AnnouncedAt: at}
 }
 
 // sessionReport is one entry of a gateway's report.

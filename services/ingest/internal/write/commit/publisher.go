@@ -4,11 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/bus"
 	"github.com/apiary-relay/apiary/pkg/platform/bus/subject"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/platform/limit"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
 )
@@ -16,17 +23,35 @@ import (
 // publishBacklog is the number of commits that can wait for NATS. Each holds up to a batch of events.
 const publishBacklog = 64
 
+// A community wakes the log's consumers for each of its first wakeBurst commits, and regains one such
+// commit every five seconds. Its other commits share one wakeup a second. Live delivery, revocations and
+// agents' prompts do not pass through a consumer.
+const (
+	wakeBurst = 64
+	wakeRate  = 0.2
+	// wakeBuckets is the number of communities whose rate is remembered.
+	wakeBuckets = 4096
+)
+
 // Publisher announces commits on NATS. That is only the fast path: whatever it drops, fanout and the
 // consumers find in the log within about a second. It therefore never retries and never blocks a commit.
 type Publisher struct {
 	bus     Bus
 	dropped func(context.Context)
 	queue   chan events.Published
+
+	// The remaining fields are owned by the Run goroutine.
+	wakes    *limit.Keyed[tenant.ID]
+	deferred map[int64]bool   // the communities for the next shared wakeup
+	due      <-chan time.Time // nil while deferred is empty
 }
 
 // NewPublisher returns a publisher that calls dropped for each commit that it could not announce.
 func NewPublisher(b Bus, dropped func(context.Context)) *Publisher {
-	return &Publisher{bus: b, dropped: dropped, queue: make(chan events.Published, publishBacklog)}
+	return &Publisher{
+		bus: b, dropped: dropped, queue: make(chan events.Published, publishBacklog),
+		wakes: limit.NewKeyed[tenant.ID](wakeRate, wakeBurst, wakeBuckets), deferred: map[int64]bool{},
+	}
 }
 
 // Publish queues a commit. It implements events.Config.Publish.
@@ -50,6 +75,12 @@ func (p *Publisher) Run(ctx context.Context, ready func()) error {
 			if err := p.send(ctx, published); err != nil {
 				p.dropped(ctx)
 			}
+		case <-p.due:
+			if err := p.wake(ctx, slices.Collect(maps.Keys(p.deferred))); err != nil {
+				p.dropped(ctx)
+			}
+			clear(p.deferred)
+			p.due = nil
 		case <-ctx.Done():
 		}
 	}
@@ -57,10 +88,14 @@ func (p *Publisher) Run(ctx context.Context, ready func()) error {
 }
 
 func (p *Publisher) send(ctx context.Context, published events.Published) error {
-	wake := &busv1.Committed{}
+	var quiet []int64
 	var errs []error
 	for community, batch := range published {
-		wake.Communities = append(wake.Communities, int64(community))
+		if _, ok := p.wakes.Allow(community, 1, time.Now()); ok {
+			quiet = append(quiet, int64(community))
+		} else {
+			p.wakeLater(community)
+		}
 		if batch == nil {
 			continue
 		}
@@ -76,7 +111,21 @@ func (p *Publisher) send(ctx context.Context, published events.Published) error 
 			}
 		}
 	}
-	return errors.Join(append(errs, p.notify(ctx, subject.Committed, wake))...)
+	return errors.Join(append(errs, p.wake(ctx, quiet))...)
+}
+
+func (p *Publisher) wake(ctx context.Context, communities []int64) error {
+	if len(communities) == 0 {
+		return nil
+	}
+	return p.notify(ctx, subject.Committed, &busv1.Committed{Communities: communities})
+}
+
+func (p *Publisher) wakeLater(community tenant.ID) {
+	p.deferred[int64(community)] = true
+	if p.due == nil {
+		p.due = time.After(lifecycle.UntilTick(commitlog.PollInterval))
+	}
 }
 
 func (p *Publisher) notify(ctx context.Context, to string, message proto.Message) error {
