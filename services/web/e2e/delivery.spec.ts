@@ -100,7 +100,7 @@ test("after a reconnect, the app says that it is catching up and reads nothing u
     network.drop = () => client.close();
     const server = client.connectToServer();
     client.onMessage((frame) => {
-      const carriesMessages = String(frame).startsWith('["REQ"') && frame.includes(`,${Kind.Typing}]`);
+      const carriesMessages = String(frame).startsWith('["REQ"') && frame.includes(`,${Kind.ThreadSummary},`);
       if (network.holding && carriesMessages) held.push(() => server.send(frame));
       else server.send(frame);
     });

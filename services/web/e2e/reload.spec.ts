@@ -48,7 +48,13 @@ test("a member of 14 of 200 channels reloads with at most 15 requests and 500 ev
     requests.push(`${new URL(request.url()).pathname} ${request.postData()?.slice(0, 60) ?? ""}`);
     bodies.push(request.response().then((response) => response?.text() ?? ""));
   });
+  const typingIn: string[] = [];
   page.on("websocket", (socket) => {
+    socket.on("framesent", ({ payload }) => {
+      const [label, , ...filters] = JSON.parse(String(payload));
+      for (const filter of label === "REQ" ? filters : [])
+        if (filter.kinds?.includes(Kind.Typing)) typingIn.push(...filter["#h"]);
+    });
     socket.on(
       "framesent",
       ({ payload }) =>
@@ -69,6 +75,7 @@ test("a member of 14 of 200 channels reloads with at most 15 requests and 500 ev
   const events = countEvents((await Promise.all(bodies)).join());
   console.log(`reload: ${requests.length} requests, ${events} events, ${seconds} s of main-thread CPU`);
   expect(requests.length, requests.join("\n")).toBeLessThanOrEqual(15);
+  expect(new Set(typingIn).size, "typing is followed only in the channel on screen").toBe(1);
   expect(events).toBeGreaterThan(50);
   expect(events).toBeLessThanOrEqual(500);
 });

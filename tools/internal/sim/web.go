@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -17,7 +18,7 @@ var (
 	// MessageKinds are the kinds that can mention a person.
 	MessageKinds = []int{9, 40002, 40008, 45001, 45003}
 	rowKinds     = append(slices.Clone(MessageKinds), 46010)
-	liveKinds    = append(slices.Clone(rowKinds), 7, 40003, 5, 9005, 40099, 39005, 46011, 46012, 46006, 46007, 20002,
+	liveKinds    = append(slices.Clone(rowKinds), 7, 40003, 5, 9005, 40099, 39005, 46011, 46012, 46006, 46007,
 		48101, 48103)
 )
 
@@ -36,6 +37,8 @@ type Web struct {
 	Follow func(sub *Subscription, channels []string)
 
 	subs []*Subscription
+	// activity follows the channel on screen.
+	activity atomic.Pointer[Subscription]
 }
 
 // NewWeb returns a web app that has not started.
@@ -199,7 +202,7 @@ func (w *Web) Open(ctx context.Context, channel, thread string) (ids []string, e
 	if thread != "" {
 		request["thread"] = thread
 		request["kinds"] = rowKinds
-	} else if err := w.loadHuddles(ctx, channel); err != nil {
+	} else if err := w.watchActivity(ctx, channel); err != nil {
 		return nil, err
 	}
 	var page struct{ Messages []struct{ ID, PubKey string } }
@@ -215,8 +218,17 @@ func (w *Web) Open(ctx context.Context, channel, thread string) (ids []string, e
 	return ids, w.lookUp(ctx, slices.Compact(authors))
 }
 
-func (w *Web) loadHuddles(ctx context.Context, channel string) error {
+// watchActivity follows the huddles, agents' progress and typing of a channel, in place of the previous one.
+func (w *Web) watchActivity(ctx context.Context, channel string) error {
 	since := time.Now().Add(-24 * time.Hour).Unix()
 	kinds := []int{48100, 48101, 48102, 48103}
-	return w.Stored(ctx, Filter{"kinds": kinds, "#h": []string{channel}, "since": since, "limit": 500})
+	sub := &Subscription{Resumable: true, Filters: []Filter{
+		{"kinds": kinds, "#h": []string{channel}, "since": since, "limit": 500},
+		{"kinds": []nostr.Kind{nostr.KindTurnProgress, nostr.KindTyping}, "#h": []string{channel}, "limit": 0},
+	}}
+	err := w.Subscribe(ctx, sub)
+	if previous, s := w.activity.Swap(sub), w.Socket(); previous != nil && s != nil {
+		s.Unsubscribe(ctx, previous)
+	}
+	return err
 }

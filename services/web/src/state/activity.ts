@@ -1,10 +1,11 @@
-// What is going on in the open channel: huddles and agents' turns. Other channels do without, because
-// these events are frequent. Both share a subscription, which keeps a reload cheap.
+// What is going on in the open channel: typing, huddles and agents' turns. Other channels do without,
+// because these events are frequent. All share a subscription, which keeps a reload cheap.
 
 import { create } from "zustand";
 import { type Event, Kind, now } from "../relay/events";
 import { api } from "../relay/http";
 import { subscribe } from "../relay/socket";
+import { receiveTyping } from "./messages";
 import { usePeople } from "./people";
 import { maxHuddleSeconds } from "./timeline";
 import { currentTurns, loadTurns, receiveProgress, setTurns } from "./turns";
@@ -25,10 +26,11 @@ export function watchActivity(channel: string) {
   const close = subscribe({
     filters: [
       { kinds: huddleKinds, "#h": [channel], since: now() - maxHuddleSeconds, limit: 500 },
-      { kinds: [Kind.TurnProgress], "#h": [channel], limit: 0 },
+      { kinds: [Kind.TurnProgress, Kind.Typing], "#h": [channel], limit: 0 },
     ],
     onEvent: (event) => {
       if (event.kind === Kind.TurnProgress) return receiveProgress(event);
+      if (event.kind === Kind.Typing) return receiveTyping(event);
       events.set(event.id, event);
       if (loaded) update();
     },

@@ -33,7 +33,6 @@ const liveKinds = [
   Kind.RunCanceled,
   Kind.HuddleJoined,
   Kind.HuddleEnded,
-  Kind.Typing,
 ];
 
 interface Feed {
@@ -142,23 +141,25 @@ function setTyping(channel: string, keep: (event: Event) => boolean, ...added: E
     update([channel], { typing: [...typing.filter(keep), ...added] });
 }
 
+/** Shows a typing indicator. Only the channel on screen subscribes to them. */
+export function receiveTyping(event: Event) {
+  if (event.pubkey === me()) return;
+  const channel = tagValue(event, "h");
+  setTyping(channel, ({ pubkey }) => pubkey !== event.pubkey, event);
+  setTimeout(() => setTyping(channel, (other) => other !== event), typingTimeoutMs);
+}
+
 function receive(event: Event) {
   const channel = tagValue(event, "h");
-  const byOthers = ({ pubkey }: Event) => pubkey !== event.pubkey;
-  if (event.kind !== Kind.Typing) {
-    setTyping(channel, byOthers);
-    // A reaction or deletion can omit its channel. Its target's ID is unique, so all channels can have it.
-    const receivers = channel ? historiesOf(channel) : [...histories];
-    for (const id of new Set(receivers.map(({ scope }) => scope.channel))) addEvents(id, [event]);
-    for (const history of receivers) {
-      history.receive(event);
-      if (cached.has(history)) history.trim(history.rows.at(-1)?.id ?? "");
-    }
-    for (const listener of eventListeners) listener(event);
-  } else if (event.pubkey !== me() && historiesOf(channel).length > 0) {
-    setTyping(channel, byOthers, event);
-    setTimeout(() => setTyping(channel, (other) => other !== event), typingTimeoutMs);
+  setTyping(channel, ({ pubkey }) => pubkey !== event.pubkey);
+  // A reaction or deletion can omit its channel. Its target's ID is unique, so all channels can have it.
+  const receivers = channel ? historiesOf(channel) : [...histories];
+  for (const id of new Set(receivers.map(({ scope }) => scope.channel))) addEvents(id, [event]);
+  for (const history of receivers) {
+    history.receive(event);
+    if (cached.has(history)) history.trim(history.rows.at(-1)?.id ?? "");
   }
+  for (const listener of eventListeners) listener(event);
 }
 
 function follow(channels: string[], ...stored: Filter[]) {
