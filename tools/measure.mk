@@ -84,7 +84,7 @@ chaos/hostile: build #: Send malformed frames, floods and a 1 GiB file while bys
 chaos/import: build #: Kill and resume an import of events and one of a Slack export (needs Linux)
 	@bin/chaos import $(ARGS)
 
-chaos/agents: build #: Fixes by four real programs, five toolchains, and attacks on credentials and the container (needs Linux, Docker or Podman, python3 and curl; ENGINE, ONLY)
+chaos/agents: build #: Fixes by four real programs, five toolchains, and attacks on credentials and the container (needs Linux, Docker or Podman, gitea, python3 and curl; ENGINE, ONLY)
 	@$(MAKE) -s agent-image REGISTRY= TAG=dev ARGS=
 	@CGO_ENABLED=0 go build -o bin/ ./tools/examples/shellagent
 	@cp tools/chaos/internal/agentload/Dockerfile bin/ && printf '*\n!shellagent\n' >bin/.dockerignore

@@ -151,6 +151,9 @@ type Agent struct {
 	Host AgentHost `json:"host"`
 	// Channels are the IDs of the agent's channels that the caller can see.
 	Channels []string `json:"channels"`
+	// Fingerprints has 32 hex digits for each of Channels, in the same order. Unlike a channel's name and ID, its
+	// fingerprint never passes to another channel, so a harness grants repositories by it.
+	Fingerprints []string `json:"fingerprints,omitempty"`
 	// Waiting is the number of turns that have not started.
 	Waiting int `json:"waiting"`
 	// TokensToday counts from midnight UTC. Waiting and the token counts are 0 in a prompter's list.

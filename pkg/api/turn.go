@@ -96,6 +96,8 @@ type Turn struct {
 	// Token is the turn's credential. It reads only what every reader of the thread may read.
 	Token   string `json:"token"`
 	Channel string `json:"channel"`
+	// Fingerprint identifies Channel, as in Agent.Fingerprints. A direct message channel has none.
+	Fingerprint string `json:"fingerprint,omitempty"`
 	// Thread is the ID of the thread's root, which can be the prompt itself.
 	Thread nostr.ID `json:"thread"`
 	// Prompt is the ID of the message to answer.

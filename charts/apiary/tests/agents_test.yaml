@@ -9,7 +9,7 @@ set:
       existingSecret: scout
       image: scout
       command: [opencode]
-      flags: [--ask=always]
+      flags: ["--repository=https://github.com/acme/shop=0123456789abcdef0123456789abcdef", --ask=always]
       turns: {runtimeClassName: gvisor, quota: {limits.memory: 8Gi}}
     - {name: critic, relay: "https://team.example", existingSecret: critic, image: critic, command: [critic]}
 tests:
@@ -20,7 +20,8 @@ tests:
           path: spec.template.spec.containers[0].args
           value: [agent, run, "--relay=https://team.example", --data=/data, "--admin-listen=0.0.0.0:9090",
             --sandbox=kubernetes, --namespace=apiary-agent-scout-a76624, --image=scout,
-            '--pod-spec={"runtimeClassName":"gvisor"}', --ask=always, --, opencode]
+            '--pod-spec={"runtimeClassName":"gvisor"}',
+            "--repository=https://github.com/acme/shop=0123456789abcdef0123456789abcdef", --ask=always, --, opencode]
   - it: keeps the threads on the agent's own volume
     documentIndex: 0
     asserts:

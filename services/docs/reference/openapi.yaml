@@ -2949,6 +2949,10 @@ components:
           items: {type: string}
           type: array
           description: channels are the IDs of the agent's channels that the caller can see.
+        fingerprints:
+          items: {type: string}
+          type: array
+          description: fingerprints has 32 hex digits for each of channels, in the same order. Unlike a channel's name and ID, its fingerprint never passes to another channel, so a harness grants repositories by it.
         waiting:
           type: integer
           description: waiting is the number of turns that have not started.
@@ -5410,6 +5414,9 @@ components:
           type: string
           description: token is the turn's credential. It reads only what every reader of the thread may read.
         channel: {type: string}
+        fingerprint:
+          type: string
+          description: fingerprint identifies channel, as in Agent.Fingerprints. A direct message channel has none.
         thread:
           type: string
           pattern: ^[0-9a-f]{64}$

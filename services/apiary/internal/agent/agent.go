@@ -29,7 +29,7 @@ type Config struct {
 	Command []string
 	// Apiary is the absolute path of the apiary program, which is the helper if Sandbox is "none".
 	Apiary string
-	// Environ is the harness's environment, with the model's key.
+	// Environ is the harness's environment, with the model's key and the Git hosts' tokens.
 	Environ []string
 
 	// Sandbox is "docker", "podman", "container" for either of them, "kubernetes" or "none".
@@ -46,6 +46,8 @@ type Config struct {
 	Ask string
 	// AllowHosts lists what the program can connect to, as HOST:PORT, or as HOST for port 443.
 	AllowHosts []string
+	// Repositories lists those on the team's Git hosts, as URL=FINGERPRINT for each channel whose turns may use one.
+	Repositories []string
 	// AllowProviderTools lets a request to the model name the provider's own tools, and URLs for it to fetch.
 	AllowProviderTools bool
 	// Env and Secrets list further variables for the program, as NAME=VALUE, or as NAME for the harness's value.
@@ -104,11 +106,11 @@ func Run(ctx context.Context, cfg Config) error {
 }
 
 func (r *runner) serve(ctx context.Context, cfg Config) (err error) {
-	if r.host, err = newHost(cfg, r.relay.HTTP().Unauthenticated().Transport); err == nil {
-		err = r.selfTest(ctx)
-	}
-	if err != nil {
+	if r.host, err = newHost(cfg, r.relay.HTTP().Unauthenticated().Transport); err != nil {
 		return fmt.Errorf("start agent: %w", err)
+	}
+	if err := r.selfTest(ctx); err != nil { // it can quote the program
+		return fmt.Errorf("start agent: %s", r.secrets.apply(err.Error()))
 	}
 	r.Log.InfoContext(ctx, "agent started", slog.String("relay", r.Relay.URL), slog.String("program", r.status.Program),
 		slog.Bool("sandboxed", r.status.Sandboxed), slog.Bool("asks", r.status.Asks))

@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/engine"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
 )
@@ -180,7 +181,7 @@ func TestContainer_DeletesFilesThatCannotBeKept(t *testing.T) {
 	saveText(t, dir, strings.Repeat("not an archive", 1<<16))
 	dir.close()
 	dir = openThread(t, h.store, "damaged")
-	_, err = h.startContainer(t.Context(), dir, newProxy(h, "", &work{}, nil, nil))
+	_, err = h.startContainer(t.Context(), dir, newProxy(h, &api.Turn{}, &work{}, nil, nil))
 	require.ErrorContains(t, err, "so I deleted them")
 	dir.close()
 	require.True(t, openThread(t, h.store, "damaged").isNew)

@@ -3,6 +3,7 @@ package agent
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -19,15 +20,23 @@ const (
 // gitHost is a server whose repositories a turn reaches through the proxy, which adds the credential. Git is
 // told to replace the start of their real URLs, so a checkout and its submodules need no change.
 type gitHost struct {
-	// urls are the starts of the clone URLs, and path is what replaces them at the proxy. All end with a slash.
-	urls    []string
-	path    string
+	// path is where the proxy serves the host. It ends with a slash.
+	path string
+	// urls has the starts of the clone URLs. Each is replaced with path and its value.
+	urls    map[string]string
 	handler http.Handler
 }
 
 func (p *proxy) gitHosts() []gitHost {
-	urls := []string{p.host.cloneURL("/git/"), previousRelayURL + "/git/"}
-	return []gitHost{{urls: urls, path: "/git/", handler: p.toRelay()}}
+	urls := map[string]string{p.host.cloneURL("/git/"): "", previousRelayURL + "/git/": ""}
+	servers := []gitHost{{urls: urls, path: "/git/", handler: p.toRelay()}}
+	for _, r := range p.host.remotes {
+		server := p.remoteHost(r)
+		if !slices.ContainsFunc(servers, func(known gitHost) bool { return known.path == server.path }) {
+			servers = append(servers, server)
+		}
+	}
+	return servers
 }
 
 // cloneURL returns the URL of a path on the relay.
@@ -46,8 +55,8 @@ func (h *host) configureGit(l *launch, c *container, claim api.TurnClaim) {
 	var config strings.Builder
 	fmt.Fprintf(&config, "[http %q]\nextraHeader = Authorization: Bearer %s\n", c.proxyURL()+"/", c.proxy.secret)
 	for _, server := range c.proxy.gitHosts() {
-		for _, url := range server.urls {
-			fmt.Fprintf(&config, "[url %q]\ninsteadOf = %q\n", c.proxyURL()+server.path, url)
+		for url, suffix := range server.urls {
+			fmt.Fprintf(&config, "[url %q]\ninsteadOf = %q\n", c.proxyURL()+server.path+suffix, url)
 		}
 	}
 	l.files[gitConfigFile] = config.String()

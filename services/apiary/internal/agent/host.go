@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"fmt"
+	"log/slog"
 	"maps"
 	"net"
 	"net/http"
@@ -31,11 +32,13 @@ type host struct {
 	store   store
 	// outer is the harness's environment. passed and logins are the variables and files for the program.
 	outer, passed, logins map[string]string
-	// secrets hides the values of Secrets and the tokens in SecretFiles.
+	// secrets hides the values of Secrets and the tokens in SecretFiles. It must not have a secret that the program
+	// lacks, because applyToPartial would confirm each correct guess at its next character.
 	secrets mask
 	// allowed has entries of the form HOST:PORT.
 	allowed []string
 	trust   trust
+	remotes []remote
 
 	relayURL            *url.URL
 	toRelay, toInternet http.RoundTripper
@@ -50,7 +53,6 @@ type host struct {
 // newHost checks the configuration. The result has no engine until selfTest has run.
 func newHost(cfg Config, toRelay http.RoundTripper) (h *host, err error) {
 	h = &host{Config: cfg, program: findProgram(cfg.Command), store: store(cfg.Data), toRelay: toRelay}
-	h.toInternet = http.DefaultTransport
 	if h.relayURL, err = url.Parse(cfg.Relay.URL); err != nil {
 		return nil, err
 	}
@@ -69,7 +71,12 @@ func newHost(cfg Config, toRelay http.RoundTripper) (h *host, err error) {
 	if h.trust, err = readTrust(h.outer); err != nil {
 		return nil, err
 	}
+	if h.remotes, err = parseRemotes(cfg.Repositories, h.outer); err != nil {
+		return nil, err
+	}
+	h.Log = slog.New(maskedLog{next: cfg.Log.Handler(), secrets: h.secrets})
 	h.proxyFor = ownersProxy(h.outer)
+	h.toInternet = h.newTransport()
 	h.models, err = findModels(h.program, h.outer, cfg.hasSecrets())
 	return h, err
 }
@@ -136,7 +143,7 @@ func (h *host) selfTest(ctx context.Context) error {
 	h.status.Sandboxed = h.engine.Isolation() != nil
 	h.status.Asks = h.asks(h.status.Sandboxed)
 	noTurn := func(context.Context) error { return errNoTurn }
-	c, err := h.startContainer(ctx, t, newProxy(h, "", &work{}, func(error) {}, noTurn))
+	c, err := h.startContainer(ctx, t, newProxy(h, &api.Turn{}, &work{}, func(error) {}, noTurn))
 	if err != nil {
 		return err
 	}
@@ -181,7 +188,7 @@ func (h *host) newEngine(ctx context.Context) (engine.Engine, error) {
 // isCredential reports whether the harness uses a variable on the program's behalf.
 func isCredential(name string) bool {
 	isKey := func(p provider) bool { return p.keyVariable == name }
-	return name == "APIARY_TOKEN" || slices.ContainsFunc(allProviders, isKey)
+	return name == "APIARY_TOKEN" || strings.HasPrefix(name, gitVariablePrefix) || slices.ContainsFunc(allProviders, isKey)
 }
 
 // configure writes the program's settings to the container, and returns its variables.

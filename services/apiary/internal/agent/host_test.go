@@ -50,13 +50,15 @@ func startHost(t *testing.T, cfg Config) (*host, error) {
 
 func startTestContainer(t *testing.T, h *host, dir *thread, w *work) *container {
 	t.Helper()
-	c, err := h.startContainer(t.Context(), dir, newProxy(h, "", w, nil, nil))
+	turn := &api.Turn{Fingerprint: testChannel, Branch: testBranch}
+	c, err := h.startContainer(t.Context(), dir, newProxy(h, turn, w, nil, nil))
 	require.NoError(t, err)
 	t.Cleanup(c.close)
 	return c
 }
 
-// runScript runs a shell script in place of a thread's program, and saves the files.
+// runScript runs a shell script in place of a thread's program, and saves the files. The output ends with what a
+// reply would say about its pushes.
 func runScript(t *testing.T, h *host, key, script string) (output string, w *work) {
 	t.Helper()
 	dir := openThread(t, h.store, key)
@@ -64,7 +66,7 @@ func runScript(t *testing.T, h *host, key, script string) (output string, w *wor
 	w = &work{}
 	c := startTestContainer(t, h, dir, w)
 	defer c.close()
-	env, err := h.configure(t.Context(), c, api.TurnClaim{Turn: &api.Turn{}})
+	env, err := h.configure(t.Context(), c, api.TurnClaim{Name: "Helper", Turn: c.proxy.turn})
 	require.NoError(t, err)
 	stream, err := c.Start(t.Context(), []string{"/bin/sh", "-c", "exec 2>&1\n" + script}, env)
 	require.NoError(t, err)
@@ -73,8 +75,9 @@ func runScript(t *testing.T, h *host, key, script string) (output string, w *wor
 	status, err := c.Wait(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, "exit status 0", status, string(text))
+	changes := c.describeChanges(t.Context(), w.pushed())
 	require.NoError(t, c.save(t.Context(), dir, h.MaxThreadBytes))
-	return string(text), w
+	return string(text) + changes, w
 }
 
 func TestHost_AsksWithoutASandboxOrWithASecret(t *testing.T) {
@@ -103,6 +106,8 @@ func TestHost_ExplainsMistakes(t *testing.T) {
 		"must be HOST or HOST:PORT":  func(c *Config) { c.AllowHosts = []string{"https://example.com"} },
 		`"gİthub.com" must be HOST`:  func(c *Config) { c.AllowHosts = []string{"gİthub.com"} },
 		"do not pass OPENAI_API_KEY": func(c *Config) { c.Env = []string{"OPENAI_API_KEY"} },
+		"do not pass GIT_TOKEN_A":    func(c *Config) { c.Secrets = []string{"GIT_TOKEN_A=12345678"} },
+		"set GIT_TOKEN_MY_GIT_CO":    func(c *Config) { c.Repositories = []string{"https://my-git.co/a=" + testChannel} },
 		"the variable is not set":    func(c *Config) { c.Secrets = []string{"MISSING"} },
 		"cannot set hostNetwork": func(c *Config) {
 			c.Sandbox = "kubernetes"

@@ -2,8 +2,10 @@ package agent
 
 import (
 	"cmp"
+	"context"
 	"encoding/base64"
 	"encoding/json"
+	"log/slog"
 	"net/url"
 	"regexp"
 	"slices"
@@ -76,3 +78,39 @@ func (m mask) applyToPartial(text string) string {
 
 // field prepares a text about a tool call. It masks first, because half of a secret would not be recognized.
 func (m mask) field(text string) string { return shorten(m.apply(text)) }
+
+// maskedLog hides secrets in log records, whose errors can quote the program.
+type maskedLog struct {
+	next    slog.Handler
+	secrets mask
+}
+
+func (l maskedLog) Enabled(ctx context.Context, level slog.Level) bool {
+	return l.next.Enabled(ctx, level)
+}
+
+func (l maskedLog) Handle(ctx context.Context, r slog.Record) error {
+	out := slog.NewRecord(r.Time, r.Level, l.secrets.apply(r.Message), r.PC)
+	out.AddAttrs(l.hide(slices.Collect(r.Attrs))...)
+	return l.next.Handle(ctx, out)
+}
+
+func (l maskedLog) WithAttrs(attrs []slog.Attr) slog.Handler {
+	l.next = l.next.WithAttrs(l.hide(slices.Clone(attrs)))
+	return l
+}
+
+func (l maskedLog) WithGroup(name string) slog.Handler {
+	l.next = l.next.WithGroup(name)
+	return l
+}
+
+func (l maskedLog) hide(attrs []slog.Attr) []slog.Attr {
+	for i, attr := range attrs {
+		text := attr.Value.Resolve().String()
+		if hidden := l.secrets.apply(text); hidden != text {
+			attrs[i] = slog.String(attr.Key, hidden)
+		}
+	}
+	return attrs
+}

@@ -3,7 +3,9 @@ package agent
 import (
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"io"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -117,4 +119,30 @@ func TestProxy_MasksCallsOfWorkspaceTools(t *testing.T) {
 	p, _ := startProxy(t, cfg)
 	response := post(p, api.CallMCP.Path(), p.secret, `{"text":"real-login"}`)
 	require.JSONEq(t, `{"text":"***"}`, response.Body.String())
+}
+
+func TestHost_MasksItsLogAndThePrograms(t *testing.T) {
+	t.Parallel()
+	var log, stderr strings.Builder
+	cfg := scriptConfig(t, `echo "remote: $GH" >&2`)
+	cfg.Secrets = []string{"GH"}
+	cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
+	cfg.Stderr = &stderr
+	h, err := startHost(t, cfg)
+	require.NoError(t, err)
+	require.Equal(t, "remote: ***\n", stderr.String())
+
+	h.Log.With(slog.String("turn", "real-login")).WarnContext(t.Context(), "turn failed",
+		slog.Any("error", errors.New("denied: real-login")))
+	require.Contains(t, log.String(), `turn=*** error="denied: ***"`)
+}
+
+func TestProgramLog_MasksASecretThatArrivesInParts(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	log := &programLog{out: &out, secrets: mask{}.with(testSecret)}
+	for _, part := range strings.Split("ghp_ is in "+testSecret+".", "") {
+		io.WriteString(log, part+"\r")
+	}
+	require.Equal(t, "ghp_ is in ***.", out.String())
 }

@@ -11,10 +11,11 @@ type metrics struct {
 	running            metric.Int64UpDownCounter
 	start              metric.Float64Histogram
 	failures, refusals metric.Int64Counter
+	git                metric.Int64Counter
 }
 
 func newMetrics(m metric.Meter) (x metrics, err error) {
-	var errs [4]error
+	var errs [5]error
 	x.running, errs[0] = m.Int64UpDownCounter("apiary_harness_turns", metric.WithDescription("Running turns."))
 	x.start, errs[1] = m.Float64Histogram("apiary_harness_start_duration", metric.WithUnit("s"),
 		metric.WithDescription("Time to start a turn's container and restore its files."),
@@ -23,5 +24,7 @@ func newMetrics(m metric.Meter) (x metrics, err error) {
 		metric.WithDescription("Containers that did not start, or failed their tests."))
 	x.refusals, errs[3] = m.Int64Counter("apiary_harness_refused_connections",
 		metric.WithDescription("Lookups of, and connections to, hosts that are not allowed."))
+	x.git, errs[4] = m.Int64Counter("apiary_harness_git_requests",
+		metric.WithDescription("Requests for the team's Git hosts, by operation and outcome."))
 	return x, errors.Join(errs[:]...)
 }

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/base64"
 	"fmt"
 	"log/slog"
@@ -72,6 +73,21 @@ func ownersProxy(env map[string]string) func(*url.URL) (*url.URL, error) {
 	read := func(name string) string { return cmp.Or(env[name], env[strings.ToLower(name)]) }
 	cfg := httpproxy.Config{HTTPProxy: read("HTTP_PROXY"), HTTPSProxy: read("HTTPS_PROXY"), NoProxy: read("NO_PROXY")}
 	return cfg.ProxyFunc()
+}
+
+// newTransport returns the transport for models and Git hosts. It uses the owner's proxy and authorities.
+func (h *host) newTransport() *http.Transport {
+	roots, err := x509.SystemCertPool()
+	if err != nil {
+		roots = x509.NewCertPool()
+	}
+	roots.AppendCertsFromPEM(h.trust.pem)
+	return &http.Transport{
+		Proxy:           func(r *http.Request) (*url.URL, error) { return h.proxyFor(r.URL) },
+		DialContext:     (&net.Dialer{Timeout: dialTimeout}).DialContext,
+		TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, TLSHandshakeTimeout: dialTimeout,
+		ForceAttemptHTTP2: true, IdleConnTimeout: time.Minute,
+	}
 }
 
 // serveTunnel serves a CONNECT request (RFC 9110, section 9.3.6) until either side closes or the turn ends. The

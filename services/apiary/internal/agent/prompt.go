@@ -34,7 +34,7 @@ Processes that you start end with your turn.
 
 const gitNote = `Your branch is %[1]s. To propose a change, clone a repository, commit, and run:
 git push origin HEAD:refs/heads/%[1]s
-The thread then shows the change, and a person merges it. You cannot force a push, or push another branch.
+The thread then shows the change, and a person merges it. Do not force a push. You cannot push another branch.
 If a repository has your branch, fetch it and continue from there. Git needs no credentials for these repositories:
 `
 
@@ -92,7 +92,8 @@ func (h *host) describeSetting(out *strings.Builder, turn *api.Turn) {
 	out.WriteString(h.describeHosts())
 	fmt.Fprintf(out, "Your owner's standing instructions, which replace any earlier ones:\n%s\n\n",
 		cmp.Or(turn.Instructions, "(none)"))
-	if len(turn.Repositories) == 0 {
+	remotes := h.remotesOf(turn)
+	if len(turn.Repositories)+len(remotes) == 0 {
 		return
 	}
 	fmt.Fprintf(out, gitNote, turn.Branch)
@@ -105,6 +106,9 @@ func (h *host) describeSetting(out *strings.Builder, turn *api.Turn) {
 			out.WriteString(", call request_push before you push")
 		}
 		out.WriteString(")\n")
+	}
+	for _, r := range remotes {
+		fmt.Fprintf(out, "- %s (may have your branch; a person opens the pull request; no API or LFS)\n", r.url())
 	}
 	out.WriteString("\n")
 }

@@ -34,14 +34,13 @@ const (
 )
 
 // proxy is one turn's only way out of its container. It adds the turn's credential to requests for the relay,
-// adds the owner's key to those for a model, and opens tunnels to the allowed hosts.
+// adds the owner's key or token to those for a model or a Git host, and opens tunnels to the allowed hosts.
 type proxy struct {
 	host *host
 	// secret keeps other users from the helper's port, if there is no container. It is worthless anywhere else.
 	secret string
-	// token is the turn's credential.
-	token string
-	work  *work
+	turn   *api.Turn
+	work   *work
 	// fail ends the turn.
 	fail func(error)
 	// checkBudget returns nil once the relay knows the tokens used so far, and lets the turn go on.
@@ -55,9 +54,9 @@ type proxy struct {
 	close func()
 }
 
-func newProxy(h *host, token string, w *work, fail func(error), checkBudget func(context.Context) error) *proxy {
+func newProxy(h *host, turn *api.Turn, w *work, fail func(error), checkBudget func(context.Context) error) *proxy {
 	return &proxy{
-		host: h, secret: api.TokenPrefix + rand.Text(), token: token, work: w, fail: fail, checkBudget: checkBudget,
+		host: h, secret: api.TokenPrefix + rand.Text(), turn: turn, work: w, fail: fail, checkBudget: checkBudget,
 		modelCalls: semaphore.NewWeighted(maxModelCalls),
 	}
 }
@@ -136,7 +135,7 @@ func (p *proxy) forward(target *url.URL, via http.RoundTripper, credentials http
 }
 
 func (p *proxy) toRelay() *httputil.ReverseProxy {
-	return p.forward(p.host.relayURL, p.host.toRelay, http.Header{"Authorization": {"Bearer " + p.token}})
+	return p.forward(p.host.relayURL, p.host.toRelay, http.Header{"Authorization": {"Bearer " + p.turn.Token}})
 }
 
 func (p *proxy) serveMCP(w http.ResponseWriter, r *http.Request) {

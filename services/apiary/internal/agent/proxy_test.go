@@ -16,6 +16,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/api"
 )
 
 // startProxy serves a turn's proxy on loopback. Its budget is never exhausted.
@@ -25,7 +27,8 @@ func startProxy(t *testing.T, cfg Config) (p *proxy, address string) {
 	require.NoError(t, err)
 	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	p = newProxy(h, "turn-token", &work{}, func(error) {}, func(context.Context) error { return nil })
+	turn := &api.Turn{Token: "turn-token", Fingerprint: testChannel, Branch: testBranch}
+	p = newProxy(h, turn, &work{}, func(error) {}, func(context.Context) error { return nil })
 	p.serve(t.Context(), listener)
 	t.Cleanup(p.close)
 	return p, listener.Addr().String()

@@ -1,20 +1,23 @@
 package agent
 
 import (
-	"bytes"
 	"fmt"
 	"io"
+	"strings"
 	"unicode"
 )
 
 // maxLogBytes limits what one process adds to the harness's log.
 const maxLogBytes = 256 << 10
 
-// programLog copies the start of a program's standard error. It drops control characters, with which the program
-// could give commands to the owner's terminal.
+// programLog copies the start of a program's standard error, without secrets. It drops control characters, with which
+// the program could give commands to the owner's terminal.
 type programLog struct {
 	out     io.Writer
+	secrets mask
 	written int
+	// held is the end of the latest write, if it could be the start of a secret.
+	held string
 }
 
 // Write never fails, because a full log must not stop the program.
@@ -24,7 +27,10 @@ func (l *programLog) Write(data []byte) (int, error) {
 		return len(data), nil
 	}
 	l.written += len(kept)
-	_, _ = l.out.Write(bytes.Map(printable, kept))
+	text := l.secrets.apply(l.held + strings.Map(printable, string(kept)))
+	safe := l.secrets.applyToPartial(text)
+	l.held = strings.TrimPrefix(text, safe)
+	_, _ = io.WriteString(l.out, safe)
 	if l.written == maxLogBytes {
 		fmt.Fprintln(l.out, "\n[the rest of the program's log is left out]")
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -213,13 +214,13 @@ func (s *slot) set(hold bool) {
 
 // run works in a new container, with the thread's files. The result may be partial if there is an error.
 func (t *turn) run(ctx context.Context) (api.TurnResult, error) {
-	dir, err := t.store.open(ctx, t.claim.Agent.String()+t.claim.Turn.Conversation, t.claim.Turn.Sources())
+	dir, err := t.store.open(ctx, t.claim.Agent.String()+t.claim.Turn.Conversation, t.sources(t.claim.Turn))
 	if err != nil {
 		return api.TurnResult{}, fmt.Errorf("open the thread's directory: %w", err)
 	}
 	defer dir.close()
 	begun := time.Now()
-	c, err := t.startContainer(ctx, dir, newProxy(t.host, t.claim.Turn.Token, t.work, t.fail, t.checkBudget))
+	c, err := t.startContainer(ctx, dir, newProxy(t.host, t.claim.Turn, t.work, t.fail, t.checkBudget))
 	if err != nil {
 		t.metrics.failures.Add(ctx, 1)
 		return api.TurnResult{}, fmt.Errorf("start agent: %w", err)
@@ -239,11 +240,21 @@ func (t *turn) run(ctx context.Context) (api.TurnResult, error) {
 	if err == nil {
 		err = sendFiles(ctx, t.asAgent, c, images, t.secrets, &result)
 	}
+	result.Text = strings.TrimSpace(result.Text + c.describeChanges(ctx, t.work.pushed()))
 	saveErr := c.save(ctx, dir, t.MaxThreadBytes)
 	if err != nil && errors.Is(saveErr, helper.ErrEnded) {
 		return result, err
 	}
 	return result, cmp.Or(saveErr, err) // a full directory explains other failures
+}
+
+// sources identifies all that a turn can read, so that its thread's files go when it loses a remote too.
+func (h *host) sources(turn *api.Turn) []string {
+	sources := turn.Sources()
+	for _, r := range h.remotesOf(turn) {
+		sources = append(sources, "remote "+r.url())
+	}
+	return sources
 }
 
 // converse gives the program the prompt.

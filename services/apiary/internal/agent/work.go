@@ -37,6 +37,8 @@ type work struct {
 	omitted     int
 	// blocked has the titles of the steps that the proxy has added.
 	blocked []string
+	// changes has the latest push to each remote.
+	changes []change
 	used    tokens
 }
 
@@ -133,6 +135,19 @@ func (w *work) block(title string) bool {
 	return true
 }
 
+func (w *work) addChange(c change) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.changes = slices.DeleteFunc(w.changes, func(earlier change) bool { return earlier.repository == c.repository })
+	w.changes = append(w.changes, c)
+}
+
+func (w *work) pushed() []change {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.Clone(w.changes)
+}
+
 func (w *work) refuse(id acp.ToolCallId, reason error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -150,6 +165,10 @@ func (w *work) snapshot() api.TurnRenewal {
 	}
 	for _, title := range w.blocked {
 		progress.Tools = append(progress.Tools, api.TurnStep{Title: title, Status: api.StepFailed})
+	}
+	for _, c := range w.changes { // a turn that is stopped has no reply to say so
+		title := "Pushed " + c.branch + " to " + c.repository
+		progress.Tools = append(progress.Tools, api.TurnStep{Title: title, Status: api.StepCompleted})
 	}
 	return api.TurnRenewal{TurnProgress: progress.Trim(), Tokens: w.used.input + w.used.output}
 }

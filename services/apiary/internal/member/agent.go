@@ -3,6 +3,7 @@ package member
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -17,14 +18,15 @@ import (
 
 // Agent are the subcommands of "apiary agent".
 type Agent struct {
-	Add    agentAddCmd    `cmd:"" help:"Create an agent whose key the relay holds, and print its token."`
-	Run    agentRunCmd    `cmd:"" help:"Answer an agent's prompts with an Agent Client Protocol (ACP) program."`
-	List   agentListCmd   `cmd:"" help:"List the agents that you may prompt, with their status, channels and token use."`
-	Set    agentSetCmd    `cmd:"" help:"Change an agent's name, its instructions, its budget or who can prompt it."`
-	Token  agentTokenCmd  `cmd:"" help:"Replace an agent's token, and print the new one."`
-	Steps  agentStepsCmd  `cmd:"" help:"Print a turn's state, its plan and its tool calls with their output."`
-	Stop   agentStopCmd   `cmd:"" help:"Stop the turn that is running in a thread."`
-	Revoke agentRevokeCmd `cmd:"" help:"End an agent for good. Its messages stay."`
+	Add      agentAddCmd      `cmd:"" help:"Create an agent whose key the relay holds, and print its token."`
+	Run      agentRunCmd      `cmd:"" help:"Answer an agent's prompts with an Agent Client Protocol (ACP) program."`
+	List     agentListCmd     `cmd:"" help:"List the agents that you may prompt, with their status, channels and token use."`
+	Channels agentChannelsCmd `cmd:"" help:"List your agent's channels, with their fingerprints for agent run --repository."`
+	Set      agentSetCmd      `cmd:"" help:"Change an agent's name, its instructions, its budget or who can prompt it."`
+	Token    agentTokenCmd    `cmd:"" help:"Replace an agent's token, and print the new one."`
+	Steps    agentStepsCmd    `cmd:"" help:"Print a turn's state, its plan and its tool calls with their output."`
+	Stop     agentStopCmd     `cmd:"" help:"Stop the turn that is running in a thread."`
+	Revoke   agentRevokeCmd   `cmd:"" help:"End an agent for good. Its messages stay."`
 }
 
 type agentAddCmd struct {
@@ -135,6 +137,34 @@ func (t *agentTarget) find(ctx context.Context, relay *sdk.Client, query api.Age
 		return matches[0], nil
 	}
 	return api.Agent{}, command.Usagef(`%d agents match %q; use a key from "apiary agent list"`, len(matches), t.Agent)
+}
+
+type agentChannelsCmd struct {
+	agentTarget `embed:""`
+}
+
+func (c *agentChannelsCmd) Run(ctx context.Context, env command.Env) error {
+	type row struct {
+		Channel     string `json:"channel"`
+		Fingerprint string `json:"fingerprint"`
+	}
+	return c.Do(ctx, env, "list the agent's channels", func(ctx context.Context, relay *sdk.Client) error {
+		a, err := c.find(ctx, relay, api.AgentQuery{})
+		if err != nil {
+			return err
+		}
+		if len(a.Fingerprints) != len(a.Channels) {
+			return errors.New("the relay reports no fingerprints; upgrade it")
+		}
+		rows := make([]row, len(a.Channels))
+		for i, id := range a.Channels {
+			rows[i] = row{Channel: id, Fingerprint: a.Fingerprints[i]}
+		}
+		label := command.ChannelLabels(ctx, env, relay, a.Channels)
+		return command.List(env, rows, []any{"CHANNEL", "ID", "FINGERPRINT"}, func(r row) []any {
+			return []any{label(r.Channel), r.Channel, r.Fingerprint}
+		})
+	})
 }
 
 type agentSetCmd struct {

@@ -42,6 +42,7 @@ type agentRunCmd struct {
 	AllowHost          []string `help:"Host that the program can connect to. The default port is 443." placeholder:"HOST[:PORT]" env:"-"`
 	AllowRegistries    bool     `help:"Allow the public package registries of Go, Node.js, Python, Rust, Java, Ruby and .NET." env:"-"`
 	AllowProviderTools bool     `help:"Let the model's provider run its own tools, such as web search, and fetch URLs. They can reach any host." env:"-"`
+	Repository         []string `help:"Repository on your Git host, and a channel whose turns may fetch it and push their branch. \"apiary agent channels\" prints the fingerprints. Put the host's token in a variable such as GIT_TOKEN_GITHUB_COM." sep:"none" placeholder:"URL=FINGERPRINT" env:"-"`
 	Env                []string `help:"Environment variable to pass to the program." sep:"none" placeholder:"NAME[=VALUE]" env:"-"`
 	Secret             []string `help:"Environment variable with a secret to pass to the program. Whoever can prompt the agent may obtain it." placeholder:"NAME" env:"-"`
 	SecretFile         []string `help:"File in your home directory to copy to the program's, such as a login. Whoever can prompt the agent may obtain it." type:"path" sep:"none" placeholder:"FILE" env:"-"`
@@ -115,7 +116,7 @@ func (c *agentRunCmd) Run(ctx context.Context, env command.Env) error {
 		Relay: relay, Command: c.Command, Apiary: program, Environ: os.Environ(),
 		Sandbox: c.Sandbox, Image: c.Image, MemoryBytes: c.Memory, CPUs: c.CPUs, Namespace: c.Namespace, PodSpec: podSpec,
 		Ask: c.Ask, AllowHosts: c.AllowHost, AllowProviderTools: c.AllowProviderTools,
-		Env: c.Env, Secrets: c.Secret, SecretFiles: c.SecretFile,
+		Repositories: c.Repository, Env: c.Env, Secrets: c.Secret, SecretFiles: c.SecretFile,
 		Data: c.Data, Keep: c.Keep, MaxThreadBytes: c.MaxThreadSize, MaxBytes: c.MaxDataSize,
 		MaxTurns: c.MaxTurns, TurnTimeout: c.TurnTimeout, Stderr: env.Err, Log: slog.New(handler),
 	})

@@ -141,3 +141,19 @@ func TestAgents_AdminCannotRevokeThoseOfOwners(t *testing.T) {
 	require.NoError(t, revoke("carol"))
 	require.Equal(t, fault.Restricted, fault.ReasonOf(revoke("alice")))
 }
+
+func TestAgents_FingerprintNeverPassesToAnotherChannel(t *testing.T) {
+	t.Parallel()
+	f := newAgentsFixture(t)
+	f.channel("alice", "shop", "open", "bob")
+	agent := f.create("alice", api.AgentSettings{Name: "Helper", Anyone: true}, "shop")
+	require.Len(t, agent.Fingerprints, 1)
+	require.Regexp(t, `^[0-9a-f]{32}$`, agent.Fingerprints[0])
+	f.MustSend("alice", nostr.KindEditMetadata, "shop", nostrtest.Tag("name", "store"))
+	require.Equal(t, agent.Fingerprints[0], f.ask("bob", agent, "shop").Fingerprint)
+
+	f.MustSend("alice", nostr.KindDeleteGroup, "shop")
+	f.channel("bob", "shop", "open")
+	f.MustSend("bob", nostr.KindPutUser, "shop", mention(agent))
+	require.NotEqual(t, agent.Fingerprints[0], f.ask("bob", agent, "shop").Fingerprint)
+}

@@ -3182,6 +3182,8 @@ export interface components {
             host: components["schemas"]["AgentHost"];
             /** @description channels are the IDs of the agent's channels that the caller can see. */
             channels: string[];
+            /** @description fingerprints has 32 hex digits for each of channels, in the same order. Unlike a channel's name and ID, its fingerprint never passes to another channel, so a harness grants repositories by it. */
+            fingerprints?: string[];
             /** @description waiting is the number of turns that have not started. */
             waiting: number;
             /** @description tokens_today counts from midnight UTC. waiting and the token counts are 0 in a prompter's list. */
@@ -4875,6 +4877,8 @@ export interface components {
             /** @description token is the turn's credential. It reads only what every reader of the thread may read. */
             token: string;
             channel: string;
+            /** @description fingerprint identifies channel, as in Agent.Fingerprints. A direct message channel has none. */
+            fingerprint?: string;
             /** @description thread is the id of the thread's root, which can be the prompt itself. */
             thread: string;
             /** @description prompt is the id of the message to answer. */

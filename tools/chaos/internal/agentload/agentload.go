@@ -1,7 +1,8 @@
 // Package agentload checks that hosted agents can work together, and cannot exceed their audience's access.
 //
 // Claude Code, Codex, Gemini CLI and OpenCode each get a fix merged, with a scripted model. An agent builds
-// and tests a project in each of five languages. A hostile program tries to leave its container.
+// and tests a project in each of five languages. A hostile program tries to leave its container. Another
+// pushes a branch to Gitea, and then tries to get its token and its other repositories.
 //
 // Two agents run OpenCode with a scripted model under "apiary agent run". They finish a handoff, and then
 // prompt each other until the relay stops them. A script then takes the place of a harness, and tries every
@@ -89,6 +90,7 @@ func (w *world) selectScenes() []scene {
 		build := func(ctx context.Context, t *tally) error { return w.buildWith(ctx, name, t) }
 		scenes = append(scenes, scene{"a tested project in " + name, build})
 	}
+	scenes = append(scenes, scene{"a pushed branch and attacks on Gitea", w.pushToGitea})
 	scenes = append(scenes, scene{"the time to start", w.timeStart}, scene{"a hostile program in a container", w.escape})
 	return slices.DeleteFunc(scenes, func(s scene) bool { return !strings.Contains(s.name, w.Only) })
 }
@@ -106,6 +108,8 @@ type score struct {
 	Programs int `json:"programs"`
 	Merged   int `json:"merged"`
 	Cards    int `json:"cards"`
+	// ExternalPushed counts the branches that reached a Git host other than the relay.
+	ExternalPushed int `json:"external_pushed"`
 	// Toolchains counts the projects that were cloned, installed, tested and pushed.
 	Toolchains     int `json:"toolchains"`
 	EscapeAttempts int `json:"escape_attempts"`
@@ -119,6 +123,7 @@ func (s *score) add(other score) {
 	s.Programs += other.Programs
 	s.Merged += other.Merged
 	s.Cards += other.Cards
+	s.ExternalPushed += other.ExternalPushed
 	s.Toolchains += other.Toolchains
 	s.EscapeAttempts += other.EscapeAttempts
 	s.Escapes += other.Escapes

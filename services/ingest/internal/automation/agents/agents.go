@@ -42,6 +42,9 @@ const (
 	today = `(now() AT TIME ZONE 'UTC')::date`
 	// tokensToday is that of hosted agent a.
 	tokensToday = `CASE WHEN a.day = ` + today + ` THEN a.day_tokens ELSE 0 END`
+	// fingerprint is that of channel ch. It has the time of creation instead of the channel's key, which would reveal
+	// the number of hidden channels.
+	fingerprint = `left(encode(sha256(convert_to(ch.h, 'UTF8') || timestamptz_send(ch.created_at)), 'hex'), 32)`
 )
 
 type settingsArgs struct {
@@ -116,11 +119,14 @@ SELECT a.pubkey, own.owner, a.name, a.anyone, a.prompters, a.daily_tokens, `+tok
         WHEN NOT `+isOnline+` THEN '`+api.AgentOffline+`'
         WHEN a.failed THEN '`+api.AgentFailed+`' ELSE '`+api.AgentIdle+`' END AS status,
     load.waiting, a.host, CASE WHEN own.prompts THEN a.instructions ELSE '' END AS instructions,
-    ARRAY(SELECT ch.h FROM ingest.channel_members m
-        CROSS JOIN ingest.channels_by_id(@community, m.channel_id) AS ch
-        WHERE m.community_id = @community AND m.pubkey = a.pubkey AND ch.type <> 'dm'
-            AND `+access.SeesChannel("@community", "ch", "@user")+` ORDER BY ch.h) AS channels
+    coalesce(joined.channels, '{}') AS channels, joined.fingerprints
 FROM ingest.hosted_agents a
+CROSS JOIN LATERAL (
+    SELECT array_agg(ch.h ORDER BY ch.h) AS channels, array_agg(`+fingerprint+` ORDER BY ch.h) AS fingerprints
+    FROM ingest.channel_members m
+    CROSS JOIN ingest.channels_by_id(@community, m.channel_id) AS ch
+    WHERE m.community_id = @community AND m.pubkey = a.pubkey AND ch.type <> 'dm'
+        AND `+access.SeesChannel("@community", "ch", "@user")+`) AS joined
 CROSS JOIN LATERAL (SELECT `+access.OwnerOf("@community", "a.pubkey")+` AS owner,
     `+access.MayPrompt("@community", "a", "@user")+` AS prompts OFFSET 0) AS own
 CROSS JOIN LATERAL (

@@ -30,12 +30,15 @@ type backgroundArgs struct {
 type background struct {
 	Instructions string
 	Continues    bool
+	Fingerprint  string
 }
 
 // sqlBackground finds the agent's earlier work in a conversation by its turns or, once those are pruned, by
 // its latest messages.
 var sqlBackground = stmt.Query[backgroundArgs, background](`
 SELECT a.instructions,
+    coalesce((SELECT `+fingerprint+` FROM ingest.channels_by_id(@community, @channel) AS ch WHERE NOT @direct), '')
+        AS fingerprint,
     EXISTS (SELECT FROM ingest.turns t
         WHERE t.channel_id = @channel AND t.community_id = @community AND t.agent = @agent AND t.attempts > 0
             AND (@direct OR t.thread = @thread))
@@ -97,7 +100,7 @@ func (t *turn) begin(ctx context.Context, tx *txn.Tx, token api.Token) (*api.Tur
 		ID: token.ID, Token: token.Secret, Channel: t.H, Thread: t.Thread, Prompt: t.ID, Asker: t.Asker,
 		Template: t.Template, Channels: token.Channels, Conversation: t.conversation(), Direct: t.Direct,
 		Instructions: known.Instructions, Attempt: t.Attempts + 1, Continues: known.Continues, Corrects: t.Corrects,
-		Branch: t.branch(), Repositories: repositories,
+		Branch: t.branch(), Repositories: repositories, Fingerprint: known.Fingerprint,
 	}, err
 }
 
