@@ -104,9 +104,11 @@ func (s *fakeSearch) ReadHeads(
 }
 
 func (s *fakeSearch) ReadLog(
-	_ context.Context, in *searchv1.ReadLogRequest, _ ...grpc.CallOption,
+	ctx context.Context, in *searchv1.ReadLogRequest, _ ...grpc.CallOption,
 ) (out *searchv1.ReadLogResponse, err error) {
+	var gate chan struct{}
 	s.withLog(tenant.ID(in.GetCommunity()), func(l *fakeLog) {
+		gate = s.logGate
 		after := in.GetAfter()
 		s.reads = append(s.reads, after.GetSeq())
 		head := int64(len(l.entries))
@@ -140,5 +142,20 @@ func (s *fakeSearch) ReadLog(
 			out.Batch.Envelopes = append(out.Batch.Envelopes, e)
 		}
 	})
+	if gate != nil {
+		select {
+		case <-gate:
+		case <-ctx.Done():
+		}
+	}
 	return out, err
+}
+
+// holdReads delays the responses to log reads until the returned function is called.
+func (s *fakeSearch) holdReads() (release func()) {
+	gate := make(chan struct{})
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.logGate = gate
+	return func() { close(gate) }
 }

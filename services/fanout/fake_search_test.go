@@ -27,6 +27,8 @@ type fakeSearch struct {
 	calls     int
 	history   int64
 	gate      chan struct{} // if non-nil, checks block until it is closed
+	logGate   chan struct{} // if non-nil, a log read returns only after it is closed
+	earlier   bool          // behave as a replica that does not know channel checks
 	blocked   int           // number of checks that reached the gate
 }
 
@@ -157,16 +159,32 @@ func (s *fakeSearch) CheckAccess(
 		out.ChannelAclVersion = s.versions[in.GetChannel()]
 	}
 	for _, k := range in.GetPubkeys() {
-		allowed, until := !s.denied[in.GetChannel()][nostr.PubKey(k)], int64(0)
-		if t, ok := s.expiries[in.GetChannel()][nostr.PubKey(k)]; ok && in.GetMinTime() < t.at {
-			allowed, until = t.allowed, t.at
-		} else if ok {
-			allowed = !t.allowed
-		}
+		allowed, until := s.verdict(in.GetChannel(), nostr.PubKey(k), in.GetMinTime())
 		out.Allowed, out.ValidUntil = append(out.Allowed, allowed), append(out.ValidUntil, until)
 		out.Moderator = append(out.Moderator, s.mods[nostr.PubKey(k)])
 	}
+	if s.earlier {
+		return out, nil
+	}
+	for _, check := range in.GetChannelChecks() {
+		allowed, until := s.verdict(check.GetChannel(), nostr.PubKey(in.GetPubkeys()[check.GetKey()]), in.GetMinTime())
+		out.ValidUntil[check.GetKey()] = max(out.GetValidUntil()[check.GetKey()], until)
+		out.ChannelVerdicts = append(out.ChannelVerdicts, &searchv1.ChannelVerdict{
+			Allowed: allowed, ChannelId: s.channelID, AclVersion: s.versions[check.GetChannel()],
+		})
+	}
 	return out, nil
+}
+
+func (s *fakeSearch) verdict(channel string, key nostr.PubKey, now int64) (allowed bool, until int64) {
+	t, expires := s.expiries[channel][key]
+	switch {
+	case !expires:
+		return !s.denied[channel][key], 0
+	case now < t.at:
+		return t.allowed, t.at
+	}
+	return !t.allowed, 0
 }
 
 var errDown = errors.New("search is down")

@@ -205,6 +205,9 @@ func readable(channels ...string) subOption {
 	return func(s *fanoutv1.Subscribe) { s.ReadableChannels = channels }
 }
 
+// moved makes a subscription join without a check.
+func moved(s *fanoutv1.Subscribe) { s.Moved = true }
+
 func inCommunity(id tenant.ID) subOption {
 	return func(s *fanoutv1.Subscribe) { s.Community = int64(id) }
 }

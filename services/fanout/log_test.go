@@ -204,19 +204,17 @@ func TestSubscribe_MovedSubscriptionDoesNotQueueBehindNewOnes(t *testing.T) {
 	g := c.follow(withoutPoll)
 	// The feed waits for a check while the commands arrive, so it sees them together.
 	unblock := c.search.block()
-	e := c.event("hive")
-	c.publish(e)
+	c.publish(c.event("hive", versions(0, c.search.allow("hive", bob))))
 	require.Eventually(t, func() bool { return c.search.blockedCount() > 0 }, waitTimeout, time.Millisecond)
 	before := len(c.search.readPositions())
 	var commands []*fanoutv1.Command
 	for i := range int64(10) {
 		position := &commonv1.Position{History: 1, Seq: i * 2 * pageEntries}
-		commands = append(commands, subscribe(uint64(10+i), "comb", chats, after(position)))
+		commands = append(commands, subscribe(uint64(10+i), "hive", reactions, after(position)))
 	}
 	const movedAt = 99 * pageEntries
-	moved := subscribe(2, "comb", chats, after(&commonv1.Position{History: 1, Seq: movedAt}))
-	moved.GetSubscribe().Moved = true
-	g.send(append(commands, moved, subscribe(3, "", chats, inCommunity(2)))...)
+	last := subscribe(2, "comb", chats, after(&commonv1.Position{History: 1, Seq: movedAt}), moved)
+	g.send(append(commands, last, subscribe(3, "", chats, inCommunity(2), moved))...)
 	g.requireAttached(3)
 	unblock()
 	require.Eventually(t, func() bool {

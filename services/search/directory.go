@@ -2,6 +2,7 @@ package search
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
@@ -51,6 +52,37 @@ func parseAccessRequest(req *searchv1.CheckAccessRequest) (keys, peers []nostr.P
 	return keys, peers, err
 }
 
+// parseChannelChecks resolves the checks' indexes into keys.
+func parseChannelChecks(list []*searchv1.ChannelCheck, keys []nostr.PubKey) ([]store.ChannelCheck, error) {
+	if len(list) > maxAccessKeys {
+		return nil, fault.New(fault.Invalid, fmt.Sprintf("got %d channel checks, maximum is %d", len(list), maxAccessKeys))
+	}
+	checks := make([]store.ChannelCheck, len(list))
+	for i, check := range list {
+		if int(check.GetKey()) >= len(keys) {
+			return nil, fault.New(fault.Invalid, "a channel check refers to a key that is not in the request")
+		}
+		checks[i].Key = keys[check.GetKey()]
+		if nostr.ValidChannelID(check.GetChannel()) {
+			checks[i].Channel = check.GetChannel()
+		}
+	}
+	return checks, nil
+}
+
+// channelVerdicts answers the checks for which topic was read.
+func channelVerdicts(topic *store.Topic, checks []store.ChannelCheck) []*searchv1.ChannelVerdict {
+	verdicts := make([]*searchv1.ChannelVerdict, len(checks))
+	for i, ch := range topic.Checked {
+		verdicts[i] = &searchv1.ChannelVerdict{Allowed: topic.Reads(ch, checks[i].Key)}
+		if ch != nil {
+			verdicts[i].ChannelId = ch.ID
+			verdicts[i].AclVersion = ch.Version
+		}
+	}
+	return verdicts
+}
+
 // CheckAccess implements searchv1.SearchServiceServer.
 func (s *Service) CheckAccess(
 	ctx context.Context, req *searchv1.CheckAccessRequest,
@@ -64,15 +96,19 @@ func (s *Service) CheckAccess(
 	if err != nil {
 		return nil, fault.Wrap(fault.Invalid, err.Error(), err)
 	}
+	checks, err := parseChannelChecks(req.GetChannelChecks(), keys)
+	if err != nil {
+		return nil, err
+	}
 	topic, err := s.directory.Access(ctx, tenant.ID(req.GetCommunity()), req.GetChannel(), keys, store.MinState{
 		Community: req.GetMinCommunityAclVersion(), Channel: req.GetMinChannelAclVersion(), Time: req.GetMinTime(),
-	})
+	}, checks...)
 	if err != nil {
 		return nil, err
 	}
 	resp = &searchv1.CheckAccessResponse{
 		Allowed: topic.Allowed(req.GetChannel(), keys), Moderator: topic.CanModerate(keys),
-		ValidUntil: topic.ValidUntil(keys), Lapsed: topic.Lapsed,
+		ValidUntil: topic.ValidUntil(keys), Lapsed: topic.Lapsed, ChannelVerdicts: channelVerdicts(&topic, checks),
 		CommunityAclVersion: topic.CommunityVersion, CommunityNotFound: !topic.Community.Active, HistoryId: topic.History,
 	}
 	var guests []nostr.PubKey

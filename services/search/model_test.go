@@ -1,6 +1,7 @@
 package search
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -405,7 +406,19 @@ func (m *model) checkAccess(ctx context.Context, t *rapid.T, s *Service, r acces
 		topic, err := s.directory.Access(ctx, r.Community, h, users, store.MinState{Community: 1, Channel: 1})
 		require.NoError(t, err)
 		allowed, moderates := topic.Allowed(h, users), topic.CanModerate(users)
+		req := &searchv1.CheckAccessRequest{Community: int64(r.Community)}
 		for i, p := range users {
+			req.Pubkeys = append(req.Pubkeys, p[:])
+			req.ChannelChecks = append(req.ChannelChecks, &searchv1.ChannelCheck{Channel: h, Key: uint32(i)})
+		}
+		resp, err := s.CheckAccess(ctx, req)
+		require.NoError(t, err)
+		channel := cmp.Or(topic.Channel, &store.TopicChannel{})
+		for i, p := range users {
+			verdict := resp.GetChannelVerdicts()[i]
+			require.Equal(t, allowed[i] && h != "", verdict.GetAllowed(), "channel check of %s in %q", p, h)
+			require.Equal(t, channel.ID, verdict.GetChannelId())
+			require.Equal(t, channel.Version, verdict.GetAclVersion())
 			e := &nostr.Event{Kind: nostr.KindChat}
 			if h != "" {
 				e.Tags = nostr.Tags{{"h", h}}

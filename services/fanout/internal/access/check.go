@@ -40,29 +40,49 @@ func (t *Topic) Check(ctx context.Context, c Checker, v Versions, grants []*Gran
 	if !t.Peer.IsZero() {
 		in.Peers = [][]byte{t.Peer[:]}
 	}
+	out, err := check(ctx, c, in, v)
+	if err != nil {
+		return err
+	}
+	for i, verdict := range verdicts(in, out) {
+		grants[i].verdict = verdict
+	}
+	return nil
+}
+
+// check calls search, and verifies that the response has a verdict for each key that is valid at v.
+func check(
+	ctx context.Context, c Checker, in *searchv1.CheckAccessRequest, v Versions,
+) (*searchv1.CheckAccessResponse, error) {
 	out, err := c.CheckAccess(ctx, in)
 	if err != nil {
-		return fmt.Errorf("check access: %w", err)
+		return nil, fmt.Errorf("check access: %w", err)
 	}
-	n := len(grants)
+	n := len(in.GetPubkeys())
 	if len(out.GetAllowed()) != n || len(out.GetModerator()) != n || len(out.GetValidUntil()) != n ||
 		slices.ContainsFunc(out.GetValidUntil(), func(at int64) bool { return !v.beforeExpiry(at) }) {
-		return fmt.Errorf("check access for %d keys: %w", n, ErrInvalidResponse)
+		return nil, fmt.Errorf("check access for %d keys: %w", n, ErrInvalidResponse)
 	}
+	return out, nil
+}
+
+// verdicts returns the verdict of each requested key on the requested topic.
+func verdicts(in *searchv1.CheckAccessRequest, out *searchv1.CheckAccessResponse) []verdict {
 	guests := make(map[string]bool, len(out.GetGuests()))
 	for _, g := range out.GetGuests() {
 		guests[string(g.GetPubkey())] = len(g.GetPeers()) > 0
 	}
-	for i, g := range grants {
-		g.known = true
-		g.allowed = out.GetAllowed()[i]
-		g.moderator = out.GetModerator()[i]
-		g.validUntil = out.GetValidUntil()[i]
-		g.peer, g.guest = guests[string(g.key[:])]
-		g.versions = Versions{
-			Community: out.GetCommunityAclVersion(), Channel: out.GetChannelAclVersion(), ChannelID: out.GetChannelId(),
-			History: out.GetHistoryId(),
+	list := make([]verdict, len(in.GetPubkeys()))
+	for i, key := range in.GetPubkeys() {
+		peer, guest := guests[string(key)]
+		list[i] = verdict{
+			known: true, allowed: out.GetAllowed()[i], moderator: out.GetModerator()[i], guest: guest, peer: peer,
+			validUntil: out.GetValidUntil()[i],
+			versions: Versions{
+				Community: out.GetCommunityAclVersion(), Channel: out.GetChannelAclVersion(), ChannelID: out.GetChannelId(),
+				History: out.GetHistoryId(),
+			},
 		}
 	}
-	return nil
+	return list
 }

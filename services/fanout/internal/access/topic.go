@@ -33,8 +33,14 @@ func (v Versions) beforeExpiry(until int64) bool { return until == 0 || v.Time <
 
 // Grant is the cached verdict for one key on one topic.
 type Grant struct {
-	key        nostr.PubKey
-	refs       int
+	verdict
+
+	key  nostr.PubKey
+	refs int
+}
+
+// verdict is the result of a check. The zero value grants nothing.
+type verdict struct {
 	known      bool
 	allowed    bool
 	moderator  bool
@@ -104,6 +110,9 @@ func (t *Topic) Acquire(keys []nostr.PubKey) []*Grant {
 	}
 	return grants
 }
+
+// Knows reports whether t has a verdict for key, even a stale one.
+func (t *Topic) Knows(key nostr.PubKey) bool { return t.grants[key] != nil && t.grants[key].known }
 
 // Carry advances g toward versions v, past the changes of the channel and of the community that do not
 // concern its key.

@@ -14,17 +14,19 @@
 //
 //   - A batch from NATS does not continue its position.
 //   - The poll of the heads shows entries that NATS has not delivered.
-//   - A subscription is behind. The node keeps no events for this, because one that has since been
-//     deleted must not be delivered.
+//   - A subscription is behind. The node keeps events for this only while it reads, because one
+//     that has since been deleted must not be delivered.
 //
 // Ephemeral events have no position. They go to every matching subscription, caught up or not.
 //
 // # Concurrency
 //
-// One goroutine per feed owns its subscriptions and cached verdicts, and calls search itself. A
-// slow call delays that community and no other. The feed cannot move during a read, so a
-// subscription catches up however busy the community is. Between reads, the feed handles all queued
-// input.
+// One goroutine per feed owns its subscriptions and cached verdicts. It waits for search only to
+// repair its own position, or to refresh verdicts that an event needs. A slow call delays that
+// community and no other.
+//
+// The calls for new subscriptions run in the background, so that logins do not delay deliveries: one
+// check of their access before they join, and one read of the log at a time while they are behind.
 //
 // Other goroutines only append to a feed's inbox. Lock order: Set.mu, then feed.mu.
 package feed

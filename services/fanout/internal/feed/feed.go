@@ -26,6 +26,8 @@ type feed struct {
 	set       *Set
 	community tenant.ID
 	wake      chan struct{}
+	// background has the NATS listeners and the calls that run does not wait for.
+	background sync.WaitGroup
 
 	mu    sync.Mutex
 	inbox inbox
@@ -39,9 +41,12 @@ type feed struct {
 	peers    map[*deliver.Link]*peer
 	// catchingUp holds the subscriptions that have their own position.
 	catchingUp map[*subscription]struct{}
-	turns      uint64 // the last subscription.turn
-	movedFirst bool   // whether moved subscriptions have the next read
-	events     uint64 // the number of the event being dispatched
+	turns      uint64       // the last subscription.turn
+	movedFirst bool         // whether moved subscriptions have the next read
+	events     uint64       // the number of the event being dispatched
+	reading    *catchUpRead // nil unless one is in progress
+	waiting    []*Subscribe // for the next check
+	checking   bool         // a check of new subscriptions is in progress
 }
 
 func newFeed(set *Set, community tenant.ID) *feed {
@@ -55,10 +60,9 @@ func newFeed(set *Set, community tenant.ID) *feed {
 // run serves the feed until it has no subscriptions or ctx is done.
 func (f *feed) run(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
-	var listeners sync.WaitGroup
-	defer listeners.Wait()
+	defer f.background.Wait()
 	defer cancel()
-	f.listen(ctx, &listeners)
+	f.listen(ctx)
 	for ctx.Err() == nil {
 		busy := false
 		err := lifecycle.CatchPanic(ctx, f.set.Log, func() error {
@@ -68,7 +72,7 @@ func (f *feed) run(ctx context.Context) {
 		if err != nil {
 			f.dropAll(ctx, fault.Overloaded, "internal error")
 		}
-		if len(f.peers) == 0 && f.set.retire(f) {
+		if len(f.peers) == 0 && len(f.waiting) == 0 && !f.checking && f.set.retire(f) {
 			return
 		}
 		if !busy {
@@ -83,13 +87,13 @@ func (f *feed) run(ctx context.Context) {
 // listen subscribes to the community's subjects until ctx is done. It waits until NATS has the
 // subscriptions, because a gateway must not be told earlier that one of its own is attached. Without
 // NATS, nothing is published to miss. Lost messages need no handling, because the poll finds them.
-func (f *feed) listen(ctx context.Context, listeners *sync.WaitGroup) {
+func (f *feed) listen(ctx context.Context) {
 	var pending []chan struct{}
 	for name, ephemeral := range map[string]bool{subject.Log(f.community): false, subject.Ephemeral(f.community): true} {
 		active := make(chan struct{})
 		pending = append(pending, active)
 		activate := sync.OnceFunc(func() { close(active) })
-		listeners.Go(func() {
+		f.background.Go(func() {
 			err := f.set.Listen(ctx, name, func(ctx context.Context, m bus.Msg) {
 				f.set.Metrics.received.Add(ctx, 1)
 				if !f.postMessage(message{m.Data, ephemeral}) {
@@ -115,16 +119,27 @@ func (f *feed) listen(ctx context.Context, listeners *sync.WaitGroup) {
 	}
 }
 
-// step handles the inbox and then reads at most one page of the log. It reports whether it read
-// one.
+// step handles the inbox and then repairs at most one page of the log. It reports whether it did.
 func (f *feed) step(ctx context.Context) bool {
 	in := f.takeInbox()
+	read := f.reading
+	if in.page != nil {
+		f.reading = nil // first, so that a panic cannot leave the feed waiting for it
+	}
+	if in.checked != nil {
+		f.checking = false
+		f.admit(in.checked)
+	}
 	for _, c := range in.commands {
 		if c.subscribe != nil {
-			f.subscribe(c.subscribe)
+			f.join(c.subscribe)
 		} else {
 			f.unsubscribe(c.unsubscribe)
 		}
+	}
+	f.checkWaiting(ctx)
+	if in.page != nil {
+		f.finishCatchUp(ctx, read, in.page)
 	}
 	for _, m := range in.messages {
 		f.receive(ctx, m)
@@ -140,11 +155,8 @@ func (f *feed) step(ctx context.Context) bool {
 		return true
 	}
 	f.admitCaughtUp()
-	s := f.nextToCatchUp()
-	if s != nil {
-		f.catchUp(ctx, s)
-	}
-	return s != nil
+	f.startCatchUp(ctx)
+	return false
 }
 
 // receive handles a message from NATS.
@@ -168,6 +180,7 @@ func (f *feed) receive(ctx context.Context, m message) {
 	f.recordChanges(&batch)
 	if batch.GetAfter() != nil {
 		f.apply(ctx, &batch, false)
+		f.reading.keep(&batch, len(m.payload))
 	}
 	f.behind = f.behind || batch.GetUpto() != nil && !f.position.reached(positionOf(batch.GetUpto()))
 }

@@ -20,6 +20,8 @@ type inbox struct {
 	bytes    int                // of messages
 	tick     bool               // the poll has run
 	head     *commonv1.Position // its result; nil if it failed
+	checked  *joiners           // the check of new subscriptions has ended
+	page     *catchUpResult     // the read for those that are behind has ended
 }
 
 // command has exactly one field set.

@@ -137,24 +137,71 @@ func (f *feed) nextToCatchUp() *subscription {
 	return next
 }
 
-// catchUp moves s forward by one page, and with it every subscription whose position is on that
-// page. It does not retry, because the subscriptions that are caught up would have to wait.
-func (f *feed) catchUp(ctx context.Context, s *subscription) {
+// catchUpRead is a read of the log for subscriptions that are behind. The feed moves on meanwhile.
+type catchUpRead struct {
+	from position
+	// feedAt and turns are the feed's position and turns when the read began.
+	feedAt position
+	turns  uint64
+	// missed holds the batches that NATS has delivered since. They continue the page, so a subscription
+	// catches up however busy the community is.
+	missed []*busv1.LogBatch
+	bytes  int
+}
+
+// keep adds a batch of the given encoded size to r.missed, if it fits. r may be nil.
+func (r *catchUpRead) keep(batch *busv1.LogBatch, size int) {
+	if r != nil && r.bytes < maxMessageBytes {
+		r.missed = append(r.missed, batch)
+		r.bytes += size
+	}
+}
+
+// catchUpResult is the outcome of a catchUpRead.
+type catchUpResult struct {
+	page *searchv1.ReadLogResponse
+	err  error
+}
+
+// startCatchUp reads the next page for the subscriptions that are behind, in the background.
+func (f *feed) startCatchUp(ctx context.Context) {
+	if f.reading != nil {
+		return
+	}
+	s := f.nextToCatchUp()
+	if s == nil {
+		return
+	}
 	f.set.Metrics.catchUps.Add(ctx, 1)
 	f.movedFirst = !s.moved
 	f.requeue(s)
 	from := s.position
-	page, err := f.read(ctx, from)
+	f.reading = &catchUpRead{from: from, feedAt: f.position, turns: f.turns}
+	f.background.Go(func() {
+		page, err := f.read(ctx, from)
+		f.post(func(in *inbox) { in.page = &catchUpResult{page, err} })
+	})
+}
+
+// finishCatchUp moves forward every subscription whose position is on the page. It does not retry a
+// failed read, because the gateways can try another node.
+func (f *feed) finishCatchUp(ctx context.Context, r *catchUpRead, result *catchUpResult) {
 	switch {
-	case fault.ReasonOf(err) == fault.NotFound:
+	case fault.ReasonOf(result.err) == fault.NotFound:
 		f.dropWhere(ctx, fault.NotFound, "the log does not know the position", func(s *subscription) bool {
-			return !s.caughtUp && s.position.reached(from)
+			return !s.caughtUp && s.turn <= r.turns && s.position.reached(r.from)
 		})
-	case err != nil:
-		f.dropWhere(ctx, fault.Overloaded, "reading the log failed", func(s *subscription) bool { return !s.caughtUp })
-	case f.apply(ctx, page.GetBatch(), true) && !page.GetMore():
-		// The page ends at the head. If the feed is elsewhere, it is the one that must move.
-		f.behind = f.position != positionOf(page.GetBatch().GetUpto())
+	case result.err != nil:
+		f.dropWhere(ctx, fault.Overloaded, "reading the log failed", func(s *subscription) bool {
+			return !s.caughtUp && s.turn <= r.turns
+		})
+	case f.apply(ctx, result.page.GetBatch(), true) && !result.page.GetMore():
+		// The page ends at the head. If the feed is before it, or was already beyond it, the feed must move.
+		head := positionOf(result.page.GetBatch().GetUpto())
+		f.behind = f.behind || !f.position.reached(head) || r.feedAt != head && r.feedAt.reached(head)
+		for _, batch := range r.missed {
+			f.apply(ctx, batch, false)
+		}
 	}
 }
 

@@ -78,10 +78,11 @@ type peer struct {
 	handles   []*deliver.Handle // recipients of the event being dispatched
 }
 
-func (f *feed) subscribe(c *Subscribe) {
+// subscribe adds a subscription. It returns nil if the gateway has withdrawn it in the meantime.
+func (f *feed) subscribe(c *Subscribe) *subscription {
 	link := c.Handle.Link()
 	if !link.Attached(c.Handle) {
-		return
+		return nil
 	}
 	if len(f.peers) == 0 {
 		// Nothing has followed the log since the subscription's query.
@@ -112,6 +113,7 @@ func (f *feed) subscribe(c *Subscribe) {
 		t.members[m] = struct{}{}
 		t.swept = nil
 	}
+	return s
 }
 
 // topic returns a channel's topic, creating it if necessary.

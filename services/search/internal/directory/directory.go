@@ -24,7 +24,8 @@ type Store interface {
 	// CommunityByHost returns the community for the first registered host in hosts.
 	CommunityByHost(ctx context.Context, hosts []string) (store.Community, bool, error)
 	// TopicAccess returns a topic's access state for the given keys.
-	TopicAccess(ctx context.Context, community tenant.ID, h string, keys []nostr.PubKey) (store.Topic, error)
+	TopicAccess(ctx context.Context, community tenant.ID, h string, keys []nostr.PubKey,
+		checks ...store.ChannelCheck) (store.Topic, error)
 }
 
 // Directory performs lookups on a Store. It is safe for concurrent use.
@@ -101,6 +102,7 @@ var errBehind = errors.New("database has not caught up to the requested state")
 // in time.
 func (d *Directory) Access(
 	ctx context.Context, community tenant.ID, h string, keys []nostr.PubKey, want store.MinState,
+	checks ...store.ChannelCheck,
 ) (store.Topic, error) {
 	if !nostr.ValidChannelID(h) {
 		h = "" // matches no channel
@@ -110,7 +112,7 @@ func (d *Directory) Access(
 	}
 	var topic store.Topic
 	err := d.await(ctx, func() (behind bool, err error) {
-		topic, err = d.store.TopicAccess(ctx, community, h, keys)
+		topic, err = d.store.TopicAccess(ctx, community, h, keys, checks...)
 		return err == nil && topic.Behind(want), err
 	})
 	if err != nil {

@@ -41,7 +41,9 @@ func (r *fakeReplica) CommunityByHost(_ context.Context, hosts []string) (store.
 	return c, true, r.err
 }
 
-func (r *fakeReplica) TopicAccess(_ context.Context, _ tenant.ID, h string, _ []nostr.PubKey) (store.Topic, error) {
+func (r *fakeReplica) TopicAccess(
+	_ context.Context, _ tenant.ID, h string, _ []nostr.PubKey, _ ...store.ChannelCheck,
+) (store.Topic, error) {
 	r.channels = append(r.channels, h)
 	v := r.version()
 	return store.Topic{

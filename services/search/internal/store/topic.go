@@ -30,6 +30,8 @@ type Topic struct {
 	Agents []Agent
 	// Channel is nil if the topic is global or the channel does not exist.
 	Channel *TopicChannel
+	// Checked has the state for each ChannelCheck, in order. An entry is nil if the channel does not exist.
+	Checked []*TopicChannel
 	// Standby is true if the snapshot came from a Postgres standby, which may lag.
 	Standby bool
 	// Time is when expirations were evaluated, in Unix microseconds on the database clock.
@@ -63,15 +65,27 @@ type TopicChannel struct {
 	Members map[nostr.PubKey]bool
 }
 
+// ChannelCheck asks for the access state of one key in a further channel.
+type ChannelCheck struct {
+	// Channel must be a valid channel ID, or empty.
+	Channel string
+	// Key must be one of the keys being checked.
+	Key nostr.PubKey
+}
+
+// Reads reports whether key can read ch, which is nil if the channel does not exist.
+func (t *Topic) Reads(ch *TopicChannel, key nostr.PubKey) bool {
+	return ch != nil && t.Users[key].Reads(t.Community, access.Channel{Private: ch.Private, Member: ch.Members[key]})
+}
+
 // Allowed reports whether each key can read channel h, or the global topic if h is empty.
 func (t *Topic) Allowed(h string, keys []nostr.PubKey) []bool {
 	allowed := make([]bool, len(keys))
 	for i, k := range keys {
-		switch {
-		case h == "":
+		if h == "" {
 			allowed[i] = t.Users[k].Admitted(t.Community)
-		case t.Channel != nil:
-			allowed[i] = t.Users[k].Reads(t.Community, access.Channel{Private: t.Channel.Private, Member: t.Channel.Members[k]})
+		} else {
+			allowed[i] = t.Reads(t.Channel, k)
 		}
 	}
 	return allowed
@@ -127,6 +141,15 @@ func (t *Topic) Behind(want MinState) bool {
 	return t.CommunityVersion < want.Community || have < want.Channel
 }
 
+type topicAccessArgs struct {
+	Community tenant.ID
+	H         string
+	Keys      [][]byte
+	// CheckedChannels and CheckedKeys are parallel.
+	CheckedChannels []string
+	CheckedKeys     [][]byte
+}
+
 type topicAccessRow struct {
 	Standby          bool
 	Time             int64
@@ -143,57 +166,70 @@ type topicAccessRow struct {
 	Private          bool
 	Version          uint64
 	ChannelMembers   []bool
+	Checked          [][]byte
 	Expiries         [][]byte
 	History          int64
 }
 
-// sqlTopicAccess reads the access state of community $1 and channel $2 for keys $3. It is one statement
+// sqlTopicAccess reads the access state of a community and a channel for some keys. It is one statement
 // so that it sees one snapshot. It reports now(), which the views also use for expiration, and each
 // key's earliest future expiry.
-var sqlTopicAccess = stmt.Query3[tenant.ID, string, [][]byte, topicAccessRow](`
+var sqlTopicAccess = stmt.Query[topicAccessArgs, topicAccessRow](`
 SELECT pg_catalog.pg_is_in_recovery() AS standby, (extract(epoch FROM now()) * 1000000)::bigint AS time,
     c.id IS NOT NULL AND c.archived_at IS NULL AS active, coalesce(c.access = 'closed', false) AS closed,
     coalesce(c.access = 'public', false) AS public, coalesce(c.acl_version, 0) AS community_version,
-    ARRAY(SELECT ` + access.RoleOf("c.id", "q.key") + ` FROM unnest($3::bytea[]) AS q (key)) AS roles,
+    ARRAY(SELECT ` + access.RoleOf("c.id", "q.key") + ` FROM unnest(@keys::bytea[]) AS q (key)) AS roles,
     ARRAY(SELECT coalesce(c.access = 'closed', false) AND ` + access.Member("c.id", "q.key") + `
-        FROM unnest($3::bytea[]) AS q (key)) AS members,
-    ARRAY(SELECT ` + access.Banned("c.id", "q.key") + ` FROM unnest($3::bytea[]) AS q (key)) AS banned,
-    ARRAY(SELECT q.key FROM unnest($3::bytea[]) AS q (key) WHERE ` + access.Lapsed("c.id", "q.key") + `) AS lapsed,
+        FROM unnest(@keys::bytea[]) AS q (key)) AS members,
+    ARRAY(SELECT ` + access.Banned("c.id", "q.key") + ` FROM unnest(@keys::bytea[]) AS q (key)) AS banned,
+    ARRAY(SELECT q.key FROM unnest(@keys::bytea[]) AS q (key) WHERE ` + access.Lapsed("c.id", "q.key") + `) AS lapsed,
     ARRAY(SELECT a.pubkey || a.owner || boolsend(a.provisional)
-        FROM unnest($3::bytea[]) AS wanted (key)
-        CROSS JOIN ingest.agents_by_pubkey(c.id, wanted.key) AS a WHERE $2 = '') AS agents,
+        FROM unnest(@keys::bytea[]) AS wanted (key)
+        CROSS JOIN ingest.agents_by_pubkey(c.id, wanted.key) AS a WHERE @h = '') AS agents,
     coalesce(ch.id, 0) AS channel_id, coalesce(ch.visibility = 'private', false) AS private, coalesce(ch.acl_version,
         0) AS version,
     ARRAY(SELECT ch.id IS NOT NULL AND ` + access.InChannel("c.id", "ch.id", "q.key") + `
-        FROM unnest($3::bytea[]) AS q (key)) AS channel_members,
+        FROM unnest(@keys::bytea[]) AS q (key)) AS channel_members,
+    ARRAY(SELECT (
+            SELECT int8send(other.id) || int8send(other.acl_version) || boolsend(other.visibility = 'private')
+                || boolsend(` + access.InChannel("c.id", "other.id", "q.key") + `)
+            FROM ingest.channels_by_h(c.id, q.h) AS other)
+        FROM unnest(@checked_channels::text[], @checked_keys::bytea[]) AS q (h, key)) AS checked,
     ARRAY(SELECT e.pubkey || int8send((extract(epoch FROM min(e.at)) * 1000000)::bigint)
         FROM (
-            SELECT a.pubkey, a.until FROM unnest($3::bytea[]) AS wanted (key)
+            SELECT a.pubkey, a.until FROM unnest(@keys::bytea[]) AS wanted (key)
             CROSS JOIN ingest.agents_by_pubkey(c.id, wanted.key) AS a
             UNION ALL
-            SELECT b.pubkey, b.expires_at FROM unnest($3::bytea[]) AS wanted (key)
+            SELECT b.pubkey, b.expires_at FROM unnest(@keys::bytea[]) AS wanted (key)
             CROSS JOIN ingest.banned_pubkeys_by_pubkey(c.id, wanted.key) AS b
             UNION ALL
-            SELECT a.pubkey, b.expires_at FROM unnest($3::bytea[]) AS wanted (key)
+            SELECT a.pubkey, b.expires_at FROM unnest(@keys::bytea[]) AS wanted (key)
             CROSS JOIN ingest.agents_by_pubkey(c.id, wanted.key) AS a
             CROSS JOIN ingest.banned_pubkeys_by_pubkey(c.id, a.owner) AS b
             UNION ALL
-            SELECT q.key, ` + access.LeasedUntil("c.id", "q.key") + ` FROM unnest($3::bytea[]) AS q (key)
+            SELECT q.key, ` + access.LeasedUntil("c.id", "q.key") + ` FROM unnest(@keys::bytea[]) AS q (key)
         ) AS e (pubkey, at)
         WHERE e.at > now() GROUP BY e.pubkey) AS expiries,
     ` + postgres.HistoryID + ` AS history
 FROM (SELECT) AS one
-LEFT JOIN ingest.communities c ON c.id = $1
-LEFT JOIN ingest.channels ch ON ch.community_id = c.id AND ch.h = $2`)
+LEFT JOIN ingest.communities c ON c.id = @community
+LEFT JOIN ingest.channels ch ON ch.community_id = c.id AND ch.h = @h`)
 
 // TopicAccess returns the access state of channel h for the given keys. An empty h selects the
 // global topic.
-func (s *Store) TopicAccess(ctx context.Context, community tenant.ID, h string, keys []nostr.PubKey) (Topic, error) {
+func (s *Store) TopicAccess(
+	ctx context.Context, community tenant.ID, h string, keys []nostr.PubKey, checks ...ChannelCheck,
+) (Topic, error) {
+	args := topicAccessArgs{Community: community, H: h, Keys: keyBytes(keys)}
+	for _, check := range checks {
+		args.CheckedChannels = append(args.CheckedChannels, check.Channel)
+		args.CheckedKeys = append(args.CheckedKeys, check.Key[:])
+	}
 	var t Topic
 	err := s.read(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		t = Topic{Users: make(map[nostr.PubKey]access.User, len(keys))}
 		ch := TopicChannel{Members: map[nostr.PubKey]bool{}}
-		row, err := sqlTopicAccess(community, h, keyBytes(keys)).One(ctx, conn)
+		row, err := sqlTopicAccess(args).One(ctx, conn)
 		t.Standby = row.Standby
 		t.Time = row.Time
 		t.Community.Active = row.Active
@@ -225,9 +261,24 @@ func (s *Store) TopicAccess(ctx context.Context, community tenant.ID, h string, 
 		if ch.ID != 0 {
 			t.Channel = &ch
 		}
+		for i, packed := range row.Checked {
+			t.Checked = append(t.Checked, unpackChannel(packed, checks[i].Key))
+		}
 		return nil
 	})
 	return t, err
+}
+
+// unpackChannel decodes an 8-byte surrogate key, an 8-byte version, and one byte each for whether the
+// channel is private and whether key is a member. It returns nil for NULL.
+func unpackChannel(packed []byte, key nostr.PubKey) *TopicChannel {
+	if packed == nil {
+		return nil
+	}
+	return &TopicChannel{
+		ID: int64(binary.BigEndian.Uint64(packed)), Version: binary.BigEndian.Uint64(packed[8:]), Private: packed[16] != 0,
+		Members: map[nostr.PubKey]bool{key: packed[17] != 0 && !key.IsZero()},
+	}
 }
 
 type peerRow struct {

@@ -1107,7 +1107,9 @@ type CheckAccessRequest struct {
 	MinTime int64 `protobuf:"varint,6,opt,name=min_time,json=minTime,proto3" json:"min_time,omitempty"`
 	// peers are the keys whose profiles the caller wants to show, 32 bytes each. See Guest. Their number
 	// times the number of pubkeys must be at most 8,192.
-	Peers         [][]byte `protobuf:"bytes,7,rep,name=peers,proto3" json:"peers,omitempty"`
+	Peers [][]byte `protobuf:"bytes,7,rep,name=peers,proto3" json:"peers,omitempty"`
+	// channel_checks asks about further channels in the same snapshot. It has at most 4,096 entries.
+	ChannelChecks []*ChannelCheck `protobuf:"bytes,8,rep,name=channel_checks,json=channelChecks,proto3" json:"channel_checks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1191,6 +1193,132 @@ func (x *CheckAccessRequest) GetPeers() [][]byte {
 	return nil
 }
 
+func (x *CheckAccessRequest) GetChannelChecks() []*ChannelCheck {
+	if x != nil {
+		return x.ChannelChecks
+	}
+	return nil
+}
+
+// ChannelCheck asks whether a key can read a channel.
+type ChannelCheck struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// channel is the channel ID.
+	Channel string `protobuf:"bytes,1,opt,name=channel,proto3" json:"channel,omitempty"`
+	// key is an index into CheckAccessRequest.pubkeys.
+	Key           uint32 `protobuf:"varint,2,opt,name=key,proto3" json:"key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChannelCheck) Reset() {
+	*x = ChannelCheck{}
+	mi := &file_apiary_search_v1_search_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChannelCheck) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChannelCheck) ProtoMessage() {}
+
+func (x *ChannelCheck) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_search_v1_search_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChannelCheck.ProtoReflect.Descriptor instead.
+func (*ChannelCheck) Descriptor() ([]byte, []int) {
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *ChannelCheck) GetChannel() string {
+	if x != nil {
+		return x.Channel
+	}
+	return ""
+}
+
+func (x *ChannelCheck) GetKey() uint32 {
+	if x != nil {
+		return x.Key
+	}
+	return 0
+}
+
+// ChannelVerdict answers a ChannelCheck. It expires with the key's valid_until.
+type ChannelVerdict struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// allowed reports whether the key can read the channel.
+	Allowed bool `protobuf:"varint,1,opt,name=allowed,proto3" json:"allowed,omitempty"`
+	// channel_id is the channel's surrogate key, or 0 for an unknown channel.
+	ChannelId int64 `protobuf:"varint,2,opt,name=channel_id,json=channelId,proto3" json:"channel_id,omitempty"`
+	// acl_version is the channel ACL version that was read, or 0 for an unknown channel.
+	AclVersion    uint64 `protobuf:"varint,3,opt,name=acl_version,json=aclVersion,proto3" json:"acl_version,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChannelVerdict) Reset() {
+	*x = ChannelVerdict{}
+	mi := &file_apiary_search_v1_search_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChannelVerdict) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChannelVerdict) ProtoMessage() {}
+
+func (x *ChannelVerdict) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_search_v1_search_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChannelVerdict.ProtoReflect.Descriptor instead.
+func (*ChannelVerdict) Descriptor() ([]byte, []int) {
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *ChannelVerdict) GetAllowed() bool {
+	if x != nil {
+		return x.Allowed
+	}
+	return false
+}
+
+func (x *ChannelVerdict) GetChannelId() int64 {
+	if x != nil {
+		return x.ChannelId
+	}
+	return 0
+}
+
+func (x *ChannelVerdict) GetAclVersion() uint64 {
+	if x != nil {
+		return x.AclVersion
+	}
+	return 0
+}
+
 // CheckAccessResponse is the result of CheckAccess. The allowed, moderator and valid_until lists
 // have one entry per requested key, in request order.
 type CheckAccessResponse struct {
@@ -1224,14 +1352,17 @@ type CheckAccessResponse struct {
 	// the same Header.channel_id.
 	ChannelId int64 `protobuf:"varint,11,opt,name=channel_id,json=channelId,proto3" json:"channel_id,omitempty"`
 	// lapsed lists the keys in banned whose only obstacle is a lease that has ended.
-	Lapsed        [][]byte `protobuf:"bytes,12,rep,name=lapsed,proto3" json:"lapsed,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Lapsed [][]byte `protobuf:"bytes,12,rep,name=lapsed,proto3" json:"lapsed,omitempty"`
+	// channel_verdicts has one entry per channel check, in request order. A replica of an earlier
+	// release leaves it empty.
+	ChannelVerdicts []*ChannelVerdict `protobuf:"bytes,13,rep,name=channel_verdicts,json=channelVerdicts,proto3" json:"channel_verdicts,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *CheckAccessResponse) Reset() {
 	*x = CheckAccessResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[14]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1243,7 +1374,7 @@ func (x *CheckAccessResponse) String() string {
 func (*CheckAccessResponse) ProtoMessage() {}
 
 func (x *CheckAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[14]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1256,7 +1387,7 @@ func (x *CheckAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckAccessResponse.ProtoReflect.Descriptor instead.
 func (*CheckAccessResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{14}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CheckAccessResponse) GetAllowed() []bool {
@@ -1343,6 +1474,13 @@ func (x *CheckAccessResponse) GetLapsed() [][]byte {
 	return nil
 }
 
+func (x *CheckAccessResponse) GetChannelVerdicts() []*ChannelVerdict {
+	if x != nil {
+		return x.ChannelVerdicts
+	}
+	return nil
+}
+
 // Guest is a key with the community role guest.
 type Guest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1357,7 +1495,7 @@ type Guest struct {
 
 func (x *Guest) Reset() {
 	*x = Guest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[15]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1369,7 +1507,7 @@ func (x *Guest) String() string {
 func (*Guest) ProtoMessage() {}
 
 func (x *Guest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[15]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1382,7 +1520,7 @@ func (x *Guest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Guest.ProtoReflect.Descriptor instead.
 func (*Guest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{15}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Guest) GetPubkey() []byte {
@@ -1415,7 +1553,7 @@ type Agent struct {
 
 func (x *Agent) Reset() {
 	*x = Agent{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[16]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1427,7 +1565,7 @@ func (x *Agent) String() string {
 func (*Agent) ProtoMessage() {}
 
 func (x *Agent) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[16]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1440,7 +1578,7 @@ func (x *Agent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Agent.ProtoReflect.Descriptor instead.
 func (*Agent) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{16}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Agent) GetPubkey() []byte {
@@ -1546,7 +1684,7 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
 	"\x04host\x18\x03 \x01(\tR\x04host\"-\n" +
 	"\x13ResolveNameResponse\x12\x16\n" +
-	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\"\x89\x02\n" +
+	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\"\xd0\x02\n" +
 	"\x12CheckAccessRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x18\n" +
 	"\achannel\x18\x02 \x01(\tR\achannel\x12\x18\n" +
@@ -1554,7 +1692,17 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\x19min_community_acl_version\x18\x04 \x01(\x04R\x16minCommunityAclVersion\x125\n" +
 	"\x17min_channel_acl_version\x18\x05 \x01(\x04R\x14minChannelAclVersion\x12\x19\n" +
 	"\bmin_time\x18\x06 \x01(\x03R\aminTime\x12\x14\n" +
-	"\x05peers\x18\a \x03(\fR\x05peers\"\xd2\x03\n" +
+	"\x05peers\x18\a \x03(\fR\x05peers\x12E\n" +
+	"\x0echannel_checks\x18\b \x03(\v2\x1e.apiary.search.v1.ChannelCheckR\rchannelChecks\":\n" +
+	"\fChannelCheck\x12\x18\n" +
+	"\achannel\x18\x01 \x01(\tR\achannel\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\rR\x03key\"j\n" +
+	"\x0eChannelVerdict\x12\x18\n" +
+	"\aallowed\x18\x01 \x01(\bR\aallowed\x12\x1d\n" +
+	"\n" +
+	"channel_id\x18\x02 \x01(\x03R\tchannelId\x12\x1f\n" +
+	"\vacl_version\x18\x03 \x01(\x04R\n" +
+	"aclVersion\"\x9f\x04\n" +
 	"\x13CheckAccessResponse\x12\x18\n" +
 	"\aallowed\x18\x01 \x03(\bR\aallowed\x122\n" +
 	"\x15community_acl_version\x18\x02 \x01(\x04R\x13communityAclVersion\x12.\n" +
@@ -1571,7 +1719,8 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	" \x03(\v2\x17.apiary.search.v1.GuestR\x06guests\x12\x1d\n" +
 	"\n" +
 	"channel_id\x18\v \x01(\x03R\tchannelId\x12\x16\n" +
-	"\x06lapsed\x18\f \x03(\fR\x06lapsed\"5\n" +
+	"\x06lapsed\x18\f \x03(\fR\x06lapsed\x12K\n" +
+	"\x10channel_verdicts\x18\r \x03(\v2 .apiary.search.v1.ChannelVerdictR\x0fchannelVerdicts\"5\n" +
 	"\x05Guest\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12\x14\n" +
 	"\x05peers\x18\x02 \x03(\fR\x05peers\"W\n" +
@@ -1610,7 +1759,7 @@ func file_apiary_search_v1_search_proto_rawDescGZIP() []byte {
 }
 
 var file_apiary_search_v1_search_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_apiary_search_v1_search_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_apiary_search_v1_search_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_apiary_search_v1_search_proto_goTypes = []any{
 	(Completeness)(0),                // 0: apiary.search.v1.Completeness
 	(*RunQueriesRequest)(nil),        // 1: apiary.search.v1.RunQueriesRequest
@@ -1627,59 +1776,63 @@ var file_apiary_search_v1_search_proto_goTypes = []any{
 	(*ResolveNameRequest)(nil),       // 12: apiary.search.v1.ResolveNameRequest
 	(*ResolveNameResponse)(nil),      // 13: apiary.search.v1.ResolveNameResponse
 	(*CheckAccessRequest)(nil),       // 14: apiary.search.v1.CheckAccessRequest
-	(*CheckAccessResponse)(nil),      // 15: apiary.search.v1.CheckAccessResponse
-	(*Guest)(nil),                    // 16: apiary.search.v1.Guest
-	(*Agent)(nil),                    // 17: apiary.search.v1.Agent
-	nil,                              // 18: apiary.search.v1.ResolveCommunityResponse.QuotasEntry
-	(*v1.Principal)(nil),             // 19: apiary.common.v1.Principal
-	(*v1.Filter)(nil),                // 20: apiary.common.v1.Filter
-	(*v1.Position)(nil),              // 21: apiary.common.v1.Position
-	(*SearchTextRequest)(nil),        // 22: apiary.search.v1.SearchTextRequest
-	(*QueryGraphRequest)(nil),        // 23: apiary.search.v1.QueryGraphRequest
-	(*ReadPageRequest)(nil),          // 24: apiary.search.v1.ReadPageRequest
-	(*SearchTextResponse)(nil),       // 25: apiary.search.v1.SearchTextResponse
-	(*QueryGraphResponse)(nil),       // 26: apiary.search.v1.QueryGraphResponse
-	(*ReadPageResponse)(nil),         // 27: apiary.search.v1.ReadPageResponse
+	(*ChannelCheck)(nil),             // 15: apiary.search.v1.ChannelCheck
+	(*ChannelVerdict)(nil),           // 16: apiary.search.v1.ChannelVerdict
+	(*CheckAccessResponse)(nil),      // 17: apiary.search.v1.CheckAccessResponse
+	(*Guest)(nil),                    // 18: apiary.search.v1.Guest
+	(*Agent)(nil),                    // 19: apiary.search.v1.Agent
+	nil,                              // 20: apiary.search.v1.ResolveCommunityResponse.QuotasEntry
+	(*v1.Principal)(nil),             // 21: apiary.common.v1.Principal
+	(*v1.Filter)(nil),                // 22: apiary.common.v1.Filter
+	(*v1.Position)(nil),              // 23: apiary.common.v1.Position
+	(*SearchTextRequest)(nil),        // 24: apiary.search.v1.SearchTextRequest
+	(*QueryGraphRequest)(nil),        // 25: apiary.search.v1.QueryGraphRequest
+	(*ReadPageRequest)(nil),          // 26: apiary.search.v1.ReadPageRequest
+	(*SearchTextResponse)(nil),       // 27: apiary.search.v1.SearchTextResponse
+	(*QueryGraphResponse)(nil),       // 28: apiary.search.v1.QueryGraphResponse
+	(*ReadPageResponse)(nil),         // 29: apiary.search.v1.ReadPageResponse
 }
 var file_apiary_search_v1_search_proto_depIdxs = []int32{
 	3,  // 0: apiary.search.v1.RunQueriesRequest.query:type_name -> apiary.search.v1.QueryRequest
 	5,  // 1: apiary.search.v1.RunQueriesResponse.response:type_name -> apiary.search.v1.QueryResponse
-	19, // 2: apiary.search.v1.QueryRequest.principal:type_name -> apiary.common.v1.Principal
-	20, // 3: apiary.search.v1.QueryRequest.filters:type_name -> apiary.common.v1.Filter
+	21, // 2: apiary.search.v1.QueryRequest.principal:type_name -> apiary.common.v1.Principal
+	22, // 3: apiary.search.v1.QueryRequest.filters:type_name -> apiary.common.v1.Filter
 	4,  // 4: apiary.search.v1.QueryRequest.paging:type_name -> apiary.search.v1.Paging
-	21, // 5: apiary.search.v1.QueryRequest.after:type_name -> apiary.common.v1.Position
-	21, // 6: apiary.search.v1.QueryResponse.position:type_name -> apiary.common.v1.Position
+	23, // 5: apiary.search.v1.QueryRequest.after:type_name -> apiary.common.v1.Position
+	23, // 6: apiary.search.v1.QueryResponse.position:type_name -> apiary.common.v1.Position
 	0,  // 7: apiary.search.v1.QueryResponse.completeness:type_name -> apiary.search.v1.Completeness
-	19, // 8: apiary.search.v1.ListIDsRequest.principal:type_name -> apiary.common.v1.Principal
-	20, // 9: apiary.search.v1.ListIDsRequest.filters:type_name -> apiary.common.v1.Filter
-	19, // 10: apiary.search.v1.CountRequest.principal:type_name -> apiary.common.v1.Principal
-	20, // 11: apiary.search.v1.CountRequest.filters:type_name -> apiary.common.v1.Filter
-	18, // 12: apiary.search.v1.ResolveCommunityResponse.quotas:type_name -> apiary.search.v1.ResolveCommunityResponse.QuotasEntry
-	17, // 13: apiary.search.v1.CheckAccessResponse.agents:type_name -> apiary.search.v1.Agent
-	16, // 14: apiary.search.v1.CheckAccessResponse.guests:type_name -> apiary.search.v1.Guest
-	1,  // 15: apiary.search.v1.SearchService.RunQueries:input_type -> apiary.search.v1.RunQueriesRequest
-	22, // 16: apiary.search.v1.SearchService.SearchText:input_type -> apiary.search.v1.SearchTextRequest
-	23, // 17: apiary.search.v1.SearchService.QueryGraph:input_type -> apiary.search.v1.QueryGraphRequest
-	24, // 18: apiary.search.v1.SearchService.ReadPage:input_type -> apiary.search.v1.ReadPageRequest
-	8,  // 19: apiary.search.v1.SearchService.Count:input_type -> apiary.search.v1.CountRequest
-	6,  // 20: apiary.search.v1.SearchService.ListIDs:input_type -> apiary.search.v1.ListIDsRequest
-	10, // 21: apiary.search.v1.SearchService.ResolveCommunity:input_type -> apiary.search.v1.ResolveCommunityRequest
-	12, // 22: apiary.search.v1.SearchService.ResolveName:input_type -> apiary.search.v1.ResolveNameRequest
-	14, // 23: apiary.search.v1.SearchService.CheckAccess:input_type -> apiary.search.v1.CheckAccessRequest
-	2,  // 24: apiary.search.v1.SearchService.RunQueries:output_type -> apiary.search.v1.RunQueriesResponse
-	25, // 25: apiary.search.v1.SearchService.SearchText:output_type -> apiary.search.v1.SearchTextResponse
-	26, // 26: apiary.search.v1.SearchService.QueryGraph:output_type -> apiary.search.v1.QueryGraphResponse
-	27, // 27: apiary.search.v1.SearchService.ReadPage:output_type -> apiary.search.v1.ReadPageResponse
-	9,  // 28: apiary.search.v1.SearchService.Count:output_type -> apiary.search.v1.CountResponse
-	7,  // 29: apiary.search.v1.SearchService.ListIDs:output_type -> apiary.search.v1.ListIDsResponse
-	11, // 30: apiary.search.v1.SearchService.ResolveCommunity:output_type -> apiary.search.v1.ResolveCommunityResponse
-	13, // 31: apiary.search.v1.SearchService.ResolveName:output_type -> apiary.search.v1.ResolveNameResponse
-	15, // 32: apiary.search.v1.SearchService.CheckAccess:output_type -> apiary.search.v1.CheckAccessResponse
-	24, // [24:33] is the sub-list for method output_type
-	15, // [15:24] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	21, // 8: apiary.search.v1.ListIDsRequest.principal:type_name -> apiary.common.v1.Principal
+	22, // 9: apiary.search.v1.ListIDsRequest.filters:type_name -> apiary.common.v1.Filter
+	21, // 10: apiary.search.v1.CountRequest.principal:type_name -> apiary.common.v1.Principal
+	22, // 11: apiary.search.v1.CountRequest.filters:type_name -> apiary.common.v1.Filter
+	20, // 12: apiary.search.v1.ResolveCommunityResponse.quotas:type_name -> apiary.search.v1.ResolveCommunityResponse.QuotasEntry
+	15, // 13: apiary.search.v1.CheckAccessRequest.channel_checks:type_name -> apiary.search.v1.ChannelCheck
+	19, // 14: apiary.search.v1.CheckAccessResponse.agents:type_name -> apiary.search.v1.Agent
+	18, // 15: apiary.search.v1.CheckAccessResponse.guests:type_name -> apiary.search.v1.Guest
+	16, // 16: apiary.search.v1.CheckAccessResponse.channel_verdicts:type_name -> apiary.search.v1.ChannelVerdict
+	1,  // 17: apiary.search.v1.SearchService.RunQueries:input_type -> apiary.search.v1.RunQueriesRequest
+	24, // 18: apiary.search.v1.SearchService.SearchText:input_type -> apiary.search.v1.SearchTextRequest
+	25, // 19: apiary.search.v1.SearchService.QueryGraph:input_type -> apiary.search.v1.QueryGraphRequest
+	26, // 20: apiary.search.v1.SearchService.ReadPage:input_type -> apiary.search.v1.ReadPageRequest
+	8,  // 21: apiary.search.v1.SearchService.Count:input_type -> apiary.search.v1.CountRequest
+	6,  // 22: apiary.search.v1.SearchService.ListIDs:input_type -> apiary.search.v1.ListIDsRequest
+	10, // 23: apiary.search.v1.SearchService.ResolveCommunity:input_type -> apiary.search.v1.ResolveCommunityRequest
+	12, // 24: apiary.search.v1.SearchService.ResolveName:input_type -> apiary.search.v1.ResolveNameRequest
+	14, // 25: apiary.search.v1.SearchService.CheckAccess:input_type -> apiary.search.v1.CheckAccessRequest
+	2,  // 26: apiary.search.v1.SearchService.RunQueries:output_type -> apiary.search.v1.RunQueriesResponse
+	27, // 27: apiary.search.v1.SearchService.SearchText:output_type -> apiary.search.v1.SearchTextResponse
+	28, // 28: apiary.search.v1.SearchService.QueryGraph:output_type -> apiary.search.v1.QueryGraphResponse
+	29, // 29: apiary.search.v1.SearchService.ReadPage:output_type -> apiary.search.v1.ReadPageResponse
+	9,  // 30: apiary.search.v1.SearchService.Count:output_type -> apiary.search.v1.CountResponse
+	7,  // 31: apiary.search.v1.SearchService.ListIDs:output_type -> apiary.search.v1.ListIDsResponse
+	11, // 32: apiary.search.v1.SearchService.ResolveCommunity:output_type -> apiary.search.v1.ResolveCommunityResponse
+	13, // 33: apiary.search.v1.SearchService.ResolveName:output_type -> apiary.search.v1.ResolveNameResponse
+	17, // 34: apiary.search.v1.SearchService.CheckAccess:output_type -> apiary.search.v1.CheckAccessResponse
+	26, // [26:35] is the sub-list for method output_type
+	17, // [17:26] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_apiary_search_v1_search_proto_init() }
@@ -1696,7 +1849,7 @@ func file_apiary_search_v1_search_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_search_v1_search_proto_rawDesc), len(file_apiary_search_v1_search_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   18,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1,0 +1,84 @@
+package access
+
+import (
+	"context"
+
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
+)
+
+// Batch fetches the first verdicts of keys on many topics of one community, in one call. It refers to
+// no Topic, so another goroutine can run the check. It is not safe for concurrent use.
+type Batch struct {
+	request  *searchv1.CheckAccessRequest
+	keys     map[nostr.PubKey]uint32 // indexes into the request's keys
+	verdicts map[reader]verdict
+}
+
+// reader is a key on a topic.
+type reader struct {
+	channel string
+	key     nostr.PubKey
+}
+
+// NewBatch returns an empty Batch.
+func NewBatch(community tenant.ID) *Batch {
+	return &Batch{
+		request: &searchv1.CheckAccessRequest{Community: int64(community)},
+		keys:    make(map[nostr.PubKey]uint32), verdicts: make(map[reader]verdict),
+	}
+}
+
+// Add asks for the verdict of key on a channel, or on the global topic if channel is empty. It does
+// nothing once the batch has MaxKeys entries.
+func (b *Batch) Add(channel string, key nostr.PubKey) {
+	if _, added := b.verdicts[reader{channel, key}]; added || len(b.verdicts) == MaxKeys {
+		return
+	}
+	b.verdicts[reader{channel, key}] = verdict{}
+	if _, ok := b.keys[key]; !ok {
+		b.keys[key] = uint32(len(b.keys))
+		b.request.Pubkeys = append(b.request.Pubkeys, key[:])
+	}
+	if channel != "" {
+		b.request.ChannelChecks = append(b.request.ChannelChecks, &searchv1.ChannelCheck{Channel: channel, Key: b.keys[key]})
+	}
+}
+
+// Empty reports whether nothing was added.
+func (b *Batch) Empty() bool { return len(b.verdicts) == 0 }
+
+// Check fetches the verdicts, without retries. After an error, the batch has none. A search replica of
+// an earlier release returns only those of the global topic.
+func (b *Batch) Check(ctx context.Context, c Checker) error {
+	out, err := check(ctx, c, b.request, Versions{})
+	if err != nil {
+		return err
+	}
+	global := verdicts(b.request, out)
+	for key, i := range b.keys {
+		b.verdicts[reader{"", key}] = global[i]
+	}
+	if len(out.GetChannelVerdicts()) != len(b.request.GetChannelChecks()) {
+		return nil
+	}
+	for i, asked := range b.request.GetChannelChecks() {
+		answer := out.GetChannelVerdicts()[i]
+		v := global[asked.GetKey()]
+		v.allowed = answer.GetAllowed()
+		v.versions.ChannelID = answer.GetChannelId()
+		v.versions.Channel = answer.GetAclVersion()
+		b.verdicts[reader{asked.GetChannel(), nostr.PubKey(b.request.GetPubkeys()[asked.GetKey()])}] = v
+	}
+	return nil
+}
+
+// Fill gives the batch's verdicts to those of t's grants that have none.
+func (b *Batch) Fill(t *Topic, grants []*Grant) {
+	for _, g := range grants {
+		if !g.known {
+			g.verdict = b.verdicts[reader{t.Channel, g.key}]
+		}
+	}
+}

@@ -1,0 +1,77 @@
+package feed
+
+import (
+	"context"
+	"log/slog"
+
+	"github.com/apiary-relay/apiary/pkg/platform/telemetry"
+	"github.com/apiary-relay/apiary/services/fanout/internal/access"
+)
+
+// joiners are new subscriptions with the check that fetches their first verdicts.
+type joiners struct {
+	commands []*Subscribe
+	batch    *access.Batch
+}
+
+// join queues a new subscription for checkWaiting. A moved one is added at once, because a failover
+// brings more of them than a few calls could check.
+func (f *feed) join(c *Subscribe) {
+	if c.Moved || len(f.waiting) >= maxCommands {
+		f.subscribe(c)
+		return
+	}
+	f.waiting = append(f.waiting, c)
+}
+
+// checkWaiting fetches the verdicts that the waiting subscriptions lack, in the background. Otherwise
+// the next event of each of their channels would stop the feed for a check.
+//
+// The check only fills the cache. Its verdicts carry their versions, and refresh fetches those that are
+// stale or missing. A subscription therefore waits for at most two calls, and joins even if they fail.
+func (f *feed) checkWaiting(ctx context.Context) {
+	if f.checking || len(f.waiting) == 0 {
+		return
+	}
+	j := &joiners{commands: f.waiting, batch: access.NewBatch(f.community)}
+	f.waiting = nil
+	for _, c := range j.commands {
+		f.addUnknown(j.batch, c)
+	}
+	if j.batch.Empty() {
+		f.admit(j)
+		return
+	}
+	f.checking = true
+	f.background.Go(func() {
+		call, cancel := context.WithTimeout(ctx, f.set.cfg.SearchTimeout)
+		defer cancel()
+		f.set.Metrics.accessChecks.Add(call, 1)
+		if err := j.batch.Check(call, f.set.Search); err != nil && ctx.Err() == nil {
+			f.set.Log.LogAttrs(ctx, slog.LevelDebug, "checking new subscriptions failed", slog.Any(telemetry.KeyError, err))
+		}
+		f.post(func(in *inbox) { in.checked = j })
+	})
+}
+
+func (f *feed) addUnknown(batch *access.Batch, c *Subscribe) {
+	for channel := range c.Topics {
+		t := f.topics[channel]
+		for _, key := range c.Keys {
+			if t == nil || !t.access.Knows(key) {
+				batch.Add(channel, key)
+			}
+		}
+	}
+}
+
+// admit adds the subscriptions with their verdicts.
+func (f *feed) admit(j *joiners) {
+	for _, c := range j.commands {
+		if s := f.subscribe(c); s != nil {
+			for _, m := range s.members {
+				j.batch.Fill(m.topic.access, m.grants)
+			}
+		}
+	}
+}

@@ -1,0 +1,154 @@
+package fanout
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/bus/subject"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+)
+
+// requireBlockedCheck waits until a check has reached the gate of fakeSearch.block.
+func (c *cluster) requireBlockedCheck() {
+	c.t.Helper()
+	require.Eventually(c.t, func() bool { return c.search.blockedCount() > 0 }, waitTimeout, time.Millisecond)
+}
+
+// requireRead waits until the log has been read from seq, after the given number of earlier reads.
+func (c *cluster) requireRead(earlier int, seq int64) {
+	c.t.Helper()
+	require.Eventually(c.t, func() bool {
+		return slices.Contains(c.search.readPositions()[earlier:], seq)
+	}, waitTimeout, time.Millisecond)
+}
+
+func TestJoin_CheckDoesNotDelayOthers(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	g := c.follow(withoutPoll)
+	unblock := c.search.block()
+	g.send(subscribe(2, "hive", chats, asKeys(bob)))
+	c.requireBlockedCheck()
+	e := c.event("hive")
+	c.publish(e)
+	g.requireDelivery(e, 1)
+	unblock()
+	g.requireAttached(2)
+	g.requireDelivery(e, 2)
+	g.requireCaughtUp(2)
+}
+
+func TestJoin_FirstEventsNeedNoCheck(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	c.search.revoke("secret", bob)
+	g := c.follow(withoutPoll)
+	channels := nostr.Filter{Tags: []nostr.TagCondition{{Name: 'h', Values: []string{"wax", "comb", "secret"}}}}
+	g.send(subscribe(2, "", channels, asKeys(bob)), subscribe(3, "", chats, asKeys(bob)))
+	g.requireAttached(2)
+	g.requireAttached(3)
+	c.search.block()
+	events := []*event{c.event("secret", versions(0, 1)), c.event("wax"), c.event("comb"), c.event("")}
+	c.publish(events...)
+	g.requireDelivery(events[1], 2)
+	g.requireDelivery(events[2], 2)
+	g.requireDelivery(events[3], 3)
+}
+
+func TestJoin_ChecksLaterIfSearchIgnoresChannels(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	c.search.earlier = true
+	c.search.revoke("hive", bob)
+	g := c.follow()
+	g.send(subscribe(2, "hive", chats, asKeys(bob)))
+	g.requireAttached(2)
+	e := c.event("hive")
+	c.publish(e)
+	g.requireDelivery(e, 1)
+}
+
+func TestJoin_SkipsSubscriptionThatEndedDuringItsCheck(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	g := c.follow()
+	unblock := c.search.block()
+	g.send(subscribe(2, "hive", chats, asKeys(bob)))
+	c.requireBlockedCheck()
+	g.send(unsubscribe(2), subscribe(3, "wax", chats, moved))
+	g.requireAttached(3)
+	unblock()
+	g.send(subscribe(4, "hive", chats, asKeys(bob)))
+	g.requireAttached(4)
+}
+
+// The verdict is from after the deletion and the grant, and the NATS message from before both.
+func TestJoin_VerdictDoesNotRevealDeletedEvent(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	v := c.search.revoke("wax", bob)
+	g := c.follow(withoutPoll)
+	start := c.search.head(community)
+	secret := c.event("wax", versions(0, v))
+	kept := c.event("wax", versions(0, v))
+	delayed := c.search.commit(secret, kept)
+	c.search.delete(secret)
+	c.search.allow("wax", bob)
+	g.send(subscribe(2, "wax", chats, asKeys(bob), after(start)))
+	g.requireAttached(2)
+	c.notify(subject.Log(community), delayed)
+	g.requireDelivery(kept, 2)
+}
+
+// behind adds subscription 2 of bob, which lacks the returned event. Its read of the log has its result, but
+// does not return until release is called.
+func (c *cluster) behind(g *gateway) (missing *event, release func()) {
+	c.t.Helper()
+	start := c.search.head(community)
+	missing = c.event("hive")
+	c.publish(missing)
+	g.requireDelivery(missing, 1)
+	release = c.search.holdReads()
+	reads := len(c.search.readPositions())
+	g.send(subscribe(2, "hive", chats, asKeys(bob), readable("hive"), after(start)))
+	g.requireAttached(2)
+	c.requireRead(reads, start.GetSeq())
+	return missing, release
+}
+
+func TestCatchUp_DoesNotDelayOthersAndNeedsOneRead(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	g := c.follow(withoutPoll)
+	missing, release := c.behind(g)
+	reads := c.search.readPositions()
+	events := c.events("hive", 3)
+	for _, e := range events {
+		c.publish(e)
+		g.requireDelivery(e, 1)
+	}
+	release()
+	for _, e := range append([]*event{missing}, events...) {
+		g.requireDelivery(e, 2)
+	}
+	g.requireCaughtUp(2)
+	require.Equal(t, reads, c.search.readPositions())
+}
+
+func TestCatchUp_WithholdsEventsAfterARevocation(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	g := c.follow(withoutPoll)
+	missing, release := c.behind(g)
+	e := c.event("hive", versions(0, c.search.revoke("hive", bob)))
+	c.publish(e)
+	g.requireDelivery(e, 1)
+	release()
+	g.requireDelivery(missing, 2)
+	g.requireLost(fault.Blocked, 2)
+	g.requireQuiet()
+}
