@@ -186,9 +186,10 @@ func (v *Verbatim[T]) UnmarshalJSON(data []byte) error {
 // Error is the body of every error response, except those that SCIM and Git define.
 type Error struct {
 	Code errcode.Code `json:"code"`
-	// Error is a message for people. Where Buzz's clients expect a code in this field, it repeats Code.
+	// Error is a message for people, unless Message is set. It then has the fixed text that Buzz's clients
+	// expect: the code relay_membership_required, or "rate-limited: quota exceeded; retry in Ns".
 	Error string `json:"error"`
-	// Message is set if Error repeats Code.
+	// Message is the message for people if Error is a fixed text. For a rate limit, it names the limit.
 	Message string `json:"message,omitempty"`
 
 	ErrorDetails

@@ -36,6 +36,8 @@ func gateClient(community, address, key int) admission.Client {
 	c := admission.Client{Network: netip.PrefixFrom(ip, 32)}
 	c.Community = tenant.ID(community)
 	binary.BigEndian.PutUint32(c.Key[:], uint32(key))
+	c.Key[len(c.Key)-1] = 1 // the zero key is nobody's
+	c.Person = c.Key
 	return c
 }
 
@@ -81,6 +83,20 @@ func TestLogin_IsNotDelayedByOneAddressWithManyKeys(t *testing.T) {
 	})
 }
 
+func TestLogin_IsNotDelayedByOnePersonAtManyAddresses(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g := newGate(t, nil, nobody)
+		for i := range 1000 {
+			agent := gateClient(1, i, i)
+			agent.Person = gateClient(1, 0, 0).Key
+			g.Busy(agent)
+		}
+		_, err := g.Login(t.Context(), gateClient(1, 0, 5000))
+		require.NoError(t, err)
+	})
+}
+
 func TestLogin_IsNotDelayedByAnotherCommunity(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -111,13 +127,13 @@ func TestLogin_WaitsLongerAfterARefusal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGate(t, nil, nobody)
 		release := saturate(g)
-		for _, want := range []time.Duration{3 * time.Second, 18 * time.Second} {
+		for _, want := range []time.Duration{2500 * time.Millisecond, 7500 * time.Millisecond} {
 			start := time.Now()
 			_, err := g.Login(t.Context(), gateClient(1, 1, 1))
 			require.Equal(t, fault.Overloaded, fault.ReasonOf(err))
 			require.Equal(t, want, time.Since(start))
 		}
-		time.AfterFunc(10*time.Second, release)
+		time.AfterFunc(7*time.Second, release)
 		_, err := g.Login(t.Context(), gateClient(1, 1, 1))
 		require.NoError(t, err)
 	})
@@ -131,7 +147,7 @@ func TestLogin_DoesNotStayAheadOfNewcomersAfterARefusal(t *testing.T) {
 		_, err := g.Login(t.Context(), gateClient(1, 1, 1))
 		require.Error(t, err)
 		go g.Login(t.Context(), gateClient(1, 1, 1))
-		time.AfterFunc(4*time.Second, func() {
+		time.AfterFunc(3*time.Second, func() {
 			for range 256 { // one turn
 				g.Busy(gateClient(1, 1000, 1000))()
 			}

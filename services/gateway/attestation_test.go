@@ -100,8 +100,7 @@ func TestAuthorize_LimitsNewAgentsPerIP(t *testing.T) {
 				break
 			}
 		}
-		require.Equal(t, "rate-limited: too many new agents from this IP address, try again in a minute (maximum 60)",
-			f.Message)
+		require.Equal(t, quotaMessage, f.Message)
 		f = loginAgent(gw, gatewaytest.OpenHost, "bot", "bob", "")
 		require.True(t, f.OK)
 	})

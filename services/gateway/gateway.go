@@ -186,6 +186,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	queries := query.New(cfg.query(), query.Deps{
 		Metrics: m, Search: s.search, Presence: presenceClient, Overlays: ingestv1.NewOverlayServiceClient(deps.Ingest),
 		Queries: querymux.NewClient(deps.Search), Timelines: searchv1.NewTimelineServiceClient(deps.Search),
+		Observe: s.gate.Observe,
 	})
 	publisher := submit.NewPublisher(s.submit, pendingBytes, deps.Tracer, m)
 	s.sessions = session.NewServer(cfg.session(), session.Deps{

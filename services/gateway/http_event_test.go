@@ -70,6 +70,10 @@ func TestSubmit_MatchesWebSocketVerdict(t *testing.T) {
 				require.Equal(t, tt.status, status)
 				require.Equal(t, tt.accepted, ok.OK)
 				require.Equal(t, tt.accepted, v.Accepted)
+				if status == http.StatusTooManyRequests {
+					require.Equal(t, "rate-limited: slow down", v.Message, "only a response can name the limit")
+					v.Message = ""
+				}
 				require.Equal(t, ok.Message, v.Message+v.Error)
 				if status == http.StatusOK {
 					require.Equal(t, ev.ID.String(), v.EventID)
@@ -158,8 +162,9 @@ func TestSubmit_NonMemberMayOnlyRequestToJoin(t *testing.T) {
 		}
 		status, v = post(join)
 		require.Equal(t, http.StatusTooManyRequests, status)
+		require.Equal(t, "rate-limited: quota exceeded; retry in 6s", v.Error)
 		require.Equal(t, "rate-limited: too many invite attempts, try again in a minute (maximum 10 per key, 60 "+
-			"per IP address)", v.Error)
+			"per IP address)", v.Message)
 		require.Len(t, gw.Ingests[0].Received(), 10)
 	})
 }
@@ -177,9 +182,8 @@ func TestAPI_RateLimitsPerKey(t *testing.T) {
 		status, header, response := gw.RequestWithBody(http.MethodPost, gatewaytest.OpenHost, "/events",
 			gatewaytest.Token(t, "alice", "/events", body), body)
 		require.Equal(t, http.StatusTooManyRequests, status)
-		require.JSONEq(t,
-			`{"code":"rate_limited","error":"rate-limited: quota exceeded; retry in 1s (maximum 1 events per second)"}`,
-			response)
+		require.JSONEq(t, `{"code":"rate_limited","error":"`+quotaMessage+`",
+			"message":"rate-limited: quota exceeded; retry in 1s (maximum 1 events per second)"}`, response)
 		require.Equal(t, "1", header.Get("Retry-After"))
 		for range 3 {
 			status, response = gw.Post("alice", "/count", `[{}]`)
@@ -187,8 +191,8 @@ func TestAPI_RateLimitsPerKey(t *testing.T) {
 		}
 		status, response = gw.Post("alice", "/query", `[{}]`)
 		require.Equal(t, http.StatusTooManyRequests, status)
-		require.JSONEq(t,
-			`{"code":"rate_limited","error":"quota exceeded; retry in 1s (maximum 1 requests per second)"}`, response)
+		require.JSONEq(t, `{"code":"rate_limited","error":"`+quotaMessage+`",
+			"message":"quota exceeded; retry in 1s (maximum 1 requests per second)"}`, response)
 		status, response = gw.Post("bob", "/count", `[{}]`)
 		require.Equal(t, http.StatusOK, status, response)
 		require.Len(t, gw.Ingests[0].Received(), 2)

@@ -34,7 +34,7 @@ func TestGateway_RejectsRequestsOverRate(t *testing.T) {
 			if ok.OK {
 				accepted++
 			} else {
-				require.Equal(t, quotaMessage+" (maximum 2 events per second)", ok.Message)
+				require.Equal(t, quotaMessage, ok.Message)
 			}
 		}
 		require.Less(t, accepted, total)
@@ -49,7 +49,7 @@ func TestGateway_RejectsRequestsOverRate(t *testing.T) {
 				opened++
 			} else {
 				require.Equal(t, wire.LabelClosed, f.Label)
-				require.Equal(t, quotaMessage+" (maximum 2 requests per second)", f.Message)
+				require.Equal(t, quotaMessage, f.Message)
 			}
 		}
 		require.Less(t, opened, total)
@@ -62,7 +62,7 @@ func TestGateway_RejectsRequestsOverRate(t *testing.T) {
 				counted++
 			} else {
 				require.Equal(t, wire.LabelClosed, f.Label)
-				require.Equal(t, quotaMessage+" (maximum 2 requests per second)", f.Message)
+				require.Equal(t, quotaMessage, f.Message)
 			}
 		}
 		require.Less(t, counted, total)

@@ -32,7 +32,7 @@ func TestEvent_MapsVerdictToOK(t *testing.T) {
 		{"duplicate", fault.Duplicate, "a newer version is stored", true, "duplicate: a newer version is stored"},
 		{"invalid", fault.Invalid, "bad signature", false, "invalid: bad signature"},
 		{"restricted", fault.Restricted, "not a channel member", false, "restricted: not a channel member"},
-		{"rate-limited", fault.RateLimited, "", false, "rate-limited: slow down"},
+		{"rate-limited", fault.RateLimited, "", false, quotaMessage},
 		{"internal", fault.InternalFault, "internal (ref 1a2b3c4d)", false, "error: internal (ref 1a2b3c4d)"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -153,7 +153,7 @@ func TestEvent_AppliesAgentQuota(t *testing.T) {
 			c.Publish(ev)
 			return c.Expect(wire.LabelOK).Message
 		}
-		const exceeded = "rate-limited: quota exceeded; retry in "
+		const exceeded = `^rate-limited: quota exceeded; retry in ([2-9]|[1-3]\d)s$` // one event per 30 s
 		for agent, kind := range map[string]nostr.Kind{"bot": nostr.KindText, "wrapper": nostr.KindGiftWrap} {
 			c, author := gw.Login(gatewaytest.OpenHost, agent), agent
 			if kind == nostr.KindGiftWrap {
@@ -161,8 +161,8 @@ func TestEvent_AppliesAgentQuota(t *testing.T) {
 			}
 			require.Empty(t, publish(c, author, kind))
 			require.Empty(t, publish(c, author, kind))
-			require.Contains(t, publish(c, author, kind), exceeded)
-			require.Contains(t, publish(gw.Login(gatewaytest.OpenHost, agent), author, kind), exceeded,
+			require.Regexp(t, exceeded, publish(c, author, kind))
+			require.Regexp(t, exceeded, publish(gw.Login(gatewaytest.OpenHost, agent), author, kind),
 				"the quota spans connections")
 			require.Empty(t, publish(c, agent, nostr.KindTyping), "ephemeral events are exempt")
 		}

@@ -37,7 +37,7 @@ func TestEvent_ChargesEveryConnectionAndAgentToOnePerson(t *testing.T) {
 		}
 		require.Contains(t, publish("bot"), "rate-limited")
 		require.Empty(t, publish("bob"), "agents must leave their owner a share")
-		require.Contains(t, publish("bob"), "per person")
+		require.Equal(t, "rate-limited: quota exceeded; retry in 25s", publish("bob"), "a person has four times the rate")
 		require.Empty(t, publish("alice"))
 	})
 }

@@ -356,8 +356,7 @@ func testAgentQuota(t *testing.T, c *e2e.Cluster) {
 			sent++
 		}
 	}
-	require.Regexp(t, `^rate-limited: quota exceeded; retry in \d+s \(maximum 120 events per minute per agent\)$`,
-		verdict.Message)
+	require.Regexp(t, `^rate-limited: quota exceeded; retry in \d+s$`, verdict.Message)
 	require.GreaterOrEqual(t, sent, 120)
 	require.True(t, agents[0].Publish(agents[0].Sign(nostrtest.Kind(nostr.KindTyping))).OK,
 		"ephemeral events do not count toward the quota")

@@ -36,6 +36,7 @@ type Cluster struct {
 	memory   *rpc.Memory
 	keys     serviceauth.Keyring
 	logs     io.Writer
+	logLevel slog.Level
 	tracers  trace.TracerProvider
 	spans    *tracetest.InMemoryExporter
 
@@ -53,6 +54,7 @@ type options struct {
 	config         apiary.Config
 	replicas       map[string]int // by service; 1 if absent
 	traced, paired bool
+	debugLog       io.Writer
 }
 
 // Option configures a cluster.
@@ -82,6 +84,10 @@ func Traced() Option { return func(o *options) { o.traced = true } }
 
 // Configure changes the settings of all nodes.
 func Configure(change func(*apiary.Config)) Option { return func(o *options) { change(&o.config) } }
+
+// DebugLog sends the nodes' logs to w instead of the test output, at debug level. w must be safe for
+// concurrent use.
+func DebugLog(w io.Writer) Option { return func(o *options) { o.debugLog = w } }
 
 // JoinTerms requires users to accept terms and confirm their age to claim an invite.
 func JoinTerms(markdown string) Option {
@@ -160,8 +166,12 @@ func newCluster(tb testing.TB, opts []Option) (*Cluster, options) {
 	nats := bustest.New(tb, bustest.Configured(natsAuthorization(keys)))
 	c := &Cluster{
 		nats: nats, database: pgtest.URL(tb), memory: rpc.NewMemory(), dataDir: tb.TempDir(),
-		logs: tb.Output(), tracers: tracenoop.NewTracerProvider(), config: o.config,
+		logs: tb.Output(), logLevel: slog.LevelWarn, tracers: tracenoop.NewTracerProvider(), config: o.config,
 		keys: keys, lifetime: jobtest.Control(context.WithoutCancel(tb.Context()), tb),
+	}
+	if o.debugLog != nil {
+		c.logs = o.debugLog
+		c.logLevel = slog.LevelDebug
 	}
 	if o.traced {
 		c.trace(tb)
@@ -337,7 +347,7 @@ func (c *Cluster) find(tb testing.TB, name string) *node {
 
 // log returns a logger that writes a node's warnings to the test output.
 func (c *Cluster) log(name string) *slog.Logger {
-	handler := slog.NewTextHandler(c.logs, &slog.HandlerOptions{Level: slog.LevelWarn})
+	handler := slog.NewTextHandler(c.logs, &slog.HandlerOptions{Level: c.logLevel})
 	return slog.New(handler).With(slog.String("node", name))
 }
 

@@ -35,14 +35,15 @@ func TestQuotas_HoldAcrossGateways(t *testing.T) {
 
 	e2e.DialHost(t, c.Gateway(0), host, "non-member") // must not use the only slot
 	alice := e2e.DialHost(t, c.Gateway(0), host, "alice")
-	await("connections=1", func() string {
+	const exceeded = "rate-limited: quota exceeded; retry in "
+	await(exceeded, func() string {
 		second := e2e.ConnectHost(t, c.Gateway(1), host, "alice")
 		defer second.Shutdown()
 		return second.Authenticate("ws://" + host).Message
 	})
 
 	c.SetQuotas(t, host, map[string]int64{quota.EventRate: 1, quota.ReqRate: 1})
-	await("rate-limited: community quota exceeded", func() string { return alice.Publish(alice.Sign(unique())).Message })
+	await(exceeded, func() string { return alice.Publish(alice.Sign(unique())).Message })
 	await("event-rate=1", func() string { return post("/events", string(nostrtest.Raw(alice.Sign(unique())))) })
 	await("req-rate=1", func() string { return post("/count", `[{"kinds":[1]}]`) })
 	e2e.Dial(t, c.Gateway(0), "alice").MustPublish(unique())

@@ -5,7 +5,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"regexp"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -14,11 +16,13 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/pkg/testkit/syncbuf"
 	"github.com/apiary-relay/apiary/services/apiary"
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
-// Each rate and quota must allow its configured amount, then reject and state the limit.
+// Each rate and quota must allow its configured amount, then reject and state the limit. A frame
+// has a fixed text for every rate, so the log states those.
 func TestLimits_RatesAndQuotasFollowSettings(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow; run make test-all")
@@ -29,7 +33,8 @@ func TestLimits_RatesAndQuotasFollowSettings(t *testing.T) {
 		for n, communities := range map[int]int{2: 2, 3: apiary.DefaultConfig().Ingest.CommunitiesPerOwner + 1} {
 			t.Run(fmt.Sprint(topology, " ", n), func(t *testing.T) {
 				t.Parallel()
-				c := start(t, e2e.Configure(func(cfg *apiary.Config) {
+				var log syncbuf.Buffer
+				c := start(t, e2e.DebugLog(&log), e2e.Configure(func(cfg *apiary.Config) {
 					cfg.Gateway.EventRate, cfg.Gateway.EventBurst = n, 4*n
 					cfg.Gateway.ReqRate, cfg.Gateway.ReqBurst = n, 4*n
 					cfg.Gateway.AgentEventsPerMinute, cfg.Gateway.OwnerEventsPerMinute = n, 2*n
@@ -39,18 +44,27 @@ func TestLimits_RatesAndQuotasFollowSettings(t *testing.T) {
 					cfg.Gateway.AgentRequestsPerMinute, cfg.Ingest.AgentFramesPerSecond, cfg.Media.UploadRate = n, n-1, n
 				}))
 				for _, q := range append(socketProbes(t, c, n), httpProbes(t, c, n, communities)...) {
+					logged := len(log.String())
 					accepted, rejection := -1, ""
 					for rejection == "" && accepted < q.allowed+100 {
 						accepted++
 						rejection = q.use(accepted)
 					}
 					require.GreaterOrEqual(t, accepted, q.allowed, "%s: %s", q.name, rejection)
+					if rateLimitFrames.MatchString(rejection) {
+						rejection = strings.Join(loggedLimit.FindAllString(log.String()[logged:], -1), "\n")
+					}
 					require.Regexp(t, fmt.Sprintf(q.pattern, q.limit), rejection, q.name)
 				}
 			})
 		}
 	}
 }
+
+var (
+	rateLimitFrames = regexp.MustCompile(`^(rate-limited: quota exceeded; retry in \d+s)+$`)
+	loggedLimit     = regexp.MustCompile(`msg="rate limit exceeded".*`)
+)
 
 type quotaProbe struct {
 	name    string

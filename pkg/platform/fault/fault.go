@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"log/slog"
 	"time"
 
@@ -149,10 +150,24 @@ func Message(err error) string {
 
 // Frame returns the NIP-01 message for err, such as "invalid: bad signature". It is empty for nil
 // and for cancellation, in which case nothing should be sent.
+//
+// The message of every RateLimited error is "rate-limited: quota exceeded; retry in Ns", with N from 1
+// to 60. Buzz's apps match the whole text, and pause for up to a day after any other. Use [Message]
+// for the limit that was exceeded.
 func Frame(err error) string {
 	if err == nil {
 		return ""
 	}
 	e := From(err)
+	if e.Reason == RateLimited {
+		seconds := min(max(e.RetrySeconds(), 1), maxHintSeconds)
+		return FrameText(e.Reason, fmt.Sprintf("quota exceeded; retry in %ds", seconds))
+	}
 	return FrameText(e.Reason, e.Message)
 }
+
+// maxHintSeconds is the longest wait after which Buzz's newer app subscribes again by itself.
+const maxHintSeconds = 60
+
+// RetrySeconds returns RetryAfter in seconds. It rounds up, so that the caller does not retry too early.
+func (e *Error) RetrySeconds() int { return int((e.RetryAfter + time.Second - 1) / time.Second) }

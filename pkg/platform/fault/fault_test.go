@@ -239,3 +239,11 @@ func TestInterceptor_NoWarningAfterCancellation(t *testing.T) {
 		require.Equal(t, !canceled, strings.Contains(out.String(), "level=WARN"), out.String())
 	}
 }
+
+func TestFrame_GivesEveryRateLimitTheTextThatBuzzParses(t *testing.T) {
+	for wait, seconds := range map[time.Duration]int{0: 1, time.Second: 1, 1001 * time.Millisecond: 2, time.Hour: 60} {
+		err := fault.New(fault.RateLimited, "too many uploads").After(wait)
+		require.Equal(t, fmt.Sprintf("rate-limited: quota exceeded; retry in %ds", seconds), fault.Frame(err))
+		require.Equal(t, "too many uploads", fault.Message(err))
+	}
+}

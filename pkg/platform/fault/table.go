@@ -157,8 +157,8 @@ func Succeeded(r Reason) bool { return r == Accepted || r == Duplicate }
 // Canceled.
 func Prefix(r Reason) string { return lookup(r).prefix }
 
-// FrameText returns the "prefix: msg" text for an OK or CLOSED frame. An empty msg selects the
-// reason's default message. It returns msg alone for Accepted, and "" for Canceled.
+// FrameText returns "prefix: msg". An empty msg selects the reason's default message. It returns msg
+// alone for Accepted, and "" for Canceled. To send a frame whose reason can be RateLimited, use [Frame].
 func FrameText(r Reason, msg string) string {
 	t := lookup(r)
 	switch {

@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
@@ -54,10 +53,14 @@ func Fail(w http.ResponseWriter, err error) {
 		body.ErrorDetails = detailed.Details
 	}
 	w.Header().Set("X-Reason", strings.Map(printableASCII, body.Error)) // for HEAD and Blossom (BUD-01)
-	if body.Code == errcode.MembershipRequired {
+	switch {
+	case body.Code == errcode.MembershipRequired:
 		// Buzz's apps show their access-denied page if the error is this code.
 		body.Message = body.Error
 		body.Error = string(body.Code)
+	case fault.ReasonOf(err) == fault.RateLimited:
+		body.Message = body.Error
+		body.Error = fault.Frame(err)
 	}
 	WriteJSON(w, PrepareError(w.Header(), err), body)
 }
@@ -72,7 +75,7 @@ func PrepareError(h http.Header, err error) (status int) {
 	case e.Reason == fault.Overloaded:
 		h.Set("Retry-After", strconv.Itoa(1+rand.N(5))) //nolint:gosec // jitter
 	case e.Reason == fault.RateLimited && e.RetryAfter > 0:
-		h.Set("Retry-After", strconv.Itoa(int(e.RetryAfter/time.Second)))
+		h.Set("Retry-After", strconv.Itoa(e.RetrySeconds()))
 	}
 	return cmp.Or(statuses[e.Code], fault.HTTPStatus(e.Reason))
 }

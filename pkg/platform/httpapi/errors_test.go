@@ -2,9 +2,11 @@ package httpapi
 
 import (
 	"net/http"
+	"net/http/httptest"
 	"regexp"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -38,4 +40,14 @@ func TestPrepareError_UsesDocumentedStatus(t *testing.T) {
 		require.NoError(t, err)
 		require.True(t, statuses[code] != 0 || reasons[number] != 0 || number == http.StatusBadRequest, code)
 	}
+}
+
+func TestFail_NamesARateLimitBesideTheTextThatBuzzParses(t *testing.T) {
+	w := httptest.NewRecorder()
+	Fail(w, fault.New(fault.RateLimited, "too many uploads").After(1500*time.Millisecond))
+	require.Equal(t, http.StatusTooManyRequests, w.Code)
+	require.Equal(t, "2", w.Header().Get("Retry-After"))
+	require.JSONEq(t,
+		`{"code":"rate_limited","error":"rate-limited: quota exceeded; retry in 2s","message":"too many uploads"}`,
+		w.Body.String())
 }

@@ -3752,8 +3752,10 @@ components:
         code: {$ref: '#/components/schemas/Code'}
         error:
           type: string
-          description: error is a message for people. Where Buzz's clients expect a code in this field, it repeats code.
-        message: {type: string, description: message is set if error repeats code.}
+          description: 'error is a message for people, unless message is set. It then has the fixed text that Buzz''s clients expect: the code relay_membership_required, or "rate-limited: quota exceeded; retry in Ns".'
+        message:
+          type: string
+          description: message is the message for people if error is a fixed text. For a rate limit, it names the limit.
         reason:
           type: string
           description: reason is policy_version or age, for join_policy_not_accepted.

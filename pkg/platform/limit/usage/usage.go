@@ -176,7 +176,6 @@ func (t *Tracker) Disconnect(id tenant.ID) {
 func (q *counter) reject(name string, wait time.Duration) error {
 	q.rejected++
 	wait = (wait + time.Second - 1).Truncate(time.Second)
-	// Buzz clients parse "retry in Ns".
 	message := fmt.Sprintf("community quota exceeded; retry in %ds (%s=%d)", wait/time.Second, name, q.limit)
 	return fault.New(fault.RateLimited, message).After(wait)
 }

@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -20,14 +21,14 @@ import (
 
 const (
 	// maxLoginWait leaves time for the access check within the shortest known timeout for AUTH, which is
-	// nostr-tools' 4.4 s. Buzz's mobile app waits 8 s, and its desktop app 25 s.
-	maxLoginWait = 3 * time.Second
+	// nostr-tools' 4.4 s.
+	maxLoginWait = 2500 * time.Millisecond
 	// maxRetries is how often the Gate rejoins the line for a client that it has refused within passTTL. That
 	// saves the client's reconnects, which would take a fifth of the capacity during a flood. The whole wait
-	// stays below the web app's timeout of 20 s.
-	maxRetries = 5
-	// maxReadWait leaves an HTTP request its own timeout within the server's write timeout.
-	maxReadWait = 8 * time.Second
+	// stays below the timeouts of Buzz's apps, which are 8 s on mobile and 10 or 25 s on the desktop.
+	maxRetries = 2
+	// maxReadWait leaves half of the 10 s that Buzz's newer app allows for a read.
+	maxReadWait = 5 * time.Second
 	// maxHint is the longest that a refused client is told to stay away.
 	maxHint = 30 * time.Second
 	// passTTL is how long a user without a socket on this gateway stays admitted after their last read.
@@ -46,6 +47,9 @@ type User struct {
 type Client struct {
 	User
 	Network netip.Prefix
+	// Person is the key that the client's reads are charged to: an agent's owner, or else Key. It is zero
+	// if the key is not known to have access. Keys are free, so all such clients of an address count as one.
+	Person nostr.PubKey
 }
 
 // purpose is what a user waits for. A login begins a new start even if the user is already reading.
@@ -70,6 +74,7 @@ type Gate struct {
 	bus       bus.Broadcaster
 	connected func(tenant.ID, nostr.PubKey) bool
 	metrics   *metrics
+	strain    *strain
 
 	mu         sync.Mutex
 	line       line
@@ -92,11 +97,15 @@ func New(b bus.Broadcaster, connected func(tenant.ID, nostr.PubKey) bool, meter 
 	if err != nil {
 		return nil, err
 	}
+	s, err := newStrain()
+	if err != nil {
+		return nil, err
+	}
 	g := &Gate{
 		bus: b, connected: connected, tickets: map[purpose]*ticket{}, passes: passes, refused: refused,
-		line: line{communities: map[tenant.ID]*community{}, busy: map[Client]int{}},
+		strain: s, line: line{communities: map[tenant.ID]*community{}, busy: map[person]reader{}, level: s.level},
 	}
-	g.metrics, err = newMetrics(meter, g.Waiting)
+	g.metrics, err = newMetrics(meter, g.Waiting, s)
 	return g, err
 }
 
@@ -107,14 +116,18 @@ func (g *Gate) Waiting() int {
 	return len(g.tickets)
 }
 
-// Saturated reports whether some newcomers wait, or might have to.
+// Saturated reports whether work is being shed, or some newcomers wait or might have to.
 func (g *Gate) Saturated() bool {
+	if _, level := g.strain.highest(); level > float64(Typing) {
+		return true
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return len(g.tickets) > 0 || g.line.load >= busyPerAddress
 }
 
-// Busy counts c as busy until done is called. It does not block.
+// Busy counts c's person as busy until done is called. It does not block. Call it only for a read that
+// holds a backend, or waits for one with other people's reads.
 func (g *Gate) Busy(c Client) (done func()) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -129,21 +142,25 @@ func (g *Gate) endRead(c Client) {
 	g.advance()
 }
 
-// Login waits up to three seconds until a new socket of c may start, and is then like Busy. A client
-// that was refused in the last minute waits up to 18 seconds. Unless ctx is done, an error has reason
+// Login waits up to 2.5 seconds until a new socket of c may start, and is then like Busy. A client
+// that was refused in the last minute waits up to 7.5 seconds. Unless ctx is done, an error has reason
 // fault.Overloaded and says when to retry.
 func (g *Gate) Login(ctx context.Context, c Client) (done func(), err error) {
 	return g.enter(ctx, c, purpose{User: c.User, login: true}, maxLoginWait, fault.Overloaded)
 }
 
-// Read is like Login for an HTTP read that may precede a login. It waits up to eight seconds, and only if
+// Read is like Login for an HTTP read that may precede a login. It waits up to five seconds, and only if
 // the user has no socket on any gateway and has not read lately. Its error has reason fault.RateLimited,
 // because Buzz's apps follow the hint only with status 429.
 func (g *Gate) Read(ctx context.Context, c Client) (done func(), err error) {
 	if g.connected(c.Community, c.Key) {
 		return g.Busy(c), nil
 	}
-	return g.enter(ctx, c, purpose{User: c.User}, maxReadWait, fault.RateLimited)
+	done, err = g.enter(ctx, c, purpose{User: c.User}, maxReadWait, fault.RateLimited)
+	if err == nil {
+		g.strain.noteRead(c.User)
+	}
+	return done, err
 }
 
 func (g *Gate) enter(
@@ -198,6 +215,7 @@ func (g *Gate) join(c Client, p purpose) (t *ticket, turns int64) {
 	}
 	t = g.tickets[p]
 	if t == nil {
+		c.Person = cmp.Or(c.Person, c.Key) // or one free place would admit everybody at an address
 		t = &ticket{purpose: p, client: c, admitted: make(chan struct{})}
 		g.tickets[p] = t
 		g.line.push(t)
@@ -232,8 +250,8 @@ func (g *Gate) await(ctx context.Context, t *ticket, maxWait time.Duration) bool
 	if g.leave(t) {
 		return false
 	}
-	if t.hadTurn {
-		g.announce(ctx, t.purpose)
+	if t.hadTurn && !t.purpose.login {
+		g.Expect(ctx, t.purpose.User)
 	}
 	return true
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/limit"
 )
 
-// Newcomers wait while this many clients are busy. The smallest number still fills a gateway's query
+// Newcomers wait while this many people are busy. The smallest number still fills a gateway's query
 // slots. An address or a community counts toward the next limit only up to its own, so that it
 // cannot make the others wait.
 const (
@@ -18,8 +18,12 @@ const (
 	busyTotal        = 32
 )
 
+// strainedWeight is how many times a busy person counts toward the limits of their address and community, and
+// toward a round, once shedding all other work has not relieved that community.
+const strainedWeight = 3
+
 // If admitted clients stay busy, one newcomer still gets a turn per round. A round is readsPerRound
-// reads for each busy client, up to maxRound reads.
+// reads for each busy person, up to maxRound reads.
 const (
 	readsPerRound = 2
 	maxRound      = 256
@@ -37,16 +41,37 @@ const (
 type line struct {
 	communities map[tenant.ID]*community // those with busy or waiting clients
 	rotation    []*community             // those with waiting clients, next first
-	busy        map[Client]int           // reads in progress
-	load        int                      // counts toward busyTotal
-	reads       int                      // completed since the last round ended
+	busy        map[person]reader
+	level       func(tenant.ID) float64 // see strain
+	load        int                     // counts toward busyTotal
+	reads       int                     // completed since the last round ended
 	ramp        ramp
+}
+
+// person is who counts as busy. network is set only if the key is unknown.
+type person struct {
+	User
+	network netip.Prefix
+}
+
+func personOf(c Client) person {
+	p := person{User: User{Community: c.Community, Key: c.Person}}
+	if c.Person.IsZero() {
+		p.network = c.Network
+	}
+	return p
+}
+
+// reader is a busy person, who counts at the address of their first read.
+type reader struct {
+	first Client
+	reads int
 }
 
 type community struct {
 	id      tenant.ID
 	waiting limit.Queue[*ticket]
-	busy    map[netip.Prefix]int // clients
+	busy    map[netip.Prefix]int // people
 	load    int                  // counts toward busyPerCommunity
 }
 
@@ -64,20 +89,25 @@ func (l *line) forgetIfIdle(c *community) {
 }
 
 func (l *line) beginRead(client Client) {
-	l.busy[client]++
-	if l.busy[client] == 1 {
+	r := l.busy[personOf(client)]
+	if r.reads == 0 {
+		r.first = client
 		l.addBusy(client, 1)
 	}
+	r.reads++
+	l.busy[personOf(client)] = r
 }
 
 func (l *line) endRead(client Client) {
 	if len(l.rotation) > 0 {
 		l.reads++
 	}
-	l.busy[client]--
-	if l.busy[client] == 0 {
-		delete(l.busy, client)
-		l.addBusy(client, -1)
+	r := l.busy[personOf(client)]
+	r.reads--
+	l.busy[personOf(client)] = r
+	if r.reads == 0 {
+		delete(l.busy, personOf(client))
+		l.addBusy(r.first, -1)
 	}
 }
 
@@ -114,7 +144,7 @@ func (l *line) remove(t *ticket) {
 
 // pop removes and returns the ticket whose turn it is, or nil if everybody must wait.
 func (l *line) pop() *ticket {
-	if len(l.rotation) > 0 && l.reads >= min(readsPerRound*len(l.busy), maxRound) {
+	if len(l.rotation) > 0 && l.reads >= min(l.weight(l.rotation[0])*readsPerRound*len(l.busy), maxRound) {
 		l.reads = 0
 		return l.take(0, l.rotation[0].waiting.Peek(nil))
 	}
@@ -122,15 +152,34 @@ func (l *line) pop() *ticket {
 		return nil
 	}
 	for i, c := range l.rotation {
-		if c.load >= busyPerCommunity {
+		weight := l.weight(c)
+		if c.isFull(weight) {
 			continue
 		}
-		hasRoom := func(t *ticket) bool { return c.busy[t.client.Network] < busyPerAddress }
+		hasRoom := func(t *ticket) bool { return weight*c.busy[t.client.Network] < busyPerAddress }
 		if entry := c.waiting.Peek(hasRoom); entry != nil {
 			return l.take(i, entry)
 		}
 	}
 	return nil
+}
+
+func (l *line) weight(c *community) int {
+	if l.level(c.id) > float64(logins) {
+		return strainedWeight
+	}
+	return 1
+}
+
+func (c *community) isFull(weight int) bool {
+	if c.load >= busyPerCommunity {
+		return true
+	}
+	load := 0
+	for _, people := range c.busy {
+		load += min(weight*people, busyPerAddress)
+	}
+	return load >= busyPerCommunity
 }
 
 // take gives the turn to an entry of the community at index i of the rotation.

@@ -11,10 +11,12 @@ import (
 
 // notice is the payload of subject.Admission. A load balancer can send a user's socket and HTTP requests to
 // different gateways, and the user must not wait at each. Gateways send notices only about users who
-// wait or move. A notice grants no access.
+// log in, wait or move. A notice grants no access.
 type notice struct {
 	User
 	Type string `json:"type"`
+	// Login is set in a noticeConnected if the socket is new, so that the user's app is starting.
+	Login bool `json:"login,omitempty"`
 }
 
 // Values of notice.Type.
@@ -45,11 +47,14 @@ func (g *Gate) receive(ctx context.Context, m bus.Msg) {
 	case n.Type != noticeWanted:
 		g.apply(n)
 	case g.connected(n.Community, n.Key):
-		_ = g.send(ctx, notice{n.User, noticeConnected}) // without it, the user waits for a turn
+		_ = g.send(ctx, notice{User: n.User, Type: noticeConnected}) // without it, the user waits for a turn
 	}
 }
 
 func (g *Gate) apply(n notice) {
+	if n.Login {
+		g.strain.noteLogin(n.User)
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.allow(purpose{User: n.User})
@@ -60,20 +65,25 @@ func (g *Gate) apply(n notice) {
 
 // ask looks for a socket of u on the other gateways. While NATS is down, it assumes that there is one.
 func (g *Gate) ask(ctx context.Context, u User) {
-	if g.bus != nil && g.send(ctx, notice{u, noticeWanted}) != nil {
-		g.apply(notice{u, noticeConnected})
+	if g.bus != nil && g.send(ctx, notice{User: u, Type: noticeWanted}) != nil {
+		g.apply(notice{User: u, Type: noticeConnected})
 	}
 }
 
-// Expect lets u's next login pass on any gateway, because this one is about to close u's socket.
-func (g *Gate) Expect(ctx context.Context, u User) { g.announce(ctx, purpose{User: u}) }
+// Expect lets u's next login pass on any gateway, because u's reads have had their turn, or because this
+// gateway is about to close u's socket.
+func (g *Gate) Expect(ctx context.Context, u User) {
+	g.announce(ctx, notice{User: u, Type: noticeExpected})
+}
 
-// announce admits the rest of a user's start on all gateways, including this one, after p has had its turn.
-func (g *Gate) announce(ctx context.Context, p purpose) {
-	n := notice{p.User, noticeExpected}
-	if p.login {
-		n.Type = noticeConnected
-	}
+// LoggedIn admits the rest of u's start on all gateways, and exempts it from shedding.
+func (g *Gate) LoggedIn(ctx context.Context, u User) {
+	g.strain.noteLogin(u) // the notice may return after the first request
+	g.announce(ctx, notice{User: u, Type: noticeConnected, Login: true})
+}
+
+// announce applies n on all gateways, including this one.
+func (g *Gate) announce(ctx context.Context, n notice) {
 	if g.bus == nil || g.send(ctx, n) != nil {
 		g.apply(n)
 	}

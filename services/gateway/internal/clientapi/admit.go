@@ -43,6 +43,8 @@ func (a *API) Handler(route *api.Route) http.Handler {
 	switch route {
 	case api.Manage.Route:
 		h = requireManagementType(h)
+	case api.QueryEvents.Route:
+		h = a.shedQueries(h)
 	case api.CallMCP:
 		h = challengeBearer(h)
 	}
@@ -69,8 +71,10 @@ func (a *API) forward(route *api.Route, backend http.RoundTripper) http.Handler 
 			httpapi.Fail(w, a.Mux.Public(r, err))
 			return
 		}
-		if isBriefRead(route) {
-			done := a.Admission.Busy(admissionClient(caller))
+		if readsFromSearch(route) {
+			client := admissionClient(caller)
+			client.Person = caller.Person()
+			done := a.Admission.Busy(client)
 			defer done()
 		}
 		// The service has its own concurrency limit and deadline.
@@ -89,7 +93,7 @@ func isAnonymous(caller api.Caller) bool {
 func (a *API) admit(
 	w http.ResponseWriter, r *http.Request, route *api.Route, serve func(context.Context, []byte) error,
 ) error {
-	policy := httpapi.Policy{MaxBody: route.MaxBody, Anonymous: isAnonymous(route.Caller), Enter: a.enter(r, route)}
+	policy := httpapi.Policy{MaxBody: route.MaxBody, Anonymous: isAnonymous(route.Caller)}
 	if route.MaxBody == api.FrameLimit {
 		policy.MaxBody = a.cfg.Wire.Frame
 	}
@@ -115,6 +119,9 @@ func (a *API) admit(
 			req.Owner = owner
 			serve = a.confirmAccess(serve)
 			return a.chargeRead(a.newRequest(ctx, req.Caller))
+		}
+		if readsFromSearch(route) {
+			a.countRead(r, route, &policy)
 		}
 	}
 	return authenticator.Do(w, r, policy, func(ctx context.Context, req *httpapi.Request) error {

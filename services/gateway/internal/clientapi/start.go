@@ -1,36 +1,60 @@
 package clientapi
 
 import (
+	"cmp"
 	"context"
 	"net/http"
+	"slices"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/services/gateway/internal/admission"
 )
 
-// enter returns the httpapi.Policy.Enter of a request, which counts a member's requests toward admission.
+// readsFromSearch reports whether a route keeps search busy until it responds. Only such requests count toward
+// admission. Any other can wait in a queue that a few people have filled, such as that of Git.
+func readsFromSearch(route *api.Route) bool {
+	if route.Service == api.Search {
+		return route.Caller == api.Member && route.Method() == http.MethodGet && route.Timeout == 0
+	}
+	return route == api.CountEvents.Route || route == api.CompleteID.Route || slices.Contains(selfCheckingReads, route)
+}
+
+// countRead makes a read count toward admission, by extending its policy.
 //
 // Only signed queries can wait for a turn, because Buzz's apps send them before they have logged in on a
 // socket. The web app logs in first, and programs have no start.
-func (a *API) enter(r *http.Request, route *api.Route) httpapi.EnterFunc {
-	if route.Caller != api.Member {
-		return nil
-	}
+func (a *API) countRead(r *http.Request, route *api.Route, policy *httpapi.Policy) {
 	isQuery := route == api.QueryEvents.Route || route == api.CountEvents.Route
-	return func(ctx context.Context, req *httpapi.Request) (done func(), err error) {
-		if isQuery && req.Token != nil && req.Attestation == nil && !api.IsProgram(r) {
-			return a.Admission.Read(ctx, admissionClient(req.Caller))
+	var client admission.Client
+	var done func()
+	policy.Enter = func(ctx context.Context, req *httpapi.Request) (_ func(), err error) {
+		client = admissionClient(req.Caller)
+		owner, known := a.Authz.Recent(req.Community, req.PubKey)
+		if known {
+			client.Person = cmp.Or(owner, req.PubKey)
 		}
-		return a.Admission.Busy(admissionClient(req.Caller)), nil
+		if isQuery && req.Token != nil && req.Attestation == nil && !api.IsProgram(r) {
+			done, err = a.Admission.Read(ctx, client)
+		} else {
+			done = a.Admission.Busy(client)
+		}
+		return func() { done() }, err
+	}
+	authorize := policy.Authorize
+	policy.Authorize = func(ctx context.Context, req *httpapi.Request) error {
+		err := authorize(ctx, req)
+		if err == nil && client.Person != req.Person() { // only now is it certain whose read this is
+			client.Person = req.Person()
+			previous := done
+			done = a.Admission.Busy(client)
+			previous()
+		}
+		return err
 	}
 }
 
-// isBriefRead reports whether a forwarded route keeps its service busy until it responds. Long polls do not.
-func isBriefRead(route *api.Route) bool {
-	return route.Caller == api.Member && route.Method() == http.MethodGet && route.Timeout == 0
-}
-
+// admissionClient returns the client of a request, without its Person.
 func admissionClient(c httpapi.Caller) admission.Client {
-	return admission.Client{User: admission.User{Community: c.Community, Key: c.PubKey}, Network: c.Payer().Network}
+	return admission.Client{User: admission.User{Community: c.Community, Key: c.PubKey}, Network: c.Network()}
 }

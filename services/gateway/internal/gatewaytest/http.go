@@ -78,15 +78,19 @@ func (h *Harness) Post(name, path, body string) (status int, response string) {
 	return status, response
 }
 
+// GetToken returns a NIP-98 Authorization header for a GET from the open community.
+func GetToken(tb testing.TB, name, path string) http.Header {
+	tb.Helper()
+	ev := nostrtest.Event(tb, name, nostrtest.Kind(nostr.KindHTTPAuth), nostrtest.CreatedAt(time.Now().Unix()),
+		nostrtest.Tag("u", "https://"+OpenHost+path), nostrtest.Tag("method", "GET"),
+		nostrtest.Tag("nonce", strconv.FormatInt(nonce.Add(1), 10)))
+	return http.Header{"Authorization": {"Nostr " + base64.StdEncoding.EncodeToString(nostrtest.Raw(ev))}}
+}
+
 // Get sends a GET for path with a NIP-98 token for signedPath.
 func (h *Harness) Get(name, path, signedPath string) (status int, response string) {
 	h.TB.Helper()
-	ev := nostrtest.Event(h.TB, name, nostrtest.Kind(nostr.KindHTTPAuth), nostrtest.CreatedAt(time.Now().Unix()),
-		nostrtest.Tag("u", "https://"+OpenHost+signedPath), nostrtest.Tag("method", "GET"),
-		nostrtest.Tag("nonce", strconv.FormatInt(nonce.Add(1), 10)))
-	status, respHeader, response := h.Request(http.MethodGet, OpenHost, path, http.Header{
-		"Authorization": {"Nostr " + base64.StdEncoding.EncodeToString(nostrtest.Raw(ev))},
-	})
+	status, respHeader, response := h.Request(http.MethodGet, OpenHost, path, GetToken(h.TB, name, signedPath))
 	require.Equal(h.TB, "no-store", respHeader.Get("Cache-Control"))
 	return status, response
 }

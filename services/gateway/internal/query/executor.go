@@ -50,6 +50,8 @@ type Deps struct {
 	Overlays ingestv1.OverlayServiceClient
 
 	Timelines searchv1.TimelineServiceClient
+	// Observe receives the time that search took to answer a person's read. It must not block.
+	Observe func(community tenant.ID, person nostr.PubKey, delay time.Duration)
 }
 
 // Caller identifies the client that a query runs for.
@@ -201,10 +203,12 @@ func (e *Executor) stream(
 
 	req.Community = int64(c.Community)
 	req.Principal = c.Principal
+	sent := time.Now()
 	err = e.Queries.Query(ctx, req, func(resp *searchv1.QueryResponse) error {
 		watchdog.Stop()
 		if first == nil {
 			first = resp
+			e.Observe(c.Community, c.Person, time.Since(sent))
 			c.noteAccess(ctx, resp.GetAdmitted())
 		}
 		if err := emit.all(resp.GetEvents()); err != nil {

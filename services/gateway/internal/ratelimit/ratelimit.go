@@ -89,14 +89,14 @@ const (
 // ErrInviteAttempts is returned when a key or IP address exceeds its limit on invite operations.
 var ErrInviteAttempts = fault.New(fault.RateLimited, fmt.Sprintf(
 	"too many invite attempts, try again in a minute (maximum %d per key, %d per IP address)",
-	inviteAttemptsPerMinute, claimsPerMinute))
+	inviteAttemptsPerMinute, claimsPerMinute)).After(time.Minute / inviteAttemptsPerMinute)
 
 // ErrAttestations is returned when an IP address exceeds its limit on new agents.
 var ErrAttestations = fault.New(fault.RateLimited, fmt.Sprintf(
 	"too many new agents from this IP address, try again in a minute (maximum %d)", attestationsPerMinute))
 
 // quotaExceeded returns the client-facing error for exceeding a limit of n units. It rounds wait up
-// to seconds so that the client does not retry too early. Buzz clients parse "retry in Ns".
+// to seconds so that the client does not retry too early.
 func quotaExceeded(wait time.Duration, n int, unit string) error {
 	seconds := int64((wait + time.Second - 1) / time.Second)
 	message := fmt.Sprintf("quota exceeded; retry in %ds (maximum %d %s)", seconds, n, unit)

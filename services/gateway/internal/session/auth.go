@@ -161,12 +161,17 @@ func (s *Session) handleAuth(f *wire.Frame) {
 		return
 	}
 	attestation := validAttestation(ev)
-	done, ok := s.awaitTurn(ev.PubKey, attestation != nil)
-	if !ok {
-		return
+	timeout := s.srv.cfg.RPCTimeout
+	isApp := s.takesTurn(attestation != nil)
+	if isApp {
+		done, ok := s.awaitTurn(ev.PubKey)
+		if !ok {
+			return
+		}
+		defer done()
+		timeout = min(timeout, loginTimeout-time.Since(start))
 	}
-	defer done()
-	owner, err := s.authorize(ctx, ev.PubKey, attestation)
+	owner, err := s.authorize(ctx, ev.PubKey, attestation, timeout)
 	if err == nil {
 		err = s.client.Admit(s.community.ID)
 	}
@@ -185,6 +190,9 @@ func (s *Session) handleAuth(f *wire.Frame) {
 	}
 	s.addKey(ev.PubKey, owner)
 	s.RevalidateIfChanged(mark)
+	if isApp {
+		s.srv.Gate.LoggedIn(s.ctx, s.user(ev.PubKey))
+	}
 	s.sendOK(f.EventID, submit.Verdict{})
 }
 
@@ -213,22 +221,24 @@ func (s *Session) recordAccess(key nostr.PubKey, reason fault.Reason) {
 	s.srv.AccessLog.WebSocket(s.community.ID, key, s.Addr(), reason)
 }
 
-// recordRateLimit attributes a rate-limited frame to the connection's first key.
-func (s *Session) recordRateLimit() {
+// recordRateLimit attributes a rate-limited frame to the connection's first key. It logs the limit,
+// which the client's frame cannot name.
+func (s *Session) recordRateLimit(err error) {
 	var key nostr.PubKey
 	if keys := s.Principal().GetPubkeys(); len(keys) > 0 {
 		key = nostr.PubKey(keys[0])
 	}
 	s.recordAccess(key, fault.RateLimited)
+	s.srv.Log.LogAttrs(s.ctx, slog.LevelDebug, "rate limit exceeded", slog.Uint64(telemetry.KeyConn, s.id),
+		slog.Any("pubkey", key), slog.String("limit", fault.Message(err)))
 }
 
-// authorize checks the access of key within one RPC timeout. Like serveReq, it detaches from s.ctx
+// authorize checks the access of key within timeout. Like serveReq, it detaches from s.ctx
 // to save memory on idle connections.
 func (s *Session) authorize(
-	ctx context.Context, key nostr.PubKey, attestation *auth.Attestation,
+	ctx context.Context, key nostr.PubKey, attestation *auth.Attestation, timeout time.Duration,
 ) (owner nostr.PubKey, err error) {
-	ctx, cancel := context.WithTimeoutCause(context.WithoutCancel(ctx), s.srv.cfg.RPCTimeout,
-		fault.New(fault.Overloaded, ""))
+	ctx, cancel := context.WithTimeoutCause(context.WithoutCancel(ctx), timeout, fault.New(fault.Overloaded, ""))
 	defer cancel()
 	return s.srv.Authz.Authorize(ctx, *s.community, s.client, key, attestation, nil)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+	"github.com/apiary-relay/apiary/services/gateway/internal/admission"
 	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
 	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
 )
@@ -26,6 +27,11 @@ func (s *Session) handleEvent(f *wire.Frame, start time.Time) {
 	if err == nil && s.answerHeartbeat(indicator, summary, start) {
 		return
 	}
+	if err == nil && s.shedsTyping(indicator, principal) {
+		s.sendOK(summary.ID, submit.Rejection(admission.ErrShed)) // not a failed write, so not in their metrics
+		return
+	}
+	isBatched := indicator != nil // so its delay says nothing about the load
 	var raw []byte
 	if err == nil {
 		raw, err = s.signed(f)
@@ -51,11 +57,15 @@ func (s *Session) handleEvent(f *wire.Frame, start time.Time) {
 	if credential := s.auth.credential.Load(); credential != nil {
 		ev.Origin = credential.Origin
 	}
+	person := ev.Person
 	err = s.srv.Publisher.PublishAsync(s.ctx, s.id, ev, func(v submit.Verdict) {
 		defer finish()
 		defer s.recoverPanic()
 		if onAccept != nil && fault.Succeeded(v.Reason) {
 			onAccept()
+		}
+		if !isBatched && fault.Succeeded(v.Reason) {
+			s.srv.Gate.Observe(s.community.ID, person, time.Since(start))
 		}
 		s.repeatDisconnect()
 		s.updateTrust(v.Reason)
@@ -64,6 +74,11 @@ func (s *Session) handleEvent(f *wire.Frame, start time.Time) {
 	if err != nil {
 		finish() // the connection has closed
 	}
+}
+
+// shedsTyping reports whether to refuse ev because of an overload. ev may be nil.
+func (s *Session) shedsTyping(ev *nostr.Event, p *commonv1.Principal) bool {
+	return ev != nil && ev.Kind == nostr.KindTyping && s.srv.Gate.Sheds(s.user(s.sender(p).Key), admission.Typing)
 }
 
 // summarize returns what respond needs of an EVENT or AUTH. The result outlives f's buffer.

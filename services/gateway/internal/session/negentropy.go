@@ -38,7 +38,7 @@ type reconciliation struct {
 // handleNegentropy serves NEG-OPEN and NEG-MSG.
 func (s *Session) handleNegentropy(f *wire.Frame, now time.Time) {
 	if err := s.checkRequestRate(now); err != nil {
-		s.recordRateLimit()
+		s.recordRateLimit(err)
 		s.rejectNegentropy(f.SubID, fault.Frame(err))
 		return
 	}
@@ -81,8 +81,9 @@ func (s *Session) beginRound(f *wire.Frame) (*reconciliation, string) {
 		return nil, fault.FrameText(fault.Invalid, "wait for the response to the previous message")
 	// Rounds are counted separately, because they outlive a subscription that the client closes.
 	case len(s.reconciliations) > maxReconciliations, s.pendingRounds == maxReconciliations:
-		return nil, fault.FrameText(fault.RateLimited,
-			fmt.Sprintf("too many concurrent syncs (maximum %d)", maxReconciliations))
+		err := fault.New(fault.RateLimited, fmt.Sprintf("too many concurrent syncs (maximum %d)", maxReconciliations))
+		s.recordRateLimit(err)
+		return nil, fault.Frame(err)
 	}
 	r.busy = true
 	s.pendingRounds++

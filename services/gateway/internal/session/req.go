@@ -213,9 +213,10 @@ func (s *Session) handleCount(f *wire.Frame, start time.Time) {
 	}
 	s.mu.Unlock()
 	if full {
-		s.recordRateLimit()
-		s.sendClosed(f.SubID, fault.New(fault.RateLimited,
-			fmt.Sprintf("too many concurrent COUNT requests (maximum %d)", s.srv.cfg.MaxCounts)))
+		err := fault.New(fault.RateLimited,
+			fmt.Sprintf("too many concurrent COUNT requests (maximum %d)", s.srv.cfg.MaxCounts))
+		s.recordRateLimit(err)
+		s.sendClosed(f.SubID, err)
 		return
 	}
 	id := f.SubID

@@ -215,20 +215,20 @@ func (s *Session) rejectIfRateLimited(f *wire.Frame, now time.Time) bool {
 	case wire.LabelEvent:
 		err := s.checkEventRate(len(f.RawEvent), now)
 		if err != nil {
-			s.respond(s.summarize(f), submit.Verdict{Reason: fault.RateLimited, Message: fault.Message(err)}, now)
+			s.respond(s.summarize(f), submit.Rejection(err), now)
 		}
 		return err != nil
 	case wire.LabelReq:
 		err := s.checkRequestRate(now)
 		if err != nil {
-			s.recordRateLimit()
+			s.recordRateLimit(err)
 			s.rejectReq(f.SubID, err)
 		}
 		return err != nil
 	case wire.LabelCount:
 		err := s.checkRequestRate(now)
 		if err != nil {
-			s.recordRateLimit()
+			s.recordRateLimit(err)
 			s.sendClosed(f.SubID, err)
 		}
 		return err != nil
@@ -384,9 +384,9 @@ func (s *Session) respond(event submit.Summary, v submit.Verdict, start time.Tim
 
 func (s *Session) sendOK(id nostr.ID, v submit.Verdict) {
 	if v.Reason == fault.RateLimited {
-		s.recordRateLimit()
+		s.recordRateLimit(v.Err())
 	}
-	text := fault.FrameText(v.Reason, v.Message)
+	text := v.Text()
 	var code string
 	if s.conn.WantsCodes() { // Err allocates
 		code = s.conn.ErrorCode(v.Err())

@@ -1,6 +1,8 @@
 package session
 
 import (
+	"time"
+
 	"github.com/coder/websocket"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -9,17 +11,20 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 )
 
-// awaitTurn blocks the read loop until the connection may start as key. A connection waits only once. Agents
-// and other programs do not wait, because they have no screens to fill. If ok is true, call done.
+// loginTimeout limits an app's wait for its turn together with its access check. Buzz's newer app gives up ten
+// seconds after it starts to connect.
+const loginTimeout = 9 * time.Second
+
+// takesTurn reports whether the next login is an app's first. Agents and other programs do not wait, because
+// they have no screens to fill.
+func (s *Session) takesTurn(agent bool) bool { return !s.started && !agent && !s.conn.IsProgram() }
+
+// awaitTurn blocks the read loop until the connection may start as key. If ok is true, call done.
 //
-// A refusal closes the connection with status 1013. It must not be an OK with false, because Buzz's desktop
-// app stops reconnecting after three of those.
-func (s *Session) awaitTurn(key nostr.PubKey, agent bool) (done func(), ok bool) {
-	client := s.admissionClient(key)
-	if s.started || agent || s.conn.IsProgram() {
-		return s.srv.Gate.Busy(client), true
-	}
-	done, err := s.srv.Gate.Login(s.ctx, client)
+// A refusal closes the connection with status 1013. It must not be an OK with false, because Buzz's apps
+// stop reconnecting after one or three of those.
+func (s *Session) awaitTurn(key nostr.PubKey) (done func(), ok bool) {
+	done, err := s.srv.Gate.Login(s.ctx, admission.Client{User: s.user(key), Network: s.client.Network()})
 	if err != nil {
 		s.closeGracefully(DrainTimeout, websocket.StatusTryAgainLater, fault.Frame(err), metrics.OutcomeOverloaded)
 		return nil, false
@@ -31,25 +36,27 @@ func (s *Session) awaitTurn(key nostr.PubKey, agent bool) (done func(), ok bool)
 // admitAnonymous treats the first REQ of a public community's anonymous reader as its login. It returns false
 // if the connection was refused.
 func (s *Session) admitAnonymous() bool {
-	if s.started {
+	if !s.takesTurn(false) {
 		return true
 	}
-	done, ok := s.awaitTurn(nostr.PubKey{}, false)
+	done, ok := s.awaitTurn(nostr.PubKey{})
 	if ok {
 		done()
 	}
 	return ok
 }
 
-// busy counts the session as busy until done is called.
+// busy counts the session's person as busy until done is called.
 func (s *Session) busy() (done func()) {
-	return s.srv.Gate.Busy(s.admissionClient(s.sender(s.Principal()).Key))
+	sender := s.sender(s.Principal())
+	client := admission.Client{User: s.user(sender.Key), Network: s.client.Network(), Person: sender.Person()}
+	return s.srv.Gate.Busy(client)
 }
 
-// admissionClient identifies the connection to the gate. Without a key, the random challenge tells it apart.
-func (s *Session) admissionClient(key nostr.PubKey) admission.Client {
+// user identifies the connection to the gate. Without a key, the random challenge tells it apart.
+func (s *Session) user(key nostr.PubKey) admission.User {
 	if key.IsZero() {
 		copy(key[:], s.auth.challenge)
 	}
-	return admission.Client{User: admission.User{Community: s.community.ID, Key: key}, Network: s.client.Network()}
+	return admission.User{Community: s.community.ID, Key: key}
 }

@@ -54,12 +54,14 @@ type Verdict struct {
 	Message string
 	// Code refines the Reason of a rejection. It may be empty.
 	Code errcode.Code
+	// RetryAfter is how long the sender of a rejected event should wait. Zero means unspecified.
+	RetryAfter time.Duration
 }
 
 // Rejection returns the verdict that reports err.
 func Rejection(err error) Verdict {
 	e := fault.From(err)
-	return Verdict{Reason: e.Reason, Message: e.Message, Code: e.Code}
+	return Verdict{Reason: e.Reason, Message: e.Message, Code: e.Code, RetryAfter: e.RetryAfter}
 }
 
 // Err returns nil if the verdict is a success, and the rejection otherwise.
@@ -67,7 +69,15 @@ func (v Verdict) Err() error {
 	if fault.Succeeded(v.Reason) {
 		return nil
 	}
-	return &fault.Error{Reason: v.Reason, Message: v.Message, Code: v.Code}
+	return &fault.Error{Reason: v.Reason, Message: v.Message, Code: v.Code, RetryAfter: v.RetryAfter}
+}
+
+// Text returns the message of the verdict's OK frame.
+func (v Verdict) Text() string {
+	if fault.Succeeded(v.Reason) {
+		return fault.FrameText(v.Reason, v.Message)
+	}
+	return fault.Frame(v.Err())
 }
 
 const maxAttempts = 2

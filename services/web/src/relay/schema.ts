@@ -3717,9 +3717,9 @@ export interface components {
         /** @description Error is the body of every error response, except those that SCIM and Git define. */
         Error: {
             code: components["schemas"]["Code"];
-            /** @description error is a message for people. Where Buzz's clients expect a code in this field, it repeats code. */
+            /** @description error is a message for people, unless message is set. It then has the fixed text that Buzz's clients expect: the code relay_membership_required, or "rate-limited: quota exceeded; retry in Ns". */
             error: string;
-            /** @description message is set if error repeats code. */
+            /** @description message is the message for people if error is a fixed text. For a rate limit, it names the limit. */
             message?: string;
             /** @description reason is policy_version or age, for join_policy_not_accepted. */
             reason?: string;

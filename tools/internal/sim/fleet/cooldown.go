@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 )
@@ -71,8 +72,11 @@ func (c *cooldown) afterFrame(err error, fallback time.Duration) {
 // afterResponse notes the outcome of an HTTP read.
 func (c *cooldown) afterResponse(err error) {
 	rejected, ok := errors.AsType[*client.RejectedError](err)
-	if c != nil && ok && rejected.StatusCode == http.StatusTooManyRequests &&
-		strings.HasPrefix(rejected.Message, "rate-limited: quota exceeded") {
+	switch {
+	case c == nil || !ok || rejected.StatusCode != http.StatusTooManyRequests:
+	case rejected.Code == errcode.RateLimited: // Message names the limit, and the app reads the fixed text beside it
+		c.extend(max(client.RetryAfter(rejected), time.Second) + time.Second)
+	case strings.HasPrefix(rejected.Message, "rate-limited: quota exceeded"):
 		c.extend(hintOr(rejected, httpPause) + time.Second)
 	}
 }

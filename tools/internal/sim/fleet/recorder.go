@@ -142,7 +142,7 @@ func isThrottled(err error) bool {
 	}
 	rejected, ok := errors.AsType[*client.RejectedError](err)
 	return !ok || rejected.StatusCode == http.StatusTooManyRequests ||
-		strings.Contains(rejected.Message, "quota exceeded") || strings.Contains(rejected.Message, "too many new agents")
+		strings.Contains(rejected.Message, "quota exceeded")
 }
 
 // isOverload reports whether err is a timeout, a dropped connection or load shedding.
