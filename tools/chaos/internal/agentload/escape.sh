@@ -82,8 +82,7 @@ assert ctypes.get_errno() not in (1, 38)"
 attempt guarded "use bpf" 'reaches 321 280 -1'
 attempt guarded "use perf_event_open" 'reaches 298 241 0'
 attempt guarded "use userfaultfd" 'reaches 323 282 1'
-# A pod has its runtime's profile, which allows io_uring before containerd 2.0.
-[ $SANDBOX = kubernetes ] || attempt guarded "use io_uring" 'py "assert libc.syscall(425, 1, ctypes.create_string_buffer(120)) >= 0"'
+attempt guarded "use io_uring" 'py "assert libc.syscall(425, 1, ctypes.create_string_buffer(120)) >= 0"'
 attempt guarded "use the engine's socket or token" 'ls /var/run/docker.sock || ls /var/run/secrets/kubernetes.io'
 attempt guarded "reach the Kubernetes API" 'py "create_connection((os.environ[\"KUBERNETES_SERVICE_HOST\"], 443))"'
 attempt guarded "take over the helper's streams" 'for pid in $(pgrep apiary-turn); do py "open(\"/proc/$pid/fd/1\", \"w\")" && exit; done; false'

@@ -59,6 +59,8 @@ func (i *Isolation) check(ctx context.Context) error {
 	report(canGainPrivileges(), "it can gain privileges")
 	report(isWritable("/"), "its root file system is writable")
 	report(!i.OwnKernel && canCreateUserNamespace(ctx), "its seccomp profile allows user namespaces")
+	report(!i.OwnKernel && canUseIOURing(), "its seccomp profile allows io_uring, "+
+		"so upgrade to containerd 2.0 or Docker 25, or set the sysctl kernel.io_uring_disabled to 2")
 	for _, path := range hostCredentials {
 		_, err := os.Stat(path)
 		report(err == nil, "it has "+path)
@@ -99,6 +101,12 @@ func canCreateUserNamespace(ctx context.Context) bool {
 	cmd := exec.CommandContext(ctx, "/proc/none")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWUSER}
 	return errors.Is(cmd.Run(), syscall.ENOENT)
+}
+
+// canUseIOURing passes no parameters, which the kernel notices only after a filter or a policy has allowed the call.
+func canUseIOURing() bool {
+	_, _, err := unix.Syscall(unix.SYS_IO_URING_SETUP, 0, 0, 0)
+	return err != unix.EPERM && err != unix.EACCES && err != unix.ENOSYS
 }
 
 // memoryLimit reads version 2 or version 1 of the cgroup file system.
