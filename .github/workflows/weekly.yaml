@@ -32,7 +32,10 @@ jobs:
           - test-weekly
     runs-on: ubuntu-24.04
     # The stalls and alerts suites mount a file system in order to fill it. Overload caps CPU time.
-    container: {image: "golang:1.26-trixie", options: --init --privileged --cgroupns=host --shm-size=1g}
+    container:
+      image: golang:1.26-trixie
+      options: --init --privileged --cgroupns=host --shm-size=1g
+      volumes: [/var/lib/containers]
     timeout-minutes: 180
     env: {GOFLAGS: -buildvcs=false}
     steps:
@@ -53,6 +56,14 @@ jobs:
           restore-keys: go-
       - run: apt-get update -qq && apt-get install -y -qq chromium haproxy nginx python3-aiosmtpd pgbouncer prometheus prometheus-alertmanager
         env: {DEBIAN_FRONTEND: noninteractive}
+      - name: Install Podman and Gitea
+        if: matrix.suite == 'chaos NAME=agents'
+        run: |
+          apt-get install -y -qq podman runc
+          echo "CONTAINERS_CONF=$PWD/tools/setup/containers.conf" >>"$GITHUB_ENV"
+          curl -fsSL -o /usr/local/bin/gitea "https://dl.gitea.com/gitea/$GITEA/gitea-$GITEA-linux-amd64"
+          chmod +x /usr/local/bin/gitea
+        env: {DEBIAN_FRONTEND: noninteractive, GITEA: 1.25.5}
       - run: tools/setup/postgres.sh --chart >>"$GITHUB_PATH"
       - name: Run the suite
         shell: bash # for pipefail
