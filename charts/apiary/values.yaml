@@ -263,8 +263,9 @@ email:
   # -- Sender of notifications, such as "Apiary <apiary@example.com>". Required with existingSecret.
   from: ""
 
-# -- Communities to create. Fields: host, owner (hex or npub), and optionally name, description,
-# aliases and access (open or closed; default closed). Existing communities are never modified.
+# -- Declared communities, which each install and upgrade applies. Fields: host, and optionally name, description,
+# aliases, access (closed by default), owner (a public key) and signIn. In signIn, existingSecret and secretKey
+# (client-secret) locate the client secret. See services/docs/reference/sign-in.md for its other fields.
 communities: []
 
 # -- Agents to run. Each has a pod for its harness, and a namespace for its turns' pods. Fields: name, relay
@@ -400,7 +401,8 @@ networkPolicy:
   natsTo: []
   # -- NATS port.
   natsPort: 4222
-  # -- Egress rules for the OpenID Connect providers that ingest calls. They apply only with escrowSecret.
+  # -- Egress rules for the OpenID Connect providers that ingest calls. They apply only with escrowSecret. For a
+  # provider in the cluster, name the port of its pod or its proxy's pod.
   signInEgress: [{ports: [{port: 443}]}]
   # -- Egress rules for the webhooks that workflows call, and for push services.
   workflowEgress: [{ports: [{port: 80}, {port: 443}]}]

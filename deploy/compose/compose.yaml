@@ -1,4 +1,4 @@
-# Evaluation setup with one replica per service and an open community on localhost.
+# Evaluation setup with one replica per service and the communities in communities.yaml.
 # NOT FOR PRODUCTION.
 #
 #   docker compose -f deploy/compose/compose.yaml up --build
@@ -128,7 +128,8 @@ services:
   community:
     image: apiary/apiary:dev
     pull_policy: never
-    command: [community, create, --if-missing, --access, open, --ingest, "ingest:7401", localhost]
+    command: [community, apply, /compose/communities.yaml, --source, deploy/compose/communities.yaml, --ingest, "ingest:7401"]
+    volumes: [".:/compose:ro"]
     environment: {APIARY_AUTH_KEY: insecure-evaluation-only-key-operator}
     depends_on: {ingest: {condition: service_healthy}}
 

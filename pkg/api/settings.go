@@ -147,6 +147,10 @@ type SettingsView struct {
 	Settings
 	// Editable names the settings that the caller may change.
 	Editable []string `json:"editable"`
+	// Declared names the settings that only the operator's declaration can change. It has sign_in for all
+	// of company sign-in. DeclaredIn says where the declaration is kept. Only moderators see either.
+	Declared   []string `json:"declared,omitempty"`
+	DeclaredIn string   `json:"declared_in,omitempty"`
 }
 
 // Setting describes a field of Settings.

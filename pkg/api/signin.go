@@ -125,6 +125,11 @@ type Provider struct {
 	GroupsClaim string `json:"groups_claim"`
 	// ExternalIDClaim names the claim that SCIM's externalId matches. The default is "sub".
 	ExternalIDClaim string `json:"external_id_claim"`
+	// OwnerGroups and OwnerEmails make owners of the people who are in one of these groups, or have one of
+	// these verified addresses. Only the operator's declaration sets them. They are dropped if an owner changes
+	// Issuer, ClientID or GroupsClaim.
+	OwnerGroups []string `json:"owner_groups,omitempty"`
+	OwnerEmails []string `json:"owner_emails,omitempty"`
 	// AdminGroups, MemberGroups and GuestGroups give their roles, in that order of precedence. If
 	// MemberGroups is empty, an account in none of the groups is a member. Otherwise it is refused.
 	AdminGroups  []string `json:"admin_groups"`
@@ -141,7 +146,7 @@ type Provider struct {
 	// ForbidEscrow makes everyone link a key of their own.
 	ForbidEscrow bool `json:"forbid_escrow"`
 	// ExemptKey is an owner's key for emergencies, which never depends on the provider. The default is
-	// the current one, or else the caller's.
+	// the current one, or else the caller's. It is optional with OwnerGroups or OwnerEmails.
 	ExemptKey nostr.PubKey `json:"exempt_key,omitzero"`
 }
 

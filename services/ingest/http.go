@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	statusv1 "github.com/apiary-relay/apiary/proto/gen/apiary/status/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/communities"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/declaration"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/settings"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/scim"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
@@ -36,6 +37,7 @@ func (s *Service) buildHandler(deps Deps) (http.Handler, error) {
 	(&scim.Server{DB: s.store, Groups: s.groups, Observe: s.metrics.recordSCIM}).Handle(m)
 	(&settings.Server{DB: s.store, Communities: s.communities}).Handle(m)
 	(&communities.Server{Store: s.communities, Announce: s.announce, WakePurge: s.deleted.Fire}).Handle(m)
+	(&declaration.Server{DB: s.store, Communities: s.communities, SignIn: s.oidc}).Handle(m)
 	httpapi.Handle(m, api.GetStatus, func(ctx context.Context, _ httpapi.Caller, in api.StatusQuery) (api.Status, error) {
 		return status(ctx, deps.Status, &statusv1.GetStatusRequest{Diagnose: in.Diagnose})
 	})

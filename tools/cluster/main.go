@@ -5,7 +5,8 @@
 //
 // A process that exits is restarted at the same address, unless --no-restart is set. Logs are in
 // DIR/logs, and DIR/cluster.json lists the PIDs and addresses. Ctrl-C stops the cluster within ten
-// seconds. On Linux, killing this program also kills its children.
+// seconds. On Linux, killing this program also kills its children. Each start applies the declaration in
+// DIR/communities.yaml.
 package main
 
 import (

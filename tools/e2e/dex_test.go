@@ -158,3 +158,36 @@ func TestDex_EndsAccessOfRevokedAndDeletedAccounts(t *testing.T) {
 	require.ErrorContains(t, co.enter(co.key("deleted")), lapsedMessage, "after 10 minutes")
 	require.NoError(t, co.enter(co.key("stays")))
 }
+
+func TestDex_SignsInTheDeclaredOwner(t *testing.T) {
+	t.Parallel()
+	c := e2e.New(t, e2e.Configure(allowLoopbackProviders))
+	co := declareCompany(t, c, uuid.NewString()+".example")
+	d := startDex(t, "http://"+co.host+api.SignInCallback.Path())
+	co.browser = d.approve
+	co.spec.SignIn = &api.Provider{
+		Issuer: d.issuer, ClientID: "apiary", ClientSecret: "client-secret", Required: true,
+		OwnerEmails: []string{"ada@corp.example"}, Domains: []string{"corp.example"},
+	}
+	co.apply("created")
+	signIn := func(name, wantRole string) api.SignInFinished {
+		d.create(name)
+		result, err := co.trySession(name)
+		require.NoError(t, err)
+		require.Equal(t, wantRole, result.Role)
+		return result
+	}
+	bob := signIn("bob", "member")
+	ada := signIn("ada", "owner")
+
+	co.apply("unchanged")
+	co.renewFully(0)
+	ownersOnly := api.Settings{SessionDays: new(7)}
+	require.NoError(t, errOf(api.UpdateSettings.Call(t.Context(), co.with(ada.PubKey, ada.Session), ownersOnly)))
+
+	co.spec.SignIn.OwnerEmails = []string{"bob@corp.example"}
+	co.apply("updated")
+	require.Equal(t, "member", co.roleOf(ada.PubKey))
+	co.renewFully(0)
+	require.Equal(t, "owner", co.roleOf(bob.PubKey))
+}

@@ -119,6 +119,9 @@ var matrixColumns = []column{
 		lacks: allRights,
 	},
 	{name: "leased", revoke: func(s *scene) { s.leasePerson() }},
+	{name: "unverified address of a declared owner", revoke: (*scene).claimOwnersAddress},
+	{name: "no longer a declared owner", session: true, revoke: (*scene).undeclareOwner, lacks: moderate},
+	{name: "left the declared owners' group", revoke: (*scene).leaveOwnersGroup, lacks: moderate},
 	{name: "expired lease", session: true, turn: true, revoke: (*scene).expireLease, lacks: allRights},
 	{name: "logged out of an open community", revoke: (*scene).logOutOfOpenCommunity, lacks: allRights},
 	{

@@ -67,6 +67,32 @@ func (s *scene) leasePerson() *company {
 	return co
 }
 
+// declare declares the scene's community, and signs the person in with claims. Other columns end that
+// declaration at any time, which leaves the roles as they are.
+func (s *scene) declare(claims oidctest.Claims, wantRole string) *declaredCompany {
+	d := declareCompany(s.T, s.c, s.host)
+	d.spec.SignIn.OwnerEmails = []string{"owner@corp.example"}
+	d.apply("updated")
+	d.provider.SetAccount("person", claims)
+	require.Equal(s, wantRole, d.mustLink(d.key("person"), "person").Role)
+	return d
+}
+
+func (s *scene) claimOwnersAddress() {
+	s.declare(oidctest.Claims{"groups": "staff", "email": "owner@corp.example", "email_verified": false}, "admin")
+}
+
+func (s *scene) undeclareOwner() {
+	d := s.declare(oidctest.Claims{"groups": "staff", "email": "owner@corp.example", "email_verified": true}, "owner")
+	d.spec.SignIn.OwnerEmails = nil
+	d.apply("updated")
+}
+
+func (s *scene) leaveOwnersGroup() {
+	d := s.declare(oidctest.Claims{"groups": "it"}, "owner")
+	require.Equal(s, "member", d.join("person", "staff"))
+}
+
 func (s *scene) expireLease() { s.leasePerson().expire() }
 
 func (s *scene) logOutOfOpenCommunity() {

@@ -46,7 +46,7 @@ conforms "infrastructure" "$work/infrastructure.yaml"
 
 if render -f "$chart/examples/apiary-values.yaml" >/dev/null 2>&1; then fail "the example's placeholders were accepted"; fi
 example=$work/example.yaml
-sed "s/OWNER_PUBKEY/$(printf 'a%.0s' {1..64})/; s/AGE_RECIPIENT/age1example/" "$chart/examples/apiary-values.yaml" >"$example"
+sed "s|ISSUER_URL|https://id.example|; s/AGE_RECIPIENT/age1example/" "$chart/examples/apiary-values.yaml" >"$example"
 
 render -f "$example" -f "$chart/examples/cell-a.yaml" >"$work/cell.yaml"
 render -f "$example" | cmp - <(render -f "$example") || fail "the example: rendering is not deterministic"

@@ -14,6 +14,8 @@ internalTLS: {issuer: internal}
 communities:
   - {host: team.example, owner: 79be667ef9dcbbac55a06295ce870b07029bfcdb2dce28d959f2815b16f81798, name: The team, aliases: [chat.example]}
   - {host: open.example, access: open}
+  - host: staff.example
+    signIn: {issuer: "https://id.example", clientId: apiary, existingSecret: sign-in, ownerGroups: [it], memberGroups: [staff]}
 agents:
   - name: scout
     relay: https://team.example

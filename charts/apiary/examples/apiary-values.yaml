@@ -1,6 +1,14 @@
 # Values for this chart that match the other files in this directory. Edit the first part.
 image: {registry: registry.example}
-communities: [{host: team.example, owner: OWNER_PUBKEY}]
+communities:
+  - host: team.example
+    signIn:
+      issuer: ISSUER_URL
+      clientId: apiary
+      existingSecret: apiary-keys
+      ownerGroups: [platform]
+      memberGroups: [staff]
+      required: true
 backup:
   enabled: true
   recipients: [AGE_RECIPIENT]

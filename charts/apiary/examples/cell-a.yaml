@@ -10,7 +10,7 @@ auth: {existingSecret: cell-a-auth}
 media: {s3: {bucket: apiary-media-cell-a}}
 backup: {s3: {prefix: cell-a}}
 httpRoute: {enabled: false}
-# An upgrade would create a listed community again after it has moved away.
+# List a community only in the cell that serves it. An upgrade creates each one that the cell has never had.
 communities: []
 networkPolicy:
   postgresTo: [{podSelector: {matchLabels: {cnpg.io/cluster: cell-a-db}}}]

@@ -1,9 +1,29 @@
-{{- with .Values.communities }}
-{{- $ctx := dict "root" $ "name" "communities" }}
-{{- $m := $.Values.migrations }}
-{{- $pod := include "apiary.communitiesPod" (dict "root" $ "ctx" $ctx) }}
-{{- $suffix := $m.useHelmHooks | ternary "" (printf "-%s" (sha256sum (printf "%s %v %v" $pod $m.activeDeadlineSeconds $m.backoffLimit) | trunc 8)) }}
-{{- $hook := dict "helm.sh/hook" "post-install,post-upgrade" "helm.sh/hook-weight" "1" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
+{{- /* The Job also runs without communities, because it ends the declaration of those that were removed. */}}
+{{- $ctx := dict "root" . "name" "communities" }}
+{{- $m := .Values.migrations }}
+{{- $communities := deepCopy (default list .Values.communities) }}
+{{- $secrets := dict }}
+{{- range $communities }}
+{{- with .signIn }}
+{{- $key := .secretKey | default "client-secret" }}
+{{- $path := printf "secrets/%s/%s" .existingSecret $key }}
+{{- $_ := set $secrets $path (dict "name" .existingSecret "items" (list (dict "key" $key "path" $path))) }}
+{{- $_ := set (unset (unset . "existingSecret") "secretKey") "clientSecretFile" $path }}
+{{- end }}
+{{- end }}
+{{- $declaration := toJson (dict "communities" $communities) }}
+{{- $pod := include "apiary.communitiesPod" (dict "root" . "ctx" $ctx "secrets" $secrets) }}
+{{- $suffix := $m.useHelmHooks | ternary "" (printf "-%s" (sha256sum (printf "%s %s %v %v" $pod $declaration $m.activeDeadlineSeconds $m.backoffLimit) | trunc 8)) }}
+{{- $hook := dict "helm.sh/hook" "post-install,post-upgrade,post-rollback" "helm.sh/hook-weight" "1" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
+---
+# The name has no hash, so that an earlier Job that is still retrying reads the current declaration.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  {{- include "apiary.metadata" $ctx | nindent 2 }}
+data:
+  communities.yaml: {{ $declaration | quote }}
+---
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -13,10 +33,11 @@ spec:
   backoffLimit: {{ $m.backoffLimit }}
   template:
     {{- $pod | nindent 4 }}
-{{- end }}
 
+{{- /* This is the only pod that mounts client secrets. Arguments: root, ctx, and secrets: their projections. */}}
 {{- define "apiary.communitiesPod" -}}
 {{- $v := .root.Values -}}
+{{- $jobs := include "apiary.operatorSettings" .root | fromYaml -}}
 metadata:
   labels:
     {{- include "apiary.podLabels" (merge (dict "reserved" (dict "apiary/operator" "true") "labels" $v.jobs.podLabels) .ctx) | nindent 4 }}
@@ -29,48 +50,43 @@ spec:
   {{- with include "apiary.scheduling" $v.jobs }}
   {{- . | nindent 2 }}
   {{- end }}
-  {{- with (include "apiary.operatorSettings" .root | fromYaml).extraVolumes }}
   volumes:
+    {{- with $jobs.extraVolumes }}
     {{- toYaml . | nindent 4 }}
-  {{- end }}
+    {{- end }}
+    - name: declaration
+      projected:
+        sources:
+          - configMap: {name: {{ include "apiary.fullname" .root }}-communities}
+          {{- range .secrets }}
+          - secret: {{ toJson . }}
+          {{- end }}
   restartPolicy: Never
   securityContext:
     {{- include "apiary.podSecurity" 65532 | nindent 4 }}
-  # Init containers create the communities in order. The main container creates the last one.
-  {{- with initial $v.communities }}
-  initContainers:
-    {{- range $i, $c := . }}
-    - {{- include "apiary.community" (dict "root" $.root "index" $i "community" $c) | nindent 6 }}
-    {{- end }}
-  {{- end }}
   containers:
-    - {{- include "apiary.community" (dict "root" .root "index" (sub (len $v.communities) 1) "community" (last $v.communities)) | nindent 6 }}
-{{- end -}}
-
-{{- define "apiary.community" -}}
-{{- $c := .community -}}
-name: community-{{ .index }}
-image: {{ include "apiary.image" (dict "root" .root "name" "apiary") }}
-imagePullPolicy: {{ include "apiary.pullPolicy" .root.Values.image }}
-args:
-  - community
-  - create
-  - --if-missing
-  - --ingest={{ include "apiary.fullname" .root }}-ingest-peers:{{ index (include "apiary.components" .root | fromYaml) "ingest" "port" }}
-  - --access={{ $c.access | default "closed" }}
-  {{- range $flag := list "owner" "name" "description" }}
-  {{- with index $c $flag }}
-  - {{ printf "--%s=%s" $flag . | quote }}
-  {{- end }}
-  {{- end }}
-  - {{ $c.host | quote }}
-  {{- range $c.aliases }}
-  - {{ . | quote }}
-  {{- end }}
-securityContext:
-  {{- include "apiary.containerSecurity" . | nindent 2 }}
-{{ include "apiary.operatorContainer" .root }}
-resources:
-  requests: {cpu: 10m, memory: 32Mi}
-  limits: {memory: 128Mi}
+    - name: apply
+      image: {{ include "apiary.image" (dict "root" .root "name" "apiary") }}
+      imagePullPolicy: {{ include "apiary.pullPolicy" $v.image }}
+      args:
+        - community
+        - apply
+        - /declaration/communities.yaml
+        - --source=the values of the Helm release {{ .root.Release.Namespace }}/{{ .root.Release.Name }}
+        - --ingest={{ include "apiary.fullname" .root }}-ingest-peers:{{ index (include "apiary.components" .root | fromYaml) "ingest" "port" }}
+      securityContext:
+        {{- include "apiary.containerSecurity" . | nindent 8 }}
+      env:
+        {{- include "apiary.authKey" (dict "root" .root "name" "operator") | nindent 8 }}
+        {{- with $jobs.extraEnv }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+      volumeMounts:
+        {{- with $jobs.extraVolumeMounts }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+        - {name: declaration, mountPath: /declaration, readOnly: true}
+      resources:
+        requests: {cpu: 10m, memory: 32Mi}
+        limits: {memory: 128Mi}
 {{- end -}}

@@ -67,6 +67,18 @@
 {{- if and $v.serviceMonitor.enabled $v.networkPolicy.enabled (not $v.networkPolicy.metricsFrom) -}}
 {{- $errors = append $errors "networkPolicy.metricsFrom must select your Prometheus when serviceMonitor.enabled is set" -}}
 {{- end -}}
+{{- range $v.communities -}}
+{{- $signIn := default dict .signIn -}}
+{{- if and (eq (.access | default "closed") "closed") (not (or .owner $signIn.ownerGroups $signIn.ownerEmails)) -}}
+{{- $errors = append $errors (printf "communities: %s is closed, so it needs signIn.ownerGroups, signIn.ownerEmails or owner" .host) -}}
+{{- end -}}
+{{- if and $signIn (not $v.escrowSecret.existingSecret) -}}
+{{- $errors = append $errors (printf "communities: the signIn of %s requires escrowSecret.existingSecret" .host) -}}
+{{- end -}}
+{{- if and $signIn (not (or $signIn.memberGroups $signIn.domains $signIn.admitAll)) -}}
+{{- $errors = append $errors (printf "communities: the signIn of %s must say who can join, with memberGroups, domains or admitAll" .host) -}}
+{{- end -}}
+{{- end -}}
 {{- $agents := dict -}}
 {{- range $v.agents -}}
 {{- if hasKey $agents .name -}}

@@ -933,6 +933,24 @@ stringData:
     search:b76239a0b4d4611a43a19594d8354c7841c20265d202e13255fcb477f873ada3,
     workflow:f0921604641efe1092f18df4e91f6785566ac9b55c8319f0c08ae045ea538f44
 ---
+# Source: apiary/templates/communities.yaml
+# The name has no hash, so that an earlier Job that is still retrying reads the current declaration.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: apiary-communities
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: communities
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: dev
+    helm.sh/chart: apiary-0.3.0
+data:
+  communities.yaml: "{\"communities\":[{\"access\":\"open\",\"host\":\"chat.example\"}]}"
+---
 # Source: apiary/templates/evaluation.yaml
 apiVersion: v1
 kind: ConfigMap
@@ -2490,7 +2508,7 @@ metadata:
     app.kubernetes.io/version: dev
     helm.sh/chart: apiary-0.3.0
   annotations:
-    helm.sh/hook: post-install,post-upgrade
+    helm.sh/hook: post-install,post-upgrade,post-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-weight: "1"
 spec:
@@ -2507,6 +2525,11 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
+      volumes:
+        - name: declaration
+          projected:
+            sources:
+              - configMap: {name: apiary-communities}
       restartPolicy: Never
       securityContext:
         runAsNonRoot: true
@@ -2515,29 +2538,25 @@ spec:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
-      # Init containers create the communities in order. The main container creates the last one.
       containers:
-        -
-          name: community-0
+        - name: apply
           image: apiary/apiary:dev
           imagePullPolicy: Never
           args:
             - community
-            - create
-            - --if-missing
+            - apply
+            - /declaration/communities.yaml
+            - --source=the values of the Helm release apiary/apiary
             - --ingest=apiary-ingest-peers:7401
-            - --access=open
-            - "chat.example"
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
           env:
-          - name: APIARY_AUTH_KEY
-            valueFrom:
-              secretKeyRef:
-                key: operator.key
-                name: apiary-evaluation
+            - name: APIARY_AUTH_KEY
+              valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: operator.key}}
+          volumeMounts:
+            - {name: declaration, mountPath: /declaration, readOnly: true}
           resources:
             requests: {cpu: 10m, memory: 32Mi}
             limits: {memory: 128Mi}

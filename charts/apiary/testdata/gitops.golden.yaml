@@ -111,6 +111,24 @@ metadata:
     helm.sh/chart: apiary-0.3.0
 automountServiceAccountToken: false
 ---
+# Source: apiary/templates/communities.yaml
+# The name has no hash, so that an earlier Job that is still retrying reads the current declaration.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: apiary-communities
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: communities
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: dev
+    helm.sh/chart: apiary-0.3.0
+data:
+  communities.yaml: "{\"communities\":[{\"access\":\"open\",\"host\":\"open.example\"}]}"
+---
 # Source: apiary/templates/workloads.yaml
 apiVersion: v1
 kind: ConfigMap
@@ -1314,7 +1332,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: apiary-communities-c21dfcb2
+  name: apiary-communities-74169b3e
   namespace: "apiary"
   labels:
     app.kubernetes.io/component: communities
@@ -1338,6 +1356,11 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
+      volumes:
+        - name: declaration
+          projected:
+            sources:
+              - configMap: {name: apiary-communities}
       restartPolicy: Never
       securityContext:
         runAsNonRoot: true
@@ -1346,29 +1369,25 @@ spec:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
-      # Init containers create the communities in order. The main container creates the last one.
       containers:
-        -
-          name: community-0
+        - name: apply
           image: apiary/apiary:dev
           imagePullPolicy: Never
           args:
             - community
-            - create
-            - --if-missing
+            - apply
+            - /declaration/communities.yaml
+            - --source=the values of the Helm release apiary/apiary
             - --ingest=apiary-ingest-peers:7401
-            - --access=open
-            - "open.example"
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
           env:
-          - name: APIARY_AUTH_KEY
-            valueFrom:
-              secretKeyRef:
-                key: operator.key
-                name: apiary-auth
+            - name: APIARY_AUTH_KEY
+              valueFrom: {secretKeyRef: {name: "apiary-auth", key: operator.key}}
+          volumeMounts:
+            - {name: declaration, mountPath: /declaration, readOnly: true}
           resources:
             requests: {cpu: 10m, memory: 32Mi}
             limits: {memory: 128Mi}

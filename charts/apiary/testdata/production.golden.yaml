@@ -960,6 +960,27 @@ metadata:
     owner: platform
 automountServiceAccountToken: false
 ---
+# Source: apiary/templates/communities.yaml
+# The name has no hash, so that an earlier Job that is still retrying reads the current declaration.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: apiary-communities
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: communities
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.3.0
+    team: chat
+  annotations:
+    owner: platform
+data:
+  communities.yaml: "{\"communities\":[{\"aliases\":[\"chat.example\"],\"host\":\"team.example\",\"name\":\"The team\",\"owner\":\"79be667ef9dcbbac55a06295ce870b07029bfcdb2dce28d959f2815b16f81798\"},{\"access\":\"open\",\"host\":\"open.example\"},{\"host\":\"staff.example\",\"signIn\":{\"clientId\":\"apiary\",\"clientSecretFile\":\"secrets/sign-in/client-secret\",\"issuer\":\"https://id.example\",\"memberGroups\":[\"staff\"],\"ownerGroups\":[\"it\"]}}]}"
+---
 # Source: apiary/templates/workloads.yaml
 apiVersion: v1
 kind: ConfigMap
@@ -3140,7 +3161,7 @@ metadata:
     helm.sh/chart: apiary-0.3.0
     team: chat
   annotations:
-    helm.sh/hook: post-install,post-upgrade
+    helm.sh/hook: post-install,post-upgrade,post-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-weight: "1"
     owner: platform
@@ -3175,6 +3196,11 @@ spec:
             - key: ca.crt
               path: ca.crt
             secretName: apiary-ingest-tls
+        - name: declaration
+          projected:
+            sources:
+              - configMap: {name: apiary-communities}
+              - secret: {"items":[{"key":"client-secret","path":"secrets/sign-in/client-secret"}],"name":"sign-in"}
       restartPolicy: Never
       securityContext:
         runAsNonRoot: true
@@ -3183,79 +3209,35 @@ spec:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
-      # Init containers create the communities in order. The main container creates the last one.
-      initContainers:
-        -
-          name: community-0
-          image: registry.example/apiary/apiary:1.2.3
-          imagePullPolicy: IfNotPresent
-          args:
-            - community
-            - create
-            - --if-missing
-            - --ingest=apiary-ingest-peers:7401
-            - --access=closed
-            - "--owner=79be667ef9dcbbac55a06295ce870b07029bfcdb2dce28d959f2815b16f81798"
-            - "--name=The team"
-            - "team.example"
-            - "chat.example"
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
-          env:
-          - name: APIARY_AUTH_KEY
-            valueFrom:
-              secretKeyRef:
-                key: operator.key
-                name: apiary-auth
-          - name: APIARY_AUTH_TLS_CA
-            value: /etc/apiary/tls/ca.crt
-          - name: PGSSLROOTCERT
-            value: /etc/postgres/ca.crt
-          volumeMounts:
-          - mountPath: /etc/postgres
-            name: ca
-            readOnly: true
-          - mountPath: /etc/apiary/tls
-            name: tls
-            readOnly: true
-          resources:
-            requests: {cpu: 10m, memory: 32Mi}
-            limits: {memory: 128Mi}
       containers:
-        -
-          name: community-1
+        - name: apply
           image: registry.example/apiary/apiary:1.2.3
           imagePullPolicy: IfNotPresent
           args:
             - community
-            - create
-            - --if-missing
+            - apply
+            - /declaration/communities.yaml
+            - --source=the values of the Helm release apiary/apiary
             - --ingest=apiary-ingest-peers:7401
-            - --access=open
-            - "open.example"
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
           env:
-          - name: APIARY_AUTH_KEY
-            valueFrom:
-              secretKeyRef:
-                key: operator.key
-                name: apiary-auth
-          - name: APIARY_AUTH_TLS_CA
-            value: /etc/apiary/tls/ca.crt
-          - name: PGSSLROOTCERT
-            value: /etc/postgres/ca.crt
+            - name: APIARY_AUTH_KEY
+              valueFrom: {secretKeyRef: {name: "apiary-auth", key: operator.key}}
+            - name: APIARY_AUTH_TLS_CA
+              value: /etc/apiary/tls/ca.crt
+            - name: PGSSLROOTCERT
+              value: /etc/postgres/ca.crt
           volumeMounts:
-          - mountPath: /etc/postgres
-            name: ca
-            readOnly: true
-          - mountPath: /etc/apiary/tls
-            name: tls
-            readOnly: true
+            - mountPath: /etc/postgres
+              name: ca
+              readOnly: true
+            - mountPath: /etc/apiary/tls
+              name: tls
+              readOnly: true
+            - {name: declaration, mountPath: /declaration, readOnly: true}
           resources:
             requests: {cpu: 10m, memory: 32Mi}
             limits: {memory: 128Mi}

@@ -29,8 +29,31 @@ tests:
       - equal: {path: spec.template.metadata.labels.tier, value: jobs}
       - equal: {path: 'spec.template.metadata.labels["apiary/operator"]', value: "true"}
       - equal: {path: "spec.template.spec.tolerations[0].key", value: pool}
-      - equal: {path: "spec.template.spec.initContainers[0].volumeMounts[0].mountPath", value: /ca}
+      - equal: {path: "spec.template.spec.containers[0].volumeMounts[0].mountPath", value: /ca}
       - contains: {path: "spec.template.spec.containers[0].env", content: {name: PGSSLROOTCERT, value: /ca/ca.crt}}
+  - it: gives the community Job the declaration, and each client secret once
+    templates: [templates/communities.yaml]
+    set:
+      escrowSecret.existingSecret: keys
+      communities:
+        - {host: a.example, signIn: &signIn {issuer: "https://id.example", clientId: c, existingSecret: id, ownerGroups: [it], admitAll: true}}
+        - {host: b.example, signIn: *signIn}
+    asserts:
+      - matchRegex: {path: 'data["communities.yaml"]', pattern: '"clientId":"c","clientSecretFile":"secrets/id/client-secret","issuer"'}
+        documentIndex: 0
+      - equal:
+          path: spec.template.spec.volumes[1].projected.sources
+          value:
+            - configMap: {name: apiary-communities}
+            - secret: {name: id, items: [{key: client-secret, path: secrets/id/client-secret}]}
+        documentIndex: 1
+  - it: ends the declaration when the last community is removed
+    templates: [templates/communities.yaml]
+    set: {communities: []}
+    asserts:
+      - hasDocuments: {count: 2}
+      - equal: {path: 'data["communities.yaml"]', value: '{"communities":[]}'}
+        documentIndex: 0
   - it: applies them to the test pod
     templates: [templates/tests/selftest.yaml]
     asserts:

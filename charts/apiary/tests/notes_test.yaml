@@ -33,6 +33,14 @@ tests:
     asserts:
       - matchRegexRaw: {pattern: "get secret chat-apiary-ingest-tls [^\n]*>ca.crt\n  export APIARY_AUTH_TLS_CA=ca.crt\n"}
       - matchRegexRaw: {pattern: "invite-owner a.example --ingest localhost:7401 --link https://a.example\n"}
+  - it: needs no command if owners sign in
+    set:
+      escrowSecret.existingSecret: keys
+      communities: [{host: a.example, signIn: {issuer: "https://id.example", clientId: c, existingSecret: id, ownerGroups: [it], admitAll: true}}]
+      httpRoute: {enabled: true, parentRefs: [{name: public}]}
+    asserts:
+      - matchRegexRaw: {pattern: "open https://a.example and sign in"}
+      - notMatchRegexRaw: {pattern: invite-owner}
   - it: warns about an Ingress without trusted proxies
     set: {ingress: {enabled: true, hosts: [a.example]}}
     asserts:

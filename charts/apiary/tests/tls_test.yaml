@@ -29,16 +29,17 @@ tests:
     asserts:
       - equal:
           path: spec.template.spec.volumes
-          value: &ca [{name: tls, secret: {secretName: apiary-ingest-tls, items: [{key: ca.crt, path: ca.crt}]}}]
+          value: [&ca {name: tls, secret: {secretName: apiary-ingest-tls, items: [{key: ca.crt, path: ca.crt}]}}]
   - it: gives the community Job the authority
     templates: [templates/communities.yaml]
+    documentSelector: {path: kind, value: Job}
     asserts:
-      - equal: {path: spec.template.spec.volumes, value: *ca}
+      - equal: {path: "spec.template.spec.volumes[0]", value: *ca}
       - contains: {path: *env, content: {name: APIARY_AUTH_TLS_CA, value: /etc/apiary/tls/ca.crt}}
   - it: gives helm test the authority
     templates: [templates/tests/selftest.yaml]
     asserts:
-      - equal: {path: spec.volumes, value: *ca}
+      - equal: {path: spec.volumes, value: [*ca]}
   - it: mounts no Secret of the release in the migration hook, and not the authority's key
     templates: [templates/migrate.yaml]
     documentSelector: {path: kind, value: Job}

@@ -122,6 +122,8 @@ const (
 	NoMembers Code = "no_members"
 	// SignInEnforced (409) means that the community must stay closed while it requires company sign-in.
 	SignInEnforced Code = "sign_in_enforced"
+	// Declared (409) means that the operator's declaration decides this. The message says where to change it.
+	Declared Code = "declared"
 )
 
 // Codes for a user's standing.

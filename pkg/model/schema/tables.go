@@ -81,7 +81,8 @@ var tables = []Table{
 	// Communities and their logs.
 	{
 		Name: "ingest.communities", Key: "id", NoPurge: "deleted last", NoFence: underLock,
-		Omit: []string{"retention_started_at"},
+		// A declaration belongs to the installation, and a copy must not point to another one's.
+		Omit: []string{"retention_started_at", "declared", "declared_in"},
 	},
 	{Name: "ingest.community_hosts", NoBackup: inManifest, NoPurge: "the hosts stay reserved"},
 	{Name: "ingest.community_deletions", NoBackup: "refers to deleted data", NoPurge: "reports the deletion"},

@@ -2161,6 +2161,22 @@ paths:
             application/json: {schema: {$ref: '#/components/schemas/Availability'}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
+  /operator/communities/declaration:
+    put:
+      operationId: ApplyDeclaration
+      tags: [declaration]
+      summary: Makes communities match a declaration, and creates those that are missing
+      description: 'What it declares cannot be changed in any other way. It replaces the relay''s previous declaration: what only that one had keeps its value, and can be changed again. Applying the same declaration twice changes nothing. Caller: operator. Maximum body: 1024 KiB.'
+      security: [{nip98: []}]
+      requestBody:
+        content: {application/json: {schema: {$ref: '#/components/schemas/Declaration'}}}
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/AppliedDeclaration'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
   /operator/communities/delete:
     post:
       operationId: DeleteCommunity
@@ -3050,6 +3066,21 @@ components:
       type: object
       required: [alias]
       description: AliasRequest names a hostname of a community.
+    AppliedCommunity:
+      properties:
+        host: {type: string}
+        status:
+          type: string
+          description: status is created, updated, unchanged or undeclared. It is moved or deleted for a community that was skipped, because it is no longer here.
+      type: object
+      required: [host, status]
+      description: AppliedCommunity says what a declaration has done to one community.
+    AppliedDeclaration:
+      properties:
+        communities: {items: {$ref: '#/components/schemas/AppliedCommunity'}, type: array}
+      type: object
+      required: [communities]
+      description: AppliedDeclaration has the declared communities in order, and then those that are no longer declared.
     Approval:
       properties:
         token:
@@ -3296,6 +3327,7 @@ components:
         - deletion_conflict
         - no_members
         - sign_in_enforced
+        - declared
         - clock_skew
         - banned
         - sign_in_required
@@ -3373,6 +3405,7 @@ components:
         - `deletion_conflict` (409) means that the request ID does not match the community's deletion.
         - `no_members` (409) means that closing the community would lock everyone out.
         - `sign_in_enforced` (409) means that the community must stay closed while it requires company sign-in.
+        - `declared` (409) means that the operator's declaration decides this. The message says where to change it.
         - `clock_skew` (401) means that the authentication event is too old or from the future.
         - `banned` (403) means that the user is banned from the community, or that their key was replaced.
         - `sign_in_required` (403) means that the user must sign in with their company account again.
@@ -3585,6 +3618,35 @@ components:
       type: object
       required: [community_id, host, status, max_communities_per_owner]
       description: CreatedCommunity is a new or existing community.
+    Declaration:
+      properties:
+        source:
+          type: string
+          description: source tells people where the declaration is kept, such as "/etc/apiary/communities.yaml".
+        communities: {items: {$ref: '#/components/schemas/DeclaredCommunity'}, type: array}
+      type: object
+      required: [source, communities]
+      description: Declaration lists all of a relay's declared communities.
+    DeclaredCommunity:
+      properties:
+        host:
+          type: string
+          description: host is the primary hostname. aliases are added, and never removed.
+        aliases: {items: {type: string}, type: array}
+        name: {type: string}
+        description: {type: string}
+        access:
+          $ref: '#/components/schemas/Access'
+          description: access is closed in a new community, unless it is declared.
+        owner:
+          type: string
+          description: owner is a public key that owns the community if it is new. It is also the emergency key of sign_in. A closed community needs it, unless sign_in names owners.
+        sign_in:
+          $ref: '#/components/schemas/Provider'
+          description: sign_in must have the client secret, and no exempt key.
+      type: object
+      required: [host]
+      description: DeclaredCommunity describes a community. An absent setting is not declared.
     Delegation:
       properties:
         type:
@@ -4577,6 +4639,11 @@ components:
         external_id_claim:
           type: string
           description: external_id_claim names the claim that SCIM's externalId matches. The default is "sub".
+        owner_groups:
+          items: {type: string}
+          type: array
+          description: owner_groups and owner_emails make owners of the people who are in one of these groups, or have one of these verified addresses. Only the operator's declaration sets them. They are dropped if an owner changes issuer, client_id or groups_claim.
+        owner_emails: {items: {type: string}, type: array}
         admin_groups:
           items: {type: string}
           type: array
@@ -4599,7 +4666,7 @@ components:
         exempt_key:
           type: string
           pattern: ^[0-9a-f]{64}$
-          description: exempt_key is an owner's key for emergencies, which never depends on the provider. The default is the current one, or else the caller's.
+          description: exempt_key is an owner's key for emergencies, which never depends on the provider. The default is the current one, or else the caller's. It is optional with owner_groups or owner_emails.
       type: object
       required:
         - issuer
@@ -5135,6 +5202,11 @@ components:
           items: {type: string}
           type: array
           description: editable names the settings that the caller may change.
+        declared:
+          items: {type: string}
+          type: array
+          description: declared names the settings that only the operator's declaration can change. It has sign_in for all of company sign-in. declared_in says where the declaration is kept. Only moderators see either.
+        declared_in: {type: string}
       type: object
       required: [editable]
       description: SettingsView is a community's settings as one caller sees them.

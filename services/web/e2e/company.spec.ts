@@ -1,6 +1,6 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync } from "node:fs";
+import { existsSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { createInterface } from "node:readline";
@@ -9,7 +9,7 @@ import Provider from "oidc-provider";
 import { repositoryRoot } from "../demo/server";
 import { Kind } from "../src/relay/events";
 import { check } from "./check";
-import { run } from "./cluster";
+import { replica, run } from "./cluster";
 import {
   button,
   composer,
@@ -18,6 +18,7 @@ import {
   message,
   openAdmin,
   openAs,
+  originOf,
   say,
   submitDialog,
   test,
@@ -103,6 +104,49 @@ test("without a provider, the command line signs in as the browser's user", asyn
   const cli = commandLine(owner.origin, info.outputPath("cli.key"));
   await cli.login(await openAs(await newPage(), owner));
   expect(cli.run("client", "whoami")).toContain(owner.pubkey);
+});
+
+test("a declared owner signs in, and sees what is declared", async ({ newPage }, info) => {
+  const origin = originOf(`declared-${Date.now()}`);
+  const provider = await startProvider(origin);
+  const signIn = {
+    issuer: provider.issuer,
+    clientId: "apiary",
+    clientSecretFile: "secret",
+    ownerEmails: ["ada@example.com"],
+    domains: ["example.com"],
+    required: true,
+  };
+  const file = info.outputPath("communities.yaml");
+  writeFileSync(info.outputPath("secret"), "client secret\n");
+  writeFileSync(
+    file,
+    JSON.stringify({ communities: [{ host: new URL(origin).hostname, name: "Acme", signIn }] }),
+  );
+  const source = "the values of the Helm release apiary/apiary";
+  run("bin/apiary", "community", "apply", file, "--source", source, "--ingest", replica("ingest").address);
+
+  const page = await newPage();
+  await page.goto(origin);
+  await signInAs(page, "Ada");
+  await openAdmin(page, "Settings");
+  const details = page.getByRole("region", { name: "Community" });
+  await expect(details).toContainText(`Declared The relay's operator can change this in ${source}.`);
+  await expect(details.getByRole("textbox", { name: "Name" })).toBeDisabled();
+  await expect(page.getByLabel("Who can use the community")).toBeDisabled();
+  await expect(page.getByLabel("Members' agents")).toBeEnabled(); // only for an owner
+  await field(details, "Description").fill("Not declared");
+  await button(details, "Save details").click();
+  await expect(page.getByText("Settings saved.")).toBeVisible();
+  await page.screenshot({ path: info.outputPath("settings.png") });
+
+  await openAdmin(page, "Company sign-in");
+  await expect(page.getByRole("row", { name: "Owner addresses" })).toContainText("ada@example.com");
+  await expect(button(page, "Test sign-in")).toBeEnabled();
+  await expect(button(page, "Disconnect provider")).toBeHidden();
+  await check(page, "declared-sign-in", source);
+  await page.screenshot({ path: info.outputPath("sign-in.png") });
+  provider.stop();
 });
 
 test("a company account is the same person in a new browser", async ({ owner, newPage }, info) => {

@@ -60,6 +60,9 @@ func (s *source) addFile(file *ast.File, base string) {
 			case *ast.TypeSpec:
 				s.addType(file.Name.Name+"."+spec.Name.Name, spec, general.Doc)
 			case *ast.ValueSpec:
+				if !general.Lparen.IsValid() {
+					spec.Doc = general.Doc
+				}
 				s.addValue(file.Name.Name, base, spec)
 			}
 		}

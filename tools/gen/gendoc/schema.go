@@ -29,6 +29,7 @@ func mapOf(value object) object { return typed("object", object{"additionalPrope
 
 var (
 	name       = typed("string", object{"minLength": 1})
+	boolean    = object{"type": "boolean"}
 	anyObject  = object{"type": "object"}
 	objectList = listOf(anyObject)
 	stringMap  = typed("object", object{"additionalProperties": object{"type": "string"}})
@@ -52,14 +53,23 @@ var (
 		"initialDelaySeconds": seconds, "periodSeconds": count, "timeoutSeconds": count, "failureThreshold": count,
 		"successThreshold": count,
 	}
+	signIn = typed("object", object{
+		"additionalProperties": false, "required": []string{"issuer", "clientId", "existingSecret"},
+		"properties": object{
+			"issuer": typed("string", object{"pattern": "^https?://"}), "clientId": name,
+			"existingSecret": typed("string", secret, object{"minLength": 1}),
+			"secretKey":      typed("string", object{"pattern": `^[\w-][\w.-]*$`}),
+
+			"scopes": listOf(name), "groupsClaim": name, "externalIdClaim": name, "domains": listOf(name),
+			"ownerGroups": listOf(name), "ownerEmails": listOf(name), "adminGroups": listOf(name),
+			"memberGroups": listOf(name), "guestGroups": listOf(name),
+			"admitAll": boolean, "required": boolean, "promptConsent": boolean, "forbidEscrow": boolean,
+		},
+	})
 	community = typed("object", object{"additionalProperties": false, "required": []string{"host"}, "properties": object{
 		"host": host, "owner": owner, "name": object{"type": "string"}, "description": object{"type": "string"},
-		"access": object{"enum": []string{"open", "closed", "public"}}, "aliases": listOf(host),
-	}, "if": object{
-		"not": object{
-			"required": []string{"access"}, "properties": object{"access": object{"enum": []string{"open", "public"}}},
-		},
-	}, "then": object{"required": []string{"owner"}}})
+		"access": object{"enum": []string{"open", "closed", "public"}}, "aliases": listOf(host), "signIn": signIn,
+	}})
 	agent = typed("object", object{
 		"additionalProperties": false, "required": []string{"name", "relay", "existingSecret", "image", "command"},
 		"properties": object{

@@ -49,6 +49,8 @@ type Config struct {
 	HA bool
 	// Environment is added to the environment of every process.
 	Environment []string
+	// Declare is topology.Config.Declare.
+	Declare bool
 	// Restart enables automatic restarts of processes that exit.
 	Restart bool
 	// Via, when set, is topology.Config.Via.
@@ -112,7 +114,7 @@ func (c *Cluster) prepare(ctx context.Context) (err error) {
 		Bin: c.cfg.Bin, NATSServer: c.cfg.NATSServer, Data: c.dir.Path(),
 		Replicas: c.cfg.Replicas, SpareFanouts: c.cfg.SpareFanouts,
 		Port: c.cfg.Port, DatabaseURL: database, PrivateDatabase: c.cfg.DatabaseURL == "", NATSCluster: c.cfg.HA,
-		Environment: c.environment(), Via: c.cfg.Via,
+		Environment: c.environment(), Via: c.cfg.Via, Declare: c.cfg.Declare,
 	})
 	c.Plan = plan
 	if err == nil && c.cfg.HA {

@@ -21,6 +21,9 @@ import (
 
 const maxReplicas = 64
 
+// localhost is the first content of communities.yaml.
+const localhost = "communities:\n  - {host: localhost, name: localhost, access: open}"
+
 // Config describes the cluster to plan.
 type Config struct {
 	// Bin is the directory of the service binaries. NATSServer is the path of nats-server.
@@ -34,6 +37,9 @@ type Config struct {
 	SpareFanouts int
 	// NATSCluster runs NATSNodes servers instead of one.
 	NATSCluster bool
+	// Declare applies communities.yaml in Data, after creating it if necessary. Otherwise the cluster gets an
+	// open community for localhost by a command that the previous release has too.
+	Declare bool
 	// Port is where clients connect.
 	Port int
 	// DatabaseURL is the Postgres URL. PrivateDatabase is true if the cluster runs that server.
@@ -214,12 +220,17 @@ func (p *planner) services(ctx context.Context, plan *Plan) error {
 		return err
 	}
 	plan.Migrate = supervise.Spec{Name: "migrate", Path: cli, Args: []string{"migrate", "up"}, Env: p.env}
+	args := []string{"community", "create", "localhost", "--name", "localhost", "--access", "open"}
+	if p.cfg.Declare {
+		path := filepath.Join(p.cfg.Data, "communities.yaml")
+		if _, _, err := datadir.LoadOrCreate(path, func() ([]byte, error) { return []byte(localhost), nil }); err != nil {
+			return err
+		}
+		args = []string{"community", "apply", path}
+	}
 	plan.Community = supervise.Spec{
 		Name: "community", Path: cli, Env: p.envFor(serviceauth.Operator),
-		Args: []string{
-			"community", "create", "localhost", "--name", "localhost", "--access", "open", "--if-missing",
-			"--ingest", p.replicas["ingest"][0].Address,
-		},
+		Args: append(args, "--ingest", p.replicas["ingest"][0].Address),
 	}
 	return nil
 }

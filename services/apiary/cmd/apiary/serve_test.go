@@ -218,6 +218,31 @@ func TestServe_CreatesNoCommunityUnderSystemd(t *testing.T) {
 	s.stop()
 }
 
+func TestServe_AppliesItsDeclaration(t *testing.T) {
+	dir := home(t)
+	file := filepath.Join(dir, "communities.yaml")
+	require.NoError(t, os.WriteFile(file, []byte(`communities:
+  - host: team.example
+    name: Team
+    signIn: {issuer: "https://127.0.0.1:1", clientId: apiary, clientSecretFile: secret, ownerGroups: [it], admitAll: true}
+`), 0o600))
+	_, stderr, code := apiary(t, dir, "serve", "--data", "data", "--communities", file)
+	require.Equal(t, 2, code)
+	require.Contains(t, stderr, "read the client secret of team.example")
+
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "secret"), []byte("secret\n"), 0o600))
+	s := serve(t, dir, "--communities", file, "--postgres.url="+pgtest.URL(t), "--log.level=error")
+	stdout, _, _ := apiary(t, dir, "community", "list", "--data", "data")
+	require.NotContains(t, stdout, "localhost")
+	stdout, _, _ = apiary(t, dir, "community", "apply", file, "--data", "data")
+	require.Regexp(t, "team.example +unchanged", stdout)
+	_, stderr, _ = apiary(t, dir, "community", "set", "team.example", "name=Other", "--data", "data")
+	require.Contains(t, stderr, "name is declared; the relay's operator can change it in "+file)
+	stdout, _, _ = apiary(t, dir, "doctor", "--data", "data")
+	require.Contains(t, stdout, "cannot use the declared sign-in provider of team.example")
+	s.stop()
+}
+
 func TestServe_RejectsSecondInstanceOnDatabase(t *testing.T) {
 	dir, database := home(t), "--postgres.url="+pgtest.URL(t)
 	first := serve(t, dir, database)

@@ -116,8 +116,12 @@ func PrintSettings(env Env, view api.SettingsView) error {
 	rows := [][]any{{"SETTING", "VALUE", "CHANGED BY"}}
 	for _, s := range view.Present() {
 		value := s.Value.Elem()
+		changedBy := string(s.Role)
+		if slices.Contains(view.Declared, s.Name) {
+			changedBy = "declared in " + view.DeclaredIn
+		}
 		if value.Kind() != reflect.Map {
-			rows = append(rows, []any{s.Name, formatValue(value), s.Role})
+			rows = append(rows, []any{s.Name, formatValue(value), changedBy})
 			continue
 		}
 		entries := map[string]string{}

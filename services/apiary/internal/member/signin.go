@@ -43,6 +43,10 @@ func printProvider(env command.Env, relayURL string, p api.Provider) error {
 		base = "http" + rest
 	}
 	list := func(values []string, empty string) string { return cmp.Or(strings.Join(values, ", "), empty) }
+	exemptKey := "none"
+	if !p.ExemptKey.IsZero() {
+		exemptKey = p.ExemptKey.String()
+	}
 	return env.Table(p, [][]any{
 		{"issuer", p.Issuer},
 		{"client ID", p.ClientID},
@@ -52,13 +56,15 @@ func printProvider(env command.Env, relayURL string, p api.Provider) error {
 		{"prompt consent", p.PromptConsent},
 		{"groups claim", p.GroupsClaim},
 		{"external ID claim", p.ExternalIDClaim},
+		{"owner groups", list(p.OwnerGroups, "none")},
+		{"owner emails", list(p.OwnerEmails, "none")},
 		{"admin groups", list(p.AdminGroups, "none")},
 		{"member groups", list(p.MemberGroups, "any")},
 		{"guest groups", list(p.GuestGroups, "none")},
 		{"domains", list(p.Domains, "any")},
 		{"required", p.Required},
 		{"escrow", !p.ForbidEscrow},
-		{"exempt key", p.ExemptKey},
+		{"exempt key", exemptKey},
 	})
 }
 

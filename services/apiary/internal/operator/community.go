@@ -9,10 +9,9 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/api"
-	"github.com/apiary-relay/apiary/pkg/api/errcode"
-	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
+	"github.com/apiary-relay/apiary/services/apiary/internal/declaration"
 )
 
 // cacheNote reflects the time for which gateways cache a hostname.
@@ -21,6 +20,7 @@ const cacheNote = "available within 5 seconds"
 // Community is the "apiary community" group of commands.
 type Community struct {
 	List         listCmd         `cmd:"" help:"List communities."`
+	Apply        applyCmd        `cmd:"" help:"Create and configure the communities that a file declares."`
 	Create       createCmd       `cmd:"" help:"Create a community."`
 	Set          setCmd          `cmd:"" help:"Show or change a community's settings."`
 	Quota        quotaCmd        `cmd:"" help:"Show or change a community's quotas."`
@@ -63,6 +63,29 @@ func hexOf(key command.PubKey) string {
 	return key.Key.String()
 }
 
+type applyCmd struct {
+	apiFlags `embed:""`
+	File     string `arg:"" help:"YAML file that lists all of the relay's declared communities."`
+	Source   string `help:"Where people are told to change the declared settings. Default: the file's path." env:"-" placeholder:"TEXT"`
+}
+
+func (c *applyCmd) Run(ctx context.Context, env command.Env) error {
+	in, err := declaration.Load(c.File)
+	if err != nil {
+		return command.WithCode(command.Usage, err)
+	}
+	in.Source = cmp.Or(c.Source, in.Source)
+	out, err := Call(ctx, c, "apply "+c.File, api.ApplyDeclaration, in)
+	if err != nil {
+		return err
+	}
+	rows := [][]any{{"HOST", "STATUS"}}
+	for _, applied := range out.Communities {
+		rows = append(rows, []any{applied.Host, applied.Status})
+	}
+	return env.Table(out, rows)
+}
+
 type createCmd struct {
 	apiFlags    `embed:""`
 	Host        hostname       `arg:"" help:"Hostname that clients connect to. Include a port to match only that port."`
@@ -70,7 +93,6 @@ type createCmd struct {
 	Name        string         `help:"Name shown to clients." env:"-"`
 	Description string         `help:"Description shown to clients." env:"-"`
 	Access      api.Access     `help:"Access policy: open (any authenticated key), closed (members only) or public (no authentication for public data)." enum:"open,closed,public" default:"closed" env:"-"`
-	IfMissing   bool           `help:"Succeed without changes if the hostname belongs to an existing or deleted community." env:"-"`
 	Owner       command.PubKey `help:"Public key of the owner. Required for a closed community." env:"-" placeholder:"PUBKEY"`
 }
 
@@ -88,13 +110,11 @@ func (c *createCmd) Run(ctx context.Context, env command.Env) error {
 	}
 	out, err := Call(ctx, c, "create community "+in.Host, api.CreateCommunity, in)
 	switch {
-	case err != nil && c.IfMissing && (fault.CodeOf(err) == errcode.HostTaken || fault.CodeOf(err) == errcode.HostRetired):
-		return c.Host.print(env, "existed", "%s", fault.Message(err))
 	case err != nil:
 		return withRemedy(err)
 	case out.Status == "created":
 		return c.Host.print(env, out.Status, "created %s community %s (%s)", c.Access, c.Host, cacheNote)
-	case len(out.Differences) > 0 && !c.IfMissing:
+	case len(out.Differences) > 0:
 		return fmt.Errorf("create community %s: already exists with different settings (%s); "+
 			"change it with the set, alias, transfer or unarchive command", c.Host, strings.Join(out.Differences, ", "))
 	}

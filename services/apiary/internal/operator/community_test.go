@@ -1,6 +1,8 @@
 package operator
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -44,13 +46,22 @@ func testCreate(t terminal, host string) {
 	different := "create " + host + " other." + host + " --description new --owner " + hexKey("eve")
 	t.fails(different, "create community "+host+": already exists with different settings (description, aliases, owner); "+
 		"change it with the set, alias, transfer or unarchive command")
-	t.prints(different+" --if-missing", "already exists")
+	t.prints(apply(t, "{host: "+host+", owner: "+hexKey("eve")+"}"), "updated")
 	require.Regexp(t, `^PUBKEY +ROLE +SINCE\n`+hexKey(host)+` +owner +20\d\d-\d\d-\d\d \d\d:\d\d\n$`,
 		t.run("members "+host), "the owner must not change")
 
 	taken := "create new." + host + " www." + host + " --access open"
 	require.Equal(t, command.Rejected, t.fails(taken, "www."+host+" belongs to another community"))
-	t.prints(taken+" --if-missing", "belongs to another community")
+	t.fails(apply(t, "{host: new."+host+", aliases: [www."+host+"], access: open}"), "belongs to another community")
+	t.fails(apply(t, "{host: www."+host+", access: open}"), "it is an alias of "+host)
+	t.fails(apply(t, "{host: "+host+", owners: [eve]}"), "field owners not found")
+}
+
+// apply returns the command that declares one community.
+func apply(t terminal, community string) string {
+	path := filepath.Join(t.TempDir(), "communities.yaml")
+	require.NoError(t, os.WriteFile(path, []byte("communities: ["+community+"]"), 0o600))
+	return "apply " + path
 }
 
 func testSettings(t terminal, host string) {
@@ -121,7 +132,7 @@ func testLifecycle(t terminal, host string) {
 	retired := "create " + host + " --access open"
 	t.fails(retired, "host_retired: "+host+" belonged to a deleted community; "+
 		`once the deletion completes, run "apiary community release `+host+`"`)
-	t.run(retired + " --if-missing")
+	t.prints(apply(t, "{host: "+host+", access: open}"), "deleted")
 	require.EventuallyWithT(t, func(ct *assert.CollectT) {
 		out, err := t.try("delete " + host + " --owner " + bob)
 		require.NoError(ct, err)

@@ -12,8 +12,9 @@ import (
 // Config holds the settings of "apiary serve".
 type Config struct {
 	boot.DataConfig         `embed:""`
+	Communities             string             `help:"YAML file that declares communities. The server applies it at startup, and creates no community for localhost." placeholder:"FILE"`
 	OwnerLink               bool               `help:"Print a single-use link at startup that makes its visitor an owner of the localhost community." env:"-"`
-	DisableDefaultCommunity bool               `help:"Do not create an open community for localhost. Set this behind a proxy."`
+	DisableDefaultCommunity bool               `help:"Do not create an open community for localhost. Set this behind a proxy." advanced:""`
 	Postgres                database.Connector `embed:"" prefix:"postgres." group:"Postgres"`
 	Services                apiary.Config      `embed:""`
 	Process                 boot.Config        `embed:""`

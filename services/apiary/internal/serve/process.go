@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/platform/boot"
 	"github.com/apiary-relay/apiary/pkg/platform/bus"
 	"github.com/apiary-relay/apiary/pkg/platform/bus/embedded"
@@ -36,6 +37,8 @@ type process struct {
 	dir *datadir.Dir
 	env *boot.Process
 	cmd command.Env
+	// declared is the content of cfg.Communities, or nil.
+	declared *api.Declaration
 
 	relay             identity // zero if ingest.relay-key is set
 	audit             identity // zero if audit.signing-key is set

@@ -11,11 +11,13 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/platform/boot"
 	"github.com/apiary-relay/apiary/pkg/platform/config"
 	"github.com/apiary-relay/apiary/pkg/platform/datadir"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
+	"github.com/apiary-relay/apiary/services/apiary/internal/declaration"
 )
 
 // adminFile holds the address of the admin listener while the process runs.
@@ -27,6 +29,14 @@ func Run(ctx context.Context, cfg Config, cmd command.Env) (err error) {
 	path, err := cfg.Dir()
 	if err != nil {
 		return err
+	}
+	var declared *api.Declaration
+	if cfg.Communities != "" {
+		loaded, err := declaration.Load(cfg.Communities)
+		if err != nil {
+			return command.WithCode(command.Usage, err)
+		}
+		declared = &loaded
 	}
 	dir, err := datadir.Open(path)
 	if err != nil {
@@ -43,7 +53,9 @@ func Run(ctx context.Context, cfg Config, cmd command.Env) (err error) {
 	cfg.Process.QuietFailure = true
 	return boot.Serve(ctx, "apiary", cfg.Process, cmd.Loaded, cmd.Err,
 		func(env *boot.Process) (_ lifecycle.Service, err error) {
-			p, err = newProcess(cfg, dir, env, cmd)
+			if p, err = newProcess(cfg, dir, env, cmd); err == nil {
+				p.declared = declared
+			}
 			return p, err
 		})
 }

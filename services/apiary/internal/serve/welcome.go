@@ -17,14 +17,19 @@ import (
 // localHost is the hostname of the default community. Requests for 127.0.0.1 also resolve to it.
 const localHost = "localhost"
 
-// welcome creates the default community, unless it is disabled, and prints the startup banner.
+// welcome applies the declaration or creates the default community, and prints the startup banner.
 func (p *process) welcome(ctx context.Context, services *apiary.Service) error {
 	ingest, err := services.Operator(api.Ingest)
 	if err != nil {
 		return err
 	}
 	created := false
-	if !p.cfg.DisableDefaultCommunity {
+	switch {
+	case p.declared != nil:
+		if _, err := api.ApplyDeclaration.Call(ctx, ingest, *p.declared); err != nil {
+			return command.WithCode(command.CodeOf(err), fmt.Errorf("apply %s: %s", p.cfg.Communities, fault.Message(err)))
+		}
+	case !p.cfg.DisableDefaultCommunity:
 		if created, err = p.createCommunity(ctx, ingest); err != nil {
 			return err
 		}
@@ -96,6 +101,12 @@ func (p *process) banner(addr, admin net.Addr, created bool, ownerCode string) s
 	if ownerCode != "" {
 		fmt.Fprintf(&b, "Open this link to use the workspace as its owner (it works once):\n")
 		fmt.Fprintf(&b, "    http%s/invite/%s\n\n", strings.TrimPrefix(url, "ws"), ownerCode)
+	}
+	if p.declared != nil {
+		for _, c := range p.declared.Communities {
+			fmt.Fprintf(&b, "Declared community %s\n", c.Host)
+		}
+		return b.String()
 	}
 	if p.cfg.DisableDefaultCommunity {
 		fmt.Fprintf(&b, "To add a community:\n")

@@ -9,6 +9,7 @@ import { type Fields, Form, openForm, showSuccess } from "../ui/actions";
 import { plural } from "../ui/format";
 import { Heading, Page } from "../ui/layout";
 import { Async } from "../ui/states";
+import { Declared } from "./Declared";
 import { confirmationOf, effectiveChange } from "./settingsChange";
 
 type Name = keyof Change;
@@ -101,6 +102,8 @@ function Sections(props: Props) {
     disabled: !settings.editable.includes(name),
     maw: 480,
   });
+  const declared = (name: Name) =>
+    settings.declared?.includes(name) && { description: <Declared settings={settings} /> };
   const isAllowed = (access: string) =>
     access === settings.access || settings.allowed_access?.some((allowed) => allowed === access);
   const accessOptions = optionsOf(accessLabels).map((option) => ({
@@ -116,12 +119,13 @@ function Sections(props: Props) {
         submit="Save details"
         read={(field) => ({ name: field("name"), description: field("description"), icon: field("icon") })}
       >
-        <TextInput key={key("name")} {...bind("name")} label="Name" required />
+        <TextInput key={key("name")} {...bind("name")} label="Name" required {...declared("name")} />
         <Textarea
           key={key("description")}
           {...bind("description")}
           label="Description"
           description="Visible to anyone on the sign-in page."
+          {...declared("description")}
         />
         <TextInput
           key={key("icon")}
@@ -147,6 +151,7 @@ function Sections(props: Props) {
               : "Closing it disconnects everyone who is not a member."
           }
           data={accessOptions}
+          {...declared("access")}
         />
         <NativeSelect
           key={key("agents")}

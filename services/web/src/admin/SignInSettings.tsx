@@ -21,6 +21,7 @@ import { formatDateTime } from "../ui/format";
 import { DataTable, Heading, Page } from "../ui/layout";
 import { Person } from "../ui/people";
 import { Async, Status } from "../ui/states";
+import { Declared } from "./Declared";
 import { type Preset, presets } from "./providerPresets";
 import { testSignIn } from "./signInTest";
 
@@ -86,6 +87,8 @@ const listFields = [
 
 function ProviderForm({ provider, preset }: { provider?: Provider; preset?: Preset }) {
   const isOwner = useMyRole() === "owner";
+  const community = useApi("GET /api/settings").data;
+  const declared = community?.declared?.includes("sign_in");
   const initial = provider ?? preset?.settings;
   const save = async (field: Fields) => {
     const groups = (name: string) => field(name).split("\n").filter(Boolean);
@@ -122,6 +125,17 @@ function ProviderForm({ provider, preset }: { provider?: Provider; preset?: Pres
       onSubmit: store,
     });
   };
+  if (provider && community && declared) {
+    return (
+      <>
+        <Declared settings={community} />
+        <DeclaredProvider provider={provider} />
+        <ActionButton size="sm" mr="auto" action={testSignIn} disabled={!isOwner}>
+          Test sign-in
+        </ActionButton>
+      </>
+    );
+  }
   return (
     <Fieldset variant="unstyled" m={0} disabled={!isOwner}>
       <Form submit={provider ? "Save" : "Connect provider"} button={{ mr: "auto" }} onSubmit={save}>
@@ -201,7 +215,7 @@ function ProviderForm({ provider, preset }: { provider?: Provider; preset?: Pres
           description="Members and guests have no access until they sign in, except with the emergency key."
           defaultChecked={provider?.required}
         />
-        <EmergencyKey pubkey={provider?.exempt_key ?? me()} />
+        <EmergencyKey pubkey={provider ? provider.exempt_key : me()} />
       </Form>
       {provider && (
         <Group mt="md">
@@ -217,7 +231,32 @@ function ProviderForm({ provider, preset }: { provider?: Provider; preset?: Pres
   );
 }
 
-function EmergencyKey({ pubkey }: { pubkey: string }) {
+function DeclaredProvider({ provider }: { provider: Provider }) {
+  const rows = [
+    ["Issuer URL", provider.issuer],
+    ["Client ID", provider.client_id],
+    ["Scopes", provider.scopes.join(" ")],
+    ["Groups claim", provider.groups_claim],
+    ["Claim for SCIM's externalId", provider.external_id_claim],
+    ["Owner groups", provider.owner_groups?.join(", ")],
+    ["Owner addresses", provider.owner_emails?.join(", ")],
+    ...listFields.map(([name, label]) => [label, provider[name]?.join(", ")]),
+    ["Admits every account", provider.admit_all && "Yes"],
+    ["People's keys", provider.forbid_escrow ? "Self-held" : "Kept by the relay"],
+    ["Company sign-in", provider.required ? "Required" : "Optional"],
+    ["Emergency key", provider.exempt_key ? `${npubEncode(provider.exempt_key).slice(0, 20)}…` : "None"],
+  ];
+  return (
+    <DataTable
+      rows={rows.filter(([, value]) => value)}
+      rowKey={([label]) => String(label)}
+      columns={{ Setting: ([label]) => label, Value: ([, value]) => value }}
+    />
+  );
+}
+
+function EmergencyKey({ pubkey }: { pubkey?: string }) {
+  if (!pubkey) return <Checkbox name="exempt" label="Make my key the emergency key" />;
   if (pubkey === me()) {
     return (
       <Text c="dimmed">Your key is the emergency key. It works without the provider, so keep it safe.</Text>

@@ -2372,6 +2372,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/operator/communities/declaration": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /**
+         * Makes communities match a declaration, and creates those that are missing
+         * @description What it declares cannot be changed in any other way. It replaces the relay's previous declaration: what only that one had keeps its value, and can be changed again. Applying the same declaration twice changes nothing. Caller: operator. Maximum body: 1024 KiB.
+         */
+        put: operations["ApplyDeclaration"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/operator/communities/delete": {
         parameters: {
             query?: never;
@@ -3241,6 +3261,16 @@ export interface components {
             host?: string;
             alias: string;
         };
+        /** @description AppliedCommunity says what a declaration has done to one community. */
+        AppliedCommunity: {
+            host: string;
+            /** @description status is created, updated, unchanged or undeclared. It is moved or deleted for a community that was skipped, because it is no longer here. */
+            status: string;
+        };
+        /** @description AppliedDeclaration has the declared communities in order, and then those that are no longer declared. */
+        AppliedDeclaration: {
+            communities: components["schemas"]["AppliedCommunity"][];
+        };
         /** @description Approval is a request for a decision. Times are in Unix seconds. */
         Approval: {
             /**
@@ -3436,6 +3466,7 @@ export interface components {
          *     - `deletion_conflict` (409) means that the request ID does not match the community's deletion.
          *     - `no_members` (409) means that closing the community would lock everyone out.
          *     - `sign_in_enforced` (409) means that the community must stay closed while it requires company sign-in.
+         *     - `declared` (409) means that the operator's declaration decides this. The message says where to change it.
          *     - `clock_skew` (401) means that the authentication event is too old or from the future.
          *     - `banned` (403) means that the user is banned from the community, or that their key was replaced.
          *     - `sign_in_required` (403) means that the user must sign in with their company account again.
@@ -3465,7 +3496,7 @@ export interface components {
          *     - `successor_required` means that the transfer must name the new key.
          * @enum {string}
          */
-        Code: "invalid" | "proof_of_work_required" | "unauthorized" | "forbidden" | "blocked" | "not_found" | "already_exists" | "conflict" | "rate_limited" | "internal" | "unsupported" | "unavailable" | "timeout" | "credential_ended" | "key_not_held" | "recent_sign_in_required" | "unknown_parameter" | "unknown_route" | "method_not_allowed" | "upload_too_slow" | "length_required" | "too_large" | "unsupported_type" | "unprocessable" | "origin_failed" | "relay_membership_required" | "moderator_required" | "owner_required" | "operator_required" | "channel_admin_required" | "scope_required" | "approval_required" | "limit_reached" | "invite_invalid" | "invite_expired" | "invite_exhausted" | "join_policy_required" | "join_policy_not_accepted" | "join_policy_not_configured" | "host_taken" | "host_retired" | "owner_conflict" | "not_archived" | "moved" | "deletion_conflict" | "no_members" | "sign_in_enforced" | "clock_skew" | "banned" | "sign_in_required" | "user_timed_out" | "channel_access_revoked" | "timestamp_out_of_range" | "kind_not_accepted" | "stale_version" | "channel_membership_required" | "channel_owner_required" | "channel_invite_required" | "channel_archived" | "last_owner" | "too_many_participants" | "already_member" | "target_not_member" | "target_not_in_channel" | "target_protected" | "target_banned" | "target_owner_banned" | "target_event_not_found" | "parent_not_found" | "reaction_exists" | "agent_not_addable" | "agent_owner_required" | "approver_required" | "successor_required";
+        Code: "invalid" | "proof_of_work_required" | "unauthorized" | "forbidden" | "blocked" | "not_found" | "already_exists" | "conflict" | "rate_limited" | "internal" | "unsupported" | "unavailable" | "timeout" | "credential_ended" | "key_not_held" | "recent_sign_in_required" | "unknown_parameter" | "unknown_route" | "method_not_allowed" | "upload_too_slow" | "length_required" | "too_large" | "unsupported_type" | "unprocessable" | "origin_failed" | "relay_membership_required" | "moderator_required" | "owner_required" | "operator_required" | "channel_admin_required" | "scope_required" | "approval_required" | "limit_reached" | "invite_invalid" | "invite_expired" | "invite_exhausted" | "join_policy_required" | "join_policy_not_accepted" | "join_policy_not_configured" | "host_taken" | "host_retired" | "owner_conflict" | "not_archived" | "moved" | "deletion_conflict" | "no_members" | "sign_in_enforced" | "declared" | "clock_skew" | "banned" | "sign_in_required" | "user_timed_out" | "channel_access_revoked" | "timestamp_out_of_range" | "kind_not_accepted" | "stale_version" | "channel_membership_required" | "channel_owner_required" | "channel_invite_required" | "channel_archived" | "last_owner" | "too_many_participants" | "already_member" | "target_not_member" | "target_not_in_channel" | "target_protected" | "target_banned" | "target_owner_banned" | "target_event_not_found" | "parent_not_found" | "reaction_exists" | "agent_not_addable" | "agent_owner_required" | "approver_required" | "successor_required";
         /** @description Commit is a Git commit. Whoever wrote it chose its author and time, and the relay does not verify them. Its texts show each invisible character as its code point, such as ⟨U+202E⟩. */
         Commit: {
             id: string;
@@ -3595,6 +3626,26 @@ export interface components {
             max_communities_per_owner: number;
             /** @description differences names the attributes in which an existing community differs from the request. */
             differences?: string[];
+        };
+        /** @description Declaration lists all of a relay's declared communities. */
+        Declaration: {
+            /** @description source tells people where the declaration is kept, such as "/etc/apiary/communities.yaml". */
+            source: string;
+            communities: components["schemas"]["DeclaredCommunity"][];
+        };
+        /** @description DeclaredCommunity describes a community. An absent setting is not declared. */
+        DeclaredCommunity: {
+            /** @description host is the primary hostname. aliases are added, and never removed. */
+            host: string;
+            aliases?: string[];
+            name?: string;
+            description?: string;
+            /** @description access is closed in a new community, unless it is declared. */
+            access?: components["schemas"]["Access"];
+            /** @description owner is a public key that owns the community if it is new. It is also the emergency key of sign_in. A closed community needs it, unless sign_in names owners. */
+            owner?: string;
+            /** @description sign_in must have the client secret, and no exempt key. */
+            sign_in?: components["schemas"]["Provider"];
         };
         /** @description Delegation is something that a session has made or last changed. */
         Delegation: {
@@ -4313,6 +4364,9 @@ export interface components {
             groups_claim: string;
             /** @description external_id_claim names the claim that SCIM's externalId matches. The default is "sub". */
             external_id_claim: string;
+            /** @description owner_groups and owner_emails make owners of the people who are in one of these groups, or have one of these verified addresses. Only the operator's declaration sets them. They are dropped if an owner changes issuer, client_id or groups_claim. */
+            owner_groups?: string[];
+            owner_emails?: string[];
             /** @description admin_groups, member_groups and guest_groups give their roles, in that order of precedence. If member_groups is empty, an account in none of the groups is a member. Otherwise it is refused. */
             admin_groups: string[];
             member_groups: string[];
@@ -4325,7 +4379,7 @@ export interface components {
             required: boolean;
             /** @description forbid_escrow makes everyone link a key of their own. */
             forbid_escrow: boolean;
-            /** @description exempt_key is an owner's key for emergencies, which never depends on the provider. The default is the current one, or else the caller's. */
+            /** @description exempt_key is an owner's key for emergencies, which never depends on the provider. The default is the current one, or else the caller's. It is optional with owner_groups or owner_emails. */
             exempt_key?: string;
         };
         /** @description Provisioning is the state of a community's SCIM service. */
@@ -4671,6 +4725,9 @@ export interface components {
             quotas?: components["schemas"]["Quotas"];
             /** @description editable names the settings that the caller may change. */
             editable: string[];
+            /** @description declared names the settings that only the operator's declaration can change. It has sign_in for all of company sign-in. declared_in says where the declaration is kept. Only moderators see either. */
+            declared?: string[];
+            declared_in?: string;
         };
         /** @description SignInFinish completes a sign-in. A state is accepted once. */
         SignInFinish: {
@@ -5127,6 +5184,8 @@ export type AgentRequest = components['schemas']['AgentRequest'];
 export type AgentUpdate = components['schemas']['AgentUpdate'];
 export type Alias = components['schemas']['Alias'];
 export type AliasRequest = components['schemas']['AliasRequest'];
+export type AppliedCommunity = components['schemas']['AppliedCommunity'];
+export type AppliedDeclaration = components['schemas']['AppliedDeclaration'];
 export type Approval = components['schemas']['Approval'];
 export type ApprovalList = components['schemas']['ApprovalList'];
 export type Archived = components['schemas']['Archived'];
@@ -5157,6 +5216,8 @@ export type ConsentResult = components['schemas']['ConsentResult'];
 export type Contents = components['schemas']['Contents'];
 export type Count = components['schemas']['Count'];
 export type CreatedCommunity = components['schemas']['CreatedCommunity'];
+export type Declaration = components['schemas']['Declaration'];
+export type DeclaredCommunity = components['schemas']['DeclaredCommunity'];
 export type Delegation = components['schemas']['Delegation'];
 export type DelegationList = components['schemas']['DelegationList'];
 export type Deletion = components['schemas']['Deletion'];
@@ -8617,6 +8678,31 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["Availability"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    ApplyDeclaration: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["Declaration"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AppliedDeclaration"];
                 };
             };
             default: components["responses"]["Error"];

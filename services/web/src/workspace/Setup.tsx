@@ -2,7 +2,7 @@ import { Button, Checkbox, Stack, Text, TextInput } from "@mantine/core";
 import { useState } from "react";
 import { Link, useLocation } from "wouter";
 import { Kind } from "../relay/events";
-import { api } from "../relay/http";
+import { api, useApi } from "../relay/http";
 import type { NewInvite, Settings } from "../relay/schema";
 import { changeChannel, joinedChannels } from "../state/channels";
 import { useCommunity } from "../state/community";
@@ -35,7 +35,8 @@ export default function Setup() {
   const community = useCommunity();
   const [invite, setInvite] = useState<NewInvite>();
   const [, navigate] = useLocation();
-  const isOpen = !community.data?.limitation?.restricted_writes;
+  const declared = useApi("GET /api/settings").data?.declared;
+  const canClose = !community.data?.limitation?.restricted_writes && !declared?.includes("access");
   const save = async (field: Fields) => {
     const body: Settings = { name: field("name") };
     if (field("close")) body.access = "closed";
@@ -72,7 +73,7 @@ export default function Setup() {
                 required
                 autoFocus
               />
-              {isOpen && (
+              {canClose && (
                 <Checkbox
                   name="close"
                   label="Admit only people who are invited"

@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/declared"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
@@ -161,6 +162,9 @@ func (s *Store) RemoveHost(ctx context.Context, community tenant.ID, host string
 		return ErrPrimaryHost
 	}
 	_, err = s.db.Modify(ctx, community, httpapi.CallerFrom(ctx).PubKey, func(tx *txn.Tx) error {
+		if err := declared.Check(ctx, tx, declared.Alias(host)); err != nil {
+			return err
+		}
 		tag, err := sqlRemoveAlias(host, community).Exec(ctx, tx.Conn)
 		switch {
 		case err != nil:

@@ -25,7 +25,7 @@ func parseSpec(ctx context.Context, in api.CommunityRequest) (c Spec, err error)
 		return c, ErrTooManyHosts
 	}
 	for _, host := range c.hosts() {
-		if err := checkNewHost(ctx, host); err != nil {
+		if err := CheckNewHost(ctx, host); err != nil {
 			return c, err
 		}
 	}
@@ -88,8 +88,8 @@ func parseHost(host string) (string, error) {
 	return normal, nil
 }
 
-// checkNewHost rejects a host that is malformed, not normalized, or one of the operator API's own.
-func checkNewHost(ctx context.Context, host string) error {
+// CheckNewHost rejects a host that is malformed, not normalized, or one of the operator API's own.
+func CheckNewHost(ctx context.Context, host string) error {
 	if tenant.Matches(httpapi.CallerFrom(ctx).Hosts, host) {
 		return conflict(errcode.HostTaken, "the host is reserved for the operator API", nil)
 	}
@@ -125,9 +125,9 @@ func conflict(code errcode.Code, message string, cause error) *fault.Error {
 	return fault.Wrap(fault.Exists, string(code)+": "+message, cause).WithCode(code)
 }
 
-// explain converts a store error to a client-facing fault. Operators may see every community, so the
+// Explain converts a store error to a client-facing fault. Operators may see every community, so the
 // messages hide nothing.
-func explain(err error) error {
+func Explain(err error) error {
 	var host *HostError
 	var quota *OwnerQuotaError
 	switch {

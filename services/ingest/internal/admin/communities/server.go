@@ -51,7 +51,7 @@ func (s *Server) Handle(m *httpapi.Mux) {
 func handle[In, Out any](m *httpapi.Mux, op api.Operation[In, Out], fn func(context.Context, In) (Out, error)) {
 	httpapi.Handle(m, op, func(ctx context.Context, _ httpapi.Caller, in In) (Out, error) {
 		out, err := fn(ctx, in)
-		return out, explain(err)
+		return out, Explain(err)
 	})
 }
 
@@ -81,7 +81,7 @@ func (s *Server) checkHost(ctx context.Context, in api.HostQuery) (out api.Avail
 	}
 	c, retired, err := s.Store.Host(ctx, host)
 	out = api.Availability{
-		Host: in.Host, Normalized: host, Available: c == nil && !retired && checkNewHost(ctx, host) == nil, Retired: retired,
+		Host: in.Host, Normalized: host, Available: c == nil && !retired && CheckNewHost(ctx, host) == nil, Retired: retired,
 	}
 	if c != nil {
 		out.CommunityID = &c.UUID
@@ -216,7 +216,7 @@ func (s *Server) delete(ctx context.Context, in api.DeletionRequest) (out api.De
 }
 
 func (s *Server) addAlias(ctx context.Context, in api.AliasRequest) (out api.Alias, err error) {
-	if err := checkNewHost(ctx, in.Alias); err != nil {
+	if err := CheckNewHost(ctx, in.Alias); err != nil {
 		return out, err
 	}
 	id, err := s.Store.Resolve(ctx, in.CommunityRef)

@@ -18,8 +18,10 @@ import (
 
 var sqlReleaseBlocked = stmt.Exec1[tenant.ID](`SELECT media.release_blocked($1)`)
 
+// sqlHasMembers counts the owners who have yet to sign in.
 var sqlHasMembers = stmt.Query1[tenant.ID, bool](`
-SELECT EXISTS (SELECT 1 FROM ingest.community_members WHERE community_id = $1)`,
+SELECT EXISTS (SELECT 1 FROM ingest.community_members WHERE community_id = $1)
+    OR EXISTS (SELECT FROM ingest.identity_providers WHERE community_id = $1 AND owner_groups || owner_emails <> '{}')`,
 	stmt.ScansCommunity("community_members"))
 
 var sqlRequiresSignIn = stmt.Query1[tenant.ID, bool](`

@@ -9,6 +9,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/declared"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/modlog"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
@@ -107,14 +108,27 @@ func RoleOf(ctx context.Context, r txn.Reader) (api.Caller, error) {
 }
 
 func view(ctx context.Context, r txn.Reader, role api.Caller) (v api.SettingsView, err error) {
-	v.Settings, err = Read(ctx, r)
+	if v.Settings, err = Read(ctx, r); err != nil {
+		return v, err
+	}
+	var parts declared.Parts
+	if role != api.Member {
+		parts, err = declared.Read(ctx, r)
+	}
+	v.DeclaredIn = parts.Source
 	v.Editable = []string{}
 	for _, field := range v.All() {
-		if ranks[role] >= ranks[field.Role] {
+		switch {
+		case parts.Has(field.Name):
+			v.Declared = append(v.Declared, field.Name)
+		case ranks[role] >= ranks[field.Role]:
 			v.Editable = append(v.Editable, field.Name)
-		} else if field.Role == api.Operator && role == api.Member {
+		case field.Role == api.Operator && role == api.Member:
 			field.Value.SetZero()
 		}
+	}
+	if parts.Has(declared.SignIn) {
+		v.Declared = append(v.Declared, declared.SignIn)
 	}
 	return v, err
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/declared"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
@@ -50,25 +51,49 @@ func Read(ctx context.Context, r txn.Reader) (s api.Settings, err error) {
 // api.Moderator, api.Owner or api.Operator. A rejection is a *fault.Error, after which the transaction
 // must roll back. Apply requires the community lock. The caller must audit the change; see [Object].
 func Apply(ctx context.Context, tx *txn.Tx, role api.Caller, change api.Settings) error {
-	if err := authorize(role, &change); err != nil {
+	columns, err := prepare(ctx, tx, role, &change)
+	if err != nil || len(columns) == 0 {
 		return err
 	}
+	if err := declared.Check(ctx, tx, columns...); err != nil {
+		return err
+	}
+	return store(ctx, tx, &change, columns)
+}
+
+// Declare is like Apply for the operator's declaration. It audits the fields that differ, and reports
+// whether there are any.
+func Declare(ctx context.Context, tx *txn.Tx, change api.Settings) (changed bool, err error) {
+	columns, err := prepare(ctx, tx, api.Operator, &change)
+	if err != nil || len(columns) == 0 {
+		return false, err
+	}
+	tx.Audit(audit.CommunityUpdated, Object(change))
+	return true, store(ctx, tx, &change, columns)
+}
+
+// prepare checks a change, and reduces it to the fields that differ. It returns their names.
+func prepare(ctx context.Context, tx *txn.Tx, role api.Caller, change *api.Settings) ([]string, error) {
+	if err := authorize(role, change); err != nil {
+		return nil, err
+	}
 	if err := change.Validate(); err != nil {
-		return fault.Wrap(fault.Invalid, err.Error(), err)
+		return nil, fault.Wrap(fault.Invalid, err.Error(), err)
 	}
 	current, err := Read(ctx, tx.Reader)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if change.Quotas != nil {
 		if change.Quotas, err = mergeQuotas(*current.Quotas, *change.Quotas); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	columns := keepDifferences(&change, &current)
-	if err := checkLimits(role, &change, &current); err != nil || len(columns) == 0 {
-		return err
-	}
+	columns := keepDifferences(change, &current)
+	return columns, checkLimits(role, change, &current)
+}
+
+func store(ctx context.Context, tx *txn.Tx, change *api.Settings, columns []string) error {
 	values, err := json.Marshal(change)
 	if err != nil {
 		return fmt.Errorf("encode settings: %w", err)
@@ -78,7 +103,7 @@ func Apply(ctx context.Context, tx *txn.Tx, role api.Caller, change api.Settings
 	if _, err := tx.Conn.Exec(ctx, sql, tx.Community, string(values)); err != nil {
 		return fmt.Errorf("update settings: %w", err)
 	}
-	return applyEffects(ctx, tx, &change)
+	return applyEffects(ctx, tx, change)
 }
 
 func authorize(role api.Caller, change *api.Settings) error {

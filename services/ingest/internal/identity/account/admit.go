@@ -14,7 +14,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
-	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
@@ -360,8 +359,7 @@ func (s *Store) startSession(ctx context.Context, tx *txn.Tx, p Person, l Login)
 }
 
 // apply grants p a lease, stores the claims and returns the key's role. join adds the key if it is not
-// a member. A member's role changes only when the claimed role does, so a promotion by hand lasts
-// until then. Owners keep theirs. See limitRole for demotions.
+// a member.
 func (s *Store) apply(
 	ctx context.Context, tx *txn.Tx, p Person, c Claims, claimed access.Role, join bool,
 ) (access.Role, error) {
@@ -376,25 +374,9 @@ func (s *Store) apply(
 	if err := grantLease(ctx, tx, p.PubKey); err != nil {
 		return "", err
 	}
-	role, err := tx.Role(ctx, p.PubKey)
-	if err != nil {
+	role, err := followRole(ctx, tx, p, claimed, join)
+	if err != nil || role == "" {
 		return "", err
-	}
-	allowed, err := limitRole(ctx, tx, p, role, claimed)
-	if err != nil || role == "" && !join {
-		return "", err
-	}
-	changed := claimed != cmp.Or(p.Role, access.RoleMember)
-	if role == "" || changed && role != allowed && role != access.RoleOwner {
-		action := audit.MemberRoleChanged
-		if role == "" {
-			action = audit.MemberAdded
-		}
-		tx.Audit(action, p.object().With("role", string(allowed)))
-		role = allowed
-		if err := membership.Admit(ctx, tx, p.PubKey, role); err != nil {
-			return "", err
-		}
 	}
 	p.VerifiedEmail = c.VerifiedEmail
 	p.Groups = c.Groups

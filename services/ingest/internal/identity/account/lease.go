@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
@@ -162,8 +163,13 @@ func leaseFor(key nostr.PubKey) time.Duration {
 
 // EndLease denies access to a person's key and its agents until the next sign-in, and closes their
 // connections. It also revokes the person's credentials, or that sign-in would revive a thief's.
-// Memberships remain.
+// Memberships remain, but an appointed owner who is no longer welcome becomes a member.
 func EndLease(ctx context.Context, tx *txn.Tx, p Person, reason Reason) error {
+	if reason == NotAdmitted || reason == Deactivated {
+		if err := resign(ctx, tx, p); err != nil {
+			return err
+		}
+	}
 	return endLease(ctx, tx, p, reason, credential.Selection{ByProvider: true})
 }
 
@@ -307,7 +313,8 @@ func (s *Store) Renew(ctx context.Context, provider Provider, p Person, claims C
 	if refusal != nil {
 		return s.End(ctx, p, NotAdmitted)
 	}
-	if role == p.Role && claims.VerifiedEmail == p.VerifiedEmail && slices.Equal(claims.Groups, p.Groups) &&
+	sameRole := role == p.Role && (role == access.RoleOwner || !p.Appointed)
+	if sameRole && claims.VerifiedEmail == p.VerifiedEmail && slices.Equal(claims.Groups, p.Groups) &&
 		(claims.ExternalID == "" || claims.ExternalID == p.ExternalID) {
 		var extended bool
 		err := s.db.Precheck(ctx, p.community, nostr.PubKey{}, func(r txn.Reader) error {

@@ -8,6 +8,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/declared"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
@@ -40,6 +41,21 @@ func (s *Store) List(ctx context.Context, community tenant.ID, after string, lim
 		return err
 	})
 	return list, err
+}
+
+// DeclaredIssuer is the provider of a community whose sign-in is declared.
+type DeclaredIssuer struct{ Host, Issuer string }
+
+var sqlDeclaredIssuers = stmt.Query1[string, DeclaredIssuer](`
+SELECT DISTINCT ON (p.issuer) p.issuer, (SELECT h.host FROM ingest.community_hosts h
+    WHERE h.community_id = p.community_id ORDER BY h.is_primary DESC, h.host LIMIT 1) AS host
+FROM ingest.identity_providers p
+JOIN ingest.communities_by_id(p.community_id) AS c ON $1 = ANY (c.declared) AND c.archived_at IS NULL
+LIMIT 20`, stmt.Scans("identity_providers"), stmt.Uses("community_hosts_community"))
+
+// DeclaredIssuers returns up to 20 distinct issuers that the operator has declared.
+func (s *Store) DeclaredIssuers(ctx context.Context) ([]DeclaredIssuer, error) {
+	return sqlDeclaredIssuers(declared.SignIn).All(ctx, s.db.Pool)
 }
 
 // Unrenewed returns the hosts of up to 20 communities in which someone's renewals have been failing

@@ -2,12 +2,16 @@ package account
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/declared"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
@@ -24,9 +28,61 @@ SELECT $1, $2 FROM ingest.identity_providers p
 WHERE p.community_id = $1 AND p.required AND ` + access.OwnerOf("$1", "$2") + ` IS NULL
 ON CONFLICT DO NOTHING`)
 
+// sqlSetAppointed records whether person $2 is an owner because of their claims. The role of the latest
+// claims must not be owner afterward, or the next renewal would see no change.
+var sqlSetAppointed = stmt.Exec3[tenant.ID, string, bool](`
+UPDATE ingest.people SET appointed = $3, role = CASE WHEN role = 'owner' AND NOT $3 THEN 'member' ELSE role END
+WHERE community_id = $1 AND id = $2`)
+
+var sqlAppointed = stmt.Query1[tenant.ID, personRow](`
+SELECT `+personColumns+` FROM ingest.people p
+WHERE p.community_id = $1 AND public.whole_community(p.community_id) AND p.appointed`, stmt.ScansCommunity("people"))
+
+var errAppointed = declared.Refusal("this key is an owner through company sign-in; " +
+	"change the account's groups at the provider, or the owners in the community's declaration")
+
+// namesOwners reports whether claims can make someone an owner.
+func (p Provider) namesOwners() bool { return len(p.OwnerGroups)+len(p.OwnerEmails) > 0 }
+
+// resign makes p a member if their claims have made them an owner. Later claims can appoint them again.
+func resign(ctx context.Context, tx *txn.Tx, p Person) error {
+	if !p.Appointed {
+		return nil
+	}
+	if err := tx.Run(ctx, "end appointment", sqlSetAppointed(tx.Community, p.ID, false)); err != nil {
+		return err
+	}
+	role, err := tx.Role(ctx, p.PubKey)
+	if err != nil || role != access.RoleOwner {
+		return err
+	}
+	tx.Audit(audit.MemberRoleChanged, p.object().With("role", string(access.RoleMember)))
+	return membership.Put(ctx, tx, p.PubKey, access.RoleMember)
+}
+
+// reviewOwners calls resign for the owners whom p would not appoint. An owner must not outlast a change of the
+// settings, because their next renewal may never come.
+func reviewOwners(ctx context.Context, tx *txn.Tx, old, p Provider) error {
+	rows, err := sqlAppointed(tx.Community).All(ctx, tx.Conn)
+	if err != nil {
+		return fmt.Errorf("find appointed owners: %w", err)
+	}
+	for _, row := range rows {
+		role, _ := p.Admit(Claims{VerifiedEmail: row.VerifiedEmail, Groups: row.Groups}) // "" for a refusal
+		if role == access.RoleOwner && p.sameGroups(old) {
+			continue
+		}
+		if err := resign(ctx, tx, row.person()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // FollowOwnership must be called when an operator changes a key's role, where "" means no member. A new
 // owner without an account has access until the settings are next saved. A former owner has to sign
-// in like any member, even if theirs was the emergency key.
+// in like any member, even if theirs was the emergency key. It refuses to demote an appointed owner,
+// whom the next sign-in would appoint again.
 func FollowOwnership(ctx context.Context, tx *txn.Tx, key nostr.PubKey, before, after access.Role) error {
 	statement := sqlRequireLease
 	switch {
@@ -34,6 +90,17 @@ func FollowOwnership(ctx context.Context, tx *txn.Tx, key nostr.PubKey, before, 
 		return nil
 	case after == access.RoleOwner:
 		statement = sqlExemptOwner
+	}
+	switch p, err := ByKey(ctx, tx.Reader, key); {
+	case errors.Is(err, ErrNotFound):
+	case err != nil:
+		return err
+	case p.Appointed && before == access.RoleOwner && after != "":
+		return errAppointed
+	case p.Appointed:
+		if err := tx.Run(ctx, "end appointment", sqlSetAppointed(tx.Community, p.ID, false)); err != nil {
+			return err
+		}
 	}
 	tag, err := statement(tx.Community, key).Exec(ctx, tx.Conn)
 	if err != nil {

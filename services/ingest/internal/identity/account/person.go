@@ -27,7 +27,8 @@ import (
 // personColumns are the columns of a personRow, for a row p of ingest.people.
 const personColumns = `p.id::text, coalesce(p.issuer, '') AS issuer, coalesce(p.subject, '') AS subject, p.pubkey,
     p.active, coalesce(p.external_id, '') AS external_id, p.name, p.verified_email, p.groups, p.role,
-    p.community_id, (SELECT c.uuid::text FROM ingest.communities c WHERE c.id = p.community_id) AS community_uuid,
+    p.appointed, p.community_id,
+    (SELECT c.uuid::text FROM ingest.communities c WHERE c.id = p.community_id) AS community_uuid,
     p.session, p.escrowed_key, p.refresh_token`
 
 type personRow struct {
@@ -84,6 +85,8 @@ type Person struct {
 	Name, VerifiedEmail string
 	Groups              []string
 	Role                access.Role
+	// Appointed is true if the person is an owner only because of their claims.
+	Appointed bool
 
 	community              tenant.ID
 	communityUUID          string
@@ -160,7 +163,7 @@ func (s *Store) OnClaims(fn func(ctx context.Context, tx *txn.Tx, p Person) erro
 }
 
 // SetActive allows or forbids a person to sign in. Deactivation also ends the lease and removes the
-// key from the community and its channels, unless it is an owner's.
+// key from the community and its channels, unless an operator has made it an owner.
 func SetActive(ctx context.Context, tx *txn.Tx, p Person, active bool) error {
 	tag, err := sqlSetActive(tx.Community, p.ID, active).Exec(ctx, tx.Conn)
 	switch {
@@ -176,7 +179,7 @@ func SetActive(ctx context.Context, tx *txn.Tx, p Person, active bool) error {
 	if err := EndLease(ctx, tx, p, Deactivated); err != nil || p.PubKey.IsZero() {
 		return err
 	}
-	role, err := tx.Role(ctx, p.PubKey)
+	role, err := tx.Role(ctx, p.PubKey) // EndLease has demoted an appointed owner
 	if err != nil || role == access.RoleOwner {
 		return err
 	}

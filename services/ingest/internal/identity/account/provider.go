@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
 
@@ -16,6 +18,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/declared"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
@@ -24,7 +27,7 @@ const providerColumns = `p.community_id AS community, (SELECT c.uuid::text FROM 
     WHERE c.id = p.community_id) AS community_uuid,
     p.issuer, p.client_id, p.client_secret AS sealed_secret, p.scopes, p.groups_claim, p.external_id_claim,
     p.admin_groups, p.member_groups, p.guest_groups, p.required, NOT p.escrow AS forbid_escrow, p.exempt_key,
-    p.prompt_consent, p.domains, p.groups_set_by`
+    p.prompt_consent, p.domains, p.groups_set_by, p.owner_groups, p.owner_emails`
 
 type providerRow struct {
 	Provider
@@ -47,6 +50,8 @@ type insertProviderArgs struct {
 	Scopes          []string
 	GroupsClaim     string
 	ExternalIDClaim string
+	OwnerGroups     []string
+	OwnerEmails     []string
 	AdminGroups     []string
 	MemberGroups    []string
 	GuestGroups     []string
@@ -61,10 +66,10 @@ type insertProviderArgs struct {
 var sqlInsertProvider = stmt.Exec[insertProviderArgs](`
 INSERT INTO ingest.identity_providers (community_id, issuer, client_id, client_secret, scopes, groups_claim,
     external_id_claim, admin_groups, member_groups, guest_groups, required, escrow, exempt_key, prompt_consent,
-    domains, groups_set_by)
+    domains, groups_set_by, owner_groups, owner_emails)
 VALUES (@community, @issuer, @client_id, @sealed_secret, @scopes, @groups_claim, @external_id_claim, @admin_groups,
     @member_groups, @guest_groups, @required, NOT @forbid_escrow, @exempt_key, @prompt_consent, @domains,
-    @groups_author)`)
+    @groups_author, coalesce(@owner_groups::text[], '{}'), coalesce(@owner_emails::text[], '{}'))`)
 
 var sqlEndSessions = stmt.Exec1[tenant.ID](`
 UPDATE ingest.people SET `+endSession+` WHERE community_id = $1 AND public.whole_community(community_id)`,
@@ -121,6 +126,8 @@ var (
 	errNoClientSecret = fault.New(fault.Invalid, "client_secret is required for a new issuer or client")
 	errNotClosed      = fault.New(fault.Invalid, "only a closed community can require sign-in").WithCode(errcode.Conflict)
 	errExemptKey      = fault.New(fault.Invalid, "exempt_key must be an owner's key that is not linked to an account")
+	errOwnerRules     = fault.New(fault.Restricted, "only the relay's operator can set owner_groups and owner_emails").
+				WithCode(errcode.OperatorRequired)
 )
 
 // Provider is a community's settings. ClientSecret is always empty; see Store.ClientSecret.
@@ -205,69 +212,154 @@ func (s *Store) SaveProvider(
 		if err := authorize(ctx, tx.Reader, access.RoleOwner); err != nil {
 			return err
 		}
+		if err := declared.Check(ctx, tx, declared.SignIn); err != nil {
+			return err
+		}
 		old, err := readProvider(ctx, tx.Reader)
 		if err != nil && !errors.Is(err, ErrNoProvider) {
 			return err
 		}
-		p, err := s.complete(ctx, tx, old, settings)
+		p, err := chosenByOwner(tx, old, settings)
 		if err != nil {
+			return err
+		}
+		if err := s.complete(ctx, tx, old, &p); err != nil {
 			return err
 		}
 		if err := switchClient(ctx, tx, old, p); err != nil {
 			return err
 		}
-		b := &pgx.Batch{}
-		if !p.sameClient(old) {
-			sqlEndSessions(community).Queue(b)
-			sqlDeleteLeases(community).Queue(b)
-		}
-		if p.Issuer != old.Issuer {
-			sqlForgetExternalIDs(community, p.Issuer, old.Issuer != "").Queue(b)
-		}
-		sqlDeleteProvider(community).Queue(b)
-		sqlInsertProvider(insertProviderArgs{
-			Community: community, Issuer: p.Issuer, ClientID: p.ClientID, SealedSecret: p.sealedSecret,
-			Scopes: p.Scopes, GroupsClaim: p.GroupsClaim, ExternalIDClaim: p.ExternalIDClaim,
-			AdminGroups: p.AdminGroups, MemberGroups: p.MemberGroups, GuestGroups: p.GuestGroups,
-			Required: p.Required, ForbidEscrow: p.ForbidEscrow, ExemptKey: p.ExemptKey,
-			PromptConsent: p.PromptConsent, Domains: p.Domains, GroupsAuthor: p.groupsAuthor(old, actor),
-		}).Queue(b)
-		sqlSyncLeases(community, p.Required, p.ExemptKey).Queue(b)
-		if err := tx.Conn.SendBatch(ctx, b).Close(); err != nil {
-			return fmt.Errorf("store provider: %w", err)
-		}
-		tx.Audit(audit.ProviderSaved, p.object())
-		tx.RevokeAll()
-		return tx.BumpACL(ctx)
+		return replaceProvider(ctx, tx, old, p)
 	})
 	return err
 }
 
-// complete returns the provider that results from applying settings to old, which can be zero.
-func (s *Store) complete(ctx context.Context, tx *txn.Tx, old Provider, settings api.Provider) (Provider, error) {
-	p := Provider{Provider: settings, Community: tx.Community, sealedSecret: old.sealedSecret}
-	p.ExemptKey = cmp.Or(p.ExemptKey, old.ExemptKey, tx.Actor)
-	role, err := tx.Role(ctx, p.ExemptKey)
-	if err != nil {
-		return p, err
-	}
-	switch _, err := ByKey(ctx, tx.Reader, p.ExemptKey); {
-	case err == nil, role != access.RoleOwner:
-		return p, errExemptKey
-	case !errors.Is(err, ErrNotFound):
-		return p, err
+// chosenByOwner returns the provider that results if tx.Actor applies settings to old, which can be zero.
+// The operator's choice of owners lasts only while the groups come from where the operator said.
+func chosenByOwner(tx *txn.Tx, old Provider, settings api.Provider) (Provider, error) {
+	keeps := func(given, current []string) bool { return len(given) == 0 || slices.Equal(given, current) }
+	p := Provider{Provider: settings}
+	switch {
+	case !keeps(p.OwnerGroups, old.OwnerGroups), !keeps(p.OwnerEmails, old.OwnerEmails):
+		return p, errOwnerRules
 	case p.Required && !tx.CommunityState().Closed: // non-members have no lease
 		return p, errNotClosed
+	}
+	p.OwnerGroups = nil
+	p.OwnerEmails = nil
+	if p.sameGroups(old) {
+		p.OwnerGroups = old.OwnerGroups
+		p.OwnerEmails = old.OwnerEmails
+	}
+	p.ExemptKey = cmp.Or(p.ExemptKey, old.ExemptKey)
+	if !p.namesOwners() {
+		p.ExemptKey = cmp.Or(p.ExemptKey, tx.Actor)
+	}
+	return p, nil
+}
+
+// DeclareProvider stores valid settings from the operator's declaration, and reports whether they differ from
+// the stored ones. A new client needs no approval, because that would be the operator's too. The caller must
+// close the community if the settings require sign-in.
+func (s *Store) DeclareProvider(ctx context.Context, tx *txn.Tx, settings api.Provider) (changed bool, err error) {
+	old, err := readProvider(ctx, tx.Reader)
+	if err != nil && !errors.Is(err, ErrNoProvider) {
+		return false, err
+	}
+	p := Provider{Provider: settings}
+	if secret, err := s.ClientSecret(old); err == nil && p.sameClient(old) && secret == p.ClientSecret {
+		p.ClientSecret = "" // sealing it again would void the sign-ins that are in progress
+	}
+	if p.sameSettings(old) {
+		return false, nil
+	}
+	switch err := s.complete(ctx, tx, old, &p); {
+	case errors.Is(err, errExemptKey):
+		return false, fault.New(fault.Invalid, "owner is the emergency key, so it must be an owner's key that is "+
+			"not linked to an account; name another one, or remove it")
+	case err != nil:
+		return false, err
+	case !p.sameClient(old):
+		if err := pinClient(ctx, tx, old); err != nil {
+			return false, err
+		}
+	}
+	return true, replaceProvider(ctx, tx, old, p)
+}
+
+// sameSettings compares all settings, so that it cannot miss a new one. No list may be nil.
+func (p Provider) sameSettings(other Provider) bool {
+	p.AdmitAll = other.AdmitAll // it follows from the lists
+	return reflect.DeepEqual(p.Provider, other.Provider)
+}
+
+// complete checks p's emergency key, and seals its client secret or takes that of old.
+func (s *Store) complete(ctx context.Context, tx *txn.Tx, old Provider, p *Provider) (err error) {
+	if err := checkExemptKey(ctx, tx, p.ExemptKey); err != nil {
+		return err
+	}
+	switch {
 	case p.ClientSecret == "" && !p.sameClient(old):
-		return p, errNoClientSecret
+		return errNoClientSecret
 	case p.ClientSecret == "":
-		return p, nil
+		p.sealedSecret = old.sealedSecret
+		return nil
 	}
 	if err := sqlCommunityUUID(tx.Community).Scan(ctx, tx.Conn, &p.communityUUID); err != nil {
-		return p, fmt.Errorf("read community: %w", err)
+		return fmt.Errorf("read community: %w", err)
 	}
 	p.sealedSecret, err = s.keyring.Seal(p.ClientSecret, p.label()...)
-	return p, err
+	return err
+}
+
+// checkExemptKey accepts the zero key, which means that there is none.
+func checkExemptKey(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error {
+	if key.IsZero() {
+		return nil
+	}
+	role, err := tx.Role(ctx, key)
+	if err != nil {
+		return err
+	}
+	switch _, err := ByKey(ctx, tx.Reader, key); {
+	case err == nil, role != access.RoleOwner:
+		return errExemptKey
+	case !errors.Is(err, ErrNotFound):
+		return err
+	}
+	return nil
+}
+
+// replaceProvider stores and audits p, and ends the access that only old gave.
+func replaceProvider(ctx context.Context, tx *txn.Tx, old, p Provider) error {
+	community := tx.Community
+	b := &pgx.Batch{}
+	if !p.sameClient(old) {
+		sqlEndSessions(community).Queue(b)
+		sqlDeleteLeases(community).Queue(b)
+	}
+	if p.Issuer != old.Issuer {
+		sqlForgetExternalIDs(community, p.Issuer, old.Issuer != "").Queue(b)
+	}
+	sqlDeleteProvider(community).Queue(b)
+	sqlInsertProvider(insertProviderArgs{
+		Community: community, Issuer: p.Issuer, ClientID: p.ClientID, SealedSecret: p.sealedSecret,
+		Scopes: p.Scopes, GroupsClaim: p.GroupsClaim, ExternalIDClaim: p.ExternalIDClaim,
+		OwnerGroups: p.OwnerGroups, OwnerEmails: p.OwnerEmails,
+		AdminGroups: p.AdminGroups, MemberGroups: p.MemberGroups, GuestGroups: p.GuestGroups,
+		Required: p.Required, ForbidEscrow: p.ForbidEscrow, ExemptKey: p.ExemptKey,
+		PromptConsent: p.PromptConsent, Domains: p.Domains, GroupsAuthor: p.groupsAuthor(old, tx.Actor),
+	}).Queue(b)
+	sqlSyncLeases(community, p.Required, p.ExemptKey).Queue(b)
+	if err := tx.Conn.SendBatch(ctx, b).Close(); err != nil {
+		return fmt.Errorf("store provider: %w", err)
+	}
+	tx.Audit(audit.ProviderSaved, p.object())
+	if err := reviewOwners(ctx, tx, old, p); err != nil {
+		return err
+	}
+	tx.RevokeAll()
+	return tx.BumpACL(ctx)
 }
 
 // RemoveProvider turns sign-in off on behalf of an owner. Members keep their access without a lease,
@@ -275,6 +367,9 @@ func (s *Store) complete(ctx context.Context, tx *txn.Tx, old Provider, settings
 func (s *Store) RemoveProvider(ctx context.Context, community tenant.ID, actor nostr.PubKey) error {
 	_, err := s.db.ModifyActive(ctx, community, actor, func(tx *txn.Tx) error {
 		if err := authorize(ctx, tx.Reader, access.RoleOwner); err != nil {
+			return err
+		}
+		if err := declared.Check(ctx, tx, declared.SignIn); err != nil {
 			return err
 		}
 		old, err := readProvider(ctx, tx.Reader)

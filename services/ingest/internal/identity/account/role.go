@@ -11,6 +11,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
@@ -39,6 +41,8 @@ func (p Provider) Admit(c Claims) (access.Role, error) {
 		return strings.HasSuffix(c.VerifiedEmail, "@"+domain)
 	})
 	switch {
+	case inDomain && in(p.OwnerGroups), c.VerifiedEmail != "" && slices.Contains(p.OwnerEmails, c.VerifiedEmail):
+		return access.RoleOwner, nil
 	case inDomain && in(p.AdminGroups):
 		return access.RoleAdmin, nil
 	case inDomain && in(p.MemberGroups):
@@ -61,6 +65,40 @@ func rank(role access.Role) int {
 	return slices.Index([]access.Role{access.RoleGuest, access.RoleMember, access.RoleAdmin, access.RoleOwner}, role)
 }
 
+// followRole gives p's key the role that follows from the claims, and returns it. It returns "" for a key
+// that is not a member, unless join is set. p.Role must be that of the previous claims.
+//
+// A member's role changes only when the claimed role does, so a promotion by hand lasts until then. An owner
+// is demoted only if their claims had appointed them. See limitRole for demotions by hand.
+func followRole(ctx context.Context, tx *txn.Tx, p Person, claimed access.Role, join bool) (access.Role, error) {
+	role, err := tx.Role(ctx, p.PubKey)
+	if err != nil {
+		return "", err
+	}
+	allowed, err := limitRole(ctx, tx, p, role, claimed)
+	if err != nil || role == "" && !join {
+		return "", err
+	}
+	appointed := allowed == access.RoleOwner
+	changed := claimed != cmp.Or(p.Role, access.RoleMember)
+	switch {
+	case role == allowed, role == access.RoleOwner && !p.Appointed:
+		return role, nil
+	case appointed != p.Appointed:
+		if err := tx.Run(ctx, "record appointment", sqlSetAppointed(tx.Community, p.ID, appointed)); err != nil {
+			return "", err
+		}
+	case role != "" && !changed && !appointed:
+		return role, nil
+	}
+	action := audit.MemberRoleChanged
+	if role == "" {
+		action = audit.MemberAdded
+	}
+	tx.Audit(action, p.object().With("role", string(allowed)))
+	return allowed, membership.Admit(ctx, tx, p.PubKey, allowed)
+}
+
 // limitRole returns the claimed role, or the lower one to which p was demoted by hand. current is the key's
 // role, or "" if it is not a member. p.Role must be that of the previous claims.
 //
@@ -79,7 +117,8 @@ func limitRole(ctx context.Context, tx *txn.Tx, p Person, current, claimed acces
 	case rank(held) > rank(limit):
 		limit = ""
 	}
-	if limit != "" && rank(limit) < rank(claimed) {
+	// Only the operator names owners, so nobody in the community can veto one.
+	if limit != "" && rank(limit) < rank(claimed) && claimed != access.RoleOwner {
 		claimed = limit
 	}
 	return claimed, tx.Run(ctx, "store role limit", sqlSetRoleLimit(tx.Community, p.ID, limit))

@@ -41,6 +41,11 @@ func (p Provider) sameClient(other Provider) bool {
 	return p.Issuer == other.Issuer && p.ClientID == other.ClientID
 }
 
+// sameGroups reports whether a person's groups have the same meaning for p and other.
+func (p Provider) sameGroups(other Provider) bool {
+	return p.sameClient(other) && p.GroupsClaim == other.GroupsClaim
+}
+
 // pinClient must be called when a community stops using a client.
 func pinClient(ctx context.Context, tx *txn.Tx, old Provider) error {
 	return tx.Run(ctx, "record client", sqlPinClient(tx.Community, old.Issuer, old.ClientID))
@@ -74,8 +79,11 @@ func switchClient(ctx context.Context, tx *txn.Tx, old, p Provider) error {
 // groupsAuthor returns the owner who answers for where p's groups come from, after actor has changed the
 // settings from old.
 func (p Provider) groupsAuthor(old Provider, actor nostr.PubKey) []byte {
-	if p.sameClient(old) && p.GroupsClaim == old.GroupsClaim && slices.Equal(p.Scopes, old.Scopes) {
+	switch {
+	case p.sameGroups(old) && slices.Equal(p.Scopes, old.Scopes):
 		return old.groupsSetBy
+	case actor.IsZero(): // an operator
+		return nil
 	}
 	return actor[:]
 }
@@ -89,14 +97,21 @@ func (p Provider) object() audit.Object {
 		encoded, _ := json.Marshal(values) // always succeeds
 		return string(encoded)
 	}
-	return audit.Community().With("issuer", p.Issuer).With("client_id", p.ClientID).
+	object := audit.Community()
+	if !p.ExemptKey.IsZero() {
+		object = object.With("exempt_key", p.ExemptKey.String())
+	}
+	if len(p.OwnerEmails) > 0 { // the log can never be erased, so it has no addresses
+		object = object.With("owner_emails", strconv.Itoa(len(p.OwnerEmails)))
+	}
+	return object.With("issuer", p.Issuer).With("client_id", p.ClientID).
 		With("new_secret", strconv.FormatBool(p.ClientSecret != "")).
 		With("scopes", list(p.Scopes)).With("prompt_consent", strconv.FormatBool(p.PromptConsent)).
 		With("groups_claim", p.GroupsClaim).With("external_id_claim", p.ExternalIDClaim).
+		With("owner_groups", list(p.OwnerGroups)).
 		With("admin_groups", list(p.AdminGroups)).With("member_groups", list(p.MemberGroups)).
 		With("guest_groups", list(p.GuestGroups)).With("domains", list(p.Domains)).
-		With("required", strconv.FormatBool(p.Required)).With("escrow", strconv.FormatBool(!p.ForbidEscrow)).
-		With("exempt_key", p.ExemptKey.String())
+		With("required", strconv.FormatBool(p.Required)).With("escrow", strconv.FormatBool(!p.ForbidEscrow))
 }
 
 // SetTestAnswer replaces the sealed answer to a community's latest sign-in test. nil erases it, and so

@@ -68,13 +68,17 @@ func (set claimSet) flag(name string) bool {
 // verifiedEmail returns the address if the provider vouches for it. Entra says so with xms_edov.
 func (set claimSet) verifiedEmail() string {
 	address := lowerASCII(text(set["email"], maxClaimBytes))
-	parsed, err := mail.ParseAddress(address)
 	verified := set.flag("email_verified") || set.flag("xms_edov")
-	// Whoever compares the address may trim it.
-	if err != nil || parsed.Address != address || strings.ContainsFunc(address, unicode.IsSpace) || !verified {
+	if !isAddress(address) || !verified {
 		return ""
 	}
 	return address
+}
+
+// isAddress accepts a bare email address. It refuses spaces, because whoever compares the address may trim it.
+func isAddress(address string) bool {
+	parsed, err := mail.ParseAddress(address)
+	return err == nil && parsed.Address == address && !strings.ContainsFunc(address, unicode.IsSpace)
 }
 
 // identifier returns a string, an integer that JSON holds exactly, or the value of a SCIM-style object
@@ -113,7 +117,7 @@ func (set claimSet) values(claim string) (values []string) {
 
 // limitGroups returns at most maxGroups of a sorted list, and never drops one that gives a role.
 func limitGroups(p account.Provider, groups []string) []string {
-	named := slices.Concat(p.AdminGroups, p.MemberGroups, p.GuestGroups)
+	named := slices.Concat(p.OwnerGroups, p.AdminGroups, p.MemberGroups, p.GuestGroups)
 	for i := len(groups) - 1; i >= 0 && len(groups) > maxGroups; i-- {
 		if !slices.Contains(named, groups[i]) {
 			groups = slices.Delete(groups, i, i+1)

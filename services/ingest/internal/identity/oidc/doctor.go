@@ -3,6 +3,8 @@ package oidc
 import (
 	"context"
 	"fmt"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/platform/clusterstatus"
@@ -12,7 +14,11 @@ import (
 // maxRenewalDelay is how long renewals may fail before "apiary doctor" reports it.
 const maxRenewalDelay = 30 * time.Minute
 
-// Probe reports problems with the escrow secret, and providers that do not renew leases.
+// discoveryTimeout is how long "apiary doctor" waits for the declared providers.
+const discoveryTimeout = 3 * time.Second
+
+// Probe reports problems with the escrow secret, providers that do not renew leases, and declared providers
+// that do not answer.
 func (s *Server) Probe(ctx context.Context) (found []*clusterstatus.Finding, err error) {
 	previous, unknown, err := s.People.SecretsInUse(ctx)
 	if err != nil {
@@ -34,5 +40,28 @@ func (s *Server) Probe(ctx context.Context) (found []*clusterstatus.Finding, err
 			fmt.Sprintf("Check the provider, the client secret and ingest's log. People lose access after %.0f hours.",
 				account.MinLease.Hours())))
 	}
-	return found, err
+	if err != nil {
+		return found, err
+	}
+	unusable, err := s.probeDeclared(ctx)
+	return append(found, unusable...), err
+}
+
+func (s *Server) probeDeclared(ctx context.Context) ([]*clusterstatus.Finding, error) {
+	issuers, err := s.People.DeclaredIssuers(ctx)
+	ctx, cancel := context.WithTimeout(ctx, discoveryTimeout)
+	defer cancel()
+	found := make([]*clusterstatus.Finding, len(issuers))
+	var requests sync.WaitGroup
+	for i, declared := range issuers {
+		requests.Go(func() {
+			if _, err := s.providers.discover(ctx, declared.Issuer); err != nil {
+				found[i] = clusterstatus.Error(
+					fmt.Sprintf("cannot use the declared sign-in provider of %s: %s", declared.Host, describe(err)),
+					"Check the issuer, and that ingest may reach it. With the chart, see networkPolicy.signInEgress.")
+			}
+		})
+	}
+	requests.Wait()
+	return slices.DeleteFunc(found, func(f *clusterstatus.Finding) bool { return f == nil }), err
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/access"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/account"
@@ -68,6 +69,36 @@ func (s *Server) putProvider(ctx context.Context, caller httpapi.Caller, p api.P
 	return saved.Provider, err
 }
 
+// CheckDeclared applies defaults to the settings in a declaration, and validates them. It does not call
+// the provider, which may be installed after the relay.
+func (s *Server) CheckDeclared(p *api.Provider) error {
+	if err := cmp.Or(normalize(p), checkTrust(p, api.Provider{})); err != nil {
+		return err
+	}
+	if p.ClientSecret == "" {
+		return fault.New(fault.Invalid, "the client secret is empty")
+	}
+	if err := s.providers.checkURL(p.Issuer); err != nil {
+		return fault.New(fault.Invalid, "cannot use this issuer: "+describe(err))
+	}
+	return nil
+}
+
+// CheckNewIssuer refuses to replace a community's issuer with one that does not answer. The change ends
+// everyone's access, so a typo must not cause it.
+func (s *Server) CheckNewIssuer(ctx context.Context, community tenant.ID, issuer string) error {
+	switch current, err := s.People.Provider(ctx, community); {
+	case errors.Is(err, account.ErrNoProvider):
+		return nil
+	case err != nil, current.Issuer == issuer:
+		return err
+	}
+	if _, err := s.providers.discover(ctx, issuer); err != nil {
+		return fault.New(fault.Invalid, "cannot change to this issuer: "+describe(err))
+	}
+	return nil
+}
+
 // normalize applies defaults to p and validates it.
 func normalize(p *api.Provider) error {
 	p.GroupsClaim = cmp.Or(p.GroupsClaim, "groups")
@@ -79,8 +110,13 @@ func normalize(p *api.Provider) error {
 	for i, domain := range p.Domains {
 		p.Domains[i] = lowerASCII(domain)
 	}
+	for i, address := range p.OwnerEmails {
+		p.OwnerEmails[i] = lowerASCII(address)
+	}
 	values := []string{p.Issuer, p.ClientID, p.GroupsClaim, p.ExternalIDClaim}
-	for _, list := range []*[]string{&p.Scopes, &p.AdminGroups, &p.MemberGroups, &p.GuestGroups, &p.Domains} {
+	for _, list := range []*[]string{
+		&p.Scopes, &p.OwnerGroups, &p.OwnerEmails, &p.AdminGroups, &p.MemberGroups, &p.GuestGroups, &p.Domains,
+	} {
 		if len(*list) > maxListItems {
 			return fault.New(fault.Invalid, fmt.Sprintf("a list can have at most %d items", maxListItems))
 		}
@@ -97,6 +133,8 @@ func normalize(p *api.Provider) error {
 		return fault.New(fault.Invalid, "a scope must not contain spaces or quotes")
 	case strings.ContainsAny(strings.Join(p.Domains, ""), "@*/, "):
 		return fault.New(fault.Invalid, "a domain must be a name such as corp.example, without @ or wildcards")
+	case slices.ContainsFunc(p.OwnerEmails, func(address string) bool { return !isAddress(address) }):
+		return fault.New(fault.Invalid, "each of owner_emails must be an address such as ada@corp.example")
 	case len(p.GuestGroups) > 0 && len(p.MemberGroups) == 0:
 		// A guest could otherwise become a member by removing the groups' scope from the provider's URL.
 		return fault.New(fault.Invalid, "guest_groups needs member_groups, or a guest without groups would be a member")

@@ -1,0 +1,52 @@
+package api
+
+import "time"
+
+// ApplyDeclaration makes communities match a declaration, and creates those that are missing. What it declares
+// cannot be changed in any other way. It replaces the relay's previous declaration: what only that one had
+// keeps its value, and can be changed again. Applying the same declaration twice changes nothing.
+var ApplyDeclaration = define[Declaration, AppliedDeclaration](Route{
+	Pattern: "PUT /operator/communities/declaration", Service: Ingest, Caller: Operator,
+	MaxBody: maxDeclarationBody, Timeout: time.Minute,
+})
+
+// MaxDeclaredCommunities limits the communities in a Declaration.
+const MaxDeclaredCommunities = 500
+
+const maxDeclarationBody = 1 << 20
+
+// Declaration lists all of a relay's declared communities.
+type Declaration struct {
+	// Source tells people where the declaration is kept, such as "/etc/apiary/communities.yaml".
+	Source      string              `json:"source"`
+	Communities []DeclaredCommunity `json:"communities"`
+}
+
+// DeclaredCommunity describes a community. An absent setting is not declared.
+type DeclaredCommunity struct {
+	// Host is the primary hostname. Aliases are added, and never removed.
+	Host        string   `json:"host"`
+	Aliases     []string `json:"aliases,omitempty"`
+	Name        *string  `json:"name,omitempty"`
+	Description *string  `json:"description,omitempty"`
+	// Access is closed in a new community, unless it is declared.
+	Access *Access `json:"access,omitempty"`
+	// Owner is a public key that owns the community if it is new. It is also the emergency key of SignIn. A
+	// closed community needs it, unless SignIn names owners.
+	Owner string `json:"owner,omitempty"`
+	// SignIn must have the client secret, and no exempt key.
+	SignIn *Provider `json:"sign_in,omitempty"`
+}
+
+// AppliedDeclaration has the declared communities in order, and then those that are no longer declared.
+type AppliedDeclaration struct {
+	Communities []AppliedCommunity `json:"communities"`
+}
+
+// AppliedCommunity says what a declaration has done to one community.
+type AppliedCommunity struct {
+	Host string `json:"host"`
+	// Status is created, updated, unchanged or undeclared. It is moved or deleted for a community that was
+	// skipped, because it is no longer here.
+	Status string `json:"status"`
+}

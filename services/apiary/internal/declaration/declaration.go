@@ -1,0 +1,110 @@
+// Package declaration reads the file in which an operator declares communities. It has the form of the
+// chart's communities value, except that signIn.clientSecretFile replaces the reference to a Secret.
+package declaration
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+)
+
+type file struct {
+	Communities *[]community `yaml:"communities"`
+}
+
+type community struct {
+	Host        string      `yaml:"host"`
+	Aliases     []string    `yaml:"aliases"`
+	Name        *string     `yaml:"name"`
+	Description *string     `yaml:"description"`
+	Access      *api.Access `yaml:"access"`
+	Owner       string      `yaml:"owner"`
+	SignIn      *signIn     `yaml:"signIn"`
+}
+
+type signIn struct {
+	Issuer           string   `yaml:"issuer"`
+	ClientID         string   `yaml:"clientId"`
+	ClientSecretFile string   `yaml:"clientSecretFile"`
+	Scopes           []string `yaml:"scopes"`
+	PromptConsent    bool     `yaml:"promptConsent"`
+	GroupsClaim      string   `yaml:"groupsClaim"`
+	ExternalIDClaim  string   `yaml:"externalIdClaim"`
+	OwnerGroups      []string `yaml:"ownerGroups"`
+	OwnerEmails      []string `yaml:"ownerEmails"`
+	AdminGroups      []string `yaml:"adminGroups"`
+	MemberGroups     []string `yaml:"memberGroups"`
+	GuestGroups      []string `yaml:"guestGroups"`
+	Domains          []string `yaml:"domains"`
+	AdmitAll         bool     `yaml:"admitAll"`
+	Required         bool     `yaml:"required"`
+	ForbidEscrow     bool     `yaml:"forbidEscrow"`
+}
+
+// Load reads a YAML file, and the client secrets that it refers to. Their paths are relative to the file.
+// The result's Source is the file's absolute path. The relay validates the values.
+func Load(path string) (d api.Declaration, err error) {
+	if d.Source, err = filepath.Abs(path); err != nil {
+		return d, err
+	}
+	communities, err := parse(d.Source)
+	if err != nil {
+		return d, fmt.Errorf("read %s: %w", path, err)
+	}
+	d.Communities = make([]api.DeclaredCommunity, len(communities))
+	for i, c := range communities {
+		d.Communities[i] = api.DeclaredCommunity{
+			Host: c.Host, Aliases: c.Aliases, Name: c.Name, Description: c.Description, Access: c.Access, Owner: c.Owner,
+		}
+		if c.SignIn == nil {
+			continue
+		}
+		if d.Communities[i].SignIn, err = c.SignIn.provider(filepath.Dir(d.Source)); err != nil {
+			return d, fmt.Errorf("read the client secret of %s: %w", c.Host, err)
+		}
+	}
+	return d, nil
+}
+
+func parse(path string) ([]community, error) {
+	input, err := os.Open(path) //nolint:gosec // the operator's file
+	if err != nil {
+		return nil, errors.Unwrap(err)
+	}
+	defer input.Close()
+	decoder := yaml.NewDecoder(input)
+	decoder.KnownFields(true)
+	var f file
+	switch err := decoder.Decode(&f); {
+	case err != nil && !errors.Is(err, io.EOF):
+		return nil, err
+	case f.Communities == nil: // a truncated file must not end the declaration
+		return nil, errors.New(`it has no communities; to declare none, write "communities: []"`)
+	}
+	return *f.Communities, nil
+}
+
+func (s *signIn) provider(dir string) (*api.Provider, error) {
+	path := s.ClientSecretFile
+	if path == "" {
+		return nil, errors.New("signIn.clientSecretFile is required")
+	}
+	if !filepath.IsAbs(path) {
+		path = filepath.Join(dir, path)
+	}
+	secret, err := os.ReadFile(path) //nolint:gosec // the operator's file
+	return &api.Provider{
+		Issuer: s.Issuer, ClientID: s.ClientID, ClientSecret: strings.TrimSpace(string(secret)), Scopes: s.Scopes,
+		PromptConsent: s.PromptConsent, GroupsClaim: s.GroupsClaim, ExternalIDClaim: s.ExternalIDClaim,
+		OwnerGroups: s.OwnerGroups, OwnerEmails: s.OwnerEmails, AdminGroups: s.AdminGroups,
+		MemberGroups: s.MemberGroups, GuestGroups: s.GuestGroups, Domains: s.Domains, AdmitAll: s.AdmitAll,
+		Required: s.Required, ForbidEscrow: s.ForbidEscrow,
+	}, err
+}

@@ -1,0 +1,12 @@
+import { Text } from "@mantine/core";
+import type { SettingsView } from "../relay/schema";
+import { Status } from "../ui/states";
+
+/** Says where to change settings that the operator has declared. */
+export function Declared({ settings }: { settings: SettingsView }) {
+  return (
+    <Text span c="dimmed" inherit>
+      <Status tone="info">Declared</Status> The relay's operator can change this in {settings.declared_in}.
+    </Text>
+  );
+}
