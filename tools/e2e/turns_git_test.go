@@ -87,12 +87,29 @@ func testTurnChange(t *testing.T, h hosting) {
 		}
 	}
 	require.ElementsMatch(t, []nostr.ID{{}, turn.Thread}, parents, "the channel and the thread learn of the merge")
+	for _, ev := range notices {
+		if ev.Tags.Count("merged") > 0 && sdk.Parent(ev.Event).IsZero() {
+			require.Contains(t, lastUnread(t, w.bob), ev.ID)
+			require.NotContains(t, lastUnread(t, w.alice), ev.ID, "Alice knows of her own merge")
+		}
+	}
 
 	turn.finish("pushed", 1)
 	h.publish(w.bob, turn.message("one more thing"))
 	next := h.claim(w.agent)
 	require.Equal(t, turn.Branch, next.Branch)
 	require.True(t, next.Repositories[0].HasBranch)
+}
+
+// lastUnread returns the latest unread message of each of a person's channels.
+func lastUnread(t *testing.T, person teammate) (ids []nostr.ID) {
+	t.Helper()
+	summary, err := api.GetUnread.Call(t.Context(), person.api, api.UnreadQuery{})
+	require.NoError(t, err)
+	for _, unread := range summary.Channels {
+		ids = append(ids, unread.Last)
+	}
+	return ids
 }
 
 func testTurnBranch(t *testing.T, h hosting) {

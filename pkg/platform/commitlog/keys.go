@@ -7,6 +7,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 )
 
@@ -54,6 +55,10 @@ const EveryoneTag = '@'
 // its owner, in the first p tag. The value is that user's postgres.TagKey. No filter can use this name.
 const AttributionTag = '~'
 
+// PusherTag is the name under which the relay's notice of a push is indexed. The value is the pusher's
+// postgres.TagKey. No filter can use this name.
+const PusherTag = '!'
+
 // ChannelMask selects the bits of a mention's key that hold its channel. A message or an edit in a channel
 // has such a key for each p and G tag: the tag's own key, with these bits taken from the channel's
 // surrogate key. The mentions of one user thus form a range of keys, in which no channel can displace
@@ -94,7 +99,7 @@ func hashKey(salt Salt, name byte, value []byte) int64 {
 
 // appendTagKeys appends the distinct keys of ev's tags that filters can match. It omits h
 // tags, because queries match the channel_id column. It adds the keys of [EveryoneTag],
-// [AttributionTag] and [ChannelMask].
+// [AttributionTag], [PusherTag] and [ChannelMask].
 func appendTagKeys(keys []int64, salt Salt, ev *Event) []int64 {
 	start := len(keys)
 	canMention := ev.ChannelID != 0 && slices.Contains(mentionKinds, ev.Event.Kind)
@@ -112,6 +117,9 @@ func appendTagKeys(keys []int64, salt Salt, ev *Event) []int64 {
 	}
 	if owner, ok := attribution(ev.Event); ok {
 		keys = append(keys, IndexKey(salt, AttributionTag, owner))
+	}
+	if pusher, ok := ev.Event.Tags.First("pusher"); ok && ev.Event.Tags.Count(kind.NoticeTag) > 0 {
+		keys = append(keys, IndexKey(salt, PusherTag, pusher))
 	}
 	slices.Sort(keys[start:])
 	return keys[:start+len(slices.Compact(keys[start:]))]

@@ -54,9 +54,10 @@ var (
 	// notOthersCard is false if e is an approval request that does not name the user, who therefore cannot decide it.
 	notOthersCard = `(e.kind <> 46010 OR ` + userTag('p') + ` = ANY (e.tag_keys))`
 
-	// afterPosition is true if e is another user's message that follows the position of t.
+	// afterPosition is true if e is another user's message that follows the position of t. The relay's notice of a
+	// push counts as the pusher's message.
 	afterPosition = isMessage + ` AND e.pubkey <> @user AND (` + arrival + `, e.seq) > (t.arrived_at, t.seq)
-    AND ` + visible
+    AND coalesce(` + userTag(commitlog.PusherTag) + ` <> ALL (e.tag_keys), true) AND ` + visible
 )
 
 // userTag returns the index key of a tag that names the user.

@@ -171,6 +171,21 @@ const step = fc.oneof(
   },
 );
 
+test("the notice of a push is unread for everyone but the pusher", async () => {
+  const { devices, drain } = setUp();
+  await drain();
+  const notice = (pusher: string) =>
+    fakeEvent(pusher, {
+      tags: [
+        ["h", "a"],
+        ["apiary:notice", "git_push"],
+        ["pusher", pusher],
+      ],
+    });
+  assert.equal(devices[0].state.receive(notice(me)), undefined);
+  assert.ok(devices[0].state.receive(notice("other")));
+});
+
 test("two devices reach the model's counts, whatever the clocks and the order of delivery", () =>
   fc.assert(
     fc.asyncProperty(

@@ -2,7 +2,7 @@
 // involved. See services/docs/reference/read-state.md.
 
 import { createStore } from "zustand";
-import { type Event, Kind, tagValues, threadRoot } from "../relay/events";
+import { type Event, Kind, tagValue, tagValues, threadRoot } from "../relay/events";
 import { isTransient } from "../relay/http";
 import type { UnreadSummary as Answer, Mark } from "../relay/schema";
 import { namesMyGroup } from "./groups";
@@ -100,11 +100,14 @@ export class ReadState {
     const edited = isEditFor(event, this.environment.me());
     if (!(edited || rowKinds.includes(event.kind)) || this.#arrivals.some(({ id }) => id === event.id))
       return;
-    const own = event.pubkey === this.environment.me();
+    const wrote = event.pubkey === this.environment.me();
+    const own =
+      wrote ||
+      (Boolean(tagValue(event, "apiary:notice")) && tagValue(event, "pusher") === this.environment.me());
     const joined = this.environment.hasJoined(scope.channel);
     const named = names(event, this.environment.me()) || namesMyGroup(event);
     const mention = named || (joined && !scope.thread && namesEveryone(event));
-    if ((own || named) && !edited) remember(this.#following, threadRoot(event) ?? event.id);
+    if ((wrote || named) && !edited) remember(this.#following, threadRoot(event) ?? event.id);
     // In a thread, an approval request counts only for those who can decide it.
     const isCard = event.kind === Kind.ApprovalRequested;
     const followed = scope.thread ? named || (!isCard && this.#following.has(scope.thread)) : named || joined;
