@@ -451,12 +451,17 @@ func testTurnWorkflows(t *testing.T, h hosting) {
 	alice := h.person("alice")
 	h.channel(alice, "general", "public")
 	agent := h.create(alice, api.AgentSettings{Name: "Helper"}, "general")
-	const text = "@Helper triage {{trigger.text}}"
+	const text = "@Helper triage {{trigger.text}} with @Scout"
+	id := uuid.New()
 	alice.MustPublish(nostrtest.Kind(nostr.KindWorkflow), nostrtest.Channel("general"),
-		nostrtest.Tag("d", uuid.NewString()), nostrtest.Content(`{"name":"triage","trigger":{"on":"message_posted"},`+
+		nostrtest.Tag("d", id.String()), nostrtest.Content(`{"name":"triage","trigger":{"on":"message_posted"},`+
 			`"steps":[{"id":"ask","action":"send_message","text":"`+text+`"}]}`))
 	h.publish(h.person("bob"), sdk.NewMessage("general", "the build is red"))
 	turn := h.claim(agent)
 	require.Equal(t, text, turn.Template)
 	require.Equal(t, alice.api.PubKey(), turn.Asker)
+	h.cluster.Settle(t, h.host)
+	list, err := api.ListRuns.Call(t.Context(), alice.api, api.RunQuery{Workflow: id})
+	require.NoError(t, err)
+	require.Equal(t, "@scout", list.Runs[len(list.Runs)-1].Trace[0].Output["not_in_channel"])
 }

@@ -82,7 +82,7 @@ func (d *Definition) parseCondition(m *mapping, name string) *Condition {
 
 // outputs lists the outputs of each action, except for "error", which every step has.
 var outputs = map[Action][]string{
-	SendMessage:     {"sent", "event_id"},
+	SendMessage:     {"sent", "event_id", "not_in_channel"},
 	SendDM:          {"sent", "event_id"},
 	SetChannelTopic: {"updated"},
 	AddReaction:     {"added"},

@@ -23,3 +23,9 @@ func TestFind_AcceptsEmphasisAndUnspacedScripts(t *testing.T) {
 func TestCandidates_EndAtWordBoundaries(t *testing.T) {
 	require.Equal(t, []string{"Kim", "Kim Doe", "Kim Doe,", "Kim Doe, hi"}, Candidates("x@y @Kim Doe, hi"))
 }
+
+func TestMissed_ListsUnknownAndSharedNamesOutsideCode(t *testing.T) {
+	names := map[string][]string{"ada l": {"1"}, "bo": {"2", "3"}}
+	require.Equal(t, []string{"@cy", "@bo"}, Missed("@ada l, _@cy_, @bo and @cy", names))
+	require.Empty(t, Missed("`@param` x@cy @types/node https://x/@cy @@ -1 @5pm\n```\n@override", names))
+}

@@ -121,7 +121,7 @@ func (f mentionFlag) publish(
 	outsiders, _ := relay.Outsiders(ctx, event) // the message is sent, so the command must not fail
 	channel, _ := event.Channel()
 	for _, u := range outsiders {
-		env.Notef(`%s is not in this channel; to reach them, run "apiary channel add %s %s" and mention them again`,
+		env.Notef(`%s is not in this channel; to reach them, run "apiary client channel add %s %s" and mention them`,
 			command.Printable(cmp.Or(u.Name, u.PubKey.String())), lookup.IDPrefix+channel, u.PubKey)
 	}
 	return receipt, nil

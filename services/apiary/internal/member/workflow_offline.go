@@ -178,7 +178,7 @@ func describeArgs(step *workflow.Step, args workflow.Args) string {
 
 func sampleOutput(step *workflow.Step) map[string]any {
 	return map[workflow.Action]map[string]any{
-		workflow.SendMessage:     {"sent": true, "event_id": sampleHex},
+		workflow.SendMessage:     {"sent": true, "event_id": sampleHex, "not_in_channel": ""},
 		workflow.SendDM:          {"sent": true, "event_id": sampleHex},
 		workflow.SetChannelTopic: {"updated": true},
 		workflow.AddReaction:     {"added": true},

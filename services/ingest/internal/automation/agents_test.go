@@ -157,3 +157,14 @@ func TestAgents_FingerprintNeverPassesToAnotherChannel(t *testing.T) {
 	f.MustSend("bob", nostr.KindPutUser, "shop", mention(agent))
 	require.NotEqual(t, agent.Fingerprints[0], f.ask("bob", agent, "shop").Fingerprint)
 }
+
+func TestFinish_SaysWhenAMentionReachesNobody(t *testing.T) {
+	t.Parallel()
+	f := newAgentsFixture(t)
+	f.channel("alice", "general", "open")
+	helper := f.create("alice", api.AgentSettings{Name: "Helper"}, "general")
+	f.create("alice", api.AgentSettings{Name: "Scout"})
+	f.ask("alice", helper, "general").finish("@Helper is done. @Scout and @Nobody, please review.")
+	// An outsider looks like a name that does not exist, because a guest may be reading.
+	require.Len(t, f.said("general", "review.\n\n(Not in this channel, or not unique: `@scout`, `@nobody`."), 1)
+}

@@ -27,7 +27,7 @@ SELECT encode(pubkey, 'hex') AS key, profile FROM workflow.channel_members
 WHERE community_id = $1 AND channel_id = $2 ORDER BY added_at LIMIT 5000`, stmt.Uses("channel_members_pkey"))
 
 // resolveMentions sets r.Mentions to the channel members that text names as @Name. Clients and
-// agents are notified only by p tags. It also sets r.Prompts.
+// agents are notified only by p tags. It also sets r.Prompts and r.Missed.
 func (e *Engine) resolveMentions(ctx context.Context, r *run, text string) error {
 	keysByName := map[string][]string{}
 	err := sqlProfiles(r.community, r.channelID).Each(ctx, e.db, func(row profilesRow) error {
@@ -40,6 +40,7 @@ func (e *Engine) resolveMentions(ctx context.Context, r *run, text string) error
 		return fmt.Errorf("read member profiles: %w", err)
 	}
 	r.Mentions = mention.Find(strings.ToLower(text), keysByName)
+	r.Missed = mention.Missed(strings.ToLower(r.step().Source()), keysByName)
 	written := mention.Find(strings.ToLower(r.step().Source()), keysByName)
 	r.Prompts = slices.DeleteFunc(written, func(key string) bool { return !slices.Contains(r.Mentions, key) })
 	return nil

@@ -141,7 +141,11 @@ func (e *Engine) sendMessage(ctx context.Context, r *run, args workflow.Args) (f
 	for _, key := range r.Mentions {
 		tags = append(tags, nostr.Tag{"p", key})
 	}
-	return e.post(ctx, r, r.trigger.Channel, args.Text, append(tags, r.promptTags(r.Prompts...)...))
+	output, err := e.post(ctx, r, r.trigger.Channel, args.Text, append(tags, r.promptTags(r.Prompts...)...))
+	if err == nil {
+		output["not_in_channel"] = strings.Join(r.Missed, ", ")
+	}
+	return output, err
 }
 
 // promptTags leaves out the trigger's author. An agent could otherwise prompt itself with a message

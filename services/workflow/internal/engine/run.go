@@ -55,6 +55,8 @@ type state struct {
 	Mentions []string `json:"mentions,omitzero"`
 	// Prompts holds those of Mentions that the definition itself names.
 	Prompts []string `json:"prompts,omitempty"`
+	// Missed holds the mentions in the definition itself that reach nobody, such as "@scout".
+	Missed []string `json:"missed,omitempty"`
 	// LastMessageAt is the created_at of the run's previous message.
 	LastMessageAt int64    `json:"last_message_at,omitempty"`
 	Failure       *failure `json:"failure,omitempty"`
@@ -167,6 +169,7 @@ func (r *run) nextStep() {
 	r.Step++
 	r.Mentions = nil
 	r.Prompts = nil
+	r.Missed = nil
 	switch {
 	case r.Step == len(r.definition.Steps):
 		r.end(api.StatusCompleted, nil)

@@ -22,12 +22,13 @@ UPDATE ingest.hosted_agents SET failed = $3 WHERE community_id = $1 AND pubkey =
 func (s *Server) finish(ctx context.Context, c httpapi.Caller, in api.TurnResult) (api.Empty, error) {
 	var t *turn
 	var named []nostr.PubKey
-	text, outcome := replyText(in)
+	var missed []string
+	text, outcome := replyText(in, nil)
 	err := s.DB.Precheck(ctx, c.Community, c.PubKey, func(r txn.Reader) (err error) {
 		if t, err = runnersTurn(ctx, r, c, in.Turn); err != nil {
 			return err
 		}
-		if named, err = names.Mentioned(ctx, r, t.Channel, text); err != nil {
+		if named, missed, err = names.Mentioned(ctx, r, t.Channel, text); err != nil {
 			return err
 		}
 		return s.charge(ctx, r, t, clamp(in.InputTokens)+clamp(in.OutputTokens))
@@ -38,6 +39,7 @@ func (s *Server) finish(ctx context.Context, c httpapi.Caller, in api.TurnResult
 	if hasSteps(in.Progress) {
 		t.setProgress(in.Progress)
 	}
+	text, _ = replyText(in, missed)
 	reply := t.reply(text, named, outcome)
 	for _, tag := range in.Attachments {
 		reply.Tags = append(reply.Tags, tag)
@@ -65,15 +67,20 @@ func (s *Server) finish(ctx context.Context, c httpapi.Caller, in api.TurnResult
 	return api.Empty{}, ignoreMoved(err)
 }
 
-// replyText returns the text of the reply for a result, and the turn's outcome.
-func replyText(in api.TurnResult) (text string, outcome notice) {
-	var failure string
+// replyText returns the text of the reply for a result, and the turn's outcome. missed has the mentions that
+// reach nobody. The text does not say whether such a user exists, which a guest in the thread must not learn.
+func replyText(in api.TurnResult, missed []string) (text string, outcome notice) {
+	var notes string
+	if len(missed) > 0 {
+		notes = "\n\n(Not in this channel, or not unique: `" + strings.Join(missed, "`, `") +
+			"`. To reach them, add them and mention them again.)"
+	}
 	if in.Error != "" {
 		outcome = failed
-		failure = fmt.Sprintf("\n\nI could not finish: %.1000s", in.Error)
+		notes += fmt.Sprintf("\n\nI could not finish: %.1000s", in.Error)
 	}
-	text = strings.ToValidUTF8(in.Text[:min(len(in.Text), maxReplyBytes-len(failure))], "")
-	return strings.TrimLeft(text+failure, "\n"), outcome
+	text = strings.ToValidUTF8(in.Text[:min(len(in.Text), maxReplyBytes-len(notes))], "")
+	return strings.TrimLeft(text+notes, "\n"), outcome
 }
 
 // conclude ends t in the transaction that stores its reply.

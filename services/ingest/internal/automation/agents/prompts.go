@@ -231,7 +231,7 @@ func (m message) named(ctx context.Context, r txn.Reader) ([]nostr.PubKey, error
 			keys = append(keys, key)
 		}
 	}
-	mentioned, err := names.Mentioned(ctx, r, m.ChannelID, m.event.Content)
+	mentioned, _, err := names.Mentioned(ctx, r, m.ChannelID, m.event.Content)
 	return append(keys, mentioned...), err
 }
 

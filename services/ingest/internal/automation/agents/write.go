@@ -63,7 +63,7 @@ func (s *Server) Write(ctx context.Context, community tenant.ID, credential stri
 		if inThread, err = t.contains(ctx, r, ev); err != nil || !inThread {
 			return err
 		}
-		mentioned, err := names.Mentioned(ctx, r, t.Channel, ev.Content)
+		mentioned, _, err := names.Mentioned(ctx, r, t.Channel, ev.Content)
 		named = append(named, mentioned...)
 		return err
 	})

@@ -26,22 +26,25 @@ CROSS JOIN LATERAL (
 WHERE `+access.InChannel("$1", "$2", "n.pubkey"), stmt.Uses("names_skeleton"))
 
 // Mentioned returns the members of the channel with the given database key whom text names as @Name. It
-// ignores case, and a name that several members share.
-func Mentioned(ctx context.Context, r txn.Reader, channel int64, text string) ([]nostr.PubKey, error) {
+// ignores case, and a name that several members share. missed is as in mention.Missed, in lowercase.
+func Mentioned(
+	ctx context.Context, r txn.Reader, channel int64, text string,
+) (members []nostr.PubKey, missed []string, err error) {
 	var skeletons [][]byte
 	for _, candidate := range mention.Candidates(text) {
 		skeletons = append(skeletons, skeleton(clean(candidate)))
 	}
 	if len(skeletons) == 0 {
-		return nil, nil
+		return nil, nil, nil
 	}
 	keysByName := map[string][]nostr.PubKey{}
-	err := sqlMembersNamed(r.Community, channel, skeletons).Each(ctx, r.Conn, func(row membersNamedRow) error {
+	err = sqlMembersNamed(r.Community, channel, skeletons).Each(ctx, r.Conn, func(row membersNamedRow) error {
 		row.Name = strings.ToLower(row.Name)
 		if !slices.Contains(keysByName[row.Name], row.PubKey) {
 			keysByName[row.Name] = append(keysByName[row.Name], row.PubKey)
 		}
 		return nil
 	})
-	return mention.Find(strings.ToLower(text), keysByName), err
+	text = strings.ToLower(text)
+	return mention.Find(text, keysByName), mention.Missed(text, keysByName), err
 }
