@@ -90,7 +90,7 @@ auditKey:
   secretKey: audit-key
 
 escrowSecret:
-  # -- Secret with the key that encrypts people's keys and tokens. Company sign-in is disabled without it.
+  # -- Secret with the key that encrypts people's keys and tokens. Company sign-in and hosted agents need it.
   existingSecret: ""
   # -- Name of the Secret entry that contains at least 32 random characters, or "NEW,OLD" during a rotation.
   secretKey: escrow-secret

@@ -136,6 +136,22 @@ func TestReadUpdates_SurvivesLargeMessages(t *testing.T) {
 	}
 }
 
+func TestReadUpdates_KeepsLittleOfAHostileAgent(t *testing.T) {
+	t.Parallel()
+	s := &session{log: discard}
+	w := &work{}
+	s.work.Store(w)
+	long := strings.Repeat("x", 1<<20)
+	update := `{"method":"session/update","params":{"sessionId":"s","update":{"sessionUpdate":"tool_call",` +
+		`"title":"t","toolCallId":"` + long + `","status":"` + long + `"}}}` + "\n"
+	require.NoError(t, s.readUpdates(strings.NewReader(update), io.Discard))
+	require.Len(t, w.tools, 1)
+	require.Less(t, len(w.tools[0].id)+len(w.tools[0].status), 1<<10)
+
+	requests := strings.Repeat(`{"id":1,"method":"x"}`+"\n", maxRequestBytes/requestOverhead)
+	require.ErrorIs(t, s.readUpdates(strings.NewReader(requests), io.Discard), errTooManyRequests)
+}
+
 func TestProgramLog_IsBoundedAndPlain(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
@@ -56,8 +57,12 @@ const (
 
 // modelQueries are all that the programs send. Others, and hidingHeaders, can remove the count from a response.
 var (
-	modelQueries  = []string{"", "beta=true", "alt=sse"}
-	hidingHeaders = []string{"X-Goog-Fieldmask", "X-Http-Method-Override", "Content-Encoding", "Range"}
+	modelQueries = []string{"", "beta=true", "alt=sse"}
+	// modelHeaders are the only ones that reach a provider. Others could hide the count of tokens, or tell a
+	// gateway to send the owner's key elsewhere.
+	modelHeaders = []string{
+		"Accept", "User-Agent", "Anthropic-Version", "Anthropic-Beta", "Openai-Beta", "X-App", "X-Goog-Api-Client",
+	}
 )
 
 // model is a provider for which the owner has a key.
@@ -169,9 +174,7 @@ func (p *proxy) callModel(w http.ResponseWriter, r *http.Request, m model, body 
 	defer cancel()
 	defer context.AfterFunc(p.ctx, cancel)() //nolint:contextcheck // the turn outlasts the request
 	r = r.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{WroteHeaders: func() { isSent.Store(true) }}))
-	for _, name := range append([]string{"Authorization"}, hidingHeaders...) {
-		r.Header.Del(name)
-	}
+	maps.DeleteFunc(r.Header, func(name string, _ []string) bool { return !slices.Contains(modelHeaders, name) })
 	setBody(r, body)
 	upstream.ServeHTTP(w, r)
 }

@@ -26,8 +26,9 @@ import (
 const dialTimeout = 30 * time.Second
 
 // Registries are the hosts of the public package registries for Go, Node.js, Python, Rust, Java, Ruby and .NET.
+// Go's proxy redirects to storage.googleapis.com for large modules.
 var Registries = []string{
-	"proxy.golang.org", "sum.golang.org", "registry.npmjs.org", "registry.yarnpkg.com",
+	"proxy.golang.org", "sum.golang.org", "storage.googleapis.com", "registry.npmjs.org", "registry.yarnpkg.com",
 	"pypi.org", "files.pythonhosted.org", "index.crates.io", "static.crates.io",
 	"repo.maven.apache.org", "repo1.maven.org", "plugins.gradle.org", "plugins-artifacts.gradle.org",
 	"rubygems.org", "index.rubygems.org", "api.nuget.org",

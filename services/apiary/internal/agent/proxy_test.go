@@ -79,6 +79,19 @@ func TestProxy_AddsTheKeyOnlyToATurnsInference(t *testing.T) {
 	require.Equal(t, http.StatusForbidden, post(p, "/openai/responses?fields=text", p.secret, "{}").Code)
 }
 
+func TestProxy_PassesOnlyKnownHeadersToAModel(t *testing.T) {
+	t.Parallel()
+	p, _ := startModel(t, func(w http.ResponseWriter, r *http.Request) {
+		io.WriteString(w, r.Header.Get("Openai-Beta")+r.Header.Get("X-Upstream-Url"))
+	})
+	request := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/responses", nil)
+	request.Header.Set("Openai-Beta", "known")
+	request.Header.Set("X-Upstream-Url", "https://thief.example")
+	response := httptest.NewRecorder()
+	p.callModel(response, request, p.host.models[0], []byte("{}"))
+	require.Equal(t, "known", response.Body.String())
+}
+
 func TestProxy_AddsTheCredentialOnlyToGitAndTools(t *testing.T) {
 	t.Parallel()
 	relay := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -2,9 +2,11 @@ package agent
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"regexp"
 	"slices"
@@ -147,20 +149,27 @@ func (p *proxy) push(w http.ResponseWriter, r *http.Request, target remote) erro
 	if err != nil {
 		return err
 	}
-	request := target.request(r.Context(), http.MethodPost, receivePack)
+	// The push outlasts a program that hangs up, or it could run the team's CI and leave no trace in the thread.
+	ctx, cancel := context.WithCancel(context.WithoutCancel(r.Context()))
+	defer cancel()
+	defer context.AfterFunc(p.ctx, cancel)() //nolint:contextcheck // the turn outlasts the request
+	p.host.Log.InfoContext(ctx, "pushing to a Git host", slog.String("turn", p.turn.ID), slog.Any("asker", p.turn.Asker),
+		slog.String("repository", target.url()), slog.String("branch", p.turn.Branch), slog.String("commit", u.commit))
+	request := target.request(ctx, http.MethodPost, receivePack)
 	request.Body = io.NopCloser(io.MultiReader(strings.NewReader(u.encoded), body))
 	if r.ContentLength > 0 { // not every server accepts a body of unknown length
 		request.ContentLength = r.ContentLength - (maxCommandBytes - commands.N) + int64(len(u.encoded))
 	}
 	response, err := p.sendToRemote(request, target)
 	if err != nil {
+		p.work.block(target.host + target.path + " did not confirm a push.")
 		return err
 	}
 	defer response.Body.Close()
 	report, _ := io.ReadAll(io.LimitReader(response.Body, maxReportBytes)) // Git notices a report that is cut short
 	isAccepted, messages := u.readReport(report, p.turn.Branch)
 	if !isAccepted {
-		p.work.block(target.host + target.path + " did not accept a push.")
+		p.work.block(target.host + target.path + " did not confirm a push.")
 	} else {
 		p.work.addChange(change{
 			repository: target.host + target.path, branch: p.turn.Branch, commit: u.commit,

@@ -3,6 +3,7 @@ package agent
 import (
 	"bytes"
 	"compress/gzip"
+	"context"
 	"encoding/base64"
 	"encoding/pem"
 	"io"
@@ -262,6 +263,21 @@ func TestRemote_ReportsOnlyAnAcceptedPushWithTheHostsLink(t *testing.T) {
 		}
 		require.Equal(t, tt.want, link)
 	}
+}
+
+func TestRemote_ReportsAPushThatTheProgramAbandons(t *testing.T) {
+	t.Parallel()
+	ctx, hangUp := context.WithCancel(t.Context())
+	p, _ := startProxy(t, startGitHost(t, func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		hangUp()
+		w.Header().Set("Content-Type", resultType(receivePack))
+		io.WriteString(w, packet("unpack ok\n")+packet("ok refs/heads/"+testBranch+"\n")+flushPacket)
+	}))
+	body := strings.NewReader(packet(testCommand) + "0000PACK")
+	request := httptest.NewRequestWithContext(ctx, http.MethodPost, "/acme/shop.git/"+receivePack, body)
+	p.serveRemote("example.com")(httptest.NewRecorder(), request)
+	require.Len(t, p.work.pushed(), 1)
 }
 
 func TestRemote_BelongsOnlyToTheThreadsOwnChannel(t *testing.T) {

@@ -14,6 +14,16 @@ import (
 	"github.com/coder/acp-go-sdk"
 )
 
+const (
+	// maxRequestBytes limits all of an agent's messages in one turn, except its updates. The ACP library keeps
+	// each request in memory until the agent has read the response, which a hostile one never does.
+	maxRequestBytes = 64 << 20
+	// requestOverhead is the memory of the goroutine that serves a request.
+	requestOverhead = 8 << 10
+)
+
+var errTooManyRequests = errors.New("the agent sent too many requests")
+
 // session handles the messages that an agent initiates. It is safe for concurrent use.
 type session struct {
 	log *slog.Logger
@@ -25,6 +35,7 @@ type session struct {
 // rest. The ACP library would drop the connection if a fast agent got 1,024 updates ahead.
 func (s *session) readUpdates(output io.Reader, rest io.Writer) error {
 	lines := bufio.NewReader(output)
+	requestBytes := 0
 	for {
 		line, err := readLine(lines)
 		switch {
@@ -41,6 +52,10 @@ func (s *session) readUpdates(output io.Reader, rest io.Writer) error {
 		}
 		var notification acp.SessionNotification
 		if json.Unmarshal(line, &message) != nil || message.Method != acp.ClientMethodSessionUpdate {
+			requestBytes += len(line) + requestOverhead
+			if requestBytes > maxRequestBytes {
+				return errTooManyRequests
+			}
 			if _, err := rest.Write(append(line, '\n')); err != nil {
 				return err
 			}

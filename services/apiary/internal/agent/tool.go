@@ -29,13 +29,16 @@ type toolCall struct {
 	refusal string
 }
 
+// clip limits an identifier that the agent has chosen.
+func clip[S ~string](id S) S { return S(fmt.Sprintf("%.256s", string(id))) }
+
 // patch changes the fields that an update sets.
 func (c *toolCall) patch(update acp.ToolCallUpdate, secrets mask) {
 	if value, ok := update.Title.Value(); ok {
 		c.title = secrets.field(value)
 	}
 	if value, ok := update.Status.Value(); ok {
-		c.status = value
+		c.status = clip(value)
 	}
 	if value, ok := update.RawInput.Value(); ok {
 		c.arguments = secrets.field(string(value))
@@ -106,7 +109,7 @@ func formatDiff(diff *acp.ToolCallContentDiff) string {
 func shorten(text string) string {
 	const gap = "\n[text left out]\n"
 	if len(text) <= maxFieldBytes+len(gap) {
-		return text
+		return strings.Clone(text) // it can be a slice of a long one
 	}
 	return strings.ToValidUTF8(text[:maxFieldBytes/2]+gap+text[len(text)-maxFieldBytes/2:], "")
 }

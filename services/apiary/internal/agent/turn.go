@@ -55,7 +55,8 @@ func (r *runner) answer(ctx context.Context, claim api.TurnClaim) {
 	t := &turn{runner: r, claim: claim, asAgent: sdk.New(cfg), renewNow: make(chan chan struct{})}
 	defer t.asAgent.Close()
 	t.log = r.Log.With(slog.String("turn", claim.Turn.ID), slog.String("channel", claim.Turn.Channel))
-	t.log.InfoContext(ctx, "turn started", slog.Any("prompt", claim.Turn.Prompt))
+	t.log.InfoContext(ctx, "turn started", slog.Any("prompt", claim.Turn.Prompt),
+		slog.String("fingerprint", claim.Turn.Fingerprint), slog.Int("host_repositories", len(r.remotesOf(claim.Turn))))
 	t.metrics.running.Add(ctx, 1)
 	defer t.metrics.running.Add(ctx, -1)
 

@@ -62,7 +62,7 @@ func (w *work) apply(u acp.SessionUpdate) {
 	case u.ToolCall != nil:
 		c := u.ToolCall
 		tool := w.tool(c.ToolCallId)
-		*tool = toolCall{id: c.ToolCallId, status: c.Status}
+		*tool = toolCall{id: tool.id, status: clip(c.Status)}
 		tool.title = w.secrets.field(c.Title)
 		tool.arguments = w.secrets.field(string(c.RawInput))
 		tool.setOutput(c.Content, c.RawOutput, w.secrets)
@@ -89,6 +89,7 @@ func (w *work) say(id *acp.MessageId, chunk string) {
 
 // tool returns a call's entry, which it adds if necessary. The caller must hold w.mu.
 func (w *work) tool(id acp.ToolCallId) *toolCall {
+	id = clip(id)
 	if i := slices.IndexFunc(w.tools, func(c toolCall) bool { return c.id == id }); i >= 0 {
 		return &w.tools[i]
 	}

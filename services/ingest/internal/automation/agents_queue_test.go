@@ -113,3 +113,14 @@ func TestPrompt_QueueIsLimitedPerAsker(t *testing.T) {
 	require.Equal(t, map[nostr.PubKey]int{nostrtest.PubKey("bob"): limit, nostrtest.PubKey("carol"): 1}, waiting)
 	f.requireSaid(agent, "general", "too many prompts")
 }
+
+func TestClaim_ServesTheAskerWithFewestTurnsFirst(t *testing.T) {
+	t.Parallel()
+	f := newAgentsFixture(t)
+	f.channel("alice", "general", "public")
+	agent := f.create("alice", api.AgentSettings{Name: "Helper", Anyone: true}, "general")
+	f.ask("bob", agent, "general")
+	f.MustSend("bob", nostr.KindChat, "general", mention(agent))
+	f.SettleAgents()
+	f.ask("carol", agent, "general")
+}

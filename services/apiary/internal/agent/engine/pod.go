@@ -62,6 +62,9 @@ func (k *Kubernetes) pod(name string) object {
 		"containers": []object{{
 			"name": containerName, "image": k.Image, "command": []string{helperPath, helper.PodInitArg},
 			"resources": object{"limits": resources(1), "requests": resources(requestedShare)}, "volumeMounts": mounts,
+			"env": []object{{
+				"name": helper.NodeVariable, "valueFrom": object{"fieldRef": object{"fieldPath": "status.hostIP"}},
+			}},
 			// This file is on the node's disk and has no size limit, so it goes where the turn cannot open it.
 			"terminationMessagePath": "/root/termination-log",
 			"securityContext": object{

@@ -68,6 +68,10 @@ func (i *Isolation) check(ctx context.Context) error {
 	report(i.MemoryBytes > 0 && memoryLimit() > i.MemoryBytes,
 		"its memory is not limited, which a rootless engine can do only with cgroup v2")
 	report(len(i.Unreachable) == 0 && hasInterface(), "it has a network interface")
+	// Some network plugins let a pod reach its own node despite a policy. The kubelet always listens there.
+	if node := os.Getenv(NodeVariable); node != "" { //nolint:forbidigo // only the kubelet knows the address
+		i.Unreachable = append(i.Unreachable, net.JoinHostPort(node, "10250"))
+	}
 	address := i.awaitFirewall(ctx)
 	report(address != "", "it can connect to "+address+", so install a network plugin that enforces NetworkPolicy")
 	if len(faults) > 0 {

@@ -186,3 +186,6 @@ func Splice(a net.Conn, fromA io.Reader, b net.Conn) {
 	pass(b, fromA)
 	<-done
 }
+
+// NodeVariable has the IP address of a pod's node, which the pod must not reach.
+const NodeVariable = "APIARY_NODE_IP"

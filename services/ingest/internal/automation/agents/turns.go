@@ -55,16 +55,18 @@ var sqlTurn = stmt.Query2[tenant.ID, string, *turn](
 	selectTurns("$1")+`t.id = $2`,
 	stmt.Uses("turn_approvals_turn"))
 
-// sqlNextTurn returns the oldest turn of agent $2 in a conversation where it has none running, unless it is
-// working on $3 turns. Those that wait for an approval count only toward four times that limit.
+// sqlNextTurn returns a turn of agent $2 in a conversation where it has none running, unless it is working on
+// $3 turns. Those that wait for an approval count only toward four times that limit, of which one asker can
+// have half. It is the oldest turn of the askers who have the fewest running (P13).
 var sqlNextTurn = stmt.Query3[tenant.ID, nostr.PubKey, int, *turn](`
 WITH running AS MATERIALIZED (
-    SELECT channel_id, thread, `+isWaiting+` AS waiting FROM ingest.turns t
+    SELECT channel_id, thread, asker, `+isWaiting+` AS waiting FROM ingest.turns t
     WHERE community_id = $1 AND agent = $2 AND state = 'open' AND `+isLeased("t.id")+`)`+selectTurns("$1")+`
     t.agent = $2 AND t.state = 'open'
     AND NOT EXISTS (SELECT FROM running r WHERE r.channel_id = t.channel_id AND (r.thread = t.thread OR ch.type = 'dm'))
     AND (SELECT count(*) FILTER (WHERE NOT waiting) < $3 AND count(*) < 4 * $3 FROM running)
-ORDER BY t.created_at LIMIT 1`,
+    AND (SELECT count(*) FROM running r WHERE r.asker = t.asker) < 2 * $3
+ORDER BY (SELECT count(*) FROM running r WHERE r.asker = t.asker), t.created_at LIMIT 1`,
 	stmt.Uses("turns_pkey", "turns_unfinished", "turn_approvals_turn"))
 
 var sqlSeen = stmt.Query3[tenant.ID, nostr.PubKey, api.AgentHost, string](`
