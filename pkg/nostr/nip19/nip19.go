@@ -2,6 +2,7 @@ package nip19
 
 import (
 	"encoding/binary"
+	"encoding/hex"
 	"errors"
 	"math"
 	"strings"
@@ -18,6 +19,8 @@ var (
 	ErrText = errors.New("not an npub, note, nprofile, nevent or naddr")
 	// ErrPubKey is returned for input that does not identify a public key.
 	ErrPubKey = errors.New("not a public key: expected 64 hex digits, npub or nprofile")
+	// ErrSecretKey is returned for input that is not a valid secret key.
+	ErrSecretKey = errors.New("not a secret key: expected 64 lowercase hex digits or an nsec")
 	// ErrRef is returned for a Ref that cannot be encoded.
 	ErrRef = errors.New("too long for NIP-19, or of unknown type")
 )
@@ -72,6 +75,19 @@ func ParsePubKey(text string) (nostr.PubKey, error) {
 		return nostr.PubKey{}, ErrPubKey
 	}
 	return ref.PubKey, nil
+}
+
+// ParseSecretKey parses a secret key given as 64 lowercase hex digits or an nsec. It returns
+// ErrSecretKey for any other input.
+func ParseSecretKey(text string) (*nostr.SecretKey, error) {
+	if prefix, data, ok := decodeBech32(text); ok && prefix == "nsec" {
+		text = hex.EncodeToString(data)
+	}
+	key, err := nostr.ParseSecretKey(text)
+	if err != nil {
+		return nil, ErrSecretKey
+	}
+	return key, nil
 }
 
 // Decode parses an identifier of at most 5,000 characters or returns ErrText. Unknown TLV entries

@@ -3,7 +3,9 @@ package command
 import (
 	"errors"
 	"net"
+	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -26,6 +28,15 @@ func TestLoadKey_CreatesThenReusesKey(t *testing.T) {
 	require.NoError(t, err)
 	require.False(t, created)
 	require.Equal(t, key.PubKey(), again.PubKey())
+}
+
+func TestLoadKey_ReadsTheWebAppsBackup(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "apiary-key.txt")
+	const nsec = "nsec1qyqszqgpqyqszqgpqyqszqgpqyqszqgpqyqszqgpqyqszqgpqyqstywftw"
+	require.NoError(t, os.WriteFile(path, []byte(nsec), 0o600))
+	key, _, err := LoadKey(path)
+	require.NoError(t, err)
+	require.Equal(t, strings.Repeat("01", 32), key.Hex())
 }
 
 func TestOpError_ExplainsNetworkErrors(t *testing.T) {
