@@ -7,6 +7,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
 
 // TurnRecord returns the steps that led to a hosted agent's reply. It returns ErrNotFound if the reply is
@@ -23,6 +24,31 @@ func (c *Client) TurnRecord(ctx context.Context, reply nostr.ID) (record api.Tur
 		return record, err
 	}
 	return c.WithTurnOutput(ctx, record)
+}
+
+// AnswerTo returns the hosted agent's reply that ended a prompt's turn, or ErrNotFound.
+func (c *Client) AnswerTo(ctx context.Context, prompt *nostr.Event) (Event, error) {
+	channel, ok := prompt.Channel()
+	if !ok {
+		return Event{}, c.notFound("channel message", prompt.ID)
+	}
+	// In a conversation or a deep thread, the reply names only the asker.
+	for _, filter := range []nostr.Filter{
+		Tagged('e', []string{prompt.ID.String()}, messageKinds...),
+		Tagged('p', []string{Author(prompt).String()}, messageKinds...),
+	} {
+		filter.Tags = append(filter.Tags, nostr.TagCondition{Name: 'h', Values: []string{channel}})
+		events, err := c.Query(ctx, filter)
+		if err != nil {
+			return Event{}, err
+		}
+		for _, event := range events {
+			if hasTag(event.Event, kind.AgentReplyTag, prompt.ID.String()) && event.Tags.Count(kind.WorkflowTag) == 0 {
+				return event, nil
+			}
+		}
+	}
+	return Event{}, c.notFound("answer to message", prompt.ID)
 }
 
 // WithTurnOutput adds the output of a turn's tool calls, if [api.GetTurnOutput] still gives it to the user.

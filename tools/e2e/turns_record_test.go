@@ -137,6 +137,11 @@ func testRecordedAttempts(t *testing.T, h hosting) {
 	record, err := d.bob.api.TurnRecord(t.Context(), reply.ID)
 	require.NoError(t, err)
 	require.Equal(t, []api.TurnStep{failedTest, passed}, record.Tools)
+	prompt, err := d.bob.api.Event(t.Context(), first.Prompt)
+	require.NoError(t, err)
+	answer, err := d.bob.api.AnswerTo(t.Context(), prompt.Event)
+	require.NoError(t, err)
+	require.Equal(t, reply.ID, answer.ID)
 }
 
 func testRecordAccess(t *testing.T, h hosting) {

@@ -61,7 +61,7 @@ func currentTurn(ctx context.Context, relay *sdk.Client, message sdk.Event) (api
 type agentStepsCmd struct {
 	command.RequestFlags `embed:""`
 
-	Message command.EventID `arg:"" help:"ID of an agent's reply, or of any other message in a thread whose turn has not finished."`
+	Message command.EventID `arg:"" help:"ID of a prompt or an agent's reply, or of any other message in a thread whose turn has not finished."`
 }
 
 func (c *agentStepsCmd) Run(ctx context.Context, env command.Env) error {
@@ -70,17 +70,32 @@ func (c *agentStepsCmd) Run(ctx context.Context, env command.Env) error {
 		if err != nil {
 			return err
 		}
-		var turn api.TurnStatus
-		if message.Tags.Count(kind.StepsTag) > 0 {
-			turn, err = relay.TurnRecord(ctx, message.ID)
-		} else if turn, err = currentTurn(ctx, relay, message); err == nil {
-			turn, err = relay.WithTurnOutput(ctx, turn)
-		}
+		turn, err := turnOf(ctx, relay, message)
 		if err != nil {
 			return err
 		}
 		return env.Print(turn, "%s", describeTurn(turn))
 	})
+}
+
+// turnOf returns the finished turn that a message is the reply or the prompt of, or else the current turn of
+// its thread.
+func turnOf(ctx context.Context, relay *sdk.Client, message sdk.Event) (api.TurnStatus, error) {
+	if message.Tags.Count(kind.StepsTag) > 0 {
+		return relay.TurnRecord(ctx, message.ID)
+	}
+	answer, err := relay.AnswerTo(ctx, message.Event)
+	if err == nil {
+		return relay.TurnRecord(ctx, answer.ID)
+	}
+	if !errors.Is(err, sdk.ErrNotFound) {
+		return api.TurnStatus{}, err
+	}
+	turn, err := currentTurn(ctx, relay, message)
+	if err != nil {
+		return turn, err
+	}
+	return relay.WithTurnOutput(ctx, turn)
 }
 
 func describeTurn(turn api.TurnStatus) string {
