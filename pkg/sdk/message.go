@@ -162,6 +162,25 @@ func (c *Client) Message(ctx context.Context, id nostr.ID) (Message, error) {
 	return messages[0], nil
 }
 
+// messagesByID returns those of the messages that the user can read.
+func (c *Client) messagesByID(ctx context.Context, ids []nostr.ID) (map[nostr.ID]*Message, error) {
+	byID := map[nostr.ID]*Message{}
+	for chunk := range slices.Chunk(ids, pageSize) {
+		events, err := c.Query(ctx, nostr.Filter{IDs: chunk, Limit: new(len(chunk))})
+		if err != nil {
+			return nil, err
+		}
+		messages, err := c.render(ctx, events)
+		if err != nil {
+			return nil, err
+		}
+		for i := range messages {
+			byID[messages[i].ID] = &messages[i]
+		}
+	}
+	return byID, nil
+}
+
 // Feed returns up to limit (at most 100) recent items for the user. The types are "mentions",
 // "needs_action" and "activity"; the default is the first two. Each type is sorted newest first.
 func (c *Client) Feed(ctx context.Context, limit int, types ...string) ([]Message, error) {
@@ -267,6 +286,9 @@ func target(e Event) (id string) {
 func (c *Client) EditMessage(ctx context.Context, message *nostr.Event, text string) (Receipt, error) {
 	edit, err := Edit(message, text)
 	if err != nil {
+		return Receipt{}, err
+	}
+	if err := c.TagEmoji(ctx, edit); err != nil {
 		return Receipt{}, err
 	}
 	return c.supersede(ctx, Tagged('e', []string{message.ID.String()}, nostr.KindMessageEdit), edit)

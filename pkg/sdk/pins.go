@@ -92,18 +92,9 @@ func (c *Client) PinnedMessages(ctx context.Context, channel string) ([]Pinned, 
 	if err != nil || len(pins) == 0 {
 		return []Pinned{}, err
 	}
-	ids := convert(pins, func(p Pin) nostr.ID { return p.ID })
-	events, err := c.Query(ctx, nostr.Filter{IDs: ids, Limit: new(len(ids))})
+	byID, err := c.messagesByID(ctx, convert(pins, func(p Pin) nostr.ID { return p.ID }))
 	if err != nil {
 		return nil, err
-	}
-	messages, err := c.render(ctx, events)
-	if err != nil {
-		return nil, err
-	}
-	byID := map[nostr.ID]*Message{}
-	for i := range messages {
-		byID[messages[i].ID] = &messages[i]
 	}
 	return convert(pins, func(p Pin) Pinned { return Pinned{p, byID[p.ID]} }), nil
 }

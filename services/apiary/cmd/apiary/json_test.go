@@ -3,11 +3,15 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
+	"image"
+	"image/png"
 	"io"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -67,7 +71,9 @@ func TestCommands_SupportJSON(t *testing.T) {
 				env.Setenv("ISSUER", provider.URL)
 				env.Setenv("HOME", env.WorkDir)
 				env.Setenv("GATEWAY", strings.TrimPrefix(server.url, "ws://"))
-				return nil
+				var dot bytes.Buffer
+				require.NoError(t, png.Encode(&dot, image.NewGray(image.Rect(0, 0, 1, 1))))
+				return os.WriteFile(filepath.Join(env.WorkDir, "dot.png"), dot.Bytes(), 0o600)
 			},
 		})
 	})

@@ -32,6 +32,9 @@ type Client struct {
 	Graph     graphCmd         `cmd:"" help:"Traverse follows, mentions or event references."`
 	Profile   profileCommands  `cmd:"" help:"Read, search and edit user profiles."`
 	Presence  presenceCommands `cmd:"" help:"Read and set online status."`
+	Status    statusCommands   `cmd:"" help:"Read and set a status, such as \"On vacation\"."`
+	Saved     savedCommands    `cmd:"" help:"Save messages for later, with or without a reminder."`
+	Emoji     emojiCommands    `cmd:"" help:"Manage the community's custom emoji."`
 	Canvas    canvasCommands   `cmd:"" help:"Read and write a channel's shared document."`
 	Pin       pinCommands      `cmd:"" help:"Read and change a channel's pinned events."`
 	Whoami    whoamiCmd        `cmd:"" help:"Print your public key, in hex and as npub."`

@@ -114,6 +114,9 @@ func (f mentionFlag) publish(
 	if err := relay.MentionNames(ctx, event); err != nil {
 		return sdk.Receipt{}, err
 	}
+	if err := relay.TagEmoji(ctx, event); err != nil {
+		return sdk.Receipt{}, err
+	}
 	receipt, err := relay.Publish(ctx, event)
 	if err != nil {
 		return receipt, err
@@ -230,7 +233,7 @@ func (c *replyCmd) Run(ctx context.Context, env command.Env) error {
 
 type reactCmd struct {
 	targetFlags `embed:""`
-	Reaction    string `arg:"" help:"An emoji, + or -." default:"+"`
+	Reaction    string `arg:"" help:"An emoji, a custom one as :NAME:, + or -." default:"+"`
 	Remove      bool   `help:"Remove your reaction instead of adding it." env:"-"`
 }
 
@@ -239,7 +242,11 @@ func (c *reactCmd) Run(ctx context.Context, env command.Env) error {
 		if c.Remove {
 			return relay.Unreact(ctx, target, c.Reaction)
 		}
-		return relay.Publish(ctx, sdk.React(target, c.Reaction))
+		reaction := sdk.React(target, c.Reaction)
+		if err := relay.TagEmoji(ctx, reaction); err != nil {
+			return sdk.Receipt{}, err
+		}
+		return relay.Publish(ctx, reaction)
 	})
 }
 

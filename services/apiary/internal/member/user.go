@@ -90,7 +90,7 @@ func (c *profileSetCmd) Run(ctx context.Context, env command.Env) error {
 
 type presenceCommands struct {
 	Get presenceGetCmd `cmd:"" help:"Print users' online status."`
-	Set presenceSetCmd `cmd:"" help:"Set your status. It lasts until your last connection closes."`
+	Set presenceSetCmd `cmd:"" help:"Set your online status. It lasts until your last connection closes."`
 }
 
 type presenceGetCmd struct {

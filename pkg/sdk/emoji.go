@@ -1,0 +1,161 @@
+package sdk
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
+)
+
+const (
+	// emojiSet is the d tag of the set that each user adds to the community's custom emoji.
+	emojiSet = "buzz:custom-emoji"
+	// maxEmojiSets is the number of sets that count, as in Buzz's apps.
+	maxEmojiSets = 500
+	// maxEmojiTags is the number of different custom emoji in one message.
+	maxEmojiTags = 50
+)
+
+var (
+	emojiName = regexp.MustCompile(`^[a-z0-9_-]{1,64}$`)
+	// emojiCode needs a letter, so that a time of day costs no query.
+	emojiCode = regexp.MustCompile(`:[0-9_-]*[a-z][a-z0-9_-]*:`)
+)
+
+// Emoji is one of a community's custom emoji (NIP-30). Text refers to it as :Name:.
+type Emoji struct {
+	Name string `json:"name"`
+	// URL is on the community's own host, whatever host its author named.
+	URL    string       `json:"url"`
+	Author nostr.PubKey `json:"author"`
+}
+
+// CheckEmojiName returns an error unless name can be that of a custom emoji.
+func CheckEmojiName(name string) error {
+	if !emojiName.MatchString(name) {
+		return fmt.Errorf("invalid emoji name %q: use 1 to 64 lowercase letters, digits, hyphens and underscores", name)
+	}
+	return nil
+}
+
+func nameOfEmoji(tag nostr.Tag) string { return strings.ToLower(strings.Trim(tag.Value(), ":")) }
+
+// parseEmoji takes only the file's name from the URL. Another host could track those who see the emoji.
+func (c *Client) parseEmoji(author nostr.PubKey, tag nostr.Tag) (_ Emoji, ok bool) {
+	if len(tag) < 3 || !emojiName.MatchString(nameOfEmoji(tag)) {
+		return Emoji{}, false
+	}
+	file := path.Base(tag[2])
+	if _, _, err := blossom.ParseName(file); err != nil {
+		return Emoji{}, false
+	}
+	base := c.cfg.URL
+	if rest, isSocket := strings.CutPrefix(base, "ws"); isSocket {
+		base = "http" + rest
+	}
+	local, err := url.JoinPath(base, "media", file)
+	return Emoji{Name: nameOfEmoji(tag), URL: local, Author: author}, err == nil
+}
+
+// CustomEmoji returns the community's custom emoji, sorted by name. They are the union of the 500 most
+// recently changed sets (kind 30030). If several sets have a name, the most recent one wins.
+func (c *Client) CustomEmoji(ctx context.Context) ([]Emoji, error) {
+	filter := Tagged('d', []string{emojiSet}, nostr.KindEmojiSet)
+	filter.Limit = new(maxEmojiSets)
+	sets, err := c.Query(ctx, filter)
+	var all []Emoji
+	for _, set := range sets {
+		for tag := range set.Tags.All("emoji") {
+			if emoji, ok := c.parseEmoji(set.PubKey, tag); ok {
+				all = append(all, emoji)
+			}
+		}
+	}
+	slices.SortStableFunc(all, func(a, b Emoji) int { return cmp.Compare(a.Name, b.Name) })
+	return slices.CompactFunc(all, func(a, b Emoji) bool { return a.Name == b.Name }), err
+}
+
+// TagEmoji adds a tag to an unsigned event for each custom emoji in its content, so that readers see the
+// image. It does nothing if the Client's credential may not read the emoji.
+func (c *Client) TagEmoji(ctx context.Context, event *nostr.Event) error {
+	codes := emojiCode.FindAllString(event.Content, -1)
+	if len(codes) == 0 {
+		return nil
+	}
+	all, err := c.CustomEmoji(ctx)
+	if err != nil && !errors.Is(err, ErrDenied) {
+		return fmt.Errorf("read custom emoji: %w", err)
+	}
+	for _, emoji := range all {
+		isUsed := slices.Contains(codes, ":"+emoji.Name+":")
+		if isUsed && !hasTag(event, "emoji", emoji.Name) && event.Tags.Count("emoji") < maxEmojiTags {
+			event.Tags = append(event.Tags, nostr.Tag{"emoji", emoji.Name, emoji.URL})
+		}
+	}
+	return nil
+}
+
+// AddEmoji adds an uploaded image to the user's set, in place of any with the same name. It fails if
+// someone else's emoji has the name.
+func (c *Client) AddEmoji(ctx context.Context, name string, image blossom.Descriptor) (Receipt, error) {
+	if err := CheckEmojiName(name); err != nil {
+		return Receipt{}, err
+	}
+	if !slices.Contains([]string{"image/png", "image/gif", "image/jpeg", "image/webp"}, image.Type) {
+		return Receipt{}, errors.New("an emoji must be a PNG, GIF, JPEG or WebP image")
+	}
+	all, err := c.CustomEmoji(ctx)
+	if err != nil {
+		return Receipt{}, err
+	}
+	if slices.ContainsFunc(all, func(e Emoji) bool { return e.Name == name && e.Author != c.PubKey() }) {
+		return Receipt{}, fmt.Errorf("someone else has added :%s:; choose another name", name)
+	}
+	set, _, err := c.emojiSetWithout(ctx, name)
+	if err != nil {
+		return Receipt{}, err
+	}
+	set.Tags = append(set.Tags, nostr.Tag{"emoji", name, image.URL})
+	return c.Publish(ctx, set)
+}
+
+// RemoveEmoji removes an emoji from the user's set, or returns ErrNotFound. Messages that use it keep it.
+func (c *Client) RemoveEmoji(ctx context.Context, name string) (Receipt, error) {
+	set, found, err := c.emojiSetWithout(ctx, name)
+	if err != nil {
+		return Receipt{}, err
+	}
+	if !found {
+		return Receipt{}, c.notFound("emoji of yours", name)
+	}
+	return c.Publish(ctx, set)
+}
+
+// emojiSetWithout builds the next version of the user's set, and reports whether the last one has the name.
+func (c *Client) emojiSetWithout(ctx context.Context, name string) (_ *nostr.Event, hadName bool, err error) {
+	filter := Tagged('d', []string{emojiSet}, nostr.KindEmojiSet)
+	filter.Authors = []nostr.PubKey{c.PubKey()}
+	old, exists, err := c.latest(ctx, filter)
+	set := &nostr.Event{Kind: nostr.KindEmojiSet, Tags: nostr.Tags{{"d", emojiSet}}}
+	if !exists {
+		return set, false, err
+	}
+	set.CreatedAt = max(time.Now().Unix(), old.CreatedAt+1)
+	for tag := range old.Tags.All("emoji") {
+		if nameOfEmoji(tag) == name {
+			hadName = true
+		} else {
+			set.Tags = append(set.Tags, tag)
+		}
+	}
+	return set, hadName, nil
+}
