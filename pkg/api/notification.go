@@ -123,9 +123,9 @@ type Activity struct {
 
 // Push is the plaintext of a push message.
 type Push struct {
-	// Tag is the message's event ID. A device that gets it twice must show it once.
+	// Tag is the event ID of the message or reminder. A device that gets it twice must show it once.
 	Tag string `json:"tag"`
-	// Group is the same for the messages of one channel or thread, which share a notification.
+	// Group is the same for the messages of one channel or thread, which share a notification, or "reminders".
 	Group string `json:"group"`
 	// Call is set if the message starts a huddle in a conversation.
 	Call  bool   `json:"call,omitempty"`

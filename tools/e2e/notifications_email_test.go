@@ -162,6 +162,7 @@ func TestNotifications_Email(t *testing.T) {
 	})
 	for name, test := range map[string]func(*emailFixture){
 		"digest":       testEmailDigest,
+		"reminders":    testEmailReminders,
 		"injection":    testEmailInjection,
 		"verification": testEmailVerification,
 		"claim":        testEmailClaimsImports,

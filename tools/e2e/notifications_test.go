@@ -233,6 +233,7 @@ func TestNotifications_Push(t *testing.T) {
 		"provider_errors": testPushProviderErrors,
 		"devices":         testPushDevices,
 		"idle_messages":   testPushQueuesNothingInVain,
+		"reminders":       testPushReminders,
 		"erasure":         testPushErasure,
 	} {
 		t.Run(name, func(t *testing.T) { test(newNotifyFixture(t, c)) })

@@ -34,6 +34,9 @@ type Message struct {
 	// Removed is set if the event was replaced or deleted before it was read. That can also happen to
 	// any other event while the batch is being handled.
 	Removed bool
+	// Due is set if the entry only says that a stored reminder (NIP-ER) has come due. Envelope.Raw is then
+	// nil. A consumer gets such entries only if its Kinds list nostr.KindReminder.
+	Due bool
 	// Audit is an audit record.
 	Audit *busv1.AuditRecord
 

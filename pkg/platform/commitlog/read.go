@@ -139,6 +139,8 @@ func (r *row) eventEntry() *entry {
 			envelope.Header.Channel, _ = event.Tags.First("h")
 		}
 	}
-	e.messages = []*Message{{Time: r.CommittedAt, Envelope: envelope, Origin: r.Origin, Removed: r.Type == "removed"}}
+	e.messages = []*Message{{
+		Time: r.CommittedAt, Envelope: envelope, Origin: r.Origin, Removed: r.Type == "removed", Due: r.Type == "reminder",
+	}}
 	return e
 }

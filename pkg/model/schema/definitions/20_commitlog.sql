@@ -183,6 +183,7 @@ REVOKE ALL ON FUNCTION commitlog.own_consumer FROM PUBLIC;
 --
 --   event    seq and the event's columns
 --   removed  the same, for an event that is no longer stored
+--   reminder the same without a body, for a reminder that has come due (only if kinds lists its kind)
 --   audit    a row of audit_records: seq is its after_seq, ref its id and body its records
 --   batch    follows the entries of a community: they cover the log from ref, which is NULL without a
 --            cursor, to seq. more is set if entries remain, and dropped is the size of the gap
@@ -244,11 +245,11 @@ BEGIN
                 WHERE e.community_id = wanted AND e.seq > after AND e.seq <= upto
                     AND (me.wants_imports OR NOT e.imported) AND (kinds IS NULL OR e.kind = ANY (kinds))
                 UNION ALL
-                SELECT 'removed', e.seq, NULL, NULL, e.committed_at, e.created_at, e.kind, e.channel_id, e.id, e.pubkey,
+                SELECT e.type, e.seq, NULL, NULL, e.committed_at, e.created_at, e.kind, e.channel_id, e.id, e.pubkey,
                     NULL, e.origin, e.body
                 FROM commitlog.entries e
-                WHERE e.community_id = wanted AND e.seq > after AND e.seq <= upto AND e.type = 'removed'
-                    AND (kinds IS NULL OR e.kind = ANY (kinds))
+                WHERE e.community_id = wanted AND e.seq > after AND e.seq <= upto AND e.type <> 'summary'
+                    AND coalesce(e.kind = ANY (kinds), e.type = 'removed')
                 UNION ALL (
                     SELECT 'audit', r.after_seq, r.id, NULL, r.created_at, NULL, NULL, NULL, NULL, NULL, NULL, NULL,
                         r.records

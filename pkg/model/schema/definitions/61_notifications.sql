@@ -60,6 +60,20 @@ $$;
 REVOKE ALL ON FUNCTION workflow.is_unread FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION workflow.is_unread TO apiary_workflow;
 
+-- Whether a user is admitted, and still has a reminder (NIP-ER). Completing or postponing one replaces it.
+CREATE OR REPLACE FUNCTION workflow.has_reminder(community bigint, user_key bytea, reminder bytea)
+RETURNS boolean LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    RETURN EXISTS (
+        SELECT FROM (
+            SELECT * FROM workflow.live_events e WHERE e.community_id = community AND e.id = reminder OFFSET 0) AS e
+        WHERE e.kind = 30300 AND e.pubkey = user_key
+    ) AND workflow.community_role(community, user_key) IS NOT NULL;
+END
+$$;
+REVOKE ALL ON FUNCTION workflow.has_reminder FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION workflow.has_reminder TO apiary_workflow;
+
 -- Recipients
 -- ==========
 

@@ -120,7 +120,7 @@ var errOverShare = errors.New("the community exceeded its share of trigger proce
 // EventKinds returns the kinds that HandleEvents acts on.
 func EventKinds() []nostr.Kind {
 	kinds := slices.AppendSeq(slices.Concat(commands, api.MessageKinds()), maps.Keys(triggerTypes))
-	kinds = append(kinds, nostr.KindMessageEdit) // it can add a mention
+	kinds = append(kinds, nostr.KindMessageEdit, nostr.KindReminder) // they can notify
 	slices.Sort(kinds)
 	return slices.Compact(kinds)
 }

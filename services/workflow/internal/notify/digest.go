@@ -41,10 +41,10 @@ type digestQueryArgs struct {
 
 var sqlDigest = stmt.Query[digestQueryArgs, mailbox](`
 SELECT a.address, a.token, s.base_url, s.preferences, ` + hidesText + ` AS hide_text,
-    a.subscribed AND ` + mayMail + ` AND EXISTS (SELECT FROM workflow.recent_messages m
+    a.subscribed AND ` + mayMail + ` AND (EXISTS (SELECT FROM workflow.recent_messages m
         WHERE m.community_id = @community AND m.id = @message AND workflow.is_unread(@community, m.channel_id, @pubkey,
-            m.id)) AS due,
-    (s.active_until > now()) IS TRUE AS active, a.mail_after - now() AS wait
+            m.id)) OR workflow.has_reminder(@community, @pubkey, @message)) AS due,
+    (s.active_until > now()) IS TRUE AS active, a.mail_after - now() AS wait, now() - i.created_at AS age
 FROM workflow.digest_items i, workflow.email_addresses a, workflow.subscribers s
 WHERE i.community_id = @community AND i.pubkey = @pubkey AND i.message = @message AND a.community_id = @community
     AND a.pubkey = @pubkey
@@ -116,7 +116,7 @@ type mailbox struct {
 	Preferences             api.Preferences
 	HideText                bool
 	Due, Active             bool
-	Wait                    time.Duration
+	Wait, Age               time.Duration
 }
 
 // entry is a row of sqlDigestEntries.
@@ -152,7 +152,7 @@ func (s *Service) digest(ctx context.Context, job digestArgs) (time.Duration, er
 }
 
 func (s *Service) sendDigest(ctx context.Context, job digestArgs, box *mailbox) (time.Duration, error) {
-	var items [][]byte
+	var items, reminders [][]byte
 	var entries []*entry
 	err := s.withDB(ctx, job.Community, func() error {
 		args := startDigestArgs{
@@ -165,6 +165,9 @@ func (s *Service) sendDigest(ctx context.Context, job digestArgs, box *mailbox) 
 				Community: job.Community, User: job.User, Items: items, Limit: maxCounted,
 			}).All(ctx, s.db)
 		}
+		if err == nil {
+			reminders, err = sqlDigestReminders(job.Community, job.User, items).All(ctx, s.db)
+		}
 		return err
 	})
 	if errors.Is(err, pgx.ErrNoRows) { // another job has the lease
@@ -175,10 +178,10 @@ func (s *Service) sendDigest(ctx context.Context, job digestArgs, box *mailbox) 
 	}
 	entries = slices.DeleteFunc(entries, func(e *entry) bool { return e.Reasons.wanted(&box.Preferences, e.Channel) == 0 })
 	var pause time.Duration
-	if len(entries) > 0 {
-		if !s.mail(ctx, box.compose(entries)) {
-			// The delay grows with the messages' age, because a refusal can last for days.
-			pause = min(max(time.Since(entries[0].Time)/20, mailLease), emailDelay)
+	if len(entries)+len(reminders) > 0 {
+		if !s.mail(ctx, box.compose(entries, reminders)) {
+			// The delay grows with the item's age, because a refusal can last for days.
+			pause = min(max(box.Age/20, mailLease), emailDelay)
 			finish := sqlFinishDigest(finishDigestArgs{digestArgs: job, Items: [][]byte{}, Pause: pause})
 			return pause, s.record(ctx, job.Community, finish)
 		}
@@ -203,18 +206,23 @@ func (s *Service) mail(ctx context.Context, msg mailer.Message) (final bool) {
 	return outcome != outcomeFailed
 }
 
-// compose returns the digest of entries, which are ordered newest first. Text that users wrote appears
-// only in the body, on lines that cannot be mistaken for the relay's own.
-func (box *mailbox) compose(entries []*entry) mailer.Message {
+// compose returns the digest of entries, which are ordered newest first, and of the IDs of due reminders.
+// Text that users wrote appears only in the body, on lines that cannot be mistaken for the relay's own.
+func (box *mailbox) compose(entries []*entry, reminders [][]byte) mailer.Message {
 	host := hostOf(box.BaseURL)
 	subject := fmt.Sprintf("%d unread messages on %s", len(entries), host)
 	switch len(entries) {
+	case 0:
+		subject = "Reminder from " + host
 	case 1:
 		subject = "1 unread message on " + host
 	case maxCounted:
 		subject = fmt.Sprintf("%d or more unread messages on %s", maxCounted, host)
 	}
 	var body strings.Builder
+	if len(reminders) > 0 {
+		fmt.Fprintf(&body, "Something that you saved is due:\n%s/#/saved\n\n", box.BaseURL)
+	}
 	for _, e := range slices.Backward(entries[:min(len(entries), maxListed)]) {
 		title, text := e.render(box.HideText)
 		fmt.Fprintf(&body, "From %s:\n> %s\n%s/#/m/%x\n\n", title, text, box.BaseURL, e.ID)
@@ -225,7 +233,11 @@ func (box *mailbox) compose(entries []*entry) mailer.Message {
 	unsubscribe := box.BaseURL + "/unsubscribe/" + box.Token
 	fmt.Fprintf(&body, "-- \nYou asked %s for email about messages that you have not read.\nUnsubscribe: %s\n",
 		host, unsubscribe)
-	id := sha256.Sum256(append([]byte(box.Token), entries[0].ID...))
+	identity := slices.Concat(reminders...)
+	if len(entries) > 0 {
+		identity = entries[0].ID
+	}
+	id := sha256.Sum256(append([]byte(box.Token), identity...))
 	return mailer.Message{
 		ID: fmt.Sprintf("digest.%x", id[:16]), To: box.Address, Subject: subject, Body: body.String(),
 		Unsubscribe: unsubscribe,

@@ -33,9 +33,10 @@ const (
 	inAudience // of @channel or a group mention
 	usedKeyword
 	watchesChannel
+	reminded // the message is the user's own reminder
 
 	// direct reasons concern few users per message.
-	direct = mentioned | inConversation | followsThread
+	direct = mentioned | inConversation | followsThread | reminded
 )
 
 // wanted returns the reasons that the user's level in a channel allows.

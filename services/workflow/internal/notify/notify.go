@@ -1,4 +1,5 @@
-// Package notify tells users about messages while they are away, by Web Push and email (ADR 92).
+// Package notify tells users about messages and due reminders while they are away, by Web Push and
+// email (ADR 92).
 //
 // The commit log consumer queues a route job for each batch of messages. That job finds
 // the recipients, and queues a push job per device and a digest job per address. Jobs name messages

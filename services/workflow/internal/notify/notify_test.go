@@ -48,9 +48,9 @@ func TestRouter_BoundsTheJobsBetweenTwoUsers(t *testing.T) {
 	require.NoError(t, err)
 	deliver := func(payer, user nostr.PubKey, messages int) (jobs int) {
 		r := &router{Service: s, community: 1}
-		to := &recipient{PubKey: user[:], Reasons: mentioned, Devices: make([]string, api.MaxDevices)}
+		to := &recipient{subscriber: subscriber{PubKey: user[:], Devices: make([]string, api.MaxDevices)}, Reasons: mentioned}
 		for range messages {
-			r.deliver(t.Context(), nostr.ID{}, to, budget{community: 1, payer: payer})
+			r.deliver(t.Context(), subject{}, to, budget{community: 1, payer: payer})
 		}
 		return len(r.inserts)
 	}

@@ -42,17 +42,21 @@ type pushQueryArgs struct {
 	MaxAge    time.Duration
 }
 
+// The parts of a query for the destination that is device @device of user @user.
+const (
+	destinationColumns = `d.endpoint, d.p256dh, d.auth, d.failures, s.preferences, s.base_url, c.public_key,
+    c.private_key, greatest(d.retry_at, s.active_until, now()) - now() AS wait`
+	destinationTables = `workflow.devices d, workflow.subscribers s, workflow.notification_settings c`
+	isDestination     = `d.community_id = @community AND d.pubkey = @user AND d.id = @device
+    AND s.community_id = @community AND s.pubkey = @user AND c.community_id = @community AND ` + isSignedIn
+)
+
 var sqlPush = stmt.Query[pushQueryArgs, delivery](`
-SELECT `+previewColumns+`, d.endpoint, d.p256dh, d.auth, d.failures, s.preferences, s.base_url,
-    c.public_key, c.private_key, `+hidesText+` AS hide_text,
+SELECT `+previewColumns+`, `+destinationColumns+`, `+hidesText+` AS hide_text,
     workflow.is_unread(@community, m.channel_id, @user, m.id) AND m.committed_at > now() - @max_age::interval
-        AND (s.active_at >= m.committed_at) IS NOT TRUE AS due,
-    greatest(d.retry_at, s.active_until, now()) - now() AS wait
-FROM workflow.devices d, workflow.subscribers s, workflow.notification_settings c,
-    workflow.recent_messages m`+previewAuthor+`
-WHERE d.community_id = @community AND d.pubkey = @user AND d.id = @device AND s.community_id = @community
-    AND s.pubkey = @user
-    AND c.community_id = @community AND m.community_id = @community AND m.id = @message AND `+isSignedIn,
+        AND (s.active_at >= m.committed_at) IS NOT TRUE AS due
+FROM `+destinationTables+`, workflow.recent_messages m`+previewAuthor+`
+WHERE m.community_id = @community AND m.id = @message AND `+isDestination,
 	stmt.Uses("addresses_pkey", "event_tags_key", "names_pkey", "names_skeleton"))
 
 type backoffArgs struct {
@@ -73,8 +77,8 @@ type pushArgs struct {
 	Community tenant.ID    `json:"community"`
 	User      nostr.PubKey `json:"user"`
 	Device    string       `json:"device"`
-	Message   nostr.ID     `json:"message"`
-	Reasons   reasons      `json:"reasons"`
+	subject
+	Reasons reasons `json:"reasons"`
 	// NonMember is true if the user was not a member of the community when the job was queued. It selects
 	// the pool of slots, and has no effect on access.
 	NonMember bool `json:"non_member,omitempty"`
@@ -85,12 +89,17 @@ func (pushArgs) Kind() string { return "push" }
 // delivery is a row of sqlPush.
 type delivery struct {
 	preview
+	destination
+	HideText bool
+}
+
+// destination is a device, and what decides whether to send to it now.
+type destination struct {
 	Endpoint, P256dh, Auth string
 	Failures               int
 	Preferences            api.Preferences
 	BaseURL                string
 	PublicKey, PrivateKey  string
-	HideText               bool
 	// Due is false if the user cannot read the message, has read it, or has used the app since.
 	Due bool
 	// Wait is the rest of the device's backoff or of the user's activity. A user who left just before
@@ -98,19 +107,39 @@ type delivery struct {
 	Wait time.Duration
 }
 
+// prepare reads a job's destination, and builds its notification.
+func (s *Service) prepare(ctx context.Context, job pushArgs) (destination, api.Push, error) {
+	args := pushQueryArgs{
+		Community: job.Community, User: job.User, Device: job.Device, Message: job.Message, MaxAge: maxAge,
+	}
+	if job.Reasons == reminded {
+		d, err := sqlReminderPush(reminderPushArgs{args, job.DueAt}).One(ctx, s.db)
+		return d, reminderPush(job.subject), err
+	}
+	d, err := sqlPush(args).One(ctx, s.db)
+	if err != nil {
+		return destination{}, api.Push{}, err
+	}
+	d.Due = d.Due && job.Reasons.wanted(&d.Preferences, d.Channel) != 0
+	push := api.Push{
+		Tag: job.Message.String(), Group: fmt.Sprintf("%s %x", d.Channel, d.Thread), Call: d.isCall(),
+		Timestamp: d.Time.UnixMilli(),
+	}
+	push.Title, push.Body = d.render(d.HideText)
+	return d.destination, push, nil
+}
+
 func (s *Service) push(ctx context.Context, job pushArgs) (time.Duration, error) {
-	var d delivery
+	var d destination
+	var push api.Push
 	err := s.withDB(ctx, job.Community, func() (err error) {
-		args := pushQueryArgs{
-			Community: job.Community, User: job.User, Device: job.Device, Message: job.Message, MaxAge: maxAge,
-		}
-		d, err = sqlPush(args).One(ctx, s.db)
+		d, push, err = s.prepare(ctx, job)
 		return err
 	})
 	switch {
 	case err != nil:
 		return 0, err
-	case !d.Due || job.Reasons.wanted(&d.Preferences, d.Channel) == 0 || d.Preferences.Silent(time.Now()):
+	case !d.Due || d.Preferences.Silent(time.Now()):
 		s.count(ctx, viaPush, outcomeSkipped)
 		return 0, nil
 	case d.Wait > 0:
@@ -122,7 +151,7 @@ func (s *Service) push(ctx context.Context, job pushArgs) (time.Duration, error)
 		return 0, err
 	}
 	defer slot.Release()
-	resp, err := s.send(ctx, job, &d)
+	resp, err := s.send(ctx, &d, push)
 	if errors.Is(err, context.Canceled) {
 		return 0, err
 	}
@@ -177,12 +206,7 @@ func classify(status int, err error) (outcome string) {
 	return outcomeRejected
 }
 
-func (s *Service) send(ctx context.Context, job pushArgs, d *delivery) (response, error) {
-	push := api.Push{
-		Tag: job.Message.String(), Group: fmt.Sprintf("%s %x", d.Channel, d.Thread), Call: d.isCall(),
-		Timestamp: d.Time.UnixMilli(),
-	}
-	push.Title, push.Body = d.render(d.HideText)
+func (s *Service) send(ctx context.Context, d *destination, push api.Push) (response, error) {
 	payload, _ := json.Marshal(push) // it has only strings, a Boolean and a number
 	// The push service replaces a waiting message that has the same topic. The secret keeps it from
 	// learning which users got the same message.

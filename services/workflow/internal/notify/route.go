@@ -67,6 +67,12 @@ SELECT s.pubkey, s.keywords, s.watched FROM workflow.watchers($1, $2) AS w (pubk
 CROSS JOIN workflow.reachable_subscribers_by_pubkey($1, w.pubkey) AS s
 ORDER BY s.is_member DESC LIMIT $3`, stmt.Uses("devices_user"))
 
+// subscriberColumns selects a subscriber from s, a row of workflow.reachable_subscribers.
+const subscriberColumns = `s.pubkey, s.preferences, s.is_member,
+    ARRAY(SELECT d.id FROM workflow.devices d WHERE d.community_id = @community AND d.pubkey = s.pubkey) AS devices,
+    (SELECT e.subscribed FROM workflow.email_addresses e WHERE e.community_id = @community
+        AND e.pubkey = s.pubkey) IS TRUE AS has_address`
+
 type recipientsArgs struct {
 	Community     tenant.ID
 	ChannelKey    int64
@@ -85,10 +91,7 @@ type recipientsArgs struct {
 // @members, of the followers of thread @thread from @follows_thread, and of the members of groups
 // @groups from @in_audience.
 var sqlRecipients = stmt.Query[recipientsArgs, *recipient](`
-SELECT s.pubkey, c.reasons, s.preferences, s.is_member, a.role <> '' AS joined,
-    ARRAY(SELECT d.id FROM workflow.devices d WHERE d.community_id = @community AND d.pubkey = s.pubkey) AS devices,
-    (SELECT e.subscribed FROM workflow.email_addresses e WHERE e.community_id = @community
-        AND e.pubkey = s.pubkey) IS TRUE AS has_address
+SELECT `+subscriberColumns+`, c.reasons, a.role <> '' AS joined
 FROM (
     SELECT pubkey, bit_or(reasons) AS reasons FROM (
         SELECT * FROM unnest(@users::bytea[], @reasons::integer[])
@@ -126,21 +129,27 @@ WHERE EXISTS (SELECT FROM workflow.email_addresses a WHERE a.community_id = @com
 ON CONFLICT DO NOTHING`)
 
 // HasMessages reports whether b has an entry that Enqueue would route.
-func HasMessages(b *commitlog.Batch) bool { return slices.ContainsFunc(b.Messages, isMessage) }
+func HasMessages(b *commitlog.Batch) bool {
+	return slices.ContainsFunc(b.Messages, func(m *commitlog.Message) bool { return m.Due || isMessage(m) })
+}
 
 func isMessage(m *commitlog.Message) bool {
 	return !m.Removed && slices.Contains(messageKinds, nostr.Kind(m.Envelope.GetHeader().GetKind()))
 }
 
-// Enqueue queues the routing of b's messages, in the transaction that moves the cursor past them.
+// Enqueue queues the routing of b's messages and due reminders, in the transaction that moves the cursor
+// past them.
 func (s *Service) Enqueue(ctx context.Context, tx pgx.Tx, b *commitlog.Batch) error {
 	job := routeArgs{Community: b.Community}
 	for _, m := range b.Messages {
-		if isMessage(m) {
-			job.Seqs = append(job.Seqs, m.Envelope.GetHeader().GetSeq())
+		h := m.Envelope.GetHeader()
+		if m.Due {
+			job.Reminders = append(job.Reminders, reminder{nostr.ID(h.GetId()), nostr.PubKey(h.GetPubkey()), m.Time})
+		} else if isMessage(m) {
+			job.Seqs = append(job.Seqs, h.GetSeq())
 		}
 	}
-	if len(job.Seqs) == 0 {
+	if len(job.Seqs)+len(job.Reminders) == 0 {
 		return nil
 	}
 	if _, err := s.jobs.InsertTx(ctx, tx, job, &river.InsertOpts{Queue: Queue, Priority: directPriority}); err != nil {
@@ -152,8 +161,9 @@ func (s *Service) Enqueue(ctx context.Context, tx pgx.Tx, b *commitlog.Batch) er
 // routeArgs is the job that finds the recipients of some entries of a community's log. A failover
 // that loses the entries also loses the job.
 type routeArgs struct {
-	Community tenant.ID `json:"community"`
-	Seqs      []int64   `json:"seqs"`
+	Community tenant.ID  `json:"community"`
+	Seqs      []int64    `json:"seqs"`
+	Reminders []reminder `json:"reminders,omitempty"`
 	// Demoted is set if the job has lowPriority.
 	Demoted bool `json:"demoted,omitempty"`
 }
@@ -182,15 +192,20 @@ type watcher struct {
 	Keywords, Watched []string
 }
 
-// recipient is a row of sqlRecipients.
-type recipient struct {
+// subscriber is a user who has a device or wants email.
+type subscriber struct {
 	PubKey      []byte
-	Reasons     reasons
 	Preferences api.Preferences
 	IsMember    bool
-	Joined      bool
 	Devices     []string
 	HasAddress  bool
+}
+
+// recipient is a row of sqlRecipients.
+type recipient struct {
+	subscriber
+	Reasons reasons
+	Joined  bool
 }
 
 // router collects the jobs and digest items of one route job.
@@ -229,6 +244,9 @@ func (r *router) run(ctx context.Context, job routeArgs) error {
 	}
 	covered, err := r.findWatchers(ctx, messages)
 	if err != nil {
+		return err
+	}
+	if err := r.routeReminders(ctx, job.Reminders); err != nil {
 		return err
 	}
 	deadline := time.Now().Add(routeTurn)
@@ -446,35 +464,8 @@ func (r *router) routeMessage(ctx context.Context, m *message) error {
 			r.count(ctx, "any", outcomeLimited)
 			continue
 		}
-		r.deliver(ctx, ev.ID, to, budget{r.community, payer, to.Reasons&direct == 0, !byMember || !to.IsMember})
+		key := budget{r.community, payer, to.Reasons&direct == 0, !byMember || !to.IsMember}
+		r.deliver(ctx, subject{Message: ev.ID}, to, key)
 	}
 	return nil
-}
-
-func (r *router) deliver(ctx context.Context, id nostr.ID, to *recipient, key budget) {
-	user := nostr.PubKey(to.PubKey)
-	pair := limit.Payer{Community: r.community, Person: key.payer, Via: string(user[:])}
-	if r.pairs.Charge(pair, max(len(to.Devices), 1), time.Now()) != nil {
-		r.count(ctx, "any", outcomeLimited)
-		return
-	}
-	delay := r.budgets.spend(key, time.Now())
-	for _, device := range to.Devices {
-		r.insert(pushArgs{r.community, user, device, id, to.Reasons, !to.IsMember}, key.priority(), delay)
-	}
-	// A copy of every message in a channel would make the digest useless.
-	if why := to.Reasons &^ watchesChannel; why != 0 && to.HasAddress && r.mailer != nil {
-		r.items.users = append(r.items.users, to.PubKey)
-		r.items.messages = append(r.items.messages, id[:])
-		r.items.reasons = append(r.items.reasons, why)
-		r.insert(digestArgs{r.community, user, id}, bulkPriority, delay+emailDelay)
-	}
-}
-
-func (r *router) insert(args river.JobArgs, priority int, delay time.Duration) {
-	opts := &river.InsertOpts{Queue: Queue, Priority: priority}
-	if delay > 0 {
-		opts.ScheduledAt = time.Now().Add(delay)
-	}
-	r.inserts = append(r.inserts, river.InsertManyParams{Args: args, InsertOpts: opts})
 }
