@@ -11,6 +11,7 @@ import { Kind } from "../src/relay/events";
 import { check } from "./check";
 import { replica, run } from "./cluster";
 import {
+  act,
   button,
   composer,
   field,
@@ -205,6 +206,15 @@ test("a company account is the same person in a new browser", async ({ owner, ne
     await page.goto(`${owner.origin}/#/channels/general`);
     await expect(message(page, "from the terminal")).toBeVisible();
     expect(existsSync(info.outputPath("cli.key"))).toBe(false);
+    // The relay encrypts and signs for both.
+    cli.run("client", "status", "set", "Computing", "--emoji", "🧮");
+    await expect(message(page, "first").getByRole("img", { name: "Status: Computing" })).toBeVisible();
+    await act(message(page, "first"), "Save for later");
+    await expect(page.getByText("Saved for later.")).toBeVisible();
+    const { target } = JSON.parse(cli.run("client", "saved", "list", "--json"));
+    cli.run("client", "saved", "add", target, "--note", "Read it again");
+    await link(page, "Saved").click();
+    await expect(message(page, "Read it again")).toContainText("first");
     await page.getByTitle("Account").click();
     await page.getByRole("menuitem", { name: "Sessions" }).click();
     await check(page, "sessions", "This browser");

@@ -147,7 +147,7 @@ test("agents, diffs, recordings, the canvas and repositories are shown", async (
   });
 });
 
-test("an attached patch opens in the app", async ({ owner, newPage }) => {
+test("an attached patch or log opens in the app, and a screenshot is legible", async ({ owner, newPage }) => {
   await owner.publish(Kind.CreateChannel, { h: "general", name: "general" });
   const page = await openAs(await newPage(), owner);
   const buffer = Buffer.from("--- a/x\n+++ b/x\n@@ -1 +1 @@\n-old\n+new\n");
@@ -156,4 +156,17 @@ test("an attached patch opens in the app", async ({ owner, newPage }) => {
   await button(page, "Send").click();
   await button(page, "View fix.diff").click();
   await expect(page.getByRole("dialog").locator(".hljs-addition")).toHaveText("+new");
+  await page.keyboard.press("Escape");
+
+  const imeta = await owner.upload("shot.png", await page.screenshot());
+  await owner.publish(Kind.Message, { h: "general", imeta }, "Look");
+  await owner.publish(
+    Kind.Message,
+    { h: "general", imeta: await owner.upload("app.log", "disk full") },
+    "Log",
+  );
+  await expect(page.getByAltText("shot.png")).toHaveJSProperty("naturalWidth", 1360);
+  expect((await button(page, "View shot.png").boundingBox())?.width).toBe(720);
+  await button(page, "View app.log").click();
+  await expect(page.getByRole("dialog").locator("code")).toHaveText("disk full");
 });

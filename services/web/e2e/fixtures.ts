@@ -109,7 +109,16 @@ export async function say(scope: Scope, text: string) {
   await composer(scope).press("Enter");
 }
 
-const inMenu = ["Copy link", "Mark unread", "Pin", "Unpin", "Report", "Delete"];
+const inMenu = [
+  "Save for later",
+  "Remind me",
+  "Copy link",
+  "Mark unread",
+  "Pin",
+  "Unpin",
+  "Report",
+  "Delete",
+];
 
 /** Chooses an action from a message's toolbar or from its menu. */
 export async function act(target: Locator, name: string) {

@@ -55,13 +55,17 @@ for (const input of ["mouse", "touch"]) {
     const sam = await newPage(touch ? phone : {});
 
     await test.step("the owner names the workspace, and a newcomer lands in #general", async () => {
+      await maya.goto(`${origin}/invite/${code}`);
+      await expect(maya.getByRole("heading", { level: 1 })).toHaveText("Welcome to Apiary");
       await join(maya, `${origin}/invite/${code}`, "Maya");
       await field(maya, "Workspace name").fill("Acme");
       await look(maya, "setup", "Name your workspace");
       await press(button(maya, "Save and invite people"));
       const invite = await field(maya, "Invite link").inputValue();
       await press(link(maya, "Start chatting"));
+      await expect(composer(maya)).toBeVisible();
       await join(sam, invite, "Sam", { backup: false });
+      if (!touch) await expect(button(maya, "2 members")).toBeVisible();
       await send(sam, "Who owns the release?");
       await expect(message(maya, "Who owns")).toBeVisible();
       await go(sam, "Inbox");
@@ -76,6 +80,7 @@ for (const input of ["mouse", "touch"]) {
       await expect(sam).toHaveTitle(/^\(1\) Inbox/);
       await press(link(sam, "1 new reply"));
       await look(sam, "thread-follow", "Unfollow");
+      await expect(sam.getByRole("heading", { level: 1 })).toHaveText(touch ? "Thread" : "general");
       await press(button(sam, "Unfollow"));
       await expect(button(sam, "Follow")).toBeVisible();
       await press(button(sam, "Close thread"));

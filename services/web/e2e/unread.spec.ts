@@ -85,7 +85,8 @@ test("a channel opens at the first unread message, and only what was on screen i
     await expect(link(page, "1 new in threads")).toBeVisible();
     await expect(badge(page)).toHaveText("1 unread");
     await go(page, "Inbox 1 new");
-    await expect(page.getByRole("region", { name: "Mentions" })).toContainText(/New.*the answer/);
+    await expect(page.getByRole("region", { name: "Threads" })).toContainText(/1 new reply.*the answer/s);
+    await expect(message(page, "the answer"), "it is not also under Mentions").toHaveCount(1);
     await link(page, "1 new reply").click();
     await expect(message(threadPane(page), "the answer")).toBeInViewport();
     await expect(badge(phone)).toBeHidden();

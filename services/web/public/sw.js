@@ -32,6 +32,7 @@ self.addEventListener("fetch", (event) => {
   event.respondWith(fetch(event.request).catch(offline));
 });
 
+const reminders = "reminders";
 const maxGrouped = 100;
 /** A message that follows the previous one of its group more closely makes no sound. */
 const quietMs = 30_000;
@@ -68,15 +69,17 @@ self.addEventListener("push", (event) => {
   event.waitUntil(showing);
 });
 
-async function openMessage(id) {
+/** target is a message's ID, or the group of reminders. */
+async function openApp(target) {
   const windows = await self.clients.matchAll({ type: "window", includeUncontrolled: true });
   const app = windows.find(({ url }) => isApp(url));
-  if (!app) return self.clients.openWindow(`${scope}#/m/${id}`);
-  app.postMessage({ open: id }); // navigating could reload the app, and end a huddle
+  if (!app) return self.clients.openWindow(`${scope}#/${target === reminders ? "saved" : `m/${target}`}`);
+  app.postMessage({ open: target }); // navigating could reload the app, and end a huddle
   return app.focus();
 }
 
 self.addEventListener("notificationclick", (event) => {
   event.notification.close();
-  event.waitUntil(openMessage(event.notification.data?.latest.id ?? event.notification.tag));
+  const { tag, data } = event.notification;
+  event.waitUntil(openApp(tag === reminders ? tag : (data?.latest.id ?? tag)));
 });

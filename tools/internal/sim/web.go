@@ -107,11 +107,12 @@ func (w *Web) planSubscriptions() {
 		return sub
 	}
 	me := []string{w.me()}
-	own := add(Filter{"kinds": []int{0, 8000, 8001, 8002}, "limit": 0},
+	own := add(Filter{"kinds": []int{0, 8000, 8001, 8002, 30315}, "limit": 0},
 		Filter{"kinds": []int{30078}, "authors": me, "#d": []string{"channel-mutes", "channel-stars"}},
 		Filter{"kinds": []int{44100, 44101}, "#p": me, "limit": 0},
-		Filter{"kinds": []int{20078}, "#p": me, "limit": 0})
-	own.Initial = []Filter{{"kinds": []int{0}, "authors": me, "limit": 1}}
+		Filter{"kinds": []int{20078}, "#p": me, "limit": 0},
+		Filter{"kinds": []int{30300}, "authors": me, "limit": 200})
+	own.Initial = []Filter{{"kinds": []int{0}, "authors": me, "limit": 1}, statuses(me)}
 	for ids := range slices.Chunk(w.Channels, 100) {
 		add(Filter{"kinds": []int{39000, 39005}, "#h": ids, "limit": 0},
 			Filter{"kinds": []int{39000, 39005}, "#d": ids, "limit": 1000})
@@ -124,6 +125,10 @@ func (w *Web) planSubscriptions() {
 		add(Filter{"kinds": []int{20001}, "authors": w.watched(), "limit": 0},
 			Filter{"kinds": []int{20001}, "#p": w.watched(), "limit": 0})
 	}
+}
+
+func statuses(keys []string) Filter {
+	return Filter{"kinds": []int{30315}, "#d": []string{"general"}, "authors": keys}
 }
 
 func (w *Web) me() string { return w.Config.PubKey().String() }
@@ -183,7 +188,8 @@ func (w *Web) lookUp(ctx context.Context, keys []string) error {
 	if len(keys) == 0 {
 		return nil
 	}
-	err := w.Stored(ctx, Filter{"kinds": []int{0}, "authors": keys}, Filter{"kinds": []int{8002}, "#p": keys})
+	err := w.Stored(ctx, Filter{"kinds": []int{0}, "authors": keys}, Filter{"kinds": []int{8002}, "#p": keys},
+		statuses(keys))
 	if err != nil {
 		return err
 	}

@@ -5,20 +5,34 @@ import {
   ChevronsUpDown,
   KeyRound,
   LogOut,
+  MessageCircle,
   MonitorSmartphone,
   QrCode,
+  SmilePlus,
   SunMoon,
   UserPen,
 } from "lucide-react";
-import type { PropsWithChildren } from "react";
+import { lazy, type PropsWithChildren } from "react";
 import { Link } from "wouter";
 import { openNotificationSettings } from "../notifications";
 import { forgetDevice } from "../notifications/push";
 import { openPairing } from "../pairing";
 import { signOut, useSession } from "../relay/session";
 import { openDialog, openForm, showError } from "../ui/actions";
+import { useCloseDrawer } from "../ui/layout";
+import { Boundary } from "../ui/states";
 import { startSignIn, useSignInInfo } from "./company";
 import { KeyBackup } from "./KeyBackup";
+
+const StatusForm = lazy(() => import("./StatusForm"));
+
+const openStatus = () =>
+  openDialog(
+    "Set a status",
+    <Boundary>
+      <StatusForm />
+    </Boundary>,
+  );
 
 export function confirmSignOut() {
   const { credentials, escrowed } = useSession.getState();
@@ -48,6 +62,7 @@ function LinkAccount() {
 /** The menu at the bottom of the sidebar. children is the content of its button. */
 export function AccountMenu({ onEditProfile, children }: PropsWithChildren<{ onEditProfile?(): void }>) {
   const { credentials, escrowed } = useSession();
+  const closeDrawer = useCloseDrawer();
   const { setColorScheme } = useMantineColorScheme();
   const otherScheme = useComputedColorScheme() === "dark" ? "light" : "dark";
   return (
@@ -60,6 +75,11 @@ export function AccountMenu({ onEditProfile, children }: PropsWithChildren<{ onE
       </Menu.Target>
       <Menu.Dropdown>
         {onEditProfile && (
+          <Menu.Item leftSection={<MessageCircle />} onClick={openStatus}>
+            Set a status
+          </Menu.Item>
+        )}
+        {onEditProfile && (
           <Menu.Item leftSection={<UserPen />} onClick={onEditProfile}>
             Edit profile
           </Menu.Item>
@@ -70,7 +90,17 @@ export function AccountMenu({ onEditProfile, children }: PropsWithChildren<{ onE
           </Menu.Item>
         )}
         {onEditProfile && (
-          <Menu.Item leftSection={<MonitorSmartphone />} component={Link} to="/sessions">
+          <Menu.Item leftSection={<SmilePlus />} component={Link} to="/emoji" onClick={closeDrawer}>
+            Custom emoji
+          </Menu.Item>
+        )}
+        {onEditProfile && (
+          <Menu.Item
+            leftSection={<MonitorSmartphone />}
+            component={Link}
+            to="/sessions"
+            onClick={closeDrawer}
+          >
             Sessions
           </Menu.Item>
         )}

@@ -5,7 +5,7 @@ import { Link } from "wouter";
 import { codeOf } from "../relay/errors";
 import { api, relayUrl } from "../relay/http";
 import type { JoinPolicy } from "../relay/schema";
-import { useCommunityName } from "../state/community";
+import { useCommunityName, useIsUnnamed } from "../state/community";
 import { Form } from "../ui/actions";
 import { describeError } from "../ui/format";
 import { Heading, Welcome } from "../ui/layout";
@@ -49,8 +49,13 @@ export function IfInviteWorks({ code, children }: PropsWithChildren<{ code: stri
 /** Shows the join policy and claims an invite. */
 export function Join({ code }: { code: string }) {
   const result = useSWRImmutable("join policy", () => api("GET /api/join-policy", { signer: null }));
+  const name = useCommunityName();
+  const unnamed = useIsUnnamed();
   return (
-    <Welcome title={`Join ${useCommunityName()}`} subtitle="Accept the invite to start chatting.">
+    <Welcome
+      title={`Join ${unnamed ? "your new workspace" : name}`}
+      subtitle="Accept the invite to start chatting."
+    >
       <Async result={result}>
         {({ policy }) => (
           <Form submit="Accept invite" onSubmit={() => join(code, policy)}>

@@ -5,7 +5,7 @@ import { bytesToHex } from "nostr-tools/utils";
 import { useState } from "react";
 import { openPairing } from "../pairing";
 import { parseCredentials, signIn } from "../relay/session";
-import { type Community, useCommunityName } from "../state/community";
+import { type Community, useCommunityName, useIsUnnamed } from "../state/community";
 import { ActionButton, Form, openForm } from "../ui/actions";
 import { Welcome } from "../ui/layout";
 import { Loading } from "../ui/states";
@@ -16,6 +16,7 @@ import { KeyBackup } from "./KeyBackup";
 /** The sign-in screen. community is null on an operator host, where new keys are useless. */
 export function SignIn({ community, invited }: { community: Community | null; invited: boolean }) {
   const communityName = useCommunityName();
+  const unnamed = useIsUnnamed();
   const [account, setAccount] = useState<{ name: string; secret: string }>();
   if (!community) {
     return (
@@ -40,7 +41,9 @@ export function SignIn({ community, invited }: { community: Community | null; in
   }
   return (
     <Welcome
-      title={`${invited ? "You're invited to" : "Welcome to"} ${communityName}`}
+      title={
+        unnamed ? "Welcome to Apiary" : `${invited ? "You're invited to" : "Welcome to"} ${communityName}`
+      }
       subtitle={community.description || "A workspace for your team and its agents."}
     >
       <NewAccount

@@ -9,7 +9,9 @@ import { describeStatus, useAgentStatus, useOwner } from "../state/agents";
 import { changeChannel, channelPath } from "../state/channels";
 import { currentKey, saveProfile, useIsGuest, usePeople, useProfile, useRole } from "../state/people";
 import { usePresence } from "../state/presence";
+import { useStatus } from "../state/status";
 import { ActionButton, CopyField, openDialog, openForm } from "../ui/actions";
+import { describeUntil, StatusLine } from "../ui/emoji";
 import { humanize } from "../ui/format";
 import { Avatar, Person } from "../ui/people";
 import { RecoveryCode } from "./OwnKey";
@@ -59,6 +61,7 @@ function ProfileCard({ pubkey }: { pubkey: string }) {
   const owner = useOwner(pubkey);
   const role = useRole(pubkey);
   const online = usePresence(pubkey);
+  const ownWords = useStatus(pubkey);
   const imported = retired[pubkey]?.imported;
   const agentStatus = useAgentStatus(pubkey);
   // An agent without presence may be hosted, and at work for other people.
@@ -82,6 +85,14 @@ function ProfileCard({ pubkey }: { pubkey: string }) {
         </div>
       </Group>
       {shown?.borrowed && <Text data-tone="bad">Someone else in this community had this name first.</Text>}
+      {ownWords && (
+        <Text>
+          <StatusLine status={ownWords} lookUp />{" "}
+          <Text span c="dimmed">
+            {describeUntil(ownWords)}
+          </Text>
+        </Text>
+      )}
       {about && <Text>{about}</Text>}
       {owner && (
         <Group gap="xs" wrap="nowrap">

@@ -8,16 +8,22 @@ import { type Attachment, isPlayable, isRasterImage, nameOf, saveFile } from "..
 import { IconButton, showError } from "../ui/actions";
 import { formatBytes } from "../ui/format";
 import { ImageViewer } from "./ImageViewer";
-import { isPatch, PatchFile } from "./PatchFile";
+import { isPatch, isText, TextFile } from "./TextFile";
 
 /** Smaller images are their own preview, which keeps them sharp, animated and transparent. */
 const maxOriginalBytes = 100_000;
+/** The same for a PNG on a wide screen. It is usually a screenshot, whose text a thumbnail would blur. */
+const maxScreenshotBytes = 1_000_000;
 /** Larger images without a thumbnail are offered as downloads. */
 const maxInlineBytes = 10 << 20;
 /** Larger audio and video files are offered as downloads. */
 const maxPlayableBytes = 200 << 20;
-const previewWidth = 320;
-const previewHeight = 220;
+const thumbnailBox = { width: 320, height: 220 };
+const originalBox = { width: 720, height: 450 };
+
+const isOwnPreview = ({ m, size }: Attachment) =>
+  Number(size) <=
+  (m === "image/png" && matchMedia("(min-width: 48em)").matches ? maxScreenshotBytes : maxOriginalBytes);
 
 /** Removes the links to attachments at the ends of lines, which NIP-92 requires in the text. */
 export function withoutAttachmentLinks(text: string, files: Attachment[]): string {
@@ -37,10 +43,11 @@ export const withAttachmentLinks = (text: string, files: Attachment[]) =>
   [text, ...files.map(({ url }) => url)].join("\n").trim();
 
 /** Returns the size of a preview. Reserving it keeps the list from jumping when the image arrives. */
-function previewSize({ dim = "" }: Attachment) {
-  const [width = 0, height = 0] = dim.split("x").map(Number);
-  if (!(width > 0 && height > 0)) return { width: previewWidth, height: previewHeight };
-  const scale = Math.min(1, previewWidth / width, previewHeight / height);
+function previewSize(file: Attachment, isAlone: boolean) {
+  const [width = 0, height = 0] = (file.dim ?? "").split("x").map(Number);
+  if (!(width > 0 && height > 0)) return thumbnailBox;
+  const box = isAlone && isOwnPreview(file) ? originalBox : thumbnailBox;
+  const scale = Math.min(1, box.width / width, box.height / height);
   return { width: width * scale, aspectRatio: Math.max(width / height, 0.25) };
 }
 
@@ -48,7 +55,7 @@ function previewSize({ dim = "" }: Attachment) {
 function usePreview(file: Attachment) {
   const size = Number(file.size);
   const isImage = isRasterImage(file.m);
-  const isSmall = size <= maxOriginalBytes;
+  const isSmall = isOwnPreview(file);
   const thumbnail = useImage(isImage && !isSmall ? thumbnailOf(file.x) : undefined);
   const isMissing = ({ error }: { error?: unknown }) => Boolean(error) && !isTransient(error);
   const needsOriginal = isSmall || isMissing(thumbnail);
@@ -73,7 +80,7 @@ export function AttachmentView({ file, siblings }: { file: Attachment; siblings:
     return (
       <UnstyledButton
         className="image-preview"
-        style={previewSize(file)}
+        style={previewSize(file, images.length === 1)}
         aria-label={`View ${name}`}
         onClick={view}
       >
@@ -81,9 +88,16 @@ export function AttachmentView({ file, siblings }: { file: Attachment; siblings:
       </UnstyledButton>
     );
   }
-  if (isPatch(file)) {
-    const view = () => modals.open({ title: name, size: "xl", children: <PatchFile file={file} /> });
-    return <FileCard file={file} icon={<FileDiff />} label={`View ${name}`} onClick={view} />;
+  if (isText(file)) {
+    const view = () => modals.open({ title: name, size: "xl", children: <TextFile file={file} /> });
+    return (
+      <FileCard
+        file={file}
+        icon={isPatch(file) ? <FileDiff /> : <FileText />}
+        label={`View ${name}`}
+        onClick={view}
+      />
+    );
   }
   if (isPlayable(file.m) && Number(file.size) <= maxPlayableBytes) return <Player file={file} />;
   return <DownloadCard file={file} />;

@@ -5,7 +5,9 @@ import { HuddleButton } from "../huddle";
 import { stars } from "../state/channelFlags";
 import { type Channel, ensureJoined, useChannelName } from "../state/channels";
 import { useLiveMembership } from "../state/members";
+import { useStatus } from "../state/status";
 import { ActionButton, IconButton, showError } from "../ui/actions";
+import { describeStatus } from "../ui/emoji";
 import { plural } from "../ui/format";
 import { Header } from "../ui/layout";
 import { Status } from "../ui/states";
@@ -16,11 +18,12 @@ import { openPins } from "./PinnedList";
 
 /** The name, topic and controls above a channel's content. */
 export function ChannelHeader({ channel }: { channel: Channel }) {
+  const status = useStatus(channel.peers.length === 1 ? (channel.peers[0] ?? "") : "");
   return (
     <Header
       title={useChannelName(channel)}
       icon={<ChannelIcon channel={channel} />}
-      subtitle={channel.topic}
+      subtitle={status?.text ? describeStatus(status) : channel.topic}
       actions={<ChannelActions channel={channel} />}
     />
   );

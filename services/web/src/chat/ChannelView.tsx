@@ -1,5 +1,6 @@
 import "./chat.css";
 import { Button, Text } from "@mantine/core";
+import { useMediaQuery } from "@mantine/hooks";
 import { Bell, BellOff, Lock, X } from "lucide-react";
 import { useEffect, useState } from "react";
 import { navigate } from "wouter/use-hash-location";
@@ -60,10 +61,12 @@ export function ChannelView({ id, thread, message }: ChannelViewProps) {
 function Thread({ channel, thread, message }: { channel: Channel; thread: string; message?: string }) {
   // The relay keeps a position only in a thread that has replies.
   const [hasReplies, setHasReplies] = useState(false);
+  // In a narrow window, chat.css hides the channel and its heading.
+  const Title = useMediaQuery("(width < 68em)", undefined, { getInitialValueInEffect: false }) ? "h1" : "h2";
   return (
     <section className="pane thread" aria-label="Thread">
       <header className="pane-header">
-        <h2>Thread</h2>
+        <Title>Thread</Title>
         <Text c="dimmed" flex={1} truncate>
           <ChannelLabel id={channel.id} />
         </Text>

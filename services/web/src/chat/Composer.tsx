@@ -6,6 +6,7 @@ import { Kind, threadRoot } from "../relay/events";
 import { imetaTag } from "../relay/media";
 import { isOnline, publish } from "../relay/socket";
 import { type Channel, channelPath, ensureJoined } from "../state/channels";
+import { loadEmojiTags } from "../state/customEmoji";
 import { typingTimeoutMs, useFeed } from "../state/messages";
 import { sendMessage } from "../state/outbox";
 import { useProfiles } from "../state/people";
@@ -67,7 +68,7 @@ export function Composer({ channel, thread }: ComposerProps) {
       const tags = [
         ...threadTags,
         ...(broadcast ? [["broadcast", "1"]] : []),
-        ...(await mentions.loadTags()),
+        ...(await Promise.all([mentions.loadTags(), loadEmojiTags(content)])).flat(),
         ...draft.files.map(imetaTag),
         chatSyntaxTag,
       ];

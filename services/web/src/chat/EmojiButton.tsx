@@ -3,15 +3,15 @@ import type { LucideIcon } from "lucide-react";
 import { useState } from "react";
 import { IconButton } from "../ui/actions";
 import { EmojiPicker } from "./EmojiPicker";
+import type { PickerProps } from "./emoji";
 
-interface EmojiButtonProps {
+interface EmojiButtonProps extends PickerProps {
   icon: LucideIcon;
   label: string;
-  onPick(emoji: string): void;
 }
 
 /** A button that opens the emoji picker. */
-export function EmojiButton({ icon, label, onPick }: EmojiButtonProps) {
+export function EmojiButton({ icon, label, standardOnly, onPick }: EmojiButtonProps) {
   const [open, setOpen] = useState(false);
   const [target, setTarget] = useState<HTMLElement | null>(null);
   const close = () => {
@@ -35,7 +35,7 @@ export function EmojiButton({ icon, label, onPick }: EmojiButtonProps) {
         <IconButton ref={setTarget} icon={icon} label={label} onClick={() => setOpen(!open)} />
       </Popover.Target>
       <Popover.Dropdown p={8} onKeyDown={({ key }) => key === "Escape" && close()}>
-        <EmojiPicker onPick={pick} />
+        <EmojiPicker standardOnly={standardOnly} onPick={pick} />
       </Popover.Dropdown>
     </Popover>
   );

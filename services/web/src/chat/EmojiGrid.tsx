@@ -7,7 +7,10 @@ import {
   type SkinTone,
   useSkinTone,
 } from "frimousse";
-import { useEffect } from "react";
+import { createContext, use, useEffect } from "react";
+import { type CustomEmoji, useCustomEmoji } from "../state/customEmoji";
+import { EmojiImage } from "../ui/emoji";
+import type { PickerProps } from "./emoji";
 import { gemoji } from "./emojiData";
 
 const popular = "👍 ❤️ 🎉 😄 👀 🚀 ✅ 🙏 🔥 💯 🤔 😮 😢 👎 👋 ⏰ 🐛 🐝".split(" ");
@@ -23,7 +26,7 @@ function skinsOf(emoji: string) {
   return base ? (Object.fromEntries(skins) as typeof modifiers) : undefined;
 }
 
-const categories = ["Popular", ...new Set(gemoji.map(({ category }) => category))];
+const categories = ["Popular", "Custom", ...new Set(gemoji.map(({ category }) => category))];
 
 const data: EmojiData = {
   locale: "en",
@@ -48,7 +51,22 @@ const data: EmojiData = {
 };
 
 /** Without this, the library would download its data from a CDN. */
-const resolveEmojiData = () => data;
+const withCustom = (custom: CustomEmoji[]): EmojiData => ({
+  ...data,
+  emojis: [
+    ...data.emojis,
+    ...custom.map(({ code, name }) => ({ emoji: code, label: name, category: 1, tags: [code], version: 0 })),
+  ],
+});
+
+const Custom = createContext<CustomEmoji[]>([]);
+
+function Picture({ emoji }: { emoji: string }) {
+  const all = use(Custom);
+  if (!emoji.startsWith(":")) return emoji;
+  const custom = all.find(({ code }) => code === emoji);
+  return custom && <EmojiImage {...custom} />;
+}
 
 /** The library counts rows and columns from 0, and ARIA from 1. */
 const fromOne = (index?: number) => (index === undefined ? undefined : index + 1);
@@ -57,7 +75,7 @@ const components: Partial<EmojiPickerListComponents> = {
   Row: (props) => <div {...props} {...{ "aria-rowindex": fromOne(props["aria-rowindex"]) }} />,
   Emoji: ({ emoji, ...props }) => (
     <button type="button" {...props} {...{ "aria-colindex": fromOne(props["aria-colindex"]) }}>
-      {emoji.emoji}
+      <Picture emoji={emoji.emoji} />
     </button>
   ),
 };
@@ -68,7 +86,8 @@ function ToneButton({ onChange }: { onChange(tone: SkinTone): void }) {
   return <EmojiPicker.SkinToneSelector />;
 }
 
-export default function EmojiGrid({ onPick }: { onPick(emoji: string): void }) {
+export default function EmojiGrid({ standardOnly, onPick }: PickerProps) {
+  const custom = useCustomEmoji(!standardOnly).data ?? [];
   const [tone, setTone] = useLocalStorage<SkinTone>({
     key: "skin-tone",
     defaultValue: "none",
@@ -78,7 +97,8 @@ export default function EmojiGrid({ onPick }: { onPick(emoji: string): void }) {
     <EmojiPicker.Root
       columns={9}
       skinTone={tone}
-      resolveEmojiData={resolveEmojiData}
+      resolveEmojiData={() => withCustom(custom)}
+      emojiVersion={custom.length} // only a new version makes the library read the data again
       onEmojiSelect={({ emoji }) => onPick(emoji)}
     >
       <Group gap={6} wrap="nowrap">
@@ -94,7 +114,9 @@ export default function EmojiGrid({ onPick }: { onPick(emoji: string): void }) {
       </Group>
       <EmojiPicker.Viewport tabIndex={0}>
         <EmojiPicker.Empty>No emoji found</EmojiPicker.Empty>
-        <EmojiPicker.List aria-label="Emoji" components={components} />
+        <Custom value={custom}>
+          <EmojiPicker.List aria-label="Emoji" components={components} />
+        </Custom>
       </EmojiPicker.Viewport>
     </EmojiPicker.Root>
   );

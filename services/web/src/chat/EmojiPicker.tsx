@@ -1,14 +1,15 @@
 import { lazy, Suspense } from "react";
 import { Loading } from "../ui/states";
+import type { PickerProps } from "./emoji";
 
 const EmojiGrid = lazy(() => import("./EmojiGrid"));
 
 /** Reserves the picker's space while its code and data load. */
-export function EmojiPicker({ onPick }: { onPick(emoji: string): void }) {
+export function EmojiPicker(props: PickerProps) {
   return (
     <div className="emoji-picker">
       <Suspense fallback={<Loading />}>
-        <EmojiGrid onPick={onPick} />
+        <EmojiGrid {...props} />
       </Suspense>
     </div>
   );

@@ -14,6 +14,7 @@ import { useAnnotations } from "../state/messages";
 import { discard, resend, useOutbox } from "../state/outbox";
 import { usePeople } from "../state/people";
 import { ActionButton } from "../ui/actions";
+import { StatusMark } from "../ui/emoji";
 import { describeError, formatDateTime, formatRecent, formatTime, plural } from "../ui/format";
 import { AgentBadge, AssistantBadge, Avatar, Name, OriginBadges } from "../ui/people";
 import { Status } from "../ui/states";
@@ -99,7 +100,7 @@ export const Message = memo(function Message({ event, channel, inThread, continu
                 <Name pubkey={author} />
               </UnstyledButton>
             )}
-            {webhook && <Status>Bot</Status>}
+            {webhook ? <Status>Bot</Status> : <StatusMark pubkey={author} />}
             {!webhook && fromRelay && (
               <Status>
                 {tagValue(event, "apiary:notice") || tagValue(event, "agent") ? "Notice" : "Workflow"}

@@ -1,7 +1,9 @@
 import { Menu, NativeSelect, Text, Textarea, UnstyledButton } from "@mantine/core";
 import { modals } from "@mantine/modals";
 import {
+  AlarmClock,
   ArrowLeft,
+  Bookmark,
   Copy,
   Ellipsis,
   Flag,
@@ -20,9 +22,11 @@ import { relayUrl } from "../relay/http";
 import { attachmentsOf } from "../relay/media";
 import { me } from "../relay/session";
 import { publish } from "../relay/socket";
+import { openReminder, saveForLater } from "../saved";
 import { type Channel, channelPath, hasJoined, useManages } from "../state/channels";
 import { messagePath } from "../state/links";
-import { useAnnotations } from "../state/messages";
+import { feedOf, useAnnotations } from "../state/messages";
+import { draftFor } from "../state/saved";
 import { scopeOf } from "../state/timeline";
 import { markUnread } from "../state/unread";
 import { CopyField, IconButton, openDialog, openForm, showSuccess } from "../ui/actions";
@@ -91,6 +95,11 @@ async function copy(what: string, value: string) {
   }
 }
 
+function draftOf(message: Event) {
+  const annotations = feedOf(tagValue(message, "h")).timeline.annotations.get(message.id);
+  return draftFor(message, (annotations?.findLast(({ kind }) => kind === Kind.Edit) ?? message).content);
+}
+
 interface Action {
   label: string;
   icon: LucideIcon;
@@ -120,6 +129,8 @@ function useActions({ message, channel, inThread }: ActionsProps) {
       },
     ),
     personal: offered(
+      { label: "Save for later", icon: Bookmark, run: () => saveForLater(draftOf(message)) },
+      { label: "Remind me", icon: AlarmClock, run: () => openReminder(draftOf(message)) },
       { label: "Copy link", icon: Link2, run: () => copy("Link", relayUrl(`#${messagePath(message.id)}`)) },
       !mine &&
         hasJoined(channel) && {

@@ -6,6 +6,7 @@ import { attachmentsOf } from "../relay/media";
 import { me } from "../relay/session";
 import { publish } from "../relay/socket";
 import type { Channel } from "../state/channels";
+import { emojiIn, emojiTag, loadEmojiTags } from "../state/customEmoji";
 import { showError } from "../ui/actions";
 import { findReferences } from "../ui/markup";
 import { withAttachmentLinks, withoutAttachmentLinks } from "./Attachment";
@@ -55,7 +56,8 @@ export function MessageEditor({ id, message, edit, channel }: EditorProps) {
   const files = attachmentsOf(message);
   const text = withoutAttachmentLinks(current.content, files);
   const syntax = syntaxOf(message);
-  const initial = { ...emptyDraft, text, picked: findReferences(text, useTagged(message, edit), syntax) };
+  const named = useTagged(message, edit).filter(({ image }) => !image);
+  const initial = { ...emptyDraft, text, picked: findReferences(text, named, syntax) };
   const draft = { ...initial, ...useEdits((edits) => edits[id]) };
   const update: UpdateDraft = (change) =>
     useEdits.setState((edits) => ({ [id]: { ...edits[id], ...change({ ...initial, ...edits[id] }) } }));
@@ -87,10 +89,15 @@ export function MessageEditor({ id, message, edit, channel }: EditorProps) {
         ? ["mention", ...tag.slice(1)]
         : tag;
     setBusy(true);
+    // An emoji keeps its image, even if it has since been removed.
+    const kept = emojiIn(current).filter(({ code }) => content.includes(code));
+    const added = (await loadEmojiTags(content)).filter(([, name]) => !kept.some((old) => old.name === name));
     const tags = [
       ["h", channel.id],
       ["e", message.id],
       ...(await mentions.loadTags()).filter(isNew).map(repeated),
+      ...kept.map(emojiTag),
+      ...added,
       ...tagsNamed(message, "syntax"),
       ...tagsNamed(message, "imeta"),
     ];

@@ -2,8 +2,10 @@ import { ActionIcon, Group } from "@mantine/core";
 import { type Event, Kind, tagValue } from "../relay/events";
 import { me } from "../relay/session";
 import { publish } from "../relay/socket";
+import { type CustomEmoji, emojiIn, emojiTag, loadEmojiTags } from "../state/customEmoji";
 import { useProfiles } from "../state/people";
 import { showError } from "../ui/actions";
+import { EmojiImage } from "../ui/emoji";
 
 const quickReactions = ["👍", "✅", "👀", "🎉", "❤️"];
 
@@ -15,12 +17,25 @@ interface ReactionProps {
 /** NIP-25 writes a like as "+" or "", and a dislike as "-". */
 const emojiOf = ({ content }: Event) => content.replace(/^\+?$/, "👍").replace(/^-$/, "👎");
 
+/** Returns the custom emoji that the earliest reaction with a code has. */
+const customOf = (reactions: Event[], emoji: string) =>
+  reactions
+    .filter(({ content }) => content === emoji)
+    .flatMap(emojiIn)
+    .find(({ code }) => code === emoji);
+
+async function react({ message, reactions }: ReactionProps, emoji: string) {
+  const custom = customOf(reactions, emoji);
+  const tags = custom ? [emojiTag(custom)] : await loadEmojiTags(emoji);
+  await publish(Kind.Reaction, [["h", tagValue(message, "h")], ["e", message.id], ...tags], emoji);
+}
+
 /** Adds the user's reaction, or removes it. */
 export function toggleReaction({ message, reactions }: ReactionProps, emoji: string) {
   const channel = ["h", tagValue(message, "h")];
   const mine = reactions.find((reaction) => reaction.pubkey === me() && emojiOf(reaction) === emoji);
   if (mine) publish(Kind.Deletion, [channel, ["e", mine.id]]).catch(showError);
-  else publish(Kind.Reaction, [channel, ["e", message.id]], emoji).catch(showError);
+  else react({ message, reactions }, emoji).catch(showError);
 }
 
 export function Reactions(props: ReactionProps) {
@@ -31,6 +46,7 @@ export function Reactions(props: ReactionProps) {
         <Chip
           key={emoji}
           emoji={emoji}
+          custom={customOf(events, emoji)}
           pubkeys={events.map(({ pubkey }) => pubkey)}
           onClick={() => toggleReaction(props, emoji)}
         />
@@ -39,7 +55,14 @@ export function Reactions(props: ReactionProps) {
   );
 }
 
-function Chip({ emoji, pubkeys, onClick }: { emoji: string; pubkeys: string[]; onClick(): void }) {
+interface ChipProps {
+  emoji: string;
+  custom?: CustomEmoji;
+  pubkeys: string[];
+  onClick(): void;
+}
+
+function Chip({ emoji, custom, pubkeys, onClick }: ChipProps) {
   const names = useProfiles(pubkeys).map(({ name }) => name);
   return (
     <button
@@ -49,7 +72,7 @@ function Chip({ emoji, pubkeys, onClick }: { emoji: string; pubkeys: string[]; o
       aria-pressed={pubkeys.includes(me())}
       onClick={onClick}
     >
-      {emoji} {pubkeys.length}
+      {custom ? <EmojiImage {...custom} /> : emoji} {pubkeys.length}
     </button>
   );
 }

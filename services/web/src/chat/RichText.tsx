@@ -2,6 +2,7 @@ import { decode } from "nostr-tools/nip19";
 import { openProfile } from "../account/profile";
 import { type Event, isHex32, tagsNamed, tagValue, tagValues } from "../relay/events";
 import { useChannels } from "../state/channels";
+import { type CustomEmoji, codesIn, emojiIn } from "../state/customEmoji";
 import { mentionedGroups } from "../state/groups";
 import { useProfiles } from "../state/people";
 import { Markdown } from "../ui/Markdown";
@@ -14,8 +15,14 @@ const maxReferences = 50;
 
 const distinct = (text: string, pattern: RegExp) => [...new Set(text.match(pattern))].slice(0, maxReferences);
 
-/** One or more emoji codes that are not part of a name such as a::b::c. */
-const emojiCodes = /(?<![A-Za-z0-9:])(?::[a-z0-9_+-]{1,40}:)+(?![A-Za-z0-9:])/g;
+/** Returns the references for the custom emoji that occur in a text. */
+export function emojiReferences(text: string, emoji: CustomEmoji[] = []): Reference[] {
+  const codes = emoji.length > 0 ? codesIn(text) : [];
+  return codes.flatMap((source) => {
+    const image = emoji.find(({ code }) => code === source)?.hash;
+    return image ? { source, image } : [];
+  });
+}
 
 /** Marks a message that a person typed in this app. */
 export const chatSyntaxTag = ["syntax", "chat"];
@@ -39,7 +46,7 @@ function keyOf(link: string): string {
 export const taggedPeople = (event: Event) =>
   [...tagValues(event, "p"), ...tagValues(event, "mention")].filter(isHex32);
 
-/** Returns the mentions and channel links that are tagged in a message or in its latest edit. */
+/** Returns the mentions, channel links and custom emoji that are tagged in a message or in its latest edit. */
 export function useTagged(message: Event, edit?: Event): Reference[] {
   const events = edit ? [edit, message] : [message];
   const values = (name: string) => events.flatMap((event) => tagValues(event, name));
@@ -48,6 +55,7 @@ export function useTagged(message: Event, edit?: Event): Reference[] {
     ...groups
       .filter((group) => values("mention").includes(group))
       .map((group) => ({ source: `@${group}`, group })),
+    ...emojiReferences((edit ?? message).content, events.flatMap(emojiIn)),
     ...events.flatMap(mentionedGroups).map((handle) => ({ source: `@${handle}`, handle })),
     ...people.flatMap((profile) =>
       [qualifiedMention(profile), `@${profile.name}`].map((source) => ({ source, person: profile.pubkey })),
@@ -71,7 +79,7 @@ interface RichTextProps {
 export function RichText({ text, references = [], syntax }: RichTextProps) {
   const links = distinct(text, /nostr:(?:npub|nprofile)1[a-z0-9]+/g).filter((link) => isHex32(keyOf(link)));
   const linked = useProfiles(links.map(keyOf));
-  const codes = distinct(distinct(text, emojiCodes).join(""), /:[^:]+:/g);
+  const codes = codesIn(text).filter((code) => !references.some(({ source }) => source === code));
   const emoji = useEmoji(codes.length > 0).data;
   const channels = useChannels().data ?? [];
   const implied: Reference[] = [

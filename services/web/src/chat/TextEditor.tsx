@@ -3,13 +3,14 @@ import { Text, Textarea, type TextareaProps } from "@mantine/core";
 import { Bold, Code, Eye, Italic, List, Smile, TextQuote } from "lucide-react";
 import { type ChangeEvent, type KeyboardEvent, type ReactNode, type RefObject, useState } from "react";
 import type { Channel } from "../state/channels";
+import { codesIn, useCustomEmoji } from "../state/customEmoji";
 import { IconButton } from "../ui/actions";
 import { endsInCode, endsInCodeBlock, type Syntax } from "../ui/markup";
 import { EmojiButton } from "./EmojiButton";
 import { emojiNamed, useEmoji } from "./emoji";
 import { formatCode, insertText, toggleMarker, togglePrefix } from "./formatting";
 import { Outsider } from "./Outsider";
-import { RichText } from "./RichText";
+import { emojiReferences, RichText } from "./RichText";
 import type { Draft, UpdateDraft } from "./useDraft";
 import type { Mentions } from "./useMentions";
 import { type Suggestion, useSuggestions } from "./useSuggestions";
@@ -39,6 +40,12 @@ const formats = [
   { label: "List", icon: List, apply: (input: HTMLTextAreaElement) => togglePrefix(input, "- ") },
 ];
 
+/** The code of a custom emoji counts only as a word of its own. */
+function insertEmoji(input: HTMLTextAreaElement, emoji: string) {
+  const gap = /\S$/.test(input.value.slice(0, input.selectionStart)) ? " " : "";
+  insertText(input, emoji.startsWith(":") ? `${gap}${emoji} ` : emoji);
+}
+
 interface TextEditorProps
   extends Pick<TextareaProps, "autoFocus" | "minRows" | "maxRows" | "onKeyDown" | "onPaste" | "onInput"> {
   input: RefObject<HTMLTextAreaElement | null>;
@@ -46,7 +53,7 @@ interface TextEditorProps
   channel: Channel;
   draft: Draft;
   update: UpdateDraft;
-  /** Without it, only emoji are suggested. */
+  /** Without it, only standard emoji are suggested. */
   mentions?: Mentions;
   /** How the preview reads the text. */
   syntax?: Syntax;
@@ -80,6 +87,7 @@ export function TextEditor(props: TextEditorProps) {
   const [caret, setCaret] = useState(0); // 0 without the focus
   const [previewing, setPreviewing] = useState(false);
   const emoji = useEmoji(/:[a-z]/.test(draft.text)).data;
+  const custom = useCustomEmoji(previewing && Boolean(mentions) && codesIn(draft.text).length > 0).data;
 
   const withInput = (action: (input: HTMLTextAreaElement) => void) => {
     if (input.current) action(input.current);
@@ -92,6 +100,7 @@ export function TextEditor(props: TextEditorProps) {
   const suggestions = useSuggestions({
     channel,
     targets: mentions?.targets ?? [],
+    withCustomEmoji: Boolean(mentions),
     head: draft.text.slice(0, caret),
     onPick: complete,
   });
@@ -131,7 +140,11 @@ export function TextEditor(props: TextEditorProps) {
       {previewing && draft.text.trim() && (
         // biome-ignore lint/a11y/noNoninteractiveTabindex: keyboard users need focus to scroll
         <figure className="composer-preview" aria-label="Preview" tabIndex={0}>
-          <RichText text={draft.text} references={mentions?.found} syntax={syntax} />
+          <RichText
+            text={draft.text}
+            references={[...(mentions?.found ?? []), ...emojiReferences(draft.text, custom)]}
+            syntax={syntax}
+          />
         </figure>
       )}
       <Textarea
@@ -176,7 +189,8 @@ export function TextEditor(props: TextEditorProps) {
         <EmojiButton
           icon={Smile}
           label="Insert emoji"
-          onPick={(emoji) => withInput((input) => insertText(input, emoji))}
+          standardOnly={!mentions}
+          onPick={(emoji) => withInput((input) => insertEmoji(input, emoji))}
         />
         {formats.map(({ label, icon, apply }) => (
           <IconButton key={label} icon={icon} label={label} onClick={() => withInput(apply)} />

@@ -1,6 +1,13 @@
 import type { Gemoji } from "gemoji";
 import useSWRImmutable from "swr/immutable";
 
+export interface PickerProps {
+  /** Omits the community's custom emoji. */
+  standardOnly?: boolean;
+  /** Receives an emoji, or the code of a custom one. */
+  onPick(emoji: string): void;
+}
+
 /** Loads the emoji and their GitHub short codes, unless enabled is false. */
 export const useEmoji = (enabled = true) =>
   useSWRImmutable(enabled && "emoji", async () => (await import("./emojiData")).gemoji);

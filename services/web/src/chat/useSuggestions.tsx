@@ -1,7 +1,10 @@
 import { Group, Text } from "@mantine/core";
+import type { Gemoji } from "gemoji";
 import { Hash, Megaphone, UsersRound } from "lucide-react";
 import { type KeyboardEvent, type ReactNode, useId, useState } from "react";
 import type { Channel } from "../state/channels";
+import { type CustomEmoji, useCustomEmoji } from "../state/customEmoji";
+import { EmojiImage } from "../ui/emoji";
 import { endsInCode, type Reference } from "../ui/markup";
 import { Person } from "../ui/people";
 import { searchEmoji, useEmoji } from "./emoji";
@@ -87,9 +90,36 @@ function matchTargets(targets: Target[], typed: string, channel: Channel): Sugge
     }));
 }
 
+/** Custom emoji take up to half of the list, unless there are no others. */
+function matchEmoji(standard: Gemoji[], custom: CustomEmoji[], typed: string): Suggestion[] {
+  const others = searchEmoji(standard, typed).slice(0, maxSuggestions);
+  const own = custom
+    .filter(({ name }) => name.includes(typed.slice(1)))
+    .sort((a, b) => Number(b.code.startsWith(typed)) - Number(a.code.startsWith(typed)))
+    .slice(0, Math.max(maxSuggestions / 2, maxSuggestions - others.length));
+  return [
+    ...own.map((emoji) => ({
+      text: emoji.code,
+      view: (
+        <Text truncate>
+          <span aria-hidden>
+            <EmojiImage {...emoji} />
+          </span>{" "}
+          {emoji.code}
+        </Text>
+      ),
+    })),
+    ...others.map(({ emoji, names }) => ({
+      text: emoji,
+      view: <Text truncate>{`${emoji} :${names[0]}:`}</Text>,
+    })),
+  ].slice(0, maxSuggestions);
+}
+
 interface Options {
   channel: Channel;
   targets: Target[];
+  withCustomEmoji: boolean;
   /** The text before the caret. */
   head: string;
   /** Replaces the last length characters of head. */
@@ -97,7 +127,7 @@ interface Options {
 }
 
 /** Completes @names, #channels and :emoji: at the caret. */
-export function useSuggestions({ channel, targets, head, onPick }: Options) {
+export function useSuggestions({ channel, targets, withCustomEmoji, head, onPick }: Options) {
   const id = useId();
   const [selection, setSelection] = useState({ head: "", index: 0 });
   const [dismissed, setDismissed] = useState<{ start: number; text: string }>();
@@ -107,10 +137,9 @@ export function useSuggestions({ channel, targets, head, onPick }: Options) {
   if (dismissed && !head.startsWith(dismissed.text, dismissed.start)) setDismissed(undefined);
   const typed = match && !isDismissed && !endsInCode(head) ? match[0] : "";
   const emoji = useEmoji(typed.startsWith(":")).data;
+  const custom = useCustomEmoji(withCustomEmoji && typed.startsWith(":")).data;
   const suggestions: Suggestion[] = emoji
-    ? searchEmoji(emoji, typed)
-        .slice(0, maxSuggestions)
-        .map(({ emoji, names }) => ({ text: emoji, view: <Text truncate>{`${emoji} :${names[0]}:`}</Text> }))
+    ? matchEmoji(emoji, custom ?? [], typed)
     : matchTargets(targets, typed, channel);
   const initial = ambiguous.test(typed) ? -1 : 0;
   const selected = selection.head === head ? Math.min(selection.index, suggestions.length - 1) : initial;

@@ -16,6 +16,7 @@ import { levelOf } from "../state/mute";
 import { hasKeyword, isSilent, preferences, useAccount } from "../state/notifications";
 import { useProfile } from "../state/people";
 import type { Arrival } from "../state/readState";
+import { useDueCount } from "../state/saved";
 import { total, unreadIn } from "../state/unread";
 import { setAttention } from "../ui/attention";
 import { formatCount } from "../ui/format";
@@ -53,20 +54,24 @@ export function queueAlert(event: Event, arrival: Arrival) {
   usePending.setState({ alerts: [...others, { event, arrival }] });
 }
 
-function notify(title: string, { event, arrival }: Pending, count: number) {
-  const text = useAccount.getState().data?.hide_text
-    ? "New message"
-    : previewOf(event).slice(0, maxBodyLength);
+interface DeviceAlert {
+  title: string;
+  body: string;
+  /** Alerts with the same tag share one notification, even among tabs. */
+  tag: string;
+  /** The screen that a click opens. */
+  path: string;
+}
+
+/** Plays the sound and shows a desktop notification, as far as the user wants them on this device. */
+export function notifyDevice({ title, body, tag, path }: DeviceAlert) {
+  if (isEnabled("sound")) chime();
+  if (!isEnabled("desktop") || permission() !== "granted") return;
   try {
-    // A channel or thread has one notification, which all tabs share.
-    const notification = new Notification(count > 1 ? `${title} (${formatCount(count)} new)` : title, {
-      body: text,
-      tag: arrival.key,
-      silent: true,
-    });
+    const notification = new Notification(title, { body, tag, silent: true });
     notification.onclick = () => {
       focus();
-      navigate(contextPath(event));
+      navigate(path);
       notification.close();
     };
   } catch (error) {
@@ -85,9 +90,14 @@ function Alert({ event, arrival }: Pending) {
     const unread = unreadIn(arrival);
     if (!isWanted(event, arrival)) return;
     if (!unread || (arrival.mention && !unread.mentionIds.includes(arrival.id))) return;
-    if (isEnabled("sound")) chime();
-    if (isEnabled("desktop") && permission() === "granted")
-      notify(place === author ? author : `${author} in ${place}`, { event, arrival }, attentionIn(unread));
+    const title = place === author ? author : `${author} in ${place}`;
+    const count = attentionIn(unread);
+    notifyDevice({
+      title: count > 1 ? `${title} (${formatCount(count)} new)` : title,
+      body: useAccount.getState().data?.hide_text ? "New message" : previewOf(event).slice(0, maxBodyLength),
+      tag: arrival.key,
+      path: contextPath(event),
+    });
   });
   useEffect(() => {
     const timer = setTimeout(raise, graceMs);
@@ -98,13 +108,17 @@ function Alert({ event, arrival }: Pending) {
 
 /** Keeps the title and icon up to date, and raises the queued alerts. It renders nothing. */
 export function Alerts() {
+  const isReminded = useDueCount() > 0;
   const attention = useAttentionScopes((scopes) => {
     const count = total(scopes, attentionIn);
     const isListed = (id: string) =>
       joinedChannels().some((channel) => channel.id === id && !channel.archived);
     return {
       count,
-      unread: count > 0 || scopes.some(({ channel }) => isListed(channel) && levelOf(channel) !== "none"),
+      unread:
+        count > 0 ||
+        isReminded ||
+        scopes.some(({ channel }) => isListed(channel) && levelOf(channel) !== "none"),
     };
   });
   useEffect(() => {

@@ -1,10 +1,10 @@
 import { Anchor, Button, Group, Stack, Text } from "@mantine/core";
 import { Bell, Check, InboxIcon } from "lucide-react";
-import { type PropsWithChildren, type ReactNode, useEffect } from "react";
+import { type PropsWithChildren, useEffect } from "react";
 import useSWR from "swr";
 import { Link } from "wouter";
 import { ApprovalCard } from "../chat/Approval";
-import { ChannelLabel, useChannelLabel } from "../chat/ChannelLabel";
+import { ChannelLabel } from "../chat/ChannelLabel";
 import { MessageBody } from "../chat/Message";
 import { CallSummary } from "../chat/Notices";
 import { openNotificationSettings } from "../notifications";
@@ -14,16 +14,16 @@ import { attentionIn, isConversation, useAttentionScopes } from "../state/attent
 import { channelPath } from "../state/channels";
 import { contextPath } from "../state/links";
 import { onChannelEvent } from "../state/messages";
-import { useProfile } from "../state/people";
 import type { Unread } from "../state/readState";
 import { deletedBy } from "../state/timeline";
 import { markAllRead, useFollowedThreads, useUnreadLoaded } from "../state/unread";
 import { IconButton } from "../ui/actions";
-import { formatCount, formatDateTime } from "../ui/format";
-import { Heading, Page } from "../ui/layout";
-import { Author, Person } from "../ui/people";
+import { formatCount } from "../ui/format";
+import { Page } from "../ui/layout";
+import { Person } from "../ui/people";
 import { Async, Empty, Status } from "../ui/states";
 import { fetchItems, type Items } from "./items";
+import { Byline, Section } from "./parts";
 
 /** The limit applies to unread conversations, to unread threads and to the other followed threads. */
 const maxListed = 50;
@@ -103,7 +103,8 @@ function Sections({ items, conversations, threads, followed, unread }: Lists & {
   const earlier = items.mentions.filter(
     (message) => !isNew(message) && !isConversation(tagValue(message, "h")),
   );
-  const mentions = [...fresh, ...earlier];
+  const inThreadCards = threads.map(({ last }) => last);
+  const mentions = [...fresh, ...earlier].filter(({ id }) => !inThreadCards.includes(id));
   const roots = followed.flatMap((root) => items.messages.get(root) ?? []);
   if ([items.approvals, conversations, threads, mentions, roots].every(({ length }) => length === 0)) {
     return (
@@ -149,16 +150,6 @@ function Sections({ items, conversations, threads, followed, unread }: Lists & {
   );
 }
 
-function Section({ title, children }: { title: string; children: ReactNode[] }) {
-  if (children.length === 0) return null;
-  return (
-    <Stack component="section" aria-label={title} gap="xs">
-      <Heading>{title}</Heading>
-      {children}
-    </Stack>
-  );
-}
-
 function Excerpt({ message, items }: { message: Event; items: Items }) {
   if (message.kind === Kind.HuddleStarted) return <CallSummary start={message} outcomes={items.outcomes} />;
   if (message.kind === Kind.ApprovalRequested) {
@@ -166,20 +157,6 @@ function Excerpt({ message, items }: { message: Event; items: Items }) {
     return <Text c="dimmed">This approval request {pending ? "is listed above" : "has ended"}.</Text>;
   }
   return <MessageBody event={message} edit={items.edits.get(message.id)} />;
-}
-
-function Byline({ message }: { message: Event }) {
-  const place = useChannelLabel(tagValue(message, "h"));
-  const { name } = useProfile(message.pubkey);
-  return (
-    <Group gap="2px 10px" flex={1} miw={0}>
-      <Author message={message} />
-      <Text size="xs" c="dimmed">
-        {place !== name && `${place} · `}
-        {formatDateTime(message.created_at)}
-      </Text>
-    </Group>
-  );
 }
 
 function Card({

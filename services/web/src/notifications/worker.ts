@@ -11,6 +11,7 @@ export const registration = async () => navigator.serviceWorker?.getRegistration
 export function startWorker() {
   navigator.serviceWorker?.register(apiUrl("/sw.js")).catch(console.warn);
   navigator.serviceWorker?.addEventListener("message", ({ data }) => {
+    if (data?.open === "reminders") navigate("/saved");
     if (isHex32(data?.open ?? "")) navigate(messagePath(data.open));
   });
 }

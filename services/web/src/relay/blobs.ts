@@ -3,7 +3,7 @@
 import { useEffect, useState } from "react";
 import { mutate } from "swr";
 import useSWRImmutable from "swr/immutable";
-import { download } from "./media";
+import { download, TooLarge } from "./media";
 
 /** The number of images that stay in memory while no component shows them. */
 const maxUnused = 100;
@@ -24,7 +24,21 @@ export function freeImages(keep = 0) {
 export const thumbnailOf = (hash: string) => `${hash}.thumb.jpg`;
 
 /** Loads a small image by its blob name, and caches it. */
-export function useImage(name?: string) {
+export const useImage = (name?: string) => useCached(name, (name) => download(name));
+
+/** Anyone can name any file as an emoji, so a larger one is shown by its thumbnail. */
+export const maxEmojiBytes = 256 << 10;
+
+/** Like useImage, for the hash of a custom emoji's file. It revalidates, so that a blocked file disappears. */
+export const useEmojiImage = (hash: string) =>
+  useCached(`emoji ${hash}`, () =>
+    download(hash, { maxBytes: maxEmojiBytes, cache: "no-cache" }).catch((error) => {
+      if (error instanceof TooLarge) return download(thumbnailOf(hash), { cache: "no-cache" });
+      throw error;
+    }),
+  );
+
+function useCached(name: string | undefined, load: (name: string) => Promise<string>) {
   useEffect(() => {
     if (!name) return;
     users.set(name, (users.get(name) ?? 0) + 1);
@@ -35,7 +49,7 @@ export function useImage(name?: string) {
       queueMicrotask(() => freeImages(maxUnused)); // after the effects of components that replace this one
     };
   }, [name]);
-  return useSWRImmutable(name, download);
+  return useSWRImmutable(name, load);
 }
 
 /** Loads a blob of any size, and keeps it only while the component shows it. */
@@ -45,7 +59,7 @@ export function useBlob(name?: string): { url?: string; error?: unknown } {
     if (!name) return;
     const controller = new AbortController();
     const report = (result: object) => controller.signal.aborted || setResult(result);
-    const pending = download(name, controller.signal);
+    const pending = download(name, { signal: controller.signal });
     pending.then(
       (url) => report({ url }),
       (error) => report({ error }),

@@ -94,17 +94,29 @@ export async function upload(
   return { ...Object.fromEntries(nip94), url, x, filename: file.name.replace(/[/\\\p{Cc}]/gu, "_") };
 }
 
-export async function fetchBlob(name: string, signal?: AbortSignal): Promise<Blob> {
+/** A blob exceeds the size that its reader accepts. */
+export class TooLarge extends Error {}
+
+interface DownloadOptions extends Pick<RequestInit, "signal" | "cache"> {
+  /** A larger blob is not downloaded, and TooLarge is thrown. */
+  maxBytes?: number;
+}
+
+export async function fetchBlob(name: string, { maxBytes, ...init }: DownloadOptions = {}): Promise<Blob> {
   const response = await authorized(
-    (Authorization) => request(apiUrl("/{blob}", { blob: name }), { headers: { Authorization }, signal }),
+    (Authorization) => request(apiUrl("/{blob}", { blob: name }), { ...init, headers: { Authorization } }),
     () => token("get"),
   );
+  if (maxBytes && !(Number(response.headers.get("Content-Length") ?? Number.NaN) <= maxBytes)) {
+    await response.body?.cancel();
+    throw new TooLarge("This file is too large to show.");
+  }
   return response.blob();
 }
 
 /** Downloads a blob and returns an object URL for it, which the caller should revoke. */
-export async function download(name: string, signal?: AbortSignal): Promise<string> {
-  const blob = await fetchBlob(name, signal);
+export async function download(name: string, options?: DownloadOptions): Promise<string> {
+  const blob = await fetchBlob(name, options);
   // An object URL has the app's origin, so HTML and SVG must never keep their type.
   const isInert = isRasterImage(blob.type) || isPlayable(blob.type);
   return URL.createObjectURL(isInert ? blob : new Blob([blob], { type: "application/octet-stream" }));

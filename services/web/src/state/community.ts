@@ -24,3 +24,6 @@ async function fetchCommunity() {
 export const useCommunity = () => useSWR("info", fetchCommunity, { revalidateIfStale: false });
 
 export const useCommunityName = () => useCommunity().data?.name || location.hostname;
+
+/** Reports whether the community has only its host for a name, as before its owner has set it up. */
+export const useIsUnnamed = () => [location.hostname, location.host].includes(useCommunityName());

@@ -8,7 +8,7 @@ import { me } from "../relay/session";
 import { subscribe } from "../relay/socket";
 import { adjustMemberCount, type Channel, loadStandings, standingAge, standingIn } from "./channels";
 import { refreshLists, type Source, useList } from "./lists";
-import { loadProfiles } from "./people";
+import { loadProfiles, onNewcomer } from "./people";
 
 /** In a larger channel, a change of members must not make every member ask the relay. */
 const maxReloaded = 100;
@@ -58,8 +58,31 @@ function receive(id: string, event: Event) {
 /** A standing that is this recent is not loaded again, which saves a request when the app starts. */
 const freshMs = 1000;
 
+/** Spreads the requests of a channel's members, so that they are at most about 20 a second at any size. */
+const delayPerMemberMs = 100;
+
+/** Reloads a count after someone has joined the community, because a default channel announces nobody. */
+function followNewcomers(id: string) {
+  let timer: number | undefined;
+  const reload = () => {
+    timer = undefined;
+    loadStandings([id]).catch(console.warn);
+  };
+  const stop = onNewcomer(() => {
+    timer ??= window.setTimeout(
+      reload,
+      Math.random() * delayPerMemberMs * (standingIn(id)?.memberCount ?? 0),
+    );
+  });
+  return () => {
+    stop();
+    clearTimeout(timer);
+  };
+}
+
 /** Keeps a channel's member count and the user's role in it up to date while it is on screen. */
 export function useLiveMembership({ id, type, joined }: Channel) {
+  useEffect(() => (type === "open" ? followNewcomers(id) : undefined), [id, type]);
   useEffect(() => {
     if (type === "direct") return;
     let isCurrent = joined && standingAge(id) < freshMs;

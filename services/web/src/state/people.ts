@@ -12,6 +12,7 @@ import { refreshLists, type Source, useList } from "./lists";
 import { qualifiedName, tellApart } from "./namesakes";
 import { type RetiredKeys, succession, withRetired } from "./retired";
 import { restoreProfiles, savedProfile, saveProfiles } from "./savedProfiles";
+import { forgetStatuses, receiveStatuses, statusFilter } from "./status";
 
 /** Keeps the results of one lookup within the relay's limit. */
 const maxLookupKeys = 500;
@@ -187,10 +188,11 @@ const announcements = (pubkeys: string[]) => ({ kinds: [Kind.IdentityArchived], 
 
 async function fetchPeople(authors: string[]) {
   const [events, names] = await Promise.all([
-    queryStored({ kinds: [Kind.Profile], authors }, announcements(authors)),
+    queryStored({ kinds: [Kind.Profile], authors }, announcements(authors), statusFilter(authors)),
     fetchNames(authors),
   ]);
   receive(events);
+  receiveStatuses(events);
   if (names) receiveNames(authors, names);
   saveProfiles(authors, usePeople.getState().profiles);
   usePeople.setState({}); // placeholders may have lost their saved names
@@ -331,7 +333,15 @@ export async function saveProfile(changes: { name: string; about?: string; pictu
   useSession.setState({ pendingName: undefined });
 }
 
-/** Keeps profiles and roles up to date, and announces the user's presence. */
+const newcomerListeners = new Set<() => void>();
+
+/** Calls listener when someone joins the community or changes roles. It returns a function to stop. */
+export function onNewcomer(listener: () => void) {
+  newcomerListeners.add(listener);
+  return () => void newcomerListeners.delete(listener);
+}
+
+/** Keeps profiles, statuses and roles up to date, and announces the user's presence. */
 export function syncPeople(relayKey: string) {
   restoreProfiles();
   usePeople.setState({ relayKey });
@@ -341,11 +351,16 @@ export function syncPeople(relayKey: string) {
   let started = false;
   subscribeForever({
     filters: [
-      { kinds: [Kind.Profile, Kind.MemberAdded, Kind.MemberRemoved, Kind.IdentityArchived], limit: 0 },
+      {
+        kinds: [Kind.Profile, Kind.MemberAdded, Kind.MemberRemoved, Kind.IdentityArchived, Kind.Status],
+        limit: 0,
+      },
     ],
-    initial: [{ kinds: [Kind.Profile], authors: [me()], limit: 1 }],
+    initial: [{ kinds: [Kind.Profile], authors: [me()], limit: 1 }, statusFilter([me()])],
     onEvent: (event) => {
-      if (!started) receive([event]);
+      if (event.kind === Kind.MemberAdded) for (const listener of newcomerListeners) listener();
+      if (event.kind === Kind.Status) receiveStatuses(requested.has(event.pubkey) ? [event] : []);
+      else if (!started) receive([event]);
       else if (arrived.push(event) === 1) setTimeout(flushArrived, batchDelayMs);
     },
     onStart: () => {
@@ -353,6 +368,7 @@ export function syncPeople(relayKey: string) {
     },
     onGap: () => {
       usePeople.setState(({ roles }) => ({ roles: { [me()]: roles[me()] } }));
+      forgetStatuses();
       queued.push(...requested);
       flushLookups();
       refreshLists();

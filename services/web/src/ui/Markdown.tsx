@@ -1,10 +1,12 @@
 import "./markdown.css";
 import DOMPurify from "dompurify";
-import { useEffectEvent, useLayoutEffect, useRef } from "react";
+import { useEffectEvent, useLayoutEffect, useRef, useState } from "react";
+import { createPortal } from "react-dom";
 import { isHex32 } from "../relay/events";
 import { relayUrl } from "../relay/http";
 import { channelPath } from "../state/channels";
 import { showError } from "./actions";
+import { EmojiImage } from "./emoji";
 import { type Markup, maxSyncLength, type Reference, type Syntax, toHtml } from "./markup";
 import { parseInWorker } from "./slowMarkup";
 
@@ -16,6 +18,9 @@ const maxHighlightedLength = 20_000;
 const maxDiffLength = 100_000;
 /** Once the code blocks of one text have taken this long to highlight, the others stay plain. */
 const highlightBudgetMs = 500;
+
+/** Further custom emoji in a text stay codes. */
+const maxImages = 200;
 
 export const allowedTags =
   "a blockquote br code del em h1 h2 h3 h4 h5 h6 hr li mark ol p pre strong table tbody td th thead tr ul";
@@ -82,7 +87,17 @@ function isPermalink(href: string): boolean {
   return href.startsWith(prefix) && isHex32(href.slice(prefix.length));
 }
 
-function render({ html, found }: Markup, onPerson: (pubkey: string) => void) {
+/** The place of a custom emoji. React renders into it, because its image has to be loaded. */
+interface Slot {
+  element: HTMLElement;
+  code: string;
+  hash: string;
+}
+
+const noSlots: Slot[] = [];
+
+/** Returns the elements of a text, and adds the places of its custom emoji to slots. */
+function render({ html, found }: Markup, onPerson: (pubkey: string) => void, slots: Slot[]) {
   const fragment = DOMPurify.sanitize(html, {
     ALLOWED_TAGS: allowedTags.split(" "),
     ALLOWED_ATTR: ["align", "href", "class", "start", "data-ref"],
@@ -101,11 +116,16 @@ function render({ html, found }: Markup, onPerson: (pubkey: string) => void) {
     if (link.host && link.textContent !== href) link.dataset.host = link.host;
   }
   for (const mark of fragment.querySelectorAll("mark")) {
-    const { person, channel } = found[Number(mark.dataset.ref)] ?? {};
+    const { person, channel, image } = found[Number(mark.dataset.ref)] ?? {};
     const className = "reference";
     mark.dir = "auto";
     if (person) wrap(mark, create("button", { type: "button", className, onclick: () => onPerson(person) }));
     if (channel) wrap(mark, create("a", { className, href: `#${channelPath(channel)}` }));
+    if (!image) continue;
+    const element = create("span", {});
+    if (slots.length < maxImages) slots.push({ element, code: mark.textContent, hash: image });
+    else element.append(mark.textContent);
+    mark.replaceWith(element);
   }
   decorateCodeBlocks(fragment);
   return fragment;
@@ -124,14 +144,25 @@ interface MarkdownProps {
 export function Markdown({ text, references = [], syntax = "markdown", onPerson }: MarkdownProps) {
   const container = useRef<HTMLDivElement>(null);
   const json = JSON.stringify(references.filter(({ source }) => text.includes(source))); // compared by value
+  const [slots, setSlots] = useState(noSlots);
   const openPerson = useEffectEvent((pubkey: string) => onPerson?.(pubkey));
   useLayoutEffect(() => {
     const job = { text, references: JSON.parse(json), syntax };
-    const show = (parsed: Markup | null) =>
-      container.current?.replaceChildren(render(parsed ?? toHtml(text, job.references, syntax), openPerson));
+    const show = (parsed: Markup | null) => {
+      const found: Slot[] = [];
+      container.current?.replaceChildren(
+        render(parsed ?? toHtml(text, job.references, syntax), openPerson, found),
+      );
+      setSlots(found.length > 0 ? found : noSlots);
+    };
     return text.length > maxSyncLength ? parseInWorker(job, show) : show(null);
   }, [text, json, syntax]);
-  return <div ref={container} className="markdown" />;
+  return (
+    <>
+      <div ref={container} className="markdown" />
+      {slots.map(({ element, ...emoji }, index) => createPortal(<EmojiImage {...emoji} />, element, index))}
+    </>
+  );
 }
 
 /** Renders untrusted source code. language may be a file's extension. */

@@ -25,6 +25,8 @@ export interface Reference {
   person?: string;
   /** The ID of the channel that it links to. */
   channel?: string;
+  /** The hash of the custom emoji's image to show instead. */
+  image?: string;
   /** Shows the label as ordinary text. */
   plain?: boolean;
 }

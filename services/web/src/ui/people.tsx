@@ -6,6 +6,7 @@ import { me } from "../relay/session";
 import { useAgentStatus, useOwner } from "../state/agents";
 import { everybody, usePeople, useProfile } from "../state/people";
 import { usePresence } from "../state/presence";
+import { StatusMark } from "./emoji";
 import logo from "./logo.svg";
 import { usePersonOptions } from "./PersonSelect";
 import { Status } from "./states";
@@ -87,6 +88,7 @@ export function Person({ pubkey, name }: { pubkey: string; name?: string }) {
       <Text fw={550} truncate>
         {name ? <bdi>{name}</bdi> : <Name pubkey={pubkey} />}
       </Text>
+      <StatusMark pubkey={pubkey} />
       <AgentBadge pubkey={pubkey} />
     </Group>
   );

@@ -33,12 +33,14 @@ import { useHasDraft } from "../chat/useDraft";
 import { InboxLink } from "../inbox/InboxLink";
 import { me } from "../relay/session";
 import { useConnection } from "../relay/socket";
+import { SavedLink } from "../saved";
 import { useAttentionCount } from "../state/attention";
 import { type Channel, channelPath, useChannelName } from "../state/channels";
 import { useMuted } from "../state/mute";
 import { isManager, useIsGuest, useMyRole } from "../state/people";
 import { maxUnread, useUnread } from "../state/unread";
 import { IconButton } from "../ui/actions";
+import { StatusMark } from "../ui/emoji";
 import { humanize } from "../ui/format";
 import { NavItem, useCloseDrawer } from "../ui/layout";
 import { Avatar, Name } from "../ui/people";
@@ -66,6 +68,7 @@ export function Navigation() {
         </Text>
       </UnstyledButton>
       <InboxLink />
+      <SavedLink />
       <NavItem to="/search" icon={<Search />} label="Search" />
       <NavItem to="/people" icon={<BookUser />} label="People" />
       {!isGuest && <NavItem to="/agents" icon={<Bot />} label="Agents" />}
@@ -199,6 +202,7 @@ function ChannelItem({ channel, current, tabStop, optional }: ItemProps) {
         tabIndex={tabStop ? 0 : -1}
         quiet={muted}
       >
+        {channel.peers.length === 1 && <StatusMark pubkey={channel.peers[0] ?? ""} />}
         {hasDraft && !current && <Pencil role="img" aria-label="Draft" />}
         {muted && <BellOff role="img" aria-label="Muted" />}
         {!channel.joined && (
@@ -232,6 +236,7 @@ export function UserButton() {
         </Text>
         <Text size="xs">{humanize(status)}</Text>
       </Box>
+      <StatusMark pubkey={me()} />
     </AccountMenu>
   );
 }

@@ -6,7 +6,9 @@ import { openConversationWith } from "../chat/channelDialogs";
 import { me } from "../relay/session";
 import { tellApart } from "../state/namesakes";
 import { everybody, type Profile, useIsGuest, useUsers } from "../state/people";
+import { useStatus } from "../state/status";
 import { IconButton, showError } from "../ui/actions";
+import { StatusLine } from "../ui/emoji";
 import { humanize, plural } from "../ui/format";
 import { Page } from "../ui/layout";
 import { AgentBadge, Avatar } from "../ui/people";
@@ -34,6 +36,7 @@ export default function People() {
 
 function Row({ person, role, mayWrite }: { person: Profile; role?: string; mayWrite: boolean }) {
   const { pubkey, name, about } = person;
+  const status = useStatus(pubkey);
   return (
     <li>
       <UnstyledButton className="listing-main" onClick={() => openProfile(pubkey)}>
@@ -43,7 +46,7 @@ function Row({ person, role, mayWrite }: { person: Profile; role?: string; mayWr
             <bdi>{name}</bdi>
           </Text>
           <Text c="dimmed" truncate>
-            {about}
+            {status ? <StatusLine status={status} lookUp /> : about}
           </Text>
         </div>
       </UnstyledButton>

@@ -16,13 +16,15 @@ import { codeOf } from "../relay/errors";
 import { HttpError } from "../relay/http";
 import { relaySigns, useSession } from "../relay/session";
 import { connect, onOnline, useConnection } from "../relay/socket";
+import { announceReminder } from "../saved";
 import { type Channel, isUnavailable, onChannels, syncChannels, useChannels } from "../state/channels";
-import { useCommunityName } from "../state/community";
+import { useCommunityName, useIsUnnamed } from "../state/community";
 import { syncGroups } from "../state/groups";
 import { channelRoute } from "../state/links";
 import { forgetHistories } from "../state/messages";
 import { syncOutbox } from "../state/outbox";
 import { syncPeople, useMyRole, usePeople } from "../state/people";
+import { syncSaved } from "../state/saved";
 import { eraseProfiles } from "../state/savedProfiles";
 import { syncUnread, watchJoined } from "../state/unread";
 import { describeError } from "../ui/format";
@@ -38,6 +40,8 @@ import { watchForUpdates } from "./updates";
 const Admin = lazy(() => import("../admin/Admin"));
 const Agents = lazy(() => import("../agents/Agents"));
 const Browse = lazy(() => import("./Browse"));
+const Emoji = lazy(() => import("./Emoji"));
+const Saved = lazy(() => import("../saved/Saved"));
 const Inbox = lazy(() => import("../inbox/Inbox"));
 const People = lazy(() => import("./People"));
 const Canvas = lazy(() => import("../canvas/Canvas"));
@@ -57,6 +61,7 @@ function start(relayKey: string) {
   onChannels(() => forgetHistories(isUnavailable));
   syncGroups();
   syncUnread(queueAlert);
+  syncSaved(announceReminder);
   syncOutbox();
   syncNotifications();
   watchForUpdates();
@@ -99,6 +104,8 @@ function Screens({ channels }: { channels: Channel[] }) {
         </Route>
         <Route path="/m/:id">{({ id }) => <Permalink id={id} />}</Route>
         <Route path="/inbox" component={Inbox} />
+        <Route path="/saved" component={Saved} />
+        <Route path="/emoji" component={Emoji} />
         <Route path="/canvas/:id">{({ id }) => <Canvas key={id} id={id} />}</Route>
         <Route path={/^\/repositories(?:\/|$)/} component={Repositories} />
         <Route path="/search/*?" component={Search} />
@@ -118,7 +125,7 @@ function Screens({ channels }: { channels: Channel[] }) {
 
 /** Leads the owner of a workspace without a name to the setup, and everyone else to a channel. */
 function Start() {
-  const unnamed = [location.hostname, location.host].includes(useCommunityName());
+  const unnamed = useIsUnnamed();
   const done = useSetup((setup) => setup.done);
   const loaded = usePeople((people) => people.loaded);
   const isOwner = useMyRole() === "owner";

@@ -1,0 +1,158 @@
+import { Anchor, Button, Group, Text } from "@mantine/core";
+import { AlarmClock, Bookmark, Check } from "lucide-react";
+import { useEffect, useState } from "react";
+import useSWR from "swr";
+import { Link } from "wouter";
+import { MessageBody } from "../chat/Message";
+import { Byline, Section } from "../inbox/parts";
+import { type Event, Kind, messageKinds, oldestFirst, tagValue } from "../relay/events";
+import { query } from "../relay/http";
+import { isUnavailable, useChannels } from "../state/channels";
+import { contextPath } from "../state/links";
+import { onChannelEvent } from "../state/messages";
+import {
+  type Content,
+  contentOf,
+  dueAt,
+  finishItem,
+  isDue,
+  loadItems,
+  noteOf,
+  targetOf,
+  useOpenItems,
+} from "../state/saved";
+import { deletedBy } from "../state/timeline";
+import { ActionButton } from "../ui/actions";
+import { formatRecent } from "../ui/format";
+import { Page } from "../ui/layout";
+import { ShowMore } from "../ui/ShowMore";
+import { Async, Empty, Status } from "../ui/states";
+import { hideReminderNotice, openReminder } from ".";
+
+const pageSize = 25;
+
+interface Entry {
+  event: Event;
+  content: Content;
+  /** It is missing if it was deleted, or if the user cannot read its channel. */
+  message?: Event;
+  edit?: Event;
+}
+
+/** Reads each message from the relay. An item's own copy of the text would outlast the right to read it. */
+async function fetchEntries(items: Event[]): Promise<Entry[]> {
+  const entries = await Promise.all(items.map(async (event) => ({ event, content: await contentOf(event) })));
+  const ids = entries.map(({ content }) => targetOf(content)).filter(Boolean);
+  const found =
+    ids.length > 0 ? await query({ kinds: messageKinds, ids }, { kinds: [Kind.Edit], "#e": ids }) : [];
+  const edits = found.filter(({ kind }) => kind === Kind.Edit).sort(oldestFirst);
+  return entries
+    .filter(({ event, content }) => dueAt(event) > 0 || !content.status || content.status === "pending")
+    .map((entry) => ({
+      ...entry,
+      message: found.find(({ id, kind }) => id === targetOf(entry.content) && kind !== Kind.Edit),
+      edit: edits.findLast((edit) => tagValue(edit, "e") === targetOf(entry.content)),
+    }));
+}
+
+/** Lists the user's saved messages, with the due ones first. */
+export default function Saved() {
+  const list = useSWR("saved items", loadItems);
+  const [limit, setLimit] = useState(pageSize);
+  const all = useOpenItems();
+  const items = all.slice(0, limit);
+  const result = useSWR(list.data && ["saved", ...items.map(({ id }) => id)], () => fetchEntries(items), {
+    keepPreviousData: true,
+  });
+  const { data, mutate } = result;
+  useEffect(hideReminderNotice, []);
+  useEffect(
+    () =>
+      onChannelEvent((event) => {
+        const targets = event.kind === Kind.Edit ? [tagValue(event, "e")] : deletedBy(event);
+        if (data?.some(({ message }) => message && targets.includes(message.id))) void mutate();
+      }),
+    [data, mutate],
+  );
+  return (
+    <Page title="Saved">
+      <Async result={list}>
+        {() => <Async result={result}>{(entries) => <Sections entries={entries} />}</Async>}
+      </Async>
+      {data && all.length > limit && <ShowMore onClick={() => setLimit(limit + pageSize)} />}
+    </Page>
+  );
+}
+
+function Sections({ entries }: { entries: Entry[] }) {
+  if (entries.length === 0) {
+    return (
+      <Empty icon={Bookmark} title="Nothing is saved">
+        Choose “Save for later” or “Remind me” in a message's actions. Other people cannot see this list.
+      </Empty>
+    );
+  }
+  const groups = Map.groupBy(
+    entries,
+    ({ event }) => (isDue(event) && "Due") || (dueAt(event) ? "Upcoming" : "For later"),
+  );
+  return [...groups].map(([title, group]) => (
+    <Section key={title} title={title}>
+      {group.map((entry) => (
+        <Card key={entry.event.id} {...entry} />
+      ))}
+    </Section>
+  ));
+}
+
+function Card({ event, content, message, edit }: Entry) {
+  useChannels(); // renders again when the user loses a channel
+  const readable = message && !isUnavailable(tagValue(message, "h")) ? message : undefined;
+  const note = noteOf(content);
+  return (
+    <article className="card">
+      {readable && (
+        <>
+          <Group gap="xs" mb={6} wrap="nowrap" align="start">
+            <Byline message={readable} />
+            <Anchor component={Link} to={contextPath(readable)} size="sm" flex="none">
+              Open
+            </Anchor>
+          </Group>
+          <MessageBody event={readable} edit={edit} />
+        </>
+      )}
+      {!readable && content.target && (
+        <Text c="dimmed">This message was deleted, or you can no longer read its channel.</Text>
+      )}
+      {!content.status && <Text c="dimmed">This item could not be decrypted.</Text>}
+      {note && (
+        <Text
+          mt={content.target ? "xs" : 0}
+          pl="sm"
+          style={{ borderLeft: "2px solid var(--accent)", overflowWrap: "anywhere" }}
+        >
+          <bdi>{note}</bdi>
+        </Text>
+      )}
+      <Group gap="xs" mt="sm">
+        <ActionButton leftSection={<Check />} action={() => finishItem({ event, content })}>
+          Done
+        </ActionButton>
+        {content.status && (
+          <Button
+            size="xs"
+            variant="default"
+            leftSection={<AlarmClock />}
+            onClick={() => openReminder({ event, content })}
+          >
+            {isDue(event) ? "Snooze" : dueAt(event) ? "Change" : "Remind me"}
+          </Button>
+        )}
+        {dueAt(event) > 0 && (
+          <Status tone={isDue(event) ? "warn" : "neutral"}>{formatRecent(dueAt(event))}</Status>
+        )}
+      </Group>
+    </article>
+  );
+}

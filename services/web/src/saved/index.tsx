@@ -1,0 +1,80 @@
+import { Anchor, Text, VisuallyHidden } from "@mantine/core";
+import { notifications } from "@mantine/notifications";
+import { AlarmClock, Bookmark } from "lucide-react";
+import { notifyDevice } from "../inbox/Alerts";
+import { isActive } from "../notifications/activity";
+import { hasPush } from "../notifications/push";
+import { type Event, now } from "../relay/events";
+import { isSilent, preferences, useAccount } from "../state/notifications";
+import { contentOf, type Draft, noteOf, saveItem, useDueCount } from "../state/saved";
+import { showError, showSuccess } from "../ui/actions";
+import { formatCount } from "../ui/format";
+import { NavItem } from "../ui/layout";
+
+/** Identifies the one notice in the app, and the one notification of the device, as in a push. */
+const tag = "reminders";
+const maxNoteLength = 200;
+
+export const hideReminderNotice = () => void notifications.hide(tag);
+
+/** Tells the user that a reminder is due. It omits the message, which they may no longer be allowed to read. */
+export async function announceReminder(reminder: Event) {
+  const content = await contentOf(reminder);
+  if (content.status && content.status !== "pending") return;
+  const general = "Something that you saved is due.";
+  const text = noteOf(content).slice(0, maxNoteLength) || general;
+  const message = (
+    <>
+      <Text c="var(--mantine-color-text)" dir="auto" lineClamp={3}>
+        {text}
+      </Text>
+      <Anchor href="#/saved" inherit onClick={hideReminderNotice}>
+        Open Saved
+      </Anchor>
+    </>
+  );
+  const notice = {
+    id: tag,
+    title: "Reminder",
+    message,
+    icon: <AlarmClock />,
+    autoClose: false,
+  };
+  notifications.show(notice);
+  notifications.update(notice); // an earlier one may still be there
+  if (isSilent(preferences(), now()) || (hasPush() && !isActive())) return;
+  notifyDevice({
+    title: "Reminder",
+    body: useAccount.getState().data?.hide_text ? general : text,
+    tag,
+    path: "/saved",
+  });
+}
+
+/** Saves a message without a reminder, unless it is known to be saved. */
+export async function saveForLater(draft: Draft) {
+  try {
+    if (!draft.event) await saveItem(draft, 0);
+    showSuccess("Saved for later.");
+  } catch (error) {
+    showError(error);
+  }
+}
+
+/** Opens the dialog that sets an item's reminder and note. */
+export const openReminder = (draft: Draft) =>
+  import("./reminderDialog").then(({ openReminderDialog }) => openReminderDialog(draft), showError);
+
+export function SavedLink() {
+  const count = useDueCount();
+  return (
+    <NavItem to="/saved" icon={<Bookmark />} label="Saved">
+      {count > 0 && (
+        <span className="unread" data-urgent>
+          {formatCount(count)}
+          <VisuallyHidden> due</VisuallyHidden>
+        </span>
+      )}
+    </NavItem>
+  );
+}
