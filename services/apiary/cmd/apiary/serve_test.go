@@ -224,7 +224,7 @@ func TestServe_AppliesItsDeclaration(t *testing.T) {
 	require.NoError(t, os.WriteFile(file, []byte(`communities:
   - host: team.example
     name: Team
-    signIn: {issuer: "https://127.0.0.1:1", clientId: apiary, clientSecretFile: secret, ownerGroups: [it], admitAll: true}
+    signIn: {issuer: "https://127.0.0.1:1", clientId: c, clientSecretFile: secret, ownerGroups: [it], admitAll: true}
 `), 0o600))
 	_, stderr, code := apiary(t, dir, "serve", "--data", "data", "--communities", file)
 	require.Equal(t, 2, code)
