@@ -4,7 +4,8 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: clients
-  labels: {app.kubernetes.io/instance: apiary, apiary/operator: "true"}
+  # Without the release's instance label, no policy keeps the pod from reaching the Gateway.
+  labels: {apiary/operator: "true"}
 spec:
   automountServiceAccountToken: false
   enableServiceLinks: false

@@ -2,7 +2,7 @@
 # Installs the production example, checks it, autoscales and upgrades it under load, and then recovers
 # from its loss, in a temporary namespace of the current kubectl context. See verify.md.
 #
-# usage: [REGISTRY=HOST] [TAG=dev] [GATEWAY_CLASS=envoy] [NATS_CHART=PATH] [KEEP=1] e2e.sh [HELM FLAGS...]
+# usage: [REGISTRY=HOST] [TAG=dev] [GATEWAY_CLASS=envoy] [NATS_CHART=PATH] [KEEP=1] [ONLY=evaluation] e2e.sh [HELM FLAGS...]
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 namespace=apiary-e2e-$RANDOM
@@ -31,6 +31,8 @@ cleanup() {
 		k get pods,hpa || true
 		k get events --field-selector type=Warning | tail -n 20 || true
 	fi
+	# shellcheck disable=SC2046 # one argument per port forward
+	kill $(jobs -p) 2>/dev/null || true
 	rm -rf "$work"
 	k delete pod clients --ignore-not-found --wait=false >/dev/null || true # stops the load even with KEEP
 	[ -n "${KEEP:-}" ] || kubectl delete namespace "$namespace" --wait=false >/dev/null
@@ -75,6 +77,13 @@ finish() {
 	k logs "job/$1"
 	[ "$(k get job "$1" -o 'jsonpath={.status.succeeded}')" = 1 ] || fail "the Job $1 failed"
 }
+# forward SERVICE PORT starts a port forward, whose local port is then in $forwarded.
+forward() {
+	kubectl -n "$namespace" port-forward --address 127.0.0.1 "service/$1" ":$2" >"$work/$1.log" 2>&1 &
+	await grep -qs '^Forwarding' "$work/$1.log"
+	forwarded=$(sed -n 's/^Forwarding from [^:]*:\([0-9]*\).*/\1/p' "$work/$1.log")
+}
+check_policies() { deploy/k8s/check-policies.sh "$namespace" "$image" "$pull_policy"; }
 # events FILE writes the sorted events. It omits the state at the end of an export, which each export signs again.
 events() {
 	local count
@@ -88,30 +97,45 @@ work=$(mktemp -d)
 trap cleanup EXIT
 kubectl label namespace "$namespace" pod-security.kubernetes.io/{enforce,warn}=restricted
 
-step "install the evaluation mode, which doctor must reject"
-helm install "${chart[@]}" -f charts/apiary/ci/evaluation-values.yaml >/dev/null
+go build -o "$work/apiary" ./services/apiary/cmd/apiary
+"$work/apiary" auth keygen "$work/keys" --relay >/dev/null
+k create secret generic apiary-keys --from-file="$work/keys" --from-literal client-secret=end-to-end-secret
+k apply -f deploy/k8s/e2e-dex.yaml
+k wait --for=condition=Ready --timeout=5m pod/dex
+
+step "install the evaluation mode, and sign in as its owner with a browser"
+helm install "${chart[@]}" -f charts/apiary/ci/evaluation-values.yaml -f deploy/k8s/e2e-sign-in.yaml >/dev/null
+forward dex 5556
+dex=$forwarded
+forward apiary-gateway 80
+chromium=$(tools/setup/web.sh chromium)
+(cd services/web && CHROMIUM=$chromium node --import tsx e2e/kubernetes.ts "$forwarded" "$dex")
+
+step "check the network policies, and that doctor rejects the evaluation mode"
+check_policies
 selftest
 sed "s|IMAGE|$image|; s|PULL_POLICY|$pull_policy|" deploy/k8s/e2e-operator.yaml | k apply -f -
 await rejected
 grep -E '^(ERROR|WARNING|Checked)' "$work/doctor.log"
+if [ "${ONLY:-}" = evaluation ]; then
+	step passed
+	exit
+fi
 helm uninstall apiary -n "$namespace" --wait >/dev/null
 k delete job,pod,networkpolicy,pvc -l app.kubernetes.io/instance=apiary --grace-period=1 >/dev/null
 await no_volumes
 
 step "install the production example"
-go build -o "$work/apiary" ./services/apiary/cmd/apiary
-owner=$("$work/apiary" client whoami --key "$work/owner.key" | tail -n 1)
-communities='[{"host":"team.example","owner":"'$owner'"},{"host":"chat.example","access":"open"}]'
-release=("${chart[@]}" -f "$example/apiary-values.yaml" -f deploy/k8s/e2e-values.yaml --set-json "communities=$communities" "$@")
+release=("${chart[@]}" -f "$example/apiary-values.yaml" -f deploy/k8s/e2e-values.yaml "$@")
 k apply -f deploy/k8s/e2e-s3.yaml
-# These are the commands of the example's README.
-"$work/apiary" auth keygen "$work/keys" --relay >/dev/null
+# These are the remaining commands of the example's README.
 "$example/logins.sh" | k create -f -
 helm install "${infrastructure[@]}" >/dev/null
-k create secret generic apiary-keys --from-file="$work/keys"
 helm install nats "${nats_chart[@]}" -n "$namespace" -f "$example/nats.yaml" --set container.resources.requests.cpu=50m >/dev/null
 helm install "${release[@]}" >/dev/null
 selftest
+k wait --for=condition=Ready --timeout=10m clusters.postgresql.cnpg.io/apiary-db
+check_policies
 
 # The clients run in the cluster, because a port forward would end when its gateway is replaced.
 step "run doctor --strict, and sign in through the Gateway"
@@ -121,6 +145,7 @@ sed "s|IMAGE|$image|; s|PULL_POLICY|$pull_policy|; s|GATEWAY_ADDRESS|$address|" 
 k wait --for=condition=Ready --timeout=5m pod/clients
 await doctor
 cat "$work/doctor.log"
+# Doctor has reached the provider. The command line has no browser, so it uses the operator's way in.
 link=$(operator community invite-owner team.example --link https://team.example | grep -o 'https://[^ ]*')
 client join "$link"
 client channel create welcome

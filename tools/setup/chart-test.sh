@@ -35,6 +35,7 @@ for values in "$chart"/ci/*-values.yaml; do
 done
 
 conforms "load generator" deploy/k8s/loadgen-job.yaml
+conforms "Dex" deploy/k8s/e2e-dex.yaml
 if grep -rn 'image: apiary/' deploy/k8s; then fail "an image without a registry would come from Docker Hub"; fi
 "$chart/examples/logins.sh" >"$work/logins.yaml"
 conforms "logins" "$work/logins.yaml"
@@ -51,6 +52,9 @@ sed "s|ISSUER_URL|https://id.example|; s/AGE_RECIPIENT/age1example/" "$chart/exa
 render -f "$example" -f "$chart/examples/cell-a.yaml" >"$work/cell.yaml"
 render -f "$example" | cmp - <(render -f "$example") || fail "the example: rendering is not deterministic"
 conforms "cell" "$work/cell.yaml"
+render -f "$chart/examples/apiary-values.yaml" -f deploy/k8s/e2e-values.yaml >"$work/e2e.yaml"
+render -f "$chart/ci/evaluation-values.yaml" -f deploy/k8s/e2e-sign-in.yaml >>"$work/e2e.yaml"
+conforms "k8s-e2e" "$work/e2e.yaml"
 render -f "$example" -f "$chart/examples/autoscaling.yaml" >"$work/autoscaling.yaml"
 conforms "autoscaling" "$work/autoscaling.yaml"
 

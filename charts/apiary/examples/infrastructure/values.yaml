@@ -4,6 +4,8 @@ hosts: [team.example]
 issuer: letsencrypt
 # A GatewayClass of your controller.
 gatewayClassName: envoy
+# The namespace of CloudNativePG. A network policy keeps other namespaces from Postgres.
+postgresOperatorNamespace: cnpg-system
 # The volume size of each Postgres server.
 storage: 100Gi
 # The resources of each Postgres server. A pod without requests is the first to be starved or evicted.

@@ -32,3 +32,24 @@ spec:
       {{- range $services }}
       - {name: apiary_{{ . }}, login: true, passwordSecret: {name: apiary-db-{{ . }}}}
       {{- end }}
+---
+# CloudNativePG creates no policy. Allow port 9187 if you scrape its metrics.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: apiary-db
+spec:
+  podSelector: {matchLabels: {cnpg.io/cluster: apiary-db}}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: 5432}]
+      from:
+        - podSelector:
+            matchLabels: {app.kubernetes.io/part-of: apiary}
+            matchExpressions:
+              - {key: app.kubernetes.io/component, operator: In, values: [{{ join ", " $services }}, migrate, backup]}
+    # Replication, and the status port that the operator reads.
+    - ports: [{port: 5432}, {port: 8000}]
+      from:
+        - podSelector: {matchLabels: {cnpg.io/cluster: apiary-db}}
+        - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: {{ .Values.postgresOperatorNamespace }}}}
