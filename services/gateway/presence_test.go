@@ -173,6 +173,22 @@ func TestPoll_SharesCallsAndHoldsNoSlot(t *testing.T) {
 	})
 }
 
+func TestPoll_BatchesOnePollOfAPerson(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		gw := gatewaytest.New(t)
+		gw.Post("bob", "/query", presencePoll("nobody")) // later polls wait for the next batch
+		var waiting sync.WaitGroup
+		waiting.Go(func() { gw.Post("alice", "/query", presencePoll("first")) })
+		synctest.Wait()
+		queries := gw.Presence.Queries()
+		start := time.Now()
+		gw.Post("alice", "/query", presencePoll("second"))
+		require.Zero(t, time.Since(start), "the second poll takes one of Alice's own query slots")
+		require.Equal(t, 1, gw.Presence.Queries()-queries)
+		waiting.Wait()
+	})
+}
+
 func TestTyping_SharesSubmissions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		gw := gatewaytest.New(t)

@@ -191,6 +191,8 @@ func trustsOnlyVerifiedAddresses(d *declaredCompany) {
 	}
 	require.Equal(d, "member", role("eve", "ada@corp.example", false))
 	require.Equal(d, "member", role("eve", "mada@corp.example", true))
+	d.provider.SetAccount("personal", oidctest.Claims{"email": "ada@corp.example", "email_verified": true})
+	require.Error(d, errOf(d.link(d.key("personal"), "personal")), "the account is in no admitted group")
 	require.Equal(d, "owner", role("ada", "ADA@corp.example", true))
 	require.Equal(d, "member", role("ada", "ada@corp.example", false))
 }
@@ -214,6 +216,12 @@ func letsOwnersComeAndGo(d *declaredCompany) {
 	d.spec.SignIn.OwnerGroups = []string{"sre"}
 	d.apply("updated")
 	require.Equal(d, []string{"member", "owner"}, []string{d.role("bob"), d.role("cy")}, "without a renewal")
+
+	d.provider.Refuse("cy", http.StatusBadRequest, "invalid_grant")
+	d.renew()
+	d.await(func() bool { return d.enter(d.key("cy")) != nil })
+	d.c.SetRole(d, d.host, user(d.T, "cy"), "member")
+	require.Equal(d, "member", d.role("cy"), "no renewal would demote a disabled account")
 }
 
 func followsNewProvider(d *declaredCompany) {

@@ -93,7 +93,10 @@ func New(cfg Config, deps Deps) *Executor {
 		limit.Cap{Per: limit.PerKnownPerson, Max: int64(max(cfg.MaxQueries/4, minPersonSlots))},
 		limit.Cap{Per: limit.Total, Max: int64(cfg.MaxQueries)},
 	))
-	return &Executor{cfg: cfg, Deps: deps, slots: slots, polls: pollQueue{next: map[tenant.ID]*pollBatch{}}}
+	return &Executor{
+		cfg: cfg, Deps: deps, slots: slots,
+		polls: pollQueue{next: map[tenant.ID]*pollBatch{}, polling: map[limit.Payer]bool{}},
+	}
 }
 
 // Validate returns the error that Plan would return for filters.

@@ -29,14 +29,18 @@ func IsPoll(filters []nostr.Filter) bool {
 
 // Poll is like Stored for a caller with one key, and filters for which IsPoll is true. It waits for up to half
 // a second to share one access check and one call to ingest with the community's other polls. Both start after
-// the poll has arrived, so the result is as current as that of Stored.
+// the poll has arrived, so the result is as current as that of Stored. A batch is charged to nobody, so a person
+// has one poll in batches at a time, and pays for further ones (P13).
 func (e *Executor) Poll(ctx context.Context, c Caller, filters []nostr.Filter, emit EmitFunc) error {
 	plan, err := e.Plan(c.Principal, filters)
 	if err != nil || len(plan.presenceKeys) == 0 {
 		return err
 	}
 	reader := c.Principal.GetPubkeys()[0]
-	b, i := e.joinBatch(c.Community, reader, plan.presenceKeys) //nolint:contextcheck // a batch outlives any one caller
+	b, i := e.joinBatch(c, reader, plan.presenceKeys) //nolint:contextcheck // a batch outlives any one caller
+	if b == nil {
+		return e.emitPresence(ctx, c, plan, emit)
+	}
 	select {
 	case <-b.done:
 	case <-ctx.Done():
@@ -63,11 +67,14 @@ func (e *Executor) Poll(ctx context.Context, c Caller, filters []nostr.Filter, e
 type pollQueue struct {
 	mu   sync.Mutex
 	next map[tenant.ID]*pollBatch
+	// polling has the people in the batches that have not ended.
+	polling map[limit.Payer]bool
 }
 
 // pollBatch is guarded by pollQueue.mu until it starts, and is read-only once done is closed.
 type pollBatch struct {
 	readers [][]byte
+	people  []limit.Payer
 	// statuses has an entry for each requested key. It stays nil for a user who is offline.
 	statuses map[nostr.PubKey]*ingestv1.PresenceStatus
 	checked  *searchv1.CheckAccessResponse
@@ -80,11 +87,17 @@ func newPollBatch() *pollBatch {
 }
 
 // joinBatch adds a poll to a batch, and returns its index among the readers. The first poll after a quiet
-// interval starts at once.
-func (e *Executor) joinBatch(community tenant.ID, reader []byte, keys [][]byte) (b *pollBatch, index int) {
+// interval starts at once. b is nil if the person is in a batch already.
+func (e *Executor) joinBatch(c Caller, reader []byte, keys [][]byte) (b *pollBatch, index int) {
+	community := c.Community
+	person := limit.Payer{Community: community, Person: c.Person}
 	q := &e.polls
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	if q.polling[person] {
+		return nil, 0
+	}
+	q.polling[person] = true
 	b, busy := q.next[community]
 	if busy && (len(b.readers) == maxBatchPolls || len(b.statuses)+len(keys) > maxPresenceKeys) {
 		go e.runBatch(community, b)
@@ -96,6 +109,7 @@ func (e *Executor) joinBatch(community tenant.ID, reader []byte, keys [][]byte) 
 	}
 	index = len(b.readers)
 	b.readers = append(b.readers, reader)
+	b.people = append(b.people, person)
 	for _, key := range keys {
 		b.statuses[nostr.PubKey(key)] = nil
 	}
@@ -128,6 +142,11 @@ func (e *Executor) runBatch(community tenant.ID, b *pollBatch) {
 	ctx, cancel := context.WithTimeoutCause(context.Background(), e.cfg.RPCTimeout, fault.New(fault.Timeout, ""))
 	defer cancel()
 	b.err = e.fetchBatch(tenant.With(ctx, community), community, b)
+	e.polls.mu.Lock()
+	defer e.polls.mu.Unlock()
+	for _, person := range b.people {
+		delete(e.polls.polling, person)
+	}
 }
 
 func (e *Executor) fetchBatch(ctx context.Context, community tenant.ID, b *pollBatch) error {

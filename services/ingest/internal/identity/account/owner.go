@@ -81,8 +81,8 @@ func reviewOwners(ctx context.Context, tx *txn.Tx, old, p Provider) error {
 
 // FollowOwnership must be called when an operator changes a key's role, where "" means no member. A new
 // owner without an account has access until the settings are next saved. A former owner has to sign
-// in like any member, even if theirs was the emergency key. It refuses to demote an appointed owner,
-// whom the next sign-in would appoint again.
+// in like any member, even if theirs was the emergency key. It refuses to demote an appointed owner
+// whom the next renewal would appoint again. One whose account is disabled has no renewals.
 func FollowOwnership(ctx context.Context, tx *txn.Tx, key nostr.PubKey, before, after access.Role) error {
 	statement := sqlRequireLease
 	switch {
@@ -95,7 +95,7 @@ func FollowOwnership(ctx context.Context, tx *txn.Tx, key nostr.PubKey, before, 
 	case errors.Is(err, ErrNotFound):
 	case err != nil:
 		return err
-	case p.Appointed && before == access.RoleOwner && after != "":
+	case p.Appointed && before == access.RoleOwner && after != "" && p.sealedToken != nil:
 		return errAppointed
 	case p.Appointed:
 		if err := tx.Run(ctx, "end appointment", sqlSetAppointed(tx.Community, p.ID, false)); err != nil {

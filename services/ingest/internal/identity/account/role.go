@@ -40,8 +40,11 @@ func (p Provider) Admit(c Claims) (access.Role, error) {
 	inDomain := len(p.Domains) == 0 || slices.ContainsFunc(p.Domains, func(domain string) bool {
 		return strings.HasSuffix(c.VerifiedEmail, "@"+domain)
 	})
+	// An address does not admit an account by itself, because a personal account can have a company's address.
+	isAdmitted := len(p.MemberGroups) == 0 || in(p.MemberGroups) || in(p.AdminGroups)
 	switch {
-	case inDomain && in(p.OwnerGroups), c.VerifiedEmail != "" && slices.Contains(p.OwnerEmails, c.VerifiedEmail):
+	case inDomain && in(p.OwnerGroups),
+		isAdmitted && c.VerifiedEmail != "" && slices.Contains(p.OwnerEmails, c.VerifiedEmail):
 		return access.RoleOwner, nil
 	case inDomain && in(p.AdminGroups):
 		return access.RoleAdmin, nil
