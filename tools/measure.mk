@@ -40,7 +40,7 @@ bench/company: go web build nats-server #: Everyday operations with 100 members 
 
 bench/cost: build nats-server #: What a person online costs (BASE is a commit, or a directory of binaries, to run at the same time)
 	@$(if $(BASE),$(call build_base,$(BASE),$(SERVICES) apiary))
-	@bin/bench cost $(if $(BASE),-base bin/base -people 2000) $(ARGS)
+	@bin/bench cost $(if $(BASE),-base bin/base -people 1500) $(ARGS)
 
 bench/scaleout: build nats-server #: One company on 1, 2 and 4 replicas of every service
 	@bin/bench scaleout $(ARGS)

@@ -129,7 +129,7 @@ func RunCost(ctx context.Context, args []string, out io.Writer) error {
 	var o options
 	flags := flag.NewFlagSet("bench cost", flag.ContinueOnError)
 	base := flags.String("base", "", "directory of other service binaries to run at the same time")
-	if err := o.parse(flags, args, referencePeople); err != nil {
+	if err := o.parse(flags, args); err != nil {
 		return err
 	}
 	replicas := map[string]int{"gateway": 2}

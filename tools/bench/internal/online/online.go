@@ -1,7 +1,8 @@
 // Package online measures what a company costs while its people are online. It needs Linux.
 //
-// The speed of a shared machine drifts by tens of percent within a minute. So the clusters that a benchmark
-// compares run at the same time, and their people follow the same schedule.
+// The speed of a shared machine drifts by tens of percent within a minute. So two builds are compared at the
+// same time, with people who follow the same schedule. Numbers of replicas are compared in repeated runs
+// instead, because that takes a company so large that only one fits on a small machine.
 package online
 
 import (
@@ -29,8 +30,12 @@ import (
 	"github.com/apiary-relay/apiary/tools/internal/sim/scenario"
 )
 
-// gcPercent trades the generator's memory for CPU time.
-const gcPercent = 400
+const (
+	// gcPercent trades the generator's memory for CPU time.
+	gcPercent = 400
+	// loginTimeout is how long the logins may go on after the last one was due.
+	loginTimeout = time.Minute
+)
 
 // services are all that a cluster runs, apart from Postgres and NATS.
 var services = []string{"gateway", "ingest", "fanout", "search", "audit", "workflow", "media"}
@@ -43,12 +48,12 @@ type options struct {
 	explain                             bool
 }
 
-// parse adds the shared flags to flags, and parses args. people is the default of its flag.
-func (o *options) parse(flags *flag.FlagSet, args []string, people int) error {
+// parse adds the shared flags to flags, and parses args.
+func (o *options) parse(flags *flag.FlagSet, args []string) error {
 	flags.StringVar(&o.bin, "bin", "bin", "directory of the service binaries")
 	flags.StringVar(&o.natsServer, "nats-server", ".bin/nats-server", "path to nats-server")
 	flags.StringVar(&o.scenario, "scenario", "tools/loadgen/scenarios/online.toml", "the company; its ramp is ignored")
-	flags.IntVar(&o.people, "people", people, "number of people online in each cluster")
+	flags.IntVar(&o.people, "people", referencePeople, "number of people online in each cluster")
 	flags.DurationVar(&o.warmUp, "warm-up", time.Minute, "time from the last login to the measurement")
 	flags.DurationVar(&o.hold, "hold", time.Minute, "length of the measurement")
 	flags.BoolVar(&o.explain, "explain", false, "list the processes, RPCs and statements behind the totals")
@@ -84,13 +89,20 @@ func (o options) withSites(ctx context.Context, sites []*site, use func() error)
 		return err
 	}
 	defer os.RemoveAll(dir)
-	group, groupCtx := errgroup.WithContext(ctx)
 	for _, s := range sites {
 		s.options = o
 		s.config = local.Config{
 			Bin: s.binaries, NATSServer: o.natsServer, Data: filepath.Join(dir, s.name),
-			Log: slog.New(slog.NewTextHandler(os.Stderr, nil)), PostgresLog: slog.New(slog.DiscardHandler),
+			Log:         slog.New(slog.NewTextHandler(os.Stderr, nil)).With(slog.String("cluster", s.name)),
+			PostgresLog: slog.New(slog.DiscardHandler),
 		}
+		if s.company, err = o.parseCompany(); err != nil {
+			return err
+		}
+		s.company.Population.ConnectRate /= float64(len(sites)) // logins cost more than all that follows
+	}
+	group, groupCtx := errgroup.WithContext(ctx)
+	for _, s := range sites {
 		group.Go(func() error { return s.seed(groupCtx) })
 	}
 	if err := group.Wait(); err != nil {
@@ -99,16 +111,16 @@ func (o options) withSites(ctx context.Context, sites []*site, use func() error)
 	return use()
 }
 
-func (s *site) seed(ctx context.Context) error {
-	text, err := os.ReadFile(s.scenario)
+func (o options) parseCompany() (*scenario.Scenario, error) {
+	text, err := os.ReadFile(o.scenario)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	s.company, err = scenario.Parse(s.scenario, string(text), fmt.Sprint("population.humans=", s.people),
+	return scenario.Parse(o.scenario, string(text), fmt.Sprint("population.humans=", o.people),
 		"ramp=[{users=1, hold_secs=1}]", `target.community_host_template="{run}-{i}.localhost"`)
-	if err != nil {
-		return err
-	}
+}
+
+func (s *site) seed(ctx context.Context) error {
 	operator, err := nostr.GenerateSecretKey()
 	if err != nil {
 		return err
@@ -119,6 +131,7 @@ func (s *site) seed(ctx context.Context) error {
 		"APIARY_GATEWAY_OPERATOR_KEYS=" + operator.PubKey().String(),
 	}
 	return s.withCluster(ctx, cfg, func(c *cluster) error {
+		cfg.Log.InfoContext(ctx, "building the company")
 		if err := fixture.Seed(ctx, s.company, operator, io.Discard); err != nil {
 			return err
 		}
@@ -186,9 +199,9 @@ func (s *site) run(ctx context.Context, c *cluster, online, measured *barrier) (
 	if err := c.Analyze(ctx); err != nil {
 		return nil, err
 	}
+	s.config.Log.InfoContext(ctx, "connecting the people")
 	users := fleet.Start(ctx, s.company, fleet.Options{})
-	users.Step(ctx, 0) // its latencies do not matter here, and Settle fails unless everybody is online
-	err = users.Settle(ctx, time.Minute)
+	err = s.connect(ctx, users)
 	if err == nil {
 		online.wait(ctx)
 		users.During(func() { lifecycle.Sleep(ctx, s.warmUp) })
@@ -204,6 +217,20 @@ func (s *site) run(ctx context.Context, c *cluster, online, measured *barrier) (
 	}
 	m.deliveries = total.Deliveries
 	return m, nil
+}
+
+// connect fails unless everybody gets online. The latencies of that time do not matter.
+func (s *site) connect(ctx context.Context, users *fleet.Fleet) error {
+	offered := scenario.Seconds(float64(s.people) / s.company.Population.ConnectRate).Duration()
+	ctx, cancel := context.WithTimeout(ctx, offered+loginTimeout)
+	defer cancel()
+	step := users.Step(ctx, 0)
+	if ctx.Err() != nil {
+		return fmt.Errorf("connect %d people: %w; lower -people if the machine is full; the failures were %v",
+			s.people, ctx.Err(), step.Failures)
+	}
+	s.config.Log.InfoContext(ctx, "everybody is online")
+	return nil
 }
 
 // measurement is what a cluster and its people did during the hold.

@@ -7,20 +7,18 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
+	"strings"
 	"text/tabwriter"
 )
 
-// The limits for four replicas.
+// The limits for the largest number of replicas, which is four by default.
 const (
 	maxCPURatio     = 1.3
 	maxBusiestShare = 0.35
 )
 
-const scaleoutPeople = 2000
-
 var (
-	// replicaCounts starts with the reference, and ends with the count that the limits apply to.
-	replicaCounts = []int{1, 2, 4}
 	// divided are the services whose replicas must share the work of one community.
 	divided = []string{"gateway", "fanout", "search"}
 	// undivided are the parts in which one process does work that grows with the whole community. Every fanout
@@ -31,7 +29,7 @@ var (
 // point describes one number of replicas. Each value is the median of the runs.
 type point struct {
 	Replicas int `json:"replicas"`
-	// CPURatio is the CPU time of the whole cluster, relative to one replica in the same run.
+	// CPURatio is the CPU time of the whole cluster, relative to the fewest replicas in the same run.
 	CPURatio      float64    `json:"cpu_ratio"`
 	CPURatioRange [2]float64 `json:"cpu_ratio_range"`
 	// BusiestShare is a service's largest share of one replica, in CPU time, deliveries or RPCs.
@@ -58,49 +56,71 @@ type scaleoutResult struct {
 func RunScaleout(ctx context.Context, args []string, out io.Writer) error {
 	var o options
 	flags := flag.NewFlagSet("bench scaleout", flag.ContinueOnError)
-	count := flags.Int("runs", 3, "number of runs, each with new processes")
-	if err := o.parse(flags, args, scaleoutPeople); err != nil {
+	runCount := flags.Int("runs", 3, "number of runs, each with new processes")
+	list := flags.String("replicas", "1,2,4", "numbers of replicas, in ascending order")
+	if err := o.parse(flags, args); err != nil {
 		return err
 	}
-	if *count < 1 {
-		return errors.New("-runs must be at least 1")
+	var counts []int
+	for text := range strings.SplitSeq(*list, ",") {
+		n, _ := strconv.Atoi(text) // 0 if malformed
+		counts = append(counts, n)
 	}
-	var sites []*site
-	for _, n := range replicaCounts {
-		s := &site{name: fmt.Sprint("replicas-", n), binaries: o.bin, replicas: map[string]int{}}
-		for _, service := range services {
-			s.replicas[service] = n
-		}
-		sites = append(sites, s)
+	if *runCount < 1 || counts[0] < 1 || !slices.IsSorted(counts) {
+		return errors.New("-runs must be at least 1, and -replicas an ascending list such as 1,4")
 	}
-	return o.withSites(ctx, sites, func() error {
-		var runs [][]*measurement
+	s := &site{name: "scaleout", binaries: o.bin}
+	return o.withSites(ctx, []*site{s}, func() error {
+		runs := make([][]*measurement, *runCount)
 		var invalid error
-		for range *count {
-			run, err := measureAll(ctx, sites, out)
-			if err != nil {
+		for i := range runs {
+			var err error
+			// Alternating the order keeps a steady drift from favoring one side.
+			if runs[i], err = s.measureEach(ctx, counts, i%2 == 1, out); err != nil {
 				return err
 			}
-			for i, m := range run {
-				invalid = errors.Join(invalid, m.check(sites[i].name))
+			for j, m := range runs[i] {
+				invalid = errors.Join(invalid, m.check(fmt.Sprintf("run %d with %d replicas", i+1, counts[j])))
 			}
-			runs = append(runs, run)
 		}
-		var points []point
-		for i := range sites {
-			points = append(points, summarize(runs, i))
+		points := make([]point, len(counts))
+		for i := range points {
+			points[i] = summarize(runs, i)
+			points[i].Replicas = counts[i]
 		}
 		last := len(points) - 1
-		r := scaleoutResult{point: points[last], People: o.people, Runs: *count, Fewer: points[:last]}
+		r := scaleoutResult{point: points[last], People: o.people, Runs: *runCount, Fewer: points[:last]}
 		return errors.Join(printPoints(out, points), printResult(out, r), invalid, r.check())
 	})
 }
 
-// summarize returns the point of the site with the given index.
-func summarize(runs [][]*measurement, site int) point {
+// measureEach measures one number of replicas after another. The results are in the order of counts.
+func (s *site) measureEach(ctx context.Context, counts []int, backward bool, out io.Writer) ([]*measurement, error) {
+	order := slices.All(counts)
+	if backward {
+		order = slices.Backward(counts)
+	}
+	results := make([]*measurement, len(counts))
+	for i, n := range order {
+		s.name = fmt.Sprint("replicas-", n)
+		s.replicas = map[string]int{}
+		for _, service := range services {
+			s.replicas[service] = n
+		}
+		measured, err := measureAll(ctx, []*site{s}, out)
+		if err != nil {
+			return nil, err
+		}
+		results[i] = measured[0]
+	}
+	return results, nil
+}
+
+// summarize returns the point of the measurements that have the given index in their runs.
+func summarize(runs [][]*measurement, index int) point {
 	sorted := func(value func(m, reference *measurement) float64) (values []float64) {
 		for _, run := range runs {
-			values = append(values, round(value(run[site], run[0])))
+			values = append(values, round(value(run[index], run[0])))
 		}
 		slices.Sort(values)
 		return values
@@ -110,7 +130,7 @@ func summarize(runs [][]*measurement, site int) point {
 	}
 	ratios := sorted(func(m, reference *measurement) float64 { return m.cost().CPU / reference.cost().CPU })
 	p := point{
-		Replicas: replicaCounts[site], BusiestShare: tally{}, PeoplePerCore: tally{},
+		BusiestShare: tally{}, PeoplePerCore: tally{},
 		CPURatio: ratios[len(runs)/2], CPURatioRange: [2]float64{ratios[0], ratios[len(runs)-1]},
 		CPU:         median(func(m *measurement) float64 { return m.cost().CPU }),
 		PostgresCPU: median(func(m *measurement) float64 { return m.cost().ServiceCPU["postgres"] }),
