@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/bus/subject"
+	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/gateway"
 	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
@@ -66,6 +67,11 @@ func TestHeartbeat_EndsAtGateway(t *testing.T) {
 			elapse(time.Minute)
 			require.Zero(t, u.submissions(u.heartbeat("alice")))
 		}
+		elapse(time.Minute)
+		fromSDK := sdk.SetPresence("online")
+		fromSDK.CreatedAt = time.Now().Unix()
+		require.NoError(t, fromSDK.Sign(nostrtest.Key("alice")))
+		require.Zero(t, u.submissions(fromSDK))
 	})
 }
 

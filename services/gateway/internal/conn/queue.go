@@ -76,7 +76,7 @@ func (b *budget) add(frames, bytes int) {
 	}
 }
 
-// Held events wait for up to holdTime, which spans five of the batches in which gateways submit typing
+// Held events wait for up to holdTime, which spans three of the batches in which gateways submit typing
 // indicators, or until there are more than maxHeld.
 const (
 	holdTime = 1100 * time.Millisecond

@@ -16,14 +16,14 @@ const (
 	maxIndicator = 1 << 10
 	// A status counts as a heartbeat if it follows the connection's previous one by at least minHeartbeat.
 	// Faster ones go to ingest, which shares the work of verification fairly.
-	minHeartbeat = 5 * time.Second
+	minHeartbeat = 2 * time.Second
 	// Apps send a typing indicator every few seconds, and do not wait for the OK. One that follows another
 	// within minTyping is not batched, because its sender probably does wait.
 	minTyping = time.Second
 )
 
 // inertTags are the tags that ingest ignores in a status.
-var inertTags = []string{"nonce", "client", "status"}
+var inertTags = []string{"nonce", "request", "client", "status"}
 
 // indicators remembers a connection's latest status and typing indicator.
 type indicators struct {

@@ -241,7 +241,7 @@ func (s *Submitter) Run(ctx context.Context) {
 }
 
 // sweepInterval is the resolution of deadlines, and the longest wait of a patient submission.
-const sweepInterval = 250 * time.Millisecond
+const sweepInterval = 500 * time.Millisecond
 
 // sweepLoop periodically sends the patient jobs, and fails those that have timed out. All gateways do so
 // at the same time, which lets ingest and fanout handle their events together.
