@@ -37,6 +37,7 @@ func TestRows_ChoosesShape(t *testing.T) {
 		{"address+tags/rows", nostr.Filter{Kinds: []nostr.Kind{30023}, Authors: keys(3), Tags: tags(tag('d', "x"))}},
 		{"authors/rows", nostr.Filter{Kinds: []nostr.Kind{0, 1}, Authors: keys(3)}},
 		{"authors.stepped/rows", nostr.Filter{Kinds: []nostr.Kind{0}, Authors: keys(maxAddresses + 1)}},
+		{"authors/rows", nostr.Filter{Kinds: []nostr.Kind{0}, Authors: keys(maxAddresses + 1), Since: new(int64)}},
 		{"tag+audience/rows", nostr.Filter{Tags: tags(e)}},
 		{"tag+tags+audience/rows", nostr.Filter{Tags: tags(p2, e)}},
 		{"tag+tags+channel/rows", nostr.Filter{Kinds: []nostr.Kind{9}, Authors: keys(1), Tags: tags(k, p2, e, h)}},

@@ -127,7 +127,8 @@ func buildPage(f *nostr.Filter, r access.Reader, out output, page *Page, limit i
 	}
 	s.Tags = a.addTags(tags)
 	a.addRange("", a["since"].(int64), a["until"].(int64))
-	if out == outRows && s.Driver.canStep() && !s.TopLevel && a.driverValues(s.Driver)*limit >= stepThreshold {
+	if out == outRows && s.Driver.canStep() && !s.TopLevel && a.driverValues(s.Driver)*limit >= stepThreshold &&
+		a["since"].(int64) < a.lastTime(r.Now)-firstStep {
 		s.Stepped = true
 		a.addSteps(r.Now)
 	}
@@ -224,11 +225,17 @@ func (a arguments) driverValues(d Driver) int {
 	}
 }
 
+// lastTime returns the time from which the steps look back. A filter that fits in the first step, as an
+// app's replay after a reconnect does, is not stepped, because the statement costs more to start and to sort.
+func (a arguments) lastTime(now int64) int64 {
+	return max(min(a["until"].(int64), now), math.MinInt64+secondStep+1)
+}
+
 // addSteps splits [since, until] into three disjoint ranges, newest first. A range may be empty.
 func (a arguments) addSteps(now int64) {
 	since := a["since"].(int64)
 	until := a["until"].(int64)
-	newest := max(min(until, now), math.MinInt64+secondStep+1)
+	newest := a.lastTime(now)
 	first := newest - firstStep
 	second := newest - secondStep
 	a.addRange("1", max(since, first), until)
