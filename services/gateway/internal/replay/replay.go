@@ -115,9 +115,9 @@ func (g *Guard) Claim(community tenant.ID, ev *nostr.Event) (func(context.Contex
 func (g *Guard) confirm(ctx context.Context, c *claim) (sufficient bool, err error) {
 	g.mu.Lock()
 	deaf := g.deaf
-	unsent := g.pending[c.id] == c
+	due := g.pending[c.id] == c || len(g.unsent) == maxUnsent
 	g.mu.Unlock()
-	if unsent { // otherwise, it has left with another request's claim
+	if due { // otherwise, c has left with another request's claim
 		select {
 		case g.wake <- struct{}{}:
 		default:
