@@ -27,6 +27,9 @@
 //	kinds    kinds                                 events_kind
 //	time     none of the above                     events_time
 //
+// The table cannot know whether a tag is rarer than a channel. If a filter offers several of the drivers
+// tag, channel, authors and kinds, [Plan.Refine] counts their index entries and takes the cheapest.
+//
 // A resume always has the driver log, which scans a range of events_pkey in commit order.
 //
 // The indexes are ordered by ord (see package commitlog), so a scan stops at the limit even if many

@@ -21,10 +21,16 @@ type Plan struct {
 	SQL string
 	// Args are the positional arguments.
 	Args []any
+
+	// choice is set until Refine has run, if another driver could be cheaper.
+	choice *choice
+	// subscribed is the argument of CheckChannels.
+	subscribed []string
 }
 
 // CheckChannels makes a plan from Rows also return which of the channels the reader can read.
 func (p *Plan) CheckChannels(channels []string) {
+	p.subscribed = channels
 	p.Args[slices.Index(statementOf(p.Shape).params, "subscribed")] = channels
 }
 
@@ -101,38 +107,74 @@ func buildPage(f *nostr.Filter, r access.Reader, out output, page *Page, limit i
 	if !ok {
 		return Plan{}, false
 	}
-	tags := tagsOf(f)
-	s.Driver = chooseDriver(f, a["channels"].([]string), tags)
 	s.out = out
 	if page != nil {
 		s.Paged = true
 		s.TopLevel = page.TopLevel
 		a.addPage(page, rows)
 	}
+	q := &request{shape: s, args: a, tags: tagsOf(f), kinds: f.Kinds, now: r.Now}
+	first := scan{driver: chooseDriver(f, q.channels(), q.tags)}
+	if first.driver == DriverText && !a.addText(f, r, page, out) {
+		return Plan{}, false
+	}
+	a.addRange("", a["since"].(int64), a["until"].(int64))
+	p := q.plan(first)
+	if scans := q.scans(first); len(scans) > 1 {
+		p.choice = &choice{request: q, scans: scans}
+	}
+	return p, true
+}
+
+// request is a query whose driver is still open.
+type request struct {
+	shape Shape
+	args  arguments
+	tags  []condition
+	kinds []nostr.Kind
+	now   int64
+}
+
+func (q *request) channels() []string { return q.args["channels"].([]string) }
+
+// scan is a driver. For DriverTag and DriverAction, tag is an index into request.tags.
+type scan struct {
+	driver Driver
+	tag    int
+}
+
+// plan returns the plan that produces its candidates with c.
+func (q *request) plan(c scan) Plan {
+	s, a := q.drive(c)
+	if s.out == outRows && s.Driver.canStep() && !s.TopLevel &&
+		int64(a.driverValues(s.Driver))*a["limit"].(int64) >= stepThreshold &&
+		a["since"].(int64) < a.lastTime(q.now)-firstStep {
+		s.Stepped = true
+		a.addSteps(q.now)
+	}
+	return a.bind(s)
+}
+
+// drive returns the shape and the arguments for c. The arguments are valid until the next call.
+func (q *request) drive(c scan) (Shape, arguments) {
+	s := q.shape
+	s.Driver = c.driver
+	a := q.args
+	tags := q.tags
 	switch s.Driver {
-	case DriverText:
-		if !a.addText(f, r, page, out) {
-			return Plan{}, false
-		}
 	case DriverTag, DriverAction:
-		s.MultiValue = len(tags[0].values) > 1
-		a["value"] = tags[0].values[0]
-		a["values"] = tags[0].values
-		tags = tags[1:]
+		s.MultiValue = len(tags[c.tag].values) > 1
+		a["value"] = tags[c.tag].values[0]
+		a["values"] = tags[c.tag].values
+		tags = slices.Concat(tags[:c.tag], tags[c.tag+1:])
 	case DriverChannel:
-		s.ByKind = !s.TopLevel && scansByKind(f.Kinds, a["channels"].([]string))
+		s.ByKind = !s.TopLevel && scansByKind(q.kinds, q.channels())
 	case DriverAuthors:
 		a["authorkeys"] = authorKeys(a["authors"].([][]byte))
 	default:
 	}
 	s.Tags = a.addTags(tags)
-	a.addRange("", a["since"].(int64), a["until"].(int64))
-	if out == outRows && s.Driver.canStep() && !s.TopLevel && a.driverValues(s.Driver)*limit >= stepThreshold &&
-		a["since"].(int64) < a.lastTime(r.Now)-firstStep {
-		s.Stepped = true
-		a.addSteps(r.Now)
-	}
-	return a.bind(s), true
+	return s, a
 }
 
 // prepare returns the parts of the shape and the arguments that do not depend on the driver. It
@@ -167,11 +209,16 @@ type arguments map[string]any
 // bind returns the plan for s.
 func (a arguments) bind(s Shape) Plan {
 	st := statementOf(s)
-	p := Plan{Shape: s, SQL: st.sql, Args: make([]any, len(st.params))}
+	return Plan{Shape: s, SQL: st.sql, Args: a.list(st)}
+}
+
+// list returns the positional arguments of st.
+func (a arguments) list(st statement) []any {
+	list := make([]any, len(st.params))
 	for i, name := range st.params {
-		p.Args[i] = a[name]
+		list[i] = a[name]
 	}
-	return p
+	return list
 }
 
 // addPage binds the arguments of a page of up to rows events.
@@ -220,6 +267,8 @@ func (a arguments) driverValues(d Driver) int {
 		return len(a["authors"].([][]byte))
 	case DriverKinds:
 		return len(a["kinds"].([]int32))
+	case DriverTag:
+		return len(a["values"].([][]byte))
 	default:
 		return 1
 	}
@@ -243,7 +292,7 @@ func (a arguments) addSteps(now int64) {
 	a.addRange("3", since, min(until, second-1))
 }
 
-// chooseDriver selects the driver as described in the package comment. DriverTag and DriverAction
+// chooseDriver selects the first driver as described in the package comment. DriverTag and DriverAction
 // scan tags[0].
 func chooseDriver(f *nostr.Filter, channels []string, tags []condition) Driver {
 	switch {

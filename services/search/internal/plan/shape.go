@@ -184,9 +184,9 @@ func possible(s Shape) bool {
 	switch s.Driver {
 	case DriverChannel:
 		return !s.MultiValue && s.Channel
-	case DriverAuthors:
+	case DriverKinds:
 		return !s.MultiValue && !s.Channel
-	case DriverKinds, DriverTime:
+	case DriverTime:
 		return !s.MultiValue && !s.Channel && !s.Tags
 	case DriverTag:
 		return true
@@ -204,6 +204,9 @@ func All() map[string]string {
 	all := make(map[string]string)
 	for s, st := range statements() {
 		all[s.String()] = st.sql
+	}
+	for s, st := range probes {
+		all["probe."+s.String()] = st.sql
 	}
 	return all
 }

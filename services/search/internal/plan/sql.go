@@ -103,7 +103,7 @@ var sources = [numDrivers]source{
 	DriverKinds: {
 		outer:      `unnest(@kinds::int[]) AS d (kind)`,
 		scan:       `ingest.events e`,
-		conditions: `e.community_id = @community AND e.kind = d.kind AND ` + eventInRange,
+		conditions: `e.community_id = @community AND e.kind = d.kind AND ` + eventInRange + ` AND ` + authorMatches,
 		order:      "e.ord",
 	},
 	DriverAction: {
@@ -160,9 +160,12 @@ func kindList(match func(kind.Rules) bool) string {
 	return strings.Join(list, ", ")
 }
 
+// tagKeys produces the key of each of the driver's tag values.
+var tagKeys = `(SELECT ` + tagKey("v.tag") + ` AS key FROM unnest(@values::bytea[]) AS v (tag) OFFSET 0) AS d`
+
 // multiValueSource is the source for DriverTag with several values.
 var multiValueSource = source{
-	outer:      `(SELECT ` + tagKey("v.tag") + ` AS key FROM unnest(@values::bytea[]) AS v (tag) OFFSET 0) AS d`,
+	outer:      tagKeys,
 	scan:       `ingest.event_tags k` + lookupBySeq,
 	conditions: `k.key = d.key AND ` + tagMatches + ` AND ` + authorMatches,
 	order:      "k.ord",

@@ -35,6 +35,8 @@ type node struct {
 	Rows     float64  `json:"Actual Rows"`
 	Loops    float64  `json:"Actual Loops"`
 	Removed  float64  `json:"Rows Removed by Filter"`
+	Hit      int      `json:"Shared Hit Blocks"`
+	Read     int      `json:"Shared Read Blocks"`
 	Plans    []node   `json:"Plans"`
 }
 
@@ -281,7 +283,7 @@ func (s *Store) explain(t *testing.T, p plan.Plan, tuned bool) (tree node) {
 			return err
 		}
 		var text []byte
-		err := conn.QueryRow(ctx, "EXPLAIN (ANALYZE, TIMING OFF, COSTS OFF, FORMAT JSON) EXECUTE explained("+
+		err := conn.QueryRow(ctx, "EXPLAIN (ANALYZE, BUFFERS, TIMING OFF, COSTS OFF, FORMAT JSON) EXECUTE explained("+
 			strings.Join(args, ", ")+")",
 			pgx.QueryExecModeSimpleProtocol).Scan(&text)
 		if err != nil {

@@ -260,11 +260,14 @@ type reading struct {
 	observe Observer
 }
 
-// runBatch runs r in one round trip, and returns the head in its snapshot.
+// runBatch refines the plans of r, runs them in one round trip, and returns the head in its snapshot.
 func (s *Store) runBatch(ctx context.Context, r reading) (h head, err error) {
 	err = s.readFresh(ctx, func(ctx context.Context, conn *pgx.Conn, onReplica bool) error {
 		h = head{}
 		r.reset()
+		if err := r.refine(ctx, conn); err != nil {
+			return err
+		}
 		alone := r.hasHead && len(r.plans) == 1 && !isFullText(&r.plans[0])
 		b := &pgx.Batch{}
 		if !alone && !onReplica {
@@ -280,6 +283,21 @@ func (s *Store) runBatch(ctx context.Context, r reading) (h head, err error) {
 		return h.requirePrimary()
 	})
 	return h, err
+}
+
+// refine lets each plan choose its driver.
+func (r *reading) refine(ctx context.Context, conn *pgx.Conn) error {
+	for i := range r.plans {
+		err := r.plans[i].Refine(func(sql string, args []any) (e plan.Extent, err error) {
+			//nolint:forbidigo // package plan generates the statement, and tests its plans
+			err = conn.QueryRow(ctx, sql, args...).Scan(&e.Entries, &e.Span)
+			return e, err
+		})
+		if err != nil {
+			return fmt.Errorf("choose an index for plan %s: %w", r.plans[i].Shape, err)
+		}
+	}
+	return nil
 }
 
 // queue adds the statements of r to b.

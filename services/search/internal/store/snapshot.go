@@ -45,6 +45,9 @@ func (s Snapshot) Query(
 // runBatch is like [Store.runBatch].
 func (s Snapshot) runBatch(ctx context.Context, r reading) (h head, err error) {
 	r.reset()
+	if err := r.refine(ctx, s.Conn); err != nil {
+		return h, err
+	}
 	b := &pgx.Batch{}
 	r.queue(b, &h)
 	if err := s.Conn.SendBatch(ctx, b).Close(); err != nil || s.onReplica {
