@@ -78,8 +78,8 @@ type site struct {
 	company *scenario.Scenario
 }
 
-// withSites builds the company at each site, calls use, and removes the data.
-func (o options) withSites(ctx context.Context, sites []*site, use func() error) error {
+// withSites builds the company at each site, and calls use. It removes the data unless it fails.
+func (o options) withSites(ctx context.Context, sites []*site, use func() error) (err error) {
 	debug.SetGCPercent(gcPercent)
 	if err := local.RaiseFileLimit(); err != nil {
 		return err
@@ -88,7 +88,13 @@ func (o options) withSites(ctx context.Context, sites []*site, use func() error)
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir)
+	defer func() {
+		if err == nil {
+			err = os.RemoveAll(dir)
+		} else {
+			err = fmt.Errorf("%w; logs are in %s", err, dir)
+		}
+	}()
 	for _, s := range sites {
 		s.options = o
 		s.config = local.Config{

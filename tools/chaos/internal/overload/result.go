@@ -112,7 +112,7 @@ func (s *suite) add(details *report.Report) {
 	}
 	r.DeliveryP99 = ops[fleet.OpDeliver].P99
 	r.OpenP99 = ops[fleet.OpOpen].P99
-	r.LagP99 = details.Total().Ops[report.OpLag].P99
+	r.LagP99 = combine(details.Steps[1:]).Ops[report.OpLag].P99 // the first step connects the users
 	for _, sample := range details.Timeline {
 		r.GatewayMiB = max(r.GatewayMiB, sample.Usage["gateway-2"].MemoryMiB)
 	}
