@@ -45,6 +45,8 @@ type Message struct {
 	Reactions map[string]int `json:"reactions,omitempty"`
 	// Replies is the size of the message's thread. Only History sets it.
 	Replies int `json:"replies,omitempty"`
+	// Canvas is true if Text is the channel's canvas, which Author saved last. Only Search sets it.
+	Canvas bool `json:"canvas,omitempty"`
 	// Snippet is the part of Text that matches the query. Only Search sets it.
 	Snippet string `json:"snippet,omitempty"`
 }
@@ -117,12 +119,12 @@ func (c *Client) read(ctx context.Context, in api.Timeline, page Page) (result M
 	return result, err
 }
 
-// Search returns up to limit messages, best match first. The query supports "phrases", OR, -word,
-// word*, from:USER, in:CHANNEL, before:DATE, after:DATE and has:link.
+// Search returns up to limit messages and canvases, best match first. The query supports "phrases", OR,
+// -word, word*, from:USER, in:CHANNEL, before:DATE, after:DATE and has:link.
 func (c *Client) Search(ctx context.Context, query string, limit int) (result Messages, err error) {
 	var events []Event
 	var snippets []string
-	kinds := append([]nostr.Kind{nostr.KindThread, nostr.KindComment}, messageKinds...)
+	kinds := append([]nostr.Kind{nostr.KindThread, nostr.KindComment, nostr.KindCanvas}, messageKinds...)
 	request := api.SearchRequest{Query: query, Kinds: kinds}
 	for more := true; more && len(events) < limit; {
 		request.Limit = min(limit-len(events), searchPageSize)
@@ -145,6 +147,7 @@ func (c *Client) Search(ctx context.Context, query string, limit int) (result Me
 	result.Messages, err = c.render(ctx, events)
 	for i := range result.Messages {
 		result.Messages[i].Snippet = snippets[i]
+		result.Messages[i].Canvas = events[i].Kind == nostr.KindCanvas
 	}
 	return result, err
 }

@@ -77,7 +77,7 @@ func TestOf(t *testing.T) {
 
 func TestList(t *testing.T) {
 	list := kind.List
-	require.Equal(t, []nostr.Kind{0, 1, 9, 11, 1063, 1111, 1618, 1621, 30023, 40002, 45001, 45003},
+	require.Equal(t, []nostr.Kind{0, 1, 9, 11, 1063, 1111, 1618, 1621, 30023, 40002, 40008, 40100, 45001, 45003},
 		list(func(r kind.Rules) bool { return r.Searchable }))
 	require.Equal(t, []nostr.Kind{78, 9021, 30078, 30179, 30300, 30350, 41010, 41011, 41012, 46020, 46030, 46031},
 		list(func(r kind.Rules) bool {

@@ -30,13 +30,16 @@ var workspaceKinds = []Info{
 	},
 	{
 		First: nostr.KindMessageDiff, Name: "MessageDiff", Description: "channel message containing a diff",
-		Rules: Rules{Scope: Channel, Triggers: true},
+		Rules: Rules{Scope: Channel, Searchable: true, Triggers: true},
 	},
 	{
 		First: nostr.KindSystemMessage, Name: "SystemMessage", Description: "notice in a channel",
 		Rules: Rules{Scope: Channel, Sender: Relay},
 	},
-	{First: nostr.KindCanvas, Name: "Canvas", Description: "shared channel document", Rules: Rules{Scope: Channel}},
+	{
+		First: nostr.KindCanvas, Name: "Canvas", Description: "shared channel document",
+		Rules: Rules{Scope: Channel, Searchable: true},
+	},
 	{
 		First: nostr.KindChannelSummary, Name: "ChannelSummary", Description: "channel summary",
 		Rules: Rules{Class: Unstored, Sender: Relay},

@@ -77,6 +77,9 @@ func authorLabel(m *sdk.Message) string {
 
 // notes returns what a chat client shows below a message.
 func notes(m *sdk.Message) (list []string) {
+	if m.Canvas {
+		list = append(list, "the channel's canvas")
+	}
 	if m.Edited {
 		list = append(list, "edited")
 	}

@@ -118,6 +118,16 @@ test("agents, diffs, recordings, the canvas and repositories are shown", async (
     await expect(page.getByRole("heading", { name: "Our plan" })).toBeVisible();
   });
 
+  await test.step("search finds the canvas, and opens it", async () => {
+    await expect(async () => {
+      await page.goto(`${owner.origin}/#/search/q=plan`);
+      await page.reload();
+      await expect(link(page, "Our plan")).toBeVisible({ timeout: 2000 });
+    }).toPass();
+    await link(page, "Our plan").click();
+    await expect(page.getByRole("heading", { name: "Our plan" })).toBeVisible();
+  });
+
   await test.step("a save that loses a race is refused, and keeps its text", async () => {
     const slow = await newPage();
     await slow.routeWebSocket(/./, (socket) => {

@@ -107,6 +107,7 @@ func formatMessage(m sdk.Message, label string, showID bool, now time.Time) stri
 	parts = append(parts, formatTime(m.Time.Unix(), now), formatAuthor(m))
 	add(m.Channel != "", "#"+command.Printable(m.Channel))
 	add(label != "", label)
+	add(m.Canvas, "[canvas]")
 	add(m.Text != "", printableLines(cmp.Or(m.Snippet, m.Text), "           "))
 	add(m.Edited, "(edited)")
 	for _, emoji := range slices.Sorted(maps.Keys(m.Reactions)) {

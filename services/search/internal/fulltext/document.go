@@ -137,7 +137,11 @@ func nameTerms(name string) []string {
 var hasValues = []string{"link", "code", "file", "image", "video", "audio"}
 
 func messageFields(e *nostr.Event) (lines, attributes []string) {
-	for _, name := range []string{"title", "subject", "summary"} {
+	headings := []string{"title", "subject", "summary"}
+	if e.Kind == nostr.KindMessageDiff {
+		headings = []string{"description", "file"}
+	}
+	for _, name := range headings {
 		value, _ := e.Tags.First(name)
 		lines = append(lines, value)
 	}

@@ -13,7 +13,7 @@ import (
 
 func TestKinds(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, []nostr.Kind{0, 1, 9, 11, 1063, 1111, 1618, 1621, 30023, 40002, 45001, 45003}, Kinds())
+	require.Equal(t, []nostr.Kind{0, 1, 9, 11, 1063, 1111, 1618, 1621, 30023, 40002, 40008, 40100, 45001, 45003}, Kinds())
 	for _, k := range []nostr.Kind{4, 1059, 21059, 7, 1984} {
 		require.False(t, IsIndexed(k), k)
 	}

@@ -126,9 +126,18 @@ alternatives AS MATERIALIZED (
         ) AS e
         WHERE ` + access.ReadableEvent + ` OFFSET 0
     ) AS k` + lookupBySeq + `{checks}
-    WHERE ` + access.ReaderAdmitted + ` AND ` + unexpired + ` AND ` + idMatches + ` AND ` + authorMatches + `{cursor}
+    WHERE ` + access.ReaderAdmitted + ` AND ` + unexpired + ` AND ` + idMatches + ` AND ` + authorMatches + `
+        AND ` + isCurrent + `{cursor}
     LIMIT @limit
 )`
+
+// isCurrent is false if event e is an earlier version of a canvas. Every version is indexed, because deleting
+// one makes the previous one current.
+var isCurrent = `(e.kind IS DISTINCT FROM 40100 OR e.id IS NOT DISTINCT FROM (
+            SELECT v.id FROM ingest.events v
+            WHERE v.community_id = @community AND v.channel_id = e.channel_id AND nullif(v.kind, 9) = 40100
+                AND ` + access.Live("@community", "v", "@now") + `
+            ORDER BY v.ord DESC LIMIT 1))`
 
 // documentMatches is true if document d matches the filter. Authors are compared only by prefix.
 const documentMatches = `(@kinds::int[] IS NULL OR d.kind = ANY (@kinds::int[]))

@@ -1,11 +1,11 @@
 import { Button, Code, Group, Text, TextInput } from "@mantine/core";
 import { useDebouncedValue } from "@mantine/hooks";
-import { Paperclip, SearchIcon, SearchX } from "lucide-react";
+import { NotebookText, Paperclip, SearchIcon, SearchX } from "lucide-react";
 import { useEffect, useState } from "react";
 import useSWRInfinite from "swr/infinite";
 import { Link, useLocation } from "wouter";
 import { navigate } from "wouter/use-hash-location";
-import { messageKinds, tagValue } from "../relay/events";
+import { Kind, messageKinds, tagValue } from "../relay/events";
 import { api } from "../relay/http";
 import { attachmentsOf, nameOf } from "../relay/media";
 import type { SearchHit, SearchPage, SearchRequest } from "../relay/schema";
@@ -58,7 +58,7 @@ function Results({ query }: { query: string }) {
     (_, previous: SearchPage | null): SearchRequest => ({
       query,
       prefix: true,
-      kinds: messageKinds,
+      kinds: [...messageKinds, Kind.Canvas],
       cursor: previous?.next_cursor,
     }),
     (body) => api("POST /search", { body }),
@@ -93,7 +93,7 @@ function Results({ query }: { query: string }) {
 }
 
 /** Snippets are fragments of Markdown source, which cannot be parsed on their own. */
-const stripMarkers = (text: string) => text.replace(/```\w*|`|\*\*|~~/g, "");
+const stripMarkers = (text: string) => text.replace(/```\w*|`|\*\*|~~|^#{1,6} /g, "");
 
 /** Removes the links to attachments, which are named by their hashes, and what a fragment has left of them. */
 const stripFiles = (text: string) =>
@@ -107,6 +107,7 @@ const highlight = (snippet: Snippet, clean = (text: string) => text) =>
 
 function Result({ event, snippet }: SearchHit) {
   const channel = tagValue(event, "h");
+  const isCanvas = event.kind === Kind.Canvas;
   const files = attachmentsOf(event);
   const lines = linesOf(snippet);
   const body = lines
@@ -115,9 +116,15 @@ function Result({ event, snippet }: SearchHit) {
   const markedName = (name: string) =>
     highlight(lines.find((line) => textOf(line) === name) ?? [{ text: name, match: false }]);
   return (
-    <Link className="card" to={contextPath(event)}>
+    <Link className="card" to={isCanvas ? `/canvas/${channel}` : contextPath(event)}>
       <Group gap="xs" mb={6}>
-        <Author message={event} />
+        {isCanvas ? (
+          <Group gap={6} fw={600}>
+            <NotebookText /> Canvas
+          </Group>
+        ) : (
+          <Author message={event} />
+        )}
         <Text size="xs" c="dimmed">
           <ChannelLabel id={channel} /> · {formatDateTime(event.created_at)}
         </Text>
