@@ -307,9 +307,9 @@ func TestImportBuzz(t *testing.T) {
 	var packs []string
 	commit := b.push(&packs)
 
-	b.sql(`UPDATE _sqlx_migrations SET version = 33`)
-	b.fails("schema version 33", b.args...)
-	b.sql(`UPDATE _sqlx_migrations SET version = 32`)
+	b.sql(`INSERT INTO _sqlx_migrations VALUES (33, false)`)
+	b.fails("migration 33", b.args...)
+	b.sql(`UPDATE _sqlx_migrations SET success = true`)
 	planned := b.move("--dry-run")
 	b.fails("community not found", "export", buzzHost)
 	for host, access := range map[string]string{"open.test": "open", "squatted.test": "closed"} {

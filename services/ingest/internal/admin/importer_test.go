@@ -215,3 +215,32 @@ func TestApplyRecords_NeverTakesOverWhatWasCreatedHere(t *testing.T) {
 	require.Contains(t, f.ChannelEvents("hall", nostr.KindGroupMetadata)[0].Tags, nostr.Tag{"name", "Ours"})
 	require.Empty(t, f.digests(), "the next import must try a rejected record again")
 }
+
+func TestApplyRecords_DoesNotAdoptAMemberWhoWasAddedHere(t *testing.T) {
+	t.Parallel()
+	f := newImportFixture(t)
+	f.PutMember(f.Community, "ann", access.RoleMember)
+	ann := memberRecord("ann", "member")
+	f.mustApply(ann, f.channelRecord("hall", "Hall"), seatRecord("hall", "owner", "owner"))
+	f.MustSend("owner", nostr.KindPutUser, "hall", storetest.P("ann"))
+	f.mustApply(seatRecord("hall", "ann", "member"))
+
+	f.mustReject("another role here", memberRecord("ann", "admin"))
+	f.mustReject("another role here", seatRecord("hall", "ann", "admin"))
+	f.mustReject("added here", removal(seatRecord("hall", "ann", "")))
+	f.mustReject("added here", removal(ann))
+	require.Equal(t, "member", f.roles()[hexKey("ann")])
+	require.Equal(t, "member", f.ChannelMembers("hall")[hexKey("ann")])
+
+	f.MustSend("owner", nostr.KindRelayRemoveMember, "", storetest.P("ann"))
+	f.mustReject(removedHere, memberRecord("ann", "admin"))
+}
+
+func TestApplyRecords_LetsTheFounderFollowTheSource(t *testing.T) {
+	t.Parallel()
+	f := newImportFixture(t)
+	founder := memberRecord("owner", "owner")
+	founder.Founder = true
+	f.mustApply(founder, memberRecord("ann", "owner"), memberRecord("owner", "member"))
+	require.Equal(t, map[string]string{hexKey("owner"): "member", hexKey("ann"): "owner"}, f.roles())
+}

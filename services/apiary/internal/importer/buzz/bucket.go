@@ -13,6 +13,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	importerv1 "github.com/apiary-relay/apiary/proto/gen/apiary/importer/v1"
 	"github.com/apiary-relay/apiary/services/apiary/internal/importer"
 	"github.com/apiary-relay/apiary/services/apiary/internal/progress"
@@ -58,32 +59,75 @@ func (im *copier) skipLost(itemType, id string, err error) error {
 	return err
 }
 
-// readMentions returns the authors of the imported events that link to each file. Buzz does not record
-// uploaders, and any author can share any file there. A file that only other events link to has no
-// authors.
-func (im *copier) readMentions(ctx context.Context) (map[string][]nostr.PubKey, error) {
-	authors := map[string][]nostr.PubKey{}
-	var hash, channel string
-	var author nostr.PubKey
+// sqlAttaches is true if event e gives its readers the file in link, once Buzz keeps files private. That
+// takes a tag or a profile's picture, not a link in the text, and an edit replaces the attachments.
+const sqlAttaches = `(e.tags::text ~ ('"(url |image |picture", "|emoji", "[^"]*", ")[^" ]*/' || link[1])
+        OR e.kind = 0 AND e.content ~ ('"(picture|banner)": *"[^"]*/' || link[1]))
+    AND NOT EXISTS (SELECT FROM events edit
+        WHERE edit.community_id = $1 AND edit.kind = 40003 AND edit.deleted_at IS NULL
+            AND (e.kind <> 40003 OR (edit.created_at, edit.id) > (e.created_at, e.id))
+            AND edit.tags @> jsonb_build_array(jsonb_build_array('e', CASE WHEN e.kind <> 40003 THEN encode(e.id, 'hex')
+                ELSE (SELECT t->>1 FROM jsonb_array_elements(e.tags) AS t WHERE t->>0 = 'e' LIMIT 1) END)))`
+
+// keepsFilesPrivate reports whether Buzz serves a file only to the readers of the events that attach it.
+// Earlier versions serve it to every member.
+func (im *copier) keepsFilesPrivate() bool { return im.schema.has("media_publications") }
+
+// mention stands for the imported events by one author in one channel, or outside of any, that link to a file.
+type mention struct {
+	author  nostr.PubKey
+	channel string
+	// attaches is true if Buzz serves the file to their readers.
+	attaches bool
+	// tagged is true if the link is in a tag. Here such a link can share a file whoever has uploaded it.
+	tagged bool
+}
+
+// readMentions returns the mentions of each file. They are empty if only events that are not imported link to it.
+func (im *copier) readMentions(ctx context.Context) (map[string][]mention, error) {
+	attaches := "true"
+	if im.keepsFilesPrivate() {
+		attaches = sqlAttaches
+	}
+	mentions := map[string][]mention{}
+	var hash string
+	var m mention
+	var number int32
 	var live bool
 	err := im.each(ctx, "links to files", `
-SELECT link[1], encode(pubkey, 'hex'), coalesce(channel_id::text, ''), deleted_at IS NULL
-FROM events, regexp_matches(content || ' ' || tags::text, '/([0-9a-f]{64})', 'g') AS link
-WHERE community_id = $1 GROUP BY 1, 2, 3, 4 ORDER BY min(created_at), 2`,
-		[]any{&hash, hexKey{&author}, &channel, &live}, func() error {
-			list := authors[hash]
-			if live && (channel == "" || im.state.imports(channel)) &&
-				len(list) < importer.MaxUploaders && !slices.Contains(list, author) {
-				list = append(list, author)
+SELECT link[1], encode(pubkey, 'hex'), coalesce(channel_id::text, ''), kind, deleted_at IS NULL, `+attaches+`,
+    strpos(tags::text, link[1]) > 0
+FROM events e, regexp_matches(content || ' ' || tags::text, '/([0-9a-f]{64})', 'g') AS link
+WHERE community_id = $1 GROUP BY 1, 2, 3, 4, 5, 6, 7 ORDER BY min(created_at), 2`,
+		[]any{&hash, hexKey{&m.author}, &m.channel, &number, &live, &m.attaches, &m.tagged}, func() error {
+			list := mentions[hash]
+			if live && (m.channel == "" || im.state.imports(m.channel)) && !im.state.erased[m.author] &&
+				kind.Of(nostr.Kind(number)).Known {
+				list = append(list, m)
 			}
-			authors[hash] = list
+			mentions[hash] = list
 			return nil
 		})
-	return authors, err
+	return mentions, err
+}
+
+// uploadersOf returns the authors who have attached a file. They count as its uploaders here, so that their
+// links share it. It returns false if one of those links would share it in a channel that lacks it in Buzz.
+func uploadersOf(mentions []mention) (uploaders []nostr.PubKey, ok bool) {
+	attached := map[string]bool{}
+	for _, m := range mentions {
+		attached[m.channel] = attached[m.channel] || m.attaches
+		if m.attaches && len(uploaders) < importer.MaxUploaders && !slices.Contains(uploaders, m.author) {
+			uploaders = append(uploaders, m.author)
+		}
+	}
+	return uploaders, !slices.ContainsFunc(mentions, func(m mention) bool {
+		return !attached[m.channel] && (m.tagged || slices.Contains(uploaders, m.author))
+	})
 }
 
 func (im *copier) copyFiles(ctx context.Context) error {
-	authors, err := im.readMentions(ctx)
+	mentions, err := im.readMentions(ctx)
 	if err != nil {
 		return err
 	}
@@ -98,9 +142,15 @@ func (im *copier) copyFiles(ctx context.Context) error {
 	defer func() { _ = bar.Close() }()
 	for _, name := range names {
 		_ = bar.Add(1)
-		uploaders, linked := authors[name]
-		if linked && len(uploaders) == 0 && !strings.Contains(im.state.icon, name) {
-			im.to.Report.Skip("files", name, "only deleted or skipped events link to it")
+		links, linked := mentions[name]
+		uploaders, ok := uploadersOf(links)
+		switch {
+		case strings.Contains(im.state.icon, name), ok && len(uploaders) > 0:
+		case !ok:
+			im.to.Report.Skip("files", name, "a link would share it with readers who cannot download it from Buzz")
+			continue
+		case linked || im.keepsFilesPrivate():
+			im.to.Report.Skip("files", name, "no imported event attaches it")
 			continue
 		}
 		if len(uploaders) == 0 { // it is the icon, or an encrypted event may link to it

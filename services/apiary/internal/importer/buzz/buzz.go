@@ -7,7 +7,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"github.com/jackc/pgx/v5"
 
@@ -19,10 +21,6 @@ import (
 	"github.com/apiary-relay/apiary/services/apiary/internal/importer"
 )
 
-// schemaVersion is the number of Buzz's last migration at commit 040b203f. Another version may keep
-// access rules in places that the import does not read.
-const schemaVersion = 32
-
 // sourceFlags locate a Buzz community.
 type sourceFlags struct {
 	PostgresURL config.Secret `help:"URL of Buzz's database (its DATABASE_URL). Read access is enough." placeholder:"URL"`
@@ -33,6 +31,7 @@ type sourceFlags struct {
 	SecretKey   config.Secret `help:"S3 secret access key."`
 	SourceHost  string        `name:"host" help:"The community's host in Buzz, with any port. The default is HOST." env:"-" placeholder:"HOST"`
 	Open        bool          `help:"Declare that Buzz admits non-members, because BUZZ_REQUIRE_RELAY_MEMBERSHIP is off." env:"-"`
+	Ignore      []string      `help:"Declare that these unknown tables, columns or values restrict nothing. Use the names in the import's error." env:"-" placeholder:"NAME"`
 }
 
 // Import is the "apiary import buzz" command.
@@ -50,6 +49,7 @@ type copier struct {
 	env command.Env
 	// tx is a read-only snapshot of Buzz's database, so events and access rules are consistent.
 	tx     pgx.Tx
+	schema schema
 	bucket objstore.Store
 	// id is the community's UUID in Buzz.
 	id string
@@ -98,24 +98,17 @@ func (c *Import) Run(ctx context.Context, env command.Env) (err error) {
 
 // inspect checks the source and reads its state, before anything is written.
 func (im *copier) inspect(ctx context.Context) error {
-	// The snapshot stays open while files are copied.
-	_, err := im.tx.Exec(ctx, `SET LOCAL idle_in_transaction_session_timeout = 0; SET LOCAL statement_timeout = 0`)
+	// The snapshot stays open while files are copied. Without row security, a policy that would hide rows from
+	// the role, such as bans, is an error.
+	_, err := im.tx.Exec(ctx,
+		`SET LOCAL idle_in_transaction_session_timeout = 0; SET LOCAL statement_timeout = 0; SET LOCAL row_security = off`)
 	if err != nil {
 		return fmt.Errorf("read Buzz's database: %w", err)
 	}
-	var version int64
-	var complete bool
-	err = im.tx.QueryRow(ctx, `SELECT coalesce(max(version), 0), coalesce(bool_and(success), true) FROM _sqlx_migrations`).
-		Scan(&version, &complete)
-	switch {
-	case err != nil:
-		return fmt.Errorf("read Buzz's schema version: %w; check that --buzz.postgres-url names Buzz's database", err)
-	case version != schemaVersion || !complete:
-		return fmt.Errorf("the database has schema version %d, and this release imports only the complete version %d; "+
-			"upgrade the older of Buzz and Apiary", version, schemaVersion)
-	}
-	if err := im.findCommunity(ctx); err != nil {
-		return err
+	for _, step := range []func(context.Context) error{im.readSchema, im.findCommunity, im.checkSchema} {
+		if err := step(ctx); err != nil {
+			return err
+		}
 	}
 	for _, err := range im.bucket.List(ctx, im.fileDir()) {
 		if err != nil {
@@ -128,10 +121,15 @@ func (im *copier) inspect(ctx context.Context) error {
 
 func (im *copier) findCommunity(ctx context.Context) error {
 	host := cmp.Or(im.Buzz.SourceHost, im.Host)
-	var archived bool
+	var archived, needsProvider bool
+	provider := im.schema.or("communities.requires_nip_fi", "false")
+	if im.schema.has("community_nip_fi_issuers") {
+		provider += ` OR EXISTS (SELECT FROM community_nip_fi_issuers i WHERE i.community_id = communities.id)`
+	}
 	err := im.tx.QueryRow(ctx, `
-SELECT id::text, coalesce(icon, ''), archived_at IS NOT NULL FROM communities
-WHERE lower(host) = lower($1) AND deletion_state = 'active'`, host).Scan(&im.id, &im.state.icon, &archived)
+SELECT id::text, coalesce(icon, ''), archived_at IS NOT NULL, `+provider+` FROM communities
+WHERE lower(host) = lower($1) AND deletion_state = 'active'`, host).
+		Scan(&im.id, &im.state.icon, &archived, &needsProvider)
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
 		return command.Usagef("found no community %s in Buzz; set --buzz.host to its host there, with any port", host)
@@ -139,6 +137,9 @@ WHERE lower(host) = lower($1) AND deletion_state = 'active'`, host).Scan(&im.id,
 		return fmt.Errorf("find the community in Buzz: %w", err)
 	case archived && !im.WidenAccess:
 		return command.Usagef("%s is archived in Buzz, so nobody can read it; unarchive it or pass --widen-access", host)
+	case needsProvider && !im.WidenAccess:
+		return command.Usagef("%s requires a token from an identity provider in Buzz, and here a member's key would be "+
+			"enough; remove the members whom the provider refuses, and pass --widen-access", host)
 	}
 	// Buzz accepts these kinds from no client.
 	var key []byte
@@ -175,6 +176,9 @@ func (im *copier) run(ctx context.Context) (err error) {
 	}
 	for _, t := range reportOrder {
 		im.to.Report.Of(t)
+	}
+	for _, r := range im.state.records {
+		r.Founder = r.GetType() == memberRecord && r.GetId() == im.to.Founder.String()
 	}
 	for _, s := range im.state.skipped {
 		im.to.Report.Skip(s.itemType, s.id, s.reason)
@@ -253,6 +257,17 @@ func (im *copier) advise() {
 		report.Notef("After stopping Buzz, repeat the command with --final. Scheduled workflows paused until then: %d.",
 			im.state.paused)
 	}
+	for _, note := range slices.Sorted(maps.Keys(im.state.narrowed)) {
+		report.Notef("%s: %s.", note, strings.Join(im.state.narrowed[note], ", "))
+	}
+	if n := len(im.state.erased); n > 0 {
+		report.Notef("Users whom Buzz has deleted: %d. They are banned, and their events are left out. What an earlier "+
+			"run imported stays if Buzz has purged it since; import into a new community to be rid of it.", n)
+	}
 	report.Notef("Not imported: the audit and moderation logs, closed reports, workflow runs, pending approvals, " +
-		"API tokens and join policy acceptances.")
+		"API tokens, join policy acceptances, and any artifacts, labels, default channels, server-side read positions " +
+		"and deletion requests that Buzz has not begun.")
+	if len(im.state.unknown) > 0 {
+		report.Notef("Left behind, because this release does not know them: %s.", strings.Join(im.state.unknown, ", "))
+	}
 }

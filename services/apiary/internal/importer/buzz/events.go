@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
@@ -21,6 +22,9 @@ const (
 	lookupEvents = 5000
 	lookupBytes  = 8 << 20
 )
+
+// isOpen is true for a report without a final decision.
+const isOpen = `status IN ('open', 'processing')`
 
 // dependentKinds are meaningless without the event that they refer to.
 var dependentKinds = []nostr.Kind{
@@ -53,8 +57,8 @@ FROM events WHERE community_id = $1 AND deleted_at IS NULL AND `+condition,
 		})
 }
 
-// eraseDeleted erases the events that Buzz has deleted or replaced since an earlier run, and the
-// reports that it has closed.
+// eraseDeleted erases the events that Buzz has deleted or replaced since an earlier run, those of
+// deleted users, and the reports that it has closed.
 func (im *copier) eraseDeleted(ctx context.Context) error {
 	var batch [][]byte
 	flush := func() error {
@@ -83,9 +87,14 @@ func (im *copier) eraseDeleted(ctx context.Context) error {
 	var number int32
 	var deleted bool
 	im.deleted = map[nostr.ID]bool{}
+	var erased []string
+	for key := range im.state.erased {
+		erased = append(erased, key.String())
+	}
 	if err := im.each(ctx, "deleted events", fmt.Sprintf(`
-SELECT id, kind, deleted_at IS NOT NULL FROM events
-WHERE community_id = $1 AND length(id) = 32 AND (deleted_at IS NOT NULL OR kind = %d)`, nostr.KindWorkflow),
+SELECT id, kind, deleted FROM events,
+    LATERAL (SELECT deleted_at IS NOT NULL OR encode(pubkey, 'hex') = ANY ('{%s}'::text[]) AS deleted) AS e
+WHERE community_id = $1 AND length(id) = 32 AND (deleted OR kind = %d)`, strings.Join(erased, ","), nostr.KindWorkflow),
 		[]any{&id, &number, &deleted}, func() error {
 			rules := kind.Of(nostr.Kind(number))
 			if isRelayState(rules) || !deleted && im.state.workflows[nostr.ID(id)] {
@@ -98,7 +107,7 @@ WHERE community_id = $1 AND length(id) = 32 AND (deleted_at IS NOT NULL OR kind 
 		}); err != nil {
 		return err
 	}
-	if err := im.eachReport(ctx, "status <> 'open'", func(ev *nostr.Event) error { return add(ev.ID) }); err != nil {
+	if err := im.eachReport(ctx, "NOT "+isOpen, func(ev *nostr.Event) error { return add(ev.ID) }); err != nil {
 		return err
 	}
 	return flush()
@@ -163,7 +172,7 @@ func (im *copier) writeEvents(ctx context.Context, w io.Writer) error {
 	}); err != nil {
 		return err
 	}
-	if err := im.eachReport(ctx, "status = 'open'", add); err != nil {
+	if err := im.eachReport(ctx, isOpen, add); err != nil {
 		return err
 	}
 	return errors.Join(flush(), out.Flush())
@@ -181,6 +190,10 @@ func (im *copier) omits(ev *nostr.Event, channel string) string {
 	switch {
 	case im.state.channels[cmp.Or(channel, h)] != "":
 		return im.state.channels[cmp.Or(channel, h)]
+	case im.state.erased[ev.PubKey]:
+		return "its author was deleted"
+	case !rules.Known: // Buzz restricts the readers of some kinds, and accepts only those that it knows
+		return fmt.Sprintf("this release does not know who may read kind %d", ev.Kind)
 	case channel != "" && channel != h && !inherits && rules.Readers != kind.Author:
 		return "Buzz keeps it in a channel, but here it would be readable outside"
 	case ev.Kind == nostr.KindWorkflow && !im.state.workflows[ev.ID]:

@@ -5,19 +5,12 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
-	"strconv"
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/workflow"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
-)
-
-// Limits of a channel's settings here, in bytes. Buzz allows more.
-const (
-	maxNameBytes = 256
-	maxTextBytes = 4096
 )
 
 // state is what Buzz keeps outside its events. Its tables are the authority: the lists that Buzz signs
@@ -30,11 +23,17 @@ type state struct {
 	owner       nostr.PubKey
 	roles       map[nostr.PubKey]string // of the members who are not banned
 	banned      map[nostr.PubKey]bool
+	erased      map[nostr.PubKey]bool // the users whom Buzz has deleted, or is deleting
 	agentOwners map[nostr.PubKey]nostr.PubKey
 	// channels holds the reason for leaving each channel out, or "" if it is imported.
 	channels map[string]string
 	// workflows holds the IDs of the events that define a workflow.
 	workflows map[nostr.ID]bool
+
+	// narrowed holds the names of the channels that are stricter here, by the note that explains how.
+	narrowed map[string][]string
+	// unknown holds the tables, columns and values that are left behind.
+	unknown []string
 
 	paused        int // scheduled workflows that wait for the final run
 	callsWebhooks bool
@@ -66,6 +65,8 @@ func (im *copier) readState(ctx context.Context) error {
 	s := &im.state
 	s.roles = map[nostr.PubKey]string{}
 	s.banned = map[nostr.PubKey]bool{}
+	s.erased = map[nostr.PubKey]bool{}
+	s.narrowed = map[string][]string{}
 	s.agentOwners = map[nostr.PubKey]nostr.PubKey{}
 	s.channels = map[string]string{}
 	s.workflows = map[nostr.ID]bool{}
@@ -73,8 +74,8 @@ func (im *copier) readState(ctx context.Context) error {
 		s.add(&record{Type: iconRecord, Text: s.icon})
 	}
 	for _, read := range []func(context.Context) error{
-		im.readAgents, im.readSanctions, im.readMembers, im.readChannels, im.readInvites, im.readArchived,
-		im.readWorkflows, im.readRepositories,
+		im.readAgents, im.readErased, im.readSanctions, im.readMembers, im.readChannels, im.readInvites,
+		im.readArchived, im.readWorkflows, im.readRepositories,
 	} {
 		if err := read(ctx); err != nil {
 			return err
@@ -107,6 +108,34 @@ WHERE community_id = $1 AND agent_owner_pubkey IS NOT NULL ORDER BY pubkey`,
 
 func keyBytes(key nostr.PubKey) []byte { return key[:] }
 
+// readErased bans the users whose deletion Buzz has begun. It refuses their keys for good.
+func (im *copier) readErased(ctx context.Context) error {
+	if !im.schema.has("user_deletion_fences") {
+		return nil
+	}
+	var key nostr.PubKey
+	return im.each(ctx, "deleted users", `
+SELECT DISTINCT pubkey FROM user_deletion_fences f
+WHERE scope_community_id = $1 OR scope_community_id IS NULL AND `+im.concerns()+` ORDER BY pubkey`,
+		[]any{hexKey{&key}}, func() error {
+			im.state.erased[key] = true
+			im.state.banned[key] = true
+			im.state.add(&record{Type: banRecord, Id: key.String(), Text: "deleted in Buzz"})
+			return nil
+		})
+}
+
+// concerns returns an SQL condition on f, a fence for all of Buzz's communities. It is true if the key could
+// get into this one. The others belong to other teams, whose keys this community's moderators must not see.
+func (im *copier) concerns() string {
+	if im.Buzz.Open {
+		return "true"
+	}
+	return `(EXISTS (SELECT FROM relay_members WHERE community_id = $1 AND pubkey = f.pubkey)
+    OR EXISTS (SELECT FROM users WHERE community_id = $1 AND pubkey = decode(f.pubkey, 'hex'))
+    OR EXISTS (SELECT FROM events WHERE community_id = $1 AND pubkey = decode(f.pubkey, 'hex')))`
+}
+
 func (im *copier) readSanctions(ctx context.Context) error {
 	var key nostr.PubKey
 	var ban bool
@@ -120,6 +149,9 @@ UNION ALL
 SELECT encode(pubkey, 'hex'), false, coalesce(mute_reason, ''), ceil(extract(epoch FROM muted_until))::bigint
 FROM community_bans WHERE community_id = $1 AND muted_until > now()`,
 		[]any{hexKey{&key}, &ban, &reason, &until}, func() error {
+			if im.state.erased[key] {
+				return nil
+			}
 			r := &record{Type: timeoutRecord, Id: key.String(), Text: reason, ExpiresAt: until}
 			if ban {
 				r.Type = banRecord
@@ -151,136 +183,39 @@ func (im *copier) readMembers(ctx context.Context) error {
 		})
 }
 
-// membership is a row of Buzz's channel_members.
-type membership struct {
-	key, addedBy nostr.PubKey
-	role         string
-	hidden       bool
-}
-
-// channelRow is a row of Buzz's channels.
-type channelRow struct {
-	id, name, channelType, about, topic, purpose, deadline string
-	private, archived, deleted                             bool
-	ttl                                                    int
-}
-
-func (im *copier) readChannels(ctx context.Context) error {
-	members := map[string][]membership{}
-	var ch channelRow
-	var m membership
-	if err := im.each(ctx, "channel members", `
-SELECT channel_id::text, encode(pubkey, 'hex'), encode(coalesce(invited_by, pubkey), 'hex'), role::text,
-    hidden_at IS NOT NULL
-FROM channel_members WHERE community_id = $1 AND removed_at IS NULL ORDER BY joined_at, pubkey`,
-		[]any{&ch.id, hexKey{&m.key}, hexKey{&m.addedBy}, &m.role, &m.hidden}, func() error {
-			members[ch.id] = append(members[ch.id], m)
-			return nil
-		}); err != nil {
-		return err
-	}
-	return im.each(ctx, "channels", `
-SELECT id::text, name, channel_type::text, coalesce(description, ''), coalesce(topic, ''), coalesce(purpose, ''),
-    coalesce(extract(epoch FROM ttl_deadline)::text, ''), visibility::text <> 'open', archived_at IS NOT NULL,
-    deleted_at IS NOT NULL, coalesce(ttl_seconds, 0)
-FROM channels WHERE community_id = $1 ORDER BY id`, []any{
-		&ch.id, &ch.name, &ch.channelType, &ch.about, &ch.topic, &ch.purpose, &ch.deadline,
-		&ch.private, &ch.archived, &ch.deleted, &ch.ttl,
-	}, func() error {
-		im.addChannel(ch, members[ch.id])
-		return nil
-	})
-}
-
-func (im *copier) addChannel(ch channelRow, all []membership) {
-	s := &im.state
-	if ch.deleted {
-		s.channels[ch.id] = "the channel was deleted"
-		s.skip("channels", ch.id, s.channels[ch.id])
-		return
-	}
-	direct := ch.channelType == "dm"
-	list := &nostr.Event{Kind: nostr.KindGroupMembers}
-	for _, m := range all {
-		id := ch.id + "/" + m.key.String()
-		switch {
-		case direct, s.admits(m.key, im.Buzz.Open): // a DM is identified by all of its participants
-			list.Tags = append(list.Tags, nostr.Tag{"p", m.key.String()})
-			s.addMembership(ch, m)
-		case s.isBanned(m.key):
-			s.skip("channel members", id, bannedReason)
-		default:
-			s.skip("channel members", id, "the user is not a member of the community")
-		}
-	}
-	if len(list.Tags) == 0 && (ch.private || direct) {
-		s.channels[ch.id] = "the channel is private and has no member with access"
-		s.skip("channels", ch.id, s.channels[ch.id])
-		return
-	}
-	s.channels[ch.id] = ""
-	metadata := &nostr.Event{Kind: nostr.KindGroupMetadata, PubKey: im.keys[0], Tags: ch.tags()}
-	r := &record{Type: channelRecord, Channel: ch.id, Events: [][]byte{metadata.AppendJSON(nil)}}
-	if direct {
-		r.Events = append(r.Events, list.AppendJSON(nil))
-	}
-	s.add(r)
-}
-
-func (s *state) addMembership(ch channelRow, m membership) {
-	if owner, ok := s.agentOwners[m.addedBy]; ok {
-		m.addedBy = owner
-	}
-	r := seal(&record{Type: channelMemberRecord, Channel: ch.id, Id: m.key.String(), Role: m.role})
-	// These matter only for a new member, so they are not part of the digest.
-	r.User = m.addedBy[:]
-	r.OpenChannel = !ch.private
-	s.records = append(s.records, r)
-	if m.hidden {
-		s.add(&record{Type: hiddenRecord, Channel: ch.id, Id: m.key.String()})
-	}
-}
-
-// tags returns the tags of kind 39000. Anyone can join an open channel in Buzz, so none is closed.
-func (ch channelRow) tags() nostr.Tags {
-	tags := nostr.Tags{
-		{"d", ch.id},
-		{"t", ch.channelType},
-		{"name", truncate(strings.TrimSpace(strings.TrimLeft(ch.name, "#")), maxNameBytes)},
-		{"about", truncate(ch.about, maxTextBytes)},
-		{"topic", truncate(ch.topic, maxTextBytes)},
-		{"purpose", truncate(ch.purpose, maxTextBytes)},
-		{"archived", strconv.FormatBool(ch.archived)},
-	}
-	if ch.private {
-		tags = append(tags, nostr.Tag{"private"})
-	}
-	if ch.ttl > 0 {
-		// Activity in Buzz changes the deadline, and thereby restarts the timer here.
-		tags = append(tags, nostr.Tag{"ttl", strconv.Itoa(ch.ttl)}, nostr.Tag{"ttl_deadline", ch.deadline})
-	}
-	return tags
-}
-
-func truncate(text string, limit int) string {
-	return strings.ToValidUTF8(text[:min(len(text), limit)], "")
-}
-
 func (im *copier) readInvites(ctx context.Context) error {
 	var hash []byte
-	var creator nostr.PubKey
+	var creator string
 	var expiresAt int64
 	var uses, maxUses int32
+	var revoked, sanctioned bool
+	// Buzz suspends an invite while its creator is timed out. If the invite predates revocation times, any past
+	// sanction revokes it.
 	return im.each(ctx, "invites", `
-SELECT token_hash, created_by, floor(extract(epoch FROM expires_at))::bigint, use_count, coalesce(max_uses, 0)
+SELECT token_hash, created_by, floor(extract(epoch FROM expires_at))::bigint, use_count, coalesce(max_uses, 0),
+    `+im.schema.or("relay_invites.revoked_at", "NULL")+` IS NOT NULL,
+    EXISTS (SELECT FROM community_bans b WHERE b.community_id = $1
+        AND (b.muted_until > now() OR `+im.schema.or("relay_invites.legacy_admission", "false")+`)
+        AND (encode(b.pubkey, 'hex') = created_by OR b.pubkey IN (
+            SELECT agent_owner_pubkey FROM users u WHERE u.community_id = $1 AND encode(u.pubkey, 'hex') = created_by)))
 FROM relay_invites WHERE community_id = $1 AND expires_at > now() AND (max_uses IS NULL OR use_count < max_uses)`,
-		[]any{&hash, hexKey{&creator}, &expiresAt, &uses, &maxUses}, func() error {
-			if !access.Role(im.state.roles[creator]).Moderates() {
-				im.state.skip("invites", hex.EncodeToString(hash), "its creator is no longer an owner or admin")
+		[]any{&hash, &creator, &expiresAt, &uses, &maxUses, &revoked, &sanctioned}, func() error {
+			key, _ := nostr.ParsePubKey(creator) // the zero key has no role
+			reason := ""
+			switch {
+			case revoked:
+				reason = "it was revoked"
+			case sanctioned:
+				reason = "its creator has been banned or timed out"
+			case !access.Role(im.state.roles[key]).Moderates():
+				reason = "its creator is no longer an owner or admin"
+			}
+			if reason != "" {
+				im.state.skip("invites", hex.EncodeToString(hash), reason)
 				return nil
 			}
 			im.state.add(&record{
-				Type: inviteRecord, Id: hex.EncodeToString(hash), User: keyBytes(creator), ExpiresAt: expiresAt,
+				Type: inviteRecord, Id: hex.EncodeToString(hash), User: keyBytes(key), ExpiresAt: expiresAt,
 				Uses: uses, MaxUses: maxUses,
 			})
 			return nil

@@ -157,6 +157,7 @@ func applyChannel(ctx context.Context, c *change) error {
 func applyChannelMember(ctx context.Context, c *change) error {
 	role := channel.Role(c.GetRole())
 	ch, err := c.channel(ctx, c.GetChannel())
+	c.local = c.local || !c.known && ch.role != "" && !ch.direct // a DM comes with its participants
 	switch {
 	case c.removed() && errors.As(err, new(rejection)):
 		return nil
@@ -164,6 +165,10 @@ func applyChannelMember(ctx context.Context, c *change) error {
 		return err
 	case c.removed() && ch.role == "", !c.removed() && ch.role != "" && (ch.direct || ch.role == role):
 		return nil
+	case c.removed() && c.local:
+		return errAddedHere
+	case c.local && ch.role != "":
+		return errOtherRole
 	case c.removed():
 		return removeChannelMember(ctx, c)
 	case ch.direct:

@@ -53,6 +53,8 @@ var handlers = map[importerv1.RecordType]handler{
 
 const (
 	errRemovedHere rejection = "it was removed here after an earlier import"
+	errAddedHere   rejection = "the source has removed the user, who stays because they were added here"
+	errOtherRole   rejection = "the user already has another role here"
 	errBannedHere  rejection = "the user is banned here"
 	errMalformed   rejection = "the record is malformed"
 )
@@ -132,9 +134,13 @@ func applyMember(ctx context.Context, c *change) error {
 	role := policy.Role(c.GetRole())
 	current, roleErr := c.tx.Role(ctx, c.key)
 	banned, err := c.tx.IsBanned(ctx, c.key)
+	// The import creates the community with the source's owner, who must follow a transfer at the source.
+	c.local = c.local || !c.known && current != "" && !c.GetFounder()
 	switch err := cmp.Or(roleErr, err); {
 	case err != nil:
 		return err
+	case c.removed() && c.local && current != "":
+		return errAddedHere
 	case c.removed():
 		c.tx.Audit(audit.MemberRemoved, audit.User(c.key))
 		_, err := membership.Kick(ctx, c.tx, c.key)
@@ -147,8 +153,8 @@ func applyMember(ctx context.Context, c *change) error {
 		return errBannedHere
 	case c.known && current == "":
 		return errRemovedHere
-	case !c.known && current != "":
-		return rejection("the user already has another role here")
+	case c.local, !c.known && current != "":
+		return errOtherRole
 	}
 	c.result.Created = current == ""
 	action := audit.MemberAdded
@@ -192,13 +198,14 @@ func applyIcon(ctx context.Context, c *change) error {
 }
 
 // removedFromCommunity reports whether the record's key was imported as a member and no longer is one.
-func (c *change) removedFromCommunity(ctx context.Context) (removed bool, err error) {
+func (c *change) removedFromCommunity(ctx context.Context) (bool, error) {
 	role, err := c.tx.Role(ctx, c.key)
 	if err != nil || role != "" {
 		return false, err
 	}
-	return sqlKnown(recordArgs{
+	row, err := sqlKnown(recordArgs{
 		Community: c.from.community, Source: c.from.name, Type: int32(importerv1.RecordType_RECORD_TYPE_MEMBER),
 		Channel: "", ID: c.GetId(),
 	}).One(ctx, c.tx.Conn)
+	return row.Known, err
 }

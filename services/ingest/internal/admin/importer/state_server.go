@@ -59,18 +59,22 @@ type recordArgs struct {
 	ID        string
 }
 
-var sqlKnown = stmt.Query[recordArgs, bool](`SELECT EXISTS (SELECT FROM ingest.imported_records` + whereRecord + `)`)
+type knownRow struct{ Known, Local bool }
+
+var sqlKnown = stmt.Query[recordArgs, knownRow](`
+SELECT count(*) > 0 AS known, bool_or(local) IS TRUE AS local FROM ingest.imported_records` + whereRecord)
 
 var sqlForget = stmt.Exec[recordArgs](`DELETE FROM ingest.imported_records` + whereRecord)
 
 type rememberArgs struct {
 	recordArgs
 	Digest []byte
+	Local  bool
 }
 
 var sqlRemember = stmt.Exec[rememberArgs](`
-INSERT INTO ingest.imported_records (community_id, source, type, channel, id, digest) VALUES (@community, @source,
-    @type, @channel, @id, @digest)
+INSERT INTO ingest.imported_records (community_id, source, type, channel, id, digest, local)
+VALUES (@community, @source, @type, @channel, @id, @digest, @local)
 ON CONFLICT (community_id, source, type, channel, id) DO UPDATE SET digest = excluded.digest`)
 
 var sqlSourceEvent = stmt.Query3[tenant.ID, []byte, [][]byte, commitlog.JSON](`
@@ -166,6 +170,9 @@ type change struct {
 	result *importerv1.RecordResult
 	// known is true if an earlier version of the record was applied.
 	known bool
+	// local is true if the item was here before the record's first version. The record is remembered only so
+	// that it cannot restore the item. A handler sets it.
+	local bool
 	// key is the record's ID, if the handler is keyed.
 	key nostr.PubKey
 }
@@ -191,9 +198,12 @@ func apply(ctx context.Context, c *change) (reason string, err error) {
 	args := recordArgs{
 		Community: c.from.community, Source: c.from.name, Type: int32(c.GetType()), Channel: c.GetChannel(), ID: c.GetId(),
 	}
-	if err := sqlKnown(args).Scan(ctx, c.tx.Conn, &c.known); err != nil {
+	row, err := sqlKnown(args).One(ctx, c.tx.Conn)
+	if err != nil {
 		return "", fmt.Errorf("look up imported record: %w", err)
 	}
+	c.known = row.Known
+	c.local = row.Local
 	if h.apply != nil {
 		err = h.apply(ctx, c)
 	}
@@ -209,7 +219,8 @@ func apply(ctx context.Context, c *change) (reason string, err error) {
 	case c.removed():
 		return "", c.tx.Run(ctx, "delete imported record", sqlForget(args))
 	}
-	return "", c.tx.Run(ctx, "store imported record", sqlRemember(rememberArgs{recordArgs: args, Digest: c.GetDigest()}))
+	remember := rememberArgs{recordArgs: args, Digest: c.GetDigest(), Local: c.local}
+	return "", c.tx.Run(ctx, "store imported record", sqlRemember(remember))
 }
 
 // EraseEvents implements importerv1.StateServiceServer.
