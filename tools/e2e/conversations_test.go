@@ -44,7 +44,7 @@ func readConversation(t *testing.T, verdict e2e.Verdict) (conv conversation) {
 }
 
 // unique adds a random tag, so that otherwise identical events get different IDs.
-func unique() nostrtest.Option { return nostrtest.Tag("serial", rand.Text()) }
+func unique() nostrtest.Option { return nostrtest.Tag("request", rand.Text()) }
 
 func openConversation(t *testing.T, client *e2e.Client, with ...string) conversation {
 	t.Helper()

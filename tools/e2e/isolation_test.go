@@ -290,7 +290,7 @@ func checkIsolatedReactions(t *testing.T, x *isolationFixture) {
 	loved := func(serial string) []nostrtest.Option {
 		return []nostrtest.Option{
 			nostrtest.Kind(nostr.KindReaction), nostrtest.Channel(x.h), eTag(x.shared), nostrtest.Content("love"),
-			nostrtest.Tag("serial", serial),
+			nostrtest.Tag("request", serial),
 		}
 	}
 	shared := x.publishBoth(x.bob, loved("1")...)

@@ -157,7 +157,7 @@ func TestChannels_MatchModel(t *testing.T) {
 			a := actors[slices.Index(keys, s.Actor)]
 			serial++
 			opts := []nostrtest.Option{
-				nostrtest.Kind(s.Kind), nostrtest.Channel(h), nostrtest.Tag("serial", strconv.Itoa(serial)),
+				nostrtest.Kind(s.Kind), nostrtest.Channel(h), nostrtest.Tag("request", strconv.Itoa(serial)),
 			}
 			for _, tag := range s.Tags {
 				opts = append(opts, nostrtest.Tag(tag...))
@@ -200,7 +200,7 @@ func TestChannels_KeepLastOwnerUnderRaces(t *testing.T) {
 	// attempt prepares a command in which owner i leaves, removes an owner or steps down, depending on
 	// i.
 	attempt := func(i, removes, gateway int, serial string) func() bool {
-		opts := []nostrtest.Option{nostrtest.Channel(h.id), nostrtest.Tag("serial", serial)}
+		opts := []nostrtest.Option{nostrtest.Channel(h.id), nostrtest.Tag("request", serial)}
 		switch i % 3 {
 		case 0:
 			opts = append(opts, nostrtest.Kind(nostr.KindLeaveRequest))
@@ -244,7 +244,7 @@ func TestChannels_KeepLastOwnerUnderRaces(t *testing.T) {
 	for duel := range duels {
 		other := (last + 1 + duel%(owners-1)) % owners
 		h.mustPublish(clients[last][0], nostr.KindPutUser, pTag(name(other)), nostrtest.Tag("role", "owner"),
-			nostrtest.Tag("duel", strconv.Itoa(duel)))
+			nostrtest.Tag("request", strconv.Itoa(duel)))
 		tries := [2]func() bool{
 			attempt(last, last, 0, "duel "+strconv.Itoa(duel)), attempt(other, other, 1, "duel "+strconv.Itoa(duel)),
 		}

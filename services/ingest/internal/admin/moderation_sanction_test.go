@@ -101,7 +101,7 @@ func TestBan_SerializesWithPromotion(t *testing.T) {
 		f.ModerateIn(closed, moderation.UnbanPubKey(nostrtest.PubKey("bob")))
 		f.PutMember(closed, "bob", policy.RoleMember)
 		f.PutMember(closed, "bot", policy.RoleMember)
-		again := nostrtest.Tag("n", strconv.Itoa(round))
+		again := nostrtest.Tag("request", strconv.Itoa(round))
 		commands := []*policy.Candidate{
 			f.Command(closed, "admin", nostr.KindBan, storetest.P("bob"), again),
 			f.Command(closed, "owner", nostr.KindRelayChangeRole, storetest.P("bot"), nostrtest.Tag("role", "admin"), again),

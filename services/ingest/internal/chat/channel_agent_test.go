@@ -102,8 +102,9 @@ func TestAgentOwner_ManagesAgentChannels(t *testing.T) {
 	require.False(t, do("carol", nostr.KindRemoveUser, "hall", storetest.P("bot")).Accepted())
 	require.False(t, do("bot", nostr.KindRemoveUser, "hall", storetest.P("bob")).Accepted())
 	require.Equal(t, policy.Verdict{}, do("bob", nostr.KindRemoveUser, "hall", storetest.P("bot")))
-	require.Equal(t, policy.Verdict{}, do("bot", nostr.KindJoinRequest, "hall", nostrtest.Tag("n", "again")))
+	require.Equal(t, policy.Verdict{}, do("bot", nostr.KindJoinRequest, "hall", nostrtest.Tag("request", "again")))
 	require.Equal(t, policy.Verdict{}, do("bob", nostr.KindLeaveRequest, "hall"))
-	require.False(t, do("bob", nostr.KindRemoveUser, "hall", storetest.P("bot"), nostrtest.Tag("n", "again")).Accepted(),
+	require.False(t, do("bob", nostr.KindRemoveUser, "hall", storetest.P("bot"),
+		nostrtest.Tag("request", "again")).Accepted(),
 		"a non-member cannot remove even their own agent")
 }

@@ -38,7 +38,7 @@ func (h *channelFixture) send(
 ) (policy.Verdict, events.Published) {
 	h.T.Helper()
 	h.serial++
-	opts = append(opts, nostrtest.Channel("hall"), nostrtest.Tag("serial", strconv.Itoa(h.serial)))
+	opts = append(opts, nostrtest.Channel("hall"), nostrtest.Tag("request", strconv.Itoa(h.serial)))
 	return h.Execute(h.Command(h.Community, author, kind, opts...))
 }
 
@@ -187,7 +187,7 @@ func newCommandFixture(t *testing.T) *commandFixture {
 func (f *commandFixture) newCommand(by string, kind nostr.Kind, opts ...nostrtest.Option) *policy.Candidate {
 	f.T.Helper()
 	f.serial++
-	return f.Command(f.Community, by, kind, append(opts, nostrtest.Tag("serial", strconv.Itoa(f.serial)))...)
+	return f.Command(f.Community, by, kind, append(opts, nostrtest.Tag("request", strconv.Itoa(f.serial)))...)
 }
 
 func pTags(names ...string) (opts []nostrtest.Option) {

@@ -78,7 +78,7 @@ func TestPutUser_RequiresCommunityMembership(t *testing.T) {
 	do := func(author string, kind nostr.Kind, opts ...nostrtest.Option) policy.Verdict {
 		h.serial++
 		return h.Submit(h.Command(closed, author, kind,
-			append(opts, nostrtest.Channel("hall"), nostrtest.Tag("serial", strconv.Itoa(h.serial)))...))
+			append(opts, nostrtest.Channel("hall"), nostrtest.Tag("request", strconv.Itoa(h.serial)))...))
 	}
 	require.Equal(t, policy.Verdict{}, do("owner", nostr.KindCreateGroup))
 	require.Equal(t, "target is not a relay member", do("owner", nostr.KindPutUser, storetest.P("bob")).Message)

@@ -65,7 +65,7 @@ func TestCommands_MatchModel(t *testing.T) {
 			s := m.Draw(rt, keys)
 			actor := names[slices.Index(keys, s.Actor)]
 			serial++
-			opts := []nostrtest.Option{nostrtest.Channel(h), nostrtest.Tag("serial", strconv.Itoa(serial))}
+			opts := []nostrtest.Option{nostrtest.Channel(h), nostrtest.Tag("request", strconv.Itoa(serial))}
 			for _, tag := range s.Tags {
 				opts = append(opts, nostrtest.Tag(tag...))
 			}
@@ -112,7 +112,7 @@ func TestCommands_KeepLastOwnerUnderConcurrency(t *testing.T) {
 	var accepted atomic.Int32
 	var all sync.WaitGroup
 	for i := range attempts {
-		opts := []nostrtest.Option{nostrtest.Channel("hall"), nostrtest.Tag("serial", strconv.Itoa(i))}
+		opts := []nostrtest.Option{nostrtest.Channel("hall"), nostrtest.Tag("request", strconv.Itoa(i))}
 		kind := nostr.KindLeaveRequest
 		switch i % 3 {
 		case 1:

@@ -109,7 +109,10 @@ func TestParse_ChannelCommands(t *testing.T) {
 			nil,
 			"ttl must be a positive number of seconds, or empty for none",
 		},
-		{"subgroup", 9002, []nostrtest.Option{tag("name", "x"), tag("parent", "y")}, nil, "subgroups are not supported"},
+		{
+			"subgroup", 9002, []nostrtest.Option{tag("name", "x"), tag("parent", "y")}, nil,
+			`kind 9002 does not support the tag "parent"`,
+		},
 		{"delete channel", 9008, nil, &channel.Delete{}, ""},
 
 		{"put", 9000, []nostrtest.Option{p}, []channel.PutUser{{Target: alice}}, ""},

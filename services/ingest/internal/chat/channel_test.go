@@ -104,7 +104,7 @@ func TestPreviousRequired_RejectsUnknownReferences(t *testing.T) {
 	message := func(author string, refs ...string) policy.Verdict {
 		h.serial++
 		opts := []nostrtest.Option{
-			nostrtest.Kind(9), nostrtest.Channel("hall"), nostrtest.Tag("serial", strconv.Itoa(h.serial)),
+			nostrtest.Kind(9), nostrtest.Channel("hall"), nostrtest.Tag("request", strconv.Itoa(h.serial)),
 		}
 		if refs != nil {
 			opts = append(opts, nostrtest.Tag(append([]string{"previous"}, refs...)...))

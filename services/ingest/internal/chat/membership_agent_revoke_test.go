@@ -86,11 +86,10 @@ func TestAttest_ProvisionalOwnerHasNoPower(t *testing.T) {
 	hall := nostrtest.Channel("hall")
 	message := f.Chat("victim", "hall", "mine")
 	f.MustAccept(f.Command(f.Community, "victim", nostr.KindCreateGroup, hall), message)
-	for _, kind := range []nostr.Kind{
-		nostr.KindMessageEdit, nostr.KindDeletion, nostr.KindDeleteEvent, nostr.KindDeleteGroup,
-	} {
+	for _, kind := range []nostr.Kind{nostr.KindMessageEdit, nostr.KindDeletion, nostr.KindDeleteEvent} {
 		require.False(t, f.Submit(f.Command(f.Community, "bob", kind, hall, storetest.E(message))).Accepted(), kind)
 	}
+	require.False(t, f.Submit(f.Command(f.Community, "bob", nostr.KindDeleteGroup, hall)).Accepted())
 }
 
 func TestAttest_ProvisionalOwnerDoesNotOutlastJoining(t *testing.T) {

@@ -265,7 +265,7 @@ func TestRemoveMember_ReportsAdmittingOwner(t *testing.T) {
 		n++
 		f.PutMember(community, "bot", policy.RoleMember)
 		v := f.Submit(f.Command(community, "owner", nostr.KindRelayRemoveMember, storetest.P("bot"),
-			nostrtest.Tag("n", strconv.Itoa(n))))
+			nostrtest.Tag("request", strconv.Itoa(n))))
 		require.Zero(t, f.Count(`SELECT count(*) FROM ingest.community_members WHERE community_id = $1 AND pubkey = $2`,
 			community, storetest.Key("bot")))
 		return v

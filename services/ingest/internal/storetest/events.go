@@ -90,7 +90,7 @@ func (f *Fixture) MustSend(author string, kind nostr.Kind, h string, opts ...nos
 
 func (f *Fixture) unique(author string, kind nostr.Kind, h string, opts []nostrtest.Option) *policy.Candidate {
 	f.T.Helper()
-	opts = append(opts, nostrtest.Tag("serial", rand.Text()))
+	opts = append(opts, nostrtest.Tag("request", rand.Text()))
 	if h != "" {
 		opts = append(opts, nostrtest.Channel(h))
 	}

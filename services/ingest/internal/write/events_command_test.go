@@ -42,15 +42,17 @@ func TestModeration_UnauthorizedCallsTakeNoLockAndCommandsAreRejected(t *testing
 	require.ErrorIs(t, err, membership.ErrNotModerator)
 	release()
 	soon := storetest.Expiration(time.Now().Add(time.Hour))
-	for _, kind := range []nostr.Kind{
-		nostr.KindRelayAddMember, nostr.KindRelayRemoveMember, nostr.KindRelayChangeRole,
-		nostr.KindBan, nostr.KindUnban, nostr.KindTimeout, nostr.KindUntimeout, nostr.KindResolveReport,
+	bob, role := storetest.P("bob"), nostrtest.Tag("role", "member")
+	for kind, tags := range map[nostr.Kind][]nostrtest.Option{
+		nostr.KindRelayAddMember: {bob, role}, nostr.KindRelayRemoveMember: {bob}, nostr.KindRelayChangeRole: {bob, role},
+		nostr.KindBan: {bob}, nostr.KindUnban: {bob}, nostr.KindTimeout: {bob}, nostr.KindUntimeout: {bob},
+		nostr.KindResolveReport: {
+			nostrtest.Tag("report", strings.Repeat("ab", 32)), nostrtest.Tag("status", "dismissed"),
+			nostrtest.Tag("action", "dismiss"),
+		},
 	} {
 		result, err := f.Events.Commit(ctx,
-			[]*policy.Candidate{f.Command(f.Community, "mallory", kind, storetest.P("bob"), soon,
-				nostrtest.Tag("role", "member"),
-				nostrtest.Tag("report", strings.Repeat("ab", 32)), nostrtest.Tag("status", "dismissed"),
-				nostrtest.Tag("action", "dismiss"))})
+			[]*policy.Candidate{f.Command(f.Community, "mallory", kind, append(tags, soon)...)})
 		require.NoError(t, err, kind)
 		require.False(t, result.Verdicts[0].Accepted(), kind)
 		require.Nil(t, result.Published, kind)

@@ -18,9 +18,11 @@ func TestCheck_StoredCommandsCannotExpire(t *testing.T) {
 		nostr.KindPutUser: true, nostr.KindRemoveUser: true, nostr.KindLeaveRequest: true, nostr.KindDeleteGroup: true,
 		nostr.KindCreateGroup: true, nostr.KindCreateInvite: false, nostr.KindTimeout: false,
 	} {
-		ev := nostrtest.Event(t, "alice", nostrtest.Kind(kind), nostrtest.Channel("hall"), nostrtest.Tag("p", bob),
-			nostrtest.Tag("code", "12345678"), later)
-		_, v := storetest.Check(ev)
+		opts := []nostrtest.Option{nostrtest.Channel("hall"), nostrtest.Tag("code", "12345678")}
+		if kind == nostr.KindTimeout {
+			opts = []nostrtest.Option{nostrtest.Tag("p", bob)}
+		}
+		_, v := storetest.Check(nostrtest.Event(t, "alice", append(opts, nostrtest.Kind(kind), later)...))
 		if stored {
 			require.Equal(t, "this command must not have an expiration tag", v.Message, kind)
 		} else {
@@ -44,11 +46,16 @@ func TestCheck_RejectsTagsThatCommandsWouldIgnore(t *testing.T) {
 		want  string
 	}{
 		{nostr.KindOpenConversation, tags{bob, id}, hall, "omit the h tag"}, // the buzz CLI sends a d tag
-		{nostr.KindOpenConversation, tags{bob}, tag("ttl", "60"), "ttl tag does not apply"},
-		{nostr.KindAddToConversation, tags{bob, hall}, tag("role", "guest"), "role tag does not apply"},
+		{nostr.KindOpenConversation, tags{bob}, tag("ttl", "60"), `support the tag "ttl"`},
+		{nostr.KindAddToConversation, tags{bob, hall}, tag("role", "guest"), `support the tag "role"`},
 		{nostr.KindWorkflow, save, tag("rotate-secrets", "false"), "rotate-secrets must be"},
 		{nostr.KindWorkflow, save, tag("expected-revision", "b"), "only one expected-revision tag"},
-		{nostr.KindTriggerWorkflow, tags{id}, tag("expected-revision", "a"), "only to kind 30620"},
+		{nostr.KindTriggerWorkflow, tags{id}, tag("expected-revision", "a"), `support the tag "expected-revision"`},
+		{nostr.KindBan, tags{bob}, hall, `support the tag "h"`}, // it would apply to the whole community
+		{nostr.KindPutUser, tags{bob, hall}, tag("until", "1"), `support the tag "until"`},
+		{nostr.KindCreateInvite, tags{hall, tag("code", "12345678")}, tag("max_uses", "1"), `support the tag "max_uses"`},
+		{nostr.KindCreateGroup, tags{hall, tag("join_role", "member")}, tag("t", "label"), "labels are not supported"},
+		{nostr.KindCreateGroup, tags{hall, tag("client", "x")}, tag("join_role", "guest"), "join_role must be member"},
 		{nostr.KindTriggerWorkflow, tags{id}, tag("d", "other"), "only one d tag"},
 		{nostr.KindDenyApproval, tags{tag("d", nostr.ID{1}.String())}, tag("d", "other"), "only one d tag"},
 	} {

@@ -70,9 +70,6 @@ func parseTrigger(c *policy.Candidate) (trigger, policy.Verdict) {
 	if !v.Accepted() {
 		return trigger{}, v
 	}
-	if c.Event.Tags.Count("expected-revision")+c.Event.Tags.Count("rotate-secrets") > 0 {
-		return trigger{}, policy.Invalid("expected-revision and rotate-secrets apply only to kind 30620")
-	}
 	inputs, err := workflow.ParseInputs([]byte(c.Event.Content))
 	if err != nil {
 		return trigger{}, policy.Invalid(err.Error())

@@ -1,7 +1,6 @@
 package channel
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -76,7 +75,7 @@ func parseOpen(c *policy.Candidate) (*Open, policy.Verdict) {
 		return nil, policy.Invalid("the relay assigns a DM's ID; omit the h tag, or use kind 41011 to add participants")
 	}
 	others, v := parseParticipants(c)
-	return &Open{Others: others}, cmp.Or(v, rejectSettings(c))
+	return &Open{Others: others}, v
 }
 
 func parseAdd(c *policy.Candidate) (*Open, policy.Verdict) {
@@ -85,20 +84,7 @@ func parseAdd(c *policy.Candidate) (*Open, policy.Verdict) {
 		return nil, v
 	}
 	others, v := parseParticipants(c)
-	return &Open{Others: others, Base: h}, cmp.Or(v, rejectSettings(c))
-}
-
-// rejectSettings rejects channel settings, which opening a conversation does not apply.
-func rejectSettings(c *policy.Candidate) policy.Verdict {
-	for _, name := range []string{
-		"name", "about", "picture", "banner", "topic", "purpose", "visibility", "channel_type", "ttl", "archived",
-		"previous_required", "role", "public", "open",
-	} {
-		if c.Event.Tags.Count(name) > 0 {
-			return policy.Invalid("the " + name + " tag does not apply when opening a DM")
-		}
-	}
-	return policy.Verdict{}
+	return &Open{Others: others, Base: h}, v
 }
 
 // parseConversation returns the h tag. The command itself is stored outside the conversation,

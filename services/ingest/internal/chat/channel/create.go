@@ -76,7 +76,7 @@ func (s *Store) createHandler() command.Handler[*Create] {
 }
 
 func parseCreate(c *policy.Candidate) (*Create, policy.Verdict) {
-	fields, v := parseFields(c.Event.Tags)
+	fields, v := parseCommandFields(c.Event.Tags)
 	if !v.Accepted() {
 		return nil, v
 	}

@@ -102,7 +102,7 @@ var editHandler = command.Handler[*Edit]{
 }
 
 func parseEdit(c *policy.Candidate) (*Edit, policy.Verdict) {
-	edit, v := parseFields(c.Event.Tags)
+	edit, v := parseCommandFields(c.Event.Tags)
 	if !v.Accepted() {
 		return nil, v
 	}
@@ -129,16 +129,25 @@ var textTags = []struct {
 	{"purpose", maxTextBytes, func(e *Edit, v *string) { e.Purpose = v }},
 }
 
-// parseFields parses the settings tags that kinds 9002 and 9007 share.
-func parseFields(tags nostr.Tags) (*Edit, policy.Verdict) {
-	if tags.Count("parent")+tags.Count("child") > 0 {
-		return nil, policy.Verdict{Reason: fault.Unsupported, Message: "subgroups are not supported"}
-	}
-	for _, name := range []string{"livekit", "supported_kinds"} {
-		if tags.Count(name) > 0 {
-			return nil, policy.Verdict{Reason: fault.Unsupported, Message: "the " + name + " option is not supported"}
+// parseCommandFields parses the tags that kinds 9002 and 9007 share. It rejects Buzz's read-only guests and
+// its labels, which are t tags other than the channel's type.
+func parseCommandFields(tags nostr.Tags) (*Edit, policy.Verdict) {
+	for _, tag := range tags {
+		switch {
+		case tag.Key() == "join_role" && tag.Value() != string(RoleMember):
+			return nil, policy.Verdict{
+				Reason:  fault.Unsupported,
+				Message: "join_role must be member; for a read-only channel, use the restricted and closed tags",
+			}
+		case tag.Key() == "t" && !slices.Contains([]Type{Stream, Forum, Direct, Workflow}, Type(tag.Value())):
+			return nil, policy.Verdict{Reason: fault.Unsupported, Message: "channel labels are not supported"}
 		}
 	}
+	return parseFields(tags)
+}
+
+// parseFields parses the settings of a channel, and ignores other tags.
+func parseFields(tags nostr.Tags) (*Edit, policy.Verdict) {
 	edit := &Edit{}
 	for _, f := range textTags {
 		v, ok := tags.First(f.tag)

@@ -50,8 +50,7 @@ func ParseState(state []*nostr.Event) (*Source, policy.Verdict) {
 	}
 	tags := state[0].Tags
 	fields, v := parseFields(slices.DeleteFunc(slices.Clone(tags), func(t nostr.Tag) bool {
-		return t.Key() == "name" && t.Value() == "" ||
-			slices.Contains([]string{"previous_required", "parent", "child", "livekit", "supported_kinds"}, t.Key())
+		return t.Key() == "name" && t.Value() == "" || t.Key() == "previous_required"
 	}))
 	if !v.Accepted() {
 		return nil, v
@@ -171,8 +170,8 @@ func (s *Source) Import(ctx context.Context, tx *txn.Tx) (id int64, created bool
 	return ch.ID, true, emitSnapshot(ctx, tx, ch, allParts)
 }
 
-// Update copies the source's settings to the existing channel. A private channel stays private, which
-// Update reports as a *txn.RejectedError after it has applied the rest.
+// Update copies the source's settings to the existing channel. It never lifts a restriction. If the channel
+// stays private, Update reports that as a *txn.RejectedError after it has applied the rest.
 func (s *Source) Update(ctx context.Context, tx *txn.Tx) error {
 	ch, err := Load(ctx, tx, s.h, tx.Actor)
 	if err != nil {
@@ -184,6 +183,8 @@ func (s *Source) Update(ctx context.Context, tx *txn.Tx) error {
 	ch.Purpose = s.spec.Purpose
 	ch.TTL = s.spec.TTL
 	ch.Private = ch.Private || s.spec.Private
+	ch.Restricted = ch.Restricted || s.spec.Restricted
+	ch.Closed = ch.Closed || s.spec.Closed
 	ch.Archived = s.archived
 	tx.Audit(audit.ChannelUpdated, audit.Channel(s.h).With("visibility", visibilityName(ch.Private)))
 	err = cmp.Or(save(ctx, tx, ch), bumpACL(ctx, tx, ch), emitSnapshot(ctx, tx, ch, metadataPart))

@@ -96,6 +96,10 @@ func (c *Candidate) parseCommand(commands CommandParser, now time.Time) (v Verdi
 	if v.Accepted() {
 		c.Command, v = commands.Parse(c)
 	}
+	// A handler explains a missing tag, and a tag that is wrong for its command, more precisely.
+	if v.Accepted() {
+		v = checkCommandTags(c.Event)
+	}
 	return v
 }
 
