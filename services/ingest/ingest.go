@@ -232,7 +232,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		ingestv1.RegisterReadServiceServer(r, &reads.Server{
 			DB: s.store, Bus: deps.Bus, Key: key, Now: s.now, Moved: x.readMarks, Log: s.sampledLog,
 		})
-		ingestv1.RegisterOverlayServiceServer(r, relaykey.NewOverlays(key, deps.Now))
+		ingestv1.RegisterOverlayServiceServer(r, relaykey.NewOverlays(s.store, key, deps.Now))
 	}
 	if err := x.observePublisher(deps.Meter, s.publisher); err != nil {
 		return nil, fmt.Errorf("create metrics: %w", err)

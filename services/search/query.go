@@ -54,19 +54,25 @@ func (s *Service) runQuery(
 	if err != nil {
 		return nil, err
 	}
+	unlisted, err := s.reserveUnlisted(ctx, reader, filters, pages)
+	if err != nil {
+		return nil, err
+	}
 	if req.GetWantCompleteness() && !slices.ContainsFunc(filters, func(f *nostr.Filter) bool { return f.Search != "" }) {
 		first, results, err := s.queryWithCompleteness(ctx, reader, filters, pages, channels)
 		if err != nil {
 			return nil, err
 		}
+		first.UnlistedChannels = unlisted
 		return chunk(send, first, rawEvents(merge(results)))
 	}
 	start, ranked, results, err := s.query(ctx, reader, filters, pages, channels...)
 	if err != nil {
 		return nil, err
 	}
-	truncated := slices.ContainsFunc(slices.Concat(ranked, results), s.isTruncated(len(filters)))
-	return chunk(send, firstResponse(start, truncated), rawEvents(join(ranked, merge(results))))
+	first := firstResponse(start, slices.ContainsFunc(slices.Concat(ranked, results), s.isTruncated(len(filters))))
+	first.UnlistedChannels = unlisted
+	return chunk(send, first, rawEvents(join(ranked, merge(results))))
 }
 
 func rawEvents(events iter.Seq[*store.Event]) (list [][]byte) {

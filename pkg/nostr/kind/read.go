@@ -40,7 +40,7 @@ type Audience struct {
 func AudienceOf(e *nostr.Event) Audience {
 	switch Of(e.Kind).Readers {
 	case Parties:
-		return Audience{keys: keysOf(e, e.PubKey)}
+		return Audience{keys: keysOf(e, "p", e.PubKey)}
 	case Author:
 		return Audience{keys: singleKey(e.PubKey)}
 	case Shared:
@@ -80,7 +80,7 @@ func (a Audience) MayHave(keys []nostr.PubKey) bool {
 func NamedReaders(e *nostr.Event) (keys []nostr.PubKey, public bool) {
 	switch Of(e.Kind).Readers {
 	case Parties:
-		return slices.Collect(maps.Keys(keysOf(e))), false
+		return slices.Collect(maps.Keys(keysOf(e, "p"))), false
 	case Owner:
 		return slices.Collect(maps.Keys(ownerOf(e))), false
 	default:
@@ -92,13 +92,13 @@ func singleKey(key nostr.PubKey) map[nostr.PubKey]struct{} {
 	return map[nostr.PubKey]struct{}{key: {}}
 }
 
-// keysOf returns the public keys in e's p tags, plus the extra keys.
-func keysOf(e *nostr.Event, extra ...nostr.PubKey) map[nostr.PubKey]struct{} {
+// keysOf returns the public keys in e's tags of the given name, plus the extra keys.
+func keysOf(e *nostr.Event, name string, extra ...nostr.PubKey) map[nostr.PubKey]struct{} {
 	keys := make(map[nostr.PubKey]struct{})
 	for _, k := range extra {
 		keys[k] = struct{}{}
 	}
-	for t := range e.Tags.All("p") {
+	for t := range e.Tags.All(name) {
 		if key, err := nostr.ParsePubKey(t.Value()); err == nil {
 			keys[key] = struct{}{}
 		}
@@ -114,7 +114,7 @@ func ownerOf(e *nostr.Event) map[nostr.PubKey]struct{} {
 			return nil
 		}
 	}
-	return keysOf(e)
+	return keysOf(e, "p")
 }
 
 var sharedTag = nostr.Tag{"shared", "true"}

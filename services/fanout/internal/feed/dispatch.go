@@ -93,6 +93,9 @@ func newEvent(envelope *commonv1.Envelope, r *span) (*event, error) {
 			History: h.GetHistoryId(), Time: h.GetAuthorizedAt(),
 		},
 	}
+	if named, ok := kind.Truncated(decoded); ok {
+		e.audience = named
+	}
 	if subject := h.GetSubject(); len(subject) == len(nostr.PubKey{}) {
 		e.subject = nostr.PubKey(subject)
 	}

@@ -214,7 +214,7 @@ func (e *Executor) stream(
 			e.Observe(c.Community, c.Person, time.Since(sent))
 			c.noteAccess(ctx, resp.GetAdmitted())
 		}
-		if err := emit.all(resp.GetEvents()); err != nil {
+		if err := e.emitResponse(ctx, req, resp, emit); err != nil {
 			return err
 		}
 		watchdog.Reset(e.cfg.RPCTimeout)

@@ -18,7 +18,7 @@ import (
 func now() time.Time { return time.Unix(1_700_000_000, 0) }
 
 func TestSignOverlays_SignsWithRelayKey(t *testing.T) {
-	s := relaykey.NewOverlays(nostrtest.Key("relay"), now)
+	s := relaykey.NewOverlays(nil, nostrtest.Key("relay"), now)
 	resp, err := s.SignOverlays(t.Context(), &ingestv1.SignOverlaysRequest{Overlays: []*ingestv1.Overlay{
 		{Kind: 39006, Tags: []*ingestv1.OverlayTag{{Values: []string{"d", "lobby:head"}}}, Content: "{}"},
 		{Kind: 39005, Tags: []*ingestv1.OverlayTag{{Values: []string{"h", "lobby"}}}, MinCreatedAt: now().Unix() + 5},
@@ -38,7 +38,7 @@ func TestSignOverlays_SignsWithRelayKey(t *testing.T) {
 }
 
 func TestSignOverlays_RejectsInvalidRequests(t *testing.T) {
-	s := relaykey.NewOverlays(nostrtest.Key("relay"), now)
+	s := relaykey.NewOverlays(nil, nostrtest.Key("relay"), now)
 	many := make([]*ingestv1.Overlay, 257)
 	for i := range many {
 		many[i] = &ingestv1.Overlay{Kind: 39006}
@@ -59,6 +59,6 @@ func TestSignOverlays_RejectsInvalidRequests(t *testing.T) {
 			require.Equal(t, fault.Invalid, fault.ReasonOf(err))
 		})
 	}
-	_, err := relaykey.NewOverlays(nil, now).SignOverlays(t.Context(), &ingestv1.SignOverlaysRequest{})
+	_, err := relaykey.NewOverlays(nil, nil, now).SignOverlays(t.Context(), &ingestv1.SignOverlaysRequest{})
 	require.Equal(t, fault.Restricted, fault.ReasonOf(err))
 }

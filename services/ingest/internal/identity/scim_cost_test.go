@@ -15,9 +15,11 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/scim"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
 const (
@@ -111,6 +113,13 @@ UPDATE ingest.communities SET members_due_at = now() WHERE members_due_at IS NOT
 
 	measure("join the community", 3000, func() { f.PutMember(f.Community, "hire", policy.RoleMember) })
 	measure("join the channel", 3000, inEveryone(nostr.KindJoinRequest))
+	measure("list the last member", 60, func() {
+		require.NoError(t, f.Events.Precheck(ctx, f.Community, nostr.PubKey{}, func(r txn.Reader) error {
+			tags, err := channel.OwnList(ctx, r, "everyone", []nostr.PubKey{nostrtest.PubKey("hire")}, true)
+			require.Contains(t, tags, nostr.Tag{"p", nostrtest.PubKey("hire").String(), "", "member"})
+			return err
+		}))
+	})
 	measure("leave the channel", 3000, inEveryone(nostr.KindLeaveRequest))
 	exec(`INSERT INTO ingest.people (community_id, pubkey, user_name, scim_id) VALUES ($1, $2, 'hire', $3)`,
 		f.Community, storetest.Key("hire"), hireID)

@@ -47,6 +47,7 @@ var unaudited = map[string]string{
 	"CheckSessions":  "read-only",
 	"SignEvent":      "the event is audited when it is published",
 	"SignOverlays":   "stateless",
+	"SignMemberList": "stateless",
 	"MarkRead":       "read positions are private to their user",
 	"ReportSessions": "presence is ephemeral",
 	"ConsumeToken":   "replay protection; the authenticated request is audited instead",

@@ -399,6 +399,134 @@ func (x *GetCursorKeyResponse) GetKey() []byte {
 	return nil
 }
 
+// SignMemberListRequest is the request for SignMemberList.
+type SignMemberListRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// community is the tenant.
+	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
+	// pubkeys are the reader's keys: at most 16, of 32 bytes each.
+	Pubkeys [][]byte `protobuf:"bytes,2,rep,name=pubkeys,proto3" json:"pubkeys,omitempty"`
+	// channel is the ID of a channel (kind 39002), or empty for the community (kind 13534).
+	Channel string `protobuf:"bytes,3,opt,name=channel,proto3" json:"channel,omitempty"`
+	// brief reduces a truncated list of a channel to its owners and admins. A community's list is always brief.
+	Brief bool `protobuf:"varint,4,opt,name=brief,proto3" json:"brief,omitempty"`
+	// min_created_at is as in Overlay.
+	MinCreatedAt  int64 `protobuf:"varint,5,opt,name=min_created_at,json=minCreatedAt,proto3" json:"min_created_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SignMemberListRequest) Reset() {
+	*x = SignMemberListRequest{}
+	mi := &file_apiary_ingest_v1_overlay_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SignMemberListRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SignMemberListRequest) ProtoMessage() {}
+
+func (x *SignMemberListRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_overlay_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SignMemberListRequest.ProtoReflect.Descriptor instead.
+func (*SignMemberListRequest) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_overlay_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *SignMemberListRequest) GetCommunity() int64 {
+	if x != nil {
+		return x.Community
+	}
+	return 0
+}
+
+func (x *SignMemberListRequest) GetPubkeys() [][]byte {
+	if x != nil {
+		return x.Pubkeys
+	}
+	return nil
+}
+
+func (x *SignMemberListRequest) GetChannel() string {
+	if x != nil {
+		return x.Channel
+	}
+	return ""
+}
+
+func (x *SignMemberListRequest) GetBrief() bool {
+	if x != nil {
+		return x.Brief
+	}
+	return false
+}
+
+func (x *SignMemberListRequest) GetMinCreatedAt() int64 {
+	if x != nil {
+		return x.MinCreatedAt
+	}
+	return 0
+}
+
+// SignMemberListResponse is the response for SignMemberList.
+type SignMemberListResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// event is raw JSON. It is empty if none of the keys is a member.
+	Event         []byte `protobuf:"bytes,1,opt,name=event,proto3" json:"event,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SignMemberListResponse) Reset() {
+	*x = SignMemberListResponse{}
+	mi := &file_apiary_ingest_v1_overlay_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SignMemberListResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SignMemberListResponse) ProtoMessage() {}
+
+func (x *SignMemberListResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_overlay_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SignMemberListResponse.ProtoReflect.Descriptor instead.
+func (*SignMemberListResponse) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_overlay_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *SignMemberListResponse) GetEvent() []byte {
+	if x != nil {
+		return x.Event
+	}
+	return nil
+}
+
 var File_apiary_ingest_v1_overlay_proto protoreflect.FileDescriptor
 
 const file_apiary_ingest_v1_overlay_proto_rawDesc = "" +
@@ -421,9 +549,18 @@ const file_apiary_ingest_v1_overlay_proto_rawDesc = "" +
 	"\x06events\x18\x01 \x03(\fR\x06events\"\x15\n" +
 	"\x13GetCursorKeyRequest\"(\n" +
 	"\x14GetCursorKeyResponse\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\fR\x03key2\xaa\x02\n" +
+	"\x03key\x18\x01 \x01(\fR\x03key\"\xa5\x01\n" +
+	"\x15SignMemberListRequest\x12\x1c\n" +
+	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x18\n" +
+	"\apubkeys\x18\x02 \x03(\fR\apubkeys\x12\x18\n" +
+	"\achannel\x18\x03 \x01(\tR\achannel\x12\x14\n" +
+	"\x05brief\x18\x04 \x01(\bR\x05brief\x12$\n" +
+	"\x0emin_created_at\x18\x05 \x01(\x03R\fminCreatedAt\".\n" +
+	"\x16SignMemberListResponse\x12\x14\n" +
+	"\x05event\x18\x01 \x01(\fR\x05event2\x8f\x03\n" +
 	"\x0eOverlayService\x12]\n" +
-	"\fSignOverlays\x12%.apiary.ingest.v1.SignOverlaysRequest\x1a&.apiary.ingest.v1.SignOverlaysResponse\x12Z\n" +
+	"\fSignOverlays\x12%.apiary.ingest.v1.SignOverlaysRequest\x1a&.apiary.ingest.v1.SignOverlaysResponse\x12c\n" +
+	"\x0eSignMemberList\x12'.apiary.ingest.v1.SignMemberListRequest\x1a(.apiary.ingest.v1.SignMemberListResponse\x12Z\n" +
 	"\vGetRelayKey\x12$.apiary.ingest.v1.GetRelayKeyRequest\x1a%.apiary.ingest.v1.GetRelayKeyResponse\x12]\n" +
 	"\fGetCursorKey\x12%.apiary.ingest.v1.GetCursorKeyRequest\x1a&.apiary.ingest.v1.GetCursorKeyResponseBDZBgithub.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1;ingestv1b\x06proto3"
 
@@ -439,28 +576,32 @@ func file_apiary_ingest_v1_overlay_proto_rawDescGZIP() []byte {
 	return file_apiary_ingest_v1_overlay_proto_rawDescData
 }
 
-var file_apiary_ingest_v1_overlay_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_apiary_ingest_v1_overlay_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_apiary_ingest_v1_overlay_proto_goTypes = []any{
-	(*GetRelayKeyRequest)(nil),   // 0: apiary.ingest.v1.GetRelayKeyRequest
-	(*GetRelayKeyResponse)(nil),  // 1: apiary.ingest.v1.GetRelayKeyResponse
-	(*SignOverlaysRequest)(nil),  // 2: apiary.ingest.v1.SignOverlaysRequest
-	(*Overlay)(nil),              // 3: apiary.ingest.v1.Overlay
-	(*OverlayTag)(nil),           // 4: apiary.ingest.v1.OverlayTag
-	(*SignOverlaysResponse)(nil), // 5: apiary.ingest.v1.SignOverlaysResponse
-	(*GetCursorKeyRequest)(nil),  // 6: apiary.ingest.v1.GetCursorKeyRequest
-	(*GetCursorKeyResponse)(nil), // 7: apiary.ingest.v1.GetCursorKeyResponse
+	(*GetRelayKeyRequest)(nil),     // 0: apiary.ingest.v1.GetRelayKeyRequest
+	(*GetRelayKeyResponse)(nil),    // 1: apiary.ingest.v1.GetRelayKeyResponse
+	(*SignOverlaysRequest)(nil),    // 2: apiary.ingest.v1.SignOverlaysRequest
+	(*Overlay)(nil),                // 3: apiary.ingest.v1.Overlay
+	(*OverlayTag)(nil),             // 4: apiary.ingest.v1.OverlayTag
+	(*SignOverlaysResponse)(nil),   // 5: apiary.ingest.v1.SignOverlaysResponse
+	(*GetCursorKeyRequest)(nil),    // 6: apiary.ingest.v1.GetCursorKeyRequest
+	(*GetCursorKeyResponse)(nil),   // 7: apiary.ingest.v1.GetCursorKeyResponse
+	(*SignMemberListRequest)(nil),  // 8: apiary.ingest.v1.SignMemberListRequest
+	(*SignMemberListResponse)(nil), // 9: apiary.ingest.v1.SignMemberListResponse
 }
 var file_apiary_ingest_v1_overlay_proto_depIdxs = []int32{
 	3, // 0: apiary.ingest.v1.SignOverlaysRequest.overlays:type_name -> apiary.ingest.v1.Overlay
 	4, // 1: apiary.ingest.v1.Overlay.tags:type_name -> apiary.ingest.v1.OverlayTag
 	2, // 2: apiary.ingest.v1.OverlayService.SignOverlays:input_type -> apiary.ingest.v1.SignOverlaysRequest
-	0, // 3: apiary.ingest.v1.OverlayService.GetRelayKey:input_type -> apiary.ingest.v1.GetRelayKeyRequest
-	6, // 4: apiary.ingest.v1.OverlayService.GetCursorKey:input_type -> apiary.ingest.v1.GetCursorKeyRequest
-	5, // 5: apiary.ingest.v1.OverlayService.SignOverlays:output_type -> apiary.ingest.v1.SignOverlaysResponse
-	1, // 6: apiary.ingest.v1.OverlayService.GetRelayKey:output_type -> apiary.ingest.v1.GetRelayKeyResponse
-	7, // 7: apiary.ingest.v1.OverlayService.GetCursorKey:output_type -> apiary.ingest.v1.GetCursorKeyResponse
-	5, // [5:8] is the sub-list for method output_type
-	2, // [2:5] is the sub-list for method input_type
+	8, // 3: apiary.ingest.v1.OverlayService.SignMemberList:input_type -> apiary.ingest.v1.SignMemberListRequest
+	0, // 4: apiary.ingest.v1.OverlayService.GetRelayKey:input_type -> apiary.ingest.v1.GetRelayKeyRequest
+	6, // 5: apiary.ingest.v1.OverlayService.GetCursorKey:input_type -> apiary.ingest.v1.GetCursorKeyRequest
+	5, // 6: apiary.ingest.v1.OverlayService.SignOverlays:output_type -> apiary.ingest.v1.SignOverlaysResponse
+	9, // 7: apiary.ingest.v1.OverlayService.SignMemberList:output_type -> apiary.ingest.v1.SignMemberListResponse
+	1, // 8: apiary.ingest.v1.OverlayService.GetRelayKey:output_type -> apiary.ingest.v1.GetRelayKeyResponse
+	7, // 9: apiary.ingest.v1.OverlayService.GetCursorKey:output_type -> apiary.ingest.v1.GetCursorKeyResponse
+	6, // [6:10] is the sub-list for method output_type
+	2, // [2:6] is the sub-list for method input_type
 	2, // [2:2] is the sub-list for extension type_name
 	2, // [2:2] is the sub-list for extension extendee
 	0, // [0:2] is the sub-list for field type_name
@@ -477,7 +618,7 @@ func file_apiary_ingest_v1_overlay_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_ingest_v1_overlay_proto_rawDesc), len(file_apiary_ingest_v1_overlay_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

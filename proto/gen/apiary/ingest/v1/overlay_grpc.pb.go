@@ -19,9 +19,10 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	OverlayService_SignOverlays_FullMethodName = "/apiary.ingest.v1.OverlayService/SignOverlays"
-	OverlayService_GetRelayKey_FullMethodName  = "/apiary.ingest.v1.OverlayService/GetRelayKey"
-	OverlayService_GetCursorKey_FullMethodName = "/apiary.ingest.v1.OverlayService/GetCursorKey"
+	OverlayService_SignOverlays_FullMethodName   = "/apiary.ingest.v1.OverlayService/SignOverlays"
+	OverlayService_SignMemberList_FullMethodName = "/apiary.ingest.v1.OverlayService/SignMemberList"
+	OverlayService_GetRelayKey_FullMethodName    = "/apiary.ingest.v1.OverlayService/GetRelayKey"
+	OverlayService_GetCursorKey_FullMethodName   = "/apiary.ingest.v1.OverlayService/GetCursorKey"
 )
 
 // OverlayServiceClient is the client API for OverlayService service.
@@ -33,6 +34,9 @@ const (
 type OverlayServiceClient interface {
 	// SignOverlays timestamps and signs overlays. It returns RESTRICTED if the relay has no key.
 	SignOverlays(ctx context.Context, in *SignOverlaysRequest, opts ...grpc.CallOption) (*SignOverlaysResponse, error)
+	// SignMemberList signs a member list that names a reader whom the stored list omits (ADR 160). The
+	// caller must have checked that the reader may read the stored list.
+	SignMemberList(ctx context.Context, in *SignMemberListRequest, opts ...grpc.CallOption) (*SignMemberListResponse, error)
 	// GetRelayKey returns the public key that this replica signs with.
 	GetRelayKey(ctx context.Context, in *GetRelayKeyRequest, opts ...grpc.CallOption) (*GetRelayKeyResponse, error)
 	// GetCursorKey returns the key with which gateways encrypt subscription cursors.
@@ -51,6 +55,16 @@ func (c *overlayServiceClient) SignOverlays(ctx context.Context, in *SignOverlay
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(SignOverlaysResponse)
 	err := c.cc.Invoke(ctx, OverlayService_SignOverlays_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *overlayServiceClient) SignMemberList(ctx context.Context, in *SignMemberListRequest, opts ...grpc.CallOption) (*SignMemberListResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SignMemberListResponse)
+	err := c.cc.Invoke(ctx, OverlayService_SignMemberList_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -86,6 +100,9 @@ func (c *overlayServiceClient) GetCursorKey(ctx context.Context, in *GetCursorKe
 type OverlayServiceServer interface {
 	// SignOverlays timestamps and signs overlays. It returns RESTRICTED if the relay has no key.
 	SignOverlays(context.Context, *SignOverlaysRequest) (*SignOverlaysResponse, error)
+	// SignMemberList signs a member list that names a reader whom the stored list omits (ADR 160). The
+	// caller must have checked that the reader may read the stored list.
+	SignMemberList(context.Context, *SignMemberListRequest) (*SignMemberListResponse, error)
 	// GetRelayKey returns the public key that this replica signs with.
 	GetRelayKey(context.Context, *GetRelayKeyRequest) (*GetRelayKeyResponse, error)
 	// GetCursorKey returns the key with which gateways encrypt subscription cursors.
@@ -102,6 +119,9 @@ type UnimplementedOverlayServiceServer struct{}
 
 func (UnimplementedOverlayServiceServer) SignOverlays(context.Context, *SignOverlaysRequest) (*SignOverlaysResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SignOverlays not implemented")
+}
+func (UnimplementedOverlayServiceServer) SignMemberList(context.Context, *SignMemberListRequest) (*SignMemberListResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method SignMemberList not implemented")
 }
 func (UnimplementedOverlayServiceServer) GetRelayKey(context.Context, *GetRelayKeyRequest) (*GetRelayKeyResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetRelayKey not implemented")
@@ -144,6 +164,24 @@ func _OverlayService_SignOverlays_Handler(srv interface{}, ctx context.Context, 
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(OverlayServiceServer).SignOverlays(ctx, req.(*SignOverlaysRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _OverlayService_SignMemberList_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SignMemberListRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OverlayServiceServer).SignMemberList(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OverlayService_SignMemberList_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OverlayServiceServer).SignMemberList(ctx, req.(*SignMemberListRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -194,6 +232,10 @@ var OverlayService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "SignOverlays",
 			Handler:    _OverlayService_SignOverlays_Handler,
+		},
+		{
+			MethodName: "SignMemberList",
+			Handler:    _OverlayService_SignMemberList_Handler,
 		},
 		{
 			MethodName: "GetRelayKey",

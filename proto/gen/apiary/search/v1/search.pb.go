@@ -433,9 +433,12 @@ type QueryResponse struct {
 	// completeness is set in the first response if the request asked for it.
 	Completeness Completeness `protobuf:"varint,9,opt,name=completeness,proto3,enum=apiary.search.v1.Completeness" json:"completeness,omitempty"`
 	// admitted is set in the first response if the principal has access to the community.
-	Admitted      bool `protobuf:"varint,10,opt,name=admitted,proto3" json:"admitted,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Admitted bool `protobuf:"varint,10,opt,name=admitted,proto3" json:"admitted,omitempty"`
+	// unlisted_channels is set in the first response. A filter asks for these channels' member lists by the
+	// principal's key, which is a member that the stored lists omit. Each counts toward that filter's limit.
+	UnlistedChannels []string `protobuf:"bytes,11,rep,name=unlisted_channels,json=unlistedChannels,proto3" json:"unlisted_channels,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *QueryResponse) Reset() {
@@ -508,6 +511,13 @@ func (x *QueryResponse) GetAdmitted() bool {
 		return x.Admitted
 	}
 	return false
+}
+
+func (x *QueryResponse) GetUnlistedChannels() []string {
+	if x != nil {
+		return x.UnlistedChannels
+	}
+	return nil
 }
 
 // ListIDsRequest selects stored events.
@@ -1631,7 +1641,7 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\x06Paging\x12\x19\n" +
 	"\bafter_id\x18\x01 \x01(\fR\aafterId\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\rR\x06offset\x12\x16\n" +
-	"\x06prefix\x18\x04 \x01(\bR\x06prefix\"\x8a\x02\n" +
+	"\x06prefix\x18\x04 \x01(\bR\x06prefix\"\xb7\x02\n" +
 	"\rQueryResponse\x126\n" +
 	"\bposition\x18\x01 \x01(\v2\x1a.apiary.common.v1.PositionR\bposition\x12\x16\n" +
 	"\x06events\x18\x02 \x03(\fR\x06events\x12\x1c\n" +
@@ -1639,7 +1649,8 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\x11readable_channels\x18\b \x03(\tR\x10readableChannels\x12B\n" +
 	"\fcompleteness\x18\t \x01(\x0e2\x1e.apiary.search.v1.CompletenessR\fcompleteness\x12\x1a\n" +
 	"\badmitted\x18\n" +
-	" \x01(\bR\badmitted\"\x9d\x01\n" +
+	" \x01(\bR\badmitted\x12+\n" +
+	"\x11unlisted_channels\x18\v \x03(\tR\x10unlistedChannels\"\x9d\x01\n" +
 	"\x0eListIDsRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x129\n" +
 	"\tprincipal\x18\x02 \x01(\v2\x1b.apiary.common.v1.PrincipalR\tprincipal\x122\n" +

@@ -8,36 +8,47 @@ import (
 	"slices"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/rpc/nostrpb"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
 // Request limits.
 const (
 	maxOverlays     = 256
+	maxReaderKeys   = 16
 	maxTags         = 8
 	maxContent      = 16 << 10
 	maxGraphContent = 128 << 10
 )
+
+var errCannotSign = fault.New(fault.Restricted, "the relay has no signing key")
 
 var allowedKinds = []uint32{
 	uint32(nostr.KindThreadSummary), uint32(nostr.KindWindowBounds), uint32(nostr.KindThreadBounds),
 }
 
 // Overlays signs the events that a gateway synthesizes for a single query response: thread summaries,
-// page bounds and graph results. It signs no other kinds, and never stores or publishes an event.
+// page bounds and graph results. It also signs a reader's own member lists, whose entries it reads itself.
+// It signs no other kinds, and never stores or publishes an event.
 type Overlays struct {
 	ingestv1.UnimplementedOverlayServiceServer
 
+	db  *events.Store
 	key *nostr.SecretKey
 	now func() time.Time
 }
 
-// NewOverlays returns an Overlays. If key is nil, SignOverlays fails.
-func NewOverlays(key *nostr.SecretKey, now func() time.Time) *Overlays {
-	return &Overlays{key: key, now: now}
+// NewOverlays returns an Overlays. If key is nil, it signs nothing.
+func NewOverlays(db *events.Store, key *nostr.SecretKey, now func() time.Time) *Overlays {
+	return &Overlays{db: db, key: key, now: now}
 }
 
 // GetRelayKey implements ingestv1.OverlayServiceServer.
@@ -65,7 +76,7 @@ func (s *Overlays) SignOverlays(
 	ctx context.Context, req *ingestv1.SignOverlaysRequest,
 ) (*ingestv1.SignOverlaysResponse, error) {
 	if s.key == nil {
-		return nil, fault.New(fault.Restricted, "the relay has no signing key")
+		return nil, errCannotSign
 	}
 	if n := len(req.GetOverlays()); n > maxOverlays {
 		return nil, fault.New(fault.Invalid, fmt.Sprintf("too many overlays: %d (maximum %d)", n, maxOverlays))
@@ -86,6 +97,47 @@ func (s *Overlays) SignOverlays(
 		resp.Events = append(resp.Events, ev.AppendJSON(nil))
 	}
 	return resp, nil
+}
+
+// SignMemberList implements ingestv1.OverlayServiceServer.
+func (s *Overlays) SignMemberList(
+	ctx context.Context, req *ingestv1.SignMemberListRequest,
+) (*ingestv1.SignMemberListResponse, error) {
+	if s.key == nil {
+		return nil, errCannotSign
+	}
+	if n := len(req.GetPubkeys()); n > maxReaderKeys {
+		return nil, fault.New(fault.Invalid, fmt.Sprintf("too many keys: %d (maximum %d)", n, maxReaderKeys))
+	}
+	var keys []nostr.PubKey
+	for _, b := range req.GetPubkeys() {
+		key, err := nostrpb.Fixed[nostr.PubKey](b, "key")
+		if err != nil {
+			return nil, err
+		}
+		keys = append(keys, key)
+	}
+	community := tenant.ID(req.GetCommunity())
+	ev := &nostr.Event{Kind: nostr.KindRelayMembers, CreatedAt: max(s.now().Unix(), req.GetMinCreatedAt())}
+	err := s.db.Precheck(tenant.With(ctx, community), community, nostr.PubKey{}, func(r txn.Reader) (err error) {
+		if req.GetChannel() == "" {
+			ev.Tags, err = membership.OwnList(ctx, r, keys)
+			return err
+		}
+		ev.Kind = nostr.KindGroupMembers
+		ev.Tags, err = channel.OwnList(ctx, r, req.GetChannel(), keys, req.GetBrief())
+		return err
+	})
+	if err != nil {
+		return nil, txn.RPCError(err, "read the members")
+	}
+	if ev.Tags == nil {
+		return &ingestv1.SignMemberListResponse{}, nil
+	}
+	if err := ev.Sign(s.key); err != nil {
+		return nil, fmt.Errorf("sign member list: %w", err)
+	}
+	return &ingestv1.SignMemberListResponse{Event: ev.AppendJSON(nil)}, nil
 }
 
 // parseOverlay validates an overlay and converts it to an unsigned event.

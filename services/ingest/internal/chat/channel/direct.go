@@ -43,7 +43,7 @@ const MaxParticipants = 9
 
 // Participants returns the members of ch, which must be a Direct channel.
 func Participants(ctx context.Context, tx *txn.Tx, ch *Channel) ([]nostr.PubKey, error) {
-	list, err := listMembers(ctx, tx, ch, MaxParticipants)
+	list, err := listMembers(ctx, tx.Reader, ch, MaxParticipants)
 	keys := make([]nostr.PubKey, len(list))
 	for i, m := range list {
 		keys[i] = m.key

@@ -75,7 +75,7 @@ func notifyMembers(ctx context.Context, tx *txn.Tx, ch *Channel, kind nostr.Kind
 	if tx.Key == nil {
 		return nil
 	}
-	list, err := listMembers(ctx, tx, ch, MaxNotified)
+	list, err := listMembers(ctx, tx.Reader, ch, MaxNotified)
 	if err != nil {
 		return err
 	}

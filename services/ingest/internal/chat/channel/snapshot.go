@@ -9,6 +9,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
@@ -69,7 +70,7 @@ UPDATE ingest.channels SET members_due_at = now() + make_interval(secs => $3) WH
 // escaping. A list entry takes at most 88 bytes and a notification at most 512. NIP-29 allows
 // incomplete lists.
 const (
-	MaxMembersListed = 1500
+	MaxMembersListed = kind.MaxChannelMembers
 	MaxAdminsListed  = 200
 	MaxNotified      = 128
 )
@@ -131,7 +132,7 @@ func emitSnapshotNow(ctx context.Context, tx *txn.Tx, ch *Channel, parts snapsho
 		tx.Emit(ch.metadata(nil))
 		return nil
 	}
-	list, err := listMembers(ctx, tx, ch, MaxMembersListed)
+	list, err := listMembers(ctx, tx.Reader, ch, MaxMembersListed)
 	if err != nil {
 		return err
 	}
@@ -155,10 +156,13 @@ type member struct {
 	position []byte
 }
 
-func listMembers(ctx context.Context, tx *txn.Tx, ch *Channel, limit int) ([]member, error) {
-	args := listMembersArgs{Community: tx.Community, ChannelID: ch.ID, Limit: limit, Direct: ch.Type == Direct}
+// tag returns the member's entry in kind 39002.
+func (m member) tag() nostr.Tag { return nostr.Tag{"p", m.key.String(), "", string(m.role)} }
+
+func listMembers(ctx context.Context, r txn.Reader, ch *Channel, limit int) ([]member, error) {
+	args := listMembersArgs{Community: r.Community, ChannelID: ch.ID, Limit: limit, Direct: ch.Type == Direct}
 	var list []member
-	if err := sqlListMembers(args).Each(ctx, tx.Conn, func(row listMembersRow) error {
+	if err := sqlListMembers(args).Each(ctx, r.Conn, func(row listMembersRow) error {
 		list = append(list, member{row.PubKey, row.Role, row.At})
 		return nil
 	}); err != nil {
@@ -224,7 +228,7 @@ func emitMembers(tx *txn.Tx, ch *Channel, list []member) {
 		if m.role.Manages() && i < MaxAdminsListed {
 			admins.Tags = append(admins.Tags, nostr.Tag{"p", m.key.String(), string(m.role)})
 		}
-		all.Tags = append(all.Tags, nostr.Tag{"p", m.key.String(), "", string(m.role)})
+		all.Tags = append(all.Tags, m.tag())
 	}
 	tx.Emit(admins)
 	tx.Emit(all)

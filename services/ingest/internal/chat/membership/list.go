@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
+	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
@@ -45,9 +48,14 @@ var sqlClearDue = stmt.Exec2[tenant.ID, []byte](`
 UPDATE ingest.communities SET members_due_at = NULL, last_listed = $2
 WHERE id = $1 AND (members_due_at IS NOT NULL OR last_listed IS DISTINCT FROM $2)`)
 
-// maxListed keeps the member list, at up to 90 bytes per entry, within policy.MaxEmitBytes. NIP-43
-// allows an incomplete list.
-const maxListed = 2500
+var sqlOwnRole = stmt.Query2[tenant.ID, nostr.PubKey, string](`SELECT ` + access.RoleOf("$1", "$2"))
+
+const (
+	// maxListed keeps the member list, at up to 90 bytes per entry, within policy.MaxEmitBytes.
+	maxListed = kind.MaxCommunityMembers
+	// briefListed is the number of other members in an OwnList.
+	briefListed = 16
+)
 
 // roleDescriptions is published as kind 33534.
 var roleDescriptions = []struct {
@@ -66,7 +74,7 @@ func updateList(ctx context.Context, tx *txn.Tx, changed []byte) error {
 	if tx.Key == nil {
 		return nil
 	}
-	list, last, err := memberTags(ctx, tx, policy.MaxInlineMembers+1)
+	list, last, err := memberTags(ctx, tx.Reader, policy.MaxInlineMembers+1)
 	if err != nil {
 		return err
 	}
@@ -79,8 +87,8 @@ func updateList(ctx context.Context, tx *txn.Tx, changed []byte) error {
 
 // memberTags returns a member tag for each of up to limit members. If it reaches the limit, it also returns
 // the last one's position.
-func memberTags(ctx context.Context, tx *txn.Tx, limit int) (list nostr.Tags, last []byte, err error) {
-	if err := sqlListMembers(tx.Community, limit).Each(ctx, tx.Conn, func(row listMembersRow) error {
+func memberTags(ctx context.Context, r txn.Reader, limit int) (list nostr.Tags, last []byte, err error) {
+	if err := sqlListMembers(r.Community, limit).Each(ctx, r.Conn, func(row listMembersRow) error {
 		last = row.Last
 		list = append(list, nostr.Tag{"member", row.PubKey.String(), row.Role})
 		return nil
@@ -91,6 +99,29 @@ func memberTags(ctx context.Context, tx *txn.Tx, limit int) (list nostr.Tags, la
 		return list, nil, nil
 	}
 	return list, last, nil
+}
+
+// OwnList returns the tags of a kind 13534 that names the first few members and those of keys that are
+// members, or nil if none of keys is.
+func OwnList(ctx context.Context, r txn.Reader, keys []nostr.PubKey) (nostr.Tags, error) {
+	var own nostr.Tags
+	for _, key := range keys {
+		role, err := sqlOwnRole(r.Community, key).One(ctx, r.Conn)
+		if err != nil {
+			return nil, fmt.Errorf("read role: %w", err)
+		}
+		if role != "" {
+			own = append(own, nostr.Tag{"member", key.String(), role})
+		}
+	}
+	if len(own) == 0 {
+		return nil, nil
+	}
+	first, _, err := memberTags(ctx, r, briefListed)
+	own = slices.DeleteFunc(own, func(t nostr.Tag) bool {
+		return slices.ContainsFunc(first, func(listed nostr.Tag) bool { return listed.Value() == t.Value() })
+	})
+	return slices.Concat(nostr.Tags{{"-"}}, first, own), err
 }
 
 // emitList emits the member list (kind 13534) and, once per community, the role descriptions.
@@ -122,7 +153,7 @@ func (s *Store) SignMemberLists(ctx context.Context, limit int) (int, error) {
 			if err != nil || tag.RowsAffected() == 0 {
 				return err
 			}
-			list, last, err := memberTags(ctx, tx, maxListed)
+			list, last, err := memberTags(ctx, tx.Reader, maxListed)
 			if err != nil {
 				return err
 			}
