@@ -138,17 +138,17 @@ type PageQuery struct {
 // MaxMemberCount is the number at which Community.Members stops counting.
 const MaxMemberCount = 100_000
 
-// Community is an entry in the list of all communities. Times are in Unix seconds.
+// Community is an entry in the list of all communities.
 type Community struct {
 	CommunityID string `json:"community_id"`
 	// Hosts has the primary hostname, and then the aliases in alphabetical order.
-	Hosts      []string `json:"hosts,omitempty"`
-	Name       string   `json:"name"`
-	Access     Access   `json:"access"`
-	Members    int      `json:"members"`
-	CreatedAt  int64    `json:"created_at"`
-	ArchivedAt *int64   `json:"archived_at"`
-	Deleting   bool     `json:"deleting"`
+	Hosts      []string   `json:"hosts,omitempty"`
+	Name       string     `json:"name"`
+	Access     Access     `json:"access"`
+	Members    int        `json:"members"`
+	CreatedAt  time.Time  `json:"created_at"`
+	ArchivedAt *time.Time `json:"archived_at"`
+	Deleting   bool       `json:"deleting"`
 }
 
 // CommunityPage is a page of communities.
@@ -171,12 +171,12 @@ type OwnedCommunities struct {
 	Communities    []OwnedCommunity `json:"communities"`
 }
 
-// OwnedCommunity is an entry of OwnedCommunities. Times are in Unix seconds.
+// OwnedCommunity is an entry of OwnedCommunities.
 type OwnedCommunity struct {
-	CommunityID string `json:"community_id"`
-	Host        string `json:"host"`
-	CreatedAt   int64  `json:"created_at"`
-	ArchivedAt  *int64 `json:"archived_at"`
+	CommunityID string     `json:"community_id"`
+	Host        string     `json:"host"`
+	CreatedAt   time.Time  `json:"created_at"`
+	ArchivedAt  *time.Time `json:"archived_at"`
 }
 
 // Availability describes a hostname.
@@ -227,11 +227,10 @@ type OwnedRef struct {
 
 // Archived is the result of archiving or unarchiving.
 type Archived struct {
-	CommunityID string `json:"community_id"`
-	Host        string `json:"host"`
-	// ArchivedAt is in Unix seconds.
-	ArchivedAt *int64 `json:"archived_at"`
-	// Status is archived or unarchived.
+	CommunityID string     `json:"community_id"`
+	Host        string     `json:"host"`
+	ArchivedAt  *time.Time `json:"archived_at"`
+	// Status is archived or active.
 	Status string `json:"status"`
 }
 

@@ -203,9 +203,9 @@ type ErrorDetails struct {
 	MaxCommunities int `json:"max_communities_per_owner,omitempty"`
 	// Propagation is "pending" if a community was archived while the gateways could not be told. The
 	// remaining fields then describe it.
-	Propagation string `json:"propagation,omitempty"`
-	CommunityID string `json:"community_id,omitempty"`
-	Host        string `json:"host,omitempty"`
-	ArchivedAt  *int64 `json:"archived_at,omitempty"`
-	Status      string `json:"status,omitempty"`
+	Propagation string     `json:"propagation,omitempty"`
+	CommunityID string     `json:"community_id,omitempty"`
+	Host        string     `json:"host,omitempty"`
+	ArchivedAt  *time.Time `json:"archived_at,omitempty"`
+	Status      string     `json:"status,omitempty"`
 }

@@ -2,7 +2,9 @@ package e2e_test
 
 import (
 	"net/http"
+	"strconv"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -42,4 +44,73 @@ func testBuzzFilters(t *testing.T, c *e2e.Cluster) {
 	status, body := e2e.Post(t, c.Gateway(1), "localhost", name, "/query", `[{"#project":["site"]}]`)
 	require.Equal(t, http.StatusBadRequest, status)
 	require.Contains(t, body, "#project")
+}
+
+// testLaterBuzzRequests sends what Buzz's later clients send without checking that the relay supports it.
+func testLaterBuzzRequests(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
+	name, guest := user(t, "alice"), user(t, "guest")
+	alice := e2e.Dial(t, c.Gateway(0), name)
+	h := channelID(t)
+	in := nostrtest.Channel(h)
+	alice.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), in, nostrtest.Tag("client-id", "1"))
+	message := alice.MustPublish(nostrtest.Kind(nostr.KindChat), in, nostrtest.Content("release notes"))
+	c.Settle(t, "localhost")
+	search := func(text string) []*nostr.Event {
+		return queryHTTP(t, c.Gateway(1), "localhost", name,
+			`[{"#h":["`+h+`"],"search_mode":"fulltext","search":`+strconv.Quote(text)+`}]`)
+	}
+	require.Equal(t, []*nostr.Event{message}, search(`"release notes" -draft`))
+	require.Empty(t, search("rele"))
+
+	edit := func(tag ...string) e2e.Verdict {
+		return alice.Publish(alice.Sign(nostrtest.Kind(nostr.KindEditMetadata), in, nostrtest.Tag("name", h),
+			nostrtest.Tag(tag...)))
+	}
+	for _, tag := range [][]string{{"join_role", "guest"}, {"t", "label"}, {"unlisted", "true"}, {"auto_join", "true"}} {
+		require.Regexp(t, "^unsupported: ", edit(tag...).Message, tag)
+	}
+	for _, tag := range [][]string{{"join_role", "member"}, {"t", "stream"}, {"d", h}} {
+		require.Empty(t, edit(tag...).Message, tag)
+	}
+
+	alice.MustPublish(nostrtest.Kind(nostr.KindPutUser), in, nostrtest.Tag("p", nostrtest.PubKey(guest).String()),
+		nostrtest.Tag("role", "guest"))
+	e2e.Dial(t, c.Gateway(0), guest).MustPublish(nostrtest.Kind(nostr.KindChat), in)
+	artifact := alice.MustPublish(nostrtest.Kind(45010), in)
+	require.Equal(t, []*nostr.Event{artifact},
+		queryHTTP(t, c.Gateway(1), "localhost", name, `[{"kinds":[45010],"#h":["`+h+`"]}]`))
+
+	status, body := e2e.Post(t, c.Gateway(1), "localhost", name, "/query",
+		`[{"kinds":[39005],"#h":["`+h+`"],"ids":["`+message.ID.String()+`"],"resolve_thread_roots":true}]`)
+	require.Equal(t, http.StatusBadRequest, status)
+	require.Contains(t, body, "resolve_thread_roots")
+}
+
+func testSearchFindsCanvasesAndDiffs(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
+	name := user(t, "alice")
+	alice := e2e.Dial(t, c.Gateway(0), name)
+	h := channelID(t)
+	in := nostrtest.Channel(h)
+	alice.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), in, nostrtest.Tag("private"))
+	save := func(text string, at int64) *nostr.Event {
+		return alice.MustPublish(nostrtest.Kind(nostr.KindCanvas), in, nostrtest.Content(text), nostrtest.CreatedAt(at))
+	}
+	first := save("runbook draft", time.Now().Unix())
+	second := save("runbook final", first.CreatedAt+1)
+	diff := alice.MustPublish(nostrtest.Kind(nostr.KindMessageDiff), in, nostrtest.Content("+retries = 3"),
+		nostrtest.Tag("repo", "https://example.com/app"), nostrtest.Tag("commit", "abcdef1"),
+		nostrtest.Tag("description", "Survive outages"))
+	c.Settle(t, "localhost")
+	search := func(reader, text string) []*nostr.Event {
+		return queryHTTP(t, c.Gateway(1), "localhost", reader, `[{"#h":["`+h+`"],"search":"`+text+`"}]`)
+	}
+	require.Equal(t, []*nostr.Event{diff}, search(name, "retries outages"))
+	require.Equal(t, []*nostr.Event{second}, search(name, "runbook"))
+	require.Empty(t, search(name, "draft"))
+	require.Empty(t, search(user(t, "bob"), "runbook"))
+
+	alice.MustPublish(nostrtest.Kind(nostr.KindDeletion), in, nostrtest.Tag("e", second.ID.String()))
+	require.Equal(t, []*nostr.Event{first}, search(name, "runbook"))
 }

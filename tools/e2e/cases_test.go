@@ -31,6 +31,8 @@ var cases = []testCase{
 	{"history and live events have no gap or overlap", testHistoryMeetsLive},
 	{"query order and filters", testQueryFilters},
 	{"filters of newer Buzz clients", testBuzzFilters},
+	{"requests of later Buzz clients", testLaterBuzzRequests},
+	{"search finds canvases and diffs", testSearchFindsCanvasesAndDiffs},
 	{"the newest version of a replaceable event wins", testReplaceable},
 	{"the newest version of an addressable event wins", testAddressable},
 	{"only the author can delete an event", testDeletion},

@@ -318,7 +318,7 @@ func testArchiveCommunity(t *testing.T, c *e2e.Cluster) {
 	require.Equal(t, "not_found", callOperator(t, c, 0, http.StatusNotFound, http.MethodPost, "/archive", mallory)["code"])
 	done := callOperator(t, c, 0, http.StatusOK, http.MethodPost, "/archive", owner)
 	require.Equal(t, []any{host, "archived"}, []any{done["host"], done["status"]})
-	require.NotNil(t, done["archived_at"])
+	require.Regexp(t, `^\d{4}-.+Z$`, done["archived_at"], "Buzz's clients expect a string")
 	for _, client := range clients {
 		code, _ := client.WaitClosed()
 		require.Equal(t, websocket.StatusPolicyViolation, code)
@@ -333,7 +333,7 @@ func testArchiveCommunity(t *testing.T, c *e2e.Cluster) {
 		require.Equal(t, unknown, body)
 	}
 	back := callOperator(t, c, 1, http.StatusOK, http.MethodPost, "/unarchive", owner)
-	require.Equal(t, []any{"unarchived", nil}, []any{back["status"], back["archived_at"]})
+	require.Equal(t, []any{"active", nil}, []any{back["status"], back["archived_at"]})
 	jobtest.Eventually(t, func() bool { return upgradeStatus(t, c.Gateway(0), host) == http.StatusSwitchingProtocols },
 		time.Minute, 100*time.Millisecond)
 	require.Len(t, e2e.DialHost(t, c.Gateway(0), host, user(t, "alice")).Query(nostr.Filter{IDs: []nostr.ID{event.ID}}), 1)

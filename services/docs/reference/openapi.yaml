@@ -3127,10 +3127,8 @@ components:
       properties:
         community_id: {type: string}
         host: {type: string}
-        archived_at:
-          oneOf: [{type: integer}, {type: "null"}]
-          description: archived_at is in Unix seconds.
-        status: {type: string, description: status is archived or unarchived.}
+        archived_at: {oneOf: [{type: string, format: date-time}, {type: "null"}]}
+        status: {type: string, description: status is archived or active.}
       type: object
       required: [community_id, host, archived_at, status]
       description: Archived is the result of archiving or unarchiving.
@@ -3469,8 +3467,8 @@ components:
         name: {type: string}
         access: {$ref: '#/components/schemas/Access'}
         members: {type: integer}
-        created_at: {type: integer}
-        archived_at: {oneOf: [{type: integer}, {type: "null"}]}
+        created_at: {type: string, format: date-time}
+        archived_at: {oneOf: [{type: string, format: date-time}, {type: "null"}]}
         deleting: {type: boolean}
       type: object
       required:
@@ -3481,7 +3479,7 @@ components:
         - created_at
         - archived_at
         - deleting
-      description: Community is an entry in the list of all communities. Times are in Unix seconds.
+      description: Community is an entry in the list of all communities.
     CommunityMember:
       properties:
         pubkey: {type: string, pattern: '^[0-9a-f]{64}$'}
@@ -3829,7 +3827,7 @@ components:
           description: propagation is "pending" if a community was archived while the gateways could not be told. The remaining fields then describe it.
         community_id: {type: string}
         host: {type: string}
-        archived_at: {type: integer}
+        archived_at: {type: string, format: date-time}
         status: {type: string}
       type: object
       required: [code, error]
@@ -4491,11 +4489,11 @@ components:
       properties:
         community_id: {type: string}
         host: {type: string}
-        created_at: {type: integer}
-        archived_at: {oneOf: [{type: integer}, {type: "null"}]}
+        created_at: {type: string, format: date-time}
+        archived_at: {oneOf: [{type: string, format: date-time}, {type: "null"}]}
       type: object
       required: [community_id, host, created_at, archived_at]
-      description: OwnedCommunity is an entry of OwnedCommunities. Times are in Unix seconds.
+      description: OwnedCommunity is an entry of OwnedCommunities.
     OwnedRef:
       properties:
         community_id: {type: string}

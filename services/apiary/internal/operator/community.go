@@ -209,7 +209,7 @@ func (c *archiveCmd) Run(ctx context.Context, env command.Env) error {
 	if !announced {
 		warning = "; NATS is unreachable, so connections may stay open for 30 seconds"
 	}
-	since := time.Unix(*cmp.Or(out.ArchivedAt, new(int64)), 0).UTC().Format(time.RFC3339)
+	since := cmp.Or(out.ArchivedAt, new(time.Time)).Format(time.RFC3339)
 	return hostname(out.Host).print(env, out.Status, "archived %s at %s%s", out.Host, since, warning)
 }
 
@@ -236,7 +236,7 @@ func (c *unarchiveCmd) Run(ctx context.Context, env command.Env) error {
 	if err != nil {
 		return withRemedy(err)
 	}
-	return c.Host.print(env, out.Status, "unarchived %s (%s)", out.Host, cacheNote)
+	return c.Host.print(env, "unarchived", "unarchived %s (%s)", out.Host, cacheNote)
 }
 
 type deleteCmd struct {

@@ -191,6 +191,6 @@ INSERT INTO ingest.community_hosts SELECT 'c' || id || '.example', id, true FROM
 		`"created":"20[-\dT:]+Z","state":"active","uuid":"[-\da-f]{36}"}$`, lines[119])
 	require.JSONEq(t, `{"note":"output truncated to 120 rows; raise --limit to see more"}`, lines[120])
 
-	require.Equal(t, "deleting", stateOf(api.Community{Deleting: true, ArchivedAt: new(int64(1))}))
+	require.Equal(t, "deleting", stateOf(api.Community{Deleting: true, ArchivedAt: new(time.Time)}))
 	require.Contains(t, community{Members: api.MaxMemberCount}.row(), "100000+")
 }

@@ -58,7 +58,7 @@ func (c *listCmd) Run(ctx context.Context, env command.Env) error {
 		for _, e := range page.Communities {
 			rows = append(rows, community{
 				Hosts: append([]string{}, e.Hosts...), Name: e.Name, Access: e.Access, Members: e.Members,
-				Created: time.Unix(e.CreatedAt, 0).UTC(), State: stateOf(e), UUID: e.CommunityID,
+				Created: e.CreatedAt.Truncate(time.Second), State: stateOf(e), UUID: e.CommunityID,
 			})
 		}
 		return rows, page.Next, err

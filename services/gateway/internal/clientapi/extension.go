@@ -146,9 +146,9 @@ func (f *fields) add(name string, value json.RawMessage) error {
 
 // paging validates page, before_id and search_mode.
 func (e *extension) paging(f *nostr.Filter, cfg *Config) (*searchv1.Paging, error) {
-	p := &searchv1.Paging{Prefix: e.SearchMode != ""}
-	if p.GetPrefix() && (e.SearchMode != "prefix" || f.Search == "") {
-		return nil, fault.New(fault.Invalid, "search_mode must be prefix and requires search")
+	p := &searchv1.Paging{Prefix: e.SearchMode == "prefix"}
+	if e.SearchMode != "" && (!p.GetPrefix() && e.SearchMode != "fulltext" || f.Search == "") {
+		return nil, fault.New(fault.Invalid, "search_mode must be prefix or fulltext, and requires search")
 	}
 	if e.BeforeID != nil {
 		id, err := nostr.ParseID(*e.BeforeID)

@@ -3304,9 +3304,8 @@ export interface components {
         Archived: {
             community_id: string;
             host: string;
-            /** @description archived_at is in Unix seconds. */
-            archived_at: number | null;
-            /** @description status is archived or unarchived. */
+            archived_at: string | null;
+            /** @description status is archived or active. */
             status: string;
         };
         /** @description AttestRequest describes an attestation to sign. */
@@ -3518,7 +3517,7 @@ export interface components {
             /** @description next is set if more commits may follow. */
             next?: number;
         };
-        /** @description Community is an entry in the list of all communities. Times are in Unix seconds. */
+        /** @description Community is an entry in the list of all communities. */
         Community: {
             community_id: string;
             /** @description hosts has the primary hostname, and then the aliases in alphabetical order. */
@@ -3526,8 +3525,9 @@ export interface components {
             name: string;
             access: components["schemas"]["Access"];
             members: number;
-            created_at: number;
-            archived_at: number | null;
+            /** Format: date-time */
+            created_at: string;
+            archived_at: string | null;
             deleting: boolean;
         };
         /** @description CommunityMember is an entry of MemberPage. */
@@ -3780,7 +3780,8 @@ export interface components {
             propagation?: string;
             community_id?: string;
             host?: string;
-            archived_at?: number;
+            /** Format: date-time */
+            archived_at?: string;
             status?: string;
         };
         /** @description Event is the form of a signed event (NIP-01). Go programs decode one with package wire. */
@@ -4249,12 +4250,13 @@ export interface components {
             max_communities_per_owner: number;
             communities: components["schemas"]["OwnedCommunity"][];
         };
-        /** @description OwnedCommunity is an entry of OwnedCommunities. Times are in Unix seconds. */
+        /** @description OwnedCommunity is an entry of OwnedCommunities. */
         OwnedCommunity: {
             community_id: string;
             host: string;
-            created_at: number;
-            archived_at: number | null;
+            /** Format: date-time */
+            created_at: string;
+            archived_at: string | null;
         };
         /** @description OwnedRef selects a community only if it has the expected owner. */
         OwnedRef: {

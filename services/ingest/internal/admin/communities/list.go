@@ -66,8 +66,8 @@ func (s *Server) list(ctx context.Context, in api.PageQuery) (page api.Community
 		page.Communities = []api.Community{}
 		return sqlListCommunities(after, size+1, api.MaxMemberCount).Each(ctx, r.Conn, func(row listedRow) error {
 			ids = append(ids, row.ID)
-			row.CreatedAt = row.Created.Unix()
-			row.ArchivedAt = unixSeconds(row.Archived)
+			row.CreatedAt = row.Created.UTC()
+			row.ArchivedAt = inUTC(row.Archived)
 			page.Communities = append(page.Communities, row.Community)
 			return nil
 		})

@@ -98,17 +98,17 @@ func (s *Server) listOwned(ctx context.Context, in api.OwnerQuery) (out api.Owne
 	out = api.OwnedCommunities{Owner: owner, MaxCommunities: s.Store.maxOwned, Communities: []api.OwnedCommunity{}}
 	for _, c := range list {
 		out.Communities = append(out.Communities, api.OwnedCommunity{
-			CommunityID: c.UUID, Host: c.Host(), CreatedAt: c.Created.Unix(), ArchivedAt: unixSeconds(c.Archived),
+			CommunityID: c.UUID, Host: c.Host(), CreatedAt: c.Created.UTC(), ArchivedAt: inUTC(c.Archived),
 		})
 	}
 	return out, err
 }
 
-func unixSeconds(t *time.Time) *int64 {
+func inUTC(t *time.Time) *time.Time {
 	if t == nil {
 		return nil
 	}
-	return new(t.Unix())
+	return new(t.UTC())
 }
 
 // resolveOwned returns a community and its expected owner, which is nil if any owner will do.
@@ -130,7 +130,7 @@ func (s *Server) archive(ctx context.Context, in api.OwnedRef) (out api.Archived
 	if err != nil {
 		return out, err
 	}
-	out = api.Archived{CommunityID: c.UUID, Host: c.Host(), ArchivedAt: unixSeconds(c.Archived), Status: "archived"}
+	out = api.Archived{CommunityID: c.UUID, Host: c.Host(), ArchivedAt: inUTC(c.Archived), Status: "archived"}
 	// If the announcement is lost, the gateways' periodic revalidation closes the connections.
 	if err := s.Announce(ctx, txn.Revocation{Community: id, All: true, ACLVersion: version}); err != nil {
 		return out, &httpapi.DetailedError{
@@ -150,7 +150,7 @@ func (s *Server) unarchive(ctx context.Context, in api.OwnedRef) (out api.Archiv
 		return out, err
 	}
 	c, err := s.Store.UnarchiveCommunity(ctx, id, owner)
-	return api.Archived{CommunityID: c.UUID, Host: c.Host(), Status: "unarchived"}, err
+	return api.Archived{CommunityID: c.UUID, Host: c.Host(), Status: "active"}, err
 }
 
 func (s *Server) reconnect(ctx context.Context, in api.CommunityRef) (out api.Empty, err error) {
