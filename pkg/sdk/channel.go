@@ -28,7 +28,8 @@ type ChannelOptions struct {
 func CreateChannel(o ChannelOptions) *nostr.Event {
 	event := newCommand(nostr.KindCreateGroup, "name", o.Name, "h", o.ID, "about", o.About, "channel_type", o.Type)
 	if o.Private {
-		event.Tags = append(event.Tags, nostr.Tag{"private"})
+		// NIP-29 relays read the first tag, and Buzz only the second.
+		event.Tags = append(event.Tags, nostr.Tag{"private"}, nostr.Tag{"visibility", "private"})
 	}
 	if o.UniqueName {
 		event.Tags = append(event.Tags, nostr.Tag{"unique_name"})

@@ -9,6 +9,8 @@ import (
 
 // Info is part of the relay's information document (NIP-11).
 type Info struct {
+	// Software is the URL of the relay's project.
+	Software string `json:"software"`
 	// Self is the key that signs the relay's events, or zero if it has none.
 	Self       nostr.PubKey `json:"self"`
 	Limitation struct {

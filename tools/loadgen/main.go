@@ -96,7 +96,7 @@ func (f *targetFlags) load() (*scenario.Scenario, error) {
 
 type operatorFlags struct {
 	targetFlags
-	OperatorKey string `placeholder:"FILE" help:"File with the secret key (hex) for the operator API. Required with a host template."`
+	OperatorKey string `placeholder:"FILE" help:"File with the secret key (hex) for the operator API. A host template needs it, or the key in the variable that target.operator_key_env names."`
 }
 
 // loadWithKey returns a nil key if the scenario has no host template.
@@ -105,16 +105,20 @@ func (f *operatorFlags) loadWithKey() (*scenario.Scenario, *nostr.SecretKey, err
 	if err != nil || s.Target.HostTemplate == "" {
 		return s, nil, err
 	}
-	if f.OperatorKey == "" {
-		return nil, nil, usageError{errors.New("target.community_host_template requires --operator-key")}
-	}
-	text, err := os.ReadFile(f.OperatorKey)
-	if err != nil {
-		return nil, nil, usageError{err}
+	source := s.Target.OperatorKeyEnv
+	text := []byte(os.Getenv(source))
+	switch {
+	case f.OperatorKey != "":
+		source = f.OperatorKey
+		if text, err = os.ReadFile(source); err != nil {
+			return nil, nil, usageError{err}
+		}
+	case len(text) == 0:
+		return nil, nil, usageError{fmt.Errorf("target.community_host_template requires --operator-key or $%s", source)}
 	}
 	key, err := nostr.ParseSecretKey(strings.TrimSpace(string(text)))
 	if err != nil {
-		return nil, nil, usageError{fmt.Errorf("read %s: %w", f.OperatorKey, err)}
+		return nil, nil, usageError{fmt.Errorf("read %s: %w", source, err)}
 	}
 	return s, key, nil
 }

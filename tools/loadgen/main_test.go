@@ -22,6 +22,7 @@ import (
 	"github.com/coder/websocket"
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
@@ -187,7 +188,7 @@ func TestCommands_AgainstRelay(t *testing.T) {
 	relay := strings.TrimPrefix(e2e.AllInOne(t).Gateway(0), "ws://")
 	for name, test := range map[string]func(*testing.T, string){
 		"Seed": testSeed, "ForeignHost": testForeignHost, "Teardown": testTeardown, "Shards": testShards,
-		"Faults": testFaults,
+		"Faults": testFaults, "Turns": testTurns, "LikeBuzz": testRelayLikeBuzz,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -220,6 +221,45 @@ func testSeed(t *testing.T, relay string) {
 		}}.start(t, relay)
 		require.Contains(t, newCLI(t, "reject", rejecting, "shape.history_messages_per_channel = 1").do(1, "seed"), kind)
 	}
+}
+
+func testTurns(t *testing.T, relay string) {
+	t.Helper()
+	c := newCLI(t, "turns", relay, "population.agents = 2", "shape.history_messages_per_channel = 1",
+		"agent = {presence_interval_secs = 0.1, channel_subscriptions = true, turn = {per_hour = 1e6, mean_secs = 0.05}}",
+		"ramp = [{users = 1, hold_secs = 1}, {users = 1, hold_secs = 1}]")
+	c.do(0, "seed")
+	path := filepath.Join(t.TempDir(), "report.json")
+	c.do(0, "run", "--report", path)
+	r, err := report.Read(path)
+	require.NoError(t, err)
+	require.Len(t, r.Steps, 2)
+	for name, op := range r.Total().Ops {
+		require.Zero(t, op.Errors, name)
+	}
+}
+
+// Buzz does not call itself Apiary, and cannot delete a community.
+func testRelayLikeBuzz(t *testing.T, relay string) {
+	t.Helper()
+	c := newCLI(t, "like-buzz", proxy{status: func(path string) int {
+		if strings.HasSuffix(path, "/delete") || path == api.GetInfo.Path() {
+			return http.StatusNotFound
+		}
+		return 0
+	}}.start(t, relay), "shape = {thread_roots_per_channel = 1, thread_depth = 2}")
+	c.do(0, "seed")
+	owner := c.query(nostr.KindCreateGroup)[0].PubKey
+	require.NotEmpty(t, c.query(nostr.KindPutUser))
+	for _, command := range c.query(nostr.KindPutUser) {
+		require.Equal(t, 1, command.Tags.Count("p"))
+	}
+	require.Contains(t, c.query(nostr.KindCreateGroup)[0].Tags, nostr.Tag{"visibility", "private"})
+	for _, m := range c.query(nostr.KindChat) {
+		require.Equal(t, m.Tags.Count("t") > 0, m.PubKey == owner, "the author must tell a root from a reply")
+	}
+	_, removal := c.teardown(0)
+	require.Equal(t, map[string]int{"archived": 1}, removal.Requested)
 }
 
 func testForeignHost(t *testing.T, relay string) {
@@ -309,7 +349,7 @@ func testFaults(t *testing.T, relay string) {
 				send(data)
 			}
 		},
-	}.start(t, relay), "human.messages_per_hour = 9000", "agent.polls_per_hour = 9000",
+	}.start(t, relay), "human.messages_per_hour = 9000", "agent.query_interval_secs = 0.4",
 		"ramp = [{users = 1, hold_secs = 120}]")
 	c.do(0, "seed")
 	path := filepath.Join(t.TempDir(), "report.json")

@@ -3,6 +3,7 @@ package fleet
 import (
 	"context"
 	"encoding/base64"
+	"errors"
 	"math/rand/v2"
 	"time"
 
@@ -15,7 +16,7 @@ import (
 // agent's owner is the human with the same index, which need not be running.
 func runAgent(ctx context.Context, u *user, due time.Time) {
 	rates := u.run.Agent
-	u.poisson(ctx, "poll", rates.Polls, func(due time.Time, random *rand.Rand) error {
+	u.poisson(ctx, "poll", rates.Poll.PerHour(), func(due time.Time, random *rand.Rand) error {
 		mentions := filter{"kinds": kinds(nostr.KindChat), "#p": u.self, "limit": 20}
 		return u.complete(ctx, "agent_poll", due, httpTimeout, u.fetch(channelWindow(pick(random, u.channels)), mentions))
 	})
@@ -23,12 +24,18 @@ func runAgent(ctx context.Context, u *user, due time.Time) {
 		return u.post(ctx, "agent_message", due, sdk.NewMessage(pick(random, u.channels), ""))
 	})
 	u.poisson(ctx, "frame", rates.Frames, func(due time.Time, random *rand.Rand) error {
-		return u.publish(ctx, "observer_frame", due, &nostr.Event{
-			Kind: nostr.KindAgentFrame, Content: ciphertext(random),
-			Tags: nostr.Tags{{"p", u.run.pubKey(u.Index)}, {"agent", u.self[0]}, {"frame", "telemetry"}},
-		})
+		return u.publish(ctx, "observer_frame", due, u.observerFrame(random, idleFrameBytes))
 	})
+	u.poisson(ctx, "presence", rates.Presence.PerHour(), func(due time.Time, _ *rand.Rand) error {
+		return u.publish(ctx, "presence", due, sdk.SetPresence("online"))
+	})
+	if rates.Turn.Rate > 0 {
+		u.run.spawn(func() { u.takeTurns(ctx) })
+	}
 	u.stayConnected(ctx, due, func(ctx context.Context, s *socket) {
+		if rates.Subscriptions {
+			u.awaitMentions(ctx, s)
+		}
 		select {
 		case <-ctx.Done():
 		case <-s.Done():
@@ -36,17 +43,34 @@ func runAgent(ctx context.Context, u *user, due time.Time) {
 	})
 }
 
-// ciphertext returns random data that a relay cannot distinguish from a 256-byte NIP-44 message.
-func ciphertext(random *rand.Rand) string {
+// awaitMentions opens one subscription for each channel, as an agent's harness does.
+func (u *user) awaitMentions(ctx context.Context, s *socket) {
+	for _, channel := range u.channels {
+		mentions := filter{"kinds": kinds(nostr.KindChat), "#h": []string{channel}, "#p": u.self, "limit": 0}
+		err := u.open(ctx, s, "subscribe_eose", &subscription{filters: []filter{mentions}})
+		if err != nil && !errors.Is(err, errTimeout) {
+			return
+		}
+	}
+}
+
+// idleFrameBytes is the size of an observer frame outside a turn, before encryption.
+const idleFrameBytes = 256
+
+// observerFrame returns a frame whose random content a relay cannot distinguish from a NIP-44 message of size bytes.
+func (u *user) observerFrame(random *rand.Rand, size int) *nostr.Event {
 	const (
-		version = 2
-		size    = 1 + 32 + 2 + 256 + 32
+		version  = 2
+		overhead = 1 + 32 + 2 + 32 // the version, the nonce, the length and the MAC
 	)
 	payload := []byte{version}
-	for len(payload) < size {
+	for len(payload) < overhead+size {
 		payload = append(payload, byte(random.Uint32()))
 	}
-	return base64.StdEncoding.EncodeToString(payload)
+	return &nostr.Event{
+		Kind: nostr.KindAgentFrame, Content: base64.StdEncoding.EncodeToString(payload),
+		Tags: nostr.Tags{{"p", u.run.pubKey(u.Index)}, {"agent", u.self[0]}, {"frame", "telemetry"}},
+	}
 }
 
 // startHotAuthor replies to and reads the hot thread over HTTP.

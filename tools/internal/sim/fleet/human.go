@@ -102,7 +102,7 @@ func (h *human) openChannel(ctx context.Context, due time.Time, channel string) 
 func (h *human) startActivity(ctx context.Context) {
 	rates := h.run.Human
 	if h.web == nil { // the web app announces its status once per connection
-		h.whileOnline(ctx, "presence", 3600/float64(rates.Presence), func(due time.Time, _ *rand.Rand) error {
+		h.whileOnline(ctx, "presence", rates.Presence.PerHour(), func(due time.Time, _ *rand.Rand) error {
 			return h.publish(ctx, "presence", due, sdk.SetPresence("online"))
 		})
 	}

@@ -33,7 +33,7 @@ run_id = "test"
 shape.channels_per_community = 30
 population.humans = 1
 human = {messages_per_hour = 0, typing_per_hour = 0, reactions_per_hour = 0, presence_interval_secs = 1e9}
-agent = {polls_per_hour = 0, messages_per_hour = 0, observer_frames_per_hour = 0}
+agent = {query_interval_secs = 0, events_per_hour = 0, observer_frames_per_hour = 0}
 ramp = [{users = 1, hold_secs = 50}]
 `
 

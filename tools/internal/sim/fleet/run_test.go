@@ -17,7 +17,7 @@ const (
 	chatty   = "human.messages_per_hour = 3600"
 	twoSteps = "ramp = [{users = 1, hold_secs = 20}, {users = 2, hold_secs = 20}]"
 	brief    = "ramp = [{users = 1, hold_secs = 5}]"
-	polling  = "population = {humans = 0, agents = 1}\nagent.polls_per_hour = 3600"
+	polling  = "population = {humans = 0, agents = 1}\nagent.query_interval_secs = 1"
 	lenient  = "abort = {max_p99_ms = 1e6, max_error_rate = 1}\n"
 	// oneRoom has ten humans in one channel.
 	oneRoom = "population = {humans = 10, channels_per_member = 1}\nshape.channels_per_community = 1\n" +
@@ -369,4 +369,18 @@ func TestFleet_AwaitDeliveriesCountsLossInTheCurrentStep(t *testing.T) {
 		require.Zero(t, f.Step(ctx, 0).Lost)
 		require.Positive(t, f.During(func() { f.AwaitDeliveries(ctx) }).Lost)
 	})
+}
+
+func TestRun_AgentsWorkInTurns(t *testing.T) {
+	relay := &fakeRelay{}
+	ops := relay.run(t, "population = {humans = 0, agents = 1}", "ramp = [{users = 1, hold_secs = 600}]",
+		"agent = {presence_interval_secs = 10, channel_subscriptions = true, turn = {per_hour = 3600, mean_secs = 30}}",
+	).Total().Ops
+	turns := float64(ops["turn_reply"].Count)
+	require.InDelta(t, 600/31, turns, 5)
+	require.InEpsilon(t, 3*turns, ops["turn_read"].Count, 0.1)
+	require.InEpsilon(t, 30*turns, ops["observer_frame"].Count, 0.25)
+	require.InEpsilon(t, 10*turns, ops["typing"].Count, 0.25)
+	require.InEpsilon(t, 60, ops["presence"].Count, 0.5)
+	require.EqualValues(t, 3, ops["subscribe_eose"].Count)
 }

@@ -390,8 +390,12 @@ func (u *user) findRoots(ctx context.Context, op, channel, tag string) (roots []
 		return roots, nil
 	}
 	err = u.try(ctx, op, time.Now(), requestTimeout, func(ctx context.Context) error {
-		found, err := u.query(ctx,
-			filter{"kinds": kinds(nostr.KindChat), "#h": []string{channel}, "#t": []string{tag}, "limit": 20})
+		// Buzz applies #t after the limit, so the author has to select the roots. It posts nothing else.
+		owner := u.run.Key(scenario.Owner, u.Community).PubKey().String()
+		found, err := u.query(ctx, filter{
+			"kinds": kinds(nostr.KindChat), "authors": []string{owner}, "#h": []string{channel}, "#t": []string{tag},
+			"limit": 100,
+		})
 		for _, raw := range found {
 			if root, err := wire.DecodeEvent(raw, wire.DefaultLimits()); err == nil {
 				roots = append(roots, root)

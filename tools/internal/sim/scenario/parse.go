@@ -171,13 +171,19 @@ func (p *parser) checkSchedule(s *Scenario) {
 	p.require(s.Web.Fraction+s.Desktop.Fraction <= 1+1e-9, "web.fraction", "and desktop.fraction add up to more than 1")
 	p.require(s.Desktop.Renewal == 0 || s.Desktop.Renewal >= 1, "desktop.renewal_secs", "must be 0 or at least 1")
 	p.require(s.Human.MeanSession == 0 || s.Human.MeanSession >= 1, "human.mean_session_secs", "must be 0 or at least 1")
+	for key, interval := range map[string]Seconds{
+		"query_interval_secs": s.Agent.Poll, "presence_interval_secs": s.Agent.Presence,
+		"turn.frame_secs": s.Agent.Turn.Frame, "turn.typing_secs": s.Agent.Turn.Typing,
+	} {
+		p.require(interval == 0 || interval >= 0.001, "agent."+key, "must be 0 or at least 0.001")
+	}
 	p.require(s.NoisyTenant.Multiplier == 1 || s.Shape.Communities > 1,
 		"noisy_tenant.multiplier", "requires at least two communities")
 	p.require(len(s.Ramp) > 0, "ramp", "needs at least one step")
 	previous := 0.0
 	for i, step := range s.Ramp {
-		p.require(step.Users > previous, fmt.Sprintf("ramp[%d].users", i),
-			"must be above %g, because steps only add clients", previous)
+		p.require(step.Users > 0 && step.Users >= previous, fmt.Sprintf("ramp[%d].users", i),
+			"must be positive and at least %g, because steps only add clients", previous)
 		previous = step.Users
 	}
 }

@@ -34,6 +34,14 @@ type Seconds float64
 // Duration converts s to a time.Duration.
 func (s Seconds) Duration() time.Duration { return time.Duration(float64(s) * float64(time.Second)) }
 
+// PerHour returns the rate of something that happens every s seconds, or 0 if s is 0.
+func (s Seconds) PerHour() float64 {
+	if s == 0 {
+		return 0
+	}
+	return 3600 / float64(s)
+}
+
 // Shape describes the seeded data.
 type Shape struct {
 	Communities       int  `toml:"communities" min:"1"`
@@ -79,11 +87,24 @@ type HumanRates struct {
 	HistoryLimit  int     `toml:"history_limit"`
 }
 
-// AgentRates describes the activity of one agent.
+// AgentRates describes the activity of one agent. An interval of 0 disables its activity.
 type AgentRates struct {
-	Polls    float64 `toml:"polls_per_hour" max:"3600000"`
-	Messages float64 `toml:"messages_per_hour" max:"3600000"`
-	Frames   float64 `toml:"observer_frames_per_hour" max:"3600000"`
+	Poll          Seconds `toml:"query_interval_secs"`
+	Messages      float64 `toml:"events_per_hour" max:"3600000"`
+	Frames        float64 `toml:"observer_frames_per_hour" max:"3600000"`
+	Presence      Seconds `toml:"presence_interval_secs"`
+	Subscriptions bool    `toml:"channel_subscriptions"`
+	Turn          Turn    `toml:"turn"`
+}
+
+// Turn describes how an agent works on a prompt. An agent runs one turn at a time.
+type Turn struct {
+	Rate       float64 `toml:"per_hour" max:"3600000"`
+	Mean       Seconds `toml:"mean_secs"`
+	Frame      Seconds `toml:"frame_secs"`
+	FrameBytes int     `toml:"frame_bytes" min:"32" max:"60000"`
+	Typing     Seconds `toml:"typing_secs"`
+	Reads      int     `toml:"reads" max:"1000"`
 }
 
 // Values of Desktop.Mode.
@@ -143,11 +164,13 @@ type Abort struct {
 
 func defaults() *Scenario {
 	return &Scenario{
-		Target:      Target{WSURL: "ws://localhost:3000", ConnectTimeout: 10},
-		Shape:       Shape{Communities: 1, Channels: 10, MessageBytes: 200, SeedConcurrency: 8},
-		Population:  Population{Channels: 3, ConnectRate: 20, Timed: 1},
-		Human:       HumanRates{Messages: 10, Typing: 30, Reactions: 5, ReplyFraction: 0.2, Presence: 60, HistoryLimit: 50},
-		Agent:       AgentRates{Polls: 360, Messages: 30, Frames: 600},
+		Target:     Target{WSURL: "ws://localhost:3000", OperatorKeyEnv: "LOADGEN_OPERATOR_KEY", ConnectTimeout: 10},
+		Shape:      Shape{Communities: 1, Channels: 10, MessageBytes: 200, SeedConcurrency: 8},
+		Population: Population{Channels: 3, ConnectRate: 20, Timed: 1},
+		Human:      HumanRates{Messages: 10, Typing: 30, Reactions: 5, ReplyFraction: 0.2, Presence: 60, HistoryLimit: 50},
+		Agent: AgentRates{
+			Poll: 10, Messages: 30, Frames: 600, Turn: Turn{Mean: 60, Frame: 1, FrameBytes: 1024, Typing: 3, Reads: 2},
+		},
 		Desktop:     Desktop{Mode: ModeCurrent, Windows: 1, Threads: 1, Tick: 60, Backstop: 600},
 		HotThread:   HotThread{Replies: 120, Fetches: 120},
 		NoisyTenant: NoisyTenant{Multiplier: 1},

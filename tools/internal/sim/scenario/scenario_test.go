@@ -37,7 +37,7 @@ func TestParse_ReportsLineAndReason(t *testing.T) {
 		{"[shape]\ncommunities = 2", "8: shape.communities above 1 requires {i}"},
 		{"[human]\npresence_interval_secs = 0.5", "8: human.presence_interval_secs must be at least 1"},
 		{"[desktop]\nmode = 'new'", "8: desktop.mode must be"},
-		{"[[ramp]]\nhold_secs = 1\nusers = 1", "9: ramp[1].users must be above 1"},
+		{"[[ramp]]\nhold_secs = 1\nusers = 0.5", "9: ramp[1].users must be positive and at least 1"},
 		{"[[ramp]]\nusers = 2", "7: ramp[1].hold_secs must be at least 1"},
 		{"[target]\nws_url = 'localhost'", "8: target.ws_url must be a ws:// or wss:// URL"},
 		{"[target]\ncommunity_host_template = '{n}.a'", "8: target.community_host_template must be a hostname"},

@@ -20,6 +20,7 @@ type Target struct {
 	WSURL          string            `toml:"ws_url"`
 	HTTPURL        string            `toml:"http_url"`
 	OperatorURL    string            `toml:"operator_url"`
+	OperatorKeyEnv string            `toml:"operator_key_env"`
 	HostTemplate   string            `toml:"community_host_template"`
 	ConnectAddr    string            `toml:"connect_addr"`
 	ConnectTimeout Seconds           `toml:"connect_timeout_secs" min:"1"`
