@@ -247,11 +247,11 @@ func testPrivateOutsiderCannotInvite(t *testing.T, c *e2e.Cluster) {
 	// Every command must get the same response for a hidden channel as for a missing one.
 	for _, kind := range []nostr.Kind{9000, 9001, 9002, 9005, 9008, 9009, 9021, 9022} {
 		send := func(channel string) e2e.Verdict {
-			return eve.Publish(eve.Sign(nostrtest.Kind(kind), nostrtest.Channel(channel), pTag(user(t, "eve")),
-				nostrtest.Tag("name", "x"), nostrtest.Tag("e", unknownEventID), nostrtest.Tag("code", "open sesame")))
+			return eve.Publish(eve.Sign(commandOptions(kind, channel, user(t, "eve"))...))
 		}
 		hidden, missing := send(h.id), send("no-such-channel")
 		require.False(t, hidden.OK, "kind %d", kind)
+		require.NotContains(t, hidden.Message, "does not support the tag")
 		require.Equal(t, missing, hidden, "kind %d", kind)
 	}
 	for _, kind := range []nostr.Kind{
@@ -260,6 +260,21 @@ func testPrivateOutsiderCannotInvite(t *testing.T, c *e2e.Cluster) {
 		require.Nil(t, h.state(eve, kind))
 		require.NotNil(t, h.state(h.owner, kind))
 	}
+}
+
+// commandOptions returns a valid command of the given kind, so that only the access check can refuse it.
+func commandOptions(kind nostr.Kind, channel, target string) []nostrtest.Option {
+	options := []nostrtest.Option{nostrtest.Kind(kind), nostrtest.Channel(channel)}
+	code := nostrtest.Tag("code", "open sesame")
+	own, ok := map[nostr.Kind]nostrtest.Option{
+		nostr.KindPutUser: pTag(target), nostr.KindRemoveUser: pTag(target), nostr.KindAddToConversation: pTag(target),
+		nostr.KindEditMetadata: nostrtest.Tag("name", "x"), nostr.KindDeleteEvent: nostrtest.Tag("e", unknownEventID),
+		nostr.KindCreateInvite: code, nostr.KindJoinRequest: code,
+	}[kind]
+	if ok {
+		options = append(options, own)
+	}
+	return options
 }
 
 const unknownEventID = "00000000000000000000000000000000000000000000000000000000000000ab"

@@ -132,14 +132,11 @@ func testConversationDiscovery(t *testing.T, c *e2e.Cluster) {
 	// To outsiders, the conversation looks like a missing channel.
 	for _, kind := range []nostr.Kind{9, 9000, 9001, 9002, 9008, 9009, 9021, 9022, 41011, 41012} {
 		send := func(channel string) e2e.Verdict {
-			opts := []nostrtest.Option{nostrtest.Kind(kind), nostrtest.Channel(channel), pTag(user(t, "carol"))}
-			if kind != nostr.KindAddToConversation { // it would reject the name before checking access
-				opts = append(opts, nostrtest.Tag("name", "x"), nostrtest.Tag("code", "open sesame"))
-			}
-			return eve.Publish(eve.Sign(opts...))
+			return eve.Publish(eve.Sign(commandOptions(kind, channel, user(t, "carol"))...))
 		}
 		hidden, missing := send(dm.Channel), send("no-such-channel")
 		require.False(t, hidden.OK, "kind %d", kind)
+		require.NotContains(t, hidden.Message, "does not support the tag")
 		require.Equal(t, missing, hidden, "kind %d", kind)
 	}
 	require.Empty(t, eve.Query(inChannel(dm.Channel)))

@@ -63,6 +63,7 @@ func TestImportBuzz_StopsAtUnknownAccessRules(t *testing.T) {
 
 	b.sql(`UPDATE communities SET requires_nip_fi = true`)
 	b.fails("identity provider", args...)
+	b.fails("would admit any key", append(args, "--buzz.open", "--widen-access")...)
 	b.sql(`UPDATE communities SET requires_nip_fi = false; INSERT INTO community_nip_fi_issuers (issuer) VALUES ('idp')`)
 	b.fails("identity provider", args...)
 	b.fails("community not found", "export", buzzHost)
@@ -87,6 +88,8 @@ func TestImportBuzz_KeepsLaterRestrictions(t *testing.T) {
 	b.post("lobby", "alice", 45010, "an artifact")
 	b.attach("lobby", "alice", "shared")
 	b.attach("", "alice", "never sent")
+	b.post("lobby", "bob", 9, "a guess", "t url "+b.attach("", "alice", "claimed by another"))
+	linkedLater := b.attach("secret", "alice", "linked later")
 	b.post("lobby", "bob", 9, b.attach("hidden", "alice", "linked by another"))
 	b.post("lobby", "alice", 9, b.attach("hidden", "alice", "linked by its author"))
 	b.sql(`UPDATE channels SET join_role = 'guest' WHERE name = 'news';
@@ -105,6 +108,7 @@ func TestImportBuzz_KeepsLaterRestrictions(t *testing.T) {
 		INSERT INTO user_deletion_fences VALUES (#dave, NULL), (#stranger, NULL), (#carol, uid('other'));
 		UPDATE relay_members SET role = CASE WHEN pubkey = #alice THEN 'owner' ELSE 'admin' END
 			WHERE pubkey IN (#alice, #owner)`)
+	b.post("lobby", "alice", 9, linkedLater)
 	b.move("--final")
 
 	for _, user := range []string{"bob", "carol"} {
@@ -122,7 +126,7 @@ func TestImportBuzz_KeepsLaterRestrictions(t *testing.T) {
 	}
 	messages, files, _ := b.reads("alice")
 	require.Subset(t, messages, []string{"in-secret", "in-hidden", "in-config"})
-	require.ElementsMatch(t, []string{"shared", "linked by another"}, files)
+	require.ElementsMatch(t, []string{"shared", "linked by another", "linked later"}, files)
 	require.NoError(t, b.publish(buzzHost, "alice", 9, "announcement", "h "+uid("news")))
 	require.NotContains(t, b.rows(buzzHost, "ingest.events", "kind"), "45010")
 	b.requireRows("ingest.banned_pubkeys", "encode(pubkey, 'hex')", hexKey("dave"))

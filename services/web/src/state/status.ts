@@ -41,7 +41,8 @@ export const forgetStatuses = () => useEvents.setState({}, true);
 /** Returns a user's current status, if any. The user's profile must be looked up too. */
 export function useStatus(pubkey: string): UserStatus | undefined {
   const event = useEvents((events) => events[pubkey]);
-  const until = (event && Number(tagValue(event, "expiration"))) || 0;
+  const expiration = (event && Number(tagValue(event, "expiration"))) || 0;
+  const until = expiration < 1e11 ? expiration : 0; // a Date cannot hold every time that the relay accepts
   const [, render] = useReducer((count) => count + 1, 0);
   useEffect(() => {
     if (until <= now()) return;

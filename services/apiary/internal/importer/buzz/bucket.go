@@ -60,9 +60,20 @@ func (im *copier) skipLost(itemType, id string, err error) error {
 }
 
 // sqlAttaches is true if event e gives its readers the file in link, once Buzz keeps files private. That
-// takes a tag or a profile's picture, not a link in the text, and an edit replaces the attachments.
-const sqlAttaches = `(e.tags::text ~ ('"(url |image |picture", "|emoji", "[^"]*", ")[^" ]*/' || link[1])
-        OR e.kind = 0 AND e.content ~ ('"(picture|banner)": *"[^"]*/' || link[1]))
+// takes its own URL of the file in certain tags or in a profile's picture, not a link in the text. An edit
+// replaces the attachments.
+const sqlAttaches = `EXISTS (SELECT FROM (
+        SELECT substring(field FROM '^(?:url|image) (.*)')
+        FROM jsonb_array_elements(e.tags) AS tag, jsonb_array_elements_text(tag) AS field
+        WHERE tag->>0 = 'imeta' AND (field LIKE 'image %' OR tag ? ('x ' || link[1]))
+        UNION ALL
+        SELECT tag->>-1 FROM jsonb_array_elements(e.tags) AS tag
+        WHERE tag->>0 = 'picture' AND e.kind = 39000 OR tag->>0 = 'emoji' AND e.kind IN (10030, 30030)
+        UNION ALL
+        SELECT picture[1] FROM regexp_matches(e.content, '"(?:picture|banner)": *"([^"]*)"', 'g') AS picture
+        WHERE e.kind = 0) AS attached (url), communities c
+        WHERE c.id = $1
+            AND substring(url FROM '^https?://([^/]+/media/[0-9a-f]{64})[.\w]*$') = lower(c.host) || '/media/' || link[1])
     AND NOT EXISTS (SELECT FROM events edit
         WHERE edit.community_id = $1 AND edit.kind = 40003 AND edit.deleted_at IS NULL
             AND (e.kind <> 40003 OR (edit.created_at, edit.id) > (e.created_at, e.id))
@@ -126,11 +137,27 @@ func uploadersOf(mentions []mention) (uploaders []nostr.PubKey, ok bool) {
 	})
 }
 
+// sharesWithheld reports whether ev links to a withheld file, in a channel where nothing attaches that file.
+func (im *copier) sharesWithheld(ev *nostr.Event, channel string) bool {
+	if len(im.withheld) == 0 {
+		return false
+	}
+	text := ev.Content + fmt.Sprint(ev.Tags)
+	for name, mentions := range im.withheld {
+		isAttached := slices.ContainsFunc(mentions, func(m mention) bool { return m.channel == channel && m.attaches })
+		if !isAttached && strings.Contains(text, name) {
+			return true
+		}
+	}
+	return false
+}
+
 func (im *copier) copyFiles(ctx context.Context) error {
 	mentions, err := im.readMentions(ctx)
 	if err != nil {
 		return err
 	}
+	im.withheld = map[string][]mention{}
 	var names []string
 	for key, err := range im.bucket.List(ctx, im.fileDir()) {
 		if err != nil {
@@ -148,6 +175,9 @@ func (im *copier) copyFiles(ctx context.Context) error {
 		case strings.Contains(im.state.icon, name), ok && len(uploaders) > 0:
 		case !ok:
 			im.to.Report.Skip("files", name, "a link would share it with readers who cannot download it from Buzz")
+			if _, isStored := im.records.imported[recordKey{fileRecord, "", name}]; isStored {
+				im.withheld[name] = links
+			}
 			continue
 		case linked || im.keepsFilesPrivate():
 			im.to.Report.Skip("files", name, "no imported event attaches it")

@@ -51,6 +51,8 @@ type copier struct {
 	tx     pgx.Tx
 	schema schema
 	bucket objstore.Store
+	// withheld has the mentions of the files that an earlier run has copied, and that a new link would share.
+	withheld map[string][]mention
 	// id is the community's UUID in Buzz.
 	id string
 	// keys have signed Buzz's state, the current one first.
@@ -137,6 +139,9 @@ WHERE lower(host) = lower($1) AND deletion_state = 'active'`, host).
 		return fmt.Errorf("find the community in Buzz: %w", err)
 	case archived && !im.WidenAccess:
 		return command.Usagef("%s is archived in Buzz, so nobody can read it; unarchive it or pass --widen-access", host)
+	case needsProvider && im.Buzz.Open:
+		return command.Usagef("%s requires a token from an identity provider in Buzz, and --buzz.open would admit any "+
+			"key; add the people to Buzz's members, and omit that flag", host)
 	case needsProvider && !im.WidenAccess:
 		return command.Usagef("%s requires a token from an identity provider in Buzz, and here a member's key would be "+
 			"enough; remove the members whom the provider refuses, and pass --widen-access", host)

@@ -192,6 +192,8 @@ func (im *copier) omits(ev *nostr.Event, channel string) string {
 		return im.state.channels[cmp.Or(channel, h)]
 	case im.state.erased[ev.PubKey]:
 		return "its author was deleted"
+	case im.sharesWithheld(ev, channel):
+		return "its link would share a file with readers who cannot download it from Buzz"
 	case !rules.Known: // Buzz restricts the readers of some kinds, and accepts only those that it knows
 		return fmt.Sprintf("this release does not know who may read kind %d", ev.Kind)
 	case channel != "" && channel != h && !inherits && rules.Readers != kind.Author:

@@ -29,8 +29,9 @@ func MentionedFiles(ev *nostr.Event) map[blossom.Hash]Mention {
 	}
 	files := addLinks(nil, ev.Content)
 	for _, tag := range ev.Tags {
-		// Using a custom emoji (NIP-30) in a private channel must not hide it from other channels.
-		if tag.Key() == "emoji" && rules.Scope != kind.Global {
+		// Using a custom emoji (NIP-30) in a private channel must not hide it from other channels. Using one in a
+		// status must not publish a private file, at which another member has pointed the emoji's name.
+		if tag.Key() == "emoji" && (rules.Scope != kind.Global || ev.Kind == nostr.KindUserStatus) {
 			continue
 		}
 		for _, value := range tag {
