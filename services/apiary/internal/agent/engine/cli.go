@@ -83,7 +83,9 @@ func (c *CLI) setFlags(isPodman bool) error {
 	for _, name := range proxyVariables {
 		c.flags = append(c.flags, "--env="+name+"=", "--env="+strings.ToLower(name)+"=")
 	}
-	if !isPodman { // without a network, Podman keeps the image's /etc/resolv.conf
+	if isPodman { // it would mount /run and /var/tmp, without a size limit
+		c.flags = append(c.flags, "--read-only-tmpfs=false")
+	} else { // without a network, Podman keeps the image's /etc/resolv.conf
 		c.flags = append(c.flags, "--dns="+helper.Resolver, "--dns-search=.")
 	}
 	seccomp, err := seccompFlags(c.Dir)
