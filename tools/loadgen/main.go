@@ -110,7 +110,7 @@ func (f *operatorFlags) loadWithKey() (*scenario.Scenario, *nostr.SecretKey, err
 	switch {
 	case f.OperatorKey != "":
 		source = f.OperatorKey
-		if text, err = os.ReadFile(source); err != nil {
+		if text, err = os.ReadFile(source); err != nil { //nolint:gosec // the user names the file
 			return nil, nil, usageError{err}
 		}
 	case len(text) == 0:

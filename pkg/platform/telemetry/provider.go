@@ -38,11 +38,11 @@ func (t *Telemetry) initTraces(ctx context.Context, service *resource.Resource) 
 	if err != nil {
 		return errors.Join(fmt.Errorf("read OTEL_RESOURCE_ATTRIBUTES: %w", err), exporter.Shutdown(ctx))
 	}
-	options := []sdktrace.TracerProviderOption{sdktrace.WithBatcher(textlessExporter{exporter}), sdktrace.WithResource(res)}
+	opts := []sdktrace.TracerProviderOption{sdktrace.WithBatcher(textlessExporter{exporter}), sdktrace.WithResource(res)}
 	if variable("OTEL_TRACES_SAMPLER") == "" {
-		options = append(options, sdktrace.WithSampler(sdktrace.ParentBased(sdktrace.TraceIDRatioBased(defaultRatio))))
+		opts = append(opts, sdktrace.WithSampler(sdktrace.ParentBased(sdktrace.TraceIDRatioBased(defaultRatio))))
 	}
-	provider := sdktrace.NewTracerProvider(options...)
+	provider := sdktrace.NewTracerProvider(opts...)
 	t.TracerProvider = rootedProvider{provider}
 	t.shutdown = append(t.shutdown, provider.Shutdown)
 	return nil

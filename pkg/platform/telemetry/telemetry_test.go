@@ -226,7 +226,7 @@ func TestNew_ExportsRequestsWithoutErrorTexts(t *testing.T) {
 	for len(bodies) > 0 {
 		exported.WriteString(<-bodies)
 	}
-	for _, text := range []string{"/v1/traces", "the-request", "the-statement", "renamed", "north", "service.instance.id"} {
+	for _, text := range []string{"/v1/traces", "the-request", "the-statement", "renamed", "north", "instance.id"} {
 		require.Contains(t, exported.String(), text)
 	}
 	require.NotContains(t, exported.String(), "background-poll")

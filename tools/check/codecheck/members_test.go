@@ -50,8 +50,9 @@ func TestChannelMembers_HaveOneWriter(t *testing.T) {
 	}
 	require.ElementsMatch(t, []string{
 		"services/ingest/internal/chat/channel/roster.go",
-		"pkg/model/access/sql.go",    // builds only queries
-		"pkg/model/schema/tables.go", // serves to copy or delete a whole community
+		"services/apiary/internal/importer/buzz/schema.go", // names Buzz's table, which it only reads
+		"pkg/model/access/sql.go",                          // builds only queries
+		"pkg/model/schema/tables.go",                       // serves to copy or delete a whole community
 	}, writers, "change a channel's members with channel.Add, channel.Set or channel.Remove")
 }
 

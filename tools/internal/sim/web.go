@@ -233,7 +233,8 @@ func (w *Web) watchActivity(ctx context.Context, channel string) error {
 		{"kinds": []nostr.Kind{nostr.KindTurnProgress, nostr.KindTyping}, "#h": []string{channel}, "limit": 0},
 	}}
 	err := w.Subscribe(ctx, sub)
-	if previous, s := w.activity.Swap(sub), w.Socket(); previous != nil && s != nil {
+	previous := w.activity.Swap(sub)
+	if s := w.Socket(); previous != nil && s != nil {
 		s.Unsubscribe(ctx, previous)
 	}
 	return err

@@ -52,7 +52,7 @@ const (
 	// Presence carries the ingestv1.Announcements messages that tell gateways about changed statuses.
 	Presence = "apiary.v1.presence"
 	// Tokens carries the busv1.TokenClaims messages with which gateways prevent the replay of reads.
-	Tokens = "apiary.v1.tokens"
+	Tokens = "apiary.v1.tokens" //nolint:gosec // a subject, not a secret
 	// Usage carries the reports of community quota usage.
 	Usage = "apiary.v1.usage"
 )

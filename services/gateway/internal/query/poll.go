@@ -139,6 +139,7 @@ func (e *Executor) advanceLocked(community tenant.ID) {
 
 func (e *Executor) runBatch(community tenant.ID, b *pollBatch) {
 	defer close(b.done)
+	//nolint:forbidigo // a batch outlives any one caller
 	ctx, cancel := context.WithTimeoutCause(context.Background(), e.cfg.RPCTimeout, fault.New(fault.Timeout, ""))
 	defer cancel()
 	b.err = e.fetchBatch(tenant.With(ctx, community), community, b)

@@ -110,7 +110,9 @@ func TestParse_ChannelCommands(t *testing.T) {
 			"ttl must be a positive number of seconds, or empty for none",
 		},
 		{
-			"subgroup", 9002, []nostrtest.Option{tag("name", "x"), tag("parent", "y")}, nil,
+			"subgroup", 9002,
+			[]nostrtest.Option{tag("name", "x"), tag("parent", "y")},
+			nil,
 			`kind 9002 does not support the tag "parent"`,
 		},
 		{"delete channel", 9008, nil, &channel.Delete{}, ""},

@@ -62,7 +62,7 @@ func (q *request) scans(first scan) []scan {
 }
 
 // isReference reports whether a tag names an event. Its matches are about one thread, so it is the best driver.
-func isReference(name string) bool { return name != "" && strings.Contains("eEqaA", name) }
+func isReference(name string) bool { return len(name) == 1 && strings.ContainsAny(name, "eEqaA") }
 
 // Extent is the result of a probe: the number of index entries that it has read, and the range of ord that
 // they cover.

@@ -73,7 +73,8 @@ const sqlAttaches = `EXISTS (SELECT FROM (
         SELECT picture[1] FROM regexp_matches(e.content, '"(?:picture|banner)": *"([^"]*)"', 'g') AS picture
         WHERE e.kind = 0) AS attached (url), communities c
         WHERE c.id = $1
-            AND substring(url FROM '^https?://([^/]+/media/[0-9a-f]{64})[.\w]*$') = lower(c.host) || '/media/' || link[1])
+            AND substring(url FROM '^https?://([^/]+/media/[0-9a-f]{64})[.\w]*$')
+                = lower(c.host) || '/media/' || link[1])
     AND NOT EXISTS (SELECT FROM events edit
         WHERE edit.community_id = $1 AND edit.kind = 40003 AND edit.deleted_at IS NULL
             AND (e.kind <> 40003 OR (edit.created_at, edit.id) > (e.created_at, e.id))

@@ -113,7 +113,7 @@ func (im *copier) narrow(ch *channelRow, all []membership) []membership {
 		}
 		return isReader
 	})
-	note := ""
+	var note string
 	switch {
 	case ch.private:
 		return all
