@@ -71,8 +71,8 @@ var otherTables = strings.Fields(`_operator_global_tables _sqlx_migrations api_t
 
 // reference matches the name or type of a column by which a row can refer to a community, a channel, a user,
 // an event or a file. A table without one cannot single any of them out.
-var reference = regexp.MustCompile(
-	`uuid|bytea|json|community|communities|host|channel|key|user|member|actor|author|owner|subject|target|event|kind|sha256|hash|repo`)
+var reference = regexp.MustCompile(`uuid|bytea|json|community|communities|host|channel|key|user|member|actor|` +
+	`author|owner|subject|target|event|kind|sha256|hash|repo`)
 
 // schema holds the type of each column of each of Buzz's tables.
 type schema map[string]map[string]string
