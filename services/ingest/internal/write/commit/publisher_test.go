@@ -2,6 +2,7 @@ package commit
 
 import (
 	"context"
+	"maps"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -16,11 +17,22 @@ import (
 )
 
 // subjectCounter is a Bus that counts the messages on each subject.
-type subjectCounter map[string]int
+type subjectCounter struct {
+	mu     sync.Mutex
+	counts map[string]int
+}
 
-func (c subjectCounter) Notify(_ context.Context, subject string, _ []byte) error {
-	c[subject]++
+func (c *subjectCounter) Notify(_ context.Context, subject string, _ []byte) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.counts[subject]++
 	return nil
+}
+
+func (c *subjectCounter) read() map[string]int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return maps.Clone(c.counts)
 }
 
 func TestPublisher_WakesConsumersOfBusyCommunityOnceASecond(t *testing.T) {
@@ -29,7 +41,7 @@ func TestPublisher_WakesConsumersOfBusyCommunityOnceASecond(t *testing.T) {
 		var running sync.WaitGroup
 		defer running.Wait()
 		defer cancel()
-		sent := subjectCounter{}
+		sent := &subjectCounter{counts: map[string]int{}}
 		p := NewPublisher(sent, func(context.Context) { t.Error("dropped") })
 		running.Go(func() { _ = p.Run(ctx, func() {}) })
 		commit := func(community tenant.ID) {
@@ -40,13 +52,13 @@ func TestPublisher_WakesConsumersOfBusyCommunityOnceASecond(t *testing.T) {
 		for range commits {
 			commit(1)
 		}
-		require.Equal(t, subjectCounter{
+		require.Equal(t, map[string]int{
 			subject.Committed: wakeBurst, subject.Log(1): commits, subject.Control(1): commits,
-		}, sent, "only the consumers may wait")
+		}, sent.read(), "only the consumers may wait")
 		commit(2)
-		require.Equal(t, wakeBurst+1, sent[subject.Committed], "a quiet community must not wait")
+		require.Equal(t, wakeBurst+1, sent.read()[subject.Committed], "a quiet community must not wait")
 		<-time.After(time.Minute)
 		synctest.Wait()
-		require.Equal(t, wakeBurst+2, sent[subject.Committed])
+		require.Equal(t, wakeBurst+2, sent.read()[subject.Committed])
 	})
 }
