@@ -34,7 +34,9 @@ func (s *Service) ResolveName(
 	if req.GetCommunity() <= 0 || !isName(req.GetName()) {
 		return nil, fault.New(fault.Invalid, "a community and a lowercase NIP-05 name are required")
 	}
-	profiles, err := s.store.Profiles(ctx, tenant.ID(req.GetCommunity()), s.now().Unix(),
+	community := tenant.ID(req.GetCommunity())
+	s.index.CatchUp(ctx, community)
+	profiles, err := s.store.Profiles(ctx, community, s.now().Unix(),
 		fulltext.IdentifierTerm(req.GetName()+"@"+req.GetHost()))
 	if err != nil {
 		return nil, err

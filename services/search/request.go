@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
@@ -34,7 +35,7 @@ type filtersRequest interface {
 	GetFilters() []*commonv1.Filter
 }
 
-// parseRequest validates and converts req, and resolves the names in search queries.
+// parseRequest validates and converts req. For search queries, it updates the index and resolves names.
 func (s *Service) parseRequest(ctx context.Context, req filtersRequest) (access.Reader, []*nostr.Filter, error) {
 	bad := func(err error) (access.Reader, []*nostr.Filter, error) {
 		return access.Reader{}, nil, fault.Wrap(fault.Invalid, err.Error(), err)
@@ -62,6 +63,9 @@ func (s *Service) parseRequest(ctx context.Context, req filtersRequest) (access.
 		return bad(fmt.Errorf("filters have %d values, maximum is %d", values, maxValues))
 	}
 	r := access.Reader{Community: tenant.ID(req.GetCommunity()), Keys: keys, Now: s.now().Unix()}
+	if slices.ContainsFunc(filters, func(f *nostr.Filter) bool { return f.Search != "" }) {
+		s.index.CatchUp(ctx, r.Community)
+	}
 	for _, f := range filters {
 		if err := s.resolveOperators(ctx, r, f); err != nil {
 			return access.Reader{}, nil, err

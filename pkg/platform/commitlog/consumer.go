@@ -45,6 +45,8 @@ type Consumer struct {
 	Bus *bus.Bus
 	// Replicas, if set, divides the communities, so that a commit wakes only one replica. It requires Bus.
 	Replicas *replicas.Set
+	// Waiters, if set, supplies callers that cannot wait for the next wakeup.
+	Waiters <-chan Waiter
 	// Log is required.
 	Log *slog.Logger
 	// Tracer, if set, continues the traces of sampled events.
@@ -74,6 +76,14 @@ type Consumer struct {
 	Purge func(ctx context.Context, p Purge) (done bool, err error)
 
 	replica int64 // identifies this replica in commitlog.cursors
+}
+
+// Waiter asks a consumer to handle a community's next batch now, without lingering.
+type Waiter struct {
+	Community tenant.ID
+	// Done is closed when a batch that was read after the request has been handled, or has failed. It is
+	// closed at once if the community belongs to another replica, or is waiting to retry.
+	Done chan<- struct{}
 }
 
 // Run consumes until ctx is done, and then returns nil. It logs and retries all failures, including
@@ -163,6 +173,12 @@ func (d *dispatcher) receive(ctx context.Context, deadline time.Time) {
 				if d.Replicas.Owns(tenant.ID(community)) {
 					d.turns.add(tenant.ID(community))
 				}
+			}
+		case w := <-d.Waiters:
+			if d.Replicas.Owns(w.Community) {
+				d.turns.hurry(w)
+			} else {
+				close(w.Done) // moving the cursor here would make its owner stand back for seconds
 			}
 		case o := <-d.finished:
 			d.turns.finish(o, time.Now())

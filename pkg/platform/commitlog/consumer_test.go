@@ -330,6 +330,63 @@ func TestRun_CatchesUpWhileNATSIsDown(t *testing.T) {
 	require.Eventually(t, func() bool { return f.count("cursors WHERE seq = 1") == 1 }, time.Minute, 20*time.Millisecond)
 }
 
+func TestRun_HandlesNewEntriesForAWaiter(t *testing.T) {
+	f := newFixture(t)
+	waiters := make(chan Waiter)
+	handled := make(chan []string, 2)
+	f.Waiters = waiters
+	f.Linger = time.Hour // a waiter must not wait for it
+	f.Handle = func(_ context.Context, b *Batch) error {
+		handled <- names(b)
+		return nil
+	}
+	f.start()
+	for _, content := range []string{"first", "second"} {
+		f.commit(1, content)
+		done := make(chan struct{})
+		waiters <- Waiter{Community: 1, Done: done}
+		<-done
+		require.Len(t, handled, 1)
+		require.Equal(t, []string{content}, <-handled)
+	}
+}
+
+func TestTurns_ReleasesWaitersAfterALaterTurnOrAFailure(t *testing.T) {
+	queue := turns{states: map[tenant.ID]turn{}}
+	now := time.Now()
+	hurry := func() (isReleased func() bool) {
+		done := make(chan struct{})
+		queue.hurry(Waiter{Community: 1, Done: done})
+		return func() bool {
+			select {
+			case <-done:
+				return true
+			default:
+				return false
+			}
+		}
+	}
+	take := func() []tenant.ID {
+		taken, _ := queue.take(now, now)
+		return taken
+	}
+	first := hurry()
+	require.Len(t, take(), 1)
+	second := hurry()
+	require.False(t, first())
+	queue.finish(outcome{community: 1, rest: time.Hour}, now)
+	require.True(t, first())
+	require.False(t, second(), "that batch was read before the request")
+
+	require.Len(t, take(), 1)
+	third := hurry()
+	queue.finish(outcome{community: 1, failed: true}, now)
+	require.True(t, second())
+	require.True(t, third())
+	require.True(t, hurry()(), "nobody waits for a retry")
+	require.Empty(t, take(), "a waiter must not shorten the backoff")
+}
+
 func TestTurns_BacksOffAndReadsAFailedCommunityAlone(t *testing.T) {
 	now := time.Now()
 	limit := now.Add(time.Hour)

@@ -29,6 +29,8 @@ type turn struct {
 	busy      bool
 	notBefore time.Time
 	backoff   time.Duration // 0 unless the last turn failed
+	// waiting is released by the next turn, and served by the one in progress.
+	waiting, served []Waiter
 }
 
 // outcome is the result of a community's turn.
@@ -48,6 +50,24 @@ func (t *turns) add(community tenant.ID) {
 	}
 }
 
+// hurry queues a turn that does not rest first, unless the last one failed.
+func (t *turns) hurry(w Waiter) {
+	state := t.states[w.Community]
+	if state.backoff > 0 {
+		close(w.Done)
+		return
+	}
+	state.waiting = append(state.waiting, w)
+	t.states[w.Community] = state
+	t.add(w.Community)
+}
+
+func release(waiters []Waiter) {
+	for _, w := range waiters {
+		close(w.Done)
+	}
+}
+
 // take starts the turns that are due. If there are none, it returns when the next one will be, or
 // limit if that is earlier. A community that has failed is returned alone, in case its read is what fails.
 func (t *turns) take(now, limit time.Time) (taken []tenant.ID, next time.Time) {
@@ -64,7 +84,7 @@ func (t *turns) take(now, limit time.Time) (taken []tenant.ID, next time.Time) {
 		if state.busy || state.backoff > 0 && len(taken) > 0 {
 			return false
 		}
-		if state.notBefore.After(now) {
+		if state.notBefore.After(now) && len(state.waiting) == 0 {
 			if state.notBefore.Before(next) {
 				next = state.notBefore
 			}
@@ -74,7 +94,7 @@ func (t *turns) take(now, limit time.Time) (taken []tenant.ID, next time.Time) {
 		if state.backoff > 0 {
 			room = 0
 		}
-		t.states[community] = turn{busy: true, backoff: state.backoff}
+		t.states[community] = turn{busy: true, backoff: state.backoff, served: state.waiting}
 		t.busy++
 		taken = append(taken, community)
 		return true
@@ -84,8 +104,11 @@ func (t *turns) take(now, limit time.Time) (taken []tenant.ID, next time.Time) {
 
 func (t *turns) finish(o outcome, now time.Time) {
 	previous := t.states[o.community]
-	state := turn{queued: previous.queued, notBefore: now.Add(o.rest)}
+	release(previous.served)
+	state := turn{queued: previous.queued, notBefore: now.Add(o.rest), waiting: previous.waiting}
 	if o.failed {
+		release(state.waiting)
+		state.waiting = nil
 		state.backoff = min(max(2*previous.backoff, minBackoff), maxBackoff)
 		state.notBefore = now.Add(state.backoff)
 	}

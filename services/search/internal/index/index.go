@@ -15,6 +15,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"go.opentelemetry.io/otel/metric"
 
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/bus"
@@ -29,6 +30,9 @@ const (
 	// linger lets a trickle of events share one indexing transaction.
 	linger = 100 * time.Millisecond
 
+	// maxCatchUp is how long a search waits for the index.
+	maxCatchUp = 500 * time.Millisecond
+
 	// pollInterval is how often an idle replica checks for deletions and rebuilds.
 	pollInterval = 2500 * time.Millisecond
 
@@ -41,6 +45,7 @@ const (
 // Index runs the consumer and the periodic job.
 type Index struct {
 	consumer *commitlog.Consumer
+	waiters  chan commitlog.Waiter
 	store    *store.Store
 	log      *slog.Logger
 	meter    metric.Meter
@@ -62,9 +67,9 @@ func New(
 	if err != nil {
 		return nil, err
 	}
-	x := &Index{store: s, log: log, meter: meter, added: added, removed: removed}
+	x := &Index{waiters: make(chan commitlog.Waiter), store: s, log: log, meter: meter, added: added, removed: removed}
 	x.consumer = &commitlog.Consumer{
-		Name: "search", DB: db, Bus: b, Replicas: set, Log: log, Linger: linger,
+		Name: "search", DB: db, Bus: b, Replicas: set, Log: log, Linger: linger, Waiters: x.waiters,
 		Kinds: append(fulltext.Kinds(), nostr.KindMessageEdit), Handle: x.handle, Purge: x.purge,
 	}
 	return x, nil
@@ -79,6 +84,25 @@ func (x *Index) Run(ctx context.Context, ready func()) error {
 		lifecycle.RunJobs(ctx, "search", x.log, x.meter, jobs...)
 	})
 	return x.consumer.Run(ctx, ready)
+}
+
+// CatchUp indexes a community's new events now, because a busy community wakes the consumer only once a
+// second. It gives up after maxCatchUp, and does nothing if x is nil or another replica has the community.
+func (x *Index) CatchUp(ctx context.Context, community tenant.ID) {
+	if x == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, maxCatchUp)
+	defer cancel()
+	done := make(chan struct{})
+	select {
+	case x.waiters <- commitlog.Waiter{Community: community, Done: done}:
+	case <-ctx.Done():
+	}
+	select {
+	case <-done:
+	case <-ctx.Done():
+	}
 }
 
 func (x *Index) handle(ctx context.Context, b *commitlog.Batch) error {
