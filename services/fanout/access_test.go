@@ -303,10 +303,10 @@ func TestAccess_ReportsRevocationWithoutEarlierCheck(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	g := c.startNode().attach()
-	g.send(subscribe(1, "hive", reactions, readable("hive"), moved))
+	g.send(subscribe(1, "hive", reactions, readable("hive")))
 	g.requireAttached(1)
 	g.requireCaughtUp(1)
-	require.Zero(t, c.search.checkCount(), "a move must not cost a check")
+	require.Zero(t, c.search.checkCount(), "subscribing in a quiet community must not cost a check")
 	c.publish(c.event("hive", versions(0, c.search.revoke("hive", alice))))
 	g.requireLost(fault.Blocked, 1)
 }

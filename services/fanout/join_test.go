@@ -18,6 +18,16 @@ func (c *cluster) requireBlockedCheck() {
 	require.Eventually(c.t, func() bool { return c.search.blockedCount() > 0 }, waitTimeout, time.Millisecond)
 }
 
+// followBusy is like follow, in a community that has just had an event.
+func (c *cluster) followBusy(opts ...nodeOption) *gateway {
+	c.t.Helper()
+	g := c.follow(opts...)
+	e := c.event("hive")
+	c.publish(e)
+	g.requireDelivery(e, 1)
+	return g
+}
+
 // requireRead waits until the log has been read from seq, after the given number of earlier reads.
 func (c *cluster) requireRead(earlier int, seq int64) {
 	c.t.Helper()
@@ -29,7 +39,7 @@ func (c *cluster) requireRead(earlier int, seq int64) {
 func TestJoin_CheckDoesNotDelayOthers(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	g := c.follow(withoutPoll)
+	g := c.followBusy(withoutPoll)
 	unblock := c.search.block()
 	g.send(subscribe(2, "hive", chats, asKeys(bob)))
 	c.requireBlockedCheck()
@@ -46,7 +56,7 @@ func TestJoin_FirstEventsNeedNoCheck(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	c.search.revoke("secret", bob)
-	g := c.follow(withoutPoll)
+	g := c.followBusy(withoutPoll)
 	channels := nostr.Filter{Tags: []nostr.TagCondition{{Name: 'h', Values: []string{"wax", "comb", "secret"}}}}
 	g.send(subscribe(2, "", channels, asKeys(bob)), subscribe(3, "", chats, asKeys(bob)))
 	g.requireAttached(2)
@@ -64,7 +74,7 @@ func TestJoin_ChecksLaterIfSearchIgnoresChannels(t *testing.T) {
 	c := newCluster(t)
 	c.search.earlier = true
 	c.search.revoke("hive", bob)
-	g := c.follow()
+	g := c.followBusy()
 	g.send(subscribe(2, "hive", chats, asKeys(bob)))
 	g.requireAttached(2)
 	e := c.event("hive")
@@ -75,7 +85,7 @@ func TestJoin_ChecksLaterIfSearchIgnoresChannels(t *testing.T) {
 func TestJoin_SkipsSubscriptionThatEndedDuringItsCheck(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	g := c.follow()
+	g := c.followBusy()
 	unblock := c.search.block()
 	g.send(subscribe(2, "hive", chats, asKeys(bob)))
 	c.requireBlockedCheck()
@@ -91,7 +101,7 @@ func TestJoin_VerdictDoesNotRevealDeletedEvent(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	v := c.search.revoke("wax", bob)
-	g := c.follow(withoutPoll)
+	g := c.followBusy(withoutPoll)
 	start := c.search.head(community)
 	secret := c.event("wax", versions(0, v))
 	kept := c.event("wax", versions(0, v))

@@ -37,6 +37,9 @@ type event struct {
 func (f *feed) dispatch(ctx context.Context, envelope *commonv1.Envelope, r *span) bool {
 	f.set.Metrics.envelopes.Add(ctx, 1)
 	h := envelope.GetHeader()
+	if h.GetChannel() != "" {
+		f.channelEventAt = time.Now()
+	}
 	own := f.topics[h.GetChannel()]
 	var global *topic
 	// Standard NIP-29 clients subscribe to channel state without #h.

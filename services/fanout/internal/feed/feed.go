@@ -47,6 +47,8 @@ type feed struct {
 	reading    *catchUpRead // nil unless one is in progress
 	waiting    []*Subscribe // for the next check
 	checking   bool         // a check of new subscriptions is in progress
+
+	channelEventAt time.Time // when the feed last had an event in any channel
 }
 
 func newFeed(set *Set, community tenant.ID) *feed {

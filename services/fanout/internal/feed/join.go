@@ -3,6 +3,7 @@ package feed
 import (
 	"context"
 	"log/slog"
+	"time"
 
 	"github.com/apiary-relay/apiary/pkg/platform/telemetry"
 	"github.com/apiary-relay/apiary/services/fanout/internal/access"
@@ -14,10 +15,14 @@ type joiners struct {
 	batch    *access.Batch
 }
 
+// quietAfter is the time without an event in any channel after which a feed has no deliveries to protect.
+const quietAfter = time.Minute
+
 // join queues a new subscription for checkWaiting. A moved one is added at once, because a failover
-// brings more of them than a few calls could check.
+// brings more of them than a few calls could check. So is one in a quiet community, which may end
+// before any event needs its check.
 func (f *feed) join(c *Subscribe) {
-	if c.Moved || len(f.waiting) >= maxCommands {
+	if c.Moved || time.Since(f.channelEventAt) > quietAfter || len(f.waiting) >= maxCommands {
 		f.subscribe(c)
 		return
 	}
