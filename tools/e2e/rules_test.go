@@ -227,7 +227,11 @@ func testMaxAge(t *testing.T, c *e2e.Cluster) {
 	for k, age := range map[nostr.Kind]time.Duration{
 		1: time.Hour, 3: -time.Hour, 1059: 2*day + time.Hour, 9007: time.Hour, 9030: time.Hour, 20100: time.Hour,
 	} {
-		requireRejection(t, alice, "timestamp too far", nostrtest.Kind(k), pTag("bob"), aged(age))
+		opts := []nostrtest.Option{nostrtest.Kind(k), aged(age)}
+		if k != nostr.KindCreateGroup { // it refuses the tag
+			opts = append(opts, pTag("bob"))
+		}
+		requireRejection(t, alice, "timestamp too far", opts...)
 	}
 }
 
