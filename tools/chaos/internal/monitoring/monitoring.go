@@ -177,9 +177,13 @@ func (t *test) check(ctx context.Context, f fault) error {
 
 // operate runs an operator's command of the apiary program, and returns its output.
 func (t *test) operate(ctx context.Context, command string) (string, error) {
+	key, err := os.ReadFile(t.Plan.OperatorKey)
+	if err != nil {
+		return "", err
+	}
 	ingest := t.Plan.Inner[slices.IndexFunc(t.Plan.Inner, func(p topology.Process) bool { return p.Service == "ingest" })]
 	return output(ctx, filepath.Join(t.bin, "apiary"), command, "--ingest", ingest.Address,
-		"--auth.key-file", t.Plan.OperatorKey)
+		"--auth.key", strings.TrimSpace(string(key)))
 }
 
 func (t *test) diagnose(ctx context.Context, want string) error {
