@@ -26,7 +26,8 @@ const callerHeader = "Apiary-Caller"
 //
 // A transfer may take any amount of time, but is aborted after a minute without progress. The proxy
 // responds with 408 if the client stalls, 504 if the backend stalls, and 503 if the backend is
-// unavailable. If the response has already started, it closes the connection instead.
+// unavailable. If the response has already started, it closes the connection instead. The server
+// must call [Linger] after the proxy.
 func NewProxy(backend http.RoundTripper, log *slog.Logger) http.Handler {
 	proxy := &httputil.ReverseProxy{
 		Transport:     backend,
@@ -94,6 +95,7 @@ func Receive(next http.Handler) http.Handler {
 			return
 		}
 		next.ServeHTTP(w, r.WithContext(WithCaller(r.Context(), caller)))
+		Linger(w, r)
 	})
 }
 

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"bytes"
 	"context"
 	"io"
 	"log/slog"
@@ -127,6 +128,25 @@ func TestReceive_RejectsRequestWithoutCaller(t *testing.T) {
 	w := httptest.NewRecorder()
 	Receive(http.NotFoundHandler()).ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil))
 	require.Equal(t, http.StatusForbidden, w.Code)
+}
+
+// A sender whose write fails may report that error in place of the response.
+func TestReceive_ReadsTheRestOfARefusedBody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		backend := serve(t, &http.Server{Handler: Receive(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			r.Body.Read(make([]byte, 1))
+			w.Header().Set("Connection", "close")
+			Fail(w, TooLarge("too large"))
+		}))})
+		conn, err := backend.DialContext(t.Context(), "", "")
+		require.NoError(t, err)
+		defer conn.Close()
+		go io.Copy(io.Discard, conn)
+		req := httptest.NewRequestWithContext(t.Context(), http.MethodPut, "/", bytes.NewReader(make([]byte, 1<<20)))
+		req.Header.Set("Expect", "100-continue")
+		setCaller(req, caller)
+		require.NoError(t, req.Write(conn))
+	})
 }
 
 func TestProxy_ServesRanges(t *testing.T) {

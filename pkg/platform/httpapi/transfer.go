@@ -19,7 +19,22 @@ const (
 	// minProgress is how many uploaded bytes count as progress. It stops a client from keeping a
 	// request open by sending one byte at a time.
 	minProgress = 32 << 10
+	// lingerTimeout is how long an unused request body is discarded after the response.
+	lingerTimeout = time.Second
 )
+
+// Linger sends a response that closes the connection, and then discards the rest of r's body for up to a second.
+// Closing during an upload would reset the connection, and the sender could see that error in place of the
+// response. Call it after the handler has returned.
+func Linger(w http.ResponseWriter, r *http.Request) {
+	if r.ContentLength == 0 || w.Header().Get("Connection") != "close" {
+		return
+	}
+	rc := http.NewResponseController(w)
+	_ = rc.Flush()
+	_ = rc.SetReadDeadline(time.Now().Add(lingerTimeout))
+	_, _ = io.Copy(io.Discard, r.Body)
+}
 
 // transfer wraps the client side of a proxied request: it is both the request body and the
 // http.ResponseWriter. It replaces the server's total timeouts with a stall timeout.
@@ -77,10 +92,10 @@ func (t *transfer) finish() {
 }
 
 // stopUploadLocked fails later Reads and gives a pending one a second to return. Interrupting it
-// immediately would break the body, which the gateway still drains to avoid a TCP reset.
+// immediately would break the body, which Linger still has to read.
 func (t *transfer) stopUploadLocked() {
 	if t.uploading && !t.finished {
-		_ = t.rc.SetReadDeadline(time.Now().Add(time.Second))
+		_ = t.rc.SetReadDeadline(time.Now().Add(lingerTimeout))
 	}
 	t.finished = true
 }

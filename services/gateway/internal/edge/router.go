@@ -108,26 +108,15 @@ type lookupKey struct{}
 // CommunityFrom returns the community of a request that a Router has dispatched.
 func CommunityFrom(ctx context.Context) *Community { return ctx.Value(lookupKey{}).(lookup).community }
 
-// lingerTimeout is how long an unused request body is discarded after the response.
-const lingerTimeout = time.Second
-
 // ServeHTTP implements http.Handler.
 func (rt *Router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if r.ContentLength == 0 {
-		rt.dispatch(w, r)
-		return
+	if r.ContentLength != 0 {
+		// Without this header, net/http waits for an unused body before it responds. Package httpapi
+		// removes it once it has read the body.
+		w.Header().Set("Connection", "close")
 	}
-	// Without this header, net/http waits for an unused body before it responds. Package httpapi
-	// removes it once it has read the body.
-	w.Header().Set("Connection", "close")
 	rt.dispatch(w, r)
-	if w.Header().Get("Connection") == "close" {
-		// Closing during an upload would reset the connection before the client reads the response.
-		rc := http.NewResponseController(w)
-		_ = rc.Flush()
-		_ = rc.SetReadDeadline(time.Now().Add(lingerTimeout))
-		_, _ = io.Copy(io.Discard, r.Body)
-	}
+	httpapi.Linger(w, r)
 }
 
 func (rt *Router) dispatch(w http.ResponseWriter, r *http.Request) {

@@ -104,6 +104,7 @@ func (f *fixture) start() replica {
 	gateway := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		caller := httpapi.Caller{Community: 1, Host: r.Host, Hosts: []string{r.Host}}
 		proxy.ServeHTTP(w, r.WithContext(httpapi.WithCaller(r.Context(), caller)))
+		httpapi.Linger(w, r)
 	}))
 	f.Cleanup(gateway.Close)
 	signed := gittest.SignedURL(f, gateway.URL+gitrepo.Path(nostrtest.PubKey("alice"), "site"), "alice")

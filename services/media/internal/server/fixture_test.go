@@ -108,6 +108,7 @@ func (f *fixture) start() {
 			caller.PubKey = nostrtest.PubKey("alice")
 		}
 		proxy.ServeHTTP(w, r.WithContext(httpapi.WithCaller(r.Context(), caller)))
+		httpapi.Linger(w, r)
 	}))
 	f.Cleanup(f.gateway.Close)
 	f.gateway.Client().Transport.(*http.Transport).ExpectContinueTimeout = time.Minute
