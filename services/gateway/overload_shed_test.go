@@ -1,6 +1,7 @@
 package gateway_test
 
 import (
+	"encoding/base64"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -262,6 +263,23 @@ func TestShedding_RefusesOnlyBackgroundQueries(t *testing.T) {
 		} {
 			status, response := gw.Post("alice", "/query", body)
 			require.Equal(t, http.StatusOK, status, "%s: %s", body, response)
+		}
+	})
+}
+
+func TestShedding_DoesNotRevealWhoIsOnline(t *testing.T) {
+	t.Parallel()
+	const poll = `[{"kinds":[20001],"limit":1}]`
+	synctest.Test(t, func(t *testing.T) {
+		gw, _ := strainedByReads(t)
+		status, _ := gw.Post("alice", "/query", poll)
+		require.Equal(t, http.StatusServiceUnavailable, status)
+		for _, name := range []string{"alice", "offline"} {
+			forged := nostrtest.Event(t, "mallory", nostrtest.Kind(nostr.KindHTTPAuth))
+			forged.PubKey = nostrtest.PubKey(name)
+			header := http.Header{"Authorization": {"Nostr " + base64.StdEncoding.EncodeToString(nostrtest.Raw(forged))}}
+			status, _, _ := gw.RequestWithBody(http.MethodPost, gatewaytest.OpenHost, "/query", header, poll)
+			require.Equal(t, http.StatusUnauthorized, status, name)
 		}
 	})
 }

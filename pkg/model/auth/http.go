@@ -83,16 +83,6 @@ func CheckHTTPToken(header, method, target string, hosts []string, now time.Time
 	return ev, nil
 }
 
-// ClaimedKey returns the key that an Authorization header names, without verifying anything. Use it only
-// to refuse a request.
-func ClaimedKey(header string) (nostr.PubKey, error) {
-	ev, err := parseHeader(header)
-	if err != nil {
-		return nostr.PubKey{}, err
-	}
-	return ev.PubKey, nil
-}
-
 // SignsBody reports whether ev, as returned by CheckHTTPAuth, covers the request body.
 func SignsBody(ev *nostr.Event) bool { return ev.Tags.Count("payload") == 1 }
 

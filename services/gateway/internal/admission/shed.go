@@ -38,7 +38,7 @@ func (g *Gate) MayShed(community tenant.ID, w Work) bool {
 	return g.strain.level(community) > float64(w)
 }
 
-// Sheds reports whether the caller must answer one piece of u's work with ErrShed. u need not be verified.
+// Sheds reports whether the caller must answer one piece of u's work with ErrShed. u must be verified.
 func (g *Gate) Sheds(u User, w Work) bool {
 	if !g.strain.sheds(u.Community, w) || !g.strain.isSettled(u, g.connected(u.Community, u.Key)) {
 		return false

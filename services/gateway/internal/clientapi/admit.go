@@ -43,8 +43,6 @@ func (a *API) Handler(route *api.Route) http.Handler {
 	switch route {
 	case api.Manage.Route:
 		h = requireManagementType(h)
-	case api.QueryEvents.Route:
-		h = a.shedQueries(h)
 	case api.CallMCP:
 		h = challengeBearer(h)
 	}

@@ -1,52 +1,25 @@
 package clientapi
 
 import (
-	"bytes"
-	"io"
-	"net/http"
 	"slices"
 
-	"github.com/apiary-relay/apiary/pkg/api"
-	"github.com/apiary-relay/apiary/pkg/model/auth"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/services/gateway/internal/admission"
 )
 
-// maxShedBody is the size of the largest query that can be shed. It fits a poll of 256 keys. The server's
-// limits on connections bound the memory for such bodies, as they do for headers.
+// maxShedBody is the size of the largest query that can be shed. It fits a poll of 256 keys.
 const maxShedBody = 32 << 10
 
-// shedQueries refuses the queries that Buzz's apps send on a timer, while their community is overloaded. It
-// runs before the signature check, which would be most of a refusal's cost.
-func (a *API) shedQueries(next http.Handler) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		community := httpapi.CallerFrom(r.Context()).Community
-		if r.ContentLength <= 0 || r.ContentLength > maxShedBody || api.IsProgram(r) ||
-			!a.Admission.MayShed(community, admission.PresencePoll) {
-			next.ServeHTTP(w, r)
-			return
-		}
-		key, err := auth.ClaimedKey(r.Header.Get("Authorization"))
-		if err != nil {
-			next.ServeHTTP(w, r)
-			return
-		}
-		body, err := httpapi.ReadBody(w, r, maxShedBody)
-		if err != nil {
-			httpapi.Fail(w, err)
-			return
-		}
-		work, ok := a.backgroundWork(body, key)
-		if ok && a.Admission.Sheds(admission.User{Community: community, Key: key}, work) {
-			w.Header().Del("Connection") // the router sets "close" until the body has been read
-			httpapi.Fail(w, admission.ErrShed)
-			return
-		}
-		r.Body = io.NopCloser(bytes.NewReader(body))
-		next.ServeHTTP(w, r)
+// shedsQuery reports whether to refuse a query that Buzz's apps send on a timer, because their community is
+// overloaded. The answer depends on whether the key is online, so the token must have been verified.
+func (a *API) shedsQuery(req *httpapi.Request) bool {
+	if len(req.Body) > maxShedBody || !a.Admission.MayShed(req.Community, admission.PresencePoll) {
+		return false
 	}
+	work, ok := a.backgroundWork(req.Body, req.PubKey)
+	return ok && a.Admission.Sheds(admission.User{Community: req.Community, Key: req.PubKey}, work)
 }
 
 // backgroundWork classifies the body of a query by key. It returns false if a person may be waiting for it.
