@@ -93,7 +93,7 @@ func parseCreate(c *policy.Candidate) (*Create, policy.Verdict) {
 	if fields.Archived != nil && *fields.Archived {
 		return nil, policy.Invalid("a new channel cannot be archived")
 	}
-	if v := fields.checkAccessFlags(false); !v.Accepted() {
+	if v := fields.checkAccessFlags(false, false); !v.Accepted() {
 		return nil, v
 	}
 	fields.apply(&spec)

@@ -79,6 +79,8 @@ type Edit struct {
 	Private, Archived, PreviousRequired          *bool
 	Restricted, Closed, Hidden                   *bool
 	TTL                                          *int32
+	// joinRole is true if the event says that those who join become members, as they always do.
+	joinRole bool
 }
 
 var editHandler = command.Handler[*Edit]{
@@ -148,7 +150,7 @@ func parseCommandFields(tags nostr.Tags) (*Edit, policy.Verdict) {
 
 // parseFields parses the settings of a channel, and ignores other tags.
 func parseFields(tags nostr.Tags) (*Edit, policy.Verdict) {
-	edit := &Edit{}
+	edit := &Edit{joinRole: tags.Count("join_role") > 0}
 	for _, f := range textTags {
 		v, ok := tags.First(f.tag)
 		switch {
@@ -217,15 +219,20 @@ func (e *Edit) parseAccessFlags(tags nostr.Tags) policy.Verdict {
 	return policy.Verdict{}
 }
 
-// checkAccessFlags rejects combinations that the relay cannot enforce. private is the channel's
-// setting before the edit.
-func (e *Edit) checkAccessFlags(private bool) policy.Verdict {
+// checkAccessFlags rejects combinations that the relay cannot enforce. private and closed are the channel's
+// settings before the edit.
+func (e *Edit) checkAccessFlags(private, closed bool) policy.Verdict {
 	set(&private, e.Private)
+	set(&closed, e.Closed)
 	switch {
 	case private && (isFalse(e.Restricted) || isFalse(e.Closed) || isFalse(e.Hidden)):
 		return policy.Verdict{Reason: fault.Unsupported, Message: "a private channel is always restricted, closed and hidden"}
 	case !private && e.Hidden != nil && *e.Hidden:
 		return policy.Verdict{Reason: fault.Unsupported, Message: "only a private channel can be hidden"}
+	case !private && closed && e.joinRole: // Buzz's apps would take the channel for one that anybody can join
+		return policy.Verdict{
+			Reason: fault.Unsupported, Message: "nobody can join a closed channel; to use join_role, add the open tag",
+		}
 	}
 	return policy.Verdict{}
 }
@@ -311,12 +318,12 @@ func (e *Edit) Authorize(ch *Channel) policy.Verdict {
 	case ch.actor.Role == access.RoleGuest && e.letsOthersIn(ch):
 		return policy.NotForGuests
 	}
-	return e.checkAccessFlags(ch.Private)
+	return e.checkAccessFlags(ch.Private, ch.Closed)
 }
 
 // onlyRestricts reports whether the edit does nothing but make the channel private, restricted or closed.
 func (e *Edit) onlyRestricts() bool {
-	flags := Edit{Private: e.Private, Restricted: e.Restricted, Closed: e.Closed, Hidden: e.Hidden}
+	flags := Edit{Private: e.Private, Restricted: e.Restricted, Closed: e.Closed, Hidden: e.Hidden, joinRole: e.joinRole}
 	return *e == flags && !slices.ContainsFunc([]*bool{e.Private, e.Restricted, e.Closed, e.Hidden}, isFalse)
 }
 
