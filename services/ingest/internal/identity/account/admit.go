@@ -218,10 +218,15 @@ func (s *Store) signIn(ctx context.Context, tx *txn.Tx, l Login) (a Admission, e
 	if err := settleSuspension(ctx, tx, p); err != nil {
 		return a, err
 	}
+	tx.Actor = p.PubKey
+	if role == access.RoleOwner {
+		if err := liftBan(ctx, tx, p); err != nil {
+			return a, err
+		}
+	}
 	if err := s.startSession(ctx, tx, p, l); err != nil {
 		return a, err
 	}
-	tx.Actor = p.PubKey
 	tx.Audit(audit.PersonSignedIn, p.object().With("escrowed", strconv.FormatBool(p.Escrowed)))
 	session, err := credential.StartSession(ctx, tx,
 		credential.Session{Issuer: p.PubKey, Name: l.Device, SID: l.Claims.SessionID})

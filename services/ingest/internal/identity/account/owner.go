@@ -38,11 +38,29 @@ var sqlAppointed = stmt.Query1[tenant.ID, personRow](`
 SELECT `+personColumns+` FROM ingest.people p
 WHERE p.community_id = $1 AND public.whole_community(p.community_id) AND p.appointed`, stmt.ScansCommunity("people"))
 
+var sqlLiftBan = stmt.Exec2[tenant.ID, nostr.PubKey](`
+DELETE FROM ingest.banned_pubkeys WHERE community_id = $1 AND pubkey = $2
+    AND (expires_at IS NULL OR expires_at > now())`)
+
 var errAppointed = declared.Refusal("this key is an owner through company sign-in; " +
 	"change the account's groups at the provider, or the owners in the community's declaration")
 
 // namesOwners reports whether claims can make someone an owner.
 func (p Provider) namesOwners() bool { return len(p.OwnerGroups)+len(p.OwnerEmails) > 0 }
+
+// liftBan lets in a person whose claims make them an owner. Only the operator names owners, so nobody in the
+// community can veto one. As after a removal, they do not get their former channels back.
+func liftBan(ctx context.Context, tx *txn.Tx, p Person) error {
+	tag, err := sqlLiftBan(tx.Community, p.PubKey).Exec(ctx, tx.Conn)
+	if err != nil {
+		return fmt.Errorf("lift owner's ban: %w", err)
+	}
+	if tag.RowsAffected() == 0 {
+		return nil
+	}
+	tx.Audit(audit.UserUnbanned, audit.User(p.PubKey).With("cause", "owner"))
+	return tx.BumpACL(ctx, p.PubKey)
+}
 
 // resign makes p a member if their claims have made them an owner. Later claims can appoint them again.
 func resign(ctx context.Context, tx *txn.Tx, p Person) error {
