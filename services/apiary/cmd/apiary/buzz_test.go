@@ -317,6 +317,11 @@ func TestImportBuzz(t *testing.T) {
 		args := append(slices.Replace(slices.Clone(b.args), 2, 3, host), "--buzz.host", buzzHost)
 		b.fails("--widen-access", args...)
 		require.Empty(t, b.rows(host, "ingest.imported_records", "id"))
+		// The same holds after a run that was interrupted between the bans and the members.
+		b.exec(`INSERT INTO ingest.imported_records (community_id, source, type, channel, id, digest)
+			SELECT community_id, 'buzz:` + uid("team") + `', 2, '', '` + hexKey("mallory") + `', 'x'
+			FROM ingest.community_hosts WHERE host = '` + host + `'`)
+		b.fails("--widen-access", args...)
 	}
 
 	require.Equal(t, planned, b.move())

@@ -47,8 +47,6 @@ type Destination struct {
 	Access    string
 	// RelayKey is the relay's public key, or zero if it has none.
 	RelayKey nostr.PubKey
-	// Founder is the owner with whom this run has created the community, or zero.
-	Founder nostr.PubKey
 	// Ingest and Media are the operator's connections to those services.
 	Ingest, Media *grpc.ClientConn
 	Report        *Report
@@ -80,9 +78,7 @@ func (f *DestinationFlags) OpenOrCreate(
 	if !owner.IsZero() {
 		in.Owner = owner.String()
 	}
-	var founder nostr.PubKey
 	return f.open(ctx, env, func(ctx context.Context, conn *grpc.ClientConn) (*ingestv1.FindCommunityResponse, error) {
-		founder = owner
 		if f.DryRun {
 			env.Notef("%s does not exist and would be created", f.Host)
 			return &ingestv1.FindCommunityResponse{Access: string(in.Access)}, nil
@@ -93,10 +89,7 @@ func (f *DestinationFlags) OpenOrCreate(
 		env.Notef("created %s as a %s community", f.Host, in.Access)
 		return Call(ctx, "look up "+f.Host, ingestv1.NewImportServiceClient(conn).FindCommunity,
 			&ingestv1.FindCommunityRequest{Host: f.Host})
-	}, func(d *Destination) error {
-		d.Founder = founder
-		return do(d)
-	})
+	}, do)
 }
 
 func (f *DestinationFlags) open(

@@ -239,8 +239,9 @@ func TestApplyRecords_DoesNotAdoptAMemberWhoWasAddedHere(t *testing.T) {
 func TestApplyRecords_LetsTheFounderFollowTheSource(t *testing.T) {
 	t.Parallel()
 	f := newImportFixture(t)
-	founder := memberRecord("owner", "owner")
-	founder.Founder = true
-	f.mustApply(founder, memberRecord("ann", "owner"), memberRecord("owner", "member"))
-	require.Equal(t, map[string]string{hexKey("owner"): "member", hexKey("ann"): "owner"}, f.roles())
+	f.PutMember(f.Community, "bob", access.RoleOwner)
+	f.mustApply(memberRecord("owner", "owner"), memberRecord("bob", "owner"))
+	f.mustReject("added here", removal(memberRecord("bob", "")))
+	f.mustApply(memberRecord("owner", "member"))
+	require.Equal(t, map[string]string{hexKey("owner"): "member", hexKey("bob"): "owner"}, f.roles())
 }

@@ -155,10 +155,7 @@ type Record struct {
 	OpenChannel bool `protobuf:"varint,14,opt,name=open_channel,json=openChannel,proto3" json:"open_channel,omitempty"`
 	// create_only leaves an existing member or channel unchanged, for a source that may be older than
 	// the last import. Such a channel need not be the source's, if it has no additional readers.
-	CreateOnly bool `protobuf:"varint,15,opt,name=create_only,json=createOnly,proto3" json:"create_only,omitempty"`
-	// founder states that the import created the community with this member as its owner. Any other member who
-	// precedes their first record was added here, and no record changes or removes them.
-	Founder       bool `protobuf:"varint,16,opt,name=founder,proto3" json:"founder,omitempty"`
+	CreateOnly    bool `protobuf:"varint,15,opt,name=create_only,json=createOnly,proto3" json:"create_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -294,13 +291,6 @@ func (x *Record) GetOpenChannel() bool {
 func (x *Record) GetCreateOnly() bool {
 	if x != nil {
 		return x.CreateOnly
-	}
-	return false
-}
-
-func (x *Record) GetFounder() bool {
-	if x != nil {
-		return x.Founder
 	}
 	return false
 }
@@ -740,7 +730,7 @@ var File_apiary_importer_v1_state_proto protoreflect.FileDescriptor
 
 const file_apiary_importer_v1_state_proto_rawDesc = "" +
 	"\n" +
-	"\x1eapiary/importer/v1/state.proto\x12\x12apiary.importer.v1\"\xbb\x03\n" +
+	"\x1eapiary/importer/v1/state.proto\x12\x12apiary.importer.v1\"\xa1\x03\n" +
 	"\x06Record\x122\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x1e.apiary.importer.v1.RecordTypeR\x04type\x12\x18\n" +
 	"\achannel\x18\x02 \x01(\tR\achannel\x12\x0e\n" +
@@ -760,8 +750,7 @@ const file_apiary_importer_v1_state_proto_rawDesc = "" +
 	"\bdisabled\x18\r \x01(\bR\bdisabled\x12!\n" +
 	"\fopen_channel\x18\x0e \x01(\bR\vopenChannel\x12\x1f\n" +
 	"\vcreate_only\x18\x0f \x01(\bR\n" +
-	"createOnly\x12\x18\n" +
-	"\afounder\x18\x10 \x01(\bR\afounder\"N\n" +
+	"createOnly\"N\n" +
 	"\x06Source\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +

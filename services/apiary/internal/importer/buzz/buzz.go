@@ -182,9 +182,6 @@ func (im *copier) run(ctx context.Context) (err error) {
 	for _, t := range reportOrder {
 		im.to.Report.Of(t)
 	}
-	for _, r := range im.state.records {
-		r.Founder = r.GetType() == memberRecord && r.GetId() == im.to.Founder.String()
-	}
 	for _, s := range im.state.skipped {
 		im.to.Report.Skip(s.itemType, s.id, s.reason)
 	}
@@ -202,13 +199,18 @@ func (im *copier) run(ctx context.Context) (err error) {
 var reportOrder = []string{"members", "channels", "channel members", "events", "files", "repositories", "workflows"}
 
 // checkReaders fails if the community admits keys that Buzz does not. It checks the existing members
-// only on the first run, because people may be invited afterward.
+// only until a run has imported one, because people may be invited afterward.
 func (im *copier) checkReaders(ctx context.Context) error {
 	if im.WidenAccess || im.Buzz.Open && im.to.Access != "public" {
 		return nil
 	}
-	if err := im.to.RequireClosed(); err != nil || len(im.records.imported) > 0 {
+	if err := im.to.RequireClosed(); err != nil {
 		return err
+	}
+	for key := range im.records.imported {
+		if key.recordType == memberRecord {
+			return nil
+		}
 	}
 	members, err := im.to.Members(ctx)
 	if i := slices.IndexFunc(members, func(key nostr.PubKey) bool { return !im.state.admits(key, false) }); i >= 0 {

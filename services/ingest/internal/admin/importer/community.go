@@ -71,6 +71,11 @@ WHERE NOT EXISTS (SELECT FROM ingest.agents WHERE community_id = $1 AND pubkey =
 ON CONFLICT (community_id, pubkey) WHERE pubkey IS NOT NULL DO UPDATE SET provisional = a.provisional AND a.owner <> $3
 RETURNING owner`, stmt.Uses("agents_owner"))
 
+// sqlIsFounder reports whether a member was added by the transaction that created the community.
+var sqlIsFounder = stmt.Query2[tenant.ID, nostr.PubKey, bool](`
+SELECT EXISTS (SELECT FROM ingest.community_members_by_pubkey($1, $2) AS m
+    JOIN ingest.communities_by_id($1) AS c ON c.created_at = m.added_at)`)
+
 type insertInviteArgs struct {
 	Community tenant.ID
 	Key       nostr.PubKey
@@ -135,8 +140,13 @@ func applyMember(ctx context.Context, c *change) error {
 	current, roleErr := c.tx.Role(ctx, c.key)
 	banned, err := c.tx.IsBanned(ctx, c.key)
 	// The import creates the community with the source's owner, who must follow a transfer at the source.
-	c.local = c.local || !c.known && current != "" && !c.GetFounder()
-	switch err := cmp.Or(roleErr, err); {
+	var founderErr error
+	if !c.known && current != "" {
+		var isFounder bool
+		isFounder, founderErr = sqlIsFounder(c.tx.Community, c.key).One(ctx, c.tx.Conn)
+		c.local = !isFounder
+	}
+	switch err := cmp.Or(roleErr, err, founderErr); {
 	case err != nil:
 		return err
 	case c.removed() && c.local && current != "":
