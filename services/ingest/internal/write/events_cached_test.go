@@ -67,14 +67,14 @@ func TestCache_SeesChangesByAnotherReplica(t *testing.T) {
 		f.PutMember(f.Community, "bob", policy.RoleMember)
 		f.CreateChannel("c", nostrtest.Tag("private"))
 		command(nostr.KindPutUser, inChannel, storetest.P("bob"))()
-		require.False(t, commitCached(writer, f.Chat("bob", "c", "first")), name)
-		writer.MustAccept(f.Chat("bob", "c", "first"))
+		require.True(t, commitCached(writer, f.Chat("bob", "c", "first")), name)
 		require.True(t, commitCached(writer, f.Chat("bob", "c", "second")), name)
 		require.True(t, mayType(writer, "bob"), name)
 
 		change()
 		third := f.Chat("bob", "c", "third")
 		require.False(t, commitCached(writer, third), name)
+		require.False(t, commitCached(f.Replica(), third), "%s, with an empty cache", name)
 		require.False(t, mayType(writer, "bob"), name)
 		require.False(t, writer.Submit(third).Accepted(), name)
 		require.False(t, commitCached(writer, third), "%s, after the cache was refreshed", name)
@@ -161,13 +161,17 @@ func TestStore_CountsOfStatements(t *testing.T) {
 	batch := func(content string) []*policy.Candidate {
 		return []*policy.Candidate{f.Chat("bob", "c", content), f.CandidateIn(other, "carol", nostrtest.Content(content))}
 	}
+	countCached := func(content string) int {
+		return count(func() {
+			result, err := f.Events.CommitCached(t.Context(), batch(content))
+			require.NoError(t, err)
+			require.Len(t, storetest.Envelopes(result.Published), 2)
+		})
+	}
 
-	require.Equal(t, 4, count(func() { f.Commit(batch("first")...) }), "lock, standings, IDs and append")
-	require.Equal(t, 1, count(func() {
-		result, err := f.Events.CommitCached(t.Context(), batch("second"))
-		require.NoError(t, err)
-		require.Len(t, storetest.Envelopes(result.Published), 2)
-	}))
+	require.Equal(t, 2, countCached("first"), "standings and append")
+	require.Equal(t, 1, countCached("second"))
+	require.Equal(t, 4, count(func() { f.Commit(batch("third")...) }), "lock, standings, IDs and append")
 	require.Equal(t, 1, count(func() { require.True(t, mayType(f, "bob")) }))
 	require.Equal(t, 1, count(func() { require.True(t, mayType(f, "bob")) }))
 }

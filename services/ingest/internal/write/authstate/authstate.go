@@ -20,8 +20,7 @@ import (
 // Queue adds the queries that fill st for candidates that will be committed, and has cache keep the
 // standings.
 func Queue(b *pgx.Batch, st *policy.State, candidates []*policy.Candidate, cache *Cache) {
-	*st = newState()
-	queueStandings(b, st, candidates, cache)
+	QueueStandings(b, st, candidates, cache)
 	q := newQuery(candidates)
 	q.queueEvents(b, st)
 	q.queueReferences(b, st)
@@ -35,8 +34,8 @@ func Queue(b *pgx.Batch, st *policy.State, candidates []*policy.Candidate, cache
 	q.queueAttachments(b, st)
 }
 
-// QueueEphemeral is like Queue but loads only the standings.
-func QueueEphemeral(b *pgx.Batch, st *policy.State, candidates []*policy.Candidate, cache *Cache) {
+// QueueStandings is like Queue but loads only the standings.
+func QueueStandings(b *pgx.Batch, st *policy.State, candidates []*policy.Candidate, cache *Cache) {
 	*st = newState()
 	queueStandings(b, st, candidates, cache)
 }

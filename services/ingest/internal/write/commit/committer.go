@@ -87,7 +87,7 @@ func (c *Committer) flushTraced(ctx context.Context, batch []Item, commit commit
 	return c.flush(ctx, batch, commit)
 }
 
-// flushCached commits the items that need no read, and returns the others in order.
+// flushCached commits the items that need no read under a lock, and returns the others in order.
 func (c *Committer) flushCached(ctx context.Context, batch []Item) (rest []Item) {
 	start := time.Now()
 	result, err := c.call(ctx, batch, c.Store.CommitCached)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/jackc/pgx/v5"
@@ -121,12 +122,16 @@ func (s *Store) commit(ctx context.Context, batch []*policy.Candidate, noWait bo
 	return t.result(len(batch)), nil
 }
 
-// CommitCached is like TryCommit, but takes at most one statement and holds no lock while it waits for
-// the network. It stores a community's candidates only if all are authstate.Plain, new, and accepted on
-// cached standings that are still current. It skips every other community, so it never rejects.
+// CommitCached is like TryCommit, but holds no lock while it waits for the network. It takes one
+// statement, and one more if a standing is not cached yet. It stores a community's candidates only if
+// all are authstate.Plain, new, and accepted on cached standings that are still current. It skips every
+// other community, so it never rejects.
 func (s *Store) CommitCached(ctx context.Context, batch []*policy.Candidate) (Result, error) {
+	cached, err := s.loadCached(ctx, batch)
+	if err != nil {
+		return Result{}, err
+	}
 	t := s.newTransaction(batch)
-	cached := s.cache.Load(batch)
 	t.state = cached.State
 	t.skipped = cached.Missing
 	for _, e := range t.entries {
@@ -152,6 +157,26 @@ func (s *Store) CommitCached(ctx context.Context, batch []*policy.Candidate) (Re
 	t.collect(a, accepted)
 	t.announce(ctx)
 	return t.result(len(batch)), nil
+}
+
+// loadCached returns the cached state of a batch. It first reads the standings of the communities that
+// lack one and have only plain candidates. For example, a person's first message in a channel lacks one.
+func (s *Store) loadCached(ctx context.Context, batch []*policy.Candidate) (*authstate.Cached, error) {
+	cached := s.cache.Load(batch)
+	wanted := maps.Clone(cached.Missing)
+	for _, c := range batch {
+		if !authstate.Plain(c) {
+			delete(wanted, c.Community)
+		}
+	}
+	if len(wanted) == 0 {
+		return cached, nil
+	}
+	uncached := slices.DeleteFunc(slices.Clone(batch), func(c *policy.Candidate) bool { return !wanted[c.Community] })
+	if _, err := s.readStandings(ctx, uncached); err != nil {
+		return nil, err
+	}
+	return s.cache.Load(batch), nil
 }
 
 func (s *Store) newTransaction(batch []*policy.Candidate) *transaction {

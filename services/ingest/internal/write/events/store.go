@@ -86,9 +86,14 @@ func (s *Store) ReadState(ctx context.Context, candidates []*policy.Candidate) (
 			return &cached.State, err
 		}
 	}
+	return s.readStandings(ctx, candidates)
+}
+
+// readStandings reads the candidates' standings with one statement and no lock, and caches them.
+func (s *Store) readStandings(ctx context.Context, candidates []*policy.Candidate) (*policy.State, error) {
 	st := &policy.State{}
-	b := &pgx.Batch{} // runs as one implicit transaction
-	authstate.QueueEphemeral(b, st, candidates, s.cache)
+	b := &pgx.Batch{}
+	authstate.QueueStandings(b, st, candidates, s.cache)
 	if err := s.Pool.SendBatch(ctx, b).Close(); err != nil {
 		return nil, fmt.Errorf("read access state: %w", err)
 	}
