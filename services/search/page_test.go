@@ -88,7 +88,7 @@ type pageFixture struct {
 	s         *Service
 	db        *fixture.DB
 	community tenant.ID
-	// rows is newest first. related holds a reaction to rows[0], and the reaction's deletion.
+	// rows is newest first. related holds a reaction to rows[0], and an older edit of it.
 	rows, related []*nostr.Event
 }
 
@@ -98,8 +98,8 @@ func newPageFixture(t *testing.T) (f pageFixture) {
 	f.community = f.db.Community(t, "open")
 	f.db.Channel(t, f.community, "team", "private", nostrtest.PubKey("alice"))
 	f.db.Channel(t, f.community, "other", "open")
-	insert := func(channel string, kind nostr.Kind, opt nostrtest.Option) *nostr.Event {
-		e := nostrtest.Event(t, "bob", nostrtest.Kind(kind), nostrtest.Channel(channel), opt)
+	insert := func(channel string, kind nostr.Kind, opts ...nostrtest.Option) *nostr.Event {
+		e := nostrtest.Event(t, "bob", append(opts, nostrtest.Kind(kind), nostrtest.Channel(channel))...)
 		f.db.Insert(t, f.community, e)
 		return e
 	}
@@ -107,8 +107,10 @@ func newPageFixture(t *testing.T) (f pageFixture) {
 	for i := range int64(3) {
 		f.rows = append(f.rows, insert("team", nostr.KindChat, nostrtest.CreatedAt(9-i)))
 	}
-	reaction := insert("team", nostr.KindReaction, about(f.rows[0]))
-	f.related = []*nostr.Event{reaction, insert("team", nostr.KindDeletion, about(reaction))}
+	f.related = []*nostr.Event{
+		insert("team", nostr.KindReaction, about(f.rows[0]), nostrtest.CreatedAt(11)),
+		insert("team", nostr.KindMessageEdit, about(f.rows[0]), nostrtest.CreatedAt(10)),
+	}
 	insert("team", nostr.KindReaction, about(f.rows[2]))
 	insert("other", nostr.KindReaction, about(f.rows[0]))
 	return f

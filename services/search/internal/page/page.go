@@ -27,11 +27,9 @@ const (
 	maxRelatedBytes = 4 << 20
 )
 
-// Related events change how another event is displayed. Deletions can also undo other related events.
-var (
-	relatedKinds  = []nostr.Kind{nostr.KindDeletion, nostr.KindReaction, nostr.KindDeleteEvent, nostr.KindMessageEdit}
-	deletionKinds = []nostr.Kind{nostr.KindDeletion, nostr.KindDeleteEvent}
-)
+// relatedKinds change how another event is displayed. A related event that was deleted is erased, so a
+// page needs no deletions of related events.
+var relatedKinds = []nostr.Kind{nostr.KindDeletion, nostr.KindReaction, nostr.KindDeleteEvent, nostr.KindMessageEdit}
 
 // Request is a valid searchv1.ReadPageRequest.
 type Request struct {
@@ -157,7 +155,7 @@ func (b *builder) addRow(id nostr.ID, raw []byte) {
 	b.bytesLeft -= int64(len(raw))
 }
 
-// readRelated adds the related events of the rows and the root, and then the deletions of those.
+// readRelated adds the related events of the rows and the root.
 func (b *builder) readRelated(ctx context.Context) (err error) {
 	b.bytesLeft = min(b.bytesLeft, maxRelatedBytes)
 	var root []nostr.ID
@@ -169,21 +167,17 @@ func (b *builder) readRelated(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	related, err := b.addMatches(ctx, referringTo(slices.Concat(b.rows, root), relatedKinds))
-	if err != nil {
-		return err
-	}
-	_, err = b.addMatches(ctx, referringTo(related, deletionKinds))
+	_, err = b.addMatches(ctx, relatedTo(slices.Concat(b.rows, root)))
 	return err
 }
 
-// referringTo selects the events whose e tag names one of targets. Without targets, it selects none.
-func referringTo(targets []nostr.ID, kinds []nostr.Kind) nostr.Filter {
+// relatedTo selects the related events whose e tag names one of targets. Without targets, it selects none.
+func relatedTo(targets []nostr.ID) nostr.Filter {
 	tag := nostr.TagCondition{Name: 'e'}
 	for _, id := range targets {
 		tag.Values = append(tag.Values, id.String())
 	}
-	return nostr.Filter{Kinds: kinds, Tags: []nostr.TagCondition{tag}}
+	return nostr.Filter{Kinds: relatedKinds, Tags: []nostr.TagCondition{tag}}
 }
 
 // addMatches adds the channel's events that match f to the related ones, and returns their IDs.

@@ -422,8 +422,8 @@ type ReadPageResponse struct {
 	More bool `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
 	// has_older is true if a timeline continues before the first row.
 	HasOlder bool `protobuf:"varint,3,opt,name=has_older,json=hasOlder,proto3" json:"has_older,omitempty"`
-	// related holds the newest reactions, edits and deletions, and then the deletions of those. For
-	// the timeline of a thread, it starts with the root.
+	// related holds the newest reactions, edits and deletions. For the timeline of a thread, it
+	// starts with the root.
 	Related [][]byte `protobuf:"bytes,4,rep,name=related,proto3" json:"related,omitempty"`
 	// threads has an entry for each row that has replies, in the order of the rows.
 	Threads []*Thread `protobuf:"bytes,5,rep,name=threads,proto3" json:"threads,omitempty"`
