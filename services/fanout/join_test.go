@@ -162,3 +162,28 @@ func TestCatchUp_WithholdsEventsAfterARevocation(t *testing.T) {
 	g.requireLost(fault.Blocked, 2)
 	g.requireQuiet()
 }
+
+// Buzz's desktop app replaces its subscriptions, and closes the old one when the new one is confirmed.
+func TestJoin_ConfirmsReplacementAfterEarlierEvents(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	n := c.startNode(withoutPoll)
+	g := n.attach()
+	g.send(subscribe(1, "hive", chats))
+	g.requireAttached(1)
+	g.requireCaughtUp(1)
+	unblock := c.search.block()
+	first := c.event("hive")
+	c.publish(first)
+	c.requireBlockedCheck()
+	second := c.event("hive")
+	c.publish(second)
+	require.Eventually(t, func() bool { return n.service.feeds.Stats().Queued == 1 }, waitTimeout, time.Millisecond)
+	g.send(subscribe(2, "hive", chats), subscribe(3, "hive", chats, inCommunity(community+1)))
+	g.requireAttached(3) // so the replacement has reached its feed
+
+	unblock()
+	g.requireDelivery(first, 1)
+	g.requireDelivery(second, 1)
+	g.requireAttached(2)
+}

@@ -132,11 +132,17 @@ func (f *feed) step(ctx context.Context) bool {
 		f.checking = false
 		f.admit(in.checked)
 	}
+	// A client may close a subscription as soon as its replacement is confirmed. One that starts after
+	// the feed's position therefore joins after the messages, which the old one must still receive.
+	var ahead []*Subscribe
 	for _, c := range in.commands {
-		if c.subscribe != nil {
-			f.join(c.subscribe)
-		} else {
+		switch {
+		case c.subscribe == nil:
 			f.unsubscribe(c.unsubscribe)
+		case len(f.peers) > 0 && !f.position.reached(positionOf(c.subscribe.After)):
+			ahead = append(ahead, c.subscribe)
+		default:
+			f.join(c.subscribe)
 		}
 	}
 	f.checkWaiting(ctx)
@@ -146,6 +152,10 @@ func (f *feed) step(ctx context.Context) bool {
 	for _, m := range in.messages {
 		f.receive(ctx, m)
 	}
+	for _, c := range ahead {
+		f.join(c)
+	}
+	f.checkWaiting(ctx)
 	if in.tick {
 		f.tick(ctx, in.head)
 	}
