@@ -152,12 +152,20 @@ func (q *peer) watchHealth(ctx context.Context) error {
 // awaitSilence returns true when the replica must be given up, or false when ctx is done. Any byte from the
 // replica is a sign of life, so only a quiet connection is pinged. It counts intervals instead of reading the
 // clock, so that a pause of this process is not held against the replica.
+//
+// A lone replica gets lastReplicaPatience anyway, so its connection may be quiet for PingTimeout first.
 func (q *peer) awaitSilence(ctx context.Context, pings chan<- struct{}) bool {
 	cfg := q.owner.cfg
 	q.silence.Store(0)
+	var quiet time.Duration
 	for lifecycle.Sleep(ctx, lifecycle.UntilTick(cfg.PingInterval)) {
 		if q.link.heard.Swap(false) {
 			q.silence.Store(0)
+			quiet = 0
+			continue
+		}
+		quiet += cfg.PingInterval
+		if quiet < cfg.PingTimeout && len(q.owner.Live()) == 1 {
 			continue
 		}
 		silent := time.Duration(q.silence.Add(1)) * cfg.PingInterval
