@@ -200,7 +200,7 @@ func publishKind(t *testing.T, c *gatewaytest.Client, name string, k nostr.Kind)
 }
 
 // A refusal must not be a rate limit, after which Buzz's apps would also hold back messages.
-func TestShedding_RefusesOnlyTypingOnASocket(t *testing.T) {
+func TestShedding_RefusesOnlyTypingAndPollsOnASocket(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		gw, alice := strainedByReads(t)
@@ -213,7 +213,12 @@ func TestShedding_RefusesOnlyTypingOnASocket(t *testing.T) {
 		}
 		alice.Send(`["REQ","probe",{"kinds":[1],"limit":0}]`)
 		alice.ExpectEOSE("probe")
+		const poll = `["REQ","poll:1",{"kinds":[1]}]`
+		alice.Send(poll)
+		require.Equal(t, refusal.Message, alice.Expect(wire.LabelClosed).Message)
 		<-time.After(settleTime)
+		alice.Send(poll)
+		alice.ExpectEOSE("poll:1")
 		require.True(t, publishKind(t, alice, "alice", nostr.KindTyping).OK)
 	})
 }
@@ -269,17 +274,21 @@ func TestShedding_RefusesOnlyBackgroundQueries(t *testing.T) {
 
 func TestShedding_DoesNotRevealWhoIsOnline(t *testing.T) {
 	t.Parallel()
-	const poll = `[{"kinds":[20001],"limit":1}]`
 	synctest.Test(t, func(t *testing.T) {
 		gw, _ := strainedByReads(t)
-		status, _ := gw.Post("alice", "/query", poll)
-		require.Equal(t, http.StatusServiceUnavailable, status)
-		for _, name := range []string{"alice", "offline"} {
-			forged := nostrtest.Event(t, "mallory", nostrtest.Kind(nostr.KindHTTPAuth))
-			forged.PubKey = nostrtest.PubKey(name)
-			header := http.Header{"Authorization": {"Nostr " + base64.StdEncoding.EncodeToString(nostrtest.Raw(forged))}}
-			status, _, _ := gw.RequestWithBody(http.MethodPost, gatewaytest.OpenHost, "/query", header, poll)
-			require.Equal(t, http.StatusUnauthorized, status, name)
+		for body, want := range map[string]int{
+			`[{"kinds":[20001],"limit":1}]`:            http.StatusServiceUnavailable,
+			`[{"kinds":[9],"#h":["a","b"],"since":1}]`: http.StatusUnauthorized,
+		} {
+			status, _ := gw.Post("alice", "/query", body)
+			require.Equal(t, http.StatusServiceUnavailable, status)
+			for _, name := range []string{"alice", "offline"} {
+				forged := nostrtest.Event(t, "mallory", nostrtest.Kind(nostr.KindHTTPAuth))
+				forged.PubKey = nostrtest.PubKey(name)
+				header := http.Header{"Authorization": {"Nostr " + base64.StdEncoding.EncodeToString(nostrtest.Raw(forged))}}
+				status, _, _ := gw.RequestWithBody(http.MethodPost, gatewaytest.OpenHost, "/query", header, body)
+				require.Equal(t, want, status, "%s: %s", name, body)
+			}
 		}
 	})
 }

@@ -38,9 +38,16 @@ func (g *Gate) MayShed(community tenant.ID, w Work) bool {
 	return g.strain.level(community) > float64(w)
 }
 
-// Sheds reports whether the caller must answer one piece of u's work with ErrShed. u must be verified.
+// Sheds reports whether the caller must answer one piece of u's work with ErrShed. An app that is starting
+// loses nothing. The answer therefore shows whether u is online, so u must be verified.
 func (g *Gate) Sheds(u User, w Work) bool {
-	if !g.strain.sheds(u.Community, w) || !g.strain.isSettled(u, g.connected(u.Community, u.Key)) {
+	return g.MayShed(u.Community, w) && g.strain.isSettled(u, g.connected(u.Community, u.Key)) &&
+		g.ShedsForAnybody(u.Community, w)
+}
+
+// ShedsForAnybody is like Sheds for work that no app needs in order to start.
+func (g *Gate) ShedsForAnybody(community tenant.ID, w Work) bool {
+	if !g.strain.sheds(community, w) {
 		return false
 	}
 	g.metrics.shed[w].Add(1)

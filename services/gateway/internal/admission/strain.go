@@ -29,7 +29,7 @@ const (
 	// fall is how much a level falls in a window without delay. All work returns within 20 seconds.
 	fall = 0.2
 
-	// startTime is how long an app may take to start. None of its work is shed meanwhile.
+	// startTime is how long an app may take to start. Only its presence polls can be shed meanwhile.
 	startTime = 30 * time.Second
 	// absence is the time without a read after which a user without a socket on this gateway starts again.
 	absence = 15 * time.Minute

@@ -43,6 +43,8 @@ func (a *API) Handler(route *api.Route) http.Handler {
 	switch route {
 	case api.Manage.Route:
 		h = requireManagementType(h)
+	case api.QueryEvents.Route:
+		h = a.shedPresencePolls(h)
 	case api.CallMCP:
 		h = challengeBearer(h)
 	}

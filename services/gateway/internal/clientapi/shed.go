@@ -1,51 +1,71 @@
 package clientapi
 
 import (
+	"bytes"
+	"io"
+	"net/http"
 	"slices"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/services/gateway/internal/admission"
 )
 
-// maxShedBody is the size of the largest query that can be shed. It fits a poll of 256 keys.
+// maxShedBody is the size of the largest query that can be shed. It fits a poll of 256 keys. The server's
+// limits on connections bound the memory for such bodies, as they do for headers.
 const maxShedBody = 32 << 10
 
-// shedsQuery reports whether to refuse a query that Buzz's apps send on a timer, because their community is
-// overloaded. The answer depends on whether the key is online, so the token must have been verified.
-func (a *API) shedsQuery(req *httpapi.Request) bool {
-	if len(req.Body) > maxShedBody || !a.Admission.MayShed(req.Community, admission.PresencePoll) {
-		return false
+// shedPresencePolls refuses queries for who is online while their community is overloaded. It runs before the
+// signature check, which would be half of a refusal's cost, so its answer does not depend on the key.
+func (a *API) shedPresencePolls(next http.Handler) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		community := httpapi.CallerFrom(r.Context()).Community
+		if r.ContentLength <= 0 || r.ContentLength > maxShedBody || api.IsProgram(r) ||
+			!a.Admission.MayShed(community, admission.PresencePoll) {
+			next.ServeHTTP(w, r)
+			return
+		}
+		body, err := httpapi.ReadBody(w, r, maxShedBody)
+		if err != nil {
+			httpapi.Fail(w, err)
+			return
+		}
+		if a.hasOnly(body, isPresencePoll) && a.Admission.ShedsForAnybody(community, admission.PresencePoll) {
+			w.Header().Del("Connection") // the router sets "close" until the body has been read
+			httpapi.Fail(w, admission.ErrShed)
+			return
+		}
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		next.ServeHTTP(w, r)
 	}
-	work, ok := a.backgroundWork(req.Body, req.PubKey)
-	return ok && a.Admission.Sheds(admission.User{Community: req.Community, Key: req.PubKey}, work)
 }
 
-// backgroundWork classifies the body of a query by key. It returns false if a person may be waiting for it.
-func (a *API) backgroundWork(body []byte, key nostr.PubKey) (admission.Work, bool) {
+// shedsRefresh reports whether to refuse a query that Buzz's apps repeat on a timer, because their community
+// is overloaded. The answer depends on whether the key is online, so the token must have been verified.
+func (a *API) shedsRefresh(req *httpapi.Request) bool {
+	return len(req.Body) <= maxShedBody && a.Admission.MayShed(req.Community, admission.Refresh) &&
+		a.hasOnly(req.Body, func(f *nostr.Filter) bool { return isPresencePoll(f) || isRefresh(f, req.PubKey) }) &&
+		a.Admission.Sheds(admission.User{Community: req.Community, Key: req.PubKey}, admission.Refresh)
+}
+
+// hasOnly reports whether all filters of a query match. It returns false if a person may be waiting for it.
+func (a *API) hasOnly(body []byte, match func(*nostr.Filter) bool) bool {
 	_, extensions, err := splitExtensions(body)
 	if err != nil || len(extensions) > 0 {
-		return 0, false
+		return false
 	}
 	filters, err := wire.DecodeFilters(body, a.cfg.Wire)
 	if err != nil || len(filters) == 0 {
-		return 0, false
+		return false
 	}
-	work := admission.PresencePoll
-	for i := range filters {
-		switch f := &filters[i]; {
-		case len(f.IDs) > 0, f.Search != "", f.Until != nil:
-			return 0, false
-		case hasOnlyKind(f, nostr.KindPresence):
-		case isRefresh(f, key):
-			work = admission.Refresh
-		default:
-			return 0, false
-		}
-	}
-	return work, true
+	return !slices.ContainsFunc(filters, func(f nostr.Filter) bool {
+		return len(f.IDs) > 0 || f.Search != "" || f.Until != nil || !match(&f)
+	})
 }
+
+func isPresencePoll(f *nostr.Filter) bool { return hasOnlyKind(f, nostr.KindPresence) }
 
 // isRefresh reports whether f reloads what the app of key also follows live.
 func isRefresh(f *nostr.Filter, key nostr.PubKey) bool {

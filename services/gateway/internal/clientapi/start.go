@@ -30,7 +30,7 @@ func (a *API) countRead(r *http.Request, route *api.Route, policy *httpapi.Polic
 	var done func()
 	policy.Enter = func(ctx context.Context, req *httpapi.Request) (_ func(), err error) {
 		fromApp := req.Token != nil && !api.IsProgram(r)
-		if fromApp && route == api.QueryEvents.Route && a.shedsQuery(req) {
+		if fromApp && route == api.QueryEvents.Route && a.shedsRefresh(req) {
 			return nil, admission.ErrShed
 		}
 		client = admissionClient(req.Caller)

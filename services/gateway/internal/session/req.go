@@ -3,15 +3,21 @@ package session
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+	"github.com/apiary-relay/apiary/services/gateway/internal/admission"
 	"github.com/apiary-relay/apiary/services/gateway/internal/live"
 	"github.com/apiary-relay/apiary/services/gateway/internal/query"
 	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
+
+// pollPrefix starts the ID of a REQ that the client repeats on a timer, and that an overloaded gateway may
+// therefore refuse. Other REQs are never shed, because Buzz's apps reconnect after a CLOSED.
+const pollPrefix = "poll:"
 
 // handleReq opens a subscription, replacing any with the same ID.
 func (s *Session) handleReq(f *wire.Frame, start time.Time) {
@@ -21,6 +27,10 @@ func (s *Session) handleReq(f *wire.Frame, start time.Time) {
 		return
 	}
 	if p == anonymousPrincipal && !s.admitAnonymous() {
+		return
+	}
+	if strings.HasPrefix(f.SubID, pollPrefix) && s.srv.Gate.Sheds(s.user(s.sender(p).Key), admission.Refresh) {
+		s.rejectReq(f.SubID, admission.ErrShed)
 		return
 	}
 	plan, err := s.srv.Queries.PlanSubscription(p, f.Filters)

@@ -58,6 +58,8 @@ interface Subscription {
   onCaughtUp?(): void;
   /** Resumes the subscription when access to one of its channels ends. */
   outlivesChannels?: boolean;
+  /** Marks a query that is repeated on a timer. An overloaded relay may refuse it, and it is not retried. */
+  isPoll?: boolean;
   /** Called when the relay refuses or revokes the subscription. */
   onRevoked?(): void;
 }
@@ -219,7 +221,7 @@ function handleCursor(id: string, cursor: string) {
 function handleClosed(id: string, reason: string, code?: Code) {
   const subscription = subscriptions.get(id);
   if (!subscription) return;
-  if (isRetryable(reason)) {
+  if (isRetryable(reason) && !subscription.isPoll) {
     const delayMs = backoffMs(++subscription.failures, new RelayError(reason));
     subscription.timer = window.setTimeout(sendRequest, delayMs, id);
     subscription.caughtUp = false;
@@ -253,7 +255,7 @@ function sendRequest(id: string) {
 
 /** Opens a subscription that survives reconnects, and returns a function that closes it. */
 export function subscribe(subscription: Subscription) {
-  const id = String(++lastId);
+  const id = `${subscription.isPoll ? "poll:" : ""}${++lastId}`;
   subscriptions.set(id, { ...subscription, cursor: "", failures: 0 });
   sendRequest(id);
   return () => {
@@ -286,22 +288,31 @@ export function subscribeForever(subscription: Subscription) {
   });
 }
 
-/** Like query, but prefers the socket, where a request needs no authentication of its own. */
-export function queryStored(...filters: Filter[]): Promise<Event[]> {
-  if (!isOnline()) return query(...filters);
+/** Reads stored events on the socket. It resolves to undefined if the relay refuses. */
+function readStored(filters: Filter[], isPoll: boolean): Promise<Event[] | undefined> {
   return new Promise((resolve) => {
     const events = new Map<string, Event>();
     const close = subscribe({
       filters,
+      isPoll,
       onEvent: (event) => events.set(event.id, event),
       onStart: () => {
         close();
         resolve([...events.values()]);
       },
-      onRevoked: () => resolve(query(...filters)),
+      onRevoked: () => resolve(undefined),
     });
   });
 }
+
+/** Like query, but prefers the socket, where a request needs no authentication of its own. */
+export async function queryStored(...filters: Filter[]): Promise<Event[]> {
+  const events = isOnline() ? await readStored(filters, false) : undefined;
+  return events ?? query(...filters);
+}
+
+/** Like queryStored, for a query on a timer. It returns undefined if the relay is overloaded. */
+export const pollStored = (filter: Filter) => readStored([filter], true);
 
 function exchange(label: "AUTH" | "EVENT", event: Event): Promise<string> {
   return new Promise((resolve, reject) => {

@@ -6,7 +6,7 @@ import { type Event, Kind, messageKinds, now, parseObject } from "../relay/event
 import { api, nonceTag } from "../relay/http";
 import { backoffMs, sleep } from "../relay/retry";
 import { me } from "../relay/session";
-import { isOnline, queryStored, subscribeForever } from "../relay/socket";
+import { isOnline, pollStored, subscribeForever } from "../relay/socket";
 import type { Channel } from "./channels";
 import { onCaughtUp, onChannelEvent, watch, watchFromLatest } from "./messages";
 import { type Arrival, type Mark, maxUnread, ReadState, type Unread } from "./readState";
@@ -114,7 +114,8 @@ function pollMentions(onUnread: (event: Event, arrival: Arrival) => void) {
   const since = now();
   let seen = new Set<string>();
   const poll = async () => {
-    const found = await queryStored({ "#p": [me()], kinds: [...messageKinds, Kind.Edit], since, limit: 20 });
+    const found = await pollStored({ "#p": [me()], kinds: [...messageKinds, Kind.Edit], since, limit: 20 });
+    if (!found) return; // the next poll covers the same time
     for (const event of found.toReversed()) {
       const scope = scopeOf(event);
       if (seen.has(event.id) || joined.has(scope.channel) || event.pubkey === me() || !names(event, me()))
