@@ -8,7 +8,7 @@
 //  2. Starved. The cap falls to half of what the steady phase used, and is restored after a minute.
 //  3. Storm. One of the two gateways is killed, and its users reconnect to the other.
 //  4. Capacity. A few visitors at a time start the desktop app, which finds the best rate of starts.
-//  5. Flood. Visitors arrive at four times that rate, and those who are put off keep trying.
+//  5. Flood. Visitors arrive at four times that rate, and those who are refused keep trying.
 //
 // A bystander is a user whose gateway survived, or who has recovered. A start or a recovery counts only if
 // none of its reads failed. The suite needs Linux, root, HAProxy, Node.js and Chromium.
@@ -67,10 +67,10 @@ type suite struct {
 	seeded  time.Time
 	// pids holds the cluster's processes by name.
 	pids map[string]int
-	// stormStep is the result of the storm, and calm those of the phases in which no bystander may fail.
-	stormStep report.Step
-	calm      []report.Step
-	result    result
+	// stormStep is the result of the storm, and strictSteps those of the phases in which no bystander may fail.
+	stormStep   report.Step
+	strictSteps []report.Step
+	result      result
 }
 
 // Run prints each phase and a RESULT line. It fails if the cluster misses one of the required values.
@@ -164,7 +164,7 @@ func (s *suite) runPhases(ctx context.Context, addr string) (err error) {
 	if err := s.runPhase(ctx, "storm", s.storm); err != nil {
 		return err
 	}
-	s.stormStep = s.calm[len(s.calm)-1]
+	s.stormStep = s.strictSteps[len(s.strictSteps)-1]
 	if err := s.runPhase(ctx, "capacity", s.findCapacity); err != nil {
 		return err
 	}
@@ -174,7 +174,7 @@ func (s *suite) runPhases(ctx context.Context, addr string) (err error) {
 // runPhase runs a phase in which no request of a bystander may fail.
 func (s *suite) runPhase(ctx context.Context, name string, run func(context.Context) error) (err error) {
 	step := s.fleet.During(func() { err = run(ctx) })
-	s.calm = append(s.calm, step)
+	s.strictSteps = append(s.strictSteps, step)
 	printPhase(s.out, name, step)
 	if err := errors.Join(err, ctx.Err()); err != nil {
 		return fmt.Errorf("%s: %w", name, err)

@@ -98,7 +98,7 @@ func (s *suite) add(details *report.Report) {
 	r.Late = deliveries.Late
 	r.Duplicated = deliveries.Duplicated
 
-	phases := &report.Report{Steps: s.calm, Shutdown: details.Shutdown}
+	phases := &report.Report{Steps: s.strictSteps, Shutdown: details.Shutdown}
 	ops := phases.Total().Ops
 	r.BystanderRequests, r.BystanderErrors = countBystanderRequests(ops)
 	r.BystanderErrors += int64(len(r.Browser.Errors))

@@ -47,7 +47,7 @@ type awaitedLoad struct {
 }
 
 // expectLoad returns a channel that receives nil when a later session has loaded its data, or errIncomplete
-// if a read failed on the way. A login that the relay has put off is not a failure.
+// if a read failed on the way. A login that the relay has deferred is not a failure.
 func (h *human) expectLoad() <-chan error {
 	h.awaited = &awaitedLoad{outcome: make(chan error, 1)}
 	return h.awaited.outcome

@@ -32,8 +32,8 @@ var (
 	errUnfinished = errors.New("unfinished at stop")
 	// errIncomplete means that a client has reconnected, but some of its requests failed.
 	errIncomplete = errors.New("reconnected with failed requests")
-	// errPutOff means that a busy relay has told a client when to log in again.
-	errPutOff = errors.New("login put off")
+	// errLoginDeferred means that a busy relay has told a client when to log in again.
+	errLoginDeferred = errors.New("login deferred")
 	// errAbandoned ends an operation without recording it.
 	errAbandoned = errors.New("abandoned")
 )
@@ -131,10 +131,10 @@ func (r *recorder) record(name string, latency time.Duration, err error) {
 	r.failures[message]++
 }
 
-// isThrottled reports whether err is a quota rejection or a login that was put off. Relays also use the
+// isThrottled reports whether err is a quota rejection or a deferred login. Relays also use the
 // rate-limited prefix for their own failures.
 func isThrottled(err error) bool {
-	if errors.Is(err, errPutOff) {
+	if errors.Is(err, errLoginDeferred) {
 		return true
 	}
 	if !errors.Is(err, client.ErrRateLimited) {

@@ -132,7 +132,7 @@ func TestRun_AbortRules(t *testing.T) {
 			&fakeRelay{copies: func(int) []time.Duration { return []time.Duration{time.Second} }},
 			chatty + "\nramp = [{users = 1, hold_secs = 20, max_delivery_p99_ms = 250}]", "above the step's maximum",
 		},
-		"login put off":         {on("AUTH", reaction{reject: "rate-limited: busy; retry in 2s"}, 1), "", ""},
+		"login deferred":        {on("AUTH", reaction{reject: "rate-limited: busy; retry in 2s"}, 1), "", ""},
 		"error rate":            {on("EVENT", reaction{reject: "error: no"}, 1), chatty, "message failed 1 of"},
 		"tolerated errors":      {on("EVENT", reaction{reject: "error: no"}, 1), chatty + "\nabort.max_error_rate = 0.2", ""},
 		"failure in the ramp":   {on("AUTH", reaction{reject: "error: no"}, 1), "", "connect failed 1 of 2"},

@@ -220,7 +220,7 @@ func (u *user) connect(ctx context.Context, due time.Time) (*socket, error) {
 	err := u.complete(ctx, "connect", due, u.run.Target.ConnectTimeout.Duration(), func(ctx context.Context) (err error) {
 		s.Socket, err = u.device.Dial(ctx)
 		if client.RetryAfter(err) > 0 {
-			return fmt.Errorf("%w: %w", errPutOff, err)
+			return fmt.Errorf("%w: %w", errLoginDeferred, err)
 		}
 		return err
 	})
