@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/jackc/pgx/v5/pgxpool"
+
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/tools/internal/local"
 	"github.com/apiary-relay/apiary/tools/internal/sim/fixture"
@@ -54,6 +56,14 @@ func (c *localCmd) Run(ctx context.Context, std streams) (err error) {
 		return err
 	}
 	r.processes["postgres"] = usage.ProcessTree(postgres)
+	if r.databaseURL != "" {
+		db, err := pgxpool.New(ctx, r.databaseURL)
+		if err != nil {
+			return err
+		}
+		defer db.Close()
+		r.processes["postgres"] = usage.WithTables(r.processes["postgres"], db)
+	}
 	for _, pid := range append(r.pids, postgres) {
 		if err := local.Deprioritize(pid); err != nil {
 			return err
@@ -72,6 +82,8 @@ type relay struct {
 	pids      []int    // without Postgres
 	processes map[string]usage.Source
 	stop      func(context.Context) error
+
+	databaseURL string // empty for the all-in-one
 }
 
 func (c *localCmd) startAllInOne(ctx context.Context, operator nostr.PubKey, log io.Writer) (*relay, error) {
@@ -123,6 +135,8 @@ func (c *localCmd) startCluster(ctx context.Context, operator nostr.PubKey, log 
 		data:      data,
 		processes: processesOf(cluster),
 		stop:      func(ctx context.Context) error { return errors.Join(cluster.Close(ctx), remove()) },
+
+		databaseURL: cluster.State().DatabaseURL,
 	}, nil
 }
 

@@ -2,6 +2,7 @@ package report
 
 import (
 	"bytes"
+	"cmp"
 	_ "embed"
 	"fmt"
 	"html/template"
@@ -29,6 +30,8 @@ const (
 	plotHeight   = 200
 	legendHeight = 14
 )
+
+const tablesTitle = "Tables that grew most (MiB)"
 
 type point struct{ x, y float64 }
 
@@ -84,9 +87,13 @@ func (r *Report) plots() (plots []plot) {
 			add(charts, "Memory (MiB)", name, u.MemoryMiB)
 			add(charts, "Goroutines", name, u.Goroutines)
 			add(charts, "Consumer lag (s)", name, u.ConsumerLag)
+			for table, size := range u.TablesMiB {
+				add(charts, tablesTitle, table, size)
+			}
 		}
 		start = s.End
 	}
+	charts[tablesTitle].keepFastestGrowing(len(palette))
 	for _, group := range []map[string]chart{charts, latencies} {
 		for _, title := range slices.Sorted(maps.Keys(group)) {
 			maps.DeleteFunc(group[title], isAlwaysZero)
@@ -94,6 +101,17 @@ func (r *Report) plots() (plots []plot) {
 		}
 	}
 	return plots
+}
+
+// keepFastestGrowing deletes all but the n series that rose most from their first point to their last.
+func (c chart) keepFastestGrowing(n int) {
+	growth := func(name string) float64 { return c[name][len(c[name])-1].y - c[name][0].y }
+	names := slices.SortedFunc(maps.Keys(c), func(a, b string) int {
+		return cmp.Or(cmp.Compare(growth(b), growth(a)), cmp.Compare(a, b))
+	})
+	for _, name := range names[min(n, len(names)):] {
+		delete(c, name)
+	}
 }
 
 func isAlwaysZero(_ string, points []point) bool {

@@ -76,6 +76,8 @@ type Usage struct {
 	ConsumerLag float64 `json:"consumer_lag_s,omitempty"`
 	// Deliveries is the number of live deliveries per second of a gateway or fanout replica.
 	Deliveries float64 `json:"deliveries_per_sec,omitempty"`
+	// TablesMiB holds the sizes of a database's tables, with their indexes, by qualified name.
+	TablesMiB map[string]float64 `json:"tables_mib,omitempty"`
 }
 
 // Ops holds results by operation name.

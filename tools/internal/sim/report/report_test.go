@@ -2,6 +2,7 @@ package report
 
 import (
 	"encoding/xml"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -113,4 +114,23 @@ func TestMerge_WarnsIfShardsDidNotOverlap(t *testing.T) {
 		require.NoError(t, err)
 		require.Len(t, merged.Warnings, warnings)
 	}
+}
+
+func TestWritePlots_ShowsTheTablesThatGrewMost(t *testing.T) {
+	before := map[string]float64{"large": 100}
+	after := map[string]float64{"large": 100}
+	for i := range len(palette) {
+		before[fmt.Sprint("growing", i)] = 1
+		after[fmt.Sprint("growing", i)] = 2
+	}
+	r := &Report{Timeline: []Sample{
+		{End: 5, Usage: map[string]Usage{"postgres": {TablesMiB: before}}},
+		{End: 10, Usage: map[string]Usage{"postgres": {TablesMiB: after}}},
+	}}
+	dir := t.TempDir()
+	require.NoError(t, r.WritePlots(dir))
+	svg, err := os.ReadFile(filepath.Join(dir, "tables.svg"))
+	require.NoError(t, err)
+	require.Contains(t, string(svg), "growing9")
+	require.NotContains(t, string(svg), "large")
 }

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/procfs"
@@ -94,6 +96,30 @@ func ProcessTree(pid int) Source {
 				u.MemoryMiB += float64(status.RssAnon) / mib
 			}
 		}
+		return u, cpuSeconds, err
+	}
+}
+
+// sqlTableSizes leaves out the tables of up to 128 KiB, most of which are empty.
+const sqlTableSizes = `
+SELECT name, size FROM (
+    SELECT schemaname || '.' || relname AS name, pg_total_relation_size(relid) AS size FROM pg_stat_user_tables
+) AS t WHERE size > 128 * 1024`
+
+// WithTables adds the sizes of the tables in db to the usage of its server.
+func WithTables(server Source, db *pgxpool.Pool) Source {
+	return func(ctx context.Context) (u report.Usage, cpuSeconds float64, err error) {
+		if u, cpuSeconds, err = server(ctx); err != nil {
+			return u, 0, err
+		}
+		u.TablesMiB = map[string]float64{}
+		var name string
+		var size int64
+		rows, _ := db.Query(ctx, sqlTableSizes) // ForEachRow returns the error
+		_, err = pgx.ForEachRow(rows, []any{&name, &size}, func() error {
+			u.TablesMiB[name] = float64(size) / mib
+			return nil
+		})
 		return u, cpuSeconds, err
 	}
 }
