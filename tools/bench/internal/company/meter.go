@@ -207,14 +207,36 @@ func (r *run) measureEach(ctx context.Context, name string, op func(call int)) {
 	r.measureMedian(ctx, name, max(r.repeats(maxCalls), 3), op)
 }
 
-// measureMedian records the median buffers and statements of the calls of op, and their mean CPU time. A
-// mean of the buffers would include the catalog reads of each Postgres backend that plans a statement.
+// measureMedian records the median cost of the calls of op.
 func (r *run) measureMedian(ctx context.Context, name string, calls int, op func(call int)) {
-	costs := make([]cost, calls)
+	r.measureRounds(ctx, calls, operation{name, op})
+}
+
+// operation is a named step of a round. call counts the rounds from 0.
+type operation struct {
+	name string
+	run  func(call int)
+}
+
+// measureRounds runs the operations in order in each round, and records the median cost of each.
+func (r *run) measureRounds(ctx context.Context, rounds int, ops ...operation) {
+	costs := make([][]cost, len(ops))
+	for round := range rounds {
+		for i, op := range ops {
+			costs[i] = append(costs[i], r.take(ctx, 1, func() { op.run(round) }))
+		}
+	}
+	for i, op := range ops {
+		r.record(op.name, medianOf(costs[i]))
+	}
+}
+
+// medianOf returns the median buffers, statements and rechecks, and the mean CPU time. A mean of the buffers, or
+// a single call, would include the catalog reads of each Postgres backend that plans a statement.
+func medianOf(costs []cost) cost {
 	var cpu float64
-	for i := range costs {
-		costs[i] = r.take(ctx, 1, func() { op(i) })
-		cpu += costs[i].CPU
+	for _, c := range costs {
+		cpu += c.CPU
 	}
 	slices.SortFunc(costs, func(a, b cost) int { return cmp.Compare(a.Buffers, b.Buffers) })
 	median := costs[len(costs)/2]
@@ -222,5 +244,7 @@ func (r *run) measureMedian(ctx context.Context, name string, calls int, op func
 	// A periodic job adds many statements but few buffers to the call that it overlaps.
 	slices.SortFunc(costs, func(a, b cost) int { return cmp.Compare(a.Statements, b.Statements) })
 	median.Statements = costs[len(costs)/2].Statements
-	r.record(name, median)
+	slices.SortFunc(costs, func(a, b cost) int { return cmp.Compare(a.rechecks, b.rechecks) })
+	median.rechecks = costs[len(costs)/2].rechecks
+	return median
 }

@@ -244,21 +244,23 @@ func (r *run) memberships(ctx context.Context) {
 	command := func(name string, c *client, kind nostr.Kind, tags ...nostr.Tag) {
 		r.measure(ctx, name, 1, func() { c.publish(ctx, kind, "", tags...) })
 	}
-	// The first commands prepare the statements of the measured ones.
-	newcomer.publish(ctx, nostr.KindJoinRequest, "", inChannel(0))
-	newcomer.publish(ctx, nostr.KindLeaveRequest, "", inChannel(0))
-	admin.publish(ctx, nostr.KindRelayAddMember, "", naming(r.users+1))
 	r.settle(ctx)
-	command(opJoin, newcomer, nostr.KindJoinRequest, inChannel(0))
-	command(opLeave, newcomer, nostr.KindLeaveRequest, inChannel(0))
-	command(opHire, admin, nostr.KindRelayAddMember, naming(r.users))
-	r.measure(ctx, opAfterHire, 1, func() {
-		r.postWidely(ctx, admin)
-		if !r.reduced {
-			r.settle(ctx)
-			r.awaitRevalidation(ctx)
-		}
-	})
+	r.measureRounds(ctx, maxCalls,
+		operation{opJoin, func(int) { newcomer.publish(ctx, nostr.KindJoinRequest, "", inChannel(0)) }},
+		operation{opLeave, func(int) { newcomer.publish(ctx, nostr.KindLeaveRequest, "", inChannel(0)) }})
+	hires := 3 // each waits up to 30 seconds for a revalidation
+	if r.reduced {
+		hires = 7
+	}
+	r.measureRounds(ctx, hires,
+		operation{opHire, func(i int) { admin.publish(ctx, nostr.KindRelayAddMember, "", naming(r.users+i)) }},
+		operation{opAfterHire, func(int) {
+			r.postWidely(ctx, admin)
+			if !r.reduced {
+				r.settle(ctx)
+				r.awaitRevalidation(ctx)
+			}
+		}})
 	r.provision(ctx, admin)
 	command(opBan, admin, nostr.KindBan, naming(firstOrdinary+2)) // recruit skips this user
 	command("Create a channel", admin, nostr.KindCreateGroup, nostr.Tag{"h", "new"}, nostr.Tag{"name", "new"})
