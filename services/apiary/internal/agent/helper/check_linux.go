@@ -66,7 +66,7 @@ func (i *Isolation) check(ctx context.Context) error {
 		report(err == nil, "it has "+path)
 	}
 	report(i.MemoryBytes > 0 && memoryLimit() > i.MemoryBytes,
-		"its memory is not limited, which a rootless engine can do only with cgroup v2")
+		"its memory is not limited, so use an engine that runs as root, or boot the machine with cgroup v2")
 	report(len(i.Unreachable) == 0 && hasInterface(), "it has a network interface")
 	// Some network plugins let a pod reach its own node despite a policy. The kubelet always listens there.
 	if node := os.Getenv(NodeVariable); node != "" { //nolint:forbidigo // only the kubelet knows the address
