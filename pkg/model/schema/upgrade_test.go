@@ -16,7 +16,11 @@ import (
 
 var release = flag.Bool("release", false, "record the current schema as that of the latest release")
 
-const releasedFile = "testdata/released.sql"
+// These files have a new database of the oldest release that can be upgraded, and of the latest release.
+const (
+	baselineFile = "testdata/baseline.sql"
+	releasedFile = "testdata/released.sql"
+)
 
 const releasedHead = `-- A new database of the latest release, from pg_dump. Do not edit.
 -- To replace it at a release, see .github/CONTRIBUTING.md.
@@ -30,11 +34,14 @@ func TestUpgrade_GivesTheSchemaOfANewDatabase(t *testing.T) {
 		require.NoError(t, os.WriteFile(releasedFile, []byte(releasedHead+dump(t, pgtest.URL(t), "--inserts")), 0o644))
 	}
 	t.Parallel()
-	upgraded := releasedDatabase(t)
-	require.NoError(t, postgres.Migrate(t.Context(), upgraded))
 	// Loading a dump removes some parentheses, so both sides must have been through one.
 	normalize := func(url string) string { return dump(t, load(t, dump(t, url, "--schema-only")), "--schema-only") }
-	require.Equal(t, normalize(pgtest.URL(t)), normalize(upgraded))
+	want := normalize(pgtest.URL(t))
+	for _, file := range []string{baselineFile, releasedFile} {
+		upgraded := recordedDatabase(t, file)
+		require.NoError(t, postgres.Migrate(t.Context(), upgraded), file)
+		require.Equal(t, want, normalize(upgraded), file)
+	}
 }
 
 func TestUpgrade_WaitsForTheRepairsOfTheBaseline(t *testing.T) {
@@ -75,11 +82,11 @@ INSERT INTO ingest.names VALUES (1, sha256('ann'), false, 'Ann'), (1, sha256('an
 	require.ErrorContains(t, err, "in old.example; run Apiary 0.3.0")
 }
 
-// releasedDatabase returns the URL of a database that the latest release has created.
-func releasedDatabase(t *testing.T) string {
+// recordedDatabase returns the URL of a database with the contents of baselineFile or releasedFile.
+func recordedDatabase(t *testing.T, file string) string {
 	t.Helper()
 	pgtest.URL(t) // creates the roles
-	script, err := os.ReadFile(releasedFile)
+	script, err := os.ReadFile(file)
 	require.NoError(t, err)
 	return load(t, string(script))
 }
