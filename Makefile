@@ -176,7 +176,7 @@ gen-api: $(API_MODULES) ## Regenerate the OpenAPI file and the web app's API typ
 doc: build ## Regenerate the reference pages and the chart's README and schema
 	@go run ./tools/gen/gendoc --bin bin
 
-screenshots: go web ## Regenerate the documentation's screenshots from the demo (PORT; needs Chromium and pngquant)
+screenshots: go web ## Regenerate the documentation's screenshots from the demo (PORT; needs Chromium, an emoji font and pngquant)
 	@command -v pngquant >/dev/null || { echo "install pngquant, which compresses the screenshots" >&2; exit 1; }
 	@$(MAKE) -s bin/apiary
 	@chromium=$$(tools/setup/web.sh chromium) && cd services/web && CHROMIUM=$$chromium node --import tsx e2e/screenshots.ts $(PORT)

@@ -1,5 +1,5 @@
 // Starts the demo, uses it as a newcomer would, and saves the documentation's screenshots.
-// Run it with `make screenshots`, which needs Chromium and pngquant. Usage: screenshots.ts PORT
+// Run it with `make screenshots`, which needs Chromium, an emoji font and pngquant. Usage: screenshots.ts PORT
 
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -14,7 +14,7 @@ const standard = { width: 1280, height: 800 };
 const short = { width: 1280, height: 700 };
 const tall = { width: 1280, height: 900 };
 /** At this width, a thread takes the place of its channel. */
-const narrow = { width: 1080, height: 740 };
+const narrow = { width: 1080, height: 764 };
 
 const go = (page: Page, name: string) => link(page.getByRole("navigation").first(), name).click();
 const openThread = (page: Page, text: string) => link(message(page, text), "replies").click();
@@ -61,10 +61,15 @@ async function showWorkspace(page: Page) {
   await chooseFromMenu(page.getByTitle("Account"), "Notifications");
   await save(page, "notifications", "Keywords", tall);
   await page.keyboard.press("Escape");
+  await openAdmin(page, "Company sign-in");
+  await page.getByLabel("Provider type").selectOption("Keycloak");
+  await save(page, "sign-in", "group membership mapper");
   await go(page, "Agents");
   await button(page, "Add an agent").click();
+  await field(page.getByRole("dialog"), "Channels").click();
+  await page.getByRole("option", { name: "#general" }).click();
   await submitDialog(page, "Add agent", { Name: "Helper", Instructions: "Run the tests before you push." });
-  await save(page, "agents", "Copy command");
+  await save(page, "agents", "Copy command", { ...standard, height: 590 });
 }
 
 /** Follows the quickstart: asks Pilot for a fix, reviews the branch and merges it. */
