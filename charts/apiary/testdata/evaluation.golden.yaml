@@ -12,7 +12,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -73,7 +73,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -158,7 +158,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -215,7 +215,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -264,7 +264,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -346,7 +346,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -408,7 +408,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -469,7 +469,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -531,7 +531,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -592,7 +592,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -647,7 +647,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 spec:
   maxUnavailable: 1
   # Unhealthy pods must not block a node drain.
@@ -671,7 +671,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 spec:
   maxUnavailable: 1
   # Unhealthy pods must not block a node drain.
@@ -695,7 +695,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 spec:
   maxUnavailable: 1
   # Unhealthy pods must not block a node drain.
@@ -719,7 +719,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 spec:
   maxUnavailable: 1
   # Unhealthy pods must not block a node drain.
@@ -743,7 +743,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 spec:
   maxUnavailable: 1
   # Unhealthy pods must not block a node drain.
@@ -767,7 +767,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 spec:
   maxUnavailable: 1
   # Unhealthy pods must not block a node drain.
@@ -791,7 +791,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -807,7 +807,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -823,7 +823,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -839,7 +839,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -855,7 +855,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -871,7 +871,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -887,7 +887,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/evaluation.yaml
@@ -904,7 +904,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 stringData:
   postgres-password: "evaluation"
   postgres-url: postgres://apiary:evaluation@apiary-postgres:5432/apiary?sslmode=disable
@@ -947,7 +947,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 data:
   communities.yaml: "{\"communities\":[{\"access\":\"open\",\"host\":\"chat.example\"}]}"
 ---
@@ -964,7 +964,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 data:
   nats.conf: |
     server_name: $POD_NAME
@@ -997,7 +997,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -1020,7 +1020,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -1043,7 +1043,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_AUDIT_TARGETS: "dns:///apiary-audit-peers:7404"
@@ -1071,7 +1071,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -1094,7 +1094,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DATA: "/data"
@@ -1118,7 +1118,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -1140,7 +1140,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -1163,7 +1163,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
   annotations:
     helm.sh/resource-policy: keep
 spec:
@@ -1184,7 +1184,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 spec:
   type: ClusterIP
   selector:
@@ -1207,7 +1207,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 spec:
   clusterIP: None
   selector:
@@ -1230,7 +1230,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 spec:
   clusterIP: None
   # NATS servers must discover each other to become ready.
@@ -1257,7 +1257,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1283,7 +1283,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1309,7 +1309,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1335,7 +1335,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1361,7 +1361,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1387,7 +1387,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1413,7 +1413,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1438,7 +1438,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 spec:
   replicas: 2
   revisionHistoryLimit: 5
@@ -1553,7 +1553,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 spec:
   replicas: 2
   revisionHistoryLimit: 5
@@ -1666,7 +1666,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 spec:
   replicas: 2
   revisionHistoryLimit: 5
@@ -1781,7 +1781,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 spec:
   replicas: 2
   revisionHistoryLimit: 5
@@ -1898,7 +1898,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -2019,7 +2019,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 spec:
   replicas: 2
   revisionHistoryLimit: 5
@@ -2134,7 +2134,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 spec:
   replicas: 2
   revisionHistoryLimit: 5
@@ -2249,7 +2249,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 spec:
   serviceName: apiary-postgres
   replicas: 1
@@ -2331,7 +2331,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
 spec:
   serviceName: apiary-nats
   replicas: 3
@@ -2418,7 +2418,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
   annotations:
     helm.sh/hook: post-install,pre-upgrade
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -2456,7 +2456,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation
@@ -2506,7 +2506,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
   annotations:
     helm.sh/hook: post-install,post-upgrade,post-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -2574,7 +2574,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
   annotations:
     helm.sh/hook: post-install,pre-upgrade
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded

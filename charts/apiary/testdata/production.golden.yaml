@@ -12,7 +12,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     pod-security.kubernetes.io/enforce: restricted
     team: chat
   name: apiary-agent-scout-45aeff
@@ -31,7 +31,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   name: apiary-agent-scout
   namespace: apiary-agent-scout-45aeff
@@ -52,7 +52,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -88,7 +88,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -147,7 +147,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -202,7 +202,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -295,7 +295,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -361,7 +361,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -424,7 +424,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -488,7 +488,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -551,7 +551,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -611,7 +611,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   name: apiary-agent-scout
   namespace: apiary-agent-scout-45aeff
@@ -633,7 +633,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -660,7 +660,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -687,7 +687,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -714,7 +714,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -741,7 +741,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -768,7 +768,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -795,7 +795,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -822,7 +822,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -840,7 +840,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -859,7 +859,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -878,7 +878,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -897,7 +897,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -916,7 +916,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -935,7 +935,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -954,7 +954,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -974,7 +974,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -994,7 +994,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -1021,7 +1021,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -1048,7 +1048,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -1082,7 +1082,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -1109,7 +1109,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -1140,7 +1140,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -1166,7 +1166,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -1193,7 +1193,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -1215,7 +1215,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   name: apiary-agent-scout
   namespace: apiary-agent-scout-45aeff
@@ -1236,7 +1236,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   name: apiary-agent-scout
   namespace: apiary-agent-scout-45aeff
@@ -1257,7 +1257,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -1284,7 +1284,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     lb.example/kind: tcp
@@ -1313,7 +1313,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -1342,7 +1342,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -1371,7 +1371,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -1400,7 +1400,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -1429,7 +1429,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -1458,7 +1458,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -1487,7 +1487,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -1515,7 +1515,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -1604,7 +1604,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -1756,7 +1756,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -1905,7 +1905,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -2047,7 +2047,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -2201,7 +2201,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -2359,7 +2359,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -2522,7 +2522,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -2672,7 +2672,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -2704,7 +2704,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -2736,7 +2736,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -2768,7 +2768,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -2800,7 +2800,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -2832,7 +2832,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -2864,7 +2864,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -2897,7 +2897,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -2921,7 +2921,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -2945,7 +2945,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -2969,7 +2969,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -2993,7 +2993,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -3017,7 +3017,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     owner: platform
@@ -3041,7 +3041,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     helm.sh/hook: pre-install,pre-upgrade
@@ -3079,7 +3079,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
     tier: jobs
   annotations:
@@ -3158,7 +3158,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     helm.sh/hook: post-install,post-upgrade,post-rollback
@@ -3255,7 +3255,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.3.0
+    helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
     helm.sh/hook: pre-install,pre-upgrade

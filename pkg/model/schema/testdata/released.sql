@@ -351,11 +351,11 @@ BEGIN
                 WHERE e.community_id = wanted AND e.seq > after AND e.seq <= upto
                     AND (me.wants_imports OR NOT e.imported) AND (kinds IS NULL OR e.kind = ANY (kinds))
                 UNION ALL
-                SELECT 'removed', e.seq, NULL, NULL, e.committed_at, e.created_at, e.kind, e.channel_id, e.id, e.pubkey,
+                SELECT e.type, e.seq, NULL, NULL, e.committed_at, e.created_at, e.kind, e.channel_id, e.id, e.pubkey,
                     NULL, e.origin, e.body
                 FROM commitlog.entries e
-                WHERE e.community_id = wanted AND e.seq > after AND e.seq <= upto AND e.type = 'removed'
-                    AND (kinds IS NULL OR e.kind = ANY (kinds))
+                WHERE e.community_id = wanted AND e.seq > after AND e.seq <= upto AND e.type <> 'summary'
+                    AND coalesce(e.kind = ANY (kinds), e.type = 'removed')
                 UNION ALL (
                     SELECT 'audit', r.after_seq, r.id, NULL, r.created_at, NULL, NULL, NULL, NULL, NULL, NULL, NULL,
                         r.records
@@ -475,6 +475,49 @@ BEGIN
 END
 $$;
 
+CREATE TABLE ingest.address_tombstones (
+    community_id bigint NOT NULL,
+    kind integer NOT NULL,
+    pubkey bytea NOT NULL,
+    d bytea NOT NULL,
+    until bigint NOT NULL,
+    deletion_id bytea NOT NULL
+);
+
+CREATE FUNCTION ingest.address_tombstones_by_key(community_id bigint, kind integer, pubkey bytea, d bytea) RETURNS SETOF ingest.address_tombstones
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM ingest.address_tombstones WHERE community_id = $1 AND kind = $2 AND pubkey = $3 AND d = $4 OFFSET 0$_$;
+
+CREATE TABLE ingest.addresses (
+    community_id bigint NOT NULL,
+    kind integer NOT NULL,
+    pubkey bytea NOT NULL,
+    d bytea NOT NULL,
+    created_at bigint NOT NULL,
+    id bytea NOT NULL
+);
+
+CREATE FUNCTION ingest.addresses_by_key(community_id bigint, kind integer, pubkey bytea, d bytea) RETURNS SETOF ingest.addresses
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM ingest.addresses WHERE community_id = $1 AND kind = $2 AND pubkey = $3 AND d = $4 OFFSET 0$_$;
+
+CREATE TABLE ingest.agents (
+    community_id bigint NOT NULL,
+    pubkey bytea NOT NULL,
+    owner bytea NOT NULL,
+    until timestamp with time zone,
+    provisional boolean DEFAULT false NOT NULL,
+    suspended boolean DEFAULT false NOT NULL,
+    CONSTRAINT agents_check CHECK (((octet_length(owner) = 32) AND (owner <> pubkey))),
+    CONSTRAINT agents_pubkey_check CHECK ((octet_length(pubkey) = 32))
+);
+
+ALTER TABLE ONLY ingest.agents REPLICA IDENTITY FULL;
+
+CREATE FUNCTION ingest.agents_by_pubkey(community_id bigint, pubkey bytea) RETURNS SETOF ingest.agents
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM ingest.agents WHERE community_id = $1 AND pubkey = $2 OFFSET 0$_$;
+
 CREATE FUNCTION ingest.arrival(created_at bigint, committed_at timestamp with time zone, imported boolean) RETURNS bigint
     LANGUAGE sql IMMUTABLE PARALLEL SAFE
     RETURN CASE WHEN imported THEN created_at ELSE LEAST(GREATEST((floor(date_part('epoch'::text, timezone('UTC'::text, committed_at))))::bigint, (created_at - 960)), (created_at + 960)) END;
@@ -490,9 +533,192 @@ CREATE FUNCTION ingest.backup_running() RETURNS boolean
     SELECT NOT pg_try_advisory_xact_lock(hashtext('ingest.backup'), 0);
 $$;
 
+CREATE TABLE ingest.banned_events (
+    community_id bigint NOT NULL,
+    id bytea NOT NULL,
+    reason text DEFAULT ''::text NOT NULL,
+    decided_by bytea NOT NULL,
+    decided_at timestamp with time zone DEFAULT now() NOT NULL,
+    CONSTRAINT banned_events_id_check CHECK ((octet_length(id) = 32))
+);
+
+CREATE FUNCTION ingest.banned_events_by_id(community_id bigint, id bytea) RETURNS SETOF ingest.banned_events
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM ingest.banned_events WHERE community_id = $1 AND id = $2 OFFSET 0$_$;
+
+CREATE TABLE ingest.banned_pubkeys (
+    community_id bigint NOT NULL,
+    pubkey bytea NOT NULL,
+    reason text DEFAULT ''::text NOT NULL,
+    decided_by bytea NOT NULL,
+    decided_at timestamp with time zone DEFAULT now() NOT NULL,
+    expires_at timestamp with time zone,
+    former_groups jsonb DEFAULT '[]'::jsonb NOT NULL,
+    former_role text DEFAULT ''::text NOT NULL,
+    former_channels jsonb DEFAULT '[]'::jsonb NOT NULL,
+    CONSTRAINT banned_pubkeys_former_role_check CHECK ((former_role = ANY (ARRAY[''::text, 'member'::text, 'guest'::text]))),
+    CONSTRAINT banned_pubkeys_pubkey_check CHECK ((octet_length(pubkey) = 32))
+);
+
+CREATE FUNCTION ingest.banned_pubkeys_by_pubkey(community_id bigint, pubkey bytea) RETURNS SETOF ingest.banned_pubkeys
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM ingest.banned_pubkeys WHERE community_id = $1 AND pubkey = $2 OFFSET 0$_$;
+
 CREATE FUNCTION ingest.begin_backup() RETURNS void
     LANGUAGE sql
     AS $$ SELECT pg_advisory_xact_lock_shared(hashtext('ingest.backup'), 0) $$;
+
+CREATE TABLE ingest.channel_members (
+    community_id bigint NOT NULL,
+    channel_id bigint NOT NULL,
+    pubkey bytea NOT NULL,
+    role text NOT NULL,
+    added_at timestamp with time zone DEFAULT now() NOT NULL,
+    hidden_at timestamp with time zone,
+    added_by bytea,
+    from_group boolean DEFAULT false NOT NULL,
+    CONSTRAINT channel_members_added_by_check CHECK ((octet_length(added_by) = 32)),
+    CONSTRAINT channel_members_pubkey_check CHECK ((octet_length(pubkey) = 32)),
+    CONSTRAINT channel_members_role_check CHECK ((role = ANY (ARRAY['owner'::text, 'admin'::text, 'member'::text, 'guest'::text, 'bot'::text])))
+);
+
+ALTER TABLE ONLY ingest.channel_members REPLICA IDENTITY FULL;
+
+CREATE FUNCTION ingest.channel_members_by_key(community_id bigint, channel_id bigint, pubkey bytea) RETURNS SETOF ingest.channel_members
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM ingest.channel_members WHERE community_id = $1 AND channel_id = $2 AND pubkey = $3 OFFSET 0$_$;
+
+CREATE SEQUENCE ingest.channel_versions
+    START WITH 268435456
+    INCREMENT BY 268435456
+    NO MINVALUE
+    NO MAXVALUE
+    CACHE 1;
+
+CREATE TABLE ingest.channels (
+    community_id bigint NOT NULL,
+    id bigint NOT NULL,
+    h text NOT NULL COLLATE pg_catalog."C",
+    name text DEFAULT ''::text NOT NULL,
+    about text DEFAULT ''::text NOT NULL,
+    picture text DEFAULT ''::text NOT NULL,
+    visibility text DEFAULT 'open'::text NOT NULL,
+    acl_version bigint DEFAULT nextval('ingest.channel_versions'::regclass) NOT NULL,
+    created_by bytea NOT NULL,
+    created_at timestamp with time zone DEFAULT now() NOT NULL,
+    archived_at timestamp with time zone,
+    banner text DEFAULT ''::text NOT NULL,
+    type text DEFAULT 'stream'::text NOT NULL,
+    topic text DEFAULT ''::text NOT NULL,
+    purpose text DEFAULT ''::text NOT NULL,
+    ttl_seconds integer,
+    ttl_deadline timestamp with time zone,
+    previous_required boolean DEFAULT false NOT NULL,
+    restricted boolean DEFAULT false NOT NULL,
+    closed boolean DEFAULT false NOT NULL,
+    snapshot_due boolean DEFAULT true NOT NULL,
+    participants bytea,
+    members_due_at timestamp with time zone,
+    retention_days integer,
+    member_count integer,
+    last_listed bytea,
+    CONSTRAINT channels_check CHECK (((ttl_deadline IS NULL) = (ttl_seconds IS NULL))),
+    CONSTRAINT channels_created_by_check CHECK ((octet_length(created_by) = 32)),
+    CONSTRAINT channels_dm_check CHECK (((participants IS NOT NULL) = (type = 'dm'::text))),
+    CONSTRAINT channels_h_check CHECK ((h ~ '^[A-Za-z0-9_-]{1,64}$'::text)),
+    CONSTRAINT channels_participants_check CHECK ((octet_length(participants) = 32)),
+    CONSTRAINT channels_retention_days_check CHECK ((retention_days >= 0)),
+    CONSTRAINT channels_ttl_seconds_check CHECK ((ttl_seconds > 0)),
+    CONSTRAINT channels_type_check CHECK ((type = ANY (ARRAY['stream'::text, 'forum'::text, 'dm'::text, 'workflow'::text]))),
+    CONSTRAINT channels_visibility_check CHECK ((visibility = ANY (ARRAY['open'::text, 'private'::text])))
+);
+
+CREATE FUNCTION ingest.channels_by_h(community_id bigint, h text) RETURNS SETOF ingest.channels
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM ingest.channels WHERE community_id = $1 AND h = $2 OFFSET 0$_$;
+
+CREATE FUNCTION ingest.channels_by_id(community_id bigint, id bigint) RETURNS SETOF ingest.channels
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM ingest.channels WHERE community_id = $1 AND id = $2 OFFSET 0$_$;
+
+CREATE TABLE ingest.commands (
+    community_id bigint NOT NULL,
+    id bytea NOT NULL,
+    expires_at timestamp with time zone NOT NULL,
+    CONSTRAINT commands_id_check CHECK ((octet_length(id) = 32))
+);
+
+CREATE FUNCTION ingest.commands_by_id(community_id bigint, id bytea) RETURNS SETOF ingest.commands
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM ingest.commands WHERE community_id = $1 AND id = $2 OFFSET 0$_$;
+
+CREATE TABLE ingest.communities (
+    id bigint NOT NULL,
+    name text DEFAULT ''::text NOT NULL,
+    description text DEFAULT ''::text NOT NULL,
+    icon text DEFAULT ''::text NOT NULL,
+    access text DEFAULT 'closed'::text NOT NULL,
+    acl_version bigint DEFAULT 1 NOT NULL,
+    created_at timestamp with time zone DEFAULT now() NOT NULL,
+    min_pow smallint DEFAULT 0 NOT NULL,
+    unknown_kinds text DEFAULT 'allow'::text NOT NULL,
+    uuid uuid DEFAULT gen_random_uuid() NOT NULL,
+    archived_at timestamp with time zone,
+    deleting_at timestamp with time zone,
+    agents text DEFAULT 'admit'::text NOT NULL,
+    members_due_at timestamp with time zone,
+    quotas jsonb DEFAULT '{}'::jsonb NOT NULL,
+    retention_days integer DEFAULT 0 NOT NULL,
+    retention_due_at timestamp with time zone,
+    retention_started_at timestamp with time zone,
+    outgoing_webhooks boolean DEFAULT false NOT NULL,
+    index_salt bytea DEFAULT uuid_send(gen_random_uuid()) NOT NULL,
+    downloads text DEFAULT 'auto'::text NOT NULL,
+    attachments text DEFAULT 'local'::text NOT NULL,
+    hide_notification_text boolean DEFAULT false NOT NULL,
+    allowed_access text[] DEFAULT '{closed,open}'::text[] NOT NULL,
+    min_retention_days integer DEFAULT 30 NOT NULL,
+    max_retention_days integer DEFAULT 0 NOT NULL,
+    last_listed bytea,
+    session_days integer DEFAULT 30 NOT NULL,
+    key_export boolean DEFAULT false NOT NULL,
+    forbid_vanishing boolean DEFAULT false NOT NULL,
+    legal_hold boolean DEFAULT false NOT NULL,
+    provider_names boolean DEFAULT false NOT NULL,
+    provider_email boolean DEFAULT false NOT NULL,
+    allow_takeover boolean DEFAULT false NOT NULL,
+    hold_changed_at timestamp with time zone,
+    approved_client_id text DEFAULT ''::text NOT NULL,
+    default_channels text[] DEFAULT '{}'::text[] NOT NULL,
+    token_days integer DEFAULT 365 NOT NULL,
+    allow_lone_transfer boolean DEFAULT false NOT NULL,
+    declared text[] DEFAULT '{}'::text[] NOT NULL,
+    declared_in text DEFAULT ''::text NOT NULL,
+    CONSTRAINT communities_access_check CHECK ((access = ANY (ARRAY['open'::text, 'closed'::text, 'public'::text]))),
+    CONSTRAINT communities_agents_check CHECK ((agents = ANY (ARRAY['admit'::text, 'refuse'::text]))),
+    CONSTRAINT communities_deleting_check CHECK (((deleting_at IS NULL) OR (archived_at IS NOT NULL))),
+    CONSTRAINT communities_min_pow_check CHECK (((min_pow >= 0) AND (min_pow <= 64))),
+    CONSTRAINT communities_retention_days_check CHECK ((retention_days >= 0)),
+    CONSTRAINT communities_unknown_kinds_check CHECK ((unknown_kinds = ANY (ARRAY['allow'::text, 'registry-only'::text])))
+);
+
+CREATE FUNCTION ingest.communities_by_id(id bigint) RETURNS SETOF ingest.communities
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM ingest.communities WHERE id = $1 OFFSET 0$_$;
+
+CREATE TABLE ingest.community_members (
+    community_id bigint NOT NULL,
+    pubkey bytea NOT NULL,
+    role text NOT NULL,
+    added_at timestamp with time zone DEFAULT now() NOT NULL,
+    role_changed_at timestamp with time zone,
+    CONSTRAINT community_members_pubkey_check CHECK ((octet_length(pubkey) = 32)),
+    CONSTRAINT community_members_role_check CHECK ((role = ANY (ARRAY['owner'::text, 'admin'::text, 'member'::text, 'guest'::text])))
+);
+
+CREATE FUNCTION ingest.community_members_by_pubkey(community_id bigint, pubkey bytea) RETURNS SETOF ingest.community_members
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM ingest.community_members WHERE community_id = $1 AND pubkey = $2 OFFSET 0$_$;
 
 CREATE FUNCTION ingest.count_channel_members() RETURNS trigger
     LANGUAGE plpgsql
@@ -533,6 +759,70 @@ BEGIN
     RETURN NULL;
 END
 $$;
+
+CREATE TABLE ingest.credentials (
+    community_id bigint NOT NULL,
+    id text NOT NULL,
+    secret_hash bytea NOT NULL,
+    issuer bytea NOT NULL,
+    name text NOT NULL,
+    scopes text[] NOT NULL,
+    created_at timestamp with time zone DEFAULT now() NOT NULL,
+    expires_at timestamp with time zone NOT NULL,
+    last_used_at timestamp with time zone,
+    channel_ids bigint[] NOT NULL,
+    parent text,
+    sid text,
+    agents bytea[] DEFAULT '{}'::bytea[] NOT NULL,
+    signed_in boolean DEFAULT false NOT NULL,
+    access_until timestamp with time zone,
+    renewal_hash bytea,
+    family_hash bytea,
+    earlier_secrets jsonb,
+    kind text DEFAULT 'token'::text NOT NULL,
+    host text DEFAULT ''::text NOT NULL,
+    CONSTRAINT credentials_issuer_check CHECK ((octet_length(issuer) = 32)),
+    CONSTRAINT credentials_kind_check CHECK ((kind = ANY (ARRAY['session'::text, 'token'::text, 'assistant'::text, 'runner'::text, 'turn'::text]))),
+    CONSTRAINT credentials_secret_hash_check CHECK ((octet_length(secret_hash) = 32))
+);
+
+ALTER TABLE ONLY ingest.credentials REPLICA IDENTITY FULL;
+
+CREATE FUNCTION ingest.credentials_by_id(community_id bigint, id text) RETURNS SETOF ingest.credentials
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM ingest.credentials WHERE community_id = $1 AND id = $2 OFFSET 0$_$;
+
+CREATE TABLE ingest.events (
+    community_id bigint NOT NULL,
+    seq bigint NOT NULL,
+    ord bigint NOT NULL,
+    author_key bigint NOT NULL,
+    created_at bigint NOT NULL,
+    committed_at timestamp with time zone NOT NULL,
+    channel_id bigint,
+    expires_at bigint,
+    kind integer NOT NULL,
+    size integer NOT NULL,
+    in_thread boolean NOT NULL,
+    imported boolean NOT NULL,
+    id bytea NOT NULL,
+    pubkey bytea NOT NULL,
+    tag_keys bigint[],
+    audience bytea[],
+    traceparent text,
+    body bytea NOT NULL,
+    origin text
+);
+
+ALTER TABLE ONLY ingest.events REPLICA IDENTITY FULL;
+
+CREATE FUNCTION ingest.events_by_id(community_id bigint, id bytea) RETURNS SETOF ingest.events
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM ingest.events WHERE community_id = $1 AND id = $2 OFFSET 0$_$;
+
+CREATE FUNCTION ingest.events_by_seq(community_id bigint, seq bigint) RETURNS SETOF ingest.events
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM ingest.events WHERE community_id = $1 AND seq = $2 OFFSET 0$_$;
 
 CREATE FUNCTION ingest.fold_case(name text) RETURNS text
     LANGUAGE plpgsql IMMUTABLE STRICT PARALLEL SAFE
@@ -594,6 +884,68 @@ BEGIN
 END
 $$;
 
+CREATE TABLE ingest.group_channels (
+    community_id bigint NOT NULL,
+    channel_id bigint NOT NULL,
+    handle text NOT NULL COLLATE pg_catalog."C",
+    created_by bytea NOT NULL,
+    created_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
+    CONSTRAINT group_channels_created_by_check CHECK ((octet_length(created_by) = 32))
+);
+
+ALTER TABLE ONLY ingest.group_channels REPLICA IDENTITY FULL;
+
+CREATE FUNCTION ingest.group_channels_by_key(community_id bigint, channel_id bigint, handle text) RETURNS SETOF ingest.group_channels
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM ingest.group_channels WHERE community_id = $1 AND channel_id = $2 AND handle = $3 OFFSET 0$_$;
+
+CREATE TABLE ingest.group_grants (
+    community_id bigint NOT NULL,
+    channel_id bigint NOT NULL,
+    pubkey bytea NOT NULL
+);
+
+ALTER TABLE ONLY ingest.group_grants REPLICA IDENTITY FULL;
+
+CREATE FUNCTION ingest.group_grants_by_key(community_id bigint, channel_id bigint, pubkey bytea) RETURNS SETOF ingest.group_grants
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM ingest.group_grants WHERE community_id = $1 AND channel_id = $2 AND pubkey = $3 OFFSET 0$_$;
+
+CREATE TABLE ingest.group_members (
+    community_id bigint NOT NULL,
+    handle text NOT NULL COLLATE pg_catalog."C",
+    pubkey bytea NOT NULL,
+    added_by bytea,
+    added_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
+    CONSTRAINT group_members_added_by_check CHECK ((octet_length(added_by) = 32))
+);
+
+ALTER TABLE ONLY ingest.group_members REPLICA IDENTITY FULL;
+
+CREATE FUNCTION ingest.group_members_by_key(community_id bigint, handle text, pubkey bytea) RETURNS SETOF ingest.group_members
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM ingest.group_members WHERE community_id = $1 AND handle = $2 AND pubkey = $3 OFFSET 0$_$;
+
+CREATE TABLE ingest.groups (
+    community_id bigint NOT NULL,
+    handle text NOT NULL COLLATE pg_catalog."C",
+    name text NOT NULL,
+    source text NOT NULL,
+    claim text DEFAULT ''::text NOT NULL,
+    created_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
+    scim_id uuid,
+    external_id text DEFAULT ''::text NOT NULL,
+    member_count integer,
+    scim_count integer,
+    CONSTRAINT groups_check CHECK (((claim <> ''::text) = (source = 'claim'::text))),
+    CONSTRAINT groups_handle_check CHECK ((handle ~ '^[a-z0-9][a-z0-9_-]{0,47}$'::text)),
+    CONSTRAINT groups_source_check CHECK ((source = ANY (ARRAY['manual'::text, 'claim'::text, 'scim'::text])))
+);
+
+CREATE FUNCTION ingest.groups_by_handle(community_id bigint, handle text) RETURNS SETOF ingest.groups
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM ingest.groups WHERE community_id = $1 AND handle = $2 OFFSET 0$_$;
+
 CREATE FUNCTION ingest.has_read(community bigint, reader bytea, message bytea) RETURNS boolean
     LANGUAGE plpgsql STABLE STRICT
     SET enable_seqscan TO 'off'
@@ -625,6 +977,64 @@ BEGIN
 END
 $$;
 
+CREATE TABLE ingest.hosted_agents (
+    community_id bigint NOT NULL,
+    pubkey bytea NOT NULL,
+    sealed_key bytea NOT NULL,
+    name text NOT NULL,
+    anyone boolean NOT NULL,
+    prompters bytea[] NOT NULL,
+    daily_tokens bigint NOT NULL,
+    day date DEFAULT '-infinity'::date NOT NULL,
+    day_tokens bigint DEFAULT 0 NOT NULL,
+    total_tokens bigint DEFAULT 0 NOT NULL,
+    profile_at bigint NOT NULL,
+    profile_due boolean DEFAULT true NOT NULL,
+    seen_at timestamp with time zone DEFAULT '-infinity'::timestamp with time zone NOT NULL,
+    created_at timestamp with time zone DEFAULT now() NOT NULL,
+    instructions text DEFAULT ''::text NOT NULL,
+    host jsonb DEFAULT '{}'::jsonb NOT NULL,
+    failed boolean DEFAULT false NOT NULL,
+    CONSTRAINT hosted_agents_pubkey_check CHECK ((octet_length(pubkey) = 32))
+);
+
+CREATE FUNCTION ingest.hosted_agents_by_pubkey(community_id bigint, pubkey bytea) RETURNS SETOF ingest.hosted_agents
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM ingest.hosted_agents WHERE community_id = $1 AND pubkey = $2 OFFSET 0$_$;
+
+CREATE TABLE ingest.huddle_chats (
+    community_id bigint NOT NULL,
+    channel_id bigint NOT NULL,
+    parent_id bigint NOT NULL
+);
+
+ALTER TABLE ONLY ingest.huddle_chats REPLICA IDENTITY FULL;
+
+CREATE FUNCTION ingest.huddle_chats_by_channel_id(community_id bigint, channel_id bigint) RETURNS SETOF ingest.huddle_chats
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM ingest.huddle_chats WHERE community_id = $1 AND channel_id = $2 OFFSET 0$_$;
+
+CREATE TABLE ingest.huddles (
+    community_id bigint NOT NULL,
+    id uuid DEFAULT gen_random_uuid() NOT NULL,
+    channel_id bigint NOT NULL,
+    h text NOT NULL COLLATE pg_catalog."C",
+    parent_id bigint NOT NULL,
+    started_by bytea NOT NULL,
+    revision bigint DEFAULT 0 NOT NULL,
+    indexes_used bigint DEFAULT 0 NOT NULL,
+    protocol smallint DEFAULT 0 NOT NULL,
+    last_left bytea,
+    ended boolean DEFAULT false NOT NULL,
+    ends_at timestamp with time zone NOT NULL,
+    CONSTRAINT huddles_last_left_check CHECK ((octet_length(last_left) = 32)),
+    CONSTRAINT huddles_started_by_check CHECK ((octet_length(started_by) = 32))
+);
+
+CREATE FUNCTION ingest.huddles_by_channel_id(community_id bigint, channel_id bigint) RETURNS SETOF ingest.huddles
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM ingest.huddles WHERE community_id = $1 AND channel_id = $2 OFFSET 0$_$;
+
 CREATE FUNCTION ingest.index_key(community bigint, name text, value bytea) RETURNS bigint
     LANGUAGE plpgsql STABLE STRICT
     SET enable_seqscan TO 'off'
@@ -635,6 +1045,17 @@ BEGIN
 END
 $$;
 
+CREATE TABLE ingest.leases (
+    community_id bigint NOT NULL,
+    pubkey bytea NOT NULL,
+    until timestamp with time zone DEFAULT '-infinity'::timestamp with time zone NOT NULL,
+    CONSTRAINT leases_pubkey_check CHECK ((octet_length(pubkey) = 32))
+);
+
+CREATE FUNCTION ingest.leases_by_pubkey(community_id bigint, pubkey bytea) RETURNS SETOF ingest.leases
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM ingest.leases WHERE community_id = $1 AND pubkey = $2 OFFSET 0$_$;
+
 CREATE FUNCTION ingest.list_position(role text, added_at timestamp with time zone, pubkey bytea) RETURNS bytea
     LANGUAGE sql IMMUTABLE PARALLEL SAFE
     RETURN ((CASE role WHEN 'owner'::text THEN '\x00'::bytea WHEN 'admin'::text THEN '\x01'::bytea ELSE '\x02'::bytea END || timestamptz_send(added_at)) || pubkey);
@@ -643,9 +1064,115 @@ CREATE FUNCTION ingest.ord(created_at bigint, id bytea) RETURNS bigint
     LANGUAGE sql IMMUTABLE STRICT PARALLEL SAFE
     RETURN ((created_at << 30) | (((~ ingest.author_key(id)) >> 34) & (1073741823)::bigint));
 
+CREATE TABLE ingest.people (
+    community_id bigint NOT NULL,
+    id uuid DEFAULT gen_random_uuid() NOT NULL,
+    issuer text,
+    subject text,
+    pubkey bytea,
+    escrowed_key bytea,
+    active boolean DEFAULT true NOT NULL,
+    external_id text,
+    user_name text,
+    scim_email text DEFAULT ''::text NOT NULL,
+    name text DEFAULT ''::text NOT NULL,
+    verified_email text DEFAULT ''::text NOT NULL,
+    groups text[] DEFAULT '{}'::text[] NOT NULL,
+    role text DEFAULT ''::text NOT NULL,
+    session bigint DEFAULT 0 NOT NULL,
+    sid text,
+    refresh_token bytea,
+    renew_at timestamp with time zone,
+    signed_in_at timestamp with time zone,
+    created_at timestamp with time zone DEFAULT now() NOT NULL,
+    updated_at timestamp with time zone DEFAULT now() NOT NULL,
+    scim_id uuid,
+    scim_attributes jsonb DEFAULT '{}'::jsonb NOT NULL,
+    client_id text,
+    failures integer DEFAULT 0 NOT NULL,
+    role_limit text DEFAULT ''::text NOT NULL,
+    last_role text DEFAULT ''::text NOT NULL,
+    appointed boolean DEFAULT false NOT NULL,
+    CONSTRAINT people_check CHECK (((subject IS NULL) = (issuer IS NULL))),
+    CONSTRAINT people_check1 CHECK (((escrowed_key IS NULL) OR (pubkey IS NOT NULL))),
+    CONSTRAINT people_pubkey_check CHECK ((octet_length(pubkey) = 32))
+);
+
+CREATE FUNCTION ingest.people_by_id(community_id bigint, id uuid) RETURNS SETOF ingest.people
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM ingest.people WHERE community_id = $1 AND id = $2 OFFSET 0$_$;
+
 CREATE FUNCTION ingest.quota_bytes(size integer) RETURNS bigint
     LANGUAGE sql IMMUTABLE STRICT PARALLEL SAFE
     RETURN ((size)::bigint + 512);
+
+CREATE TABLE ingest.read_positions (
+    community_id bigint NOT NULL,
+    channel_id bigint NOT NULL,
+    arrived_at bigint NOT NULL,
+    seq bigint NOT NULL,
+    rewound_at timestamp with time zone,
+    pubkey bytea NOT NULL,
+    root_id bytea NOT NULL,
+    unfollowed_seq bigint,
+    CONSTRAINT read_positions_pubkey_check CHECK ((octet_length(pubkey) = 32)),
+    CONSTRAINT read_positions_root_id_check CHECK ((octet_length(root_id) = ANY (ARRAY[0, 32])))
+)
+WITH (fillfactor='70');
+
+CREATE FUNCTION ingest.read_positions_by_key(community_id bigint, pubkey bytea, channel_id bigint, root_id bytea) RETURNS SETOF ingest.read_positions
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM ingest.read_positions
+    WHERE community_id = $1 AND pubkey = $2 AND channel_id = $3 AND root_id = $4 OFFSET 0$_$;
+
+CREATE TABLE ingest.replies (
+    community_id bigint NOT NULL,
+    id bytea NOT NULL,
+    root_id bytea NOT NULL,
+    parent_id bytea NOT NULL,
+    depth smallint NOT NULL,
+    broadcast boolean NOT NULL,
+    pubkey bytea NOT NULL,
+    created_at bigint NOT NULL,
+    expires_at bigint,
+    CONSTRAINT replies_depth_check CHECK ((depth > 0))
+);
+
+ALTER TABLE ONLY ingest.replies REPLICA IDENTITY FULL;
+
+CREATE FUNCTION ingest.replies_by_id(community_id bigint, id bytea) RETURNS SETOF ingest.replies
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM ingest.replies WHERE community_id = $1 AND id = $2 OFFSET 0$_$;
+
+CREATE TABLE ingest.reply_counts (
+    community_id bigint NOT NULL,
+    id bytea NOT NULL,
+    replies integer NOT NULL,
+    descendants integer NOT NULL,
+    summary_at bigint NOT NULL,
+    CONSTRAINT reply_counts_descendants_check CHECK ((descendants >= 0)),
+    CONSTRAINT reply_counts_replies_check CHECK ((replies >= 0))
+);
+
+CREATE FUNCTION ingest.reply_counts_by_id(community_id bigint, id bytea) RETURNS SETOF ingest.reply_counts
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM ingest.reply_counts WHERE community_id = $1 AND id = $2 OFFSET 0$_$;
+
+CREATE TABLE ingest.report_decisions (
+    community_id bigint NOT NULL,
+    report_id bytea NOT NULL,
+    status text NOT NULL,
+    action text NOT NULL,
+    decided_by bytea NOT NULL,
+    decided_at timestamp with time zone DEFAULT now() NOT NULL,
+    CONSTRAINT report_decisions_decided_by_check CHECK ((octet_length(decided_by) = 32)),
+    CONSTRAINT report_decisions_report_id_check CHECK ((octet_length(report_id) = 32)),
+    CONSTRAINT report_decisions_status_check CHECK ((status = ANY (ARRAY['resolved'::text, 'dismissed'::text, 'escalated'::text])))
+);
+
+CREATE FUNCTION ingest.report_decisions_by_report_id(community_id bigint, report_id bytea) RETURNS SETOF ingest.report_decisions
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM ingest.report_decisions WHERE community_id = $1 AND report_id = $2 OFFSET 0$_$;
 
 CREATE FUNCTION ingest.require_sign_in() RETURNS trigger
     LANGUAGE plpgsql
@@ -662,6 +1189,31 @@ BEGIN
 END
 $$;
 
+CREATE TABLE ingest.revoked_agents (
+    community_id bigint NOT NULL,
+    owner bytea NOT NULL,
+    pubkey bytea NOT NULL,
+    CONSTRAINT revoked_agents_owner_check CHECK ((octet_length(owner) = 32)),
+    CONSTRAINT revoked_agents_pubkey_check CHECK ((octet_length(pubkey) = 32))
+);
+
+CREATE FUNCTION ingest.revoked_agents_by_key(community_id bigint, owner bytea, pubkey bytea) RETURNS SETOF ingest.revoked_agents
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM ingest.revoked_agents WHERE community_id = $1 AND owner = $2 AND pubkey = $3 OFFSET 0$_$;
+
+CREATE TABLE ingest.scim_members (
+    community_id bigint NOT NULL,
+    handle text NOT NULL COLLATE pg_catalog."C",
+    person uuid NOT NULL,
+    added_by bytea
+);
+
+ALTER TABLE ONLY ingest.scim_members REPLICA IDENTITY FULL;
+
+CREATE FUNCTION ingest.scim_members_by_key(community_id bigint, handle text, person uuid) RETURNS SETOF ingest.scim_members
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM ingest.scim_members WHERE community_id = $1 AND handle = $2 AND person = $3 OFFSET 0$_$;
+
 CREATE FUNCTION ingest.tag_key(id bytea) RETURNS bytea
     LANGUAGE sql IMMUTABLE STRICT PARALLEL SAFE
     RETURN ('\x02'::bytea || id);
@@ -676,6 +1228,49 @@ BEGIN
         WHERE r.community_id = community AND r.root_id = root ORDER BY r.created_at, r.id LIMIT 1));
 END
 $$;
+
+CREATE TABLE ingest.tombstones (
+    community_id bigint NOT NULL,
+    id bytea NOT NULL,
+    pubkey bytea NOT NULL,
+    deletion_id bytea NOT NULL
+);
+
+CREATE FUNCTION ingest.tombstones_by_key(community_id bigint, id bytea, pubkey bytea) RETURNS SETOF ingest.tombstones
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM ingest.tombstones WHERE community_id = $1 AND id = $2 AND pubkey = $3 OFFSET 0$_$;
+
+CREATE TABLE ingest.turns (
+    community_id bigint NOT NULL,
+    agent bytea NOT NULL,
+    prompt bytea NOT NULL,
+    channel_id bigint NOT NULL,
+    thread bytea NOT NULL,
+    asker bytea NOT NULL,
+    template text NOT NULL,
+    chain bytea NOT NULL,
+    callers bytea[] NOT NULL,
+    state text NOT NULL,
+    notice text NOT NULL,
+    id text,
+    attempts integer DEFAULT 0 NOT NULL,
+    tokens bigint DEFAULT 0 NOT NULL,
+    all_tokens bigint DEFAULT 0 NOT NULL,
+    created_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
+    origin text DEFAULT ''::text NOT NULL,
+    progress json DEFAULT '{}'::json NOT NULL,
+    earlier_progress json DEFAULT '{}'::json NOT NULL,
+    corrects boolean DEFAULT false NOT NULL,
+    branch text DEFAULT ''::text NOT NULL,
+    channel_ids bigint[] DEFAULT '{}'::bigint[] NOT NULL,
+    repositories text[],
+    reply bytea,
+    CONSTRAINT turns_state_check CHECK ((state = ANY (ARRAY['open'::text, 'ending'::text, 'ended'::text])))
+);
+
+CREATE FUNCTION ingest.turns_by_key(community_id bigint, agent bytea, prompt bytea) RETURNS SETOF ingest.turns
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM ingest.turns WHERE community_id = $1 AND agent = $2 AND prompt = $3 OFFSET 0$_$;
 
 CREATE FUNCTION ingest.uncount_events() RETURNS trigger
     LANGUAGE plpgsql
@@ -715,31 +1310,6 @@ BEGIN
     END LOOP;
     RETURN convert_from(json || body, 'UTF8');
 END
-$$;
-
-CREATE FUNCTION ingest.upgrade_credentials(community bigint) RETURNS void
-    LANGUAGE sql
-    AS $$
-UPDATE ingest.credentials SET kind = CASE
-    WHEN 'account' = ANY (scopes) THEN 'session'
-    WHEN 'agent' = ANY (scopes) THEN 'runner'
-    WHEN 'turn' = ANY (scopes) THEN 'turn'
-    WHEN access_until IS NOT NULL THEN 'assistant'
-    ELSE 'token' END
-WHERE community_id = community
-$$;
-
-CREATE FUNCTION ingest.upgrade_settings(community bigint) RETURNS void
-    LANGUAGE sql
-    AS $$
-UPDATE ingest.communities c SET
-    downloads = coalesce((SELECT m.downloads FROM media.communities m WHERE m.id = c.id), c.downloads),
-    attachments = coalesce((SELECT m.attachments FROM media.communities m WHERE m.id = c.id), c.attachments),
-    hide_notification_text =
-        EXISTS (SELECT FROM workflow.notification_settings n WHERE n.community_id = c.id AND n.hide_text),
-    min_retention_days = least(c.min_retention_days, nullif(c.retention_days, 0)),
-    max_retention_days = c.retention_days
-WHERE c.id = community
 $$;
 
 CREATE FUNCTION media.blob_changed() RETURNS trigger
@@ -802,6 +1372,13 @@ BEGIN
     END IF;
     RETURN NULL;
 END
+$$;
+
+CREATE FUNCTION media.readers_may_clone(community bigint, channel bigint, thread bigint) RETURNS boolean
+    LANGUAGE sql STABLE
+    AS $$
+    SELECT CASE WHEN ch.visibility = 'open' THEN NOT ch.closed AND ch.archived_at IS NULL ELSE channel = thread END
+    FROM ingest.channels ch WHERE ch.community_id = community AND ch.id = channel
 $$;
 
 CREATE FUNCTION media.release_blocked(community bigint) RETURNS void
@@ -872,6 +1449,16 @@ CREATE FUNCTION search.lock_documents(community bigint) RETURNS void
     LANGUAGE sql
     AS $$
     SELECT pg_advisory_xact_lock(x'74657874'::integer, hashint8(community))
+$$;
+
+CREATE FUNCTION search.record_backlog() RETURNS trigger
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    INSERT INTO search.backlog (community_id, seq) VALUES (NEW.community_id, NEW.seq);
+    RETURN NULL;
+END
 $$;
 
 CREATE FUNCTION search.record_deletion() RETURNS trigger
@@ -980,6 +1567,42 @@ BEGIN
 END
 $$;
 
+CREATE TABLE workflow.definitions (
+    key uuid NOT NULL,
+    community_id bigint NOT NULL,
+    id uuid NOT NULL,
+    channel_id bigint NOT NULL,
+    owner bytea NOT NULL,
+    version bytea NOT NULL,
+    trigger_type text NOT NULL,
+    enabled boolean DEFAULT true NOT NULL,
+    needs_admin boolean DEFAULT false NOT NULL,
+    secret_hash bytea,
+    signing_key bytea,
+    next_fire_at timestamp with time zone,
+    created_at timestamp with time zone DEFAULT now() NOT NULL,
+    suspended boolean DEFAULT false NOT NULL,
+    made_by text,
+    name text DEFAULT ''::text NOT NULL
+);
+
+CREATE FUNCTION workflow.definitions_by_key(key uuid) RETURNS SETOF workflow.definitions
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM workflow.definitions WHERE key = $1 OFFSET 0$_$;
+
+CREATE FUNCTION workflow.has_reminder(community bigint, user_key bytea, reminder bytea) RETURNS boolean
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    RETURN EXISTS (
+        SELECT FROM (
+            SELECT * FROM workflow.live_events e WHERE e.community_id = community AND e.id = reminder OFFSET 0) AS e
+        WHERE e.kind = 30300 AND e.pubkey = user_key
+    ) AND workflow.community_role(community, user_key) IS NOT NULL;
+END
+$$;
+
 CREATE FUNCTION workflow.is_revoked(community bigint, made_by text) RETURNS boolean
     LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -1000,6 +1623,37 @@ BEGIN
 END
 $$;
 
+CREATE VIEW workflow.live_definitions AS
+ SELECT d.key,
+    d.community_id,
+    d.id,
+    d.channel_id,
+    d.owner,
+    d.version,
+    d.trigger_type,
+    d.enabled,
+    d.needs_admin,
+    d.secret_hash,
+    d.signing_key,
+    d.next_fire_at,
+    d.created_at,
+    ch.h,
+    COALESCE(workflow.channel_role(d.community_id, d.channel_id, d.owner, true), ''::text) AS owner_role,
+    (d.suspended OR workflow.is_revoked(d.community_id, d.made_by)) AS suspended
+   FROM (workflow.definitions d
+     CROSS JOIN LATERAL ( SELECT ch_1.h
+           FROM ingest.channels ch_1
+          WHERE ((ch_1.community_id = d.community_id) AND (ch_1.id = d.channel_id))
+         OFFSET 0) ch)
+  WHERE (EXISTS ( SELECT
+           FROM ingest.events e
+          WHERE ((e.community_id = d.community_id) AND (e.id = d.version))
+         OFFSET 0));
+
+CREATE FUNCTION workflow.live_definitions_by_key(key uuid) RETURNS SETOF workflow.live_definitions
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM workflow.live_definitions WHERE key = $1 OFFSET 0$_$;
+
 CREATE FUNCTION workflow.person(community bigint, user_key bytea) RETURNS bytea
     LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -1010,6 +1664,200 @@ BEGIN
         user_key);
 END
 $$;
+
+CREATE TABLE workflow.devices (
+    community_id bigint NOT NULL,
+    id text NOT NULL,
+    pubkey bytea NOT NULL,
+    name text NOT NULL,
+    endpoint text NOT NULL,
+    p256dh text NOT NULL,
+    auth text NOT NULL,
+    failures integer DEFAULT 0 NOT NULL,
+    retry_at timestamp with time zone,
+    created_at timestamp with time zone DEFAULT now() NOT NULL,
+    session text
+);
+
+ALTER TABLE ONLY workflow.devices REPLICA IDENTITY FULL;
+
+CREATE TABLE workflow.email_addresses (
+    community_id bigint NOT NULL,
+    pubkey bytea NOT NULL,
+    address text NOT NULL,
+    token text NOT NULL,
+    subscribed boolean DEFAULT true NOT NULL,
+    mail_after timestamp with time zone DEFAULT now() NOT NULL,
+    verified_at timestamp with time zone DEFAULT now() NOT NULL,
+    made_by text
+);
+
+CREATE TABLE workflow.subscribers (
+    community_id bigint NOT NULL,
+    pubkey bytea NOT NULL,
+    base_url text NOT NULL,
+    preferences jsonb DEFAULT '{}'::jsonb NOT NULL,
+    keywords text[] DEFAULT '{}'::text[] NOT NULL,
+    watched text[] DEFAULT '{}'::text[] NOT NULL,
+    active_at timestamp with time zone,
+    active_until timestamp with time zone,
+    created_at timestamp with time zone DEFAULT now() NOT NULL,
+    terms text[] DEFAULT '{""}'::text[] NOT NULL,
+    CONSTRAINT subscribers_pubkey_check CHECK ((octet_length(pubkey) = 32))
+)
+WITH (fillfactor='70');
+
+CREATE VIEW workflow.reachable_subscribers AS
+ SELECT s.community_id,
+    s.pubkey,
+    s.preferences,
+    s.keywords,
+    s.watched,
+    (EXISTS ( SELECT
+           FROM ingest.community_members m
+          WHERE ((m.community_id = s.community_id) AND (m.pubkey = s.pubkey))
+         OFFSET 0)) AS is_member
+   FROM workflow.subscribers s
+  WHERE ((EXISTS ( SELECT
+           FROM workflow.devices d
+          WHERE ((d.community_id = s.community_id) AND (d.pubkey = s.pubkey))
+         OFFSET 0)) OR (EXISTS ( SELECT
+           FROM workflow.email_addresses a
+          WHERE ((a.community_id = s.community_id) AND (a.pubkey = s.pubkey) AND a.subscribed)
+         OFFSET 0)));
+
+CREATE FUNCTION workflow.reachable_subscribers_by_pubkey(community_id bigint, pubkey bytea) RETURNS SETOF workflow.reachable_subscribers
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM workflow.reachable_subscribers WHERE community_id = $1 AND pubkey = $2 OFFSET 0$_$;
+
+CREATE TABLE ingest.event_tags (
+    key bigint NOT NULL,
+    ord bigint NOT NULL,
+    community_id bigint NOT NULL,
+    seq bigint NOT NULL,
+    kind integer NOT NULL
+);
+
+ALTER TABLE ONLY ingest.event_tags REPLICA IDENTITY FULL;
+
+CREATE TABLE ingest.vanished (
+    community_id bigint NOT NULL,
+    pubkey bytea NOT NULL,
+    until bigint NOT NULL,
+    request_id bytea NOT NULL,
+    CONSTRAINT vanished_pubkey_check CHECK ((octet_length(pubkey) = 32))
+);
+
+CREATE VIEW workflow.live_events AS
+ SELECT e.community_id,
+    e.seq,
+    e.id,
+    e.pubkey,
+    e.kind,
+    e.channel_id,
+    e.committed_at,
+    e.in_thread,
+    e.imported,
+    e.body
+   FROM ingest.events e
+  WHERE (((e.expires_at IS NULL) OR ((e.expires_at)::numeric > EXTRACT(epoch FROM now()))) AND (NOT (EXISTS ( SELECT
+           FROM ingest.vanished v
+          WHERE ((v.community_id = e.community_id) AND (v.pubkey = e.pubkey) AND (v.until >= e.created_at))
+         OFFSET 0))));
+
+CREATE VIEW workflow.recent_messages AS
+ SELECT e.community_id,
+    e.seq,
+    e.id,
+    e.committed_at,
+    e.in_thread,
+    e.body,
+    ch.id AS channel_id,
+    ch.h,
+    ch.name AS channel_name,
+    (ch.type = 'dm'::text) AS in_conversation,
+    ( SELECT r.root_id
+           FROM ingest.replies r
+          WHERE ((r.community_id = e.community_id) AND (r.id = e.id))) AS root_id,
+    COALESCE(( SELECT a.owner
+           FROM ingest.agents a
+          WHERE ((a.community_id = e.community_id) AND (a.pubkey = e.pubkey) AND (NOT a.provisional))), e.pubkey) AS payer,
+    ( SELECT x.body
+           FROM (ingest.event_tags t
+             CROSS JOIN LATERAL ( SELECT x_1.community_id,
+                    x_1.seq,
+                    x_1.id,
+                    x_1.pubkey,
+                    x_1.kind,
+                    x_1.channel_id,
+                    x_1.committed_at,
+                    x_1.in_thread,
+                    x_1.imported,
+                    x_1.body
+                   FROM workflow.live_events x_1
+                  WHERE ((x_1.community_id = t.community_id) AND (x_1.seq = t.seq))
+                 OFFSET 0) x)
+          WHERE ((t.key = ( SELECT ingest.author_key(sha256(((c.index_salt || '\x65'::bytea) || ingest.tag_key(e.id)))) AS author_key
+                   FROM ingest.communities c
+                  WHERE (c.id = e.community_id))) AND (t.community_id = e.community_id) AND (t.kind = 40003) AND (x.channel_id = e.channel_id))
+          ORDER BY t.ord DESC
+         LIMIT 1) AS edit,
+    ( SELECT p.body
+           FROM (ingest.addresses a
+             CROSS JOIN LATERAL ( SELECT p_1.community_id,
+                    p_1.seq,
+                    p_1.id,
+                    p_1.pubkey,
+                    p_1.kind,
+                    p_1.channel_id,
+                    p_1.committed_at,
+                    p_1.in_thread,
+                    p_1.imported,
+                    p_1.body
+                   FROM workflow.live_events p_1
+                  WHERE ((p_1.community_id = a.community_id) AND (p_1.id = a.id))
+                 OFFSET 0) p)
+          WHERE ((a.community_id = e.community_id) AND (a.kind = 0) AND (a.pubkey = e.pubkey))
+         LIMIT 1) AS profile
+   FROM (workflow.live_events e
+     CROSS JOIN LATERAL ( SELECT ch_1.community_id,
+            ch_1.id,
+            ch_1.h,
+            ch_1.name,
+            ch_1.about,
+            ch_1.picture,
+            ch_1.visibility,
+            ch_1.acl_version,
+            ch_1.created_by,
+            ch_1.created_at,
+            ch_1.archived_at,
+            ch_1.banner,
+            ch_1.type,
+            ch_1.topic,
+            ch_1.purpose,
+            ch_1.ttl_seconds,
+            ch_1.ttl_deadline,
+            ch_1.previous_required,
+            ch_1.restricted,
+            ch_1.closed,
+            ch_1.snapshot_due,
+            ch_1.participants,
+            ch_1.members_due_at,
+            ch_1.retention_days,
+            ch_1.member_count,
+            ch_1.last_listed
+           FROM ingest.channels ch_1
+          WHERE ((ch_1.community_id = e.community_id) AND (ch_1.id = e.channel_id))
+         OFFSET 0) ch)
+  WHERE (((e.kind + 0) = ANY (ARRAY[9, 40002, 40008, 45001, 45003, 46010, 48100, 40003])) AND (NOT e.imported) AND (e.committed_at > (now() - '7 days'::interval)));
+
+CREATE FUNCTION workflow.recent_messages_by_id(community_id bigint, id bytea) RETURNS SETOF workflow.recent_messages
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM workflow.recent_messages WHERE community_id = $1 AND id = $2 OFFSET 0$_$;
+
+CREATE FUNCTION workflow.recent_messages_by_seq(community_id bigint, seq bigint) RETURNS SETOF workflow.recent_messages
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM workflow.recent_messages WHERE community_id = $1 AND seq = $2 OFFSET 0$_$;
 
 CREATE FUNCTION workflow.river_job_state_in_bitmask(bitmask bit, state workflow.river_job_state) RETURNS boolean
     LANGUAGE sql IMMUTABLE
@@ -1027,9 +1875,17 @@ CREATE FUNCTION workflow.river_job_state_in_bitmask(bitmask bit, state workflow.
     END = 1;
 $$;
 
+CREATE FUNCTION workflow.runs_by_id(id uuid) RETURNS SETOF workflow.runs
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM workflow.runs WHERE id = $1 OFFSET 0$_$;
+
 CREATE FUNCTION workflow.scope_terms(community bigint, terms text[]) RETURNS text[]
     LANGUAGE sql IMMUTABLE STRICT PARALLEL SAFE
     RETURN ARRAY(SELECT (((scope_terms.community)::text || ' '::text) || term.term) FROM unnest(scope_terms.terms) term(term));
+
+CREATE FUNCTION workflow.subscribers_by_pubkey(community_id bigint, pubkey bytea) RETURNS SETOF workflow.subscribers
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM workflow.subscribers WHERE community_id = $1 AND pubkey = $2 OFFSET 0$_$;
 
 CREATE FUNCTION workflow.thread_followers(community bigint, channel bigint, root bytea, upto bigint) RETURNS SETOF bytea
     LANGUAGE plpgsql STABLE SECURITY DEFINER
@@ -1074,6 +1930,18 @@ BEGIN
 END
 $$;
 
+CREATE TABLE workflow.versions (
+    definition uuid NOT NULL,
+    version bytea NOT NULL,
+    source text NOT NULL,
+    created_at timestamp with time zone DEFAULT now() NOT NULL,
+    made_by text
+);
+
+CREATE FUNCTION workflow.versions_by_key(definition uuid, version bytea) RETURNS SETOF workflow.versions
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM workflow.versions WHERE definition = $1 AND version = $2 OFFSET 0$_$;
+
 CREATE FUNCTION workflow.watchers(community bigint, wanted text[]) RETURNS SETOF bytea
     LANGUAGE plpgsql STABLE
     SET plan_cache_mode TO 'force_generic_plan'
@@ -1090,6 +1958,18 @@ BEGIN
             AND (s.keywords <> '{}' OR s.watched <> '{}') OFFSET 0) AS s;
 END
 $$;
+
+CREATE VIEW workflow.webhook_channels AS
+ SELECT channels.community_id,
+    channels.id,
+    channels.h,
+    (channels.archived_at IS NOT NULL) AS archived
+   FROM ingest.channels
+  WHERE (channels.type <> 'dm'::text);
+
+CREATE FUNCTION workflow.webhook_channels_by_id(community_id bigint, id bigint) RETURNS SETOF workflow.webhook_channels
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$SELECT * FROM workflow.webhook_channels WHERE community_id = $1 AND id = $2 OFFSET 0$_$;
 
 CREATE TABLE audit.blocks (
     community_id bigint NOT NULL,
@@ -1111,54 +1991,6 @@ CREATE TABLE audit.checkpoints (
     hashes bytea NOT NULL
 );
 ALTER TABLE ONLY audit.checkpoints ALTER COLUMN hashes SET STORAGE EXTERNAL;
-
-CREATE TABLE ingest.communities (
-    id bigint NOT NULL,
-    name text DEFAULT ''::text NOT NULL,
-    description text DEFAULT ''::text NOT NULL,
-    icon text DEFAULT ''::text NOT NULL,
-    access text DEFAULT 'closed'::text NOT NULL,
-    acl_version bigint DEFAULT 1 NOT NULL,
-    created_at timestamp with time zone DEFAULT now() NOT NULL,
-    min_pow smallint DEFAULT 0 NOT NULL,
-    unknown_kinds text DEFAULT 'allow'::text NOT NULL,
-    uuid uuid DEFAULT gen_random_uuid() NOT NULL,
-    archived_at timestamp with time zone,
-    deleting_at timestamp with time zone,
-    agents text DEFAULT 'admit'::text NOT NULL,
-    members_due_at timestamp with time zone,
-    quotas jsonb DEFAULT '{}'::jsonb NOT NULL,
-    retention_days integer DEFAULT 0 NOT NULL,
-    retention_due_at timestamp with time zone,
-    retention_started_at timestamp with time zone,
-    outgoing_webhooks boolean DEFAULT false NOT NULL,
-    index_salt bytea DEFAULT uuid_send(gen_random_uuid()) NOT NULL,
-    downloads text DEFAULT 'auto'::text NOT NULL,
-    attachments text DEFAULT 'local'::text NOT NULL,
-    hide_notification_text boolean DEFAULT false NOT NULL,
-    allowed_access text[] DEFAULT '{closed,open}'::text[] NOT NULL,
-    min_retention_days integer DEFAULT 30 NOT NULL,
-    max_retention_days integer DEFAULT 0 NOT NULL,
-    last_listed bytea,
-    session_days integer DEFAULT 30 NOT NULL,
-    key_export boolean DEFAULT false NOT NULL,
-    forbid_vanishing boolean DEFAULT false NOT NULL,
-    legal_hold boolean DEFAULT false NOT NULL,
-    provider_names boolean DEFAULT false NOT NULL,
-    provider_email boolean DEFAULT false NOT NULL,
-    allow_takeover boolean DEFAULT false NOT NULL,
-    hold_changed_at timestamp with time zone,
-    approved_client_id text DEFAULT ''::text NOT NULL,
-    default_channels text[] DEFAULT '{}'::text[] NOT NULL,
-    token_days integer DEFAULT 365 NOT NULL,
-    allow_lone_transfer boolean DEFAULT false NOT NULL,
-    CONSTRAINT communities_access_check CHECK ((access = ANY (ARRAY['open'::text, 'closed'::text, 'public'::text]))),
-    CONSTRAINT communities_agents_check CHECK ((agents = ANY (ARRAY['admit'::text, 'refuse'::text]))),
-    CONSTRAINT communities_deleting_check CHECK (((deleting_at IS NULL) OR (archived_at IS NOT NULL))),
-    CONSTRAINT communities_min_pow_check CHECK (((min_pow >= 0) AND (min_pow <= 64))),
-    CONSTRAINT communities_retention_days_check CHECK ((retention_days >= 0)),
-    CONSTRAINT communities_unknown_kinds_check CHECK ((unknown_kinds = ANY (ARRAY['allow'::text, 'registry-only'::text])))
-);
 
 CREATE VIEW audit.communities AS
  SELECT communities.id,
@@ -1301,37 +2133,6 @@ ALTER TABLE commitlog.purges ALTER COLUMN id ADD GENERATED ALWAYS AS IDENTITY (
     CACHE 1
 );
 
-CREATE TABLE ingest.address_tombstones (
-    community_id bigint NOT NULL,
-    kind integer NOT NULL,
-    pubkey bytea NOT NULL,
-    d bytea NOT NULL,
-    until bigint NOT NULL,
-    deletion_id bytea NOT NULL
-);
-
-CREATE TABLE ingest.addresses (
-    community_id bigint NOT NULL,
-    kind integer NOT NULL,
-    pubkey bytea NOT NULL,
-    d bytea NOT NULL,
-    created_at bigint NOT NULL,
-    id bytea NOT NULL
-);
-
-CREATE TABLE ingest.agents (
-    community_id bigint NOT NULL,
-    pubkey bytea NOT NULL,
-    owner bytea NOT NULL,
-    until timestamp with time zone,
-    provisional boolean DEFAULT false NOT NULL,
-    suspended boolean DEFAULT false NOT NULL,
-    CONSTRAINT agents_check CHECK (((octet_length(owner) = 32) AND (owner <> pubkey))),
-    CONSTRAINT agents_pubkey_check CHECK ((octet_length(pubkey) = 32))
-);
-
-ALTER TABLE ONLY ingest.agents REPLICA IDENTITY FULL;
-
 CREATE TABLE ingest.allowed_kinds (
     community_id bigint NOT NULL,
     kind integer NOT NULL,
@@ -1406,29 +2207,6 @@ CREATE TABLE ingest.backup_state (
     CONSTRAINT backup_state_id_check CHECK ((id = 1))
 );
 
-CREATE TABLE ingest.banned_events (
-    community_id bigint NOT NULL,
-    id bytea NOT NULL,
-    reason text DEFAULT ''::text NOT NULL,
-    decided_by bytea NOT NULL,
-    decided_at timestamp with time zone DEFAULT now() NOT NULL,
-    CONSTRAINT banned_events_id_check CHECK ((octet_length(id) = 32))
-);
-
-CREATE TABLE ingest.banned_pubkeys (
-    community_id bigint NOT NULL,
-    pubkey bytea NOT NULL,
-    reason text DEFAULT ''::text NOT NULL,
-    decided_by bytea NOT NULL,
-    decided_at timestamp with time zone DEFAULT now() NOT NULL,
-    expires_at timestamp with time zone,
-    former_groups jsonb DEFAULT '[]'::jsonb NOT NULL,
-    former_role text DEFAULT ''::text NOT NULL,
-    former_channels jsonb DEFAULT '[]'::jsonb NOT NULL,
-    CONSTRAINT banned_pubkeys_former_role_check CHECK ((former_role = ANY (ARRAY[''::text, 'member'::text, 'guest'::text]))),
-    CONSTRAINT banned_pubkeys_pubkey_check CHECK ((octet_length(pubkey) = 32))
-);
-
 CREATE TABLE ingest.blocked_networks (
     community_id bigint NOT NULL,
     network cidr NOT NULL,
@@ -1455,67 +2233,6 @@ CREATE TABLE ingest.channel_invites (
 
 ALTER TABLE ONLY ingest.channel_invites REPLICA IDENTITY FULL;
 
-CREATE TABLE ingest.channel_members (
-    community_id bigint NOT NULL,
-    channel_id bigint NOT NULL,
-    pubkey bytea NOT NULL,
-    role text NOT NULL,
-    added_at timestamp with time zone DEFAULT now() NOT NULL,
-    hidden_at timestamp with time zone,
-    added_by bytea,
-    from_group boolean DEFAULT false NOT NULL,
-    CONSTRAINT channel_members_added_by_check CHECK ((octet_length(added_by) = 32)),
-    CONSTRAINT channel_members_pubkey_check CHECK ((octet_length(pubkey) = 32)),
-    CONSTRAINT channel_members_role_check CHECK ((role = ANY (ARRAY['owner'::text, 'admin'::text, 'member'::text, 'guest'::text, 'bot'::text])))
-);
-
-ALTER TABLE ONLY ingest.channel_members REPLICA IDENTITY FULL;
-
-CREATE SEQUENCE ingest.channel_versions
-    START WITH 268435456
-    INCREMENT BY 268435456
-    NO MINVALUE
-    NO MAXVALUE
-    CACHE 1;
-
-CREATE TABLE ingest.channels (
-    community_id bigint NOT NULL,
-    id bigint NOT NULL,
-    h text NOT NULL COLLATE pg_catalog."C",
-    name text DEFAULT ''::text NOT NULL,
-    about text DEFAULT ''::text NOT NULL,
-    picture text DEFAULT ''::text NOT NULL,
-    visibility text DEFAULT 'open'::text NOT NULL,
-    acl_version bigint DEFAULT nextval('ingest.channel_versions'::regclass) NOT NULL,
-    created_by bytea NOT NULL,
-    created_at timestamp with time zone DEFAULT now() NOT NULL,
-    archived_at timestamp with time zone,
-    banner text DEFAULT ''::text NOT NULL,
-    type text DEFAULT 'stream'::text NOT NULL,
-    topic text DEFAULT ''::text NOT NULL,
-    purpose text DEFAULT ''::text NOT NULL,
-    ttl_seconds integer,
-    ttl_deadline timestamp with time zone,
-    previous_required boolean DEFAULT false NOT NULL,
-    restricted boolean DEFAULT false NOT NULL,
-    closed boolean DEFAULT false NOT NULL,
-    snapshot_due boolean DEFAULT true NOT NULL,
-    participants bytea,
-    members_due_at timestamp with time zone,
-    retention_days integer,
-    member_count integer,
-    last_listed bytea,
-    CONSTRAINT channels_check CHECK (((ttl_deadline IS NULL) = (ttl_seconds IS NULL))),
-    CONSTRAINT channels_created_by_check CHECK ((octet_length(created_by) = 32)),
-    CONSTRAINT channels_dm_check CHECK (((participants IS NOT NULL) = (type = 'dm'::text))),
-    CONSTRAINT channels_h_check CHECK ((h ~ '^[A-Za-z0-9_-]{1,64}$'::text)),
-    CONSTRAINT channels_participants_check CHECK ((octet_length(participants) = 32)),
-    CONSTRAINT channels_retention_days_check CHECK ((retention_days >= 0)),
-    CONSTRAINT channels_ttl_seconds_check CHECK ((ttl_seconds > 0)),
-    CONSTRAINT channels_type_check CHECK ((type = ANY (ARRAY['stream'::text, 'forum'::text, 'dm'::text, 'workflow'::text]))),
-    CONSTRAINT channels_visibility_check CHECK ((visibility = ANY (ARRAY['open'::text, 'private'::text])))
-);
-
 ALTER TABLE ingest.channels ALTER COLUMN id ADD GENERATED ALWAYS AS IDENTITY (
     SEQUENCE NAME ingest.channels_id_seq
     START WITH 1
@@ -1523,13 +2240,6 @@ ALTER TABLE ingest.channels ALTER COLUMN id ADD GENERATED ALWAYS AS IDENTITY (
     NO MINVALUE
     NO MAXVALUE
     CACHE 1
-);
-
-CREATE TABLE ingest.commands (
-    community_id bigint NOT NULL,
-    id bytea NOT NULL,
-    expires_at timestamp with time zone NOT NULL,
-    CONSTRAINT commands_id_check CHECK ((octet_length(id) = 32))
 );
 
 ALTER TABLE ingest.communities ALTER COLUMN id ADD GENERATED ALWAYS AS IDENTITY (
@@ -1563,95 +2273,12 @@ CREATE TABLE ingest.community_hosts (
     CONSTRAINT community_hosts_host_check CHECK (((host = lower(host)) AND (host <> ''::text)))
 );
 
-CREATE TABLE ingest.community_members (
-    community_id bigint NOT NULL,
-    pubkey bytea NOT NULL,
-    role text NOT NULL,
-    added_at timestamp with time zone DEFAULT now() NOT NULL,
-    role_changed_at timestamp with time zone,
-    CONSTRAINT community_members_pubkey_check CHECK ((octet_length(pubkey) = 32)),
-    CONSTRAINT community_members_role_check CHECK ((role = ANY (ARRAY['owner'::text, 'admin'::text, 'member'::text, 'guest'::text])))
-);
-
-CREATE TABLE ingest.credentials (
-    community_id bigint NOT NULL,
-    id text NOT NULL,
-    secret_hash bytea NOT NULL,
-    issuer bytea NOT NULL,
-    name text NOT NULL,
-    scopes text[] NOT NULL,
-    created_at timestamp with time zone DEFAULT now() NOT NULL,
-    expires_at timestamp with time zone NOT NULL,
-    last_used_at timestamp with time zone,
-    channel_ids bigint[] NOT NULL,
-    parent text,
-    sid text,
-    agents bytea[] DEFAULT '{}'::bytea[] NOT NULL,
-    signed_in boolean DEFAULT false NOT NULL,
-    access_until timestamp with time zone,
-    renewal_hash bytea,
-    family_hash bytea,
-    earlier_secrets jsonb,
-    kind text DEFAULT 'token'::text NOT NULL,
-    host text DEFAULT ''::text NOT NULL,
-    CONSTRAINT credentials_issuer_check CHECK ((octet_length(issuer) = 32)),
-    CONSTRAINT credentials_kind_check CHECK ((kind = ANY (ARRAY['session'::text, 'token'::text, 'assistant'::text, 'runner'::text, 'turn'::text]))),
-    CONSTRAINT credentials_secret_hash_check CHECK ((octet_length(secret_hash) = 32))
-);
-
-ALTER TABLE ONLY ingest.credentials REPLICA IDENTITY FULL;
-
 CREATE TABLE ingest.decided_reports (
     community_id bigint NOT NULL,
     target_id bytea NOT NULL,
     decided_by bytea NOT NULL,
     decided_at timestamp with time zone DEFAULT now() NOT NULL,
     CONSTRAINT decided_reports_target_id_check CHECK ((octet_length(target_id) = 32))
-);
-
-CREATE TABLE ingest.events (
-    community_id bigint NOT NULL,
-    seq bigint NOT NULL,
-    ord bigint NOT NULL,
-    author_key bigint NOT NULL,
-    created_at bigint NOT NULL,
-    committed_at timestamp with time zone NOT NULL,
-    channel_id bigint,
-    expires_at bigint,
-    kind integer NOT NULL,
-    size integer NOT NULL,
-    in_thread boolean NOT NULL,
-    imported boolean NOT NULL,
-    id bytea NOT NULL,
-    pubkey bytea NOT NULL,
-    tag_keys bigint[],
-    audience bytea[],
-    traceparent text,
-    body bytea NOT NULL,
-    origin text
-);
-
-ALTER TABLE ONLY ingest.events REPLICA IDENTITY FULL;
-
-CREATE TABLE ingest.hosted_agents (
-    community_id bigint NOT NULL,
-    pubkey bytea NOT NULL,
-    sealed_key bytea NOT NULL,
-    name text NOT NULL,
-    anyone boolean NOT NULL,
-    prompters bytea[] NOT NULL,
-    daily_tokens bigint NOT NULL,
-    day date DEFAULT '-infinity'::date NOT NULL,
-    day_tokens bigint DEFAULT 0 NOT NULL,
-    total_tokens bigint DEFAULT 0 NOT NULL,
-    profile_at bigint NOT NULL,
-    profile_due boolean DEFAULT true NOT NULL,
-    seen_at timestamp with time zone DEFAULT '-infinity'::timestamp with time zone NOT NULL,
-    created_at timestamp with time zone DEFAULT now() NOT NULL,
-    instructions text DEFAULT ''::text NOT NULL,
-    host jsonb DEFAULT '{}'::jsonb NOT NULL,
-    failed boolean DEFAULT false NOT NULL,
-    CONSTRAINT hosted_agents_pubkey_check CHECK ((octet_length(pubkey) = 32))
 );
 
 CREATE TABLE ingest.invites (
@@ -1671,44 +2298,6 @@ CREATE TABLE ingest.invites (
 );
 
 ALTER TABLE ONLY ingest.invites REPLICA IDENTITY FULL;
-
-CREATE TABLE ingest.revoked_agents (
-    community_id bigint NOT NULL,
-    owner bytea NOT NULL,
-    pubkey bytea NOT NULL,
-    CONSTRAINT revoked_agents_owner_check CHECK ((octet_length(owner) = 32)),
-    CONSTRAINT revoked_agents_pubkey_check CHECK ((octet_length(pubkey) = 32))
-);
-
-CREATE TABLE workflow.definitions (
-    key uuid NOT NULL,
-    community_id bigint NOT NULL,
-    id uuid NOT NULL,
-    channel_id bigint NOT NULL,
-    owner bytea NOT NULL,
-    version bytea NOT NULL,
-    trigger_type text NOT NULL,
-    enabled boolean DEFAULT true NOT NULL,
-    needs_admin boolean DEFAULT false NOT NULL,
-    secret_hash bytea,
-    signing_key bytea,
-    next_fire_at timestamp with time zone,
-    created_at timestamp with time zone DEFAULT now() NOT NULL,
-    suspended boolean DEFAULT false NOT NULL,
-    made_by text,
-    name text DEFAULT ''::text NOT NULL
-);
-
-CREATE TABLE workflow.email_addresses (
-    community_id bigint NOT NULL,
-    pubkey bytea NOT NULL,
-    address text NOT NULL,
-    token text NOT NULL,
-    subscribed boolean DEFAULT true NOT NULL,
-    mail_after timestamp with time zone DEFAULT now() NOT NULL,
-    verified_at timestamp with time zone DEFAULT now() NOT NULL,
-    made_by text
-);
 
 CREATE TABLE workflow.webhooks (
     id uuid NOT NULL,
@@ -1823,13 +2412,6 @@ CREATE TABLE ingest.device_logins (
     sealed_key text DEFAULT ''::text NOT NULL
 );
 
-CREATE TABLE ingest.leases (
-    community_id bigint NOT NULL,
-    pubkey bytea NOT NULL,
-    until timestamp with time zone DEFAULT '-infinity'::timestamp with time zone NOT NULL,
-    CONSTRAINT leases_pubkey_check CHECK ((octet_length(pubkey) = 32))
-);
-
 CREATE VIEW ingest.effective_bans AS
  SELECT b.community_id,
     b.pubkey,
@@ -1911,25 +2493,15 @@ UNION ALL
          OFFSET 0) t);
 
 CREATE VIEW ingest.event_json AS
- SELECT community_id,
-    seq,
-    id,
-    pubkey,
-    kind,
-    created_at,
-    channel_id,
-    ingest.unpack(body) AS "json"
+ SELECT events.community_id,
+    events.seq,
+    events.id,
+    events.pubkey,
+    events.kind,
+    events.created_at,
+    events.channel_id,
+    ingest.unpack(events.body) AS json
    FROM ingest.events;
-
-CREATE TABLE ingest.event_tags (
-    key bigint NOT NULL,
-    ord bigint NOT NULL,
-    community_id bigint NOT NULL,
-    seq bigint NOT NULL,
-    kind integer NOT NULL
-);
-
-ALTER TABLE ONLY ingest.event_tags REPLICA IDENTITY FULL;
 
 CREATE TABLE ingest.event_usage (
     community_id bigint NOT NULL,
@@ -1939,57 +2511,11 @@ CREATE TABLE ingest.event_usage (
 )
 WITH (fillfactor='50');
 
-CREATE TABLE ingest.group_channels (
-    community_id bigint NOT NULL,
-    channel_id bigint NOT NULL,
-    handle text NOT NULL COLLATE pg_catalog."C",
-    created_by bytea NOT NULL,
-    created_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
-    CONSTRAINT group_channels_created_by_check CHECK ((octet_length(created_by) = 32))
-);
-
-ALTER TABLE ONLY ingest.group_channels REPLICA IDENTITY FULL;
-
-CREATE TABLE ingest.group_grants (
-    community_id bigint NOT NULL,
-    channel_id bigint NOT NULL,
-    pubkey bytea NOT NULL
-);
-
-ALTER TABLE ONLY ingest.group_grants REPLICA IDENTITY FULL;
-
-CREATE TABLE ingest.group_members (
-    community_id bigint NOT NULL,
-    handle text NOT NULL COLLATE pg_catalog."C",
-    pubkey bytea NOT NULL,
-    added_by bytea,
-    added_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
-    CONSTRAINT group_members_added_by_check CHECK ((octet_length(added_by) = 32))
-);
-
-ALTER TABLE ONLY ingest.group_members REPLICA IDENTITY FULL;
-
 CREATE TABLE ingest.group_syncs (
     community_id bigint NOT NULL,
     channel_id bigint NOT NULL,
     queued_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
     pubkeys bytea[]
-);
-
-CREATE TABLE ingest.groups (
-    community_id bigint NOT NULL,
-    handle text NOT NULL COLLATE pg_catalog."C",
-    name text NOT NULL,
-    source text NOT NULL,
-    claim text DEFAULT ''::text NOT NULL,
-    created_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
-    scim_id uuid,
-    external_id text DEFAULT ''::text NOT NULL,
-    member_count integer,
-    scim_count integer,
-    CONSTRAINT groups_check CHECK (((claim <> ''::text) = (source = 'claim'::text))),
-    CONSTRAINT groups_handle_check CHECK ((handle ~ '^[a-z0-9][a-z0-9_-]{0,47}$'::text)),
-    CONSTRAINT groups_source_check CHECK ((source = ANY (ARRAY['manual'::text, 'claim'::text, 'scim'::text])))
 );
 
 CREATE TABLE ingest.held_events (
@@ -2000,14 +2526,6 @@ CREATE TABLE ingest.held_events (
     size integer NOT NULL,
     body bytea NOT NULL
 );
-
-CREATE TABLE ingest.huddle_chats (
-    community_id bigint NOT NULL,
-    channel_id bigint NOT NULL,
-    parent_id bigint NOT NULL
-);
-
-ALTER TABLE ONLY ingest.huddle_chats REPLICA IDENTITY FULL;
 
 CREATE TABLE ingest.huddle_peers (
     community_id bigint NOT NULL,
@@ -2020,23 +2538,6 @@ CREATE TABLE ingest.huddle_peers (
     left_revision bigint,
     expires_at timestamp with time zone NOT NULL,
     CONSTRAINT huddle_peers_pubkey_check CHECK ((octet_length(pubkey) = 32))
-);
-
-CREATE TABLE ingest.huddles (
-    community_id bigint NOT NULL,
-    id uuid DEFAULT gen_random_uuid() NOT NULL,
-    channel_id bigint NOT NULL,
-    h text NOT NULL COLLATE pg_catalog."C",
-    parent_id bigint NOT NULL,
-    started_by bytea NOT NULL,
-    revision bigint DEFAULT 0 NOT NULL,
-    indexes_used bigint DEFAULT 0 NOT NULL,
-    protocol smallint DEFAULT 0 NOT NULL,
-    last_left bytea,
-    ended boolean DEFAULT false NOT NULL,
-    ends_at timestamp with time zone NOT NULL,
-    CONSTRAINT huddles_last_left_check CHECK ((octet_length(last_left) = 32)),
-    CONSTRAINT huddles_started_by_check CHECK ((octet_length(started_by) = 32))
 );
 
 CREATE TABLE ingest.identity_providers (
@@ -2057,6 +2558,8 @@ CREATE TABLE ingest.identity_providers (
     domains text[] DEFAULT '{}'::text[] NOT NULL,
     groups_set_by bytea,
     test_answer bytea,
+    owner_groups text[] DEFAULT '{}'::text[] NOT NULL,
+    owner_emails text[] DEFAULT '{}'::text[] NOT NULL,
     CONSTRAINT identity_providers_exempt_key_check CHECK ((octet_length(exempt_key) = 32))
 );
 
@@ -2067,6 +2570,7 @@ CREATE TABLE ingest.imported_records (
     channel text NOT NULL COLLATE pg_catalog."C",
     id text NOT NULL COLLATE pg_catalog."C",
     digest bytea NOT NULL,
+    local boolean DEFAULT false NOT NULL,
     CONSTRAINT imported_records_source_check CHECK (((octet_length(source) >= 1) AND (octet_length(source) <= 128)))
 );
 
@@ -2112,39 +2616,6 @@ ALTER TABLE ingest.moderation_actions ALTER COLUMN id ADD GENERATED ALWAYS AS ID
     CACHE 1
 );
 
-CREATE TABLE ingest.people (
-    community_id bigint NOT NULL,
-    id uuid DEFAULT gen_random_uuid() NOT NULL,
-    issuer text,
-    subject text,
-    pubkey bytea,
-    escrowed_key bytea,
-    active boolean DEFAULT true NOT NULL,
-    external_id text,
-    user_name text,
-    scim_email text DEFAULT ''::text NOT NULL,
-    name text DEFAULT ''::text NOT NULL,
-    verified_email text DEFAULT ''::text NOT NULL,
-    groups text[] DEFAULT '{}'::text[] NOT NULL,
-    role text DEFAULT ''::text NOT NULL,
-    session bigint DEFAULT 0 NOT NULL,
-    sid text,
-    refresh_token bytea,
-    renew_at timestamp with time zone,
-    signed_in_at timestamp with time zone,
-    created_at timestamp with time zone DEFAULT now() NOT NULL,
-    updated_at timestamp with time zone DEFAULT now() NOT NULL,
-    scim_id uuid,
-    scim_attributes jsonb DEFAULT '{}'::jsonb NOT NULL,
-    client_id text,
-    failures integer DEFAULT 0 NOT NULL,
-    role_limit text DEFAULT ''::text NOT NULL,
-    last_role text DEFAULT ''::text NOT NULL,
-    CONSTRAINT people_check CHECK (((subject IS NULL) = (issuer IS NULL))),
-    CONSTRAINT people_check1 CHECK (((escrowed_key IS NULL) OR (pubkey IS NOT NULL))),
-    CONSTRAINT people_pubkey_check CHECK ((octet_length(pubkey) = 32))
-);
-
 CREATE TABLE ingest.prompt_cursors (
     community_id bigint NOT NULL,
     seq bigint NOT NULL
@@ -2157,20 +2628,6 @@ CREATE TABLE ingest.reactions (
     emoji bytea NOT NULL,
     id bytea NOT NULL
 );
-
-CREATE TABLE ingest.read_positions (
-    community_id bigint NOT NULL,
-    channel_id bigint NOT NULL,
-    arrived_at bigint NOT NULL,
-    seq bigint NOT NULL,
-    rewound_at timestamp with time zone,
-    pubkey bytea NOT NULL,
-    root_id bytea NOT NULL,
-    unfollowed_seq bigint,
-    CONSTRAINT read_positions_pubkey_check CHECK ((octet_length(pubkey) = 32)),
-    CONSTRAINT read_positions_root_id_check CHECK ((octet_length(root_id) = ANY (ARRAY[0, 32])))
-)
-WITH (fillfactor='70');
 
 CREATE TABLE ingest.relay_keys (
     pubkey bytea NOT NULL,
@@ -2187,71 +2644,18 @@ CREATE TABLE ingest.reminders (
     CONSTRAINT reminders_id_check CHECK ((octet_length(id) = 32))
 );
 
-CREATE TABLE ingest.replies (
-    community_id bigint NOT NULL,
-    id bytea NOT NULL,
-    root_id bytea NOT NULL,
-    parent_id bytea NOT NULL,
-    depth smallint NOT NULL,
-    broadcast boolean NOT NULL,
-    pubkey bytea NOT NULL,
-    created_at bigint NOT NULL,
-    expires_at bigint,
-    CONSTRAINT replies_depth_check CHECK ((depth > 0))
-);
-
-ALTER TABLE ONLY ingest.replies REPLICA IDENTITY FULL;
-
-CREATE TABLE ingest.reply_counts (
-    community_id bigint NOT NULL,
-    id bytea NOT NULL,
-    replies integer NOT NULL,
-    descendants integer NOT NULL,
-    summary_at bigint NOT NULL,
-    CONSTRAINT reply_counts_descendants_check CHECK ((descendants >= 0)),
-    CONSTRAINT reply_counts_replies_check CHECK ((replies >= 0))
-);
-
-CREATE TABLE ingest.report_decisions (
-    community_id bigint NOT NULL,
-    report_id bytea NOT NULL,
-    status text NOT NULL,
-    action text NOT NULL,
-    decided_by bytea NOT NULL,
-    decided_at timestamp with time zone DEFAULT now() NOT NULL,
-    CONSTRAINT report_decisions_decided_by_check CHECK ((octet_length(decided_by) = 32)),
-    CONSTRAINT report_decisions_report_id_check CHECK ((octet_length(report_id) = 32)),
-    CONSTRAINT report_decisions_status_check CHECK ((status = ANY (ARRAY['resolved'::text, 'dismissed'::text, 'escalated'::text])))
-);
-
-CREATE TABLE ingest.scim_members (
-    community_id bigint NOT NULL,
-    handle text NOT NULL COLLATE pg_catalog."C",
-    person uuid NOT NULL,
-    added_by bytea
-);
-
-ALTER TABLE ONLY ingest.scim_members REPLICA IDENTITY FULL;
-
 CREATE VIEW ingest.shown_names AS
- SELECT community_id,
-    pubkey,
-    name,
-    from_provider,
-    COALESCE((person <> ( SELECT first.person
+ SELECT n.community_id,
+    n.pubkey,
+    n.name,
+    n.from_provider,
+    COALESCE((n.person <> ( SELECT first.person
            FROM ingest.applicable_names first
           WHERE ((first.community_id = n.community_id) AND (first.skeleton = n.skeleton) AND (first.person IS NOT NULL))
           ORDER BY first.from_provider DESC, first.since
          LIMIT 1)), false) AS borrowed
    FROM ingest.applicable_names n
-  WHERE (name <> ''::text);
-
-CREATE TABLE ingest.tombstones (
-    community_id bigint NOT NULL,
-    id bytea NOT NULL,
-    pubkey bytea NOT NULL,
-    deletion_id bytea NOT NULL
-);
+  WHERE (n.name <> ''::text);
 
 CREATE TABLE ingest.transfer_approvals (
     community_id bigint NOT NULL,
@@ -2287,30 +2691,15 @@ CREATE TABLE ingest.turn_approvals (
 
 ALTER TABLE ONLY ingest.turn_approvals REPLICA IDENTITY FULL;
 
-CREATE TABLE ingest.turns (
-    community_id bigint NOT NULL,
-    agent bytea NOT NULL,
-    prompt bytea NOT NULL,
-    channel_id bigint NOT NULL,
-    thread bytea NOT NULL,
-    asker bytea NOT NULL,
-    template text NOT NULL,
-    chain bytea NOT NULL,
-    callers bytea[] NOT NULL,
-    state text NOT NULL,
-    notice text NOT NULL,
-    id text,
-    attempts integer DEFAULT 0 NOT NULL,
-    tokens bigint DEFAULT 0 NOT NULL,
-    all_tokens bigint DEFAULT 0 NOT NULL,
-    created_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
-    origin text DEFAULT ''::text NOT NULL,
-    progress json DEFAULT '{}'::json NOT NULL,
-    earlier_progress json DEFAULT '{}'::json NOT NULL,
-    corrects boolean DEFAULT false NOT NULL,
-    branch text DEFAULT ''::text NOT NULL,
-    CONSTRAINT turns_state_check CHECK ((state = ANY (ARRAY['open'::text, 'ending'::text, 'ended'::text])))
-);
+CREATE VIEW ingest.usable_credentials AS
+ SELECT t.community_id,
+    t.id
+   FROM ingest.credentials t
+  WHERE ((t.expires_at > now()) AND (t.signed_in OR (t.kind <> 'session'::text)) AND ((t.channel_ids = '{}'::bigint[]) OR (EXISTS ( SELECT
+           FROM ingest.channels ch
+          WHERE ((ch.community_id = t.community_id) AND (ch.id = ANY (t.channel_ids)))))) AND ((t.kind <> 'turn'::text) OR ('open'::text = ( SELECT turns.state
+           FROM ingest.turns
+          WHERE ((turns.community_id = t.community_id) AND (turns.id = t.id))))));
 
 CREATE TABLE ingest.used_auth_events (
     community_id bigint NOT NULL,
@@ -2325,14 +2714,6 @@ CREATE TABLE ingest.used_operator_auth_events (
     expires_at timestamp with time zone NOT NULL,
     request_id text,
     CONSTRAINT used_operator_auth_events_event_id_check CHECK ((octet_length(event_id) = 32))
-);
-
-CREATE TABLE ingest.vanished (
-    community_id bigint NOT NULL,
-    pubkey bytea NOT NULL,
-    until bigint NOT NULL,
-    request_id bytea NOT NULL,
-    CONSTRAINT vanished_pubkey_check CHECK ((octet_length(pubkey) = 32))
 );
 
 CREATE TABLE ingest.verified_emails (
@@ -2372,9 +2753,9 @@ CREATE TABLE media.uploads (
 ALTER TABLE ONLY media.uploads REPLICA IDENTITY FULL;
 
 CREATE VIEW media.blob_ages AS
- SELECT community_id,
-    sha256,
-    size,
+ SELECT b.community_id,
+    b.sha256,
+    b.size,
     ( SELECT max(GREATEST(u.signed_at, (EXTRACT(epoch FROM u.uploaded_at))::bigint)) AS max
            FROM media.uploads u
           WHERE ((u.community_id = b.community_id) AND (u.sha256 = b.sha256))) AS signed_at
@@ -2410,13 +2791,13 @@ CREATE TABLE media.key_usage (
 );
 
 CREATE VIEW media.live_uploads AS
- SELECT community_id,
-    sha256,
-    pubkey,
-    quota_bytes,
-    signed_at,
-    uploaded_at,
-    credential
+ SELECT u.community_id,
+    u.sha256,
+    u.pubkey,
+    u.quota_bytes,
+    u.signed_at,
+    u.uploaded_at,
+    u.credential
    FROM media.uploads u
   WHERE ((NOT (EXISTS ( SELECT
            FROM ingest.vanished v
@@ -2427,17 +2808,17 @@ CREATE VIEW media.live_uploads AS
          OFFSET 0))));
 
 CREATE VIEW media.live_blobs AS
- SELECT community_id,
-    sha256,
-    object_key,
-    size,
-    quota_bytes,
-    type,
-    ext,
-    width,
-    height,
-    duration,
-    blurhash
+ SELECT b.community_id,
+    b.sha256,
+    b.object_key,
+    b.size,
+    b.quota_bytes,
+    b.type,
+    b.ext,
+    b.width,
+    b.height,
+    b.duration,
+    b.blurhash
    FROM media.blobs b
   WHERE (EXISTS ( SELECT
            FROM media.live_uploads u
@@ -2606,10 +2987,29 @@ CREATE VIEW media.turn_repositories AS
            FROM media.repository_members m
           WHERE ((m.community_id = t.community_id) AND (m.name = r.name) AND (m.pubkey = t.asker))
          OFFSET 0) asker ON (true))
-  WHERE (((ch.visibility = 'open'::text) AND (NOT ch.closed)) OR ((r.channel_id = t.channel_id) AND (asker.role IS NOT NULL)));
+  WHERE (media.readers_may_clone(t.community_id, r.channel_id, t.channel_id) AND ((ch.visibility = 'open'::text) OR (asker.role IS NOT NULL)) AND ((t.repositories IS NULL) OR (array_position(t.repositories, r.name) IS NOT NULL)));
+
+CREATE TABLE public.apiary_definitions (
+    hash text NOT NULL
+);
 
 ALTER TABLE public.apiary_migrations ALTER COLUMN id ADD GENERATED BY DEFAULT AS IDENTITY (
     SEQUENCE NAME public.apiary_migrations_id_seq
+    START WITH 1
+    INCREMENT BY 1
+    NO MINVALUE
+    NO MAXVALUE
+    CACHE 1
+);
+
+CREATE TABLE search.backlog (
+    "position" bigint NOT NULL,
+    community_id bigint NOT NULL,
+    seq bigint NOT NULL
+);
+
+ALTER TABLE search.backlog ALTER COLUMN "position" ADD GENERATED ALWAYS AS IDENTITY (
+    SEQUENCE NAME search.backlog_position_seq
     START WITH 1
     INCREMENT BY 1
     NO MINVALUE
@@ -2690,11 +3090,11 @@ CREATE VIEW workflow.author_names AS
          OFFSET 0) n);
 
 CREATE VIEW workflow.channel_members AS
- SELECT community_id,
-    channel_id,
-    pubkey,
-    role,
-    added_at,
+ SELECT m.community_id,
+    m.channel_id,
+    m.pubkey,
+    m.role,
+    m.added_at,
     ( SELECT e.body
            FROM ingest.events e
           WHERE ((e.community_id = m.community_id) AND (e.id = ( SELECT a.id
@@ -2711,27 +3111,11 @@ CREATE VIEW workflow.channel_moderators AS
   WHERE (ch.type <> 'dm'::text);
 
 CREATE VIEW workflow.communities AS
- SELECT id,
-    outgoing_webhooks,
-    hide_notification_text,
-    provider_email
+ SELECT communities.id,
+    communities.outgoing_webhooks,
+    communities.hide_notification_text,
+    communities.provider_email
    FROM ingest.communities;
-
-CREATE TABLE workflow.devices (
-    community_id bigint NOT NULL,
-    id text NOT NULL,
-    pubkey bytea NOT NULL,
-    name text NOT NULL,
-    endpoint text NOT NULL,
-    p256dh text NOT NULL,
-    auth text NOT NULL,
-    failures integer DEFAULT 0 NOT NULL,
-    retry_at timestamp with time zone,
-    created_at timestamp with time zone DEFAULT now() NOT NULL,
-    session text
-);
-
-ALTER TABLE ONLY workflow.devices REPLICA IDENTITY FULL;
 
 CREATE TABLE workflow.digest_items (
     community_id bigint NOT NULL,
@@ -2755,55 +3139,11 @@ CREATE TABLE workflow.email_codes (
 );
 
 CREATE VIEW workflow.group_members AS
- SELECT community_id,
-    handle,
-    pubkey,
-    added_at
+ SELECT group_members.community_id,
+    group_members.handle,
+    group_members.pubkey,
+    group_members.added_at
    FROM ingest.group_members;
-
-CREATE VIEW workflow.live_definitions AS
- SELECT d.key,
-    d.community_id,
-    d.id,
-    d.channel_id,
-    d.owner,
-    d.version,
-    d.trigger_type,
-    d.enabled,
-    d.needs_admin,
-    d.secret_hash,
-    d.signing_key,
-    d.next_fire_at,
-    d.created_at,
-    ch.h,
-    COALESCE(workflow.channel_role(d.community_id, d.channel_id, d.owner, true), ''::text) AS owner_role,
-    (d.suspended OR workflow.is_revoked(d.community_id, d.made_by)) AS suspended
-   FROM (workflow.definitions d
-     CROSS JOIN LATERAL ( SELECT ch_1.h
-           FROM ingest.channels ch_1
-          WHERE ((ch_1.community_id = d.community_id) AND (ch_1.id = d.channel_id))
-         OFFSET 0) ch)
-  WHERE (EXISTS ( SELECT
-           FROM ingest.events e
-          WHERE ((e.community_id = d.community_id) AND (e.id = d.version))
-         OFFSET 0));
-
-CREATE VIEW workflow.live_events AS
- SELECT community_id,
-    seq,
-    id,
-    pubkey,
-    kind,
-    channel_id,
-    committed_at,
-    in_thread,
-    imported,
-    body
-   FROM ingest.events e
-  WHERE (((expires_at IS NULL) OR ((expires_at)::numeric > EXTRACT(epoch FROM now()))) AND (NOT (EXISTS ( SELECT
-           FROM ingest.vanished v
-          WHERE ((v.community_id = e.community_id) AND (v.pubkey = e.pubkey) AND (v.until >= e.created_at))
-         OFFSET 0))));
 
 CREATE TABLE workflow.webhook_threads (
     webhook uuid NOT NULL,
@@ -2833,148 +3173,28 @@ CREATE TABLE workflow.notification_settings (
 );
 
 CREATE VIEW workflow.overdue_leases AS
- SELECT community_id,
-    pubkey
+ SELECT leases.community_id,
+    leases.pubkey
    FROM ingest.leases
-  WHERE ((until >= (now() - '7 days'::interval)) AND (until <= now()));
+  WHERE ((leases.until >= (now() - '7 days'::interval)) AND (leases.until <= now()));
 
 CREATE VIEW workflow.provider_addresses AS
- SELECT community_id,
-    pubkey,
-    verified_email AS address
+ SELECT people.community_id,
+    people.pubkey,
+    people.verified_email AS address
    FROM ingest.people
-  WHERE (verified_email <> ''::text);
+  WHERE (people.verified_email <> ''::text);
 
 CREATE VIEW workflow.quotas AS
- SELECT id AS community_id,
-    quotas AS overrides
+ SELECT communities.id AS community_id,
+    communities.quotas AS overrides
    FROM ingest.communities;
 
-CREATE TABLE workflow.subscribers (
-    community_id bigint NOT NULL,
-    pubkey bytea NOT NULL,
-    base_url text NOT NULL,
-    preferences jsonb DEFAULT '{}'::jsonb NOT NULL,
-    keywords text[] DEFAULT '{}'::text[] NOT NULL,
-    watched text[] DEFAULT '{}'::text[] NOT NULL,
-    active_at timestamp with time zone,
-    active_until timestamp with time zone,
-    created_at timestamp with time zone DEFAULT now() NOT NULL,
-    terms text[] DEFAULT '{""}'::text[] NOT NULL,
-    CONSTRAINT subscribers_pubkey_check CHECK ((octet_length(pubkey) = 32))
-)
-WITH (fillfactor='70');
-
-CREATE VIEW workflow.reachable_subscribers AS
- SELECT community_id,
-    pubkey,
-    preferences,
-    keywords,
-    watched,
-    (EXISTS ( SELECT
-           FROM ingest.community_members m
-          WHERE ((m.community_id = s.community_id) AND (m.pubkey = s.pubkey))
-         OFFSET 0)) AS is_member
-   FROM workflow.subscribers s
-  WHERE ((EXISTS ( SELECT
-           FROM workflow.devices d
-          WHERE ((d.community_id = s.community_id) AND (d.pubkey = s.pubkey))
-         OFFSET 0)) OR (EXISTS ( SELECT
-           FROM workflow.email_addresses a
-          WHERE ((a.community_id = s.community_id) AND (a.pubkey = s.pubkey) AND a.subscribed)
-         OFFSET 0)));
-
-CREATE VIEW workflow.recent_messages AS
- SELECT e.community_id,
-    e.seq,
-    e.id,
-    e.committed_at,
-    e.in_thread,
-    e.body,
-    ch.id AS channel_id,
-    ch.h,
-    ch.name AS channel_name,
-    (ch.type = 'dm'::text) AS in_conversation,
-    ( SELECT r.root_id
-           FROM ingest.replies r
-          WHERE ((r.community_id = e.community_id) AND (r.id = e.id))) AS root_id,
-    COALESCE(( SELECT a.owner
-           FROM ingest.agents a
-          WHERE ((a.community_id = e.community_id) AND (a.pubkey = e.pubkey) AND (NOT a.provisional))), e.pubkey) AS payer,
-    ( SELECT x.body
-           FROM (ingest.event_tags t
-             CROSS JOIN LATERAL ( SELECT x_1.community_id,
-                    x_1.seq,
-                    x_1.id,
-                    x_1.pubkey,
-                    x_1.kind,
-                    x_1.channel_id,
-                    x_1.committed_at,
-                    x_1.in_thread,
-                    x_1.imported,
-                    x_1.body
-                   FROM workflow.live_events x_1
-                  WHERE ((x_1.community_id = t.community_id) AND (x_1.seq = t.seq))
-                 OFFSET 0) x)
-          WHERE ((t.key = ( SELECT ingest.author_key(sha256(((c.index_salt || '\x65'::bytea) || ingest.tag_key(e.id)))) AS author_key
-                   FROM ingest.communities c
-                  WHERE (c.id = e.community_id))) AND (t.community_id = e.community_id) AND (t.kind = 40003) AND (x.channel_id = e.channel_id))
-          ORDER BY t.ord DESC
-         LIMIT 1) AS edit,
-    ( SELECT p.body
-           FROM (ingest.addresses a
-             CROSS JOIN LATERAL ( SELECT p_1.community_id,
-                    p_1.seq,
-                    p_1.id,
-                    p_1.pubkey,
-                    p_1.kind,
-                    p_1.channel_id,
-                    p_1.committed_at,
-                    p_1.in_thread,
-                    p_1.imported,
-                    p_1.body
-                   FROM workflow.live_events p_1
-                  WHERE ((p_1.community_id = a.community_id) AND (p_1.id = a.id))
-                 OFFSET 0) p)
-          WHERE ((a.community_id = e.community_id) AND (a.kind = 0) AND (a.pubkey = e.pubkey))
-         LIMIT 1) AS profile
-   FROM (workflow.live_events e
-     CROSS JOIN LATERAL ( SELECT ch_1.community_id,
-            ch_1.id,
-            ch_1.h,
-            ch_1.name,
-            ch_1.about,
-            ch_1.picture,
-            ch_1.visibility,
-            ch_1.acl_version,
-            ch_1.created_by,
-            ch_1.created_at,
-            ch_1.archived_at,
-            ch_1.banner,
-            ch_1.type,
-            ch_1.topic,
-            ch_1.purpose,
-            ch_1.ttl_seconds,
-            ch_1.ttl_deadline,
-            ch_1.previous_required,
-            ch_1.restricted,
-            ch_1.closed,
-            ch_1.snapshot_due,
-            ch_1.participants,
-            ch_1.members_due_at,
-            ch_1.retention_days,
-            ch_1.member_count,
-            ch_1.last_listed
-           FROM ingest.channels ch_1
-          WHERE ((ch_1.community_id = e.community_id) AND (ch_1.id = e.channel_id))
-         OFFSET 0) ch)
-  WHERE (((e.kind + 0) = ANY (ARRAY[9, 40002, 40008, 45001, 45003, 46010, 48100, 40003])) AND (NOT e.imported) AND (e.committed_at > (now() - '7 days'::interval)));
-
 CREATE VIEW workflow.replies AS
- SELECT community_id,
-    id,
-    root_id,
-    parent_id
+ SELECT replies.community_id,
+    replies.id,
+    replies.root_id,
+    replies.parent_id
    FROM ingest.replies;
 
 CREATE TABLE workflow.river_job (
@@ -3064,10 +3284,10 @@ CREATE TABLE workflow.secrets (
 );
 
 CREATE VIEW workflow.sessions AS
- SELECT community_id,
-    id
+ SELECT credentials.community_id,
+    credentials.id
    FROM ingest.credentials
-  WHERE (signed_in AND (expires_at > now()));
+  WHERE (credentials.signed_in AND (credentials.expires_at > now()));
 
 CREATE TABLE workflow.skips (
     definition uuid NOT NULL,
@@ -3077,22 +3297,6 @@ CREATE TABLE workflow.skips (
     message_id text NOT NULL,
     last_at timestamp with time zone DEFAULT now() NOT NULL
 );
-
-CREATE TABLE workflow.versions (
-    definition uuid NOT NULL,
-    version bytea NOT NULL,
-    source text NOT NULL,
-    created_at timestamp with time zone DEFAULT now() NOT NULL,
-    made_by text
-);
-
-CREATE VIEW workflow.webhook_channels AS
- SELECT community_id,
-    id,
-    h,
-    (archived_at IS NOT NULL) AS archived
-   FROM ingest.channels
-  WHERE (type <> 'dm'::text);
 
 CREATE TABLE workflow.webhook_deliveries (
     webhook uuid NOT NULL,
@@ -3112,82 +3316,196 @@ INSERT INTO commitlog.consumers VALUES ('audit', true, true, false);
 INSERT INTO commitlog.consumers VALUES ('media', false, false, false);
 INSERT INTO commitlog.consumers VALUES ('workflow', true, false, false);
 
-INSERT INTO ingest.backup_state VALUES (1, '2026-12-29 19:06:31.383481+00');
+INSERT INTO ingest.backup_state VALUES (1, '2026-12-30 03:16:02.572718+00');
 
-INSERT INTO public.apiary_migrations VALUES (1, 0, true, '2026-12-29 19:06:31.034254');
-INSERT INTO public.apiary_migrations VALUES (2, 101, true, '2026-12-29 19:06:31.122075');
-INSERT INTO public.apiary_migrations VALUES (3, 102, true, '2026-12-29 19:06:31.13674');
-INSERT INTO public.apiary_migrations VALUES (4, 103, true, '2026-12-29 19:06:31.238014');
-INSERT INTO public.apiary_migrations VALUES (5, 104, true, '2026-12-29 19:06:31.26469');
-INSERT INTO public.apiary_migrations VALUES (6, 105, true, '2026-12-29 19:06:31.307162');
-INSERT INTO public.apiary_migrations VALUES (7, 106, true, '2026-12-29 19:06:31.348733');
-INSERT INTO public.apiary_migrations VALUES (8, 107, true, '2026-12-29 19:06:31.383481');
-INSERT INTO public.apiary_migrations VALUES (9, 108, true, '2026-12-29 19:06:31.389161');
-INSERT INTO public.apiary_migrations VALUES (10, 109, true, '2026-12-29 19:06:31.409056');
-INSERT INTO public.apiary_migrations VALUES (11, 110, true, '2026-12-29 19:06:31.432163');
-INSERT INTO public.apiary_migrations VALUES (12, 111, true, '2026-12-29 19:06:31.559774');
-INSERT INTO public.apiary_migrations VALUES (13, 112, true, '2026-12-29 19:06:31.563512');
-INSERT INTO public.apiary_migrations VALUES (14, 113, true, '2026-12-29 19:06:31.601665');
-INSERT INTO public.apiary_migrations VALUES (15, 114, true, '2026-12-29 19:06:31.612769');
-INSERT INTO public.apiary_migrations VALUES (16, 115, true, '2026-12-29 19:06:31.622904');
-INSERT INTO public.apiary_migrations VALUES (17, 117, true, '2026-12-29 19:06:31.638003');
-INSERT INTO public.apiary_migrations VALUES (18, 118, true, '2026-12-29 19:06:31.64361');
-INSERT INTO public.apiary_migrations VALUES (19, 119, true, '2026-12-29 19:06:31.655202');
-INSERT INTO public.apiary_migrations VALUES (20, 120, true, '2026-12-29 19:06:31.680156');
-INSERT INTO public.apiary_migrations VALUES (21, 121, true, '2026-12-29 19:06:31.704881');
-INSERT INTO public.apiary_migrations VALUES (22, 122, true, '2026-12-29 19:06:31.715295');
-INSERT INTO public.apiary_migrations VALUES (23, 123, true, '2026-12-29 19:06:31.734662');
-INSERT INTO public.apiary_migrations VALUES (24, 124, true, '2026-12-29 19:06:31.769886');
-INSERT INTO public.apiary_migrations VALUES (25, 125, true, '2026-12-29 19:06:31.775254');
-INSERT INTO public.apiary_migrations VALUES (26, 126, true, '2026-12-29 19:06:31.778677');
-INSERT INTO public.apiary_migrations VALUES (27, 127, true, '2026-12-29 19:06:31.790087');
-INSERT INTO public.apiary_migrations VALUES (28, 128, true, '2026-12-29 19:06:31.808067');
-INSERT INTO public.apiary_migrations VALUES (29, 129, true, '2026-12-29 19:06:31.81096');
-INSERT INTO public.apiary_migrations VALUES (30, 130, true, '2026-12-29 19:06:31.815104');
-INSERT INTO public.apiary_migrations VALUES (31, 131, true, '2026-12-29 19:06:31.827292');
-INSERT INTO public.apiary_migrations VALUES (32, 132, true, '2026-12-29 19:06:31.837308');
-INSERT INTO public.apiary_migrations VALUES (33, 133, true, '2026-12-29 19:06:31.83921');
-INSERT INTO public.apiary_migrations VALUES (34, 134, true, '2026-12-29 19:06:31.855708');
-INSERT INTO public.apiary_migrations VALUES (35, 135, true, '2026-12-29 19:06:31.859038');
-INSERT INTO public.apiary_migrations VALUES (36, 137, true, '2026-12-29 19:06:31.861002');
-INSERT INTO public.apiary_migrations VALUES (37, 138, true, '2026-12-29 19:06:31.876811');
-INSERT INTO public.apiary_migrations VALUES (38, 140, true, '2026-12-29 19:06:31.878952');
-INSERT INTO public.apiary_migrations VALUES (39, 141, true, '2026-12-29 19:06:31.895778');
-INSERT INTO public.apiary_migrations VALUES (40, 142, true, '2026-12-29 19:06:31.898985');
-INSERT INTO public.apiary_migrations VALUES (41, 143, true, '2026-12-29 19:06:31.914675');
-INSERT INTO public.apiary_migrations VALUES (42, 144, true, '2026-12-29 19:06:31.921923');
-INSERT INTO public.apiary_migrations VALUES (43, 145, true, '2026-12-29 19:06:31.925317');
-INSERT INTO public.apiary_migrations VALUES (44, 146, true, '2026-12-29 19:06:31.931315');
-INSERT INTO public.apiary_migrations VALUES (45, 147, true, '2026-12-29 19:06:31.933196');
-INSERT INTO public.apiary_migrations VALUES (46, 148, true, '2026-12-29 19:06:31.943855');
-INSERT INTO public.apiary_migrations VALUES (47, 149, true, '2026-12-29 19:06:31.946745');
-INSERT INTO public.apiary_migrations VALUES (48, 150, true, '2026-12-29 19:06:31.95112');
-INSERT INTO public.apiary_migrations VALUES (49, 154, true, '2026-12-29 19:06:31.982852');
-INSERT INTO public.apiary_migrations VALUES (50, 157, true, '2026-12-29 19:06:31.985865');
-INSERT INTO public.apiary_migrations VALUES (51, 158, true, '2026-12-29 19:06:31.99404');
-INSERT INTO public.apiary_migrations VALUES (52, 159, true, '2026-12-29 19:06:31.997934');
-INSERT INTO public.apiary_migrations VALUES (53, 160, true, '2026-12-29 19:06:32.003613');
-INSERT INTO public.apiary_migrations VALUES (54, 175, true, '2026-12-29 19:06:32.00967');
-INSERT INTO public.apiary_migrations VALUES (55, 176, true, '2026-12-29 19:06:32.012425');
-INSERT INTO public.apiary_migrations VALUES (56, 177, true, '2026-12-29 19:06:32.015736');
-INSERT INTO public.apiary_migrations VALUES (57, 178, true, '2026-12-29 19:06:32.197052');
-INSERT INTO public.apiary_migrations VALUES (58, 180, true, '2026-12-29 19:06:32.204826');
-INSERT INTO public.apiary_migrations VALUES (59, 183, true, '2026-12-29 19:06:32.214786');
-INSERT INTO public.apiary_migrations VALUES (60, 184, true, '2026-12-29 19:06:32.222681');
-INSERT INTO public.apiary_migrations VALUES (61, 185, true, '2026-12-29 19:06:32.229933');
-INSERT INTO public.apiary_migrations VALUES (62, 186, true, '2026-12-29 19:06:32.243015');
-INSERT INTO public.apiary_migrations VALUES (63, 187, true, '2026-12-29 19:06:32.247709');
-INSERT INTO public.apiary_migrations VALUES (64, 189, true, '2026-12-29 19:06:32.251612');
-INSERT INTO public.apiary_migrations VALUES (65, 194, true, '2026-12-29 19:06:32.254462');
+INSERT INTO public.apiary_definitions VALUES ('e3b1fc4acf2e9a0b1bdc1bd405c3405b');
+INSERT INTO public.apiary_definitions VALUES ('f7044b460791ef065eac4006a24ca3b6');
+INSERT INTO public.apiary_definitions VALUES ('afcbbddbb26c8763f4c695bdda6e958e');
+INSERT INTO public.apiary_definitions VALUES ('bcfdf7e3629ea9d692180ae9b7003bc2');
+INSERT INTO public.apiary_definitions VALUES ('fee270959ee01174f3ae3b46f12ed958');
+INSERT INTO public.apiary_definitions VALUES ('55d77a8d3eccee9996329d2057c5aa09');
+INSERT INTO public.apiary_definitions VALUES ('cef1f14ef3488ea443e47eebaeba28ff');
+INSERT INTO public.apiary_definitions VALUES ('d68ff0b04e877d3944b75f902022e6f4');
+INSERT INTO public.apiary_definitions VALUES ('1fe4618b0dc064d0c931149e6e720c6a');
+INSERT INTO public.apiary_definitions VALUES ('5bc30938b7c86669b2566e2f69ecf36c');
+INSERT INTO public.apiary_definitions VALUES ('88ef3d781584aced547f7b750c478b88');
+INSERT INTO public.apiary_definitions VALUES ('aea92ac93b31aceeda82b54c30b8ef2c');
+INSERT INTO public.apiary_definitions VALUES ('f51fb91ee05f0319613ec47746f120e6');
+INSERT INTO public.apiary_definitions VALUES ('584e45b61e875165b710f1e89f7cc945');
+INSERT INTO public.apiary_definitions VALUES ('42efa2e75b7bc6ce83aed0afcef7a80b');
+INSERT INTO public.apiary_definitions VALUES ('991378a8c6c46f64183d5eab2c47a8b4');
+INSERT INTO public.apiary_definitions VALUES ('da5958a3edf3a426eae26bc2afa8b2be');
+INSERT INTO public.apiary_definitions VALUES ('a50e7c2f1181e85daae3847e097ef596');
+INSERT INTO public.apiary_definitions VALUES ('265ca6e199c551a1a87acf18fcb82fdf');
+INSERT INTO public.apiary_definitions VALUES ('35aff4a68fc9bfb8d07f664351dc460f');
+INSERT INTO public.apiary_definitions VALUES ('5a0b05059ec670778f4db43600be2dc1');
+INSERT INTO public.apiary_definitions VALUES ('dc6a55d5667e6cf997232da94f310291');
+INSERT INTO public.apiary_definitions VALUES ('d40d05ba57badf507264951155ef23a2');
+INSERT INTO public.apiary_definitions VALUES ('650177af98d6cfd9a649433ab86160e9');
+INSERT INTO public.apiary_definitions VALUES ('36524311e164c5459de60b634105df7c');
+INSERT INTO public.apiary_definitions VALUES ('ace0242e83032e0224ab97a7faed05a9');
+INSERT INTO public.apiary_definitions VALUES ('5f809e9aa4b9c5284bac2f92c59c9813');
+INSERT INTO public.apiary_definitions VALUES ('c9ae32a8bd5a9a0f01b42bdef45824b9');
+INSERT INTO public.apiary_definitions VALUES ('6ef750fa0059f962831f96bd9b70aece');
+INSERT INTO public.apiary_definitions VALUES ('063b51681a6b948abf000d525bea9548');
+INSERT INTO public.apiary_definitions VALUES ('2cc9f4d58581a3f77e99432971fab013');
+INSERT INTO public.apiary_definitions VALUES ('3dac2d13c0750869a6f164edac01442d');
+INSERT INTO public.apiary_definitions VALUES ('b04349468d90c02d6604bbae85d4d4d3');
+INSERT INTO public.apiary_definitions VALUES ('411597243f944f1b507dd1c6ace209ce');
+INSERT INTO public.apiary_definitions VALUES ('b1fd489b434449f20e93ffde8d4f5e48');
+INSERT INTO public.apiary_definitions VALUES ('2f4d2f56d33c12e7bf322d85b41ffb33');
+INSERT INTO public.apiary_definitions VALUES ('ab294d331a47447e16deb04a97866a4e');
+INSERT INTO public.apiary_definitions VALUES ('91e79ef8ee2d234b7db0485ce4166e55');
+INSERT INTO public.apiary_definitions VALUES ('9b7fa7b9fc416db6f49f2b2ebd002c4a');
+INSERT INTO public.apiary_definitions VALUES ('01e5fd3e095df4cdba6afd47a6fbf210');
+INSERT INTO public.apiary_definitions VALUES ('dfd8dca229199ec9fc1b62a286b77652');
+INSERT INTO public.apiary_definitions VALUES ('e32f6673c338c55de59056a89ed5fd20');
+INSERT INTO public.apiary_definitions VALUES ('ff8856f7e7f065a5bd8fa967347d1ea2');
+INSERT INTO public.apiary_definitions VALUES ('ace222fad97eac72c9dfa24454846d1a');
+INSERT INTO public.apiary_definitions VALUES ('ec263e2a5b7ab1d32f06ad037b6bcb27');
+INSERT INTO public.apiary_definitions VALUES ('2c95245e73e1022716fda65a161a3f37');
+INSERT INTO public.apiary_definitions VALUES ('7cd797046c78d0b55141279de6c7d237');
+INSERT INTO public.apiary_definitions VALUES ('9dda81d85cbbe4a083e0d9c614433fae');
+INSERT INTO public.apiary_definitions VALUES ('a0fbc74412c48541227b135b1ea0bf66');
+INSERT INTO public.apiary_definitions VALUES ('88cafc10c176da7968b2540694bf0b4c');
+INSERT INTO public.apiary_definitions VALUES ('a6ff08baa10339d55cd7fbb017fc52cf');
+INSERT INTO public.apiary_definitions VALUES ('5dedc8da3e6f59abe5c87cbf15863353');
+INSERT INTO public.apiary_definitions VALUES ('dbd448d07ded6cc12a6d0e8be7fddf98');
+INSERT INTO public.apiary_definitions VALUES ('197867c2290b2fb1322b7cfe6750ef68');
+INSERT INTO public.apiary_definitions VALUES ('24d9be7bfbba2847b777b532b230867e');
+INSERT INTO public.apiary_definitions VALUES ('5df3446f6b38cae437654ad0ffe1772f');
+INSERT INTO public.apiary_definitions VALUES ('ea3057096103e1cebaa7f177a8615667');
+INSERT INTO public.apiary_definitions VALUES ('0cff62779b55596fcd10b6efab5d07b2');
+INSERT INTO public.apiary_definitions VALUES ('9dcbc23e985bd9897c2d143a49c2abe0');
+INSERT INTO public.apiary_definitions VALUES ('ff1cb367270fb7ed35f1684327416c55');
+INSERT INTO public.apiary_definitions VALUES ('238ec61950543b3d3db4e884827525dd');
+INSERT INTO public.apiary_definitions VALUES ('693da6fd20299e4408230b2f8509f8b8');
+INSERT INTO public.apiary_definitions VALUES ('82de92dd8e90408d95b0c635c7341a39');
+INSERT INTO public.apiary_definitions VALUES ('095cf553b38b64dcf00df35401530bde');
+INSERT INTO public.apiary_definitions VALUES ('5d7cd39837d786b295d7cdbb3f0324a1');
+INSERT INTO public.apiary_definitions VALUES ('c9435936df132ee50c627b6f2cb9f2ad');
+INSERT INTO public.apiary_definitions VALUES ('aa07ac4a21aad97ae40c08940403edcb');
+INSERT INTO public.apiary_definitions VALUES ('85aa535d02ba4cface0a06376d036686');
+INSERT INTO public.apiary_definitions VALUES ('1f47aa567b024235ca3f242863c574eb');
+INSERT INTO public.apiary_definitions VALUES ('1caff431c3fac4c14ac0796a8771f7e0');
+INSERT INTO public.apiary_definitions VALUES ('8ec44f5f9d47535a001a4f64cc3fab89');
+INSERT INTO public.apiary_definitions VALUES ('24cae0e0455f0e0d8d9bd51b2d2ae874');
+INSERT INTO public.apiary_definitions VALUES ('86e0b1fd558f236e77537e58fe7c7605');
+INSERT INTO public.apiary_definitions VALUES ('a8fa47bb2d0398d8b015b2447f512962');
+INSERT INTO public.apiary_definitions VALUES ('f0bb2a94bcef87a8bf948dda92400b44');
+INSERT INTO public.apiary_definitions VALUES ('9def35b38584b8afa90a3181c8487d3d');
+INSERT INTO public.apiary_definitions VALUES ('4a6de81ea44e53ff1fa2c04a9fdf1aba');
+INSERT INTO public.apiary_definitions VALUES ('f66ee763676bc84d09495be586575a8e');
+INSERT INTO public.apiary_definitions VALUES ('b567fad227a3ca69ee9ba740f8ea08ea');
+INSERT INTO public.apiary_definitions VALUES ('c217fa9134b4577efeb74ecd67a3f2c7');
+INSERT INTO public.apiary_definitions VALUES ('e6acee46bd30b1a0ac1836b2764128cf');
+INSERT INTO public.apiary_definitions VALUES ('833a3b44b70e5de6763b56b6714ca08c');
+INSERT INTO public.apiary_definitions VALUES ('423cf98f4907b43c39486bf45b4e6460');
+INSERT INTO public.apiary_definitions VALUES ('2767bece319791d42f7552e065cb6b06');
+INSERT INTO public.apiary_definitions VALUES ('2e40e8903fd0aaa1625a8dc9cd2d35d8');
+INSERT INTO public.apiary_definitions VALUES ('a2d5a5da712700150a3e6448aa93b0a6');
+INSERT INTO public.apiary_definitions VALUES ('a8118b53fe220984f54fed5aaacd7115');
+INSERT INTO public.apiary_definitions VALUES ('909226f52c6aa7bd515dc49186877661');
+INSERT INTO public.apiary_definitions VALUES ('3ad7a95364f422df383d20d21a8129f4');
+INSERT INTO public.apiary_definitions VALUES ('644040ca8eab307fbe807abeb0cb9aa1');
+INSERT INTO public.apiary_definitions VALUES ('fa476aa70c3d6ba6e251a0cc6137cd9e');
+INSERT INTO public.apiary_definitions VALUES ('cdd523d24841b10622e65c4e1c56a47c');
+INSERT INTO public.apiary_definitions VALUES ('a9353a454e7a76e5916fe78c36775e3d');
+INSERT INTO public.apiary_definitions VALUES ('2ae37510af9e9ddb65b7bff55a4bf938');
+INSERT INTO public.apiary_definitions VALUES ('d32a4c7007846b43ee977c9b8139a13e');
+INSERT INTO public.apiary_definitions VALUES ('02245d17e8ff2bc756c46cb779228cfe');
+INSERT INTO public.apiary_definitions VALUES ('99d9c85fb503022d4817c4566047003b');
+INSERT INTO public.apiary_definitions VALUES ('621853e7adcfc546096c15b7cb0f872d');
+INSERT INTO public.apiary_definitions VALUES ('f611fad111cec0d3d442a75629924152');
+INSERT INTO public.apiary_definitions VALUES ('c2ba788ec93336489ec62546ff36d860');
+INSERT INTO public.apiary_definitions VALUES ('64595e515b127f036a9494deb9fcf5ad');
+INSERT INTO public.apiary_definitions VALUES ('2be4d2ba173e29fe48404856363c0b4f');
+INSERT INTO public.apiary_definitions VALUES ('9be674c3d3f63d22c00d9f8ff3ea6f81');
+INSERT INTO public.apiary_definitions VALUES ('202db5a45808f01bf873a801aa012ccd');
+INSERT INTO public.apiary_definitions VALUES ('5a418652a2f3835db78b6514ef2231d3');
+INSERT INTO public.apiary_definitions VALUES ('b40dc1b4931f4387849027a388deae02');
+INSERT INTO public.apiary_definitions VALUES ('49b6917c513012abeab9d78cb9c0040d');
+INSERT INTO public.apiary_definitions VALUES ('1028a7b0ac82568e64f975c7b298da11');
+INSERT INTO public.apiary_definitions VALUES ('f9f1054f49300d886e2a3e188563f402');
+INSERT INTO public.apiary_definitions VALUES ('6c61b74cb8e7395a5ff999b35a122ea7');
+INSERT INTO public.apiary_definitions VALUES ('dbc69b34d52d44ec0b7eb42ae7432318');
+INSERT INTO public.apiary_definitions VALUES ('f976466238425284584907d5f56d2085');
+INSERT INTO public.apiary_definitions VALUES ('8976def8c0b28aedef9c6c0b43bdf027');
+INSERT INTO public.apiary_definitions VALUES ('33a678dd96c57d54aa95c0ba2aaf91a6');
+INSERT INTO public.apiary_definitions VALUES ('08f4ec8e761d0d2a0f51c1616a054c50');
+INSERT INTO public.apiary_definitions VALUES ('b4d44d424fda8a7b9f3c1dd8f8ce48ad');
+INSERT INTO public.apiary_definitions VALUES ('81a6fff7f08c0b6b23e9273ea87c388f');
+INSERT INTO public.apiary_definitions VALUES ('81b897b8d0aefe699949869918542965');
+INSERT INTO public.apiary_definitions VALUES ('60c63883bbc7ce7d1d89da4efac842a0');
+INSERT INTO public.apiary_definitions VALUES ('70f61df492d15d25ed833a1157493b86');
+INSERT INTO public.apiary_definitions VALUES ('8554ae73be3e6fda76124c76aa070bf4');
+INSERT INTO public.apiary_definitions VALUES ('21c24c22d78059340672437b6da88164');
+INSERT INTO public.apiary_definitions VALUES ('e9c0465ff21e4c37b2a8b08eab20f35b');
+INSERT INTO public.apiary_definitions VALUES ('cebb0d2faa7a5d6b3e1bcf7dde87a0c9');
+INSERT INTO public.apiary_definitions VALUES ('1d4c45ae10acf53625ec1153f8f73598');
+INSERT INTO public.apiary_definitions VALUES ('aba5a3ede76212cf4f313a83cc3b7caa');
+INSERT INTO public.apiary_definitions VALUES ('485601d328ff52b847d652cc4fe842af');
+INSERT INTO public.apiary_definitions VALUES ('da12df2355e2b129f2a53171ad5517ec');
+INSERT INTO public.apiary_definitions VALUES ('61b99b4ac488dd9c7143c19d72e13a3c');
+INSERT INTO public.apiary_definitions VALUES ('4852cb36f6f47022e246827357309424');
+INSERT INTO public.apiary_definitions VALUES ('5f7942b41c905bffdad30650d55fb916');
+INSERT INTO public.apiary_definitions VALUES ('428f1f12dbc52e85aa389c53a56b9427');
+INSERT INTO public.apiary_definitions VALUES ('82baf038e92d3cc4a16ed4e9ec1da2d7');
+INSERT INTO public.apiary_definitions VALUES ('c770b5035519e12af523e6940c06abe7');
+INSERT INTO public.apiary_definitions VALUES ('5557ea26834a2fd54b26512286e49eeb');
+INSERT INTO public.apiary_definitions VALUES ('d518e737112a0dfd2f5703c0b845ee5c');
+INSERT INTO public.apiary_definitions VALUES ('ce743e2cc3fd99ab97c37bf5422ad65d');
+INSERT INTO public.apiary_definitions VALUES ('1ea891fb1d49b9e0c69616fba72edb98');
+INSERT INTO public.apiary_definitions VALUES ('472631bb005ded727a912be7e4812c4c');
+INSERT INTO public.apiary_definitions VALUES ('9e061380182b0a3a0c31f4cd38a85380');
+INSERT INTO public.apiary_definitions VALUES ('4fe4ddcff1d7ec7807768a7296a00af0');
+INSERT INTO public.apiary_definitions VALUES ('74402e1dc5c3ad7bee16d324553ad57c');
+INSERT INTO public.apiary_definitions VALUES ('e7e912b7b66df516820ddbe6a8d87f07');
+INSERT INTO public.apiary_definitions VALUES ('e3985b133158169693bbdcdc4aa9a64e');
+INSERT INTO public.apiary_definitions VALUES ('2e10d745a8c7fef5f471691b43624cbb');
+INSERT INTO public.apiary_definitions VALUES ('f86366ae9f58b2079db1c95bef2596df');
+INSERT INTO public.apiary_definitions VALUES ('1612e1386d124ff9ecdf27cab133cdb9');
+INSERT INTO public.apiary_definitions VALUES ('c34bdc92ba418620c2514264296f545a');
+INSERT INTO public.apiary_definitions VALUES ('36702851dfb92067bd844c7ac7f7c29c');
+INSERT INTO public.apiary_definitions VALUES ('0a437cd24479845e869e7e85cc26d362');
+INSERT INTO public.apiary_definitions VALUES ('cb2118fc712ccbbf98e5464943b704df');
+INSERT INTO public.apiary_definitions VALUES ('65a907afea9b438cddfef4b285d59235');
+INSERT INTO public.apiary_definitions VALUES ('a756b5816a1030ae68c2577c98dadffe');
+INSERT INTO public.apiary_definitions VALUES ('d694ad1a8b2a32a25f71c9b51b04250f');
+INSERT INTO public.apiary_definitions VALUES ('89fbcd72b7e40c2b7a475b8a8eb896d2');
+INSERT INTO public.apiary_definitions VALUES ('6b4a14b1b29433680df2606b05867fbe');
+INSERT INTO public.apiary_definitions VALUES ('69e341cf42336bffbd394cf5274cc891');
+INSERT INTO public.apiary_definitions VALUES ('0f9d6c6e55fb3c6251d6c991497e2dfc');
+INSERT INTO public.apiary_definitions VALUES ('49af5ddef0e2ac8493b391276d3136be');
+INSERT INTO public.apiary_definitions VALUES ('b1b6d4a43f85ba27d9d4c819bcceb9c2');
+INSERT INTO public.apiary_definitions VALUES ('cf33471545cc20e216fde82a6eb0870e');
+INSERT INTO public.apiary_definitions VALUES ('b95c2cbbb64a81a95846e452032a94a3');
+INSERT INTO public.apiary_definitions VALUES ('fcd57a306bbca9bb7c673c0232d702db');
+INSERT INTO public.apiary_definitions VALUES ('5dc45215707c46340eec00cc5c38eade');
+INSERT INTO public.apiary_definitions VALUES ('735f2000c8f09231be2d8ed62f4a7585');
+INSERT INTO public.apiary_definitions VALUES ('60bfeb781eed8dd317abfde9f8d14886');
+INSERT INTO public.apiary_definitions VALUES ('132c1e8b0096caae27f7e02c0857bd10');
+INSERT INTO public.apiary_definitions VALUES ('e4948b165d029d13319055080278e0db');
+INSERT INTO public.apiary_definitions VALUES ('58e4af211d935305b7fc2e76b530c139');
 
-INSERT INTO workflow.river_migration VALUES ('main', 1, '2026-12-29 19:06:31.487135+00');
-INSERT INTO workflow.river_migration VALUES ('main', 2, '2026-12-29 19:06:31.494778+00');
-INSERT INTO workflow.river_migration VALUES ('main', 3, '2026-12-29 19:06:31.511922+00');
-INSERT INTO workflow.river_migration VALUES ('main', 4, '2026-12-29 19:06:31.514309+00');
-INSERT INTO workflow.river_migration VALUES ('main', 5, '2026-12-29 19:06:31.523923+00');
-INSERT INTO workflow.river_migration VALUES ('main', 6, '2026-12-29 19:06:31.541102+00');
-INSERT INTO workflow.river_migration VALUES ('main', 7, '2026-12-29 19:06:31.544926+00');
-INSERT INTO workflow.river_migration VALUES ('main', 8, '2026-12-29 19:06:31.557051+00');
+INSERT INTO public.apiary_migrations VALUES (1, 0, true, '2026-12-30 03:16:01.974671');
+INSERT INTO public.apiary_migrations VALUES (2, 111, true, '2026-12-30 03:16:02.565066');
+INSERT INTO public.apiary_migrations VALUES (3, 194, true, '2026-12-30 03:16:02.572718');
+INSERT INTO public.apiary_migrations VALUES (4, 195, true, '2026-12-30 03:16:04.619476');
+INSERT INTO public.apiary_migrations VALUES (5, 198, true, '2026-12-30 03:16:04.628032');
+INSERT INTO public.apiary_migrations VALUES (6, 210, true, '2026-12-30 03:16:04.641123');
+INSERT INTO public.apiary_migrations VALUES (7, 230, true, '2026-12-30 03:16:04.67616');
+INSERT INTO public.apiary_migrations VALUES (8, 231, true, '2026-12-30 03:16:04.701318');
+INSERT INTO public.apiary_migrations VALUES (9, 233, true, '2026-12-30 03:16:05.517259');
+
+INSERT INTO workflow.river_migration VALUES ('main', 1, '2026-12-30 03:16:02.053013+00');
+INSERT INTO workflow.river_migration VALUES ('main', 2, '2026-12-30 03:16:02.106874+00');
+INSERT INTO workflow.river_migration VALUES ('main', 3, '2026-12-30 03:16:02.22976+00');
+INSERT INTO workflow.river_migration VALUES ('main', 4, '2026-12-30 03:16:02.238805+00');
+INSERT INTO workflow.river_migration VALUES ('main', 5, '2026-12-30 03:16:02.306023+00');
+INSERT INTO workflow.river_migration VALUES ('main', 6, '2026-12-30 03:16:02.404419+00');
+INSERT INTO workflow.river_migration VALUES ('main', 7, '2026-12-30 03:16:02.46543+00');
+INSERT INTO workflow.river_migration VALUES ('main', 8, '2026-12-30 03:16:02.561165+00');
 
 SELECT pg_catalog.setval('commitlog.audit_records_id_seq', 1, false);
 
@@ -3203,7 +3521,9 @@ SELECT pg_catalog.setval('ingest.communities_id_seq', 1, false);
 
 SELECT pg_catalog.setval('ingest.moderation_actions_id_seq', 1, false);
 
-SELECT pg_catalog.setval('public.apiary_migrations_id_seq', 65, true);
+SELECT pg_catalog.setval('public.apiary_migrations_id_seq', 9, true);
+
+SELECT pg_catalog.setval('search.backlog_position_seq', 1, false);
 
 SELECT pg_catalog.setval('search.deletions_position_seq', 1, false);
 
@@ -3424,8 +3744,14 @@ ALTER TABLE ONLY media.packs
 ALTER TABLE ONLY media.repositories
     ADD CONSTRAINT repositories_pkey PRIMARY KEY (name, community_id);
 
+ALTER TABLE ONLY public.apiary_definitions
+    ADD CONSTRAINT apiary_definitions_pkey PRIMARY KEY (hash);
+
 ALTER TABLE ONLY public.apiary_migrations
     ADD CONSTRAINT apiary_migrations_pkey PRIMARY KEY (id);
+
+ALTER TABLE ONLY search.backlog
+    ADD CONSTRAINT backlog_pkey PRIMARY KEY ("position");
 
 ALTER TABLE ONLY search.deletions
     ADD CONSTRAINT deletions_pkey PRIMARY KEY ("position");
@@ -3829,7 +4155,9 @@ CREATE TRIGGER forget_thread AFTER DELETE ON ingest.reply_counts FOR EACH ROW EX
 
 CREATE TRIGGER hold_event AFTER DELETE ON ingest.events FOR EACH ROW WHEN (((old.kind <> ALL (ARRAY[3, 30078, 30618])) AND ((old.kind < 10000) OR (old.kind > 19999)) AND ((old.kind < 39000) OR (old.kind > 39009)) AND (current_setting('apiary.restoring'::text, true) IS DISTINCT FROM 'on'::text))) EXECUTE FUNCTION ingest.hold_event();
 
-CREATE TRIGGER record_deletion AFTER DELETE ON ingest.events FOR EACH ROW WHEN ((old.kind = ANY (ARRAY[0, 1, 9, 11, 1063, 1111, 1618, 1621, 30023, 40002, 40003, 45001, 45003]))) EXECUTE FUNCTION search.record_deletion();
+CREATE TRIGGER record_backlog AFTER INSERT ON ingest.events FOR EACH ROW WHEN ((new.kind = ANY (ARRAY[40008, 40100]))) EXECUTE FUNCTION search.record_backlog();
+
+CREATE TRIGGER record_deletion AFTER DELETE ON ingest.events FOR EACH ROW WHEN ((old.kind = ANY (ARRAY[0, 1, 9, 11, 1063, 1111, 1618, 1621, 30023, 40002, 40003, 40008, 40100, 45001, 45003]))) EXECUTE FUNCTION search.record_deletion();
 
 CREATE TRIGGER remove_event AFTER DELETE ON ingest.events FOR EACH ROW EXECUTE FUNCTION commitlog.remove_event();
 
@@ -4186,12 +4514,90 @@ REVOKE ALL ON FUNCTION commitlog.requeue_dead_letters(consumer_name text) FROM P
 REVOKE ALL ON FUNCTION commitlog.resolve(community bigint, history bigint, seq bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION commitlog.resolve(community bigint, history bigint, seq bigint) TO apiary_search;
 
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.address_tombstones TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.addresses TO apiary_ingest;
+GRANT SELECT ON TABLE ingest.addresses TO apiary_search;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.agents TO apiary_ingest;
+GRANT SELECT ON TABLE ingest.agents TO apiary_search;
+GRANT SELECT ON TABLE ingest.agents TO apiary_media;
+
 REVOKE ALL ON FUNCTION ingest.backup_running() FROM PUBLIC;
 GRANT ALL ON FUNCTION ingest.backup_running() TO apiary_media;
 
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.banned_events TO apiary_ingest;
+GRANT SELECT ON TABLE ingest.banned_events TO apiary_search;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.banned_pubkeys TO apiary_ingest;
+GRANT SELECT ON TABLE ingest.banned_pubkeys TO apiary_search;
+
 REVOKE ALL ON FUNCTION ingest.begin_backup() FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION ingest.upgrade_credentials(community bigint) FROM PUBLIC;
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.channel_members TO apiary_ingest;
+GRANT SELECT ON TABLE ingest.channel_members TO apiary_search;
+GRANT SELECT ON TABLE ingest.channel_members TO apiary_media;
+
+GRANT USAGE ON SEQUENCE ingest.channel_versions TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.channels TO apiary_ingest;
+GRANT SELECT ON TABLE ingest.channels TO apiary_search;
+GRANT SELECT ON TABLE ingest.channels TO apiary_media;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.commands TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.communities TO apiary_ingest;
+GRANT SELECT ON TABLE ingest.communities TO apiary_search;
+GRANT SELECT ON TABLE ingest.communities TO apiary_media;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.community_members TO apiary_ingest;
+GRANT SELECT ON TABLE ingest.community_members TO apiary_search;
+GRANT SELECT ON TABLE ingest.community_members TO apiary_media;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.credentials TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.events TO apiary_ingest;
+GRANT SELECT ON TABLE ingest.events TO apiary_search;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.group_channels TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.group_grants TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.group_members TO apiary_ingest;
+GRANT SELECT ON TABLE ingest.group_members TO apiary_search;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.groups TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.hosted_agents TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.huddle_chats TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.huddles TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.leases TO apiary_ingest;
+GRANT SELECT ON TABLE ingest.leases TO apiary_search;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.people TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.read_positions TO apiary_ingest;
+GRANT SELECT ON TABLE ingest.read_positions TO apiary_search;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.replies TO apiary_ingest;
+GRANT SELECT ON TABLE ingest.replies TO apiary_search;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.reply_counts TO apiary_ingest;
+GRANT SELECT ON TABLE ingest.reply_counts TO apiary_search;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.report_decisions TO apiary_ingest;
+GRANT SELECT ON TABLE ingest.report_decisions TO apiary_search;
+
+GRANT SELECT,INSERT,DELETE ON TABLE ingest.revoked_agents TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.scim_members TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.tombstones TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.turns TO apiary_ingest;
 
 REVOKE ALL ON FUNCTION media.blob_changed() FROM PUBLIC;
 
@@ -4207,6 +4613,10 @@ GRANT ALL ON FUNCTION media.lock_community(community bigint) TO apiary_media;
 
 REVOKE ALL ON FUNCTION media.pack_changed() FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION media.readers_may_clone(community bigint, channel bigint, thread bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION media.readers_may_clone(community bigint, channel bigint, thread bigint) TO apiary_media;
+GRANT ALL ON FUNCTION media.readers_may_clone(community bigint, channel bigint, thread bigint) TO apiary_ingest;
+
 REVOKE ALL ON FUNCTION media.release_blocked(community bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION media.release_blocked(community bigint) TO apiary_ingest;
 
@@ -4220,6 +4630,8 @@ GRANT ALL ON FUNCTION public.apiary_oldest_version(OUT migration bigint, OUT rel
 
 REVOKE ALL ON FUNCTION search.lock_documents(community bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION search.lock_documents(community bigint) TO apiary_search;
+
+REVOKE ALL ON FUNCTION search.record_backlog() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION search.record_deletion() FROM PUBLIC;
 
@@ -4239,6 +4651,12 @@ GRANT ALL ON FUNCTION workflow.channel_role(community bigint, channel bigint, us
 REVOKE ALL ON FUNCTION workflow.community_role(community bigint, user_key bytea) FROM PUBLIC;
 GRANT ALL ON FUNCTION workflow.community_role(community bigint, user_key bytea) TO apiary_workflow;
 
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.definitions TO apiary_workflow;
+GRANT SELECT,INSERT,UPDATE ON TABLE workflow.definitions TO apiary_ingest;
+
+REVOKE ALL ON FUNCTION workflow.has_reminder(community bigint, user_key bytea, reminder bytea) FROM PUBLIC;
+GRANT ALL ON FUNCTION workflow.has_reminder(community bigint, user_key bytea, reminder bytea) TO apiary_workflow;
+
 REVOKE ALL ON FUNCTION workflow.is_revoked(community bigint, made_by text) FROM PUBLIC;
 GRANT ALL ON FUNCTION workflow.is_revoked(community bigint, made_by text) TO apiary_workflow;
 GRANT ALL ON FUNCTION workflow.is_revoked(community bigint, made_by text) TO apiary_ingest;
@@ -4246,12 +4664,43 @@ GRANT ALL ON FUNCTION workflow.is_revoked(community bigint, made_by text) TO api
 REVOKE ALL ON FUNCTION workflow.is_unread(community bigint, channel bigint, user_key bytea, message bytea) FROM PUBLIC;
 GRANT ALL ON FUNCTION workflow.is_unread(community bigint, channel bigint, user_key bytea, message bytea) TO apiary_workflow;
 
+GRANT SELECT ON TABLE workflow.live_definitions TO apiary_workflow;
+GRANT SELECT ON TABLE workflow.live_definitions TO apiary_ingest;
+
 REVOKE ALL ON FUNCTION workflow.person(community bigint, user_key bytea) FROM PUBLIC;
 GRANT ALL ON FUNCTION workflow.person(community bigint, user_key bytea) TO apiary_workflow;
 GRANT ALL ON FUNCTION workflow.person(community bigint, user_key bytea) TO apiary_ingest;
 
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.devices TO apiary_workflow;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.email_addresses TO apiary_workflow;
+
+GRANT SELECT(community_id) ON TABLE workflow.email_addresses TO apiary_ingest;
+
+GRANT SELECT(pubkey) ON TABLE workflow.email_addresses TO apiary_ingest;
+
+GRANT SELECT(made_by),UPDATE(made_by) ON TABLE workflow.email_addresses TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.subscribers TO apiary_workflow;
+
+GRANT SELECT ON TABLE workflow.reachable_subscribers TO apiary_workflow;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.event_tags TO apiary_ingest;
+GRANT SELECT ON TABLE ingest.event_tags TO apiary_search;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.vanished TO apiary_ingest;
+GRANT SELECT ON TABLE ingest.vanished TO apiary_search;
+GRANT SELECT ON TABLE ingest.vanished TO apiary_media;
+
+GRANT SELECT ON TABLE workflow.recent_messages TO apiary_workflow;
+
 REVOKE ALL ON FUNCTION workflow.thread_followers(community bigint, channel bigint, root bytea, upto bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION workflow.thread_followers(community bigint, channel bigint, root bytea, upto bigint) TO apiary_workflow;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.versions TO apiary_workflow;
+GRANT SELECT,INSERT ON TABLE workflow.versions TO apiary_ingest;
+
+GRANT SELECT ON TABLE workflow.webhook_channels TO apiary_workflow;
 
 GRANT SELECT,INSERT ON TABLE audit.blocks TO apiary_audit;
 
@@ -4266,10 +4715,6 @@ GRANT INSERT(size) ON TABLE audit.checkpoints TO apiary_audit;
 GRANT INSERT(note) ON TABLE audit.checkpoints TO apiary_audit;
 
 GRANT INSERT(hashes) ON TABLE audit.checkpoints TO apiary_audit;
-
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.communities TO apiary_ingest;
-GRANT SELECT ON TABLE ingest.communities TO apiary_search;
-GRANT SELECT ON TABLE ingest.communities TO apiary_media;
 
 GRANT SELECT ON TABLE audit.communities TO apiary_audit;
 
@@ -4303,15 +4748,6 @@ GRANT SELECT,DELETE,UPDATE ON TABLE commitlog.purges TO apiary_audit;
 GRANT SELECT,DELETE,UPDATE ON TABLE commitlog.purges TO apiary_workflow;
 GRANT SELECT,DELETE,UPDATE ON TABLE commitlog.purges TO apiary_media;
 
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.address_tombstones TO apiary_ingest;
-
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.addresses TO apiary_ingest;
-GRANT SELECT ON TABLE ingest.addresses TO apiary_search;
-
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.agents TO apiary_ingest;
-GRANT SELECT ON TABLE ingest.agents TO apiary_search;
-GRANT SELECT ON TABLE ingest.agents TO apiary_media;
-
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.allowed_kinds TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.allowed_kinds TO apiary_search;
 
@@ -4332,12 +4768,6 @@ GRANT SELECT ON TABLE ingest.attachments TO apiary_media;
 
 GRANT SELECT ON TABLE ingest.backup_state TO apiary_ingest;
 
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.banned_events TO apiary_ingest;
-GRANT SELECT ON TABLE ingest.banned_events TO apiary_search;
-
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.banned_pubkeys TO apiary_ingest;
-GRANT SELECT ON TABLE ingest.banned_pubkeys TO apiary_search;
-
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.blocked_networks TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.blocked_networks TO apiary_search;
 
@@ -4346,51 +4776,15 @@ GRANT SELECT ON TABLE ingest.channel_files TO apiary_media;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.channel_invites TO apiary_ingest;
 
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.channel_members TO apiary_ingest;
-GRANT SELECT ON TABLE ingest.channel_members TO apiary_search;
-GRANT SELECT ON TABLE ingest.channel_members TO apiary_media;
-
-GRANT USAGE ON SEQUENCE ingest.channel_versions TO apiary_ingest;
-
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.channels TO apiary_ingest;
-GRANT SELECT ON TABLE ingest.channels TO apiary_search;
-GRANT SELECT ON TABLE ingest.channels TO apiary_media;
-
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.commands TO apiary_ingest;
-
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.community_deletions TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.community_hosts TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.community_hosts TO apiary_search;
 
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.community_members TO apiary_ingest;
-GRANT SELECT ON TABLE ingest.community_members TO apiary_search;
-GRANT SELECT ON TABLE ingest.community_members TO apiary_media;
-
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.credentials TO apiary_ingest;
-
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.decided_reports TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.decided_reports TO apiary_search;
 
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.events TO apiary_ingest;
-GRANT SELECT ON TABLE ingest.events TO apiary_search;
-
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.hosted_agents TO apiary_ingest;
-
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.invites TO apiary_ingest;
-
-GRANT SELECT,INSERT,DELETE ON TABLE ingest.revoked_agents TO apiary_ingest;
-
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.definitions TO apiary_workflow;
-GRANT SELECT,INSERT,UPDATE ON TABLE workflow.definitions TO apiary_ingest;
-
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.email_addresses TO apiary_workflow;
-
-GRANT SELECT(community_id) ON TABLE workflow.email_addresses TO apiary_ingest;
-
-GRANT SELECT(pubkey) ON TABLE workflow.email_addresses TO apiary_ingest;
-
-GRANT SELECT(made_by),UPDATE(made_by) ON TABLE workflow.email_addresses TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.webhooks TO apiary_workflow;
 
@@ -4408,9 +4802,6 @@ GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.deleted_channels TO apiary_ing
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.device_logins TO apiary_ingest;
 
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.leases TO apiary_ingest;
-GRANT SELECT ON TABLE ingest.leases TO apiary_search;
-
 GRANT SELECT ON TABLE ingest.effective_bans TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.effective_bans TO apiary_search;
 GRANT SELECT ON TABLE ingest.effective_bans TO apiary_media;
@@ -4425,29 +4816,13 @@ GRANT SELECT ON TABLE ingest.timeouts TO apiary_search;
 GRANT SELECT ON TABLE ingest.effective_timeouts TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.effective_timeouts TO apiary_media;
 
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.event_tags TO apiary_ingest;
-GRANT SELECT ON TABLE ingest.event_tags TO apiary_search;
-
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.event_usage TO apiary_ingest;
-
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.group_channels TO apiary_ingest;
-
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.group_grants TO apiary_ingest;
-
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.group_members TO apiary_ingest;
-GRANT SELECT ON TABLE ingest.group_members TO apiary_search;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.group_syncs TO apiary_ingest;
 
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.groups TO apiary_ingest;
-
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.held_events TO apiary_ingest;
 
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.huddle_chats TO apiary_ingest;
-
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.huddle_peers TO apiary_ingest;
-
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.huddles TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.identity_providers TO apiary_ingest;
 
@@ -4458,47 +4833,26 @@ GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.key_notices TO apiary_ingest;
 GRANT SELECT,INSERT,DELETE ON TABLE ingest.moderation_actions TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.moderation_actions TO apiary_search;
 
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.people TO apiary_ingest;
-
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.prompt_cursors TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.reactions TO apiary_ingest;
-
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.read_positions TO apiary_ingest;
-GRANT SELECT ON TABLE ingest.read_positions TO apiary_search;
 
 GRANT SELECT,INSERT,UPDATE ON TABLE ingest.relay_keys TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.reminders TO apiary_ingest;
 
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.replies TO apiary_ingest;
-GRANT SELECT ON TABLE ingest.replies TO apiary_search;
-
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.reply_counts TO apiary_ingest;
-GRANT SELECT ON TABLE ingest.reply_counts TO apiary_search;
-
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.report_decisions TO apiary_ingest;
-GRANT SELECT ON TABLE ingest.report_decisions TO apiary_search;
-
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.scim_members TO apiary_ingest;
-
 GRANT SELECT ON TABLE ingest.shown_names TO apiary_ingest;
-
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.tombstones TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.transfer_approvals TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.turn_approvals TO apiary_ingest;
 
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.turns TO apiary_ingest;
+GRANT SELECT ON TABLE ingest.usable_credentials TO apiary_ingest;
+GRANT SELECT ON TABLE ingest.usable_credentials TO apiary_media;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.used_auth_events TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.used_operator_auth_events TO apiary_ingest;
-
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.vanished TO apiary_ingest;
-GRANT SELECT ON TABLE ingest.vanished TO apiary_search;
-GRANT SELECT ON TABLE ingest.vanished TO apiary_media;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.verified_emails TO apiary_ingest;
 
@@ -4532,6 +4886,8 @@ GRANT SELECT ON TABLE media.repository_members TO apiary_media;
 GRANT SELECT ON TABLE media.turn_repositories TO apiary_media;
 GRANT SELECT ON TABLE media.turn_repositories TO apiary_ingest;
 
+GRANT SELECT,DELETE,UPDATE ON TABLE search.backlog TO apiary_search;
+
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE search.deletions TO apiary_search;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE search.documents TO apiary_search;
@@ -4557,16 +4913,11 @@ GRANT SELECT ON TABLE workflow.channel_moderators TO apiary_workflow;
 
 GRANT SELECT ON TABLE workflow.communities TO apiary_workflow;
 
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.devices TO apiary_workflow;
-
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.digest_items TO apiary_workflow;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.email_codes TO apiary_workflow;
 
 GRANT SELECT ON TABLE workflow.group_members TO apiary_workflow;
-
-GRANT SELECT ON TABLE workflow.live_definitions TO apiary_workflow;
-GRANT SELECT ON TABLE workflow.live_definitions TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.webhook_threads TO apiary_workflow;
 
@@ -4579,12 +4930,6 @@ GRANT SELECT ON TABLE workflow.overdue_leases TO apiary_workflow;
 GRANT SELECT ON TABLE workflow.provider_addresses TO apiary_workflow;
 
 GRANT SELECT ON TABLE workflow.quotas TO apiary_workflow;
-
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.subscribers TO apiary_workflow;
-
-GRANT SELECT ON TABLE workflow.reachable_subscribers TO apiary_workflow;
-
-GRANT SELECT ON TABLE workflow.recent_messages TO apiary_workflow;
 
 GRANT SELECT ON TABLE workflow.replies TO apiary_workflow;
 
@@ -4609,10 +4954,5 @@ GRANT SELECT(made_by) ON TABLE workflow.secrets TO apiary_ingest;
 GRANT SELECT ON TABLE workflow.sessions TO apiary_workflow;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.skips TO apiary_workflow;
-
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.versions TO apiary_workflow;
-GRANT SELECT,INSERT ON TABLE workflow.versions TO apiary_ingest;
-
-GRANT SELECT ON TABLE workflow.webhook_channels TO apiary_workflow;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.webhook_deliveries TO apiary_workflow;
