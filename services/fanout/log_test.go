@@ -161,7 +161,7 @@ func TestSubscribe_SkipsEventsUpToItsPosition(t *testing.T) {
 	g := c.follow(withoutPoll)
 	known := c.event("hive")
 	delayed := c.search.commit(known)
-	g.send(subscribe(2, "hive", chats))
+	g.send(subscribe(2, "hive", chats, moved)) // a new one would wait for the feed
 	g.requireAttached(2)
 	c.notify(subject.Log(community), delayed)
 	g.requireDelivery(known, 1)

@@ -6,7 +6,7 @@
 //
 // Each community has one feed, with a position in the log. A caught-up subscription shares that
 // position. Any other subscription has its own, which may be behind the feed, ahead of it, or in
-// another database history.
+// another database history. A new one that is ahead joins only when the feed has reached it.
 //
 // A batch is a range of the log. It comes from NATS or from LogService.ReadLog, and it advances
 // every position that lies in its range. Subscriptions that are behind therefore share reads, and

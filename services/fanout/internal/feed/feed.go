@@ -45,6 +45,7 @@ type feed struct {
 	movedFirst bool         // whether moved subscriptions have the next read
 	events     uint64       // the number of the event being dispatched
 	reading    *catchUpRead // nil unless one is in progress
+	ahead      []*Subscribe // they start after position
 	waiting    []*Subscribe // for the next check
 	checking   bool         // a check of new subscriptions is in progress
 
@@ -74,7 +75,7 @@ func (f *feed) run(ctx context.Context) {
 		if err != nil {
 			f.dropAll(ctx, fault.Overloaded, "internal error")
 		}
-		if len(f.peers) == 0 && len(f.waiting) == 0 && !f.checking && f.set.retire(f) {
+		if len(f.peers) == 0 && len(f.ahead) == 0 && len(f.waiting) == 0 && !f.checking && f.set.retire(f) {
 			return
 		}
 		if !busy {
@@ -132,17 +133,11 @@ func (f *feed) step(ctx context.Context) bool {
 		f.checking = false
 		f.admit(in.checked)
 	}
-	// A client may close a subscription as soon as its replacement is confirmed. One that starts after
-	// the feed's position therefore joins after the messages, which the old one must still receive.
-	var ahead []*Subscribe
 	for _, c := range in.commands {
-		switch {
-		case c.subscribe == nil:
-			f.unsubscribe(c.unsubscribe)
-		case len(f.peers) > 0 && !f.position.reached(positionOf(c.subscribe.After)):
-			ahead = append(ahead, c.subscribe)
-		default:
+		if c.subscribe != nil {
 			f.join(c.subscribe)
+		} else {
+			f.unsubscribe(c.unsubscribe)
 		}
 	}
 	f.checkWaiting(ctx)
@@ -151,10 +146,9 @@ func (f *feed) step(ctx context.Context) bool {
 	}
 	for _, m := range in.messages {
 		f.receive(ctx, m)
+		f.joinReached()
 	}
-	for _, c := range ahead {
-		f.join(c)
-	}
+	f.joinReached()
 	f.checkWaiting(ctx)
 	if in.tick {
 		f.tick(ctx, in.head)
@@ -164,6 +158,9 @@ func (f *feed) step(ctx context.Context) bool {
 		return false
 	case f.behind:
 		f.repair(ctx)
+		if !f.behind {
+			f.joinAll()
+		}
 		return true
 	}
 	f.admitCaughtUp()
@@ -202,7 +199,7 @@ func (f *feed) tick(ctx context.Context, head *commonv1.Position) {
 	if f.set.isolated.Load() {
 		f.dropAll(ctx, fault.Overloaded, "node cannot follow the log")
 	}
-	f.behind = f.behind || head != nil && !f.position.reached(positionOf(head))
+	f.behind = f.behind || len(f.ahead) > 0 || head != nil && !f.position.reached(positionOf(head))
 	for _, gw := range f.peers {
 		if gw.watermark != f.position {
 			gw.watermark = f.position

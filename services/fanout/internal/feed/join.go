@@ -18,10 +18,44 @@ type joiners struct {
 // quietAfter is the time without an event in any channel after which a feed has no deliveries to protect.
 const quietAfter = time.Minute
 
-// join queues a new subscription for checkWaiting. A moved one is added at once, because a failover
+// join adds a subscription once the feed has reached its position, which normally takes milliseconds. A
+// client may close a subscription as soon as its replacement is confirmed, so the old one must have received
+// every event that the new one starts after.
+func (f *feed) join(c *Subscribe) {
+	if f.isAhead(c) && len(f.ahead) < maxCommands {
+		f.ahead = append(f.ahead, c)
+		return
+	}
+	f.enqueue(c)
+}
+
+func (f *feed) isAhead(c *Subscribe) bool {
+	start := positionOf(c.After)
+	return !c.Moved && len(f.peers) > 0 && start.history == f.position.history && start.seq > f.position.seq
+}
+
+// joinReached adds the subscriptions that are no longer ahead.
+func (f *feed) joinReached() {
+	ahead := f.ahead
+	f.ahead = nil
+	for _, c := range ahead {
+		f.join(c)
+	}
+}
+
+// joinAll adds all subscriptions that were ahead. The feed must just have read the log to its end, so one
+// that is still ahead has a position that a failover has lost. Catching up then ends it.
+func (f *feed) joinAll() {
+	for _, c := range f.ahead {
+		f.enqueue(c)
+	}
+	f.ahead = nil
+}
+
+// enqueue queues a new subscription for checkWaiting. A moved one is added at once, because a failover
 // brings more of them than a few calls could check. So is one in a quiet community, which may end
 // before any event needs its check.
-func (f *feed) join(c *Subscribe) {
+func (f *feed) enqueue(c *Subscribe) {
 	if c.Moved || time.Since(f.channelEventAt) > quietAfter || len(f.waiting) >= maxCommands {
 		f.subscribe(c)
 		return
