@@ -260,6 +260,7 @@ func testRelayLikeBuzz(t *testing.T, relay string) {
 	}
 	_, removal := c.teardown(0)
 	require.Equal(t, map[string]int{"archived": 1}, removal.Requested)
+	require.Regexp(t, "like-buzz-0.example is archived; use a new run_id", c.do(1, "seed"))
 }
 
 func testForeignHost(t *testing.T, relay string) {
