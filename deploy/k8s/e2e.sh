@@ -54,7 +54,8 @@ replicas() {
 # balanced succeeds if four gateways hold the 300 sockets, and none has over 35% of the connections.
 balanced() {
 	operator status >"$work/status.log" &&
-		awk '$1 == "gateway" {n++; sum += $5; if ($5 > max) max = $5}
+		awk '$1 == "SERVICE" {for (i = 1; i <= NF; i++) if ($i == "CONNS") c = i}
+			$1 == "gateway" {n++; sum += $c; if ($c > max) max = $c}
 			END {exit !(n == 4 && sum >= 300 && max <= 0.35 * sum)}' "$work/status.log"
 }
 connected() {
