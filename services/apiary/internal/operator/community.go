@@ -75,7 +75,7 @@ func (c *applyCmd) Run(ctx context.Context, env command.Env) error {
 		return command.WithCode(command.Usage, err)
 	}
 	in.Source = cmp.Or(c.Source, in.Source)
-	out, err := Call(ctx, c, "apply "+c.File, api.ApplyDeclaration, in)
+	out, err := callWhenReachable(ctx, c, "apply "+c.File, api.ApplyDeclaration, in)
 	if err != nil {
 		return err
 	}

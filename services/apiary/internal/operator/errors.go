@@ -71,14 +71,16 @@ func isWrongService(message string) bool { return strings.HasPrefix(message, "th
 func explainHTTP(op, service string, err error) error {
 	responded := errors.As(err, new(*fault.Error))
 	netErr, _ := errors.AsType[*net.OpError](err)
+	dialing := netErr != nil && netErr.Op == "dial"
 	switch {
 	case responded && isWrongService(fault.Message(err)):
 		return fmt.Errorf("%s: %s; check --%s (%s)", op, fault.Message(err), service, portHint)
 	case responded && fault.CodeOf(err) != errcode.UnknownRoute:
 		return rejection{op, err}
-	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
+	// A dial that times out matches context.DeadlineExceeded only if the context's timer fires first.
+	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded) && !dialing:
 		return fmt.Errorf("%s: wait for %s: %w", op, service, err)
-	case netErr != nil && netErr.Op == "dial", strings.Contains(strings.ToLower(err.Error()), "tls"):
+	case dialing, strings.Contains(strings.ToLower(err.Error()), "tls"):
 		return unreachable(op, service, err.Error())
 	}
 	err = fmt.Errorf("%s: no valid response from %s (%s); check --%s (%s), or set --auth.tls-ca if it uses TLS",

@@ -6,12 +6,15 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"net/url"
 	"os"
 	"strconv"
 	"time"
+
+	"github.com/cenkalti/backoff/v5"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
@@ -21,8 +24,13 @@ import (
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
-// callTimeout limits one call, including the time to connect, unless its route has a timeout.
-const callTimeout = 15 * time.Second
+const (
+	// callTimeout limits one call, including the time to connect, unless its route has a timeout.
+	callTimeout = 15 * time.Second
+	// reachTimeout is how long callWhenReachable retries, and reachInterval is its pause between attempts.
+	reachTimeout  = 30 * time.Second
+	reachInterval = 500 * time.Millisecond
+)
 
 // Endpoint is a way to reach the operator's operations.
 type Endpoint interface {
@@ -35,6 +43,21 @@ func Call[In, Out any](ctx context.Context, e Endpoint, action string, op api.Op
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(op.Timeout, callTimeout))
 	defer cancel()
 	return op.Call(ctx, actionClient{e, action}, in)
+}
+
+// callWhenReachable is like Call, but retries while it cannot connect to a cluster. It is for commands that
+// the chart runs in a new pod, which a network plugin admits only some seconds after its start. A Job's own
+// retries do not help, because each of them is a new pod.
+func callWhenReachable[In, Out any](
+	ctx context.Context, e Endpoint, action string, op api.Operation[In, Out], in In,
+) (Out, error) {
+	return backoff.Retry(ctx, func() (Out, error) {
+		out, err := Call(ctx, e, action, op, in)
+		if err != nil && !errors.As(err, new(*UnreachableError)) {
+			return out, backoff.Permanent(err)
+		}
+		return out, err
+	}, backoff.WithBackOff(backoff.NewConstantBackOff(reachInterval)), backoff.WithMaxElapsedTime(reachTimeout))
 }
 
 // actionClient implements api.Client.

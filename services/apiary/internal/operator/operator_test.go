@@ -1,17 +1,23 @@
 package operator
 
 import (
+	"context"
+	"crypto/rand"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/alecthomas/kong"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/apiary-relay/apiary/pkg/platform/config"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
@@ -85,6 +91,36 @@ func (t terminal) fails(line, text string) command.Code {
 	_, err := t.try(line)
 	require.ErrorContains(t, err, text, line)
 	return command.CodeOf(err)
+}
+
+// A network plugin admits a new pod only some seconds after its start.
+func TestChartCommands_WaitForIngest(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "communities.yaml")
+	require.NoError(t, os.WriteFile(file, []byte("communities: []"), 0o600))
+	missing := "unix://" + filepath.Join(t.TempDir(), "missing")
+	var flags Flags
+	flags.Auth.Key = config.NewSecret(rand.Text() + rand.Text())
+	apply := &applyCmd{File: file}
+	apply.Flags = flags
+	apply.Ingest = missing
+	for _, cmd := range []command.Command{apply, &Selftest{Flags: flags, Ingest: missing}} {
+		synctest.Test(t, func(t *testing.T) {
+			start := time.Now()
+			_, err := run(t.Context(), cmd)
+			require.ErrorContains(t, err, "cannot reach ingest")
+			require.Equal(t, command.Unavailable, command.CodeOf(err))
+			require.Equal(t, reachTimeout, time.Since(start))
+		})
+	}
+}
+
+func TestExplainHTTP_ReportsDialTimeoutAsUnreachable(t *testing.T) {
+	t.Parallel()
+	for _, timeout := range []error{context.DeadlineExceeded, os.ErrDeadlineExceeded} {
+		err := explainHTTP("list communities", "ingest", &net.OpError{Op: "dial", Net: "tcp", Err: timeout})
+		require.ErrorAs(t, err, new(*UnreachableError))
+	}
 }
 
 func TestCall_ExplainsWrongAddressesAndKeys(t *testing.T) {

@@ -47,7 +47,7 @@ func (c *Selftest) Run(ctx context.Context, env command.Env) error {
 	host := "selftest-" + owner[:12] + ".invalid"
 	ingest := c.Direct(c.Ingest)
 	community := api.CommunityRequest{Host: host, Owner: owner, CreateOnly: true}
-	if _, err := Call(ctx, ingest, "create community "+host, api.CreateCommunity, community); err != nil {
+	if _, err := callWhenReachable(ctx, ingest, "create community "+host, api.CreateCommunity, community); err != nil {
 		return err
 	}
 	stepErr := c.runSteps(ctx, env, client.Config{URL: "ws://" + host + c.PathPrefix, Addr: c.Gateway, Key: key})
