@@ -165,7 +165,7 @@ func (q *peer) awaitSilence(ctx context.Context, pings chan<- struct{}) bool {
 			continue
 		}
 		quiet += cfg.PingInterval
-		if quiet < cfg.PingTimeout && len(q.owner.Live()) == 1 {
+		if live := q.owner.Live(); quiet < cfg.PingTimeout && len(live) == 1 && live[0].Name == q.name {
 			continue
 		}
 		silent := time.Duration(q.silence.Add(1)) * cfg.PingInterval
