@@ -66,3 +66,24 @@ func TestMonitorBus_ReportsOutageAndRecovery(t *testing.T) {
 		})
 	}
 }
+
+// A subscription that waited for the next poll would hold one of its gateway's few attach slots meanwhile.
+func TestJoin_DoesNotWaitForThePollDuringNATSOutage(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, bustest.Listening())
+	proxy := faultproxy.New(t, strings.TrimPrefix(c.server.URL(), "nats://"))
+	cfg := bustest.Config()
+	cfg.URL = config.NewSecret("nats://" + proxy.Addr())
+	b := c.server.ConnectWith(t, cfg)
+	proxy.Cut()
+	g := c.follow(withoutPoll, func(nc *Config, d *Deps) {
+		nc.BusTimeout = 300 * time.Millisecond
+		d.Bus = b
+	})
+	g.waitBusStatus(true)
+	e := c.event("hive")
+	c.search.commit(e)
+	g.send(subscribe(2, "hive", chats))
+	g.requireDelivery(e, 1)
+	g.requireAttached(2)
+}

@@ -150,6 +150,9 @@ func (f *feed) step(ctx context.Context) bool {
 	}
 	f.joinReached()
 	f.checkWaiting(ctx)
+	if len(f.ahead) > 0 && f.set.BusUnavailable() {
+		f.behind = true // no message will bring the feed to them
+	}
 	if in.tick {
 		f.tick(ctx, in.head)
 	}
