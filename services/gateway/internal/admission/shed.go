@@ -42,11 +42,11 @@ func (g *Gate) MayShed(community tenant.ID, w Work) bool {
 // loses nothing. The answer therefore shows whether u is online, so u must be verified.
 func (g *Gate) Sheds(u User, w Work) bool {
 	return g.MayShed(u.Community, w) && g.strain.isSettled(u, g.connected(u.Community, u.Key)) &&
-		g.ShedsForAnybody(u.Community, w)
+		g.ShedsUnverified(u.Community, w)
 }
 
-// ShedsForAnybody is like Sheds for work that no app needs in order to start.
-func (g *Gate) ShedsForAnybody(community tenant.ID, w Work) bool {
+// ShedsUnverified is like Sheds, but ignores the sender. It suits work that no app needs in order to start.
+func (g *Gate) ShedsUnverified(community tenant.ID, w Work) bool {
 	if !g.strain.sheds(community, w) {
 		return false
 	}

@@ -32,7 +32,7 @@ func (a *API) shedPresencePolls(next http.Handler) http.HandlerFunc {
 			httpapi.Fail(w, err)
 			return
 		}
-		if a.hasOnly(body, isPresencePoll) && a.Admission.ShedsForAnybody(community, admission.PresencePoll) {
+		if a.hasOnly(body, isPresencePoll) && a.Admission.ShedsUnverified(community, admission.PresencePoll) {
 			w.Header().Del("Connection") // the router sets "close" until the body has been read
 			httpapi.Fail(w, admission.ErrShed)
 			return
