@@ -206,6 +206,8 @@ func (m *Memory) dialHTTP(name string) (net.Conn, error) {
 // without a body got no response. Other requests may have taken effect and are never resent. All
 // errors have reason fault.Overloaded.
 func (p *Peers) RoundTrip(req *http.Request) (*http.Response, error) {
+	p.requests.Add(1)
+	defer p.requests.Add(-1)
 	var connected atomic.Bool
 	ctx := httptrace.WithClientTrace(req.Context(), &httptrace.ClientTrace{
 		GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },

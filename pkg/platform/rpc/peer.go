@@ -22,6 +22,14 @@ const healthRetryDelay = 50 * time.Millisecond
 // only fails work that may be about to finish, and its retries add to the load.
 const lastReplicaPatience = 10
 
+// A replica that nobody waits for is pinged only after idleIntervals quiet ping intervals. Otherwise the pings
+// between all pairs of replicas would cost more than the work of most services. While a service has no call or
+// stream at all, its connections are looked at only every idleStretch intervals.
+const (
+	idleStretch   = 4
+	idleIntervals = 20
+)
+
 var (
 	errSilent  = errors.New("the replica is not responding")
 	errClosing = errors.New("the connection was closed")
@@ -35,11 +43,12 @@ var (
 //
 // live and retiring are guarded by Peers.mu.
 type peer struct {
-	name   string
-	owner  *Peers
-	conn   *grpc.ClientConn
-	health healthpb.HealthClient
-	link   *link
+	name    string
+	owner   *Peers
+	conn    *grpc.ClientConn
+	health  healthpb.HealthClient
+	link    *link
+	waiters *waiters
 	// silence is the number of consecutive ping intervals in which nothing has arrived.
 	silence atomic.Int64
 
@@ -52,11 +61,13 @@ type peer struct {
 
 func newPeer(ctx context.Context, name string, owner *Peers) (*peer, error) {
 	l := &link{deps: owner.deps}
-	conn, err := dial(name, owner.deps, l)
+	ws := &waiters{total: &owner.calls, active: map[*waiter]struct{}{}}
+	conn, err := dial(name, owner.deps, l,
+		grpc.WithChainUnaryInterceptor(ws.interceptUnary), grpc.WithChainStreamInterceptor(ws.interceptStream))
 	if err != nil {
 		return nil, err
 	}
-	q := &peer{name: name, owner: owner, conn: conn, health: healthpb.NewHealthClient(conn), link: l}
+	q := &peer{name: name, owner: owner, conn: conn, health: healthpb.NewHealthClient(conn), link: l, waiters: ws}
 	q.ctx, q.cancel = context.WithCancel(ctx)
 	return q, nil
 }
@@ -152,20 +163,22 @@ func (q *peer) watchHealth(ctx context.Context) error {
 // awaitSilence returns true when the replica must be given up, or false when ctx is done. Any byte from the
 // replica is a sign of life, so only a quiet connection is pinged. It counts intervals instead of reading the
 // clock, so that a pause of this process is not held against the replica.
-//
-// A lone replica gets lastReplicaPatience anyway, so its connection may be quiet for PingTimeout first.
 func (q *peer) awaitSilence(ctx context.Context, pings chan<- struct{}) bool {
 	cfg := q.owner.cfg
 	q.silence.Store(0)
-	var quiet time.Duration
-	for lifecycle.Sleep(ctx, lifecycle.UntilTick(cfg.PingInterval)) {
+	quiet := 0
+	for intervals := 1; lifecycle.Sleep(ctx, lifecycle.UntilTick(time.Duration(intervals)*cfg.PingInterval)); {
+		quiet += intervals
 		if q.link.heard.Swap(false) {
 			q.silence.Store(0)
 			quiet = 0
-			continue
 		}
-		quiet += cfg.PingInterval
-		if live := q.owner.Live(); quiet < cfg.PingTimeout && len(live) == 1 && live[0].Name == q.name {
+		needsPing := quiet >= idleIntervals || quiet > 0 && q.isNeeded()
+		intervals = 1
+		if !needsPing {
+			if q.owner.calls.Load() == 0 && q.owner.requests.Load() == 0 {
+				intervals = idleStretch
+			}
 			continue
 		}
 		silent := time.Duration(q.silence.Add(1)) * cfg.PingInterval
@@ -178,4 +191,10 @@ func (q *peer) awaitSilence(ctx context.Context, pings chan<- struct{}) bool {
 		}
 	}
 	return false
+}
+
+// isNeeded reports whether anything waits for the replica: a call, a stream, an HTTP request to its service, or
+// the decision whether it can replace a silent one.
+func (q *peer) isNeeded() bool {
+	return q.owner.requests.Load() > 0 || q.waiters.anyWaiting() || q.owner.hasSuspect()
 }

@@ -66,7 +66,8 @@ type Peer struct {
 //   - A crashed replica is removed immediately.
 //   - A slow replica stays, as long as anything arrives from it.
 //   - A silent replica is removed within PingInterval + PingTimeout (1.75 s by default), and its
-//     pending calls fail. If no other replica responds either, it gets ten times as long.
+//     pending calls fail. If no other replica responds either, it gets ten times as long. A replica that
+//     nobody waits for gets five seconds more; see [WaitsWhile].
 //   - A draining replica is removed, but its connection keeps working.
 //
 // Peers is a lifecycle.Service and is safe for concurrent use. Run must be called only once.
@@ -81,6 +82,8 @@ type Peers struct {
 
 	next atomic.Uint64 // round robin
 	live atomic.Pointer[[]Peer]
+	// calls counts the calls and streams in progress, apart from health checks, and requests the HTTP requests.
+	calls, requests atomic.Int64
 
 	mu          sync.Mutex
 	peers       map[string]*peer // guarded by mu
@@ -313,6 +316,18 @@ func (p *Peers) setLive(q *peer, live bool, reason string) {
 	}
 	p.deps.Log.LogAttrs(q.ctx, level, "peer changed",
 		slog.String("peer", q.name), slog.Bool("live", live), slog.String("reason", reason))
+}
+
+// hasSuspect reports whether a live replica has left a ping unanswered.
+func (p *Peers) hasSuspect() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, q := range p.peers {
+		if q.live && q.silence.Load() > 1 {
+			return true
+		}
+	}
+	return false
 }
 
 // hasSubstitute reports whether a replica other than q is live and answers its pings promptly.

@@ -76,6 +76,8 @@ func TestPeers_FreezeAndRecovery(t *testing.T) {
 		require.NoError(t, p.Await(t.Context(), 2))
 		frozen, _ := p.Get("mem:///a")
 		stream := openStream(t, frozen.Conn)
+		<-time.After(idleStretch * defaultPingInterval) // now the service is known to be needed
+		exchange(t, stream)
 
 		a.Blackhole()
 		elapsed := waitForPeers(t, p, removalTimeout, changed, "mem:///b")
@@ -92,6 +94,61 @@ func TestPeers_FreezeAndRecovery(t *testing.T) {
 	})
 }
 
+func TestPeers_WatchesAnIdleServiceLessClosely(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		deps := Deps{Memory: NewMemory()}
+		a := startPausable(t, deps, "a")
+		b := startPausable(t, deps, "b")
+		startPausable(t, deps, "c")
+		p := newPeers(t, deps, "mem:///a", "mem:///b", "mem:///c")
+		changed := p.Subscribe()
+		startPeers(t, p)
+		require.NoError(t, p.Await(t.Context(), 3))
+		const bound = idleStretch*defaultPingInterval + defaultPingTimeout
+
+		frozen, _ := p.Get("mem:///a")
+		ctx, cancel := context.WithCancel(t.Context())
+		_, err := frozen.Conn.NewStream(ctx, &echoStreamDesc, streamMethod)
+		require.NoError(t, err)
+		cancel()
+		synctest.Wait()
+		a.Blackhole()
+		require.Never(t, func() bool { return len(p.Live()) < 3 }, bound+time.Second, 10*time.Millisecond)
+		start := time.Now()
+		_, err = echo(t.Context(), frozen.Conn, "hello")
+		require.Equal(t, codes.Unavailable, status.Code(err))
+		require.LessOrEqual(t, time.Since(start), bound, "a call ends the idle time")
+
+		b.Blackhole()
+		elapsed := waitForPeers(t, p, removalTimeout, changed, "mem:///c")
+		require.LessOrEqual(t, elapsed, idleIntervals*defaultPingInterval+bound)
+	})
+}
+
+func TestPeers_WatchesAStreamCloselyOnlyWhileItWaits(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		deps := Deps{Memory: NewMemory()}
+		a := startPausable(t, deps, "a")
+		startPausable(t, deps, "b")
+		p := newPeers(t, deps, "mem:///a", "mem:///b")
+		changed := p.Subscribe()
+		startPeers(t, p)
+		require.NoError(t, p.Await(t.Context(), 2))
+		frozen, _ := p.Get("mem:///a")
+		var waiting atomic.Bool
+		stream, err := frozen.Conn.NewStream(t.Context(), &echoStreamDesc, streamMethod, WaitsWhile(waiting.Load))
+		require.NoError(t, err)
+		exchange(t, stream)
+		a.Blackhole()
+		require.Never(t, func() bool { return len(p.Live()) < 2 }, 3*defaultPingTimeout, 10*time.Millisecond)
+		waiting.Store(true)
+		elapsed := waitForPeers(t, p, removalTimeout, changed, "mem:///b")
+		require.LessOrEqual(t, elapsed, defaultPingInterval+defaultPingTimeout)
+	})
+}
+
 func TestPeers_KeepsPausedReplicasWithoutASubstitute(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -103,7 +160,8 @@ func TestPeers_KeepsPausedReplicasWithoutASubstitute(t *testing.T) {
 		require.NoError(t, p.Await(t.Context(), 2))
 		a.Blackhole()
 		b.Blackhole()
-		require.Never(t, func() bool { return len(p.Live()) == 0 }, 2*defaultPingTimeout, 10*time.Millisecond)
+		const watched = idleIntervals*defaultPingInterval + 2*defaultPingTimeout
+		require.Never(t, func() bool { return len(p.Live()) == 0 }, watched, 10*time.Millisecond)
 	})
 }
 

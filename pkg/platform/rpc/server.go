@@ -99,9 +99,9 @@ func NewServer(cfg ServerConfig, opts ServerOptions) *Server {
 }
 
 // notHealth excludes the frequent health checks from traces and metrics.
-func notHealth(info *stats.RPCTagInfo) bool {
-	return !strings.HasPrefix(info.FullMethodName, "/grpc.health.v1.")
-}
+func notHealth(info *stats.RPCTagInfo) bool { return !isHealthMethod(info.FullMethodName) }
+
+func isHealthMethod(method string) bool { return strings.HasPrefix(method, "/grpc.health.v1.") }
 
 // Register calls add to register gRPC services. It must be called before Run.
 func (s *Server) Register(add func(grpc.ServiceRegistrar)) { add(s.grpc) }

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/rpc"
 	"github.com/apiary-relay/apiary/pkg/platform/telemetry"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
@@ -146,7 +147,11 @@ func (c *Client) unregister(st *clientStream, id uint64, done bool) {
 func (c *Client) run(ctx context.Context, conn *grpc.ClientConn, st *clientStream) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	stream, err := searchv1.NewSearchServiceClient(conn).RunQueries(ctx)
+	stream, err := searchv1.NewSearchServiceClient(conn).RunQueries(ctx, rpc.WaitsWhile(func() bool {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return len(st.queries) > 0
+	}))
 	if err == nil {
 		go st.write(stream)
 		err = c.read(st, stream)

@@ -63,14 +63,19 @@ func (lv *Live) serve(ctx context.Context, n rpc.Peer, left <-chan struct{}) {
 func (lv *Live) runLink(ctx context.Context, n rpc.Peer, left <-chan struct{}) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	stream, err := fanoutv1.NewFanoutServiceClient(n.Conn).Attach(ctx)
+	l := &link{
+		name: n.Name, cancel: cancel, wake: make(chan struct{}, 1),
+		registrations: make(map[uint64]*Registration), progress: make(map[tenant.ID]*progress),
+	}
+	stream, err := fanoutv1.NewFanoutServiceClient(n.Conn).Attach(ctx, rpc.WaitsWhile(func() bool {
+		lv.mu.Lock()
+		defer lv.mu.Unlock()
+		return len(l.registrations) > 0
+	}))
 	if err != nil {
 		return err
 	}
-	l := &link{
-		name: n.Name, rpc: stream, cancel: cancel, wake: make(chan struct{}, 1),
-		registrations: make(map[uint64]*Registration), progress: make(map[tenant.ID]*progress),
-	}
+	l.rpc = stream
 	var wg sync.WaitGroup
 	wg.Go(func() { lv.send(ctx, l) })
 	wg.Go(func() {

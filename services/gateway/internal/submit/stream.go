@@ -181,11 +181,12 @@ func (s *Submitter) serve(ctx context.Context, n rpc.Peer, left <-chan struct{})
 func (s *Submitter) runStream(ctx context.Context, n rpc.Peer, left <-chan struct{}) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	rpcStream, err := ingestv1.NewIngestServiceClient(n.Conn).Publish(ctx)
+	st := newStream(n.Name)
+	waits := rpc.WaitsWhile(func() bool { return !st.idle() })
+	rpcStream, err := ingestv1.NewIngestServiceClient(n.Conn).Publish(ctx, waits)
 	if err != nil {
 		return err
 	}
-	st := newStream(n.Name)
 	st.rpc = rpcStream
 	var wg sync.WaitGroup
 	wg.Go(func() { cancel(s.send(ctx, st, left)) })
