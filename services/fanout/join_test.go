@@ -69,6 +69,24 @@ func TestJoin_FirstEventsNeedNoCheck(t *testing.T) {
 	g.requireDelivery(events[3], 3)
 }
 
+// Without this, each channel's first event after a failover or a rebalancing would stop the feed for a check.
+func TestJoin_ChecksAllChannelsOfAMovedSubscriptionInTheBackground(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	c.search.revoke("secret", bob)
+	g := c.followBusy(withoutPoll)
+	channels := nostr.Filter{Tags: []nostr.TagCondition{{Name: 'h', Values: []string{"wax", "comb", "secret"}}}}
+	g.send(subscribe(2, "", channels, asKeys(bob), moved))
+	g.requireAttached(2)
+	g.send(subscribe(3, "", chats, asKeys(bob))) // it waits for the check before its own
+	g.requireAttached(3)
+	c.search.block()
+	events := []*event{c.event("secret", versions(0, 1)), c.event("wax"), c.event("comb")}
+	c.publish(events...)
+	g.requireDelivery(events[1], 2)
+	g.requireDelivery(events[2], 2)
+}
+
 func TestJoin_ChecksLaterIfSearchIgnoresChannels(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)

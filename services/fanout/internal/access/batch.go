@@ -33,7 +33,7 @@ func NewBatch(community tenant.ID) *Batch {
 // Add asks for the verdict of key on a channel, or on the global topic if channel is empty. It does
 // nothing once the batch has MaxKeys entries.
 func (b *Batch) Add(channel string, key nostr.PubKey) {
-	if _, added := b.verdicts[reader{channel, key}]; added || len(b.verdicts) == MaxKeys {
+	if _, added := b.verdicts[reader{channel, key}]; added || b.Len() == MaxKeys {
 		return
 	}
 	b.verdicts[reader{channel, key}] = verdict{}
@@ -46,8 +46,8 @@ func (b *Batch) Add(channel string, key nostr.PubKey) {
 	}
 }
 
-// Empty reports whether nothing was added.
-func (b *Batch) Empty() bool { return len(b.verdicts) == 0 }
+// Len returns the number of verdicts that were asked for.
+func (b *Batch) Len() int { return len(b.verdicts) }
 
 // Check fetches the verdicts, without retries. After an error, the batch has none. A search replica of
 // an earlier release returns only those of the global topic.

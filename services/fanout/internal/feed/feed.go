@@ -47,7 +47,9 @@ type feed struct {
 	reading    *catchUpRead // nil unless one is in progress
 	ahead      []*Subscribe // they start after position
 	waiting    []*Subscribe // for the next check
-	checking   bool         // a check of new subscriptions is in progress
+	// unchecked holds the subscriptions that may lack verdicts, for the next checks.
+	unchecked map[*subscription]struct{}
+	checking  bool // a check of new subscriptions is in progress
 
 	channelEventAt time.Time // when the feed last had an event in any channel
 }
@@ -55,8 +57,8 @@ type feed struct {
 func newFeed(set *Set, community tenant.ID) *feed {
 	return &feed{
 		set: set, community: community, wake: make(chan struct{}, 1), topics: make(map[string]*topic),
-		channels: make(map[int64]*topic),
-		peers:    make(map[*deliver.Link]*peer), catchingUp: make(map[*subscription]struct{}),
+		channels: make(map[int64]*topic), unchecked: make(map[*subscription]struct{}),
+		peers: make(map[*deliver.Link]*peer), catchingUp: make(map[*subscription]struct{}),
 	}
 }
 

@@ -5,18 +5,24 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/telemetry"
 	"github.com/apiary-relay/apiary/services/fanout/internal/access"
 )
 
-// joiners are new subscriptions with the check that fetches their first verdicts.
+// joiners are subscriptions with the check that fetches their first verdicts.
 type joiners struct {
-	commands []*Subscribe
+	commands []*Subscribe    // they wait for the check
+	added    []*subscription // they did not wait
 	batch    *access.Batch
 }
 
 // quietAfter is the time without an event in any channel after which a feed has no deliveries to protect.
 const quietAfter = time.Minute
+
+// maxBackfill is the number of verdicts up to which a check also serves subscriptions that do not wait for it.
+// A larger check would delay those that do.
+const maxBackfill = access.MaxKeys / 4
 
 // join adds a subscription once the feed has reached its position, which normally takes milliseconds. A
 // client may close a subscription as soon as its replacement is confirmed, so the old one must have received
@@ -56,7 +62,7 @@ func (f *feed) joinAll() {
 // brings more of them than a few calls could check. So is one in a quiet community, which may end
 // before any event needs its check.
 func (f *feed) enqueue(c *Subscribe) {
-	if c.Moved || time.Since(f.channelEventAt) > quietAfter || len(f.waiting) >= maxCommands {
+	if c.Moved || f.isQuiet() || len(f.waiting) >= maxCommands {
 		f.subscribe(c)
 		return
 	}
@@ -64,20 +70,33 @@ func (f *feed) enqueue(c *Subscribe) {
 }
 
 // checkWaiting fetches the verdicts that the waiting subscriptions lack, in the background. Otherwise
-// the next event of each of their channels would stop the feed for a check.
+// the next event of each of their channels would stop the feed for a check. In a busy community, the rest of
+// the call serves the subscriptions that were added without all their verdicts, such as moved ones.
 //
 // The check only fills the cache. Its verdicts carry their versions, and refresh fetches those that are
 // stale or missing. A subscription therefore waits for at most two calls, and joins even if they fail.
 func (f *feed) checkWaiting(ctx context.Context) {
-	if f.checking || len(f.waiting) == 0 {
+	if f.checking || len(f.waiting) == 0 && (len(f.unchecked) == 0 || f.isQuiet()) {
 		return
 	}
 	j := &joiners{commands: f.waiting, batch: access.NewBatch(f.community)}
 	f.waiting = nil
 	for _, c := range j.commands {
-		f.addUnknown(j.batch, c)
+		for channel := range c.Topics {
+			f.addUnknown(j.batch, channel, c.Keys)
+		}
 	}
-	if j.batch.Empty() {
+	for s := range f.unchecked {
+		if j.batch.Len() >= maxBackfill {
+			break
+		}
+		delete(f.unchecked, s)
+		j.added = append(j.added, s)
+		for _, m := range s.members {
+			f.addUnknown(j.batch, m.topic.access.Channel, s.keys)
+		}
+	}
+	if j.batch.Len() == 0 {
 		f.admit(j)
 		return
 	}
@@ -93,24 +112,27 @@ func (f *feed) checkWaiting(ctx context.Context) {
 	})
 }
 
-func (f *feed) addUnknown(batch *access.Batch, c *Subscribe) {
-	for channel := range c.Topics {
-		t := f.topics[channel]
-		for _, key := range c.Keys {
-			if t == nil || !t.access.Knows(key) {
-				batch.Add(channel, key)
-			}
+func (f *feed) isQuiet() bool { return time.Since(f.channelEventAt) > quietAfter }
+
+func (f *feed) addUnknown(batch *access.Batch, channel string, keys []nostr.PubKey) {
+	t := f.topics[channel]
+	for _, key := range keys {
+		if t == nil || !t.access.Knows(key) {
+			batch.Add(channel, key)
 		}
 	}
 }
 
-// admit adds the subscriptions with their verdicts.
+// admit adds the subscriptions that have waited, and gives all of j their verdicts.
 func (f *feed) admit(j *joiners) {
 	for _, c := range j.commands {
 		if s := f.subscribe(c); s != nil {
-			for _, m := range s.members {
-				j.batch.Fill(m.topic.access, m.grants)
-			}
+			j.added = append(j.added, s)
+		}
+	}
+	for _, s := range j.added {
+		for _, m := range s.members {
+			j.batch.Fill(m.topic.access, m.grants)
 		}
 	}
 }

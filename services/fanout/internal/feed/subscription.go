@@ -100,6 +100,7 @@ func (f *feed) subscribe(c *Subscribe) *subscription {
 	}
 	gw.subs[c.Handle] = s
 	f.set.subscriptions.Add(1)
+	f.unchecked[s] = struct{}{}
 	f.catchingUp[s] = struct{}{}
 	f.set.catchingUp.Add(1)
 	f.requeue(s)
@@ -163,6 +164,7 @@ func (f *feed) remove(s *subscription) {
 	if !s.caughtUp {
 		f.stopCatchingUp(s)
 	}
+	delete(f.unchecked, s)
 	delete(s.peer.subs, s.handle)
 	if len(s.peer.subs) == 0 {
 		delete(f.peers, s.peer.link)
