@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// pingInterval is the delay after a successful NATS ping.
-	pingInterval = 200 * time.Millisecond
+	// pingInterval is the time between successful NATS pings. They share their wakeups with those of rpc.Peers.
+	pingInterval = 250 * time.Millisecond
 	// pingRetryInterval is the delay after a failed one.
 	pingRetryInterval = 50 * time.Millisecond
 )
@@ -24,7 +24,7 @@ func (s *Service) monitorBus(ctx context.Context) {
 		pingCtx, cancel := context.WithTimeout(ctx, s.cfg.BusTimeout)
 		err := s.bus.Ping(pingCtx)
 		cancel()
-		delay := pingInterval
+		delay := lifecycle.UntilTick(pingInterval)
 		switch {
 		case ctx.Err() != nil:
 			return

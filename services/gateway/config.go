@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/platform/bus/replicas"
 	"github.com/apiary-relay/apiary/pkg/platform/config"
 	"github.com/apiary-relay/apiary/pkg/platform/limit/usage"
 	"github.com/apiary-relay/apiary/pkg/platform/rpc"
@@ -322,9 +323,9 @@ func (c *Config) maxPendingLogins() int {
 	return max(c.MaxConnections/4, c.MaxUnauthenticatedPerIP)
 }
 
-func (c *Config) live() live.Config {
+func (c *Config) live(gateways *replicas.Set) live.Config {
 	return live.Config{
-		ResumeTimeout: c.ResumeTimeout, Warmup: settleTime,
+		ResumeTimeout: c.ResumeTimeout, Warmup: settleTime, Gateways: gateways,
 		Spread: live.Spread{Subscriptions: c.SpreadSubscriptions, Deliveries: spreadDeliveries},
 	}
 }

@@ -146,7 +146,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	// Debug lines are not sampled, because an operator looks there for the verdict of one event.
 	log := telemetry.SampledIf(deps.Log, time.Second, func(level slog.Level) bool { return level > slog.LevelDebug })
 	id := rand.Text()
-	presenceClient := ingestv1.NewPresenceServiceClient(deps.Ingest)
+	presenceClient := ingestv1.NewPresenceServiceClient(presence.Conn{Peers: deps.Ingest})
 	s := &Service{
 		replicas: deps.Replicas,
 		cfg:      cfg, log: deps.Log, metrics: m,
@@ -154,7 +154,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		conns:  hub.NewConns(),
 		submit: submit.New(cfg.submit(id), deps.Ingest, log, m),
 		roster: presence.New(cfg.presence(id), presenceClient, log),
-		live:   live.New(cfg.live(), deps.Fanout, log, m),
+		live:   live.New(cfg.live(deps.Replicas), deps.Fanout, log, m),
 
 		revocations: authz.NewRevocationLog(),
 		replays:     replay.NewGuard(id, deps.Gateways, deps.Replicas, log),

@@ -83,7 +83,7 @@ func (s *Set) Run(ctx context.Context, ready func()) error {
 		}
 	})
 	ready()
-	for lifecycle.Sleep(ctx, reportInterval) {
+	for lifecycle.Sleep(ctx, lifecycle.UntilTick(reportInterval)) {
 		s.send(ctx)
 		s.mu.Lock()
 		maps.DeleteFunc(s.others, func(_ string, r report) bool { return time.Since(r.received) > reportTTL })
@@ -132,6 +132,17 @@ func (s *Set) Others() map[string]Load {
 		loads[id] = r.Load
 	}
 	return loads
+}
+
+// Rank returns the number of replicas, and this one's index among them, from 0 to count-1.
+func (s *Set) Rank() (index, count int) {
+	others := s.Others()
+	for other := range others {
+		if other < s.id {
+			index++
+		}
+	}
+	return index, len(others) + 1
 }
 
 // Owns reports whether this replica is the preferred one for a community.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/bus/replicas"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/rpc"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
@@ -27,6 +28,8 @@ type Config struct {
 	Warmup time.Duration
 	// Spread sets the thresholds for serving one community from several nodes.
 	Spread Spread
+	// Gateways may be nil if this gateway is the only one.
+	Gateways *replicas.Set
 }
 
 // Live manages a gateway's registrations. It is safe for concurrent use.
@@ -47,6 +50,9 @@ type Live struct {
 	recipients  []*Registration // a buffer for deliverOnce
 	rebalanceAt time.Time       // when to reconsider every community; zero if no change is pending
 	lastSample  time.Time
+	// rank and gateways are the result of Config.Gateways.Rank at the last sample.
+	rank, gateways int
+	rankSettlesAt  time.Time // zero unless registrations may be placed by an earlier rank
 }
 
 // inbox holds the changes that callers make without Live.mu.
@@ -63,7 +69,7 @@ func New(cfg Config, nodes *rpc.Peers, log *slog.Logger, m *metrics.Metrics) *Li
 		cfg: cfg, nodes: nodes, log: log, metrics: m,
 		inbox: inbox{deferred: make(map[tenant.ID][]*Registration), wake: make(chan struct{}, 1)},
 		links: make(map[*link]struct{}), communities: make(map[tenant.ID]*community),
-		behind: make(map[*Registration]struct{}), lastSample: time.Now(),
+		behind: make(map[*Registration]struct{}), lastSample: time.Now(), gateways: 1,
 	}
 }
 

@@ -19,10 +19,12 @@ const (
 	shrinkSamples = 30
 	// maxMoves limits the planned moves per tick, because deliveries wait for them.
 	maxMoves = 8192
+	// rankSettleTime outlasts the reconnects after a gateway's failure, to which moves must not add.
+	rankSettleTime = 5 * time.Minute
 )
 
-// Spread limits the load that one gateway puts on one fan-out node for one community. A community
-// above either limit is spread over more nodes. Zero means no limit.
+// Spread is the load of one community on one gateway for which the community gets one fan-out node. A
+// community above either limit is spread over more nodes. Zero means no limit.
 type Spread struct {
 	// Subscriptions is the maximum number of registrations.
 	Subscriptions int
@@ -30,14 +32,15 @@ type Spread struct {
 	Deliveries int
 }
 
-// community tracks this gateway's load on one community. Gateways need not agree on its width,
-// because any node can serve it. Live.mu guards it, and is required by the methods of Live in this
+// community tracks this gateway's load on one community. Any node can serve it, so gateways
+// that disagree on its width only divide it less evenly. Live.mu guards it, and is required by the methods of Live in this
 // file.
 type community struct {
 	registrations map[*Registration]struct{}
 	ranked        []*link // the candidates in order of preference; nil until needed
 	unbalanced    bool    // some registrations may not be on their preferred node
 	delivered     int     // since the last sample
+	hot           bool    // the deliveries alone have needed several nodes since it last shrank
 	width         int     // number of nodes, at least 1
 	lowSamples    int     // consecutive samples in which twice the load would fit on fewer nodes
 }
@@ -54,10 +57,12 @@ func (s Spread) nodesNeeded(registrations, rate int) int {
 	return nodes
 }
 
-// resize applies a sample and reports whether the width changed.
+// resize applies a sample and reports whether the placement changed.
 func (c *community) resize(s Spread, registrations, rate, nodes int) bool {
-	if needs := min(s.nodesNeeded(registrations, rate), nodes); needs > c.width {
-		c.width = needs
+	hot := min(s.nodesNeeded(0, rate), nodes) > 1
+	if needs := min(s.nodesNeeded(registrations, rate), nodes); needs > c.width || hot && !c.hot {
+		c.width = max(c.width, needs)
+		c.hot = c.hot || hot
 		c.lowSamples = 0
 		return true
 	}
@@ -71,6 +76,7 @@ func (c *community) resize(s Spread, registrations, rate, nodes int) bool {
 		return false
 	}
 	c.width = enough
+	c.hot = s.nodesNeeded(0, 2*rate) > 1
 	c.lowSamples = 0
 	return true
 }
@@ -100,6 +106,7 @@ func (lv *Live) sampleLoad(ctx context.Context, now time.Time) {
 		return
 	}
 	lv.lastSample = now
+	lv.sampleRank(now)
 	for _, c := range lv.communities {
 		rate := int(float64(c.delivered) / elapsed.Seconds())
 		c.delivered = 0
@@ -112,6 +119,20 @@ func (lv *Live) sampleLoad(ctx context.Context, now time.Time) {
 	}
 }
 
+// sampleRank applies a new rank to new registrations at once, and to the others once it has lasted for rankSettleTime.
+func (lv *Live) sampleRank(now time.Time) {
+	rank, gateways := lv.cfg.Gateways.Rank()
+	switch {
+	case rank != lv.rank || gateways != lv.gateways:
+		lv.rank = rank
+		lv.gateways = gateways
+		lv.rankSettlesAt = now.Add(rankSettleTime)
+	case !lv.rankSettlesAt.IsZero() && !now.Before(lv.rankSettlesAt):
+		lv.rankSettlesAt = time.Time{}
+		lv.nodesChanged(0)
+	}
+}
+
 // preferredLink returns the preferred link for r other than avoid, or nil. A community's
 // connections are divided among the first nodes of its ranking.
 func (lv *Live) preferredLink(r *Registration, avoid *link) *link {
@@ -120,13 +141,27 @@ func (lv *Live) preferredLink(r *Registration, avoid *link) *link {
 		c.ranked = lv.candidates()
 		slices.SortFunc(c.ranked, func(a, b *link) int { return replicas.Compare(r.spec.Community, a.name, b.name) })
 	}
+	width := min(c.width, len(c.ranked))
+	first := nodeIndex(r.spec.Connection, width, lv.rank, lv.gateways)
+	if c.hot { // this gateway may have most of the load, so it uses all the nodes
+		first = nodeIndex(r.spec.Connection, width, 0, 1)
+	}
 	for i := range c.ranked {
-		first := int(r.spec.Connection % uint64(min(c.width, len(c.ranked))))
 		if l := c.ranked[(first+i)%len(c.ranked)]; l != avoid {
 			return l
 		}
 	}
 	return nil
+}
+
+// nodeIndex divides the connections of all gateways evenly among width nodes. Each gateway uses as few nodes as
+// possible, because an event costs a message for each pair. For example, with two gateways and four nodes, the
+// gateway of rank 0 uses nodes 0 and 1.
+func nodeIndex(connection uint64, width, rank, gateways int) int {
+	if width == 0 {
+		return 0
+	}
+	return (rank*width + int(connection%uint64(width))) / gateways
 }
 
 // candidates returns the links whose nodes can reach NATS, or all links if none can.

@@ -2,6 +2,7 @@ package live
 
 import (
 	"log/slog"
+	"slices"
 	"testing"
 	"time"
 
@@ -17,6 +18,36 @@ func TestSpread_NodesNeeded(t *testing.T) {
 		require.Equal(t, c.want, s.nodesNeeded(c.registrations, c.rate), "%+v", c)
 	}
 	require.Equal(t, 1, Spread{}.nodesNeeded(1_000_000, 1_000_000), "no limits")
+}
+
+func TestNodeIndex_DividesEvenlyWithFewLinks(t *testing.T) {
+	t.Parallel()
+	for gateways := 1; gateways <= 6; gateways++ {
+		for width := 1; width <= 6; width++ {
+			load := make([]int, width)
+			links := map[[2]int]bool{}
+			for rank := range gateways {
+				for connection := range uint64(60) {
+					node := nodeIndex(connection, width, rank, gateways)
+					load[node]++
+					links[[2]int{rank, node}] = true
+				}
+			}
+			require.Equal(t, slices.Min(load), slices.Max(load), "%d gateways, %d nodes", gateways, width)
+			require.Less(t, len(links), gateways+width, "%d gateways, %d nodes", gateways, width)
+		}
+	}
+}
+
+func TestCommunity_IsHotOnlyByItsDeliveries(t *testing.T) {
+	t.Parallel()
+	s := Spread{Subscriptions: 100, Deliveries: 1000}
+	x := &community{width: 1}
+	require.True(t, x.resize(s, 900, 900, 4))
+	require.False(t, x.hot)
+	require.True(t, x.resize(s, 900, 1100, 4), "the placement changes although the width does not")
+	require.False(t, x.resize(s, 900, 900, 4))
+	require.True(t, x.hot)
 }
 
 func TestCommunity_GrowsImmediatelyAndShrinksSlowly(t *testing.T) {
