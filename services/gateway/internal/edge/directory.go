@@ -110,10 +110,26 @@ func NewDirectory(cfg DirectoryConfig, r Resolver, revocations *authz.Revocation
 // lookup failed and are not cached. Concurrent calls for one host share a lookup.
 func (d *Directory) Resolve(ctx context.Context, host string) (*Community, error) {
 	e, generation := d.cached(host)
-	if time.Now().Before(e.expires) {
+	if left := time.Until(e.expires); left > 0 {
+		if e.community != nil && left < d.cfg.TTL/2 {
+			d.refresh(ctx, host, e, generation) // or all of a community's requests would wait for a slow search
+		}
 		return e.result()
 	}
-	done := d.lookups.DoChan(strconv.FormatUint(generation, 10)+" "+host, func() (any, error) {
+	select {
+	case r := <-d.refresh(ctx, host, e, generation):
+		if r.Err != nil {
+			return nil, r.Err
+		}
+		return r.Val.(entry).result()
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+}
+
+// refresh starts a lookup that replaces e, unless one is running. The caller need not receive the result.
+func (d *Directory) refresh(ctx context.Context, host string, e entry, generation uint64) <-chan singleflight.Result {
+	return d.lookups.DoChan(strconv.FormatUint(generation, 10)+" "+host, func() (any, error) {
 		// The lookup is shared, so the first caller's cancellation must not end it.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), d.cfg.CallTimeout)
 		defer cancel()
@@ -133,15 +149,6 @@ func (d *Directory) Resolve(ctx context.Context, host string) (*Community, error
 		}
 		return d.store(host, c, generation), nil
 	})
-	select {
-	case r := <-done:
-		if r.Err != nil {
-			return nil, r.Err
-		}
-		return r.Val.(entry).result()
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
-	}
 }
 
 func (e entry) result() (*Community, error) {

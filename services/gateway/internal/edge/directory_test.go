@@ -253,3 +253,20 @@ func TestResolve_UnknownHostsDoNotDelayKnownHosts(t *testing.T) {
 		wg.Wait()
 	})
 }
+
+func TestResolve_DoesNotWaitForTheLookupsOfABusyHost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &resolver{delay: time.Second}
+		d := directory(r, 10)
+		_, err := d.Resolve(t.Context(), "a.example")
+		require.NoError(t, err)
+		for range 20 {
+			start := <-time.After(time.Second)
+			_, err := d.Resolve(t.Context(), "a.example")
+			require.NoError(t, err)
+			require.Zero(t, time.Since(start))
+		}
+		<-time.After(r.delay)
+		require.Greater(t, r.calls.Load(), int32(20/5), "no entry may outlive the TTL")
+	})
+}
