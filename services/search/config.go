@@ -26,7 +26,7 @@ type Config struct {
 	// MaxCount is the maximum result of a COUNT. Requests that match more events are rejected.
 	MaxCount int `default:"100000" group:"internal"`
 	// AcquireTimeout is the maximum time to wait for a database connection.
-	AcquireTimeout time.Duration `default:"2s" group:"internal"`
+	AcquireTimeout time.Duration `default:"5s" group:"internal"`
 	// ReplicaLagTimeout is the maximum time an access check waits for the database to catch up after
 	// a failover.
 	ReplicaLagTimeout time.Duration `default:"1s" group:"internal"`

@@ -19,7 +19,7 @@ rolling update. The migration and a backup take four, and each workflow pod has 
 {{- if $component.postgres -}}
 {{- $s := include "apiary.settings" (dict "root" $ "name" $name) | fromYaml -}}
 {{- $pods := add1 (ternary $s.autoscaling.maxReplicas $s.replicas $s.autoscaling.enabled) -}}
-{{- $pool := get (default dict $s.config) "postgres.max-conns" | default (eq $name "search" | ternary 16 10) -}}
+{{- $pool := get (default dict $s.config) "postgres.max-conns" | default (eq $name "search" | ternary 8 10) -}}
 {{- $total = add $total (mul $pods (add $pool (eq $name "workflow" | ternary 1 0))) -}}
 {{- end -}}
 {{- end -}}

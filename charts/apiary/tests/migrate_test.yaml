@@ -33,8 +33,8 @@ tests:
       ingest.config: {postgres.max-conns: 20}
     documentSelector: {path: kind, value: Job}
     asserts:
-      # 10 * 16 for search, 3 * 20 for ingest, 3 * 11 for workflow, 3 * 10 for audit, 2 * 10 for media, and 4
-      - equal: {path: "spec.template.spec.containers[0].args", value: [migrate, up, --connections=307]}
+      # 10 * 8 for search, 3 * 20 for ingest, 3 * 11 for workflow, 3 * 10 for audit, 2 * 10 for media, and 4
+      - equal: {path: "spec.template.spec.containers[0].args", value: [migrate, up, --connections=227]}
   - it: leaves the connection limit to a pooler
     set: {postgres.checkConnections: false}
     documentSelector: {path: kind, value: Job}

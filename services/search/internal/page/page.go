@@ -100,7 +100,11 @@ func (b *builder) readRows(ctx context.Context) error {
 }
 
 func (b *builder) readHistory(ctx context.Context) error {
-	found, err := timeline.Page(ctx, b.snapshot.Conn, b.Reader, *b.History)
+	conn, err := b.snapshot.Conn(ctx)
+	if err != nil {
+		return err
+	}
+	found, err := timeline.Page(ctx, conn, b.Reader, *b.History)
 	if err != nil {
 		return err
 	}
@@ -205,7 +209,7 @@ func (b *builder) addMatches(ctx context.Context, f nostr.Filter) (ids []nostr.I
 }
 
 func (b *builder) readThreads(ctx context.Context) error {
-	threads, err := b.snapshot.Threads(ctx, b.Reader, b.rows)
+	threads, err := b.snapshot.EndWithThreads(ctx, b.Reader, b.rows)
 	if err != nil {
 		return err
 	}

@@ -12,8 +12,10 @@ import (
 
 // Snapshot is a read-only transaction, for statements that depend on the results of earlier ones. It is
 // not safe for concurrent use.
+//
+// BEGIN and COMMIT travel with the first and the last statement where they can, which saves two round trips.
 type Snapshot struct {
-	Conn      *pgx.Conn
+	conn      *pgx.Conn
 	onReplica bool
 }
 
@@ -21,18 +23,32 @@ type Snapshot struct {
 func (s *Store) InSnapshot(ctx context.Context, fn func(context.Context, Snapshot) error) error {
 	return s.Read(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		onReplica := inTransaction(conn) // see readFunc
-		if !onReplica {
-			if _, err := sqlBegin().Exec(ctx, conn); err != nil {
-				return fmt.Errorf("begin snapshot: %w", err)
-			}
-		}
-		if err := fn(ctx, Snapshot{conn, onReplica}); err != nil {
+		if err := fn(ctx, Snapshot{conn, onReplica}); err != nil || !inTransaction(conn) {
 			recoverConn(ctx, conn)
 			return err
 		}
 		_, err := sqlCommit().Exec(ctx, conn)
 		return err
 	})
+}
+
+// Conn returns the connection, within the transaction.
+func (s Snapshot) Conn(ctx context.Context) (*pgx.Conn, error) {
+	if !inTransaction(s.conn) {
+		if _, err := sqlBegin().Exec(ctx, s.conn); err != nil {
+			return nil, fmt.Errorf("begin snapshot: %w", err)
+		}
+	}
+	return s.conn, nil
+}
+
+// newBatch returns a batch whose statements run within the transaction.
+func (s Snapshot) newBatch() *pgx.Batch {
+	b := &pgx.Batch{}
+	if !inTransaction(s.conn) {
+		sqlBegin().Queue(b)
+	}
+	return b
 }
 
 // Query is like [Store.Query].
@@ -45,12 +61,12 @@ func (s Snapshot) Query(
 // runBatch is like [Store.runBatch].
 func (s Snapshot) runBatch(ctx context.Context, r reading) (h head, err error) {
 	r.reset()
-	if err := r.refine(ctx, s.Conn); err != nil {
+	if err := r.refine(ctx, s.conn); err != nil {
 		return h, err
 	}
-	b := &pgx.Batch{}
+	b := s.newBatch()
 	r.queue(b, &h)
-	if err := s.Conn.SendBatch(ctx, b).Close(); err != nil || s.onReplica {
+	if err := s.conn.SendBatch(ctx, b).Close(); err != nil || s.onReplica {
 		return h, err
 	}
 	return h, h.requirePrimary()

@@ -64,9 +64,11 @@ CROSS JOIN LATERAL (
 WHERE `+access.VisibleEvent+`
 ORDER BY e.id, r.created_at DESC`, stmt.Uses("replies_expiring", "replies_root"))
 
-// Threads returns summaries for the roots that r can read and that have replies.
-func (s Snapshot) Threads(ctx context.Context, r access.Reader, roots []nostr.ID) (list []Thread, err error) {
-	err = sqlThreads(threadsArgs{Reader: r, IDs: roots}).Each(ctx, s.Conn, func(row threadsRow) error {
+// EndWithThreads returns summaries for the roots that r can read and that have replies. It must be the last
+// use of s.
+func (s Snapshot) EndWithThreads(ctx context.Context, r access.Reader, roots []nostr.ID) (list []Thread, err error) {
+	b := s.newBatch()
+	sqlThreads(threadsArgs{Reader: r, IDs: roots}).QueueEach(b, func(row threadsRow) error {
 		if len(list) == 0 || list[len(list)-1].Root != row.ID {
 			list = append(list, Thread{
 				Root: row.ID, Replies: row.Replies, Descendants: row.Descendants,
@@ -79,7 +81,8 @@ func (s Snapshot) Threads(ctx context.Context, r access.Reader, roots []nostr.ID
 		}
 		return nil
 	})
-	if err != nil {
+	sqlCommit().Queue(b)
+	if err := s.conn.SendBatch(ctx, b).Close(); err != nil {
 		return nil, fmt.Errorf("read threads: %w", err)
 	}
 	return list, nil
@@ -251,10 +254,14 @@ func (p *Page) scan(ctx context.Context, conn *pgx.Conn, r access.Reader, maxRow
 // Replies returns the JSON of a page of replies and reports whether another page follows. The page
 // ends early once it reaches 6 MiB.
 func (s Snapshot) Replies(ctx context.Context, r access.Reader, page Page) (raws [][]byte, more bool, err error) {
+	conn, err := s.Conn(ctx)
+	if err != nil {
+		return nil, false, err
+	}
 	next := page
 	bytesLeft := MaxPageBytes
 	for maxRows := page.Limit + 1; ; maxRows = min(2*maxRows, maxScanRows) {
-		found, err := next.scan(ctx, s.Conn, r, maxRows, bytesLeft)
+		found, err := next.scan(ctx, conn, r, maxRows, bytesLeft)
 		if err != nil {
 			return nil, false, err
 		}
