@@ -227,7 +227,9 @@ archive=$(grep -o 'all_communities-[^ ]*' "$work/backup.log")
 step "delete the release and its database"
 k delete job backup-now --cascade=foreground
 helm uninstall apiary -n "$namespace" --wait >/dev/null
-k delete clusters.postgresql.cnpg.io/apiary-db --cascade=foreground
+k delete clusters.postgresql.cnpg.io/apiary-db --wait=false
+# An orderly shutdown would wait three minutes for sessions, and this is meant to be a loss.
+k delete pod -l cnpg.io/cluster=apiary-db --grace-period=1 --ignore-not-found >/dev/null
 await no_volumes
 
 step "restore into a new database and an empty bucket"
