@@ -62,12 +62,12 @@ func (r *relay) read(ctx context.Context, c admission.Client) error {
 
 // start logs in, following the hints, and then reads with a browser's concurrency.
 func (r *relay) start(ctx context.Context, c admission.Client) {
-	done, err := r.gate.Login(ctx, c)
+	done, err := r.gate.Login(ctx, c, genuine)
 	for err != nil {
 		if ctx.Err() != nil || !lifecycle.Sleep(ctx, fault.From(err).RetryAfter) {
 			return
 		}
-		done, err = r.gate.Login(ctx, c)
+		done, err = r.gate.Login(ctx, c, genuine)
 	}
 	done()
 	var reads errgroup.Group

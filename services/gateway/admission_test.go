@@ -24,6 +24,9 @@ import (
 func nobody(tenant.ID, nostr.PubKey) bool    { return false }
 func everybody(tenant.ID, nostr.PubKey) bool { return true }
 
+func genuine() bool { return true }
+func forged() bool  { return false }
+
 func newGate(t *testing.T, b bus.Broadcaster, connected func(tenant.ID, nostr.PubKey) bool) *admission.Gate {
 	t.Helper()
 	g, err := admission.New(b, connected, noop.Meter{})
@@ -60,7 +63,7 @@ func TestLogin_HasNoFixedRate(t *testing.T) {
 		g := newGate(t, nil, nobody)
 		start := time.Now()
 		for i := range 10_000 {
-			done, err := g.Login(t.Context(), gateClient(1, 1, i))
+			done, err := g.Login(t.Context(), gateClient(1, 1, i), genuine)
 			require.NoError(t, err)
 			done()
 		}
@@ -74,10 +77,10 @@ func TestLogin_IsNotDelayedByOneAddressWithManyKeys(t *testing.T) {
 		g := newGate(t, nil, nobody)
 		for i := range 1000 {
 			g.Busy(gateClient(1, 1, i))
-			go g.Login(t.Context(), gateClient(1, 1, i))
+			go g.Login(t.Context(), gateClient(1, 1, i), genuine)
 		}
 		synctest.Wait()
-		_, err := g.Login(t.Context(), gateClient(1, 2, 5000))
+		_, err := g.Login(t.Context(), gateClient(1, 2, 5000), genuine)
 		require.NoError(t, err)
 		require.Equal(t, 1000, g.Waiting())
 	})
@@ -92,7 +95,7 @@ func TestLogin_IsNotDelayedByOnePersonAtManyAddresses(t *testing.T) {
 			agent.Person = gateClient(1, 0, 0).Key
 			g.Busy(agent)
 		}
-		_, err := g.Login(t.Context(), gateClient(1, 0, 5000))
+		_, err := g.Login(t.Context(), gateClient(1, 0, 5000), genuine)
 		require.NoError(t, err)
 	})
 }
@@ -102,7 +105,7 @@ func TestLogin_IsNotDelayedByAnotherCommunity(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGate(t, nil, nobody)
 		saturate(g)
-		_, err := g.Login(t.Context(), gateClient(2, 1, 1))
+		_, err := g.Login(t.Context(), gateClient(2, 1, 1), genuine)
 		require.NoError(t, err)
 	})
 }
@@ -117,7 +120,7 @@ func TestLogin_GetsATurnWhileOthersStayBusy(t *testing.T) {
 				g.Busy(gateClient(1, 1000, 1000))()
 			}
 		})
-		_, err := g.Login(t.Context(), gateClient(1, 1, 1))
+		_, err := g.Login(t.Context(), gateClient(1, 1, 1), genuine)
 		require.NoError(t, err)
 	})
 }
@@ -129,12 +132,12 @@ func TestLogin_WaitsLongerAfterARefusal(t *testing.T) {
 		release := saturate(g)
 		for _, want := range []time.Duration{2500 * time.Millisecond, 7500 * time.Millisecond} {
 			start := time.Now()
-			_, err := g.Login(t.Context(), gateClient(1, 1, 1))
+			_, err := g.Login(t.Context(), gateClient(1, 1, 1), genuine)
 			require.Equal(t, fault.Overloaded, fault.ReasonOf(err))
 			require.Equal(t, want, time.Since(start))
 		}
 		time.AfterFunc(7*time.Second, release)
-		_, err := g.Login(t.Context(), gateClient(1, 1, 1))
+		_, err := g.Login(t.Context(), gateClient(1, 1, 1), genuine)
 		require.NoError(t, err)
 	})
 }
@@ -144,16 +147,16 @@ func TestLogin_DoesNotStayAheadOfNewcomersAfterARefusal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGate(t, nil, nobody)
 		saturate(g)
-		_, err := g.Login(t.Context(), gateClient(1, 1, 1))
+		_, err := g.Login(t.Context(), gateClient(1, 1, 1), genuine)
 		require.Error(t, err)
-		go g.Login(t.Context(), gateClient(1, 1, 1))
+		go g.Login(t.Context(), gateClient(1, 1, 1), genuine)
 		time.AfterFunc(3*time.Second, func() {
 			for range 256 { // one turn
 				g.Busy(gateClient(1, 1000, 1000))()
 			}
 		})
 		<-time.After(2 * time.Second)
-		_, err = g.Login(t.Context(), gateClient(1, 2, 2))
+		_, err = g.Login(t.Context(), gateClient(1, 2, 2), genuine)
 		require.NoError(t, err)
 	})
 }
@@ -166,7 +169,7 @@ func TestLogin_SpreadsTheReturnOfRefusedClients(t *testing.T) {
 		errs := make(chan error)
 		for i := range 100 {
 			go func() {
-				_, err := g.Login(t.Context(), gateClient(1, i, i))
+				_, err := g.Login(t.Context(), gateClient(1, i, i), genuine)
 				errs <- err
 			}()
 		}
@@ -178,6 +181,61 @@ func TestLogin_SpreadsTheReturnOfRefusedClients(t *testing.T) {
 		}
 		require.Greater(t, len(hints), 15)
 		require.Zero(t, g.Waiting())
+	})
+}
+
+func TestLogin_IsRefusedUnverified(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g := newGate(t, nil, nobody)
+		saturate(g)
+		verified := false
+		_, err := g.Login(t.Context(), gateClient(1, 1, 1), func() bool {
+			verified = true
+			return true
+		})
+		require.Error(t, err)
+		require.False(t, verified)
+	})
+}
+
+func TestLogin_UsesAPassThatComesWhileItWaits(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g := newGate(t, nil, nobody)
+		saturate(g)
+		c := gateClient(1, 1, 1)
+		time.AfterFunc(time.Second, func() { g.Expect(t.Context(), c.User) })
+		_, err := g.Login(t.Context(), c, genuine)
+		require.NoError(t, err)
+	})
+}
+
+func TestLogin_TakesNothingFromTheOwnerOfAClaimedKey(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g := newGate(t, nil, nobody)
+		saturate(g)
+		owner := gateClient(1, 1, 1)
+		impostor := gateClient(1, 2, 1)
+		requireRefusal := func(c admission.Client, verify func() bool) {
+			t.Helper()
+			start := time.Now()
+			_, err := g.Login(t.Context(), c, verify)
+			require.Error(t, err)
+			require.Equal(t, 2500*time.Millisecond, time.Since(start))
+		}
+		g.Expect(t.Context(), owner.User)
+		requireRefusal(impostor, forged) // as for a key without a pass
+		_, err := g.Login(t.Context(), owner, genuine)
+		require.NoError(t, err)
+		requireRefusal(owner, genuine) // as if nobody had been refused before
+
+		for address := 3; address < 6; address++ {
+			go g.Login(t.Context(), gateClient(1, address, 1), forged)
+		}
+		synctest.Wait()
+		require.Equal(t, 3, g.Waiting(), "logins must not share a place in the line")
 	})
 }
 
@@ -204,9 +262,9 @@ func TestRead_TurnAlsoAdmitsOneLogin(t *testing.T) {
 		require.NoError(t, err)
 		synctest.Wait()
 		saturate(g)
-		_, err = g.Login(t.Context(), gateClient(1, 1, 1))
+		_, err = g.Login(t.Context(), gateClient(1, 1, 1), genuine)
 		require.NoError(t, err)
-		_, err = g.Login(t.Context(), gateClient(1, 1, 1))
+		_, err = g.Login(t.Context(), gateClient(1, 1, 1), genuine)
 		require.Error(t, err)
 	})
 }

@@ -142,7 +142,7 @@ func TestShedding_SlowsLoginsLast(t *testing.T) {
 			g.Busy(gateClient(2, i, i))
 		}
 		login := func(community, key int) error {
-			done, err := g.Login(t.Context(), gateClient(community, 100, key))
+			done, err := g.Login(t.Context(), gateClient(community, 100, key), genuine)
 			if err == nil {
 				done()
 			}
@@ -165,11 +165,7 @@ func strained(t *testing.T, act func(*gatewaytest.Harness, *gatewaytest.Client, 
 	t.Helper()
 	gw := gatewaytest.New(t)
 	alice := gw.Login(gatewaytest.OpenHost, "alice")
-	people := map[string]*gatewaytest.Client{}
-	for _, name := range []string{"bob", "carol", "dave"} {
-		people[name] = gw.Login(gatewaytest.OpenHost, name)
-	}
-	<-time.After(settleTime)
+	people := loginOthers(gw)
 	forSeconds(6, func() {
 		for name, c := range people {
 			act(gw, c, name)
@@ -178,15 +174,28 @@ func strained(t *testing.T, act func(*gatewaytest.Harness, *gatewaytest.Client, 
 	return gw, alice
 }
 
+// loginOthers returns a quorum of people by name, once their start is over.
+func loginOthers(gw *gatewaytest.Harness) map[string]*gatewaytest.Client {
+	people := map[string]*gatewaytest.Client{}
+	for _, name := range []string{"bob", "carol", "dave"} {
+		people[name] = gw.Login(gatewaytest.OpenHost, name)
+	}
+	<-time.After(settleTime)
+	return people
+}
+
+func slowQuery(t *testing.T) func(*searchv1.QueryRequest, func(*searchv1.QueryResponse) error) error {
+	t.Helper()
+	return func(_ *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
+		lifecycle.Sleep(t.Context(), slow)
+		return send(&searchv1.QueryResponse{Position: gatewaytest.Position(0)})
+	}
+}
+
 func strainedByReads(t *testing.T) (*gatewaytest.Harness, *gatewaytest.Client) {
 	t.Helper()
 	gw, alice := strained(t, func(gw *gatewaytest.Harness, c *gatewaytest.Client, _ string) {
-		gw.Search.WithLock(func() {
-			gw.Search.OnQuery = func(_ *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
-				lifecycle.Sleep(t.Context(), slow)
-				return send(&searchv1.QueryResponse{Position: gatewaytest.Position(0)})
-			}
-		})
+		gw.Search.WithLock(func() { gw.Search.OnQuery = slowQuery(t) })
 		c.Send(`["REQ","s",{"kinds":[1]}]`)
 	})
 	gw.SetHistory(gatewaytest.Position(0))
@@ -220,6 +229,23 @@ func TestShedding_RefusesOnlyTypingAndPollsOnASocket(t *testing.T) {
 		alice.Send(poll)
 		alice.ExpectEOSE("poll:1")
 		require.True(t, publishKind(t, alice, "alice", nostr.KindTyping).OK)
+	})
+}
+
+func TestShedding_RefusesAHeartbeatButNoChangeOfStatus(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		u := newOnlineUser(t)
+		people := loginOthers(u.gw)
+		u.gw.Search.WithLock(func() { u.gw.Search.OnQuery = slowQuery(t) })
+		forSeconds(6, func() {
+			for _, c := range people {
+				c.Send(`["REQ","s",{"kinds":[1]}]`)
+			}
+		})
+		u.client.Publish(u.heartbeat("alice"))
+		require.Equal(t, "error: overloaded, try again later", u.client.Expect(wire.LabelOK).Message)
+		require.Equal(t, 1, u.submissions(u.heartbeat("alice", nostrtest.Content("away"))))
 	})
 }
 

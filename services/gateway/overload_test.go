@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/coder/websocket"
 	"github.com/stretchr/testify/require"
@@ -50,6 +51,26 @@ func TestOverload_ClosesANewcomerWithoutRejectingItsLogin(t *testing.T) {
 		code, reason := c.WaitClosed()
 		require.Equal(t, websocket.StatusTryAgainLater, code)
 		require.Regexp(t, `retry in \d+s`, reason)
+	})
+}
+
+func TestOverload_VerifiesALoginAfterItsTurn(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		gw, alice := overloaded(t)
+		c := gw.Dial(gatewaytest.OpenHost)
+		ev := nostrtest.Auth(t, "bob", c.Challenge, "ws://"+c.Host+"/", time.Now().Unix())
+		ev.Sig[40]++
+		c.Send(string(wire.AppendClientAuth(nil, nostrtest.Raw(ev))))
+		synctest.Wait()
+		require.Empty(t, c.Frames)
+		for range 40 { // one round of reads gives a newcomer a turn
+			alice.Send(`["REQ","s",{"kinds":[1]}]`)
+			alice.ExpectEOSE("s")
+		}
+		require.False(t, c.Expect(wire.LabelOK).OK)
+		c.Send(`["REQ","s",{"kinds":[1]}]`)
+		c.Expect(wire.LabelClosed)
 	})
 }
 

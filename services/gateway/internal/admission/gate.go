@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/golang-lru/v2/simplelru"
@@ -37,7 +38,7 @@ const (
 	maxPasses = 1 << 16
 )
 
-// User is a verified key in a community. The key need not have access.
+// User is a key in a community. The key need not have access, and is verified except in [Gate.Login].
 type User struct {
 	Community tenant.ID    `json:"community"`
 	Key       nostr.PubKey `json:"key"`
@@ -56,6 +57,8 @@ type Client struct {
 type purpose struct {
 	User
 	login bool
+	// socket gives each login its own ticket, because anybody can claim a key. It is 0 in a pass.
+	socket uint64
 }
 
 // ticket is one place in the line. All of a user's requests with the same purpose share it.
@@ -75,12 +78,13 @@ type Gate struct {
 	connected func(tenant.ID, nostr.PubKey) bool
 	metrics   *metrics
 	strain    *strain
+	sockets   atomic.Uint64 // the last purpose.socket
 
 	mu         sync.Mutex
 	line       line
 	tickets    map[purpose]*ticket
 	passes     *simplelru.LRU[purpose, time.Time] // the times at which they expire
-	refused    *simplelru.LRU[purpose, time.Time] // the times of the latest refusals of logins
+	refused    *simplelru.LRU[Client, time.Time]  // the times of the latest refusals of logins
 	turns      int64                              // given so far
 	ramping    bool                               // a timer will call advance
 	lastReturn time.Time                          // the latest time at which a refused client is expected
@@ -93,7 +97,7 @@ func New(b bus.Broadcaster, connected func(tenant.ID, nostr.PubKey) bool, meter 
 	if err != nil {
 		return nil, err
 	}
-	refused, err := simplelru.NewLRU[purpose, time.Time](maxPasses, nil)
+	refused, err := simplelru.NewLRU[Client, time.Time](maxPasses, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -145,8 +149,24 @@ func (g *Gate) endRead(c Client) {
 // Login waits up to 2.5 seconds until a new socket of c may start, and is then like Busy. A client
 // that was refused in the last minute waits up to 7.5 seconds. Unless ctx is done, an error has reason
 // fault.Overloaded and says when to retry.
-func (g *Gate) Login(ctx context.Context, c Client) (done func(), err error) {
-	return g.enter(ctx, c, purpose{User: c.User, login: true}, maxLoginWait, fault.Overloaded)
+//
+// A signature check would be a third of a refusal's cost, so c.Key is only claimed. Login calls verify, which
+// reports whether the claim is true, only if the key has a pass. It must not block, or its time would reveal the
+// pass. The caller must verify the claim after Login in any case.
+func (g *Gate) Login(ctx context.Context, c Client, verify func() bool) (done func(), err error) {
+	start := time.Now()
+	p := purpose{User: c.User, login: true, socket: g.sockets.Add(1)}
+	var turns int64
+	for attempts := g.attemptsFor(c); !g.usePass(c.User, verify); attempts-- {
+		if attempts == 0 || ctx.Err() != nil {
+			g.noteRefusal(c)
+			return nil, g.refusal(ctx, fault.Overloaded, maxLoginWait, turns)
+		}
+		if done, turns = g.enter(ctx, c, p, start, maxLoginWait); done != nil {
+			return done, nil
+		}
+	}
+	return g.Busy(c), nil
 }
 
 // Read is like Login for an HTTP read that may precede a login. It waits up to five seconds, and only if
@@ -156,61 +176,70 @@ func (g *Gate) Read(ctx context.Context, c Client) (done func(), err error) {
 	if g.connected(c.Community, c.Key) {
 		return g.Busy(c), nil
 	}
-	done, err = g.enter(ctx, c, purpose{User: c.User}, maxReadWait, fault.RateLimited)
-	if err == nil {
-		g.strain.noteRead(c.User)
+	done, turns := g.enter(ctx, c, purpose{User: c.User}, time.Now(), maxReadWait)
+	if done == nil {
+		return nil, g.refusal(ctx, fault.RateLimited, maxReadWait, turns)
 	}
-	return done, err
+	g.strain.noteRead(c.User)
+	return done, nil
 }
 
+// enter waits in the line once, for a client that came at start. done is nil if it got no turn. turns is
+// Gate.turns when it joined.
 func (g *Gate) enter(
-	ctx context.Context, c Client, p purpose, maxWait time.Duration, reason fault.Reason,
-) (done func(), err error) {
-	start := time.Now()
-	for retries := g.retriesFor(p); ; retries-- {
-		t, turns := g.join(c, p)
-		if t == nil {
-			return g.Busy(c), nil
-		}
-		if g.await(ctx, t, maxWait) {
-			if t.hadTurn {
-				g.metrics.admitted(ctx, time.Since(start))
-			}
-			return func() { g.endRead(t.client) }, nil
-		}
-		if retries == 0 || ctx.Err() != nil {
-			g.noteRefusal(p)
-			return nil, g.refusal(ctx, reason, maxWait, turns)
-		}
+	ctx context.Context, c Client, p purpose, start time.Time, maxWait time.Duration,
+) (done func(), turns int64) {
+	t, turns := g.join(c, p)
+	if t == nil {
+		return g.Busy(c), turns
 	}
+	if !g.await(ctx, t, maxWait) {
+		return nil, turns
+	}
+	if t.hadTurn {
+		g.metrics.admitted(ctx, time.Since(start))
+	}
+	return func() { g.endRead(t.client) }, turns
 }
 
-// retriesFor returns how often p rejoins the line. It rejoins at the end, or the clients with a short
+// attemptsFor returns how often a login of c joins the line. It rejoins at the end, or the clients with a short
 // timeout would never reach the front.
-func (g *Gate) retriesFor(p purpose) int {
+func (g *Gate) attemptsFor(c Client) int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if at, _ := g.refused.Peek(p); time.Since(at) < passTTL {
-		return maxRetries
+	if at, _ := g.refused.Peek(c); time.Since(at) < passTTL {
+		return 1 + maxRetries
 	}
-	return 0
+	return 1
 }
 
-func (g *Gate) noteRefusal(p purpose) {
+func (g *Gate) noteRefusal(c Client) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if p.login {
-		g.refused.Add(p, time.Now())
+	g.refused.Add(c, time.Now())
+}
+
+// usePass reports whether u has a pass for a login, and verify confirms u. A pass is good for one login.
+func (g *Gate) usePass(u User, verify func() bool) bool {
+	p := purpose{User: u, login: true}
+	g.mu.Lock()
+	found := g.hasPass(p)
+	g.mu.Unlock()
+	if !found || !verify() {
+		return false
 	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.allow(purpose{User: u})
+	return g.passes.Remove(p)
 }
 
 // join adds a request to the ticket for p, and also returns Gate.turns. The ticket is nil if p has a pass.
 func (g *Gate) join(c Client, p purpose) (t *ticket, turns int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if expiry, _ := g.passes.Peek(p); time.Now().Before(expiry) {
-		g.passes.Remove(p) // a pass is good for one login, and for any number of reads
-		g.allow(purpose{User: p.User})
+	if g.hasPass(p) {
+		g.allow(p) // each read renews it
 		return nil, 0
 	}
 	t = g.tickets[p]
@@ -331,14 +360,16 @@ func (g *Gate) admit(t *ticket) {
 	close(t.admitted)
 }
 
-// allow lets p proceed without a turn, whether it is waiting or comes within passTTL.
+func (g *Gate) hasPass(p purpose) bool {
+	expiry, _ := g.passes.Peek(p)
+	return time.Now().Before(expiry)
+}
+
+// allow gives p a pass for passTTL. Reads that are waiting proceed at once, and a login at its next attempt.
 func (g *Gate) allow(p purpose) {
-	t := g.tickets[p]
-	if t != nil {
+	if t := g.tickets[p]; t != nil {
 		g.line.remove(t)
 		g.admit(t)
 	}
-	if t == nil || !p.login {
-		g.passes.Add(p, time.Now().Add(passTTL))
-	}
+	g.passes.Add(p, time.Now().Add(passTTL))
 }

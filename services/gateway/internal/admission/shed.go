@@ -15,7 +15,7 @@ type Work int
 const (
 	// Typing is a typing indicator.
 	Typing Work = iota + 1
-	// PresencePoll is a query for who is online.
+	// PresencePoll is a query for who is online. Heartbeats that repeat a status are shed with it.
 	PresencePoll
 	// Refresh is a query that an app repeats on a timer, in case it has missed a live event.
 	Refresh

@@ -11,11 +11,13 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/coder/websocket"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/auth"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
@@ -122,15 +124,32 @@ func (s *Session) handleAuth(f *wire.Frame) {
 	mark := s.srv.Revocations.Mark()
 	s.auth.checking.Store(true)
 	defer s.auth.checking.Store(false)
-	var credential *authz.Credential
-	if err == nil {
-		payer := limit.Payer{Community: s.community.ID, Network: s.client.Network()}
-		credential, err = s.srv.Authz.Authenticate(context.WithoutCancel(ctx), payer, ev,
-			authz.Challenge{Text: s.auth.challenge, Hosts: *s.hosts.Load(), Window: s.srv.cfg.AuthWindow})
+	authenticate := sync.OnceValues(func() (*authz.Credential, error) { return s.authenticate(ctx, ev) })
+	if err == nil && ev.Tags.Count(api.CredentialTag) > 0 {
+		_, err = authenticate() // a session can take long to look up, so it must not hold a turn meanwhile
 		if authz.IsOutage(err) {
 			reject(err)
 			return
 		}
+	}
+	var attestation *auth.Attestation
+	if err == nil {
+		attestation = validAttestation(ev)
+	}
+	isApp := err == nil && s.takesTurn(attestation != nil)
+	if isApp {
+		done, ok := s.awaitTurn(ev.PubKey, func() bool {
+			_, err := authenticate()
+			return err == nil
+		})
+		if !ok {
+			return
+		}
+		defer done()
+	}
+	var credential *authz.Credential
+	if err == nil {
+		credential, err = authenticate()
 	}
 	if errors.Is(err, auth.ErrRelay) {
 		err = fmt.Errorf("%w (expected wss://%s or ws://%[2]s)", err, s.community.Host)
@@ -160,15 +179,8 @@ func (s *Session) handleAuth(f *wire.Frame) {
 		reject(fault.New(fault.Restricted, fmt.Sprintf("too many keys on this connection (maximum %d)", s.srv.cfg.MaxKeys)))
 		return
 	}
-	attestation := validAttestation(ev)
 	timeout := s.srv.cfg.RPCTimeout
-	isApp := s.takesTurn(attestation != nil)
 	if isApp {
-		done, ok := s.awaitTurn(ev.PubKey)
-		if !ok {
-			return
-		}
-		defer done()
 		timeout = min(timeout, loginTimeout-time.Since(start))
 	}
 	owner, err := s.authorize(ctx, ev.PubKey, attestation, timeout)
@@ -194,6 +206,13 @@ func (s *Session) handleAuth(f *wire.Frame) {
 		s.srv.Gate.LoggedIn(s.ctx, s.user(ev.PubKey))
 	}
 	s.sendOK(f.EventID, submit.Verdict{})
+}
+
+// authenticate verifies the signature or the session of an AUTH.
+func (s *Session) authenticate(ctx context.Context, ev *nostr.Event) (*authz.Credential, error) {
+	payer := limit.Payer{Community: s.community.ID, Network: s.client.Network()}
+	return s.srv.Authz.Authenticate(context.WithoutCancel(ctx), payer, ev,
+		authz.Challenge{Text: s.auth.challenge, Hosts: *s.hosts.Load(), Window: s.srv.cfg.AuthWindow})
 }
 
 // refuseKey answers an AUTH whose access check failed. A backend outage does not count as a failed attempt. It

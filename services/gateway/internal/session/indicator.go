@@ -8,6 +8,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/services/gateway/internal/admission"
 	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
 )
 
@@ -44,8 +45,8 @@ func (s *Session) decodeIndicator(f *wire.Frame) *nostr.Event {
 	return ev
 }
 
-// answerHeartbeat accepts ev if it is valid and repeats a status that ingest holds, and reports whether it
-// did. It refuses nothing, so ingest remains the only judge of events. ev may be nil.
+// answerHeartbeat answers ev if it repeats a status that ingest holds, and reports whether it did. Such an event
+// has no effect, so an overloaded gateway refuses it unverified. Only ingest judges an event invalid. ev may be nil.
 func (s *Session) answerHeartbeat(ev *nostr.Event, summary submit.Summary, now time.Time) bool {
 	if ev == nil || ev.Kind != nostr.KindPresence {
 		return false
@@ -54,8 +55,14 @@ func (s *Session) answerHeartbeat(ev *nostr.Event, summary submit.Summary, now t
 	repeated := ev.Content == last.status && now.Sub(last.statusAt) >= minHeartbeat
 	last.status = strings.Clone(ev.Content)
 	last.statusAt = now
-	if !repeated || !s.isPlainStatus(ev, now) || !s.srv.Roster.HasStatus(s.community.ID, ev.PubKey, ev.Content) ||
-		ev.Verify() != nil {
+	if !repeated || !s.isPlainStatus(ev, now) || !s.srv.Roster.HasStatus(s.community.ID, ev.PubKey, ev.Content) {
+		return false
+	}
+	if !s.conn.IsProgram() && s.srv.Gate.ShedsUnverified(s.community.ID, admission.PresencePoll) {
+		s.sendOK(summary.ID, submit.Rejection(admission.ErrShed))
+		return true
+	}
+	if ev.Verify() != nil {
 		return false
 	}
 	s.respond(summary, submit.Verdict{}, now)

@@ -19,12 +19,13 @@ const loginTimeout = 9 * time.Second
 // they have no screens to fill.
 func (s *Session) takesTurn(agent bool) bool { return !s.started && !agent && !s.conn.IsProgram() }
 
-// awaitTurn blocks the read loop until the connection may start as key. If ok is true, call done.
+// awaitTurn blocks the read loop until the connection may start as key. If ok is true, call done. For verify,
+// see [admission.Gate.Login].
 //
 // A refusal closes the connection with status 1013. It must not be an OK with false, because Buzz's apps
 // stop reconnecting after one or three of those.
-func (s *Session) awaitTurn(key nostr.PubKey) (done func(), ok bool) {
-	done, err := s.srv.Gate.Login(s.ctx, admission.Client{User: s.user(key), Network: s.client.Network()})
+func (s *Session) awaitTurn(key nostr.PubKey, verify func() bool) (done func(), ok bool) {
+	done, err := s.srv.Gate.Login(s.ctx, admission.Client{User: s.user(key), Network: s.client.Network()}, verify)
 	if err != nil {
 		s.closeGracefully(DrainTimeout, websocket.StatusTryAgainLater, fault.Frame(err), metrics.OutcomeOverloaded)
 		return nil, false
@@ -39,7 +40,7 @@ func (s *Session) admitAnonymous() bool {
 	if !s.takesTurn(false) {
 		return true
 	}
-	done, ok := s.awaitTurn(nostr.PubKey{})
+	done, ok := s.awaitTurn(nostr.PubKey{}, func() bool { return false })
 	if ok {
 		done()
 	}
