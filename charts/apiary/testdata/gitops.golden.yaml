@@ -1396,7 +1396,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: apiary-migrate-07ea2c55
+  name: apiary-migrate-fe81a942
   namespace: "apiary"
   labels:
     app.kubernetes.io/component: migrate
@@ -1432,7 +1432,7 @@ spec:
         - name: migrate
           image: apiary/apiary:dev
           imagePullPolicy: Never
-          args: [migrate, up, --connections=118]
+          args: [migrate, up, --connections=102]
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

@@ -3299,7 +3299,7 @@ spec:
         - name: migrate
           image: registry.example/apiary/apiary:1.2.3
           imagePullPolicy: IfNotPresent
-          args: [migrate, up, --connections=631]
+          args: [migrate, up, --connections=543]
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
