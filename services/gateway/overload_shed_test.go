@@ -249,6 +249,30 @@ func TestShedding_RefusesAHeartbeatButNoChangeOfStatus(t *testing.T) {
 	})
 }
 
+func TestShedding_PostponesTheReplacementOfASubscription(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		_, alice := strainedByReads(t)
+		waitFor := func(id, filter string) time.Duration {
+			start := time.Now()
+			alice.Send(`["REQ","` + id + `",` + filter + `]`)
+			alice.ExpectEOSE(id)
+			return time.Since(start)
+		}
+		const filter = `{"kinds":[9],"#h":["general"],"limit":0}`
+		require.Zero(t, waitFor("old", filter))
+		require.Zero(t, waitFor("old", filter), "the same ID leaves no other subscription")
+		require.Zero(t, waitFor("other", `{"kinds":[9],"#h":["random"],"limit":0}`))
+		require.Zero(t, waitFor("stored", `{"kinds":[9],"#h":["general"],"limit":5}`))
+		alice.Send(`["CLOSE","stored"]`)
+
+		time.AfterFunc(time.Second, func() { alice.Send(`["CLOSE","old"]`) })
+		require.InDelta(t, 1, waitFor("new", filter).Seconds(), 0.3, "it is needed once the old one has ended")
+		require.Greater(t, waitFor("newer", `{"kinds":[9],"#h":["general"],"limit":0,"since":5}`), 2*time.Second)
+		require.Zero(t, waitFor("calm", filter))
+	})
+}
+
 func TestShedding_FollowsTheDelayOfMessages(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
