@@ -33,8 +33,8 @@ type Spread struct {
 }
 
 // community tracks this gateway's load on one community. Any node can serve it, so gateways
-// that disagree on its width only divide it less evenly. Live.mu guards it, and is required by the methods of Live in this
-// file.
+// that disagree on its width only divide it less evenly. Live.mu guards it, and is required
+// by the methods of Live in this file.
 type community struct {
 	registrations map[*Registration]struct{}
 	ranked        []*link // the candidates in order of preference; nil until needed
