@@ -11,6 +11,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"errors"
+	"fmt"
 	"io"
 	"sync/atomic"
 	"time"
@@ -27,6 +28,8 @@ type User struct {
 	Config client.Config
 	// HTTP signs each request with the user's key.
 	HTTP *client.HTTPClient
+	// SignLogin, if set, signs the AUTH of each socket in place of Config.Key.
+	SignLogin func(*nostr.Event)
 	// OnFrame, if set, sees each frame that follows a login. Set it before the first connection.
 	OnFrame func(frame []byte)
 	// Lazy saves CPU time: while no request waits for an answer, frames are read up to five seconds late.
@@ -47,7 +50,7 @@ func (u *User) Dial(ctx context.Context) (*Socket, error) {
 	if u.Lazy {
 		cfg.DialContext = dialLazily(cfg.DialContext, lazy.Store)
 	}
-	conn, err := logIn(ctx, cfg)
+	conn, err := u.logIn(ctx, cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -59,21 +62,46 @@ func (u *User) Dial(ctx context.Context) (*Socket, error) {
 	return s, nil
 }
 
-func logIn(ctx context.Context, cfg client.Config) (*client.Conn, error) {
+func (u *User) logIn(ctx context.Context, cfg client.Config) (*client.Conn, error) {
 	conn, err := client.Dial(ctx, cfg)
 	if err != nil {
 		return nil, err
 	}
-	if err := conn.Authenticate(ctx); err != nil {
+	if err := u.authenticate(ctx, conn); err != nil {
 		conn.Close()
 		return nil, err
 	}
 	return conn, nil
 }
 
+// authenticate is like conn.Authenticate, but uses SignLogin.
+func (u *User) authenticate(ctx context.Context, conn *client.Conn) error {
+	if u.SignLogin == nil {
+		return conn.Authenticate(ctx)
+	}
+	challenge, err := conn.Expect(ctx, wire.LabelAuth)
+	if err != nil {
+		return fmt.Errorf("wait for challenge: %w", err)
+	}
+	tags := append(nostr.Tags{{"relay", u.Config.URL}, {"challenge", challenge.Message}}, u.Config.AuthTags...)
+	event := &nostr.Event{Kind: nostr.KindAuth, CreatedAt: time.Now().Unix(), Tags: tags}
+	u.SignLogin(event)
+	if err := conn.Write(ctx, wire.AppendClientAuth(nil, event.AppendJSON(nil))); err != nil {
+		return err
+	}
+	verdict, err := conn.Expect(ctx, wire.LabelOK)
+	switch {
+	case err != nil:
+		return fmt.Errorf("wait for OK: %w", err)
+	case !verdict.OK:
+		return fmt.Errorf("%w: %w", client.ErrAuth, &client.RejectedError{Message: verdict.Message})
+	}
+	return nil
+}
+
 // TryLogin logs in on a second connection, and closes that connection.
 func (u *User) TryLogin(ctx context.Context) error {
-	conn, err := logIn(ctx, u.Config)
+	conn, err := u.logIn(ctx, u.Config)
 	if err == nil {
 		conn.Close()
 	}

@@ -22,6 +22,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"runtime/debug"
 	"time"
 
 	"github.com/apiary-relay/apiary/tools/internal/cpulimit"
@@ -33,6 +34,9 @@ import (
 	"github.com/apiary-relay/apiary/tools/internal/sim/usage"
 	"github.com/apiary-relay/apiary/tools/internal/topology"
 )
+
+// gcPercent trades the clients' memory for CPU time.
+const gcPercent = 400
 
 //go:embed company.toml
 var company string
@@ -75,6 +79,7 @@ type suite struct {
 
 // Run prints each phase and a RESULT line. It fails if the cluster misses one of the required values.
 func Run(ctx context.Context, cfg Config, out io.Writer) (err error) {
+	debug.SetGCPercent(gcPercent)
 	s := &suite{Config: cfg, out: out}
 	if err := local.RaiseFileLimit(); err != nil {
 		return err

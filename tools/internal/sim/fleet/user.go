@@ -68,7 +68,7 @@ func newUser(r *Fleet, m scenario.Member) *user {
 		Member: m, run: r, signer: newLeakySigner(key), self: []string{key.PubKey().String()}, speed: 1,
 		connected: make(chan struct{}), latest: map[bool]*nostr.Event{}, roots: map[string][]*nostr.Event{},
 	}
-	u.device = &sim.User{Config: r.WebSocket(m.Community, key), Lazy: m.Lazy}
+	u.device = &sim.User{Config: r.WebSocket(m.Community, key), Lazy: m.Lazy, SignLogin: u.signer.sign}
 	if m.Desktop {
 		u.socketCooldown = new(cooldown)
 		u.httpCooldown = new(cooldown)
