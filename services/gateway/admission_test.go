@@ -130,13 +130,13 @@ func TestLogin_WaitsLongerAfterARefusal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGate(t, nil, nobody)
 		release := saturate(g)
-		for _, want := range []time.Duration{2500 * time.Millisecond, 7500 * time.Millisecond} {
+		for _, want := range []time.Duration{2500 * time.Millisecond, 17500 * time.Millisecond} {
 			start := time.Now()
 			_, err := g.Login(t.Context(), gateClient(1, 1, 1), genuine)
 			require.Equal(t, fault.Overloaded, fault.ReasonOf(err))
 			require.Equal(t, want, time.Since(start))
 		}
-		time.AfterFunc(7*time.Second, release)
+		time.AfterFunc(17*time.Second, release)
 		_, err := g.Login(t.Context(), gateClient(1, 1, 1), genuine)
 		require.NoError(t, err)
 	})

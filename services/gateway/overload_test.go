@@ -41,6 +41,14 @@ func overloaded(t *testing.T) (*gatewaytest.Harness, *gatewaytest.Client) {
 	return gw, connected
 }
 
+// giveTurn completes the round of reads after which one newcomer of an overloaded gateway gets a turn.
+func giveTurn(connected *gatewaytest.Client) {
+	for range 40 {
+		connected.Send(`["REQ","s",{"kinds":[1]}]`)
+		connected.ExpectEOSE("s")
+	}
+}
+
 func TestOverload_ClosesANewcomerWithoutRejectingItsLogin(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -64,13 +72,25 @@ func TestOverload_VerifiesALoginAfterItsTurn(t *testing.T) {
 		c.Send(string(wire.AppendClientAuth(nil, nostrtest.Raw(ev))))
 		synctest.Wait()
 		require.Empty(t, c.Frames)
-		for range 40 { // one round of reads gives a newcomer a turn
-			alice.Send(`["REQ","s",{"kinds":[1]}]`)
-			alice.ExpectEOSE("s")
-		}
+		giveTurn(alice)
 		require.False(t, c.Expect(wire.LabelOK).OK)
 		c.Send(`["REQ","s",{"kinds":[1]}]`)
 		c.Expect(wire.LabelClosed)
+	})
+}
+
+func TestOverload_AdmitsALoginAfterALongWait(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		gw, alice := overloaded(t)
+		c := gw.Dial(gatewaytest.OpenHost)
+		c.Auth("bob")
+		c.WaitClosed()
+		c = gw.Dial(gatewaytest.OpenHost)
+		c.Auth("bob")
+		<-time.After(12 * time.Second)
+		giveTurn(alice)
+		require.True(t, c.Expect(wire.LabelOK).OK)
 	})
 }
 

@@ -25,9 +25,9 @@ const (
 	// nostr-tools' 4.4 s.
 	maxLoginWait = 2500 * time.Millisecond
 	// maxRetries is how often the Gate rejoins the line for a client that it has refused within passTTL. That
-	// saves the client's reconnects, which would take a fifth of the capacity during a flood. The whole wait
-	// stays below the timeouts of Buzz's apps, which are 8 s on mobile and 10 or 25 s on the desktop.
-	maxRetries = 2
+	// saves the client's reconnects, which would take a quarter of the capacity during a flood. The whole wait
+	// stays below the web app's 20 s. Buzz's apps that allow only 8 or 10 s reconnect then, as after a refusal.
+	maxRetries = 6
 	// maxReadWait leaves half of the 10 s that Buzz's newer app allows for a read.
 	maxReadWait = 5 * time.Second
 	// maxHint is the longest that a refused client is told to stay away.
@@ -147,7 +147,7 @@ func (g *Gate) endRead(c Client) {
 }
 
 // Login waits up to 2.5 seconds until a new socket of c may start, and is then like Busy. A client
-// that was refused in the last minute waits up to 7.5 seconds. Unless ctx is done, an error has reason
+// that was refused in the last minute waits up to 17.5 seconds. Unless ctx is done, an error has reason
 // fault.Overloaded and says when to retry.
 //
 // A signature check would be a third of a refusal's cost, so c.Key is only claimed. Login calls verify, which

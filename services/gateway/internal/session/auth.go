@@ -181,7 +181,7 @@ func (s *Session) handleAuth(f *wire.Frame) {
 	}
 	timeout := s.srv.cfg.RPCTimeout
 	if isApp {
-		timeout = min(timeout, loginTimeout-time.Since(start))
+		timeout = min(timeout, max(loginTimeout-time.Since(start), minCheckTimeout))
 	}
 	owner, err := s.authorize(ctx, ev.PubKey, attestation, timeout)
 	if err == nil {

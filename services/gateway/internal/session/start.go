@@ -11,9 +11,13 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 )
 
-// loginTimeout limits an app's wait for its turn together with its access check. Buzz's newer app gives up ten
-// seconds after it starts to connect.
-const loginTimeout = 9 * time.Second
+const (
+	// loginTimeout limits an app's first wait for its turn together with its access check. Buzz's newer app gives
+	// up ten seconds after it starts to connect.
+	loginTimeout = 9 * time.Second
+	// minCheckTimeout is what remains for the access check of an app that has waited longer, after a refusal.
+	minCheckTimeout = 2 * time.Second
+)
 
 // takesTurn reports whether the next login is an app's first. Agents and other programs do not wait, because
 // they have no screens to fill.
