@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	fanoutv1 "github.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
@@ -102,6 +103,28 @@ func TestAdmission_CountsOnlyPeopleWhoHoldABackend(t *testing.T) {
 				start := time.Now()
 				gw.Login(gatewaytest.OpenHost, "colleague")
 				require.Less(t, time.Since(start), time.Second)
+			})
+		})
+	}
+}
+
+func TestAdmission_WaitsForASlowFanoutButNotForAnAbsentOne(t *testing.T) {
+	t.Parallel()
+	for name, absent := range map[string]bool{"slow": false, "absent": true} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				gw := gatewaytest.New(t)
+				gw.Fanouts[0].OnSubscribe(func(*gatewaytest.Link, *fanoutv1.Subscribe) bool { return false })
+				if absent {
+					gw.Stop("fanout-0")
+				}
+				for i := range 16 {
+					gw.Login(gatewaytest.OpenHost, strconv.Itoa(i)).Send(`["REQ","s",{"kinds":[1],"limit":0}]`)
+				}
+				synctest.Wait()
+				c := gw.Dial(gatewaytest.OpenHost)
+				c.Auth("newcomer")
+				require.Equal(t, absent, gatewaytest.Receive(t, c.Frames).OK)
 			})
 		})
 	}

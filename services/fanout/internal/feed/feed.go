@@ -131,10 +131,7 @@ func (f *feed) step(ctx context.Context) bool {
 	if in.page != nil {
 		f.reading = nil // first, so that a panic cannot leave the feed waiting for it
 	}
-	if in.checked != nil {
-		f.checking = false
-		f.admit(in.checked)
-	}
+	f.finishCheck(in.checked)
 	for _, c := range in.commands {
 		if c.subscribe != nil {
 			f.join(c.subscribe)
@@ -149,6 +146,10 @@ func (f *feed) step(ctx context.Context) bool {
 	for _, m := range in.messages {
 		f.receive(ctx, m)
 		f.joinReached()
+		// Messages that lack verdicts are slow, so the checks that fetch those must go on meanwhile.
+		if f.finishCheck(f.takeChecked()) {
+			f.checkWaiting(ctx)
+		}
 	}
 	f.joinReached()
 	f.checkWaiting(ctx)

@@ -76,6 +76,14 @@ func (f *feed) takeInbox() inbox {
 	return in
 }
 
+func (f *feed) takeChecked() *joiners {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	j := f.inbox.checked
+	f.inbox.checked = nil
+	return j
+}
+
 func (f *feed) hasCommands() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()

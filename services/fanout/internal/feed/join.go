@@ -112,6 +112,15 @@ func (f *feed) checkWaiting(ctx context.Context) {
 	})
 }
 
+// finishCheck applies the result of the background check, and reports whether there was one. j may be nil.
+func (f *feed) finishCheck(j *joiners) bool {
+	if j != nil {
+		f.checking = false
+		f.admit(j)
+	}
+	return j != nil
+}
+
 func (f *feed) isQuiet() bool { return time.Since(f.channelEventAt) > quietAfter }
 
 func (f *feed) addUnknown(batch *access.Batch, channel string, keys []nostr.PubKey) {

@@ -89,6 +89,13 @@ func (lv *Live) Register(r *Registration) {
 	}
 }
 
+// HasNodes reports whether any node can take registrations.
+func (lv *Live) HasNodes() bool {
+	lv.mu.Lock()
+	defer lv.mu.Unlock()
+	return len(lv.links) > 0
+}
+
 // RegisterLater is like Register after about a tenth of a second. Most clients close a lookup right
 // after its EOSE, and it then costs the nodes nothing. The delay loses only ephemeral events.
 func (lv *Live) RegisterLater(r *Registration) {

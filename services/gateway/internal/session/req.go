@@ -229,6 +229,11 @@ func (s *Session) attach(
 		defer slots.Release()
 	}
 	s.srv.Live.Register(registration)
+	// Logins must not outrun fanout, or their subscriptions would time out. Its outage must not stop them.
+	if s.srv.Live.HasNodes() {
+		done := s.busy()
+		defer done()
+	}
 	select {
 	case <-sub.attached:
 		return nil
