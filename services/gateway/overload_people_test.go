@@ -114,7 +114,7 @@ func TestAdmission_WaitsForASlowFanoutButNotForAnAbsentOne(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				gw := gatewaytest.New(t)
-				gw.Fanouts[0].OnSubscribe(func(*gatewaytest.Link, *fanoutv1.Subscribe) bool { return false })
+				gw.Fanouts[0].OnSubscribe(func(*gatewaytest.Link, *fanoutv1.Subscribe) bool { return true })
 				if absent {
 					gw.Stop("fanout-0")
 				}
