@@ -22,7 +22,7 @@ const healthRetryDelay = 50 * time.Millisecond
 // only fails work that may be about to finish, and its retries add to the load.
 const lastReplicaPatience = 10
 
-// A replica that nobody waits for is pinged only after idleIntervals quiet ping intervals. Otherwise the pings
+// A replica with no pending work is pinged only after idleIntervals quiet ping intervals. Otherwise the pings
 // between all pairs of replicas would cost more than the work of most services. While a service has no call or
 // stream at all, its connections are looked at only every idleStretch intervals.
 const (

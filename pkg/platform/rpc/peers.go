@@ -66,8 +66,8 @@ type Peer struct {
 //   - A crashed replica is removed immediately.
 //   - A slow replica stays, as long as anything arrives from it.
 //   - A silent replica is removed within PingInterval + PingTimeout (1.75 s by default), and its
-//     pending calls fail. If no other replica responds either, it gets ten times as long. A replica that
-//     nobody waits for gets five seconds more; see [WaitsWhile].
+//     pending calls fail. If no other replica responds either, it gets ten times as long. A replica with
+//     no pending work gets five seconds more; see [WaitsWhile].
 //   - A draining replica is removed, but its connection keeps working.
 //
 // Peers is a lifecycle.Service and is safe for concurrent use. Run must be called only once.

@@ -12,7 +12,7 @@ import (
 
 // WaitsWhile is an option for a stream that stays open while it has no work. waiting reports whether the caller
 // currently expects anything on the stream. [Peers] calls it a few times per second, with no lock held, and
-// rarely pings a replica that nobody waits for. A stream without the option always counts as waiting.
+// rarely pings a replica with no pending work. A stream without the option always counts as waiting.
 func WaitsWhile(waiting func() bool) grpc.CallOption { return &waiter{waiting: waiting} }
 
 type waiter struct {

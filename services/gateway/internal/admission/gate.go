@@ -57,7 +57,7 @@ type Client struct {
 type purpose struct {
 	User
 	login bool
-	// socket gives each login its own ticket, because anybody can claim a key. It is 0 in a pass.
+	// socket gives each login its own ticket, because its key is not verified yet. It is 0 in Gate.passes.
 	socket uint64
 }
 
