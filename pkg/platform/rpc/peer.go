@@ -27,7 +27,7 @@ const lastReplicaPatience = 10
 // stream at all, its connections are looked at only every idleStretch intervals.
 const (
 	idleStretch   = 4
-	idleIntervals = 20
+	idleIntervals = 36
 )
 
 var (

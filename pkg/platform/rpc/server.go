@@ -25,8 +25,9 @@ import (
 )
 
 // streamWorkers is the number of goroutines that are reused for calls, which saves growing a new
-// stack for each. Further concurrent calls get their own goroutines.
-const streamWorkers = 16
+// stack for each. Further concurrent calls get their own goroutines. Each client replica keeps one or two
+// of them busy with its streams, so 16 were all taken in a cluster with four replicas of every service.
+const streamWorkers = 64
 
 // ServerConfig holds the operator's settings for a gRPC server.
 type ServerConfig struct {
