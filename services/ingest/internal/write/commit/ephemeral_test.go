@@ -28,7 +28,7 @@ func TestEphemeral_PausesOnlyWithoutBacklog(t *testing.T) {
 		e := &Ephemeral{Store: sizes, Timeout: time.Second, Log: slog.New(slog.DiscardHandler)}
 		q := e.NewQueue(100, fixedLimits(defaultLimits))
 		submit := func(n int) {
-			require.NoError(t, q.Submit(t.Context(), makeItem(n, 1, 1, nostr.Event{Kind: nostr.KindTyping})))
+			require.NoError(t, q.Submit(t.Context(), makeItem(n, 1, 1, nostr.Event{Kind: nostr.KindPresence})))
 		}
 		const copies = 50
 		for range copies {
@@ -48,5 +48,34 @@ func TestEphemeral_PausesOnlyWithoutBacklog(t *testing.T) {
 		}
 		require.Equal(t, 3, <-sizes)
 		require.Equal(t, ephemeralInterval, time.Since(start))
+	})
+}
+
+func TestEphemeral_TypingWaitsForOtherGateways(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sizes := make(batchSizes, 100)
+		e := &Ephemeral{Store: sizes, Timeout: time.Second, Log: slog.New(slog.DiscardHandler)}
+		q := e.NewQueue(100, fixedLimits(defaultLimits))
+		done := make(chan error)
+		go func() { done <- q.Run(t.Context(), func() {}) }()
+		t.Cleanup(func() { require.NoError(t, <-done) })
+		submit := func(n int) {
+			require.NoError(t, q.Submit(t.Context(), makeItem(n, 1, 1, nostr.Event{Kind: nostr.KindTyping})))
+			synctest.Wait()
+		}
+		for n := range 4 {
+			submit(n)
+		}
+		require.Equal(t, 4, <-sizes)
+
+		start := time.Now()
+		const copies = 50
+		for range copies {
+			submit(0)
+		}
+		for n := 0; n < copies; {
+			n += <-sizes
+		}
+		require.Equal(t, ephemeralInterval, time.Since(start), "copies of one event wait only once")
 	})
 }

@@ -37,6 +37,8 @@ type Queue struct {
 	// interval is the minimum time between the starts of two shared batches, unless there is a
 	// backlog.
 	interval time.Duration
+	// lingers, if set, selects the items that wait for interval before their batch, so that others can join it.
+	lingers func(Item) bool
 
 	// The remaining fields are owned by the Run goroutine.
 	waiting  []Item               // for the next shared batches
@@ -86,16 +88,22 @@ func (q *Queue) Submit(ctx context.Context, it Item) error {
 func (q *Queue) Run(ctx context.Context, ready func()) error {
 	ready()
 	flushCtx := context.WithoutCancel(ctx)
+	// Copies of one event need a batch each. Pausing during such a backlog would let a client fill the queue.
+	backlog := false
 	for q.gather(ctx) {
 		q.startLanes(flushCtx)
-		if len(q.waiting) > 0 {
-			next := time.Now().Add(q.interval)
-			q.flushWaiting(flushCtx)
-			q.startLanes(flushCtx)
-			// Copies of one event need a batch each. Pausing between them would let a client fill the queue.
-			if q.interval > 0 && len(q.waiting) == 0 {
-				lifecycle.Sleep(ctx, time.Until(next))
-			}
+		if len(q.waiting) == 0 {
+			continue
+		}
+		next := time.Now().Add(q.interval)
+		if !backlog {
+			q.linger(ctx)
+		}
+		q.flushWaiting(flushCtx)
+		q.startLanes(flushCtx)
+		backlog = len(q.waiting) > 0
+		if !backlog {
+			lifecycle.Sleep(ctx, time.Until(next))
 		}
 	}
 	for ; q.running > 0; q.running-- {
@@ -103,6 +111,14 @@ func (q *Queue) Run(ctx context.Context, ready func()) error {
 	}
 	q.rejectRemaining()
 	return nil
+}
+
+// linger collects items for an interval, unless a waiting one is urgent.
+func (q *Queue) linger(ctx context.Context) {
+	if q.lingers != nil && !slices.ContainsFunc(q.waiting, func(it Item) bool { return !q.lingers(it) }) {
+		lifecycle.Sleep(ctx, q.interval)
+		q.gather(ctx)
+	}
 }
 
 func (q *Queue) flushWaiting(ctx context.Context) {
