@@ -88,7 +88,7 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 	// The consumer polls instead of waking on every commit. That makes batches larger, and each batch
 	// costs a durable commit and a checkpoint row.
 	consumer := &commitlog.Consumer{
-		Name: "audit", DB: s.store.DB, Log: s.log, Tracer: s.tracer,
+		Name: "audit", DB: s.store.DB, Replicas: s.replicas, Log: s.log, Tracer: s.tracer,
 		HeadersOnly: true, Handle: s.consume, Purge: s.purge,
 	}
 	return consumer.Run(ctx, ready)

@@ -136,7 +136,9 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { lifecycle.RunJobs(ctx, "media", s.log, s.meter, s.jobs()...) })
-	purges := &commitlog.Consumer{Name: "media", DB: s.catalog.DB, Log: s.log, Purge: s.catalog.Purge}
+	purges := &commitlog.Consumer{
+		Name: "media", DB: s.catalog.DB, Replicas: s.replicas, Log: s.log, Purge: s.catalog.Purge,
+	}
 	return purges.Run(ctx, ready)
 }
 

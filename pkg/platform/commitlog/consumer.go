@@ -43,7 +43,8 @@ type Consumer struct {
 	DB *pgxpool.Pool
 	// Bus wakes the consumer when events are committed. If it is nil, the consumer only polls.
 	Bus *bus.Bus
-	// Replicas, if set, divides the communities, so that a commit wakes only one replica. It requires Bus.
+	// Replicas, if set, divides the communities, so that a commit wakes only one replica. Each of n replicas
+	// then polls every n intervals, up to four.
 	Replicas *replicas.Set
 	// Waiters, if set, supplies callers that cannot wait for the next wakeup.
 	Waiters <-chan Waiter
