@@ -119,6 +119,8 @@ type Bus struct {
 	down atomic.Bool
 	// maxPayload is the value of the latest connection.
 	maxPayload atomic.Int64
+	// receivedAtPing is the number of messages that had arrived at the previous Ping.
+	receivedAtPing atomic.Uint64
 
 	connectFailure recent.Error // cleared by a successful connect
 
@@ -255,15 +257,28 @@ func (b *Bus) Changed() <-chan struct{} {
 // Connected reports whether the client is currently connected.
 func (b *Bus) Connected() bool { return !b.down.Load() && b.conn.IsConnected() }
 
-// Ping makes a round trip to the server. It returns ErrDisconnected if there is no connection. A reply
-// can queue behind messages, so a timeout is not an error if any of those arrived meanwhile.
+// Ping checks that the server responds, for callers that ask several times a second. A message is as good as
+// a reply, so Ping makes no round trip if one has arrived since the previous call. It returns ErrDisconnected
+// if there is no connection.
 func (b *Bus) Ping(ctx context.Context) error {
 	if !b.Connected() {
 		return ErrDisconnected
 	}
-	received := atomic.LoadUint64(&b.conn.InMsgs) // Conn.Stats would wait for a blocked write
+	if received := b.received(); b.receivedAtPing.Swap(received) != received {
+		return nil
+	}
+	return b.roundTrip(ctx)
+}
+
+// received returns the number of messages so far. Conn.Stats would wait for a blocked write.
+func (b *Bus) received() uint64 { return atomic.LoadUint64(&b.conn.InMsgs) }
+
+// roundTrip pings the server. The reply can queue behind messages, so a timeout is not an error if any of
+// those arrived meanwhile.
+func (b *Bus) roundTrip(ctx context.Context) error {
+	received := b.received()
 	err := b.Flush(ctx)
-	slow := errors.Is(err, context.DeadlineExceeded) && atomic.LoadUint64(&b.conn.InMsgs) != received
+	slow := errors.Is(err, context.DeadlineExceeded) && b.received() != received
 	if err != nil && !slow {
 		return fmt.Errorf("ping NATS: %w", err)
 	}

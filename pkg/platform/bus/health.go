@@ -14,7 +14,7 @@ func (b *Bus) Check(ctx context.Context) error {
 		cause := cmp.Or(b.conn.LastError(), b.connectFailure.Get(), errors.New("connecting"))
 		return fmt.Errorf("%w: %w; check --nats.url, the credentials and the certificates", ErrDisconnected, cause)
 	}
-	return b.Ping(ctx)
+	return b.roundTrip(ctx)
 }
 
 // Authenticated reports whether the current server requires its clients to authenticate.
