@@ -45,7 +45,7 @@ func (t *Tracker) Run(ctx context.Context, b bus.Broadcaster, log *slog.Logger) 
 		handle := func(_ context.Context, m bus.Msg) { warn(t.receive(m.Data)) }
 		listener.Go(func() { warn(b.Listen(ctx, subject.Usage, handle, func(context.Context) {})) })
 	}
-	for lifecycle.Sleep(ctx, reportInterval) {
+	for lifecycle.Sleep(ctx, lifecycle.UntilTick(reportInterval)) {
 		t.evict()
 		if payload := t.nextReport(); payload != nil && b != nil {
 			warn(b.Notify(ctx, subject.Usage, payload))

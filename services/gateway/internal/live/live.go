@@ -9,13 +9,14 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/bus/replicas"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/platform/rpc"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 )
 
 const (
-	// tick is the resolution of timeouts and backoffs.
-	tick = 100 * time.Millisecond
+	// tick is the resolution of timeouts and backoffs. Every other one shares its wakeup with rpc.Peers.
+	tick = 125 * time.Millisecond
 	// minDelay is how long a deferred registration waits at least for the client to close it.
 	minDelay = 20 * time.Millisecond
 )
@@ -171,17 +172,18 @@ func (lv *Live) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { lv.nodes.Each(ctx, lv.serve) })
-	ticker := time.NewTicker(tick)
-	defer ticker.Stop()
+	timer := time.NewTimer(tick)
+	defer timer.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-lv.inbox.wake:
 			lv.removeEnded()
-		case <-ticker.C:
+		case <-timer.C:
 			lv.registerDeferred(time.Now())
 			lv.onTick(ctx)
+			timer.Reset(lifecycle.UntilTick(tick))
 		}
 	}
 }

@@ -10,13 +10,15 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/platform/limit"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
 const (
-	// pollInterval is the time between a community's batches of polls, unless a batch fills up.
+	// pollInterval is the time between a community's batches of polls, unless a batch fills up. All gateways
+	// start theirs at the same time, which lets search and ingest answer them together.
 	pollInterval = 500 * time.Millisecond
 	// maxBatchPolls is the maximum number of polls in a batch. It has up to maxPresenceKeys keys.
 	maxBatchPolls = 256
@@ -130,7 +132,7 @@ func (e *Executor) advanceLocked(community tenant.ID) {
 	}
 	go e.runBatch(community, b)
 	q.next[community] = newPollBatch()
-	time.AfterFunc(pollInterval, func() {
+	time.AfterFunc(lifecycle.UntilTick(pollInterval), func() {
 		q.mu.Lock()
 		defer q.mu.Unlock()
 		e.advanceLocked(community)
