@@ -77,6 +77,8 @@ func TestLogin_IsNotDelayedByOneAddressWithManyKeys(t *testing.T) {
 		g := newGate(t, nil, nobody)
 		for i := range 1000 {
 			g.Busy(gateClient(1, 1, i))
+		}
+		for i := range 1000 {
 			go g.Login(t.Context(), gateClient(1, 1, i), genuine)
 		}
 		synctest.Wait()
