@@ -208,3 +208,25 @@ func TestListen_ResyncsAfterReconnect(t *testing.T) {
 	cancel(over)
 	require.ErrorIs(t, await(t, done), over)
 }
+
+func TestPing_TakesAMessageForAReplyOnce(t *testing.T) {
+	t.Parallel()
+	server := bustest.New(t, bustest.Listening())
+	proxy := faultproxy.New(t, strings.TrimPrefix(server.URL(), "nats://"))
+	cfg := bustest.Config()
+	cfg.URL = config.NewSecret("nats://" + proxy.Addr())
+	cfg.PingInterval = time.Hour
+	b := server.ConnectWith(t, cfg)
+	awaitConnected(t, b)
+	received := make(chan bool, 1)
+	listen(t, b, subject.Log(1), func(context.Context, bus.Msg) { received <- true })
+	require.NoError(t, b.Notify(t.Context(), subject.Log(1), nil))
+	await(t, received)
+
+	proxy.Blackhole()
+	defer proxy.Heal()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+	defer cancel()
+	require.NoError(t, b.Ping(ctx))
+	require.ErrorIs(t, b.Ping(ctx), context.DeadlineExceeded)
+}

@@ -121,7 +121,7 @@ func TestPeers_WatchesAnIdleServiceLessClosely(t *testing.T) {
 		require.LessOrEqual(t, time.Since(start), bound, "a call ends the idle time")
 
 		b.Blackhole()
-		elapsed := waitForPeers(t, p, removalTimeout, changed, "mem:///c")
+		elapsed := waitForPeers(t, p, recoveryTimeout, changed, "mem:///c")
 		require.LessOrEqual(t, elapsed, idleIntervals*defaultPingInterval+bound)
 	})
 }
