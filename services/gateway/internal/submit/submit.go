@@ -40,7 +40,7 @@ type Submission struct {
 	// Patient lets the submission wait for up to sweepInterval, so that it shares its wakeups with others.
 	// The next submission with the same Affinity ends the wait.
 	Patient bool
-	// Event must not be modified until Done is called. The Submitter sets its Ref.
+	// Event must not be modified until Done is called. The Submitter sets its Ref and Patient.
 	Event *ingestv1.Submission
 	// Done is called exactly once, possibly before Submit returns. It must not block.
 	Done func(Verdict)
@@ -146,6 +146,7 @@ func (s *Submitter) submitLocked(j *job) bool {
 // releaseHeldLocked dispatches the patient jobs. It must be called before stopped is set.
 func (s *Submitter) releaseHeldLocked() {
 	for _, j := range s.held {
+		j.Event.Patient = true // not when a message ends the wait, because the message would overtake it
 		s.dispatchLocked(j)
 	}
 	clear(s.held)

@@ -96,7 +96,10 @@ type Submission struct {
 	// connection distinguishes a gateway's anonymous clients for ordering and fair queueing.
 	Connection uint64 `protobuf:"varint,6,opt,name=connection,proto3" json:"connection,omitempty"`
 	// origin is that of the client's credential, if it has one; see package origin.
-	Origin        string `protobuf:"bytes,7,opt,name=origin,proto3" json:"origin,omitempty"`
+	Origin string `protobuf:"bytes,7,opt,name=origin,proto3" json:"origin,omitempty"`
+	// patient is set for a typing indicator that has waited for the tick on which all gateways send theirs.
+	// Ingest may then wait briefly for those of the others.
+	Patient       bool `protobuf:"varint,8,opt,name=patient,proto3" json:"patient,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -178,6 +181,13 @@ func (x *Submission) GetOrigin() string {
 		return x.Origin
 	}
 	return ""
+}
+
+func (x *Submission) GetPatient() bool {
+	if x != nil {
+		return x.Patient
+	}
+	return false
 }
 
 // PublishResponse is a batch of verdicts.
@@ -306,7 +316,7 @@ const file_apiary_ingest_v1_ingest_proto_rawDesc = "" +
 	"\x1dapiary/ingest/v1/ingest.proto\x12\x10apiary.ingest.v1\x1a\x1capiary/common/v1/event.proto\x1a\x1dapiary/common/v1/reason.proto\"j\n" +
 	"\x0ePublishRequest\x12>\n" +
 	"\vsubmissions\x18\x01 \x03(\v2\x1c.apiary.ingest.v1.SubmissionR\vsubmissions\x12\x18\n" +
-	"\agateway\x18\x02 \x01(\tR\agateway\"\xe3\x01\n" +
+	"\agateway\x18\x02 \x01(\tR\agateway\"\xfd\x01\n" +
 	"\n" +
 	"Submission\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\x04R\x03ref\x12\x1c\n" +
@@ -317,7 +327,8 @@ const file_apiary_ingest_v1_ingest_proto_rawDesc = "" +
 	"\n" +
 	"connection\x18\x06 \x01(\x04R\n" +
 	"connection\x12\x16\n" +
-	"\x06origin\x18\a \x01(\tR\x06origin\"H\n" +
+	"\x06origin\x18\a \x01(\tR\x06origin\x12\x18\n" +
+	"\apatient\x18\b \x01(\bR\apatient\"H\n" +
 	"\x0fPublishResponse\x125\n" +
 	"\bverdicts\x18\x01 \x03(\v2\x19.apiary.ingest.v1.VerdictR\bverdicts\"{\n" +
 	"\aVerdict\x12\x10\n" +

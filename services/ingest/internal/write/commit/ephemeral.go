@@ -9,7 +9,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
-	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
@@ -59,8 +58,6 @@ const ephemeralInterval = 20 * time.Millisecond
 func (e *Ephemeral) NewQueue(size int, limits func() Limits) *Queue {
 	q := NewQueue(size, limits, e.flush)
 	q.interval = ephemeralInterval
-	// All gateways send their typing at the same time, and each batch wakes every fanout and gateway.
-	q.lingers = func(it Item) bool { return it.Candidate().Event.Kind == nostr.KindTyping }
 	return q
 }
 

@@ -28,7 +28,7 @@ func TestEphemeral_PausesOnlyWithoutBacklog(t *testing.T) {
 		e := &Ephemeral{Store: sizes, Timeout: time.Second, Log: slog.New(slog.DiscardHandler)}
 		q := e.NewQueue(100, fixedLimits(defaultLimits))
 		submit := func(n int) {
-			require.NoError(t, q.Submit(t.Context(), makeItem(n, 1, 1, nostr.Event{Kind: nostr.KindPresence})))
+			require.NoError(t, q.Submit(t.Context(), makeItem(n, 1, 1, nostr.Event{Kind: nostr.KindTyping})))
 		}
 		const copies = 50
 		for range copies {
@@ -60,7 +60,9 @@ func TestEphemeral_TypingWaitsForOtherGateways(t *testing.T) {
 		go func() { done <- q.Run(t.Context(), func() {}) }()
 		t.Cleanup(func() { require.NoError(t, <-done) })
 		submit := func(n int) {
-			require.NoError(t, q.Submit(t.Context(), makeItem(n, 1, 1, nostr.Event{Kind: nostr.KindTyping})))
+			it := makeItem(n, 1, 1, nostr.Event{Kind: nostr.KindTyping})
+			it.Candidate().Patient = true
+			require.NoError(t, q.Submit(t.Context(), it))
 			synctest.Wait()
 		}
 		for n := range 4 {

@@ -34,11 +34,8 @@ type Queue struct {
 	flushShared func(ctx context.Context, batch []Item) []Item
 	lanes       int
 	finished    chan tenant.ID // communities whose isolated batch has ended
-	// interval is the minimum time between the starts of two shared batches, unless there is a
-	// backlog.
+	// interval limits the rate of shared batches, unless there is a backlog.
 	interval time.Duration
-	// lingers, if set, selects the items that wait for interval before their batch, so that others can join it.
-	lingers func(Item) bool
 
 	// The remaining fields are owned by the Run goroutine.
 	waiting  []Item               // for the next shared batches
@@ -113,9 +110,10 @@ func (q *Queue) Run(ctx context.Context, ready func()) error {
 	return nil
 }
 
-// linger collects items for an interval, unless a waiting one is urgent.
+// linger collects items for an interval if all waiting ones are patient. The typing from all gateways then forms
+// one batch, which wakes every fanout and gateway only once.
 func (q *Queue) linger(ctx context.Context) {
-	if q.lingers != nil && !slices.ContainsFunc(q.waiting, func(it Item) bool { return !q.lingers(it) }) {
+	if !slices.ContainsFunc(q.waiting, func(it Item) bool { return !it.Candidate().Patient }) {
 		lifecycle.Sleep(ctx, q.interval)
 		q.gather(ctx)
 	}
