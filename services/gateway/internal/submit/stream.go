@@ -44,11 +44,13 @@ func newStream(name string) *stream {
 
 var errDrained = errors.New("replica drained")
 
-// enqueue appends j. The stream must not have ended.
-func (st *stream) enqueue(j *job) {
+// enqueue appends jobs in one step, so that they can share a batch. The stream must not have ended.
+func (st *stream) enqueue(jobs ...*job) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	st.queue.Push(j, j.Event.GetCommunity(), j.Affinity)
+	for _, j := range jobs {
+		st.queue.Push(j, j.Event.GetCommunity(), j.Affinity)
+	}
 	st.notify()
 }
 

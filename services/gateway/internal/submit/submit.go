@@ -145,9 +145,17 @@ func (s *Submitter) submitLocked(j *job) bool {
 
 // releaseHeldLocked dispatches the patient jobs. It must be called before stopped is set.
 func (s *Submitter) releaseHeldLocked() {
+	batches := map[*stream][]*job{}
 	for _, j := range s.held {
 		j.Event.Patient = true // not when a message ends the wait, because the message would overtake it
-		s.dispatchLocked(j)
+		if st := s.streamForLocked(j); st != nil {
+			batches[st] = append(batches[st], j)
+		} else {
+			s.waiting = append(s.waiting, j)
+		}
+	}
+	for st, jobs := range batches {
+		st.enqueue(jobs...)
 	}
 	clear(s.held)
 }
@@ -155,9 +163,8 @@ func (s *Submitter) releaseHeldLocked() {
 // dispatchLocked queues j on a stream, or in waiting if there is none. It returns false after Run
 // has stopped.
 func (s *Submitter) dispatchLocked(j *job) bool {
-	if len(s.streams) > 0 {
-		community := tenant.ID(j.Event.GetCommunity())
-		slices.MinFunc(s.streams, func(a, b *stream) int { return replicas.Compare(community, a.name, b.name) }).enqueue(j)
+	if st := s.streamForLocked(j); st != nil {
+		st.enqueue(j)
 		return true
 	}
 	if s.stopped {
@@ -165,6 +172,15 @@ func (s *Submitter) dispatchLocked(j *job) bool {
 	}
 	s.waiting = append(s.waiting, j)
 	return true
+}
+
+// streamForLocked returns the usable stream that j's community prefers, or nil if there is none.
+func (s *Submitter) streamForLocked(j *job) *stream {
+	if len(s.streams) == 0 {
+		return nil
+	}
+	community := tenant.ID(j.Event.GetCommunity())
+	return slices.MinFunc(s.streams, func(a, b *stream) int { return replicas.Compare(community, a.name, b.name) })
 }
 
 // markLeaving makes a stream unusable for new submissions.
