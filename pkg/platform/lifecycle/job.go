@@ -29,7 +29,7 @@ type Step func(ctx context.Context) (more bool, err error)
 type Job struct {
 	// Name is unique within the service.
 	Name string
-	// Interval is the delay between runs, to the second. 0 disables the job.
+	// Interval is the delay between runs. 0 disables the job.
 	Interval time.Duration
 	Step     Step
 	// Timeout limits one step (default 30 s).
@@ -109,7 +109,7 @@ func (j Job) run(ctx context.Context, log *slog.Logger, failed func()) {
 }
 
 func (j Job) awaitNextRun(ctx context.Context, wake <-chan struct{}) {
-	for intervals := 0; sleepOrWake(ctx, j.untilDue(), wake); {
+	for intervals := 0; sleepOrWake(ctx, j.Interval, wake); {
 		if j.Paused != nil && j.Paused() {
 			continue
 		}
@@ -118,14 +118,6 @@ func (j Job) awaitNextRun(ctx context.Context, wake <-chan struct{}) {
 			return
 		}
 	}
-}
-
-// untilDue returns Interval, less up to a second, so that all jobs share the wakeups of whole seconds.
-func (j Job) untilDue() time.Duration {
-	if j.Interval < time.Second {
-		return j.Interval
-	}
-	return j.Interval - time.Second + UntilTick(time.Second)
 }
 
 // sleepOrWake reports whether d has passed before wake delivered or ctx was done.

@@ -131,16 +131,3 @@ func TestRunJobs_UnderATestsControl(t *testing.T) {
 		require.EqualValues(t, 7, runs.Load())
 	})
 }
-
-func TestRunJobs_SharesWakeups(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var offsets []int
-		step := lifecycle.Once(func(ctx context.Context) error {
-			offsets = append(offsets, time.Now().Nanosecond())
-			lifecycle.Sleep(ctx, 300*time.Millisecond)
-			return nil
-		})
-		runJobs(t, lifecycle.Job{Name: "a", Interval: 50 * time.Minute, Step: step})
-		require.Equal(t, []int{0, 0, 0}, offsets, "runs start on whole seconds")
-	})
-}

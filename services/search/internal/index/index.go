@@ -34,7 +34,7 @@ const (
 	maxCatchUp = 500 * time.Millisecond
 
 	// pollInterval is how often an idle replica checks for deletions and rebuilds.
-	pollInterval = 3 * time.Second
+	pollInterval = 2500 * time.Millisecond
 
 	// PageEvents is the maximum number of deletions, and of rebuilt events, in one Step.
 	PageEvents = 250
