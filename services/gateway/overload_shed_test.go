@@ -232,6 +232,30 @@ func TestShedding_RefusesOnlyTypingAndPollsOnASocket(t *testing.T) {
 	})
 }
 
+func TestShedding_PostponesCursors(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		gw := gatewaytest.New(t)
+		people := loginOthers(gw)
+		alice := gw.Login(gatewaytest.OpenHost, "alice")
+		startResumable(t, gw, alice)
+		gw.Search.WithLock(func() { gw.Search.OnQuery = slowQuery(t) })
+		strain := func() {
+			for _, c := range people {
+				c.Send(`["REQ","s",{"kinds":[1]}]`)
+			}
+		}
+		forSeconds(6, strain)
+		gw.Fanouts[0].Publish(15, gatewaytest.Envelope(t, ""))
+		alice.ExpectEvent("s")
+		forSeconds(3, strain)
+		require.Empty(t, alice.Frames)
+
+		<-time.After(30 * time.Second)
+		alice.Expect(wire.LabelCursor)
+	})
+}
+
 func TestShedding_RefusesAHeartbeatButNoChangeOfStatus(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

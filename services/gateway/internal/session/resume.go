@@ -8,6 +8,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+	"github.com/apiary-relay/apiary/services/gateway/internal/admission"
 	"github.com/apiary-relay/apiary/services/gateway/internal/cursor"
 	"github.com/apiary-relay/apiary/services/gateway/internal/query"
 	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
@@ -28,7 +29,7 @@ type resumeState struct {
 
 	// Guarded by subscription.mu.
 	timer *time.Timer // calls refreshCursor; nil until the first cursor is sent
-	due   bool        // timer is set to cursorDelay
+	due   bool        // timer is set, and events do not change it
 }
 
 // newResumeState validates the cursor of a REQ.
@@ -96,7 +97,15 @@ func (sub *subscription) scheduleCursorLocked() {
 
 func (sub *subscription) refreshCursor() {
 	defer sub.s.recoverPanic()
+	shed := sub.s.srv.Gate.MayShed(sub.s.community.ID, admission.Refresh)
 	sub.mu.Lock()
+	if shed && !sub.closed {
+		// Each cursor is a write to a socket, and an older one only makes a resume longer.
+		sub.resume.due = true
+		sub.resume.timer.Reset(cursorInterval)
+		sub.mu.Unlock()
+		return
+	}
 	registration := sub.registration
 	sub.resume.due = false
 	sub.mu.Unlock()
