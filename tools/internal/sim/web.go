@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -188,12 +189,13 @@ func (w *Web) lookUp(ctx context.Context, keys []string) error {
 	if len(keys) == 0 {
 		return nil
 	}
-	err := w.Stored(ctx, Filter{"kinds": []int{0}, "authors": keys}, Filter{"kinds": []int{8002}, "#p": keys},
-		statuses(keys))
-	if err != nil {
-		return err
-	}
-	return w.Call(ctx, http.MethodPost, api.LookUpNames.Path(), map[string]any{"pubkeys": keys}, nil)
+	var group errgroup.Group // as fetchPeople in services/web/src/state/people.ts
+	group.Go(func() error {
+		return w.Stored(ctx, Filter{"kinds": []int{0}, "authors": keys}, Filter{"kinds": []int{8002}, "#p": keys},
+			statuses(keys))
+	})
+	err := w.Call(ctx, http.MethodPost, api.LookUpNames.Path(), map[string]any{"pubkeys": keys}, nil)
+	return cmp.Or(group.Wait(), err)
 }
 
 // PollMentions looks for mentions in the channels that the user has not joined, as the app does each minute.
@@ -202,14 +204,23 @@ func (w *Web) PollMentions(ctx context.Context, since time.Time) error {
 	return w.Poll(ctx, Filter{"kinds": kinds, "#p": []string{w.me()}, "since": since.Unix(), "limit": 20})
 }
 
-// Open shows a channel, or a thread in it, and returns the IDs of the messages.
+// Open shows a channel, or a thread in it, and returns the IDs of the messages. Like the app's ChannelView, it
+// loads a channel's activity and its messages at the same time. It fails if any of its requests does.
 func (w *Web) Open(ctx context.Context, channel, thread string) (ids []string, err error) {
+	var group errgroup.Group
+	if thread == "" {
+		group.Go(func() error { return w.watchActivity(ctx, channel) })
+	}
+	ids, err = w.loadMessages(ctx, channel, thread)
+	return ids, cmp.Or(group.Wait(), err)
+}
+
+// loadMessages loads the latest page of a channel or thread, and then its authors.
+func (w *Web) loadMessages(ctx context.Context, channel, thread string) (ids []string, err error) {
 	request := map[string]any{"channel": channel, "kinds": append(slices.Clone(rowKinds), 5, 9005), "limit": 50}
 	if thread != "" {
 		request["thread"] = thread
 		request["kinds"] = rowKinds
-	} else if err := w.watchActivity(ctx, channel); err != nil {
-		return nil, err
 	}
 	var page struct{ Messages []struct{ ID, PubKey string } }
 	if err := w.Call(ctx, http.MethodPost, api.GetHistory.Path(), request, &page); err != nil {
