@@ -232,7 +232,7 @@ func TestShedding_RefusesOnlyTypingAndPollsOnASocket(t *testing.T) {
 	})
 }
 
-func TestShedding_PostponesCursors(t *testing.T) {
+func TestShedding_KeepsOnlyPeriodicCursors(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		gw := gatewaytest.New(t)
@@ -251,7 +251,8 @@ func TestShedding_PostponesCursors(t *testing.T) {
 		forSeconds(3, strain)
 		require.Empty(t, alice.Frames)
 
-		<-time.After(30 * time.Second)
+		forSeconds(60, strain)
+		require.Len(t, alice.Frames, 2, "the web app reconnects after 75 seconds of silence")
 		alice.Expect(wire.LabelCursor)
 	})
 }

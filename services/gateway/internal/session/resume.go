@@ -29,7 +29,7 @@ type resumeState struct {
 
 	// Guarded by subscription.mu.
 	timer *time.Timer // calls refreshCursor; nil until the first cursor is sent
-	due   bool        // timer is set, and events do not change it
+	due   bool        // timer is set to cursorDelay
 }
 
 // newResumeState validates the cursor of a REQ.
@@ -87,25 +87,23 @@ func (sub *subscription) sendCursorLocked(position *commonv1.Position) {
 	}
 }
 
-// scheduleCursorLocked makes a cursor follow soon.
+// scheduleCursorLocked makes a cursor follow an event soon. During an overload, it leaves the event to the
+// next periodic cursor. Those are never shed, because the web app takes them as a sign of life.
 func (sub *subscription) scheduleCursorLocked() {
-	if r := sub.resume; r != nil && !r.due {
-		r.due = true
-		r.timer.Reset(cursorDelay)
+	if r := sub.resume; r != nil && !r.due && !sub.s.srv.Gate.MayShed(sub.s.community.ID, admission.Refresh) {
+		r.hurry()
 	}
+}
+
+// hurry sets the timer to cursorDelay.
+func (r *resumeState) hurry() {
+	r.due = true
+	r.timer.Reset(cursorDelay)
 }
 
 func (sub *subscription) refreshCursor() {
 	defer sub.s.recoverPanic()
-	shed := sub.s.srv.Gate.MayShed(sub.s.community.ID, admission.Refresh)
 	sub.mu.Lock()
-	if shed && !sub.closed {
-		// Each cursor is a write to a socket, and an older one only makes a resume longer.
-		sub.resume.due = true
-		sub.resume.timer.Reset(cursorInterval)
-		sub.mu.Unlock()
-		return
-	}
 	registration := sub.registration
 	sub.resume.due = false
 	sub.mu.Unlock()
@@ -121,6 +119,6 @@ func (sub *subscription) refreshCursor() {
 	case sub.s.conn.Writable():
 		sub.sendCursorLocked(position)
 	default:
-		sub.scheduleCursorLocked()
+		sub.resume.hurry()
 	}
 }
