@@ -174,7 +174,7 @@ func (s *Submitter) dispatchLocked(j *job) bool {
 	return true
 }
 
-// streamForLocked returns the usable stream that j's community prefers, or nil if there is none.
+// streamForLocked returns the stream to the ingest replica for j's community, or nil if no stream is usable.
 func (s *Submitter) streamForLocked(j *job) *stream {
 	if len(s.streams) == 0 {
 		return nil
