@@ -36,7 +36,8 @@
 // that can never be processed becomes a dead letter, and the cursor moves on.
 //
 // NATS wakes a consumer for the communities that have new entries. One statement a second finds all
-// other work, so losing NATS adds up to a second of latency but loses no data.
+// other work, so losing NATS adds up to a second of latency but loses no data. That poll
+// runs as rarely as every four seconds with several replicas, or while Postgres is overloaded.
 //
 // Replicas rarely compete for a batch, because each leaves a community alone for two seconds after
 // another has moved its cursor. That is only a hint: correctness does not depend on time.
