@@ -25,7 +25,8 @@ import (
 )
 
 const (
-	// PollInterval is how often a consumer looks for work that NATS has not announced.
+	// PollInterval is how often a consumer looks for work that NATS has not announced. While
+	// Postgres is overloaded, a consumer polls only every four intervals.
 	PollInterval = time.Second
 	// queryTimeout limits each of the consumer's own statements.
 	queryTimeout = 10 * time.Second

@@ -11,8 +11,9 @@ const (
 	minSlowPolls = 2
 )
 
-// pollPace decides how often a replica polls. Nobody waits for a poll, so it yields to people's reads and
-// writes during an overload. Work that NATS announces is not delayed. The zero value is ready to use.
+// pollPace decides how often a replica polls. During an overload, fewer polls leave more CPU time for
+// clients' requests. That delays only the work that NATS does not announce, such as audit entries and purges.
+// The zero value is ready to use.
 type pollPace struct {
 	slowPolls int // since the last fast one
 }
