@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/local"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
@@ -31,7 +32,7 @@ const releasedHead = `-- A new database of the latest release, from pg_dump. Do 
 // definition or grant that is deleted without a DROP or a REVOKE.
 func TestUpgrade_GivesTheSchemaOfANewDatabase(t *testing.T) {
 	if *release {
-		require.NoError(t, os.WriteFile(releasedFile, []byte(releasedHead+dump(t, pgtest.URL(t), "--inserts")), 0o644))
+		recordRelease(t)
 	}
 	t.Parallel()
 	// Loading a dump removes some parentheses, so both sides must have been through one.
@@ -42,6 +43,16 @@ func TestUpgrade_GivesTheSchemaOfANewDatabase(t *testing.T) {
 		require.NoError(t, postgres.Migrate(t.Context(), upgraded), file)
 		require.Equal(t, want, normalize(upgraded), file)
 	}
+}
+
+// recordRelease rewrites releasedFile. A dump loads into later major versions, but not always into earlier ones,
+// so it must come from the oldest supported version.
+func recordRelease(t *testing.T) {
+	installed, err := local.Find(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, local.MinMajor, installed[0].Major,
+		"put the bin directory of PostgreSQL %d first on the PATH", local.MinMajor)
+	require.NoError(t, os.WriteFile(releasedFile, []byte(releasedHead+dump(t, pgtest.URL(t), "--inserts")), 0o644))
 }
 
 func TestUpgrade_WaitsForTheRepairsOfTheBaseline(t *testing.T) {
@@ -108,7 +119,7 @@ func load(t *testing.T, script string) string {
 	return url
 }
 
-// dump returns the output of pg_dump without version-specific or machine-specific lines.
+// dump returns the output of pg_dump without the lines that depend on the version, the build or the machine.
 func dump(t *testing.T, url, option string) string {
 	t.Helper()
 	out, err := exec.CommandContext(t.Context(), pgtest.Program(t, "pg_dump"), option, "--no-owner",
@@ -120,6 +131,7 @@ func dump(t *testing.T, url, option string) string {
 		switch {
 		case strings.HasPrefix(line, "--"), strings.HasPrefix(line, "SET "),
 			strings.HasPrefix(line, "SELECT pg_catalog.set_config"),
+			strings.Contains(line, " SET COMPRESSION "), // a build may lack lz4
 			strings.HasPrefix(line, `\`): // \restrict contains a random key
 			continue
 		case strings.TrimSpace(line) == "":

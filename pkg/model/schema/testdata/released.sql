@@ -1980,7 +1980,6 @@ CREATE TABLE audit.blocks (
     entries bytea NOT NULL,
     CONSTRAINT blocks_check CHECK ((size > first_seq))
 );
-ALTER TABLE ONLY audit.blocks ALTER COLUMN entries SET COMPRESSION lz4;
 
 CREATE TABLE audit.checkpoints (
     community_id bigint NOT NULL,
