@@ -77,6 +77,7 @@ chart_postgres() {
         install_apt "postgresql-$wanted" >&2
     elif command -v micromamba >/dev/null 2>&1; then
         umask 022
+        rm -rf "$prefix" # micromamba refuses what is left of a damaged installation
         micromamba create --yes --quiet --prefix "$prefix" --channel conda-forge "postgresql=$wanted" >&2
     fi
     ! find_major "$wanted" "$prefix" || return 0

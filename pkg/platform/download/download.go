@@ -1,7 +1,8 @@
 // Package download installs pinned archives of programs, such as Postgres, in the user's cache.
 //
 // An archive is verified before it is unpacked, and its directory appears in one rename. An
-// interrupted or concurrent download therefore never leaves a partial installation.
+// interrupted or concurrent download therefore never leaves a partial installation. If a file goes
+// missing later, for example to a cache cleaner, the next Install downloads the archive again.
 package download
 
 import (
@@ -18,6 +19,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -26,6 +28,7 @@ const (
 	Platform = runtime.GOOS + "-" + runtime.GOARCH
 
 	timeout      = 30 * time.Minute
+	lockInterval = 100 * time.Millisecond
 	maxBytes     = 256 << 20
 	progressStep = 4 << 20
 
@@ -60,8 +63,8 @@ func (a Archive) cacheDir() (string, error) {
 	return filepath.Join(cache, name), nil
 }
 
-// Install downloads and unpacks the archive unless it is already in the cache, and returns its
-// directory. It reports the download on progress.
+// Install downloads and unpacks the archive unless the cache has all of its files, and returns its
+// directory. It reports the download on progress, and waits for another process's download.
 func (a Archive) Install(ctx context.Context, progress io.Writer) (string, error) {
 	dir, err := a.cacheDir()
 	if err != nil {
@@ -71,7 +74,7 @@ func (a Archive) Install(ctx context.Context, progress io.Writer) (string, error
 }
 
 func (a Archive) installAt(ctx context.Context, dir string, progress io.Writer) error {
-	if exists(dir) {
+	if isIntact(dir) {
 		return nil
 	}
 	if a.SHA256 == "" {
@@ -79,6 +82,14 @@ func (a Archive) installAt(ctx context.Context, dir string, progress io.Writer) 
 	}
 	if err := checkWritable(filepath.Dir(dir)); err != nil {
 		return fmt.Errorf("create the cache for %s: %w; %s", a.Name, err, moveCache)
+	}
+	cache, err := lock(ctx, filepath.Dir(dir))
+	if err != nil {
+		return fmt.Errorf("lock the cache for %s: %w", a.Name, err)
+	}
+	defer cache.Close()
+	if isIntact(dir) { // another process held the lock, and has installed the archive
+		return nil
 	}
 	fmt.Fprintf(progress, "downloading %s into %s (once)\n", a.Name, dir)
 	data, err := a.fetch(ctx, progress)
@@ -107,6 +118,23 @@ func checkWritable(dir string) error {
 		return err
 	}
 	return os.Remove(probe)
+}
+
+// lock waits for an exclusive lock on dir. Closing the file releases the lock.
+func lock(ctx context.Context, dir string) (*os.File, error) {
+	file, err := os.Open(dir) //nolint:gosec // the user's own cache
+	if err != nil {
+		return nil, err
+	}
+	// A file system without locks, such as NFS, gives another error. The download then runs unlocked.
+	for errors.Is(syscall.Flock(int(file.Fd()), syscall.LOCK_EX|syscall.LOCK_NB), syscall.EWOULDBLOCK) {
+		select {
+		case <-time.After(lockInterval):
+		case <-ctx.Done():
+			return nil, errors.Join(context.Cause(ctx), file.Close())
+		}
+	}
+	return file, nil
 }
 
 func (a Archive) fetch(ctx context.Context, progress io.Writer) ([]byte, error) {
@@ -143,9 +171,4 @@ func (a Archive) fetch(ctx context.Context, progress io.Writer) ([]byte, error) 
 		}
 	}
 	return nil, fmt.Errorf("the file is larger than %d MiB", maxBytes>>20)
-}
-
-func exists(path string) bool {
-	_, err := os.Stat(path)
-	return err == nil
 }

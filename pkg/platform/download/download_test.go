@@ -6,6 +6,7 @@ import (
 	"compress/gzip"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -17,13 +18,17 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// publish serves an archive that contains one empty executable file.
+const program = "#!/bin/sh\n"
+
+// publish serves an archive that contains one executable file.
 func publish(t *testing.T, file string) Archive {
 	t.Helper()
 	var data bytes.Buffer
 	compressed := gzip.NewWriter(&data)
 	archive := tar.NewWriter(compressed)
-	require.NoError(t, archive.WriteHeader(&tar.Header{Name: file, Mode: 0o755}))
+	require.NoError(t, archive.WriteHeader(&tar.Header{Name: file, Mode: 0o755, Size: int64(len(program))}))
+	_, err := io.WriteString(archive, program)
+	require.NoError(t, err)
 	require.NoError(t, archive.Close())
 	require.NoError(t, compressed.Close())
 	mux := http.NewServeMux()
@@ -60,6 +65,29 @@ func TestInstall_UsesCacheWithoutNetwork(t *testing.T) {
 	require.NoError(t, archive.installAt(t.Context(), dir, io.Discard))
 	archive.Origin = ""
 	require.NoError(t, archive.installAt(t.Context(), dir, io.Discard))
+}
+
+func TestInstall_RepairsADamagedCache(t *testing.T) {
+	t.Parallel()
+	for name, damage := range map[string]func(dir, tool string) error{
+		"emptied":           func(dir, _ string) error { return errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o755)) },
+		"file deleted":      func(_, tool string) error { return os.Remove(tool) },
+		"file truncated":    func(_, tool string) error { return os.Truncate(tool, 1) },
+		"not executable":    func(_, tool string) error { return os.Chmod(tool, 0o644) },
+		"manifest emptied":  func(dir, _ string) error { return os.Truncate(filepath.Join(dir, manifestName), 0) },
+		"directory is file": func(dir, _ string) error { return errors.Join(os.RemoveAll(dir), os.WriteFile(dir, nil, 0o644)) },
+	} {
+		archive := publish(t, "bin/tool")
+		dir := filepath.Join(t.TempDir(), "tool")
+		tool := filepath.Join(dir, "bin", "tool")
+		require.NoError(t, archive.installAt(t.Context(), dir, io.Discard))
+		require.NoError(t, damage(dir, tool))
+
+		require.NoError(t, archive.installAt(t.Context(), dir, io.Discard), name)
+		info, err := os.Stat(tool)
+		require.NoError(t, err, name)
+		require.Equal(t, entry{Size: int64(len(program)), Executable: true}, entryOf(info), name)
+	}
 }
 
 func TestInstall_UsesMirror(t *testing.T) {

@@ -19,7 +19,7 @@ import (
 // dirMode lets other users run the programs, because root runs Postgres as another user.
 const dirMode os.FileMode = 0o755
 
-// unpack extracts the archive into a staging directory, and then renames that directory to dir.
+// unpack extracts the archive into a staging directory, and then replaces dir with that directory.
 func unpack(name string, data []byte, dir string) (err error) {
 	stream, err := decompress(name, data)
 	if err != nil {
@@ -36,11 +36,13 @@ func unpack(name string, data []byte, dir string) (err error) {
 	if err := os.Chmod(staging, dirMode); err != nil {
 		return err
 	}
-	// Another process may have installed the same archive in the meantime.
-	if err := os.Rename(staging, dir); err != nil && !exists(dir) {
+	if err := writeManifest(staging); err != nil {
 		return err
 	}
-	return nil
+	if err := os.RemoveAll(dir); err != nil {
+		return err
+	}
+	return os.Rename(staging, dir)
 }
 
 // decompress returns the tar stream of an archive. See Archive.Path for the formats.

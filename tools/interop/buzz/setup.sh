@@ -12,6 +12,7 @@ has_runtimes() {
 } 2>/dev/null
 
 install() {
+	rm -rf "$dir"
 	mkdir -p "$dir"
 	if ! has_runtimes; then
 		if ! command -v micromamba >/dev/null; then
@@ -29,6 +30,11 @@ install() {
 	touch "$dir/.complete"
 }
 
-[ -e "$dir/.complete" ] && [ -x "$dir/node" ] || install >&2
+is_intact() {
+	[ -e "$dir/.complete" ] && [ -x "$dir/node" ] && [ -e "$dir/node_modules/openclaw/package.json" ] &&
+		"$dir/python/bin/python" -c 'import buzzkit'
+} 2>/dev/null
+
+is_intact || install >&2
 cp openclaw-bot.mjs "$dir" # Node looks for packages beside the script
 echo "$dir"
