@@ -26,7 +26,7 @@ const (
 // Config describes a relay and the identity to use with it.
 type Config struct {
 	// URL is the relay's ws://, wss://, http:// or https:// URL. Its host selects the community.
-	// Required.
+	// A name under localhost, such as team.localhost, is this machine (RFC 6761). Required.
 	URL string
 	// Addr, if set, is the host:port to connect to instead of the URL's host or an HTTP proxy.
 	Addr string
@@ -66,11 +66,11 @@ func (c Config) transport() *http.Transport {
 		IdleConnTimeout:       30 * time.Second,
 		ExpectContinueTimeout: time.Second,
 		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
-			return dial(ctx, network, cmp.Or(c.Addr, addr))
+			return dial(ctx, network, DialAddr(cmp.Or(c.Addr, addr)))
 		},
 	}
 	if c.Addr == "" {
-		t.Proxy = http.ProxyFromEnvironment
+		t.Proxy = proxyFromEnvironment
 	} else if c.Plaintext {
 		t.DialTLSContext = t.DialContext
 	}

@@ -5,11 +5,13 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"slices"
 	"sync/atomic"
 	"time"
 
+	nostrclient "github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/tools/conformance/internal/client"
 )
 
@@ -78,7 +80,12 @@ func (r *Relay) supports(o *Options, nips []int) (missing int, ok bool) {
 // Probe fetches the relay's NIP-11 document and detects its authentication behavior.
 func Probe(ctx context.Context, urls []string, o *Options) (*Relay, error) {
 	// Cases never reuse connections, so pooling would only leave idle sockets open.
-	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12}}
+	transport := &http.Transport{
+		DisableKeepAlives: true, TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12},
+		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, network, nostrclient.DialAddr(addr))
+		},
+	}
 	url := urls[0]
 	r := &Relay{URL: url, URLs: urls, http: &http.Client{Transport: transport, Timeout: max(o.Timeout, 10*time.Second)}}
 	var err error

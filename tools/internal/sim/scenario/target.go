@@ -68,15 +68,11 @@ func (s *Scenario) config(base, host string, key *nostr.SecretKey) client.Config
 }
 
 func dialAddr(u *url.URL) string {
-	host := u.Hostname()
 	port := "80"
-	if strings.HasSuffix(host, ".localhost") { // not every resolver implements RFC 6761
-		host = "localhost"
-	}
 	if u.Scheme == "wss" || u.Scheme == "https" {
 		port = "443"
 	}
-	return net.JoinHostPort(host, cmp.Or(u.Port(), port))
+	return client.DialAddr(net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), port)))
 }
 
 // CheckLoopback returns an error if the scenario would connect to anything but localhost or a
