@@ -56,17 +56,17 @@ func TestImportBuzz_StopsAtUnknownAccessRules(t *testing.T) {
 		CREATE TABLE curfews AS SELECT uid('other') AS community_id;
 		CREATE TABLE link_previews AS SELECT 'https://example.com' AS url`)
 	const unknown = "blocked_signers, channel_locks, channel_members.suspended_at, channels.join_role=applicant"
-	b.fails("access: "+unknown+";", append(b.args, "--widen-access")...)
+	b.refuses("access: "+unknown+";", append(b.args, "--widen-access")...)
 	args := append(slices.Clone(b.args), "--buzz.ignore", "blocked_signers,channel_locks,channels.join_role=applicant")
-	b.fails("access: channel_members.suspended_at;", args...)
+	b.refuses("access: channel_members.suspended_at;", args...)
 	args = append(args, "--buzz.ignore", "channel_members.suspended_at")
 
 	b.sql(`UPDATE communities SET requires_nip_fi = true`)
-	b.fails("identity provider", args...)
-	b.fails("would admit any key", append(args, "--buzz.open", "--widen-access")...)
+	b.refuses("identity provider", args...)
+	b.refuses("would admit any key", append(args, "--buzz.open", "--widen-access")...)
 	b.sql(`UPDATE communities SET requires_nip_fi = false; INSERT INTO community_nip_fi_issuers (issuer) VALUES ('idp')`)
-	b.fails("identity provider", args...)
-	b.fails("community not found", "export", buzzHost)
+	b.refuses("identity provider", args...)
+	b.refuses("community not found", "export", buzzHost)
 
 	b.sql(`DELETE FROM community_nip_fi_issuers`)
 	require.Contains(t, b.run(args...)["notes"],

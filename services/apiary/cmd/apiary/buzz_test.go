@@ -221,8 +221,8 @@ func (b *buzzTest) reads(user string) (messages, files []string, refs string) {
 }
 
 // requireSameReaders compares what each user can read in Buzz and on the relay. The files and the
-// repository must follow the messages of their channels. Only the agent, which presents no
-// attestation here, and the users in lost read less: nothing.
+// repository must follow the messages of their channels. Only the users in lost read less:
+// nothing. The agent is one of them if it needs an attestation, because it presents none here.
 func (b *buzzTest) requireSameReaders(commit string, lost ...string) {
 	b.Helper()
 	for _, user := range buzzUsers {
@@ -230,7 +230,7 @@ func (b *buzzTest) requireSameReaders(commit string, lost ...string) {
 		rows, _ := b.source.Query(b.Context(), `SELECT readable($1)`, key[:])
 		want, err := pgx.CollectRows(rows, pgx.RowTo[string])
 		require.NoError(b, err)
-		if user == "agent" || slices.Contains(lost, user) {
+		if slices.Contains(lost, user) {
 			want = nil
 		}
 		var wantFiles []string
@@ -308,24 +308,24 @@ func TestImportBuzz(t *testing.T) {
 	commit := b.push(&packs)
 
 	b.sql(`INSERT INTO _sqlx_migrations VALUES (33, false)`)
-	b.fails("migration 33", b.args...)
+	b.refuses("migration 33", b.args...)
 	b.sql(`UPDATE _sqlx_migrations SET success = true`)
 	planned := b.move("--dry-run")
-	b.fails("community not found", "export", buzzHost)
+	b.refuses("community not found", "export", buzzHost)
 	for host, access := range map[string]string{"open.test": "open", "squatted.test": "closed"} {
 		b.create(host, access)
 		args := append(slices.Replace(slices.Clone(b.args), 2, 3, host), "--buzz.host", buzzHost)
-		b.fails("--widen-access", args...)
+		b.refuses("--widen-access", args...)
 		require.Empty(t, b.rows(host, "ingest.imported_records", "id"))
 		// The same holds after a run that was interrupted between the bans and the members.
 		b.exec(`INSERT INTO ingest.imported_records (community_id, source, type, channel, id, digest)
 			SELECT community_id, 'buzz:` + uid("team") + `', 2, '', '` + hexKey("mallory") + `', 'x'
 			FROM ingest.community_hosts WHERE host = '` + host + `'`)
-		b.fails("--widen-access", args...)
+		b.refuses("--widen-access", args...)
 	}
 
 	require.Equal(t, planned, b.move())
-	b.requireSameReaders(commit)
+	b.requireSameReaders(commit, "agent")
 	require.Empty(t, b.move(), "a repeated import must change nothing")
 	require.NotContains(t, b.rows(buzzHost, "ingest.events", "kind"), "10002")
 	require.NotContains(t, b.rows(buzzHost, "ingest.events", "kind"), "44100", "nobody must be notified")
@@ -358,7 +358,7 @@ func TestImportBuzz(t *testing.T) {
 	require.Subset(t, b.move("--final"), map[string]string{
 		"events": "2/3", "files": "1/0", "bans": "1/1", "channels": "1/1", "repository contents": "1/0",
 	})
-	b.requireSameReaders(commit, "pardoned")
+	b.requireSameReaders(commit, "agent", "pardoned")
 	role := func(user, role string) string { return "(" + hexKey(user) + "," + role + ")" }
 	require.Subset(t, b.rows(buzzHost, "ingest.community_members", "encode(pubkey, 'hex'), role"),
 		[]string{role("owner", "owner"), role("alice", "member"), role("bob", "admin")})

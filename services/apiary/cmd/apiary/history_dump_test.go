@@ -32,7 +32,7 @@ func testBans(h *historyTest) {
 	require.NoError(h, h.publish("banning.test", "banning.test", 9042, "", "p "+hexKey("bob"), "expiration "+until))
 	key := h.run("export", "banning.test", "bans")["source_key"].(string)
 
-	h.fails("the source has bans", "import", "lenient.test", "bans", "--source-key", key)
+	h.refuses("the source has bans", "import", "lenient.test", "bans", "--source-key", key)
 	h.run("import", "lenient.test", "bans", "--source-key", key, "--members")
 	for _, table := range []string{"ingest.banned_pubkeys", "ingest.timeouts"} {
 		require.Len(h, h.rows("lenient.test", table, "pubkey"), 1)
@@ -87,7 +87,7 @@ func testBuzzDump(h *historyTest) {
 		h.event("alice", 9007, "", "h reused"), h.event("alice", 9, "again", "h reused"))
 	input := h.file(jsonLines(events...))
 	args := []string{"import", "dump.test", input, "--source-key", hexKey("source"), "--widen-access"}
-	h.fails("apiary import buzz", args...)
+	h.refuses("apiary import buzz", args...)
 	args = append(args, "--ignore-bans")
 	require.Subset(h, h.run(args...), map[string]any{"channels": 3.0, "rejected": 0.0})
 	h.requireVisible("dump.test", "eve", "lobby later again")
@@ -118,5 +118,5 @@ func testSyncUnsupported(h *historyTest) {
 		}
 	}))
 	defer remote.Close()
-	h.fails("does not support NIP-77", "sync", "unsupported.test", "ws://"+remote.Listener.Addr().String())
+	h.refuses("does not support NIP-77", "sync", "unsupported.test", "ws://"+remote.Listener.Addr().String())
 }

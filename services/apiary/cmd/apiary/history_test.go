@@ -51,6 +51,7 @@ func TestHistory(t *testing.T) {
 		"local channel": testLocalChannel, "channel origin": testChannelOrigin, "repeated import": testRepeatedImport,
 		"bans": testBans, "Buzz dump": testBuzzDump, "sync without NIP-77": testSyncUnsupported,
 		"Slack": testSlack, "downloads": testImportRestrictsDownloads, "replaced key": testReplacedKey,
+		"modes of events": testEventModes, "modes of Slack": testSlackModes, "modes of sync": testSyncModes,
 	} {
 		t.Run(name, func(t *testing.T) {
 			test(&historyTest{t, dir, strings.TrimPrefix(s.url, "ws://"), db, time.Now().AddDate(-2, 0, 0).Unix()})
@@ -87,13 +88,6 @@ func (h *historyTest) run(args ...string) (result map[string]any) {
 	require.Zero(h, code, stderr)
 	require.NoError(h, json.Unmarshal([]byte(out), &result), out)
 	return result
-}
-
-func (h *historyTest) fails(message string, args ...string) {
-	h.Helper()
-	_, stderr, code := apiary(h.T, h.dir, append(args, "--data", "data")...)
-	require.NotZero(h, code)
-	require.Contains(h, stderr, message)
 }
 
 func (h *historyTest) create(host, access string) {
@@ -203,9 +197,9 @@ func testRoundTrip(h *historyTest) {
 	post(9, "dm", "h "+strings.Split(response, `"`)[3])
 
 	key := h.run("export", "old.test", "out.zst")["source_key"].(string)
-	h.fails("signed by "+key, "import", "new.test", "out.zst")
-	h.fails("--widen-access", "import", "wide.test", "out.zst", "--source-key", key)
-	h.fails("--widen-access", "import", "wide.test", "out.zst", "--source-key", key, "--public-source")
+	h.refuses("signed by "+key, "import", "new.test", "out.zst")
+	h.refuses("--widen-access", "import", "wide.test", "out.zst", "--source-key", key)
+	h.refuses("--widen-access", "import", "wide.test", "out.zst", "--source-key", key, "--public-source")
 	result := h.run("import", "new.test", "out.zst", "--source-key", key, "--members")
 	require.Subset(h, result, map[string]any{"channels": 3.0, "members": 4.0, "rejected": 1.0, "obsolete": 1.0})
 	h.requireVisible("new.test", "eve", "hello")
@@ -277,8 +271,8 @@ func testBadInput(h *historyTest) {
 		require.Regexp(h, fmt.Sprintf(`"line":%d,"reason":"[^"]*%s`, i+3, reason), string(report))
 	}
 	require.NoDirExists(h, filepath.Join(h.dir, "bad.test.import"))
-	h.fails("unexpected EOF", "import", "bad.test", h.file("\x1f\x8b\x08\x00\x00\x00\x00\x00\x00\x00\x01"))
-	h.fails("community not found", "import", "missing.test", "input")
+	h.refuses("unexpected EOF", "import", "bad.test", h.file("\x1f\x8b\x08\x00\x00\x00\x00\x00\x00\x00\x01"))
+	h.refuses("community not found", "import", "missing.test", "input")
 }
 
 func testPrivateContent(h *historyTest) {
@@ -304,7 +298,7 @@ func testPrivateContent(h *historyTest) {
 	h.requireVisible("private.test", "alice", "new like-new")
 
 	truncated := h.file(jsonLines(h.event("alice", 1, "internal"), h.event("alice", 9, "chat", "h new")))
-	h.fails("--widen-access", "import", "private.test", truncated)
+	h.refuses("--widen-access", "import", "private.test", truncated)
 
 	h.run("import", "private.test", h.file(jsonLines(h.event("alice", 9, "merged", "h open"))),
 		"--merge", "--widen-access")
@@ -398,7 +392,7 @@ func testSyncHidesIDs(h *historyTest) {
 		}
 	}))
 	defer remote.Close()
-	h.fails("compare events", "sync", "ids.test", "ws://"+remote.Listener.Addr().String())
+	h.refuses("compare events", "sync", "ids.test", "ws://"+remote.Listener.Addr().String())
 	frame := <-opened
 	require.Contains(h, frame, note.ID.String())
 	require.NotContains(h, frame, secret.ID.String())

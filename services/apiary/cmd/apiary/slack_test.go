@@ -120,9 +120,9 @@ SELECT community_id, sha256('ann@a.test'), '\x%s' FROM ingest.community_hosts WH
 	}
 	before := written()
 	writeSlackExport(h.T, h.dir, map[string]string{"dms.json": `[{"id":"`})
-	h.fails("nothing was imported", "import", "slack", host, "slack.zip")
+	h.refuses("nothing was imported", "import", "slack", host, "slack.zip")
 	writeSlackExport(h.T, h.dir, nil)
-	h.fails("--widen-access", "import", "slack", "open-slack.test", "slack.zip")
+	h.refuses("--widen-access", "import", "slack", "open-slack.test", "slack.zip")
 	require.Subset(h, h.importSlack(host, "--dry-run"), map[string]string{"messages": "8/1", "channels": "3/0"})
 	require.Equal(h, before, written())
 	require.NoFileExists(h, filepath.Join(h.dir, host+".slack-seed"))
@@ -177,7 +177,7 @@ SELECT community_id, sha256('ann@a.test'), '\x%s' FROM ingest.community_hosts WH
 	})
 	require.Subset(h, h.importSlack(host), map[string]string{"authors": "0/0", "messages": "2/1", "events": "2/0"})
 	require.Subset(h, h.importSlack(host), map[string]string{"messages": "0/1", "events": "0/0"})
-	h.fails("another seed", "import", "slack", host, "slack.zip", "--work-dir", "elsewhere")
+	h.refuses("another seed", "import", "slack", host, "slack.zip", "--work-dir", "elsewhere")
 	requireReads("bo", private+"whisper later reply")
 	requireReads("eve", "")
 

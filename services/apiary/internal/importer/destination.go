@@ -51,8 +51,9 @@ type Destination struct {
 	Ingest, Media *grpc.ClientConn
 	Report        *Report
 
-	env command.Env
-	to  *community
+	env   command.Env
+	to    *community
+	spool *spool
 	// restricted is set once restrictDownloads has succeeded.
 	restricted bool
 }
@@ -86,7 +87,7 @@ func (f *DestinationFlags) OpenOrCreate(
 		if _, err := operator.Call(ctx, f.Direct(f.Ingest), "create "+f.Host, api.CreateCommunity, in); err != nil {
 			return nil, err
 		}
-		env.Notef("created %s as a %s community", f.Host, in.Access)
+		env.Notef("created the %s community %s", in.Access, f.Host)
 		return Call(ctx, "look up "+f.Host, ingestv1.NewImportServiceClient(conn).FindCommunity,
 			&ingestv1.FindCommunityRequest{Host: f.Host})
 	}, do)
@@ -98,15 +99,22 @@ func (f *DestinationFlags) open(
 	if (f.Ingest == "") != (f.Media == "") {
 		return command.Usagef("--ingest and --media must be set together")
 	}
-	return f.withOr(ctx, create, func(to *community) error {
-		return f.dial("media", f.Media, func(media *grpc.ClientConn) error {
+	// The directory and the addresses are checked first, because creating the community is a write.
+	s, err := openSpool(f.WorkDir, f.Host, f.DryRun)
+	if err != nil {
+		return err
+	}
+	defer s.close()
+	defer s.clean()
+	return f.dial("media", f.Media, func(media *grpc.ClientConn) error {
+		return f.withOr(ctx, create, func(to *community) error {
 			report, err := newReport(filepath.Join(f.WorkDir, f.Host+".skipped.jsonl"), f.DryRun)
 			if err != nil {
 				return err
 			}
 			d := &Destination{
 				DestinationFlags: f, Community: to.id, Access: to.access, Ingest: to.conn, Media: media, Report: report,
-				env: env, to: to,
+				env: env, to: to, spool: s,
 			}
 			copy(d.RelayKey[:], to.relayKey)
 			if err := errors.Join(do(d), report.close()); err != nil {
@@ -168,8 +176,6 @@ func (d *Destination) Stored(ctx context.Context, ids [][]byte) ([]bool, error) 
 type Source struct {
 	// Keys sign the source's channel state and member list.
 	Keys []nostr.PubKey
-	// Members adds the members that the source's kind 13534 lists.
-	Members bool
 	// Complete states that the caller imports the channels, bans and workflows itself. See
 	// ImportEventsRequest.complete.
 	Complete bool
@@ -180,21 +186,21 @@ type Source struct {
 
 // Load imports JSON Lines like "apiary import events" and adds the result to the report. size is the
 // input's length in bytes, or 0 if that is unknown. The same input resumes an interrupted call.
+// Call it once. It does not compare the readers of the source and of the community: the caller does
+// that before its first write, for example with RequireClosed.
 func (d *Destination) Load(ctx context.Context, source Source, input io.Reader, size int64) error {
 	flags := &importFlags{
-		Members: source.Members, WidenAccess: d.WidenAccess, WorkDir: d.WorkDir,
-		dryRun: d.DryRun, complete: source.Complete, channelRefused: source.ChannelRefused,
+		WorkDir: d.WorkDir, dryRun: d.DryRun, complete: source.Complete, channelRefused: source.ChannelRefused,
 	}
-	for _, key := range source.Keys {
-		flags.SourceKey = append(flags.SourceKey, key.String())
-	}
+	im := flags.newImporter(d.env, d.to, d.spool, source.Keys)
 	bar := progress.Bytes(d.env.Progress(), "reading", size)
-	result, err := flags.load(ctx, d.env, d.to, io.TeeReader(input, bar), bar)
+	digest, err := im.read(ctx, io.TeeReader(input, bar), bar)
 	if err != nil {
 		return err
 	}
-	if source.Members {
-		d.Report.Of("members").Imported += result.Members
+	result, err := im.write(ctx, digest)
+	if err != nil {
+		return err
 	}
 	d.Report.Of("channels").Imported += result.Channels
 	events := d.Report.Of("events")

@@ -128,35 +128,51 @@ type importer struct {
 	total int64 // lines to send
 }
 
-// load imports input. It closes reading, the input's progress bar, at the end of the input.
+// newImporter returns a run that trusts the state that keys have signed.
+func (f *importFlags) newImporter(env command.Env, to *community, s *spool, keys []nostr.PubKey) *importer {
+	return &importer{importFlags: f, env: env, to: to, spool: s, state: sourceState{
+		keys: keys, newest: map[coordinate]version{}, vanished: map[nostr.PubKey]int64{}, dump: newDump(),
+	}}
+}
+
+// load imports input, unless the input shows that the operator must decide something first. It closes reading,
+// the input's progress bar, at the end of the input.
 func (f *importFlags) load(
 	ctx context.Context, env command.Env, to *community, input io.Reader, reading io.Closer,
 ) (result importResult, err error) {
-	im := &importer{importFlags: f, env: env, to: to, state: sourceState{
-		newest: map[coordinate]version{}, vanished: map[nostr.PubKey]int64{}, dump: newDump(),
-	}}
+	var keys []nostr.PubKey
 	for _, text := range f.SourceKey {
 		key, err := command.ParsePubKey(text)
 		if err != nil {
 			return result, err
 		}
-		im.state.keys = append(im.state.keys, key)
+		keys = append(keys, key)
 	}
-	dir := filepath.Join(f.WorkDir, to.host+".import")
-	if f.dryRun {
-		dir += "-dry-run" // keeps the checkpoint of an interrupted import
-	}
-	if im.spool, err = openSpool(dir); err != nil {
+	s, err := openSpool(f.WorkDir, to.host, f.dryRun)
+	if err != nil {
 		return result, err
 	}
-	defer im.spool.close()
-	defer im.spool.clean()
+	defer s.close()
+	defer s.clean()
 
-	if err := im.prepare(ctx, input, reading); err != nil {
+	im := f.newImporter(env, to, s, keys)
+	digest, err := im.read(ctx, input, reading)
+	if err != nil {
 		return result, err
 	}
-	im.Result.DryRun = f.dryRun
-	if f.Members && im.Next == 0 {
+	if err := im.checkSource(); err != nil {
+		return result, err
+	}
+	return im.write(ctx, digest)
+}
+
+// write imports what read has spooled. It refuses nothing, because its caller may have written already.
+func (im *importer) write(ctx context.Context, digest []byte) (result importResult, err error) {
+	if err := im.resume(ctx, digest); err != nil {
+		return result, err
+	}
+	im.Result.DryRun = im.dryRun
+	if im.Members && im.Next == 0 {
 		if err := im.importMembers(ctx); err != nil {
 			return result, err
 		}
@@ -170,28 +186,30 @@ func (f *importFlags) load(
 	if err := os.RemoveAll(im.spool.checkpointPath()); err != nil || im.Result.Rejected == 0 {
 		return im.Result, err
 	}
-	im.Result.Report = filepath.Join(f.WorkDir, to.host+".rejected.jsonl")
+	im.Result.Report = filepath.Join(im.WorkDir, im.to.host+".rejected.jsonl")
 	return im.Result, os.Rename(im.spool.report.Name(), im.Result.Report)
 }
 
-// prepare spools the input. It then resumes from a matching checkpoint or starts a new queue.
-func (im *importer) prepare(ctx context.Context, input io.Reader, reading io.Closer) (err error) {
-	digest := sha256.New()
-	fmt.Fprintln(digest, im.to.id, im.state.keys, im.PublicSource, im.Members, im.Merge)
-	im.total, err = im.spool.fill(ctx, input, digest, im.state.take)
+// read spools the input, and returns the digest for its checkpoint.
+func (im *importer) read(ctx context.Context, input io.Reader, reading io.Closer) (digest []byte, err error) {
+	hash := sha256.New()
+	fmt.Fprintln(hash, im.to.id, im.state.keys, im.PublicSource, im.Members, im.Merge)
+	im.total, err = im.spool.fill(ctx, input, hash, im.state.take)
 	_ = reading.Close()
 	if err != nil {
-		return fmt.Errorf("read input: %w", err)
+		return nil, fmt.Errorf("read input: %w", err)
 	}
-	if err := im.checkSource(); err != nil {
-		return err
-	}
+	return hash.Sum(nil), nil
+}
+
+// resume continues from the checkpoint with this digest, or else starts a new queue.
+func (im *importer) resume(ctx context.Context, digest []byte) error {
 	saved, _ := os.ReadFile(im.spool.checkpointPath()) // starting over is always safe
-	if json.Unmarshal(saved, &im.checkpoint) == nil && bytes.Equal(im.Digest, digest.Sum(nil)) {
+	if json.Unmarshal(saved, &im.checkpoint) == nil && bytes.Equal(im.Digest, digest) {
 		im.env.Notef("resuming after %d of %d events", im.done(), im.total)
 		return im.spool.report.Truncate(im.ReportBytes)
 	}
-	im.checkpoint = checkpoint{Digest: digest.Sum(nil), PassEnd: im.total, End: im.total}
+	im.checkpoint = checkpoint{Digest: digest, PassEnd: im.total, End: im.total}
 	if err := errors.Join(os.RemoveAll(im.spool.checkpointPath()), im.spool.report.Truncate(0)); err != nil {
 		return err
 	}

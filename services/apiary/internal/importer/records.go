@@ -6,7 +6,6 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	importerv1 "github.com/apiary-relay/apiary/proto/gen/apiary/importer/v1"
-	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 	"github.com/apiary-relay/apiary/services/apiary/internal/progress"
 )
 
@@ -110,9 +109,6 @@ func (im *importer) channelRecord(h string) (*importerv1.Record, error) {
 
 // importMembers adds the source's members. Owners become admins.
 func (im *importer) importMembers(ctx context.Context) error {
-	if im.state.members == nil {
-		return command.Usagef("--members: the input has no member list (kind 13534) signed by a --source-key")
-	}
 	if im.dryRun {
 		im.Result.Members = int64(im.state.members.Tags.Count("member"))
 		return nil

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
@@ -53,10 +52,6 @@ type skippedItem struct {
 }
 
 func newReport(path string, dryRun bool) (*Report, error) {
-	err := os.MkdirAll(filepath.Dir(path), 0o700)
-	if err != nil {
-		return nil, fmt.Errorf("%w; set --work-dir to a writable directory", err)
-	}
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600) //nolint:gosec // the user names the directory
 	if err != nil {
 		return nil, fmt.Errorf("%w; set --work-dir to a writable directory", err)

@@ -80,8 +80,12 @@ type spool struct {
 	report   *os.File // rejected lines
 }
 
-// openSpool creates and locks dir.
-func openSpool(dir string) (s *spool, err error) {
+// openSpool creates and locks the directory for imports into host.
+func openSpool(workDir, host string, dryRun bool) (s *spool, err error) {
+	dir := filepath.Join(workDir, host+".import")
+	if dryRun {
+		dir += "-dry-run" // keeps the checkpoint of an interrupted import
+	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("%w; set --work-dir to a writable directory", err)
 	}

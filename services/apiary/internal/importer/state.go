@@ -109,6 +109,9 @@ func (im *importer) checkSource() error {
 		return command.Usagef("the input has workspace state signed by %s; if that is the source relay's key, pass it as "+
 			"--source-key, or pass --public-source if the source is a public relay", im.state.otherSigner)
 	}
+	if im.Members && im.state.members == nil {
+		return command.Usagef("--members: the input has no member list (kind 13534) signed by a --source-key")
+	}
 	if err := im.checkBans(); err != nil {
 		return err
 	}

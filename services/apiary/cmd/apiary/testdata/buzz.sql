@@ -43,13 +43,17 @@ CREATE TABLE moderation_reports (
 INSERT INTO _sqlx_migrations VALUES (32, true);
 INSERT INTO communities (id, host) VALUES (uid('team'), 'team.test'), (uid('other'), 'other.test');
 
+-- Buzz takes this setting from BUZZ_REQUIRE_RELAY_MEMBERSHIP.
+CREATE SCHEMA test;
+CREATE TABLE test.relay AS SELECT true AS requires_membership;
+
 -- The messages that Buzz shows to a key.
 CREATE FUNCTION readable(reader bytea) RETURNS SETOF text LANGUAGE sql AS $$
     WITH self AS (SELECT reader AS key UNION SELECT agent_owner_pubkey FROM users WHERE pubkey = reader)
     SELECT e.content FROM events e LEFT JOIN channels c ON c.id = e.channel_id
     WHERE e.community_id = uid('team') AND e.kind IN (1, 7, 9, 40003) AND e.deleted_at IS NULL AND c.deleted_at IS NULL
-        AND EXISTS (SELECT FROM relay_members m, self
-            WHERE m.community_id = e.community_id AND m.pubkey = encode(self.key, 'hex'))
+        AND (NOT (SELECT requires_membership FROM test.relay) OR EXISTS (SELECT FROM relay_members m, self
+            WHERE m.community_id = e.community_id AND m.pubkey = encode(self.key, 'hex')))
         AND NOT EXISTS (SELECT FROM community_bans b, self
             WHERE b.pubkey = self.key AND b.banned AND coalesce(b.ban_expires_at > now(), true))
         AND (c.id IS NULL OR c.visibility = 'open' OR EXISTS (SELECT FROM channel_members m

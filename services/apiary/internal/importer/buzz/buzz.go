@@ -204,6 +204,10 @@ func (im *copier) checkReaders(ctx context.Context) error {
 	if im.WidenAccess || im.Buzz.Open && im.to.Access != "public" {
 		return nil
 	}
+	if im.to.Access == "open" {
+		return command.Usagef("%s is open, so anybody could read Buzz's open channels; pass --buzz.open if Buzz admits "+
+			"non-members too, or else restrict it with \"apiary community set\" or pass --widen-access", im.Host)
+	}
 	if err := im.to.RequireClosed(); err != nil {
 		return err
 	}
