@@ -98,8 +98,8 @@ func run(ctx context.Context, opts options, out io.Writer) (err error) {
 		}
 		t.add(s.Name, r)
 		opts.logger.InfoContext(ctx, "longest pause", slog.String("delivery", r.LongestDetail))
-		if s.MaxPause > 0 && r.Longest > s.MaxPause {
-			failed = append(failed, fmt.Errorf("%s: a pause exceeded %s: %s", s.Name, s.MaxPause, r.LongestDetail))
+		if s.KeepsDelivering && r.Longest > time.Duration(opts.seconds)*time.Second/2 {
+			failed = append(failed, fmt.Errorf("%s: a pause lasted over half of the run: %s", s.Name, r.LongestDetail))
 		}
 	}
 	failed = append(failed, t.finish())

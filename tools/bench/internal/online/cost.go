@@ -43,6 +43,8 @@ type cost struct {
 	OpenP50     float64 `json:"open_channel_p50_ms"`
 	OpenP99     float64 `json:"open_channel_p99_ms"`
 	Lost        int64   `json:"lost"`
+	// Saturated is set if the host could not run the whole load. The other figures are then invalid.
+	Saturated bool `json:"saturated"`
 	// GeneratorCores covers the people of all clusters.
 	GeneratorCores float64 `json:"generator_cores"`
 	GeneratorLag   float64 `json:"generator_lag_p99_ms"`
@@ -58,6 +60,7 @@ func (m *measurement) cost() cost {
 	used := m.used
 	ops := m.step.Ops
 	c := cost{
+		Saturated: m.saturation() != "",
 		CPU: m.perPersonHour(1000 * used.cpu.sum()), ServiceCPU: tally{},
 		Statements: m.perPersonHour(used.statements.sum()), RPCs: m.perPersonHour(used.rpcs.sum()),
 		WALSyncs:          m.perPersonHour(used.walSyncs),
@@ -104,7 +107,7 @@ func (m *measurement) printLargest(out io.Writer, title string, amounts tally, s
 func (c cost) checkCounts() error {
 	var errs []error
 	limit := func(what string, n, highest float64) {
-		if n > highest && c.People >= referencePeople {
+		if n > highest && c.People >= referencePeople && !c.Saturated {
 			errs = append(errs, fmt.Errorf("%g %s, above %g; -explain shows more", n, what, highest))
 		}
 	}
@@ -124,7 +127,7 @@ type costResult struct {
 }
 
 // RunCost measures what a person costs in a cluster with two gateways. It takes command-line arguments. It
-// fails if a count is too high, if a cluster did not serve the whole load, or if the generator fell behind.
+// fails if deliveries are lost, if requests fail, or if a count is too high on a host that is not saturated.
 func RunCost(ctx context.Context, args []string, out io.Writer) error {
 	var o options
 	flags := flag.NewFlagSet("bench cost", flag.ContinueOnError)

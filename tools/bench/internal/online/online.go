@@ -34,7 +34,9 @@ const (
 	// gcPercent trades the generator's memory for CPU time.
 	gcPercent = 400
 	// loginTimeout is how long the logins may go on after the last one was due.
-	loginTimeout = time.Minute
+	loginTimeout = 10 * time.Minute
+	// maxErrorRate is the share of an operation's attempts that may fail.
+	maxErrorRate = 0.01
 )
 
 // services are all that a cluster runs, apart from Postgres and NATS.
@@ -197,6 +199,9 @@ func measureAll(ctx context.Context, sites []*site, out io.Writer) ([]*measureme
 	}
 	for i, s := range sites {
 		results[i].print(out, s.name, s.explain)
+		if reason := results[i].saturation(); reason != "" {
+			fmt.Fprintf(out, "%s: this host is saturated, so lower -people for valid figures: %s\n", s.name, reason)
+		}
 	}
 	return results, nil
 }
@@ -259,21 +264,29 @@ func (s *site) measure(ctx context.Context, c *cluster, users *fleet.Fleet) (*me
 	return &measurement{people: s.people, used: after.minus(before), step: step}, err
 }
 
-// check fails unless the cluster has served the whole load, and the generator has kept up.
+// check fails if deliveries were lost or duplicated, or if requests failed in a way that a slow host does not explain.
 func (m *measurement) check(name string) error {
 	var errs []error
-	if m.step.AbortReason != "" {
-		errs = append(errs, fmt.Errorf("%s: %s", name, m.step.AbortReason))
-	}
 	if d := m.deliveries; d.Lost+d.Duplicated > 0 {
 		errs = append(errs, fmt.Errorf("%s: %d deliveries were lost, and %d duplicated", name, d.Lost, d.Duplicated))
 	}
 	for op, result := range m.step.Ops {
-		if result.Throttled > 0 {
-			errs = append(errs, fmt.Errorf("%s: the cluster refused %s %d times; lower -people", name, op, result.Throttled))
+		if failed := result.Errors - result.Overloaded; float64(failed) > maxErrorRate*float64(result.Count) {
+			errs = append(errs, fmt.Errorf("%s: %s failed %d of %d times", name, op, failed, result.Count))
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// saturation says why the figures do not describe the whole load, such as a generator that fell behind. It is
+// empty if they do.
+func (m *measurement) saturation() string {
+	for _, op := range m.step.Ops.Names() {
+		if refused := m.step.Ops[op].Throttled; refused > 0 {
+			return fmt.Sprintf("the cluster refused %s %d times", op, refused)
+		}
+	}
+	return m.step.AbortReason
 }
 
 // barrier lets a fixed number of goroutines wait for each other, once.

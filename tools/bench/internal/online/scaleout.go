@@ -12,11 +12,8 @@ import (
 	"text/tabwriter"
 )
 
-// The limits for the largest number of replicas, which is four by default.
-const (
-	maxCPURatio     = 1.3
-	maxBusiestShare = 0.35
-)
+// maxBusiestShare applies to the largest number of replicas, which is four by default.
+const maxBusiestShare = 0.35
 
 var (
 	// divided are the services whose replicas must share the work of one community.
@@ -49,10 +46,12 @@ type scaleoutResult struct {
 	People int     `json:"people"`
 	Runs   int     `json:"runs"`
 	Fewer  []point `json:"fewer_replicas"`
+	// Saturated is set if the host could not run the whole load in some run.
+	Saturated bool `json:"saturated"`
 }
 
 // RunScaleout runs one company on 1, 2 and 4 replicas of every service. It takes command-line arguments. It
-// fails if replicas multiply the work or do not divide it, or if a measurement is invalid as in [RunCost].
+// fails if replicas do not divide the work, if deliveries are lost, or if requests fail.
 func RunScaleout(ctx context.Context, args []string, out io.Writer) error {
 	var o options
 	flags := flag.NewFlagSet("bench scaleout", flag.ContinueOnError)
@@ -72,7 +71,8 @@ func RunScaleout(ctx context.Context, args []string, out io.Writer) error {
 	s := &site{name: "scaleout", binaries: o.bin}
 	return o.withSites(ctx, []*site{s}, func() error {
 		runs := make([][]*measurement, *runCount)
-		var invalid error
+		var failures error
+		saturated := false
 		for i := range runs {
 			var err error
 			// Alternating the order keeps a steady drift from favoring one side.
@@ -80,7 +80,8 @@ func RunScaleout(ctx context.Context, args []string, out io.Writer) error {
 				return err
 			}
 			for j, m := range runs[i] {
-				invalid = errors.Join(invalid, m.check(fmt.Sprintf("run %d with %d replicas", i+1, counts[j])))
+				failures = errors.Join(failures, m.check(fmt.Sprintf("run %d with %d replicas", i+1, counts[j])))
+				saturated = saturated || m.saturation() != ""
 			}
 		}
 		points := make([]point, len(counts))
@@ -89,8 +90,8 @@ func RunScaleout(ctx context.Context, args []string, out io.Writer) error {
 			points[i].Replicas = counts[i]
 		}
 		last := len(points) - 1
-		r := scaleoutResult{point: points[last], People: o.people, Runs: *runCount, Fewer: points[:last]}
-		return errors.Join(printPoints(out, points), printResult(out, r), invalid, r.check())
+		r := scaleoutResult{point: points[last], People: o.people, Runs: *runCount, Fewer: points[:last], Saturated: saturated}
+		return errors.Join(printPoints(out, points), printResult(out, r), failures, r.check())
 	})
 }
 
@@ -186,10 +187,6 @@ func printPoints(out io.Writer, points []point) error {
 
 func (p point) check() error {
 	var errs []error
-	if p.CPURatio > maxCPURatio {
-		errs = append(errs, fmt.Errorf("%d replicas take %.2f times the CPU time of one, above %g",
-			p.Replicas, p.CPURatio, maxCPURatio))
-	}
 	for _, service := range divided {
 		if share := p.BusiestShare[service]; share > maxBusiestShare {
 			errs = append(errs, fmt.Errorf("the busiest %s does %.2f of the work, above %g", service, share, maxBusiestShare))

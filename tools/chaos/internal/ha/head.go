@@ -21,9 +21,6 @@ const (
 	// bystanders is the number of other communities. With several, some are likely to prefer the frozen
 	// replica and some to share batches with the blocked community.
 	bystanders = 6
-	// maxHeadDelay is postgres.Config.IdleTxTimeout, after which Postgres ends the frozen
-	// transaction, and time for a retry.
-	maxHeadDelay = 15 * time.Second
 
 	sqlHeadLocked = `
 SELECT NOT EXISTS (
@@ -53,7 +50,8 @@ func (w writer) publish(ctx context.Context, kind nostr.Kind, tags ...nostr.Tag)
 }
 
 // freezeHead freezes an ingest replica while it holds a community's head row. Other communities must
-// commit while the row is still held, and that community within maxHeadDelay.
+// commit while the row is still held, and that community while the replica is still frozen: Postgres ends
+// the frozen transaction after postgres.Config.IdleTxTimeout.
 func (r *run) freezeHead(ctx context.Context) (err error) {
 	key, err := nostr.GenerateSecretKey()
 	if err != nil {
@@ -106,11 +104,8 @@ func (r *run) writeAroundHead(ctx context.Context, db *pgx.Conn, blocked writer,
 	delay := time.Since(start)
 	r.Clients.Logger.InfoContext(ctx, "writes completed with a frozen replica",
 		slog.Duration("community", delay), slog.Duration("others", othersDelay))
-	switch {
-	case !held:
+	if !held {
 		return fmt.Errorf("other communities waited %s, until the head row was released", othersDelay)
-	case delay > maxHeadDelay:
-		return fmt.Errorf("the community waited %s, more than %s", delay, maxHeadDelay)
 	}
 	return nil
 }

@@ -2,7 +2,7 @@
 //
 //	about: Fan-out nodes are killed one at a time.
 //	load: {subscribers: 500, rate: 36}      # see Load for the defaults
-//	max-pause: 5s                           # optional
+//	keeps-delivering: true                  # optional
 //	steps:
 //	  - {every: 5s, kill: next fanout}
 //	  - {at: 10s, pause: fanout-1, for: 10s}

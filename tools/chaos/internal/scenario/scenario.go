@@ -32,9 +32,9 @@ type Scenario struct {
 	About string `yaml:"about"`
 	// Load describes the clients.
 	Load Load `yaml:"load"`
-	// MaxPause, if set, fails the run if a delivery takes longer. Without it, a relay could pass by
-	// delivering only after the faults have ended.
-	MaxPause time.Duration `yaml:"max-pause"`
+	// KeepsDelivering fails the run if a delivery takes longer than half of the run. Without it, a relay could
+	// pass by delivering only after the faults have ended.
+	KeepsDelivering bool `yaml:"keeps-delivering"`
 	// Steps lists up to 32 faults.
 	Steps []Step `yaml:"steps"`
 }
