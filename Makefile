@@ -11,10 +11,11 @@ export GOFLAGS += -trimpath -gcflags=all=-dwarf=false -ldflags=-w
 MODULES  := proto pkg services tools
 SERVICES := gateway ingest fanout search audit workflow media
 # Stamp files are named after the go.sum hash, so tools are rebuilt only when their versions change.
+# They are not hidden, so that "rm .bin/*" removes them with the tools.
 TOOLS_SUM   := $(firstword $(shell sha256sum tools/dev/go.sum 2>/dev/null || shasum -a 256 tools/dev/go.sum))
-TOOLS_STAMP := .bin/.tools-$(TOOLS_SUM)
+TOOLS_STAMP := .bin/stamp-tools-$(TOOLS_SUM)
 CHART_SUM   := $(firstword $(shell sha256sum tools/dev/chart/go.sum 2>/dev/null || shasum -a 256 tools/dev/chart/go.sum))
-CHART_STAMP := .bin/.chart-tools-$(CHART_SUM)
+CHART_STAMP := .bin/stamp-chart-tools-$(CHART_SUM)
 DEX_SUM     := $(firstword $(shell sha256sum tools/dev/dex/go.sum 2>/dev/null || shasum -a 256 tools/dev/dex/go.sum))
 # Kubernetes version that the chart is validated against.
 KUBERNETES  := v1.37.2
@@ -75,7 +76,7 @@ build: go ## Build all binaries into bin/
 web: $(WEB_BUNDLE) ## Build the web app, which later Go builds embed
 
 ##@ Test
-.PHONY: test test-all suite/go suite/race test-weekly suite/interop suite/web conformance walkthrough chart-test k8s-e2e fuzz
+.PHONY: test test-all suite/go suite/race test-weekly suite/interop suite/web new-user conformance walkthrough chart-test k8s-e2e fuzz
 
 # Each test copies a database of several hundred files. Keep them in memory if 4 GiB are free.
 pg_in_memory = $(shell df -Pk /dev/shm 2>/dev/null | awk 'NR == 2 && $$4 > 4 * 2^20 {print "-dir /dev/shm"}')
@@ -99,15 +100,16 @@ QUICK = ./tools/e2e $(filter-out $(addprefix %/,$(SLOW)),$(shell go list -e ./se
 test: go gotestsum ## Run the unit and in-process end-to-end tests (PACKAGES, ARGS)
 	@GOGC=400 $(call go_test,$(QUICK),-short -p $(overcommit))
 
-test-all: ## Run what make test leaves out: the suites go, race, interop and web (ONLY, PACKAGES, ARGS, SPECS)
+test-all: ## Run the suites go, race, interop and web (ONLY, PACKAGES, ARGS, SPECS, PASSED)
 	@tools/setup/suites.sh $(or $(ONLY),go race interop web)
 
-slow_packages = $(shell tools/setup/slow-packages.sh '$(QUICK)' '$(CONCURRENT) ./tools/bench')
-
-# The end-to-end cases and the access matrix run on separate services in the race suite, and on the
-# all-in-one in the weekly run.
+# The go suite has every Go test at its full size, except those of the benchmarks. PASSED names the JSON output of an
+# earlier run, whose passed tests it then leaves out. The shared end-to-end cases and the access matrix run on separate
+# services in the race suite, and on the all-in-one in the weekly run.
+ALL = ./tools/e2e $(filter-out %/tools/bench,$(shell go list -e -tags integration work))
 suite/go: go web-if-possible build nats-server versitygw dex gotestsum
-	@$(call go_test,./tools/e2e ./services/apiary/cmd/apiary $(slow_packages),-tags integration -p 3 -shuffle=on -skip '^Test(AccessMatrix_)?Split$$|^Test.*AllInOne$$')
+	@selected="$(if $(PASSED),$$(go run ./tools/setup/remaining $(PASSED) $(ALL)),$(ALL))"; \
+		$(call go_test,$$selected,-tags integration -p 3 -shuffle=on -skip '^Test(AccessMatrix_)?Split$$|^Test.*AllInOne$$')
 
 # Packages whose goroutines share memory.
 CONCURRENT := ./pkg/nostr/client ./pkg/sdk/... $(patsubst %,./pkg/platform/%/...,bus commitlog lifecycle limit recent rpc) \
@@ -130,6 +132,11 @@ suite/interop: go web-if-possible build nats-server
 
 suite/web: go web build nats-server
 	@chromium=$$(tools/setup/web.sh chromium) && CHROMIUM=$$chromium $(NPM) test -- $(SPECS)
+
+# The results go to the user's home directory, where CI finds them for PASSED.
+new-user: ## Run make test and make up as a user without root or Postgres (needs Linux and root)
+	@tools/setup/new-user.sh env GOTESTSUM_JSONFILE=../test.json make test
+	@tools/setup/new-user.sh tools/setup/quickstart.sh
 
 conformance: $(if $(URL),go,build nats-server) ## Check the NIPs on both topologies, or on any relay (URL, ARGS)
 	@go run ./tools/conformance/cmd/conformance $(if $(URL),run $(ARGS) $(URL),local $(ARGS))
@@ -204,7 +211,7 @@ advisories: go ## Check the Go and npm dependencies for security advisories (nee
 		for project in services/web deploy/agent; do npm --prefix $$project audit --omit=dev || status=1; done; \
 		exit $$status
 
-ci: ## Run the full CI pipeline
+ci: ## Run what CI runs for every change (needs Linux and root)
 	@.ci/run
 
 clean: ## Remove build output
@@ -258,8 +265,8 @@ tools: $(TOOLS_STAMP)
 
 # Builds a single pinned tool, so that running and testing do not require building the linters.
 define tool
-	@[ -e $(TOOLS_STAMP) ] || [ -e .bin/.$@-$(TOOLS_SUM) ] || { mkdir -p .bin && echo "building the pinned $@ (once)" && \
-		GOWORK=off GOFLAGS=-buildvcs=false GOBIN=$(CURDIR)/.bin go -C tools/dev install $(1) && touch .bin/.$@-$(TOOLS_SUM); }
+	@[ -e $(TOOLS_STAMP) ] || [ -e .bin/stamp-$@-$(TOOLS_SUM) ] || { mkdir -p .bin && echo "building the pinned $@ (once)" && \
+		GOWORK=off GOFLAGS=-buildvcs=false GOBIN=$(CURDIR)/.bin go -C tools/dev install $(1) && touch .bin/stamp-$@-$(TOOLS_SUM); }
 endef
 nats-server: go
 	$(call tool,github.com/nats-io/nats-server/v2)
@@ -267,14 +274,14 @@ gotestsum: go
 	$(call tool,gotest.tools/gotestsum)
 
 $(TOOLS_STAMP): | go
-	@mkdir -p .bin && rm -f .bin/.tools-*
+	@mkdir -p .bin && rm -f .bin/stamp-tools-*
 	@echo "building the pinned developer tools (once; several minutes)"
 	@GOWORK=off GOFLAGS=-buildvcs=false GOBIN=$(CURDIR)/.bin go -C tools/dev install tool
 	@touch $@
 
 chart-tools: $(CHART_STAMP)
 $(CHART_STAMP): | go
-	@mkdir -p .bin && rm -f .bin/.chart-tools-*
+	@mkdir -p .bin && rm -f .bin/stamp-chart-tools-*
 	@echo "building the pinned chart tools (once; several minutes)"
 	@GOWORK=off GOFLAGS=-buildvcs=false GOBIN=$(CURDIR)/.bin go -C tools/dev/chart install tool
 	@touch $@
@@ -282,10 +289,10 @@ $(CHART_STAMP): | go
 # The S3 server for tests. It is not in tools/dev because of its many dependencies.
 VERSITYGW := v1.8.0
 versitygw: go
-	@[ -e .bin/.versitygw-$(VERSITYGW) ] || { echo "building versitygw (first run only)" && GOWORK=off GOBIN=$(CURDIR)/.bin \
-		go install github.com/versity/versitygw/cmd/versitygw@$(VERSITYGW) && touch .bin/.versitygw-$(VERSITYGW); }
+	@[ -e .bin/stamp-versitygw-$(VERSITYGW) ] || { echo "building versitygw (first run only)" && GOWORK=off GOBIN=$(CURDIR)/.bin \
+		go install github.com/versity/versitygw/cmd/versitygw@$(VERSITYGW) && touch .bin/stamp-versitygw-$(VERSITYGW); }
 
 # The OpenID Connect provider for tests. They give it Postgres, so it does not need cgo for SQLite.
 dex: go
-	@[ -e .bin/.dex-$(DEX_SUM) ] || { mkdir -p .bin && echo "building Dex (first run only)" && CGO_ENABLED=0 GOWORK=off \
-		GOFLAGS=-buildvcs=false GOBIN=$(CURDIR)/.bin go -C tools/dev/dex install tool && touch .bin/.dex-$(DEX_SUM); }
+	@[ -e .bin/stamp-dex-$(DEX_SUM) ] || { mkdir -p .bin && echo "building Dex (first run only)" && CGO_ENABLED=0 GOWORK=off \
+		GOFLAGS=-buildvcs=false GOBIN=$(CURDIR)/.bin go -C tools/dev/dex install tool && touch .bin/stamp-dex-$(DEX_SUM); }

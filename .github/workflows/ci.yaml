@@ -9,7 +9,7 @@ jobs:
   test:
     runs-on: ubuntu-24.04
     # .ci/run installs its dependencies, which requires root on Debian. Debian 13 has the chart's Postgres.
-    # One test runs Podman inside this container.
+    # The tests run Podman inside this container, and hide Postgres from a new user with a mount.
     container:
       image: golang:1.26-trixie
       options: --init --privileged --cgroupns=host --shm-size=1g
@@ -22,8 +22,6 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/setup-node@v5
         with: {node-version: 24}
-      - uses: actions/setup-python@v6
-        with: {python-version: "3.12"}
       - uses: actions/cache@v4
         with:
           path: |
@@ -32,6 +30,11 @@ jobs:
             ~/.cache/apiary
           key: go-${{ hashFiles('**/go.sum') }}
           restore-keys: go-
+      - uses: actions/cache@v4
+        with:
+          path: /var/cache/apiary-new-user
+          key: new-user-${{ hashFiles('**/go.sum') }}
+          restore-keys: new-user-
       - run: .ci/run
 
   release-check:

@@ -7,8 +7,11 @@ jobs:
   ci:
     uses: ./.github/workflows/ci.yaml
 
+  nightly:
+    uses: ./.github/workflows/nightly.yaml
+
   publish:
-    needs: ci
+    needs: [ci, nightly]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions: {contents: write, packages: write}

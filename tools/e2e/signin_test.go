@@ -218,8 +218,11 @@ func TestSignIn(t *testing.T) {
 		{"exempts only owners", exemptsOnlyOwners, false},
 		{"restores a deleted user", restoresDeletedUser, false},
 	} {
-		if tt.short || !testing.Short() {
-			t.Run(tt.name, func(t *testing.T) { tt.run(newCompany(t, c)) })
-		}
+		t.Run(tt.name, func(t *testing.T) {
+			if testing.Short() && !tt.short {
+				t.Skip("slow; run make test-all")
+			}
+			tt.run(newCompany(t, c))
+		})
 	}
 }

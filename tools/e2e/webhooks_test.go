@@ -48,13 +48,14 @@ func webhookSuite(t *testing.T, c *e2e.Cluster) {
 		{"workflow_loop", false, testWebhookWorkflowLoop},
 		{"self_approval", false, testWebhookSelfApproval},
 	} {
-		if tt.short || !testing.Short() {
-			t.Run(tt.name, func(t *testing.T) {
-				f := &webhookFixture{workflowFixture: newWorkflowFixture(t, c)}
-				f.create("owner")
-				tt.test(f)
-			})
-		}
+		t.Run(tt.name, func(t *testing.T) {
+			if testing.Short() && !tt.short {
+				t.Skip("slow; run make test-all")
+			}
+			f := &webhookFixture{workflowFixture: newWorkflowFixture(t, c)}
+			f.create("owner")
+			tt.test(f)
+		})
 	}
 }
 

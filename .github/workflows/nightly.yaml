@@ -1,0 +1,37 @@
+name: Nightly
+on:
+  schedule: [{cron: "41 0 * * *"}]
+  workflow_dispatch:
+  workflow_call:
+permissions: {contents: read}
+
+jobs:
+  # The checks that rarely find a fault which .ci/run does not.
+  suite:
+    name: ${{ matrix.suite }}
+    strategy:
+      fail-fast: false
+      matrix:
+        suite:
+          - test-all ONLY=go # at full size, including the property tests
+          - test-all ONLY=interop
+          - test-all ONLY=web
+          - walkthrough
+          - bench NAME=company ARGS=-reduced
+          - new-user # from empty caches, because this workflow restores only root's
+    uses: ./.github/workflows/suite.yaml
+    with:
+      suite: ${{ matrix.suite }}
+
+  # Debian 12 has Postgres 15, which is the oldest supported version.
+  oldest-postgres:
+    runs-on: ubuntu-24.04
+    container: {image: "golang:1.26-bookworm", options: --init}
+    timeout-minutes: 60
+    env: {GOFLAGS: -buildvcs=false, DEBIAN_FRONTEND: noninteractive}
+    steps:
+      - uses: actions/checkout@v5
+        with: {persist-credentials: false}
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: apt-get update -qq && apt-get install -y -qq postgresql-15
+      - run: make test

@@ -1,0 +1,29 @@
+#!/usr/bin/env bash
+# Installs the Debian packages whose programs CI's tests run, unless those programs are on the PATH. Needs root.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+
+missing=()
+need() { # program, package
+	command -v "$1" >/dev/null || missing+=("${2:-$1}")
+}
+need make
+need git
+need curl
+need node nodejs
+need npm
+tools/setup/web.sh chromium >/dev/null 2>&1 || need chromium
+need pgbouncer
+need aiosmtpd python3-aiosmtpd
+need haproxy
+need nginx
+need podman
+need runc
+need busybox
+need promtool prometheus
+need prometheus-alertmanager
+
+[ ${#missing[@]} -gt 0 ] || exit 0
+command -v apt-get >/dev/null || { echo "install these packages: ${missing[*]}" >&2 && exit 1; }
+apt-get update -qq
+DEBIAN_FRONTEND=noninteractive apt-get install -y -qq "${missing[@]}"
