@@ -16,7 +16,7 @@ import (
 // spooledContents returns the content of each valid event that fill finds in input.
 func spooledContents(t *testing.T, input string) (contents []string, err error) {
 	t.Helper()
-	s, err := openSpool(t.TempDir())
+	s, err := openSpool(t.TempDir(), "team.test", false)
 	require.NoError(t, err)
 	defer s.close()
 	_, err = s.fill(t.Context(), strings.NewReader(input), io.Discard, func(ev *nostr.Event, _ record) bool {
