@@ -24,9 +24,9 @@ done
 APIARY_RELAY=$(awk '$1 == "ready" { sub(/^ws/, "http", $2); print $2 }' "$log")
 export APIARY_RELAY
 curl -fsSL -H 'Accept: text/html' "$APIARY_RELAY" | grep '<script' >/dev/null || fail "the relay serves no web app"
-grep -qF "$HOME/.cache/apiary/" "$work/data/postgres/postmaster.opts" ||
+grep -rqF --include postmaster.opts "$HOME/.cache/apiary/" "$work/data" ||
 	fail "the relay does not use the downloaded Postgres"
 
 bin/apiary client channel create general # in the README, naming the workspace in the browser does this
 bin/apiary client send general "hello, hive"
-bin/apiary client read general | grep -F "hello, hive" || fail "the message was not read back"
+bin/apiary client history general | grep -F "hello, hive" || fail "the message was not read back"
