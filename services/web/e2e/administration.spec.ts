@@ -11,6 +11,7 @@ import {
   message,
   openAdmin,
   openAs,
+  openScreen,
   say,
   submitDialog,
   test,
@@ -98,7 +99,7 @@ test("a community owner manages a member's channel", async ({ owner, newPage }) 
     await fromChannelMenu(page, "Archive channel");
     await submitDialog(page, "Archive channel");
     await expect(member.getByRole("main").getByText("Archived", { exact: true })).toBeVisible();
-    await link(page, "Archived (1)").click();
+    await openScreen(page, "Archived channels");
     await link(page.getByRole("main"), "lounge").click();
     await fromChannelMenu(page, "Unarchive channel");
     await expect(button(member, "Join channel")).toBeVisible();

@@ -17,6 +17,7 @@ import {
   join,
   link,
   message,
+  openScreen,
   originOf,
   say,
   submitDialog,
@@ -85,7 +86,7 @@ test("an owner goes from the owner link to an approved tool call", async ({ oper
   };
 
   await test.step("one command starts a new agent", async () => {
-    await go(maya, "Agents");
+    await openScreen(maya, "Agents");
     await button(maya, "Add an agent").click();
     await pick("Channels", "#general");
     await check(maya, "agent-add", "Who may prompt it");
@@ -120,7 +121,7 @@ test("an owner goes from the owner link to an approved tool call", async ({ oper
     await check(maya, "agent-approval", "Reported by the agent");
     await button(maya.getByRole("region", { name: "Approvals" }), "Approve").click();
     await expect(message(thread(sam), "Approved by Maya")).toBeVisible();
-    await expect(message(thread(sam), "It is live")).toContainText("Agent of Maya");
+    await expect(button(message(thread(sam), "It is live"), "Agent of Maya")).toHaveText("Agent");
     await expect(progress(sam)).toBeHidden();
     await button(sam, "Close thread").click();
   });
@@ -139,7 +140,7 @@ test("an owner goes from the owner link to an approved tool call", async ({ oper
   });
 
   await test.step("a person whom the owner chooses can prompt the agent, correct it and stop it", async () => {
-    await go(maya, "Agents");
+    await openScreen(maya, "Agents");
     await expect(card).toContainText("Tokens today2,400");
     await manage("Settings");
     await expect(maya.getByRole("dialog")).toContainText("This agent has no sandbox");

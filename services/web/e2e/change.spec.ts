@@ -5,7 +5,7 @@ import { addAgents } from "../demo/agents";
 import { checkout, push } from "../demo/repository";
 import { Kind } from "../src/relay/events";
 import { check } from "./check";
-import { button, link, message, openAs, say, test } from "./fixtures";
+import { button, link, message, openAs, openScreen, say, test } from "./fixtures";
 
 test("a member gets a fix merged, with a follow-up across a restart", async ({
   owner,
@@ -52,10 +52,19 @@ test("a member gets a fix merged, with a follow-up across a restart", async ({
     await check(tom, "change-thread", "ready to merge");
   });
 
+  await test.step("the change is the agent's, and nothing asks for attention but its button", async () => {
+    const change = thread.getByRole("article").filter({ has: link(tom, "Review") });
+    await expect(thread.locator('[data-mentioned="true"], [data-tone="bad"]:not(.card *)')).toHaveCount(0);
+    await expect(thread).not.toContainText("Apiary");
+    await button(change, "Agent of Maya Chen").click();
+    await expect(tom.getByRole("dialog")).toContainText(/Pilot.*Owned by.*Maya Chen/);
+    await tom.keyboard.press("Escape");
+  });
+
   await test.step("the reply has the steps, with the refused read", async () => {
     const reply = message(thread, "I capped it");
     await expect(reply).not.toContainText("Let me look");
-    const fold = reply.getByRole("button", { name: /steps.*1 failed/ });
+    const fold = reply.getByRole("button", { name: /^\d steps$/ });
     await fold.click();
     await expect(reply).toContainText(/Read #security.*no channel that you can see/);
     await expect(button(thread, "Jump to latest")).toBeVisible(); // unfolding does not scroll
@@ -68,7 +77,7 @@ test("a member gets a fix merged, with a follow-up across a restart", async ({
     const reader = await openAs(await newPage(), await owner.addMember("Ada Park"));
     await reader.goto(tom.url());
     const reply = message(reader.getByRole("region", { name: "Thread", exact: true }), "I capped it");
-    await reply.getByRole("button", { name: /steps.*1 failed/ }).click();
+    await reply.getByRole("button", { name: /^\d steps$/ }).click();
     await expect(reply).toContainText("Read #security");
     await check(reader, "change-titles", "can see the output");
     await expect(reply).not.toContainText("no channel that you can see");
@@ -98,7 +107,7 @@ test("a member gets a fix merged, with a follow-up across a restart", async ({
   });
 
   await test.step("the member finds an agent, and asks it what he missed", async () => {
-    await go("Agents");
+    await openScreen(tom, "Agents");
     await check(tom, "agents-shared", "follows a script");
     await button(tom.getByRole("article", { name: "Scout" }), "Message").click();
     await say(tom, "What did I miss?");

@@ -19,6 +19,7 @@ import {
   message,
   openAdmin,
   openAs,
+  openScreen,
   originOf,
   say,
   submitDialog,
@@ -213,7 +214,7 @@ test("a company account is the same person in a new browser", async ({ owner, ne
     await expect(page.getByText("Saved for later.")).toBeVisible();
     const { target } = JSON.parse(cli.run("client", "saved", "list", "--json"));
     cli.run("client", "saved", "add", target, "--note", "Read it again");
-    await link(page, "Saved").click();
+    await openScreen(page, "Saved");
     await expect(message(page, "Read it again")).toContainText("first");
     await page.getByTitle("Account").click();
     await page.getByRole("menuitem", { name: "Sessions" }).click();

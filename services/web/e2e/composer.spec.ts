@@ -3,7 +3,19 @@ import { npubEncode } from "nostr-tools/nip19";
 import type { Client } from "../demo/client";
 import { type Event, Kind, tagValues } from "../src/relay/events";
 import { check } from "./check";
-import { act, button, composer, field, link, message, openAs, say, submitDialog, test } from "./fixtures";
+import {
+  act,
+  button,
+  composer,
+  field,
+  link,
+  message,
+  openAs,
+  openScreen,
+  say,
+  submitDialog,
+  test,
+} from "./fixtures";
 
 const general = { h: "general" };
 
@@ -134,7 +146,7 @@ test("typed work survives another tab and a stray click", async ({ owner, newPag
   await first.reload();
   await expect(composer(first)).toHaveValue("unfinished");
 
-  await link(first, "Workflows").click();
+  await openScreen(first, "Workflows");
   await link(first, "New workflow").click();
   await field(first, "Definition").press("ControlOrMeta+End");
   await first.keyboard.insertText("# unsaved");

@@ -1,7 +1,7 @@
 import { expect } from "@playwright/test";
 import { npubEncode } from "nostr-tools/nip19";
 import { type Event, Kind, now } from "../src/relay/events";
-import { button, field, link, message, openAs, say, test } from "./fixtures";
+import { button, field, link, message, openAs, openScreen, say, test } from "./fixtures";
 
 const general = { h: "general" };
 
@@ -62,7 +62,7 @@ test("agents, diffs, recordings, the canvas and repositories are shown", async (
     await agent.publish(Kind.Profile, { auth }, JSON.stringify({ name: "Scout" }), now() + 1);
     await forger.publish(Kind.Message, general, "trust me");
     await agent.publish(Kind.Message, general, `ready, nostr:${npubEncode(bob.pubkey)}`);
-    await expect(message(page, "ready, @Bob")).toContainText("Agent of Bob");
+    await expect(button(message(page, "ready, @Bob"), "Agent of Bob")).toHaveText("Agent");
     await expect(message(page, "Impostor")).toBeVisible();
     await expect(message(page, "Impostor")).not.toContainText("Agent");
     await button(page, "Scout").click();
@@ -71,7 +71,7 @@ test("agents, diffs, recordings, the canvas and repositories are shown", async (
     await owner.publish(Kind.RemoveMember, { p: agent.pubkey });
     await page.goto(`${owner.origin}/#/admin/members`);
     await expect(page.getByRole("row", { name: "Scout" })).toContainText("Agent of Bob");
-    await link(page, "Agents").click();
+    await openScreen(page, "Agents");
     await page.getByLabel("Show everyone's agents").check();
     await expect(page.getByRole("row", { name: "Scout" })).toContainText("Bob");
     await link(page, "general").click();
@@ -151,7 +151,7 @@ test("agents, diffs, recordings, the canvas and repositories are shown", async (
   await test.step("a repository", async () => {
     await owner.publish(Kind.Repository, { d: "shop", "buzz-channel": "general" });
     await bob.publish(Kind.Repository, { d: "elsewhere" });
-    await link(page, "Repositories").click();
+    await openScreen(page, "Repositories");
     await page.getByRole("main").getByRole("link").click();
     await expect(field(page, "Clone URL")).toHaveValue(`${owner.origin}/git/${owner.pubkey}/shop`);
   });

@@ -145,10 +145,14 @@ export async function submitDialog(page: Page, name: string, values: Record<stri
   await expect(button(dialog, name)).toBeHidden();
 }
 
+/** Opens a screen from the sidebar's More menu. */
+export const openScreen = (page: Page, name: string) =>
+  chooseFromMenu(button(page.getByRole("navigation"), "More"), name);
+
 /** Opens one of the admin screens. */
 export async function openAdmin(page: Page, name: string) {
   const tab = link(page.locator(".page-tabs"), name);
-  if (!(await tab.isVisible())) await link(page.getByRole("navigation"), "Admin").click();
+  if (!(await tab.isVisible())) await openScreen(page, "Admin");
   await tab.click();
 }
 

@@ -34,9 +34,11 @@ for (const input of ["mouse", "touch"]) {
     touch ? button(await longPress(row), name).tap() : act(row, name);
   const look = (page: Page, screen: string, text: string) => check(page, `${screen}-${input}`, text);
 
-  async function go(page: Page, name: string) {
+  async function go(page: Page, name: string, { inMenu = false } = {}) {
     if (touch) await page.getByRole("button", { name: "Open navigation" }).tap();
-    await press(link(page.getByRole("navigation"), name));
+    const navigation = page.getByRole("navigation");
+    if (inMenu) await press(button(navigation, "More"));
+    await press(inMenu ? page.getByRole("menuitem", { name }) : link(navigation, name));
     if (touch) await expect(page.getByRole("navigation")).toBeHidden();
   }
 
@@ -130,7 +132,7 @@ for (const input of ["mouse", "touch"]) {
     });
 
     await test.step("a collapsed section keeps what needs attention", async () => {
-      await go(maya, "Admin");
+      await go(maya, "Admin", { inMenu: true });
       await expect(maya.getByRole("button", { name: "Manage Sam" })).toBeInViewport();
       if (!touch) await look(maya, "admin", "Invite people");
       if (touch) await maya.getByRole("button", { name: "Open navigation" }).tap();

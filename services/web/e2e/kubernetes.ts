@@ -21,7 +21,6 @@ try {
   await page.locator("[name=login]").fill("ada@corp.example");
   await page.locator("[name=password]").fill("end-to-end");
   await button(page, "Login").click();
-  await page.getByRole("navigation").getByRole("link", { name: "Admin" }).waitFor();
   await openAdmin(page, "Company sign-in");
   await page.getByText("the values of the Helm release").waitFor();
   await expect(button(page, "Test sign-in")).toBeEnabled({ timeout: 120_000 }); // only for an owner

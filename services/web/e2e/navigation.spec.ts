@@ -1,7 +1,7 @@
 import { expect, type Page } from "@playwright/test";
 import { Client } from "../demo/client";
 import { Kind } from "../src/relay/events";
-import { button, composer, field, link, openAs, test } from "./fixtures";
+import { button, composer, field, link, openAs, openScreen, test } from "./fixtures";
 
 const section = (page: Page, name: string) => page.getByRole("region", { name: `${name} section` });
 const listed = (page: Page, name: string) => section(page, name).getByRole("listitem");
@@ -19,7 +19,9 @@ async function jump(page: Page, text: string, option: string) {
 test("the sidebar holds a member's own channels, and the rest can be found", async ({ owner, newPage }) => {
   const sam = await owner.addMember("Sam");
   // An I would look like the L, whose name would then be marked as borrowed.
-  const people = await Promise.all([..."ABCDEFGHXJKL"].map((letter) => owner.addMember(`Person ${letter}`)));
+  const people = await Promise.all(
+    [..."ABCDEFGHXJKLMNPQ"].map((letter) => owner.addMember(`Person ${letter}`)),
+  );
   await owner.addMember("Zoë Quinn", "Design");
   for (const h of ["general", "design", "ops", "sales"])
     await owner.publish(Kind.CreateChannel, { h, name: h });
@@ -70,11 +72,11 @@ test("the sidebar holds a member's own channels, and the rest can be found", asy
 
   await test.step("only recent conversations are listed", async () => {
     for (const person of people) await person.publish(Kind.OpenConversation, { p: sam.pubkey });
-    await link(page, "People").click();
+    await openScreen(page, "People");
     await field(page, "Filter by name").fill("person l");
     await button(page, "Message Person L").click();
     await expect(link(section(page, "Direct messages"), "Person L")).toHaveAttribute("aria-current", "true");
-    await expect(listed(page, "Direct messages")).toHaveCount(10);
+    await expect(listed(page, "Direct messages")).toHaveCount(15);
   });
 
   await test.step("stars follow the user between devices", async () => {
@@ -87,6 +89,48 @@ test("the sidebar holds a member's own channels, and the rest can be found", asy
     await expect(listed(page, "Starred")).toHaveText(["general", "operations"]);
     await button(page, "Star channel").click();
     await expect(listed(laptop, "Starred")).toHaveText(["general"]);
+  });
+});
+
+test("conversations fill the sidebar, and what needs attention stays in view", async ({ owner, newPage }) => {
+  const sam = await owner.addMember("Sam");
+  const ids = Array.from({ length: 30 }, (_, i) => `team-${i + 10}`);
+  for (const h of ids) {
+    await owner.publish(Kind.CreateChannel, { h, name: h });
+    await sam.publish(Kind.JoinChannel, { h });
+  }
+  const page = await openAs(await newPage({ viewport: { width: 1280, height: 800 } }), sam);
+  await button(page, "Star channel").click();
+  await expect(listed(page, "Starred")).toHaveCount(1);
+  await expect(listed(page, "Channels").nth(14)).toBeInViewport({ ratio: 1 });
+
+  await test.step("a badge counts mentions and threads, and other messages have none", async () => {
+    const root = await sam.publish(Kind.Message, { h: "team-37" }, "A question");
+    for (const text of ["one", "two", "three"]) {
+      await owner.publish(Kind.Message, { h: "team-37", e: [root, "", "reply"] }, text);
+      await owner.publish(Kind.Message, { h: "team-38" }, text);
+      await owner.publish(Kind.Message, { h: "team-39", ...(text === "two" && { p: sam.pubkey }) }, text);
+    }
+    await expect(link(page, "team-37")).toHaveAccessibleName("team-37 3 unread 1 for you");
+    await expect(link(page, "team-38")).toHaveAccessibleName("team-38 3 unread");
+    await expect(link(page, "team-39")).toHaveAccessibleName("team-39 3 unread 1 for you");
+    await link(page, "team-39").scrollIntoViewIfNeeded();
+    await expect(link(page, "Inbox 2 new")).toBeInViewport();
+  });
+
+  await test.step("the switcher starts with what needs attention", async () => {
+    await page.keyboard.press("ControlOrMeta+k");
+    await expect(page.getByRole("option")).toContainText(["team-37", "team-39", "team-10"]);
+    await page.keyboard.press("Escape");
+    await expect(page.getByRole("dialog")).toBeHidden();
+  });
+
+  await test.step("the keyboard reaches the other screens", async () => {
+    await button(page, "More").press("Enter");
+    await expect(page.getByRole("menuitem", { name: "Saved" })).toBeFocused();
+    await page.keyboard.press("ArrowDown");
+    await page.keyboard.press("Enter");
+    await expect(title(page)).toHaveText("People");
   });
 });
 
@@ -103,7 +147,7 @@ test("a guest is offered only what a guest may do", async ({ owner, newPage }) =
   await expect(page.getByRole("dialog").getByRole("listitem")).toHaveCount(2);
   await expect(button(page, "Add people")).toBeHidden();
   await page.keyboard.press("Escape");
-  await link(page, "People").click();
+  await openScreen(page, "People");
   await expect(page.getByRole("main").getByRole("listitem")).toHaveText([/Gus/]);
 });
 

@@ -96,6 +96,23 @@ test("a phone acts by long press, loads thumbnails and shows uploads", async ({ 
   });
 });
 
+test("the message box is one line, and its formatting opens on demand", async ({ owner, newPage }) => {
+  await owner.publish(Kind.EditChannel, { ...general, name: "customer-escalations-in-europe-and-asia" });
+  const page = await openAs(await newPage(phone), owner);
+  await expect(button(page, "Attach files")).toBeVisible();
+  await expect(button(page, "Bold")).toBeHidden();
+  expect((await page.locator(".composer").boundingBox())?.height).toBeLessThan(56);
+
+  await composer(page).fill("loud");
+  await composer(page).selectText();
+  await button(page, "Formatting").tap();
+  await expect(composer(page)).toBeFocused();
+  await button(page, "Bold").tap();
+  await button(page, "Send").tap();
+  await expect(message(page, "loud").locator("strong")).toBeVisible();
+  await check(page, "formatting", "loud");
+});
+
 test("recent history and names need no request, until access ends", async ({ owner, newPage }) => {
   const secret = { h: "secret" };
   const sam = await owner.addMember("Sam");

@@ -3,7 +3,7 @@ import { expect } from "@playwright/test";
 import { type Commit, checkout, push } from "../demo/repository";
 import { Kind } from "../src/relay/events";
 import { check } from "./check";
-import { button, field, link, message, openAs, submitDialog, test } from "./fixtures";
+import { button, field, link, message, openAs, openScreen, submitDialog, test } from "./fixtures";
 
 test("a member creates a repository, pushes to it and reads it", async ({ owner, newPage }) => {
   const priya = await owner.addMember("Priya Nair");
@@ -14,7 +14,7 @@ test("a member creates a repository, pushes to it and reads it", async ({ owner,
   const scripts: string[] = [];
   page.on("request", (request) => scripts.push(request.url()));
 
-  await link(page, "Repositories").click();
+  await openScreen(page, "Repositories");
   await button(page, "Create repository").click();
   await page.getByRole("dialog").getByLabel("Channel").click();
   await page.getByRole("option", { name: "#shop" }).click();
@@ -52,7 +52,7 @@ test("a member creates a repository, pushes to it and reads it", async ({ owner,
   await link(page, "2 commits").click();
   await expect(page.getByRole("region", { name: "docs/refunds.md" })).toContainText("five days");
 
-  await link(page, "Repositories").click();
+  await openScreen(page, "Repositories");
   await button(page, "Create repository").click();
   await field(page, "Name").fill("checkout");
   await page.getByRole("dialog").getByLabel("Channel").click();

@@ -12,6 +12,7 @@ import {
   message,
   openAdmin,
   openAs,
+  openScreen,
   submitDialog,
   test,
 } from "./fixtures";
@@ -90,7 +91,8 @@ test("the workspace screens are accessible", async ({ owner, newPage }) => {
     ["Storage", "storage", "Largest users"],
     ["Settings", "settings", "Downloads"],
   ] as const) {
-    await link(page, name).click();
+    if (["Workflows", "People", "Admin"].includes(name)) await openScreen(page, name);
+    else await link(page, name).click();
     await check(page, screen, readyText);
   }
   await owner.post("/api/invites", {});
@@ -121,7 +123,7 @@ test("the composer, forums, canvases and repositories are accessible", async ({ 
   await check(page, "canvas", "Launch checklist");
   await button(page, "Edit canvas").click();
   await check(page, "canvas-editor", "Cancel");
-  await link(page, "Repositories").click();
+  await openScreen(page, "Repositories");
   await check(page, "repositories", "The checkout service");
 });
 

@@ -8,7 +8,17 @@ import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { chromium, type Page } from "@playwright/test";
 import { repositoryRoot } from "../demo/server";
-import { button, chooseFromMenu, field, link, message, openAdmin, say, submitDialog } from "./fixtures";
+import {
+  button,
+  chooseFromMenu,
+  field,
+  link,
+  message,
+  openAdmin,
+  openScreen,
+  say,
+  submitDialog,
+} from "./fixtures";
 
 const standard = { width: 1280, height: 800 };
 const short = { width: 1280, height: 700 };
@@ -53,7 +63,7 @@ async function showWorkspace(page: Page) {
   await go(page, "incidents");
   await openThread(page, "ReceiptQueueBacklog");
   await save(page, "webhook-alert", "The queue went");
-  await go(page, "Workflows");
+  await openScreen(page, "Workflows");
   await link(page, "Production deploy").click();
   await save(page, "workflow-run", "can decide", short);
   await openAdmin(page, "Members");
@@ -64,7 +74,7 @@ async function showWorkspace(page: Page) {
   await openAdmin(page, "Company sign-in");
   await page.getByLabel("Provider type").selectOption("Keycloak");
   await save(page, "sign-in", "group membership mapper");
-  await go(page, "Agents");
+  await openScreen(page, "Agents");
   await button(page, "Add an agent").click();
   await field(page.getByRole("dialog"), "Channels").click();
   await page.getByRole("option", { name: "#general" }).click();

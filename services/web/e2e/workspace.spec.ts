@@ -9,6 +9,7 @@ import {
   link,
   message,
   openAdmin,
+  openScreen,
   say,
   submitDialog,
   test,
@@ -29,7 +30,9 @@ test("two users join, chat, approve a run and moderate", async ({ owner, newPage
     await join(bob, await field(alice, "Invite link").inputValue(), "Bob");
     await button(alice, "Close").click();
     await expect(alice.getByRole("row", { name: "Bob" }).getByLabel("Online")).toBeVisible();
-    await expect(link(bob, "Admin")).toBeHidden();
+    await button(bob, "More").click();
+    await expect(bob.getByRole("menuitem", { name: /People|Admin/ })).toHaveText(["People"]);
+    await bob.keyboard.press("Escape");
   });
 
   await test.step("mention, unread count and typing", async () => {
@@ -83,7 +86,7 @@ test("two users join, chat, approve a run and moderate", async ({ owner, newPage
   });
 
   await test.step("write a workflow and approve its run", async () => {
-    await link(alice, "Workflows").click();
+    await openScreen(alice, "Workflows");
     await link(alice, "New workflow").click();
     await field(alice, "Definition").press("ControlOrMeta+End");
     await alice.keyboard.insertText("typo: 1");

@@ -3,7 +3,7 @@ import { expect, type Page } from "@playwright/test";
 import { npubEncode } from "nostr-tools/nip19";
 import { Client } from "../demo/client";
 import { Kind, now } from "../src/relay/events";
-import { button, field, link, message, openAs, test } from "./fixtures";
+import { button, field, link, message, openAs, openScreen, test } from "./fixtures";
 
 const payload = `"'><img src=x onerror=alert(1)><svg onload=alert(1)>`;
 const svg = '<svg xmlns="http://www.w3.org/2000/svg" onload="alert(1)"/>';
@@ -153,7 +153,7 @@ test("payloads in forums, diffs, canvases, repositories and the composer are ine
   await expectInert(page, "figure");
   await page.goto(`${owner.origin}/#/canvas/${h}`);
   await expectInert(page, ".markdown > p:last-child");
-  await link(page, "Repositories").click();
+  await openScreen(page, "Repositories");
   await expectInert(page, ".card");
   expect(alerts).toEqual([]);
   await page.close();

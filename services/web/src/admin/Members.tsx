@@ -32,7 +32,7 @@ import { humanize, plural } from "../ui/format";
 import { DataTable, Page } from "../ui/layout";
 import { matchNames } from "../ui/match";
 import { NameFilter } from "../ui/NameFilter";
-import { AgentBadge, Person } from "../ui/people";
+import { Name, Person } from "../ui/people";
 import { ShowMore } from "../ui/ShowMore";
 import { Async, Empty, Status } from "../ui/states";
 import { Approvals } from "./Approvals";
@@ -104,7 +104,13 @@ function MemberTable() {
 }
 
 function Role({ pubkey, role }: { pubkey: string; role?: string }) {
-  if (useOwner(pubkey) && !role) return <AgentBadge pubkey={pubkey} withOwner />;
+  const owner = useOwner(pubkey);
+  if (owner && !role)
+    return (
+      <Status tone="info">
+        Agent of <Name pubkey={owner} />
+      </Status>
+    );
   return <Status tone={isManager(role) ? "warn" : "neutral"}>{humanize(role ?? "not a member")}</Status>;
 }
 

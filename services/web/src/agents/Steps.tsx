@@ -12,7 +12,7 @@ const pending: Mark = [Circle, "Pending", "neutral"];
 const marks = new Map<string, Mark>([
   ["in_progress", [CircleDot, "In progress", "info"]],
   ["completed", [CircleCheck, "Completed", "good"]],
-  ["failed", [CircleX, "Failed", "bad"]],
+  ["failed", [CircleX, "Failed", "warn"]],
 ]);
 
 export function Steps({ turn: { plan, tools, omitted = 0, attempts } }: { turn: TurnStatus }) {

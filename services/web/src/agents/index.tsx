@@ -21,17 +21,19 @@ export function AgentWork(props: WorkProps) {
   ));
 }
 
-/** Shows one line under an agent's reply, which unfolds to the record of its turn. */
+/**
+ * Shows one line under an agent's reply, which unfolds to the record of its turn. An agent usually
+ * recovers from a failed step, so only a failed turn is marked.
+ */
 export function ReplySteps({ reply }: { reply: Event }) {
   const [open, setOpen] = useState(false);
-  const [, state, calls, failed] = tagsNamed(reply, "steps")[0] ?? [];
+  const [, state, calls] = tagsNamed(reply, "steps")[0] ?? [];
   if (!state) return null;
   return (
     <>
       <UnstyledButton className="fold" aria-expanded={open} onClick={() => setOpen(!open)}>
         {open ? <ChevronDown /> : <ChevronRight />}
         {Number(calls) > 0 ? plural(Number(calls), "step") : "Plan"}
-        {Number(failed) > 0 && <span data-tone="bad">{Number(failed)} failed</span>}
         {state === "failed" && <Status tone="bad">Did not finish</Status>}
       </UnstyledButton>
       <Suspense>{open && <Record reply={reply} />}</Suspense>

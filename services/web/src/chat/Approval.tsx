@@ -1,6 +1,6 @@
 import { Anchor, Group, Stack, Text, UnstyledButton } from "@mantine/core";
 import { Check, ChevronDown, ChevronRight, X } from "lucide-react";
-import { useState } from "react";
+import { type ReactNode, useState } from "react";
 import { Link } from "wouter";
 import { type AgentRequest, ToolCall, toolName } from "../agents/ToolCall";
 import { type Event, isHex32, Kind, now, parseObject, tagValue } from "../relay/events";
@@ -15,7 +15,7 @@ import { ActionButton } from "../ui/actions";
 import { formatDateTime } from "../ui/format";
 import { Markdown } from "../ui/Markdown";
 import { Name } from "../ui/people";
-import { Status } from "../ui/states";
+import { Status, type Tone } from "../ui/states";
 
 /** The content of a kind 46010 event. */
 interface ApprovalRequest {
@@ -42,10 +42,11 @@ export function ApprovalCard({ request }: { request: Event }) {
   const pending = !outcome && details.expires_at > now();
   const call: AgentRequest | undefined = details.agent ? JSON.parse(request.content) : undefined;
   if (call && !pending) return <DecidedCall call={call} outcome={outcome} />;
+  const { text, tone } = describeOutcome(outcome);
   return (
     <Stack className="card" gap="xs" mt={6} maw={details.agent ? 720 : 480}>
       <Group justify="space-between">
-        {pending ? <Status tone="warn">Approval needed</Status> : <Outcome event={outcome} />}
+        {pending ? <Status tone="warn">Approval needed</Status> : <Status tone={tone}>{text}</Status>}
         {!details.agent && (
           <Anchor component={Link} size="xs" to={`/workflows/${details.workflow_id}/runs/${details.run_id}`}>
             View run
@@ -85,11 +86,10 @@ function DecidedCall({ call, outcome }: { call: AgentRequest; outcome?: Event })
   return (
     <>
       <UnstyledButton className="fold" aria-expanded={open} onClick={() => setOpen(!open)}>
-        {open ? <ChevronDown /> : <ChevronRight />}
         <Text span inherit truncate>
-          <bdi>{toolName(call)}</bdi>
+          {describeOutcome(outcome).text}: <bdi>{toolName(call)}</bdi>
         </Text>
-        <Outcome event={outcome} />
+        {open ? <ChevronDown /> : <ChevronRight />}
       </UnstyledButton>
       {open && (
         <Stack className="card" gap="xs" mt={6} maw={720}>
@@ -100,16 +100,17 @@ function DecidedCall({ call, outcome }: { call: AgentRequest; outcome?: Event })
   );
 }
 
-function Outcome({ event }: { event?: Event }) {
-  if (!event) return <Status>Expired</Status>;
+function describeOutcome(event?: Event): { text: ReactNode; tone?: Tone } {
+  if (!event) return { text: "Expired" };
   const { approver, status } = parseObject<{ approver: string; status: string }>(event.content);
-  if (!approver) return <Status>{status === "expired" ? "Expired" : "Canceled"}</Status>;
+  if (!approver) return { text: status === "expired" ? "Expired" : "Canceled" };
   const granted = event.kind === Kind.ApprovalGranted;
-  return (
-    <Status tone={granted ? "good" : "bad"}>
+  const text = (
+    <>
       {granted ? "Approved" : "Denied"} by <Name pubkey={approver} />
-    </Status>
+    </>
   );
+  return { text, tone: granted ? "good" : undefined };
 }
 
 type Approval = Pick<ApprovalRecord, "approval_ref" | "approver_spec" | "expires_at" | "excluded">;

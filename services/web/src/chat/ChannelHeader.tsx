@@ -6,7 +6,7 @@ import { stars } from "../state/channelFlags";
 import { type Channel, ensureJoined, useChannelName } from "../state/channels";
 import { useLiveMembership } from "../state/members";
 import { useStatus } from "../state/status";
-import { ActionButton, IconButton, showError } from "../ui/actions";
+import { ActionButton, IconButton, quietButton, showError } from "../ui/actions";
 import { describeStatus } from "../ui/emoji";
 import { plural } from "../ui/format";
 import { Header } from "../ui/layout";
@@ -43,8 +43,7 @@ function ChannelActions({ channel }: { channel: Channel }) {
       <HuddleButton channel={channel} />
       {channel.peers.length !== 1 && (
         <Button
-          size="xs"
-          variant="default"
+          {...quietButton}
           visibleFrom="sm"
           leftSection={<Users />}
           aria-label={plural(count, "member")}
@@ -55,8 +54,7 @@ function ChannelActions({ channel }: { channel: Channel }) {
       )}
       {channel.pins.length > 0 && (
         <Button
-          size="xs"
-          variant="default"
+          {...quietButton}
           visibleFrom="sm"
           leftSection={<Pin />}
           aria-label={plural(channel.pins.length, "pinned message")}

@@ -9,7 +9,7 @@ import { useKnowsAgent, watchActivity, watchTurns } from "../state/activity";
 import { type Channel, channelPath, useChannel, useChannelLoading } from "../state/channels";
 import { watch } from "../state/messages";
 import { setFollowing, useFollows } from "../state/unread";
-import { IconButton } from "../ui/actions";
+import { IconButton, quietButton } from "../ui/actions";
 import { Header } from "../ui/layout";
 import { Empty, Loading } from "../ui/states";
 import { ChannelHeader } from "./ChannelHeader";
@@ -84,8 +84,7 @@ function FollowButton(scope: { channel: string; thread: string }) {
   const follows = useFollows(scope.thread);
   return (
     <Button
-      size="xs"
-      variant="default"
+      {...quietButton}
       leftSection={follows ? <BellOff /> : <Bell />}
       onClick={() => setFollowing(scope, !follows)}
     >

@@ -3,7 +3,7 @@ import { KeyRound } from "lucide-react";
 import { type Event, tagValue } from "../relay/events";
 import { keySuffix } from "../state/namesakes";
 import { useOwnName } from "../state/people";
-import { formatDateTime, formatTime } from "../ui/format";
+import { Time } from "./Message";
 
 /** Names the holder of one key. Following replacements would show both sides under the same name. */
 function Holder({ pubkey }: { pubkey: string }) {
@@ -43,9 +43,7 @@ export function KeyNotice({ event }: { event: Event }) {
             {moderator ? <>as assigned by {moderator}</> : "after verifying their email address"}.
           </>
         )}{" "}
-        <Text span size="xs" title={formatDateTime(event.created_at)}>
-          {formatTime(event.created_at)}
-        </Text>
+        <Time event={event} />
       </Text>
     </article>
   );

@@ -1,5 +1,7 @@
 import "./message.css";
 import { Button, Group, Text, UnstyledButton } from "@mantine/core";
+import { GitBranch, GitMerge, Hand, Info } from "lucide-react";
+import { npubEncode } from "nostr-tools/nip19";
 import { memo, useState } from "react";
 import { Link } from "wouter";
 import { openProfile } from "../account/profile";
@@ -7,12 +9,14 @@ import { AgentWork, ReplySteps } from "../agents";
 import { authorOf, type Event, Kind, parseObject, tagValue, tagValues, webhookName } from "../relay/events";
 import { attachmentsOf } from "../relay/media";
 import { me } from "../relay/session";
-import { isPushNotice, PushNotice } from "../repositories/PushNotice";
+import { PushNotice } from "../repositories/PushNotice";
+import { useOwner } from "../state/agents";
 import { type Channel, channelPath } from "../state/channels";
 import { namesMyGroup, useGroups } from "../state/groups";
 import { useAnnotations } from "../state/messages";
 import { discard, resend, useOutbox } from "../state/outbox";
-import { usePeople } from "../state/people";
+import { usePeople, useProfile } from "../state/people";
+import { useTurns } from "../state/turns";
 import { ActionButton } from "../ui/actions";
 import { StatusMark } from "../ui/emoji";
 import { describeError, formatDateTime, formatRecent, formatTime, plural } from "../ui/format";
@@ -26,6 +30,7 @@ import { MessageToolbar, openMessageSheet } from "./MessageActions";
 import { editKey, isEditable, MessageEditor, useIsEditing } from "./MessageEditor";
 import { Reactions } from "./Reactions";
 import { RichText, syntaxOf, taggedPeople, useTagged } from "./RichText";
+import { isHeaderless, isPushNotice, speakerOf } from "./rows";
 import { useLongPress } from "./useLongPress";
 import { groups } from "./useMentions";
 
@@ -33,8 +38,8 @@ interface MessageProps {
   event: Event;
   channel: Channel;
   inThread: boolean;
-  /** Omits the author, who also wrote the previous message. */
-  continued: boolean;
+  /** The ID of the previous row, if this message can share its header. */
+  follows?: string;
 }
 
 const mentionsMe = (event: Event) =>
@@ -42,28 +47,49 @@ const mentionsMe = (event: Event) =>
   (event.pubkey !== me() &&
     (tagValues(event, "mention").some((group) => groups.includes(group)) || namesMyGroup(event)));
 
-export const Message = memo(function Message({ event, channel, inThread, continued }: MessageProps) {
+/** Reports whether to highlight a message. An agent tags whoever asked in every reply, so its text decides. */
+function useMentionsMe(event: Event, edit = event): boolean {
+  const tagged = useGroups(() => [event, edit].some(mentionsMe));
+  const isAgent = Boolean(useOwner(event.pubkey));
+  const { name } = useProfile(me());
+  if (!tagged || !isAgent || !taggedPeople(event).includes(me())) return tagged;
+  return [`@${name}`, npubEncode(me())].some((mention) => edit.content.includes(mention));
+}
+
+function summaryOf(annotations: Event[]) {
+  return parseObject<{ descendant_count: number; last_reply_at: number; participants: string[] }>(
+    annotations.findLast(({ kind }) => kind === Kind.ThreadSummary)?.content,
+  );
+}
+
+/** Reports whether a message ends with a link to its thread. Text without a header would seem part of it. */
+function useHasThreadLink(channel: Channel, id: string): boolean {
+  const { descendant_count: replies } = summaryOf(useAnnotations(channel.id, id));
+  const isWorking = useTurns(id).length > 0 && channel.type !== "direct";
+  return Boolean(replies) || isWorking;
+}
+
+export const Message = memo(function Message({ event, channel, inThread, follows }: MessageProps) {
   const annotations = useAnnotations(channel.id, event.id);
   const unsent = useOutbox(({ events }) => events.some(({ id }) => id === event.id));
-  const author = authorOf(event);
-  const fromRelay = usePeople(({ relayKey }) => relayKey === author);
+  const fromRelay = usePeople(({ relayKey }) => relayKey === authorOf(event));
   const edit = annotations.findLast(({ kind }) => kind === Kind.Edit);
-  const summary = annotations.findLast(({ kind }) => kind === Kind.ThreadSummary);
   const reactions = annotations.filter(({ kind }) => kind === Kind.Reaction);
-  const mentioned = useGroups(() => [event, edit ?? event].some(mentionsMe));
-  const webhook = webhookName(event);
+  const mentioned = useMentionsMe(event, edit);
+  const followsThread = useHasThreadLink(channel, follows ?? event.id) && !inThread;
+  const isNotice = isHeaderless(event);
   const isApproval = event.kind === Kind.ApprovalRequested;
   const isPost = event.kind === Kind.ForumPost;
   const isCard = isPost && !inThread;
   const pinned = channel.pins.some(([, id]) => id === event.id);
-  const grouped = continued && !isPost && !pinned;
+  const grouped = Boolean(follows) && !followsThread && !isPost && !pinned;
   const key = editKey(event, inThread);
   const editing = useIsEditing(key);
   const hasActions = !unsent && !isApproval && !editing;
   const longPress = useLongPress(() => openMessageSheet({ message: event, channel, inThread }));
   // A tap also counts as hovering, and would press a button of the toolbar that it reveals.
   const [pointer, setPointer] = useState<string>();
-  const replies = !inThread && (summary || isPost) && <ThreadLink root={event} summary={summary} />;
+  const replies = !inThread && <ThreadLink root={event} annotations={annotations} />;
   const content = isApproval ? (
     <ApprovalCard request={event} />
   ) : (
@@ -71,7 +97,7 @@ export const Message = memo(function Message({ event, channel, inThread, continu
   );
   return (
     <article
-      className="message"
+      className={isNotice ? "message notice" : "message"}
       tabIndex={-1}
       data-continued={grouped}
       data-post={isCard}
@@ -81,41 +107,16 @@ export const Message = memo(function Message({ event, channel, inThread, continu
       onPointerOver={({ pointerType }) => setPointer(pointerType)}
       {...(hasActions && longPress)}
     >
+      {isNotice ? <NoticeIcon event={event} /> : <Gutter event={event} grouped={grouped} />}
       <div>
-        {grouped ? (
-          <time className="message-time" title={formatDateTime(event.created_at)}>
-            {formatTime(event.created_at)}
-          </time>
-        ) : (
-          <Avatar pubkey={author} />
-        )}
-      </div>
-      <div>
-        {!grouped && (
-          <Group gap="0 8px" align="baseline">
-            {webhook ? (
-              <bdi className="author">{webhook}</bdi>
-            ) : (
-              <UnstyledButton className="author" onClick={() => openProfile(author)}>
-                <Name pubkey={author} />
-              </UnstyledButton>
-            )}
-            {webhook ? <Status>Bot</Status> : <StatusMark pubkey={author} />}
-            {!webhook && fromRelay && (
-              <Status>
-                {tagValue(event, "apiary:notice") || tagValue(event, "agent") ? "Notice" : "Workflow"}
-              </Status>
-            )}
-            <AgentBadge pubkey={event.pubkey} withOwner />
-            <AssistantBadge message={event} />
-            <OriginBadges message={event} />
-            {pinned && <Status tone="info">Pinned</Status>}
-            <Text span size="xs" c="dimmed" title={formatDateTime(event.created_at)}>
-              {formatTime(event.created_at)}
-            </Text>
-          </Group>
-        )}
+        {!grouped && !isNotice && <MessageHeader event={event} pinned={pinned} />}
         {editing ? <MessageEditor id={key} message={event} edit={edit} channel={channel} /> : content}
+        {isNotice && !isApproval && (
+          <>
+            {" "}
+            <Time event={event} />
+          </>
+        )}
         <ReplySteps reply={event} />
         <Reactions message={event} reactions={reactions} />
         {(isPost || event.kind === Kind.ForumComment) && !unsent ? (
@@ -135,6 +136,50 @@ export const Message = memo(function Message({ event, channel, inThread, continu
     </article>
   );
 });
+
+export const Time = ({ event, format = formatTime }: { event: Event; format?: typeof formatTime }) => (
+  <time className="message-time" title={formatDateTime(event.created_at)}>
+    {format(event.created_at)}
+  </time>
+);
+
+function NoticeIcon({ event }: { event: Event }) {
+  if (event.kind === Kind.ApprovalRequested) return <Hand />;
+  if (!isPushNotice(event)) return <Info />;
+  return tagValue(event, "merged") ? <GitMerge /> : <GitBranch />;
+}
+
+function Gutter({ event, grouped }: { event: Event; grouped: boolean }) {
+  return (
+    <div className="message-gutter">
+      {grouped ? <Time event={event} /> : <Avatar pubkey={speakerOf(event)} />}
+    </div>
+  );
+}
+
+function MessageHeader({ event, pinned }: { event: Event; pinned: boolean }) {
+  const speaker = speakerOf(event);
+  const isRelay = usePeople(({ relayKey }) => relayKey === speaker);
+  const webhook = webhookName(event);
+  return (
+    <div className="message-header">
+      {webhook ? (
+        <bdi className="author">{webhook}</bdi>
+      ) : (
+        <UnstyledButton className="author" onClick={() => openProfile(speaker)}>
+          <Name pubkey={speaker} />
+        </UnstyledButton>
+      )}
+      {webhook ? <Status>Bot</Status> : <StatusMark pubkey={speaker} />}
+      {!webhook && isRelay && <Status>Workflow</Status>}
+      <AgentBadge pubkey={speaker} onClick={() => openProfile(speaker)} />
+      <AssistantBadge message={event} />
+      <OriginBadges message={event} />
+      {pinned && <Status tone="info">Pinned</Status>}
+      <Time event={event} format={formatRecent} />
+    </div>
+  );
+}
 
 interface BodyProps {
   event: Event;
@@ -163,9 +208,9 @@ export function MessageBody({ event, edit, linked }: BodyProps) {
         <RichText text={text} references={references} syntax={syntaxOf(event)} />
       )}
       {edit && (
-        <Text size="xs" c="dimmed" title={formatDateTime(edit.created_at)}>
-          (edited)
-        </Text>
+        <span className="edited" title={formatDateTime(edit.created_at)}>
+          {" (edited)"}
+        </span>
       )}
       {files.length > 0 && (
         <Group gap="xs" mt={6} align="start">
@@ -178,17 +223,17 @@ export function MessageBody({ event, edit, linked }: BodyProps) {
   );
 }
 
-function ThreadLink({ root, summary }: { root: Event; summary?: Event }) {
-  const thread = parseObject<{ descendant_count: number; last_reply_at: number; participants: string[] }>(
-    summary?.content,
-  );
+function ThreadLink({ root, annotations }: { root: Event; annotations: Event[] }) {
+  const thread = summaryOf(annotations);
   const count = thread.descendant_count;
+  const relayKey = usePeople((people) => people.relayKey);
+  const participants = (thread.participants ?? []).filter((pubkey) => pubkey !== relayKey);
   if (!count && root.kind !== Kind.ForumPost) return null;
   return (
     <Link className="thread-link" to={channelPath(tagValue(root, "h"), root.id)}>
-      {thread.participants?.[0] && (
+      {participants.length > 0 && (
         <Group gap={3} aria-hidden>
-          {thread.participants.slice(0, 4).map((pubkey) => (
+          {participants.slice(0, 4).map((pubkey) => (
             <Avatar key={pubkey} pubkey={pubkey} size={20} />
           ))}
         </Group>

@@ -1,10 +1,10 @@
 import "./reading.css";
-import { Button, Divider, Loader, Text } from "@mantine/core";
+import { ActionIcon, Loader, Text } from "@mantine/core";
 import { ArrowDown, MessagesSquare, Trash2 } from "lucide-react";
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "react";
 import { Virtualizer, type VirtualizerHandle } from "virtua";
 import { Link } from "wouter";
-import { assistantName, authorOf, type Event, Kind, webhookName } from "../relay/events";
+import { type Event, Kind } from "../relay/events";
 import { me } from "../relay/session";
 import { type Channel, channelPath } from "../state/channels";
 import { useHistory } from "../state/pages";
@@ -17,15 +17,15 @@ import { Async, Empty, Loading } from "../ui/states";
 import { KeyNotice } from "./KeyNotice";
 import { Message } from "./Message";
 import { CallNotice, ChannelNotice, EditNotice } from "./Notices";
+import { collapseRuns, layOut } from "./rows";
 import { UnreadBar } from "./UnreadBar";
 import { useRowFocus } from "./useRowFocus";
 import { useStickToBottom } from "./useStickToBottom";
 import { rowsOnScreen, useArrival, useViewport } from "./useViewport";
 
-/** Messages by one author share a heading, up to this time and number. */
-const groupSeconds = 300;
-const groupRows = 10;
 const prefetchPixels = 800;
+/** A list with fewer rows is not trimmed, because it could then be too short and load the same page again. */
+const minTrimmedRows = 100;
 /** The space above the first unread message when a list opens. */
 const contextPixels = 96;
 
@@ -65,41 +65,12 @@ export function MessageList(props: ListProps) {
 }
 
 const noticesByKind: Record<number, typeof KeyNotice> = {
-  [Kind.SystemMessage]: ChannelNotice,
   [Kind.Edit]: EditNotice,
   [Kind.HuddleStarted]: CallNotice,
 };
 
 /** Returns the component for a row that is not a message. */
 const noticeFor = (row: Event) => (isKeyNotice(row) ? KeyNotice : noticesByKind[row.kind]);
-
-const dayOf = (row: Event) => new Date(row.created_at * 1000).toDateString();
-
-/**
- * Decides which rows start a day, and which continue the previous row's group. A row that has been the
- * first stays in headings, so that loading older rows does not regroup the ones on screen.
- */
-function layOut(rows: Event[], headings: Set<string>, thread?: string, divider?: string) {
-  if (rows[0]) headings.add(rows[0].id);
-  let heading = 0;
-  return rows.map((row, index) => {
-    const previous = rows[index - 1];
-    const first = rows[heading] as Event;
-    const newDay = !previous || dayOf(previous) !== dayOf(row);
-    const firstReply = Boolean(previous && previous.id === thread);
-    const continued =
-      !(newDay || firstReply || headings.has(row.id) || row.id === divider) &&
-      authorOf(first) === authorOf(row) &&
-      assistantName(first) === assistantName(row) &&
-      !noticeFor(first) &&
-      !noticeFor(row) &&
-      webhookName(first) === webhookName(row) &&
-      index - heading < groupRows &&
-      Math.abs(row.created_at - first.created_at) < groupSeconds;
-    if (!continued) heading = index;
-    return { row, newDay, firstReply, continued, Notice: noticeFor(row) };
-  });
-}
 
 /** Reports whether rows were added or removed at the start, which the virtualizer must be told. */
 function useShift(rows: Event[]): boolean {
@@ -119,13 +90,14 @@ function Rows({
   target,
   start,
   history,
-  rows,
+  rows: events,
   hasOlder,
   hasNewer,
   error,
   lastUnsent,
 }: RowsProps) {
   const { scope } = history;
+  const { rows, runs } = useMemo(() => collapseRuns(events), [events]);
   const scroller = useRef<HTMLDivElement>(null);
   const virtualizer = useRef<VirtualizerHandle>(null);
   const [linked] = useState(start === target);
@@ -163,7 +135,7 @@ function Rows({
     marked.current = mark;
 
     const middle = atEnd ? rows.at(-1)?.id : onScreen[onScreen.length >> 1];
-    if (middle) history.trim(middle);
+    if (middle && rows.length >= minTrimmedRows) history.trim(middle);
     if (error || element.clientHeight === 0) return;
     const below = element.scrollHeight - element.clientHeight - element.scrollTop;
     if (below < prefetchPixels) void history.loadNewer();
@@ -174,29 +146,26 @@ function Rows({
   const focus = useRowFocus(scroller, virtualizer, rows);
   const [headings] = useState(() => new Set<string>());
   const items = useMemo(() => layOut(rows, headings, thread, divider), [rows, headings, thread, divider]);
-  const renderRow = (
-    { row, newDay, firstReply, continued, Notice }: (typeof items)[number],
-    index: number,
-  ) => (
+  const renderContent = (row: Event, follows?: string) => {
+    const run = runs.get(row.id);
+    const Notice = noticeFor(row);
+    if (run) return <ChannelNotice run={run} />;
+    if (Notice) return <Notice event={row} />;
+    if (isPlaceholder(row))
+      return <DeletedMessage thread={thread ? undefined : channelPath(channel.id, row.id)} />;
+    return <Message event={row} channel={channel} inThread={Boolean(thread)} follows={follows} />;
+  };
+  const renderRow = ({ row, newDay, firstReply, follows }: (typeof items)[number], index: number) => (
     <div key={row.id}>
       {index === 0 && hasOlder && (
         <Loader size="xs" pos="absolute" top={8} left="50%" role="progressbar" aria-label="Loading" />
       )}
-      {firstReply && <Divider className="separator" label="Replies" labelPosition="left" />}
-      {newDay && (index > 0 || !hasOlder) && (
-        <Divider className="separator" label={formatDay(row.created_at)} />
-      )}
-      {row.id === divider && (
-        <Divider className="separator" label="New" labelPosition="right" color="yellow" />
-      )}
+      <Separator
+        labels={[firstReply && "Replies", newDay && (index > 0 || !hasOlder) && formatDay(row.created_at)]}
+        isNew={row.id === divider}
+      />
       <div data-row={row.id} aria-current={row.id === target || undefined}>
-        {isPlaceholder(row) ? (
-          <DeletedMessage thread={thread ? undefined : channelPath(channel.id, row.id)} />
-        ) : Notice ? (
-          <Notice event={row} />
-        ) : (
-          <Message event={row} channel={channel} inThread={Boolean(thread)} continued={continued} />
-        )}
+        {renderContent(row, follows)}
       </div>
       {index === rows.length - 1 && hasNewer && <Loading />}
     </div>
@@ -219,17 +188,31 @@ function Rows({
       </div>
       {focus.after}
       {!atEnd && (
-        <Button
+        <ActionIcon
           className="jump"
-          size="xs"
+          size="lg"
           radius="xl"
           variant="default"
-          leftSection={<ArrowDown />}
+          aria-label="Jump to latest"
+          title="Jump to latest"
           onClick={jumpToLatest}
         >
-          Jump to latest
-        </Button>
+          <ArrowDown />
+        </ActionIcon>
       )}
+    </div>
+  );
+}
+
+/** One line for all that begins at a row: the replies, a day and the unread messages. */
+function Separator({ labels, isNew }: { labels: (string | false)[]; isNew: boolean }) {
+  const label = labels.filter(Boolean).join(" · ");
+  if (!label && !isNew) return null;
+  return (
+    <div className="separator" data-new={isNew}>
+      {label}
+      <hr />
+      {isNew && <strong>New</strong>}
     </div>
   );
 }

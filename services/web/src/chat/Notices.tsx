@@ -1,50 +1,74 @@
 // The rows of a message list that nobody wrote as a message.
 
-import { Text } from "@mantine/core";
+import { UnstyledButton } from "@mantine/core";
 import { AtSign, Headphones, Info, type LucideIcon, PhoneMissed } from "lucide-react";
-import type { PropsWithChildren } from "react";
+import { Fragment, type PropsWithChildren, useState } from "react";
 import { Link } from "wouter";
-import { type Event, Kind, parseObject, tagValue } from "../relay/events";
+import { type Event, Kind, tagValue } from "../relay/events";
 import { me } from "../relay/session";
 import { useChannel } from "../state/channels";
 import { messagePath } from "../state/links";
 import { useAnnotations } from "../state/messages";
 import { huddleOf } from "../state/timeline";
-import { formatDateTime, formatDuration, formatTime } from "../ui/format";
+import { formatDuration, plural } from "../ui/format";
 import { Name } from "../ui/people";
-import { MessageBody } from "./Message";
+import { Series } from "../ui/Series";
+import { MessageBody, Time } from "./Message";
+import { type Change, changesIn } from "./rows";
+
+/** A longer run of system messages is cut to this number, until the user asks for the rest. */
+const maxChanges = 3;
 
 function Row({ event, icon: Icon, children }: PropsWithChildren<{ event: Event; icon: LucideIcon }>) {
   return (
     <div className="message notice" role="note" tabIndex={-1} data-mentioned={event.kind === Kind.Edit}>
       <Icon />
-      <div>
-        {children}{" "}
-        <Text span size="xs" ml={4} display="inline-block" title={formatDateTime(event.created_at)}>
-          {formatTime(event.created_at)}
-        </Text>
+      <div className="sentence">
+        {children} <Time event={event} />
       </div>
     </div>
   );
 }
 
-/** A change of the channel's topic or members. See isNotice. */
-export function ChannelNotice({ event }: { event: Event }) {
-  const { type, actor = "", target = "", topic } = parseObject<Record<string, string>>(event.content);
+/** Consecutive changes of the channel's topic or members. See isNotice. */
+export function ChannelNotice({ run }: { run: Event[] }) {
+  const [open, setOpen] = useState(false);
+  const hidden = run.length - maxChanges;
+  const folds = hidden > 1;
   return (
-    <Row event={event} icon={Info}>
-      <Name pubkey={actor} />{" "}
-      {type === "topic_changed" ? (
-        <>
-          {topic ? "set the topic: " : "cleared the topic"}
-          <bdi>{topic}</bdi>
-        </>
-      ) : (
-        <>
-          {type === "member_joined" ? "added" : "removed"} <Name pubkey={target} />
-        </>
+    <Row event={run.at(-1) as Event} icon={Info}>
+      {changesIn(folds && !open ? run.slice(0, maxChanges) : run).map((change) => (
+        <Fragment key={change.id}>
+          <Name pubkey={change.actor} /> <Predicate {...change} />.{" "}
+        </Fragment>
+      ))}
+      {folds && (
+        <UnstyledButton className="fold" aria-expanded={open} onClick={() => setOpen(!open)}>
+          {open ? "Show less" : plural(hidden, "more change")}
+        </UnstyledButton>
       )}
     </Row>
+  );
+}
+
+function Predicate({ type, targets, topic }: Change) {
+  if (type === "topic_changed") {
+    if (!topic) return "cleared the topic";
+    return (
+      <>
+        set the topic to “<bdi>{topic}</bdi>”
+      </>
+    );
+  }
+  return (
+    <>
+      {type === "member_joined" ? "added" : "removed"}{" "}
+      <Series>
+        {targets.map((pubkey) =>
+          pubkey === me() ? <span key={pubkey}>you</span> : <Name key={pubkey} pubkey={pubkey} />,
+        )}
+      </Series>
+    </>
   );
 }
 

@@ -8,7 +8,7 @@ import { queryStored } from "../relay/socket";
 import { type Channel, useChannel } from "../state/channels";
 import { contextPath } from "../state/links";
 import { openDialog } from "../ui/actions";
-import { formatDateTime } from "../ui/format";
+import { formatRecent } from "../ui/format";
 import { Author } from "../ui/people";
 import { Async, Empty } from "../ui/states";
 import { MessageBody } from "./Message";
@@ -71,7 +71,7 @@ function PinnedItem({ channel, target, events }: { channel: Channel; target: str
       <MessageBody event={message} edit={edit} />
       <Group justify="space-between">
         <Text size="xs" c="dimmed">
-          {formatDateTime(message.created_at)}
+          {formatRecent(message.created_at)}
         </Text>
         <Anchor component={Link} size="xs" to={contextPath(message)} onClick={() => modals.closeAll()}>
           Go to message

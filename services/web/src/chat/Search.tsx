@@ -10,7 +10,7 @@ import { api } from "../relay/http";
 import { attachmentsOf, nameOf } from "../relay/media";
 import type { SearchHit, SearchPage, SearchRequest } from "../relay/schema";
 import { contextPath } from "../state/links";
-import { formatDateTime } from "../ui/format";
+import { formatRecent } from "../ui/format";
 import { Page } from "../ui/layout";
 import { Author } from "../ui/people";
 import { Async, Empty } from "../ui/states";
@@ -126,7 +126,7 @@ function Result({ event, snippet }: SearchHit) {
           <Author message={event} />
         )}
         <Text size="xs" c="dimmed">
-          <ChannelLabel id={channel} /> · {formatDateTime(event.created_at)}
+          <ChannelLabel id={channel} /> · {formatRecent(event.created_at)}
         </Text>
       </Group>
       {highlight(body, (text) => stripMarkers(files.length > 0 ? stripFiles(text) : text))}

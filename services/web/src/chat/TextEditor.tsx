@@ -1,7 +1,14 @@
 import "./composer.css";
 import { Text, Textarea, type TextareaProps } from "@mantine/core";
-import { Bold, Code, Eye, Italic, List, Smile, TextQuote } from "lucide-react";
-import { type ChangeEvent, type KeyboardEvent, type ReactNode, type RefObject, useState } from "react";
+import { ALargeSmall, Bold, Code, Eye, Italic, List, Smile, TextQuote } from "lucide-react";
+import {
+  type ChangeEvent,
+  type KeyboardEvent,
+  type MouseEvent,
+  type ReactNode,
+  type RefObject,
+  useState,
+} from "react";
 import type { Channel } from "../state/channels";
 import { codesIn, useCustomEmoji } from "../state/customEmoji";
 import { IconButton } from "../ui/actions";
@@ -46,6 +53,9 @@ function insertEmoji(input: HTMLTextAreaElement, emoji: string) {
   insertText(input, emoji.startsWith(":") ? `${gap}${emoji} ` : emoji);
 }
 
+/** A phone's keyboard would close if a button took the focus. */
+const keepFocus = (event: MouseEvent) => event.preventDefault();
+
 interface TextEditorProps
   extends Pick<TextareaProps, "autoFocus" | "minRows" | "maxRows" | "onKeyDown" | "onPaste" | "onInput"> {
   input: RefObject<HTMLTextAreaElement | null>;
@@ -86,6 +96,7 @@ export function TextEditor(props: TextEditorProps) {
   } = props;
   const [caret, setCaret] = useState(0); // 0 without the focus
   const [previewing, setPreviewing] = useState(false);
+  const [formatting, setFormatting] = useState(false); // only a narrow screen hides the buttons
   const emoji = useEmoji(/:[a-z]/.test(draft.text)).data;
   const custom = useCustomEmoji(previewing && Boolean(mentions) && codesIn(draft.text).length > 0).data;
 
@@ -149,6 +160,7 @@ export function TextEditor(props: TextEditorProps) {
       )}
       <Textarea
         ref={input}
+        className="composer-text"
         variant="unstyled"
         radius={0}
         autosize
@@ -168,7 +180,7 @@ export function TextEditor(props: TextEditorProps) {
         }}
         {...textarea}
       />
-      <div aria-live="polite">
+      <div className="composer-warnings" aria-live="polite">
         {mentions?.warnings.map((warning) => (
           <Text key={warning} size="xs" data-tone="warn" px={4} pb={4}>
             {warning}
@@ -186,21 +198,31 @@ export function TextEditor(props: TextEditorProps) {
       </div>
       <div className="composer-tools">
         {tools}
-        <EmojiButton
-          icon={Smile}
-          label="Insert emoji"
-          standardOnly={!mentions}
-          onPick={(emoji) => withInput((input) => insertEmoji(input, emoji))}
-        />
-        {formats.map(({ label, icon, apply }) => (
-          <IconButton key={label} icon={icon} label={label} onClick={() => withInput(apply)} />
-        ))}
         <IconButton
-          icon={Eye}
-          label="Preview"
-          aria-pressed={previewing}
-          onClick={() => setPreviewing(!previewing)}
+          className="composer-toggle"
+          icon={ALargeSmall}
+          label="Formatting"
+          aria-expanded={formatting}
+          onMouseDown={keepFocus}
+          onClick={() => setFormatting(!formatting)}
         />
+        <div className="composer-formats" data-open={formatting}>
+          <EmojiButton
+            icon={Smile}
+            label="Insert emoji"
+            standardOnly={!mentions}
+            onPick={(emoji) => withInput((input) => insertEmoji(input, emoji))}
+          />
+          {formats.map(({ label, icon, apply }) => (
+            <IconButton key={label} icon={icon} label={label} onClick={() => withInput(apply)} />
+          ))}
+          <IconButton
+            icon={Eye}
+            label="Preview"
+            aria-pressed={previewing}
+            onClick={() => setPreviewing(!previewing)}
+          />
+        </div>
         <div className="composer-actions">{actions}</div>
       </div>
     </div>

@@ -1,4 +1,4 @@
-import { Button } from "@mantine/core";
+import { UnstyledButton } from "@mantine/core";
 import { Check, MessageSquareReply } from "lucide-react";
 import { Link, useRoute } from "wouter";
 import { channelPath } from "../state/channels";
@@ -6,8 +6,6 @@ import type { History } from "../state/history";
 import { channelRoute } from "../state/links";
 import { markAllRead, total, unreadIn, useUnreadScopes } from "../state/unread";
 import { formatCount } from "../ui/format";
-
-const pill = { size: "compact-sm", radius: "xl", variant: "default", fz: "xs" } as const;
 
 /** Leads to the unread messages of a list and, in a channel, to those of its threads. */
 export function UnreadBar({ history }: { history: History }) {
@@ -34,14 +32,15 @@ export function UnreadBar({ history }: { history: History }) {
         </Link>
       )}
       {unread > 0 && (
-        <Button.Group className="unread-messages">
-          <Button {...pill} title="Go to the first unread message" onClick={() => history.open(first)}>
+        <div className="unread-messages">
+          <UnstyledButton title="Go to the first unread message" onClick={() => history.open(first)}>
             {formatCount(unread)} new {unread === 1 ? "message" : "messages"}
-          </Button>
-          <Button {...pill} leftSection={<Check />} onClick={() => markAllRead(scope)}>
+          </UnstyledButton>
+          <UnstyledButton onClick={() => markAllRead(scope)}>
+            <Check />
             Mark as read
-          </Button>
-        </Button.Group>
+          </UnstyledButton>
+        </div>
       )}
     </div>
   );

@@ -9,7 +9,7 @@ import { isActive } from "../notifications/activity";
 import { isEnabled } from "../notifications/device";
 import { hasPush, permission } from "../notifications/push";
 import { assistantName, authorOf, type Event, messageKinds, now, webhookName } from "../relay/events";
-import { attentionIn, useAttentionScopes } from "../state/attention";
+import { attentionIn, badgeCountIn, useAttentionScopes } from "../state/attention";
 import { joinedChannels } from "../state/channels";
 import { contextPath } from "../state/links";
 import { levelOf } from "../state/mute";
@@ -110,7 +110,7 @@ function Alert({ event, arrival }: Pending) {
 export function Alerts() {
   const isReminded = useDueCount() > 0;
   const attention = useAttentionScopes((scopes) => {
-    const count = total(scopes, attentionIn);
+    const count = total(scopes, badgeCountIn);
     const isListed = (id: string) =>
       joinedChannels().some((channel) => channel.id === id && !channel.archived);
     return {

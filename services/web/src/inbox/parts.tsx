@@ -3,7 +3,7 @@ import type { ReactNode } from "react";
 import { useChannelLabel } from "../chat/ChannelLabel";
 import { type Event, tagValue } from "../relay/events";
 import { useProfile } from "../state/people";
-import { formatDateTime } from "../ui/format";
+import { formatRecent } from "../ui/format";
 import { Heading } from "../ui/layout";
 import { Author } from "../ui/people";
 
@@ -27,7 +27,9 @@ export function Byline({ message }: { message: Event }) {
       <Author message={message} />
       <Text size="xs" c="dimmed">
         {place !== name && `${place} · `}
-        {formatDateTime(message.created_at)}
+        <Text span inherit display="inline-block">
+          {formatRecent(message.created_at)}
+        </Text>
       </Text>
     </Group>
   );

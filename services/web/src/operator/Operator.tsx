@@ -22,10 +22,10 @@ export default function Operator() {
     );
   }
   const navigation = (
-    <>
+    <div className="nav-list">
       <NavItem to="/services" icon={<Activity />} label="Services" />
       <NavItem to="/communities" icon={<Building2 />} label="Communities" />
-    </>
+    </div>
   );
   const freshness = status.error ? (
     <Status tone="bad">Not updating</Status>

@@ -1,5 +1,6 @@
 import { Button, Group, Stack, Text } from "@mantine/core";
 import { GitBranch, GitMerge } from "lucide-react";
+import type { PropsWithChildren } from "react";
 import useSWR from "swr";
 import { Link } from "wouter";
 import { api } from "../relay/http";
@@ -22,17 +23,17 @@ async function fetchChange({ at, commit }: ChangeProps) {
   return { base, diff: await api("GET /api/repositories/{owner}/{repo}/diff", { path: at, query }) };
 }
 
-/** Summarizes what an agent has pushed. Someone who cannot read the repository sees nothing. */
-export default function ChangeCard(props: ChangeProps) {
+/** Summarizes what an agent has pushed. Someone who cannot read the repository sees only children. */
+export default function ChangeCard({ children, ...props }: PropsWithChildren<ChangeProps>) {
   const { data, error } = useSWR(["change", props], () => fetchChange(props), {
     dedupingInterval: 0,
     shouldRetryOnError: false,
   });
-  if (!data || error) return null;
+  if (!data || error) return children;
   const { base, diff } = data;
   const isMerged = !diff.commits;
   return (
-    <Stack component="section" className="card" aria-label="Change" gap={6} mt={6} p="sm" maw={480}>
+    <Stack component="section" className="card" aria-label="Change" gap={6} my={4} p="sm" maw={480}>
       <Group gap="xs" wrap="nowrap">
         {isMerged ? <GitMerge data-tone="good" /> : <GitBranch />}
         <Text fw={600} flex={1} lineClamp={2}>
@@ -55,6 +56,7 @@ export default function ChangeCard(props: ChangeProps) {
         </Group>
       ))}
       {diff.files.length > maxFiles && <small>And {plural(diff.files.length - maxFiles, "more file")}</small>}
+      {children}
     </Stack>
   );
 }

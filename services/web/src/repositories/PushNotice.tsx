@@ -1,9 +1,10 @@
-import { Anchor, Text } from "@mantine/core";
 import { lazy, type PropsWithChildren, Suspense } from "react";
 import { Link } from "wouter";
+import { isAgentPush } from "../chat/rows";
 import { type Event, tagsNamed, tagValue } from "../relay/events";
 import { plural } from "../ui/format";
 import { Name } from "../ui/people";
+import { Series } from "../ui/Series";
 import { type Repo, repoPath, viewPath } from "./paths";
 import { revealName } from "./reveal";
 
@@ -12,80 +13,95 @@ const ChangeCard = lazy(() => import("./ChangeCard"));
 /** The relay stops counting commits at this number. */
 const maxCommits = 1000;
 
-/** Reports whether a message announces a push. Only the relay can set the tag. */
-export const isPushNotice = (event: Event) => tagValue(event, "apiary:notice") === "git_push";
-
 const To = ({ to, children }: PropsWithChildren<{ to: string }>) => (
-  <Anchor component={Link} inherit underline="always" to={to}>
+  <Link to={to}>
     <bdi>{children}</bdi>
-  </Anchor>
+  </Link>
 );
 
-/** merged is the full name of the branch that the update merged, if any. */
-function Update({ at, tag, merged }: { at: Repo; tag: string[]; merged?: string }) {
-  const [, ref = "", change, before = "", after = "", commits] = tag;
+function parseUpdate([, ref = "", change = "", before = "", after = "", commits]: string[]) {
   const type = ref.startsWith("refs/tags/") ? "tag" : "branch";
-  const name = ref.replace(/^refs\/\w+\//, "");
+  return {
+    ref,
+    type,
+    name: ref.replace(/^refs\/\w+\//, ""),
+    change,
+    before,
+    after,
+    commits: Number(commits),
+  };
+}
+
+type Update = ReturnType<typeof parseUpdate>;
+
+/** Updates with the same key share a phrase. Each ordinary push has its own number of commits. */
+const phraseKey = ({ change, type, ref }: Update) => (change === "updated" ? ref : `${change} ${type}`);
+
+function RefName({ at, update: { name, type, change } }: { at: Repo; update: Update }) {
+  if (change === "deleted") return <bdi>{revealName(name)}</bdi>;
   const isNewBranch = change === "created" && type === "branch";
-  const target = (
+  return (
     <To to={isNewBranch ? repoPath(at, "compare", name) : viewPath(at, "files", name)}>{revealName(name)}</To>
   );
-  const count = Number(commits);
-  if (change === "deleted")
+}
+
+/** Describes updates that have one phraseKey. merged is the full name of the branch that was merged, if any. */
+function Phrase({ at, updates, merged }: { at: Repo; updates: Update[]; merged: string }) {
+  const { change, type, before, after, commits } = updates[0] as Update;
+  const names = (
+    <Series>
+      {updates.map((update) => (
+        <RefName key={update.ref} at={at} update={update} />
+      ))}
+    </Series>
+  );
+  if (change === "forced") return <>force-pushed {names}</>;
+  if (change === "created" || change === "deleted") {
+    const types = type === "tag" ? "tags" : "branches";
     return (
       <>
-        deleted {type} <bdi>{revealName(name)}</bdi>
+        {change} {updates.length === 1 ? type : types} {names}
       </>
     );
-  if (change === "created")
+  }
+  const comparison = repoPath(at, "compare", before, after);
+  if (merged) {
     return (
       <>
-        created {type} {target}
+        merged <To to={comparison}>{revealName(merged.replace("refs/heads/", ""))}</To> into {names}
       </>
     );
-  if (change === "forced") return <>force-pushed {target}</>;
-  const changes = count === 1 ? repoPath(at, "commit", after) : repoPath(at, "compare", before, after);
-  if (merged)
-    return (
-      <>
-        merged{" "}
-        <To to={repoPath(at, "compare", before, after)}>{revealName(merged.replace("refs/heads/", ""))}</To>{" "}
-        into {target}
-      </>
-    );
+  }
+  const count = commits > 0 && commits < maxCommits ? plural(commits, "commit") : "commits";
   return (
     <>
-      pushed <To to={changes}>{count > 0 && count < maxCommits ? plural(count, "commit") : "commits"}</To> to{" "}
-      {target}
+      pushed <To to={commits === 1 ? repoPath(at, "commit", after) : comparison}>{count}</To> to {names}
     </>
   );
 }
 
-/** The text of a push notice, with links to the changes. */
+/** One sentence about a push, with links to the changes. An agent's push also gets a summary to review. */
 export function PushNotice({ event }: { event: Event }) {
   const [, owner = "", repo = ""] = tagsNamed(event, "repository")[0] ?? [];
   const at = { owner, repo };
+  const updates = tagsNamed(event, "ref").map(parseUpdate);
+  const phrases = [...Map.groupBy(updates, phraseKey)].map(([key, alike]) => (
+    <Phrase key={key} at={at} updates={alike} merged={tagValue(event, "merged")} />
+  ));
   const more = tagValue(event, "more");
-  const [, ref = "", , , commit = ""] = tagsNamed(event, "ref")[0] ?? [];
+  if (more) phrases.push(<span key="more">changed {more} more</span>);
+  const sentence = (
+    <span className="sentence">
+      <Name pubkey={tagValue(event, "pusher")} /> <Series>{phrases}</Series> in{" "}
+      <To to={repoPath(at)}>{repo}</To>.
+    </span>
+  );
+  if (!isAgentPush(event) || !updates[0]) return sentence;
   return (
-    <>
-      <Text c="dimmed" style={{ overflowWrap: "anywhere" }}>
-        <Text span inherit fw={600} c="var(--mantine-color-text)">
-          <Name pubkey={tagValue(event, "pusher")} />
-        </Text>{" "}
-        {tagsNamed(event, "ref").map((tag, i) => (
-          <span key={tag[1]}>
-            {i > 0 && ", "}
-            <Update at={at} tag={tag} merged={tagValue(event, "merged")} />
-          </span>
-        ))}
-        {more && `, and changed ${more} more`} in <To to={repoPath(at)}>{repo}</To>.
-      </Text>
-      {tagValue(event, "agent") && (
-        <Suspense>
-          <ChangeCard at={at} branch={ref.replace("refs/heads/", "")} commit={commit} />
-        </Suspense>
-      )}
-    </>
+    <Suspense fallback={sentence}>
+      <ChangeCard at={at} branch={updates[0].name} commit={updates[0].after}>
+        {sentence}
+      </ChangeCard>
+    </Suspense>
   );
 }

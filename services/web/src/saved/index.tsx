@@ -1,15 +1,13 @@
-import { Anchor, Text, VisuallyHidden } from "@mantine/core";
+import { Anchor, Text } from "@mantine/core";
 import { notifications } from "@mantine/notifications";
-import { AlarmClock, Bookmark } from "lucide-react";
+import { AlarmClock } from "lucide-react";
 import { notifyDevice } from "../inbox/Alerts";
 import { isActive } from "../notifications/activity";
 import { hasPush } from "../notifications/push";
 import { type Event, now } from "../relay/events";
 import { isSilent, preferences, useAccount } from "../state/notifications";
-import { contentOf, type Draft, noteOf, saveItem, useDueCount } from "../state/saved";
+import { contentOf, type Draft, noteOf, saveItem } from "../state/saved";
 import { showError, showSuccess } from "../ui/actions";
-import { formatCount } from "../ui/format";
-import { NavItem } from "../ui/layout";
 
 /** Identifies the one notice in the app, and the one notification of the device, as in a push. */
 const tag = "reminders";
@@ -64,17 +62,3 @@ export async function saveForLater(draft: Draft) {
 /** Opens the dialog that sets an item's reminder and note. */
 export const openReminder = (draft: Draft) =>
   import("./reminderDialog").then(({ openReminderDialog }) => openReminderDialog(draft), showError);
-
-export function SavedLink() {
-  const count = useDueCount();
-  return (
-    <NavItem to="/saved" icon={<Bookmark />} label="Saved">
-      {count > 0 && (
-        <span className="unread" data-urgent>
-          {formatCount(count)}
-          <VisuallyHidden> due</VisuallyHidden>
-        </span>
-      )}
-    </NavItem>
-  );
-}

@@ -22,6 +22,12 @@ export function attentionIn(scope: Pick<Unread, "channel" | "thread" | "unread" 
     : scope.mentions;
 }
 
+/** Returns what a scope adds to a badge. A thread counts once, so that a busy one does not hide the rest. */
+export function badgeCountIn(scope: Unread): number {
+  const count = attentionIn(scope);
+  return scope.thread ? Math.min(count, 1) : count;
+}
+
 /** Like useUnreadScopes, for a selector that calls attentionIn. */
 export function useAttentionScopes<T>(select: (scopes: Unread[]) => T): T {
   useMutedChannels();
@@ -29,8 +35,8 @@ export function useAttentionScopes<T>(select: (scopes: Unread[]) => T): T {
   return useUnreadScopes(select);
 }
 
-/** Returns the number of messages that need attention, in one channel or in all. */
+/** Returns the number on the badge of one channel, or of the inbox. */
 export const useAttentionCount = (channel?: string) =>
   useAttentionScopes((scopes) =>
-    total(scopes, (scope) => (channel && scope.channel !== channel ? 0 : attentionIn(scope))),
+    total(scopes, (scope) => (channel && scope.channel !== channel ? 0 : badgeCountIn(scope))),
   );

@@ -12,8 +12,6 @@ import { onCaughtUp, onChannelEvent, watch, watchFromLatest } from "./messages";
 import { type Arrival, type Mark, maxUnread, ReadState, type Unread } from "./readState";
 import { names, type Scope, scopeKey, scopeOf } from "./timeline";
 
-export { maxUnread };
-
 const requestIntervalMs = 1000;
 const mentionPollMs = 60_000;
 

@@ -4,6 +4,7 @@ import { useEffectEvent, useLayoutEffect, useRef, useState } from "react";
 import { createPortal } from "react-dom";
 import { isHex32 } from "../relay/events";
 import { relayUrl } from "../relay/http";
+import { me } from "../relay/session";
 import { channelPath } from "../state/channels";
 import { showError } from "./actions";
 import { EmojiImage } from "./emoji";
@@ -119,6 +120,7 @@ function render({ html, found }: Markup, onPerson: (pubkey: string) => void, slo
     const { person, channel, image } = found[Number(mark.dataset.ref)] ?? {};
     const className = "reference";
     mark.dir = "auto";
+    mark.classList.toggle("other", Boolean(channel || (person && person !== me())));
     if (person) wrap(mark, create("button", { type: "button", className, onclick: () => onPerson(person) }));
     if (channel) wrap(mark, create("a", { className, href: `#${channelPath(channel)}` }));
     if (!image) continue;

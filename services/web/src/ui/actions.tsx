@@ -25,6 +25,18 @@ export function IconButton({
   );
 }
 
+/** Makes a Button with a label look like an IconButton. */
+export const quietButton = {
+  size: "compact-sm",
+  variant: "subtle",
+  color: "gray",
+  c: "dimmed",
+  fz: "xs",
+  h: 28,
+  px: 6,
+  styles: { section: { marginInlineEnd: 4 } },
+} satisfies ButtonProps;
+
 /** A button that shows progress while its action runs, and reports failures. */
 export function ActionButton({ action, ...props }: ButtonProps & { action(): Promise<unknown> }) {
   const [busy, setBusy] = useState(false);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RelayError } from "../relay/errors";
-import { describeError, formatDateTime, showInvisible } from "./format";
+import { describeError, formatDateTime, formatDay, formatRecent, showInvisible } from "./format";
 
 test("describeError goes by the code, whatever the text", () => {
   assert.match(describeError(new RelayError("invalid: reworded", "last_owner")), /needs an owner/);
@@ -18,4 +18,16 @@ test("describeError goes by the code, whatever the text", () => {
 
 test("showInvisible escapes what could hide part of a command", () => {
   assert.equal(showInvisible("é\n\tls\r\u202e\u{e0041}\u3164"), "é\n\tls\\u{d}\\u{202e}\\u{e0041}\\u{3164}");
+});
+
+test("a date has only the parts that differ from today's", (t) => {
+  const at = (year: number, month: number, day: number) => new Date(year, month, day, 9).getTime() / 1000;
+  t.mock.method(Date, "now", () => at(2030, 2, 1) * 1000);
+  assert.equal(formatDay(at(2030, 2, 1)), "Today");
+  assert.equal(formatDay(at(2030, 1, 28)), "Yesterday");
+  assert.match(formatRecent(at(2030, 1, 28)), /^Yesterday, /);
+  for (const format of [formatDay, formatRecent]) {
+    assert.doesNotMatch(format(at(2030, 0, 5)), /2030|Yesterday/);
+    assert.match(format(at(2029, 2, 1)), /2029/);
+  }
 });

@@ -13,13 +13,31 @@ function formatter(options: Intl.DateTimeFormatOptions) {
 export const formatTime = formatter({ timeStyle: "short" });
 export const formatDateTime = formatter({ dateStyle: "medium", timeStyle: "short" });
 const formatDate = formatter({ dateStyle: "full" });
+const formatYear = formatter({ year: "numeric" });
+const formatWeekday = formatter({ weekday: "long", month: "long", day: "numeric" });
+const formatDayAndTime = formatter({ month: "short", day: "numeric", hour: "numeric", minute: "2-digit" });
 
-export const formatDay = (time: Time) =>
-  formatDate(time) === formatDate(now()) ? "Today" : formatDate(time);
+const isThisYear = (time: Time) => formatYear(time) === formatYear(now());
 
-/** Formats a time, with its date unless that is today. */
-export const formatRecent = (time: Time) =>
-  formatDay(time) === "Today" ? formatTime(time) : formatDateTime(time);
+function isDaysAgo(time: Time, days: number): boolean {
+  const day = new Date(now() * 1000);
+  day.setDate(day.getDate() - days);
+  return formatDate(time) === formatDate(day.toISOString());
+}
+
+/** Formats a day as "Today", "Yesterday" or a date, which has a year unless that is the current one. */
+export function formatDay(time: Time): string {
+  if (isDaysAgo(time, 0)) return "Today";
+  if (isDaysAgo(time, 1)) return "Yesterday";
+  return isThisYear(time) ? formatWeekday(time) : formatDate(time);
+}
+
+/** Formats a time, with only as much of its date as differs from today's. */
+export function formatRecent(time: Time): string {
+  if (isDaysAgo(time, 0)) return formatTime(time);
+  if (isDaysAgo(time, 1)) return `Yesterday, ${formatTime(time)}`;
+  return isThisYear(time) ? formatDayAndTime(time) : formatDateTime(time);
+}
 
 export const formatNumber = new Intl.NumberFormat(undefined, { maximumFractionDigits: 1 }).format;
 

@@ -1,8 +1,10 @@
-import { Burger, Drawer, Group, Stack, Table, Text, Title } from "@mantine/core";
+import "./sidebar.css";
+import { Burger, Drawer, Group, Stack, Table, Text, Title, VisuallyHidden } from "@mantine/core";
 import { useDocumentTitle, useMediaQuery } from "@mantine/hooks";
 import { createContext, type PropsWithChildren, type ReactNode, use, useState } from "react";
 import { Link, useRoute } from "wouter";
 import { titlePrefix, useAttention } from "./attention";
+import { formatCount } from "./format";
 import logo from "./logo.svg";
 import { Boundary } from "./states";
 
@@ -11,12 +13,14 @@ const SetDrawer = createContext((_open: boolean) => {});
 
 interface ShellProps extends PropsWithChildren {
   title: string;
+  /** A button beside the title. */
+  action?: ReactNode;
   navigation: ReactNode;
   footer: ReactNode;
 }
 
 /** The frame of every signed-in screen. */
-export function Shell({ title, navigation, footer, children }: ShellProps) {
+export function Shell({ title, action, navigation, footer, children }: ShellProps) {
   const wide = useMediaQuery("(min-width: 48em)", undefined, { getInitialValueInEffect: false });
   const [open, setOpen] = useState(false);
   const sidebar = (
@@ -24,11 +28,10 @@ export function Shell({ title, navigation, footer, children }: ShellProps) {
       <div className="pane-header">
         <img src={logo} alt="" width={24} />
         <h2>{title}</h2>
+        {action}
       </div>
-      <Stack flex={1} gap={1} p={8} style={{ overflowY: "auto" }}>
-        {navigation}
-      </Stack>
-      <Stack p={8}>{footer}</Stack>
+      {navigation}
+      <div className="nav-footer">{footer}</div>
     </nav>
   );
   return (
@@ -36,7 +39,7 @@ export function Shell({ title, navigation, footer, children }: ShellProps) {
       {wide ? (
         sidebar
       ) : (
-        <Drawer.Root opened={open} onClose={() => setOpen(false)} size="16rem" zIndex={150}>
+        <Drawer.Root opened={open} onClose={() => setOpen(false)} size="min(20rem, 85vw)" zIndex={150}>
           <Drawer.Overlay />
           <Drawer.Content aria-label="Navigation">{sidebar}</Drawer.Content>
         </Drawer.Root>
@@ -79,11 +82,22 @@ export function NavItem({ to, icon, label, tabIndex, quiet, children }: NavItemP
       onClick={useCloseDrawer()}
     >
       {icon}
-      <Text span inherit truncate flex={1}>
+      <Text span inherit truncate flex={1} title={label}>
         {label}
       </Text>
       {children}
     </Link>
+  );
+}
+
+/** The number of things that need attention, if any. label completes it for screen readers. */
+export function NavBadge({ count, label }: { count: number; label: string }) {
+  if (count === 0) return null;
+  return (
+    <span className="nav-badge">
+      {formatCount(count)}
+      <VisuallyHidden> {label}</VisuallyHidden>
+    </span>
   );
 }
 
@@ -105,6 +119,7 @@ export function Header({ title, icon, subtitle, actions }: HeaderProps) {
         size="sm"
         className="burger"
         data-unread={attention.unread}
+        data-urgent={attention.count > 0}
         aria-label={attention.unread ? "Open navigation, unread messages" : "Open navigation"}
         onClick={() => setDrawer(true)}
       />

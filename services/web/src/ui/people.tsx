@@ -1,4 +1,4 @@
-import { Group, MultiSelect, Text } from "@mantine/core";
+import { Group, MultiSelect, Text, UnstyledButton } from "@mantine/core";
 import { useState } from "react";
 import { useImage } from "../relay/blobs";
 import { assistantName, authorOf, type Event, tagValue, webhookName } from "../relay/events";
@@ -49,20 +49,20 @@ function PresenceDot({ pubkey }: { pubkey: string }) {
 
 export const Name = ({ pubkey }: { pubkey: string }) => <bdi>{useProfile(pubkey).name}</bdi>;
 
-/** Marks a user who is someone's agent. */
-export function AgentBadge({ pubkey, withOwner }: { pubkey: string; withOwner?: boolean }) {
+/** Marks a user who is someone's agent. Its tooltip names the owner. */
+export function AgentBadge({ pubkey, onClick }: { pubkey: string; onClick?(): void }) {
   const owner = useOwner(pubkey);
-  if (!owner) return null;
+  return owner && <OwnedBadge owner={owner} onClick={onClick} />;
+}
+
+function OwnedBadge({ owner, onClick }: { owner: string; onClick?(): void }) {
+  const title = `Agent of ${useProfile(owner).name}`;
+  const badge = <Status tone="info">Agent</Status>;
+  if (!onClick) return <span title={title}>{badge}</span>;
   return (
-    <Status tone="info">
-      Agent
-      {withOwner && (
-        <>
-          {" of "}
-          <Name pubkey={owner} />
-        </>
-      )}
-    </Status>
+    <UnstyledButton title={title} aria-label={title} onClick={onClick}>
+      {badge}
+    </UnstyledButton>
   );
 }
 

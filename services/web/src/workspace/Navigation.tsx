@@ -1,21 +1,6 @@
 import "./workspace.css";
 import { Box, Group, Text, UnstyledButton, VisuallyHidden } from "@mantine/core";
-import {
-  Archive,
-  BellOff,
-  BookUser,
-  Bot,
-  ChevronDown,
-  Compass,
-  FolderGit2,
-  Keyboard,
-  Pencil,
-  Plus,
-  Search,
-  Settings,
-  Workflow,
-  Zap,
-} from "lucide-react";
+import { BellOff, ChevronDown, Compass, Pencil, Plus } from "lucide-react";
 import {
   createContext,
   type KeyboardEvent,
@@ -26,55 +11,33 @@ import {
 } from "react";
 import { AccountMenu } from "../account/AccountMenu";
 import { openEditProfile } from "../account/profile";
-import { useOpenReportCount } from "../admin/openReports";
 import { ChannelIcon } from "../chat/ChannelLabel";
 import { openCreateChannel, openNewConversation } from "../chat/channelDialogs";
 import { useHasDraft } from "../chat/useDraft";
-import { InboxLink } from "../inbox/InboxLink";
 import { me } from "../relay/session";
 import { useConnection } from "../relay/socket";
-import { SavedLink } from "../saved";
 import { useAttentionCount } from "../state/attention";
 import { type Channel, channelPath, useChannelName } from "../state/channels";
 import { useMuted } from "../state/mute";
-import { isManager, useIsGuest, useMyRole } from "../state/people";
-import { maxUnread, useUnread } from "../state/unread";
+import { useIsGuest } from "../state/people";
+import { useUnread } from "../state/unread";
 import { IconButton } from "../ui/actions";
 import { StatusMark } from "../ui/emoji";
-import { humanize } from "../ui/format";
-import { NavItem, useCloseDrawer } from "../ui/layout";
+import { formatCount, humanize } from "../ui/format";
+import { NavBadge, NavItem, useCloseDrawer } from "../ui/layout";
 import { Avatar, Name } from "../ui/people";
-import { modifierKey, openShortcuts, openSwitcher } from "./shortcuts";
 import { noteActivity, useCollapsed, useCurrentChannelId, useSidebar } from "./sidebar";
 
 export function Navigation() {
-  const isAdmin = isManager(useMyRole());
   const isGuest = useIsGuest();
-  const { starred, channels, recent, older, archivedCount } = useSidebar();
+  const { starred, channels, recent, older } = useSidebar();
   const closeDrawer = useCloseDrawer();
   const fromDrawer = (open: () => void) => () => {
     closeDrawer();
     open();
   };
   return (
-    <>
-      <UnstyledButton className="nav-item" onClick={fromDrawer(openSwitcher)}>
-        <Zap />
-        <Text span inherit flex={1}>
-          Jump to…
-        </Text>
-        <Text span size="xs" c="dimmed" visibleFrom="sm" aria-hidden>
-          {modifierKey()} K
-        </Text>
-      </UnstyledButton>
-      <InboxLink />
-      <SavedLink />
-      <NavItem to="/search" icon={<Search />} label="Search" />
-      <NavItem to="/people" icon={<BookUser />} label="People" />
-      {!isGuest && <NavItem to="/agents" icon={<Bot />} label="Agents" />}
-      <NavItem to="/workflows" icon={<Workflow />} label="Workflows" />
-      <NavItem to="/repositories" icon={<FolderGit2 />} label="Repositories" />
-      {isAdmin && <AdminLink />}
+    <div className="nav-list">
       {starred.length > 0 && (
         <Section title="Starred">
           <ChannelList channels={starred} />
@@ -88,9 +51,6 @@ export function Navigation() {
       >
         <ChannelList channels={channels} />
         {!isGuest && <NavItem to="/browse" icon={<Compass />} label="Browse channels" quiet />}
-        {archivedCount > 0 && (
-          <NavItem to="/archive" icon={<Archive />} label={`Archived (${archivedCount})`} quiet />
-        )}
       </Section>
       <Section
         title="Direct messages"
@@ -102,20 +62,7 @@ export function Navigation() {
       >
         <ChannelList channels={recent} whileUnread={older} />
       </Section>
-      <UnstyledButton className="nav-item" data-quiet mt="sm" visibleFrom="sm" onClick={openShortcuts}>
-        <Keyboard />
-        Keyboard shortcuts
-      </UnstyledButton>
-    </>
-  );
-}
-
-function AdminLink() {
-  const reports = useOpenReportCount();
-  return (
-    <NavItem to="/admin" icon={<Settings />} label="Admin">
-      {reports > 0 && <Badge count={reports} label={reports === 1 ? "open report" : "open reports"} urgent />}
-    </NavItem>
+    </div>
   );
 }
 
@@ -126,7 +73,7 @@ function Section({ title, action, children }: PropsWithChildren<{ title: string;
   const collapsed = useCollapsed((sections) => Boolean(sections[title]));
   return (
     <section className="nav-section" aria-label={`${title} section`} data-collapsed={collapsed}>
-      <Group justify="space-between" mt="sm" pr={8} mih={28} wrap="nowrap">
+      <Group justify="space-between" pr={4} mih={28} wrap="nowrap">
         <UnstyledButton
           className="nav-heading"
           aria-expanded={!collapsed}
@@ -210,18 +157,12 @@ function ChannelItem({ channel, current, tabStop, optional }: ItemProps) {
             not joined
           </Text>
         )}
-        {channel.joined && unread > 0 && <Badge count={unread} label="unread" urgent={attention > 0} />}
+        {channel.joined && unread > 0 && (
+          <VisuallyHidden className="unread">{formatCount(unread)} unread</VisuallyHidden>
+        )}
+        {channel.joined && <NavBadge count={attention} label="for you" />}
       </NavItem>
     </li>
-  );
-}
-
-function Badge({ count, label, urgent }: { count: number; label: string; urgent: boolean }) {
-  return (
-    <span className="unread" data-urgent={urgent}>
-      {count < maxUnread ? count : `${maxUnread - 1}+`}
-      <VisuallyHidden> {label}</VisuallyHidden>
-    </span>
   );
 }
 

@@ -55,7 +55,7 @@ export default function Setup() {
             <CopyField label="Invite link" value={invite.url} />
             <Text c="dimmed">
               Anyone with this link can join until {formatDateTime(invite.expires_at)}. To revoke it or create
-              another, open Admin.
+              another, choose More and then Admin.
             </Text>
             <Button component={Link} to="/">
               Start chatting

@@ -6,6 +6,7 @@ import { navigate } from "wouter/use-hash-location";
 import { ChannelIcon } from "../chat/ChannelLabel";
 import { openConversationWith } from "../chat/channelDialogs";
 import { me } from "../relay/session";
+import { attentionIn, useAttentionScopes } from "../state/attention";
 import { type Channel, channelPath, useChannelSearch, useChannels } from "../state/channels";
 import { profileOf, useDirectory, useIsGuest, useProfiles } from "../state/people";
 import { showError } from "../ui/actions";
@@ -40,7 +41,10 @@ function useOptions(query: string): Option[] {
   const people = useDirectory(true, query);
   useProfiles(joined.flatMap(({ peers }) => peers)); // conversations are named after them
   const isGuest = useIsGuest();
-  const rank = (channel: Channel) => 2 * Number(channel.archived) + Number(!channel.joined);
+  // The order must not change while the dialog is open, so later messages are ignored.
+  const [urgent] = useState(useAttentionScopes((scopes) => scopes.filter((scope) => attentionIn(scope) > 0)));
+  const rank = ({ id, archived, joined }: Channel) =>
+    2 * Number(archived) + Number(!joined) - Number(urgent.some(({ channel }) => channel === id));
   const known = new Set([me(), ...joined.flatMap(({ peers }) => (peers.length === 1 ? peers : []))]);
   const strangers = isGuest ? [] : people.filter(({ pubkey }) => !known.has(pubkey));
   return [

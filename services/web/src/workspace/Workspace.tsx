@@ -31,6 +31,7 @@ import { describeError } from "../ui/format";
 import { Shell, Welcome } from "../ui/layout";
 import { Async, Loading } from "../ui/states";
 import { ConnectionNotice } from "./ConnectionNotice";
+import { Destinations, SearchLink } from "./Destinations";
 import { Home } from "./Home";
 import { Navigation, UserButton } from "./Navigation";
 import { useShortcuts } from "./shortcuts";
@@ -94,7 +95,17 @@ function Screens({ channels }: { channels: Channel[] }) {
   }, [current]);
   useEffect(() => watchJoined(channels), [channels]);
   return (
-    <Shell title={useCommunityName()} navigation={<Navigation />} footer={<UserButton />}>
+    <Shell
+      title={useCommunityName()}
+      action={<SearchLink />}
+      navigation={
+        <>
+          <Destinations />
+          <Navigation />
+        </>
+      }
+      footer={<UserButton />}
+    >
       <Alerts />
       <ConnectionNotice />
       <HuddleBar />

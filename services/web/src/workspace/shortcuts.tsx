@@ -3,7 +3,7 @@ import { useHotkeys } from "@mantine/hooks";
 import { modals } from "@mantine/modals";
 import { Fragment } from "react";
 import { navigate } from "wouter/use-hash-location";
-import { channelPath } from "../state/channels";
+import { type Channel, channelPath } from "../state/channels";
 import { unreadIn } from "../state/unread";
 import { openDialog } from "../ui/actions";
 import { Switcher } from "./Switcher";
@@ -62,12 +62,12 @@ export function openShortcuts() {
 
 /** Installs the shortcuts that work on every screen, including in text fields. */
 export function useShortcuts() {
-  const { starred, channels, recent } = useSidebar();
+  const { starred, channels, recent, older } = useSidebar();
   const currentId = useCurrentChannelId();
   const step = (offset: number, unreadOnly = false) => {
-    const listed = [...starred, ...channels, ...recent].filter(
-      ({ id }) => !unreadOnly || id === currentId || unreadIn({ channel: id })?.unread,
-    );
+    const isActive = ({ id }: Channel) => id === currentId || unreadIn({ channel: id })?.unread;
+    const shown = [...starred, ...channels, ...recent, ...older.filter(isActive)];
+    const listed = unreadOnly ? shown.filter(isActive) : shown;
     const at = listed.findIndex(({ id }) => id === currentId);
     const next = listed.at(Math.max(-1, at + offset) % listed.length);
     if (next) navigate(channelPath(next.id));

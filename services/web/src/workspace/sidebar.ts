@@ -6,7 +6,7 @@ import { stars } from "../state/channelFlags";
 import { type Channel, useChannel, useChannels } from "../state/channels";
 import { byName, useProfiles } from "../state/people";
 
-const maxConversations = 10;
+const maxConversations = 15;
 
 /** When each conversation was last open or unread in this browser, in Unix seconds. */
 const useActivity = create(persist<Record<string, number>>(() => ({}), { name: "conversations" }));
@@ -52,6 +52,5 @@ export function useSidebar() {
     recent: sorted(recent),
     /** Conversations that appear only while they are unread. */
     older: conversations.slice(maxConversations),
-    archivedCount: joined.filter(({ archived }) => archived).length,
   };
 }

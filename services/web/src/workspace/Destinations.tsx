@@ -1,0 +1,128 @@
+// The sidebar's links to screens that are not conversations.
+
+import { ActionIcon, Menu, Text, UnstyledButton } from "@mantine/core";
+import {
+  Archive,
+  Bookmark,
+  BookUser,
+  Bot,
+  Ellipsis,
+  FolderGit2,
+  Inbox,
+  Keyboard,
+  Search,
+  Settings,
+  Workflow,
+  Zap,
+} from "lucide-react";
+import { Link, useLocation } from "wouter";
+import { useOpenReportCount } from "../admin/openReports";
+import { useAttentionCount } from "../state/attention";
+import { useChannels } from "../state/channels";
+import { isManager, useIsGuest, useMyRole } from "../state/people";
+import { useDueCount } from "../state/saved";
+import { NavBadge, NavItem, useCloseDrawer } from "../ui/layout";
+import { modifierKey, openShortcuts, openSwitcher } from "./shortcuts";
+
+export function SearchLink() {
+  return (
+    <ActionIcon
+      component={Link}
+      to="/search"
+      aria-label="Search"
+      title="Search"
+      c="dimmed"
+      onClick={useCloseDrawer()}
+    >
+      <Search />
+    </ActionIcon>
+  );
+}
+
+/** The rows that do not scroll. A screen under More also gets a row while it needs attention. */
+export function Destinations() {
+  const isAdmin = isManager(useMyRole());
+  const attention = useAttentionCount();
+  const due = useDueCount();
+  const closeDrawer = useCloseDrawer();
+  const jump = () => {
+    closeDrawer();
+    openSwitcher();
+  };
+  return (
+    <div className="nav-links">
+      <UnstyledButton className="nav-item" onClick={jump}>
+        <Zap />
+        <Text span inherit flex={1}>
+          Jump to…
+        </Text>
+        <Text span size="xs" c="dimmed" visibleFrom="sm" aria-hidden>
+          {modifierKey()} K
+        </Text>
+      </UnstyledButton>
+      <NavItem to="/inbox" icon={<Inbox />} label="Inbox">
+        <NavBadge count={attention} label="new" />
+      </NavItem>
+      <MoreMenu isAdmin={isAdmin} />
+      {due > 0 && (
+        <NavItem to="/saved" icon={<Bookmark />} label="Saved">
+          <NavBadge count={due} label="due" />
+        </NavItem>
+      )}
+      {isAdmin && <OpenReports />}
+    </div>
+  );
+}
+
+function OpenReports() {
+  const count = useOpenReportCount();
+  if (count === 0) return null;
+  return (
+    <NavItem to="/admin" icon={<Settings />} label="Admin">
+      <NavBadge count={count} label={count === 1 ? "open report" : "open reports"} />
+    </NavItem>
+  );
+}
+
+function MoreMenu({ isAdmin }: { isAdmin: boolean }) {
+  const isGuest = useIsGuest();
+  const hasArchived = useChannels().data?.some(({ archived }) => archived);
+  const [location] = useLocation();
+  const closeDrawer = useCloseDrawer();
+  const screens = [
+    { to: "/saved", icon: Bookmark, label: "Saved" },
+    { to: "/people", icon: BookUser, label: "People" },
+    { to: "/agents", icon: Bot, label: "Agents", hidden: isGuest },
+    { to: "/workflows", icon: Workflow, label: "Workflows" },
+    { to: "/repositories", icon: FolderGit2, label: "Repositories" },
+    { to: "/archive", icon: Archive, label: "Archived channels", hidden: !hasArchived },
+    { to: "/admin", icon: Settings, label: "Admin", hidden: !isAdmin },
+  ].filter(({ hidden }) => !hidden);
+  return (
+    <Menu position="bottom-start" width="target" offset={2}>
+      <Menu.Target>
+        <UnstyledButton className="nav-item" data-current={screens.some(({ to }) => location.startsWith(to))}>
+          <Ellipsis />
+          More
+        </UnstyledButton>
+      </Menu.Target>
+      <Menu.Dropdown>
+        {screens.map(({ to, icon: Icon, label }) => (
+          <Menu.Item key={to} component={Link} to={to} leftSection={<Icon />} onClick={closeDrawer}>
+            {label}
+          </Menu.Item>
+        ))}
+        <Menu.Divider />
+        <Menu.Item
+          leftSection={<Keyboard />}
+          onClick={() => {
+            closeDrawer();
+            openShortcuts();
+          }}
+        >
+          Keyboard shortcuts
+        </Menu.Item>
+      </Menu.Dropdown>
+    </Menu>
+  );
+}
