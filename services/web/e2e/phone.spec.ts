@@ -89,6 +89,7 @@ test("a phone acts by long press, loads thumbnails and shows uploads", async ({ 
     await composer(page).fill("Minutes");
     await button(page, "Cancel the upload of wrong.txt").tap();
     await expect(page.getByRole("progressbar", { name: "Uploading notes.txt" })).toBeAttached();
+    expect((await composer(page).boundingBox())?.width, "the files leave room to type").toBeGreaterThan(200);
     await button(page, "Send").tap();
     await check(page, "upload", "when its files are uploaded");
     release();

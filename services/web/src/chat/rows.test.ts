@@ -24,12 +24,18 @@ test("a run keeps its ID when older messages extend it", () => {
   assert.deepEqual(ids(collapseRuns([added("a"), ...page]).rows), ids(collapseRuns(page).rows));
 });
 
-test("changes merge only with those of the same actor and type, and keep their order", () => {
+test("only additions or removals by one actor merge, and changes keep their order", () => {
   const removal = system("removal", { type: "member_removed", actor: "sam", target: "a" });
   const changes = changesIn([added("a"), added("b"), added("c", "sam"), removal, topic("old"), topic("new")]);
   assert.deepEqual(
     changes.map(({ actor, type, targets, topic }) => `${actor} ${type} ${topic ?? targets}`),
-    ["maya member_joined a,b", "sam member_joined c", "sam member_removed a", "maya topic_changed new"],
+    [
+      "maya member_joined a,b",
+      "sam member_joined c",
+      "sam member_removed a",
+      "maya topic_changed old",
+      "maya topic_changed new",
+    ],
   );
 });
 

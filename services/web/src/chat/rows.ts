@@ -67,17 +67,16 @@ export interface Change {
   topic?: string;
 }
 
-/** Merges the consecutive messages that have the same actor and type. The last topic counts. */
+/** Merges consecutive additions by one actor, and consecutive removals. */
 export function changesIn(run: Event[]): Change[] {
   const changes: Change[] = [];
   for (const { id, content } of run) {
     const { type, actor = "", target = "", topic } = parseObject<Record<string, string>>(content);
     const last = changes.at(-1);
-    if (!last || last.type !== type || last.actor !== actor) {
+    if (!last || last.type !== type || last.actor !== actor || type === "topic_changed") {
       changes.push({ id, type, actor, targets: [target], topic });
       continue;
     }
-    last.topic = topic;
     if (!last.targets.includes(target)) last.targets.push(target);
   }
   return changes;
