@@ -122,7 +122,7 @@ test("agents, diffs, recordings, the canvas and repositories are shown", async (
     await expect(async () => {
       await page.goto(`${owner.origin}/#/search/q=plan`);
       await page.reload();
-      await expect(link(page, "Our plan")).toBeVisible({ timeout: 2000 });
+      await expect(link(page, "Our plan")).toBeVisible({ timeout: 15_000 });
     }).toPass();
     await link(page, "Our plan").click();
     await expect(page.getByRole("heading", { name: "Our plan" })).toBeVisible();

@@ -39,7 +39,7 @@ test("a run of changes is one row, and a push is one sentence", async ({ owner, 
   const notices = page.getByRole("note");
   await expect(notices).toHaveText([/^Maya added you and Bob\./]);
 
-  await test.step("a long run folds, and loses nobody", async () => {
+  await test.step("a long run is folded, and unfolds to every change", async () => {
     await add("Cleo");
     const dan = await add("Dan");
     await owner.publish(Kind.RemoveFromChannel, { h, p: dan.pubkey });

@@ -47,7 +47,10 @@ const mentionsMe = (event: Event) =>
   (event.pubkey !== me() &&
     (tagValues(event, "mention").some((group) => groups.includes(group)) || namesMyGroup(event)));
 
-/** Reports whether to highlight a message. An agent tags whoever asked in every reply, so its text decides. */
+/**
+ * Reports whether to highlight a message. Every reply of an agent has a p tag for the person who
+ * asked, so it is highlighted only if its text names the user.
+ */
 function useMentionsMe(event: Event, edit = event): boolean {
   const tagged = useGroups(() => [event, edit].some(mentionsMe));
   const isAgent = Boolean(useOwner(event.pubkey));
@@ -62,7 +65,10 @@ function summaryOf(annotations: Event[]) {
   );
 }
 
-/** Reports whether a message ends with a link to its thread. Text without a header would seem part of it. */
+/**
+ * Reports whether a message ends with a link to its thread. Text without a header would seem part
+ * of it.
+ */
 function useHasThreadLink(channel: Channel, id: string): boolean {
   const { descendant_count: replies } = summaryOf(useAnnotations(channel.id, id));
   const isWorking = useTurns(id).length > 0 && channel.type !== "direct";

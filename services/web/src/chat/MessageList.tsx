@@ -24,7 +24,10 @@ import { useStickToBottom } from "./useStickToBottom";
 import { rowsOnScreen, useArrival, useViewport } from "./useViewport";
 
 const prefetchPixels = 800;
-/** A list with fewer rows is not trimmed, because it could then be too short and load the same page again. */
+/**
+ * A list with fewer rows is not trimmed, because it could then be too short and load the same page
+ * again.
+ */
 const minTrimmedRows = 100;
 /** The space above the first unread message when a list opens. The unread bar covers part of it. */
 const contextPixels = 128;

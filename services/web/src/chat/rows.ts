@@ -18,7 +18,10 @@ const groupRows = 10;
 /** Reports whether a message announces a push. Only the relay can set the tag. */
 export const isPushNotice = (event: Event) => tagValue(event, "apiary:notice") === "git_push";
 
-/** Reports whether a message announces an agent's push in the agent's thread. It is part of the answer. */
+/**
+ * Reports whether a message announces an agent's push in the agent's thread. It is part of the
+ * answer.
+ */
 export const isAgentPush = (event: Event) => isPushNotice(event) && Boolean(tagValue(event, "agent"));
 
 /** Returns the user under whose name a message is shown. */
@@ -36,8 +39,9 @@ export function isHeaderless(row: Event): boolean {
 const dayOf = (row: Event) => new Date(row.created_at * 1000).toDateString();
 
 /**
- * Makes one row of each run of system messages within a day. The last message stands for its run, so
- * that the row keeps its ID when older messages are loaded. runs has the messages of each run by that ID.
+ * Makes one row of each run of system messages within a day. The last message stands for its run,
+ * so that the row keeps its ID when older messages are loaded. runs has the messages of each run by
+ * that ID.
  */
 export function collapseRuns(events: Event[]) {
   const rows: Event[] = [];
@@ -83,8 +87,8 @@ export function changesIn(run: Event[]): Change[] {
 }
 
 /**
- * Decides which rows start a day, and which can continue the previous row's group. A row that has been the
- * first stays in headings, so that loading older rows does not regroup the ones on screen.
+ * Decides which rows start a day, and which can continue the previous row's group. A row that has
+ * been the first stays in headings, so that loading older rows does not regroup the ones on screen.
  */
 export function layOut(rows: Event[], headings: Set<string>, thread?: string, divider?: string) {
   if (rows[0]) headings.add(rows[0].id);

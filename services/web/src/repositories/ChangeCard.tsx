@@ -23,7 +23,9 @@ async function fetchChange({ at, commit }: ChangeProps) {
   return { base, diff: await api("GET /api/repositories/{owner}/{repo}/diff", { path: at, query }) };
 }
 
-/** Summarizes what an agent has pushed. Someone who cannot read the repository sees only children. */
+/**
+ * Summarizes what an agent has pushed. Someone who cannot read the repository sees only children.
+ */
 export default function ChangeCard({ children, ...props }: PropsWithChildren<ChangeProps>) {
   const { data, error } = useSWR(["change", props], () => fetchChange(props), {
     dedupingInterval: 0,

@@ -45,7 +45,10 @@ function RefName({ at, update: { name, type, change } }: { at: Repo; update: Upd
   );
 }
 
-/** Describes updates that have one phraseKey. merged is the full name of the branch that was merged, if any. */
+/**
+ * Describes updates that have one phraseKey. merged is the full name of the branch that was merged,
+ * if any.
+ */
 function Phrase({ at, updates, merged }: { at: Repo; updates: Update[]; merged: string }) {
   const { change, type, before, after, commits } = updates[0] as Update;
   const names = (
@@ -80,7 +83,10 @@ function Phrase({ at, updates, merged }: { at: Repo; updates: Update[]; merged: 
   );
 }
 
-/** One sentence about a push, with links to the changes. An agent's push also gets a summary to review. */
+/**
+ * One sentence about a push, with links to the changes. An agent's push also gets a summary to
+ * review.
+ */
 export function PushNotice({ event }: { event: Event }) {
   const [, owner = "", repo = ""] = tagsNamed(event, "repository")[0] ?? [];
   const at = { owner, repo };

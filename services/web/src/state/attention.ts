@@ -22,7 +22,10 @@ export function attentionIn(scope: Pick<Unread, "channel" | "thread" | "unread" 
     : scope.mentions;
 }
 
-/** Returns what a scope adds to a badge. A thread counts once, so that a busy one does not hide the rest. */
+/**
+ * Returns what a scope adds to a badge. A thread counts once, so that a busy one does not hide the
+ * rest.
+ */
 export function badgeCountIn(scope: Unread): number {
   const count = attentionIn(scope);
   return scope.thread ? Math.min(count, 1) : count;

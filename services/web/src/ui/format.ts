@@ -25,7 +25,9 @@ function isDaysAgo(time: Time, days: number): boolean {
   return formatDate(time) === formatDate(day.toISOString());
 }
 
-/** Formats a day as "Today", "Yesterday" or a date, which has a year unless that is the current one. */
+/**
+ * Formats a day as "Today", "Yesterday" or a date, which has a year unless that is the current one.
+ */
 export function formatDay(time: Time): string {
   if (isDaysAgo(time, 0)) return "Today";
   if (isDaysAgo(time, 1)) return "Yesterday";
