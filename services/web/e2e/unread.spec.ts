@@ -55,7 +55,7 @@ test("a channel opens at the first unread message, and only what was on screen i
     await expect(page.getByRole("log").getByText("New", { exact: true })).toBeInViewport();
     await expect(badge(phone)).toHaveText(/^[2-5]\d unread/);
     await owner.publish(Kind.Message, { h, p: sam.pubkey }, "while scrolled up");
-    await expect(badge(page)).toHaveAttribute("data-urgent", "true");
+    await expect(link(page, "sales")).toContainText("1 for you");
     await expect(async () => {
       await page.getByRole("log").evaluate(async (log) => {
         log.scrollBy(0, 250);

@@ -144,9 +144,10 @@ test("payloads in forums, diffs, canvases, repositories and the composer are ine
   const alerts: string[] = [];
   page.on("dialog", (dialog) => alerts.push(dialog.message()) && dialog.dismiss());
   await openAs(page, owner);
-  for (const selector of [".post-title", ".status", "a.reference", "button.reference", ".diff pre"]) {
+  for (const selector of [".post-title", "a.reference", "button.reference", ".diff pre"]) {
     await expectInert(page, selector);
   }
+  await expect(button(page, `Agent of ${payload}`)).toBeVisible();
   await button(page, "Preview").click();
   await field(page, "Start a discussion in #general").fill(`${markdown}\n@`);
   await expectInert(page, "[role=listbox]");
