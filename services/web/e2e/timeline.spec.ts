@@ -44,6 +44,8 @@ test("a run of changes is one row, and a push is one sentence", async ({ owner, 
     const dan = await add("Dan");
     await owner.publish(Kind.RemoveFromChannel, { h, p: dan.pubkey });
     await owner.publish(Kind.EditChannel, { h, topic: "Launch" });
+    await expect(notices).toContainText([/^Maya added Dan\. Maya removed Dan\. Maya set the topic/]);
+    await expect(notices.locator(".topic")).toHaveCSS("border-top-style", "solid");
     await button(notices, "3 more changes").click();
     await expect(notices).toContainText([
       "Maya added you, Bob, Cleo and Dan. Maya removed Dan. Maya set the topic to “Launch”.",

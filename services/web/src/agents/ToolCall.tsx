@@ -7,7 +7,7 @@ import { parseObject } from "../relay/events";
 import { query } from "../relay/http";
 import { useProfiles } from "../state/people";
 import { humanize, showInvisible } from "../ui/format";
-import { Name } from "../ui/people";
+import { AgentBadge, Name } from "../ui/people";
 
 export interface AgentRequest {
   agent: string;
@@ -32,8 +32,8 @@ export function ToolCall(request: AgentRequest) {
   return (
     <>
       <div>
-        <Text>
-          <Name pubkey={agent} /> asks for approval: <b>{toolName(request)}</b>
+        <Text component="div">
+          <Name pubkey={agent} /> <AgentBadge pubkey={agent} /> asks for approval: <b>{toolName(request)}</b>
         </Text>
         <Cause {...request} />
       </div>

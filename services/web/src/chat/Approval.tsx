@@ -87,7 +87,7 @@ function DecidedCall({ call, outcome }: { call: AgentRequest; outcome?: Event })
     <>
       <UnstyledButton className="fold" aria-expanded={open} onClick={() => setOpen(!open)}>
         <Text span inherit truncate>
-          {describeOutcome(outcome).text}: <bdi>{toolName(call)}</bdi>
+          {describeOutcome(outcome).text} for <Name pubkey={call.agent} />: <bdi>{toolName(call)}</bdi>
         </Text>
         {open ? <ChevronDown /> : <ChevronRight />}
       </UnstyledButton>

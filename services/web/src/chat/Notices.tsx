@@ -16,7 +16,7 @@ import { Series } from "../ui/Series";
 import { MessageBody, Time } from "./Message";
 import { type Change, changesIn } from "./rows";
 
-/** A longer run of system messages is cut to this number, until the user asks for the rest. */
+/** A longer run of system messages is cut to this number of its latest ones, until the user asks for the rest. */
 const maxChanges = 3;
 
 function Row({ event, icon: Icon, children }: PropsWithChildren<{ event: Event; icon: LucideIcon }>) {
@@ -37,7 +37,7 @@ export function ChannelNotice({ run }: { run: Event[] }) {
   const folds = hidden > 1;
   return (
     <Row event={run.at(-1) as Event} icon={Info}>
-      {changesIn(folds && !open ? run.slice(0, maxChanges) : run).map((change) => (
+      {changesIn(folds && !open ? run.slice(-maxChanges) : run).map((change) => (
         <Fragment key={change.id}>
           <Name pubkey={change.actor} /> <Predicate {...change} />.{" "}
         </Fragment>
@@ -56,7 +56,7 @@ function Predicate({ type, targets, topic }: Change) {
     if (!topic) return "cleared the topic";
     return (
       <>
-        set the topic to “<bdi>{topic}</bdi>”
+        set the topic to “<bdi className="topic">{topic}</bdi>”
       </>
     );
   }

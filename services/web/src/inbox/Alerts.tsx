@@ -113,12 +113,11 @@ export function Alerts() {
     const count = total(scopes, badgeCountIn);
     const isListed = (id: string) =>
       joinedChannels().some((channel) => channel.id === id && !channel.archived);
+    const urgent = count > 0 || isReminded;
     return {
       count,
-      unread:
-        count > 0 ||
-        isReminded ||
-        scopes.some(({ channel }) => isListed(channel) && levelOf(channel) !== "none"),
+      urgent,
+      unread: urgent || scopes.some(({ channel }) => isListed(channel) && levelOf(channel) !== "none"),
     };
   });
   useEffect(() => {

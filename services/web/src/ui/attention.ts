@@ -9,11 +9,13 @@ interface Attention {
   count: number;
   /** Whether anything is unread. */
   unread: boolean;
+  /** Whether the user should act: count is not zero, or a reminder is due. */
+  urgent: boolean;
 }
 
 const iconPixels = 64;
 
-export const useAttention = create<Attention>(() => ({ count: 0, unread: false }));
+export const useAttention = create<Attention>(() => ({ count: 0, unread: false, urgent: false }));
 
 export function titlePrefix({ count, unread }: Attention): string {
   if (count > 0) return `(${formatCount(count)}) `;

@@ -119,7 +119,7 @@ export function Header({ title, icon, subtitle, actions }: HeaderProps) {
         size="sm"
         className="burger"
         data-unread={attention.unread}
-        data-urgent={attention.count > 0}
+        data-urgent={attention.urgent}
         aria-label={attention.unread ? "Open navigation, unread messages" : "Open navigation"}
         onClick={() => setDrawer(true)}
       />
