@@ -132,7 +132,7 @@ func dump(t *testing.T, url, option string) string {
 		case strings.HasPrefix(line, "--"), strings.HasPrefix(line, "SET "),
 			strings.HasPrefix(line, "SELECT pg_catalog.set_config"),
 			strings.Contains(line, " SET COMPRESSION "), // a build may lack lz4
-			strings.HasPrefix(line, `\`): // \restrict contains a random key
+			strings.HasPrefix(line, `\`):                // \restrict contains a random key
 			continue
 		case strings.TrimSpace(line) == "":
 			if !blank {

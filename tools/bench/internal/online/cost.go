@@ -61,7 +61,7 @@ func (m *measurement) cost() cost {
 	ops := m.step.Ops
 	c := cost{
 		Saturated: m.saturation() != "",
-		CPU: m.perPersonHour(1000 * used.cpu.sum()), ServiceCPU: tally{},
+		CPU:       m.perPersonHour(1000 * used.cpu.sum()), ServiceCPU: tally{},
 		Statements: m.perPersonHour(used.statements.sum()), RPCs: m.perPersonHour(used.rpcs.sum()),
 		WALSyncs:          m.perPersonHour(used.walSyncs),
 		WritesPerDelivery: round(used.socketWrites / max(used.deliveries.of("gateway").sum(), 1)),

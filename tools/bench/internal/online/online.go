@@ -222,8 +222,10 @@ func (s *site) run(ctx context.Context, c *cluster, online, measured *barrier) (
 		measured.wait(ctx)
 		err = s.profile(ctx, c)
 	}
+	// On a slow host, stopping at once would count the late deliveries as lost.
+	users.During(func() { users.AwaitDeliveries(ctx) })
 	total := users.Stop().Total() //nolint:contextcheck // the shutdown outlives ctx
-	if err := errors.Join(err, ctx.Err()); err != nil {
+	if err := errors.Join(err, users.Crash(), ctx.Err()); err != nil {
 		return nil, fmt.Errorf("%s: %w", s.name, err)
 	}
 	m.deliveries = total.Deliveries
