@@ -65,7 +65,7 @@ chaos/ha: build nats-server #: Failovers, a restore and a frozen writer (needs p
 chaos/stalls: build nats-server versitygw #: Freeze each dependency and fill the disk (needs root and pgbouncer; ONLY)
 	@unshare --mount bin/chaos stalls --only '$(ONLY)'
 
-chaos/overload: go web build nats-server #: Halve the CPU, kill a gateway, and offer four times the capacity (needs root and haproxy; ONLY=starved)
+chaos/overload: go web build nats-server #: Cut the CPU by a third, kill a gateway, and offer four times the capacity (needs root and haproxy; ONLY=starved)
 	@chromium=$$(tools/setup/web.sh chromium) && CHROMIUM=$$chromium bin/chaos overload --only '$(ONLY)' $(ARGS)
 
 chaos/move: build nats-server #: Move a busy community between two clusters, and kill the move at each stage

@@ -23,7 +23,7 @@ func overloadCommand(ctx context.Context, args []string, stdout, stderr io.Write
 	flags.StringVar(&cfg.Web, "web", "services/web", "directory of the web app, which has Playwright")
 	flags.StringVar(&cfg.Report, "report", "", "file for an HTML report with plots of every operation")
 	flags.StringVar(&cfg.Plot, "plot", "", "file for an SVG plot of the recovery from the lost gateway")
-	flags.Float64Var(&cfg.Cores, "cores", 1, "CPU cap of the whole cluster, in cores")
+	flags.Float64Var(&cfg.Cores, "cores", 1, "CPU cap of the whole cluster, in cores; a slow machine gets more")
 	flags.IntVar(&cfg.Users, "users", 1400, "number of people online; three quarters lose their gateway")
 	flags.DurationVar(&cfg.Flood, "flood", time.Minute, "how long to offer four times the capacity")
 	flags.StringVar(&cfg.Only, "only", "", `"starved" stops after that phase, and needs no browser`)

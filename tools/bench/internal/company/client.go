@@ -14,6 +14,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	nostrclient "github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/tools/internal/sim"
 )
 
@@ -134,6 +136,19 @@ func (c *client) publish(ctx context.Context, kind nostr.Kind, content string, t
 	id, err := c.Publish(ctx, kind, content, append(tags, sim.Nonce())...)
 	c.check(err)
 	return id.String()
+}
+
+// awaitEndOfOverload types until the relay accepts it. The logins of a whole company can overload a gateway,
+// which then refuses typing for ten more seconds.
+func (c *client) awaitEndOfOverload(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	defer cancel()
+	for ctx.Err() == nil {
+		if _, err := c.Publish(ctx, nostr.KindTyping, "", inChannel(0), sim.Nonce()); !sdk.IsTemporary(err) {
+			return // the caller's next request reports any other error
+		}
+		lifecycle.Sleep(ctx, time.Second)
+	}
 }
 
 func get[In, Out any](ctx context.Context, c *client, op api.Operation[In, Out], in In) Out {

@@ -225,6 +225,8 @@ func (r *run) writes(ctx context.Context) {
 	root := c.publish(ctx, nostr.KindChat, "root", quiet)
 	r.settle(ctx)
 	r.measureMedian(ctx, opReply, maxCalls, post(quiet, nostr.Tag{"e", root, "", "reply"}))
+	c.awaitEndOfOverload(ctx)
+	r.settle(ctx)
 	r.measureEach(ctx, "Typing in #everyone", func(int) { c.publish(ctx, nostr.KindTyping, "", inChannel(0)) })
 	r.measureEach(ctx, "One person comes and goes", func(int) {
 		visitor := r.relay.client(r.users - 3)

@@ -29,6 +29,8 @@ type browserState struct {
 	Missing  int `json:"missing"`
 	// Errors lists the bystander's failed requests and closed sockets.
 	Errors []string `json:"errors"`
+	// Shed counts the bystander's typing and presence events that were refused. They are not Errors.
+	Shed int `json:"shed"`
 	// Notices lists what the pages have said about their connection, such as "Catching up".
 	Notices []string `json:"notices"`
 }

@@ -10,13 +10,14 @@ const browser = await chromium.launch({ executablePath: process.env.CHROMIUM, ar
 const errors = [];
 const notices = new Set();
 const posted = [];
+let shed = 0;
 
 async function open({ secret, pubkey }, gateway, watch) {
   // The window is tall enough for every message.
   const context = await browser.newContext({ viewport: { width: 900, height: 2400 }, reducedMotion: "reduce" });
   await context.addCookies([{ name: "gateway", value: gateway, url: origin }]);
   const page = await context.newPage();
-  page.setDefaultTimeout(60_000);
+  page.setDefaultTimeout(180_000);
   watch?.(page);
   const session = JSON.stringify({ version: 0, state: { pubkey, credentials: { type: "key", secret } } });
   await page.addInitScript((json) => location.host && localStorage.setItem("session", json), session);
@@ -37,7 +38,17 @@ function watchBystander(page) {
   });
   page.on("websocket", (socket) => {
     socket.on("close", () => errors.push("the socket closed"));
-    socket.on("framereceived", ({ payload }) => /^\["(CLOSED"|OK","\w+",false)/.test(payload) && errors.push(payload));
+    const sheddable = new Set(); // the IDs of typing and presence events
+    socket.on("framesent", ({ payload }) => {
+      const [label, event] = JSON.parse(payload);
+      if (label === "EVENT" && [20001, 20002].includes(event.kind)) sheddable.add(event.id);
+    });
+    socket.on("framereceived", ({ payload }) => {
+      const [label, id, accepted, message] = JSON.parse(payload);
+      const refused = label === "OK" && !accepted;
+      if (refused && sheddable.has(id) && message === "error: overloaded, try again later") shed++;
+      else if (refused || label === "CLOSED") errors.push(payload);
+    });
   });
 }
 
@@ -82,7 +93,7 @@ try {
   };
   for await (const command of createInterface({ input: process.stdin })) {
     const missing = await commands[command]();
-    console.log(JSON.stringify({ missing, messages: posted.length, errors, notices: [...notices] }));
+    console.log(JSON.stringify({ missing, messages: posted.length, errors, shed, notices: [...notices] }));
   }
   clearInterval(posting);
 } finally {

@@ -1,17 +1,20 @@
 // Package overload checks guarantee P17: overload costs the least important work first, and connected
 // people keep working.
 //
-// The whole cluster, with Postgres and NATS, shares one CPU cap. It runs behind HAProxy. By default,
-// 1,000 users reconnect to one core. The suite has five phases:
+// After the first phase, the whole cluster, with Postgres and NATS, shares one CPU cap.
+// It runs behind HAProxy. By default, 1,000 users reconnect to one core. The suite has five phases:
 //
 //  1. Steady. Nothing fails, which shows that the cluster can carry its users.
-//  2. Starved. The cap falls to half of what the steady phase used, and is restored after a minute.
+//  2. Starved. The cap falls to two thirds of what the steady phase used, and is restored after a minute.
 //  3. Storm. One of the two gateways is killed, and its users reconnect to the other.
 //  4. Capacity. A few visitors at a time start the desktop app, which finds the best rate of starts.
 //  5. Flood. Visitors arrive at four times that rate, and those who are refused keep trying.
 //
 // A bystander is a user whose gateway survived, or who has recovered. A start or a recovery counts only if
-// none of its reads failed. The suite needs Linux, root, HAProxy, Node.js and Chromium.
+// none of its reads failed. Typing and presence that a gateway refuses count as shed, and not as failures.
+//
+// The caps and the flood follow the speed of the machine, and no check compares a time or a rate with a
+// constant. The suite needs Linux, root, HAProxy, Node.js and Chromium.
 package overload
 
 import (
@@ -51,7 +54,8 @@ type Config struct {
 	Report string
 	// Plot, if set, is the path of an SVG plot of the storm.
 	Plot string
-	// Cores is the cluster's CPU cap. The machine needs about as much again for the clients.
+	// Cores is the cluster's CPU cap, unless its users need more on this machine; see minHeadroom. The machine
+	// needs about as much again for the clients.
 	Cores float64
 	// Users is the number of people online. Three quarters of them lose their gateway.
 	Users int
@@ -148,13 +152,14 @@ func (s *suite) runPhases(ctx context.Context, addr string) (err error) {
 	if err := s.gather(ctx); err != nil {
 		return err
 	}
+	if err := s.runPhase(ctx, "steady", s.holdSteady); err != nil {
+		return err
+	}
+	s.result.Cap = max(s.Cores, minHeadroom*s.result.SteadyCores)
 	for _, pid := range s.pids {
 		if err := s.cpu.Add(pid); err != nil {
 			return err
 		}
-	}
-	if err := s.runPhase(ctx, "steady", s.holdSteady); err != nil {
-		return err
 	}
 	if err := s.starve(ctx); err != nil || s.Only == Starved {
 		return err

@@ -12,11 +12,13 @@ import (
 )
 
 const (
-	// settleTimeout is the time that the displaced users have to recover.
-	settleTimeout = 4 * time.Minute
+	// minHeadroom is the lowest cap, as a multiple of what the users need. The rest serves their starts.
+	minHeadroom = 2.5
+	// settleTimeout ends the storm if no displaced user has recovered for that long.
+	settleTimeout = 2 * time.Minute
 	// warmUpTime lets the work end that follows the logins.
 	warmUpTime = 20 * time.Second
-	steadyTime = 20 * time.Second
+	steadyTime = 30 * time.Second
 	// lead lets the requests end that the displaced users began as bystanders.
 	lead = 3 * time.Second
 	// recentTime is how long the desktop app reads the seeded messages as unread ones. Starts become cheaper

@@ -30,10 +30,9 @@ func (s *suite) writePlot(details *report.Report) error {
 		}
 		seconds = append(seconds, int(sample.End-storm.Start))
 		recovery := sample.Ops[fleet.DisplacedPrefix+fleet.OpRecovery]
-		_, failed := countBystanderRequests(sample.Ops)
 		add("back, no errors", recovery.Count-recovery.Errors)
 		add("back, with errors", recovery.Errors)
-		add("bystander errors", failed)
+		add("bystander errors", countBystanderRequests(sample.Ops).failed)
 		if sample.End >= storm.End {
 			break
 		}

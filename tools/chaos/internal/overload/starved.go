@@ -11,11 +11,14 @@ import (
 	"github.com/apiary-relay/apiary/tools/internal/sim/report"
 )
 
-// Starved is the name of the phase in which the cluster has half of the CPU time that it needs.
+// Starved is the name of the phase in which the cluster has two thirds of the CPU time that it needs.
 const Starved = "starved"
 
 const (
-	starvedTime = time.Minute
+	// starvedShare leaves a margin. Messages and people's own reads take about half of the CPU time, so with
+	// half, the machine's noise would decide the result.
+	starvedShare = 2.0 / 3
+	starvedTime  = time.Minute
 	// onsetTime is the part of starvedTime in which the cluster may still have to notice.
 	onsetTime = 10 * time.Second
 	// The cluster is watched for at least minReliefTime afterward, so that every request of the starved time
@@ -27,7 +30,7 @@ const (
 )
 
 // starvation is the part of the RESULT line that covers the starved time and the recovery from it. A request
-// that was refused counts as failed.
+// that was refused counts as failed, unless it is typing or presence.
 type starvation struct {
 	StarvedFailedOpens int64 `json:"starved_failed_opens"`
 	// StarvedFailedMessages includes replies and reactions.
@@ -35,25 +38,26 @@ type starvation struct {
 	StarvedLost           int64 `json:"starved_lost"`
 	StarvedOpens          int64 `json:"starved_opens"`
 	StarvedMessages       int64 `json:"starved_messages"`
-	// StarvedFailedOthers counts all other failures, such as refused typing events and polls.
+	// StarvedFailedOthers counts all other failures, such as those of subscriptions and refreshes.
 	StarvedFailedOthers int64 `json:"starved_failed_others"`
+	StarvedShed         int64 `json:"starved_shed"`
 	StarvedReconnects   int64 `json:"starved_reconnects"`
 	// The latencies cover only the starved time, and the p99 leaves out onsetTime.
 	StarvedDeliveryP50 float64 `json:"starved_delivery_p50_ms"`
 	StarvedDeliveryP99 float64 `json:"starved_delivery_p99_ms"`
 	StarvedOpenP50     float64 `json:"starved_open_p50_ms"`
-	// StarvedRecovery is the time from restoring the cap until nothing failed or was slow anymore.
+	// StarvedRecovery is the time from restoring the cap until nothing failed, was shed or was slow anymore.
 	StarvedRecovery float64 `json:"starved_recovery_s"`
 }
 
 func (s *suite) starve(ctx context.Context) error {
 	hold := func(d time.Duration) report.Step { return s.fleet.During(func() { lifecycle.Sleep(ctx, d) }) }
-	if err := s.cpu.Set(s.result.SteadyCores / 2); err != nil {
+	if err := s.cpu.Set(s.result.SteadyCores * starvedShare); err != nil {
 		return err
 	}
 	starved := []report.Step{hold(onsetTime), hold(starvedTime - onsetTime)}
 	printPhase(s.out, Starved, combine(starved))
-	if err := s.cpu.Set(s.Cores); err != nil {
+	if err := s.cpu.Set(s.result.Cap); err != nil {
 		return err
 	}
 	var relieved []report.Step
@@ -74,8 +78,8 @@ func (s *suite) starve(ctx context.Context) error {
 }
 
 func isHealthy(ops report.Ops) bool {
-	_, failed := countBystanderRequests(ops)
-	return failed == 0 && max(ops[fleet.OpDeliver].P99, ops[fleet.OpOpen].P99) <= healthyMillis
+	n := countBystanderRequests(ops)
+	return n.failed+n.shed == 0 && max(ops[fleet.OpDeliver].P99, ops[fleet.OpOpen].P99) <= healthyMillis
 }
 
 // combine adds up consecutive steps.
@@ -100,7 +104,8 @@ func summarizeStarvation(starved, relieved []report.Step) starvation {
 		r.StarvedMessages += op.Count
 		r.StarvedFailedMessages += op.Errors + op.Throttled
 	}
-	_, failed := countBystanderRequests(all.Ops)
-	r.StarvedFailedOthers = failed - r.StarvedFailedOpens - r.StarvedFailedMessages
+	n := countBystanderRequests(all.Ops)
+	r.StarvedShed = n.shed
+	r.StarvedFailedOthers = n.failed - r.StarvedFailedOpens - r.StarvedFailedMessages
 	return r
 }

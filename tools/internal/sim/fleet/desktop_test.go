@@ -12,6 +12,7 @@ import (
 const (
 	desktopApp = "desktop.fraction = 1\n"
 	legacyMode = "desktop.mode = 'legacy'\n"
+	recorded   = "desktop.mode = 'recorded'\npopulation.channels_per_member = 8\n"
 	many       = "population.channels_per_member = 25\n"
 	// renewal and reconnect each cause one more connection.
 	renewal   = "desktop.renewal_secs = 50\n"
@@ -71,6 +72,13 @@ func TestDesktop_RequestCounts(t *testing.T) {
 		},
 		"slow read": {
 			on("39002", reaction{delay: 25 * time.Second}, 1), fourTicks + legacyMode, counts{"roster": 3, "unread": 5},
+		},
+		"recorded start": {
+			&fakeRelay{}, recorded + brief, counts{"live_eose": 30, "replay_eose": 13, "channel_list": 5, "inbox": 4},
+		},
+		"recorded polls": {
+			&fakeRelay{}, recorded + "population.preloaded = true\nramp = [{users = 1, hold_secs = 120}]",
+			counts{"live_eose": 30, "replay_eose": 4, "channel_list": 10, "inbox": 16},
 		},
 		"unanswered probe": {on(`44101],"limit":0`, stall, 1), fourTicks, counts{"live_eose": 8}},
 	} {

@@ -26,11 +26,12 @@ const OpOpen = "open_channel"
 // human is a user of a chat client.
 type human struct {
 	*user
-	// At most one of desktop and web is set. Without either, the human uses a basic Nostr client.
-	desktop *desktop
-	web     *web
-	started atomic.Bool    // a session has loaded its data
-	storm   chan time.Time // requests a reconnect
+	// At most one of desktop, recorded and web is set. Without any, the human uses a basic Nostr client.
+	desktop  *desktop
+	recorded *recordedApp
+	web      *web
+	started  atomic.Bool    // a session has loaded its data
+	storm    chan time.Time // requests a reconnect
 
 	// These fields belong to the goroutine that runs the sessions.
 	random  *rand.Rand
@@ -59,7 +60,7 @@ func newHuman(u *user) *human {
 
 func (h *human) live(ctx context.Context, due time.Time) {
 	if h.Desktop {
-		h.desktop = newDesktop(ctx, h.user)
+		h.startDesktop(ctx)
 		if renewal := h.run.Desktop.Renewal; renewal > 0 {
 			h.renewAt = due.Add((renewal * scenario.Seconds(h.random.Float64())).Duration())
 		}
@@ -77,6 +78,14 @@ func (h *human) live(ctx context.Context, due time.Time) {
 			h.measureRecovery(ctx, storm)
 		}
 	})
+}
+
+func (h *human) startDesktop(ctx context.Context) {
+	if h.run.Desktop.Mode == scenario.ModeRecorded {
+		h.recorded = newRecordedApp(ctx, h.user)
+	} else {
+		h.desktop = newDesktop(ctx, h.user)
+	}
 }
 
 // whileOnline is like poisson, for what an app skips while it has no connection.
@@ -172,6 +181,10 @@ func (h *human) session(ctx context.Context, s *socket) (storm time.Time) {
 	if h.web != nil {
 		load = h.web.load
 	}
+	if h.recorded != nil {
+		preloaded := h.Preloaded && !h.started.Load()
+		load = func(ctx context.Context, s *socket) bool { return h.recorded.load(ctx, s, preloaded) }
+	}
 	if h.desktop != nil {
 		session := h.desktop.beginSession(s, renewed)
 		defer session.end()
@@ -260,9 +273,10 @@ func (h *human) load(ctx context.Context, s *socket) bool {
 	for _, channel := range h.channels {
 		if limit := h.run.Human.HistoryLimit; limit > 0 && ctx.Err() == nil && !isClosed(s.Done()) {
 			history := filter{"kinds": kinds(nostr.KindChat), "#h": []string{channel}, "limit": limit}
-			_ = h.countFailure(h.complete(ctx, "history", time.Now(), requestTimeout, func(ctx context.Context) error {
+			err := h.complete(ctx, "history", time.Now(), requestTimeout, func(ctx context.Context) error {
 				return s.subscribe(ctx, &subscription{filters: []filter{history}, oneShot: true})
-			}))
+			})
+			_ = h.countFailure("history", err)
 		}
 	}
 	return ctx.Err() == nil && !isClosed(s.Done())

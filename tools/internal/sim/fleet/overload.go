@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -36,13 +37,17 @@ func (r *Fleet) Displace(selected func(nostr.PubKey) bool) (n int) {
 	return n
 }
 
-// Settle waits until every human has loaded their data and none is displaced. It fails after timeout.
-func (r *Fleet) Settle(ctx context.Context, timeout time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	for r.unsettled() > 0 {
-		if !lifecycle.Sleep(ctx, expiryInterval) {
-			return fmt.Errorf("%d users have not loaded their data: %w", r.unsettled(), ctx.Err())
+// Settle waits until every human has loaded their data and none is displaced. It fails if no further human
+// gets there for the given time, so a slow machine only makes it take longer.
+func (r *Fleet) Settle(ctx context.Context, maxStall time.Duration) error {
+	fewest := r.unsettled()
+	for progress := time.Now(); fewest > 0; {
+		if !lifecycle.Sleep(ctx, expiryInterval) || time.Since(progress) > maxStall {
+			return fmt.Errorf("%d users have not loaded their data: %w", fewest, cmp.Or(ctx.Err(), errTimeout))
+		}
+		if n := r.unsettled(); n < fewest {
+			fewest = n
+			progress = time.Now()
 		}
 	}
 	return nil
@@ -70,7 +75,7 @@ func (r *Fleet) Visit(ctx context.Context) error {
 	//nolint:contextcheck // the visitor outlives the call
 	r.spawn(func() {
 		defer h.device.Close()
-		h.desktop = newDesktop(present, h.user)
+		h.startDesktop(present)
 		h.stayConnected(present, time.Now(), func(ctx context.Context, s *socket) { h.session(ctx, s) })
 	})
 	select {

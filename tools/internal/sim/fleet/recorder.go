@@ -100,11 +100,15 @@ func (r *recorder) addPending(name string, n int64) {
 }
 
 func (r *recorder) record(name string, latency time.Duration, err error) {
-	throttled := isThrottled(err)
+	shed := isShed(name, err)
+	throttled := shed || isThrottled(err)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, t := range []*tally{r.step.get(name), r.sample.get(name)} {
 		t.Count++
+		if shed {
+			t.Shed++
+		}
 		if throttled {
 			t.Throttled++
 		} else if err != nil {
@@ -161,6 +165,13 @@ func isOverload(err error) bool {
 	}
 	return status == http.StatusServiceUnavailable || status == http.StatusGatewayTimeout ||
 		slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
+}
+
+// isShed reports whether err is an overloaded relay's refusal of typing or presence. op is the operation's name.
+func isShed(op string, err error) bool {
+	rejected, ok := errors.AsType[*client.RejectedError](err)
+	return ok && strings.HasSuffix(rejected.Message, "overloaded, try again later") &&
+		(strings.HasSuffix(op, "typing") || strings.HasSuffix(op, "presence"))
 }
 
 var overloadMessage = regexp.MustCompile(`^error: .*(try again|timed out|too slowly|lagged)`)

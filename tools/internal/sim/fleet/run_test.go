@@ -384,3 +384,13 @@ func TestRun_AgentsWorkInTurns(t *testing.T) {
 	require.InEpsilon(t, 60, ops["presence"].Count, 0.5)
 	require.EqualValues(t, 3, ops["subscribe_eose"].Count)
 }
+
+func TestRun_CountsOnlyTypingAndPresenceAsShed(t *testing.T) {
+	relay := on("EVENT", reaction{reject: "error: overloaded, try again later"})
+	ops := relay.run(t, brief, lenient, "human.messages_per_hour = 36000\nhuman.typing_per_hour = 36000").Total().Ops
+	require.Positive(t, ops["typing"].Shed)
+	require.Equal(t, ops["typing"].Shed, ops["typing"].Throttled)
+	require.Zero(t, ops["typing"].Errors)
+	require.Positive(t, ops["message"].Errors)
+	require.Zero(t, ops["message"].Shed)
+}

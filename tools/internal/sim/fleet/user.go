@@ -49,7 +49,7 @@ type user struct {
 	speed    float64
 	// displaced is set from Fleet.Displace until the user has recovered.
 	displaced atomic.Bool
-	// failures counts the reads that failed or were throttled.
+	// failures counts the reads that failed or were throttled, except for presence polls that were shed.
 	failures atomic.Int64
 	// The cooldowns are nil unless the user has the desktop app.
 	socketCooldown, httpCooldown *cooldown
@@ -105,11 +105,11 @@ func (u *user) record(op string, latency time.Duration, err error) {
 
 // try measures a read that is abandoned when ctx ends.
 func (u *user) try(ctx context.Context, op string, due time.Time, timeout time.Duration, do action) error {
-	return u.countFailure(u.run.recorder.measure(ctx, u.opName(op), due, timeout, do))
+	return u.countFailure(op, u.run.recorder.measure(ctx, u.opName(op), due, timeout, do))
 }
 
-func (u *user) countFailure(err error) error {
-	if err != nil && !errors.Is(err, errAbandoned) {
+func (u *user) countFailure(op string, err error) error {
+	if err != nil && !errors.Is(err, errAbandoned) && !isShed(op, err) {
 		u.failures.Add(1)
 	}
 	return err
@@ -242,11 +242,14 @@ func (u *user) setSocket(s *socket) {
 	}
 }
 
-func (u *user) isOnline() bool {
+// currentSocket returns nil while the user is disconnected.
+func (u *user) currentSocket() *socket {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	return u.socket != nil
+	return u.socket
 }
+
+func (u *user) isOnline() bool { return u.currentSocket() != nil }
 
 // publish sends an event over the WebSocket. Time spent waiting for a connection counts as latency.
 func (u *user) publish(ctx context.Context, op string, due time.Time, event *nostr.Event) error {

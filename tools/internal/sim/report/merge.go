@@ -82,6 +82,7 @@ func (o Ops) add(other Ops) {
 			op.Count += sum.Count
 			op.Errors += sum.Errors
 			op.Overloaded += sum.Overloaded
+			op.Shed += sum.Shed
 			op.Throttled += sum.Throttled
 			op.Pending += sum.Pending
 			op.SetLatencies(expand(op.Histogram, sum.Histogram))

@@ -97,6 +97,8 @@ type Op struct {
 	Histogram Histogram `json:"histogram,omitempty"`
 	// Overloaded counts the Errors that a slow but correct relay can cause.
 	Overloaded int64 `json:"overloaded,omitempty"`
+	// Shed counts the Throttled ones that are an overloaded relay's refusals of typing or presence.
+	Shed int64 `json:"shed,omitempty"`
 }
 
 // Histogram holds the nonempty bars of a histogram of microseconds. In JSON, it has HdrHistogram's

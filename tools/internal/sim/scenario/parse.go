@@ -166,8 +166,8 @@ func (p *parser) checkSchedule(s *Scenario) {
 	p.require(pop.WideFraction == 0 || s.Shape.WideChannels > 0,
 		"population.wide_member_fraction", "requires shape.wide_channels")
 	p.require(pop.Humans+pop.Agents+s.HotThread.Authors > 0, "population", "needs humans, agents or hot_thread.authors")
-	p.require(slices.Contains([]string{ModeCurrent, ModeLegacy}, s.Desktop.Mode),
-		"desktop.mode", "must be %q or %q", ModeCurrent, ModeLegacy)
+	p.require(slices.Contains([]string{ModeCurrent, ModeLegacy, ModeRecorded}, s.Desktop.Mode),
+		"desktop.mode", "must be %q, %q or %q", ModeCurrent, ModeLegacy, ModeRecorded)
 	p.require(s.Web.Fraction+s.Desktop.Fraction <= 1+1e-9, "web.fraction", "and desktop.fraction add up to more than 1")
 	p.require(s.Desktop.Renewal == 0 || s.Desktop.Renewal >= 1, "desktop.renewal_secs", "must be 0 or at least 1")
 	p.require(s.Human.MeanSession == 0 || s.Human.MeanSession >= 1, "human.mean_session_secs", "must be 0 or at least 1")

@@ -111,6 +111,8 @@ type Turn struct {
 const (
 	ModeCurrent = "current"
 	ModeLegacy  = "legacy"
+	// ModeRecorded replays the requests of the real app, as of Buzz's commit 040b203.
+	ModeRecorded = "recorded"
 )
 
 // Desktop describes the humans that behave like the Buzz desktop app.
