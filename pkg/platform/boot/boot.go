@@ -21,8 +21,10 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"os"
 	"os/signal"
 	"path/filepath"
+	"runtime/debug"
 	"syscall"
 	"time"
 
@@ -49,6 +51,8 @@ type Config struct {
 	// QuietFailure makes Serve return a fatal error without logging it, so that an interactive program
 	// can print it as plain text.
 	QuietFailure bool `kong:"-"`
+	// GCPercent, if not 0, replaces Go's default for the variable GOGC.
+	GCPercent int `kong:"-"`
 }
 
 // Validate reports values that are out of range.
@@ -129,6 +133,9 @@ func Serve(ctx context.Context, name string, cfg Config, loaded *config.Loaded, 
 	if _, err := memlimit.Set(memlimit.WithLogger(slog.New(slog.DiscardHandler))); err != nil {
 		tel.Log.LogAttrs(ctx, slog.LevelWarn, "failed to set memory limit", slog.Any("error", err))
 	}
+	if cfg.GCPercent != 0 && os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(cfg.GCPercent)
+	}
 
 	proc, server, err := newProcess(name, cfg, tel, loaded)
 	if err != nil {
@@ -187,8 +194,9 @@ func newProcess(
 	if err != nil {
 		return nil, nil, fmt.Errorf("measure utilization: %w", err)
 	}
+	changed := changedSettings(loaded) // now, so that the parser's model of all commands can be freed
 	server := admin.NewServer(cfg.Admin, admin.Deps{
-		Log: tel.Log, Health: health, Metrics: tel.Handler(), Status: func() any { return changedSettings(loaded) },
+		Log: tel.Log, Health: health, Metrics: tel.Handler(), Status: func() any { return changed },
 	})
 	return &Process{
 		Name: name, Log: health.Logger(), Health: health, Telemetry: tel, AdminAddr: server.Addr,

@@ -23,6 +23,10 @@ type Config struct {
 // natsMemory is the minimum memory limit of the embedded NATS server, which holds presence.
 const natsMemory = 512 << 20
 
+// gcPercent trades a little CPU time for memory. The all-in-one usually shares a small machine with its
+// database, and has no container limit from which Go could tell that memory is scarce.
+const gcPercent = 50
+
 // autoAdmin is a value of admin.listen that selects the default port if it is free, and any free
 // port otherwise.
 const autoAdmin = "auto"
@@ -35,8 +39,10 @@ func DefaultConfig() Config {
 	c.Process.Admin.Listen = autoAdmin
 	c.Process.Drain.Timeout = 4 * time.Second
 	c.Process.StartTimeout = 5 * time.Minute // allows for Postgres crash recovery
-	// Stay below postgres.max-conns, so that queries wait in the gateway's fair queue instead of the
-	// pool's FIFO queue.
+	// Each connection costs up to 15 MB on this machine. With fewer, one person's queries could hold nearly
+	// all of search's.
+	c.Postgres.MaxConns = 8
+	// Stay within postgres.max-conns, so that most queries wait in the gateway's queue, which is fair by person.
 	c.Services.Gateway.MaxQueries = 8
 	return c
 }

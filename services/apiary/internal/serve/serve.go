@@ -51,7 +51,10 @@ func Run(ctx context.Context, cfg Config, cmd command.Env) (err error) {
 		return err
 	}
 	cfg.Process.QuietFailure = true
-	return boot.Serve(ctx, "apiary", cfg.Process, cmd.Loaded, cmd.Err,
+	cfg.Process.GCPercent = gcPercent
+	loaded := cmd.Loaded
+	cmd.Loaded = nil // the process keeps cmd, and must not keep the parser's model of all commands
+	return boot.Serve(ctx, "apiary", cfg.Process, loaded, cmd.Err,
 		func(env *boot.Process) (_ lifecycle.Service, err error) {
 			if p, err = newProcess(cfg, dir, env, cmd); err == nil {
 				p.declared = declared

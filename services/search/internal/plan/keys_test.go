@@ -26,12 +26,12 @@ func TestShapes_KeepTheirKeys(t *testing.T) {
 	}
 	t.Parallel()
 	var list []*stmt.Declaration
-	for s, st := range statements() {
+	for s := range shapes {
 		// Tags and Audience only add checks of a candidate.
 		if s.Driver == DriverText || s.Tags || !s.Audience {
 			continue
 		}
-		d := &stmt.Declaration{Source: s.String(), SQL: st.sql, Uses: driverIndexes[s.Driver]}
+		d := &stmt.Declaration{Source: s.String(), SQL: statementOf(s).sql, Uses: driverIndexes[s.Driver]}
 		if s.ByKind {
 			d.Uses = []string{"events_channel_kind"}
 		}

@@ -134,14 +134,8 @@ type statement struct {
 	params []string
 }
 
-// statements returns the read-only map of all statements, building it on first use.
-var statements = sync.OnceValue(func() map[Shape]statement {
-	t := make(map[Shape]statement)
-	for s := range shapes {
-		t[s] = numberParams(render(s))
-	}
-	return t
-})
+// statements caches the statement of each Shape that has been used. All of them together would take 8 MB.
+var statements sync.Map
 
 // shapes yields every reachable shape. It enumerates field combinations as the bits of a number.
 func shapes(yield func(Shape) bool) {
@@ -197,13 +191,19 @@ func possible(s Shape) bool {
 	}
 }
 
-func statementOf(s Shape) statement { return statements()[s] }
+func statementOf(s Shape) statement {
+	st, ok := statements.Load(s)
+	if !ok {
+		st, _ = statements.LoadOrStore(s, numberParams(render(s)))
+	}
+	return st.(statement)
+}
 
 // All returns every statement, keyed by shape name. It is used by tests.
 func All() map[string]string {
 	all := make(map[string]string)
-	for s, st := range statements() {
-		all[s.String()] = st.sql
+	for s := range shapes {
+		all[s.String()] = statementOf(s).sql
 	}
 	for s, st := range probes {
 		all["probe."+s.String()] = st.sql
