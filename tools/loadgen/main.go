@@ -150,7 +150,8 @@ func (c *teardownCmd) Run(ctx context.Context, std streams) error {
 type runCmd struct {
 	targetFlags
 	outputFlags
-	Shard scenario.Shard `default:"0/1" placeholder:"I/N" help:"Run only the clients whose index modulo N is I."`
+	Shard   scenario.Shard `default:"0/1" placeholder:"I/N" help:"Run only the clients whose index modulo N is I."`
+	Process map[string]int `placeholder:"NAME=PID" help:"Report the CPU time and memory (PSS) of a process on this machine, with its descendants. Can be repeated."`
 }
 
 func (c *runCmd) Run(ctx context.Context, std streams) error {
@@ -163,6 +164,9 @@ func (c *runCmd) Run(ctx context.Context, std streams) error {
 		for name, url := range s.Target.Metrics {
 			processes[name] = usage.Metrics(url)
 		}
+	}
+	for name, pid := range c.Process {
+		processes[name] = usage.ProcessTree(pid)
 	}
 	return c.runAndReport(ctx, s, fleet.Options{Shard: c.Shard, Processes: processes}, std)
 }

@@ -76,28 +76,50 @@ func Process(pid int) Source {
 	}
 }
 
-// ProcessTree is like Process but includes child processes. It counts their shared memory once if
+// ProcessTree is like Process but includes all descendants. It counts their shared memory once (PSS) if
 // it has permission to read their memory maps, and otherwise omits it.
 func ProcessTree(pid int) Source {
 	return func(ctx context.Context) (u report.Usage, cpuSeconds float64, err error) {
 		all, err := procfs.AllProcs()
+		if err != nil {
+			return u, 0, err
+		}
+		children := map[int][]int{}
 		for _, p := range all {
 			if ctx.Err() != nil { // on an overloaded machine, the scan can outlast several samples
 				return u, 0, ctx.Err()
 			}
-			stat, err := p.Stat()
-			if err != nil || stat.PID != pid && stat.PPID != pid {
-				continue
-			}
-			cpuSeconds += stat.CPUTime() + float64(stat.CUTime+stat.CSTime)/ticksPerSecond
-			if memory, err := p.ProcSMapsRollup(); err == nil {
-				u.MemoryMiB += float64(memory.Pss) / mib
-			} else if status, err := p.NewStatus(); err == nil {
-				u.MemoryMiB += float64(status.RssAnon) / mib
+			if stat, err := p.Stat(); err == nil {
+				children[stat.PPID] = append(children[stat.PPID], stat.PID)
 			}
 		}
-		return u, cpuSeconds, err
+		tree := []int{pid}
+		for i := 0; i < len(tree); i++ {
+			tree = append(tree, children[tree[i]]...)
+			memoryMiB, seconds, err := readProcess(tree[i])
+			if err != nil && i == 0 { // a descendant may just have exited
+				return u, 0, err
+			}
+			u.MemoryMiB += memoryMiB
+			cpuSeconds += seconds
+		}
+		return u, cpuSeconds, nil
 	}
+}
+
+// readProcess returns a process's share of memory, and its CPU time with that of its exited children.
+func readProcess(pid int) (memoryMiB, cpuSeconds float64, err error) {
+	p, err := procfs.NewProc(pid)
+	if err != nil {
+		return 0, 0, err
+	}
+	stat, err := p.Stat()
+	if memory, err := p.ProcSMapsRollup(); err == nil {
+		memoryMiB = float64(memory.Pss) / mib
+	} else if status, err := p.NewStatus(); err == nil {
+		memoryMiB = float64(status.RssAnon) / mib
+	}
+	return memoryMiB, stat.CPUTime() + float64(stat.CUTime+stat.CSTime)/ticksPerSecond, err
 }
 
 // sqlTableSizes leaves out the tables of up to 128 KiB, most of which are empty.
