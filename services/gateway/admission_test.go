@@ -29,7 +29,10 @@ func forged() bool  { return false }
 
 func newGate(t *testing.T, b bus.Broadcaster, connected func(tenant.ID, nostr.PubKey) bool) *admission.Gate {
 	t.Helper()
-	g, err := admission.New(b, connected, noop.Meter{})
+	g, err := admission.New(admission.Config{
+		MaxWait: 100 * time.Millisecond, Bus: b, Connected: connected,
+		Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{},
+	})
 	require.NoError(t, err)
 	return g
 }
@@ -153,7 +156,7 @@ func TestLogin_DoesNotStayAheadOfNewcomersAfterARefusal(t *testing.T) {
 		require.Error(t, err)
 		go g.Login(t.Context(), gateClient(1, 1, 1), genuine)
 		time.AfterFunc(3*time.Second, func() {
-			for range 256 { // one turn
+			for range 256 { // one admission
 				g.Busy(gateClient(1, 1000, 1000))()
 			}
 		})
@@ -237,7 +240,7 @@ func TestLogin_TakesNothingFromTheOwnerOfAClaimedKey(t *testing.T) {
 			go g.Login(t.Context(), gateClient(1, address, 1), forged)
 		}
 		synctest.Wait()
-		require.Equal(t, 3, g.Waiting(), "logins must not share a place in the line")
+		require.Equal(t, 3, g.Waiting(), "logins must not share a place in the login queue")
 	})
 }
 
@@ -278,7 +281,7 @@ func TestRead_AdmitsAUserWithASocketOnAnotherGateway(t *testing.T) {
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
 	for _, g := range []*admission.Gate{here, newGate(t, b, everybody)} {
-		running.Go(func() { g.Run(t.Context(), slog.New(slog.DiscardHandler)) })
+		running.Go(func() { g.Run(t.Context()) })
 	}
 	saturate(here)
 	require.Eventually(t, func() bool { // until both gates have subscribed

@@ -128,6 +128,8 @@ type Config struct {
 	ResumeTimeout time.Duration `default:"30s" group:"internal"`
 	// RPCTimeout is the maximum time to wait for one response from another service.
 	RPCTimeout time.Duration `default:"10s" group:"internal"`
+	// OverloadWait is the longest wait of a request that is not a sign of overload.
+	OverloadWait time.Duration `default:"100ms" group:"internal"`
 	// SendQueueFrames is the maximum number of events queued for one connection.
 	SendQueueFrames int `default:"1000" group:"internal"`
 	// SendQueueSize is the maximum size of the events queued for one connection.
@@ -284,11 +286,11 @@ func (c *Config) presence(id string) presence.Config {
 	}
 }
 
-func (c *Config) submit(id string) submit.Config {
+func (c *Config) submit(id string, observeWait rpc.WaitObserver) submit.Config {
 	return submit.Config{
 		Gateway:  id,
 		Deadline: c.SubmitTimeout, ConnectTimeout: c.SubmitWait, BatchEvents: batchEvents, BatchBytes: rpc.BatchBytes,
-		Window: submitWindow, CommunityWindow: communityWindow,
+		Window: submitWindow, CommunityWindow: communityWindow, ObserveWait: observeWait,
 	}
 }
 

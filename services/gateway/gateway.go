@@ -152,7 +152,6 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		cfg:      cfg, log: deps.Log, metrics: m,
 		search: searchv1.NewSearchServiceClient(deps.Search),
 		conns:  hub.NewConns(),
-		submit: submit.New(cfg.submit(id), deps.Ingest, log, m),
 		roster: presence.New(cfg.presence(id), presenceClient, log),
 		live:   live.New(cfg.live(deps.Replicas), deps.Fanout, log, m),
 
@@ -164,9 +163,13 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	}
 	s.usage = usage.New(id, cfg.quotas())
 	s.gateways = deps.Gateways
-	if s.gate, err = admission.New(deps.Gateways, s.roster.Connected, deps.Meter); err != nil {
+	s.gate, err = admission.New(admission.Config{
+		MaxWait: cfg.OverloadWait, Bus: deps.Gateways, Connected: s.roster.Connected, Log: deps.Log, Meter: deps.Meter,
+	})
+	if err != nil {
 		return nil, fmt.Errorf("create admission gate: %w", err)
 	}
+	s.submit = submit.New(cfg.submit(id, s.gate.ObserveWait), deps.Ingest, log, m)
 	if deps.Replicas != nil {
 		deps.Replicas.Load = s.load
 	}
@@ -185,8 +188,8 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	})
 	queries := query.New(cfg.query(), query.Deps{
 		Metrics: m, Search: s.search, Presence: presenceClient, Overlays: ingestv1.NewOverlayServiceClient(deps.Ingest),
-		Queries: querymux.NewClient(deps.Search), Timelines: searchv1.NewTimelineServiceClient(deps.Search),
-		Observe: s.gate.Observe,
+		Queries: querymux.NewClient(deps.Search, s.gate.ObserveWait), ObserveWait: s.gate.ObserveWait,
+		Timelines: searchv1.NewTimelineServiceClient(deps.Search),
 	})
 	publisher := submit.NewPublisher(s.submit, pendingBytes, deps.Tracer, m)
 	s.sessions = session.NewServer(cfg.session(), session.Deps{
@@ -311,7 +314,7 @@ func (s *Service) Serve(ctx context.Context, listener net.Listener, ready func()
 	background.Go(func() { s.live.Run(backgroundCtx) })
 	background.Go(func() { s.usage.Run(backgroundCtx, s.gateways, s.log) })
 	background.Go(func() { s.rebalance(backgroundCtx) })
-	background.Go(func() { s.gate.Run(backgroundCtx, s.log) })
+	background.Go(func() { s.gate.Run(backgroundCtx) })
 	background.Go(func() { s.roster.Run(backgroundCtx) })
 	background.Go(func() { s.roster.Follow(backgroundCtx, s.gateways) })
 	background.Go(func() { s.replays.Run(backgroundCtx) })

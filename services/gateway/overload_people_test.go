@@ -130,7 +130,7 @@ func TestAdmission_WaitsForASlowFanoutButNotForAnAbsentOne(t *testing.T) {
 	}
 }
 
-// A stranger's requests wait for their access checks. The colleague's check must wait too, but gets its turn.
+// A stranger's requests wait for their access checks. The colleague's check must not wait behind all of them.
 func TestAdmission_CountsTheUnknownKeysOfAnAddressOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

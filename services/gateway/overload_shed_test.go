@@ -1,385 +1,213 @@
 package gateway_test
 
 import (
-	"encoding/base64"
 	"fmt"
+	"math/rand/v2"
 	"net/http"
+	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/platform/rpc"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
-	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
-	"github.com/apiary-relay/apiary/services/gateway/internal/admission"
+	"github.com/apiary-relay/apiary/services/gateway"
 	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
-const (
-	slow = 500 * time.Millisecond
-	fast = 5 * time.Millisecond
-	// settleTime is longer than an app's start is exempt from shedding.
-	settleTime = time.Minute
-)
+const shedMessage = "error: overloaded, try again later"
 
-// observe reports a delay for each of the people from..to-1 of a community.
-func observe(g *admission.Gate, community, from, to int, delay time.Duration) {
-	for i := from; i < to; i++ {
-		g.Observe(tenant.ID(community), gateClient(community, 0, i).Key, delay)
-	}
+// setQueryWait makes each query wait in search, after a first one that shows the gateway the idle relay.
+func setQueryWait(gw *gatewaytest.Harness, wait func() time.Duration) {
+	gw.Post("first", "/query", `[{"kinds":[1]}]`)
+	gw.Search.WithLock(func() { gw.Search.QueryWait = wait })
 }
 
-// forSeconds calls report once in each of n seconds.
-func forSeconds(n int, report func()) {
-	for range n {
-		report()
-		<-time.After(time.Second)
+// overload makes gw overloaded for the next ten seconds.
+func overload(gw *gatewaytest.Harness) {
+	setQueryWait(gw, func() time.Duration { return time.Second })
+	reader := gw.Login(gatewaytest.OpenHost, "reader")
+	for i := range 6 {
+		reader.Send(fmt.Sprintf(`["REQ","%d",{"search":"honey"}]`, i))
+		<-time.After(time.Second / 2)
 	}
+	gw.Search.WithLock(func() { gw.Search.QueryWait = nil })
+	<-time.After(time.Second)
 }
 
-// shedWork returns the kinds of work that a community may currently lose.
-func shedWork(g *admission.Gate, community tenant.ID) (list []admission.Work) {
-	for _, w := range []admission.Work{admission.Typing, admission.PresencePoll, admission.Refresh} {
-		if g.MayShed(community, w) {
-			list = append(list, w)
-		}
-	}
-	return list
-}
-
-func TestShedding_GivesUpWorkInOrderAndRestoresIt(t *testing.T) {
+// Without enough CPU time, some requests are still lucky, and too few may be in flight to fill the slots.
+func TestOverload_ShedsForAsLongAsTheClusterIsStarved(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := newGate(t, nil, everybody)
-		all := []admission.Work{admission.Typing, admission.PresencePoll, admission.Refresh}
-		for _, want := range [][]admission.Work{nil, all[:1], all[:2], all} {
-			forSeconds(1, func() { observe(g, 1, 0, 10, 200*time.Millisecond) })
-			require.Equal(t, want, shedWork(g, 1))
-		}
-		forSeconds(10, func() { observe(g, 1, 0, 10, slow) })
-		require.True(t, g.Sheds(gateClient(1, 1, 1).User, admission.Refresh))
-		require.True(t, g.Saturated(), "other gateways must not move connections here")
-		forSeconds(12, func() { observe(g, 1, 0, 10, fast) })
-		require.Equal(t, all[:2], shedWork(g, 1))
-		<-time.After(9 * time.Second)
-		require.Empty(t, shedWork(g, 1))
+		o := newOffice(t, 5*time.Millisecond)
+		random := rand.New(rand.NewPCG(1, 2))
+		setQueryWait(o.Harness, func() time.Duration {
+			if random.IntN(3) == 0 {
+				return 0
+			}
+			return time.Duration(random.Int64N(int64(time.Second)))
+		})
+		stop := o.read(o.people(gatewaytest.OpenHost, 20), 10)
+		defer stop()
+		<-time.After(5 * time.Second)
+		require.Equal(t, 120, o.refusals(120), "a long overload must not become the norm")
+
+		o.Search.WithLock(func() { o.Search.QueryWait = nil })
+		require.InDelta(t, 10, o.refusals(12), 2)
+		require.Zero(t, o.refusals(5))
 	})
 }
 
-func TestShedding_NeedsAMajorityOfConnectedPeople(t *testing.T) {
+// A costly query's wait is reported with its response, long after the wait has ended.
+func TestOverload_JoinsOnlyWaitsThatOverlap(t *testing.T) {
 	t.Parallel()
-	for name, tt := range map[string]struct {
-		report func(*testing.T, *admission.Gate)
-		sheds  bool // in community 1
-	}{
-		"most people are late": {sheds: true, report: func(_ *testing.T, g *admission.Gate) {
-			observe(g, 1, 0, 6, slow)
-			observe(g, 1, 6, 10, fast)
-		}},
-		"half of the people are late": {report: func(_ *testing.T, g *admission.Gate) {
-			observe(g, 1, 0, 5, slow)
-			observe(g, 1, 5, 10, fast)
-		}},
-		"two people are late a thousand times": {report: func(_ *testing.T, g *admission.Gate) {
-			for range 1000 {
-				observe(g, 1, 0, 2, slow)
-			}
-		}},
-		"everybody also has a fast call": {report: func(_ *testing.T, g *admission.Gate) {
-			observe(g, 1, 0, 10, fast)
-			observe(g, 1, 0, 10, slow)
-		}},
-		"a large other community is late": {report: func(_ *testing.T, g *admission.Gate) {
-			observe(g, 2, 0, 1000, slow)
-		}},
-		"most small communities are late": {sheds: true, report: func(_ *testing.T, g *admission.Gate) {
-			for community := 2; community < 10; community++ {
-				observe(g, community, 0, 1, slow)
-			}
-		}},
-		"starting apps make most calls": {report: func(t *testing.T, g *admission.Gate) {
-			t.Helper()
-			observe(g, 1, 0, 10, slow)
-			for i := 10; i < 15; i++ {
-				g.LoggedIn(t.Context(), gateClient(1, 0, i).User)
-			}
-			for range 5 {
-				observe(g, 1, 10, 15, slow)
-			}
-		}},
-		"one person keeps starting": {sheds: true, report: func(t *testing.T, g *admission.Gate) {
-			t.Helper()
-			observe(g, 1, 0, 10, slow)
-			g.LoggedIn(t.Context(), gateClient(1, 0, 10).User)
-			for range 1000 {
-				observe(g, 1, 10, 11, slow)
-			}
-		}},
-	} {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGate(t, nil, nobody)
+		const wait = 900 * time.Millisecond
+		first := time.Now()
+		for range 4 {
+			<-time.After(time.Second)
+			g.ObserveWait(t.Context(), time.Now().Add(-wait), wait)
+		}
+		g.ObserveWait(t.Context(), first, wait)
+		require.False(t, g.Overloaded())
+		g.ObserveWait(t.Context(), first, time.Since(first))
+		require.True(t, g.Overloaded())
+		require.True(t, g.Saturated(), "other gateways must not move connections here")
+	})
+}
+
+func TestOverload_EndsWithoutFurtherRequests(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		o := newOffice(t, 0)
+		overload(o.Harness)
+		require.Equal(t, 9, o.refusals(9))
+		<-time.After(time.Second)
+		require.Zero(t, o.refusals(1))
+	})
+}
+
+func TestOverload_CountsTheWaitForIngestButNotItsCommits(t *testing.T) {
+	t.Parallel()
+	for name, isWork := range map[string]bool{"waiting to be verified": false, "committing": true} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				g := newGate(t, nil, everybody)
-				forSeconds(10, func() { tt.report(t, g) })
-				require.Equal(t, tt.sheds, g.Sheds(gateClient(1, 0, 1).User, admission.Typing))
+				o := newOffice(t, 0)
+				bob := o.Login(gatewaytest.OpenHost, "bob")
+				o.Ingests[0].OnSubmit(func(*ingestv1.Submission) *ingestv1.Verdict {
+					return &ingestv1.Verdict{WorkNanos: rpc.WorkNanos(0)}
+				})
+				require.True(t, publishKind(t, bob, "bob", nostr.KindChat).OK)
+				// Each verdict comes just after the next event has been sent.
+				const interval, delay = 300 * time.Millisecond, 310 * time.Millisecond
+				due := time.Now().Add(delay - interval)
+				o.Ingests[0].OnSubmit(func(*ingestv1.Submission) *ingestv1.Verdict {
+					due = due.Add(interval)
+					lifecycle.Sleep(t.Context(), time.Until(due))
+					if isWork {
+						return &ingestv1.Verdict{WorkNanos: rpc.WorkNanos(delay)}
+					}
+					return &ingestv1.Verdict{WorkNanos: rpc.WorkNanos(0)}
+				})
+				for i := range 10 {
+					bob.Publish(nostrtest.Event(t, "bob", nostrtest.Content(strconv.Itoa(i))))
+					<-time.After(interval)
+				}
+				require.Equal(t, isWork, o.refusals(1) == 0)
 			})
 		})
 	}
 }
 
-func TestShedding_SlowsLoginsLast(t *testing.T) {
+// A client that reads its results slowly holds a slot, while search has nothing to do.
+func TestOverload_IgnoresSlotsThatSlowClientsHold(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := newGate(t, nil, nobody)
-		for i := range 10 {
-			g.Busy(gateClient(1, i, i))
-			g.Busy(gateClient(2, i, i))
+		o := newOffice(t, 0, gatewaytest.WithConfig(func(c *gateway.Config) {
+			c.SendQueueFrames = 2
+			c.HistoryBufferSize = 1
+		}))
+		large := gatewaytest.Envelope(t, "", nostrtest.Content(strings.Repeat("x", 60_000)))
+		o.SetHistory(gatewaytest.Position(0), slices.Repeat([]*commonv1.Envelope{large}, 16)...)
+		var slow []*client.Conn
+		for i := range 5 * officeSlots {
+			conn, err := o.LoginWithBuffer(t.Context(), strconv.Itoa(i), 0)
+			require.NoError(t, err)
+			slow = append(slow, conn)
 		}
-		login := func(community, key int) error {
-			done, err := g.Login(t.Context(), gateClient(community, 100, key), genuine)
-			if err == nil {
-				done()
-			}
-			return err
+		for _, conn := range slow {
+			require.NoError(t, conn.Write(t.Context(), []byte(`["REQ","s",{"kinds":[1]}]`)))
 		}
-		forSeconds(2, func() { observe(g, 1, 0, 10, slow) })
-		require.True(t, g.MayShed(1, admission.PresencePoll))
-		require.NoError(t, login(1, 100))
-		forSeconds(2, func() { observe(g, 1, 0, 10, slow) })
-		require.NoError(t, login(2, 101))
-		require.Error(t, login(1, 102))
+		require.Zero(t, o.refusals(3))
+		require.Less(t, len(o.Search.Queries()), len(slow), "some queries must still wait for a slot")
+		require.Zero(t, o.refusals(3))
 	})
-}
-
-// strained returns a gateway that sheds everything it can for the next seconds, and alice's connection. act must
-// make one slow request on a connection.
-func strained(t *testing.T, act func(*gatewaytest.Harness, *gatewaytest.Client, string)) (
-	*gatewaytest.Harness, *gatewaytest.Client,
-) {
-	t.Helper()
-	gw := gatewaytest.New(t)
-	alice := gw.Login(gatewaytest.OpenHost, "alice")
-	people := loginOthers(gw)
-	forSeconds(6, func() {
-		for name, c := range people {
-			act(gw, c, name)
-		}
-	})
-	return gw, alice
-}
-
-// loginOthers returns a quorum of people by name, once their start is over.
-func loginOthers(gw *gatewaytest.Harness) map[string]*gatewaytest.Client {
-	people := map[string]*gatewaytest.Client{}
-	for _, name := range []string{"bob", "carol", "dave"} {
-		people[name] = gw.Login(gatewaytest.OpenHost, name)
-	}
-	<-time.After(settleTime)
-	return people
-}
-
-func slowQuery(t *testing.T) func(*searchv1.QueryRequest, func(*searchv1.QueryResponse) error) error {
-	t.Helper()
-	return func(_ *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
-		lifecycle.Sleep(t.Context(), slow)
-		return send(&searchv1.QueryResponse{Position: gatewaytest.Position(0)})
-	}
-}
-
-func strainedByReads(t *testing.T) (*gatewaytest.Harness, *gatewaytest.Client) {
-	t.Helper()
-	gw, alice := strained(t, func(gw *gatewaytest.Harness, c *gatewaytest.Client, _ string) {
-		gw.Search.WithLock(func() { gw.Search.OnQuery = slowQuery(t) })
-		c.Send(`["REQ","s",{"kinds":[1]}]`)
-	})
-	gw.SetHistory(gatewaytest.Position(0))
-	return gw, alice
-}
-
-func publishKind(t *testing.T, c *gatewaytest.Client, name string, k nostr.Kind) wire.RelayFrame {
-	t.Helper()
-	c.Publish(nostrtest.Event(t, name, nostrtest.Kind(k), nostrtest.CreatedAt(time.Now().Unix())))
-	return c.Expect(wire.LabelOK)
 }
 
 // A refusal must not be a rate limit, after which Buzz's apps would also hold back messages.
-func TestShedding_RefusesOnlyTypingAndPollsOnASocket(t *testing.T) {
+func TestOverload_RefusesOnlyTypingOnASocket(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		gw, alice := strainedByReads(t)
+		gw := gatewaytest.New(t)
+		overload(gw)
+		alice := gw.Login(gatewaytest.OpenHost, "alice")
 		refusal := publishKind(t, alice, "alice", nostr.KindTyping)
 		require.False(t, refusal.OK)
-		require.Equal(t, "error: overloaded, try again later", refusal.Message)
+		require.Equal(t, shedMessage, refusal.Message)
 		require.Empty(t, gw.Ingests[0].Received())
 		for _, k := range []nostr.Kind{nostr.KindChat, nostr.KindPresence, nostr.KindDeletion} {
 			require.True(t, publishKind(t, alice, "alice", k).OK, k)
 		}
-		alice.Send(`["REQ","probe",{"kinds":[1],"limit":0}]`)
-		alice.ExpectEOSE("probe")
-		const poll = `["REQ","poll:1",{"kinds":[1]}]`
-		alice.Send(poll)
-		require.Equal(t, refusal.Message, alice.Expect(wire.LabelClosed).Message)
-		<-time.After(settleTime)
-		alice.Send(poll)
-		alice.ExpectEOSE("poll:1")
-		require.True(t, publishKind(t, alice, "alice", nostr.KindTyping).OK)
-	})
-}
-
-func TestShedding_KeepsOnlyPeriodicCursors(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		gw := gatewaytest.New(t)
-		people := loginOthers(gw)
-		alice := gw.Login(gatewaytest.OpenHost, "alice")
-		startResumable(t, gw, alice)
-		gw.Search.WithLock(func() { gw.Search.OnQuery = slowQuery(t) })
-		strain := func() {
-			for _, c := range people {
-				c.Send(`["REQ","s",{"kinds":[1]}]`)
-			}
+		for _, id := range []string{"live", "twin", "poll:1"} {
+			start := time.Now()
+			alice.Send(`["REQ","` + id + `",{"kinds":[9],"#h":["general"],"limit":0}]`)
+			alice.ExpectEOSE(id)
+			require.Zero(t, time.Since(start))
 		}
-		forSeconds(6, strain)
-		gw.Fanouts[0].Publish(15, gatewaytest.Envelope(t, ""))
-		alice.ExpectEvent("s")
-		forSeconds(3, strain)
-		require.Empty(t, alice.Frames)
-
-		forSeconds(60, strain)
-		require.Len(t, alice.Frames, 2, "the web app reconnects after 75 seconds of silence")
-		alice.Expect(wire.LabelCursor)
 	})
 }
 
-func TestShedding_RefusesAHeartbeatButNoChangeOfStatus(t *testing.T) {
+func TestOverload_RefusesAHeartbeatButNoChangeOfStatus(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		u := newOnlineUser(t)
-		people := loginOthers(u.gw)
-		u.gw.Search.WithLock(func() { u.gw.Search.OnQuery = slowQuery(t) })
-		forSeconds(6, func() {
-			for _, c := range people {
-				c.Send(`["REQ","s",{"kinds":[1]}]`)
-			}
-		})
+		elapse(time.Minute)
+		overload(u.gw)
 		u.client.Publish(u.heartbeat("alice"))
-		require.Equal(t, "error: overloaded, try again later", u.client.Expect(wire.LabelOK).Message)
+		require.Equal(t, shedMessage, u.client.Expect(wire.LabelOK).Message)
 		require.Equal(t, 1, u.submissions(u.heartbeat("alice", nostrtest.Content("away"))))
 	})
 }
 
-func TestShedding_PostponesTheReplacementOfASubscription(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		_, alice := strainedByReads(t)
-		waitFor := func(id, filter string) time.Duration {
-			start := time.Now()
-			alice.Send(`["REQ","` + id + `",` + filter + `]`)
-			alice.ExpectEOSE(id)
-			return time.Since(start)
-		}
-		const filter = `{"kinds":[9],"#h":["general"],"limit":0}`
-		require.Zero(t, waitFor("old", filter))
-		require.Zero(t, waitFor("old", filter), "the same ID leaves no other subscription")
-		require.Zero(t, waitFor("other", `{"kinds":[9],"#h":["random"],"limit":0}`))
-		require.Zero(t, waitFor("stored", `{"kinds":[9],"#h":["general"],"limit":5}`))
-		alice.Send(`["CLOSE","stored"]`)
-
-		time.AfterFunc(time.Second, func() { alice.Send(`["CLOSE","old"]`) })
-		require.InDelta(t, 1, waitFor("new", filter).Seconds(), 0.3, "it is needed once the old one has ended")
-		require.Greater(t, waitFor("newer", `{"kinds":[9],"#h":["general"],"limit":0,"since":5}`), 2*time.Second)
-		require.Zero(t, waitFor("calm", filter))
-	})
-}
-
-func TestShedding_FollowsTheDelayOfMessages(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		n := 0
-		_, alice := strained(t, func(gw *gatewaytest.Harness, c *gatewaytest.Client, name string) {
-			// Each verdict follows at the next half second.
-			due := time.Now().Add(slow)
-			gw.Ingests[0].OnSubmit(func(*ingestv1.Submission) *ingestv1.Verdict {
-				lifecycle.Sleep(t.Context(), time.Until(due))
-				return &ingestv1.Verdict{}
-			})
-			n++
-			c.Publish(nostrtest.Event(t, name, nostrtest.Content(strconv.Itoa(n))))
-		})
-		require.False(t, publishKind(t, alice, "alice", nostr.KindTyping).OK)
-	})
-}
-
-func TestShedding_RefusesOnlyBackgroundQueries(t *testing.T) {
+func TestOverload_RefusesOnlyQueriesForPresence(t *testing.T) {
 	t.Parallel()
 	self := nostrtest.PubKey("alice")
-	roster := fmt.Sprintf(`[{"kinds":[39002],"#p":["%s"]}]`, self)
+	presence := fmt.Sprintf(`{"kinds":[20001],"authors":["%s"],"limit":1}`, self)
 	synctest.Test(t, func(t *testing.T) {
-		gw, _ := strainedByReads(t)
-		for _, body := range []string{
-			fmt.Sprintf(`[{"kinds":[20001],"authors":["%s"],"limit":1}]`, self),
-			roster,
-			fmt.Sprintf(`[{"kinds":[30078],"authors":["%s"],"#t":["read-state"]}]`, self),
-			`[{"kinds":[9],"#h":["a","b"],"since":1}]`,
+		gw := gatewaytest.New(t)
+		overload(gw)
+		status, response := gw.Post("alice", "/query", "["+presence+"]")
+		require.Equal(t, http.StatusServiceUnavailable, status)
+		require.JSONEq(t, `{"code":"unavailable","error":"overloaded, try again later"}`, response)
+		for _, filters := range []string{
+			presence + `,{"kinds":[0]}`,
+			fmt.Sprintf(`{"kinds":[39002],"#p":["%s"]}`, self),
+			fmt.Sprintf(`{"kinds":[30078],"authors":["%s"],"#t":["read-state"]}`, self),
+			`{"kinds":[9],"#h":["a","b"],"since":1}`,
 		} {
-			status, response := gw.Post("alice", "/query", body)
-			require.Equal(t, http.StatusServiceUnavailable, status, body)
-			require.JSONEq(t, `{"code":"unavailable","error":"overloaded, try again later"}`, response)
+			status, response := gw.Post("alice", "/query", "["+filters+"]")
+			require.Equal(t, http.StatusOK, status, "%s: %s", filters, response)
 		}
-		for _, body := range []string{
-			`[{"kinds":[9],"#h":["a"],"since":1}]`,
-			`[{"kinds":[9],"#h":["a","b"]}]`,
-			`[{"kinds":[9],"#h":["a","b"],"since":1,"search":"x"}]`,
-			`[{"kinds":[9],"#h":["a","b"],"since":1,"page":2}]`,
-			`[{"kinds":[9],"#h":["a","b"],"since":1},{"kinds":[0]}]`,
-			`[{"kinds":[39002],"#d":["a"]}]`,
-			fmt.Sprintf(`[{"kinds":[39002],"#p":["%s"]}]`, nostrtest.PubKey("bob")),
-		} {
-			status, response := gw.Post("alice", "/query", body)
-			require.Equal(t, http.StatusOK, status, "%s: %s", body, response)
-		}
-	})
-}
-
-func TestShedding_DoesNotRevealWhoIsOnline(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		gw, _ := strainedByReads(t)
-		for body, want := range map[string]int{
-			`[{"kinds":[20001],"limit":1}]`:            http.StatusServiceUnavailable,
-			`[{"kinds":[9],"#h":["a","b"],"since":1}]`: http.StatusUnauthorized,
-		} {
-			status, _ := gw.Post("alice", "/query", body)
-			require.Equal(t, http.StatusServiceUnavailable, status)
-			for _, name := range []string{"alice", "offline"} {
-				forged := nostrtest.Event(t, "mallory", nostrtest.Kind(nostr.KindHTTPAuth))
-				forged.PubKey = nostrtest.PubKey(name)
-				header := http.Header{"Authorization": {"Nostr " + base64.StdEncoding.EncodeToString(nostrtest.Raw(forged))}}
-				status, _, _ := gw.RequestWithBody(http.MethodPost, gatewaytest.OpenHost, "/query", header, body)
-				require.Equal(t, want, status, "%s: %s", name, body)
-			}
-		}
-	})
-}
-
-func TestShedding_SparesAnAppThatIsStarting(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		gw, _ := strainedByReads(t)
-		roster := func(name string) int {
-			status, _ := gw.Post(name, "/query", fmt.Sprintf(`[{"kinds":[39002],"#p":["%s"]}]`, nostrtest.PubKey(name)))
-			return status
-		}
-		require.Equal(t, http.StatusOK, roster("newcomer"), "the first read before a login")
-		require.Equal(t, http.StatusOK, roster("newcomer"), "the second one")
-		require.Equal(t, http.StatusServiceUnavailable, roster("alice"))
-		gw.Login(gatewaytest.OpenHost, "alice")
-		require.Equal(t, http.StatusOK, roster("alice"), "after a reconnect")
 	})
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
-// overloaded returns a gateway at which newcomers must wait, and a client that connected before that.
-func overloaded(t *testing.T) (*gatewaytest.Harness, *gatewaytest.Client) {
+// busyGateway returns a gateway at which newcomers must wait, and a client that connected before that.
+func busyGateway(t *testing.T) (*gatewaytest.Harness, *gatewaytest.Client) {
 	t.Helper()
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) {
 		c.MaxQueries = 32
@@ -41,18 +41,18 @@ func overloaded(t *testing.T) (*gatewaytest.Harness, *gatewaytest.Client) {
 	return gw, connected
 }
 
-// giveTurn completes the round of reads after which one newcomer of an overloaded gateway gets a turn.
-func giveTurn(connected *gatewaytest.Client) {
+// admitOne completes the round of reads after which one newcomer of a busy gateway is admitted.
+func admitOne(connected *gatewaytest.Client) {
 	for range 40 {
 		connected.Send(`["REQ","s",{"kinds":[1]}]`)
 		connected.ExpectEOSE("s")
 	}
 }
 
-func TestOverload_ClosesANewcomerWithoutRejectingItsLogin(t *testing.T) {
+func TestLoginQueue_ClosesANewcomerWithoutRejectingItsLogin(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		gw, _ := overloaded(t)
+		gw, _ := busyGateway(t)
 		c := gw.Dial(gatewaytest.OpenHost)
 		c.Auth("bob")
 		require.Equal(t, wire.LabelUnknown, gatewaytest.Receive(t, c.Frames).Label, "no frame may precede the close")
@@ -62,42 +62,42 @@ func TestOverload_ClosesANewcomerWithoutRejectingItsLogin(t *testing.T) {
 	})
 }
 
-func TestOverload_VerifiesALoginAfterItsTurn(t *testing.T) {
+func TestLoginQueue_VerifiesALoginAfterItsAdmission(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		gw, alice := overloaded(t)
+		gw, alice := busyGateway(t)
 		c := gw.Dial(gatewaytest.OpenHost)
 		ev := nostrtest.Auth(t, "bob", c.Challenge, "ws://"+c.Host+"/", time.Now().Unix())
 		ev.Sig[40]++
 		c.Send(string(wire.AppendClientAuth(nil, nostrtest.Raw(ev))))
 		synctest.Wait()
 		require.Empty(t, c.Frames)
-		giveTurn(alice)
+		admitOne(alice)
 		require.False(t, c.Expect(wire.LabelOK).OK)
 		c.Send(`["REQ","s",{"kinds":[1]}]`)
 		c.Expect(wire.LabelClosed)
 	})
 }
 
-func TestOverload_AdmitsALoginAfterALongWait(t *testing.T) {
+func TestLoginQueue_AdmitsALoginAfterALongWait(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		gw, alice := overloaded(t)
+		gw, alice := busyGateway(t)
 		c := gw.Dial(gatewaytest.OpenHost)
 		c.Auth("bob")
 		c.WaitClosed()
 		c = gw.Dial(gatewaytest.OpenHost)
 		c.Auth("bob")
 		<-time.After(12 * time.Second)
-		giveTurn(alice)
+		admitOne(alice)
 		require.True(t, c.Expect(wire.LabelOK).OK)
 	})
 }
 
-func TestOverload_ServesAConnectedUser(t *testing.T) {
+func TestLoginQueue_ServesAConnectedUser(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		gw, alice := overloaded(t)
+		gw, alice := busyGateway(t)
 		alice.Send(`["REQ","s",{"kinds":[1]}]`)
 		alice.ExpectEOSE("s")
 		status, body := gw.Post("alice", "/query", `[{"kinds":[1]}]`)
@@ -105,10 +105,10 @@ func TestOverload_ServesAConnectedUser(t *testing.T) {
 	})
 }
 
-func TestOverload_DoesNotDelayPrograms(t *testing.T) {
+func TestLoginQueue_DoesNotDelayPrograms(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		gw, _ := overloaded(t)
+		gw, _ := busyGateway(t)
 		for _, scheme := range []string{"http", "ws"} {
 			program := sdk.New(sdk.Config{
 				URL: scheme + "://" + gatewaytest.OpenHost, Addr: gw.Addr, DialContext: gw.DialContext, Key: nostrtest.Key(scheme),

@@ -135,6 +135,19 @@ func TestPublish_ReturnsVerdicts(t *testing.T) {
 	require.ErrorIs(t, err, io.EOF)
 }
 
+// The gateway counts the rest of a response time toward overload, and nothing if a verdict reports no work.
+func TestPublish_ReportsItsWork(t *testing.T) {
+	t.Parallel()
+	h := newHarness(t)
+	r := h.start("one")
+	community := h.createCommunity(r, "one.example", open)
+	c := h.openStream(r)
+	start := time.Now()
+	work := c.submit(submitAs(community, event(t, "alice"), "alice")).GetWorkNanos()
+	require.Positive(t, work)
+	require.Less(t, time.Duration(work), time.Since(start))
+}
+
 func TestPublish_AnnouncesEventsInOrder(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)

@@ -18,6 +18,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/rpc"
 	"github.com/apiary-relay/apiary/pkg/platform/telemetry"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
@@ -64,6 +65,7 @@ type submission struct {
 	ref      uint64
 	size     int64
 	received time.Time
+	verified time.Time // zero if the submission was refused before that
 	span     trace.Span
 	job      verify.Job
 	ready    bool // verified; guarded by the stream's mu
@@ -174,6 +176,7 @@ func (st *stream) start(ctx context.Context, in *ingestv1.Submission, gateway st
 	st.mu.Unlock()
 	st.verifying.Add(1)
 	sub.job.Done = func() {
+		sub.verified = time.Now()
 		st.verified <- sub
 		st.verifying.Done()
 	}
@@ -285,11 +288,15 @@ func (s *submission) Complete(v policy.Verdict) {
 	}
 	st.svc.metrics.recordVerdict(st.ctx, classOf(s.job.Candidate), v, time.Since(s.received))
 	s.endSpan(v)
+	verdict := &ingestv1.Verdict{Ref: s.ref, Reason: v.Reason, Message: v.Message, Code: string(v.Code)}
+	// The wait for a commit counts as work, because it depends on the database's distance and on the community's
+	// own writes. Large events have few workers, so they can wait while ingest has capacity to spare.
+	if !s.verified.IsZero() && s.size <= verify.LargeEvent {
+		verdict.WorkNanos = rpc.WorkNanos(time.Since(s.verified))
+	}
 	st.mu.Lock()
 	st.pending--
-	st.verdicts = append(st.verdicts, &ingestv1.Verdict{
-		Ref: s.ref, Reason: v.Reason, Message: v.Message, Code: string(v.Code),
-	})
+	st.verdicts = append(st.verdicts, verdict)
 	st.mu.Unlock()
 	select {
 	case st.wake <- struct{}{}:

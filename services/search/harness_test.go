@@ -71,7 +71,7 @@ func serve(tb testing.TB, s *Service) client {
 	conn, err := rpc.Dial("mem:///search", deps)
 	require.NoError(tb, err)
 	tb.Cleanup(func() { conn.Close() })
-	return client{searchv1.NewSearchServiceClient(conn), querymux.NewClient(noRetry{conn})}
+	return client{searchv1.NewSearchServiceClient(conn), querymux.NewClient(noRetry{conn}, ignoreWait)}
 }
 
 // as returns a client for the service's HTTP operations.
@@ -145,3 +145,5 @@ func rawJSON(events ...*nostr.Event) []string {
 }
 
 func limitOf(n int) *int { return &n }
+
+func ignoreWait(context.Context, time.Time, time.Duration) {}

@@ -59,6 +59,7 @@ func testConfig() apiary.Config {
 	cfg.Ingest.CommitTimeout = slowTimeout
 	cfg.Gateway.SubmitTimeout = slowTimeout + 5*time.Second
 	cfg.Gateway.RPCTimeout = slowTimeout
+	cfg.Gateway.OverloadWait = slowTimeout
 	cfg.Search.AcquireTimeout = 10 * time.Second
 	cfg.Fanout.AccessTimeout = 10 * time.Second
 	cfg.Fanout.AccessRetryTimeout = slowTimeout

@@ -200,11 +200,13 @@ groups:
           runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiarypromptswaiting
       # The reconnects after a gateway's crash can take a few minutes, and need no operator.
       - alert: ApiaryOverloaded
-        expr: sum by (relay) (rate(apiary_gateway_admission_refusals_total{relay!=""}[2m])) > 0.1
+        expr: >-
+          sum by (relay) (rate(apiary_gateway_admission_refusals_total{relay!=""}[2m])) > 0.1
+          or max by (relay) (avg_over_time(apiary_gateway_overloaded{relay!=""}[2m])) > 0.5
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Gateways are turning new clients away because reads are at capacity."
+          summary: "Gateways are refusing logins, or typing and presence, because the relay is at capacity."
           runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiaryoverloaded
       - alert: ApiaryConnectionLimitReached
         expr: sum by (relay) (rate(apiary_gateway_upgrades_total{relay!="", outcome="connection_limit"}[5m])) > 0

@@ -36,6 +36,22 @@ tests:
       - expr: *firing
         eval_time: 35m
         exp_samples: []
+  - name: a gateway that is overloaded briefly, and then for long
+    interval: 1m
+    input_series:
+      - {series: 'up{relay="r", job="gateway"}', values: 1x60}
+      - {series: 'apiary_gateway_overloaded{relay="r"}', values: 0 1 1 0x17 1x10 0x20}
+    promql_expr_test:
+      - expr: max_over_time(ALERTS{alertstate="firing"}[20m])
+        eval_time: 20m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="ApiaryOverloaded"}', value: 1}
+      - expr: *firing
+        eval_time: 35m
+        exp_samples: []
   - name: outage and recovery
     interval: 1m
     input_series:

@@ -25,9 +25,10 @@ import (
 )
 
 const (
-	// PollInterval is how often a consumer looks for work that NATS has not announced. While
-	// Postgres is overloaded, a consumer polls only every four intervals.
+	// PollInterval is how often a consumer looks for work that NATS has not announced.
 	PollInterval = time.Second
+	// maxPollStretch is the highest number of intervals between two polls of one replica.
+	maxPollStretch = 4
 	// queryTimeout limits each of the consumer's own statements.
 	queryTimeout = 10 * time.Second
 	// defaultWorkers leaves most of a default pool to the rest of the service.
@@ -108,11 +109,10 @@ func (c *Consumer) Run(ctx context.Context, ready func()) error {
 	return nil
 }
 
-// dispatcher reads batches and hands each to a goroutine. Only run's goroutine uses turns, polls and foreign.
+// dispatcher reads batches and hands each to a goroutine. Only run's goroutine uses turns and foreign.
 type dispatcher struct {
 	*Consumer
 	turns    turns
-	polls    pollPace
 	foreign  map[tenant.ID]bool // other replicas' communities that were pending at the last poll
 	woken    chan []int64       // communities that NATS has announced
 	finished chan outcome       // has room for every batch in progress
@@ -146,7 +146,7 @@ func (d *dispatcher) run(ctx context.Context) {
 		poll := !now.Before(nextPoll)
 		if poll {
 			// Ingest announces a busy community on the same tick, so both lead to one batch.
-			skipped := time.Duration(d.polls.stretch(1+len(d.Replicas.Others())) - 1)
+			skipped := time.Duration(min(len(d.Replicas.Others()), maxPollStretch-1))
 			nextPoll = time.Now().Add(lifecycle.UntilTick(PollInterval) + skipped*PollInterval)
 			d.turns.forgetIdle(now)
 		}
@@ -191,12 +191,9 @@ func (d *dispatcher) receive(ctx context.Context, deadline time.Time) {
 
 // dispatch reads the batches of communities whose turns have started, and starts to handle them.
 func (d *dispatcher) dispatch(ctx context.Context, communities []tenant.ID, poll bool) {
-	start := time.Now()
 	w, err := d.read(ctx, communities, poll)
 	if err != nil {
 		d.logFailure(ctx, err)
-	} else if len(communities) == 0 { // one community's large batches must not delay the polls for all
-		d.polls.observe(time.Since(start))
 	}
 	if poll {
 		d.addPending(w.pending)

@@ -37,7 +37,7 @@
 //
 // NATS wakes a consumer for the communities that have new entries. One statement a second finds all
 // other work, so losing NATS adds up to a second of latency but loses no data. With several
-// replicas, or while Postgres is overloaded, the interval and that latency can grow to four seconds.
+// replicas, the interval and that latency can grow to four seconds.
 //
 // Replicas rarely compete for a batch, because each leaves a community alone for two seconds after
 // another has moved its cursor. That is only a hint: correctness does not depend on time.

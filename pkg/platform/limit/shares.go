@@ -14,6 +14,10 @@ import (
 //
 // Use Acquire or TryAcquire with the policies Turns and Capped, and Charge and Spend with Rated.
 type Shares struct {
+	// ObserveWait, if set before first use, receives the time that each successful Acquire has waited at
+	// the policy's last cap, if it has. It must not block.
+	ObserveWait func(ctx context.Context, wait time.Duration)
+
 	metrics *metrics
 
 	mu    sync.Mutex
@@ -55,6 +59,8 @@ type waiter struct {
 	passed int
 	entry  *Entry[*waiter] // in the queue of claims[passed]
 	ready  chan struct{}   // closed when all caps are passed
+	// atLastCap is when the waiter joined the last cap's queue. It is zero if it has not.
+	atLastCap time.Time
 }
 
 // NewShares returns an unused pool. name labels its metrics, and has the form "service.resource". meter
@@ -108,6 +114,9 @@ func (s *Shares) Acquire(ctx context.Context, p Payer, n int64) (*Grant, error) 
 	s.metrics.waited(ctx, time.Since(start))
 	blocking := w.stop()
 	if blocking == nil {
+		if s.ObserveWait != nil && !w.atLastCap.IsZero() {
+			s.ObserveWait(ctx, time.Since(w.atLastCap))
+		}
 		return g, nil
 	}
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) { // a client that leaves was not refused
@@ -263,6 +272,9 @@ func (w *waiter) enqueue() {
 		a.waiters = new(Queue[*waiter])
 	}
 	w.entry = a.waiters.Push(w, w.payer.path()...)
+	if w.passed == len(w.claims)-1 {
+		w.atLastCap = time.Now()
+	}
 }
 
 func (a *account) admitWaiters() {

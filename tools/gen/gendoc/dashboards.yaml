@@ -34,13 +34,9 @@ overview:
       by: part
       unit: percentunit
     - {title: Newcomers refused, rate: apiary_gateway_admission_refusals_total}
-    - title: Backend delay
-      help: Median wait of connected people in the slowest community. Above 100 ms, gateways start to shed work.
-      expr: "max(apiary_gateway_backend_delay_seconds{})"
-      unit: s
-    - title: Shed level
-      help: Above 1, typing is shed. Above 2, presence polls. Above 3, refreshes. Above 4, logins slow down.
-      expr: "max(apiary_gateway_shed_level{})"
+    - title: Overloaded gateways
+      help: An overloaded gateway refuses typing and presence. If that lasts, scale the saturated part.
+      expr: "sum(apiary_gateway_overloaded{})"
     - {title: Work shed, rate: apiary_gateway_shed_total, by: work}
     - {title: Resources and limits, row: true}
     - {title: CPU cores, rate: process_cpu_seconds_total, by: job, unit: short}

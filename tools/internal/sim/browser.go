@@ -139,17 +139,6 @@ func (b *Browser) Stored(ctx context.Context, filters ...Filter) error {
 	})
 }
 
-// Poll is like Stored for a query on a timer, which is not retried.
-func (b *Browser) Poll(ctx context.Context, f Filter) error {
-	s := b.Socket()
-	if s == nil {
-		return client.ErrClosed
-	}
-	return b.measure(ctx, "web_query", func(ctx context.Context) error {
-		return s.Subscribe(ctx, &Subscription{Filters: []Filter{f}, OneShot: true, Poll: true, Resumable: true})
-	})
-}
-
 // Subscribe waits until sub has caught up. If the relay later closes sub with a temporary error, the
 // Browser opens it again, until ctx or the socket ends. sub must have no OnClosed.
 func (b *Browser) Subscribe(ctx context.Context, sub *Subscription) error {

@@ -37,8 +37,6 @@ type Subscription struct {
 	Initial []Filter
 	// OneShot closes the subscription as soon as it is live.
 	OneShot bool
-	// Poll lets an overloaded relay refuse the subscription.
-	Poll bool
 	// Resumable asks for cursors, and continues from the latest one.
 	Resumable bool
 
@@ -247,9 +245,6 @@ func (s *Socket) Subscribe(ctx context.Context, sub *Subscription) error {
 
 func (s *Socket) subscribe(ctx context.Context, sub *Subscription, onClosed func(err error, live bool)) error {
 	id := strconv.FormatInt(s.user.lastRequest.Add(1), 10)
-	if sub.Poll {
-		id = "poll:" + id
-	}
 	fields := []any{"REQ", id}
 	filters := sub.Filters
 	cursor, _ := sub.cursor.Load().(string)

@@ -201,7 +201,7 @@ func (w *Web) lookUp(ctx context.Context, keys []string) error {
 // PollMentions looks for mentions in the channels that the user has not joined, as the app does each minute.
 func (w *Web) PollMentions(ctx context.Context, since time.Time) error {
 	kinds := append(slices.Clone(MessageKinds), 40003)
-	return w.Poll(ctx, Filter{"kinds": kinds, "#p": []string{w.me()}, "since": since.Unix(), "limit": 20})
+	return w.Stored(ctx, Filter{"kinds": kinds, "#p": []string{w.me()}, "since": since.Unix(), "limit": 20})
 }
 
 // Open shows a channel, or a thread in it, and returns the IDs of the messages. Like the app's ChannelView, it

@@ -28,19 +28,21 @@ type Replicas interface {
 // Client is the gateway end of the streams. It opens a replica's stream on first use, and the stream
 // lasts until the replica or its connection is closed. A Client is safe for concurrent use.
 type Client struct {
-	replicas Replicas
+	replicas    Replicas
+	observeWait rpc.WaitObserver
 
 	mu      sync.Mutex
 	lastID  uint64                             // guarded by mu
 	streams map[*grpc.ClientConn]*clientStream // guarded by mu
 }
 
-// NewClient returns a Client.
-func NewClient(replicas Replicas) *Client {
-	return &Client{replicas: replicas, streams: map[*grpc.ClientConn]*clientStream{}}
+// NewClient returns a Client. observeWait receives how long each query waited before its first response.
+func NewClient(replicas Replicas, observeWait rpc.WaitObserver) *Client {
+	return &Client{replicas: replicas, observeWait: observeWait, streams: map[*grpc.ClientConn]*clientStream{}}
 }
 
 type clientStream struct {
+	waits    rpc.WaitMeter
 	outgoing chan *searchv1.RunQueriesRequest
 	// queries holds the responses that each caller has yet to consume. It is guarded by Client.mu.
 	queries map[uint64]chan *searchv1.RunQueriesResponse
@@ -87,11 +89,15 @@ func (c *Client) attempt(
 	if deadline, ok := ctx.Deadline(); ok {
 		start.TimeoutMs = uint32(min(max(time.Until(deadline).Milliseconds()+1, 0), math.MaxUint32))
 	}
+	sent := time.Now()
 	st.enqueue(ctx, start)
 	for consumed := 1; ; consumed++ {
 		m, err := st.next(ctx, responses)
 		if err != nil {
 			return err
+		}
+		if consumed == 1 {
+			c.observeWait(ctx, sent, st.waits.Wait(sent, m.GetWorkNanos()))
 		}
 		done = m.GetDone()
 		if m.GetResponse() != nil {

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/limit"
 	"github.com/apiary-relay/apiary/pkg/platform/rpc"
 	"github.com/apiary-relay/apiary/pkg/platform/telemetry"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
@@ -64,7 +65,7 @@ func start(t *testing.T, handlers ...Handler) (*Client, []*replica) {
 	require.NoError(t, err)
 	running.Go(func() { _ = peers.Run(t.Context(), nil) })
 	require.NoError(t, peers.Await(t.Context(), len(handlers)))
-	return NewClient(peers), replicas
+	return NewClient(peers, func(context.Context, time.Time, time.Duration) {}), replicas
 }
 
 func succeed(context.Context, *request, SendFunc) (*response, error) { return &response{}, nil }
@@ -87,6 +88,32 @@ func TestQuery_SharesOneStreamPerReplica(t *testing.T) {
 	for _, r := range replicas {
 		require.EqualValues(t, 1, r.streams.Load())
 	}
+}
+
+func TestQuery_ReportsWaitsButNotWork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		connections := limit.NewShares(nil, "connections", limit.Turns(1))
+		connections.ObserveWait = NoteWait
+		c, _ := start(t, func(ctx context.Context, _ *request, send SendFunc) (*response, error) {
+			connection, err := connections.Acquire(ctx, limit.Payer{}, 1)
+			if err != nil {
+				return nil, err
+			}
+			<-time.After(time.Second)
+			connection.Release()
+			return &response{}, send(&response{})
+		})
+		waits := make(chan time.Duration, 3)
+		c.observeWait = func(_ context.Context, _ time.Time, wait time.Duration) { waits <- wait }
+		var queries []<-chan error
+		for range cap(waits) {
+			queries = append(queries, background(t.Context(), c, &request{}, discard))
+		}
+		for i, done := range queries {
+			require.NoError(t, <-done)
+			require.Equal(t, time.Duration(i)*time.Second, <-waits)
+		}
+	})
 }
 
 func TestQuery_SlowCallerDelaysOnlyItself(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.opentelemetry.io/otel/codes"
@@ -16,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/rpc"
 	"github.com/apiary-relay/apiary/pkg/platform/telemetry"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
@@ -86,6 +88,22 @@ type serverQuery struct {
 	cancel context.CancelFunc
 	// unacknowledged has an element for each response in the window.
 	unacknowledged chan struct{}
+	started        time.Time
+	waited         atomic.Int64 // nanoseconds; see NoteWait
+}
+
+func (q *serverQuery) workNanos() int64 {
+	return rpc.WorkNanos(time.Since(q.started) - time.Duration(q.waited.Load()))
+}
+
+type queryKey struct{}
+
+// NoteWait says that a Handler has waited for capacity that all clients share, which is not work on its
+// query. It does nothing unless ctx derives from a Handler's.
+func NoteWait(ctx context.Context, wait time.Duration) {
+	if q, ok := ctx.Value(queryKey{}).(*serverQuery); ok {
+		q.waited.Add(int64(wait))
+	}
 }
 
 // refuse rejects all further queries.
@@ -107,7 +125,7 @@ func (st *serverStream) receive(ctx context.Context) error {
 		if m.GetQuery() == nil {
 			st.control(m)
 		} else if err := st.start(ctx, m); err != nil {
-			st.finish(m.GetId(), nil, err)
+			st.finish(&searchv1.RunQueriesResponse{Id: m.GetId()}, err)
 		}
 	}
 }
@@ -147,8 +165,9 @@ func (st *serverStream) start(ctx context.Context, m *searchv1.RunQueriesRequest
 	job := func() {
 		defer st.running.Done()
 		defer cancel()
-		last, err := st.run(queryCtx, m, q)
-		st.finish(m.GetId(), last, err)
+		q.started = time.Now()
+		last, err := st.run(context.WithValue(queryCtx, queryKey{}, q), m, q)
+		st.finish(&searchv1.RunQueriesResponse{Id: m.GetId(), Response: last, WorkNanos: q.workNanos()}, err)
 		st.mu.Lock()
 		defer st.mu.Unlock()
 		delete(st.queries, m.GetId())
@@ -184,7 +203,7 @@ func (st *serverStream) run(
 	send := func(resp *searchv1.QueryResponse) error {
 		select {
 		case q.unacknowledged <- struct{}{}:
-			return st.send(&searchv1.RunQueriesResponse{Id: m.GetId(), Response: resp})
+			return st.send(&searchv1.RunQueriesResponse{Id: m.GetId(), Response: resp, WorkNanos: q.workNanos()})
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -200,8 +219,8 @@ func (st *serverStream) run(
 }
 
 // finish sends the final message of a query, which does not count toward its window.
-func (st *serverStream) finish(id uint64, last *searchv1.QueryResponse, err error) {
-	m := &searchv1.RunQueriesResponse{Id: id, Done: true, Response: last}
+func (st *serverStream) finish(m *searchv1.RunQueriesResponse, err error) {
+	m.Done = true
 	if err != nil {
 		s := status.Convert(err).Proto()
 		s.Message = strings.ToValidUTF8(s.GetMessage(), "?")

@@ -6,21 +6,19 @@
 // gives everybody a few answers and then a timeout. A [Gate] therefore queues clients instead, and
 // never delays a client that it has admitted.
 //
-//	newcomer ──▶ waiting ──turn──▶ admitted: busy ◀──▶ idle
-//	    ▲           │
-//	    └───────────┘ refused, with a time to return
+//	newcomer ──▶ login queue ──▶ admitted: busy ◀──▶ idle
+//	    ▲             │
+//	    └─────────────┘ refused, with a time to return
 //
-// A person is busy while one of their keys has a read in progress. Newcomers get turns while few
-// people are busy, so faster backends admit more of them, and no rate is configured. See ADR 137.
+// A person is busy while one of their keys has a read in progress. The Gate admits newcomers while
+// few people are busy, so faster backends admit more of them, and no rate is configured. See ADR 137.
 //
 // # Shedding
 //
-// If the people who are connected exceed the capacity by themselves, the backends answer them late.
-// The Gate then refuses typing, presence polls and periodic refreshes, in that order, and finally
-// admits fewer newcomers. See ADR 157.
+// A gateway is overloaded when, for two seconds without a break, some request has been in a wait of
+// over 100 ms. It then refuses typing and presence, until ten seconds after that has ended. See
+// ADR 157.
 //
-// A client can evade both by claiming to be a program. The pools behind the Gate limit what one person
-// can take.
-//
-// Lock order: Gate.mu, then strain.mu.
+// A client that claims to be a program skips the login queue, and keeps its presence. The pools behind
+// the Gate limit what one person can take.
 package admission

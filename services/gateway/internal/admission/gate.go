@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"net/netip"
 	"sync"
@@ -24,7 +25,7 @@ const (
 	// maxLoginWait leaves time for the access check within the shortest known timeout for AUTH, which is
 	// nostr-tools' 4.4 s.
 	maxLoginWait = 2500 * time.Millisecond
-	// maxRetries is how often the Gate rejoins the line for a client that it has refused within passTTL. That
+	// maxRetries is how often the Gate rejoins the queue for a client that it has refused within passTTL. That
 	// saves the client's reconnects, which would take a quarter of the capacity during a flood. The whole wait
 	// stays below the web app's 20 s. Buzz's apps that allow only 8 or 10 s reconnect then, as after a refusal.
 	maxRetries = 6
@@ -53,47 +54,57 @@ type Client struct {
 	Person nostr.PubKey
 }
 
-// purpose is what a user waits for. A login begins a new start even if the user is already reading.
-type purpose struct {
+// ticketKey is what a user waits for. A login begins a new start even if the user is already reading.
+type ticketKey struct {
 	User
 	login bool
 	// socket gives each login its own ticket, because its key is not verified yet. It is 0 in Gate.passes.
 	socket uint64
 }
 
-// ticket is one place in the line. All of a user's requests with the same purpose share it.
+// ticket is one place in the queue. All of a user's requests with the same ticketKey share it.
 type ticket struct {
-	purpose  purpose
+	key      ticketKey
 	client   Client
 	entry    *limit.Entry[*ticket]
 	requests int
 	admitted chan struct{} // closed when the requests may proceed
-	hadTurn  bool          // the ticket was admitted by the line, and not along with another one
+	dequeued bool          // the ticket was admitted from the queue, and not along with another one
+}
+
+// Config holds the settings and dependencies of a Gate.
+type Config struct {
+	// MaxWait is the longest wait of a request that is not a sign of overload.
+	MaxWait time.Duration
+	// Bus reaches the other gateways. It may be nil if there are none.
+	Bus bus.Broadcaster
+	// Connected reports whether a key has a socket on this gateway.
+	Connected func(tenant.ID, nostr.PubKey) bool
+	Log       *slog.Logger
+	Meter     metric.Meter
 }
 
 // Gate admits the clients of one gateway. It is safe for concurrent use. The gateway's limits on
 // connections and requests bound the number of clients that wait.
 type Gate struct {
-	bus       bus.Broadcaster
-	connected func(tenant.ID, nostr.PubKey) bool
-	metrics   *metrics
-	strain    *strain
-	sockets   atomic.Uint64 // the last purpose.socket
+	Config
+	metrics  *metrics
+	overload overload
+	sockets  atomic.Uint64 // the last ticketKey.socket
 
 	mu         sync.Mutex
-	line       line
-	tickets    map[purpose]*ticket
-	passes     *simplelru.LRU[purpose, time.Time] // the times at which they expire
-	refused    *simplelru.LRU[Client, time.Time]  // the times of the latest refusals of logins
-	turns      int64                              // given so far
-	ramping    bool                               // a timer will call advance
-	lastReturn time.Time                          // the latest time at which a refused client is expected
+	queue      loginQueue
+	tickets    map[ticketKey]*ticket
+	passes     *simplelru.LRU[ticketKey, time.Time] // the times at which they expire
+	refused    *simplelru.LRU[Client, time.Time]    // the times of the latest refusals of logins
+	admissions int64                                // from the queue, so far
+	ramping    bool                                 // a timer will call advance
+	lastReturn time.Time                            // the latest time at which a refused client is expected
 }
 
-// New returns an empty Gate. connected reports whether a key has a socket on this gateway. b may be nil
-// if there are no other gateways.
-func New(b bus.Broadcaster, connected func(tenant.ID, nostr.PubKey) bool, meter metric.Meter) (*Gate, error) {
-	passes, err := simplelru.NewLRU[purpose, time.Time](maxPasses, nil)
+// New returns an empty Gate.
+func New(cfg Config) (*Gate, error) {
+	passes, err := simplelru.NewLRU[ticketKey, time.Time](maxPasses, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -101,33 +112,29 @@ func New(b bus.Broadcaster, connected func(tenant.ID, nostr.PubKey) bool, meter 
 	if err != nil {
 		return nil, err
 	}
-	s, err := newStrain()
-	if err != nil {
-		return nil, err
-	}
 	g := &Gate{
-		bus: b, connected: connected, tickets: map[purpose]*ticket{}, passes: passes, refused: refused,
-		strain: s, line: line{communities: map[tenant.ID]*community{}, busy: map[person]reader{}, level: s.level},
+		Config: cfg, tickets: map[ticketKey]*ticket{}, passes: passes, refused: refused,
+		queue: loginQueue{communities: map[tenant.ID]*community{}, busy: map[person]reader{}},
 	}
-	g.metrics, err = newMetrics(meter, g.Waiting, s)
+	g.metrics, err = newMetrics(cfg.Meter, g)
 	return g, err
 }
 
-// Waiting returns the length of the line.
+// Waiting returns the length of the login queue.
 func (g *Gate) Waiting() int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return len(g.tickets)
 }
 
-// Saturated reports whether work is being shed, or some newcomers wait or might have to.
+// Saturated reports whether the gateway is overloaded, or some newcomers wait or might have to.
 func (g *Gate) Saturated() bool {
-	if _, level := g.strain.highest(); level > float64(Typing) {
+	if g.Overloaded() {
 		return true
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return len(g.tickets) > 0 || g.line.load >= busyPerAddress
+	return len(g.tickets) > 0 || g.queue.load >= busyPerAddress
 }
 
 // Busy counts c's person as busy until done is called. It does not block. Call it only for a read that
@@ -135,14 +142,14 @@ func (g *Gate) Saturated() bool {
 func (g *Gate) Busy(c Client) (done func()) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.line.beginRead(c)
+	g.queue.beginRead(c)
 	return func() { g.endRead(c) }
 }
 
 func (g *Gate) endRead(c Client) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.line.endRead(c)
+	g.queue.endRead(c)
 	g.advance()
 }
 
@@ -155,14 +162,14 @@ func (g *Gate) endRead(c Client) {
 // pass. The caller must verify the claim after Login in any case.
 func (g *Gate) Login(ctx context.Context, c Client, verify func() bool) (done func(), err error) {
 	start := time.Now()
-	p := purpose{User: c.User, login: true, socket: g.sockets.Add(1)}
-	var turns int64
+	k := ticketKey{User: c.User, login: true, socket: g.sockets.Add(1)}
+	var admissions int64
 	for attempts := g.attemptsFor(c); !g.usePass(c.User, verify); attempts-- {
 		if attempts == 0 || ctx.Err() != nil {
 			g.noteRefusal(c)
-			return nil, g.refusal(ctx, fault.Overloaded, maxLoginWait, turns)
+			return nil, g.refusal(ctx, fault.Overloaded, maxLoginWait, admissions)
 		}
-		if done, turns = g.enter(ctx, c, p, start, maxLoginWait); done != nil {
+		if done, admissions = g.enter(ctx, c, k, start, maxLoginWait); done != nil {
 			return done, nil
 		}
 	}
@@ -173,36 +180,35 @@ func (g *Gate) Login(ctx context.Context, c Client, verify func() bool) (done fu
 // the user has no socket on any gateway and has not read lately. Its error has reason fault.RateLimited,
 // because Buzz's apps follow the hint only with status 429.
 func (g *Gate) Read(ctx context.Context, c Client) (done func(), err error) {
-	if g.connected(c.Community, c.Key) {
+	if g.Connected(c.Community, c.Key) {
 		return g.Busy(c), nil
 	}
-	done, turns := g.enter(ctx, c, purpose{User: c.User}, time.Now(), maxReadWait)
+	done, admissions := g.enter(ctx, c, ticketKey{User: c.User}, time.Now(), maxReadWait)
 	if done == nil {
-		return nil, g.refusal(ctx, fault.RateLimited, maxReadWait, turns)
+		return nil, g.refusal(ctx, fault.RateLimited, maxReadWait, admissions)
 	}
-	g.strain.noteRead(c.User)
 	return done, nil
 }
 
-// enter waits in the line once, for a client that came at start. done is nil if it got no turn. turns is
-// Gate.turns when it joined.
+// enter waits in the queue once, for a client that came at start. done is nil if it was not admitted. admissions is
+// Gate.admissions when it joined.
 func (g *Gate) enter(
-	ctx context.Context, c Client, p purpose, start time.Time, maxWait time.Duration,
-) (done func(), turns int64) {
-	t, turns := g.join(c, p)
+	ctx context.Context, c Client, k ticketKey, start time.Time, timeout time.Duration,
+) (done func(), admissions int64) {
+	t, admissions := g.join(c, k)
 	if t == nil {
-		return g.Busy(c), turns
+		return g.Busy(c), admissions
 	}
-	if !g.await(ctx, t, maxWait) {
-		return nil, turns
+	if !g.await(ctx, t, timeout) {
+		return nil, admissions
 	}
-	if t.hadTurn {
+	if t.dequeued {
 		g.metrics.admitted(ctx, time.Since(start))
 	}
-	return func() { g.endRead(t.client) }, turns
+	return func() { g.endRead(t.client) }, admissions
 }
 
-// attemptsFor returns how often a login of c joins the line. It rejoins at the end, or the clients with a short
+// attemptsFor returns how often a login of c joins the queue. It rejoins at the end, or the clients with a short
 // timeout would never reach the front.
 func (g *Gate) attemptsFor(c Client) int {
 	g.mu.Lock()
@@ -221,37 +227,37 @@ func (g *Gate) noteRefusal(c Client) {
 
 // usePass reports whether u has a pass for a login, and verify confirms u. A pass is good for one login.
 func (g *Gate) usePass(u User, verify func() bool) bool {
-	p := purpose{User: u, login: true}
+	k := ticketKey{User: u, login: true}
 	g.mu.Lock()
-	found := g.hasPass(p)
+	found := g.hasPass(k)
 	g.mu.Unlock()
 	if !found || !verify() {
 		return false
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.allow(purpose{User: u})
-	return g.passes.Remove(p)
+	g.allow(ticketKey{User: u})
+	return g.passes.Remove(k)
 }
 
-// join adds a request to the ticket for p, and also returns Gate.turns. The ticket is nil if p has a pass.
-func (g *Gate) join(c Client, p purpose) (t *ticket, turns int64) {
+// join adds a request to the ticket for k, and also returns Gate.admissions. The ticket is nil if k has a pass.
+func (g *Gate) join(c Client, k ticketKey) (t *ticket, admissions int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.hasPass(p) {
-		g.allow(p) // each read renews it
+	if g.hasPass(k) {
+		g.allow(k) // each read renews it
 		return nil, 0
 	}
-	t = g.tickets[p]
+	t = g.tickets[k]
 	if t == nil {
 		c.Person = cmp.Or(c.Person, c.Key) // or one free place would admit everybody at an address
-		t = &ticket{purpose: p, client: c, admitted: make(chan struct{})}
-		g.tickets[p] = t
-		g.line.push(t)
+		t = &ticket{key: k, client: c, admitted: make(chan struct{})}
+		g.tickets[k] = t
+		g.queue.push(t)
 	}
 	t.requests++
 	g.advance()
-	return t, g.turns
+	return t, g.admissions
 }
 
 func (t *ticket) isAdmitted() bool {
@@ -263,24 +269,24 @@ func (t *ticket) isAdmitted() bool {
 	}
 }
 
-// await reports whether t is admitted in time. If not, the request has left the line.
-func (g *Gate) await(ctx context.Context, t *ticket, maxWait time.Duration) bool {
+// await reports whether t is admitted in time. If not, the request has left the queue.
+func (g *Gate) await(ctx context.Context, t *ticket, timeout time.Duration) bool {
 	if t.isAdmitted() {
 		return true
 	}
-	if !t.purpose.login {
-		g.ask(ctx, t.purpose.User)
+	if !t.key.login {
+		g.ask(ctx, t.key.User)
 	}
 	select {
 	case <-t.admitted:
-	case <-time.After(maxWait):
+	case <-time.After(timeout):
 	case <-ctx.Done():
 	}
 	if g.leave(t) {
 		return false
 	}
-	if t.hadTurn && !t.purpose.login {
-		g.Expect(ctx, t.purpose.User)
+	if t.dequeued && !t.key.login {
+		g.Expect(ctx, t.key.User)
 	}
 	return true
 }
@@ -294,22 +300,22 @@ func (g *Gate) leave(t *ticket) bool {
 	}
 	t.requests--
 	if t.requests == 0 {
-		g.line.remove(t)
-		delete(g.tickets, t.purpose)
+		g.queue.remove(t)
+		delete(g.tickets, t.key)
 	}
 	return true
 }
 
-// refusal returns the error for a client that joined the line when Gate.turns was turnsBefore. Refused
-// clients return one after another, at twice the rate at which the line moved, so that it does not run empty.
-func (g *Gate) refusal(ctx context.Context, reason fault.Reason, waited time.Duration, turnsBefore int64) error {
+// refusal returns the error for a client that joined the queue when Gate.admissions was at before. Refused
+// clients return one after another, at twice the rate at which the queue moved, so that it does not run empty.
+func (g *Gate) refusal(ctx context.Context, reason fault.Reason, waited time.Duration, before int64) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	g.metrics.refusals.Add(1)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	spacing := waited / time.Duration(2*(g.turns-turnsBefore+1))
+	spacing := waited / time.Duration(2*(g.admissions-before+1))
 	hint := max(time.Until(g.lastReturn), 0) + spacing
 	if hint < maxHint {
 		g.lastReturn = time.Now().Add(hint)
@@ -322,21 +328,21 @@ func (g *Gate) refusal(ctx context.Context, reason fault.Reason, waited time.Dur
 
 // The remaining methods require Gate.mu.
 
-// advance gives all the turns that are due.
+// advance admits all the tickets that are due.
 func (g *Gate) advance() {
 	for len(g.tickets) > 0 && !g.ramping {
-		if delay := g.line.ramp.delay(time.Now()); delay > 0 {
+		if delay := g.queue.ramp.delay(time.Now()); delay > 0 {
 			g.advanceAfter(delay)
 			return
 		}
-		t := g.line.pop()
+		t := g.queue.pop()
 		if t == nil {
 			return
 		}
-		g.turns++
-		t.hadTurn = true
+		g.admissions++
+		t.dequeued = true
 		g.admit(t)
-		g.allow(purpose{User: t.purpose.User})
+		g.allow(ticketKey{User: t.key.User})
 	}
 }
 
@@ -350,26 +356,26 @@ func (g *Gate) advanceAfter(delay time.Duration) {
 	})
 }
 
-// admit starts the requests of a ticket that has left the line. They are busy from this moment, or one free
+// admit starts the requests of a ticket that has left the queue. They are busy from this moment, or one free
 // place would admit everybody before the first of them had woken up.
 func (g *Gate) admit(t *ticket) {
-	delete(g.tickets, t.purpose)
+	delete(g.tickets, t.key)
 	for range t.requests {
-		g.line.beginRead(t.client)
+		g.queue.beginRead(t.client)
 	}
 	close(t.admitted)
 }
 
-func (g *Gate) hasPass(p purpose) bool {
-	expiry, _ := g.passes.Peek(p)
+func (g *Gate) hasPass(k ticketKey) bool {
+	expiry, _ := g.passes.Peek(k)
 	return time.Now().Before(expiry)
 }
 
-// allow gives p a pass for passTTL. Reads that are waiting proceed at once, and a login at its next attempt.
-func (g *Gate) allow(p purpose) {
-	if t := g.tickets[p]; t != nil {
-		g.line.remove(t)
+// allow gives k a pass for passTTL. Reads that are waiting proceed at once, and a login at its next attempt.
+func (g *Gate) allow(k ticketKey) {
+	if t := g.tickets[k]; t != nil {
+		g.queue.remove(t)
 		g.admit(t)
 	}
-	g.passes.Add(p, time.Now().Add(passTTL))
+	g.passes.Add(k, time.Now().Add(passTTL))
 }

@@ -15,8 +15,6 @@ import (
 type notice struct {
 	User
 	Type string `json:"type"`
-	// Login is set in a noticeConnected if the socket is new, so that the user's app is starting.
-	Login bool `json:"login,omitempty"`
 }
 
 // Values of notice.Type.
@@ -25,18 +23,18 @@ const (
 	noticeWanted = "wanted"
 	// noticeConnected says that the user has one, and admits their reads.
 	noticeConnected = "connected"
-	// noticeExpected also admits one login. The user's reads have had their turn, or their socket is being moved.
+	// noticeExpected also admits one login. The user's reads were admitted, or their socket is being moved.
 	noticeExpected = "expected"
 )
 
 // Run handles other gateways' notices until ctx is done or the subscription fails.
-func (g *Gate) Run(ctx context.Context, log *slog.Logger) {
-	if g.bus == nil {
+func (g *Gate) Run(ctx context.Context) {
+	if g.Bus == nil {
 		return
 	}
-	err := g.bus.Listen(ctx, subject.Admission, g.receive, func(context.Context) {})
+	err := g.Bus.Listen(ctx, subject.Admission, g.receive, func(context.Context) {})
 	if ctx.Err() == nil {
-		log.LogAttrs(ctx, slog.LevelWarn, "admission notices unavailable", slog.Any("error", err))
+		g.Log.LogAttrs(ctx, slog.LevelWarn, "admission notices unavailable", slog.Any("error", err))
 	}
 }
 
@@ -46,45 +44,41 @@ func (g *Gate) receive(ctx context.Context, m bus.Msg) {
 	case json.Unmarshal(m.Data, &n) != nil:
 	case n.Type != noticeWanted:
 		g.apply(n)
-	case g.connected(n.Community, n.Key):
-		_ = g.send(ctx, notice{User: n.User, Type: noticeConnected}) // without it, the user waits for a turn
+	case g.Connected(n.Community, n.Key):
+		_ = g.send(ctx, notice{User: n.User, Type: noticeConnected}) // without it, the user joins the login queue
 	}
 }
 
 func (g *Gate) apply(n notice) {
-	if n.Login {
-		g.strain.noteLogin(n.User)
-	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.allow(purpose{User: n.User})
+	g.allow(ticketKey{User: n.User})
 	if n.Type == noticeExpected {
-		g.allow(purpose{User: n.User, login: true})
+		g.allow(ticketKey{User: n.User, login: true})
 	}
 }
 
 // ask looks for a socket of u on the other gateways. While NATS is down, it assumes that there is one.
 func (g *Gate) ask(ctx context.Context, u User) {
-	if g.bus != nil && g.send(ctx, notice{User: u, Type: noticeWanted}) != nil {
+	if g.Bus != nil && g.send(ctx, notice{User: u, Type: noticeWanted}) != nil {
 		g.apply(notice{User: u, Type: noticeConnected})
 	}
 }
 
-// Expect lets u's next login pass on any gateway, because u's reads have had their turn, or because this
+// Expect lets u's next login pass on any gateway, because u's reads were admitted, or because this
 // gateway is about to close u's socket.
 func (g *Gate) Expect(ctx context.Context, u User) {
 	g.announce(ctx, notice{User: u, Type: noticeExpected})
 }
 
-// LoggedIn admits the rest of u's start on all gateways, and exempts it from shedding.
+// LoggedIn admits the rest of u's start on all gateways.
 func (g *Gate) LoggedIn(ctx context.Context, u User) {
-	g.strain.noteLogin(u) // the notice may return after the first request
-	g.announce(ctx, notice{User: u, Type: noticeConnected, Login: true})
+	g.announce(ctx, notice{User: u, Type: noticeConnected})
 }
 
 // announce applies n on all gateways, including this one.
 func (g *Gate) announce(ctx context.Context, n notice) {
-	if g.bus == nil || g.send(ctx, n) != nil {
+	if g.Bus == nil || g.send(ctx, n) != nil {
 		g.apply(n)
 	}
 }
@@ -94,5 +88,5 @@ func (g *Gate) send(ctx context.Context, n notice) error {
 	if err != nil {
 		return err
 	}
-	return g.bus.Notify(ctx, subject.Admission, payload)
+	return g.Bus.Notify(ctx, subject.Admission, payload)
 }

@@ -87,14 +87,10 @@ func (a *API) publish(ctx context.Context, c httpapi.Caller, body api.RawEvent) 
 			return out, withPrefix(err)
 		}
 	}
-	sent := time.Now()
 	v = a.Publisher.Publish(ctx, submit.Event{
 		Community: req.community.ID, Principal: req.principal(), Person: req.Person(), ID: out.EventID, Raw: raw,
 		Origin: c.Origin,
 	})
-	if fault.Succeeded(v.Reason) && !ev.Kind.IsEphemeral() {
-		a.Admission.Observe(req.community.ID, req.Person(), time.Since(sent))
-	}
 	text := fault.FrameText(v.Reason, v.Message)
 	switch {
 	case v.Reason == fault.Restricted && kind.Of(ev.Kind).Sender == kind.Relay:

@@ -22,23 +22,19 @@ func readsFromSearch(route *api.Route) bool {
 
 // countRead makes a read count toward admission, by extending its policy.
 //
-// Only signed queries can be shed or wait for a turn. Buzz's apps send them before they have logged in on a
+// Only signed queries wait in the login queue. Buzz's apps send them before they have logged in on a
 // socket. The web app logs in first, and programs have no start.
 func (a *API) countRead(r *http.Request, route *api.Route, policy *httpapi.Policy) {
 	isQuery := route == api.QueryEvents.Route || route == api.CountEvents.Route
 	var client admission.Client
 	var done func()
 	policy.Enter = func(ctx context.Context, req *httpapi.Request) (_ func(), err error) {
-		fromApp := req.Token != nil && !api.IsProgram(r)
-		if fromApp && route == api.QueryEvents.Route && a.shedsRefresh(req) {
-			return nil, admission.ErrShed
-		}
 		client = admissionClient(req.Caller)
 		owner, known := a.Authz.Recent(req.Community, req.PubKey)
 		if known {
 			client.Person = cmp.Or(owner, req.PubKey)
 		}
-		if isQuery && fromApp && req.Attestation == nil {
+		if isQuery && req.Token != nil && !api.IsProgram(r) && req.Attestation == nil {
 			done, err = a.Admission.Read(ctx, client)
 		} else {
 			done = a.Admission.Busy(client)

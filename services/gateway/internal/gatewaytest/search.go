@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"time"
 
 	"go.opentelemetry.io/otel/trace/noop"
 	"google.golang.org/protobuf/proto"
@@ -11,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/platform/rpc/querymux"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
@@ -28,6 +30,7 @@ type Search struct {
 	Down          bool
 	ResolveCalls  int
 	OnQuery       func(*searchv1.QueryRequest, func(*searchv1.QueryResponse) error) error
+	QueryWait     func() time.Duration // how long the next query waits for a database connection
 	OnCount       func(*searchv1.CountRequest) (uint64, error)
 	HLL           []byte // returned with every count
 	MinACLVersion uint64 // from the last CheckAccess request
@@ -69,11 +72,24 @@ func (s *Search) ResolveCommunity(
 // RunQueries implements searchv1.SearchServiceServer.
 func (s *Search) RunQueries(stream searchv1.SearchService_RunQueriesServer) error {
 	handle := func(
-		_ context.Context, req *searchv1.QueryRequest, send querymux.SendFunc,
+		ctx context.Context, req *searchv1.QueryRequest, send querymux.SendFunc,
 	) (*searchv1.QueryResponse, error) {
+		querymux.NoteWait(ctx, s.wait(ctx))
 		return nil, s.query(req, send)
 	}
 	return querymux.NewServer(handle, nil, slog.New(slog.DiscardHandler), noop.Tracer{}).Serve(stream)
+}
+
+func (s *Search) wait(ctx context.Context) (d time.Duration) {
+	s.WithLock(func() {
+		if s.QueryWait != nil {
+			d = s.QueryWait()
+		}
+	})
+	if d > 0 {
+		lifecycle.Sleep(ctx, d)
+	}
+	return d
 }
 
 func (s *Search) query(req *searchv1.QueryRequest, send querymux.SendFunc) error {

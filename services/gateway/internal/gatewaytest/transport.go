@@ -43,6 +43,7 @@ func NewTCP(tb testing.TB, opts ...Option) *Harness {
 	cfg.RPCTimeout = Timeout
 	cfg.SubmitTimeout = Timeout
 	cfg.SubmitWait = Timeout
+	cfg.OverloadWait = Timeout
 	return start(tb, nil, cfg, opts)
 }
 

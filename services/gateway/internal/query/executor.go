@@ -3,7 +3,7 @@
 // channels and threads.
 //
 // All reads share one pool of query slots, of which one person may hold a part. When the pool is
-// exhausted, waiting reads take turns as [Caller.Payer].
+// exhausted, reads wait in a fair queue, by [Caller.Payer].
 package query
 
 import (
@@ -11,6 +11,7 @@ import (
 	"context"
 	"net/netip"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
@@ -18,6 +19,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/limit"
+	"github.com/apiary-relay/apiary/pkg/platform/rpc"
 	"github.com/apiary-relay/apiary/pkg/platform/rpc/querymux"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
@@ -50,8 +52,9 @@ type Deps struct {
 	Overlays ingestv1.OverlayServiceClient
 
 	Timelines searchv1.TimelineServiceClient
-	// Observe receives the time that search took to answer a person's read. It must not block.
-	Observe func(community tenant.ID, person nostr.PubKey, delay time.Duration)
+	// ObserveWait receives each wait for the pool of slots, without any wait for a person's share of it. It
+	// must not block.
+	ObserveWait rpc.WaitObserver
 }
 
 // Caller identifies the client that a query runs for.
@@ -85,6 +88,8 @@ type Executor struct {
 
 	slots *limit.Shares
 	polls pollQueue
+	// stalledUntil is the time given to the latest call of NoteStall.
+	stalledUntil atomic.Pointer[time.Time]
 }
 
 // New returns an Executor.
@@ -93,9 +98,22 @@ func New(cfg Config, deps Deps) *Executor {
 		limit.Cap{Per: limit.PerKnownPerson, Max: int64(max(cfg.MaxQueries/4, minPersonSlots))},
 		limit.Cap{Per: limit.Total, Max: int64(cfg.MaxQueries)},
 	))
-	return &Executor{
+	e := &Executor{
 		cfg: cfg, Deps: deps, slots: slots,
 		polls: pollQueue{next: map[tenant.ID]*pollBatch{}, polling: map[limit.Payer]bool{}},
+	}
+	slots.ObserveWait = e.observeSlotWait
+	return e
+}
+
+// NoteStall says that a slow client may hold a slot idle until the given time. The waits for a slot that begin
+// before that time are not reported, because the backends may have capacity to spare.
+func (e *Executor) NoteStall(until time.Time) { e.stalledUntil.Store(&until) }
+
+func (e *Executor) observeSlotWait(ctx context.Context, wait time.Duration) {
+	start := time.Now().Add(-wait)
+	if until := e.stalledUntil.Load(); until == nil || start.After(*until) {
+		e.ObserveWait(ctx, start, wait)
 	}
 }
 
@@ -206,12 +224,10 @@ func (e *Executor) stream(
 
 	req.Community = int64(c.Community)
 	req.Principal = c.Principal
-	sent := time.Now()
 	err = e.Queries.Query(ctx, req, func(resp *searchv1.QueryResponse) error {
 		watchdog.Stop()
 		if first == nil {
 			first = resp
-			e.Observe(c.Community, c.Person, time.Since(sent))
 			c.noteAccess(ctx, resp.GetAdmitted())
 		}
 		if err := e.emitResponse(ctx, req, resp, emit); err != nil {

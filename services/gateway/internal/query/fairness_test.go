@@ -39,7 +39,7 @@ func TestExecutor_SharesSlotsFairly(t *testing.T) {
 		m, err := metrics.New(sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)).Meter("test"))
 		require.NoError(t, err)
 		cfg := query.Config{MaxQueries: 1, RPCTimeout: time.Minute, QueryTimeout: time.Minute}
-		e := query.New(cfg, query.Deps{Metrics: m, Search: slowSearch{}})
+		e := query.New(cfg, query.Deps{Metrics: m, Search: slowSearch{}, ObserveWait: ignoreWait})
 
 		finished := make(chan string, 6)
 		count := func(community tenant.ID, network, user string) {
@@ -85,7 +85,7 @@ func TestExecutor_LeavesSlotsForOtherPeople(t *testing.T) {
 		m, err := metrics.New(noop.Meter{})
 		require.NoError(t, err)
 		cfg := query.Config{MaxQueries: 8, RPCTimeout: time.Minute, QueryTimeout: time.Minute}
-		e := query.New(cfg, query.Deps{Metrics: m, Search: slowSearch{}})
+		e := query.New(cfg, query.Deps{Metrics: m, Search: slowSearch{}, ObserveWait: ignoreWait})
 		count := func(user, person string) {
 			key := nostrtest.PubKey(user)
 			caller := query.Caller{
@@ -106,3 +106,5 @@ func TestExecutor_LeavesSlotsForOtherPeople(t *testing.T) {
 		require.Equal(t, time.Second, time.Since(start), "the query must not wait for a slot")
 	})
 }
+
+func ignoreWait(context.Context, time.Time, time.Duration) {}

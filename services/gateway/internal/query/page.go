@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
@@ -21,11 +20,9 @@ func (e *Executor) withSlot(ctx context.Context, c Caller, call func(context.Con
 	defer slot.Release()
 	ctx, cancel := context.WithTimeoutCause(ctx, e.cfg.RPCTimeout, fault.New(fault.Overloaded, ""))
 	defer cancel()
-	sent := time.Now()
 	if err := call(ctx); err != nil {
 		return rpcError(ctx, err)
 	}
-	e.Observe(c.Community, c.Person, time.Since(sent))
 	return nil
 }
 

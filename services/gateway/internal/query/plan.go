@@ -2,10 +2,7 @@ package query
 
 import (
 	"fmt"
-	"hash/maphash"
 	"slices"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
@@ -38,8 +35,6 @@ type Plan struct {
 // topicCost approximates the memory overhead of one topic, in filter values.
 const topicCost = 16
 
-var fingerprintSeed = maphash.MakeSeed()
-
 // Empty reports whether no stored or future event can match.
 func (p *Plan) Empty() bool { return len(p.filters) == 0 && len(p.Topics) == 0 && p.graph == nil }
 
@@ -49,21 +44,6 @@ func (p *Plan) HasHistory() bool { return p.stored || len(p.presenceFilters) > 0
 // Cost estimates the memory of a live subscription, in filter values. A filter counts once for each
 // of its topics.
 func (p *Plan) Cost() int64 { return int64(topicCost*len(p.Topics) + p.liveValues) }
-
-// Fingerprint is the same for plans whose Live filters differ only in since and limit. It is valid only within
-// this process.
-func (p *Plan) Fingerprint() uint64 {
-	var h maphash.Hash
-	h.SetSeed(fingerprintSeed)
-	for _, f := range p.Live {
-		// Only invalid UTF-8 can fail, and the client's frame was checked for that.
-		encoded, _ := proto.Marshal(&commonv1.Filter{
-			Ids: f.GetIds(), Authors: f.GetAuthors(), Kinds: f.GetKinds(), Tags: f.GetTags(), Until: new(f.GetUntil()),
-		})
-		_, _ = h.Write(encoded) // a hash never fails
-	}
-	return h.Sum64()
-}
 
 // ExpectsLiveEvents reports whether a subscription must be registered before its EOSE, given the
 // result of its query. That is the case if it asked only for live events, or if an ephemeral event

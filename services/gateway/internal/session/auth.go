@@ -126,7 +126,7 @@ func (s *Session) handleAuth(f *wire.Frame) {
 	defer s.auth.checking.Store(false)
 	authenticate := sync.OnceValues(func() (*authz.Credential, error) { return s.authenticate(ctx, ev) })
 	if err == nil && ev.Tags.Count(api.CredentialTag) > 0 {
-		_, err = authenticate() // a session can take long to look up, so it must not hold a turn meanwhile
+		_, err = authenticate() // a session can take long to look up, so it must not count as busy meanwhile
 		if authz.IsOutage(err) {
 			reject(err)
 			return
@@ -136,9 +136,9 @@ func (s *Session) handleAuth(f *wire.Frame) {
 	if err == nil {
 		attestation = validAttestation(ev)
 	}
-	isApp := err == nil && s.takesTurn(attestation != nil)
+	isApp := err == nil && s.needsAdmission(attestation != nil)
 	if isApp {
-		done, ok := s.awaitTurn(ev.PubKey, func() bool {
+		done, ok := s.awaitAdmission(ev.PubKey, func() bool {
 			_, err := authenticate()
 			return err == nil
 		})
@@ -216,7 +216,7 @@ func (s *Session) authenticate(ctx context.Context, ev *nostr.Event) (*authz.Cre
 }
 
 // refuseKey answers an AUTH whose access check failed. A backend outage does not count as a failed attempt. It
-// ends an app's first login with status 1013, for the reason given at awaitTurn.
+// ends an app's first login with status 1013, for the reason given at awaitAdmission.
 func (s *Session) refuseKey(login submit.Summary, err error, agent bool, start time.Time) {
 	reason := fault.ReasonOf(err)
 	outage := fault.HTTPStatus(reason) >= http.StatusInternalServerError

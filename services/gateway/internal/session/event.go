@@ -27,11 +27,10 @@ func (s *Session) handleEvent(f *wire.Frame, start time.Time) {
 	if err == nil && s.answerHeartbeat(indicator, summary, start) {
 		return
 	}
-	if err == nil && s.shedsTyping(indicator, principal) {
+	if err == nil && indicator != nil && indicator.Kind == nostr.KindTyping && s.srv.Gate.Sheds(admission.Typing) {
 		s.sendOK(summary.ID, submit.Rejection(admission.ErrShed)) // not a failed write, so not in their metrics
 		return
 	}
-	isBatched := indicator != nil // so its delay says nothing about the load
 	var raw []byte
 	if err == nil {
 		raw, err = s.signed(f)
@@ -52,20 +51,16 @@ func (s *Session) handleEvent(f *wire.Frame, start time.Time) {
 	s.srv.Live.Expedite(s.community.ID)
 	ev := submit.Event{
 		Community: s.community.ID, Principal: principal, Person: s.sender(principal).Person(), ID: f.EventID, Raw: raw,
-		Patient: s.batchesTyping(indicator, start),
+		Batched: s.batchesTyping(indicator, start),
 	}
 	if credential := s.auth.credential.Load(); credential != nil {
 		ev.Origin = credential.Origin
 	}
-	person := ev.Person
 	err = s.srv.Publisher.PublishAsync(s.ctx, s.id, ev, func(v submit.Verdict) {
 		defer finish()
 		defer s.recoverPanic()
 		if onAccept != nil && fault.Succeeded(v.Reason) {
 			onAccept()
-		}
-		if !isBatched && fault.Succeeded(v.Reason) {
-			s.srv.Gate.Observe(s.community.ID, person, time.Since(start))
 		}
 		s.repeatDisconnect()
 		s.updateTrust(v.Reason)
@@ -74,11 +69,6 @@ func (s *Session) handleEvent(f *wire.Frame, start time.Time) {
 	if err != nil {
 		finish() // the connection has closed
 	}
-}
-
-// shedsTyping reports whether to refuse ev because of an overload. ev may be nil.
-func (s *Session) shedsTyping(ev *nostr.Event, p *commonv1.Principal) bool {
-	return ev != nil && ev.Kind == nostr.KindTyping && s.srv.Gate.Sheds(s.user(s.sender(p).Key), admission.Typing)
 }
 
 // summarize returns what respond needs of an EVENT or AUTH. The result outlives f's buffer.

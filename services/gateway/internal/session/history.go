@@ -92,6 +92,7 @@ func (h *historySender) add(ctx context.Context, raw []byte) error {
 // waitForClient waits for capacity in the send queue and charges the time to the stall budget.
 func (h *historySender) waitForClient(ctx context.Context) error {
 	start := time.Now()
+	h.s.srv.Queries.NoteStall(start.Add(maxSlotStall))
 	ctx, cancel := context.WithTimeoutCause(ctx, h.stallBudget,
 		fault.New(fault.Overloaded, "client is reading stored events too slowly"))
 	defer cancel()

@@ -58,7 +58,7 @@ func (s *Session) answerHeartbeat(ev *nostr.Event, summary submit.Summary, now t
 	if !repeated || !s.isPlainStatus(ev, now) || !s.srv.Roster.HasStatus(s.community.ID, ev.PubKey, ev.Content) {
 		return false
 	}
-	if !s.conn.IsProgram() && s.srv.Gate.ShedsUnverified(s.community.ID, admission.PresencePoll) {
+	if !s.conn.IsProgram() && s.srv.Gate.Sheds(admission.Presence) {
 		s.sendOK(summary.ID, submit.Rejection(admission.ErrShed))
 		return true
 	}

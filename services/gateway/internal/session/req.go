@@ -3,22 +3,15 @@ package session
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
-	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
-	"github.com/apiary-relay/apiary/services/gateway/internal/admission"
 	"github.com/apiary-relay/apiary/services/gateway/internal/live"
 	"github.com/apiary-relay/apiary/services/gateway/internal/query"
 	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
-
-// pollPrefix starts the ID of a REQ that the client repeats on a timer, and that an overloaded gateway may
-// therefore refuse. Other REQs are never shed, because Buzz's apps reconnect after a CLOSED.
-const pollPrefix = "poll:"
 
 // handleReq opens a subscription, replacing any with the same ID.
 func (s *Session) handleReq(f *wire.Frame, start time.Time) {
@@ -28,10 +21,6 @@ func (s *Session) handleReq(f *wire.Frame, start time.Time) {
 		return
 	}
 	if p == anonymousPrincipal && !s.admitAnonymous() {
-		return
-	}
-	if strings.HasPrefix(f.SubID, pollPrefix) && s.srv.Gate.Sheds(s.user(s.sender(p).Key), admission.Refresh) {
-		s.rejectReq(f.SubID, admission.ErrShed)
 		return
 	}
 	plan, err := s.srv.Queries.PlanSubscription(p, f.Filters)
@@ -136,9 +125,6 @@ func (s *Session) serveReq(ctx context.Context, sub *subscription, p *commonv1.P
 	}
 	defer sub.finishJob()
 
-	if !plan.HasHistory() && sub.resume == nil {
-		s.postponeReplacement(ctx, sub, p)
-	}
 	result, err := s.sendStored(ctx, sub, plan, p)
 	if err != nil {
 		return err
@@ -158,39 +144,6 @@ func (s *Session) serveReq(ctx context.Context, sub *subscription, p *commonv1.P
 	default:
 		return s.attach(ctx, sub, registration, p)
 	}
-}
-
-// An overloaded gateway looks at a postponed REQ every postponeStep, and serves it after maxPostponed at the latest.
-const (
-	postponeStep = 250 * time.Millisecond
-	maxPostponed = 30 * time.Second
-)
-
-// postponeReplacement waits while refreshes are shed and another subscription delivers the same live events as
-// sub. Buzz's desktop app replaces its subscriptions on a timer. It reconnects after a CLOSED, but keeps the old
-// subscription if the new one gets no answer.
-func (s *Session) postponeReplacement(ctx context.Context, sub *subscription, p *commonv1.Principal) {
-	isRedundant := func() bool { return s.srv.Gate.MayShed(s.community.ID, admission.Refresh) && s.hasTwin(sub) }
-	if !isRedundant() || !s.srv.Gate.Sheds(s.user(s.sender(p).Key), admission.Refresh) {
-		return
-	}
-	for end := time.Now().Add(maxPostponed); lifecycle.Sleep(ctx, postponeStep); {
-		if !time.Now().Before(end) || !isRedundant() {
-			return
-		}
-	}
-}
-
-// hasTwin reports whether an established subscription has the same filters as sub.
-func (s *Session) hasTwin(sub *subscription) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, other := range s.subs {
-		if other.filters == sub.filters && other.isEstablished() {
-			return true
-		}
-	}
-	return false
 }
 
 // sendStored sends the events that precede live delivery.

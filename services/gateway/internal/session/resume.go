@@ -8,7 +8,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
-	"github.com/apiary-relay/apiary/services/gateway/internal/admission"
 	"github.com/apiary-relay/apiary/services/gateway/internal/cursor"
 	"github.com/apiary-relay/apiary/services/gateway/internal/query"
 	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
@@ -87,10 +86,9 @@ func (sub *subscription) sendCursorLocked(position *commonv1.Position) {
 	}
 }
 
-// scheduleCursorLocked makes a cursor follow an event soon. During an overload, it leaves the event to the
-// next periodic cursor. Those are never shed, because the web app takes them as a sign of life.
+// scheduleCursorLocked makes a cursor follow an event soon.
 func (sub *subscription) scheduleCursorLocked() {
-	if r := sub.resume; r != nil && !r.due && !sub.s.srv.Gate.MayShed(sub.s.community.ID, admission.Refresh) {
+	if r := sub.resume; r != nil && !r.due {
 		r.hurry()
 	}
 }

@@ -12,23 +12,23 @@ import (
 )
 
 const (
-	// loginTimeout limits an app's first wait for its turn together with its access check. Buzz's newer app gives
+	// loginTimeout limits an app's first wait in the login queue together with its access check. Buzz's newer app gives
 	// up ten seconds after it starts to connect.
 	loginTimeout = 9 * time.Second
 	// minCheckTimeout is what remains for the access check of an app that has waited longer, after a refusal.
 	minCheckTimeout = 2 * time.Second
 )
 
-// takesTurn reports whether the next login is an app's first. Agents and other programs do not wait, because
+// needsAdmission reports whether the next login is an app's first. Agents and other programs do not wait, because
 // they have no screens to fill.
-func (s *Session) takesTurn(agent bool) bool { return !s.started && !agent && !s.conn.IsProgram() }
+func (s *Session) needsAdmission(agent bool) bool { return !s.started && !agent && !s.conn.IsProgram() }
 
-// awaitTurn blocks the read loop until the connection may start as key. If ok is true, call done. For verify,
+// awaitAdmission blocks the read loop until the connection may start as key. If ok is true, call done. For verify,
 // see [admission.Gate.Login].
 //
 // A refusal closes the connection with status 1013. It must not be an OK with false, because Buzz's apps
 // stop reconnecting after one or three of those.
-func (s *Session) awaitTurn(key nostr.PubKey, verify func() bool) (done func(), ok bool) {
+func (s *Session) awaitAdmission(key nostr.PubKey, verify func() bool) (done func(), ok bool) {
 	done, err := s.srv.Gate.Login(s.ctx, admission.Client{User: s.user(key), Network: s.client.Network()}, verify)
 	if err != nil {
 		s.closeGracefully(DrainTimeout, websocket.StatusTryAgainLater, fault.Frame(err), metrics.OutcomeOverloaded)
@@ -41,10 +41,10 @@ func (s *Session) awaitTurn(key nostr.PubKey, verify func() bool) (done func(), 
 // admitAnonymous treats the first REQ of a public community's anonymous reader as its login. It returns false
 // if the connection was refused.
 func (s *Session) admitAnonymous() bool {
-	if !s.takesTurn(false) {
+	if !s.needsAdmission(false) {
 		return true
 	}
-	done, ok := s.awaitTurn(nostr.PubKey{}, func() bool { return false })
+	done, ok := s.awaitAdmission(nostr.PubKey{}, func() bool { return false })
 	if ok {
 		done()
 	}

@@ -25,7 +25,6 @@ type subscription struct {
 	prefix   []byte        // encoded start of each EVENT frame
 	cost     int64         // charged to the session until it ends
 	broad    bool          // it has several channels, so most of them are not on screen
-	filters  uint64        // the plan's Fingerprint
 	attached chan struct{} // closed when fanout has confirmed the subscription
 	resume   *resumeState  // nil unless the client asked for cursors
 
@@ -42,7 +41,7 @@ type subscription struct {
 func newSubscription(s *Session, id string, plan *query.Plan) *subscription {
 	return &subscription{
 		s: s, id: id, prefix: hub.Prefix(id), plan: plan, cost: plan.Cost(), attached: make(chan struct{}),
-		broad: len(plan.Topics) > 1, filters: plan.Fingerprint(),
+		broad: len(plan.Topics) > 1,
 	}
 }
 
@@ -209,13 +208,6 @@ func (sub *subscription) send(f wsframe.Frame) bool {
 	}
 	sub.s.conn.SendHistory(f)
 	return true
-}
-
-// isEstablished reports whether the subscription has sent EOSE and has not ended.
-func (sub *subscription) isEstablished() bool {
-	sub.mu.Lock()
-	defer sub.mu.Unlock()
-	return sub.sentEOSE && !sub.closed
 }
 
 // sendEOSE sends EOSE, unless it was sent before or the subscription has ended.

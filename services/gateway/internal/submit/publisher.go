@@ -33,8 +33,8 @@ type Event struct {
 	Raw []byte
 	// Origin is that of the sender's credential, if it has one.
 	Origin origin.Origin
-	// Patient is as in Submission.
-	Patient bool
+	// Batched is as in Submission.
+	Batched bool
 }
 
 // Publisher wraps a Submitter with tracing and a process-wide limit on in-flight bytes. It is safe
@@ -80,7 +80,7 @@ func (p *Publisher) PublishAsync(ctx context.Context, affinity uint64, ev Event,
 	}
 	p.submitter.Submit(Submission{
 		Affinity: affinity,
-		Patient:  ev.Patient,
+		Batched:  ev.Batched,
 		Event: &ingestv1.Submission{
 			Community:   int64(ev.Community),
 			Raw:         bytes.Clone(ev.Raw),

@@ -89,7 +89,9 @@ func (st *stream) nextBatch(cfg Config) *ingestv1.PublishRequest {
 		return nil
 	}
 	req := &ingestv1.PublishRequest{Gateway: cfg.Gateway, Submissions: make([]*ingestv1.Submission, n)}
+	now := time.Now()
 	for i, j := range batch {
+		j.sent = now
 		st.lastRef++
 		j.Event.Ref = st.lastRef
 		j.attempts++
@@ -193,7 +195,7 @@ func (s *Submitter) runStream(ctx context.Context, n rpc.Peer, left <-chan struc
 	var wg sync.WaitGroup
 	wg.Go(func() { cancel(s.send(ctx, st, left)) })
 	s.add(st)
-	err = s.receive(st)
+	err = s.receive(ctx, st)
 	cancel(err)
 	wg.Wait()
 
@@ -228,7 +230,8 @@ func (s *Submitter) send(ctx context.Context, st *stream, left <-chan struct{}) 
 }
 
 // receive completes jobs with their verdicts until the stream fails.
-func (s *Submitter) receive(st *stream) error {
+func (s *Submitter) receive(ctx context.Context, st *stream) error {
+	var waits rpc.WaitMeter
 	for {
 		resp, err := st.rpc.Recv()
 		if err != nil {
@@ -236,6 +239,7 @@ func (s *Submitter) receive(st *stream) error {
 		}
 		for _, v := range resp.GetVerdicts() {
 			if j, ok := st.complete(v.GetRef()); ok {
+				s.cfg.ObserveWait(ctx, j.sent, waits.Wait(j.sent, v.GetWorkNanos()))
 				j.Done(Verdict{Reason: v.GetReason(), Message: v.GetMessage(), Code: errcode.Code(v.GetCode())})
 			}
 		}

@@ -31,15 +31,17 @@ type Config struct {
 	Window int
 	// CommunityWindow is the part of Window that one community may use.
 	CommunityWindow int
+	// ObserveWait receives how long each submission waited for ingest to verify it. It must not block.
+	ObserveWait rpc.WaitObserver
 }
 
 // Submission is an event to send to ingest.
 type Submission struct {
 	// Affinity keeps a community's submissions with the same value in order.
 	Affinity uint64
-	// Patient lets the submission wait for up to sweepInterval, so that it shares its wakeups with others.
+	// Batched lets the submission wait for up to sweepInterval, so that it shares its wakeups with others.
 	// The next submission with the same Affinity ends the wait.
-	Patient bool
+	Batched bool
 	// Event must not be modified until Done is called. The Submitter sets its Ref and Patient.
 	Event *ingestv1.Submission
 	// Done is called exactly once, possibly before Submit returns. It must not block.
@@ -87,6 +89,7 @@ const maxAttempts = 2
 type job struct {
 	Submission
 	attempts        int
+	sent            time.Time // of the latest attempt
 	deadline        time.Time
 	connectDeadline time.Time
 }
@@ -111,7 +114,7 @@ type Submitter struct {
 	streams []*stream       // usable
 	leaving []*stream       // no longer usable, still waiting for verdicts
 	waiting []*job          // submitted while no stream was usable
-	held    map[uint64]*job // patient, by affinity
+	held    map[uint64]*job // batched, by affinity
 }
 
 // New returns a Submitter. Submissions are queued until Run is called.
@@ -136,14 +139,14 @@ func (s *Submitter) submitLocked(j *job) bool {
 	if earlier := s.held[j.Affinity]; earlier != nil {
 		delete(s.held, j.Affinity)
 		s.dispatchLocked(earlier) // nothing is held after Run has stopped
-	} else if j.Patient && !s.stopped {
+	} else if j.Batched && !s.stopped {
 		s.held[j.Affinity] = j
 		return true
 	}
 	return s.dispatchLocked(j)
 }
 
-// releaseHeldLocked dispatches the patient jobs. It must be called before stopped is set.
+// releaseHeldLocked dispatches the batched jobs. It must be called before stopped is set.
 func (s *Submitter) releaseHeldLocked() {
 	batches := map[*stream][]*job{}
 	for _, j := range s.held {
@@ -257,10 +260,10 @@ func (s *Submitter) Run(ctx context.Context) {
 	}
 }
 
-// sweepInterval is the resolution of deadlines, and the longest wait of a patient submission.
+// sweepInterval is the resolution of deadlines, and the longest wait of a batched submission.
 const sweepInterval = 500 * time.Millisecond
 
-// sweepLoop periodically sends the patient jobs, and fails those that have timed out. All gateways do so
+// sweepLoop periodically sends the batched jobs, and fails those that have timed out. All gateways do so
 // at the same time, which lets ingest and fanout handle their events together.
 func (s *Submitter) sweepLoop(ctx context.Context) {
 	for lifecycle.Sleep(ctx, lifecycle.UntilTick(sweepInterval)) {

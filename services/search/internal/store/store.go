@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/limit"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/rpc/querymux"
 )
 
 // maxAttempts limits how often a read is tried. Retries cover stale pooled connections after a
@@ -45,10 +46,9 @@ func New(pool *pgxpool.Pool, acquireTimeout, queryTimeout time.Duration, meter m
 	if bulkConns >= minConnsToReserve {
 		bulkConns -= reservedConns
 	}
-	return &Store{
-		pool: pool, acquireTimeout: acquireTimeout, queryTimeout: queryTimeout,
-		bulk: limit.NewShares(meter, "search.connections", limit.Turns(bulkConns)),
-	}
+	bulk := limit.NewShares(meter, "search.connections", limit.Turns(bulkConns))
+	bulk.ObserveWait = querymux.NoteWait
+	return &Store{pool: pool, acquireTimeout: acquireTimeout, queryTimeout: queryTimeout, bulk: bulk}
 }
 
 // read runs fn on a pooled connection, retrying after a broken connection or a deadlock. fn must be

@@ -58,8 +58,6 @@ interface Subscription {
   onCaughtUp?(): void;
   /** Resumes the subscription when access to one of its channels ends. */
   outlivesChannels?: boolean;
-  /** Marks a query that is repeated on a timer. An overloaded relay may refuse it, and it is not retried. */
-  isPoll?: boolean;
   /** Called when the relay refuses or revokes the subscription. */
   onRevoked?(): void;
 }
@@ -221,7 +219,7 @@ function handleCursor(id: string, cursor: string) {
 function handleClosed(id: string, reason: string, code?: Code) {
   const subscription = subscriptions.get(id);
   if (!subscription) return;
-  if (isRetryable(reason) && !subscription.isPoll) {
+  if (isRetryable(reason)) {
     const delayMs = backoffMs(++subscription.failures, new RelayError(reason));
     subscription.timer = window.setTimeout(sendRequest, delayMs, id);
     subscription.caughtUp = false;
@@ -255,7 +253,7 @@ function sendRequest(id: string) {
 
 /** Opens a subscription that survives reconnects, and returns a function that closes it. */
 export function subscribe(subscription: Subscription) {
-  const id = `${subscription.isPoll ? "poll:" : ""}${++lastId}`;
+  const id = String(++lastId);
   subscriptions.set(id, { ...subscription, cursor: "", failures: 0 });
   sendRequest(id);
   return () => {
@@ -289,12 +287,11 @@ export function subscribeForever(subscription: Subscription) {
 }
 
 /** Reads stored events on the socket. It resolves to undefined if the relay refuses. */
-function readStored(filters: Filter[], isPoll: boolean): Promise<Event[] | undefined> {
+function readStored(filters: Filter[]): Promise<Event[] | undefined> {
   return new Promise((resolve) => {
     const events = new Map<string, Event>();
     const close = subscribe({
       filters,
-      isPoll,
       onEvent: (event) => events.set(event.id, event),
       onStart: () => {
         close();
@@ -307,12 +304,9 @@ function readStored(filters: Filter[], isPoll: boolean): Promise<Event[] | undef
 
 /** Like query, but prefers the socket, where a request needs no authentication of its own. */
 export async function queryStored(...filters: Filter[]): Promise<Event[]> {
-  const events = isOnline() ? await readStored(filters, false) : undefined;
+  const events = isOnline() ? await readStored(filters) : undefined;
   return events ?? query(...filters);
 }
-
-/** Like queryStored, for a query on a timer. It returns undefined if the relay is overloaded. */
-export const pollStored = (filter: Filter) => readStored([filter], true);
 
 function exchange(label: "AUTH" | "EVENT", event: Event): Promise<string> {
   return new Promise((resolve, reject) => {

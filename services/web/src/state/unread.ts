@@ -6,7 +6,7 @@ import { type Event, Kind, messageKinds, now, parseObject } from "../relay/event
 import { api, nonceTag } from "../relay/http";
 import { backoffMs, sleep } from "../relay/retry";
 import { me } from "../relay/session";
-import { isOnline, pollStored, subscribeForever } from "../relay/socket";
+import { isOnline, queryStored, subscribeForever } from "../relay/socket";
 import type { Channel } from "./channels";
 import { onCaughtUp, onChannelEvent, watch, watchFromLatest } from "./messages";
 import { type Arrival, type Mark, maxUnread, ReadState, type Unread } from "./readState";
@@ -112,8 +112,7 @@ function pollMentions(onUnread: (event: Event, arrival: Arrival) => void) {
   const since = now();
   let seen = new Set<string>();
   const poll = async () => {
-    const found = await pollStored({ "#p": [me()], kinds: [...messageKinds, Kind.Edit], since, limit: 20 });
-    if (!found) return; // the next poll covers the same time
+    const found = await queryStored({ "#p": [me()], kinds: [...messageKinds, Kind.Edit], since, limit: 20 });
     for (const event of found.toReversed()) {
       const scope = scopeOf(event);
       if (seen.has(event.id) || joined.has(scope.channel) || event.pubkey === me() || !names(event, me()))
@@ -130,7 +129,14 @@ function pollMentions(onUnread: (event: Event, arrival: Arrival) => void) {
     }
     seen = new Set(found.map(({ id }) => id));
   };
-  setInterval(() => isOnline() && poll().catch(console.warn), mentionPollMs);
+  // A query is retried until the relay answers, so polls must not pile up behind it.
+  let pending: Promise<void> | undefined;
+  setInterval(() => {
+    if (!isOnline()) return;
+    pending ??= poll()
+      .catch(console.warn)
+      .finally(() => (pending = undefined));
+  }, mentionPollMs);
 }
 
 /** Keeps the counts up to date, and reports each new unread message. */

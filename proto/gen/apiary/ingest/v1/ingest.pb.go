@@ -9,12 +9,13 @@
 package ingestv1
 
 import (
-	v1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	v1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -246,7 +247,10 @@ type Verdict struct {
 	// message is optional client-facing text, without the NIP-01 prefix.
 	Message string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
 	// code refines the reason of a rejection; see pkg/api/errcode. It may be empty.
-	Code          string `protobuf:"bytes,4,opt,name=code,proto3" json:"code,omitempty"`
+	Code string `protobuf:"bytes,4,opt,name=code,proto3" json:"code,omitempty"`
+	// work_nanos is the time from the event's verification to this verdict. The gateway counts the
+	// rest of the response time toward overload. 0 means unknown.
+	WorkNanos     int64 `protobuf:"varint,5,opt,name=work_nanos,json=workNanos,proto3" json:"work_nanos,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -309,6 +313,13 @@ func (x *Verdict) GetCode() string {
 	return ""
 }
 
+func (x *Verdict) GetWorkNanos() int64 {
+	if x != nil {
+		return x.WorkNanos
+	}
+	return 0
+}
+
 var File_apiary_ingest_v1_ingest_proto protoreflect.FileDescriptor
 
 const file_apiary_ingest_v1_ingest_proto_rawDesc = "" +
@@ -330,12 +341,14 @@ const file_apiary_ingest_v1_ingest_proto_rawDesc = "" +
 	"\x06origin\x18\a \x01(\tR\x06origin\x12\x18\n" +
 	"\apatient\x18\b \x01(\bR\apatient\"H\n" +
 	"\x0fPublishResponse\x125\n" +
-	"\bverdicts\x18\x01 \x03(\v2\x19.apiary.ingest.v1.VerdictR\bverdicts\"{\n" +
+	"\bverdicts\x18\x01 \x03(\v2\x19.apiary.ingest.v1.VerdictR\bverdicts\"\x9a\x01\n" +
 	"\aVerdict\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\x04R\x03ref\x120\n" +
 	"\x06reason\x18\x02 \x01(\x0e2\x18.apiary.common.v1.ReasonR\x06reason\x12\x18\n" +
 	"\amessage\x18\x03 \x01(\tR\amessage\x12\x12\n" +
-	"\x04code\x18\x04 \x01(\tR\x04code2c\n" +
+	"\x04code\x18\x04 \x01(\tR\x04code\x12\x1d\n" +
+	"\n" +
+	"work_nanos\x18\x05 \x01(\x03R\tworkNanos2c\n" +
 	"\rIngestService\x12R\n" +
 	"\aPublish\x12 .apiary.ingest.v1.PublishRequest\x1a!.apiary.ingest.v1.PublishResponse(\x010\x01BDZBgithub.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1;ingestv1b\x06proto3"
 
@@ -351,15 +364,18 @@ func file_apiary_ingest_v1_ingest_proto_rawDescGZIP() []byte {
 	return file_apiary_ingest_v1_ingest_proto_rawDescData
 }
 
-var file_apiary_ingest_v1_ingest_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
-var file_apiary_ingest_v1_ingest_proto_goTypes = []any{
-	(*PublishRequest)(nil),  // 0: apiary.ingest.v1.PublishRequest
-	(*Submission)(nil),      // 1: apiary.ingest.v1.Submission
-	(*PublishResponse)(nil), // 2: apiary.ingest.v1.PublishResponse
-	(*Verdict)(nil),         // 3: apiary.ingest.v1.Verdict
-	(*v1.Principal)(nil),    // 4: apiary.common.v1.Principal
-	(v1.Reason)(0),          // 5: apiary.common.v1.Reason
-}
+var (
+	file_apiary_ingest_v1_ingest_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+	file_apiary_ingest_v1_ingest_proto_goTypes  = []any{
+		(*PublishRequest)(nil),  // 0: apiary.ingest.v1.PublishRequest
+		(*Submission)(nil),      // 1: apiary.ingest.v1.Submission
+		(*PublishResponse)(nil), // 2: apiary.ingest.v1.PublishResponse
+		(*Verdict)(nil),         // 3: apiary.ingest.v1.Verdict
+		(*v1.Principal)(nil),    // 4: apiary.common.v1.Principal
+		v1.Reason(0),            // 5: apiary.common.v1.Reason
+	}
+)
+
 var file_apiary_ingest_v1_ingest_proto_depIdxs = []int32{
 	1, // 0: apiary.ingest.v1.PublishRequest.submissions:type_name -> apiary.ingest.v1.Submission
 	4, // 1: apiary.ingest.v1.Submission.principal:type_name -> apiary.common.v1.Principal

@@ -9,12 +9,13 @@
 package searchv1
 
 import (
-	v1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	v1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -180,7 +181,10 @@ type RunQueriesResponse struct {
 	// done is true in the query's last message.
 	Done bool `protobuf:"varint,3,opt,name=done,proto3" json:"done,omitempty"`
 	// status is an encoded google.rpc.Status if the query failed.
-	Status        []byte `protobuf:"bytes,4,opt,name=status,proto3" json:"status,omitempty"`
+	Status []byte `protobuf:"bytes,4,opt,name=status,proto3" json:"status,omitempty"`
+	// work_nanos is how long search has worked on the query so far, without its waits for a database
+	// connection. The gateway counts the rest of the response time toward overload. 0 means unknown.
+	WorkNanos     int64 `protobuf:"varint,5,opt,name=work_nanos,json=workNanos,proto3" json:"work_nanos,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -241,6 +245,13 @@ func (x *RunQueriesResponse) GetStatus() []byte {
 		return x.Status
 	}
 	return nil
+}
+
+func (x *RunQueriesResponse) GetWorkNanos() int64 {
+	if x != nil {
+		return x.WorkNanos
+	}
+	return 0
 }
 
 // QueryRequest selects the distinct stored events that match, newest first, with ties broken by
@@ -1624,12 +1635,14 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"timeout_ms\x18\x03 \x01(\rR\ttimeoutMs\x12 \n" +
 	"\vtraceparent\x18\x04 \x01(\tR\vtraceparent\x12\x1a\n" +
 	"\bconsumed\x18\x05 \x01(\rR\bconsumed\x12\x16\n" +
-	"\x06cancel\x18\x06 \x01(\bR\x06cancel\"\x8d\x01\n" +
+	"\x06cancel\x18\x06 \x01(\bR\x06cancel\"\xac\x01\n" +
 	"\x12RunQueriesResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12;\n" +
 	"\bresponse\x18\x02 \x01(\v2\x1f.apiary.search.v1.QueryResponseR\bresponse\x12\x12\n" +
 	"\x04done\x18\x03 \x01(\bR\x04done\x12\x16\n" +
-	"\x06status\x18\x04 \x01(\fR\x06status\"\xc8\x02\n" +
+	"\x06status\x18\x04 \x01(\fR\x06status\x12\x1d\n" +
+	"\n" +
+	"work_nanos\x18\x05 \x01(\x03R\tworkNanos\"\xc8\x02\n" +
 	"\fQueryRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x129\n" +
 	"\tprincipal\x18\x02 \x01(\v2\x1b.apiary.common.v1.PrincipalR\tprincipal\x122\n" +
@@ -1769,40 +1782,43 @@ func file_apiary_search_v1_search_proto_rawDescGZIP() []byte {
 	return file_apiary_search_v1_search_proto_rawDescData
 }
 
-var file_apiary_search_v1_search_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_apiary_search_v1_search_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
-var file_apiary_search_v1_search_proto_goTypes = []any{
-	(Completeness)(0),                // 0: apiary.search.v1.Completeness
-	(*RunQueriesRequest)(nil),        // 1: apiary.search.v1.RunQueriesRequest
-	(*RunQueriesResponse)(nil),       // 2: apiary.search.v1.RunQueriesResponse
-	(*QueryRequest)(nil),             // 3: apiary.search.v1.QueryRequest
-	(*Paging)(nil),                   // 4: apiary.search.v1.Paging
-	(*QueryResponse)(nil),            // 5: apiary.search.v1.QueryResponse
-	(*ListIDsRequest)(nil),           // 6: apiary.search.v1.ListIDsRequest
-	(*ListIDsResponse)(nil),          // 7: apiary.search.v1.ListIDsResponse
-	(*CountRequest)(nil),             // 8: apiary.search.v1.CountRequest
-	(*CountResponse)(nil),            // 9: apiary.search.v1.CountResponse
-	(*ResolveCommunityRequest)(nil),  // 10: apiary.search.v1.ResolveCommunityRequest
-	(*ResolveCommunityResponse)(nil), // 11: apiary.search.v1.ResolveCommunityResponse
-	(*ResolveNameRequest)(nil),       // 12: apiary.search.v1.ResolveNameRequest
-	(*ResolveNameResponse)(nil),      // 13: apiary.search.v1.ResolveNameResponse
-	(*CheckAccessRequest)(nil),       // 14: apiary.search.v1.CheckAccessRequest
-	(*ChannelCheck)(nil),             // 15: apiary.search.v1.ChannelCheck
-	(*ChannelVerdict)(nil),           // 16: apiary.search.v1.ChannelVerdict
-	(*CheckAccessResponse)(nil),      // 17: apiary.search.v1.CheckAccessResponse
-	(*Guest)(nil),                    // 18: apiary.search.v1.Guest
-	(*Agent)(nil),                    // 19: apiary.search.v1.Agent
-	nil,                              // 20: apiary.search.v1.ResolveCommunityResponse.QuotasEntry
-	(*v1.Principal)(nil),             // 21: apiary.common.v1.Principal
-	(*v1.Filter)(nil),                // 22: apiary.common.v1.Filter
-	(*v1.Position)(nil),              // 23: apiary.common.v1.Position
-	(*SearchTextRequest)(nil),        // 24: apiary.search.v1.SearchTextRequest
-	(*QueryGraphRequest)(nil),        // 25: apiary.search.v1.QueryGraphRequest
-	(*ReadPageRequest)(nil),          // 26: apiary.search.v1.ReadPageRequest
-	(*SearchTextResponse)(nil),       // 27: apiary.search.v1.SearchTextResponse
-	(*QueryGraphResponse)(nil),       // 28: apiary.search.v1.QueryGraphResponse
-	(*ReadPageResponse)(nil),         // 29: apiary.search.v1.ReadPageResponse
-}
+var (
+	file_apiary_search_v1_search_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+	file_apiary_search_v1_search_proto_msgTypes  = make([]protoimpl.MessageInfo, 20)
+	file_apiary_search_v1_search_proto_goTypes   = []any{
+		Completeness(0),                  // 0: apiary.search.v1.Completeness
+		(*RunQueriesRequest)(nil),        // 1: apiary.search.v1.RunQueriesRequest
+		(*RunQueriesResponse)(nil),       // 2: apiary.search.v1.RunQueriesResponse
+		(*QueryRequest)(nil),             // 3: apiary.search.v1.QueryRequest
+		(*Paging)(nil),                   // 4: apiary.search.v1.Paging
+		(*QueryResponse)(nil),            // 5: apiary.search.v1.QueryResponse
+		(*ListIDsRequest)(nil),           // 6: apiary.search.v1.ListIDsRequest
+		(*ListIDsResponse)(nil),          // 7: apiary.search.v1.ListIDsResponse
+		(*CountRequest)(nil),             // 8: apiary.search.v1.CountRequest
+		(*CountResponse)(nil),            // 9: apiary.search.v1.CountResponse
+		(*ResolveCommunityRequest)(nil),  // 10: apiary.search.v1.ResolveCommunityRequest
+		(*ResolveCommunityResponse)(nil), // 11: apiary.search.v1.ResolveCommunityResponse
+		(*ResolveNameRequest)(nil),       // 12: apiary.search.v1.ResolveNameRequest
+		(*ResolveNameResponse)(nil),      // 13: apiary.search.v1.ResolveNameResponse
+		(*CheckAccessRequest)(nil),       // 14: apiary.search.v1.CheckAccessRequest
+		(*ChannelCheck)(nil),             // 15: apiary.search.v1.ChannelCheck
+		(*ChannelVerdict)(nil),           // 16: apiary.search.v1.ChannelVerdict
+		(*CheckAccessResponse)(nil),      // 17: apiary.search.v1.CheckAccessResponse
+		(*Guest)(nil),                    // 18: apiary.search.v1.Guest
+		(*Agent)(nil),                    // 19: apiary.search.v1.Agent
+		nil,                              // 20: apiary.search.v1.ResolveCommunityResponse.QuotasEntry
+		(*v1.Principal)(nil),             // 21: apiary.common.v1.Principal
+		(*v1.Filter)(nil),                // 22: apiary.common.v1.Filter
+		(*v1.Position)(nil),              // 23: apiary.common.v1.Position
+		(*SearchTextRequest)(nil),        // 24: apiary.search.v1.SearchTextRequest
+		(*QueryGraphRequest)(nil),        // 25: apiary.search.v1.QueryGraphRequest
+		(*ReadPageRequest)(nil),          // 26: apiary.search.v1.ReadPageRequest
+		(*SearchTextResponse)(nil),       // 27: apiary.search.v1.SearchTextResponse
+		(*QueryGraphResponse)(nil),       // 28: apiary.search.v1.QueryGraphResponse
+		(*ReadPageResponse)(nil),         // 29: apiary.search.v1.ReadPageResponse
+	}
+)
+
 var file_apiary_search_v1_search_proto_depIdxs = []int32{
 	3,  // 0: apiary.search.v1.RunQueriesRequest.query:type_name -> apiary.search.v1.QueryRequest
 	5,  // 1: apiary.search.v1.RunQueriesResponse.response:type_name -> apiary.search.v1.QueryResponse

@@ -60,9 +60,9 @@ const (
 	queuePerWorker = maxBatch
 	// largeQueueSize is high enough that large events rarely block a stream's reader.
 	largeQueueSize = 1024
-	// largeEvent is the size in bytes above which decoding and hashing cost more than the signature
+	// LargeEvent is the size in bytes above which decoding and hashing cost more than the signature
 	// check.
-	largeEvent = 16 << 10
+	LargeEvent = 16 << 10
 )
 
 // New allocates a pool; its workers start with Run.
@@ -76,7 +76,7 @@ func New(cfg Config) *Pool {
 // Submit queues a job. It applies backpressure by blocking until the queue has capacity or ctx is
 // done.
 func (p *Pool) Submit(ctx context.Context, j *Job) error {
-	if len(j.Submission.Raw) > largeEvent {
+	if len(j.Submission.Raw) > LargeEvent {
 		return p.large.add(ctx, j)
 	}
 	return p.small.add(ctx, j)
