@@ -44,6 +44,18 @@ func TestServer_RoundTripAcrossReplicas(t *testing.T) {
 	})
 }
 
+func TestFetch_ServesAPartialClone(t *testing.T) {
+	f := newFixture(t, objstore.Config{})
+	r := f.start()
+	f.local.Commit("main", "", 1)
+	f.local.Git("push", r.url, "main")
+	clone := gittest.Clone(f, "--filter=blob:none", "--no-checkout", r.url)
+	missing := func() string { return clone.Git("rev-list", "--objects", "--missing=print", "main") }
+	require.Contains(t, missing(), "\n?")
+	clone.Git("show", "main")
+	require.NotContains(t, missing(), "\n?")
+}
+
 func TestPush_OneOfConflictingPushesWins(t *testing.T) {
 	f := newFixture(t, objstore.Config{})
 	replicas := []replica{f.start(), f.start()}

@@ -36,6 +36,9 @@ const config = `
 	writeReverseIndex = false
 [uploadpack]
 	allowReachableSHA1InWant = true
+	allowFilter = true # an agent's checkout of a large repository starts without its files
+[uploadpackfilter "sparse:oid"]
+	allow = false # the client's patterns could take any time to match
 [receive]
 	unpackLimit = 1 # always keep the pack
 	fsckObjects = true
