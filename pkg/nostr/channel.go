@@ -22,9 +22,9 @@ func ValidChannelID(h string) bool {
 // equals KindGroupPins, but only a summary has an h tag.
 const KindThreadSummary Kind = 39005
 
-// RevisionTag holds the ID of the version that a canvas or workflow replaces. The relay rejects the event
-// if another version is current.
+// RevisionTag holds the ID of the version that a canvas, a workflow or an emoji set replaces. The relay rejects
+// the event if another version is current.
 const RevisionTag = "expected-revision"
 
-// NoRevision is the value of RevisionTag for a channel's first canvas.
+// NoRevision is the value of RevisionTag for a channel's first canvas, or a user's first emoji set.
 const NoRevision = "none"

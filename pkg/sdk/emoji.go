@@ -3,6 +3,7 @@ package sdk
 import (
 	"cmp"
 	"context"
+	_ "embed"
 	"errors"
 	"fmt"
 	"net/url"
@@ -10,10 +11,12 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
 )
 
 const (
@@ -23,7 +26,24 @@ const (
 	maxEmojiSets = 500
 	// maxEmojiTags is the number of different custom emoji in one message.
 	maxEmojiTags = 50
+	// maxEmojiBytes is the size of the largest image that the web app shows.
+	maxEmojiBytes = 256 << 10
 )
+
+// standardEmoji has a comment line, and then the names that the web app completes.
+//
+//go:generate ./emoji_names.sh
+//go:embed emoji_names.txt
+var standardEmoji string
+
+var standardEmojiNames = sync.OnceValue(func() map[string]bool {
+	names := map[string]bool{}
+	_, list, _ := strings.Cut(standardEmoji, "\n")
+	for name := range strings.FieldsSeq(list) {
+		names[name] = true
+	}
+	return names
+})
 
 var (
 	emojiName = regexp.MustCompile(`^[a-z0-9_-]{1,64}$`)
@@ -39,10 +59,14 @@ type Emoji struct {
 	Author nostr.PubKey `json:"author"`
 }
 
-// CheckEmojiName returns an error unless name can be that of a custom emoji.
+// CheckEmojiName returns an error unless name can be that of a custom emoji. A standard emoji's name,
+// such as tada, cannot, because everyone who typed it would send the custom image.
 func CheckEmojiName(name string) error {
 	if !emojiName.MatchString(name) {
 		return fmt.Errorf("invalid emoji name %q: use 1 to 64 lowercase letters, digits, hyphens and underscores", name)
+	}
+	if standardEmojiNames()[name] {
+		return fmt.Errorf(":%s: is a standard emoji; choose another name", name)
 	}
 	return nil
 }
@@ -51,7 +75,7 @@ func nameOfEmoji(tag nostr.Tag) string { return strings.ToLower(strings.Trim(tag
 
 // parseEmoji takes only the file's name from the URL. Another host could track those who see the emoji.
 func (c *Client) parseEmoji(author nostr.PubKey, tag nostr.Tag) (_ Emoji, ok bool) {
-	if len(tag) < 3 || !emojiName.MatchString(nameOfEmoji(tag)) {
+	if len(tag) < 3 || CheckEmojiName(nameOfEmoji(tag)) != nil {
 		return Emoji{}, false
 	}
 	file := path.Base(tag[2])
@@ -105,13 +129,16 @@ func (c *Client) TagEmoji(ctx context.Context, event *nostr.Event) error {
 }
 
 // AddEmoji adds an uploaded image to the user's set, in place of any with the same name. It fails if
-// someone else's emoji has the name.
+// someone else's emoji has the name, or the image exceeds 256 KiB.
 func (c *Client) AddEmoji(ctx context.Context, name string, image blossom.Descriptor) (Receipt, error) {
 	if err := CheckEmojiName(name); err != nil {
 		return Receipt{}, err
 	}
 	if !slices.Contains([]string{"image/png", "image/gif", "image/jpeg", "image/webp"}, image.Type) {
 		return Receipt{}, errors.New("an emoji must be a PNG, GIF, JPEG or WebP image")
+	}
+	if image.Size > maxEmojiBytes {
+		return Receipt{}, errors.New("an emoji's image must not exceed 256 KiB")
 	}
 	all, err := c.CustomEmoji(ctx)
 	if err != nil {
@@ -120,24 +147,34 @@ func (c *Client) AddEmoji(ctx context.Context, name string, image blossom.Descri
 	if slices.ContainsFunc(all, func(e Emoji) bool { return e.Name == name && e.Author != c.PubKey() }) {
 		return Receipt{}, fmt.Errorf("someone else has added :%s:; choose another name", name)
 	}
-	set, _, err := c.emojiSetWithout(ctx, name)
-	if err != nil {
-		return Receipt{}, err
-	}
-	set.Tags = append(set.Tags, nostr.Tag{"emoji", name, image.URL})
-	return c.Publish(ctx, set)
+	return c.changeEmojiSet(ctx, name, image.URL)
 }
 
 // RemoveEmoji removes an emoji from the user's set, or returns ErrNotFound. Messages that use it keep it.
 func (c *Client) RemoveEmoji(ctx context.Context, name string) (Receipt, error) {
-	set, found, err := c.emojiSetWithout(ctx, name)
-	if err != nil {
-		return Receipt{}, err
+	return c.changeEmojiSet(ctx, name, "")
+}
+
+// changeEmojiSet removes an emoji if its URL is empty. It starts over if another client changes the set meanwhile.
+func (c *Client) changeEmojiSet(ctx context.Context, name, imageURL string) (receipt Receipt, err error) {
+	isConflict := func(err error) bool { // a WebSocket carries no code
+		rejected, ok := errors.AsType[*client.RejectedError](err)
+		return ok && strings.HasPrefix(rejected.Message, "invalid: conflict:")
 	}
-	if !found {
-		return Receipt{}, c.notFound("emoji of yours", name)
-	}
-	return c.Publish(ctx, set)
+	err = new(Backoff).Retry(ctx, isConflict, func() error {
+		set, hadName, err := c.emojiSetWithout(ctx, name)
+		switch {
+		case err != nil:
+			return err
+		case imageURL != "":
+			set.Tags = append(set.Tags, nostr.Tag{"emoji", name, imageURL})
+		case !hadName:
+			return c.notFound("emoji of yours", name)
+		}
+		receipt, err = c.Publish(ctx, set)
+		return err
+	})
+	return receipt, err
 }
 
 // emojiSetWithout builds the next version of the user's set, and reports whether the last one has the name.
@@ -147,8 +184,10 @@ func (c *Client) emojiSetWithout(ctx context.Context, name string) (_ *nostr.Eve
 	old, exists, err := c.latest(ctx, filter)
 	set := &nostr.Event{Kind: nostr.KindEmojiSet, Tags: nostr.Tags{{"d", emojiSet}}}
 	if !exists {
+		set.Tags = append(set.Tags, nostr.Tag{nostr.RevisionTag, nostr.NoRevision})
 		return set, false, err
 	}
+	set.Tags = append(set.Tags, nostr.Tag{nostr.RevisionTag, old.ID.String()})
 	set.CreatedAt = max(time.Now().Unix(), old.CreatedAt+1)
 	for tag := range old.Tags.All("emoji") {
 		if nameOfEmoji(tag) == name {

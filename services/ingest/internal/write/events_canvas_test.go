@@ -30,3 +30,18 @@ func TestCanvas_AcceptsOneEditOfEachRevision(t *testing.T) {
 	require.Equal(t, errcode.StaleVersion, f.Submit(edit("alice", storetest.HexID(first), 4)).Code)
 	require.Equal(t, policy.Duplicate, f.Submit(first), "a retry is not a conflict")
 }
+
+func TestEmojiSet_AcceptsOneChangeOfEachRevision(t *testing.T) {
+	f := storetest.New(t)
+	start := time.Now().Unix() - 60
+	change := func(base string, second int64) *policy.Candidate {
+		return f.Candidate("alice", nostrtest.Kind(nostr.KindEmojiSet), nostrtest.Tag("d", "set"),
+			nostrtest.Tag(nostr.RevisionTag, base), func(ev *nostr.Event) { ev.CreatedAt = start + second })
+	}
+	first := change(nostr.NoRevision, 1)
+	require.Equal(t, errcode.StaleVersion, f.Submit(change(storetest.HexID(first), 2)).Code, "there is no set yet")
+	f.MustAccept(first)
+	require.Equal(t, errcode.StaleVersion, f.Submit(change(nostr.NoRevision, 3)).Code)
+	f.MustAccept(change(storetest.HexID(first), 4))
+	require.Equal(t, errcode.StaleVersion, f.Submit(change(storetest.HexID(first), 5)).Code)
+}

@@ -2,6 +2,7 @@
 // An event carries the emoji that it uses, so only a writer needs the sets.
 
 import useSWR, { mutate } from "swr";
+import { codeOf } from "../relay/errors";
 import { type Event, Kind, now, oldestFirst, tagsNamed } from "../relay/events";
 import { query, relayUrl } from "../relay/http";
 import { sleep } from "../relay/retry";
@@ -49,7 +50,7 @@ const missing = new Set<string>();
 let cache: { sets: Promise<Event[]>; at: number } | undefined;
 const swrKey = "custom emoji";
 
-/** Returns the community's emoji, sorted by name. If several sets have a name, the newest wins. */
+/** Returns the community's emoji by name. A standard emoji keeps its name. Otherwise the newest set wins. */
 async function loadCustomEmoji(): Promise<CustomEmoji[]> {
   if (!cache || Date.now() - cache.at > cacheMs)
     cache = { sets: query({ ...setFilter, limit: maxSets }), at: Date.now() };
@@ -57,10 +58,11 @@ async function loadCustomEmoji(): Promise<CustomEmoji[]> {
     cache = undefined;
     throw error;
   });
+  const standard = new Set((await import("../chat/emojiData")).gemoji.flatMap(({ names }) => names));
   const all = sets
     .toSorted(oldestFirst)
     .flatMap(emojiIn)
-    .filter(({ hash }) => !missing.has(hash));
+    .filter(({ name, hash }) => !missing.has(hash) && !standard.has(name));
   return [...new Map(all.map((emoji) => [emoji.name, emoji])).values()]
     .slice(0, maxEmoji)
     .sort((a, b) => a.name.localeCompare(b.name));
@@ -93,11 +95,18 @@ export async function loadEmojiTags(text: string): Promise<string[][]> {
 }
 
 /** Adds an emoji to the user's set, or removes it if there is no URL. */
-export async function setOwnEmoji(name: string, url?: string) {
+export async function setOwnEmoji(name: string, url?: string, retries = 5): Promise<void> {
   const [previous] = await query({ ...setFilter, authors: [me()] });
   const others = previous ? tagsNamed(previous, "emoji").filter((tag) => nameIn(tag) !== name) : [];
-  const tags = [["d", setName], ...others, ...(url ? [["emoji", name, url]] : [])];
-  await publish(Kind.EmojiSet, tags, "", Math.max(now(), (previous?.created_at ?? 0) + 1));
+  const revision = ["expected-revision", previous?.id ?? "none"];
+  const tags = [["d", setName], revision, ...others, ...(url ? [["emoji", name, url]] : [])];
+  try {
+    await publish(Kind.EmojiSet, tags, "", Math.max(now(), (previous?.created_at ?? 0) + 1));
+  } catch (error) {
+    // Another of the user's clients has changed the set.
+    if (retries > 0 && codeOf(error) === "stale_version") return setOwnEmoji(name, url, retries - 1);
+    throw error;
+  }
   cache = undefined;
   await mutate(swrKey);
 }

@@ -29,7 +29,7 @@ function openAdd(existing: CustomEmoji[]) {
           description="Letters, digits, hyphens and underscores."
           placeholder="ship-it"
           autoCapitalize="none"
-          maxLength={40}
+          maxLength={64}
           required
           data-autofocus
         />

@@ -52,16 +52,21 @@ func queueRevisions(b *pgx.Batch, entries []*entry) {
 	}
 }
 
+// expectsAnother reports whether e is based on another version than current, which is zero if there is none.
+func expectsAnother(e *entry, current nostr.ID) bool {
+	expected, conditional := e.Event.Tags.First(nostr.RevisionTag)
+	if current.IsZero() {
+		return conditional && expected != nostr.NoRevision
+	}
+	return conditional && expected != current.String()
+}
+
 // advance returns the revision after e, which it may reject.
 func (r revision) advance(e *entry) revision {
-	current := r.id.String()
-	if r.id.IsZero() {
-		current = nostr.NoRevision
-	}
 	wins := r.id.IsZero() || Newer(e.Event.CreatedAt, e.Event.ID, r.createdAt, r.id)
-	expected, conditional := e.Event.Tags.First(nostr.RevisionTag)
+	_, conditional := e.Event.Tags.First(nostr.RevisionTag)
 	switch {
-	case conditional && expected != current:
+	case expectsAnother(e, r.id):
 		e.verdict = policy.Invalid("conflict: canvas changed since it was loaded").WithCode(errcode.StaleVersion)
 	case wins:
 		return revision{e.Event.ID, e.Event.CreatedAt}

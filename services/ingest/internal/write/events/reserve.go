@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
@@ -113,7 +114,9 @@ func queueVersions(b *pgx.Batch, entries []*entry) error {
 		seen[at] = true
 		a.add(at)
 	}
+	current := make([]nostr.ID, len(entries))
 	compare := collectStored(func(i int, stored storedEvent) {
+		current[i] = stored.id
 		if e := entries[i]; Newer(e.Event.CreatedAt, e.Event.ID, stored.createdAt, stored.id) {
 			e.erase = append(e.erase, stored)
 		} else {
@@ -122,7 +125,19 @@ func queueVersions(b *pgx.Batch, entries []*entry) error {
 	})
 	sqlVersions(versionsArgs{
 		Communities: a.communities, Kinds: a.kinds, PubKeys: a.pubkeys, Ds: a.ds,
-	}).QueueEach(b, compare)
+	}).QueueAll(b, func(rows []Row) error {
+		for _, row := range rows {
+			if err := compare(row); err != nil {
+				return err
+			}
+		}
+		for i, e := range entries {
+			if e.Event.Kind == nostr.KindEmojiSet && e.Import == nil && expectsAnother(e, current[i]) {
+				e.verdict = policy.Invalid("conflict: emoji set changed since it was loaded").WithCode(errcode.StaleVersion)
+			}
+		}
+		return nil
+	})
 	return nil
 }
 
