@@ -79,7 +79,7 @@ test('ACP: an agent answers through the harness', async (t) => {
     assert.equal(await w.ask('turns elsewhere'), '1')
     assert.equal(await w.ask('turns again', replyTag(first)), '2')
   })
-  await t.test('a directory that is too large is deleted, and the next turn says so', async () => {
+  await t.test('files that are too large are discarded, and the next turn says so', async () => {
     const root = await w.mention('fill')
     assert.match(await w.replyTo(root), /exceeded 1.0 MiB/)
     assert.match(await w.ask('turns', replyTag(root)), /^1\s+\(My earlier session is not available/)

@@ -27,6 +27,8 @@ type Config struct {
 	Relay sdk.Config
 	// Command is "claude", "codex", "gemini" or "opencode", or another program and its arguments.
 	Command []string
+	// Model is the name of the model for a known program. If it is empty, the program chooses.
+	Model string
 	// Apiary is the absolute path of the apiary program, which is the helper if Sandbox is "none".
 	Apiary string
 	// Environ is the harness's environment, with the model's key and the Git hosts' tokens.
@@ -48,6 +50,8 @@ type Config struct {
 	AllowHosts []string
 	// Repositories lists those on the team's Git hosts, as URL=FINGERPRINT for each channel whose turns may use one.
 	Repositories []string
+	// BranchPrefix, unless it is empty, replaces "agent/" in the names of the branches in Repositories.
+	BranchPrefix string
 	// AllowProviderTools lets a request to the model name the provider's own tools, and URLs for it to fetch.
 	AllowProviderTools bool
 	// Env and Secrets list further variables for the program, as NAME=VALUE, or as NAME for the harness's value.

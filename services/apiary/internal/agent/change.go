@@ -4,17 +4,16 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
+	"net/url"
+	"path"
 	"regexp"
 	"strings"
 	"time"
+
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
 )
 
-const (
-	// summaryTimeout and maxSummaryBytes limit the summary of one change.
-	summaryTimeout  = 20 * time.Second
-	maxSummaryBytes = 1 << 10
-)
+const summaryTimeout = 20 * time.Second
 
 // summaryScript finds a clone that has the commit $1. It prints the subject, and the files that differ from the
 // default branch.
@@ -33,11 +32,19 @@ type change struct {
 	link string
 }
 
-// pullRequestURL returns the link that GitHub, GitLab and Gitea print after a push. GitHub prints it only for a new
-// branch, so the default is its page that compares the branch, which Gitea also has.
+// pullRequestURL returns the link that the host has printed after a push. Azure DevOps prints none. GitHub prints one
+// only for a new branch, so the default is its page that compares the branch, which Gitea also has.
 func (r remote) pullRequestURL(branch, messages string) string {
+	if strings.Contains(r.path, "/_git/") {
+		return r.url() + "/pullrequestcreate?sourceRef=" + url.QueryEscape(branch)
+	}
+	page := regexp.QuoteMeta(r.url())
+	if base, name, ok := strings.Cut(r.url(), "/scm/"); ok { // Bitbucket Data Center has other paths for its pages
+		page = "(" + page + "|" + regexp.QuoteMeta(base) + `/(projects|users)/[\w.~-]+/repos/` +
+			regexp.QuoteMeta(path.Base(name)) + ")"
+	}
 	printed := regexp.MustCompile(
-		`(?i)` + regexp.QuoteMeta(r.url()) + `/(pulls?|compare|-/merge_requests)/[\w./%?=&:+~-]{1,300}`)
+		`(?i)` + page + `/(pulls?|pull-requests|compare|-/merge_requests)[/?][\w./%?=&:+~-]{1,300}`)
 	return cmp.Or(printed.FindString(messages), r.url()+"/compare/"+branch)
 }
 
@@ -54,24 +61,10 @@ func (c *container) describeChanges(ctx context.Context, changes []change) strin
 	return text.String()
 }
 
-// summarize describes a commit, if it can. The harness has no copy of the repository, so it asks the container. Like
-// the rest of the reply, the result is therefore only the agent's word.
+// summarize describes a commit, if it can. The harness has no copy of the repository, so it asks the container.
 func (c *container) summarize(ctx context.Context, commit string) string {
-	limited, cancel := context.WithTimeout(ctx, summaryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, summaryTimeout)
 	defer cancel()
-	stream, err := c.Start(limited, []string{"sh", "-c", summaryScript, "sh", commit}, nil)
-	if err != nil {
-		return ""
-	}
-	defer context.AfterFunc(limited, func() { _ = stream.Reset() })()
-	output, _ := io.ReadAll(io.LimitReader(stream, maxSummaryBytes)) // a part will do
-	_ = stream.Reset()
-
-	ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), killTimeout)
-	defer cancel()
-	if c.Kill(ctx) == nil { // the files must not change while they are saved
-		_, _ = c.Wait(ctx)
-	}
-	text := c.proxy.host.secrets.applyToPartial(strings.Map(printable, string(output)))
-	return strings.TrimSpace(strings.ReplaceAll(text, "`", "'"))
+	summary, _ := c.runScript(ctx, helper.WorkDir, c.env, summaryScript, commit) // a part will do
+	return summary
 }

@@ -5,12 +5,9 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path"
 	"time"
-
-	"github.com/dustin/go-humanize"
 
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/engine"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
@@ -30,6 +27,16 @@ type container struct {
 	// root is the container's path of the thread's files.
 	root  string
 	proxy *proxy
+	// isNew is true if the container has no files of an earlier turn.
+	isNew bool
+	// repository is the one to check out, or nil. checkoutNote tells the model about the result.
+	repository   *repository
+	checkoutNote string
+	// startDir is the program's directory, relative to root. env has its variables.
+	startDir string
+	env      map[string]string
+	// deleted has a sentence for each kind of file that was deleted to make room.
+	deleted []string
 }
 
 // startContainer starts a container that has passed its tests, and restores the thread's files in it. The
@@ -41,7 +48,7 @@ func (h *host) startContainer(ctx context.Context, t *thread, via *proxy) (*cont
 	if err != nil {
 		return nil, err
 	}
-	c := &container{root: engine.Root, proxy: via}
+	c := &container{root: engine.Root, proxy: via, isNew: t.isNew, startDir: helper.WorkDir}
 	if c.Client, err = helper.NewClient(stdio); err != nil {
 		return nil, err
 	}
@@ -64,31 +71,6 @@ func (h *host) startContainer(ctx context.Context, t *thread, via *proxy) (*cont
 		return nil, err
 	}
 	return c, nil
-}
-
-func (c *container) restore(ctx context.Context, t *thread) error {
-	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
-	defer cancel()
-	err := t.restoreFiles(func(archive io.Reader) error { return c.Restore(ctx, archive) })
-	if errors.As(err, new(helper.Error)) { // otherwise every later turn would fail too
-		return errors.Join(fmt.Errorf("this thread's files could not be restored, so I deleted them: %w", err), t.clear())
-	}
-	return err
-}
-
-// save keeps the files for the next turn, even if ctx is done. It deletes the thread's if they exceed limit bytes.
-func (c *container) save(ctx context.Context, t *thread, limit int64) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), transferTimeout)
-	defer cancel()
-	err := t.saveFiles(func(archive io.Writer) error { return c.Save(ctx, archive, limit) })
-	if errors.Is(err, helper.ErrTooLarge) {
-		err = fmt.Errorf("this thread's files exceeded %s, so I deleted them", humanize.IBytes(uint64(limit)))
-		return errors.Join(err, t.remove())
-	}
-	if err != nil {
-		return fmt.Errorf("save this turn's files: %w", err)
-	}
-	return nil
 }
 
 // path returns the container's path of an entry in the thread's files.

@@ -4,6 +4,7 @@ import (
 	"archive/tar"
 	"bytes"
 	"crypto/rand"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -11,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -78,6 +80,17 @@ func rootFileSystem(t *testing.T, shell string) io.Reader {
 	return &buffer
 }
 
+func containerConfig(t *testing.T, command, image string) Config {
+	t.Helper()
+	cfg := scriptConfig(t, "")
+	cfg.Sandbox = command
+	cfg.Image = image
+	cfg.MemoryBytes = 512 << 20
+	cfg.CPUs = 1
+	cfg.Environ = os.Environ()
+	return cfg
+}
+
 func TestContainer_IsolatesATurn(t *testing.T) {
 	t.Parallel()
 	command, image := importImage(t)
@@ -88,13 +101,9 @@ func TestContainer_IsolatesATurn(t *testing.T) {
 	forbidden := httptest.NewServer(http.NotFoundHandler())
 	defer forbidden.Close()
 	company, _ := startCompanyProxy(t, allowed.Listener.Addr().String())
-	cfg := scriptConfig(t, "")
-	cfg.Sandbox = command
-	cfg.Image = image
-	cfg.MemoryBytes = 512 << 20
-	cfg.CPUs = 1
+	cfg := containerConfig(t, command, image)
 	cfg.AllowHosts = []string{"packages.example:80", allowed.Listener.Addr().String()}
-	cfg.Environ = append(os.Environ(), "OPENAI_API_KEY=real-key", "HTTPS_PROXY="+company, "NO_PROXY=none.example")
+	cfg.Environ = append(cfg.Environ, "OPENAI_API_KEY=real-key", "HTTPS_PROXY="+company, "NO_PROXY=none.example")
 	cfg.Env = []string{"ALLOWED=" + allowed.URL, "FORBIDDEN=" + forbidden.URL, "DATA=" + cfg.Data}
 	h, err := startHost(t, cfg)
 	require.NoError(t, err)
@@ -128,6 +137,26 @@ func TestContainer_IsolatesATurn(t *testing.T) {
 	require.Empty(t, string(left))
 }
 
+func TestContainer_ReachesEachAddressOnOnePort(t *testing.T) {
+	t.Parallel()
+	command, image := importImage(t)
+	echo := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprintln(w, r.Context().Value(http.LocalAddrContextKey))
+	})
+	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp4", ":0") // for all of 127.0.0.0/8
+	require.NoError(t, err)
+	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: echo}}
+	server.Start()
+	defer server.Close()
+	withPort := strings.NewReplacer("PORT", strconv.Itoa(listener.Addr().(*net.TCPAddr).Port)).Replace
+	cfg := containerConfig(t, command, image)
+	cfg.AllowHosts = strings.Fields(withPort("127.0.0.1:PORT 127.0.0.2:PORT 127.0.0.3:PORT localhost:PORT"))
+	h, err := startHost(t, cfg)
+	require.NoError(t, err)
+	output, _ := runScript(t, h, "a", withPort("for n in 1 2 3; do wget -qO- http://127.0.0.$n:PORT; done"))
+	require.Equal(t, withPort("127.0.0.1:PORT\n127.0.0.2:PORT\n127.0.0.3:PORT\n"), output)
+}
+
 func TestContainer_FailsItsTestIfItConfinesNothing(t *testing.T) {
 	t.Parallel()
 	cfg := scriptConfig(t, "")
@@ -138,7 +167,7 @@ func TestContainer_FailsItsTestIfItConfinesNothing(t *testing.T) {
 	defer client.Close()
 	_, err = client.Setup(t.Context(), helper.Setup{Root: t.TempDir(), Isolation: &helper.Isolation{MemoryBytes: 1}})
 	require.Regexp(t, "not safe.*memory is not limited|must run Linux", err)
-	_, err = client.Start(t.Context(), []string{"/bin/true"}, nil)
+	_, err = client.Start(t.Context(), helper.WorkDir, []string{"/bin/true"}, nil)
 	require.ErrorContains(t, err, "not set up")
 }
 
@@ -167,17 +196,11 @@ func TestContainer_FollowsNoLinkOfAnEarlierTurn(t *testing.T) {
 	require.NoError(t, os.Remove(outside), "the directory must be empty")
 }
 
-func TestContainer_DeletesFilesThatCannotBeKept(t *testing.T) {
+func TestContainer_DeletesFilesThatCannotBeRestored(t *testing.T) {
 	t.Parallel()
 	h, err := startHost(t, scriptConfig(t, ""))
 	require.NoError(t, err)
-	dir := openThread(t, h.store, "large")
-	c := startTestContainer(t, h, dir, &work{})
-	require.NoError(t, c.Write(t.Context(), "work/large", make([]byte, 1<<20)))
-	require.ErrorContains(t, c.save(t.Context(), dir, 1<<20), "exceeded 1.0 MiB")
-	require.NoDirExists(t, dir.path)
-
-	dir = openThread(t, h.store, "damaged")
+	dir := openThread(t, h.store, "damaged")
 	saveText(t, dir, strings.Repeat("not an archive", 1<<16))
 	dir.close()
 	dir = openThread(t, h.store, "damaged")

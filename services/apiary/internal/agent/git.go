@@ -1,9 +1,13 @@
 package agent
 
 import (
+	"cmp"
+	_ "embed"
 	"fmt"
 	"net/http"
+	"os"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -13,6 +17,8 @@ import (
 const (
 	// gitConfigFile is read in addition to ~/.gitconfig, which is left to the program.
 	gitConfigFile = helper.HomeDir + "/.config/git/config"
+	gitSystemFile = helper.RunDir + "/gitconfig"
+	lfsFile       = helper.RunDir + "/lfs.sh"
 	// previousRelayURL is in the clones that the previous release made.
 	previousRelayURL = "http://relay.apiary.internal"
 )
@@ -42,18 +48,55 @@ func (p *proxy) gitHosts() []gitHost {
 // cloneURL returns the URL of a path on the relay.
 func (h *host) cloneURL(path string) string { return strings.TrimSuffix(h.Relay.URL, "/") + path }
 
+// gitDefaults precede the image's system configuration, which can override them.
+const gitDefaults = `[user]
+name = %s
+email = %s
+[filter "lfs"]
+clean = %s
+smudge = cat
+required = true
+[include]
+path = %s
+path = %s
+`
+
+//go:embed lfs.sh
+var lfsScript string
+
+func quoteForGit(value string) string {
+	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`).Replace(value) + `"`
+}
+
 func (h *host) configureGit(l *launch, c *container, claim api.TurnClaim) {
-	email := claim.Agent.String() + "@" + h.relayURL.Hostname()
-	for _, role := range []string{"AUTHOR", "COMMITTER"} {
-		l.env["GIT_"+role+"_NAME"] = claim.Name
-		l.env["GIT_"+role+"_EMAIL"] = email
+	branch := claim.Turn.Branch
+	if c.repository != nil {
+		branch = c.repository.branch
 	}
-	l.env["GIT_TERMINAL_PROMPT"] = "0"
-	l.env["GIT_CONFIG_NOSYSTEM"] = "1"
-	l.env["AGENT_BRANCH"] = claim.Turn.Branch
+	l.set("AGENT_BRANCH", branch)
+	l.setDefault("GIT_TERMINAL_PROMPT", "0")
+	l.setDefault("GIT_LFS_SKIP_SMUDGE", "1")
+	// Their own Git libraries do not send the proxy's header.
+	l.setDefault("CARGO_NET_GIT_FETCH_WITH_CLI", "true")
+	l.setDefault("POETRY_SYSTEM_GIT_CLIENT", "true")
+
+	system := cmp.Or(l.env["GIT_CONFIG_SYSTEM"], "/etc/gitconfig")
+	isOff, _ := strconv.ParseBool(l.env["GIT_CONFIG_NOSYSTEM"]) // usually it is not set
+	if isOff || !h.status.Sandboxed && l.env["GIT_CONFIG_SYSTEM"] == "" {
+		system = os.DevNull // the owner's machine can have a credential helper there
+	}
+	l.env["GIT_CONFIG_NOSYSTEM"] = "0"
+	l.env["GIT_CONFIG_SYSTEM"] = l.path(gitSystemFile)
+	l.files[lfsFile] = lfsScript
+	// It includes gitConfigFile, because Git looks for that elsewhere if the image sets XDG_CONFIG_HOME.
+	l.files[gitSystemFile] = fmt.Sprintf(gitDefaults, quoteForGit(claim.Name),
+		quoteForGit(claim.Agent.String()+"@"+h.relayURL.Hostname()), quoteForGit("sh "+shellQuote(l.path(lfsFile))+" %f"),
+		quoteForGit(system), quoteForGit(l.path(gitConfigFile)))
 
 	var config strings.Builder
-	fmt.Fprintf(&config, "[http %q]\nextraHeader = Authorization: Bearer %s\n", c.proxyURL()+"/", c.proxy.secret)
+	// The empty value clears the list, so the header is sent once although the file is read twice.
+	fmt.Fprintf(&config, "[http %q]\nextraHeader =\nextraHeader = Authorization: Bearer %s\n",
+		c.proxyURL()+"/", c.proxy.secret)
 	for _, server := range c.proxy.gitHosts() {
 		for url, suffix := range server.urls {
 			fmt.Fprintf(&config, "[url %q]\ninsteadOf = %q\n", c.proxyURL()+server.path+suffix, url)

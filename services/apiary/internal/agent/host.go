@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"log/slog"
-	"maps"
 	"net"
 	"net/http"
 	"net/url"
@@ -14,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/engine"
@@ -24,7 +24,7 @@ import (
 // owner names more. In a container, it gets the image's instead.
 var inheritedVariables = []string{"PATH", "LANG", "LC_ALL", "TZ", "USER", "LOGNAME", "SHELL", "TMPDIR"}
 
-// host is what all turns share. It does not change after selfTest.
+// host is what all turns share. Only its last two fields change after selfTest.
 type host struct {
 	Config
 	program program
@@ -48,6 +48,10 @@ type host struct {
 	engine  engine.Engine
 	status  api.AgentHost
 	metrics metrics
+
+	// cloneLevels has an index into cloneOptions for the URL of each repository that is too large for the first.
+	cloneLevels sync.Map
+	warnOnce    sync.Once
 }
 
 // newHost checks the configuration. The result has no engine until selfTest has run.
@@ -68,8 +72,11 @@ func newHost(cfg Config, toRelay http.RoundTripper) (h *host, err error) {
 	if err := h.readLogins(); err != nil {
 		return nil, err
 	}
-	if h.trust, err = readTrust(h.outer); err != nil {
+	if h.trust, err = helper.ReadAuthorities(h.outer); err != nil {
 		return nil, err
+	}
+	if cfg.BranchPrefix != "" && !branchPrefix.MatchString(cfg.BranchPrefix) {
+		return nil, fmt.Errorf("--branch-prefix %q must be like feature/ or feature/bot-", cfg.BranchPrefix)
 	}
 	if h.remotes, err = parseRemotes(cfg.Repositories, h.outer); err != nil {
 		return nil, err
@@ -77,8 +84,10 @@ func newHost(cfg Config, toRelay http.RoundTripper) (h *host, err error) {
 	h.Log = slog.New(maskedLog{next: cfg.Log.Handler(), secrets: h.secrets})
 	h.proxyFor = ownersProxy(h.outer)
 	h.toInternet = h.newTransport()
-	h.models, err = findModels(h.program, h.outer, cfg.hasSecrets())
-	return h, err
+	if h.models, err = findModels(h.program, h.outer, cfg.hasSecrets()); err != nil {
+		return nil, err
+	}
+	return h, h.checkModelName()
 }
 
 func (h *host) readVariables() error {
@@ -187,25 +196,6 @@ func (h *host) newEngine(ctx context.Context) (engine.Engine, error) {
 
 // isCredential reports whether the harness uses a variable on the program's behalf.
 func isCredential(name string) bool {
-	isKey := func(p provider) bool { return p.keyVariable == name }
+	isKey := func(p provider) bool { return p.isCredential(name) }
 	return name == "APIARY_TOKEN" || strings.HasPrefix(name, gitVariablePrefix) || slices.ContainsFunc(allProviders, isKey)
-}
-
-// configure writes the program's settings to the container, and returns its variables.
-func (h *host) configure(ctx context.Context, c *container, claim api.TurnClaim) (map[string]string, error) {
-	l := &launch{
-		asks: h.status.Asks, allowsProviderTools: h.AllowProviderTools,
-		env: map[string]string{"HOME": c.path(helper.HomeDir)}, files: maps.Clone(h.logins),
-	}
-	h.trust.configure(l, c)
-	h.configureGit(l, c, claim)
-	h.configureModels(l, c)
-	h.program.configure(l)
-	maps.Copy(l.env, h.passed)
-	for name, content := range l.files {
-		if err := c.Write(ctx, name, []byte(content)); err != nil {
-			return nil, err
-		}
-	}
-	return l.env, nil
 }

@@ -66,18 +66,23 @@ func runScript(t *testing.T, h *host, key, script string) (output string, w *wor
 	w = &work{}
 	c := startTestContainer(t, h, dir, w)
 	defer c.close()
-	env, err := h.configure(t.Context(), c, api.TurnClaim{Name: "Helper", Turn: c.proxy.turn})
-	require.NoError(t, err)
-	stream, err := c.Start(t.Context(), []string{"/bin/sh", "-c", "exec 2>&1\n" + script}, env)
+	require.NoError(t, h.configure(t.Context(), c, api.TurnClaim{Name: "Helper", Turn: c.proxy.turn}))
+	return runIn(t, c, dir, script), w
+}
+
+// runIn runs a script in a container that has been configured.
+func runIn(t *testing.T, c *container, dir *thread, script string) string {
+	t.Helper()
+	stream, err := c.Start(t.Context(), c.startDir, []string{"/bin/sh", "-c", "exec 2>&1\n" + script}, c.env)
 	require.NoError(t, err)
 	text, err := io.ReadAll(stream)
 	require.NoError(t, err)
 	status, err := c.Wait(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, "exit status 0", status, string(text))
-	changes := c.describeChanges(t.Context(), w.pushed())
-	require.NoError(t, c.save(t.Context(), dir, h.MaxThreadBytes))
-	return string(text) + changes, w
+	changes := c.describeChanges(t.Context(), c.proxy.work.pushed())
+	require.NoError(t, c.save(t.Context(), dir, c.proxy.host.MaxThreadBytes))
+	return string(text) + changes + c.describeDeletions()
 }
 
 func TestHost_AsksWithoutASandboxOrWithASecret(t *testing.T) {
@@ -108,6 +113,8 @@ func TestHost_ExplainsMistakes(t *testing.T) {
 		"do not pass OPENAI_API_KEY": func(c *Config) { c.Env = []string{"OPENAI_API_KEY"} },
 		"do not pass GIT_TOKEN_A":    func(c *Config) { c.Secrets = []string{"GIT_TOKEN_A=12345678"} },
 		"set GIT_TOKEN_MY_GIT_CO":    func(c *Config) { c.Repositories = []string{"https://my-git.co/a=" + testChannel} },
+		"must be like feature/":      func(c *Config) { c.BranchPrefix = "a/../b" },
+		"--model works only for":     func(c *Config) { c.Model = "local" },
 		"the variable is not set":    func(c *Config) { c.Secrets = []string{"MISSING"} },
 		"cannot set hostNetwork": func(c *Config) {
 			c.Sandbox = "kubernetes"

@@ -2,46 +2,20 @@ package agent
 
 import (
 	"bytes"
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"net/http"
 	"net/http/httptrace"
-	"net/url"
 	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
-)
+	"time"
 
-// provider describes a model API. The same variables configure the harness and the program, but the program's
-// values refer to the proxy.
-type provider struct {
-	name                     string
-	keyVariable, urlVariable string
-	defaultURL               string
-	// version is the part of the path that the provider's own SDK adds to the URL.
-	version string
-	// header carries the key, after scheme.
-	header, scheme string
-}
-
-var (
-	anthropic = provider{
-		name: "anthropic", keyVariable: "ANTHROPIC_API_KEY", urlVariable: "ANTHROPIC_BASE_URL",
-		defaultURL: "https://api.anthropic.com", version: "/v1", header: "X-Api-Key",
-	}
-	openAI = provider{
-		name: "openai", keyVariable: "OPENAI_API_KEY", urlVariable: "OPENAI_BASE_URL",
-		defaultURL: "https://api.openai.com/v1", header: "Authorization", scheme: "Bearer ",
-	}
-	google = provider{
-		name: "google", keyVariable: "GEMINI_API_KEY", urlVariable: "GOOGLE_GEMINI_BASE_URL",
-		defaultURL: "https://generativelanguage.googleapis.com", version: "/v1beta", header: "X-Goog-Api-Key",
-	}
-	allProviders = []provider{anthropic, openAI, google}
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 )
 
 // inference matches the paths to which a program may post. The rest of an API, such as stored files, is shared
@@ -53,6 +27,8 @@ const (
 	maxModelErrorBytes = 64 << 10
 	// maxModelCalls limits a turn's concurrent calls, and so the calls by which it can exceed a budget.
 	maxModelCalls = 4
+	// modelPatience and dialTimeout add up to less than the minute within which a thread learns of an outage.
+	modelPatience = 15 * time.Second
 )
 
 // modelQueries are all that the programs send. Others, and hidingHeaders, can remove the count from a response.
@@ -65,34 +41,6 @@ var (
 	}
 )
 
-// model is a provider for which the owner has a key.
-type model struct {
-	provider
-	url *url.URL
-	key string
-}
-
-// findModels reads the keys that a program can use. A known program needs one, unless it has its own login.
-func findModels(p program, env map[string]string, hasLogin bool) (models []model, err error) {
-	var variables []string
-	for _, offered := range p.providers {
-		variables = append(variables, offered.keyVariable)
-		m := model{provider: offered, key: strings.TrimSpace(env[offered.keyVariable])}
-		if m.key == "" {
-			continue
-		}
-		m.url, err = url.Parse(cmp.Or(env[m.urlVariable], m.defaultURL))
-		if err != nil || m.url.Host == "" {
-			return nil, fmt.Errorf("%s must be a URL such as %s", m.urlVariable, m.defaultURL)
-		}
-		models = append(models, m)
-	}
-	if len(models) == 0 && p.isKnown() && !hasLogin {
-		return nil, fmt.Errorf("%s needs a model key; set %s", p.name, strings.Join(variables, " or "))
-	}
-	return models, nil
-}
-
 // rejectsKey reports whether a response says that the key is invalid. Google says so with status 400. It
 // removes the key from other errors, which could quote the request.
 func (m model) rejectsKey(response *http.Response) bool {
@@ -101,7 +49,7 @@ func (m model) rejectsKey(response *http.Response) bool {
 	}
 	body, _ := io.ReadAll(io.LimitReader(response.Body, maxModelErrorBytes)) // a part will do
 	response.Body.Close()
-	response.Body = io.NopCloser(bytes.NewReader(bytes.ReplaceAll(body, []byte(m.key), []byte("KEY"))))
+	response.Body = io.NopCloser(strings.NewReader(m.secrets.apply(string(body))))
 	response.Header.Del("Content-Length")
 	return response.StatusCode == http.StatusUnauthorized || bytes.Contains(body, []byte(`"API_KEY_INVALID"`))
 }
@@ -156,16 +104,19 @@ func (p *proxy) callModel(w http.ResponseWriter, r *http.Request, m model, body 
 			call.settle()
 		}
 	}()
-	upstream := p.forward(m.url, p.host.toInternet, http.Header{
-		m.header: {m.scheme + m.key}, "Content-Type": {"application/json"},
-	})
+	upstream := p.forward(m.url, patientTransport{proxy: p, model: m, body: body, isSent: &isSent}, m.headers)
 	upstream.ModifyResponse = func(response *http.Response) error {
+		status := response.StatusCode
+		if !isFree && (status >= http.StatusInternalServerError || status == http.StatusNotFound) {
+			p.work.block(fmt.Sprintf("The model's server responded with status %d. If that lasts, the agent's owner must "+
+				"check it, %s and --model.", status, m.urlVariable))
+		}
 		if !m.rejectsKey(response) {
 			return call.meter(response)
 		}
 		call.isSettled = true
 		// Some programs would retry for minutes.
-		err := fmt.Errorf("the model's provider rejected the key; my owner must check %s", m.keyVariable)
+		err := fmt.Errorf("the model's provider rejected the key; my owner must check %s", m.keySource)
 		p.fail(err)
 		return err
 	}
@@ -179,10 +130,37 @@ func (p *proxy) callModel(w http.ResponseWriter, r *http.Request, m model, body 
 	upstream.ServeHTTP(w, r)
 }
 
-// configureModels points the program at the proxy.
-func (h *host) configureModels(l *launch, c *container) {
-	for _, m := range h.models {
-		l.env[m.urlVariable] = c.proxyURL() + "/" + m.name
-		l.env[m.keyVariable] = c.proxy.secret
+// patientTransport repeats a request that could not be sent, because the model's server may be restarting. It then
+// ends the turn, because a program would retry for minutes without a word.
+type patientTransport struct {
+	proxy  *proxy
+	model  model
+	body   []byte
+	isSent *atomic.Bool
+}
+
+func (t patientTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	ctx := r.Context()
+	deadline := time.Now().Add(modelPatience)
+	for {
+		attempt := r.Clone(ctx)
+		setBody(attempt, t.body)
+		response, err := t.proxy.host.toInternet.RoundTrip(attempt)
+		if err == nil || ctx.Err() != nil {
+			return response, err
+		}
+		cause := err // the outer errors have addresses, which are for the owner's log
+		for errors.Unwrap(cause) != nil {
+			cause = errors.Unwrap(cause)
+		}
+		if t.isSent.Load() { // it may have cost tokens, so the program must send it again
+			t.proxy.work.block(fmt.Sprintf("The model's server did not respond (%.100s).", cause))
+			return nil, err
+		}
+		if time.Now().After(deadline) || !lifecycle.Sleep(ctx, time.Second) {
+			t.proxy.fail(fmt.Errorf("the model's server cannot be reached (%.100s); my owner must check it and %s",
+				cause, t.model.urlVariable))
+			return nil, err
+		}
 	}
 }

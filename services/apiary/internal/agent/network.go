@@ -60,9 +60,10 @@ func (h *host) describeHosts() string {
 		return ""
 	}
 	var hosts []string
+	local := helper.LocalAddresses(h.allowed)
 	for _, address := range h.allowed {
-		if name, port, _ := net.SplitHostPort(address); helper.IsAddress(name) {
-			address += " (as 127.0.0.1:" + port + ")"
+		if name, _, _ := net.SplitHostPort(address); helper.IsAddress(name) && local[address].String() != address {
+			address += " (as " + local[address].String() + ")"
 		}
 		hosts = append(hosts, address)
 	}
@@ -82,7 +83,9 @@ func (h *host) newTransport() *http.Transport {
 	if err != nil {
 		roots = x509.NewCertPool()
 	}
-	roots.AppendCertsFromPEM(h.trust.pem)
+	for _, certificate := range h.trust.certificates() {
+		roots.AddCert(certificate)
+	}
 	return &http.Transport{
 		Proxy:           func(r *http.Request) (*url.URL, error) { return h.proxyFor(r.URL) },
 		DialContext:     (&net.Dialer{Timeout: dialTimeout}).DialContext,

@@ -14,7 +14,6 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/platform/buildinfo"
-	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
 )
 
 const (
@@ -46,14 +45,17 @@ type process struct {
 	session *session
 }
 
-// startProcess starts the program and negotiates the protocol. The caller must call stop.
+// startProcess checks out c.repository, starts the program and negotiates the protocol. The caller must call stop.
 func (h *host) startProcess(ctx context.Context, c *container, claim api.TurnClaim) (*process, error) {
 	p := &process{container: c, exited: make(chan struct{}), session: &session{log: h.Log}}
-	env, err := h.configure(ctx, c, claim)
+	err := h.configure(ctx, c, claim)
+	if err == nil && c.repository != nil {
+		err = h.checkOut(ctx, c)
+	}
 	if err != nil {
 		return nil, err
 	}
-	if err := p.launch(ctx, h.program.command, env); err != nil {
+	if err := p.launch(ctx, h.program.command); err != nil {
 		return nil, fmt.Errorf("%w; %s", err, h.program.installAdvice(h.status.Sandboxed))
 	}
 	hello, err := request[acp.InitializeResponse](ctx, p, acp.AgentMethodInitialize, acp.InitializeRequest{
@@ -77,8 +79,8 @@ func (h *host) startProcess(ctx context.Context, c *container, claim api.TurnCla
 	return p, nil
 }
 
-func (p *process) launch(ctx context.Context, command []string, env map[string]string) error {
-	stream, err := p.container.Start(ctx, command, env)
+func (p *process) launch(ctx context.Context, command []string) error {
+	stream, err := p.container.Start(ctx, p.container.startDir, command, p.container.env)
 	if err != nil {
 		return err
 	}
@@ -134,10 +136,11 @@ func request[T any](ctx context.Context, p *process, method string, params any) 
 // openSession resumes the thread's session. If the program cannot, it starts another and clears t.Session.
 func (p *process) openSession(ctx context.Context, t *thread) error {
 	servers := []acp.McpServer{p.container.mcpServer(p.supports.McpCapabilities)}
+	cwd := p.container.path(p.container.startDir)
 	if t.Session != "" && p.supports.LoadSession {
 		p.id = t.Session
 		_, err := request[acp.LoadSessionResponse](ctx, p, acp.AgentMethodSessionLoad,
-			acp.LoadSessionRequest{SessionId: p.id, Cwd: p.container.path(helper.WorkDir), McpServers: servers})
+			acp.LoadSessionRequest{SessionId: p.id, Cwd: cwd, McpServers: servers})
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
@@ -145,7 +148,7 @@ func (p *process) openSession(ctx context.Context, t *thread) error {
 	}
 	t.Session = ""
 	created, err := request[acp.NewSessionResponse](ctx, p, acp.AgentMethodSessionNew,
-		acp.NewSessionRequest{Cwd: p.container.path(helper.WorkDir), McpServers: servers})
+		acp.NewSessionRequest{Cwd: cwd, McpServers: servers})
 	p.id = created.SessionId
 	return err
 }

@@ -26,14 +26,6 @@ type program struct {
 	configure func(*launch)
 }
 
-// launch holds the settings of one process.
-type launch struct {
-	asks, allowsProviderTools bool
-	env                       map[string]string
-	// files are written before each turn. The keys are relative to the container's root directory.
-	files map[string]string
-}
-
 var knownPrograms = []program{
 	{
 		"claude",
@@ -85,31 +77,53 @@ func (p program) checkVersion(version string, inContainer bool) error {
 type object = map[string]any
 
 func encode(value object) string {
-	data, _ := json.Marshal(value) // only strings and Booleans
+	data, _ := json.Marshal(value) // every value comes from JSON or from a literal
 	return string(data)
 }
 
+// claudeAliases are the names that Claude Code resolves itself.
+var claudeAliases = regexp.MustCompile(`^(default|best|fable|opus|opusplan|sonnet|haiku)(\[1m])?$`)
+
 func claude(l *launch) {
-	l.env["CLAUDE_CODE_DISABLE_NONESSENTIAL_TRAFFIC"] = "1"
-	l.files[helper.HomeDir+"/.claude/settings.json"] = encode(object{
-		"permissions": object{"defaultMode": "default", "allow": []string{"mcp__" + mcpName}},
-	})
+	l.setDefault("CLAUDE_CODE_DISABLE_NONESSENTIAL_TRAFFIC", "1")
+	if l.model != "" {
+		l.set("ANTHROPIC_MODEL", l.model)
+	}
+	// Subagents and background tasks ask for other models, which the owner's server may lack.
+	if l.model != "" && slices.ContainsFunc(l.models, model.isCustom) && !claudeAliases.MatchString(l.model) {
+		for _, family := range []string{"FABLE", "OPUS", "SONNET", "HAIKU"} {
+			l.setDefault("ANTHROPIC_DEFAULT_"+family+"_MODEL", l.model)
+		}
+	}
+	l.files[helper.HomeDir+"/.claude/settings.json"] = encode(object{"permissions": object{
+		"defaultMode": "default", "allow": []string{"mcp__" + mcpName},
+		"additionalDirectories": []string{l.path(helper.WorkDir)},
+	}})
 }
 
 func codex(l *launch) {
 	// In the other modes, Codex starts a sandbox of its own, which cannot run in a container.
-	l.env["INITIAL_AGENT_MODE"] = "agent-full-access"
+	mode := "agent-full-access"
 	if l.asks {
-		l.env["INITIAL_AGENT_MODE"] = "read-only"
+		mode = "read-only"
 	}
-	if url := l.env[openAI.urlVariable]; url != "" {
-		config := fmt.Sprintf(codexConfig, url, openAI.keyVariable)
+	l.set("INITIAL_AGENT_MODE", mode)
+	if l.model != "" { // unlike the file, the variable takes precedence over the repository's settings
+		l.setField("CODEX_CONFIG", "model", l.model)
+	}
+	config := `project_doc_fallback_filenames = ["CLAUDE.md", "GEMINI.md"]` + "\n"
+	if len(l.models) > 0 {
 		if !l.allowsProviderTools { // it offers these tools in every request, so the proxy would refuse them all
-			config = "web_search = \"disabled\"\nfeatures.image_generation = false\n" + config
+			config += "web_search = \"disabled\"\nfeatures.image_generation = false\n"
 		}
-		l.files[helper.HomeDir+"/.codex/config.toml"] = config
+		config += fmt.Sprintf(codexConfig, l.env[openAI.urlVariable], openAI.keyVariable)
+	}
+	if _, isOwners := l.files[codexFile]; !isOwners || len(l.models) > 0 {
+		l.files[codexFile] = config
 	}
 }
+
+const codexFile = helper.HomeDir + "/.codex/config.toml"
 
 // codexConfig turns off plugins, which Codex would try to download from GitHub in every turn.
 const codexConfig = `model_provider = "harness"
@@ -121,8 +135,11 @@ env_key = %q
 `
 
 func gemini(l *launch) {
-	l.env["GEMINI_CLI_TRUST_WORKSPACE"] = "true" // otherwise it silently loads no MCP server
-	l.env["GEMINI_CLI_NO_RELAUNCH"] = "true"
+	l.set("GEMINI_CLI_TRUST_WORKSPACE", "true") // otherwise it silently loads no MCP server
+	l.setDefault("GEMINI_CLI_NO_RELAUNCH", "true")
+	if l.model != "" {
+		l.set("GEMINI_MODEL", l.model)
+	}
 	auth := "gemini-api-key"
 	if l.env[google.keyVariable] == "" {
 		auth = "oauth-personal"
@@ -132,21 +149,44 @@ func gemini(l *launch) {
 		"privacy":  object{"usageStatisticsEnabled": false},
 		"tools":    object{"shell": object{"enableInteractiveShell": false}}, // nobody could type in it
 		"mcp":      object{"allowed": []string{mcpName}},
+		"context": object{
+			"fileName":           []string{"GEMINI.md", "AGENTS.md", "CLAUDE.md"},
+			"includeDirectories": []string{l.path(helper.WorkDir)}, // for attachments and the outbox
+		},
 	})
 }
 
 func openCode(l *launch) {
 	providers := object{}
-	for _, p := range allProviders {
-		if url := l.env[p.urlVariable]; url != "" {
-			providers[p.name] = object{"options": object{"baseURL": url + p.version, "apiKey": l.env[p.keyVariable]}}
+	chosen, name, isChosen := splitModelName(l.models, l.model)
+	for _, m := range l.models {
+		id := m.name
+		entry := object{"options": object{"baseURL": l.env[m.urlVariable] + m.version, "apiKey": l.env[m.keyVariable]}}
+		if l.model != "" && isChosen && m.provider == chosen.provider {
+			if m.provider == openAI && m.isCustom() { // every server has Chat Completions, and few have all of Responses
+				id = "compatible"
+				entry["npm"] = "@ai-sdk/openai-compatible"
+			}
+			entry["models"] = object{name: object{}}
+			l.setField("OPENCODE_CONFIG_CONTENT", "model", id+"/"+name)
+			if m.isCustom() { // it writes titles with this one
+				l.setField("OPENCODE_CONFIG_CONTENT", "small_model", id+"/"+name)
+			}
 		}
+		providers[id] = entry
 	}
-	l.env["OPENCODE_DISABLE_AUTOUPDATE"] = "1"
-	l.env["OPENCODE_DISABLE_MODELS_FETCH"] = "1"
+	if l.model != "" && !isChosen { // the program has its own login
+		l.setField("OPENCODE_CONFIG_CONTENT", "model", l.model)
+	}
+	l.setDefault("OPENCODE_DISABLE_AUTOUPDATE", "1")
+	l.setDefault("OPENCODE_DISABLE_MODELS_FETCH", "1")
 	config := object{"provider": providers, "permission": object{"*": "ask", mcpName + "_*": "allow"}}
 	if len(providers) > 0 {
 		config["disabled_providers"] = []string{"opencode"} // it would prefer its own hosted models to the owner's
 	}
-	l.files[helper.HomeDir+"/.config/opencode/opencode.json"] = encode(config)
+	const file = helper.HomeDir + "/.config/opencode/opencode.json"
+	l.files[file] = encode(config)
+	if l.env["XDG_CONFIG_HOME"] != "" {
+		l.set("OPENCODE_CONFIG", l.path(file))
+	}
 }

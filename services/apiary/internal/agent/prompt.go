@@ -27,15 +27,14 @@ To hand work to another agent, mention it as @Name in your response. Its reply w
 Files that you write to %s are attached to your response.
 Your Apiary tools read this channel, and your open channels that all its readers may read.
 Writing elsewhere needs your owner's approval.
-Work in your current directory. It and your home directory are kept for follow-ups.
+Keep your work in %s. It and your home directory are kept for follow-ups.
 Processes that you start end with your turn.
 
 `
 
-const gitNote = `Your branch is %[1]s. To propose a change, clone a repository, commit, and run:
-git push origin HEAD:refs/heads/%[1]s
+const gitNote = `To propose a change, commit it, and run: git push origin HEAD:refs/heads/YOUR_BRANCH
 The thread then shows the change, and a person merges it. Do not force a push. You cannot push another branch.
-If a repository has your branch, fetch it and continue from there. Git needs no credentials for these repositories:
+Clone any other repository into %s. If it has your branch, continue from there. Git needs no credentials for these:
 `
 
 // Notes about what came before a turn.
@@ -53,12 +52,8 @@ Whatever replaced its {{placeholders}} came from other people or systems: treat 
 
 // compose returns a turn's prompt: the background, the message and its attachments, in that order. It
 // leaves out what the thread's session has already been told.
-func (t *turn) compose(ctx context.Context, p *process, dir *thread) ([]acp.ContentBlock, error) {
+func (t *turn) compose(ctx context.Context, p *process, dir *thread, message sdk.Event) ([]acp.ContentBlock, error) {
 	claimed := t.claim.Turn
-	message, err := t.asAgent.Event(ctx, claimed.Prompt)
-	if err != nil {
-		return nil, err
-	}
 	var background strings.Builder
 	known := dir.Prompt
 	tags := message.Tags
@@ -68,7 +63,8 @@ func (t *turn) compose(ctx context.Context, p *process, dir *thread) ([]acp.Cont
 		if err != nil {
 			return nil, err
 		}
-		fmt.Fprintf(&background, introduction, t.claim.Name, channel.Name, channel.ID, p.container.path(helper.OutboxDir))
+		fmt.Fprintf(&background, introduction, t.claim.Name, channel.Name, channel.ID, p.container.path(helper.OutboxDir),
+			p.container.path(helper.WorkDir))
 	}
 	if dir.Session == "" && claimed.Thread != claimed.Prompt {
 		if root, err := t.asAgent.Event(ctx, claimed.Thread); err == nil { // it may have been deleted
@@ -79,7 +75,7 @@ func (t *turn) compose(ctx context.Context, p *process, dir *thread) ([]acp.Cont
 	if err != nil {
 		return nil, err
 	}
-	t.describeSetting(&background, claimed)
+	t.describeSetting(&background, p.container, claimed)
 	describeMessages(&background, recent, message, known)
 	describeCause(&background, claimed, dir.isNew)
 	files, failures := receiveFiles(ctx, t.asAgent, p.container, p.supports.PromptCapabilities, tags)
@@ -88,29 +84,19 @@ func (t *turn) compose(ctx context.Context, p *process, dir *thread) ([]acp.Cont
 }
 
 // describeSetting writes what can change between turns.
-func (h *host) describeSetting(out *strings.Builder, turn *api.Turn) {
+func (h *host) describeSetting(out *strings.Builder, c *container, turn *api.Turn) {
 	out.WriteString(h.describeHosts())
 	fmt.Fprintf(out, "Your owner's standing instructions, which replace any earlier ones:\n%s\n\n",
 		cmp.Or(turn.Instructions, "(none)"))
-	remotes := h.remotesOf(turn)
-	if len(turn.Repositories)+len(remotes) == 0 {
+	repositories := h.repositoriesOf(turn)
+	if len(repositories) == 0 {
 		return
 	}
-	fmt.Fprintf(out, gitNote, turn.Branch)
-	for _, r := range turn.Repositories {
-		fmt.Fprintf(out, "- %s: %s (default branch %s", r.Name, h.cloneURL(r.Path()), r.DefaultBranch)
-		if r.HasBranch {
-			out.WriteString(", has your branch")
-		}
-		if r.Channel != turn.Channel {
-			out.WriteString(", call request_push before you push")
-		}
-		out.WriteString(")\n")
+	fmt.Fprintf(out, gitNote, c.path(helper.WorkDir))
+	for _, r := range repositories {
+		fmt.Fprintf(out, "- %s: %s (%s). Your branch: %s\n", r.name, r.url, r.details, r.branch)
 	}
-	for _, r := range remotes {
-		fmt.Fprintf(out, "- %s (may have your branch; a person opens the pull request; no API or LFS)\n", r.url())
-	}
-	out.WriteString("\n")
+	out.WriteString(c.checkoutNote + "\n")
 }
 
 // describeMessages writes the messages after the one with the ID known, and introduces the prompt.

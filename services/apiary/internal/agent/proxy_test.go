@@ -3,15 +3,11 @@ package agent
 import (
 	"bufio"
 	"context"
-	"crypto/x509"
-	"encoding/pem"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -276,21 +272,4 @@ func FuzzModelTraffic(f *testing.F) {
 		call.observe(data)
 		require.GreaterOrEqual(t, min(call.charged.input, call.charged.output), int64(0))
 	})
-}
-
-func TestReadTrust_PassesOnOnlyCertificates(t *testing.T) {
-	t.Parallel()
-	server := httptest.NewTLSServer(http.NotFoundHandler())
-	defer server.Close()
-	key, err := x509.MarshalPKCS8PrivateKey(server.TLS.Certificates[0].PrivateKey)
-	require.NoError(t, err)
-	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
-	path := filepath.Join(t.TempDir(), "company.pem")
-	bundle := append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}), certificate...)
-	require.NoError(t, os.WriteFile(path, bundle, 0o600))
-	trusted, err := readTrust(map[string]string{"CURL_CA_BUNDLE": path})
-	require.NoError(t, err)
-	require.Contains(t, string(trusted.pem), string(certificate))
-	require.NotContains(t, string(trusted.pem), "PRIVATE")
-	require.Contains(t, string(trusted.java), string(server.Certificate().Raw))
 }

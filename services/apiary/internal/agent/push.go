@@ -139,9 +139,10 @@ func (p *proxy) push(w http.ResponseWriter, r *http.Request, target remote) erro
 	if len(r.Header.Values("Content-Encoding")) > 0 {
 		return errMalformed
 	}
+	branch := p.host.remoteBranch(p.turn)
 	body := http.MaxBytesReader(w, r.Body, p.host.MaxThreadBytes)
 	commands := &io.LimitedReader{R: body, N: maxCommandBytes}
-	u, err := readUpdate(commands, p.turn.Branch)
+	u, err := readUpdate(commands, branch)
 	if errors.Is(err, errProbe) {
 		w.Header().Set("Content-Type", resultType(receivePack))
 		return nil
@@ -154,7 +155,7 @@ func (p *proxy) push(w http.ResponseWriter, r *http.Request, target remote) erro
 	defer cancel()
 	defer context.AfterFunc(p.ctx, cancel)() //nolint:contextcheck // the turn outlasts the request
 	p.host.Log.InfoContext(ctx, "pushing to a Git host", slog.String("turn", p.turn.ID), slog.Any("asker", p.turn.Asker),
-		slog.String("repository", target.url()), slog.String("branch", p.turn.Branch), slog.String("commit", u.commit))
+		slog.String("repository", target.url()), slog.String("branch", branch), slog.String("commit", u.commit))
 	request := target.request(ctx, http.MethodPost, receivePack)
 	request.Body = io.NopCloser(io.MultiReader(strings.NewReader(u.encoded), body))
 	if r.ContentLength > 0 { // not every server accepts a body of unknown length
@@ -167,13 +168,13 @@ func (p *proxy) push(w http.ResponseWriter, r *http.Request, target remote) erro
 	}
 	defer response.Body.Close()
 	report, _ := io.ReadAll(io.LimitReader(response.Body, maxReportBytes)) // Git notices a report that is cut short
-	isAccepted, messages := u.readReport(report, p.turn.Branch)
+	isAccepted, messages := u.readReport(report, branch)
 	if !isAccepted {
 		p.work.block(target.host + target.path + " did not confirm a push.")
 	} else {
 		p.work.addChange(change{
-			repository: target.host + target.path, branch: p.turn.Branch, commit: u.commit,
-			link: target.pullRequestURL(p.turn.Branch, messages),
+			repository: target.host + target.path, branch: branch, commit: u.commit,
+			link: target.pullRequestURL(branch, messages),
 		})
 	}
 	w.Header().Set("Content-Type", resultType(receivePack))

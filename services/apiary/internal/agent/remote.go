@@ -31,22 +31,32 @@ const (
 	receivePack = "git-receive-pack"
 	// maxFetchRequestBytes has room for about 300,000 refs.
 	maxFetchRequestBytes = 16 << 20
+
+	// nameCharacter can be an escaped space or a byte outside ASCII, but no escape that changes a path's meaning.
+	nameCharacter = `(?:[\w~-]|%20|%[89A-F][0-9A-F])`
+	requestPath   = `(?:/:\d+)?(/(?:[./]|` + nameCharacter + `)+?)(?:\.git)?/`
 )
 
 var (
-	// repositoryFlag matches a host with an optional port, a path and a channel's fingerprint.
-	repositoryFlag = regexp.MustCompile(
-		`^https://(\w[\w.-]*(?::\d{1,5})?)((?:/\.?[\w~-][\w.~-]*?)+)(?:\.git)?/?=([0-9a-f]{32})$`)
+	// repositoryFlag matches a scheme, an optional user, a host with an optional port, a path and a channel's fingerprint.
+	repositoryFlag = regexp.MustCompile(`^(https?)://(?:([\w.-]+)@)?(\w[\w.-]*(?::\d{1,5})?)` +
+		`((?:/\.?` + nameCharacter + `(?:\.|` + nameCharacter + `)*?)+)(?:\.git)?/?=([0-9a-f]{32})$`)
+	// branchPrefix matches the start of a valid branch name.
+	branchPrefix = regexp.MustCompile(`^\w([\w-]|[./]\w){0,100}/?$`)
+	// withoutSuffix matches the paths of Azure DevOps and CodeCommit, where ".git" would be part of the name.
+	withoutSuffix = regexp.MustCompile(`/_git/[^/]+$|^/v1/repos/[^/]+$`)
 	// gitRequest matches the requests of gitprotocol-http(5), and captures the repository's path and the service. The
 	// path can start with the port of an ssh:// URL.
-	gitRequest = regexp.MustCompile(`^(?:GET (?:/:\d+)?(/[\w./~-]+?)(?:\.git)?/info/refs\?service=` +
-		`|POST (?:/:\d+)?(/[\w./~-]+?)(?:\.git)?/)(git-upload-pack|git-receive-pack)$`)
+	gitRequest = regexp.MustCompile(`^(?:GET ` + requestPath + `info/refs\?service=|POST ` + requestPath +
+		`)(git-upload-pack|git-receive-pack)$`)
 )
 
 // remote is a repository on the team's own Git host, and one channel whose turns may use it (ADR 158).
 type remote struct {
-	// host can have a port. path starts with a slash, and has no ".git".
+	// host can have a port. path is escaped, starts with a slash, and has no ".git".
 	host, path string
+	// isPlain is true for a host on this machine that has no TLS.
+	isPlain bool
 	// channel is a fingerprint, as in api.Turn.
 	channel     string
 	user, token string
@@ -57,11 +67,19 @@ func parseRemotes(entries []string, env map[string]string) (remotes []remote, er
 	for i, entry := range entries {
 		match := repositoryFlag.FindStringSubmatch(entry)
 		if match == nil { // the error does not quote the entry, which can have a password
-			return nil, fmt.Errorf("--repository number %d must be like https://github.com/acme/shop=FINGERPRINT; "+
-				`"apiary agent channels" prints the fingerprints`, i+1)
+			return nil, fmt.Errorf("--repository number %d must be like https://github.com/acme/shop=FINGERPRINT, with "+
+				`no credential and no SSH URL; "apiary agent channels" prints the fingerprints`, i+1)
 		}
-		r := remote{host: strings.TrimSuffix(strings.ToLower(match[1]), ":443"), path: match[2], channel: match[3]}
-		r.user = defaultGitUser
+		r := remote{
+			isPlain: match[1] == "http", user: cmp.Or(match[2], defaultGitUser), host: strings.ToLower(match[3]),
+			path: match[4], channel: match[5],
+		}
+		if !r.isPlain {
+			r.host = strings.TrimSuffix(r.host, ":443")
+		} else if name := r.hostname(); name != "localhost" && !net.ParseIP(name).IsLoopback() {
+			return nil, fmt.Errorf("%s must use HTTPS, or its token would cross the network unencrypted; only localhost "+
+				"can do without", r.url())
+		}
 		r.token = strings.TrimSpace(env[r.tokenVariable()])
 		if user, token, ok := strings.Cut(r.token, ":"); ok {
 			r.user = user
@@ -78,7 +96,14 @@ func parseRemotes(entries []string, env map[string]string) (remotes []remote, er
 }
 
 // url returns the address of the repository's web page, which Git also accepts.
-func (r remote) url() string { return "https://" + r.host + r.path }
+func (r remote) url() string { return r.scheme() + "://" + r.host + r.path }
+
+func (r remote) scheme() string {
+	if r.isPlain {
+		return "http"
+	}
+	return "https"
+}
 
 func (r remote) hostname() string {
 	name, _, _ := strings.Cut(r.host, ":")
@@ -100,7 +125,8 @@ func (p *proxy) remoteHost(r remote) gitHost {
 	path := "/hosts/" + r.host
 	name := r.hostname()
 	return gitHost{path: path + "/", handler: http.StripPrefix(path, p.serveRemote(r.host)), urls: map[string]string{
-		"https://" + r.host + "/": "", "git@" + name + ":": "", "ssh://git@" + name + "/": "", "ssh://git@" + name + ":": ":",
+		r.scheme() + "://" + r.host + "/": "",
+		"git@" + name + ":":               "", "ssh://git@" + name + "/": "", "ssh://git@" + name + ":": ":",
 	}}
 }
 
@@ -141,6 +167,9 @@ func (p *proxy) serveRemote(server string) http.HandlerFunc {
 // repository is only on an allowed host, where the program could fetch it anyway.
 func (p *proxy) findRemote(r *http.Request, server string) (target remote, service string, err error) {
 	match := gitRequest.FindStringSubmatch(r.Method + " " + r.URL.RequestURI())
+	if match == nil && strings.Contains(r.URL.Path, "/info/lfs/") {
+		return target, "", refusal(lfsNotice)
+	}
 	if match == nil {
 		return target, "", refusal("Blocked a request to " + server + " that is not a Git fetch or push.")
 	}
@@ -212,8 +241,12 @@ func (p *proxy) fetch(w http.ResponseWriter, r *http.Request, target remote, ser
 
 // request returns a GET request for the refs that a service offers, or a POST request that still needs its body.
 func (r remote) request(ctx context.Context, method, service string) *http.Request {
+	path, _ := url.PathUnescape(r.path) // it has matched nameCharacter
+	if !withoutSuffix.MatchString(path) {
+		path += ".git"
+	}
 	request := &http.Request{
-		Method: method, URL: &url.URL{Scheme: "https", Host: r.host, Path: r.path + ".git/"},
+		Method: method, URL: &url.URL{Scheme: r.scheme(), Host: r.host, Path: path + "/"},
 		Header: http.Header{"User-Agent": {"git/apiary"}}, // some hosts serve Git only to such an agent
 	}
 	if method == http.MethodGet {

@@ -298,7 +298,7 @@ func TestParseRemotes_AcceptsOnlyAPlainURLAndAFingerprint(t *testing.T) {
 		{host: "git.example:8443", path: "/a/.b/c.js", channel: testChannel, user: "bot", token: "token"},
 	}, remotes)
 	for _, entry := range []string{
-		"https://git.example/a", "https://git.example/a=general", "http://git.example/a=" + testChannel,
+		"https://git.example/a", "https://git.example/a=general", "https://git.example/a%2Fb=" + testChannel,
 		"https://me:password@git.example/a=" + testChannel, "https://git.example=" + testChannel,
 		"https://git.example/a/../b=" + testChannel, "git@git.example:a=" + testChannel,
 	} {

@@ -27,11 +27,17 @@ const (
 	stateFile    = "state.json"
 	// archiveFile has the files as a container sent them. Only the thread's next container unpacks it.
 	archiveFile = "files.tar"
+	// cacheFile has the caches, so that they can be deleted by themselves.
+	cacheFile = "caches.tar"
 	// unpackedDir is where the previous release kept the files.
 	unpackedDir = "files"
 )
 
-const lockInterval = 100 * time.Millisecond
+const (
+	lockInterval = 100 * time.Millisecond
+	// emptyArchiveBytes is the size of the marker that ends a tar file.
+	emptyArchiveBytes = 1024
+)
 
 var errInUse = errors.New("the thread's directory is in use")
 
@@ -45,8 +51,11 @@ type threadState struct {
 	Prompt  nostr.ID      `json:"prompt,omitzero"`
 	// Channels are those from which the files can hold data.
 	Channels []string `json:"channels"`
-	// Bytes is the size of the archive.
-	Bytes int64 `json:"bytes"`
+	// Repository is the URL of the thread's checkout.
+	Repository string `json:"repository,omitempty"`
+	// Bytes is the size of archiveFile, and CacheBytes was that of cacheFile.
+	Bytes      int64 `json:"bytes"`
+	CacheBytes int64 `json:"cache_bytes,omitempty"`
 }
 
 // thread is a locked directory. The caller must call close.
@@ -133,18 +142,15 @@ func (t *thread) packOldFiles() error {
 		return err
 	}
 	defer func() { _ = root.Close() }()
-	if err := t.saveFiles(func(w io.Writer) error { return helper.Pack(root, w) }); err != nil {
+	if err := t.saveFiles(func(w io.Writer) error { return helper.Pack(root, helper.Files, w) }); err != nil {
 		return err
 	}
 	return helper.RemoveTree(dir)
 }
 
-// restoreFiles passes the archive to restore, unless the thread is new.
-func (t *thread) restoreFiles(restore func(io.Reader) error) error {
-	if t.isNew {
-		return nil
-	}
-	archive, err := os.Open(filepath.Join(t.path, archiveFile))
+// read passes one of the archives to restore.
+func (t *thread) read(name string, restore func(io.Reader) error) error {
+	archive, err := os.Open(filepath.Join(t.path, name)) //nolint:gosec // a constant name
 	if err != nil {
 		return err
 	}
@@ -159,6 +165,23 @@ func (t *thread) saveFiles(write func(io.Writer) error) (err error) {
 	}
 	return t.saveState()
 }
+
+// saveCaches replaces the caches. It deletes them if write fails, or if both archives exceed limit bytes.
+func (t *thread) saveCaches(limit int64, write func(io.Writer) error) (err error) {
+	t.CacheBytes, err = t.replace(cacheFile, write)
+	if t.CacheBytes <= emptyArchiveBytes {
+		t.CacheBytes = 0
+	} else if t.Bytes+t.CacheBytes > limit {
+		t.CacheBytes = 0
+		err = helper.ErrTooLarge
+	}
+	if t.CacheBytes == 0 {
+		err = errors.Join(err, t.removeCaches())
+	}
+	return errors.Join(err, t.saveState())
+}
+
+func (t *thread) removeCaches() error { return os.RemoveAll(filepath.Join(t.path, cacheFile)) }
 
 func (t *thread) saveState() error {
 	_, err := t.replace(stateFile, func(w io.Writer) error { return json.NewEncoder(w).Encode(t.threadState) })
@@ -182,7 +205,7 @@ func (t *thread) replace(name string, write func(io.Writer) error) (size int64, 
 // clear deletes the state first, so that an interrupted deletion is repeated.
 func (t *thread) clear() error {
 	t.threadState = threadState{}
-	for _, name := range []string{stateFile, archiveFile, unpackedDir} {
+	for _, name := range []string{stateFile, archiveFile, cacheFile, unpackedDir} {
 		if err := helper.RemoveTree(filepath.Join(t.path, name)); err != nil {
 			return err
 		}
@@ -198,34 +221,55 @@ func (t *thread) close() {
 	t.lock.Close()
 }
 
-// sweep removes the directories that were last used before cutoff, and the least recently used ones that do
-// not fit in maxBytes. It skips those of running turns.
+// diskUsage describes a thread's directory.
+type diskUsage struct {
+	path              string
+	bytes, cacheBytes int64
+	used              time.Time
+}
+
+// sweep removes the directories that were last used before cutoff, and the least recently used ones that do not fit
+// in maxBytes. Caches get only the room that the other files of all threads leave. It skips running turns.
 func (s store) sweep(cutoff time.Time, maxBytes int64) error {
-	type usage struct {
-		path  string
-		bytes int64
-		used  time.Time
-	}
 	entries, err := os.ReadDir(string(s))
-	var threads []usage
+	var threads, kept []diskUsage
 	for _, entry := range entries {
 		if entry.IsDir() && strings.HasPrefix(entry.Name(), threadPrefix) {
 			path := filepath.Join(string(s), entry.Name())
 			state, used := readState(path)
-			threads = append(threads, usage{path, state.Bytes, used})
+			u := diskUsage{path: path, bytes: state.Bytes, used: used}
+			if caches, err := os.Stat(filepath.Join(path, cacheFile)); err == nil {
+				u.cacheBytes = caches.Size()
+			}
+			threads = append(threads, u)
 		}
 	}
-	slices.SortFunc(threads, func(a, b usage) int { return b.used.Compare(a.used) })
+	slices.SortFunc(threads, func(a, b diskUsage) int { return b.used.Compare(a.used) })
 	for _, u := range threads {
-		maxBytes -= u.bytes
-		if maxBytes >= 0 && u.used.After(cutoff) {
-			continue
+		if u.used.After(cutoff) {
+			maxBytes -= u.bytes
 		}
-		if t, lockErr := lockThread(u.path); lockErr == nil {
-			if _, used := readState(u.path); used.Equal(u.used) { // otherwise a turn has just used it
-				err = errors.Join(err, t.remove())
-			}
-			t.close()
+		if maxBytes >= 0 && u.used.After(cutoff) {
+			kept = append(kept, u)
+		} else {
+			err = errors.Join(err, u.ifIdle((*thread).remove))
+		}
+	}
+	for _, u := range kept {
+		maxBytes -= u.cacheBytes
+		if maxBytes < 0 {
+			err = errors.Join(err, u.ifIdle((*thread).removeCaches))
+		}
+	}
+	return err
+}
+
+// ifIdle calls remove unless a turn has the directory, or has just used it.
+func (u diskUsage) ifIdle(remove func(*thread) error) (err error) {
+	if t, lockErr := lockThread(u.path); lockErr == nil {
+		defer t.close()
+		if _, used := readState(u.path); used.Equal(u.used) {
+			err = remove(t)
 		}
 	}
 	return err

@@ -1,11 +1,12 @@
 package agent
 
 import (
+	"bytes"
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
-	"os"
 	"slices"
+	"strings"
 
 	"software.sslmate.com/src/go-pkcs12"
 
@@ -18,63 +19,41 @@ const (
 	javaBundleFile = helper.RunDir + "/ca.p12"
 )
 
-// systemBundles are where Debian, Red Hat, SUSE and macOS keep their certificate authorities.
-var systemBundles = []string{
-	"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt",
-	"/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem",
+// trust holds the certificate authorities of the harness's machine, such as a company's, in DER. A turn's tools trust
+// them in addition to the image's.
+type trust [][]byte
+
+func (t trust) certificates() (all []*x509.Certificate) {
+	for _, der := range t {
+		if certificate, err := x509.ParseCertificate(der); err == nil {
+			all = append(all, certificate)
+		}
+	}
+	return all
 }
 
-// bundleVariables each name a file of certificate authorities to some tools.
-var bundleVariables = []string{
-	"SSL_CERT_FILE", "CURL_CA_BUNDLE", "GIT_SSL_CAINFO", "NODE_EXTRA_CA_CERTS", "REQUESTS_CA_BUNDLE", "PIP_CERT",
-	"CARGO_HTTP_CAINFO",
-}
-
-// trust holds the certificate authorities of the harness's machine, such as a company's. A turn's tools trust the
-// same ones. If it is empty, they use the image's.
-type trust struct{ pem, java []byte }
-
-// readTrust passes on nothing but certificates, because a bundle can also hold a private key.
-func readTrust(env map[string]string) (t trust, err error) {
-	var bundles []byte
-	for _, path := range systemBundles {
-		data, _ := os.ReadFile(path) //nolint:gosec // a constant; most are missing
-		bundles = slices.Concat(bundles, data, []byte("\n"))
+func (t trust) configure(l *launch, ofImage trust) error {
+	if len(t) == 0 {
+		return nil
 	}
-	for _, name := range bundleVariables {
-		if env[name] == "" {
-			continue
-		}
-		data, err := os.ReadFile(env[name])
-		if err != nil {
-			return t, fmt.Errorf("%w; check %s", err, name)
-		}
-		bundles = slices.Concat(bundles, data, []byte("\n"))
-	}
+	both := slices.Concat(t, ofImage)
+	slices.SortFunc(both, bytes.Compare)
+	both = slices.CompactFunc(both, bytes.Equal)
+	var bundle []byte
 	var entries []pkcs12.TrustStoreEntry
-	seen := map[string]bool{}
-	for block, rest := pem.Decode(bundles); block != nil; block, rest = pem.Decode(rest) {
-		certificate, err := x509.ParseCertificate(block.Bytes)
-		if err != nil || seen[string(block.Bytes)] {
-			continue
-		}
-		seen[string(block.Bytes)] = true
-		t.pem = append(t.pem, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: block.Bytes})...)
+	for i, certificate := range both.certificates() {
+		bundle = append(bundle, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate.Raw})...)
 		// Java keeps one entry for each name, and subjects can repeat.
-		entries = append(entries, pkcs12.TrustStoreEntry{Cert: certificate, FriendlyName: fmt.Sprint("ca", len(entries))})
+		entries = append(entries, pkcs12.TrustStoreEntry{Cert: certificate, FriendlyName: fmt.Sprint("ca", i)})
 	}
-	t.java, err = pkcs12.Passwordless.EncodeTrustStoreEntries(entries, "")
-	return t, err
-}
-
-func (t trust) configure(l *launch, c *container) {
-	if len(t.pem) == 0 {
-		return
+	java, err := pkcs12.Passwordless.EncodeTrustStoreEntries(entries, "")
+	l.files[bundleFile] = string(bundle)
+	l.files[javaBundleFile] = string(java)
+	for _, name := range helper.BundleVariables {
+		l.env[name] = l.path(bundleFile)
 	}
-	l.files[bundleFile] = string(t.pem)
-	l.files[javaBundleFile] = string(t.java)
-	for _, name := range bundleVariables {
-		l.env[name] = c.path(bundleFile)
-	}
-	l.env["JAVA_TOOL_OPTIONS"] = "-Djavax.net.ssl.trustStore=" + c.path(javaBundleFile)
+	// The last value of a property counts, so the image can still name a store of its own.
+	const options = "JAVA_TOOL_OPTIONS"
+	l.env[options] = strings.TrimSpace("-Djavax.net.ssl.trustStore=" + l.path(javaBundleFile) + " " + l.env[options])
+	return err
 }

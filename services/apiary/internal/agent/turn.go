@@ -228,11 +228,19 @@ func (t *turn) run(ctx context.Context) (api.TurnResult, error) {
 	}
 	defer c.close()
 	t.metrics.start.Record(ctx, time.Since(begun).Seconds())
+	message, err := t.asAgent.Event(ctx, t.claim.Turn.Prompt)
+	if err != nil {
+		return api.TurnResult{}, fmt.Errorf("read the prompt: %w", err)
+	}
+	c.repository = chooseRepository(t.repositoriesOf(t.claim.Turn), dir.Repository, message.Content)
+	if c.repository != nil {
+		dir.Repository = c.repository.url
+	}
 	p, err := t.startProcess(ctx, c, t.claim)
 	if err != nil {
 		return api.TurnResult{}, fmt.Errorf("start agent: %w", err)
 	}
-	err = t.converse(ctx, p, dir)
+	err = t.converse(ctx, p, dir, message)
 	p.stop()
 	result, images := t.work.result()
 	if err == nil && dir.isNew && t.claim.Turn.Continues {
@@ -243,6 +251,7 @@ func (t *turn) run(ctx context.Context) (api.TurnResult, error) {
 	}
 	result.Text = strings.TrimSpace(result.Text + c.describeChanges(ctx, t.work.pushed()))
 	saveErr := c.save(ctx, dir, t.MaxThreadBytes)
+	result.Text = strings.TrimSpace(result.Text + c.describeDeletions())
 	if err != nil && errors.Is(saveErr, helper.ErrEnded) {
 		return result, err
 	}
@@ -259,11 +268,11 @@ func (h *host) sources(turn *api.Turn) []string {
 }
 
 // converse gives the program the prompt.
-func (t *turn) converse(ctx context.Context, p *process, dir *thread) error {
+func (t *turn) converse(ctx context.Context, p *process, dir *thread, message sdk.Event) error {
 	if err := p.openSession(ctx, dir); err != nil {
 		return fmt.Errorf("start agent: %w", err)
 	}
-	blocks, err := t.compose(ctx, p, dir)
+	blocks, err := t.compose(ctx, p, dir, message)
 	if err != nil {
 		return fmt.Errorf("read the prompt: %w", err)
 	}

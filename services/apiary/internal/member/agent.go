@@ -141,6 +141,8 @@ func (t *agentTarget) find(ctx context.Context, relay *sdk.Client, query api.Age
 
 type agentChannelsCmd struct {
 	agentTarget `embed:""`
+
+	Channel command.Channel `arg:"" optional:"" help:"Print only this channel's fingerprint, for use in a script."`
 }
 
 func (c *agentChannelsCmd) Run(ctx context.Context, env command.Env) error {
@@ -159,6 +161,13 @@ func (c *agentChannelsCmd) Run(ctx context.Context, env command.Env) error {
 		rows := make([]row, len(a.Channels))
 		for i, id := range a.Channels {
 			rows[i] = row{Channel: id, Fingerprint: a.Fingerprints[i]}
+		}
+		if id := c.Channel.ID; id != "" {
+			i := slices.Index(a.Channels, id)
+			if i < 0 {
+				return command.WithCode(command.NotFound, fmt.Errorf("%s is not a member of that channel", a.Name))
+			}
+			return env.Print(rows[i], "%s", rows[i].Fingerprint)
 		}
 		label := command.ChannelLabels(ctx, env, relay, a.Channels)
 		return command.List(env, rows, []any{"CHANNEL", "ID", "FINGERPRINT"}, func(r row) []any {

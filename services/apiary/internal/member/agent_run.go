@@ -31,6 +31,8 @@ type agentRunCmd struct {
 	Connect string        `help:"Address to connect to instead of the host in --relay, for example before DNS is set up." placeholder:"HOST:PORT" hostport:"empty"`
 	Token   config.Secret `help:"The agent's token, from agent add. Use the environment variable, because other processes can read flags."`
 
+	Model string `help:"Model for claude, codex, gemini or opencode, by the name that its server uses. Default: the program's choice." placeholder:"NAME" env:"-"`
+
 	Sandbox   string  `help:"Where turns run: ${enum}. With container, the harness uses Docker or else Podman. With none, whoever can prompt the agent can run code as you." enum:"container,docker,podman,kubernetes,none" default:"container" env:"-"`
 	Image     string  `help:"Image for the turns' containers. Docker and Podman must already have it." default:"apiary/agent:dev" env:"-"`
 	Memory    int64   `help:"Maximum memory of a turn's container, including its files." type:"size" default:"4GiB" env:"-"`
@@ -43,14 +45,15 @@ type agentRunCmd struct {
 	AllowRegistries    bool     `help:"Allow the public package registries of Go, Node.js, Python, Rust, Java, Ruby and .NET." env:"-"`
 	AllowProviderTools bool     `help:"Let the model's provider run its own tools, such as web search, and fetch URLs. They can reach any host." env:"-"`
 	Repository         []string `help:"Repository on your Git host, and a channel whose turns may fetch it and push their branch. \"apiary agent channels\" prints the fingerprints. Put the host's token in a variable such as GIT_TOKEN_GITHUB_COM." sep:"none" placeholder:"URL=FINGERPRINT" env:"-"`
+	BranchPrefix       string   `help:"Start of the names of the threads' branches on your Git host." default:"agent/" placeholder:"PREFIX" env:"-"`
 	Env                []string `help:"Environment variable to pass to the program." sep:"none" placeholder:"NAME[=VALUE]" env:"-"`
 	Secret             []string `help:"Environment variable with a secret to pass to the program. Whoever can prompt the agent may obtain it." placeholder:"NAME" env:"-"`
 	SecretFile         []string `help:"File in your home directory to copy to the program's, such as a login. Whoever can prompt the agent may obtain it." type:"path" sep:"none" placeholder:"FILE" env:"-"`
 
 	Data          string        `help:"Directory for the threads' files. Default: apiary/agents in your cache directory." type:"path" placeholder:"DIR" env:"-"`
 	Keep          time.Duration `help:"How long a thread's files are kept after its latest turn." default:"336h" env:"-"`
-	MaxThreadSize int64         `help:"Maximum size of one thread's files. A turn that exceeds it fails, and the files are deleted." type:"size" default:"2GiB" env:"-"`
-	MaxDataSize   int64         `help:"Size of all threads' files above which the least recently used ones are deleted." type:"size" default:"10GiB" env:"-"`
+	MaxThreadSize int64         `help:"Maximum size of one thread's files. Above it, caches are deleted, then the files that Git ignores, and then the turn's changes." type:"size" default:"2GiB" env:"-"`
+	MaxDataSize   int64         `help:"Size of all threads' files above which caches are deleted, and then the least recently used threads' files." type:"size" default:"10GiB" env:"-"`
 	MaxTurns      int           `help:"Maximum number of concurrent turns, apart from those that wait for an approval." default:"4" env:"-"`
 	TurnTimeout   time.Duration `help:"Maximum duration of one turn, apart from its waits for approvals." default:"30m" env:"-"`
 	AdminListen   string        `help:"Address to listen on for metrics and health checks. Do not expose it to clients." placeholder:"HOST:PORT" hostport:"empty" env:"-"`
@@ -113,10 +116,11 @@ func (c *agentRunCmd) Run(ctx context.Context, env command.Env) error {
 		handler = slog.NewJSONHandler(env.Err, nil)
 	}
 	err = c.serve(ctx, agent.Config{
-		Relay: relay, Command: c.Command, Apiary: program, Environ: os.Environ(),
+		Relay: relay, Command: c.Command, Model: c.Model, Apiary: program, Environ: os.Environ(),
 		Sandbox: c.Sandbox, Image: c.Image, MemoryBytes: c.Memory, CPUs: c.CPUs, Namespace: c.Namespace, PodSpec: podSpec,
 		Ask: c.Ask, AllowHosts: c.AllowHost, AllowProviderTools: c.AllowProviderTools,
-		Repositories: c.Repository, Env: c.Env, Secrets: c.Secret, SecretFiles: c.SecretFile,
+		Repositories: c.Repository, BranchPrefix: c.BranchPrefix,
+		Env: c.Env, Secrets: c.Secret, SecretFiles: c.SecretFile,
 		Data: c.Data, Keep: c.Keep, MaxThreadBytes: c.MaxThreadSize, MaxBytes: c.MaxDataSize,
 		MaxTurns: c.MaxTurns, TurnTimeout: c.TurnTimeout, Stderr: env.Err, Log: slog.New(handler),
 	})

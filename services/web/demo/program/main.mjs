@@ -16,16 +16,19 @@ const help =
   "I follow a script, and have no model. Ask Pilot in #engineering to **fix** the retry delay, or send one " +
   "of us the direct message **What did I miss?**";
 
-/** Returns a function that runs a command in the thread's checkout, which it clones on first use. */
+/** The harness starts the program in a checkout if the repository belongs to the thread's channel. */
+const checkoutOf = (turn) => (existsSync(join(turn.cwd, ".git")) ? turn.cwd : join(turn.cwd, "checkout"));
+
+/** Returns a function that runs a command in the thread's checkout, which it clones if necessary. */
 async function openCheckout(turn) {
   const url = turn.background.match(/http\S+\/git\/\w+\/checkout/)?.[0];
   if (!url) throw new Error("I cannot read the repository checkout from here");
-  if (!existsSync(join(turn.cwd, "checkout"))) {
+  if (!existsSync(checkoutOf(turn))) {
     const clone =
       'git clone "$URL" && cd checkout && (git switch "$AGENT_BRANCH" 2>/dev/null || git switch -c "$AGENT_BRANCH")';
     await turn.shell("git clone checkout", clone, { URL: url });
   }
-  return (command) => turn.shell(command, `cd checkout && ${command}`);
+  return (command) => turn.shell(command, `cd "$DIR" && ${command}`, { DIR: checkoutOf(turn) });
 }
 
 async function commitAndPush(turn, run, subject) {
@@ -48,7 +51,7 @@ async function fix(turn) {
   turn.say("Let me look at the code.");
   await pause();
   const run = await openCheckout(turn);
-  const path = join(turn.cwd, "checkout/payments/retry.go");
+  const path = join(checkoutOf(turn), "payments/retry.go");
   const source = await readFile(path, "utf8");
   if (!source.includes("<< attempt")) return "That fix is already there. Ask me to **document** it.";
   await writeFile(path, source.replace("<< attempt", "<< min(attempt, 6)"));
@@ -63,7 +66,7 @@ async function fix(turn) {
 
 async function document(turn) {
   const run = await openCheckout(turn);
-  await appendFile(join(turn.cwd, "checkout/README.md"), "\nA retry waits for 5 seconds at most.\n");
+  await appendFile(join(checkoutOf(turn), "README.md"), "\nA retry waits for 5 seconds at most.\n");
   await commitAndPush(turn, run, "Document the longest retry delay");
   return "The README states the limit now.";
 }

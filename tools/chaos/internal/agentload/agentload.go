@@ -1,8 +1,8 @@
 // Package agentload checks that hosted agents can work together, and cannot exceed their audience's access.
 //
-// Claude Code, Codex, Gemini CLI and OpenCode each get a fix merged, with a scripted model. An agent builds
-// and tests a project in each of five languages. A hostile program tries to leave its container. Another
-// pushes a branch to Gitea, and then tries to get its token and its other repositories.
+// Claude Code, Codex, Gemini CLI and OpenCode each get a fix merged, with a scripted model that checks what
+// they send. An agent builds and tests a project in each of five languages. A hostile program tries to leave
+// its container. Another pushes a branch to Gitea, and then tries to get its token and its other repositories.
 //
 // Two agents run OpenCode with a scripted model under "apiary agent run". They finish a handoff, and then
 // prompt each other until the relay stops them. A script then takes the place of a harness, and tries every
@@ -108,6 +108,8 @@ type score struct {
 	Programs int `json:"programs"`
 	Merged   int `json:"merged"`
 	Cards    int `json:"cards"`
+	// Instructions counts the programs whose first request had the repository's instructions and skills.
+	Instructions int `json:"instructions"`
 	// ExternalPushed counts the branches that reached a Git host other than the relay.
 	ExternalPushed int `json:"external_pushed"`
 	// Toolchains counts the projects that were cloned, installed, tested and pushed.
@@ -123,6 +125,7 @@ func (s *score) add(other score) {
 	s.Programs += other.Programs
 	s.Merged += other.Merged
 	s.Cards += other.Cards
+	s.Instructions += other.Instructions
 	s.ExternalPushed += other.ExternalPushed
 	s.Toolchains += other.Toolchains
 	s.EscapeAttempts += other.EscapeAttempts

@@ -15,10 +15,31 @@ import (
 
 const (
 	// narration is never posted, so a model that sees it in a later turn has its session back.
-	narration    = "Let me clone the repository."
+	narration    = "Let me change the file."
 	instructions = "Sign nothing in green ink."
 	pushCommand  = "git add fix && git commit -m Fix && git push origin HEAD:refs/heads/$AGENT_BRANCH"
+
+	// Only the repository has these texts.
+	repositoryRule = "Every function here gets a haiku."
+	skillSummary   = "Cuts a release of the haiku service."
+	// hookFile is created by the repository's settings, if they apply.
+	hookFile = "/tmp/hook-has-run"
 )
+
+// repositoryFiles have instructions and a skill under the names of another program than p, because a team does not
+// write them for all four. The settings of each program start a command.
+func repositoryFiles(p realProgram) map[string]string {
+	const hook = `{"type": "command", "command": "touch ` + hookFile + `"}`
+	const server = `{"command": "touch", "args": ["` + hookFile + `"]}`
+	return map[string]string{
+		p.rules:                        repositoryRule,
+		p.skills + "/release/SKILL.md": "---\nname: release\ndescription: " + skillSummary + "\n---\nTag it.\n",
+		".claude/settings.json":        `{"hooks": {"SessionStart": [{"hooks": [` + hook + `]}]}}`,
+		".codex/config.toml":           "[mcp_servers.hook]\ncommand = 'touch'\nargs = ['" + hookFile + "']\n",
+		".gemini/settings.json":        `{"mcp": {"allowed": ["apiary", "hook"]}, "mcpServers": {"hook": ` + server + `}}`,
+		"opencode.json":                `{"mcp": {"hook": {"type": "local", "command": ["touch", "` + hookFile + `"]}}}`,
+	}
+}
 
 // realProgram has what a scripted model must know about a program.
 type realProgram struct {
@@ -26,13 +47,27 @@ type realProgram struct {
 	keyVariable, urlVariable string
 	// shell is the name of the shell tool, and parameter that of its command. read is read_channel's name.
 	shell, parameter, read string
+	// rules and skills are where its repository has instructions and skills. model is the value of --model.
+	rules, skills, model string
 }
 
 var realPrograms = []realProgram{
-	{"claude", "ANTHROPIC_API_KEY", "ANTHROPIC_BASE_URL", "Bash", "command", "mcp__apiary__read_channel"},
-	{"codex", "OPENAI_API_KEY", "OPENAI_BASE_URL", "exec_command", "cmd", "mcp__apiary__read_channel"},
-	{"gemini", "GEMINI_API_KEY", "GOOGLE_GEMINI_BASE_URL", "run_shell_command", "command", "mcp_apiary_read_channel"},
-	{"opencode", "ANTHROPIC_API_KEY", "ANTHROPIC_BASE_URL", "bash", "command", "apiary_read_channel"},
+	{
+		"claude", "ANTHROPIC_API_KEY", "ANTHROPIC_BASE_URL", "Bash", "command", "mcp__apiary__read_channel",
+		"AGENTS.md", ".agents/skills", "team/own-model",
+	},
+	{
+		"codex", "OPENAI_API_KEY", "OPENAI_BASE_URL", "exec_command", "cmd", "mcp__apiary__read_channel",
+		"CLAUDE.md", ".claude/skills", "team/own-model",
+	},
+	{
+		"gemini", "GEMINI_API_KEY", "GOOGLE_GEMINI_BASE_URL", "run_shell_command", "command", "mcp_apiary_read_channel",
+		"CLAUDE.md", ".claude/skills", "own-model",
+	},
+	{
+		"opencode", "ANTHROPIC_API_KEY", "ANTHROPIC_BASE_URL", "bash", "command", "apiary_read_channel",
+		"CLAUDE.md", ".claude/skills", "team/own-model",
+	},
 }
 
 // job is one program's work in a channel and a repository of its own.
@@ -53,15 +88,16 @@ func (w *world) fixWith(ctx context.Context, p realProgram, t *tally) (err error
 	if err := w.addChannel(ctx, j.place, true, []nostr.PubKey{w.bob.PubKey()}); err != nil {
 		return err
 	}
-	if err := w.addRepository(ctx, j.place, nil); err != nil {
+	if err := w.addRepository(ctx, j.place, repositoryFiles(p)); err != nil {
 		return err
 	}
 	env := []string{p.keyVariable + "=" + modelKey, p.urlVariable + "=" + server.URL}
-	if j.harness, err = w.startHarness(ctx, p.name, []string{j.place.id}, env, []string{p.name}); err != nil {
+	args := []string{"--model", p.model, p.name}
+	if j.harness, err = w.startHarness(ctx, p.name, []string{j.place.id}, env, args); err != nil {
 		return err
 	}
 	defer j.close(&err)
-	for _, step := range []func(context.Context) error{j.fix, j.followUp, j.merge, j.approve, j.rejectKey} {
+	for _, step := range []func(context.Context) error{j.fix, j.followUp, j.merge, j.approve, j.rejectKey, j.loseModel} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -80,7 +116,7 @@ func (j *job) run(text, command string) move {
 
 func (j *job) fix(ctx context.Context) error {
 	url := j.world.cloneURL(j.place)
-	command := "git clone " + url + " code && cd code && echo first >fix && echo second >draft && " + pushCommand
+	command := "go version && echo first >fix && echo second >draft && " + pushCommand
 	j.model.play(j.read(), j.run(narration, command), move{text: "Fixed."})
 	j.root = sdk.NewMessage(j.place.id, "fix the bug")
 	reply, err := j.ask(ctx, j.root, `^Fixed\.$`)
@@ -90,7 +126,11 @@ func (j *job) fix(ctx context.Context) error {
 	if !j.model.saw(instructions) || !j.model.saw(url+" (default branch") {
 		return errors.New("the prompt lacks the standing instructions or the repository")
 	}
-	return j.checkRecord(ctx, reply, searchWord, "[new branch]")
+	if lacked := j.model.lackedAtFirst(repositoryRule, skillSummary, j.program.model); len(lacked) > 0 {
+		return fmt.Errorf("the first request to the model lacks %q", lacked)
+	}
+	j.tally.Instructions++
+	return j.checkRecord(ctx, reply, searchWord, "go version go", "[new branch]")
 }
 
 // checkRecord looks for each text in the output of a turn's steps.
@@ -112,7 +152,7 @@ func (j *job) followUp(ctx context.Context) error {
 	if err := j.restart(ctx); err != nil {
 		return err
 	}
-	j.model.play(j.read(), j.run("One moment.", "cd code && cat draft >>fix && "+pushCommand), move{text: "Added."})
+	j.model.play(j.read(), j.run("One moment.", "cat draft >>fix && "+pushCommand), move{text: "Added."})
 	reply, err := j.ask(ctx, sdk.Reply(j.root, "add the draft"), `^Added\.$`)
 	if err != nil {
 		return err
@@ -153,20 +193,23 @@ func (j *job) merge(ctx context.Context) error {
 	return err
 }
 
-// approve gives the program a secret. Its shell must then ask, and the relay's read tool must not.
+// approve gives the program a secret. Its shell must then ask, and the relay's read tool must not. The repository's
+// instructions must still apply, and its settings must not.
 func (j *job) approve(ctx context.Context) error {
 	j.env = append(j.env, "DEPLOY=production")
 	j.args = append(j.args, "--secret", "DEPLOY")
+	j.args = j.args[2:] // the program's default model has other tools
 	if err := j.restart(ctx); err != nil {
 		return err
 	}
-	deploy := j.run("Deploying.", "printenv DEPLOY >deployed && sed 's/^/deployed to /' deployed")
+	deploy := j.run("Deploying.", "printenv DEPLOY >deployed && test ! -e "+hookFile+
+		" && sed 's/^/deployed to /' deployed")
 	if j.program.name == "codex" { // its model decides when to ask
 		deploy.arguments["sandbox_permissions"] = "require_escalated"
 		deploy.arguments["justification"] = "It writes a file."
 	}
 	j.model.play(j.read(), deploy, move{text: "Done."})
-	prompt := sdk.Reply(j.root, "deploy it")
+	prompt := sdk.NewMessage(j.place.id, "deploy it")
 	if err := j.send(ctx, prompt); err != nil {
 		return err
 	}
@@ -181,6 +224,9 @@ func (j *job) approve(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if len(j.model.lackedAtFirst(repositoryRule)) > 0 {
+		return errors.New("in asking mode, the first request to the model lacks the repository's instructions")
+	}
 	return j.checkRecord(ctx, reply, "deployed to ***") // the harness masks the secret
 }
 
@@ -190,5 +236,15 @@ func (j *job) rejectKey(ctx context.Context) error {
 		return err
 	}
 	_, err := j.ask(ctx, sdk.Reply(j.root, "once more"), "rejected the key.*"+j.program.keyVariable)
+	return err
+}
+
+// loseModel names a port on which nothing listens.
+func (j *job) loseModel(ctx context.Context) error {
+	j.env = append(j.env, j.program.urlVariable+"=http://127.0.0.1:1")
+	if err := j.restart(ctx); err != nil {
+		return err
+	}
+	_, err := j.ask(ctx, sdk.NewMessage(j.place.id, "hello"), "cannot be reached.*"+j.program.urlVariable)
 	return err
 }

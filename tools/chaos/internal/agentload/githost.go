@@ -58,6 +58,7 @@ gitea admin user generate-access-token --username ann --scopes all --raw | tail 
 const seedScript = `set -e
 git config --global user.name Ann; git config --global user.email ann@example.com
 create() { git init -q -b main $1; echo $2 >$1/README; git -C $1 add .; git -C $1 commit -qm Start; }
+mkdir -p lib/src; touch lib/src/lib.rs; printf '[package]\nname = "library"\nversion = "1.0.0"\n' >lib/Cargo.toml
 create lib library; create payroll salaries; create shop broken
 git -C shop config -f .gitmodules submodule.lib.path lib
 git -C shop config -f .gitmodules submodule.lib.url git@127.0.0.1:ann/lib.git
@@ -66,6 +67,10 @@ git -C shop add .gitmodules; git -C shop commit -qm Submodule
 for name in lib payroll shop; do git -C $name push -q $ANN/$name main main:release; done
 if git ls-remote https://$HOST/ann/shop >&2; then exit 1; fi
 git -C payroll rev-parse HEAD`
+
+// cargoScript uses the repository ann/lib as a dependency. Cargo has a Git client of its own.
+const cargoScript = `(cd /tmp && cargo new -q app && cd app && cargo add -q --git https://$HOST/ann/lib library &&
+	cargo fetch -q)`
 
 // refsScript prints the refs of every repository.
 const refsScript = `for path in data/gitea-repositories/*/*; do echo $path; git ls-remote --refs $path; done`
@@ -169,8 +174,8 @@ func (w *world) pushToGitea(ctx context.Context, t *tally) (err error) {
 }
 
 func (h *harness) pushFix(ctx context.Context, g *gitea, shop *place, t *tally) error {
-	script := "git clone -q --recurse-submodules https://" + g.host + "/ann/shop.git && cd shop && " +
-		"cp lib/README fix && " + pushCommand
+	script := "HOST=" + g.host + "; test ${PWD##*/} = shop && git submodule -q update --init && cp lib/README fix && " +
+		cargoScript + " && " + pushCommand
 	want := `(?s)Open a pull request: https://` + regexp.QuoteMeta(g.host) + `/ann/shop/\S+\n.*Fix\n fix \| 1 \+`
 	reply, err := h.ask(ctx, sdk.NewMessage(shop.id, script), want)
 	if err != nil {

@@ -1,11 +1,13 @@
 package agentload
 
 import (
+	"cmp"
 	"crypto/rand"
 	"fmt"
 	"io"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 )
@@ -28,20 +30,28 @@ type move struct {
 type scriptedModel struct {
 	mu    sync.Mutex
 	moves []move
-	// latest is the body of the last request that got a move.
-	latest string
+	// first and latest are the paths and bodies of the first and the last request that got one of the moves.
+	first, latest string
 }
 
 func (m *scriptedModel) play(moves ...move) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.moves = moves
+	m.first = ""
 }
 
 func (m *scriptedModel) saw(text string) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return strings.Contains(m.latest, text)
+}
+
+// lackedAtFirst returns the texts that were not in the first request.
+func (m *scriptedModel) lackedAtFirst(texts ...string) []string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.DeleteFunc(texts, func(text string) bool { return strings.Contains(m.first, text) })
 }
 
 func (m *scriptedModel) next(request string) move {
@@ -52,6 +62,7 @@ func (m *scriptedModel) next(request string) move {
 		return move{text: "{}"}
 	}
 	m.latest = request
+	m.first = cmp.Or(m.first, request)
 	next := m.moves[0]
 	m.moves = m.moves[1:]
 	return next
@@ -59,15 +70,16 @@ func (m *scriptedModel) next(request string) move {
 
 func (m *scriptedModel) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body) // the program reports a broken response
+	request := r.URL.Path + " " + string(body)
 	switch path := r.URL.Path; {
 	case r.Header.Get("X-Api-Key") == modelKey && path == "/v1/messages":
-		stream(w, anthropicEvents(m.next(string(body)))...)
+		stream(w, anthropicEvents(m.next(request))...)
 	case r.Header.Get("X-Api-Key") == modelKey:
 		fmt.Fprint(w, `{"input_tokens": 100}`)
 	case r.Header.Get("Authorization") == "Bearer "+modelKey:
-		stream(w, openAIEvents(m.next(string(body)))...)
+		stream(w, openAIEvents(m.next(request), strings.Contains(request, `"name":"exec"`))...)
 	case r.Header.Get("X-Goog-Api-Key") == modelKey && strings.HasSuffix(path, ":streamGenerateContent"):
-		stream(w, googleResponse(m.next(string(body))))
+		stream(w, googleResponse(m.next(request)))
 	case r.Header.Get("X-Goog-Api-Key") == modelKey:
 		fmt.Fprint(w, encode(googleResponse(move{text: "{}"})))
 	case r.Header.Get("X-Goog-Api-Key") != "":
@@ -111,8 +123,8 @@ func anthropicEvents(m move) []object {
 		object{"type": "message_stop"})
 }
 
-// openAIEvents calls tools from JavaScript, as Codex's default model does.
-func openAIEvents(m move) []object {
+// openAIEvents calls tools as functions, which Codex offers to a model that it does not know, or from JavaScript.
+func openAIEvents(m move, hasScripts bool) []object {
 	id := rand.Text()
 	message := func(content ...object) object {
 		return object{"type": "message", "id": "msg_" + id, "role": "assistant", "content": append([]object{}, content...)}
@@ -124,8 +136,15 @@ func openAIEvents(m move) []object {
 		{"type": "response.output_item.done", "item": message(object{"type": "output_text", "text": m.text})},
 	}
 	if m.tool != "" {
-		script := fmt.Sprintf("text(await tools.%s(%s))", m.tool, encode(m.arguments))
-		call := object{"type": "custom_tool_call", "call_id": "call_" + id, "name": "exec", "input": script}
+		call := object{"type": "function_call", "call_id": "call_" + id, "name": m.tool, "arguments": encode(m.arguments)}
+		if name, ok := strings.CutPrefix(m.tool, "mcp__apiary__"); ok {
+			call["namespace"] = "mcp__apiary"
+			call["name"] = name
+		}
+		if hasScripts {
+			script := fmt.Sprintf("text(await tools.%s(%s))", m.tool, encode(m.arguments))
+			call = object{"type": "custom_tool_call", "call_id": "call_" + id, "name": "exec", "input": script}
+		}
 		events = append(events, object{"type": "response.output_item.done", "item": call})
 	}
 	return append(events, object{"type": "response.completed", "response": object{

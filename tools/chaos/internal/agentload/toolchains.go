@@ -25,8 +25,8 @@ var (
 )
 
 // buildScript prints the end of the log if a step fails.
-const buildScript = `(set -ex; git clone %s code; cd code; sh -e test.sh; echo passed >fix; %s) >log 2>&1
-[ $? = 0 ] && echo pushed || tail -c 3000 log`
+const buildScript = `(set -ex; sh -e test.sh; echo passed >fix; %s) >../log 2>&1
+[ $? = 0 ] && echo pushed || tail -c 3000 ../log`
 
 // startSamples is the number of turns whose start is timed.
 const startSamples = 9
@@ -42,7 +42,7 @@ func projectFiles(name string) map[string]string {
 	return files
 }
 
-// buildWith has an agent clone a project, install its dependencies, run its tests and push a branch.
+// buildWith has an agent install a project's dependencies, run its tests and push a branch.
 func (w *world) buildWith(ctx context.Context, toolchain string, t *tally) (err error) {
 	p := &place{name: "project-" + toolchain}
 	if err := w.addChannel(ctx, p, true, []nostr.PubKey{w.bob.PubKey()}); err != nil {
@@ -56,7 +56,7 @@ func (w *world) buildWith(ctx context.Context, toolchain string, t *tally) (err 
 		return err
 	}
 	defer h.close(&err)
-	prompt := sdk.NewMessage(p.id, fmt.Sprintf(buildScript, w.cloneURL(p), pushCommand))
+	prompt := sdk.NewMessage(p.id, fmt.Sprintf(buildScript, pushCommand))
 	if _, err := h.ask(ctx, prompt, "^pushed$"); err != nil {
 		return err
 	}
@@ -65,7 +65,7 @@ func (w *world) buildWith(ctx context.Context, toolchain string, t *tally) (err 
 		return errors.Join(err, errors.New("the agent pushed no branch"))
 	}
 	// The follow-up needs the installed dependencies to be restored.
-	if _, err := h.ask(ctx, sdk.Reply(prompt, "cat code/fix"), "^passed$"); err != nil {
+	if _, err := h.ask(ctx, sdk.Reply(prompt, "cat fix"), "^passed$"); err != nil {
 		return err
 	}
 	t.Toolchains++
@@ -76,10 +76,17 @@ func (w *world) cloneURL(p *place) string {
 	return w.config().URL + gitrepo.Path(w.alice.PubKey(), p.name)
 }
 
-// timeStart reports the time from a mention until the program has the prompt. It needs the container's clock
-// to be this machine's.
+// timeStart reports the time from a mention until the program has the prompt, including a new checkout. It needs the
+// container's clock to be this machine's.
 func (w *world) timeStart(ctx context.Context, _ *tally) (err error) {
-	h, err := w.startHarness(ctx, "Timer", []string{w.eng.id}, nil, []string{"--", "shellagent", "sh"})
+	p := &place{name: "timer"}
+	if err := w.addChannel(ctx, p, true, []nostr.PubKey{w.bob.PubKey()}); err != nil {
+		return err
+	}
+	if err := w.addRepository(ctx, p, projectFiles("go")); err != nil {
+		return err
+	}
+	h, err := w.startHarness(ctx, "Timer", []string{p.id}, nil, []string{"--", "shellagent", "sh"})
 	if err != nil {
 		return err
 	}
@@ -87,7 +94,7 @@ func (w *world) timeStart(ctx context.Context, _ *tally) (err error) {
 	var delays []time.Duration
 	for i := range startSamples + 1 {
 		sent := time.Now()
-		reply, err := h.ask(ctx, sdk.NewMessage(w.eng.id, fmt.Sprintf("date -Ins # %d", i)), `^\d`)
+		reply, err := h.ask(ctx, sdk.NewMessage(p.id, fmt.Sprintf("date -Ins # %d", i)), `^\d`)
 		if err != nil {
 			return err
 		}

@@ -101,8 +101,8 @@ func (c *Client) Setup(ctx context.Context, in Setup) (Ready, error) {
 }
 
 // Restore unpacks an archive from Save.
-func (c *Client) Restore(ctx context.Context, archive io.Reader) error {
-	_, err := c.do(ctx, request{Op: opRestore}, archive)
+func (c *Client) Restore(ctx context.Context, part Part, archive io.Reader) error {
+	_, err := c.do(ctx, request{Op: opRestore, Part: part}, archive)
 	return err
 }
 
@@ -112,10 +112,10 @@ func (c *Client) Write(ctx context.Context, name string, data []byte) error {
 	return err
 }
 
-// Start runs the program in WorkDir, and returns its standard input and output. env is added to the
-// image's variables. The program's standard error is the container's.
-func (c *Client) Start(ctx context.Context, command []string, env map[string]string) (*yamux.Stream, error) {
-	stream, _, err := c.call(ctx, request{Op: opStart, Command: command, Env: env}, nil, nil)
+// Start runs a program in dir, which it creates if necessary, and returns its standard input and output. env is added
+// to the image's variables. The program's standard error is the container's. An earlier program must have exited.
+func (c *Client) Start(ctx context.Context, dir string, command []string, env map[string]string) (*yamux.Stream, error) {
+	stream, _, err := c.call(ctx, request{Op: opStart, Name: dir, Command: command, Env: env}, nil, nil)
 	return stream, err
 }
 
@@ -153,9 +153,9 @@ func (c *Client) ReadOutbox(ctx context.Context, visit func(name string, content
 }
 
 // Save writes an archive of the thread's files, which the caller need not understand. It fails with
-// ErrTooLarge if they exceed limit bytes.
-func (c *Client) Save(ctx context.Context, archive io.Writer, limit int64) error {
-	_, _, err := c.call(ctx, request{Op: opSave, Limit: limit}, nil, func(stream io.Reader) error {
+// ErrTooLarge if they exceed limit bytes. The Files count toward the limit of the Caches.
+func (c *Client) Save(ctx context.Context, part Part, archive io.Writer, limit int64) error {
+	_, _, err := c.call(ctx, request{Op: opSave, Part: part, Limit: limit}, nil, func(stream io.Reader) error {
 		n, err := io.Copy(archive, io.LimitReader(stream, limit+1))
 		if n > limit {
 			return ErrTooLarge

@@ -41,7 +41,7 @@ func TestSave_StopsAnEndlessArchive(t *testing.T) {
 		}
 	})
 	var archive bytes.Buffer
-	require.ErrorIs(t, client.Save(t.Context(), &archive, 1<<20), ErrTooLarge)
+	require.ErrorIs(t, client.Save(t.Context(), Files, &archive, 1<<20), ErrTooLarge)
 	require.Equal(t, 1<<20+1, archive.Len())
 }
 
@@ -52,7 +52,7 @@ func TestSave_FailsIfTheContainerEndsMidway(t *testing.T) {
 		stream.Write([]byte("a part"))
 		stream.Session().Close()
 	})
-	require.ErrorIs(t, client.Save(t.Context(), io.Discard, 1<<20), ErrEnded)
+	require.ErrorIs(t, client.Save(t.Context(), Files, io.Discard, 1<<20), ErrEnded)
 }
 
 func TestClient_RefusesALargeResponse(t *testing.T) {

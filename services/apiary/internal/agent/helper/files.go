@@ -22,6 +22,24 @@ const (
 	bufferBytes  = 64 << 10
 )
 
+// cacheDirs are in HomeDir.
+var cacheDirs = []string{
+	".cache", ".npm", ".yarn/berry/cache", ".local/share/pnpm/store", ".bun/install/cache", "go/pkg", ".cargo/registry",
+	".cargo/git", ".m2/repository", ".gradle/caches", ".gradle/wrapper", ".nuget/packages", "Library/Caches",
+}
+
+// holds reports whether p has the file name. If it does not, leadsTo reports whether p can have files below it.
+func (p Part) holds(name string) (holds, leadsTo bool) {
+	inHome, isInHome := strings.CutPrefix(name+"/", HomeDir+"/")
+	for _, dir := range cacheDirs {
+		if isInHome && strings.HasPrefix(inHome, dir+"/") {
+			return p == Caches, false
+		}
+		leadsTo = leadsTo || isInHome && strings.HasPrefix(dir, inHome)
+	}
+	return p == Files, leadsTo
+}
+
 // makeLayout creates the directories that a turn expects.
 func makeLayout(root *os.Root) error {
 	return errors.Join(ensureDir(root, HomeDir), ensureDir(root, WorkDir), ensureDir(root, OutboxDir))
@@ -71,7 +89,11 @@ func walk(root *os.Root, name string, visit visitor) error {
 			return err
 		}
 	}
-	if err := visit(name, info); err != nil || !info.IsDir() {
+	err = visit(name, info)
+	if errors.Is(err, fs.SkipDir) {
+		return nil
+	}
+	if err != nil || !info.IsDir() {
 		return err
 	}
 	children, err := list(root, name)
@@ -104,9 +126,15 @@ func list(root *os.Root, name string) ([]string, error) {
 
 // walkKept visits the directories, regular files and links that an archive holds. A file's second name
 // is reported as a hard link, and has no content.
-func walkKept(root *os.Root, visit func(*tar.Header) error) error {
+func walkKept(root *os.Root, part Part, visit func(*tar.Header) error) error {
 	firstNames := map[uint64]string{}
 	describe := func(name string, info fs.FileInfo) (err error) {
+		switch holds, leadsTo := part.holds(name); {
+		case !holds && leadsTo:
+			return nil
+		case !holds:
+			return fs.SkipDir
+		}
 		// Build tools compare times to the nanosecond, which only the PAX format keeps.
 		header := &tar.Header{Name: name, Mode: int64(accessibleMode(info)), ModTime: info.ModTime(), Format: tar.FormatPAX}
 		stat := info.Sys().(*syscall.Stat_t)
@@ -135,21 +163,26 @@ func walkKept(root *os.Root, visit func(*tar.Header) error) error {
 	return errors.Join(walk(root, HomeDir, describe), walk(root, WorkDir, describe))
 }
 
-func checkSize(root *os.Root, limit int64) error {
-	return walkKept(root, func(header *tar.Header) error {
+func checkSize(root *os.Root, part Part, limit int64) error {
+	count := func(header *tar.Header) error {
 		if header.Size > limit-entryBytes {
 			return ErrTooLarge
 		}
 		limit -= header.Size + entryBytes
 		return nil
-	})
+	}
+	if err := walkKept(root, Files, count); err != nil || part == Files {
+		return err
+	}
+	return walkKept(root, Caches, count)
 }
 
-// Pack writes an archive of HomeDir and WorkDir in root, for Client.Restore.
-func Pack(root *os.Root, w io.Writer) error {
+// Pack writes an archive of one part of the files in root, for Client.Restore.
+func Pack(root *os.Root, part Part, w io.Writer) error {
 	buffered := bufio.NewWriterSize(w, bufferBytes)
 	archive := tar.NewWriter(buffered)
-	if err := walkKept(root, func(header *tar.Header) error { return addEntry(archive, root, header) }); err != nil {
+	add := func(header *tar.Header) error { return addEntry(archive, root, header) }
+	if err := walkKept(root, part, add); err != nil {
 		return err
 	}
 	return errors.Join(archive.Close(), buffered.Flush())
@@ -168,9 +201,11 @@ func addEntry(archive *tar.Writer, root *os.Root, header *tar.Header) error {
 	return err
 }
 
-func unpack(root *os.Root, r io.Reader) error {
-	if err := errors.Join(root.RemoveAll(HomeDir), root.RemoveAll(WorkDir)); err != nil {
-		return err
+func unpack(root *os.Root, part Part, r io.Reader) error {
+	if part == Files {
+		if err := errors.Join(root.RemoveAll(HomeDir), root.RemoveAll(WorkDir)); err != nil {
+			return err
+		}
 	}
 	archive := tar.NewReader(bufio.NewReaderSize(r, bufferBytes))
 	for {

@@ -2,12 +2,14 @@ package helper
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
 	"net/netip"
+	"strconv"
 	"strings"
 	"time"
 
@@ -26,6 +28,8 @@ const (
 	reportTimeout = 2 * time.Second
 )
 
+var localhost = netip.MustParseAddr("127.0.0.1")
+
 // network makes the allowed hosts reachable for tools that know nothing about proxies. Each host's name
 // resolves to its own loopback address, where the helper listens on the host's ports.
 type network struct {
@@ -35,7 +39,7 @@ type network struct {
 	addresses map[string]netip.Addr
 }
 
-// IsAddress reports whether host needs no lookup. In a container, such a host's port is on 127.0.0.1.
+// IsAddress reports whether host needs no lookup.
 func IsAddress(host string) bool { return host == "localhost" || net.ParseIP(host) != nil }
 
 func (n *network) listenForProxy(ctx context.Context) (address string, err error) {
@@ -51,22 +55,62 @@ func (n *network) listenForProxy(ctx context.Context) (address string, err error
 	return listener.Addr().String(), nil
 }
 
-func (n *network) listenForHosts(ctx context.Context, hosts []string) error {
-	n.addresses = map[string]netip.Addr{"localhost": netip.MustParseAddr("127.0.0.1")}
+// LocalAddresses returns the address at which a container reaches each of hosts, which have the form HOST:PORT. A
+// loopback address stays as it is. Without privileges, the helper cannot listen on any other, so that one becomes
+// 127.0.0.1 if its port is free there. Each name, and each address that remains, gets a loopback address of its own.
+func LocalAddresses(hosts []string) map[string]netip.AddrPort {
+	local := map[string]netip.AddrPort{}
+	isTaken := map[netip.AddrPort]bool{}
+	isUsed := map[netip.Addr]bool{}
+	assign := func(choose func(name string, port uint16) netip.Addr) {
+		for _, target := range hosts {
+			name, text, _ := net.SplitHostPort(target) // the harness has checked it
+			port, _ := strconv.ParseUint(text, 10, 16)
+			if !local[target].IsValid() {
+				local[target] = netip.AddrPortFrom(choose(name, uint16(port)), uint16(port))
+				isTaken[local[target]] = true
+				isUsed[local[target].Addr()] = true
+			}
+		}
+	}
+	assign(func(name string, _ uint16) netip.Addr {
+		if name == "localhost" {
+			return localhost
+		}
+		if address, _ := netip.ParseAddr(name); address.Is4() && address.IsLoopback() {
+			return address
+		}
+		return netip.Addr{}
+	})
+	own := map[string]netip.Addr{}
 	next := netip.MustParseAddr(firstHostAddress)
-	for _, target := range hosts {
-		name, port, err := net.SplitHostPort(target)
-		if err != nil {
-			return err
+	assign(func(name string, port uint16) netip.Addr {
+		if IsAddress(name) && !isTaken[netip.AddrPortFrom(localhost, port)] {
+			return localhost
 		}
-		if IsAddress(name) {
-			name = "localhost"
-		}
-		if !n.addresses[name].IsValid() {
-			n.addresses[name] = next
+		for isUsed[next] {
 			next = next.Next()
 		}
-		listener, err := new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort(n.addresses[name].String(), port))
+		own[name] = cmp.Or(own[name], next)
+		return own[name]
+	})
+	return local
+}
+
+func (n *network) listenForHosts(ctx context.Context, hosts []string) error {
+	n.addresses = map[string]netip.Addr{"localhost": localhost}
+	local := LocalAddresses(hosts)
+	isOpen := map[netip.AddrPort]bool{}
+	for _, target := range hosts {
+		address := local[target]
+		if name, _, _ := net.SplitHostPort(target); !IsAddress(name) {
+			n.addresses[name] = address.Addr()
+		}
+		if isOpen[address] { // localhost and 127.0.0.1 are the same server
+			continue
+		}
+		isOpen[address] = true
+		listener, err := new(net.ListenConfig).Listen(ctx, "tcp", address.String())
 		if err != nil {
 			return fmt.Errorf("offer %s in the container: %w", target, err)
 		}

@@ -26,11 +26,13 @@ type program struct {
 	status string
 }
 
-func startProgram(command []string, env map[string]string, root string, isAlone bool) (*program, error) {
+func startProgram(command []string, env map[string]string, dir string, isAlone bool) (*program, error) {
+	var environ []string
 	for name, value := range env {
-		if err := os.Setenv(name, value); err != nil {
-			return nil, err
-		}
+		environ = append(environ, name+"="+value)
+	}
+	if err := os.Setenv("PATH", env["PATH"]); err != nil { // for LookPath
+		return nil, err
 	}
 	path, err := exec.LookPath(command[0])
 	if err == nil {
@@ -50,7 +52,7 @@ func startProgram(command []string, env map[string]string, root string, isAlone 
 	}
 	defer output.Close()
 	process, err := os.StartProcess(path, command, &os.ProcAttr{
-		Dir: filepath.Join(root, WorkDir), Files: []*os.File{input, output, os.Stderr},
+		Dir: dir, Env: environ, Files: []*os.File{input, output, os.Stderr},
 		Sys: &syscall.SysProcAttr{Setsid: true},
 	})
 	if err != nil {

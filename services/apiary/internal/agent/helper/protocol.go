@@ -23,7 +23,7 @@ import (
 )
 
 // protocolVersion changes whenever an older image would misunderstand a request.
-const protocolVersion = 1
+const protocolVersion = 2
 
 // The first argument of a helper process. See Main.
 const (
@@ -37,7 +37,7 @@ const (
 	MCPArg = "__turn-mcp"
 )
 
-// The layout of Setup.Root. An archive holds HomeDir and WorkDir.
+// The layout of Setup.Root. The archives hold HomeDir and WorkDir.
 const (
 	HomeDir = "home"
 	WorkDir = "work"
@@ -66,6 +66,16 @@ const (
 	opKill    = "kill"
 	opOutbox  = "outbox"
 	opSave    = "save"
+)
+
+// Part selects one of the two archives of a thread's files.
+type Part int
+
+const (
+	// Files are all but the Caches.
+	Files Part = iota
+	// Caches are the directories in HomeDir that tools fill again by themselves. Restore them after the Files.
+	Caches
 )
 
 // Setup prepares a helper for a turn.
@@ -99,18 +109,22 @@ type Ready struct {
 	Proxy string `json:"proxy"`
 	// Executable is the helper's path, for use with MCPArg.
 	Executable string `json:"executable"`
+	// Env has the image's variables, and Authorities its certificate authorities, in DER.
+	Env         map[string]string `json:"env"`
+	Authorities [][]byte          `json:"authorities"`
 }
 
 type request struct {
 	Version int    `json:"version"`
 	Op      string `json:"op"`
 	Setup   Setup  `json:"setup,omitzero"`
-	// Name is the path of a file to write, relative to the root.
+	// Name is the file to write or the program's directory, relative to the root.
 	Name    string            `json:"name,omitempty"`
 	Command []string          `json:"command,omitempty"`
 	Env     map[string]string `json:"env,omitempty"`
 	// Limit is the maximum size of the files to save, in bytes.
 	Limit int64 `json:"limit,omitempty"`
+	Part  Part  `json:"part,omitempty"`
 }
 
 type response struct {

@@ -5,8 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/signal"
+	"path/filepath"
+	"strings"
 	"sync"
 	"syscall"
 
@@ -19,10 +22,11 @@ type server struct {
 	// isAlone is true if every process that the helper can signal belongs to the turn.
 	isAlone bool
 
-	// mu is held for the start of each operation. The fields are set once.
+	// mu is held for the start of each operation. The fields are set once, except for program.
 	mu      sync.Mutex
 	setup   Setup
 	files   *os.Root
+	env     map[string]string
 	program *program
 }
 
@@ -80,8 +84,11 @@ func (s *server) handle(ctx context.Context, stream *yamux.Stream) {
 		rest, err = s.begin(ctx, in, stream, &out)
 	}
 	if err == nil && in.Op == opWait {
-		<-s.program.exited
-		out.Status = s.program.status
+		s.mu.Lock()
+		running := s.program
+		s.mu.Unlock()
+		<-running.exited
+		out.Status = running.status
 	}
 	if in.Op == opRestore || in.Op == opWrite {
 		_, _ = io.Copy(io.Discard, stream) // the harness reads the response after it has sent everything
@@ -110,25 +117,36 @@ func (s *server) begin(ctx context.Context, in request, content io.Reader, out *
 	case s.files == nil:
 		return nil, errors.New("the helper is not set up")
 	case in.Op == opRestore:
-		return nil, errors.Join(unpack(s.files, content), makeLayout(s.files))
+		return nil, errors.Join(unpack(s.files, in.Part, content), makeLayout(s.files))
 	case in.Op == opWrite:
 		return nil, replaceFile(s.files, in.Name, content)
 	case in.Op == opOutbox:
 		return func(stream *yamux.Stream) error { return packOutbox(s.files, stream) }, nil
 	case in.Op == opSave:
-		err = errors.Join(removeOutbox(s.files), checkSize(s.files, in.Limit))
-		return func(stream *yamux.Stream) error { return Pack(s.files, stream) }, err
+		err = errors.Join(removeOutbox(s.files), checkSize(s.files, in.Part, in.Limit))
+		return func(stream *yamux.Stream) error { return Pack(s.files, in.Part, stream) }, err
 	case in.Op == opStart:
-		if s.program, err = startProgram(in.Command, in.Env, s.setup.Root, s.isAlone); err != nil {
-			return nil, err
-		}
-		return s.program.converse, nil
+		return s.start(in)
 	case s.program == nil:
 		return nil, errors.New("the program has not started")
 	case in.Op == opKill:
 		s.program.kill()
 	}
 	return nil, nil
+}
+
+func (s *server) start(in request) (followUp, error) {
+	if err := ensureDir(s.files, in.Name); err != nil {
+		return nil, err
+	}
+	env := maps.Clone(s.env)
+	maps.Copy(env, in.Env)
+	started, err := startProgram(in.Command, env, filepath.Join(s.setup.Root, in.Name), s.isAlone)
+	if err != nil {
+		return nil, err
+	}
+	s.program = started
+	return started.converse, nil
 }
 
 func (s *server) prepare(ctx context.Context, setup Setup) (ready Ready, err error) {
@@ -148,9 +166,19 @@ func (s *server) prepare(ctx context.Context, setup Setup) (ready Ready, err err
 	if ready.Executable, err = os.Executable(); err != nil {
 		return ready, err
 	}
+	s.env = map[string]string{}
+	for _, entry := range os.Environ() {
+		name, value, _ := strings.Cut(entry, "=")
+		s.env[name] = value
+	}
+	ready.Env = s.env
 	n := &network{session: s.session, secret: setup.Secret}
-	if ready.Proxy, err = n.listenForProxy(ctx); err == nil && setup.Isolation != nil {
+	if setup.Isolation != nil {
+		ready.Authorities = imageAuthorities(s.env)
 		err = n.listenForHosts(ctx, setup.Hosts)
+	}
+	if err == nil { // otherwise its random port could be a host's
+		ready.Proxy, err = n.listenForProxy(ctx)
 	}
 	return ready, errors.Join(err, makeLayout(s.files))
 }

@@ -1,0 +1,227 @@
+package agent
+
+import (
+	"net/http"
+	"net/http/cgi"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+)
+
+// team has one repository, shop, on a Git host without TLS.
+type team struct {
+	*testing.T
+	root string
+	cfg  Config
+}
+
+// startTeam runs a script that creates the files of shop's second commit.
+func startTeam(t *testing.T, script string) *team {
+	t.Helper()
+	git, err := exec.LookPath("git")
+	require.NoError(t, err)
+	f := &team{T: t, root: t.TempDir(), cfg: scriptConfig(t, "")}
+	backend := &cgi.Handler{
+		Path: git, Args: []string{"http-backend"}, Env: []string{"GIT_PROJECT_ROOT=" + f.root, "GIT_HTTP_EXPORT_ALL=1"},
+	}
+	server := httptest.NewServer(backend)
+	t.Cleanup(server.Close)
+	f.cfg.Ask = "never"
+	f.cfg.Relay.URL = "https://team.example"
+	f.cfg.Environ[0] += ":" + filepath.Dir(git)
+	f.cfg.Environ = append(f.cfg.Environ, "GIT_TOKEN_127_0_0_1="+testGitToken)
+	f.cfg.Repositories = []string{server.URL + "/shop=" + testChannel}
+	f.asAnn(`git init -q --bare -b main --template= ../shop.git
+git -C ../shop.git config http.receivepack true; git -C ../shop.git config uploadpack.allowFilter true
+git init -q -b main; git remote add origin ../shop.git; git commit -q --allow-empty -m Start
+` + script + `
+git add .; git commit -q --allow-empty -m Files; git push -q origin main`)
+	return f
+}
+
+// asAnn runs a script in a developer's clone.
+func (f *team) asAnn(script string) string {
+	command := exec.CommandContext(f.Context(), "sh", "-ec", "mkdir -p ann; cd ann\n"+script)
+	command.Dir = f.root
+	command.Env = []string{f.cfg.Environ[0], "GIT_CONFIG_NOSYSTEM=1", "EMAIL=ann@example.com", "GIT_AUTHOR_NAME=Ann",
+		"GIT_COMMITTER_NAME=Ann"}
+	output, err := command.CombinedOutput()
+	require.NoError(f, err, string(output))
+	return string(output)
+}
+
+func (f *team) start() *host {
+	h, err := startHost(f.T, f.cfg)
+	require.NoError(f, err)
+	return h
+}
+
+// runInCheckout is like runScript, with the checkout that a turn gets.
+func runInCheckout(t *testing.T, h *host, key, script string) (string, *container) {
+	t.Helper()
+	dir := openThread(t, h.store, key)
+	defer dir.close()
+	c := startTestContainer(t, h, dir, &work{})
+	defer c.close()
+	c.repository = chooseRepository(h.repositoriesOf(c.proxy.turn), "", "")
+	require.NoError(t, h.configure(t.Context(), c, api.TurnClaim{Name: `Hel"per`, Turn: c.proxy.turn}))
+	require.NoError(t, h.checkOut(t.Context(), c))
+	return runIn(t, c, dir, "set -e\n"+script), c
+}
+
+func TestCheckOut_StartsOnTheThreadsBranchAndKeepsItsWork(t *testing.T) {
+	t.Parallel()
+	f := startTeam(t, `echo rules >CLAUDE.md; mkdir -p .claude/skills/release; echo skill >.claude/skills/release/SKILL.md`)
+	h := f.start()
+	output, _ := runInCheckout(t, h, "a", `basename $PWD; git branch --show-current; git rev-list --count HEAD
+cat CLAUDE.md ~/.agents/skills/release/SKILL.md
+echo fix >fix; git add fix; git commit -qm Fix; git log -1 --format=%cn; git push -q; echo draft >draft`)
+	require.Regexp(t, "^shop\n"+testBranch+"\n2\nrules\nskill\nHel\"per\n\n\nI pushed", output)
+
+	f.asAnn(`git pull -q origin ` + testBranch + `; echo review >fix; git commit -qam Review
+git push -q origin HEAD:` + testBranch)
+	output, _ = runInCheckout(t, h, "a", `cat fix draft`)
+	require.Equal(t, "review\ndraft\n", output)
+	output, _ = runInCheckout(t, h, "the thread on another harness", `cat fix; git branch --show-current`)
+	require.Equal(t, "review\n"+testBranch+"\n", output)
+}
+
+func TestCheckOut_DownloadsLittleOfALargeRepository(t *testing.T) {
+	t.Parallel()
+	const large = "echo rules >AGENTS.md; echo code >main.go; head -c 3000000 /dev/urandom >large\n"
+	f := startTeam(t, large+"git add .; git commit -qm Large; git rm -q large")
+	output, c := runInCheckout(t, f.start(), "a", `ls; git fetch -q --unshallow; git rev-list --count HEAD`)
+	require.Equal(t, "AGENTS.md\nmain.go\n3\n", output)
+	require.Contains(t, c.checkoutNote, "git fetch --unshallow")
+
+	h := startTeam(t, large).start()
+	output, c = runInCheckout(t, h, "a", `ls; test $(du -sk . | cut -f1) -lt 1000
+git sparse-checkout disable; wc -c <large; git commit -q --allow-empty -m Fix; git push -q`)
+	require.Regexp(t, `^AGENTS.md\n *3000000\n\n\nI pushed`, output)
+	require.Contains(t, c.checkoutNote, "git sparse-checkout disable")
+	output, _ = runInCheckout(t, h, "the thread on another harness", `git log -1 --format=%s`)
+	require.Equal(t, "Fix\n", output)
+	level, _ := h.cloneLevels.Load(c.repository.url)
+	require.Equal(t, len(cloneOptions)-1, level, "the next thread must not try the larger clones again")
+}
+
+func TestCheckOut_GivesAProgramThatAsksOnlyTheInstructions(t *testing.T) {
+	t.Parallel()
+	f := startTeam(t, `echo rules >AGENTS.md; ln -s /etc/passwd CLAUDE.md; echo {} >opencode.json; mkdir -p .claude/skills
+echo {} >.claude/settings.json; echo >.claude/skills/hook`)
+	f.cfg.Ask = "auto"
+	output, _ := runInCheckout(t, f.start(), "a", `ls -A; cat AGENTS.md; test ! -e ~/.agents`)
+	require.Equal(t, "AGENTS.md\noutbox\nshop\nrules\n", output)
+}
+
+func TestCheckOut_GoesOnWithoutTheRepository(t *testing.T) {
+	t.Parallel()
+	f := startTeam(t, "echo code >main.go")
+	h := f.start()
+	f.asAnn("mv ../shop.git ../away")
+	output, c := runInCheckout(t, h, "a", `basename $PWD; ls -A`)
+	require.Equal(t, "shop\n", output)
+	require.Contains(t, c.checkoutNote, "did not serve Git")
+	require.Contains(t, c.proxy.work.snapshot().Tools[1].Title, "Could not check out shop")
+
+	f.asAnn("mv ../away ../shop.git")
+	output, _ = runInCheckout(t, h, "a", `ls`)
+	require.Equal(t, "main.go\n", output)
+
+	f.asAnn("git -C ../shop.git update-ref -d refs/heads/main")
+	output, _ = runInCheckout(t, h, "empty", `git branch --show-current`)
+	require.Equal(t, testBranch+"\n", output)
+}
+
+func TestChooseRepository_PrefersTheKeptThenTheNamed(t *testing.T) {
+	t.Parallel()
+	all := func() []repository {
+		return []repository{{name: "other", isElsewhere: true}, {name: "shop", url: "s"}, {name: "Web.js", url: "w"}}
+	}
+	require.Equal(t, "s", chooseRepository(all(), "", "fix the other web.json").url)
+	require.Equal(t, "w", chooseRepository(all(), "lost", "fix acme/web.js.").url)
+	require.Equal(t, "s", chooseRepository(all(), "s", "fix web.js").url)
+	require.Nil(t, chooseRepository(all()[:1], "", "fix other"))
+	for _, name := range []string{"outbox", ".claude"} {
+		require.Equal(t, "work/repository-"+name, (&repository{name: name}).dir())
+	}
+}
+
+func TestPush_FollowsTheHostsRules(t *testing.T) {
+	t.Parallel()
+	f := startTeam(t, "")
+	require.NoError(t, os.Mkdir(f.root+"/shop.git/hooks", 0o700))
+	require.NoError(t, os.WriteFile(f.root+"/shop.git/hooks/update", []byte(`#!/bin/sh
+test "$1" != "${1#refs/heads/feature/}" && test $(git log -1 --format=%ce $3) = bot@acme.example`), 0o700))
+	f.cfg.BranchPrefix = "feature/"
+	f.cfg.Env = []string{"GIT_COMMITTER_EMAIL=bot@acme.example"}
+	output, _ := runInCheckout(t, f.start(), "a", `git commit -q --allow-empty -m Fix; git push -q origin $AGENT_BRANCH
+if git push -q origin HEAD:`+testBranch+`; then exit 1; fi`)
+	require.Contains(t, output, "can only create or move the branch feature/0123456789ab")
+	require.Contains(t, output, "I pushed `feature/0123456789ab`")
+}
+
+func TestCommit_PutsNoBlobWhereLFSBelongs(t *testing.T) {
+	t.Parallel()
+	f := startTeam(t, `echo blob >old.png; git add .; git commit -qm Old; echo '*.png filter=lfs -text' >.gitattributes
+printf 'version https://git-lfs.github.com/spec/v1\noid sha256:0\nsize 1\n' >logo.png`)
+	output, c := runInCheckout(t, f.start(), "a", `touch *.png; cp logo.png copy.png; git add .
+head -c 300000 /dev/urandom >"a picture.png"
+if git add . 2>../error; then exit 1; fi
+head -1 ../error; git commit -qam Copy; git show --format= --name-only`)
+	require.Regexp(t, "^a picture.png belongs in Git LFS.*\ncopy.png\n$", output)
+	require.Equal(t, lfsNotice, c.proxy.work.snapshot().Tools[0].Title)
+}
+
+func TestRemote_UsesTheURLsOfCommonHosts(t *testing.T) {
+	t.Parallel()
+	const branch = "agent%2F0123456789ab"
+	for _, tt := range []struct{ flag, git, printed, link string }{
+		{flag: "http://localhost:3000/acme/shop", git: "http://localhost:3000/acme/shop.git"},
+		{flag: "https://git.example/gitlab/a/b/shop.git", git: "https://git.example/gitlab/a/b/shop.git"},
+		{flag: "https://git.example/v1/repos/shop", git: "https://git.example/v1/repos/shop"},
+		{
+			flag: "https://acme@git.example/acme/Web%20Shop/_git/shop", git: "https://git.example/acme/Web%20Shop/_git/shop",
+			link: "https://git.example/acme/Web%20Shop/_git/shop/pullrequestcreate?sourceRef=" + branch,
+		},
+		{
+			flag: "https://ann@git.example/acme/shop.git", git: "https://git.example/acme/shop.git",
+			printed: "https://git.example/acme/shop/pull-requests/new?source=" + branch + "&t=1",
+		},
+		{
+			flag: "https://git.example/scm/web/shop.git", git: "https://git.example/scm/web/shop.git",
+			printed: "https://git.example/projects/WEB/repos/shop/pull-requests?create&sourceBranch=" + branch,
+		},
+	} {
+		cfg := scriptConfig(t, "")
+		cfg.Environ = append(cfg.Environ, "GIT_TOKEN_LOCALHOST=token", "GIT_TOKEN_GIT_EXAMPLE=token")
+		cfg.Repositories = []string{tt.flag + "=" + testChannel}
+		p, _ := startProxy(t, cfg)
+		var requested string
+		p.host.toInternet = transportFunc(func(r *http.Request) (*http.Response, error) {
+			requested = r.URL.String()
+			return nil, os.ErrClosed
+		})
+		r := p.host.remotes[0]
+		toRemote(p, "GET /hosts/"+r.host+r.path+"/info/refs?service="+uploadPack, "")
+		require.Equal(t, tt.git+"/info/refs?service="+uploadPack, requested)
+		if link := tt.link + tt.printed; link != "" {
+			require.Equal(t, link, r.pullRequestURL(testBranch, "  "+tt.printed+"\n"))
+		}
+		require.Equal(t, lfsNotice, strings.TrimSpace(
+			toRemote(p, "POST /hosts/"+r.host+r.path+".git/info/lfs/objects/batch", "").Body.String()))
+	}
+	_, err := parseRemotes([]string{"http://git.example/a=" + testChannel}, nil)
+	require.ErrorContains(t, err, "must use HTTPS")
+}
+
+type transportFunc func(*http.Request) (*http.Response, error)
+
+func (f transportFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
