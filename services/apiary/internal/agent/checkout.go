@@ -134,7 +134,7 @@ func (h *host) checkOut(ctx context.Context, c *container) error {
 		c.checkoutNote += "\n"
 		return nil
 	}
-	c.checkoutNote = fmt.Sprintf("%s is checked out in %s, where your branch was created.\n", r.name, c.path(r.dir()))
+	c.checkoutNote = fmt.Sprintf("%s is checked out in %s. A new checkout is on your branch.\n", r.name, c.path(r.dir()))
 	if !startsInside {
 		c.checkoutNote += "Your instructions come from there. Look for its skills in .agents/skills and .claude/skills.\n"
 	}
@@ -166,7 +166,7 @@ func (h *host) runCheckout(ctx context.Context, c *container, startsInside bool)
 			env["BLOCKS"] = "unlimited"
 		}
 		output, err := c.runScript(ctx, r.dir(), env, checkoutScript, cloneOptions[level]...)
-		if err == nil && level > 0 {
+		if err == nil && level > 0 && c.isNew { // otherwise an earlier turn can have changed what Git reports
 			h.cloneLevels.Store(r.url, level)
 		}
 		if isLast || !errors.Is(err, errCloneTooLarge) {

@@ -33,12 +33,15 @@ clone() {
 	mv "$DRAFT" "$DIR"
 }
 
+# In asking mode, a hook would run without a card.
+quietly() { git -c core.hooksPath=/dev/null -c gc.auto=0 "$@" >/dev/null 2>&1; }
+
 # Another agent or a person can have pushed. Git refuses a merge that would overwrite uncommitted work.
 update() {
 	cd "$DIR"
-	git -c gc.auto=0 fetch --quiet --no-recurse-submodules origin >/dev/null 2>&1 || echo lacks:update
+	quietly fetch --no-recurse-submodules origin || echo lacks:update
 	if [ "$(git branch --show-current)" = "$AGENT_BRANCH" ]; then
-		git merge --quiet --ff-only "$theirs" >/dev/null 2>&1 || true
+		quietly merge --ff-only "$theirs" || true
 	fi
 }
 

@@ -17,7 +17,6 @@ import (
 const (
 	// gitConfigFile is read in addition to ~/.gitconfig, which is left to the program.
 	gitConfigFile = helper.HomeDir + "/.config/git/config"
-	gitSystemFile = helper.RunDir + "/gitconfig"
 	lfsFile       = helper.RunDir + "/lfs.sh"
 	// previousRelayURL is in the clones that the previous release made.
 	previousRelayURL = "http://relay.apiary.internal"
@@ -48,7 +47,8 @@ func (p *proxy) gitHosts() []gitHost {
 // cloneURL returns the URL of a path on the relay.
 func (h *host) cloneURL(path string) string { return strings.TrimSuffix(h.Relay.URL, "/") + path }
 
-// gitDefaults precede the image's system configuration, which can override them.
+// gitDefaults precede the image's system configuration, which can override them. They cannot be in a
+// system file themselves, because Gemini CLI runs Git without one.
 const gitDefaults = `[user]
 name = %s
 email = %s
@@ -57,7 +57,6 @@ clean = %s
 smudge = cat
 required = true
 [include]
-path = %s
 path = %s
 `
 
@@ -85,18 +84,21 @@ func (h *host) configureGit(l *launch, c *container, claim api.TurnClaim) {
 	if isOff || !h.status.Sandboxed && l.env["GIT_CONFIG_SYSTEM"] == "" {
 		system = os.DevNull // the owner's machine can have a credential helper there
 	}
-	l.env["GIT_CONFIG_NOSYSTEM"] = "0"
-	l.env["GIT_CONFIG_SYSTEM"] = l.path(gitSystemFile)
+	l.env["GIT_CONFIG_NOSYSTEM"] = "1" // gitDefaults includes that file
 	l.files[lfsFile] = lfsScript
-	// It includes gitConfigFile, because Git looks for that elsewhere if the image sets XDG_CONFIG_HOME.
-	l.files[gitSystemFile] = fmt.Sprintf(gitDefaults, quoteForGit(claim.Name),
-		quoteForGit(claim.Agent.String()+"@"+h.relayURL.Hostname()), quoteForGit("sh "+shellQuote(l.path(lfsFile))+" %f"),
-		quoteForGit(system), quoteForGit(l.path(gitConfigFile)))
 
 	var config strings.Builder
-	// The empty value clears the list, so the header is sent once although the file is read twice.
-	fmt.Fprintf(&config, "[http %q]\nextraHeader =\nextraHeader = Authorization: Bearer %s\n",
-		c.proxyURL()+"/", c.proxy.secret)
+	fmt.Fprintf(&config, gitDefaults, quoteForGit(claim.Name), quoteForGit(claim.Agent.String()+"@"+h.relayURL.Hostname()),
+		quoteForGit("sh "+shellQuote(l.path(lfsFile))+" %f"), quoteForGit(system))
+	global := l.env["GIT_CONFIG_GLOBAL"]
+	if dir := l.env["XDG_CONFIG_HOME"]; global == "" && dir != "" && dir != l.path(helper.HomeDir)+"/.config" {
+		global = dir + "/git/config"
+	}
+	if global != "" { // Git would read the image's file in place of the harness's
+		fmt.Fprintf(&config, "path = %s\n", quoteForGit(global))
+		l.env["GIT_CONFIG_GLOBAL"] = l.path(gitConfigFile)
+	}
+	fmt.Fprintf(&config, "[http %q]\nextraHeader = Authorization: Bearer %s\n", c.proxyURL()+"/", c.proxy.secret)
 	for _, server := range c.proxy.gitHosts() {
 		for url, suffix := range server.urls {
 			fmt.Fprintf(&config, "[url %q]\ninsteadOf = %q\n", c.proxyURL()+server.path+suffix, url)

@@ -144,16 +144,19 @@ func gemini(l *launch) {
 	if l.env[google.keyVariable] == "" {
 		auth = "oauth-personal"
 	}
-	l.files[helper.HomeDir+"/.gemini/settings.json"] = encode(object{
+	settings := object{
 		"security": object{"auth": object{"selectedType": auth}},
 		"privacy":  object{"usageStatisticsEnabled": false},
 		"tools":    object{"shell": object{"enableInteractiveShell": false}}, // nobody could type in it
-		"mcp":      object{"allowed": []string{mcpName}},
 		"context": object{
 			"fileName":           []string{"GEMINI.md", "AGENTS.md", "CLAUDE.md"},
 			"includeDirectories": []string{l.path(helper.WorkDir)}, // for attachments and the outbox
 		},
-	})
+	}
+	if l.asks { // it then starts no other server
+		settings["mcp"] = object{"allowed": []string{mcpName}}
+	}
+	l.files[helper.HomeDir+"/.gemini/settings.json"] = encode(settings)
 }
 
 func openCode(l *launch) {

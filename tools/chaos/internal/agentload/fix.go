@@ -116,7 +116,7 @@ func (j *job) run(text, command string) move {
 
 func (j *job) fix(ctx context.Context) error {
 	url := j.world.cloneURL(j.place)
-	command := "go version && echo first >fix && echo second >draft && " + pushCommand
+	command := "go version && test -e " + hookFile + " && echo first >fix && echo second >draft && " + pushCommand
 	j.model.play(j.read(), j.run(narration, command), move{text: "Fixed."})
 	j.root = sdk.NewMessage(j.place.id, "fix the bug")
 	reply, err := j.ask(ctx, j.root, `^Fixed\.$`)
@@ -130,7 +130,10 @@ func (j *job) fix(ctx context.Context) error {
 		return fmt.Errorf("the first request to the model lacks %q", lacked)
 	}
 	j.tally.Instructions++
-	return j.checkRecord(ctx, reply, searchWord, "go version go", "[new branch]")
+	if !j.model.saw("go version go") {
+		return errors.New("the program's shell lacks the image's PATH")
+	}
+	return j.checkRecord(ctx, reply, searchWord, "[new branch]")
 }
 
 // checkRecord looks for each text in the output of a turn's steps.
