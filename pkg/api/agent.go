@@ -152,7 +152,8 @@ type Agent struct {
 	// Channels are the IDs of the agent's channels that the caller can see.
 	Channels []string `json:"channels"`
 	// Fingerprints has 32 hex digits for each of Channels, in the same order. Unlike a channel's name and ID, its
-	// fingerprint never passes to another channel, so a harness grants repositories by it.
+	// fingerprint never passes to another channel, so a harness grants repositories by it. The last 16 digits change
+	// when the channel widens: it becomes open or stops requiring an invitation, or it is open and its community opens.
 	Fingerprints []string `json:"fingerprints,omitempty"`
 	// Waiting is the number of turns that have not started.
 	Waiting int `json:"waiting"`

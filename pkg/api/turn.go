@@ -2,6 +2,7 @@ package api
 
 import (
 	"errors"
+	"regexp"
 	"slices"
 	"time"
 
@@ -45,6 +46,13 @@ var (
 	// ReleaseTurn ends a turn's lease without a reply, so that the next claim starts the turn again.
 	ReleaseTurn = define[TurnRef, Empty](Route{
 		Pattern: "POST /api/turns/{turn}/release", Service: Ingest, Caller: Member, Scopes: []string{ScopeAgent},
+	})
+	// UseRemote asks whether a turn may fetch or push a repository on a Git host, which the harness has granted to the
+	// turn's channel. The rules are those for the channel's own repositories. Once the turn may fetch, it ends if it
+	// loses that right, so the harness need not ask again. It must ask before each push, which the relay audits.
+	UseRemote = define[RemoteUse, Empty](Route{
+		Pattern: "POST /api/turns/{turn}/remote", Service: Ingest, Caller: Member, Scopes: []string{ScopeAgent},
+		MaxBody: 4 << 10,
 	})
 )
 
@@ -98,6 +106,9 @@ type Turn struct {
 	Channel string `json:"channel"`
 	// Fingerprint identifies Channel, as in Agent.Fingerprints. A direct message channel has none.
 	Fingerprint string `json:"fingerprint,omitempty"`
+	// WithheldFingerprint replaces Fingerprint if Channel has readers who may not clone its repositories, because
+	// they cannot join it. The turn must then get none from a Git host either.
+	WithheldFingerprint string `json:"withheld_fingerprint,omitempty"`
 	// Thread is the ID of the thread's root, which can be the prompt itself.
 	Thread nostr.ID `json:"thread"`
 	// Prompt is the ID of the message to answer.
@@ -150,6 +161,42 @@ type TurnRepository struct {
 
 // Path returns the path of the repository's clone URL.
 func (r TurnRepository) Path() string { return "/git/" + r.Owner.String() + "/" + r.Name }
+
+// RemoteUse describes a turn's use of a repository on a Git host.
+type RemoteUse struct {
+	Turn string `json:"-" path:"turn"`
+	// Fingerprint is the Turn's.
+	Fingerprint string `json:"fingerprint"`
+	// Push is absent for a fetch.
+	Push *RemotePush `json:"push,omitempty"`
+}
+
+// RemotePush describes a push to a Git host, as the harness has read it.
+type RemotePush struct {
+	// Repository is a URL, and Branch is a short name.
+	Repository string `json:"repository"`
+	Branch     string `json:"branch"`
+	// Commit is the branch's new commit, in hex.
+	Commit string `json:"commit"`
+	// Accepted is false before the push is sent. It is true in a second request, if the host has accepted the push.
+	Accepted bool `json:"accepted,omitempty"`
+}
+
+var (
+	fingerprint = regexp.MustCompile(`^[0-9a-f]{32}$`)
+	remotePush  = regexp.MustCompile(`^https?://[!-~]+ [!-~]+ [0-9a-f]{40}$`)
+)
+
+// Validate checks the form of each field.
+func (u *RemoteUse) Validate() error {
+	if !fingerprint.MatchString(u.Fingerprint) {
+		return errors.New("fingerprint must have 32 hex digits")
+	}
+	if u.Push != nil && !remotePush.MatchString(u.Push.Repository+" "+u.Push.Branch+" "+u.Push.Commit) {
+		return errors.New("push needs a repository's URL and a branch in printable ASCII, and a commit ID")
+	}
+	return nil
+}
 
 // TurnRenewal reports a turn's progress.
 type TurnRenewal struct {

@@ -1470,6 +1470,22 @@ paths:
           content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
+  /api/turns/{turn}/remote:
+    post:
+      operationId: UseRemote
+      tags: [turn]
+      summary: Asks whether a turn may fetch or push a repository on a Git host, which the harness has granted to the turn's channel
+      description: 'The rules are those for the channel''s own repositories. Once the turn may fetch, it ends if it loses that right, so the harness need not ask again. It must ask before each push, which the relay audits. Caller: member. Maximum body: 4 KiB.'
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: [agent]}]
+      parameters: [{name: turn, in: path, required: true, schema: {type: string}}]
+      requestBody:
+        content: {application/json: {schema: {$ref: '#/components/schemas/RemoteUse'}}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
   /api/turns/{turn}/stop:
     post:
       operationId: StopTurn
@@ -2968,7 +2984,7 @@ components:
         fingerprints:
           items: {type: string}
           type: array
-          description: fingerprints has 32 hex digits for each of channels, in the same order. Unlike a channel's name and ID, its fingerprint never passes to another channel, so a harness grants repositories by it.
+          description: 'fingerprints has 32 hex digits for each of channels, in the same order. Unlike a channel''s name and ID, its fingerprint never passes to another channel, so a harness grants repositories by it. The last 16 digits change when the channel widens: it becomes open or stops requiring an invitation, or it is open and its community opens.'
         waiting:
           type: integer
           description: waiting is the number of turns that have not started.
@@ -4782,6 +4798,30 @@ components:
       type: object
       required: [host, status]
       description: Released is the result of releasing a hostname.
+    RemotePush:
+      properties:
+        repository:
+          type: string
+          description: repository is a URL, and branch is a short name.
+        branch: {type: string}
+        commit:
+          type: string
+          description: commit is the branch's new commit, in hex.
+        accepted:
+          type: boolean
+          description: accepted is false before the push is sent. It is true in a second request, if the host has accepted the push.
+      type: object
+      required: [repository, branch, commit]
+      description: RemotePush describes a push to a Git host, as the harness has read it.
+    RemoteUse:
+      properties:
+        fingerprint: {type: string, description: fingerprint is the Turn's.}
+        push:
+          $ref: '#/components/schemas/RemotePush'
+          description: push is absent for a fetch.
+      type: object
+      required: [fingerprint]
+      description: RemoteUse describes a turn's use of a repository on a Git host.
     Removal:
       properties:
         removed:
@@ -5489,6 +5529,9 @@ components:
         fingerprint:
           type: string
           description: fingerprint identifies channel, as in Agent.Fingerprints. A direct message channel has none.
+        withheld_fingerprint:
+          type: string
+          description: withheld_fingerprint replaces fingerprint if channel has readers who may not clone its repositories, because they cannot join it. The turn must then get none from a Git host either.
         thread:
           type: string
           pattern: ^[0-9a-f]{64}$

@@ -167,6 +167,29 @@ FOR EACH STATEMENT EXECUTE FUNCTION ingest.count_channel_members();
 CREATE OR REPLACE TRIGGER count_removed AFTER DELETE ON ingest.channel_members REFERENCING OLD TABLE AS changed
 FOR EACH STATEMENT EXECUTE FUNCTION ingest.count_channel_members();
 
+-- Keeps channels.widened_at, and so changes a channel's fingerprint. Narrowing the channel again does not restore
+-- the fingerprint, because those who have joined meanwhile stay. A move copies the column.
+CREATE OR REPLACE FUNCTION ingest.mark_widened() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+    IF TG_TABLE_NAME = 'channels' THEN
+        NEW.widened_at = clock_timestamp();
+    ELSE
+        UPDATE ingest.channels SET widened_at = clock_timestamp() WHERE community_id = NEW.id AND visibility = 'open';
+    END IF;
+    RETURN NEW;
+END
+$$;
+
+CREATE OR REPLACE TRIGGER mark_widened BEFORE UPDATE OF visibility, closed ON ingest.channels FOR EACH ROW
+WHEN (NEW.visibility = 'open' AND (OLD.visibility = 'private' OR OLD.closed AND NOT NEW.closed)
+    AND current_setting('apiary.restoring', true) IS DISTINCT FROM 'on')
+EXECUTE FUNCTION ingest.mark_widened();
+
+CREATE OR REPLACE TRIGGER mark_widened AFTER UPDATE OF access ON ingest.communities FOR EACH ROW
+WHEN (OLD.access <> NEW.access AND (OLD.access = 'closed' OR NEW.access = 'public')
+    AND current_setting('apiary.restoring', true) IS DISTINCT FROM 'on')
+EXECUTE FUNCTION ingest.mark_widened();
+
 -- Keeps groups.member_count and groups.scim_count. A statement that both inserts and deletes members
 -- would be counted twice in a first count. Only scim_members has one, and its count serves only a
 -- limit.

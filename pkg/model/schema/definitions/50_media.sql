@@ -163,9 +163,9 @@ CROSS JOIN LATERAL (
     SELECT * FROM media.repositories r
     WHERE r.channel_id = readable.id AND r.community_id = t.community_id AND r.orphaned_at IS NULL OFFSET 0) AS r
 CROSS JOIN LATERAL (
-    SELECT * FROM ingest.channels WHERE community_id = t.community_id AND id = r.channel_id OFFSET 0) AS ch
+    SELECT h, visibility FROM ingest.channels WHERE community_id = t.community_id AND id = r.channel_id OFFSET 0) AS ch
 CROSS JOIN LATERAL (
-    SELECT * FROM ingest.channels WHERE community_id = t.community_id AND id = t.channel_id OFFSET 0) AS own
+    SELECT id, h, type FROM ingest.channels WHERE community_id = t.community_id AND id = t.channel_id OFFSET 0) AS own
 LEFT JOIN LATERAL (
     SELECT m.role FROM media.repository_members m
     WHERE m.community_id = t.community_id AND m.name = r.name AND m.pubkey = t.asker OFFSET 0) AS asker ON true

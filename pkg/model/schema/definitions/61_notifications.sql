@@ -33,7 +33,8 @@ SELECT e.community_id, e.seq, e.id, e.committed_at, e.in_thread, e.body,
         WHERE a.community_id = e.community_id AND a.kind = 0 AND a.pubkey = e.pubkey LIMIT 1) AS profile
 FROM workflow.live_events e
 CROSS JOIN LATERAL (
-    SELECT * FROM ingest.channels ch WHERE ch.community_id = e.community_id AND ch.id = e.channel_id OFFSET 0) AS ch
+    SELECT ch.id, ch.h, ch.name, ch.type FROM ingest.channels ch
+    WHERE ch.community_id = e.community_id AND ch.id = e.channel_id OFFSET 0) AS ch
 -- Adding 0 keeps the planner from choosing the index on kind.
 WHERE e.kind + 0 IN (9, 40002, 40008, 45001, 45003, 46010, 48100, 40003) AND NOT e.imported
     AND e.committed_at > now() - interval '7 days';

@@ -88,19 +88,19 @@ const sweepInterval = time.Minute
 
 type runner struct {
 	*host
-	relay *sdk.Client
 	slots chan struct{}
 }
 
 // Run works on turns until ctx is done, and then returns nil. It fails if the program does not start or
 // the relay rejects the credential.
 func Run(ctx context.Context, cfg Config) error {
-	r := &runner{relay: sdk.New(cfg.Relay), slots: make(chan struct{}, cfg.MaxTurns)}
-	defer r.relay.Close()
-	r.relay.OnRetry = func(err error, _ time.Duration) {
+	r := &runner{slots: make(chan struct{}, cfg.MaxTurns)}
+	relay := sdk.New(cfg.Relay)
+	defer relay.Close()
+	relay.OnRetry = func(err error, _ time.Duration) {
 		r.Log.WarnContext(ctx, "relay request failed, retrying", slog.Any("error", err))
 	}
-	err := r.serve(ctx, cfg)
+	err := r.serve(ctx, cfg, relay)
 	select {
 	case <-ctx.Done():
 		return nil
@@ -109,10 +109,11 @@ func Run(ctx context.Context, cfg Config) error {
 	}
 }
 
-func (r *runner) serve(ctx context.Context, cfg Config) (err error) {
-	if r.host, err = newHost(cfg, r.relay.HTTP().Unauthenticated().Transport); err != nil {
+func (r *runner) serve(ctx context.Context, cfg Config, relay *sdk.Client) (err error) {
+	if r.host, err = newHost(cfg, relay.HTTP().Unauthenticated().Transport); err != nil {
 		return fmt.Errorf("start agent: %w", err)
 	}
+	r.relay = relay
 	if err := r.selfTest(ctx); err != nil { // it can quote the program
 		return fmt.Errorf("start agent: %s", r.secrets.apply(err.Error()))
 	}

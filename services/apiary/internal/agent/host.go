@@ -16,6 +16,7 @@ import (
 	"sync"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/engine"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
 )
@@ -40,6 +41,8 @@ type host struct {
 	trust   trust
 	remotes []remote
 
+	// relay has the runner credential.
+	relay               *sdk.Client
 	relayURL            *url.URL
 	toRelay, toInternet http.RoundTripper
 	// proxyFor returns the owner's proxy for a URL, or nil.

@@ -45,12 +45,13 @@ func startHost(t *testing.T, cfg Config) (*host, error) {
 	if err != nil {
 		return nil, err
 	}
+	h.relay = startRelay(t, nil)
 	return h, h.selfTest(t.Context())
 }
 
 func startTestContainer(t *testing.T, h *host, dir *thread, w *work) *container {
 	t.Helper()
-	turn := &api.Turn{Fingerprint: testChannel, Branch: testBranch}
+	turn := &api.Turn{ID: "turn", Fingerprint: testChannel, Branch: testBranch}
 	c, err := h.startContainer(t.Context(), dir, newProxy(h, turn, w, nil, nil))
 	require.NoError(t, err)
 	t.Cleanup(c.close)

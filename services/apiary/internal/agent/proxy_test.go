@@ -21,9 +21,10 @@ func startProxy(t *testing.T, cfg Config) (p *proxy, address string) {
 	t.Helper()
 	h, err := newHost(cfg, http.DefaultTransport)
 	require.NoError(t, err)
+	h.relay = startRelay(t, nil)
 	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	turn := &api.Turn{Token: "turn-token", Fingerprint: testChannel, Branch: testBranch}
+	turn := &api.Turn{ID: "turn", Token: "turn-token", Fingerprint: testChannel, Branch: testBranch}
 	p = newProxy(h, turn, &work{}, func(error) {}, func(context.Context) error { return nil })
 	p.serve(t.Context(), listener)
 	t.Cleanup(p.close)

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/apiary-relay/apiary/pkg/api"
 )
 
 // This file checks a push to a remote, and reads the host's report. See gitprotocol-pack(5).
@@ -154,6 +156,10 @@ func (p *proxy) push(w http.ResponseWriter, r *http.Request, target remote) erro
 	ctx, cancel := context.WithCancel(context.WithoutCancel(r.Context()))
 	defer cancel()
 	defer context.AfterFunc(p.ctx, cancel)() //nolint:contextcheck // the turn outlasts the request
+	record := api.RemotePush{Repository: target.url(), Branch: branch, Commit: u.commit}
+	if err := p.authorizePush(ctx, record); err != nil {
+		return err
+	}
 	p.host.Log.InfoContext(ctx, "pushing to a Git host", slog.String("turn", p.turn.ID), slog.Any("asker", p.turn.Asker),
 		slog.String("repository", target.url()), slog.String("branch", branch), slog.String("commit", u.commit))
 	request := target.request(ctx, http.MethodPost, receivePack)
@@ -176,6 +182,7 @@ func (p *proxy) push(w http.ResponseWriter, r *http.Request, target remote) erro
 			repository: target.host + target.path, branch: branch, commit: u.commit,
 			link: target.pullRequestURL(branch, messages),
 		})
+		p.auditPush(ctx, record)
 	}
 	w.Header().Set("Content-Type", resultType(receivePack))
 	_, _ = w.Write(report) // the program may have hung up

@@ -115,7 +115,8 @@ func (r remote) tokenVariable() string {
 }
 
 // remotesOf returns the repositories of the channel that a turn answers in. Those of the other channels that it reads
-// do not count, because the owner has not said that this thread's readers may see them (P16).
+// do not count, because the owner has not said that this thread's readers may see them (P16). The relay withholds the
+// fingerprint from a turn that may not clone.
 func (h *host) remotesOf(turn *api.Turn) []remote {
 	return slices.DeleteFunc(slices.Clone(h.remotes), func(r remote) bool { return r.channel != turn.Fingerprint })
 }

@@ -70,7 +70,11 @@ func (r *runner) answer(ctx context.Context, claim api.TurnClaim) {
 	t.work = &work{secrets: t.secrets, permit: func(tool toolCall) error { return t.permit(workCtx, tool) }}
 	renewing.Go(func() { endLease(t.keepLease(leaseCtx)) })
 
-	result, err := t.run(workCtx)
+	var result api.TurnResult
+	err := t.openRemotes(workCtx)
+	if err == nil {
+		result, err = t.run(workCtx)
+	}
 	cause := context.Cause(leaseCtx)
 	switch {
 	case ctx.Err() != nil:
@@ -107,6 +111,7 @@ func (t *turn) finish(ctx context.Context, result api.TurnResult, failure error)
 	} else if result.Text == "" {
 		result.Text = "I finished without a response."
 	}
+	result.Text += t.explainLostRemotes(t.claim.Turn)
 	used := t.work.tokensUsed()
 	result.InputTokens = used.input
 	result.OutputTokens = used.output

@@ -19,8 +19,8 @@ type turnRights struct {
 	// Branch is the short name of the only branch that the turn may push.
 	Branch string
 	// AskerRole is empty if the person who asked is not a member of the repository's channel.
-	AskerRole     gitrepo.Role
-	AskerTimedOut bool
+	AskerRole    gitrepo.Role
+	AskerMayPush bool
 	// Approved is true in the thread's own channel, and after an approval by the agent's owner.
 	Approved        bool
 	ThreadChannelID int64
@@ -31,7 +31,7 @@ type turnRights struct {
 
 // sqlTurnRights returns no row unless turn $2 can read repository $3.
 var sqlTurnRights = stmt.Query3[tenant.ID, string, string, turnRights](`
-SELECT t.branch, t.asker_role, `+access.TimedOutUntil("$1", "t.asker")+` IS NOT NULL AS asker_timed_out,
+SELECT t.branch, t.asker_role, `+access.MayPush("$1", "t.channel_id", "t.asker")+` AS asker_may_push,
     t.approved, t.thread_channel_id, t.thread_channel, t.thread
 FROM media.turn_repositories t
 WHERE t.community_id = $1 AND t.turn = $2 AND t.name = $3 AND `+access.Admitted("$1", "t.asker"),
@@ -58,7 +58,7 @@ func (t *turnRights) checkWrite() error {
 	switch {
 	case t == nil:
 		return nil
-	case t.AskerTimedOut || !t.AskerRole.AtLeast(gitrepo.Member):
+	case !t.AskerMayPush:
 		return fault.New(fault.Restricted,
 			"push denied: the person who asked may not push here; only members of the repository's channel may")
 	case !t.Approved:

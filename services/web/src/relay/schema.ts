@@ -1576,6 +1576,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/turns/{turn}/remote": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Asks whether a turn may fetch or push a repository on a Git host, which the harness has granted to the turn's channel
+         * @description The rules are those for the channel's own repositories. Once the turn may fetch, it ends if it loses that right, so the harness need not ask again. It must ask before each push, which the relay audits. Caller: member. Maximum body: 4 KiB.
+         */
+        post: operations["UseRemote"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/turns/{turn}/stop": {
         parameters: {
             query?: never;
@@ -3202,7 +3222,7 @@ export interface components {
             host: components["schemas"]["AgentHost"];
             /** @description channels are the IDs of the agent's channels that the caller can see. */
             channels: string[];
-            /** @description fingerprints has 32 hex digits for each of channels, in the same order. Unlike a channel's name and ID, its fingerprint never passes to another channel, so a harness grants repositories by it. */
+            /** @description fingerprints has 32 hex digits for each of channels, in the same order. Unlike a channel's name and ID, its fingerprint never passes to another channel, so a harness grants repositories by it. The last 16 digits change when the channel widens: it becomes open or stops requiring an invitation, or it is open and its community opens. */
             fingerprints?: string[];
             /** @description waiting is the number of turns that have not started. */
             waiting: number;
@@ -4456,6 +4476,23 @@ export interface components {
             /** @description status is released, or free if the hostname was not reserved. */
             status: string;
         };
+        /** @description RemotePush describes a push to a Git host, as the harness has read it. */
+        RemotePush: {
+            /** @description repository is a URL, and branch is a short name. */
+            repository: string;
+            branch: string;
+            /** @description commit is the branch's new commit, in hex. */
+            commit: string;
+            /** @description accepted is false before the push is sent. It is true in a second request, if the host has accepted the push. */
+            accepted?: boolean;
+        };
+        /** @description RemoteUse describes a turn's use of a repository on a Git host. */
+        RemoteUse: {
+            /** @description fingerprint is the Turn's. */
+            fingerprint: string;
+            /** @description push is absent for a fetch. */
+            push?: components["schemas"]["RemotePush"];
+        };
         /** @description Removal is the result of removing a member. */
         Removal: {
             /** @description removed is false if the key was in neither the community nor any of its channels. */
@@ -4938,6 +4975,8 @@ export interface components {
             channel: string;
             /** @description fingerprint identifies channel, as in Agent.Fingerprints. A direct message channel has none. */
             fingerprint?: string;
+            /** @description withheld_fingerprint replaces fingerprint if channel has readers who may not clone its repositories, because they cannot join it. The turn must then get none from a Git host either. */
+            withheld_fingerprint?: string;
             /** @description thread is the id of the thread's root, which can be the prompt itself. */
             thread: string;
             /** @description prompt is the id of the message to answer. */
@@ -5305,6 +5344,8 @@ export type RegisteredClient = components['schemas']['RegisteredClient'];
 export type ReindexProgress = components['schemas']['ReindexProgress'];
 export type ReindexStarted = components['schemas']['ReindexStarted'];
 export type Released = components['schemas']['Released'];
+export type RemotePush = components['schemas']['RemotePush'];
+export type RemoteUse = components['schemas']['RemoteUse'];
 export type Removal = components['schemas']['Removal'];
 export type Report = components['schemas']['Report'];
 export type Repository = components['schemas']['Repository'];
@@ -7607,6 +7648,33 @@ export interface operations {
             cookie?: never;
         };
         requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Empty"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    UseRemote: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                turn: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["RemoteUse"];
+            };
+        };
         responses: {
             /** @description OK */
             200: {

@@ -42,9 +42,6 @@ const (
 	today = `(now() AT TIME ZONE 'UTC')::date`
 	// tokensToday is that of hosted agent a.
 	tokensToday = `CASE WHEN a.day = ` + today + ` THEN a.day_tokens ELSE 0 END`
-	// fingerprint is that of channel ch. It has the time of creation instead of the channel's key, which would reveal
-	// the number of hidden channels.
-	fingerprint = `left(encode(sha256(convert_to(ch.h, 'UTF8') || timestamptz_send(ch.created_at)), 'hex'), 32)`
 )
 
 type settingsArgs struct {
@@ -122,7 +119,8 @@ SELECT a.pubkey, own.owner, a.name, a.anyone, a.prompters, a.daily_tokens, `+tok
     coalesce(joined.channels, '{}') AS channels, joined.fingerprints
 FROM ingest.hosted_agents a
 CROSS JOIN LATERAL (
-    SELECT array_agg(ch.h ORDER BY ch.h) AS channels, array_agg(`+fingerprint+` ORDER BY ch.h) AS fingerprints
+    SELECT array_agg(ch.h ORDER BY ch.h) AS channels,
+        array_agg(`+access.Fingerprint("ch")+` ORDER BY ch.h) AS fingerprints
     FROM ingest.channel_members m
     CROSS JOIN ingest.channels_by_id(@community, m.channel_id) AS ch
     WHERE m.community_id = @community AND m.pubkey = a.pubkey AND ch.type <> 'dm'
@@ -197,6 +195,7 @@ func (s *Server) Handle(m *httpapi.Mux) {
 	httpapi.Handle(m, api.RenewTurn, s.renew)
 	httpapi.Handle(m, api.FinishTurn, s.finish)
 	httpapi.Handle(m, api.ReleaseTurn, s.release)
+	httpapi.Handle(m, api.UseRemote, s.useRemote)
 	httpapi.Handle(m, api.RequestPushApproval, s.requestPush)
 	httpapi.Handle(m, api.RequestApproval, s.requestApproval)
 	httpapi.Handle(m, api.AwaitApproval, s.awaitApproval)

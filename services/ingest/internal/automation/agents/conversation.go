@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
@@ -31,14 +32,16 @@ type background struct {
 	Instructions string
 	Continues    bool
 	Fingerprint  string
+	MayClone     bool
 }
 
 // sqlBackground finds the agent's earlier work in a conversation by its turns or, once those are pruned, by
 // its latest messages.
 var sqlBackground = stmt.Query[backgroundArgs, background](`
 SELECT a.instructions,
-    coalesce((SELECT `+fingerprint+` FROM ingest.channels_by_id(@community, @channel) AS ch WHERE NOT @direct), '')
-        AS fingerprint,
+    coalesce((SELECT `+access.Fingerprint("ch")+`
+        FROM ingest.channels_by_id(@community, @channel) AS ch WHERE NOT @direct), '') AS fingerprint,
+    media.readers_may_clone(@community, @channel, @channel) IS TRUE AS may_clone,
     EXISTS (SELECT FROM ingest.turns t
         WHERE t.channel_id = @channel AND t.community_id = @community AND t.agent = @agent AND t.attempts > 0
             AND (@direct OR t.thread = @thread))
@@ -96,12 +99,18 @@ func (t *turn) begin(ctx context.Context, tx *txn.Tx, token api.Token) (*api.Tur
 		return nil, err
 	}
 	repositories, err := t.grantRepositories(ctx, tx)
-	return &api.Turn{
+	claimed := &api.Turn{
 		ID: token.ID, Token: token.Secret, Channel: t.H, Thread: t.Thread, Prompt: t.ID, Asker: t.Asker,
 		Template: t.Template, Channels: token.Channels, Conversation: t.conversation(), Direct: t.Direct,
 		Instructions: known.Instructions, Attempt: t.Attempts + 1, Continues: known.Continues, Corrects: t.Corrects,
-		Branch: t.branch(), Repositories: repositories, Fingerprint: known.Fingerprint,
-	}, err
+		Branch: t.branch(), Repositories: repositories,
+	}
+	if known.MayClone {
+		claimed.Fingerprint = known.Fingerprint
+	} else {
+		claimed.WithheldFingerprint = known.Fingerprint
+	}
+	return claimed, err
 }
 
 // correct ends the turn that p's asker has running in p's conversation, and reports whether there was one. The

@@ -82,6 +82,7 @@ type startTurnArgs struct {
 var sqlStartTurn = stmt.Exec[startTurnArgs](`
 UPDATE ingest.turns SET id = @turn, attempts = attempts + 1, tokens = 0, branch = @branch,
     progress = @progress::text::json, earlier_progress = @progress::text::json, repositories = NULL,
+    fingerprint = NULL, started_at = clock_timestamp(),
     channel_ids = (SELECT channel_ids FROM ingest.credentials WHERE community_id = @community AND id = @turn)
 WHERE community_id = @community AND agent = @agent AND prompt = @prompt`)
 

@@ -48,11 +48,13 @@ ORDER BY other.id <> own.id, other.id`
 }
 
 // keepsRepositories is true if all readers of the thread may still clone each repository that the row turn of
-// ingest.turns began with, in community $1.
-const keepsRepositories = `NOT EXISTS (SELECT FROM unnest(turn.repositories) AS granted (name) WHERE (
+// ingest.turns began with, in community $1. That includes those on a Git host.
+var keepsRepositories = `NOT EXISTS (SELECT FROM unnest(turn.repositories) AS granted (name) WHERE (
     SELECT r.orphaned_at IS NULL AND r.channel_id = ANY (turn.channel_ids)
         AND media.readers_may_clone($1, r.channel_id, turn.channel_id)
-    FROM media.repositories r WHERE r.community_id = $1 AND r.name = granted.name) IS NOT TRUE)`
+    FROM media.repositories r WHERE r.community_id = $1 AND r.name = granted.name) IS NOT TRUE)
+    AND (turn.fingerprint IS NULL OR EXISTS (SELECT FROM ingest.channels_by_id($1, turn.channel_id) AS own
+        WHERE ` + access.Fingerprint("own") + ` = turn.fingerprint AND media.readers_may_clone($1, own.id, own.id)))`
 
 var sqlKeepsSources = stmt.Query2[tenant.ID, string, bool](`
 SELECT turn.channel_ids <@ ARRAY(SELECT id FROM (`+audienceChannels("$1", "turn.agent", "turn.channel_id")+`) AS q)

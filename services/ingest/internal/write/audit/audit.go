@@ -111,7 +111,9 @@ const (
 
 	ReportResolved Action = "report.resolved"
 
-	RepositorySaved Action = "repository.saved"
+	RepositorySaved       Action = "repository.saved"
+	RepositoryPushStarted Action = "repository.push_started"
+	RepositoryPushed      Action = "repository.pushed"
 
 	RetentionUpdated Action = "retention.updated"
 
