@@ -128,6 +128,9 @@ type AgentHost struct {
 	Sandboxed bool `json:"sandboxed,omitempty"`
 	// Asks is true if the program's own tools need the owner's approval.
 	Asks bool `json:"asks,omitempty"`
+	// MaxTurns is the number of turns that the harness works on at once. If others than the owner may prompt the
+	// agent, one asker gets all but one of them.
+	MaxTurns int `json:"max_turns,omitempty"`
 }
 
 // Validate checks the program's name.

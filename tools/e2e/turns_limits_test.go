@@ -1,6 +1,7 @@
 package e2e_test
 
 import (
+	"crypto/rand"
 	"net/http"
 	"strconv"
 	"strings"
@@ -14,6 +15,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/apiary"
+	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
 // The whole channel sees a top-level post and a broadcast reply, which is why each needed an approval.
@@ -97,4 +100,32 @@ func testMentionOfOutsiders(t *testing.T, h hosting) {
 	result := h.toolsWith(token.Secret).call(t, "send_message", "channel", "team-name", "text", text)
 	require.Contains(t, result, "Claude is not in this channel")
 	require.NotContains(t, result, "Helper")
+}
+
+// The harness's renewals and Alice's turn use the same key as Bob's turn.
+func TestHostedAgents_KeepTheirRatesForEachAsker(t *testing.T) {
+	t.Parallel()
+	const quota = 3
+	c := e2e.New(t, e2e.Configure(func(c *apiary.Config) {
+		c.Gateway.AgentRequestsPerMinute = quota
+		c.Gateway.AgentEventsPerMinute = quota
+	}))
+	h := hosting{t, c, c.CreateCommunity(t, "rates.example", "alice")}
+	c.PutMember(t, h.host, "bob")
+	d := newDesk(h)
+	greedy := h.ask(d.bob, d.agent, "team")
+	other := h.ask(d.alice, d.agent, "team")
+	for _, request := range []func(runningTurn) (int, string){
+		func(r runningTurn) (int, string) { return r.do(http.MethodGet, "/api/channels", "") },
+		func(r runningTurn) (int, string) { return r.write(r.message(rand.Text())) },
+	} {
+		for status := http.StatusOK; status != http.StatusTooManyRequests; status, _ = request(greedy) {
+			require.Equal(t, http.StatusOK, status)
+		}
+		status, body := request(other)
+		require.Equal(t, http.StatusOK, status, body)
+	}
+	for range 2 * quota {
+		require.False(t, other.report("working"))
+	}
 }

@@ -145,7 +145,7 @@ test('ACP: an agent answers through the harness', async (t) => {
   })
 })
 
-test('ACP: a turn that waits for an approval holds no slot, and survives a restart', async (t) => {
+test('ACP: a turn that waits for an approval gives up its slot, and survives a restart', async (t) => {
   const w = await workspace(t)
   const harness = w.start('--ask', 'always', '--max-turns', '1')
   const blocked = await w.mention('permission execute')
@@ -155,6 +155,17 @@ test('ACP: a turn that waits for an approval holds no slot, and survives a resta
   await harness.exited
   w.start('--ask', 'never')
   assert.equal(await w.replyTo(blocked), 'allow_once')
+})
+
+test('ACP: a paused turn goes on with the decision about its card', async (t) => {
+  const w = await workspace(t)
+  w.start('--ask', 'always', '--max-turns', '1')
+  const paused = await w.mention('permission execute')
+  const card = JSON.parse((await w.inThread(approvalKind, paused)).content)
+  assert.equal(await w.ask('meanwhile'), 'echo: meanwhile')
+  await w.run('workflow', 'approve', card.token)
+  assert.equal(await w.replyTo(paused), 'allow_once')
+  assert.equal(w.events.filter((e) => e.kind === approvalKind).length, 1)
 })
 
 test('ACP: a program cannot call the model beyond the budget', async (t) => {

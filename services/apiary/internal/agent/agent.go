@@ -65,9 +65,9 @@ type Config struct {
 	Keep time.Duration
 	// MaxThreadBytes limits one thread's files, and MaxBytes all of them.
 	MaxThreadBytes, MaxBytes int64
-	// MaxTurns is the maximum number of concurrent turns, apart from those that wait for an approval.
+	// MaxTurns is the maximum number of containers.
 	MaxTurns int
-	// TurnTimeout limits one turn, apart from its waits for approvals.
+	// TurnTimeout limits one turn's work. It also limits each wait for an approval during which it keeps its container.
 	TurnTimeout time.Duration
 	// Stderr receives the program's standard error. It must be safe for concurrent use.
 	Stderr io.Writer
@@ -88,13 +88,13 @@ const sweepInterval = time.Minute
 
 type runner struct {
 	*host
-	slots chan struct{}
+	slots *slots
 }
 
 // Run works on turns until ctx is done, and then returns nil. It fails if the program does not start or
 // the relay rejects the credential.
 func Run(ctx context.Context, cfg Config) error {
-	r := &runner{slots: make(chan struct{}, cfg.MaxTurns)}
+	r := &runner{slots: newSlots(cfg.MaxTurns)}
 	relay := sdk.New(cfg.Relay)
 	defer relay.Close()
 	relay.OnRetry = func(err error, _ time.Duration) {
@@ -127,16 +127,15 @@ func (r *runner) serve(ctx context.Context, cfg Config, relay *sdk.Client) (err 
 	defer cancel()
 	turns.Go(func() { r.sweep(ctx) })
 	for {
-		select {
-		case r.slots <- struct{}{}:
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := r.slots.awaitRoom(ctx); err != nil {
+			return err
 		}
 		claim, err := r.nextTurn(ctx)
 		if err != nil {
 			return err
 		}
-		turns.Go(func() { r.answer(ctx, claim) })
+		first := r.slots.request(claim.Turn.Asker, true)
+		turns.Go(func() { r.answer(ctx, claim, first) })
 	}
 }
 

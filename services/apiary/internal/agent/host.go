@@ -53,13 +53,15 @@ type host struct {
 	metrics metrics
 
 	// cloneLevels has an index into cloneOptions for the URL of each repository that is too large for the first.
-	cloneLevels sync.Map
-	warnOnce    sync.Once
+	cloneLevels *sync.Map
+	warnOnce    *sync.Once
 }
 
 // newHost checks the configuration. The result has no engine until selfTest has run.
 func newHost(cfg Config, toRelay http.RoundTripper) (h *host, err error) {
 	h = &host{Config: cfg, program: findProgram(cfg.Command), store: store(cfg.Data), toRelay: toRelay}
+	h.cloneLevels = new(sync.Map)
+	h.warnOnce = new(sync.Once)
 	if h.relayURL, err = url.Parse(cfg.Relay.URL); err != nil {
 		return nil, err
 	}
@@ -154,6 +156,7 @@ func (h *host) selfTest(ctx context.Context) error {
 	}
 	h.status.Sandboxed = h.engine.Isolation() != nil
 	h.status.Asks = h.asks(h.status.Sandboxed)
+	h.status.MaxTurns = h.MaxTurns
 	noTurn := func(context.Context) error { return errNoTurn }
 	c, err := h.startContainer(ctx, t, newProxy(h, &api.Turn{}, &work{}, func(error) {}, noTurn))
 	if err != nil {

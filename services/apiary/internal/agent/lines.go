@@ -5,19 +5,23 @@ import (
 	"errors"
 )
 
-// maxStringBytes is the length to which strings in an agent's messages are cut. It has room for an
-// image of 3 MiB in base64.
-const maxStringBytes = 4 << 20
+const (
+	// maxStringBytes is the length to which strings in an agent's messages are cut. It has room for an
+	// image of 3 MiB in base64.
+	maxStringBytes = 4 << 20
+	// maxLineValues limits the JSON values in a message. Decoding "{}" can take hundreds of bytes.
+	maxLineValues = 50_000
+)
 
-var errLineTooLong = errors.New("the agent sent a message that exceeds 10 MiB")
+var errLineTooLong = errors.New("the agent sent a message that exceeds 10 MiB or 50,000 values")
 
 // readLine returns the next line with its long JSON strings shortened. Tool output can have any
-// size, but the harness needs only the fields around it. If the line still reaches maxLineBytes,
-// readLine consumes it and returns its start with errLineTooLong.
+// size, but the harness needs only the fields around it. If the line still reaches maxLineBytes or
+// maxLineValues, readLine consumes it and returns its start with errLineTooLong.
 func readLine(r *bufio.Reader) (line []byte, err error) {
 	var (
 		inString, afterBackslash, cutting bool
-		length, hexDigits                 int
+		length, hexDigits, values         int
 	)
 	for {
 		c, err := r.ReadByte()
@@ -25,7 +29,7 @@ func readLine(r *bufio.Reader) (line []byte, err error) {
 		case err != nil && len(line) == 0:
 			return nil, err
 		case err != nil || c == '\n':
-			if len(line) == maxLineBytes {
+			if len(line) == maxLineBytes || values > maxLineValues {
 				return line, errLineTooLong
 			}
 			return line, nil
@@ -43,6 +47,8 @@ func readLine(r *bufio.Reader) (line []byte, err error) {
 		case inString: // not within an escape sequence, so the string can end here
 			afterBackslash = c == '\\'
 			cutting = length >= maxStringBytes
+		case c == ',' || c == '[' || c == '{':
+			values++
 		}
 		length++
 		if !cutting && len(line) < maxLineBytes {

@@ -78,6 +78,9 @@ func (t *turn) compose(ctx context.Context, p *process, dir *thread, message sdk
 	t.describeSetting(&background, p.container, claimed)
 	describeMessages(&background, recent, message, known)
 	describeCause(&background, claimed, dir.isNew)
+	if t.wasPaused {
+		background.WriteString(resumeNote)
+	}
 	files, failures := receiveFiles(ctx, t.asAgent, p.container, p.supports.PromptCapabilities, tags)
 	return append([]acp.ContentBlock{acp.TextBlock(background.String() + failures), acp.TextBlock(message.Content)},
 		files...), nil

@@ -21,6 +21,8 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/platform/limit"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
 )
 
@@ -31,6 +33,11 @@ const (
 	maxHeaderBytes = 64 << 10
 	// idleTimeout frees the connections that a program keeps for reuse.
 	idleTimeout = 10 * time.Minute
+
+	// These limit the requests for which the proxy adds a credential, and so may hold a body. The others wait.
+	maxRequests       = 16
+	requestsPerSecond = 10
+	requestBurst      = 300
 )
 
 // proxy is one turn's only way out of its container. It adds the turn's credential to requests for the relay,
@@ -49,7 +56,9 @@ type proxy struct {
 	// hasTools is set once the relay's MCP server has answered the program.
 	hasTools   atomic.Bool
 	modelCalls *semaphore.Weighted
-	// ctx ends with the turn. close ends it, and waits for the calls of the model. serve sets both.
+	requests   *semaphore.Weighted
+	rate       *limit.Bucket
+	// ctx ends with the turn. close ends it, and waits for the requests. serve sets both.
 	ctx   context.Context
 	close func()
 }
@@ -57,7 +66,8 @@ type proxy struct {
 func newProxy(h *host, turn *api.Turn, w *work, fail func(error), checkBudget func(context.Context) error) *proxy {
 	return &proxy{
 		host: h, secret: api.TokenPrefix + rand.Text(), turn: turn, work: w, fail: fail, checkBudget: checkBudget,
-		modelCalls: semaphore.NewWeighted(maxModelCalls),
+		modelCalls: semaphore.NewWeighted(maxModelCalls), requests: semaphore.NewWeighted(maxRequests),
+		rate: limit.NewBucket(requestsPerSecond, requestBurst),
 	}
 }
 
@@ -73,7 +83,7 @@ func (p *proxy) serve(ctx context.Context, listener net.Listener) {
 	p.close = sync.OnceFunc(func() {
 		cancel()
 		_ = server.Close() // nothing is left to flush
-		_ = p.modelCalls.Acquire(context.WithoutCancel(ctx), maxModelCalls)
+		_ = p.requests.Acquire(context.WithoutCancel(ctx), maxRequests)
 	})
 	go func() { _ = server.Serve(netutil.LimitListener(listener, maxConnections)) }()
 }
@@ -94,9 +104,21 @@ func (p *proxy) routes() http.HandlerFunc {
 		case r.URL.RawPath != "": // the server behind could read an escaped dot or slash as another route
 			http.Error(w, "the path has unnecessary escapes", http.StatusBadRequest)
 		default:
-			mux.ServeHTTP(w, r)
+			p.throttle(w, r, mux)
 		}
 	}
+}
+
+// throttle keeps a turn from using up the harness's memory, or the rate limits that the owner's credentials have.
+func (p *proxy) throttle(w http.ResponseWriter, r *http.Request, next http.Handler) {
+	if p.requests.Acquire(r.Context(), 1) != nil {
+		panic(http.ErrAbortHandler)
+	}
+	defer p.requests.Release(1)
+	if wait := p.rate.Spend(1, time.Now()); wait > 0 && !lifecycle.Sleep(r.Context(), wait) {
+		panic(http.ErrAbortHandler)
+	}
+	next.ServeHTTP(w, r)
 }
 
 func (p *proxy) authorize(next http.Handler) http.HandlerFunc {

@@ -32,6 +32,8 @@ const (
 	// maxCommandBytes limits what precedes the pack. It has room for the boundary of a shallow clone.
 	maxCommandBytes = 256 << 10
 	maxReportBytes  = 1 << 20
+	// maxPushes limits a turn's pushes, because each can run the team's CI.
+	maxPushes = 50
 )
 
 var (
@@ -151,6 +153,9 @@ func (p *proxy) push(w http.ResponseWriter, r *http.Request, target remote) erro
 	}
 	if err != nil {
 		return err
+	}
+	if !p.work.countPush() {
+		return refusal(fmt.Sprintf("Blocked a push. A turn can push %d times.", maxPushes))
 	}
 	// The push outlasts a program that hangs up, or it could run the team's CI and leave no trace in the thread.
 	ctx, cancel := context.WithCancel(context.WithoutCancel(r.Context()))

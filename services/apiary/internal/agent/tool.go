@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/coder/acp-go-sdk"
@@ -84,25 +83,34 @@ func formatRaw(raw json.RawMessage) (text string) {
 
 // formatDiff shows the lines from the first change to the last.
 func formatDiff(diff *acp.ToolCallContentDiff) string {
-	before := slices.Collect(strings.Lines(*cmp.Or(diff.OldText, new(string))))
-	after := slices.Collect(strings.Lines(diff.NewText))
-	for len(before) > 0 && len(after) > 0 && before[0] == after[0] {
-		before = before[1:]
-		after = after[1:]
+	before := *cmp.Or(diff.OldText, new(string))
+	after := diff.NewText
+	for line := range strings.Lines(before) {
+		if !strings.HasSuffix(line, "\n") && after != line || !strings.HasPrefix(after, line) {
+			break
+		}
+		before = before[len(line):]
+		after = after[len(line):]
 	}
-	for len(before) > 0 && len(after) > 0 && before[len(before)-1] == after[len(after)-1] {
-		before = before[:len(before)-1]
-		after = after[:len(after)-1]
+	for line := lastLine(before); line != "" && line == lastLine(after); line = lastLine(before) {
+		before = strings.TrimSuffix(before, line)
+		after = strings.TrimSuffix(after, line)
 	}
 	var text strings.Builder
 	fmt.Fprintln(&text, diff.Path)
-	for _, line := range before {
-		fmt.Fprintln(&text, "-"+strings.TrimSuffix(line, "\n"))
-	}
-	for _, line := range after {
-		fmt.Fprintln(&text, "+"+strings.TrimSuffix(line, "\n"))
+	for _, side := range []struct{ sign, lines string }{{"-", before}, {"+", after}} {
+		for line := range strings.Lines(side.lines) {
+			text.WriteString(side.sign)
+			text.WriteString(strings.TrimSuffix(line, "\n"))
+			text.WriteByte('\n')
+		}
 	}
 	return text.String()
+}
+
+// lastLine includes the line's newline, if it has one.
+func lastLine(text string) string {
+	return text[strings.LastIndexByte(strings.TrimSuffix(text, "\n"), '\n')+1:]
 }
 
 // shorten leaves out the middle of a long text, because a command's result is usually at its end.

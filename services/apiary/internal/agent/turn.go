@@ -34,7 +34,6 @@ var (
 type turn struct {
 	*runner
 	claim api.TurnClaim
-	log   *slog.Logger
 	// asAgent has the turn's credential.
 	asAgent *sdk.Client
 	work    *work
@@ -44,18 +43,29 @@ type turn struct {
 	renewNow chan chan struct{}
 	// reported is the number of tokens with which the relay has let the turn go on.
 	reported atomic.Int64
+
+	// held is nil unless the turn may have a container. decided tells a paused turn that no approval is pending.
+	held      atomic.Pointer[slot]
+	decided   chan struct{}
+	clock     stopwatch
+	wasPaused bool
+	questions questions
 }
 
 // answer runs a turn and reports its outcome. If ctx ends or the lease is lost, the relay offers the prompt
-// again. The caller must have taken a slot, which answer releases.
-func (r *runner) answer(ctx context.Context, claim api.TurnClaim) {
+// again. The caller must have requested the first slot, which answer releases.
+func (r *runner) answer(ctx context.Context, claim api.TurnClaim, first *slot) {
 	cfg := r.Relay
 	cfg.Token = claim.Turn.Token
 	cfg.Issuer = claim.Agent
-	t := &turn{runner: r, claim: claim, asAgent: sdk.New(cfg), renewNow: make(chan chan struct{})}
+	own := *r.host
+	own.Log = r.Log.With(slog.String("turn", claim.Turn.ID), slog.String("channel", claim.Turn.Channel))
+	t := &turn{
+		runner: &runner{host: &own, slots: r.slots}, claim: claim, asAgent: sdk.New(cfg),
+		renewNow: make(chan chan struct{}), decided: make(chan struct{}),
+	}
 	defer t.asAgent.Close()
-	t.log = r.Log.With(slog.String("turn", claim.Turn.ID), slog.String("channel", claim.Turn.Channel))
-	t.log.InfoContext(ctx, "turn started", slog.Any("prompt", claim.Turn.Prompt),
+	t.Log.InfoContext(ctx, "turn started", slog.Any("prompt", claim.Turn.Prompt), slog.Any("asker", claim.Turn.Asker),
 		slog.String("fingerprint", claim.Turn.Fingerprint), slog.Int("host_repositories", len(r.remotesOf(claim.Turn))))
 	t.metrics.running.Add(ctx, 1)
 	defer t.metrics.running.Add(ctx, -1)
@@ -70,18 +80,19 @@ func (r *runner) answer(ctx context.Context, claim api.TurnClaim) {
 	t.work = &work{secrets: t.secrets, permit: func(tool toolCall) error { return t.permit(workCtx, tool) }}
 	renewing.Go(func() { endLease(t.keepLease(leaseCtx)) })
 
-	var result api.TurnResult
-	err := t.openRemotes(workCtx)
-	if err == nil {
-		result, err = t.run(workCtx)
-	}
+	result, err := t.runUntilDone(workCtx, first, func(ctx context.Context) (api.TurnResult, error) {
+		if err := t.openRemotes(ctx); err != nil {
+			return api.TurnResult{}, err
+		}
+		return t.run(ctx)
+	})
 	cause := context.Cause(leaseCtx)
 	switch {
 	case ctx.Err() != nil:
 		renewing.Wait() // a renewal would undo the release
 		t.release(ctx)
 	case errors.Is(cause, errLeaseLost):
-		t.log.WarnContext(ctx, "turn abandoned", slog.Any("error", cause))
+		t.Log.WarnContext(ctx, "turn abandoned", slog.Any("error", cause))
 	default:
 		t.finish(ctx, result, err)
 	}
@@ -92,7 +103,11 @@ func (t *turn) permit(ctx context.Context, tool toolCall) error {
 	if err := ctx.Err(); err != nil || !t.status.Asks {
 		return err
 	}
-	return askOwner(ctx, t.asAgent, tool)
+	s := t.held.Load()
+	if s == nil {
+		return context.Canceled
+	}
+	return t.questions.ask(ctx, s.paused, t.asAgent, tool)
 }
 
 // release saves the next harness from waiting for the lease to end.
@@ -101,12 +116,12 @@ func (t *turn) release(ctx context.Context) {
 	defer cancel()
 	_, _ = api.RenewTurn.Call(ctx, t.relay.HTTP(), t.renewal()) // it reports the last tokens, if it can
 	_, err := api.ReleaseTurn.Call(ctx, t.relay.HTTP(), api.TurnRef{Turn: t.claim.Turn.ID})
-	t.log.InfoContext(ctx, "turn released", slog.Any("error", err))
+	t.Log.InfoContext(ctx, "turn released", slog.Any("error", err))
 }
 
 func (t *turn) finish(ctx context.Context, result api.TurnResult, failure error) {
 	if failure != nil {
-		t.log.WarnContext(ctx, "turn failed", slog.Any("error", failure))
+		t.Log.WarnContext(ctx, "turn failed", slog.Any("error", failure))
 		result.Error = fmt.Sprintf("%.500s", t.secrets.apply(failure.Error()))
 	} else if result.Text == "" {
 		result.Text = "I finished without a response."
@@ -125,20 +140,17 @@ func (t *turn) finish(ctx context.Context, result api.TurnResult, failure error)
 		_, err = call(ctx, t.relay, api.FinishTurn, result)
 	}
 	if err != nil {
-		t.log.ErrorContext(ctx, "reply rejected", slog.Any("error", err))
+		t.Log.ErrorContext(ctx, "reply rejected", slog.Any("error", err))
 		return
 	}
-	t.log.InfoContext(ctx, "turn finished", slog.Int64("tokens", result.InputTokens+result.OutputTokens))
+	t.Log.InfoContext(ctx, "turn finished", slog.Int64("tokens", result.InputTokens+result.OutputTokens))
 }
 
-// keepLease reports the progress, and returns the reason why the turn must end. While the turn waits for an
-// approval, it holds no slot and its timeout is suspended.
+// keepLease reports the progress, and returns the reason why the turn must end.
 func (t *turn) keepLease(ctx context.Context) error {
-	held := slot{of: t.slots, isHeld: true}
-	defer held.set(false)
-	deadline := time.Now().Add(t.TurnTimeout)
 	renewed := time.Now()
-	for done := make(chan struct{}); done != nil; done = t.nextRenewal(ctx) {
+	var interval time.Duration
+	for done := make(chan struct{}); done != nil; done = t.nextRenewal(ctx, interval) {
 		renewal := t.renewal()
 		leaseCtx, cancel := context.WithTimeout(ctx, api.TurnLease)
 		order, err := call(leaseCtx, t.relay, api.RenewTurn, renewal)
@@ -148,13 +160,9 @@ func (t *turn) keepLease(ctx context.Context) error {
 			return fmt.Errorf("%w: %w", errLeaseLost, err)
 		case order.Stop:
 			return errStopped
-		case order.Waiting:
-			deadline = deadline.Add(time.Since(renewed))
-		case time.Now().After(deadline):
-			t.fail(fmt.Errorf("timed out after %s", t.TurnTimeout))
 		}
+		interval = t.tick(time.Since(renewed), order.Waiting)
 		renewed = time.Now()
-		held.set(!order.Waiting)
 		t.reported.Store(renewal.Tokens)
 		close(done)
 	}
@@ -168,11 +176,11 @@ func (t *turn) renewal() api.TurnRenewal {
 }
 
 // nextRenewal waits until a renewal is due, and returns a channel to close after it. It returns nil if ctx is done.
-func (t *turn) nextRenewal(ctx context.Context) chan struct{} {
+func (t *turn) nextRenewal(ctx context.Context, interval time.Duration) chan struct{} {
 	select {
 	case done := <-t.renewNow:
 		return done
-	case <-time.After(renewInterval):
+	case <-time.After(interval):
 		return make(chan struct{})
 	case <-ctx.Done():
 		return nil
@@ -195,27 +203,6 @@ func (t *turn) checkBudget(ctx context.Context) error {
 	case <-ctx.Done():
 	}
 	return context.Cause(ctx)
-}
-
-// slot is a turn's place among those that run concurrently.
-type slot struct {
-	of     chan struct{}
-	isHeld bool
-}
-
-// set does not block: an approved turn goes on at once, and takes a slot when one is free.
-func (s *slot) set(hold bool) {
-	if s.isHeld && !hold {
-		<-s.of
-		s.isHeld = false
-	}
-	if hold && !s.isHeld {
-		select {
-		case s.of <- struct{}{}:
-			s.isHeld = true
-		default:
-		}
-	}
 }
 
 // run works in a new container, with the thread's files. The result may be partial if there is an error.

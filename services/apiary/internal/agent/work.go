@@ -39,6 +39,7 @@ type work struct {
 	blocked []string
 	// changes has the latest push to each remote.
 	changes []change
+	pushes  int
 	used    tokens
 }
 
@@ -85,6 +86,13 @@ func (w *work) say(id *acp.MessageId, chunk string) {
 	if len(w.text) <= maxReplyBytes {
 		w.text = append(w.text, chunk...)
 	}
+}
+
+// endMessage makes the next text replace the current one.
+func (w *work) endMessage() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.isNarration = true
 }
 
 // tool returns a call's entry, which it adds if necessary. The caller must hold w.mu.
@@ -134,6 +142,14 @@ func (w *work) block(title string) bool {
 	}
 	w.blocked = append(w.blocked, title)
 	return true
+}
+
+// countPush reports whether the turn may send another push.
+func (w *work) countPush() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.pushes++
+	return w.pushes <= maxPushes
 }
 
 func (w *work) addChange(c change) {

@@ -54,8 +54,8 @@ type agentRunCmd struct {
 	Keep          time.Duration `help:"How long a thread's files are kept after its latest turn." default:"336h" env:"-"`
 	MaxThreadSize int64         `help:"Maximum size of one thread's files. Above it, caches are deleted, then the files that Git ignores, and then the turn's changes." type:"size" default:"2GiB" env:"-"`
 	MaxDataSize   int64         `help:"Size of all threads' files above which caches are deleted, and then the least recently used threads' files." type:"size" default:"10GiB" env:"-"`
-	MaxTurns      int           `help:"Maximum number of concurrent turns, apart from those that wait for an approval." default:"4" env:"-"`
-	TurnTimeout   time.Duration `help:"Maximum duration of one turn, apart from its waits for approvals." default:"30m" env:"-"`
+	MaxTurns      int           `help:"Maximum number of turns that have a container. A turn that waits for an approval is paused if another needs its place." default:"4" env:"-"`
+	TurnTimeout   time.Duration `help:"Maximum duration of one turn's work. A turn that waits this long for an approval is paused." default:"30m" env:"-"`
 	AdminListen   string        `help:"Address to listen on for metrics and health checks. Do not expose it to clients." placeholder:"HOST:PORT" hostport:"empty" env:"-"`
 }
 

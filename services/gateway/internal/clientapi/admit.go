@@ -183,9 +183,8 @@ func (a *API) authorizeMember(ctx context.Context, signed *httpapi.Request) (err
 
 // chargeMember applies the limits that a key shares with others, which strangers must not use up.
 func (a *API) chargeMember(req request) error {
-	if !req.Owner.IsZero() {
-		agent := ratelimit.Agent{Community: req.community.ID, Key: req.PubKey, Owner: req.Owner}
-		if err := a.Limiter.CheckAgentRequest(agent, time.Now()); err != nil {
+	if !req.Owner.IsZero() && !req.Grant.IsRunner() { // a harness renews each of its turns every second
+		if err := a.Limiter.CheckAgentRequest(req.limitKey(), time.Now()); err != nil {
 			return err
 		}
 	}

@@ -120,7 +120,11 @@ type request struct {
 }
 
 func (a *API) newRequest(ctx context.Context, c httpapi.Caller) request {
-	return request{c, edge.CommunityFrom(ctx).Community, a.Limiter.Client(c.IP, time.Now())}
+	client := a.Limiter.Client(c.IP, time.Now())
+	if c.Grant.IsTurn() {
+		client.Asker = c.Origin.Last().Person
+	}
+	return request{c, edge.CommunityFrom(ctx).Community, client}
 }
 
 func (r request) principal() *commonv1.Principal {
@@ -128,7 +132,7 @@ func (r request) principal() *commonv1.Principal {
 }
 
 func (r request) limitKey() ratelimit.Caller {
-	return ratelimit.Caller{Community: r.community.ID, Key: r.PubKey}
+	return ratelimit.Caller{Community: r.community.ID, Key: r.PubKey, Asker: r.client.Asker}
 }
 
 func (r request) queryCaller() query.Caller {

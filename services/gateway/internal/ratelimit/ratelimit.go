@@ -135,6 +135,8 @@ type Agent struct {
 type Caller struct {
 	Community tenant.ID
 	Key       nostr.PubKey
+	// Asker is as in Client.
+	Asker nostr.PubKey
 }
 
 // New returns a Limiter with full buckets.
@@ -218,8 +220,8 @@ func (l *Limiter) CheckHTTPRequest(c Caller, now time.Time) error {
 }
 
 // CheckAgentRequest returns an error unless an HTTP request is within the agent's quota.
-func (l *Limiter) CheckAgentRequest(a Agent, now time.Time) error {
-	return charge(l.agentRequests, Caller{a.Community, a.Key}, now, l.cfg.AgentRequests, "requests per minute per agent")
+func (l *Limiter) CheckAgentRequest(agent Caller, now time.Time) error {
+	return charge(l.agentRequests, agent, now, l.cfg.AgentRequests, "requests per minute per agent")
 }
 
 // charge takes one token from c's bucket. n and unit describe the limit in the error.
@@ -232,6 +234,10 @@ func charge(buckets *limit.Keyed[Caller], c Caller, now time.Time, n int, unit s
 
 // Client is the rate-limit state of one WebSocket connection or HTTP request.
 type Client struct {
+	// Asker is zero unless the request is from a hosted agent's turn. The agent has its rates once for each asker, so
+	// that one person's turns cannot stop the others' (P13). The limits of its owner cover them all.
+	Asker nostr.PubKey
+
 	limiter                     *Limiter
 	addr                        netip.Addr
 	network                     netip.Prefix
@@ -367,7 +373,11 @@ func (c *Client) CheckAgentEvent(a Agent, k nostr.Kind, now time.Time) error {
 		return nil
 	}
 	l := c.limiter
-	switch refusal := l.agentEvents.Charge(Sender(a).payer(), 1, now); {
+	payer := Sender(a).payer()
+	if !c.Asker.IsZero() {
+		payer.Via += string(c.Asker[:])
+	}
+	switch refusal := l.agentEvents.Charge(payer, 1, now); {
 	case refusal == nil:
 		return nil
 	case refusal.Scope == perAgent.Name:

@@ -170,9 +170,10 @@ func TestLimiter_AgentAndOwnerQuotas(t *testing.T) {
 	require.True(t, event(agent(2, 1, 9), epoch), "in another community")
 	require.True(t, event(agent(1, 1, 9), epoch.Add(time.Minute)))
 
-	require.NoError(t, l.CheckAgentRequest(agent(1, 1, 9), epoch))
-	require.Equal(t, time.Minute, fault.From(l.CheckAgentRequest(agent(1, 1, 9), epoch)).RetryAfter)
-	require.NoError(t, newLimiter().CheckAgentRequest(agent(1, 1, 9), epoch), "without a limit")
+	caller := ratelimit.Caller{Community: 1, Key: [32]byte{1}}
+	require.NoError(t, l.CheckAgentRequest(caller, epoch))
+	require.Equal(t, time.Minute, fault.From(l.CheckAgentRequest(caller, epoch)).RetryAfter)
+	require.NoError(t, newLimiter().CheckAgentRequest(caller, epoch), "without a limit")
 }
 
 func TestClient_LimitsRequestsAndResumePagesPerPerson(t *testing.T) {

@@ -124,3 +124,51 @@ func TestClaim_ServesTheAskerWithFewestTurnsFirst(t *testing.T) {
 	f.SettleAgents()
 	f.ask("carol", agent, "general")
 }
+
+// A harness that works on one turn at a time has none running when it claims the next.
+func TestClaim_AlternatesBetweenAskers(t *testing.T) {
+	t.Parallel()
+	f := newAgentsFixture(t)
+	f.channel("alice", "general", "public")
+	agent := f.create("alice", api.AgentSettings{Name: "Helper", Anyone: true}, "general")
+	for _, asker := range []string{"bob", "bob", "bob", "carol", "carol"} {
+		f.MustSend(asker, nostr.KindChat, "general", mention(agent))
+	}
+	for _, asker := range []string{"bob", "carol", "bob", "carol", "bob"} {
+		turn := f.claim(agent)
+		require.Equal(t, nostrtest.PubKey(asker), turn.Asker)
+		turn.finish("done")
+	}
+}
+
+// Carol has more turns than Bob, so only his share keeps him from getting the last slot.
+func TestClaim_KeepsASlotFromEachAskerOfASharedAgent(t *testing.T) {
+	t.Parallel()
+	f := newAgentsFixture(t)
+	f.channel("alice", "general", "public")
+	agent := f.create("alice", api.AgentSettings{Name: "Helper", Anyone: true}, "general")
+	f.ask("bob", agent, "general")
+	for range 2 {
+		turn, err := f.Bearer(f.ask("carol", agent, "general").Token)
+		require.NoError(t, err)
+		_, err = api.RequestApproval.Call(t.Context(), turn, api.ToolApprovalRequest{Tool: "ls"})
+		require.NoError(t, err)
+	}
+	f.MustSend("bob", nostr.KindChat, "general", mention(agent))
+	f.MustSend("carol", nostr.KindChat, "general", mention(agent))
+	claimFrom := func(agent api.Agent) nostr.PubKey {
+		f.SettleAgents()
+		runner, err := f.Bearer(agent.Token)
+		require.NoError(t, err)
+		claim, err := api.ClaimTurn.Call(t.Context(), runner, api.AgentHost{MaxTurns: 2})
+		require.NoError(t, err)
+		require.NotNil(t, claim.Turn)
+		return claim.Turn.Asker
+	}
+	require.Equal(t, nostrtest.PubKey("carol"), claimFrom(agent))
+
+	personal := f.create("alice", api.AgentSettings{Name: "Personal"}, "general")
+	f.ask("alice", personal, "general")
+	f.MustSend("alice", nostr.KindChat, "general", mention(personal))
+	require.Equal(t, nostrtest.PubKey("alice"), claimFrom(personal))
+}

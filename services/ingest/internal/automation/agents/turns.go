@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
+	"strconv"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -56,18 +57,33 @@ var sqlTurn = stmt.Query2[tenant.ID, string, *turn](
 	stmt.Uses("turn_approvals_turn"))
 
 // sqlNextTurn returns a turn of agent $2 in a conversation where it has none running, unless it is working on
-// $3 turns. Those that wait for an approval count only toward four times that limit, of which one asker can
-// have half. It is the oldest turn of the askers who have the fewest running (P13).
+// maxRunning turns. Those that wait for an approval count only toward four times that limit, of which one asker can
+// have half. A shared agent works on at most $3 turns for one asker. The result is the oldest turn of the asker who
+// has the fewest running, and then of the one who has gone longest without a start (P13).
 var sqlNextTurn = stmt.Query3[tenant.ID, nostr.PubKey, int, *turn](`
 WITH running AS MATERIALIZED (
     SELECT channel_id, thread, asker, `+isWaiting+` AS waiting FROM ingest.turns t
     WHERE community_id = $1 AND agent = $2 AND state = 'open' AND `+isLeased("t.id")+`)`+selectTurns("$1")+`
     t.agent = $2 AND t.state = 'open'
     AND NOT EXISTS (SELECT FROM running r WHERE r.channel_id = t.channel_id AND (r.thread = t.thread OR ch.type = 'dm'))
-    AND (SELECT count(*) FILTER (WHERE NOT waiting) < $3 AND count(*) < 4 * $3 FROM running)
-    AND (SELECT count(*) FROM running r WHERE r.asker = t.asker) < 2 * $3
-ORDER BY (SELECT count(*) FROM running r WHERE r.asker = t.asker), t.created_at LIMIT 1`,
-	stmt.Uses("turns_pkey", "turns_unfinished", "turn_approvals_turn"))
+    AND (SELECT count(*) FILTER (WHERE NOT waiting) < `+strconv.Itoa(maxRunning)+`
+        AND count(*) < `+strconv.Itoa(4*maxRunning)+` FROM running)
+    AND (SELECT count(*) < `+strconv.Itoa(2*maxRunning)+` AND (count(*) FILTER (WHERE NOT waiting) < $3 OR (
+        SELECT NOT a.anyone AND a.prompters = '{}' FROM ingest.hosted_agents a
+        WHERE a.community_id = $1 AND a.pubkey = $2)) FROM running r WHERE r.asker = t.asker)
+ORDER BY (SELECT count(*) FROM running r WHERE r.asker = t.asker),
+    (SELECT max(p.started_at) FROM ingest.turns p WHERE p.asker = t.asker AND p.community_id = $1
+        AND p.created_at > t.created_at - interval '1 hour' AND p.agent = $2) NULLS FIRST,
+    t.created_at
+LIMIT 1`, stmt.Uses("turns_pkey", "turns_unfinished", "turns_asker", "turn_approvals_turn"))
+
+// askersShare returns the number of turns that a harness works on for one asker, so that a colleague finds a slot.
+func askersShare(host api.AgentHost) int {
+	if host.MaxTurns <= 0 { // the harness does not say
+		return maxRunning
+	}
+	return max(min(host.MaxTurns, maxRunning)-1, 1)
+}
 
 var sqlSeen = stmt.Query3[tenant.ID, nostr.PubKey, api.AgentHost, string](`
 UPDATE ingest.hosted_agents SET seen_at = now(), host = $3 WHERE community_id = $1 AND pubkey = $2 RETURNING name`)
@@ -249,14 +265,14 @@ func (s *Server) claim(ctx context.Context, c httpapi.Caller, host api.AgentHost
 	err = s.await(ctx, c.PubKey, nil, func() (bool, error) {
 		var next []*turn
 		err := s.DB.Precheck(ctx, community, c.PubKey, func(r txn.Reader) (err error) {
-			next, err = sqlNextTurn(r.Community, c.PubKey, maxRunning).All(ctx, r.Conn)
+			next, err = sqlNextTurn(r.Community, c.PubKey, askersShare(host)).All(ctx, r.Conn)
 			return err
 		})
 		if err != nil || len(next) == 0 {
 			return false, err
 		}
 		_, err = s.DB.ModifyActive(ctx, community, c.PubKey, func(tx *txn.Tx) (err error) {
-			out.Turn, err = s.start(ctx, tx, c.Credential)
+			out.Turn, err = s.start(ctx, tx, c.Credential, askersShare(host))
 			return err
 		})
 		return out.Turn != nil, err
@@ -265,8 +281,8 @@ func (s *Server) claim(ctx context.Context, c httpapi.Caller, host api.AgentHost
 }
 
 // start leases the next turn of agent tx.Actor to a runner. If that turn must not run, it ends it instead.
-func (s *Server) start(ctx context.Context, tx *txn.Tx, runner string) (*api.Turn, error) {
-	next, err := sqlNextTurn(tx.Community, tx.Actor, maxRunning).All(ctx, tx.Conn)
+func (s *Server) start(ctx context.Context, tx *txn.Tx, runner string, share int) (*api.Turn, error) {
+	next, err := sqlNextTurn(tx.Community, tx.Actor, share).All(ctx, tx.Conn)
 	if err != nil || len(next) == 0 {
 		return nil, err
 	}

@@ -1,0 +1,161 @@
+package agent
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+)
+
+// busyTurn has a program that never ends by itself. Its turn renews like a real one.
+type busyTurn struct {
+	*turn
+	isWaiting, hasContainer atomic.Bool
+	done                    chan error
+}
+
+func startBusyTurn(ctx context.Context, s *slots, asker byte, isWaiting bool) *busyTurn {
+	ctx, fail := context.WithCancelCause(ctx)
+	b := &busyTurn{done: make(chan error, 1), turn: &turn{
+		runner: &runner{host: &host{Config: Config{TurnTimeout: time.Minute, Log: discard}}, slots: s},
+		claim:  api.TurnClaim{Turn: &api.Turn{Asker: nostr.PubKey{asker}}},
+		work:   &work{}, fail: fail, decided: make(chan struct{}),
+	}}
+	b.isWaiting.Store(isWaiting)
+	first := s.request(b.claim.Turn.Asker, true)
+	go func() {
+		for interval := renewInterval; lifecycle.Sleep(ctx, interval); {
+			interval = b.tick(interval, b.isWaiting.Load())
+		}
+	}()
+	go func() {
+		_, err := b.runUntilDone(ctx, first, func(ctx context.Context) (api.TurnResult, error) {
+			b.hasContainer.Store(true)
+			defer b.hasContainer.Store(false)
+			<-ctx.Done()
+			return api.TurnResult{}, ctx.Err()
+		})
+		b.done <- err
+	}()
+	return b
+}
+
+func pass(t *testing.T, d time.Duration) {
+	t.Helper()
+	lifecycle.Sleep(t.Context(), d)
+	synctest.Wait()
+}
+
+func countContainers(turns []*busyTurn) (n int) {
+	synctest.Wait()
+	for _, b := range turns {
+		if b.hasContainer.Load() {
+			n++
+		}
+	}
+	return n
+}
+
+func TestSlots_LimitTurnsThatWorkWhileTheyWait(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newSlots(1)
+		var turns []*busyTurn
+		for range 6 {
+			require.NoError(t, s.awaitRoom(t.Context()))
+			turns = append(turns, startBusyTurn(t.Context(), s, 1, true))
+			require.Equal(t, 1, countContainers(turns))
+			require.True(t, turns[len(turns)-1].hasContainer.Load())
+		}
+		pass(t, time.Minute+2*renewInterval)
+		require.Zero(t, countContainers(turns), "the timeout also limits a wait that keeps nobody out")
+
+		for _, b := range turns {
+			require.Empty(t, b.done)
+			b.isWaiting.Store(false)
+		}
+		pass(t, 2*pausedRenewInterval)
+		require.Equal(t, 1, countContainers(turns))
+		require.NoError(t, s.awaitRoom(t.Context()))
+		colleague := startBusyTurn(t.Context(), s, 2, false)
+		pass(t, time.Minute)
+		require.True(t, colleague.hasContainer.Load(), "a colleague goes before the asker's next turn")
+		for _, b := range turns {
+			require.ErrorContains(t, <-b.done, "timed out after 1m0s")
+			require.True(t, b.wasPaused)
+		}
+	})
+}
+
+func TestSlots_LeaveAShortWaitAlone(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newSlots(1)
+		b := startBusyTurn(t.Context(), s, 1, true)
+		pass(t, idleAfter-renewInterval)
+		require.False(t, s.hasRoom())
+		b.isWaiting.Store(false)
+		require.ErrorContains(t, <-b.done, "timed out")
+		require.False(t, b.wasPaused)
+	})
+}
+
+func TestQuestions_GiveADecisionToOneEqualCallAfterAPause(t *testing.T) {
+	t.Parallel()
+	var cards atomic.Int64
+	decided := make(chan struct{})
+	relay := startRelay(t, func(w http.ResponseWriter, _ *http.Request) {
+		<-decided
+		io.WriteString(w, map[bool]string{true: `{"status":"granted"}`, false: `{"status":"denied"}`}[cards.Add(1) == 1])
+	})
+	var qs questions
+	list := toolCall{title: "Run", arguments: "ls"}
+	paused := make(chan struct{})
+	close(paused)
+	require.ErrorIs(t, qs.ask(t.Context(), paused, relay, list), context.Canceled)
+	close(decided)
+	for _, q := range qs.unheard {
+		<-q.done
+	}
+
+	require.ErrorContains(t, qs.ask(t.Context(), nil, relay, toolCall{title: "Run", arguments: "rm"}), "denied")
+	require.NoError(t, qs.ask(t.Context(), nil, relay, list))
+	for range 2 * maxQuestions {
+		require.Error(t, qs.ask(t.Context(), nil, relay, list))
+	}
+	require.Equal(t, int64(maxQuestions), cards.Load())
+}
+
+func TestProxy_SlowsAFloodOfRequests(t *testing.T) {
+	t.Parallel()
+	h, err := newHost(scriptConfig(t, ""), nil)
+	require.NoError(t, err)
+	synctest.Test(t, func(t *testing.T) {
+		p := newProxy(h, &api.Turn{}, &work{}, nil, nil)
+		p.ctx = t.Context()
+		start := time.Now()
+		for range requestBurst + 3*requestsPerSecond {
+			post(p, api.CallMCP.Path(), "guess", "")
+		}
+		require.InDelta(t, 3*time.Second, time.Since(start), float64(time.Second))
+	})
+}
+
+func TestPush_IsLimitedForEachTurn(t *testing.T) {
+	t.Parallel()
+	var pushes atomic.Int64
+	p, _ := startProxy(t, startGitHost(t, func(http.ResponseWriter, *http.Request) { pushes.Add(1) }))
+	for range maxPushes + 1 {
+		toRemote(p, "POST "+shopPath+receivePack, packet(testCommand)+"0000PACK")
+	}
+	require.Equal(t, int64(maxPushes), pushes.Load())
+}

@@ -1,0 +1,125 @@
+package agent
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+)
+
+// slots limits the containers that exist at once. A turn that waits for an approval keeps its slot, because nothing
+// obliges its program to wait. If another turn needs that slot, the waiting one is paused (ADR 165). It is safe for
+// concurrent use.
+type slots struct {
+	size int
+
+	mu             sync.Mutex
+	holders, queue []*slot
+	// changed wakes awaitRoom, which has one caller.
+	changed chan struct{}
+}
+
+// slot is one request for a container. Its turn must release it, even if it was never granted.
+type slot struct {
+	asker nostr.PubKey
+	// isFirst is false for a turn that goes on after a pause.
+	isFirst bool
+	granted chan struct{}
+	// paused is closed once the turn must give up its container. pause can be repeated.
+	paused chan struct{}
+	pause  func()
+	// isIdle is true if the turn may be paused. slots.mu guards it.
+	isIdle bool
+}
+
+func newSlots(size int) *slots { return &slots{size: size, changed: make(chan struct{}, 1)} }
+
+// request does not block.
+func (s *slots) request(asker nostr.PubKey, isFirst bool) *slot {
+	requested := &slot{asker: asker, isFirst: isFirst, granted: make(chan struct{}), paused: make(chan struct{})}
+	requested.pause = sync.OnceFunc(func() { close(requested.paused) })
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.queue = append(s.queue, requested)
+	s.schedule(nostr.PubKey{})
+	return requested
+}
+
+// release must not be called before the slot's container is gone.
+func (s *slots) release(released *slot) {
+	released.pause()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	isReleased := func(other *slot) bool { return other == released }
+	s.holders = slices.DeleteFunc(s.holders, isReleased)
+	s.queue = slices.DeleteFunc(s.queue, isReleased)
+	s.schedule(released.asker)
+}
+
+func (s *slots) setIdle(held *slot, isIdle bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	held.isIdle = isIdle
+	s.schedule(nostr.PubKey{})
+}
+
+// schedule grants the free slots, to others before the asker who has just had one. It then pauses an idle turn for
+// each request that is left. The caller must hold s.mu.
+func (s *slots) schedule(previous nostr.PubKey) {
+	for len(s.holders) < s.size && len(s.queue) > 0 {
+		i := max(slices.IndexFunc(s.queue, func(next *slot) bool { return next.asker != previous }), 0)
+		close(s.queue[i].granted)
+		s.holders = append(s.holders, s.queue[i])
+		s.queue = slices.Delete(s.queue, i, i+1)
+	}
+	needed := len(s.queue)
+	for _, held := range s.holders {
+		if held.isPaused() { // it is about to be released
+			needed--
+		}
+	}
+	for _, held := range s.holders {
+		if needed > 0 && held.canPause() {
+			held.pause()
+			needed--
+		}
+	}
+	select {
+	case s.changed <- struct{}{}:
+	default:
+	}
+}
+
+func (s *slot) isPaused() bool {
+	select {
+	case <-s.paused:
+		return true
+	default:
+		return false
+	}
+}
+
+func (s *slot) canPause() bool { return s.isIdle && !s.isPaused() }
+
+// awaitRoom blocks until the harness should claim another turn.
+func (s *slots) awaitRoom(ctx context.Context) error {
+	for !s.hasRoom() {
+		select {
+		case <-s.changed:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// hasRoom lets one new turn join a queue of paused ones. Otherwise one asker's paused turns would keep out all others.
+func (s *slots) hasRoom() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.queue) > 0 {
+		return !slices.ContainsFunc(s.queue, func(next *slot) bool { return next.isFirst })
+	}
+	return len(s.holders) < s.size || slices.ContainsFunc(s.holders, (*slot).canPause)
+}
