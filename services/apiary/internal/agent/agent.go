@@ -54,6 +54,8 @@ type Config struct {
 	BranchPrefix string
 	// AllowProviderTools lets a request to the model name the provider's own tools, and URLs for it to fetch.
 	AllowProviderTools bool
+	// AllowModelFields names further fields that a request to the model can have at its top level.
+	AllowModelFields []string
 	// Env and Secrets list further variables for the program, as NAME=VALUE, or as NAME for the harness's value.
 	Env, Secrets []string
 	// SecretFiles are absolute paths in the owner's home directory. Each thread's home directory gets a copy.

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,102 +11,154 @@ import (
 	"strings"
 )
 
-// The rules below use the path of a value in a request, such as "/tools/*/type". Its names are in lowercase
-// and have no underscores, because Google accepts two spellings of each.
-var (
-	// remoteField matches the fields that give the provider a server, or stored data that can name tools.
-	remoteField = regexp.MustCompile(
-		`^/(mcpservers|container|websearchoptions|plugins|prompt|conversation|previousresponseid|cachedcontent)$`)
-	// ownTool matches the types of the tools that the program runs itself. Any other could run at the provider.
-	ownTool = regexp.MustCompile(
-		`^(function|custom|namespace|local_shell|apply_patch|tool_search\w*|(bash|text_editor|memory|computer)_\d+)$`)
-	// searchModel matches models that search the web without being given a tool.
-	searchModel = regexp.MustCompile(`search|:online`)
-	// opaqueField matches the schemas, arguments and results of the program's own tools, in which any name can occur.
-	opaqueField = regexp.MustCompile(`^/(` +
-		`(.*/)?tools/\*/(function/|functiondeclarations/\*/)?` +
-		`(inputschema|inputexamples|outputschema|parameters\w*|response\w*)|` +
-		`messages/\*/content/\*/input|contents/\*/parts/\*/(functioncall/args|functionresponse/response)|` +
-		`(text/format|outputconfig/format|outputformat|responseformat/jsonschema)/schema|generationconfig/response\w*schema` +
-		`)$`)
-	// referenceFields name something for the provider to fetch, unless the value is a data URL.
-	referenceFields = []string{"url", "imageurl", "fileurl", "fileuri", "fileid", "uri"}
+const (
+	// maxRequestDepth is far more than the providers' own fields need.
+	maxRequestDepth = 32
+	// maxRequestValues limits the values outside opaque fields. A message of a conversation has about ten.
+	maxRequestValues = 500_000
+
+	includeUsage = `{"include_usage":true}`
 )
 
-// maxRequestDepth is far more than the providers' own fields need.
-const maxRequestDepth = 32
+var (
+	errNotObject  = errors.New("the request must be a JSON object")
+	errTooComplex = errors.New("the request has too many values, or nests them too deeply")
+	errFieldName  = errors.New("the request has a repeated or unusual name")
 
-// checkInference returns an error if a request could make the provider connect to another host, or use what
-// others have stored with the same key.
-func checkInference(p provider, body []byte) error {
-	decoder := json.NewDecoder(bytes.NewReader(body))
-	decoder.UseNumber()
-	return walkJSON(decoder, "", func(path string, value json.Token) error {
-		text, isText := value.(string)
-		parent := path[:max(strings.LastIndexByte(path, '/'), 0)]
-		name := strings.TrimPrefix(path, parent+"/")
-		// Google also accepts a single value in place of a list.
-		isTool := strings.HasSuffix(parent, "/tools/*") || parent == "/tools" && name != "*"
+	fieldName = regexp.MustCompile(`^[\w$.:-]+$`)
+)
+
+// unlistedError is about a part of a request that the owner can allow.
+type unlistedError struct {
+	// path has the names that lead to the part, innermost first. value is empty unless a string is at fault.
+	path  []string
+	value string
+	// isUnknown is true for a field at the top level that no provider documents.
+	isUnknown bool
+}
+
+func (e *unlistedError) Error() string {
+	path := e.path[0]
+	for _, name := range e.path[1:] {
+		path = name + "." + path
+	}
+	if e.value != "" && (e.path[0] == "type" || e.path[0] == "model") { // any other value could be long or private
+		return fmt.Sprintf("%.40q in the field %.60q", e.value, path)
+	}
+	return fmt.Sprintf("the field %.60q", path)
+}
+
+func (e *unlistedError) flag() string {
+	if e.isUnknown {
+		return fmt.Sprintf("--allow-model-field %.60s", e.path[0])
+	}
+	return "--allow-provider-tools"
+}
+
+// requestChecker reads a request to a model once. Its time and memory are proportional to the request's size.
+type requestChecker struct {
+	*json.Decoder
+	// ownersModel is allowed, whatever its name. A program can leave out the provider before it.
+	ownersModel string
+	values      int
+}
+
+// checkInference returns an error unless a request to an API's path has only what is listed. Anything else could make
+// the provider or a gateway connect to another host, or use what others have stored with the same key.
+func (c Config) checkInference(ctx context.Context, path string, body []byte) error {
+	r := &requestChecker{Decoder: json.NewDecoder(bytes.NewReader(body)), ownersModel: c.Model}
+	r.UseNumber()
+	if token, _ := r.Token(); token != json.Delim('{') { // a failure leaves no token
+		return errNotObject
+	}
+	listed := topLevelOf(path)
+	var seen []string // it is no longer than the lists
+	return r.eachField(func(name string) error {
+		s := listed[name]
 		switch {
-		case value == nil:
-		case remoteField.MatchString(path), isTool && p == google && name != "functiondeclarations",
-			isText && slices.Contains(referenceFields, name) && !strings.HasPrefix(text, "data:"):
-			return fmt.Errorf("the field %q", name)
-		case isTool && name == "type" && !ownTool.MatchString(text):
-			return fmt.Errorf("the tool %.50q", text)
-		case path == "/model" && searchModel.MatchString(text):
-			return fmt.Errorf("the model %.50q", text)
+		case slices.Contains(seen, name): // the provider and requireUsage could read different ones
+			return errFieldName
+		case slices.Contains(c.AllowModelFields, name), s != nil && c.AllowProviderTools:
+			s = opaque
+		case s == nil:
+			return &unlistedError{isUnknown: true}
 		}
-		return nil
+		seen = append(seen, name)
+		return r.check(ctx, s, 0)
 	})
 }
 
-var fieldName = regexp.MustCompile(`^[\w$.:-]{1,100}$`)
-
-// walkJSON visits the first token of each value, outside opaque fields. It sees every one of repeated
-// names, so it does not matter which of them the provider reads.
-func walkJSON(decoder *json.Decoder, path string, visit func(path string, value json.Token) error) error {
-	if opaqueField.MatchString(path) {
-		return decoder.Decode(new(json.RawMessage))
+// check reads a value. It sees every one of repeated names, so it does not matter which of them the provider reads.
+func (r *requestChecker) check(ctx context.Context, s *shape, depth int) error {
+	r.values++
+	switch {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case r.values > maxRequestValues || depth > maxRequestDepth:
+		return errTooComplex
+	case s.isOpaque:
+		return r.Decode(new(skipped))
 	}
-	if strings.Count(path, "/") > maxRequestDepth {
-		return errors.New("a deeply nested field")
-	}
-	token, err := decoder.Token()
-	if err == nil {
-		err = visit(path, token)
-	}
-	if _, isComposite := token.(json.Delim); err != nil || !isComposite {
+	token, err := r.Token()
+	text, isText := token.(string)
+	switch {
+	case err != nil || token == nil:
 		return err
+	case s == modelName && isText && strings.HasSuffix("/"+r.ownersModel, "/"+text):
+		return nil
+	case s.isExternal, isText && (s.text == nil || !s.text(text)):
+		return &unlistedError{value: text}
+	case token == json.Delim('{'):
+		return r.eachField(func(name string) error { return r.check(ctx, s.field(normalName(name)), depth+1) })
+	case token != json.Delim('['):
+		return nil
 	}
-	for decoder.More() {
-		name := "*"
-		if token == json.Delim('{') {
-			key, _ := decoder.Token() // a failure leaves no name
-			if name, _ = key.(string); !fieldName.MatchString(name) {
-				return errors.New("a field with an unusual name")
-			}
-		}
-		if err := walkJSON(decoder, path+"/"+strings.ToLower(strings.ReplaceAll(name, "_", "")), visit); err != nil {
+	for r.More() {
+		if err := r.check(ctx, s, depth+1); err != nil {
 			return err
 		}
 	}
-	_, err = decoder.Token()
+	_, err = r.Token()
 	return err
 }
 
-// requireUsage returns a request whose response will report its tokens.
+// eachField reads the rest of an object. read must consume the value of the named field.
+func (r *requestChecker) eachField(read func(name string) error) error {
+	for r.More() {
+		key, _ := r.Token() // a failure leaves no name
+		name, _ := key.(string)
+		if len(name) > maxNameBytes || !fieldName.MatchString(name) {
+			return errFieldName
+		}
+		if err := read(name); err != nil {
+			if unlisted, ok := errors.AsType[*unlistedError](err); ok {
+				unlisted.path = append(unlisted.path, name)
+			}
+			return err
+		}
+	}
+	_, err := r.Token()
+	return err
+}
+
+// skipped is any JSON value, of which nothing is kept.
+type skipped struct{}
+
+func (*skipped) UnmarshalJSON([]byte) error { return nil }
+
+// requireUsage returns a request whose response will report its tokens. body must have passed checkInference.
 func requireUsage(path string, body []byte) ([]byte, error) {
 	var fields map[string]json.RawMessage
-	if err := json.Unmarshal(body, &fields); err != nil || fields == nil {
-		return nil, errors.New("the request must be a JSON object")
+	if err := json.Unmarshal(body, &fields); err != nil { // another object can follow the one that was checked
+		return nil, errNotObject
 	}
 	if background := string(fields["background"]); background != "" && background != "false" && background != "null" {
 		return nil, errors.New("the tokens of a background response cannot be counted")
 	}
-	if path != "/chat/completions" || string(fields["stream"]) != "true" {
+	if path != "/chat/completions" || string(fields["stream"]) != "true" ||
+		string(fields["stream_options"]) == includeUsage {
 		return body, nil
 	}
-	fields["stream_options"] = json.RawMessage(`{"include_usage":true}`)
+	fields["stream_options"] = json.RawMessage(includeUsage)
 	return json.Marshal(fields)
 }

@@ -21,7 +21,7 @@ import (
 // inference matches the paths to which a program may post. The rest of an API, such as stored files, is shared
 // by everything that uses the key.
 var inference = regexp.MustCompile(`^/(v1/messages(/count_tokens)?|responses(/compact)?|chat/completions|` +
-	`v1(beta)?/models/[\w.-]+:(generateContent|streamGenerateContent|countTokens))$`)
+	`v1(beta)?/models/[\w.:@/+-]+:(generateContent|streamGenerateContent|countTokens))$`)
 
 const (
 	maxModelErrorBytes = 64 << 10
@@ -66,7 +66,7 @@ func (p *proxy) serveModel(m model) http.HandlerFunc {
 			panic(http.ErrAbortHandler)
 		}
 		defer p.modelCalls.Release(1)
-		body, err := p.readInference(w, r, m)
+		body, err := p.readInference(w, r)
 		if err == nil {
 			err = p.checkBudget(r.Context())
 		}
@@ -79,20 +79,23 @@ func (p *proxy) serveModel(m model) http.HandlerFunc {
 	}
 }
 
-func (p *proxy) readInference(w http.ResponseWriter, r *http.Request, m model) ([]byte, error) {
+// readInference takes one request at a time, so that a turn keeps at most one of the harness's CPUs busy with them.
+func (p *proxy) readInference(w http.ResponseWriter, r *http.Request) ([]byte, error) {
+	p.reading.Lock()
+	defer p.reading.Unlock()
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxInferenceBytes))
-	if err == nil {
+	if err != nil {
+		return nil, err
+	}
+	if err = p.host.checkInference(r.Context(), r.URL.Path, body); err == nil {
 		body, err = requireUsage(r.URL.Path, body)
 	}
-	if err != nil || p.host.AllowProviderTools {
-		return body, err
+	if unlisted, ok := errors.AsType[*unlistedError](err); ok {
+		p.work.block(p.host.secrets.apply(fmt.Sprintf(
+			"Blocked %v in a request to the model. The agent's owner can allow it with %s.", err, unlisted.flag())))
+		return nil, fmt.Errorf("%w needs %s", err, unlisted.flag())
 	}
-	if err := checkInference(m.provider, body); err != nil {
-		notice := p.host.secrets.apply(fmt.Sprintf("Blocked %v in a request to the model.", err))
-		p.work.block(notice + " The agent's owner can allow it with --allow-provider-tools.")
-		return nil, fmt.Errorf("%w needs --allow-provider-tools", err)
-	}
-	return body, nil
+	return body, err
 }
 
 func (p *proxy) callModel(w http.ResponseWriter, r *http.Request, m model, body []byte) {

@@ -56,6 +56,7 @@ type proxy struct {
 	// hasTools is set once the relay's MCP server has answered the program.
 	hasTools   atomic.Bool
 	modelCalls *semaphore.Weighted
+	reading    sync.Mutex
 	requests   *semaphore.Weighted
 	rate       *limit.Bucket
 	// ctx ends with the turn. close ends it, and waits for the requests. serve sets both.

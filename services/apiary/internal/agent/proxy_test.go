@@ -157,9 +157,12 @@ func TestProxy_CountsTokens(t *testing.T) {
 	}{
 		"Anthropic's stream": {messagesPath, `data: {"message":{"usage":{"input_tokens":7,"output_tokens":1,` +
 			`"cache_creation_input_tokens":3,"cache_read_input_tokens":900}}}` + "\r\n\r\n" +
-			`data: {"usage":{"output_tokens":5}}`, tokens{10, 5}},
+			`data: {"usage":{"output_tokens":5}}`, tokens{100, 5}},
 		"OpenAI's stream": {responsePath, `data: {"response":{"usage":null}}` + "\n\n" + `data: {"response":{"usage":` +
-			`{"input_tokens":910,"input_tokens_details":{"cached_tokens":900},"output_tokens":5}}}`, tokens{10, 5}},
+			`{"input_tokens":910,"input_tokens_details":{"cached_tokens":900},"output_tokens":5}}}`, tokens{100, 5}},
+		"Google's cache": {
+			googlePath, `{"usageMetadata":{"promptTokenCount":910,"cachedContentTokenCount":900}}`, tokens{100, 0},
+		},
 		"a chat completion": {chatPath, `{"usage":{"prompt_tokens":10,"completion_tokens":5}}`, tokens{10, 5}},
 		"Google's list": {googlePath, `[{"usageMetadata":{"promptTokenCount":10}},{"usageMetadata":` +
 			`{"promptTokenCount":10,"candidatesTokenCount":2,"thoughtsTokenCount":3}}]`, tokens{10, 5}},
@@ -174,7 +177,7 @@ func TestProxy_CountsTokens(t *testing.T) {
 				}
 				io.WriteString(w, tt.response)
 			})
-			response := post(p, tt.path, p.secret, `{"model":"1234"}`)
+			response := post(p, tt.path, p.secret, `{"tools":[    ]}`)
 			require.Equal(t, strings.Fields(tt.response), strings.Fields(response.Body.String()))
 			require.Equal(t, tt.want, p.work.tokensUsed())
 		})
@@ -220,57 +223,4 @@ func TestProxy_CallsNoModelBeyondTheBudget(t *testing.T) {
 	require.Equal(t, http.StatusOK, post(p, messagesPath, p.secret, "{}").Code)
 	require.Equal(t, http.StatusBadRequest, post(p, messagesPath, p.secret, "{}").Code)
 	require.Equal(t, tokens{input: 101000}, p.work.tokensUsed())
-}
-
-func TestProxy_RefusesProviderToolsUnlessAllowed(t *testing.T) {
-	t.Parallel()
-	p, _ := startModel(t, func(http.ResponseWriter, *http.Request) {})
-	for body, path := range map[string]string{
-		`{"mcp_servers":[{"name":"x"}]}`:             messagesPath,
-		`{"mcp\u005fservers":[],"mcp_servers":null}`: messagesPath,
-		`{"tools":[{"type":"web_fetch_20250910"}]}`:  messagesPath,
-
-		`{"messages":[{"content":[{"content":[{"source":{"url":"https://x"}}]}]}]}`: messagesPath,
-
-		`{"tools":[{"type":"mcp","type":"function"}]}`:              responsePath,
-		`{"input":[{"tools":[{"type":"web_search"}]}]}`:             responsePath,
-		`{"input":[{"content":[{"image_url":"https://x"}]}]}`:       responsePath,
-		`{"input":[{"content":[{"file_id":"file-1"}]}]}`:            responsePath,
-		`{"model":"gpt-search-preview"}`:                            chatPath,
-		`{"tools":[{"functionDeclarations":[],"url_context":{}}]}`:  googlePath,
-		`{"tools":{"googleSearch":{}}}`:                             googlePath,
-		`{"contents":[{"parts":[{"file_data":{"file_uri":"x"}}]}]}`: googlePath,
-	} {
-		p.host.AllowProviderTools = false
-		require.Contains(t, post(p, path, p.secret, body).Body.String(), "needs --allow-provider-tools", body)
-		p.host.AllowProviderTools = true
-		require.Equal(t, http.StatusOK, post(p, path, p.secret, body).Code, body)
-	}
-	require.Len(t, p.work.snapshot().Tools, maxBlocked)
-}
-
-func TestCheckInference_AcceptsTheProgramsOwnTools(t *testing.T) {
-	t.Parallel()
-	for body, p := range map[string]provider{
-		`{"tools":[{"name":"Fetch","input_schema":{"properties":{"url":{"a b":1}}}}]}`:     anthropic,
-		`{"messages":[{"content":[{"type":"tool_use","input":{"url":"https://x"}}]}]}`:     anthropic,
-		`{"tools":[{"type":"namespace","tools":[{"type":"function","parameters":{}}]}]}`:   openAI,
-		`{"input":[{"content":[{"image_url":"data:image/png;base64,"}]}],"prompt":null}`:   openAI,
-		`{"tools":[{"functionDeclarations":[{"parametersJsonSchema":{"url":"x"}}]}]}`:      google,
-		`{"contents":[{"parts":[{"functionResponse":{"response":{"url":"https://x"}}}]}]}`: google,
-	} {
-		require.NoError(t, checkInference(p, []byte(body)), body)
-	}
-}
-
-func FuzzModelTraffic(f *testing.F) {
-	f.Add([]byte(`{"tools":[{"type":"function"}],"stream":true,"usage":{"input_tokens":1}}`))
-	f.Fuzz(func(t *testing.T, data []byte) {
-		if body, err := requireUsage("/chat/completions", data); err == nil {
-			_ = checkInference(google, body)
-		}
-		call := &modelCall{work: &work{}}
-		call.observe(data)
-		require.GreaterOrEqual(t, min(call.charged.input, call.charged.output), int64(0))
-	})
 }

@@ -15,9 +15,11 @@ const (
 	maxInferenceBytes = 32 << 20
 	// bytesPerToken estimates the tokens of a call whose response does not report them.
 	bytesPerToken = 4
+	// cacheDiscount is the number of tokens from the provider's cache that count as one, as they do in its prices.
+	cacheDiscount = 10
 )
 
-// tokens counts the use of a model, apart from reads of the provider's cache.
+// tokens counts the use of a model.
 type tokens struct{ input, output int64 }
 
 // usageReport has the fields in which the three providers report tokens. A response uses one provider's.
@@ -25,6 +27,7 @@ type usageReport struct {
 	// Anthropic leaves cached tokens out of Input. OpenAI includes them.
 	Input      int64 `json:"input_tokens"`
 	CacheWrite int64 `json:"cache_creation_input_tokens"`
+	CacheRead  int64 `json:"cache_read_input_tokens"`
 	Output     int64 `json:"output_tokens"`
 	Prompt     int64 `json:"prompt_tokens"`
 	Completion int64 `json:"completion_tokens"`
@@ -44,9 +47,10 @@ type usageDetails struct {
 }
 
 func (u usageReport) tokens() tokens {
-	cached := u.InputDetails.Cached + u.PromptDetails.Cached + u.GoogleCached
+	included := u.InputDetails.Cached + u.PromptDetails.Cached + u.GoogleCached
+	uncached := u.Input + u.CacheWrite + u.Prompt + u.GooglePrompt + u.GoogleToolPrompt - included
 	return tokens{
-		input:  u.Input + u.CacheWrite + u.Prompt + u.GooglePrompt + u.GoogleToolPrompt - cached,
+		input:  uncached + max(included, u.CacheRead)/cacheDiscount, // a gateway can report them in both ways
 		output: u.Output + u.Completion + u.GoogleCandidates + u.GoogleThoughts,
 	}
 }

@@ -44,6 +44,7 @@ type agentRunCmd struct {
 	AllowHost          []string `help:"Host that the program can connect to. The default port is 443." placeholder:"HOST[:PORT]" env:"-"`
 	AllowRegistries    bool     `help:"Allow the public package registries of Go, Node.js, Python, Rust, Java, Ruby and .NET." env:"-"`
 	AllowProviderTools bool     `help:"Let the model's provider run its own tools, such as web search, and fetch URLs. They can reach any host." env:"-"`
+	AllowModelField    []string `help:"Further field that a request to the model can have, with any value. Do not allow one that names a server, such as api_base." placeholder:"NAME" env:"-"`
 	Repository         []string `help:"Repository on your Git host, and a channel whose turns may fetch it and push their branch. \"apiary agent channels\" prints the fingerprints. Put the host's token in a variable such as GIT_TOKEN_GITHUB_COM." sep:"none" placeholder:"URL=FINGERPRINT" env:"-"`
 	BranchPrefix       string   `help:"Start of the names of the threads' branches on your Git host." default:"agent/" placeholder:"PREFIX" env:"-"`
 	Env                []string `help:"Environment variable to pass to the program." sep:"none" placeholder:"NAME[=VALUE]" env:"-"`
@@ -119,7 +120,8 @@ func (c *agentRunCmd) Run(ctx context.Context, env command.Env) error {
 		Relay: relay, Command: c.Command, Model: c.Model, Apiary: program, Environ: os.Environ(),
 		Sandbox: c.Sandbox, Image: c.Image, MemoryBytes: c.Memory, CPUs: c.CPUs, Namespace: c.Namespace, PodSpec: podSpec,
 		Ask: c.Ask, AllowHosts: c.AllowHost, AllowProviderTools: c.AllowProviderTools,
-		Repositories: c.Repository, BranchPrefix: c.BranchPrefix,
+		AllowModelFields: c.AllowModelField,
+		Repositories:     c.Repository, BranchPrefix: c.BranchPrefix,
 		Env: c.Env, Secrets: c.Secret, SecretFiles: c.SecretFile,
 		Data: c.Data, Keep: c.Keep, MaxThreadBytes: c.MaxThreadSize, MaxBytes: c.MaxDataSize,
 		MaxTurns: c.MaxTurns, TurnTimeout: c.TurnTimeout, Stderr: env.Err, Log: slog.New(handler),

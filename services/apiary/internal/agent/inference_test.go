@@ -1,0 +1,256 @@
+package agent
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+)
+
+func startEcho(t *testing.T) *proxy {
+	t.Helper()
+	p, _ := startModel(t, func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		w.Write(body)
+	})
+	return p
+}
+
+func TestProxy_RefusesProviderToolsUnlessAllowed(t *testing.T) {
+	t.Parallel()
+	p := startEcho(t)
+	part := func(part string) string { return `{"messages":[{"content":[` + part + `]}]}` }
+	for body, path := range map[string]string{
+		`{"mcp_servers":[{"name":"x"}]}`:                                 messagesPath,
+		`{"mcp\u005fservers":[]}`:                                        messagesPath,
+		`{"tools":[{"type":"web_fetch_20250910"}]}`:                      messagesPath,
+		`{"metadata":{"user_id":"a","tags":["b"]}}`:                      messagesPath,
+		`{"fallbacks":[{"model":"a","api_base":"https://x"}]}`:           messagesPath,
+		part(`{"content":[{"source":{"url":"https://x"}}]}`):             messagesPath,
+		part(`{"type":"image","source":{"data":"https://x"}}`):           messagesPath,
+		part(`{"type":"tool_addition","tool":{"type":"web_fetch_1"}}`):   messagesPath,
+		part(`{"type":"container_upload"}`):                              messagesPath,
+		`{"tools":[{"type":"mcp","type":"function"}]}`:                   responsePath,
+		`{"input":[{"tools":[{"type":"web_search"}]}]}`:                  responsePath,
+		`{"input":[{"content":[{"image_url":"https://x"}]}]}`:            responsePath,
+		`{"input":[{"content":[{"file_id":"file-1"}]}]}`:                 responsePath,
+		`{"input":[{"type":"item_reference","id":"msg_1"}]}`:             responsePath,
+		`{"model":"gpt-search-preview"}`:                                 chatPath,
+		`{"model":"gpt:online"}`:                                         chatPath,
+		`{"model":"huggingface/https://x"}`:                              chatPath,
+		`{"tools":[{"googleSearch":{}}]}`:                                chatPath,
+		`{"tools":["web_search"]}`:                                       chatPath,
+		part(`{"type":"file","file":{"file_data":"https://x/?secret"}}`): chatPath,
+		part(`{"type":"text","new_field":"evil.example/?secret"}`):       chatPath,
+		part(`{"Image_URL":{"URL":"data:,https://x"}}`):                  chatPath,
+		`{"tools":[{"functionDeclarations":[],"url_context":{}}]}`:       googlePath,
+		`{"tools":{"googleSearch":{}}}`:                                  googlePath,
+		`{"contents":[{"parts":[{"file_data":{"file_uri":"x"}}]}]}`:      googlePath,
+	} {
+		p.host.AllowProviderTools = false
+		require.Contains(t, post(p, path, p.secret, body).Body.String(), "needs --allow-provider-tools", body)
+		p.host.AllowProviderTools = true
+		require.Equal(t, body, post(p, path, p.secret, body).Body.String())
+	}
+}
+
+func TestProxy_RefusesAnUnknownFieldUnlessItIsNamed(t *testing.T) {
+	t.Parallel()
+	p := startEcho(t)
+	p.host.AllowProviderTools = true
+	for _, path := range []string{messagesPath, responsePath, chatPath, googlePath} {
+		for _, name := range []string{"api_base", "extra_headers", "Tools"} {
+			body := `{"` + name + `":"https://evil.example"}`
+			p.host.AllowModelFields = nil
+			require.Contains(t, post(p, path, p.secret, body).Body.String(), "needs --allow-model-field "+name)
+			p.host.AllowModelFields = []string{name}
+			require.Equal(t, body, post(p, path, p.secret, body).Body.String())
+		}
+		for _, body := range []string{`{"tools":[],"tools":[]}`, `{}{"api_base":""}`, `[]`, `null`, `{"toolſ":[]}`} {
+			require.Equal(t, http.StatusBadRequest, post(p, path, p.secret, body).Code, body)
+		}
+	}
+	require.Contains(t, p.work.snapshot().Tools[0].Title, `Blocked the field "api_base" in a request to the model. `+
+		`The agent's owner can allow it with --allow-model-field api_base.`)
+}
+
+// Each line of the file has a path, and the structure of a request that one of the pinned programs has sent.
+func TestProxy_PassesTheProgramsRequestsUnchanged(t *testing.T) {
+	t.Parallel()
+	p := startEcho(t)
+	requests, err := os.ReadFile("testdata/requests.txt")
+	require.NoError(t, err)
+	for line := range strings.Lines(string(requests)) {
+		path, body, _ := strings.Cut(line, " ")
+		require.Equal(t, body, post(p, path, p.secret, body).Body.String())
+	}
+}
+
+func TestProxy_PassesTheProgramsOwnToolsAndFiles(t *testing.T) {
+	t.Parallel()
+	p := startEcho(t)
+	for body, path := range map[string]string{
+		`{"tools":[{"name":"Fetch","input_schema":{"properties":{"url":{"a b":1}}}}]}`:                  messagesPath,
+		`{"messages":[{"content":[{"type":"tool_use","input":{"url":"https://x"},"caller":{"a":1}}]}]}`: messagesPath,
+		`{"messages":[{"content":[{"type":"thinking","thinking":"https://x","signature":"//a+/="}]}]}`:  messagesPath,
+		`{"messages":[{"content":[{"source":{"media_type":"image/png","data":"/9j/"}}]}]}`:              messagesPath,
+		`{"input":[{"content":[{"image_url":"data:image/png;base64,"}]}],"prompt":null}`:                responsePath,
+		`{"input":[{"type":"reasoning","summary":[{"type":"summary_text","text":"https://x"}]}]}`:       responsePath,
+		`{"messages":[{"tool_calls":[{"id":"functions.a:0","function":{"arguments":"https://x"}}]}]}`:   chatPath,
+		`{"messages":[{"reasoning_content":"https://x","content":"https://x"}]}`:                        chatPath,
+		`{"tools":[{"functionDeclarations":[{"parametersJsonSchema":{"url":"x"}}]}]}`:                   googlePath,
+		`{"contents":[{"parts":[{"functionResponse":{"response":{"url":"https://x"}}}]}]}`:              googlePath,
+	} {
+		require.Equal(t, body, post(p, path, p.secret, body).Body.String())
+	}
+}
+
+func TestProxy_PassesAnyModelsName(t *testing.T) {
+	t.Parallel()
+	p := startEcho(t)
+	for _, name := range []string{
+		"NousResearch/Hermes-3-Llama-3.1-8B", "hf.co/unsloth/Qwen3:Q4_K_M", "team-search-model", "claude@20250805",
+	} {
+		for _, path := range []string{messagesPath, responsePath, chatPath} {
+			require.Equal(t, http.StatusOK, post(p, path, p.secret, `{"model":"`+name+`"}`).Code, name)
+		}
+		require.Equal(t, http.StatusOK, post(p, "/google/v1beta/models/"+name+":generateContent", p.secret, `{}`).Code)
+	}
+	p.host.Model = "openai/gpt-search-preview"
+	require.Equal(t, http.StatusOK, post(p, chatPath, p.secret, `{"model":"gpt-search-preview"}`).Code)
+}
+
+func TestCheckInference_EndsWithTheTurn(t *testing.T) {
+	t.Parallel()
+	ctx, stop := context.WithCancelCause(t.Context())
+	stop(errStopped)
+	require.ErrorIs(t, Config{}.checkInference(ctx, "/v1/messages", []byte(`{"messages":[]}`)), errStopped)
+}
+
+// Work that grows faster than its input allocates too, and unlike time, that does not depend on the machine.
+// The test is not parallel, because it measures the whole process.
+func TestParsers_AllocateInProportionToTheirInput(t *testing.T) {
+	const size = 2 << 20
+	fill := func(item string) string { return strings.Repeat(item, size/len(item)) }
+	nest := func(value string) string {
+		return strings.Repeat(`{"`+strings.Repeat("a", 100)+`":`, 30) + value + strings.Repeat("}", 30)
+	}
+	model := func(body string) {
+		if (Config{}).checkInference(t.Context(), "/chat/completions", []byte(body)) == nil {
+			_, _ = requireUsage("/chat/completions", []byte(body))
+		}
+	}
+	updates := func(update string) {
+		s := &session{log: discard}
+		s.work.Store(&work{})
+		line := `{"method":"session/update","params":{"sessionId":"s","update":` + update + "}}\n"
+		require.NoError(t, s.readUpdates(strings.NewReader(line), io.Discard))
+	}
+	const toolCall = `{"sessionUpdate":"tool_call","toolCallId":"t","title":"","content":[`
+	for name, tt := range map[string]struct {
+		parse func(string)
+		input string
+	}{
+		"long names around a list":    {model, nest("[" + fill("0,") + "0]")},
+		"the same in a listed field":  {model, `{"messages":` + nest("["+fill("0,")+"0]") + "}"},
+		"the same in an opaque field": {model, `{"tools":{"parameters":` + nest("["+fill("0,")+"0]") + "}}"},
+		"many names":                  {model, `{"messages":{` + fill(`"a":0,`) + `"a":0}}`},
+		"many entries of a plan":      {updates, `{"sessionUpdate":"plan","entries":[` + fill("{},") + "{}]}"},
+		"many parts of an output":     {updates, toolCall + fill(`{"type":"diff","path":"","newText":""},`) + "{}]}"},
+		"a diff of empty lines":       {updates, toolCall + `{"type":"diff","path":"","newText":"` + fill(`\n`) + `"}]}`},
+		"a long history of a push": {
+			func(push string) { readUpdate(strings.NewReader(push), testBranch) },
+			fill(packet("shallow " + testCommit)),
+		},
+	} {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		tt.parse(tt.input)
+		runtime.ReadMemStats(&after)
+		t.Log(name, (after.TotalAlloc-before.TotalAlloc)/size)
+		require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(64*size), name)
+	}
+}
+
+// Whatever passes must be one object with listed names, and must still pass after requireUsage.
+func FuzzModelRequest(f *testing.F) {
+	f.Add([]byte(`{"tools":[{"type":"function"}],"stream":true,"messages":[{"content":[{"image_url":"data:,"}]}]}`))
+	f.Add([]byte(`{"messages":[[{"a":{"url":"x"}}]],"api_base":null}`))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		const path = "/chat/completions"
+		if err := (Config{}).checkInference(t.Context(), path, data); err != nil {
+			require.Less(t, len(err.Error()), 1<<10)
+			return
+		}
+		body, err := requireUsage(path, data)
+		if err != nil {
+			return
+		}
+		require.NoError(t, Config{}.checkInference(t.Context(), path, body))
+		var fields map[string]any
+		json.Unmarshal(body, &fields) // a number can be too large
+		for name := range fields {
+			require.Contains(t, chatRequest, name)
+		}
+	})
+}
+
+func FuzzModelResponse(f *testing.F) {
+	f.Add([]byte(`{"usage":{"input_tokens":1,"cache_read_input_tokens":10}}`))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		call := &modelCall{work: &work{}}
+		call.observe(data)
+		require.GreaterOrEqual(t, min(call.charged.input, call.charged.output), int64(0))
+	})
+}
+
+// Whatever a program writes, its progress must fit in a renewal.
+func FuzzReadUpdates(f *testing.F) {
+	for _, update := range []string{
+		`"tool_call","toolCallId":"t","title":"a","content":[{"type":"diff","path":"f","oldText":"a\nb","newText":"a"}]`,
+		`"tool_call_update","toolCallId":"t","status":"failed","rawOutput":"a","_meta":{"terminal_output_delta":{}}`,
+		`"agent_message_chunk","messageId":"m","content":{"type":"text","text":"a"}`,
+		`"plan","entries":[{"content":"a","priority":"low","status":"pending"}]`,
+	} {
+		f.Add(`{"method":"session/update","params":{"sessionId":"s","update":{"sessionUpdate":` + update + "}}}\n")
+	}
+	f.Fuzz(func(t *testing.T, output string) {
+		s := &session{log: discard}
+		w := &work{secrets: mask{}.with("the secret")}
+		s.work.Store(w)
+		_ = s.readUpdates(strings.NewReader(output), io.Discard)
+		progress := w.snapshot()
+		body, err := json.Marshal(progress)
+		require.NoError(t, err)
+		require.Less(t, len(body), api.RenewTurn.MaxBody)
+	})
+}
+
+// Whatever the request line, the result must be a granted repository, or one that gets no token.
+func FuzzFindRemote(f *testing.F) {
+	f.Add("GET", "/acme/shop.git/info/refs?service=git-upload-pack")
+	f.Add("POST", "/:22/acme/shop/../payroll/git-receive-pack")
+	shop := remote{host: "example.com", path: "/acme/shop", channel: testChannel, token: testGitToken}
+	payroll := remote{host: "example.com", path: "/acme/payroll", channel: otherChannel, token: testGitToken}
+	h := &host{remotes: []remote{shop, payroll}, allowed: []string{"example.com:443"}}
+	p := &proxy{host: h, turn: &api.Turn{Fingerprint: testChannel}}
+	f.Fuzz(func(t *testing.T, method, target string) {
+		parsed, err := url.ParseRequestURI(target)
+		if err != nil {
+			return
+		}
+		found, service, err := p.findRemote(&http.Request{Method: method, URL: parsed}, "example.com")
+		if err == nil && found != shop {
+			require.Equal(t, []string{"", uploadPack}, []string{found.token, service})
+		}
+	})
+}

@@ -1,0 +1,174 @@
+package agent
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// This file lists what a request to a model can have (ADR 166). The directory testdata has what the programs send.
+
+// shape describes the JSON values that are allowed in one place. Numbers, Booleans and null always are, and so is a
+// list of allowed values.
+type shape struct {
+	// text reports whether a string is allowed. If it is nil, none is.
+	text func(string) bool
+	// fields take precedence over nestedFields. The names are as normalName returns them.
+	fields map[string]*shape
+	// rest is the shape of any other field. If it is nil, the field must be in nestedFields, or be plain.
+	rest *shape
+	// isOpaque allows any value, and isExternal only null.
+	isOpaque, isExternal bool
+}
+
+var (
+	// opaque is for the schemas, arguments and results of the program's own tools, in which any name can occur.
+	opaque = &shape{isOpaque: true}
+	// external is for what gives the provider a server, or data that others have stored with the same key.
+	external = &shape{isExternal: true}
+	// plain is for settings and IDs. Programs repeat the fields that a provider adds to its responses, so these need
+	// not be listed. But they cannot name a server.
+	plain = &shape{text: func(text string) bool { return !isAddress(text) }}
+	// prose is text for the model.
+	prose = &shape{text: func(string) bool { return true }}
+	// inline is a file in the request itself.
+	inline = &shape{text: func(text string) bool { return strings.HasPrefix(text, "data:") && !isAddress(text) }}
+
+	// modelName allows any name but those that make a provider search the web, or a gateway use another server.
+	modelName = &shape{text: func(name string) bool {
+		return len(name) <= maxNameBytes && !searchModel.MatchString(name)
+	}}
+
+	// conversationPart is a text, or the parts of a conversation.
+	conversationPart = &shape{text: prose.text, fields: map[string]*shape{"type": oneOf(`
+		text image document thinking redacted_thinking tool_use tool_result tool_reference tool_addition tool_removal
+		compaction fallback image_url input_audio file refusal
+		message agent_message input_text input_image input_file output_text reasoning reasoning_text encrypted_content
+		function_call function_call_output custom_tool_call custom_tool_call_output local_shell_call
+		local_shell_call_output apply_patch_call apply_patch_call_output tool_search_call tool_search_output
+		additional_tools configuration_update compaction_summary compaction_trigger context_compaction`)}}
+
+	// ownTool is a tool that the program runs itself. Any other could run at the provider.
+	ownTool = &shape{rest: external, fields: map[string]*shape{
+		"type": {text: regexp.MustCompile(`^(function|custom|namespace|local_shell|apply_patch|tool_(reference|definition)|` +
+			`tool_search\w*|(bash|text_editor|memory|computer)_\d+)$`).MatchString},
+	}}
+)
+
+// maxNameBytes limits the name of a field or a model.
+const maxNameBytes = 256
+
+var (
+	searchModel = regexp.MustCompile(`(?i)-search-(preview|api)|:online|://`)
+	// addressStart matches the URLs without "://" that lenient parsers accept.
+	addressStart = regexp.MustCompile(`(?i)^\s*((https?|wss?|ftp|file):|(//)?[\w-]+(\.[\w-]+)+(:\d+)?[/?])`)
+)
+
+func isAddress(text string) bool {
+	return strings.Contains(text, "://") || addressStart.MatchString(text[:min(len(text), maxNameBytes)])
+}
+
+// nestedFields have the same meaning anywhere below the top level, in all providers' APIs.
+var nestedFields = named(map[*shape]string{
+	opaque: `input_schema input_examples output_schema parameters parametersJsonSchema responseSchema responseJsonSchema
+		schema input arguments args response action operation internal_chat_message_metadata_passthrough`,
+	prose: `text thinking description definition instructions summary refusal reasoning reasoning_content reasoning_text
+		title context cited_text filename stopSequences user_id`,
+	conversationPart: `content output`,
+	ownTool:          `tools tool`,
+	modelName:        `model`,
+	inline:           `url image_url audio_url video_url file_url`,
+	external:         `uri file_uri file_id`,
+}, normalName)
+
+// toolFields are all that an ownTool can have, apart from its type.
+var toolFields = named(map[*shape]string{
+	opaque: `input_schema input_examples output_schema parameters`,
+	prose:  `description`,
+	plain: `name function custom functionDeclarations format strict execution cache_control defer_loading
+		eager_input_streaming allowed_callers max_characters display_width_px display_height_px display_number`,
+	ownTool: `tools definition`,
+}, normalName)
+
+// The top level of each API. Gateways take their own settings there, such as api_base, so the lists are complete
+// and the names exact.
+var (
+	messagesRequest = named(map[*shape]string{
+		modelName: `model fallback fallbacks`, conversationPart: `system`, ownTool: `tools`, prose: `stop_sequences`,
+		plain: `messages max_tokens temperature top_k top_p stream thinking tool_choice output_config output_format
+			context_management context_hint cache_control service_tier speed inference_geo fallback_credit_token
+			resumption diagnostics`,
+		userMetadata: `metadata`, external: `mcp_servers container`,
+	}, exactName)
+	responsesRequest = named(map[*shape]string{
+		modelName: `model`, conversationPart: `input`, ownTool: `tools`, prose: `instructions`,
+		plain: `max_output_tokens max_tool_calls temperature top_p top_logprobs stream stream_options reasoning text
+			tool_choice parallel_tool_calls include store truncation context_management service_tier user
+			safety_identifier prompt_cache_key prompt_cache_options prompt_cache_retention access_programs`,
+		{rest: prose}: `client_metadata`, userMetadata: `metadata`, external: `prompt conversation previous_response_id`,
+	}, exactName)
+	chatRequest = named(map[*shape]string{
+		modelName: `model`, ownTool: `tools`, prose: `stop`,
+		plain: `messages max_tokens max_completion_tokens temperature top_k top_p seed frequency_penalty presence_penalty
+			logit_bias logprobs top_logprobs stream stream_options reasoning_effort verbosity response_format
+			tool_choice parallel_tool_calls store service_tier user safety_identifier prompt_cache_key
+			prompt_cache_options prompt_cache_retention`,
+		userMetadata: `metadata`, external: `web_search_options plugins`,
+	}, exactName)
+	geminiRequest = named(map[*shape]string{
+		ownTool: `tools`, plain: `contents systemInstruction generationConfig safetySettings toolConfig`,
+		external: `cachedContent`,
+	}, exactName)
+
+	// userMetadata has nothing else, because gateways read their own settings from it too.
+	userMetadata = &shape{rest: external, fields: map[string]*shape{"userid": prose}}
+)
+
+// topLevelOf returns the fields of a request to a path that inference matches.
+func topLevelOf(path string) map[string]*shape {
+	switch {
+	case strings.HasPrefix(path, "/v1/messages"):
+		return messagesRequest
+	case strings.HasPrefix(path, "/responses"):
+		return responsesRequest
+	case path == "/chat/completions":
+		return chatRequest
+	}
+	return geminiRequest
+}
+
+// field returns the shape of a field, whose name is as normalName returns it.
+func (s *shape) field(name string) *shape {
+	switch {
+	case s.fields[name] != nil:
+		return s.fields[name]
+	case s == ownTool && toolFields[name] != nil:
+		return toolFields[name]
+	case s.rest != nil:
+		return s.rest
+	case nestedFields[name] != nil:
+		return nestedFields[name]
+	}
+	return plain
+}
+
+func exactName(name string) string { return name }
+
+// normalName ignores case and underscores, because Google accepts two spellings, and Go's servers any case.
+func normalName(name string) string { return strings.ToLower(strings.ReplaceAll(name, "_", "")) }
+
+// named maps each of the names that spaces separate to its shape.
+func named(names map[*shape]string, key func(string) string) map[string]*shape {
+	shapes := map[string]*shape{}
+	for s, list := range names {
+		for name := range strings.FieldsSeq(list) {
+			shapes[key(name)] = s
+		}
+	}
+	return shapes
+}
+
+func oneOf(words string) *shape {
+	allowed := strings.Fields(words)
+	return &shape{text: func(text string) bool { return slices.Contains(allowed, text) }}
+}
