@@ -284,7 +284,8 @@ func TestRemote_BelongsOnlyToTheThreadsOwnChannel(t *testing.T) {
 	t.Parallel()
 	h, err := newHost(startGitHost(t, http.NotFound), nil)
 	require.NoError(t, err)
-	require.Equal(t, []string{"remote https://example.com/acme/payroll"}, h.sources(&api.Turn{Fingerprint: otherChannel}))
+	require.Equal(t, []string{"remote https://example.com/acme/payroll", "machine"},
+		h.sources(&api.Turn{Fingerprint: otherChannel}))
 	require.Empty(t, h.remotesOf(&api.Turn{Channel: testChannel, Channels: []string{testChannel}}))
 	require.Empty(t, h.secrets, "a mask would confirm guesses at the token")
 }

@@ -49,7 +49,7 @@ type threadState struct {
 	// Session is empty until the program has been given a prompt. Prompt is the latest one.
 	Session acp.SessionId `json:"session,omitempty"`
 	Prompt  nostr.ID      `json:"prompt,omitzero"`
-	// Channels are those from which the files can hold data.
+	// Channels has the sources from which the files can hold data, as host.sources returns them.
 	Channels []string `json:"channels"`
 	// Repository is the URL of the thread's checkout.
 	Repository string `json:"repository,omitempty"`
@@ -68,7 +68,7 @@ type thread struct {
 }
 
 // open waits for the directory that key identifies, and creates it if necessary. It starts over if the thread
-// has lost a channel, because the program could repeat what it has read there to a wider audience.
+// has lost a source, because the program could repeat what it has read there to a wider audience.
 func (s store) open(ctx context.Context, key string, channels []string) (*thread, error) {
 	path := filepath.Join(string(s), fmt.Sprintf("%s%.10x", threadPrefix, sha256.Sum256([]byte(key))))
 	t, err := lockThread(path)

@@ -250,15 +250,6 @@ func (t *turn) run(ctx context.Context) (api.TurnResult, error) {
 	return result, cmp.Or(saveErr, err) // a full directory explains other failures
 }
 
-// sources identifies all that a turn can read, so that its thread's files go when it loses a remote too.
-func (h *host) sources(turn *api.Turn) []string {
-	sources := turn.Sources()
-	for _, r := range h.remotesOf(turn) {
-		sources = append(sources, "remote "+r.url())
-	}
-	return sources
-}
-
 // converse gives the program the prompt.
 func (t *turn) converse(ctx context.Context, p *process, dir *thread, message sdk.Event) error {
 	if err := p.openSession(ctx, dir); err != nil {

@@ -1,0 +1,48 @@
+package agent
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+)
+
+func TestSources_EndAThreadsFilesWithTheAccessThatFilledThem(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		change func(*Config)
+		isKept bool
+	}{
+		"a restart":               {func(*Config) {}, true},
+		"a further host":          {func(c *Config) { c.AllowHosts = append(c.AllowHosts, "pypi.org") }, true},
+		"no secret file":          {func(c *Config) { c.SecretFiles = nil }, false},
+		"another login":           {func(c *Config) { os.WriteFile(c.SecretFiles[0], []byte("a guest's"), 0o600) }, false},
+		"no secret":               {func(c *Config) { c.Secrets = nil }, false},
+		"another secret":          {func(c *Config) { c.Environ = append(c.Environ, "GH=a-weaker-login") }, false},
+		"no variable":             {func(c *Config) { c.Env = nil }, false},
+		"no host":                 {func(c *Config) { c.AllowHosts = nil }, false},
+		"no longer the machine's": {func(c *Config) { c.Sandbox = "podman" }, false},
+	} {
+		home := t.TempDir()
+		cfg := scriptConfig(t, "")
+		cfg.Environ = append(cfg.Environ, "HOME="+home)
+		cfg.SecretFiles = []string{filepath.Join(home, "login.json")}
+		require.NoError(t, os.WriteFile(cfg.SecretFiles[0], []byte("the owner's"), 0o600))
+		cfg.Secrets = []string{"GH"}
+		cfg.Env = []string{"DATABASE_URL=postgres://me:password@db"}
+		cfg.AllowHosts = []string{"db.corp.example:5432"}
+		open := func() *thread {
+			h, err := newHost(cfg, nil)
+			require.NoError(t, err)
+			return openThread(t, h.store, "thread", h.sources(&api.Turn{})...)
+		}
+		dir := open()
+		saveText(t, dir, "a copy")
+		dir.close()
+		tt.change(&cfg)
+		require.Equal(t, tt.isKept, !open().isNew, name)
+	}
+}
