@@ -52,6 +52,9 @@ type TurnStep struct {
 	// Output is what a tool call printed or changed. Beyond 2 KiB, its middle is left out. The relay
 	// returns it only from GetTurnOutput.
 	Output string `json:"output,omitempty"`
+	// ByHarness is true for what the harness itself has seen, such as a push or a refusal. The agent's program chooses
+	// the text of all other steps.
+	ByHarness bool `json:"by_harness,omitempty"`
 }
 
 // TurnProgress is a snapshot of a turn's work, as the agent reported it.
@@ -65,12 +68,12 @@ type TurnProgress struct {
 }
 
 // Trim returns a copy of p whose JSON has at most 48 KiB. It drops the oldest outputs first, and then the
-// oldest tool calls.
+// oldest tool calls. It drops the harness's steps last, so that a program cannot displace them.
 func (p TurnProgress) Trim() TurnProgress {
 	dropped := max(len(p.Tools)-maxToolSteps, 0)
 	p.Omitted = min(max(p.Omitted, 0), maxOmittedSteps) + dropped
 	p.Plan = withoutOutput(trimSteps(p.Plan[:min(len(p.Plan), maxPlanSteps)]))
-	p.Tools = trimSteps(p.Tools[dropped:])
+	p.Tools = trimSteps(dropOldest(p.Tools, dropped))
 	p.Text = trimMiddle(p.Text)
 	excess := jsonSize(p) - maxProgressBytes
 	for i := 0; i < len(p.Tools) && excess > 0; i++ {
@@ -79,11 +82,23 @@ func (p TurnProgress) Trim() TurnProgress {
 		excess -= before - jsonSize(p.Tools[i])
 	}
 	for excess > 0 {
-		p.Tools = p.Tools[1:]
+		p.Tools = dropOldest(p.Tools, 1)
 		p.Omitted++
 		excess = jsonSize(p) - maxProgressBytes
 	}
 	return p
+}
+
+// dropOldest returns a copy of steps that lacks n of them.
+func dropOldest(steps []TurnStep, n int) (kept []TurnStep) {
+	for _, step := range steps {
+		if n > 0 && !step.ByHarness {
+			n--
+		} else {
+			kept = append(kept, step)
+		}
+	}
+	return kept[n:]
 }
 
 // WithoutOutput returns a copy of p that has no output of tool calls.

@@ -33,3 +33,16 @@ func TestTurnProgress_TrimKeepsBothEndsOfTheLatestOutput(t *testing.T) {
 	require.Empty(t, tools[0].Output)
 	require.Regexp(t, `(?s)^start.*….*FAIL$`, tools[99].Output)
 }
+
+// The steps of a later attempt follow those of the harness.
+func TestTrim_DropsAProgramsStepsFirst(t *testing.T) {
+	t.Parallel()
+	pushed := api.TurnStep{Title: "Pushed", Status: api.StepCompleted, ByHarness: true}
+	progress := api.TurnProgress{Tools: []api.TurnStep{pushed}}
+	for range 200 {
+		progress.Tools = append(progress.Tools, api.TurnStep{Title: strings.Repeat("<", 200)})
+	}
+	trimmed := progress.Trim()
+	require.Equal(t, pushed, trimmed.Tools[0])
+	require.Equal(t, len(progress.Tools), len(trimmed.Tools)+trimmed.Omitted)
+}

@@ -41,7 +41,7 @@ func TestPrompt_KillsAgentThatIgnoresCancel(t *testing.T) {
 	p := startScript(t, `read _; echo >&2; cat >/dev/null`, stderr)
 	ctx, cancel := context.WithCancelCause(t.Context())
 	go func() {
-		_, _ = prompted.Read(make([]byte, 1))
+		_, _ = prompted.Read(make([]byte, 64))
 		cancel(errStopped)
 	}()
 	require.ErrorIs(t, p.prompt(ctx, []acp.ContentBlock{acp.TextBlock("hello")}, &work{}), errStopped)
@@ -160,6 +160,6 @@ func TestProgramLog_IsBoundedAndPlain(t *testing.T) {
 		_, err := io.WriteString(log, "\x1b[2J\u009b"+strings.Repeat("x", maxLogBytes))
 		require.NoError(t, err)
 	}
-	require.Equal(t, "[2Jx", out.String()[:4])
+	require.Equal(t, "program| [2Jx", out.String()[:13])
 	require.Less(t, out.Len(), maxLogBytes+100)
 }

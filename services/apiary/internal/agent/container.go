@@ -44,7 +44,7 @@ type container struct {
 func (h *host) startContainer(ctx context.Context, t *thread, via *proxy) (*container, error) {
 	startCtx, cancel := context.WithTimeout(ctx, containerTimeout)
 	defer cancel()
-	stdio, err := h.engine.Start(startCtx, &programLog{out: h.Stderr, secrets: h.secrets})
+	stdio, err := h.engine.Start(startCtx, &programLog{out: h.Stderr, secrets: h.secrets, turn: h.turnID})
 	if err != nil {
 		return nil, err
 	}

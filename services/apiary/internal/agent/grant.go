@@ -72,7 +72,7 @@ func (h *host) useRemote(ctx context.Context, use api.RemoteUse) error {
 func (p *proxy) auditPush(ctx context.Context, push api.RemotePush) {
 	push.Accepted = true
 	if err := p.authorizePush(context.WithoutCancel(ctx), push); err != nil {
-		p.host.Log.ErrorContext(ctx, "recording a push failed", slog.String("turn", p.turn.ID), slog.Any("error", err))
+		p.host.Log.ErrorContext(ctx, "recording a push failed", slog.Any("error", err))
 	}
 }
 

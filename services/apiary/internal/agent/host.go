@@ -51,6 +51,8 @@ type host struct {
 	engine  engine.Engine
 	status  api.AgentHost
 	metrics metrics
+	// turnID is set in a turn's own copy, which also has its own Log.
+	turnID string
 
 	// cloneLevels has an index into cloneOptions for the URL of each repository that is too large for the first.
 	cloneLevels *sync.Map

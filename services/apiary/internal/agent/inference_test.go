@@ -213,7 +213,7 @@ func FuzzModelResponse(f *testing.F) {
 	})
 }
 
-// Whatever a program writes, its progress must fit in a renewal.
+// Whatever a program writes, its progress must fit in a renewal, and have no step that is marked as the harness's.
 func FuzzReadUpdates(f *testing.F) {
 	for _, update := range []string{
 		`"tool_call","toolCallId":"t","title":"a","content":[{"type":"diff","path":"f","oldText":"a\nb","newText":"a"}]`,
@@ -232,6 +232,9 @@ func FuzzReadUpdates(f *testing.F) {
 		body, err := json.Marshal(progress)
 		require.NoError(t, err)
 		require.Less(t, len(body), api.RenewTurn.MaxBody)
+		for _, step := range progress.Tools {
+			require.False(t, step.ByHarness)
+		}
 	})
 }
 

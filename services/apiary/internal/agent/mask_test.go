@@ -130,7 +130,7 @@ func TestHost_MasksItsLogAndThePrograms(t *testing.T) {
 	cfg.Stderr = &stderr
 	h, err := startHost(t, cfg)
 	require.NoError(t, err)
-	require.Equal(t, "remote: ***\n", stderr.String())
+	require.Equal(t, "program| remote: ***\n", stderr.String())
 
 	h.Log.With(slog.String("turn", "real-login")).WarnContext(t.Context(), "turn failed",
 		slog.Any("error", errors.New("denied: real-login")))
@@ -141,8 +141,8 @@ func TestProgramLog_MasksASecretThatArrivesInParts(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
 	log := &programLog{out: &out, secrets: mask{}.with(testSecret)}
-	for _, part := range strings.Split("ghp_ is in "+testSecret+".", "") {
+	for _, part := range strings.Split("ghp_ is in "+testSecret+".\n", "") {
 		io.WriteString(log, part+"\r")
 	}
-	require.Equal(t, "ghp_ is in ***.", out.String())
+	require.Equal(t, "program| ghp_ is in ***.\n", out.String())
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"maps"
 	"net/http"
 	"net/http/httptrace"
@@ -59,7 +60,7 @@ func (p *proxy) serveModel(m model) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		isInference := inference.MatchString(r.URL.Path) && slices.Contains(modelQueries, r.URL.RawQuery)
 		if !hasHeader(r, m.header, m.scheme+p.secret) || !isInference {
-			http.Error(w, "the harness forwards only a turn's inference requests", http.StatusForbidden)
+			p.refuse(w, r, http.StatusForbidden, "the harness forwards only a turn's inference requests")
 			return
 		}
 		if p.modelCalls.Acquire(r.Context(), 1) != nil {
@@ -90,12 +91,19 @@ func (p *proxy) readInference(w http.ResponseWriter, r *http.Request) ([]byte, e
 	if err = p.host.checkInference(r.Context(), r.URL.Path, body); err == nil {
 		body, err = requireUsage(r.URL.Path, body)
 	}
-	if unlisted, ok := errors.AsType[*unlistedError](err); ok {
-		p.work.block(p.host.secrets.apply(fmt.Sprintf(
-			"Blocked %v in a request to the model. The agent's owner can allow it with %s.", err, unlisted.flag())))
-		return nil, fmt.Errorf("%w needs %s", err, unlisted.flag())
+	if err == nil || r.Context().Err() != nil && errors.Is(err, context.Cause(r.Context())) {
+		return body, err
 	}
-	return body, err
+	title := fmt.Sprintf("Blocked a request to the model: %.100s.", err)
+	if unlisted, ok := errors.AsType[*unlistedError](err); ok {
+		title = fmt.Sprintf("Blocked %v in a request to the model. The agent's owner can allow it with %s.",
+			err, unlisted.flag())
+		err = fmt.Errorf("%w needs %s", err, unlisted.flag())
+	}
+	if p.work.report(aboutModel, p.host.secrets.apply(title)) {
+		p.host.Log.InfoContext(r.Context(), "model request refused", slog.Any("error", err))
+	}
+	return nil, err
 }
 
 func (p *proxy) callModel(w http.ResponseWriter, r *http.Request, m model, body []byte) {

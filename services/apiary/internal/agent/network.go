@@ -122,7 +122,8 @@ func (p *proxy) serveTunnel(w http.ResponseWriter, r *http.Request) {
 func (p *proxy) refuseHost(ctx context.Context, name string) {
 	name = fmt.Sprintf("%.100s", p.host.secrets.apply(name))
 	p.host.metrics.refusals.Add(ctx, 1)
-	if p.work.block(fmt.Sprintf("Blocked a connection to %q. The agent's owner can allow it with --allow-host.", name)) {
+	title := fmt.Sprintf("Blocked a connection to %q. The agent's owner can allow it with --allow-host.", name)
+	if p.work.report(aboutHosts, title) {
 		p.host.Log.InfoContext(ctx, "host refused", slog.String("host", name))
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/subtle"
+	"fmt"
 	"io"
 	"log/slog"
 	"maps"
@@ -12,6 +13,7 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"net/url"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -91,6 +93,9 @@ func (p *proxy) serve(ctx context.Context, listener net.Listener) {
 
 func (p *proxy) routes() http.HandlerFunc {
 	mux := http.NewServeMux()
+	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+		p.refuse(w, r, http.StatusNotFound, "the harness does not serve this request")
+	})
 	mux.Handle(api.CallMCP.Path(), p.authorize(http.HandlerFunc(p.serveMCP)))
 	for _, server := range p.gitHosts() {
 		mux.Handle(server.path, p.authorize(server.handler))
@@ -103,7 +108,7 @@ func (p *proxy) routes() http.HandlerFunc {
 		case r.Method == http.MethodConnect:
 			p.authorize(http.HandlerFunc(p.serveTunnel)).ServeHTTP(w, r)
 		case r.URL.RawPath != "": // the server behind could read an escaped dot or slash as another route
-			http.Error(w, "the path has unnecessary escapes", http.StatusBadRequest)
+			p.refuse(w, r, http.StatusBadRequest, "the path has unnecessary escapes")
 		default:
 			p.throttle(w, r, mux)
 		}
@@ -122,11 +127,18 @@ func (p *proxy) throttle(w http.ResponseWriter, r *http.Request, next http.Handl
 	next.ServeHTTP(w, r)
 }
 
+// refuse logs a request that the proxy does not serve. It adds no step, because programs probe for optional routes.
+func (p *proxy) refuse(w http.ResponseWriter, r *http.Request, status int, reason string) {
+	p.host.Log.InfoContext(r.Context(), "request refused", slog.String("reason", reason),
+		slog.String("request", fmt.Sprintf("%.200s", p.host.secrets.apply(r.Method+" "+r.RequestURI))))
+	http.Error(w, reason, status)
+}
+
 func (p *proxy) authorize(next http.Handler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if !hasHeader(r, "Authorization", "Bearer "+p.secret) {
 			// Status 401 would make an MCP client start an OAuth flow.
-			http.Error(w, "no turn is running for this caller", http.StatusForbidden)
+			p.refuse(w, r, http.StatusForbidden, "no turn is running for this caller")
 			return
 		}
 		next.ServeHTTP(w, r)
@@ -161,10 +173,26 @@ func (p *proxy) toRelay() *httputil.ReverseProxy {
 	return p.forward(p.host.relayURL, p.host.toRelay, http.Header{"Authorization": {"Bearer " + p.turn.Token}})
 }
 
+// toRelaysGit reports the requests that the relay refuses. Git prints a refused ref itself, with status 200.
+func (p *proxy) toRelaysGit() http.Handler {
+	relay := p.toRelay()
+	relay.ModifyResponse = func(response *http.Response) error {
+		status := response.StatusCode
+		if status != http.StatusForbidden && status != http.StatusNotFound {
+			return nil
+		}
+		_, name, _ := strings.Cut(strings.TrimPrefix(response.Request.URL.Path, p.host.relayURL.Path+"/git/"), "/")
+		p.reportGitError(response.Request.Context(),
+			refusal(fmt.Sprintf("The relay refused a Git request for %.100q.", p.host.secrets.apply(name))))
+		return nil
+	}
+	return relay
+}
+
 func (p *proxy) serveMCP(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, int64(api.CallMCP.MaxBody)))
 	if err != nil {
-		http.Error(w, err.Error(), http.StatusRequestEntityTooLarge)
+		p.refuse(w, r, http.StatusRequestEntityTooLarge, err.Error())
 		return
 	}
 	setBody(r, []byte(p.host.secrets.apply(string(body))))

@@ -92,7 +92,8 @@ func readUpdate(r io.Reader, branch string) (u update, err error) {
 		return u, errMalformed
 	}
 	if command[3] != ref || u.commit == zeroID || next != "" {
-		return u, refusal("Blocked a push. This thread can only create or move the branch " + branch + ".")
+		return u, refusal(fmt.Sprintf("Blocked a push. This thread can only create or move the branch %s, not %.80s.",
+			branch, describeOther(command[3], ref, u.commit)))
 	}
 	requested := strings.Fields(command[4])
 	if slices.Contains(requested, "push-options") {
@@ -110,6 +111,17 @@ func readUpdate(r io.Reader, branch string) (u update, err error) {
 	encoded.WriteString(packet(command[1] + " " + u.commit + " " + ref + "\x00 " + capabilities))
 	u.encoded = encoded.String() + flushPacket + packSignature
 	return u, nil
+}
+
+// describeOther says what a refused push would have done, given its first command.
+func describeOther(ref, allowed, commit string) string {
+	switch {
+	case ref != allowed:
+		return "change " + ref
+	case commit == zeroID:
+		return "delete it"
+	}
+	return "change several refs"
 }
 
 // readReport reports whether the host has set branch, and returns its messages for the user.
@@ -165,7 +177,7 @@ func (p *proxy) push(w http.ResponseWriter, r *http.Request, target remote) erro
 	if err := p.authorizePush(ctx, record); err != nil {
 		return err
 	}
-	p.host.Log.InfoContext(ctx, "pushing to a Git host", slog.String("turn", p.turn.ID), slog.Any("asker", p.turn.Asker),
+	p.host.Log.InfoContext(ctx, "pushing to a Git host", slog.Any("asker", p.turn.Asker),
 		slog.String("repository", target.url()), slog.String("branch", branch), slog.String("commit", u.commit))
 	request := target.request(ctx, http.MethodPost, receivePack)
 	request.Body = io.NopCloser(io.MultiReader(strings.NewReader(u.encoded), body))

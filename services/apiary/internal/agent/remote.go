@@ -195,10 +195,11 @@ func (p *proxy) notGranted(r remote) refusal {
 
 // reportGitError tells the thread and the log, and returns the outcome for the metric.
 func (p *proxy) reportGitError(ctx context.Context, err error) string {
-	if ctx.Err() == nil && p.work.block(err.Error()) {
+	isRefusal := errors.As(err, new(refusal)) // it counts even if the program has hung up
+	if (isRefusal || ctx.Err() == nil) && p.work.report(aboutGit, p.host.secrets.apply(err.Error())) {
 		p.host.Log.WarnContext(ctx, "Git request failed", slog.Any("error", err))
 	}
-	if errors.As(err, new(refusal)) {
+	if isRefusal {
 		return "refused"
 	}
 	return "failed"

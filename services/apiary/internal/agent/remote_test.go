@@ -129,7 +129,7 @@ git -c protocol.version=0 fetch -q origin $AGENT_BRANCH; git rev-parse FETCH_HEA
 	require.Contains(t, reply, "Open a pull request: https://example.com/acme/shop/compare/"+testBranch+"\n")
 	require.Regexp(t, "(?s)```\nFix the delay\n README +\\| +2 \\+-\n large .*2 files changed.*```$", reply)
 	require.Equal(t, []api.TurnStep{
-		{Title: "Pushed " + testBranch + " to example.com/acme/shop", Status: api.StepCompleted},
+		{Title: "Pushed " + testBranch + " to example.com/acme/shop", Status: api.StepCompleted, ByHarness: true},
 	}, w.snapshot().Tools)
 }
 
@@ -157,7 +157,7 @@ export -p; git config --list; GIT_TRACE_REDACT=0 GIT_TRACE_CURL=1 git fetch`)
 	require.Equal(t, 5, strings.Count(output, "remote: Blocked a push. This thread can only"), output)
 	require.Contains(t, output, "remote: Blocked a push with options.")
 	require.Contains(t, output, "remote: Blocked the repository example.com/acme/payroll.")
-	require.Len(t, w.snapshot().Tools, 4)
+	require.Len(t, w.snapshot().Tools, 8)
 	require.NotContains(t, output, testGitToken)
 	require.NotContains(t, output, base64.StdEncoding.EncodeToString([]byte(defaultGitUser+":"+testGitToken)))
 }

@@ -7,32 +7,49 @@ import (
 	"unicode"
 )
 
-// maxLogBytes limits what one process adds to the harness's log.
-const maxLogBytes = 256 << 10
+const (
+	// maxLogBytes limits what one process adds to the harness's log.
+	maxLogBytes = 256 << 10
+	// maxHeldBytes is the length at which a line is logged before its end has arrived.
+	maxHeldBytes = 1 << 10
+)
 
 // programLog copies the start of a program's standard error, without secrets. It drops control characters, with which
-// the program could give commands to the owner's terminal.
+// the program could give commands to the owner's terminal. It marks each line, so that none can pass for the harness's.
 type programLog struct {
 	out     io.Writer
 	secrets mask
+	turn    string
 	written int
-	// held is the end of the latest write, if it could be the start of a secret.
+	// held is an unfinished line, or what could be the start of a secret.
 	held string
 }
 
 // Write never fails, because a full log must not stop the program.
 func (l *programLog) Write(data []byte) (int, error) {
-	kept := data[:min(len(data), maxLogBytes-l.written)]
-	if len(kept) == 0 {
+	if l.written >= maxLogBytes {
 		return len(data), nil
 	}
-	l.written += len(kept)
-	text := l.secrets.apply(l.held + strings.Map(printable, string(kept)))
+	text := l.secrets.apply(l.held + strings.Map(printable, string(data[:min(len(data), maxLogBytes)])))
 	safe := l.secrets.applyToPartial(text)
+	if end := strings.LastIndexByte(safe, '\n') + 1; len(safe)-end < maxHeldBytes {
+		safe = safe[:end]
+	}
 	l.held = strings.TrimPrefix(text, safe)
-	_, _ = io.WriteString(l.out, safe)
-	if l.written == maxLogBytes {
-		fmt.Fprintln(l.out, "\n[the rest of the program's log is left out]")
+	prefix := strings.TrimSpace("program "+l.turn) + "| "
+	var lines strings.Builder
+	for line := range strings.Lines(safe) {
+		room := maxLogBytes - l.written - lines.Len()
+		line = strings.TrimSuffix(line, "\n")
+		fmt.Fprintln(&lines, prefix+strings.ToValidUTF8(line[:min(len(line), room)], ""))
+		if l.written+lines.Len() >= maxLogBytes {
+			fmt.Fprintln(&lines, prefix+"[the rest of the program's log is left out]")
+			break
+		}
+	}
+	l.written += lines.Len()
+	if lines.Len() > 0 {
+		_, _ = io.WriteString(l.out, lines.String())
 	}
 	return len(data), nil
 }

@@ -59,7 +59,10 @@ func (r *runner) answer(ctx context.Context, claim api.TurnClaim, first *slot) {
 	cfg.Token = claim.Turn.Token
 	cfg.Issuer = claim.Agent
 	own := *r.host
-	own.Log = r.Log.With(slog.String("turn", claim.Turn.ID), slog.String("channel", claim.Turn.Channel))
+	log := newTurnLog(r.Log.With(slog.String("turn", claim.Turn.ID), slog.String("channel", claim.Turn.Channel)).Handler())
+	defer log.reportOmitted(ctx)
+	own.Log = slog.New(log)
+	own.turnID = claim.Turn.ID
 	t := &turn{
 		runner: &runner{host: &own, slots: r.slots}, claim: claim, asAgent: sdk.New(cfg),
 		renewNow: make(chan chan struct{}), decided: make(chan struct{}),

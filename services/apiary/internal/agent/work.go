@@ -16,8 +16,6 @@ const (
 	maxReplyBytes = 60 << 10
 	// maxSteps is the number of tool calls in a turn's record.
 	maxSteps = 100
-	// maxBlocked is the number of refusals by the proxy that a turn reports.
-	maxBlocked = 10
 )
 
 // work collects an agent's output during one turn. It is safe for concurrent use.
@@ -35,8 +33,7 @@ type work struct {
 	plan        []api.TurnStep
 	tools       []toolCall // the latest maxSteps
 	omitted     int
-	// blocked has the titles of the steps that the proxy has added.
-	blocked []string
+	notices     notices
 	// changes has the latest push to each remote.
 	changes []change
 	pushes  int
@@ -133,15 +130,15 @@ func (w *work) tokensUsed() tokens {
 	return w.used
 }
 
-// block adds a failed step, whose title must be masked. It reports whether the step is new.
-func (w *work) block(title string) bool {
+// block adds a failed step of the harness's, whose title must be masked.
+func (w *work) block(title string) { w.report(aboutOther, title) }
+
+// report is like block for a topic of which a program can cause many. It returns false if the step is a repetition,
+// which the log can do without.
+func (w *work) report(about topic, title string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if len(w.blocked) == maxBlocked || slices.Contains(w.blocked, title) {
-		return false
-	}
-	w.blocked = append(w.blocked, title)
-	return true
+	return w.notices.add(about, title)
 }
 
 // countPush reports whether the turn may send another push.
@@ -180,12 +177,10 @@ func (w *work) snapshot() api.TurnRenewal {
 	for _, c := range w.tools {
 		progress.Tools = append(progress.Tools, c.step(w.secrets))
 	}
-	for _, title := range w.blocked {
-		progress.Tools = append(progress.Tools, api.TurnStep{Title: title, Status: api.StepFailed})
-	}
+	progress.Tools = append(progress.Tools, w.notices.steps()...)
 	for _, c := range w.changes { // a turn that is stopped has no reply to say so
 		title := "Pushed " + c.branch + " to " + c.repository
-		progress.Tools = append(progress.Tools, api.TurnStep{Title: title, Status: api.StepCompleted})
+		progress.Tools = append(progress.Tools, api.TurnStep{Title: title, Status: api.StepCompleted, ByHarness: true})
 	}
 	return api.TurnRenewal{TurnProgress: progress.Trim(), Tokens: w.used.input + w.used.output}
 }

@@ -107,7 +107,11 @@ func describeTurn(turn api.TurnStatus) string {
 		lines = append(lines, fmt.Sprintf("Earlier tool calls that are not recorded: %d", turn.Omitted))
 	}
 	for _, step := range turn.Tools {
-		lines = append(lines, fmt.Sprintf("Tool (%s): %s", step.Status, command.Printable(step.Title)))
+		source := "Tool"
+		if step.ByHarness {
+			source = "Harness"
+		}
+		lines = append(lines, fmt.Sprintf("%s (%s): %s", source, step.Status, command.Printable(step.Title)))
 		if step.Output != "" {
 			lines = append(lines, "    "+printableLines(strings.TrimSpace(step.Output), "    "))
 		}

@@ -20,7 +20,8 @@ export function Steps({ turn: { plan, tools, omitted = 0, attempts } }: { turn: 
     <div className="turn-steps">
       {attempts > 1 && <small>The agent was restarted, so it may have repeated some steps.</small>}
       <List title="Plan" steps={plan} />
-      <List title="Tool calls" steps={tools} first={omitted} />
+      <List title="Seen by the harness" steps={tools?.filter((step) => step.by_harness)} />
+      <List title="Tool calls" steps={tools?.filter((step) => !step.by_harness)} first={omitted} />
       {omitted > 0 && <small>Not recorded: {plural(omitted, "earlier call")}.</small>}
     </div>
   );
