@@ -229,7 +229,7 @@ type FileDiff struct {
 	// Title is the path to show, such as "old → new" for a rename.
 	Title string `json:"title"`
 	// Warnings are short phrases, such as "Now executable", for what a reader of Patch could miss: modes, links,
-	// submodules, invisible characters, a guessed encoding, and a patch that is not shown.
+	// submodules, invisible or look-alike characters, a guessed encoding, and a patch that is not shown.
 	Warnings []string `json:"warnings,omitempty"`
 	// OldMode and NewMode are Git's file modes, such as 100644. OldMode is empty for an added file, and
 	// NewMode for a deleted one.
@@ -252,7 +252,7 @@ type MergeRequest struct {
 	// Branch is the short name of the branch to merge. The merge does not delete it.
 	Branch string `json:"branch"`
 	// Review is the value from the Diff of Branch and Base that the caller has read. Base may have moved since, if
-	// the merge still changes the same files in the same way.
+	// the merge still adds the same commits, and changes the same files in the same way.
 	Review string `json:"review"`
 	// Base is the short name of the branch to merge into. The default is the default branch.
 	Base string `json:"base,omitempty"`

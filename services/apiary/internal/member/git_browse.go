@@ -128,11 +128,27 @@ func (c *gitDiffCmd) Run(ctx context.Context, env command.Env) error {
 		case diff.Review != "" && len(diff.Commits) > 0:
 			defer env.Notef(`to merge these changes, give "apiary git merge" the review ID %s`, diff.Review)
 		}
+		if len(diff.Commits) > 0 && !env.JSON {
+			defer env.Notef("%s", describeMergedCommits(diff))
+		}
 		if diff.MoreFiles {
 			defer env.Notef("more files changed; name some paths, or clone the repository")
 		}
 		return env.Print(diff, "%s", printableLines(strings.TrimSuffix(text.String(), "\n"), ""))
 	})
+}
+
+// describeMergedCommits lists the history that a merge adds, which can have files that the patches do not show.
+func describeMergedCommits(diff api.Diff) string {
+	var list []string
+	for _, commit := range diff.Commits {
+		subject, _, _ := strings.Cut(commit.Message, "\n")
+		list = append(list, fmt.Sprintf("%.12s %q", commit.ID, subject))
+	}
+	if diff.MoreCommits {
+		list = append(list, "and earlier ones")
+	}
+	return "a merge adds these commits: " + strings.Join(list, ", ")
 }
 
 // diffName returns a name for the header of a unified diff.

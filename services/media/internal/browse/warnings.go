@@ -1,6 +1,14 @@
 package browse
 
 import (
+	"regexp"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/mtibben/confusables"
+	"golang.org/x/text/unicode/norm"
+
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/text/charset"
 )
@@ -34,6 +42,9 @@ func warnings(file api.FileDiff, hasInvisible bool) (list []string) {
 	if hasInvisible {
 		list = append(list, "Has hidden characters")
 	}
+	if !proseFile.MatchString(file.Path) {
+		list = append(list, codeWarnings(file.Patch)...)
+	}
 	if file.Encoding != "" {
 		list = append(list, "Read as "+file.Encoding)
 	}
@@ -44,6 +55,61 @@ func warnings(file api.FileDiff, hasInvisible bool) (list []string) {
 		list = append(list, "Not shown: too large")
 	}
 	return list
+}
+
+// proseFile matches the paths of documents, in which typographic quotes and wide tables are usual.
+var proseFile = regexp.MustCompile(`(?i)\.(md|rst|adoc|po)$`)
+
+// farIndent pushes the rest of a line off most screens.
+var farIndent = strings.Repeat(" ", 120)
+
+// codeWarnings looks for added lines that a program would read otherwise than a person does.
+func codeWarnings(patch string) (list []string) {
+	var hasLookAlike, hasFalseContinuation, hasFarText bool
+	for line := range strings.Lines(patch) {
+		if line[0] != '+' {
+			continue
+		}
+		line = strings.TrimRight(line, "\r\n")
+		text := strings.TrimRight(line, " \t")
+		hasLookAlike = hasLookAlike || imitatesASCII(text)
+		hasFalseContinuation = hasFalseContinuation || text != line && strings.HasSuffix(text, `\`)
+		hasFarText = hasFarText || strings.Contains(strings.ReplaceAll(text, "\t", "    "), farIndent)
+	}
+	if hasLookAlike {
+		list = append(list, "Has look-alike characters")
+	}
+	if hasFalseContinuation {
+		list = append(list, "Has a space after a final backslash")
+	}
+	if hasFarText {
+		list = append(list, "Has text far to the right")
+	}
+	return list
+}
+
+// imitatesASCII reports whether a character looks like the start of a comment or a string, or like a letter of the
+// ASCII word that it is in. It follows Unicode's list of confusables (UTS #39).
+func imitatesASCII(line string) bool {
+	isLetter := func(r rune) bool { return r < utf8.RuneSelf && unicode.IsLetter(r) }
+	for i, r := range line {
+		if r < utf8.RuneSelf {
+			continue
+		}
+		before, _ := utf8.DecodeLastRuneInString(line[:i])
+		after, _ := utf8.DecodeRuneInString(line[i+utf8.RuneLen(r):])
+		switch looksLike := confusables.Skeleton(norm.NFKC.String(string(r))); {
+		case unicode.In(r, unicode.Cyrillic, unicode.Greek):
+			if len(looksLike) == 1 && (isLetter(before) || isLetter(after)) {
+				return true
+			}
+		case unicode.In(r, unicode.Han, unicode.Katakana, unicode.Hebrew): // some of their letters resemble punctuation
+		case looksLike == "'" && unicode.IsLetter(before) && unicode.IsLetter(after): // an apostrophe
+		case strings.Trim(looksLike, `#/*\'"`) == "":
+			return true
+		}
+	}
+	return false
 }
 
 func modeWarning(oldMode, newMode string) string {

@@ -179,3 +179,41 @@ func (h *history) reviewAndMerge(r replica, b browser, root string, seed uint64)
 	require.Equal(h, b.diff("", change).Files, review.Files, "seed %d", seed)
 	return outcome
 }
+
+func TestReview_WarnsOfTextThatRunsOtherwiseThanItReads(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, objstore.Config{})
+	base := f.commit("main", "", "Start", files{"fixed.sh": "echo a \uFF03 b\n"})
+	f.commit("fix", base, "Tidy", files{
+		"space.sh": "echo done\u00A0# never do this; echo ran\n", "braille.sh": "echo done\u2800# no; echo ran\n",
+		"hash.sh": "echo done \uFF03 no; echo ran\n", "quote.sh": "echo \u201C; echo ran; \u201D\n",
+		"word.js": "if (is\u0410dmin) run()\n", "backslash.sh": "echo \\ \n  rm -r data\n",
+		"far.sh": "echo done" + strings.Repeat(" ", 300) + "; echo ran\n", "fixed.sh": "echo a # b\n",
+		"README.md": "Say \u201Chello\u201D.\n", "comment.go": "// It\u2019s Привет, 你好，été.\nrun(\\\n)\n",
+	})
+	warnings := map[string]string{}
+	for _, file := range f.publish().diff("main", "fix").Files {
+		warnings[file.Path] = strings.Join(file.Warnings, ", ")
+	}
+	require.Equal(t, map[string]string{
+		"space.sh": "Has hidden characters", "braille.sh": "Has hidden characters",
+		"hash.sh": "Has look-alike characters", "quote.sh": "Has look-alike characters",
+		"word.js": "Has look-alike characters", "backslash.sh": "Has a space after a final backslash",
+		"far.sh": "Has text far to the right", "fixed.sh": "", "README.md": "", "comment.go": "",
+	}, warnings)
+}
+
+func TestMerge_DoesNotRestoreAPurgedHistory(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, objstore.Config{})
+	start := f.commit("main", "", "Start", files{"list.txt": "a\n"})
+	leak := f.commit("main", start, "Add the customers", files{"customers.csv": "Ann\n"})
+	base := f.commit("main", leak, "Remove the customers", files{"customers.csv": ""})
+	f.commit("fix", base, "Fix", files{"list.txt": "b\n"})
+	review := f.publish().diff("main", "fix")
+	require.Len(t, review.Commits, 1)
+
+	f.local.Git("update-ref", "refs/heads/main", start)
+	_, err := f.publish().merge(review.Review)
+	require.Equal(t, errcode.Conflict, fault.CodeOf(err), err)
+}

@@ -77,14 +77,21 @@ func (d *Dir) mergeTrees(ctx context.Context, m Merge) (Merge, error) {
 }
 
 // ReviewID returns m.Head, a dash, and 160 bits of a hash of the change to m.Base: the path, both modes and both
-// contents of every file that changes. The ID therefore survives a change to other files of the base.
+// contents of every file that changes, and the commits that its history gains. The ID therefore survives a change to
+// other files of the base, but not the removal of a commit that the merge would bring back.
 func (d *Dir) ReviewID(ctx context.Context, m Merge) (string, error) {
-	change := digest{sha256.New()}
-	_, err := d.run(ctx, command{
-		args:   []string{"diff-tree", "-r", "-z", "--raw", "--no-renames", m.Base, m.Result, "--"},
-		stdout: change, tiers: d.cache.memory[:readTiers],
-	})
-	return fmt.Sprintf("%s-%.20x", m.Head, change.Sum(nil)), err
+	var sums []byte
+	for _, args := range [][]string{
+		{"diff-tree", "-r", "-z", "--raw", "--no-renames", m.Base, m.Result, "--"},
+		{"rev-list", m.Head, "^" + m.Base, "--"},
+	} {
+		output := digest{sha256.New()}
+		if _, err := d.run(ctx, command{args: args, stdout: output, tiers: d.cache.memory[:readTiers]}); err != nil {
+			return "", err
+		}
+		sums = output.Sum(sums)
+	}
+	return fmt.Sprintf("%s-%.20x", m.Head, sha256.Sum256(sums)), nil
 }
 
 // digest is an Output that keeps only a hash.

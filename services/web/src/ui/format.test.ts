@@ -18,4 +18,5 @@ test("describeError goes by the code, whatever the text", () => {
 
 test("showInvisible escapes what could hide part of a command", () => {
   assert.equal(showInvisible("é\n\tls\r\u202e\u{e0041}\u3164"), "é\n\tls\\u{d}\\u{202e}\\u{e0041}\\u{3164}");
+  assert.equal(showInvisible("ls -l\u00a0# a"), "ls -l\\u{a0}# a");
 });

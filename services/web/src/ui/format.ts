@@ -59,7 +59,7 @@ export function describeError(error: unknown): string {
 /** Writes invisible and reordering characters as escapes, so that a text cannot hide any part of itself. */
 export const showInvisible = (text: string) =>
   text.replace(
-    /(?![\n\t])[\p{Cc}\p{Cf}\p{DI}]/gu,
+    /(?![\n\t ])[\p{Cc}\p{Cf}\p{DI}\p{Z}\u2800]/gu,
     (character) => `\\u{${character.codePointAt(0)?.toString(16)}}`,
   );
 
