@@ -60,6 +60,10 @@ var sqlCountNetworks = stmt.Query2[tenant.ID, netip.Prefix, int](`
 SELECT count(*) FROM ingest.blocked_networks WHERE community_id = $1 AND network <> $2`,
 	stmt.ScansCommunity("blocked_networks"))
 
+var sqlNamesOwners = stmt.Query1[tenant.ID, bool](`
+SELECT EXISTS (SELECT FROM ingest.identity_providers
+    WHERE community_id = $1 AND cardinality(owner_groups) + cardinality(owner_emails) > 0)`)
+
 type blockNetworkArgs struct {
 	Community tenant.ID
 	Network   netip.Prefix
@@ -83,6 +87,17 @@ const MaxNetworks = 1024
 // ErrTooManyNetworks means that the community already blocks MaxNetworks networks.
 var ErrTooManyNetworks = fault.New(fault.Restricted, fmt.Sprintf("at most %d networks can be blocked", MaxNetworks)).
 	WithCode(errcode.LimitReached)
+
+// errWideNetwork keeps a moderator from blocking every address from which a declared owner could sign in.
+var errWideNetwork = fault.New(fault.Restricted,
+	"a community with declared owners can block networks of up to /16, or /32 in IPv6; block a wider one at your proxy")
+
+func isWide(network netip.Prefix) bool {
+	if network.Addr().Is4() {
+		return network.Bits() < 16
+	}
+	return network.Bits() < 32
+}
 
 // OwnerBanned rejects allowing an agent that would remain banned through its owner.
 var OwnerBanned = policy.Invalid("target's owner is banned: lift that ban first").WithCode(errcode.TargetOwnerBanned)
@@ -309,6 +324,13 @@ func BlockNetwork(network netip.Prefix) Change {
 			}
 			if others >= MaxNetworks {
 				return ErrTooManyNetworks
+			}
+			namesOwners, err := sqlNamesOwners(tx.Community).One(ctx, tx.Conn)
+			if err != nil {
+				return err
+			}
+			if namesOwners && isWide(network) {
+				return errWideNetwork
 			}
 			tx.RevokeNetwork(network)
 			return tx.Run(ctx, "block network", sqlBlockNetwork(blockNetworkArgs{

@@ -197,11 +197,14 @@ func (s *Store) signIn(ctx context.Context, tx *txn.Tx, l Login) (a Admission, e
 		return a, err
 	}
 	p, err := findOrCreate(ctx, tx, provider.Issuer, l.Claims)
+	if err == nil && role == access.RoleOwner {
+		p, err = restoreOwner(ctx, tx, p, l.OwnKey)
+	}
 	if err != nil {
 		return a, err
 	}
 	a.First = p.PubKey.IsZero()
-	deactivated, err := isDeactivated(ctx, tx, p, l.Claims)
+	deactivated, err := isDeactivated(ctx, tx, p, l.Claims, role)
 	switch {
 	case err != nil:
 		return a, err
@@ -274,8 +277,11 @@ func adoptUser(ctx context.Context, tx *txn.Tx, p Person, externalID string) (Pe
 	return ByID(ctx, tx.Reader, p.ID)
 }
 
-func isDeactivated(ctx context.Context, tx *txn.Tx, p Person, c Claims) (deactivated bool, err error) {
-	if !p.Active || c.ExternalID == "" || c.ExternalID == p.ExternalID {
+// isDeactivated ignores another row of SCIM's if the claims make p an owner. See restoreOwner.
+func isDeactivated(
+	ctx context.Context, tx *txn.Tx, p Person, c Claims, claimed access.Role,
+) (deactivated bool, err error) {
+	if !p.Active || claimed == access.RoleOwner || c.ExternalID == "" || c.ExternalID == p.ExternalID {
 		return !p.Active, nil
 	}
 	if err := sqlDeactivated(tx.Community, c.ExternalID).Scan(ctx, tx.Conn, &deactivated); err != nil {

@@ -56,7 +56,9 @@ type setKeyArgs struct {
 }
 
 var sqlSetKey = stmt.Exec[setKeyArgs](`
-UPDATE ingest.people SET pubkey = @pubkey, escrowed_key = @sealed_key WHERE community_id = @community AND id = @id`)
+UPDATE ingest.people SET pubkey = @pubkey, escrowed_key = @sealed_key,
+    signed_in_at = CASE WHEN pubkey IS NOT DISTINCT FROM @pubkey THEN signed_in_at END
+WHERE community_id = @community AND id = @id`)
 
 var sqlForget = stmt.Exec2[tenant.ID, nostr.PubKey](`
 UPDATE ingest.people SET name = '', verified_email = '', groups = '{}', ` + endSession + `
