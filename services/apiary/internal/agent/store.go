@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -51,6 +52,8 @@ type threadState struct {
 	Prompt  nostr.ID      `json:"prompt,omitzero"`
 	// Channels has the sources from which the files can hold data, as host.sources returns them.
 	Channels []string `json:"channels"`
+	// Asker is that of the latest turn. The files count toward their share.
+	Asker nostr.PubKey `json:"asker,omitzero"`
 	// Repository is the URL of the thread's checkout.
 	Repository string `json:"repository,omitempty"`
 	// Bytes is the size of archiveFile, and CacheBytes was that of cacheFile.
@@ -226,10 +229,24 @@ type diskUsage struct {
 	path              string
 	bytes, cacheBytes int64
 	used              time.Time
+	asker             nostr.PubKey
 }
 
-// sweep removes the directories that were last used before cutoff, and the least recently used ones that do not fit
-// in maxBytes. Caches get only the room that the other files of all threads leave. It skips running turns.
+// sortByShare puts the threads in the order in which they get room. Each asker's are in order of recent use, and the
+// asker who has had the least room goes next (P13).
+func sortByShare(threads []diskUsage, size func(diskUsage) int64) {
+	slices.SortFunc(threads, func(a, b diskUsage) int { return b.used.Compare(a.used) })
+	totals := map[nostr.PubKey]int64{}
+	totalWith := map[string]int64{}
+	for _, u := range threads {
+		totals[u.asker] += size(u)
+		totalWith[u.path] = totals[u.asker]
+	}
+	slices.SortStableFunc(threads, func(a, b diskUsage) int { return cmp.Compare(totalWith[a.path], totalWith[b.path]) })
+}
+
+// sweep removes the directories that were last used before cutoff, and those that do not fit in maxBytes.
+// Caches get only the room that the other files of all threads leave. It skips running turns.
 func (s store) sweep(cutoff time.Time, maxBytes int64) error {
 	entries, err := os.ReadDir(string(s))
 	var threads, kept []diskUsage
@@ -237,14 +254,14 @@ func (s store) sweep(cutoff time.Time, maxBytes int64) error {
 		if entry.IsDir() && strings.HasPrefix(entry.Name(), threadPrefix) {
 			path := filepath.Join(string(s), entry.Name())
 			state, used := readState(path)
-			u := diskUsage{path: path, bytes: state.Bytes, used: used}
+			u := diskUsage{path: path, bytes: state.Bytes, used: used, asker: state.Asker}
 			if caches, err := os.Stat(filepath.Join(path, cacheFile)); err == nil {
 				u.cacheBytes = caches.Size()
 			}
 			threads = append(threads, u)
 		}
 	}
-	slices.SortFunc(threads, func(a, b diskUsage) int { return b.used.Compare(a.used) })
+	sortByShare(threads, func(u diskUsage) int64 { return u.bytes })
 	for _, u := range threads {
 		if u.used.After(cutoff) {
 			maxBytes -= u.bytes
@@ -255,6 +272,7 @@ func (s store) sweep(cutoff time.Time, maxBytes int64) error {
 			err = errors.Join(err, u.ifIdle((*thread).remove))
 		}
 	}
+	sortByShare(kept, func(u diskUsage) int64 { return u.cacheBytes })
 	for _, u := range kept {
 		maxBytes -= u.cacheBytes
 		if maxBytes < 0 {

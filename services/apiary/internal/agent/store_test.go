@@ -4,10 +4,13 @@ import (
 	"context"
 	"io"
 	"os"
+	"strconv"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
 func openThread(t *testing.T, s store, key string, channels ...string) *thread {
@@ -100,4 +103,22 @@ func TestStore_KeepsTheFilesOfThePreviousRelease(t *testing.T) {
 	output, _ := runScript(t, h, "a", "cat cache/notes")
 	require.Equal(t, "draft", output)
 	require.NoDirExists(t, dir.path+"/files")
+}
+
+func TestSweep_TakesRoomFromTheAskerWhoHasMost(t *testing.T) {
+	t.Parallel()
+	s := store(t.TempDir())
+	var dirs []*thread
+	for age, asker := range []byte{1, 1, 1, 2} {
+		dir := openThread(t, s, strconv.Itoa(age))
+		dir.Asker = nostr.PubKey{asker}
+		dir.Bytes = 10
+		require.NoError(t, dir.saveState())
+		require.NoError(t, os.Chtimes(dir.path+"/"+stateFile, time.Time{}, time.Now().AddDate(0, 0, -age)))
+		dir.close()
+		dirs = append(dirs, dir)
+	}
+	require.NoError(t, s.sweep(time.Time{}, 30))
+	require.NoDirExists(t, dirs[2].path)
+	require.DirExists(t, dirs[3].path)
 }

@@ -215,6 +215,7 @@ func (t *turn) run(ctx context.Context) (api.TurnResult, error) {
 		return api.TurnResult{}, fmt.Errorf("open the thread's directory: %w", err)
 	}
 	defer dir.close()
+	dir.Asker = t.claim.Turn.Asker
 	begun := time.Now()
 	c, err := t.startContainer(ctx, dir, newProxy(t.host, t.claim.Turn, t.work, t.fail, t.checkBudget))
 	if err != nil {
