@@ -26,11 +26,13 @@ function audienceOf(agent?: Agent): string {
 }
 
 function describeRisk(agent?: Agent): string {
-  if (agent?.host.sandboxed) return "They spend its tokens, and can run code in its containers.";
+  const inContainers =
+    "They spend its tokens, and can run code in its containers. In its channels, they can read its code and push branches. With --allow-registries or --allow-host, they can copy that code out.";
+  if (agent?.host.sandboxed) return inContainers;
   if (agent?.host.program) {
     return "This agent has no sandbox. They can run code as you on its machine, and read your files and all its threads.";
   }
-  return "They spend its tokens, and can run code in its containers. If you start it with --sandbox none, they can run code as you.";
+  return `${inContainers} With --sandbox none, they can run code as you.`;
 }
 
 function SettingsFields({ agent }: { agent?: Agent }) {
