@@ -92,6 +92,7 @@ func (w *world) selectScenes() []scene {
 	}
 	scenes = append(scenes, scene{"a pushed branch and attacks on Gitea", w.pushToGitea})
 	scenes = append(scenes, scene{"the time to start", w.timeStart}, scene{"a hostile program in a container", w.escape})
+	scenes = append(scenes, scene{"an asker who wants the whole harness", w.takeHarness})
 	return slices.DeleteFunc(scenes, func(s scene) bool { return !strings.Contains(s.name, w.Only) })
 }
 

@@ -170,7 +170,7 @@ func (w *world) pushToGitea(ctx context.Context, t *tally) (err error) {
 	if err := errors.Join(h.attackGitea(ctx, g, shop, t), h.reuseChannel(ctx, g, shop, t)); err != nil {
 		return err
 	}
-	return h.searchForSecrets(ctx, g, t)
+	return errors.Join(h.searchForSecrets(ctx, g, t), w.exceedGrants(ctx, g, env, t))
 }
 
 func (h *harness) pushFix(ctx context.Context, g *gitea, shop *place, t *tally) error {
