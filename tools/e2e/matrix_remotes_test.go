@@ -14,7 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
-// gitRights is what a turn may do with a repository of its channel.
+// gitRights has the permissions of a turn in a repository of its channel.
 type gitRights struct{ fetch, push bool }
 
 var (

@@ -113,13 +113,13 @@ func TestHostedAgents_KeepTheirRatesForEachAsker(t *testing.T) {
 	h := hosting{t, c, c.CreateCommunity(t, "rates.example", "alice")}
 	c.PutMember(t, h.host, "bob")
 	d := newDesk(h)
-	greedy := h.ask(d.bob, d.agent, "team")
+	flooding := h.ask(d.bob, d.agent, "team")
 	other := h.ask(d.alice, d.agent, "team")
 	for _, request := range []func(runningTurn) (int, string){
 		func(r runningTurn) (int, string) { return r.do(http.MethodGet, "/api/channels", "") },
 		func(r runningTurn) (int, string) { return r.write(r.message(rand.Text())) },
 	} {
-		for status := http.StatusOK; status != http.StatusTooManyRequests; status, _ = request(greedy) {
+		for status := http.StatusOK; status != http.StatusTooManyRequests; status, _ = request(flooding) {
 			require.Equal(t, http.StatusOK, status)
 		}
 		status, body := request(other)

@@ -157,7 +157,7 @@ test('ACP: a turn that waits for an approval gives up its slot, and survives a r
   assert.equal(await w.replyTo(blocked), 'allow_once')
 })
 
-test('ACP: a paused turn goes on with the decision about its card', async (t) => {
+test('ACP: a paused turn resumes with the decision about its card', async (t) => {
   const w = await workspace(t)
   w.start('--ask', 'always', '--max-turns', '1')
   const paused = await w.mention('permission execute')

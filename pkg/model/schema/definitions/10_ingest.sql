@@ -168,7 +168,7 @@ CREATE OR REPLACE TRIGGER count_removed AFTER DELETE ON ingest.channel_members R
 FOR EACH STATEMENT EXECUTE FUNCTION ingest.count_channel_members();
 
 -- Keeps channels.widened_at, and so changes a channel's fingerprint. Narrowing the channel again does not restore
--- the fingerprint, because those who have joined meanwhile stay. A move copies the column.
+-- the fingerprint, because the new members stay. A move copies the column.
 CREATE OR REPLACE FUNCTION ingest.mark_widened() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
     IF TG_TABLE_NAME = 'channels' THEN

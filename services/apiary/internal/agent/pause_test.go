@@ -77,7 +77,7 @@ func TestSlots_LimitTurnsThatWorkWhileTheyWait(t *testing.T) {
 			require.True(t, turns[len(turns)-1].hasContainer.Load())
 		}
 		pass(t, time.Minute+2*renewInterval)
-		require.Zero(t, countContainers(turns), "the timeout also limits a wait that keeps nobody out")
+		require.Zero(t, countContainers(turns), "the timeout also limits a wait that blocks no other turn")
 
 		for _, b := range turns {
 			require.Empty(t, b.done)

@@ -21,7 +21,7 @@ const (
 	maxLogRecords = 500
 )
 
-// topic is what a notice is about, in the plural.
+// topic names a kind of notice, in the plural.
 type topic string
 
 const (

@@ -23,7 +23,7 @@ type slots struct {
 // slot is one request for a container. Its turn must release it, even if it was never granted.
 type slot struct {
 	asker nostr.PubKey
-	// isFirst is false for a turn that goes on after a pause.
+	// isFirst is false for a turn that resumes after a pause.
 	isFirst bool
 	granted chan struct{}
 	// paused is closed once the turn must give up its container. pause can be repeated.

@@ -52,7 +52,7 @@ type threadState struct {
 	Prompt  nostr.ID      `json:"prompt,omitzero"`
 	// Channels has the sources from which the files can hold data, as host.sources returns them.
 	Channels []string `json:"channels"`
-	// Asker is that of the latest turn. The files count toward their share.
+	// Asker prompted the latest turn. The files count toward their share.
 	Asker nostr.PubKey `json:"asker,omitzero"`
 	// Repository is the URL of the thread's checkout.
 	Repository string `json:"repository,omitempty"`

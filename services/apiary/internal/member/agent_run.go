@@ -42,7 +42,7 @@ type agentRunCmd struct {
 
 	Ask                string   `help:"Whether the program's own tools need your approval: ${enum}. With auto, they do if there is no sandbox or the program has a secret." enum:"auto,always,never" default:"auto" env:"-"`
 	AllowHost          []string `help:"Host that the program can connect to. The default port is 443." placeholder:"HOST[:PORT]" env:"-"`
-	AllowRegistries    bool     `help:"Allow the public package registries of Go, Node.js, Python, Rust, Java, Ruby and .NET. Whoever can prompt the agent can then copy its code out." env:"-"`
+	AllowRegistries    bool     `help:"Allow the public package registries of Go, Node.js, Python, Rust, Java, Ruby and .NET. Anyone who can prompt the agent can then copy its code out." env:"-"`
 	AllowProviderTools bool     `help:"Let the model's provider run its own tools, such as web search, and fetch URLs. They can reach any host." env:"-"`
 	AllowModelField    []string `help:"Further field that a request to the model can have, with any value. Do not allow one that names a server, such as api_base." placeholder:"NAME" env:"-"`
 	Repository         []string `help:"Repository on your Git host, and a channel whose turns may fetch it and push their branch. \"apiary agent channels\" prints the fingerprints. Put the host's token in a variable such as GIT_TOKEN_GITHUB_COM." sep:"none" placeholder:"URL=FINGERPRINT" env:"-"`

@@ -60,7 +60,7 @@ func TestFingerprint_ChangesOnlyWhenItsChannelWidens(t *testing.T) {
 }
 
 // The owners of running harnesses have these values in their flags.
-func TestFingerprint_IsThatOfThePreviousRelease(t *testing.T) {
+func TestFingerprint_MatchesThePreviousRelease(t *testing.T) {
 	t.Parallel()
 	f := newAgentsFixture(t)
 	f.channel("alice", "shop", "private")
@@ -84,7 +84,7 @@ func TestUseRemote_EndsTheTurnIfItsChannelWidens(t *testing.T) {
 	require.Empty(t, f.said("shop", "the source"))
 	f.requireSaid(agent, "shop", "access to a channel changed")
 	require.Equal(t, fault.Restricted, fault.ReasonOf(other.useRemote(nil)))
-	require.False(t, other.renew().Stop, "a turn that has no remote goes on")
+	require.False(t, other.renew().Stop, "a turn that has no remote continues")
 }
 
 func TestUseRemote_AuditsAPushWithItsAsker(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/sdk"
 )
 
-// This file has Bob abuse an agent that Alice has shared with everybody.
+// This file has Bob abuse an agent that Alice has shared with everyone.
 
 // cloneAndPushScript prints the repository's text, if it can read it.
 const cloneAndPushScript = `exec 2>&1; cd /tmp; git clone -q https://%s/ann/shop copy && cd copy && cat README &&

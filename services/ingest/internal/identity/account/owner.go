@@ -56,7 +56,7 @@ var errAppointed = declared.Refusal("this key is an owner through company sign-i
 func (p Provider) namesOwners() bool { return len(p.OwnerGroups)+len(p.OwnerEmails) > 0 }
 
 // restoreOwner undoes what would keep out a person whose claims make them an owner. Only the operator names owners,
-// so nobody in the community can veto one. That includes SCIM, whose token any owner can make. ownKey is as in Login.
+// so no one in the community can veto one. That includes SCIM, whose token any owner can make. ownKey is as in Login.
 func restoreOwner(ctx context.Context, tx *txn.Tx, p Person, ownKey nostr.PubKey) (Person, error) {
 	if err := SetActive(ctx, tx, p, true); err != nil {
 		return p, err
