@@ -59,8 +59,8 @@ type Emoji struct {
 	Author nostr.PubKey `json:"author"`
 }
 
-// CheckEmojiName returns an error unless name can be that of a custom emoji. A standard emoji's name,
-// such as tada, cannot, because everyone who typed it would send the custom image.
+// CheckEmojiName returns an error unless a custom emoji can have the name. It refuses a standard emoji's name,
+// such as tada, because everyone who typed it would send the custom image.
 func CheckEmojiName(name string) error {
 	if !emojiName.MatchString(name) {
 		return fmt.Errorf("invalid emoji name %q: use 1 to 64 lowercase letters, digits, hyphens and underscores", name)

@@ -114,8 +114,8 @@ func (r *repository) dir() string {
 	return dir
 }
 
-// checkOut prepares c.repository, and sets c.startDir and c.checkoutNote. If Git fails, the thread and the model are
-// told, and the turn goes on, because its prompt may need no code.
+// checkOut prepares c.repository, and sets c.startDir and c.checkoutNote. If Git fails, it reports that to the thread
+// and the model. The turn continues, because its prompt may need no code.
 func (h *host) checkOut(ctx context.Context, c *container) error {
 	r := c.repository
 	// A repository's settings can run hooks and grant permissions, for which the owner would get no card.

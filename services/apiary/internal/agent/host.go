@@ -25,7 +25,7 @@ import (
 // owner names more. In a container, it gets the image's instead.
 var inheritedVariables = []string{"PATH", "LANG", "LC_ALL", "TZ", "USER", "LOGNAME", "SHELL", "TMPDIR"}
 
-// host is what all turns share. Only its last two fields change after selfTest.
+// host has the state that all turns share. Only its last two fields change after selfTest.
 type host struct {
 	Config
 	program program

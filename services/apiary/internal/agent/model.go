@@ -28,8 +28,8 @@ const (
 	maxModelErrorBytes = 64 << 10
 	// maxModelCalls limits a turn's concurrent calls, and so the calls by which it can exceed a budget.
 	maxModelCalls = 4
-	// modelPatience and dialTimeout add up to less than the minute within which a thread learns of an outage.
-	modelPatience = 15 * time.Second
+	// modelRetryTimeout and dialTimeout add up to less than the minute within which a thread learns of an outage.
+	modelRetryTimeout = 15 * time.Second
 )
 
 // modelQueries are all that the programs send. Others, and hidingHeaders, can remove the count from a response.
@@ -115,7 +115,7 @@ func (p *proxy) callModel(w http.ResponseWriter, r *http.Request, m model, body 
 			call.settle()
 		}
 	}()
-	upstream := p.forward(m.url, patientTransport{proxy: p, model: m, body: body, isSent: &isSent}, m.headers)
+	upstream := p.forward(m.url, retryingTransport{proxy: p, model: m, body: body, isSent: &isSent}, m.headers)
 	upstream.ModifyResponse = func(response *http.Response) error {
 		status := response.StatusCode
 		if !isFree && (status >= http.StatusInternalServerError || status == http.StatusNotFound) {
@@ -141,18 +141,18 @@ func (p *proxy) callModel(w http.ResponseWriter, r *http.Request, m model, body 
 	upstream.ServeHTTP(w, r)
 }
 
-// patientTransport repeats a request that could not be sent, because the model's server may be restarting. It then
+// retryingTransport repeats a request that could not be sent, because the model's server may be restarting. It then
 // ends the turn, because a program would retry for minutes without a word.
-type patientTransport struct {
+type retryingTransport struct {
 	proxy  *proxy
 	model  model
 	body   []byte
 	isSent *atomic.Bool
 }
 
-func (t patientTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+func (t retryingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	ctx := r.Context()
-	deadline := time.Now().Add(modelPatience)
+	deadline := time.Now().Add(modelRetryTimeout)
 	for {
 		attempt := r.Clone(ctx)
 		setBody(attempt, t.body)

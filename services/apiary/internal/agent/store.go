@@ -56,7 +56,7 @@ type threadState struct {
 	Asker nostr.PubKey `json:"asker,omitzero"`
 	// Repository is the URL of the thread's checkout.
 	Repository string `json:"repository,omitempty"`
-	// Bytes is the size of archiveFile, and CacheBytes was that of cacheFile.
+	// Bytes is the size of archiveFile, and CacheBytes is the size that cacheFile had when it was saved.
 	Bytes      int64 `json:"bytes"`
 	CacheBytes int64 `json:"cache_bytes,omitempty"`
 }

@@ -52,7 +52,7 @@ func queueRevisions(b *pgx.Batch, entries []*entry) {
 	}
 }
 
-// expectsAnother reports whether e is based on another version than current, which is zero if there is none.
+// expectsAnother reports whether e is based on another version than current, which is zero before the first.
 func expectsAnother(e *entry, current nostr.ID) bool {
 	expected, conditional := e.Event.Tags.First(nostr.RevisionTag)
 	if current.IsZero() {
