@@ -3018,6 +3018,9 @@ components:
         asks:
           type: boolean
           description: asks is true if the program's own tools need the owner's approval.
+        max_turns:
+          type: integer
+          description: max_turns is the number of turns that the harness works on at once. If others than the owner may prompt the agent, one asker gets all but one of them.
       type: object
       description: AgentHost is what a harness reports about itself. The relay cannot verify it.
     AgentList:
@@ -3878,7 +3881,7 @@ components:
         warnings:
           items: {type: string}
           type: array
-          description: 'warnings are short phrases, such as "Now executable", for what a reader of patch could miss: modes, links, submodules, invisible characters, a guessed encoding, and a patch that is not shown.'
+          description: 'warnings are short phrases, such as "Now executable", for what a reader of patch could miss: modes, links, submodules, invisible or look-alike characters, a guessed encoding, and a patch that is not shown.'
         old_mode:
           type: string
           description: old_mode and new_mode are Git's file modes, such as 100644. old_mode is empty for an added file, and new_mode for a deleted one.
@@ -4300,7 +4303,7 @@ components:
           description: branch is the short name of the branch to merge. The merge does not delete it.
         review:
           type: string
-          description: review is the value from the Diff of branch and base that the caller has read. base may have moved since, if the merge still changes the same files in the same way.
+          description: review is the value from the Diff of branch and base that the caller has read. base may have moved since, if the merge still adds the same commits, and changes the same files in the same way.
         base:
           type: string
           description: base is the short name of the branch to merge into. The default is the default branch.
@@ -5724,6 +5727,9 @@ components:
         output:
           type: string
           description: output is what a tool call printed or changed. Beyond 2 KiB, its middle is left out. The relay returns it only from GetTurnOutput.
+        by_harness:
+          type: boolean
+          description: by_harness is true for what the harness itself has seen, such as a push or a refusal. The agent's program chooses the text of all other steps.
       type: object
       required: [title, status]
       description: TurnStep is an entry of an agent's plan, or a tool call.

@@ -3238,6 +3238,8 @@ export interface components {
             sandboxed?: boolean;
             /** @description asks is true if the program's own tools need the owner's approval. */
             asks?: boolean;
+            /** @description max_turns is the number of turns that the harness works on at once. If others than the owner may prompt the agent, one asker gets all but one of them. */
+            max_turns?: number;
         };
         /** @description AgentList lists agents. */
         AgentList: {
@@ -3828,7 +3830,7 @@ export interface components {
             old_path?: string;
             /** @description title is the path to show, such as "old → new" for a rename. */
             title: string;
-            /** @description warnings are short phrases, such as "Now executable", for what a reader of patch could miss: modes, links, submodules, invisible characters, a guessed encoding, and a patch that is not shown. */
+            /** @description warnings are short phrases, such as "Now executable", for what a reader of patch could miss: modes, links, submodules, invisible or look-alike characters, a guessed encoding, and a patch that is not shown. */
             warnings?: string[];
             /** @description old_mode and new_mode are Git's file modes, such as 100644. old_mode is empty for an added file, and new_mode for a deleted one. */
             old_mode?: string;
@@ -4134,7 +4136,7 @@ export interface components {
         MergeRequest: {
             /** @description branch is the short name of the branch to merge. The merge does not delete it. */
             branch: string;
-            /** @description review is the value from the Diff of branch and base that the caller has read. base may have moved since, if the merge still changes the same files in the same way. */
+            /** @description review is the value from the Diff of branch and base that the caller has read. base may have moved since, if the merge still adds the same commits, and changes the same files in the same way. */
             review: string;
             /** @description base is the short name of the branch to merge into. The default is the default branch. */
             base?: string;
@@ -5101,6 +5103,8 @@ export interface components {
             status: string;
             /** @description output is what a tool call printed or changed. Beyond 2 KiB, its middle is left out. The relay returns it only from GetTurnOutput. */
             output?: string;
+            /** @description by_harness is true for what the harness itself has seen, such as a push or a refusal. The agent's program chooses the text of all other steps. */
+            by_harness?: boolean;
         };
         /** @description Unread describes the unread messages of a timeline. */
         Unread: {
