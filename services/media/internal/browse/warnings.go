@@ -98,7 +98,8 @@ func imitatesASCII(line string) bool {
 		}
 		before, _ := utf8.DecodeLastRuneInString(line[:i])
 		after, _ := utf8.DecodeRuneInString(line[i+utf8.RuneLen(r):])
-		switch looksLike := confusables.Skeleton(norm.NFKC.String(string(r))); {
+		looksLike := confusables.Skeleton(norm.NFKC.String(string(r)))
+		switch {
 		case unicode.In(r, unicode.Cyrillic, unicode.Greek):
 			if len(looksLike) == 1 && (isLetter(before) || isLetter(after)) {
 				return true
