@@ -34,7 +34,7 @@ type gitHost struct {
 
 func (p *proxy) gitHosts() []gitHost {
 	urls := map[string]string{p.host.cloneURL("/git/"): "", previousRelayURL + "/git/": ""}
-	servers := []gitHost{{urls: urls, path: "/git/", handler: p.toRelaysGit()}}
+	servers := []gitHost{{urls: urls, path: "/git/", handler: http.HandlerFunc(p.serveRelaysGit)}}
 	for _, r := range p.host.remotes {
 		server := p.remoteHost(r)
 		if !slices.ContainsFunc(servers, func(known gitHost) bool { return known.path == server.path }) {

@@ -173,20 +173,20 @@ func (p *proxy) toRelay() *httputil.ReverseProxy {
 	return p.forward(p.host.relayURL, p.host.toRelay, http.Header{"Authorization": {"Bearer " + p.turn.Token}})
 }
 
-// toRelaysGit reports the requests that the relay refuses. Git prints a refused ref itself, with status 200.
-func (p *proxy) toRelaysGit() http.Handler {
+// serveRelaysGit reports the requests that the relay refuses. Git prints a refused ref itself, with status 200.
+func (p *proxy) serveRelaysGit(w http.ResponseWriter, r *http.Request) {
 	relay := p.toRelay()
 	relay.ModifyResponse = func(response *http.Response) error {
 		status := response.StatusCode
 		if status != http.StatusForbidden && status != http.StatusNotFound {
 			return nil
 		}
-		_, name, _ := strings.Cut(strings.TrimPrefix(response.Request.URL.Path, p.host.relayURL.Path+"/git/"), "/")
-		p.reportGitError(response.Request.Context(),
+		_, name, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/git/"), "/")
+		p.reportGitError(r.Context(),
 			refusal(fmt.Sprintf("The relay refused a Git request for %.100q.", p.host.secrets.apply(name))))
 		return nil
 	}
-	return relay
+	relay.ServeHTTP(w, r)
 }
 
 func (p *proxy) serveMCP(w http.ResponseWriter, r *http.Request) {
