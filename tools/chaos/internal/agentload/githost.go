@@ -157,8 +157,9 @@ func (w *world) pushToGitea(ctx context.Context, t *tally) (err error) {
 		return err
 	}
 	defer h.close(&err)
-	for name, p := range map[string]*place{"shop": shop, "lib": shop, "payroll": w.general} {
-		fingerprint := h.agent.Fingerprints[slices.Index(h.agent.Channels, p.id)]
+	channels := map[string]*place{"shop": shop, "lib": shop, "payroll": w.general}
+	for _, name := range []string{"payroll", "lib", "shop"} { // shop must end up first, so that turns start in it
+		fingerprint := h.agent.Fingerprints[slices.Index(h.agent.Channels, channels[name].id)]
 		h.args = slices.Insert(h.args, 0, "--repository", "https://"+g.host+"/ann/"+name+"="+fingerprint)
 	}
 	if err := h.restart(ctx); err != nil {
