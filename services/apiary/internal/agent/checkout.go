@@ -26,7 +26,7 @@ const (
 	// maxCloneBytes is the download for which every prompt waits, including those that need no code.
 	maxCloneBytes = 16 << 20
 	// errCloneTooLarge is how checkoutScript reports a larger one.
-	errCloneTooLarge = exitStatus("exit status 3")
+	errCloneTooLarge = exitError("exit status 3")
 
 	lfsNotice = "This repository uses Git LFS, which agents cannot fetch or push. Those files are only pointers."
 )

@@ -50,8 +50,10 @@ git add .; git commit -q --allow-empty -m Files; git push -q origin main`)
 func (f *team) asAnn(script string) string {
 	command := exec.CommandContext(f.Context(), "sh", "-ec", "mkdir -p ann; cd ann\n"+script)
 	command.Dir = f.root
-	command.Env = []string{f.cfg.Environ[0], "GIT_CONFIG_NOSYSTEM=1", "EMAIL=ann@example.com", "GIT_AUTHOR_NAME=Ann",
-		"GIT_COMMITTER_NAME=Ann"}
+	command.Env = []string{
+		f.cfg.Environ[0], "GIT_CONFIG_NOSYSTEM=1", "EMAIL=ann@example.com", "GIT_AUTHOR_NAME=Ann",
+		"GIT_COMMITTER_NAME=Ann",
+	}
 	output, err := command.CombinedOutput()
 	require.NoError(f, err, string(output))
 	return string(output)
@@ -78,7 +80,8 @@ func runInCheckout(t *testing.T, h *host, key, script string) (string, *containe
 
 func TestCheckOut_StartsOnTheThreadsBranchAndKeepsItsWork(t *testing.T) {
 	t.Parallel()
-	f := startTeam(t, `echo rules >CLAUDE.md; mkdir -p .claude/skills/release; echo skill >.claude/skills/release/SKILL.md`)
+	f := startTeam(t, `echo rules >CLAUDE.md; mkdir -p .claude/skills/release
+echo skill >.claude/skills/release/SKILL.md`)
 	h := f.start()
 	output, _ := runInCheckout(t, h, "a", `basename $PWD; git branch --show-current; git rev-list --count HEAD
 cat CLAUDE.md ~/.agents/skills/release/SKILL.md

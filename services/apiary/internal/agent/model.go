@@ -170,7 +170,7 @@ func (t retryingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		if time.Now().After(deadline) || !lifecycle.Sleep(ctx, time.Second) {
 			t.proxy.fail(fmt.Errorf("the model's server cannot be reached (%.100s); my owner must check it and %s",
-				cause, t.model.urlVariable))
+				cause.Error(), t.model.urlVariable))
 			return nil, err
 		}
 	}

@@ -10,10 +10,10 @@ import (
 // maxScriptBytes limits the output that is kept of one script.
 const maxScriptBytes = 1 << 10
 
-// exitStatus is the error of a script that has failed.
-type exitStatus string
+// exitError is the error of a script that has failed.
+type exitError string
 
-func (s exitStatus) Error() string { return string(s) }
+func (s exitError) Error() string { return string(s) }
 
 // runScript runs one of the harness's shell scripts in dir, while the program is not running. The program can have
 // changed the script's tools, so the output is only the agent's word. It is masked, and safe to show in Markdown.
@@ -37,7 +37,7 @@ func (c *container) runScript(
 	}
 	status, err := c.Wait(waitCtx) // the files must not change while they are saved
 	if err == nil && status != "exit status 0" {
-		err = cmp.Or[error](context.Cause(ctx), exitStatus(status))
+		err = cmp.Or[error](context.Cause(ctx), exitError(status))
 	}
 	text := c.proxy.host.secrets.applyToPartial(strings.Map(printable, string(output)))
 	return strings.TrimSpace(strings.ReplaceAll(text, "`", "'")), err
