@@ -1470,6 +1470,22 @@ paths:
           content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
+  /api/turns/{turn}/remote:
+    post:
+      operationId: UseRemote
+      tags: [turn]
+      summary: Asks whether a turn may fetch or push a repository on a Git host, which the harness has granted to the turn's channel
+      description: 'The rules are those for the channel''s own repositories. Once the turn may fetch, it ends if it loses that right, so the harness need not ask again. It must ask before each push, which the relay audits. Caller: member. Maximum body: 4 KiB.'
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: [agent]}]
+      parameters: [{name: turn, in: path, required: true, schema: {type: string}}]
+      requestBody:
+        content: {application/json: {schema: {$ref: '#/components/schemas/RemoteUse'}}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
   /api/turns/{turn}/stop:
     post:
       operationId: StopTurn
@@ -2968,7 +2984,7 @@ components:
         fingerprints:
           items: {type: string}
           type: array
-          description: fingerprints has 32 hex digits for each of channels, in the same order. Unlike a channel's name and ID, its fingerprint never passes to another channel, so a harness grants repositories by it.
+          description: 'fingerprints has 32 hex digits for each of channels, in the same order. Unlike a channel''s name and ID, its fingerprint never passes to another channel, so a harness grants repositories by it. The last 16 digits change when the channel widens: it becomes open or stops requiring an invitation, or it is open and its community opens.'
         waiting:
           type: integer
           description: waiting is the number of turns that have not started.
@@ -3002,6 +3018,9 @@ components:
         asks:
           type: boolean
           description: asks is true if the program's own tools need the owner's approval.
+        max_turns:
+          type: integer
+          description: max_turns is the number of turns that the harness works on at once. If others than the owner may prompt the agent, one asker gets all but one of them.
       type: object
       description: AgentHost is what a harness reports about itself. The relay cannot verify it.
     AgentList:
@@ -3862,7 +3881,7 @@ components:
         warnings:
           items: {type: string}
           type: array
-          description: 'warnings are short phrases, such as "Now executable", for what a reader of patch could miss: modes, links, submodules, invisible characters, a guessed encoding, and a patch that is not shown.'
+          description: 'warnings are short phrases, such as "Now executable", for what a reader of patch could miss: modes, links, submodules, invisible or look-alike characters, a guessed encoding, and a patch that is not shown.'
         old_mode:
           type: string
           description: old_mode and new_mode are Git's file modes, such as 100644. old_mode is empty for an added file, and new_mode for a deleted one.
@@ -4284,7 +4303,7 @@ components:
           description: branch is the short name of the branch to merge. The merge does not delete it.
         review:
           type: string
-          description: review is the value from the Diff of branch and base that the caller has read. base may have moved since, if the merge still changes the same files in the same way.
+          description: review is the value from the Diff of branch and base that the caller has read. base may have moved since, if the merge still adds the same commits, and changes the same files in the same way.
         base:
           type: string
           description: base is the short name of the branch to merge into. The default is the default branch.
@@ -4782,6 +4801,30 @@ components:
       type: object
       required: [host, status]
       description: Released is the result of releasing a hostname.
+    RemotePush:
+      properties:
+        repository:
+          type: string
+          description: repository is a URL, and branch is a short name.
+        branch: {type: string}
+        commit:
+          type: string
+          description: commit is the branch's new commit, in hex.
+        accepted:
+          type: boolean
+          description: accepted is false before the push is sent. It is true in a second request, if the host has accepted the push.
+      type: object
+      required: [repository, branch, commit]
+      description: RemotePush describes a push to a Git host, as the harness has read it.
+    RemoteUse:
+      properties:
+        fingerprint: {type: string, description: fingerprint is the Turn's.}
+        push:
+          $ref: '#/components/schemas/RemotePush'
+          description: push is absent for a fetch.
+      type: object
+      required: [fingerprint]
+      description: RemoteUse describes a turn's use of a repository on a Git host.
     Removal:
       properties:
         removed:
@@ -5489,6 +5532,9 @@ components:
         fingerprint:
           type: string
           description: fingerprint identifies channel, as in Agent.Fingerprints. A direct message channel has none.
+        withheld_fingerprint:
+          type: string
+          description: withheld_fingerprint replaces fingerprint if channel has readers who may not clone its repositories, because they cannot join it. The turn must then get none from a Git host either.
         thread:
           type: string
           pattern: ^[0-9a-f]{64}$
@@ -5681,6 +5727,9 @@ components:
         output:
           type: string
           description: output is what a tool call printed or changed. Beyond 2 KiB, its middle is left out. The relay returns it only from GetTurnOutput.
+        by_harness:
+          type: boolean
+          description: by_harness is true for what the harness itself has seen, such as a push or a refusal. The agent's program chooses the text of all other steps.
       type: object
       required: [title, status]
       description: TurnStep is an entry of an agent's plan, or a tool call.

@@ -27,6 +27,8 @@ type Config struct {
 	Relay sdk.Config
 	// Command is "claude", "codex", "gemini" or "opencode", or another program and its arguments.
 	Command []string
+	// Model is the name of the model for a known program. If it is empty, the program chooses.
+	Model string
 	// Apiary is the absolute path of the apiary program, which is the helper if Sandbox is "none".
 	Apiary string
 	// Environ is the harness's environment, with the model's key and the Git hosts' tokens.
@@ -48,8 +50,12 @@ type Config struct {
 	AllowHosts []string
 	// Repositories lists those on the team's Git hosts, as URL=FINGERPRINT for each channel whose turns may use one.
 	Repositories []string
+	// BranchPrefix, unless it is empty, replaces "agent/" in the names of the branches in Repositories.
+	BranchPrefix string
 	// AllowProviderTools lets a request to the model name the provider's own tools, and URLs for it to fetch.
 	AllowProviderTools bool
+	// AllowModelFields names further fields that a request to the model can have at its top level.
+	AllowModelFields []string
 	// Env and Secrets list further variables for the program, as NAME=VALUE, or as NAME for the harness's value.
 	Env, Secrets []string
 	// SecretFiles are absolute paths in the owner's home directory. Each thread's home directory gets a copy.
@@ -61,9 +67,9 @@ type Config struct {
 	Keep time.Duration
 	// MaxThreadBytes limits one thread's files, and MaxBytes all of them.
 	MaxThreadBytes, MaxBytes int64
-	// MaxTurns is the maximum number of concurrent turns, apart from those that wait for an approval.
+	// MaxTurns is the maximum number of containers.
 	MaxTurns int
-	// TurnTimeout limits one turn, apart from its waits for approvals.
+	// TurnTimeout limits one turn's work. It also limits each wait for an approval during which it keeps its container.
 	TurnTimeout time.Duration
 	// Stderr receives the program's standard error. It must be safe for concurrent use.
 	Stderr io.Writer
@@ -84,19 +90,19 @@ const sweepInterval = time.Minute
 
 type runner struct {
 	*host
-	relay *sdk.Client
-	slots chan struct{}
+	slots *slots
 }
 
 // Run works on turns until ctx is done, and then returns nil. It fails if the program does not start or
 // the relay rejects the credential.
 func Run(ctx context.Context, cfg Config) error {
-	r := &runner{relay: sdk.New(cfg.Relay), slots: make(chan struct{}, cfg.MaxTurns)}
-	defer r.relay.Close()
-	r.relay.OnRetry = func(err error, _ time.Duration) {
+	r := &runner{slots: newSlots(cfg.MaxTurns)}
+	relay := sdk.New(cfg.Relay)
+	defer relay.Close()
+	relay.OnRetry = func(err error, _ time.Duration) {
 		r.Log.WarnContext(ctx, "relay request failed, retrying", slog.Any("error", err))
 	}
-	err := r.serve(ctx, cfg)
+	err := r.serve(ctx, cfg, relay)
 	select {
 	case <-ctx.Done():
 		return nil
@@ -105,10 +111,11 @@ func Run(ctx context.Context, cfg Config) error {
 	}
 }
 
-func (r *runner) serve(ctx context.Context, cfg Config) (err error) {
-	if r.host, err = newHost(cfg, r.relay.HTTP().Unauthenticated().Transport); err != nil {
+func (r *runner) serve(ctx context.Context, cfg Config, relay *sdk.Client) (err error) {
+	if r.host, err = newHost(cfg, relay.HTTP().Unauthenticated().Transport); err != nil {
 		return fmt.Errorf("start agent: %w", err)
 	}
+	r.relay = relay
 	if err := r.selfTest(ctx); err != nil { // it can quote the program
 		return fmt.Errorf("start agent: %s", r.secrets.apply(err.Error()))
 	}
@@ -122,16 +129,15 @@ func (r *runner) serve(ctx context.Context, cfg Config) (err error) {
 	defer cancel()
 	turns.Go(func() { r.sweep(ctx) })
 	for {
-		select {
-		case r.slots <- struct{}{}:
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := r.slots.awaitRoom(ctx); err != nil {
+			return err
 		}
 		claim, err := r.nextTurn(ctx)
 		if err != nil {
 			return err
 		}
-		turns.Go(func() { r.answer(ctx, claim) })
+		first := r.slots.request(claim.Turn.Asker, true)
+		turns.Go(func() { r.answer(ctx, claim, first) })
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"log/slog"
-	"maps"
 	"net"
 	"net/http"
 	"net/url"
@@ -14,8 +13,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/engine"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
 )
@@ -24,7 +25,7 @@ import (
 // owner names more. In a container, it gets the image's instead.
 var inheritedVariables = []string{"PATH", "LANG", "LC_ALL", "TZ", "USER", "LOGNAME", "SHELL", "TMPDIR"}
 
-// host is what all turns share. It does not change after selfTest.
+// host has the state that all turns share. Only its last two fields change after selfTest.
 type host struct {
 	Config
 	program program
@@ -40,6 +41,8 @@ type host struct {
 	trust   trust
 	remotes []remote
 
+	// relay has the runner credential.
+	relay               *sdk.Client
 	relayURL            *url.URL
 	toRelay, toInternet http.RoundTripper
 	// proxyFor returns the owner's proxy for a URL, or nil.
@@ -48,11 +51,19 @@ type host struct {
 	engine  engine.Engine
 	status  api.AgentHost
 	metrics metrics
+	// turnID is set in a turn's own copy, which also has its own Log.
+	turnID string
+
+	// cloneLevels has an index into cloneOptions for the URL of each repository that is too large for the first.
+	cloneLevels *sync.Map
+	warnOnce    *sync.Once
 }
 
 // newHost checks the configuration. The result has no engine until selfTest has run.
 func newHost(cfg Config, toRelay http.RoundTripper) (h *host, err error) {
 	h = &host{Config: cfg, program: findProgram(cfg.Command), store: store(cfg.Data), toRelay: toRelay}
+	h.cloneLevels = new(sync.Map)
+	h.warnOnce = new(sync.Once)
 	if h.relayURL, err = url.Parse(cfg.Relay.URL); err != nil {
 		return nil, err
 	}
@@ -68,8 +79,11 @@ func newHost(cfg Config, toRelay http.RoundTripper) (h *host, err error) {
 	if err := h.readLogins(); err != nil {
 		return nil, err
 	}
-	if h.trust, err = readTrust(h.outer); err != nil {
+	if h.trust, err = helper.ReadAuthorities(h.outer); err != nil {
 		return nil, err
+	}
+	if cfg.BranchPrefix != "" && !branchPrefix.MatchString(cfg.BranchPrefix) {
+		return nil, fmt.Errorf("--branch-prefix %q must be like feature/ or feature/bot-", cfg.BranchPrefix)
 	}
 	if h.remotes, err = parseRemotes(cfg.Repositories, h.outer); err != nil {
 		return nil, err
@@ -77,8 +91,10 @@ func newHost(cfg Config, toRelay http.RoundTripper) (h *host, err error) {
 	h.Log = slog.New(maskedLog{next: cfg.Log.Handler(), secrets: h.secrets})
 	h.proxyFor = ownersProxy(h.outer)
 	h.toInternet = h.newTransport()
-	h.models, err = findModels(h.program, h.outer, cfg.hasSecrets())
-	return h, err
+	if h.models, err = findModels(h.program, h.outer, cfg.hasSecrets()); err != nil {
+		return nil, err
+	}
+	return h, h.checkModelName()
 }
 
 func (h *host) readVariables() error {
@@ -142,6 +158,7 @@ func (h *host) selfTest(ctx context.Context) error {
 	}
 	h.status.Sandboxed = h.engine.Isolation() != nil
 	h.status.Asks = h.asks(h.status.Sandboxed)
+	h.status.MaxTurns = h.MaxTurns
 	noTurn := func(context.Context) error { return errNoTurn }
 	c, err := h.startContainer(ctx, t, newProxy(h, &api.Turn{}, &work{}, func(error) {}, noTurn))
 	if err != nil {
@@ -187,25 +204,6 @@ func (h *host) newEngine(ctx context.Context) (engine.Engine, error) {
 
 // isCredential reports whether the harness uses a variable on the program's behalf.
 func isCredential(name string) bool {
-	isKey := func(p provider) bool { return p.keyVariable == name }
+	isKey := func(p provider) bool { return p.isCredential(name) }
 	return name == "APIARY_TOKEN" || strings.HasPrefix(name, gitVariablePrefix) || slices.ContainsFunc(allProviders, isKey)
-}
-
-// configure writes the program's settings to the container, and returns its variables.
-func (h *host) configure(ctx context.Context, c *container, claim api.TurnClaim) (map[string]string, error) {
-	l := &launch{
-		asks: h.status.Asks, allowsProviderTools: h.AllowProviderTools,
-		env: map[string]string{"HOME": c.path(helper.HomeDir)}, files: maps.Clone(h.logins),
-	}
-	h.trust.configure(l, c)
-	h.configureGit(l, c, claim)
-	h.configureModels(l, c)
-	h.program.configure(l)
-	maps.Copy(l.env, h.passed)
-	for name, content := range l.files {
-		if err := c.Write(ctx, name, []byte(content)); err != nil {
-			return nil, err
-		}
-	}
-	return l.env, nil
 }

@@ -60,9 +60,10 @@ func (h *host) describeHosts() string {
 		return ""
 	}
 	var hosts []string
+	local := helper.LocalAddresses(h.allowed)
 	for _, address := range h.allowed {
-		if name, port, _ := net.SplitHostPort(address); helper.IsAddress(name) {
-			address += " (as 127.0.0.1:" + port + ")"
+		if name, _, _ := net.SplitHostPort(address); helper.IsAddress(name) && local[address].String() != address {
+			address += " (as " + local[address].String() + ")"
 		}
 		hosts = append(hosts, address)
 	}
@@ -82,7 +83,9 @@ func (h *host) newTransport() *http.Transport {
 	if err != nil {
 		roots = x509.NewCertPool()
 	}
-	roots.AppendCertsFromPEM(h.trust.pem)
+	for _, certificate := range h.trust.certificates() {
+		roots.AddCert(certificate)
+	}
 	return &http.Transport{
 		Proxy:           func(r *http.Request) (*url.URL, error) { return h.proxyFor(r.URL) },
 		DialContext:     (&net.Dialer{Timeout: dialTimeout}).DialContext,
@@ -119,7 +122,8 @@ func (p *proxy) serveTunnel(w http.ResponseWriter, r *http.Request) {
 func (p *proxy) refuseHost(ctx context.Context, name string) {
 	name = fmt.Sprintf("%.100s", p.host.secrets.apply(name))
 	p.host.metrics.refusals.Add(ctx, 1)
-	if p.work.block(fmt.Sprintf("Blocked a connection to %q. The agent's owner can allow it with --allow-host.", name)) {
+	title := fmt.Sprintf("Blocked a connection to %q. The agent's owner can allow it with --allow-host.", name)
+	if p.work.report(aboutHosts, title) {
 		p.host.Log.InfoContext(ctx, "host refused", slog.String("host", name))
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/subtle"
+	"fmt"
 	"io"
 	"log/slog"
 	"maps"
@@ -12,6 +13,7 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"net/url"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,6 +23,8 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/platform/limit"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
 )
 
@@ -31,6 +35,11 @@ const (
 	maxHeaderBytes = 64 << 10
 	// idleTimeout frees the connections that a program keeps for reuse.
 	idleTimeout = 10 * time.Minute
+
+	// These limit the requests for which the proxy adds a credential, and so may hold a body. The others wait.
+	maxRequests       = 16
+	requestsPerSecond = 10
+	requestBurst      = 300
 )
 
 // proxy is one turn's only way out of its container. It adds the turn's credential to requests for the relay,
@@ -49,7 +58,10 @@ type proxy struct {
 	// hasTools is set once the relay's MCP server has answered the program.
 	hasTools   atomic.Bool
 	modelCalls *semaphore.Weighted
-	// ctx ends with the turn. close ends it, and waits for the calls of the model. serve sets both.
+	reading    sync.Mutex
+	requests   *semaphore.Weighted
+	rate       *limit.Bucket
+	// ctx ends with the turn. close ends it, and waits for the requests. serve sets both.
 	ctx   context.Context
 	close func()
 }
@@ -57,7 +69,8 @@ type proxy struct {
 func newProxy(h *host, turn *api.Turn, w *work, fail func(error), checkBudget func(context.Context) error) *proxy {
 	return &proxy{
 		host: h, secret: api.TokenPrefix + rand.Text(), turn: turn, work: w, fail: fail, checkBudget: checkBudget,
-		modelCalls: semaphore.NewWeighted(maxModelCalls),
+		modelCalls: semaphore.NewWeighted(maxModelCalls), requests: semaphore.NewWeighted(maxRequests),
+		rate: limit.NewBucket(requestsPerSecond, requestBurst),
 	}
 }
 
@@ -73,13 +86,16 @@ func (p *proxy) serve(ctx context.Context, listener net.Listener) {
 	p.close = sync.OnceFunc(func() {
 		cancel()
 		_ = server.Close() // nothing is left to flush
-		_ = p.modelCalls.Acquire(context.WithoutCancel(ctx), maxModelCalls)
+		_ = p.requests.Acquire(context.WithoutCancel(ctx), maxRequests)
 	})
 	go func() { _ = server.Serve(netutil.LimitListener(listener, maxConnections)) }()
 }
 
 func (p *proxy) routes() http.HandlerFunc {
 	mux := http.NewServeMux()
+	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+		p.refuse(w, r, http.StatusNotFound, "the harness does not serve this request")
+	})
 	mux.Handle(api.CallMCP.Path(), p.authorize(http.HandlerFunc(p.serveMCP)))
 	for _, server := range p.gitHosts() {
 		mux.Handle(server.path, p.authorize(server.handler))
@@ -92,18 +108,37 @@ func (p *proxy) routes() http.HandlerFunc {
 		case r.Method == http.MethodConnect:
 			p.authorize(http.HandlerFunc(p.serveTunnel)).ServeHTTP(w, r)
 		case r.URL.RawPath != "": // the server behind could read an escaped dot or slash as another route
-			http.Error(w, "the path has unnecessary escapes", http.StatusBadRequest)
+			p.refuse(w, r, http.StatusBadRequest, "the path has unnecessary escapes")
 		default:
-			mux.ServeHTTP(w, r)
+			p.throttle(w, r, mux)
 		}
 	}
+}
+
+// throttle keeps a turn from using up the harness's memory, or the rate limits that the owner's credentials have.
+func (p *proxy) throttle(w http.ResponseWriter, r *http.Request, next http.Handler) {
+	if p.requests.Acquire(r.Context(), 1) != nil {
+		panic(http.ErrAbortHandler)
+	}
+	defer p.requests.Release(1)
+	if wait := p.rate.Spend(1, time.Now()); wait > 0 && !lifecycle.Sleep(r.Context(), wait) {
+		panic(http.ErrAbortHandler)
+	}
+	next.ServeHTTP(w, r)
+}
+
+// refuse logs a request that the proxy does not serve. It adds no step, because programs probe for optional routes.
+func (p *proxy) refuse(w http.ResponseWriter, r *http.Request, status int, reason string) {
+	p.host.Log.InfoContext(r.Context(), "request refused", slog.String("reason", reason),
+		slog.String("request", fmt.Sprintf("%.200s", p.host.secrets.apply(r.Method+" "+r.RequestURI))))
+	http.Error(w, reason, status)
 }
 
 func (p *proxy) authorize(next http.Handler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if !hasHeader(r, "Authorization", "Bearer "+p.secret) {
 			// Status 401 would make an MCP client start an OAuth flow.
-			http.Error(w, "no turn is running for this caller", http.StatusForbidden)
+			p.refuse(w, r, http.StatusForbidden, "no turn is running for this caller")
 			return
 		}
 		next.ServeHTTP(w, r)
@@ -138,10 +173,26 @@ func (p *proxy) toRelay() *httputil.ReverseProxy {
 	return p.forward(p.host.relayURL, p.host.toRelay, http.Header{"Authorization": {"Bearer " + p.turn.Token}})
 }
 
+// serveRelaysGit reports the requests that the relay refuses. Git prints a refused ref itself, with status 200.
+func (p *proxy) serveRelaysGit(w http.ResponseWriter, r *http.Request) {
+	relay := p.toRelay()
+	relay.ModifyResponse = func(response *http.Response) error {
+		status := response.StatusCode
+		if status != http.StatusForbidden && status != http.StatusNotFound {
+			return nil
+		}
+		_, name, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/git/"), "/")
+		p.reportGitError(r.Context(),
+			refusal(fmt.Sprintf("The relay refused a Git request for %.100q.", p.host.secrets.apply(name))))
+		return nil
+	}
+	relay.ServeHTTP(w, r)
+}
+
 func (p *proxy) serveMCP(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, int64(api.CallMCP.MaxBody)))
 	if err != nil {
-		http.Error(w, err.Error(), http.StatusRequestEntityTooLarge)
+		p.refuse(w, r, http.StatusRequestEntityTooLarge, err.Error())
 		return
 	}
 	setBody(r, []byte(p.host.secrets.apply(string(body))))

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/apiary-relay/apiary/pkg/api"
 )
 
 // This file checks a push to a remote, and reads the host's report. See gitprotocol-pack(5).
@@ -30,6 +32,8 @@ const (
 	// maxCommandBytes limits what precedes the pack. It has room for the boundary of a shallow clone.
 	maxCommandBytes = 256 << 10
 	maxReportBytes  = 1 << 20
+	// maxPushes limits a turn's pushes, because each can run the team's CI.
+	maxPushes = 50
 )
 
 var (
@@ -88,7 +92,8 @@ func readUpdate(r io.Reader, branch string) (u update, err error) {
 		return u, errMalformed
 	}
 	if command[3] != ref || u.commit == zeroID || next != "" {
-		return u, refusal("Blocked a push. This thread can only create or move the branch " + branch + ".")
+		return u, refusal(fmt.Sprintf("Blocked a push. This thread can only create or move the branch %s, not %.80s.",
+			branch, describeOther(command[3], ref, u.commit)))
 	}
 	requested := strings.Fields(command[4])
 	if slices.Contains(requested, "push-options") {
@@ -106,6 +111,17 @@ func readUpdate(r io.Reader, branch string) (u update, err error) {
 	encoded.WriteString(packet(command[1] + " " + u.commit + " " + ref + "\x00 " + capabilities))
 	u.encoded = encoded.String() + flushPacket + packSignature
 	return u, nil
+}
+
+// describeOther says what a refused push would have done, given its first command.
+func describeOther(ref, allowed, commit string) string {
+	switch {
+	case ref != allowed:
+		return "change " + ref
+	case commit == zeroID:
+		return "delete it"
+	}
+	return "change several refs"
 }
 
 // readReport reports whether the host has set branch, and returns its messages for the user.
@@ -139,9 +155,10 @@ func (p *proxy) push(w http.ResponseWriter, r *http.Request, target remote) erro
 	if len(r.Header.Values("Content-Encoding")) > 0 {
 		return errMalformed
 	}
+	branch := p.host.remoteBranch(p.turn)
 	body := http.MaxBytesReader(w, r.Body, p.host.MaxThreadBytes)
 	commands := &io.LimitedReader{R: body, N: maxCommandBytes}
-	u, err := readUpdate(commands, p.turn.Branch)
+	u, err := readUpdate(commands, branch)
 	if errors.Is(err, errProbe) {
 		w.Header().Set("Content-Type", resultType(receivePack))
 		return nil
@@ -149,12 +166,19 @@ func (p *proxy) push(w http.ResponseWriter, r *http.Request, target remote) erro
 	if err != nil {
 		return err
 	}
+	if !p.work.countPush() {
+		return refusal(fmt.Sprintf("Blocked a push. A turn can push %d times.", maxPushes))
+	}
 	// The push outlasts a program that hangs up, or it could run the team's CI and leave no trace in the thread.
 	ctx, cancel := context.WithCancel(context.WithoutCancel(r.Context()))
 	defer cancel()
 	defer context.AfterFunc(p.ctx, cancel)() //nolint:contextcheck // the turn outlasts the request
-	p.host.Log.InfoContext(ctx, "pushing to a Git host", slog.String("turn", p.turn.ID), slog.Any("asker", p.turn.Asker),
-		slog.String("repository", target.url()), slog.String("branch", p.turn.Branch), slog.String("commit", u.commit))
+	record := api.RemotePush{Repository: target.url(), Branch: branch, Commit: u.commit}
+	if err := p.authorizePush(ctx, record); err != nil {
+		return err
+	}
+	p.host.Log.InfoContext(ctx, "pushing to a Git host", slog.Any("asker", p.turn.Asker),
+		slog.String("repository", target.url()), slog.String("branch", branch), slog.String("commit", u.commit))
 	request := target.request(ctx, http.MethodPost, receivePack)
 	request.Body = io.NopCloser(io.MultiReader(strings.NewReader(u.encoded), body))
 	if r.ContentLength > 0 { // not every server accepts a body of unknown length
@@ -167,14 +191,15 @@ func (p *proxy) push(w http.ResponseWriter, r *http.Request, target remote) erro
 	}
 	defer response.Body.Close()
 	report, _ := io.ReadAll(io.LimitReader(response.Body, maxReportBytes)) // Git notices a report that is cut short
-	isAccepted, messages := u.readReport(report, p.turn.Branch)
+	isAccepted, messages := u.readReport(report, branch)
 	if !isAccepted {
 		p.work.block(target.host + target.path + " did not confirm a push.")
 	} else {
 		p.work.addChange(change{
-			repository: target.host + target.path, branch: p.turn.Branch, commit: u.commit,
-			link: target.pullRequestURL(p.turn.Branch, messages),
+			repository: target.host + target.path, branch: branch, commit: u.commit,
+			link: target.pullRequestURL(branch, messages),
 		})
+		p.auditPush(ctx, record)
 	}
 	w.Header().Set("Content-Type", resultType(receivePack))
 	_, _ = w.Write(report) // the program may have hung up

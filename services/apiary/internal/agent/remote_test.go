@@ -129,7 +129,7 @@ git -c protocol.version=0 fetch -q origin $AGENT_BRANCH; git rev-parse FETCH_HEA
 	require.Contains(t, reply, "Open a pull request: https://example.com/acme/shop/compare/"+testBranch+"\n")
 	require.Regexp(t, "(?s)```\nFix the delay\n README +\\| +2 \\+-\n large .*2 files changed.*```$", reply)
 	require.Equal(t, []api.TurnStep{
-		{Title: "Pushed " + testBranch + " to example.com/acme/shop", Status: api.StepCompleted},
+		{Title: "Pushed " + testBranch + " to example.com/acme/shop", Status: api.StepCompleted, ByHarness: true},
 	}, w.snapshot().Tools)
 }
 
@@ -157,7 +157,7 @@ export -p; git config --list; GIT_TRACE_REDACT=0 GIT_TRACE_CURL=1 git fetch`)
 	require.Equal(t, 5, strings.Count(output, "remote: Blocked a push. This thread can only"), output)
 	require.Contains(t, output, "remote: Blocked a push with options.")
 	require.Contains(t, output, "remote: Blocked the repository example.com/acme/payroll.")
-	require.Len(t, w.snapshot().Tools, 4)
+	require.Len(t, w.snapshot().Tools, 8)
 	require.NotContains(t, output, testGitToken)
 	require.NotContains(t, output, base64.StdEncoding.EncodeToString([]byte(defaultGitUser+":"+testGitToken)))
 }
@@ -284,7 +284,8 @@ func TestRemote_BelongsOnlyToTheThreadsOwnChannel(t *testing.T) {
 	t.Parallel()
 	h, err := newHost(startGitHost(t, http.NotFound), nil)
 	require.NoError(t, err)
-	require.Equal(t, []string{"remote https://example.com/acme/payroll"}, h.sources(&api.Turn{Fingerprint: otherChannel}))
+	require.Equal(t, []string{"remote https://example.com/acme/payroll", "machine"},
+		h.sources(&api.Turn{Fingerprint: otherChannel}))
 	require.Empty(t, h.remotesOf(&api.Turn{Channel: testChannel, Channels: []string{testChannel}}))
 	require.Empty(t, h.secrets, "a mask would confirm guesses at the token")
 }
@@ -298,7 +299,7 @@ func TestParseRemotes_AcceptsOnlyAPlainURLAndAFingerprint(t *testing.T) {
 		{host: "git.example:8443", path: "/a/.b/c.js", channel: testChannel, user: "bot", token: "token"},
 	}, remotes)
 	for _, entry := range []string{
-		"https://git.example/a", "https://git.example/a=general", "http://git.example/a=" + testChannel,
+		"https://git.example/a", "https://git.example/a=general", "https://git.example/a%2Fb=" + testChannel,
 		"https://me:password@git.example/a=" + testChannel, "https://git.example=" + testChannel,
 		"https://git.example/a/../b=" + testChannel, "git@git.example:a=" + testChannel,
 	} {

@@ -1576,6 +1576,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/turns/{turn}/remote": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Asks whether a turn may fetch or push a repository on a Git host, which the harness has granted to the turn's channel
+         * @description The rules are those for the channel's own repositories. Once the turn may fetch, it ends if it loses that right, so the harness need not ask again. It must ask before each push, which the relay audits. Caller: member. Maximum body: 4 KiB.
+         */
+        post: operations["UseRemote"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/turns/{turn}/stop": {
         parameters: {
             query?: never;
@@ -3202,7 +3222,7 @@ export interface components {
             host: components["schemas"]["AgentHost"];
             /** @description channels are the IDs of the agent's channels that the caller can see. */
             channels: string[];
-            /** @description fingerprints has 32 hex digits for each of channels, in the same order. Unlike a channel's name and ID, its fingerprint never passes to another channel, so a harness grants repositories by it. */
+            /** @description fingerprints has 32 hex digits for each of channels, in the same order. Unlike a channel's name and ID, its fingerprint never passes to another channel, so a harness grants repositories by it. The last 16 digits change when the channel widens: it becomes open or stops requiring an invitation, or it is open and its community opens. */
             fingerprints?: string[];
             /** @description waiting is the number of turns that have not started. */
             waiting: number;
@@ -3218,6 +3238,8 @@ export interface components {
             sandboxed?: boolean;
             /** @description asks is true if the program's own tools need the owner's approval. */
             asks?: boolean;
+            /** @description max_turns is the number of turns that the harness works on at once. If others than the owner may prompt the agent, one asker gets all but one of them. */
+            max_turns?: number;
         };
         /** @description AgentList lists agents. */
         AgentList: {
@@ -3808,7 +3830,7 @@ export interface components {
             old_path?: string;
             /** @description title is the path to show, such as "old → new" for a rename. */
             title: string;
-            /** @description warnings are short phrases, such as "Now executable", for what a reader of patch could miss: modes, links, submodules, invisible characters, a guessed encoding, and a patch that is not shown. */
+            /** @description warnings are short phrases, such as "Now executable", for what a reader of patch could miss: modes, links, submodules, invisible or look-alike characters, a guessed encoding, and a patch that is not shown. */
             warnings?: string[];
             /** @description old_mode and new_mode are Git's file modes, such as 100644. old_mode is empty for an added file, and new_mode for a deleted one. */
             old_mode?: string;
@@ -4114,7 +4136,7 @@ export interface components {
         MergeRequest: {
             /** @description branch is the short name of the branch to merge. The merge does not delete it. */
             branch: string;
-            /** @description review is the value from the Diff of branch and base that the caller has read. base may have moved since, if the merge still changes the same files in the same way. */
+            /** @description review is the value from the Diff of branch and base that the caller has read. base may have moved since, if the merge still adds the same commits, and changes the same files in the same way. */
             review: string;
             /** @description base is the short name of the branch to merge into. The default is the default branch. */
             base?: string;
@@ -4455,6 +4477,23 @@ export interface components {
             host: string;
             /** @description status is released, or free if the hostname was not reserved. */
             status: string;
+        };
+        /** @description RemotePush describes a push to a Git host, as the harness has read it. */
+        RemotePush: {
+            /** @description repository is a URL, and branch is a short name. */
+            repository: string;
+            branch: string;
+            /** @description commit is the branch's new commit, in hex. */
+            commit: string;
+            /** @description accepted is false before the push is sent. It is true in a second request, if the host has accepted the push. */
+            accepted?: boolean;
+        };
+        /** @description RemoteUse describes a turn's use of a repository on a Git host. */
+        RemoteUse: {
+            /** @description fingerprint is the Turn's. */
+            fingerprint: string;
+            /** @description push is absent for a fetch. */
+            push?: components["schemas"]["RemotePush"];
         };
         /** @description Removal is the result of removing a member. */
         Removal: {
@@ -4938,6 +4977,8 @@ export interface components {
             channel: string;
             /** @description fingerprint identifies channel, as in Agent.Fingerprints. A direct message channel has none. */
             fingerprint?: string;
+            /** @description withheld_fingerprint replaces fingerprint if channel has readers who may not clone its repositories, because they cannot join it. The turn must then get none from a Git host either. */
+            withheld_fingerprint?: string;
             /** @description thread is the id of the thread's root, which can be the prompt itself. */
             thread: string;
             /** @description prompt is the id of the message to answer. */
@@ -5062,6 +5103,8 @@ export interface components {
             status: string;
             /** @description output is what a tool call printed or changed. Beyond 2 KiB, its middle is left out. The relay returns it only from GetTurnOutput. */
             output?: string;
+            /** @description by_harness is true for what the harness itself has seen, such as a push or a refusal. The agent's program chooses the text of all other steps. */
+            by_harness?: boolean;
         };
         /** @description Unread describes the unread messages of a timeline. */
         Unread: {
@@ -5305,6 +5348,8 @@ export type RegisteredClient = components['schemas']['RegisteredClient'];
 export type ReindexProgress = components['schemas']['ReindexProgress'];
 export type ReindexStarted = components['schemas']['ReindexStarted'];
 export type Released = components['schemas']['Released'];
+export type RemotePush = components['schemas']['RemotePush'];
+export type RemoteUse = components['schemas']['RemoteUse'];
 export type Removal = components['schemas']['Removal'];
 export type Report = components['schemas']['Report'];
 export type Repository = components['schemas']['Repository'];
@@ -7607,6 +7652,33 @@ export interface operations {
             cookie?: never;
         };
         requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Empty"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    UseRemote: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                turn: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["RemoteUse"];
+            };
+        };
         responses: {
             /** @description OK */
             200: {
