@@ -176,7 +176,7 @@ func (p *proxy) toRelay() *httputil.ReverseProxy {
 // serveRelaysGit reports the requests that the relay refuses. Git prints a refused ref itself, with status 200.
 func (p *proxy) serveRelaysGit(w http.ResponseWriter, r *http.Request) {
 	relay := p.toRelay()
-	relay.ModifyResponse = func(response *http.Response) error {
+	relay.ModifyResponse = func(response *http.Response) error { //nolint:contextcheck // it uses the request's
 		status := response.StatusCode
 		if status != http.StatusForbidden && status != http.StatusNotFound {
 			return nil

@@ -114,7 +114,9 @@ func (c *Client) Write(ctx context.Context, name string, data []byte) error {
 
 // Start runs a program in dir, which it creates if necessary, and returns its standard input and output. env is added
 // to the image's variables. The program's standard error is the container's. An earlier program must have exited.
-func (c *Client) Start(ctx context.Context, dir string, command []string, env map[string]string) (*yamux.Stream, error) {
+func (c *Client) Start(
+	ctx context.Context, dir string, command []string, env map[string]string,
+) (*yamux.Stream, error) {
 	stream, _, err := c.call(ctx, request{Op: opStart, Name: dir, Command: command, Env: env}, nil, nil)
 	return stream, err
 }
