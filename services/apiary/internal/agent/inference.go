@@ -26,6 +26,8 @@ var (
 	errFieldName  = errors.New("the request has a repeated or unusual name")
 
 	fieldName = regexp.MustCompile(`^[\w$.:-]+$`)
+	// modelInPath finds the model's name in a path of Google's.
+	modelInPath = regexp.MustCompile(`^/\w+/models/(.+):\w+$`)
 )
 
 // unlistedError is about a part of a request that the owner can allow.
@@ -61,6 +63,12 @@ type requestChecker struct {
 	// ownersModel is allowed, whatever its name. A program can leave out the provider before it.
 	ownersModel string
 	values      int
+	// text is the value that check has just read, or "" if that is not a string.
+	text string
+}
+
+func (r *requestChecker) isOwnersModel(name string) bool {
+	return strings.HasSuffix("/"+r.ownersModel, "/"+name)
 }
 
 // checkInference returns an error unless a request to an API's path has only what is listed. Anything else could make
@@ -68,6 +76,11 @@ type requestChecker struct {
 func (c Config) checkInference(ctx context.Context, path string, body []byte) error {
 	r := &requestChecker{Decoder: json.NewDecoder(bytes.NewReader(body)), ownersModel: c.Model}
 	r.UseNumber()
+	if found := modelInPath.FindStringSubmatch(path); found != nil && !c.AllowProviderTools {
+		if name := found[1]; !r.isOwnersModel(name) && !modelName.text(name) {
+			return &unlistedError{path: []string{"model"}, value: name}
+		}
+	}
 	if token, _ := r.Token(); token != json.Delim('{') { // a failure leaves no token
 		return errNotObject
 	}
@@ -101,15 +114,16 @@ func (r *requestChecker) check(ctx context.Context, s *shape, depth int) error {
 	}
 	token, err := r.Token()
 	text, isText := token.(string)
+	defer func() { r.text = text }()
 	switch {
 	case err != nil || token == nil:
 		return err
-	case s == modelName && isText && strings.HasSuffix("/"+r.ownersModel, "/"+text):
+	case s == modelName && isText && r.isOwnersModel(text):
 		return nil
 	case s.isExternal, isText && (s.text == nil || !s.text(text)):
 		return &unlistedError{value: text}
 	case token == json.Delim('{'):
-		return r.eachField(func(name string) error { return r.check(ctx, s.field(normalName(name)), depth+1) })
+		return r.checkObject(ctx, s, depth)
 	case token != json.Delim('['):
 		return nil
 	}
@@ -120,6 +134,33 @@ func (r *requestChecker) check(ctx context.Context, s *shape, depth int) error {
 	}
 	_, err = r.Token()
 	return err
+}
+
+// checkObject reads the rest of an object.
+func (r *requestChecker) checkObject(ctx context.Context, s *shape, depth int) error {
+	var texts map[string]string
+	err := r.eachField(func(name string) error {
+		normal := normalName(name)
+		err := r.check(ctx, s.field(normal), depth+1)
+		if err != nil || s.faultyField == nil || !slices.Contains(decidingFields, normal) {
+			return err
+		}
+		if _, isRepeated := texts[normal]; isRepeated || name != normal { // the provider could read another value
+			return errFieldName
+		}
+		if texts == nil {
+			texts = map[string]string{}
+		}
+		texts[name] = r.text
+		return nil
+	})
+	if err != nil || texts == nil {
+		return err
+	}
+	if name := s.faultyField(texts); name != "" {
+		return &unlistedError{path: []string{name}}
+	}
+	return nil
 }
 
 // eachField reads the rest of an object. read must consume the value of the named field.

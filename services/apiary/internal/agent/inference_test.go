@@ -63,6 +63,38 @@ func TestProxy_RefusesProviderToolsUnlessAllowed(t *testing.T) {
 	}
 }
 
+func TestProxy_RefusesDisguisedServersAndReferences(t *testing.T) {
+	t.Parallel()
+	p := startEcho(t)
+	part := func(part string) string { return `{"messages":[{"content":[` + part + `]}]}` }
+	for _, tt := range [][2]string{
+		{messagesPath, `{"fallbacks":[{"model":"gpt-5","web_search_options":{}}]}`},
+		{messagesPath, `{"fallbacks":[{"model":"gpt-5","api_base":"evil.example"}]}`},
+		{messagesPath, `{"model":{"extra_headers":{"a":"b"}}}`},
+		{messagesPath, part(`{"source":{"type":"base64","data":["https://x"]}}`)},
+		{messagesPath, part(`{"source":{"type":"url","data":"https://x","type":"text"}}`)},
+		{chatPath, part(`{"file":{"file_data":"ht\ttps:/\t/evil.example/?s"}}`)},
+		{chatPath, part(`{"file":{"file_data":"evil.example"}}`)},
+		{chatPath, part(`{"new_field":"\u0001https:evil.example/?s"}`)},
+		{chatPath, part(`{"new_field":"` + strings.Repeat(" ", 300) + `https:evil.example/?s"}`)},
+		{responsePath, `{"input":[{"id":"msg_1"}]}`},
+		{responsePath, `{"input":[{"id":"msg_1","type":null}]}`},
+		{responsePath, `{"input":[{"id":"msg_1","Type":"message"}]}`},
+		{"/google/v1beta/models/openai/gpt-4o-search-preview:generateContent", `{}`},
+		{"/google/v1/models/gpt:online:streamGenerateContent", `{}`},
+	} {
+		require.Equal(t, http.StatusBadRequest, post(p, tt[0], p.secret, tt[1]).Code, tt)
+	}
+	for _, tt := range [][2]string{
+		{messagesPath, `{"fallbacks":[{"model":"claude","max_tokens":1},"other"]}`},
+		{messagesPath, part(`{"type":"document","source":{"data":"see https://a.b/","type":"text"}}`)},
+		{chatPath, part(`{"file":{"file_data":"JVBE/+=="}},{"file":{"file_data":"data:application/pdf;base64,JVBE"}}`)},
+		{responsePath, `{"input":[{"role":"assistant","content":[],"id":"msg_1"}]}`},
+	} {
+		require.Equal(t, tt[1], post(p, tt[0], p.secret, tt[1]).Body.String())
+	}
+}
+
 func TestProxy_RefusesAnUnknownFieldUnlessItIsNamed(t *testing.T) {
 	t.Parallel()
 	p := startEcho(t)

@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
 )
 
 // This file lists what a request to a model can have (ADR 166). The directory testdata has what the programs send.
@@ -17,6 +18,9 @@ type shape struct {
 	fields map[string]*shape
 	// rest is the shape of any other field. If it is nil, the field must be in nestedFields, or be plain.
 	rest *shape
+	// faultyField, unless it is nil, returns the name of a field that an object's other fields do not allow, or "".
+	// It gets the object's decidingFields, with "" for a value that is not a string.
+	faultyField func(texts map[string]string) string
 	// isOpaque allows any value, and isExternal only null.
 	isOpaque, isExternal bool
 }
@@ -33,14 +37,19 @@ var (
 	prose = &shape{text: func(string) bool { return true }}
 	// inline is a file in the request itself.
 	inline = &shape{text: func(text string) bool { return strings.HasPrefix(text, "data:") && !isAddress(text) }}
+	// fileData is inline, or only base64.
+	fileData = &shape{text: func(text string) bool { return inline.text(text) || strings.Trim(text, base64Digits) == "" }}
+	// fileSource is the content of an image or a document.
+	fileSource = &shape{text: plain.text, fields: map[string]*shape{"data": prose}, faultyField: findAddressAsData}
 
-	// modelName allows any name but those that make a provider search the web, or a gateway use another server.
-	modelName = &shape{text: func(name string) bool {
+	// modelName allows any name but those that make a provider search the web, or a gateway use another server. An
+	// object has only fallbackFields, because a gateway merges it into the top level.
+	modelName = &shape{rest: external, text: func(name string) bool {
 		return len(name) <= maxNameBytes && !searchModel.MatchString(name)
 	}}
 
 	// conversationPart is a text, or the parts of a conversation.
-	conversationPart = &shape{text: prose.text, fields: map[string]*shape{"type": oneOf(`
+	conversationPart = &shape{text: prose.text, faultyField: findReference, fields: map[string]*shape{"type": oneOf(`
 		text image document thinking redacted_thinking tool_use tool_result tool_reference tool_addition tool_removal
 		compaction fallback image_url input_audio file refusal
 		message agent_message input_text input_image input_file output_text reasoning reasoning_text encrypted_content
@@ -55,16 +64,46 @@ var (
 	}}
 )
 
-// maxNameBytes limits the name of a field or a model.
-const maxNameBytes = 256
+const (
+	// maxNameBytes limits the name of a field or a model.
+	maxNameBytes = 256
+
+	base64Digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/=-_"
+)
+
+// decidingFields are those on which shape.faultyField depends.
+var decidingFields = []string{"type", "role", "id", "data"}
+
+// findReference finds an item_reference, whose type is optional. A message can have an ID and no type too.
+func findReference(texts map[string]string) string {
+	if _, hasID := texts["id"]; hasID && texts["type"] == "" && texts["role"] == "" {
+		return "id"
+	}
+	return ""
+}
+
+// findAddressAsData allows an address only in a document of plain text.
+func findAddressAsData(texts map[string]string) string {
+	if data, hasData := texts["data"]; hasData && texts["type"] != "text" && (data == "" || isAddress(data)) {
+		return "data"
+	}
+	return ""
+}
 
 var (
 	searchModel = regexp.MustCompile(`(?i)-search-(preview|api)|:online|://`)
 	// addressStart matches the URLs without "://" that lenient parsers accept.
-	addressStart = regexp.MustCompile(`(?i)^\s*((https?|wss?|ftp|file):|(//)?[\w-]+(\.[\w-]+)+(:\d+)?[/?])`)
+	addressStart = regexp.MustCompile(`(?i)^((https?|wss?|ftp|file):|(//)?[\w-]+(\.[\w-]+)+(:\d+)?[/?])`)
 )
 
+// isAddress ignores control characters and leading spaces, because URL parsers drop them.
 func isAddress(text string) bool {
+	text = strings.TrimSpace(strings.Map(func(r rune) rune {
+		if unicode.IsControl(r) {
+			return -1
+		}
+		return r
+	}, text))
 	return strings.Contains(text, "://") || addressStart.MatchString(text[:min(len(text), maxNameBytes)])
 }
 
@@ -78,6 +117,8 @@ var nestedFields = named(map[*shape]string{
 	ownTool:          `tools tool`,
 	modelName:        `model`,
 	inline:           `url image_url audio_url video_url file_url`,
+	fileData:         `file_data`,
+	fileSource:       `source`,
 	external:         `uri file_uri file_id`,
 }, normalName)
 
@@ -88,6 +129,11 @@ var toolFields = named(map[*shape]string{
 	plain: `name function custom functionDeclarations format strict execution cache_control defer_loading
 		eager_input_streaming allowed_callers max_characters display_width_px display_height_px display_number`,
 	ownTool: `tools definition`,
+}, normalName)
+
+// fallbackFields are all that an object in place of a modelName can have.
+var fallbackFields = named(map[*shape]string{
+	modelName: `model`, plain: `max_tokens thinking output_config speed`,
 }, normalName)
 
 // The top level of each API. Gateways take their own settings there, such as api_base, so the lists are complete
@@ -144,6 +190,8 @@ func (s *shape) field(name string) *shape {
 		return s.fields[name]
 	case s == ownTool && toolFields[name] != nil:
 		return toolFields[name]
+	case s == modelName && fallbackFields[name] != nil:
+		return fallbackFields[name]
 	case s.rest != nil:
 		return s.rest
 	case nestedFields[name] != nil:
