@@ -8,12 +8,9 @@ import (
 	"path"
 	"regexp"
 	"strings"
-	"time"
 
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
 )
-
-const summaryTimeout = 20 * time.Second
 
 // summaryScript finds a clone that has the commit $1. It prints the subject, and the files that differ from the
 // default branch.
@@ -50,21 +47,16 @@ func (r remote) pullRequestURL(branch, messages string) string {
 
 // describeChanges returns Markdown for the end of a reply. The program must have exited.
 func (c *container) describeChanges(ctx context.Context, changes []change) string {
+	ctx, cancel := context.WithTimeout(ctx, afterTurnTimeout)
+	defer cancel()
 	var text strings.Builder
 	for _, pushed := range changes {
 		fmt.Fprintf(&text, "\n\nI pushed `%s` to `%s`. Open a pull request: %s",
 			pushed.branch, pushed.repository, pushed.link)
-		if summary := c.summarize(ctx, pushed.commit); summary != "" {
+		// The harness has no copy of the repository, so it asks the container. A part of the output will do.
+		if summary, _ := c.runScript(ctx, helper.WorkDir, c.env, summaryScript, pushed.commit); summary != "" {
 			fmt.Fprintf(&text, "\n\n```\n%s\n```", summary)
 		}
 	}
 	return text.String()
-}
-
-// summarize describes a commit, if it can. The harness has no copy of the repository, so it asks the container.
-func (c *container) summarize(ctx context.Context, commit string) string {
-	ctx, cancel := context.WithTimeout(ctx, summaryTimeout)
-	defer cancel()
-	summary, _ := c.runScript(ctx, helper.WorkDir, c.env, summaryScript, commit) // a part will do
-	return summary
 }

@@ -51,7 +51,9 @@ func (c *container) save(ctx context.Context, t *thread, limit int64) error {
 	files := func(archive io.Writer) error { return c.Save(ctx, helper.Files, archive, limit) }
 	err := t.saveFiles(files)
 	if errors.Is(err, helper.ErrTooLarge) {
-		names, _ := c.runScript(ctx, helper.WorkDir, c.env, cleanScript) // only the size shows that it worked
+		cleanCtx, cancel := context.WithTimeout(ctx, afterTurnTimeout)
+		names, _ := c.runScript(cleanCtx, helper.WorkDir, c.env, cleanScript) // only the size shows that it worked
+		cancel()
 		if err = t.saveFiles(files); err == nil {
 			c.deleted = append(c.deleted, fmt.Sprintf("This %s, so I deleted those that Git ignores: `%.300s`.",
 				exceeded, strings.Join(strings.Fields(names), " ")))

@@ -54,3 +54,13 @@ func TestSweep_DeletesEveryCacheBeforeAnyWork(t *testing.T) {
 	output, _ = runScript(t, h, "old", "true")
 	require.Empty(t, output)
 }
+
+func TestSave_StartsNoFileMonitorOfTheTurns(t *testing.T) {
+	t.Parallel()
+	f := startTeam(t, "echo large >.gitignore")
+	f.cfg.MaxThreadBytes = 4 << 20
+	h := f.start()
+	runInCheckout(t, h, "a", `head -c 5000000 /dev/zero >large; git config core.fsmonitor 'touch ~/ran; false'`)
+	output, _ := runInCheckout(t, h, "a", "test ! -e ~/ran; git config core.fsmonitor")
+	require.Contains(t, output, "touch")
+}

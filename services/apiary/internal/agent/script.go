@@ -5,10 +5,18 @@ import (
 	"context"
 	"io"
 	"strings"
+	"time"
 )
 
-// maxScriptBytes limits the output that is kept of one script.
-const maxScriptBytes = 1 << 10
+const (
+	// maxScriptBytes limits the output that is kept of one script.
+	maxScriptBytes = 1 << 10
+	// afterTurnTimeout limits each task that runs scripts after the program, because the turn still has its slot.
+	afterTurnTimeout = 20 * time.Second
+
+	// scriptPrelude keeps Git from starting a file monitor, which is any command that the program has configured.
+	scriptPrelude = `git() { command git -c core.fsmonitor=false "$@"; }` + "\n"
+)
 
 // exitError is the error of a script that has failed.
 type exitError string
@@ -20,7 +28,7 @@ func (s exitError) Error() string { return string(s) }
 func (c *container) runScript(
 	ctx context.Context, dir string, env map[string]string, script string, args ...string,
 ) (string, error) {
-	stream, err := c.Start(ctx, dir, append([]string{"sh", "-c", script, "sh"}, args...), env)
+	stream, err := c.Start(ctx, dir, append([]string{"sh", "-c", scriptPrelude + script, "sh"}, args...), env)
 	if err != nil {
 		return "", err
 	}
