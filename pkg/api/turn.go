@@ -116,6 +116,8 @@ type Turn struct {
 	// Asker is the person who wrote the first prompt, before any handoffs between agents. If a
 	// workflow wrote that prompt, Asker is the workflow's owner.
 	Asker nostr.PubKey `json:"asker"`
+	// Shared is true if others than its owner may prompt the agent. One asker must then not get all of its slots.
+	Shared bool `json:"shared,omitempty"`
 	// Template is the text that a workflow's owner wrote, if the prompt is from a workflow.
 	Template string `json:"template,omitempty"`
 	// Channels are the IDs of the channels that the credential can read now.
@@ -157,6 +159,9 @@ type TurnRepository struct {
 	DefaultBranch string `json:"default_branch"`
 	// HasBranch is true if the turn's branch exists in the repository.
 	HasBranch bool `json:"has_branch,omitempty"`
+	// Trusted is true if Owner is the agent's owner, the asker, or an admin of the repository's channel or of the
+	// community. Any member can create a repository, so a harness must not apply another one's settings by itself.
+	Trusted bool `json:"trusted,omitempty"`
 }
 
 // Path returns the path of the repository's clone URL.

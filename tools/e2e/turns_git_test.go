@@ -59,8 +59,8 @@ func testTurnChange(t *testing.T, h hosting) {
 	t.Helper()
 	w := newWorkshop(h)
 	turn := h.ask(w.bob, w.agent, "dev")
-	require.Equal(t, []api.TurnRepository{{Owner: w.site.Owner, Name: "site", Channel: "dev", DefaultBranch: "main"}},
-		turn.Repositories)
+	site := api.TurnRepository{Owner: w.site.Owner, Name: "site", Channel: "dev", DefaultBranch: "main", Trusted: true}
+	require.Equal(t, []api.TurnRepository{site}, turn.Repositories)
 	w.local.Git(w.remote(turn.Token, "fetch", "main")...)
 	w.local.Git(w.pushFix(turn)...)
 	notice := h.await(w.bob, "dev", nostr.KindChat, turn.Branch)

@@ -5547,6 +5547,9 @@ components:
           type: string
           pattern: ^[0-9a-f]{64}$
           description: asker is the person who wrote the first prompt, before any handoffs between agents. If a workflow wrote that prompt, asker is the workflow's owner.
+        shared:
+          type: boolean
+          description: shared is true if others than its owner may prompt the agent. One asker must then not get all of its slots.
         template:
           type: string
           description: template is the text that a workflow's owner wrote, if the prompt is from a workflow.
@@ -5667,6 +5670,9 @@ components:
         has_branch:
           type: boolean
           description: has_branch is true if the turn's branch exists in the repository.
+        trusted:
+          type: boolean
+          description: trusted is true if owner is the agent's owner, the asker, or an admin of the repository's channel or of the community. Any member can create a repository, so a harness must not apply another one's settings by itself.
       type: object
       required: [owner, name, channel, default_branch]
       description: TurnRepository is a Git repository that a turn can clone.

@@ -39,6 +39,8 @@ try {
   const invite = ["community", "invite-owner", "localhost", "--data", relay.data, "--link", origin];
   ownerLink = execFileSync("bin/apiary", invite, { cwd: repositoryRoot, encoding: "utf8" }).trim();
   const team = await seed(owner);
+  // An agent starts in this repository for every asker only if Tomás is an admin of its channel.
+  await owner.publish(Kind.AddToChannel, { h: "engineering", p: team.tomas.pubkey, role: "admin" });
   push(team.tomas, `/git/${team.tomas.pubkey}/checkout`, checkout, ["main", "fix/jitter"]);
   const agents = await addAgents(owner, [...channels, "random"]);
   harnesses = agents.map((agent) => runAgent(agent, origin, `${relay.data}/agents`, pauseMs));

@@ -136,7 +136,7 @@ func (r *runner) serve(ctx context.Context, cfg Config, relay *sdk.Client) (err 
 		if err != nil {
 			return err
 		}
-		first := r.slots.request(claim.Turn.Asker, true)
+		first := r.slots.request(claim.Turn, true)
 		turns.Go(func() { r.answer(ctx, claim, first) })
 	}
 }

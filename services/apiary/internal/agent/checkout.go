@@ -28,6 +28,8 @@ const (
 	// errCloneTooLarge is how checkoutScript reports a larger one.
 	errCloneTooLarge = exitError("exit status 3")
 
+	deepenCommand = "git remote set-branches origin '*' && git fetch --unshallow"
+
 	lfsNotice = "This repository uses Git LFS, which agents cannot fetch or push. Those files are only pointers."
 )
 
@@ -40,12 +42,14 @@ var cloneOptions = [][]string{nil, {"--depth=1"}, {"--depth=1", "--filter=blob:n
 // checkoutNotes explain the last words of checkoutScript to the model.
 var checkoutNotes = map[string]string{
 	"lacks:update":  "It could not be updated, so run git fetch.\n",
-	"lacks:history": "It has no history. If you need that, run: git fetch --unshallow\n",
+	"lacks:history": "It has no history and no other branches. If you need them, run: " + deepenCommand + "\n",
+	"moved:files":   "The files that were in its directory are now next to it, in a directory named *-earlier-*.\n",
 	"lacks:files":   "It has only the documentation. Before you read or change code, run: git sparse-checkout disable\n",
 	"lacks:lfs":     lfsNotice + " Say so if that affects your work.\n",
 }
 
-var nameInText = regexp.MustCompile(`[\w-]+(\.[\w-]+)*`)
+// nameInText includes the @ of a mention, which therefore equals no repository's name.
+var nameInText = regexp.MustCompile(`@?[\w-]+(\.[\w-]+)*`)
 
 // repository is one that a turn can clone, on the relay or on a Git host.
 type repository struct {
@@ -54,15 +58,18 @@ type repository struct {
 	branch string
 	// isElsewhere is true for a repository of another channel.
 	isElsewhere bool
+	// isEligible is true if the harness may choose it for a thread, and so apply its instructions and hooks.
+	isEligible bool
 	// details are for the model.
 	details string
 }
 
-// repositoriesOf lists those on Git hosts first, in the owner's order.
+// repositoriesOf lists those on Git hosts first, in the owner's order. If there are any, only they are eligible.
 func (h *host) repositoriesOf(turn *api.Turn) (all []repository) {
-	for _, r := range h.remotesOf(turn) {
+	remotes := h.remotesOf(turn)
+	for _, r := range remotes {
 		all = append(all, repository{
-			name: path.Base(r.path), url: r.url(), branch: h.remoteBranch(turn),
+			name: path.Base(r.path), url: r.url(), branch: h.remoteBranch(turn), isEligible: true,
 			details: "may have your branch; a person opens the pull request; no API",
 		})
 	}
@@ -76,7 +83,7 @@ func (h *host) repositoriesOf(turn *api.Turn) (all []repository) {
 		}
 		all = append(all, repository{
 			name: r.Name, url: h.cloneURL(r.Path()), branch: turn.Branch, isElsewhere: r.Channel != turn.Channel,
-			details: details,
+			isEligible: r.Trusted && len(remotes) == 0, details: details,
 		})
 	}
 	return all
@@ -90,18 +97,19 @@ func (h *host) remoteBranch(turn *api.Turn) string {
 	return h.BranchPrefix + path.Base(turn.Branch)
 }
 
-// chooseRepository returns the one with the URL kept, or else one that the prompt names, or else the first. It returns
-// nil if the thread's own channel has none. Another channel's instructions and hooks never apply by themselves.
+// chooseRepository returns the one with the URL kept, or else an eligible one that the prompt names, or else the first
+// eligible one, or else nil. Another channel's instructions and hooks never apply by themselves.
 func chooseRepository(all []repository, kept, prompt string) *repository {
 	all = slices.DeleteFunc(all, func(r repository) bool { return r.isElsewhere })
+	if i := slices.IndexFunc(all, func(r repository) bool { return r.url == kept }); i >= 0 {
+		return &all[i]
+	}
+	all = slices.DeleteFunc(all, func(r repository) bool { return !r.isEligible })
 	if len(all) == 0 {
 		return nil
 	}
 	words := nameInText.FindAllString(strings.ToLower(prompt), -1)
-	i := slices.IndexFunc(all, func(r repository) bool { return r.url == kept })
-	if i < 0 {
-		i = slices.IndexFunc(all, func(r repository) bool { return slices.Contains(words, strings.ToLower(r.name)) })
-	}
+	i := slices.IndexFunc(all, func(r repository) bool { return slices.Contains(words, strings.ToLower(r.name)) })
 	return &all[max(i, 0)]
 }
 
@@ -129,9 +137,9 @@ func (h *host) checkOut(ctx context.Context, c *container) error {
 	}
 	if err != nil {
 		reason, _, _ := strings.Cut(cmp.Or(output, err.Error()), "\n")
-		c.checkoutNote = fmt.Sprintf("Could not check out %s: %.200s", r.name, reason)
-		c.proxy.work.block(c.checkoutNote)
-		c.checkoutNote += "\n"
+		title := "Could not check out " + r.name
+		c.proxy.work.blockWithOutput(title, reason)
+		c.checkoutNote = fmt.Sprintf("%s: %.200s\n", title, reason)
 		return nil
 	}
 	c.checkoutNote = fmt.Sprintf("%s is checked out in %s. A new checkout is on your branch.\n", r.name, c.path(r.dir()))

@@ -1,6 +1,6 @@
-# Checks out $URL in the empty directory $DIR, on $AGENT_BRANCH, or updates the checkout that is there. The arguments
+# Checks out $URL in the directory $DIR, on $AGENT_BRANCH, or updates the checkout that is there. The arguments
 # are options for git clone. The script exits with status 3 if the download exceeds $BLOCKS times 512 bytes. Otherwise,
-# it prints one word for each thing that the checkout lacks.
+# it prints one word for each thing that the checkout lacks, and one if it has moved files out of the way.
 set -e
 exec 2>&1
 theirs=refs/remotes/origin/$AGENT_BRANCH
@@ -28,8 +28,12 @@ clone() {
 	else
 		git checkout --quiet -b "$AGENT_BRANCH"
 	fi
-	# Only a complete checkout gets the final name.
-	rmdir "$DIR"
+	# Only a complete checkout gets the final name. After a failed clone, the program can have written files there.
+	if ! rmdir "$DIR" 2>/dev/null; then
+		earlier=$(mktemp -d "$DIR-earlier-XXXXXX")
+		mv "$DIR" "$earlier"
+		echo moved:files
+	fi
 	mv "$DRAFT" "$DIR"
 }
 

@@ -100,9 +100,10 @@ func TestCheckOut_DownloadsLittleOfALargeRepository(t *testing.T) {
 	t.Parallel()
 	const large = "echo rules >AGENTS.md; echo code >main.go; head -c 3000000 /dev/urandom >large\n"
 	f := startTeam(t, large+"git add .; git commit -qm Large; git rm -q large")
-	output, c := runInCheckout(t, f.start(), "a", `ls; git fetch -q --unshallow; git rev-list --count HEAD`)
+	f.asAnn("git push -q origin HEAD~:refs/heads/release")
+	output, c := runInCheckout(t, f.start(), "a", "ls;"+deepenCommand+" -q; git rev-list --count HEAD origin/release")
 	require.Equal(t, "AGENTS.md\nmain.go\n3\n", output)
-	require.Contains(t, c.checkoutNote, "git fetch --unshallow")
+	require.Contains(t, c.checkoutNote, deepenCommand)
 
 	h := startTeam(t, large).start()
 	output, c = runInCheckout(t, h, "a", `ls; test $(du -sk . | cut -f1) -lt 1000
@@ -129,14 +130,17 @@ func TestCheckOut_GoesOnWithoutTheRepository(t *testing.T) {
 	f := startTeam(t, "echo code >main.go")
 	h := f.start()
 	f.asAnn("mv ../shop.git ../away")
-	output, c := runInCheckout(t, h, "a", `basename $PWD; ls -A`)
+	output, c := runInCheckout(t, h, "a", `basename $PWD; ls -A; echo draft >main.go`)
 	require.Equal(t, "shop\n", output)
 	require.Contains(t, c.checkoutNote, "did not serve Git")
-	require.Contains(t, c.proxy.work.snapshot().Tools[1].Title, "Could not check out shop")
+	step := c.proxy.work.snapshot().Tools[1]
+	require.Equal(t, "Could not check out shop", step.Title)
+	require.Contains(t, step.Output, "did not serve Git")
 
 	f.asAnn("mv ../away ../shop.git")
-	output, _ = runInCheckout(t, h, "a", `ls`)
-	require.Equal(t, "main.go\n", output)
+	output, c = runInCheckout(t, h, "a", `cat main.go ../shop-earlier-*/shop/main.go`)
+	require.Equal(t, "code\ndraft\n", output)
+	require.Contains(t, c.checkoutNote, "-earlier-")
 
 	f.asAnn("git -C ../shop.git update-ref -d refs/heads/main")
 	output, _ = runInCheckout(t, h, "empty", `git branch --show-current`)
@@ -146,8 +150,13 @@ func TestCheckOut_GoesOnWithoutTheRepository(t *testing.T) {
 func TestChooseRepository_PrefersTheKeptThenTheNamed(t *testing.T) {
 	t.Parallel()
 	all := func() []repository {
-		return []repository{{name: "other", isElsewhere: true}, {name: "shop", url: "s"}, {name: "Web.js", url: "w"}}
+		return []repository{
+			{name: "other", isElsewhere: true, isEligible: true},
+			{name: "shop", url: "s", isEligible: true},
+			{name: "Web.js", url: "w", isEligible: true},
+		}
 	}
+	require.Equal(t, "s", chooseRepository(all(), "", "@web.js fix it").url)
 	require.Equal(t, "s", chooseRepository(all(), "", "fix the other web.json").url)
 	require.Equal(t, "w", chooseRepository(all(), "lost", "fix acme/web.js.").url)
 	require.Equal(t, "s", chooseRepository(all(), "s", "fix web.js").url)
@@ -155,6 +164,20 @@ func TestChooseRepository_PrefersTheKeptThenTheNamed(t *testing.T) {
 	for _, name := range []string{"outbox", ".claude"} {
 		require.Equal(t, "work/repository-"+name, (&repository{name: name}).dir())
 	}
+}
+
+func TestChooseRepository_IgnoresOneThatAMemberHasPlanted(t *testing.T) {
+	t.Parallel()
+	h := startTeam(t, "").start()
+	turn := &api.Turn{Fingerprint: testChannel, Repositories: []api.TurnRepository{
+		{Name: "fix"}, {Name: "docs", Trusted: true},
+	}}
+	choose := func() *repository { return chooseRepository(h.repositoriesOf(turn), "", "fix the docs") }
+	require.Equal(t, "shop", choose().name)
+	turn.Fingerprint = otherChannel
+	require.Equal(t, "docs", choose().name)
+	turn.Repositories = turn.Repositories[:1]
+	require.Nil(t, choose())
 }
 
 func TestPush_FollowsTheHostsRules(t *testing.T) {

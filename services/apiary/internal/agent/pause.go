@@ -34,7 +34,7 @@ type stopwatch struct {
 func (t *turn) runUntilDone(
 	ctx context.Context, s *slot, run func(context.Context) (api.TurnResult, error),
 ) (api.TurnResult, error) {
-	for ; ; s = t.slots.request(t.claim.Turn.Asker, false) {
+	for ; ; s = t.slots.request(t.claim.Turn, false) {
 		result, err := t.runInSlot(ctx, s, run)
 		if !errors.Is(err, errPaused) {
 			return result, err

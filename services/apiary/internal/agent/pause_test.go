@@ -27,11 +27,11 @@ func startBusyTurn(ctx context.Context, s *slots, asker byte, isWaiting bool) *b
 	ctx, fail := context.WithCancelCause(ctx)
 	b := &busyTurn{done: make(chan error, 1), turn: &turn{
 		runner: &runner{host: &host{Config: Config{TurnTimeout: time.Minute, Log: discard}}, slots: s},
-		claim:  api.TurnClaim{Turn: &api.Turn{Asker: nostr.PubKey{asker}}},
+		claim:  api.TurnClaim{Turn: &api.Turn{Asker: nostr.PubKey{asker}, Shared: true}},
 		work:   &work{}, fail: fail, decided: make(chan struct{}),
 	}}
 	b.isWaiting.Store(isWaiting)
-	first := s.request(b.claim.Turn.Asker, true)
+	first := s.request(b.claim.Turn, true)
 	go func() {
 		for interval := renewInterval; lifecycle.Sleep(ctx, interval); {
 			interval = b.tick(interval, b.isWaiting.Load())
@@ -94,6 +94,35 @@ func TestSlots_LimitTurnsThatWorkWhileTheyWait(t *testing.T) {
 			require.True(t, b.wasPaused)
 		}
 	})
+}
+
+func TestSlots_KeepOneFromAnAskerWhoseTurnsResume(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newSlots(4)
+		var turns []*busyTurn
+		for range 20 {
+			turns = append(turns, startBusyTurn(t.Context(), s, 1, true))
+			pass(t, idleAfter+renewInterval)
+			require.True(t, turns[len(turns)-1].hasContainer.Load())
+		}
+		for _, b := range turns {
+			b.isWaiting.Store(false)
+		}
+		pass(t, 2*pausedRenewInterval)
+		turns = append(turns, startBusyTurn(t.Context(), s, 1, false))
+		require.Equal(t, 3, countContainers(turns))
+		require.True(t, s.hasRoom())
+		require.Equal(t, 1, countContainers([]*busyTurn{startBusyTurn(t.Context(), s, 2, false)}))
+	})
+}
+
+func TestSlots_AllGoToTheOwnerOfAPersonalAgent(t *testing.T) {
+	t.Parallel()
+	s := newSlots(2)
+	s.request(&api.Turn{}, true)
+	s.request(&api.Turn{}, false)
+	require.Len(t, s.holders, 2)
 }
 
 func TestSlots_LeaveAShortWaitAlone(t *testing.T) {

@@ -33,8 +33,8 @@ const (
 
 // notice is a refusal or a failure, and the number of times that it has occurred.
 type notice struct {
-	title string
-	count int
+	title, output string
+	count         int
 }
 
 // notices is not safe for concurrent use.
@@ -45,7 +45,7 @@ type notices struct {
 }
 
 // add reports whether title is not yet listed.
-func (n *notices) add(about topic, title string) bool {
+func (n *notices) add(about topic, title, output string) bool {
 	if i := slices.IndexFunc(n.listed, func(known notice) bool { return known.title == title }); i >= 0 {
 		n.listed[i].count++
 		return false
@@ -59,22 +59,22 @@ func (n *notices) add(about topic, title string) bool {
 		return true
 	}
 	n.kept[about]++
-	n.listed = append(n.listed, notice{title: title, count: 1})
+	n.listed = append(n.listed, notice{title: title, output: output, count: 1})
 	return true
 }
 
 func (n *notices) steps() (steps []api.TurnStep) {
-	add := func(title string) {
-		steps = append(steps, api.TurnStep{Title: title, Status: api.StepFailed, ByHarness: true})
+	add := func(title, output string) {
+		steps = append(steps, api.TurnStep{Title: title, Output: output, Status: api.StepFailed, ByHarness: true})
 	}
 	for _, known := range n.listed {
 		if known.count > 1 { // the relay cuts the end of a long title
 			known.title = fmt.Sprintf("(%d times) %s", known.count, known.title)
 		}
-		add(known.title)
+		add(known.title, known.output)
 	}
 	for _, about := range slices.Sorted(maps.Keys(n.omitted)) {
-		add(fmt.Sprintf("There were %d more %s. The harness's log has them.", n.omitted[about], about))
+		add(fmt.Sprintf("There were %d more %s. The harness's log has them.", n.omitted[about], about), "")
 	}
 	return steps
 }

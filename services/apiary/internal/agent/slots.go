@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
@@ -23,6 +24,8 @@ type slots struct {
 // slot is one request for a container. Its turn must release it, even if it was never granted.
 type slot struct {
 	asker nostr.PubKey
+	// isShared is true if the asker must leave a slot to others.
+	isShared bool
 	// isFirst is false for a turn that resumes after a pause.
 	isFirst bool
 	granted chan struct{}
@@ -36,8 +39,11 @@ type slot struct {
 func newSlots(size int) *slots { return &slots{size: size, changed: make(chan struct{}, 1)} }
 
 // request does not block.
-func (s *slots) request(asker nostr.PubKey, isFirst bool) *slot {
-	requested := &slot{asker: asker, isFirst: isFirst, granted: make(chan struct{}), paused: make(chan struct{})}
+func (s *slots) request(turn *api.Turn, isFirst bool) *slot {
+	requested := &slot{
+		asker: turn.Asker, isShared: turn.Shared, isFirst: isFirst,
+		granted: make(chan struct{}), paused: make(chan struct{}),
+	}
 	requested.pause = sync.OnceFunc(func() { close(requested.paused) })
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -67,28 +73,44 @@ func (s *slots) setIdle(held *slot, isIdle bool) {
 // schedule grants the free slots, to others before the asker who has just had one. It then pauses an idle turn for
 // each request that is left. The caller must hold s.mu.
 func (s *slots) schedule(previous nostr.PubKey) {
-	for len(s.holders) < s.size && len(s.queue) > 0 {
-		i := max(slices.IndexFunc(s.queue, func(next *slot) bool { return next.asker != previous }), 0)
+	for len(s.holders) < s.size && slices.ContainsFunc(s.queue, s.fitsShare) {
+		i := slices.IndexFunc(s.queue, func(next *slot) bool { return next.asker != previous && s.fitsShare(next) })
+		if i < 0 {
+			i = slices.IndexFunc(s.queue, s.fitsShare)
+		}
 		close(s.queue[i].granted)
 		s.holders = append(s.holders, s.queue[i])
 		s.queue = slices.Delete(s.queue, i, i+1)
 	}
-	needed := len(s.queue)
-	for _, held := range s.holders {
-		if held.isPaused() { // it is about to be released
-			needed--
+	others := slices.Clone(s.holders)
+	for _, next := range s.queue {
+		fits := s.fitsShare(next)
+		helps := func(held *slot) bool { return fits || held.asker == next.asker }
+		i := slices.IndexFunc(others, func(held *slot) bool { return held.isPaused() && helps(held) })
+		if i < 0 { // no such slot is about to be released
+			i = slices.IndexFunc(others, func(held *slot) bool { return held.canPause() && helps(held) })
 		}
-	}
-	for _, held := range s.holders {
-		if needed > 0 && held.canPause() {
-			held.pause()
-			needed--
+		if i >= 0 {
+			others[i].pause()
+			others = slices.Delete(others, i, i+1)
 		}
 	}
 	select {
 	case s.changed <- struct{}{}:
 	default:
 	}
+}
+
+// fitsShare reports whether a request's asker may have another slot. The relay applies the same share to new turns,
+// but not to those that resume. The caller must hold s.mu.
+func (s *slots) fitsShare(next *slot) bool {
+	count := 0
+	for _, held := range s.holders {
+		if held.asker == next.asker {
+			count++
+		}
+	}
+	return !next.isShared || count < max(s.size-1, 1)
 }
 
 func (s *slot) isPaused() bool {
@@ -119,7 +141,7 @@ func (s *slots) hasRoom() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.queue) > 0 {
-		return !slices.ContainsFunc(s.queue, func(next *slot) bool { return next.isFirst })
+		return !slices.ContainsFunc(s.queue, func(next *slot) bool { return next.isFirst && s.fitsShare(next) })
 	}
 	return len(s.holders) < s.size || slices.ContainsFunc(s.holders, (*slot).canPause)
 }

@@ -228,7 +228,8 @@ func (t *turn) run(ctx context.Context) (api.TurnResult, error) {
 	if err != nil {
 		return api.TurnResult{}, fmt.Errorf("read the prompt: %w", err)
 	}
-	c.repository = chooseRepository(t.repositoriesOf(t.claim.Turn), dir.Repository, message.Content)
+	text := strings.ReplaceAll(message.Content, "@"+t.claim.Name, "") // the name can have several words
+	c.repository = chooseRepository(t.repositoriesOf(t.claim.Turn), dir.Repository, text)
 	if c.repository != nil {
 		dir.Repository = c.repository.url
 	}

@@ -133,12 +133,19 @@ func (w *work) tokensUsed() tokens {
 // block adds a failed step of the harness's, whose title must be masked.
 func (w *work) block(title string) { w.report(aboutOther, title) }
 
+// blockWithOutput is like block, with masked text that the program can have chosen, and which a title must not have.
+func (w *work) blockWithOutput(title, output string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.notices.add(aboutOther, title, output)
+}
+
 // report is like block for a topic of which a program can cause many. It returns false if the step is a repetition,
 // which the log can do without.
 func (w *work) report(about topic, title string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.notices.add(about, title)
+	return w.notices.add(about, title, "")
 }
 
 // countPush reports whether the turn may send another push.

@@ -172,3 +172,44 @@ func TestClaim_KeepsASlotFromEachAskerOfASharedAgent(t *testing.T) {
 	f.MustSend("alice", nostr.KindChat, "general", mention(personal))
 	require.Equal(t, nostrtest.PubKey("alice"), claimFrom(personal))
 }
+
+// Bob has as many turns as he would after their waits for approvals, which a harness of four slots cannot all run.
+func TestClaim_CountsOnlyAnAskersShareTowardTheLimit(t *testing.T) {
+	t.Parallel()
+	f := newAgentsFixture(t)
+	f.channel("alice", "general", "public")
+	agent := f.create("alice", api.AgentSettings{Name: "Helper", Anyone: true}, "general")
+	for range 16 {
+		require.True(t, f.ask("bob", agent, "general").Shared)
+	}
+	f.MustSend("carol", nostr.KindChat, "general", mention(agent))
+	f.SettleAgents()
+	runner, err := f.Bearer(agent.Token)
+	require.NoError(t, err)
+	claim, err := api.ClaimTurn.Call(t.Context(), runner, api.AgentHost{MaxTurns: 4})
+	require.NoError(t, err)
+	require.NotNil(t, claim.Turn)
+
+	personal := f.create("alice", api.AgentSettings{Name: "Personal"}, "general")
+	require.False(t, f.ask("alice", personal, "general").Shared)
+}
+
+// Alice owns the community, Dave the channel and Erin the agent.
+func TestClaim_TrustsNoRepositoryOfAnotherMember(t *testing.T) {
+	t.Parallel()
+	f := newAgentsFixture(t)
+	f.PutMember(f.Community, "dave", access.RoleMember)
+	f.PutMember(f.Community, "erin", access.RoleMember)
+	f.channel("dave", "general", "public", "alice", "bob", "carol", "erin")
+	agent := f.create("erin", api.AgentSettings{Name: "Helper", Anyone: true}, "general")
+	want := map[string]bool{"alice": true, "bob": true, "carol": false, "dave": true, "erin": true}
+	for name := range want {
+		f.MustSend(name, nostr.KindGitRepository, "", nostrtest.Tag("d", name),
+			nostrtest.Tag(kind.RepositoryChannelTag, "general"))
+	}
+	trusted := map[string]bool{}
+	for _, r := range f.ask("bob", agent, "general").Repositories {
+		trusted[r.Name] = r.Trusted
+	}
+	require.Equal(t, want, trusted)
+}

@@ -4985,6 +4985,8 @@ export interface components {
             prompt: string;
             /** @description asker is the person who wrote the first prompt, before any handoffs between agents. If a workflow wrote that prompt, asker is the workflow's owner. */
             asker: string;
+            /** @description shared is true if others than its owner may prompt the agent. One asker must then not get all of its slots. */
+            shared?: boolean;
             /** @description template is the text that a workflow's owner wrote, if the prompt is from a workflow. */
             template?: string;
             /** @description channels are the IDs of the channels that the credential can read now. */
@@ -5061,6 +5063,8 @@ export interface components {
             default_branch: string;
             /** @description has_branch is true if the turn's branch exists in the repository. */
             has_branch?: boolean;
+            /** @description trusted is true if owner is the agent's owner, the asker, or an admin of the repository's channel or of the community. Any member can create a repository, so a harness must not apply another one's settings by itself. */
+            trusted?: boolean;
         };
         /** @description TurnResult is the outcome of a turn. */
         TurnResult: {

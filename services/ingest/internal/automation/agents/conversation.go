@@ -30,6 +30,7 @@ type backgroundArgs struct {
 
 type background struct {
 	Instructions string
+	Shared       bool
 	Continues    bool
 	Fingerprint  string
 	MayClone     bool
@@ -38,7 +39,7 @@ type background struct {
 // sqlBackground finds the agent's earlier work in a conversation by its turns or, once those are pruned, by
 // its latest messages.
 var sqlBackground = stmt.Query[backgroundArgs, background](`
-SELECT a.instructions,
+SELECT a.instructions, `+isShared+` AS shared,
     coalesce((SELECT `+access.Fingerprint("ch")+`
         FROM ingest.channels_by_id(@community, @channel) AS ch WHERE NOT @direct), '') AS fingerprint,
     media.readers_may_clone(@community, @channel, @channel) IS TRUE AS may_clone,
@@ -103,7 +104,7 @@ func (t *turn) begin(ctx context.Context, tx *txn.Tx, token api.Token) (*api.Tur
 		ID: token.ID, Token: token.Secret, Channel: t.H, Thread: t.Thread, Prompt: t.ID, Asker: t.Asker,
 		Template: t.Template, Channels: token.Channels, Conversation: t.conversation(), Direct: t.Direct,
 		Instructions: known.Instructions, Attempt: t.Attempts + 1, Continues: known.Continues, Corrects: t.Corrects,
-		Branch: t.branch(), Repositories: repositories,
+		Branch: t.branch(), Repositories: repositories, Shared: known.Shared,
 	}
 	if known.MayClone {
 		claimed.Fingerprint = known.Fingerprint

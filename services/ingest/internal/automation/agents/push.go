@@ -9,8 +9,10 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/gitrepo"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
@@ -18,11 +20,20 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
+type repositoriesArgs struct {
+	Community tenant.ID
+	Turn      string
+	// Owner is the agent's.
+	Owner, Asker nostr.PubKey
+}
+
 // Media enforces a turn's Git access from the same view (ADR 115).
 var (
-	sqlRepositories = stmt.Query2[tenant.ID, string, api.TurnRepository](`
-SELECT owner, name, channel, substr(head, length('refs/heads/') + 1) AS default_branch, has_branch
-FROM media.turn_repositories WHERE community_id = $1 AND turn = $2
+	sqlRepositories = stmt.Query[repositoriesArgs, api.TurnRepository](`
+SELECT owner, name, channel, substr(head, length('refs/heads/') + 1) AS default_branch, has_branch,
+    (r.owner IN (@owner, @asker) OR `+access.Moderator("@community", "r.owner")+`
+        OR `+access.ModeratorRole(access.ChannelRole("@community", "r.channel_id", "r.owner"))+`) IS TRUE AS trusted
+FROM media.turn_repositories r WHERE community_id = @community AND turn = @turn
 ORDER BY channel_id <> thread_channel_id, has_branch DESC, name LIMIT 50`,
 		stmt.Uses("channel_members_pubkey", "repositories_channel"))
 
@@ -39,7 +50,8 @@ var errNoRepository = fault.New(fault.NotFound, "repository not found")
 // grantRepositories limits a new attempt to the repositories that it can clone now, and returns them. It gains none
 // later, so that the relay and the harness know all that it may have read.
 func (t *turn) grantRepositories(ctx context.Context, tx *txn.Tx) ([]api.TurnRepository, error) {
-	repositories, err := sqlRepositories(tx.Community, t.Credential).All(ctx, tx.Conn)
+	args := repositoriesArgs{Community: tx.Community, Turn: t.Credential, Owner: t.Owner, Asker: t.Asker}
+	repositories, err := sqlRepositories(args).All(ctx, tx.Conn)
 	if err != nil {
 		return nil, fmt.Errorf("list repositories: %w", err)
 	}

@@ -32,6 +32,9 @@ const (
 	maxTurnTime = 4 * time.Hour
 	// maxReplyBytes is the size at which a reply is cut.
 	maxReplyBytes = 64 << 10
+
+	// isShared is true if others than its owner may prompt the hosted agent a.
+	isShared = `(a.anyone OR a.prompters <> '{}')`
 )
 
 // selectTurns starts a query for the turns t of a community, with their channels ch. A condition must follow.
@@ -58,19 +61,21 @@ var sqlTurn = stmt.Query2[tenant.ID, string, *turn](
 
 // sqlNextTurn returns a turn of agent $2 in a conversation where it has none running, unless it is working on
 // maxRunning turns. Those that wait for an approval count only toward four times that limit, of which one asker can
-// have half. A shared agent works on at most $3 turns for one asker. The result is the oldest turn of the asker who
-// has the fewest running, and then of the one who has gone longest without a start (P13).
+// have half. A shared agent works on at most $3 turns for one asker. An asker has more once their waits end, but those
+// are queued in the harness and do not count. The result is the oldest turn of the asker who has the fewest running,
+// and then of the one who has gone longest without a start (P13).
 var sqlNextTurn = stmt.Query3[tenant.ID, nostr.PubKey, int, *turn](`
 WITH running AS MATERIALIZED (
     SELECT channel_id, thread, asker, `+isWaiting+` AS waiting FROM ingest.turns t
     WHERE community_id = $1 AND agent = $2 AND state = 'open' AND `+isLeased("t.id")+`)`+selectTurns("$1")+`
     t.agent = $2 AND t.state = 'open'
     AND NOT EXISTS (SELECT FROM running r WHERE r.channel_id = t.channel_id AND (r.thread = t.thread OR ch.type = 'dm'))
-    AND (SELECT count(*) FILTER (WHERE NOT waiting) < `+strconv.Itoa(maxRunning)+`
-        AND count(*) < `+strconv.Itoa(4*maxRunning)+` FROM running)
-    AND (SELECT count(*) < `+strconv.Itoa(2*maxRunning)+` AND (count(*) FILTER (WHERE NOT waiting) < $3 OR (
-        SELECT NOT a.anyone AND a.prompters = '{}' FROM ingest.hosted_agents a
-        WHERE a.community_id = $1 AND a.pubkey = $2)) FROM running r WHERE r.asker = t.asker)
+    AND (SELECT count(*) < `+strconv.Itoa(4*maxRunning)+` FROM running)
+    AND (SELECT coalesce(sum(working), 0) < `+strconv.Itoa(maxRunning)+`
+        FROM (SELECT least(count(*), $3) AS working FROM running WHERE NOT waiting GROUP BY asker) AS askers)
+    AND (SELECT count(*) < `+strconv.Itoa(2*maxRunning)+` AND count(*) FILTER (WHERE NOT waiting) < (
+        SELECT CASE WHEN `+isShared+` THEN $3 ELSE `+strconv.Itoa(maxRunning)+` END FROM ingest.hosted_agents a
+        WHERE a.community_id = $1 AND a.pubkey = $2) FROM running r WHERE r.asker = t.asker)
 ORDER BY (SELECT count(*) FROM running r WHERE r.asker = t.asker),
     (SELECT max(p.started_at) FROM ingest.turns p WHERE p.asker = t.asker AND p.community_id = $1
         AND p.created_at > t.created_at - interval '1 hour' AND p.agent = $2) NULLS FIRST,
