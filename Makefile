@@ -220,7 +220,7 @@ images: ## Build the container images (REGISTRY, TAG; ONLY=loadgen; ARGS=--push 
 
 ENGINE ?= $(shell docker version >/dev/null 2>&1 && echo docker || echo podman)
 agent-image: ## Build the image in which agents work (ENGINE, REGISTRY, TAG, ARGS)
-	@$(ENGINE) build -f deploy/agent/Dockerfile -t $(REGISTRY:%=%/)apiary/agent:$(TAG) $(ARGS) .
+	@$(ENGINE) build -f deploy/agent/Dockerfile -t $(REGISTRY:%=%/)apiary/agent:$(TAG) $(if $(REGISTRY),,-t localhost/apiary/agent:$(TAG)) $(ARGS) .
 
 release-check: ## Lint the release configuration (needs goreleaser and actionlint)
 	@goreleaser check

@@ -1,8 +1,8 @@
 # Builds the image in which agents' turns run: Git, the four programs and the helper. "make agent-image" runs:
 #
-#   docker build -f deploy/agent/Dockerfile -t apiary/agent:dev .
+#   docker build -f deploy/agent/Dockerfile -t apiary/agent:dev -t localhost/apiary/agent:dev .
 #
-# To add your toolchains, start another Dockerfile with "FROM apiary/agent:dev".
+# To add your toolchains, start another Dockerfile with "FROM localhost/apiary/agent:dev".
 ARG GO=1.26
 
 FROM --platform=$BUILDPLATFORM docker.io/library/golang:${GO}-bookworm AS helper

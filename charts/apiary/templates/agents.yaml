@@ -76,7 +76,7 @@ spec:
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
-  {{- include "apiary.metadata" $ctx | nindent 2 }}
+  {{- include "apiary.metadata" (merge (dict "annotations" (dict "helm.sh/resource-policy" "keep")) $ctx) | nindent 2 }}
 spec:
   accessModes: [ReadWriteOnce]
   {{- with .storageClassName }}

@@ -1196,6 +1196,7 @@ metadata:
     helm.sh/chart: apiary-0.4.0
     team: chat
   annotations:
+    helm.sh/resource-policy: keep
     owner: platform
 spec:
   accessModes: [ReadWriteOnce]

@@ -28,6 +28,11 @@ tests:
       - contains:
           path: spec.template.spec.volumes
           content: {name: data, persistentVolumeClaim: {claimName: apiary-agent-scout}}
+  - it: keeps that volume when the agent or the release is removed
+    documentIndex: 1
+    asserts:
+      - isKind: {of: PersistentVolumeClaim}
+      - equal: {path: 'metadata.annotations["helm.sh/resource-policy"]', value: keep}
   - it: gives an agent only its own Secret, and not as a file
     documentIndex: 10
     asserts:

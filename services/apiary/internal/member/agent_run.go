@@ -34,7 +34,7 @@ type agentRunCmd struct {
 	Model string `help:"Model for claude, codex, gemini or opencode, by the name that its server uses. Default: the program's choice." placeholder:"NAME" env:"-"`
 
 	Sandbox   string  `help:"Where turns run: ${enum}. With container, the harness uses Docker or else Podman. With none, whoever can prompt the agent can run code as you." enum:"container,docker,podman,kubernetes,none" default:"container" env:"-"`
-	Image     string  `help:"Image for the turns' containers. Docker and Podman must already have it." default:"apiary/agent:dev" env:"-"`
+	Image     string  `help:"Image for the turns' containers. Docker and Podman must already have it. Kubernetes pulls it only if its name has a registry." default:"apiary/agent:dev" env:"-"`
 	Memory    int64   `help:"Maximum memory of a turn's container, including its files." type:"size" default:"4GiB" env:"-"`
 	CPUs      float64 `name:"cpus" help:"Maximum number of CPUs that a turn's container uses." default:"2" env:"-"`
 	Namespace string  `help:"Kubernetes namespace for this agent's turns alone. It must have a NetworkPolicy that denies all traffic." env:"-"`

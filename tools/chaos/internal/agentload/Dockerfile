@@ -1,5 +1,5 @@
 # Extends the agents' image as a team would. "make chaos NAME=agents" builds it, with bin/ as the context.
-FROM apiary/agent:dev
+FROM localhost/apiary/agent:dev
 RUN apt-get update && apt-get install -y --no-install-recommends \
     chromium default-jdk-headless gcc libc6-dev maven postgresql python3-venv && rm -rf /var/lib/apt/lists/*
 COPY --from=docker.io/library/golang:1.26-bookworm /usr/local/go /usr/local/go

@@ -39,6 +39,16 @@ func checkPlacement(placement object) error {
 	return nil
 }
 
+// pullPolicy forbids pulling an image whose name has no registry. A node would look for it on Docker Hub,
+// where the name can belong to a stranger. The empty policy is the cluster's default.
+func pullPolicy(image string) string {
+	first, _, hasPath := strings.Cut(image, "/")
+	if hasPath && strings.ContainsAny(first, ".:") {
+		return ""
+	}
+	return "Never"
+}
+
 // pod returns a manifest that meets the restricted Pod Security Standard.
 func (k *Kubernetes) pod(name string) object {
 	var volumes, mounts []object
@@ -60,7 +70,8 @@ func (k *Kubernetes) pod(name string) object {
 		},
 		"volumes": volumes,
 		"containers": []object{{
-			"name": containerName, "image": k.Image, "command": []string{helperPath, helper.PodInitArg},
+			"name": containerName, "image": k.Image, "imagePullPolicy": pullPolicy(k.Image),
+			"command":   []string{helperPath, helper.PodInitArg},
 			"resources": object{"limits": resources(1), "requests": resources(requestedShare)}, "volumeMounts": mounts,
 			"env": []object{{
 				"name": helper.NodeVariable, "valueFrom": object{"fieldRef": object{"fieldPath": "status.hostIP"}},

@@ -1,0 +1,23 @@
+package engine
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestPod_PullsOnlyFromANamedRegistry(t *testing.T) {
+	for image, want := range map[string]string{
+		"apiary/agent:dev":                "Never",
+		"apiary/agent@sha256:0123":        "Never",
+		"agent:1.2":                       "Never",
+		"localhost/apiary/agent:dev":      "Never",
+		"docker.io/acme/agent:1":          "",
+		"registry:5000/apiary/agent:1":    "",
+		"registry.example/agent@sha256:0": "",
+	} {
+		k := &Kubernetes{KubernetesConfig: KubernetesConfig{Spec: Spec{Image: image}}}
+		container := k.pod("turn")["spec"].(object)["containers"].([]object)[0]
+		require.Equal(t, want, container["imagePullPolicy"], image)
+	}
+}
