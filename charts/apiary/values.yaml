@@ -16,10 +16,15 @@ image:
   tag: ""
   # -- Tag overrides by component name. Jobs use the apiary image.
   tags: {}
+  # -- Digests by component name, such as gateway: sha256:HEX. A digest takes precedence over the tag.
+  digests: {}
   # -- Image pull policy.
   pullPolicy: IfNotPresent
   # -- Names of image pull Secrets.
   pullSecrets: []
+
+# -- Set no user or group ID on any pod, so that the platform assigns them, as OpenShift does.
+platformAssignsIDs: false
 
 # Settings that must be identical in every service.
 cluster:
@@ -272,8 +277,8 @@ communities: []
 # (the community's URL), existingSecret, image (of the turns) and command. The Secret's entries become the
 # harness's environment variables, and must include APIARY_TOKEN. Optional for the harness: flags, resources,
 # extraEnv, extraVolumes, extraVolumeMounts, podAnnotations, nodeSelector, tolerations, and storage (20Gi) and
-# storageClassName for the threads' volume. Optional under turns: quota (16 pods), runtimeClassName,
-# nodeSelector, tolerations and imagePullSecrets.
+# storageClassName for the threads' volume. Optional under turns: existingNamespace, quota (16 pods in a namespace
+# that the chart creates), runtimeClassName, nodeSelector, tolerations and imagePullSecrets.
 agents: []
 
 migrations:
@@ -415,6 +420,8 @@ networkPolicy:
   # -- Egress rules that let harnesses reach the Kubernetes API, the relay's URL, model providers and allowed
   # hosts. If your network plugin routes the relay's URL to an ingress pod, add the pod's port.
   agentEgress: [{ports: [{port: 443}, {port: 6443}]}]
+  # -- Egress peers for DNS. Empty allows any destination on dnsPort.
+  dnsTo: []
   # -- Container port of the cluster's DNS pods.
   dnsPort: 53
   # -- Additional egress rules for components, Jobs and helm test, such as for a trace collector.

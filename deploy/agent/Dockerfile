@@ -24,4 +24,5 @@ ENV PATH=/opt/programs/node_modules/.bin:$PATH LANG=C.UTF-8 SHELL=/bin/bash
 RUN useradd --uid 10001 --user-group --no-create-home --home-dir /agent/home --shell /bin/bash agent
 COPY deploy/agent/resolv.conf /etc/resolv.conf
 COPY --from=helper /out/apiary-turn /usr/local/bin/apiary-turn
-# There is no USER, so that a derived image can install packages. The harness always sets user 10001.
+# There is no USER, so that a derived image can install packages. The harness sets user 10001,
+# unless the platform assigns one.

@@ -58,6 +58,17 @@ conforms "k8s-e2e" "$work/e2e.yaml"
 render -f "$example" -f "$chart/examples/autoscaling.yaml" >"$work/autoscaling.yaml"
 conforms "autoscaling" "$work/autoscaling.yaml"
 
+# What a company's policies forbid must not appear in any resource.
+render -f "$example" -f "$chart/examples/narrow-egress.yaml" -f "$chart/testdata/policies.yaml" >"$work/policies.yaml"
+conforms "policies" "$work/policies.yaml"
+if grep -E '(runAsUser|runAsGroup|fsGroup):|^kind: (Namespace|ResourceQuota|Cluster)' "$work/policies.yaml"; then
+	fail "policies: the render has a fixed ID, or a resource that a namespace's admin cannot create"
+fi
+if grep -E '^ +image:' "$work/policies.yaml" | grep -v '@sha256:'; then fail "policies: an image has no digest"; fi
+awk '/^  egress:/ {egress = 1; next} /^ ? ?[^ ]/ {egress = 0}
+	egress && /^    - / {rules++} egress && /^    [- ] to:/ {named++}
+	END {exit !(rules > 0 && rules == named)}' "$work/policies.yaml" || fail "policies: an egress rule has no destination"
+
 # Examples and edge cases that must render valid resources.
 for values in "$chart"/testdata/valid/*.yaml "$example"; do
 	render -f "$values" >"$work/valid.yaml" || fail "$values was rejected"

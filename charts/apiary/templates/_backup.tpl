@@ -39,7 +39,7 @@ spec:
   {{- end }}
   restartPolicy: Never
   securityContext:
-    {{- include "apiary.podSecurity" 65532 | nindent 4 }}
+    {{- include "apiary.podSecurity" (dict "root" .root) | nindent 4 }}
   volumes:
     - {name: tmp, emptyDir: {}}
     {{- with $b.existingClaim }}

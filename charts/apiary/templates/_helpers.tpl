@@ -135,6 +135,7 @@ annotations:
 {{- define "apiary.image" -}}
 {{- $i := .root.Values.image -}}
 {{- with $i.registry }}{{ . }}/{{ end }}{{ $i.repository }}/{{ .name }}:{{ index (default dict $i.tags) .name | default $i.tag | default .root.Chart.AppVersion }}
+{{- with index (default dict $i.digests) .name }}@{{ . }}{{ end }}
 {{- end -}}
 
 {{- /* The pull policy of Apiary's own images. Without a registry, the default names resolve to an
@@ -246,12 +247,16 @@ Arguments: root, name, component, all (the component table), settings. */ -}}
 {{- end -}}
 {{- define "apiary.natsKey" -}}{{ if .Values.evaluation.enabled }}nats-url{{ else }}{{ .Values.nats.urlKey }}{{ end }}{{- end -}}
 
-{{- /* Security contexts for the restricted Pod Security Standard. podSecurity takes a UID. */ -}}
+{{- /* Security contexts for the restricted Pod Security Standard. Arguments of podSecurity: root, and
+optionally id, the user and group ID. */ -}}
 {{- define "apiary.podSecurity" -}}
 runAsNonRoot: true
-runAsUser: {{ int64 . }}
-runAsGroup: {{ int64 . }}
-fsGroup: {{ int64 . }}
+{{- if not .root.Values.platformAssignsIDs }}
+{{- $id := .id | default 65532 | int64 }}
+runAsUser: {{ $id }}
+runAsGroup: {{ $id }}
+fsGroup: {{ $id }}
+{{- end }}
 fsGroupChangePolicy: OnRootMismatch
 seccompProfile: {type: RuntimeDefault}
 {{- end -}}
@@ -308,6 +313,10 @@ podSelector:
 {{- define "apiary.dnsEgress" -}}
 {{- $port := .Values.networkPolicy.dnsPort -}}
 - ports: [{port: {{ $port }}, protocol: UDP}, {port: {{ $port }}, protocol: TCP}]
+{{- with .Values.networkPolicy.dnsTo }}
+  to:
+    {{- toYaml . | nindent 4 }}
+{{- end }}
 {{- end -}}
 {{- define "apiary.proxyEgress" -}}
 {{- if and (or .Values.outgoing.proxy .Values.outgoing.proxySecret) .Values.networkPolicy.proxyEgress }}

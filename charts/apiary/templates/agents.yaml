@@ -4,6 +4,7 @@
 {{- $turns := default dict .turns }}
 {{- /* A namespace is cluster-wide, so its name includes a hash of the release's. */}}
 {{- $namespace := printf "%s-%s" ($name | trunc 56 | trimSuffix "-") (printf "%s/%s" $.Release.Namespace $name | sha256sum | trunc 6) }}
+{{- $namespace = $turns.existingNamespace | default $namespace }}
 {{- $inNamespace := set (include "apiary.metadata" $ctx | fromYaml) "namespace" $namespace | toYaml }}
 {{- $s := deepCopy . }}
 {{- include "apiary.outgoing" (dict "root" $ "settings" $s) }}
@@ -35,14 +36,15 @@ spec:
       # The harness saves the files of its running turns before it exits.
       terminationGracePeriodSeconds: 120
       securityContext:
-        {{- include "apiary.podSecurity" 65532 | nindent 8 }}
+        {{- include "apiary.podSecurity" (dict "root" $) | nindent 8 }}
       containers:
         - name: harness
           image: {{ include "apiary.image" (dict "root" $ "name" "apiary") }}
           imagePullPolicy: {{ include "apiary.pullPolicy" $.Values.image }}
           {{- $args := list "agent" "run" (printf "--relay=%s" .relay) "--data=/data" (printf "--admin-listen=0.0.0.0:%s" (include "apiary.adminPort" $)) }}
           {{- $args = concat $args (list "--sandbox=kubernetes" (printf "--namespace=%s" $namespace) (printf "--image=%s" .image)) }}
-          {{- with omit $turns "quota" }}{{ $args = append $args (printf "--pod-spec=%s" (toJson .)) }}{{ end }}
+          {{- if $.Values.platformAssignsIDs }}{{ $args = append $args "--platform-assigns-ids" }}{{ end }}
+          {{- with omit $turns "quota" "existingNamespace" }}{{ $args = append $args (printf "--pod-spec=%s" (toJson .)) }}{{ end }}
           args:
             {{- concat $args (default list .flags) (list "--") .command | toYaml | nindent 12 }}
           envFrom:
@@ -101,12 +103,14 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   {{- include "apiary.metadata" $ctx | nindent 2 }}
+{{- if not $turns.existingNamespace }}
 ---
 apiVersion: v1
 kind: Namespace
 metadata:
   {{- $labels := dict "pod-security.kubernetes.io/enforce" "restricted" }}
   {{- set (omit (include "apiary.metadata" (merge (dict "labels" $labels) $ctx) | fromYaml) "namespace") "name" $namespace | toYaml | nindent 2 }}
+{{- end }}
 ---
 # This policy does not depend on networkPolicy.enabled, because the harness runs no turn without it.
 apiVersion: networking.k8s.io/v1
@@ -116,6 +120,8 @@ metadata:
 spec:
   podSelector: {}
   policyTypes: [Ingress, Egress]
+{{- /* A namespace's admin cannot create a quota, so an existing namespace gets one only on request. */}}
+{{- if or $turns.quota (not $turns.existingNamespace) }}
 ---
 apiVersion: v1
 kind: ResourceQuota
@@ -126,6 +132,7 @@ spec:
     {{- range $resource, $limit := merge (deepCopy (default dict $turns.quota)) (dict "pods" 16) }}
     {{ $resource | quote }}: {{ include "apiary.text" $limit | quote }}
     {{- end }}
+{{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role

@@ -43,7 +43,8 @@ spec:
   jobTemplate:
     spec:
       activeDeadlineSeconds: {{ int64 $b.activeDeadlineSeconds }}
-      backoffLimit: 2
+      # Five retries outlast a dependency that is away for five minutes.
+      backoffLimit: 5
       template:
         {{- include "apiary.backupPod" (dict "root" . "args" $args) | nindent 8 }}
 {{- end }}

@@ -63,7 +63,7 @@ spec:
           {{- end }}
   restartPolicy: Never
   securityContext:
-    {{- include "apiary.podSecurity" 65532 | nindent 4 }}
+    {{- include "apiary.podSecurity" (dict "root" .root) | nindent 4 }}
   containers:
     - name: apply
       image: {{ include "apiary.image" (dict "root" .root "name" "apiary") }}

@@ -67,7 +67,7 @@ spec:
       {{- end }}
       terminationGracePeriodSeconds: 60
       securityContext:
-        {{- include "apiary.podSecurity" $e.postgres.runAsUser | nindent 8 }}
+        {{- include "apiary.podSecurity" (dict "root" $ "id" $e.postgres.runAsUser) | nindent 8 }}
       containers:
         - name: postgres
           image: {{ $e.postgres.image }}
@@ -155,7 +155,7 @@ spec:
       {{- end }}
       terminationGracePeriodSeconds: 60
       securityContext:
-        {{- include "apiary.podSecurity" 65532 | nindent 8 }}
+        {{- include "apiary.podSecurity" (dict "root" $) | nindent 8 }}
       containers:
         - name: nats
           image: {{ $e.nats.image }}

@@ -62,7 +62,7 @@ spec:
   # Each attempt gets a new pod, which preserves the logs of failed attempts.
   restartPolicy: Never
   securityContext:
-    {{- include "apiary.podSecurity" 65532 | nindent 4 }}
+    {{- include "apiary.podSecurity" (dict "root" .root) | nindent 4 }}
   containers:
     - name: migrate
       image: {{ include "apiary.image" (dict "root" .root "name" "apiary") }}

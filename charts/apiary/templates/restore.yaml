@@ -10,8 +10,8 @@ metadata:
   {{- include "apiary.metadata" (dict "root" $ "name" "restore") | nindent 2 }}
 spec:
   activeDeadlineSeconds: {{ int64 $.Values.backup.activeDeadlineSeconds }}
-  # A failed restore changes nothing, and its cause needs an operator.
-  backoffLimit: 0
+  # A failed restore changes nothing. Five retries outlast a dependency that is away for five minutes.
+  backoffLimit: 5
   template:
     {{- include "apiary.backupPod" (dict "root" $ "args" (concat $args .extraArgs) "identity" .identitySecret) | nindent 4 }}
 {{- end }}

@@ -80,11 +80,20 @@
 {{- end -}}
 {{- end -}}
 {{- $agents := dict -}}
+{{- /* A harness can create pods in its turns' namespace, and thereby read every Secret there. */ -}}
+{{- $namespaces := dict .Release.Namespace "the release" -}}
 {{- range $v.agents -}}
 {{- if hasKey $agents .name -}}
 {{- $errors = append $errors (printf "agents: the name %s is used twice" .name) -}}
 {{- end -}}
 {{- $_ := set $agents .name true -}}
+{{- $namespace := (default dict .turns).existingNamespace -}}
+{{- if $namespace -}}
+{{- if hasKey $namespaces $namespace -}}
+{{- $errors = append $errors (printf "agents: the turns of %s need a namespace of their own, but %s uses %s" .name (get $namespaces $namespace) $namespace) -}}
+{{- end -}}
+{{- $_ := set $namespaces $namespace (printf "the agent %s" .name) -}}
+{{- end -}}
 {{- end -}}
 {{- with $errors -}}
 {{- fail (printf "invalid values:\n- %s" (join "\n- " .)) -}}

@@ -51,7 +51,7 @@ spec:
       # The preStop delay, the drain timeout and 15 seconds for cleanup.
       terminationGracePeriodSeconds: {{ $grace }}
       securityContext:
-        {{- include "apiary.podSecurity" 65532 | nindent 8 }}
+        {{- include "apiary.podSecurity" (dict "root" $) | nindent 8 }}
       {{- if $s.topologySpread.enabled }}
       topologySpreadConstraints:
         {{- range $domain := list "zone" "node" }}

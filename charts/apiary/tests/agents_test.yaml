@@ -59,7 +59,7 @@ tests:
     asserts:
       - equal: {path: metadata.namespace, value: apiary-agent-scout-a76624}
       - equal: {path: spec, value: {podSelector: {}, policyTypes: [Ingress, Egress]}}
-  - it: always limits the number of pods
+  - it: limits the number of pods in a namespace that it creates
     documentIndex: 6
     asserts:
       - equal: {path: spec.hard, value: {pods: "16", limits.memory: 8Gi}}
@@ -73,3 +73,19 @@ tests:
           value:
             - {apiGroups: [""], resources: [pods], verbs: [create, get, delete, deletecollection]}
             - {apiGroups: [""], resources: [pods/exec], verbs: [create, get]}
+  - it: passes an existing namespace and the platform's IDs to the harness
+    set: &policies
+      platformAssignsIDs: true
+      agents: [{name: a, relay: "https://a.example", existingSecret: a, image: a, command: [a], turns: {existingNamespace: turns}}]
+    documentIndex: 0
+    asserts:
+      - equal:
+          path: spec.template.spec.containers[0].args
+          value: [agent, run, "--relay=https://a.example", --data=/data, "--admin-listen=0.0.0.0:9090",
+            --sandbox=kubernetes, --namespace=turns, --image=a, --platform-assigns-ids, --, a]
+  - it: denies all traffic in an existing namespace too
+    set: *policies
+    documentIndex: 4
+    asserts:
+      - equal: {path: metadata.namespace, value: turns}
+      - equal: {path: spec, value: {podSelector: {}, policyTypes: [Ingress, Egress]}}

@@ -27,6 +27,14 @@ func listOf(item object) object { return typed("array", object{"items": item}) }
 
 func mapOf(value object) object { return typed("object", object{"additionalProperties": value}) }
 
+// byImage returns the schema of a map whose keys are the names of the chart's own images.
+func byImage(value object) object {
+	return typed("object", object{"additionalProperties": false, "properties": object{
+		"gateway": value, "ingest": value, "fanout": value, "search": value, "audit": value,
+		"workflow": value, "media": value, "apiary": value,
+	}})
+}
+
 var (
 	name       = typed("string", object{"minLength": 1})
 	boolean    = object{"type": "boolean"}
@@ -42,6 +50,7 @@ var (
 	secret     = typed("string", object{"pattern": `^([a-z0-9]([a-z0-9.-]*[a-z0-9])?)?$`, "maxLength": 253})
 	owner      = typed("string", object{"pattern": "^([0-9a-f]{64}|npub1[02-9ac-hj-np-z]{58})$"})
 	label      = typed("string", object{"pattern": `^([a-z]([a-z0-9-]*[a-z0-9])?)?$`})
+	digest     = typed("string", object{"pattern": "^sha256:[0-9a-f]{64}$"})
 	spread     = object{"enum": []string{"ScheduleAnyway", "DoNotSchedule"}}
 	duration   = typed("string", object{"pattern": `^0$|^([0-9.]+(ns|us|ms|s|m|h))+$`})
 	probe      = typed("object", object{"additionalProperties": false, "properties": probeFields})
@@ -85,6 +94,7 @@ var (
 			"turns": typed("object", object{"additionalProperties": false, "properties": object{
 				"quota": object{"type": "object", "minProperties": 1}, "runtimeClassName": name,
 				"nodeSelector": stringMap, "tolerations": objectList, "imagePullSecrets": objectList,
+				"existingNamespace": typed("string", object{"pattern": `^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`}),
 			}}),
 		},
 	})
@@ -94,10 +104,7 @@ var (
 // the defaults block and every component.
 var overrides = map[string]object{
 	"commonLabels": stringMap, "commonAnnotations": stringMap,
-	"image.tags": typed("object", object{"additionalProperties": false, "properties": object{
-		"gateway": name, "ingest": name, "fanout": name, "search": name, "audit": name,
-		"workflow": name, "media": name, "apiary": name,
-	}}),
+	"image.tags": byImage(name), "image.digests": byImage(digest),
 	"image.pullPolicy": {"enum": []string{"Always", "IfNotPresent", "Never"}}, "image.pullSecrets": listOf(name),
 	"cluster.maxLimit": count, "cluster.maxClockSkew": duration,
 	"cluster.maxContentSize":  {"type": []string{"integer", "string"}, "minimum": 0, "pattern": "^[0-9]+([KM]i?B)?$"},
@@ -158,6 +165,7 @@ var overrides = map[string]object{
 	"jobs.nodeSelector":      stringMap, "jobs.tolerations": objectList, "jobs.affinity": anyObject,
 	"migrations.annotations": stringMap, "networkPolicy.migrationTo": objectList,
 	"networkPolicy.migrationPort": orNull(port),
+	"networkPolicy.dnsTo":         objectList,
 	"networkPolicy.dnsPort":       port,
 	"evaluation.nodeSelector":     stringMap, "evaluation.tolerations": objectList, "evaluation.postgres.runAsUser": count,
 	"nameOverride": label, "fullnameOverride": label,

@@ -16,7 +16,7 @@ spec:
   {{- end }}
   restartPolicy: Never
   securityContext:
-    {{- include "apiary.podSecurity" 65532 | nindent 4 }}
+    {{- include "apiary.podSecurity" (dict "root" $) | nindent 4 }}
   containers:
     - name: selftest
       image: {{ $image }}

@@ -43,6 +43,8 @@ type Config struct {
 	// Namespace holds the turns' pods, and PodSpec has further fields of their spec.
 	Namespace string
 	PodSpec   map[string]any
+	// PlatformAssignsIDs leaves the user and group IDs of those pods to the cluster.
+	PlatformAssignsIDs bool
 
 	// Ask is "auto", "always" or "never". It says whether the program's own tools need the owner's approval.
 	Ask string

@@ -187,7 +187,7 @@ func (h *host) newEngine(ctx context.Context) (engine.Engine, error) {
 		return engine.NewKubernetes(ctx, engine.KubernetesConfig{
 			Spec: spec, Credentials: engine.ServiceAccountDir, Namespace: h.Namespace, Placement: h.PodSpec, Log: h.Log,
 			Server: net.JoinHostPort(h.outer["KUBERNETES_SERVICE_HOST"], h.outer["KUBERNETES_SERVICE_PORT"]),
-			Owner:  fmt.Sprintf("%.10x", sha256.Sum256([]byte(h.Data))),
+			Owner:  fmt.Sprintf("%.10x", sha256.Sum256([]byte(h.Data))), PlatformAssignsIDs: h.PlatformAssignsIDs,
 		})
 	}
 	// The command does not need the harness's credentials, and an engine can be set up to pass its variables on.

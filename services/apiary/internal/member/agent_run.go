@@ -40,6 +40,8 @@ type agentRunCmd struct {
 	Namespace string  `help:"Kubernetes namespace for this agent's turns alone. It must have a NetworkPolicy that denies all traffic." env:"-"`
 	PodSpec   string  `help:"Further fields of the turns' pods, such as runtimeClassName and nodeSelector." placeholder:"JSON" env:"-"`
 
+	PlatformAssignsIDs bool `name:"platform-assigns-ids" help:"Set no user or group ID on the turns' pods, so that the platform assigns them, as OpenShift does." env:"-"`
+
 	Ask                string   `help:"Whether the program's own tools need your approval: ${enum}. With auto, they do if there is no sandbox or the program has a secret." enum:"auto,always,never" default:"auto" env:"-"`
 	AllowHost          []string `help:"Host that the program can connect to. The default port is 443." placeholder:"HOST[:PORT]" env:"-"`
 	AllowRegistries    bool     `help:"Allow the public package registries of Go, Node.js, Python, Rust, Java, Ruby and .NET. Anyone who can prompt the agent can then copy its code out." env:"-"`
@@ -119,7 +121,8 @@ func (c *agentRunCmd) Run(ctx context.Context, env command.Env) error {
 	err = c.serve(ctx, agent.Config{
 		Relay: relay, Command: c.Command, Model: c.Model, Apiary: program, Environ: os.Environ(),
 		Sandbox: c.Sandbox, Image: c.Image, MemoryBytes: c.Memory, CPUs: c.CPUs, Namespace: c.Namespace, PodSpec: podSpec,
-		Ask: c.Ask, AllowHosts: c.AllowHost, AllowProviderTools: c.AllowProviderTools,
+		PlatformAssignsIDs: c.PlatformAssignsIDs,
+		Ask:                c.Ask, AllowHosts: c.AllowHost, AllowProviderTools: c.AllowProviderTools,
 		AllowModelFields: c.AllowModelField,
 		Repositories:     c.Repository, BranchPrefix: c.BranchPrefix,
 		Env: c.Env, Secrets: c.Secret, SecretFiles: c.SecretFile,

@@ -59,7 +59,9 @@ type KubernetesConfig struct {
 	Owner string
 	// Placement has further fields of the pods' spec, such as runtimeClassName.
 	Placement map[string]any
-	Log       *slog.Logger
+	// PlatformAssignsIDs leaves the pods' user and group IDs to an admission controller, such as OpenShift's.
+	PlatformAssignsIDs bool
+	Log                *slog.Logger
 }
 
 // Kubernetes runs each container in a pod of its own.

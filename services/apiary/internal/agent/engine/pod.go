@@ -60,15 +60,19 @@ func (k *Kubernetes) pod(name string) object {
 	resources := func(share int64) object {
 		return object{"memory": k.MemoryBytes / share, "cpu": fmt.Sprintf("%dm", max(int64(k.CPUs*1000)/share, 1))}
 	}
+	security := object{
+		"runAsNonRoot": true, "seccompProfile": object{"type": "RuntimeDefault"},
+		"sysctls": []object{{"name": portSysctl, "value": "0"}},
+	}
+	if !k.PlatformAssignsIDs {
+		security["runAsUser"] = userID
+		security["runAsGroup"] = userID
+	}
 	spec := object{
 		"restartPolicy": "Never", "activeDeadlineSeconds": int(maxPodTime.Seconds()), "terminationGracePeriodSeconds": 1,
 		"automountServiceAccountToken": false, "enableServiceLinks": false,
 		"dnsPolicy": "None", "dnsConfig": object{"nameservers": []string{helper.Resolver}},
-		"securityContext": object{
-			"runAsNonRoot": true, "runAsUser": userID, "runAsGroup": userID,
-			"seccompProfile": object{"type": "RuntimeDefault"}, "sysctls": []object{{"name": portSysctl, "value": "0"}},
-		},
-		"volumes": volumes,
+		"securityContext": security, "volumes": volumes,
 		"containers": []object{{
 			"name": containerName, "image": k.Image, "imagePullPolicy": pullPolicy(k.Image),
 			"command":   []string{helperPath, helper.PodInitArg},

@@ -21,3 +21,14 @@ func TestPod_PullsOnlyFromANamedRegistry(t *testing.T) {
 		require.Equal(t, want, container["imagePullPolicy"], image)
 	}
 }
+
+func TestPod_CanLeaveItsIDsToThePlatform(t *testing.T) {
+	k := &Kubernetes{}
+	security := func() object { return k.pod("turn")["spec"].(object)["securityContext"].(object) }
+	require.Subset(t, security(), object{"runAsNonRoot": true, "runAsUser": userID, "runAsGroup": userID})
+
+	k.PlatformAssignsIDs = true
+	require.NotContains(t, security(), "runAsUser")
+	require.NotContains(t, security(), "runAsGroup")
+	require.Subset(t, security(), object{"runAsNonRoot": true})
+}

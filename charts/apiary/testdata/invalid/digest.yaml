@@ -1,0 +1,2 @@
+# wants: /image/digests/gateway
+image: {digests: {gateway: latest}}
