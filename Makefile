@@ -213,14 +213,20 @@ clean: ## Remove build output
 ##@ Release
 .PHONY: images agent-image release-check
 
-images: ## Build the container images (REGISTRY, TAG; ONLY=loadgen; ARGS=--push publishes them)
-	@for s in $(or $(ONLY),$(SERVICES) apiary); do package=./services/$$s/cmd/$$s; [ -d $$package ] || package=./tools/$$s; \
-		docker buildx build -f deploy/docker/Dockerfile --build-arg SERVICE=$$s --build-arg PACKAGE=$$package \
-		--build-arg VERSION=$(TAG) -t $(REGISTRY:%=%/)apiary/$$s:$(TAG) $(or $(ARGS),--load) .; done
-
 ENGINE ?= $(shell docker version >/dev/null 2>&1 && echo docker || echo podman)
-agent-image: ## Build the image in which agents work (ENGINE, REGISTRY, TAG, ARGS)
-	@$(ENGINE) build -f deploy/agent/Dockerfile -t $(REGISTRY:%=%/)apiary/agent:$(TAG) $(if $(REGISTRY),,-t localhost/apiary/agent:$(TAG)) $(ARGS) .
+# Without a registry, an image gets two names. Kubernetes looks for the first one on a node. The second one is
+# for FROM, because it cannot be pulled from Docker Hub.
+images: ## Build the container images with Docker or Podman (ENGINE, REGISTRY, TAG, ONLY, ARGS; PUSH=1 publishes them)
+	@$(if $(PUSH),$(if $(REGISTRY),,$(error PUSH needs REGISTRY, such as REGISTRY=registry.example)))
+	@engine='$(ENGINE)'; for s in $(or $(ONLY),$(SERVICES) apiary agent); do \
+		package=./services/$$s/cmd/$$s; [ -d $$package ] || package=./tools/$$s; \
+		source="-f deploy/docker/Dockerfile --build-arg SERVICE=$$s --build-arg PACKAGE=$$package --build-arg VERSION=$(TAG)"; \
+		[ $$s != agent ] || source="-f deploy/agent/Dockerfile"; \
+		$$engine build $$source $(foreach r,$(or $(REGISTRY),docker.io localhost),-t $(r)/apiary/$$s:$(TAG)) $(ARGS) .; \
+		$(if $(PUSH),$$engine push $(REGISTRY)/apiary/$$s:$(TAG);) done
+
+agent-image: ## Build only the image in which agents work (the same variables)
+	@$(MAKE) images ONLY=agent
 
 release-check: ## Lint the release configuration (needs goreleaser and actionlint)
 	@goreleaser check

@@ -1,4 +1,5 @@
 # `skaffold dev` builds the images locally and deploys them to the current kubectl context.
+# It prints a link that opens the workspace at http://localhost:3000.
 apiVersion: skaffold/v4beta11
 kind: Config
 metadata: {name: apiary}
@@ -32,5 +33,8 @@ deploy:
           image.tags.workflow: "{{.IMAGE_TAG_apiary_workflow}}"
           image.tags.media: "{{.IMAGE_TAG_apiary_media}}"
           image.tags.apiary: "{{.IMAGE_TAG_apiary_apiary}}"
+    hooks:
+      after:
+        - host: {command: [helm, test, apiary, --namespace=apiary, --logs, --filter=name=apiary-test-owner-link]}
 portForward:
   - {resourceType: service, resourceName: apiary-gateway, namespace: apiary, port: 80, localPort: 3000}

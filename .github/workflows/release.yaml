@@ -36,8 +36,8 @@ jobs:
           registry: ghcr.io
           username: ${{ github.actor }}
           password: ${{ github.token }}
-      - name: Publish the images
-        run: make images TAG="${GITHUB_REF_NAME#v}" ARGS='--push --platform linux/amd64,linux/arm64'
+      - name: Publish the images, including the agent's
+        run: make images ENGINE='docker buildx' TAG="${GITHUB_REF_NAME#v}" ARGS='--push --platform linux/amd64,linux/arm64'
       - name: Publish the chart
         run: |
           version=${GITHUB_REF_NAME#v}

@@ -1,4 +1,4 @@
-# Builds the image in which agents' turns run: Git, the four programs and the helper. "make agent-image" runs:
+# Builds the image in which agents' turns run: Git, the four programs and the helper. "make agent-image" is like:
 #
 #   docker build -f deploy/agent/Dockerfile -t apiary/agent:dev -t localhost/apiary/agent:dev .
 #

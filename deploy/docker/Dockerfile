@@ -5,14 +5,14 @@
 ARG GO=1.26
 ARG SERVICE=apiary
 
-FROM --platform=$BUILDPLATFORM node:22-bookworm-slim AS web
+FROM --platform=$BUILDPLATFORM docker.io/library/node:22-bookworm-slim AS web
 WORKDIR /src/services/web
 COPY services/web/package.json services/web/package-lock.json services/web/.npmrc ./
 RUN --mount=type=cache,target=/root/.npm npm ci
 COPY services/web ./
 RUN npm run build
 
-FROM --platform=$BUILDPLATFORM golang:${GO}-bookworm AS build
+FROM --platform=$BUILDPLATFORM docker.io/library/golang:${GO}-bookworm AS build
 WORKDIR /src
 # Download dependencies first so that all images share this layer.
 COPY go.work go.work.sum ./
@@ -41,7 +41,7 @@ FROM scratch AS static
 ENTRYPOINT ["/service"]
 
 # Git hosting runs git as a child process, and tini reaps the processes that git leaves behind.
-FROM debian:bookworm-slim AS with-git
+FROM docker.io/library/debian:bookworm-slim AS with-git
 RUN apt-get update && apt-get install -y --no-install-recommends git tini && rm -rf /var/lib/apt/lists/*
 ENTRYPOINT ["/usr/bin/tini", "--", "/service"]
 

@@ -1,7 +1,8 @@
 # Evaluation setup for one small node, with bundled Postgres and NATS.
 evaluation: {enabled: true}
 communities:
-  - {host: chat.example, access: open}
+  # A port forward reaches it at http://localhost:3000.
+  - {host: localhost, access: open}
 gateway: {resources: {requests: {cpu: 25m}}}
 ingest: {resources: {requests: {cpu: 25m}}}
 fanout: {resources: {requests: {cpu: 25m}}}

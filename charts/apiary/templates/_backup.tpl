@@ -94,7 +94,7 @@ spec:
         - name: APIARY_AUDIT_SIGNING_KEY
           valueFrom: {secretKeyRef: {name: {{ . | quote }}, key: {{ $v.auditKey.secretKey | quote }}}}
         {{- end }}
-        {{- with $v.escrowSecret.existingSecret }}
+        {{- with include "apiary.escrowSecret" .root }}
         - name: APIARY_INGEST_ESCROW_SECRET
           valueFrom: {secretKeyRef: {name: {{ . | quote }}, key: {{ $v.escrowSecret.secretKey | quote }}}}
         {{- end }}

@@ -206,9 +206,9 @@ Arguments: root, name, component, all (the component table), settings. */ -}}
 - name: APIARY_WORKFLOW_SMTP_FROM
   value: {{ required "email.existingSecret requires email.from" $v.email.from | quote }}
 {{- end }}
-{{- if and (eq .name "ingest") $v.escrowSecret.existingSecret }}
+{{- with and (eq .name "ingest") (include "apiary.escrowSecret" .root) }}
 - name: APIARY_INGEST_ESCROW_SECRET
-  valueFrom: {secretKeyRef: {name: {{ $v.escrowSecret.existingSecret | quote }}, key: {{ $v.escrowSecret.secretKey | quote }}}}
+  valueFrom: {secretKeyRef: {name: {{ . | quote }}, key: {{ $v.escrowSecret.secretKey | quote }}}}
 {{- end }}
 {{- if and (eq .name "media") $v.media.s3.existingSecret }}
 {{- range list "access-key" "secret-key" }}
@@ -236,6 +236,20 @@ Arguments: root, name, component, all (the component table), settings. */ -}}
   valueFrom: {secretKeyRef: {name: {{ include "apiary.authSecret" .root | quote }}, key: {{ .name }}.key}}
 {{- end -}}
 {{- define "apiary.authSecret" -}}{{ .Values.auth.existingSecret | default (include "apiary.evaluationSecret" .) }}{{- end -}}
+
+{{- /* The name of the Secret with the escrow secret, if there is one. The evaluation's public one comes only
+with the public service keys, which apiary doctor reports. */ -}}
+{{- define "apiary.escrowSecret" -}}
+{{- if .Values.escrowSecret.existingSecret }}{{ .Values.escrowSecret.existingSecret }}
+{{- else if not .Values.auth.existingSecret }}{{ include "apiary.evaluationSecret" . }}{{ end -}}
+{{- end -}}
+
+{{- /* Not empty if helm test prints an owner's link. That needs the public operator key, with which any pod in
+the namespace could create a link anyway. */ -}}
+{{- define "apiary.printsOwnerLink" -}}
+{{- $first := first (default list .Values.communities) | default dict -}}
+{{- if and (not .Values.auth.existingSecret) (eq (get $first "host") "localhost") }}true{{ end -}}
+{{- end -}}
 
 {{- define "apiary.evaluationSecret" -}}{{ include "apiary.fullname" . }}-evaluation{{- end -}}
 {{- define "apiary.postgresSecret" -}}

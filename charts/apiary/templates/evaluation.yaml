@@ -24,6 +24,9 @@ stringData:
   {{- range append (include "apiary.components" . | fromYaml | keys | sortAlpha) "operator" }}
   {{ . }}.key: insecure-evaluation-only-key-{{ . }}
   {{- end }}
+  {{- if not .Values.escrowSecret.existingSecret }}
+  {{ .Values.escrowSecret.secretKey | quote }}: insecure-evaluation-only-escrow-secret
+  {{- end }}
   trusted-keys: >-
     audit:cdabaea3ed6a6ad947ca1ce3c4a5685dc29008429b805f059c65ae1faa4548be,
     fanout:1f071218dc7041505f0ac015fd072a3dcb2c0de26d0d0901ed0a069b53828c02,

@@ -923,6 +923,7 @@ stringData:
   search.key: insecure-evaluation-only-key-search
   workflow.key: insecure-evaluation-only-key-workflow
   operator.key: insecure-evaluation-only-key-operator
+  "escrow-secret": insecure-evaluation-only-escrow-secret
   trusted-keys: >-
     audit:cdabaea3ed6a6ad947ca1ce3c4a5685dc29008429b805f059c65ae1faa4548be,
     fanout:1f071218dc7041505f0ac015fd072a3dcb2c0de26d0d0901ed0a069b53828c02,
@@ -949,7 +950,7 @@ metadata:
     app.kubernetes.io/version: dev
     helm.sh/chart: apiary-0.4.0
 data:
-  communities.yaml: "{\"communities\":[{\"access\":\"open\",\"host\":\"chat.example\"}]}"
+  communities.yaml: "{\"communities\":[{\"access\":\"open\",\"host\":\"localhost\"}]}"
 ---
 # Source: apiary/templates/evaluation.yaml
 apiVersion: v1
@@ -1849,6 +1850,8 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: "postgres-url"}}
             - name: APIARY_NATS_URL
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: "nats-url"}}
+            - name: APIARY_INGEST_ESCROW_SECRET
+              valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: "escrow-secret"}}
             - name: APIARY_AUTH_KEY
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: ingest.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
@@ -2479,6 +2482,60 @@ spec:
         - selftest
         - --ingest=apiary-ingest-peers:7401
         - --gateway=apiary-gateway:80
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities: {drop: [ALL]}
+      env:
+      - name: APIARY_AUTH_KEY
+        valueFrom:
+          secretKeyRef:
+            key: operator.key
+            name: apiary-evaluation
+      resources:
+        requests: {cpu: 10m, memory: 32Mi}
+        limits: {memory: 128Mi}
+---
+# Source: apiary/templates/tests/selftest.yaml
+# Prints a one-time link that makes its user an owner of the evaluation's community.
+apiVersion: v1
+kind: Pod
+metadata:
+  name: apiary-test-owner-link
+  namespace: "apiary"
+  labels:
+    apiary/operator: "true"
+    app.kubernetes.io/component: test
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: dev
+    helm.sh/chart: apiary-0.4.0
+  annotations:
+    helm.sh/hook: test
+    helm.sh/hook-delete-policy: before-hook-creation
+spec:
+  automountServiceAccountToken: false
+  enableServiceLinks: false
+  restartPolicy: Never
+  securityContext:
+    runAsNonRoot: true
+    runAsUser: 65532
+    runAsGroup: 65532
+    fsGroup: 65532
+    fsGroupChangePolicy: OnRootMismatch
+    seccompProfile: {type: RuntimeDefault}
+  containers:
+    - name: community
+      image: apiary/apiary:dev
+      imagePullPolicy: Never
+      args:
+        - community
+        - invite-owner
+        - localhost
+        - --ingest=apiary-ingest-peers:7401
+        - --link=http://localhost:3000
       securityContext:
         allowPrivilegeEscalation: false
         readOnlyRootFilesystem: true

@@ -1,40 +1,47 @@
-{{- $hook := dict "helm.sh/hook" "test" "helm.sh/hook-delete-policy" "before-hook-creation" -}}
-{{- $ctx := dict "root" . "name" "test" "labels" (merge (dict "apiary/operator" "true") (default dict .Values.jobs.podLabels)) "annotations" (merge $hook (default dict .Values.jobs.podAnnotations)) -}}
 {{- $full := include "apiary.fullname" . -}}
 {{- $s := include "apiary.settings" (dict "root" . "name" "gateway") | fromYaml -}}
-{{- $image := include "apiary.image" (dict "root" . "name" "apiary") -}}
-{{- $ingest := index (include "apiary.components" . | fromYaml) "ingest" -}}
+{{- $ingest := printf "--ingest=%s-ingest-peers:%v" $full (index (include "apiary.components" . | fromYaml) "ingest" "port") -}}
+{{- $args := list "selftest" $ingest (printf "--gateway=%s-gateway:%v" $full $s.service.port) -}}
+{{- with get (default dict $s.config) "gateway.path-prefix" }}{{ $args = append $args (printf "--path-prefix=%s" .) }}{{ end -}}
 # Exercises every service in a temporary community.
+{{ include "apiary.testPod" (dict "root" . "suffix" "" "args" $args) }}
+{{- if include "apiary.printsOwnerLink" . }}
+---
+# Prints a one-time link that makes its user an owner of the evaluation's community.
+{{ include "apiary.testPod" (dict "root" . "suffix" "-owner-link" "args" (list "community" "invite-owner" "localhost" $ingest "--link=http://localhost:3000")) }}
+{{- end }}
+
+{{- /* A pod of helm test that runs an operator's command. Arguments: root, suffix, args. */}}
+{{- define "apiary.testPod" -}}
+{{- $v := .root.Values -}}
+{{- $hook := dict "helm.sh/hook" "test" "helm.sh/hook-delete-policy" "before-hook-creation" -}}
+{{- $ctx := dict "root" .root "name" "test" "suffix" .suffix "labels" (merge (dict "apiary/operator" "true") (default dict $v.jobs.podLabels)) "annotations" (merge $hook (default dict $v.jobs.podAnnotations)) -}}
 apiVersion: v1
 kind: Pod
 metadata:
   {{- include "apiary.metadata" $ctx | nindent 2 }}
 spec:
-  {{- include "apiary.podCommon" . | nindent 2 }}
-  {{- with include "apiary.scheduling" .Values.jobs }}
+  {{- include "apiary.podCommon" .root | nindent 2 }}
+  {{- with include "apiary.scheduling" $v.jobs }}
   {{- . | nindent 2 }}
   {{- end }}
   restartPolicy: Never
   securityContext:
-    {{- include "apiary.podSecurity" (dict "root" $) | nindent 4 }}
+    {{- include "apiary.podSecurity" (dict "root" .root) | nindent 4 }}
   containers:
-    - name: selftest
-      image: {{ $image }}
-      imagePullPolicy: {{ include "apiary.pullPolicy" .Values.image }}
+    - name: {{ first .args }}
+      image: {{ include "apiary.image" (dict "root" .root "name" "apiary") }}
+      imagePullPolicy: {{ include "apiary.pullPolicy" $v.image }}
       args:
-        - selftest
-        - --ingest={{ $full }}-ingest-peers:{{ $ingest.port }}
-        - --gateway={{ $full }}-gateway:{{ $s.service.port }}
-        {{- with get (default dict $s.config) "gateway.path-prefix" }}
-        - --path-prefix={{ . }}
-        {{- end }}
+        {{- toYaml .args | nindent 8 }}
       securityContext:
-        {{- include "apiary.containerSecurity" . | nindent 8 }}
-      {{- include "apiary.operatorContainer" . | nindent 6 }}
+        {{- include "apiary.containerSecurity" .root | nindent 8 }}
+      {{- include "apiary.operatorContainer" .root | nindent 6 }}
       resources:
         requests: {cpu: 10m, memory: 32Mi}
         limits: {memory: 128Mi}
-  {{- with (include "apiary.operatorSettings" . | fromYaml).extraVolumes }}
+  {{- with (include "apiary.operatorSettings" .root | fromYaml).extraVolumes }}
   volumes:
     {{- toYaml . | nindent 4 }}
   {{- end }}
+{{- end -}}
