@@ -74,8 +74,6 @@ spec:
             - configMapRef: {name: {{ include "apiary.fullname" $ }}-{{ $name }}}
           env:
             {{- include "apiary.secretEnv" (dict "root" $ "name" $name "component" $component) | trim | nindent 12 }}
-            - name: APIARY_CPU_REQUEST
-              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
             {{- with $s.extraEnv }}
             {{- toYaml . | nindent 12 }}
             {{- end }}

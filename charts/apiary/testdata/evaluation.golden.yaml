@@ -1511,8 +1511,6 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: audit.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: trusted-keys}}
-            - name: APIARY_CPU_REQUEST
-              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
           ports:
             - {name: grpc, containerPort: 7404}
             - {name: admin, containerPort: 9090}
@@ -1624,8 +1622,6 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: fanout.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: trusted-keys}}
-            - name: APIARY_CPU_REQUEST
-              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
           ports:
             - {name: grpc, containerPort: 7402}
             - {name: admin, containerPort: 9090}
@@ -1739,8 +1735,6 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: trusted-keys}}
             - name: APIARY_GATEWAY_RELAY_PUBKEY
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: "relay-pubkey"}}
-            - name: APIARY_CPU_REQUEST
-              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
           ports:
             - {name: http, containerPort: 3000}
             - {name: admin, containerPort: 9090}
@@ -1858,8 +1852,6 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: trusted-keys}}
             - name: APIARY_INGEST_RELAY_KEY
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: "relay-key"}}
-            - name: APIARY_CPU_REQUEST
-              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
           ports:
             - {name: grpc, containerPort: 7401}
             - {name: admin, containerPort: 9090}
@@ -1972,8 +1964,6 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: media.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: trusted-keys}}
-            - name: APIARY_CPU_REQUEST
-              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
           ports:
             - {name: grpc, containerPort: 7406}
             - {name: admin, containerPort: 9090}
@@ -2094,8 +2084,6 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: search.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: trusted-keys}}
-            - name: APIARY_CPU_REQUEST
-              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
           ports:
             - {name: grpc, containerPort: 7403}
             - {name: admin, containerPort: 9090}
@@ -2209,8 +2197,6 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: workflow.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: trusted-keys}}
-            - name: APIARY_CPU_REQUEST
-              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
           ports:
             - {name: grpc, containerPort: 7405}
             - {name: admin, containerPort: 9090}

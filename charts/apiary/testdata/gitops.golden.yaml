@@ -606,8 +606,6 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: audit.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
-            - name: APIARY_CPU_REQUEST
-              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
           ports:
             - {name: grpc, containerPort: 7404}
             - {name: admin, containerPort: 9090}
@@ -719,8 +717,6 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: fanout.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
-            - name: APIARY_CPU_REQUEST
-              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
           ports:
             - {name: grpc, containerPort: 7402}
             - {name: admin, containerPort: 9090}
@@ -832,8 +828,6 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: gateway.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
-            - name: APIARY_CPU_REQUEST
-              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
           ports:
             - {name: http, containerPort: 3000}
             - {name: admin, containerPort: 9090}
@@ -947,8 +941,6 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: ingest.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
-            - name: APIARY_CPU_REQUEST
-              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
           ports:
             - {name: grpc, containerPort: 7401}
             - {name: admin, containerPort: 9090}
@@ -1061,8 +1053,6 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: media.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
-            - name: APIARY_CPU_REQUEST
-              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
           ports:
             - {name: grpc, containerPort: 7406}
             - {name: admin, containerPort: 9090}
@@ -1183,8 +1173,6 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: search.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
-            - name: APIARY_CPU_REQUEST
-              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
           ports:
             - {name: grpc, containerPort: 7403}
             - {name: admin, containerPort: 9090}
@@ -1298,8 +1286,6 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: workflow.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
-            - name: APIARY_CPU_REQUEST
-              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
           ports:
             - {name: grpc, containerPort: 7405}
             - {name: admin, containerPort: 9090}

@@ -1686,8 +1686,6 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: audit.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
-            - name: APIARY_CPU_REQUEST
-              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
             - name: APIARY_AUTH_TLS_CA
               value: /etc/apiary/tls/ca.crt
             - name: APIARY_AUTH_TLS_CERT
@@ -1835,8 +1833,6 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: fanout.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
-            - name: APIARY_CPU_REQUEST
-              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
             - name: APIARY_AUTH_TLS_CA
               value: /etc/apiary/tls/ca.crt
             - name: APIARY_AUTH_TLS_CERT
@@ -1985,8 +1981,6 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
             - name: APIARY_GATEWAY_RELAY_PUBKEY
               valueFrom: {secretKeyRef: {name: "apiary-relay-key", key: "relay-pubkey"}}
-            - name: APIARY_CPU_REQUEST
-              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
             - name: APIARY_AUTH_TLS_CA
               value: /etc/apiary/tls/ca.crt
           ports:
@@ -2131,8 +2125,6 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
             - name: APIARY_INGEST_RELAY_KEY
               valueFrom: {secretKeyRef: {name: "apiary-relay-key", key: "relay-key"}}
-            - name: APIARY_CPU_REQUEST
-              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
             - name: APIARY_AUTH_TLS_CA
               value: /etc/apiary/tls/ca.crt
             - name: APIARY_AUTH_TLS_CERT
@@ -2285,8 +2277,6 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: media.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
-            - name: APIARY_CPU_REQUEST
-              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
             - name: APIARY_AUTH_TLS_CA
               value: /etc/apiary/tls/ca.crt
             - name: APIARY_AUTH_TLS_CERT
@@ -2441,8 +2431,6 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: search.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
-            - name: APIARY_CPU_REQUEST
-              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
             - name: APIARY_AUTH_TLS_CA
               value: /etc/apiary/tls/ca.crt
             - name: APIARY_AUTH_TLS_CERT
@@ -2602,8 +2590,6 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: workflow.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
-            - name: APIARY_CPU_REQUEST
-              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
             - name: APIARY_AUTH_TLS_CA
               value: /etc/apiary/tls/ca.crt
             - name: APIARY_AUTH_TLS_CERT

@@ -43,7 +43,6 @@ import (
 type Config struct {
 	telemetry.Config `embed:"" group:"Observability"`
 	Admin            admin.Config  `embed:"" prefix:"admin." group:"Observability"`
-	CPURequest       int           `help:"CPU time that is reserved for this process, in millicores. Its utilization is relative to this or to its limit, whichever is less. 0 means none." name:"cpu-request" default:"0" min:"0" group:"Observability" advanced:""`
 	Drain            DrainConfig   `embed:"" prefix:"drain." group:"Startup and shutdown"`
 	StartTimeout     time.Duration `help:"Maximum time for the process to become ready." default:"1m" group:"Startup and shutdown" advanced:""`
 	// QuietFailure makes Serve return a fatal error without logging it, so that an interactive program
@@ -183,7 +182,7 @@ func newProcess(
 	if err != nil {
 		return nil, nil, fmt.Errorf("create health checker: %w", err)
 	}
-	utilization, err := clusterstatus.NewUtilization(name, float64(cfg.CPURequest)/1000, tel.Meter(name))
+	utilization, err := clusterstatus.NewUtilization(name, tel.Meter(name))
 	if err != nil {
 		return nil, nil, fmt.Errorf("measure utilization: %w", err)
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -26,8 +25,7 @@ const (
 )
 
 const (
-	// Saturated is the utilization at which a part must be scaled. It is above the autoscaler's default target
-	// and tolerance. The overview dashboard has the same threshold.
+	// Saturated is the utilization at which a part must be scaled. The overview dashboard has the same threshold.
 	Saturated = 0.8
 	// UtilizationPrefix starts the keys of Replica.Stats that hold the utilization of a part.
 	UtilizationPrefix = "utilization."
@@ -38,7 +36,6 @@ const (
 // Utilization measures how full the parts are that one process can observe. It is safe for concurrent use.
 type Utilization struct {
 	service string
-	request float64 // in cores
 	readCPU func() cpuSample
 
 	mu     sync.Mutex
@@ -47,10 +44,10 @@ type Utilization struct {
 }
 
 // NewUtilization returns a Utilization for a process of the named service, and exports it as a gauge. The
-// service's utilization is the CPU use of the process, divided by the least of its request, the limit of its
-// control group and the machine's cores. request is in cores, and 0 means none.
-func NewUtilization(service string, request float64, meter metric.Meter) (*Utilization, error) {
-	u := &Utilization{service: service, request: cmp.Or(request, math.Inf(1)), readCPU: readCPU}
+// service's utilization is the CPU use of the process, divided by the limit of its control group or by the
+// machine's cores, whichever is less. A CPU request does not count, because a process can exceed it.
+func NewUtilization(service string, meter metric.Meter) (*Utilization, error) {
+	u := &Utilization{service: service, readCPU: readCPU}
 	_, err := meter.Float64ObservableGauge("apiary_utilization_ratio",
 		metric.WithDescription("How full a part was in the last ten seconds: this service, its node or Postgres."),
 		metric.WithFloat64Callback(func(_ context.Context, o metric.Float64Observer) error {
@@ -105,14 +102,14 @@ func (u *Utilization) isCrowded() bool {
 
 func (u *Utilization) record(before, after cpuSample, crowded float64) {
 	cores := (after.process - before.process).Seconds() / after.time.Sub(before.time).Seconds()
-	parts := map[string]float64{u.service: cores / min(u.request, after.limit)}
+	parts := map[string]float64{u.service: cores / after.limit}
 	if total := after.nodeTotal - before.nodeTotal; total > 0 {
 		parts[PartNode] = (after.nodeBusy - before.nodeBusy) / total
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	// A process that gets no more CPU time holds its connections longer, however fast Postgres is.
-	if len(u.pools) > 0 && cores/after.limit < Saturated {
+	if len(u.pools) > 0 && parts[u.service] < Saturated {
 		parts[PartPostgres] = crowded
 	}
 	u.latest = parts

@@ -16,21 +16,23 @@ import (
 
 func TestUtilization_NamesTheSaturatedParts(t *testing.T) {
 	for name, c := range map[string]struct {
-		request, limit, cores, node float64
-		isCrowded                   bool
-		want                        []string
+		limit, cores, node float64
+		isCrowded          bool
+		want               []string
 	}{
-		"idle":                            {request: 1, limit: 16, cores: 0.7, node: 0.5},
-		"beyond the request":              {request: 0.25, limit: 16, cores: 1, want: []string{"search"}},
+		"idle":                            {limit: 16, cores: 0.7, node: 0.5},
+		"busy, with CPU to spare":         {limit: 16, cores: 4, node: 0.5},
+		"on a full node":                  {limit: 16, cores: 4, node: 1, want: []string{"node"}},
 		"starved, so its pool is crowded": {limit: 0.5, cores: 0.5, isCrowded: true, want: []string{"search"}},
 		"waiting for Postgres":            {limit: 2, cores: 0.5, isCrowded: true, want: []string{"postgres"}},
-		"everything": {
-			request: 1, limit: 16, cores: 1, node: 1, isCrowded: true, want: []string{"node", "postgres", "search"},
+		"at its limit on a full node":     {limit: 1, cores: 1, node: 1, want: []string{"node", "search"}},
+		"waiting for Postgres on a full node": {
+			limit: 16, cores: 1, node: 1, isCrowded: true, want: []string{"node", "postgres"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				u, err := NewUtilization("search", c.request, noop.Meter{})
+				u, err := NewUtilization("search", noop.Meter{})
 				require.NoError(t, err)
 				u.AddPool(func() bool { return c.isCrowded })
 				start := time.Now()

@@ -28,7 +28,7 @@ overview:
       unit: percentunit
     - title: Utilization
       help: >-
-        For a service, its busiest replica's CPU use as a share of the request or limit, as for the autoscaler. For
+        For a service, its busiest replica's CPU use as a share of its limit, or else of the machine. For
         Postgres, the share of the time in which statements hold most of a pool's connections.
       expr: "max by (part) (avg_over_time(apiary_utilization_ratio{}[]))"
       by: part
