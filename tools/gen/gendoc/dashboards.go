@@ -14,8 +14,12 @@ import (
 //go:embed dashboards.yaml
 var dashboardSource []byte
 
-// gridWidth is the number of columns in a Grafana dashboard.
-const gridWidth = 24
+const (
+	// gridWidth is the number of columns in a Grafana dashboard.
+	gridWidth = 24
+	// chartHeight is the height of the tallest panel, in grid units.
+	chartHeight = 8
+)
 
 var datasource = object{"type": "prometheus", "uid": "${datasource}"}
 
@@ -28,7 +32,8 @@ type panel struct {
 	By          string // labels that name each series, separated by ", "
 	Unit        string // Grafana unit ID
 	Stat        bool   // show the current value instead of a chart
-	Row         bool   // a heading for the following panels; the line before it must be full
+	Row         bool   // a heading for the following panels
+	Empty       string // shown if there is no series, for an Expr that can have none on a healthy relay
 }
 
 // dashboards returns the Grafana dashboards by their path in the chart.
@@ -73,6 +78,10 @@ func layOut(panels []panel) (result []object) {
 	for i := range panels {
 		p := &panels[i]
 		if p.Row {
+			if x > 0 {
+				x = 0
+				y += chartHeight
+			}
 			position := object{"x": 0, "y": y, "w": gridWidth, "h": 1}
 			result = append(result, object{"id": i + 1, "type": "row", "title": p.Title, "gridPos": position})
 			y++
@@ -80,7 +89,7 @@ func layOut(panels []panel) (result []object) {
 		}
 		kind := "timeseries"
 		width := gridWidth / 3
-		height := 8
+		height := chartHeight
 		options := object{"tooltip": object{"mode": "multi", "sort": "desc"}}
 		if p.Stat {
 			kind = "stat"
@@ -89,10 +98,16 @@ func layOut(panels []panel) (result []object) {
 			options = object{"colorMode": "none", "graphMode": "none"}
 		}
 		targets, unit := p.targets()
+		defaults := object{"unit": cmp.Or(p.Unit, unit), "min": 0}
+		if p.Expr == "" { // a counter or a histogram has no series until its first event
+			defaults["noValue"] = "None so far"
+		} else if p.Empty != "" {
+			defaults["noValue"] = p.Empty
+		}
 		result = append(result, object{
 			"id": i + 1, "type": kind, "title": p.Title, "description": p.Help, "options": options,
 			"datasource": datasource, "targets": targets, "gridPos": object{"x": x, "y": y, "w": width, "h": height},
-			"fieldConfig": object{"defaults": object{"unit": cmp.Or(p.Unit, unit), "min": 0}},
+			"fieldConfig": object{"defaults": defaults},
 		})
 		x += width
 		if x >= gridWidth {

@@ -10,6 +10,7 @@ overview:
     - title: Error budget burn rate
       help: Averaged over an hour. Above 1, the SLO will be missed. Requires the recording rules.
       expr: "apiary:slo_burn:rate1h{}"
+      empty: No traffic, or no recording rules
       by: slo
     - {title: Replicas up, expr: "sum by (job) (up{})", by: job}
     - title: Dependency health
@@ -24,6 +25,7 @@ overview:
     - title: Saturated parts
       help: Empty if none is. Scale the node first, then Postgres, then a service. "apiary status" says the same.
       expr: "max by (part) (avg_over_time(apiary_utilization_ratio{}[])) >= 0.8"
+      empty: Nothing is saturated
       by: part
       unit: percentunit
     - title: Utilization
@@ -49,6 +51,7 @@ overview:
     - {title: Per-IP limit rejections, rate: apiary_gateway_ip_rejections_total, by: instance}
     - title: Quota rejections
       help: The ten highest rates. Empty unless a community has a connection or rate quota.
+      empty: None so far
       expr: "topk(10, sum by (host, quota) (rate(apiary_gateway_quota_rejections_total{}[])))"
       by: host, quota
       unit: ops
@@ -58,6 +61,7 @@ overview:
       by: pool, scope
     - title: Quota usage
       help: The ten fullest quotas. Empty unless a community has a connection, rate or event-size quota.
+      empty: No quota is set
       expr: >-
         topk(10, sum by (host, quota) (rate(apiary_gateway_quota_admitted_total{}[]) or apiary_gateway_quota_connections{})
         / max by (host, quota) (apiary_gateway_quota_limit{})
@@ -128,7 +132,10 @@ background:
     - {title: Documents indexed, rate: apiary_search_indexed_documents_total}
     - {title: Audit entries, rate: apiary_audit_entries_total}
     - {title: Finished workflow runs, rate: apiary_workflow_runs_total, by: status}
-    - {title: Unfinished workflow runs, expr: "max by (status) (apiary_workflow_unfinished_runs{})", by: status}
+    - title: Unfinished workflow runs
+      expr: "max by (status) (apiary_workflow_unfinished_runs{})"
+      by: status
+      empty: None
     - {title: Workflow steps (p99), quantiles: apiary_workflow_step_duration_seconds, by: action}
     - {title: Notifications, rate: apiary_workflow_notifications_total, by: outcome}
     - {title: Media requests, rate: apiary_media_request_duration_seconds_count, by: status}
@@ -140,6 +147,7 @@ background:
       by: operation, result
     - {title: Git operations (p99), quantiles: apiary_media_git_duration_seconds, by: operation}
     - {title: Git cache size, expr: "apiary_media_git_cache_bytes{}", by: instance, unit: bytes}
+    - {title: Agents, row: true}
     - title: Agents' turns by outcome
       expr: "sum by (outcome) (rate(apiary_ingest_agent_turns_total{}[])) or on () vector(0)"
       by: outcome
@@ -147,3 +155,27 @@ background:
       help: It leaves out agents whose harness is off.
       expr: "max(apiary_ingest_agent_prompt_wait_seconds{})"
       unit: s
+    - title: Model tokens per second
+      expr: "sum(rate(apiary_ingest_agent_model_tokens_total{}[])) or vector(0)"
+    - {title: Harnesses that Prometheus scrapes, row: true}
+    - {title: Running turns, expr: "sum by (job) (apiary_harness_turns{}) or on () vector(0)", by: job}
+    - title: Container start time (p99)
+      help: It includes restoring the thread's files.
+      expr: >-
+        histogram_quantile(0.99, sum by (le, job) (rate(apiary_harness_start_duration_seconds_bucket{}[])))
+        or on () vector(0)
+      by: job
+      unit: s
+    - title: Failed container starts
+      expr: "sum by (job) (rate(apiary_harness_start_failures_total{}[])) or on () vector(0)"
+      by: job
+      unit: ops
+    - title: Refused connections
+      help: Attempts to reach a host that the agent's owner has not allowed.
+      expr: "sum by (job) (rate(apiary_harness_refused_connections_total{}[])) or on () vector(0)"
+      by: job
+      unit: ops
+    - title: Requests to Git hosts
+      expr: "sum by (operation, outcome) (rate(apiary_harness_git_requests_total{}[])) or on () vector(0)"
+      by: operation, outcome
+      unit: ops
