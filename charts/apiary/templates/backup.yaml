@@ -43,7 +43,7 @@ spec:
   jobTemplate:
     spec:
       activeDeadlineSeconds: {{ int64 $b.activeDeadlineSeconds }}
-      # Five retries outlast a dependency that is away for five minutes.
+      # With the backoff, five retries take about five minutes.
       backoffLimit: 5
       template:
         {{- include "apiary.backupPod" (dict "root" . "args" $args) | nindent 8 }}

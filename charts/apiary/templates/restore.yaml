@@ -10,7 +10,7 @@ metadata:
   {{- include "apiary.metadata" (dict "root" $ "name" "restore") | nindent 2 }}
 spec:
   activeDeadlineSeconds: {{ int64 $.Values.backup.activeDeadlineSeconds }}
-  # A failed restore changes nothing. Five retries outlast a dependency that is away for five minutes.
+  # A failed restore changes nothing. With the backoff, five retries take about five minutes.
   backoffLimit: 5
   template:
     {{- include "apiary.backupPod" (dict "root" $ "args" (concat $args .extraArgs) "identity" .identitySecret) | nindent 4 }}

@@ -40,7 +40,7 @@ func checkPlacement(placement object) error {
 }
 
 // pullPolicy forbids pulling an image whose name has no registry. A node would look for it on Docker Hub,
-// where the name can belong to a stranger. The empty policy is the cluster's default.
+// where the name can belong to anyone. The empty policy is the cluster's default.
 func pullPolicy(image string) string {
 	first, _, hasPath := strings.Cut(image, "/")
 	if hasPath && strings.ContainsAny(first, ".:") {
