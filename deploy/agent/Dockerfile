@@ -1,8 +1,8 @@
-# Builds the image in which agents' turns run: Git, the four programs and the helper. "make agent-image" runs:
+# Builds the image in which agents' turns run: Git, the four programs and the helper. "make agent-image" is like:
 #
-#   docker build -f deploy/agent/Dockerfile -t apiary/agent:dev .
+#   docker build -f deploy/agent/Dockerfile -t apiary/agent:dev -t localhost/apiary/agent:dev .
 #
-# To add your toolchains, start another Dockerfile with "FROM apiary/agent:dev".
+# To add your toolchains, start another Dockerfile with "FROM localhost/apiary/agent:dev".
 ARG GO=1.26
 
 FROM --platform=$BUILDPLATFORM docker.io/library/golang:${GO}-bookworm AS helper
@@ -24,4 +24,5 @@ ENV PATH=/opt/programs/node_modules/.bin:$PATH LANG=C.UTF-8 SHELL=/bin/bash
 RUN useradd --uid 10001 --user-group --no-create-home --home-dir /agent/home --shell /bin/bash agent
 COPY deploy/agent/resolv.conf /etc/resolv.conf
 COPY --from=helper /out/apiary-turn /usr/local/bin/apiary-turn
-# There is no USER, so that a derived image can install packages. The harness always sets user 10001.
+# There is no USER, so that a derived image can install packages. The harness sets user 10001,
+# unless the platform assigns one.

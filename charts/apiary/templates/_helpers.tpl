@@ -135,6 +135,7 @@ annotations:
 {{- define "apiary.image" -}}
 {{- $i := .root.Values.image -}}
 {{- with $i.registry }}{{ . }}/{{ end }}{{ $i.repository }}/{{ .name }}:{{ index (default dict $i.tags) .name | default $i.tag | default .root.Chart.AppVersion }}
+{{- with index (default dict $i.digests) .name }}@{{ . }}{{ end }}
 {{- end -}}
 
 {{- /* The pull policy of Apiary's own images. Without a registry, the default names resolve to an
@@ -205,9 +206,9 @@ Arguments: root, name, component, all (the component table), settings. */ -}}
 - name: APIARY_WORKFLOW_SMTP_FROM
   value: {{ required "email.existingSecret requires email.from" $v.email.from | quote }}
 {{- end }}
-{{- if and (eq .name "ingest") $v.escrowSecret.existingSecret }}
+{{- with and (eq .name "ingest") (include "apiary.escrowSecret" .root) }}
 - name: APIARY_INGEST_ESCROW_SECRET
-  valueFrom: {secretKeyRef: {name: {{ $v.escrowSecret.existingSecret | quote }}, key: {{ $v.escrowSecret.secretKey | quote }}}}
+  valueFrom: {secretKeyRef: {name: {{ . | quote }}, key: {{ $v.escrowSecret.secretKey | quote }}}}
 {{- end }}
 {{- if and (eq .name "media") $v.media.s3.existingSecret }}
 {{- range list "access-key" "secret-key" }}
@@ -236,6 +237,20 @@ Arguments: root, name, component, all (the component table), settings. */ -}}
 {{- end -}}
 {{- define "apiary.authSecret" -}}{{ .Values.auth.existingSecret | default (include "apiary.evaluationSecret" .) }}{{- end -}}
 
+{{- /* The name of the Secret with the escrow secret, if there is one. The evaluation's public one comes only
+with the public service keys, which apiary doctor reports. */ -}}
+{{- define "apiary.escrowSecret" -}}
+{{- if .Values.escrowSecret.existingSecret }}{{ .Values.escrowSecret.existingSecret }}
+{{- else if not .Values.auth.existingSecret }}{{ include "apiary.evaluationSecret" . }}{{ end -}}
+{{- end -}}
+
+{{- /* Not empty if helm test prints an owner's link. That needs the public operator key, with which any pod in
+the namespace could create a link anyway. */ -}}
+{{- define "apiary.printsOwnerLink" -}}
+{{- $first := first (default list .Values.communities) | default dict -}}
+{{- if and (not .Values.auth.existingSecret) (eq (get $first "host") "localhost") }}true{{ end -}}
+{{- end -}}
+
 {{- define "apiary.evaluationSecret" -}}{{ include "apiary.fullname" . }}-evaluation{{- end -}}
 {{- define "apiary.postgresSecret" -}}
 {{- if .Values.evaluation.enabled }}{{ include "apiary.evaluationSecret" . }}{{ else }}{{ .Values.postgres.existingSecret }}{{ end -}}
@@ -246,12 +261,16 @@ Arguments: root, name, component, all (the component table), settings. */ -}}
 {{- end -}}
 {{- define "apiary.natsKey" -}}{{ if .Values.evaluation.enabled }}nats-url{{ else }}{{ .Values.nats.urlKey }}{{ end }}{{- end -}}
 
-{{- /* Security contexts for the restricted Pod Security Standard. podSecurity takes a UID. */ -}}
+{{- /* Security contexts for the restricted Pod Security Standard. Arguments of podSecurity: root, and
+optionally id, the user and group ID. */ -}}
 {{- define "apiary.podSecurity" -}}
 runAsNonRoot: true
-runAsUser: {{ int64 . }}
-runAsGroup: {{ int64 . }}
-fsGroup: {{ int64 . }}
+{{- if not .root.Values.platformAssignsIDs }}
+{{- $id := .id | default 65532 | int64 }}
+runAsUser: {{ $id }}
+runAsGroup: {{ $id }}
+fsGroup: {{ $id }}
+{{- end }}
 fsGroupChangePolicy: OnRootMismatch
 seccompProfile: {type: RuntimeDefault}
 {{- end -}}
@@ -308,6 +327,10 @@ podSelector:
 {{- define "apiary.dnsEgress" -}}
 {{- $port := .Values.networkPolicy.dnsPort -}}
 - ports: [{port: {{ $port }}, protocol: UDP}, {port: {{ $port }}, protocol: TCP}]
+{{- with .Values.networkPolicy.dnsTo }}
+  to:
+    {{- toYaml . | nindent 4 }}
+{{- end }}
 {{- end -}}
 {{- define "apiary.proxyEgress" -}}
 {{- if and (or .Values.outgoing.proxy .Values.outgoing.proxySecret) .Values.networkPolicy.proxyEgress }}

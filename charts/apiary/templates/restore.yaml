@@ -10,8 +10,8 @@ metadata:
   {{- include "apiary.metadata" (dict "root" $ "name" "restore") | nindent 2 }}
 spec:
   activeDeadlineSeconds: {{ int64 $.Values.backup.activeDeadlineSeconds }}
-  # A failed restore changes nothing, and its cause needs an operator.
-  backoffLimit: 0
+  # A failed restore changes nothing. With the backoff, five retries take about five minutes.
+  backoffLimit: 5
   template:
     {{- include "apiary.backupPod" (dict "root" $ "args" (concat $args .extraArgs) "identity" .identitySecret) | nindent 4 }}
 {{- end }}

@@ -51,7 +51,7 @@ spec:
       # The preStop delay, the drain timeout and 15 seconds for cleanup.
       terminationGracePeriodSeconds: {{ $grace }}
       securityContext:
-        {{- include "apiary.podSecurity" 65532 | nindent 8 }}
+        {{- include "apiary.podSecurity" (dict "root" $) | nindent 8 }}
       {{- if $s.topologySpread.enabled }}
       topologySpreadConstraints:
         {{- range $domain := list "zone" "node" }}
@@ -74,8 +74,6 @@ spec:
             - configMapRef: {name: {{ include "apiary.fullname" $ }}-{{ $name }}}
           env:
             {{- include "apiary.secretEnv" (dict "root" $ "name" $name "component" $component) | trim | nindent 12 }}
-            - name: APIARY_CPU_REQUEST
-              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
             {{- with $s.extraEnv }}
             {{- toYaml . | nindent 12 }}
             {{- end }}

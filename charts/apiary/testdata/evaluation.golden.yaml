@@ -923,6 +923,7 @@ stringData:
   search.key: insecure-evaluation-only-key-search
   workflow.key: insecure-evaluation-only-key-workflow
   operator.key: insecure-evaluation-only-key-operator
+  "escrow-secret": insecure-evaluation-only-escrow-secret
   trusted-keys: >-
     audit:cdabaea3ed6a6ad947ca1ce3c4a5685dc29008429b805f059c65ae1faa4548be,
     fanout:1f071218dc7041505f0ac015fd072a3dcb2c0de26d0d0901ed0a069b53828c02,
@@ -949,7 +950,7 @@ metadata:
     app.kubernetes.io/version: dev
     helm.sh/chart: apiary-0.4.0
 data:
-  communities.yaml: "{\"communities\":[{\"access\":\"open\",\"host\":\"chat.example\"}]}"
+  communities.yaml: "{\"communities\":[{\"access\":\"open\",\"host\":\"localhost\"}]}"
 ---
 # Source: apiary/templates/evaluation.yaml
 apiVersion: v1
@@ -1510,8 +1511,6 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: audit.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: trusted-keys}}
-            - name: APIARY_CPU_REQUEST
-              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
           ports:
             - {name: grpc, containerPort: 7404}
             - {name: admin, containerPort: 9090}
@@ -1623,8 +1622,6 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: fanout.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: trusted-keys}}
-            - name: APIARY_CPU_REQUEST
-              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
           ports:
             - {name: grpc, containerPort: 7402}
             - {name: admin, containerPort: 9090}
@@ -1738,8 +1735,6 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: trusted-keys}}
             - name: APIARY_GATEWAY_RELAY_PUBKEY
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: "relay-pubkey"}}
-            - name: APIARY_CPU_REQUEST
-              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
           ports:
             - {name: http, containerPort: 3000}
             - {name: admin, containerPort: 9090}
@@ -1849,14 +1844,14 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: "postgres-url"}}
             - name: APIARY_NATS_URL
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: "nats-url"}}
+            - name: APIARY_INGEST_ESCROW_SECRET
+              valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: "escrow-secret"}}
             - name: APIARY_AUTH_KEY
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: ingest.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: trusted-keys}}
             - name: APIARY_INGEST_RELAY_KEY
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: "relay-key"}}
-            - name: APIARY_CPU_REQUEST
-              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
           ports:
             - {name: grpc, containerPort: 7401}
             - {name: admin, containerPort: 9090}
@@ -1969,8 +1964,6 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: media.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: trusted-keys}}
-            - name: APIARY_CPU_REQUEST
-              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
           ports:
             - {name: grpc, containerPort: 7406}
             - {name: admin, containerPort: 9090}
@@ -2091,8 +2084,6 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: search.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: trusted-keys}}
-            - name: APIARY_CPU_REQUEST
-              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
           ports:
             - {name: grpc, containerPort: 7403}
             - {name: admin, containerPort: 9090}
@@ -2206,8 +2197,6 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: workflow.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: trusted-keys}}
-            - name: APIARY_CPU_REQUEST
-              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}
           ports:
             - {name: grpc, containerPort: 7405}
             - {name: admin, containerPort: 9090}
@@ -2479,6 +2468,60 @@ spec:
         - selftest
         - --ingest=apiary-ingest-peers:7401
         - --gateway=apiary-gateway:80
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities: {drop: [ALL]}
+      env:
+      - name: APIARY_AUTH_KEY
+        valueFrom:
+          secretKeyRef:
+            key: operator.key
+            name: apiary-evaluation
+      resources:
+        requests: {cpu: 10m, memory: 32Mi}
+        limits: {memory: 128Mi}
+---
+# Source: apiary/templates/tests/selftest.yaml
+# Prints a one-time link that makes its user an owner of the evaluation's community.
+apiVersion: v1
+kind: Pod
+metadata:
+  name: apiary-test-owner-link
+  namespace: "apiary"
+  labels:
+    apiary/operator: "true"
+    app.kubernetes.io/component: test
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: dev
+    helm.sh/chart: apiary-0.4.0
+  annotations:
+    helm.sh/hook: test
+    helm.sh/hook-delete-policy: before-hook-creation
+spec:
+  automountServiceAccountToken: false
+  enableServiceLinks: false
+  restartPolicy: Never
+  securityContext:
+    runAsNonRoot: true
+    runAsUser: 65532
+    runAsGroup: 65532
+    fsGroup: 65532
+    fsGroupChangePolicy: OnRootMismatch
+    seccompProfile: {type: RuntimeDefault}
+  containers:
+    - name: community
+      image: apiary/apiary:dev
+      imagePullPolicy: Never
+      args:
+        - community
+        - invite-owner
+        - localhost
+        - --ingest=apiary-ingest-peers:7401
+        - --link=http://localhost:3000
       securityContext:
         allowPrivilegeEscalation: false
         readOnlyRootFilesystem: true

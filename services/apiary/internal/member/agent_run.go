@@ -34,11 +34,13 @@ type agentRunCmd struct {
 	Model string `help:"Model for claude, codex, gemini or opencode, by the name that its server uses. Default: the program's choice." placeholder:"NAME" env:"-"`
 
 	Sandbox   string  `help:"Where turns run: ${enum}. With container, the harness uses Docker or else Podman. With none, whoever can prompt the agent can run code as you." enum:"container,docker,podman,kubernetes,none" default:"container" env:"-"`
-	Image     string  `help:"Image for the turns' containers. Docker and Podman must already have it." default:"apiary/agent:dev" env:"-"`
+	Image     string  `help:"Image for the turns' containers. Docker and Podman must already have it. Kubernetes pulls it only if its name has a registry." default:"apiary/agent:dev" env:"-"`
 	Memory    int64   `help:"Maximum memory of a turn's container, including its files." type:"size" default:"4GiB" env:"-"`
 	CPUs      float64 `name:"cpus" help:"Maximum number of CPUs that a turn's container uses." default:"2" env:"-"`
 	Namespace string  `help:"Kubernetes namespace for this agent's turns alone. It must have a NetworkPolicy that denies all traffic." env:"-"`
 	PodSpec   string  `help:"Further fields of the turns' pods, such as runtimeClassName and nodeSelector." placeholder:"JSON" env:"-"`
+
+	PlatformAssignsIDs bool `name:"platform-assigns-ids" help:"Set no user or group ID on the turns' pods, so that the platform assigns them, as OpenShift does." env:"-"`
 
 	Ask                string   `help:"Whether the program's own tools need your approval: ${enum}. With auto, they do if there is no sandbox or the program has a secret." enum:"auto,always,never" default:"auto" env:"-"`
 	AllowHost          []string `help:"Host that the program can connect to. The default port is 443." placeholder:"HOST[:PORT]" env:"-"`
@@ -119,7 +121,8 @@ func (c *agentRunCmd) Run(ctx context.Context, env command.Env) error {
 	err = c.serve(ctx, agent.Config{
 		Relay: relay, Command: c.Command, Model: c.Model, Apiary: program, Environ: os.Environ(),
 		Sandbox: c.Sandbox, Image: c.Image, MemoryBytes: c.Memory, CPUs: c.CPUs, Namespace: c.Namespace, PodSpec: podSpec,
-		Ask: c.Ask, AllowHosts: c.AllowHost, AllowProviderTools: c.AllowProviderTools,
+		PlatformAssignsIDs: c.PlatformAssignsIDs,
+		Ask:                c.Ask, AllowHosts: c.AllowHost, AllowProviderTools: c.AllowProviderTools,
 		AllowModelFields: c.AllowModelField,
 		Repositories:     c.Repository, BranchPrefix: c.BranchPrefix,
 		Env: c.Env, Secrets: c.Secret, SecretFiles: c.SecretFile,

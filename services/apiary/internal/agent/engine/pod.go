@@ -39,6 +39,16 @@ func checkPlacement(placement object) error {
 	return nil
 }
 
+// pullPolicy forbids pulling an image whose name has no registry. A node would look for it on Docker Hub,
+// where the name can belong to anyone. The empty policy is the cluster's default.
+func pullPolicy(image string) string {
+	first, _, hasPath := strings.Cut(image, "/")
+	if hasPath && strings.ContainsAny(first, ".:") {
+		return ""
+	}
+	return "Never"
+}
+
 // pod returns a manifest that meets the restricted Pod Security Standard.
 func (k *Kubernetes) pod(name string) object {
 	var volumes, mounts []object
@@ -50,17 +60,22 @@ func (k *Kubernetes) pod(name string) object {
 	resources := func(share int64) object {
 		return object{"memory": k.MemoryBytes / share, "cpu": fmt.Sprintf("%dm", max(int64(k.CPUs*1000)/share, 1))}
 	}
+	security := object{
+		"runAsNonRoot": true, "seccompProfile": object{"type": "RuntimeDefault"},
+		"sysctls": []object{{"name": portSysctl, "value": "0"}},
+	}
+	if !k.PlatformAssignsIDs {
+		security["runAsUser"] = userID
+		security["runAsGroup"] = userID
+	}
 	spec := object{
 		"restartPolicy": "Never", "activeDeadlineSeconds": int(maxPodTime.Seconds()), "terminationGracePeriodSeconds": 1,
 		"automountServiceAccountToken": false, "enableServiceLinks": false,
 		"dnsPolicy": "None", "dnsConfig": object{"nameservers": []string{helper.Resolver}},
-		"securityContext": object{
-			"runAsNonRoot": true, "runAsUser": userID, "runAsGroup": userID,
-			"seccompProfile": object{"type": "RuntimeDefault"}, "sysctls": []object{{"name": portSysctl, "value": "0"}},
-		},
-		"volumes": volumes,
+		"securityContext": security, "volumes": volumes,
 		"containers": []object{{
-			"name": containerName, "image": k.Image, "command": []string{helperPath, helper.PodInitArg},
+			"name": containerName, "image": k.Image, "imagePullPolicy": pullPolicy(k.Image),
+			"command":   []string{helperPath, helper.PodInitArg},
 			"resources": object{"limits": resources(1), "requests": resources(requestedShare)}, "volumeMounts": mounts,
 			"env": []object{{
 				"name": helper.NodeVariable, "valueFrom": object{"fieldRef": object{"fieldPath": "status.hostIP"}},
