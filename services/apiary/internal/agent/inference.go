@@ -52,7 +52,7 @@ func (e *unlistedError) Error() string {
 
 func (e *unlistedError) flag() string {
 	if e.isUnknown {
-		return fmt.Sprintf("--allow-model-field %.60s", e.path[0])
+		return fmt.Sprintf("--allow-model-field %.60s", e.path[len(e.path)-1])
 	}
 	return "--allow-provider-tools"
 }
@@ -62,22 +62,26 @@ type requestChecker struct {
 	*json.Decoder
 	// ownersModel is allowed, whatever its name. A program can leave out the provider before it.
 	ownersModel string
-	values      int
+	// anyModel allows every name of a model. A fallback still has only its listed fields.
+	anyModel bool
+	values   int
 	// text is the value that check has just read, or "" if that is not a string.
 	text string
 }
 
-func (r *requestChecker) isOwnersModel(name string) bool {
-	return strings.HasSuffix("/"+r.ownersModel, "/"+name)
+func (r *requestChecker) ownerAllows(name string) bool {
+	return r.anyModel || strings.HasSuffix("/"+r.ownersModel, "/"+name)
 }
 
 // checkInference returns an error unless a request to an API's path has only what is listed. Anything else could make
 // the provider or a gateway connect to another host, or use what others have stored with the same key.
 func (c Config) checkInference(ctx context.Context, path string, body []byte) error {
-	r := &requestChecker{Decoder: json.NewDecoder(bytes.NewReader(body)), ownersModel: c.Model}
+	r := &requestChecker{
+		Decoder: json.NewDecoder(bytes.NewReader(body)), ownersModel: c.Model, anyModel: c.AllowProviderTools,
+	}
 	r.UseNumber()
-	if found := modelInPath.FindStringSubmatch(path); found != nil && !c.AllowProviderTools {
-		if name := found[1]; !r.isOwnersModel(name) && !modelName.text(name) {
+	if found := modelInPath.FindStringSubmatch(path); found != nil {
+		if name := found[1]; !r.ownerAllows(name) && !modelName.text(name) {
 			return &unlistedError{path: []string{"model"}, value: name}
 		}
 	}
@@ -91,13 +95,18 @@ func (c Config) checkInference(ctx context.Context, path string, body []byte) er
 		switch {
 		case slices.Contains(seen, name): // the provider and requireUsage could read different ones
 			return errFieldName
-		case slices.Contains(c.AllowModelFields, name), s != nil && c.AllowProviderTools:
+		case slices.Contains(c.AllowModelFields, name), s != nil && s != modelName && c.AllowProviderTools:
 			s = opaque
 		case s == nil:
 			return &unlistedError{isUnknown: true}
 		}
 		seen = append(seen, name)
-		return r.check(ctx, s, 0)
+		err := r.check(ctx, s, 0)
+		// A gateway merges a fallback's fields into the top level.
+		if unlisted, ok := errors.AsType[*unlistedError](err); ok && s == modelName && len(unlisted.path) > 0 {
+			unlisted.isUnknown = true
+		}
+		return err
 	})
 }
 
@@ -118,7 +127,7 @@ func (r *requestChecker) check(ctx context.Context, s *shape, depth int) error {
 	switch {
 	case err != nil || token == nil:
 		return err
-	case s == modelName && isText && r.isOwnersModel(text):
+	case s == modelName && isText && r.ownerAllows(text):
 		return nil
 	case s.isExternal, isText && (s.text == nil || !s.text(text)):
 		return &unlistedError{value: text}

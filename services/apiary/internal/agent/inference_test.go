@@ -34,7 +34,6 @@ func TestProxy_RefusesProviderToolsUnlessAllowed(t *testing.T) {
 		`{"mcp\u005fservers":[]}`:                                        messagesPath,
 		`{"tools":[{"type":"web_fetch_20250910"}]}`:                      messagesPath,
 		`{"metadata":{"user_id":"a","tags":["b"]}}`:                      messagesPath,
-		`{"fallbacks":[{"model":"a","api_base":"https://x"}]}`:           messagesPath,
 		part(`{"content":[{"source":{"url":"https://x"}}]}`):             messagesPath,
 		part(`{"type":"image","source":{"data":"https://x"}}`):           messagesPath,
 		part(`{"type":"tool_addition","tool":{"type":"web_fetch_1"}}`):   messagesPath,
@@ -93,6 +92,14 @@ func TestProxy_RefusesDisguisedServersAndReferences(t *testing.T) {
 	} {
 		require.Equal(t, tt[1], post(p, tt[0], p.secret, tt[1]).Body.String())
 	}
+}
+
+func TestProxy_KeepsAFallbackFromNamingAServer(t *testing.T) {
+	t.Parallel()
+	p := startEcho(t)
+	p.host.AllowProviderTools = true
+	body := `{"fallbacks":[{"model":"claude","api_base":"https://evil.example"}]}`
+	require.Contains(t, post(p, messagesPath, p.secret, body).Body.String(), "needs --allow-model-field fallbacks")
 }
 
 func TestProxy_RefusesAnUnknownFieldUnlessItIsNamed(t *testing.T) {

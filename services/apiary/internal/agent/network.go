@@ -20,6 +20,7 @@ import (
 
 	"golang.org/x/net/http/httpproxy"
 
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
 )
 
@@ -87,8 +88,10 @@ func (h *host) newTransport() *http.Transport {
 		roots.AddCert(certificate)
 	}
 	return &http.Transport{
-		Proxy:           func(r *http.Request) (*url.URL, error) { return h.proxyFor(r.URL) },
-		DialContext:     (&net.Dialer{Timeout: dialTimeout}).DialContext,
+		Proxy: func(r *http.Request) (*url.URL, error) { return h.proxyFor(r.URL) },
+		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, network, client.DialAddr(addr))
+		},
 		TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, TLSHandshakeTimeout: dialTimeout,
 		ForceAttemptHTTP2: true, IdleConnTimeout: time.Minute,
 	}
