@@ -48,6 +48,7 @@ func TestUpgrade_GivesTheSchemaOfANewDatabase(t *testing.T) {
 // recordRelease rewrites releasedFile. A dump loads into later major versions, but not always into earlier ones,
 // so it must come from the oldest supported version.
 func recordRelease(t *testing.T) {
+	t.Helper()
 	installed, err := local.Find(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, local.MinMajor, installed[0].Major,

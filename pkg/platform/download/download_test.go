@@ -70,12 +70,14 @@ func TestInstall_UsesCacheWithoutNetwork(t *testing.T) {
 func TestInstall_RepairsADamagedCache(t *testing.T) {
 	t.Parallel()
 	for name, damage := range map[string]func(dir, tool string) error{
-		"emptied":           func(dir, _ string) error { return errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o755)) },
-		"file deleted":      func(_, tool string) error { return os.Remove(tool) },
-		"file truncated":    func(_, tool string) error { return os.Truncate(tool, 1) },
-		"not executable":    func(_, tool string) error { return os.Chmod(tool, 0o644) },
-		"manifest emptied":  func(dir, _ string) error { return os.Truncate(filepath.Join(dir, manifestName), 0) },
-		"directory is file": func(dir, _ string) error { return errors.Join(os.RemoveAll(dir), os.WriteFile(dir, nil, 0o644)) },
+		"emptied":          func(dir, _ string) error { return errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o755)) },
+		"file deleted":     func(_, tool string) error { return os.Remove(tool) },
+		"file truncated":   func(_, tool string) error { return os.Truncate(tool, 1) },
+		"not executable":   func(_, tool string) error { return os.Chmod(tool, 0o644) },
+		"manifest emptied": func(dir, _ string) error { return os.Truncate(filepath.Join(dir, manifestName), 0) },
+		"now a file": func(dir, _ string) error {
+			return errors.Join(os.RemoveAll(dir), os.WriteFile(dir, nil, 0o644))
+		},
 	} {
 		archive := publish(t, "bin/tool")
 		dir := filepath.Join(t.TempDir(), "tool")

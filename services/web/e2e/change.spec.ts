@@ -93,7 +93,6 @@ test("a member gets a fix merged, with a follow-up across a restart", async ({
     await other.goto(address);
     const otherThread = other.getByRole("region", { name: "Thread", exact: true });
     await say(otherThread, "Please document the limit too.");
-    // Without its directory, the program would clone in a third step.
     await expect(message(otherThread, "The README states")).toContainText("2 steps");
     await button(tom, "Merge").click();
     await expect(tom.getByRole("alert")).toContainText("changed since you reviewed it");

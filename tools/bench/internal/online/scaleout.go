@@ -90,7 +90,9 @@ func RunScaleout(ctx context.Context, args []string, out io.Writer) error {
 			points[i].Replicas = counts[i]
 		}
 		last := len(points) - 1
-		r := scaleoutResult{point: points[last], People: o.people, Runs: *runCount, Fewer: points[:last], Saturated: saturated}
+		r := scaleoutResult{
+			point: points[last], People: o.people, Runs: *runCount, Fewer: points[:last], Saturated: saturated,
+		}
 		return errors.Join(printPoints(out, points), printResult(out, r), failures, r.check())
 	})
 }
