@@ -9,13 +9,12 @@
 package ingestv1
 
 import (
-	reflect "reflect"
-	sync "sync"
-	unsafe "unsafe"
-
 	v1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	reflect "reflect"
+	sync "sync"
+	unsafe "unsafe"
 )
 
 const (
@@ -364,18 +363,15 @@ func file_apiary_ingest_v1_ingest_proto_rawDescGZIP() []byte {
 	return file_apiary_ingest_v1_ingest_proto_rawDescData
 }
 
-var (
-	file_apiary_ingest_v1_ingest_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
-	file_apiary_ingest_v1_ingest_proto_goTypes  = []any{
-		(*PublishRequest)(nil),  // 0: apiary.ingest.v1.PublishRequest
-		(*Submission)(nil),      // 1: apiary.ingest.v1.Submission
-		(*PublishResponse)(nil), // 2: apiary.ingest.v1.PublishResponse
-		(*Verdict)(nil),         // 3: apiary.ingest.v1.Verdict
-		(*v1.Principal)(nil),    // 4: apiary.common.v1.Principal
-		v1.Reason(0),            // 5: apiary.common.v1.Reason
-	}
-)
-
+var file_apiary_ingest_v1_ingest_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_apiary_ingest_v1_ingest_proto_goTypes = []any{
+	(*PublishRequest)(nil),  // 0: apiary.ingest.v1.PublishRequest
+	(*Submission)(nil),      // 1: apiary.ingest.v1.Submission
+	(*PublishResponse)(nil), // 2: apiary.ingest.v1.PublishResponse
+	(*Verdict)(nil),         // 3: apiary.ingest.v1.Verdict
+	(*v1.Principal)(nil),    // 4: apiary.common.v1.Principal
+	(v1.Reason)(0),          // 5: apiary.common.v1.Reason
+}
 var file_apiary_ingest_v1_ingest_proto_depIdxs = []int32{
 	1, // 0: apiary.ingest.v1.PublishRequest.submissions:type_name -> apiary.ingest.v1.Submission
 	4, // 1: apiary.ingest.v1.Submission.principal:type_name -> apiary.common.v1.Principal

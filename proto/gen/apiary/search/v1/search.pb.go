@@ -9,13 +9,12 @@
 package searchv1
 
 import (
-	reflect "reflect"
-	sync "sync"
-	unsafe "unsafe"
-
 	v1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	reflect "reflect"
+	sync "sync"
+	unsafe "unsafe"
 )
 
 const (
@@ -1782,43 +1781,40 @@ func file_apiary_search_v1_search_proto_rawDescGZIP() []byte {
 	return file_apiary_search_v1_search_proto_rawDescData
 }
 
-var (
-	file_apiary_search_v1_search_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-	file_apiary_search_v1_search_proto_msgTypes  = make([]protoimpl.MessageInfo, 20)
-	file_apiary_search_v1_search_proto_goTypes   = []any{
-		Completeness(0),                  // 0: apiary.search.v1.Completeness
-		(*RunQueriesRequest)(nil),        // 1: apiary.search.v1.RunQueriesRequest
-		(*RunQueriesResponse)(nil),       // 2: apiary.search.v1.RunQueriesResponse
-		(*QueryRequest)(nil),             // 3: apiary.search.v1.QueryRequest
-		(*Paging)(nil),                   // 4: apiary.search.v1.Paging
-		(*QueryResponse)(nil),            // 5: apiary.search.v1.QueryResponse
-		(*ListIDsRequest)(nil),           // 6: apiary.search.v1.ListIDsRequest
-		(*ListIDsResponse)(nil),          // 7: apiary.search.v1.ListIDsResponse
-		(*CountRequest)(nil),             // 8: apiary.search.v1.CountRequest
-		(*CountResponse)(nil),            // 9: apiary.search.v1.CountResponse
-		(*ResolveCommunityRequest)(nil),  // 10: apiary.search.v1.ResolveCommunityRequest
-		(*ResolveCommunityResponse)(nil), // 11: apiary.search.v1.ResolveCommunityResponse
-		(*ResolveNameRequest)(nil),       // 12: apiary.search.v1.ResolveNameRequest
-		(*ResolveNameResponse)(nil),      // 13: apiary.search.v1.ResolveNameResponse
-		(*CheckAccessRequest)(nil),       // 14: apiary.search.v1.CheckAccessRequest
-		(*ChannelCheck)(nil),             // 15: apiary.search.v1.ChannelCheck
-		(*ChannelVerdict)(nil),           // 16: apiary.search.v1.ChannelVerdict
-		(*CheckAccessResponse)(nil),      // 17: apiary.search.v1.CheckAccessResponse
-		(*Guest)(nil),                    // 18: apiary.search.v1.Guest
-		(*Agent)(nil),                    // 19: apiary.search.v1.Agent
-		nil,                              // 20: apiary.search.v1.ResolveCommunityResponse.QuotasEntry
-		(*v1.Principal)(nil),             // 21: apiary.common.v1.Principal
-		(*v1.Filter)(nil),                // 22: apiary.common.v1.Filter
-		(*v1.Position)(nil),              // 23: apiary.common.v1.Position
-		(*SearchTextRequest)(nil),        // 24: apiary.search.v1.SearchTextRequest
-		(*QueryGraphRequest)(nil),        // 25: apiary.search.v1.QueryGraphRequest
-		(*ReadPageRequest)(nil),          // 26: apiary.search.v1.ReadPageRequest
-		(*SearchTextResponse)(nil),       // 27: apiary.search.v1.SearchTextResponse
-		(*QueryGraphResponse)(nil),       // 28: apiary.search.v1.QueryGraphResponse
-		(*ReadPageResponse)(nil),         // 29: apiary.search.v1.ReadPageResponse
-	}
-)
-
+var file_apiary_search_v1_search_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_apiary_search_v1_search_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_apiary_search_v1_search_proto_goTypes = []any{
+	(Completeness)(0),                // 0: apiary.search.v1.Completeness
+	(*RunQueriesRequest)(nil),        // 1: apiary.search.v1.RunQueriesRequest
+	(*RunQueriesResponse)(nil),       // 2: apiary.search.v1.RunQueriesResponse
+	(*QueryRequest)(nil),             // 3: apiary.search.v1.QueryRequest
+	(*Paging)(nil),                   // 4: apiary.search.v1.Paging
+	(*QueryResponse)(nil),            // 5: apiary.search.v1.QueryResponse
+	(*ListIDsRequest)(nil),           // 6: apiary.search.v1.ListIDsRequest
+	(*ListIDsResponse)(nil),          // 7: apiary.search.v1.ListIDsResponse
+	(*CountRequest)(nil),             // 8: apiary.search.v1.CountRequest
+	(*CountResponse)(nil),            // 9: apiary.search.v1.CountResponse
+	(*ResolveCommunityRequest)(nil),  // 10: apiary.search.v1.ResolveCommunityRequest
+	(*ResolveCommunityResponse)(nil), // 11: apiary.search.v1.ResolveCommunityResponse
+	(*ResolveNameRequest)(nil),       // 12: apiary.search.v1.ResolveNameRequest
+	(*ResolveNameResponse)(nil),      // 13: apiary.search.v1.ResolveNameResponse
+	(*CheckAccessRequest)(nil),       // 14: apiary.search.v1.CheckAccessRequest
+	(*ChannelCheck)(nil),             // 15: apiary.search.v1.ChannelCheck
+	(*ChannelVerdict)(nil),           // 16: apiary.search.v1.ChannelVerdict
+	(*CheckAccessResponse)(nil),      // 17: apiary.search.v1.CheckAccessResponse
+	(*Guest)(nil),                    // 18: apiary.search.v1.Guest
+	(*Agent)(nil),                    // 19: apiary.search.v1.Agent
+	nil,                              // 20: apiary.search.v1.ResolveCommunityResponse.QuotasEntry
+	(*v1.Principal)(nil),             // 21: apiary.common.v1.Principal
+	(*v1.Filter)(nil),                // 22: apiary.common.v1.Filter
+	(*v1.Position)(nil),              // 23: apiary.common.v1.Position
+	(*SearchTextRequest)(nil),        // 24: apiary.search.v1.SearchTextRequest
+	(*QueryGraphRequest)(nil),        // 25: apiary.search.v1.QueryGraphRequest
+	(*ReadPageRequest)(nil),          // 26: apiary.search.v1.ReadPageRequest
+	(*SearchTextResponse)(nil),       // 27: apiary.search.v1.SearchTextResponse
+	(*QueryGraphResponse)(nil),       // 28: apiary.search.v1.QueryGraphResponse
+	(*ReadPageResponse)(nil),         // 29: apiary.search.v1.ReadPageResponse
+}
 var file_apiary_search_v1_search_proto_depIdxs = []int32{
 	3,  // 0: apiary.search.v1.RunQueriesRequest.query:type_name -> apiary.search.v1.QueryRequest
 	5,  // 1: apiary.search.v1.RunQueriesResponse.response:type_name -> apiary.search.v1.QueryResponse
