@@ -131,6 +131,16 @@ var keyProbes = []probe{
 	userProbe("Owns", access.Owns("mc.id", "o.key", "mu.key"), allUsers,
 		func(c *community, user, owner string) any { return c.ownerOf(user) == owner }),
 	userProbe("MayPrompt", access.MayPrompt("mc.id", "hosted", "mu.key"), hostedAgents, mayPrompt),
+	userProbe("MayPush", access.MayPush("mc.id", "ch.id", "mu.key"), allChannels, func(c *community, user, h string) any {
+		role := string(c.channelRoles[pair{h, user}])
+		return role != "" && role != "guest" && c.user(user).Admitted(c.settings()) && c.timedOutUntil(user) == 0
+	}),
+	{ // A channel that has not widened keeps the fingerprint that version 0.4.0 gave it.
+		name: "Fingerprint", fragment: access.Fingerprint("ch"),
+		query: forUsers(allChannels, `({} = left(encode(sha256(convert_to(ch.h, 'UTF8') || timestamptz_send(ch.created_at)),
+			'hex'), 32)) = (ch.widened_at IS NULL)`),
+		want: func(*community, string, string) any { return true },
+	},
 	userProbe("InChannel", access.InChannel("mc.id", "ch.id", "mu.key"), allChannels,
 		func(c *community, user, h string) any { return c.channel(h, user).Member }),
 	userProbe("ChannelRole", access.ChannelRole("mc.id", "ch.id", "mu.key"), allChannels,
