@@ -4,13 +4,13 @@
 #
 # usage: new-user.sh COMMAND...
 #
-# The user's caches stay in APIARY_NEW_USER_HOME between runs. Set it to a new directory to start with empty ones.
+# The user's caches stay in APIARY_TEST_USER_HOME between runs. Set it to a new directory to start with empty ones.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 [ $# -gt 0 ] || { echo "usage: new-user.sh COMMAND..." >&2 && exit 2; }
 [ "$(id -u)" = 0 ] || { echo "new-user.sh needs root, in order to hide Postgres and to become another user" >&2 && exit 1; }
 
-home=${APIARY_NEW_USER_HOME:-/var/cache/apiary-new-user}
+home=${APIARY_TEST_USER_HOME:-/var/cache/apiary-new-user}
 path=$(dirname "$(command -v go)"):$(dirname "$(command -v node || echo /usr/bin/node)"):/usr/bin:/bin
 install -d -o nobody -g "$(id -g nobody)" "$home"
 # Proxy and certificate settings pass through. The settings of CI and of root's caches do not.
