@@ -132,7 +132,7 @@ var keyProbes = []probe{
 		func(c *community, user, owner string) any { return c.ownerOf(user) == owner }),
 	userProbe("MayPrompt", access.MayPrompt("mc.id", "hosted", "mu.key"), hostedAgents, mayPrompt),
 	userProbe("MayPush", access.MayPush("mc.id", "ch.id", "mu.key"), allChannels, func(c *community, user, h string) any {
-		role := string(c.channelRoles[pair{h, user}])
+		role := c.channelRoles[pair{h, user}]
 		return role != "" && role != "guest" && c.user(user).Admitted(c.settings()) && c.timedOutUntil(user) == 0
 	}),
 	{ // A channel that has not widened keeps the fingerprint that version 0.4.0 gave it.
