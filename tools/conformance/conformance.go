@@ -12,6 +12,7 @@
 package conformance
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,17 +27,7 @@ import (
 )
 
 // Config holds the settings for a run.
-type Config struct {
-	Timeout       time.Duration `help:"Maximum time to wait for each response from the relay." default:"2s"`
-	QuietPeriod   time.Duration `help:"Time to wait before concluding that the relay will send nothing." default:"200ms"`
-	IdlePeriod    time.Duration `help:"Time that a subscription must stay open without traffic." default:"6s"`
-	Parallel      int           `help:"Maximum number of cases to run concurrently." default:"8"`
-	AssumeNIPs    []int         `name:"assume-nips" help:"NIPs to test even if the relay does not advertise them." placeholder:"N"`
-	Only          []string      `help:"Run only the cases with these name prefixes, such as NIP-09/ or NIP-01/race." placeholder:"PREFIX"`
-	Seed          uint64        `help:"Seed for randomized cases. 0 picks a new seed for each run."`
-	RandomFilters int           `help:"Number of random filters in each differential case." default:"100"`
-	Verbose       bool          `help:"Print each result as soon as its case finishes." short:"v"`
-}
+type Config = suite.Options
 
 // DefaultConfig returns the same defaults as the command line.
 func DefaultConfig() Config {
@@ -44,20 +35,6 @@ func DefaultConfig() Config {
 		Timeout: 2 * time.Second, QuietPeriod: 200 * time.Millisecond, IdlePeriod: 6 * time.Second, Parallel: 8,
 		RandomFilters: 100,
 	}
-}
-
-// Validate reports all invalid settings.
-func (c *Config) Validate() error {
-	var errs []error
-	for name, value := range map[string]int64{
-		"timeout": int64(c.Timeout), "quiet-period": int64(c.QuietPeriod),
-		"parallel": int64(c.Parallel), "random-filters": int64(c.RandomFilters),
-	} {
-		if value <= 0 {
-			errs = append(errs, fmt.Errorf("%s must be positive", name))
-		}
-	}
-	return errors.Join(errs...)
 }
 
 // ErrFailed is returned by Run if any case failed.
@@ -88,20 +65,14 @@ func Run(ctx context.Context, urls []string, cfg Config, out io.Writer) (Report,
 			return nil, fmt.Errorf("invalid relay URL %q: must start with ws:// or wss:// and include a host", rawURL)
 		}
 	}
-	opts := suite.Options{
-		Timeout: cfg.Timeout, QuietPeriod: cfg.QuietPeriod, IdlePeriod: cfg.IdlePeriod, Parallel: cfg.Parallel,
-		AssumeNIPs: cfg.AssumeNIPs, Only: cfg.Only, Seed: cfg.Seed, RandomFilters: cfg.RandomFilters,
-	}
 	list := cases.All()
 	for _, prefix := range cfg.Only {
 		if !slices.ContainsFunc(list, func(c suite.Case) bool { return strings.HasPrefix(c.Name(), prefix) }) {
 			return nil, fmt.Errorf(`no case name starts with %q; run "conformance list" to see the names`, prefix)
 		}
 	}
-	if opts.Seed == 0 {
-		opts.Seed = uint64(time.Now().UnixNano())
-	}
-	r, err := suite.Probe(ctx, urls, &opts)
+	cfg.Seed = cmp.Or(cfg.Seed, uint64(time.Now().UnixNano()))
+	r, err := suite.Probe(ctx, urls, &cfg)
 	if err != nil {
 		return nil, fmt.Errorf("probe relay at %s: %w", urls[0], err)
 	}
@@ -109,11 +80,11 @@ func Run(ctx context.Context, urls []string, cfg Config, out io.Writer) (Report,
 	if cfg.Verbose {
 		progress = func(r suite.Result) { fmt.Fprintf(out, "%-12s %s\n", r.Outcome, r.Case.Name()) }
 	}
-	report := suite.Run(ctx, r, list, opts, progress)
+	report := suite.Run(ctx, r, list, cfg, progress)
 	if err := ctx.Err(); err != nil {
 		return nil, context.Cause(ctx)
 	}
-	fmt.Fprintf(out, "%s, seed %d\n", strings.Join(urls, " and "), opts.Seed)
+	fmt.Fprintf(out, "%s, seed %d\n", strings.Join(urls, " and "), cfg.Seed)
 	if r.Info != nil {
 		fmt.Fprintf(out, "advertised NIPs: %v\n", r.Info.NIPs)
 	}

@@ -27,21 +27,17 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"os/signal"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"time"
+
+	"github.com/apiary-relay/apiary/tools/internal/cli"
 )
 
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
-	err := run(ctx, os.Args[1:], os.Environ(), os.Stdout)
-	stop()
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "walk:", err)
-		os.Exit(1)
-	}
+	cli.Main("walk", func(ctx context.Context, args []string, stdout, _ io.Writer) error {
+		return run(ctx, args, os.Environ(), stdout)
+	})
 }
 
 func run(ctx context.Context, args, environ []string, stdout io.Writer) (err error) {

@@ -16,6 +16,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/apiary-relay/apiary/tools/internal/cli"
 )
 
 // Paths relative to the root of the repository.
@@ -31,10 +33,7 @@ func main() {
 	if err == nil {
 		err = os.WriteFile(filepath.Join(root, outputFile), []byte(text), 0o644) //nolint:gosec // part of the repository
 	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "genapi:", err)
-		os.Exit(1)
-	}
+	os.Exit(cli.Report(os.Stderr, "genapi", err))
 }
 
 func generate(root string) (string, error) {

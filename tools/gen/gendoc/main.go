@@ -10,17 +10,13 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
-)
 
-const (
-	exitFailure = 1
-	exitUsage   = 2
+	"github.com/apiary-relay/apiary/tools/internal/cli"
 )
 
 // Output directories, relative to the root of the repository.
@@ -40,20 +36,12 @@ func run(ctx context.Context, args []string, stderr io.Writer) int {
 	root := flags.String("root", ".", "root of the repository")
 	out := flags.String("o", "", "directory to write under instead of the root")
 	if err := flags.Parse(args); err != nil {
-		if errors.Is(err, flag.ErrHelp) {
-			return 0
-		}
-		return exitUsage
+		return cli.Report(stderr, "gendoc", cli.Usage(err))
 	}
 	if flags.NArg() > 0 {
-		fmt.Fprintf(stderr, "gendoc: unexpected argument %q\n", flags.Arg(0))
-		return exitUsage
+		return cli.Report(stderr, "gendoc", cli.Usage(fmt.Errorf("unexpected argument %q", flags.Arg(0))))
 	}
-	if err := generate(ctx, *bin, *root, cmp.Or(*out, *root)); err != nil {
-		fmt.Fprintln(stderr, "gendoc:", err)
-		return exitFailure
-	}
-	return 0
+	return cli.Report(stderr, "gendoc", generate(ctx, *bin, *root, cmp.Or(*out, *root)))
 }
 
 // generate writes nothing unless every file can be generated.

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/platform/config"
+	"github.com/apiary-relay/apiary/tools/internal/cli"
 )
 
 func TestMerge_ListsEachSettingOnce(t *testing.T) {
@@ -28,9 +29,9 @@ func TestRun_Arguments(t *testing.T) {
 		text string
 	}{
 		{[]string{"-h"}, 0, "directory of the binaries"},
-		{[]string{"stray"}, exitUsage, "stray"},
-		{[]string{"--bins", "x"}, exitUsage, "bins"},
-		{[]string{"--bin", t.TempDir()}, exitFailure, "make build"},
+		{[]string{"stray"}, cli.ExitUsage, "stray"},
+		{[]string{"--bins", "x"}, cli.ExitUsage, "bins"},
+		{[]string{"--bin", t.TempDir()}, cli.ExitFailure, "make build"},
 	} {
 		var stderr bytes.Buffer
 		require.Equal(t, c.code, run(t.Context(), c.args, &stderr))

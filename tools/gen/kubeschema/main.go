@@ -8,7 +8,6 @@ package main
 
 import (
 	"encoding/json"
-	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -16,11 +15,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-)
 
-const (
-	exitFailure = 1
-	exitUsage   = 2
+	"github.com/apiary-relay/apiary/tools/internal/cli"
 )
 
 // definitionsFile holds the definitions that the per-kind files reference.
@@ -35,16 +31,9 @@ func run(args []string, stderr io.Writer) int {
 	swagger := flags.String("swagger", "", "path to the Kubernetes OpenAPI document")
 	out := flags.String("o", "", "output directory")
 	if err := flags.Parse(args); err != nil {
-		if errors.Is(err, flag.ErrHelp) {
-			return 0
-		}
-		return exitUsage
+		return cli.Report(stderr, "kubeschema", cli.Usage(err))
 	}
-	if err := write(*swagger, *out, flags.Args()); err != nil {
-		fmt.Fprintln(stderr, "kubeschema:", err)
-		return exitFailure
-	}
-	return 0
+	return cli.Report(stderr, "kubeschema", write(*swagger, *out, flags.Args()))
 }
 
 // definition is a decoded JSON schema.

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/tools/internal/cli"
 )
 
 const document = `{"definitions": {
@@ -61,9 +63,9 @@ func TestRun_WritesStrictSchemas(t *testing.T) {
 		},
 	}}, got)
 
-	require.Equal(t, exitFailure, run([]string{"-swagger", swagger, "-o", out, "Thing", "Thin"}, &stderr))
+	require.Equal(t, cli.ExitFailure, run([]string{"-swagger", swagger, "-o", out, "Thing", "Thin"}, &stderr))
 	require.Contains(t, stderr.String(), "not found in the OpenAPI document: Thin")
-	require.Equal(t, exitUsage, run([]string{"-x"}, &stderr))
+	require.Equal(t, cli.ExitUsage, run([]string{"-x"}, &stderr))
 }
 
 func TestSchemas_FindsKindsThatReferToEachOther(t *testing.T) {

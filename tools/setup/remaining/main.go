@@ -20,6 +20,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/apiary-relay/apiary/tools/internal/cli"
 )
 
 var testFunction = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz|Example)\w*)\(`)
@@ -28,10 +30,7 @@ var testFunction = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz|Example)\w*)\(`)
 type test struct{ pkg, name string }
 
 func main() {
-	if err := run(context.Background(), os.Args[1:], os.Stdout); err != nil {
-		fmt.Fprintln(os.Stderr, "remaining:", err)
-		os.Exit(1)
-	}
+	os.Exit(cli.Report(os.Stderr, "remaining", run(context.Background(), os.Args[1:], os.Stdout)))
 }
 
 func run(ctx context.Context, args []string, out io.Writer) error {

@@ -11,7 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/tools/internal/local"
 )
 
-// localCommand starts and tests each topology in turn.
+// localCommand starts and tests one topology after the other.
 type localCommand struct {
 	Bin                string `help:"Directory that contains the Apiary binaries." default:"bin" type:"path"`
 	NATSServer         string `name:"nats-server" help:"Path to the nats-server binary." default:".bin/nats-server" type:"path"`

@@ -13,28 +13,15 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"io"
-	"os"
-	"os/signal"
-	"syscall"
 
 	"github.com/alecthomas/kong"
 
 	"github.com/apiary-relay/apiary/tools/conformance"
+	"github.com/apiary-relay/apiary/tools/internal/cli"
 )
 
-const (
-	exitFailure = 1
-	exitUsage   = 2
-)
-
-func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
-	code := run(ctx, os.Args[1:], os.Stdout, os.Stderr)
-	stop()
-	os.Exit(code)
-}
+func main() { cli.Main("conformance", run) }
 
 // arguments defines the command line.
 type arguments struct {
@@ -49,41 +36,23 @@ type runCommand struct {
 	conformance.Config `embed:""`
 }
 
-func (c *runCommand) run(ctx context.Context, stdout io.Writer) error {
-	_, err := conformance.Run(ctx, c.URL, c.Config, stdout)
-	return err
-}
-
-// run executes the command and returns its exit code.
-func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	var cfg arguments
 	printedHelp := false
-	parser, err := kong.New(&cfg, kong.Name("conformance"), kong.Writers(stdout, stderr),
+	parser := kong.Must(&cfg, kong.Name("conformance"), kong.Writers(stdout, stderr),
 		kong.Description("Test a Nostr relay for conformance with the NIPs."),
 		kong.Exit(func(int) { printedHelp = true }))
-	if err != nil {
-		fmt.Fprintln(stderr, "conformance:", err)
-		return exitFailure
-	}
 	parsed, err := parser.Parse(args)
 	switch {
 	case printedHelp:
-		return 0
+		return nil
 	case err != nil:
-		fmt.Fprintln(stderr, "conformance:", err)
-		return exitUsage
+		return cli.Usage(err)
+	case parsed.Command() == "local":
+		return cfg.Local.run(ctx, stdout)
+	case parsed.Command() == "list":
+		return conformance.WriteCatalog(stdout)
 	}
-	switch parsed.Command() {
-	case "local":
-		err = cfg.Local.run(ctx, stdout)
-	case "list":
-		err = conformance.WriteCatalog(stdout)
-	default:
-		err = cfg.Run.run(ctx, stdout)
-	}
-	if err != nil {
-		fmt.Fprintln(stderr, "conformance:", err)
-		return exitFailure
-	}
-	return 0
+	_, err = conformance.Run(ctx, cfg.Run.URL, cfg.Run.Config, stdout)
+	return err
 }

@@ -1,6 +1,8 @@
 package cases
 
 import (
+	"slices"
+
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/tools/conformance/internal/model"
 	"github.com/apiary-relay/apiary/tools/conformance/internal/suite"
@@ -14,15 +16,9 @@ func deletion(u *suite.User, at int64, tags ...nostr.Tag) *nostr.Event {
 func refID(e *nostr.Event) nostr.Tag      { return nostr.Tag{"e", e.ID.String()} }
 func refAddress(e *nostr.Event) nostr.Tag { return nostr.Tag{"a", model.Address(e)} }
 
-// eventsExceptDeletions returns author's stored events other than deletion requests.
-func eventsExceptDeletions(u *suite.User, author *suite.User) []*nostr.Event {
-	var events []*nostr.Event
-	for _, e := range u.Query(suite.ByAuthor(author)) {
-		if e.Kind != nostr.KindDeletion {
-			events = append(events, e)
-		}
-	}
-	return events
+// eventsExcept returns author's stored events, without those of one kind.
+func eventsExcept(kind nostr.Kind, reader, author *suite.User) []*nostr.Event {
+	return slices.DeleteFunc(reader.Query(suite.ByAuthor(author)), func(e *nostr.Event) bool { return e.Kind == kind })
 }
 
 var nip09 = []suite.Case{
@@ -31,10 +27,9 @@ var nip09 = []suite.Case{
 		Title: "an e tag deletes the author's event",
 		Run: func(t *suite.T) {
 			alice := t.User()
-			list := alice.Notes(t.Timestamps(3))
-			alice.MustPublish(list...)
+			list := alice.PublishNotes(3)
 			alice.MustPublish(deletion(alice, t.Now(), refID(list[0]), refID(list[2])))
-			t.CheckOrdered("the other event", list[1:2], eventsExceptDeletions(alice, alice))
+			t.CheckOrdered("the other event", list[1:2], eventsExcept(nostr.KindDeletion, alice, alice))
 			t.Check(!alice.Has(list[0]) && !alice.Has(list[2]), "no events by id", "a deleted event")
 		},
 	},
@@ -48,7 +43,7 @@ var nip09 = []suite.Case{
 			b := alice.Event(at[1], suite.KindAddressable, "", nostr.Tag{"d", "a"})
 			alice.MustPublish(a, b)
 			alice.MustPublish(deletion(alice, at[2], refAddress(a)))
-			t.CheckOrdered("the other address", []*nostr.Event{b}, eventsExceptDeletions(alice, alice))
+			t.CheckOrdered("the other address", []*nostr.Event{b}, eventsExcept(nostr.KindDeletion, alice, alice))
 		},
 	},
 	{
@@ -61,7 +56,7 @@ var nip09 = []suite.Case{
 			b := alice.Event(at[1], 10_003, "")
 			alice.MustPublish(a, b)
 			alice.MustPublish(deletion(alice, at[2], refAddress(a)))
-			t.CheckOrdered("the other kind", []*nostr.Event{b}, eventsExceptDeletions(alice, alice))
+			t.CheckOrdered("the other kind", []*nostr.Event{b}, eventsExcept(nostr.KindDeletion, alice, alice))
 		},
 	},
 	{
@@ -72,7 +67,7 @@ var nip09 = []suite.Case{
 			e := alice.Event(t.Now(), suite.KindAddressable, "", nostr.Tag{"d", "a"})
 			alice.MustPublish(e)
 			alice.MustPublish(deletion(alice, t.Now(), refID(e)))
-			t.CheckOrdered("no events", nil, eventsExceptDeletions(alice, alice))
+			t.CheckOrdered("no events", nil, eventsExcept(nostr.KindDeletion, alice, alice))
 		},
 	},
 	{
@@ -85,7 +80,7 @@ var nip09 = []suite.Case{
 			alice.MustPublish(list...)
 			// Some relays treated a request without e tags as an empty ID list that matched everything.
 			alice.MustPublish(deletion(alice, at[7], refAddress(list[6])))
-			t.CheckUnordered("all but the addressable event", list[:6], eventsExceptDeletions(alice, alice))
+			t.CheckUnordered("all but the addressable event", list[:6], eventsExcept(nostr.KindDeletion, alice, alice))
 		},
 	},
 	{
@@ -97,7 +92,7 @@ var nip09 = []suite.Case{
 			e := alice.Event(at[1], suite.KindAddressable, "", nostr.Tag{"d", "a"})
 			alice.MustPublish(e)
 			alice.Publish(deletion(alice, at[0], refAddress(e)))
-			t.CheckOrdered("the newer event", []*nostr.Event{e}, eventsExceptDeletions(alice, alice))
+			t.CheckOrdered("the newer event", []*nostr.Event{e}, eventsExcept(nostr.KindDeletion, alice, alice))
 		},
 	},
 	{
@@ -108,7 +103,7 @@ var nip09 = []suite.Case{
 			e := alice.Event(t.Now(), suite.KindAddressable, "", nostr.Tag{"d", "a"})
 			alice.MustPublish(e)
 			alice.MustPublish(deletion(alice, e.CreatedAt, refAddress(e)))
-			t.CheckOrdered("no events", nil, eventsExceptDeletions(alice, alice))
+			t.CheckOrdered("no events", nil, eventsExcept(nostr.KindDeletion, alice, alice))
 		},
 	},
 	{
@@ -207,7 +202,7 @@ var nip09 = []suite.Case{
 			alice.MustPublish(deletion(alice, at[2], refAddress(e)))
 			alice.Publish(older)
 			alice.Publish(e)
-			t.CheckOrdered("no events", nil, eventsExceptDeletions(alice, alice))
+			t.CheckOrdered("no events", nil, eventsExcept(nostr.KindDeletion, alice, alice))
 		},
 	},
 	{
@@ -221,7 +216,7 @@ var nip09 = []suite.Case{
 			alice.MustPublish(e)
 			alice.MustPublish(deletion(alice, at[1], refAddress(e)))
 			alice.MustPublish(newer)
-			t.CheckOrdered("the newer version", []*nostr.Event{newer}, eventsExceptDeletions(alice, alice))
+			t.CheckOrdered("the newer version", []*nostr.Event{newer}, eventsExcept(nostr.KindDeletion, alice, alice))
 		},
 	},
 	{
@@ -264,7 +259,7 @@ var nip09 = []suite.Case{
 				refs = append(refs, refID(e))
 			}
 			alice.MustPublish(deletion(alice, at[11], refs...))
-			t.CheckOrdered("the event that was not named", list[9:], eventsExceptDeletions(alice, alice))
+			t.CheckOrdered("the event that was not named", list[9:], eventsExcept(nostr.KindDeletion, alice, alice))
 		},
 	},
 }

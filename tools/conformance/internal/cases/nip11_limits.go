@@ -62,11 +62,8 @@ func limitCases() []suite.Case {
 		limitCase("max-subid-length-exceeded", "a subscription ID longer than max_subid_length is rejected", true, 100_000,
 			func(l client.Limitation) *int64 { return l.MaxSubIDLength }, func(t *suite.T, limit int) {
 				alice := t.User()
-				mark := alice.Conn().Mark()
-				alice.Send("REQ", strings.Repeat("i", limit+1), suite.ByAuthor(alice))
-				ctx, cancel := t.WithTimeout()
-				defer cancel()
-				f, _, err := alice.Conn().Await(ctx, mark, func(f *client.Frame) bool { return f.Label != client.LabelAuth })
+				req := []any{"REQ", strings.Repeat("i", limit+1), suite.ByAuthor(alice)}
+				f, err := alice.Exchange(req, func(f *client.Frame) bool { return f.Label != client.LabelAuth })
 				t.Check(err == nil && (f.Label == client.LabelNotice || f.Label == client.LabelClosed), "NOTICE or CLOSED", "%s",
 					suite.FrameOrError(f, err))
 			}),

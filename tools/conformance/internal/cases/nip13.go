@@ -2,10 +2,10 @@ package cases
 
 import (
 	"fmt"
-	"math/bits"
 	"strconv"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/tools/conformance/internal/model"
 	"github.com/apiary-relay/apiary/tools/conformance/internal/suite"
 )
 
@@ -13,16 +13,7 @@ import (
 const maxDifficulty = 20
 
 // difficulty returns the number of leading zero bits in an ID.
-func difficulty(id nostr.ID) int {
-	n := 0
-	for _, b := range id {
-		n += bits.LeadingZeros8(b)
-		if b != 0 {
-			break
-		}
-	}
-	return n
-}
+func difficulty(id nostr.ID) int { return model.LeadingZeros(id[:]) }
 
 // mine signs a note that commits to target and whose ID has at least minBits leading zero bits.
 func mine(t *suite.T, u *suite.User, minBits, target int) *nostr.Event {

@@ -102,9 +102,7 @@ var nip40 = []suite.Case{
 		Run: func(t *suite.T) {
 			alice := t.User()
 			e := alice.Note("some day", nostr.Tag{"expiration", "tomorrow"})
-			if v := alice.Publish(e); v.OK {
-				t.CheckUnchanged(e, alice.Query(suite.ByID(e)))
-			}
+			alice.CheckUnchangedIfAccepted(e, alice.Publish(e))
 		},
 	},
 }

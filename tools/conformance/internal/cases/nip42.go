@@ -150,8 +150,7 @@ var authCases = []suite.Case{
 		Run: func(t *suite.T) {
 			u := t.Unauthenticated()
 			for range 2 {
-				v := u.Authenticate(u.AuthEvent(u.Challenge()))
-				t.Check(v.OK, "OK true", "%s", v)
+				u.MustAuthenticate()
 			}
 		},
 	},
@@ -181,10 +180,9 @@ var authCases = []suite.Case{
 		Title: "a failed AUTH can be retried on an authenticated connection",
 		Run: func(t *suite.T) {
 			u := t.Unauthenticated()
-			v := u.Authenticate(u.AuthEvent(u.Challenge()))
-			t.Check(v.OK, "OK true", "%s", v)
+			u.MustAuthenticate()
 			user := u.WithKey(t.Key())
-			v = user.Authenticate(user.AuthEvent("guessed"))
+			v := user.Authenticate(user.AuthEvent("guessed"))
 			t.Check(!v.OK, "OK false", "%s", v)
 			v = user.Authenticate(user.AuthEvent(user.Challenge()))
 			t.Check(v.OK, "OK true", "%s", v)
@@ -284,8 +282,7 @@ var authCases = []suite.Case{
 			u := t.Unauthenticated()
 			e := u.Note("twice")
 			u.ExpectRejected(e)
-			v := u.Authenticate(u.AuthEvent(u.Challenge()))
-			t.Check(v.OK, "OK true", "%s", v)
+			u.MustAuthenticate()
 			u.MustPublish(e)
 			t.CheckOrdered("the event", []*nostr.Event{e}, u.Query(suite.ByAuthor(u)))
 		},

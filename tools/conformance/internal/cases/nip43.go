@@ -85,8 +85,7 @@ var nip43 = []suite.Case{
 			t.Check(e.PubKey.String() == t.Relay().Info.Self && protected && has, "signed by self, with - and claim tags", "%s",
 				e.AppendJSON(nil))
 			bob := t.Unauthenticated()
-			v := bob.Authenticate(bob.AuthEvent(bob.Challenge()))
-			t.Check(v.OK, "authentication", "%s", v)
+			bob.MustAuthenticate()
 			bob.MustPublish(bob.Event(t.Now(), kindJoin, "", nostr.Tag{"-"}, nostr.Tag{"claim", claim}))
 		},
 	},

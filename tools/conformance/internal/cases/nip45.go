@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
-	"math/bits"
 	"regexp"
 	"strconv"
 	"strings"
@@ -39,8 +38,7 @@ var nip45 = []suite.Case{
 		Title: "an event that matches several filters is counted once",
 		Run: func(t *suite.T) {
 			alice := t.User()
-			list := alice.Notes(t.Timestamps(5))
-			alice.MustPublish(list...)
+			list := alice.PublishNotes(5)
 			checkCount(t, 5, alice.Count(suite.ByAuthor(alice), suite.ByID(list[0], list[1]),
 				model.Filter{Authors: []string{alice.Hex}, Kinds: textKinds}))
 		},
@@ -72,8 +70,7 @@ var nip45 = []suite.Case{
 		Title: "a deleted event is not counted (NIP-09)",
 		Run: func(t *suite.T) {
 			alice := t.User()
-			list := alice.Notes(t.Timestamps(3))
-			alice.MustPublish(list...)
+			list := alice.PublishNotes(3)
 			alice.MustPublish(deletion(alice, t.Now(), refID(list[0])))
 			checkCount(t, 2, alice.Count(model.Filter{Authors: []string{alice.Hex}, Kinds: textKinds}))
 		},
@@ -111,11 +108,8 @@ var nip45 = []suite.Case{
 		Run: func(t *suite.T) {
 			alice := t.User()
 			sub := alice.SubscribeAs("same", suite.ByAuthor(alice))
-			ctx, cancel := t.WithTimeout()
-			defer cancel()
-			mark := alice.Conn().Mark()
-			alice.Send("COUNT", "same", suite.ByAuthor(alice))
-			_, _, err := alice.Conn().Await(ctx, mark, func(f *client.Frame) bool { return f.Label == client.LabelCount })
+			isCount := func(f *client.Frame) bool { return f.Label == client.LabelCount }
+			_, err := alice.Exchange([]any{"COUNT", "same", suite.ByAuthor(alice)}, isCount)
 			t.Check(err == nil, "COUNT", "%v", err)
 			e := alice.Note("later")
 			alice.MustPublish(e)
@@ -186,13 +180,7 @@ func checkHyperLogLog(t *suite.T, kind nostr.Kind, name, value string) {
 	var registers [256]byte
 	offset := hllOffset(value)
 	for _, u := range users {
-		zeros := 0
-		for _, b := range u.Pub[offset+1:] {
-			zeros += bits.LeadingZeros8(b)
-			if b != 0 {
-				break
-			}
-		}
+		zeros := model.LeadingZeros(u.Pub[offset+1:])
 		at := u.Pub[offset]
 		registers[at] = max(registers[at], byte(zeros+1))
 	}

@@ -12,15 +12,12 @@ func vanish(u *suite.User, at int64, relay string) *nostr.Event {
 	return u.Event(at, kindVanish, "goodbye", nostr.Tag{"relay", relay})
 }
 
-// eventsExceptVanish returns author's stored events other than vanish requests.
-func eventsExceptVanish(reader, author *suite.User) []*nostr.Event {
-	var events []*nostr.Event
-	for _, e := range reader.Query(suite.ByAuthor(author)) {
-		if e.Kind != kindVanish {
-			events = append(events, e)
-		}
-	}
-	return events
+// awaitNone polls query until it returns no events, because a relay may remove them in the background.
+func awaitNone(t *suite.T, query func() []*nostr.Event) {
+	t.Eventually("no events", func() (string, bool) {
+		events := query()
+		return suite.FormatEvents(events), len(events) == 0
+	})
 }
 
 var nip62 = []suite.Case{
@@ -36,10 +33,7 @@ var nip62 = []suite.Case{
 			alice.MustPublish(list...)
 			alice.MustPublish(deletion(alice, at[4], refID(list[0])))
 			alice.MustPublish(vanish(alice, at[5], t.Relay().URL))
-			t.Eventually("no events", func() (string, bool) {
-				events := eventsExceptVanish(bob, alice)
-				return suite.FormatEvents(events), len(events) == 0
-			})
+			awaitNone(t, func() []*nostr.Event { return eventsExcept(kindVanish, bob, alice) })
 			t.Check(!bob.Has(list[1]), "no events by id", "an event by the vanished author")
 		},
 	},
@@ -52,10 +46,7 @@ var nip62 = []suite.Case{
 			at := t.Timestamps(2)
 			alice.MustPublish(alice.Event(at[0], nostr.KindText, "removed"))
 			alice.MustPublish(vanish(alice, at[1], "ALL_RELAYS"))
-			t.Eventually("no events", func() (string, bool) {
-				events := eventsExceptVanish(bob, alice)
-				return suite.FormatEvents(events), len(events) == 0
-			})
+			awaitNone(t, func() []*nostr.Event { return eventsExcept(kindVanish, bob, alice) })
 		},
 	},
 	{
@@ -68,7 +59,7 @@ var nip62 = []suite.Case{
 			e := alice.Event(at[0], nostr.KindText, "stays")
 			alice.MustPublish(e)
 			alice.Publish(vanish(alice, at[1], "wss://another-relay.example"))
-			t.CheckOrdered("the event", []*nostr.Event{e}, eventsExceptVanish(bob, alice))
+			t.CheckOrdered("the event", []*nostr.Event{e}, eventsExcept(kindVanish, bob, alice))
 		},
 	},
 	{
@@ -81,7 +72,7 @@ var nip62 = []suite.Case{
 			e := bob.Event(at[0], nostr.KindText, "stays", nostr.Tag{"p", alice.Hex})
 			bob.MustPublish(e)
 			alice.MustPublish(vanish(alice, at[1], t.Relay().URL))
-			t.CheckOrdered("the event", []*nostr.Event{e}, eventsExceptVanish(bob, bob))
+			t.CheckOrdered("the event", []*nostr.Event{e}, eventsExcept(kindVanish, bob, bob))
 		},
 	},
 	{
@@ -97,7 +88,7 @@ var nip62 = []suite.Case{
 			alice.MustPublish(vanish(alice, at[2], t.Relay().URL))
 			alice.Publish(e)
 			alice.Publish(late)
-			t.CheckOrdered("no events", nil, eventsExceptVanish(bob, alice))
+			t.CheckOrdered("no events", nil, eventsExcept(kindVanish, bob, alice))
 		},
 	},
 	{
@@ -112,7 +103,7 @@ var nip62 = []suite.Case{
 			e := alice.Event(at[2], nostr.KindText, "a new beginning")
 			alice.MustPublish(e)
 			t.Eventually("only the newer event", func() (string, bool) {
-				events := eventsExceptVanish(bob, alice)
+				events := eventsExcept(kindVanish, bob, alice)
 				return suite.FormatEvents(events), len(events) == 1 && events[0].ID == e.ID
 			})
 		},
@@ -125,10 +116,7 @@ var nip62 = []suite.Case{
 			bob := t.User()
 			alice.MustPublish(giftWrap(t, nostr.KindGiftWrap, bob))
 			bob.MustPublish(vanish(bob, t.Now(), t.Relay().URL))
-			t.Eventually("no events", func() (string, bool) {
-				events := bob.Query(wrapsFor(bob))
-				return suite.FormatEvents(events), len(events) == 0
-			})
+			awaitNone(t, func() []*nostr.Event { return bob.Query(wrapsFor(bob)) })
 		},
 	},
 	{
@@ -157,7 +145,7 @@ var nip62 = []suite.Case{
 			e := alice.Event(at[0], nostr.KindText, "stays")
 			alice.MustPublish(e)
 			alice.Publish(alice.Event(at[1], kindVanish, ""))
-			t.CheckOrdered("the event", []*nostr.Event{e}, eventsExceptVanish(bob, alice))
+			t.CheckOrdered("the event", []*nostr.Event{e}, eventsExcept(kindVanish, bob, alice))
 		},
 	},
 }

@@ -35,8 +35,7 @@ var nip70 = []suite.Case{
 		Title: "a protected event from its authenticated author is accepted",
 		Run: func(t *suite.T) {
 			u := t.Unauthenticated()
-			v := u.Authenticate(u.AuthEvent(u.Challenge()))
-			t.Check(v.OK, "authentication", "%s", v)
+			u.MustAuthenticate()
 			e := u.Note("protected", nostr.Tag{"-"})
 			u.PublishOrSkip(e)
 			t.CheckUnchanged(e, u.Query(suite.ByID(e)))
@@ -48,11 +47,10 @@ var nip70 = []suite.Case{
 		Run: func(t *suite.T) {
 			alice := t.Unauthenticated()
 			mallory := t.User()
-			v := alice.Authenticate(alice.AuthEvent(alice.Challenge()))
-			t.Check(v.OK, "authentication", "%s", v)
+			alice.MustAuthenticate()
 			e := alice.Note("protected", nostr.Tag{"-"})
 			alice.PublishOrSkip(e)
-			v = mallory.Publish(e)
+			v := mallory.Publish(e)
 			t.Check(!v.OK || len(v.Message) > 0, "OK false, or OK true duplicate:", "%s", v)
 		},
 	},

@@ -24,11 +24,7 @@ const (
 // negOpen sends a NEG-OPEN and returns the NEG-MSG or NEG-ERR response.
 func negOpen(t *suite.T, u *suite.User, f any, message string) *client.Frame {
 	id := u.Conn().NewSub()
-	mark := u.Conn().Mark()
-	u.Send("NEG-OPEN", id, f, message)
-	ctx, cancel := t.WithTimeout()
-	defer cancel()
-	response, _, err := u.Conn().Await(ctx, mark, func(f *client.Frame) bool {
+	response, err := u.Exchange([]any{"NEG-OPEN", id, f, message}, func(f *client.Frame) bool {
 		return f.Sub == id && (f.Label == client.LabelNegMsg || f.Label == client.LabelNegErr)
 	})
 	t.Check(err == nil, "NEG-MSG or NEG-ERR", "%v", err)
@@ -120,8 +116,7 @@ var nip77 = []suite.Case{
 		Title: "a client with no events receives every ID",
 		Run: func(t *suite.T) {
 			alice := t.User()
-			list := alice.Notes(t.Timestamps(5))
-			alice.MustPublish(list...)
+			list := alice.PublishNotes(5)
 			f := negOpen(t, alice, suite.ByAuthor(alice), negIDList+"00")
 			t.Check(f.Label == client.LabelNegMsg, "NEG-MSG", "%s", f)
 			got, _, err := negIDs(f.Message)
@@ -137,8 +132,7 @@ var nip77 = []suite.Case{
 		Title: "a client with the same events receives no differences",
 		Run: func(t *suite.T) {
 			alice := t.User()
-			list := alice.Notes(t.Timestamps(5))
-			alice.MustPublish(list...)
+			list := alice.PublishNotes(5)
 			f := negOpen(t, alice, suite.ByAuthor(alice), negFingerprint+fingerprint(list))
 			t.Check(f.Label == client.LabelNegMsg, "NEG-MSG", "%s", f)
 			got, unresolved, err := negIDs(f.Message)
@@ -150,8 +144,7 @@ var nip77 = []suite.Case{
 		Title: "a missing event is detected",
 		Run: func(t *suite.T) {
 			alice := t.User()
-			list := alice.Notes(t.Timestamps(5))
-			alice.MustPublish(list...)
+			list := alice.PublishNotes(5)
 			f := negOpen(t, alice, suite.ByAuthor(alice), negFingerprint+fingerprint(list[1:]))
 			t.Check(f.Label == client.LabelNegMsg, "NEG-MSG", "%s", f)
 			got, unresolved, err := negIDs(f.Message)

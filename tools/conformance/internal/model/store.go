@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"math/big"
 	"slices"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -74,6 +75,9 @@ func Address(e *nostr.Event) string {
 	}
 	return ""
 }
+
+// LeadingZeros returns the number of leading zero bits, as NIP-13 and NIP-45 count them.
+func LeadingZeros(b []byte) int { return 8*len(b) - new(big.Int).SetBytes(b).BitLen() }
 
 func (s *Store) replaced(e *nostr.Event) bool {
 	addr := Address(e)

@@ -2,8 +2,6 @@ package naive
 
 import (
 	"encoding/json"
-	"fmt"
-	"math/bits"
 	"net/url"
 	"slices"
 	"strconv"
@@ -80,8 +78,8 @@ func (c *conn) store(e *nostr.Event) string {
 	if slices.ContainsFunc(r.events, func(known *nostr.Event) bool { return known.ID == e.ID }) {
 		return "duplicate: already stored"
 	}
-	if addr := address(e); addr != "" {
-		i := slices.IndexFunc(r.events, func(known *nostr.Event) bool { return address(known) == addr })
+	if addr := model.Address(e); addr != "" {
+		i := slices.IndexFunc(r.events, func(known *nostr.Event) bool { return model.Address(known) == addr })
 		if i >= 0 {
 			known := r.events[i]
 			tie := known.CreatedAt == e.CreatedAt
@@ -142,13 +140,7 @@ func (c *conn) policy(e *nostr.Event) string {
 }
 
 func hasProofOfWork(e *nostr.Event, minBits int) bool {
-	zeros := 0
-	for _, b := range e.ID {
-		zeros += bits.LeadingZeros8(b)
-		if b != 0 {
-			break
-		}
-	}
+	zeros := model.LeadingZeros(e.ID[:])
 	for t := range e.Tags.All("nonce") {
 		if len(t) == 3 {
 			target, err := strconv.Atoi(t[2])
@@ -170,17 +162,6 @@ func embedsProtected(content string) bool {
 func (r *Relay) expired(e *nostr.Event) bool {
 	at, expires := e.Expiration()
 	return expires && at <= time.Now().Unix() && !r.hasFault(ServesExpired)
-}
-
-// address returns the address of a replaceable or addressable event, or "" for any other event.
-func address(e *nostr.Event) string {
-	switch {
-	case e.Kind.IsReplaceable():
-		return fmt.Sprintf("%d:%s:", e.Kind, e.PubKey)
-	case e.Kind.IsAddressable():
-		return fmt.Sprintf("%d:%s:%s", e.Kind, e.PubKey, e.DTag())
-	}
-	return ""
 }
 
 // mayDelete reports whether requester may delete e by ID.
@@ -206,13 +187,13 @@ func (r *Relay) delete(request *nostr.Event) {
 		}
 		r.deletedUntil[addr] = max(r.deletedUntil[addr], request.CreatedAt)
 		r.events = slices.DeleteFunc(r.events, func(e *nostr.Event) bool {
-			return address(e) == addr && (e.CreatedAt <= request.CreatedAt || r.hasFault(DeletesNewer))
+			return model.Address(e) == addr && (e.CreatedAt <= request.CreatedAt || r.hasFault(DeletesNewer))
 		})
 	}
 }
 
 func (r *Relay) isDeleted(e *nostr.Event) bool {
-	if at, ok := r.deletedUntil[address(e)]; ok && e.CreatedAt <= at {
+	if at, ok := r.deletedUntil[model.Address(e)]; ok && e.CreatedAt <= at {
 		return true
 	}
 	return e.Kind != nostr.KindDeletion && e.Kind != kindVanish && r.deleted[e.ID.String()+e.PubKey.String()]

@@ -50,3 +50,10 @@ func (u *User) Notes(timestamps []int64, tags ...nostr.Tag) []*nostr.Event {
 	}
 	return notes
 }
+
+// PublishNotes publishes n text notes that are one second apart, and returns them with the oldest first.
+func (u *User) PublishNotes(n int) []*nostr.Event {
+	notes := u.Notes(u.t.Timestamps(n))
+	u.MustPublish(notes...)
+	return notes
+}

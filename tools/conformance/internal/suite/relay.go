@@ -17,22 +17,29 @@ import (
 
 // Options holds the settings for a run.
 type Options struct {
-	// Timeout is the maximum time to wait for each response.
-	Timeout time.Duration
-	// QuietPeriod is how long to wait before concluding that the relay will send nothing.
-	QuietPeriod time.Duration
-	// IdlePeriod is how long a subscription must stay open without traffic.
-	IdlePeriod time.Duration
-	// Parallel is the maximum number of concurrent cases.
-	Parallel int
-	// AssumeNIPs lists NIPs to test even if the relay does not advertise them.
-	AssumeNIPs []int
-	// Only lists the name prefixes of the cases to run. If it is empty, all cases run.
-	Only []string
-	// Seed makes the random cases repeatable.
-	Seed uint64
-	// RandomFilters is the number of filters in each differential case.
-	RandomFilters int
+	Timeout       time.Duration `help:"Maximum time to wait for each response from the relay." default:"2s"`
+	QuietPeriod   time.Duration `help:"Time to wait before concluding that the relay will send nothing." default:"200ms"`
+	IdlePeriod    time.Duration `help:"Time that a subscription must stay open without traffic." default:"6s"`
+	Parallel      int           `help:"Maximum number of cases to run concurrently." default:"8"`
+	AssumeNIPs    []int         `name:"assume-nips" help:"NIPs to test even if the relay does not advertise them." placeholder:"N"`
+	Only          []string      `help:"Run only the cases with these name prefixes, such as NIP-09/ or NIP-01/race." placeholder:"PREFIX"`
+	Seed          uint64        `help:"Seed for randomized cases. 0 picks a new seed for each run."`
+	RandomFilters int           `help:"Number of random filters in each differential case." default:"100"`
+	Verbose       bool          `help:"Print each result as soon as its case finishes." short:"v"`
+}
+
+// Validate reports all invalid settings.
+func (o *Options) Validate() error {
+	var errs []error
+	for name, value := range map[string]int64{
+		"timeout": int64(o.Timeout), "quiet-period": int64(o.QuietPeriod),
+		"parallel": int64(o.Parallel), "random-filters": int64(o.RandomFilters),
+	} {
+		if value <= 0 {
+			errs = append(errs, fmt.Errorf("%s must be positive", name))
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // Relay describes the relay under test. Its exported fields are read-only after Probe.

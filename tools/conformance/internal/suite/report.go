@@ -1,43 +1,32 @@
 package suite
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"strings"
-	"text/tabwriter"
 	"unicode"
+
+	"github.com/apiary-relay/apiary/tools/internal/summary"
 )
 
 // Print writes the results for each NIP, a summary table, and a final RESULT line with the totals
 // as JSON.
 func (r Report) Print(w io.Writer) error {
-	var writeErr error
-	write := func(format string, args ...any) {
-		if _, err := fmt.Fprintf(w, format, args...); err != nil && writeErr == nil {
-			writeErr = fmt.Errorf("write the report: %w", err)
-		}
-	}
+	table := summary.NewTable("NIP", "passed", "failed", "skipped")
+	table.AlignRight = true
 	for _, part := range r.byNIP() {
-		write("NIP-%02d\n", part[0].Case.NIP)
+		fmt.Fprintf(w, "NIP-%02d\n", part[0].Case.NIP)
 		for i := range part {
-			part[i].print(write)
+			part[i].print(w)
 		}
-		write("\n")
+		fmt.Fprintln(w)
+		table.Addf("%02d\t%d\t%d\t%d", part[0].Case.NIP, part.Count(Passed), part.Count(Failed), part.Count(Skipped))
 	}
-	if err := r.table(w); err != nil {
-		return err
-	}
-	line, err := json.Marshal(struct {
+	return summary.Print(w, struct {
 		Passed  int `json:"passed"`
 		Failed  int `json:"failed"`
 		Skipped int `json:"skipped"`
-	}{r.Count(Passed), r.Count(Failed), r.Count(Skipped)})
-	if err != nil {
-		return err
-	}
-	write("RESULT %s\n", line)
-	return writeErr
+	}{r.Count(Passed), r.Count(Failed), r.Count(Skipped)}, table)
 }
 
 // byNIP splits the report by NIP.
@@ -56,13 +45,14 @@ func (r Report) byNIP() []Report {
 // detailIndent precedes the detail lines under a case.
 const detailIndent = "                 "
 
-func (r *Result) print(write func(string, ...any)) {
-	write("  %-12s %-40s %s\n", r.Outcome, r.Case.ID, r.Case.Title)
+func (r *Result) print(w io.Writer) {
+	fmt.Fprintf(w, "  %-12s %-40s %s\n", r.Outcome, r.Case.ID, r.Case.Title)
 	switch r.Outcome {
 	case Failed:
-		write("%sexpected: %s\n%sgot:      %s\n", detailIndent, printable(r.Expected), detailIndent, printable(r.Got))
+		fmt.Fprintf(w, "%sexpected: %s\n", detailIndent, printable(r.Expected))
+		fmt.Fprintf(w, "%sgot:      %s\n", detailIndent, printable(r.Got))
 	case Skipped:
-		write("%s%s\n", detailIndent, printable(r.SkipReason))
+		fmt.Fprintf(w, "%s%s\n", detailIndent, printable(r.SkipReason))
 	case Passed:
 	}
 }
@@ -81,16 +71,4 @@ func printable(s string) string {
 		}
 	}
 	return b.String()
-}
-
-// table writes the summary table, with one row per NIP.
-func (r Report) table(w io.Writer) error {
-	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(t, "NIP\tpassed\tfailed\tskipped\t")
-	for _, part := range r.byNIP() {
-		fmt.Fprintf(t, "%02d\t%d\t%d\t%d\t\n", part[0].Case.NIP, part.Count(Passed), part.Count(Failed),
-			part.Count(Skipped))
-	}
-	fmt.Fprintln(t)
-	return t.Flush()
 }

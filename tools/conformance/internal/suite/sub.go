@@ -42,10 +42,7 @@ func (u *User) Request(filters ...any) (*Sub, *client.Frame) {
 
 func (u *User) request(id string, filters []any) (*Sub, *client.Frame) {
 	s := &Sub{ID: id, user: u, mark: u.conn.Mark()}
-	ctx, cancel := u.t.WithTimeout()
-	defer cancel()
-	err := u.conn.SendJSON(ctx, append([]any{"REQ", id}, filters...)...)
-	u.t.Check(err == nil, "to be able to send a REQ", "%v", err)
+	u.Send(append([]any{"REQ", id}, filters...)...)
 	for {
 		f, err := s.next()
 		u.t.Check(err == nil, "EOSE or CLOSED in response to REQ", "%s", u.describeRequestError(err, "REQ", filters))
@@ -167,12 +164,7 @@ func (s *Sub) Collect(n int) []*nostr.Event {
 }
 
 // Close sends CLOSE.
-func (s *Sub) Close() {
-	ctx, cancel := s.user.t.WithTimeout()
-	defer cancel()
-	err := s.user.conn.SendJSON(ctx, "CLOSE", s.ID)
-	s.user.t.Check(err == nil, "to be able to send a CLOSE", "%v", err)
-}
+func (s *Sub) Close() { s.user.Send("CLOSE", s.ID) }
 
 // Query returns the stored events for filters and closes the subscription.
 func (u *User) Query(filters ...any) []*nostr.Event {
@@ -189,12 +181,7 @@ func (u *User) Has(e *nostr.Event) bool {
 // Count sends a COUNT (NIP-45) and returns the COUNT or CLOSED response.
 func (u *User) Count(filters ...any) *client.Frame {
 	id := u.conn.NewSub()
-	mark := u.conn.Mark()
-	ctx, cancel := u.t.WithTimeout()
-	defer cancel()
-	err := u.conn.SendJSON(ctx, append([]any{"COUNT", id}, filters...)...)
-	u.t.Check(err == nil, "to be able to send a COUNT", "%v", err)
-	f, _, err := u.conn.Await(ctx, mark, func(f *client.Frame) bool {
+	f, err := u.Exchange(append([]any{"COUNT", id}, filters...), func(f *client.Frame) bool {
 		return f.Sub == id && (f.Label == client.LabelCount || f.Label == client.LabelClosed)
 	})
 	u.t.Check(err == nil, "COUNT or CLOSED in response to COUNT", "%s", u.describeError(err))
@@ -240,6 +227,13 @@ func (t *T) CheckUnchanged(e *nostr.Event, got []*nostr.Event) {
 	wantJSON := e.AppendJSON(nil)
 	gotJSON := got[0].AppendJSON(nil)
 	t.Check(string(wantJSON) == string(gotJSON), client.Excerpt(wantJSON), "%s", client.Excerpt(gotJSON))
+}
+
+// CheckUnchangedIfAccepted fails the case if the verdict for e is positive, but a query does not return e intact.
+func (u *User) CheckUnchangedIfAccepted(e *nostr.Event, v client.Verdict) {
+	if v.OK {
+		u.t.CheckUnchanged(e, u.Query(ByID(e)))
+	}
 }
 
 // FormatEvents summarizes events for a report.

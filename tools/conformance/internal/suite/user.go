@@ -3,6 +3,7 @@ package suite
 import (
 	"context"
 	"errors"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -105,6 +106,12 @@ func (u *User) AuthEvent(challenge string) *nostr.Event {
 // Authenticate sends e in an AUTH frame and returns the verdict.
 func (u *User) Authenticate(e *nostr.Event) client.Verdict {
 	return u.submit(client.LabelAuth, e)
+}
+
+// MustAuthenticate responds to the relay's challenge, and fails the case if the relay rejects that.
+func (u *User) MustAuthenticate() {
+	v := u.Authenticate(u.AuthEvent(u.Challenge()))
+	u.t.Check(v.OK, "authentication", "%s", v)
 }
 
 // Event signs an event.
@@ -278,7 +285,17 @@ func (u *User) Send(elements ...any) {
 	ctx, cancel := u.t.WithTimeout()
 	defer cancel()
 	err := u.conn.SendJSON(ctx, elements...)
-	u.t.Check(err == nil, "to be able to send a frame", "%v", err)
+	u.t.Check(err == nil, fmt.Sprint("to be able to send ", elements[0]), "%v", err)
+}
+
+// Exchange sends elements like Send, and waits for the first matching frame. Both share one response timeout.
+func (u *User) Exchange(elements []any, match func(*client.Frame) bool) (*client.Frame, error) {
+	ctx, cancel := u.t.WithTimeout()
+	defer cancel()
+	mark := u.conn.Mark()
+	u.Send(elements...)
+	f, _, err := u.conn.Await(ctx, mark, match)
+	return f, err
 }
 
 // trySend sends frame and ignores errors. A disconnect shows up later as a missing response.

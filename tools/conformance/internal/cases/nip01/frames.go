@@ -189,11 +189,7 @@ var errorResponseCases = []suite.Case{
 		Title: "a malformed frame without a subscription or event ID gets a NOTICE",
 		Run: func(t *suite.T) {
 			alice := t.User()
-			ctx, cancel := t.WithTimeout()
-			defer cancel()
-			mark := alice.Conn().Mark()
-			alice.Send("HELLO", 1)
-			_, _, err := alice.Conn().Await(ctx, mark, func(f *client.Frame) bool { return f.Label == client.LabelNotice })
+			_, err := alice.Exchange([]any{"HELLO", 1}, func(f *client.Frame) bool { return f.Label == client.LabelNotice })
 			t.Check(err == nil, "NOTICE", "%v", err)
 		},
 	},

@@ -108,9 +108,7 @@ var ambiguousEventCases = []suite.Case{
 		Run: func(t *suite.T) {
 			alice := t.User()
 			e := alice.Note("an empty tag", nostr.Tag{})
-			if v := alice.Publish(e); v.OK {
-				t.CheckUnchanged(e, alice.Query(suite.ByID(e)))
-			}
+			alice.CheckUnchangedIfAccepted(e, alice.Publish(e))
 		},
 	},
 	{
@@ -119,9 +117,7 @@ var ambiguousEventCases = []suite.Case{
 		Run: func(t *suite.T) {
 			alice := t.User()
 			e := alice.Note("an empty name", nostr.Tag{""}, nostr.Tag{"", ""})
-			if v := alice.Publish(e); v.OK {
-				t.CheckUnchanged(e, alice.Query(suite.ByID(e)))
-			}
+			alice.CheckUnchangedIfAccepted(e, alice.Publish(e))
 		},
 	},
 	{
@@ -132,9 +128,7 @@ var ambiguousEventCases = []suite.Case{
 			e := alice.Note("extra field")
 			f := fieldsOf(t, e)
 			f["seen_on"] = []string{"wss://relay.example"}
-			if v := alice.PublishRaw(e.ID, encode(t, f)); v.OK {
-				t.CheckUnchanged(e, alice.Query(suite.ByID(e)))
-			}
+			alice.CheckUnchangedIfAccepted(e, alice.PublishRaw(e.ID, encode(t, f)))
 		},
 	},
 	{
@@ -144,9 +138,7 @@ var ambiguousEventCases = []suite.Case{
 			alice := t.User()
 			e := alice.Note("signed")
 			raw := strings.Replace(string(e.AppendJSON(nil)), `"content":"signed"`, `"content":"forged","content":"signed"`, 1)
-			if v := alice.PublishRaw(e.ID, []byte(raw)); v.OK {
-				t.CheckUnchanged(e, alice.Query(suite.ByID(e)))
-			}
+			alice.CheckUnchangedIfAccepted(e, alice.PublishRaw(e.ID, []byte(raw)))
 		},
 	},
 	{
@@ -195,9 +187,7 @@ var ambiguousEventCases = []suite.Case{
 			alice := t.User()
 			e := alice.Note("a\x01b")
 			raw := strings.Replace(string(e.AppendJSON(nil)), `\u0001`, "\x01", 1)
-			if v := alice.PublishRaw(e.ID, []byte(raw)); v.OK {
-				t.CheckUnchanged(e, alice.Query(suite.ByID(e)))
-			}
+			alice.CheckUnchangedIfAccepted(e, alice.PublishRaw(e.ID, []byte(raw)))
 		},
 	},
 	{

@@ -36,8 +36,7 @@ var orderCases = []suite.Case{
 		Title: "limit returns the newest events",
 		Run: func(t *suite.T) {
 			alice := t.User()
-			list := alice.Notes(t.Timestamps(20))
-			alice.MustPublish(list...)
+			list := alice.PublishNotes(20)
 			for _, limit := range []int{1, 2, 7, 19, 20, 21} {
 				f := suite.ByAuthor(alice)
 				f.Limit = new(limit)
@@ -117,8 +116,7 @@ var orderCases = []suite.Case{
 		Title: "since is inclusive",
 		Run: func(t *suite.T) {
 			alice := t.User()
-			list := alice.Notes(t.Timestamps(3))
-			alice.MustPublish(list...)
+			list := alice.PublishNotes(3)
 			f := suite.ByAuthor(alice)
 			f.Since = new(list[1].CreatedAt)
 			t.CheckOrdered("the events at or after since", suite.NewestFirst(list[1:]...), alice.Query(f))
@@ -129,8 +127,7 @@ var orderCases = []suite.Case{
 		Title: "until is inclusive",
 		Run: func(t *suite.T) {
 			alice := t.User()
-			list := alice.Notes(t.Timestamps(3))
-			alice.MustPublish(list...)
+			list := alice.PublishNotes(3)
 			f := suite.ByAuthor(alice)
 			f.Until = new(list[1].CreatedAt)
 			t.CheckOrdered("the events at or before until", suite.NewestFirst(list[:2]...), alice.Query(f))
@@ -141,8 +138,7 @@ var orderCases = []suite.Case{
 		Title: "since and until form an inclusive range",
 		Run: func(t *suite.T) {
 			alice := t.User()
-			list := alice.Notes(t.Timestamps(5))
-			alice.MustPublish(list...)
+			list := alice.PublishNotes(5)
 			f := suite.ByAuthor(alice)
 			f.Since = new(list[1].CreatedAt)
 			f.Until = new(list[3].CreatedAt)
@@ -157,8 +153,7 @@ var orderCases = []suite.Case{
 		Title: "a filter with since after until matches nothing",
 		Run: func(t *suite.T) {
 			alice := t.User()
-			list := alice.Notes(t.Timestamps(3))
-			alice.MustPublish(list...)
+			list := alice.PublishNotes(3)
 			f := suite.ByAuthor(alice)
 			f.Since = new(list[2].CreatedAt)
 			f.Until = new(list[0].CreatedAt)
@@ -182,8 +177,7 @@ var orderCases = []suite.Case{
 		Title: "paging works with a page size of two",
 		Run: func(t *suite.T) {
 			alice := t.User()
-			list := alice.Notes(t.Timestamps(11))
-			alice.MustPublish(list...)
+			list := alice.PublishNotes(11)
 			checkPaging(t, alice, list, 2)
 		},
 	},

@@ -17,8 +17,7 @@ var subscriptionCases = []suite.Case{
 		Title: "stored events end with one EOSE",
 		Run: func(t *suite.T) {
 			alice := t.User()
-			list := alice.Notes(t.Timestamps(5))
-			alice.MustPublish(list...)
+			list := alice.PublishNotes(5)
 			sub := alice.Subscribe(suite.ByAuthor(alice))
 			t.CheckUnordered("all stored events before EOSE", list, sub.Stored)
 			sub.ExpectNothing("nothing after EOSE as long as nothing is published")
@@ -138,8 +137,7 @@ var subscriptionCases = []suite.Case{
 			f := suite.ByAuthor(alice)
 			f.Limit = new(1)
 			sub := alice.Subscribe(f)
-			list := alice.Notes(t.Timestamps(4))
-			alice.MustPublish(list...)
+			list := alice.PublishNotes(4)
 			sub.Expect(list...)
 		},
 	},
@@ -245,11 +243,7 @@ var subscriptionCases = []suite.Case{
 		Title: "an empty subscription ID is rejected",
 		Run: func(t *suite.T) {
 			alice := t.User()
-			ctx, cancel := t.WithTimeout()
-			defer cancel()
-			mark := alice.Conn().Mark()
-			alice.Send("REQ", "", suite.ByAuthor(alice))
-			f, _, err := alice.Conn().Await(ctx, mark, func(f *client.Frame) bool {
+			f, err := alice.Exchange([]any{"REQ", "", suite.ByAuthor(alice)}, func(f *client.Frame) bool {
 				return f.Label == client.LabelNotice || f.Label == client.LabelClosed || f.Label == client.LabelEOSE
 			})
 			t.Check(err == nil && f.Label != client.LabelEOSE, "CLOSED or NOTICE", "%s", suite.FrameOrError(f, err))
