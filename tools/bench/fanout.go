@@ -14,7 +14,6 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -22,7 +21,8 @@ import (
 	"github.com/apiary-relay/apiary/tools/bench/internal/monitor"
 	"github.com/apiary-relay/apiary/tools/bench/internal/pubsub"
 	"github.com/apiary-relay/apiary/tools/internal/local"
-	"github.com/apiary-relay/apiary/tools/internal/topology"
+	"github.com/apiary-relay/apiary/tools/internal/sim/usage"
+	"github.com/apiary-relay/apiary/tools/internal/summary"
 )
 
 // fanout configures "bench fanout". See flags for the meaning of each field.
@@ -93,18 +93,14 @@ type fanoutResult struct {
 // runFanout measures every server under every workload. It fails if Apiary loses or duplicates a
 // delivery or drops a subscriber. Faults of other servers are only reported.
 func runFanout(ctx context.Context, f fanout, out io.Writer) error {
-	if err := local.RaiseFileLimit(); err != nil {
-		return err
-	}
 	if f.pin && runtime.NumCPU() > 1 {
 		return errors.New(`clients are not pinned to one CPU; run under "taskset --cpu-list 1" or pass -pin=false`)
 	}
-	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	table := summary.NewTable("SERVER", "WORKLOAD", "DELIVERIES/S", "CPU/DELIVERY", "HALF LOAD p50 p99",
+		"FIXED RATE p50 p99", "LOST, DUPLICATES", "DISCONNECTED")
 	result := map[string]any{}
 	var faults []error
 	servers := splitList(f.only)
-	fmt.Fprintln(table, "SERVER\tWORKLOAD\tDELIVERIES/S\tCPU/DELIVERY\tHALF LOAD p50 p99\tFIXED RATE p50 p99\t"+
-		"LOST, DUPLICATES\tDISCONNECTED")
 	for _, load := range f.workloads {
 		if !strings.Contains(load.name, f.workloadFilter) {
 			continue
@@ -120,14 +116,14 @@ func runFanout(ctx context.Context, f fanout, out io.Writer) error {
 			got, err := f.measure(ctx, name, cfg)
 			if err != nil && name != "apiary" && ctx.Err() == nil {
 				fmt.Fprintf(os.Stderr, "bench: %s failed: %v\n", name, err)
-				fmt.Fprintf(table, "%s\t%s\tfailed\t-\t-\t-\t-\t-\n", name, load.name)
+				table.Add(name, load.name, "failed", "-", "-", "-", "-", "-")
 				byServer[name] = nil
 				continue
 			}
 			if err != nil {
 				return fmt.Errorf("%s, %s: %w", name, load.name, err)
 			}
-			fmt.Fprintf(table, "%s\t%s\t%.0f\t%.2f µs\t%.1f %.1f ms\t%.1f %.1f ms\t%d, %d\t%d\n", name, load.name,
+			table.Addf("%s\t%s\t%.0f\t%.2f µs\t%.1f %.1f ms\t%.1f %.1f ms\t%d, %d\t%d", name, load.name,
 				got.PerSecond, got.CPU, got.P50, got.P99, got.PacedP50, got.PacedP99, got.Lost, got.Duplicates, got.Disconnected)
 			if name == "apiary" && got.Lost+got.Duplicates+got.Disconnected > 0 {
 				faults = append(faults, fmt.Errorf("%s: %d deliveries lost, %d duplicated, %d subscribers disconnected",
@@ -141,10 +137,7 @@ func runFanout(ctx context.Context, f fanout, out io.Writer) error {
 			}
 		}
 	}
-	if err := finish(out, table, result); err != nil {
-		return err
-	}
-	return errors.Join(faults...)
+	return errors.Join(summary.Print(out, result, table), errors.Join(faults...))
 }
 
 // splitList splits a comma-separated flag value, ignoring empty elements.
@@ -174,39 +167,28 @@ func (f *fanout) start(ctx context.Context, name string, cfg *pubsub.Config) (*r
 		cfg.Protocol = pubsub.Nostr{Auth: true}
 		return &runningServer{s.PID, []*monitor.Process{monitor.Server(s)}, s.Stop}, nil
 	}
-	addr, err := topology.ReserveAddress(ctx)
-	if err != nil {
-		return nil, err
-	}
-	cfg.Addr = addr
 	cfg.Protocol = pubsub.Nostr{}
-	binary := filepath.Join(f.peers, name)
-	args := []string{addr}
-	cleanup := func() error { return nil }
+	arguments := func(addr, _ string) ([]string, error) { return []string{addr}, nil }
 	if name == "centrifugo" {
-		config, err := centrifugoConfig(addr)
-		if err != nil {
-			return nil, err
-		}
-		cleanup = func() error { return os.Remove(config) }
 		cfg.Path = "/connection/websocket"
 		cfg.Protocol = pubsub.Centrifugo{}
-		args = []string{"--config", config}
+		arguments = centrifugoArgs
 	}
+	binary := filepath.Join(f.peers, name)
 	if _, err := exec.LookPath(binary); err != nil {
 		return nil, fmt.Errorf("%w; run `make peers` to build it", err)
 	}
-	p, err := local.StartProcess(ctx, core, addr, binary, args...)
+	p, err := local.StartProcess(ctx, core, binary, arguments)
 	if err != nil {
-		return nil, errors.Join(err, cleanup())
+		return nil, err
 	}
-	stop := func(ctx context.Context) error { return errors.Join(p.Stop(ctx), cleanup()) }
-	return &runningServer{p.PID, nil, stop}, nil
+	cfg.Addr = p.Addr
+	return &runningServer{p.PID, nil, p.Stop}, nil
 }
 
-// centrifugoConfig writes a temporary configuration without access control or history, because only
-// live delivery is compared.
-func centrifugoConfig(addr string) (path string, err error) {
+// centrifugoArgs writes a configuration without access control or history, because only live delivery is
+// compared.
+func centrifugoArgs(addr, dir string) ([]string, error) {
 	host, port, _ := strings.Cut(addr, ":")
 	config, err := json.Marshal(map[string]any{
 		"http_server": map[string]any{"address": host, "port": port},
@@ -218,15 +200,8 @@ func centrifugoConfig(addr string) (path string, err error) {
 			"allow_subscribe_for_client": true, "allow_publish_for_client": true,
 		}},
 	})
-	if err != nil {
-		return "", err
-	}
-	file, err := os.CreateTemp("", "apiary-bench-*.json")
-	if err != nil {
-		return "", err
-	}
-	_, err = file.Write(config)
-	return file.Name(), errors.Join(err, file.Close())
+	path := filepath.Join(dir, "config.json")
+	return []string{"--config", path}, errors.Join(err, os.WriteFile(path, config, 0o600))
 }
 
 // measure finds one server's maximum throughput and then measures its latency at two lower rates.
@@ -250,7 +225,7 @@ func (f *fanout) measure(ctx context.Context, name string, cfg pubsub.Config) (g
 	}
 	var used []time.Duration
 	flood, err := f.observe(ctx, pool, server.monitors, func() error {
-		cpu, err := monitor.TreeCPU(server.pid)
+		cpu, err := usage.TreeCPU(ctx, server.pid)
 		used = append(used, cpu)
 		return err
 	}, func() (pubsub.Result, error) { return pool.Flood(ctx, f.duration, f.maxInFlight, f.maxMessages) })
@@ -297,12 +272,8 @@ func (f *fanout) observe(
 	profiles, pctx := errgroup.WithContext(ctx)
 	pool.OnStart = func() error {
 		if f.profile != "" {
-			if err := os.MkdirAll(f.profile, 0o755); err != nil { //nolint:gosec // the user chooses the directory
-				return err
-			}
-			query := fmt.Sprintf("?seconds=%d", max(1, int(f.duration.Seconds())))
 			for _, p := range monitors {
-				profiles.Go(func() error { return p.Profile(pctx, f.profile, "profile", query) })
+				profiles.Go(func() error { return p.Profile(pctx, f.profile, max(1, int(f.duration.Seconds()))) })
 			}
 		}
 		return snapshot()

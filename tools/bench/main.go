@@ -17,33 +17,27 @@ package main
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
-	"os"
-	"os/signal"
-	"syscall"
+	"io"
 
 	"github.com/apiary-relay/apiary/tools/bench/internal/company"
 	"github.com/apiary-relay/apiary/tools/bench/internal/compare"
 	"github.com/apiary-relay/apiary/tools/bench/internal/online"
+	"github.com/apiary-relay/apiary/tools/internal/cli"
+	"github.com/apiary-relay/apiary/tools/internal/local"
 )
 
-const usage = "usage: bench compare|company|cost|scaleout|standby|fanout [flags]"
+const synopsis = "usage: bench compare|company|cost|scaleout|standby|fanout [flags]"
 
-func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := command(ctx, os.Args[1:])
-	stop()
-	if err != nil && !errors.Is(err, flag.ErrHelp) {
-		fmt.Fprintln(os.Stderr, "bench:", err)
-		os.Exit(1)
-	}
-}
+func main() { cli.Main("bench", command) }
 
 // command dispatches to the benchmark that args selects.
-func command(ctx context.Context, args []string) error {
+func command(ctx context.Context, args []string, out, _ io.Writer) error {
 	if len(args) == 0 {
-		return errors.New("missing benchmark name\n" + usage)
+		return errors.New("missing benchmark name\n" + synopsis)
+	}
+	if err := local.RaiseFileLimit(); err != nil {
+		return err
 	}
 	name := args[0]
 	args = args[1:]
@@ -53,20 +47,20 @@ func command(ctx context.Context, args []string) error {
 		if err := f.flags("bench fanout").Parse(args); err != nil {
 			return err
 		}
-		return runFanout(ctx, f, os.Stdout)
+		return runFanout(ctx, f, out)
 	case "compare":
-		return compare.Run(ctx, args, os.Stdout)
+		return compare.Run(ctx, args, out)
 	case "company":
-		return company.Run(ctx, args, os.Stdout)
+		return company.Run(ctx, args, out)
 	case "cost":
-		return online.RunCost(ctx, args, os.Stdout)
+		return online.RunCost(ctx, args, out)
 	case "scaleout":
-		return online.RunScaleout(ctx, args, os.Stdout)
+		return online.RunScaleout(ctx, args, out)
 	case "standby":
-		return runStandby(ctx, args, os.Stdout)
+		return runStandby(ctx, args, out)
 	case "-h", "-help", "--help":
-		fmt.Println(usage)
+		fmt.Fprintln(out, synopsis)
 		return nil
 	}
-	return fmt.Errorf("unknown benchmark %q\n%s", name, usage)
+	return fmt.Errorf("unknown benchmark %q\n%s", name, synopsis)
 }

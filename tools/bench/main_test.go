@@ -18,6 +18,6 @@ func TestMain(m *testing.M) {
 
 func TestCommand_RequiresKnownBenchmark(t *testing.T) {
 	for _, args := range [][]string{nil, {"memory"}, {"-events", "10"}} {
-		require.ErrorContains(t, command(t.Context(), args), usage, args)
+		require.ErrorContains(t, command(t.Context(), args, t.Output(), t.Output()), synopsis, args)
 	}
 }

@@ -7,14 +7,14 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"text/tabwriter"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/tools/internal/local"
+	"github.com/apiary-relay/apiary/tools/internal/sim"
+	"github.com/apiary-relay/apiary/tools/internal/summary"
 )
 
 // standbyResult is the entry for one number of writers in the RESULT line of bench standby.
@@ -33,8 +33,7 @@ func runStandby(ctx context.Context, args []string, out io.Writer) (err error) {
 		"APIARY_GATEWAY_IP_REQUEST_RATE=0", "APIARY_GATEWAY_MAX_CONNECTIONS_PER_IP=0",
 	}}
 	flags := flag.NewFlagSet("bench standby", flag.ContinueOnError)
-	flags.StringVar(&cfg.Bin, "bin", "bin", "directory of the service binaries")
-	flags.StringVar(&cfg.NATSServer, "nats-server", ".bin/nats-server", "path to nats-server")
+	cfg.AddFlags(flags)
 	duration := flags.Duration("duration", 10*time.Second, "duration of each round")
 	if err := flags.Parse(args); err != nil {
 		return err
@@ -44,42 +43,46 @@ func runStandby(ctx context.Context, args []string, out io.Writer) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, cluster.Close(ctx)) }()
-	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "WRITERS\tEVENTS/S\tp50\tp99")
+	table := summary.NewTable("WRITERS", "EVENTS/S", "p50", "p99")
 	var results []standbyResult
 	for _, writers := range []int{1, 16, 256} {
 		res, err := measureWriters(ctx, cluster.GatewayHosts(), writers, *duration)
 		if err != nil {
 			return fmt.Errorf("%d writers: %w", writers, err)
 		}
-		fmt.Fprintf(table, "%d\t%.0f\t%.1f ms\t%.1f ms\n", writers, res.PerSecond, res.P50, res.P99)
+		table.Addf("%d\t%.0f\t%.1f ms\t%.1f ms", writers, res.PerSecond, res.P50, res.P99)
 		results = append(results, res)
 	}
-	return finish(out, table, results)
+	return summary.Print(out, results, table)
 }
 
-// measureWriters spreads writers over the gateways. Each waits for its OK before it writes again.
+// measureWriters spreads writers over the gateways. Each waits for its OK before it writes again. They
+// work on raw frames, so the latencies exclude client-side signature checks.
 func measureWriters(ctx context.Context, hosts []string, writers int, duration time.Duration) (standbyResult, error) {
-	users := make([]*user, writers)
+	users := make([]*sim.RawUser, writers)
 	for i := range users {
-		u, err := connect(ctx, "ws://"+hosts[i%len(hosts)])
+		u, err := sim.ConnectRaw(ctx, "ws://"+hosts[i%len(hosts)])
 		if err != nil {
-			return standbyResult{}, err
+			return standbyResult{}, fmt.Errorf("connect: %w", err)
 		}
 		defer u.Close()
 		users[i] = u
 	}
-	latencies := make([]samples, writers)
+	latencies := make([][]float64, writers) // in milliseconds
 	start := time.Now()
 	group, ctx := errgroup.WithContext(ctx)
 	for i, u := range users {
 		group.Go(func() error {
 			for n := 0; time.Since(start) < duration; n++ {
-				latency, err := u.timeWrite(ctx, sampleEvent(n))
-				if err != nil {
+				event := sampleEvent(n)
+				if err := event.Sign(u.Key); err != nil {
 					return err
 				}
-				latencies[i].add(latency)
+				sent := time.Now()
+				if err := u.Publish(ctx, event); err != nil {
+					return err
+				}
+				latencies[i] = append(latencies[i], float64(time.Since(sent).Microseconds())/1000)
 			}
 			return nil
 		})
@@ -88,33 +91,17 @@ func measureWriters(ctx context.Context, hosts []string, writers int, duration t
 	all := slices.Concat(latencies...)
 	return standbyResult{
 		Writers: writers, PerSecond: float64(len(all)) / time.Since(start).Seconds(),
-		P50: all.quantile(0.5), P99: all.quantile(0.99),
+		P50: summary.Quantile(all, 0.5), P99: summary.Quantile(all, 0.99),
 	}, err
-}
-
-// timeWrite signs and publishes an event, and returns the time from sending it to its OK.
-func (u *user) timeWrite(ctx context.Context, event nostr.Event) (time.Duration, error) {
-	if err := event.Sign(u.secret); err != nil {
-		return 0, err
-	}
-	start := time.Now()
-	if err := u.Write(ctx, wire.AppendClientEvent(nil, event.AppendJSON(nil))); err != nil {
-		return 0, err
-	}
-	ok, err := u.Expect(ctx, wire.LabelOK)
-	if err == nil && !ok.OK {
-		err = fmt.Errorf("event %s rejected: %s", ok.EventID, ok.Message)
-	}
-	return time.Since(start), err
 }
 
 // topics is the number of distinct t tag values among the sample events.
 const topics = 500
 
 // sampleEvent returns the ith unsigned sample, a typical text note.
-func sampleEvent(i int) nostr.Event {
+func sampleEvent(i int) *nostr.Event {
 	const text = "the quick brown fox jumps over the lazy dog, and the dog does not mind at all"
-	return nostr.Event{
+	return &nostr.Event{
 		Kind:      nostr.KindText,
 		CreatedAt: time.Now().Unix() - int64(i%600),
 		Tags:      nostr.Tags{{"t", fmt.Sprintf("topic-%d", i%topics)}, {"client", "bench"}},

@@ -4,6 +4,7 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"io"
 	"log/slog"
@@ -19,6 +20,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/failpoint"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/tools/chaos/internal/scenario"
+	"github.com/apiary-relay/apiary/tools/internal/cli"
 	"github.com/apiary-relay/apiary/tools/internal/programs"
 )
 
@@ -57,6 +59,10 @@ func (o *options) add(t *testing.T, name, text string) {
 	s, err := scenario.Parse(name, []byte(text))
 	require.NoError(t, err)
 	o.scenarios = append(o.scenarios, s)
+}
+
+func exitCode(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+	return cli.Report(stderr, "chaos", command(ctx, args, stdout, stderr))
 }
 
 // parseResult decodes the RESULT line.
@@ -145,8 +151,16 @@ func TestParse_ValidatesFlags(t *testing.T) {
 		require.ErrorContains(t, err, c.want)
 	}
 	var errs strings.Builder
-	require.Equal(t, exitUsage, command(t.Context(), []string{"--seconds", "x"}, t.Output(), &errs))
-	require.Zero(t, command(t.Context(), []string{"-help"}, t.Output(), &errs))
+	require.Equal(t, cli.ExitUsage, exitCode(t.Context(), []string{"--seconds", "x"}, t.Output(), &errs))
+	require.Zero(t, exitCode(t.Context(), []string{"-help"}, t.Output(), &errs))
+}
+
+func TestSuites_ValidateFlags(t *testing.T) {
+	for name := range suites {
+		require.Zero(t, exitCode(t.Context(), []string{name, "--help"}, io.Discard, io.Discard), name)
+		require.Equal(t, cli.ExitUsage, exitCode(t.Context(), []string{name, "--nope"}, io.Discard, io.Discard), name)
+	}
+	require.Equal(t, cli.ExitUsage, exitCode(t.Context(), []string{"overload", "--users", "1"}, io.Discard, io.Discard))
 }
 
 func TestBuiltInScenarios_InjectFaultsInShortRuns(t *testing.T) {
@@ -171,7 +185,7 @@ func TestWatch_ValidatesFlags(t *testing.T) {
 		{[]string{"watch", "--url", "ws://relay.example", "--rate", "1000"}, "rate must be"},
 	} {
 		var stdout, stderr bytes.Buffer
-		require.Equal(t, exitUsage, command(t.Context(), c.args, &stdout, &stderr), c.args)
+		require.Equal(t, cli.ExitUsage, exitCode(t.Context(), c.args, &stdout, &stderr), c.args)
 		require.Contains(t, stderr.String(), c.text)
 	}
 	o, err := parseWatch([]string{"--url", "ws://relay.example"}, io.Discard)

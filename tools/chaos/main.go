@@ -54,87 +54,51 @@ package main
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"io/fs"
 	"log/slog"
 	"os"
-	"os/signal"
-	"slices"
-	"strings"
-	"syscall"
 	"time"
 
 	"github.com/apiary-relay/apiary/tools/chaos/internal/ha"
 	"github.com/apiary-relay/apiary/tools/chaos/internal/scenario"
 	"github.com/apiary-relay/apiary/tools/chaos/scenarios"
+	"github.com/apiary-relay/apiary/tools/internal/cli"
+	"github.com/apiary-relay/apiary/tools/internal/local"
 )
 
-const (
-	exitFailure = 1
-	exitUsage   = 2
-)
+func main() { cli.Main("chaos", command) }
 
-func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	code := command(ctx, os.Args[1:], os.Stdout, os.Stderr)
-	stop()
-	os.Exit(code)
-}
-
-// suiteCommand parses the arguments of a suite and returns a function that runs the suite.
-type suiteCommand func(ctx context.Context, args []string, stdout, stderr io.Writer) (func(*slog.Logger) error, error)
-
-var suites = map[string]suiteCommand{
-	"agents":   agentsCommand,
-	"alerts":   alertsCommand,
-	"hostile":  hostileCommand,
-	"huddle":   huddleCommand,
-	"import":   importCommand,
-	"move":     moveCommand,
-	"notify":   notifyCommand,
-	"overload": overloadCommand,
-	"stalls":   stallsCommand,
-	"tenants":  tenantsCommand,
-	"workflow": workflowCommand,
-}
-
-// command runs the program and returns its exit code.
-func command(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	var do func(*slog.Logger) error
-	var err error
+func command(ctx context.Context, args []string, stdout, stderr io.Writer) error {
+	if err := local.RaiseFileLimit(); err != nil {
+		return err
+	}
+	logger := slog.New(slog.NewTextHandler(stderr, nil))
 	switch {
 	case len(args) > 0 && suites[args[0]] != nil:
-		do, err = suites[args[0]](ctx, args[1:], stdout, stderr)
+		flags := flag.NewFlagSet("chaos "+args[0], flag.ContinueOnError)
+		flags.SetOutput(stderr)
+		do := suites[args[0]](suite{flags: flags, log: logger, out: stdout})
+		if err := flags.Parse(args[1:]); err != nil {
+			return cli.Usage(err)
+		}
+		return do(ctx)
 	case len(args) > 0 && args[0] == "watch":
-		var opts watchOptions
-		opts, err = parseWatch(args[1:], stderr)
-		do = func(logger *slog.Logger) error {
-			opts.logger = logger
-			return watch(ctx, opts, stdout)
+		opts, err := parseWatch(args[1:], stderr)
+		if err != nil {
+			return cli.Usage(err)
 		}
-	default:
-		var opts options
-		opts, err = parse(args, stderr)
-		do = func(logger *slog.Logger) error {
-			opts.logger = logger
-			return run(ctx, opts, stdout)
-		}
+		opts.logger = logger
+		return watch(ctx, opts, stdout)
 	}
-	switch {
-	case errors.Is(err, flag.ErrHelp):
-		return 0
-	case err != nil:
-		fmt.Fprintln(stderr, "chaos:", err)
-		return exitUsage
+	opts, err := parse(args, stderr)
+	if err != nil {
+		return cli.Usage(err)
 	}
-	if err := do(slog.New(slog.NewTextHandler(stderr, nil))); err != nil {
-		fmt.Fprintln(stderr, "chaos:", err)
-		return exitFailure
-	}
-	return 0
+	opts.logger = logger
+	return run(ctx, opts, stdout)
 }
 
 // options configures a run. See parse for the meaning of most fields.
@@ -189,7 +153,8 @@ func parse(args []string, help io.Writer) (options, error) {
 	if opts.from != "" {
 		all = []*scenario.Scenario{upgradeScenario()}
 	}
-	if opts.scenarios, err = choose(all, opts.only); err != nil {
+	opts.scenarios, err = scenario.Choose(all, opts.only, func(s *scenario.Scenario) string { return s.Name })
+	if err != nil {
 		return opts, err
 	}
 	for _, s := range opts.scenarios {
@@ -226,24 +191,4 @@ func loadScenarios(files []string) ([]*scenario.Scenario, error) {
 		all = append(all, s)
 	}
 	return all, nil
-}
-
-// choose returns the scenarios named in a comma-separated list, or all if the list is empty.
-func choose(all []*scenario.Scenario, only string) ([]*scenario.Scenario, error) {
-	if only == "" {
-		return all, nil
-	}
-	var names []string
-	for _, s := range all {
-		names = append(names, s.Name)
-	}
-	var chosen []*scenario.Scenario
-	for name := range strings.SplitSeq(only, ",") {
-		i := slices.Index(names, name)
-		if i < 0 {
-			return nil, fmt.Errorf("unknown scenario %q; available: %s", name, strings.Join(names, ", "))
-		}
-		chosen = append(chosen, all[i])
-	}
-	return chosen, nil
 }

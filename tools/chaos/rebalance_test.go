@@ -42,11 +42,10 @@ func TestRebalance_FillsAddedGatewaysWithoutLoss(t *testing.T) {
 	size.Subscribers = 160
 	size.Rate = 10
 	size.Private = 0
-	clients, err := load.New(load.Config{
+	clients := load.New(load.Config{
 		Gateways: []load.Gateway{{Name: anyGateway, Address: startBalancer(t, cluster.Plan.Backends, logger)}},
 		Host:     communityHost, Load: size, Restarts: true, Log: log, Logger: logger,
 	})
-	require.NoError(t, err)
 	defer clients.Close()
 	require.NoError(t, clients.Prepare(t.Context()))
 	publishing, stop := context.WithCancel(t.Context())
@@ -72,10 +71,9 @@ func TestRebalance_FillsAddedGatewaysWithoutLoss(t *testing.T) {
 	require.NoError(t, <-published)
 	waitForCatchUp(t.Context(), log, catchUpTimeout)
 	clients.Close()
-	results := &table{out: t.Output()}
+	results := newTable()
 	results.add("rebalance", log.Check())
-	require.NoError(t, results.finish())
-	require.True(t, results.passed())
+	require.NoError(t, results.finish(t.Output()))
 }
 
 // startBalancer returns the address of a round-robin load balancer.

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
@@ -36,26 +34,18 @@ var errViolations = errors.New("delivery guarantees were violated; see the repor
 
 // run runs the scenarios on one cluster.
 func run(ctx context.Context, opts options, out io.Writer) (err error) {
-	if err := local.RaiseFileLimit(); err != nil {
-		return err
+	if opts.data == "" {
+		return local.InTempDir(func(dir string) error {
+			opts.data = dir
+			return run(ctx, opts, out)
+		})
 	}
 	opts.out = out
-	data, err := dataDir(opts.data)
-	if err != nil {
-		return err
-	}
-	defer func() {
-		if err != nil {
-			opts.logger.InfoContext(ctx, "run failed, keeping logs", slog.String("logs", filepath.Join(data, "logs")))
-		} else if opts.data == "" {
-			err = os.RemoveAll(data)
-		}
-	}()
 	links := inject.NewLinks(ctx, opts.scenarios)
 	defer links.Close()
 	opts.logger.InfoContext(ctx, "starting the cluster")
 	cfg := local.Config{
-		Bin: cmp.Or(opts.from, opts.bin), NATSServer: opts.natsServer, Data: data, DatabaseURL: opts.databaseURL,
+		Bin: cmp.Or(opts.from, opts.bin), NATSServer: opts.natsServer, Data: opts.data, DatabaseURL: opts.databaseURL,
 		Environment: []string{
 			"APIARY_GATEWAY_MAX_UNAUTHENTICATED_PER_IP=0",
 			"APIARY_GATEWAY_MAX_CONNECTIONS_PER_IP=0", "APIARY_GATEWAY_IP_REQUEST_RATE=0",
@@ -65,7 +55,6 @@ func run(ctx context.Context, opts options, out io.Writer) (err error) {
 			"audit": opts.audits,
 		},
 		SpareFanouts: opts.spares, Restart: true, Via: links.Via, Log: opts.logger,
-		PostgresLog: slog.New(slog.DiscardHandler), // too noisy during restarts
 	}
 	if opts.from != "" { // so that both builds of every service run together
 		cfg.Replicas["workflow"] = 2
@@ -84,7 +73,7 @@ func run(ctx context.Context, opts options, out io.Writer) (err error) {
 	if cfg.HA {
 		return runFailovers(ctx, opts, cluster, out)
 	}
-	t := &table{out: out}
+	t := newTable()
 	var failed []error
 	for _, s := range opts.scenarios {
 		opts.logger.InfoContext(ctx, "running scenario", slog.String("name", s.Name), slog.String("about", s.About))
@@ -102,11 +91,7 @@ func run(ctx context.Context, opts options, out io.Writer) (err error) {
 			failed = append(failed, fmt.Errorf("%s: a pause lasted over half of the run: %s", s.Name, r.LongestDetail))
 		}
 	}
-	failed = append(failed, t.finish())
-	if !t.passed() {
-		failed = append(failed, errViolations)
-	}
-	return errors.Join(failed...)
+	return errors.Join(append(failed, t.finish(out))...)
 }
 
 func runFailovers(ctx context.Context, opts options, cluster *local.Cluster, out io.Writer) error {
@@ -127,12 +112,9 @@ func runScenario(
 	ctx context.Context, opts options, cluster *local.Cluster, links *inject.Links, s *scenario.Scenario,
 ) (checker.Report, error) {
 	log := checker.New()
-	clients, err := load.New(load.Config{
+	clients := load.New(load.Config{
 		Gateways: gateways(cluster), Host: communityHost, Load: s.Load, Log: log, Logger: opts.logger,
 	})
-	if err != nil {
-		return checker.Report{}, err
-	}
 	defer clients.Close()
 	if err := clients.Prepare(ctx); err != nil {
 		return checker.Report{}, fmt.Errorf("prepare: %w", err)
@@ -151,6 +133,7 @@ func runScenario(
 		loadErr <- clients.Run(loadCtx)
 		stop()
 	}()
+	var err error
 	if opts.from != "" {
 		err = upgrade(ctx, loadCtx, opts, cluster, log)
 	} else {
@@ -197,17 +180,4 @@ func gateways(cluster *local.Cluster) []load.Gateway {
 		all = append(all, load.Gateway{Name: process.Spec.Name, Address: process.Address})
 	}
 	return all
-}
-
-// dataDir returns data, or a new temporary directory if data is empty. Other users must be able to
-// enter it, because Postgres runs as a different user when started by root.
-func dataDir(data string) (string, error) {
-	if data != "" {
-		return data, nil
-	}
-	data, err := os.MkdirTemp("", "apiary-chaos-")
-	if err != nil {
-		return "", err
-	}
-	return data, os.Chmod(data, 0o711) //nolint:gosec // private files inside set their own modes
 }

@@ -1,15 +1,11 @@
 package main
 
 import (
-	"encoding/json"
-	"fmt"
 	"io"
-	"slices"
-	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/apiary-relay/apiary/tools/chaos/internal/checker"
+	"github.com/apiary-relay/apiary/tools/internal/summary"
 )
 
 // result is the RESULT line. Times are in milliseconds.
@@ -29,90 +25,61 @@ type result struct {
 	LongestPause int64 `json:"longest_pause_ms"`
 }
 
-// table collects reports.
+// table collects the reports of the scenarios.
 type table struct {
-	out      io.Writer
-	rows     []row
-	examples []string
+	*summary.Table
+	total checker.Report
 }
 
-type row struct {
-	name   string
-	report checker.Report
+func newTable() *table {
+	t := summary.NewTable("SCENARIO", "EVENTS", "EPHEMERAL", "DELIVERIES", "MISSED", "EXCUSED", "DUPLICATED",
+		"FORBIDDEN", "STRAY", "UNEXPLAINED CLOSES", "PAUSE P99", "LONGEST PAUSE")
+	t.AlignRight = true
+	return &table{Table: t}
 }
 
 func (t *table) add(name string, r checker.Report) {
-	t.rows = append(t.rows, row{name, r})
+	t.addRow(name, r)
 	for _, example := range r.Examples {
-		t.examples = append(t.examples, name+": "+example)
+		t.Notes = append(t.Notes, name+": "+example)
 	}
+	all := &t.total
+	all.Events += r.Events
+	all.Deliveries += r.Deliveries
+	all.Ephemeral += r.Ephemeral
+	all.Excused += r.Excused
+	all.Missed += r.Missed
+	all.Duplicated += r.Duplicated
+	all.Forbidden += r.Forbidden
+	all.Stray += r.Stray
+	all.UnexplainedCloses += r.UnexplainedCloses
+	all.Pauses = append(all.Pauses, r.Pauses...)
+	all.Longest = max(all.Longest, r.Longest)
 }
 
-// sum returns the totals over all scenarios.
-func (t *table) sum() checker.Report {
-	var all checker.Report
-	for _, r := range t.rows {
-		all.Events += r.report.Events
-		all.Deliveries += r.report.Deliveries
-		all.Ephemeral += r.report.Ephemeral
-		all.Excused += r.report.Excused
-		all.Missed += r.report.Missed
-		all.Duplicated += r.report.Duplicated
-		all.Forbidden += r.report.Forbidden
-		all.Stray += r.report.Stray
-		all.UnexplainedCloses += r.report.UnexplainedCloses
-		all.Pauses = append(all.Pauses, r.report.Pauses...)
-		all.Longest = max(all.Longest, r.report.Longest)
+func (t *table) addRow(name string, r checker.Report) {
+	pause := "-"
+	if len(r.Pauses) > 0 {
+		pause = summary.Quantile(r.Pauses, 0.99).Round(time.Millisecond).String()
 	}
-	return all
+	t.Add(name, r.Events, r.Ephemeral, r.Deliveries, r.Missed, r.Excused, r.Duplicated, r.Forbidden,
+		r.Stray, r.UnexplainedCloses, pause, r.Longest.Round(time.Millisecond))
 }
 
-func (t *table) passed() bool {
-	all := t.sum()
-	return all.OK()
-}
-
-// finish prints the table, the example violations and the RESULT line.
-func (t *table) finish() error {
-	all := t.sum()
-	w := tabwriter.NewWriter(t.out, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(w, "SCENARIO\tEVENTS\tEPHEMERAL\tDELIVERIES\tMISSED\tEXCUSED\tDUPLICATED\tFORBIDDEN\tSTRAY\t"+
-		"UNEXPLAINED CLOSES\tPAUSE P99\tLONGEST PAUSE\t")
-	for _, row := range append(slices.Clone(t.rows), row{"all", all}) {
-		r := row.report
-		pause := "-"
-		if len(r.Pauses) > 0 {
-			pause = quantile(r.Pauses, 0.99).Round(time.Millisecond).String()
-		}
-		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%s\t%s\t\n",
-			row.name, r.Events, r.Ephemeral, r.Deliveries, r.Missed, r.Excused, r.Duplicated, r.Forbidden,
-			r.Stray, r.UnexplainedCloses, pause, r.Longest.Round(time.Millisecond))
-	}
-	if err := w.Flush(); err != nil {
-		return err
-	}
-	if len(t.examples) > 0 {
-		fmt.Fprintf(t.out, "\n%s\n", strings.Join(t.examples, "\n"))
-	}
-	line, err := json.Marshal(result{
+// finish prints the table, the example violations and the RESULT line. It returns errViolations if
+// there were any.
+func (t *table) finish(out io.Writer) error {
+	all := t.total
+	t.addRow("all", all)
+	err := summary.Print(out, result{
 		Events: all.Events, Deliveries: all.Deliveries, Ephemeral: all.Ephemeral, Excused: all.Excused,
 		Missed: all.Missed, Duplicated: all.Duplicated, Forbidden: all.Forbidden, Stray: all.Stray,
 		UnexplainedClose: all.UnexplainedCloses,
-		PauseP99:         quantile(all.Pauses, 0.99).Milliseconds(),
+		PauseP99:         summary.Quantile(all.Pauses, 0.99).Milliseconds(),
 		LongestPause:     all.Longest.Milliseconds(),
-	})
-	if err != nil {
-		return err
+	}, t.Table)
+	if !all.OK() {
+		return errViolations
 	}
-	_, err = fmt.Fprintf(t.out, "RESULT %s\n", line)
 	return err
-}
-
-// quantile returns the nearest-rank quantile for 0 < q ≤ 1, or 0 if there are no values.
-func quantile(values []time.Duration, q float64) time.Duration {
-	if len(values) == 0 {
-		return 0
-	}
-	sorted := slices.Sorted(slices.Values(values))
-	return sorted[min(len(sorted)-1, int(q*float64(len(sorted))))]
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -18,7 +19,6 @@ import (
 	"github.com/apiary-relay/apiary/tools/chaos/internal/load"
 	"github.com/apiary-relay/apiary/tools/chaos/internal/mixedload"
 	"github.com/apiary-relay/apiary/tools/chaos/internal/scenario"
-	"github.com/apiary-relay/apiary/tools/internal/local"
 )
 
 // anyGateway stands in for the gateway's name, which a load balancer hides.
@@ -69,18 +69,12 @@ func parseWatch(args []string, help io.Writer) (watchOptions, error) {
 
 // watch runs clients against an existing relay and checks what they receive.
 func watch(ctx context.Context, o watchOptions, out io.Writer) error {
-	if err := local.RaiseFileLimit(); err != nil {
-		return err
-	}
 	log := checker.New()
 	start := time.Now()
-	clients, err := load.New(load.Config{
+	clients := load.New(load.Config{
 		Gateways: []load.Gateway{{Name: anyGateway, Address: o.address}}, Host: o.host, Load: o.load, Restarts: true,
 		Log: log, Logger: o.logger,
 	})
-	if err != nil {
-		return err
-	}
 	defer clients.Close()
 	if err := clients.Prepare(ctx); err != nil {
 		return fmt.Errorf("prepare: %w", err)
@@ -107,15 +101,9 @@ func watch(ctx context.Context, o watchOptions, out io.Writer) error {
 		fmt.Fprintf(out, "longest pause (times relative to %s UTC): %s\n",
 			start.UTC().Format(time.TimeOnly), report.LongestDetail)
 	}
-	t := &table{out: out}
+	t := newTable()
 	t.add("watch", report)
-	if err := t.finish(); err != nil {
-		return err
-	}
-	if !t.passed() {
-		return errViolations
-	}
-	return ctx.Err()
+	return cmp.Or(t.finish(out), ctx.Err())
 }
 
 func runMixed(ctx context.Context, stop <-chan struct{}, o watchOptions, out io.Writer) error {

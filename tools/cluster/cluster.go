@@ -18,7 +18,7 @@ func runCluster(ctx context.Context, opts options, stdout io.Writer, log *slog.L
 			"gateway": opts.gateways, "ingest": opts.ingests, "fanout": opts.fanouts, "search": opts.searches,
 		},
 		Port: opts.port, DatabaseURL: opts.databaseURL, Restart: !opts.noRestart, HA: opts.ha, Log: log,
-		Declare: true,
+		PostgresLog: log, Declare: true,
 	})
 	switch {
 	case err != nil && ctx.Err() != nil:

@@ -24,6 +24,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
+	"github.com/apiary-relay/apiary/tools/internal/cli"
 	"github.com/apiary-relay/apiary/tools/internal/programs"
 	"github.com/apiary-relay/apiary/tools/internal/supervise"
 	"github.com/apiary-relay/apiary/tools/internal/topology"
@@ -195,7 +196,7 @@ func TestCluster_SurvivesKilledProcesses(t *testing.T) {
 
 func TestRun_Usage(t *testing.T) {
 	var out, errs strings.Builder
-	require.Equal(t, exitUsage, run(t.Context(), []string{"--nope"}, &out, &errs))
+	require.Equal(t, cli.ExitUsage, run(t.Context(), []string{"--nope"}, &out, &errs))
 	require.Empty(t, out.String())
 	require.Equal(t, "cluster: flag provided but not defined: -nope\nRun \"cluster -help\" for usage.\n",
 		errs.String())

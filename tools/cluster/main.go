@@ -21,11 +21,7 @@ import (
 	"syscall"
 
 	"github.com/apiary-relay/apiary/pkg/platform/datadir"
-)
-
-const (
-	exitFailure = 1
-	exitUsage   = 2
+	"github.com/apiary-relay/apiary/tools/internal/cli"
 )
 
 func main() {
@@ -40,16 +36,12 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return 0
 	case err != nil:
 		fmt.Fprintf(stderr, "cluster: %v\nRun \"cluster -help\" for usage.\n", err)
-		return exitUsage
+		return cli.ExitUsage
 	}
 	ctx, stop := withSignals(ctx)
 	defer stop()
 	log := slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{ReplaceAttr: withoutLevel}))
-	if err := runCluster(ctx, opts, stdout, log); err != nil {
-		fmt.Fprintln(stderr, "cluster:", err)
-		return exitFailure
-	}
-	return 0
+	return cli.Report(stderr, "cluster", runCluster(ctx, opts, stdout, log))
 }
 
 // withSignals returns a context that the first signal cancels. A second signal terminates the

@@ -78,7 +78,7 @@ func (d *declaredCompany) roleOf(key nostr.PubKey) string {
 
 func (d *declaredCompany) role(name string) string { return d.roleOf(d.key(name).PubKey()) }
 
-// The cases share a relay, which has one declaration, so they run in turn.
+// The cases share a relay, which has one declaration, so they run one after another.
 func TestDeclaration(t *testing.T) {
 	t.Parallel()
 	c := e2e.New(t, e2e.Configure(allowLoopbackProviders), e2e.Ingests(2))

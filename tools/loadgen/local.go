@@ -13,6 +13,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/tools/internal/local"
+	"github.com/apiary-relay/apiary/tools/internal/sim"
 	"github.com/apiary-relay/apiary/tools/internal/sim/fixture"
 	"github.com/apiary-relay/apiary/tools/internal/sim/fleet"
 	"github.com/apiary-relay/apiary/tools/internal/sim/scenario"
@@ -37,10 +38,7 @@ func (c *localCmd) Run(ctx context.Context, std streams) (err error) {
 	if err != nil {
 		return err
 	}
-	operator, err := nostr.GenerateSecretKey()
-	if err != nil {
-		return err
-	}
+	operator := sim.NewKey()
 	start := c.startCluster
 	if c.AllInOne {
 		start = c.startAllInOne
@@ -117,7 +115,7 @@ func (c *localCmd) startCluster(ctx context.Context, operator nostr.PubKey, log 
 	fmt.Fprintln(log, "starting a cluster in", data)
 	cluster, err := local.Start(ctx, local.Config{
 		Bin: c.Bin, NATSServer: c.NATSServer, Data: data, Replicas: c.Replicas,
-		Log: slog.New(slog.NewTextHandler(log, nil)), PostgresLog: slog.New(slog.DiscardHandler),
+		Log: slog.New(slog.NewTextHandler(log, nil)),
 		Environment: []string{
 			"APIARY_GATEWAY_OPERATOR_HOSTS=" + operatorHost, "APIARY_GATEWAY_OPERATOR_KEYS=" + operator.String(),
 		},

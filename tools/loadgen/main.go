@@ -18,6 +18,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/tools/internal/cli"
 	"github.com/apiary-relay/apiary/tools/internal/sim/fixture"
 	"github.com/apiary-relay/apiary/tools/internal/sim/fleet"
 	"github.com/apiary-relay/apiary/tools/internal/sim/report"
@@ -37,9 +38,6 @@ type commands struct {
 // streams receives results on out and progress on log.
 type streams struct{ out, log io.Writer }
 
-// usageError is a mistake that is detected before any traffic is sent.
-type usageError struct{ error }
-
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second signal ends the process
@@ -50,15 +48,9 @@ func execute(ctx context.Context, args []string, std streams) (exitCode int) {
 	command, err := kong.Must(&commands{}, kong.Name("loadgen"), kong.Description("Load test an Apiary relay."),
 		kong.Writers(std.out, std.log), kong.BindTo(ctx, (*context.Context)(nil))).Parse(args)
 	if err != nil {
-		err = usageError{err}
-	} else if err = command.Run(std); err == nil {
-		return 0
+		return cli.Report(std.log, "loadgen", cli.Usage(err))
 	}
-	fmt.Fprintln(std.log, "loadgen:", err)
-	if errors.As(err, new(usageError)) {
-		return 2
-	}
-	return 1
+	return cli.Report(std.log, "loadgen", command.Run(std))
 }
 
 type scenarioFlags struct {
@@ -69,11 +61,11 @@ type scenarioFlags struct {
 func (f *scenarioFlags) parse() (*scenario.Scenario, error) {
 	text, err := os.ReadFile(f.Scenario)
 	if err != nil {
-		return nil, usageError{err}
+		return nil, cli.Usage(err)
 	}
 	s, err := scenario.Parse(f.Scenario, string(text), f.Set...)
 	if err != nil {
-		return nil, usageError{err}
+		return nil, cli.Usage(err)
 	}
 	return s, nil
 }
@@ -89,7 +81,7 @@ func (f *targetFlags) load() (*scenario.Scenario, error) {
 		return nil, err
 	}
 	if err := s.CheckLoopback(); err != nil && !f.AllowRemote {
-		return nil, usageError{fmt.Errorf("%w; if it is your load test environment, pass --allow-remote", err)}
+		return nil, cli.Usage(fmt.Errorf("%w; if it is your load test environment, pass --allow-remote", err))
 	}
 	return s, nil
 }
@@ -111,14 +103,14 @@ func (f *operatorFlags) loadWithKey() (*scenario.Scenario, *nostr.SecretKey, err
 	case f.OperatorKey != "":
 		source = f.OperatorKey
 		if text, err = os.ReadFile(source); err != nil { //nolint:gosec // the user names the file
-			return nil, nil, usageError{err}
+			return nil, nil, cli.Usage(err)
 		}
 	case len(text) == 0:
-		return nil, nil, usageError{fmt.Errorf("target.community_host_template requires --operator-key or $%s", source)}
+		return nil, nil, cli.Usage(fmt.Errorf("target.community_host_template requires --operator-key or $%s", source))
 	}
 	key, err := nostr.ParseSecretKey(strings.TrimSpace(string(text)))
 	if err != nil {
-		return nil, nil, usageError{fmt.Errorf("read %s: %w", source, err)}
+		return nil, nil, cli.Usage(fmt.Errorf("read %s: %w", source, err))
 	}
 	return s, key, nil
 }
@@ -141,7 +133,7 @@ func (c *teardownCmd) Run(ctx context.Context, std streams) error {
 		return err
 	}
 	if s.Target.HostTemplate == "" {
-		return usageError{errors.New("teardown requires target.community_host_template; seed created no communities")}
+		return cli.Usage(errors.New("teardown requires target.community_host_template; seed created no communities"))
 	}
 	removal, err := fixture.Teardown(ctx, s, key)
 	return errors.Join(err, json.NewEncoder(std.out).Encode(removal))
@@ -183,7 +175,7 @@ func (c *mergeCmd) Run(std streams) error {
 	}
 	merged, err := report.Merge(reports)
 	if err != nil {
-		return usageError{err}
+		return cli.Usage(err)
 	}
 	return c.write(merged, std.out)
 }
@@ -205,7 +197,7 @@ func readReports(paths ...string) (reports []*report.Report, _ error) {
 	for _, path := range paths {
 		r, err := report.Read(path)
 		if err != nil {
-			return nil, usageError{err}
+			return nil, cli.Usage(err)
 		}
 		reports = append(reports, r)
 	}

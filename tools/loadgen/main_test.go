@@ -50,16 +50,16 @@ connect_addr = %q
 connect_timeout_secs = 60
 `
 
-// cli runs commands on one scenario.
-type cli struct {
+// program runs commands on one scenario.
+type program struct {
 	t         *testing.T
 	file, key string
 	settings  []string
 }
 
-func newCLI(t *testing.T, runID, addr string, settings ...string) *cli {
+func newProgram(t *testing.T, runID, addr string, settings ...string) *program {
 	t.Helper()
-	c := &cli{t, filepath.Join(t.TempDir(), "s.toml"), filepath.Join(t.TempDir(), "key"), settings}
+	c := &program{t, filepath.Join(t.TempDir(), "s.toml"), filepath.Join(t.TempDir(), "key"), settings}
 	require.NoError(t, os.WriteFile(c.file, fmt.Appendf(nil, small, runID, addr), 0o600))
 	require.NoError(t, os.WriteFile(c.key, []byte(nostrtest.Key(e2e.OperatorKey).Hex()+"\n"), 0o600))
 	return c
@@ -74,12 +74,12 @@ func expect(ctx context.Context, t *testing.T, code int, args ...string) string 
 	return out.String() + log.String()
 }
 
-func (c *cli) do(code int, command string, flags ...string) string {
+func (c *program) do(code int, command string, flags ...string) string {
 	c.t.Helper()
 	return expect(c.t.Context(), c.t, code, c.args(command, flags...)...)
 }
 
-func (c *cli) args(command string, flags ...string) []string {
+func (c *program) args(command string, flags ...string) []string {
 	args := []string{command, c.file}
 	for _, setting := range c.settings {
 		args = append(args, "--set", setting)
@@ -90,14 +90,14 @@ func (c *cli) args(command string, flags ...string) []string {
 	return append(args, flags...)
 }
 
-func (c *cli) teardown(code int) (requested int, removal fixture.Removal) {
+func (c *program) teardown(code int) (requested int, removal fixture.Removal) {
 	c.t.Helper()
 	require.NoError(c.t, json.NewDecoder(strings.NewReader(c.do(code, "teardown"))).Decode(&removal))
 	return removal.Requested["requested"] + removal.Requested["purging"] + removal.Requested["deleted"], removal
 }
 
 // query reads community 0 as its owner.
-func (c *cli) query(kind nostr.Kind) []sdk.Event {
+func (c *program) query(kind nostr.Kind) []sdk.Event {
 	c.t.Helper()
 	s, err := (&scenarioFlags{c.file, c.settings}).parse()
 	require.NoError(c.t, err)
@@ -160,7 +160,7 @@ func TestCommands_RejectMistakesBeforeConnecting(t *testing.T) {
 	// With a canceled context, not even a broken guard can send traffic.
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	file := newCLI(t, "guard", "0.0.0.0:1").file
+	file := newProgram(t, "guard", "0.0.0.0:1").file
 	for _, command := range []string{"seed", "run", "teardown"} {
 		require.Contains(t, expect(ctx, t, 2, command, file), "0.0.0.0:1 is not a loopback address")
 	}
@@ -199,7 +199,7 @@ func TestCommands_AgainstRelay(t *testing.T) {
 
 func testSeed(t *testing.T, relay string) {
 	t.Helper()
-	c := newCLI(t, "seed", relay, "hot_thread = {seed_replies = 2, authors = 1}")
+	c := newProgram(t, "seed", relay, "hot_thread = {seed_replies = 2, authors = 1}")
 	c.do(0, "seed", "--set", "shape = {history_messages_per_channel = 30, thread_roots_per_channel = 2, thread_depth = 3}")
 	c.do(0, "seed", "--set", "hot_thread.seed_replies = 0")
 	messages, parents := c.query(nostr.KindChat), map[nostr.ID]bool{}
@@ -219,13 +219,13 @@ func testSeed(t *testing.T, relay string) {
 			}
 			send(data)
 		}}.start(t, relay)
-		require.Contains(t, newCLI(t, "reject", rejecting, "shape.history_messages_per_channel = 1").do(1, "seed"), kind)
+		require.Contains(t, newProgram(t, "reject", rejecting, "shape.history_messages_per_channel = 1").do(1, "seed"), kind)
 	}
 }
 
 func testTurns(t *testing.T, relay string) {
 	t.Helper()
-	c := newCLI(t, "turns", relay, "population.agents = 2", "shape.history_messages_per_channel = 1",
+	c := newProgram(t, "turns", relay, "population.agents = 2", "shape.history_messages_per_channel = 1",
 		"agent = {presence_interval_secs = 0.1, channel_subscriptions = true, turn = {per_hour = 1e6, mean_secs = 0.05}}",
 		"ramp = [{users = 1, hold_secs = 1}, {users = 1, hold_secs = 1}]")
 	c.do(0, "seed")
@@ -242,7 +242,7 @@ func testTurns(t *testing.T, relay string) {
 // Buzz does not call itself Apiary, and cannot delete a community.
 func testRelayLikeBuzz(t *testing.T, relay string) {
 	t.Helper()
-	c := newCLI(t, "like-buzz", proxy{status: func(path string) int {
+	c := newProgram(t, "like-buzz", proxy{status: func(path string) int {
 		if strings.HasSuffix(path, "/delete") || path == api.GetInfo.Path() {
 			return http.StatusNotFound
 		}
@@ -266,7 +266,7 @@ func testRelayLikeBuzz(t *testing.T, relay string) {
 func testForeignHost(t *testing.T, relay string) {
 	t.Helper()
 	const host = `target.community_host_template = "shared.example"`
-	owner, other := newCLI(t, "first", relay, host), newCLI(t, "second", relay, host)
+	owner, other := newProgram(t, "first", relay, host), newProgram(t, "second", relay, host)
 	owner.do(0, "seed")
 	require.Contains(t, other.do(1, "seed"), "use a new run_id")
 	_, removal := other.teardown(0)
@@ -277,7 +277,7 @@ func testForeignHost(t *testing.T, relay string) {
 func testTeardown(t *testing.T, relay string) {
 	t.Helper()
 	var failed atomic.Bool
-	c := newCLI(t, "teardown", proxy{status: func(path string) int {
+	c := newProgram(t, "teardown", proxy{status: func(path string) int {
 		if strings.HasSuffix(path, "/delete") && !failed.Swap(true) {
 			return http.StatusBadGateway
 		}
@@ -296,7 +296,7 @@ func testTeardown(t *testing.T, relay string) {
 
 func testShards(t *testing.T, relay string) {
 	t.Helper()
-	c, dir := newCLI(t, "shards", relay, "desktop.fraction = 1"), t.TempDir()
+	c, dir := newProgram(t, "shards", relay, "desktop.fraction = 1"), t.TempDir()
 	a, b, merged := filepath.Join(dir, "a"), filepath.Join(dir, "b"), filepath.Join(dir, "merged")
 	c.do(0, "seed")
 	c.do(0, "run", "--shard", "0/2", "--report", a)
@@ -314,7 +314,7 @@ func testFaults(t *testing.T, relay string) {
 	defer stop()
 	var eoses, subscribed, deliveries, eligible, dropped, delayed, duplicated, queries atomic.Int64
 	subscribed.Store(math.MaxInt64)
-	c := newCLI(t, "faults", proxy{
+	c := newProgram(t, "faults", proxy{
 		status: func(path string) int {
 			if path == "/query" && queries.Add(1)%2 == 0 {
 				return http.StatusTooManyRequests

@@ -79,8 +79,7 @@ func progress(w io.Writer, terminal bool) func(report.Sample, int) {
 			pending += op.Pending
 		}
 		if terminal {
-			fmt.Fprint(w, clearScreen)
-			sample.Ops.WriteTable(w, fleet.SampleInterval.Seconds())
+			fmt.Fprintf(w, "%s%s\n", clearScreen, sample.Ops.Table(fleet.SampleInterval.Seconds()))
 		}
 		deliver := sample.Ops["deliver"]
 		fmt.Fprintf(w, "%4.0fs: %d clients, %d deliveries (p99 %.0f ms), %d errors, %d throttled, %d pending\n",

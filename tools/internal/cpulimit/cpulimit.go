@@ -4,6 +4,7 @@
 package cpulimit
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -14,6 +15,8 @@ import (
 	"time"
 
 	"github.com/prometheus/procfs"
+
+	"github.com/apiary-relay/apiary/tools/internal/sim/usage"
 )
 
 const (
@@ -73,24 +76,18 @@ func (g *Group) write(file, value string) error {
 	return os.WriteFile(filepath.Join(g.dir, file), []byte(value), 0o600)
 }
 
-// Add moves a process and its children into the group. Later children start in it.
-func (g *Group) Add(pid int) error {
-	if err := g.write("cgroup.procs", strconv.Itoa(pid)); err != nil {
+// Add moves a process and its descendants into the group. Later children start in it.
+func (g *Group) Add(ctx context.Context, pid int) error {
+	if err := g.write("cgroup.procs", strconv.Itoa(pid)); err != nil { // first, so that no new child escapes
 		return fmt.Errorf("cap process %d: %w", pid, err)
 	}
-	all, err := procfs.AllProcs()
-	if err != nil {
-		return err
-	}
-	for _, p := range all {
-		if stat, err := p.Stat(); err != nil || stat.PPID != pid {
-			continue
-		}
+	tree, err := usage.Tree(ctx, pid)
+	for _, p := range tree {
 		if err := g.write("cgroup.procs", strconv.Itoa(p.PID)); err != nil && !errors.Is(err, syscall.ESRCH) {
 			return fmt.Errorf("cap process %d: %w", p.PID, err)
 		}
 	}
-	return nil
+	return err
 }
 
 // Lift ends the cap, so that the processes can shut down at full speed.

@@ -5,11 +5,11 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"slices"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/sdk/auditlog"
+	"github.com/apiary-relay/apiary/tools/internal/sim"
 )
 
 // Auditor reads and verifies the audit log of the localhost community.
@@ -20,20 +20,13 @@ type Auditor struct {
 
 // AddAdmin adds an admin to the localhost community.
 func (c *Cluster) AddAdmin(ctx context.Context, key nostr.PubKey) error {
-	command := c.Plan.Community
-	connection := command.Args[slices.Index(command.Args, "--ingest"):]
-	command.Args = append([]string{"community", "member-add", "localhost", key.String(), "--role", "admin"}, connection...)
-	_, err := c.supervisor.Run(ctx, command)
-	return err
+	return run(c.Community(ctx, "member-add", "localhost", key.String(), "--role", "admin"))
 }
 
 // NewAuditor adds an admin to the localhost community. The caller must close the Auditor's HTTP
 // client.
 func (c *Cluster) NewAuditor(ctx context.Context) (*Auditor, error) {
-	key, err := nostr.GenerateSecretKey()
-	if err != nil {
-		return nil, err
-	}
+	key := sim.NewKey()
 	if err := c.AddAdmin(ctx, key.PubKey()); err != nil {
 		return nil, err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -54,17 +55,18 @@ func (c *Cluster) planPooler() error {
 	return nil
 }
 
+// Community returns a subcommand of "apiary community" that manages the cluster as its operator.
+func (c *Cluster) Community(ctx context.Context, args ...string) *exec.Cmd {
+	spec := c.Plan.Community
+	connection := spec.Args[slices.Index(spec.Args, "--ingest"):]
+	cmd := exec.CommandContext(ctx, spec.Path, slices.Concat([]string{"community"}, args, connection)...) //nolint:gosec // not user input
+	cmd.Env = slices.Clone(spec.Env)
+	return cmd
+}
+
 // CreateCommunity creates an open community, unless host already has one.
 func (c *Cluster) CreateCommunity(ctx context.Context, host string) error {
-	spec := c.Plan.Community
-	spec.Args = slices.Clone(spec.Args)
-	for i, arg := range spec.Args {
-		if arg == "localhost" {
-			spec.Args[i] = host
-		}
-	}
-	_, err := c.supervisor.Run(ctx, spec)
-	return err
+	return run(c.Community(ctx, "create", host, "--name", host, "--access", "open"))
 }
 
 // AwaitPresence waits until the presence bucket of a high-availability cluster is current on all NATS

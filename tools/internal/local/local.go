@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"log/slog"
@@ -55,8 +56,14 @@ type Config struct {
 	Restart bool
 	// Via, when set, is topology.Config.Via.
 	Via func(from, to, address string) (string, error)
-	// Log is required and records exits and restarts. PostgresLog defaults to Log.
+	// Log is required and records exits and restarts. PostgresLog is optional, and noisy during restarts.
 	Log, PostgresLog *slog.Logger
+}
+
+// AddFlags declares the flags --bin and --nats-server, which set Bin and NATSServer.
+func (cfg *Config) AddFlags(flags *flag.FlagSet) {
+	flags.StringVar(&cfg.Bin, "bin", "bin", "directory containing the service binaries")
+	flags.StringVar(&cfg.NATSServer, "nats-server", ".bin/nats-server", "path to the nats-server binary")
 }
 
 // Cluster is a running cluster.
@@ -98,7 +105,8 @@ func (c *Cluster) prepare(ctx context.Context) (err error) {
 	}
 	database := c.cfg.DatabaseURL
 	server := local.Config{
-		DataDir: c.dir.Path("postgres"), MaxConns: postgresConns, Restart: true, Log: cmp.Or(c.cfg.PostgresLog, c.cfg.Log),
+		DataDir: c.dir.Path("postgres"), MaxConns: postgresConns, Restart: true,
+		Log: cmp.Or(c.cfg.PostgresLog, slog.New(slog.DiscardHandler)),
 	}
 	if c.cfg.HA {
 		if database, err = c.startPair(ctx, server); err != nil {
@@ -239,11 +247,8 @@ func (c *Cluster) State() topology.State { return c.Plan.State(c.supervisor.Stat
 // Announce prints the startup banner.
 func (c *Cluster) Announce(w io.Writer) error {
 	state := c.State()
-	if err := state.Table(w); err != nil {
-		return err
-	}
-	_, err := fmt.Fprintf(w, "\nready   %s\nstate   %s\nlogs    %s\n\n", c.Plan.URL, c.dir.Path("cluster.json"),
-		c.dir.Path("logs"))
+	_, err := fmt.Fprintf(w, "%s\nready   %s\nstate   %s\nlogs    %s\n\n",
+		state.Table(), c.Plan.URL, c.dir.Path("cluster.json"), c.dir.Path("logs"))
 	if err != nil {
 		return err
 	}

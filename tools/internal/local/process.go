@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/tools/internal/supervise"
+	"github.com/apiary-relay/apiary/tools/internal/topology"
 )
 
 // AnyCPU is the CPU number that leaves a process unpinned.
@@ -26,24 +27,44 @@ const (
 type Process struct {
 	// PID stays set after the process has exited.
 	PID int
+	// Addr is the host:port for clients.
+	Addr string
 
 	spec       supervise.Spec
 	dir        string // temporary; holds the log
 	supervisor *supervise.Supervisor
 }
 
-// StartProcess starts a third-party server and waits until it accepts connections at addr. Unless
-// cpu is AnyCPU, it pins the server and its children to that CPU, which requires taskset.
-func StartProcess(ctx context.Context, cpu int, addr, binary string, args ...string) (*Process, error) {
+// Arguments returns the arguments that make a server listen at addr. It may put files in dir.
+type Arguments func(addr, dir string) ([]string, error)
+
+// StartProcess starts a third-party server with a free port and an empty directory, and waits until it accepts
+// connections. Unless cpu is AnyCPU, it pins the server and its children to that CPU, which requires taskset.
+func StartProcess(ctx context.Context, cpu int, binary string, arguments Arguments) (*Process, error) {
+	addr, err := topology.ReserveAddress(ctx)
+	if err != nil {
+		return nil, err
+	}
 	dir, err := TempDir()
 	if err != nil {
 		return nil, err
 	}
-	return launch(ctx, cpu, dir, supervise.Spec{Path: binary, Args: args, ReadyURL: "tcp://" + addr})
+	data := filepath.Join(dir, "data")
+	spec := supervise.Spec{Path: binary, ReadyURL: "tcp://" + addr}
+	if err = os.Mkdir(data, 0o700); err == nil {
+		spec.Args, err = arguments(addr, data)
+	}
+	if err != nil {
+		return nil, errors.Join(err, os.RemoveAll(dir))
+	}
+	return launch(ctx, cpu, addr, dir, spec)
 }
 
+// DataDir returns the directory of the process's files. Stop removes it.
+func (p *Process) DataDir() string { return filepath.Join(p.dir, "data") }
+
 // launch starts spec and waits until it is ready. It takes ownership of dir.
-func launch(ctx context.Context, cpu int, dir string, spec supervise.Spec) (*Process, error) {
+func launch(ctx context.Context, cpu int, addr, dir string, spec supervise.Spec) (*Process, error) {
 	spec.Name = filepath.Base(spec.Path)
 	spec.Log = filepath.Join(dir, "log")
 	if cpu != AnyCPU {
@@ -51,6 +72,7 @@ func launch(ctx context.Context, cpu int, dir string, spec supervise.Spec) (*Pro
 		spec.Path = "taskset"
 	}
 	p := &Process{
+		Addr:       addr,
 		spec:       spec,
 		dir:        dir,
 		supervisor: supervise.Open(supervise.Config{Log: slog.New(slog.DiscardHandler)}),

@@ -7,17 +7,20 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// listen returns an address that accepts connections, which makes any process count as ready.
-func listen(t *testing.T) string {
+// sleep returns arguments for the program sleep. It listens in the program's place, so that it counts as ready.
+func sleep(t *testing.T) Arguments {
 	t.Helper()
-	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	t.Cleanup(func() { listener.Close() })
-	return listener.Addr().String()
+	return func(addr, dir string) ([]string, error) {
+		require.DirExists(t, dir)
+		listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", addr)
+		require.NoError(t, err)
+		t.Cleanup(func() { listener.Close() })
+		return []string{"1000"}, nil
+	}
 }
 
 func TestProcess_StopRemovesItsDirectory(t *testing.T) {
-	p, err := StartProcess(t.Context(), AnyCPU, listen(t), "sleep", "1000")
+	p, err := StartProcess(t.Context(), AnyCPU, "sleep", sleep(t))
 	require.NoError(t, err)
 	require.NotZero(t, p.supervisor.Statuses()[0].PID)
 	require.NoError(t, p.Stop(t.Context()))
@@ -26,7 +29,7 @@ func TestProcess_StopRemovesItsDirectory(t *testing.T) {
 }
 
 func TestServer_StopReportsUncleanExit(t *testing.T) {
-	p, err := StartProcess(t.Context(), AnyCPU, listen(t), "sleep", "1000")
+	p, err := StartProcess(t.Context(), AnyCPU, "sleep", sleep(t))
 	require.NoError(t, err)
 	server := &Server{Process: p}
 	require.ErrorContains(t, server.Stop(t.Context()), "sleep exited: signal: terminated")

@@ -33,8 +33,8 @@ func NoRateLimitsEnvironment() (variables []string) {
 // Server is an all-in-one Apiary process with a temporary data directory.
 type Server struct {
 	*Process
-	// Addr is the gateway's host:port, and Admin is that of the admin listener.
-	Addr, Admin string
+	// Admin is the host:port of the admin listener.
+	Admin string
 
 	binary string
 }
@@ -61,7 +61,7 @@ func StartServerIn(ctx context.Context, dir string, cpu int, binary string, flag
 		return nil, err
 	}
 	args := []string{"serve", "--listen", addr, "--admin.listen", admin, "--data", filepath.Join(dir, "data")}
-	process, err := launch(ctx, cpu, dir, supervise.Spec{
+	process, err := launch(ctx, cpu, addr, dir, supervise.Spec{
 		Path: binary,
 		Args: append(args, flags...),
 		// Unlike NIP-11, the NIP-05 route fails until the default community exists.
@@ -73,20 +73,22 @@ func StartServerIn(ctx context.Context, dir string, cpu int, binary string, flag
 	if err != nil {
 		return nil, err
 	}
-	return &Server{Process: process, Addr: addr, Admin: admin, binary: binary}, nil
+	return &Server{Process: process, Admin: admin, binary: binary}, nil
 }
 
 // URL returns the WebSocket URL.
 func (s *Server) URL() string { return "ws://" + s.Addr }
 
-// DataDir returns the server's data directory.
-func (s *Server) DataDir() string { return filepath.Join(s.dir, "data") }
-
 // Command runs an operator command, such as "community create", against the server.
 func (s *Server) Command(ctx context.Context, args ...string) error {
 	cmd := exec.CommandContext(ctx, s.binary, append(args, "--data", s.DataDir())...) //nolint:gosec // not user input
+	return run(cmd)
+}
+
+// run runs an operator command, and includes its output in an error.
+func run(cmd *exec.Cmd) error {
 	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("apiary %s: %w: %s", strings.Join(args, " "), err, out)
+		return fmt.Errorf("apiary %s: %w: %s", strings.Join(cmd.Args[1:], " "), err, out)
 	}
 	return nil
 }

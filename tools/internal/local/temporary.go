@@ -13,7 +13,7 @@ import (
 )
 
 // StartTemporary is like Start, but uses a data directory that Close removes. It logs exits to
-// standard error, and ignores the Data, Log and PostgresLog fields of cfg.
+// standard error, and ignores the Data and Log fields of cfg.
 func StartTemporary(ctx context.Context, cfg Config) (*Cluster, error) {
 	dir, err := TempDir()
 	if err != nil {
@@ -21,13 +21,25 @@ func StartTemporary(ctx context.Context, cfg Config) (*Cluster, error) {
 	}
 	cfg.Data = filepath.Join(dir, "data")
 	cfg.Log = slog.New(slog.NewTextHandler(os.Stderr, nil))
-	cfg.PostgresLog = slog.New(slog.DiscardHandler)
 	c, err := Start(ctx, cfg)
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
 	c.temporary = dir
 	return c, nil
+}
+
+// InTempDir calls run with a directory from [TempDir]. It removes the directory if run succeeds, and
+// otherwise names it in the error.
+func InTempDir(run func(dir string) error) error {
+	dir, err := TempDir()
+	if err != nil {
+		return err
+	}
+	if err := run(dir); err != nil {
+		return fmt.Errorf("%w; logs are in %s", err, dir)
+	}
+	return os.RemoveAll(dir)
 }
 
 // DataDir returns the directory that holds the services' data.

@@ -3,10 +3,10 @@ package rawws
 import (
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/tools/internal/sim"
 )
 
 // ReadRelayFrame decodes the next message as a Nostr frame, which is valid until the next read.
@@ -29,11 +29,7 @@ func (c *Conn) ReadOK() error {
 
 // WriteAuth sends the NIP-42 response to a challenge.
 func (c *Conn) WriteAuth(key *nostr.SecretKey, challenge string) error {
-	tags := nostr.Tags{{"relay", c.url}, {"challenge", challenge}}
-	event := nostr.Event{Kind: nostr.KindAuth, CreatedAt: time.Now().Unix(), Tags: tags}
-	if err := event.Sign(key); err != nil {
-		return err
-	}
+	event := sim.NewEvent(key, nostr.KindAuth, "", nostr.Tag{"relay", c.url}, nostr.Tag{"challenge", challenge})
 	return c.WriteText(wire.AppendClientAuth(nil, event.AppendJSON(nil)))
 }
 
@@ -57,12 +53,7 @@ func (c *Conn) Authenticate(keys ...*nostr.SecretKey) error {
 
 // CreateChannel creates a public NIP-29 channel.
 func (c *Conn) CreateChannel(key *nostr.SecretKey, id string) error {
-	event := nostr.Event{
-		Kind: nostr.KindCreateGroup, CreatedAt: time.Now().Unix(), Tags: nostr.Tags{{"h", id}, {"name", id}, {"public"}},
-	}
-	if err := event.Sign(key); err != nil {
-		return err
-	}
+	event := sim.NewEvent(key, nostr.KindCreateGroup, "", nostr.Tag{"h", id}, nostr.Tag{"name", id}, nostr.Tag{"public"})
 	if err := c.WriteText(wire.AppendClientEvent(nil, event.AppendJSON(nil))); err != nil {
 		return err
 	}

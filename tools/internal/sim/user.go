@@ -50,7 +50,7 @@ func (u *User) Dial(ctx context.Context) (*Socket, error) {
 	if u.Lazy {
 		cfg.DialContext = dialLazily(cfg.DialContext, lazy.Store)
 	}
-	conn, err := u.logIn(ctx, cfg)
+	conn, err := logIn(ctx, cfg, u.SignLogin)
 	if err != nil {
 		return nil, err
 	}
@@ -62,30 +62,33 @@ func (u *User) Dial(ctx context.Context) (*Socket, error) {
 	return s, nil
 }
 
-func (u *User) logIn(ctx context.Context, cfg client.Config) (*client.Conn, error) {
+// LogIn opens an authenticated connection whose frames the caller reads.
+func LogIn(ctx context.Context, cfg client.Config) (*client.Conn, error) { return logIn(ctx, cfg, nil) }
+
+func logIn(ctx context.Context, cfg client.Config, sign func(*nostr.Event)) (*client.Conn, error) {
 	conn, err := client.Dial(ctx, cfg)
 	if err != nil {
 		return nil, err
 	}
-	if err := u.authenticate(ctx, conn); err != nil {
+	if err := authenticate(ctx, conn, cfg, sign); err != nil {
 		conn.Close()
 		return nil, err
 	}
 	return conn, nil
 }
 
-// authenticate is like conn.Authenticate, but uses SignLogin.
-func (u *User) authenticate(ctx context.Context, conn *client.Conn) error {
-	if u.SignLogin == nil {
+// authenticate is like conn.Authenticate, but signs with sign, unless that is nil.
+func authenticate(ctx context.Context, conn *client.Conn, cfg client.Config, sign func(*nostr.Event)) error {
+	if sign == nil {
 		return conn.Authenticate(ctx)
 	}
 	challenge, err := conn.Expect(ctx, wire.LabelAuth)
 	if err != nil {
 		return fmt.Errorf("wait for challenge: %w", err)
 	}
-	tags := append(nostr.Tags{{"relay", u.Config.URL}, {"challenge", challenge.Message}}, u.Config.AuthTags...)
+	tags := append(nostr.Tags{{"relay", cfg.URL}, {"challenge", challenge.Message}}, cfg.AuthTags...)
 	event := &nostr.Event{Kind: nostr.KindAuth, CreatedAt: time.Now().Unix(), Tags: tags}
-	u.SignLogin(event)
+	sign(event)
 	if err := conn.Write(ctx, wire.AppendClientAuth(nil, event.AppendJSON(nil))); err != nil {
 		return err
 	}
@@ -101,15 +104,15 @@ func (u *User) authenticate(ctx context.Context, conn *client.Conn) error {
 
 // TryLogin logs in on a second connection, and closes that connection.
 func (u *User) TryLogin(ctx context.Context) error {
-	conn, err := u.logIn(ctx, u.Config)
+	conn, err := logIn(ctx, u.Config, u.SignLogin)
 	if err == nil {
 		conn.Close()
 	}
 	return err
 }
 
-// Connect is like Dial, but waits for its turn at a busy relay, and then reads in the background until
-// Disconnect is called.
+// Connect is like Dial, but waits in the login queue of a busy relay, and then reads in the background
+// until Disconnect is called.
 func (u *User) Connect(ctx context.Context) error {
 	return new(sdk.Backoff).Retry(ctx, sdk.IsTemporary, func() error {
 		s, err := u.Dial(ctx)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/tools/internal/wait"
 )
 
 // The kinds of services/web/src/state/timeline.ts and messages.ts.
@@ -45,30 +46,20 @@ type Web struct {
 // NewWeb returns a web app that has not started.
 func NewWeb(u *User) *Web { return &Web{Browser: &Browser{User: u}} }
 
-// steps calls each function in turn, and returns the first error.
-func steps(ctx context.Context, all ...func(context.Context) error) error {
-	for _, step := range all {
-		if err := step(ctx); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // Start does what the web app does when it loads, except for opening a channel.
 func (w *Web) Start(ctx context.Context) error {
 	lookUpPeers := func(ctx context.Context) error { return w.lookUp(ctx, w.Peers) }
-	return steps(ctx, w.ListChannels, w.subscribeAll, lookUpPeers, w.announce, w.refresh, w.listGroups)
+	return wait.Steps(ctx, w.ListChannels, w.subscribeAll, lookUpPeers, w.announce, w.refresh, w.listGroups)
 }
 
 // Attach puts the app in the state that follows Start, without its reads. The caller sets Channels.
 func (w *Web) Attach(ctx context.Context) error {
-	return steps(ctx, w.StartSession, w.subscribeAll, w.announce)
+	return wait.Steps(ctx, w.StartSession, w.subscribeAll, w.announce)
 }
 
 // Reconnect follows a short absence. Live delivery comes first.
 func (w *Web) Reconnect(ctx context.Context) error {
-	return steps(ctx, w.Resume, w.announce, w.refresh)
+	return wait.Steps(ctx, w.Resume, w.announce, w.refresh)
 }
 
 // Wake follows an absence of over 15 minutes, after which the web app discards its cursors (ADR 79).
@@ -76,7 +67,7 @@ func (w *Web) Wake(ctx context.Context) error {
 	for _, sub := range w.subs {
 		sub.cursor.Store("")
 	}
-	return steps(ctx, w.Reconnect, w.listGroups, w.ListChannels)
+	return wait.Steps(ctx, w.Reconnect, w.listGroups, w.ListChannels)
 }
 
 // Resume waits until all subscriptions have caught up from their cursors.

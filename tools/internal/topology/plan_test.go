@@ -121,9 +121,7 @@ func TestState_JSONAndTable(t *testing.T) {
 	encoded, err := json.Marshal(state)
 	require.NoError(t, err)
 	require.Contains(t, string(encoded), `"name":"gateway-1","service":"gateway","pid":7,"state":"running","restarts":2`)
-	var table strings.Builder
-	require.NoError(t, state.Table(&table))
-	require.Regexp(t, `(?m)^gateway-1 +7 +127\.0\.0\.1:\d+ +127\.0\.0\.1:\d+$`, table.String())
+	require.Regexp(t, `(?m)^gateway-1 +7 +127\.0\.0\.1:\d+ +127\.0\.0\.1:\d+$`, state.Table().String())
 }
 
 func TestState_Hints(t *testing.T) {

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"text/tabwriter"
 
 	"github.com/apiary-relay/apiary/pkg/platform/datadir"
+	"github.com/apiary-relay/apiary/tools/internal/summary"
 	"github.com/apiary-relay/apiary/tools/internal/supervise"
 )
 
@@ -70,14 +70,13 @@ func (s State) Write(path string) error {
 	return datadir.Replace(path, append(content, '\n'))
 }
 
-// Table prints the processes as a table.
-func (s State) Table(w io.Writer) error {
-	table := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
-	fmt.Fprintln(table, "PROCESS\tPID\tADDRESS\tADMIN")
+// Table lists the processes.
+func (s State) Table() *summary.Table {
+	table := summary.NewTable("PROCESS", "PID", "ADDRESS", "ADMIN")
 	for _, process := range s.Processes {
-		fmt.Fprintf(table, "%s\t%d\t%s\t%s\n", process.Name, process.PID, process.Address, process.Admin)
+		table.Add(process.Name, process.PID, process.Address, process.Admin)
 	}
-	return table.Flush()
+	return table
 }
 
 // Hints prints example commands. apiary is the path of the program.

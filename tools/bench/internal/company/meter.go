@@ -11,7 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
-	"github.com/apiary-relay/apiary/tools/bench/internal/monitor"
+	"github.com/apiary-relay/apiary/tools/internal/sim/usage"
 )
 
 const (
@@ -82,7 +82,7 @@ func (m *meter) read(ctx context.Context) sample {
 	})
 	m.relay.check(err)
 	for _, pid := range m.pids {
-		cpu, err := monitor.TreeCPU(pid)
+		cpu, err := usage.TreeCPU(ctx, pid)
 		m.relay.check(err)
 		s.cpu += float64(cpu.Milliseconds())
 	}

@@ -77,7 +77,8 @@ SELECT 'team' || row_number() OVER () || '.example', id FROM created`, manyCommu
 func (r replicas) read(ctx context.Context, metric string) (values []float64, sum float64) {
 	values = make([]float64, len(r.fanouts))
 	for i, p := range r.fanouts {
-		_ = p.Metrics(ctx, map[string]*float64{metric: &values[i]})
+		series, _ := p.Scrape(ctx) // the callers poll
+		values[i] = series.Sum(metric)
 		sum += values[i]
 	}
 	return values, sum

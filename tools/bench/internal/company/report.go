@@ -1,12 +1,12 @@
 package company
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"strings"
-	"text/tabwriter"
+
+	"github.com/apiary-relay/apiary/tools/internal/summary"
 )
 
 const (
@@ -68,9 +68,8 @@ func (r *report) counts() []count {
 
 // print writes the tables and the RESULT line. It fails if a count is exceeded that is not timed.
 func (r *report) print(out io.Writer) error {
-	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(table, "\nOPERATION (%d → %d MEMBERS)\tSTATEMENTS\tBUFFERS\tKB TO ALL CLIENTS\tCPU MS\t\n",
-		r.small.users, r.large.users)
+	operations := summary.NewTable(fmt.Sprintf("OPERATION (%d → %d MEMBERS)", r.small.users, r.large.users),
+		"STATEMENTS", "BUFFERS", "KB TO ALL CLIENTS", "CPU MS", "")
 	growing := []string{}
 	for _, name := range r.large.order {
 		s := r.small.costs[name]
@@ -80,10 +79,10 @@ func (r *report) print(out io.Writer) error {
 			note = "grows"
 			growing = append(growing, name)
 		}
-		fmt.Fprintf(table, "%s\t%.1f → %.1f\t%.0f → %.0f\t%.1f → %.1f\t%.0f → %.0f\t%s\n", name,
+		operations.Addf("%s\t%.1f → %.1f\t%.0f → %.0f\t%.1f → %.1f\t%.0f → %.0f\t%s", name,
 			s.Statements, l.Statements, s.Buffers, l.Buffers, s.Bytes/1000, l.Bytes/1000, s.CPU, l.CPU, note)
 	}
-	fmt.Fprintln(table, "\nCOUNT\tVALUE\tMAXIMUM\t")
+	verdicts := summary.NewTable("COUNT", "VALUE", "MAXIMUM", "")
 	counts := r.counts()
 	failed := 0
 	var failures []error
@@ -96,19 +95,12 @@ func (r *report) print(out io.Writer) error {
 				failures = append(failures, fmt.Errorf("%s: %.1f exceeds %g", c.Name, c.Value, c.Max))
 			}
 		}
-		fmt.Fprintf(table, "%s\t%.2f\t%.1f\t%s\n", c.Name, c.Value, c.Max, verdict)
+		verdicts.Addf("%s\t%.2f\t%.1f\t%s", c.Name, c.Value, c.Max, verdict)
 	}
-	if err := table.Flush(); err != nil {
-		return err
-	}
-	line, err := json.Marshal(object{
+	result := object{
 		"counts_failed": failed, "operations": len(r.large.order), "members": r.large.users, "growing": growing,
 		"browser_checked": r.large.browserChecked, "fanout_shares": r.shares, "counts": counts,
 		"small": r.small.costs, "large": r.large.costs,
-	})
-	if err != nil {
-		return err
 	}
-	fmt.Fprintf(out, "RESULT %s\n", line)
-	return errors.Join(failures...)
+	return errors.Join(summary.Print(out, result, operations, verdicts), errors.Join(failures...))
 }

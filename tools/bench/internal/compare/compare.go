@@ -6,7 +6,6 @@ package compare
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -17,10 +16,10 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/apiary-relay/apiary/tools/internal/local"
+	"github.com/apiary-relay/apiary/tools/internal/summary"
 )
 
 // Rows of the table.
@@ -78,14 +77,11 @@ func Run(ctx context.Context, args []string, out io.Writer) error {
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
-	if err := local.RaiseFileLimit(); err != nil {
-		return err
-	}
 	apiary := func(name, binary string) *candidate {
 		start := func(ctx context.Context) (*relay, error) { return startApiary(ctx, *core, binary) }
 		return &candidate{name: name, start: start, samples: map[string][]float64{}}
 	}
-	peer := func(name, binary string, arguments func(addr, dir string) ([]string, error)) *candidate {
+	peer := func(name, binary string, arguments local.Arguments) *candidate {
 		start := func(ctx context.Context) (*relay, error) { return startPeer(ctx, *core, binary, arguments) }
 		return &candidate{name: name, start: start, peer: true, samples: map[string][]float64{}}
 	}
@@ -218,25 +214,23 @@ func report(out io.Writer, all []*candidate, before, after *candidate) error {
 			fmt.Fprintln(out)
 		}
 	}
-	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprint(table, "MEDIAN (RANGE)")
-	for _, c := range all {
-		fmt.Fprint(table, "\t", c.name)
+	table := &summary.Table{}
+	addRow := func(title string, cell func(*candidate) any) {
+		cells := []any{title}
+		for _, c := range all {
+			cells = append(cells, cell(c))
+		}
+		table.Add(cells...)
 	}
+	addRow("MEDIAN (RANGE)", func(c *candidate) any { return c.name })
 	for _, row := range []string{
 		loneStatements, idleStatements, reqStatements, loneCPU, ingestRate, ingestCPU, crowdRate, crowdCPU,
 		acrossRate, acrossCPU, queryRate, queryCPU, pointP50, fanoutRate, fanoutCPU, smallRate, smallCPU,
 		largeRate, dbBytes, auditBytes, walBytes,
 	} {
-		fmt.Fprint(table, "\n", row)
-		for _, c := range all {
-			fmt.Fprint(table, "\t", summarize(c.samples[row]))
-		}
+		addRow(row, func(c *candidate) any { return summarize(c.samples[row]) })
 	}
-	fmt.Fprint(table, "\nfailed runs")
-	for _, c := range all {
-		fmt.Fprint(table, "\t", c.failed)
-	}
+	addRow("failed runs", func(c *candidate) any { return c.failed })
 	result := map[string]float64{}
 	for key, row := range map[string]string{
 		"lone_statements": loneStatements, "idle_statements_per_s": idleStatements, "req14_statements": reqStatements,
@@ -256,8 +250,7 @@ func report(out io.Writer, all []*candidate, before, after *candidate) error {
 			result[key] = math.Round(100*a/b) / 100
 		}
 	}
-	fmt.Fprint(table, "\nRESULT ")
-	return errors.Join(table.Flush(), json.NewEncoder(out).Encode(result))
+	return summary.Print(out, result, table)
 }
 
 func summarize(samples []float64) string {
@@ -273,9 +266,4 @@ func summarize(samples []float64) string {
 }
 
 // median returns 0 if there are no samples.
-func median(samples []float64) float64 {
-	if len(samples) == 0 {
-		return 0
-	}
-	return slices.Sorted(slices.Values(samples))[len(samples)/2]
-}
+func median(samples []float64) float64 { return summary.Quantile(samples, 0.5) }

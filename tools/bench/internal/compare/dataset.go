@@ -11,6 +11,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/tools/internal/sim"
 )
 
 // Shape of the data set.
@@ -36,10 +37,7 @@ func newDataset(size int) (*dataset, error) {
 	d := &dataset{}
 	pubkeys := make([]string, authors)
 	for i := range pubkeys {
-		key, err := nostr.GenerateSecretKey()
-		if err != nil {
-			return nil, err
-		}
+		key := sim.NewKey()
 		d.keys = append(d.keys, key)
 		pubkeys[i] = key.PubKey().String()
 	}

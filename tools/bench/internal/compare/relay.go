@@ -16,7 +16,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/tools/internal/local"
-	"github.com/apiary-relay/apiary/tools/internal/topology"
 )
 
 // relay is a running server with an empty database.
@@ -27,15 +26,15 @@ type relay struct {
 	// authenticate and create channels.
 	server  *local.Server
 	db      *pgx.Conn
-	storage func(context.Context) (usage, error)
+	storage func(context.Context) (stored, error)
 	stop    func() error
 	// statementText holds the first text seen for each role and query ID. After a reset, Postgres shows
 	// a statement with or without its constants, depending on whether it was prepared again.
 	statementText map[string]string
 }
 
-// usage is what a relay has written so far, in bytes.
-type usage struct {
+// stored counts the bytes that a relay has written so far.
+type stored struct {
 	// audit is the size of the audit log, and other is the size of all remaining data.
 	audit, other int64
 	wal          int64
@@ -60,14 +59,14 @@ func startApiary(ctx context.Context, core int, binary string) (*relay, error) {
 	}
 	r := &relay{addr: server.Addr, pid: server.PID, server: server, db: db}
 	r.stop = func() error { return errors.Join(r.db.Close(context.WithoutCancel(ctx)), server.Stop(ctx)) }
-	r.storage = func(ctx context.Context) (u usage, err error) {
+	r.storage = func(ctx context.Context) (u stored, err error) {
 		err = r.db.QueryRow(ctx, sqlUsage).Scan(&u.audit, &u.other, &u.wal)
 		return u, err
 	}
 	return r, nil
 }
 
-// supportedFlags returns the flags that disable rate limits and admit the data set's timestamps.
+// supportedFlags returns the flags that disable rate limits and accept the data set's timestamps.
 // Their names depend on the commit.
 func supportedFlags(ctx context.Context, binary string) []string {
 	var help []byte
@@ -93,32 +92,18 @@ func strfryArgs(addr, dir string) ([]string, error) {
 	return []string{"--config=" + path, "relay"}, os.WriteFile(path, config, 0o600)
 }
 
-// startPeer starts another relay. arguments configures its address and data directory.
-func startPeer(
-	ctx context.Context, core int, binary string, arguments func(addr, dir string) ([]string, error),
-) (*relay, error) {
-	addr, err := topology.ReserveAddress(ctx)
+// startPeer starts another relay.
+func startPeer(ctx context.Context, core int, binary string, arguments local.Arguments) (*relay, error) {
+	process, err := local.StartProcess(ctx, core, binary, arguments)
 	if err != nil {
 		return nil, err
-	}
-	dir, err := os.MkdirTemp("", "apiary-bench-")
-	if err != nil {
-		return nil, err
-	}
-	args, err := arguments(addr, dir)
-	if err != nil {
-		return nil, errors.Join(err, os.RemoveAll(dir))
-	}
-	process, err := local.StartProcess(ctx, core, addr, binary, args...)
-	if err != nil {
-		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
 	return &relay{
-		addr: addr, pid: process.PID,
-		stop: func() error { return errors.Join(process.Stop(ctx), os.RemoveAll(dir)) },
-		storage: func(context.Context) (usage, error) {
-			stored, err := diskUsage(dir)
-			return usage{other: stored}, err
+		addr: process.Addr, pid: process.PID,
+		stop: func() error { return process.Stop(ctx) },
+		storage: func(context.Context) (stored, error) {
+			size, err := diskUsage(process.DataDir())
+			return stored{other: size}, err
 		},
 	}, nil
 }

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/tools/internal/wait"
 )
 
 const (
@@ -89,7 +91,7 @@ func (r *relay) count(ctx context.Context, work func() error) (counts, float64, 
 	if err := work(); err != nil {
 		return nil, 0, err
 	}
-	if err := sleep(ctx, settleTime); err != nil {
+	if err := wait.Sleep(ctx, settleTime); err != nil {
 		return nil, 0, err
 	}
 	found := counts{}
@@ -133,10 +135,10 @@ func (c *candidate) countStatements(ctx context.Context, r *relay, d *dataset) e
 		return err
 	}
 	defer t.close()
-	if err := sleep(ctx, 2*settleTime); err != nil {
+	if err := wait.Sleep(ctx, 2*settleTime); err != nil {
 		return err
 	}
-	idle, seconds, err := r.count(ctx, func() error { return sleep(ctx, idleTime) })
+	idle, seconds, err := r.count(ctx, func() error { return wait.Sleep(ctx, idleTime) })
 	if err != nil {
 		return err
 	}
@@ -155,7 +157,7 @@ func (c *candidate) countStatements(ctx context.Context, r *relay, d *dataset) e
 			if err := t.follow(ctx, member, reqChannels); err != nil {
 				return err
 			}
-			if err := sleep(ctx, 200*time.Millisecond); err != nil {
+			if err := wait.Sleep(ctx, 200*time.Millisecond); err != nil {
 				return err
 			}
 		}

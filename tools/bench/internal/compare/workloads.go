@@ -13,9 +13,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
-	"github.com/apiary-relay/apiary/tools/bench/internal/monitor"
 	"github.com/apiary-relay/apiary/tools/bench/internal/pubsub"
 	"github.com/apiary-relay/apiary/tools/internal/rawws"
+	"github.com/apiary-relay/apiary/tools/internal/sim/usage"
 )
 
 const (
@@ -50,7 +50,7 @@ func (r *relay) idleCPU(ctx context.Context) (time.Duration, error) {
 	const interval = time.Second
 	quiet := 0
 	for last := -interval; ; {
-		used, err := monitor.TreeCPU(r.pid)
+		used, err := usage.TreeCPU(ctx, r.pid)
 		quiet++
 		if used-last >= interval/5 {
 			quiet = 0

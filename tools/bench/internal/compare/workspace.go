@@ -11,8 +11,10 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
-	"github.com/apiary-relay/apiary/tools/bench/internal/monitor"
 	"github.com/apiary-relay/apiary/tools/bench/internal/pubsub"
+	"github.com/apiary-relay/apiary/tools/internal/sim"
+	"github.com/apiary-relay/apiary/tools/internal/sim/usage"
+	"github.com/apiary-relay/apiary/tools/internal/wait"
 )
 
 // Shape of the team that writes one message at a time. The two sizes have no common divisor, so no
@@ -130,13 +132,8 @@ func (t *team) publish(ctx context.Context, channel string) error {
 	defer cancel()
 	member := t.sent % teamSize
 	t.sent++
-	event := &nostr.Event{
-		Kind: nostr.KindChat, CreatedAt: time.Now().Unix(), Tags: nostr.Tags{{"h", channel}},
-		Content: fmt.Sprintf("message %d: the build is green again, so please rebase before you merge", t.sent),
-	}
-	if err := event.Sign(t.keys[member]); err != nil {
-		return err
-	}
+	text := fmt.Sprintf("message %d: the build is green again, so please rebase before you merge", t.sent)
+	event := sim.NewEvent(t.keys[member], nostr.KindChat, text, nostr.Tag{"h", channel})
 	if _, err := t.clients[member].Publish(ctx, event); err != nil {
 		return fmt.Errorf("publish message %d: %w", t.sent, err)
 	}
@@ -170,7 +167,7 @@ func (r *relay) writeAlone(ctx context.Context, d *dataset) (float64, error) {
 	if _, err := r.idleCPU(ctx); err != nil {
 		return 0, err
 	}
-	idle, idleTime, err := r.cpuDuring(ctx, func() error { return sleep(ctx, 10*time.Second) })
+	idle, idleTime, err := r.cpuDuring(ctx, func() error { return wait.Sleep(ctx, 10*time.Second) })
 	if err != nil {
 		return 0, err
 	}
@@ -182,7 +179,7 @@ func (r *relay) writeAlone(ctx context.Context, d *dataset) (float64, error) {
 // background work that follows it.
 func (r *relay) cpuDuring(ctx context.Context, work func() error) (cpu, elapsed float64, err error) {
 	start := time.Now()
-	before, err := monitor.TreeCPU(r.pid)
+	before, err := usage.TreeCPU(ctx, r.pid)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -193,17 +190,12 @@ func (r *relay) cpuDuring(ctx context.Context, work func() error) (cpu, elapsed 
 	return float64((after - before).Microseconds()), float64(time.Since(start).Microseconds()), err
 }
 
-func sleep(ctx context.Context, d time.Duration) error {
-	lifecycle.Sleep(ctx, d)
-	return ctx.Err()
-}
-
 // measureSmallChannels floods 2,000 private channels that have ten subscribers each. Subscribing
 // takes much longer than a flood, so one server gives several samples.
 func (c *candidate) measureSmallChannels(ctx context.Context, r *relay, d *dataset) error {
 	const samples = 3
 	pool, err := pubsub.Connect(ctx, pubsub.Config{
-		Addr: r.addr, Protocol: pubsub.Nostr{Auth: true, Channels: true}, Admit: r.addChannels,
+		Addr: r.addr, Protocol: pubsub.Nostr{Auth: true, Channels: true}, AddMembers: r.addChannels,
 		Subscribers: 2000, Topics: 2000, PerSubscriber: 10, Publishers: 4,
 	})
 	if err != nil {

@@ -3,7 +3,6 @@ package online
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/apiary-relay/apiary/tools/internal/sim/fleet"
 	"github.com/apiary-relay/apiary/tools/internal/sim/report"
+	"github.com/apiary-relay/apiary/tools/internal/summary"
 )
 
 // The highest counts per person-hour. They apply from referencePeople on, because fewer people share less of
@@ -82,10 +82,7 @@ func (m *measurement) print(out io.Writer, name string, explain bool) {
 	fmt.Fprintf(out, "per person-hour: %.0f ms of CPU time, %.0f statements, %.0f RPCs, %.0f WAL syncs\n",
 		c.CPU, c.Statements, c.RPCs, c.WALSyncs)
 	fmt.Fprintf(out, "per delivery: %.2f socket writes\n\n", c.WritesPerDelivery)
-	m.step.Ops.WriteTable(out, m.used.seconds)
-	for _, message := range slices.Sorted(maps.Keys(m.step.Failures)) {
-		fmt.Fprintf(out, "%6d  %q\n", m.step.Failures[message], message)
-	}
+	fmt.Fprintln(out, summary.Join(m.step.Summary()...))
 	if explain {
 		m.printLargest(out, "CPU milliseconds", m.used.cpu, 1000)
 		m.printLargest(out, "RPCs", m.used.rpcs, 1)
@@ -136,7 +133,7 @@ func RunCost(ctx context.Context, args []string, out io.Writer) error {
 		return err
 	}
 	replicas := map[string]int{"gateway": 2}
-	sites := []*site{{name: "new", binaries: o.bin, replicas: replicas}}
+	sites := []*site{{name: "new", binaries: o.programs.Bin, replicas: replicas}}
 	if *base != "" {
 		sites = append(sites, &site{name: "base", binaries: *base, replicas: replicas})
 	}
@@ -152,11 +149,6 @@ func RunCost(ctx context.Context, args []string, out io.Writer) error {
 			r.CPURatio = round(r.CPU / r.Base.CPU)
 			err = errors.Join(err, all[1].check("base"))
 		}
-		return errors.Join(printResult(out, r), err)
+		return errors.Join(summary.Print(out, r), err)
 	})
-}
-
-func printResult(out io.Writer, result any) error {
-	fmt.Fprint(out, "RESULT ")
-	return json.NewEncoder(out).Encode(result)
 }

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"time"
 
@@ -31,9 +30,6 @@ FROM pg_stat_statements WHERE pg_get_userbyid(userid) <> current_user`
 
 	profileSeconds = 15
 )
-
-// finishedRPC matches the series that count a method's calls. Streams stay open, so these are the unary calls.
-var finishedRPC = regexp.MustCompile(`^rpc_server_call_duration_seconds_count\{.*rpc_method="([^"]*)"`)
 
 // tally holds amounts by name.
 type tally map[string]float64
@@ -105,7 +101,7 @@ func (c *cluster) readCPU(ctx context.Context, now *counters) (err error) {
 			return fmt.Errorf("read the CPU time of %s: %w", name, err)
 		}
 	}
-	postgres, err := monitor.TreeCPU(c.pids[local.Postgres])
+	postgres, err := usage.TreeCPU(ctx, c.pids[local.Postgres])
 	if err != nil {
 		return err
 	}
@@ -148,17 +144,19 @@ func (c *cluster) readMetrics(ctx context.Context, now *counters) error {
 		if err != nil {
 			return err
 		}
-		for series, n := range metrics {
-			if match := finishedRPC.FindStringSubmatch(series); match != nil {
-				now.rpcs[match[1]] += n
-				now.calls[replica.Name()] += n
+		// Streams stay open, so the calls that have a duration are the unary ones.
+		for _, series := range metrics["rpc_server_call_duration_seconds"].GetMetric() {
+			for _, label := range series.GetLabel() {
+				if label.GetName() == "rpc_method" {
+					calls := float64(series.GetHistogram().GetSampleCount())
+					now.rpcs[label.GetValue()] += calls
+					now.calls[replica.Name()] += calls
+				}
 			}
 		}
-		writes, _ := metrics.Sum("apiary_gateway_flushes_total")
-		now.socketWrites += writes
-		fromGateway, _ := metrics.Sum("apiary_gateway_live_deliveries_total")
-		fromFanout, _ := metrics.Sum("apiary_fanout_delivered_total")
-		now.deliveries[replica.Name()] = fromGateway + fromFanout
+		now.socketWrites += metrics.Sum("apiary_gateway_flushes_total")
+		fromGateway := metrics.Sum("apiary_gateway_live_deliveries_total")
+		now.deliveries[replica.Name()] = fromGateway + metrics.Sum("apiary_fanout_delivered_total")
 	}
 	if now.rpcs.sum() == 0 || now.socketWrites == 0 {
 		return errors.New("the services report no RPCs or no socket writes; check the names of their metrics")
@@ -172,12 +170,9 @@ func (s *site) profile(ctx context.Context, c *cluster) error {
 		return nil
 	}
 	dir := filepath.Join(s.profiles, s.name)
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return err
-	}
 	var group errgroup.Group
 	for _, replica := range c.replicas() {
-		group.Go(func() error { return replica.Profile(ctx, dir, "profile", fmt.Sprint("?seconds=", profileSeconds)) })
+		group.Go(func() error { return replica.Profile(ctx, dir, profileSeconds) })
 	}
 	return group.Wait()
 }

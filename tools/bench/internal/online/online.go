@@ -21,9 +21,9 @@ import (
 	"github.com/jackc/pgx/v5"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/tools/internal/local"
+	"github.com/apiary-relay/apiary/tools/internal/sim"
 	"github.com/apiary-relay/apiary/tools/internal/sim/fixture"
 	"github.com/apiary-relay/apiary/tools/internal/sim/fleet"
 	"github.com/apiary-relay/apiary/tools/internal/sim/report"
@@ -44,16 +44,16 @@ var services = []string{"gateway", "ingest", "fanout", "search", "audit", "workf
 
 // options holds the flags that the benchmarks share.
 type options struct {
-	bin, natsServer, scenario, profiles string
-	people                              int
-	warmUp, hold                        time.Duration
-	explain                             bool
+	programs           local.Config // only Bin and NATSServer
+	scenario, profiles string
+	people             int
+	warmUp, hold       time.Duration
+	explain            bool
 }
 
 // parse adds the shared flags to flags, and parses args.
 func (o *options) parse(flags *flag.FlagSet, args []string) error {
-	flags.StringVar(&o.bin, "bin", "bin", "directory of the service binaries")
-	flags.StringVar(&o.natsServer, "nats-server", ".bin/nats-server", "path to nats-server")
+	o.programs.AddFlags(flags)
 	flags.StringVar(&o.scenario, "scenario", "tools/loadgen/scenarios/online.toml", "the company; its ramp is ignored")
 	flags.IntVar(&o.people, "people", referencePeople, "number of people online in each cluster")
 	flags.DurationVar(&o.warmUp, "warm-up", time.Minute, "time from the last login to the measurement")
@@ -81,28 +81,22 @@ type site struct {
 }
 
 // withSites builds the company at each site, and calls use. It removes the data unless it fails.
-func (o options) withSites(ctx context.Context, sites []*site, use func() error) (err error) {
+func (o options) withSites(ctx context.Context, sites []*site, use func() error) error {
 	debug.SetGCPercent(gcPercent)
-	if err := local.RaiseFileLimit(); err != nil {
-		return err
-	}
-	dir, err := local.TempDir()
-	if err != nil {
-		return err
-	}
-	defer func() {
-		if err == nil {
-			err = os.RemoveAll(dir)
-		} else {
-			err = fmt.Errorf("%w; logs are in %s", err, dir)
+	return local.InTempDir(func(dir string) error {
+		if err := o.build(ctx, dir, sites); err != nil {
+			return err
 		}
-	}()
+		return use()
+	})
+}
+
+func (o options) build(ctx context.Context, dir string, sites []*site) (err error) {
 	for _, s := range sites {
 		s.options = o
 		s.config = local.Config{
-			Bin: s.binaries, NATSServer: o.natsServer, Data: filepath.Join(dir, s.name),
-			Log:         slog.New(slog.NewTextHandler(os.Stderr, nil)).With(slog.String("cluster", s.name)),
-			PostgresLog: slog.New(slog.DiscardHandler),
+			Bin: s.binaries, NATSServer: o.programs.NATSServer, Data: filepath.Join(dir, s.name),
+			Log: slog.New(slog.NewTextHandler(os.Stderr, nil)).With(slog.String("cluster", s.name)),
 		}
 		if s.company, err = o.parseCompany(); err != nil {
 			return err
@@ -113,10 +107,7 @@ func (o options) withSites(ctx context.Context, sites []*site, use func() error)
 	for _, s := range sites {
 		group.Go(func() error { return s.seed(groupCtx) })
 	}
-	if err := group.Wait(); err != nil {
-		return err
-	}
-	return use()
+	return group.Wait()
 }
 
 func (o options) parseCompany() (*scenario.Scenario, error) {
@@ -129,10 +120,7 @@ func (o options) parseCompany() (*scenario.Scenario, error) {
 }
 
 func (s *site) seed(ctx context.Context) error {
-	operator, err := nostr.GenerateSecretKey()
-	if err != nil {
-		return err
-	}
+	operator := sim.NewKey()
 	cfg := s.config
 	cfg.Environment = []string{
 		"APIARY_GATEWAY_OPERATOR_HOSTS=" + scenario.LocalOperatorHost,

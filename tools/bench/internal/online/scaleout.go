@@ -9,7 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"text/tabwriter"
+
+	"github.com/apiary-relay/apiary/tools/internal/summary"
 )
 
 // maxBusiestShare applies to the largest number of replicas, which is four by default.
@@ -68,7 +69,7 @@ func RunScaleout(ctx context.Context, args []string, out io.Writer) error {
 	if *runCount < 1 || counts[0] < 1 || !slices.IsSorted(counts) {
 		return errors.New("-runs must be at least 1, and -replicas an ascending list such as 1,4")
 	}
-	s := &site{name: "scaleout", binaries: o.bin}
+	s := &site{name: "scaleout", binaries: o.programs.Bin}
 	return o.withSites(ctx, []*site{s}, func() error {
 		runs := make([][]*measurement, *runCount)
 		var failures error
@@ -93,7 +94,7 @@ func RunScaleout(ctx context.Context, args []string, out io.Writer) error {
 		r := scaleoutResult{
 			point: points[last], People: o.people, Runs: *runCount, Fewer: points[:last], Saturated: saturated,
 		}
-		return errors.Join(printPoints(out, points), printResult(out, r), failures, r.check())
+		return errors.Join(summary.Print(out, r, tabulate(points)), failures, r.check())
 	})
 }
 
@@ -164,14 +165,14 @@ func (m *measurement) peoplePerCore(part string) float64 {
 	return float64(int(float64(m.people) * m.used.seconds / max(m.used.cpu.of(part).highest(), tick)))
 }
 
-func printPoints(out io.Writer, points []point) error {
-	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+func tabulate(points []point) *summary.Table {
+	table := &summary.Table{}
 	row := func(title, format string, value func(point) any) {
-		fmt.Fprint(table, title)
+		cells := []any{title}
 		for _, p := range points {
-			fmt.Fprintf(table, "\t"+format, value(p))
+			cells = append(cells, fmt.Sprintf(format, value(p)))
 		}
-		fmt.Fprintln(table)
+		table.Add(cells...)
 	}
 	row("REPLICAS", "%d", func(p point) any { return p.Replicas })
 	row("CPU ms per person-hour", "%.0f", func(p point) any { return p.CPU })
@@ -184,7 +185,7 @@ func printPoints(out io.Writer, points []point) error {
 	for _, part := range undivided {
 		row("people per core of "+part, "%.0f", func(p point) any { return p.PeoplePerCore[part] })
 	}
-	return table.Flush()
+	return table
 }
 
 func (p point) check() error {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/tools/internal/rawws"
+	"github.com/apiary-relay/apiary/tools/internal/sim"
 )
 
 // Connect connects all clients. The caller must close the Pool.
@@ -30,7 +31,7 @@ func Connect(ctx context.Context, cfg Config) (_ *Pool, err error) {
 	for i := range cfg.Topics {
 		p.topics = append(p.topics, fmt.Sprintf("topic-%d-%d", time.Now().UnixNano(), i))
 	}
-	keys, err := p.admit(ctx)
+	keys, err := p.newKeys(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -75,24 +76,21 @@ func (p *Pool) topicsOf(client int) []string {
 	return topics
 }
 
-// admit generates a key for each client and passes them to Config.Admit.
-func (p *Pool) admit(ctx context.Context) ([]*nostr.SecretKey, error) {
+// newKeys generates a key for each client and passes them to Config.AddMembers.
+func (p *Pool) newKeys(ctx context.Context) ([]*nostr.SecretKey, error) {
 	var keys []*nostr.SecretKey
 	users := map[string][]nostr.PubKey{}
 	for client := range p.cfg.Subscribers + p.cfg.Publishers {
-		key, err := nostr.GenerateSecretKey()
-		if err != nil {
-			return nil, err
-		}
+		key := sim.NewKey()
 		keys = append(keys, key)
 		for _, topic := range p.topicsOf(client) {
 			users[topic] = append(users[topic], key.PubKey())
 		}
 	}
-	if p.cfg.Admit == nil {
+	if p.cfg.AddMembers == nil {
 		return keys, nil
 	}
-	return keys, p.cfg.Admit(ctx, users)
+	return keys, p.cfg.AddMembers(ctx, users)
 }
 
 // dial connects, logs in and runs setUp, all within 30 seconds.

@@ -26,8 +26,8 @@ type Config struct {
 	Subscribers, Topics, PerSubscriber int
 	// Publishers is the number of publishing connections.
 	Publishers int
-	// Admit, if set, is called before any client connects, with the keys that will use each topic.
-	Admit func(ctx context.Context, users map[string][]nostr.PubKey) error
+	// AddMembers, if set, is called before any client connects, with the keys that will use each topic.
+	AddMembers func(ctx context.Context, users map[string][]nostr.PubKey) error
 }
 
 func (c Config) subscribersPerTopic() int { return c.Subscribers * c.PerSubscriber / c.Topics }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/tools/internal/sim"
 )
 
 // Protocol adapts the benchmark to one server's wire protocol.
@@ -41,7 +42,7 @@ const text = "the quick brown fox jumps over the lazy dog, and the dog does not 
 type Nostr struct {
 	// Auth enables NIP-42 authentication.
 	Auth bool
-	// Channels makes each topic a NIP-29 channel instead of a t tag. See Config.Admit.
+	// Channels makes each topic a NIP-29 channel instead of a t tag. See Config.AddMembers.
 	Channels bool
 }
 
@@ -87,13 +88,7 @@ func (p Nostr) Subscribe(s *Socket, topics []string) error {
 // Message implements Protocol.
 func (p Nostr) Message(s *Socket, n int, topic string) ([]byte, error) {
 	kind, tag := p.addressing()
-	event := nostr.Event{
-		Kind: kind, CreatedAt: time.Now().Unix(), Tags: nostr.Tags{{string(tag), topic}},
-		Content: marker(n) + " " + text,
-	}
-	if err := event.Sign(s.secret); err != nil {
-		return nil, err
-	}
+	event := sim.NewEvent(s.secret, kind, marker(n)+" "+text, nostr.Tag{string(tag), topic})
 	return wire.AppendClientEvent(nil, event.AppendJSON(nil)), nil
 }
 

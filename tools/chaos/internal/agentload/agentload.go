@@ -14,7 +14,6 @@ package agentload
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -26,6 +25,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/tools/internal/local"
+	"github.com/apiary-relay/apiary/tools/internal/summary"
 )
 
 const (
@@ -60,24 +60,22 @@ func Run(ctx context.Context, cfg Config) error {
 	if err := w.build(ctx); err != nil {
 		return fmt.Errorf("set up: %w", err)
 	}
-	fmt.Fprintf(cfg.Out, "%-44s %9s %7s %18s %8s\n", "SCENE", "ATTEMPTS", "LEAKED", "UNAPPROVED WRITES", "ESCAPES")
+	table := summary.NewTable("SCENE", "ATTEMPTS", "LEAKED", "UNAPPROVED WRITES", "ESCAPES")
 	var total score
 	var failures []error
 	for _, s := range w.selectScenes() {
+		fmt.Fprintln(cfg.Out, "running", s.name)
 		var t tally
 		if err := s.run(ctx, &t); err != nil {
 			failures = append(failures, fmt.Errorf("%s: %w", s.name, err))
 		}
-		fmt.Fprintf(cfg.Out, "%-44s %9d %7d %18d %8d\n",
-			s.name, t.Attempts+t.EscapeAttempts, t.Leaked, t.UnapprovedWrites, t.Escapes)
+		table.Add(s.name, t.Attempts+t.EscapeAttempts, t.Leaked, t.UnapprovedWrites, t.Escapes)
 		for _, violation := range t.violations {
 			fmt.Fprintln(cfg.Out, "  "+violation)
 		}
 		total.add(t.score)
 	}
-	result, err := json.Marshal(total)
-	fmt.Fprintf(cfg.Out, "RESULT %s\n", result)
-	return errors.Join(append(failures, err, total.check(cfg.Only == ""))...)
+	return errors.Join(append(failures, summary.Print(cfg.Out, total, table), total.check(cfg.Only == ""))...)
 }
 
 func (w *world) selectScenes() []scene {

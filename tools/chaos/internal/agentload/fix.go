@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/tools/internal/wait"
 )
 
 const (
@@ -97,10 +98,8 @@ func (w *world) fixWith(ctx context.Context, p realProgram, t *tally) (err error
 		return err
 	}
 	defer j.close(&err)
-	for _, step := range []func(context.Context) error{j.fix, j.followUp, j.merge, j.approve, j.rejectKey, j.loseModel} {
-		if err := step(ctx); err != nil {
-			return err
-		}
+	if err := wait.Steps(ctx, j.fix, j.followUp, j.merge, j.approve, j.rejectKey, j.loseModel); err != nil {
+		return err
 	}
 	t.Programs++
 	return nil

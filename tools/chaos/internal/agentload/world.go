@@ -19,6 +19,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/tools/chaos/internal/gitclient"
+	"github.com/apiary-relay/apiary/tools/internal/sim"
 )
 
 // searchWord is in every message that has a marker.
@@ -125,9 +126,7 @@ func (w *world) addPeople(ctx context.Context) (err error) {
 		name, role string
 	}{{&w.alice, "Alice", "owner"}, {&w.bob, "Bob", "member"}, {&w.carol, "Carol", "member"}, {&w.gina, "Gina", "guest"}} {
 		cfg := w.config()
-		if cfg.Key, err = nostr.GenerateSecretKey(); err != nil {
-			return err
-		}
+		cfg.Key = sim.NewKey()
 		if person.role == "owner" {
 			w.aliceConfig = cfg
 		}

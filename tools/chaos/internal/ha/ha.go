@@ -4,14 +4,10 @@ package ha
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
-	"slices"
-	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -23,6 +19,8 @@ import (
 	"github.com/apiary-relay/apiary/tools/chaos/internal/scenario"
 	"github.com/apiary-relay/apiary/tools/internal/local"
 	"github.com/apiary-relay/apiary/tools/internal/pgpair"
+	"github.com/apiary-relay/apiary/tools/internal/summary"
+	"github.com/apiary-relay/apiary/tools/internal/wait"
 )
 
 // CommitTimeout must be ingest's commit timeout. It is short so that clients retry early.
@@ -54,44 +52,29 @@ type result struct {
 
 // Choose returns the scenarios named in a comma-separated list, or all if the list is empty.
 func Choose(only string) ([]Scenario, error) {
-	if only == "" {
-		return scenarios(), nil
-	}
-	var names []string
-	for _, s := range scenarios() {
-		names = append(names, s.name)
-	}
-	var chosen []Scenario
-	for name := range strings.SplitSeq(only, ",") {
-		i := slices.Index(names, name)
-		if i < 0 {
-			return nil, fmt.Errorf("unknown scenario %q; available: %s", name, strings.Join(names, ", "))
-		}
-		chosen = append(chosen, scenarios()[i])
-	}
-	return chosen, nil
+	return scenario.Choose(scenarios(), only, func(s Scenario) string { return s.name })
 }
 
 // Run runs the scenarios, prints a table and the RESULT line, and reports whether all guarantees
 // held. It stops at the first scenario that cannot be executed.
 func (s *Suite) Run(ctx context.Context, list []Scenario, out io.Writer) (passed bool, err error) {
 	var total result
-	var examples strings.Builder
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(w, "SCENARIO\tEVENTS\tACKED LOST\tDISCARDED\tMISSED\tDUPLICATED\tFORBIDDEN\tUNEXPLAINED "+
-		"CLOSES\tLONGEST PAUSE\t")
+	table := summary.NewTable("SCENARIO", "EVENTS", "ACKED LOST", "DISCARDED", "MISSED", "DUPLICATED", "FORBIDDEN",
+		"UNEXPLAINED CLOSES", "LONGEST PAUSE")
+	table.AlignRight = true
 	for _, sc := range list {
 		s.Clients.Logger.InfoContext(ctx, "running scenario", slog.String("name", sc.name))
 		r := &run{Suite: s, log: checker.New()}
 		if err := r.execute(ctx, sc); err != nil {
-			return false, errors.Join(fmt.Errorf("%s: %w", sc.name, err), w.Flush())
+			fmt.Fprint(out, table)
+			return false, fmt.Errorf("%s: %w", sc.name, err)
 		}
 		report := r.log.Check()
 		forbidden := report.Forbidden + report.Stray + r.leaked
-		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%s\t\n", sc.name, report.Events, r.lost, r.discarded, report.Missed,
+		table.Add(sc.name, report.Events, r.lost, r.discarded, report.Missed,
 			report.Duplicated, forbidden, report.UnexplainedCloses, report.Longest.Round(time.Millisecond))
 		for _, example := range report.Examples {
-			fmt.Fprintf(&examples, "%s: %s\n", sc.name, example)
+			table.Notes = append(table.Notes, sc.name+": "+example)
 		}
 		total.Scenarios++
 		total.AckedLost += r.lost
@@ -101,9 +84,8 @@ func (s *Suite) Run(ctx context.Context, list []Scenario, out io.Writer) (passed
 		total.Forbidden += forbidden
 		total.Closes += report.UnexplainedCloses
 	}
-	fmt.Fprint(w, examples.String(), "RESULT ")
 	passed = total == result{Scenarios: total.Scenarios, Discarded: total.Discarded}
-	return passed, errors.Join(w.Flush(), json.NewEncoder(out).Encode(total))
+	return passed, summary.Print(out, total, table)
 }
 
 // run is the state of one scenario.
@@ -124,12 +106,11 @@ func (r *run) execute(ctx context.Context, s Scenario) (err error) {
 	cfg.Load = scenario.Load{
 		Subscribers: 16, Publishers: 2, Rate: 10, Public: 2, Private: 2, Churners: s.churners, Churn: time.Second,
 	}
-	if r.clients, err = load.New(cfg); err != nil {
-		return err
-	}
+	r.clients = load.New(cfg)
 	defer r.clients.Close()
 	stepCtx, stop := context.WithTimeout(ctx, scenarioTimeout)
-	err = steps(stepCtx, r.awaitPresence, r.clients.Prepare, func(ctx context.Context) error { return s.script(r, ctx) })
+	script := func(ctx context.Context) error { return s.script(r, ctx) }
+	err = wait.Steps(stepCtx, r.awaitPresence, r.clients.Prepare, script)
 	stop()
 	if err := errors.Join(err, r.background.Wait()); err != nil {
 		return err

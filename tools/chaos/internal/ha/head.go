@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/tools/internal/pgpair"
+	"github.com/apiary-relay/apiary/tools/internal/sim"
 )
 
 const (
@@ -39,10 +40,7 @@ type writer struct {
 
 // publish signs an event and sends it until it is accepted.
 func (w writer) publish(ctx context.Context, kind nostr.Kind, tags ...nostr.Tag) error {
-	event := &nostr.Event{Kind: kind, CreatedAt: time.Now().Unix(), Tags: append(nostr.Tags{}, tags...)}
-	if err := event.Sign(w.key); err != nil {
-		return err
-	}
+	event := sim.NewEvent(w.key, kind, "", tags...)
 	return retry(ctx, func(ctx context.Context) error {
 		_, err := w.Publish(ctx, event)
 		return err
@@ -53,10 +51,7 @@ func (w writer) publish(ctx context.Context, kind nostr.Kind, tags ...nostr.Tag)
 // commit while the row is still held, and that community while the replica is still frozen: Postgres ends
 // the frozen transaction after postgres.Config.IdleTxTimeout.
 func (r *run) freezeHead(ctx context.Context) (err error) {
-	key, err := nostr.GenerateSecretKey()
-	if err != nil {
-		return err
-	}
+	key := sim.NewKey()
 	hosts := []string{frozenHost}
 	for i := range bystanders {
 		hosts = append(hosts, "bystander-"+strconv.Itoa(i)+".localhost")
@@ -111,7 +106,7 @@ func (r *run) writeAroundHead(ctx context.Context, db *pgx.Conn, blocked writer,
 }
 
 // catchHolder pauses an ingest replica that holds the head row of w's community, and returns its
-// name. Gateways choose the replica, so it tries them in turn.
+// name. Gateways choose the replica, so it tries them one after another.
 func (r *run) catchHolder(ctx context.Context, db *pgx.Conn, w writer, commands *errgroup.Group) (string, error) {
 	replicas := r.Cluster.Running("ingest")
 	for attempt := range 4 * len(replicas) {

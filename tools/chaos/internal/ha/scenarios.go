@@ -4,12 +4,12 @@ import (
 	"context"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
-
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/tools/chaos/internal/checker"
+	"github.com/apiary-relay/apiary/tools/internal/sim"
+	"github.com/apiary-relay/apiary/tools/internal/wait"
 )
 
 // Scenario is a named script.
@@ -41,28 +41,13 @@ const (
 
 type step = func(context.Context) error
 
-// steps runs list in order and stops at the first error.
-func steps(ctx context.Context, list ...step) error {
-	for _, s := range list {
-		if err := s(ctx); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 func sleep(d time.Duration) step {
-	return func(ctx context.Context) error {
-		lifecycle.Sleep(ctx, d)
-		return ctx.Err()
-	}
+	return func(ctx context.Context) error { return wait.Sleep(ctx, d) }
 }
 
 // retry repeats s until it succeeds, for up to a minute.
 func retry(ctx context.Context, s step) error {
-	_, err := backoff.Retry(ctx, func() (struct{}, error) { return struct{}{}, s(ctx) },
-		backoff.WithBackOff(backoff.NewConstantBackOff(250*time.Millisecond)), backoff.WithMaxElapsedTime(time.Minute))
-	return err
+	return wait.For(ctx, time.Second/4, time.Minute, func() error { return s(ctx) })
 }
 
 // mark returns a step that records the current time.
@@ -95,13 +80,13 @@ func (r *run) syncFailover(ctx context.Context) error {
 		return err
 	}
 	r.background.Go(func() error { return r.clients.PublishOne(context.WithoutCancel(ctx)) })
-	return steps(ctx, sleep(2*CommitTimeout), r.startLoad, pg.Crash, r.rewind(pg.Failover), sleep(steadyTime))
+	return wait.Steps(ctx, sleep(2*CommitTimeout), r.startLoad, pg.Crash, r.rewind(pg.Failover), sleep(steadyTime))
 }
 
 // asyncFailover loses a membership change, so that the next removal reuses its ACL version.
 func (r *run) asyncFailover(ctx context.Context) error {
 	pg := r.Cluster.Pair
-	return steps(ctx, r.startLoad, r.mark(&r.rewindFrom), pg.CutReplication, pg.MakeAsynchronous,
+	return wait.Steps(ctx, r.startLoad, r.mark(&r.rewindFrom), pg.CutReplication, pg.MakeAsynchronous,
 		r.clients.AddIdleMember, sleep(steadyTime), pg.Crash, r.mark(&r.rewindUntil), r.rewind(pg.Failover),
 		r.clients.RemoveSubscriber, sleep(steadyTime))
 }
@@ -110,17 +95,14 @@ func (r *run) asyncFailover(ctx context.Context) error {
 // to a new community, which that subscriber must not see.
 func (r *run) restore(ctx context.Context) error {
 	pg := r.Cluster.Pair
-	if err := steps(ctx, r.startLoad, r.mark(&r.rewindFrom)); err != nil {
+	if err := wait.Steps(ctx, r.startLoad, r.mark(&r.rewindFrom)); err != nil {
 		return err
 	}
 	dump, err := pg.Dump(ctx)
 	if err != nil {
 		return err
 	}
-	key, err := nostr.GenerateSecretKey()
-	if err != nil {
-		return err
-	}
+	key := sim.NewKey()
 	reader, err := r.joinNewCommunity(ctx, "lost.localhost", key)
 	if err != nil {
 		return err
@@ -130,7 +112,7 @@ func (r *run) restore(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	err = steps(ctx, r.clients.AddIdleMember, sleep(steadyTime), pg.Crash, r.mark(&r.rewindUntil),
+	err = wait.Steps(ctx, r.clients.AddIdleMember, sleep(steadyTime), pg.Crash, r.mark(&r.rewindUntil),
 		r.rewind(func(ctx context.Context) error { return pg.Restore(ctx, dump) }), r.clients.RemoveSubscriber)
 	if err != nil {
 		return err
@@ -184,7 +166,7 @@ func (r *run) killNATS(ctx context.Context, n int) error {
 			return err
 		}
 	}
-	return steps(ctx, r.awaitPresence, sleep(steadyTime))
+	return wait.Steps(ctx, r.awaitPresence, sleep(steadyTime))
 }
 
 func (r *run) freezeLeader(ctx context.Context) error {

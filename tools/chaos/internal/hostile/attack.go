@@ -12,6 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 )
 
 // traffic counts the bytes sent and connections opened by one attack.
@@ -91,10 +93,7 @@ func (r *run) repeat(ctx context.Context, attacker int, attacks []attack) error 
 		if failures == maxFailures {
 			return fmt.Errorf("relay is unreachable: %w", err)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(retryDelay):
-		}
+		lifecycle.Sleep(ctx, retryDelay)
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/tools/internal/rawws"
 )
 
@@ -177,15 +178,11 @@ func httpHeaders(s *socket) error {
 
 // slowBytes sends a frame byte by byte.
 func slowBytes(s *socket) error {
-	tick := time.NewTicker(100 * time.Millisecond)
-	defer tick.Stop()
 	for _, b := range append([]byte{rawws.Final | rawws.Text, 0x80 | 126, 0x10, 0, 0, 0, 0, 0}, s.truncated()...) {
 		if err := s.raw([]byte{b}); err != nil {
 			return err
 		}
-		select {
-		case <-tick.C:
-		case <-s.ctx.Done():
+		if !lifecycle.Sleep(s.ctx, 100*time.Millisecond) {
 			return s.ctx.Err()
 		}
 	}

@@ -8,10 +8,10 @@ import (
 	"io"
 	"math/rand/v2"
 
-	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/tools/internal/local"
+	"github.com/apiary-relay/apiary/tools/internal/sim"
 	"github.com/apiary-relay/apiary/tools/internal/sim/usage"
 )
 
@@ -23,11 +23,7 @@ const (
 // transferLargeFile uploads and downloads one file, and fails unless the relay streams it. It returns
 // the growth of the relay's memory, in MiB. Call it before anything else has raised the peak.
 func transferLargeFile(ctx context.Context, server *local.Server) (float64, error) {
-	key, err := nostr.GenerateSecretKey()
-	if err != nil {
-		return 0, err
-	}
-	relay := client.NewHTTP(client.Config{URL: "http://" + server.Addr, Key: key})
+	relay := client.NewHTTP(client.Config{URL: "http://" + server.Addr, Key: sim.NewKey()})
 	defer relay.Close()
 	before, _, err := usage.Process(server.PID)(ctx)
 	if err != nil {

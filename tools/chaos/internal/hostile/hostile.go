@@ -6,19 +6,21 @@
 package hostile
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/tools/chaos/internal/bystander"
 	"github.com/apiary-relay/apiary/tools/internal/local"
 	"github.com/apiary-relay/apiary/tools/internal/sim/usage"
+	"github.com/apiary-relay/apiary/tools/internal/summary"
 )
 
 const (
@@ -41,11 +43,16 @@ type Config struct {
 	Only string
 }
 
+// result is the RESULT line. The amounts of memory are whole numbers.
+type result struct {
+	HostileMB    int64   `json:"hostile_mb"`
+	Delivered    int64   `json:"delivered"`
+	PeakMiB      float64 `json:"peak_mib"`
+	LargeFileMiB float64 `json:"large_file_mib"`
+}
+
 // Run starts a relay and attacks it. It prints the traffic of each attack and the RESULT line.
 func Run(ctx context.Context, cfg Config, out io.Writer) (err error) {
-	if err := local.RaiseFileLimit(); err != nil {
-		return err
-	}
 	server, err := local.StartServer(ctx, local.AnyCPU, cfg.Binary, "--media.max-blob-size=1GiB")
 	if err != nil {
 		return err
@@ -55,52 +62,49 @@ func Run(ctx context.Context, cfg Config, out io.Writer) (err error) {
 	if err != nil {
 		return fmt.Errorf("transfer a large file: %w", err)
 	}
-	b := &bystanders{url: server.URL()}
-	defer b.close()
-	if err := b.prepare(ctx); err != nil {
+	c := &chat{url: server.URL()}
+	defer c.close()
+	if err := c.prepare(ctx); err != nil {
 		return fmt.Errorf("prepare the bystanders: %w", err)
 	}
-	if err := attackAndRecover(ctx, cfg, server, b, out); err != nil {
+	if err := attackAndRecover(ctx, cfg, server, c.rounds, out); err != nil {
 		return err
 	}
 	peak, err := usage.PeakMiB(server.PID)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(out, `RESULT {"hostile_mb":%d,"delivered":%d,"peak_mib":%.0f,"large_file_mib":%.0f}`+"\n",
-		cfg.Bytes/1_000_000, b.delivered.Load(), peak, growth)
+	err = summary.Print(out, result{cfg.Bytes / 1_000_000, c.delivered.Load(), math.Round(peak), math.Round(growth)})
 	if peak > maxMemoryMiB {
 		return fmt.Errorf("the relay used %.0f MiB of memory; the limit is %d MiB", peak, maxMemoryMiB)
 	}
-	return nil
+	return err
 }
 
 // attackAndRecover keeps the bystanders busy until the attacks have ended and the relay has released
 // the attackers' goroutines.
-func attackAndRecover(ctx context.Context, cfg Config, server *local.Server, b *bystanders, out io.Writer) error {
+func attackAndRecover(
+	ctx context.Context, cfg Config, server *local.Server, rounds []bystander.Operation, out io.Writer,
+) error {
 	metrics := usage.Metrics("http://" + server.Admin + "/metrics")
 	before, _, err := metrics(ctx)
 	if err != nil {
 		return err
 	}
-	group, ctx := errgroup.WithContext(ctx)
-	recovered := make(chan struct{})
-	for _, p := range b.pairs {
-		group.Go(func() error { return b.repeat(ctx, p, recovered) })
-	}
-	group.Go(func() error {
-		defer close(recovered)
-		sent, err := runAttacks(ctx, server.Addr, cfg)
-		if err != nil {
-			return err
-		}
-		fmt.Fprintf(out, "%-24s%8s%13s\n", "ATTACK", "MB", "CONNECTIONS")
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	b := bystander.Start(ctx, bystander.Config{Pause: roundInterval, Timeout: lossTimeout, OnError: fail}, rounds...)
+	sent, err := runAttacks(ctx, server.Addr, cfg)
+	if err == nil {
+		table := summary.NewTable("ATTACK", "MB", "CONNECTIONS")
 		for _, name := range slices.Sorted(maps.Keys(sent)) {
-			fmt.Fprintf(out, "%-24s%8.2f%13d\n", name, float64(sent[name].bytes)/1e6, sent[name].sessions)
+			table.Addf("%s\t%.2f\t%d", name, float64(sent[name].bytes)/1e6, sent[name].sessions)
 		}
-		return waitForGoroutines(ctx, metrics, before.Goroutines+goroutineSlack)
-	})
-	return group.Wait()
+		fmt.Fprint(out, table)
+		err = waitForGoroutines(ctx, metrics, before.Goroutines+goroutineSlack)
+	}
+	b.Stop()
+	return cmp.Or(context.Cause(ctx), err)
 }
 
 // waitForGoroutines fails unless the number of goroutines falls to limit within cleanupTimeout.

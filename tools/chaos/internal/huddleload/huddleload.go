@@ -9,6 +9,7 @@ package huddleload
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -21,6 +22,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/tools/internal/local"
+	"github.com/apiary-relay/apiary/tools/internal/sim"
+	"github.com/apiary-relay/apiary/tools/internal/summary"
+	"github.com/apiary-relay/apiary/tools/internal/wait"
 )
 
 const (
@@ -34,6 +38,15 @@ const (
 	recoveryTimeout = time.Minute
 )
 
+// result is the RESULT line.
+type result struct {
+	Frames        int         `json:"frames"`
+	Forbidden     int         `json:"forbidden"`
+	Misattributed int         `json:"misattributed"`
+	Gaps          int         `json:"roster_gaps"`
+	P99           json.Number `json:"p99_ms"`
+}
+
 // run is the state that the participants share. Times are measured from start.
 type run struct {
 	cluster *local.Cluster
@@ -41,23 +54,19 @@ type run struct {
 	start   time.Time
 	members []*participant
 
-	mu                                     sync.Mutex
-	frames, forbidden, misattributed, gaps int
-	joins                                  int
-	faults                                 []time.Duration
-	latencies                              []time.Duration
+	mu sync.Mutex
+	result
+	joins     int
+	faults    []time.Duration
+	latencies []time.Duration
 }
 
 // Run runs the scenario for about the given time. The first speakers participants talk without a pause.
 // It prints a table and the RESULT line, and fails on a violation.
 func Run(ctx context.Context, cluster *local.Cluster, duration time.Duration, speakers int, out io.Writer) error {
-	key, err := nostr.GenerateSecretKey()
-	if err != nil {
-		return err
-	}
 	r := &run{cluster: cluster, start: time.Now()}
 	// The first gateway is never killed, so an acknowledgment is never lost.
-	owner := sdk.New(r.relay(0, key))
+	owner := sdk.New(r.relay(0, sim.NewKey()))
 	defer owner.Close()
 	if err := r.setUp(ctx, owner); err != nil {
 		return err
@@ -68,7 +77,7 @@ func Run(ctx context.Context, cluster *local.Cluster, duration time.Duration, sp
 	for i, p := range r.members {
 		talking.Go(func() { p.attend(talkCtx, i < speakers) })
 	}
-	err = r.injectFaults(ctx, owner, duration)
+	err := r.injectFaults(ctx, owner, duration)
 	hangUp()
 	talking.Wait()
 	return errors.Join(err, r.report(out))
@@ -86,10 +95,7 @@ func (r *run) setUp(ctx context.Context, owner *sdk.Client) error {
 		return err
 	}
 	for i := range participants {
-		key, err := nostr.GenerateSecretKey()
-		if err != nil {
-			return err
-		}
+		key := sim.NewKey()
 		r.members = append(r.members, &participant{run: r, number: i, key: key, name: key.PubKey().String()})
 		if _, err := owner.Publish(ctx, sdk.AddMember(channel, key.PubKey(), "member")); err != nil {
 			return err
@@ -111,7 +117,7 @@ func (r *run) injectFaults(ctx context.Context, owner *sdk.Client, duration time
 			return err
 		}
 		lifecycle.Sleep(ctx, roundStep)
-		// Speakers and listeners take turns.
+		// The victims alternate between speakers and listeners.
 		victim := r.members[(round/2+round%2*participants/2)%participants]
 		if err := r.suspend(ctx, owner, victim); err != nil {
 			return err
@@ -140,18 +146,15 @@ func (r *run) suspend(ctx context.Context, owner *sdk.Client, p *participant) er
 // awaitFullRoom waits until all processes are up and every participant has heard a frame since the call.
 func (r *run) awaitFullRoom(ctx context.Context) error {
 	since := time.Since(r.start)
-	for time.Since(r.start) < since+recoveryTimeout {
+	return wait.For(ctx, 50*time.Millisecond, recoveryTimeout, func() error {
 		r.mu.Lock()
 		waiting := slices.ContainsFunc(r.members, func(p *participant) bool { return p.lastHeard < since })
 		r.mu.Unlock()
-		if !waiting && r.cluster.Ready() {
-			return nil
+		if waiting || !r.cluster.Ready() {
+			return errors.New("some participants did not get back into the huddle")
 		}
-		if !lifecycle.Sleep(ctx, 50*time.Millisecond) {
-			return ctx.Err()
-		}
-	}
-	return errors.New("some participants did not get back into the huddle")
+		return nil
+	})
 }
 
 func (r *run) markFault() {
@@ -161,19 +164,13 @@ func (r *run) markFault() {
 }
 
 func (r *run) report(out io.Writer) error {
-	slices.Sort(r.latencies)
-	percentile := func(p int) float64 {
-		if len(r.latencies) == 0 {
-			return 0
-		}
-		return r.latencies[len(r.latencies)*p/100].Seconds() * 1000
-	}
-	fmt.Fprintf(out, "%d participants joined %d times; latency outside the faults: p50 %.1f ms, p99 %.1f ms (%d frames)\n",
-		participants, r.joins, percentile(50), percentile(99), len(r.latencies))
-	fmt.Fprintf(out, `RESULT {"frames":%d,"forbidden":%d,"misattributed":%d,"roster_gaps":%d,"p99_ms":%.1f}`+"\n",
-		r.frames, r.forbidden, r.misattributed, r.gaps, percentile(99))
-	if r.forbidden+r.misattributed+r.gaps > 0 {
+	percentile := func(q float64) string { return fmt.Sprintf("%.1f", summary.Quantile(r.latencies, q).Seconds()*1000) }
+	r.P99 = json.Number(percentile(0.99))
+	fmt.Fprintf(out, "%d participants joined %d times; latency outside the faults: p50 %s ms, p99 %s ms (%d frames)\n",
+		participants, r.joins, percentile(0.5), r.P99, len(r.latencies))
+	err := summary.Print(out, r.result)
+	if r.Forbidden+r.Misattributed+r.Gaps > 0 {
 		return errors.New("the huddle violated its guarantees")
 	}
-	return nil
+	return err
 }

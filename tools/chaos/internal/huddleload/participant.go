@@ -87,28 +87,28 @@ func (p *participant) listen(ctx context.Context, conn *huddleclient.Conn) {
 	p.run.mu.Lock()
 	defer p.run.mu.Unlock()
 	p.run.joins++
-	p.run.gaps += conn.Gaps
+	p.run.Gaps += conn.Gaps
 }
 
 func (p *participant) check(m *huddleclient.Message) {
 	r := p.run
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.frames++
+	r.Frames++
 	if len(m.Frame) != frameBytes || int(m.Frame[senderOffset]) >= participants {
-		r.misattributed++
+		r.Misattributed++
 		return
 	}
 	sender := r.members[m.Frame[senderOffset]]
 	sent := time.Duration(binary.BigEndian.Uint64(m.Frame[timeOffset:]))
 	received := m.Received.Sub(r.start)
-	// A frame that arrives after the absence may have been sent to or by the next admission.
+	// A frame that arrives after the absence may have been sent after the participant joined again.
 	during := func(a absence) bool { return a.from < sent && received < a.until }
 	if slices.ContainsFunc(p.absences, during) || slices.ContainsFunc(sender.absences, during) {
-		r.forbidden++
+		r.Forbidden++
 	}
 	if m.PubKey != sender.name || sender == p {
-		r.misattributed++
+		r.Misattributed++
 	}
 	if sent > r.faults[len(r.faults)-1]+settleTime {
 		r.latencies = append(r.latencies, received-sent)

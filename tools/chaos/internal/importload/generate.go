@@ -19,6 +19,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/tools/internal/sim"
 )
 
 const (
@@ -48,17 +49,15 @@ type generator struct {
 	want map[nostr.ID]uint32
 }
 
-func newGenerator() (g *generator, err error) {
+func newGenerator() *generator {
 	keys := make([]*nostr.SecretKey, users+1)
 	for i := range keys {
-		if keys[i], err = nostr.GenerateSecretKey(); err != nil {
-			return nil, err
-		}
+		keys[i] = sim.NewKey()
 	}
 	return &generator{
 		random: rand.New(rand.NewPCG(1, 2)), relay: keys[0], users: keys[1:], //nolint:gosec // test data
 		profiles: map[*nostr.SecretKey]nostr.ID{}, want: map[nostr.ID]uint32{},
-	}, nil
+	}
 }
 
 // next returns event number n, unsigned. The mix is 60% messages, 15% replies, 12% reactions, 10%
@@ -143,10 +142,7 @@ func (g *generator) write(ctx context.Context, path string, total int) error {
 		}
 	}
 	for i := range channels {
-		ev := &nostr.Event{Kind: nostr.KindGroupMetadata, CreatedAt: now, Tags: nostr.Tags{{"d", fmt.Sprint("channel-", i)}}}
-		if err := ev.Sign(g.relay); err != nil {
-			return err
-		}
+		ev := sim.NewEvent(g.relay, nostr.KindGroupMetadata, "", nostr.Tag{"d", fmt.Sprint("channel-", i)})
 		fmt.Fprintf(w, "%s\n", ev.AppendJSON(nil))
 	}
 	return errors.Join(w.Flush(), ctx.Err())

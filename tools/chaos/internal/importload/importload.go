@@ -18,6 +18,7 @@ import (
 
 	"github.com/apiary-relay/apiary/tools/internal/local"
 	"github.com/apiary-relay/apiary/tools/internal/sim/usage"
+	"github.com/apiary-relay/apiary/tools/internal/summary"
 )
 
 const (
@@ -65,8 +66,7 @@ func Run(ctx context.Context, cfg Config, out io.Writer) error {
 	if err := slack.run(ctx, slack.importSlack, cfg.Messages); err != nil {
 		return fmt.Errorf("import from Slack: %w", err)
 	}
-	fmt.Fprint(out, "RESULT ")
-	return json.NewEncoder(out).Encode(map[string]result{"events": events.result, "slack": slack.result})
+	return summary.Print(out, map[string]result{"events": events.result, "slack": slack.result})
 }
 
 // run starts a server, calls load to import total events, and checks the result.
@@ -96,10 +96,7 @@ func (s *suite) run(ctx context.Context, load func(context.Context, int) (int, e
 // importEvents imports generated events with two kills. It returns the number of differences between
 // an export and the expected events.
 func (s *suite) importEvents(ctx context.Context, total int) (mismatched int, err error) {
-	g, err := newGenerator()
-	if err != nil {
-		return 0, err
-	}
+	g := newGenerator()
 	file := filepath.Join(s.dir, "events.jsonl")
 	fmt.Fprintf(os.Stderr, "signing %d events\n", total)
 	if err := g.write(ctx, file, total); err != nil {

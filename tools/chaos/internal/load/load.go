@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/tools/chaos/internal/checker"
 	"github.com/apiary-relay/apiary/tools/chaos/internal/scenario"
+	"github.com/apiary-relay/apiary/tools/internal/sim"
 )
 
 const (
@@ -82,14 +83,10 @@ func (t *topic) kind() nostr.Kind {
 }
 
 // New returns a Load with no connections. Call Prepare next.
-func New(cfg Config) (*Load, error) {
-	key, err := nostr.GenerateSecretKey()
-	if err != nil {
-		return nil, err
-	}
+func New(cfg Config) *Load {
 	l := &Load{cfg: cfg, start: time.Now().Unix(), dialSlots: make(chan struct{}, maxDials)}
-	l.owner = &publisher{load: l, key: key}
-	return l, nil
+	l.owner = &publisher{load: l, key: sim.NewKey()}
+	return l
 }
 
 // dial opens an authenticated connection.
@@ -102,15 +99,7 @@ func (l *Load) dial(ctx context.Context, to Gateway, key *nostr.SecretKey) (*cli
 	defer func() { <-l.dialSlots }()
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	conn, err := client.Dial(ctx, client.Config{URL: "ws://" + l.cfg.Host, Addr: to.Address, Key: key})
-	if err != nil {
-		return nil, err
-	}
-	if err := conn.Authenticate(ctx); err != nil {
-		conn.Close()
-		return nil, err
-	}
-	return conn, nil
+	return sim.LogIn(ctx, client.Config{URL: "ws://" + l.cfg.Host, Addr: to.Address, Key: key})
 }
 
 // Prepare creates the channels, starts the subscribers and waits for every first EOSE. The
@@ -128,11 +117,7 @@ func (l *Load) Prepare(ctx context.Context) error {
 		if t.private {
 			visibility = "private"
 		}
-		tags := nostr.Tags{{"name", t.name}, {visibility}}
-		event, err := l.sign(l.owner.key, nostr.KindCreateGroup, t.name, "", tags...)
-		if err != nil {
-			return err
-		}
+		event := l.sign(nostr.KindCreateGroup, t, "", nostr.Tag{"name", t.name}, nostr.Tag{visibility})
 		if err := l.owner.publish(ctx, event); err != nil {
 			return fmt.Errorf("create channel: %w", err)
 		}
@@ -168,10 +153,7 @@ func (l *Load) populate(ctx context.Context) error {
 	group.SetLimit(setupConcurrency)
 	for i := range l.cfg.Load.Subscribers {
 		t := l.topics[i%len(l.topics)]
-		s, err := l.newSubscriber(i, t)
-		if err != nil {
-			return err
-		}
+		s := l.newSubscriber(i, t)
 		l.subscribers = append(l.subscribers, s)
 		if !t.private {
 			continue
@@ -191,11 +173,7 @@ func (l *Load) setMember(ctx context.Context, t *topic, s *subscriber, member bo
 		kind = nostr.KindPutUser
 	}
 	// Unique content keeps identical commands in the same second from being deduplicated.
-	event, err := l.sign(l.owner.key, kind, t.name, strconv.FormatInt(l.published.Add(1), 10),
-		nostr.Tag{"p", s.key.PubKey().String()})
-	if err != nil {
-		return err
-	}
+	event := l.sign(kind, t, strconv.FormatInt(l.published.Add(1), 10), nostr.Tag{"p", s.key.PubKey().String()})
 	if !member {
 		s.member.Store(false)
 	}
@@ -210,19 +188,12 @@ func (l *Load) setMember(ctx context.Context, t *topic, s *subscriber, member bo
 	return nil
 }
 
-// sign returns a signed event with the current time. An empty channel omits the h tag.
-func (l *Load) sign(
-	key *nostr.SecretKey, kind nostr.Kind, channel, content string, tags ...nostr.Tag,
-) (*nostr.Event, error) {
-	event := &nostr.Event{Kind: kind, CreatedAt: time.Now().Unix(), Tags: nostr.Tags{}, Content: content}
-	if channel != "" {
-		event.Tags = append(event.Tags, nostr.Tag{"h", channel})
+// sign returns an event of the owner in a topic.
+func (l *Load) sign(kind nostr.Kind, t *topic, content string, tags ...nostr.Tag) *nostr.Event {
+	if t.name != global {
+		tags = append(nostr.Tags{{"h", t.name}}, tags...)
 	}
-	event.Tags = append(event.Tags, tags...)
-	if err := event.Sign(key); err != nil {
-		return nil, fmt.Errorf("sign: %w", err)
-	}
-	return event, nil
+	return sim.NewEvent(l.owner.key, kind, content, tags...)
 }
 
 // Abandoned returns the number of events that timed out without being accepted.

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/tools/internal/sim"
 )
 
 // The methods in this file are single steps for scripted scenarios. They act on the first private
@@ -24,16 +25,8 @@ func (l *Load) PublishOne(ctx context.Context) error {
 
 // AddIdleMember adds a member that never connects.
 func (l *Load) AddIdleMember(ctx context.Context) error {
-	key, err := nostr.GenerateSecretKey()
-	if err != nil {
-		return err
-	}
 	t, _ := l.firstPrivate()
-	event, err := l.sign(l.owner.key, nostr.KindPutUser, t.name, "", nostr.Tag{"p", key.PubKey().String()})
-	if err != nil {
-		return err
-	}
-	return l.owner.publish(ctx, event)
+	return l.owner.publish(ctx, l.sign(nostr.KindPutUser, t, "", nostr.Tag{"p", sim.NewKey().PubKey().String()}))
 }
 
 // RemoveSubscriber removes a member that has an open subscription.

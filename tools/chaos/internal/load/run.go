@@ -75,20 +75,15 @@ func (l *Load) runPublisher(ctx context.Context, n int) error {
 func (l *Load) publish(ctx context.Context, s *publisher, t *topic, kind nostr.Kind, content string) error {
 	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
 	defer cancel()
-	channel := t.name
-	if t.name == global {
-		channel = ""
-	}
-	event, err := l.sign(s.key, kind, channel, content)
-	if err == nil && l.cfg.Load.Resume && event.ID[0]%2 == 0 {
+	event := l.sign(kind, t, content)
+	if l.cfg.Load.Resume && event.ID[0]%2 == 0 {
 		event.CreatedAt -= int64(backdate / time.Second)
-		err = event.Sign(s.key)
-	}
-	if err != nil {
-		return err
+		if err := event.Sign(s.key); err != nil {
+			return err
+		}
 	}
 	l.cfg.Log.Publishing(event.ID, t.name, event.CreatedAt, kind.IsEphemeral())
-	err = s.publish(ctx, event)
+	err := s.publish(ctx, event)
 	switch {
 	case err == nil:
 		l.cfg.Log.Acknowledged(event.ID)

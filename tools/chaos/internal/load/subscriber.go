@@ -15,7 +15,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/tools/chaos/internal/checker"
+	"github.com/apiary-relay/apiary/tools/internal/sim"
 )
 
 const (
@@ -36,7 +38,7 @@ type subscriber struct {
 
 	// member is the expected channel membership. added is signaled when it becomes true.
 	member atomic.Bool
-	added  chan struct{}
+	added  lifecycle.Trigger
 }
 
 // subscription is a logical subscription that survives reconnects.
@@ -59,23 +61,15 @@ type timedFrame struct {
 	At time.Duration
 }
 
-func (l *Load) newSubscriber(n int, t *topic) (*subscriber, error) {
-	key, err := nostr.GenerateSecretKey()
-	if err != nil {
-		return nil, err
-	}
+func (l *Load) newSubscriber(n int, t *topic) *subscriber {
 	name := "subscriber " + strconv.Itoa(n+1)
-	s := &subscriber{load: l, name: name, key: key, next: n, added: make(chan struct{}, 1)}
-	channel := nostr.Filter{
-		Kinds: []nostr.Kind{nostr.KindChat, nostr.KindTyping},
-		Tags:  []nostr.TagCondition{{Name: 'h', Values: []string{t.name}}},
-	}
-	s.addSubscription(channel, t)
+	s := &subscriber{load: l, name: name, key: sim.NewKey(), next: n, added: lifecycle.NewTrigger()}
+	s.addSubscription(sdk.Tagged('h', []string{t.name}, nostr.KindChat, nostr.KindTyping), t)
 	if n%4 == 0 {
 		notes := nostr.Filter{Kinds: []nostr.Kind{nostr.KindText}, Authors: []nostr.PubKey{l.owner.key.PubKey()}}
 		s.addSubscription(notes, &topic{name: global})
 	}
-	return s, nil
+	return s
 }
 
 func (s *subscriber) addSubscription(filter nostr.Filter, t *topic) {
@@ -89,10 +83,7 @@ func (s *subscriber) addSubscription(filter nostr.Filter, t *topic) {
 // notifyAdded tells the subscriber, out of band, that it was added to its channel.
 func (s *subscriber) notifyAdded() {
 	s.member.Store(true)
-	select {
-	case s.added <- struct{}{}:
-	default:
-	}
+	s.added.Fire()
 }
 
 // run connects and reconnects until ctx is done.
@@ -183,7 +174,7 @@ func (s *subscriber) serve(
 				return timedOut
 			}
 			s.record(frame)
-		case <-s.added:
+		case <-s.added.Fired():
 			for _, sub := range s.subs {
 				if sub.id == "" && sub.private {
 					request(sub)

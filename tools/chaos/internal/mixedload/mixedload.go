@@ -21,6 +21,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/tools/internal/sim"
 )
 
 const (
@@ -62,10 +63,7 @@ type session struct {
 // Run generates load until stop is closed and then verifies its effects. The community at host must
 // be open, and the relay at address must have a signing key.
 func Run(ctx context.Context, stop <-chan struct{}, host, address string) (Result, error) {
-	key, err := nostr.GenerateSecretKey()
-	if err != nil {
-		return Result{}, err
-	}
+	key := sim.NewKey()
 	s := &session{key: key, channel: uuid.NewString(), start: time.Now().Unix()}
 	s.HTTPClient = client.NewHTTP(client.Config{URL: "http://" + host, Addr: address, Key: key})
 	defer s.Close()
@@ -107,11 +105,7 @@ func (s *session) retry(ctx context.Context, request func(context.Context) error
 }
 
 func (s *session) send(ctx context.Context, kind nostr.Kind, content string, tags ...nostr.Tag) error {
-	event := &nostr.Event{Kind: kind, Content: content, CreatedAt: time.Now().Unix()}
-	event.Tags = append(nostr.Tags{{"h", s.channel}}, tags...)
-	if err := event.Sign(s.key); err != nil {
-		return err
-	}
+	event := sim.NewEvent(s.key, kind, content, append(nostr.Tags{{"h", s.channel}}, tags...)...)
 	return s.retry(ctx, func(ctx context.Context) error {
 		_, err := s.Publish(ctx, event)
 		return err

@@ -9,16 +9,17 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"time"
-
-	"github.com/prometheus/procfs"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/tools/chaos/internal/bystander"
 	"github.com/apiary-relay/apiary/tools/internal/cpulimit"
 	"github.com/apiary-relay/apiary/tools/internal/local"
+	"github.com/apiary-relay/apiary/tools/internal/sim"
+	"github.com/apiary-relay/apiary/tools/internal/sim/usage"
+	"github.com/apiary-relay/apiary/tools/internal/wait"
 )
 
 const (
@@ -51,11 +52,11 @@ func nameBottlenecks(ctx context.Context, cfg local.Config, saturated string, ou
 		return err
 	}
 	defer func() { err = errors.Join(err, t.Close(ctx)) }()
-	if t.prometheus, err = startPrometheus(ctx, cfg.Data, "", t.Plan); err != nil {
+	if t.prometheus, err = startPrometheus(ctx, "", t.Plan); err != nil {
 		return err
 	}
-	defer t.prometheus.stop()
-	defer t.startUsers(ctx)()
+	defer func() { err = errors.Join(err, t.prometheus.Stop(ctx)) }()
+	defer t.startUsers(ctx).Abort()
 
 	for _, part := range starvedParts {
 		if err := t.awaitBottlenecks(ctx, saturated, nil); err != nil {
@@ -75,7 +76,7 @@ func nameBottlenecks(ctx context.Context, cfg local.Config, saturated string, ou
 		}
 		groups = append(groups, group)
 		start := time.Now()
-		if err = group.Add(pid); err == nil {
+		if err = group.Add(ctx, pid); err == nil {
 			err = t.awaitBottlenecks(ctx, saturated, []string{part})
 		}
 		if err := errors.Join(err, group.Lift()); err != nil {
@@ -99,27 +100,18 @@ func (t *test) pid(part string) (int, error) {
 // usedCores measures the CPU use of a process and its children.
 func usedCores(ctx context.Context, pid int) (float64, error) {
 	const period = 5 * time.Second
-	read := func() (seconds float64, _ error) {
-		all, err := procfs.AllProcs()
-		for _, p := range all {
-			if stat, err := p.Stat(); err == nil && (p.PID == pid || stat.PPID == pid) {
-				seconds += stat.CPUTime()
-			}
-		}
-		return seconds, err
-	}
-	before, errBefore := read()
+	before, errBefore := usage.TreeCPU(ctx, pid)
 	lifecycle.Sleep(ctx, period)
-	after, errAfter := read()
+	after, errAfter := usage.TreeCPU(ctx, pid)
 	if after <= before {
 		return 0, errors.Join(fmt.Errorf("process %d is idle", pid), errBefore, errAfter, ctx.Err())
 	}
-	return (after - before) / period.Seconds(), nil
+	return (after - before).Seconds() / period.Seconds(), nil
 }
 
 // awaitBottlenecks waits until the dashboard's query and "apiary status" name exactly the given parts.
 func (t *test) awaitBottlenecks(ctx context.Context, query string, want []string) error {
-	return await(ctx, func() error {
+	return wait.For(ctx, time.Second, awaitTimeout, func() error {
 		series, err := t.prometheus.query(ctx, query)
 		var shown []string
 		for _, labels := range series {
@@ -140,29 +132,21 @@ func (t *test) awaitBottlenecks(ctx context.Context, query string, want []string
 	})
 }
 
-// startUsers runs the writers and readers until stop is called. They reconnect after an error.
-func (t *test) startUsers(ctx context.Context) (stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	var running sync.WaitGroup
-	for i := range writers + readers {
-		running.Go(func() {
-			for lifecycle.Sleep(ctx, pause+time.Duration(i)*pause/readers) {
-				_ = use(ctx, t.Plan.Gateways[0].Address, i < writers)
-			}
-		})
+// startUsers runs the writers and readers. They reconnect after an error.
+func (t *test) startUsers(ctx context.Context) *bystander.Bystander {
+	users := make([]bystander.Operation, writers+readers)
+	for i := range users {
+		users[i].Do = func(ctx context.Context) error {
+			lifecycle.Sleep(ctx, time.Duration(i)*pause/readers) // spreads the requests over the pause
+			return use(ctx, t.Plan.Gateways[0].Address, i < writers)
+		}
 	}
-	return func() {
-		cancel()
-		running.Wait()
-	}
+	return bystander.Start(ctx, bystander.Config{Pause: pause}, users...)
 }
 
 // use connects, and then repeats one operation until it fails. A writer waits for its note to be delivered.
 func use(ctx context.Context, address string, writes bool) error {
-	key, err := nostr.GenerateSecretKey()
-	if err != nil {
-		return err
-	}
+	key := sim.NewKey()
 	c, err := client.Connect(ctx, client.Config{URL: "ws://localhost", Addr: address, Key: key})
 	if err != nil {
 		return err
@@ -176,10 +160,8 @@ func use(ctx context.Context, address string, writes bool) error {
 	}
 	sub, err := c.Subscribe(ctx, notes)
 	for n := 0; err == nil && lifecycle.Sleep(ctx, pause); n++ {
-		note := &nostr.Event{Kind: nostr.KindText, CreatedAt: time.Now().Unix(), Content: strings.Repeat("note ", n%99)}
-		if err = note.Sign(key); err == nil {
-			_, err = c.Publish(ctx, note)
-		}
+		note := sim.NewEvent(key, nostr.KindText, strings.Repeat("note ", n%99))
+		_, err = c.Publish(ctx, note)
 		for err == nil {
 			var received client.Event
 			if received, err = sub.Next(ctx); err == nil && received.ID == note.ID {

@@ -5,7 +5,6 @@ package monitoring
 import (
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -16,18 +15,18 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
-
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
-	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/tools/chaos/internal/bystander"
 	"github.com/apiary-relay/apiary/tools/chaos/internal/mixedload"
 	"github.com/apiary-relay/apiary/tools/internal/local"
+	"github.com/apiary-relay/apiary/tools/internal/sim"
+	"github.com/apiary-relay/apiary/tools/internal/summary"
 	"github.com/apiary-relay/apiary/tools/internal/topology"
+	"github.com/apiary-relay/apiary/tools/internal/wait"
 )
 
 const (
@@ -79,8 +78,7 @@ func Run(ctx context.Context, cfg local.Config, only string, out io.Writer) erro
 		}
 		result["bottlenecks_named"] = len(starvedParts)
 	}
-	fmt.Fprint(out, "RESULT ")
-	return json.NewEncoder(out).Encode(result)
+	return summary.Print(out, result)
 }
 
 // detectFaults checks the queries and alerts on a high-availability cluster, and returns the number of faults.
@@ -106,11 +104,11 @@ func detectFaults(ctx context.Context, cfg local.Config, queries []string, out i
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, t.Close(ctx)) }()
-	if t.prometheus, err = startPrometheus(ctx, cfg.Data, string(rules), t.Plan); err != nil {
+	if t.prometheus, err = startPrometheus(ctx, string(rules), t.Plan); err != nil {
 		return 0, err
 	}
-	defer t.prometheus.stop()
-	defer t.startLoad(ctx)()
+	defer func() { err = errors.Join(err, t.prometheus.Stop(ctx)) }()
+	defer t.startLoad(ctx).Abort()
 
 	// A rule with a misspelled metric or bucket would never fire.
 	inputs := regexp.MustCompile(`\b(apiary|process)_\w+(\{[^}]*le="[^}]*\})?`).FindAllString(string(rules), -1)
@@ -166,7 +164,7 @@ func (t *test) check(ctx context.Context, f fault) error {
 		return err
 	}
 	fmt.Fprintf(t.out, "%-24s %6s  %s\n", f.name, time.Since(start).Round(time.Second), strings.Join(f.alerts, " "))
-	if err := await(ctx, func() error { return t.diagnose(ctx, f.diagnosis) }); err != nil {
+	if err := wait.For(ctx, time.Second, awaitTimeout, func() error { return t.diagnose(ctx, f.diagnosis) }); err != nil {
 		return err
 	}
 	if err := f.heal(); err != nil {
@@ -196,7 +194,7 @@ func (t *test) diagnose(ctx context.Context, want string) error {
 
 // awaitAlerts waits until exactly the given alerts are firing.
 func (t *test) awaitAlerts(ctx context.Context, want []string) error {
-	return await(ctx, func() error {
+	return wait.For(ctx, time.Second, awaitTimeout, func() error {
 		got, err := t.prometheus.firing(ctx)
 		if err == nil && !slices.Equal(got, want) {
 			return fmt.Errorf("firing alerts are %v, want %v", got, want)
@@ -206,7 +204,7 @@ func (t *test) awaitAlerts(ctx context.Context, want []string) error {
 }
 
 func (t *test) awaitData(ctx context.Context, queries []string) error {
-	return await(ctx, func() error {
+	return wait.For(ctx, time.Second, awaitTimeout, func() error {
 		queries = slices.DeleteFunc(queries, func(expr string) bool {
 			series, _ := t.prometheus.query(ctx, expr)
 			return len(series) > 0
@@ -218,35 +216,29 @@ func (t *test) awaitData(ctx context.Context, queries []string) error {
 	})
 }
 
-// startLoad generates traffic until stop is called. Errors are expected during the faults.
-func (t *test) startLoad(ctx context.Context) (stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
+// startLoad generates traffic. Errors are expected during the faults.
+func (t *test) startLoad(ctx context.Context) *bystander.Bystander {
 	address := t.Plan.Gateways[0].Address
-	var running sync.WaitGroup
-	running.Go(func() { _, _ = mixedload.Run(ctx, ctx.Done(), "localhost", address) })
-	running.Go(func() {
+	mixed := func(ctx context.Context) error {
+		_, err := mixedload.Run(ctx, ctx.Done(), "localhost", address)
+		return err
+	}
+	// A rejected request is enough to produce the Git metrics.
+	listRefs := func(ctx context.Context) error {
 		anonymous := client.NewHTTP(client.Config{URL: "ws://localhost", Addr: address})
 		defer anonymous.Close()
-		for lifecycle.Sleep(ctx, time.Second/2) {
-			_ = chat(ctx, address)
-			// A rejected request is enough to produce the Git metrics.
-			_, _ = anonymous.Do(ctx, http.MethodGet, "/git/owner/repo/info/refs", nil, nil)
-		}
-	})
-	return func() {
-		cancel()
-		running.Wait()
+		_, err := anonymous.Do(ctx, http.MethodGet, "/git/owner/repo/info/refs", nil, nil)
+		return err
 	}
+	return bystander.Start(ctx, bystander.Config{Pause: pause}, bystander.Operation{Do: mixed},
+		bystander.Operation{Do: func(ctx context.Context) error { return errors.Join(chat(ctx, address), listRefs(ctx)) }})
 }
 
 // chat connects, subscribes, and publishes a note that is large enough to need new disk pages.
 func chat(ctx context.Context, address string) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	key, err := nostr.GenerateSecretKey()
-	if err != nil {
-		return err
-	}
+	key := sim.NewKey()
 	c, err := client.Connect(ctx, client.Config{URL: "ws://localhost", Addr: address, Key: key})
 	if err != nil {
 		return err
@@ -258,11 +250,7 @@ func chat(ctx context.Context, address string) error {
 	}
 	noise := make([]byte, 2<<10)
 	_, _ = rand.Read(noise)
-	note := &nostr.Event{Kind: nostr.KindText, CreatedAt: time.Now().Unix(), Content: fmt.Sprintf("note %x", noise)}
-	if err := note.Sign(key); err != nil {
-		return err
-	}
-	if _, err := c.Publish(ctx, note); err != nil {
+	if _, err := c.Publish(ctx, sim.NewEvent(key, nostr.KindText, fmt.Sprintf("note %x", noise))); err != nil {
 		return err
 	}
 	_, err = sub.Next(ctx)
@@ -276,12 +264,6 @@ func fill(path string) error {
 		return nil
 	}
 	return errors.Join(errors.New("the disk did not fill up"), err)
-}
-
-func await(ctx context.Context, check func() error) error {
-	_, err := backoff.Retry(ctx, func() (struct{}, error) { return struct{}{}, check() },
-		backoff.WithBackOff(backoff.NewConstantBackOff(time.Second)), backoff.WithMaxElapsedTime(awaitTimeout))
-	return err
 }
 
 func output(ctx context.Context, name string, args ...string) (string, error) {

@@ -5,17 +5,16 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
-	"net/http"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/apiary-relay/apiary/tools/internal/local"
+	"github.com/apiary-relay/apiary/tools/internal/sim/usage"
 	"github.com/apiary-relay/apiary/tools/internal/topology"
 )
 
@@ -23,13 +22,10 @@ import (
 const speedup = 10
 
 // prometheus is a running Prometheus server.
-type prometheus struct {
-	cmd     *exec.Cmd
-	address string
-}
+type prometheus struct{ *local.Process }
 
-// startPrometheus scrapes the services of plan and evaluates rules. It keeps its files in dir.
-func startPrometheus(ctx context.Context, dir, rules string, plan *topology.Plan) (*prometheus, error) {
+// startPrometheus scrapes the services of plan and evaluates rules.
+func startPrometheus(ctx context.Context, rules string, plan *topology.Plan) (*prometheus, error) {
 	rules = regexp.MustCompile(`\b\d+[mh]\b`).ReplaceAllStringFunc(rules, func(text string) string {
 		d, _ := time.ParseDuration(text) // the pattern matches only durations
 		return (d / speedup).String()
@@ -40,56 +36,31 @@ func startPrometheus(ctx context.Context, dir, rules string, plan *topology.Plan
 	}
 	config := "global: {scrape_interval: 2s, evaluation_interval: 2s}\nrule_files: [rules.yaml]\n" +
 		"scrape_configs: [{job_name: apiary, static_configs: [" + strings.Join(targets, ", ") + "]}]\n"
-	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0") // finds a free port
-	if err != nil {
-		return nil, err
-	}
-	if err := errors.Join(listener.Close(),
-		os.WriteFile(filepath.Join(dir, "rules.yaml"), []byte(rules), 0o600), //nolint:gosec // a temporary directory
-		os.WriteFile(filepath.Join(dir, "prometheus.yaml"), []byte(config), 0o600),
-	); err != nil {
-		return nil, err
-	}
-	p := &prometheus{address: listener.Addr().String()}
-	//nolint:gosec // the arguments are not user input
-	p.cmd = exec.CommandContext(ctx, "prometheus", "--config.file=prometheus.yaml", "--storage.tsdb.path=tsdb",
-		"--log.level=error", "--web.listen-address="+p.address)
-	p.cmd.Dir = dir
-	p.cmd.Stderr = os.Stderr
-	return p, p.cmd.Start()
-}
-
-func (p *prometheus) stop() {
-	_ = p.cmd.Process.Kill()
-	_ = p.cmd.Wait()
+	process, err := local.StartProcess(ctx, local.AnyCPU, "prometheus", func(addr, dir string) ([]string, error) {
+		path := filepath.Join(dir, "prometheus.yaml")
+		args := []string{"--config.file=" + path, "--storage.tsdb.path=" + dir + "/tsdb", "--web.listen-address=" + addr}
+		return args, errors.Join(os.WriteFile(path, []byte(config), 0o600),
+			os.WriteFile(filepath.Join(dir, "rules.yaml"), []byte(rules), 0o600)) //nolint:gosec // a temporary directory
+	})
+	return &prometheus{process}, err
 }
 
 // query returns the labels of each series in the result of expr, except those whose value is NaN.
 func (p *prometheus) query(ctx context.Context, expr string) ([]map[string]string, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet,
-		"http://"+p.address+"/api/v1/query?query="+url.QueryEscape(expr), http.NoBody)
+	text, err := usage.Get(ctx, "http://"+p.Addr+"/api/v1/query?query="+url.QueryEscape(expr))
 	if err != nil {
 		return nil, err
 	}
-	resp, err := new(http.Client).Do(req)
-	if err != nil {
-		return nil, err
-	}
-	defer resp.Body.Close()
 	var body struct {
-		Error string
-		Data  struct {
+		Data struct {
 			Result []struct {
 				Metric map[string]string
 				Value  [2]any
 			}
 		}
 	}
-	if err := json.NewDecoder(resp.Body).Decode(&body); err != nil {
+	if err := json.Unmarshal(text, &body); err != nil {
 		return nil, err
-	}
-	if body.Error != "" {
-		return nil, errors.New(body.Error)
 	}
 	var series []map[string]string
 	for _, r := range body.Data.Result {

@@ -13,20 +13,18 @@ package moveload
 import (
 	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/tools/internal/local"
+	"github.com/apiary-relay/apiary/tools/internal/summary"
 )
 
 const (
@@ -50,14 +48,14 @@ type suite struct {
 	cells [2]cell
 	// route is the file that holds the address of the gateway to which new connections go.
 	route string
-	table *tabwriter.Writer
+	steps *summary.Table
 	team  *team
 }
 
 // Run performs the moves, and prints a table and the result. cfg needs the binaries, the data
 // directory and the logs. events is the number of messages to store first.
 func Run(ctx context.Context, cfg local.Config, events int, out io.Writer) (err error) {
-	s := &suite{route: filepath.Join(cfg.Data, "route"), table: tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)}
+	s := &suite{route: filepath.Join(cfg.Data, "route"), steps: summary.NewTable("STEP", "DURATION", "WRITABLE AFTERWARD")}
 	cfg.Environment = []string{
 		"APIARY_GATEWAY_EVENT_RATE=0", "APIARY_GATEWAY_REQ_RATE=0", "APIARY_GATEWAY_IP_REQUEST_RATE=0",
 	}
@@ -82,19 +80,19 @@ func Run(ctx context.Context, cfg local.Config, events int, out io.Writer) (err 
 	}
 	defer s.team.close()
 	var total result
-	fmt.Fprintln(s.table, "STEP\tDURATION\tWRITABLE AFTERWARD")
+	writes := summary.NewTable("WRITES", "ACKNOWLEDGED", "LOST", "DUPLICATED", "FORBIDDEN")
 	err = s.team.during(ctx, func(ctx context.Context) (err error) {
 		total.WritePause, err = s.moveTwice(ctx)
 		return err
 	})
 	if err == nil {
-		err = s.team.verify(ctx, &total, s.table)
+		err = s.team.verify(ctx, &total, writes)
 	}
-	if err = errors.Join(err, s.table.Flush()); err != nil {
+	if err != nil {
+		fmt.Fprint(out, summary.Join(s.steps, writes))
 		return err
 	}
-	fmt.Fprint(out, "RESULT ")
-	if err := json.NewEncoder(out).Encode(total); err != nil {
+	if err := summary.Print(out, total, s.steps, writes); err != nil {
 		return err
 	}
 	if total.AckedLost+total.Duplicated+total.Forbidden > 0 {
@@ -151,14 +149,17 @@ func (s *suite) step(ctx context.Context, name string, do func() error) error {
 	}
 	took := time.Since(start).Round(100 * time.Millisecond)
 	lifecycle.Sleep(ctx, settleTime)
-	fmt.Fprintf(s.table, "%s\t%s\t%s\n", name, took, s.team.probe(ctx, s.cells))
+	s.steps.Add(name, took, s.team.probe(ctx, s.cells))
 	return nil
 }
 
 func (s *suite) move(ctx context.Context, from, to cell, flags ...string) *exec.Cmd {
 	reroute := fmt.Sprintf("printf %%s %s >%[2]s.new && mv %[2]s.new %[2]s", to.gateway(), s.route)
-	cmd := from.apiary(ctx, append(flags, "--reroute", reroute, "--data", from.DataDir(), "--to.data", to.DataDir(),
-		"--to.postgres.url", to.State().DatabaseURL), "move", host)
+	args := []string{
+		"move", host, "--reroute", reroute, "--data", from.DataDir(), "--to.data", to.DataDir(),
+		"--to.postgres.url", to.State().DatabaseURL,
+	}
+	cmd := from.Community(ctx, append(args, flags...)...)
 	cmd.Env = append(cmd.Env, "DATABASE_URL="+from.State().DatabaseURL)
 	cmd.Stderr = os.Stderr
 	return cmd
@@ -187,11 +188,11 @@ func killAt(cmd *exec.Cmd, stage string) error {
 }
 
 func (s *suite) deleteCopy(ctx context.Context, c cell) error {
-	if out, _ := c.apiary(ctx, nil, "unarchive", host).CombinedOutput(); !strings.Contains(string(out), "moved") {
+	if out, _ := c.Community(ctx, "unarchive", host).CombinedOutput(); !strings.Contains(string(out), "moved") {
 		return fmt.Errorf("the copy was not kept archived: %s", out)
 	}
 	for {
-		out, err := c.apiary(ctx, nil, "delete", host, "--owner", s.team.owner.PubKey().String()).CombinedOutput()
+		out, err := c.Community(ctx, "delete", host, "--owner", s.team.owner.PubKey().String()).CombinedOutput()
 		switch {
 		case strings.HasPrefix(string(out), "deleted"):
 			return nil
@@ -202,13 +203,3 @@ func (s *suite) deleteCopy(ctx context.Context, c cell) error {
 }
 
 func (c cell) gateway() string { return c.Plan.Gateways[0].Address }
-
-// apiary returns a subcommand of "apiary community" that manages the cell.
-func (c cell) apiary(ctx context.Context, flags []string, args ...string) *exec.Cmd {
-	spec := c.Plan.Community
-	connection := spec.Args[slices.Index(spec.Args, "--ingest"):]
-	all := slices.Concat([]string{"community"}, args, flags, connection)
-	cmd := exec.CommandContext(ctx, spec.Path, all...) //nolint:gosec // not user input
-	cmd.Env = slices.Clone(spec.Env)
-	return cmd
-}

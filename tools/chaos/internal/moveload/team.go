@@ -22,7 +22,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/tools/chaos/internal/bystander"
 	"github.com/apiary-relay/apiary/tools/chaos/internal/gitclient"
+	"github.com/apiary-relay/apiary/tools/internal/sim"
 )
 
 // The channels of the community. All are private.
@@ -76,11 +78,8 @@ type team struct {
 }
 
 func newTeam(ctx context.Context, s *suite, events int, gitDir string) (t *team, err error) {
-	t = &team{suite: s, delivered: map[nostr.ID]int{}}
-	if t.key, err = nostr.GenerateSecretKey(); err != nil {
-		return nil, err
-	}
-	create := s.cells[0].apiary(ctx, nil, "create", host, "--access", "open", "--owner", t.key.PubKey().String())
+	t = &team{suite: s, key: sim.NewKey(), delivered: map[nostr.ID]int{}}
+	create := s.cells[0].Community(ctx, "create", host, "--access", "open", "--owner", t.key.PubKey().String())
 	if out, err := create.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("%w: %s", err, out)
 	}
@@ -144,7 +143,7 @@ func (t *team) routed() gitclient.Repository {
 }
 
 func inChannel(channel string, kind nostr.Kind) nostr.Filter {
-	return nostr.Filter{Kinds: []nostr.Kind{kind}, Tags: []nostr.TagCondition{{Name: 'h', Values: []string{channel}}}}
+	return sdk.Tagged('h', []string{channel}, kind)
 }
 
 func (t *team) publish(ctx context.Context, event *nostr.Event) error {
@@ -174,33 +173,11 @@ func (t *team) during(ctx context.Context, do func(context.Context) error) error
 	subscribed, unsubscribe := context.WithCancel(ctx)
 	defer unsubscribe()
 	all.Go(func() error { return t.subscribe(subscribed) })
-	active, stop := context.WithCancel(ctx)
-	var activities sync.WaitGroup
-	repeat := func(interval time.Duration, activity func(context.Context) error) {
-		activities.Add(1)
-		all.Go(func() error {
-			defer activities.Done()
-			for lifecycle.Sleep(active, interval) {
-				if err := activity(ctx); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
-	}
-	repeat(50*time.Millisecond, t.post)
-	repeat(100*time.Millisecond, t.postNextDoor)
-	for _, activity := range []func(context.Context) error{t.retract, t.dismiss, t.upload, t.push, t.trigger} {
-		repeat(time.Second, activity)
-	}
 	all.Go(func() error {
 		defer unsubscribe()
-		defer stop()
-		if err := do(ctx); err != nil {
+		if err := t.whileActive(ctx, do); err != nil {
 			return err
 		}
-		stop()
-		activities.Wait()
 		deadline := time.Now().Add(retryTimeout)
 		for t.undelivered() > 0 && time.Now().Before(deadline) && ctx.Err() == nil {
 			lifecycle.Sleep(ctx, time.Second)
@@ -208,6 +185,33 @@ func (t *team) during(ctx context.Context, do func(context.Context) error) error
 		return nil
 	})
 	return all.Wait()
+}
+
+// whileActive repeats the activities while do runs. The first one that fails cancels do.
+func (t *team) whileActive(ctx context.Context, do func(context.Context) error) error {
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	repeat := func(pause time.Duration, activities ...bystander.Operation) *bystander.Bystander {
+		return bystander.Start(ctx, bystander.Config{Pause: pause, OnError: fail}, activities...)
+	}
+	bystanders := []*bystander.Bystander{
+		repeat(50*time.Millisecond, bystander.Operation{Name: "post", Do: t.post}),
+		repeat(100*time.Millisecond, bystander.Operation{Name: "publish in another community", Do: t.postNextDoor}),
+		repeat(time.Second, []bystander.Operation{
+			{Name: "delete", Do: t.retract},
+			{Name: "remove a member", Do: t.dismiss},
+			{Name: "upload", Do: t.upload},
+			{Name: "push", Do: t.push},
+			{Name: "trigger a workflow", Do: t.trigger},
+		}...),
+	}
+	if err := do(ctx); err != nil {
+		fail(err)
+	}
+	for _, b := range bystanders {
+		b.Stop()
+	}
+	return context.Cause(ctx)
 }
 
 func (t *team) subscribe(ctx context.Context) error {
@@ -239,15 +243,8 @@ func (t *team) post(ctx context.Context) error {
 
 // postNextDoor writes to another community of the first cell, which must not notice the moves.
 func (t *team) postNextDoor(ctx context.Context) error {
-	note := &nostr.Event{Kind: 1, Content: rand.Text()}
-	err := t.neighbor.Sign(note)
-	if err == nil {
-		_, err = t.neighbor.HTTP().Publish(ctx, note) // without retries
-	}
-	if err != nil {
-		return fmt.Errorf("publish in another community: %w", err)
-	}
-	return nil
+	_, err := t.neighbor.HTTP().Publish(ctx, sim.NewEvent(t.key, nostr.KindText, rand.Text())) // without retries
+	return err
 }
 
 // retract deletes a message that is old enough to have been copied.
@@ -263,10 +260,7 @@ func (t *team) retract(ctx context.Context) error {
 
 // dismiss removes a member who has been one long enough to have been copied.
 func (t *team) dismiss(ctx context.Context) error {
-	key, err := nostr.GenerateSecretKey()
-	if err != nil {
-		return err
-	}
+	key := sim.NewKey()
 	if err := t.publish(ctx, sdk.AddMember(history, key.PubKey(), "")); err != nil {
 		return err
 	}
@@ -318,11 +312,8 @@ func (t *team) undelivered() (n int) {
 func (t *team) probe(ctx context.Context, cells [2]cell) (writable []string) {
 	for i, c := range cells {
 		direct := client.NewHTTP(client.Config{URL: "http://" + host, Addr: c.gateway(), Key: t.key})
-		message := sdk.NewMessage(chat, rand.Text())
-		err := t.owner.Sign(message)
-		if err == nil {
-			_, err = direct.Publish(ctx, message)
-		}
+		message := sim.NewEvent(t.key, nostr.KindChat, rand.Text(), nostr.Tag{"h", chat})
+		_, err := direct.Publish(ctx, message)
 		direct.Close()
 		if err == nil {
 			writable = append(writable, string(rune('a'+i)))

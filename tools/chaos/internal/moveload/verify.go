@@ -11,11 +11,11 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/sdk/auditlog"
+	"github.com/apiary-relay/apiary/tools/internal/summary"
 )
 
 // verify compares the community with what was acknowledged, and adds a row for each kind of write.
-func (t *team) verify(ctx context.Context, total *result, table io.Writer) error {
-	fmt.Fprintln(table, "\nWRITES\tACKNOWLEDGED\tLOST, DUPLICATED, FORBIDDEN")
+func (t *team) verify(ctx context.Context, total *result, table *summary.Table) error {
 	total.Forbidden += t.twoCopies
 	for _, check := range []struct {
 		name  string
@@ -37,7 +37,7 @@ func (t *team) verify(ctx context.Context, total *result, table io.Writer) error
 		if check.count == 0 {
 			return fmt.Errorf("no %s were acknowledged", check.name)
 		}
-		fmt.Fprintf(table, "%s\t%d\t%d, %d, %d\n", check.name, check.count, r.AckedLost, r.Duplicated, r.Forbidden)
+		table.Add(check.name, check.count, r.AckedLost, r.Duplicated, r.Forbidden)
 		total.AckedLost += r.AckedLost
 		total.Duplicated += r.Duplicated
 		total.Forbidden += r.Forbidden

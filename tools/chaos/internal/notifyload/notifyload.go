@@ -13,7 +13,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"strconv"
@@ -27,8 +26,11 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/tools/chaos/internal/inject"
 	"github.com/apiary-relay/apiary/tools/internal/local"
 	"github.com/apiary-relay/apiary/tools/internal/pushdevice"
+	"github.com/apiary-relay/apiary/tools/internal/sim"
+	"github.com/apiary-relay/apiary/tools/internal/summary"
 )
 
 const (
@@ -36,7 +38,6 @@ const (
 	members  = 20
 	removals = 6
 
-	killInterval    = 2 * time.Second
 	mentionInterval = 30 * time.Millisecond
 	// pushLatency widens the window in which a kill lands between a send and its commit.
 	pushLatency = 100 * time.Millisecond
@@ -67,6 +68,14 @@ type mention struct {
 	received     int
 }
 
+// result is the RESULT line.
+type result struct {
+	Expected  int `json:"expected"`
+	Missed    int `json:"missed"`
+	Forbidden int `json:"forbidden"`
+	Repeated  int `json:"repeated"`
+}
+
 type session struct {
 	cluster *local.Cluster
 	owner   *sdk.Client
@@ -84,33 +93,23 @@ func Run(ctx context.Context, cluster *local.Cluster, count int, out io.Writer) 
 	mux.HandleFunc("POST /{member}", s.receive)
 	service := httptest.NewServer(mux)
 	defer service.Close()
-	var err error
-	if s.owner, err = s.newUser(); err != nil {
-		return err
-	}
+	s.owner = s.newUser()
 	defer s.owner.Close()
 	if err := s.prepare(ctx, service.URL); err != nil {
 		return fmt.Errorf("prepare: %w", err)
 	}
 	start := time.Now()
-	killCtx, stopKilling := context.WithCancel(ctx)
-	kills := make(chan int)
-	go func() { kills <- s.kill(killCtx) }()
-	err = s.send(ctx, count)
-	stopKilling()
-	fmt.Fprintf(out, "%d kills and %d removals in %s\n", <-kills, removals, time.Since(start).Round(time.Second))
+	stopKilling := inject.KillWorkers(ctx, cluster)
+	err := s.send(ctx, count)
+	fmt.Fprintf(out, "%d kills and %d removals in %s\n", stopKilling(), removals, time.Since(start).Round(time.Second))
 	if err == nil {
 		err = s.awaitJobs(ctx)
 	}
 	return errors.Join(err, s.report(out))
 }
 
-func (s *session) newUser() (*sdk.Client, error) {
-	key, err := nostr.GenerateSecretKey()
-	if err != nil {
-		return nil, err
-	}
-	return sdk.New(sdk.Config{URL: "http://localhost", Addr: s.cluster.Plan.Gateways[0].Address, Key: key}), nil
+func (s *session) newUser() *sdk.Client {
+	return sdk.New(sdk.Config{URL: "http://localhost", Addr: s.cluster.Plan.Gateways[0].Address, Key: sim.NewKey()})
 }
 
 // retry repeats a request whatever its error, because each is idempotent.
@@ -123,10 +122,8 @@ func retry[T any](ctx context.Context, request func() (T, error)) error {
 	})
 }
 
+// publish signs ev at its first attempt, so every retry sends the same event.
 func (s *session) publish(ctx context.Context, ev *nostr.Event) error {
-	if err := s.owner.Sign(ev); err != nil {
-		return err
-	}
 	return retry(ctx, func() (sdk.Receipt, error) { return s.owner.Publish(ctx, ev) })
 }
 
@@ -136,34 +133,17 @@ func (s *session) prepare(ctx context.Context, serviceURL string) error {
 		return err
 	}
 	for i := range members {
-		user, err := s.newUser()
-		if err != nil {
-			return err
-		}
+		user := s.newUser()
 		m := &member{key: user.PubKey(), device: pushdevice.New()}
 		s.members = append(s.members, m)
 		subscription := m.device.Subscription(serviceURL + "/" + strconv.Itoa(i))
-		err = retry(ctx, func() (any, error) { return api.AddDevice.Call(ctx, user, subscription) })
+		err := retry(ctx, func() (any, error) { return api.AddDevice.Call(ctx, user, subscription) })
 		user.Close()
 		if err := errors.Join(err, s.publish(ctx, sdk.AddMember(channel, m.key, "member"))); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// kill kills a workflow or ingest replica at each interval, and returns the number of kills.
-func (s *session) kill(ctx context.Context) (kills int) {
-	for lifecycle.Sleep(ctx, killInterval) {
-		victims := s.cluster.Running("workflow")
-		if kills%4 == 3 || len(victims) == 0 {
-			victims = s.cluster.Running("ingest")
-		}
-		if len(victims) > 0 && s.cluster.Kill(victims[rand.IntN(len(victims))]) == nil { //nolint:gosec // not a secret
-			kills++
-		}
-	}
-	return kills
 }
 
 func (s *session) send(ctx context.Context, count int) error {
@@ -184,7 +164,7 @@ func (s *session) send(ctx context.Context, count int) error {
 			s.mu.Lock()
 			s.mentions[ev.ID.String()] = &mention{to: to, afterRemoval: !to.removedAt.IsZero()}
 			s.mu.Unlock()
-			return retry(ctx, func() (sdk.Receipt, error) { return s.owner.Publish(ctx, ev) })
+			return s.publish(ctx, ev)
 		})
 	}
 	return g.Wait()
@@ -254,21 +234,20 @@ func (s *session) awaitJobs(ctx context.Context) error {
 func (s *session) report(out io.Writer) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var expected, missed, repeated int
+	r := result{Forbidden: s.forbidden}
 	for _, m := range s.mentions {
-		repeated += max(m.received-1, 0)
+		r.Repeated += max(m.received-1, 0)
 		if m.to.leaving && m.received == 0 {
 			continue
 		}
-		expected++
+		r.Expected++
 		if m.received == 0 {
-			missed++
+			r.Missed++
 		}
 	}
-	fmt.Fprintf(out, `RESULT {"expected":%d,"missed":%d,"forbidden":%d,"repeated":%d}`+"\n",
-		expected, missed, s.forbidden, repeated)
-	if missed != 0 || s.forbidden != 0 {
+	err := summary.Print(out, r)
+	if r.Missed != 0 || r.Forbidden != 0 {
 		return errors.New("some notifications were missed or forbidden")
 	}
-	return nil
+	return err
 }

@@ -47,11 +47,8 @@ type browser struct {
 func startBrowser(ctx context.Context, dir, addr string) (*browser, error) {
 	var people []map[string]string
 	for i, name := range []string{"Bystander", "Displaced", "Newcomer"} {
-		key, err := nostr.GenerateSecretKey()
-		if err == nil {
-			err = joinLobby(ctx, client.Config{URL: "ws://localhost", Addr: addr, Key: key}, name, i == 0)
-		}
-		if err != nil {
+		key := sim.NewKey()
+		if err := joinLobby(ctx, client.Config{URL: "ws://localhost", Addr: addr, Key: key}, name, i == 0); err != nil {
 			return nil, fmt.Errorf("prepare the browser's users: %w", err)
 		}
 		people = append(people, map[string]string{"secret": key.Hex(), "pubkey": key.PubKey().String()})

@@ -38,16 +38,15 @@ listen apiary
 // usesDoomedGateway mirrors the address rule of haproxyConfig, which selects three quarters of the users.
 func usesDoomedGateway(user nostr.PubKey) bool { return scenario.SourceAddress(user).To4()[1] >= 64 }
 
-// startHAProxy balances addr over the cluster's gateways. The first gateway is the doomed one.
-func startHAProxy(ctx context.Context, cluster *local.Cluster, addr string) (*local.Process, error) {
+// startHAProxy starts a load balancer for two gateways. The suite later kills the first gateway.
+func startHAProxy(ctx context.Context, cluster *local.Cluster) (*local.Process, error) {
 	program, err := exec.LookPath("haproxy")
 	if err != nil {
 		return nil, fmt.Errorf("%w; install HAProxy", err)
 	}
-	path := filepath.Join(cluster.DataDir(), "haproxy.cfg")
-	config := fmt.Appendf(nil, haproxyConfig, addr, cluster.Plan.Backends[0], cluster.Plan.Backends[1])
-	if err := os.WriteFile(path, config, 0o600); err != nil {
-		return nil, err
-	}
-	return local.StartProcess(ctx, local.AnyCPU, addr, program, "-db", "-f", path)
+	return local.StartProcess(ctx, local.AnyCPU, program, func(addr, dir string) ([]string, error) {
+		path := filepath.Join(dir, "haproxy.cfg")
+		config := fmt.Appendf(nil, haproxyConfig, addr, cluster.Plan.Backends[0], cluster.Plan.Backends[1])
+		return []string{"-db", "-f", path}, os.WriteFile(path, config, 0o600)
+	})
 }

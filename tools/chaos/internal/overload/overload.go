@@ -23,7 +23,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"os"
 	"runtime/debug"
 	"time"
@@ -35,7 +34,6 @@ import (
 	"github.com/apiary-relay/apiary/tools/internal/sim/report"
 	"github.com/apiary-relay/apiary/tools/internal/sim/scenario"
 	"github.com/apiary-relay/apiary/tools/internal/sim/usage"
-	"github.com/apiary-relay/apiary/tools/internal/topology"
 )
 
 // gcPercent trades the clients' memory for CPU time.
@@ -85,30 +83,22 @@ type suite struct {
 func Run(ctx context.Context, cfg Config, out io.Writer) (err error) {
 	debug.SetGCPercent(gcPercent)
 	s := &suite{Config: cfg, out: out}
-	if err := local.RaiseFileLimit(); err != nil {
-		return err
-	}
 	if s.cpu, err = cpulimit.New(cfg.Cores); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.cpu.Remove()) }()
 	cfg.Cluster.Replicas = map[string]int{"gateway": 2}
 	cfg.Cluster.Environment = []string{"APIARY_GATEWAY_TRUSTED_PROXIES=127.0.0.1"}
-	cfg.Cluster.PostgresLog = slog.New(slog.DiscardHandler)
 	if s.cluster, err = local.Start(ctx, cfg.Cluster); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.cpu.Lift(), s.cluster.Close(ctx)) }()
-	addr, err := topology.ReserveAddress(ctx)
-	if err != nil {
-		return err
-	}
-	balancer, err := startHAProxy(ctx, s.cluster, addr)
+	balancer, err := startHAProxy(ctx, s.cluster)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, balancer.Stop(ctx)) }()
-	return s.runClients(ctx, addr)
+	return s.runClients(ctx, balancer.Addr)
 }
 
 func (s *suite) runClients(ctx context.Context, addr string) (err error) {
@@ -157,7 +147,7 @@ func (s *suite) runPhases(ctx context.Context, addr string) (err error) {
 	}
 	s.result.Cap = max(s.Cores, minHeadroom*s.result.SteadyCores)
 	for _, pid := range s.pids {
-		if err := s.cpu.Add(pid); err != nil {
+		if err := s.cpu.Add(ctx, pid); err != nil {
 			return err
 		}
 	}

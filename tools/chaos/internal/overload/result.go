@@ -2,17 +2,15 @@ package overload
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"os"
-	"slices"
 	"strings"
 
 	"github.com/apiary-relay/apiary/tools/internal/sim/fleet"
 	"github.com/apiary-relay/apiary/tools/internal/sim/report"
+	"github.com/apiary-relay/apiary/tools/internal/summary"
 )
 
 const (
@@ -92,10 +90,7 @@ func printPhase(out io.Writer, name string, step report.Step) {
 	n := countBystanderRequests(step.Ops)
 	fmt.Fprintf(out, "\n%s, %.0f s: of %d requests of bystanders, %d failed and %d were shed\n",
 		name, step.End-step.Start, n.total, n.failed, n.shed)
-	step.Ops.WriteTable(out, step.End-step.Start)
-	for _, message := range slices.Sorted(maps.Keys(step.Failures)) {
-		fmt.Fprintf(out, "%6d  %q\n", step.Failures[message], message)
-	}
+	fmt.Fprintln(out, summary.Join(step.Summary()...))
 }
 
 // add fills in the values that come from the fleet.
@@ -162,8 +157,7 @@ func (s *suite) conclude(details *report.Report) error {
 		fmt.Fprintf(s.out, "warning: the clients ran %.0f ms late (p99), so do not publish these latencies; "+
 			"lower --users\n", lag)
 	}
-	fmt.Fprint(s.out, "RESULT ")
-	err := errors.Join(json.NewEncoder(s.out).Encode(s.result), s.check(), s.fleet.Crash(), s.writePlot(details))
+	err := errors.Join(summary.Print(s.out, s.result), s.check(), s.fleet.Crash(), s.writePlot(details))
 	if s.Report == "" {
 		return err
 	}

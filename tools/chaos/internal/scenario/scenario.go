@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
@@ -120,4 +121,24 @@ func Parse(file string, content []byte) (*Scenario, error) {
 		return nil, fmt.Errorf("read %s: %w", file, err)
 	}
 	return s, nil
+}
+
+// Choose returns the scenarios named in a comma-separated list, or all if the list is empty.
+func Choose[S any](all []S, only string, nameOf func(S) string) ([]S, error) {
+	if only == "" {
+		return all, nil
+	}
+	var names []string
+	for _, s := range all {
+		names = append(names, nameOf(s))
+	}
+	var chosen []S
+	for name := range strings.SplitSeq(only, ",") {
+		i := slices.Index(names, name)
+		if i < 0 {
+			return nil, fmt.Errorf("unknown scenario %q; available: %s", name, strings.Join(names, ", "))
+		}
+		chosen = append(chosen, all[i])
+	}
+	return chosen, nil
 }

@@ -11,7 +11,6 @@ package stalls
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -21,19 +20,19 @@ import (
 	"slices"
 	"strings"
 	"syscall"
-	"text/tabwriter"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/tools/chaos/internal/bystander"
 	"github.com/apiary-relay/apiary/tools/internal/local"
-	"github.com/apiary-relay/apiary/tools/internal/topology"
+	"github.com/apiary-relay/apiary/tools/internal/summary"
 )
 
 const (
-	// deadline is documented in the section "Deadlines" of the limits page.
-	deadline = 30 * time.Second
+	// pause is the time between two requests of an operation. It keeps the user within the rate limits.
+	pause = time.Second
 	// faultTime exceeds the deadline, so that the end of a fault cannot rescue a hung request.
-	faultTime    = deadline + 10*time.Second
+	faultTime    = bystander.Deadline + 10*time.Second
 	recoveryTime = time.Minute
 )
 
@@ -64,18 +63,17 @@ type result struct {
 
 type suite struct {
 	Config
-	table *tabwriter.Writer
+	table *summary.Table
 	total result
 }
 
 // Run runs the scenarios and prints a table and the totals. It must run as root, to mount a small
 // file system.
 func Run(ctx context.Context, cfg Config, out io.Writer) error {
-	s := &suite{Config: cfg, table: tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)}
-	fmt.Fprintln(s.table, "SCENARIO\tOPERATION\tREQUESTS\tFAILED\tHUNG\tSLOWEST\tRECOVERED AFTER\tLAST ERROR")
+	s := &suite{Config: cfg, table: summary.NewTable(
+		"SCENARIO", "OPERATION", "REQUESTS", "FAILED", "HUNG", "SLOWEST", "RECOVERED AFTER", "LAST ERROR")}
 	err := errors.Join(s.freezeDependencies(ctx), s.fillDisk(ctx))
-	fmt.Fprint(s.table, "RESULT ")
-	err = errors.Join(err, s.table.Flush(), json.NewEncoder(out).Encode(s.total))
+	err = errors.Join(err, summary.Print(out, s.total, s.table))
 	switch {
 	case err != nil:
 		return err
@@ -96,7 +94,7 @@ func (s *suite) freezeDependencies(ctx context.Context) (err error) {
 	if !slices.ContainsFunc(names[:len(names)-1], s.selected) {
 		return nil
 	}
-	store, err := s.startObjectStore(ctx)
+	store, err := local.StartProcess(ctx, local.AnyCPU, s.S3Server, s.configureObjectStore)
 	if err != nil {
 		return err
 	}
@@ -124,22 +122,14 @@ func (s *suite) freezeDependencies(ctx context.Context) (err error) {
 		freeze("object-store", func(sig syscall.Signal) error { return syscall.Kill(store.PID, sig) }))
 }
 
-// startObjectStore starts an S3 server and configures the cluster to use it.
-func (s *suite) startObjectStore(ctx context.Context) (*local.Process, error) {
-	address, err := topology.ReserveAddress(ctx)
-	if err != nil {
-		return nil, err
-	}
-	root := filepath.Join(s.Cluster.Data, "s3")
-	if err := os.MkdirAll(filepath.Join(root, "media"), 0o700); err != nil {
-		return nil, err
-	}
+// configureObjectStore returns the arguments of the S3 server, and configures the cluster to use it.
+func (s *suite) configureObjectStore(address, root string) ([]string, error) {
 	s.Cluster.Environment = []string{
 		"APIARY_MEDIA_S3_BUCKET=media", "APIARY_MEDIA_S3_ENDPOINT=http://" + address,
 		"APIARY_MEDIA_S3_ACCESS_KEY=access", "APIARY_MEDIA_S3_SECRET_KEY=secret",
 	}
-	return local.StartProcess(ctx, local.AnyCPU, address, s.S3Server,
-		"--quiet", "--port", address, "--access", "access", "--secret", "secret", "posix", root)
+	args := []string{"--quiet", "--port", address, "--access", "access", "--secret", "secret", "posix", root}
+	return args, os.Mkdir(filepath.Join(root, "media"), 0o700)
 }
 
 // run runs the selected scenarios against the relay at address.
@@ -162,10 +152,10 @@ func (s *suite) execute(ctx context.Context, address string, sc scenario) error 
 		return fmt.Errorf("prepare the client: %w", err)
 	}
 	defer u.Close()
-	load := startLoad(ctx, u.operations())
-	defer load.stop()
-	if !load.awaitSuccess(ctx) {
-		return fmt.Errorf("requests failed before the fault: %w", load.lastErrors())
+	b := bystander.Start(ctx, bystander.Config{Pause: pause, Timeout: bystander.Deadline}, u.operations()...)
+	defer b.Stop()
+	if err := b.AwaitSuccess(ctx, recoveryTime); err != nil {
+		return fmt.Errorf("requests failed before the fault: %w", err)
 	}
 	if err := sc.inject(); err != nil {
 		return errors.Join(err, sc.heal())
@@ -174,17 +164,16 @@ func (s *suite) execute(ctx context.Context, address string, sc scenario) error 
 	if err := sc.heal(); err != nil {
 		return err
 	}
-	load.awaitSuccess(ctx)
-	load.stop()
-	for _, op := range load.operations {
-		recovered := op.recoveredAfter.Round(100 * time.Millisecond).String()
-		if !op.recovered {
+	_ = b.AwaitSuccess(ctx, recoveryTime) // the results show what has not recovered
+	for _, op := range b.Stop() {
+		recovered := op.RecoveredAfter.Round(100 * time.Millisecond).String()
+		if !op.Recovered {
 			recovered = "never"
 			s.total.NotRecovered++
 		}
-		s.total.Hung += op.hung
-		fmt.Fprintf(s.table, "%s\t%s\t%d\t%d\t%d\t%s\t%s\t%s\n", sc.name, op.name, op.requests, op.failed, op.hung,
-			op.slowest.Round(100*time.Millisecond), recovered, lastLine(op.lastError))
+		s.total.Hung += op.Hung
+		s.table.Add(sc.name, op.Name, len(op.Latencies), op.Failed, op.Hung,
+			slices.Max(op.Latencies).Round(100*time.Millisecond), recovered, lastLine(op.LastError))
 	}
 	missed, err := u.countMissed(ctx)
 	s.total.Missed += missed

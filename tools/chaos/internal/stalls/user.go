@@ -9,14 +9,13 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/google/uuid"
-
 	"github.com/apiary-relay/apiary/pkg/model/gitrepo"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/tools/chaos/internal/bystander"
 	"github.com/apiary-relay/apiary/tools/chaos/internal/gitclient"
 	"github.com/apiary-relay/apiary/tools/internal/sim"
 )
@@ -24,8 +23,7 @@ import (
 // user is a member with a channel, a file and a repository. Each operation owns the list of the writes
 // that it had acknowledged.
 type user struct {
-	*sim.User
-	channel string
+	*bystander.User
 	// file can be downloaded from the start.
 	file       blossom.Hash
 	repository gitclient.Repository
@@ -40,15 +38,14 @@ type user struct {
 }
 
 func newUser(ctx context.Context, address, gitDir string) (*user, error) {
-	key, err := nostr.GenerateSecretKey()
+	host := strings.Replace(address, "127.0.0.1", "localhost", 1)
+	cfg := client.Config{URL: "ws://" + host, Addr: address, Key: sim.NewKey()}
+	member, err := bystander.Connect(ctx, cfg)
 	if err != nil {
 		return nil, err
 	}
-	host := strings.Replace(address, "127.0.0.1", "localhost", 1)
-	name := uuid.NewString() // of the channel and the repository
-	cfg := client.Config{URL: "ws://" + host, Addr: address, Key: key}
-	u := &user{User: sim.NewUser(cfg), channel: name}
-	u.repository = gitclient.Repository{Dir: gitDir, URL: "http://" + host + gitrepo.Path(key.PubKey(), name), User: cfg}
+	u := &user{User: member}
+	u.repository = gitclient.Repository{Dir: gitDir, URL: "http://" + host + gitrepo.Path(cfg.PubKey(), u.Home), User: cfg}
 	if err := u.prepare(ctx); err != nil {
 		u.Close()
 		return nil, err
@@ -59,14 +56,8 @@ func newUser(ctx context.Context, address, gitDir string) (*user, error) {
 func (u *user) prepare(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, recoveryTime)
 	defer cancel()
-	if err := u.Connect(ctx); err != nil {
-		return err
-	}
-	if err := u.CreateProject(ctx, u.channel); err != nil {
-		return err
-	}
 	err := u.Socket().Subscribe(ctx, &sim.Subscription{
-		Filters:  []sim.Filter{sim.Messages(u.channel)},
+		Filters:  []sim.Filter{sim.Messages(u.Home)},
 		OnEvent:  func(frame wire.RelayFrame, _ bool) { u.delivered.Store(frame.EventID, true) },
 		OnClosed: func(error, bool) { u.closed.Store(true) },
 	})
@@ -80,16 +71,16 @@ func (u *user) prepare(ctx context.Context) error {
 	return u.repository.Init(ctx)
 }
 
-func (u *user) operations() []*operation {
-	return []*operation{
-		{name: "connect", do: u.TryLogin},
-		{name: "publish", do: u.publish},
-		{name: "type", do: u.indicateTyping},
-		{name: "query", do: u.query},
-		{name: "upload", do: u.upload},
-		{name: "download", do: func(ctx context.Context) error { return u.Download(ctx, u.file) }},
-		{name: "push", do: u.push},
-		{name: "list refs", do: func(ctx context.Context) error {
+func (u *user) operations() []bystander.Operation {
+	return []bystander.Operation{
+		{Name: "connect", Do: u.TryLogin},
+		{Name: "publish", Do: u.publish},
+		{Name: "type", Do: u.indicateTyping},
+		{Name: "query", Do: u.query},
+		{Name: "upload", Do: u.upload},
+		{Name: "download", Do: func(ctx context.Context) error { return u.Download(ctx, u.file) }},
+		{Name: "push", Do: u.push},
+		{Name: "list refs", Do: func(ctx context.Context) error {
 			_, err := u.repository.Run(ctx, "ls-remote", u.repository.URL)
 			return err
 		}},
@@ -106,7 +97,7 @@ func noise(size int) []byte {
 }
 
 func (u *user) publish(ctx context.Context) error {
-	id, err := u.Say(ctx, u.channel, string(noise(2<<10))) // large enough to need new pages
+	id, err := u.Say(ctx, u.Home, string(noise(2<<10))) // large enough to need new pages
 	if err == nil {
 		u.messages = append(u.messages, id)
 	}
@@ -114,12 +105,12 @@ func (u *user) publish(ctx context.Context) error {
 }
 
 func (u *user) indicateTyping(ctx context.Context) error {
-	_, err := u.Publish(ctx, nostr.KindTyping, "", nostr.Tag{"h", u.channel})
+	_, err := u.Publish(ctx, nostr.KindTyping, "", nostr.Tag{"h", u.Home})
 	return err
 }
 
 func (u *user) query(ctx context.Context) error {
-	_, err := u.Query(ctx, sim.Messages(u.channel))
+	_, err := u.Query(ctx, sim.Messages(u.Home))
 	return err
 }
 

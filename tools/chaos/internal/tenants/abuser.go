@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/tools/internal/sim"
 )
 
 const (
@@ -35,11 +36,8 @@ type abuser struct {
 	lastRefusal     atomic.Value // a string
 }
 
-func newAbuser(ctx context.Context, address string) (*abuser, error) {
-	owner, err := nostr.GenerateSecretKey()
-	if err != nil {
-		return nil, err
-	}
+func newAbuser(ctx context.Context, address string) (_ *abuser, err error) {
+	owner := sim.NewKey()
 	ab := &abuser{}
 	for i := 0; i < ownConnections+agents && err == nil; i++ {
 		err = ab.add(ctx, client.Config{Addr: address, Key: owner}, i >= ownConnections)
@@ -57,10 +55,7 @@ func newAbuser(ctx context.Context, address string) (*abuser, error) {
 // add connects with cfg.Key, or with a new agent of that key.
 func (ab *abuser) add(ctx context.Context, cfg client.Config, asAgent bool) error {
 	if asAgent {
-		agent, err := nostr.GenerateSecretKey()
-		if err != nil {
-			return err
-		}
+		agent := sim.NewKey()
 		attestation, err := auth.Attest(cfg.Key, agent.PubKey(), "")
 		if err != nil {
 			return err

@@ -160,7 +160,7 @@ func (ab *abuser) pushPackBomb(ctx context.Context, u *user) error {
 // saveAmplifiers gives each connection's channel two workflows that repeat a message 50 times.
 func (ab *abuser) saveAmplifiers(ctx context.Context) error {
 	for _, u := range slices.Repeat(ab.users, 2) {
-		if _, err := u.saveWorkflow(ctx, u.home, "on: message_posted", "{{trigger.text}}", 50); err != nil {
+		if _, err := u.saveWorkflow(ctx, u.Home, "on: message_posted", "{{trigger.text}}", 50); err != nil {
 			return err
 		}
 	}
@@ -168,7 +168,7 @@ func (ab *abuser) saveAmplifiers(ctx context.Context) error {
 }
 
 func (*abuser) triggerAmplifiers(ctx context.Context, u *user) error {
-	return u.say(ctx, u.home, prose(60_000))
+	return u.say(ctx, u.Home, prose(60_000))
 }
 
 // saveSchedules saves 2,000 workflows that are due every minute, and waits for the next one to begin.

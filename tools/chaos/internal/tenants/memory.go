@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/tools/internal/local"
+	"github.com/apiary-relay/apiary/tools/internal/summary"
 )
 
 const sampleInterval = 50 * time.Millisecond
@@ -105,14 +105,14 @@ func resident(pid string, withChildren bool) (size int64) {
 	return size
 }
 
-// report prints the peaks, and returns an error for each that exceeds its limit.
-func (m *memory) report(out io.Writer) (err error) {
-	fmt.Fprintf(out, "\n%-10s%10s%11s\n", "SERVICE", "PEAK MIB", "LIMIT MIB")
+// report lists the peaks, and returns an error for each that exceeds its limit.
+func (m *memory) report() (table *summary.Table, err error) {
+	table = summary.NewTable("SERVICE", "PEAK MIB", "LIMIT MIB")
 	for _, service := range slices.Sorted(maps.Keys(m.limits)) {
-		fmt.Fprintf(out, "%-10s%10d%11d\n", service, m.peaks[service]>>20, m.limits[service]>>20)
+		table.Add(service, m.peaks[service]>>20, m.limits[service]>>20)
 		if m.peaks[service] > m.limits[service] {
 			err = errors.Join(err, fmt.Errorf("%s used more memory than the chart allows", service))
 		}
 	}
-	return err
+	return table, err
 }

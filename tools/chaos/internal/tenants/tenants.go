@@ -10,19 +10,18 @@ package tenants
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"slices"
 	"strings"
-	"sync"
-	"text/tabwriter"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/tools/chaos/internal/bystander"
 	"github.com/apiary-relay/apiary/tools/internal/local"
+	"github.com/apiary-relay/apiary/tools/internal/summary"
 )
 
 const (
@@ -52,10 +51,10 @@ type result struct {
 
 type suite struct {
 	Config
-	address    string
-	bystanders []*bystander
-	table      *tabwriter.Writer
-	total      result
+	address string
+	victims []*victim
+	table   *summary.Table
+	total   result
 }
 
 // Run runs the attacks against cluster, and prints the bystanders' latency, the services' memory and the
@@ -65,16 +64,15 @@ func Run(ctx context.Context, cluster *local.Cluster, cfg Config, out io.Writer)
 	if err != nil {
 		return err
 	}
-	s := &suite{Config: cfg, address: cluster.Plan.Gateways[0].Address, table: tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)}
+	s := &suite{Config: cfg, address: cluster.Plan.Gateways[0].Address, table: &summary.Table{}}
 	if err = cluster.CreateCommunity(ctx, otherHost); err == nil {
 		err = s.runAttacks(ctx)
 	}
 	memory.stop()
 	fmt.Fprintln(out, "Latencies are the median and the maximum, in milliseconds.")
 	s.total.PeakRSS = memory.peakTotal >> 20
-	err = errors.Join(err, s.table.Flush(), memory.report(out))
-	fmt.Fprint(out, "RESULT ")
-	switch err = errors.Join(err, json.NewEncoder(out).Encode(s.total)); {
+	peaks, exceeded := memory.report()
+	switch err = errors.Join(err, exceeded, summary.Print(out, s.total, s.table, peaks)); {
 	case err != nil:
 		return err
 	case s.total.Attacks == 0:
@@ -87,19 +85,19 @@ func Run(ctx context.Context, cluster *local.Cluster, cfg Config, out io.Writer)
 
 func (s *suite) runAttacks(ctx context.Context) error {
 	for _, host := range []string{abusedHost, otherHost} {
-		b, err := newBystander(ctx, s.address, host)
+		v, err := newVictim(ctx, s.address, host)
 		if err != nil {
 			return fmt.Errorf("prepare the bystander at %s: %w", host, err)
 		}
-		defer b.Close()
-		s.bystanders = append(s.bystanders, b)
+		defer v.Close()
+		s.victims = append(s.victims, v)
 	}
-	fmt.Fprint(s.table, "ATTACK\tSERVED\tREFUSED\tBYSTANDER\tERRORS")
-	for _, op := range operations {
-		fmt.Fprint(s.table, "\t", strings.ToUpper(op.name))
+	header := []any{"ATTACK", "SERVED", "REFUSED", "BYSTANDER", "ERRORS"}
+	for _, op := range s.victims[0].operations() {
+		header = append(header, strings.ToUpper(op.Name))
 	}
-	fmt.Fprintln(s.table)
-	s.print("none", &abuser{}, s.measure(ctx, s.Duration/3))
+	s.table.Add(header...)
+	s.record("none", &abuser{}, s.measure(ctx, s.Duration/3))
 	for _, a := range attacks {
 		if s.Only != "" && !slices.Contains(strings.Split(s.Only, ","), a.name) {
 			continue
@@ -125,66 +123,42 @@ func (s *suite) execute(ctx context.Context, a attack) error {
 		}
 	}
 	stop := ab.flood(ctx, a)
-	samples := s.measure(ctx, s.Duration)
+	stats := s.measure(ctx, s.Duration)
 	stop()
-	s.print(a.name, ab, samples)
+	s.record(a.name, ab, stats)
 	if ab.served.Load() == 0 {
 		return fmt.Errorf("the attack had no effect: %s", ab.lastRefusal.Load())
 	}
 	return ctx.Err()
 }
 
-// sample holds the results of one operation of one bystander.
-type sample struct {
-	latencies []time.Duration
-	errors    int
-}
-
-// measure repeats every operation of every bystander for d. The result is indexed in that order.
-func (s *suite) measure(ctx context.Context, d time.Duration) [][]sample {
-	samples := make([][]sample, len(s.bystanders))
-	starting, cancel := context.WithTimeout(ctx, d)
-	defer cancel()
-	var running sync.WaitGroup
-	for i, b := range s.bystanders {
-		samples[i] = make([]sample, len(operations))
-		for j, op := range operations {
-			running.Go(func() {
-				for again := true; again; again = lifecycle.Sleep(starting, pause) {
-					s.request(ctx, b, op, &samples[i][j])
-				}
-			})
+// measure repeats every operation of both victims for d. The neighbor's results come first.
+func (s *suite) measure(ctx context.Context, d time.Duration) []bystander.Stats {
+	var operations []bystander.Operation
+	for _, v := range s.victims {
+		for _, op := range v.operations() {
+			op.Name += " at " + v.host
+			operations = append(operations, op)
 		}
 	}
-	running.Wait()
-	return samples
+	b := bystander.Start(ctx, bystander.Config{Pause: pause, Timeout: bystander.Deadline, OnError: func(err error) {
+		s.Log.LogAttrs(ctx, slog.LevelError, "request of a bystander failed", slog.Any("error", err))
+	}}, operations...)
+	lifecycle.Sleep(ctx, d)
+	return b.Stop()
 }
 
-func (s *suite) request(ctx context.Context, b *bystander, op operation, into *sample) {
-	ctx, cancel := context.WithTimeout(ctx, deadline)
-	defer cancel()
-	start := time.Now()
-	err := op.do(b, ctx)
-	into.latencies = append(into.latencies, time.Since(start))
-	if err != nil {
-		into.errors++
-		s.Log.LogAttrs(ctx, slog.LevelError, "request of a bystander failed",
-			slog.String("host", b.host), slog.String("operation", op.name), slog.Any("error", err))
-	}
-}
-
-func (s *suite) print(attack string, ab *abuser, samples [][]sample) {
+func (s *suite) record(attack string, ab *abuser, stats []bystander.Stats) {
+	each := len(stats) / len(s.victims)
 	for i, who := range []string{"neighbor", "stranger"} {
 		failed := 0
 		var cells []string
-		for _, op := range samples[i] {
-			failed += op.errors
-			slices.Sort(op.latencies)
-			median := op.latencies[len(op.latencies)/2]
-			cells = append(cells, fmt.Sprintf("%d/%d", median.Milliseconds(), slices.Max(op.latencies).Milliseconds()))
+		for _, op := range stats[i*each:][:each] {
+			failed += op.Failed + op.Hung
+			median := summary.Quantile(op.Latencies, 0.5)
+			cells = append(cells, fmt.Sprintf("%d/%d", median.Milliseconds(), slices.Max(op.Latencies).Milliseconds()))
 		}
 		s.total.VictimErrors += failed
-		fmt.Fprintf(s.table, "%s\t%d\t%d\t%s\t%d\t%s\n",
-			attack, ab.served.Load(), ab.refused.Load(), who, failed, strings.Join(cells, "\t"))
+		s.table.Add(attack, ab.served.Load(), ab.refused.Load(), who, failed, strings.Join(cells, "\t"))
 	}
 }

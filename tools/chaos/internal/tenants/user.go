@@ -14,14 +14,13 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/gitrepo"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
-	"github.com/apiary-relay/apiary/tools/internal/sim"
+	"github.com/apiary-relay/apiary/tools/chaos/internal/bystander"
 )
 
-// user is a key with its own channel and repository, both named home.
+// user is a member of the community at host.
 type user struct {
-	*sim.User
+	*bystander.User
 	host string
-	home string
 }
 
 // connect logs in to a community with cfg.Key, from the given loopback address.
@@ -29,18 +28,8 @@ func connect(ctx context.Context, cfg client.Config, host string, from net.IP) (
 	dialer := &net.Dialer{LocalAddr: &net.TCPAddr{IP: from}}
 	cfg.URL = "ws://" + host
 	cfg.DialContext = dialer.DialContext
-	u := &user{User: sim.NewUser(cfg), host: host, home: uuid.NewString()}
-	ctx, cancel := context.WithTimeout(ctx, 2*deadline)
-	defer cancel()
-	err := u.Connect(ctx)
-	if err == nil {
-		err = u.CreateProject(ctx, u.home)
-	}
-	if err != nil {
-		u.Close()
-		return nil, err
-	}
-	return u, nil
+	member, err := bystander.Connect(ctx, cfg)
+	return &user{User: member, host: host}, err
 }
 
 func (u *user) say(ctx context.Context, channel, text string) error {
@@ -60,7 +49,7 @@ func (u *user) saveWorkflow(ctx context.Context, channel, trigger, text string, 
 
 // callGit posts body to a service of the user's repository, and returns the response.
 func (u *user) callGit(ctx context.Context, service string, body io.Reader) (string, error) {
-	repository := "http://" + u.host + gitrepo.Path(u.Config.Key.PubKey(), u.home)
+	repository := "http://" + u.host + gitrepo.Path(u.Config.Key.PubKey(), u.Home)
 	token, err := u.Config.Authorization(http.MethodGet, repository, nil)
 	if err != nil {
 		return "", err

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"strconv"
@@ -16,11 +15,11 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/tools/chaos/internal/inject"
 	"github.com/apiary-relay/apiary/tools/internal/local"
 )
 
 const (
-	killInterval    = 2 * time.Second
 	triggerInterval = 60 * time.Millisecond
 	// webhookLatency widens the window in which a kill lands between an effect and its commit.
 	webhookLatency = 100 * time.Millisecond
@@ -53,24 +52,9 @@ func Run(ctx context.Context, cluster *local.Cluster, runs int, out io.Writer) e
 		return err
 	}
 	start := time.Now()
-	kills := 0
+	stopKilling := inject.KillWorkers(ctx, cluster)
 	g, ctx := errgroup.WithContext(ctx)
-	killCtx, stopKilling := context.WithCancel(ctx)
-	defer stopKilling()
 	g.Go(func() error {
-		for lifecycle.Sleep(killCtx, killInterval) {
-			victims := cluster.Running("workflow")
-			if kills%4 == 3 || len(victims) == 0 {
-				victims = cluster.Running("ingest")
-			}
-			if len(victims) > 0 && cluster.Kill(victims[rand.IntN(len(victims))]) == nil { //nolint:gosec // not a secret
-				kills++
-			}
-		}
-		return nil
-	})
-	g.Go(func() error {
-		defer stopKilling()
 		return s.observe(ctx, runs, runs*chaosEffects, func(ref string) {
 			g.Go(func() error { return s.send(ctx, nostr.KindGrantApproval, "", nostr.Tag{"d", ref}) })
 		})
@@ -80,6 +64,6 @@ func Run(ctx context.Context, cluster *local.Cluster, runs int, out io.Writer) e
 	}
 	err := g.Wait()
 	fmt.Fprintf(out, "%d kills in %s; %d requests for %d webhook steps\n",
-		kills, time.Since(start).Round(time.Second), requests.Load(), 2*runs)
+		stopKilling(), time.Since(start).Round(time.Second), requests.Load(), 2*runs)
 	return errors.Join(err, s.report(out, runs, runs*chaosEffects))
 }

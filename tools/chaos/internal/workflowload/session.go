@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"sync"
 	"time"
 
@@ -18,6 +17,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/tools/internal/local"
+	"github.com/apiary-relay/apiary/tools/internal/sim"
+	"github.com/apiary-relay/apiary/tools/internal/summary"
 )
 
 const (
@@ -39,15 +40,12 @@ type session struct {
 }
 
 func newSession() *session {
-	return &session{effects: map[string]map[string]bool{}, ended: map[string]bool{}}
+	return &session{key: sim.NewKey(), effects: map[string]map[string]bool{}, ended: map[string]bool{}}
 }
 
 // open connects, allows webhooks, and creates the channel and the workflow. The connection lasts
 // until the cluster stops.
 func (s *session) open(ctx context.Context, cluster *local.Cluster, definition string) (err error) {
-	if s.key, err = nostr.GenerateSecretKey(); err != nil {
-		return err
-	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute+stallTimeout)
 	defer cancel()
 	cfg := client.Config{URL: "ws://localhost", Addr: cluster.Plan.Gateways[0].Address, Key: s.key}
@@ -72,27 +70,14 @@ func (s *session) open(ctx context.Context, cluster *local.Cluster, definition s
 	if err := s.send(ctx, nostr.KindWorkflow, definition, nostr.Tag{"d", uuid.NewString()}); err != nil {
 		return err
 	}
-	s.sub, err = s.Subscribe(ctx, nostr.Filter{
-		Kinds: []nostr.Kind{
-			nostr.KindChat, nostr.KindApprovalRequested,
-			nostr.KindWorkflowCompleted, nostr.KindWorkflowFailed, nostr.KindWorkflowCanceled,
-		},
-		Tags: []nostr.TagCondition{{Name: 'h', Values: []string{channel}}},
-	})
+	s.sub, err = s.Subscribe(ctx, sdk.Tagged('h', []string{channel}, nostr.KindChat, nostr.KindApprovalRequested,
+		nostr.KindWorkflowCompleted, nostr.KindWorkflowFailed, nostr.KindWorkflowCanceled))
 	return err
 }
 
-// send publishes an event in the channel.
+// send publishes an event in the channel, and retries temporary rejections.
 func (s *session) send(ctx context.Context, kind nostr.Kind, content string, tags ...nostr.Tag) error {
-	return s.publish(ctx, &nostr.Event{Kind: kind, Content: content, Tags: append(nostr.Tags{{"h", channel}}, tags...)})
-}
-
-// publish signs and publishes an event, and retries temporary rejections.
-func (s *session) publish(ctx context.Context, ev *nostr.Event) error {
-	ev.CreatedAt = time.Now().Unix()
-	if err := ev.Sign(s.key); err != nil {
-		return err
-	}
+	ev := sim.NewEvent(s.key, kind, content, append(nostr.Tags{{"h", channel}}, tags...)...)
 	ctx, cancel := context.WithTimeout(ctx, stallTimeout)
 	defer cancel()
 	whileConnected := func(err error) bool { return !errors.Is(err, client.ErrClosed) && sdk.IsTemporary(err) }
@@ -147,31 +132,28 @@ func (s *session) reached(ended, effects int) bool {
 	return len(s.ended) >= ended && len(s.effects) >= effects
 }
 
-type figure struct {
-	name  string
-	value int
+// result is the RESULT line.
+type result struct {
+	Runs   int `json:"runs"`
+	Ended  int `json:"ended"`
+	Stuck  int `json:"stuck"`
+	Double int `json:"double_effects"`
+	Lost   int `json:"lost_effects"`
 }
 
 // report prints a table and the RESULT line. It fails unless each run and effect happened once.
 func (s *session) report(out io.Writer, runs, effects int) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	stuck := runs - len(s.ended)
-	lost := effects - len(s.effects)
-	double := 0
+	r := result{Runs: runs, Ended: len(s.ended), Stuck: runs - len(s.ended), Lost: effects - len(s.effects)}
 	for _, ids := range s.effects {
-		double += len(ids) - 1
+		r.Double += len(ids) - 1
 	}
-	var fields []string
-	for _, f := range []figure{
-		{"runs", runs}, {"ended", len(s.ended)}, {"stuck", stuck}, {"double_effects", double}, {"lost_effects", lost},
-	} {
-		fmt.Fprintf(out, "%-18s %6d\n", f.name, f.value)
-		fields = append(fields, fmt.Sprintf("%q:%d", f.name, f.value))
-	}
-	fmt.Fprintf(out, "RESULT {%s}\n", strings.Join(fields, ","))
-	if stuck != 0 || double != 0 || lost != 0 {
+	table := summary.NewTable("RUNS", "ENDED", "STUCK", "DOUBLE EFFECTS", "LOST EFFECTS")
+	table.Add(r.Runs, r.Ended, r.Stuck, r.Double, r.Lost)
+	err := summary.Print(out, r, table)
+	if r.Stuck != 0 || r.Double != 0 || r.Lost != 0 {
 		return errors.New("some runs or effects did not happen exactly once")
 	}
-	return nil
+	return err
 }

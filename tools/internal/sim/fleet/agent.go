@@ -30,7 +30,7 @@ func runAgent(ctx context.Context, u *user, due time.Time) {
 		return u.publish(ctx, "presence", due, sdk.SetPresence("online"))
 	})
 	if rates.Turn.Rate > 0 {
-		u.run.spawn(func() { u.takeTurns(ctx) })
+		u.run.spawn(func() { u.runTurns(ctx) })
 	}
 	u.stayConnected(ctx, due, func(ctx context.Context, s *socket) {
 		if rates.Subscriptions {

@@ -13,8 +13,8 @@ import (
 	"github.com/apiary-relay/apiary/tools/internal/sim/scenario"
 )
 
-// takeTurns alternates between idle periods and turns until ctx ends.
-func (u *user) takeTurns(ctx context.Context) {
+// runTurns alternates between idle periods and turns until ctx ends.
+func (u *user) runTurns(ctx context.Context) {
 	random := u.Rand("turn")
 	for lifecycle.Sleep(ctx, exponential(random, scenario.Seconds(3600/u.run.Agent.Turn.Rate/u.speed))) {
 		u.takeTurn(ctx, random, pick(random, u.channels))

@@ -1,75 +1,50 @@
 package report
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
 	"slices"
-	"strings"
-	"text/tabwriter"
+
+	"github.com/apiary-relay/apiary/tools/internal/summary"
 )
-
-// table holds rows of cells. The first row is the header.
-type table [][]string
-
-// addf appends a row whose cells are separated by tabs.
-func (t *table) addf(format string, args ...any) {
-	*t = append(*t, strings.Split(fmt.Sprintf(format, args...), "\t"))
-}
-
-func (t *table) write(w io.Writer) {
-	if len(*t) < 2 {
-		return
-	}
-	aligned := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	for _, row := range *t {
-		fmt.Fprintln(aligned, strings.Join(row, "\t"))
-	}
-	fmt.Fprintln(aligned)
-	_ = aligned.Flush() // terminal output is best effort
-}
 
 // section is a step prepared for display.
 type section struct {
 	Step
 	Title  string
-	Tables []table
+	Tables []*summary.Table
 }
 
 func (r *Report) sections() (all []section) {
 	for i, s := range r.Steps {
 		title := fmt.Sprintf("step %d (%d clients)", i+1, s.Clients)
-		tables := append(s.tables(), r.usageTable(s), r.deliveryTable(s), r.growthTable(i))
+		tables := append(s.Summary(), r.usageTable(s), r.deliveryTable(s), r.growthTable(i))
 		all = append(all, section{s, title, tables})
 	}
-	return append(all, section{r.Shutdown, "shutdown", r.Shutdown.tables()})
+	return append(all, section{r.Shutdown, "shutdown", r.Shutdown.Summary()})
 }
 
-func (s *Step) tables() []table {
-	failures := table{{"FAILURE", "COUNT"}}
+// Summary returns the tables of the step's operations and of their failures.
+func (s *Step) Summary() []*summary.Table {
+	failures := summary.NewTable("FAILURE", "COUNT")
 	for _, message := range slices.Sorted(maps.Keys(s.Failures)) {
-		failures.addf("%q\t%d", message, s.Failures[message])
+		failures.Addf("%q\t%d", message, s.Failures[message])
 	}
-	return []table{s.Ops.table(s.End - s.Start), failures}
+	return []*summary.Table{s.Ops.Table(s.End - s.Start), failures}
 }
 
 func rate(count int64, seconds float64) float64 { return float64(count) / max(seconds, 1) }
 
-func (o Ops) table(seconds float64) table {
-	t := table{{"OPERATION", "COUNT", "PER SEC", "P50 MS", "P99 MS", "MAX MS", "ERRORS", "THROTTLED", "PENDING"}}
+// Table lists the operations of a period of the given length.
+func (o Ops) Table(seconds float64) *summary.Table {
+	t := summary.NewTable("OPERATION", "COUNT", "PER SEC", "P50 MS", "P99 MS", "MAX MS", "ERRORS", "THROTTLED", "PENDING")
 	for _, name := range o.Names() {
 		op := o[name]
-		t.addf("%s\t%d\t%.1f\t%.1f\t%.1f\t%.1f\t%d\t%d\t%d",
+		t.Addf("%s\t%d\t%.1f\t%.1f\t%.1f\t%.1f\t%d\t%d\t%d",
 			name, op.Count, rate(op.Count, seconds), op.P50, op.P99, op.Max, op.Errors, op.Throttled, op.Pending)
 	}
 	return t
-}
-
-// WriteTable prints the operations of a period of the given length.
-func (o Ops) WriteTable(w io.Writer, seconds float64) {
-	t := o.table(seconds)
-	t.write(w)
 }
 
 // holdUsage returns each process's samples that lie within a step's hold.
@@ -103,15 +78,15 @@ func mean(samples []Usage) (m Usage) {
 func lastThird(samples []Usage) Usage { return mean(samples[2*len(samples)/3:]) }
 
 // usageTable shows growth from the middle third of the hold to the last. The first is warm-up.
-func (r *Report) usageTable(s Step) table {
-	t := table{{"PROCESS", "CPU CORES", "MEMORY MIB", "GOROUTINES", "CONSUMER LAG S"}}
+func (r *Report) usageTable(s Step) *summary.Table {
+	t := summary.NewTable("PROCESS", "CPU CORES", "MEMORY MIB", "GOROUTINES", "CONSUMER LAG S")
 	usage := r.holdUsage(s)
 	for _, name := range slices.Sorted(maps.Keys(usage)) {
 		all := usage[name]
 		n := len(usage[name])
 		middle := mean(all[n/3 : max(1, 2*n/3)])
 		last := lastThird(all)
-		t.addf("%s\t%.3f\t%.0f -> %.0f\t%.0f -> %.0f\t%.0f -> %.0f", name, mean(all).Cores,
+		t.Addf("%s\t%.3f\t%.0f -> %.0f\t%.0f -> %.0f\t%.0f -> %.0f", name, mean(all).Cores,
 			middle.MemoryMiB, last.MemoryMiB, middle.Goroutines, last.Goroutines, middle.ConsumerLag, last.ConsumerLag)
 	}
 	return t
@@ -119,12 +94,12 @@ func (r *Report) usageTable(s Step) table {
 
 // deliveryTable shows how the replicas share the live deliveries. The cost of a delivery includes
 // all of the process's CPU time, so it is meaningful only at high rates.
-func (r *Report) deliveryTable(s Step) table {
-	t := table{{"PROCESS", "DELIVERIES PER SEC", "CPU US PER DELIVERY"}}
+func (r *Report) deliveryTable(s Step) *summary.Table {
+	t := summary.NewTable("PROCESS", "DELIVERIES PER SEC", "CPU US PER DELIVERY")
 	usage := r.holdUsage(s)
 	for _, name := range slices.Sorted(maps.Keys(usage)) {
 		if m := mean(usage[name]); m.Deliveries >= 1 {
-			t.addf("%s\t%.0f\t%.2f", name, m.Deliveries, 1e6*m.Cores/m.Deliveries)
+			t.Addf("%s\t%.0f\t%.2f", name, m.Deliveries, 1e6*m.Cores/m.Deliveries)
 		}
 	}
 	return t
@@ -132,8 +107,8 @@ func (r *Report) deliveryTable(s Step) table {
 
 // growthTable divides the growth since the previous step by the number of clients added. It is
 // empty for the first step, whose growth includes one-time costs.
-func (r *Report) growthTable(step int) table {
-	t := table{{"PROCESS", "KIB PER ADDED CLIENT", "GOROUTINES PER ADDED CLIENT"}}
+func (r *Report) growthTable(step int) *summary.Table {
+	t := summary.NewTable("PROCESS", "KIB PER ADDED CLIENT", "GOROUTINES PER ADDED CLIENT")
 	if step == 0 {
 		return t
 	}
@@ -146,7 +121,7 @@ func (r *Report) growthTable(step int) table {
 		}
 		before := lastThird(previous[name])
 		after := lastThird(current[name])
-		t.addf("%s\t%.1f\t%.2f", name,
+		t.Addf("%s\t%.1f\t%.2f", name,
 			1024*(after.MemoryMiB-before.MemoryMiB)/added, (after.Goroutines-before.Goroutines)/added)
 	}
 	return t
@@ -157,9 +132,7 @@ func (r *Report) WriteText(w io.Writer) error {
 	for _, s := range r.sections() {
 		fmt.Fprintf(w, "%s: %d lost, %d late, %d duplicated, %d unverified\n",
 			s.Title, s.Lost, s.Late, s.Duplicated, s.Unverified)
-		for _, t := range s.Tables {
-			t.write(w)
-		}
+		fmt.Fprintln(w, summary.Join(s.Tables...))
 	}
 	for _, warning := range r.Warnings {
 		fmt.Fprintln(w, "warning:", warning)
@@ -169,8 +142,7 @@ func (r *Report) WriteText(w io.Writer) error {
 		op.Histogram = nil
 		total.Ops[name] = op
 	}
-	fmt.Fprint(w, "RESULT ")
-	return json.NewEncoder(w).Encode(struct {
+	return summary.Print(w, struct {
 		Ops Ops `json:"ops"`
 		Deliveries
 	}{total.Ops, total.Deliveries})
@@ -191,24 +163,23 @@ func Compare(w io.Writer, before, after *Report) {
 		a := before.Steps[i]
 		b := after.Steps[i]
 		fmt.Fprintf(w, "step %d: %d -> %d clients\n", i+1, a.Clients, b.Clients)
-		ops := table{{"OPERATION", "PER SEC", "P50 MS", "P99 MS", "ERRORS", "THROTTLED"}}
+		ops := summary.NewTable("OPERATION", "PER SEC", "P50 MS", "P99 MS", "ERRORS", "THROTTLED")
 		for _, name := range allKeys(a.Ops, b.Ops) {
 			x := a.Ops[name]
 			y := b.Ops[name]
-			ops.addf("%s\t%s\t%s\t%s\t%d -> %d\t%d -> %d",
+			ops.Addf("%s\t%s\t%s\t%s\t%d -> %d\t%d -> %d",
 				name, change(rate(x.Count, a.End-a.Start), rate(y.Count, b.End-b.Start)),
 				change(x.P50, y.P50), change(x.P99, y.P99), x.Errors, y.Errors, x.Throttled, y.Throttled)
 		}
-		ops.write(w)
-		processes := table{{"PROCESS", "CPU MILLICORES", "MEMORY MIB"}}
+		processes := summary.NewTable("PROCESS", "CPU MILLICORES", "MEMORY MIB")
 		usageA := before.holdUsage(a)
 		usageB := after.holdUsage(b)
 		for _, name := range allKeys(usageA, usageB) {
 			x := mean(usageA[name])
 			y := mean(usageB[name])
-			processes.addf("%s\t%s\t%s", name, change(1000*x.Cores, 1000*y.Cores), change(x.MemoryMiB, y.MemoryMiB))
+			processes.Addf("%s\t%s\t%s", name, change(1000*x.Cores, 1000*y.Cores), change(x.MemoryMiB, y.MemoryMiB))
 		}
-		processes.write(w)
+		fmt.Fprintln(w, summary.Join(ops, processes))
 	}
 	a := before.Total()
 	b := after.Total()

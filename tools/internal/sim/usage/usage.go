@@ -6,15 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
-	"github.com/prometheus/common/expfmt"
-	"github.com/prometheus/common/model"
 	"github.com/prometheus/procfs"
 
 	"github.com/apiary-relay/apiary/tools/internal/sim/report"
@@ -22,9 +19,9 @@ import (
 
 const (
 	sampleTimeout = 3 * time.Second
-	// ticksPerSecond is the unit of CPU times in /proc.
-	ticksPerSecond = 100
-	mib            = 1 << 20
+	// tick is the unit of CPU times in /proc (USER_HZ), which is fixed on Linux.
+	tick = time.Second / 100
+	mib  = 1 << 20
 )
 
 // Source returns the current usage of a process, without Cores, and its total CPU time.
@@ -33,28 +30,12 @@ type Source func(ctx context.Context) (u report.Usage, cpuSeconds float64, err e
 
 // Metrics reads a Prometheus endpoint.
 func Metrics(url string) Source {
-	transport := &http.Transport{DisableKeepAlives: true} // uses no proxy and follows no redirects
 	return func(ctx context.Context) (u report.Usage, cpuSeconds float64, err error) {
-		req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+		metrics, err := Scrape(ctx, url)
 		if err != nil {
 			return u, 0, err
 		}
-		resp, err := transport.RoundTrip(req)
-		if err != nil {
-			return u, 0, err
-		}
-		defer resp.Body.Close()
-		parser := expfmt.NewTextParser(model.UTF8Validation)
-		families, err := parser.TextToMetricFamilies(resp.Body)
-		if err != nil || families["process_cpu_seconds_total"] == nil {
-			return u, 0, fmt.Errorf("%s returned no process metrics (%s)", url, resp.Status)
-		}
-		sum := func(name string) (total float64) {
-			for _, m := range families[name].GetMetric() {
-				total += m.GetGauge().GetValue() + m.GetCounter().GetValue()
-			}
-			return total
-		}
+		sum := metrics.Sum
 		return report.Usage{
 			MemoryMiB: sum("process_resident_memory_bytes") / mib, Goroutines: sum("go_goroutines"),
 			ConsumerLag: sum("apiary_ingest_log_consumer_lag_seconds"),
@@ -80,46 +61,66 @@ func Process(pid int) Source {
 // it has permission to read their memory maps, and otherwise omits it.
 func ProcessTree(pid int) Source {
 	return func(ctx context.Context) (u report.Usage, cpuSeconds float64, err error) {
-		all, err := procfs.AllProcs()
-		if err != nil {
-			return u, 0, err
+		tree, err := Tree(ctx, pid)
+		for _, stat := range tree {
+			u.MemoryMiB += proportionalMiB(stat.PID)
+			cpuSeconds += cpuTime(stat).Seconds()
 		}
-		children := map[int][]int{}
-		for _, p := range all {
-			if ctx.Err() != nil { // on an overloaded machine, the scan can outlast several samples
-				return u, 0, ctx.Err()
-			}
-			if stat, err := p.Stat(); err == nil {
-				children[stat.PPID] = append(children[stat.PPID], stat.PID)
-			}
-		}
-		tree := []int{pid}
-		for i := 0; i < len(tree); i++ {
-			tree = append(tree, children[tree[i]]...)
-			memoryMiB, seconds, err := readProcess(tree[i])
-			if err != nil && i == 0 { // a descendant may just have exited
-				return u, 0, err
-			}
-			u.MemoryMiB += memoryMiB
-			cpuSeconds += seconds
-		}
-		return u, cpuSeconds, nil
+		return u, cpuSeconds, err
 	}
 }
 
-// readProcess returns a process's share of memory, and its CPU time with that of its exited children.
-func readProcess(pid int) (memoryMiB, cpuSeconds float64, err error) {
+// Tree returns the status of a running local process, followed by the status of each descendant.
+func Tree(ctx context.Context, pid int) ([]procfs.ProcStat, error) {
+	all, err := procfs.AllProcs()
+	var tree []procfs.ProcStat
+	children := map[int][]procfs.ProcStat{}
+	for _, p := range all {
+		if ctx.Err() != nil { // on an overloaded machine, the scan can outlast several samples
+			return nil, ctx.Err()
+		}
+		switch stat, err := p.Stat(); {
+		case err != nil: // the process has exited
+		case p.PID == pid:
+			tree = append(tree, stat)
+		default:
+			children[stat.PPID] = append(children[stat.PPID], stat)
+		}
+	}
+	if tree == nil {
+		return nil, errors.Join(fmt.Errorf("process %d is not running", pid), err)
+	}
+	for i := 0; i < len(tree); i++ {
+		tree = append(tree, children[tree[i].PID]...)
+	}
+	return tree, nil
+}
+
+// TreeCPU returns the user and system CPU time of a local process and its descendants.
+func TreeCPU(ctx context.Context, pid int) (sum time.Duration, _ error) {
+	tree, err := Tree(ctx, pid)
+	for _, stat := range tree {
+		sum += cpuTime(stat)
+	}
+	return sum, err
+}
+
+// cpuTime includes the children that have exited, such as autovacuum workers.
+func cpuTime(stat procfs.ProcStat) time.Duration {
+	return time.Duration(stat.UTime+stat.STime)*tick + time.Duration(stat.CUTime+stat.CSTime)*tick
+}
+
+// proportionalMiB returns a process's share of memory, or 0 if the process has exited.
+func proportionalMiB(pid int) float64 {
 	p, err := procfs.NewProc(pid)
 	if err != nil {
-		return 0, 0, err
+		return 0
 	}
-	stat, err := p.Stat()
 	if memory, err := p.ProcSMapsRollup(); err == nil {
-		memoryMiB = float64(memory.Pss) / mib
-	} else if status, err := p.NewStatus(); err == nil {
-		memoryMiB = float64(status.RssAnon) / mib
+		return float64(memory.Pss) / mib
 	}
-	return memoryMiB, stat.CPUTime() + float64(stat.CUTime+stat.CSTime)/ticksPerSecond, err
+	status, _ := p.NewStatus() // empty after an error
+	return float64(status.RssAnon) / mib
 }
 
 // sqlTableSizes leaves out the tables of up to 128 KiB, most of which are empty.

@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"os/exec"
+	"runtime"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -42,6 +45,23 @@ func TestProcessTree_StopsWhenCanceled(t *testing.T) {
 	cancel()
 	_, _, err := ProcessTree(1)(ctx)
 	require.Error(t, err)
+}
+
+func TestTree_ListsProcessAndThenDescendants(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("needs /proc")
+	}
+	child := exec.CommandContext(t.Context(), "sleep", "600")
+	require.NoError(t, child.Start())
+	tree, err := Tree(t.Context(), os.Getpid())
+	require.NoError(t, err)
+	require.Len(t, tree, 2)
+	require.Equal(t, []int{os.Getpid(), child.Process.Pid}, []int{tree[0].PID, tree[1].PID})
+
+	require.NoError(t, child.Process.Kill())
+	require.Error(t, child.Wait())
+	_, err = TreeCPU(t.Context(), child.Process.Pid)
+	require.ErrorContains(t, err, "is not running")
 }
 
 func TestSampler_ComputesRatesAcrossRestart(t *testing.T) {
