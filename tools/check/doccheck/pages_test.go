@@ -25,17 +25,29 @@ func TestGuarantees_CitedTestsExist(t *testing.T) {
 			}
 		}
 	}
-	cells := captures(`^\| P\d+ \| .+ \| (.+) \|$`, page(t, "concepts/guarantees.md"))
+	cells := captures(`^\| P\d+ \| .+ \| (.+) \|$`, page(t, "reference/guarantee-tests.md"))
 	require.NotEmpty(t, cells)
 	for _, cell := range cells {
 		tests := append(captures("`(\\w+\\.Test\\w+)`", cell), captures(`(?:^|, )\*([^*]+)\*`, cell)...)
-		require.True(t, len(tests) > 0 || cell == "**Not met**", "guarantees.md: no test is cited in %q", cell)
+		require.NotEmpty(t, tests, "guarantee-tests.md: no test is cited in %q", cell)
 		for _, test := range tests {
 			if !exists[test] {
-				t.Errorf("guarantees.md: unknown test %q", test)
+				t.Errorf("guarantee-tests.md: unknown test %q", test)
 			}
 		}
 	}
+}
+
+func TestGuarantees_EachHasTests(t *testing.T) {
+	t.Parallel()
+	promised := captures(`^### (.+ \(P\d+\))$`, strings.Split(page(t, "concepts/guarantees.md"), "## Known gaps")[0])
+	require.NotEmpty(t, promised)
+	var tested []string
+	for _, cells := range captures(`^\| (P\d+ \| [^|]+) \|`, page(t, "reference/guarantee-tests.md")) {
+		number, title, _ := strings.Cut(cells, " | ")
+		tested = append(tested, title+" ("+number+")")
+	}
+	require.ElementsMatch(t, promised, tested, "guarantees.md (A) and guarantee-tests.md (B)")
 }
 
 func TestFailureModes_MatchChaosScenarios(t *testing.T) {
