@@ -11,7 +11,7 @@ import (
 )
 
 // stopAfterDrain stops an instance as soon as it has drained. This closes its streams to its peers
-// before they drain in turn.
+// before they drain too.
 type stopAfterDrain struct {
 	instance *boot.Instance
 	stop     chan struct{} // closed by Drain

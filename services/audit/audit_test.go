@@ -55,7 +55,7 @@ func (b beforeStatement) TraceQueryStart(ctx context.Context, _ *pgx.Conn, _ pgx
 
 func (beforeStatement) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData) {}
 
-// One replica freezes before each of its statements in turn, while another extends the log.
+// One replica freezes before each of its statements, while another extends the log.
 func TestAppend_FrozenReplicaNeitherBlocksNorForks(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

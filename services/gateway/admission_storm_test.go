@@ -42,7 +42,7 @@ type relay struct {
 
 func newRelay(t *testing.T) *relay {
 	t.Helper()
-	return &relay{gate: newGate(t, nil, nobody), queries: limit.NewShares(nil, "queries", limit.Turns(querySlots))}
+	return &relay{gate: newGate(t, nil, nobody), queries: limit.NewShares(nil, "queries", limit.FairQueue(querySlots))}
 }
 
 func (r *relay) read(ctx context.Context, c admission.Client) error {

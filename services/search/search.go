@@ -116,8 +116,8 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		cfg: cfg, db: deps.DB, log: deps.Log, now: deps.Now, store: st,
 		directory:    directory.New(st, cfg.ReplicaLagTimeout),
 		querySlots:   limit.NewShares(deps.Meter, "search.queries", queryPolicy(cfg.MaxRequests)),
-		accessSlots:  limit.NewShares(deps.Meter, "search.access-checks", limit.Turns(int(cfg.MaxRequests))),
-		resolveSlots: limit.NewShares(deps.Meter, "search.host-lookups", limit.Turns(int(cfg.MaxRequests))),
+		accessSlots:  limit.NewShares(deps.Meter, "search.access-checks", limit.FairQueue(int(cfg.MaxRequests))),
+		resolveSlots: limit.NewShares(deps.Meter, "search.host-lookups", limit.FairQueue(int(cfg.MaxRequests))),
 		requests:     semaphore.NewWeighted(math.MaxInt64),
 		metrics:      m, index: ix,
 	}

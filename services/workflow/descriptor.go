@@ -120,7 +120,7 @@ func pruneJob(name string, step lifecycle.Step) lifecycle.Job {
 
 type purgeFunc = func(context.Context, commitlog.Purge) (done bool, err error)
 
-// purgeAll returns a purge that finishes each of purges in turn.
+// purgeAll returns a purge that finishes one of purges after another.
 func purgeAll(purges ...purgeFunc) purgeFunc {
 	return func(ctx context.Context, p commitlog.Purge) (bool, error) {
 		for _, purge := range purges {

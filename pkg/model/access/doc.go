@@ -34,7 +34,7 @@
 // ingest.effective_timeouts. The functions workflow.channel_role and workflow.community_role repeat
 // them for the workflow service.
 //
-// The tests also disable each SQL clause in turn, and fail unless a result changes (ADR 69).
+// The tests also disable one SQL clause at a time, and fail unless a result changes (ADR 69).
 //
 // Subqueries call a lookup function or end in OFFSET 0, so that each one remains an index lookup
 // (ADR 124). The planner would otherwise turn some into joins that scan a whole community.

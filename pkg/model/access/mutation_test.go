@@ -23,7 +23,7 @@ var shortcuts = map[string][]string{
 	},
 }
 
-// TestSQL_NeedsEveryClause disables each clause in turn, and requires the model to notice. If it
+// TestSQL_NeedsEveryClause disables one clause at a time, and requires the model to notice. If it
 // fails, add rows to the model that depend on the clause, or delete the clause.
 func TestSQL_NeedsEveryClause(t *testing.T) {
 	if testing.Short() {

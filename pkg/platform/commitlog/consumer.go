@@ -92,12 +92,12 @@ type Waiter struct {
 func (c *Consumer) Run(ctx context.Context, ready func()) error {
 	c.replica = rand.Int64() //nolint:gosec // not a secret
 	d := &dispatcher{
-		Consumer: c,
-		turns:    turns{states: map[tenant.ID]turn{}},
-		woken:    make(chan []int64, 256),
-		finished: make(chan outcome, maxBusy),
-		purges:   make(chan []int64, 1),
-		workers:  make(chan struct{}, cmp.Or(c.Workers, defaultWorkers)),
+		Consumer:  c,
+		scheduler: scheduler{states: map[tenant.ID]schedule{}},
+		woken:     make(chan []int64, 256),
+		finished:  make(chan outcome, maxBusy),
+		purges:    make(chan []int64, 1),
+		workers:   make(chan struct{}, cmp.Or(c.Workers, defaultWorkers)),
 	}
 	if c.Handle != nil && c.Bus != nil {
 		d.running.Go(func() { d.listen(ctx) })
@@ -109,16 +109,16 @@ func (c *Consumer) Run(ctx context.Context, ready func()) error {
 	return nil
 }
 
-// dispatcher reads batches and hands each to a goroutine. Only run's goroutine uses turns and foreign.
+// dispatcher reads batches and hands each to a goroutine. Only run's goroutine uses scheduler and foreign.
 type dispatcher struct {
 	*Consumer
-	turns    turns
-	foreign  map[tenant.ID]bool // other replicas' communities that were pending at the last poll
-	woken    chan []int64       // communities that NATS has announced
-	finished chan outcome       // has room for every batch in progress
-	purges   chan []int64       // the purges that a poll found
-	workers  chan struct{}      // limits the calls to Handle
-	running  sync.WaitGroup
+	scheduler scheduler
+	foreign   map[tenant.ID]bool // other replicas' communities that were pending at the last poll
+	woken     chan []int64       // communities that NATS has announced
+	finished  chan outcome       // has room for every batch in progress
+	purges    chan []int64       // the purges that a poll found
+	workers   chan struct{}      // limits the calls to Handle
+	running   sync.WaitGroup
 }
 
 func (d *dispatcher) listen(ctx context.Context) {
@@ -148,9 +148,9 @@ func (d *dispatcher) run(ctx context.Context) {
 			// Ingest announces a busy community on the same tick, so both lead to one batch.
 			skipped := time.Duration(min(len(d.Replicas.Others()), maxPollStretch-1))
 			nextPoll = time.Now().Add(lifecycle.UntilTick(PollInterval) + skipped*PollInterval)
-			d.turns.forgetIdle(now)
+			d.scheduler.forgetIdle(now)
 		}
-		communities, next := d.turns.take(now, nextPoll)
+		communities, next := d.scheduler.take(now, nextPoll)
 		if poll || len(communities) > 0 {
 			d.dispatch(ctx, communities, poll)
 			next = now
@@ -172,24 +172,24 @@ func (d *dispatcher) receive(ctx context.Context, deadline time.Time) {
 		case communities := <-d.woken:
 			for _, community := range communities {
 				if d.Replicas.Owns(tenant.ID(community)) {
-					d.turns.add(tenant.ID(community))
+					d.scheduler.add(tenant.ID(community))
 				}
 			}
 		case w := <-d.Waiters:
 			if d.Replicas.Owns(w.Community) {
-				d.turns.hurry(w)
+				d.scheduler.hurry(w)
 			} else {
 				close(w.Done) // moving the cursor here would make its owner stand back for seconds
 			}
 		case o := <-d.finished:
-			d.turns.finish(o, time.Now())
+			d.scheduler.finish(o, time.Now())
 		case <-expired:
 		case <-ctx.Done():
 		}
 	}
 }
 
-// dispatch reads the batches of communities whose turns have started, and starts to handle them.
+// dispatch reads the batches of the communities that the scheduler has chosen, and starts to handle them.
 func (d *dispatcher) dispatch(ctx context.Context, communities []tenant.ID, poll bool) {
 	w, err := d.read(ctx, communities, poll)
 	if err != nil {
@@ -202,7 +202,7 @@ func (d *dispatcher) dispatch(ctx context.Context, communities []tenant.ID, poll
 		if b := w.batches[community]; b != nil {
 			d.running.Go(func() { d.finished <- d.work(ctx, b) })
 		} else {
-			d.turns.finish(outcome{community: community, failed: err != nil}, time.Now())
+			d.scheduler.finish(outcome{community: community, failed: err != nil}, time.Now())
 		}
 	}
 	if len(w.purges) > 0 {
@@ -223,9 +223,9 @@ func (d *dispatcher) addPending(pending []tenant.ID) {
 	d.foreign = map[tenant.ID]bool{}
 	for _, community := range pending {
 		switch {
-		case d.turns.states[community].busy: // the poll probably saw the batch in progress
+		case d.scheduler.states[community].busy: // the poll probably saw the batch in progress
 		case overdue[community] || d.Replicas.Owns(community):
-			d.turns.add(community)
+			d.scheduler.add(community)
 		default:
 			d.foreign[community] = true
 		}

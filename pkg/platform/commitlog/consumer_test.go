@@ -351,8 +351,8 @@ func TestRun_HandlesNewEntriesForAWaiter(t *testing.T) {
 	}
 }
 
-func TestTurns_ReleasesWaitersAfterALaterTurnOrAFailure(t *testing.T) {
-	queue := turns{states: map[tenant.ID]turn{}}
+func TestScheduler_ReleasesWaitersAfterALaterBatchOrAFailure(t *testing.T) {
+	queue := scheduler{states: map[tenant.ID]schedule{}}
 	now := time.Now()
 	hurry := func() (isReleased func() bool) {
 		done := make(chan struct{})
@@ -387,10 +387,10 @@ func TestTurns_ReleasesWaitersAfterALaterTurnOrAFailure(t *testing.T) {
 	require.Empty(t, take(), "a waiter must not shorten the backoff")
 }
 
-func TestTurns_BacksOffAndReadsAFailedCommunityAlone(t *testing.T) {
+func TestScheduler_BacksOffAndReadsAFailedCommunityAlone(t *testing.T) {
 	now := time.Now()
 	limit := now.Add(time.Hour)
-	q := turns{states: map[tenant.ID]turn{}}
+	q := scheduler{states: map[tenant.ID]schedule{}}
 	take := func(at time.Time) []tenant.ID {
 		taken, _ := q.take(at, limit)
 		return taken

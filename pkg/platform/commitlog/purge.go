@@ -64,7 +64,7 @@ func (p Purge) Queue(b *pgx.Batch) {
 	sqlRequestPurge(p.Community, pubkey, p.Until).Queue(b)
 }
 
-// runPurges runs the purges whose IDs arrive on found, until ctx is done. They take turns.
+// runPurges runs the purges whose IDs arrive on found, until ctx is done. It serves them round-robin.
 func (c *Consumer) runPurges(ctx context.Context, found <-chan []int64) {
 	var queue []int64
 	for ctx.Err() == nil {

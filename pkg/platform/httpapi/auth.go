@@ -128,7 +128,7 @@ type Authenticator struct {
 func NewAuthenticator(tokens TokenStore, maxRequests int, timeout time.Duration, meter metric.Meter) *Authenticator {
 	return &Authenticator{
 		tokens: tokens, timeout: timeout,
-		slots:   limit.NewShares(meter, "gateway.http-requests", limit.Turns(maxRequests)),
+		slots:   limit.NewShares(meter, "gateway.http-requests", limit.FairQueue(maxRequests)),
 		readers: limit.NewPool(meter, "gateway.http-bodies", maxReaders),
 	}
 }

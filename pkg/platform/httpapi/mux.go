@@ -30,7 +30,7 @@ type Config struct {
 	Service api.Service
 	Log     *slog.Logger
 	Meter   metric.Meter
-	// MaxRequests limits concurrent operations. Others wait, and communities and people take turns. 0 is
+	// MaxRequests limits concurrent operations. Others wait in a fair queue by community and person. 0 is
 	// unlimited, for a service that has its own limit.
 	MaxRequests int
 	// MaxResponses limits the large responses that slow clients can keep in memory. The default is 32.
@@ -68,7 +68,7 @@ func NewMux(cfg Config) *Mux {
 		responses: limit.NewPool(cfg.Meter, name+".http-responses", cmp.Or(cfg.MaxResponses, defaultMaxResponses)),
 	}
 	if cfg.MaxRequests > 0 {
-		m.slots = limit.NewShares(cfg.Meter, name+".requests", limit.Turns(cfg.MaxRequests))
+		m.slots = limit.NewShares(cfg.Meter, name+".requests", limit.FairQueue(cfg.MaxRequests))
 	}
 	if cfg.Gate == nil {
 		m.cfg.Gate = m.readBody

@@ -18,8 +18,8 @@ type Payer struct {
 	Network netip.Prefix
 	// Via names what the work goes through, such as an agent, a webhook or a push service.
 	Via string
-	// FreeKeys is set if the client could have chosen any key as Person. Turns then go by Network before
-	// Person, so that generating keys does not increase a host's share.
+	// FreeKeys is set if the client could have chosen any key as Person. A fair queue then groups by
+	// Network before Person, so that generating keys does not increase a host's share.
 	FreeKeys bool
 	// NonMember is set if the work is by or for a non-member, for pools that limit such work separately.
 	NonMember bool
@@ -58,18 +58,19 @@ var (
 	Total = Scope{"total", func(Payer) (Payer, bool) { return Payer{}, true }}
 )
 
-// Policy says how a pool is divided. Get one from Turns, Capped or Rated.
+// Policy says how a pool is divided. Get one from FairQueue, Capped or Rated.
 type Policy struct {
 	caps  []Cap
 	rates []Rate
 }
 
-// Turns is the policy for units that are held briefly. One payer may hold all of them, but waiters take
-// turns by community, and then by person and address. size must be positive.
-func Turns(size int) Policy { return Capped(Cap{Per: Total, Max: int64(size)}) }
+// FairQueue is the policy for units that are held briefly, such as database connections. One payer may hold
+// all of them, but waiters are served round-robin by community, and then by person and address. A community
+// with one waiter is thus served as often as a community with a hundred. size must be positive.
+func FairQueue(size int) Policy { return Capped(Cap{Per: Total, Max: int64(size)}) }
 
-// Capped is the policy for units that can be held for long, where turns alone would help only once a
-// holder is done. List the narrowest scope first. Waiters take turns at each cap.
+// Capped is the policy for units that can be held for long, where a fair queue alone would help only once
+// a holder is done. List the narrowest scope first. Each cap has its own fair queue.
 func Capped(caps ...Cap) Policy { return Policy{caps: caps} }
 
 // Rated is the policy for units that are used up, and refill with time. List the narrowest scope first.

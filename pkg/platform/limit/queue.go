@@ -3,7 +3,7 @@ package limit
 import "container/list"
 
 // Queue serves values in hierarchical round-robin order. Each value has a path, such as community and
-// connection. Turns rotate among the communities and, within each, among its connections. Values with
+// connection. The queue rotates among the communities and, within each, among its connections. Values with
 // the same path are served in FIFO order.
 //
 // The zero value is empty. The caller handles size limits, locking and signaling.
@@ -61,7 +61,7 @@ func (q *Queue[V]) Peek(ready func(V) bool) *Entry[V] {
 	return nil
 }
 
-// Pop removes e and ends the turn of its path.
+// Pop removes e and moves its path to the back of the rotation.
 func (q *Queue[V]) Pop(e *Entry[V]) V {
 	for node := e.parent; node.parent != nil; node = node.parent {
 		node.parent.order.MoveToBack(node.element)
@@ -70,7 +70,7 @@ func (q *Queue[V]) Pop(e *Entry[V]) V {
 	return e.Value
 }
 
-// Remove removes e without ending a turn.
+// Remove removes e and leaves the rotation as it is.
 func (q *Queue[V]) Remove(e *Entry[V]) {
 	for ; e.parent != nil && e.order.Len() == 0; e = e.parent {
 		e.parent.order.Remove(e.element)

@@ -12,7 +12,7 @@ import (
 // Shares divides one pool among payers. A request is charged under every limit of the policy that
 // applies to its payer, or under none.
 //
-// Use Acquire or TryAcquire with the policies Turns and Capped, and Charge and Spend with Rated.
+// Use Acquire or TryAcquire with the policies FairQueue and Capped, and Charge and Spend with Rated.
 type Shares struct {
 	// ObserveWait, if set before first use, receives the time that each successful Acquire has waited at
 	// the policy's last cap, if it has. It must not block.

@@ -46,14 +46,14 @@ func requireUnused(t *testing.T, s *Shares) {
 	}
 }
 
-func TestShares_TakesTurnsAtEachLevel(t *testing.T) {
+func TestShares_IsRoundRobinAtEachLevel(t *testing.T) {
 	arrivals := []string{"Ax11", "Ax12", "Ax23", "Ay11", "Bx11", "Bx12"}
 	for freeKeys, want := range map[bool][]string{
 		false: {"Ax11", "Bx11", "Ay11", "Bx12", "Ax23", "Ax12"},
 		true:  {"Ax11", "Bx11", "Ax23", "Bx12", "Ay11", "Ax12"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s := NewShares(nil, "test", Turns(1))
+			s := NewShares(nil, "test", FairQueue(1))
 			first := take(t, s, "Zz9", 1)
 			var order []string
 			for _, name := range arrivals {
@@ -77,7 +77,7 @@ func TestShares_TakesTurnsAtEachLevel(t *testing.T) {
 
 func TestShares_Overdraft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := NewShares(nil, "test", Turns(2))
+		s := NewShares(nil, "test", FairQueue(2))
 		small := take(t, s, "Ax1", 1)
 		large, err := s.Acquire(t.Context(), Payer{}, 5)
 		require.NoError(t, err)
@@ -153,7 +153,7 @@ func TestShares_KeepsReserveForLightUsers(t *testing.T) {
 	})
 }
 
-// A person's backlog waits at their own cap, so their many addresses get no more turns at the next one.
+// A person's backlog waits at their own cap, so their many addresses get no larger share at the next one.
 func TestShares_QueuesBacklogAtNarrowestCap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := NewShares(nil, "test", Capped(Cap{Per: PerPerson, Max: 1}, Cap{Per: Total, Max: 1}))

@@ -92,7 +92,7 @@ func TestQuery_SharesOneStreamPerReplica(t *testing.T) {
 
 func TestQuery_ReportsWaitsButNotWork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		connections := limit.NewShares(nil, "connections", limit.Turns(1))
+		connections := limit.NewShares(nil, "connections", limit.FairQueue(1))
 		connections.ObserveWait = NoteWait
 		c, _ := start(t, func(ctx context.Context, _ *request, send SendFunc) (*response, error) {
 			connection, err := connections.Acquire(ctx, limit.Payer{}, 1)

@@ -162,7 +162,7 @@ export -p; git config --list; GIT_TRACE_REDACT=0 GIT_TRACE_CURL=1 git fetch`)
 	require.NotContains(t, output, base64.StdEncoding.EncodeToString([]byte(defaultGitUser+":"+testGitToken)))
 }
 
-// toRemote sends a request to the proxy. header has names and values in turn.
+// toRemote sends a request to the proxy. header alternates names and values.
 func toRemote(p *proxy, line, body string, header ...string) *httptest.ResponseRecorder {
 	method, target, _ := strings.Cut(line, " ")
 	request := httptest.NewRequestWithContext(p.ctx, method, target, strings.NewReader(body))

@@ -41,7 +41,7 @@ type feed struct {
 	peers    map[*deliver.Link]*peer
 	// catchingUp holds the subscriptions that have their own position.
 	catchingUp map[*subscription]struct{}
-	turns      uint64       // the last subscription.turn
+	lastOrder  uint64       // the highest subscription.order
 	movedFirst bool         // whether moved subscriptions have the next read
 	events     uint64       // the number of the event being dispatched
 	reading    *catchUpRead // nil unless one is in progress

@@ -114,8 +114,8 @@ func (f *feed) repair(ctx context.Context) {
 }
 
 // nextToCatchUp returns the subscription whose position the next read starts at, or nil. Moved and
-// new subscriptions alternate, so that clients cannot delay a failover. Within each class they take
-// turns.
+// new subscriptions alternate, so that clients cannot delay a failover. Each class is served
+// round-robin.
 func (f *feed) nextToCatchUp() *subscription {
 	var next *subscription
 	for s := range f.catchingUp {
@@ -130,7 +130,7 @@ func (f *feed) nextToCatchUp() *subscription {
 			if s.moved == f.movedFirst {
 				next = s
 			}
-		case s.turn < next.turn:
+		case s.order < next.order:
 			next = s
 		}
 	}
@@ -140,9 +140,9 @@ func (f *feed) nextToCatchUp() *subscription {
 // catchUpRead is a read of the log for subscriptions that are behind. The feed moves on meanwhile.
 type catchUpRead struct {
 	from position
-	// feedAt and turns are the feed's position and turns when the read began.
-	feedAt position
-	turns  uint64
+	// feedAt and lastOrder are the feed's position and lastOrder when the read began.
+	feedAt    position
+	lastOrder uint64
 	// missed holds the batches that NATS has delivered since. They continue the page, so a subscription
 	// catches up however busy the community is.
 	missed []*busv1.LogBatch
@@ -176,7 +176,7 @@ func (f *feed) startCatchUp(ctx context.Context) {
 	f.movedFirst = !s.moved
 	f.requeue(s)
 	from := s.position
-	f.reading = &catchUpRead{from: from, feedAt: f.position, turns: f.turns}
+	f.reading = &catchUpRead{from: from, feedAt: f.position, lastOrder: f.lastOrder}
 	f.background.Go(func() {
 		page, err := f.read(ctx, from)
 		f.post(func(in *inbox) { in.page = &catchUpResult{page, err} })
@@ -189,11 +189,11 @@ func (f *feed) finishCatchUp(ctx context.Context, r *catchUpRead, result *catchU
 	switch {
 	case fault.ReasonOf(result.err) == fault.NotFound:
 		f.dropWhere(ctx, fault.NotFound, "the log does not know the position", func(s *subscription) bool {
-			return !s.caughtUp && s.turn <= r.turns && s.position.reached(r.from)
+			return !s.caughtUp && s.order <= r.lastOrder && s.position.reached(r.from)
 		})
 	case result.err != nil:
 		f.dropWhere(ctx, fault.Overloaded, "reading the log failed", func(s *subscription) bool {
-			return !s.caughtUp && s.turn <= r.turns
+			return !s.caughtUp && s.order <= r.lastOrder
 		})
 	case f.apply(ctx, result.page.GetBatch(), true) && !result.page.GetMore():
 		// The page ends at the head. If the feed is before it, or was already beyond it, the feed must move.
@@ -205,10 +205,10 @@ func (f *feed) finishCatchUp(ctx context.Context, r *catchUpRead, result *catchU
 	}
 }
 
-// requeue gives s the last turn.
+// requeue moves s to the back of the catch-up queue.
 func (f *feed) requeue(s *subscription) {
-	f.turns++
-	s.turn = f.turns
+	f.lastOrder++
+	s.order = f.lastOrder
 	s.waitingSince = time.Now()
 }
 

@@ -25,7 +25,7 @@ import (
 
 const (
 	// maxReads is the number of concurrent ReadLog calls per node. A feed makes one at a time, and
-	// feeds take turns.
+	// feeds wait in a fair queue.
 	maxReads = 16
 	// maxHeads is the limit of a ReadHeads request.
 	maxHeads = 10_000
@@ -84,7 +84,7 @@ type Set struct {
 // NewSet returns an empty Set. Call Run once.
 func NewSet(cfg Config, deps Deps) *Set {
 	return &Set{
-		cfg: cfg, Deps: deps, reads: limit.NewShares(deps.Meter, "fanout.log-reads", limit.Turns(maxReads)),
+		cfg: cfg, Deps: deps, reads: limit.NewShares(deps.Meter, "fanout.log-reads", limit.FairQueue(maxReads)),
 		created: make(chan *feed), done: make(chan struct{}), feeds: make(map[tenant.ID]*feed),
 	}
 }

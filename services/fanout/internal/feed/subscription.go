@@ -43,7 +43,7 @@ type subscription struct {
 	// Used while it is catching up.
 	moved        bool
 	position     position
-	turn         uint64
+	order        uint64 // the lowest is the next to catch up
 	waitingSince time.Time
 }
 

@@ -87,8 +87,8 @@ type Authorizer struct {
 
 // New returns an Authorizer that limits each RPC to timeout.
 func New(timeout time.Duration, deps Deps) *Authorizer {
-	checks := limit.NewShares(deps.Meter, "gateway.access-checks", limit.Turns(maxConcurrentChecks))
-	lookups := limit.NewShares(deps.Meter, "gateway.token-checks", limit.Turns(maxConcurrentChecks))
+	checks := limit.NewShares(deps.Meter, "gateway.access-checks", limit.FairQueue(maxConcurrentChecks))
+	lookups := limit.NewShares(deps.Meter, "gateway.token-checks", limit.FairQueue(maxConcurrentChecks))
 	recent, _ := lru.New[communityKey, passedCheck](maxRecent) // fails only if the size is not positive
 	return &Authorizer{Deps: deps, timeout: timeout, checks: checks, lookups: lookups, recent: recent}
 }

@@ -97,8 +97,8 @@ type entry struct {
 func NewDirectory(cfg DirectoryConfig, r Resolver, revocations *authz.RevocationLog) *Directory {
 	d := &Directory{
 		cfg: cfg, resolver: r, revocations: revocations,
-		unknownSlots: limit.NewShares(cfg.Meter, "gateway.host-lookups", limit.Turns(maxUnknownLookups)),
-		nameSlots:    limit.NewShares(cfg.Meter, "gateway.name-lookups", limit.Turns(maxNameLookups)),
+		unknownSlots: limit.NewShares(cfg.Meter, "gateway.host-lookups", limit.FairQueue(maxUnknownLookups)),
+		nameSlots:    limit.NewShares(cfg.Meter, "gateway.name-lookups", limit.FairQueue(maxNameLookups)),
 	}
 	// NewLRU fails only for a size below 1.
 	d.known, _ = simplelru.NewLRU[string, *entry](max(cfg.Hosts, 1), nil)

@@ -98,10 +98,10 @@ func NewServer(cfg Config, deps Deps) *Server {
 	return &Server{
 		cfg:       cfg,
 		Deps:      deps,
-		attaching: limit.NewShares(meter, "gateway.large-filters", limit.Turns(attachSlots)),
+		attaching: limit.NewShares(meter, "gateway.large-filters", limit.FairQueue(attachSlots)),
 		overflow:  semaphore.NewWeighted(cfg.HistoryBytes),
 		negCache:  semaphore.NewWeighted(negCacheItems),
-		decoding:  limit.NewShares(meter, "gateway.large-frames", limit.Turns(max(runtime.GOMAXPROCS(0)/2, 1))),
+		decoding:  limit.NewShares(meter, "gateway.large-frames", limit.FairQueue(max(runtime.GOMAXPROCS(0)/2, 1))),
 	}
 }
 

@@ -37,7 +37,7 @@ type Config struct {
 	MaxPackSize   int64         `help:"Maximum compressed size of one Git push." default:"500MiB" type:"size" advanced:""`
 	MaxRepoSize   int64         `help:"Maximum stored size of a Git repository, up to 4GiB." default:"1GiB" type:"size" advanced:""`
 	CacheSize     int64         `help:"Maximum disk space for cached Git packs and pushes in progress, in the data directory of each replica. A community may use half." default:"10GiB" type:"size" advanced:""`
-	MaxMemory     int64         `help:"Maximum combined memory of a replica's git processes on Linux. Each of --media.git.max-operations reserves 32MiB, and larger operations take turns with the rest." default:"3GiB" type:"size" advanced:""`
+	MaxMemory     int64         `help:"Maximum combined memory of a replica's git processes on Linux. Each of --media.git.max-operations reserves 32MiB, and larger operations wait in a fair queue for the rest." default:"3GiB" type:"size" advanced:""`
 	MaxOperations int           `help:"Maximum number of concurrent Git requests per replica. A community may use half, and a person an eighth. A quarter is reserved for communities that use few. Other requests wait for up to 30 seconds." default:"32" min:"8" advanced:""`
 	Timeout       time.Duration `help:"Maximum duration of a Git request or a repack, up to 1h." default:"10m" advanced:""`
 }

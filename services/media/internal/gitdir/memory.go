@@ -60,7 +60,7 @@ func newTiers(meter metric.Meter, shared int64) []*tier {
 	}
 }
 
-// withSlot calls fn once the caller in ctx has a slot. Communities take turns, and so do their people.
+// withSlot calls fn once the caller in ctx has a slot. Callers wait in a fair queue by community and person.
 func (t *tier) withSlot(ctx context.Context, community tenant.ID, fn func() error) error {
 	if t.slots == nil {
 		return fn()

@@ -97,10 +97,10 @@ func (sl *slot) Write(p []byte) (int, error) {
 // decode runs fn once no other upload of the same person, IP address or community is decoding. Each
 // therefore has at most one image in the next queue, and its backlog cannot starve the others.
 func (sl *slot) decode(ctx context.Context, fn func() error) error {
-	turn, err := sl.slots.decoding.Acquire(ctx, sl.payer, 1)
+	held, err := sl.slots.decoding.Acquire(ctx, sl.payer, 1)
 	if err != nil {
 		return err
 	}
-	defer turn.Release()
+	defer held.Release()
 	return fn()
 }

@@ -27,7 +27,7 @@ type Store struct {
 	pool                         *pgxpool.Pool
 	acquireTimeout, queryTimeout time.Duration
 	// bulk limits the connections used by potentially slow reads. The remainder is reserved for host
-	// lookups and access checks. Communities take turns.
+	// lookups and access checks. Communities wait in a fair queue.
 	bulk *limit.Shares
 	// replica is nil if all reads use pool.
 	replica *Replica
@@ -46,7 +46,7 @@ func New(pool *pgxpool.Pool, acquireTimeout, queryTimeout time.Duration, meter m
 	if bulkConns >= minConnsToReserve {
 		bulkConns -= reservedConns
 	}
-	bulk := limit.NewShares(meter, "search.connections", limit.Turns(bulkConns))
+	bulk := limit.NewShares(meter, "search.connections", limit.FairQueue(bulkConns))
 	bulk.ObserveWait = querymux.NoteWait
 	return &Store{pool: pool, acquireTimeout: acquireTimeout, queryTimeout: queryTimeout, bulk: bulk}
 }

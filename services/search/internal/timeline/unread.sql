@@ -15,8 +15,8 @@ scope AS MATERIALIZED (
         FROM unnest(@channels::text[]) AS q (h)) AS ids
 ),
 
--- The user's channels, with the read position in each. Those who added the user take turns, so that one
--- person's conversations cannot displace the other channels. An agent counts as its owner.
+-- The user's channels, with the read position in each. The order is round-robin by who added the user,
+-- so that one person's conversations cannot displace the other channels. An agent counts as its owner.
 joined AS MATERIALIZED (
     SELECT t.channel_id, t.root_id, p.arrived_at, p.seq, t.added_at, r.rewound,
         greatest(p.arrived_at, CASE WHEN NOT r.rewound THEN floor(date_part('epoch', t.added_at))::bigint END) AS since

@@ -75,7 +75,7 @@ export function channelFlag(address: string, field: string) {
     useChanges: () => useEntries(),
     /** Calls listener after any change, and returns a function that stops that. */
     subscribe: (listener: () => void) => useEntries.subscribe(listener),
-    /** Saves run in turn, because each replaces the previous event. */
+    /** Saves run one after another, because each replaces the previous event. */
     set(channel: string, on: boolean): Promise<void> {
       lastSave = Promise.allSettled([lastSave]).then(() => save(channel, on));
       return lastSave;

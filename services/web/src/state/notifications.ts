@@ -24,7 +24,7 @@ let lastRequest: Promise<unknown> | undefined;
 /** The routes that respond with the account. */
 type AccountRoute = { [R in Route]: Output<R> extends Account ? R : never }[Route];
 
-/** Like api, and stores the response. Calls run in turn, so that the latest response is kept. */
+/** Like api, and stores the response. Calls run one after another, so that the latest response is kept. */
 export function callAccount<R extends AccountRoute>(route: R, ...input: Arguments<R>): Promise<Account> {
   const request = Promise.allSettled([lastRequest]).then(async () => {
     const account = (await api(route, ...input)) as Account;

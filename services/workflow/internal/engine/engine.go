@@ -107,7 +107,7 @@ func New(cfg Config, deps Deps) (*Engine, error) {
 	e.filterTime = limit.NewShares(deps.Meter, "workflow.filter-time",
 		limit.Rated(limit.Rate{Per: limit.PerPerson, PerSecond: filterTimeRate, Burst: filterTimeBurst}))
 	e.connections = limit.NewShares(deps.Meter, "workflow.run-connections",
-		limit.Turns(max(int(deps.DB.Config().MaxConns)/2, 1)))
+		limit.FairQueue(max(int(deps.DB.Config().MaxConns)/2, 1)))
 	var err error
 	e.webhooks, err = safehttp.New(safehttp.Config{
 		Timeout: webhookTimeout, MaxResponseBytes: maxResponseBytes,

@@ -35,8 +35,8 @@ const (
 	// log, so the backlog after an outage or a restore can have any age.
 	maxEventAge = 7 * 24 * time.Hour
 
-	// turnLength is the time after which a community commits its runs and lets others have a turn.
-	turnLength = 250 * time.Millisecond
+	// timeSlice is the time after which a community commits its runs and yields to others.
+	timeSlice = 250 * time.Millisecond
 
 	// One community's events may occupy a replica for half of the time, in microseconds per second.
 	triggerTimeRate    = 500_000
@@ -145,7 +145,7 @@ func (e *Engine) HandleEvents(ctx context.Context, b *commitlog.Batch) error {
 	return postgres.InTx(ctx, e.db, pgx.TxOptions{}, func(tx pgx.Tx) error {
 		s := e.newStarter()
 		s.tx = tx
-		deadline := time.Now().Add(turnLength)
+		deadline := time.Now().Add(timeSlice)
 		for i, m := range b.Messages {
 			src := sourceOf(m.Envelope.GetHeader())
 			if err := unusable[src]; err != nil {

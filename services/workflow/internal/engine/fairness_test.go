@@ -64,7 +64,7 @@ func TestAdmit_SharesSlotsByPerson(t *testing.T) {
 	require.Len(t, column[uuid.UUID](f, `SELECT id FROM workflow.runs WHERE status = 'running'`), 3+1)
 }
 
-func TestFireSchedules_TakesTurnsByCommunityAndPerson(t *testing.T) {
+func TestFireSchedules_IsRoundRobinByCommunityAndPerson(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	const hourly = "on: schedule, interval: 1h"

@@ -68,15 +68,15 @@ var sqlBacklog = stmt.Query2[tenant.ID, []byte, int](`
 SELECT coalesce(sum(weight), 0) FROM workflow.runs WHERE community_id = $1 AND person = $2 AND status = 'pending'`,
 	stmt.Uses("runs_pending"))
 
-// sqlDue returns up to $2 workflows that are due at $1, and up to $3 of each person. Communities take
-// turns, and so do the people within each.
+// sqlDue returns up to $2 workflows that are due at $1, and up to $3 of each person. The order is
+// round-robin by community, and then by person.
 var sqlDue = stmt.Query3[time.Time, int, int, uuid.UUID](`
 SELECT key FROM (
     SELECT key, community_id, next_fire_at, row_number() OVER (
-        PARTITION BY community_id, workflow.person(community_id, owner) ORDER BY next_fire_at) AS turn
+        PARTITION BY community_id, workflow.person(community_id, owner) ORDER BY next_fire_at) AS round
     FROM workflow.live_definitions WHERE public.by_deadline(next_fire_at) AND next_fire_at <= $1
-) AS due WHERE turn <= $3
-ORDER BY row_number() OVER (PARTITION BY community_id ORDER BY turn, next_fire_at), next_fire_at LIMIT $2`,
+) AS due WHERE round <= $3
+ORDER BY row_number() OVER (PARTITION BY community_id ORDER BY round, next_fire_at), next_fire_at LIMIT $2`,
 	stmt.Uses("definitions_due"))
 
 type recordSkipArgs struct {
@@ -101,7 +101,7 @@ const (
 	// maxFiredPerPerson limits the schedules of one person that fire in a tick. The others fire late.
 	maxFiredPerPerson = 200
 	// After minFired schedules and fireTime, a tick leaves the rest to the next one. Runs start only at its
-	// end, so a long tick would delay the people whose turn came first.
+	// end, so a long tick would delay the people who were served first.
 	minFired = 20
 	fireTime = TickInterval / 2
 )

@@ -95,7 +95,7 @@ func New(cfg Config, deps Deps) (s *Service, err error) {
 		cfg: cfg, db: deps.DB, ingest: deps.Identities, mailer: deps.Mailer,
 		log: telemetry.Sampled(deps.Log, logInterval), budgets: newBudgets(deps.Meter),
 		sends:   limit.NewShares(deps.Meter, "workflow.sends", sendPolicy),
-		queries: limit.NewShares(deps.Meter, "workflow.notification-connections", limit.Turns(maxQueries)),
+		queries: limit.NewShares(deps.Meter, "workflow.notification-connections", limit.FairQueue(maxQueries)),
 		routes: limit.NewShares(deps.Meter, "workflow.routing",
 			limit.Capped(limit.Cap{Per: limit.PerCommunity, Max: maxCommunityRoutes})),
 		pairs: limit.NewShares(deps.Meter, "workflow.notification-pairs",

@@ -32,8 +32,8 @@ const maxTerms = 4096
 // maxRecipients is the number of users whom one message notifies.
 const maxRecipients = 10_000
 
-// routeTurn is the time after which a route job leaves its remaining messages to a new job.
-const routeTurn = 500 * time.Millisecond
+// routeTimeSlice is the time after which a route job leaves its remaining messages to a new job.
+const routeTimeSlice = 500 * time.Millisecond
 
 // maxCommunityRoutes is the number of a community's route jobs that a replica works on at their
 // usual priority.
@@ -249,7 +249,7 @@ func (r *router) run(ctx context.Context, job routeArgs) error {
 	if err := r.routeReminders(ctx, job.Reminders); err != nil {
 		return err
 	}
-	deadline := time.Now().Add(routeTurn)
+	deadline := time.Now().Add(routeTimeSlice)
 	rest := routeArgs{Community: r.community, Demoted: job.Demoted}
 	for i, m := range messages {
 		if i >= covered || i > 0 && time.Now().After(deadline) {

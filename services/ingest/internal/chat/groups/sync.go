@@ -127,7 +127,7 @@ WITH fresh AS (
 )
 SELECT pubkey, handle, actor FROM fresh`, stmt.Uses("group_channels_pkey", "group_members_pkey"))
 
-// Settle updates a community's queued channels. They take turns, so a large addition does not delay
+// Settle updates a community's queued channels. It serves them round-robin, so a large addition does not delay
 // a removal. After settleTime, or after an error, it leaves the rest to Sweep.
 func (s *Store) Settle(ctx context.Context, community tenant.ID) error {
 	deadline := time.Now().Add(settleTime)

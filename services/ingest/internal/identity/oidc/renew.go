@@ -19,7 +19,7 @@ import (
 const (
 	// maxWorkers limits the communities that a replica renews at once.
 	maxWorkers = 32
-	// workerTime is how long a worker runs before other communities get a turn.
+	// workerTime is how long a worker runs before it yields to other communities.
 	workerTime = 30 * time.Second
 	// renewalBatch limits a worker's concurrent renewals.
 	renewalBatch = 16
@@ -74,7 +74,7 @@ func (s *Server) Run(ctx context.Context, ready func()) error {
 	}
 }
 
-// renewDue renews a community's leases until none is due or its turn is over.
+// renewDue renews a community's leases until none is due or workerTime is over.
 func (s *Server) renewDue(ctx context.Context, community tenant.ID) {
 	ctx = tenant.With(ctx, community)
 	for start := time.Now(); time.Since(start) < workerTime; {

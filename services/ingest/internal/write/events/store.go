@@ -69,7 +69,7 @@ func New(pool *pgxpool.Pool, cfg Config) *Store {
 	slots := max(int(pool.Config().MaxConns)/NonBatchPoolDivisor, 1)
 	return &Store{
 		DB: txn.DB{Pool: pool}, cfg: cfg, cache: authstate.NewCache(),
-		slots: limit.NewShares(cfg.Meter, "ingest.connections", limit.Turns(slots)),
+		slots: limit.NewShares(cfg.Meter, "ingest.connections", limit.FairQueue(slots)),
 		modifying: limit.NewShares(cfg.Meter, "ingest.community-locks",
 			limit.Capped(limit.Cap{Per: limit.PerCommunity, Max: 1})),
 	}

@@ -63,11 +63,11 @@ func (s *Store) transact(ctx context.Context, fn func(*transaction, *txn.Tx) err
 func (s *Store) Modify(
 	ctx context.Context, community tenant.ID, actor nostr.PubKey, fn func(*txn.Tx) error,
 ) (uint64, error) {
-	turn, err := s.modifying.Acquire(ctx, limit.Payer{Community: community}, 1)
+	slot, err := s.modifying.Acquire(ctx, limit.Payer{Community: community}, 1)
 	if err != nil {
 		return 0, fmt.Errorf("modify community: %w", err)
 	}
-	defer turn.Release()
+	defer slot.Release()
 	var version uint64
 	err = s.Transact(ctx, func(tx *txn.Tx) error {
 		tx.Actor = actor
@@ -128,8 +128,8 @@ func (s *Store) Precheck(
 	})
 }
 
-// withSlot calls Retry within the pool's share for non-batch work. Communities take turns with each
-// other and with the background jobs, which have no community in ctx.
+// withSlot calls Retry within the pool's share for non-batch work. Communities wait in a fair
+// queue. The background jobs, which have no community in ctx, count as one more community.
 func (s *Store) withSlot(ctx context.Context, fn func(*pgx.Conn) error) error {
 	community, _ := tenant.From(ctx)
 	slot, err := s.slots.Acquire(ctx, limit.Payer{Community: community}, 1)

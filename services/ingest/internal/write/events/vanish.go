@@ -97,8 +97,8 @@ func queueVanishing(b *pgx.Batch, e *entry) {
 }
 
 // SweepVanished erases one page of remaining events for each of up to limit vanished users. It
-// returns the number erased, so 0 means that no work remains. It briefly locks each community in
-// turn.
+// returns the number erased, so 0 means that no work remains. It briefly locks one community
+// after another.
 func (s *Store) SweepVanished(ctx context.Context, limit int) (int, error) {
 	list, err := sqlUnfinishedVanished(limit).All(ctx, s.Pool)
 	if err != nil {

@@ -16,50 +16,51 @@ const (
 	maxBackoff = 8 * time.Second
 )
 
-// turns decides which communities to read next. Each has one batch in progress at most, and then
+// scheduler decides which communities to read next. Each has one batch in progress at most, and then
 // goes to the back of the queue. It is not safe for concurrent use.
-type turns struct {
+type scheduler struct {
 	queue  []tenant.ID
-	states map[tenant.ID]turn
+	states map[tenant.ID]schedule
 	busy   int
 }
 
-type turn struct {
+// schedule is the state of one community.
+type schedule struct {
 	queued    bool
 	busy      bool
 	notBefore time.Time
-	backoff   time.Duration // 0 unless the last turn failed
-	// waiting is released by the next turn, and served by the one in progress.
+	backoff   time.Duration // 0 unless the last batch failed
+	// waiting is released by the next batch, and served by the one in progress.
 	waiting, served []Waiter
 }
 
-// outcome is the result of a community's turn.
+// outcome is the result of a community's batch.
 type outcome struct {
 	community tenant.ID
 	more      bool
 	failed    bool
-	rest      time.Duration // how long to wait before the next turn, unless this one failed
+	rest      time.Duration // how long to wait before the next batch, unless this one failed
 }
 
-func (t *turns) add(community tenant.ID) {
-	state := t.states[community]
+func (s *scheduler) add(community tenant.ID) {
+	state := s.states[community]
 	if !state.queued {
 		state.queued = true
-		t.states[community] = state
-		t.queue = append(t.queue, community)
+		s.states[community] = state
+		s.queue = append(s.queue, community)
 	}
 }
 
-// hurry queues a turn that does not rest first, unless the last one failed.
-func (t *turns) hurry(w Waiter) {
-	state := t.states[w.Community]
+// hurry queues a batch that does not rest first, unless the last one failed.
+func (s *scheduler) hurry(w Waiter) {
+	state := s.states[w.Community]
 	if state.backoff > 0 {
 		close(w.Done)
 		return
 	}
 	state.waiting = append(state.waiting, w)
-	t.states[w.Community] = state
-	t.add(w.Community)
+	s.states[w.Community] = state
+	s.add(w.Community)
 }
 
 func release(waiters []Waiter) {
@@ -68,19 +69,19 @@ func release(waiters []Waiter) {
 	}
 }
 
-// take starts the turns that are due. If there are none, it returns when the next one will be, or
+// take starts the batches that are due. If there are none, it returns when the next one will be, or
 // limit if that is earlier. A community that has failed is returned alone, in case its read is what fails.
-func (t *turns) take(now, limit time.Time) (taken []tenant.ID, next time.Time) {
+func (s *scheduler) take(now, limit time.Time) (taken []tenant.ID, next time.Time) {
 	next = limit
-	room := maxBusy - t.busy
+	room := maxBusy - s.busy
 	if room < maxBusy/2 { // wait until one read can serve many communities
 		return nil, next
 	}
-	t.queue = slices.DeleteFunc(t.queue, func(community tenant.ID) bool {
+	s.queue = slices.DeleteFunc(s.queue, func(community tenant.ID) bool {
 		if room == 0 {
 			return false
 		}
-		state := t.states[community]
+		state := s.states[community]
 		if state.busy || state.backoff > 0 && len(taken) > 0 {
 			return false
 		}
@@ -94,34 +95,34 @@ func (t *turns) take(now, limit time.Time) (taken []tenant.ID, next time.Time) {
 		if state.backoff > 0 {
 			room = 0
 		}
-		t.states[community] = turn{busy: true, backoff: state.backoff, served: state.waiting}
-		t.busy++
+		s.states[community] = schedule{busy: true, backoff: state.backoff, served: state.waiting}
+		s.busy++
 		taken = append(taken, community)
 		return true
 	})
 	return taken, next
 }
 
-func (t *turns) finish(o outcome, now time.Time) {
-	previous := t.states[o.community]
+func (s *scheduler) finish(o outcome, now time.Time) {
+	previous := s.states[o.community]
 	release(previous.served)
-	state := turn{queued: previous.queued, notBefore: now.Add(o.rest), waiting: previous.waiting}
+	state := schedule{queued: previous.queued, notBefore: now.Add(o.rest), waiting: previous.waiting}
 	if o.failed {
 		release(state.waiting)
 		state.waiting = nil
 		state.backoff = min(max(2*previous.backoff, minBackoff), maxBackoff)
 		state.notBefore = now.Add(state.backoff)
 	}
-	t.states[o.community] = state
-	t.busy--
+	s.states[o.community] = state
+	s.busy--
 	if o.more || o.failed {
-		t.add(o.community)
+		s.add(o.community)
 	}
 }
 
 // forgetIdle frees the state of the communities that are not waiting for anything.
-func (t *turns) forgetIdle(now time.Time) {
-	maps.DeleteFunc(t.states, func(_ tenant.ID, state turn) bool {
+func (s *scheduler) forgetIdle(now time.Time) {
+	maps.DeleteFunc(s.states, func(_ tenant.ID, state turn) bool {
 		return !state.queued && !state.busy && state.notBefore.Before(now)
 	})
 }
