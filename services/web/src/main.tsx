@@ -30,6 +30,7 @@ const requests: SWRConfiguration = {
 setNonce(styleNonce); // for the scroll lock of dialogs
 restoreSession();
 const signingIn = resumeSignIn();
+signingIn?.catch(() => {}); // App shows the error, but may render only after the rejection
 startWorker();
 dropStrayPush().catch(console.warn);
 

@@ -7,7 +7,7 @@ import { MessageBody } from "../chat/Message";
 import { Byline, Section } from "../inbox/parts";
 import { type Event, Kind, messageKinds, oldestFirst, tagValue } from "../relay/events";
 import { query } from "../relay/http";
-import { isUnavailable, useChannels } from "../state/channels";
+import { useChannelUnavailable } from "../state/channels";
 import { contextPath } from "../state/links";
 import { onChannelEvent } from "../state/messages";
 import {
@@ -106,8 +106,8 @@ function Sections({ entries }: { entries: Entry[] }) {
 }
 
 function Card({ event, content, message, edit }: Entry) {
-  useChannels(); // renders again when the user loses a channel
-  const readable = message && !isUnavailable(tagValue(message, "h")) ? message : undefined;
+  const lost = useChannelUnavailable(message ? tagValue(message, "h") : "");
+  const readable = lost ? undefined : message;
   const note = noteOf(content);
   return (
     <article className="card">
