@@ -24,9 +24,12 @@ func Describe(cfg *Config) boot.Descriptor {
 		Peers:   []string{"ingest", "fanout", "search", "audit", "workflow", "media"},
 		Public:  true,
 		NATS: bus.Permissions{
-			Publish: []string{subject.AllPairing, subject.Usage, subject.AllHuddleAudio, subject.Admission, subject.Tokens},
+			Publish: []string{
+				subject.AllPairing, subject.Usage, subject.AllHuddleAudio, subject.LoginQueue, subject.Tokens,
+			},
 			Subscribe: []string{
-				subject.AllPairing, subject.AllControl, subject.Usage, subject.AllHuddles, subject.Admission, subject.Tokens,
+				subject.AllPairing, subject.AllControl, subject.Usage, subject.AllHuddles, subject.LoginQueue,
+				subject.Tokens,
 				subject.Presence,
 			},
 		},

@@ -29,7 +29,6 @@ import (
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/accesslog"
-	"github.com/apiary-relay/apiary/services/gateway/internal/admission"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/clientapi"
 	"github.com/apiary-relay/apiary/services/gateway/internal/conn"
@@ -38,7 +37,9 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
 	"github.com/apiary-relay/apiary/services/gateway/internal/huddle"
 	"github.com/apiary-relay/apiary/services/gateway/internal/live"
+	"github.com/apiary-relay/apiary/services/gateway/internal/loginqueue"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
+	"github.com/apiary-relay/apiary/services/gateway/internal/overload"
 	"github.com/apiary-relay/apiary/services/gateway/internal/pairing"
 	"github.com/apiary-relay/apiary/services/gateway/internal/presence"
 	"github.com/apiary-relay/apiary/services/gateway/internal/query"
@@ -68,7 +69,7 @@ type Deps struct {
 	Huddles huddle.Bus
 	// Status receives the probe of the reverse proxy. It may be nil.
 	Status *clusterstatus.Reporter
-	// Gateways carries quota usage, admission notices, used tokens and changed statuses. If it is nil, this
+	// Gateways carries quota usage, login queue notices, used tokens and changed statuses. If it is nil, this
 	// gateway acts as the only one.
 	Gateways bus.Broadcaster
 	// Draining is closed when /_readiness must start to fail. It may be nil.
@@ -118,7 +119,8 @@ type Service struct {
 	server   *http.Server
 	usage    *usage.Tracker
 	gateways bus.Broadcaster
-	gate     *admission.Gate
+	logins   *loginqueue.Queue
+	overload *overload.Detector
 	replays  *replay.Guard
 
 	directory   *edge.Directory
@@ -163,13 +165,17 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	}
 	s.usage = usage.New(id, cfg.quotas())
 	s.gateways = deps.Gateways
-	s.gate, err = admission.New(admission.Config{
-		MaxWait: cfg.OverloadWait, Bus: deps.Gateways, Connected: s.roster.Connected, Log: deps.Log, Meter: deps.Meter,
+	s.logins, err = loginqueue.New(loginqueue.Config{
+		Bus: deps.Gateways, Connected: s.roster.Connected, Log: deps.Log, Meter: deps.Meter,
 	})
 	if err != nil {
-		return nil, fmt.Errorf("create admission gate: %w", err)
+		return nil, fmt.Errorf("create login queue: %w", err)
 	}
-	s.submit = submit.New(cfg.submit(id, s.gate.ObserveWait), deps.Ingest, log, m)
+	s.overload, err = overload.NewDetector(cfg.OverloadWait, deps.Log, deps.Meter)
+	if err != nil {
+		return nil, fmt.Errorf("create overload detector: %w", err)
+	}
+	s.submit = submit.New(cfg.submit(id, s.overload.ObserveWait), deps.Ingest, log, m)
 	if deps.Replicas != nil {
 		deps.Replicas.Load = s.load
 	}
@@ -188,14 +194,15 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	})
 	queries := query.New(cfg.query(), query.Deps{
 		Metrics: m, Search: s.search, Presence: presenceClient, Overlays: ingestv1.NewOverlayServiceClient(deps.Ingest),
-		Queries: querymux.NewClient(deps.Search, s.gate.ObserveWait), ObserveWait: s.gate.ObserveWait,
+		Queries: querymux.NewClient(deps.Search, s.overload.ObserveWait), ObserveWait: s.overload.ObserveWait,
 		Timelines: searchv1.NewTimelineServiceClient(deps.Search),
 	})
 	publisher := submit.NewPublisher(s.submit, pendingBytes, deps.Tracer, m)
 	s.sessions = session.NewServer(cfg.session(), session.Deps{
 		Log: log, Metrics: m, Authz: authorizer, Revocations: s.revocations, Queries: queries, Publisher: publisher,
 		Cursors: &cursor.Issuer{Ingest: ingestv1.NewOverlayServiceClient(deps.Ingest)},
-		Live:    s.live, Roster: s.roster, Ingest: deps.Ingest, AccessLog: s.accessLog, Gate: s.gate,
+		Live:    s.live, Roster: s.roster, Ingest: deps.Ingest, AccessLog: s.accessLog,
+		LoginQueue: s.logins, Overload: s.overload,
 		Tracer:     deps.Tracer,
 		Revalidate: func(sess *session.Session) { s.revalidator.Schedule(sess) },
 	})
@@ -210,7 +217,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		DefaultLimit: cfg.DefaultLimit(), OperatorKeys: operatorKeys,
 	}, clientapi.Deps{
 		Log: log, Metrics: m, AccessLog: s.accessLog, Authz: authorizer, Limiter: limiter, Queries: queries,
-		Publisher: publisher, Tokens: tokens, Replays: s.replays, Admission: s.gate,
+		Publisher: publisher, Tokens: tokens, Replays: s.replays, LoginQueue: s.logins, Overload: s.overload,
 		Reads: ingestv1.NewReadServiceClient(deps.Ingest), Backends: deps.backends(),
 	})
 	var app *webapp.App
@@ -314,7 +321,7 @@ func (s *Service) Serve(ctx context.Context, listener net.Listener, ready func()
 	background.Go(func() { s.live.Run(backgroundCtx) })
 	background.Go(func() { s.usage.Run(backgroundCtx, s.gateways, s.log) })
 	background.Go(func() { s.rebalance(backgroundCtx) })
-	background.Go(func() { s.gate.Run(backgroundCtx) })
+	background.Go(func() { s.logins.Run(backgroundCtx) })
 	background.Go(func() { s.roster.Run(backgroundCtx) })
 	background.Go(func() { s.roster.Follow(backgroundCtx, s.gateways) })
 	background.Go(func() { s.replays.Run(backgroundCtx) })

@@ -69,7 +69,7 @@ func startRequest(t *testing.T, gw *gatewaytest.Harness, name, method, path, bod
 	}
 }
 
-func TestAdmission_CountsOnlyPeopleWhoHoldABackend(t *testing.T) {
+func TestLoginQueue_CountsOnlyPeopleWhoHoldABackend(t *testing.T) {
 	t.Parallel()
 	get := func(path string) func(*testing.T, *gatewaytest.Harness, string) {
 		return func(t *testing.T, gw *gatewaytest.Harness, name string) {
@@ -108,7 +108,7 @@ func TestAdmission_CountsOnlyPeopleWhoHoldABackend(t *testing.T) {
 	}
 }
 
-func TestAdmission_WaitsForASlowFanoutButNotForAnAbsentOne(t *testing.T) {
+func TestLoginQueue_WaitsForASlowFanoutButNotForAnAbsentOne(t *testing.T) {
 	t.Parallel()
 	for name, absent := range map[string]bool{"slow": false, "absent": true} {
 		t.Run(name, func(t *testing.T) {
@@ -131,7 +131,7 @@ func TestAdmission_WaitsForASlowFanoutButNotForAnAbsentOne(t *testing.T) {
 }
 
 // A stranger's requests wait for their access checks. The colleague's check must not wait behind all of them.
-func TestAdmission_CountsTheUnknownKeysOfAnAddressOnce(t *testing.T) {
+func TestLoginQueue_CountsTheUnknownKeysOfAnAddressOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		gw := stuckGateway(t, "")
@@ -147,7 +147,7 @@ func TestAdmission_CountsTheUnknownKeysOfAnAddressOnce(t *testing.T) {
 }
 
 // Buzz's newer app reconnects if a login takes ten seconds.
-func TestAdmission_AnswersALoginWithinTenSeconds(t *testing.T) {
+func TestLoginQueue_AnswersALoginWithinTenSeconds(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		gw := stuckGateway(t, "")

@@ -41,8 +41,8 @@ func busyGateway(t *testing.T) (*gatewaytest.Harness, *gatewaytest.Client) {
 	return gw, connected
 }
 
-// admitOne completes the round of reads after which one newcomer of a busy gateway is admitted.
-func admitOne(connected *gatewaytest.Client) {
+// releaseOne completes the round of reads after which one newcomer of a busy gateway is released.
+func releaseOne(connected *gatewaytest.Client) {
 	for range 40 {
 		connected.Send(`["REQ","s",{"kinds":[1]}]`)
 		connected.ExpectEOSE("s")
@@ -62,7 +62,7 @@ func TestLoginQueue_ClosesANewcomerWithoutRejectingItsLogin(t *testing.T) {
 	})
 }
 
-func TestLoginQueue_VerifiesALoginAfterItsAdmission(t *testing.T) {
+func TestLoginQueue_VerifiesALoginAfterItsRelease(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		gw, alice := busyGateway(t)
@@ -72,14 +72,14 @@ func TestLoginQueue_VerifiesALoginAfterItsAdmission(t *testing.T) {
 		c.Send(string(wire.AppendClientAuth(nil, nostrtest.Raw(ev))))
 		synctest.Wait()
 		require.Empty(t, c.Frames)
-		admitOne(alice)
+		releaseOne(alice)
 		require.False(t, c.Expect(wire.LabelOK).OK)
 		c.Send(`["REQ","s",{"kinds":[1]}]`)
 		c.Expect(wire.LabelClosed)
 	})
 }
 
-func TestLoginQueue_AdmitsALoginAfterALongWait(t *testing.T) {
+func TestLoginQueue_ReleasesALoginAfterALongWait(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		gw, alice := busyGateway(t)
@@ -89,7 +89,7 @@ func TestLoginQueue_AdmitsALoginAfterALongWait(t *testing.T) {
 		c = gw.Dial(gatewaytest.OpenHost)
 		c.Auth("bob")
 		<-time.After(12 * time.Second)
-		admitOne(alice)
+		releaseOne(alice)
 		require.True(t, c.Expect(wire.LabelOK).OK)
 	})
 }

@@ -12,7 +12,8 @@ import (
 
 // load is what this gateway reports to the others.
 func (s *Service) load() replicas.Load {
-	return replicas.Load{Connections: s.conns.Len(), Busy: s.gate.Saturated(), ClaimsTokens: true}
+	busy := s.overload.Overloaded() || s.logins.Saturated()
+	return replicas.Load{Connections: s.conns.Len(), Busy: busy, ClaimsTokens: true}
 }
 
 // rebalance moves connections to lighter gateways until ctx is done.

@@ -201,7 +201,7 @@ groups:
       # The reconnects after a gateway's crash can take a few minutes, and need no operator.
       - alert: ApiaryOverloaded
         expr: >-
-          sum by (relay) (rate(apiary_gateway_admission_refusals_total{relay!=""}[2m])) > 0.1
+          sum by (relay) (rate(apiary_gateway_login_queue_refusals_total{relay!=""}[2m])) > 0.1
           or max by (relay) (avg_over_time(apiary_gateway_overloaded{relay!=""}[2m])) > 0.5
         for: 5m
         labels: {severity: warning}

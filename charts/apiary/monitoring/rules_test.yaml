@@ -24,7 +24,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'up{relay="r", job="gateway"}', values: 1x60}
-      - {series: 'apiary_gateway_admission_refusals_total{relay="r"}', values: 0 3000 6000x18 6600+600x9 12000x20}
+      - {series: 'apiary_gateway_login_queue_refusals_total{relay="r"}', values: 0 3000 6000x18 6600+600x9 12000x20}
     promql_expr_test:
       - expr: max_over_time(ALERTS{alertstate="firing"}[20m])
         eval_time: 20m

@@ -46,7 +46,7 @@ type Config struct {
 	Observe func(context.Context, error)
 }
 
-// Gate admits a request to a route. The context that it passes to serve must carry the [Caller].
+// Gate decides whether a route serves a request. The context that it passes to serve must carry the [Caller].
 type Gate func(
 	w http.ResponseWriter, r *http.Request, route *api.Route, serve func(context.Context, []byte) error,
 ) error

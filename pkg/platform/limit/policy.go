@@ -119,6 +119,6 @@ type Refusal struct {
 	Max int64
 	// Reserved is set if units were left, but only for light users.
 	Reserved bool
-	// Wait is the time until a rate would admit the request.
+	// Wait is the time until a rate would allow the request.
 	Wait time.Duration
 }

@@ -198,7 +198,7 @@ func (s *Shares) open(p Payer) *Grant {
 	return g
 }
 
-// close undoes open and the given number of claims, and admits the waiters that then fit.
+// close undoes open and the given number of claims, and serves the waiters that then fit.
 func (g *Grant) close(passed int) {
 	for _, c := range g.claims[:passed] {
 		c.claimed -= c.n
@@ -206,7 +206,7 @@ func (g *Grant) close(passed int) {
 	// The last cap goes first, because its waiters are ahead of those that an earlier cap lets through.
 	for i := len(g.claims) - 1; i >= 0; i-- {
 		a := g.claims[i].account
-		a.admitWaiters()
+		a.serveWaiters()
 		a.grants--
 		if a.grants == 0 {
 			delete(a.cap.accounts, a.key)
@@ -277,7 +277,7 @@ func (w *waiter) enqueue() {
 	}
 }
 
-func (a *account) admitWaiters() {
+func (a *account) serveWaiters() {
 	for a.waiters != nil && a.claimed < a.cap.Max {
 		next := a.waiters.Peek(func(w *waiter) bool { return w.fits(a, 1) })
 		if next == nil {

@@ -135,21 +135,21 @@ func TestShares_KeepsReserveForLightUsers(t *testing.T) {
 		take(t, s, "Cx1", 1)
 		require.False(t, refuse(t, s, "Dx1", 1).Reserved)
 
-		admitted := make(chan string, 3)
+		allowed := make(chan string, 3)
 		for _, name := range []string{"Ax1", "Dx1", "Dy1"} {
 			go func() {
 				if _, err := s.Acquire(t.Context(), payer(name), 1); err == nil {
-					admitted <- name
+					allowed <- name
 				}
 			}()
 			synctest.Wait()
 		}
 		light.Release()
-		require.Equal(t, "Dx1", <-admitted, "a community's waiting requests do not make it heavy")
+		require.Equal(t, "Dx1", <-allowed, "a community's waiting requests do not make it heavy")
 		heavy.Release()
-		require.Equal(t, "Ax1", <-admitted)
+		require.Equal(t, "Ax1", <-allowed)
 		synctest.Wait()
-		require.Empty(t, admitted)
+		require.Empty(t, allowed)
 	})
 }
 

@@ -24,7 +24,7 @@ var subjectNames = map[string]string{
 	"AllPairing":     subject.AllPairing,
 	"Inbox":          subject.Inbox("<service>"),
 	"Committed":      subject.Committed,
-	"Admission":      subject.Admission,
+	"LoginQueue":     subject.LoginQueue,
 	"Presence":       subject.Presence,
 	"Tokens":         subject.Tokens,
 	"Replicas":       subject.Replicas("<service>"),

@@ -35,7 +35,7 @@ overview:
       expr: "max by (part) (avg_over_time(apiary_utilization_ratio{}[]))"
       by: part
       unit: percentunit
-    - {title: Newcomers refused, rate: apiary_gateway_admission_refusals_total}
+    - {title: Newcomers refused, rate: apiary_gateway_login_queue_refusals_total}
     - title: Overloaded gateways
       help: An overloaded gateway refuses typing and presence. If that lasts, scale the saturated part.
       expr: "sum(apiary_gateway_overloaded{})"
@@ -59,7 +59,7 @@ overview:
       help: The ten fullest quotas. Empty unless a community has a connection, rate or event-size quota.
       empty: No quota is set
       expr: >-
-        topk(10, sum by (host, quota) (rate(apiary_gateway_quota_admitted_total{}[]) or apiary_gateway_quota_connections{})
+        topk(10, sum by (host, quota) (rate(apiary_gateway_quota_allowed_total{}[]) or apiary_gateway_quota_connections{})
         / max by (host, quota) (apiary_gateway_quota_limit{})
         or max by (host, quota) (apiary_ingest_quota_used_bytes{} / apiary_ingest_quota_limit_bytes{}))
       by: host, quota

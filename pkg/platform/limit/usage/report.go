@@ -71,8 +71,8 @@ func (t *Tracker) nextReport() []byte {
 	}
 	for id, c := range t.communities {
 		for name, q := range c.quotas {
-			n := q.admitted - q.reported
-			q.reported = q.admitted
+			n := q.allowed - q.reported
+			q.reported = q.allowed
 			if name == quota.Connections {
 				n = c.connections
 			}

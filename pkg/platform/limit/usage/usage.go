@@ -1,8 +1,8 @@
 // Package usage enforces community quotas across gateways without a round trip per request.
 //
 // Each gateway checks the full quota against its own counters. Once per second it broadcasts what
-// it admitted, and the others add that to theirs. The cluster can exceed a quota by what is
-// admitted between reports. While NATS is down, each gateway allows the full quota.
+// it allowed, and the others add that to theirs. The cluster can exceed a quota by what is
+// allowed between reports. While NATS is down, each gateway allows the full quota.
 //
 // Services that publish events for their users take part as followers; see [NewFollower].
 package usage
@@ -53,10 +53,10 @@ type community struct {
 
 // counter is the state of one quota. For quota.Connections, only limit and rejected are used.
 type counter struct {
-	limit              int64
-	bucket             *limit.Bucket
-	admitted, rejected int64
-	reported           int64 // admitted as of the last report
+	limit             int64
+	bucket            *limit.Bucket
+	allowed, rejected int64
+	reported          int64 // allowed as of the last report
 }
 
 // New returns a Tracker for the gateway with the given ID. defaults must have an entry for each
@@ -66,7 +66,7 @@ func New(id string, defaults map[string]int64) *Tracker {
 }
 
 // NewFollower returns a Tracker of the named rate quota for a process that is not a gateway. It
-// learns the default from the gateways' reports, and has none until the first. It stops admitting when
+// learns the default from the gateways' reports, and has none until the first. It stops allowing when
 // half of a burst is left, so that background work cannot lock clients out.
 func NewFollower(id, name string) *Tracker {
 	t := New(id, map[string]int64{name: 0})
@@ -117,7 +117,7 @@ func (t *Tracker) Charge(id tenant.ID, name string, now time.Time) error {
 	if wait, ok := q.bucket.Allow(1, now); !ok {
 		return q.reject(name, wait)
 	}
-	q.admitted++
+	q.allowed++
 	return nil
 }
 
@@ -133,7 +133,7 @@ func (t *Tracker) AllowSpare(id tenant.ID, name string, now time.Time) bool {
 		return false
 	}
 	q.bucket.Spend(1, now)
-	q.admitted++
+	q.allowed++
 	return true
 }
 
@@ -143,7 +143,7 @@ func (t *Tracker) Spend(id tenant.ID, name string, n int, now time.Time) {
 	defer t.mu.Unlock()
 	if q := t.community(id).quotas[name]; q != nil {
 		q.bucket.Spend(n, now)
-		q.admitted += int64(n)
+		q.allowed += int64(n)
 	}
 }
 
@@ -186,7 +186,7 @@ func (t *Tracker) RegisterMetrics(m metric.Meter) error {
 		metric.WithDescription("A community's quota for the whole cluster."))
 	open, errOpen := m.Int64ObservableGauge("apiary_gateway_quota_connections",
 		metric.WithDescription("Connections on this gateway that count against a community's quota."))
-	admitted, errAdmitted := m.Int64ObservableCounter("apiary_gateway_quota_admitted_total",
+	allowed, errAllowed := m.Int64ObservableCounter("apiary_gateway_quota_allowed_total",
 		metric.WithDescription("Operations counted against a community's rate quota."))
 	rejected, errRejected := m.Int64ObservableCounter("apiary_gateway_quota_rejections_total",
 		metric.WithDescription("Operations rejected by a community's quota."))
@@ -201,11 +201,11 @@ func (t *Tracker) RegisterMetrics(m metric.Meter) error {
 				if name == quota.Connections {
 					o.ObserveInt64(open, c.connections, labels)
 				} else {
-					o.ObserveInt64(admitted, q.admitted, labels)
+					o.ObserveInt64(allowed, q.allowed, labels)
 				}
 			}
 		}
 		return nil
-	}, limits, open, admitted, rejected)
-	return errors.Join(errLimits, errOpen, errAdmitted, errRejected, err)
+	}, limits, open, allowed, rejected)
+	return errors.Join(errLimits, errOpen, errAllowed, errRejected, err)
 }

@@ -41,17 +41,17 @@ func TestTracker_RateHoldsAcrossGateways(t *testing.T) {
 	for _, n := range []int{1, 3, 8} {
 		synctest.Test(t, func(t *testing.T) {
 			const seconds = 300
-			all, admitted := gateways(n), 0
+			all, allowed := gateways(n), 0
 			for second := range seconds + 1 {
 				for _, g := range all {
 					for g.Charge(1, quota.EventRate, time.Now()) == nil {
-						admitted += min(second, 1) // ignore the initial burst
+						allowed += min(second, 1) // ignore the initial burst
 					}
 					require.NoError(t, g.Charge(2, quota.EventRate, time.Now()))
 				}
 				exchange(t, all)
 			}
-			require.InEpsilon(t, 100*seconds, admitted, 0.05, "%d gateways", n)
+			require.InEpsilon(t, 100*seconds, allowed, 0.05, "%d gateways", n)
 		})
 	}
 }
@@ -103,11 +103,11 @@ func TestFollower_SharesQuotaAndYieldsToClients(t *testing.T) {
 		gateway := gateways(1)[0]
 		follower := NewFollower("follower", quota.EventRate)
 		all := []*Tracker{gateway, follower}
-		exhaust := func(tracker *Tracker) (admitted int) {
-			for admitted < 10_000 && tracker.Charge(1, quota.EventRate, time.Now()) == nil {
-				admitted++
+		exhaust := func(tracker *Tracker) (allowed int) {
+			for allowed < 10_000 && tracker.Charge(1, quota.EventRate, time.Now()) == nil {
+				allowed++
 			}
-			return admitted
+			return allowed
 		}
 		require.NoError(t, gateway.Charge(1, quota.EventRate, time.Now()))
 		exchange(t, all)

@@ -169,7 +169,7 @@ func (f *feed) step(ctx context.Context) bool {
 		}
 		return true
 	}
-	f.admitCaughtUp()
+	f.mergeCaughtUp()
 	f.startCatchUp(ctx)
 	return false
 }

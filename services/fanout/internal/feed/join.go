@@ -97,7 +97,7 @@ func (f *feed) checkWaiting(ctx context.Context) {
 		}
 	}
 	if j.batch.Len() == 0 {
-		f.admit(j)
+		f.finishJoin(j)
 		return
 	}
 	f.checking = true
@@ -116,7 +116,7 @@ func (f *feed) checkWaiting(ctx context.Context) {
 func (f *feed) finishCheck(j *joiners) bool {
 	if j != nil {
 		f.checking = false
-		f.admit(j)
+		f.finishJoin(j)
 	}
 	return j != nil
 }
@@ -132,8 +132,8 @@ func (f *feed) addUnknown(batch *access.Batch, channel string, keys []nostr.PubK
 	}
 }
 
-// admit adds the subscriptions that have waited, and gives all of j their verdicts.
-func (f *feed) admit(j *joiners) {
+// finishJoin adds the subscriptions that have waited, and gives all of j their verdicts.
+func (f *feed) finishJoin(j *joiners) {
 	for _, c := range j.commands {
 		if s := f.subscribe(c); s != nil {
 			j.added = append(j.added, s)

@@ -212,22 +212,22 @@ func (f *feed) requeue(s *subscription) {
 	s.waitingSince = time.Now()
 }
 
-// admitCaughtUp lets the subscriptions that have reached the feed share its position, and tells
+// mergeCaughtUp lets the subscriptions that have reached the feed share its position, and tells
 // their gateways.
-func (f *feed) admitCaughtUp() {
-	var admitted map[*peer][]*deliver.Handle
+func (f *feed) mergeCaughtUp() {
+	var merged map[*peer][]*deliver.Handle
 	for s := range f.catchingUp {
 		if s.position != f.position {
 			continue
 		}
 		s.caughtUp = true
 		f.stopCatchingUp(s)
-		if admitted == nil {
-			admitted = make(map[*peer][]*deliver.Handle)
+		if merged == nil {
+			merged = make(map[*peer][]*deliver.Handle)
 		}
-		admitted[s.peer] = append(admitted[s.peer], s.handle)
+		merged[s.peer] = append(merged[s.peer], s.handle)
 	}
-	for gw, handles := range admitted {
+	for gw, handles := range merged {
 		gw.watermark = f.position
 		for chunk := range slices.Chunk(handles, deliver.MaxCaughtUp) {
 			gw.link.Watermark(f.community, f.position.proto(), chunk...)

@@ -103,7 +103,7 @@ func New(timeout time.Duration, deps Deps) *Authorizer {
 // no access without it.
 //
 // consume, if not nil, is the request's replay check. It must pass before a registration, so that a
-// used token cannot admit its signer.
+// used token cannot authenticate its signer.
 func (a *Authorizer) Authorize(
 	ctx context.Context, c Community, client *ratelimit.Client, key nostr.PubKey, attestation *auth.Attestation,
 	consume func() error,

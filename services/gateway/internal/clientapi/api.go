@@ -18,10 +18,11 @@ import (
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/accesslog"
-	"github.com/apiary-relay/apiary/services/gateway/internal/admission"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/edge"
+	"github.com/apiary-relay/apiary/services/gateway/internal/loginqueue"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
+	"github.com/apiary-relay/apiary/services/gateway/internal/overload"
 	"github.com/apiary-relay/apiary/services/gateway/internal/query"
 	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
 	"github.com/apiary-relay/apiary/services/gateway/internal/replay"
@@ -47,17 +48,18 @@ type Config struct {
 
 // Deps holds the API's dependencies. All are required.
 type Deps struct {
-	Log       *slog.Logger
-	Metrics   *metrics.Metrics
-	AccessLog *accesslog.Recorder
-	Admission *admission.Gate
-	Authz     *authz.Authorizer
-	Limiter   *ratelimit.Limiter
-	Queries   *query.Executor
-	Publisher *submit.Publisher
-	Tokens    ingestv1.TokenServiceClient
-	Replays   *replay.Guard
-	Reads     ingestv1.ReadServiceClient
+	Log        *slog.Logger
+	Metrics    *metrics.Metrics
+	AccessLog  *accesslog.Recorder
+	LoginQueue *loginqueue.Queue
+	Overload   *overload.Detector
+	Authz      *authz.Authorizer
+	Limiter    *ratelimit.Limiter
+	Queries    *query.Executor
+	Publisher  *submit.Publisher
+	Tokens     ingestv1.TokenServiceClient
+	Replays    *replay.Guard
+	Reads      ingestv1.ReadServiceClient
 	// Backends reaches the other services' internal ports. Only ingest and search must be present.
 	Backends map[api.Service]http.RoundTripper
 }

@@ -28,7 +28,7 @@ func (a *API) decodeEvent(body []byte) (*nostr.Event, []byte, error) {
 	return ev, raw, nil
 }
 
-// authorizePublisher admits the event in the body, which may be a non-member's request to join.
+// authorizePublisher accepts the event in the body, which may be a non-member's request to join.
 func (a *API) authorizePublisher(ctx context.Context, signed *httpapi.Request) error {
 	req := a.newRequest(ctx, signed.Caller)
 	if err := a.Limiter.CheckHTTPEvent(req.limitKey(), time.Now()); err != nil {

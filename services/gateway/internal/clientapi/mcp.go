@@ -33,10 +33,10 @@ func (a *API) gate(
 	if route == api.PostMessage.Route {
 		return a.delegate(w, r, route, a.cfg.Timeout, serve)
 	}
-	return a.admit(w, r, route, serve)
+	return a.check(w, r, route, serve)
 }
 
-// delegate admits a request whose handler calls the API with the request's credential, through
+// delegate checks a request whose handler calls the API with the request's credential, through
 // [mcpserver.WithClient]. Those calls need request slots, so the handler must not hold one. They are
 // anonymous if the request has only a signature.
 func (a *API) delegate(
@@ -45,7 +45,7 @@ func (a *API) delegate(
 ) error {
 	var caller httpapi.Caller
 	var body []byte
-	err := a.admit(w, r, route, func(ctx context.Context, verified []byte) error {
+	err := a.check(w, r, route, func(ctx context.Context, verified []byte) error {
 		caller = httpapi.CallerFrom(ctx)
 		body = verified
 		return nil

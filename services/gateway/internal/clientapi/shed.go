@@ -8,7 +8,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
-	"github.com/apiary-relay/apiary/services/gateway/internal/admission"
+	"github.com/apiary-relay/apiary/services/gateway/internal/overload"
 	"github.com/apiary-relay/apiary/services/gateway/internal/query"
 )
 
@@ -20,7 +20,7 @@ const maxShedBody = 32 << 10
 // signature check, which would be half of a refusal's cost.
 func (a *API) shedPresencePolls(next http.Handler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if r.ContentLength <= 0 || r.ContentLength > maxShedBody || api.IsProgram(r) || !a.Admission.Overloaded() {
+		if r.ContentLength <= 0 || r.ContentLength > maxShedBody || api.IsProgram(r) || !a.Overload.Overloaded() {
 			next.ServeHTTP(w, r)
 			return
 		}
@@ -29,9 +29,9 @@ func (a *API) shedPresencePolls(next http.Handler) http.HandlerFunc {
 			httpapi.Fail(w, err)
 			return
 		}
-		if a.isPresencePoll(body) && a.Admission.Sheds(admission.Presence) {
+		if a.isPresencePoll(body) && a.Overload.Sheds(overload.Presence) {
 			w.Header().Del("Connection") // the router sets "close" until the body has been read
-			httpapi.Fail(w, admission.ErrShed)
+			httpapi.Fail(w, overload.ErrShed)
 			return
 		}
 		r.Body = io.NopCloser(bytes.NewReader(body))

@@ -13,18 +13,18 @@ import (
 // backlog. Unlike netutil.LimitListener, it preserves the methods of *net.TCPConn, which
 // vectored writes need.
 //
-// admit is called with the peer address of each new connection. It returns a function to call when
+// accept is called with the peer address of each new connection. It returns a function to call when
 // the connection closes, or nil to close it immediately.
-func LimitListener(l *net.TCPListener, n int, admit func(netip.Addr) (release func())) net.Listener {
+func LimitListener(l *net.TCPListener, n int, accept func(netip.Addr) (release func())) net.Listener {
 	return &limitListener{
-		TCPListener: l, admit: admit, slots: make(chan struct{}, n), closed: make(chan struct{}),
+		TCPListener: l, accept: accept, slots: make(chan struct{}, n), closed: make(chan struct{}),
 		becameIdle: make(chan struct{}, 1),
 	}
 }
 
 type limitListener struct {
 	*net.TCPListener
-	admit      func(netip.Addr) func()
+	accept     func(netip.Addr) func()
 	slots      chan struct{}
 	closeOnce  sync.Once
 	closed     chan struct{}
@@ -96,7 +96,7 @@ func (l *limitListener) Accept() (net.Conn, error) {
 			<-l.slots
 			return nil, err // not wrapped: net/http inspects its type
 		}
-		if release := l.admit(c.RemoteAddr().(*net.TCPAddr).AddrPort().Addr()); release != nil {
+		if release := l.accept(c.RemoteAddr().(*net.TCPAddr).AddrPort().Addr()); release != nil {
 			return &limitConn{TCPConn: c, listener: l, release: release}, nil
 		}
 		_ = c.Close()

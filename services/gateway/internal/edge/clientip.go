@@ -69,7 +69,7 @@ func ParseNetworks(texts []string) ([]netip.Prefix, error) {
 	return networks, nil
 }
 
-// LimitPeers returns an admit function for conn.LimitListener that allows n TCP connections per IP
+// LimitPeers returns an accept function for conn.LimitListener that allows n TCP connections per IP
 // address, or any number if n is 0. It covers clients that never send a request. Trusted proxies
 // are exempt.
 func (rt *Router) LimitPeers(ctx context.Context, n int) func(netip.Addr) func() {

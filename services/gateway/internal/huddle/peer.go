@@ -256,7 +256,7 @@ func (p *peer) authenticate(ctx context.Context, raw []byte) (key, owner nostr.P
 	}
 	owner, err = p.srv.Authz.Authorize(ctx, *p.community, p.client, ev.PubKey, attestation, nil)
 	if err == nil {
-		err = p.client.Admit(p.community.ID)
+		err = p.client.CountInQuota(p.community.ID)
 	}
 	p.srv.AccessLog.WebSocket(p.community.ID, ev.PubKey, p.Addr(), fault.ReasonOf(err))
 	if err != nil {

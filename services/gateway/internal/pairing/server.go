@@ -118,7 +118,7 @@ func (s *Server) Close() {
 	s.open.Wait()
 }
 
-// acquire admits a connection and adds it to s.open.
+// acquire accepts a connection and adds it to s.open.
 func (s *Server) acquire(payer limit.Payer) (*limit.Grant, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -246,7 +246,7 @@ type Client struct {
 	penalty                     atomic.Int64 // time.Duration to add to the next read
 	connection, unauthenticated *limit.Grant // set by Connect
 	releaseLogin                func()       // set by AwaitLogin
-	community                   tenant.ID    // set by Admit
+	community                   tenant.ID    // set by CountInQuota
 }
 
 // Client returns the state for a new connection from addr. All connections with an unknown (zero)
@@ -308,9 +308,9 @@ func (c *Client) ReleaseUnauthenticated() {
 	}
 }
 
-// Admit counts the connection against its community's quota. It is idempotent. Only the
+// CountInQuota counts the connection against its community's quota. It is idempotent. Only the
 // connection's read loop may call it.
-func (c *Client) Admit(community tenant.ID) error {
+func (c *Client) CountInQuota(community tenant.ID) error {
 	if c.community != 0 {
 		return nil
 	}
@@ -328,15 +328,15 @@ func (c *Client) AllowAudio() {
 	c.committed = limit.NewBucket(float64(audioRate.PerSecond), audioRate.Burst)
 }
 
-// CheckQuota calls Admit and then charges a message to the named rate quota of the community.
+// CheckQuota calls CountInQuota and then charges a message to the named rate quota of the community.
 func (c *Client) CheckQuota(community tenant.ID, name string, now time.Time) error {
-	if err := c.Admit(community); err != nil {
+	if err := c.CountInQuota(community); err != nil {
 		return err
 	}
 	return c.limiter.CheckQuota(community, name, now)
 }
 
-// Disconnect undoes Connect and Admit. The read loop must have ended.
+// Disconnect undoes Connect and CountInQuota. The read loop must have ended.
 func (c *Client) Disconnect() {
 	c.ReleaseUnauthenticated()
 	c.connection.Release()

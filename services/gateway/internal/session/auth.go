@@ -136,9 +136,9 @@ func (s *Session) handleAuth(f *wire.Frame) {
 	if err == nil {
 		attestation = validAttestation(ev)
 	}
-	isApp := err == nil && s.needsAdmission(attestation != nil)
+	isApp := err == nil && s.mustQueue(attestation != nil)
 	if isApp {
-		done, ok := s.awaitAdmission(ev.PubKey, func() bool {
+		done, ok := s.waitInQueue(ev.PubKey, func() bool {
 			_, err := authenticate()
 			return err == nil
 		})
@@ -185,7 +185,7 @@ func (s *Session) handleAuth(f *wire.Frame) {
 	}
 	owner, err := s.authorize(ctx, ev.PubKey, attestation, timeout)
 	if err == nil {
-		err = s.client.Admit(s.community.ID)
+		err = s.client.CountInQuota(s.community.ID)
 	}
 	if reason := fault.ReasonOf(err); reason != fault.RateLimited { // sendOK records rate limiting
 		s.recordAccess(ev.PubKey, reason)
@@ -203,7 +203,7 @@ func (s *Session) handleAuth(f *wire.Frame) {
 	s.addKey(ev.PubKey, owner)
 	s.RevalidateIfChanged(mark)
 	if isApp {
-		s.srv.Gate.LoggedIn(s.ctx, s.user(ev.PubKey))
+		s.srv.LoginQueue.LoggedIn(s.ctx, s.user(ev.PubKey))
 	}
 	s.sendOK(f.EventID, submit.Verdict{})
 }
@@ -216,7 +216,7 @@ func (s *Session) authenticate(ctx context.Context, ev *nostr.Event) (*authz.Cre
 }
 
 // refuseKey answers an AUTH whose access check failed. A backend outage does not count as a failed attempt. It
-// ends an app's first login with status 1013, for the reason given at awaitAdmission.
+// ends an app's first login with status 1013, for the reason given at waitInQueue.
 func (s *Session) refuseKey(login submit.Summary, err error, agent bool, start time.Time) {
 	reason := fault.ReasonOf(err)
 	outage := fault.HTTPStatus(reason) >= http.StatusInternalServerError

@@ -71,7 +71,7 @@ func (s *Session) Move(openedBefore time.Time) bool {
 	if !s.opened.Before(openedBefore) || s.requestPrincipal() == nil || !s.inFlight.isIdle() {
 		return false
 	}
-	s.srv.Gate.Expect(s.ctx, s.user(s.sender(s.Principal()).Key))
+	s.srv.LoginQueue.Expect(s.ctx, s.user(s.sender(s.Principal()).Key))
 	s.closeGracefully(DrainTimeout, websocket.StatusServiceRestart, "rebalancing", metrics.OutcomeRebalanced)
 	return true
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
-	"github.com/apiary-relay/apiary/services/gateway/internal/admission"
+	"github.com/apiary-relay/apiary/services/gateway/internal/overload"
 	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
 	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
 )
@@ -27,8 +27,8 @@ func (s *Session) handleEvent(f *wire.Frame, start time.Time) {
 	if err == nil && s.answerHeartbeat(indicator, summary, start) {
 		return
 	}
-	if err == nil && indicator != nil && indicator.Kind == nostr.KindTyping && s.srv.Gate.Sheds(admission.Typing) {
-		s.sendOK(summary.ID, submit.Rejection(admission.ErrShed)) // not a failed write, so not in their metrics
+	if err == nil && indicator != nil && indicator.Kind == nostr.KindTyping && s.srv.Overload.Sheds(overload.Typing) {
+		s.sendOK(summary.ID, submit.Rejection(overload.ErrShed)) // not a failed write, so not in their metrics
 		return
 	}
 	var raw []byte

@@ -8,7 +8,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
-	"github.com/apiary-relay/apiary/services/gateway/internal/admission"
+	"github.com/apiary-relay/apiary/services/gateway/internal/overload"
 	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
 )
 
@@ -58,8 +58,8 @@ func (s *Session) answerHeartbeat(ev *nostr.Event, summary submit.Summary, now t
 	if !repeated || !s.isPlainStatus(ev, now) || !s.srv.Roster.HasStatus(s.community.ID, ev.PubKey, ev.Content) {
 		return false
 	}
-	if !s.conn.IsProgram() && s.srv.Gate.Sheds(admission.Presence) {
-		s.sendOK(summary.ID, submit.Rejection(admission.ErrShed))
+	if !s.conn.IsProgram() && s.srv.Overload.Sheds(overload.Presence) {
+		s.sendOK(summary.ID, submit.Rejection(overload.ErrShed))
 		return true
 	}
 	if ev.Verify() != nil {

@@ -20,7 +20,7 @@ func (s *Session) handleReq(f *wire.Frame, start time.Time) {
 		s.sendClosed(f.SubID, s.unauthorizedError())
 		return
 	}
-	if p == anonymousPrincipal && !s.admitAnonymous() {
+	if p == anonymousPrincipal && !s.queueAnonymous() {
 		return
 	}
 	plan, err := s.srv.Queries.PlanSubscription(p, f.Filters)

@@ -13,11 +13,12 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/limit"
 	"github.com/apiary-relay/apiary/services/gateway/internal/accesslog"
-	"github.com/apiary-relay/apiary/services/gateway/internal/admission"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/cursor"
 	"github.com/apiary-relay/apiary/services/gateway/internal/live"
+	"github.com/apiary-relay/apiary/services/gateway/internal/loginqueue"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
+	"github.com/apiary-relay/apiary/services/gateway/internal/overload"
 	"github.com/apiary-relay/apiary/services/gateway/internal/presence"
 	"github.com/apiary-relay/apiary/services/gateway/internal/query"
 	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
@@ -66,7 +67,8 @@ type Deps struct {
 	Metrics     *metrics.Metrics
 	Tracer      trace.Tracer
 	AccessLog   *accesslog.Recorder
-	Gate        *admission.Gate
+	LoginQueue  *loginqueue.Queue
+	Overload    *overload.Detector
 	Authz       *authz.Authorizer
 	Revocations *authz.RevocationLog
 	Queries     *query.Executor

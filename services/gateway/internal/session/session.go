@@ -39,7 +39,7 @@ type Session struct {
 	hosts          atomic.Pointer[[]string] // hosts that an AUTH event may name
 	client         *ratelimit.Client
 	auth           authState
-	started        bool          // the connection has been admitted; read loop only
+	started        bool          // the connection has passed the login queue; read loop only
 	indicators     indicators    // read loop only
 	eventSlots     chan struct{} // semaphore for in-flight EVENTs; allocated on first use
 	probationSlots chan struct{} // additional, smaller semaphore used while trusted is false

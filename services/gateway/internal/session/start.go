@@ -7,7 +7,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
-	"github.com/apiary-relay/apiary/services/gateway/internal/admission"
+	"github.com/apiary-relay/apiary/services/gateway/internal/loginqueue"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 )
 
@@ -19,17 +19,17 @@ const (
 	minCheckTimeout = 2 * time.Second
 )
 
-// needsAdmission reports whether the next login is an app's first. Agents and other programs do not wait, because
+// mustQueue reports whether the next login is an app's first. Agents and other programs do not wait, because
 // they have no screens to fill.
-func (s *Session) needsAdmission(agent bool) bool { return !s.started && !agent && !s.conn.IsProgram() }
+func (s *Session) mustQueue(agent bool) bool { return !s.started && !agent && !s.conn.IsProgram() }
 
-// awaitAdmission blocks the read loop until the connection may start as key. If ok is true, call done. For verify,
-// see [admission.Gate.Login].
+// waitInQueue blocks the read loop until the connection may start as key. If ok is true, call done. For verify,
+// see [loginqueue.Queue.Login].
 //
 // A refusal closes the connection with status 1013. It must not be an OK with false, because Buzz's apps
 // stop reconnecting after one or three of those.
-func (s *Session) awaitAdmission(key nostr.PubKey, verify func() bool) (done func(), ok bool) {
-	done, err := s.srv.Gate.Login(s.ctx, admission.Client{User: s.user(key), Network: s.client.Network()}, verify)
+func (s *Session) waitInQueue(key nostr.PubKey, verify func() bool) (done func(), ok bool) {
+	done, err := s.srv.LoginQueue.Login(s.ctx, loginqueue.Client{User: s.user(key), Network: s.client.Network()}, verify)
 	if err != nil {
 		s.closeGracefully(DrainTimeout, websocket.StatusTryAgainLater, fault.Frame(err), metrics.OutcomeOverloaded)
 		return nil, false
@@ -38,13 +38,13 @@ func (s *Session) awaitAdmission(key nostr.PubKey, verify func() bool) (done fun
 	return done, true
 }
 
-// admitAnonymous treats the first REQ of a public community's anonymous reader as its login. It returns false
+// queueAnonymous treats the first REQ of a public community's anonymous reader as its login. It returns false
 // if the connection was refused.
-func (s *Session) admitAnonymous() bool {
-	if !s.needsAdmission(false) {
+func (s *Session) queueAnonymous() bool {
+	if !s.mustQueue(false) {
 		return true
 	}
-	done, ok := s.awaitAdmission(nostr.PubKey{}, func() bool { return false })
+	done, ok := s.waitInQueue(nostr.PubKey{}, func() bool { return false })
 	if ok {
 		done()
 	}
@@ -54,14 +54,14 @@ func (s *Session) admitAnonymous() bool {
 // busy counts the session's person as busy until done is called.
 func (s *Session) busy() (done func()) {
 	sender := s.sender(s.Principal())
-	client := admission.Client{User: s.user(sender.Key), Network: s.client.Network(), Person: sender.Person()}
-	return s.srv.Gate.Busy(client)
+	client := loginqueue.Client{User: s.user(sender.Key), Network: s.client.Network(), Person: sender.Person()}
+	return s.srv.LoginQueue.Busy(client)
 }
 
-// user identifies the connection to the gate. Without a key, the random challenge tells it apart.
-func (s *Session) user(key nostr.PubKey) admission.User {
+// user identifies the connection to the login queue. Without a key, the random challenge tells it apart.
+func (s *Session) user(key nostr.PubKey) loginqueue.User {
 	if key.IsZero() {
 		copy(key[:], s.auth.challenge)
 	}
-	return admission.User{Community: s.community.ID, Key: key}
+	return loginqueue.User{Community: s.community.ID, Key: key}
 }

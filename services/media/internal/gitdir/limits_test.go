@@ -57,7 +57,7 @@ func TestTiers_FitTheLimitAndLeaveSlotsForOthers(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		var used atomic.Int64
-		flood := func(in *tier, community tenant.ID, key byte) (admitted int64) {
+		flood := func(in *tier, community tenant.ID, key byte) (allowed int64) {
 			before := used.Load()
 			ctx := httpapi.WithCaller(ctx, httpapi.Caller{PubKey: nostr.PubKey{key}})
 			for range 10 {

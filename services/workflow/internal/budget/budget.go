@@ -63,8 +63,8 @@ func (b *Budget) Run(ctx context.Context, gateways bus.Broadcaster, log *slog.Lo
 	b.communities.Run(ctx, gateways, log)
 }
 
-// Admit charges one event, or returns a fault.RateLimited error that says when to retry.
-func (b *Budget) Admit(a Account, now time.Time) error {
+// Charge charges one event, or returns a fault.RateLimited error that says when to retry.
+func (b *Budget) Charge(a Account, now time.Time) error {
 	if refusal := b.people.Charge(a.Payer, 1, now); refusal != nil {
 		message := fmt.Sprintf("too many events from the workflows and webhooks of one person (maximum %d per second)",
 			personRate)
@@ -74,8 +74,8 @@ func (b *Budget) Admit(a Account, now time.Time) error {
 	return b.communities.Charge(a.Community, quota.EventRate, now)
 }
 
-// Spend charges what was published beyond the one event of Admit: a number of further events, and the
-// content of all of them in bytes. Later calls to Admit fail until the debt is repaid.
+// Spend charges what was published beyond the one event of Charge: a number of further events, and the
+// content of all of them in bytes. Later calls to Charge fail until the debt is repaid.
 func (b *Budget) Spend(a Account, events, size int, now time.Time) {
 	b.people.Spend(a.Payer, events+size/bytesPerEvent, now)
 	b.communities.Spend(a.Community, quota.EventRate, events, now)

@@ -50,7 +50,7 @@ func (e *Engine) advance(ctx context.Context, job advanceArgs, attempt int) (wai
 
 // throttle charges a transition of a running step as one event, or returns how long the run must wait.
 func (e *Engine) throttle(r *run) time.Duration {
-	if err := e.budget.Admit(r.account, time.Now()); err != nil {
+	if err := e.budget.Charge(r.account, time.Now()); err != nil {
 		return fault.From(err).RetryAfter
 	}
 	return 0

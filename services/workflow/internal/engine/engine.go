@@ -9,7 +9,7 @@
 // webhook has the same idempotency key.
 //
 // Only runs with the status "running" count toward a community's concurrency limit. A new or
-// resumed run is "pending" until admit finds a free slot for it. Slots, schedules and the rate of
+// resumed run is "pending" until startPending finds a free slot for it. Slots, schedules and the rate of
 // steps are shared by person, so that the workflows of a user and of their agents count together.
 package engine
 

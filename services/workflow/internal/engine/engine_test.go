@@ -98,7 +98,7 @@ func TestAdvance_AppliesErrorPolicy(t *testing.T) {
 	}
 }
 
-func TestAdmit_LimitsEachCommunity(t *testing.T) {
+func TestStartPending_LimitsEachCommunity(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	busy := f.create(onWebhook, "{id: a, action: delay, duration: 3d}")

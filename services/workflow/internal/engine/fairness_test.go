@@ -43,7 +43,7 @@ func (f *fixture) runsOf(hook Hook) int {
 	return len(column[uuid.UUID](f, `SELECT id FROM workflow.runs WHERE definition = $1`, hook.Workflow))
 }
 
-func TestAdmit_SharesSlotsByPerson(t *testing.T) {
+func TestStartPending_SharesSlotsByPerson(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	busy := f.create(onWebhook, postStep)

@@ -75,13 +75,13 @@ func (e *Engine) Tick(ctx context.Context) error {
 var sqlPendingCommunities = stmt.Query0[tenant.ID](`
 SELECT DISTINCT community_id FROM workflow.runs WHERE status = 'pending'`, stmt.Uses("runs_pending"))
 
-// tick fires due schedules. It also admits pending runs, in case a replica crashed just after
+// tick fires due schedules. It also starts pending runs, in case a replica crashed just after
 // inserting one or a purge freed a slot.
 func (e *Engine) tick(ctx context.Context, now time.Time) error {
 	errs := []error{e.fireSchedules(ctx, now)}
 	communities, err := sqlPendingCommunities().All(ctx, e.db)
 	for _, community := range communities {
-		errs = append(errs, e.admit(ctx, community))
+		errs = append(errs, e.startPending(ctx, community))
 	}
 	return errors.Join(append(errs, err)...)
 }

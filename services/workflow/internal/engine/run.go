@@ -22,7 +22,7 @@ type run struct {
 	loadedStatus  api.RunStatus
 	status        api.RunStatus
 	trigger       workflow.Trigger
-	stepStartedAt *time.Time // nil until the current step is admitted
+	stepStartedAt *time.Time // nil until the current step has started
 	outbox        []draft
 
 	community  tenant.ID

@@ -145,7 +145,7 @@ var (
 	errTooOld      = &failure{Code: "stale", Message: "the event was committed more than 7 days ago"}
 )
 
-// starter starts runs for a batch of triggers. It defers admissions and skip records to flush, so
+// starter starts runs for a batch of triggers. It defers the start of pending runs and skip records to flush, so
 // that they cost one write per batch.
 type starter struct {
 	*Engine
@@ -299,12 +299,14 @@ func (s *starter) skipReason(w *liveWorkflow, d *workflow.Definition, t *workflo
 }
 
 func (s *starter) flush(ctx context.Context) error {
-	admit := s.admit
+	startPending := s.startPending
 	if s.tx != nil {
-		admit = func(ctx context.Context, community tenant.ID) error { return s.admitIn(ctx, s.tx, community) }
+		startPending = func(ctx context.Context, community tenant.ID) error {
+			return s.startPendingIn(ctx, s.tx, community)
+		}
 	}
 	for community := range s.communities {
-		if err := admit(ctx, community); err != nil {
+		if err := startPending(ctx, community); err != nil {
 			return err
 		}
 	}

@@ -77,13 +77,13 @@ UPDATE workflow.runs SET revision = revision + 1, status = @status, state = @sta
     completed_at = CASE WHEN @final_trigger IS NOT NULL THEN now() END
 WHERE id = @id AND revision = @revision`)
 
-// sqlLockSlots serializes a community's admissions. Take it before locking any run. The two-key form
+// sqlLockSlots serializes a community's starts of runs. Take it before locking any run. The two-key form
 // cannot collide with ingest's locks.
 var sqlLockSlots = stmt.Exec1[tenant.ID](`SELECT pg_advisory_xact_lock(hashtext('workflow.slots'), hashint8($1))`)
 
-// sqlAdmit fills the free slots of $2, giving each to the person who has the fewest, up to $3 per
+// sqlStartPending fills the free slots of $2, giving each to the person who has the fewest, up to $3 per
 // person. It skips from person to person in the index, so the size of a backlog does not matter.
-var sqlAdmit = stmt.Query3[tenant.ID, int, int, advanceArgs](`
+var sqlStartPending = stmt.Query3[tenant.ID, int, int, advanceArgs](`
 WITH RECURSIVE waiting (person) AS (
     (SELECT person FROM workflow.runs WHERE community_id = $1 AND status = 'pending' ORDER BY person LIMIT 1)
     UNION ALL
@@ -172,7 +172,7 @@ func (e *Engine) save(ctx context.Context, r *run) error {
 			sqlLockSlots(r.community).Queue(&b)
 			queueSave(&b, r)
 			queueApprovalChanges(&b, r)
-			e.queueAdmit(&b, r.community, &jobs)
+			e.queueStartPending(&b, r.community, &jobs)
 		}
 		if len(r.audit) > 0 {
 			if err := commitlog.AppendAudit(ctx, tx, r.audit...); err != nil {
@@ -210,26 +210,28 @@ func queueSave(b *pgx.Batch, r *run) {
 	})
 }
 
-// admit starts a community's pending runs, up to its concurrency limit.
-func (e *Engine) admit(ctx context.Context, community tenant.ID) error {
-	return postgres.InTx(ctx, e.db, pgx.TxOptions{}, func(tx pgx.Tx) error { return e.admitIn(ctx, tx, community) })
+// startPending starts a community's pending runs, up to its concurrency limit.
+func (e *Engine) startPending(ctx context.Context, community tenant.ID) error {
+	return postgres.InTx(ctx, e.db, pgx.TxOptions{}, func(tx pgx.Tx) error {
+		return e.startPendingIn(ctx, tx, community)
+	})
 }
 
-func (e *Engine) admitIn(ctx context.Context, tx pgx.Tx, community tenant.ID) error {
+func (e *Engine) startPendingIn(ctx context.Context, tx pgx.Tx, community tenant.ID) error {
 	var b pgx.Batch
 	var jobs []river.InsertManyParams
 	sqlLockSlots(community).Queue(&b)
-	e.queueAdmit(&b, community, &jobs)
+	e.queueStartPending(&b, community, &jobs)
 	if err := tx.SendBatch(ctx, &b).Close(); err != nil {
-		return fmt.Errorf("admit runs: %w", err)
+		return fmt.Errorf("start pending runs: %w", err)
 	}
 	return e.insertJobs(ctx, tx, jobs)
 }
 
-// queueAdmit queues sqlAdmit. Sending the batch appends one job per admitted run to jobs.
-func (e *Engine) queueAdmit(b *pgx.Batch, community tenant.ID, jobs *[]river.InsertManyParams) {
+// queueStartPending queues sqlStartPending. Sending the batch appends one job per started run to jobs.
+func (e *Engine) queueStartPending(b *pgx.Batch, community tenant.ID, jobs *[]river.InsertManyParams) {
 	perPerson := max(e.cfg.MaxConcurrentRuns/4, 2)
-	sqlAdmit(community, e.cfg.MaxConcurrentRuns, perPerson).QueueEach(b, func(args advanceArgs) error {
+	sqlStartPending(community, e.cfg.MaxConcurrentRuns, perPerson).QueueEach(b, func(args advanceArgs) error {
 		*jobs = append(*jobs, river.InsertManyParams{Args: args})
 		return nil
 	})

@@ -127,7 +127,7 @@ func (s *Service) accept(ctx context.Context, req Request) (d delivery, err erro
 	if err := s.trace(ctx, &d, req.Header.Get(workflow.ChainHeader)); err != nil {
 		return d, err
 	}
-	if err := s.budget.Admit(d.hook.account(), time.Now()); err != nil {
+	if err := s.budget.Charge(d.hook.account(), time.Now()); err != nil {
 		return d, err
 	}
 	s.budget.Spend(d.hook.account(), 0, len(d.message.Text), time.Now())

@@ -150,9 +150,9 @@ func (b *budgets) of(key budget) (*limit.Shares, limit.Payer) {
 	return b.direct, payer
 }
 
-// admit charges for finding a message's recipients, unless a budget is exhausted. A message thus
+// charge pays for finding a message's recipients, unless a budget is exhausted. A message thus
 // reaches either all of them or none.
-func (b *budgets) admit(key budget, now time.Time) bool {
+func (b *budgets) charge(key budget, now time.Time) bool {
 	shares, payer := b.of(key)
 	return shares.Charge(payer, 1, now) == nil
 }

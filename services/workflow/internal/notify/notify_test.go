@@ -26,7 +26,7 @@ func TestBudgets_ChargeOnlyTheAuthorOfAFlood(t *testing.T) {
 	now := time.Now()
 	flood := budget{community: 1, payer: nostr.PubKey{1}, bulk: true}
 	announcements := 0
-	for ; b.admit(flood, now); announcements++ {
+	for ; b.charge(flood, now); announcements++ {
 		var delay time.Duration
 		for range maxRecipients {
 			delay = b.spend(flood, now)
@@ -37,10 +37,10 @@ func TestBudgets_ChargeOnlyTheAuthorOfAFlood(t *testing.T) {
 	for _, key := range []budget{
 		{1, flood.payer, false, false}, {1, nostr.PubKey{2}, true, false}, {2, flood.payer, true, false},
 	} {
-		require.True(t, b.admit(key, now), key)
+		require.True(t, b.charge(key, now), key)
 		require.Zero(t, b.spend(key, now), key)
 	}
-	require.True(t, b.admit(flood, now.Add(time.Hour)))
+	require.True(t, b.charge(flood, now.Add(time.Hour)))
 }
 
 func TestRouter_BoundsTheJobsBetweenTwoUsers(t *testing.T) {

@@ -67,7 +67,7 @@ func (r *router) routeReminders(ctx context.Context, reminders []reminder) error
 			continue
 		}
 		key := budget{community: r.community, payer: due.User, nonMember: !to.IsMember}
-		if !r.budgets.admit(key, time.Now()) {
+		if !r.budgets.charge(key, time.Now()) {
 			r.count(ctx, "any", outcomeLimited)
 			continue
 		}

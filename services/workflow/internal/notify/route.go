@@ -362,9 +362,9 @@ func (r *router) bulkAudience(m *message, ev *nostr.Event) (a audience) {
 	return a
 }
 
-// admit empties an audience that its budget cannot pay for.
-func (r *router) admit(ctx context.Context, a audience, key budget) audience {
-	if a.isEmpty() || r.budgets.admit(key, time.Now()) {
+// withinBudget empties an audience that its budget cannot pay for.
+func (r *router) withinBudget(ctx context.Context, a audience, key budget) audience {
+	if a.isEmpty() || r.budgets.charge(key, time.Now()) {
 		return a
 	}
 	r.count(ctx, "any", outcomeLimited)
@@ -434,8 +434,8 @@ func (r *router) routeMessage(ctx context.Context, m *message) error {
 		return err
 	}
 	affordable := r.nonMemberReasons(payer)
-	a = r.admit(ctx, a, budget{r.community, payer, false, !byMember})
-	b = r.admit(ctx, b, budget{r.community, payer, true, !byMember})
+	a = r.withinBudget(ctx, a, budget{r.community, payer, false, !byMember})
+	b = r.withinBudget(ctx, b, budget{r.community, payer, true, !byMember})
 	if a.isEmpty() && b.isEmpty() {
 		return nil
 	}

@@ -52,7 +52,7 @@ FROM pg_replication_slots WHERE NOT active AND restart_lsn IS NOT NULL`)
 // Text indexes are in the order of the database's collation. The locale C has no version, and never changes.
 var sqlCollation = stmt.Query0[findingRow](`
 SELECT true AS is_error,
-    format('the collation changed from version %s to %s, so indexes can miss rows and admit duplicates',
+    format('the collation changed from version %s to %s, so indexes can miss rows and accept duplicates',
         datcollversion, coalesce(pg_database_collation_actual_version(oid), 'none')) AS problem,
     format('Run "REINDEX DATABASE CONCURRENTLY %1$I", and then "ALTER DATABASE %1$I REFRESH COLLATION VERSION".',
         datname) AS remedy

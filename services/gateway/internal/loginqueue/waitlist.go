@@ -1,4 +1,4 @@
-package admission
+package loginqueue
 
 import (
 	"net/netip"
@@ -18,23 +18,23 @@ const (
 	busyTotal        = 32
 )
 
-// If admitted clients stay busy, one newcomer is still admitted per round. A round is readsPerRound
+// If released clients stay busy, one newcomer is still released per round. A round is readsPerRound
 // reads for each busy person, up to maxRound reads.
 const (
 	readsPerRound = 2
 	maxRound      = 256
 )
 
-// A client's reads arrive a round trip after its admission, and the backends look idle until then. As in
-// TCP's slow start, the admissions per rampStep therefore begin at rampBase, and at most double each step.
+// A client's reads arrive a round trip after its release, and the backends look idle until then. As in
+// TCP's slow start, the releases per rampStep therefore begin at rampBase, and at most double each step.
 const (
 	rampStep = 200 * time.Millisecond
 	rampBase = 16
 )
 
-// loginQueue decides who is admitted next, round-robin by community and then by address. It is not
+// waitlist decides who is released next, round-robin by community and then by address. It is not
 // safe for concurrent use.
-type loginQueue struct {
+type waitlist struct {
 	communities map[tenant.ID]*community // those with busy or waiting clients
 	rotation    []*community             // those with waiting clients, next first
 	busy        map[person]reader
@@ -70,121 +70,121 @@ type community struct {
 	load    int                  // counts toward busyPerCommunity
 }
 
-func (q *loginQueue) community(id tenant.ID) *community {
-	if q.communities[id] == nil {
-		q.communities[id] = &community{id: id, busy: map[netip.Prefix]int{}}
+func (w *waitlist) community(id tenant.ID) *community {
+	if w.communities[id] == nil {
+		w.communities[id] = &community{id: id, busy: map[netip.Prefix]int{}}
 	}
-	return q.communities[id]
+	return w.communities[id]
 }
 
-func (q *loginQueue) forgetIfIdle(c *community) {
+func (w *waitlist) forgetIfIdle(c *community) {
 	if c.load == 0 && c.waiting.Empty() {
-		delete(q.communities, c.id)
+		delete(w.communities, c.id)
 	}
 }
 
-func (q *loginQueue) beginRead(client Client) {
-	r := q.busy[personOf(client)]
+func (w *waitlist) beginRead(client Client) {
+	r := w.busy[personOf(client)]
 	if r.reads == 0 {
 		r.first = client
-		q.addBusy(client, 1)
+		w.addBusy(client, 1)
 	}
 	r.reads++
-	q.busy[personOf(client)] = r
+	w.busy[personOf(client)] = r
 }
 
-func (q *loginQueue) endRead(client Client) {
-	if len(q.rotation) > 0 {
-		q.reads++
+func (w *waitlist) endRead(client Client) {
+	if len(w.rotation) > 0 {
+		w.reads++
 	}
-	r := q.busy[personOf(client)]
+	r := w.busy[personOf(client)]
 	r.reads--
-	q.busy[personOf(client)] = r
+	w.busy[personOf(client)] = r
 	if r.reads == 0 {
-		delete(q.busy, personOf(client))
-		q.addBusy(r.first, -1)
+		delete(w.busy, personOf(client))
+		w.addBusy(r.first, -1)
 	}
 }
 
-func (q *loginQueue) addBusy(client Client, delta int) {
-	c := q.community(client.Community)
-	q.load -= min(c.load, busyPerCommunity)
+func (w *waitlist) addBusy(client Client, delta int) {
+	c := w.community(client.Community)
+	w.load -= min(c.load, busyPerCommunity)
 	c.load -= min(c.busy[client.Network], busyPerAddress)
 	c.busy[client.Network] += delta
 	c.load += min(c.busy[client.Network], busyPerAddress)
-	q.load += min(c.load, busyPerCommunity)
+	w.load += min(c.load, busyPerCommunity)
 	if c.busy[client.Network] == 0 {
 		delete(c.busy, client.Network)
 	}
-	q.forgetIfIdle(c)
+	w.forgetIfIdle(c)
 }
 
-func (q *loginQueue) push(t *ticket) {
-	c := q.community(t.client.Community)
+func (w *waitlist) push(t *ticket) {
+	c := w.community(t.client.Community)
 	if c.waiting.Empty() {
-		q.rotation = append(q.rotation, c)
+		w.rotation = append(w.rotation, c)
 	}
 	t.entry = c.waiting.Push(t, t.client.Network)
 }
 
-// remove takes t out of the queue without admitting it.
-func (q *loginQueue) remove(t *ticket) {
-	c := q.communities[t.client.Community]
+// remove takes t out of the queue without releasing it.
+func (w *waitlist) remove(t *ticket) {
+	c := w.communities[t.client.Community]
 	c.waiting.Remove(t.entry)
 	if c.waiting.Empty() {
-		q.rotation = slices.DeleteFunc(q.rotation, func(other *community) bool { return other == c })
+		w.rotation = slices.DeleteFunc(w.rotation, func(other *community) bool { return other == c })
 	}
-	q.forgetIfIdle(c)
+	w.forgetIfIdle(c)
 }
 
-// pop removes and returns the next ticket to admit, or nil if everybody must wait.
-func (q *loginQueue) pop() *ticket {
-	if len(q.rotation) > 0 && q.reads >= min(readsPerRound*len(q.busy), maxRound) {
-		q.reads = 0
-		return q.take(0, q.rotation[0].waiting.Peek(nil))
+// pop removes and returns the next ticket to release, or nil if everybody must wait.
+func (w *waitlist) pop() *ticket {
+	if len(w.rotation) > 0 && w.reads >= min(readsPerRound*len(w.busy), maxRound) {
+		w.reads = 0
+		return w.take(0, w.rotation[0].waiting.Peek(nil))
 	}
-	if q.load >= busyTotal {
+	if w.load >= busyTotal {
 		return nil
 	}
-	for i, c := range q.rotation {
+	for i, c := range w.rotation {
 		if c.load >= busyPerCommunity {
 			continue
 		}
 		hasRoom := func(t *ticket) bool { return c.busy[t.client.Network] < busyPerAddress }
 		if entry := c.waiting.Peek(hasRoom); entry != nil {
-			return q.take(i, entry)
+			return w.take(i, entry)
 		}
 	}
 	return nil
 }
 
 // take removes an entry of the community at index i of the rotation.
-func (q *loginQueue) take(i int, entry *limit.Entry[*ticket]) *ticket {
-	c := q.rotation[i]
+func (w *waitlist) take(i int, entry *limit.Entry[*ticket]) *ticket {
+	c := w.rotation[i]
 	t := c.waiting.Pop(entry)
-	q.rotation = slices.Delete(q.rotation, i, i+1)
+	w.rotation = slices.Delete(w.rotation, i, i+1)
 	if !c.waiting.Empty() {
-		q.rotation = append(q.rotation, c)
+		w.rotation = append(w.rotation, c)
 	}
-	q.ramp.admissions++
+	w.ramp.releases++
 	return t
 }
 
-// ramp counts the admissions of the current step.
+// ramp counts the releases of the current step.
 type ramp struct {
-	end                 time.Time
-	admissions, allowed int
+	end               time.Time
+	releases, allowed int
 }
 
-// delay returns the time until the next admission is allowed.
+// delay returns the time until the next release is allowed.
 func (r *ramp) delay(now time.Time) time.Duration {
 	if late := now.Sub(r.end); late >= 0 {
 		if late >= rampStep {
-			r.admissions = 0
+			r.releases = 0
 		}
-		*r = ramp{end: now.Add(rampStep), allowed: max(rampBase, 2*r.admissions)}
+		*r = ramp{end: now.Add(rampStep), allowed: max(rampBase, 2*r.releases)}
 	}
-	if r.admissions < r.allowed {
+	if r.releases < r.allowed {
 		return 0
 	}
 	return r.end.Sub(now)

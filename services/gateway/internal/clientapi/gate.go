@@ -61,7 +61,7 @@ func (a *API) forward(route *api.Route, backend http.RoundTripper) http.Handler 
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var caller httpapi.Caller
 		var body []byte
-		err := a.admit(w, r, route, func(ctx context.Context, verified []byte) error {
+		err := a.check(w, r, route, func(ctx context.Context, verified []byte) error {
 			caller = httpapi.CallerFrom(ctx)
 			body = verified
 			return nil
@@ -72,9 +72,9 @@ func (a *API) forward(route *api.Route, backend http.RoundTripper) http.Handler 
 			return
 		}
 		if readsFromSearch(route) {
-			client := admissionClient(caller)
+			client := queueClient(caller)
 			client.Person = caller.Person()
-			done := a.Admission.Busy(client)
+			done := a.LoginQueue.Busy(client)
 			defer done()
 		}
 		// The service has its own concurrency limit and deadline.
@@ -89,8 +89,8 @@ func isAnonymous(caller api.Caller) bool {
 	return slices.Contains([]api.Caller{api.Anyone, api.SecretHolder, api.BlossomClient, api.GitClient}, caller)
 }
 
-// admit is the gateway's httpapi.Gate. It applies the route's caller, body limit and rate limit.
-func (a *API) admit(
+// check calls serve if the request passes. It applies the route's caller, body limit and rate limit.
+func (a *API) check(
 	w http.ResponseWriter, r *http.Request, route *api.Route, serve func(context.Context, []byte) error,
 ) error {
 	policy := httpapi.Policy{MaxBody: route.MaxBody, Anonymous: isAnonymous(route.Caller)}

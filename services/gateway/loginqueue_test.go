@@ -18,7 +18,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/bus"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/testkit/bustest"
-	"github.com/apiary-relay/apiary/services/gateway/internal/admission"
+	"github.com/apiary-relay/apiary/services/gateway/internal/loginqueue"
 )
 
 func nobody(tenant.ID, nostr.PubKey) bool    { return false }
@@ -27,19 +27,19 @@ func everybody(tenant.ID, nostr.PubKey) bool { return true }
 func genuine() bool { return true }
 func forged() bool  { return false }
 
-func newGate(t *testing.T, b bus.Broadcaster, connected func(tenant.ID, nostr.PubKey) bool) *admission.Gate {
+func newLoginQueue(t *testing.T, b bus.Broadcaster, connected func(tenant.ID, nostr.PubKey) bool) *loginqueue.Queue {
 	t.Helper()
-	g, err := admission.New(admission.Config{
-		MaxWait: 100 * time.Millisecond, Bus: b, Connected: connected,
+	q, err := loginqueue.New(loginqueue.Config{
+		Bus: b, Connected: connected,
 		Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{},
 	})
 	require.NoError(t, err)
-	return g
+	return q
 }
 
-func gateClient(community, address, key int) admission.Client {
+func queueClient(community, address, key int) loginqueue.Client {
 	ip := netip.AddrFrom4([4]byte{10, 0, byte(address >> 8), byte(address)})
-	c := admission.Client{Network: netip.PrefixFrom(ip, 32)}
+	c := loginqueue.Client{Network: netip.PrefixFrom(ip, 32)}
 	c.Community = tenant.ID(community)
 	binary.BigEndian.PutUint32(c.Key[:], uint32(key))
 	c.Key[len(c.Key)-1] = 1 // the zero key is nobody's
@@ -48,10 +48,10 @@ func gateClient(community, address, key int) admission.Client {
 }
 
 // saturate makes newcomers of community 1 wait until release is called.
-func saturate(g *admission.Gate) (release func()) {
+func saturate(q *loginqueue.Queue) (release func()) {
 	var reads []func()
 	for i := 1000; i < 1100; i++ {
-		reads = append(reads, g.Busy(gateClient(1, i, i)))
+		reads = append(reads, q.Busy(queueClient(1, i, i)))
 	}
 	return func() {
 		for _, done := range reads {
@@ -63,10 +63,10 @@ func saturate(g *admission.Gate) (release func()) {
 func TestLogin_HasNoFixedRate(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := newGate(t, nil, nobody)
+		q := newLoginQueue(t, nil, nobody)
 		start := time.Now()
 		for i := range 10_000 {
-			done, err := g.Login(t.Context(), gateClient(1, 1, i), genuine)
+			done, err := q.Login(t.Context(), queueClient(1, 1, i), genuine)
 			require.NoError(t, err)
 			done()
 		}
@@ -77,30 +77,30 @@ func TestLogin_HasNoFixedRate(t *testing.T) {
 func TestLogin_IsNotDelayedByOneAddressWithManyKeys(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := newGate(t, nil, nobody)
+		q := newLoginQueue(t, nil, nobody)
 		for i := range 1000 {
-			g.Busy(gateClient(1, 1, i))
+			q.Busy(queueClient(1, 1, i))
 		}
 		for i := range 1000 {
-			go g.Login(t.Context(), gateClient(1, 1, i), genuine)
+			go q.Login(t.Context(), queueClient(1, 1, i), genuine)
 		}
 		synctest.Wait()
-		_, err := g.Login(t.Context(), gateClient(1, 2, 5000), genuine)
+		_, err := q.Login(t.Context(), queueClient(1, 2, 5000), genuine)
 		require.NoError(t, err)
-		require.Equal(t, 1000, g.Waiting())
+		require.Equal(t, 1000, q.Waiting())
 	})
 }
 
 func TestLogin_IsNotDelayedByOnePersonAtManyAddresses(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := newGate(t, nil, nobody)
+		q := newLoginQueue(t, nil, nobody)
 		for i := range 1000 {
-			agent := gateClient(1, i, i)
-			agent.Person = gateClient(1, 0, 0).Key
-			g.Busy(agent)
+			agent := queueClient(1, i, i)
+			agent.Person = queueClient(1, 0, 0).Key
+			q.Busy(agent)
 		}
-		_, err := g.Login(t.Context(), gateClient(1, 0, 5000), genuine)
+		_, err := q.Login(t.Context(), queueClient(1, 0, 5000), genuine)
 		require.NoError(t, err)
 	})
 }
@@ -108,24 +108,24 @@ func TestLogin_IsNotDelayedByOnePersonAtManyAddresses(t *testing.T) {
 func TestLogin_IsNotDelayedByAnotherCommunity(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := newGate(t, nil, nobody)
-		saturate(g)
-		_, err := g.Login(t.Context(), gateClient(2, 1, 1), genuine)
+		q := newLoginQueue(t, nil, nobody)
+		saturate(q)
+		_, err := q.Login(t.Context(), queueClient(2, 1, 1), genuine)
 		require.NoError(t, err)
 	})
 }
 
-func TestLogin_GetsATurnWhileOthersStayBusy(t *testing.T) {
+func TestLogin_IsReleasedWhileOthersStayBusy(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := newGate(t, nil, nobody)
-		saturate(g)
+		q := newLoginQueue(t, nil, nobody)
+		saturate(q)
 		time.AfterFunc(time.Second, func() {
 			for range 256 {
-				g.Busy(gateClient(1, 1000, 1000))()
+				q.Busy(queueClient(1, 1000, 1000))()
 			}
 		})
-		_, err := g.Login(t.Context(), gateClient(1, 1, 1), genuine)
+		_, err := q.Login(t.Context(), queueClient(1, 1, 1), genuine)
 		require.NoError(t, err)
 	})
 }
@@ -133,16 +133,16 @@ func TestLogin_GetsATurnWhileOthersStayBusy(t *testing.T) {
 func TestLogin_WaitsLongerAfterARefusal(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := newGate(t, nil, nobody)
-		release := saturate(g)
+		q := newLoginQueue(t, nil, nobody)
+		release := saturate(q)
 		for _, want := range []time.Duration{2500 * time.Millisecond, 17500 * time.Millisecond} {
 			start := time.Now()
-			_, err := g.Login(t.Context(), gateClient(1, 1, 1), genuine)
+			_, err := q.Login(t.Context(), queueClient(1, 1, 1), genuine)
 			require.Equal(t, fault.Overloaded, fault.ReasonOf(err))
 			require.Equal(t, want, time.Since(start))
 		}
 		time.AfterFunc(17*time.Second, release)
-		_, err := g.Login(t.Context(), gateClient(1, 1, 1), genuine)
+		_, err := q.Login(t.Context(), queueClient(1, 1, 1), genuine)
 		require.NoError(t, err)
 	})
 }
@@ -150,18 +150,18 @@ func TestLogin_WaitsLongerAfterARefusal(t *testing.T) {
 func TestLogin_DoesNotStayAheadOfNewcomersAfterARefusal(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := newGate(t, nil, nobody)
-		saturate(g)
-		_, err := g.Login(t.Context(), gateClient(1, 1, 1), genuine)
+		q := newLoginQueue(t, nil, nobody)
+		saturate(q)
+		_, err := q.Login(t.Context(), queueClient(1, 1, 1), genuine)
 		require.Error(t, err)
-		go g.Login(t.Context(), gateClient(1, 1, 1), genuine)
+		go q.Login(t.Context(), queueClient(1, 1, 1), genuine)
 		time.AfterFunc(3*time.Second, func() {
-			for range 256 { // one admission
-				g.Busy(gateClient(1, 1000, 1000))()
+			for range 256 { // one release
+				q.Busy(queueClient(1, 1000, 1000))()
 			}
 		})
 		<-time.After(2 * time.Second)
-		_, err = g.Login(t.Context(), gateClient(1, 2, 2), genuine)
+		_, err = q.Login(t.Context(), queueClient(1, 2, 2), genuine)
 		require.NoError(t, err)
 	})
 }
@@ -169,12 +169,12 @@ func TestLogin_DoesNotStayAheadOfNewcomersAfterARefusal(t *testing.T) {
 func TestLogin_SpreadsTheReturnOfRefusedClients(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := newGate(t, nil, nobody)
-		saturate(g)
+		q := newLoginQueue(t, nil, nobody)
+		saturate(q)
 		errs := make(chan error)
 		for i := range 100 {
 			go func() {
-				_, err := g.Login(t.Context(), gateClient(1, i, i), genuine)
+				_, err := q.Login(t.Context(), queueClient(1, i, i), genuine)
 				errs <- err
 			}()
 		}
@@ -185,17 +185,17 @@ func TestLogin_SpreadsTheReturnOfRefusedClients(t *testing.T) {
 			hints[text] = true
 		}
 		require.Greater(t, len(hints), 15)
-		require.Zero(t, g.Waiting())
+		require.Zero(t, q.Waiting())
 	})
 }
 
 func TestLogin_IsRefusedUnverified(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := newGate(t, nil, nobody)
-		saturate(g)
+		q := newLoginQueue(t, nil, nobody)
+		saturate(q)
 		verified := false
-		_, err := g.Login(t.Context(), gateClient(1, 1, 1), func() bool {
+		_, err := q.Login(t.Context(), queueClient(1, 1, 1), func() bool {
 			verified = true
 			return true
 		})
@@ -207,11 +207,11 @@ func TestLogin_IsRefusedUnverified(t *testing.T) {
 func TestLogin_UsesAPassThatComesWhileItWaits(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := newGate(t, nil, nobody)
-		saturate(g)
-		c := gateClient(1, 1, 1)
-		time.AfterFunc(time.Second, func() { g.Expect(t.Context(), c.User) })
-		_, err := g.Login(t.Context(), c, genuine)
+		q := newLoginQueue(t, nil, nobody)
+		saturate(q)
+		c := queueClient(1, 1, 1)
+		time.AfterFunc(time.Second, func() { q.Expect(t.Context(), c.User) })
+		_, err := q.Login(t.Context(), c, genuine)
 		require.NoError(t, err)
 	})
 }
@@ -219,75 +219,75 @@ func TestLogin_UsesAPassThatComesWhileItWaits(t *testing.T) {
 func TestLogin_TakesNothingFromTheOwnerOfAClaimedKey(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := newGate(t, nil, nobody)
-		saturate(g)
-		owner := gateClient(1, 1, 1)
-		impostor := gateClient(1, 2, 1)
-		requireRefusal := func(c admission.Client, verify func() bool) {
+		q := newLoginQueue(t, nil, nobody)
+		saturate(q)
+		owner := queueClient(1, 1, 1)
+		impostor := queueClient(1, 2, 1)
+		requireRefusal := func(c loginqueue.Client, verify func() bool) {
 			t.Helper()
 			start := time.Now()
-			_, err := g.Login(t.Context(), c, verify)
+			_, err := q.Login(t.Context(), c, verify)
 			require.Error(t, err)
 			require.Equal(t, 2500*time.Millisecond, time.Since(start))
 		}
-		g.Expect(t.Context(), owner.User)
+		q.Expect(t.Context(), owner.User)
 		requireRefusal(impostor, forged) // as for a key without a pass
-		_, err := g.Login(t.Context(), owner, genuine)
+		_, err := q.Login(t.Context(), owner, genuine)
 		require.NoError(t, err)
 		requireRefusal(owner, genuine) // as if nobody had been refused before
 
 		for address := 3; address < 6; address++ {
-			go g.Login(t.Context(), gateClient(1, address, 1), forged)
+			go q.Login(t.Context(), queueClient(1, address, 1), forged)
 		}
 		synctest.Wait()
-		require.Equal(t, 3, g.Waiting(), "logins must not share a place in the login queue")
+		require.Equal(t, 3, q.Waiting(), "logins must not share a place in the login queue")
 	})
 }
 
 func TestRead_RefusesANewcomerButNotARecentReader(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := newGate(t, nil, nobody)
-		_, err := g.Read(t.Context(), gateClient(1, 1, 1))
+		q := newLoginQueue(t, nil, nobody)
+		_, err := q.Read(t.Context(), queueClient(1, 1, 1))
 		require.NoError(t, err)
-		saturate(g)
-		_, err = g.Read(t.Context(), gateClient(1, 2, 2))
+		saturate(q)
+		_, err = q.Read(t.Context(), queueClient(1, 2, 2))
 		require.Equal(t, fault.RateLimited, fault.ReasonOf(err))
-		_, err = g.Read(t.Context(), gateClient(1, 1, 1))
+		_, err = q.Read(t.Context(), queueClient(1, 1, 1))
 		require.NoError(t, err)
 	})
 }
 
-func TestRead_TurnAlsoAdmitsOneLogin(t *testing.T) {
+func TestRead_AlsoReleasesOneLogin(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := newGate(t, nil, nobody)
-		time.AfterFunc(time.Second, saturate(g))
-		_, err := g.Read(t.Context(), gateClient(1, 1, 1))
+		q := newLoginQueue(t, nil, nobody)
+		time.AfterFunc(time.Second, saturate(q))
+		_, err := q.Read(t.Context(), queueClient(1, 1, 1))
 		require.NoError(t, err)
 		synctest.Wait()
-		saturate(g)
-		_, err = g.Login(t.Context(), gateClient(1, 1, 1), genuine)
+		saturate(q)
+		_, err = q.Login(t.Context(), queueClient(1, 1, 1), genuine)
 		require.NoError(t, err)
-		_, err = g.Login(t.Context(), gateClient(1, 1, 1), genuine)
+		_, err = q.Login(t.Context(), queueClient(1, 1, 1), genuine)
 		require.Error(t, err)
 	})
 }
 
-func TestRead_AdmitsAUserWithASocketOnAnotherGateway(t *testing.T) {
+func TestRead_ReleasesAUserWithASocketOnAnotherGateway(t *testing.T) {
 	t.Parallel()
 	b := bustest.NewBus(t)
-	here := newGate(t, b, nobody)
+	here := newLoginQueue(t, b, nobody)
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
-	for _, g := range []*admission.Gate{here, newGate(t, b, everybody)} {
-		running.Go(func() { g.Run(t.Context()) })
+	for _, q := range []*loginqueue.Queue{here, newLoginQueue(t, b, everybody)} {
+		running.Go(func() { q.Run(t.Context()) })
 	}
 	saturate(here)
 	require.Eventually(t, func() bool { // until both gates have subscribed
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 		defer cancel()
-		_, err := here.Read(ctx, gateClient(1, 1, 1))
+		_, err := here.Read(ctx, queueClient(1, 1, 1))
 		return err == nil
 	}, time.Minute, time.Millisecond)
 }

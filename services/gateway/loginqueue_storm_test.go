@@ -14,10 +14,10 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/platform/limit"
-	"github.com/apiary-relay/apiary/services/gateway/internal/admission"
+	"github.com/apiary-relay/apiary/services/gateway/internal/loginqueue"
 )
 
-// These tests run the gate and a pool of query slots in simulated time, with the costs of one core. `make chaos
+// These tests run the login queue and a pool of query slots in simulated time, with the costs of one core. `make chaos
 // NAME=overload` checks the same counts with real services.
 const (
 	querySlots    = 16
@@ -28,26 +28,27 @@ const (
 	readTimeout   = 10 * time.Second
 )
 
-var populations = map[string]func(i int) admission.Client{
-	"one office":       func(i int) admission.Client { return gateClient(1, 1, i) },
-	"many addresses":   func(i int) admission.Client { return gateClient(1, i, i) },
-	"many communities": func(i int) admission.Client { return gateClient(i, i, i) },
+var populations = map[string]func(i int) loginqueue.Client{
+	"one office":       func(i int) loginqueue.Client { return queueClient(1, 1, i) },
+	"many addresses":   func(i int) loginqueue.Client { return queueClient(1, i, i) },
+	"many communities": func(i int) loginqueue.Client { return queueClient(i, i, i) },
 }
 
 type relay struct {
-	gate    *admission.Gate
+	logins  *loginqueue.Queue
 	queries *limit.Shares
 	started atomic.Int64 // without a failed read
 }
 
 func newRelay(t *testing.T) *relay {
 	t.Helper()
-	return &relay{gate: newGate(t, nil, nobody), queries: limit.NewShares(nil, "queries", limit.FairQueue(querySlots))}
+	queries := limit.NewShares(nil, "queries", limit.FairQueue(querySlots))
+	return &relay{logins: newLoginQueue(t, nil, nobody), queries: queries}
 }
 
-func (r *relay) read(ctx context.Context, c admission.Client) error {
+func (r *relay) read(ctx context.Context, c loginqueue.Client) error {
 	lifecycle.Sleep(ctx, roundTrip)
-	done := r.gate.Busy(c)
+	done := r.logins.Busy(c)
 	defer done()
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
@@ -61,13 +62,13 @@ func (r *relay) read(ctx context.Context, c admission.Client) error {
 }
 
 // start logs in, following the hints, and then reads with a browser's concurrency.
-func (r *relay) start(ctx context.Context, c admission.Client) {
-	done, err := r.gate.Login(ctx, c, genuine)
+func (r *relay) start(ctx context.Context, c loginqueue.Client) {
+	done, err := r.logins.Login(ctx, c, genuine)
 	for err != nil {
 		if ctx.Err() != nil || !lifecycle.Sleep(ctx, fault.From(err).RetryAfter) {
 			return
 		}
-		done, err = r.gate.Login(ctx, c, genuine)
+		done, err = r.logins.Login(ctx, c, genuine)
 	}
 	done()
 	var reads errgroup.Group

@@ -1,11 +1,21 @@
-package admission
+// Package overload decides when a gateway refuses typing and presence.
+//
+// A gateway is overloaded when, for two seconds without a break, some request has been in a wait of
+// over 100 ms. It then refuses typing and presence, until ten seconds after that has ended. A client
+// that claims to be a program keeps its presence. See ADR 157.
+package overload
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/metric"
 
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 )
@@ -29,6 +39,9 @@ const (
 	Presence
 )
 
+// workLabels holds the values of the metric's label work.
+var workLabels = [...]string{Typing: "typing", Presence: "presence"}
+
 // ErrShed refuses Work. It must not be a rate limit: after one, Buzz's apps hold back all their requests,
 // including messages and the reads of an open channel.
 var ErrShed = fault.New(fault.Overloaded, "overloaded, try again later")
@@ -42,8 +55,12 @@ type backlog struct {
 	seen time.Time
 }
 
-// overload holds the gateway's state. It is safe for concurrent use.
-type overload struct {
+// Detector holds the state of one gateway. It is safe for concurrent use.
+type Detector struct {
+	maxWait time.Duration
+	log     *slog.Logger
+	shed    [len(workLabels)]atomic.Int64 // by Work
+
 	mu sync.Mutex
 	// backlogs holds those of the last overloadHold, which do not overlap. A wait is reported after its end,
 	// and can then join several of them.
@@ -51,26 +68,48 @@ type overload struct {
 	until    time.Time // the gateway is overloaded before this time
 }
 
+// NewDetector returns a Detector that is not overloaded. maxWait is the longest wait of a request that is
+// not a sign of overload.
+func NewDetector(maxWait time.Duration, log *slog.Logger, meter metric.Meter) (*Detector, error) {
+	d := &Detector{maxWait: maxWait, log: log}
+	overloaded, errOverloaded := meter.Int64ObservableGauge("apiary_gateway_overloaded",
+		metric.WithDescription("1 while the gateway is overloaded and refuses typing and presence, and otherwise 0."))
+	shed, errShed := meter.Int64ObservableCounter("apiary_gateway_shed_total",
+		metric.WithDescription("Requests that were refused to relieve an overload, by kind of work."))
+	_, err := meter.RegisterCallback(func(_ context.Context, o metric.Observer) error {
+		var state int64
+		if d.Overloaded() {
+			state = 1
+		}
+		o.ObserveInt64(overloaded, state)
+		for w, label := range workLabels {
+			o.ObserveInt64(shed, d.shed[w].Load(), metric.WithAttributes(attribute.String("work", label)))
+		}
+		return nil
+	}, overloaded, shed)
+	return d, errors.Join(errOverloaded, errShed, err)
+}
+
 // observe records a long wait, and reports whether it made the gateway overloaded.
-func (o *overload) observe(start, end time.Time) (began bool) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
+func (d *Detector) observe(start, end time.Time) (began bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	now := time.Now()
 	joined := backlog{start: start, end: end, seen: now}
-	o.backlogs = slices.DeleteFunc(o.backlogs, func(b backlog) bool {
+	d.backlogs = slices.DeleteFunc(d.backlogs, func(b backlog) bool {
 		if b.end.Before(start) || end.Before(b.start) {
 			return now.Sub(b.end) > overloadHold
 		}
 		joined = backlog{earlier(joined.start, b.start), later(joined.end, b.end), earlier(joined.seen, b.seen)}
 		return true
 	})
-	o.backlogs = append(o.backlogs, joined)
+	d.backlogs = append(d.backlogs, joined)
 	if joined.end.Sub(joined.seen) < minBacklog {
 		return false
 	}
-	previous := o.until
-	o.until = later(previous, joined.end.Add(overloadHold))
-	return !now.Before(previous) && now.Before(o.until)
+	previous := d.until
+	d.until = later(previous, joined.end.Add(overloadHold))
+	return !now.Before(previous) && now.Before(d.until)
 }
 
 func earlier(a, b time.Time) time.Time { return slices.MinFunc([]time.Time{a, b}, time.Time.Compare) }
@@ -80,25 +119,25 @@ func later(a, b time.Time) time.Time { return slices.MaxFunc([]time.Time{a, b}, 
 // ObserveWait records that a request waited from start on, for capacity that all clients share. wait must leave
 // out the time that the request takes on an idle relay, and any wait for a share of its own person or community.
 // A client could lengthen those at will.
-func (g *Gate) ObserveWait(ctx context.Context, start time.Time, wait time.Duration) {
-	if wait > g.MaxWait && g.overload.observe(start, start.Add(wait)) {
-		g.Log.LogAttrs(ctx, slog.LevelWarn,
+func (d *Detector) ObserveWait(ctx context.Context, start time.Time, wait time.Duration) {
+	if wait > d.maxWait && d.observe(start, start.Add(wait)) {
+		d.log.LogAttrs(ctx, slog.LevelWarn,
 			"overloaded, refusing typing and presence; if this lasts, add replicas of what `apiary status` names")
 	}
 }
 
 // Overloaded reports whether the gateway refuses all Work.
-func (g *Gate) Overloaded() bool {
-	g.overload.mu.Lock()
-	defer g.overload.mu.Unlock()
-	return time.Now().Before(g.overload.until)
+func (d *Detector) Overloaded() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return time.Now().Before(d.until)
 }
 
 // Sheds reports whether the caller must answer one piece of work with ErrShed, and counts it if so.
-func (g *Gate) Sheds(w Work) bool {
-	if !g.Overloaded() {
+func (d *Detector) Sheds(w Work) bool {
+	if !d.Overloaded() {
 		return false
 	}
-	g.metrics.shed[w].Add(1)
+	d.shed[w].Add(1)
 	return true
 }
