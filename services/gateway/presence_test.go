@@ -217,14 +217,14 @@ func TestTyping_SharesSubmissions(t *testing.T) {
 		require.Equal(t, message.ID, clients[0].Expect(wire.LabelOK).EventID)
 		require.Zero(t, time.Since(start), "a message must not wait")
 		require.Len(t, ingest.Received(), 2)
-		require.False(t, ingest.Received()[0].GetPatient(), "the message would overtake the indicator in ingest")
+		require.False(t, ingest.Received()[0].GetBatched(), "the message would overtake the indicator in ingest")
 
 		before := ingest.Batches()
 		for _, c := range clients[1:] {
 			require.True(t, c.Expect(wire.LabelOK).OK)
 		}
 		require.Equal(t, 1, ingest.Batches()-before)
-		require.True(t, ingest.Received()[2].GetPatient())
+		require.True(t, ingest.Received()[2].GetBatched())
 	})
 }
 

@@ -46,7 +46,7 @@ func (e *Entry[V]) add(child *Entry[V]) *Entry[V] {
 // Empty reports whether the queue has no values.
 func (q *Queue[V]) Empty() bool { return q.root.order.Len() == 0 }
 
-// Peek returns the entry whose turn it is, or nil. If ready is not nil and rejects that entry's value,
+// Peek returns the entry that is served next, or nil. If ready is not nil and rejects that entry's value,
 // Peek passes over all entries with the same first path element. They keep their place.
 func (q *Queue[V]) Peek(ready func(V) bool) *Entry[V] {
 	for branch := q.root.order.Front(); branch != nil; branch = branch.Next() {

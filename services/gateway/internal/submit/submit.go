@@ -42,7 +42,7 @@ type Submission struct {
 	// Batched lets the submission wait for up to sweepInterval, so that it shares its wakeups with others.
 	// The next submission with the same Affinity ends the wait.
 	Batched bool
-	// Event must not be modified until Done is called. The Submitter sets its Ref and Patient.
+	// Event must not be modified until Done is called. The Submitter sets its Ref and Batched.
 	Event *ingestv1.Submission
 	// Done is called exactly once, possibly before Submit returns. It must not block.
 	Done func(Verdict)
@@ -150,7 +150,7 @@ func (s *Submitter) submitLocked(j *job) bool {
 func (s *Submitter) releaseHeldLocked() {
 	batches := map[*stream][]*job{}
 	for _, j := range s.held {
-		j.Event.Patient = true // not when a message ends the wait, because the message would overtake it
+		j.Event.Batched = true // not when a message ends the wait, because the message would overtake it
 		if st := s.streamForLocked(j); st != nil {
 			batches[st] = append(batches[st], j)
 		} else {

@@ -97,9 +97,9 @@ type Submission struct {
 	Connection uint64 `protobuf:"varint,6,opt,name=connection,proto3" json:"connection,omitempty"`
 	// origin is that of the client's credential, if it has one; see package origin.
 	Origin string `protobuf:"bytes,7,opt,name=origin,proto3" json:"origin,omitempty"`
-	// patient is set for a typing indicator that has waited for the tick on which all gateways send theirs.
+	// batched is set for a typing indicator that has waited for the tick on which all gateways send theirs.
 	// Ingest may then wait briefly for those of the others.
-	Patient       bool `protobuf:"varint,8,opt,name=patient,proto3" json:"patient,omitempty"`
+	Batched       bool `protobuf:"varint,9,opt,name=batched,proto3" json:"batched,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -183,9 +183,9 @@ func (x *Submission) GetOrigin() string {
 	return ""
 }
 
-func (x *Submission) GetPatient() bool {
+func (x *Submission) GetBatched() bool {
 	if x != nil {
-		return x.Patient
+		return x.Batched
 	}
 	return false
 }
@@ -326,7 +326,7 @@ const file_apiary_ingest_v1_ingest_proto_rawDesc = "" +
 	"\x1dapiary/ingest/v1/ingest.proto\x12\x10apiary.ingest.v1\x1a\x1capiary/common/v1/event.proto\x1a\x1dapiary/common/v1/reason.proto\"j\n" +
 	"\x0ePublishRequest\x12>\n" +
 	"\vsubmissions\x18\x01 \x03(\v2\x1c.apiary.ingest.v1.SubmissionR\vsubmissions\x12\x18\n" +
-	"\agateway\x18\x02 \x01(\tR\agateway\"\xfd\x01\n" +
+	"\agateway\x18\x02 \x01(\tR\agateway\"\x8c\x02\n" +
 	"\n" +
 	"Submission\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\x04R\x03ref\x12\x1c\n" +
@@ -338,7 +338,7 @@ const file_apiary_ingest_v1_ingest_proto_rawDesc = "" +
 	"connection\x18\x06 \x01(\x04R\n" +
 	"connection\x12\x16\n" +
 	"\x06origin\x18\a \x01(\tR\x06origin\x12\x18\n" +
-	"\apatient\x18\b \x01(\bR\apatient\"H\n" +
+	"\abatched\x18\t \x01(\bR\abatchedJ\x04\b\b\x10\tR\apatient\"H\n" +
 	"\x0fPublishResponse\x125\n" +
 	"\bverdicts\x18\x01 \x03(\v2\x19.apiary.ingest.v1.VerdictR\bverdicts\"\x9a\x01\n" +
 	"\aVerdict\x12\x10\n" +

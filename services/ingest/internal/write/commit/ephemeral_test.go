@@ -61,7 +61,7 @@ func TestEphemeral_TypingWaitsForOtherGateways(t *testing.T) {
 		t.Cleanup(func() { require.NoError(t, <-done) })
 		submit := func(n int) {
 			it := makeItem(n, 1, 1, nostr.Event{Kind: nostr.KindTyping})
-			it.Candidate().Patient = true
+			it.Candidate().Batched = true
 			require.NoError(t, q.Submit(t.Context(), it))
 			synctest.Wait()
 		}

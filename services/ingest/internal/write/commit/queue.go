@@ -110,10 +110,10 @@ func (q *Queue) Run(ctx context.Context, ready func()) error {
 	return nil
 }
 
-// linger collects items for an interval if all waiting ones are patient. The typing from all gateways then forms
+// linger collects items for an interval if all waiting ones are batched. The typing from all gateways then forms
 // one batch, which wakes every fanout and gateway only once.
 func (q *Queue) linger(ctx context.Context) {
-	if !slices.ContainsFunc(q.waiting, func(it Item) bool { return !it.Candidate().Patient }) {
+	if !slices.ContainsFunc(q.waiting, func(it Item) bool { return !it.Candidate().Batched }) {
 		lifecycle.Sleep(ctx, q.interval)
 		q.gather(ctx)
 	}

@@ -35,8 +35,8 @@ type Submission struct {
 	Origin origin.Origin
 	// Import is set if the operator is importing the event.
 	Import *Import
-	// Patient is set if the event may wait briefly for those that other gateways have sent at the same time.
-	Patient bool
+	// Batched is set if the event may wait briefly for those that other gateways have sent at the same time.
+	Batched bool
 }
 
 // Client is the unit of ordering and fair queueing. A non-member's join request counts as a
