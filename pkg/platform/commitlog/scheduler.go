@@ -122,7 +122,7 @@ func (s *scheduler) finish(o outcome, now time.Time) {
 
 // forgetIdle frees the state of the communities that are not waiting for anything.
 func (s *scheduler) forgetIdle(now time.Time) {
-	maps.DeleteFunc(s.states, func(_ tenant.ID, state turn) bool {
+	maps.DeleteFunc(s.states, func(_ tenant.ID, state schedule) bool {
 		return !state.queued && !state.busy && state.notBefore.Before(now)
 	})
 }

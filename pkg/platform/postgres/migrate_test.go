@@ -25,7 +25,7 @@ func pool(t *testing.T, url, role string) *pgxpool.Pool {
 	cfg := postgres.Config{
 		URL: config.NewSecret(url), Role: role, MaxConns: 4, StatementTimeout: 30 * time.Second,
 		LockTimeout:    30 * time.Second,
-		ConnectTimeout: 10 * time.Second,
+		ConnectTimeout: 10 * time.Second, MaxIdleTime: time.Hour,
 	}
 	p, err := postgres.NewPool(t.Context(), cfg, postgres.PoolOptions{})
 	require.NoError(t, err)

@@ -23,10 +23,6 @@ import (
 // server cannot enforce that timeout while it is frozen, and does not apply it to a commit.
 const responseGrace = 5 * time.Second
 
-// maxIdleTime is how long a pool keeps a connection that it does not use. Each connection holds up to
-// 15 MB of plans and caches in Postgres, so a pool must not stay at the size of its last burst.
-const maxIdleTime = 20 * time.Second
-
 // Config configures a connection pool.
 type Config struct {
 	URL              config.Secret `help:"Postgres URL, such as postgres://user:password@host:5432/apiary. The user must be a member of the service roles. Behind a transaction pooler, add ?pool_mode=transaction. If unset, the all-in-one runs its own server." env:"DATABASE_URL" placeholder:"URL"`
@@ -43,6 +39,9 @@ type Config struct {
 	IdleTxTimeout time.Duration `default:"10s" min:"0" group:"internal"`
 	// ConnectTimeout is the maximum time to open a connection.
 	ConnectTimeout time.Duration `default:"5s" group:"internal"`
+	// MaxIdleTime is how long the pool keeps a connection that it does not use. A new connection must plan
+	// every statement again, so a short time adds work just when a burst needs more connections.
+	MaxIdleTime time.Duration `default:"30m" group:"internal"`
 }
 
 // Validate reports all invalid settings.
@@ -104,10 +103,10 @@ func NewPool(ctx context.Context, cfg Config, opts PoolOptions) (*pgxpool.Pool, 
 		return nil, err
 	}
 	pc.MaxConns = cfg.MaxConns
-	pc.MaxConnIdleTime = maxIdleTime
+	pc.MaxConnIdleTime = cfg.MaxIdleTime
 	// The check closes idle connections, but also reverses the order in which the pool offers the others. More
 	// frequent checks would therefore keep twice as many in use.
-	pc.HealthCheckPeriod = maxIdleTime
+	pc.HealthCheckPeriod = min(cfg.MaxIdleTime, pc.HealthCheckPeriod)
 	pc.MaxConnLifetime = time.Hour
 	pc.MaxConnLifetimeJitter = 10 * time.Minute
 	pc.ConnConfig.ConnectTimeout = cfg.ConnectTimeout

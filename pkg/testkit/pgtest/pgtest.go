@@ -72,7 +72,7 @@ func Config(tb testing.TB) postgres.Config {
 	return postgres.Config{
 		URL: config.NewSecret(URL(tb)), MaxConns: poolConns, StatementTimeout: 30 * time.Second,
 		LockTimeout:   30 * time.Second,
-		IdleTxTimeout: 30 * time.Second, ConnectTimeout: 10 * time.Second, AppName: "pgtest",
+		IdleTxTimeout: 30 * time.Second, ConnectTimeout: 10 * time.Second, MaxIdleTime: time.Hour, AppName: "pgtest",
 	}
 }
 

@@ -42,6 +42,7 @@ func DefaultConfig() Config {
 	// Each connection costs up to 15 MB on this machine. With fewer, one person's queries could hold nearly
 	// all of search's.
 	c.Postgres.MaxConns = 8
+	c.Postgres.MaxIdleTime = 20 * time.Second // so that memory does not stay at the size of the last burst
 	// Stay within postgres.max-conns, so that most queries wait in the gateway's queue, which is fair by person.
 	c.Services.Gateway.MaxQueries = 8
 	return c
