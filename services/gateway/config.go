@@ -46,7 +46,7 @@ type Config struct {
 	RelayPubkey        string   `help:"Hex public key of --ingest.relay-key, advertised in NIP-11. The all-in-one derives it." placeholder:"PUBKEY" advanced:""`
 	OperatorHosts      []string `help:"Hostnames reserved for the operator API. Requires --gateway.operator-keys." placeholder:"HOST"`
 	OperatorKeys       []string `help:"Public keys (hex or npub) allowed to use the operator API. Requires --gateway.operator-hosts." placeholder:"PUBKEY"`
-	MaxQueries         int64    `help:"Maximum number of concurrent stored-event queries. One person may run a quarter of them, but at least 4. Additional queries wait." default:"16" advanced:""`
+	MaxQueries         int64    `help:"Maximum number of concurrent stored-event queries. One person, or the anonymous clients of one IP address, may run a quarter of them, but at least 4. Additional queries wait." default:"16" advanced:""`
 	MaxHTTPRequests    int      `help:"Maximum number of concurrent signed (NIP-98) HTTP requests. Further requests wait in a fair queue for up to 10 seconds." default:"32" advanced:""`
 
 	MaxConnections          int `help:"Maximum number of WebSocket connections. The last 5% are reserved for communities that hold less than 1%. 0 disables the limit." default:"10000" min:"0" group:"Client limits"`

@@ -176,6 +176,23 @@ func TestOverload_IgnoresCostlyQueries(t *testing.T) {
 	}
 }
 
+func TestOverload_IgnoresAnAnonymousFlood(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		o := newOffice(t, 100*time.Millisecond) // the slots serve 80 reads a second
+		host := o.addCommunity(0)
+		o.Search.WithLock(func() { o.Search.Hosts[host].Public = true })
+		var sockets []*gatewaytest.Client
+		for range 16 {
+			sockets = append(sockets, o.Dial(host))
+		}
+		stop := o.read(sockets, 120)
+		defer stop()
+		require.Zero(t, o.refusals(6))
+		require.Greater(t, len(o.Search.Queries()), 100)
+	})
+}
+
 // Most of these queries wait for over 100 ms, but the slots are free for a third of each second.
 func TestOverload_IgnoresBurstsWithCapacityToSpare(t *testing.T) {
 	t.Parallel()

@@ -77,6 +77,15 @@ func (c Caller) Payer() limit.Payer {
 // minPersonSlots is the least that a person's quarter of the slots amounts to.
 const minPersonSlots = 4
 
+// perReader is a person in one community. The anonymous clients of an IP address count as one person, so
+// that a flood of theirs waits for its own share, which is not a sign of overload.
+var perReader = limit.Scope{Name: limit.PerPerson.Name, Key: func(p limit.Payer) (limit.Payer, bool) {
+	if p.Person.IsZero() {
+		return limit.PerAddress.Key(p)
+	}
+	return limit.PerPerson.Key(p)
+}}
+
 // EmitFunc receives the JSON of one event and may retain it. An error stops the query and is
 // returned to the caller.
 type EmitFunc func(raw []byte) error
@@ -95,7 +104,7 @@ type Executor struct {
 // New returns an Executor.
 func New(cfg Config, deps Deps) *Executor {
 	slots := limit.NewShares(deps.Metrics.Meter(), "gateway.queries", limit.Capped(
-		limit.Cap{Per: limit.PerKnownPerson, Max: int64(max(cfg.MaxQueries/4, minPersonSlots))},
+		limit.Cap{Per: perReader, Max: int64(max(cfg.MaxQueries/4, minPersonSlots))},
 		limit.Cap{Per: limit.Total, Max: int64(cfg.MaxQueries)},
 	))
 	e := &Executor{
