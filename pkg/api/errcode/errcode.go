@@ -126,7 +126,7 @@ const (
 	Declared Code = "declared"
 )
 
-// Codes for a user's standing.
+// Codes for a user's access.
 const (
 	// ClockSkew (401) means that the authentication event is too old or from the future.
 	ClockSkew Code = "clock_skew"

@@ -118,7 +118,7 @@ type Authenticator struct {
 	// Keys are free, so these limits are shared by community and IP address. Clients control how long
 	// reads take, so those can be preempted.
 	slots   *limit.Shares
-	readers *limit.Pool
+	readers *limit.PreemptivePool
 }
 
 // NewAuthenticator returns an Authenticator that processes up to maxRequests requests concurrently, each for up
@@ -129,7 +129,7 @@ func NewAuthenticator(tokens TokenStore, maxRequests int, timeout time.Duration,
 	return &Authenticator{
 		tokens: tokens, timeout: timeout,
 		slots:   limit.NewShares(meter, "gateway.http-requests", limit.FairQueue(maxRequests)),
-		readers: limit.NewPool(meter, "gateway.http-bodies", maxReaders),
+		readers: limit.NewPreemptivePool(meter, "gateway.http-bodies", maxReaders),
 	}
 }
 
@@ -250,7 +250,7 @@ func Yield(ctx context.Context) {
 	}
 }
 
-func (a *Authenticator) acquireSlot(ctx context.Context, req *Request) (slot *limit.Grant, err error) {
+func (a *Authenticator) acquireSlot(ctx context.Context, req *Request) (slot *limit.Permit, err error) {
 	// Under sustained overload, a request that started just before its deadline would be wasted work.
 	ctx, cancel := context.WithTimeoutCause(ctx, a.timeout/2, fault.New(fault.Overloaded, ""))
 	defer cancel()
@@ -275,7 +275,7 @@ func (a *Authenticator) wait(ctx context.Context, req *Request, block func(conte
 
 // withSlot runs fn while holding a slot of pool. If a lighter user preempts it, abort is called and
 // an error from fn becomes fault.Overloaded.
-func withSlot(pool *limit.Pool, c Caller, abort func(), fn func() error) error {
+func withSlot(pool *limit.PreemptivePool, c Caller, abort func(), fn func() error) error {
 	var preempted atomic.Bool
 	release, ok := pool.Acquire(c.Payer(), func() {
 		preempted.Store(true)

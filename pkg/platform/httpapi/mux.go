@@ -56,7 +56,7 @@ type Mux struct {
 	cfg       Config
 	handlers  map[*api.Route]http.Handler
 	slots     *limit.Shares
-	responses *limit.Pool
+	responses *limit.PreemptivePool
 }
 
 // NewMux returns a Mux without handlers.
@@ -65,7 +65,8 @@ func NewMux(cfg Config) *Mux {
 	name := string(cfg.Service)
 	m := &Mux{
 		cfg: cfg, handlers: map[*api.Route]http.Handler{},
-		responses: limit.NewPool(cfg.Meter, name+".http-responses", cmp.Or(cfg.MaxResponses, defaultMaxResponses)),
+		responses: limit.NewPreemptivePool(cfg.Meter, name+".http-responses",
+			cmp.Or(cfg.MaxResponses, defaultMaxResponses)),
 	}
 	if cfg.MaxRequests > 0 {
 		m.slots = limit.NewShares(cfg.Meter, name+".requests", limit.FairQueue(cfg.MaxRequests))

@@ -72,7 +72,7 @@ func TestKeyed_EvictsLeastRecentlyUsed(t *testing.T) {
 	}
 }
 
-// For any request sequence, grants never exceed the burst plus the refill, and the reported wait is
+// For any request sequence, permits never exceed the burst plus the refill, and the reported wait is
 // exact.
 func TestBucket_Properties(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {

@@ -7,13 +7,13 @@ import (
 	"go.opentelemetry.io/otel/metric"
 )
 
-// Pool is a non-blocking semaphore for slots that clients can hold for a long time. One client may
+// PreemptivePool is a non-blocking semaphore for slots that clients can hold for a long time. One client may
 // use all slots, but when none is free, a lighter user preempts the heaviest one. Locking everyone
 // out therefore takes as many identities as there are slots.
 //
 // A holder's load is the number of slots that its community holds, plus the number that its address
 // holds. Operations take time linear in the size, so keep pools small.
-type Pool struct {
+type PreemptivePool struct {
 	size    int
 	metrics *metrics
 
@@ -27,10 +27,10 @@ type holder struct {
 	preempt func()
 }
 
-// NewPool returns a pool of size slots. meter and name are as for NewShares. A preemption counts as a
+// NewPreemptivePool returns a pool of size slots. meter and name are as for NewShares. A preemption counts as a
 // refusal.
-func NewPool(meter metric.Meter, name string, size int) *Pool {
-	return &Pool{size: size, metrics: newMetrics(meter, name, Total.Name), held: make(map[any]int)}
+func NewPreemptivePool(meter metric.Meter, name string, size int) *PreemptivePool {
+	return &PreemptivePool{size: size, metrics: newMetrics(meter, name, Total.Name), held: make(map[any]int)}
 }
 
 // Acquire takes a slot. It fails if the pool is full and no holder has a higher load than the
@@ -38,7 +38,7 @@ func NewPool(meter metric.Meter, name string, size int) *Pool {
 //
 // preempt is called if the slot is given to another caller, and never after release has returned.
 // It must abort the holder's work without blocking or using the pool.
-func (p *Pool) Acquire(payer Payer, preempt func()) (release func(), ok bool) {
+func (p *PreemptivePool) Acquire(payer Payer, preempt func()) (release func(), ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	h := &holder{[2]any{payer.Community, payer.Network}, preempt}
@@ -63,16 +63,16 @@ func (p *Pool) Acquire(payer Payer, preempt func()) (release func(), ok bool) {
 	}, true
 }
 
-func (p *Pool) compareLoad(a, b *holder) int { return p.load(a) - p.load(b) }
+func (p *PreemptivePool) compareLoad(a, b *holder) int { return p.load(a) - p.load(b) }
 
-func (p *Pool) load(h *holder) (n int) {
+func (p *PreemptivePool) load(h *holder) (n int) {
 	for _, key := range h.keys {
 		n += p.held[key]
 	}
 	return n
 }
 
-func (p *Pool) remove(h *holder) {
+func (p *PreemptivePool) remove(h *holder) {
 	i := slices.Index(p.holders, h)
 	if i < 0 {
 		return // preempted

@@ -8,8 +8,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 )
 
-func TestPool_PreemptsOldestSlotOfHeaviestUser(t *testing.T) {
-	p := NewPool(nil, "test", 4)
+func TestPreemptivePool_PreemptsOldestSlotOfHeaviestUser(t *testing.T) {
+	p := NewPreemptivePool(nil, "test", 4)
 	var preempted []int
 	var releases []func()
 	acquire := func(community tenant.ID, ip string) bool {

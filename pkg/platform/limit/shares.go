@@ -27,22 +27,22 @@ type Shares struct {
 
 type capState struct {
 	Cap
-	accounts map[Payer]*account // only those that a Grant refers to
+	accounts map[Payer]*account // only those that a Permit refers to
 }
 
 // account is the usage of one group under one cap.
 type account struct {
-	cap    *capState
-	key    Payer
-	grants int
+	cap     *capState
+	key     Payer
+	permits int
 	// held counts the units in use. claimed also counts those of requests that wait at a later cap, so
 	// that a group has only its share of requests in that cap's queue.
 	held, claimed int64
 	waiters       *Queue[*waiter] // nil until the first one
 }
 
-// Grant is the units that one request holds.
-type Grant struct {
+// Permit is the units that one request holds.
+type Permit struct {
 	shares *Shares
 	claims []claim // in the order of the caps
 }
@@ -52,9 +52,9 @@ type claim struct {
 	n int64
 }
 
-// waiter is a Grant that has passed only some of its caps.
+// waiter is a Permit that has passed only some of its caps.
 type waiter struct {
-	*Grant
+	*Permit
 	payer  Payer
 	passed int
 	entry  *Entry[*waiter] // in the queue of claims[passed]
@@ -90,19 +90,19 @@ func NewShares(meter metric.Meter, name string, policy Policy) *Shares {
 //
 // A request passes a cap as soon as one unit is free, and overdraws the rest. Large requests therefore
 // cannot starve, and n may exceed a cap.
-func (s *Shares) Acquire(ctx context.Context, p Payer, n int64) (*Grant, error) {
+func (s *Shares) Acquire(ctx context.Context, p Payer, n int64) (*Permit, error) {
 	s.mu.Lock()
-	g := s.open(p)
-	for i, c := range g.claims {
-		g.claims[i].n = c.cap.cost(n)
+	permit := s.open(p)
+	for i, c := range permit.claims {
+		permit.claims[i].n = c.cap.cost(n)
 	}
-	passed := g.advance(0)
-	if passed == len(g.claims) {
+	passed := permit.advance(0)
+	if passed == len(permit.claims) {
 		s.mu.Unlock()
 		s.metrics.waited(ctx, 0)
-		return g, nil
+		return permit, nil
 	}
-	w := &waiter{Grant: g, payer: p, passed: passed, ready: make(chan struct{})}
+	w := &waiter{Permit: permit, payer: p, passed: passed, ready: make(chan struct{})}
 	w.enqueue()
 	s.mu.Unlock()
 
@@ -117,7 +117,7 @@ func (s *Shares) Acquire(ctx context.Context, p Payer, n int64) (*Grant, error) 
 		if s.ObserveWait != nil && !w.atLastCap.IsZero() {
 			s.ObserveWait(ctx, time.Since(w.atLastCap))
 		}
-		return g, nil
+		return permit, nil
 	}
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) { // a client that leaves was not refused
 		s.metrics.refused(blocking.Per.Name)
@@ -126,42 +126,42 @@ func (s *Shares) Acquire(ctx context.Context, p Payer, n int64) (*Grant, error) 
 }
 
 // TryAcquire takes n units without blocking or overdrawing. Exactly one of its results is nil.
-func (s *Shares) TryAcquire(p Payer, n int64) (*Grant, *Refusal) {
+func (s *Shares) TryAcquire(p Payer, n int64) (*Permit, *Refusal) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	g := s.open(p)
-	if refusal := g.grow(n); refusal != nil {
-		g.close(0)
+	permit := s.open(p)
+	if refusal := permit.grow(n); refusal != nil {
+		permit.close(0)
 		return nil, refusal
 	}
-	return g, nil
+	return permit, nil
 }
 
-// Open returns a Grant of no units, for work whose size is not known in advance. See Grow.
-func (s *Shares) Open(p Payer) *Grant {
+// Open returns a Permit of no units, for work whose size is not known in advance. See Grow.
+func (s *Shares) Open(p Payer) *Permit {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.open(p)
 }
 
-// Grow adds n units to g, under the rules of TryAcquire. After a refusal, g holds what it held before.
-func (g *Grant) Grow(n int64) *Refusal {
-	g.shares.mu.Lock()
-	defer g.shares.mu.Unlock()
-	return g.grow(n)
+// Grow adds n units to permit, under the rules of TryAcquire. After a refusal, permit holds what it held before.
+func (permit *Permit) Grow(n int64) *Refusal {
+	permit.shares.mu.Lock()
+	defer permit.shares.mu.Unlock()
+	return permit.grow(n)
 }
 
-// Release returns g's units. It does nothing if g is nil or already released.
-func (g *Grant) Release() {
-	if g == nil {
+// Release returns permit's units. It does nothing if permit is nil or already released.
+func (permit *Permit) Release() {
+	if permit == nil {
 		return
 	}
-	g.shares.mu.Lock()
-	defer g.shares.mu.Unlock()
-	for _, c := range g.claims {
+	permit.shares.mu.Lock()
+	defer permit.shares.mu.Unlock()
+	for _, c := range permit.claims {
 		c.held -= c.n
 	}
-	g.close(len(g.claims))
+	permit.close(len(permit.claims))
 }
 
 // stop ends the wait. Unless w has passed all caps, it undoes w and returns the cap that blocked it.
@@ -179,9 +179,9 @@ func (w *waiter) stop() *capState {
 
 // The remaining methods require Shares.mu.
 
-// open returns a Grant of no units in each of p's accounts.
-func (s *Shares) open(p Payer) *Grant {
-	g := &Grant{shares: s, claims: make([]claim, 0, len(s.caps))}
+// open returns a Permit of no units in each of p's accounts.
+func (s *Shares) open(p Payer) *Permit {
+	permit := &Permit{shares: s, claims: make([]claim, 0, len(s.caps))}
 	for _, c := range s.caps {
 		key, applies := c.Per.Key(p)
 		if !applies {
@@ -192,53 +192,53 @@ func (s *Shares) open(p Payer) *Grant {
 			a = &account{cap: c, key: key}
 			c.accounts[key] = a
 		}
-		a.grants++
-		g.claims = append(g.claims, claim{account: a})
+		a.permits++
+		permit.claims = append(permit.claims, claim{account: a})
 	}
-	return g
+	return permit
 }
 
 // close undoes open and the given number of claims, and serves the waiters that then fit.
-func (g *Grant) close(passed int) {
-	for _, c := range g.claims[:passed] {
+func (permit *Permit) close(passed int) {
+	for _, c := range permit.claims[:passed] {
 		c.claimed -= c.n
 	}
 	// The last cap goes first, because its waiters are ahead of those that an earlier cap lets through.
-	for i := len(g.claims) - 1; i >= 0; i-- {
-		a := g.claims[i].account
+	for i := len(permit.claims) - 1; i >= 0; i-- {
+		a := permit.claims[i].account
 		a.serveWaiters()
-		a.grants--
-		if a.grants == 0 {
+		a.permits--
+		if a.permits == 0 {
 			delete(a.cap.accounts, a.key)
 		}
 	}
-	g.claims = nil
+	permit.claims = nil
 }
 
-func (g *Grant) grow(n int64) *Refusal {
-	for _, c := range g.claims {
-		if cost := c.cap.cost(n); !g.fits(c.account, cost) {
-			g.shares.metrics.refused(c.cap.Per.Name)
+func (permit *Permit) grow(n int64) *Refusal {
+	for _, c := range permit.claims {
+		if cost := c.cap.cost(n); !permit.fits(c.account, cost) {
+			permit.shares.metrics.refused(c.cap.Per.Name)
 			return &Refusal{Scope: c.cap.Per.Name, Max: c.cap.Max, Reserved: c.claimed+cost <= c.cap.Max}
 		}
 	}
-	for i, c := range g.claims {
+	for i, c := range permit.claims {
 		cost := c.cap.cost(n)
-		g.claims[i].n += cost
+		permit.claims[i].n += cost
 		c.claimed += cost
 		c.held += cost
 	}
 	return nil
 }
 
-// fits reports whether a has room for n more units of g.
-func (g *Grant) fits(a *account, n int64) bool {
+// fits reports whether a has room for n more units of permit.
+func (permit *Permit) fits(a *account, n int64) bool {
 	free := a.cap.Max - a.claimed - n
-	return a.cap.Max == 0 || free >= a.cap.Reserve || free >= 0 && g.isLight(n)
+	return a.cap.Max == 0 || free >= a.cap.Reserve || free >= 0 && permit.isLight(n)
 }
 
-func (g *Grant) isLight(n int64) (light bool) {
-	for _, c := range g.claims {
+func (permit *Permit) isLight(n int64) (light bool) {
+	for _, c := range permit.claims {
 		if c.cap.Light == 0 {
 			continue
 		}
@@ -251,16 +251,16 @@ func (g *Grant) isLight(n int64) (light bool) {
 }
 
 // advance passes the caps that have room, starting at claims[passed], and returns the new number of
-// passed caps. After the last one, g holds its units.
-func (g *Grant) advance(passed int) int {
-	for ; passed < len(g.claims); passed++ {
-		c := g.claims[passed]
-		if !g.fits(c.account, 1) {
+// passed caps. After the last one, permit holds its units.
+func (permit *Permit) advance(passed int) int {
+	for ; passed < len(permit.claims); passed++ {
+		c := permit.claims[passed]
+		if !permit.fits(c.account, 1) {
 			return passed
 		}
 		c.claimed += c.n
 	}
-	for _, c := range g.claims {
+	for _, c := range permit.claims {
 		c.held += c.n
 	}
 	return passed

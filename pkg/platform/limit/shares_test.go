@@ -25,7 +25,7 @@ func payer(name string) Payer {
 	return Payer{Community: tenant.ID(name[0]), Person: nostr.PubKey{name[1]}, Network: network(name[2])}
 }
 
-func take(t *testing.T, s *Shares, name string, n int64) *Grant {
+func take(t *testing.T, s *Shares, name string, n int64) *Permit {
 	t.Helper()
 	g, refusal := s.TryAcquire(payer(name), n)
 	require.Nil(t, refusal, name)
@@ -102,7 +102,7 @@ func TestShares_ChargesAllCapsOrNone(t *testing.T) {
 	s := NewShares(nil, "test", Capped(
 		Cap{Per: PerPerson, Max: 2}, Cap{Per: PerAddress, Max: 3}, Cap{Per: PerCommunity, Max: 4}, Cap{Per: Total, Max: 6},
 	))
-	held := []*Grant{take(t, s, "Ax1", 2), take(t, s, "Ay1", 1), take(t, s, "Az2", 1)}
+	held := []*Permit{take(t, s, "Ax1", 2), take(t, s, "Ay1", 1), take(t, s, "Az2", 1)}
 	require.Equal(t, Refusal{Scope: "person", Max: 2}, refuse(t, s, "Ax3", 1))
 	require.Equal(t, Refusal{Scope: "address", Max: 3}, refuse(t, s, "Bx1", 1))
 	require.Equal(t, Refusal{Scope: "community", Max: 4}, refuse(t, s, "Aw3", 2))
@@ -176,7 +176,7 @@ func TestShares_QueuesBacklogAtNarrowestCap(t *testing.T) {
 	})
 }
 
-// Timeouts and releases fall on the same instants, so grants race with cancellations.
+// Timeouts and releases fall on the same instants, so permits race with cancellations.
 func TestShares_CancellationLeaksNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const slots, communitySlots = 5, 3

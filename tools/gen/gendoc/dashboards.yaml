@@ -35,7 +35,7 @@ overview:
       expr: "max by (part) (avg_over_time(apiary_utilization_ratio{}[]))"
       by: part
       unit: percentunit
-    - {title: Newcomers refused, rate: apiary_gateway_login_queue_refusals_total}
+    - {title: Refused logins, rate: apiary_gateway_login_queue_refusals_total}
     - title: Overloaded gateways
       help: An overloaded gateway refuses typing and presence. If that lasts, scale the saturated part.
       expr: "sum(apiary_gateway_overloaded{})"

@@ -30,11 +30,11 @@ func allowing() *searchv1.CheckAccessResponse {
 func TestGrant_IsFreshOnlyForCoveredEvents(t *testing.T) {
 	t.Parallel()
 	topic := NewTopic(1, "hive")
-	grants := topic.Acquire([]nostr.PubKey{{1}})
-	require.False(t, grants[0].Fresh(Versions{}), "unchecked")
-	require.NoError(t, topic.Check(t.Context(), fixedChecker{allowing()}, Versions{}, grants))
+	permissions := topic.Acquire([]nostr.PubKey{{1}})
+	require.False(t, permissions[0].Fresh(Versions{}), "unchecked")
+	require.NoError(t, topic.Check(t.Context(), fixedChecker{allowing()}, Versions{}, permissions))
 	covered := Versions{Community: 2, Channel: 3, ChannelID: 7, History: 1, Time: 99}
-	require.True(t, grants[0].Fresh(covered))
+	require.True(t, permissions[0].Fresh(covered))
 	for name, change := range map[string]func(*Versions){
 		"community version": func(v *Versions) { v.Community++ },
 		"channel version":   func(v *Versions) { v.Channel++ },
@@ -44,7 +44,7 @@ func TestGrant_IsFreshOnlyForCoveredEvents(t *testing.T) {
 	} {
 		v := covered
 		change(&v)
-		require.False(t, grants[0].Fresh(v), name)
+		require.False(t, permissions[0].Fresh(v), name)
 	}
 }
 
@@ -55,9 +55,9 @@ func TestTopic_ReferenceCountsGrants(t *testing.T) {
 	second := topic.Acquire([]nostr.PubKey{{1}})
 	require.Same(t, first[0], second[0])
 	topic.Release(first)
-	require.Len(t, topic.grants, 1)
+	require.Len(t, topic.permissions, 1)
 	topic.Release(second)
-	require.Empty(t, topic.grants)
+	require.Empty(t, topic.permissions)
 }
 
 func TestCheck_RejectsInvalidResponses(t *testing.T) {
@@ -71,8 +71,9 @@ func TestCheck_RejectsInvalidResponses(t *testing.T) {
 		out := allowing()
 		change(out)
 		topic := NewTopic(1, "hive")
-		grants := topic.Acquire([]nostr.PubKey{{1}})
-		require.ErrorIs(t, topic.Check(t.Context(), fixedChecker{out}, Versions{Time: 50}, grants), ErrInvalidResponse, name)
-		require.False(t, grants[0].Allows(Versions{}), name)
+		permissions := topic.Acquire([]nostr.PubKey{{1}})
+		require.ErrorIs(t, topic.Check(t.Context(), fixedChecker{out}, Versions{Time: 50}, permissions),
+			ErrInvalidResponse, name)
+		require.False(t, permissions[0].Allows(Versions{}), name)
 	}
 }

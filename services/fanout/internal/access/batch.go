@@ -74,11 +74,11 @@ func (b *Batch) Check(ctx context.Context, c Checker) error {
 	return nil
 }
 
-// Fill gives the batch's verdicts to those of t's grants that have none.
-func (b *Batch) Fill(t *Topic, grants []*Grant) {
-	for _, g := range grants {
-		if !g.known {
-			g.verdict = b.verdicts[reader{t.Channel, g.key}]
+// Fill gives the batch's verdicts to those of t's permissions that have none.
+func (b *Batch) Fill(t *Topic, permissions []*Permission) {
+	for _, p := range permissions {
+		if !p.known {
+			p.verdict = b.verdicts[reader{t.Channel, p.key}]
 		}
 	}
 }

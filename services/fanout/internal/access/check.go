@@ -11,7 +11,7 @@ import (
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
-// MaxKeys is the maximum number of grants in one check.
+// MaxKeys is the maximum number of permissions in one check.
 const MaxKeys = 4096
 
 // ErrInvalidResponse indicates that search returned incomplete or already expired results.
@@ -23,19 +23,19 @@ type Checker interface {
 		opts ...grpc.CallOption) (*searchv1.CheckAccessResponse, error)
 }
 
-// Check updates grants with the state at versions v or later, in one call without retries. On error
+// Check updates permissions with the state at versions v or later, in one call without retries. On error
 // it changes none of them.
-func (t *Topic) Check(ctx context.Context, c Checker, v Versions, grants []*Grant) error {
+func (t *Topic) Check(ctx context.Context, c Checker, v Versions, permissions []*Permission) error {
 	in := &searchv1.CheckAccessRequest{
 		Community:              int64(t.Community),
 		Channel:                t.Channel,
-		Pubkeys:                make([][]byte, len(grants)),
+		Pubkeys:                make([][]byte, len(permissions)),
 		MinCommunityAclVersion: v.Community,
 		MinChannelAclVersion:   v.Channel,
 		MinTime:                v.Time,
 	}
-	for i, g := range grants {
-		in.Pubkeys[i] = g.key[:]
+	for i, p := range permissions {
+		in.Pubkeys[i] = p.key[:]
 	}
 	if !t.Peer.IsZero() {
 		in.Peers = [][]byte{t.Peer[:]}
@@ -45,7 +45,7 @@ func (t *Topic) Check(ctx context.Context, c Checker, v Versions, grants []*Gran
 		return err
 	}
 	for i, verdict := range verdicts(in, out) {
-		grants[i].verdict = verdict
+		permissions[i].verdict = verdict
 	}
 	return nil
 }
@@ -69,8 +69,8 @@ func check(
 // verdicts returns the verdict of each requested key on the requested topic.
 func verdicts(in *searchv1.CheckAccessRequest, out *searchv1.CheckAccessResponse) []verdict {
 	guests := make(map[string]bool, len(out.GetGuests()))
-	for _, g := range out.GetGuests() {
-		guests[string(g.GetPubkey())] = len(g.GetPeers()) > 0
+	for _, p := range out.GetGuests() {
+		guests[string(p.GetPubkey())] = len(p.GetPeers()) > 0
 	}
 	list := make([]verdict, len(in.GetPubkeys()))
 	for i, key := range in.GetPubkeys() {

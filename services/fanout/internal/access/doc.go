@@ -10,7 +10,7 @@
 // A verdict is also bound to the channel's surrogate key. A group ID can be reused after its
 // channel is deleted, and the readers of one channel must not receive the events of the other.
 //
-// A missing or stale verdict grants nothing: the caller must refresh it with Topic.Check before
+// A missing or stale verdict allows nothing: the caller must refresh it with Topic.Check before
 // delivering. Per-event restrictions, such as gift wrap recipients, are handled by kind.AudienceOf.
 //
 // A Topic is not safe for concurrent use.

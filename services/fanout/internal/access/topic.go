@@ -31,15 +31,15 @@ func (v Versions) Covers(w Versions) bool {
 // beforeExpiry reports whether v.Time is before an expiry time, where 0 means no expiry.
 func (v Versions) beforeExpiry(until int64) bool { return until == 0 || v.Time < until }
 
-// Grant is the cached verdict for one key on one topic.
-type Grant struct {
+// Permission is the cached verdict for one key on one topic.
+type Permission struct {
 	verdict
 
 	key  nostr.PubKey
 	refs int
 }
 
-// verdict is the result of a check. The zero value grants nothing.
+// verdict is the result of a check. The zero value allows nothing.
 type verdict struct {
 	known      bool
 	allowed    bool
@@ -50,35 +50,35 @@ type verdict struct {
 	validUntil int64 // expiry time, exclusive; 0 for none
 }
 
-// Key returns the grant's public key.
-func (g *Grant) Key() nostr.PubKey { return g.key }
+// Key returns the permission's public key.
+func (p *Permission) Key() nostr.PubKey { return p.key }
 
 // Fresh reports whether the verdict applies to an event committed at versions v.
-func (g *Grant) Fresh(v Versions) bool {
-	return g.known && g.versions.Covers(v) && v.beforeExpiry(g.validUntil)
+func (p *Permission) Fresh(v Versions) bool {
+	return p.known && p.versions.Covers(v) && v.beforeExpiry(p.validUntil)
 }
 
-// Allows reports whether the key can read an event committed at versions v. The grant must be fresh
+// Allows reports whether the key can read an event committed at versions v. The permission must be fresh
 // or have just been checked for v. A check does not make it fresh if the channel was deleted or the
 // database history has changed.
-func (g *Grant) Allows(v Versions) bool { return g.allowed && g.versions.ChannelID == v.ChannelID }
+func (p *Permission) Allows(v Versions) bool { return p.allowed && p.versions.ChannelID == v.ChannelID }
 
 // AllowedLater is like Allows, but true only if the channel's access rules have changed since v.
-func (g *Grant) AllowedLater(v Versions) bool {
-	return g.Allows(v) && g.versions.History == v.History && g.versions.Channel > v.Channel
+func (p *Permission) AllowedLater(v Versions) bool {
+	return p.Allows(v) && p.versions.History == v.History && p.versions.Channel > v.Channel
 }
 
 // IsModerator reports whether the last check found the key to be a community owner or admin.
-func (g *Grant) IsModerator() bool { return g.moderator }
+func (p *Permission) IsModerator() bool { return p.moderator }
 
 // IsGuest reports whether the last check found the key to be a guest of the community.
-func (g *Grant) IsGuest() bool { return g.guest }
+func (p *Permission) IsGuest() bool { return p.guest }
 
 // IsPeer reports whether the last check found the key to be a guest that shares a channel with the
 // topic's Peer.
-func (g *Grant) IsPeer() bool { return g.peer }
+func (p *Permission) IsPeer() bool { return p.peer }
 
-// Topic holds the grants of the keys that are subscribed to one topic.
+// Topic holds the permissions of the keys that are subscribed to one topic.
 type Topic struct {
 	// Community and Channel identify the topic. Channel is empty for the global topic.
 	Community tenant.ID
@@ -89,53 +89,55 @@ type Topic struct {
 	// Changes holds the channel's recent changes.
 	Changes aclchange.Log
 
-	grants map[nostr.PubKey]*Grant
+	permissions map[nostr.PubKey]*Permission
 }
 
-// NewTopic returns a topic without grants.
+// NewTopic returns a topic without permissions.
 func NewTopic(community tenant.ID, channel string) *Topic {
-	return &Topic{Community: community, Channel: channel, grants: make(map[nostr.PubKey]*Grant)}
+	return &Topic{Community: community, Channel: channel, permissions: make(map[nostr.PubKey]*Permission)}
 }
 
-// Acquire returns the grants for keys, creating unchecked ones if necessary. Grants are reference
+// Acquire returns the permissions for keys, creating unchecked ones if necessary. Permissions are reference
 // counted; see Release.
-func (t *Topic) Acquire(keys []nostr.PubKey) []*Grant {
-	grants := make([]*Grant, len(keys))
+func (t *Topic) Acquire(keys []nostr.PubKey) []*Permission {
+	permissions := make([]*Permission, len(keys))
 	for i, key := range keys {
-		if t.grants[key] == nil {
-			t.grants[key] = &Grant{key: key}
+		if t.permissions[key] == nil {
+			t.permissions[key] = &Permission{key: key}
 		}
-		grants[i] = t.grants[key]
-		grants[i].refs++
+		permissions[i] = t.permissions[key]
+		permissions[i].refs++
 	}
-	return grants
+	return permissions
 }
 
 // Knows reports whether t has a verdict for key, even a stale one.
-func (t *Topic) Knows(key nostr.PubKey) bool { return t.grants[key] != nil && t.grants[key].known }
+func (t *Topic) Knows(key nostr.PubKey) bool {
+	return t.permissions[key] != nil && t.permissions[key].known
+}
 
-// Carry advances g toward versions v, past the changes of the channel and of the community that do not
+// Carry advances p toward versions v, past the changes of the channel and of the community that do not
 // concern its key.
-func (t *Topic) Carry(g *Grant, community *aclchange.Log, v Versions) {
-	have := &g.versions
-	if !g.known || have.History != v.History {
+func (t *Topic) Carry(p *Permission, community *aclchange.Log, v Versions) {
+	have := &p.versions
+	if !p.known || have.History != v.History {
 		return
 	}
-	if community.Unchanged(aclchange.Scope{History: v.History}, g.key, have.Community, v.Community) {
+	if community.Unchanged(aclchange.Scope{History: v.History}, p.key, have.Community, v.Community) {
 		have.Community = v.Community
 	}
 	channel := aclchange.Scope{History: v.History, Channel: v.ChannelID}
-	if have.ChannelID == v.ChannelID && t.Changes.Unchanged(channel, g.key, have.Channel, v.Channel) {
+	if have.ChannelID == v.ChannelID && t.Changes.Unchanged(channel, p.key, have.Channel, v.Channel) {
 		have.Channel = v.Channel
 	}
 }
 
-// Release drops a reference to each grant and evicts those that have none left.
-func (t *Topic) Release(grants []*Grant) {
-	for _, g := range grants {
-		g.refs--
-		if g.refs == 0 {
-			delete(t.grants, g.key)
+// Release drops a reference to each permission and evicts those that have none left.
+func (t *Topic) Release(permissions []*Permission) {
+	for _, p := range permissions {
+		p.refs--
+		if p.refs == 0 {
+			delete(t.permissions, p.key)
 		}
 	}
 }

@@ -44,7 +44,8 @@ func (f *feed) sweep(ctx context.Context, t *topic, e *event) bool {
 	complete := len(members) == len(t.members)
 	f.refresh(ctx, t.access, e, members)
 	for _, m := range members {
-		if !m.readable && slices.ContainsFunc(m.grants, func(g *access.Grant) bool { return g.AllowedLater(e.versions) }) {
+		allowedLater := func(p *access.Permission) bool { return p.AllowedLater(e.versions) }
+		if !m.readable && slices.ContainsFunc(m.permissions, allowedLater) {
 			return false
 		}
 	}
@@ -57,11 +58,11 @@ func (f *feed) sweep(ctx context.Context, t *topic, e *event) bool {
 	return true
 }
 
-// reviewAccess ends m's subscription if its principal has lost access. The grants must be valid for
+// reviewAccess ends m's subscription if its principal has lost access. The permissions must be valid for
 // e, which must be stored: an ephemeral event can be older than the subscription.
 func (f *feed) reviewAccess(ctx context.Context, m *member, e *event) {
 	switch {
-	case slices.ContainsFunc(m.grants, func(g *access.Grant) bool { return g.Allows(e.versions) }):
+	case slices.ContainsFunc(m.permissions, func(p *access.Permission) bool { return p.Allows(e.versions) }):
 		m.readable = true
 	case !m.readable:
 	case m.topic.access.Channel == "":
@@ -80,9 +81,10 @@ func (f *feed) authorize(ctx context.Context, t *topic, e *event, matched []*mem
 	for _, m := range matched {
 		switch {
 		case m.sub.removed:
-		case e.permits(m.grants), failpoint.Enabled && failpoint.Leaks(e.envelope.GetRaw()):
+		case e.permits(m.permissions), failpoint.Enabled && failpoint.Leaks(e.envelope.GetRaw()):
 			allowed = append(allowed, m)
-		case t.access.Channel == "" && rules.IsProfile(e.Kind) && slices.ContainsFunc(m.grants, (*access.Grant).IsGuest):
+		case t.access.Channel == "" && rules.IsProfile(e.Kind) &&
+			slices.ContainsFunc(m.permissions, (*access.Permission).IsGuest):
 			guests = append(guests, m)
 		default:
 			denied++
@@ -107,62 +109,62 @@ func (f *feed) authorize(ctx context.Context, t *topic, e *event, matched []*mem
 func (f *feed) authorizeOnce(ctx context.Context, t *access.Topic, e *event, matched []*member) []*member {
 	members := make([]*member, len(matched))
 	for i, m := range matched {
-		members[i] = &member{sub: m.sub, grants: t.Acquire(m.sub.keys)}
-		defer t.Release(members[i].grants)
+		members[i] = &member{sub: m.sub, permissions: t.Acquire(m.sub.keys)}
+		defer t.Release(members[i].permissions)
 	}
 	f.refresh(ctx, t, e, members)
-	return slices.DeleteFunc(members, func(m *member) bool { return !e.permits(m.grants) })
+	return slices.DeleteFunc(members, func(m *member) bool { return !e.permits(m.permissions) })
 }
 
 // permits reports whether one key both has access and is in e's audience. Otherwise a banned
 // recipient could read its private events by adding an unrelated key.
-func (e *event) permits(grants []*access.Grant) bool {
-	for _, g := range grants {
-		hidden := g.IsGuest() && e.header.GetChannel() == "" && !rules.GuestReads(e.Kind, g.Key() == e.subject, g.IsPeer())
-		if !hidden && g.Allows(e.versions) && (e.audience.IsPublic() || e.audience.Has(g.Key(), g.IsModerator())) {
+func (e *event) permits(permissions []*access.Permission) bool {
+	for _, p := range permissions {
+		hidden := p.IsGuest() && e.header.GetChannel() == "" && !rules.GuestReads(e.Kind, p.Key() == e.subject, p.IsPeer())
+		if !hidden && p.Allows(e.versions) && (e.audience.IsPublic() || e.audience.Has(p.Key(), p.IsModerator())) {
 			return true
 		}
 	}
 	return false
 }
 
-// refresh makes the grants of members valid for e. If search keeps failing, it drops the
+// refresh makes the permissions of members valid for e. If search keeps failing, it drops the
 // subscriptions that still have a stale one.
 func (f *feed) refresh(ctx context.Context, t *access.Topic, e *event, members []*member) {
-	var stale map[*access.Grant][]*subscription
+	var stale map[*access.Permission][]*subscription
 	for _, m := range members {
-		for _, g := range m.grants {
-			if g.Fresh(e.versions) {
+		for _, p := range m.permissions {
+			if p.Fresh(e.versions) {
 				continue
 			}
-			t.Carry(g, &f.changes, e.versions)
-			if g.Fresh(e.versions) {
+			t.Carry(p, &f.changes, e.versions)
+			if p.Fresh(e.versions) {
 				continue
 			}
 			if stale == nil {
-				stale = make(map[*access.Grant][]*subscription)
+				stale = make(map[*access.Permission][]*subscription)
 			}
-			stale[g] = append(stale[g], m.sub)
+			stale[p] = append(stale[p], m.sub)
 		}
 	}
 	if stale == nil {
 		return
 	}
 	started := time.Now()
-	grants := make([]*access.Grant, 0, len(stale))
-	for g := range stale {
-		grants = append(grants, g)
+	permissions := make([]*access.Permission, 0, len(stale))
+	for p := range stale {
+		permissions = append(permissions, p)
 	}
 	var err error
-	for chunk := range slices.Chunk(grants, access.MaxKeys) {
+	for chunk := range slices.Chunk(permissions, access.MaxKeys) {
 		if err == nil {
 			err = f.retry(ctx, func(ctx context.Context) error { return f.check(ctx, t, e.versions, chunk) })
 		}
 		if err == nil {
 			continue
 		}
-		for _, g := range chunk {
-			for _, s := range stale[g] {
+		for _, p := range chunk {
+			for _, s := range stale[p] {
 				f.drop(ctx, s, fault.Overloaded, "access check timed out", dropAccessTimeout)
 			}
 		}
@@ -170,9 +172,9 @@ func (f *feed) refresh(ctx context.Context, t *access.Topic, e *event, members [
 	f.set.Metrics.accessWait.Record(ctx, time.Since(started).Seconds())
 }
 
-func (f *feed) check(ctx context.Context, t *access.Topic, v access.Versions, grants []*access.Grant) error {
+func (f *feed) check(ctx context.Context, t *access.Topic, v access.Versions, permissions []*access.Permission) error {
 	ctx, cancel := context.WithTimeout(ctx, f.set.cfg.SearchTimeout)
 	defer cancel()
 	f.set.Metrics.accessChecks.Add(ctx, 1)
-	return t.Check(ctx, f.set.Search, v, grants)
+	return t.Check(ctx, f.set.Search, v, permissions)
 }

@@ -141,7 +141,7 @@ func (f *feed) finishJoin(j *joiners) {
 	}
 	for _, s := range j.added {
 		for _, m := range s.members {
-			j.batch.Fill(m.topic.access, m.grants)
+			j.batch.Fill(m.topic.access, m.permissions)
 		}
 	}
 }

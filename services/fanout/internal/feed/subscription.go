@@ -61,10 +61,10 @@ type topic struct {
 
 // member is a subscription's part in one topic.
 type member struct {
-	sub    *subscription
-	topic  *topic
-	entry  *index.Entry[*member]
-	grants []*access.Grant // parallel to sub.keys
+	sub         *subscription
+	topic       *topic
+	entry       *index.Entry[*member]
+	permissions []*access.Permission // parallel to sub.keys
 	// readable is true once the principal is known to have had access. Only then is a denial reported,
 	// because it would otherwise reveal that a hidden channel exists.
 	readable bool
@@ -107,7 +107,7 @@ func (f *feed) subscribe(c *Subscribe) *subscription {
 	for channel, plan := range c.Topics {
 		t := f.topic(channel)
 		s.members = append(s.members, member{
-			sub: s, topic: t, grants: t.access.Acquire(s.keys), readable: channel == "" || c.Readable[channel],
+			sub: s, topic: t, permissions: t.access.Acquire(s.keys), readable: channel == "" || c.Readable[channel],
 		})
 		m := &s.members[len(s.members)-1]
 		m.entry = t.index.Add(m, plan)
@@ -154,7 +154,7 @@ func (f *feed) remove(s *subscription) {
 		m := &s.members[i]
 		t := m.topic
 		t.index.Remove(m.entry)
-		t.access.Release(m.grants)
+		t.access.Release(m.permissions)
 		delete(t.members, m)
 		if len(t.members) == 0 {
 			delete(f.topics, t.access.Channel)

@@ -43,7 +43,7 @@ type toolCall struct {
 	next  http.RoundTripper
 
 	mu    sync.Mutex
-	slot  *limit.Grant
+	slot  *limit.Permit
 	ended bool
 }
 
@@ -57,7 +57,7 @@ func (c *toolCall) start() error {
 }
 
 // hold replaces c's slot with another, which may be nil. A canceled tool can still call it after end.
-func (c *toolCall) hold(slot *limit.Grant) {
+func (c *toolCall) hold(slot *limit.Permit) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.slot.Release()

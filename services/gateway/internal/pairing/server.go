@@ -44,7 +44,7 @@ type Server struct {
 	bus      Bus
 	upgrader conn.Upgrader
 	limiter  *ratelimit.Limiter
-	slots    *limit.Pool
+	slots    *limit.PreemptivePool
 	perIP    *limit.Shares
 	stop     chan struct{}
 	open     sync.WaitGroup
@@ -59,7 +59,7 @@ func New(b Bus, upgrader conn.Upgrader, limiter *ratelimit.Limiter) *Server {
 	meter := upgrader.Metrics.Meter()
 	return &Server{
 		bus: b, upgrader: upgrader, limiter: limiter, stop: make(chan struct{}),
-		slots: limit.NewPool(meter, "gateway.pairing-slots", maxConns),
+		slots: limit.NewPreemptivePool(meter, "gateway.pairing-slots", maxConns),
 		perIP: limit.NewShares(meter, "gateway.pairing-connections",
 			limit.Capped(limit.Cap{Per: limit.PerAddress, Max: maxConnsPerIP})),
 	}
@@ -119,7 +119,7 @@ func (s *Server) Close() {
 }
 
 // acquire accepts a connection and adds it to s.open.
-func (s *Server) acquire(payer limit.Payer) (*limit.Grant, error) {
+func (s *Server) acquire(payer limit.Payer) (*limit.Permit, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {

@@ -122,7 +122,7 @@ type Limiter struct {
 
 	ipRequests                             *limit.Keyed[netip.Prefix]
 	connections, unauthenticated, inFlight *limit.Shares
-	pendingLogins                          *limit.Pool
+	pendingLogins                          *limit.PreemptivePool
 }
 
 // Agent identifies a NIP-OA agent and its owner within a community.
@@ -169,7 +169,7 @@ func New(cfg Config) *Limiter {
 		connections:     perAddress("gateway.connections", cfg.Connections),
 		unauthenticated: perAddress("gateway.unauthenticated-connections", cfg.Unauthenticated),
 		inFlight:        perAddress("gateway.http-in-flight", cfg.Connections),
-		pendingLogins:   limit.NewPool(cfg.Meter, "gateway.pending-logins", cfg.PendingLogins),
+		pendingLogins:   limit.NewPreemptivePool(cfg.Meter, "gateway.pending-logins", cfg.PendingLogins),
 	}
 }
 
@@ -182,7 +182,7 @@ func perMinute[K comparable](n, maxKeys int) *limit.Keyed[K] {
 }
 
 // BeginRequest applies the per-IP limits to an HTTP request. Release the result when the request ends.
-func (l *Limiter) BeginRequest(network netip.Prefix, now time.Time) (*limit.Grant, error) {
+func (l *Limiter) BeginRequest(network netip.Prefix, now time.Time) (*limit.Permit, error) {
 	if wait, ok := l.ipRequests.Allow(network, 1, now); !ok {
 		return nil, quotaExceeded(wait, l.cfg.IPRequests.PerSecond, "HTTP requests per second per IP address")
 	}
@@ -243,10 +243,10 @@ type Client struct {
 	network                     netip.Prefix
 	events, requests, bytes     *limit.Bucket
 	committed                   *limit.Bucket
-	penalty                     atomic.Int64 // time.Duration to add to the next read
-	connection, unauthenticated *limit.Grant // set by Connect
-	releaseLogin                func()       // set by AwaitLogin
-	community                   tenant.ID    // set by CountInQuota
+	penalty                     atomic.Int64  // time.Duration to add to the next read
+	connection, unauthenticated *limit.Permit // set by Connect
+	releaseLogin                func()        // set by AwaitLogin
+	community                   tenant.ID     // set by CountInQuota
 }
 
 // Client returns the state for a new connection from addr. All connections with an unknown (zero)

@@ -14,8 +14,8 @@ import (
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
 
-// accessGrant is a key's access to its community, as of an ACL version.
-type accessGrant struct {
+// permission is a key's access to its community, as of an ACL version.
+type permission struct {
 	history int64
 	version uint64
 	// validUntil is when it expires, in Unix microseconds, or 0.
@@ -46,7 +46,7 @@ func (r *Revalidator) checkPeriodically(ctx context.Context) {
 	}
 	r.changes = changes
 	r.mu.Unlock()
-	admitted := make(map[tenant.ID]map[string]accessGrant, len(communities))
+	admitted := make(map[tenant.ID]map[string]permission, len(communities))
 	for id, sessions := range communities {
 		ctx := tenant.With(ctx, id)
 		admitted[id] = r.checkChanged(ctx, id, r.checkHosts(ctx, id, sessions), r.admitted[id])
@@ -55,11 +55,11 @@ func (r *Revalidator) checkPeriodically(ctx context.Context) {
 	r.admitted = admitted
 }
 
-// checkChanged checks the sessions that have no key whose earlier grant still holds. It returns the
-// current grants.
+// checkChanged checks the sessions that have no key whose earlier permission still holds. It returns the
+// current permissions.
 func (r *Revalidator) checkChanged(
-	ctx context.Context, community tenant.ID, sessions []Client, earlier map[string]accessGrant,
-) map[string]accessGrant {
+	ctx context.Context, community tenant.ID, sessions []Client, earlier map[string]permission,
+) map[string]permission {
 	version := r.Revocations.Version(community)
 	if len(earlier) == 0 {
 		return r.checkKeys(ctx, community, sessions, version)
@@ -72,7 +72,7 @@ func (r *Revalidator) checkChanged(
 	}
 	// The margin covers a database clock that is ahead.
 	horizon := time.Now().Add(r.cfg.Interval).UnixMicro()
-	kept := make(map[string]accessGrant, len(earlier))
+	kept := make(map[string]permission, len(earlier))
 	holds := func(key []byte) bool {
 		a, ok := earlier[string(key)]
 		scope := aclchange.Scope{History: a.history}

@@ -77,7 +77,7 @@ type Revalidator struct {
 	wake chan struct{} // signals that pending has entries
 
 	// admitted holds the results of the last periodic check, by community and key. Run owns it.
-	admitted map[tenant.ID]map[string]accessGrant
+	admitted map[tenant.ID]map[string]permission
 
 	mu      sync.Mutex
 	pending map[Client]struct{}
@@ -212,8 +212,8 @@ var errNetworkBlocked = fault.New(fault.Blocked, "your network is blocked by thi
 // longer served, all sessions are closed. It returns the keys that have access.
 func (r *Revalidator) checkKeys(
 	ctx context.Context, community tenant.ID, sessions []Client, version uint64,
-) map[string]accessGrant {
-	admitted := make(map[string]accessGrant)
+) map[string]permission {
+	admitted := make(map[string]permission)
 	for len(sessions) > 0 {
 		var keys [][]byte
 		n := 0
@@ -259,7 +259,7 @@ type accessResult struct {
 	allowed           map[string]bool
 	banned            map[string]error // the reason for each key
 	communityNotFound bool
-	admitted          map[string]accessGrant
+	admitted          map[string]permission
 	history           int64
 	version           uint64
 }
@@ -292,14 +292,14 @@ func (r *Revalidator) fetchAccess(
 		communityNotFound: resp.GetCommunityNotFound(),
 		allowed:           make(map[string]bool, len(keys)),
 		banned:            make(map[string]error, len(resp.GetBanned())),
-		admitted:          make(map[string]accessGrant, len(keys)),
+		admitted:          make(map[string]permission, len(keys)),
 		history:           resp.GetHistoryId(),
 		version:           resp.GetCommunityAclVersion(),
 	}
 	for i, k := range keys {
 		result.allowed[string(k)] = resp.GetAllowed()[i]
 		if resp.GetAllowed()[i] && i < len(resp.GetValidUntil()) {
-			result.admitted[string(k)] = accessGrant{result.history, result.version, resp.GetValidUntil()[i]}
+			result.admitted[string(k)] = permission{result.history, result.version, resp.GetValidUntil()[i]}
 		}
 	}
 	for _, k := range resp.GetBanned() {

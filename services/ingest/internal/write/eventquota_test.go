@@ -48,7 +48,7 @@ func TestCounter_FullCommunityAcceptsOnlyRemovalAndModeration(t *testing.T) {
 	rejected := f.Chat("bob", "hall", "one more")
 	cached, err := f.Events.CommitCached(t.Context(), []*policy.Candidate{rejected})
 	require.NoError(t, err)
-	require.True(t, cached.Skipped[f.Community], "another replica's mark must invalidate the cached standing")
+	require.True(t, cached.Skipped[f.Community], "another replica's mark must invalidate the cached permission")
 	require.Equal(t, policy.StorageFull, f.Submit(rejected))
 	require.Equal(t, policy.Duplicate, f.Submit(large))
 	f.MustAccept(f.CandidateIn(other, "bob"))

@@ -169,9 +169,9 @@ func TestStore_CountsOfStatements(t *testing.T) {
 		})
 	}
 
-	require.Equal(t, 2, countCached("first"), "standings and append")
+	require.Equal(t, 2, countCached("first"), "permissions and append")
 	require.Equal(t, 1, countCached("second"))
-	require.Equal(t, 4, count(func() { f.Commit(batch("third")...) }), "lock, standings, IDs and append")
+	require.Equal(t, 4, count(func() { f.Commit(batch("third")...) }), "lock, permissions, IDs and append")
 	require.Equal(t, 1, count(func() { require.True(t, mayType(f, "bob")) }))
 	require.Equal(t, 1, count(func() { require.True(t, mayType(f, "bob")) }))
 }

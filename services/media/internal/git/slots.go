@@ -29,7 +29,7 @@ func newSlots(meter metric.Meter, size int64) *limit.Shares {
 	))
 }
 
-func acquireSlot(ctx context.Context, slots *limit.Shares, payer limit.Payer) (*limit.Grant, error) {
+func acquireSlot(ctx context.Context, slots *limit.Shares, payer limit.Payer) (*limit.Permit, error) {
 	ctx, cancel := context.WithTimeout(ctx, slotTimeout)
 	defer cancel()
 	slot, err := slots.Acquire(ctx, payer, 1)

@@ -20,7 +20,7 @@ import (
 func TestSlots_LimitPeopleAndCommunities(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSlots(nil, 8)
-		var held []*limit.Grant
+		var held []*limit.Permit
 		acquire := func(community tenant.ID, key byte) error {
 			network := netip.PrefixFrom(netip.AddrFrom4([4]byte{key}), 32)
 			payer := limit.Payer{Community: community, Person: nostr.PubKey{key}, Network: network}

@@ -60,7 +60,7 @@ func newUploadSlots(meter metric.Meter, maxUploads, maxBytes, minBytes int64) *u
 type slot struct {
 	slots         *uploadSlots
 	payer         limit.Payer
-	upload, bytes *limit.Grant
+	upload, bytes *limit.Permit
 }
 
 func (s *uploadSlots) acquire(payer limit.Payer) (*slot, error) {

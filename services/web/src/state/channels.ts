@@ -23,13 +23,13 @@ const maxResults = 1000;
 const maxPageSize = 500;
 
 /** What only the relay's directory tells about a channel. */
-interface Standing {
+interface Membership {
   /** The user's own role. It is undefined unless they have joined. */
   role?: string;
   memberCount: number;
 }
 
-export interface Channel extends Standing {
+export interface Channel extends Membership {
   id: string;
   name: string;
   /** The topic, or else the description. */
@@ -68,8 +68,8 @@ const latestByKind = new Map<number, Map<string, Event>>([
   [Kind.ChannelPins, pinLists],
 ]);
 const stateKinds = [...latestByKind.keys()];
-/** request numbers the response that gave a standing, because responses can overtake each other. */
-const standings = new Map<string, Standing & { request: number; loadedAt?: number }>();
+/** request numbers the response that gave a membership, because responses can overtake each other. */
+const memberships = new Map<string, Membership & { request: number; loadedAt?: number }>();
 let lastRequest = 0;
 const followed = new Set<string>();
 
@@ -81,7 +81,7 @@ export const backingChannelTtl = "3600";
 const backsHuddle = (event: Event) =>
   tagValue(event, "ttl") === backingChannelTtl && tagsNamed(event, "private").length > 0;
 
-function parseChannel(event: Event, { role, memberCount }: Standing): Channel {
+function parseChannel(event: Event, { role, memberCount }: Membership): Channel {
   const id = idOf(event);
   const has = (name: string) => tagsNamed(event, name).length > 0;
   const visibility = has("private") ? "private" : "open";
@@ -123,54 +123,54 @@ function apply(events: Event[], complete: string[] = []) {
   publishChannels([...complete, ...events.map(idOf)], complete);
 }
 
-/** Updates the store. A channel appears once both its metadata and its standing are known. */
+/** Updates the store. A channel appears once both its metadata and its membership are known. */
 function publishChannels(ids: string[], complete: string[] = []) {
   const state = useStore.getState();
   const byId = new Map(state.byId);
   for (const id of new Set(ids)) {
     const event = metadata.get(id);
-    const standing = standings.get(id);
-    if (event ? !standing : !complete.includes(id)) continue;
-    const channel = event && standing && !backsHuddle(event) ? parseChannel(event, standing) : null;
+    const membership = memberships.get(id);
+    if (event ? !membership : !complete.includes(id)) continue;
+    const channel = event && membership && !backsHuddle(event) ? parseChannel(event, membership) : null;
     if (JSON.stringify(channel) !== JSON.stringify(byId.get(id))) byId.set(id, channel);
   }
   useStore.setState({ byId, joined: state.joined && listJoined(byId) });
 }
 
 /** Applies listed channels. The user is in none of the others among asked. */
-function applyStandings(request: number, listed: ListedChannel[], asked: string[]) {
+function applyMemberships(request: number, listed: ListedChannel[], asked: string[]) {
   const byId = new Map(listed.map((channel) => [channel.id, channel]));
   const ids = [...byId.keys(), ...asked];
   for (const id of ids) {
-    const known = standings.get(id);
+    const known = memberships.get(id);
     if (request <= (known?.request ?? 0)) continue;
     const { role, member_count = known?.memberCount ?? 0 } = byId.get(id) ?? {};
-    standings.set(id, { role, memberCount: member_count, request, loadedAt: Date.now() });
+    memberships.set(id, { role, memberCount: member_count, request, loadedAt: Date.now() });
   }
   publishChannels(ids);
 }
 
 /** Loads the user's role in channels, and their member counts. */
-export async function loadStandings(ids: string[]) {
+export async function loadMemberships(ids: string[]) {
   for (let i = 0; i < ids.length; i += maxChannelsPerRequest) {
     const id = ids.slice(i, i + maxChannelsPerRequest);
     const request = ++lastRequest;
-    applyStandings(request, (await api("GET /api/channels", { query: { id } })).channels, id);
+    applyMemberships(request, (await api("GET /api/channels", { query: { id } })).channels, id);
   }
 }
 
-export const standingIn = (id: string): Standing | undefined => standings.get(id);
+export const membershipIn = (id: string): Membership | undefined => memberships.get(id);
 
-/** Returns the milliseconds since a standing was loaded. */
-export const standingAge = (id: string) => Date.now() - (standings.get(id)?.loadedAt ?? 0);
+/** Returns the milliseconds since a membership was loaded. */
+export const membershipAge = (id: string) => Date.now() - (memberships.get(id)?.loadedAt ?? 0);
 
 export function adjustMemberCount(id: string, change: number) {
-  const standing = standings.get(id);
-  if (standing) standing.memberCount += change;
+  const membership = memberships.get(id);
+  if (membership) membership.memberCount += change;
   publishChannels([id]);
 }
 
-/** Loads the standings in all of the user's channels, and returns their IDs. */
+/** Loads the memberships in all of the user's channels, and returns their IDs. */
 async function loadJoined(): Promise<string[]> {
   const request = ++lastRequest;
   const listed: ListedChannel[] = [];
@@ -180,7 +180,7 @@ async function loadJoined(): Promise<string[]> {
     listed.push(...page.channels);
     cursor = page.next;
   } while (cursor);
-  applyStandings(request, listed, [...standings.keys()]);
+  applyMemberships(request, listed, [...memberships.keys()]);
   return listed.map(({ id }) => id);
 }
 
@@ -268,7 +268,7 @@ const wanted: string[] = [];
 function followWanted() {
   const ids = [...new Set(wanted.splice(0))];
   void follow(ids);
-  keepTrying(() => loadStandings(ids.filter((id) => !standings.has(id))));
+  keepTrying(() => loadMemberships(ids.filter((id) => !memberships.has(id))));
 }
 
 /** Returns any channel that the user can see, after loading it if necessary. */
@@ -364,7 +364,7 @@ export const channelPath = (id: string, thread?: string) => `/channels/${id}${th
 export async function changeChannel(kind: number, ...tags: string[][]): Promise<string> {
   const response = await publish(kind, tags);
   const id = response.channel_id ?? tags.find(([name]) => name === "h")?.[1] ?? "";
-  await Promise.all([reload([id]), loadStandings([id])]);
+  await Promise.all([reload([id]), loadMemberships([id])]);
   if (metadata.has(id)) void follow([id]);
   refreshLists();
   return id;
@@ -376,7 +376,7 @@ export async function ensureJoined(channel?: Channel) {
 
 function receiveNotice(notice: Event) {
   const id = tagValue(notice, "h");
-  keepTrying(() => Promise.all([followed.has(id) ? reload([id]) : follow([id]), loadStandings([id])]));
+  keepTrying(() => Promise.all([followed.has(id) ? reload([id]) : follow([id]), loadMemberships([id])]));
 }
 
 async function startFollowing() {

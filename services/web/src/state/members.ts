@@ -6,7 +6,7 @@ import { api } from "../relay/http";
 import type { User } from "../relay/schema";
 import { me } from "../relay/session";
 import { subscribe } from "../relay/socket";
-import { adjustMemberCount, type Channel, loadStandings, standingAge, standingIn } from "./channels";
+import { adjustMemberCount, type Channel, loadMemberships, membershipAge, membershipIn } from "./channels";
 import { refreshLists, type Source, useList } from "./lists";
 import { loadProfiles, onNewcomer } from "./people";
 
@@ -39,23 +39,23 @@ export const hasOtherOwner = (members: User[]) =>
   members.some(({ pubkey, role }) => role === "owner" && pubkey !== me());
 
 function receive(id: string, event: Event) {
-  const standing = standingIn(id);
-  const reload = () => loadStandings([id]).catch(console.warn);
+  const membership = membershipIn(id);
+  const reload = () => loadMemberships([id]).catch(console.warn);
   if (event.kind === Kind.SystemMessage) {
     const { type = "", target } = parseObject<Record<string, string>>(event.content);
     const change = countChanges[type];
     if (change === undefined) return;
-    if (target === me() || (standing?.memberCount ?? 0) <= maxReloaded) void reload();
+    if (target === me() || (membership?.memberCount ?? 0) <= maxReloaded) void reload();
     else adjustMemberCount(id, change);
     refreshLists();
   } else if (tagValue(event, "h")) {
     void reload();
-  } else if (tagsNamed(event, "p").find(([, key]) => key === me())?.[2] !== standing?.role) {
+  } else if (tagsNamed(event, "p").find(([, key]) => key === me())?.[2] !== membership?.role) {
     void reload(); // the user has inherited the channel
   }
 }
 
-/** A standing that is this recent is not loaded again, which saves a request when the app starts. */
+/** A membership that is this recent is not loaded again, which saves a request when the app starts. */
 const freshMs = 1000;
 
 /** Spreads the requests of a channel's members, so that they are at most about 20 a second at any size. */
@@ -66,12 +66,12 @@ function followNewcomers(id: string) {
   let timer: number | undefined;
   const reload = () => {
     timer = undefined;
-    loadStandings([id]).catch(console.warn);
+    loadMemberships([id]).catch(console.warn);
   };
   const stop = onNewcomer(() => {
     timer ??= window.setTimeout(
       reload,
-      Math.random() * delayPerMemberMs * (standingIn(id)?.memberCount ?? 0),
+      Math.random() * delayPerMemberMs * (membershipIn(id)?.memberCount ?? 0),
     );
   });
   return () => {
@@ -85,7 +85,7 @@ export function useLiveMembership({ id, type, joined }: Channel) {
   useEffect(() => (type === "open" ? followNewcomers(id) : undefined), [id, type]);
   useEffect(() => {
     if (type === "direct") return;
-    let isCurrent = joined && standingAge(id) < freshMs;
+    let isCurrent = joined && membershipAge(id) < freshMs;
     const close = subscribe({
       filters: [
         { kinds: [Kind.SystemMessage], "#h": [id], limit: 0 },
@@ -93,7 +93,7 @@ export function useLiveMembership({ id, type, joined }: Channel) {
       ],
       onEvent: (event) => receive(id, event),
       onStart: () => {
-        if (!isCurrent) loadStandings([id]).catch(console.warn);
+        if (!isCurrent) loadMemberships([id]).catch(console.warn);
         isCurrent = false;
       },
     });

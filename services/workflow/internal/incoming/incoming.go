@@ -43,7 +43,7 @@ const (
 	secretPrefix = "apiary_whk_" //nolint:gosec // not a credential
 )
 
-// Returns user $2's standing in the channel that the appended condition selects, if they can read it.
+// Returns user $2's access to the channel that the appended condition selects, if they can read it.
 const selectChannel = `
 SELECT c.id AS key, c.h AS id, c.archived, workflow.channel_role($1, c.id, $2, false) IN ('owner', 'admin') AS is_admin,
     workflow.channel_role($1, c.id, $2, true) IS NOT NULL AS can_write,

@@ -61,7 +61,7 @@ func pushPayer(job pushArgs, host string) limit.Payer {
 // pushSlot returns a slot for a push, or errBusy. An announcement queues thousands of pushes at once.
 // If those without a slot were all snoozed, their backoff would leave the slots idle, so they wait
 // briefly instead.
-func (s *Service) pushSlot(ctx context.Context, job pushArgs, host string) (*limit.Grant, error) {
+func (s *Service) pushSlot(ctx context.Context, job pushArgs, host string) (*limit.Permit, error) {
 	payer := pushPayer(job, host)
 	slot, refusal := s.sends.TryAcquire(payer, 1)
 	if refusal == nil {

@@ -29,7 +29,7 @@ type server struct {
 	webhooks *incoming.Service
 	notify   *notify.Service
 	mux      *httpapi.Mux
-	bodies   *limit.Pool
+	bodies   *limit.PreemptivePool
 }
 
 // New returns the handler for the service's operations.
@@ -37,7 +37,8 @@ func New(
 	e *engine.Engine, webhooks *incoming.Service, n *notify.Service, log *slog.Logger, meter metric.Meter,
 ) (http.Handler, error) {
 	s := &server{
-		engine: e, webhooks: webhooks, notify: n, bodies: limit.NewPool(meter, "workflow.large-bodies", maxLargeBodies),
+		engine: e, webhooks: webhooks, notify: n,
+		bodies: limit.NewPreemptivePool(meter, "workflow.large-bodies", maxLargeBodies),
 		mux: httpapi.NewMux(httpapi.Config{
 			Service: api.Workflow, Log: log, Meter: meter, MaxRequests: maxConcurrent, Classify: postgres.Classify,
 		}),

@@ -91,15 +91,15 @@ type promptArgs struct {
 	prompt
 }
 
-type standing struct {
+type rights struct {
 	Allowed, CallersAllowed, Spent bool
 	Handoffs, Tokens               int64
 }
 
-// sqlStanding returns the standing with @agent of @asker in @channel, of the agents @callers that have handed the
+// sqlRights returns the rights with @agent of @asker in @channel, of the agents @callers that have handed the
 // work on, and of @chain. A person who has left the channel no longer limits what the turn reads, but could return
 // for the reply. An agent's owner can choose what it says, and so must be allowed too.
-var sqlStanding = stmt.Query[promptArgs, standing](`
+var sqlRights = stmt.Query[promptArgs, rights](`
 SELECT `+access.MayPrompt("@community", "a", "@asker")+` AND NOT EXISTS (SELECT FROM ingest.channels ch
         WHERE ch.community_id = @community AND ch.id = @channel
             AND NOT `+access.SeesChannel("@community", "ch", "@asker")+`) AS allowed,
@@ -160,7 +160,7 @@ type prompt struct {
 
 // refusal returns the reason why p's agent must not work on it now, or "". isNew is true if p has no turn.
 func (p *prompt) refusal(ctx context.Context, r txn.Reader, isNew bool) (notice, error) {
-	found, err := sqlStanding(promptArgs{Community: r.Community, prompt: *p}).One(ctx, r.Conn)
+	found, err := sqlRights(promptArgs{Community: r.Community, prompt: *p}).One(ctx, r.Conn)
 	isHandoff := p.ID != p.Chain
 	switch {
 	case err != nil:

@@ -54,15 +54,15 @@ WHERE owner = $2 AND community_id = $1`, stmt.Uses("repositories_owner"))
 
 var formerMember = policy.Restricted("you are no longer a member of the repository's channel; ask an admin to adopt it")
 
-// standing is the actor's relationship to an existing repository.
-type standing struct {
+// actorAccess is the actor's relationship to an existing repository.
+type actorAccess struct {
 	channel               string       // empty if the channel was deleted
 	role                  gitrepo.Role // in that channel; empty for a guest of the community
 	owner, communityAdmin bool
 	ownerActive           bool // the owner is in the channel, and neither a guest nor banned
 }
 
-func readAccess(ctx context.Context, tx *txn.Tx, name string) (a standing, err error) {
+func readAccess(ctx context.Context, tx *txn.Tx, name string) (a actorAccess, err error) {
 	var row accessRow
 	err = sqlAccess(tx.Community, name, tx.Actor).Scan(ctx, tx.Conn, &row)
 	a.channel = row.Channel
@@ -74,10 +74,10 @@ func readAccess(ctx context.Context, tx *txn.Tx, name string) (a standing, err e
 }
 
 // hasRole reports whether the actor has the role in the channel or is a community admin.
-func (a standing) hasRole(role gitrepo.Role) bool { return a.communityAdmin || a.role.AtLeast(role) }
+func (a actorAccess) hasRole(role gitrepo.Role) bool { return a.communityAdmin || a.role.AtLeast(role) }
 
 // authorize checks an announcement that updates the repository.
-func (a standing) authorize(next gitrepo.Announcement) policy.Verdict {
+func (a actorAccess) authorize(next gitrepo.Announcement) policy.Verdict {
 	switch {
 	case a.owner:
 		if !a.hasRole(gitrepo.Member) {

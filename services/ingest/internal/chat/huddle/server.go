@@ -45,7 +45,7 @@ type renewArgs struct {
 	Lease      float64
 }
 
-// sqlRenew takes no community lock, which would invalidate the cached standings every few seconds. It
+// sqlRenew takes no community lock, which would invalidate the cached permissions every few seconds. It
 // skips locked rows, because waiting could deadlock with a transaction that ejects several peers.
 var sqlRenew = stmt.Exec[renewArgs](`
 UPDATE ingest.huddle_peers SET expires_at = now() + make_interval(secs => @lease)

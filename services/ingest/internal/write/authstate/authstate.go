@@ -2,7 +2,7 @@
 // queries, so callers can send them in the same round trip as BEGIN and their locks. The state is
 // complete once the results have been read.
 //
-// Most events need only their author's standing. A [Cache] keeps standings, so that such events can
+// Most events need only their author's permission. A [Cache] keeps permissions, so that such events can
 // be authorized without a query.
 package authstate
 
@@ -18,9 +18,9 @@ import (
 )
 
 // Queue adds the queries that fill st for candidates that will be committed, and has cache keep the
-// standings.
+// permissions.
 func Queue(b *pgx.Batch, st *policy.State, candidates []*policy.Candidate, cache *Cache) {
-	QueueStandings(b, st, candidates, cache)
+	QueuePermissions(b, st, candidates, cache)
 	q := newQuery(candidates)
 	q.queueEvents(b, st)
 	q.queueReferences(b, st)
@@ -34,10 +34,10 @@ func Queue(b *pgx.Batch, st *policy.State, candidates []*policy.Candidate, cache
 	q.queueAttachments(b, st)
 }
 
-// QueueStandings is like Queue but loads only the standings.
-func QueueStandings(b *pgx.Batch, st *policy.State, candidates []*policy.Candidate, cache *Cache) {
+// QueuePermissions is like Queue but loads only the permissions.
+func QueuePermissions(b *pgx.Batch, st *policy.State, candidates []*policy.Candidate, cache *Cache) {
 	*st = newState()
-	queueStandings(b, st, candidates, cache)
+	queuePermissions(b, st, candidates, cache)
 }
 
 // QueueCommunity resets st and adds a query for the settings of one community.
@@ -50,7 +50,7 @@ func QueueCommunity(b *pgx.Batch, st *policy.State, community tenant.ID) {
 }
 
 // Plain reports whether storing c changes nothing but the log, and authorizing it needs nothing but
-// its standing and the absence of a duplicate, tombstone or ban for its ID. The exception is an event
+// its permission and the absence of a duplicate, tombstone or ban for its ID. The exception is an event
 // whose previous tags must be checked, which a state without them rejects.
 func Plain(c *policy.Candidate) bool {
 	_, addressed := c.Addressed()
@@ -146,7 +146,7 @@ func (q *query) queueHosts(b *pgx.Batch, st *policy.State) {
 }
 
 // queueVanishedRecipients finds the gift wraps that a recipient's vanish request covers. The author's
-// request is part of the standing.
+// request is part of the permission.
 func (q *query) queueVanishedRecipients(b *pgx.Batch, st *policy.State) {
 	var keys []policy.EventKey
 	var communities, created []int64

@@ -19,7 +19,7 @@ import (
 // Capacities of a Cache. A full one takes about 13 MiB.
 const (
 	cachedCommunities = 4096
-	cachedStandings   = 1 << 15
+	cachedPermissions = 1 << 15
 )
 
 type stampsRow struct {
@@ -35,42 +35,42 @@ SELECT ` + postgres.HistoryID + ` AS history, (extract(epoch FROM clock_timestam
     ARRAY(SELECT coalesce((SELECT h.version FROM commitlog.heads h WHERE h.community_id = q.id), -1)
         FROM unnest((SELECT $1::bigint[])) WITH ORDINALITY AS q (id, n) ORDER BY q.n) AS versions`)
 
-// Cache keeps the standings that were read last. It is never notified of changes. Instead, every
-// transaction that could change a standing raises the version of the community's head, and whoever
+// Cache keeps the permissions that were read last. It is never notified of changes. Instead, every
+// transaction that could change a permission raises the version of the community's head, and whoever
 // uses a cached state must check that version in the database. It is safe for concurrent use.
 type Cache struct {
-	stamps    *lru.Cache[tenant.ID, stamp] // the latest known for each community
-	standings *lru.Cache[standingKey, *standingRow]
+	stamps      *lru.Cache[tenant.ID, stamp] // the latest known for each community
+	permissions *lru.Cache[permissionKey, *permissionRow]
 }
 
 // NewCache returns an empty cache.
 func NewCache() *Cache {
 	// Both fail only if the size is not positive.
 	stamps, _ := lru.New[tenant.ID, stamp](cachedCommunities)
-	standings, _ := lru.New[standingKey, *standingRow](cachedStandings)
-	return &Cache{stamps: stamps, standings: standings}
+	permissions, _ := lru.New[permissionKey, *permissionRow](cachedPermissions)
+	return &Cache{stamps: stamps, permissions: permissions}
 }
 
-func (c *Cache) add(key standingKey, row *standingRow) {
+func (c *Cache) add(key permissionKey, row *permissionRow) {
 	c.stamps.Add(key.Community, row.stamp)
 	// Bans and timeouts can end without a transaction.
 	if row.Banned || row.TimedOutUntil > 0 {
 		return
 	}
 	key.H = strings.Clone(key.H) // it points into an event
-	c.standings.Add(key, row)
+	c.permissions.Add(key, row)
 }
 
-// Forget drops a community's standings. It only saves a later attempt that would find them outdated.
+// Forget drops a community's permissions. It only saves a later attempt that would find them outdated.
 func (c *Cache) Forget(community tenant.ID) { c.stamps.Remove(community) }
 
-// Cached is a state that was built from cached standings. It holds only if the database still has its
+// Cached is a state that was built from cached permissions. It holds only if the database still has its
 // History, and the Version of each of its Communities.
 type Cached struct {
 	policy.State
 	// ValidUntil is when the first attestation or lease ends, in Unix microseconds, or 0 if none does.
 	ValidUntil int64
-	// Missing holds the communities for which a standing was not cached.
+	// Missing holds the communities for which a permission was not cached.
 	Missing map[tenant.ID]bool
 }
 
@@ -78,8 +78,8 @@ type Cached struct {
 func (c *Cache) Load(candidates []*policy.Candidate) *Cached {
 	cached := &Cached{State: newState(), Missing: map[tenant.ID]bool{}}
 	for _, candidate := range candidates {
-		for _, key := range standingKeys(candidate) {
-			row, ok := c.standings.Get(key)
+		for _, key := range permissionKeys(candidate) {
+			row, ok := c.permissions.Get(key)
 			if !ok || !c.matches(key.Community, row.stamp, &cached.State) {
 				cached.Missing[key.Community] = true
 				continue
@@ -93,7 +93,7 @@ func (c *Cache) Load(candidates []*policy.Candidate) *Cached {
 	return cached
 }
 
-// matches reports whether a standing with stamp s can be added to st.
+// matches reports whether a permission with stamp s can be added to st.
 func (c *Cache) matches(community tenant.ID, s stamp, st *policy.State) bool {
 	if loaded, ok := st.Communities[community]; ok {
 		return s == stamp{History: st.History, Version: loaded.Version}

@@ -133,7 +133,7 @@ func (c *Counter) count(ctx context.Context, u *usage) (more bool, err error) {
 	return row.Upto-row.Seq == countPage, err
 }
 
-// modify runs a statement under the community lock. That invalidates cached standings, and ensures that
+// modify runs a statement under the community lock. That invalidates cached permissions, and ensures that
 // every deletion either sees a new row of ingest.event_usage or has committed before it.
 func (c *Counter) modify(ctx context.Context, community tenant.ID, statement stmt.Command) error {
 	_, err := c.DB.ModifyActive(ctx, community, nostr.PubKey{}, func(tx *txn.Tx) error {

@@ -123,8 +123,8 @@ func (s *Store) commit(ctx context.Context, batch []*policy.Candidate, noWait bo
 }
 
 // CommitCached is like TryCommit, but holds no lock while it waits for the network. It takes one
-// statement, and one more if a standing is not cached yet. It stores a community's candidates only if
-// all are authstate.Plain, new, and accepted on cached standings that are still current. It skips every
+// statement, and one more if a permission is not cached yet. It stores a community's candidates only if
+// all are authstate.Plain, new, and accepted on cached permissions that are still current. It skips every
 // other community, so it never rejects.
 func (s *Store) CommitCached(ctx context.Context, batch []*policy.Candidate) (Result, error) {
 	cached, err := s.loadCached(ctx, batch)
@@ -159,7 +159,7 @@ func (s *Store) CommitCached(ctx context.Context, batch []*policy.Candidate) (Re
 	return t.result(len(batch)), nil
 }
 
-// loadCached returns the cached state of a batch. It first reads the standings of the communities that
+// loadCached returns the cached state of a batch. It first reads the permissions of the communities that
 // lack one and have only plain candidates. For example, a person's first message in a channel lacks one.
 func (s *Store) loadCached(ctx context.Context, batch []*policy.Candidate) (*authstate.Cached, error) {
 	cached := s.cache.Load(batch)
@@ -173,7 +173,7 @@ func (s *Store) loadCached(ctx context.Context, batch []*policy.Candidate) (*aut
 		return cached, nil
 	}
 	uncached := slices.DeleteFunc(slices.Clone(batch), func(c *policy.Candidate) bool { return !wanted[c.Community] })
-	if _, err := s.readStandings(ctx, uncached); err != nil {
+	if _, err := s.readPermissions(ctx, uncached); err != nil {
 		return nil, err
 	}
 	return s.cache.Load(batch), nil

@@ -78,7 +78,7 @@ func New(pool *pgxpool.Pool, cfg Config) *Store {
 // CanSign reports whether the relay has a signing key.
 func (s *Store) CanSign() bool { return s.cfg.Key != nil }
 
-// ReadState returns the state needed to authorize ephemeral events. If their standings are cached and
+// ReadState returns the state needed to authorize ephemeral events. If their permissions are cached and
 // current, it takes one statement. It takes no locks, so it can miss a concurrent change.
 func (s *Store) ReadState(ctx context.Context, candidates []*policy.Candidate) (*policy.State, error) {
 	if cached := s.cache.Load(candidates); len(cached.Missing) == 0 {
@@ -86,14 +86,14 @@ func (s *Store) ReadState(ctx context.Context, candidates []*policy.Candidate) (
 			return &cached.State, err
 		}
 	}
-	return s.readStandings(ctx, candidates)
+	return s.readPermissions(ctx, candidates)
 }
 
-// readStandings reads the candidates' standings with one statement and no lock, and caches them.
-func (s *Store) readStandings(ctx context.Context, candidates []*policy.Candidate) (*policy.State, error) {
+// readPermissions reads the candidates' permissions with one statement and no lock, and caches them.
+func (s *Store) readPermissions(ctx context.Context, candidates []*policy.Candidate) (*policy.State, error) {
 	st := &policy.State{}
 	b := &pgx.Batch{}
-	authstate.QueueStandings(b, st, candidates, s.cache)
+	authstate.QueuePermissions(b, st, candidates, s.cache)
 	if err := s.Pool.SendBatch(ctx, b).Close(); err != nil {
 		return nil, fmt.Errorf("read access state: %w", err)
 	}

@@ -25,16 +25,16 @@ const communityColumns = `(SELECT ` + postgres.HistoryID + `) AS history,
 var sqlCommunity = stmt.Query1[tenant.ID, communityRow](`
 SELECT ` + communityColumns + ` FROM ingest.communities c WHERE c.id = $1`)
 
-type standingsArgs struct {
+type permissionsArgs struct {
 	Communities []tenant.ID
 	Channels    []string
 	PubKeys     [][]byte
 	Kinds       []int32
 }
 
-// sqlStandings returns a standingRow for each key whose community exists. Membership matters only in a
+// sqlPermissions returns a permissionRow for each key whose community exists. Membership matters only in a
 // closed community, and one with an empty allow-list accepts every kind.
-var sqlStandings = stmt.Query[standingsArgs, *standingRow](`
+var sqlPermissions = stmt.Query[permissionsArgs, *permissionRow](`
 SELECT q.n, `+communityColumns+`,
     (SELECT (extract(epoch FROM clock_timestamp()) * 1000000)::bigint) AS read_at,
     EXISTS (SELECT FROM ingest.allowed_kinds k WHERE k.community_id = c.id OFFSET 0)
@@ -61,27 +61,27 @@ FROM unnest(@communities::bigint[], @channels::text[], @pubkeys::bytea[], @kinds
 CROSS JOIN ingest.communities_by_id(q.community_id) AS c
 LEFT JOIN ingest.channels_by_h(c.id, q.h) AS ch ON true`, stmt.ScansCommunity("allowed_kinds"))
 
-// standingKey identifies a user's standing: the facts that decide whether the user may write events
+// permissionKey identifies a user's permission: the facts that decide whether the user may write events
 // of one kind to one channel, or to the global topic.
-type standingKey struct {
+type permissionKey struct {
 	policy.ChannelMemberKey
 	kind nostr.Kind
 }
 
-// standingKeys returns the standings that c's authorization depends on.
-func standingKeys(c *policy.Candidate) []standingKey {
+// permissionKeys returns the permissions that c's authorization depends on.
+func permissionKeys(c *policy.Candidate) []permissionKey {
 	users := c.Parties()
 	if c.AgentLink != nil {
 		users = append(slices.Clip(users), c.AgentLink.Agent)
 	}
-	keys := make([]standingKey, len(users))
+	keys := make([]permissionKey, len(users))
 	for i, user := range users {
-		keys[i] = standingKey{policy.ChannelMemberKey{ChannelKey: c.ChannelKey(), PubKey: user}, c.Event.Kind}
+		keys[i] = permissionKey{policy.ChannelMemberKey{ChannelKey: c.ChannelKey(), PubKey: user}, c.Event.Kind}
 	}
 	return keys
 }
 
-// stamp identifies the state of a community. Standings with the current stamp are up to date.
+// stamp identifies the state of a community. Permissions with the current stamp are up to date.
 type stamp struct{ History, Version int64 }
 
 type communityRow struct {
@@ -102,7 +102,7 @@ func (r *communityRow) apply(community tenant.ID, st *policy.State) {
 	}
 }
 
-type standingRow struct {
+type permissionRow struct {
 	communityRow
 	N              int
 	ReadAt         int64 // Unix microseconds
@@ -121,8 +121,8 @@ type standingRow struct {
 	Private, Restricted, ChannelArchived, PreviousRequired, InChannel bool
 }
 
-// apply adds the standing of key, which is one of c's standingKeys, to st.
-func (r *standingRow) apply(key standingKey, c *policy.Candidate, st *policy.State) {
+// apply adds the permission of key, which is one of c's permissionKeys, to st.
+func (r *permissionRow) apply(key permissionKey, c *policy.Candidate, st *policy.State) {
 	r.communityRow.apply(key.Community, st)
 	user := policy.MemberKey{Community: key.Community, PubKey: key.PubKey}
 	st.Members[user] = r.Member
@@ -162,17 +162,17 @@ func (r *standingRow) apply(key standingKey, c *policy.Candidate, st *policy.Sta
 	}
 }
 
-// queueStandings loads the candidates' standings with one statement, so that they match the stamp
+// queuePermissions loads the candidates' permissions with one statement, so that they match the stamp
 // that is read with them.
-func queueStandings(b *pgx.Batch, st *policy.State, candidates []*policy.Candidate, cache *Cache) {
-	var keys []standingKey
+func queuePermissions(b *pgx.Batch, st *policy.State, candidates []*policy.Candidate, cache *Cache) {
+	var keys []permissionKey
 	var communities []tenant.ID
 	var channels []string
 	var pubkeys [][]byte
 	var kinds []int32
-	dependents := map[standingKey][]*policy.Candidate{}
+	dependents := map[permissionKey][]*policy.Candidate{}
 	for _, c := range candidates {
-		for _, key := range standingKeys(c) {
+		for _, key := range permissionKeys(c) {
 			if dependents[key] == nil {
 				keys = append(keys, key)
 				communities = append(communities, key.Community)
@@ -183,9 +183,9 @@ func queueStandings(b *pgx.Batch, st *policy.State, candidates []*policy.Candida
 			dependents[key] = append(dependents[key], c)
 		}
 	}
-	sqlStandings(standingsArgs{
+	sqlPermissions(permissionsArgs{
 		Communities: communities, Channels: channels, PubKeys: pubkeys, Kinds: kinds,
-	}).QueueEach(b, func(row *standingRow) error {
+	}).QueueEach(b, func(row *permissionRow) error {
 		key := keys[row.N-1]
 		for _, c := range dependents[key] {
 			row.apply(key, c, st)
