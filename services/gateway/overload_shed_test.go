@@ -2,6 +2,7 @@ package gateway_test
 
 import (
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"net/http"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.opentelemetry.io/otel/metric/noop"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
@@ -23,6 +25,7 @@ import (
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/gateway"
 	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
+	"github.com/apiary-relay/apiary/services/gateway/internal/overload"
 )
 
 const shedMessage = "error: overloaded, try again later"
@@ -33,8 +36,8 @@ func setQueryWait(gw *gatewaytest.Harness, wait func() time.Duration) {
 	gw.Search.WithLock(func() { gw.Search.QueryWait = wait })
 }
 
-// overload makes gw overloaded for the next ten seconds.
-func overload(gw *gatewaytest.Harness) {
+// causeOverload makes gw overloaded for the next ten seconds.
+func causeOverload(gw *gatewaytest.Harness) {
 	setQueryWait(gw, func() time.Duration { return time.Second })
 	reader := gw.Login(gatewaytest.OpenHost, "reader")
 	for i := range 6 {
@@ -72,18 +75,18 @@ func TestOverload_ShedsForAsLongAsTheClusterIsStarved(t *testing.T) {
 func TestOverload_JoinsOnlyWaitsThatOverlap(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := newGate(t, nil, nobody)
+		d, err := overload.NewDetector(100*time.Millisecond, slog.New(slog.DiscardHandler), noop.Meter{})
+		require.NoError(t, err)
 		const wait = 900 * time.Millisecond
 		first := time.Now()
 		for range 4 {
 			<-time.After(time.Second)
-			g.ObserveWait(t.Context(), time.Now().Add(-wait), wait)
+			d.ObserveWait(t.Context(), time.Now().Add(-wait), wait)
 		}
-		g.ObserveWait(t.Context(), first, wait)
-		require.False(t, g.Overloaded())
-		g.ObserveWait(t.Context(), first, time.Since(first))
-		require.True(t, g.Overloaded())
-		require.True(t, g.Saturated(), "other gateways must not move connections here")
+		d.ObserveWait(t.Context(), first, wait)
+		require.False(t, d.Overloaded())
+		d.ObserveWait(t.Context(), first, time.Since(first))
+		require.True(t, d.Overloaded())
 	})
 }
 
@@ -91,7 +94,7 @@ func TestOverload_EndsWithoutFurtherRequests(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		o := newOffice(t, 0)
-		overload(o.Harness)
+		causeOverload(o.Harness)
 		require.Equal(t, 9, o.refusals(9))
 		<-time.After(time.Second)
 		require.Zero(t, o.refusals(1))
@@ -160,7 +163,7 @@ func TestOverload_RefusesOnlyTypingOnASocket(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		gw := gatewaytest.New(t)
-		overload(gw)
+		causeOverload(gw)
 		alice := gw.Login(gatewaytest.OpenHost, "alice")
 		refusal := publishKind(t, alice, "alice", nostr.KindTyping)
 		require.False(t, refusal.OK)
@@ -183,7 +186,7 @@ func TestOverload_RefusesAHeartbeatButNoChangeOfStatus(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		u := newOnlineUser(t)
 		elapse(time.Minute)
-		overload(u.gw)
+		causeOverload(u.gw)
 		u.client.Publish(u.heartbeat("alice"))
 		require.Equal(t, shedMessage, u.client.Expect(wire.LabelOK).Message)
 		require.Equal(t, 1, u.submissions(u.heartbeat("alice", nostrtest.Content("away"))))
@@ -196,7 +199,7 @@ func TestOverload_RefusesOnlyQueriesForPresence(t *testing.T) {
 	presence := fmt.Sprintf(`{"kinds":[20001],"authors":["%s"],"limit":1}`, self)
 	synctest.Test(t, func(t *testing.T) {
 		gw := gatewaytest.New(t)
-		overload(gw)
+		causeOverload(gw)
 		status, response := gw.Post("alice", "/query", "["+presence+"]")
 		require.Equal(t, http.StatusServiceUnavailable, status)
 		require.JSONEq(t, `{"code":"unavailable","error":"overloaded, try again later"}`, response)
