@@ -15,7 +15,7 @@ type inviteOwnerCmd struct {
 }
 
 func (c *inviteOwnerCmd) Run(ctx context.Context, env command.Env) error {
-	out, err := Call(ctx, c, "invite an owner to "+string(c.Host), api.InviteOwner, c.Host.ref())
+	out, err := callWhenReachable(ctx, c, "invite an owner to "+string(c.Host), api.InviteOwner, c.Host.ref())
 	switch {
 	case err != nil:
 		return err

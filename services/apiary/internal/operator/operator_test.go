@@ -104,7 +104,11 @@ func TestChartCommands_WaitForIngest(t *testing.T) {
 	apply := &applyCmd{File: file}
 	apply.Flags = flags
 	apply.Ingest = missing
-	for _, cmd := range []command.Command{apply, &Selftest{Flags: flags, Ingest: missing}} {
+	invite := &inviteOwnerCmd{}
+	invite.Flags = flags
+	invite.Ingest = missing
+	invite.Host = "localhost"
+	for _, cmd := range []command.Command{apply, invite, &Selftest{Flags: flags, Ingest: missing}} {
 		synctest.Test(t, func(t *testing.T) {
 			start := time.Now()
 			_, err := run(t.Context(), cmd)
