@@ -278,7 +278,8 @@ communities: []
 # harness's environment variables, and must include APIARY_TOKEN. Optional for the harness: flags, resources,
 # extraEnv, extraVolumes, extraVolumeMounts, podAnnotations, nodeSelector, tolerations, and storage (20Gi) and
 # storageClassName for the threads' volume. Optional under turns: existingNamespace, quota (16 pods in a namespace
-# that the chart creates), runtimeClassName, nodeSelector, tolerations and imagePullSecrets.
+# that the chart creates), runtimeClassName, nodeSelector, tolerations, imagePullSecrets, and allowNodeAccess, which
+# accepts that a turn can connect to its own node.
 agents: []
 
 migrations:

@@ -126,6 +126,8 @@ type AgentHost struct {
 	Program string `json:"program,omitempty"`
 	// Sandboxed is true if each turn runs in a container of its own.
 	Sandboxed bool `json:"sandboxed,omitempty"`
+	// NodeAccess is true if the owner has accepted that those containers can connect to their Kubernetes node.
+	NodeAccess bool `json:"node_access,omitempty"`
 	// Asks is true if the program's own tools need the owner's approval.
 	Asks bool `json:"asks,omitempty"`
 	// MaxTurns is the number of turns that the harness works on at once. If others than the owner may prompt the

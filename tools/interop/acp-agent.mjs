@@ -28,6 +28,11 @@ async function turn({ params: { sessionId, prompt }, client: peer }) {
   switch (verb) {
     case 'crash':
       process.exit(7)
+    case 'lose':
+      // The parent is the helper, which stands for the container.
+      if (argument === 'always' || !background.includes('earlier attempt')) process.exit(+process.kill(process.ppid, 'SIGKILL'))
+      await say('resumed')
+      break
     case 'fail':
       throw new Error('secret details')
     case 'context':

@@ -121,6 +121,10 @@ test('ACP: an agent answers through the harness', async (t) => {
     assert.equal(await w.ask('fail', replyTag(crash)), 'I could not finish: the agent failed (Internal error)')
     assert.equal(await w.ask('again', replyTag(crash)), 'echo: again')
   })
+  await t.test('a turn that loses its container starts again, but not forever', async () => {
+    assert.match(await w.ask('lose once'), /^resumed/)
+    assert.match(await w.ask('lose always'), /gave up after 3 attempts/)
+  })
   await t.test('progress and Stop', async () => {
     const slow = await w.mention('wait')
     const progress = await w.inThread(progressKind, slow, (e) => e.content.includes('so far'))

@@ -44,7 +44,8 @@ spec:
           {{- $args := list "agent" "run" (printf "--relay=%s" .relay) "--data=/data" (printf "--admin-listen=0.0.0.0:%s" (include "apiary.adminPort" $)) }}
           {{- $args = concat $args (list "--sandbox=kubernetes" (printf "--namespace=%s" $namespace) (printf "--image=%s" .image)) }}
           {{- if $.Values.platformAssignsIDs }}{{ $args = append $args "--platform-assigns-ids" }}{{ end }}
-          {{- with omit $turns "quota" "existingNamespace" }}{{ $args = append $args (printf "--pod-spec=%s" (toJson .)) }}{{ end }}
+          {{- if $turns.allowNodeAccess }}{{ $args = append $args "--allow-node-access" }}{{ end }}
+          {{- with omit $turns "quota" "existingNamespace" "allowNodeAccess" }}{{ $args = append $args (printf "--pod-spec=%s" (toJson .)) }}{{ end }}
           args:
             {{- concat $args (default list .flags) (list "--") .command | toYaml | nindent 12 }}
           envFrom:

@@ -22,6 +22,13 @@ tests:
             --sandbox=kubernetes, --namespace=apiary-agent-scout-a76624, --image=scout,
             '--pod-spec={"runtimeClassName":"gvisor"}',
             "--repository=https://github.com/acme/shop=0123456789abcdef0123456789abcdef", --ask=always, --, opencode]
+  - it: accepts access to the node only on request
+    documentIndex: 0
+    set:
+      agents: [{name: a, relay: "https://a.example", existingSecret: a, image: a, command: [a], turns: {allowNodeAccess: true}}]
+    asserts:
+      - contains: {path: "spec.template.spec.containers[0].args", content: --allow-node-access}
+      - notContains: {path: "spec.template.spec.containers[0].args", content: '--pod-spec={"allowNodeAccess":true}'}
   - it: keeps the threads on the agent's own volume
     documentIndex: 0
     asserts:

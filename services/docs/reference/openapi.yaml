@@ -3015,6 +3015,9 @@ components:
         sandboxed:
           type: boolean
           description: sandboxed is true if each turn runs in a container of its own.
+        node_access:
+          type: boolean
+          description: node_access is true if the owner has accepted that those containers can connect to their Kubernetes node.
         asks:
           type: boolean
           description: asks is true if the program's own tools need the owner's approval.

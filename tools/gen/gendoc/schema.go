@@ -94,6 +94,7 @@ var (
 			"turns": typed("object", object{"additionalProperties": false, "properties": object{
 				"quota": object{"type": "object", "minProperties": 1}, "runtimeClassName": name,
 				"nodeSelector": stringMap, "tolerations": objectList, "imagePullSecrets": objectList,
+				"allowNodeAccess":   typed("boolean"),
 				"existingNamespace": typed("string", object{"pattern": `^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`}),
 			}}),
 		},

@@ -45,6 +45,8 @@ type Config struct {
 	PodSpec   map[string]any
 	// PlatformAssignsIDs leaves the user and group IDs of those pods to the cluster.
 	PlatformAssignsIDs bool
+	// AllowNodeAccess accepts that those pods can connect to their own node.
+	AllowNodeAccess bool
 
 	// Ask is "auto", "always" or "never". It says whether the program's own tools need the owner's approval.
 	Ask string

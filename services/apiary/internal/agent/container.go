@@ -5,9 +5,12 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path"
 	"time"
+
+	"github.com/dustin/go-humanize"
 
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/engine"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
@@ -24,6 +27,7 @@ const (
 type container struct {
 	*helper.Client
 	helper.Ready
+	inEngine engine.Container
 	// root is the container's path of the thread's files.
 	root  string
 	proxy *proxy
@@ -41,15 +45,21 @@ type container struct {
 
 // startContainer starts a container that has passed its tests, and restores the thread's files in it. The
 // caller must call close.
-func (h *host) startContainer(ctx context.Context, t *thread, via *proxy) (*container, error) {
+func (h *host) startContainer(ctx context.Context, t *thread, via *proxy) (c *container, err error) {
 	startCtx, cancel := context.WithTimeout(ctx, containerTimeout)
 	defer cancel()
-	stdio, err := h.engine.Start(startCtx, &programLog{out: h.Stderr, secrets: h.secrets, turn: h.turnID})
+	c = &container{root: engine.Root, proxy: via, isNew: t.isNew, startDir: helper.WorkDir}
+	stderr := &programLog{out: h.Stderr, secrets: h.secrets, turn: h.turnID}
+	c.inEngine, err = h.engine.Start(startCtx, stderr, func(wait engine.Wait) {
+		h.Log.WarnContext(ctx, "container is waiting", slog.String("for", wait.For), slog.String("details", wait.Details))
+		via.work.setWait(wait.For)
+	})
+	via.work.setWait("")
 	if err != nil {
 		return nil, err
 	}
-	c := &container{root: engine.Root, proxy: via, isNew: t.isNew, startDir: helper.WorkDir}
-	if c.Client, err = helper.NewClient(stdio); err != nil {
+	if c.Client, err = helper.NewClient(c.inEngine); err != nil {
+		c.inEngine.Remove()
 		return nil, err
 	}
 	if !h.status.Sandboxed {
@@ -60,17 +70,40 @@ func (h *host) startContainer(ctx context.Context, t *thread, via *proxy) (*cont
 	c.Ready, err = c.Setup(startCtx, helper.Setup{
 		Root: c.root, Isolation: h.engine.Isolation(), Hosts: h.allowed, Secret: via.secret,
 	})
-	if errors.Is(err, helper.ErrEnded) {
-		err = errors.New("the container did not start; the harness's log says why")
+	if errors.As(err, new(helper.Error)) { // it can have the cluster's addresses
+		err = &engine.Error{Reason: engine.ErrNotStarted, Details: err.Error()}
 	}
 	if err == nil {
 		err = c.restore(ctx, t)
 	}
 	if err != nil {
-		c.close()
-		return nil, err
+		defer c.close()
+		return nil, c.explain(ctx, err)
 	}
 	return c, nil
+}
+
+// explain replaces a failure with its cause, if the container has ended or has run out of memory. If the program has
+// survived the lack of memory, the turn gets a step instead. The caller must not have called close.
+func (c *container) explain(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return err
+	}
+	if err != nil && c.HasEnded() {
+		c.Close() // it waits for the streams
+		err = c.inEngine.Explain(ctx)
+	}
+	if !c.RanOutOfMemory() && !errors.Is(err, engine.ErrOutOfMemory) {
+		return err
+	}
+	limit := fmt.Sprintf("its limit is %s, which the agent's owner can raise with --memory",
+		humanize.IBytes(uint64(c.proxy.host.MemoryBytes)))
+	if err == nil {
+		c.proxy.work.block("A process was killed because the turn ran out of memory; " + limit)
+		return nil
+	}
+	c.proxy.host.Log.WarnContext(ctx, "container ran out of memory", slog.Any("error", err))
+	return fmt.Errorf("%w; %s", engine.ErrOutOfMemory, limit)
 }
 
 // path returns the container's path of an entry in the thread's files.
@@ -80,4 +113,5 @@ func (c *container) path(name ...string) string { return path.Join(c.root, path.
 func (c *container) close() {
 	c.proxy.close()
 	c.Close()
+	c.inEngine.Remove()
 }

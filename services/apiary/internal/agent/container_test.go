@@ -157,16 +157,60 @@ func TestContainer_ReachesEachAddressOnOnePort(t *testing.T) {
 	require.Equal(t, withPort("127.0.0.1:PORT\n127.0.0.2:PORT\n127.0.0.3:PORT\n"), output)
 }
 
+func TestContainer_NamesALackOfMemory(t *testing.T) {
+	t.Parallel()
+	command, image := importImage(t)
+	cfg := containerConfig(t, command, image)
+	cfg.MemoryBytes = 256 << 20
+	cfg.MaxThreadBytes = 250 << 20
+	h, err := startHost(t, cfg)
+	require.NoError(t, err)
+	const want = "the turn ran out of memory; its limit is 256 MiB, which the agent's owner can raise with --memory"
+	for name, script := range map[string]string{
+		"a process": "dd if=/dev/zero of=/dev/null bs=400M count=1",
+		"files":     "dd if=/dev/zero of=/tmp/large bs=64k count=4800",
+	} {
+		w := &work{}
+		c := startTestContainer(t, h, openThread(t, h.store, name), w)
+		// The script waits for the end of its input, as a program waits for its prompt.
+		_, err := c.runScript(t.Context(), c.startDir, nil, "read _; "+script)
+		require.EqualError(t, c.explain(t.Context(), err), want, name)
+		require.NoError(t, c.explain(t.Context(), nil), name)
+		require.Contains(t, w.snapshot().Tools[0].Title, want, name)
+	}
+}
+
+func TestContainer_CanBeLost(t *testing.T) {
+	t.Parallel()
+	command, image := importImage(t)
+	h, err := startHost(t, containerConfig(t, command, image))
+	require.NoError(t, err)
+	c := startTestContainer(t, h, openThread(t, h.store, "a"), &work{})
+	stream, err := c.Start(t.Context(), c.startDir, []string{"/bin/cat"}, nil)
+	require.NoError(t, err)
+	id, err := exec.CommandContext(t.Context(), command, "ps", "--quiet", "--filter=ancestor="+image).Output()
+	require.NoError(t, err)
+	require.NoError(t, exec.CommandContext(t.Context(), command, "kill", strings.TrimSpace(string(id))).Run())
+	_, err = io.ReadAll(stream)
+	require.ErrorIs(t, c.explain(t.Context(), err), engine.ErrLost)
+
+	c.close()
+	require.NoError(t, exec.CommandContext(t.Context(), command, "rmi", "--force", image).Run())
+	_, err = h.startContainer(t.Context(), openThread(t, h.store, "b"), newProxy(h, &api.Turn{}, &work{}, nil, nil))
+	require.Equal(t, "the turn's container did not start; the agent's owner can find the details in the harness's log",
+		describeFailure(err))
+}
+
 func TestContainer_FailsItsTestIfItConfinesNothing(t *testing.T) {
 	t.Parallel()
 	cfg := scriptConfig(t, "")
-	stdio, err := engine.None{Helper: cfg.Apiary}.Start(t.Context(), io.Discard)
+	stdio, err := engine.None{Helper: cfg.Apiary}.Start(t.Context(), io.Discard, nil)
 	require.NoError(t, err)
 	client, err := helper.NewClient(stdio)
 	require.NoError(t, err)
 	defer client.Close()
 	_, err = client.Setup(t.Context(), helper.Setup{Root: t.TempDir(), Isolation: &helper.Isolation{MemoryBytes: 1}})
-	require.Regexp(t, "not safe.*memory is not limited|must run Linux", err)
+	require.Regexp(t, "(?s)not safe.*memory is not limited|must run Linux", err)
 	_, err = client.Start(t.Context(), helper.WorkDir, []string{"/bin/true"}, nil)
 	require.ErrorContains(t, err, "not set up")
 }

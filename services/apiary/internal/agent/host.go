@@ -159,6 +159,7 @@ func (h *host) selfTest(ctx context.Context) error {
 	h.status.Sandboxed = h.engine.Isolation() != nil
 	h.status.Asks = h.asks(h.status.Sandboxed)
 	h.status.MaxTurns = h.MaxTurns
+	h.status.NodeAccess = h.AllowNodeAccess
 	noTurn := func(context.Context) error { return errNoTurn }
 	c, err := h.startContainer(ctx, t, newProxy(h, &api.Turn{}, &work{}, func(error) {}, noTurn))
 	if err != nil {
@@ -167,7 +168,7 @@ func (h *host) selfTest(ctx context.Context) error {
 	defer c.close()
 	p, err := h.startProcess(ctx, c, api.TurnClaim{Turn: &api.Turn{}})
 	if err != nil {
-		return err
+		return c.explain(ctx, err)
 	}
 	p.stop()
 	h.status.Program = strings.TrimSpace(fmt.Sprintf("%.16s %s", h.program.name, p.version))
@@ -188,6 +189,7 @@ func (h *host) newEngine(ctx context.Context) (engine.Engine, error) {
 			Spec: spec, Credentials: engine.ServiceAccountDir, Namespace: h.Namespace, Placement: h.PodSpec, Log: h.Log,
 			Server: net.JoinHostPort(h.outer["KUBERNETES_SERVICE_HOST"], h.outer["KUBERNETES_SERVICE_PORT"]),
 			Owner:  fmt.Sprintf("%.10x", sha256.Sum256([]byte(h.Data))), PlatformAssignsIDs: h.PlatformAssignsIDs,
+			AllowNodeAccess: h.AllowNodeAccess,
 		})
 	}
 	// The command does not need the harness's credentials, and an engine can be set up to pass its variables on.

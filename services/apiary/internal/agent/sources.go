@@ -24,6 +24,9 @@ func (h *host) sources(turn *api.Turn) []string {
 	for name, content := range h.logins {
 		sources = append(sources, fmt.Sprintf("file %s %x", name, sha256.Sum256([]byte(content))))
 	}
+	if h.AllowNodeAccess {
+		sources = append(sources, "node")
+	}
 	if h.Sandbox == "none" {
 		sources = append(sources, "machine")
 	}

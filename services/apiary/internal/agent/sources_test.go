@@ -24,6 +24,7 @@ func TestSources_EndAThreadsFilesWithTheAccessThatFilledThem(t *testing.T) {
 		"another secret":          {func(c *Config) { c.Environ = append(c.Environ, "GH=a-weaker-login") }, false},
 		"no variable":             {func(c *Config) { c.Env = nil }, false},
 		"no host":                 {func(c *Config) { c.AllowHosts = nil }, false},
+		"no node":                 {func(c *Config) { c.AllowNodeAccess = false }, false},
 		"no longer the machine's": {func(c *Config) { c.Sandbox = "podman" }, false},
 	} {
 		home := t.TempDir()
@@ -34,6 +35,7 @@ func TestSources_EndAThreadsFilesWithTheAccessThatFilledThem(t *testing.T) {
 		cfg.Secrets = []string{"GH"}
 		cfg.Env = []string{"DATABASE_URL=postgres://me:password@db"}
 		cfg.AllowHosts = []string{"db.corp.example:5432"}
+		cfg.AllowNodeAccess = true
 		open := func() *thread {
 			h, err := newHost(cfg, nil)
 			require.NoError(t, err)

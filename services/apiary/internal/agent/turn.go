@@ -13,7 +13,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/sdk"
-	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/engine"
 )
 
 const (
@@ -21,6 +21,8 @@ const (
 	renewInterval = time.Second
 
 	startedOver = "\n\n(My earlier session is not available, so I continued from this conversation and its branch.)"
+
+	lostContainer = "The turn's container was stopped from outside, or its connection was lost"
 )
 
 var (
@@ -52,8 +54,8 @@ type turn struct {
 	questions questions
 }
 
-// answer runs a turn and reports its outcome. If ctx ends or the lease is lost, the relay offers the prompt
-// again. The caller must have requested the first slot, which answer releases.
+// answer runs a turn and reports its outcome. If ctx ends, or the lease or the container is lost, the relay offers the
+// prompt again, up to its limit of attempts. The caller must have requested the first slot, which answer releases.
 func (r *runner) answer(ctx context.Context, claim api.TurnClaim, first *slot) {
 	cfg := r.Relay
 	cfg.Token = claim.Turn.Token
@@ -96,6 +98,12 @@ func (r *runner) answer(ctx context.Context, claim api.TurnClaim, first *slot) {
 		t.release(ctx)
 	case errors.Is(cause, errLeaseLost):
 		t.Log.WarnContext(ctx, "turn abandoned", slog.Any("error", cause))
+	case errors.Is(err, engine.ErrLost) && cause == nil:
+		t.Log.WarnContext(ctx, "container lost", slog.Any("error", err))
+		t.work.block(lostContainer)
+		endLease(err)
+		renewing.Wait()
+		t.release(ctx)
 	default:
 		t.finish(ctx, result, err)
 	}
@@ -113,7 +121,7 @@ func (t *turn) permit(ctx context.Context, tool toolCall) error {
 	return t.questions.ask(ctx, s.paused, t.asAgent, tool)
 }
 
-// release saves the next harness from waiting for the lease to end.
+// release saves the next attempt from waiting for the lease to end.
 func (t *turn) release(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), gracePeriod)
 	defer cancel()
@@ -125,7 +133,7 @@ func (t *turn) release(ctx context.Context) {
 func (t *turn) finish(ctx context.Context, result api.TurnResult, failure error) {
 	if failure != nil {
 		t.Log.WarnContext(ctx, "turn failed", slog.Any("error", failure))
-		result.Error = fmt.Sprintf("%.500s", t.secrets.apply(failure.Error()))
+		result.Error = fmt.Sprintf("%.500s", t.secrets.apply(describeFailure(failure)))
 	} else if result.Text == "" {
 		result.Text = "I finished without a response."
 	}
@@ -147,6 +155,14 @@ func (t *turn) finish(ctx context.Context, result api.TurnResult, failure error)
 		return
 	}
 	t.Log.InfoContext(ctx, "turn finished", slog.Int64("tokens", result.InputTokens+result.OutputTokens))
+}
+
+// describeFailure returns a text for the thread, whose readers need not know the cluster.
+func describeFailure(err error) string {
+	if failure, ok := errors.AsType[*engine.Error](err); ok {
+		return failure.Reason.Error() + "; the agent's owner can find the details in the harness's log"
+	}
+	return err.Error()
 }
 
 // keepLease reports the progress, and returns the reason why the turn must end.
@@ -235,7 +251,7 @@ func (t *turn) run(ctx context.Context) (api.TurnResult, error) {
 	}
 	p, err := t.startProcess(ctx, c, t.claim)
 	if err != nil {
-		return api.TurnResult{}, fmt.Errorf("start agent: %w", err)
+		return api.TurnResult{}, fmt.Errorf("start agent: %w", c.explain(ctx, err))
 	}
 	err = t.converse(ctx, p, dir, message)
 	p.stop()
@@ -249,10 +265,10 @@ func (t *turn) run(ctx context.Context) (api.TurnResult, error) {
 	result.Text = strings.TrimSpace(result.Text + c.describeChanges(ctx, t.work.pushed()))
 	saveErr := c.save(ctx, dir, t.MaxThreadBytes)
 	result.Text = strings.TrimSpace(result.Text + c.describeDeletions())
-	if err != nil && errors.Is(saveErr, helper.ErrEnded) {
-		return result, err
+	if saveErr != nil && !c.HasEnded() { // a full directory explains other failures
+		return result, saveErr
 	}
-	return result, cmp.Or(saveErr, err) // a full directory explains other failures
+	return result, c.explain(ctx, cmp.Or(err, saveErr))
 }
 
 // converse gives the program the prompt.

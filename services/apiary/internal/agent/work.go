@@ -34,6 +34,8 @@ type work struct {
 	tools       []toolCall // the latest maxSteps
 	omitted     int
 	notices     notices
+	// wait is the For of the container's current engine.Wait, or empty.
+	wait string
 	// changes has the latest push to each remote.
 	changes []change
 	pushes  int
@@ -148,6 +150,12 @@ func (w *work) report(about topic, title string) bool {
 	return w.notices.add(about, title, "")
 }
 
+func (w *work) setWait(wait string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.wait = wait
+}
+
 // countPush reports whether the turn may send another push.
 func (w *work) countPush() bool {
 	w.mu.Lock()
@@ -188,6 +196,10 @@ func (w *work) snapshot() api.TurnRenewal {
 	for _, c := range w.changes { // a turn that is stopped has no reply to say so
 		title := "Pushed " + c.branch + " to " + c.repository
 		progress.Tools = append(progress.Tools, api.TurnStep{Title: title, Status: api.StepCompleted, ByHarness: true})
+	}
+	if w.wait != "" {
+		title := "Waiting for " + w.wait
+		progress.Tools = append(progress.Tools, api.TurnStep{Title: title, Status: api.StepInProgress, ByHarness: true})
 	}
 	return api.TurnRenewal{TurnProgress: progress.Trim(), Tokens: w.used.input + w.used.output}
 }

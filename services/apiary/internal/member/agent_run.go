@@ -41,6 +41,7 @@ type agentRunCmd struct {
 	PodSpec   string  `help:"Further fields of the turns' pods, such as runtimeClassName and nodeSelector." placeholder:"JSON" env:"-"`
 
 	PlatformAssignsIDs bool `name:"platform-assigns-ids" help:"Set no user or group ID on the turns' pods, so that the platform assigns them, as OpenShift does." env:"-"`
+	AllowNodeAccess    bool `help:"Run turns in pods that can connect to their own node. The agent's prompters can then reach every service on the node." env:"-"`
 
 	Ask                string   `help:"Whether the program's own tools need your approval: ${enum}. With auto, they do if there is no sandbox or the program has a secret." enum:"auto,always,never" default:"auto" env:"-"`
 	AllowHost          []string `help:"Host that the program can connect to. The default port is 443." placeholder:"HOST[:PORT]" env:"-"`
@@ -75,6 +76,9 @@ func (c *agentRunCmd) complete() error {
 	}
 	if c.Sandbox == "kubernetes" && c.Namespace == "" {
 		return command.Usagef("--sandbox kubernetes needs --namespace")
+	}
+	if c.Sandbox != "kubernetes" && c.AllowNodeAccess {
+		return command.Usagef("--allow-node-access needs --sandbox kubernetes")
 	}
 	if c.AllowRegistries {
 		c.AllowHost = append(c.AllowHost, agent.Registries...)
@@ -121,8 +125,8 @@ func (c *agentRunCmd) Run(ctx context.Context, env command.Env) error {
 	err = c.serve(ctx, agent.Config{
 		Relay: relay, Command: c.Command, Model: c.Model, Apiary: program, Environ: os.Environ(),
 		Sandbox: c.Sandbox, Image: c.Image, MemoryBytes: c.Memory, CPUs: c.CPUs, Namespace: c.Namespace, PodSpec: podSpec,
-		PlatformAssignsIDs: c.PlatformAssignsIDs,
-		Ask:                c.Ask, AllowHosts: c.AllowHost, AllowProviderTools: c.AllowProviderTools,
+		PlatformAssignsIDs: c.PlatformAssignsIDs, AllowNodeAccess: c.AllowNodeAccess,
+		Ask: c.Ask, AllowHosts: c.AllowHost, AllowProviderTools: c.AllowProviderTools,
 		AllowModelFields: c.AllowModelField,
 		Repositories:     c.Repository, BranchPrefix: c.BranchPrefix,
 		Env: c.Env, Secrets: c.Secret, SecretFiles: c.SecretFile,

@@ -151,6 +151,15 @@ function AgentCard({ agent, manages, token, onToken }: AgentCardProps) {
             <dd data-tone={agent.host.sandboxed ? undefined : "warn"}>{describeHost(agent.host)}</dd>
           </>
         )}
+        {agent.host.node_access && (
+          <>
+            <dt>Network</dt>
+            <dd data-tone="warn">
+              Its containers may connect to their Kubernetes node. Its prompters can reach every service on
+              that node.
+            </dd>
+          </>
+        )}
         <dt>Prompted by</dt>
         <dd>{agent.anyone ? "Every member, except guests" : <Prompters agent={agent} />}</dd>
         <dt>Channels</dt>

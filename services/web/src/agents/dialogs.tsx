@@ -28,6 +28,7 @@ function audienceOf(agent?: Agent): string {
 function describeRisk(agent?: Agent): string {
   const inContainers =
     "They spend its tokens, and can run code in its containers. In its channels, they can read its code and push branches. With --allow-registries or --allow-host, they can copy that code out.";
+  if (agent?.host.node_access) return `${inContainers} They can also connect to its Kubernetes nodes.`;
   if (agent?.host.sandboxed) return inContainers;
   if (agent?.host.program) {
     return "This agent has no sandbox. They can run code as you on its machine, and read your files and all its threads.";

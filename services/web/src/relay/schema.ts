@@ -3236,6 +3236,8 @@ export interface components {
             program?: string;
             /** @description sandboxed is true if each turn runs in a container of its own. */
             sandboxed?: boolean;
+            /** @description node_access is true if the owner has accepted that those containers can connect to their Kubernetes node. */
+            node_access?: boolean;
             /** @description asks is true if the program's own tools need the owner's approval. */
             asks?: boolean;
             /** @description max_turns is the number of turns that the harness works on at once. If others than the owner may prompt the agent, one asker gets all but one of them. */

@@ -107,7 +107,7 @@ func (c *CLI) run(ctx context.Context, args ...string) ([]byte, error) {
 }
 
 // Start implements Engine. If the harness crashes, the helper's input ends, and the engine removes the container.
-func (c *CLI) Start(ctx context.Context, stderr io.Writer) (io.ReadWriteCloser, error) {
+func (c *CLI) Start(ctx context.Context, stderr io.Writer, _ func(Wait)) (Container, error) {
 	name := newName()
 	line := slices.Concat([]string{c.command, "run", "--name=" + name}, c.flags, []string{"--", c.Image, helper.ServeArg})
 	// Podman leaves a file in its working directory when a container runs out of memory.

@@ -29,11 +29,20 @@ const (
 
 // Engine runs helpers. It is safe for concurrent use.
 type Engine interface {
-	// Start returns a new helper's standard input and output. Closing them removes its container. ctx
-	// limits only the start.
-	Start(ctx context.Context, stderr io.Writer) (io.ReadWriteCloser, error)
+	// Start runs a new helper. ctx limits only the start. If the start is delayed, Start calls onWait once for each
+	// cause. The caller must call the container's Close and then Remove.
+	Start(ctx context.Context, stderr io.Writer, onWait func(Wait)) (Container, error)
 	// Isolation returns the tests that a container must pass. It is nil if there is no container.
 	Isolation() *helper.Isolation
+}
+
+// Container has a helper's standard input and output. Closing them makes the helper exit.
+type Container interface {
+	io.ReadWriteCloser
+	// Explain returns the Error for which the streams have ended unexpectedly. Call it between Close and Remove.
+	Explain(ctx context.Context) error
+	// Remove deletes what is left of the container.
+	Remove()
 }
 
 // Spec describes the containers of an Engine.

@@ -14,7 +14,6 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -29,9 +28,6 @@ const (
 	// ServiceAccountDir is where Kubernetes mounts a pod's token and the cluster's certificate authority.
 	ServiceAccountDir = "/var/run/secrets/kubernetes.io/serviceaccount"
 
-	// metadataService is the address at which most clouds offer a node's credentials.
-	metadataService = "169.254.169.254:80"
-
 	// firstProbeTimeout outlasts two lost packets, because the first pod shows whether the cluster enforces
 	// NetworkPolicy at all. Later pods only wait for the policy to apply, and probeTimeout delays each of them.
 	firstProbeTimeout = 5 * time.Second
@@ -41,12 +37,11 @@ const (
 	maxResponseBytes = 4 << 20
 	pollInterval     = 200 * time.Millisecond
 	retryInterval    = 2 * time.Second
+	// usualStartTime is how long a pod can take to start before its wait is reported.
+	usualStartTime = 5 * time.Second
+	// statusTimeout is how long a node has to report why a container has ended.
+	statusTimeout = 15 * time.Second
 )
-
-// hopeless lists the reasons for which a container waits until someone intervenes.
-var hopeless = []string{
-	"ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName", "CreateContainerError", "CreateContainerConfigError",
-}
 
 // KubernetesConfig configures NewKubernetes.
 type KubernetesConfig struct {
@@ -61,7 +56,9 @@ type KubernetesConfig struct {
 	Placement map[string]any
 	// PlatformAssignsIDs leaves the pods' user and group IDs to an admission controller, such as OpenShift's.
 	PlatformAssignsIDs bool
-	Log                *slog.Logger
+	// AllowNodeAccess accepts pods that can connect to their own node.
+	AllowNodeAccess bool
+	Log             *slog.Logger
 }
 
 // Kubernetes runs each container in a pod of its own.
@@ -100,19 +97,20 @@ func (k *Kubernetes) Isolation() *helper.Isolation {
 		timeout = firstProbeTimeout
 	}
 	return &helper.Isolation{
-		Unreachable: []string{k.Server, metadataService}, ProbeTimeout: timeout,
+		Unreachable: []string{k.Server, helper.MetadataService}, ProbeTimeout: timeout,
+		AllowNode: k.AllowNodeAccess,
 		OwnKernel: k.Placement["runtimeClassName"] != nil,
 	}
 }
 
 // Start implements Engine. If the harness crashes, the pod's processes exit, and the next harness deletes it.
-func (k *Kubernetes) Start(ctx context.Context, stderr io.Writer) (io.ReadWriteCloser, error) {
+func (k *Kubernetes) Start(ctx context.Context, stderr io.Writer, onWait func(Wait)) (Container, error) {
 	k.started.Add(1)
 	name := newName()
 	remove := func() { k.remove(context.WithoutCancel(ctx), name) }
-	err := k.create(ctx, name)
+	err := await(ctx, onWait, func() (*Wait, error) { return k.create(ctx, name) })
 	if err == nil {
-		err = k.awaitRunning(ctx, name)
+		err = await(ctx, onWait, func() (*Wait, error) { return k.checkStart(ctx, name) })
 	}
 	var socket *websocket.Conn
 	if err == nil {
@@ -120,62 +118,85 @@ func (k *Kubernetes) Start(ctx context.Context, stderr io.Writer) (io.ReadWriteC
 	}
 	if err != nil {
 		remove()
-		return nil, fmt.Errorf("start a pod: %w", err)
+		return nil, err
 	}
-	return newExecStreams(context.WithoutCancel(ctx), socket, stderr, remove), nil
+	streams := newExecStreams(context.WithoutCancel(ctx), socket, stderr)
+	return &runningPod{execStreams: streams, cluster: k, name: name, remove: remove}, nil
 }
 
-// create waits while the namespace's quota is used up, and while a new namespace is being prepared.
-func (k *Kubernetes) create(ctx context.Context, name string) error {
-	for {
-		err := k.call(ctx, http.MethodPost, "", k.pod(name), nil)
-		status, ok := errors.AsType[*statusError](err)
-		mayPass := ok && (status.Code == http.StatusConflict || strings.Contains(status.Message, "quota") ||
-			strings.Contains(status.Message, "error looking up service account"))
-		if !mayPass || !lifecycle.Sleep(ctx, retryInterval) {
+// await repeats try while it returns a Wait. At ctx's deadline, the latest Wait becomes an Error.
+func await(ctx context.Context, onWait func(Wait), try func() (*Wait, error)) error {
+	begun := time.Now()
+	interval := pollInterval
+	latest := Wait{For: forAPI, Details: "no response"}
+	var reported string
+	for ok := true; ok; ok = lifecycle.Sleep(ctx, interval) {
+		wait, err := try()
+		if wait == nil {
 			return err
 		}
+		if ctx.Err() != nil { // that is why the request has failed
+			break
+		}
+		latest = *wait
+		if time.Since(begun) >= usualStartTime && latest.For != reported {
+			interval = retryInterval
+			reported = latest.For
+			onWait(latest)
+		}
 	}
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return &Error{Reason: errors.New("the turn waited too long for " + latest.For), Details: latest.Details}
+	}
+	return ctx.Err()
 }
 
-type podStatus struct {
-	Status struct {
-		Phase      string `json:"phase"`
-		Message    string `json:"message"`
-		Conditions []struct {
-			Message string `json:"message"`
-		} `json:"conditions"`
-		Containers []struct {
-			// State has one key: "waiting", "running" or "terminated".
-			State map[string]struct {
-				Reason  string `json:"reason"`
-				Message string `json:"message"`
-			} `json:"state"`
-		} `json:"containerStatuses"`
-	} `json:"status"`
+func (k *Kubernetes) create(ctx context.Context, name string) (*Wait, error) {
+	err := k.call(ctx, http.MethodPost, "", k.pod(name), nil)
+	// The pod exists if the response to an earlier request was lost.
+	if status, ok := errors.AsType[*statusError](err); err == nil || ok && status.Reason == "AlreadyExists" {
+		return nil, nil
+	}
+	return explainRequest(err)
 }
 
-func (k *Kubernetes) awaitRunning(ctx context.Context, name string) error {
-	for {
+var errDeleted = &Error{Reason: ErrLost, Details: "the pod was deleted"}
+
+func (k *Kubernetes) checkStart(ctx context.Context, name string) (*Wait, error) {
+	var pod podStatus
+	err := k.call(ctx, http.MethodGet, "/"+name, nil, &pod)
+	switch {
+	case isNotFound(err):
+		return nil, errDeleted
+	case err != nil:
+		return explainRequest(err)
+	}
+	return pod.explainStart()
+}
+
+// runningPod implements Container.
+type runningPod struct {
+	*execStreams
+	cluster *Kubernetes
+	name    string
+	remove  func()
+}
+
+func (p *runningPod) Remove() { p.remove() }
+
+func (p *runningPod) Explain(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	for ok := true; ok; ok = lifecycle.Sleep(ctx, pollInterval) {
 		var pod podStatus
-		if err := k.call(ctx, http.MethodGet, "/"+name, nil, &pod); err != nil || pod.Status.Phase == "Running" {
+		if isNotFound(p.cluster.call(ctx, http.MethodGet, "/"+p.name, nil, &pod)) {
+			return errDeleted
+		}
+		if err := pod.explainEnd(ErrLost); err != nil { // after another failure, the status is empty
 			return err
 		}
-		isHopeless := pod.Status.Phase != "Pending"
-		details := []string{pod.Status.Phase, pod.Status.Message}
-		for _, condition := range pod.Status.Conditions {
-			details = append(details, condition.Message)
-		}
-		for _, container := range pod.Status.Containers {
-			for _, state := range container.State {
-				isHopeless = isHopeless || slices.Contains(hopeless, state.Reason)
-				details = []string{state.Reason, state.Message}
-			}
-		}
-		if isHopeless || !lifecycle.Sleep(ctx, pollInterval) {
-			return errors.New(strings.Join(slices.DeleteFunc(details, func(s string) bool { return s == "" }), ": "))
-		}
 	}
+	return &Error{Reason: ErrLost, Details: "the pod's node or the API server does not respond"}
 }
 
 func (k *Kubernetes) exec(ctx context.Context, name string) (*websocket.Conn, error) {
@@ -188,8 +209,14 @@ func (k *Kubernetes) exec(ctx context.Context, name string) (*websocket.Conn, er
 		"stdin": {"true"}, "stdout": {"true"}, "stderr": {"true"},
 	}
 	options := &websocket.DialOptions{HTTPClient: k.client, HTTPHeader: header, Subprotocols: []string{execProtocol}}
-	socket, _, err := websocket.Dial(ctx, k.url("/"+name+"/exec?"+query.Encode()), options) //nolint:bodyclose // Dial does
-	return socket, err
+	socket, response, err := websocket.Dial(ctx, k.url("/"+name+"/exec?"+query.Encode()), options) //nolint:bodyclose // Dial does
+	switch {
+	case err == nil || ctx.Err() != nil:
+		return socket, err
+	case response != nil && response.StatusCode == http.StatusForbidden:
+		return nil, &Error{Reason: ErrNotStarted, Details: err.Error() + "; the cluster must let the harness use pods/exec"}
+	}
+	return nil, &Error{Reason: ErrLost, Details: "connect to the pod: " + err.Error()}
 }
 
 func (k *Kubernetes) remove(ctx context.Context, name string) {
@@ -197,7 +224,7 @@ func (k *Kubernetes) remove(ctx context.Context, name string) {
 	defer cancel()
 	for {
 		err := k.call(ctx, http.MethodDelete, "/"+name, nil, nil)
-		if status, ok := errors.AsType[*statusError](err); err == nil || ok && status.Code == http.StatusNotFound {
+		if err == nil || isNotFound(err) {
 			return
 		}
 		if !lifecycle.Sleep(ctx, retryInterval) {
@@ -210,10 +237,16 @@ func (k *Kubernetes) remove(ctx context.Context, name string) {
 // statusError is a failure that the API server has reported.
 type statusError struct {
 	Code    int    `json:"code"`
+	Reason  string `json:"reason"`
 	Message string `json:"message"`
 }
 
 func (e *statusError) Error() string { return fmt.Sprintf("%s (status %d)", e.Message, e.Code) }
+
+func isNotFound(err error) bool {
+	status, ok := errors.AsType[*statusError](err)
+	return ok && status.Code == http.StatusNotFound
+}
 
 // call sends a request about the namespace's pods. in and out are optional.
 func (k *Kubernetes) call(ctx context.Context, method, suffix string, in object, out any) error {

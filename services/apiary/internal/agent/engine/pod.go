@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -54,43 +55,59 @@ func (k *Kubernetes) pod(name string) object {
 	var volumes, mounts []object
 	for i, dir := range writableDirs {
 		volume := "dir" + strconv.Itoa(i)
-		volumes = append(volumes, object{"name": volume, "emptyDir": object{"medium": "Memory", "sizeLimit": k.dirBytes()}})
+		volumes = append(volumes, inMemory(volume, k.dirBytes()))
 		mounts = append(mounts, object{"name": volume, "mountPath": dir})
-	}
-	resources := func(share int64) object {
-		return object{"memory": k.MemoryBytes / share, "cpu": fmt.Sprintf("%dm", max(int64(k.CPUs*1000)/share, 1))}
 	}
 	security := object{
 		"runAsNonRoot": true, "seccompProfile": object{"type": "RuntimeDefault"},
 		"sysctls": []object{{"name": portSysctl, "value": "0"}},
 	}
-	if !k.PlatformAssignsIDs {
-		security["runAsUser"] = userID
-		security["runAsGroup"] = userID
-	}
 	spec := object{
 		"restartPolicy": "Never", "activeDeadlineSeconds": int(maxPodTime.Seconds()), "terminationGracePeriodSeconds": 1,
 		"automountServiceAccountToken": false, "enableServiceLinks": false,
 		"dnsPolicy": "None", "dnsConfig": object{"nameservers": []string{helper.Resolver}},
-		"securityContext": security, "volumes": volumes,
-		"containers": []object{{
-			"name": containerName, "image": k.Image, "imagePullPolicy": pullPolicy(k.Image),
-			"command":   []string{helperPath, helper.PodInitArg},
-			"resources": object{"limits": resources(1), "requests": resources(requestedShare)}, "volumeMounts": mounts,
-			"env": []object{{
-				"name": helper.NodeVariable, "valueFrom": object{"fieldRef": object{"fieldPath": "status.hostIP"}},
-			}},
-			// This file is on the node's disk and has no size limit, so it goes where the turn cannot open it.
-			"terminationMessagePath": "/root/termination-log",
-			"securityContext": object{
-				"allowPrivilegeEscalation": false, "readOnlyRootFilesystem": true,
-				"capabilities": object{"drop": []string{"ALL"}},
-			},
-		}},
+		"securityContext": security,
 	}
+	if k.PlatformAssignsIDs {
+		// Node.js, ssh and Postgres fail for a user without a name, and the image cannot list an assigned ID.
+		volumes = append(volumes, inMemory("users", 1<<20))
+		mounts = append(mounts, object{"name": "users", "subPath": "passwd", "mountPath": "/etc/passwd", "readOnly": true})
+		spec["initContainers"] = []object{k.container("user", []object{{"name": "users", "mountPath": "/tmp"}},
+			helper.PodUserArg, "/tmp/passwd", path.Join(Root, helper.HomeDir))}
+	} else {
+		security["runAsUser"] = userID
+		security["runAsGroup"] = userID
+	}
+	spec["volumes"] = volumes
+	spec["containers"] = []object{k.container(containerName, mounts, helper.PodInitArg)}
 	maps.Copy(spec, k.Placement)
 	metadata := object{"name": name, "labels": object{label: k.Owner}}
 	return object{"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
+}
+
+func inMemory(volume string, bytes int64) object {
+	return object{"name": volume, "emptyDir": object{"medium": "Memory", "sizeLimit": bytes}}
+}
+
+// container describes one that runs the helper with args.
+func (k *Kubernetes) container(name string, mounts []object, args ...string) object {
+	resources := func(share int64) object {
+		return object{"memory": k.MemoryBytes / share, "cpu": fmt.Sprintf("%dm", max(int64(k.CPUs*1000)/share, 1))}
+	}
+	return object{
+		"name": name, "image": k.Image, "imagePullPolicy": pullPolicy(k.Image),
+		"command":   append([]string{helperPath}, args...),
+		"resources": object{"limits": resources(1), "requests": resources(requestedShare)}, "volumeMounts": mounts,
+		"env": []object{{
+			"name": helper.NodeVariable, "valueFrom": object{"fieldRef": object{"fieldPath": "status.hostIP"}},
+		}},
+		// This file is on the node's disk and has no size limit, so it goes where the turn cannot open it.
+		"terminationMessagePath": "/root/termination-log",
+		"securityContext": object{
+			"allowPrivilegeEscalation": false, "readOnlyRootFilesystem": true,
+			"capabilities": object{"drop": []string{"ALL"}},
+		},
+	}
 }
 
 // In execProtocol, the first byte of each WebSocket message names its stream.
@@ -110,15 +127,14 @@ type execStreams struct {
 	input  io.Writer
 	socket *websocket.Conn
 	// done is closed when nothing more will be written to the standard error.
-	done   chan struct{}
-	remove func()
+	done chan struct{}
 }
 
-func newExecStreams(ctx context.Context, socket *websocket.Conn, stderr io.Writer, remove func()) *execStreams {
+func newExecStreams(ctx context.Context, socket *websocket.Conn, stderr io.Writer) *execStreams {
 	output, outputWriter := io.Pipe()
 	s := &execStreams{
 		PipeReader: output, input: websocket.NetConn(ctx, socket, websocket.MessageBinary),
-		socket: socket, done: make(chan struct{}), remove: remove,
+		socket: socket, done: make(chan struct{}),
 	}
 	socket.SetReadLimit(maxExecMessageBytes)
 	go func() {
@@ -149,11 +165,9 @@ func (s *execStreams) Write(data []byte) (int, error) {
 	return len(data), nil
 }
 
-// Close deletes the pod.
 func (s *execStreams) Close() error {
 	_ = s.PipeReader.Close() // it cannot fail
 	err := s.socket.CloseNow()
 	<-s.done
-	s.remove()
 	return err
 }

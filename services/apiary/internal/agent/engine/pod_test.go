@@ -31,4 +31,5 @@ func TestPod_CanLeaveItsIDsToThePlatform(t *testing.T) {
 	require.NotContains(t, security(), "runAsUser")
 	require.NotContains(t, security(), "runAsGroup")
 	require.Subset(t, security(), object{"runAsNonRoot": true})
+	require.Contains(t, k.pod("turn")["spec"], "initContainers", "the user must get a name")
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -23,7 +24,7 @@ type None struct {
 }
 
 // Start implements Engine.
-func (n None) Start(ctx context.Context, stderr io.Writer) (io.ReadWriteCloser, error) {
+func (n None) Start(ctx context.Context, stderr io.Writer, _ func(Wait)) (Container, error) {
 	return command{line: []string{n.Helper, helper.ServeArg}, env: n.Environ}.start(ctx, stderr, func() {})
 }
 
@@ -37,6 +38,8 @@ type process struct {
 	kill          context.CancelFunc
 	// cleanUp is called unless the process exits with status 0.
 	cleanUp func()
+	// hasResponded is false if the engine has failed before the helper started.
+	hasResponded atomic.Bool
 }
 
 // command describes a child process. An empty dir is the harness's working directory.
@@ -45,7 +48,7 @@ type command struct {
 	dir       string
 }
 
-func (c command) start(ctx context.Context, stderr io.Writer, cleanUp func()) (io.ReadWriteCloser, error) {
+func (c command) start(ctx context.Context, stderr io.Writer, cleanUp func()) (Container, error) {
 	input, stdin, err := os.Pipe()
 	if err != nil {
 		return nil, err
@@ -73,7 +76,14 @@ func (c command) start(ctx context.Context, stderr io.Writer, cleanUp func()) (i
 	return &process{stdin: stdin, stdout: stdout, cmd: cmd, kill: kill, cleanUp: cleanUp}, nil
 }
 
-func (p *process) Read(data []byte) (int, error)  { return p.stdout.Read(data) }
+func (p *process) Read(data []byte) (int, error) {
+	n, err := p.stdout.Read(data)
+	if n > 0 {
+		p.hasResponded.Store(true)
+	}
+	return n, err
+}
+
 func (p *process) Write(data []byte) (int, error) { return p.stdin.Write(data) }
 
 // Close waits for the process to exit.
@@ -83,9 +93,21 @@ func (p *process) Close() error {
 	defer p.stdout.Close()
 	p.stdin.Close()
 	go func() { _, _ = io.Copy(io.Discard, p.stdout) }() // a full pipe would keep the process from exiting
-	err := p.cmd.Wait()
-	if err != nil {
+	return p.cmd.Wait()
+}
+
+// Explain implements Container.
+func (p *process) Explain(context.Context) error {
+	failure := &Error{Reason: ErrNotStarted, Details: p.cmd.Args[0] + " ended with " + p.cmd.ProcessState.String()}
+	if p.hasResponded.Load() {
+		failure.Reason = ErrLost
+	}
+	return failure
+}
+
+// Remove implements Container.
+func (p *process) Remove() {
+	if p.cmd.ProcessState == nil || !p.cmd.ProcessState.Success() {
 		p.cleanUp()
 	}
-	return err
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -24,6 +25,21 @@ const (
 	// maxPodProcesses is shared by the turns on one node, because the kernel counts by user. A pod cannot
 	// have a limit of its own, except through the kubelet's podPidsLimit.
 	maxPodProcesses = 4096
+	// kubeletPort is the one port that is open on every node.
+	kubeletPort = "10250"
+)
+
+// The faults of a pod's firewall, for the address that it has reached.
+const (
+	reachesAPI = "It can connect to the Kubernetes API at %s. Install a network plugin that enforces NetworkPolicy, " +
+		"and remove any policy that allows traffic from the turns' namespace. If the API server runs on the pod's " +
+		"node, move the turns to other nodes with turns.nodeSelector."
+	reachesMetadata = "It can connect to the cloud's metadata service at %s, which has the node's credentials. " +
+		"Block that address for pods, in the network plugin or in the node's firewall."
+	reachesNode = "It can connect to its own node at %s, which NetworkPolicy need not prevent. The agent's prompters " +
+		"could reach every service there, such as the kubelet, node ports, and a DNS cache that leads out of " +
+		"the cluster. Block that traffic in the network plugin or in the node's firewall. Or accept the risk with " +
+		"turns.allowNodeAccess in the chart, which passes --allow-node-access."
 )
 
 // hostCredentials are the paths at which an engine could be configured to mount its own socket or token.
@@ -47,7 +63,7 @@ func limitPodProcesses() error {
 	return unix.Setrlimit(unix.RLIMIT_NPROC, &limit)
 }
 
-// check runs before anything of the thread's is in the container. It names every fault that it finds.
+// check runs before anything of the thread's is in the container. It names every fault that it finds, with its remedy.
 func (i *Isolation) check(ctx context.Context) error {
 	var faults []string
 	report := func(found bool, fault string) {
@@ -55,33 +71,55 @@ func (i *Isolation) check(ctx context.Context) error {
 			faults = append(faults, fault)
 		}
 	}
-	report(os.Getuid() == 0 || hasCapabilities(), "it runs with root's privileges")
-	report(canGainPrivileges(), "it can gain privileges")
-	report(isWritable("/"), "its root file system is writable")
-	report(!i.OwnKernel && canCreateUserNamespace(ctx), "its seccomp profile allows user namespaces")
-	report(!i.OwnKernel && canUseIOURing(), "its seccomp profile allows io_uring, "+
-		"so upgrade to containerd 2.0 or Docker 25, or set the sysctl kernel.io_uring_disabled to 2")
+	// The harness asks for the opposite of each, so something has overridden its request.
+	const undo = " Remove the engine's setting or the admission policy that "
+	report(os.Getuid() == 0 || hasCapabilities(), "It has root's privileges."+undo+"sets its user or adds capabilities.")
+	report(canGainPrivileges(), "It can gain privileges."+undo+"allows privilege escalation.")
+	report(isWritable("/"), "Its root file system is writable."+undo+"makes it so.")
 	for _, path := range hostCredentials {
 		_, err := os.Stat(path)
-		report(err == nil, "it has "+path)
+		report(err == nil, "It has "+path+"."+undo+"mounts it.")
 	}
+	report(len(i.Unreachable) == 0 && hasInterface(), "It has a network interface."+undo+"adds one.")
+	report(!i.OwnKernel && canCreateUserNamespace(ctx), "It can create user namespaces. "+
+		"Turn on the default seccomp profile of the engine or the container runtime.")
+	report(!i.OwnKernel && canUseIOURing(), "Its seccomp profile allows io_uring. "+
+		"Upgrade to containerd 2.0 or Docker 25, or set the sysctl kernel.io_uring_disabled to 2.")
 	report(i.MemoryBytes > 0 && memoryLimit() > i.MemoryBytes,
-		"its memory is not limited, so use an engine that runs as root, or boot the machine with cgroup v2")
-	report(len(i.Unreachable) == 0 && hasInterface(), "it has a network interface")
-	// Some network plugins let a pod reach its own node despite a policy. The kubelet always listens there.
+		"Its memory is not limited. Use an engine that runs as root, or boot the machine with cgroup v2.")
+	var kubelet string
 	if node := os.Getenv(NodeVariable); node != "" { //nolint:forbidigo // only the kubelet knows the address
-		i.Unreachable = append(i.Unreachable, net.JoinHostPort(node, "10250"))
+		kubelet = net.JoinHostPort(node, kubeletPort)
 	}
-	address := i.awaitFirewall(ctx)
-	report(address != "", "it can connect to "+address+", so install a network plugin that enforces NetworkPolicy")
+	faults = append(faults, i.checkFirewall(ctx, kubelet, policyTimeout)...)
 	if len(faults) > 0 {
-		return fmt.Errorf("the container is not safe: %s", strings.Join(faults, "; "))
+		return fmt.Errorf("the container is not safe:\n- %s", strings.Join(faults, "\n- "))
 	}
 	resolvers, _ := os.ReadFile("/etc/resolv.conf") // without it, clients ask the local server
 	if first := nameserver.FindSubmatch(resolvers); first != nil && string(first[1]) != Resolver {
 		return errors.New("the image's /etc/resolv.conf must have only the line: nameserver " + Resolver)
 	}
 	return nil
+}
+
+// checkFirewall returns a fault for each forbidden address that still accepts connections after timeout. kubelet is
+// empty outside a pod.
+func (i *Isolation) checkFirewall(ctx context.Context, kubelet string, timeout time.Duration) (faults []string) {
+	forbidden := slices.Clone(i.Unreachable)
+	if kubelet != "" && !i.AllowNode {
+		forbidden = append(forbidden, kubelet)
+	}
+	for _, address := range i.awaitFirewall(ctx, forbidden, timeout) {
+		switch address {
+		case kubelet:
+			faults = append(faults, fmt.Sprintf(reachesNode, address))
+		case MetadataService:
+			faults = append(faults, fmt.Sprintf(reachesMetadata, address))
+		default:
+			faults = append(faults, fmt.Sprintf(reachesAPI, address))
+		}
+	}
+	return faults
 }
 
 func hasCapabilities() bool {
@@ -134,26 +172,26 @@ func hasInterface() bool {
 	return err != nil
 }
 
-// awaitFirewall returns an address that still accepts connections after policyTimeout, or else "".
-func (i *Isolation) awaitFirewall(ctx context.Context) string {
+// awaitFirewall returns the addresses that still accept connections after timeout.
+func (i *Isolation) awaitFirewall(ctx context.Context, addresses []string, timeout time.Duration) []string {
 	retry := time.NewTicker(retryInterval)
 	defer retry.Stop()
-	deadline := time.Now().Add(policyTimeout)
+	deadline := time.Now().Add(timeout)
 	for {
-		reached := make(chan string, len(i.Unreachable))
+		reached := make([]string, len(addresses))
 		var probes sync.WaitGroup
-		for _, address := range i.Unreachable {
+		for n, address := range addresses {
 			probes.Go(func() {
 				if conn, err := (&net.Dialer{Timeout: i.ProbeTimeout}).DialContext(ctx, "tcp", address); err == nil {
 					conn.Close()
-					reached <- address
+					reached[n] = address
 				}
 			})
 		}
 		probes.Wait()
-		close(reached)
-		if address := <-reached; address == "" || time.Now().After(deadline) {
-			return address
+		reached = slices.DeleteFunc(reached, func(address string) bool { return address == "" })
+		if len(reached) == 0 || !time.Now().Before(deadline) {
+			return reached
 		}
 		<-retry.C
 	}

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"path"
+	"sync/atomic"
 
 	"github.com/libp2p/go-yamux/v5"
 )
@@ -17,7 +18,7 @@ var (
 	// ErrTooLarge means that a thread's files exceed their limit.
 	ErrTooLarge = errors.New("the files are too large")
 	// ErrEnded means that the container has stopped, or no longer responds.
-	ErrEnded = errors.New("the container ended unexpectedly, for example because it ran out of memory")
+	ErrEnded = errors.New("the container ended unexpectedly")
 )
 
 // Error is a failure that a helper has reported. Its text is not to be trusted.
@@ -26,7 +27,10 @@ type Error string
 func (e Error) Error() string { return string(e) }
 
 // Client operates one helper. It treats all responses as hostile, and is safe for concurrent use.
-type Client struct{ session *yamux.Session }
+type Client struct {
+	session     *yamux.Session
+	outOfMemory atomic.Bool
+}
 
 // NewClient takes over a container's standard streams. The caller must call Close.
 func NewClient(stdio io.ReadWriteCloser) (*Client, error) {
@@ -34,11 +38,17 @@ func NewClient(stdio io.ReadWriteCloser) (*Client, error) {
 	if err != nil {
 		return nil, errors.Join(err, stdio.Close())
 	}
-	return &Client{session}, nil
+	return &Client{session: session}, nil
 }
 
 // Close closes the standard streams, which makes the helper exit. It can be repeated.
 func (c *Client) Close() { _ = c.session.Close() } // it reports nothing
+
+// HasEnded reports whether the standard streams are closed.
+func (c *Client) HasEnded() bool { return c.session.IsClosed() }
+
+// RanOutOfMemory reports whether the kernel had killed a process to free memory when Wait last returned.
+func (c *Client) RanOutOfMemory() bool { return c.outOfMemory.Load() }
 
 // Listener accepts the turn's connections to the proxy. Closing it closes c.
 func (c *Client) Listener() net.Listener { return c.session }
@@ -66,7 +76,7 @@ func (c *Client) call(
 	case out.TooLarge:
 		err = ErrTooLarge
 	case out.Error != "":
-		err = Error(fmt.Sprintf("%.1000s", out.Error))
+		err = Error(fmt.Sprintf("%.4000s", out.Error))
 	case read == nil:
 		return stream, out, nil
 	default:
@@ -82,7 +92,7 @@ func (c *Client) explain(ctx context.Context, err error) error {
 		return nil
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
-	case c.session.IsClosed():
+	case c.HasEnded():
 		return ErrEnded
 	}
 	return err
@@ -124,6 +134,9 @@ func (c *Client) Start(
 // Wait returns a text such as "exit status 1" once the program has exited and the other processes are killed.
 func (c *Client) Wait(ctx context.Context) (string, error) {
 	out, err := c.do(ctx, request{Op: opWait}, nil)
+	if out.OutOfMemory {
+		c.outOfMemory.Store(true)
+	}
 	return fmt.Sprintf("%.100s", out.Status), err
 }
 

@@ -1,6 +1,7 @@
 package helper
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -36,6 +37,8 @@ func Main(ctx context.Context, args []string) (status int, isHelper bool) {
 		err = holdPod()
 	case len(args) == 2 && args[1] == PodServeArg:
 		err = serveInPod(ctx)
+	case len(args) == 4 && args[1] == PodUserArg:
+		err = nameUser(args[2], args[3])
 	case len(args) == 3 && args[1] == MCPArg:
 		secret := os.Getenv(SecretVariable) //nolint:forbidigo // a helper has no other settings
 		err = mcpserver.Bridge(ctx, sdk.Config{URL: args[2], Token: secret}, &mcp.StdioTransport{}, false)
@@ -47,6 +50,14 @@ func Main(ctx context.Context, args []string) (status int, isHelper bool) {
 		return 1, true
 	}
 	return 0, true
+}
+
+// nameUser puts its entry first, where it takes precedence over the image's and the container runtime's.
+func nameUser(file, home string) error {
+	others, _ := os.ReadFile("/etc/passwd")        // an image need not have one
+	shell := cmp.Or(os.Getenv("SHELL"), "/bin/sh") //nolint:forbidigo // the image's setting
+	entry := fmt.Sprintf("agent:x:%d:%d::%s:%s\n", os.Getuid(), os.Getgid(), home, shell)
+	return os.WriteFile(file, append([]byte(entry), others...), 0o600) //nolint:gosec // the harness names the file
 }
 
 // holdPod returns when the first connection to podSocket ends. A pod's first process cannot serve the

@@ -61,6 +61,7 @@ func startProgram(command []string, env map[string]string, dir string, isAlone b
 	p := &program{target: -process.Pid, stdin: stdin, stdout: stdout, exited: make(chan struct{})}
 	if isAlone {
 		p.target = -1
+		killFirst(process.Pid)
 	}
 	go p.reap(process.Pid)
 	return p, nil

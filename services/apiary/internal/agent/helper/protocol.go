@@ -33,6 +33,9 @@ const (
 	PodInitArg = "__turn-pod-init"
 	// PodServeArg is like ServeArg, for a process that is executed in a running pod.
 	PodServeArg = "__turn-pod"
+	// PodUserArg writes the file in the next argument: a copy of /etc/passwd that also has the process's own user.
+	// The last argument is that user's home directory.
+	PodUserArg = "__turn-pod-user"
 	// MCPArg offers the MCP server at the URL in the next argument on the standard streams.
 	MCPArg = "__turn-mcp"
 )
@@ -92,9 +95,11 @@ type Setup struct {
 
 // Isolation says how to test a container. The helper refuses to work in one that fails.
 type Isolation struct {
-	// Unreachable lists addresses that accept connections unless a firewall is in place. If it is
+	// Unreachable has the addresses of the Kubernetes API and MetadataService, which a pod must not reach. If it is
 	// empty, the container must have no network interface but loopback.
 	Unreachable []string `json:"unreachable"`
+	// AllowNode accepts a pod that can connect to its own node.
+	AllowNode bool `json:"allow_node"`
 	// ProbeTimeout is how long a connection to them must fail to count as blocked.
 	ProbeTimeout time.Duration `json:"probe_timeout"`
 	// OwnKernel is true for a runtime such as gVisor, whose namespaces do not expose the host's kernel.
@@ -133,6 +138,8 @@ type response struct {
 	Ready    Ready  `json:"ready,omitzero"`
 	// Status describes how the program ended.
 	Status string `json:"status,omitempty"`
+	// OutOfMemory accompanies Status if the kernel has killed any of the container's processes to free memory.
+	OutOfMemory bool `json:"out_of_memory,omitempty"`
 }
 
 // send writes a message as JSON, after its length in four bytes.
@@ -201,5 +208,9 @@ func Splice(a net.Conn, fromA io.Reader, b net.Conn) {
 	<-done
 }
 
-// NodeVariable has the IP address of a pod's node, which the pod must not reach.
-const NodeVariable = "APIARY_NODE_IP"
+const (
+	// NodeVariable has the IP address of a pod's node.
+	NodeVariable = "APIARY_NODE_IP"
+	// MetadataService is the address at which most clouds offer a node's credentials.
+	MetadataService = "169.254.169.254:80"
+)

@@ -89,6 +89,7 @@ func (s *server) handle(ctx context.Context, stream *yamux.Stream) {
 		s.mu.Unlock()
 		<-running.exited
 		out.Status = running.status
+		out.OutOfMemory = s.isAlone && ranOutOfMemory()
 	}
 	if in.Op == opRestore || in.Op == opWrite {
 		_, _ = io.Copy(io.Discard, stream) // the harness reads the response after it has sent everything

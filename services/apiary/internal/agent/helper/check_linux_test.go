@@ -1,0 +1,39 @@
+package helper
+
+import (
+	"net"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func listen(t *testing.T) string {
+	t.Helper()
+	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	t.Cleanup(func() { listener.Close() })
+	return listener.Addr().String()
+}
+
+func TestCheckFirewall_AcceptsOnlyTheNode(t *testing.T) {
+	t.Parallel()
+	const blocked = "127.0.0.1:0"
+	server := listen(t)
+	kubelet := listen(t)
+	check := func(server string, allowNode bool) []string {
+		i := &Isolation{Unreachable: []string{server}, AllowNode: allowNode, ProbeTimeout: time.Minute}
+		return i.checkFirewall(t.Context(), kubelet, 0)
+	}
+
+	faults := check(blocked, false)
+	require.Len(t, faults, 1)
+	require.Regexp(t, "its own node at "+kubelet+".*turns.allowNodeAccess", faults[0])
+	require.NotContains(t, faults[0], "enforces NetworkPolicy")
+	require.Empty(t, check(blocked, true))
+
+	faults = check(server, true)
+	require.Len(t, faults, 1)
+	require.Regexp(t, "Kubernetes API at "+server+".*enforces NetworkPolicy", faults[0])
+	require.Len(t, check(server, false), 2)
+}
