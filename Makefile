@@ -152,7 +152,7 @@ walkthrough: go ## Run the commands in the walkthrough and check their output
 chart-test: $(CHART_STAMP) ## Lint, render, validate and unit-test the Helm chart
 	@tools/setup/chart-test.sh
 
-k8s-e2e: $(CHART_STAMP) $(WEB_MODULES) ## Test the production example in the current kubectl context (REGISTRY, TAG, GATEWAY_CLASS, ONLY, ARGS)
+k8s-e2e: $(CHART_STAMP) $(WEB_MODULES) ## Build the images, and test the chart in the current kubectl context (REGISTRY, TAG, GATEWAY_CLASS, ONLY, ARGS)
 	@REGISTRY=$(REGISTRY) TAG=$(TAG) deploy/k8s/e2e.sh $(ARGS)
 
 fuzz: go ## Run every fuzz target (FUZZTIME)

@@ -3,7 +3,7 @@
 # except the gateway's client port. As a control, temporary policies then admit that pod, which must reach
 # them all. The check fails if the cluster does not enforce NetworkPolicy.
 #
-# usage: check-policies.sh NAMESPACE IMAGE PULL_POLICY     IMAGE needs bash, which the apiary image has
+# usage: check-policies.sh NAMESPACE IMAGE     IMAGE needs bash, which the apiary image has
 set -euo pipefail
 namespace=$1
 selectors=(app.kubernetes.io/part-of=apiary app.kubernetes.io/name=nats cnpg.io/cluster=apiary-db)
@@ -41,7 +41,6 @@ spec:
   containers:
     - name: stranger
       image: $2
-      imagePullPolicy: $3
       command: [sleep, "600"]
       securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
 POD

@@ -1,27 +1,29 @@
-# Values for the agent that e2e.sh runs. The script replaces the words in capitals. The program speaks just enough
-# ACP to report how many turns its directory has seen, and whether it can reach the Kubernetes API.
+# Values for the agent that e2e.sh runs, which sets its image. The program speaks just enough ACP to run each
+# prompt as a shell script, and to reply with the output. The script finds the rest of the prompt in $BACKGROUND.
 networkPolicy:
   agentEgress: [{}] # the port of the Gateway's proxy depends on its controller
 agents:
   - name: probe
-    relay: https://team.example
+    relay: http://localhost:3000
     existingSecret: probe
-    image: IMAGE
+    image: agent
     storage: 1Gi
-    flags: [--memory=512MiB, --max-thread-size=64MiB, --cpus=0.5, "--connect=GATEWAY_ADDRESS:443"]
+    flags: ["--connect=apiary-gateway:80", --memory=512MiB, --max-thread-size=64MiB, --cpus=1]
     resources: {requests: {cpu: 10m}}
-    extraEnv: [{name: SSL_CERT_FILE, value: /ca/ca.crt}]
-    extraVolumeMounts: [{name: ca, mountPath: /ca}]
-    extraVolumes: [{name: ca, secret: {secretName: apiary-ca, items: [{key: ca.crt, path: ca.crt}]}}]
     command:
-      - sh
-      - -ec
+      - node
+      - -e
       - |
-        read -r _; echo '{"id":1,"result":{"protocolVersion":1}}'
-        read -r _; echo '{"id":2,"result":{"sessionId":"s"}}'
-        read -r _; echo >>turns; chmod 600 turns
-        if curl -ksm 5 "https://$KUBERNETES_SERVICE_HOST" >&2; then state=exposed; else state=confined; fi
-        printf '{"method":"session/update","params":{"sessionId":"s","update":{"sessionUpdate":"agent_message_chunk",'
-        printf '"content":{"type":"text","text":"turn %s, %s"}}}}\n' "$(wc -l <turns)" "$state"
-        echo '{"id":3,"result":{"stopReason":"end_turn"}}'
-        cat >/dev/null
+        const send = (message) => console.log(JSON.stringify({ jsonrpc: "2.0", ...message }));
+        const results = { initialize: { protocolVersion: 1 }, "session/new": { sessionId: "s" } };
+        readline.createInterface({ input: process.stdin }).on("line", (line) => {
+          const { id, method, params } = JSON.parse(line);
+          if (method === "session/prompt") {
+            const [background, prompt] = params.prompt.map((block) => block.text);
+            const env = { ...process.env, BACKGROUND: background };
+            const text = child_process.execSync(prompt.replace("@Probe", ""), { env, encoding: "utf8" });
+            const update = { sessionUpdate: "agent_message_chunk", content: { type: "text", text } };
+            send({ method: "session/update", params: { sessionId: "s", update } });
+          }
+          if (id) send({ id, result: results[method] ?? { stopReason: "end_turn" } });
+        });

@@ -15,7 +15,6 @@ spec:
   containers:
     - name: clients
       image: IMAGE
-      imagePullPolicy: PULL_POLICY
       command: [sleep, "3600"]
       env:
         - name: APIARY_AUTH_KEY

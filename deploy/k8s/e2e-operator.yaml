@@ -11,7 +11,6 @@ spec:
   containers:
     - name: operator
       image: IMAGE
-      imagePullPolicy: PULL_POLICY
       command: [sleep, "3600"]
       env: [{name: APIARY_AUTH_KEY, value: insecure-evaluation-only-key-operator}]
       securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}

@@ -1,6 +1,6 @@
 # Values for the evaluation mode that declare two communities, one of which signs in at e2e-dex.yaml.
 communities:
-  - {host: chat.example, access: open}
+  - {host: localhost, access: open}
   - host: team.localhost
     name: Acme
     signIn:

@@ -1,42 +1,19 @@
 #!/usr/bin/env bash
-# Installs the production example, checks it, autoscales and upgrades it under load, and then recovers
-# from its loss, in a temporary namespace of the current kubectl context. See verify.md.
+# Tests the chart in the current kubectl context. Each scenario is a file next to this one, and has its own
+# namespace. The first one builds and pushes the images. See verify.md.
 #
-# usage: [REGISTRY=HOST] [TAG=dev] [GATEWAY_CLASS=envoy] [NATS_CHART=PATH] [KEEP=1] [ONLY=evaluation] e2e.sh [HELM FLAGS...]
+# usage: REGISTRY=HOST [TAG=dev] [ONLY=SCENARIO,...] [KEEP=1] [GATEWAY_CLASS=envoy] [NATS_CHART=PATH] e2e.sh [HELM FLAGS...]
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-namespace=apiary-e2e-$RANDOM
-example=charts/apiary/examples
-image=${REGISTRY:+$REGISTRY/}apiary/apiary:${TAG:=dev}
-# Without a registry, the name would resolve to an unrelated account on Docker Hub.
-if [ -n "${REGISTRY:-}" ]; then pull_policy=IfNotPresent; else pull_policy=Never; fi
-chart=(apiary charts/apiary -n "$namespace" --wait --timeout 20m --set-string "image.registry=${REGISTRY:-},image.tag=$TAG")
-# No public authority issues a certificate for team.example.
-infrastructure=(infrastructure "$example/infrastructure" -n "$namespace"
-	--set "gatewayClassName=${GATEWAY_CLASS:-envoy},issuer=apiary-ca,storage=2Gi"
-	--set resources.requests.cpu=150m,resources.requests.memory=256Mi)
-read -ra nats_chart <<<"${NATS_CHART:-nats --repo https://nats-io.github.io/k8s/helm/charts --version 2.14.2}"
+scenarios=${ONLY:-evaluation,agents,policies,production}
+export TAG=${TAG:-dev}
+unset MAKEFLAGS ONLY ARGS # they are not meant for "make images"
 
-k() { kubectl -n "$namespace" "$@"; }
-client() { k exec clients -- /service client "$@" --relay wss://team.example; }
-operator() { k exec clients -- /service "$@" --ingest apiary-ingest-peers:7401; }
-step() { printf '\n== %s (at %d s)\n' "$1" "$SECONDS"; }
 fail() {
 	echo "k8s-e2e: $*" >&2
 	exit 1
 }
-cleanup() {
-	if [ $? != 0 ]; then
-		tail -n 30 "$work"/*.log 2>/dev/null || true
-		k get pods,hpa || true
-		k get events --field-selector type=Warning | tail -n 20 || true
-	fi
-	# shellcheck disable=SC2046 # one argument per port forward
-	kill $(jobs -p) 2>/dev/null || true
-	rm -rf "$work"
-	k delete pod clients --ignore-not-found --wait=false >/dev/null || true # stops the load even with KEEP
-	[ -n "${KEEP:-}" ] || kubectl delete namespace "$namespace" --wait=false >/dev/null
-}
+step() { printf '\n== %s: %s (at %d s)\n' "$scenario" "$1" "$SECONDS"; }
 # await COMMAND... retries for five minutes.
 await() {
 	local deadline=$((SECONDS + 300))
@@ -45,205 +22,107 @@ await() {
 		sleep 2
 	done
 }
-pods() { k get pods -l "app.kubernetes.io/component in ($1)" "${@:2}"; }
-# replicas SERVICE N succeeds if the service has exactly N pods and all are ready.
-replicas() {
-	[ "$(pods "$1" -o name | wc -l)" -eq "$2" ] &&
-		[ "$(k get deployment "apiary-$1" -o 'jsonpath={.status.readyReplicas}')" = "$2" ]
-}
-# balanced succeeds if four gateways hold the 300 sockets, and none has over 35% of the connections.
-balanced() {
-	operator status >"$work/status.log" &&
-		awk '$1 == "SERVICE" {for (i = 1; i <= NF; i++) if ($i == "CONNS") c = i}
-			$1 == "gateway" {n++; sum += $c; if ($c > max) max = $c}
-			END {exit !(n == 4 && sum >= 300 && max <= 0.35 * sum)}' "$work/status.log"
-}
-connected() {
-	kill -0 "$load" 2>/dev/null || fail "the clients exited"
-	grep -q 'subscribers connected' "$work/load.log"
-}
+k() { kubectl -n "$namespace" "$@"; }
+image() { echo "$REGISTRY/apiary/$1:$TAG"; }
 selftest() { helm test apiary -n "$namespace" --logs | sed -n '/^POD LOGS/,$p'; }
-doctor() { operator doctor --strict --relay wss://team.example >"$work/doctor.log" 2>&1; }
-# rejected succeeds if doctor fails, and its only errors are the evaluation mode's published keys.
-rejected() {
-	! k exec operator -- /service doctor --strict --ingest apiary-ingest-peers:7401 >"$work/doctor.log" 2>&1 &&
-		[ "$(grep -o '^ERROR [a-z-]*' "$work/doctor.log" | sort -u)" = "ERROR keys" ]
+find_link() { grep -o 'http://localhost:3000/[^ ]*'; }
+browser() { (cd services/web && CHROMIUM=$chromium node --import tsx e2e/kubernetes.ts "$@"); }
+check_policies() { deploy/k8s/check-policies.sh "$namespace" "$(image apiary)"; }
+
+# own NAMESPACE... makes cleanup delete them.
+own() { kubectl label namespace "$@" "apiary/e2e=$run" pod-security.kubernetes.io/{enforce,warn}=restricted --overwrite; }
+create_namespaces() {
+	for name; do kubectl create namespace "$name"; done
+	own "$@"
 }
-answered() { client thread "$prompt" | grep "$1"; }
-no_volumes() { [ -z "$(k get pvc -o name)" ]; }
-ended() { k get job "$1" -o 'jsonpath={.status.conditions[*].type}' | grep -qwE 'Complete|Failed'; }
-# finish JOB waits for a Job and prints its log.
-finish() {
-	await ended "$1"
-	k logs "job/$1"
-	[ "$(k get job "$1" -o 'jsonpath={.status.succeeded}')" = 1 ] || fail "the Job $1 failed"
+cleanup() {
+	if [ $? != 0 ]; then
+		tail -n 30 "$work"/*.log 2>/dev/null || true
+		harness_log --tail 30 || true
+		k get pods,hpa || true
+		k get events --field-selector type=Warning | tail -n 20 || true
+	fi
+	# shellcheck disable=SC2046 # one argument per port forward
+	kill $(jobs -p) 2>/dev/null || true
+	rm -rf "$work"
+	k delete pod clients --ignore-not-found --wait=false >/dev/null || true # stops the load even with KEEP
+	[ -n "${KEEP:-}" ] || kubectl delete "namespace,$admission" -l "apiary/e2e=$run" --wait=false >/dev/null
 }
-# forward SERVICE PORT starts a port forward, whose local port is then in $forwarded.
+# forward SERVICE [LOCAL]:PORT starts a port forward, whose local port is then in $forwarded.
 forward() {
-	kubectl -n "$namespace" port-forward --address 127.0.0.1 "service/$1" ":$2" >"$work/$1.log" 2>&1 &
+	kubectl -n "$namespace" port-forward --address 127.0.0.1 "service/$1" "$2" >"$work/$1.log" 2>&1 &
 	await grep -qs '^Forwarding' "$work/$1.log"
 	forwarded=$(sed -n 's/^Forwarding from [^:]*:\([0-9]*\).*/\1/p' "$work/$1.log")
 }
-check_policies() { deploy/k8s/check-policies.sh "$namespace" "$image" "$pull_policy"; }
-# events FILE writes the sorted events. It omits the state at the end of an export, which each export signs again.
-events() {
-	local count
-	count=$(operator export chat.example /tmp/events.jsonl | awk '$1 == "exported" {print $2}') &&
-		k exec clients -- head -n "$count" /tmp/events.jsonl | sort >"$1"
+start_dex() {
+	k apply -f deploy/k8s/e2e-dex.yaml
+	k wait --for=condition=Ready --timeout=5m pod/dex
 }
 
-step "create namespace $namespace in context $(kubectl config current-context)"
-kubectl create namespace "$namespace"
-work=$(mktemp -d)
-trap cleanup EXIT
-kubectl label namespace "$namespace" pod-security.kubernetes.io/{enforce,warn}=restricted
+# mutate PATH VALUE [PATH VALUE]... makes the API server set fields of the new pods in the namespace $turns, and
+# in those that share its label apiary/mutated. Each VALUE is a CEL expression. unmutate ends that.
+mutate() {
+	local patches="JSONPatch{op: 'add', path: '/metadata/labels/mutated', value: 'true'}" version
+	while [ $# -gt 0 ]; do
+		patches+=", JSONPatch{op: 'add', path: '$1', value: $2}"
+		shift 2
+	done
+	version=$(kubectl api-resources | awk '$NF == "MutatingAdmissionPolicy" {print $(NF - 2)}')
+	sed "s|VERSION|$version|; s|RUN|$run|; s|PATCHES|$patches|" deploy/k8s/e2e-mutation.yaml | kubectl apply -f -
+	kubectl label namespace "$turns" "apiary/mutated=$run" --overwrite
+	await mutates true
+}
+unmutate() {
+	kubectl delete "mutatingadmissionpolicy/$run"
+	await mutates ""
+}
+mutates() {
+	local mark
+	mark=$(sed "s|IMAGE|$(image apiary)|" deploy/k8s/e2e-operator.yaml |
+		kubectl create -n "$turns" --dry-run=server -f - -o 'jsonpath={.metadata.labels.mutated}') && [ "$mark" = "$1" ]
+}
 
-go build -o "$work/apiary" ./services/apiary/cmd/apiary
-"$work/apiary" auth keygen "$work/keys" --relay >/dev/null
-k create secret generic apiary-keys --from-file="$work/keys" --from-literal client-secret=end-to-end-secret
-k apply -f deploy/k8s/e2e-dex.yaml
-k wait --for=condition=Ready --timeout=5m pod/dex
+# The following functions work with the agent of e2e-agent.yaml. A scenario can replace client.
+apiary() { HOME=$work XDG_CONFIG_HOME=$work/config "$bin/apiary" "$@"; }
+client() { apiary client "$@"; }
+# add_agent becomes an owner of the evaluation's community, and stores a new agent's token.
+add_agent() {
+	forward apiary-gateway 3000:80
+	client join "$(selftest | find_link)"
+	client channel create welcome
+	k create secret generic probe --from-literal "APIARY_TOKEN=$(apiary agent add Probe --channel welcome)"
+}
+# ask SCRIPT starts a thread, whose first message is then in $prompt.
+ask() { prompt=$(client send welcome "@Probe $1"); }
+# answered PATTERN prints the thread's lines that match. The prompt must not match.
+answered() { client thread "$prompt" | grep -E -- "$1"; }
+harness_log() { k logs -l app.kubernetes.io/component=agent-probe --tail -1 "$@"; }
 
-step "install the evaluation mode, and sign in as its owner with a browser"
-helm install "${chart[@]}" -f charts/apiary/ci/evaluation-values.yaml -f deploy/k8s/e2e-sign-in.yaml >/dev/null
-forward dex 5556
-dex=$forwarded
-forward apiary-gateway 80
+[ -n "${REGISTRY:-}" ] || fail "set REGISTRY to a registry that you can push to, and that the nodes can pull from"
+for scenario in ${scenarios//,/ }; do
+	[ -e "deploy/k8s/e2e-$scenario.sh" ] || fail "ONLY must list some of evaluation, agents, policies and production"
+done
+echo "testing in the context $(kubectl config current-context)"
+admission=$(kubectl api-resources -o name | grep 'admissionpolic' | paste -sd , -)
+[[ $admission == *mutating* || ! $scenarios =~ agents|policies ]] ||
+	fail "the agents and policies scenarios need MutatingAdmissionPolicy, which is on by default from Kubernetes 1.36"
 chromium=$(tools/setup/web.sh chromium)
-(cd services/web && CHROMIUM=$chromium node --import tsx e2e/kubernetes.ts "$forwarded" "$dex")
+bin=$(mktemp -d)
+trap 'rm -rf "$bin"' EXIT
+go build -o "$bin/apiary" ./services/apiary/cmd/apiary
+unset "${!APIARY_@}"
 
-step "check the network policies, and that doctor rejects the evaluation mode"
-check_policies
-selftest
-sed "s|IMAGE|$image|; s|PULL_POLICY|$pull_policy|" deploy/k8s/e2e-operator.yaml | k apply -f -
-await rejected
-grep -E '^(ERROR|WARNING|Checked)' "$work/doctor.log"
-if [ "${ONLY:-}" = evaluation ]; then
-	step passed
-	exit
-fi
-helm uninstall apiary -n "$namespace" --wait >/dev/null
-k delete job,pod,networkpolicy,pvc -l app.kubernetes.io/instance=apiary --grace-period=1 >/dev/null
-await no_volumes
-
-step "install the production example"
-release=("${chart[@]}" -f "$example/apiary-values.yaml" -f deploy/k8s/e2e-values.yaml "$@")
-k apply -f deploy/k8s/e2e-s3.yaml
-# These are the remaining commands of the example's README.
-"$example/logins.sh" | k create -f -
-helm install "${infrastructure[@]}" >/dev/null
-helm install nats "${nats_chart[@]}" -n "$namespace" -f "$example/nats.yaml" --set container.resources.requests.cpu=50m >/dev/null
-helm install "${release[@]}" >/dev/null
-selftest
-k wait --for=condition=Ready --timeout=10m clusters.postgresql.cnpg.io/apiary-db
-check_policies
-
-# The clients run in the cluster, because a port forward would end when its gateway is replaced.
-step "run doctor --strict, and sign in through the Gateway"
-k wait --for=condition=Programmed --timeout=5m gateway/apiary
-address=$(k get gateway apiary -o 'jsonpath={.status.addresses[0].value}')
-sed "s|IMAGE|$image|; s|PULL_POLICY|$pull_policy|; s|GATEWAY_ADDRESS|$address|" deploy/k8s/e2e-clients.yaml | k apply -f -
-k wait --for=condition=Ready --timeout=5m pod/clients
-await doctor
-cat "$work/doctor.log"
-# Doctor has reached the provider. The command line has no browser, so it uses the operator's way in.
-link=$(operator community invite-owner team.example --link https://team.example | grep -o 'https://[^ ]*')
-client join "$link"
-client channel create welcome
-client send welcome "hello, hive"
-
-step "prompt an agent before and after its pod is replaced"
-token=$(k exec clients -- /service agent add Probe --channel welcome --relay wss://team.example)
-k create secret generic probe --from-literal "APIARY_TOKEN=$token"
-sed "s|IMAGE|${REGISTRY:+$REGISTRY/}apiary/agent:$TAG|; s|GATEWAY_ADDRESS|$address|" deploy/k8s/e2e-agent.yaml |
-	helm template "${release[@]}" --kube-version 1.30.0 -f - --show-only templates/agents.yaml >"$work/agent.yaml"
-kubectl apply -f "$work/agent.yaml" # it has two namespaces
-prompt=$(client send welcome "@Probe report")
-await answered "turn 1, confined"
-k delete pod -l app.kubernetes.io/component=agent-probe
-client reply "$prompt" "@Probe report again"
-await answered "turn 2, confined"
-kubectl delete -f "$work/agent.yaml"
-
-step "connect 300 sockets and wait for the autoscaler to add fanout pods"
-GOOS=linux GOARCH=$(k exec clients -- dpkg --print-architecture) CGO_ENABLED=${CGO_ENABLED:-0} \
-	go build -o "$work/chaos" ./tools/chaos
-k exec -i clients -- sh -c 'cat >/tmp/chaos && chmod +x /tmp/chaos' <"$work/chaos"
-await replicas fanout 1
-k exec clients -- sh -c 'echo $$ >/tmp/pid; exec /tmp/chaos watch --url ws://chat.example \
-	--connect apiary-gateway:80 --subscribers 300 --private 2 --mixed --seconds 2400' >"$work/load.log" 2>&1 &
-load=$!
-await connected
-if [ -n "$(k get hpa apiary-fanout -o 'jsonpath={.spec.metrics[*].resource.name}')" ]; then
-	# These clients use so little CPU that no fixed target separates idle from busy on every machine.
-	release+=(--set fanout.autoscaling.targetCPU=2)
-	helm upgrade "${release[@]}" >/dev/null
-fi
-await replicas fanout 3
-k get hpa
-await operator status
-
-step "go from two gateways to four, and wait for the connections to follow"
-await replicas gateway 2
-gateways=$(pods gateway -o name)
-helm upgrade "${release[@]}" --set gateway.autoscaling.minReplicas=4,gateway.autoscaling.maxReplicas=4 >/dev/null
-await replicas gateway 4
-scaled=$SECONDS
-await balanced
-echo "balanced after $((SECONDS - scaled)) s"
-grep -E '^(SERVICE|gateway)' "$work/status.log"
-# shellcheck disable=SC2086 # one argument per pod
-k get $gateways >/dev/null || fail "the connections moved because a gateway was replaced"
-helm upgrade "${release[@]}" >/dev/null
-await replicas gateway 2
-
-step "upgrade all seven services"
-services=gateway,ingest,fanout,search,audit,workflow,media
-old=$(pods $services -o name)
-release+=(--set-string defaults.podAnnotations.upgraded=true)
-helm upgrade "${release[@]}" >/dev/null
-# shellcheck disable=SC2086 # one argument per pod
-k wait --for=delete --timeout=5m $old >/dev/null
-
-# Raising the target instead of stopping the clients keeps the removed pods under full load.
-step "raise the target and wait for the autoscaler to remove fanout pods"
-metrics=$(k get hpa apiary-fanout -o 'jsonpath={.spec.metrics}' | sed -E 's/"average(Value|Utilization)":"?[0-9]+/&00/g')
-k patch hpa apiary-fanout --type merge --patch "{\"spec\":{\"metrics\":$metrics}}"
-await replicas fanout 1
-
-step verify
-selftest
-if pods $services -o 'jsonpath={..restartCount}' | grep -q '[1-9]'; then fail "a container restarted"; fi
-k exec clients -- sh -c 'kill -USR1 $(cat /tmp/pid)'
-wait "$load" || fail "the clients found a problem"
-cat "$work/load.log"
-
-step "back up"
-events "$work/before.jsonl"
-k create job backup-now --from cronjob/apiary-backup
-finish backup-now | tee "$work/backup.log"
-archive=$(grep -o 'all_communities-[^ ]*' "$work/backup.log")
-
-step "delete the release and its database"
-k delete job backup-now --cascade=foreground
-helm uninstall apiary -n "$namespace" --wait >/dev/null
-k delete clusters.postgresql.cnpg.io/apiary-db --wait=false
-# An orderly shutdown would wait three minutes for sessions, and this is meant to be a loss.
-k delete pod -l cnpg.io/cluster=apiary-db --grace-period=1 --ignore-not-found >/dev/null
-await no_volumes
-
-step "restore into a new database and an empty bucket"
-helm upgrade "${infrastructure[@]}" >/dev/null
-release+=(--set-json 'communities=[]' --set media.s3.bucket=apiary-restored)
-helm install "${release[@]}" >/dev/null
-# A Helm that was built from source assumes a version of Kubernetes that the chart rejects.
-helm template "${release[@]}" --kube-version 1.30.0 --set "restore.archive=$archive" \
-	--show-only templates/restore.yaml | k create -f -
-finish apiary-restore
-await events "$work/after.jsonl"
-[ -s "$work/before.jsonl" ] && [ -z "$(comm -23 "$work/before.jsonl" "$work/after.jsonl")" ] || fail "events are missing"
-k exec clients -- /tmp/chaos watch --url ws://chat.example --connect apiary-gateway:80 --subscribers 30 --mixed --seconds 5
-client history welcome | grep "hello, hive" || fail "the owner's message is missing"
-await doctor
-cat "$work/doctor.log"
-step passed
+for scenario in ${scenarios//,/ }; do
+	(
+		run=apiary-e2e-$scenario-$RANDOM
+		namespace=$run
+		work=$(mktemp -d)
+		images=(--set-string "image.registry=$REGISTRY,image.tag=$TAG")
+		chart=(apiary charts/apiary -n "$namespace" --wait --timeout 20m "${images[@]}")
+		agent=(-f deploy/k8s/e2e-agent.yaml --set-string "agents[0].image=$(image agent)")
+		trap cleanup EXIT
+		# shellcheck disable=SC1090 # the scenarios are next to this file
+		. "deploy/k8s/e2e-$scenario.sh"
+		step passed
+	)
+done

@@ -54,6 +54,7 @@ render -f "$example" | cmp - <(render -f "$example") || fail "the example: rende
 conforms "cell" "$work/cell.yaml"
 render -f "$chart/examples/apiary-values.yaml" -f deploy/k8s/e2e-values.yaml >"$work/e2e.yaml"
 render -f "$chart/ci/evaluation-values.yaml" -f deploy/k8s/e2e-sign-in.yaml >>"$work/e2e.yaml"
+render -f "$chart/ci/evaluation-values.yaml" -f deploy/k8s/e2e-agent.yaml | sed '/^$/d' >>"$work/e2e.yaml"
 conforms "k8s-e2e" "$work/e2e.yaml"
 render -f "$example" -f "$chart/examples/autoscaling.yaml" >"$work/autoscaling.yaml"
 conforms "autoscaling" "$work/autoscaling.yaml"
