@@ -114,10 +114,11 @@ metadata:
 {{- end }}
 ---
 # This policy does not depend on networkPolicy.enabled, because the harness runs no turn without it.
+# Helm keeps it, because a turn can still be running when the rest of the agent has been deleted.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  {{- $inNamespace | nindent 2 }}
+  {{- merge (dict "annotations" (dict "helm.sh/resource-policy" "keep")) (fromYaml $inNamespace) | toYaml | nindent 2 }}
 spec:
   podSelector: {}
   policyTypes: [Ingress, Egress]

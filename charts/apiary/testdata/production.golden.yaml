@@ -19,10 +19,12 @@ metadata:
 ---
 # Source: apiary/templates/agents.yaml
 # This policy does not depend on networkPolicy.enabled, because the harness runs no turn without it.
+# Helm keeps it, because a turn can still be running when the rest of the agent has been deleted.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
+    helm.sh/resource-policy: keep
     owner: platform
   labels:
     app.kubernetes.io/component: agent-scout

@@ -211,8 +211,12 @@ func (k *Kubernetes) exec(ctx context.Context, name string) (*websocket.Conn, er
 	options := &websocket.DialOptions{HTTPClient: k.client, HTTPHeader: header, Subprotocols: []string{execProtocol}}
 	socket, response, err := websocket.Dial(ctx, k.url("/"+name+"/exec?"+query.Encode()), options) //nolint:bodyclose // Dial does
 	switch {
-	case err == nil || ctx.Err() != nil:
-		return socket, err
+	case err == nil:
+		return socket, nil
+	case errors.Is(ctx.Err(), context.Canceled):
+		return nil, ctx.Err()
+	case ctx.Err() != nil:
+		return nil, &Error{Reason: ErrNotStarted, Details: "connect to the pod: " + err.Error()}
 	case response != nil && response.StatusCode == http.StatusForbidden:
 		return nil, &Error{Reason: ErrNotStarted, Details: err.Error() + "; the cluster must let the harness use pods/exec"}
 	}

@@ -41,10 +41,13 @@ func checkPlacement(placement object) error {
 }
 
 // pullPolicy forbids pulling an image whose name has no registry. A node would look for it on Docker Hub,
-// where the name can belong to anyone. The empty policy is the cluster's default.
+// where the name can belong to anyone. That includes docker.io/apiary, under which `make images` names the
+// images that it does not push. The empty policy is the cluster's default.
 func pullPolicy(image string) string {
-	first, _, hasPath := strings.Cut(image, "/")
-	if hasPath && strings.ContainsAny(first, ".:") {
+	first, rest, hasPath := strings.Cut(image, "/")
+	isDockerHub := first == "docker.io" || strings.HasSuffix(first, ".docker.io")
+	isLocalBuild := isDockerHub && strings.HasPrefix(rest, "apiary/")
+	if hasPath && strings.ContainsAny(first, ".:") && !isLocalBuild {
 		return ""
 	}
 	return "Never"

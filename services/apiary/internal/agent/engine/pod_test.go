@@ -12,6 +12,8 @@ func TestPod_PullsOnlyFromANamedRegistry(t *testing.T) {
 		"apiary/agent@sha256:0123":        "Never",
 		"agent:1.2":                       "Never",
 		"localhost/apiary/agent:dev":      "Never",
+		"docker.io/apiary/agent:dev":      "Never",
+		"index.docker.io/apiary/agent":    "Never",
 		"docker.io/acme/agent:1":          "",
 		"registry:5000/apiary/agent:1":    "",
 		"registry.example/agent@sha256:0": "",

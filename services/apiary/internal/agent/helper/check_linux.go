@@ -27,6 +27,8 @@ const (
 	maxPodProcesses = 4096
 	// kubeletPort is the one port that is open on every node.
 	kubeletPort = "10250"
+	// apiServerPort is where most distributions run the API server on a control plane's nodes.
+	apiServerPort = "6443"
 )
 
 // The faults of a pod's firewall, for the address that it has reached.
@@ -87,11 +89,12 @@ func (i *Isolation) check(ctx context.Context) error {
 		"Upgrade to containerd 2.0 or Docker 25, or set the sysctl kernel.io_uring_disabled to 2.")
 	report(i.MemoryBytes > 0 && memoryLimit() > i.MemoryBytes,
 		"Its memory is not limited. Use an engine that runs as root, or boot the machine with cgroup v2.")
-	var kubelet string
+	var kubelet, nodeAPI string
 	if node := os.Getenv(NodeVariable); node != "" { //nolint:forbidigo // only the kubelet knows the address
 		kubelet = net.JoinHostPort(node, kubeletPort)
+		nodeAPI = net.JoinHostPort(node, apiServerPort)
 	}
-	faults = append(faults, i.checkFirewall(ctx, kubelet, policyTimeout)...)
+	faults = append(faults, i.checkFirewall(ctx, kubelet, nodeAPI, policyTimeout)...)
 	if len(faults) > 0 {
 		return fmt.Errorf("the container is not safe:\n- %s", strings.Join(faults, "\n- "))
 	}
@@ -102,11 +105,18 @@ func (i *Isolation) check(ctx context.Context) error {
 	return nil
 }
 
-// checkFirewall returns a fault for each forbidden address that still accepts connections after timeout. kubelet is
-// empty outside a pod.
-func (i *Isolation) checkFirewall(ctx context.Context, kubelet string, timeout time.Duration) (faults []string) {
+// checkFirewall returns a fault for each forbidden address that still accepts connections after timeout. kubelet and
+// nodeAPI are addresses of the pod's node, and are empty outside a pod. nodeAPI needs a probe of its own, because the
+// API's Service may lead each of its probes to an API server on another node.
+func (i *Isolation) checkFirewall(
+	ctx context.Context, kubelet, nodeAPI string, timeout time.Duration,
+) (faults []string) {
 	forbidden := slices.Clone(i.Unreachable)
-	if kubelet != "" && !i.AllowNode {
+	switch {
+	case kubelet == "":
+	case i.AllowNode:
+		forbidden = append(forbidden, nodeAPI)
+	default:
 		forbidden = append(forbidden, kubelet)
 	}
 	for _, address := range i.awaitFirewall(ctx, forbidden, timeout) {

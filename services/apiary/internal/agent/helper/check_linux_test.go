@@ -23,7 +23,7 @@ func TestCheckFirewall_AcceptsOnlyTheNode(t *testing.T) {
 	kubelet := listen(t)
 	check := func(server string, allowNode bool) []string {
 		i := &Isolation{Unreachable: []string{server}, AllowNode: allowNode, ProbeTimeout: time.Minute}
-		return i.checkFirewall(t.Context(), kubelet, 0)
+		return i.checkFirewall(t.Context(), kubelet, blocked, 0)
 	}
 
 	faults := check(blocked, false)
@@ -36,4 +36,9 @@ func TestCheckFirewall_AcceptsOnlyTheNode(t *testing.T) {
 	require.Len(t, faults, 1)
 	require.Regexp(t, "Kubernetes API at "+server+".*enforces NetworkPolicy", faults[0])
 	require.Len(t, check(server, false), 2)
+
+	onControlPlane := &Isolation{Unreachable: []string{blocked}, AllowNode: true, ProbeTimeout: time.Minute}
+	faults = onControlPlane.checkFirewall(t.Context(), kubelet, server, 0)
+	require.Len(t, faults, 1)
+	require.Contains(t, faults[0], "Kubernetes API at "+server)
 }
