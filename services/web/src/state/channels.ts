@@ -283,6 +283,9 @@ export function useChannel(id: string): Channel | undefined {
 export const useChannelLoading = (id: string) => useStore(({ byId }) => !byId.has(id));
 
 /** Reports whether a channel has turned out to be deleted or hidden. */
+export const isUnavailable = (id: string) => useStore.getState().byId.get(id) === null;
+
+/** Like isUnavailable, and renders again when that changes. */
 export const useChannelUnavailable = (id: string) => useStore(({ byId }) => byId.get(id) === null);
 
 function fromListed({ id, name, type, about = "", topic, role, ...listed }: ListedChannel): Channel {
