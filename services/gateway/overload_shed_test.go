@@ -18,6 +18,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/platform/bus/replicas"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/platform/rpc"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
@@ -87,6 +88,18 @@ func TestOverload_JoinsOnlyWaitsThatOverlap(t *testing.T) {
 		require.False(t, d.Overloaded())
 		d.ObserveWait(t.Context(), first, time.Since(first))
 		require.True(t, d.Overloaded())
+	})
+}
+
+// Other gateways move no connections to a busy one.
+func TestOverload_ReportsTheGatewayAsBusy(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		set := replicas.NewSet("gateway", &gatewaytest.Bus{}, nil, slog.New(slog.DiscardHandler))
+		gw := gatewaytest.New(t, gatewaytest.WithReplicas(set))
+		require.False(t, set.Load().Busy)
+		causeOverload(gw)
+		require.True(t, set.Load().Busy)
 	})
 }
 

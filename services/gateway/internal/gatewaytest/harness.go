@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/apiary-relay/apiary/pkg/platform/bus"
+	"github.com/apiary-relay/apiary/pkg/platform/bus/replicas"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/platform/rpc"
 	"github.com/apiary-relay/apiary/pkg/testkit/faultproxy"
@@ -69,6 +70,7 @@ type Harness struct {
 
 	control  revalidate.Bus  // nil unless the Option from NewControl is used
 	gateways bus.Broadcaster // nil unless WithBus is used
+	replicas *replicas.Set   // nil unless WithReplicas is used
 	meter    metric.Meter
 	Service  *gateway.Service
 	Addr     string
@@ -117,6 +119,11 @@ func WithConfig(f func(*gateway.Config)) Option {
 	return func(_ *Harness, c *gateway.Config) { f(c) }
 }
 
+// WithReplicas sets the gateway's view of its service's replicas, through which it reports its load.
+func WithReplicas(set *replicas.Set) Option {
+	return func(h *Harness, _ *gateway.Config) { h.replicas = set }
+}
+
 // WithMeter sets the meter that the gateway records metrics with.
 func WithMeter(m metric.Meter) Option {
 	return func(h *Harness, _ *gateway.Config) { h.meter = m }
@@ -140,7 +147,9 @@ func start(tb testing.TB, listener *bufconn.Listener, cfg gateway.Config, opts [
 	for _, o := range opts {
 		o(h, &cfg)
 	}
-	deps := gateway.Deps{Control: h.control, Gateways: h.gateways, Meter: h.meter, Version: "test"}
+	deps := gateway.Deps{
+		Control: h.control, Gateways: h.gateways, Replicas: h.replicas, Meter: h.meter, Version: "test",
+	}
 	var targets []string
 	for i := range h.Ingests {
 		targets = append(targets, h.StartIngest(i))
