@@ -2,7 +2,7 @@
 # Follows the evaluation in the chart's README, and then adds a company's sign-in. e2e.sh runs this file.
 
 # readme prints the evaluation's commands, without the alternative to a registry.
-readme() { sed -n '/^## Evaluate/,/^## /{/Or load them/,/Without a registry/d; s/^       //p;}' charts/apiary/README.md; }
+readme() { sed -n '/^## Evaluate/,/^## /{/Or load them/,/ErrImageNeverPull/d; s/^       //p;}' charts/apiary/README.md; }
 # rejected succeeds if doctor fails, and its only errors are the evaluation mode's published keys.
 rejected() {
 	! k exec operator -- /service doctor --strict --ingest apiary-ingest-peers:7401 >"$work/doctor.log" 2>&1 &&
