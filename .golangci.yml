@@ -189,7 +189,7 @@ linters:
           deny:
             - {pkg: github.com/nats-io/nats-server, desc: "use pkg/platform/bus/embedded"}
         hot-path-json:
-          files: ["**/services/gateway/internal/conn/**", "**/services/gateway/internal/session/**", "**/services/gateway/internal/hub/**", "!**/*_test.go"]
+          files: ["**/services/gateway/internal/conn/**", "**/services/gateway/internal/protocol/**", "**/services/gateway/internal/hub/**", "!**/*_test.go"]
           deny:
             - {pkg: encoding/json, desc: "encode and decode frames with pkg/nostr/wire"}
     importas:

@@ -22,10 +22,10 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/edge"
 	"github.com/apiary-relay/apiary/services/gateway/internal/live"
 	"github.com/apiary-relay/apiary/services/gateway/internal/presence"
+	"github.com/apiary-relay/apiary/services/gateway/internal/protocol"
 	"github.com/apiary-relay/apiary/services/gateway/internal/query"
 	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
 	"github.com/apiary-relay/apiary/services/gateway/internal/revalidate"
-	"github.com/apiary-relay/apiary/services/gateway/internal/session"
 	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
 )
 
@@ -256,8 +256,8 @@ func (c *Config) conn() conn.Config {
 	}
 }
 
-func (c *Config) session() session.Config {
-	return session.Config{
+func (c *Config) protocol() protocol.Config {
+	return protocol.Config{
 		Wire:        c.wire(),
 		AuthTimeout: c.AuthTimeout, AuthWindow: authWindow, MaxKeys: maxKeys, MaxClockSkew: c.MaxClockSkew,
 		MaxSubs: c.MaxSubscriptions, MaxSubValues: c.MaxFilterValues,

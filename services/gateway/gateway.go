@@ -42,11 +42,11 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/overload"
 	"github.com/apiary-relay/apiary/services/gateway/internal/pairing"
 	"github.com/apiary-relay/apiary/services/gateway/internal/presence"
+	"github.com/apiary-relay/apiary/services/gateway/internal/protocol"
 	"github.com/apiary-relay/apiary/services/gateway/internal/query"
 	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
 	"github.com/apiary-relay/apiary/services/gateway/internal/replay"
 	"github.com/apiary-relay/apiary/services/gateway/internal/revalidate"
-	"github.com/apiary-relay/apiary/services/gateway/internal/session"
 	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
 	"github.com/apiary-relay/apiary/services/gateway/internal/webapp"
 )
@@ -60,7 +60,7 @@ type Deps struct {
 	Ingest, Fanout, Search *rpc.Peers
 	// Audit, Workflow and Media serve proxied HTTP routes. If one is nil, its routes return 404.
 	Audit, Workflow, Media *rpc.Peers
-	// Control delivers revocations. If it is nil, sessions that lose access stay open until the next
+	// Control delivers revocations. If it is nil, sockets that lose access stay open until the next
 	// periodic check (Config.RevalidateInterval).
 	Control revalidate.Bus
 	// Pairing carries device pairing messages between gateways. If it is nil, /pair returns 404.
@@ -112,7 +112,7 @@ type Service struct {
 	submit   *submit.Submitter
 	roster   *presence.Roster
 	live     *live.Live
-	sessions *session.Server
+	sockets  *protocol.Server
 	relay    *edge.Relay
 	pairing  *pairing.Server
 	router   *edge.Router
@@ -198,13 +198,13 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		Timelines: searchv1.NewTimelineServiceClient(deps.Search),
 	})
 	publisher := submit.NewPublisher(s.submit, pendingBytes, deps.Tracer, m)
-	s.sessions = session.NewServer(cfg.session(), session.Deps{
+	s.sockets = protocol.NewServer(cfg.protocol(), protocol.Deps{
 		Log: log, Metrics: m, Authz: authorizer, Revocations: s.revocations, Queries: queries, Publisher: publisher,
 		Cursors: &cursor.Issuer{Ingest: ingestv1.NewOverlayServiceClient(deps.Ingest)},
 		Live:    s.live, Roster: s.roster, Ingest: deps.Ingest, AccessLog: s.accessLog,
 		LoginQueue: s.logins, Overload: s.overload,
 		Tracer:     deps.Tracer,
-		Revalidate: func(sess *session.Session) { s.revalidator.Schedule(sess) },
+		Revalidate: func(socket *protocol.Socket) { s.revalidator.Schedule(socket) },
 	})
 	proxies, err := edge.ParseNetworks(cfg.TrustedProxies)
 	if err != nil {
@@ -228,7 +228,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	}
 	s.relay = &edge.Relay{
 		App: app,
-		Log: log, Metrics: m, Limiter: limiter, Directory: s.directory, Conns: s.conns, Sessions: s.sessions,
+		Log: log, Metrics: m, Limiter: limiter, Directory: s.directory, Conns: s.conns, Sockets: s.sockets,
 		Slots:    edge.NewSlots(m.Meter(), int64(cfg.MaxConnections)),
 		Upgrader: conn.Upgrader{Config: cfg.conn(), Log: log, Metrics: m},
 		Info: edge.Info{
@@ -355,7 +355,7 @@ func (s *Service) closeRemaining() {
 	s.roster.StartDraining()
 	s.conns.Refuse()
 	for _, m := range s.conns.Members() {
-		m.Restart(time.Now().Add(session.DrainTimeout))
+		m.Restart(time.Now().Add(protocol.DrainTimeout))
 	}
 	select {
 	case <-s.conns.Empty():
@@ -380,7 +380,7 @@ func (s *Service) Drain(ctx context.Context) error {
 		available := time.Until(deadline)
 		requestDeadline = deadline.Add(-available / 5)
 		// End the window early enough for the last connections to finish their requests.
-		window = min(window, available*4/5-min(session.DrainTimeout, available*2/5))
+		window = min(window, available*4/5-min(protocol.DrainTimeout, available*2/5))
 		var cancel context.CancelFunc
 		flushCtx, cancel = context.WithDeadline(ctx, deadline.Add(-available/10))
 		defer cancel()

@@ -47,7 +47,7 @@ func queueClient(community, address, key int) loginqueue.Client {
 	return c
 }
 
-// saturate makes newcomers of community 1 wait until release is called.
+// saturate makes the logins of community 1 wait until release is called.
 func saturate(q *loginqueue.Queue) (release func()) {
 	var reads []func()
 	for i := 1000; i < 1100; i++ {
@@ -147,7 +147,7 @@ func TestLogin_WaitsLongerAfterARefusal(t *testing.T) {
 	})
 }
 
-func TestLogin_DoesNotStayAheadOfNewcomersAfterARefusal(t *testing.T) {
+func TestLogin_DoesNotStayAheadOfOthersAfterARefusal(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		q := newLoginQueue(t, nil, nobody)
@@ -244,7 +244,7 @@ func TestLogin_TakesNothingFromTheOwnerOfAClaimedKey(t *testing.T) {
 	})
 }
 
-func TestRead_RefusesANewcomerButNotARecentReader(t *testing.T) {
+func TestRead_RefusesAConnectingAppButNotARecentReader(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		q := newLoginQueue(t, nil, nobody)

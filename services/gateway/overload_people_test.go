@@ -20,7 +20,7 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
-// stuckKeys is more than the number of busy people at which the newcomers of an address must wait.
+// stuckKeys is more than the number of busy people at which the logins of an address must wait.
 const stuckKeys = 20
 
 // stuckGateway returns a gateway whose counts and forwarded requests never finish. If owner is not empty, the keys

@@ -18,7 +18,7 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
-// busyGateway returns a gateway at which newcomers must wait, and a client that connected before that.
+// busyGateway returns a gateway at which logins must wait, and a client that connected before that.
 func busyGateway(t *testing.T) (*gatewaytest.Harness, *gatewaytest.Client) {
 	t.Helper()
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) {
@@ -41,7 +41,7 @@ func busyGateway(t *testing.T) (*gatewaytest.Harness, *gatewaytest.Client) {
 	return gw, connected
 }
 
-// releaseOne completes the round of reads after which one newcomer of a busy gateway is released.
+// releaseOne completes the round of reads after which one waiting app of a busy gateway is released.
 func releaseOne(connected *gatewaytest.Client) {
 	for range 40 {
 		connected.Send(`["REQ","s",{"kinds":[1]}]`)
@@ -49,7 +49,7 @@ func releaseOne(connected *gatewaytest.Client) {
 	}
 }
 
-func TestLoginQueue_ClosesANewcomerWithoutRejectingItsLogin(t *testing.T) {
+func TestLoginQueue_ClosesAWaitingAppWithoutRejectingItsLogin(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		gw, _ := busyGateway(t)

@@ -52,7 +52,7 @@ func TestPeriodicCheck_DisconnectsBannedKey(t *testing.T) {
 	})
 }
 
-func TestPeriodicCheck_KeepsSessionWithOneAllowedKey(t *testing.T) {
+func TestPeriodicCheck_KeepsClientWithOneAllowedKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) {
 			c.RevalidateInterval = 20 * time.Millisecond

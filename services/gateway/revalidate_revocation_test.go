@@ -135,7 +135,7 @@ func TestRevocation_DisconnectsArchivedCommunity(t *testing.T) {
 	})
 }
 
-func TestResync_ChecksAllSessions(t *testing.T) {
+func TestResync_ChecksAllClients(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		control, option := gatewaytest.NewControl()
@@ -213,7 +213,7 @@ func allowAllExcept(keys ...string) func([]byte) bool {
 	return func(k []byte) bool { return !denied[string(k)] }
 }
 
-// The ban arrives after the access check but before the key is added to the session. Periodic
+// The ban arrives after the access check but before the key is added to the socket. Periodic
 // revalidation is off, so only the revocation log can catch it.
 func TestRevocation_BanDuringAuth(t *testing.T) {
 	t.Parallel()

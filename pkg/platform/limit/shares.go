@@ -144,24 +144,24 @@ func (s *Shares) Open(p Payer) *Permit {
 	return s.open(p)
 }
 
-// Grow adds n units to permit, under the rules of TryAcquire. After a refusal, permit holds what it held before.
-func (permit *Permit) Grow(n int64) *Refusal {
-	permit.shares.mu.Lock()
-	defer permit.shares.mu.Unlock()
-	return permit.grow(n)
+// Grow adds n units to p, under the rules of TryAcquire. After a refusal, p holds what it held before.
+func (p *Permit) Grow(n int64) *Refusal {
+	p.shares.mu.Lock()
+	defer p.shares.mu.Unlock()
+	return p.grow(n)
 }
 
-// Release returns permit's units. It does nothing if permit is nil or already released.
-func (permit *Permit) Release() {
-	if permit == nil {
+// Release returns p's units. It does nothing if p is nil or already released.
+func (p *Permit) Release() {
+	if p == nil {
 		return
 	}
-	permit.shares.mu.Lock()
-	defer permit.shares.mu.Unlock()
-	for _, c := range permit.claims {
+	p.shares.mu.Lock()
+	defer p.shares.mu.Unlock()
+	for _, c := range p.claims {
 		c.held -= c.n
 	}
-	permit.close(len(permit.claims))
+	p.close(len(p.claims))
 }
 
 // stop ends the wait. Unless w has passed all caps, it undoes w and returns the cap that blocked it.
@@ -199,46 +199,46 @@ func (s *Shares) open(p Payer) *Permit {
 }
 
 // close undoes open and the given number of claims, and serves the waiters that then fit.
-func (permit *Permit) close(passed int) {
-	for _, c := range permit.claims[:passed] {
+func (p *Permit) close(passed int) {
+	for _, c := range p.claims[:passed] {
 		c.claimed -= c.n
 	}
 	// The last cap goes first, because its waiters are ahead of those that an earlier cap lets through.
-	for i := len(permit.claims) - 1; i >= 0; i-- {
-		a := permit.claims[i].account
+	for i := len(p.claims) - 1; i >= 0; i-- {
+		a := p.claims[i].account
 		a.serveWaiters()
 		a.permits--
 		if a.permits == 0 {
 			delete(a.cap.accounts, a.key)
 		}
 	}
-	permit.claims = nil
+	p.claims = nil
 }
 
-func (permit *Permit) grow(n int64) *Refusal {
-	for _, c := range permit.claims {
-		if cost := c.cap.cost(n); !permit.fits(c.account, cost) {
-			permit.shares.metrics.refused(c.cap.Per.Name)
+func (p *Permit) grow(n int64) *Refusal {
+	for _, c := range p.claims {
+		if cost := c.cap.cost(n); !p.fits(c.account, cost) {
+			p.shares.metrics.refused(c.cap.Per.Name)
 			return &Refusal{Scope: c.cap.Per.Name, Max: c.cap.Max, Reserved: c.claimed+cost <= c.cap.Max}
 		}
 	}
-	for i, c := range permit.claims {
+	for i, c := range p.claims {
 		cost := c.cap.cost(n)
-		permit.claims[i].n += cost
+		p.claims[i].n += cost
 		c.claimed += cost
 		c.held += cost
 	}
 	return nil
 }
 
-// fits reports whether a has room for n more units of permit.
-func (permit *Permit) fits(a *account, n int64) bool {
+// fits reports whether a has room for n more units of p.
+func (p *Permit) fits(a *account, n int64) bool {
 	free := a.cap.Max - a.claimed - n
-	return a.cap.Max == 0 || free >= a.cap.Reserve || free >= 0 && permit.isLight(n)
+	return a.cap.Max == 0 || free >= a.cap.Reserve || free >= 0 && p.isLight(n)
 }
 
-func (permit *Permit) isLight(n int64) (light bool) {
-	for _, c := range permit.claims {
+func (p *Permit) isLight(n int64) (light bool) {
+	for _, c := range p.claims {
 		if c.cap.Light == 0 {
 			continue
 		}
@@ -251,16 +251,16 @@ func (permit *Permit) isLight(n int64) (light bool) {
 }
 
 // advance passes the caps that have room, starting at claims[passed], and returns the new number of
-// passed caps. After the last one, permit holds its units.
-func (permit *Permit) advance(passed int) int {
-	for ; passed < len(permit.claims); passed++ {
-		c := permit.claims[passed]
-		if !permit.fits(c.account, 1) {
+// passed caps. After the last one, p holds its units.
+func (p *Permit) advance(passed int) int {
+	for ; passed < len(p.claims); passed++ {
+		c := p.claims[passed]
+		if !p.fits(c.account, 1) {
 			return passed
 		}
 		c.claimed += c.n
 	}
-	for _, c := range permit.claims {
+	for _, c := range p.claims {
 		c.held += c.n
 	}
 	return passed

@@ -33,7 +33,7 @@ const (
 type Load struct {
 	// Connections is the number of open WebSockets.
 	Connections int `json:"connections,omitempty"`
-	// Busy is set while newcomers have to wait.
+	// Busy is set while connecting apps have to wait.
 	Busy bool `json:"busy,omitempty"`
 	// ClaimsTokens is set by a gateway that uses subject.Tokens. Older versions do not.
 	ClaimsTokens bool `json:"claims_tokens,omitempty"`

@@ -10,10 +10,10 @@ import (
 const generationSize = 16 << 10
 
 // RevocationLog records the latest revocation received for each community. It closes the race in
-// which access is revoked after a client's access check but before its session is registered.
+// which access is revoked after a client's access check but before its socket is registered.
 //
-// The connecting side calls Mark, checks access, registers the session and then calls ChangedSince.
-// The revoking side calls Record and then scans the sessions. In any interleaving, at least one
+// The connecting side calls Mark, checks access, registers the socket and then calls ChangedSince.
+// The revoking side calls Record and then scans the sockets. In any interleaving, at least one
 // side sees the other. Safe for concurrent use.
 type RevocationLog struct {
 	mu            sync.Mutex

@@ -52,7 +52,7 @@ type trial struct{ gap, rounds, moved int }
 // survey summarizes the gateways that are past their warmup.
 type survey struct {
 	mean, lightest int
-	// busy is set if a lighter gateway makes newcomers wait. The backends are then the limit, and reconnects
+	// busy is set if a lighter gateway makes logins wait. The backends are then the limit, and reconnects
 	// would add to their load.
 	busy bool
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/conn"
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
+	"github.com/apiary-relay/apiary/services/gateway/internal/protocol"
 	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
-	"github.com/apiary-relay/apiary/services/gateway/internal/session"
 	"github.com/apiary-relay/apiary/services/gateway/internal/webapp"
 )
 
@@ -32,7 +32,7 @@ type Relay struct {
 	Directory *Directory
 	Conns     *hub.Conns
 	Slots     *limit.Shares // see NewSlots
-	Sessions  *session.Server
+	Sockets   *protocol.Server
 	Log       *slog.Logger
 	Metrics   *metrics.Metrics
 
@@ -46,7 +46,7 @@ func (rl *Relay) Wait() { rl.open.Wait() }
 func (rl *Relay) ServeRoot(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case isUpgrade(r):
-		rl.ServeWebSocket(w, r, &rl.Upgrader, rl.Sessions.Start)
+		rl.ServeWebSocket(w, r, &rl.Upgrader, rl.Sockets.Start)
 	case acceptsInfo(r):
 		rl.ServeInfo(w, r)
 	default:
@@ -72,7 +72,7 @@ func (rl *Relay) ServeWebSocket(w http.ResponseWriter, r *http.Request, upgrader
 	rl.Metrics.Upgrade(r.Context(), rl.upgrade(w, r, upgrader, start))
 }
 
-// upgrade starts a session and returns the metrics outcome. The session runs on its own goroutines
+// upgrade starts a socket and returns the metrics outcome. The socket runs on its own goroutines
 // so that the HTTP server's buffers can be freed.
 //
 //nolint:contextcheck,forbidigo // the request's context would keep those buffers alive

@@ -35,7 +35,7 @@ const (
 	maxHint = 30 * time.Second
 	// passTTL is how long a user without a socket on this gateway stays released after their last read.
 	passTTL = time.Minute
-	// maxPasses limits the memory for such users. The least recently active one becomes a newcomer again.
+	// maxPasses limits the memory for such users. The least recently active one must queue again.
 	maxPasses = 1 << 16
 )
 
@@ -124,7 +124,7 @@ func (q *Queue) Waiting() int {
 	return len(q.tickets)
 }
 
-// Saturated reports whether some newcomers wait or might have to.
+// Saturated reports whether some connecting apps wait or might have to.
 func (q *Queue) Saturated() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()

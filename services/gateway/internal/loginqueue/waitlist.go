@@ -9,7 +9,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/limit"
 )
 
-// Newcomers wait while this many people are busy. The smallest number still fills a gateway's query
+// Connecting apps wait while this many people are busy. The smallest number still fills a gateway's query
 // slots. An address or a community counts toward the next limit only up to its own, so that it
 // cannot make the others wait.
 const (
@@ -18,7 +18,7 @@ const (
 	busyTotal        = 32
 )
 
-// If released clients stay busy, one newcomer is still released per round. A round is readsPerRound
+// If released clients stay busy, one waiting app is still released per round. A round is readsPerRound
 // reads for each busy person, up to maxRound reads.
 const (
 	readsPerRound = 2

@@ -31,11 +31,11 @@ func (r *Revalidator) recordChange(community tenant.ID, change *busv1.AccessChan
 	}
 }
 
-// checkPeriodically checks the hosts, networks and credentials of all sessions, and the keys whose access
+// checkPeriodically checks the hosts, networks and credentials of all clients, and the keys whose access
 // may have changed since the previous call. It does not rely on NATS: a version that was not announced makes
 // it check every key.
 func (r *Revalidator) checkPeriodically(ctx context.Context) {
-	communities := byCommunity(r.openSessions())
+	communities := byCommunity(r.openClients())
 	changes := make(map[tenant.ID]*aclchange.Log, len(communities))
 	r.mu.Lock()
 	for id := range communities {
@@ -47,26 +47,26 @@ func (r *Revalidator) checkPeriodically(ctx context.Context) {
 	r.changes = changes
 	r.mu.Unlock()
 	admitted := make(map[tenant.ID]map[string]permission, len(communities))
-	for id, sessions := range communities {
+	for id, clients := range communities {
 		ctx := tenant.With(ctx, id)
-		admitted[id] = r.checkChanged(ctx, id, r.checkHosts(ctx, id, sessions), r.admitted[id])
-		r.checkCredentials(ctx, id, sessions)
+		admitted[id] = r.checkChanged(ctx, id, r.checkHosts(ctx, id, clients), r.admitted[id])
+		r.checkCredentials(ctx, id, clients)
 	}
 	r.admitted = admitted
 }
 
-// checkChanged checks the sessions that have no key whose earlier permission still holds. It returns the
+// checkChanged checks the clients that have no key whose earlier permission still holds. It returns the
 // current permissions.
 func (r *Revalidator) checkChanged(
-	ctx context.Context, community tenant.ID, sessions []Client, earlier map[string]permission,
+	ctx context.Context, community tenant.ID, clients []Client, earlier map[string]permission,
 ) map[string]permission {
 	version := r.Revocations.Version(community)
 	if len(earlier) == 0 {
-		return r.checkKeys(ctx, community, sessions, version)
+		return r.checkKeys(ctx, community, clients, version)
 	}
 	current, err := r.fetchAccess(ctx, community, nil, version)
 	if err != nil {
-		r.Log.LogAttrs(ctx, slog.LevelWarn, "access revalidation failed, keeping sessions open",
+		r.Log.LogAttrs(ctx, slog.LevelWarn, "access revalidation failed, keeping connections open",
 			slog.Any(telemetry.KeyError, err))
 		return earlier
 	}
@@ -85,10 +85,10 @@ func (r *Revalidator) checkChanged(
 		return true
 	}
 	r.mu.Lock()
-	sessions = slices.DeleteFunc(sessions, func(sess Client) bool {
-		return slices.ContainsFunc(sess.Principal().GetPubkeys(), holds)
+	clients = slices.DeleteFunc(clients, func(client Client) bool {
+		return slices.ContainsFunc(client.Principal().GetPubkeys(), holds)
 	})
 	r.mu.Unlock()
-	maps.Copy(kept, r.checkKeys(ctx, community, sessions, version))
+	maps.Copy(kept, r.checkKeys(ctx, community, clients, version))
 	return kept
 }

@@ -1,4 +1,4 @@
-// Package revalidate closes sessions that have lost access to their community. Causes include a
+// Package revalidate closes clients that have lost access to their community. Causes include a
 // ban, a removed member, a blocked network, a removed host and an archived community.
 //
 // Revocations from the bus take effect immediately, and a periodic check covers lost messages.
@@ -32,7 +32,7 @@ import (
 // maxCheckedKeys is the maximum number of keys in a CheckAccess request.
 const maxCheckedKeys = 4096
 
-// Client is an open connection: a Nostr session or an audio socket. Its methods must not block.
+// Client is an open connection: a Nostr socket or an audio socket. Its methods must not block.
 type Client interface {
 	hub.Member
 
@@ -52,7 +52,7 @@ type Client interface {
 
 // Config holds the settings of a Revalidator.
 type Config struct {
-	// Interval is the time between checks of all sessions. Zero disables periodic checks.
+	// Interval is the time between checks of all clients. Zero disables periodic checks.
 	Interval time.Duration
 	// RPCTimeout limits each access check.
 	RPCTimeout time.Duration
@@ -69,7 +69,7 @@ type Deps struct {
 	Revocations *authz.RevocationLog
 }
 
-// Revalidator rechecks the access of open sessions. It is safe for concurrent use.
+// Revalidator rechecks the access of open clients. It is safe for concurrent use.
 type Revalidator struct {
 	cfg Config
 	Deps
@@ -81,7 +81,7 @@ type Revalidator struct {
 
 	mu      sync.Mutex
 	pending map[Client]struct{}
-	changes map[tenant.ID]*aclchange.Log // of the communities that had sessions at the last periodic check
+	changes map[tenant.ID]*aclchange.Log // of the communities that had clients at the last periodic check
 }
 
 // New returns a Revalidator. Call Run to start it.
@@ -89,11 +89,11 @@ func New(cfg Config, deps Deps) *Revalidator {
 	return &Revalidator{cfg: cfg, Deps: deps, wake: make(chan struct{}, 1), pending: make(map[Client]struct{})}
 }
 
-// Schedule queues an immediate check of sess. It does not block, and it merges duplicate requests.
-func (r *Revalidator) Schedule(sess Client) {
+// Schedule queues an immediate check of client. It does not block, and it merges duplicate requests.
+func (r *Revalidator) Schedule(client Client) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.pending[sess] = struct{}{}
+	r.pending[client] = struct{}{}
 	select {
 	case r.wake <- struct{}{}:
 	default:
@@ -103,9 +103,9 @@ func (r *Revalidator) Schedule(sess Client) {
 func (r *Revalidator) takePending() []Client {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	sessions := slices.Collect(maps.Keys(r.pending))
+	clients := slices.Collect(maps.Keys(r.pending))
 	clear(r.pending)
-	return sessions
+	return clients
 }
 
 // Run processes revocations and scheduled and periodic checks until ctx is done.
@@ -127,127 +127,127 @@ func (r *Revalidator) Run(ctx context.Context) {
 		case <-tick:
 			r.checkPeriodically(ctx)
 		case <-r.wake:
-			r.checkSessions(ctx, slices.Values(r.takePending()))
+			r.checkClients(ctx, slices.Values(r.takePending()))
 		}
 	}
 }
 
-func byCommunity(sessions iter.Seq[Client]) map[tenant.ID][]Client {
+func byCommunity(clients iter.Seq[Client]) map[tenant.ID][]Client {
 	groups := make(map[tenant.ID][]Client)
-	for sess := range sessions {
-		id := sess.Community().ID
-		groups[id] = append(groups[id], sess)
+	for client := range clients {
+		id := client.Community().ID
+		groups[id] = append(groups[id], client)
 	}
 	return groups
 }
 
-func (r *Revalidator) checkSessions(ctx context.Context, sessions iter.Seq[Client]) {
-	for community, group := range byCommunity(sessions) {
+func (r *Revalidator) checkClients(ctx context.Context, clients iter.Seq[Client]) {
+	for community, group := range byCommunity(clients) {
 		r.checkCommunity(tenant.With(ctx, community), community, group)
 	}
 }
 
-// checkCommunity checks the hosts, networks, keys and credentials of sessions in one community.
-func (r *Revalidator) checkCommunity(ctx context.Context, community tenant.ID, sessions []Client) {
-	r.checkKeys(ctx, community, r.checkHosts(ctx, community, sessions), r.Revocations.Version(community))
-	r.checkCredentials(ctx, community, sessions)
+// checkCommunity checks the hosts, networks, keys and credentials of clients in one community.
+func (r *Revalidator) checkCommunity(ctx context.Context, community tenant.ID, clients []Client) {
+	r.checkKeys(ctx, community, r.checkHosts(ctx, community, clients), r.Revocations.Version(community))
+	r.checkCredentials(ctx, community, clients)
 }
 
-func (r *Revalidator) openSessions() iter.Seq[Client] {
+func (r *Revalidator) openClients() iter.Seq[Client] {
 	return func(yield func(Client) bool) {
 		for _, m := range r.Conns.Members() {
-			if sess, ok := m.(Client); ok && !yield(sess) {
+			if client, ok := m.(Client); ok && !yield(client) {
 				return
 			}
 		}
 	}
 }
 
-// checkHosts closes sessions whose host no longer belongs to the community or whose network is
-// blocked. It updates the host list of the remaining sessions and returns them. A failed lookup
+// checkHosts closes clients whose host no longer belongs to the community or whose network is
+// blocked. It updates the host list of the remaining clients and returns them. A failed lookup
 // closes nothing.
 func (r *Revalidator) checkHosts(
-	ctx context.Context, community tenant.ID, sessions []Client,
+	ctx context.Context, community tenant.ID, clients []Client,
 ) (remaining []Client) {
 	type lookup struct {
 		community *edge.Community
 		err       error
 	}
 	hosts := make(map[string]lookup, 1)
-	for i, sess := range sessions {
-		host := sess.Community().Host
+	for i, client := range clients {
+		host := client.Community().Host
 		result, cached := hosts[host]
 		if !cached {
 			result.community, result.err = r.Directory.Resolve(ctx, host)
 			hosts[host] = result
 		}
 		if result.err != nil && !errors.Is(result.err, edge.ErrNoCommunity) {
-			r.Log.LogAttrs(ctx, slog.LevelWarn, "host revalidation failed, keeping sessions open",
+			r.Log.LogAttrs(ctx, slog.LevelWarn, "host revalidation failed, keeping connections open",
 				slog.Any(telemetry.KeyError, result.err))
-			return append(remaining, sessions[i:]...)
+			return append(remaining, clients[i:]...)
 		}
 		switch {
 		case result.err != nil, result.community.ID != community:
-			sess.Revoke(errCommunityUnavailable)
-		case result.community.Blocks(sess.Addr()):
-			sess.Revoke(errNetworkBlocked)
-		case sess.Community().Public && !result.community.Public && sess.Principal() == nil:
-			sess.Revoke(fault.New(fault.AuthRequired, "this community is no longer public"))
+			client.Revoke(errCommunityUnavailable)
+		case result.community.Blocks(client.Addr()):
+			client.Revoke(errNetworkBlocked)
+		case client.Community().Public && !result.community.Public && client.Principal() == nil:
+			client.Revoke(fault.New(fault.AuthRequired, "this community is no longer public"))
 		default:
-			sess.SetHosts(result.community.Hosts)
-			remaining = append(remaining, sess)
+			client.SetHosts(result.community.Hosts)
+			remaining = append(remaining, client)
 		}
 	}
 	return remaining
 }
 
-// errCommunityUnavailable means that the community was archived or no longer has the session's
+// errCommunityUnavailable means that the community was archived or no longer has the client's
 // host.
 var errCommunityUnavailable = fault.New(fault.NotFound, "this community is no longer available")
 
 var errNetworkBlocked = fault.New(fault.Blocked, "your network is blocked by this community")
 
-// checkKeys checks the keys of sessions in batches, requiring at least the given ACL version. A
-// session stays open if any of its keys has access or if it has no keys yet. If the community is no
-// longer served, all sessions are closed. It returns the keys that have access.
+// checkKeys checks the keys of clients in batches, requiring at least the given ACL version. A
+// client stays open if any of its keys has access or if it has no keys yet. If the community is no
+// longer served, all clients are closed. It returns the keys that have access.
 func (r *Revalidator) checkKeys(
-	ctx context.Context, community tenant.ID, sessions []Client, version uint64,
+	ctx context.Context, community tenant.ID, clients []Client, version uint64,
 ) map[string]permission {
 	admitted := make(map[string]permission)
-	for len(sessions) > 0 {
+	for len(clients) > 0 {
 		var keys [][]byte
 		n := 0
-		for ; n < len(sessions); n++ {
-			next := sessions[n].Principal().GetPubkeys()
+		for ; n < len(clients); n++ {
+			next := clients[n].Principal().GetPubkeys()
 			if len(keys)+len(next) > maxCheckedKeys {
 				break
 			}
 			keys = append(keys, next...)
 		}
-		batch := sessions[:n]
-		sessions = sessions[n:]
+		batch := clients[:n]
+		clients = clients[n:]
 		access, err := r.fetchAccess(ctx, community, keys, version)
 		if err != nil {
 			// Fail open: a search outage must not disconnect every client.
-			r.Log.LogAttrs(ctx, slog.LevelWarn, "access revalidation failed, keeping sessions open",
+			r.Log.LogAttrs(ctx, slog.LevelWarn, "access revalidation failed, keeping connections open",
 				slog.Any(telemetry.KeyError, err))
 			continue
 		}
 		maps.Copy(admitted, access.admitted)
-		for _, sess := range batch {
+		for _, client := range batch {
 			if access.communityNotFound {
-				sess.Revoke(errCommunityUnavailable)
+				client.Revoke(errCommunityUnavailable)
 				continue
 			}
-			if sess.Principal() == nil {
+			if client.Principal() == nil {
 				continue
 			}
 			// A key that is missing from the result has just authenticated and passed its own check.
-			if !slices.ContainsFunc(sess.Principal().GetPubkeys(), func(k []byte) bool {
+			if !slices.ContainsFunc(client.Principal().GetPubkeys(), func(k []byte) bool {
 				allowed, checked := access.allowed[string(k)]
 				return allowed || !checked
 			}) {
-				sess.Revoke(access.denial(sess))
+				client.Revoke(access.denial(client))
 			}
 		}
 	}
@@ -264,9 +264,9 @@ type accessResult struct {
 	version           uint64
 }
 
-// denial returns the error for a session that has no allowed key.
-func (a *accessResult) denial(sess Client) error {
-	for _, k := range sess.Principal().GetPubkeys() {
+// denial returns the error for a client that has no allowed key.
+func (a *accessResult) denial(client Client) error {
+	for _, k := range client.Principal().GetPubkeys() {
 		if err := a.banned[string(k)]; err != nil {
 			return err
 		}

@@ -5,17 +5,17 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/services/gateway/internal/session"
+	"github.com/apiary-relay/apiary/services/gateway/internal/protocol"
 )
 
 func TestSchedule_MergesDuplicates(t *testing.T) {
 	t.Parallel()
 	r := New(Config{}, Deps{})
-	a, b := new(session.Session), new(session.Session)
+	a, b := new(protocol.Socket), new(protocol.Socket)
 	r.Schedule(a)
 	r.Schedule(a)
 	r.Schedule(b)
 	require.Len(t, r.wake, 1)
-	require.ElementsMatch(t, []*session.Session{a, b}, r.takePending())
+	require.ElementsMatch(t, []*protocol.Socket{a, b}, r.takePending())
 	require.Empty(t, r.takePending())
 }

@@ -27,7 +27,7 @@ func (r *Revalidator) checkCredentials(ctx context.Context, community tenant.ID,
 		cancel()
 		if err != nil {
 			// Nothing can be revoked while ingest is down, and the next periodic check tries again.
-			r.Log.LogAttrs(ctx, slog.LevelWarn, "credential revalidation failed, keeping sessions open",
+			r.Log.LogAttrs(ctx, slog.LevelWarn, "credential revalidation failed, keeping connections open",
 				slog.Any(telemetry.KeyError, err))
 			return
 		}

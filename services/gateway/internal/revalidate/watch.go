@@ -45,11 +45,11 @@ func (r *Revalidator) watchRevocations(ctx context.Context) {
 	}
 }
 
-// resync rechecks all sessions because revocations may have been lost.
+// resync rechecks all clients because revocations may have been lost.
 func (r *Revalidator) resync(ctx context.Context) {
 	r.Directory.InvalidateAll()
 	r.Revocations.RecordGap()
-	r.checkSessions(ctx, r.openSessions())
+	r.checkClients(ctx, r.openClients())
 }
 
 // handleRevocation processes one message. Key and community revocations only trigger an access
@@ -69,7 +69,7 @@ func (r *Revalidator) handleRevocation(ctx context.Context, msg bus.Msg) {
 		return
 	}
 	ctx = tenant.With(ctx, community)
-	// Record the revocation before scanning sessions (see authz.RevocationLog). Also record it before
+	// Record the revocation before scanning clients (see authz.RevocationLog). Also record it before
 	// invalidating the host cache, or a concurrent lookup could cache stale data.
 	r.Revocations.Record(community, revocation.GetAclVersion())
 	if revocation.GetPubkey() == nil {
@@ -77,19 +77,19 @@ func (r *Revalidator) handleRevocation(ctx context.Context, msg bus.Msg) {
 	}
 	switch target := revocation.GetTarget().(type) {
 	case *busv1.Revocation_Pubkey:
-		hasKey := func(sess Client) bool {
-			return slices.ContainsFunc(sess.Principal().GetPubkeys(), func(k []byte) bool {
+		hasKey := func(client Client) bool {
+			return slices.ContainsFunc(client.Principal().GetPubkeys(), func(k []byte) bool {
 				return bytes.Equal(k, target.Pubkey)
 			})
 		}
-		sessions := r.findSessions(community, hasKey)
-		r.checkKeys(ctx, community, sessions, revocation.GetAclVersion())
-		r.checkCredentials(ctx, community, sessions)
+		clients := r.findClients(community, hasKey)
+		r.checkKeys(ctx, community, clients, revocation.GetAclVersion())
+		r.checkCredentials(ctx, community, clients)
 	case *busv1.Revocation_Community:
-		r.checkCommunity(ctx, community, r.findSessions(community, func(Client) bool { return true }))
+		r.checkCommunity(ctx, community, r.findClients(community, func(Client) bool { return true }))
 	case *busv1.Revocation_Reconnect:
-		for _, sess := range r.findSessions(community, func(Client) bool { return true }) {
-			sess.Restart(time.Time{})
+		for _, client := range r.findClients(community, func(Client) bool { return true }) {
+			client.Restart(time.Time{})
 		}
 	case *busv1.Revocation_Network:
 		network, err := netip.ParsePrefix(target.Network)
@@ -97,19 +97,19 @@ func (r *Revalidator) handleRevocation(ctx context.Context, msg bus.Msg) {
 			r.Log.LogAttrs(ctx, slog.LevelWarn, "ignoring malformed revocation", slog.Any(telemetry.KeyError, err))
 			return
 		}
-		inNetwork := func(sess Client) bool { return network.Contains(sess.Addr()) }
-		for _, sess := range r.findSessions(community, inNetwork) {
-			sess.Revoke(errNetworkBlocked)
+		inNetwork := func(client Client) bool { return network.Contains(client.Addr()) }
+		for _, client := range r.findClients(community, inNetwork) {
+			client.Revoke(errNetworkBlocked)
 		}
 	}
 }
 
-// findSessions returns the community's open sessions that satisfy match.
-func (r *Revalidator) findSessions(community tenant.ID, match func(Client) bool) []Client {
+// findClients returns the community's open clients that satisfy match.
+func (r *Revalidator) findClients(community tenant.ID, match func(Client) bool) []Client {
 	var all []Client
-	for sess := range r.openSessions() {
-		if sess.Community().ID == community && match(sess) {
-			all = append(all, sess)
+	for client := range r.openClients() {
+		if client.Community().ID == community && match(client) {
+			all = append(all, client)
 		}
 	}
 	return all

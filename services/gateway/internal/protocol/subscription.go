@@ -1,4 +1,4 @@
-package session
+package protocol
 
 import (
 	"sync"
@@ -20,10 +20,10 @@ var errLagged = fault.New(fault.Overloaded, "lagged, resubscribe")
 
 // subscription is one REQ. It implements live.Target.
 type subscription struct {
-	s        *Session
+	s        *Socket
 	id       string
 	prefix   []byte        // encoded start of each EVENT frame
-	cost     int64         // charged to the session until it ends
+	cost     int64         // charged to the socket until it ends
 	broad    bool          // it has several channels, so most of them are not on screen
 	attached chan struct{} // closed when fanout has confirmed the subscription
 	resume   *resumeState  // nil unless the client asked for cursors
@@ -38,7 +38,7 @@ type subscription struct {
 	closed       bool
 }
 
-func newSubscription(s *Session, id string, plan *query.Plan) *subscription {
+func newSubscription(s *Socket, id string, plan *query.Plan) *subscription {
 	return &subscription{
 		s: s, id: id, prefix: hub.Prefix(id), plan: plan, cost: plan.Cost(), attached: make(chan struct{}),
 		broad: len(plan.Topics) > 1,

@@ -1,4 +1,4 @@
-package session
+package protocol
 
 import (
 	"context"
@@ -14,7 +14,7 @@ import (
 )
 
 // handleReq opens a subscription, replacing any with the same ID.
-func (s *Session) handleReq(f *wire.Frame, start time.Time) {
+func (s *Socket) handleReq(f *wire.Frame, start time.Time) {
 	p := s.requestPrincipal()
 	if p == nil {
 		s.sendClosed(f.SubID, s.unauthorizedError())
@@ -59,14 +59,14 @@ func (s *Session) handleReq(f *wire.Frame, start time.Time) {
 
 // rejectReq sends CLOSED for a REQ. It also closes any subscription with that ID, which the client
 // considers replaced.
-func (s *Session) rejectReq(subID string, err error) {
+func (s *Socket) rejectReq(subID string, err error) {
 	s.unsubscribe(subID)
 	s.sendClosed(subID, err)
 }
 
-// register adds sub to the session. It first ends any subscription with the same ID, so that old
+// register adds sub to the socket. It first ends any subscription with the same ID, so that old
 // frames cannot follow new ones.
-func (s *Session) register(sub *subscription) error {
+func (s *Socket) register(sub *subscription) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closing {
@@ -91,7 +91,7 @@ func (s *Session) register(sub *subscription) error {
 }
 
 // unsubscribe ends a subscription without sending CLOSED.
-func (s *Session) unsubscribe(subID string) {
+func (s *Socket) unsubscribe(subID string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if sub := s.subs[subID]; sub != nil {
@@ -100,7 +100,7 @@ func (s *Session) unsubscribe(subID string) {
 	}
 }
 
-func (s *Session) unsubscribeAll() {
+func (s *Socket) unsubscribeAll() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, sub := range s.subs {
@@ -114,7 +114,7 @@ var errEnded = fault.New(fault.Canceled, "")
 
 // serveReq sends a subscription's stored events and registers it for the later ones. The query
 // returns the position at which it ended, so no event falls between the two and none is in both.
-func (s *Session) serveReq(ctx context.Context, sub *subscription, p *commonv1.Principal) error {
+func (s *Socket) serveReq(ctx context.Context, sub *subscription, p *commonv1.Principal) error {
 	// Closing the connection ends the subscription, which cancels ctx. Deriving directly from s.ctx
 	// would allocate a child map that lives as long as the connection.
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
@@ -147,7 +147,7 @@ func (s *Session) serveReq(ctx context.Context, sub *subscription, p *commonv1.P
 }
 
 // sendStored sends the events that precede live delivery.
-func (s *Session) sendStored(
+func (s *Socket) sendStored(
 	ctx context.Context, sub *subscription, plan *query.Plan, p *commonv1.Principal,
 ) (query.Result, error) {
 	if sub.resumed() {
@@ -169,7 +169,7 @@ const (
 
 // attach registers sub and blocks until fanout has confirmed it. Only then is EOSE sent, because a
 // client that has seen EOSE expects the ephemeral events that are published afterward.
-func (s *Session) attach(
+func (s *Socket) attach(
 	ctx context.Context, sub *subscription, registration *live.Registration, p *commonv1.Principal,
 ) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, s.srv.cfg.AttachTimeout, fault.New(fault.Overloaded, ""))
@@ -196,7 +196,7 @@ func (s *Session) attach(
 }
 
 // handleCount serves a NIP-45 COUNT.
-func (s *Session) handleCount(f *wire.Frame, start time.Time) {
+func (s *Socket) handleCount(f *wire.Frame, start time.Time) {
 	p := s.requestPrincipal()
 	if p == nil {
 		s.sendClosed(f.SubID, s.unauthorizedError())
@@ -249,18 +249,18 @@ func (s *Session) handleCount(f *wire.Frame, start time.Time) {
 	})
 }
 
-func (s *Session) caller(p *commonv1.Principal) query.Caller {
+func (s *Socket) caller(p *commonv1.Principal) query.Caller {
 	return query.Caller{
 		Community: s.community.ID, Closed: s.community.Closed, Network: s.client.Network(),
 		Principal: p, Person: s.sender(p).Person(),
 	}
 }
 
-func (s *Session) sendEOSE(subID string, hint wire.Hint) {
+func (s *Socket) sendEOSE(subID string, hint wire.Hint) {
 	s.conn.SendControl(wsframe.Build(len(subID)+32, func(b []byte) []byte { return wire.AppendEOSEHint(b, subID, hint) }))
 }
 
-func (s *Session) sendCount(subID string, n uint64, hll []byte) {
+func (s *Socket) sendCount(subID string, n uint64, hll []byte) {
 	s.conn.SendControl(wsframe.Build(len(subID)+2*len(hll)+48, func(b []byte) []byte {
 		return wire.AppendCountHLL(b, subID, n, hll)
 	}))

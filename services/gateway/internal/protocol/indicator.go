@@ -1,4 +1,4 @@
-package session
+package protocol
 
 import (
 	"bytes"
@@ -33,7 +33,7 @@ type indicators struct {
 }
 
 // decodeIndicator returns f's event if it is a small status or typing indicator, and nil otherwise.
-func (s *Session) decodeIndicator(f *wire.Frame) *nostr.Event {
+func (s *Socket) decodeIndicator(f *wire.Frame) *nostr.Event {
 	// Both kinds start with these digits, so few other events are decoded.
 	if len(f.RawEvent) > maxIndicator || !bytes.Contains(f.RawEvent, []byte("2000")) {
 		return nil
@@ -47,7 +47,7 @@ func (s *Session) decodeIndicator(f *wire.Frame) *nostr.Event {
 
 // answerHeartbeat answers ev if it repeats a status that ingest holds, and reports whether it did. Such an event
 // has no effect, so an overloaded gateway refuses it unverified. Only ingest judges an event invalid. ev may be nil.
-func (s *Session) answerHeartbeat(ev *nostr.Event, summary submit.Summary, now time.Time) bool {
+func (s *Socket) answerHeartbeat(ev *nostr.Event, summary submit.Summary, now time.Time) bool {
 	if ev == nil || ev.Kind != nostr.KindPresence {
 		return false
 	}
@@ -70,7 +70,7 @@ func (s *Session) answerHeartbeat(ev *nostr.Event, summary submit.Summary, now t
 }
 
 // isPlainStatus reports whether ev is a current status of the connection's only key, which still has access.
-func (s *Session) isPlainStatus(ev *nostr.Event, now time.Time) bool {
+func (s *Socket) isPlainStatus(ev *nostr.Event, now time.Time) bool {
 	keys := s.Principal().GetPubkeys()
 	if len(keys) != 1 || !bytes.Equal(keys[0], ev.PubKey[:]) {
 		return false
@@ -87,7 +87,7 @@ func (s *Session) isPlainStatus(ev *nostr.Event, now time.Time) bool {
 }
 
 // batchesTyping reports whether ev is a typing indicator that can wait for others. ev may be nil.
-func (s *Session) batchesTyping(ev *nostr.Event, now time.Time) bool {
+func (s *Socket) batchesTyping(ev *nostr.Event, now time.Time) bool {
 	if ev == nil || ev.Kind != nostr.KindTyping {
 		return false
 	}

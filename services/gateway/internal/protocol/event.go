@@ -1,4 +1,4 @@
-package session
+package protocol
 
 import (
 	"slices"
@@ -20,7 +20,7 @@ const probationEvents = 16
 
 // handleEvent submits an EVENT to ingest. It blocks while the connection or the process has too
 // much in flight, which applies TCP backpressure to the client.
-func (s *Session) handleEvent(f *wire.Frame, start time.Time) {
+func (s *Socket) handleEvent(f *wire.Frame, start time.Time) {
 	summary := s.summarize(f)
 	principal, onAccept, err := s.authorizeEvent(f, start)
 	indicator := s.decodeIndicator(f)
@@ -72,7 +72,7 @@ func (s *Session) handleEvent(f *wire.Frame, start time.Time) {
 }
 
 // summarize returns what respond needs of an EVENT or AUTH. The result outlives f's buffer.
-func (s *Session) summarize(f *wire.Frame) submit.Summary {
+func (s *Socket) summarize(f *wire.Frame) submit.Summary {
 	summary := submit.Summarize(s.ctx, s.srv.Log, f.RawEvent)
 	summary.ID = f.EventID
 	return summary
@@ -80,7 +80,7 @@ func (s *Session) summarize(f *wire.Frame) submit.Summary {
 
 // signed returns the JSON of f's event, which the relay signs if the connection has a session. It blocks the
 // read loop, which keeps the connection's events in order.
-func (s *Session) signed(f *wire.Frame) ([]byte, error) {
+func (s *Socket) signed(f *wire.Frame) ([]byte, error) {
 	credential := s.auth.credential.Load()
 	if credential == nil {
 		return f.RawEvent, nil
@@ -92,9 +92,9 @@ func (s *Session) signed(f *wire.Frame) ([]byte, error) {
 	return s.srv.Authz.Sign(s.ctx, s.community.ID, credential, ev, f.RawEvent)
 }
 
-// repeatDisconnect reports a closed session's keys as disconnected again. A status that was still
+// repeatDisconnect reports a closed socket's keys as disconnected again. A status that was still
 // in flight may have recreated their presence records after the first report.
-func (s *Session) repeatDisconnect() {
+func (s *Socket) repeatDisconnect() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.closing {
@@ -110,7 +110,7 @@ func (s *Session) repeatDisconnect() {
 // also returns a function to call if ingest accepts the event.
 //
 // Only connections with non-members or agents need the event's fields. They decode it once, here.
-func (s *Session) authorizeEvent(f *wire.Frame, now time.Time) (p *commonv1.Principal, onAccept func(), err error) {
+func (s *Socket) authorizeEvent(f *wire.Frame, now time.Time) (p *commonv1.Principal, onAccept func(), err error) {
 	nonMembers := s.nonMembers()
 	var ev *nostr.Event
 	if len(nonMembers) > 0 || s.auth.agents.Load() != nil {
@@ -130,7 +130,7 @@ func (s *Session) authorizeEvent(f *wire.Frame, now time.Time) (p *commonv1.Prin
 
 // checkAgentQuota charges ev to its author if the author is an agent. NIP-59 gift wraps are signed
 // by throwaway keys, so they are charged to the connection's first key.
-func (s *Session) checkAgentQuota(p *commonv1.Principal, ev *nostr.Event, now time.Time) error {
+func (s *Socket) checkAgentQuota(p *commonv1.Principal, ev *nostr.Event, now time.Time) error {
 	agents := s.auth.agents.Load()
 	if agents == nil {
 		return nil
@@ -149,7 +149,7 @@ func (s *Session) checkAgentQuota(p *commonv1.Principal, ev *nostr.Event, now ti
 
 // acquireEventSlot blocks until another EVENT may be in flight. It returns false if the connection
 // closes first. Only the read loop may call it.
-func (s *Session) acquireEventSlot() (release func(), ok bool) {
+func (s *Socket) acquireEventSlot() (release func(), ok bool) {
 	if s.eventSlots == nil {
 		s.eventSlots = make(chan struct{}, s.srv.cfg.MaxPendingEvents)
 		s.probationSlots = make(chan struct{}, probationEvents)
@@ -176,7 +176,7 @@ func (s *Session) acquireEventSlot() (release func(), ok bool) {
 }
 
 // updateTrust ends or restarts the connection's probation based on a verdict.
-func (s *Session) updateTrust(reason fault.Reason) {
+func (s *Socket) updateTrust(reason fault.Reason) {
 	switch {
 	case fault.Succeeded(reason):
 		s.trusted.Store(true)

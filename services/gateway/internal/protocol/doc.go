@@ -1,4 +1,4 @@
-// Package session implements the Nostr protocol for one WebSocket connection: NIP-42
+// Package protocol implements the Nostr protocol for one WebSocket connection: NIP-42
 // authentication, NIP-01 events and subscriptions, and NIP-45 counts.
 //
 // # Guarantees
@@ -14,7 +14,7 @@
 // events arrive on goroutines shared by all connections, so those callbacks only enqueue frames. A
 // panic in the read loop, a worker, a verdict or a delivery closes only the affected connection.
 //
-// Lock order: live.Live.mu, Session.mu, subscription.mu, the connection's send queue.
+// Lock order: live.Live.mu, Socket.mu, subscription.mu, the connection's send queue.
 //
 // # Subscription phases
 //
@@ -25,4 +25,4 @@
 // position where the query ended. One that is likely to be a lookup gets its EOSE first and
 // registers a moment later, if it is still open. A resumed one gets its EOSE before the events that
 // it missed.
-package session
+package protocol

@@ -1,4 +1,4 @@
-package session
+package protocol
 
 import (
 	"cmp"
@@ -14,13 +14,13 @@ import (
 // maxSlotStall limits the total time that a query waits for a slow client while holding a slot.
 const maxSlotStall = time.Second
 
-// overflowShares limits each session to 1/overflowShares of the overflow buffer.
+// overflowShares limits each socket to 1/overflowShares of the overflow buffer.
 const overflowShares = 8
 
 // historySender sends a subscription's stored events in order. Events that do not fit in the send
 // queue go to an overflow buffer, so that a slow client does not tie up a query slot.
 type historySender struct {
-	s           *Session
+	s           *Socket
 	sub         *subscription
 	overflow    [][]byte      // oldest first
 	stallBudget time.Duration // remainder of maxSlotStall
@@ -28,7 +28,7 @@ type historySender struct {
 
 // sendHistory runs the plan's query and sends the results. It waits for capacity in the send queue
 // before it starts the query. If after is not nil, it sends the next page of a resume instead.
-func (s *Session) sendHistory(
+func (s *Socket) sendHistory(
 	ctx context.Context, sub *subscription, plan *query.Plan, p *commonv1.Principal, after *commonv1.Position,
 ) (result query.Result, err error) {
 	ctx, cancel := context.WithTimeout(ctx, s.srv.cfg.QueryTimeout)
@@ -59,7 +59,7 @@ func (s *Session) sendHistory(
 }
 
 // withQuerySlot calls f within the connection's limit on concurrent queries.
-func (s *Session) withQuerySlot(ctx context.Context, f func() error) error {
+func (s *Socket) withQuerySlot(ctx context.Context, f func() error) error {
 	if err := s.queries.Acquire(ctx, 1); err != nil {
 		return context.Cause(ctx)
 	}

@@ -1,4 +1,4 @@
-package session
+package protocol
 
 import (
 	"context"
@@ -32,7 +32,7 @@ type resumeState struct {
 }
 
 // newResumeState validates the cursor of a REQ.
-func (s *Session) newResumeState(ctx context.Context, plan *query.Plan, text string) (*resumeState, error) {
+func (s *Socket) newResumeState(ctx context.Context, plan *query.Plan, text string) (*resumeState, error) {
 	if len(plan.Topics) == 0 {
 		return nil, fault.New(fault.Invalid, "a search cannot have a cursor")
 	}
@@ -50,7 +50,7 @@ func (sub *subscription) resumed() bool { return sub.resume != nil && sub.resume
 
 // sendMissed sends EOSE and then the events after the subscription's cursor, as fast as the client
 // reads them and its rate allows. It returns the last page's result.
-func (s *Session) sendMissed(
+func (s *Socket) sendMissed(
 	ctx context.Context, sub *subscription, plan *query.Plan, p *commonv1.Principal,
 ) (query.Result, error) {
 	sub.sendEOSE()

@@ -1,4 +1,4 @@
-package session
+package protocol
 
 import (
 	"time"
@@ -12,7 +12,7 @@ import (
 // Only clients with access draw on a community's quotas, so that non-members cannot exhaust those
 // of a closed community.
 
-func (s *Session) checkEventRate(size int, now time.Time) error {
+func (s *Socket) checkEventRate(size int, now time.Time) error {
 	if err := s.client.CheckEvent(size, now); err != nil || s.requestPrincipal() == nil {
 		return err
 	}
@@ -22,7 +22,7 @@ func (s *Session) checkEventRate(size int, now time.Time) error {
 	return s.client.CheckQuota(s.community.ID, quota.EventRate, now)
 }
 
-func (s *Session) checkRequestRate(now time.Time) error {
+func (s *Socket) checkRequestRate(now time.Time) error {
 	if err := s.client.CheckRequest(now); err != nil || s.requestPrincipal() == nil {
 		return err
 	}
@@ -33,7 +33,7 @@ func (s *Session) checkRequestRate(now time.Time) error {
 }
 
 // sender identifies whom the requests of p are charged to, by its first key. p may be nil.
-func (s *Session) sender(p *commonv1.Principal) ratelimit.Sender {
+func (s *Socket) sender(p *commonv1.Principal) ratelimit.Sender {
 	sender := ratelimit.Sender{Community: s.community.ID}
 	if keys := p.GetPubkeys(); len(keys) > 0 {
 		sender.Key = nostr.PubKey(keys[0])

@@ -1,12 +1,12 @@
-package session
+package protocol
 
 import (
 	"context"
 	"sync"
 )
 
-// enqueue runs a REQ or COUNT job in the session's worker pool.
-func (s *Session) enqueue(job func()) {
+// enqueue runs a REQ or COUNT job in the socket's worker pool.
+func (s *Socket) enqueue(job func()) {
 	s.inFlight.add()
 	if !s.workers.add(s.ctx, func() {
 		defer s.inFlight.done()

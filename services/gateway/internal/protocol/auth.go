@@ -1,4 +1,4 @@
-package session
+package protocol
 
 import (
 	"bytes"
@@ -40,8 +40,8 @@ const (
 // other connections, the first failure is final.
 const maxFailures = 8
 
-// authState is a session's NIP-42 state. principal and agents are copy-on-write and are stored with
-// Session.mu held.
+// authState is a socket's NIP-42 state. principal and agents are copy-on-write and are stored with
+// Socket.mu held.
 type authState struct {
 	challenge string
 	principal atomic.Pointer[commonv1.Principal]
@@ -49,8 +49,8 @@ type authState struct {
 	// credential is the session that authenticated the connection, if one did.
 	credential atomic.Pointer[authz.Credential]
 
-	nonMembers      []nostr.PubKey // guarded by Session.mu
-	timer           *time.Timer    // enforces Config.AuthTimeout; guarded by Session.mu
+	nonMembers      []nostr.PubKey // guarded by Socket.mu
+	timer           *time.Timer    // enforces Config.AuthTimeout; guarded by Socket.mu
 	nonMemberChecks int            // read loop only
 	failures        atomic.Int32   // failed AUTH attempts
 	checking        atomic.Bool    // an access check is in progress
@@ -63,7 +63,7 @@ func newChallenge() string {
 	return hex.EncodeToString(b[:])
 }
 
-func (s *Session) startAuthTimer() {
+func (s *Socket) startAuthTimer() {
 	if s.srv.cfg.AuthTimeout <= 0 || s.community.Public {
 		return
 	}
@@ -77,7 +77,7 @@ const authTimeoutExtension = 200 * time.Millisecond
 
 // onAuthTimeout closes an unauthenticated connection. A client that responded in time is not
 // penalized for a slow access check.
-func (s *Session) onAuthTimeout() {
+func (s *Socket) onAuthTimeout() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -93,7 +93,7 @@ func (s *Session) onAuthTimeout() {
 	}
 }
 
-func (s *Session) stopAuthTimerLocked() {
+func (s *Socket) stopAuthTimerLocked() {
 	if s.auth.timer != nil {
 		s.auth.timer.Stop()
 		s.auth.timer = nil
@@ -102,7 +102,7 @@ func (s *Session) stopAuthTimerLocked() {
 
 // handleAuth processes a NIP-42 AUTH. A connection may authenticate several keys. A non-member of a
 // closed community gets OK but no access, and may authenticate again after joining.
-func (s *Session) handleAuth(f *wire.Frame) {
+func (s *Socket) handleAuth(f *wire.Frame) {
 	start := time.Now()
 	summary := s.summarize(f)
 	reject := func(err error) { s.respond(summary, submit.Rejection(err), start) }
@@ -209,7 +209,7 @@ func (s *Session) handleAuth(f *wire.Frame) {
 }
 
 // authenticate verifies the signature or the session of an AUTH.
-func (s *Session) authenticate(ctx context.Context, ev *nostr.Event) (*authz.Credential, error) {
+func (s *Socket) authenticate(ctx context.Context, ev *nostr.Event) (*authz.Credential, error) {
 	payer := limit.Payer{Community: s.community.ID, Network: s.client.Network()}
 	return s.srv.Authz.Authenticate(context.WithoutCancel(ctx), payer, ev,
 		authz.Challenge{Text: s.auth.challenge, Hosts: *s.hosts.Load(), Window: s.srv.cfg.AuthWindow})
@@ -217,7 +217,7 @@ func (s *Session) authenticate(ctx context.Context, ev *nostr.Event) (*authz.Cre
 
 // refuseKey answers an AUTH whose access check failed. A backend outage does not count as a failed attempt. It
 // ends an app's first login with status 1013, for the reason given at waitInQueue.
-func (s *Session) refuseKey(login submit.Summary, err error, agent bool, start time.Time) {
+func (s *Socket) refuseKey(login submit.Summary, err error, agent bool, start time.Time) {
 	reason := fault.ReasonOf(err)
 	outage := fault.HTTPStatus(reason) >= http.StatusInternalServerError
 	if outage && s.Principal() == nil && !agent && !s.conn.IsProgram() {
@@ -236,13 +236,13 @@ func (s *Session) refuseKey(login submit.Summary, err error, agent bool, start t
 }
 
 // recordAccess counts a result for the audit log. key is zero if the client is unauthenticated.
-func (s *Session) recordAccess(key nostr.PubKey, reason fault.Reason) {
+func (s *Socket) recordAccess(key nostr.PubKey, reason fault.Reason) {
 	s.srv.AccessLog.WebSocket(s.community.ID, key, s.Addr(), reason)
 }
 
 // recordRateLimit attributes a rate-limited frame to the connection's first key. It logs the limit,
 // which the client's frame cannot name.
-func (s *Session) recordRateLimit(err error) {
+func (s *Socket) recordRateLimit(err error) {
 	var key nostr.PubKey
 	if keys := s.Principal().GetPubkeys(); len(keys) > 0 {
 		key = nostr.PubKey(keys[0])
@@ -254,7 +254,7 @@ func (s *Session) recordRateLimit(err error) {
 
 // authorize checks the access of key within timeout. Like serveReq, it detaches from s.ctx
 // to save memory on idle connections.
-func (s *Session) authorize(
+func (s *Socket) authorize(
 	ctx context.Context, key nostr.PubKey, attestation *auth.Attestation, timeout time.Duration,
 ) (owner nostr.PubKey, err error) {
 	ctx, cancel := context.WithTimeoutCause(context.WithoutCancel(ctx), timeout, fault.New(fault.Overloaded, ""))
@@ -264,7 +264,7 @@ func (s *Session) authorize(
 
 // RevalidateIfChanged schedules a new access check if the community may have had a revocation after
 // mark. See authz.RevocationLog.
-func (s *Session) RevalidateIfChanged(mark uint64) {
+func (s *Socket) RevalidateIfChanged(mark uint64) {
 	if s.srv.Revocations.ChangedSince(s.community.ID, mark) {
 		s.srv.Revalidate(s)
 	}
@@ -284,7 +284,7 @@ func verificationError(err error) error {
 }
 
 // SessionID returns the ID of the credential that authenticated the connection, or "".
-func (s *Session) SessionID() string {
+func (s *Socket) SessionID() string {
 	if c := s.auth.credential.Load(); c != nil {
 		return c.ID
 	}
@@ -293,7 +293,7 @@ func (s *Session) SessionID() string {
 
 // addKey adds an authorized key to the principal. owner is zero unless the key is an agent.
 // Existing subscriptions keep the principal they were opened with.
-func (s *Session) addKey(key, owner nostr.PubKey) {
+func (s *Socket) addKey(key, owner nostr.PubKey) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.recordAgentLocked(key, owner)
@@ -316,7 +316,7 @@ var anonymousPrincipal = &commonv1.Principal{Pubkeys: [][]byte{make([]byte, len(
 
 // requestPrincipal returns the principal that a new request runs as, or nil if the client must
 // authenticate first.
-func (s *Session) requestPrincipal() *commonv1.Principal {
+func (s *Socket) requestPrincipal() *commonv1.Principal {
 	if p := s.Principal(); p != nil || !s.community.Public {
 		return p
 	}
@@ -324,7 +324,7 @@ func (s *Session) requestPrincipal() *commonv1.Principal {
 }
 
 // unauthorizedError returns the error for a request on a connection without a principal.
-func (s *Session) unauthorizedError() *fault.Error {
+func (s *Socket) unauthorizedError() *fault.Error {
 	if len(s.nonMembers()) > 0 {
 		return authz.ErrNotMember
 	}
@@ -345,7 +345,7 @@ func validAttestation(ev *nostr.Event) *auth.Attestation {
 }
 
 // recordAgentLocked records the owner of an agent key. It ignores a zero owner.
-func (s *Session) recordAgentLocked(agent, owner nostr.PubKey) {
+func (s *Socket) recordAgentLocked(agent, owner nostr.PubKey) {
 	if owner.IsZero() {
 		return
 	}

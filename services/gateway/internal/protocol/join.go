@@ -1,4 +1,4 @@
-package session
+package protocol
 
 import (
 	"context"
@@ -33,7 +33,7 @@ const (
 )
 
 // addNonMember records key as a non-member. The first one starts the join timeout.
-func (s *Session) addNonMember(key nostr.PubKey) {
+func (s *Socket) addNonMember(key nostr.PubKey) {
 	s.mu.Lock()
 	first := len(s.auth.nonMembers) == 0
 	if !slices.Contains(s.auth.nonMembers, key) {
@@ -51,14 +51,14 @@ func (s *Session) addNonMember(key nostr.PubKey) {
 	})
 }
 
-func (s *Session) nonMembers() []nostr.PubKey {
+func (s *Socket) nonMembers() []nostr.PubKey {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.auth.nonMembers)
 }
 
 // authorizeJoin is authorizeEvent for a non-member's join request.
-func (s *Session) authorizeJoin(key nostr.PubKey, now time.Time) (p *commonv1.Principal, onAccept func(), err error) {
+func (s *Socket) authorizeJoin(key nostr.PubKey, now time.Time) (p *commonv1.Principal, onAccept func(), err error) {
 	if err := s.client.CheckJoin(key, now); err != nil {
 		return nil, nil, err
 	}
@@ -72,7 +72,7 @@ func (s *Session) authorizeJoin(key nostr.PubKey, now time.Time) (p *commonv1.Pr
 
 // sendInvite creates a NIP-43 invite with the first key of p that is allowed to, and sends it if it
 // matches filters. On any failure, the client just receives no invite.
-func (s *Session) sendInvite(
+func (s *Socket) sendInvite(
 	ctx context.Context, sub *subscription, filters []*commonv1.Filter, p *commonv1.Principal,
 ) {
 	ctx, cancel := context.WithTimeout(ctx, s.srv.cfg.RPCTimeout)

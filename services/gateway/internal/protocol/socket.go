@@ -1,4 +1,4 @@
-package session
+package protocol
 
 import (
 	"context"
@@ -28,8 +28,8 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
 
-// Session is the protocol state of one connection. It implements conn.Handler.
-type Session struct {
+// Socket is the protocol state of one connection. It implements conn.Handler.
+type Socket struct {
 	srv            *Server
 	conn           *conn.Conn
 	ctx            context.Context // canceled when the connection closes
@@ -47,7 +47,7 @@ type Session struct {
 	inFlight       requestTracker
 	workers        workerPool
 	subsCost       atomic.Int64        // total cost of open subscriptions
-	overflowBytes  atomic.Int64        // this session's use of Server.overflow
+	overflowBytes  atomic.Int64        // this socket's use of Server.overflow
 	queries        *semaphore.Weighted // enforces Config.MaxQueriesPerConn
 
 	mu              sync.Mutex
@@ -59,14 +59,14 @@ type Session struct {
 	closing         bool // the connection has closed or its access was revoked
 }
 
-// Start sends the AUTH challenge and starts serving c. join registers the session; if it returns
+// Start sends the AUTH challenge and starts serving c. join registers the socket; if it returns
 // false, the gateway is draining and the connection is closed. onClose is called after the
 // connection has closed and its workers have exited.
 func (srv *Server) Start(
 	c *conn.Conn, client *ratelimit.Client, community *authz.Community, join func(hub.Member) bool,
 	onClose func(hub.Member),
 ) {
-	s := &Session{
+	s := &Socket{
 		srv: srv, conn: c, ctx: c.Context(), id: srv.lastID.Add(1), community: community, client: client,
 		opened:  time.Now(),
 		queries: semaphore.NewWeighted(srv.cfg.MaxQueriesPerConn),
@@ -86,8 +86,8 @@ func (srv *Server) Start(
 	})
 }
 
-// cleanup releases the session's resources and waits for its workers.
-func (s *Session) cleanup() {
+// cleanup releases the socket's resources and waits for its workers.
+func (s *Socket) cleanup() {
 	s.unsubscribeAll()
 	s.deactivate()
 	s.workers.wait()
@@ -95,14 +95,14 @@ func (s *Session) cleanup() {
 		slog.Uint64(telemetry.KeyConn, s.id), slog.String("cause", s.conn.Cause()))
 }
 
-// deactivate marks the session as closing and reports its keys as disconnected. It is idempotent.
-func (s *Session) deactivate() {
+// deactivate marks the socket as closing and reports its keys as disconnected. It is idempotent.
+func (s *Socket) deactivate() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.deactivateLocked()
 }
 
-func (s *Session) deactivateLocked() {
+func (s *Socket) deactivateLocked() {
 	if s.closing {
 		return
 	}
@@ -116,20 +116,20 @@ func (s *Session) deactivateLocked() {
 	}
 }
 
-// Community returns the session's community as it was when the client connected.
-func (s *Session) Community() authz.Community { return *s.community }
+// Community returns the socket's community as it was when the client connected.
+func (s *Socket) Community() authz.Community { return *s.community }
 
 // SetHosts updates the hosts that an AUTH event may name. A removed host must stop working, because
 // its next owner could relay AUTH events signed for it.
-func (s *Session) SetHosts(hosts []string) { s.hosts.Store(&hosts) }
+func (s *Socket) SetHosts(hosts []string) { s.hosts.Store(&hosts) }
 
 // Principal returns the authenticated and authorized keys, or nil. The caller must not modify it.
-func (s *Session) Principal() *commonv1.Principal { return s.auth.principal.Load() }
+func (s *Socket) Principal() *commonv1.Principal { return s.auth.principal.Load() }
 
 // Restart closes the connection with status 1012 once in-flight requests finish. It allows them
 // DrainTimeout or until deadline, whichever is sooner; a zero deadline is ignored. It does not
 // block.
-func (s *Session) Restart(deadline time.Time) {
+func (s *Socket) Restart(deadline time.Time) {
 	timeout := DrainTimeout
 	if !deadline.IsZero() {
 		timeout = min(timeout, time.Until(deadline))
@@ -138,14 +138,14 @@ func (s *Session) Restart(deadline time.Time) {
 }
 
 // Kill closes the connection immediately.
-func (s *Session) Kill() { s.conn.Kill() }
+func (s *Socket) Kill() { s.conn.Kill() }
 
 // Addr returns the client's IP address, or the zero Addr if it is unknown.
-func (s *Session) Addr() netip.Addr { return s.client.Addr() }
+func (s *Socket) Addr() netip.Addr { return s.client.Addr() }
 
 // Revoke reports err in a CLOSED for each subscription and in a NOTICE, then closes the connection
-// with status 1008. The session's keys go offline immediately.
-func (s *Session) Revoke(err error) {
+// with status 1008. The socket's keys go offline immediately.
+func (s *Socket) Revoke(err error) {
 	s.mu.Lock()
 	if s.closing {
 		s.mu.Unlock()
@@ -164,7 +164,7 @@ func (s *Session) Revoke(err error) {
 }
 
 // OnMessage handles one frame. It implements conn.Handler.
-func (s *Session) OnMessage(text bool, msg []byte) {
+func (s *Socket) OnMessage(text bool, msg []byte) {
 	defer s.recoverPanic()
 	if !s.inFlight.tryAdd() {
 		return // draining
@@ -210,7 +210,7 @@ func (s *Session) OnMessage(text bool, msg []byte) {
 
 // rejectIfRateLimited rejects f if it exceeds the connection's rate limit, and reports whether it
 // did.
-func (s *Session) rejectIfRateLimited(f *wire.Frame, now time.Time) bool {
+func (s *Socket) rejectIfRateLimited(f *wire.Frame, now time.Time) bool {
 	switch f.Label {
 	case wire.LabelEvent:
 		err := s.checkEventRate(len(f.RawEvent), now)
@@ -239,13 +239,13 @@ func (s *Session) rejectIfRateLimited(f *wire.Frame, now time.Time) bool {
 
 // recoverPanic logs a panic and closes the connection with status 1011. Defer it directly at every
 // point where a goroutine starts working on a client's request.
-func (s *Session) recoverPanic() {
+func (s *Socket) recoverPanic() {
 	v := recover()
 	if v == nil {
 		return
 	}
 	message := fault.Frame(fault.Internal(fmt.Errorf("panic: %v", v)))
-	s.srv.Log.LogAttrs(s.ctx, slog.LevelError, "session panicked, closing connection",
+	s.srv.Log.LogAttrs(s.ctx, slog.LevelError, "a client's request panicked, closing its connection",
 		slog.Uint64(telemetry.KeyConn, s.id), slog.String(telemetry.KeyError, message),
 		slog.Any("panic", v), slog.String("stack", string(debug.Stack())))
 	s.inFlight.close()
@@ -254,7 +254,7 @@ func (s *Session) recoverPanic() {
 
 // decodeFrame parses a frame. For EVENT and AUTH, it only checks the event's syntax and extracts
 // the ID.
-func (s *Session) decodeFrame(msg []byte) (wire.Frame, error) {
+func (s *Socket) decodeFrame(msg []byte) (wire.Frame, error) {
 	release, err := s.acquireDecodeSlot(len(msg))
 	if err != nil {
 		return wire.Frame{}, err
@@ -264,7 +264,7 @@ func (s *Session) decodeFrame(msg []byte) (wire.Frame, error) {
 }
 
 // decodeEvent fully decodes the event in an EVENT or AUTH frame.
-func (s *Session) decodeEvent(f *wire.Frame) (*nostr.Event, error) {
+func (s *Socket) decodeEvent(f *wire.Frame) (*nostr.Event, error) {
 	release, err := s.acquireDecodeSlot(len(f.RawEvent))
 	if err != nil {
 		return nil, err
@@ -275,7 +275,7 @@ func (s *Session) decodeEvent(f *wire.Frame) (*nostr.Event, error) {
 
 // OnTooBig rejects an oversized frame, given its first bytes. If they lack the event ID needed for
 // the OK, it returns a function that scans the remaining chunks. It implements conn.Handler.
-func (s *Session) OnTooBig(prefix []byte) (scan func(chunk []byte) (done bool)) {
+func (s *Socket) OnTooBig(prefix []byte) (scan func(chunk []byte) (done bool)) {
 	defer s.recoverPanic()
 	if !s.inFlight.tryAdd() {
 		return nil // draining
@@ -306,7 +306,7 @@ func (s *Session) OnTooBig(prefix []byte) (scan func(chunk []byte) (done bool)) 
 	}
 }
 
-func (s *Session) rejectOversized(err error) {
+func (s *Socket) rejectOversized(err error) {
 	var de *wire.DecodeError
 	if !errors.As(err, &de) || (!de.HaveID && de.SubID == "") {
 		s.client.RecordViolation(time.Now())
@@ -318,7 +318,7 @@ func (s *Session) rejectOversized(err error) {
 
 // rejectMalformed reports a decode error with OK or CLOSED if the event or subscription ID was
 // readable, and with NOTICE otherwise.
-func (s *Session) rejectMalformed(err error, start time.Time) {
+func (s *Socket) rejectMalformed(err error, start time.Time) {
 	reason := fault.Invalid
 	de := new(wire.DecodeError)
 	if !errors.As(err, &de) || !de.Unsupported {
@@ -347,7 +347,7 @@ func (s *Session) rejectMalformed(err error, start time.Time) {
 
 // OnWritable sends CLOSED for lagged subscriptions now that the send queue has capacity. It
 // implements conn.Handler.
-func (s *Session) OnWritable() {
+func (s *Socket) OnWritable() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, sub := range s.lagged {
@@ -359,12 +359,12 @@ func (s *Session) OnWritable() {
 	s.lagged = nil
 }
 
-func (s *Session) sendNotice(text string) {
+func (s *Socket) sendNotice(text string) {
 	s.conn.SendControl(wsframe.Build(len(text)+16, func(b []byte) []byte { return wire.AppendNotice(b, text) }))
 }
 
 // sendClosed reports err in a CLOSED. It sends nothing for a cancellation.
-func (s *Session) sendClosed(subID string, err error) {
+func (s *Socket) sendClosed(subID string, err error) {
 	text := fault.Frame(err)
 	if text == "" {
 		return
@@ -376,13 +376,13 @@ func (s *Session) sendClosed(subID string, err error) {
 }
 
 // respond sends the OK for an EVENT or AUTH, logs it and records its latency.
-func (s *Session) respond(event submit.Summary, v submit.Verdict, start time.Time) {
+func (s *Socket) respond(event submit.Summary, v submit.Verdict, start time.Time) {
 	event.Log(s.ctx, s.srv.Log, v, s.Principal().GetPubkeys()...)
 	s.sendOK(event.ID, v)
 	s.srv.Metrics.OK(s.ctx, v.Reason, time.Since(start).Seconds())
 }
 
-func (s *Session) sendOK(id nostr.ID, v submit.Verdict) {
+func (s *Socket) sendOK(id nostr.ID, v submit.Verdict) {
 	if v.Reason == fault.RateLimited {
 		s.recordRateLimit(v.Err())
 	}

@@ -1,4 +1,4 @@
-package session
+package protocol
 
 import (
 	"sync"
@@ -67,7 +67,7 @@ func (t *requestTracker) isIdle() bool {
 
 // Move asks the client to reconnect, with status 1012, so that it may reach a lighter gateway. It does so only for
 // an idle connection with access that was opened before the given time, and reports whether it did.
-func (s *Session) Move(openedBefore time.Time) bool {
+func (s *Socket) Move(openedBefore time.Time) bool {
 	if !s.opened.Before(openedBefore) || s.requestPrincipal() == nil || !s.inFlight.isIdle() {
 		return false
 	}
@@ -82,9 +82,9 @@ const DrainTimeout = 1500 * time.Millisecond
 
 // AwaitReplies stops accepting frames and waits up to DrainTimeout for in-flight requests. It
 // implements conn.Handler.
-func (s *Session) AwaitReplies() { s.waitInFlight(DrainTimeout) }
+func (s *Socket) AwaitReplies() { s.waitInFlight(DrainTimeout) }
 
-func (s *Session) waitInFlight(timeout time.Duration) {
+func (s *Socket) waitInFlight(timeout time.Duration) {
 	idle := s.inFlight.close()
 	timer := time.NewTimer(timeout)
 	defer timer.Stop()
@@ -97,7 +97,7 @@ func (s *Session) waitInFlight(timeout time.Duration) {
 
 // closeGracefully closes the connection once in-flight requests finish or timeout expires. New
 // frames are discarded meanwhile. It does not block.
-func (s *Session) closeGracefully(timeout time.Duration, code websocket.StatusCode, reason, cause string) {
+func (s *Socket) closeGracefully(timeout time.Duration, code websocket.StatusCode, reason, cause string) {
 	select {
 	case <-s.inFlight.close():
 		s.conn.Close(code, reason, cause)

@@ -1,4 +1,4 @@
-package session
+package protocol
 
 import (
 	"context"
@@ -29,14 +29,14 @@ type reconciliation struct {
 	id     string
 	filter nostr.Filter
 
-	// Guarded by Session.mu.
+	// Guarded by Socket.mu.
 	busy   bool // a response is pending
 	set    negentropy.Set
 	expiry *time.Timer // nil unless set is cached
 }
 
 // handleNegentropy serves NEG-OPEN and NEG-MSG.
-func (s *Session) handleNegentropy(f *wire.Frame, now time.Time) {
+func (s *Socket) handleNegentropy(f *wire.Frame, now time.Time) {
 	if err := s.checkRequestRate(now); err != nil {
 		s.recordRateLimit(err)
 		s.rejectNegentropy(f.SubID, fault.Frame(err))
@@ -63,7 +63,7 @@ func (s *Session) handleNegentropy(f *wire.Frame, now time.Time) {
 
 // beginRound opens or looks up f's subscription and marks it busy. On failure it returns the text
 // for NEG-ERR.
-func (s *Session) beginRound(f *wire.Frame) (*reconciliation, string) {
+func (s *Socket) beginRound(f *wire.Frame) (*reconciliation, string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if f.Label == wire.LabelNegOpen {
@@ -91,7 +91,7 @@ func (s *Session) beginRound(f *wire.Frame) (*reconciliation, string) {
 }
 
 // reconcile computes the response to msg.
-func (s *Session) reconcile(ctx context.Context, r *reconciliation, p *commonv1.Principal, msg []byte) ([]byte, error) {
+func (s *Socket) reconcile(ctx context.Context, r *reconciliation, p *commonv1.Principal, msg []byte) ([]byte, error) {
 	if err := s.conn.WaitWritable(ctx); err != nil {
 		return nil, err
 	}
@@ -116,7 +116,7 @@ func (s *Session) reconcile(ctx context.Context, r *reconciliation, p *commonv1.
 }
 
 // endRound sends the response or the error, unless the subscription was closed or replaced.
-func (s *Session) endRound(r *reconciliation, response []byte, err error) {
+func (s *Socket) endRound(r *reconciliation, response []byte, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r.busy = false
@@ -133,7 +133,7 @@ func (s *Session) endRound(r *reconciliation, response []byte, err error) {
 	}
 }
 
-func (s *Session) cacheSet(r *reconciliation, set negentropy.Set) {
+func (s *Socket) cacheSet(r *reconciliation, set negentropy.Set) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.reconciliations[r.id] != r || !s.srv.negCache.TryAcquire(int64(len(set))) {
@@ -147,7 +147,7 @@ func (s *Session) cacheSet(r *reconciliation, set negentropy.Set) {
 	r.set = set
 }
 
-func (s *Session) evictSetLocked(r *reconciliation) {
+func (s *Socket) evictSetLocked(r *reconciliation) {
 	if r.expiry != nil {
 		r.expiry.Stop()
 		s.srv.negCache.Release(int64(len(r.set)))
@@ -156,13 +156,13 @@ func (s *Session) evictSetLocked(r *reconciliation) {
 	}
 }
 
-func (s *Session) closeReconciliation(id string) {
+func (s *Socket) closeReconciliation(id string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.closeReconciliationLocked(id)
 }
 
-func (s *Session) closeReconciliationLocked(id string) {
+func (s *Socket) closeReconciliationLocked(id string) {
 	if r := s.reconciliations[id]; r != nil {
 		s.evictSetLocked(r)
 		delete(s.reconciliations, id)
@@ -170,12 +170,12 @@ func (s *Session) closeReconciliationLocked(id string) {
 }
 
 // rejectNegentropy sends NEG-ERR, which closes the subscription.
-func (s *Session) rejectNegentropy(id, text string) {
+func (s *Socket) rejectNegentropy(id, text string) {
 	s.closeReconciliation(id)
 	s.sendNegErr(id, text)
 }
 
-func (s *Session) sendNegErr(id, text string) {
+func (s *Socket) sendNegErr(id, text string) {
 	s.conn.SendControl(wsframe.Build(len(id)+len(text)+24, func(b []byte) []byte {
 		return wire.AppendNegErr(b, id, text)
 	}))

@@ -291,7 +291,7 @@ func TestAuth_LimitsUnauthenticatedConnectionsPerIP(t *testing.T) {
 	})
 }
 
-func TestSession_RepeatsDisconnectAfterLateVerdict(t *testing.T) {
+func TestSocket_RepeatsDisconnectAfterLateVerdict(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		gw := gatewaytest.New(t)

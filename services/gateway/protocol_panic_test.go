@@ -37,7 +37,7 @@ func (h panicHistogram) Record(context.Context, float64, ...metric.RecordOption)
 	}
 }
 
-func TestSession_PanicClosesOnlyItsConnection(t *testing.T) {
+func TestSocket_PanicClosesOnlyItsConnection(t *testing.T) {
 	t.Parallel()
 	event := string(nostrtest.Raw(nostrtest.Event(t, "alice")))
 	for name, frame := range map[string]string{

@@ -1,4 +1,4 @@
-package session
+package protocol
 
 import (
 	"log/slog"
@@ -24,7 +24,7 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
 )
 
-// Config holds the limits and timeouts of sessions.
+// Config holds the limits and timeouts of sockets.
 type Config struct {
 	// Wire limits incoming frames.
 	Wire wire.Limits
@@ -78,11 +78,11 @@ type Deps struct {
 	Roster      *presence.Roster
 	// Ingest creates invites for NIP-43 requests.
 	Ingest http.RoundTripper
-	// Revalidate schedules a new access check for a session. It must not block.
-	Revalidate func(*Session)
+	// Revalidate schedules a new access check for a socket. It must not block.
+	Revalidate func(*Socket)
 }
 
-// Server starts sessions and holds the resources they share.
+// Server starts sockets and holds the resources they share.
 type Server struct {
 	cfg Config
 	Deps
@@ -112,7 +112,7 @@ const largeFrameBytes = 16 << 10
 
 // acquireDecodeSlot restricts the decoding of large frames to half of the CPUs, so that they cannot
 // delay small ones. It fails only if the connection closes.
-func (s *Session) acquireDecodeSlot(size int) (release func(), err error) {
+func (s *Socket) acquireDecodeSlot(size int) (release func(), err error) {
 	if size <= largeFrameBytes {
 		return func() {}, nil
 	}

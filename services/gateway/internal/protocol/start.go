@@ -1,4 +1,4 @@
-package session
+package protocol
 
 import (
 	"time"
@@ -21,14 +21,14 @@ const (
 
 // mustQueue reports whether the next login is an app's first. Agents and other programs do not wait, because
 // they have no screens to fill.
-func (s *Session) mustQueue(agent bool) bool { return !s.started && !agent && !s.conn.IsProgram() }
+func (s *Socket) mustQueue(agent bool) bool { return !s.started && !agent && !s.conn.IsProgram() }
 
 // waitInQueue blocks the read loop until the connection may start as key. If ok is true, call done. For verify,
 // see [loginqueue.Queue.Login].
 //
 // A refusal closes the connection with status 1013. It must not be an OK with false, because Buzz's apps
 // stop reconnecting after one or three of those.
-func (s *Session) waitInQueue(key nostr.PubKey, verify func() bool) (done func(), ok bool) {
+func (s *Socket) waitInQueue(key nostr.PubKey, verify func() bool) (done func(), ok bool) {
 	done, err := s.srv.LoginQueue.Login(s.ctx, loginqueue.Client{User: s.user(key), Network: s.client.Network()}, verify)
 	if err != nil {
 		s.closeGracefully(DrainTimeout, websocket.StatusTryAgainLater, fault.Frame(err), metrics.OutcomeOverloaded)
@@ -40,7 +40,7 @@ func (s *Session) waitInQueue(key nostr.PubKey, verify func() bool) (done func()
 
 // queueAnonymous treats the first REQ of a public community's anonymous reader as its login. It returns false
 // if the connection was refused.
-func (s *Session) queueAnonymous() bool {
+func (s *Socket) queueAnonymous() bool {
 	if !s.mustQueue(false) {
 		return true
 	}
@@ -51,15 +51,15 @@ func (s *Session) queueAnonymous() bool {
 	return ok
 }
 
-// busy counts the session's person as busy until done is called.
-func (s *Session) busy() (done func()) {
+// busy counts the socket's person as busy until done is called.
+func (s *Socket) busy() (done func()) {
 	sender := s.sender(s.Principal())
 	client := loginqueue.Client{User: s.user(sender.Key), Network: s.client.Network(), Person: sender.Person()}
 	return s.srv.LoginQueue.Busy(client)
 }
 
 // user identifies the connection to the login queue. Without a key, the random challenge tells it apart.
-func (s *Session) user(key nostr.PubKey) loginqueue.User {
+func (s *Socket) user(key nostr.PubKey) loginqueue.User {
 	if key.IsZero() {
 		copy(key[:], s.auth.challenge)
 	}

@@ -19,7 +19,7 @@ import (
 )
 
 // Pending EVENTs get their OK before any close. Pending reads complete unless access was revoked.
-func TestSession_FinishesInFlightRequestsBeforeClosing(t *testing.T) {
+func TestSocket_FinishesInFlightRequestsBeforeClosing(t *testing.T) {
 	t.Parallel()
 	const events = 3
 	for _, tt := range []struct {
@@ -103,7 +103,7 @@ func TestSession_FinishesInFlightRequestsBeforeClosing(t *testing.T) {
 	}
 }
 
-func TestSession_ClosesAfterDrainTimeout(t *testing.T) {
+func TestSocket_ClosesAfterDrainTimeout(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.MaxMessageSize = 2000 }))

@@ -1,4 +1,4 @@
-package session
+package protocol
 
 import (
 	"context"
@@ -13,12 +13,12 @@ import (
 )
 
 // startTrace starts the trace of a frame that arrived at start. The caller must call endTrace.
-func (s *Session) startTrace(name string, start time.Time) (context.Context, trace.Span) {
+func (s *Socket) startTrace(name string, start time.Time) (context.Context, trace.Span) {
 	return telemetry.StartRequest(s.ctx, s.srv.Tracer, name, start)
 }
 
 // endTrace records the outcome of a frame, and ends its span.
-func (s *Session) endTrace(span trace.Span, err error) {
+func (s *Socket) endTrace(span trace.Span, err error) {
 	defer span.End()
 	if !span.IsRecording() {
 		return
