@@ -12,7 +12,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -28,7 +28,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -44,7 +44,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -60,7 +60,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -76,7 +76,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -92,7 +92,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -108,7 +108,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/communities.yaml
@@ -125,7 +125,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
 data:
   communities.yaml: "{\"communities\":[{\"access\":\"open\",\"host\":\"open.example\"}]}"
 ---
@@ -142,7 +142,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -165,7 +165,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -188,7 +188,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_AUDIT_TARGETS: "dns:///apiary-audit-peers:7404"
@@ -216,7 +216,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -239,7 +239,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DATA: "/data"
@@ -263,7 +263,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -285,7 +285,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -308,7 +308,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
   annotations:
     helm.sh/resource-policy: keep
 spec:
@@ -329,7 +329,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
 spec:
   type: ClusterIP
   selector:
@@ -353,7 +353,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -379,7 +379,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -405,7 +405,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -431,7 +431,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -457,7 +457,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -483,7 +483,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -509,7 +509,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -534,7 +534,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -647,7 +647,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -758,7 +758,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -869,7 +869,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -982,7 +982,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -1101,7 +1101,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -1214,7 +1214,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -1327,7 +1327,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
 spec:
   activeDeadlineSeconds: 900
   backoffLimit: 10
@@ -1391,7 +1391,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
 spec:
   activeDeadlineSeconds: 900
   backoffLimit: 10
@@ -1449,7 +1449,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
 spec:
   parentRefs:
     - name: public
@@ -1475,7 +1475,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     release: prometheus
 spec:
   jobLabel: app.kubernetes.io/component
@@ -1506,7 +1506,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation

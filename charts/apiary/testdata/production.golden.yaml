@@ -12,7 +12,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     pod-security.kubernetes.io/enforce: restricted
     team: chat
   name: apiary-agent-scout-45aeff
@@ -33,7 +33,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   name: apiary-agent-scout
   namespace: apiary-agent-scout-45aeff
@@ -54,7 +54,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -90,7 +90,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -149,7 +149,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -204,7 +204,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -297,7 +297,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -363,7 +363,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -426,7 +426,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -490,7 +490,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -553,7 +553,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -613,7 +613,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   name: apiary-agent-scout
   namespace: apiary-agent-scout-45aeff
@@ -635,7 +635,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -662,7 +662,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -689,7 +689,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -716,7 +716,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -743,7 +743,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -770,7 +770,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -797,7 +797,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -824,7 +824,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -842,7 +842,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -861,7 +861,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -880,7 +880,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -899,7 +899,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -918,7 +918,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -937,7 +937,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -956,7 +956,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -976,7 +976,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -996,7 +996,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -1023,7 +1023,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -1050,7 +1050,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -1084,7 +1084,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -1111,7 +1111,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -1142,7 +1142,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -1168,7 +1168,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -1195,7 +1195,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     helm.sh/resource-policy: keep
@@ -1218,7 +1218,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   name: apiary-agent-scout
   namespace: apiary-agent-scout-45aeff
@@ -1239,7 +1239,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   name: apiary-agent-scout
   namespace: apiary-agent-scout-45aeff
@@ -1260,7 +1260,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -1287,7 +1287,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     lb.example/kind: tcp
@@ -1316,7 +1316,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -1345,7 +1345,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -1374,7 +1374,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -1403,7 +1403,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -1432,7 +1432,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -1461,7 +1461,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -1490,7 +1490,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -1518,7 +1518,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -1607,7 +1607,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -1757,7 +1757,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -1904,7 +1904,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -2044,7 +2044,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -2196,7 +2196,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -2352,7 +2352,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -2513,7 +2513,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -2661,7 +2661,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -2693,7 +2693,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -2725,7 +2725,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -2757,7 +2757,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -2789,7 +2789,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -2821,7 +2821,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -2853,7 +2853,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -2886,7 +2886,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -2910,7 +2910,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -2934,7 +2934,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -2958,7 +2958,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -2982,7 +2982,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -3006,7 +3006,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     owner: platform
@@ -3030,7 +3030,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     helm.sh/hook: pre-install,pre-upgrade
@@ -3068,7 +3068,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
     tier: jobs
   annotations:
@@ -3147,7 +3147,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     helm.sh/hook: post-install,post-upgrade,post-rollback
@@ -3244,7 +3244,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.4.0
+    helm.sh/chart: apiary-0.5.0
     team: chat
   annotations:
     helm.sh/hook: pre-install,pre-upgrade
