@@ -622,6 +622,7 @@ CREATE TABLE ingest.channels (
     retention_days integer,
     member_count integer,
     last_listed bytea,
+    widened_at timestamp with time zone,
     CONSTRAINT channels_check CHECK (((ttl_deadline IS NULL) = (ttl_seconds IS NULL))),
     CONSTRAINT channels_created_by_check CHECK ((octet_length(created_by) = 32)),
     CONSTRAINT channels_dm_check CHECK (((participants IS NOT NULL) = (type = 'dm'::text))),
@@ -1060,6 +1061,19 @@ CREATE FUNCTION ingest.list_position(role text, added_at timestamp with time zon
     LANGUAGE sql IMMUTABLE PARALLEL SAFE
     RETURN ((CASE role WHEN 'owner'::text THEN '\x00'::bytea WHEN 'admin'::text THEN '\x01'::bytea ELSE '\x02'::bytea END || timestamptz_send(added_at)) || pubkey);
 
+CREATE FUNCTION ingest.mark_widened() RETURNS trigger
+    LANGUAGE plpgsql
+    AS $$
+BEGIN
+    IF TG_TABLE_NAME = 'channels' THEN
+        NEW.widened_at = clock_timestamp();
+    ELSE
+        UPDATE ingest.channels SET widened_at = clock_timestamp() WHERE community_id = NEW.id AND visibility = 'open';
+    END IF;
+    RETURN NEW;
+END
+$$;
+
 CREATE FUNCTION ingest.ord(created_at bigint, id bytea) RETURNS bigint
     LANGUAGE sql IMMUTABLE STRICT PARALLEL SAFE
     RETURN ((created_at << 30) | (((~ ingest.author_key(id)) >> 34) & (1073741823)::bigint));
@@ -1265,6 +1279,8 @@ CREATE TABLE ingest.turns (
     channel_ids bigint[] DEFAULT '{}'::bigint[] NOT NULL,
     repositories text[],
     reply bytea,
+    fingerprint text,
+    started_at timestamp with time zone,
     CONSTRAINT turns_state_check CHECK ((state = ANY (ARRAY['open'::text, 'ending'::text, 'ended'::text])))
 );
 
@@ -1820,32 +1836,10 @@ CREATE VIEW workflow.recent_messages AS
           WHERE ((a.community_id = e.community_id) AND (a.kind = 0) AND (a.pubkey = e.pubkey))
          LIMIT 1) AS profile
    FROM (workflow.live_events e
-     CROSS JOIN LATERAL ( SELECT ch_1.community_id,
-            ch_1.id,
+     CROSS JOIN LATERAL ( SELECT ch_1.id,
             ch_1.h,
             ch_1.name,
-            ch_1.about,
-            ch_1.picture,
-            ch_1.visibility,
-            ch_1.acl_version,
-            ch_1.created_by,
-            ch_1.created_at,
-            ch_1.archived_at,
-            ch_1.banner,
-            ch_1.type,
-            ch_1.topic,
-            ch_1.purpose,
-            ch_1.ttl_seconds,
-            ch_1.ttl_deadline,
-            ch_1.previous_required,
-            ch_1.restricted,
-            ch_1.closed,
-            ch_1.snapshot_due,
-            ch_1.participants,
-            ch_1.members_due_at,
-            ch_1.retention_days,
-            ch_1.member_count,
-            ch_1.last_listed
+            ch_1.type
            FROM ingest.channels ch_1
           WHERE ((ch_1.community_id = e.community_id) AND (ch_1.id = e.channel_id))
          OFFSET 0) ch)
@@ -2924,61 +2918,14 @@ CREATE VIEW media.turn_repositories AS
            FROM media.repositories r_1
           WHERE ((r_1.channel_id = readable.id) AND (r_1.community_id = t.community_id) AND (r_1.orphaned_at IS NULL))
          OFFSET 0) r)
-     CROSS JOIN LATERAL ( SELECT channels.community_id,
-            channels.id,
-            channels.h,
-            channels.name,
-            channels.about,
-            channels.picture,
-            channels.visibility,
-            channels.acl_version,
-            channels.created_by,
-            channels.created_at,
-            channels.archived_at,
-            channels.banner,
-            channels.type,
-            channels.topic,
-            channels.purpose,
-            channels.ttl_seconds,
-            channels.ttl_deadline,
-            channels.previous_required,
-            channels.restricted,
-            channels.closed,
-            channels.snapshot_due,
-            channels.participants,
-            channels.members_due_at,
-            channels.retention_days,
-            channels.member_count,
-            channels.last_listed
+     CROSS JOIN LATERAL ( SELECT channels.h,
+            channels.visibility
            FROM ingest.channels
           WHERE ((channels.community_id = t.community_id) AND (channels.id = r.channel_id))
          OFFSET 0) ch)
-     CROSS JOIN LATERAL ( SELECT channels.community_id,
-            channels.id,
+     CROSS JOIN LATERAL ( SELECT channels.id,
             channels.h,
-            channels.name,
-            channels.about,
-            channels.picture,
-            channels.visibility,
-            channels.acl_version,
-            channels.created_by,
-            channels.created_at,
-            channels.archived_at,
-            channels.banner,
-            channels.type,
-            channels.topic,
-            channels.purpose,
-            channels.ttl_seconds,
-            channels.ttl_deadline,
-            channels.previous_required,
-            channels.restricted,
-            channels.closed,
-            channels.snapshot_due,
-            channels.participants,
-            channels.members_due_at,
-            channels.retention_days,
-            channels.member_count,
-            channels.last_listed
+            channels.type
            FROM ingest.channels
           WHERE ((channels.community_id = t.community_id) AND (channels.id = t.channel_id))
          OFFSET 0) own)
@@ -3315,7 +3262,7 @@ INSERT INTO commitlog.consumers VALUES ('audit', true, true, false);
 INSERT INTO commitlog.consumers VALUES ('media', false, false, false);
 INSERT INTO commitlog.consumers VALUES ('workflow', true, false, false);
 
-INSERT INTO ingest.backup_state VALUES (1, '2026-12-30 03:16:02.572718+00');
+INSERT INTO ingest.backup_state VALUES (1, '2026-12-31 05:40:16.332091+00');
 
 INSERT INTO public.apiary_definitions VALUES ('e3b1fc4acf2e9a0b1bdc1bd405c3405b');
 INSERT INTO public.apiary_definitions VALUES ('f7044b460791ef065eac4006a24ca3b6');
@@ -3332,6 +3279,9 @@ INSERT INTO public.apiary_definitions VALUES ('aea92ac93b31aceeda82b54c30b8ef2c'
 INSERT INTO public.apiary_definitions VALUES ('f51fb91ee05f0319613ec47746f120e6');
 INSERT INTO public.apiary_definitions VALUES ('584e45b61e875165b710f1e89f7cc945');
 INSERT INTO public.apiary_definitions VALUES ('42efa2e75b7bc6ce83aed0afcef7a80b');
+INSERT INTO public.apiary_definitions VALUES ('5df7ce4891808410c17c148538387bd8');
+INSERT INTO public.apiary_definitions VALUES ('ea6ff1ff5761c2fc3ab2d396390fa9f1');
+INSERT INTO public.apiary_definitions VALUES ('ee412fa5b5f0548b6a9a077c229146b8');
 INSERT INTO public.apiary_definitions VALUES ('991378a8c6c46f64183d5eab2c47a8b4');
 INSERT INTO public.apiary_definitions VALUES ('da5958a3edf3a426eae26bc2afa8b2be');
 INSERT INTO public.apiary_definitions VALUES ('a50e7c2f1181e85daae3847e097ef596');
@@ -3418,7 +3368,7 @@ INSERT INTO public.apiary_definitions VALUES ('621853e7adcfc546096c15b7cb0f872d'
 INSERT INTO public.apiary_definitions VALUES ('f611fad111cec0d3d442a75629924152');
 INSERT INTO public.apiary_definitions VALUES ('c2ba788ec93336489ec62546ff36d860');
 INSERT INTO public.apiary_definitions VALUES ('64595e515b127f036a9494deb9fcf5ad');
-INSERT INTO public.apiary_definitions VALUES ('2be4d2ba173e29fe48404856363c0b4f');
+INSERT INTO public.apiary_definitions VALUES ('a69f0b199ebb31100940f2fb0bb6b9d2');
 INSERT INTO public.apiary_definitions VALUES ('9be674c3d3f63d22c00d9f8ff3ea6f81');
 INSERT INTO public.apiary_definitions VALUES ('202db5a45808f01bf873a801aa012ccd');
 INSERT INTO public.apiary_definitions VALUES ('5a418652a2f3835db78b6514ef2231d3');
@@ -3436,7 +3386,7 @@ INSERT INTO public.apiary_definitions VALUES ('b4d44d424fda8a7b9f3c1dd8f8ce48ad'
 INSERT INTO public.apiary_definitions VALUES ('81a6fff7f08c0b6b23e9273ea87c388f');
 INSERT INTO public.apiary_definitions VALUES ('81b897b8d0aefe699949869918542965');
 INSERT INTO public.apiary_definitions VALUES ('60c63883bbc7ce7d1d89da4efac842a0');
-INSERT INTO public.apiary_definitions VALUES ('70f61df492d15d25ed833a1157493b86');
+INSERT INTO public.apiary_definitions VALUES ('4b51f215ddff88b5c9f2b809ce1826ee');
 INSERT INTO public.apiary_definitions VALUES ('8554ae73be3e6fda76124c76aa070bf4');
 INSERT INTO public.apiary_definitions VALUES ('21c24c22d78059340672437b6da88164');
 INSERT INTO public.apiary_definitions VALUES ('e9c0465ff21e4c37b2a8b08eab20f35b');
@@ -3487,24 +3437,26 @@ INSERT INTO public.apiary_definitions VALUES ('132c1e8b0096caae27f7e02c0857bd10'
 INSERT INTO public.apiary_definitions VALUES ('e4948b165d029d13319055080278e0db');
 INSERT INTO public.apiary_definitions VALUES ('58e4af211d935305b7fc2e76b530c139');
 
-INSERT INTO public.apiary_migrations VALUES (1, 0, true, '2026-12-30 03:16:01.974671');
-INSERT INTO public.apiary_migrations VALUES (2, 111, true, '2026-12-30 03:16:02.565066');
-INSERT INTO public.apiary_migrations VALUES (3, 194, true, '2026-12-30 03:16:02.572718');
-INSERT INTO public.apiary_migrations VALUES (4, 195, true, '2026-12-30 03:16:04.619476');
-INSERT INTO public.apiary_migrations VALUES (5, 198, true, '2026-12-30 03:16:04.628032');
-INSERT INTO public.apiary_migrations VALUES (6, 210, true, '2026-12-30 03:16:04.641123');
-INSERT INTO public.apiary_migrations VALUES (7, 230, true, '2026-12-30 03:16:04.67616');
-INSERT INTO public.apiary_migrations VALUES (8, 231, true, '2026-12-30 03:16:04.701318');
-INSERT INTO public.apiary_migrations VALUES (9, 233, true, '2026-12-30 03:16:05.517259');
+INSERT INTO public.apiary_migrations VALUES (1, 0, true, '2026-12-31 05:40:16.28982');
+INSERT INTO public.apiary_migrations VALUES (2, 111, true, '2026-12-31 05:40:16.330801');
+INSERT INTO public.apiary_migrations VALUES (3, 194, true, '2026-12-31 05:40:16.332091');
+INSERT INTO public.apiary_migrations VALUES (4, 195, true, '2026-12-31 05:40:16.544437');
+INSERT INTO public.apiary_migrations VALUES (5, 198, true, '2026-12-31 05:40:16.548828');
+INSERT INTO public.apiary_migrations VALUES (6, 210, true, '2026-12-31 05:40:16.550806');
+INSERT INTO public.apiary_migrations VALUES (7, 230, true, '2026-12-31 05:40:16.553841');
+INSERT INTO public.apiary_migrations VALUES (8, 231, true, '2026-12-31 05:40:16.558421');
+INSERT INTO public.apiary_migrations VALUES (9, 240, true, '2026-12-31 05:40:16.55984');
+INSERT INTO public.apiary_migrations VALUES (10, 241, true, '2026-12-31 05:40:16.561103');
+INSERT INTO public.apiary_migrations VALUES (11, 243, true, '2026-12-31 05:40:16.710196');
 
-INSERT INTO workflow.river_migration VALUES ('main', 1, '2026-12-30 03:16:02.053013+00');
-INSERT INTO workflow.river_migration VALUES ('main', 2, '2026-12-30 03:16:02.106874+00');
-INSERT INTO workflow.river_migration VALUES ('main', 3, '2026-12-30 03:16:02.22976+00');
-INSERT INTO workflow.river_migration VALUES ('main', 4, '2026-12-30 03:16:02.238805+00');
-INSERT INTO workflow.river_migration VALUES ('main', 5, '2026-12-30 03:16:02.306023+00');
-INSERT INTO workflow.river_migration VALUES ('main', 6, '2026-12-30 03:16:02.404419+00');
-INSERT INTO workflow.river_migration VALUES ('main', 7, '2026-12-30 03:16:02.46543+00');
-INSERT INTO workflow.river_migration VALUES ('main', 8, '2026-12-30 03:16:02.561165+00');
+INSERT INTO workflow.river_migration VALUES ('main', 1, '2026-12-31 05:40:16.299504+00');
+INSERT INTO workflow.river_migration VALUES ('main', 2, '2026-12-31 05:40:16.303635+00');
+INSERT INTO workflow.river_migration VALUES ('main', 3, '2026-12-31 05:40:16.311854+00');
+INSERT INTO workflow.river_migration VALUES ('main', 4, '2026-12-31 05:40:16.313156+00');
+INSERT INTO workflow.river_migration VALUES ('main', 5, '2026-12-31 05:40:16.316705+00');
+INSERT INTO workflow.river_migration VALUES ('main', 6, '2026-12-31 05:40:16.323608+00');
+INSERT INTO workflow.river_migration VALUES ('main', 7, '2026-12-31 05:40:16.325421+00');
+INSERT INTO workflow.river_migration VALUES ('main', 8, '2026-12-31 05:40:16.330024+00');
 
 SELECT pg_catalog.setval('commitlog.audit_records_id_seq', 1, false);
 
@@ -3520,7 +3472,7 @@ SELECT pg_catalog.setval('ingest.communities_id_seq', 1, false);
 
 SELECT pg_catalog.setval('ingest.moderation_actions_id_seq', 1, false);
 
-SELECT pg_catalog.setval('public.apiary_migrations_id_seq', 9, true);
+SELECT pg_catalog.setval('public.apiary_migrations_id_seq', 11, true);
 
 SELECT pg_catalog.setval('search.backlog_position_seq', 1, false);
 
@@ -4153,6 +4105,10 @@ CREATE TRIGGER fence AFTER INSERT ON ingest.used_auth_events FOR EACH ROW EXECUT
 CREATE TRIGGER forget_thread AFTER DELETE ON ingest.reply_counts FOR EACH ROW EXECUTE FUNCTION ingest.forget_thread();
 
 CREATE TRIGGER hold_event AFTER DELETE ON ingest.events FOR EACH ROW WHEN (((old.kind <> ALL (ARRAY[3, 30078, 30618])) AND ((old.kind < 10000) OR (old.kind > 19999)) AND ((old.kind < 39000) OR (old.kind > 39009)) AND (current_setting('apiary.restoring'::text, true) IS DISTINCT FROM 'on'::text))) EXECUTE FUNCTION ingest.hold_event();
+
+CREATE TRIGGER mark_widened BEFORE UPDATE OF visibility, closed ON ingest.channels FOR EACH ROW WHEN (((new.visibility = 'open'::text) AND ((old.visibility = 'private'::text) OR (old.closed AND (NOT new.closed))) AND (current_setting('apiary.restoring'::text, true) IS DISTINCT FROM 'on'::text))) EXECUTE FUNCTION ingest.mark_widened();
+
+CREATE TRIGGER mark_widened AFTER UPDATE OF access ON ingest.communities FOR EACH ROW WHEN (((old.access <> new.access) AND ((old.access = 'closed'::text) OR (new.access = 'public'::text)) AND (current_setting('apiary.restoring'::text, true) IS DISTINCT FROM 'on'::text))) EXECUTE FUNCTION ingest.mark_widened();
 
 CREATE TRIGGER record_backlog AFTER INSERT ON ingest.events FOR EACH ROW WHEN ((new.kind = ANY (ARRAY[40008, 40100]))) EXECUTE FUNCTION search.record_backlog();
 
