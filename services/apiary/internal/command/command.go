@@ -96,6 +96,13 @@ func (e Env) Notef(format string, args ...any) {
 	fmt.Fprintln(e.Err, Printable(text))
 }
 
+// NoteLimit warns that a list of n items may be incomplete, if n has reached limit, the value of --limit.
+func (e Env) NoteLimit(n, limit int) {
+	if n >= limit {
+		e.Notef("stopped at --limit %d; raise it to see any others", limit)
+	}
+}
+
 // ReadText returns argument, or up to 1 MiB of standard input if argument is "-". It converts other
 // encodings to UTF-8, and says so.
 func (e Env) ReadText(argument string) (string, error) {

@@ -81,6 +81,9 @@ func (p *auditPrinter) printLatest(ctx context.Context) error {
 			return err
 		}
 	}
+	if !p.follow {
+		p.env.NoteLimit(len(lines), p.limit)
+	}
 	return nil
 }
 

@@ -215,6 +215,7 @@ func (c *queryCmd) Run(ctx context.Context, env command.Env) error {
 		if len(events) == 0 {
 			env.Notef("no matching events are visible to this key")
 		}
+		env.NoteLimit(len(events), c.Limit)
 		if !env.JSON { // JSON keeps the relay's order, which is newest first
 			sdk.SortChronologically(events)
 		}

@@ -92,8 +92,9 @@ func TestQuery_OrderDependsOnFormat(t *testing.T) {
 			r.Read() // CLOSE
 			r.ReplyStored(profile)
 		})}
-		var out strings.Builder
-		require.NoError(t, cmd.Run(t.Context(), command.Env{Out: &out, JSON: asJSON}))
+		var out, notes strings.Builder
+		require.NoError(t, cmd.Run(t.Context(), command.Env{Out: &out, Err: &notes, JSON: asJSON}))
+		require.Contains(t, notes.String(), "stopped at --limit 2")
 		return out.String()
 	}
 	require.Regexp(t, "(?s) Al\uFFFD  older\n +second line\n.*newer\n$", query(false))

@@ -32,6 +32,8 @@ func (f *readFlags) read(
 			env.Notef("for older messages, use --before %s", page.Older)
 		case page.AnyWord:
 			env.Notef("no message has all of the words; these have some of them")
+		default:
+			env.NoteLimit(len(page.Messages), f.Limit)
 		}
 		return f.print(ctx, env, relay, page.Messages)
 	})

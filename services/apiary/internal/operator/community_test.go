@@ -95,7 +95,7 @@ func testMembers(t terminal, host string) {
 	require.NoError(t, err)
 	t.prints("member-add "+strings.ToUpper(host)+" "+npub+" --role admin", npub+" now has role admin in "+host+"\n")
 	require.Regexp(t, hexKey("alice")+" +admin", t.run("members "+host))
-	t.prints("members "+host+" --limit 1", "output truncated to 1 rows")
+	t.prints("members "+host+" --limit 1", "stopped at --limit 1;")
 	t.prints("member-remove "+host+" "+npub, "removed "+npub+" from "+host+"\n")
 	t.fails("member-remove "+host+" "+npub, `is not a member; run "apiary community members `+host+`"`)
 	t.fails("member-add "+host+" npub1", `"npub1": not a`)
@@ -189,7 +189,7 @@ INSERT INTO ingest.community_hosts SELECT 'c' || id || '.example', id, true FROM
 	require.Len(t, lines, 121)
 	require.Regexp(t, `^{"hosts":\["c120.example"\],"name":"Team\\n\\u001b\[31m120","access":"open","members":0,`+
 		`"created":"20[-\dT:]+Z","state":"active","uuid":"[-\da-f]{36}"}$`, lines[119])
-	require.JSONEq(t, `{"note":"output truncated to 120 rows; raise --limit to see more"}`, lines[120])
+	require.JSONEq(t, `{"note":"stopped at --limit 120; raise it to see any others"}`, lines[120])
 
 	require.Equal(t, "deleting", stateOf(api.Community{Deleting: true, ArchivedAt: new(time.Time)}))
 	require.Contains(t, community{Members: api.MaxMemberCount}.row(), "100000+")

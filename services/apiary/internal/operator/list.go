@@ -108,7 +108,7 @@ func list[E interface{ row() []any }](
 		}
 		page = api.PageQuery{Cursor: next, Limit: page.Limit - len(rows)}
 	}
-	env.Notef("output truncated to %d rows; raise --limit to see more", limit)
+	env.NoteLimit(limit, limit)
 	return nil
 }
 

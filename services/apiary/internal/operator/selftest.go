@@ -94,7 +94,8 @@ func (c *Selftest) runSteps(ctx context.Context, env command.Env, cfg client.Con
 		}
 	}
 	if len(failed) > 0 {
-		return fmt.Errorf(`%s failed; run "apiary doctor" to find the cause`, strings.Join(failed, ", "))
+		return fmt.Errorf(`%s failed; check that --gateway %s is the relay's address, and run "apiary doctor"`,
+			strings.Join(failed, ", "), c.Gateway)
 	}
 	return nil
 }
