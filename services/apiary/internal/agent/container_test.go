@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -39,18 +40,18 @@ func importImage(t *testing.T) (command, image string) {
 		}
 		load := exec.CommandContext(t.Context(), command, "import", "-", image)
 		load.Stdin = rootFileSystem(t, shell)
-		if load.Run() != nil {
+		var failed error
+		if output, failed = load.CombinedOutput(); failed != nil {
 			continue
 		}
 		remove := exec.Command(command, "rmi", "--force", image) //nolint:noctx // the test's context has ended by then
 		t.Cleanup(func() { remove.Run() })
 		try := exec.CommandContext(t.Context(), command, "run", "--rm", "--network=none", image, "/bin/true")
-		var failed error
 		if output, failed = try.CombinedOutput(); failed == nil {
 			return command, image
 		}
 	}
-	require.NotContains(t, os.Environ(), "CI=true", "no engine runs containers: %s", output)
+	require.False(t, slices.Contains(os.Environ(), "CI=true"), "no engine runs containers: %s", output)
 	t.Skipf("it needs BusyBox, and Podman or Docker: %s", output)
 	return "", ""
 }
@@ -76,6 +77,8 @@ func rootFileSystem(t *testing.T, shell string) io.Reader {
 		link := &tar.Header{Name: "bin/" + name, Typeflag: tar.TypeSymlink, Linkname: "busybox"}
 		require.NoError(t, archive.WriteHeader(link))
 	}
+	// An engine shares equal layers, so one test could otherwise remove the layer that another is importing.
+	require.NoError(t, archive.WriteHeader(&tar.Header{Name: rand.Text(), Mode: 0o644}))
 	require.NoError(t, archive.Close())
 	return &buffer
 }
