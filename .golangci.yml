@@ -184,6 +184,10 @@ linters:
           files: ["**/services/ingest/internal/automation/**", "!$test"]
           deny:
             - {pkg: github.com/apiary-relay/apiary/services/ingest/internal/admin, desc: "import only lower layers"}
+        harness-proxy:
+          files: ["**/internal/agent/proxy/**", "**/internal/agent/modelapi/**", "**/internal/agent/githost/**"]
+          deny:
+            - {pkg: github.com/apiary-relay/apiary/pkg/sdk, desc: "the runner credential stays in package agent; add a callback to proxy.Turn"}
         nats-server:
           files: ["**", "!**/pkg/platform/bus/embedded/**", "!**/pkg/platform/bus/*_test.go"]
           deny:

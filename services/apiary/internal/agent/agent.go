@@ -1,16 +1,30 @@
 // Package agent runs a hosted agent's turns with an Agent Client Protocol (ACP) program.
 //
-// The relay decides what a prompt is, orders the turns and enforces what each may read and write. The
-// harness starts the program in a new container for each turn, and keeps an archive of each thread's files
-// in between. The container's traffic goes through a proxy that holds the credentials. An archive is only a
-// cache: without it, a turn continues from the thread and its branch.
+// The relay decides which messages are prompts, orders the turns, and enforces what each turn may read
+// and write. The harness starts the program in a new container for each turn. This package claims the
+// turns and runs them. It is built from the packages below, none of which imports it:
+//
+//   - proxy is a container's only way out, and adds every credential. Start there to audit the harness.
+//   - modelapi and githost parse and check the requests that the proxy sends to models and Git hosts.
+//   - engine starts a container, and helper is the first process inside it.
+//   - container connects a container to its proxy, and moves a thread's files in and out.
+//   - threadstore keeps those files between turns.
+//   - program lists the known programs, and generates their settings.
+//   - checkout prepares the thread's repository.
+//   - acpclient speaks ACP with the program, and records what the program reports.
+//   - activity records what the harness itself observes.
+//   - mask hides secrets in text.
 package agent
 
 import (
 	"context"
+	"crypto/rand"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
+	"strings"
 	"sync"
 	"time"
 
@@ -19,13 +33,17 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/acpclient"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/activity"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/proxy"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/threadstore"
 )
 
 // Config configures Run.
 type Config struct {
-	// Relay has an http:// or https:// URL, and the agent's runner credential as its Token.
+	// Relay must specify an http:// or https:// URL, and the agent's runner credential as its Token.
 	Relay sdk.Config
-	// Command is "claude", "codex", "gemini" or "opencode", or another program and its arguments.
+	// Command is the name of an entry in program.Known, or another program and its arguments.
 	Command []string
 	// Model is the name of the model for a known program. If it is empty, the program chooses.
 	Model string
@@ -40,7 +58,7 @@ type Config struct {
 	Image       string
 	MemoryBytes int64
 	CPUs        float64
-	// Namespace holds the turns' pods, and PodSpec has further fields of their spec.
+	// Namespace holds the turns' pods, and PodSpec sets additional fields of their spec.
 	Namespace string
 	PodSpec   map[string]any
 	// PlatformAssignsIDs leaves the user and group IDs of those pods to the cluster.
@@ -50,9 +68,9 @@ type Config struct {
 
 	// Ask is "auto", "always" or "never". It says whether the program's own tools need the owner's approval.
 	Ask string
-	// AllowHosts lists what the program can connect to, as HOST:PORT, or as HOST for port 443.
+	// AllowHosts lists the hosts that the program can connect to, as HOST:PORT, or as HOST for port 443.
 	AllowHosts []string
-	// Repositories lists those on the team's Git hosts, as URL=FINGERPRINT for each channel whose turns may use one.
+	// Repositories grants repositories on the team's Git hosts to channels. Each entry is URL=FINGERPRINT.
 	Repositories []string
 	// BranchPrefix, unless it is empty, replaces "agent/" in the names of the branches in Repositories.
 	BranchPrefix string
@@ -60,7 +78,7 @@ type Config struct {
 	AllowProviderTools bool
 	// AllowModelFields names further fields that a request to the model can have at its top level.
 	AllowModelFields []string
-	// Env and Secrets list further variables for the program, as NAME=VALUE, or as NAME for the harness's value.
+	// Env and Secrets list further variables for the program, as NAME=VALUE, or as NAME to copy the harness's value.
 	Env, Secrets []string
 	// SecretFiles are absolute paths in the owner's home directory. Each thread's home directory gets a copy.
 	SecretFiles []string
@@ -69,11 +87,12 @@ type Config struct {
 	Data string
 	// Keep is how long a thread's files last after its latest turn.
 	Keep time.Duration
-	// MaxThreadBytes limits one thread's files, and MaxBytes all of them.
+	// MaxThreadBytes limits one thread's files, and MaxBytes limits the files of all threads.
 	MaxThreadBytes, MaxBytes int64
 	// MaxTurns is the maximum number of containers.
 	MaxTurns int
-	// TurnTimeout limits one turn's work. It also limits each wait for an approval during which it keeps its container.
+	// TurnTimeout limits one turn's work. It also limits how long a turn keeps its container while it waits
+	// for an approval.
 	TurnTimeout time.Duration
 	// Stderr receives the program's standard error. It must be safe for concurrent use.
 	Stderr io.Writer
@@ -85,28 +104,43 @@ type Config struct {
 
 func (c Config) hasSecrets() bool { return len(c.Secrets)+len(c.SecretFiles) > 0 }
 
-func (c Config) asks(isSandboxed bool) bool {
-	return c.Ask == "always" || c.Ask != "never" && (!isSandboxed || c.hasSecrets())
+func (c Config) isSandboxed() bool { return c.Sandbox != "none" }
+
+// asks reports whether the program's own tools need the owner's approval.
+func (c Config) asks() bool {
+	return c.Ask == "always" || c.Ask != "never" && (!c.isSandboxed() || c.hasSecrets())
 }
 
 // sweepInterval is how often old directories are removed.
 const sweepInterval = time.Minute
 
+// runner claims turns, and starts a goroutine for each. Its fields do not change while turns run.
 type runner struct {
-	*host
-	slots *slots
+	cfg Config
+	// relay authenticates with the runner credential.
+	relay    *sdk.Client
+	launcher *launcher
+	store    threadstore.Store
+	slots    *slots
+	status   api.AgentHost
+	metrics  metrics
+	log      *slog.Logger
 }
 
-// Run works on turns until ctx is done, and then returns nil. It fails if the program does not start or
-// the relay rejects the credential.
+// Run works on turns until ctx is canceled, and then returns nil. It fails if the program does not start
+// or the relay rejects the credential.
 func Run(ctx context.Context, cfg Config) error {
-	r := &runner{slots: newSlots(cfg.MaxTurns)}
 	relay := sdk.New(cfg.Relay)
 	defer relay.Close()
-	relay.OnRetry = func(err error, _ time.Duration) {
-		r.Log.WarnContext(ctx, "relay request failed, retrying", slog.Any("error", err))
+	r, err := newRunner(ctx, cfg, relay)
+	if err == nil {
+		err = r.selfTest(ctx)
 	}
-	err := r.serve(ctx, cfg, relay)
+	if err == nil {
+		err = r.serve(ctx)
+	} else {
+		err = fmt.Errorf("start agent: %w", err)
+	}
 	select {
 	case <-ctx.Done():
 		return nil
@@ -115,17 +149,63 @@ func Run(ctx context.Context, cfg Config) error {
 	}
 }
 
-func (r *runner) serve(ctx context.Context, cfg Config, relay *sdk.Client) (err error) {
-	if r.host, err = newHost(cfg, relay.HTTP().Unauthenticated().Transport); err != nil {
-		return fmt.Errorf("start agent: %w", err)
+// newRunner checks the configuration, and connects to the container engine.
+func newRunner(ctx context.Context, cfg Config, relay *sdk.Client) (*runner, error) {
+	owner, err := readOwnerEnvironment(cfg)
+	if err != nil {
+		return nil, err
 	}
-	r.relay = relay
-	if err := r.selfTest(ctx); err != nil { // it can quote the program
-		return fmt.Errorf("start agent: %s", r.secrets.apply(err.Error()))
+	r := &runner{
+		cfg: cfg, relay: relay, store: threadstore.Store(cfg.Data), slots: newSlots(cfg.MaxTurns),
+		log: slog.New(owner.secrets.LogHandler(cfg.Log.Handler())),
 	}
-	r.Log.InfoContext(ctx, "agent started", slog.String("relay", r.Relay.URL), slog.String("program", r.status.Program),
-		slog.Bool("sandboxed", r.status.Sandboxed), slog.Bool("asks", r.status.Asks))
-	r.OnReady()
+	relay.OnRetry = func(err error, _ time.Duration) {
+		r.log.WarnContext(ctx, "relay request failed, retrying", slog.Any("error", err))
+	}
+	if r.metrics, err = newMetrics(cfg.Meter); err != nil {
+		return nil, err
+	}
+	if r.launcher, err = newLauncher(cfg, owner, relay.HTTP().Unauthenticated().Transport); err != nil {
+		return nil, err
+	}
+	if err := os.MkdirAll(cfg.Data, 0o700); err != nil { // an engine keeps files there too
+		return nil, fmt.Errorf("%w; check --data", err)
+	}
+	if r.launcher.engine, err = newEngine(ctx, cfg, owner.all, r.log); err != nil {
+		return nil, err
+	}
+	r.status = api.AgentHost{
+		Sandboxed: r.launcher.settings.IsSandboxed, Asks: r.launcher.settings.Asks, MaxTurns: cfg.MaxTurns,
+		NodeAccess: cfg.AllowNodeAccess,
+	}
+	return r, nil
+}
+
+// selfTest starts a container and the program once, so that a fault is reported at startup instead of in
+// a thread. It sets r.status.Program.
+func (r *runner) selfTest(ctx context.Context) error {
+	dir, err := r.store.Open(ctx, rand.Text(), nil)
+	if err != nil {
+		return fmt.Errorf("%w; check --data", err)
+	}
+	defer dir.Close()
+	defer func() { _ = dir.Remove() }() // otherwise a sweep removes it
+	version, err := r.launcher.tryProgram(ctx, dir, proxy.Turn{
+		CheckBudget: func(context.Context) error { return errNoTurn }, Fail: func(error) {},
+		Secrets: r.launcher.secrets, Activity: new(activity.Log), Log: r.log, Metrics: r.metrics.proxy,
+	})
+	if err != nil { // it can quote the program
+		return errors.New(r.launcher.secrets.Apply(err.Error()))
+	}
+	r.status.Program = strings.TrimSpace(fmt.Sprintf("%.16s %s", r.launcher.program.Name, version))
+	return nil
+}
+
+func (r *runner) serve(ctx context.Context) error {
+	r.log.InfoContext(ctx, "agent started", slog.String("relay", r.cfg.Relay.URL),
+		slog.String("program", r.status.Program), slog.Bool("sandboxed", r.status.Sandboxed),
+		slog.Bool("asks", r.status.Asks))
+	r.cfg.OnReady()
 
 	var turns sync.WaitGroup
 	defer turns.Wait()
@@ -141,14 +221,30 @@ func (r *runner) serve(ctx context.Context, cfg Config, relay *sdk.Client) (err 
 			return err
 		}
 		first := r.slots.request(claim.Turn, true)
-		turns.Go(func() { r.answer(ctx, claim, first) })
+		turns.Go(func() { r.newTurn(claim).answer(ctx, first) })
+	}
+}
+
+// newTurn assembles the parts that a turn needs. The caller must call answer.
+func (r *runner) newTurn(claim api.TurnClaim) *turn {
+	asAgent := r.cfg.Relay
+	asAgent.Token = claim.Turn.Token
+	asAgent.Issuer = claim.Agent
+	named := r.log.With(slog.String("turn", claim.Turn.ID), slog.String("channel", claim.Turn.Channel))
+	limiter := newTurnLog(named.Handler())
+	return &turn{
+		claim: claim, relay: r.relay, asAgent: sdk.New(asAgent),
+		launcher: r.launcher, store: r.store, slots: r.slots, timeout: r.cfg.TurnTimeout,
+		metrics: r.metrics, log: slog.New(limiter), logLimiter: limiter,
+		activity: new(activity.Log), transcript: &acpclient.Transcript{Secrets: r.launcher.secrets},
+		renewNow: make(chan chan struct{}), decided: make(chan struct{}),
 	}
 }
 
 func (r *runner) sweep(ctx context.Context) {
 	for ok := true; ok; ok = lifecycle.Sleep(ctx, sweepInterval) {
-		if err := r.store.sweep(time.Now().Add(-r.Keep), r.MaxBytes); err != nil {
-			r.Log.WarnContext(ctx, "removing old directories failed", slog.Any("error", err))
+		if err := r.store.Sweep(time.Now().Add(-r.cfg.Keep), r.cfg.MaxBytes); err != nil {
+			r.log.WarnContext(ctx, "removing old directories failed", slog.Any("error", err))
 		}
 	}
 }
@@ -161,7 +257,7 @@ func (r *runner) nextTurn(ctx context.Context) (claim api.TurnClaim, err error) 
 	return claim, err
 }
 
-// call retries an operation until it succeeds, fails for good or ctx is done. Each attempt has a timeout,
+// call retries an operation until it succeeds, fails permanently or ctx is canceled. Each attempt has a timeout,
 // because a connection can die silently during a long poll.
 func call[In, Out any](ctx context.Context, relay *sdk.Client, op api.Operation[In, Out], in In) (out Out, err error) {
 	err = relay.Retry(ctx, sdk.IsTemporary, func() (err error) {

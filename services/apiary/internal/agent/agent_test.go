@@ -1,9 +1,7 @@
 package agent
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"io"
 	"log/slog"
 	"strings"
@@ -13,153 +11,67 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/acpclient"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/activity"
 )
 
 // tools/interop tests the harness with a real relay. These tests cover what it cannot trigger reliably.
 
 var discard = slog.New(slog.DiscardHandler)
 
-// startScript starts an agent that responds to initialize, and then runs a shell script.
-func startScript(t *testing.T, script string, stderr io.Writer) *process {
-	t.Helper()
-	cfg := scriptConfig(t, script)
-	cfg.Stderr = stderr
-	h, err := newHost(cfg, nil)
-	require.NoError(t, err)
-	h.engine, err = h.newEngine(t.Context())
-	require.NoError(t, err)
-	c := startTestContainer(t, h, openThread(t, h.store, "a"), &work{})
-	p, err := h.startProcess(t.Context(), c, api.TurnClaim{Turn: &api.Turn{}})
-	require.NoError(t, err)
-	t.Cleanup(p.stop)
-	return p
-}
-
 func TestPrompt_KillsAgentThatIgnoresCancel(t *testing.T) {
 	t.Parallel()
 	prompted, stderr := io.Pipe()
-	p := startScript(t, `read _; echo >&2; cat >/dev/null`, stderr)
+	cfg := scriptConfig(t, `read _; echo >&2; cat >/dev/null`)
+	cfg.Stderr = stderr
+	h, err := newTestRunner(t, cfg)
+	require.NoError(t, err)
+	w := startWorkspace(t, h, openThread(t, h.store, "a"))
+	p, _, err := h.launcher.startProgram(t.Context(), w, api.TurnClaim{Turn: &api.Turn{}}, nil)
+	require.NoError(t, err)
+	defer p.Stop()
 	ctx, cancel := context.WithCancelCause(t.Context())
 	go func() {
 		_, _ = prompted.Read(make([]byte, 64))
 		cancel(errStopped)
 	}()
-	require.ErrorIs(t, p.prompt(ctx, []acp.ContentBlock{acp.TextBlock("hello")}, &work{}), errStopped)
-	require.True(t, p.hasExited())
-}
-
-func TestSession_GrantsPermissionOnlyDuringTurn(t *testing.T) {
-	t.Parallel()
-	request := acp.RequestPermissionRequest{Options: []acp.PermissionOption{{Kind: acp.PermissionOptionKindAllowOnce}}}
-	s := &session{log: discard}
-	require.Nil(t, s.decide(t.Context(), request).Selected)
-	ctx, cancel := context.WithCancel(t.Context())
-	unattended := &turn{runner: &runner{host: &host{}}}
-	s.work.Store(&work{permit: func(tool toolCall) error { return unattended.permit(ctx, tool) }})
-	require.NotNil(t, s.decide(t.Context(), request).Selected)
-	cancel()
-	require.Nil(t, s.decide(t.Context(), request).Selected)
-}
-
-func TestWork_RepliesWithOnlyTheFinalText(t *testing.T) {
-	t.Parallel()
-	var w work
-	w.apply(acp.UpdateAgentMessageText("Let me run the tests."))
-	w.apply(acp.StartToolCall("1", "make test"))
-	w.apply(acp.UpdateAgentMessageText("They "))
-	w.apply(acp.UpdateAgentMessageText("pass."))
-	result, _ := w.result()
-	require.Equal(t, "They pass.", result.Text)
-}
-
-func TestFormatDiff_OmitsUnchangedEnds(t *testing.T) {
-	t.Parallel()
-	diff := &acp.ToolCallContentDiff{Path: "f", OldText: new("a\nb\nc\n"), NewText: "a\nB\nc\n"}
-	require.Equal(t, "f\n-b\n+B\n", formatDiff(diff))
-}
-
-func TestWork_TruncatesLongResponse(t *testing.T) {
-	t.Parallel()
-	var w work
-	w.apply(acp.UpdateAgentMessageText("a" + strings.Repeat("€", maxReplyBytes)))
-	result, _ := w.result()
-	require.Equal(t, "a"+strings.Repeat("€", maxReplyBytes/3-1)+"\n\n(The response was truncated.)", result.Text)
-}
-
-func TestWork_KeepsSnapshotWithinTheRelaysLimit(t *testing.T) {
-	t.Parallel()
-	var w work
-	escaped := strings.Repeat("<", 10_000)
-	plan := &acp.SessionUpdatePlan{}
-	for i := range 10 * maxSteps {
-		plan.Entries = append(plan.Entries, acp.PlanEntry{Content: escaped})
-		w.apply(acp.StartToolCall(acp.ToolCallId(escaped[:i]), escaped))
-	}
-	w.apply(acp.SessionUpdate{Plan: plan})
-	w.apply(acp.UpdateAgentMessageText(escaped))
-	body, err := json.Marshal(w.snapshot())
+	require.ErrorIs(t, p.Prompt(ctx, []acp.ContentBlock{acp.TextBlock("hello")}, &acpclient.Transcript{}), errStopped)
+	status, err := w.container.Wait(t.Context())
 	require.NoError(t, err)
-	require.Less(t, len(body), api.RenewTurn.MaxBody)
+	require.Equal(t, "signal: killed", status)
 }
 
-func TestReadUpdates_SurvivesLargeMessages(t *testing.T) {
+func TestCheckBudget_ReportsNewTokensFirst(t *testing.T) {
 	t.Parallel()
-	update := func(fields string) string {
-		return `{"method":"session/update","params":{"sessionId":"s","update":{` + fields + "}}}\n"
-	}
-	toolCall := func(output string) string {
-		return update(`"sessionUpdate":"tool_call","toolCallId":"t","title":"","rawOutput":` + output + `,"status":"failed"`)
-	}
-	answer := update(`"sessionUpdate":"agent_message_chunk","content":{"type":"text","text":"done"}`)
-	large := `"` + strings.Repeat(`\u00e9\"\\x`, maxLineBytes/10) + `"`
-	for name, tc := range map[string]struct {
-		line      string
-		status    acp.ToolCallStatus
-		forwarded bool
-	}{
-		"long string": {line: toolCall(large), status: acp.ToolCallStatusFailed},
-		"long list":   {line: toolCall("[" + strings.Repeat("1234567,", maxLineBytes/8) + "1]")},
-		"permission request": {
-			line: `{"id":1,"method":"session/request_permission","params":` + large + "}\n", forwarded: true,
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			s := &session{log: discard}
-			w := &work{}
-			s.work.Store(w)
-			var rest bytes.Buffer
-			require.NoError(t, s.readUpdates(strings.NewReader(tc.line+answer), &rest))
-			require.Equal(t, "done", w.snapshot().Text)
-			require.Equal(t, tc.status, w.tool("t").status)
-			require.Equal(t, tc.forwarded, json.Valid(rest.Bytes()))
-		})
-	}
+	ctx, stop := context.WithCancelCause(t.Context())
+	running := &turn{activity: new(activity.Log), renewNow: make(chan chan struct{})}
+	go func() {
+		<-running.renewNow
+		stop(errStopped)
+	}()
+	require.NoError(t, running.checkBudget(ctx))
+	running.activity.Charge(activity.Tokens{Input: 101000})
+	require.ErrorIs(t, running.checkBudget(ctx), errStopped)
 }
 
-func TestReadUpdates_KeepsLittleOfAHostileAgent(t *testing.T) {
+func TestRenewal_IncludesTheActivity(t *testing.T) {
 	t.Parallel()
-	s := &session{log: discard}
-	w := &work{}
-	s.work.Store(w)
-	long := strings.Repeat("x", 1<<20)
-	update := `{"method":"session/update","params":{"sessionId":"s","update":{"sessionUpdate":"tool_call",` +
-		`"title":"t","toolCallId":"` + long + `","status":"` + long + `"}}}` + "\n"
-	require.NoError(t, s.readUpdates(strings.NewReader(update), io.Discard))
-	require.Len(t, w.tools, 1)
-	require.Less(t, len(w.tools[0].id)+len(w.tools[0].status), 1<<10)
-
-	requests := strings.Repeat(`{"id":1,"method":"x"}`+"\n", maxRequestBytes/requestOverhead)
-	require.ErrorIs(t, s.readUpdates(strings.NewReader(requests), io.Discard), errTooManyRequests)
+	running := &turn{
+		claim: api.TurnClaim{Turn: &api.Turn{}}, activity: new(activity.Log), transcript: &acpclient.Transcript{},
+	}
+	running.activity.Notify("Blocked")
+	require.Equal(t, []api.TurnStep{{Title: "Blocked", Status: api.StepFailed, ByHarness: true}}, running.renewal().Tools)
 }
 
-func TestProgramLog_IsBoundedAndPlain(t *testing.T) {
+func TestTurnLog_CountsTheRecordsThatItDrops(t *testing.T) {
 	t.Parallel()
-	var out strings.Builder
-	log := &programLog{out: &out}
-	for range 3 {
-		_, err := io.WriteString(log, "\x1b[2J\u009b"+strings.Repeat("x", maxLogBytes))
-		require.NoError(t, err)
+	var output strings.Builder
+	limiter := newTurnLog(slog.NewTextHandler(&output, nil))
+	for range maxLogRecords + 7 {
+		slog.New(limiter).InfoContext(t.Context(), "host refused")
 	}
-	require.Equal(t, "program| [2Jx", out.String()[:13])
-	require.Less(t, out.Len(), maxLogBytes+100)
+	slog.New(limiter).InfoContext(t.Context(), "request refused")
+	limiter.reportOmitted(t.Context())
+	require.Contains(t, output.String(), `message="host refused" count=7`)
+	require.Contains(t, output.String(), "request refused")
 }

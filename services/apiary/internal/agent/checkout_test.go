@@ -1,18 +1,18 @@
 package agent
 
 import (
-	"net/http"
 	"net/http/cgi"
 	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/checkout"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/githost"
 )
 
 // team has one repository, shop, on a Git host without TLS.
@@ -59,23 +59,10 @@ func (f *team) asAnn(script string) string {
 	return string(output)
 }
 
-func (f *team) start() *host {
-	h, err := startHost(f.T, f.cfg)
+func (f *team) start() *runner {
+	h, err := startRunner(f.T, f.cfg)
 	require.NoError(f, err)
 	return h
-}
-
-// runInCheckout is like runScript, with the checkout that a turn gets.
-func runInCheckout(t *testing.T, h *host, key, script string) (string, *container) {
-	t.Helper()
-	dir := openThread(t, h.store, key)
-	defer dir.close()
-	c := startTestContainer(t, h, dir, &work{})
-	defer c.close()
-	c.repository = chooseRepository(h.repositoriesOf(c.proxy.turn), "", "")
-	require.NoError(t, h.configure(t.Context(), c, api.TurnClaim{Name: `Hel"per`, Turn: c.proxy.turn}))
-	require.NoError(t, h.checkOut(t.Context(), c))
-	return runIn(t, c, dir, "set -e\n"+script), c
 }
 
 func TestCheckOut_StartsOnTheThreadsBranchAndKeepsItsWork(t *testing.T) {
@@ -100,20 +87,21 @@ func TestCheckOut_DownloadsLittleOfALargeRepository(t *testing.T) {
 	t.Parallel()
 	const large = "echo rules >AGENTS.md; echo code >main.go; head -c 3000000 /dev/urandom >large\n"
 	f := startTeam(t, large+"git add .; git commit -qm Large; git rm -q large")
+	const deepenCommand = "git remote set-branches origin '*' && git fetch --unshallow"
 	f.asAnn("git push -q origin HEAD~:refs/heads/release")
 	output, c := runInCheckout(t, f.start(), "a", "ls;"+deepenCommand+" -q; git rev-list --count HEAD origin/release")
 	require.Equal(t, "AGENTS.md\nmain.go\n3\n", output)
-	require.Contains(t, c.checkoutNote, deepenCommand)
+	require.Contains(t, c.checkout.Note, deepenCommand)
 
 	h := startTeam(t, large).start()
 	output, c = runInCheckout(t, h, "a", `ls; test $(du -sk . | cut -f1) -lt 1000
 git sparse-checkout disable; wc -c <large; git commit -q --allow-empty -m Fix; git push -q`)
 	require.Regexp(t, `^AGENTS.md\n *3000000\n\n\nI pushed`, output)
-	require.Contains(t, c.checkoutNote, "git sparse-checkout disable")
+	require.Contains(t, c.checkout.Note, "git sparse-checkout disable")
 	output, _ = runInCheckout(t, h, "the thread on another harness", `git log -1 --format=%s`)
 	require.Equal(t, "Fix\n", output)
-	level, _ := h.cloneLevels.Load(c.repository.url)
-	require.Equal(t, len(cloneOptions)-1, level, "the next thread must not try the larger clones again")
+	level, _ := h.launcher.checkout.Levels.Load(h.launcher.grants[0].URL())
+	require.Equal(t, 2, level, "the next thread must not try the larger clones again")
 }
 
 func TestCheckOut_GivesAProgramThatAsksOnlyTheInstructions(t *testing.T) {
@@ -132,38 +120,19 @@ func TestCheckOut_GoesOnWithoutTheRepository(t *testing.T) {
 	f.asAnn("mv ../shop.git ../away")
 	output, c := runInCheckout(t, h, "a", `basename $PWD; ls -A; echo draft >main.go`)
 	require.Equal(t, "shop\n", output)
-	require.Contains(t, c.checkoutNote, "did not serve Git")
-	step := c.proxy.work.snapshot().Tools[1]
+	require.Contains(t, c.checkout.Note, "did not serve Git")
+	step := c.activity.Steps()[1]
 	require.Equal(t, "Could not check out shop", step.Title)
 	require.Contains(t, step.Output, "did not serve Git")
 
 	f.asAnn("mv ../away ../shop.git")
 	output, c = runInCheckout(t, h, "a", `cat main.go ../shop-earlier-*/shop/main.go`)
 	require.Equal(t, "code\ndraft\n", output)
-	require.Contains(t, c.checkoutNote, "-earlier-")
+	require.Contains(t, c.checkout.Note, "-earlier-")
 
 	f.asAnn("git -C ../shop.git update-ref -d refs/heads/main")
 	output, _ = runInCheckout(t, h, "empty", `git branch --show-current`)
 	require.Equal(t, testBranch+"\n", output)
-}
-
-func TestChooseRepository_PrefersTheKeptThenTheNamed(t *testing.T) {
-	t.Parallel()
-	all := func() []repository {
-		return []repository{
-			{name: "other", isElsewhere: true, isEligible: true},
-			{name: "shop", url: "s", isEligible: true},
-			{name: "Web.js", url: "w", isEligible: true},
-		}
-	}
-	require.Equal(t, "s", chooseRepository(all(), "", "@web.js fix it").url)
-	require.Equal(t, "s", chooseRepository(all(), "", "fix the other web.json").url)
-	require.Equal(t, "w", chooseRepository(all(), "lost", "fix acme/web.js.").url)
-	require.Equal(t, "s", chooseRepository(all(), "s", "fix web.js").url)
-	require.Nil(t, chooseRepository(all()[:1], "", "fix other"))
-	for _, name := range []string{"outbox", ".claude"} {
-		require.Equal(t, "work/repository-"+name, (&repository{name: name}).dir())
-	}
 }
 
 func TestChooseRepository_IgnoresOneThatAMemberHasPlanted(t *testing.T) {
@@ -172,10 +141,10 @@ func TestChooseRepository_IgnoresOneThatAMemberHasPlanted(t *testing.T) {
 	turn := &api.Turn{Fingerprint: testChannel, Repositories: []api.TurnRepository{
 		{Name: "fix"}, {Name: "docs", Trusted: true},
 	}}
-	choose := func() *repository { return chooseRepository(h.repositoriesOf(turn), "", "fix the docs") }
-	require.Equal(t, "shop", choose().name)
+	choose := func() *checkout.Repository { return checkout.Choose(h.launcher.repositories(turn), "", "fix the docs") }
+	require.Equal(t, "shop", choose().Name)
 	turn.Fingerprint = otherChannel
-	require.Equal(t, "docs", choose().name)
+	require.Equal(t, "docs", choose().Name)
 	turn.Repositories = turn.Repositories[:1]
 	require.Nil(t, choose())
 }
@@ -203,51 +172,5 @@ head -c 300000 /dev/urandom >"a picture.png"
 if git add . 2>../error; then exit 1; fi
 head -1 ../error; git commit -qam Copy; git show --format= --name-only`)
 	require.Regexp(t, "^a picture.png belongs in Git LFS.*\ncopy.png\n$", output)
-	require.Equal(t, lfsNotice, c.proxy.work.snapshot().Tools[0].Title)
+	require.Equal(t, githost.LFSNotice, c.activity.Steps()[0].Title)
 }
-
-func TestRemote_UsesTheURLsOfCommonHosts(t *testing.T) {
-	t.Parallel()
-	const branch = "agent%2F0123456789ab"
-	for _, tt := range []struct{ flag, git, printed, link string }{
-		{flag: "http://localhost:3000/acme/shop", git: "http://localhost:3000/acme/shop.git"},
-		{flag: "https://git.example/gitlab/a/b/shop.git", git: "https://git.example/gitlab/a/b/shop.git"},
-		{flag: "https://git.example/v1/repos/shop", git: "https://git.example/v1/repos/shop"},
-		{
-			flag: "https://acme@git.example/acme/Web%20Shop/_git/shop", git: "https://git.example/acme/Web%20Shop/_git/shop",
-			link: "https://git.example/acme/Web%20Shop/_git/shop/pullrequestcreate?sourceRef=" + branch,
-		},
-		{
-			flag: "https://ann@git.example/acme/shop.git", git: "https://git.example/acme/shop.git",
-			printed: "https://git.example/acme/shop/pull-requests/new?source=" + branch + "&t=1",
-		},
-		{
-			flag: "https://git.example/scm/web/shop.git", git: "https://git.example/scm/web/shop.git",
-			printed: "https://git.example/projects/WEB/repos/shop/pull-requests?create&sourceBranch=" + branch,
-		},
-	} {
-		cfg := scriptConfig(t, "")
-		cfg.Environ = append(cfg.Environ, "GIT_TOKEN_LOCALHOST=token", "GIT_TOKEN_GIT_EXAMPLE=token")
-		cfg.Repositories = []string{tt.flag + "=" + testChannel}
-		p, _ := startProxy(t, cfg)
-		var requested string
-		p.host.toInternet = transportFunc(func(r *http.Request) (*http.Response, error) {
-			requested = r.URL.String()
-			return nil, os.ErrClosed
-		})
-		r := p.host.remotes[0]
-		toRemote(p, "GET /hosts/"+r.host+r.path+"/info/refs?service="+uploadPack, "")
-		require.Equal(t, tt.git+"/info/refs?service="+uploadPack, requested)
-		if link := tt.link + tt.printed; link != "" {
-			require.Equal(t, link, r.pullRequestURL(testBranch, "  "+tt.printed+"\n"))
-		}
-		require.Equal(t, lfsNotice, strings.TrimSpace(
-			toRemote(p, "POST /hosts/"+r.host+r.path+".git/info/lfs/objects/batch", "").Body.String()))
-	}
-	_, err := parseRemotes([]string{"http://git.example/a=" + testChannel}, nil)
-	require.ErrorContains(t, err, "must use HTTPS")
-}
-
-type transportFunc func(*http.Request) (*http.Response, error)
-
-func (f transportFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }

@@ -19,7 +19,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/engine"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
 )
@@ -108,7 +107,7 @@ func TestContainer_IsolatesATurn(t *testing.T) {
 	cfg.AllowHosts = []string{"packages.example:80", allowed.Listener.Addr().String()}
 	cfg.Environ = append(cfg.Environ, "OPENAI_API_KEY=real-key", "HTTPS_PROXY="+company, "NO_PROXY=none.example")
 	cfg.Env = []string{"ALLOWED=" + allowed.URL, "FORBIDDEN=" + forbidden.URL, "DATA=" + cfg.Data}
-	h, err := startHost(t, cfg)
+	h, err := startRunner(t, cfg)
 	require.NoError(t, err)
 	require.True(t, h.status.Sandboxed)
 	require.False(t, h.status.Asks)
@@ -129,7 +128,7 @@ func TestContainer_IsolatesATurn(t *testing.T) {
 		echo kept >notes
 		setsid sh -c 'while :; do echo >busy; sleep 1; done' >/dev/null 2>&1 &`)
 	require.Equal(t, "10001\nhello\nhello\n", strings.ReplaceAll(output, "Killed\n", ""))
-	require.Contains(t, w.snapshot().Tools[0].Title, `"other.example"`)
+	require.Contains(t, w.activity.Steps()[0].Title, `"other.example"`)
 
 	output, _ = runScript(t, h, "a", `echo $PWD; cat notes`)
 	require.Equal(t, "/agent/work\nkept\n", output)
@@ -154,7 +153,7 @@ func TestContainer_ReachesEachAddressOnOnePort(t *testing.T) {
 	withPort := strings.NewReplacer("PORT", strconv.Itoa(listener.Addr().(*net.TCPAddr).Port)).Replace
 	cfg := containerConfig(t, command, image)
 	cfg.AllowHosts = strings.Fields(withPort("127.0.0.1:PORT 127.0.0.2:PORT 127.0.0.3:PORT localhost:PORT"))
-	h, err := startHost(t, cfg)
+	h, err := startRunner(t, cfg)
 	require.NoError(t, err)
 	output, _ := runScript(t, h, "a", withPort("for n in 1 2 3; do wget -qO- http://127.0.0.$n:PORT; done"))
 	require.Equal(t, withPort("127.0.0.1:PORT\n127.0.0.2:PORT\n127.0.0.3:PORT\n"), output)
@@ -166,40 +165,40 @@ func TestContainer_NamesALackOfMemory(t *testing.T) {
 	cfg := containerConfig(t, command, image)
 	cfg.MemoryBytes = 256 << 20
 	cfg.MaxThreadBytes = 250 << 20
-	h, err := startHost(t, cfg)
+	h, err := startRunner(t, cfg)
 	require.NoError(t, err)
 	const want = "the turn ran out of memory; its limit is 256 MiB, which the agent's owner can raise with --memory"
 	for name, script := range map[string]string{
 		"a process": "dd if=/dev/zero of=/dev/null bs=400M count=1",
 		"files":     "dd if=/dev/zero of=/tmp/large bs=64k count=4800",
 	} {
-		w := &work{}
-		c := startTestContainer(t, h, openThread(t, h.store, name), w)
+		w := startWorkspace(t, h, openThread(t, h.store, name))
+		c := w.container
 		// The script waits for the end of its input, as a program waits for its prompt.
-		_, err := c.runScript(t.Context(), c.startDir, nil, "read _; "+script)
-		require.EqualError(t, c.explain(t.Context(), err), want, name)
-		require.NoError(t, c.explain(t.Context(), nil), name)
-		require.Contains(t, w.snapshot().Tools[0].Title, want, name)
+		_, err := c.RunScript(t.Context(), helper.WorkDir, nil, "read _; "+script)
+		require.EqualError(t, c.Explain(t.Context(), err), want, name)
+		require.NoError(t, c.Explain(t.Context(), nil), name)
+		require.Contains(t, w.activity.Steps()[0].Title, want, name)
 	}
 }
 
 func TestContainer_CanBeLost(t *testing.T) {
 	t.Parallel()
 	command, image := importImage(t)
-	h, err := startHost(t, containerConfig(t, command, image))
+	h, err := startRunner(t, containerConfig(t, command, image))
 	require.NoError(t, err)
-	c := startTestContainer(t, h, openThread(t, h.store, "a"), &work{})
-	stream, err := c.Start(t.Context(), c.startDir, []string{"/bin/cat"}, nil)
+	c := startWorkspace(t, h, openThread(t, h.store, "a")).container
+	stream, err := c.Start(t.Context(), helper.WorkDir, []string{"/bin/cat"}, nil)
 	require.NoError(t, err)
 	id, err := exec.CommandContext(t.Context(), command, "ps", "--quiet", "--filter=ancestor="+image).Output()
 	require.NoError(t, err)
 	require.NoError(t, exec.CommandContext(t.Context(), command, "kill", strings.TrimSpace(string(id))).Run())
 	_, err = io.ReadAll(stream)
-	require.ErrorIs(t, c.explain(t.Context(), err), engine.ErrLost)
+	require.ErrorIs(t, c.Explain(t.Context(), err), engine.ErrLost)
 
-	c.close()
+	c.Remove()
 	require.NoError(t, exec.CommandContext(t.Context(), command, "rmi", "--force", image).Run())
-	_, err = h.startContainer(t.Context(), openThread(t, h.store, "b"), newProxy(h, &api.Turn{}, &work{}, nil, nil))
+	_, err = h.launcher.start(t.Context(), "turn", openThread(t, h.store, "b"), newTestTurn(t, h).authority())
 	require.Equal(t, "the turn's container did not start; the agent's owner can find the details in the harness's log",
 		describeFailure(err))
 }
@@ -220,7 +219,7 @@ func TestContainer_FailsItsTestIfItConfinesNothing(t *testing.T) {
 
 func TestContainer_KeepsAThreadsFiles(t *testing.T) {
 	t.Parallel()
-	h, err := startHost(t, scriptConfig(t, ""))
+	h, err := startRunner(t, scriptConfig(t, ""))
 	require.NoError(t, err)
 	first, _ := runScript(t, h, "a", `mkdir -p cache/mod; echo one >cache/mod/file; ln cache/mod/file hard; ln -s hard soft
 		echo 'echo two' >$HOME/run; chmod +x $HOME/run; chmod 0 cache/mod; mkfifo pipe; echo sent >outbox/file
@@ -234,9 +233,9 @@ func TestContainer_KeepsAThreadsFiles(t *testing.T) {
 func TestContainer_FollowsNoLinkOfAnEarlierTurn(t *testing.T) {
 	t.Parallel()
 	outside := t.TempDir()
-	h, err := startHost(t, scriptConfig(t, ""))
+	h, err := startRunner(t, scriptConfig(t, ""))
 	require.NoError(t, err)
-	for _, name := range []string{"work", "work/outbox", "home", "home/.config", gitConfigFile} {
+	for _, name := range []string{"work", "work/outbox", "home", "home/.config", "home/.config/git/config"} {
 		runScript(t, h, "a", "cd ..; rm -r "+name+"; ln -s "+outside+" "+name)
 		runScript(t, h, "a", "echo >outbox/file")
 	}
@@ -245,16 +244,16 @@ func TestContainer_FollowsNoLinkOfAnEarlierTurn(t *testing.T) {
 
 func TestContainer_DeletesFilesThatCannotBeRestored(t *testing.T) {
 	t.Parallel()
-	h, err := startHost(t, scriptConfig(t, ""))
+	h, err := startRunner(t, scriptConfig(t, ""))
 	require.NoError(t, err)
 	dir := openThread(t, h.store, "damaged")
 	saveText(t, dir, strings.Repeat("not an archive", 1<<16))
-	dir.close()
+	dir.Close()
 	dir = openThread(t, h.store, "damaged")
-	_, err = h.startContainer(t.Context(), dir, newProxy(h, &api.Turn{}, &work{}, nil, nil))
+	_, err = h.launcher.start(t.Context(), "turn", dir, newTestTurn(t, h).authority())
 	require.ErrorContains(t, err, "so I deleted them")
-	dir.close()
-	require.True(t, openThread(t, h.store, "damaged").isNew)
+	dir.Close()
+	require.True(t, openThread(t, h.store, "damaged").IsNew)
 }
 
 // startCompanyProxy connects every tunnel that has the password to one address, and reports the requested ones.

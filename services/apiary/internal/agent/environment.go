@@ -2,114 +2,126 @@ package agent
 
 import (
 	"context"
-	"encoding/json"
+	"crypto/sha256"
+	"fmt"
 	"log/slog"
-	"maps"
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
-	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/engine"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/githost"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/mask"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/modelapi"
 )
 
-// stateVariables move a program's settings and sessions out of the home directory, to where a turn cannot write.
-var stateVariables = map[string]string{"CLAUDE_CONFIG_DIR": ".claude", "CODEX_HOME": ".codex", "GEMINI_CLI_HOME": ""}
+// loginWord matches the tokens in a login file, but not its field names, such as "refresh_token".
+var loginWord = regexp.MustCompile(`[\w.+/~-]{20,}=*`)
 
-// launch holds the settings of one process.
-type launch struct {
-	asks, allowsProviderTools bool
-	// model is the name from --model. It can be empty.
-	model  string
-	models []model
-	// root is the container's path of the thread's files.
-	root string
-	// env starts with the variables of the image and the owner.
-	env map[string]string
-	// passed has the owner's, which the harness leaves alone.
-	passed map[string]string
-	// replaced lists those that the harness has overridden.
-	replaced []string
-	// files are written before each turn. The keys are relative to root.
-	files map[string]string
+// ownerEnvironment divides the harness's environment into the part that the program receives and the rest.
+type ownerEnvironment struct {
+	// all holds every variable of the harness, including the credentials.
+	all map[string]string
+	// variables and files are the values that the owner passes to the program.
+	variables, files map[string]string
+	// secrets hides the values of --secret and the tokens in --secret-file. It must not include a secret that
+	// the program lacks, because ApplyToPartial would confirm each correct guess at the next character.
+	secrets mask.Secrets
 }
 
-// set overrides the image. It is for a variable without which a turn cannot work.
-func (l *launch) set(name, value string) {
-	if _, isPassed := l.passed[name]; isPassed {
-		return
+func readOwnerEnvironment(cfg Config) (ownerEnvironment, error) {
+	o := ownerEnvironment{all: map[string]string{}, variables: map[string]string{}, files: map[string]string{}}
+	for _, entry := range cfg.Environ {
+		name, value, _ := strings.Cut(entry, "=")
+		o.all[name] = value
 	}
-	if old := l.env[name]; old != "" && old != value {
-		l.replaced = append(l.replaced, name)
-	}
-	l.env[name] = value
-}
-
-// setDefault keeps a value from the image or the owner.
-func (l *launch) setDefault(name, value string) {
-	if _, isSet := l.env[name]; !isSet {
-		l.env[name] = value
-	}
-}
-
-// setField changes one field of a variable that holds a JSON object.
-func (l *launch) setField(name, field string, value any) {
-	fields := object{}
-	if old := l.env[name]; old != "" && (json.Unmarshal([]byte(old), &fields) != nil || fields == nil) {
-		l.replaced = append(l.replaced, name)
-		fields = object{}
-	}
-	fields[field] = value
-	l.env[name] = encode(fields)
-}
-
-func (l *launch) path(name string) string { return l.root + "/" + name }
-
-// configure writes the program's settings to the container, and sets c.env.
-func (h *host) configure(ctx context.Context, c *container, claim api.TurnClaim) error {
-	l := &launch{
-		asks: h.status.Asks, allowsProviderTools: h.AllowProviderTools, model: h.Model, models: h.models, root: c.root,
-		env: map[string]string{}, passed: h.passed, files: maps.Clone(h.logins),
-	}
-	maps.Copy(l.env, c.Env)
-	if l.env["HOME"] == "/" { // an engine's default for a user without a name
-		delete(l.env, "HOME")
-	}
-	maps.Copy(l.env, h.passed)
-	configureHome(l)
-	if err := h.trust.configure(l, c.Authorities); err != nil {
-		return err
-	}
-	h.configureGit(l, c, claim)
-	h.configureModels(l, c)
-	h.program.configure(l)
-	if len(l.replaced) > 0 {
-		slices.Sort(l.replaced)
-		h.warnOnce.Do(func() {
-			h.Log.WarnContext(ctx, "replacing variables of the image",
-				slog.Any("variables", l.replaced))
-		})
-	}
-	for name, content := range l.files {
-		if err := c.Write(ctx, name, []byte(content)); err != nil {
-			return err
+	for i, entry := range slices.Concat(cfg.Env, cfg.Secrets) {
+		if err := o.addVariable(entry, i >= len(cfg.Env)); err != nil {
+			return o, err
 		}
 	}
-	c.env = l.env
+	for _, path := range cfg.SecretFiles {
+		if err := o.addFile(path); err != nil {
+			return o, err
+		}
+	}
+	return o, nil
+}
+
+func (o *ownerEnvironment) addVariable(entry string, isSecret bool) error {
+	name, value, ok := strings.Cut(entry, "=")
+	if !ok {
+		value, ok = o.all[name]
+	}
+	switch {
+	case isCredential(name):
+		return fmt.Errorf("do not pass %s to the program; the harness uses it on the program's behalf", name)
+	case !ok:
+		return fmt.Errorf("pass %s to the program: the variable is not set", name)
+	case isSecret && len(strings.TrimSpace(value)) < mask.MinSecretBytes:
+		return fmt.Errorf("--secret %s has fewer than %d bytes, so it cannot be masked; pass it with --env if it is "+
+			"not a secret", name, mask.MinSecretBytes)
+	case isSecret:
+		o.secrets = o.secrets.With(value)
+	}
+	o.variables[name] = value
 	return nil
 }
 
-func configureHome(l *launch) {
-	home := l.path(helper.HomeDir)
-	l.set("HOME", home)
-	for name, dir := range stateVariables {
-		if l.env[name] != "" {
-			l.set(name, strings.TrimSuffix(home+"/"+dir, "/"))
-		}
+func (o *ownerEnvironment) addFile(path string) error {
+	name, err := filepath.Rel(o.all["HOME"], path)
+	if err != nil || !filepath.IsLocal(name) {
+		return fmt.Errorf("--secret-file %s is not in your home directory", path)
 	}
-	// Codex runs commands in a login shell, for which /etc/profile resets PATH.
-	if path := l.env["PATH"]; path != "" {
-		l.files[helper.HomeDir+"/.profile"] = "export PATH=" + shellQuote(path) + `:"$PATH"` + "\n"
+	data, err := os.ReadFile(path) //nolint:gosec // the owner names the file
+	if err != nil {
+		return err
 	}
+	o.files[filepath.Join(helper.HomeDir, name)] = string(data)
+	o.secrets = o.secrets.With(strings.Join(loginWord.FindAllString(string(data), -1), "\n"))
+	return nil
 }
 
-func shellQuote(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
+// isCredential reports whether the harness uses a variable on the program's behalf.
+func isCredential(name string) bool {
+	return name == "APIARY_TOKEN" || strings.HasPrefix(name, githost.TokenVariablePrefix) || modelapi.IsCredential(name)
+}
+
+// inheritedVariables are the only variables of the harness that a program without a container receives,
+// unless the owner names more. In a container, the program receives the image's variables instead.
+var inheritedVariables = []string{"PATH", "LANG", "LC_ALL", "TZ", "USER", "LOGNAME", "SHELL", "TMPDIR"}
+
+// newEngine connects to the engine that cfg.Sandbox selects. env holds the harness's variables.
+func newEngine(ctx context.Context, cfg Config, env map[string]string, log *slog.Logger) (engine.Engine, error) {
+	spec := engine.Spec{Image: cfg.Image, MemoryBytes: cfg.MemoryBytes, CPUs: cfg.CPUs, FileBytes: cfg.MaxThreadBytes}
+	switch cfg.Sandbox {
+	case "none":
+		isPrivate := func(entry string) bool {
+			name, _, _ := strings.Cut(entry, "=")
+			return !slices.Contains(inheritedVariables, name)
+		}
+		return engine.None{Helper: cfg.Apiary, Environ: slices.DeleteFunc(slices.Clone(cfg.Environ), isPrivate)}, nil
+	case "kubernetes":
+		return engine.NewKubernetes(ctx, engine.KubernetesConfig{
+			Spec: spec, Credentials: engine.ServiceAccountDir, Namespace: cfg.Namespace, Placement: cfg.PodSpec,
+			Log:    log,
+			Server: net.JoinHostPort(env["KUBERNETES_SERVICE_HOST"], env["KUBERNETES_SERVICE_PORT"]),
+			Owner:  fmt.Sprintf("%.10x", sha256.Sum256([]byte(cfg.Data))), PlatformAssignsIDs: cfg.PlatformAssignsIDs,
+			AllowNodeAccess: cfg.AllowNodeAccess,
+		})
+	}
+	// The engine does not need the credentials, and it can be configured to pass its variables to containers.
+	environ := slices.DeleteFunc(slices.Clone(cfg.Environ), func(entry string) bool {
+		name, _, _ := strings.Cut(entry, "=")
+		return isCredential(name)
+	})
+	commands := []string{cfg.Sandbox}
+	if cfg.Sandbox == "container" {
+		commands = []string{"docker", "podman"}
+	}
+	return engine.NewCLI(ctx, engine.CLIConfig{Spec: spec, Commands: commands, Environ: environ, Dir: cfg.Data, Log: log})
+}

@@ -20,23 +20,25 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/container"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/mask"
 )
 
 const (
 	// maxFiles and maxFileBytes limit the files of a turn, in each direction.
 	maxFiles     = 10
 	maxFileBytes = 25 << 20
-	// maxImageBytes limits the images that are part of one prompt. The others are only files.
+	// maxImageBytes limits the images that are part of one prompt. Other images are passed only as files.
 	maxImageBytes = 5 << 20
 )
 
 var errFileTooLarge = errors.New("the file exceeds 25 MiB")
 
 // receiveFiles saves the attachments in tags (NIP-92) for a thread. It returns blocks that refer to them,
-// and a line for each that it could not get. It downloads only from the relay.
+// and a line for each attachment that is unavailable. It downloads only from the relay.
 func receiveFiles(
-	ctx context.Context, relay *sdk.Client, c *container, supports acp.PromptCapabilities, tags nostr.Tags,
+	ctx context.Context, relay *sdk.Client, c *container.Container, supports acp.PromptCapabilities, tags nostr.Tags,
 ) (blocks []acp.ContentBlock, failures string) {
 	attachments := slices.Collect(tags.All("imeta"))
 	imageBudget := maxImageBytes
@@ -69,7 +71,9 @@ func field(imeta nostr.Tag, name string) string {
 
 // download saves a blob in c, and returns its path and content. The file's name starts with the hash, so that
 // a sender cannot plant a file that configures the agent.
-func download(ctx context.Context, relay *sdk.Client, hash string, c *container, name string) (string, []byte, error) {
+func download(
+	ctx context.Context, relay *sdk.Client, hash string, c *container.Container, name string,
+) (string, []byte, error) {
 	parsed, _, err := blossom.ParseName(hash)
 	if err != nil {
 		return "", nil, err
@@ -84,7 +88,7 @@ func download(ctx context.Context, relay *sdk.Client, hash string, c *container,
 		return "", nil, err
 	}
 	name = filepath.Join(helper.WorkDir, parsed.String()[:8]+"-"+name)
-	return c.path(name), data, c.Write(ctx, name, data)
+	return c.Path(name), data, c.Write(ctx, name, data)
 }
 
 func readFile(r io.Reader) ([]byte, error) {
@@ -97,18 +101,18 @@ func readFile(r io.Reader) ([]byte, error) {
 
 // sendFiles uploads the images and the regular files in the outbox of c, and attaches them to result.
 func sendFiles(
-	ctx context.Context, relay *sdk.Client, c *container, images []acp.ContentBlockImage, secrets mask,
-	result *api.TurnResult,
+	ctx context.Context, relay *sdk.Client, c *container.Container, images []acp.ContentBlockImage,
+	secrets mask.Secrets, result *api.TurnResult,
 ) error {
 	attach := func(name string, content io.Reader) error {
-		name = secrets.apply(name)
+		name = secrets.Apply(name)
 		if len(result.Attachments) == maxFiles {
 			return fmt.Errorf("attach %s: a reply can have %d files", name, maxFiles)
 		}
 		data, err := readFile(content)
 		var blob blossom.Descriptor
 		if err == nil {
-			data = []byte(secrets.apply(string(data)))
+			data = []byte(secrets.Apply(string(data)))
 			blob, err = relay.Upload(ctx, bytes.NewReader(data), int64(len(data)), sdk.UploadOptions{})
 		}
 		if err != nil {

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// idleAfter is how long a turn waits for an approval before another can take its slot. An owner who is watching
+	// idleAfter is how long a turn waits for an approval before another turn can take its slot. An owner who is watching
 	// decides sooner, and so spares the program a restart.
 	idleAfter = 10 * time.Second
 	// pausedRenewInterval replaces renewInterval, because an agent can have dozens of paused turns.
@@ -24,13 +24,13 @@ Repeat any other call that waited with exactly the same arguments, and it gets y
 
 var errPaused = errors.New("the turn is paused until my owner decides")
 
-// stopwatch has the time that a turn has had a slot.
+// stopwatch measures how long a turn has held a slot.
 type stopwatch struct {
 	// worked excludes the waits for approvals. waited is the length of the current wait.
 	worked, waited time.Duration
 }
 
-// runUntilDone calls run with the first slot, and again with a new one after each pause. It releases them all.
+// runUntilDone calls run with the first slot, and again with a new slot after each pause. It releases every slot.
 func (t *turn) runUntilDone(
 	ctx context.Context, s *slot, run func(context.Context) (api.TurnResult, error),
 ) (api.TurnResult, error) {
@@ -39,14 +39,14 @@ func (t *turn) runUntilDone(
 		if !errors.Is(err, errPaused) {
 			return result, err
 		}
-		t.Log.InfoContext(ctx, "turn paused")
+		t.log.InfoContext(ctx, "turn paused")
 		select {
 		case <-t.decided:
 		case <-ctx.Done():
 			return api.TurnResult{}, context.Cause(ctx)
 		}
 		t.wasPaused = true
-		t.work.endMessage()
+		t.transcript.EndMessage()
 	}
 }
 
@@ -74,8 +74,8 @@ func (t *turn) runInSlot(
 	return result, err
 }
 
-// tick applies the time since the previous renewal, and returns the time until the next. isWaiting is true if an
-// approval is pending. A turn fails if it works for TurnTimeout, and is paused if it waits for that long.
+// tick applies the time since the previous renewal, and returns the time until the next renewal. isWaiting is true
+// if an approval is pending. A turn fails if it works for t.timeout, and is paused if it waits for that long.
 func (t *turn) tick(elapsed time.Duration, isWaiting bool) time.Duration {
 	s := t.held.Load()
 	switch {
@@ -94,11 +94,11 @@ func (t *turn) tick(elapsed time.Duration, isWaiting bool) time.Duration {
 		t.clock = stopwatch{worked: t.clock.worked + elapsed}
 	}
 	t.slots.setIdle(s, t.clock.waited >= idleAfter)
-	if t.clock.waited > t.TurnTimeout {
+	if t.clock.waited > t.timeout {
 		s.pause()
 	}
-	if t.clock.worked > t.TurnTimeout {
-		t.fail(fmt.Errorf("timed out after %s", t.TurnTimeout))
+	if t.clock.worked > t.timeout {
+		t.fail(fmt.Errorf("timed out after %s", t.timeout))
 	}
 	return renewInterval
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/acpclient"
 )
 
 // busyTurn has a program that never ends by itself. Its turn renews like a real one.
@@ -26,9 +27,9 @@ type busyTurn struct {
 func startBusyTurn(ctx context.Context, s *slots, asker byte, isWaiting bool) *busyTurn {
 	ctx, fail := context.WithCancelCause(ctx)
 	b := &busyTurn{done: make(chan error, 1), turn: &turn{
-		runner: &runner{host: &host{Config: Config{TurnTimeout: time.Minute, Log: discard}}, slots: s},
-		claim:  api.TurnClaim{Turn: &api.Turn{Asker: nostr.PubKey{asker}, Shared: true}},
-		work:   &work{}, fail: fail, decided: make(chan struct{}),
+		timeout: time.Minute, log: discard, slots: s,
+		claim:      api.TurnClaim{Turn: &api.Turn{Asker: nostr.PubKey{asker}, Shared: true}},
+		transcript: &acpclient.Transcript{}, fail: fail, decided: make(chan struct{}),
 	}}
 	b.isWaiting.Store(isWaiting)
 	first := s.request(b.claim.Turn, true)
@@ -138,7 +139,7 @@ func TestSlots_LeaveAShortWaitAlone(t *testing.T) {
 	})
 }
 
-func TestQuestions_GiveADecisionToOneEqualCallAfterAPause(t *testing.T) {
+func TestApprovals_GiveADecisionToOneEqualCallAfterAPause(t *testing.T) {
 	t.Parallel()
 	var cards atomic.Int64
 	decided := make(chan struct{})
@@ -146,45 +147,21 @@ func TestQuestions_GiveADecisionToOneEqualCallAfterAPause(t *testing.T) {
 		<-decided
 		io.WriteString(w, map[bool]string{true: `{"status":"granted"}`, false: `{"status":"denied"}`}[cards.Add(1) == 1])
 	})
-	var qs questions
-	list := toolCall{title: "Run", arguments: "ls"}
+	var as approvals
+	list := api.ToolApprovalRequest{Tool: "Run", Arguments: "ls"}
 	paused := make(chan struct{})
 	close(paused)
-	require.ErrorIs(t, qs.ask(t.Context(), paused, relay, list), context.Canceled)
+	require.ErrorIs(t, as.ask(t.Context(), paused, relay, list), context.Canceled)
 	close(decided)
-	for _, q := range qs.unheard {
+	for _, q := range as.undelivered {
 		<-q.done
 	}
 
-	require.ErrorContains(t, qs.ask(t.Context(), nil, relay, toolCall{title: "Run", arguments: "rm"}), "denied")
-	require.NoError(t, qs.ask(t.Context(), nil, relay, list))
-	for range 2 * maxQuestions {
-		require.Error(t, qs.ask(t.Context(), nil, relay, list))
+	remove := api.ToolApprovalRequest{Tool: "Run", Arguments: "rm"}
+	require.ErrorContains(t, as.ask(t.Context(), nil, relay, remove), "denied")
+	require.NoError(t, as.ask(t.Context(), nil, relay, list))
+	for range 2 * maxApprovals {
+		require.Error(t, as.ask(t.Context(), nil, relay, list))
 	}
-	require.Equal(t, int64(maxQuestions), cards.Load())
-}
-
-func TestProxy_SlowsAFloodOfRequests(t *testing.T) {
-	t.Parallel()
-	h, err := newHost(scriptConfig(t, ""), nil)
-	require.NoError(t, err)
-	synctest.Test(t, func(t *testing.T) {
-		p := newProxy(h, &api.Turn{}, &work{}, nil, nil)
-		p.ctx = t.Context()
-		start := time.Now()
-		for range requestBurst + 3*requestsPerSecond {
-			post(p, api.CallMCP.Path(), "guess", "")
-		}
-		require.InDelta(t, 3*time.Second, time.Since(start), float64(time.Second))
-	})
-}
-
-func TestPush_IsLimitedForEachTurn(t *testing.T) {
-	t.Parallel()
-	var pushes atomic.Int64
-	p, _ := startProxy(t, startGitHost(t, func(http.ResponseWriter, *http.Request) { pushes.Add(1) }))
-	for range maxPushes + 1 {
-		toRemote(p, "POST "+shopPath+receivePack, packet(testCommand)+"0000PACK")
-	}
-	require.Equal(t, int64(maxPushes), pushes.Load())
+	require.Equal(t, int64(maxApprovals), cards.Load())
 }

@@ -26,11 +26,11 @@ for dir in ~/.cache ~/go/pkg/mod ~/go/src node_modules; do echo kept >$dir/file;
 	require.Regexp(t, "^kept\n.*\n.*\n.*so I deleted those that Git ignores: `node_modules/`", output)
 
 	dir := openThread(t, h.store, "a")
-	c := startTestContainer(t, h, dir, &work{})
+	c := startWorkspace(t, h, dir).container
 	require.NoError(t, c.Write(t.Context(), "work/shop/large", make([]byte, 5<<20)))
-	require.ErrorContains(t, c.save(t.Context(), dir, h.MaxThreadBytes), "discarded this turn's changes")
-	c.close()
-	dir.close()
+	require.ErrorContains(t, c.SaveTo(t.Context(), dir), "discarded this turn's changes")
+	c.Remove()
+	dir.Close()
 
 	output, _ = runInCheckout(t, h, "a", "git log -1 --format=%s; ls; cat ~/go/src/file")
 	require.Equal(t, "Unpushed\ndraft\nkept\n", output)
@@ -38,15 +38,15 @@ for dir in ~/.cache ~/go/pkg/mod ~/go/src node_modules; do echo kept >$dir/file;
 
 func TestSweep_DeletesEveryCacheBeforeAnyWork(t *testing.T) {
 	t.Parallel()
-	h, err := startHost(t, scriptConfig(t, ""))
+	h, err := startRunner(t, scriptConfig(t, ""))
 	require.NoError(t, err)
 	for age, key := range []string{"new", "old"} {
 		runScript(t, h, key, "echo work >notes; mkdir ~/.npm; head -c 1000000 /dev/zero >~/.npm/large")
 		dir := openThread(t, h.store, key)
-		require.NoError(t, os.Chtimes(dir.path+"/"+stateFile, time.Time{}, time.Now().AddDate(0, 0, -age)))
-		dir.close()
+		require.NoError(t, os.Chtimes(dir.Path()+"/state.json", time.Time{}, time.Now().AddDate(0, 0, -age)))
+		dir.Close()
 	}
-	require.NoError(t, h.store.sweep(time.Time{}, 1500000))
+	require.NoError(t, h.store.Sweep(time.Time{}, 1500000))
 	output, _ := runScript(t, h, "new", "cat notes; ls ~/.npm")
 	require.Equal(t, "work\nlarge\n", output)
 	output, _ = runScript(t, h, "old", "cat notes; test ! -e ~/.npm")

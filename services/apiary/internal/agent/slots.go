@@ -10,7 +10,7 @@ import (
 )
 
 // slots limits the containers that exist at once. A turn that waits for an approval keeps its slot, because nothing
-// obliges its program to wait. If another turn needs that slot, the waiting one is paused (ADR 165). It is safe for
+// obliges its program to wait. If another turn needs that slot, the waiting turn is paused (ADR 165). It is safe for
 // concurrent use.
 type slots struct {
 	size int
@@ -29,7 +29,7 @@ type slot struct {
 	// isFirst is false for a turn that resumes after a pause.
 	isFirst bool
 	granted chan struct{}
-	// paused is closed once the turn must give up its container. pause can be repeated.
+	// paused is closed once the turn must give up its container. pause is idempotent.
 	paused chan struct{}
 	pause  func()
 	// isIdle is true if the turn may be paused. slots.mu guards it.
@@ -70,7 +70,7 @@ func (s *slots) setIdle(held *slot, isIdle bool) {
 	s.schedule(nostr.PubKey{})
 }
 
-// schedule grants the free slots, to others before the asker who has just had one. It then pauses an idle turn for
+// schedule grants the free slots, and prefers other askers to the previous asker. It then pauses an idle turn for
 // each request that is left. The caller must hold s.mu.
 func (s *slots) schedule(previous nostr.PubKey) {
 	for len(s.holders) < s.size && slices.ContainsFunc(s.queue, s.fitsShare) {
@@ -102,7 +102,7 @@ func (s *slots) schedule(previous nostr.PubKey) {
 }
 
 // fitsShare reports whether a request's asker may have another slot. The relay applies the same share to new turns,
-// but not to those that resume. The caller must hold s.mu.
+// but not to turns that resume. The caller must hold s.mu.
 func (s *slots) fitsShare(next *slot) bool {
 	count := 0
 	for _, held := range s.holders {
@@ -136,7 +136,8 @@ func (s *slots) awaitRoom(ctx context.Context) error {
 	return nil
 }
 
-// hasRoom lets one new turn join a queue of paused ones. Otherwise one asker's paused turns would keep out all others.
+// hasRoom lets one new turn join a queue of paused turns. Otherwise one asker's paused turns would block
+// every other asker.
 func (s *slots) hasRoom() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

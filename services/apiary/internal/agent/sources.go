@@ -7,27 +7,27 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 )
 
-// sources identifies all that a turn can read. A thread's files go when it loses one of them, because they can hold
-// a copy that its next asker may not have.
-func (h *host) sources(turn *api.Turn) []string {
+// sources identifies everything that a turn can read. A thread's files are deleted when the thread loses
+// a source, because they can contain a copy that the next turn may not read.
+func (l *launcher) sources(turn *api.Turn) []string {
 	sources := turn.Sources()
-	for _, r := range h.remotesOf(turn) {
-		sources = append(sources, "remote "+r.url())
+	for _, grant := range l.grants.For(turn) {
+		sources = append(sources, "remote "+grant.URL())
 	}
-	for _, address := range h.allowed {
+	for _, address := range l.destinations.Hosts {
 		sources = append(sources, "host "+address)
 	}
-	// An earlier value can still be valid, and is no longer masked. A variable need not be declared secret to be one.
-	for name, value := range h.passed {
+	// An earlier value can still be valid, but is no longer masked. Any variable can hold a secret.
+	for name, value := range l.settings.Variables {
 		sources = append(sources, fmt.Sprintf("variable %s %x", name, sha256.Sum256([]byte(value))))
 	}
-	for name, content := range h.logins {
+	for name, content := range l.settings.Files {
 		sources = append(sources, fmt.Sprintf("file %s %x", name, sha256.Sum256([]byte(content))))
 	}
-	if h.AllowNodeAccess {
+	if l.allowsNodeAccess {
 		sources = append(sources, "node")
 	}
-	if h.Sandbox == "none" {
+	if !l.settings.IsSandboxed {
 		sources = append(sources, "machine")
 	}
 	return sources

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/threadstore"
 )
 
 func TestSources_EndAThreadsFilesWithTheAccessThatFilledThem(t *testing.T) {
@@ -36,15 +37,17 @@ func TestSources_EndAThreadsFilesWithTheAccessThatFilledThem(t *testing.T) {
 		cfg.Env = []string{"DATABASE_URL=postgres://me:password@db"}
 		cfg.AllowHosts = []string{"db.corp.example:5432"}
 		cfg.AllowNodeAccess = true
-		open := func() *thread {
-			h, err := newHost(cfg, nil)
+		open := func() *threadstore.Dir {
+			owner, err := readOwnerEnvironment(cfg)
 			require.NoError(t, err)
-			return openThread(t, h.store, "thread", h.sources(&api.Turn{})...)
+			l, err := newLauncher(cfg, owner, nil)
+			require.NoError(t, err)
+			return openThread(t, threadstore.Store(cfg.Data), "thread", l.sources(&api.Turn{})...)
 		}
 		dir := open()
 		saveText(t, dir, "a copy")
-		dir.close()
+		dir.Close()
 		tt.change(&cfg)
-		require.Equal(t, tt.isKept, !open().isNew, name)
+		require.Equal(t, tt.isKept, !open().IsNew, name)
 	}
 }

@@ -21,17 +21,19 @@ import (
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/program"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/proxy"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
 type agentRunCmd struct {
-	Command []string `arg:"" help:"claude, codex, gemini or opencode. Or any other ACP program and its arguments, after --."`
+	Command []string `arg:"" help:"A known program. Or any other ACP program and its arguments, after --."`
 
 	Relay   string        `help:"Relay URL, starting with http://, https://, ws:// or wss://." default:"ws://localhost:3000"`
 	Connect string        `help:"Address to connect to instead of the host in --relay, for example before DNS is set up." placeholder:"HOST:PORT" hostport:"empty"`
 	Token   config.Secret `help:"The agent's token, from agent add. Use the environment variable, because other processes can read flags."`
 
-	Model string `help:"Model for claude, codex, gemini or opencode, by the name that its server uses. Default: the program's choice." placeholder:"NAME" env:"-"`
+	Model string `help:"Model for a known program, by the name that its server uses. Default: the program's choice." placeholder:"NAME" env:"-"`
 
 	Sandbox   string  `help:"Where turns run: ${enum}. With container, the harness uses Docker or else Podman. With none, whoever can prompt the agent can run code as you." enum:"container,docker,podman,kubernetes,none" default:"container" env:"-"`
 	Image     string  `help:"Image for the turns' containers. Docker and Podman must already have it. Kubernetes pulls it only if its name has a registry." default:"apiary/agent:dev" env:"-"`
@@ -63,6 +65,9 @@ type agentRunCmd struct {
 	AdminListen   string        `help:"Address to listen on for metrics and health checks. Do not expose it to clients." placeholder:"HOST:PORT" hostport:"empty" env:"-"`
 }
 
+// Help implements kong.HelpProvider.
+func (*agentRunCmd) Help() string { return "A known program is " + program.Names() + "." }
+
 // complete checks the flags, and fills in the default directory.
 func (c *agentRunCmd) complete() error {
 	if c.MaxTurns < 1 || c.TurnTimeout <= 0 || c.Keep <= 0 || c.MaxThreadSize <= 0 {
@@ -81,7 +86,7 @@ func (c *agentRunCmd) complete() error {
 		return command.Usagef("--allow-node-access needs --sandbox kubernetes")
 	}
 	if c.AllowRegistries {
-		c.AllowHost = append(c.AllowHost, agent.Registries...)
+		c.AllowHost = append(c.AllowHost, proxy.Registries...)
 	}
 	if !c.Token.IsSet() {
 		return command.Usagef(`set APIARY_TOKEN or APIARY_TOKEN_FILE; "apiary agent add" and the Agents page make a token`)
@@ -111,7 +116,7 @@ func (c *agentRunCmd) Run(ctx context.Context, env command.Env) error {
 	if err := json.Unmarshal([]byte(cmp.Or(c.PodSpec, "{}")), &podSpec); err != nil {
 		return command.Usagef("--pod-spec must be a JSON object: %v", err)
 	}
-	program, err := os.Executable()
+	self, err := os.Executable()
 	if err != nil {
 		return err
 	}
@@ -123,7 +128,7 @@ func (c *agentRunCmd) Run(ctx context.Context, env command.Env) error {
 		handler = slog.NewJSONHandler(env.Err, nil)
 	}
 	err = c.serve(ctx, agent.Config{
-		Relay: relay, Command: c.Command, Model: c.Model, Apiary: program, Environ: os.Environ(),
+		Relay: relay, Command: c.Command, Model: c.Model, Apiary: self, Environ: os.Environ(),
 		Sandbox: c.Sandbox, Image: c.Image, MemoryBytes: c.Memory, CPUs: c.CPUs, Namespace: c.Namespace, PodSpec: podSpec,
 		PlatformAssignsIDs: c.PlatformAssignsIDs, AllowNodeAccess: c.AllowNodeAccess,
 		Ask: c.Ask, AllowHosts: c.AllowHost, AllowProviderTools: c.AllowProviderTools,

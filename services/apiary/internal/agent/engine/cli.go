@@ -70,7 +70,7 @@ func (c *CLI) setFlags(isPodman bool) error {
 	c.flags = []string{
 		"--rm", "--interactive", "--label=" + label, "--stop-timeout=0",
 		"--pull=never",      // a name without a registry could belong to a stranger
-		"--log-driver=none", // the output has the thread's files
+		"--log-driver=none", // the output contains the thread's files
 		"--network=none", "--sysctl=" + portSysctl + "=0", "--hostname=localhost",
 		fmt.Sprintf("--user=%d:%[1]d", userID), "--cap-drop=ALL", "--security-opt=no-new-privileges", "--read-only",
 		"--memory=" + memory, "--memory-swap=" + memory, fmt.Sprintf("--cpus=%g", c.CPUs),
@@ -106,7 +106,7 @@ func (c *CLI) run(ctx context.Context, args ...string) ([]byte, error) {
 	return output, err
 }
 
-// Start implements Engine. If the harness crashes, the helper's input ends, and the engine removes the container.
+// Start implements Engine. If the harness crashes, the helper's input closes, and the engine removes the container.
 func (c *CLI) Start(ctx context.Context, stderr io.Writer, _ func(Wait)) (Container, error) {
 	name := newName()
 	line := slices.Concat([]string{c.command, "run", "--name=" + name}, c.flags, []string{"--", c.Image, helper.ServeArg})

@@ -36,12 +36,12 @@ type Engine interface {
 	Isolation() *helper.Isolation
 }
 
-// Container has a helper's standard input and output. Closing them makes the helper exit.
+// Container reads and writes a helper's standard input and output. Closing them makes the helper exit.
 type Container interface {
 	io.ReadWriteCloser
-	// Explain returns the Error for which the streams have ended unexpectedly. Call it between Close and Remove.
+	// Explain returns an Error that says why the streams closed unexpectedly. Call it between Close and Remove.
 	Explain(ctx context.Context) error
-	// Remove deletes what is left of the container.
+	// Remove deletes the container, if it still exists.
 	Remove()
 }
 

@@ -4,7 +4,7 @@ import "errors"
 
 // The reasons of an Error. They name nothing of the cluster, so a thread can show them.
 var (
-	// ErrLost means that something outside the turn has ended its container. Another one is likely to work.
+	// ErrLost means that something outside the turn has stopped its container. A new container is likely to work.
 	ErrLost = errors.New("the turn's container was stopped from outside, or its connection was lost")
 	// ErrOutOfMemory means that the container was killed at its memory limit.
 	ErrOutOfMemory = errors.New("the turn ran out of memory")
@@ -14,11 +14,11 @@ var (
 	errNoImage = errors.New("the cluster cannot pull the agent's image")
 )
 
-// Error says why a container has not started, or has ended.
+// Error says why a container has not started, or has stopped.
 type Error struct {
 	// Reason is for the thread.
 	Reason error
-	// Details has the engine's own words and the remedy. It is only for the harness's log.
+	// Details holds the engine's own message and the remedy. It is only for the harness's log.
 	Details string
 }
 

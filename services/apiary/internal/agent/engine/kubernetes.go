@@ -39,7 +39,7 @@ const (
 	retryInterval    = 2 * time.Second
 	// usualStartTime is how long a pod can take to start before its wait is reported.
 	usualStartTime = 5 * time.Second
-	// statusTimeout is how long a node has to report why a container has ended.
+	// statusTimeout is how long a node has to report why a container has stopped.
 	statusTimeout = 15 * time.Second
 )
 
@@ -52,9 +52,9 @@ type KubernetesConfig struct {
 	Namespace string
 	// Owner is a label value that this harness shares only with its predecessors.
 	Owner string
-	// Placement has further fields of the pods' spec, such as runtimeClassName.
+	// Placement sets additional fields of the pods' spec, such as runtimeClassName.
 	Placement map[string]any
-	// PlatformAssignsIDs leaves the pods' user and group IDs to an admission controller, such as OpenShift's.
+	// PlatformAssignsIDs leaves the pods' user and group IDs to an admission controller, as on OpenShift.
 	PlatformAssignsIDs bool
 	// AllowNodeAccess accepts pods that can connect to their own node.
 	AllowNodeAccess bool
@@ -135,7 +135,7 @@ func await(ctx context.Context, onWait func(Wait), try func() (*Wait, error)) er
 		if wait == nil {
 			return err
 		}
-		if ctx.Err() != nil { // that is why the request has failed
+		if ctx.Err() != nil { // the cancellation caused the failure
 			break
 		}
 		latest = *wait

@@ -92,7 +92,7 @@ func inMemory(volume string, bytes int64) object {
 	return object{"name": volume, "emptyDir": object{"medium": "Memory", "sizeLimit": bytes}}
 }
 
-// container describes one that runs the helper with args.
+// container describes a container that runs the helper with args.
 func (k *Kubernetes) container(name string, mounts []object, args ...string) object {
 	resources := func(share int64) object {
 		return object{"memory": k.MemoryBytes / share, "cpu": fmt.Sprintf("%dm", max(int64(k.CPUs*1000)/share, 1))}

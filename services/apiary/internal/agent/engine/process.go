@@ -13,7 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
 )
 
-// exitTimeout is how long a helper has to exit after its input has ended.
+// exitTimeout is how long a helper has to exit after its input is closed.
 const exitTimeout = 30 * time.Second
 
 // None runs the helper as a plain process, which confines nothing.
@@ -65,9 +65,9 @@ func (c command) start(ctx context.Context, stderr io.Writer, cleanUp func()) (C
 	cmd.Dir = c.dir
 	cmd.Stdin = input
 	cmd.Stdout = output
-	// Given a file, exec would pass its descriptor. The program could then read what the owner types.
+	// Given a file, exec would pass its descriptor. The program could then read the owner's terminal.
 	cmd.Stderr = struct{ io.Writer }{stderr}
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C must not end a turn before it is saved
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C must not kill a turn before it is saved
 	cmd.WaitDelay = time.Second
 	if err := cmd.Start(); err != nil {
 		kill()

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// This file translates what Kubernetes reports into a Wait or an Error.
+// This file translates a pod's status into a Wait or an Error.
 
 // What a pod can wait for.
 const (
@@ -26,7 +26,7 @@ var (
 	// imageReasons omits ErrImagePull, which ImagePullBackOff follows unless the node's next attempt works.
 	imageReasons     = []string{"ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName"}
 	containerReasons = []string{"CreateContainerError", "CreateContainerConfigError"}
-	// evictionReasons are those for which a node ends or rejects a pod that another node could run.
+	// evictionReasons are the reasons for which a node evicts or rejects a pod that another node could run.
 	evictionReasons = []string{
 		"Evicted", "Preempting", "Terminated", "NodeShutdown", "NodeLost", "OutOfcpu", "OutOfmemory", "OutOfpods",
 	}
@@ -62,7 +62,7 @@ type containerStatus struct {
 	} `json:"state"`
 }
 
-// podStatus has the fields of a Pod that say how it is doing.
+// podStatus holds the fields of a Pod that describe its state.
 type podStatus struct {
 	Metadata struct {
 		DeletionTimestamp string `json:"deletionTimestamp"`
@@ -88,14 +88,14 @@ func (p podStatus) details() string {
 	}
 	details := []string{"the pod's phase is " + p.Status.Phase}
 	for _, e := range all {
-		if e != (explanation{}) && e.Reason != "ContainersNotReady" { // that one only repeats the containers' state
+		if e != (explanation{}) && e.Reason != "ContainersNotReady" { // that reason only repeats the containers' state
 			details = append(details, e.String())
 		}
 	}
 	return strings.Join(details, "; ")
 }
 
-// explainEnd returns nil unless the pod has ended or is being deleted. If it has ended by itself, the reason is
+// explainEnd returns nil unless the pod has stopped or is being deleted. If it stopped by itself, the reason is
 // otherwise.
 func (p podStatus) explainEnd(otherwise error) error {
 	wasKilled := func(c containerStatus) bool { return c.State.Terminated.Reason == "OOMKilled" }

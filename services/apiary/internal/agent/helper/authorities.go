@@ -48,7 +48,8 @@ func ReadAuthorities(env map[string]string) (certificates [][]byte, err error) {
 	return keepCertificates(certificates), err
 }
 
-// imageAuthorities also has those that keytool has added to Java's default store.
+// imageAuthorities is like ReadAuthorities, but includes the certificates that
+// keytool has added to Java's default store.
 func imageAuthorities(env map[string]string) [][]byte {
 	found, _ := ReadAuthorities(env) // the image's own tools would not find that file either
 	for _, path := range []string{env["JAVA_HOME"] + "/lib/security/cacerts", "/etc/ssl/certs/java/cacerts"} {

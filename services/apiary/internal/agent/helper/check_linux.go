@@ -25,7 +25,7 @@ const (
 	// maxPodProcesses is shared by the turns on one node, because the kernel counts by user. A pod cannot
 	// have a limit of its own, except through the kubelet's podPidsLimit.
 	maxPodProcesses = 4096
-	// kubeletPort is the one port that is open on every node.
+	// kubeletPort is the only port that is open on every node.
 	kubeletPort = "10250"
 	// apiServerPort is where most distributions run the API server on a control plane's nodes.
 	apiServerPort = "6443"

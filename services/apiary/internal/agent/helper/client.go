@@ -10,6 +10,7 @@ import (
 	"net"
 	"path"
 	"sync/atomic"
+	"time"
 
 	"github.com/libp2p/go-yamux/v5"
 )
@@ -21,7 +22,10 @@ var (
 	ErrEnded = errors.New("the container ended unexpectedly")
 )
 
-// Error is a failure that a helper has reported. Its text is not to be trusted.
+// KillTimeout is how long a caller should wait for the program to exit after Kill.
+const KillTimeout = 30 * time.Second
+
+// Error is a failure that a helper has reported. Its text is untrusted.
 type Error string
 
 func (e Error) Error() string { return string(e) }
@@ -41,7 +45,7 @@ func NewClient(stdio io.ReadWriteCloser) (*Client, error) {
 	return &Client{session: session}, nil
 }
 
-// Close closes the standard streams, which makes the helper exit. It can be repeated.
+// Close closes the standard streams, which makes the helper exit. It is idempotent.
 func (c *Client) Close() { _ = c.session.Close() } // it reports nothing
 
 // HasEnded reports whether the standard streams are closed.
@@ -116,7 +120,7 @@ func (c *Client) Restore(ctx context.Context, part Part, archive io.Reader) erro
 	return err
 }
 
-// Write replaces a file, and whatever is in the way of its directory. name is relative to the root.
+// Write replaces a file, and any entry that is in the way of its directory. name is relative to the root.
 func (c *Client) Write(ctx context.Context, name string, data []byte) error {
 	_, err := c.do(ctx, request{Op: opWrite, Name: name}, bytes.NewReader(data))
 	return err
@@ -140,7 +144,7 @@ func (c *Client) Wait(ctx context.Context) (string, error) {
 	return fmt.Sprintf("%.100s", out.Status), err
 }
 
-// Kill ends the program.
+// Kill sends SIGKILL to the program and to its descendants.
 func (c *Client) Kill(ctx context.Context) error {
 	_, err := c.do(ctx, request{Op: opKill}, nil)
 	return err

@@ -28,7 +28,8 @@ var cacheDirs = []string{
 	".cargo/git", ".m2/repository", ".gradle/caches", ".gradle/wrapper", ".nuget/packages", "Library/Caches",
 }
 
-// holds reports whether p has the file name. If it does not, leadsTo reports whether p can have files below it.
+// holds reports whether the named file belongs to p. If it does not, leadsTo reports whether files
+// below it can belong to p.
 func (p Part) holds(name string) (holds, leadsTo bool) {
 	inHome, isInHome := strings.CutPrefix(name+"/", HomeDir+"/")
 	for _, dir := range cacheDirs {
@@ -177,8 +178,8 @@ func checkSize(root *os.Root, part Part, limit int64) error {
 	return walkKept(root, Caches, count)
 }
 
-// Pack writes an archive of one part of the files in root, for Client.Restore.
-func Pack(root *os.Root, part Part, w io.Writer) error {
+// pack writes an archive of one part of the files in root, for Client.Restore.
+func pack(root *os.Root, part Part, w io.Writer) error {
 	buffered := bufio.NewWriterSize(w, bufferBytes)
 	archive := tar.NewWriter(buffered)
 	add := func(header *tar.Header) error { return addEntry(archive, root, header) }
@@ -269,8 +270,8 @@ func removeOutbox(root *os.Root) error {
 	return root.RemoveAll(OutboxDir)
 }
 
-// RemoveTree is like os.RemoveAll, but also removes read-only directories, such as those of Go's module cache.
-func RemoveTree(dir string) error {
+// removeTree is like os.RemoveAll, but also removes read-only directories, such as Go's module cache.
+func removeTree(dir string) error {
 	if os.RemoveAll(dir) == nil {
 		return nil
 	}

@@ -23,7 +23,7 @@ const (
 
 	// podSocket is an abstract socket, which only the pod's own processes can reach.
 	podSocket = "@apiary-turn"
-	// podIdleTimeout ends a pod whose harness crashed before using it.
+	// podIdleTimeout stops a pod whose harness crashed before using it.
 	podIdleTimeout = 2 * time.Minute
 )
 
@@ -52,7 +52,7 @@ func Main(ctx context.Context, args []string) (status int, isHelper bool) {
 	return 0, true
 }
 
-// nameUser puts its entry first, where it takes precedence over the image's and the container runtime's.
+// nameUser puts its entry first, where it takes precedence over entries of the image or the runtime.
 func nameUser(file, home string) error {
 	others, _ := os.ReadFile("/etc/passwd")        // an image need not have one
 	shell := cmp.Or(os.Getenv("SHELL"), "/bin/sh") //nolint:forbidigo // the image's setting
@@ -60,7 +60,7 @@ func nameUser(file, home string) error {
 	return os.WriteFile(file, append([]byte(entry), others...), 0o600) //nolint:gosec // the harness names the file
 }
 
-// holdPod returns when the first connection to podSocket ends. A pod's first process cannot serve the
+// holdPod returns when the first connection to podSocket closes. A pod's first process cannot serve the
 // harness itself, because the node would copy the thread's files from its output to the cluster's logs.
 func holdPod() error {
 	signal.Ignore(syscall.SIGCHLD) // the kernel then reaps orphans

@@ -35,7 +35,7 @@ var localhost = netip.MustParseAddr("127.0.0.1")
 type network struct {
 	session *yamux.Session
 	secret  string
-	// addresses has lowercase names without a final dot.
+	// The keys of addresses are lowercase names without a final dot.
 	addresses map[string]netip.Addr
 }
 
@@ -141,7 +141,7 @@ func accept(listener net.Listener, handle func(net.Conn)) {
 	}
 }
 
-// connect asks the harness for a tunnel (RFC 9110, section 9.3.6). The reader has the stream's data.
+// connect asks the harness for a tunnel (RFC 9110, section 9.3.6). Read the tunnel through the returned reader.
 func (n *network) connect(ctx context.Context, target string) (net.Conn, *bufio.Reader, error) {
 	stream, err := n.session.OpenStream(ctx)
 	if err != nil {

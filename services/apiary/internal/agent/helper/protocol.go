@@ -44,15 +44,15 @@ const (
 const (
 	HomeDir = "home"
 	WorkDir = "work"
-	// RunDir has files that last for one turn.
+	// RunDir holds files that last for one turn.
 	RunDir = "run"
-	// OutboxDir has the files that are attached to the reply.
+	// OutboxDir holds the files that are attached to the reply.
 	OutboxDir = WorkDir + "/outbox"
 )
 
 const (
 	maxMessageBytes = 1 << 20
-	// maxStreams and streamWindowBytes limit what a container can make the harness buffer to 64 MiB.
+	// maxStreams and streamWindowBytes limit the harness's buffers for one container to 64 MiB.
 	maxStreams        = 256
 	streamWindowBytes = 256 << 10
 	// silenceTimeout is how long one side waits for the other's response to a ping.
@@ -75,9 +75,9 @@ const (
 type Part int
 
 const (
-	// Files are all but the Caches.
+	// Files are all files except the Caches.
 	Files Part = iota
-	// Caches are the directories in HomeDir that tools fill again by themselves. Restore them after the Files.
+	// Caches are the directories in HomeDir that tools can rebuild. Restore them after the Files.
 	Caches
 )
 
@@ -95,7 +95,7 @@ type Setup struct {
 
 // Isolation says how to test a container. The helper refuses to work in one that fails.
 type Isolation struct {
-	// Unreachable has the addresses of the Kubernetes API and MetadataService, which a pod must not reach. If it is
+	// Unreachable lists the addresses of the Kubernetes API and MetadataService, which a pod must not reach. If it is
 	// empty, the container must have no network interface but loopback.
 	Unreachable []string `json:"unreachable"`
 	// AllowNode accepts a pod that can connect to its own node.
@@ -114,7 +114,7 @@ type Ready struct {
 	Proxy string `json:"proxy"`
 	// Executable is the helper's path, for use with MCPArg.
 	Executable string `json:"executable"`
-	// Env has the image's variables, and Authorities its certificate authorities, in DER.
+	// Env holds the image's variables. Authorities holds the image's certificate authorities, in DER.
 	Env         map[string]string `json:"env"`
 	Authorities [][]byte          `json:"authorities"`
 }
@@ -136,7 +136,7 @@ type response struct {
 	Error    string `json:"error,omitempty"`
 	TooLarge bool   `json:"too_large,omitempty"`
 	Ready    Ready  `json:"ready,omitzero"`
-	// Status describes how the program ended.
+	// Status describes how the program exited.
 	Status string `json:"status,omitempty"`
 	// OutOfMemory accompanies Status if the kernel has killed any of the container's processes to free memory.
 	OutOfMemory bool `json:"out_of_memory,omitempty"`
@@ -186,7 +186,7 @@ func (streams) SetDeadline(time.Time) error      { return nil }
 func (streams) SetReadDeadline(time.Time) error  { return nil }
 func (streams) SetWriteDeadline(time.Time) error { return nil }
 
-// Splice copies between two connections until both directions have ended, and then closes them.
+// Splice copies between two connections until both directions reach EOF, and then closes them.
 // fromA reads from a, and may have buffered some of its data.
 func Splice(a net.Conn, fromA io.Reader, b net.Conn) {
 	defer a.Close()
@@ -209,7 +209,7 @@ func Splice(a net.Conn, fromA io.Reader, b net.Conn) {
 }
 
 const (
-	// NodeVariable has the IP address of a pod's node.
+	// NodeVariable holds the IP address of a pod's node.
 	NodeVariable = "APIARY_NODE_IP"
 	// MetadataService is the address at which most clouds offer a node's credentials.
 	MetadataService = "169.254.169.254:80"

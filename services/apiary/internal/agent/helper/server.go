@@ -35,7 +35,7 @@ func serve(ctx context.Context, isAlone bool) error {
 	if err := Protect(); err != nil {
 		return err
 	}
-	// Otherwise a write to a harness that has crashed would end the helper before it cleans up.
+	// Otherwise a write to a harness that has crashed would kill the helper before it cleans up.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	// Closing the session must interrupt its read, which is not possible on a blocking descriptor.
 	input, inputWriter := io.Pipe()
@@ -61,7 +61,7 @@ func serve(ctx context.Context, isAlone bool) error {
 }
 
 func (s *server) cleanUp() error {
-	s.mu.Lock() // for good
+	s.mu.Lock() // never unlocked, because the process is about to exit
 	if s.program != nil {
 		s.program.kill()
 		<-s.program.exited
@@ -69,7 +69,7 @@ func (s *server) cleanUp() error {
 	if s.files == nil || s.setup.Isolation != nil {
 		return nil
 	}
-	return RemoveTree(s.setup.Root)
+	return removeTree(s.setup.Root)
 }
 
 // followUp is the rest of an operation, after its response.
@@ -125,7 +125,7 @@ func (s *server) begin(ctx context.Context, in request, content io.Reader, out *
 		return func(stream *yamux.Stream) error { return packOutbox(s.files, stream) }, nil
 	case in.Op == opSave:
 		err = errors.Join(removeOutbox(s.files), checkSize(s.files, in.Part, in.Limit))
-		return func(stream *yamux.Stream) error { return Pack(s.files, in.Part, stream) }, err
+		return func(stream *yamux.Stream) error { return pack(s.files, in.Part, stream) }, err
 	case in.Op == opStart:
 		return s.start(in)
 	case s.program == nil:
@@ -154,7 +154,7 @@ func (s *server) prepare(ctx context.Context, setup Setup) (ready Ready, err err
 	s.setup = setup
 	if setup.Isolation == nil {
 		// Mkdir fails if another user has taken the name.
-		err = errors.Join(RemoveTree(setup.Root), os.Mkdir(setup.Root, 0o700))
+		err = errors.Join(removeTree(setup.Root), os.Mkdir(setup.Root, 0o700))
 	} else {
 		err = setup.Isolation.check(ctx)
 	}
@@ -178,7 +178,7 @@ func (s *server) prepare(ctx context.Context, setup Setup) (ready Ready, err err
 		ready.Authorities = imageAuthorities(s.env)
 		err = n.listenForHosts(ctx, setup.Hosts)
 	}
-	if err == nil { // otherwise its random port could be a host's
+	if err == nil { // otherwise its random port could equal the port of an allowed host
 		ready.Proxy, err = n.listenForProxy(ctx)
 	}
 	return ready, errors.Join(err, makeLayout(s.files))

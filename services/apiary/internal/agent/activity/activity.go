@@ -1,0 +1,166 @@
+// Package activity collects what the harness itself observes during a turn: refusals, failures,
+// waits, pushes and tokens. Unlike the program's own reports, these entries cannot be forged.
+//
+// Each topic has its own limit, so that many notices on one topic cannot displace another topic.
+// Notices beyond a limit are counted.
+package activity
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+)
+
+// MaxNotices is the number of distinct notices that a Log keeps for each Topic.
+const MaxNotices = 15
+
+// Topic names a kind of notice, in the plural.
+type Topic string
+
+// The topics on which a program can cause any number of notices.
+const (
+	Hosts Topic = "blocked connections"
+	Git   Topic = "failed Git requests"
+	Model Topic = "blocked requests to the model"
+
+	other Topic = "notices"
+)
+
+// Push describes a push that a Git host has accepted.
+type Push struct {
+	// Repository is a host and a path, such as "github.com/acme/shop".
+	Repository, Branch, Commit string
+	// Link is the URL of the host's page for opening a pull request.
+	Link string
+}
+
+// Tokens counts the use of a model.
+type Tokens struct{ Input, Output int64 }
+
+// Total returns the sum of the input and output tokens.
+func (t Tokens) Total() int64 { return t.Input + t.Output }
+
+// notice is a refusal or a failure, with the number of times that it has occurred.
+type notice struct {
+	title, output string
+	count         int
+}
+
+// Log is the activity of one turn. The zero value is ready to use, and is safe for concurrent use.
+// The caller must mask every text that it adds.
+type Log struct {
+	mu      sync.Mutex
+	notices []notice
+	// kept counts the entries of notices. omitted counts the occurrences that did not fit.
+	kept, omitted map[Topic]int
+	wait          string
+	// pushes holds the latest accepted push to each repository.
+	pushes       []Push
+	pushAttempts int
+	tokens       Tokens
+}
+
+// Notify adds a failed step.
+func (l *Log) Notify(title string) { l.add(other, title, "") }
+
+// NotifyWithOutput is like Notify, but also records text that the program may have chosen. Such text
+// must not be in a title, which every reader of the thread sees.
+func (l *Log) NotifyWithOutput(title, output string) { l.add(other, title, output) }
+
+// Report is like Notify for a topic on which a program can cause many notices. It returns false if
+// the title is already listed, so that the caller can avoid logging it again.
+func (l *Log) Report(topic Topic, title string) bool { return l.add(topic, title, "") }
+
+func (l *Log) add(topic Topic, title, output string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if i := slices.IndexFunc(l.notices, func(known notice) bool { return known.title == title }); i >= 0 {
+		l.notices[i].count++
+		return false
+	}
+	if l.kept == nil {
+		l.kept = map[Topic]int{}
+		l.omitted = map[Topic]int{}
+	}
+	if l.kept[topic] == MaxNotices {
+		l.omitted[topic]++
+		return true
+	}
+	l.kept[topic]++
+	l.notices = append(l.notices, notice{title: title, output: output, count: 1})
+	return true
+}
+
+// SetWait records why the turn is waiting, as a phrase that completes "Waiting for". An empty phrase
+// means that the wait is over.
+func (l *Log) SetWait(phrase string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.wait = phrase
+}
+
+// CountPushAttempt counts an attempt to push, and returns the number of attempts so far.
+func (l *Log) CountPushAttempt() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.pushAttempts++
+	return l.pushAttempts
+}
+
+// AddPush records an accepted push. It replaces an earlier push to the same repository.
+func (l *Log) AddPush(push Push) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.pushes = slices.DeleteFunc(l.pushes, func(earlier Push) bool { return earlier.Repository == push.Repository })
+	l.pushes = append(l.pushes, push)
+}
+
+// Pushes returns the latest accepted push to each repository.
+func (l *Log) Pushes() []Push {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Clone(l.pushes)
+}
+
+// Charge adds to the turn's tokens.
+func (l *Log) Charge(added Tokens) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.tokens.Input += added.Input
+	l.tokens.Output += added.Output
+}
+
+// Tokens returns the tokens charged so far.
+func (l *Log) Tokens() Tokens {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.tokens
+}
+
+// Steps returns the notices, the pushes and the current wait, in that order.
+func (l *Log) Steps() (steps []api.TurnStep) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	add := func(status, title, output string) {
+		steps = append(steps, api.TurnStep{Title: title, Output: output, Status: status, ByHarness: true})
+	}
+	for _, n := range l.notices {
+		if n.count > 1 { // the count goes first, because the relay truncates a long title
+			n.title = fmt.Sprintf("(%d times) %s", n.count, n.title)
+		}
+		add(api.StepFailed, n.title, n.output)
+	}
+	for _, topic := range slices.Sorted(maps.Keys(l.omitted)) {
+		add(api.StepFailed, fmt.Sprintf("There were %d more %s. The harness's log has them.", l.omitted[topic], topic), "")
+	}
+	for _, push := range l.pushes { // a stopped turn has no reply that could mention them
+		add(api.StepCompleted, "Pushed "+push.Branch+" to "+push.Repository, "")
+	}
+	if l.wait != "" {
+		add(api.StepInProgress, "Waiting for "+l.wait, "")
+	}
+	return steps
+}

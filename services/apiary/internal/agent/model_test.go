@@ -1,0 +1,50 @@
+package agent
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/program"
+)
+
+func TestConfigure_NamesTheModelForEachProgram(t *testing.T) {
+	t.Parallel()
+	const name = "openai/gpt-oss-20b"
+	for i, want := range [][]string{
+		{"ANTHROPIC_MODEL=" + name, "ANTHROPIC_DEFAULT_HAIKU_MODEL=" + name, "ANTHROPIC_DEFAULT_OPUS_MODEL=large"},
+		{`CODEX_CONFIG={"model":"` + name + `","own":1}`},
+		{"GEMINI_MODEL=" + name},
+		{`OPENCODE_CONFIG_CONTENT={"model":"compatible/` + name + `",`},
+	} {
+		known := program.Known[i]
+		cfg := scriptConfig(t, "")
+		cfg.Command = []string{known.Name}
+		cfg.Model = name
+		cfg.Env = []string{`CODEX_CONFIG={"own":1}`}
+		cfg.Environ = []string{
+			cfg.Environ[0], known.Providers[len(known.Providers)/2].URLVariable + "=http://localhost:8080",
+			"ANTHROPIC_DEFAULT_OPUS_MODEL=large", "ANTHROPIC_CUSTOM_HEADERS=X-Key: real-key",
+		}
+		h, err := newTestRunner(t, cfg)
+		require.NoError(t, err)
+		output, _ := runScript(t, h, "a", "env")
+		require.NotContains(t, output, "real-")
+		for _, entry := range want {
+			require.Contains(t, output, entry)
+		}
+	}
+}
+
+func TestCheckModelName_NeedsTheProviderIfThereAreSeveral(t *testing.T) {
+	t.Parallel()
+	cfg := scriptConfig(t, "")
+	cfg.Command = []string{"opencode"}
+	cfg.Environ = append(cfg.Environ, "GEMINI_API_KEY=key")
+	cfg.Model = "large"
+	_, err := newTestRunner(t, cfg)
+	require.ErrorContains(t, err, "as in openai/large")
+	cfg.Model = "google/large"
+	_, err = newTestRunner(t, cfg)
+	require.NoError(t, err)
+}

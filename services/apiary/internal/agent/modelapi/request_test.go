@@ -1,0 +1,51 @@
+package modelapi
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/activity"
+)
+
+func TestCheck_StopsWithTheTurn(t *testing.T) {
+	t.Parallel()
+	ctx, stop := context.WithCancelCause(t.Context())
+	stop(io.EOF)
+	require.ErrorIs(t, Policy{}.checkFields(ctx, "/v1/messages", []byte(`{"messages":[]}`)), io.EOF)
+}
+
+// Whatever passes must be one object with listed names, and must still pass after requireUsage.
+func FuzzModelRequest(f *testing.F) {
+	f.Add([]byte(`{"tools":[{"type":"function"}],"stream":true,"messages":[{"content":[{"image_url":"data:,"}]}]}`))
+	f.Add([]byte(`{"messages":[[{"a":{"url":"x"}}]],"api_base":null}`))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		const path = "/chat/completions"
+		if err := (Policy{}).checkFields(t.Context(), path, data); err != nil {
+			require.Less(t, len(err.Error()), 1<<10)
+			return
+		}
+		body, err := requireUsage(path, data)
+		if err != nil {
+			return
+		}
+		require.NoError(t, Policy{}.checkFields(t.Context(), path, body))
+		var fields map[string]any
+		json.Unmarshal(body, &fields) // a number can be too large
+		for name := range fields {
+			require.Contains(t, chatRequest, name)
+		}
+	})
+}
+
+func FuzzModelResponse(f *testing.F) {
+	f.Add([]byte(`{"usage":{"input_tokens":1,"cache_read_input_tokens":10}}`))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		call := NewMeter(0, func(activity.Tokens) {})
+		call.observe(data)
+		require.GreaterOrEqual(t, min(call.charged.Input, call.charged.Output), int64(0))
+	})
+}

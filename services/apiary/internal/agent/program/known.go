@@ -1,0 +1,128 @@
+package program
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/modelapi"
+)
+
+// This file holds the settings of each known program.
+
+// claudeAliases are the names that Claude Code resolves itself.
+var claudeAliases = regexp.MustCompile(`^(default|best|fable|opus|opusplan|sonnet|haiku)(\[1m])?$`)
+
+func configureClaude(l *launch) {
+	l.setDefault("CLAUDE_CODE_DISABLE_NONESSENTIAL_TRAFFIC", "1")
+	if l.owner.Model != "" {
+		l.set("ANTHROPIC_MODEL", l.owner.Model)
+	}
+	isCustom := func(s modelapi.Server) bool { return s.IsCustom }
+	// Subagents and background tasks ask for other models, which the owner's server may lack.
+	if l.owner.Model != "" && slices.ContainsFunc(l.owner.Servers, isCustom) && !claudeAliases.MatchString(l.owner.Model) {
+		for _, family := range []string{"FABLE", "OPUS", "SONNET", "HAIKU"} {
+			l.setDefault("ANTHROPIC_DEFAULT_"+family+"_MODEL", l.owner.Model)
+		}
+	}
+	l.Files[helper.HomeDir+"/.claude/settings.json"] = encode(object{"permissions": object{
+		"defaultMode": "default", "allow": []string{"mcp__" + MCPName},
+		"additionalDirectories": []string{l.path(helper.WorkDir)},
+	}})
+}
+
+func configureCodex(l *launch) {
+	// In the other modes, Codex starts a sandbox of its own, which cannot run in a container.
+	mode := "agent-full-access"
+	if l.owner.Asks {
+		mode = "read-only"
+	}
+	l.set("INITIAL_AGENT_MODE", mode)
+	if l.owner.Model != "" { // unlike the file, the variable takes precedence over the repository's settings
+		l.setField("CODEX_CONFIG", "model", l.owner.Model)
+	}
+	config := `project_doc_fallback_filenames = ["CLAUDE.md", "GEMINI.md"]` + "\n"
+	if len(l.owner.Servers) > 0 {
+		if !l.owner.AllowProviderTools { // Codex offers these tools in every request, so the proxy would refuse them all
+			config += "web_search = \"disabled\"\nfeatures.image_generation = false\n"
+		}
+		config += fmt.Sprintf(codexConfig, l.Env[modelapi.OpenAI.URLVariable], modelapi.OpenAI.KeyVariable)
+	}
+	if _, isFromOwner := l.Files[codexFile]; !isFromOwner || len(l.owner.Servers) > 0 {
+		l.Files[codexFile] = config
+	}
+}
+
+const codexFile = helper.HomeDir + "/.codex/config.toml"
+
+// codexConfig turns off plugins, which Codex would try to download from GitHub in every turn.
+const codexConfig = `model_provider = "harness"
+features.plugins = false
+[model_providers.harness]
+name = "OpenAI"
+base_url = %q
+env_key = %q
+`
+
+func configureGemini(l *launch) {
+	l.set("GEMINI_CLI_TRUST_WORKSPACE", "true") // otherwise Gemini CLI silently loads no MCP server
+	l.setDefault("GEMINI_CLI_NO_RELAUNCH", "true")
+	if l.owner.Model != "" {
+		l.set("GEMINI_MODEL", l.owner.Model)
+	}
+	auth := "gemini-api-key"
+	if l.Env[modelapi.Google.KeyVariable] == "" {
+		auth = "oauth-personal"
+	}
+	settings := object{
+		"security": object{"auth": object{"selectedType": auth}},
+		"privacy":  object{"usageStatisticsEnabled": false},
+		"tools":    object{"shell": object{"enableInteractiveShell": false}}, // nobody could type in it
+		"context": object{
+			"fileName":           []string{"GEMINI.md", "AGENTS.md", "CLAUDE.md"},
+			"includeDirectories": []string{l.path(helper.WorkDir)}, // for attachments and the outbox
+		},
+	}
+	if l.owner.Asks { // Gemini CLI then starts no other server
+		settings["mcp"] = object{"allowed": []string{MCPName}}
+	}
+	l.Files[helper.HomeDir+"/.gemini/settings.json"] = encode(settings)
+}
+
+func configureOpenCode(l *launch) {
+	providers := object{}
+	chosen, name, isChosen := splitModelName(l.owner.Servers, l.owner.Model)
+	for _, server := range l.owner.Servers {
+		id := server.Name
+		options := object{"baseURL": l.Env[server.URLVariable] + server.Version, "apiKey": l.Env[server.KeyVariable]}
+		entry := object{"options": options}
+		if l.owner.Model != "" && isChosen && server.Provider == chosen.Provider {
+			// Every server supports Chat Completions, but few support all of Responses.
+			if server.Provider == modelapi.OpenAI && server.IsCustom {
+				id = "compatible"
+				entry["npm"] = "@ai-sdk/openai-compatible"
+			}
+			entry["models"] = object{name: object{}}
+			l.setField("OPENCODE_CONFIG_CONTENT", "model", id+"/"+name)
+			if server.IsCustom { // OpenCode writes titles with the small model
+				l.setField("OPENCODE_CONFIG_CONTENT", "small_model", id+"/"+name)
+			}
+		}
+		providers[id] = entry
+	}
+	if l.owner.Model != "" && !isChosen { // the program has its own login
+		l.setField("OPENCODE_CONFIG_CONTENT", "model", l.owner.Model)
+	}
+	l.setDefault("OPENCODE_DISABLE_AUTOUPDATE", "1")
+	l.setDefault("OPENCODE_DISABLE_MODELS_FETCH", "1")
+	config := object{"provider": providers, "permission": object{"*": "ask", MCPName + "_*": "allow"}}
+	if len(providers) > 0 {
+		config["disabled_providers"] = []string{"opencode"} // otherwise OpenCode prefers its own hosted models
+	}
+	const file = helper.HomeDir + "/.config/opencode/opencode.json"
+	l.Files[file] = encode(config)
+	if l.Env["XDG_CONFIG_HOME"] != "" {
+		l.set("OPENCODE_CONFIG", l.path(file))
+	}
+}
