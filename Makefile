@@ -91,7 +91,7 @@ go_test = APIARY_TEST_CHECKSUM='$(checksum)' go run $(FAST_TOOLS) ./tools/pgtmp 
 	$(FAST_TOOLS) -vet=off -timeout=45m $(2) $(ARGS) $(or $(PACKAGES),$(1))
 
 # These packages' tests start many processes, such as the CLI, Git and Postgres. They run in test-all.
-SLOW := services/apiary/cmd/apiary services/apiary/internal/backup services/apiary/internal/operator \
+SLOW := services/apiary/cmd/apiary services/apiary/internal/backup services/apiary/internal/cli/operator \
 	services/media/internal/git pkg/platform/postgres
 QUICK = ./tools/e2e $(filter-out $(addprefix %/,$(SLOW)),$(shell go list -e ./services/... ./pkg/...)) \
 	./tools/check/codecheck ./tools/check/doccheck ./tools/gen/genapi

@@ -26,7 +26,7 @@ var allowances = map[string]allowance{
 		nostr.KindMetadata, nostr.KindAgentProfile, nostr.KindUserStatus, nostr.KindText, nostr.KindArticle,
 		nostr.KindReaction, nostr.KindForumVote, nostr.KindMessageEdit, nostr.KindMessagePin, nostr.KindCanvas,
 		nostr.KindDeletion, nostr.KindDeleteEvent, nostr.KindSystemMessage,
-		nostr.KindGroupMetadata, nostr.KindGroupAdmins, nostr.KindGroupMembers, nostr.KindGroupPins,
+		nostr.KindChannelMetadata, nostr.KindChannelAdmins, nostr.KindChannelMembers, nostr.KindChannelPins,
 		nostr.KindWindowBounds, nostr.KindThreadBounds, nostr.KindIdentityArchived, nostr.KindArchivedIdentities,
 		nostr.KindApprovalRequested, nostr.KindApprovalGranted, nostr.KindApprovalDenied,
 		nostr.KindHuddleStarted, nostr.KindHuddleEnded, nostr.KindTurnRecord,

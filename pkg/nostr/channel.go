@@ -19,7 +19,7 @@ func ValidChannelID(h string) bool {
 }
 
 // KindThreadSummary is the kind of a thread summary, which the relay signs but does not store. It
-// equals KindGroupPins, but only a summary has an h tag.
+// equals KindChannelPins, but only a summary has an h tag.
 const KindThreadSummary Kind = 39005
 
 // RevisionTag holds the ID of the version that a canvas, a workflow or an emoji set replaces. The relay rejects

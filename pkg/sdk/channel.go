@@ -26,7 +26,7 @@ type ChannelOptions struct {
 
 // CreateChannel builds a command that creates a channel (NIP-29). Its Receipt has the channel ID.
 func CreateChannel(o ChannelOptions) *nostr.Event {
-	event := newCommand(nostr.KindCreateGroup, "name", o.Name, "h", o.ID, "about", o.About, "channel_type", o.Type)
+	event := newCommand(nostr.KindCreateChannel, "name", o.Name, "h", o.ID, "about", o.About, "channel_type", o.Type)
 	if o.Private {
 		// NIP-29 relays read the first tag, and Buzz only the second.
 		event.Tags = append(event.Tags, nostr.Tag{"private"}, nostr.Tag{"visibility", "private"})
@@ -68,7 +68,7 @@ func UpdateChannel(channel string, u ChannelUpdate) *nostr.Event {
 
 // DeleteChannel builds a command that deletes a channel and its messages.
 func DeleteChannel(channel string) *nostr.Event {
-	return newCommand(nostr.KindDeleteGroup, "h", channel)
+	return newCommand(nostr.KindDeleteChannel, "h", channel)
 }
 
 // JoinChannel builds a request to join a channel. code is empty for an open channel.
@@ -149,7 +149,7 @@ func (c *Client) Channels(ctx context.Context) ([]Channel, error) {
 		return nil, err
 	}
 	channels := []Channel{}
-	for event, err := range c.Events(ctx, nostr.Filter{Kinds: []nostr.Kind{nostr.KindGroupMetadata}}) {
+	for event, err := range c.Events(ctx, nostr.Filter{Kinds: []nostr.Kind{nostr.KindChannelMetadata}}) {
 		if err != nil {
 			return nil, err
 		}
@@ -167,7 +167,7 @@ func (c *Client) addressedToUser(kinds ...nostr.Kind) nostr.Filter {
 
 // Channel returns one channel, or ErrNotFound.
 func (c *Client) Channel(ctx context.Context, id string) (Channel, error) {
-	event, found, err := c.latest(ctx, Tagged('d', []string{id}, nostr.KindGroupMetadata))
+	event, found, err := c.latest(ctx, Tagged('d', []string{id}, nostr.KindChannelMetadata))
 	switch {
 	case err != nil:
 		return Channel{}, err

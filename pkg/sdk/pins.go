@@ -34,7 +34,7 @@ func SetPins(channel string, pins ...Pin) *nostr.Event {
 
 // Pins returns a channel's pin list in display order, or ErrNotFound. It can refer to deleted events.
 func (c *Client) Pins(ctx context.Context, channel string) ([]Pin, error) {
-	list, found, err := c.latest(ctx, Tagged('d', []string{channel}, nostr.KindGroupPins))
+	list, found, err := c.latest(ctx, Tagged('d', []string{channel}, nostr.KindChannelPins))
 	if !found {
 		if err == nil {
 			_, err = c.Channel(ctx, channel)

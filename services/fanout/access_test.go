@@ -20,7 +20,7 @@ var everything = nostr.Filter{}
 func TestAccess_RevocationIsImmediate(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	g := c.startNode().attach()
+	g := c.startReplica().attach()
 	g.send(subscribe(1, "hive", chats, asKeys(alice)), subscribe(2, "hive", chats, asKeys(bob)),
 		subscribe(3, "hive", chats, asKeys(bob, alice)))
 	for h := uint64(1); h <= 3; h++ {
@@ -56,7 +56,7 @@ func TestAccess_ChannelRevocationSendsLost(t *testing.T) {
 	c := newCluster(t)
 	carol := nostr.PubKey{0xca}
 	c.search.revoke("hive", carol)
-	g := c.startNode().attach()
+	g := c.startReplica().attach()
 	g.send(subscribe(1, "hive", chats, asKeys(alice)),
 		subscribe(2, "hive", nostr.Filter{Kinds: []nostr.Kind{1}}, asKeys(bob)), subscribe(3, "hive", chats, asKeys(carol)))
 	for h := uint64(1); h <= 3; h++ {
@@ -76,7 +76,7 @@ func TestAccess_ChannelRevocationSendsLost(t *testing.T) {
 func TestAccess_CommunityRevocationSendsLost(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	g := c.startNode().attach()
+	g := c.startReplica().attach()
 	g.send(subscribe(1, "", chats, asKeys(alice)), subscribe(2, "", chats, asKeys(bob)),
 		subscribe(3, "", chats, asKeys(bob, alice)))
 	for h := uint64(1); h <= 3; h++ {
@@ -97,7 +97,7 @@ func TestAccess_DeliversOnlyAfterGrant(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	c.search.revoke("hidden", alice)
-	g := c.startNode().attach()
+	g := c.startReplica().attach()
 	g.send(subscribe(1, "hidden", chats))
 	g.requireAttached(1)
 	c.publish(c.event("hidden", versions(0, 1)))
@@ -133,7 +133,7 @@ func TestAccess_FailedCheckBlocksOnlyItsCommunity(t *testing.T) {
 func TestAccess_TimeoutDropsUncheckedSubscriptions(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	n := c.startNode(withShortRetries)
+	n := c.startReplica(withShortRetries)
 	g := n.attach()
 	g.send(subscribe(1, "hive", chats, asKeys(alice)))
 	g.requireAttached(1)
@@ -143,7 +143,7 @@ func TestAccess_TimeoutDropsUncheckedSubscriptions(t *testing.T) {
 	c.search.fail(errDown)
 	g.send(subscribe(2, "hive", chats, asKeys(bob)))
 	g.requireAttached(2)
-	// Alice has a cached verdict for these versions, but Bob does not.
+	// Alice has a cached permission for these versions, but Bob does not.
 	e := c.event("hive")
 	c.publish(e)
 	g.requireLost(fault.Overloaded, 2)
@@ -153,7 +153,7 @@ func TestAccess_TimeoutDropsUncheckedSubscriptions(t *testing.T) {
 func TestAudience_PrivateMessages(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	g := c.startNode().attach()
+	g := c.startReplica().attach()
 	carol := nostr.PubKey{0xca}
 	g.send(subscribe(1, "", everything, asKeys(alice)), subscribe(2, "", everything, asKeys(bob)),
 		subscribe(3, "", everything, asKeys(carol)))
@@ -172,7 +172,7 @@ func TestAudience_PrivateMessages(t *testing.T) {
 func TestAudience_RestrictedKinds(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	g := c.startNode().attach()
+	g := c.startReplica().attach()
 	carol := nostr.PubKey{0xca}
 	g.send(subscribe(1, "", everything, asKeys(alice)), subscribe(2, "", everything, asKeys(bob)),
 		subscribe(3, "", everything, asKeys(carol)))
@@ -216,7 +216,7 @@ func TestAudience_RestrictedKinds(t *testing.T) {
 func TestAudience_RecipientKeyNeedsAccess(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	g := c.startNode().attach()
+	g := c.startReplica().attach()
 	carol := nostr.PubKey{0xca}
 	g.send(subscribe(1, "", everything, asKeys(alice, carol)), subscribe(2, "", everything, asKeys(bob, carol)))
 	g.requireAttached(1)
@@ -239,7 +239,7 @@ func TestAudience_RecipientKeyNeedsAccess(t *testing.T) {
 func TestAudience_ReportsReachModerators(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	g := c.startNode().attach()
+	g := c.startReplica().attach()
 	carol := nostr.PubKey{0xca}
 	c.search.promote(carol)
 	g.send(subscribe(1, "hive", everything, asKeys(alice)), subscribe(2, "hive", everything, asKeys(bob)),
@@ -267,25 +267,25 @@ func TestAudience_ReportsReachModerators(t *testing.T) {
 func TestAccess_GlobalChannelStateRequiresChannelAccess(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	g := c.startNode().attach()
+	g := c.startReplica().attach()
 	c.search.revoke("hive", bob)
 	g.send(subscribe(1, "", everything, asKeys(alice)), subscribe(2, "", everything, asKeys(bob)))
 	g.requireAttached(1)
 	g.requireAttached(2)
 	g.send(subscribe(3, "hive", everything, asKeys(alice)))
 	g.requireAttached(3)
-	state := c.event("hive", ofKind(nostr.KindGroupMetadata), tagged("d", "hive"), versions(0, 1))
+	state := c.event("hive", ofKind(nostr.KindChannelMetadata), tagged("d", "hive"), versions(0, 1))
 	c.publish(state)
 	g.requireDelivery(state, 1, 3)
-	c.publish(c.event("", ofKind(nostr.KindGroupMembers), tagged("d", "hive"))) // no channel to check
+	c.publish(c.event("", ofKind(nostr.KindChannelMembers), tagged("d", "hive"))) // no channel to check
 	c.publish(c.event("hive"))
 	require.Equal(t, []uint64{3}, g.next().GetDelivery().GetHandles(), "other kinds must not reach global subscriptions")
 }
 
-func TestAccess_LowerVersionVerdictAppliesOnce(t *testing.T) {
+func TestAccess_LowerVersionPermissionAppliesOnce(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	g := c.startNode().attach()
+	g := c.startReplica().attach()
 	g.send(subscribe(1, "hive", chats))
 	g.requireAttached(1)
 	// Search reports version 0, as it does for a deleted channel.
@@ -302,7 +302,7 @@ func TestAccess_LowerVersionVerdictAppliesOnce(t *testing.T) {
 func TestAccess_ReportsRevocationWithoutEarlierCheck(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	g := c.startNode().attach()
+	g := c.startReplica().attach()
 	g.send(subscribe(1, "hive", reactions, readable("hive")))
 	g.requireAttached(1)
 	g.requireCaughtUp(1)
@@ -329,7 +329,7 @@ func TestAccess_LaterGrantDoesNotRevealDeletedEvent(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	v := c.search.revoke("hive", alice)
-	g := c.startNode(withoutPoll).attach()
+	g := c.startReplica(withoutPoll).attach()
 	g.send(subscribe(1, "hive", chats, moved))
 	g.requireAttached(1)
 	g.requireCaughtUp(1)

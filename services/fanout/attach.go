@@ -34,7 +34,7 @@ const (
 func (s *Service) Attach(stream grpc.BidiStreamingServer[fanoutv1.AttachRequest, fanoutv1.AttachResponse]) error {
 	link := deliver.NewLink(s.cfg.link())
 	if !s.links.add(link) {
-		return fault.New(fault.Overloaded, "fan-out node is not serving")
+		return fault.New(fault.Overloaded, "fanout replica is not serving")
 	}
 	ctx, cancel := context.WithCancel(stream.Context())
 	r := &receiver{service: s, link: link}
@@ -68,7 +68,7 @@ func (s *Service) Attach(stream grpc.BidiStreamingServer[fanoutv1.AttachRequest,
 		}
 		return err
 	case <-s.links.killed:
-		return fault.New(fault.Overloaded, "fan-out node has stopped")
+		return fault.New(fault.Overloaded, "fanout replica has stopped")
 	}
 }
 
@@ -139,7 +139,7 @@ func (r *receiver) unsubscribe(id uint64) {
 func (r *receiver) subscribe(m *fanoutv1.Subscribe) {
 	r.unsubscribe(m.GetHandle())
 	if !r.service.links.isServing() {
-		r.link.Reject(m.GetHandle(), fault.Overloaded, "node is draining")
+		r.link.Reject(m.GetHandle(), fault.Overloaded, "replica is draining")
 		return
 	}
 	c, err := parseSubscribe(m)

@@ -20,7 +20,7 @@ func TestDelivery_MatchesFilters(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	c.publish(c.event("hive"))
-	g := c.startNode().attach()
+	g := c.startReplica().attach()
 	g.send(subscribe(1, "hive", chats), subscribe(2, "hive", nostr.Filter{}), subscribe(3, "hive", reactions),
 		subscribe(4, "wax", chats))
 	for h := uint64(1); h <= 4; h++ {
@@ -40,14 +40,14 @@ func TestDelivery_MatchesFilters(t *testing.T) {
 func TestDelivery_OncePerSubscriptionWithSeveralTopics(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	g := c.startNode().attach()
+	g := c.startReplica().attach()
 	command := subscribe(1, "", everything)
 	s := command.GetSubscribe()
 	s.Filters = append(s.Filters, subscribe(1, "hive", everything).GetSubscribe().GetFilters()[0],
 		subscribe(1, "wax", chats).GetSubscribe().GetFilters()[0])
 	g.send(command)
 	g.requireAttached(1)
-	events := []*event{c.event("hive", ofKind(nostr.KindGroupMetadata)), c.event("wax"), c.event("")}
+	events := []*event{c.event("hive", ofKind(nostr.KindChannelMetadata)), c.event("wax"), c.event("")}
 	c.publish(c.event("wax", ofKind(nostr.KindReaction)))
 	c.publish(events...)
 	for _, e := range events {
@@ -59,13 +59,13 @@ func TestDelivery_OncePerSubscriptionWithSeveralTopics(t *testing.T) {
 func TestDelivery_MatchesInheritedChannel(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	g := c.startNode().attach()
+	g := c.startReplica().attach()
 	g.send(subscribe(1, "hive", everything))
 	g.requireAttached(1)
 	g.send(subscribe(2, "wax", everything))
 	g.requireAttached(2)
 	tagged := c.event("hive", func(e *event) { e.Tags = nostr.Tags{{"h", "hive"}} })
-	plain, state := c.event("hive", ofKind(nostr.KindReaction)), c.event("hive", ofKind(nostr.KindGroupMetadata))
+	plain, state := c.event("hive", ofKind(nostr.KindReaction)), c.event("hive", ofKind(nostr.KindChannelMetadata))
 	c.publish(tagged, plain, state)
 	g.requireDelivery(tagged, 1)
 	g.requireDelivery(plain, 1)
@@ -76,7 +76,7 @@ func TestDelivery_MatchesInheritedChannel(t *testing.T) {
 func TestDelivery_IsolatesTopics(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	g := c.startNode().attach()
+	g := c.startReplica().attach()
 	g.send(subscribe(1, "", nostr.Filter{}))
 	g.requireAttached(1)
 	g.send(subscribe(2, "hive", nostr.Filter{}, inCommunity(2)))
@@ -97,7 +97,7 @@ func TestDelivery_IsolatesTopics(t *testing.T) {
 func TestDelivery_OncePerGateway(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	n := c.startNode()
+	n := c.startReplica()
 	g1, g2 := n.attach(), n.attach()
 	g1.send(subscribe(1, "hive", chats), subscribe(2, "hive", chats))
 	g1.requireAttached(1)
@@ -114,7 +114,7 @@ func TestDelivery_OncePerGateway(t *testing.T) {
 func TestAttach_ReplaceAndUnsubscribe(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	g := c.startNode().attach()
+	g := c.startReplica().attach()
 	g.send(subscribe(1, "hive", chats), subscribe(2, "hive", chats))
 	g.requireAttached(1)
 	g.requireAttached(2)
@@ -134,7 +134,7 @@ func TestAttach_ReplaceAndUnsubscribe(t *testing.T) {
 func TestDelivery_SkipsMalformedEnvelopes(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	g := c.startNode().attach()
+	g := c.startReplica().attach()
 	g.send(subscribe(1, "hive", nostr.Filter{}))
 	g.requireAttached(1)
 	badJSON, good := c.event("hive"), c.event("hive")
@@ -147,7 +147,7 @@ func TestDelivery_SkipsMalformedEnvelopes(t *testing.T) {
 func TestWatermark_AdvancesWithoutMatches(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	g := c.startNode().attach()
+	g := c.startReplica().attach()
 	g.send(subscribe(1, "hive", reactions))
 	g.requireAttached(1)
 	e := c.event("hive")
@@ -164,7 +164,7 @@ func TestWatermark_AdvancesWithoutMatches(t *testing.T) {
 func TestAttach_RejectsInvalidRequests(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	g := c.startNode().attach()
+	g := c.startReplica().attach()
 	bad := map[uint64]func(*fanoutv1.Subscribe){
 		1: func(s *fanoutv1.Subscribe) { s.Community = 0 },
 		2: func(s *fanoutv1.Subscribe) { s.Principal = nil },
@@ -187,7 +187,7 @@ func TestAttach_RejectsInvalidRequests(t *testing.T) {
 func TestAttach_LimitsHandles(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	g := c.startNode(func(cfg *Config, _ *Deps) { cfg.MaxSubscriptions = 1 }).attach()
+	g := c.startReplica(func(cfg *Config, _ *Deps) { cfg.MaxSubscriptions = 1 }).attach()
 	g.send(subscribe(1, "hive", chats))
 	g.requireAttached(1)
 	g.send(subscribe(2, "hive", chats))

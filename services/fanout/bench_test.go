@@ -13,7 +13,7 @@ func BenchmarkDeliver(b *testing.B) {
 	for _, size := range []struct{ gateways, handles int }{{1, 1}, {4, 1}, {4, 250}} {
 		b.Run(fmt.Sprintf("gateways=%d/handles=%d", size.gateways, size.handles), func(b *testing.B) {
 			c := newCluster(b)
-			n := c.startNode()
+			n := c.startReplica()
 			var gateways []*gateway
 			for range size.gateways {
 				g := n.attach()

@@ -18,7 +18,7 @@ const (
 
 // monitorBus pings NATS and sends the status to gateways until ctx is done. The NATS client can
 // take minutes to recover from a dead connection, so reporting it early lets gateways fail over to
-// healthy nodes.
+// healthy replicas.
 func (s *Service) monitorBus(ctx context.Context) {
 	for lastSuccess := time.Now(); ctx.Err() == nil; {
 		pingCtx, cancel := context.WithTimeout(ctx, s.cfg.BusTimeout)

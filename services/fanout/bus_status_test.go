@@ -13,7 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/faultproxy"
 )
 
-// waitBusStatus waits until the node reports the given NATS status.
+// waitBusStatus waits until the replica reports the given NATS status.
 func (g *gateway) waitBusStatus(unavailable bool) {
 	g.t.Helper()
 	timeout := time.After(waitTimeout)
@@ -29,7 +29,7 @@ func (g *gateway) waitBusStatus(unavailable bool) {
 	}
 }
 
-// A node reports a NATS outage to both existing and new gateways. After recovery, it delivers the
+// A replica reports a NATS outage to both existing and new gateways. After recovery, it delivers the
 // events published during the outage.
 func TestMonitorBus_ReportsOutageAndRecovery(t *testing.T) {
 	t.Parallel()
@@ -43,7 +43,7 @@ func TestMonitorBus_ReportsOutageAndRecovery(t *testing.T) {
 			cfg := bustest.Config()
 			cfg.PingInterval = 500 * time.Millisecond
 			cfg.URL = config.NewSecret("nats://" + proxy.Addr())
-			n := c.startNode(func(nc *Config, d *Deps) {
+			n := c.startReplica(func(nc *Config, d *Deps) {
 				nc.BusTimeout = 300 * time.Millisecond
 				d.Bus = c.server.ConnectWith(t, cfg)
 			})

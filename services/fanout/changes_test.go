@@ -13,22 +13,22 @@ import (
 
 func TestAccess_RechecksOnlyTheNamedKeys(t *testing.T) {
 	t.Parallel()
-	const history, channelID = 9, 7
+	const epoch, channelID = 9, 7
 	c := newCluster(t)
-	c.search.history = history
+	c.search.history = epoch
 	c.search.channelID = channelID
-	g := c.startNode(func(cfg *Config, _ *Deps) { cfg.PollInterval = waitTimeout }).attach()
+	g := c.startReplica(func(cfg *Config, _ *Deps) { cfg.PollInterval = waitTimeout }).attach()
 	g.send(subscribe(1, "hive", chats, asKeys(alice)), subscribe(2, "hive", chats, asKeys(bob)))
 	g.requireAttached(1)
 	g.requireAttached(2)
 	announce := func(channel int64, version uint64, key nostr.PubKey) {
 		c.notify(subject.Log(community), &busv1.LogBatch{AccessChanges: []*busv1.AccessChange{
-			{HistoryId: history, ChannelId: channel, AclVersion: version, Pubkeys: [][]byte{key[:]}},
+			{Epoch: epoch, ChannelId: channel, AclVersion: version, Pubkeys: [][]byte{key[:]}},
 		}})
 	}
 	post := func(communityVersion, channelVersion uint64) *event {
 		e := c.event("hive", versions(communityVersion, channelVersion))
-		e.envelope.Header.HistoryId = history
+		e.envelope.Header.Epoch = epoch
 		e.envelope.Header.ChannelId = channelID
 		c.publish(e)
 		return e

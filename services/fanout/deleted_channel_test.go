@@ -11,7 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/services/fanout/internal/access"
 )
 
-// subscribeAtVersion8 subscribes Alice to "hive" and caches her verdict at channel version 8.
+// subscribeAtVersion8 subscribes Alice to "hive" and caches her permission at channel version 8.
 func subscribeAtVersion8(c *cluster, g *gateway) {
 	for range 8 {
 		c.search.allow("hive", alice)
@@ -36,11 +36,11 @@ func requireRecreatedChannelHidden(c *cluster, g *gateway) {
 func TestDeletedChannel_RevokesAfterSearchRecovers(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	g := c.startNode().attach()
+	g := c.startReplica().attach()
 	subscribeAtVersion8(c, g)
 	c.search.fail(errDown)
 	checks := c.search.checkCount()
-	c.publish(c.event("hive", versions(0, 9), ofKind(nostr.KindDeleteGroup)))
+	c.publish(c.event("hive", versions(0, 9), ofKind(nostr.KindDeleteChannel)))
 	require.Eventually(t, func() bool { return c.search.checkCount() > checks }, waitTimeout, time.Millisecond)
 	c.search.deleteChannel("hive", alice)
 	c.search.fail(nil)
@@ -51,7 +51,7 @@ func TestDeletedChannel_RevokesAfterSearchRecovers(t *testing.T) {
 func TestDeletedChannel_RevokesMoreThanMaxKeys(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	g := c.startNode().attach()
+	g := c.startReplica().attach()
 	for range 8 {
 		c.search.allow("hive", alice)
 	}
@@ -64,7 +64,7 @@ func TestDeletedChannel_RevokesMoreThanMaxKeys(t *testing.T) {
 	c.publish(c.event("hive", versions(0, 8)))
 	require.Len(t, g.next().GetDelivery().GetHandles(), len(keys))
 	c.search.deleteChannel("hive", keys...)
-	c.publish(c.event("hive", versions(0, 9), ofKind(nostr.KindDeleteGroup)))
+	c.publish(c.event("hive", versions(0, 9), ofKind(nostr.KindDeleteChannel)))
 	for lost := 0; lost < len(keys); {
 		item := g.next()
 		require.NotNil(t, item.GetLost(), "unexpected %v", item)
@@ -80,7 +80,7 @@ func TestRecreatedChannel_HidesEventsOfItsPredecessor(t *testing.T) {
 	c := newCluster(t)
 	c.search.versions["hive"] = successor
 	c.search.channelID = 2
-	g := c.startNode().attach()
+	g := c.startReplica().attach()
 	g.send(subscribe(1, "hive", chats, asKeys(alice)))
 	g.requireAttached(1)
 	current := c.event("hive", versions(0, successor))

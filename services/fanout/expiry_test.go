@@ -18,7 +18,7 @@ func TestExpiry_RevokesAccess(t *testing.T) {
 			t.Parallel()
 			c := newCluster(t)
 			c.search.setExpiry(channel, alice, expiry{at: 1000, allowed: true})
-			g := c.startNode().attach()
+			g := c.startReplica().attach()
 			g.send(subscribe(1, channel, chats, asKeys(alice)), subscribe(2, channel, chats, asKeys(bob)))
 			g.requireAttached(1)
 			g.requireAttached(2)
@@ -29,7 +29,7 @@ func TestExpiry_RevokesAccess(t *testing.T) {
 			last, after := c.event(channel, authorizedAt(999)), c.event(channel, authorizedAt(1000))
 			c.publish(last)
 			g.requireDelivery(last, 1, 2)
-			require.Equal(t, checks, c.search.checkCount(), "an unexpired verdict must not trigger a check")
+			require.Equal(t, checks, c.search.checkCount(), "an unexpired permission must not trigger a check")
 			c.publish(after)
 			g.requireLost(map[string]fault.Reason{"hive": fault.Blocked, "": fault.Restricted}[channel], 1)
 			g.requireDelivery(after, 2)
@@ -45,7 +45,7 @@ func TestExpiry_FailsClosedWithoutSearch(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	c.search.setExpiry("hive", alice, expiry{at: 1000, allowed: true})
-	g := c.startNode(withShortRetries).attach()
+	g := c.startReplica(withShortRetries).attach()
 	g.send(subscribe(1, "hive", chats, asKeys(alice)), subscribe(2, "hive", chats, asKeys(bob)))
 	g.requireAttached(1)
 	g.requireAttached(2)
@@ -66,7 +66,7 @@ func TestExpiry_RestoresAccessAfterBan(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	c.search.setExpiry("hive", alice, expiry{at: 1000})
-	g := c.startNode().attach()
+	g := c.startReplica().attach()
 	g.send(subscribe(1, "hive", chats, asKeys(alice)), subscribe(2, "hive", chats, asKeys(bob)))
 	g.requireAttached(1)
 	g.requireAttached(2)
@@ -76,12 +76,12 @@ func TestExpiry_RestoresAccessAfterBan(t *testing.T) {
 	g.requireDelivery(after, 1, 2)
 }
 
-// A verdict for a deleted channel applies to one event and must not be reused for the next.
+// A permission for a deleted channel applies to one event and must not be reused for the next.
 func TestExpiry_DeletedChannel(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	c.search.setExpiry("hive", alice, expiry{at: 1000, allowed: true})
-	g := c.startNode().attach()
+	g := c.startReplica().attach()
 	g.send(subscribe(1, "hive", chats, asKeys(alice)))
 	g.requireAttached(1)
 	before, after := c.event("hive", versions(0, 7), authorizedAt(999)),
@@ -98,12 +98,12 @@ func TestExpiry_HidesChannelState(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	c.search.setExpiry("hive", alice, expiry{at: 1000, allowed: true})
-	g := c.startNode().attach()
+	g := c.startReplica().attach()
 	g.send(subscribe(1, "", everything, asKeys(alice)), subscribe(2, "", everything, asKeys(bob)))
 	g.requireAttached(1)
 	g.requireAttached(2)
 	state := func(at int64) *event {
-		return c.event("hive", ofKind(nostr.KindGroupMetadata), tagged("d", "hive"), authorizedAt(at))
+		return c.event("hive", ofKind(nostr.KindChannelMetadata), tagged("d", "hive"), authorizedAt(at))
 	}
 	before, after := state(999), state(1000)
 	c.publish(before, after)

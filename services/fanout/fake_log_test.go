@@ -20,13 +20,13 @@ const pageEntries = 8
 // fakeLog is the log of one community. fakeSearch.mu guards it.
 type fakeLog struct {
 	entries []*commonv1.Envelope // by seq - 1; nil if deleted
-	history int64                // of the last append
+	epoch   int64                // of the last append
 	next    int64                // of the next append
-	ended   map[int64]int64      // last seq of each earlier history
+	ended   map[int64]int64      // last seq of each earlier epoch
 }
 
 func (l *fakeLog) head() *commonv1.Position {
-	return &commonv1.Position{History: l.history, Seq: int64(len(l.entries))}
+	return &commonv1.Position{Epoch: l.epoch, Seq: int64(len(l.entries))}
 }
 
 // withLog calls f with a community's log locked.
@@ -34,7 +34,7 @@ func (s *fakeSearch) withLog(community tenant.ID, f func(*fakeLog)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.logs[community] == nil {
-		s.logs[community] = &fakeLog{history: 1, next: 1, ended: map[int64]int64{}}
+		s.logs[community] = &fakeLog{epoch: 1, next: 1, ended: map[int64]int64{}}
 	}
 	f(s.logs[community])
 }
@@ -49,9 +49,9 @@ func (s *fakeSearch) commit(events ...*event) *busv1.LogBatch {
 	batch := &busv1.LogBatch{}
 	s.withLog(tenant.ID(events[0].envelope.GetHeader().GetCommunity()), func(l *fakeLog) {
 		batch.After = l.head()
-		if l.history != l.next {
-			l.ended[l.history] = int64(len(l.entries))
-			l.history = l.next
+		if l.epoch != l.next {
+			l.ended[l.epoch] = int64(len(l.entries))
+			l.epoch = l.next
 		}
 		for _, e := range events {
 			l.entries = append(l.entries, e.envelope)
@@ -67,7 +67,7 @@ func (s *fakeSearch) delete(e *event) {
 	s.withLog(community, func(l *fakeLog) { l.entries[e.envelope.GetHeader().GetSeq()-1] = nil })
 }
 
-// failOver starts a new history and loses the last n entries.
+// failOver starts a new epoch and loses the last n entries.
 func (s *fakeSearch) failOver(n int) {
 	s.withLog(community, func(l *fakeLog) {
 		l.entries = l.entries[:len(l.entries)-n]
@@ -112,8 +112,8 @@ func (s *fakeSearch) ReadLog(
 		after := in.GetAfter()
 		s.reads = append(s.reads, after.GetSeq())
 		head := int64(len(l.entries))
-		last, known := l.ended[after.GetHistory()]
-		if after.GetHistory() == l.history {
+		last, known := l.ended[after.GetEpoch()]
+		if after.GetEpoch() == l.epoch {
 			last = head
 			known = true
 		}
@@ -128,8 +128,8 @@ func (s *fakeSearch) ReadLog(
 		}
 		upto := min(start+pageEntries, head)
 		out = &searchv1.ReadLogResponse{More: upto < head, Batch: &busv1.LogBatch{
-			After: &commonv1.Position{History: after.GetHistory(), Seq: start},
-			Upto:  &commonv1.Position{History: l.history, Seq: upto},
+			After: &commonv1.Position{Epoch: after.GetEpoch(), Seq: start},
+			Upto:  &commonv1.Position{Epoch: l.epoch, Seq: upto},
 		}}
 		for _, e := range l.entries[start:upto] {
 			if e == nil {

@@ -25,7 +25,7 @@ type fakeSearch struct {
 	mods      map[nostr.PubKey]bool
 	err       error
 	calls     int
-	history   int64
+	epoch     int64
 	gate      chan struct{} // if non-nil, checks block until it is closed
 	logGate   chan struct{} // if non-nil, a log read returns only after it is closed
 	earlier   bool          // behave as a replica that does not know channel checks
@@ -153,13 +153,13 @@ func (s *fakeSearch) CheckAccess(
 	if s.err != nil {
 		return nil, s.err
 	}
-	out := &searchv1.CheckAccessResponse{CommunityAclVersion: s.versions[""], HistoryId: s.history}
+	out := &searchv1.CheckAccessResponse{CommunityAclVersion: s.versions[""], Epoch: s.epoch}
 	if in.GetChannel() != "" {
 		out.ChannelId = s.channelID
 		out.ChannelAclVersion = s.versions[in.GetChannel()]
 	}
 	for _, k := range in.GetPubkeys() {
-		allowed, until := s.verdict(in.GetChannel(), nostr.PubKey(k), in.GetMinTime())
+		allowed, until := s.permission(in.GetChannel(), nostr.PubKey(k), in.GetMinTime())
 		out.Allowed, out.ValidUntil = append(out.Allowed, allowed), append(out.ValidUntil, until)
 		out.Moderator = append(out.Moderator, s.mods[nostr.PubKey(k)])
 	}
@@ -167,16 +167,16 @@ func (s *fakeSearch) CheckAccess(
 		return out, nil
 	}
 	for _, check := range in.GetChannelChecks() {
-		allowed, until := s.verdict(check.GetChannel(), nostr.PubKey(in.GetPubkeys()[check.GetKey()]), in.GetMinTime())
+		allowed, until := s.permission(check.GetChannel(), nostr.PubKey(in.GetPubkeys()[check.GetKey()]), in.GetMinTime())
 		out.ValidUntil[check.GetKey()] = max(out.GetValidUntil()[check.GetKey()], until)
-		out.ChannelVerdicts = append(out.ChannelVerdicts, &searchv1.ChannelVerdict{
+		out.ChannelPermissions = append(out.ChannelPermissions, &searchv1.ChannelPermission{
 			Allowed: allowed, ChannelId: s.channelID, AclVersion: s.versions[check.GetChannel()],
 		})
 	}
 	return out, nil
 }
 
-func (s *fakeSearch) verdict(channel string, key nostr.PubKey, now int64) (allowed bool, until int64) {
+func (s *fakeSearch) permission(channel string, key nostr.PubKey, now int64) (allowed bool, until int64) {
 	t, expires := s.expiries[channel][key]
 	switch {
 	case !expires:

@@ -63,11 +63,11 @@ func (d Deps) withDefaults() (Deps, error) {
 	return d, nil
 }
 
-// Service is a fan-out node.
+// Service is a fanout replica.
 //
 //	[new] ──Run──▶ [serving] ──Drain, Deps.Draining──▶ [draining] ──Run's ctx──▶ [stopped]
 //
-// Attach fails with Unavailable unless the node is serving. A draining node rejects new
+// Attach fails with Unavailable unless the replica is serving. A draining replica rejects new
 // subscriptions but keeps serving existing ones while gateways move them. Once they have all moved
 // or the grace period ends, it flushes the queues and closes the streams.
 type Service struct {
@@ -128,7 +128,7 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 	return nil
 }
 
-// Drain drains the node and blocks until every stream has ended or ctx is done.
+// Drain drains the replica and blocks until every stream has ended or ctx is done.
 func (s *Service) Drain(ctx context.Context) error {
 	s.drain(ctx)
 	select {
@@ -139,7 +139,7 @@ func (s *Service) Drain(ctx context.Context) error {
 	}
 }
 
-// drainPollInterval is how often a draining node checks for remaining subscriptions.
+// drainPollInterval is how often a draining replica checks for remaining subscriptions.
 const drainPollInterval = 20 * time.Millisecond
 
 // drain rejects new subscriptions, waits up to the grace period for gateways to move the existing
@@ -196,7 +196,7 @@ func (ls *linkSet) serve() {
 	ls.state = max(ls.state, serving)
 }
 
-// add adds l to the set, or returns false if the node is not serving. After a successful add, the
+// add adds l to the set, or returns false if the replica is not serving. After a successful add, the
 // caller must call remove.
 func (ls *linkSet) add(l *deliver.Link) bool {
 	ls.mu.Lock()

@@ -14,7 +14,7 @@ import (
 func TestDelivery_StalledGatewayDoesNotBlockOthers(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	n := c.startNode(func(cfg *Config, _ *Deps) { cfg.QueueSize = 256 << 10 })
+	n := c.startReplica(func(cfg *Config, _ *Deps) { cfg.QueueSize = 256 << 10 })
 	stalled, g := n.attachStalled(), n.attach()
 	stalled.send(subscribe(1, "hive", chats), subscribe(2, "hive", reactions))
 	// Wait for the subscriptions without reading from the stalled stream.
@@ -49,7 +49,7 @@ func TestDelivery_StalledGatewayDoesNotBlockOthers(t *testing.T) {
 	}
 	require.Less(t, got, len(events))
 	for rest := events[got:]; len(rest) > 0; {
-		stalled.send(subscribe(uint64(100+got), "hive", chats, after(&commonv1.Position{History: 1, Seq: int64(got)})))
+		stalled.send(subscribe(uint64(100+got), "hive", chats, after(&commonv1.Position{Epoch: 1, Seq: int64(got)})))
 		stalled.requireAttached(uint64(100 + got))
 		for len(rest) > 0 {
 			item := stalled.next()
@@ -66,14 +66,14 @@ func TestDelivery_StalledGatewayDoesNotBlockOthers(t *testing.T) {
 	stalled.requireDelivery(reaction, 2)
 }
 
-func (n *node) subscriptions() int64 { return n.service.feeds.Stats().Subscriptions }
+func (n *replica) subscriptions() int64 { return n.service.feeds.Stats().Subscriptions }
 
-func (n *node) feeds() int { return n.service.feeds.Stats().Feeds }
+func (n *replica) feeds() int { return n.service.feeds.Stats().Feeds }
 
 func TestAttach_ReleasesStateOnDisconnect(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	n := c.startNode()
+	n := c.startReplica()
 	g := n.attach()
 	g.send(subscribe(1, "hive", chats))
 	g.requireAttached(1)
@@ -83,7 +83,7 @@ func TestAttach_ReleasesStateOnDisconnect(t *testing.T) {
 	g.cancel()
 	require.Eventually(t, func() bool {
 		return n.subscriptions() == 0 && n.feeds() == 0 && len(n.service.links.all()) == 0
-	}, waitTimeout, time.Millisecond, "node did not release the stream's state")
+	}, waitTimeout, time.Millisecond, "replica did not release the stream's state")
 
 	g = n.attach()
 	g.send(subscribe(1, "hive", chats))
@@ -96,17 +96,17 @@ func TestAttach_ReleasesStateOnDisconnect(t *testing.T) {
 func TestDrain_ServesUntilUnsubscribed(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	n := c.startNode(func(cfg *Config, _ *Deps) { cfg.DrainGrace = time.Hour })
+	n := c.startReplica(func(cfg *Config, _ *Deps) { cfg.DrainGrace = time.Hour })
 	g, idle := n.attach(), n.attach()
 	g.send(subscribe(1, "hive", chats))
 	g.requireAttached(1)
-	idle.send(subscribe(1, "wax", chats)) // proves that the node has accepted the stream
+	idle.send(subscribe(1, "wax", chats)) // proves that the replica has accepted the stream
 	idle.requireAttached(1)
 	idle.send(unsubscribe(1))
 	drained := make(chan error, 1)
 	go func() { drained <- n.service.Drain(t.Context()) }()
 	require.Eventually(t, func() bool { return !n.service.links.isServing() }, waitTimeout, time.Millisecond,
-		"node did not start draining")
+		"replica did not start draining")
 	g.send(subscribe(2, "hive", chats))
 	g.requireLost(fault.Overloaded, 2)
 	e := c.event("hive")
@@ -123,7 +123,7 @@ func TestDrain_StartsOnSignal(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	draining := make(chan struct{})
-	g := c.startNode(func(_ *Config, d *Deps) { d.Draining = draining }).attach()
+	g := c.startReplica(func(_ *Config, d *Deps) { d.Draining = draining }).attach()
 	g.send(subscribe(1, "hive", chats))
 	g.requireAttached(1)
 	close(draining)

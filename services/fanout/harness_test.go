@@ -42,7 +42,7 @@ var (
 	bob   = nostr.PubKey{0xb0}
 )
 
-// cluster runs fan-out nodes against a real NATS server and a fake search service.
+// cluster runs fanout replicas against a real NATS server and a fake search service.
 type cluster struct {
 	t      testing.TB
 	server *bustest.Server
@@ -50,9 +50,9 @@ type cluster struct {
 	search *fakeSearch
 	memory *rpc.Memory
 
-	mu    sync.Mutex
-	nodes int
-	ids   uint64
+	mu       sync.Mutex
+	replicas int
+	ids      uint64
 }
 
 func newCluster(tb testing.TB, opts ...bustest.Option) *cluster {
@@ -62,8 +62,8 @@ func newCluster(tb testing.TB, opts ...bustest.Option) *cluster {
 	return &cluster{t: tb, server: server, bus: b, search: newFakeSearch(), memory: rpc.NewMemory()}
 }
 
-// node is a running fan-out node, served over in-memory gRPC.
-type node struct {
+// replica is a running fanout replica, served over in-memory gRPC.
+type replica struct {
 	cluster *cluster
 	service *Service
 	conn    *grpc.ClientConn
@@ -71,14 +71,14 @@ type node struct {
 	stopped chan struct{}
 }
 
-type nodeOption func(*Config, *Deps)
+type replicaOption func(*Config, *Deps)
 
-// startNode starts a node that polls often, and whose timeouts a stalled machine does not trigger.
-func (c *cluster) startNode(opts ...nodeOption) *node {
+// startReplica starts a replica that polls often, and whose timeouts a stalled machine does not trigger.
+func (c *cluster) startReplica(opts ...replicaOption) *replica {
 	c.t.Helper()
 	c.mu.Lock()
-	c.nodes++
-	name := fmt.Sprintf("fanout-%d", c.nodes)
+	c.replicas++
+	name := fmt.Sprintf("fanout-%d", c.replicas)
 	c.mu.Unlock()
 	cfg := DefaultConfig()
 	cfg.PollInterval = 20 * time.Millisecond
@@ -95,7 +95,7 @@ func (c *cluster) startNode(opts ...nodeOption) *node {
 	server := rpc.NewServer(rpc.ServerConfig{}, rpc.ServerOptions{Deps: rpc.Deps{Memory: c.memory}, MemoryName: name})
 	server.Register(service.Register)
 	ctx, cancel := context.WithCancel(context.WithoutCancel(c.t.Context()))
-	n := &node{cluster: c, service: service, cancel: cancel, stopped: make(chan struct{})}
+	n := &replica{cluster: c, service: service, cancel: cancel, stopped: make(chan struct{})}
 	var running sync.WaitGroup
 	var ready sync.WaitGroup
 	ready.Add(2)
@@ -117,8 +117,8 @@ func noError(tb testing.TB, err error) {
 	}
 }
 
-// kill stops the node without draining. It is idempotent.
-func (n *node) kill() {
+// kill stops the replica without draining. It is idempotent.
+func (n *replica) kill() {
 	n.cancel()
 	<-n.stopped
 	_ = n.conn.Close()
@@ -136,14 +136,14 @@ type gateway struct {
 }
 
 // attach opens a stream and collects its items in the background.
-func (n *node) attach() *gateway {
+func (n *replica) attach() *gateway {
 	g := n.attachStalled()
 	go g.collect()
 	return g
 }
 
 // attachStalled opens a stream without reading from it.
-func (n *node) attachStalled() *gateway {
+func (n *replica) attachStalled() *gateway {
 	t := n.cluster.t
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
@@ -308,7 +308,7 @@ func (g *gateway) requireDelivery(e *event, handles ...uint64) *fanoutv1.Deliver
 	return d
 }
 
-// event is a test event with its envelope. It is unsigned because fan-out does not verify
+// event is a test event with its envelope. It is unsigned because fanout does not verify
 // signatures.
 type event struct {
 	*nostr.Event

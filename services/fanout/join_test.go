@@ -19,7 +19,7 @@ func (c *cluster) requireBlockedCheck() {
 }
 
 // followBusy is like follow, in a community that has just had an event.
-func (c *cluster) followBusy(opts ...nodeOption) *gateway {
+func (c *cluster) followBusy(opts ...replicaOption) *gateway {
 	c.t.Helper()
 	g := c.follow(opts...)
 	e := c.event("hive")
@@ -114,8 +114,8 @@ func TestJoin_SkipsSubscriptionThatEndedDuringItsCheck(t *testing.T) {
 	g.requireAttached(4)
 }
 
-// The verdict is from after the deletion and the grant, and the NATS message from before both.
-func TestJoin_VerdictDoesNotRevealDeletedEvent(t *testing.T) {
+// The permission is from after the deletion and the grant, and the NATS message from before both.
+func TestJoin_PermissionDoesNotRevealDeletedEvent(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	v := c.search.revoke("wax", bob)

@@ -21,9 +21,9 @@ func withShortRetries(cfg *Config, _ *Deps) { cfg.AccessRetryTimeout = 100 * tim
 
 func withShortBusTimeout(cfg *Config, _ *Deps) { cfg.BusTimeout = 100 * time.Millisecond }
 
-// follow starts a node on which handle 1 has caught up with the chats in "hive".
-func (c *cluster) follow(opts ...nodeOption) *gateway {
-	g := c.startNode(opts...).attach()
+// follow starts a replica on which handle 1 has caught up with the chats in "hive".
+func (c *cluster) follow(opts ...replicaOption) *gateway {
+	g := c.startReplica(opts...).attach()
 	g.send(subscribe(1, "hive", chats))
 	g.requireAttached(1)
 	g.requireCaughtUp(1)
@@ -106,7 +106,7 @@ func TestFeed_DropsSubscriptionsThatSawLostEvents(t *testing.T) {
 	g.send(subscribe(2, "hive", chats, after(kept)))
 	g.requireAttached(2)
 	d := g.requireDelivery(e, 2)
-	require.Equal(t, int64(2), d.GetHistory())
+	require.Equal(t, int64(2), d.GetEpoch())
 	require.Equal(t, kept.GetSeq()+1, d.GetEnvelope().GetHeader().GetSeq())
 }
 
@@ -128,7 +128,7 @@ func TestFeed_DropsSubscriptionsWithoutNATSAndSearch(t *testing.T) {
 	c.server.Stop(t)
 	g.requireLost(fault.Overloaded, 1)
 	c.search.failLog(nil)
-	for handle := uint64(2); ; handle++ { // the node recovers at its next poll
+	for handle := uint64(2); ; handle++ { // the replica recovers at its next poll
 		g.send(subscribe(handle, "hive", chats))
 		if g.next().GetAttached() != nil {
 			return
@@ -185,11 +185,11 @@ func TestSubscribe_RejectsPositionLostInFailover(t *testing.T) {
 	g.requireDelivery(e, 1)
 }
 
-func TestSubscribe_UnknownHistoryAffectsNoOtherSubscription(t *testing.T) {
+func TestSubscribe_UnknownEpochAffectsNoOtherSubscription(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	g := c.follow()
-	g.send(subscribe(2, "hive", chats, after(&commonv1.Position{History: 99})))
+	g.send(subscribe(2, "hive", chats, after(&commonv1.Position{Epoch: 99})))
 	g.requireAttached(2)
 	g.requireLost(fault.NotFound, 2)
 	e := c.event("hive")
@@ -209,11 +209,11 @@ func TestSubscribe_MovedSubscriptionDoesNotQueueBehindNewOnes(t *testing.T) {
 	before := len(c.search.readPositions())
 	var commands []*fanoutv1.Command
 	for i := range int64(10) {
-		position := &commonv1.Position{History: 1, Seq: i * 2 * pageEntries}
+		position := &commonv1.Position{Epoch: 1, Seq: i * 2 * pageEntries}
 		commands = append(commands, subscribe(uint64(10+i), "hive", reactions, after(position)))
 	}
 	const movedAt = 99 * pageEntries
-	last := subscribe(2, "comb", chats, after(&commonv1.Position{History: 1, Seq: movedAt}), moved)
+	last := subscribe(2, "comb", chats, after(&commonv1.Position{Epoch: 1, Seq: movedAt}), moved)
 	g.send(append(commands, last, subscribe(3, "", chats, inCommunity(2), moved))...)
 	g.requireAttached(3)
 	unblock()
@@ -223,12 +223,12 @@ func TestSubscribe_MovedSubscriptionDoesNotQueueBehindNewOnes(t *testing.T) {
 	require.Less(t, slices.Index(c.search.readPositions()[before:], movedAt), 3)
 }
 
-// A subscription moves between nodes while NATS loses and reorders batches and the database
+// A subscription moves between replicas while NATS loses and reorders batches and the database
 // restarts.
 func TestDelivery_ExactlyOnceUnderRandomFaults(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	gateways := []*gateway{c.startNode().attach(), c.startNode().attach()}
+	gateways := []*gateway{c.startReplica().attach(), c.startReplica().attach()}
 	for _, g := range gateways {
 		g.send(subscribe(1, "wax", chats)) // keeps the feed running
 		g.requireAttached(1)
@@ -255,7 +255,7 @@ func TestDelivery_ExactlyOnceUnderRandomFaults(t *testing.T) {
 				continue
 			}
 			require.Equal(t, unread[0].ID[:], d.GetEnvelope().GetHeader().GetId())
-			position = &commonv1.Position{History: d.GetHistory(), Seq: d.GetEnvelope().GetHeader().GetSeq()}
+			position = &commonv1.Position{Epoch: d.GetEpoch(), Seq: d.GetEnvelope().GetHeader().GetSeq()}
 			unread = unread[1:]
 			want--
 		}

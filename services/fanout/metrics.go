@@ -18,8 +18,8 @@ func (s *Service) registerGauges(m metric.Meter) error {
 	gateways := gauge("apiary_fanout_gateways", "", "Attached gateways.")
 	items := gauge("apiary_fanout_queue_depth", "", "Items queued for gateways.")
 	bytes := gauge("apiary_fanout_queue", "By", "Bytes queued for gateways.")
-	feeds := gauge("apiary_fanout_feeds", "", "Communities that have subscriptions on this node.")
-	subscriptions := gauge("apiary_fanout_subscriptions", "", "Subscriptions on this node.")
+	feeds := gauge("apiary_fanout_feeds", "", "Communities that have subscriptions on this replica.")
+	subscriptions := gauge("apiary_fanout_subscriptions", "", "Subscriptions on this replica.")
 	catchingUp := gauge("apiary_fanout_catching_up", "", "Subscriptions that have not reached their feed's position.")
 	pending := gauge("apiary_fanout_pending_messages", "", "NATS messages that wait for their feeds.")
 	_, err := m.RegisterCallback(func(_ context.Context, o metric.Observer) error {

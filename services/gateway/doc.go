@@ -11,7 +11,7 @@
 //   - Every EVENT gets exactly one OK, which is true only if ingest accepted it, or if it repeats
 //     a status that ingest holds (protocol, submit).
 //   - A subscription receives each event after its history snapshot exactly once, even if a fanout
-//     node fails. Otherwise it is closed as lagged (protocol, live).
+//     replica fails. Otherwise it is closed as lagged (protocol, live).
 //   - OK, EOSE, CLOSED, AUTH and NOTICE are never dropped on an open connection (conn).
 //   - Every queue is bounded, and no lock is held while waiting for a client.
 package gateway

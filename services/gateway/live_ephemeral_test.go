@@ -26,7 +26,7 @@ func TestLive_DeliversEphemeralEventOnce(t *testing.T) {
 
 		gw.Fanouts[1-first].OnSubscribe(func(l *gatewaytest.Link, s *fanoutv1.Subscribe) bool {
 			l.SendAttached(s)
-			for n := 1; n <= 3; n++ { // the other node is behind
+			for n := 1; n <= 3; n++ { // the other replica is behind
 				l.Deliver(0, gatewaytest.NumberedEnvelope(t, n), s.GetHandle())
 			}
 			return true

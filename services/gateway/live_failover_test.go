@@ -22,7 +22,7 @@ func expectNumbered(t *testing.T, c *gatewaytest.Client, sub string, n int) {
 	require.Equal(t, want, c.ExpectEvent(sub))
 }
 
-func TestLive_ResumesOnAnotherNodeAfterCrash(t *testing.T) {
+func TestLive_ResumesOnAnotherReplicaAfterCrash(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		gw := gatewaytest.New(t, gatewaytest.WithFanouts(2))
@@ -49,7 +49,7 @@ func TestLive_ResumesOnAnotherNodeAfterCrash(t *testing.T) {
 		next, resumed := gw.NextSubscribe()
 		require.Equal(t, 1-first, next)
 		require.Equal(t, int64(13), resumed.GetAfter().GetSeq())
-		require.Equal(t, int64(gatewaytest.History), resumed.GetAfter().GetHistory())
+		require.Equal(t, int64(gatewaytest.Epoch), resumed.GetAfter().GetEpoch())
 		require.True(t, resumed.GetMoved())
 		for n := 14; n <= 16; n++ {
 			expectNumbered(t, c, "s", n)
@@ -72,26 +72,26 @@ func TestLive_IdleSubscriptionResumesFromWatermark(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				gw := gatewaytest.New(t)
-				node := gw.Fanouts[0]
+				replica := gw.Fanouts[0]
 				gw.SetHistory(gatewaytest.Position(10))
 				c := gw.Login(gatewaytest.OpenHost, "alice")
 				c.Send(`["REQ","s",{"limit":0}]`)
 				c.ExpectEOSE("s")
-				tt.advance(node.Link(t), gatewaytest.Receive(t, node.Subscribed))
+				tt.advance(replica.Link(t), gatewaytest.Receive(t, replica.Subscribed))
 
 				// A round trip ensures that the gateway has seen the progress.
-				node.OnSubscribe(func(l *gatewaytest.Link, s *fanoutv1.Subscribe) bool {
+				replica.OnSubscribe(func(l *gatewaytest.Link, s *fanoutv1.Subscribe) bool {
 					l.SendAttached(s)
 					return true
 				})
 				c.Send(`["REQ","marker",{"#h":["elsewhere"],"limit":0}]`)
 				c.ExpectEOSE("marker")
-				gatewaytest.Receive(t, node.Subscribed)
+				gatewaytest.Receive(t, replica.Subscribed)
 				c.Send(`["CLOSE","marker"]`)
-				gatewaytest.Receive(t, node.Unsubscribed)
+				gatewaytest.Receive(t, replica.Unsubscribed)
 
-				node.Link(t).Cancel(fault.New(fault.Overloaded, "injected failure"))
-				require.Equal(t, tt.want, gatewaytest.Receive(t, node.Subscribed).GetAfter().GetSeq())
+				replica.Link(t).Cancel(fault.New(fault.Overloaded, "injected failure"))
+				require.Equal(t, tt.want, gatewaytest.Receive(t, replica.Subscribed).GetAfter().GetSeq())
 			})
 		})
 	}
@@ -134,7 +134,7 @@ func TestLive_InterruptedCatchUpResumesFromLastDelivery(t *testing.T) {
 	})
 }
 
-func TestLive_MovesOffOverloadedNode(t *testing.T) {
+func TestLive_MovesOffOverloadedReplica(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		gw := gatewaytest.New(t, gatewaytest.WithFanouts(2))
@@ -153,7 +153,7 @@ func TestLive_MovesOffOverloadedNode(t *testing.T) {
 	})
 }
 
-func TestLive_EvacuatesNodeUntilItRegainsBus(t *testing.T) {
+func TestLive_EvacuatesReplicaUntilItRegainsBus(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		gw := gatewaytest.New(t, gatewaytest.WithFanouts(2))
@@ -199,24 +199,24 @@ func TestLive_EvacuatesNodeUntilItRegainsBus(t *testing.T) {
 	})
 }
 
-func TestLive_MovesNothingWhenTheOnlyNodePauses(t *testing.T) {
+func TestLive_MovesNothingWhenTheOnlyReplicaPauses(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		gw := gatewaytest.New(t, gatewaytest.WithFanoutProxies())
 		c := gw.Login(gatewaytest.OpenHost, "alice")
 		c.Send(`["REQ","s",{"limit":0}]`)
 		c.ExpectEOSE("s")
-		node := gw.Fanouts[0]
-		gatewaytest.Receive(t, node.Subscribed)
-		node.Proxy.Blackhole()
-		time.AfterFunc(2500*time.Millisecond, node.Proxy.Heal)
-		node.Publish(5, gatewaytest.NumberedEnvelope(t, 5))
+		replica := gw.Fanouts[0]
+		gatewaytest.Receive(t, replica.Subscribed)
+		replica.Proxy.Blackhole()
+		time.AfterFunc(2500*time.Millisecond, replica.Proxy.Heal)
+		replica.Publish(5, gatewaytest.NumberedEnvelope(t, 5))
 		expectNumbered(t, c, "s", 5)
-		require.Empty(t, node.Subscribed)
+		require.Empty(t, replica.Subscribed)
 	})
 }
 
-func TestLive_AvoidsNodeUntilItResponds(t *testing.T) {
+func TestLive_AvoidsReplicaUntilItResponds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		gw := gatewaytest.New(t, gatewaytest.WithFanouts(2), gatewaytest.WithFanoutProxies())
 		c := gw.Login(gatewaytest.OpenHost, "alice")
@@ -244,7 +244,7 @@ func TestLive_AvoidsNodeUntilItResponds(t *testing.T) {
 	})
 }
 
-func TestLive_UsesPreferredNodeWhenAllLoseBus(t *testing.T) {
+func TestLive_UsesPreferredReplicaWhenAllLoseBus(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		gw := gatewaytest.New(t, gatewaytest.WithFanouts(2))
@@ -262,7 +262,7 @@ func TestLive_UsesPreferredNodeWhenAllLoseBus(t *testing.T) {
 	})
 }
 
-func TestLive_RetriesOnlyNodeAfterOverload(t *testing.T) {
+func TestLive_RetriesOnlyReplicaAfterOverload(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		gw := gatewaytest.New(t)
@@ -296,7 +296,7 @@ func TestLive_ReportsGapAsLagged(t *testing.T) {
 			c.ExpectEOSE("s")
 		})
 	})
-	t.Run("no node for too long", func(t *testing.T) {
+	t.Run("no replica for too long", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) {
 				c.ResumeTimeout = 300 * time.Millisecond
@@ -358,7 +358,7 @@ func TestLive_SurvivesFanoutRestart(t *testing.T) {
 	})
 }
 
-func TestLive_MovesBackToPreferredNode(t *testing.T) {
+func TestLive_MovesBackToPreferredReplica(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		gw := gatewaytest.New(t, gatewaytest.WithFanouts(2))
@@ -385,15 +385,15 @@ func TestLive_EphemeralEventKeepsPosition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		gw := gatewaytest.New(t)
 		gw.SetHistory(gatewaytest.Position(10))
-		node := gw.Fanouts[0]
+		replica := gw.Fanouts[0]
 		c := gw.Login(gatewaytest.OpenHost, "alice")
 		c.Send(`["REQ","s",{"limit":0}]`)
 		c.ExpectEOSE("s")
-		gatewaytest.Receive(t, node.Subscribed)
-		node.Publish(0, gatewaytest.NumberedEnvelope(t, 0))
+		gatewaytest.Receive(t, replica.Subscribed)
+		replica.Publish(0, gatewaytest.NumberedEnvelope(t, 0))
 		expectNumbered(t, c, "s", 0)
-		node.Link(t).Cancel(fault.New(fault.Overloaded, "injected failure"))
-		require.Equal(t, int64(10), gatewaytest.Receive(t, node.Subscribed).GetAfter().GetSeq())
+		replica.Link(t).Cancel(fault.New(fault.Overloaded, "injected failure"))
+		require.Equal(t, int64(10), gatewaytest.Receive(t, replica.Subscribed).GetAfter().GetSeq())
 	})
 }
 

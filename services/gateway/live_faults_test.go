@@ -18,7 +18,7 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
-// replayer gives a fake fan-out node realistic ordering: it registers handles between events and
+// replayer gives a fake fanout replica realistic ordering: it registers handles between events and
 // replays missed events before live ones. Unless reliable is set, it also injects random faults.
 type replayer struct {
 	mu       sync.Mutex // serializes subscribe and publish, like a real feed
@@ -29,12 +29,12 @@ type replayer struct {
 	reliable bool
 }
 
-func newReplayer(node *gatewaytest.Fanout, reliable bool) *replayer {
+func newReplayer(replica *gatewaytest.Fanout, reliable bool) *replayer {
 	r := &replayer{
 		live: make(map[*gatewaytest.Link][]uint64), dead: make(map[*gatewaytest.Link]bool), after: make(map[uint64]uint64),
 		reliable: reliable,
 	}
-	node.OnSubscribe(r.subscribe)
+	replica.OnSubscribe(r.subscribe)
 	return r
 }
 
@@ -110,9 +110,9 @@ func TestLive_ExactlyOnceInOrderUnderRandomFaults(t *testing.T) {
 		gw := gatewaytest.New(t, gatewaytest.WithFanouts(3), gatewaytest.WithConfig(func(c *gateway.Config) {
 			c.SendQueueFrames = subs * events
 		}))
-		var nodes []*replayer
+		var replicas []*replayer
 		for _, f := range gw.Fanouts {
-			nodes = append(nodes, newReplayer(f, false))
+			replicas = append(replicas, newReplayer(f, false))
 		}
 		c := gw.Login(gatewaytest.OpenHost, "alice")
 		for i := range subs {
@@ -124,7 +124,7 @@ func TestLive_ExactlyOnceInOrderUnderRandomFaults(t *testing.T) {
 		go func() {
 			for n := range events {
 				env := committed(n)
-				for _, r := range nodes {
+				for _, r := range replicas {
 					r.publish(env)
 				}
 			}

@@ -19,9 +19,9 @@ func TestLive_SpreadsLargeCommunityWithoutGapsOrDuplicates(t *testing.T) {
 		gw := gatewaytest.New(t, gatewaytest.WithFanouts(3), gatewaytest.WithConfig(func(c *gateway.Config) {
 			c.SpreadSubscriptions = subs / 3
 		}))
-		var nodes []*replayer
+		var replicas []*replayer
 		for _, f := range gw.Fanouts {
-			nodes = append(nodes, newReplayer(f, true))
+			replicas = append(replicas, newReplayer(f, true))
 		}
 		var clients []*gatewaytest.Client
 		for range subs {
@@ -44,7 +44,7 @@ func TestLive_SpreadsLargeCommunityWithoutGapsOrDuplicates(t *testing.T) {
 		publish := func() {
 			env := committed(published)
 			published++
-			for _, r := range nodes {
+			for _, r := range replicas {
 				r.publish(env)
 			}
 			for _, c := range clients {

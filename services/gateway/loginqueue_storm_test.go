@@ -52,7 +52,7 @@ func (r *relay) read(ctx context.Context, c loginqueue.Client) error {
 	defer done()
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	slot, err := r.queries.Acquire(ctx, limit.Payer{Community: c.Community, Person: c.Key}, 1)
+	slot, err := r.queries.Acquire(ctx, limit.QuotaOwner{Community: c.Community, Person: c.Key}, 1)
 	if err != nil {
 		return err
 	}

@@ -182,7 +182,7 @@ func TestAttach_ThrottlesOnlyLargeSubscriptions(t *testing.T) {
 	})
 }
 
-// An unresponsive node ties up attach slots only until the gateway fails over to another node.
+// An unresponsive replica ties up attach slots only until the gateway fails over to another replica.
 func TestAttach_FailoverFreesSlots(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -191,8 +191,8 @@ func TestAttach_FailoverFreesSlots(t *testing.T) {
 		c := gw.Login(gatewaytest.OpenHost, "bob")
 		c.Send(`["REQ","first",{"limit":0}]`)
 		c.ExpectEOSE("first")
-		node, _ := gw.NextSubscribe()
-		frozen := gw.Fanouts[node]
+		replica, _ := gw.NextSubscribe()
+		frozen := gw.Fanouts[replica]
 		large := func(values int) string {
 			return fmt.Sprintf(`["REQ","large",{"limit":0,"authors":[%s]}]`, quotedList(values, "%064x"))
 		}
@@ -211,7 +211,7 @@ func TestAttach_FailoverFreesSlots(t *testing.T) {
 	})
 }
 
-// The timeout covers both the wait for a slot and the wait for the node.
+// The timeout covers both the wait for a slot and the wait for the replica.
 func TestAttach_LargeSubscriptionsTimeOut(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

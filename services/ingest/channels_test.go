@@ -45,7 +45,7 @@ func TestPublish_EnforcesChannelAndConversationQuotas(t *testing.T) {
 	community := h.createCommunity(r, "one.example", open)
 	c := h.openStream(r)
 	create := func(author, h string) *ingestv1.Submission {
-		return submitAs(community, event(t, author, nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h),
+		return submitAs(community, event(t, author, nostrtest.Kind(nostr.KindCreateChannel), nostrtest.Channel(h),
 			nostrtest.Tag("name", h)), author)
 	}
 	openDM := func(with string) *ingestv1.Submission {

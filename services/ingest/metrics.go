@@ -36,11 +36,11 @@ const (
 
 var classNames = [classes]string{"regular", "replaceable", "addressable", "ephemeral", "unknown"}
 
-func classOf(c *policy.Candidate) int {
-	if c == nil {
+func classOf(ve *policy.ValidatedEvent) int {
+	if ve == nil {
 		return classUnknown
 	}
-	return classOfKind(c.Event.Kind)
+	return classOfKind(ve.Event.Kind)
 }
 
 func classOfKind(k nostr.Kind) int {

@@ -207,7 +207,7 @@ func TestPublish_AnnouncesOnlyThePositionOfAnOversizedCommit(t *testing.T) {
 	r := h.start("one", withKey)
 	h.awaitBucket()
 	community := h.createCommunity(r, "one.example", open)
-	h.openStream(r).mustAccept(submitAs(community, event(t, "alice", nostrtest.Kind(nostr.KindCreateGroup),
+	h.openStream(r).mustAccept(submitAs(community, event(t, "alice", nostrtest.Kind(nostr.KindCreateChannel),
 		nostrtest.Channel("c"), nostrtest.Tag("about", strings.Repeat("x", 4000))), "alice"))
 	end := int64(h.count(`SELECT seq FROM commitlog.heads`))
 	jobtest.Eventually(t, func() bool {

@@ -27,17 +27,17 @@ type relayServer struct {
 
 // relayItem implements commit.Item.
 type relayItem struct {
-	id        []byte
-	candidate *policy.Candidate
-	verdict   chan policy.Verdict
+	id      []byte
+	event   *policy.ValidatedEvent
+	verdict chan policy.Verdict
 }
 
-func (it *relayItem) Candidate() *policy.Candidate { return it.candidate }
-func (it *relayItem) Complete(v policy.Verdict)    { it.verdict <- v }
+func (it *relayItem) ValidatedEvent() *policy.ValidatedEvent { return it.event }
+func (it *relayItem) Complete(v policy.Verdict)              { it.verdict <- v }
 
 // broadcast delivers an ephemeral event that ingest has signed itself.
-func (s *Service) broadcast(ctx context.Context, c *policy.Candidate) policy.Verdict {
-	it := &relayItem{candidate: c, verdict: make(chan policy.Verdict, 1)}
+func (s *Service) broadcast(ctx context.Context, ve *policy.ValidatedEvent) policy.Verdict {
+	it := &relayItem{event: ve, verdict: make(chan policy.Verdict, 1)}
 	if s.ephemerals.Submit(ctx, it) != nil {
 		return policy.Undelivered
 	}
@@ -109,7 +109,7 @@ func (r *relayServer) prepare(it *relayItem, community tenant.ID, draft *ingestv
 	it.id = ev.ID[:]
 	sub.Raw = ev.AppendJSON(nil)
 	limits := policy.Limits{Content: r.service.cfg.MaxContentSize, Commands: r.commands}
-	if it.candidate, v = policy.Check(sub, ev, limits, r.service.now()); !v.Accepted() {
+	if it.event, v = policy.Check(sub, ev, limits, r.service.now()); !v.Accepted() {
 		return v
 	}
 	if len(sub.Raw) > r.service.maxEventBytes() {

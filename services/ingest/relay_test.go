@@ -40,12 +40,12 @@ func TestPublishAsRelay_AuthorizesAndDeduplicates(t *testing.T) {
 	}
 
 	publish(fault.Restricted, nostr.KindWorkflowTriggered, "")
-	command(nostr.KindCreateGroup, nostrtest.Tag("name", "Ops"), nostrtest.Tag("private"))
+	command(nostr.KindCreateChannel, nostrtest.Tag("name", "Ops"), nostrtest.Tag("private"))
 	publish(fault.Accepted, nostr.KindWorkflowTriggered, "")
-	publish(fault.Restricted, nostr.KindGroupMetadata, "")
+	publish(fault.Restricted, nostr.KindChannelMetadata, "")
 	publish(fault.Restricted, nostr.KindChat, "")
 	publish(fault.Restricted, nostr.KindChat, "outsider")
-	publish(fault.Restricted, nostr.KindDeleteGroup, "alice")
+	publish(fault.Restricted, nostr.KindDeleteChannel, "alice")
 	publish(fault.Restricted, nostr.KindEditMetadata, "alice", "public")
 	publish(fault.Accepted, nostr.KindEditMetadata, "alice", "topic", "new")
 	publish(fault.Duplicate, nostr.KindEditMetadata, "alice", "topic", "new")

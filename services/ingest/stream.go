@@ -71,8 +71,8 @@ type submission struct {
 	ready    bool // verified; guarded by the stream's mu
 }
 
-// Candidate implements commit.Item.
-func (s *submission) Candidate() *policy.Candidate { return s.job.Candidate }
+// ValidatedEvent implements commit.Item.
+func (s *submission) ValidatedEvent() *policy.ValidatedEvent { return s.job.ValidatedEvent }
 
 // Publish implements ingestv1.IngestServiceServer.
 func (s *Service) Publish(srv ingestv1.IngestService_PublishServer) error {
@@ -270,7 +270,7 @@ func (st *stream) enqueue(sub *submission) {
 		return
 	}
 	queue := st.svc.commits
-	if sub.job.Candidate.IsEphemeral() {
+	if sub.job.ValidatedEvent.IsEphemeral() {
 		queue = st.svc.ephemerals
 	}
 	// st.ctx is never canceled. That is safe because the queues outlive all streams.
@@ -286,7 +286,7 @@ func (s *submission) Complete(v policy.Verdict) {
 		st.svc.inFlight.Release(s.size)
 		st.svc.backlog.Add(-1)
 	}
-	st.svc.metrics.recordVerdict(st.ctx, classOf(s.job.Candidate), v, time.Since(s.received))
+	st.svc.metrics.recordVerdict(st.ctx, classOf(s.job.ValidatedEvent), v, time.Since(s.received))
 	s.endSpan(v)
 	verdict := &ingestv1.Verdict{Ref: s.ref, Reason: v.Reason, Message: v.Message, Code: string(v.Code)}
 	// The wait for a commit counts as work, because it depends on the database's distance and on the community's
@@ -310,8 +310,8 @@ func (s *submission) endSpan(v policy.Verdict) {
 	}
 	s.span.SetAttributes(attribute.String(telemetry.KeyReason, fault.Label(v.Reason)),
 		attribute.Int64(telemetry.KeyCommunity, int64(s.job.Submission.Community)))
-	if c := s.job.Candidate; c != nil {
-		s.span.SetAttributes(attribute.Int(telemetry.KeyKind, int(c.Event.Kind)))
+	if ve := s.job.ValidatedEvent; ve != nil {
+		s.span.SetAttributes(attribute.Int(telemetry.KeyKind, int(ve.Event.Kind)))
 	}
 	if v.Reason == fault.InternalFault || v.Reason == fault.Overloaded {
 		s.span.SetStatus(codes.Error, v.Message)

@@ -21,8 +21,8 @@ import (
 )
 
 func TestCheckAccess(t *testing.T) {
-	var history int64
-	require.NoError(t, pgtest.New(t).QueryRow(t.Context(), `SELECT `+postgres.HistoryID).Scan(&history))
+	var epoch int64
+	require.NoError(t, pgtest.New(t).QueryRow(t.Context(), `SELECT `+postgres.Epoch).Scan(&epoch))
 	s, db := newService(t, testConfig())
 	c := serve(t, s)
 	alice, bob, carol := nostrtest.PubKey("alice"), nostrtest.PubKey("bob"), nostrtest.PubKey("carol")
@@ -82,7 +82,7 @@ func TestCheckAccess(t *testing.T) {
 			require.Empty(t, cmp.Diff(&searchv1.CheckAccessResponse{
 				Allowed: tt.allowed, Banned: banned, Moderator: moderator, ValidUntil: make([]int64, 3),
 				CommunityAclVersion: tt.versions[0], ChannelAclVersion: tt.versions[1],
-				CommunityNotFound: tt.name == "no such community", HistoryId: history,
+				CommunityNotFound: tt.name == "no such community", Epoch: epoch,
 			}, resp, protocmp.Transform()))
 		})
 	}

@@ -70,17 +70,17 @@ func parseChannelChecks(list []*searchv1.ChannelCheck, keys []nostr.PubKey) ([]s
 	return checks, nil
 }
 
-// channelVerdicts answers the checks for which topic was read.
-func channelVerdicts(topic *store.Topic, checks []store.ChannelCheck) []*searchv1.ChannelVerdict {
-	verdicts := make([]*searchv1.ChannelVerdict, len(checks))
+// channelPermissions answers the checks for which topic was read.
+func channelPermissions(topic *store.Topic, checks []store.ChannelCheck) []*searchv1.ChannelPermission {
+	permissions := make([]*searchv1.ChannelPermission, len(checks))
 	for i, ch := range topic.Checked {
-		verdicts[i] = &searchv1.ChannelVerdict{Allowed: topic.Reads(ch, checks[i].Key)}
+		permissions[i] = &searchv1.ChannelPermission{Allowed: topic.Reads(ch, checks[i].Key)}
 		if ch != nil {
-			verdicts[i].ChannelId = ch.ID
-			verdicts[i].AclVersion = ch.Version
+			permissions[i].ChannelId = ch.ID
+			permissions[i].AclVersion = ch.Version
 		}
 	}
-	return verdicts
+	return permissions
 }
 
 // CheckAccess implements searchv1.SearchServiceServer.
@@ -108,8 +108,8 @@ func (s *Service) CheckAccess(
 	}
 	resp = &searchv1.CheckAccessResponse{
 		Allowed: topic.Allowed(req.GetChannel(), keys), Moderator: topic.CanModerate(keys),
-		ValidUntil: topic.ValidUntil(keys), Lapsed: topic.Lapsed, ChannelVerdicts: channelVerdicts(&topic, checks),
-		CommunityAclVersion: topic.CommunityVersion, CommunityNotFound: !topic.Community.Active, HistoryId: topic.History,
+		ValidUntil: topic.ValidUntil(keys), Lapsed: topic.Lapsed, ChannelPermissions: channelPermissions(&topic, checks),
+		CommunityAclVersion: topic.CommunityVersion, CommunityNotFound: !topic.Community.Active, Epoch: topic.Epoch,
 	}
 	var guests []nostr.PubKey
 	for _, key := range keys {

@@ -59,7 +59,7 @@ func TestReadLog(t *testing.T) {
 		require.Equal(t, check.GetChannelId(), h.GetChannelId())
 		require.Equal(t, check.GetChannelAclVersion(), h.GetChannelAclVersion())
 		require.Equal(t, check.GetCommunityAclVersion(), h.GetCommunityAclVersion())
-		require.Equal(t, check.GetHistoryId(), h.GetHistoryId())
+		require.Equal(t, check.GetEpoch(), h.GetEpoch())
 		heads, err := s.ReadHeads(t.Context(), &searchv1.ReadHeadsRequest{Communities: []int64{int64(community), 999}})
 		require.NoError(t, err)
 		require.Len(t, heads.GetHeads(), 1)
@@ -108,17 +108,17 @@ func TestReadLog(t *testing.T) {
 		require.Equal(t, rawJSON(events[2]), raws)
 		require.False(t, resp.GetMore())
 	})
-	t.Run("continues an earlier history unless the position was lost", func(t *testing.T) {
+	t.Run("continues an earlier epoch unless the position was lost", func(t *testing.T) {
 		community := db.Community(t, "open")
 		events := nostrtest.Filler(t, "alice", 3)
 		db.Insert(t, community, events...)
-		lost := &searchv1.ReadLogRequest{Community: int64(community), After: &commonv1.Position{History: 5, Seq: 3}}
+		lost := &searchv1.ReadLogRequest{Community: int64(community), After: &commonv1.Position{Epoch: 5, Seq: 3}}
 		_, err := s.ReadLog(t.Context(), lost)
-		require.Equal(t, fault.NotFound, fault.ReasonOf(err), "unknown history")
+		require.Equal(t, fault.NotFound, fault.ReasonOf(err), "unknown epoch")
 		db.Exec(t, `INSERT INTO commitlog.histories VALUES ($1, 5, 2)`, community)
 		_, err = s.ReadLog(t.Context(), lost)
 		require.Equal(t, fault.NotFound, fault.ReasonOf(err), "lost position")
-		_, raws := read(t, community, &commonv1.Position{History: 5, Seq: 2})
+		_, raws := read(t, community, &commonv1.Position{Epoch: 5, Seq: 2})
 		require.Equal(t, rawJSON(events[2]), raws)
 	})
 }
@@ -153,8 +153,8 @@ func TestResume(t *testing.T) {
 		require.Len(t, page.Events, 1)
 		require.False(t, page.More)
 	})
-	t.Run("rejects an unknown history", func(t *testing.T) {
-		_, err := resume(db.Community(t, "open"), commitlog.Position{History: 5})
+	t.Run("rejects an unknown epoch", func(t *testing.T) {
+		_, err := resume(db.Community(t, "open"), commitlog.Position{Epoch: 5})
 		require.Equal(t, fault.NotFound, fault.ReasonOf(err))
 	})
 }

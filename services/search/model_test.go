@@ -310,7 +310,7 @@ func (m *model) checkResume(ctx context.Context, t *rapid.T, s *Service, r acces
 		}
 	}
 	page := store.Resumed{More: true}
-	page.Position = commitlog.Position{History: head.History, Seq: int64(seq)}
+	page.Position = commitlog.Position{Epoch: head.Epoch, Seq: int64(seq)}
 	for page.More {
 		page, err = s.resume(ctx, r, filters, page.Position)
 		require.NoError(t, err)
@@ -415,10 +415,10 @@ func (m *model) checkAccess(ctx context.Context, t *rapid.T, s *Service, r acces
 		require.NoError(t, err)
 		channel := cmp.Or(topic.Channel, &store.TopicChannel{})
 		for i, p := range users {
-			verdict := resp.GetChannelVerdicts()[i]
-			require.Equal(t, allowed[i] && h != "", verdict.GetAllowed(), "channel check of %s in %q", p, h)
-			require.Equal(t, channel.ID, verdict.GetChannelId())
-			require.Equal(t, channel.Version, verdict.GetAclVersion())
+			permission := resp.GetChannelPermissions()[i]
+			require.Equal(t, allowed[i] && h != "", permission.GetAllowed(), "channel check of %s in %q", p, h)
+			require.Equal(t, channel.ID, permission.GetChannelId())
+			require.Equal(t, channel.Version, permission.GetAclVersion())
 			e := &nostr.Event{Kind: nostr.KindChat}
 			if h != "" {
 				e.Tags = nostr.Tags{{"h", h}}

@@ -194,7 +194,7 @@ func TestService_LimitsConcurrencyPerClass(t *testing.T) {
 		{s.accessSlots, []string{callAccess}},
 		{s.resolveSlots, []string{callResolve}},
 	} {
-		all, refusal := tt.slots.TryAcquire(limit.Payer{}, 2)
+		all, refusal := tt.slots.TryAcquire(limit.QuotaOwner{}, 2)
 		require.Nil(t, refusal)
 		for call, err := range callEach(t, c) {
 			want := fault.Accepted

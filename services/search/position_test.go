@@ -48,7 +48,7 @@ func TestQuery_ReturnsPositionWithoutMatches(t *testing.T) {
 			[]*nostr.Filter{f}, nil)
 		require.NoError(t, err)
 		require.EqualValues(t, 2, position.Seq)
-		require.NotZero(t, position.History)
+		require.NotZero(t, position.Epoch)
 	}
 }
 

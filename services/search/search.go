@@ -201,7 +201,7 @@ func (s *Service) beginRequest(ctx context.Context, call string) (end func(error
 		slots = s.resolveSlots
 	}
 	community, _ := tenant.From(ctx)
-	slot, refusal := slots.TryAcquire(limit.Payer{Community: community}, 1)
+	slot, refusal := slots.TryAcquire(limit.QuotaOwner{Community: community}, 1)
 	if refusal != nil || !s.requests.TryAcquire(1) {
 		slot.Release()
 		err := fault.New(fault.Overloaded, "")

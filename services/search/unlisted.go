@@ -27,7 +27,7 @@ func (s *Service) reserveUnlisted(
 	unlisted, err := s.store.Unlisted(ctx, r)
 	for _, u := range unlisted {
 		// A state event matches #h by its channel.
-		list := &nostr.Event{Kind: nostr.KindGroupMembers, PubKey: u.Signer, CreatedAt: r.Now, Tags: nostr.Tags{
+		list := &nostr.Event{Kind: nostr.KindChannelMembers, PubKey: u.Signer, CreatedAt: r.Now, Tags: nostr.Tags{
 			{"d", u.Channel}, {"h", u.Channel}, {"p", u.Member.String()},
 		}}
 		for _, f := range asking {
@@ -43,6 +43,6 @@ func (s *Service) reserveUnlisted(
 // asksForOwnLists reports whether f asks for the current member lists that name one of the reader's keys.
 func asksForOwnLists(f *nostr.Filter, r access.Reader) bool {
 	named, _ := f.Tag('p')
-	return slices.Contains(f.Kinds, nostr.KindGroupMembers) && f.Until == nil && f.Search == "" &&
+	return slices.Contains(f.Kinds, nostr.KindChannelMembers) && f.Until == nil && f.Search == "" &&
 		slices.ContainsFunc(r.Keys, func(key nostr.PubKey) bool { return slices.Contains(named, key.String()) })
 }

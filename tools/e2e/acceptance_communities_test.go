@@ -79,7 +79,8 @@ func testSameChannelIDInTwoCommunities(t *testing.T, c *e2e.Cluster) {
 	const h = "6d1c4bd3-6f0a-4d8f-9d43-1f1f6c1c8c55"
 	var messages [2]*nostr.Event
 	for i := range messages {
-		x.alice[i].MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h), nostrtest.Tag("name", x.hosts[i]))
+		x.alice[i].MustPublish(nostrtest.Kind(nostr.KindCreateChannel), nostrtest.Channel(h),
+			nostrtest.Tag("name", x.hosts[i]))
 		messages[i] = x.alice[i].MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h),
 			nostrtest.Content("on "+x.hosts[i]))
 	}
@@ -98,7 +99,7 @@ func testLiveEventsPerCommunity(t *testing.T, c *e2e.Cluster) {
 	var subs [2]*e2e.Sub
 	for i, status := range []string{"online", "away"} {
 		announce(x.alice[i], status)
-		x.alice[i].MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h), nostrtest.Tag("name", "Hall"))
+		x.alice[i].MustPublish(nostrtest.Kind(nostr.KindCreateChannel), nostrtest.Channel(h), nostrtest.Tag("name", "Hall"))
 		subs[i] = x.bob[i].Subscribe(typing)
 	}
 	var last [2]*nostr.Event

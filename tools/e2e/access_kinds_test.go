@@ -66,9 +66,9 @@ func testAccessMatrix(t *testing.T, c *e2e.Cluster) {
 		mx.clients[name] = client
 	}
 	author, owner := mx.clients["author"], mx.clients["owner"]
-	owner.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(mx.open))
-	owner.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(mx.lobby))
-	author.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(mx.private), nostrtest.Tag("private"))
+	owner.MustPublish(nostrtest.Kind(nostr.KindCreateChannel), nostrtest.Channel(mx.open))
+	owner.MustPublish(nostrtest.Kind(nostr.KindCreateChannel), nostrtest.Channel(mx.lobby))
+	author.MustPublish(nostrtest.Kind(nostr.KindCreateChannel), nostrtest.Channel(mx.private), nostrtest.Tag("private"))
 	author.MustPublish(nostrtest.Kind(nostr.KindPutUser), nostrtest.Channel(mx.private), pTag(user(t, "recipient")))
 	live := mx.subscribeAll()
 	mx.publishAll()

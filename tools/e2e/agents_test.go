@@ -307,7 +307,7 @@ func testOwnerManagesAgent(t *testing.T, c *e2e.Cluster) {
 	agent := e2e.Connect(t, c.Gateway(0), bot)
 	require.True(t, agent.Authenticate(c.Gateway(0), attestedBy(t, bob, bot, "")).OK)
 	owner, carol := e2e.Dial(t, c.Gateway(1), bob), e2e.Dial(t, c.Gateway(1), user(t, "carol"))
-	carol.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h), nostrtest.Tag("name", "hall"))
+	carol.MustPublish(nostrtest.Kind(nostr.KindCreateChannel), nostrtest.Channel(h), nostrtest.Tag("name", "hall"))
 	message := agent.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h), nostrtest.Content("42"))
 	edit := []nostrtest.Option{
 		nostrtest.Kind(nostr.KindMessageEdit), nostrtest.Channel(h), nostrtest.Tag("e", message.ID.String()),

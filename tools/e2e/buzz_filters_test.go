@@ -18,7 +18,7 @@ func testBuzzFilters(t *testing.T, c *e2e.Cluster) {
 	name := user(t, "alice")
 	alice := e2e.Dial(t, c.Gateway(0), name)
 	h := channelID(t)
-	alice.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h))
+	alice.MustPublish(nostrtest.Kind(nostr.KindCreateChannel), nostrtest.Channel(h))
 	bound := `"#buzz-channel":["` + h + `"]`
 	live := e2e.Dial(t, c.Gateway(1), user(t, "bob")).Subscribe(nostr.Filter{
 		Tags: []nostr.TagCondition{{Name: nostr.BuzzChannelCode, Values: []string{h}}},
@@ -53,7 +53,7 @@ func testLaterBuzzRequests(t *testing.T, c *e2e.Cluster) {
 	alice := e2e.Dial(t, c.Gateway(0), name)
 	h := channelID(t)
 	in := nostrtest.Channel(h)
-	alice.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), in, nostrtest.Tag("client-id", "1"))
+	alice.MustPublish(nostrtest.Kind(nostr.KindCreateChannel), in, nostrtest.Tag("client-id", "1"))
 	message := alice.MustPublish(nostrtest.Kind(nostr.KindChat), in, nostrtest.Content("release notes"))
 	c.Settle(t, "localhost")
 	search := func(text string) []*nostr.Event {
@@ -93,7 +93,7 @@ func testSearchFindsCanvasesAndDiffs(t *testing.T, c *e2e.Cluster) {
 	alice := e2e.Dial(t, c.Gateway(0), name)
 	h := channelID(t)
 	in := nostrtest.Channel(h)
-	alice.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), in, nostrtest.Tag("private"))
+	alice.MustPublish(nostrtest.Kind(nostr.KindCreateChannel), in, nostrtest.Tag("private"))
 	save := func(text string, at int64) *nostr.Event {
 		return alice.MustPublish(nostrtest.Kind(nostr.KindCanvas), in, nostrtest.Content(text), nostrtest.CreatedAt(at))
 	}

@@ -109,7 +109,7 @@ func testStateMatchesChannel(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	h := newChannel(t, c, nostrtest.Tag("private"))
 	filter := inChannel(h.id)
-	filter.Kinds = []nostr.Kind{nostr.KindGroupMembers}
+	filter.Kinds = []nostr.Kind{nostr.KindChannelMembers}
 	sub := h.owner.Subscribe(filter)
 	h.mustPublish(h.owner, nostr.KindPutUser, pTag(user(t, "bob")))
 	list := sub.Next()
@@ -171,7 +171,7 @@ func testModerationQueue(t *testing.T, c *e2e.Cluster) {
 	var report *nostr.Event
 	for _, visibility := range []string{"open", "private"} {
 		in := nostrtest.Channel(visibility)
-		bob.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), in, nostrtest.Tag("visibility", visibility))
+		bob.MustPublish(nostrtest.Kind(nostr.KindCreateChannel), in, nostrtest.Tag("visibility", visibility))
 		message := bob.MustPublish(nostrtest.Kind(nostr.KindChat), in)
 		report = bob.MustPublish(nostrtest.Kind(nostr.KindReport), pTag(user(t, "bob")),
 			nostrtest.Tag("e", message.ID.String(), "spam"))

@@ -330,7 +330,7 @@ func testTopics(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	alice := e2e.Dial(t, c.Gateway(0), user(t, "alice"))
 	h := channelID(t)
-	alice.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h))
+	alice.MustPublish(nostrtest.Kind(nostr.KindCreateChannel), nostrtest.Channel(h))
 	bob := e2e.Dial(t, c.Gateway(1), user(t, "bob"))
 	chat := inChannel(h)
 	chat.Kinds = []nostr.Kind{nostr.KindChat}
@@ -356,7 +356,7 @@ func testPrivateChannel(t *testing.T, c *e2e.Cluster) {
 	alice := e2e.Dial(t, c.Gateway(0), user(t, "alice"))
 	mallory := e2e.Dial(t, c.Gateway(1), user(t, "mallory"))
 	h := channelID(t)
-	alice.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h), nostrtest.Tag("private"))
+	alice.MustPublish(nostrtest.Kind(nostr.KindCreateChannel), nostrtest.Channel(h), nostrtest.Tag("private"))
 
 	member, outsider := alice.Subscribe(inChannel(h)), mallory.Subscribe(inChannel(h))
 	outsiderAll := mallory.Subscribe(byAuthor(user(t, "alice"), user(t, "mallory")))

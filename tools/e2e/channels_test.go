@@ -28,7 +28,7 @@ type channelFixture struct {
 func newChannel(t *testing.T, c *e2e.Cluster, opts ...nostrtest.Option) *channelFixture {
 	t.Helper()
 	h := &channelFixture{T: t, c: c, id: channelID(t), owner: e2e.Dial(t, c.Gateway(0), user(t, "owner"))}
-	h.mustPublish(h.owner, nostr.KindCreateGroup, append(opts, nostrtest.Tag("name", "Hall"))...)
+	h.mustPublish(h.owner, nostr.KindCreateChannel, append(opts, nostrtest.Tag("name", "Hall"))...)
 	return h
 }
 
@@ -145,25 +145,25 @@ func testStandardClient(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	h := newChannel(t, c)
 	bob := h.dial("bob")
-	meta := h.state(bob, nostr.KindGroupMetadata)
+	meta := h.state(bob, nostr.KindChannelMetadata)
 	name, _ := meta.Tags.First("name")
 	require.Equal(t, "Hall", name)
-	require.NotNil(t, h.state(bob, nostr.KindGroupAdmins))
-	require.NotNil(t, h.state(bob, nostr.KindGroupMembers))
-	require.NotNil(t, h.state(bob, nostr.KindGroupRoles))
+	require.NotNil(t, h.state(bob, nostr.KindChannelAdmins))
+	require.NotNil(t, h.state(bob, nostr.KindChannelMembers))
+	require.NotNil(t, h.state(bob, nostr.KindChannelRoles))
 
 	// Channel state is delivered to filters with and without #h.
 	everywhere := bob.Subscribe(nostr.Filter{
-		Kinds: []nostr.Kind{nostr.KindGroupMetadata}, Tags: []nostr.TagCondition{{Name: 'd', Values: []string{h.id}}},
+		Kinds: []nostr.Kind{nostr.KindChannelMetadata}, Tags: []nostr.TagCondition{{Name: 'd', Values: []string{h.id}}},
 	})
 	inside := inChannel(h.id)
-	inside.Kinds = []nostr.Kind{nostr.KindGroupMetadata, nostr.KindChat}
+	inside.Kinds = []nostr.Kind{nostr.KindChannelMetadata, nostr.KindChat}
 	require.Equal(t, []*nostr.Event{meta}, bob.Query(inside))
 	here := bob.Subscribe(inside)
 	h.mustPublish(h.owner, nostr.KindEditMetadata, nostrtest.Tag("topic", "bees"))
 	topic, _ := everywhere.Next().Tags.First("topic")
 	require.Equal(t, "bees", topic)
-	require.Equal(t, nostr.KindGroupMetadata, here.Next().Kind)
+	require.Equal(t, nostr.KindChannelMetadata, here.Next().Kind)
 	message := h.mustPublish(bob, nostr.KindChat, nostrtest.Content("hello"))
 	require.Equal(t, message, here.Next())
 	like := bob.MustPublish(nostrtest.Kind(nostr.KindReaction), eTag(message), nostrtest.Content("+"))
@@ -172,13 +172,13 @@ func testStandardClient(t *testing.T, c *e2e.Cluster) {
 	h.mustPublish(bob, nostr.KindJoinRequest)
 	rejoin := bob.Sign(nostrtest.Kind(nostr.KindJoinRequest), nostrtest.Channel(h.id), nostrtest.Content("again"))
 	require.Regexp(t, "^duplicate: ", bob.Publish(rejoin).Message)
-	require.Equal(t, 2, h.state(bob, nostr.KindGroupMembers).Tags.Count("p"))
+	require.Equal(t, 2, h.state(bob, nostr.KindChannelMembers).Tags.Count("p"))
 	own := bob.Query(nostr.Filter{Kinds: []nostr.Kind{nostr.KindPutUser, nostr.KindRemoveUser}, Tags: []nostr.TagCondition{
 		{Name: 'h', Values: []string{h.id}}, {Name: 'p', Values: []string{nostrtest.PubKey(user(t, "bob")).String()}},
 	}})
 	require.Len(t, own, 1, "clients use this query to check their membership")
 	h.mustPublish(bob, nostr.KindLeaveRequest)
-	require.Equal(t, 1, h.state(bob, nostr.KindGroupMembers).Tags.Count("p"))
+	require.Equal(t, 1, h.state(bob, nostr.KindChannelMembers).Tags.Count("p"))
 }
 
 func testNotificationsAreRelayOnly(t *testing.T, c *e2e.Cluster) {
@@ -220,7 +220,7 @@ func testPrivateMemberCanInvite(t *testing.T, c *e2e.Cluster) {
 	h, bob := privateChannelWithMember(t, c)
 	h.mustPublish(bob, nostr.KindPutUser, pTag(user(t, "carol")))
 	h.mustPublish(bob, nostr.KindPutUser, pTag(user(t, "bob")))
-	require.Equal(t, 3, h.state(bob, nostr.KindGroupMembers).Tags.Count("p"))
+	require.Equal(t, 3, h.state(bob, nostr.KindChannelMembers).Tags.Count("p"))
 }
 
 func testPrivateMemberCannotGrantAdmin(t *testing.T, c *e2e.Cluster) {
@@ -228,7 +228,7 @@ func testPrivateMemberCannotGrantAdmin(t *testing.T, c *e2e.Cluster) {
 	h, bob := privateChannelWithMember(t, c)
 	h.requireRejected("owners/admins", bob, nostr.KindPutUser, pTag(user(t, "carol")), nostrtest.Tag("role", "admin"))
 	h.requireRejected("owners/admins", bob, nostr.KindPutUser, pTag(user(t, "bob")), nostrtest.Tag("role", "admin"))
-	require.Equal(t, 1, h.state(bob, nostr.KindGroupAdmins).Tags.Count("p"))
+	require.Equal(t, 1, h.state(bob, nostr.KindChannelAdmins).Tags.Count("p"))
 }
 
 func testPrivateAdminCanInvite(t *testing.T, c *e2e.Cluster) {
@@ -255,7 +255,7 @@ func testPrivateOutsiderCannotInvite(t *testing.T, c *e2e.Cluster) {
 		require.Equal(t, missing, hidden, "kind %d", kind)
 	}
 	for _, kind := range []nostr.Kind{
-		nostr.KindGroupMetadata, nostr.KindGroupAdmins, nostr.KindGroupMembers, nostr.KindGroupRoles,
+		nostr.KindChannelMetadata, nostr.KindChannelAdmins, nostr.KindChannelMembers, nostr.KindChannelRoles,
 	} {
 		require.Nil(t, h.state(eve, kind))
 		require.NotNil(t, h.state(h.owner, kind))
@@ -313,7 +313,7 @@ func testChannelAccessRevoked(t *testing.T, c *e2e.Cluster) {
 	h.mustPublish(h.owner, nostr.KindEditMetadata, nostrtest.Tag("visibility", "private"))
 	closed(open)
 	closed(outside)
-	h.mustPublish(h.owner, nostr.KindDeleteGroup)
+	h.mustPublish(h.owner, nostr.KindDeleteChannel)
 	closed(own)
 	require.Empty(t, h.owner.Query(chat))
 }
@@ -334,7 +334,7 @@ func testInvitesOpenChannels(t *testing.T, c *e2e.Cluster) {
 func testChannelsGetIDs(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	alice := e2e.Dial(t, c.Gateway(0), user(t, "alice"))
-	create := alice.Sign(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Tag("name", "Hall"))
+	create := alice.Sign(nostrtest.Kind(nostr.KindCreateChannel), nostrtest.Tag("name", "Hall"))
 	verdict := alice.Publish(create)
 	require.True(t, verdict.OK)
 	var response struct {
@@ -343,7 +343,7 @@ func testChannelsGetIDs(t *testing.T, c *e2e.Cluster) {
 	require.NoError(t, json.Unmarshal([]byte(strings.TrimPrefix(verdict.Message, "response:")), &response))
 	alice.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(response.Channel))
 	created := inChannel(response.Channel)
-	created.Kinds = []nostr.Kind{nostr.KindCreateGroup}
+	created.Kinds = []nostr.Kind{nostr.KindCreateChannel}
 	require.Equal(t, []*nostr.Event{create}, alice.Query(created),
 		"the event must belong to the channel despite having no h tag")
 }
@@ -355,7 +355,7 @@ func testLargeMemberLists(t *testing.T, c *e2e.Cluster) {
 	const batchThreshold, members = 128, 150
 	h := newChannel(t, c)
 	lists := h.dial("watcher").Subscribe(nostr.Filter{
-		Kinds: []nostr.Kind{nostr.KindGroupMembers}, Tags: []nostr.TagCondition{{Name: 'd', Values: []string{h.id}}},
+		Kinds: []nostr.Kind{nostr.KindChannelMembers}, Tags: []nostr.TagCondition{{Name: 'd', Values: []string{h.id}}},
 	})
 	require.Len(t, lists.Stored, 1)
 	for i := range members - 1 {

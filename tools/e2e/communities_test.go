@@ -87,7 +87,7 @@ func testHostCannotBeOverridden(t *testing.T, c *e2e.Cluster) {
 	b := c.CreateCommunity(t, "override-b.example", user(t, "alice"))
 	channel := channelID(t)
 	inB := e2e.DialHost(t, c.Gateway(0), b, user(t, "alice"))
-	inB.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(channel))
+	inB.MustPublish(nostrtest.Kind(nostr.KindCreateChannel), nostrtest.Channel(channel))
 	inA := e2e.DialHost(t, c.Gateway(1), a, user(t, "alice"))
 	event := inB.Sign(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(channel),
 		nostrtest.Tag("community", b), nostrtest.Tag("relay", "ws://"+b), nostrtest.Content("for b"))
@@ -166,7 +166,7 @@ func testArchiveIsPerCommunity(t *testing.T, c *e2e.Cluster) {
 	var events []*nostr.Event
 	for i, host := range hosts {
 		client := e2e.DialHost(t, c.Gateway(i), host, user(t, "alice"))
-		client.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(channel))
+		client.MustPublish(nostrtest.Kind(nostr.KindCreateChannel), nostrtest.Channel(channel))
 		events = append(events, client.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(channel),
 			nostrtest.Content(host)))
 		alice = append(alice, client)
@@ -348,7 +348,7 @@ func testDeleteCommunity(t *testing.T, c *e2e.Cluster) {
 	var spared []string
 	for _, community := range []string{host, other} {
 		alice := e2e.DialHost(t, c.Gateway(0), community, user(t, "alice"))
-		alice.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(channel))
+		alice.MustPublish(nostrtest.Kind(nostr.KindCreateChannel), nostrtest.Channel(channel))
 		spared = nil
 		for n := range 20 {
 			event := alice.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(channel),

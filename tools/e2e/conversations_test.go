@@ -87,7 +87,7 @@ func testConversationDiscovery(t *testing.T, c *e2e.Cluster) {
 		participants.Values = append(participants.Values, nostrtest.PubKey(user(t, name)).String())
 	}
 	notified, outside := subscribeNotifications(bob, user(t, "bob")), eve.Subscribe(nostr.Filter{
-		Kinds: []nostr.Kind{nostr.KindGroupMetadata, nostr.KindGroupMembers, nostr.KindOpenConversation},
+		Kinds: []nostr.Kind{nostr.KindChannelMetadata, nostr.KindChannelMembers, nostr.KindOpenConversation},
 		Tags:  []nostr.TagCondition{participants},
 	})
 	dm := openConversation(t, alice, "bob")
@@ -107,7 +107,8 @@ func testConversationDiscovery(t *testing.T, c *e2e.Cluster) {
 		h, _ := s.Stored[0].Tags.First("h")
 		require.Equal(t, dm.Channel, h)
 		found := client.Query(nostr.Filter{
-			Kinds: []nostr.Kind{nostr.KindGroupMetadata}, Tags: []nostr.TagCondition{{Name: 'd', Values: []string{dm.Channel}}},
+			Kinds: []nostr.Kind{nostr.KindChannelMetadata},
+			Tags:  []nostr.TagCondition{{Name: 'd', Values: []string{dm.Channel}}},
 		})
 		require.Len(t, found, 1)
 		for flag, n := range map[string]int{"hidden": 1, "private": 1, "closed": 1, "p": 2} {

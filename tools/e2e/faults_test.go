@@ -146,7 +146,7 @@ func TestCluster_DeliversWhileNATSIsDown(t *testing.T) {
 	require.Equal(t, event.ID, later.Next().ID)
 }
 
-// No fan-out node is running when the first event is published.
+// No fanout replica is running when the first event is published.
 func TestCluster_DeliversMissedEventsFromLog(t *testing.T) {
 	t.Parallel()
 	c := e2e.New(t)
@@ -186,7 +186,7 @@ func TestTrace_FollowsEventThroughServices(t *testing.T) {
 	t.Parallel()
 	c := e2e.New(t, e2e.Gateways(2), e2e.Traced())
 	alice := e2e.Dial(t, c.Gateway(0), user(t, "alice"))
-	mustCommand(t, alice, nostr.KindCreateGroup, nostrtest.Channel("news"), nostrtest.Tag("name", "News"))
+	mustCommand(t, alice, nostr.KindCreateChannel, nostrtest.Channel("news"), nostrtest.Tag("name", "News"))
 	messages := inChannel("news")
 	messages.Kinds = []nostr.Kind{nostr.KindChat} // workflow reads only the kinds that can trigger a run
 	s := e2e.Dial(t, c.Gateway(1), user(t, "bob")).Subscribe(messages)

@@ -25,7 +25,7 @@ func testFeeds(t *testing.T, c *e2e.Cluster) {
 		alice := e2e.DialHost(t, c.Gateway(i), host, user(t, "alice"))
 		alice.MustPublish(nostrtest.Kind(nostr.KindRelayAddMember), toBob)
 		for _, channel := range []string{h, h + "-private"} {
-			opts := []nostrtest.Option{nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(channel)}
+			opts := []nostrtest.Option{nostrtest.Kind(nostr.KindCreateChannel), nostrtest.Channel(channel)}
 			if channel != h {
 				opts = append(opts, nostrtest.Tag("private"))
 			}

@@ -82,9 +82,9 @@ func TestFiles(t *testing.T) {
 			f.alice = f.dial("alice")
 			f.bob = f.dial("bob")
 			f.mallory = f.dial("mallory")
-			f.command(f.alice, nostr.KindCreateGroup, "secret", nostrtest.Tag("private"))
+			f.command(f.alice, nostr.KindCreateChannel, "secret", nostrtest.Tag("private"))
 			f.command(f.alice, nostr.KindPutUser, "secret", pTag("bob"))
-			f.command(f.mallory, nostr.KindCreateGroup, "lobby")
+			f.command(f.mallory, nostr.KindCreateChannel, "lobby")
 			test(f)
 		})
 	}
@@ -283,8 +283,8 @@ func testFileAfterExpiration(f *fileFixture) {
 
 func testFileInRecreatedChannel(f *fileFixture) {
 	d, _ := f.share()
-	f.command(f.alice, nostr.KindDeleteGroup, "secret")
-	f.command(f.mallory, nostr.KindCreateGroup, "secret")
+	f.command(f.alice, nostr.KindDeleteChannel, "secret")
+	f.command(f.mallory, nostr.KindCreateChannel, "secret")
 	f.requireReaders(d, "alice")
 }
 
@@ -292,8 +292,8 @@ func testFileInRecreatedChannel(f *fileFixture) {
 func testFileInReplayedMessage(f *fileFixture) {
 	d, _ := f.share()
 	captured := chatIn(f.alice, "secret", nostrtest.Content(d.URL))
-	f.command(f.alice, nostr.KindDeleteGroup, "secret")
-	f.command(f.mallory, nostr.KindCreateGroup, "secret")
+	f.command(f.alice, nostr.KindDeleteChannel, "secret")
+	f.command(f.mallory, nostr.KindCreateChannel, "secret")
 	f.cluster.SetAccess(f.T, f.host, api.AccessPublic)
 	require.Contains(f, f.dial("mallory").Publish(captured).Message, "does not match authenticated identity")
 	f.requireReaders(d, "alice")
@@ -363,7 +363,7 @@ func testFileInClosedCommunity(f *fileFixture) {
 
 // Mallory is a guest who shares only the lobby with Bob.
 func testGuestFiles(f *fileFixture) {
-	f.command(f.alice, nostr.KindCreateGroup, "general")
+	f.command(f.alice, nostr.KindCreateChannel, "general")
 	f.command(f.mallory, nostr.KindPutUser, "lobby", pTag("bob"))
 	confined := func(c *e2e.Client, name string, width int) blossom.Descriptor {
 		d := f.upload(name, width)

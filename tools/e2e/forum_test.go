@@ -25,7 +25,7 @@ func testForum(t *testing.T, c *e2e.Cluster) {
 		Tags: inChannel(h.id).Tags,
 	})
 	summaries := bob.Subscribe(nostr.Filter{Kinds: []nostr.Kind{nostr.KindThreadSummary}, Tags: inChannel(h.id).Tags})
-	pins := bob.Subscribe(ofKinds(nostr.KindGroupPins))
+	pins := bob.Subscribe(ofKinds(nostr.KindChannelPins))
 
 	post := h.mustPublish(h.owner, nostr.KindForumPost, nostrtest.Content("which honey is best?"))
 	comment := h.mustPublish(bob, nostr.KindForumComment, nostrtest.Content("lime"), replyTo(post))

@@ -28,7 +28,7 @@ func TestGit(t *testing.T) {
 	host := c.CreateCommunity(t, strings.TrimPrefix(c.Gateway(0), "ws://"), "alice")
 	alice := e2e.DialHost(t, c.Gateway(0), host, "alice")
 	dev := nostrtest.Channel("dev")
-	mustCommand(t, alice, nostr.KindCreateGroup, dev, tag("name", "dev"), tag("private"))
+	mustCommand(t, alice, nostr.KindCreateChannel, dev, tag("name", "dev"), tag("private"))
 	for _, name := range []string{"bob", "carol", "guest", "outsider"} {
 		c.PutMember(t, host, name)
 	}
@@ -93,7 +93,7 @@ func TestGit(t *testing.T) {
 	})
 
 	t.Run("API tokens", func(t *testing.T) {
-		mustCommand(t, alice, nostr.KindCreateGroup, nostrtest.Channel("other"), tag("name", "other"))
+		mustCommand(t, alice, nostr.KindCreateChannel, nostrtest.Channel("other"), tag("name", "other"))
 		with := func(scope, channel string) string {
 			_, body := e2e.Post(t, c.Gateway(0), host, "alice", "/api/tokens",
 				`{"name":"ci","scopes":["`+scope+`"],"channels":["`+channel+`"]}`)
@@ -154,8 +154,8 @@ func TestGit(t *testing.T) {
 		mustCommand(t, alice, nostr.KindEditMetadata, dev, tag("archived", "true"))
 		local.Fails("archived", "push", as("alice"), "main:late")
 		mustCommand(t, alice, nostr.KindEditMetadata, dev, tag("archived", "false"))
-		mustCommand(t, alice, nostr.KindDeleteGroup, dev)
-		mustCommand(t, outsider, nostr.KindCreateGroup, dev, tag("name", "takeover"))
+		mustCommand(t, alice, nostr.KindDeleteChannel, dev)
+		mustCommand(t, outsider, nostr.KindCreateChannel, dev, tag("name", "takeover"))
 		local.Fails("not found", "fetch", as("outsider"))
 	})
 }

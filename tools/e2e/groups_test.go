@@ -62,7 +62,7 @@ func newGroupFixture(t *testing.T, c *e2e.Cluster) *groupFixture {
 	f.admin = f.client("admin")
 	f.lead = f.client("lead")
 	f.socket = f.dial("lead")
-	f.inStudio(f.socket, nostr.KindCreateGroup, nostrtest.Tag("name", "Studio"), nostrtest.Tag("private"))
+	f.inStudio(f.socket, nostr.KindCreateChannel, nostrtest.Tag("name", "Studio"), nostrtest.Tag("private"))
 	f.create(design)
 	return f
 }
@@ -97,7 +97,7 @@ func (f *groupFixture) inStudio(from *e2e.Client, k nostr.Kind, opts ...nostrtes
 
 func (f *groupFixture) create(handle string) {
 	f.Helper()
-	_, err := api.CreateGroup.Call(f.Context(), f.admin, api.GroupRequest{Handle: handle})
+	_, err := api.CreateChannel.Call(f.Context(), f.admin, api.GroupRequest{Handle: handle})
 	require.NoError(f, err)
 }
 
@@ -143,7 +143,7 @@ func (f *groupFixture) requireMembers(names ...string) {
 		}
 		slices.Sort(got)
 		return slices.Equal(want, got)
-	}, ofKinds(nostr.KindGroupMembers))
+	}, ofKinds(nostr.KindChannelMembers))
 }
 
 func studioChat() nostr.Filter {

@@ -56,9 +56,9 @@ func testGuests(t *testing.T, c *e2e.Cluster) {
 			f.peer = f.dial(0, "peer")
 			f.member = f.dial(0, "member")
 			f.guest = f.dial(1, "guest")
-			f.peer.MustPublish(channelEvent(nostr.KindCreateGroup, "project")...)
+			f.peer.MustPublish(channelEvent(nostr.KindCreateChannel, "project")...)
 			f.peer.MustPublish(channelEvent(nostr.KindPutUser, "project", f.p("guest"))...)
-			f.member.MustPublish(channelEvent(nostr.KindCreateGroup, "lobby")...)
+			f.member.MustPublish(channelEvent(nostr.KindCreateChannel, "lobby")...)
 			test(f)
 		})
 	}
@@ -178,7 +178,7 @@ func testGuestMemberLists(f *guestFixture) {
 	require.NotEmpty(f, f.member.Query(community))
 	require.Empty(f, f.guest.Query(community))
 
-	lists := f.guest.Subscribe(ofKinds(nostr.KindGroupMembers, nostr.KindRelayMembers, nostr.KindRelayMemberAdded))
+	lists := f.guest.Subscribe(ofKinds(nostr.KindChannelMembers, nostr.KindRelayMembers, nostr.KindRelayMemberAdded))
 	require.Len(f, lists.Stored, 1)
 	require.Equal(f, "project", lists.Stored[0].DTag())
 
@@ -216,7 +216,7 @@ const notForGuests = "restricted: guests cannot do this"
 func testGuestRejections(f *guestFixture) {
 	requireRejection(f.T, f.guest, notForGuests, nostrtest.Content("note"))
 	requireRejection(f.T, f.guest, notForGuests, nostrtest.Kind(nostr.KindGitIssue))
-	requireRejection(f.T, f.guest, notForGuests, channelEvent(nostr.KindCreateGroup, "mine")...)
+	requireRejection(f.T, f.guest, notForGuests, channelEvent(nostr.KindCreateChannel, "mine")...)
 }
 
 func testGuestCannotInvite(f *guestFixture) {
@@ -264,7 +264,7 @@ func testGuestInvite(f *guestFixture) {
 	status, response := claimInvite(f.T, url, f.host, user(f.T, "visitor"), code)
 	require.Equal(f, http.StatusOK, status)
 	require.Equal(f, "guest", response["role"])
-	require.Empty(f, f.dial(1, "visitor").Query(ofKinds(nostr.KindGroupMetadata)))
+	require.Empty(f, f.dial(1, "visitor").Query(ofKinds(nostr.KindChannelMetadata)))
 
 	status, _ = postJSON(f.T, url, f.host, user(f.T, "owner"), "/api/invites", `{"role":"admin"}`)
 	require.Equal(f, http.StatusBadRequest, status)

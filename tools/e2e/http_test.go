@@ -38,7 +38,7 @@ func testRejectionParity(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	name := user(t, "alice")
 	alice, bob := e2e.Dial(t, c.Gateway(0), name), e2e.Dial(t, c.Gateway(1), user(t, "bob"))
-	bob.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel("parity-private"),
+	bob.MustPublish(nostrtest.Kind(nostr.KindCreateChannel), nostrtest.Channel("parity-private"),
 		nostrtest.Tag("name", "hidden"),
 		nostrtest.Tag("private"))
 	secret := bob.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel("parity-private"))
@@ -112,7 +112,7 @@ func testPublishOverHTTP(t *testing.T, c *e2e.Cluster) {
 		return nostrtest.Event(t, name, append([]nostrtest.Option{nostrtest.CreatedAt(time.Now().Unix())}, opts...)...)
 	}
 	create := []nostrtest.Option{
-		nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel("over-http"), nostrtest.Tag("name", "HTTP"),
+		nostrtest.Kind(nostr.KindCreateChannel), nostrtest.Channel("over-http"), nostrtest.Tag("name", "HTTP"),
 	}
 	accepted(sign(create...))
 	again := postEvent(t, c.Gateway(1), "localhost", name, sign(append(create, nostrtest.Content("again"))...))

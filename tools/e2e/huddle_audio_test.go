@@ -41,7 +41,7 @@ type huddleFixture struct {
 func newHuddle(t *testing.T, c *e2e.Cluster, members ...string) *huddleFixture {
 	t.Helper()
 	f := &huddleFixture{T: t, c: c, alice: e2e.Dial(t, c.Gateway(0), user(t, "alice")), parent: uuid.NewString()}
-	f.command(nostr.KindCreateGroup, f.parent, nostrtest.Tag("name", "parent"), nostrtest.Tag("private"))
+	f.command(nostr.KindCreateChannel, f.parent, nostrtest.Tag("name", "parent"), nostrtest.Tag("private"))
 	for _, name := range members {
 		f.command(nostr.KindPutUser, f.parent, pTag(user(t, name)))
 	}

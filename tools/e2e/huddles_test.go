@@ -17,7 +17,7 @@ import (
 // createBacking creates a backing channel and returns its ID.
 func createBacking(starter *e2e.Client) string {
 	id := uuid.NewString()
-	starter.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(id), nostrtest.Tag("name", "huddle"),
+	starter.MustPublish(nostrtest.Kind(nostr.KindCreateChannel), nostrtest.Channel(id), nostrtest.Tag("name", "huddle"),
 		nostrtest.Tag("visibility", "private"), nostrtest.Tag("channel_type", "stream"), nostrtest.Tag("ttl", "3600"))
 	return id
 }

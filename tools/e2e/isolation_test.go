@@ -52,7 +52,7 @@ var isolationCases = []struct {
 func testIsolation(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	x := &isolationFixture{communityPair: newCommunityPair(t, c, "isolation"), h: "f3b1c6de-3b6f-4c0f-8a51-5d8f0a0c7e11"}
-	x.publishBoth(x.alice, nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(x.h), nostrtest.Tag("name", "Hall"),
+	x.publishBoth(x.alice, nostrtest.Kind(nostr.KindCreateChannel), nostrtest.Channel(x.h), nostrtest.Tag("name", "Hall"),
 		nostrtest.Tag("private"))
 	x.publishBoth(x.alice, nostrtest.Kind(nostr.KindPutUser), nostrtest.Channel(x.h), pTag(x.name("bob")))
 	x.shared = x.publishBoth(x.alice, x.chat("marmalade")...)
@@ -426,8 +426,8 @@ func checkIsolatedChannels(t *testing.T, x *isolationFixture) {
 		if i == 1 {
 			role, topic = "member", 0
 		}
-		require.Contains(t, state(alice, nostr.KindGroupMembers), nostr.Tag{"p", bob, "", role})
-		require.Equal(t, topic, state(alice, nostr.KindGroupMetadata).Count("topic"))
+		require.Contains(t, state(alice, nostr.KindChannelMembers), nostr.Tag{"p", bob, "", role})
+		require.Equal(t, topic, state(alice, nostr.KindChannelMetadata).Count("topic"))
 	}
 	// Bob owns the channel in the first community only.
 	edit := []nostrtest.Option{
@@ -438,7 +438,7 @@ func checkIsolatedChannels(t *testing.T, x *isolationFixture) {
 	x.alice[1].MustPublish(nostrtest.Kind(nostr.KindDeletion), eTag(message))
 	// Deleting one channel leaves the other intact.
 	ends, stays := x.alice[0].Subscribe(x.messages()), x.alice[1].Subscribe(x.messages())
-	command(nostr.KindDeleteGroup)
+	command(nostr.KindDeleteChannel)
 	require.Equal(t, wire.LabelClosed, ends.NextFrame().Label)
 	require.Empty(t, x.alice[0].Query(x.messages()))
 	require.NotEmpty(t, x.alice[1].Query(x.messages()))

@@ -153,7 +153,7 @@ var matrixColumns = []column{
 	{
 		name: "channel recreated by its owner", turn: true, turnLacks: allRights,
 		revoke: func(s *scene) {
-			s.command(s.owner, nostr.KindDeleteGroup, s.inChannel())
+			s.command(s.owner, nostr.KindDeleteChannel, s.inChannel())
 			s.createChannel(s.owner)
 		},
 		lacks:        channelRights | sameChannel | ownWorkflows,
@@ -163,7 +163,7 @@ var matrixColumns = []column{
 		name:    "channel recreated by an outsider",
 		arrange: func(s *scene) { s.joins = false },
 		revoke: func(s *scene) {
-			s.command(s.owner, nostr.KindDeleteGroup, s.inChannel())
+			s.command(s.owner, nostr.KindDeleteChannel, s.inChannel())
 			outsider := s.dialPerson()
 			s.createChannel(outsider)
 			s.command(outsider, nostr.KindPutUser, s.inChannel(), pTag(s.key("owner")))
@@ -177,7 +177,7 @@ var matrixColumns = []column{
 		revoke: func(s *scene) {
 			member := s.dialPerson()
 			live := member.Subscribe(s.newMessages())
-			s.command(s.owner, nostr.KindDeleteGroup, s.inChannel())
+			s.command(s.owner, nostr.KindDeleteChannel, s.inChannel())
 			live.NextFrame() // fanout has closed the channel's subscriptions
 			s.createChannel(member)
 			s.command(member, nostr.KindPutUser, s.inChannel(), pTag(s.key("owner")))

@@ -217,7 +217,7 @@ var socketWriteRows = []row{
 	},
 	{
 		name: "create a channel", covers: []string{"EVENT"}, needs: post | roam,
-		prepare: onSocket(func(s *socket) bool { return s.publish(nostr.KindCreateGroup, nostrtest.Channel(rand.Text())) }),
+		prepare: onSocket(func(s *socket) bool { return s.publish(nostr.KindCreateChannel, nostrtest.Channel(rand.Text())) }),
 	},
 	{
 		name: "rename the channel", covers: []string{"EVENT"}, needs: post | manageChannel,

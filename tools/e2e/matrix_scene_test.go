@@ -110,7 +110,7 @@ func (s *scene) command(from *e2e.Client, k nostr.Kind, opts ...nostrtest.Option
 }
 
 func (s *scene) createChannel(owner *e2e.Client, opts ...nostrtest.Option) {
-	s.command(owner, nostr.KindCreateGroup,
+	s.command(owner, nostr.KindCreateChannel,
 		append(opts, s.inChannel(), nostrtest.Tag("name", "Vault"), nostrtest.Tag(s.visibility))...)
 }
 

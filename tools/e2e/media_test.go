@@ -72,7 +72,7 @@ func TestMedia(t *testing.T) {
 	c.CreateCommunity(t, mediaHost, "alice")
 	c.PutMember(t, mediaHost, "bob")
 	owner, member := e2e.DialHost(t, c.Gateway(0), mediaHost, "alice"), e2e.DialHost(t, c.Gateway(0), mediaHost, "bob")
-	owner.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel("files"), nostrtest.Tag("name", "Files"))
+	owner.MustPublish(nostrtest.Kind(nostr.KindCreateChannel), nostrtest.Channel("files"), nostrtest.Tag("name", "Files"))
 	attach := func(imeta nostr.Tag) *nostr.Event {
 		return member.Sign(nostrtest.Kind(nostr.KindChat), nostrtest.Channel("files"), nostrtest.Tag(imeta...))
 	}

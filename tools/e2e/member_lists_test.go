@@ -38,7 +38,7 @@ func TestMemberLists_NameTheirReaderAtAnySize(t *testing.T) {
 	}
 	sizes := map[string]int{"hundred": 98, "pending": 200, "everyone": 9_998}
 	for h, size := range sizes {
-		command(nostr.KindCreateGroup, h, "private")
+		command(nostr.KindCreateChannel, h, "private")
 		exec(`INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role)
 			SELECT community_id, id, sha256(n::text::bytea), 'member' FROM ingest.channels, generate_series(1, $2) AS n
 			WHERE h = $1`, h, size)
@@ -55,7 +55,7 @@ func TestMemberLists_NameTheirReaderAtAnySize(t *testing.T) {
 		command(nostr.KindPutUser, h, "p", me)
 	}
 	everyone := nostr.Filter{
-		Kinds: []nostr.Kind{nostr.KindGroupMetadata, nostr.KindGroupMembers},
+		Kinds: []nostr.Kind{nostr.KindChannelMetadata, nostr.KindChannelMembers},
 		Tags:  []nostr.TagCondition{{Name: 'd', Values: []string{"everyone"}}},
 	}
 	community := nostr.Filter{Kinds: []nostr.Kind{nostr.KindRelayMembers}}
@@ -89,7 +89,7 @@ func TestMemberLists_NameTheirReaderAtAnySize(t *testing.T) {
 		require.Equal(t, found["hundred"].PubKey, found["everyone"].PubKey)
 
 		bySocket := last.Query(nostr.Filter{
-			Kinds: []nostr.Kind{nostr.KindGroupMembers}, Tags: []nostr.TagCondition{{Name: 'p', Values: []string{me}}},
+			Kinds: []nostr.Kind{nostr.KindChannelMembers}, Tags: []nostr.TagCondition{{Name: 'p', Values: []string{me}}},
 		})
 		require.Len(t, bySocket, 3)
 		require.False(t, slices.ContainsFunc(bySocket, func(e *nostr.Event) bool { return !lists(e, "last") }))
@@ -121,7 +121,7 @@ func TestMemberLists_NameTheirReaderAtAnySize(t *testing.T) {
 	command(nostr.KindPutUser, "everyone", "p", nostr.PubKey(first).String(), "admin")
 	require.True(t, isTruncated(named.Next()))
 	command(nostr.KindEditMetadata, "everyone", "topic", "next")
-	require.Equal(t, nostr.KindGroupMetadata, omitted.Next().Kind, "a live list must not pass for a removal")
+	require.Equal(t, nostr.KindChannelMetadata, omitted.Next().Kind, "a live list must not pass for a removal")
 
 	command(nostr.KindRemoveUser, "everyone", "p", me)
 	require.NotContains(t, query("last", mine), "everyone")

@@ -19,7 +19,7 @@ func testChannelInheritedFromTarget(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	alice := e2e.Dial(t, c.Gateway(0), user(t, "alice"))
 	h := channelID(t)
-	alice.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h))
+	alice.MustPublish(nostrtest.Kind(nostr.KindCreateChannel), nostrtest.Channel(h))
 	message := alice.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h), nostrtest.Content("hello"))
 	note := alice.MustPublish(nostrtest.Content("a note"))
 
@@ -50,9 +50,9 @@ func testHiddenTargets(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	alice, bob := e2e.Dial(t, c.Gateway(0), user(t, "alice")), e2e.Dial(t, c.Gateway(1), user(t, "bob"))
 	open, other, private := channelID(t)+"-o", channelID(t)+"-e", channelID(t)+"-p"
-	alice.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(open))
-	alice.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(other))
-	alice.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(private), nostrtest.Tag("private"))
+	alice.MustPublish(nostrtest.Kind(nostr.KindCreateChannel), nostrtest.Channel(open))
+	alice.MustPublish(nostrtest.Kind(nostr.KindCreateChannel), nostrtest.Channel(other))
+	alice.MustPublish(nostrtest.Kind(nostr.KindCreateChannel), nostrtest.Channel(private), nostrtest.Tag("private"))
 	send := func(h, content string) *nostr.Event {
 		return alice.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h), nostrtest.Content(content))
 	}
@@ -148,7 +148,7 @@ func testThreadSummaries(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	alice, bob := e2e.Dial(t, c.Gateway(0), user(t, "alice")), e2e.Dial(t, c.Gateway(1), user(t, "bob"))
 	h := channelID(t)
-	alice.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h))
+	alice.MustPublish(nostrtest.Kind(nostr.KindCreateChannel), nostrtest.Channel(h))
 	first := alice.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h), nostrtest.Content("first"))
 	summaries := inChannel(h)
 	summaries.Kinds = []nostr.Kind{nostr.KindThreadSummary}

@@ -19,7 +19,7 @@ import (
 
 // stateKinds are the kinds of relay-signed channel state.
 var stateKinds = []nostr.Kind{
-	nostr.KindGroupMetadata, nostr.KindGroupAdmins, nostr.KindGroupMembers, nostr.KindGroupRoles,
+	nostr.KindChannelMetadata, nostr.KindChannelAdmins, nostr.KindChannelMembers, nostr.KindChannelRoles,
 }
 
 // actor is a user who sends commands through either gateway and subscribes through one.
@@ -217,7 +217,7 @@ func TestChannels_KeepLastOwnerUnderRaces(t *testing.T) {
 		}
 	}
 	ownersNow := func() (list []string) {
-		for tag := range h.state(h.owner, nostr.KindGroupAdmins).Tags.All("p") {
+		for tag := range h.state(h.owner, nostr.KindChannelAdmins).Tags.All("p") {
 			list = append(list, tag[1])
 		}
 		return list

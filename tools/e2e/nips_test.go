@@ -134,7 +134,7 @@ func testTextSearch(t *testing.T, c *e2e.Cluster) {
 	alice := e2e.Dial(t, c.Gateway(0), user(t, "alice"))
 	bob := e2e.Dial(t, c.Gateway(1), user(t, "bob"))
 	h := channelID(t)
-	alice.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h))
+	alice.MustPublish(nostrtest.Kind(nostr.KindCreateChannel), nostrtest.Channel(h))
 	message := alice.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h),
 		nostrtest.Content("what makes honey hexagonal?"))
 	found := alice.MustPublish(nostrtest.Kind(nostr.KindArticle), nostrtest.Tag("d", "comb"),

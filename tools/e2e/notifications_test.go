@@ -120,7 +120,7 @@ func newNotifyFixture(t *testing.T, c *e2e.Cluster) *notifyFixture {
 	c.CreateCommunity(t, f.host, user(t, "owner"))
 	f.owner = f.client("owner")
 	f.publish(f.owner, &nostr.Event{Kind: nostr.KindMetadata, Content: `{"name":"Olga"}`})
-	f.publish(f.owner, &nostr.Event{Kind: nostr.KindCreateGroup},
+	f.publish(f.owner, &nostr.Event{Kind: nostr.KindCreateChannel},
 		nostr.Tag{"h", hall}, nostr.Tag{"name", hall}, nostr.Tag{"private"})
 	f.sam = f.join("sam")
 	f.must(api.AddDevice.Call(t.Context(), f.sam, f.device.subscription))
@@ -289,7 +289,7 @@ func testPushGroups(f *notifyFixture) {
 	outsider := f.client("outsider")
 	elsewhere := newDevice(f.T)
 	f.must(api.AddDevice.Call(f.Context(), outsider, elsewhere.subscription))
-	_, err := api.CreateGroup.Call(f.Context(), f.owner, api.GroupRequest{Handle: "oncall"})
+	_, err := api.CreateChannel.Call(f.Context(), f.owner, api.GroupRequest{Handle: "oncall"})
 	require.NoError(f, err)
 	update := api.GroupUpdate{Handle: "oncall", Add: []nostr.PubKey{f.sam.PubKey(), outsider.PubKey()}}
 	require.NoError(f, errOf(api.UpdateGroup.Call(f.Context(), f.owner, update)))
@@ -325,7 +325,7 @@ func testPushApproval(f *notifyFixture) {
 
 func testPushPreferences(f *notifyFixture) {
 	f.prefer(api.PreferencesChange{Keywords: &[]string{"Outage"}})
-	f.publish(f.owner, &nostr.Event{Kind: nostr.KindCreateGroup, Tags: nostr.Tags{{"h", "open"}, {"name", "open"}}})
+	f.publish(f.owner, &nostr.Event{Kind: nostr.KindCreateChannel, Tags: nostr.Tags{{"h", "open"}, {"name", "open"}}})
 	f.publish(f.owner, sdk.NewMessage("open", "outage elsewhere"))
 	f.publish(f.owner, sdk.Mention(sdk.NewMessage("open", "come over"), f.sam.PubKey()))
 	f.say("no outages")

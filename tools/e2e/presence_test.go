@@ -140,7 +140,7 @@ func testLatestStatus(t *testing.T, c *e2e.Cluster) {
 
 	// Presence sent to a channel does not change the user's status.
 	h := channelID(t)
-	second.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h))
+	second.MustPublish(nostrtest.Kind(nostr.KindCreateChannel), nostrtest.Channel(h))
 	second.MustPublish(nostrtest.Kind(nostr.KindPresence), nostrtest.Channel(h), nostrtest.Content("here"))
 	require.Equal(t, "away", status())
 	f := inChannel(h)
@@ -257,7 +257,7 @@ func testTyping(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	alice, mallory := e2e.Dial(t, c.Gateway(0), user(t, "alice")), e2e.Dial(t, c.Gateway(1), user(t, "mallory"))
 	h := channelID(t)
-	alice.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h), nostrtest.Tag("private"))
+	alice.MustPublish(nostrtest.Kind(nostr.KindCreateChannel), nostrtest.Channel(h), nostrtest.Tag("private"))
 	f := inChannel(h)
 	f.Kinds = []nostr.Kind{nostr.KindTyping}
 	member, outsider := alice.Subscribe(f), mallory.Subscribe(f)
@@ -283,7 +283,7 @@ func testTyping(t *testing.T, c *e2e.Cluster) {
 	c.PutMember(t, host, user(t, "bob"))
 	owner := e2e.DialHost(t, c.Gateway(0), host, user(t, "alice"))
 	bob := e2e.DialHost(t, c.Gateway(1), host, user(t, "bob"))
-	owner.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h))
+	owner.MustPublish(nostrtest.Kind(nostr.KindCreateChannel), nostrtest.Channel(h))
 	own, seen := owner.Subscribe(f), bob.Subscribe(f)
 	require.Equal(t, bob.MustPublish(nostrtest.Kind(nostr.KindTyping), nostrtest.Channel(h)).ID, own.Next().ID)
 	seen.Next()

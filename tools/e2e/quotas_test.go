@@ -91,7 +91,7 @@ func socketProbes(t *testing.T, c *e2e.Cluster, n int) []quotaProbe {
 	}
 	asAgent := func(name string) string { return publish(e2e.DialAgent(t, url, "localhost", name, "bob")) }
 	create := func(name string) string {
-		return publish(e2e.Dial(t, url, name), nostrtest.Kind(nostr.KindCreateGroup))
+		return publish(e2e.Dial(t, url, name), nostrtest.Kind(nostr.KindCreateChannel))
 	}
 	open := func(name string, i int) string {
 		return publish(e2e.Dial(t, url, name), nostrtest.Kind(nostr.KindOpenConversation), pTag(fmt.Sprint("peer", i)))

@@ -26,7 +26,7 @@ func TestResume_SkipsWithdrawnEvents(t *testing.T) {
 	status, response := e2e.OperatorRequest(t, c.Gateway(0), http.MethodPost, "/operator/communities",
 		`{"host":"localhost","initial_owner_pubkey":"`+nostrtest.PubKey("admin").String()+`"}`)
 	require.Equal(t, http.StatusOK, status, response)
-	mustCommand(t, admin, nostr.KindCreateGroup, in, nostrtest.Tag("name", "News"))
+	mustCommand(t, admin, nostr.KindCreateChannel, in, nostrtest.Tag("name", "News"))
 	f := inChannel("news")
 	f.Kinds = []nostr.Kind{nostr.KindChat, article}
 	cursor, _ := resume(t, c.Gateway(0), "reader", "", f).disconnectAfter(0)

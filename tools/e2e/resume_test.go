@@ -87,7 +87,7 @@ func TestResume(t *testing.T) {
 			nostrtest.CreatedAt(time.Now().Unix()-int64(sent)))
 	}
 	for h, visibility := range map[string]string{"a": "public", "b": "public", "secret": "private"} {
-		send(nostr.KindCreateGroup, h, nostrtest.Tag("name", h), nostrtest.Tag(visibility))
+		send(nostr.KindCreateChannel, h, nostrtest.Tag("name", h), nostrtest.Tag(visibility))
 	}
 
 	t.Run("replays a backlog larger than the send queue on another gateway", func(t *testing.T) {

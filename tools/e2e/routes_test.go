@@ -32,9 +32,9 @@ var sampleWildcards = strings.NewReplacer(
 )
 
 var sampleBodies = map[*api.Route]string{
-	api.CreateGroup.Route: `{"handle":"design"}`,
-	api.SetProvider.Route: `{"issuer":"https://id.example","client_id":"a","client_secret":"b","admit_all":true}`,
-	api.Manage.Route:      `{"method":"listbannedpubkeys","params":[]}`,
+	api.CreateChannel.Route: `{"handle":"design"}`,
+	api.SetProvider.Route:   `{"issuer":"https://id.example","client_id":"a","client_secret":"b","admit_all":true}`,
+	api.Manage.Route:        `{"method":"listbannedpubkeys","params":[]}`,
 }
 
 // sendSample calls a route with a valid input and the named key, and returns the relay's refusal.

@@ -228,7 +228,7 @@ func testMaxAge(t *testing.T, c *e2e.Cluster) {
 		1: time.Hour, 3: -time.Hour, 1059: 2*day + time.Hour, 9007: time.Hour, 9030: time.Hour, 20100: time.Hour,
 	} {
 		opts := []nostrtest.Option{nostrtest.Kind(k), aged(age)}
-		if k != nostr.KindCreateGroup { // it refuses the tag
+		if k != nostr.KindCreateChannel { // it refuses the tag
 			opts = append(opts, pTag("bob"))
 		}
 		requireRejection(t, alice, "timestamp too far", opts...)

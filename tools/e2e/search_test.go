@@ -78,7 +78,7 @@ func newGraphModel(t *testing.T, c *e2e.Cluster, rng *rand.Rand, name string) *g
 	t.Helper()
 	m, channel := &graphModel{}, nostrtest.Channel(channelID(t)+name)
 	owner := e2e.Dial(t, c.Gateway(0), user(t, "owner"))
-	owner.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), channel, nostrtest.Tag("private"))
+	owner.MustPublish(nostrtest.Kind(nostr.KindCreateChannel), channel, nostrtest.Tag("private"))
 	for i := range graphUsers {
 		u := user(t, fmt.Sprint(name, i))
 		m.users, m.keys = append(m.users, e2e.Dial(t, c.Gateway(i%2), u)), append(m.keys, nostrtest.PubKey(u))

@@ -126,7 +126,7 @@ func requiresSignIn(co *company) {
 	// A member who has not signed in yet is not banned.
 	owner := co.dial("owner")
 	late := pTag(user(co.T, "late"))
-	owner.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel("c"), nostrtest.Tag("name", "c"))
+	owner.MustPublish(nostrtest.Kind(nostr.KindCreateChannel), nostrtest.Channel("c"), nostrtest.Tag("name", "c"))
 	owner.MustPublish(nostrtest.Kind(nostr.KindPutUser), nostrtest.Channel("c"), late)
 	owner.MustPublish(nostrtest.Kind(nostr.KindOpenConversation), late)
 	owner.MustPublish(nostrtest.Kind(nostr.KindRelayChangeRole), late, nostrtest.Tag("role", "admin"))

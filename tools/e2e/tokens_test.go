@@ -28,7 +28,7 @@ func TestAPITokens(t *testing.T) {
 	messages := map[string]string{}
 	for h, visibility := range map[string]string{"a": "public", "b": "public", "secret": "private"} {
 		in, chat := nostrtest.Tag("h", h), nostrtest.Kind(nostr.KindChat)
-		alice.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), in, nostrtest.Tag("name", h), nostrtest.Tag(visibility))
+		alice.MustPublish(nostrtest.Kind(nostr.KindCreateChannel), in, nostrtest.Tag("name", h), nostrtest.Tag(visibility))
 		messages[h] = alice.MustPublish(chat, in).ID.String()
 		alice.MustPublish(chat, in, nostrtest.Tag("e", messages[h], "", "reply"))
 	}
@@ -80,7 +80,7 @@ func TestAPITokens(t *testing.T) {
 		{limited, "POST", "/events", event(bob, 9, "a"), 200, `"accepted":true`},
 		{limited, "POST", "/events", event(bob, 9, "b"), 403, "token's channels"},
 		{limited, "POST", "/events", event(bob, 0, "a"), 403, "cannot be published"},
-		{limited, "POST", "/events", event(bob, nostr.KindDeleteGroup, "a"), 403, "cannot be published"},
+		{limited, "POST", "/events", event(bob, nostr.KindDeleteChannel, "a"), 403, "cannot be published"},
 		{limited, "POST", "/events", event(alice, 9, "a"), 403, "key as its author"},
 		{other, "PUT", "/upload", "report", 200, blob},
 		{other, "GET", blob, "", 200, "^report$"},

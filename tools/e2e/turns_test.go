@@ -64,7 +64,7 @@ func (h hosting) publish(p teammate, ev *nostr.Event) *nostr.Event {
 }
 
 func (h hosting) channel(owner teammate, id, visibility string, members ...string) {
-	owner.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(id), nostrtest.Tag("name", id+"-name"),
+	owner.MustPublish(nostrtest.Kind(nostr.KindCreateChannel), nostrtest.Channel(id), nostrtest.Tag("name", id+"-name"),
 		nostrtest.Tag(visibility))
 	for _, name := range members {
 		h.publish(owner, sdk.AddMember(id, nostrtest.PubKey(name), ""))

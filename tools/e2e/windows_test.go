@@ -30,7 +30,7 @@ func newWindowFixture(t *testing.T, c *e2e.Cluster, opts ...nostrtest.Option) *w
 	a := &windowFixture{
 		T: t, c: c, h: channelID(t), author: e2e.Dial(t, c.Gateway(0), user(t, "alice")), now: time.Now().Unix(),
 	}
-	a.author.MustPublish(append(opts, nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(a.h))...)
+	a.author.MustPublish(append(opts, nostrtest.Kind(nostr.KindCreateChannel), nostrtest.Channel(a.h))...)
 	return a
 }
 
@@ -231,7 +231,7 @@ func testThreadWindows(t *testing.T, c *e2e.Cluster) {
 	require.Empty(t, a.read("mallory", `"thread_window":true,"#e":["`+root.ID.String()+`"]`))
 	mallory := e2e.Dial(t, c.Gateway(1), user(t, "mallory"))
 	own := channelID(t) + "-m"
-	mallory.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(own))
+	mallory.MustPublish(nostrtest.Kind(nostr.KindCreateChannel), nostrtest.Channel(own))
 	deleted := mallory.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(own))
 	mallory.MustPublish(nostrtest.Kind(nostr.KindDeletion), eTag(deleted))
 	for _, id := range []string{root.ID.String(), deleted.ID.String(), strings.Repeat("ab", 32)} {

@@ -132,7 +132,7 @@ func (mx *accessMatrix) triggerWorkflow() scopedEvent {
 	channel := nostrtest.Channel(id)
 	trigger := workflowCommand(author, nostr.KindTriggerWorkflow, id)
 	for _, ev := range []*nostr.Event{
-		author.Sign(nostrtest.Kind(nostr.KindCreateGroup), channel, nostrtest.Tag("name", "Workflow")),
+		author.Sign(nostrtest.Kind(nostr.KindCreateChannel), channel, nostrtest.Tag("name", "Workflow")),
 		author.Sign(nostrtest.Kind(nostr.KindWorkflow), channel, nostrtest.Tag("d", id),
 			nostrtest.Content(gatedWorkflow("any", "approved"))),
 		trigger,

@@ -48,7 +48,7 @@ steps:
 	require.Subset(f, f.await(nostr.KindChat).Tags,
 		nostr.Tags{{"e", message.ID.String(), "", "reply"}, {"p", profile.PubKey.String()}})
 	run := f.awaitRun(nostr.KindWorkflowCompleted)
-	require.Contains(f, f.state(f.owner, nostr.KindGroupMetadata).Tags, nostr.Tag{"topic", "TICKET-7"})
+	require.Contains(f, f.state(f.owner, nostr.KindChannelMetadata).Tags, nostr.Tag{"topic", "TICKET-7"})
 
 	var dms nostr.Filter
 	for _, step := range run.Trace[5:7] {

@@ -208,7 +208,7 @@ func testSeed(t *testing.T, relay string) {
 		parents[sdk.Parent(m.Event)] = true
 	}
 	require.Len(t, parents, 1+2*3+1, "no parent, two chains and the hot root")
-	require.Equal(t, 7, c.query(nostr.KindGroupMembers)[0].Tags.Count("p"))
+	require.Equal(t, 7, c.query(nostr.KindChannelMembers)[0].Tags.Count("p"))
 
 	// The connections get OKs for AUTH, the channel, the members, AUTH and the post.
 	for kind, nth := range map[string]int64{"kind 9000 ": 3, "kind 9 ": 5} {
@@ -249,12 +249,12 @@ func testRelayLikeBuzz(t *testing.T, relay string) {
 		return 0
 	}}.start(t, relay), "shape = {thread_roots_per_channel = 1, thread_depth = 2}")
 	c.do(0, "seed")
-	owner := c.query(nostr.KindCreateGroup)[0].PubKey
+	owner := c.query(nostr.KindCreateChannel)[0].PubKey
 	require.NotEmpty(t, c.query(nostr.KindPutUser))
 	for _, command := range c.query(nostr.KindPutUser) {
 		require.Equal(t, 1, command.Tags.Count("p"))
 	}
-	require.Contains(t, c.query(nostr.KindCreateGroup)[0].Tags, nostr.Tag{"visibility", "private"})
+	require.Contains(t, c.query(nostr.KindCreateChannel)[0].Tags, nostr.Tag{"visibility", "private"})
 	for _, m := range c.query(nostr.KindChat) {
 		require.Equal(t, m.Tags.Count("t") > 0, m.PubKey == owner, "the author must tell a root from a reply")
 	}

@@ -15,7 +15,7 @@ const (
 func Truncated(e *nostr.Event) (named Audience, ok bool) {
 	tag := "p"
 	switch {
-	case e.Kind == nostr.KindGroupMembers && e.Tags.Count(tag) >= MaxChannelMembers:
+	case e.Kind == nostr.KindChannelMembers && e.Tags.Count(tag) >= MaxChannelMembers:
 	case e.Kind == nostr.KindRelayMembers && e.Tags.Count("member") >= MaxCommunityMembers:
 		tag = "member"
 	default:

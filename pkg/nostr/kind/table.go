@@ -147,11 +147,11 @@ var standardKinds = []Info{
 		Rules: Rules{Scope: Channel, Sender: Command},
 	},
 	{
-		First: nostr.KindCreateGroup, Name: "CreateGroup", Description: "create a channel", Source: "NIP-29",
+		First: nostr.KindCreateChannel, Name: "CreateChannel", Description: "create a channel", Source: "NIP-29",
 		Rules: Rules{Scope: Channel, Sender: Command},
 	},
 	{
-		First: nostr.KindDeleteGroup, Name: "DeleteGroup", Description: "delete a channel", Source: "NIP-29",
+		First: nostr.KindDeleteChannel, Name: "DeleteChannel", Description: "delete a channel", Source: "NIP-29",
 		Rules: Rules{Scope: Channel, Sender: Command},
 	},
 	{
@@ -413,27 +413,27 @@ var standardKinds = []Info{
 		Rules: Rules{Scope: Global, Sender: Relay},
 	},
 	{
-		First: nostr.KindGroupMetadata, Name: "GroupMetadata", Description: "channel metadata", Source: "NIP-29",
+		First: nostr.KindChannelMetadata, Name: "ChannelMetadata", Description: "channel metadata", Source: "NIP-29",
 		Rules: Rules{Scope: State, Sender: Relay},
 	},
 	{
-		First: nostr.KindGroupAdmins, Name: "GroupAdmins", Description: "channel admins", Source: "NIP-29",
+		First: nostr.KindChannelAdmins, Name: "ChannelAdmins", Description: "channel admins", Source: "NIP-29",
 		Rules: Rules{Scope: State, Sender: Relay},
 	},
 	{
-		First: nostr.KindGroupMembers, Name: "GroupMembers", Description: "channel members", Source: "NIP-29",
+		First: nostr.KindChannelMembers, Name: "ChannelMembers", Description: "channel members", Source: "NIP-29",
 		Rules: Rules{Scope: State, Sender: Relay},
 	},
 	{
-		First: nostr.KindGroupRoles, Name: "GroupRoles", Description: "channel roles", Source: "NIP-29",
+		First: nostr.KindChannelRoles, Name: "ChannelRoles", Description: "channel roles", Source: "NIP-29",
 		Rules: Rules{Scope: State, Sender: Relay},
 	},
 	{
-		First: nostr.KindGroupCall, Name: "GroupCall", Description: "live call participants", Source: "NIP-29",
+		First: nostr.KindChannelCall, Name: "ChannelCall", Description: "live call participants", Source: "NIP-29",
 		Rules: Rules{Scope: Channel, Sender: Relay},
 	},
 	{
-		First: nostr.KindGroupPins, Name: "GroupPins", Source: "NIP-29",
+		First: nostr.KindChannelPins, Name: "ChannelPins", Source: "NIP-29",
 		Description: "pinned events; with an h tag, an unstored thread summary",
 		Rules:       Rules{Scope: State, Sender: Relay},
 	},

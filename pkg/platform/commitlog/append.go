@@ -19,39 +19,40 @@ type appendArgs struct {
 	Communities []int64
 	Lengths     []int32
 	Versions    []int64
-	History     int64
+	Epoch       int64
 	ValidUntil  int64
 	columns
 }
 
 type appendRow struct {
-	AfterHistories, AfterSeqs []*int64
-	History, Time             int64
+	AfterEpochs, AfterSeqs []*int64
+	Epoch, Time            int64
 }
 
 var sqlAppend = stmt.Query[appendArgs, appendRow](`
-SELECT a.after_histories, a.after_seqs, h.id AS history, (extract(epoch FROM a.appended_at) * 1000000)::bigint AS time
-FROM (SELECT ` + postgres.HistoryID + ` AS id OFFSET 0) AS h,
-    commitlog.append(h.id, @imported, @communities, @lengths, @versions, @history, @valid_until, @logs, @offsets, @ords,
+SELECT a.after_histories AS after_epochs, a.after_seqs, h.id AS epoch,
+    (extract(epoch FROM a.appended_at) * 1000000)::bigint AS time
+FROM (SELECT ` + postgres.Epoch + ` AS id OFFSET 0) AS h,
+    commitlog.append(h.id, @imported, @communities, @lengths, @versions, @epoch, @valid_until, @logs, @offsets, @ords,
     @author_keys, @created, @channels, @expires, @kinds, @sizes, @in_threads, @ids, @pubkeys, @traceparents, @bodies,
     @tags_from, @tags_to, @tags, @audience_from, @audience_to, @audiences, @origins) AS a`)
 
 // Position is a point in a community's log, after the entry Seq. The zero value is the start.
-// Sequence numbers of different histories are not comparable; see commitlog.resolve.
+// Sequence numbers of different epochs are not comparable; see commitlog.resolve.
 type Position struct {
-	// History is the postgres.HistoryID of the append that assigned Seq.
-	History int64
-	Seq     int64
+	// Epoch is the postgres.Epoch of the append that assigned Seq.
+	Epoch int64
+	Seq   int64
 }
 
 // PositionOf converts a message. nil is the zero Position.
 func PositionOf(p *commonv1.Position) Position {
-	return Position{History: p.GetHistory(), Seq: p.GetSeq()}
+	return Position{Epoch: p.GetEpoch(), Seq: p.GetSeq()}
 }
 
 // Proto converts p to a message.
 func (p Position) Proto() *commonv1.Position {
-	return &commonv1.Position{History: p.History, Seq: p.Seq}
+	return &commonv1.Position{Epoch: p.Epoch, Seq: p.Seq}
 }
 
 // Event is an event to store.
@@ -88,8 +89,8 @@ type Log struct {
 
 // Cached describes events that were authorized without holding their head rows.
 type Cached struct {
-	// History is the postgres.HistoryID that each Log.Version belongs to.
-	History int64
+	// Epoch is the postgres.Epoch that each Log.Version belongs to.
+	Epoch int64
 	// ValidUntil is when the authorization expires, in Unix microseconds by the database's clock, or 0.
 	ValidUntil int64
 }
@@ -126,16 +127,16 @@ func (a *Append) Queue(b *pgx.Batch) {
 			versions = append(versions, l.Version)
 		}
 	}
-	history := int64(0)
+	epoch := int64(0)
 	validUntil := int64(math.MaxInt64)
 	if a.Cached != nil {
-		history = a.Cached.History
+		epoch = a.Cached.Epoch
 		if a.Cached.ValidUntil != 0 {
 			validUntil = a.Cached.ValidUntil
 		}
 	}
 	sqlAppend(appendArgs{
-		Imported: a.Imported, Communities: communities, Lengths: lengths, Versions: versions, History: history,
+		Imported: a.Imported, Communities: communities, Lengths: lengths, Versions: versions, Epoch: epoch,
 		ValidUntil: validUntil, columns: rows,
 	}).QueueEach(b, a.record)
 }
@@ -145,8 +146,8 @@ func (a *Append) record(row appendRow) error {
 	for i, l := range a.Logs {
 		l.Appended = row.AfterSeqs[i] != nil
 		if l.Appended {
-			l.After = Position{History: *row.AfterHistories[i], Seq: *row.AfterSeqs[i]}
-			l.Upto = Position{History: row.History, Seq: *row.AfterSeqs[i] + int64(len(l.Events)+l.Reserved)}
+			l.After = Position{Epoch: *row.AfterEpochs[i], Seq: *row.AfterSeqs[i]}
+			l.Upto = Position{Epoch: row.Epoch, Seq: *row.AfterSeqs[i] + int64(len(l.Events)+l.Reserved)}
 		}
 	}
 	return nil

@@ -105,7 +105,7 @@ func TestAppend(t *testing.T) {
 	note := func(content string, opts ...nostrtest.Option) *nostr.Event {
 		return nostrtest.Event(t, "alice", append(opts, nostrtest.Content(content))...)
 	}
-	history, err := postgres.ReadHistory(t.Context(), db)
+	epoch, err := postgres.ReadEpoch(t.Context(), db)
 	require.NoError(t, err)
 
 	t.Run("numbers each community's events in order", func(t *testing.T) {
@@ -116,7 +116,7 @@ func TestAppend(t *testing.T) {
 		next := with(one, note("c"))
 		send(t, db, logs(next))
 		require.Equal(t, commitlog.Position{}, one.After)
-		require.Equal(t, commitlog.Position{History: history, Seq: 1}, other.Upto)
+		require.Equal(t, commitlog.Position{Epoch: epoch, Seq: 1}, other.Upto)
 		require.Equal(t, one.Upto, next.After)
 		require.Equal(t, "1a 2b 4c", query[string](t, db, `
 SELECT string_agg(seq || (json::json ->> 'content'), ' ' ORDER BY seq) FROM ingest.event_json
@@ -172,12 +172,12 @@ VALUES ($1, $2, '', $2) RETURNING 1`, banned.Community, ev.ID[:])
 		_, err = tx.Exec(t.Context(), `SELECT FROM commitlog.heads WHERE community_id = $1 FOR UPDATE`, locked.Community)
 		require.NoError(t, err)
 
-		for _, expired := range []commitlog.Cached{{History: history + 1}, {History: history, ValidUntil: 1}} {
+		for _, expired := range []commitlog.Cached{{Epoch: epoch + 1}, {Epoch: epoch, ValidUntil: 1}} {
 			send(t, db, &commitlog.Append{Logs: []*commitlog.Log{valid}, Cached: &expired})
 			require.False(t, valid.Appended)
 		}
 		all := logs(outdated, stored, deleted, valid, banned, locked)
-		all.Cached = &commitlog.Cached{History: history}
+		all.Cached = &commitlog.Cached{Epoch: epoch}
 		send(t, db, all)
 		for _, l := range all.Logs {
 			require.Equal(t, l == valid, l.Appended)
@@ -190,13 +190,13 @@ VALUES ($1, $2, '', $2) RETURNING 1`, banned.Community, ev.ID[:])
 		send(t, db, logs(l))
 		const old = 7
 		query[int](t, db, `UPDATE commitlog.heads SET history = $2 WHERE community_id = $1 RETURNING 1`, l.Community, old)
-		resolve := func(history, seq int64) int {
-			return query[int](t, db, `SELECT coalesce(commitlog.resolve($1, $2, $3), -1)`, l.Community, history, seq)
+		resolve := func(epoch, seq int64) int {
+			return query[int](t, db, `SELECT coalesce(commitlog.resolve($1, $2, $3), -1)`, l.Community, epoch, seq)
 		}
 		require.Equal(t, []int{2, -1}, []int{resolve(old, 2), resolve(old, 4)})
 		send(t, db, logs(with(l, note("c"), note("d"), note("e"))))
 		require.Equal(t, []int{0, 1, -1, 4, -1},
-			[]int{resolve(0, 0), resolve(old, 1), resolve(old, 4), resolve(history, 4), resolve(old+1, 1)})
+			[]int{resolve(0, 0), resolve(old, 1), resolve(old, 4), resolve(epoch, 4), resolve(old+1, 1)})
 	})
 
 	t.Run("a deleted event is kept only for consumers that have not passed it", func(t *testing.T) {

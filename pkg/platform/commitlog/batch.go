@@ -67,7 +67,7 @@ type Batch struct {
 type span struct {
 	Consumer  string    `json:"consumer"`
 	Replica   int64     `json:"replica"`
-	History   int64     `json:"history"`
+	Epoch     int64     `json:"history"`
 	Community tenant.ID `json:"community"`
 	// After is nil if the community has no cursor.
 	After   *int64 `json:"after"`

@@ -160,14 +160,14 @@ func TestAdvance_SucceedsOncePerBatch(t *testing.T) {
 	}
 }
 
-func TestAdvance_RefusesBatchFromAnotherHistory(t *testing.T) {
+func TestAdvance_RefusesBatchFromAnotherEpoch(t *testing.T) {
 	f := newFixture(t)
 	f.commit(1, "a")
 	b := f.next(1)
-	history, err := postgres.ReadHistory(t.Context(), f.admin)
+	epoch, err := postgres.ReadEpoch(t.Context(), f.admin)
 	require.NoError(t, err)
-	require.Equal(t, history, b.span.History)
-	f.exec(`VACUUM FULL public.apiary_migrations`) // changes postgres.HistoryID, as a restore does
+	require.Equal(t, epoch, b.span.Epoch)
+	f.exec(`VACUUM FULL public.apiary_migrations`) // changes postgres.Epoch, as a restore does
 	require.Equal(t, codeOutdated, sqlState(f.advance(b)))
 	require.Equal(t, []string{"a"}, f.receive(1, nil))
 }

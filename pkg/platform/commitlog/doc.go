@@ -9,7 +9,7 @@
 // that is in neither table belonged to something that has been deleted.
 //
 // A failover can lose the last entries, and their numbers are then used again. A [Position]
-// therefore pairs seq with the database history in which it was assigned, and the SQL function
+// therefore pairs seq with the database epoch in which it was assigned, and the SQL function
 // commitlog.resolve tells whether the log still has it. A reader at a lost position must start
 // over, because it has seen events that their authors may publish again. Clients never see a
 // position, because it counts hidden events.

@@ -28,20 +28,20 @@ FROM commitlog.consumers`, stmt.Scans("consumers", "dead_letters", "gaps"))
 
 type startedPurge struct {
 	Purge
-	History int64
+	Epoch int64
 }
 
 var sqlStartPurge = stmt.Query3[string, int64, time.Duration, *startedPurge](`
 UPDATE commitlog.purges SET available_at = now() + $3::interval
 WHERE consumer = $1 AND id = $2 AND available_at <= now()
-RETURNING community_id AS community, pubkey, until, ` + postgres.HistoryID + ` AS history`)
+RETURNING community_id AS community, pubkey, until, ` + postgres.Epoch + ` AS epoch`)
 
 var sqlPausePurge = stmt.Exec2[string, int64](`
 UPDATE commitlog.purges SET available_at = now() WHERE consumer = $1 AND id = $2`)
 
 // A failover during the purge may have undone it.
 var sqlFinishPurge = stmt.Exec3[string, int64, int64](`
-DELETE FROM commitlog.purges WHERE consumer = $1 AND id = $2 AND $3 = ` + postgres.HistoryID)
+DELETE FROM commitlog.purges WHERE consumer = $1 AND id = $2 AND $3 = ` + postgres.Epoch)
 
 // Purge tells every service to delete the data of a community, or of a user who asked to vanish
 // from it (NIP-62). It is kept until each consumer acknowledges it.
@@ -113,7 +113,7 @@ func (c *Consumer) purge(ctx context.Context, id int64) (more bool, err error) {
 		return false, fmt.Errorf("purge data of community %d: %w", p.Community, err)
 	}
 	if done {
-		err = c.exec(ctx, sqlFinishPurge(c.Name, id, p.History))
+		err = c.exec(ctx, sqlFinishPurge(c.Name, id, p.Epoch))
 	} else {
 		err = c.exec(ctx, sqlPausePurge(c.Name, id))
 	}

@@ -29,7 +29,7 @@ SELECT type, community, coalesce(seq, 0) AS seq, ref, coalesce(letter, 0) AS let
     coalesce(committed_at, now()) AS committed_at, coalesce(created_at, 0) AS created_at, coalesce(kind, 0) AS kind,
     coalesce(channel_id, 0) AS channel_id, coalesce(channel, '') AS channel, id, pubkey,
     coalesce(traceparent, '') AS traceparent, body, coalesce(more, false) AS more, coalesce(dropped, 0) AS dropped,
-    coalesce(history, 0) AS history, coalesce(origin, '') AS origin
+    coalesce(history, 0) AS epoch, coalesce(origin, '') AS origin
 FROM commitlog.read(@consumer, @replica, @communities, @kinds, @with_bodies, @poll)`)
 
 // row is a result of commitlog.read, which describes the types.
@@ -51,7 +51,7 @@ type row struct {
 	Body        []byte
 	More        bool
 	Dropped     int64
-	History     int64
+	Epoch       int64
 }
 
 // work is the result of one read.
@@ -90,7 +90,7 @@ func (c *Consumer) read(ctx context.Context, communities []tenant.ID, poll bool)
 			w.purges = append(w.purges, *r.Ref)
 		case "batch":
 			w.batches[community] = newBatch(span{
-				Consumer: c.Name, Replica: c.replica, History: r.History, Community: community,
+				Consumer: c.Name, Replica: c.replica, Epoch: r.Epoch, Community: community,
 				After: r.Ref, Upto: r.Seq, Dropped: r.Dropped,
 			}, entries, r.More)
 			entries = nil

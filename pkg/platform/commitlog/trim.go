@@ -13,7 +13,7 @@ import (
 const (
 	// summaryRetention lets fanout repair a gap in live delivery.
 	summaryRetention = 10 * time.Minute
-	// resumeRetention keeps what a resume needs: due reminders, and the ends of earlier histories. It
+	// resumeRetention keeps what a resume needs: due reminders, and the ends of earlier epochs. It
 	// must be at least the TTL of the gateway's cursors.
 	resumeRetention = 30 * 24 * time.Hour
 	// catchUpTime keeps expired entries for a consumer whose cursor has moved this recently. A restore

@@ -28,7 +28,7 @@ func TestTrim_KeepsRemovedEventUntilEveryCursorHasPassed(t *testing.T) {
 	require.Equal(t, [2]int{1, 0}, f.trim())
 }
 
-func TestTrim_ExpiresSummariesRemindersAndHistories(t *testing.T) {
+func TestTrim_ExpiresSummariesRemindersAndEpochs(t *testing.T) {
 	f := newFixture(t)
 	f.exec(`
 INSERT INTO commitlog.entries (community_id, seq, committed_at, created_at, kind, type, id, pubkey, body)

@@ -254,10 +254,10 @@ func (a *Authenticator) acquireSlot(ctx context.Context, req *Request) (slot *li
 	// Under sustained overload, a request that started just before its deadline would be wasted work.
 	ctx, cancel := context.WithTimeoutCause(ctx, a.timeout/2, fault.New(fault.Overloaded, ""))
 	defer cancel()
-	payer := req.Payer()
-	payer.FreeKeys = true // the key is not authorized yet
+	quotaOwner := req.QuotaOwner()
+	quotaOwner.FreeKeys = true // the key is not authorized yet
 	err = a.wait(ctx, req, func(ctx context.Context) (err error) {
-		slot, err = a.slots.Acquire(ctx, payer, 1)
+		slot, err = a.slots.Acquire(ctx, quotaOwner, 1)
 		return err
 	})
 	return slot, err
@@ -277,7 +277,7 @@ func (a *Authenticator) wait(ctx context.Context, req *Request, block func(conte
 // an error from fn becomes fault.Overloaded.
 func withSlot(pool *limit.PreemptivePool, c Caller, abort func(), fn func() error) error {
 	var preempted atomic.Bool
-	release, ok := pool.Acquire(c.Payer(), func() {
+	release, ok := pool.Acquire(c.QuotaOwner(), func() {
 		preempted.Store(true)
 		abort()
 	})

@@ -62,9 +62,9 @@ func (c Caller) Network() netip.Prefix {
 // Person returns the key that the request's work is charged to: an agent's owner, or else PubKey.
 func (c Caller) Person() nostr.PubKey { return cmp.Or(c.Owner, c.PubKey) }
 
-// Payer returns who the request's work is charged to.
-func (c Caller) Payer() limit.Payer {
-	return limit.Payer{Community: c.Community, Person: c.Person(), Network: c.Network()}
+// QuotaOwner returns who the request's work is charged to.
+func (c Caller) QuotaOwner() limit.QuotaOwner {
+	return limit.QuotaOwner{Community: c.Community, Person: c.Person(), Network: c.Network()}
 }
 
 // BaseURL returns the relay's public HTTP URL, without a trailing slash. Every URL that the relay

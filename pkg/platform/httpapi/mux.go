@@ -195,7 +195,7 @@ func (m *Mux) limit(ctx context.Context, timeout time.Duration, fn func(context.
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(timeout, defaultTimeout))
 	defer cancel()
 	if m.slots != nil {
-		slot, err := m.slots.Acquire(ctx, CallerFrom(ctx).Payer(), 1)
+		slot, err := m.slots.Acquire(ctx, CallerFrom(ctx).QuotaOwner(), 1)
 		if err != nil {
 			return fault.Wrap(fault.Overloaded, "", err)
 		}

@@ -8,9 +8,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// Payer is who work is charged to. Leave unknown fields zero. Payers that lack the same field count as
+// QuotaOwner is who work is charged to. Leave unknown fields zero. Quota owners that lack the same field count as
 // one in its scope.
-type Payer struct {
+type QuotaOwner struct {
 	Community tenant.ID
 	// Person is a user's key, or the owner's if an agent, token, workflow or webhook does the work.
 	Person nostr.PubKey
@@ -25,37 +25,39 @@ type Payer struct {
 	NonMember bool
 }
 
-func (p Payer) path() []any {
+func (p QuotaOwner) path() []any {
 	if p.FreeKeys {
 		return []any{p.Community, p.Network, p.Person}
 	}
 	return []any{p.Community, p.Person, p.Network}
 }
 
-// Scope groups the payers that share a limit.
+// Scope groups the quota owners that share a limit.
 type Scope struct {
 	// Name is the value of the metrics' scope label.
 	Name string
 	// Key returns the fields of p that identify its group, and whether the limit applies to p.
-	Key func(p Payer) (group Payer, applies bool)
+	Key func(p QuotaOwner) (group QuotaOwner, applies bool)
 }
 
 // The standard scopes.
 var (
 	// PerPerson is a person in one community. Its anonymous clients count as one person.
-	PerPerson = Scope{"person", func(p Payer) (Payer, bool) {
-		return Payer{Community: p.Community, Person: p.Person}, true
+	PerPerson = Scope{"person", func(p QuotaOwner) (QuotaOwner, bool) {
+		return QuotaOwner{Community: p.Community, Person: p.Person}, true
 	}}
 	// PerKnownPerson is like PerPerson but exempts anonymous clients.
-	PerKnownPerson = Scope{"person", func(p Payer) (Payer, bool) {
-		return Payer{Community: p.Community, Person: p.Person}, !p.Person.IsZero()
+	PerKnownPerson = Scope{"person", func(p QuotaOwner) (QuotaOwner, bool) {
+		return QuotaOwner{Community: p.Community, Person: p.Person}, !p.Person.IsZero()
 	}}
 	// PerAddress is a network, in all communities together.
-	PerAddress = Scope{"address", func(p Payer) (Payer, bool) { return Payer{Network: p.Network}, true }}
+	PerAddress = Scope{"address", func(p QuotaOwner) (QuotaOwner, bool) { return QuotaOwner{Network: p.Network}, true }}
 	// PerCommunity is a community.
-	PerCommunity = Scope{"community", func(p Payer) (Payer, bool) { return Payer{Community: p.Community}, true }}
+	PerCommunity = Scope{"community", func(p QuotaOwner) (QuotaOwner, bool) {
+		return QuotaOwner{Community: p.Community}, true
+	}}
 	// Total is the whole pool.
-	Total = Scope{"total", func(Payer) (Payer, bool) { return Payer{}, true }}
+	Total = Scope{"total", func(QuotaOwner) (QuotaOwner, bool) { return QuotaOwner{}, true }}
 )
 
 // Policy says how a pool is divided. Get one from FairQueue, Capped or Rated.
@@ -64,7 +66,7 @@ type Policy struct {
 	rates []Rate
 }
 
-// FairQueue is the policy for units that are held briefly, such as database connections. One payer may hold
+// FairQueue is the policy for units that are held briefly, such as database connections. One quota owner may hold
 // all of them, but waiters are served round-robin by community, and then by person and address. A community
 // with one waiter is thus served as often as a community with a hundred. size must be positive.
 func FairQueue(size int) Policy { return Capped(Cap{Per: Total, Max: int64(size)}) }
@@ -84,7 +86,7 @@ type Cap struct {
 	// Reserve is the last part of Max, which only light users get. It keeps a few heavy users from taking
 	// everything together.
 	Reserve int64
-	// Light is the most that a light user holds in this scope, including the request. A payer must
+	// Light is the most that a light user holds in this scope, including the request. A quota owner must
 	// stay within every nonzero Light of the policy. If the policy sets no Light, nobody is a light
 	// user.
 	Light int64

@@ -34,14 +34,14 @@ func NewPreemptivePool(meter metric.Meter, name string, size int) *PreemptivePoo
 }
 
 // Acquire takes a slot. It fails if the pool is full and no holder has a higher load than the
-// payer would.
+// quota owner would.
 //
 // preempt is called if the slot is given to another caller, and never after release has returned.
 // It must abort the holder's work without blocking or using the pool.
-func (p *PreemptivePool) Acquire(payer Payer, preempt func()) (release func(), ok bool) {
+func (p *PreemptivePool) Acquire(quotaOwner QuotaOwner, preempt func()) (release func(), ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	h := &holder{[2]any{payer.Community, payer.Network}, preempt}
+	h := &holder{[2]any{quotaOwner.Community, quotaOwner.Network}, preempt}
 	p.holders = append(p.holders, h)
 	for _, key := range h.keys {
 		p.held[key]++

@@ -14,8 +14,8 @@ func TestPreemptivePool_PreemptsOldestSlotOfHeaviestUser(t *testing.T) {
 	var releases []func()
 	acquire := func(community tenant.ID, ip string) bool {
 		n := len(releases)
-		payer := Payer{Community: community, Network: network(ip[0])}
-		release, ok := p.Acquire(payer, func() { preempted = append(preempted, n) })
+		quotaOwner := QuotaOwner{Community: community, Network: network(ip[0])}
+		release, ok := p.Acquire(quotaOwner, func() { preempted = append(preempted, n) })
 		if ok {
 			releases = append(releases, release)
 		}

@@ -13,17 +13,17 @@ const maxBuckets = 1 << 16
 type rateState struct {
 	Rate
 	refill refillRate
-	fullAt *simplelru.LRU[Payer, time.Time] // when each bucket will be full again
+	fullAt *simplelru.LRU[QuotaOwner, time.Time] // when each bucket will be full again
 }
 
 func newRateState(r Rate) *rateState {
-	cache, _ := simplelru.NewLRU[Payer, time.Time](maxBuckets, nil) // fails only for a size below 1
+	cache, _ := simplelru.NewLRU[QuotaOwner, time.Time](maxBuckets, nil) // fails only for a size below 1
 	return &rateState{Rate: r, refill: newRefillRate(r.PerSecond, r.Burst), fullAt: cache}
 }
 
 // Charge takes n tokens from each of p's buckets and returns nil, or takes none and returns the first
 // rate that lacks them. With n = 0, it only checks that no bucket is overdrawn.
-func (s *Shares) Charge(p Payer, n int, now time.Time) *Refusal {
+func (s *Shares) Charge(p QuotaOwner, n int, now time.Time) *Refusal {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, r := range s.rates {
@@ -43,13 +43,13 @@ func (s *Shares) Charge(p Payer, n int, now time.Time) *Refusal {
 
 // Spend charges n tokens for work that cannot be refused, like Bucket.Spend. It returns the time until
 // the debt of p's narrowest bucket is repaid.
-func (s *Shares) Spend(p Payer, n int, now time.Time) (debt time.Duration) {
+func (s *Shares) Spend(p QuotaOwner, n int, now time.Time) (debt time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.spend(p, n, now)
 }
 
-func (s *Shares) spend(p Payer, n int, now time.Time) (debt time.Duration) {
+func (s *Shares) spend(p QuotaOwner, n int, now time.Time) (debt time.Duration) {
 	// In reverse, so that the narrowest bucket sets the result.
 	for i := len(s.rates) - 1; i >= 0 && n > 0; i-- {
 		r := s.rates[i]

@@ -9,8 +9,8 @@ import (
 	"go.opentelemetry.io/otel/metric"
 )
 
-// Shares divides one pool among payers. A request is charged under every limit of the policy that
-// applies to its payer, or under none.
+// Shares divides one pool among quota owners. A request is charged under every limit of the policy that
+// applies to its quota owner, or under none.
 //
 // Use Acquire or TryAcquire with the policies FairQueue and Capped, and Charge and Spend with Rated.
 type Shares struct {
@@ -27,13 +27,13 @@ type Shares struct {
 
 type capState struct {
 	Cap
-	accounts map[Payer]*account // only those that a Permit refers to
+	accounts map[QuotaOwner]*account // only those that a Permit refers to
 }
 
 // account is the usage of one group under one cap.
 type account struct {
 	cap     *capState
-	key     Payer
+	key     QuotaOwner
 	permits int
 	// held counts the units in use. claimed also counts those of requests that wait at a later cap, so
 	// that a group has only its share of requests in that cap's queue.
@@ -55,10 +55,10 @@ type claim struct {
 // waiter is a Permit that has passed only some of its caps.
 type waiter struct {
 	*Permit
-	payer  Payer
-	passed int
-	entry  *Entry[*waiter] // in the queue of claims[passed]
-	ready  chan struct{}   // closed when all caps are passed
+	quotaOwner QuotaOwner
+	passed     int
+	entry      *Entry[*waiter] // in the queue of claims[passed]
+	ready      chan struct{}   // closed when all caps are passed
 	// atLastCap is when the waiter joined the last cap's queue. It is zero if it has not.
 	atLastCap time.Time
 }
@@ -73,7 +73,7 @@ func NewShares(meter metric.Meter, name string, policy Policy) *Shares {
 			scopes = append(scopes, c.Per.Name)
 		}
 		if c.Max > 0 || c.Light > 0 {
-			s.caps = append(s.caps, &capState{Cap: c, accounts: make(map[Payer]*account)})
+			s.caps = append(s.caps, &capState{Cap: c, accounts: make(map[QuotaOwner]*account)})
 		}
 	}
 	for _, r := range policy.rates {
@@ -90,7 +90,7 @@ func NewShares(meter metric.Meter, name string, policy Policy) *Shares {
 //
 // A request passes a cap as soon as one unit is free, and overdraws the rest. Large requests therefore
 // cannot starve, and n may exceed a cap.
-func (s *Shares) Acquire(ctx context.Context, p Payer, n int64) (*Permit, error) {
+func (s *Shares) Acquire(ctx context.Context, p QuotaOwner, n int64) (*Permit, error) {
 	s.mu.Lock()
 	permit := s.open(p)
 	for i, c := range permit.claims {
@@ -102,7 +102,7 @@ func (s *Shares) Acquire(ctx context.Context, p Payer, n int64) (*Permit, error)
 		s.metrics.waited(ctx, 0)
 		return permit, nil
 	}
-	w := &waiter{Permit: permit, payer: p, passed: passed, ready: make(chan struct{})}
+	w := &waiter{Permit: permit, quotaOwner: p, passed: passed, ready: make(chan struct{})}
 	w.enqueue()
 	s.mu.Unlock()
 
@@ -126,7 +126,7 @@ func (s *Shares) Acquire(ctx context.Context, p Payer, n int64) (*Permit, error)
 }
 
 // TryAcquire takes n units without blocking or overdrawing. Exactly one of its results is nil.
-func (s *Shares) TryAcquire(p Payer, n int64) (*Permit, *Refusal) {
+func (s *Shares) TryAcquire(p QuotaOwner, n int64) (*Permit, *Refusal) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	permit := s.open(p)
@@ -138,7 +138,7 @@ func (s *Shares) TryAcquire(p Payer, n int64) (*Permit, *Refusal) {
 }
 
 // Open returns a Permit of no units, for work whose size is not known in advance. See Grow.
-func (s *Shares) Open(p Payer) *Permit {
+func (s *Shares) Open(p QuotaOwner) *Permit {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.open(p)
@@ -180,7 +180,7 @@ func (w *waiter) stop() *capState {
 // The remaining methods require Shares.mu.
 
 // open returns a Permit of no units in each of p's accounts.
-func (s *Shares) open(p Payer) *Permit {
+func (s *Shares) open(p QuotaOwner) *Permit {
 	permit := &Permit{shares: s, claims: make([]claim, 0, len(s.caps))}
 	for _, c := range s.caps {
 		key, applies := c.Per.Key(p)
@@ -271,7 +271,7 @@ func (w *waiter) enqueue() {
 	if a.waiters == nil {
 		a.waiters = new(Queue[*waiter])
 	}
-	w.entry = a.waiters.Push(w, w.payer.path()...)
+	w.entry = a.waiters.Push(w, w.quotaOwner.path()...)
 	if w.passed == len(w.claims)-1 {
 		w.atLastCap = time.Now()
 	}

@@ -20,21 +20,21 @@ import (
 
 func network(n byte) netip.Prefix { return netip.PrefixFrom(netip.AddrFrom4([4]byte{n}), 32) }
 
-// payer returns the payer whose community, person and address are the first three letters of name.
-func payer(name string) Payer {
-	return Payer{Community: tenant.ID(name[0]), Person: nostr.PubKey{name[1]}, Network: network(name[2])}
+// quotaOwner returns the quota owner whose community, person and address are the first three letters of name.
+func quotaOwner(name string) QuotaOwner {
+	return QuotaOwner{Community: tenant.ID(name[0]), Person: nostr.PubKey{name[1]}, Network: network(name[2])}
 }
 
 func take(t *testing.T, s *Shares, name string, n int64) *Permit {
 	t.Helper()
-	g, refusal := s.TryAcquire(payer(name), n)
+	g, refusal := s.TryAcquire(quotaOwner(name), n)
 	require.Nil(t, refusal, name)
 	return g
 }
 
 func refuse(t *testing.T, s *Shares, name string, n int64) Refusal {
 	t.Helper()
-	g, refusal := s.TryAcquire(payer(name), n)
+	g, refusal := s.TryAcquire(quotaOwner(name), n)
 	require.Nil(t, g, name)
 	return *refusal
 }
@@ -57,7 +57,7 @@ func TestShares_IsRoundRobinAtEachLevel(t *testing.T) {
 			first := take(t, s, "Zz9", 1)
 			var order []string
 			for _, name := range arrivals {
-				p := payer(name)
+				p := quotaOwner(name)
 				p.FreeKeys = freeKeys
 				go func() {
 					if g, err := s.Acquire(t.Context(), p, 1); err == nil {
@@ -79,12 +79,12 @@ func TestShares_Overdraft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := NewShares(nil, "test", FairQueue(2))
 		small := take(t, s, "Ax1", 1)
-		large, err := s.Acquire(t.Context(), Payer{}, 5)
+		large, err := s.Acquire(t.Context(), QuotaOwner{}, 5)
 		require.NoError(t, err)
 		acquired := make(chan error, 3)
 		for range 3 {
 			go func() {
-				_, err := s.Acquire(t.Context(), Payer{}, 1)
+				_, err := s.Acquire(t.Context(), QuotaOwner{}, 1)
 				acquired <- err
 			}()
 		}
@@ -106,7 +106,7 @@ func TestShares_ChargesAllCapsOrNone(t *testing.T) {
 	require.Equal(t, Refusal{Scope: "person", Max: 2}, refuse(t, s, "Ax3", 1))
 	require.Equal(t, Refusal{Scope: "address", Max: 3}, refuse(t, s, "Bx1", 1))
 	require.Equal(t, Refusal{Scope: "community", Max: 4}, refuse(t, s, "Aw3", 2))
-	growing := s.Open(payer("Bx3"))
+	growing := s.Open(quotaOwner("Bx3"))
 	require.Nil(t, growing.Grow(1))
 	require.Equal(t, "person", growing.Grow(2).Scope)
 	require.Nil(t, growing.Grow(1), "a refusal must cost nothing")
@@ -138,7 +138,7 @@ func TestShares_KeepsReserveForLightUsers(t *testing.T) {
 		allowed := make(chan string, 3)
 		for _, name := range []string{"Ax1", "Dx1", "Dy1"} {
 			go func() {
-				if _, err := s.Acquire(t.Context(), payer(name), 1); err == nil {
+				if _, err := s.Acquire(t.Context(), quotaOwner(name), 1); err == nil {
 					allowed <- name
 				}
 			}()
@@ -160,7 +160,7 @@ func TestShares_QueuesBacklogAtNarrowestCap(t *testing.T) {
 		first := take(t, s, "Bx1", 1)
 		var order []string
 		for _, name := range []string{"Ax1", "Ax2", "Ax3", "Ay4"} {
-			p := payer(name)
+			p := quotaOwner(name)
 			p.FreeKeys = true
 			go func() {
 				if g, err := s.Acquire(t.Context(), p, 1); err == nil {
@@ -191,7 +191,7 @@ func TestShares_CancellationLeaksNothing(t *testing.T) {
 			wg.Go(func() {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Duration(i%50)*time.Second)
 				defer cancel()
-				g, err := s.Acquire(ctx, Payer{Community: tenant.ID(i % 3), Person: nostr.PubKey{byte(i % 7)}}, 1)
+				g, err := s.Acquire(ctx, QuotaOwner{Community: tenant.ID(i % 3), Person: nostr.PubKey{byte(i % 7)}}, 1)
 				if err != nil {
 					return
 				}
@@ -215,7 +215,7 @@ func TestShares_ReportsWaitsAndRefusals(t *testing.T) {
 		meter := sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)).Meter("test")
 		s := NewShares(meter, "a", Capped(Cap{Per: PerPerson, Max: 1}, Cap{Per: Total, Max: 1}))
 		rates := NewShares(meter, "b", Rated(Rate{Per: PerAddress, PerSecond: 1, Burst: 1}))
-		require.NotNil(t, rates.Charge(Payer{}, 2, time.Now()))
+		require.NotNil(t, rates.Charge(QuotaOwner{}, 2, time.Now()))
 		time.AfterFunc(3*time.Second, take(t, s, "Ax1", 1).Release)
 		refuse(t, s, "Ax1", 1)
 		refuse(t, s, "Ax1", 1)
@@ -223,13 +223,13 @@ func TestShares_ReportsWaitsAndRefusals(t *testing.T) {
 		cause := errors.New("gave up")
 		ctx, cancel := context.WithTimeoutCause(t.Context(), time.Second, cause)
 		defer cancel()
-		_, err := s.Acquire(ctx, payer("Ay1"), 1)
+		_, err := s.Acquire(ctx, quotaOwner("Ay1"), 1)
 		require.ErrorIs(t, err, cause)
 		ctx, cancel = context.WithCancel(t.Context())
 		cancel()
-		_, err = s.Acquire(ctx, payer("Ay1"), 1)
+		_, err = s.Acquire(ctx, quotaOwner("Ay1"), 1)
 		require.ErrorIs(t, err, context.Canceled)
-		_, err = s.Acquire(t.Context(), payer("Ay1"), 1)
+		_, err = s.Acquire(t.Context(), quotaOwner("Ay1"), 1)
 		require.NoError(t, err)
 
 		var data metricdata.ResourceMetrics
@@ -256,18 +256,18 @@ func TestShares_ChargesAllRatesOrNone(t *testing.T) {
 		Rate{Per: PerPerson, PerSecond: 1, Burst: 2}, Rate{Per: PerAddress}, Rate{Per: PerCommunity, PerSecond: 10, Burst: 3},
 	))
 	now := time.Now()
-	require.Nil(t, s.Charge(payer("Ax1"), 2, now))
-	require.Equal(t, &Refusal{Scope: "person", Max: 1, Wait: time.Second}, s.Charge(payer("Ax1"), 1, now))
-	require.Equal(t, &Refusal{Scope: "community", Max: 10, Wait: time.Second / 10}, s.Charge(payer("Ay1"), 2, now))
-	require.Nil(t, s.Charge(payer("Ay1"), 2, now.Add(time.Second/10)), "a refusal must cost nothing")
-	require.Nil(t, s.Charge(payer("Bx1"), 2, now))
-	require.Equal(t, 2*time.Second, s.Spend(payer("Bx1"), 1000, now), "the debt is capped at one burst")
+	require.Nil(t, s.Charge(quotaOwner("Ax1"), 2, now))
+	require.Equal(t, &Refusal{Scope: "person", Max: 1, Wait: time.Second}, s.Charge(quotaOwner("Ax1"), 1, now))
+	require.Equal(t, &Refusal{Scope: "community", Max: 10, Wait: time.Second / 10}, s.Charge(quotaOwner("Ay1"), 2, now))
+	require.Nil(t, s.Charge(quotaOwner("Ay1"), 2, now.Add(time.Second/10)), "a refusal must cost nothing")
+	require.Nil(t, s.Charge(quotaOwner("Bx1"), 2, now))
+	require.Equal(t, 2*time.Second, s.Spend(quotaOwner("Bx1"), 1000, now), "the debt is capped at one burst")
 }
 
 func TestShares_MaxDebtKeepsWholeDebt(t *testing.T) {
 	s := NewShares(nil, "test", Rated(Rate{Per: PerPerson, PerSecond: 1, Burst: 2, MaxDebt: time.Minute}))
 	now := time.Now()
-	p := payer("Ax1")
+	p := quotaOwner("Ax1")
 	require.Equal(t, 59*time.Second, s.Spend(p, 61, now))
 	require.Nil(t, s.Charge(p, 1, now))
 	require.NotNil(t, s.Charge(p, 1, now))
@@ -282,7 +282,7 @@ func BenchmarkShares_Acquire(b *testing.B) {
 		Cap{Per: PerPerson, Max: 1}, Cap{Per: PerCommunity, Max: 1}, Cap{Per: Total, Max: 1},
 	))
 	for b.Loop() {
-		g, _ := s.Acquire(b.Context(), payer("Ax1"), 1)
+		g, _ := s.Acquire(b.Context(), quotaOwner("Ax1"), 1)
 		g.Release()
 	}
 }

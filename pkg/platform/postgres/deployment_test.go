@@ -82,15 +82,15 @@ func TestInTx_FailsWithoutSynchronousStandby(t *testing.T) {
 	require.False(t, waited)
 }
 
-func TestAwaitReplication_DetectsHistoryChange(t *testing.T) {
+func TestAwaitReplication_DetectsEpochChange(t *testing.T) {
 	t.Parallel()
 	p := pgtest.New(t)
-	history, err := postgres.ReadHistory(t.Context(), p)
+	epoch, err := postgres.ReadEpoch(t.Context(), p)
 	require.NoError(t, err)
-	require.NoError(t, postgres.AwaitReplication(t.Context(), p, history))
+	require.NoError(t, postgres.AwaitReplication(t.Context(), p, epoch))
 	_, err = p.Exec(t.Context(), `VACUUM FULL public.apiary_migrations`) // a new file, as after a restore
 	require.NoError(t, err)
-	err = postgres.AwaitReplication(t.Context(), p, history)
-	require.ErrorIs(t, err, postgres.ErrHistoryChanged)
+	err = postgres.AwaitReplication(t.Context(), p, epoch)
+	require.ErrorIs(t, err, postgres.ErrEpochChanged)
 	require.True(t, postgres.IsUnavailable(err))
 }

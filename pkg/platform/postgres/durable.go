@@ -11,12 +11,12 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
-// HistoryID is a SQL expression of type bigint that changes whenever committed transactions may
+// Epoch is a SQL expression of type bigint that changes whenever committed transactions may
 // have been lost. Versions and sequence numbers are comparable only under the same value.
 //
 // A failover or a physical restore changes the server's start time, and a logical restore changes
 // the table's file. A plain restart also changes the value, which only costs a cache refresh.
-const HistoryID = `pg_catalog.hashtextextended(pg_catalog.pg_relation_filepath('` + schemaTable + `'),
+const Epoch = `pg_catalog.hashtextextended(pg_catalog.pg_relation_filepath('` + schemaTable + `'),
     (extract(epoch FROM pg_catalog.pg_postmaster_start_time()) * 1000000)::bigint)`
 
 // ReplicationBarrier is a statement that makes its transaction's commit wait for the synchronous
@@ -28,26 +28,26 @@ const HistoryID = `pg_catalog.hashtextextended(pg_catalog.pg_relation_filepath('
 const ReplicationBarrier = `SELECT pg_catalog.pg_logical_emit_message(true, 'apiary', '')
 WHERE pg_catalog.current_setting('synchronous_standby_names') <> ''`
 
-// ErrHistoryChanged means that a failover or restart may have invalidated an earlier read.
+// ErrEpochChanged means that a failover or restart may have invalidated an earlier read.
 // IsUnavailable reports true for it.
-var ErrHistoryChanged = errors.New("the database failed over or restarted")
+var ErrEpochChanged = errors.New("the database failed over or restarted")
 
-// ReadHistory returns the current HistoryID.
-func ReadHistory(ctx context.Context, q Querier) (history int64, err error) {
-	if err := q.QueryRow(ctx, `SELECT `+HistoryID).Scan(&history); err != nil {
-		return 0, fmt.Errorf("read history ID: %w", err)
+// ReadEpoch returns the current Epoch.
+func ReadEpoch(ctx context.Context, q Querier) (epoch int64, err error) {
+	if err := q.QueryRow(ctx, `SELECT `+Epoch).Scan(&epoch); err != nil {
+		return 0, fmt.Errorf("read epoch: %w", err)
 	}
-	return history, nil
+	return epoch, nil
 }
 
 // AwaitReplication runs ReplicationBarrier in its own transaction, after a read that found a write
-// already done. history is a HistoryID from before or during that read. If it is no longer current,
-// the write may be lost, and AwaitReplication returns ErrHistoryChanged.
-func AwaitReplication(ctx context.Context, pool *pgxpool.Pool, history int64) error {
+// already done. epoch is a Epoch from before or during that read. If it is no longer current,
+// the write may be lost, and AwaitReplication returns ErrEpochChanged.
+func AwaitReplication(ctx context.Context, pool *pgxpool.Pool, epoch int64) error {
 	var current int64
-	err := pool.QueryRow(ctx, `SELECT `+HistoryID+`, (`+ReplicationBarrier+`)`).Scan(&current, nil)
-	if err == nil && current != history {
-		err = ErrHistoryChanged
+	err := pool.QueryRow(ctx, `SELECT `+Epoch+`, (`+ReplicationBarrier+`)`).Scan(&current, nil)
+	if err == nil && current != epoch {
+		err = ErrEpochChanged
 	}
 	if err != nil {
 		return fmt.Errorf("wait for synchronous replication: %w", err)

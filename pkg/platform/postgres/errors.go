@@ -81,7 +81,7 @@ func IsUnavailable(err error) bool {
 	}
 	var network net.Error
 	return errors.As(err, &connect) || errors.As(err, &network) || pgconn.SafeToRetry(err) ||
-		errors.Is(err, ErrHistoryChanged) ||
+		errors.Is(err, ErrEpochChanged) ||
 		// The connection broke during a response, or was used afterward.
 		errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, pgconn.ErrConnClosed)
 }

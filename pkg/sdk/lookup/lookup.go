@@ -62,7 +62,7 @@ func Only[K comparable](noun, text string, matches map[K]string) (match K, err e
 
 // allChannels returns the metadata of all channels. A partial list could make an ambiguous name look unique.
 func allChannels(ctx context.Context, c *sdk.Client) ([]sdk.Event, error) {
-	filter := nostr.Filter{Kinds: []nostr.Kind{nostr.KindGroupMetadata}, Limit: new(maxDirectory + 1)}
+	filter := nostr.Filter{Kinds: []nostr.Kind{nostr.KindChannelMetadata}, Limit: new(maxDirectory + 1)}
 	events, err := sdk.Collect(c.Events(ctx, filter))
 	if len(events) > maxDirectory {
 		return nil, classError{sdk.ErrInvalid, "there are too many channels to search; use id:ID"}
@@ -105,7 +105,7 @@ func Channel(ctx context.Context, c *sdk.Client, text string) (string, error) {
 func ChannelNames(ctx context.Context, c *sdk.Client, ids ...string) (map[string]string, error) {
 	names := map[string]string{}
 	for chunk := range slices.Chunk(slices.Compact(slices.Sorted(slices.Values(ids))), pageSize) {
-		events, err := c.Query(ctx, sdk.Tagged('d', chunk, nostr.KindGroupMetadata))
+		events, err := c.Query(ctx, sdk.Tagged('d', chunk, nostr.KindChannelMetadata))
 		if err != nil {
 			return names, err
 		}

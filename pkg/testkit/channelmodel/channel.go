@@ -68,8 +68,9 @@ func (c *Channel) State(h string) map[nostr.Kind]nostr.Tags {
 		}
 	}
 	return map[nostr.Kind]nostr.Tags{
-		nostr.KindGroupMetadata: Sorted(meta), nostr.KindGroupAdmins: Sorted(admins), nostr.KindGroupMembers: Sorted(members),
-		nostr.KindGroupRoles: {{"d", h}},
+		nostr.KindChannelMetadata: Sorted(meta), nostr.KindChannelAdmins: Sorted(admins),
+		nostr.KindChannelMembers: Sorted(members),
+		nostr.KindChannelRoles:   {{"d", h}},
 	}
 }
 

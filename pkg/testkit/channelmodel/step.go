@@ -24,10 +24,10 @@ type Step struct {
 }
 
 var (
-	signsMetadata = []nostr.Kind{nostr.KindGroupMetadata}
-	signsMembers  = []nostr.Kind{nostr.KindGroupAdmins, nostr.KindGroupMembers}
+	signsMetadata = []nostr.Kind{nostr.KindChannelMetadata}
+	signsMembers  = []nostr.Kind{nostr.KindChannelAdmins, nostr.KindChannelMembers}
 	signsAll      = []nostr.Kind{
-		nostr.KindGroupMetadata, nostr.KindGroupAdmins, nostr.KindGroupMembers, nostr.KindGroupRoles,
+		nostr.KindChannelMetadata, nostr.KindChannelAdmins, nostr.KindChannelMembers, nostr.KindChannelRoles,
 	}
 )
 
@@ -120,7 +120,7 @@ func (c *Channel) Create(actor string, private bool) Step {
 	if private {
 		tags = append(tags, nostr.Tag{"private"})
 	}
-	return c.step(actor, nostr.KindCreateGroup, tags, !c.Exists, signsAll, func(after *Channel) {
+	return c.step(actor, nostr.KindCreateChannel, tags, !c.Exists, signsAll, func(after *Channel) {
 		*after = Channel{
 			Exists: true, Private: private, Name: "Hall", Roles: map[string]string{actor: owner}, codes: map[string]string{},
 		}
@@ -233,5 +233,5 @@ func (c *Channel) Post(actor string) Step {
 // Delete deletes the channel (kind 9008).
 func (c *Channel) Delete(actor string) Step {
 	allowed := c.Exists && c.Roles[actor] == owner
-	return c.step(actor, nostr.KindDeleteGroup, nil, allowed, nil, func(after *Channel) { *after = Channel{} })
+	return c.step(actor, nostr.KindDeleteChannel, nil, allowed, nil, func(after *Channel) { *after = Channel{} })
 }

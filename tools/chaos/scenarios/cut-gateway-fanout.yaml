@@ -1,4 +1,4 @@
-about: All gateways lose one fan-out node, then one gateway loses all fan-out nodes.
+about: All gateways lose one fanout replica, then one gateway loses all fanout replicas.
 steps:
   - {at: 3s, every: 24s, cut: gateway to next fanout, for: 4s}
   - {at: 9s, every: 24s, hold: gateway to next fanout, for: 4s}

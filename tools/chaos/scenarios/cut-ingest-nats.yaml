@@ -1,4 +1,4 @@
-about: Ingest replicas lose NATS. Fan-out finds their events in the log.
+about: Ingest replicas lose NATS. Fanout finds their events in the log.
 steps:
   - {at: 3s, every: 28s, cut: next ingest to nats, for: 5s}
   - {at: 10s, every: 28s, hold: next ingest to nats, for: 5s}

@@ -1,3 +1,3 @@
-about: A fan-out node is killed every five seconds. Gateways resume on another node.
+about: A fanout replica is killed every five seconds. Gateways resume on another replica.
 steps:
   - {every: 5s, kill: next fanout}

@@ -1,4 +1,4 @@
-about: NATS is killed, at times while fan-out is lagging. Missing events are read from the log.
+about: NATS is killed, at times while fanout is lagging. Missing events are read from the log.
 steps:
   - {at: 3s, every: 24s, hold: fanout to nats, for: 4s}
   - {at: 6s, every: 12s, kill: nats}

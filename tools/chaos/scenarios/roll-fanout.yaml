@@ -1,3 +1,3 @@
-about: Fan-out nodes get repeated rolling restarts.
+about: Fanout replicas get repeated rolling restarts.
 steps:
   - {at: 3s, every: 20s, roll: fanout}

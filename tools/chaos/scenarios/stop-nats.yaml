@@ -1,4 +1,4 @@
-about: NATS is down until the run ends. Fan-out reads stored events from the log meanwhile.
+about: NATS is down until the run ends. Fanout reads stored events from the log meanwhile.
 keeps-delivering: true
 steps:
   - {at: 100ms, remove: nats}

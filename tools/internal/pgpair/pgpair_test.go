@@ -55,7 +55,7 @@ func TestPgBouncer_KeepsRoleAndTimeoutsAcrossFailover(t *testing.T) {
 	check := func() (history int64) {
 		var user, timeout string
 		require.Eventually(t, func() bool {
-			return pool.QueryRow(ctx, `SELECT current_user, current_setting('statement_timeout'), `+postgres.HistoryID).
+			return pool.QueryRow(ctx, `SELECT current_user, current_setting('statement_timeout'), `+postgres.Epoch).
 				Scan(&user, &timeout, &history) == nil
 		}, time.Minute, 10*time.Millisecond)
 		require.Equal(t, role, user)

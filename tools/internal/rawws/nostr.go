@@ -53,7 +53,7 @@ func (c *Conn) Authenticate(keys ...*nostr.SecretKey) error {
 
 // CreateChannel creates a public NIP-29 channel.
 func (c *Conn) CreateChannel(key *nostr.SecretKey, id string) error {
-	event := sim.NewEvent(key, nostr.KindCreateGroup, "", nostr.Tag{"h", id}, nostr.Tag{"name", id}, nostr.Tag{"public"})
+	event := sim.NewEvent(key, nostr.KindCreateChannel, "", nostr.Tag{"h", id}, nostr.Tag{"name", id}, nostr.Tag{"public"})
 	if err := c.WriteText(wire.AppendClientEvent(nil, event.AppendJSON(nil))); err != nil {
 		return err
 	}

@@ -158,7 +158,7 @@ func (u *User) Say(ctx context.Context, channel, text string) (nostr.ID, error) 
 
 // CreateChannel creates an open channel whose name is also its ID.
 func (u *User) CreateChannel(ctx context.Context, name string) error {
-	_, err := u.Publish(ctx, nostr.KindCreateGroup, "", nostr.Tag{"h", name}, nostr.Tag{"name", name})
+	_, err := u.Publish(ctx, nostr.KindCreateChannel, "", nostr.Tag{"h", name}, nostr.Tag{"name", name})
 	return err
 }
 

@@ -75,7 +75,7 @@ type Plan struct {
 	// Inner holds the replicas of all services except the gateway. They can start in any order.
 	Inner    []Process
 	Gateways []Process
-	// Spares are fan-out nodes that may be started at any time, or never.
+	// Spares are fanout replicas that may be started at any time, or never.
 	Spares []Process
 
 	supervisor         int

@@ -14,8 +14,8 @@ const maxKeys = 1 << 14
 
 // Scope identifies a sequence of ACL versions.
 type Scope struct {
-	// History is the database history. 0 is unknown, and matches no change.
-	History int64
+	// Epoch is the database epoch. 0 is unknown, and matches no change.
+	Epoch int64
 	// Channel is a channel's surrogate key, or 0 for the community.
 	Channel int64
 }
@@ -31,9 +31,9 @@ type Log struct {
 
 // Record adds a change. One that does not continue the run starts a new run.
 func (l *Log) Record(c *busv1.AccessChange) {
-	scope := Scope{History: c.GetHistoryId(), Channel: c.GetChannelId()}
+	scope := Scope{Epoch: c.GetEpoch(), Channel: c.GetChannelId()}
 	version := c.GetAclVersion()
-	if scope.History == 0 || version == 0 || scope == l.scope && version <= l.upto {
+	if scope.Epoch == 0 || version == 0 || scope == l.scope && version <= l.upto {
 		return
 	}
 	if scope != l.scope || version != l.upto+1 || len(l.latest) >= maxKeys {
@@ -51,6 +51,6 @@ func (l *Log) Record(c *busv1.AccessChange) {
 
 // Unchanged reports whether key is known to have the same access at both versions of a scope.
 func (l *Log) Unchanged(scope Scope, key nostr.PubKey, from, to uint64) bool {
-	return scope.History != 0 &&
+	return scope.Epoch != 0 &&
 		(from == to || scope == l.scope && l.from <= from && from < to && to <= l.upto && l.latest[key] <= from)
 }

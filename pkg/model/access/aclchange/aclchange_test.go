@@ -11,18 +11,18 @@ import (
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
 
-func change(history int64, version int, key byte) *busv1.AccessChange {
+func change(epoch int64, version int, key byte) *busv1.AccessChange {
 	named := nostr.PubKey{key}
-	return &busv1.AccessChange{HistoryId: history, AclVersion: uint64(version), Pubkeys: [][]byte{named[:]}}
+	return &busv1.AccessChange{Epoch: epoch, AclVersion: uint64(version), Pubkeys: [][]byte{named[:]}}
 }
 
 func TestLog_KeepsTheKeysThatNoChangeNames(t *testing.T) {
 	var l Log
 	l.Record(change(1, 5, 'a'))
 	l.Record(change(1, 6, 'b'))
-	require.True(t, l.Unchanged(Scope{History: 1}, nostr.PubKey{'c'}, 4, 6))
-	require.True(t, l.Unchanged(Scope{History: 1}, nostr.PubKey{'a'}, 5, 6))
-	require.False(t, l.Unchanged(Scope{History: 1, Channel: 7}, nostr.PubKey{'c'}, 4, 6))
+	require.True(t, l.Unchanged(Scope{Epoch: 1}, nostr.PubKey{'c'}, 4, 6))
+	require.True(t, l.Unchanged(Scope{Epoch: 1}, nostr.PubKey{'a'}, 5, 6))
+	require.False(t, l.Unchanged(Scope{Epoch: 1, Channel: 7}, nostr.PubKey{'c'}, 4, 6))
 }
 
 // Messages are lost, repeated and reordered, and a failover reuses version numbers.
@@ -33,14 +33,14 @@ func TestLog_NeverHidesAChange(t *testing.T) {
 		named := map[int64][]byte{1: keys.Draw(t, "first"), 2: keys.Draw(t, "second")}
 		var l Log
 		for range rapid.IntRange(1, 20).Draw(t, "messages") {
-			history := rapid.Int64Range(1, 2).Draw(t, "history")
+			epoch := rapid.Int64Range(1, 2).Draw(t, "epoch")
 			version := rapid.IntRange(1, versions).Draw(t, "version")
-			l.Record(change(history, version, named[history][version]))
-			for history, list := range named {
+			l.Record(change(epoch, version, named[epoch][version]))
+			for epoch, list := range named {
 				for from := range versions {
 					for to := from + 1; to <= versions; to++ {
 						for key := range slices.Values(list[from+1 : to+1]) {
-							require.False(t, l.Unchanged(Scope{History: history}, nostr.PubKey{key}, uint64(from), uint64(to)))
+							require.False(t, l.Unchanged(Scope{Epoch: epoch}, nostr.PubKey{key}, uint64(from), uint64(to)))
 						}
 					}
 				}

@@ -3,7 +3,7 @@
 -- Writing
 -- =======
 
--- The same value as postgres.HistoryID.
+-- The same value as postgres.Epoch.
 CREATE OR REPLACE FUNCTION commitlog.history() RETURNS bigint LANGUAGE sql STABLE
 RETURN hashtextextended(pg_relation_filepath('public.apiary_migrations'),
     (extract(epoch FROM pg_postmaster_start_time()) * 1000000)::bigint);

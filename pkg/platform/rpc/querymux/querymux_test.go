@@ -95,7 +95,7 @@ func TestQuery_ReportsWaitsButNotWork(t *testing.T) {
 		connections := limit.NewShares(nil, "connections", limit.FairQueue(1))
 		connections.ObserveWait = NoteWait
 		c, _ := start(t, func(ctx context.Context, _ *request, send SendFunc) (*response, error) {
-			connection, err := connections.Acquire(ctx, limit.Payer{}, 1)
+			connection, err := connections.Acquire(ctx, limit.QuotaOwner{}, 1)
 			if err != nil {
 				return nil, err
 			}

@@ -141,7 +141,7 @@ func (s *site) export() map[string]string {
 			Kind nostr.Kind
 		}
 		require.NoError(s, json.Unmarshal([]byte(line), &ev))
-		if ev.Kind != nostr.KindRelayMembers && (ev.Kind < nostr.KindGroupMetadata || ev.Kind > nostr.KindGroupRoles) {
+		if ev.Kind != nostr.KindRelayMembers && (ev.Kind < nostr.KindChannelMetadata || ev.Kind > nostr.KindChannelRoles) {
 			lines[ev.ID] = line
 		}
 	}

@@ -54,7 +54,7 @@ func testRepeatedImport(h *historyTest) {
 	require.EqualValues(h, 2, h.run(args...)["members"])
 	h.run("community", "member-remove", host, hexKey("removed"))
 	h.run("community", "member-add", host, hexKey("demoted"), "--role", "member")
-	require.NoError(h, h.publish(host, host, nostr.KindDeleteGroup, "", "h deleted"))
+	require.NoError(h, h.publish(host, host, nostr.KindDeleteChannel, "", "h deleted"))
 
 	h.run(args...)
 	require.Equal(h, []string{"member", "owner"}, h.rows(host, "ingest.community_members", "role"))

@@ -204,7 +204,7 @@ func testRoundTrip(h *historyTest) {
 	require.Subset(h, result, map[string]any{"channels": 3.0, "members": 4.0, "rejected": 1.0, "obsolete": 1.0})
 	h.requireVisible("new.test", "eve", "hello")
 	h.requireVisible("new.test", "bob", "hello root reply like edit orphan deletion dm")
-	pins, err := h.connect("new.test", "bob").Query(h.Context(), nostr.Filter{Kinds: []nostr.Kind{nostr.KindGroupPins}})
+	pins, err := h.connect("new.test", "bob").Query(h.Context(), nostr.Filter{Kinds: []nostr.Kind{nostr.KindChannelPins}})
 	require.NoError(h, err)
 	require.Len(h, pins, 1)
 	require.Equal(h, nostr.Tags{{"d", "secret"}, {"e", root.ID.String()}}, pins[0].Tags)

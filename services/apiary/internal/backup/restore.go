@@ -60,7 +60,7 @@ WHERE community_id = $1 AND seq BETWEEN $2 AND $3`
 	sqlAnalyze = `ANALYZE ingest.events, ingest.event_tags`
 
 	// The original may have assigned the next numbers already, so none of its positions may apply.
-	sqlStartHistory = `
+	sqlStartEpoch = `
 UPDATE commitlog.heads SET history = hashtextextended(gen_random_uuid()::text, 0) WHERE community_id = $1`
 
 	// Search starts at the head, because its rebuild covers every earlier event. So does a consumer that
@@ -370,7 +370,7 @@ func (s *restore) activate(ctx context.Context, action string) error {
 		b.Queue(`DELETE FROM ingest.community_deletions WHERE uuid = $1`, c.UUID)
 		b.Queue(`DELETE FROM ingest.community_hosts WHERE host = ANY ($1) AND community_id IS NULL`, c.Hosts)
 		b.Queue(sqlInsertHosts, c.ID, c.Hosts)
-		b.Queue(sqlStartHistory, c.ID)
+		b.Queue(sqlStartEpoch, c.ID)
 		b.Queue(sqlResumeCursors, c.ID)
 		b.Queue(`SELECT search.request_rebuild($1)`, c.ID)
 	}

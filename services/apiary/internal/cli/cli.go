@@ -12,11 +12,11 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/boot"
 	"github.com/apiary-relay/apiary/pkg/platform/buildinfo"
 	"github.com/apiary-relay/apiary/pkg/platform/config"
-	"github.com/apiary-relay/apiary/services/apiary/internal/command"
+	"github.com/apiary-relay/apiary/services/apiary/internal/cli/command"
+	"github.com/apiary-relay/apiary/services/apiary/internal/cli/member"
+	"github.com/apiary-relay/apiary/services/apiary/internal/cli/operator"
 	"github.com/apiary-relay/apiary/services/apiary/internal/importer"
 	"github.com/apiary-relay/apiary/services/apiary/internal/importer/buzz"
-	"github.com/apiary-relay/apiary/services/apiary/internal/member"
-	"github.com/apiary-relay/apiary/services/apiary/internal/operator"
 	"github.com/apiary-relay/apiary/services/apiary/internal/serve"
 )
 

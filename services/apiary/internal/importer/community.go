@@ -22,8 +22,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/rpc"
 	"github.com/apiary-relay/apiary/pkg/platform/serviceauth"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
-	"github.com/apiary-relay/apiary/services/apiary/internal/command"
-	"github.com/apiary-relay/apiary/services/apiary/internal/operator"
+	"github.com/apiary-relay/apiary/services/apiary/internal/cli/command"
+	"github.com/apiary-relay/apiary/services/apiary/internal/cli/operator"
 )
 
 const (

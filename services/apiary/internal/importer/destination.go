@@ -20,8 +20,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	importerv1 "github.com/apiary-relay/apiary/proto/gen/apiary/importer/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
-	"github.com/apiary-relay/apiary/services/apiary/internal/command"
-	"github.com/apiary-relay/apiary/services/apiary/internal/operator"
+	"github.com/apiary-relay/apiary/services/apiary/internal/cli/command"
+	"github.com/apiary-relay/apiary/services/apiary/internal/cli/operator"
 	"github.com/apiary-relay/apiary/services/apiary/internal/progress"
 )
 

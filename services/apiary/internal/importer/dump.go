@@ -8,7 +8,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	importerv1 "github.com/apiary-relay/apiary/proto/gen/apiary/importer/v1"
-	"github.com/apiary-relay/apiary/services/apiary/internal/command"
+	"github.com/apiary-relay/apiary/services/apiary/internal/cli/command"
 )
 
 // dump collects what the input says about removed content. A dump of a relay's database can still hold
@@ -28,7 +28,7 @@ func newDump() dump {
 
 // noteCommand records ev, which a trusted source has stored, if it removes something.
 func (d *dump) noteCommand(ev *nostr.Event) {
-	kinds := []nostr.Kind{nostr.KindDeletion, nostr.KindDeleteGroup, nostr.KindCreateGroup}
+	kinds := []nostr.Kind{nostr.KindDeletion, nostr.KindDeleteChannel, nostr.KindCreateChannel}
 	if !slices.Contains(kinds, ev.Kind) || ev.Verify() != nil {
 		return
 	}
@@ -40,7 +40,7 @@ func (d *dump) noteCommand(ev *nostr.Event) {
 				d.deleted[id] = true
 			}
 		}
-	case tagged && ev.Kind == nostr.KindDeleteGroup:
+	case tagged && ev.Kind == nostr.KindDeleteChannel:
 		d.channelDeleted[strings.Clone(h)] = max(d.channelDeleted[h], ev.CreatedAt)
 	case tagged:
 		d.channelCreated[strings.Clone(h)] = max(d.channelCreated[h], ev.CreatedAt)
@@ -49,7 +49,7 @@ func (d *dump) noteCommand(ev *nostr.Event) {
 
 // noteState looks for signs of the source's software in state that it signed.
 func (d *dump) noteState(ev *nostr.Event) {
-	if ev.Kind == nostr.KindGroupMetadata {
+	if ev.Kind == nostr.KindChannelMetadata {
 		matches := ev.Tags.Count("closed") > 0 && ev.Tags.Count("t") > 0 && ev.Tags.Count("restricted") == 0
 		d.likeBuzz = d.likeBuzz || matches
 		d.unlikeBuzz = d.unlikeBuzz || !matches

@@ -12,8 +12,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
-	"github.com/apiary-relay/apiary/services/apiary/internal/command"
-	"github.com/apiary-relay/apiary/services/apiary/internal/operator"
+	"github.com/apiary-relay/apiary/services/apiary/internal/cli/command"
+	"github.com/apiary-relay/apiary/services/apiary/internal/cli/operator"
 	"github.com/apiary-relay/apiary/services/apiary/internal/progress"
 )
 

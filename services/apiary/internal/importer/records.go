@@ -55,7 +55,7 @@ func (im *importer) noteRejection(r *importerv1.Record, rejection string) {
 func (im *importer) importChannels(ctx context.Context) (allowed []int64, err error) {
 	var names []string
 	for at := range im.state.newest {
-		if at.kind == nostr.KindGroupMetadata && (!im.fromFile || !im.state.dump.isDeleted(at.d)) {
+		if at.kind == nostr.KindChannelMetadata && (!im.fromFile || !im.state.dump.isDeleted(at.d)) {
 			names = append(names, at.d)
 		}
 	}
@@ -88,7 +88,7 @@ func (im *importer) importChannels(ctx context.Context) (allowed []int64, err er
 
 // channelRecord returns the newest state of channel h in the input.
 func (im *importer) channelRecord(h string) (*importerv1.Record, error) {
-	id := im.state.newest[coordinate{nostr.KindGroupMetadata, h}].id
+	id := im.state.newest[coordinate{nostr.KindChannelMetadata, h}].id
 	r := &importerv1.Record{Type: importerv1.RecordType_RECORD_TYPE_CHANNEL, Channel: h, Digest: id[:], CreateOnly: true}
 	for _, k := range channelKinds {
 		v, ok := im.state.newest[coordinate{k, h}]
@@ -99,7 +99,7 @@ func (im *importer) channelRecord(h string) (*importerv1.Record, error) {
 		if err != nil {
 			return nil, err
 		}
-		if k == nostr.KindGroupMetadata && im.isBuzzDump() {
+		if k == nostr.KindChannelMetadata && im.isBuzzDump() {
 			raw = withoutClosed(raw)
 		}
 		r.Events = append(r.Events, raw)

@@ -21,7 +21,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/local"
 	"github.com/apiary-relay/apiary/services/apiary"
-	"github.com/apiary-relay/apiary/services/apiary/internal/command"
+	"github.com/apiary-relay/apiary/services/apiary/internal/cli/command"
 )
 
 // Together with the default drain timeout, these keep a shutdown under ten seconds.

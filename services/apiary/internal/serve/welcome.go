@@ -11,7 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/config"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/services/apiary"
-	"github.com/apiary-relay/apiary/services/apiary/internal/command"
+	"github.com/apiary-relay/apiary/services/apiary/internal/cli/command"
 )
 
 // localHost is the hostname of the default community. Requests for 127.0.0.1 also resolve to it.

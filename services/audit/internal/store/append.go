@@ -123,7 +123,7 @@ func (s *Store) append(ctx context.Context, community tenant.ID, records []Recor
 		if err != nil {
 			return err
 		}
-		if refused != nil && l.Note == refused.Note && l.history == refused.history {
+		if refused != nil && l.Note == refused.Note && l.epoch == refused.epoch {
 			return fmt.Errorf("%w: there are rows after the checkpoint of size %d", ErrCorrupt, l.Size)
 		}
 		if err := s.extendLoaded(ctx, l, records, p); !errors.Is(err, errOutdated) {
@@ -149,7 +149,7 @@ func (s *Store) extendLoaded(ctx context.Context, l *Log, records []Record, p pr
 		records = slices.Insert(records, 0, NewRecord(auditlog.LogResigned, map[string]string{"key": l.Key}))
 	}
 	if len(records) == 0 {
-		return postgres.AwaitReplication(ctx, s.DB, l.history)
+		return postgres.AwaitReplication(ctx, s.DB, l.epoch)
 	}
 	return s.extend(ctx, t, records, p)
 }

@@ -67,16 +67,16 @@ type Log struct {
 	db        stmt.DB
 	community tenant.ID
 	signer    note.Signer
-	history   int64 // postgres.HistoryID at load time
+	epoch     int64 // postgres.Epoch at load time
 	unsigned  bool  // there are entries after the latest checkpoint
 	expired   int64 // set by Verify: the entries below it have signed times before the cutoff
 }
 
 type logRow struct {
-	LogName, Note        string
-	KeySalt              []byte // nil if the log has not been created
-	Size, First, History int64
-	Unsigned             bool
+	LogName, Note      string
+	KeySalt            []byte // nil if the log has not been created
+	Size, First, Epoch int64
+	Unsigned           bool
 }
 
 var sqlLoad = stmt.Query1[tenant.ID, logRow](`
@@ -85,7 +85,7 @@ SELECT c.log_name, l.key_salt, coalesce(head.size, 0) AS size, coalesce(head.not
         WHERE community_id = $1 AND pruned_before IS NOT NULL ORDER BY first_seq DESC LIMIT 1), 0) AS first,
     coalesce((SELECT size FROM audit.blocks WHERE community_id = $1 ORDER BY first_seq DESC LIMIT 1), 0)
         > coalesce(head.size, 0) AS unsigned,
-    `+postgres.HistoryID+` AS history
+    `+postgres.Epoch+` AS epoch
 FROM audit.communities c
 LEFT JOIN audit.logs l ON l.community_id = c.id
 LEFT JOIN (SELECT size, note FROM audit.checkpoints WHERE community_id = $1 ORDER BY first_hash DESC LIMIT 1) head
@@ -113,7 +113,7 @@ func loadLog(ctx context.Context, db stmt.DB, secret []byte, community tenant.ID
 		}
 		return loadLog(ctx, db, secret, community)
 	}
-	l := &Log{Name: row.LogName, Size: row.Size, db: db, community: community, history: row.History}
+	l := &Log{Name: row.LogName, Size: row.Size, db: db, community: community, epoch: row.Epoch}
 	l.Note = row.Note
 	l.First = row.First
 	l.unsigned = row.Unsigned
@@ -159,7 +159,7 @@ func (s *Store) Open(ctx context.Context, community tenant.ID) (*Log, error) {
 		}
 	}
 	// A checkpoint that is served and then lost in a failover would look like tampering.
-	return l, postgres.AwaitReplication(ctx, s.DB, l.history)
+	return l, postgres.AwaitReplication(ctx, s.DB, l.epoch)
 }
 
 var sqlCommunities = stmt.Query0[tenant.ID](`SELECT id FROM audit.communities ORDER BY id`, stmt.Scans("communities"))

@@ -23,7 +23,7 @@ func (c fixedChecker) CheckAccess(
 func allowing() *searchv1.CheckAccessResponse {
 	return &searchv1.CheckAccessResponse{
 		Allowed: []bool{true}, Moderator: []bool{false}, ValidUntil: []int64{100},
-		CommunityAclVersion: 2, ChannelAclVersion: 3, ChannelId: 7, HistoryId: 1,
+		CommunityAclVersion: 2, ChannelAclVersion: 3, ChannelId: 7, Epoch: 1,
 	}
 }
 
@@ -33,13 +33,13 @@ func TestGrant_IsFreshOnlyForCoveredEvents(t *testing.T) {
 	permissions := topic.Acquire([]nostr.PubKey{{1}})
 	require.False(t, permissions[0].Fresh(Versions{}), "unchecked")
 	require.NoError(t, topic.Check(t.Context(), fixedChecker{allowing()}, Versions{}, permissions))
-	covered := Versions{Community: 2, Channel: 3, ChannelID: 7, History: 1, Time: 99}
+	covered := Versions{Community: 2, Channel: 3, ChannelID: 7, Epoch: 1, Time: 99}
 	require.True(t, permissions[0].Fresh(covered))
 	for name, change := range map[string]func(*Versions){
 		"community version": func(v *Versions) { v.Community++ },
 		"channel version":   func(v *Versions) { v.Channel++ },
 		"channel":           func(v *Versions) { v.ChannelID-- },
-		"history":           func(v *Versions) { v.History++ },
+		"epoch":             func(v *Versions) { v.Epoch++ },
 		"expiry":            func(v *Versions) { v.Time++ },
 	} {
 		v := covered

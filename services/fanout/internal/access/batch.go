@@ -8,12 +8,12 @@ import (
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
-// Batch fetches the first verdicts of keys on many topics of one community, in one call. It refers to
+// Batch fetches the first permissions of keys on many topics of one community, in one call. It refers to
 // no Topic, so another goroutine can run the check. It is not safe for concurrent use.
 type Batch struct {
-	request  *searchv1.CheckAccessRequest
-	keys     map[nostr.PubKey]uint32 // indexes into the request's keys
-	verdicts map[reader]verdict
+	request *searchv1.CheckAccessRequest
+	keys    map[nostr.PubKey]uint32 // indexes into the request's keys
+	results map[reader]checkResult
 }
 
 // reader is a key on a topic.
@@ -26,17 +26,17 @@ type reader struct {
 func NewBatch(community tenant.ID) *Batch {
 	return &Batch{
 		request: &searchv1.CheckAccessRequest{Community: int64(community)},
-		keys:    make(map[nostr.PubKey]uint32), verdicts: make(map[reader]verdict),
+		keys:    make(map[nostr.PubKey]uint32), results: make(map[reader]checkResult),
 	}
 }
 
-// Add asks for the verdict of key on a channel, or on the global topic if channel is empty. It does
+// Add asks for the permission of key on a channel, or on the global topic if channel is empty. It does
 // nothing once the batch has MaxKeys entries.
 func (b *Batch) Add(channel string, key nostr.PubKey) {
-	if _, added := b.verdicts[reader{channel, key}]; added || b.Len() == MaxKeys {
+	if _, added := b.results[reader{channel, key}]; added || b.Len() == MaxKeys {
 		return
 	}
-	b.verdicts[reader{channel, key}] = verdict{}
+	b.results[reader{channel, key}] = checkResult{}
 	if _, ok := b.keys[key]; !ok {
 		b.keys[key] = uint32(len(b.keys))
 		b.request.Pubkeys = append(b.request.Pubkeys, key[:])
@@ -46,39 +46,39 @@ func (b *Batch) Add(channel string, key nostr.PubKey) {
 	}
 }
 
-// Len returns the number of verdicts that were asked for.
-func (b *Batch) Len() int { return len(b.verdicts) }
+// Len returns the number of permissions that were asked for.
+func (b *Batch) Len() int { return len(b.results) }
 
-// Check fetches the verdicts, without retries. After an error, the batch has none. A search replica of
+// Check fetches the permissions, without retries. After an error, the batch has none. A search replica of
 // an earlier release returns only those of the global topic.
 func (b *Batch) Check(ctx context.Context, c Checker) error {
 	out, err := check(ctx, c, b.request, Versions{})
 	if err != nil {
 		return err
 	}
-	global := verdicts(b.request, out)
+	global := checkResults(b.request, out)
 	for key, i := range b.keys {
-		b.verdicts[reader{"", key}] = global[i]
+		b.results[reader{"", key}] = global[i]
 	}
-	if len(out.GetChannelVerdicts()) != len(b.request.GetChannelChecks()) {
+	if len(out.GetChannelPermissions()) != len(b.request.GetChannelChecks()) {
 		return nil
 	}
 	for i, asked := range b.request.GetChannelChecks() {
-		answer := out.GetChannelVerdicts()[i]
+		answer := out.GetChannelPermissions()[i]
 		v := global[asked.GetKey()]
 		v.allowed = answer.GetAllowed()
 		v.versions.ChannelID = answer.GetChannelId()
 		v.versions.Channel = answer.GetAclVersion()
-		b.verdicts[reader{asked.GetChannel(), nostr.PubKey(b.request.GetPubkeys()[asked.GetKey()])}] = v
+		b.results[reader{asked.GetChannel(), nostr.PubKey(b.request.GetPubkeys()[asked.GetKey()])}] = v
 	}
 	return nil
 }
 
-// Fill gives the batch's verdicts to those of t's permissions that have none.
+// Fill gives the batch's permissions to those of t's permissions that have none.
 func (b *Batch) Fill(t *Topic, permissions []*Permission) {
 	for _, p := range permissions {
 		if !p.known {
-			p.verdict = b.verdicts[reader{t.Channel, p.key}]
+			p.checkResult = b.results[reader{t.Channel, p.key}]
 		}
 	}
 }

@@ -44,13 +44,13 @@ func (t *Topic) Check(ctx context.Context, c Checker, v Versions, permissions []
 	if err != nil {
 		return err
 	}
-	for i, verdict := range verdicts(in, out) {
-		permissions[i].verdict = verdict
+	for i, checkResult := range checkResults(in, out) {
+		permissions[i].checkResult = checkResult
 	}
 	return nil
 }
 
-// check calls search, and verifies that the response has a verdict for each key that is valid at v.
+// check calls search, and verifies that the response has a permission for each key that is valid at v.
 func check(
 	ctx context.Context, c Checker, in *searchv1.CheckAccessRequest, v Versions,
 ) (*searchv1.CheckAccessResponse, error) {
@@ -66,21 +66,21 @@ func check(
 	return out, nil
 }
 
-// verdicts returns the verdict of each requested key on the requested topic.
-func verdicts(in *searchv1.CheckAccessRequest, out *searchv1.CheckAccessResponse) []verdict {
+// checkResults returns the result of each requested key on the requested topic.
+func checkResults(in *searchv1.CheckAccessRequest, out *searchv1.CheckAccessResponse) []checkResult {
 	guests := make(map[string]bool, len(out.GetGuests()))
 	for _, p := range out.GetGuests() {
 		guests[string(p.GetPubkey())] = len(p.GetPeers()) > 0
 	}
-	list := make([]verdict, len(in.GetPubkeys()))
+	list := make([]checkResult, len(in.GetPubkeys()))
 	for i, key := range in.GetPubkeys() {
 		peer, guest := guests[string(key)]
-		list[i] = verdict{
+		list[i] = checkResult{
 			known: true, allowed: out.GetAllowed()[i], moderator: out.GetModerator()[i], guest: guest, peer: peer,
 			validUntil: out.GetValidUntil()[i],
 			versions: Versions{
 				Community: out.GetCommunityAclVersion(), Channel: out.GetChannelAclVersion(), ChannelID: out.GetChannelId(),
-				History: out.GetHistoryId(),
+				Epoch: out.GetEpoch(),
 			},
 		}
 	}

@@ -13,34 +13,34 @@ type Versions struct {
 	// and for a channel that does not exist.
 	Channel   uint64
 	ChannelID int64
-	// History is the database history that the versions belong to, or 0 if unknown. A failover or a
-	// restore starts a new history, which can reuse version numbers.
-	History int64
+	// Epoch is the database epoch that the versions belong to, or 0 if unknown. A failover or a
+	// restore starts a new epoch, which can reuse version numbers.
+	Epoch int64
 	// Time is when the versions were read, in Unix microseconds on the database clock, or 0 if
 	// unknown.
 	Time int64
 }
 
 // Covers reports whether both versions in v are at least those in w, for the same channel and
-// within the same history. It ignores Time.
+// within the same epoch. It ignores Time.
 func (v Versions) Covers(w Versions) bool {
 	return v.Community >= w.Community && v.Channel >= w.Channel && v.ChannelID == w.ChannelID &&
-		(v.History == w.History || w.History == 0)
+		(v.Epoch == w.Epoch || w.Epoch == 0)
 }
 
 // beforeExpiry reports whether v.Time is before an expiry time, where 0 means no expiry.
 func (v Versions) beforeExpiry(until int64) bool { return until == 0 || v.Time < until }
 
-// Permission is the cached verdict for one key on one topic.
+// Permission is the cached result of the access check for one key on one topic.
 type Permission struct {
-	verdict
+	checkResult
 
 	key  nostr.PubKey
 	refs int
 }
 
-// verdict is the result of a check. The zero value allows nothing.
-type verdict struct {
+// checkResult is the result of a check. The zero value allows nothing.
+type checkResult struct {
 	known      bool
 	allowed    bool
 	moderator  bool
@@ -53,19 +53,19 @@ type verdict struct {
 // Key returns the permission's public key.
 func (p *Permission) Key() nostr.PubKey { return p.key }
 
-// Fresh reports whether the verdict applies to an event committed at versions v.
+// Fresh reports whether the permission applies to an event committed at versions v.
 func (p *Permission) Fresh(v Versions) bool {
 	return p.known && p.versions.Covers(v) && v.beforeExpiry(p.validUntil)
 }
 
 // Allows reports whether the key can read an event committed at versions v. The permission must be fresh
 // or have just been checked for v. A check does not make it fresh if the channel was deleted or the
-// database history has changed.
+// database epoch has changed.
 func (p *Permission) Allows(v Versions) bool { return p.allowed && p.versions.ChannelID == v.ChannelID }
 
 // AllowedLater is like Allows, but true only if the channel's access rules have changed since v.
 func (p *Permission) AllowedLater(v Versions) bool {
-	return p.Allows(v) && p.versions.History == v.History && p.versions.Channel > v.Channel
+	return p.Allows(v) && p.versions.Epoch == v.Epoch && p.versions.Channel > v.Channel
 }
 
 // IsModerator reports whether the last check found the key to be a community owner or admin.
@@ -111,7 +111,7 @@ func (t *Topic) Acquire(keys []nostr.PubKey) []*Permission {
 	return permissions
 }
 
-// Knows reports whether t has a verdict for key, even a stale one.
+// Knows reports whether t has a permission for key, even a stale one.
 func (t *Topic) Knows(key nostr.PubKey) bool {
 	return t.permissions[key] != nil && t.permissions[key].known
 }
@@ -120,13 +120,13 @@ func (t *Topic) Knows(key nostr.PubKey) bool {
 // concern its key.
 func (t *Topic) Carry(p *Permission, community *aclchange.Log, v Versions) {
 	have := &p.versions
-	if !p.known || have.History != v.History {
+	if !p.known || have.Epoch != v.Epoch {
 		return
 	}
-	if community.Unchanged(aclchange.Scope{History: v.History}, p.key, have.Community, v.Community) {
+	if community.Unchanged(aclchange.Scope{Epoch: v.Epoch}, p.key, have.Community, v.Community) {
 		have.Community = v.Community
 	}
-	channel := aclchange.Scope{History: v.History, Channel: v.ChannelID}
+	channel := aclchange.Scope{Epoch: v.Epoch, Channel: v.ChannelID}
 	if have.ChannelID == v.ChannelID && t.Changes.Unchanged(channel, p.key, have.Channel, v.Channel) {
 		have.Channel = v.Channel
 	}

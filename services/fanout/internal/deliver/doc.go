@@ -1,4 +1,4 @@
-// Package deliver implements the bounded outbound queue between a fan-out node and one gateway.
+// Package deliver implements the bounded outbound queue between a fanout replica and one gateway.
 //
 // A Link holds the queue and the gateway's subscription handles. Feeds enqueue items, the
 // stream's receiver registers handles, and the stream's sender dequeues batches.

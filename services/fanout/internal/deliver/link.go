@@ -164,8 +164,8 @@ func (l *Link) Attached(h *Handle) bool {
 // Delivery is an event to send to a gateway.
 type Delivery struct {
 	Envelope *commonv1.Envelope
-	// History is the database history of the seq in the header.
-	History int64
+	// Epoch is the database epoch of the seq in the header.
+	Epoch int64
 	// Size is the encoded size of Envelope in bytes.
 	Size int
 }
@@ -196,7 +196,7 @@ func (l *Link) Deliver(d *Delivery, handles []*Handle) (delivered int, ok bool) 
 		return 0, false
 	}
 	l.pushLocked(element{size: size, counted: true, item: &fanoutv1.Item{
-		Item: &fanoutv1.Item_Delivery{Delivery: &fanoutv1.Delivery{Handles: ids, Envelope: d.Envelope, History: d.History}},
+		Item: &fanoutv1.Item_Delivery{Delivery: &fanoutv1.Delivery{Handles: ids, Envelope: d.Envelope, Epoch: d.Epoch}},
 	}})
 	return len(ids), true
 }
@@ -223,7 +223,7 @@ func (l *Link) Watermark(community tenant.ID, position *commonv1.Position, caugh
 	}})
 }
 
-// BusStatus queues the node's NATS status, overwriting any status that has not been sent yet.
+// BusStatus queues the replica's NATS status, overwriting any status that has not been sent yet.
 func (l *Link) BusStatus(unavailable bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -48,7 +48,7 @@ func TestLink_PreservesOrder(t *testing.T) {
 	n, ok := l.Deliver(delivery(5), []*Handle{a, b})
 	require.True(t, ok)
 	require.Equal(t, 2, n)
-	l.Watermark(3, &commonv1.Position{History: 1, Seq: 1})
+	l.Watermark(3, &commonv1.Position{Epoch: 1, Seq: 1})
 	items := next(t, l)
 	require.Len(t, items, 3)
 	require.Equal(t, uint64(1), items[0].GetAttached().GetHandle())
@@ -173,7 +173,7 @@ func nextWithSize(t *testing.T, l *Link) (items []*fanoutv1.Item, bytes int) {
 // sizedDelivery returns a delivery with a payload of the given length and an accurate Size.
 func sizedDelivery(seq uint64, content int) *Delivery {
 	d := &Delivery{
-		History:  time.Now().UnixNano(),
+		Epoch:    time.Now().UnixNano(),
 		Envelope: &commonv1.Envelope{Header: &commonv1.Header{Seq: int64(seq)}, Raw: bytes.Repeat([]byte("x"), content)},
 	}
 	d.Size = proto.Size(d.Envelope)
@@ -215,7 +215,7 @@ func TestNext_LimitsBatchSize(t *testing.T) {
 	require.Len(t, next(t, l), 1)
 
 	for range deliveries {
-		l.Watermark(1, &commonv1.Position{History: 1, Seq: 1})
+		l.Watermark(1, &commonv1.Position{Epoch: 1, Seq: 1})
 	}
 	items, size := nextWithSize(t, l)
 	require.LessOrEqual(t, size, rpc.BatchBytes)

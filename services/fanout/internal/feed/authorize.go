@@ -29,7 +29,7 @@ func (f *feed) recordChanges(batch *busv1.LogBatch) {
 // It returns false if a member may have gained access only after e. The event could have been
 // deleted in between, which only the log can tell.
 func (f *feed) sweep(ctx context.Context, t *topic, e *event) bool {
-	if e.span == nil || t.access.Channel == "" {
+	if e.logRange == nil || t.access.Channel == "" {
 		return true
 	}
 	if t.swept != nil && t.swept.Covers(e.versions) {
@@ -37,7 +37,7 @@ func (f *feed) sweep(ctx context.Context, t *topic, e *event) bool {
 	}
 	var members []*member
 	for m := range t.members {
-		if f.wants(m.sub, e.span, e.header.GetSeq()) {
+		if f.wants(m.sub, e.logRange, e.header.GetSeq()) {
 			members = append(members, m)
 		}
 	}
@@ -88,7 +88,7 @@ func (f *feed) authorize(ctx context.Context, t *topic, e *event, matched []*mem
 			guests = append(guests, m)
 		default:
 			denied++
-			if e.span != nil {
+			if e.logRange != nil {
 				f.reviewAccess(ctx, m, e)
 			}
 		}

@@ -24,7 +24,7 @@ type event struct {
 	*nostr.Event
 	envelope *commonv1.Envelope
 	header   *commonv1.Header
-	span     *span // nil if the event is ephemeral
+	logRange *logRange // nil if the event is ephemeral
 	versions access.Versions
 	audience kind.Audience
 	// subject is the user whom the event is about: its author, unless the relay signed it to announce
@@ -34,7 +34,7 @@ type event struct {
 
 // dispatch sends an envelope of r to the subscriptions that want it. r is nil for an ephemeral
 // event. If it returns false, it has sent nothing, and the event must be read from the log again.
-func (f *feed) dispatch(ctx context.Context, envelope *commonv1.Envelope, r *span) bool {
+func (f *feed) dispatch(ctx context.Context, envelope *commonv1.Envelope, r *logRange) bool {
 	f.set.Metrics.envelopes.Add(ctx, 1)
 	h := envelope.GetHeader()
 	if h.GetChannel() != "" {
@@ -83,17 +83,18 @@ func (f *feed) dispatch(ctx context.Context, envelope *commonv1.Envelope, r *spa
 	return true
 }
 
-func newEvent(envelope *commonv1.Envelope, r *span) (*event, error) {
+func newEvent(envelope *commonv1.Envelope, r *logRange) (*event, error) {
 	decoded, err := wire.DecodeEvent(envelope.GetRaw(), wire.Limits{})
 	if err != nil {
 		return nil, err
 	}
 	h := envelope.GetHeader()
 	e := &event{
-		Event: decoded, envelope: envelope, header: h, span: r, audience: kind.AudienceOf(decoded), subject: decoded.PubKey,
+		Event: decoded, envelope: envelope, header: h, logRange: r, audience: kind.AudienceOf(decoded),
+		subject: decoded.PubKey,
 		versions: access.Versions{
 			Community: h.GetCommunityAclVersion(), Channel: h.GetChannelAclVersion(), ChannelID: h.GetChannelId(),
-			History: h.GetHistoryId(), Time: h.GetAuthorizedAt(),
+			Epoch: h.GetEpoch(), Time: h.GetAuthorizedAt(),
 		},
 	}
 	if named, ok := kind.Truncated(decoded); ok {
@@ -115,7 +116,7 @@ func (f *feed) match(ctx context.Context, t *topic, e *event) []*member {
 		found = t.index.Match(e.Event, nil)
 	}
 	found = slices.DeleteFunc(found, func(m *member) bool {
-		return !f.wants(m.sub, e.span, e.header.GetSeq()) || !e.audience.IsPublic() && !e.audience.MayHave(m.sub.keys)
+		return !f.wants(m.sub, e.logRange, e.header.GetSeq()) || !e.audience.IsPublic() && !e.audience.MayHave(m.sub.keys)
 	})
 	f.set.Metrics.matched.Add(ctx, int64(len(found)))
 	f.set.Metrics.match.Record(ctx, time.Since(started).Seconds())
@@ -142,8 +143,8 @@ func (f *feed) send(ctx context.Context, e *event, recipients []*member) {
 		return
 	}
 	d := &deliver.Delivery{Envelope: e.envelope, Size: proto.Size(e.envelope)}
-	if e.span != nil {
-		d.History = e.span.upto.history
+	if e.logRange != nil {
+		d.Epoch = e.logRange.upto.epoch
 	}
 	for _, gw := range gateways {
 		n, ok := gw.link.Deliver(d, gw.handles)
@@ -159,7 +160,7 @@ func (f *feed) send(ctx context.Context, e *event, recipients []*member) {
 		clear(gw.handles)
 		gw.handles = gw.handles[:0]
 	}
-	if e.versions.Time > 0 && (e.span == nil || !e.span.read) {
+	if e.versions.Time > 0 && (e.logRange == nil || !e.logRange.read) {
 		f.set.Metrics.latency.Record(ctx, max(time.Since(time.UnixMicro(e.versions.Time)).Seconds(), 0))
 	}
 }

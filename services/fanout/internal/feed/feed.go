@@ -47,7 +47,7 @@ type feed struct {
 	reading    *catchUpRead // nil unless one is in progress
 	ahead      []*Subscribe // they start after position
 	waiting    []*Subscribe // for the next check
-	// unchecked holds the subscriptions that may lack verdicts, for the next checks.
+	// unchecked holds the subscriptions that may lack permissions, for the next checks.
 	unchecked map[*subscription]struct{}
 	checking  bool // a check of new subscriptions is in progress
 
@@ -146,7 +146,7 @@ func (f *feed) step(ctx context.Context) bool {
 	for _, m := range in.messages {
 		f.receive(ctx, m)
 		f.joinReached()
-		// Messages that lack verdicts are slow, so the checks that fetch those must go on meanwhile.
+		// Messages that lack permissions are slow, so the checks that fetch those must go on meanwhile.
 		if f.finishCheck(f.takeChecked()) {
 			f.checkWaiting(ctx)
 		}
@@ -203,7 +203,7 @@ func (f *feed) receive(ctx context.Context, m message) {
 // tick sends watermarks and compares the position with head, which is nil if it is unknown.
 func (f *feed) tick(ctx context.Context, head *commonv1.Position) {
 	if f.set.isolated.Load() {
-		f.dropAll(ctx, fault.Overloaded, "node cannot follow the log")
+		f.dropAll(ctx, fault.Overloaded, "replica cannot follow the log")
 	}
 	f.behind = f.behind || len(f.ahead) > 0 || head != nil && !f.position.reached(positionOf(head))
 	for _, gw := range f.peers {

@@ -10,7 +10,7 @@ import (
 	"github.com/apiary-relay/apiary/services/fanout/internal/access"
 )
 
-// joiners are subscriptions with the check that fetches their first verdicts.
+// joiners are subscriptions with the check that fetches their first permissions.
 type joiners struct {
 	commands []*Subscribe    // they wait for the check
 	added    []*subscription // they did not wait
@@ -20,7 +20,7 @@ type joiners struct {
 // quietAfter is the time without an event in any channel after which a feed has no deliveries to protect.
 const quietAfter = time.Minute
 
-// maxBackfill is the number of verdicts up to which a check also serves subscriptions that do not wait for it.
+// maxBackfill is the number of permissions up to which a check also serves subscriptions that do not wait for it.
 // A larger check would delay those that do.
 const maxBackfill = access.MaxKeys / 4
 
@@ -37,7 +37,7 @@ func (f *feed) join(c *Subscribe) {
 
 func (f *feed) isAhead(c *Subscribe) bool {
 	start := positionOf(c.After)
-	return !c.Moved && len(f.peers) > 0 && start.history == f.position.history && start.seq > f.position.seq
+	return !c.Moved && len(f.peers) > 0 && start.epoch == f.position.epoch && start.seq > f.position.seq
 }
 
 // joinReached adds the subscriptions that are no longer ahead.
@@ -69,11 +69,11 @@ func (f *feed) enqueue(c *Subscribe) {
 	f.waiting = append(f.waiting, c)
 }
 
-// checkWaiting fetches the verdicts that the waiting subscriptions lack, in the background. Otherwise
+// checkWaiting fetches the permissions that the waiting subscriptions lack, in the background. Otherwise
 // the next event of each of their channels would stop the feed for a check. In a busy community, the rest of
-// the call serves the subscriptions that were added without all their verdicts, such as moved ones.
+// the call serves the subscriptions that were added without all their permissions, such as moved ones.
 //
-// The check only fills the cache. Its verdicts carry their versions, and refresh fetches those that are
+// The check only fills the cache. Its permissions carry their versions, and refresh fetches those that are
 // stale or missing. A subscription therefore waits for at most two calls, and joins even if they fail.
 func (f *feed) checkWaiting(ctx context.Context) {
 	if f.checking || len(f.waiting) == 0 && (len(f.unchecked) == 0 || f.isQuiet()) {
@@ -132,7 +132,7 @@ func (f *feed) addUnknown(batch *access.Batch, channel string, keys []nostr.PubK
 	}
 }
 
-// finishJoin adds the subscriptions that have waited, and gives all of j their verdicts.
+// finishJoin adds the subscriptions that have waited, and gives all of j their permissions.
 func (f *feed) finishJoin(j *joiners) {
 	for _, c := range j.commands {
 		if s := f.subscribe(c); s != nil {

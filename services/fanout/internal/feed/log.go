@@ -14,34 +14,34 @@ import (
 )
 
 // position is a comparable commonv1.Position.
-type position struct{ history, seq int64 }
+type position struct{ epoch, seq int64 }
 
-func positionOf(p *commonv1.Position) position { return position{p.GetHistory(), p.GetSeq()} }
+func positionOf(p *commonv1.Position) position { return position{p.GetEpoch(), p.GetSeq()} }
 
 func (p position) proto() *commonv1.Position {
-	return &commonv1.Position{History: p.history, Seq: p.seq}
+	return &commonv1.Position{Epoch: p.epoch, Seq: p.seq}
 }
 
 // reached reports whether p is known to be at or after q.
-func (p position) reached(q position) bool { return p.history == q.history && p.seq >= q.seq }
+func (p position) reached(q position) bool { return p.epoch == q.epoch && p.seq >= q.seq }
 
-// span is the range of the log that a batch holds.
-type span struct {
+// logRange is the range of the log that a batch holds.
+type logRange struct {
 	from, upto position
 	// read is true if the batch was read from the log. Its headers then have the time of that read.
 	read bool
 }
 
-// continues reports whether the span holds the entries that follow p. Only the log can tell what a
-// number of an earlier history means.
-func (r *span) continues(p position) bool {
-	return p == r.from || p.history == r.upto.history && r.from.seq <= p.seq && p.seq < r.upto.seq
+// continues reports whether the range holds the entries that follow p. Only the log can tell what a
+// number of an earlier epoch means.
+func (r *logRange) continues(p position) bool {
+	return p == r.from || p.epoch == r.upto.epoch && r.from.seq <= p.seq && p.seq < r.upto.seq
 }
 
-// advance returns the position of a reader at p that has received the span's entries up to seq.
-func (r *span) advance(p position, seq int64) position {
+// advance returns the position of a reader at p that has received the range's entries up to seq.
+func (r *logRange) advance(p position, seq int64) position {
 	if r.continues(p) && p.seq <= seq {
-		return position{r.upto.history, seq}
+		return position{r.upto.epoch, seq}
 	}
 	return p
 }
@@ -49,7 +49,7 @@ func (r *span) advance(p position, seq int64) position {
 // apply delivers a batch and advances every position in its range. It returns false if it stopped
 // early, so that the rest must be read from the log.
 func (f *feed) apply(ctx context.Context, batch *busv1.LogBatch, read bool) (complete bool) {
-	r := &span{from: positionOf(batch.GetAfter()), upto: positionOf(batch.GetUpto()), read: read}
+	r := &logRange{from: positionOf(batch.GetAfter()), upto: positionOf(batch.GetUpto()), read: read}
 	if !r.continues(f.position) && len(f.catchingUp) == 0 {
 		return true
 	}
@@ -69,7 +69,7 @@ func (f *feed) apply(ctx context.Context, batch *busv1.LogBatch, read bool) (com
 
 // wants reports whether s still needs the entry of r with the given seq. r is nil for an ephemeral
 // event.
-func (f *feed) wants(s *subscription, r *span, seq int64) bool {
+func (f *feed) wants(s *subscription, r *logRange, seq int64) bool {
 	if r == nil {
 		return true
 	}
@@ -84,7 +84,7 @@ func (f *feed) wants(s *subscription, r *span, seq int64) bool {
 func (f *feed) read(ctx context.Context, p position) (*searchv1.ReadLogResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, f.set.cfg.SearchTimeout)
 	defer cancel()
-	slot, err := f.set.reads.Acquire(ctx, limit.Payer{Community: f.community}, 1)
+	slot, err := f.set.reads.Acquire(ctx, limit.QuotaOwner{Community: f.community}, 1)
 	if err != nil {
 		return nil, err
 	}
@@ -184,7 +184,7 @@ func (f *feed) startCatchUp(ctx context.Context) {
 }
 
 // finishCatchUp moves forward every subscription whose position is on the page. It does not retry a
-// failed read, because the gateways can try another node.
+// failed read, because the gateways can try another replica.
 func (f *feed) finishCatchUp(ctx context.Context, r *catchUpRead, result *catchUpResult) {
 	switch {
 	case fault.ReasonOf(result.err) == fault.NotFound:

@@ -24,7 +24,7 @@ const (
 // matchBuckets are histogram boundaries in seconds. A match typically takes microseconds.
 var matchBuckets = []float64{1e-6, 2.5e-6, 5e-6, 1e-5, 2.5e-5, 5e-5, 1e-4, 2.5e-4, 5e-4, 1e-3, 5e-3, 2.5e-2, .1, 1, 10}
 
-// Metrics are the instruments of a node's feeds. They are safe for concurrent use.
+// Metrics are the instruments of a replica's feeds. They are safe for concurrent use.
 type Metrics struct {
 	received     metric.Int64Counter
 	envelopes    metric.Int64Counter

@@ -24,7 +24,7 @@ import (
 )
 
 const (
-	// maxReads is the number of concurrent ReadLog calls per node. A feed makes one at a time, and
+	// maxReads is the number of concurrent ReadLog calls per replica. A feed makes one at a time, and
 	// feeds wait in a fair queue.
 	maxReads = 16
 	// maxHeads is the limit of a ReadHeads request.
@@ -60,11 +60,11 @@ type Deps struct {
 	Meter   metric.Meter
 	// Listen is bus.Bus.Listen.
 	Listen func(context.Context, string, func(context.Context, bus.Msg), func(context.Context)) error
-	// BusUnavailable reports whether the node has lost NATS.
+	// BusUnavailable reports whether the replica has lost NATS.
 	BusUnavailable func() bool
 }
 
-// Set holds the feeds of a node. It is safe for concurrent use.
+// Set holds the feeds of a replica. It is safe for concurrent use.
 type Set struct {
 	cfg Config
 	Deps
@@ -72,7 +72,7 @@ type Set struct {
 	reads   *limit.Shares
 	created chan *feed // feeds for Run to start
 	done    chan struct{}
-	// isolated is true while neither NATS nor search can tell the node about new events.
+	// isolated is true while neither NATS nor search can tell the replica about new events.
 	isolated      atomic.Bool
 	subscriptions atomic.Int64
 	catchingUp    atomic.Int64
@@ -123,7 +123,7 @@ func (s *Set) Subscribe(c *Subscribe) {
 	accepted := !s.isolated.Load() && f.postSubscribe(c)
 	s.mu.Unlock()
 	if !accepted {
-		c.Handle.Link().Drop(c.Handle, fault.Overloaded, "node cannot follow the log")
+		c.Handle.Link().Drop(c.Handle, fault.Overloaded, "replica cannot follow the log")
 	}
 	if !exists {
 		select {
@@ -205,7 +205,7 @@ func (s *Set) poll(ctx context.Context) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.SearchTimeout)
 	defer cancel()
 	if len(feeds) == 0 && s.isolated.Load() {
-		// An isolated node has no feeds, but must notice when search returns. No community has the ID 0.
+		// An isolated replica has no feeds, but must notice when search returns. No community has the ID 0.
 		_, err = s.Search.ReadHeads(ctx, &searchv1.ReadHeadsRequest{Communities: []int64{0}})
 	}
 	for communities := range slices.Chunk(slices.Collect(maps.Keys(feeds)), maxHeads) {

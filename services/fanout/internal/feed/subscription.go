@@ -24,7 +24,7 @@ type Subscribe struct {
 	Keys []nostr.PubKey
 	// After is where delivery starts.
 	After *commonv1.Position
-	// Moved is true if another node served the subscription before.
+	// Moved is true if another replica served the subscription before.
 	Moved bool
 }
 

@@ -165,7 +165,7 @@ func (a *Authorizer) checkAccess(
 ) (agent *searchv1.Agent, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, a.timeout, fault.New(fault.Overloaded, ""))
 	defer cancel()
-	slot, err := a.checks.Acquire(ctx, limit.Payer{Community: c.ID, Person: key}, 1)
+	slot, err := a.checks.Acquire(ctx, limit.QuotaOwner{Community: c.ID, Person: key}, 1)
 	if err != nil {
 		return agent, err
 	}

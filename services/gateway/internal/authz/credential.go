@@ -38,17 +38,17 @@ func (c *Credential) Secret() string { return c.secret }
 // Verify looks up a credential. connecting is true for a socket. The caller must still check the issuer's
 // access. Unauthenticated clients can cause lookups, so their concurrency is limited.
 func (a *Authorizer) Verify(
-	ctx context.Context, payer limit.Payer, secret string, connecting bool,
+	ctx context.Context, quotaOwner limit.QuotaOwner, secret string, connecting bool,
 ) (*Credential, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, a.timeout, fault.New(fault.Overloaded, ""))
 	defer cancel()
-	slot, err := a.lookups.Acquire(ctx, payer, 1)
+	slot, err := a.lookups.Acquire(ctx, quotaOwner, 1)
 	if err != nil {
 		return nil, err
 	}
 	defer slot.Release()
 	resp, err := a.Tokens.VerifyToken(ctx,
-		&ingestv1.VerifyTokenRequest{Community: int64(payer.Community), Secret: []byte(secret), Connecting: connecting})
+		&ingestv1.VerifyTokenRequest{Community: int64(quotaOwner.Community), Secret: []byte(secret), Connecting: connecting})
 	if err != nil {
 		return nil, err
 	}
@@ -62,8 +62,8 @@ func (a *Authorizer) Verify(
 }
 
 // Confirm returns an error if a credential from Verify has ended since.
-func (a *Authorizer) Confirm(ctx context.Context, payer limit.Payer, c *Credential) error {
-	_, err := a.Verify(ctx, payer, c.secret, false)
+func (a *Authorizer) Confirm(ctx context.Context, quotaOwner limit.QuotaOwner, c *Credential) error {
+	_, err := a.Verify(ctx, quotaOwner, c.secret, false)
 	return err
 }
 
@@ -78,7 +78,7 @@ type Challenge struct {
 // Authenticate verifies a socket's NIP-42 event. If that has a session in place of a signature, it returns
 // the session. An error from package auth, or one with reason fault.AuthRequired, is the client's fault.
 func (a *Authorizer) Authenticate(
-	ctx context.Context, payer limit.Payer, ev *nostr.Event, c Challenge,
+	ctx context.Context, quotaOwner limit.QuotaOwner, ev *nostr.Event, c Challenge,
 ) (*Credential, error) {
 	secret, ok := ev.Tags.First(api.CredentialTag)
 	if !ok || ev.Kind != nostr.KindAuth {
@@ -86,7 +86,7 @@ func (a *Authorizer) Authenticate(
 	}
 	// Nothing signs the other tags, so an attestation among them must not make the key an agent.
 	ev.Tags = nil
-	session, err := a.Verify(ctx, payer, secret, true)
+	session, err := a.Verify(ctx, quotaOwner, secret, true)
 	if err != nil {
 		return nil, fault.From(err) // IsOutage would take a bare gRPC status for the client's fault
 	}

@@ -53,7 +53,7 @@ func (a *API) delegate(
 	if err != nil {
 		return err
 	}
-	call := &toolCall{api: a, payer: caller.Payer(), size: int64(len(body)), next: loopback{a.Router, r}}
+	call := &toolCall{api: a, quotaOwner: caller.QuotaOwner(), size: int64(len(body)), next: loopback{a.Router, r}}
 	if err := call.start(); err != nil {
 		return err
 	}

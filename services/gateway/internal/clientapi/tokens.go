@@ -29,7 +29,7 @@ func (a *API) allowToken(next http.Handler, scopes []string) http.HandlerFunc {
 			next.ServeHTTP(w, r)
 			return
 		}
-		credential, err := a.Authz.Verify(r.Context(), caller.Payer(), secret, false)
+		credential, err := a.Authz.Verify(r.Context(), caller.QuotaOwner(), secret, false)
 		if err == nil {
 			err = useCredential(&caller, credential, scopes)
 		}
@@ -57,7 +57,7 @@ func (a *API) confirmCredential(ctx context.Context, r *http.Request, route *api
 	if !ok || len(req.Body) == 0 || route.ReadOnly || checksItself {
 		return nil
 	}
-	return a.Authz.Confirm(ctx, req.Payer(), credential)
+	return a.Authz.Confirm(ctx, req.QuotaOwner(), credential)
 }
 
 func lacksScope(scopes ...string) error {

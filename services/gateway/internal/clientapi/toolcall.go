@@ -37,10 +37,10 @@ var awaitPath = strings.TrimSuffix(api.AwaitApproval.Path(), "{id}")
 // toolCall is the http.RoundTripper of one request that calls the API itself. It holds a slot of toolCalls, except
 // while it waits for a person. A few waiting agents could otherwise take every slot.
 type toolCall struct {
-	api   *API
-	payer limit.Payer
-	size  int64 // of the request's body
-	next  http.RoundTripper
+	api        *API
+	quotaOwner limit.QuotaOwner
+	size       int64 // of the request's body
+	next       http.RoundTripper
 
 	mu    sync.Mutex
 	slot  *limit.Permit
@@ -48,7 +48,7 @@ type toolCall struct {
 }
 
 func (c *toolCall) start() error {
-	slot, refusal := c.api.toolCalls.TryAcquire(c.payer, 1)
+	slot, refusal := c.api.toolCalls.TryAcquire(c.quotaOwner, 1)
 	if refusal != nil {
 		return errTooManyToolCalls
 	}
@@ -78,7 +78,7 @@ func (c *toolCall) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Method != http.MethodGet || !strings.Contains(r.URL.Path, awaitPath) {
 		return c.next.RoundTrip(r)
 	}
-	wait, refusal := c.api.toolWaits.TryAcquire(c.payer, c.size)
+	wait, refusal := c.api.toolWaits.TryAcquire(c.quotaOwner, c.size)
 	if refusal != nil {
 		return nil, errTooManyToolCalls
 	}
@@ -88,7 +88,7 @@ func (c *toolCall) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	slot, err := c.api.toolCalls.Acquire(r.Context(), c.payer, 1)
+	slot, err := c.api.toolCalls.Acquire(r.Context(), c.quotaOwner, 1)
 	if err != nil {
 		resp.Body.Close()
 		return nil, err

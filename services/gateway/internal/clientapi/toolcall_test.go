@@ -30,8 +30,8 @@ func TestToolCall_HoldsNoSlotWhileItWaits(t *testing.T) {
 	t.Cleanup(calls.Wait)
 	waiting := make(chan struct{})
 	for n := range 8 * 17 { // more than one person, and all together, may run at once
-		payer := limit.Payer{Community: tenant.ID(1 + n%2), Person: nostr.PubKey{1, byte(n % 8)}}
-		call := &toolCall{api: a, payer: payer, size: 100, next: undecided{waiting}}
+		quotaOwner := limit.QuotaOwner{Community: tenant.ID(1 + n%2), Person: nostr.PubKey{1, byte(n % 8)}}
+		call := &toolCall{api: a, quotaOwner: quotaOwner, size: 100, next: undecided{waiting}}
 		require.NoError(t, call.start())
 		calls.Go(func() {
 			defer call.end()
@@ -41,6 +41,6 @@ func TestToolCall_HoldsNoSlotWhileItWaits(t *testing.T) {
 		})
 		<-waiting
 	}
-	third := &toolCall{api: a, payer: limit.Payer{Community: 3, Person: nostr.PubKey{2}}}
+	third := &toolCall{api: a, quotaOwner: limit.QuotaOwner{Community: 3, Person: nostr.PubKey{2}}}
 	require.NoError(t, third.start())
 }

@@ -89,13 +89,13 @@ type Codec struct {
 
 // contents is the plaintext of a cursor. Its size is fixed, so that a cursor's length reveals
 // nothing.
-type contents struct{ SealedAt, History, Seq int64 }
+type contents struct{ SealedAt, Epoch, Seq int64 }
 
 // Seal returns a cursor for position. Every call returns a different one.
 func (c *Codec) Seal(position *commonv1.Position, now time.Time) string {
 	nonce := make([]byte, chacha20poly1305.NonceSizeX)
 	_, _ = rand.Read(nonce) // never fails
-	v := contents{SealedAt: now.UnixMilli(), History: position.GetHistory(), Seq: position.GetSeq()}
+	v := contents{SealedAt: now.UnixMilli(), Epoch: position.GetEpoch(), Seq: position.GetSeq()}
 	plain, _ := binary.Append(nil, binary.BigEndian, v) // fails only for types of variable size
 	return base64.RawURLEncoding.EncodeToString(c.issuer.key.Load().Seal(nonce, nonce, plain, c.scope[:]))
 }
@@ -115,5 +115,5 @@ func (c *Codec) Open(cursor string, now time.Time) (*commonv1.Position, error) {
 	if _, err := binary.Decode(plain, binary.BigEndian, &v); err != nil || now.Sub(time.UnixMilli(v.SealedAt)) > TTL {
 		return nil, ErrExpired
 	}
-	return &commonv1.Position{History: v.History, Seq: v.Seq}, nil
+	return &commonv1.Position{Epoch: v.Epoch, Seq: v.Seq}, nil
 }

@@ -34,7 +34,7 @@ func TestCodec_OpensOnlyItsOwnFreshCursors(t *testing.T) {
 		return c
 	}
 	own, now := codec(1, 1, "a", "b"), time.Now()
-	position := &commonv1.Position{History: -3, Seq: 5}
+	position := &commonv1.Position{Epoch: -3, Seq: 5}
 	text := own.Seal(position, now)
 	require.NotEqual(t, text, own.Seal(position, now), "equal cursors would reveal an idle community")
 	require.Len(t, own.Seal(&commonv1.Position{Seq: 1 << 60}, now), len(text))

@@ -79,7 +79,7 @@ func (rt *Router) LimitPeers(ctx context.Context, n int) func(netip.Addr) func()
 		if peer = canonicalAddr(peer); within(peer, rt.TrustedProxies) {
 			return func() {}
 		}
-		slot, refusal := open.TryAcquire(httpapi.Caller{IP: peer}.Payer(), 1)
+		slot, refusal := open.TryAcquire(httpapi.Caller{IP: peer}.QuotaOwner(), 1)
 		if refusal != nil {
 			rt.Metrics.IPRejected(ctx)
 			return nil

@@ -134,7 +134,7 @@ func (d *Directory) refresh(ctx context.Context, host string, e entry, generatio
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), d.cfg.CallTimeout)
 		defer cancel()
 		if e.community == nil {
-			slot, err := d.unknownSlots.Acquire(ctx, limit.Payer{Network: httpapi.CallerFrom(ctx).Network()}, 1)
+			slot, err := d.unknownSlots.Acquire(ctx, limit.QuotaOwner{Network: httpapi.CallerFrom(ctx).Network()}, 1)
 			if err != nil {
 				return nil, fault.Wrap(fault.Overloaded, "", err)
 			}

@@ -47,8 +47,8 @@ func (d *Directory) resolveName(ctx context.Context, c *Community, name string) 
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, d.cfg.CallTimeout, fault.New(fault.Overloaded, ""))
 	defer cancel()
-	payer := limit.Payer{Community: c.ID, Network: httpapi.CallerFrom(ctx).Network()}
-	slot, err := d.nameSlots.Acquire(ctx, payer, 1)
+	quotaOwner := limit.QuotaOwner{Community: c.ID, Network: httpapi.CallerFrom(ctx).Network()}
+	slot, err := d.nameSlots.Acquire(ctx, quotaOwner, 1)
 	if err != nil {
 		return "", err
 	}

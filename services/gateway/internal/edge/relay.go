@@ -85,7 +85,7 @@ func (rl *Relay) upgrade(
 		return metrics.OutcomeDraining
 	}
 	caller := httpapi.CallerFrom(r.Context())
-	slot, refusal := rl.Slots.TryAcquire(limit.Payer{Community: caller.Community}, 1)
+	slot, refusal := rl.Slots.TryAcquire(limit.QuotaOwner{Community: caller.Community}, 1)
 	release := func() {
 		slot.Release()
 		rl.Conns.Release()

@@ -19,7 +19,7 @@ import (
 	fanoutv1 "github.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1"
 )
 
-// Fanout is a fake fanout node. By default it confirms every Subscribe and reports it as caught
+// Fanout is a fake fanout replica. By default it confirms every Subscribe and reports it as caught
 // up. It ignores all filter conditions but #h.
 type Fanout struct {
 	Proxy *faultproxy.Proxy // set by WithFanoutProxies
@@ -159,12 +159,12 @@ func (l *Link) Send(items ...*fanoutv1.Item) {
 	_ = l.stream.Send(&fanoutv1.AttachResponse{Items: items}) // tests break streams on purpose
 }
 
-// SendLost reports that the node has dropped the given handles.
+// SendLost reports that the replica has dropped the given handles.
 func (l *Link) SendLost(reason fault.Reason, handles ...uint64) {
 	l.Send(&fanoutv1.Item{Item: &fanoutv1.Item_Lost{Lost: &fanoutv1.Lost{Handles: handles, Reason: reason}}})
 }
 
-// SetBusDown reports the node's bus state.
+// SetBusDown reports the replica's bus state.
 func (l *Link) SetBusDown(down bool) {
 	l.Send(&fanoutv1.Item{Item: &fanoutv1.Item_Bus{Bus: &fanoutv1.Bus{Unavailable: down}}})
 }
@@ -217,7 +217,7 @@ func (l *Link) Deliver(sequence uint64, env *commonv1.Envelope, handles ...uint6
 // Delivery returns an item that delivers env to handles. sequence is 0 for an ephemeral event.
 func Delivery(sequence uint64, env *commonv1.Envelope, handles ...uint64) *fanoutv1.Item {
 	return &fanoutv1.Item{Item: &fanoutv1.Item_Delivery{Delivery: &fanoutv1.Delivery{
-		Handles: handles, History: History,
+		Handles: handles, Epoch: Epoch,
 		Envelope: &commonv1.Envelope{
 			Raw: env.GetRaw(), Header: &commonv1.Header{
 				Kind: env.GetHeader().GetKind(), Id: env.GetHeader().GetId(), Seq: int64(sequence),
@@ -226,8 +226,8 @@ func Delivery(sequence uint64, env *commonv1.Envelope, handles ...uint64) *fanou
 	}}}
 }
 
-// NextSubscribe waits for a Subscribe on any node and returns it with the node's index.
-func (h *Harness) NextSubscribe() (node int, s *fanoutv1.Subscribe) {
+// NextSubscribe waits for a Subscribe on any replica and returns it with the replica's index.
+func (h *Harness) NextSubscribe() (replica int, s *fanoutv1.Subscribe) {
 	h.TB.Helper()
 	deadline := time.After(Timeout)
 	for {
@@ -246,7 +246,7 @@ func (h *Harness) NextSubscribe() (node int, s *fanoutv1.Subscribe) {
 	}
 }
 
-// Flood publishes env repeatedly on the first node until done returns true, and returns their
+// Flood publishes env repeatedly on the first replica until done returns true, and returns their
 // number.
 func (h *Harness) Flood(env *commonv1.Envelope, done func(sent int) bool) int {
 	sent := 0

@@ -55,10 +55,10 @@ func UnsignedEvents(n int, content string) []*nostr.Event {
 	return events
 }
 
-// History is the database history of all test positions.
-const History = 7
+// Epoch is the database epoch of all test positions.
+const Epoch = 7
 
 // Position returns the log position with the given seq.
 func Position(seq uint64) *commonv1.Position {
-	return &commonv1.Position{History: History, Seq: int64(seq)}
+	return &commonv1.Position{Epoch: Epoch, Seq: int64(seq)}
 }

@@ -89,7 +89,7 @@ func WithIngests(n int) Option {
 	}
 }
 
-// WithFanouts sets the number of fanout nodes.
+// WithFanouts sets the number of fanout replicas.
 func WithFanouts(n int) Option {
 	return func(h *Harness, _ *gateway.Config) {
 		h.Fanouts = nil
@@ -99,7 +99,7 @@ func WithFanouts(n int) Option {
 	}
 }
 
-// WithFanoutProxies puts a proxy before each fanout node.
+// WithFanoutProxies puts a proxy before each fanout replica.
 func WithFanoutProxies() Option {
 	return func(h *Harness, _ *gateway.Config) { h.proxied = true }
 }
@@ -195,7 +195,7 @@ func (h *Harness) StartIngest(i int) string {
 	})
 }
 
-// StartFanout starts fanout node i, or restarts it after Stop, and returns its target.
+// StartFanout starts fanout replica i, or restarts it after Stop, and returns its target.
 func (h *Harness) StartFanout(i int) string {
 	name := fmt.Sprintf("fanout-%d", i)
 	register := func(r grpc.ServiceRegistrar) { fanoutv1.RegisterFanoutServiceServer(r, h.Fanouts[i]) }

@@ -74,7 +74,7 @@ func TestAllowFrame_LimitsTheSocketsOfOnePerson(t *testing.T) {
 	srv, err := New(Config{}, Deps{Meter: noop.Meter{}})
 	require.NoError(t, err)
 	now := time.Now()
-	flood := func(person limit.Payer, sockets int) (frames int) {
+	flood := func(person limit.QuotaOwner, sockets int) (frames int) {
 		for range sockets {
 			p := &peer{srv: srv, person: person, frames: limit.NewBucket(frameRate, frameBurst)}
 			for p.allowFrame(frameUnit, now) {
@@ -83,8 +83,8 @@ func TestAllowFrame_LimitsTheSocketsOfOnePerson(t *testing.T) {
 		}
 		return frames
 	}
-	require.Equal(t, personSockets*frameBurst, flood(limit.Payer{Community: 1, Person: nostr.PubKey{1}}, 100))
-	require.Equal(t, frameBurst, flood(limit.Payer{Community: 1, Person: nostr.PubKey{2}}, 1))
+	require.Equal(t, personSockets*frameBurst, flood(limit.QuotaOwner{Community: 1, Person: nostr.PubKey{1}}, 100))
+	require.Equal(t, frameBurst, flood(limit.QuotaOwner{Community: 1, Person: nostr.PubKey{2}}, 1))
 }
 
 // connect returns a greeted peer and its client.

@@ -46,7 +46,7 @@ type peer struct {
 
 	// The read loop sets these. The room reads them only after add.
 	answered bool
-	person   limit.Payer
+	person   limit.QuotaOwner
 	protocol int
 	joinedAt uint64 // the roster revision of the admission
 	room     *room
@@ -200,7 +200,7 @@ func (p *peer) admit(req *request) *refusal {
 	case req.Protocol < 1 || req.Protocol > currentProtocol:
 		return unsupportedProtocol(req.Protocol)
 	}
-	p.person = limit.Payer{Community: p.community.ID, Person: cmp.Or(owner, key)}
+	p.person = limit.QuotaOwner{Community: p.community.ID, Person: cmp.Or(owner, key)}
 	if p.srv.joins.Charge(p.person, 1, time.Now()) != nil {
 		return tooFrequent
 	}
@@ -237,8 +237,8 @@ func (p *peer) authenticate(ctx context.Context, raw []byte) (key, owner nostr.P
 	mark := p.srv.Revocations.Mark()
 	if err == nil {
 		var session *authz.Credential
-		payer := limit.Payer{Community: p.community.ID, Network: p.client.Network()}
-		session, err = p.srv.Authz.Authenticate(ctx, payer, ev,
+		quotaOwner := limit.QuotaOwner{Community: p.community.ID, Network: p.client.Network()}
+		session, err = p.srv.Authz.Authenticate(ctx, quotaOwner, ev,
 			authz.Challenge{Text: p.challenge, Hosts: *p.hosts.Load(), Window: p.srv.cfg.AuthWindow})
 		p.session.Store(session)
 	}

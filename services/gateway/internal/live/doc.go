@@ -1,12 +1,12 @@
-// Package live registers subscriptions with fan-out nodes and delivers their events. When a node
+// Package live registers subscriptions with fanout replicas and delivers their events. When a replica
 // fails, is overloaded or is no longer the preferred one, it moves the subscription to another
-// node, which continues from the last position.
+// replica, which continues from the last position.
 //
 // Each stored event is delivered once and in commit order, or the Target is told that it was lost.
 // Ephemeral events that are published during a move are missed. The gateway remembers who got
 // each one for at least 30 seconds, within a limit on memory, and does not deliver it again.
 //
-// A Registration is one subscription. A link is a gRPC stream to one node. A registration is bound
+// A Registration is one subscription. A link is a gRPC stream to one replica. A registration is bound
 // to at most one link at a time, under a new handle each time. Deliveries for an earlier handle are
 // ignored, so stored events need no deduplication.
 //

@@ -9,7 +9,7 @@ import (
 )
 
 // A generation of receipts ends after receiptAge, or at maxReceipts units of 8 bytes. An event that
-// arrives again can be as late as a retried submission, or as a node's retries of an access check.
+// arrives again can be as late as a retried submission, or as a replica's retries of an access check.
 const (
 	receiptAge  = 30 * time.Second
 	maxReceipts = 1 << 21
@@ -18,7 +18,7 @@ const (
 )
 
 // receipts remembers which registrations got each recent ephemeral event. Such an event has no
-// position, so a retried submission or a move to a node that is behind would deliver it again.
+// position, so a retried submission or a move to a replica that is behind would deliver it again.
 // Live.mu guards it.
 type receipts struct {
 	// Each value has Registration.serial values in ascending order. Events can share one.

@@ -17,22 +17,22 @@ import (
 )
 
 const (
-	// maxCommands is the fan-out API's limit on commands per message.
+	// maxCommands is the fanout API's limit on commands per message.
 	maxCommands = 1024
 	// maxCommandBytes limits the size of a message with several commands, because an oversized message
 	// would break the link for all subscriptions.
 	maxCommandBytes = 1 << 20
-	// maxQueued is the queue length at which a node is considered failed. Two more commands are
+	// maxQueued is the queue length at which a replica is considered failed. Two more commands are
 	// allowed per registration, to absorb a mass failover.
 	maxQueued = 1 << 17
 )
 
 var (
 	errQueueFull = errors.New("command queue is full")
-	errDrained   = errors.New("node drained")
+	errDrained   = errors.New("replica drained")
 )
 
-// link is an Attach stream to one fan-out node.
+// link is an Attach stream to one fanout replica.
 type link struct {
 	name   string
 	rpc    grpc.BidiStreamingClient[fanoutv1.AttachRequest, fanoutv1.AttachResponse]
@@ -43,8 +43,8 @@ type link struct {
 	registrations map[uint64]*Registration // by handle
 	progress      map[tenant.ID]*progress  // by community
 	queue         []*fanoutv1.Command
-	leaving       bool // the node is shutting down
-	busDown       bool // the node cannot reach NATS
+	leaving       bool // the replica is shutting down
+	busDown       bool // the replica cannot reach NATS
 }
 
 // serve keeps a link to n open until ctx is done, or until n has left and has no registrations.
@@ -53,13 +53,13 @@ func (lv *Live) serve(ctx context.Context, n rpc.Peer, left <-chan struct{}) {
 		err := lv.runLink(ctx, n, left)
 		return errors.Is(err, errDrained), err
 	}, func(err error) {
-		lv.log.LogAttrs(ctx, slog.LevelWarn, "fan-out stream failed, reconnecting",
+		lv.log.LogAttrs(ctx, slog.LevelWarn, "fanout stream failed, reconnecting",
 			slog.String(telemetry.KeyPeer, n.Name), slog.Any(telemetry.KeyError, err))
 	})
 }
 
 // runLink opens a stream, runs it until it fails, and moves its registrations. rpc.Peers fails the
-// stream of a node that is frozen or unreachable.
+// stream of a replica that is frozen or unreachable.
 func (lv *Live) runLink(ctx context.Context, n rpc.Peer, left <-chan struct{}) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -108,7 +108,7 @@ func (lv *Live) onUp(l *link) {
 		return
 	}
 	lv.links[l] = struct{}{}
-	lv.nodesChanged(lv.cfg.Warmup)
+	lv.replicasChanged(lv.cfg.Warmup)
 	for r := range lv.behind {
 		if r.link == nil {
 			lv.assign(r, nil)
@@ -116,13 +116,13 @@ func (lv *Live) onUp(l *link) {
 	}
 }
 
-// onLeaving starts moving registrations off a node that is shutting down.
+// onLeaving starts moving registrations off a replica that is shutting down.
 func (lv *Live) onLeaving(l *link) {
 	lv.mu.Lock()
 	defer lv.mu.Unlock()
 	l.leaving = true
 	delete(lv.links, l)
-	lv.nodesChanged(0)
+	lv.replicasChanged(0)
 	l.endIfDrained()
 }
 
@@ -130,19 +130,19 @@ func (lv *Live) onDown(ctx context.Context, l *link) {
 	lv.mu.Lock()
 	defer lv.mu.Unlock()
 	delete(lv.links, l)
-	lv.nodesChanged(lv.cfg.Warmup)
+	lv.replicasChanged(lv.cfg.Warmup)
 	n := int64(len(l.registrations))
 	for _, r := range l.registrations {
 		lv.move(r)
 	}
 	if n > 0 {
-		lv.metrics.Resumed(ctx, metrics.OutcomeNodeLost, n)
-		lv.log.LogAttrs(ctx, slog.LevelInfo, "resuming subscriptions after losing a fan-out node",
+		lv.metrics.Resumed(ctx, metrics.OutcomeReplicaLost, n)
+		lv.log.LogAttrs(ctx, slog.LevelInfo, "resuming subscriptions after losing a fanout replica",
 			slog.String(telemetry.KeyPeer, l.name), slog.Int64("subscriptions", n))
 	}
 }
 
-// endIfDrained closes the link to a departing node once it has no registrations. It requires
+// endIfDrained closes the link to a departing replica once it has no registrations. It requires
 // Live.mu.
 func (l *link) endIfDrained() {
 	if l.leaving && len(l.registrations) == 0 {

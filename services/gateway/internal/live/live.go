@@ -23,11 +23,11 @@ const (
 
 // Config configures a Live.
 type Config struct {
-	// ResumeTimeout is how long a registration may take to catch up on some node before it is lost.
+	// ResumeTimeout is how long a registration may take to catch up on some replica before it is lost.
 	ResumeTimeout time.Duration
-	// Warmup is how long a node must be connected before registrations move to it.
+	// Warmup is how long a replica must be connected before registrations move to it.
 	Warmup time.Duration
-	// Spread sets the thresholds for serving one community from several nodes.
+	// Spread sets the thresholds for serving one community from several replicas.
 	Spread Spread
 	// Gateways may be nil if this gateway is the only one.
 	Gateways *replicas.Set
@@ -38,7 +38,7 @@ type Live struct {
 	cfg     Config
 	log     *slog.Logger
 	metrics *metrics.Metrics
-	nodes   *rpc.Peers
+	peers   *rpc.Peers
 	inbox   inbox
 
 	mu          sync.Mutex
@@ -65,16 +65,16 @@ type inbox struct {
 }
 
 // New returns a Live. Registrations wait until Run is called.
-func New(cfg Config, nodes *rpc.Peers, log *slog.Logger, m *metrics.Metrics) *Live {
+func New(cfg Config, peers *rpc.Peers, log *slog.Logger, m *metrics.Metrics) *Live {
 	return &Live{
-		cfg: cfg, nodes: nodes, log: log, metrics: m,
+		cfg: cfg, peers: peers, log: log, metrics: m,
 		inbox: inbox{deferred: make(map[tenant.ID][]*Registration), wake: make(chan struct{}, 1)},
 		links: make(map[*link]struct{}), communities: make(map[tenant.ID]*community),
 		behind: make(map[*Registration]struct{}), lastSample: time.Now(), gateways: 1,
 	}
 }
 
-// Register sends r to a node. It must be called at most once for r, and not from a Target.
+// Register sends r to a replica. It must be called at most once for r, and not from a Target.
 func (lv *Live) Register(r *Registration) {
 	r.pack()
 	lv.mu.Lock()
@@ -90,15 +90,15 @@ func (lv *Live) Register(r *Registration) {
 	}
 }
 
-// HasNodes reports whether any node can take registrations.
-func (lv *Live) HasNodes() bool {
+// HasReplicas reports whether any replica can take registrations.
+func (lv *Live) HasReplicas() bool {
 	lv.mu.Lock()
 	defer lv.mu.Unlock()
 	return len(lv.links) > 0
 }
 
 // RegisterLater is like Register after about a tenth of a second. Most clients close a lookup right
-// after its EOSE, and it then costs the nodes nothing. The delay loses only ephemeral events.
+// after its EOSE, and it then costs the replicas nothing. The delay loses only ephemeral events.
 func (lv *Live) RegisterLater(r *Registration) {
 	r.deferredAt = time.Now()
 	lv.inbox.mu.Lock()
@@ -167,11 +167,11 @@ func (lv *Live) removeEnded() {
 	}
 }
 
-// Run connects to all fan-out nodes and handles timeouts until ctx is done.
+// Run connects to all fanout replicas and handles timeouts until ctx is done.
 func (lv *Live) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	wg.Go(func() { lv.nodes.Each(ctx, lv.serve) })
+	wg.Go(func() { lv.peers.Each(ctx, lv.serve) })
 	timer := time.NewTimer(tick)
 	defer timer.Stop()
 	for {

@@ -16,11 +16,11 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 )
 
-// busDownGrace is how long registrations stay on a node that has lost NATS. If NATS itself is down,
-// all nodes report that within this time and nothing moves.
+// busDownGrace is how long registrations stay on a replica that has lost NATS. If NATS itself is down,
+// all replicas report that within this time and nothing moves.
 const busDownGrace = 300 * time.Millisecond
 
-// receive handles one message from a node.
+// receive handles one message from a replica.
 func (lv *Live) receive(ctx context.Context, l *link, items []*fanoutv1.Item) {
 	lv.mu.Lock()
 	defer lv.mu.Unlock()
@@ -80,7 +80,7 @@ func (lv *Live) deliver(items []*fanoutv1.Item, recipients []*Registration) {
 		onlyTyping = onlyTyping && d.GetEnvelope().GetHeader().GetKind() == uint32(nostr.KindTyping)
 		events[i] = hub.NewEvent(d.GetEnvelope().GetRaw())
 		if seq := d.GetEnvelope().GetHeader().GetSeq(); seq > 0 {
-			last = position{d.GetHistory(), seq}
+			last = position{d.GetEpoch(), seq}
 		}
 	}
 	batch := hub.NewBatch(events...)
@@ -124,7 +124,7 @@ func (lv *Live) onWatermark(l *link, w *fanoutv1.Watermark) {
 }
 
 func (lv *Live) onLost(ctx context.Context, l *link, lost *fanoutv1.Lost) {
-	lv.log.LogAttrs(ctx, slog.LevelDebug, "fan-out node dropped subscriptions", slog.String(telemetry.KeyPeer, l.name),
+	lv.log.LogAttrs(ctx, slog.LevelDebug, "fanout replica dropped subscriptions", slog.String(telemetry.KeyPeer, l.name),
 		slog.String(telemetry.KeyReason, lost.GetReason().String()), slog.String("message", lost.GetMessage()))
 	for _, handle := range lost.GetHandles() {
 		switch r := l.registrations[handle]; {
@@ -138,17 +138,18 @@ func (lv *Live) onLost(ctx context.Context, l *link, lost *fanoutv1.Lost) {
 	}
 }
 
-// onBusStatus handles the state of the node's NATS connection.
+// onBusStatus handles the state of the replica's NATS connection.
 func (lv *Live) onBusStatus(ctx context.Context, l *link, busDown bool) {
 	if busDown == l.busDown {
 		return
 	}
 	l.busDown = busDown
-	lv.log.LogAttrs(ctx, slog.LevelInfo, "fan-out node's NATS connection changed", slog.String(telemetry.KeyPeer, l.name),
+	lv.log.LogAttrs(ctx, slog.LevelInfo, "fanout replica's NATS connection changed",
+		slog.String(telemetry.KeyPeer, l.name),
 		slog.Bool("connected", !busDown))
 	if busDown {
-		lv.nodesChanged(busDownGrace)
+		lv.replicasChanged(busDownGrace)
 	} else {
-		lv.nodesChanged(lv.cfg.Warmup)
+		lv.replicasChanged(lv.cfg.Warmup)
 	}
 }

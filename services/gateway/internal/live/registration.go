@@ -19,7 +19,7 @@ type Target interface {
 	Attached()
 	// Deliver receives events.
 	Deliver(batch *hub.Batch)
-	// Lost ends the registration. The reason is fault.Invalid if the node rejected it, and
+	// Lost ends the registration. The reason is fault.Invalid if the replica rejected it, and
 	// fault.Blocked or fault.Restricted if the principal lost access to a channel or the community.
 	// Any other reason means that events may have been missed.
 	Lost(reason fault.Reason)
@@ -29,7 +29,7 @@ type Target interface {
 type Spec struct {
 	// Community is the tenant.
 	Community tenant.ID
-	// Connection selects the node if the community is spread over several.
+	// Connection selects the replica if the community is spread over several.
 	Connection uint64
 	// An event is delivered if it matches any of the Filters.
 	Filters []*commonv1.Filter
@@ -65,9 +65,9 @@ type Registration struct {
 }
 
 // position is a commonv1.Position as a value.
-type position struct{ history, seq int64 }
+type position struct{ epoch, seq int64 }
 
-func positionOf(p *commonv1.Position) position { return position{p.GetHistory(), p.GetSeq()} }
+func positionOf(p *commonv1.Position) position { return position{p.GetEpoch(), p.GetSeq()} }
 
 // progress is the position of one community's caught-up registrations on one link.
 type progress struct {
@@ -94,7 +94,7 @@ func (lv *Live) Position(r *Registration) *commonv1.Position {
 	lv.mu.Lock()
 	defer lv.mu.Unlock()
 	p := *r.current()
-	return &commonv1.Position{History: p.history, Seq: p.seq}
+	return &commonv1.Position{Epoch: p.epoch, Seq: p.seq}
 }
 
 func (r *Registration) current() *position {
@@ -106,7 +106,7 @@ func (r *Registration) current() *position {
 
 // The following methods require Live.mu.
 
-// assign binds an unbound r to the preferred node other than avoid. If there is none, r keeps
+// assign binds an unbound r to the preferred replica other than avoid. If there is none, r keeps
 // waiting.
 func (lv *Live) assign(r *Registration, avoid *link) {
 	l := lv.preferredLink(r, avoid)
@@ -119,7 +119,7 @@ func (lv *Live) assign(r *Registration, avoid *link) {
 	l.registrations[r.handle] = r
 	cmd := &fanoutv1.Subscribe{
 		Handle: r.handle, Community: int64(r.spec.Community), Principal: r.spec.Principal, Moved: r.attached,
-		After: &commonv1.Position{History: r.position.history, Seq: r.position.seq},
+		After: &commonv1.Position{Epoch: r.position.epoch, Seq: r.position.seq},
 	}
 	_ = proto.UnmarshalOptions{Merge: true}.Unmarshal(r.packed, cmd) // cannot fail: pack encoded it
 	l.enqueue(&fanoutv1.Command{Command: &fanoutv1.Command_Subscribe{Subscribe: cmd}})
@@ -147,7 +147,7 @@ func (lv *Live) unbind(r *Registration) {
 	l.endIfDrained()
 }
 
-// move binds r to the preferred node again.
+// move binds r to the preferred replica again.
 func (lv *Live) move(r *Registration) {
 	lv.unbind(r)
 	lv.markBehind(r)
@@ -162,20 +162,20 @@ func (lv *Live) markBehind(r *Registration) {
 	}
 }
 
-// Backoff after an overloaded node rejects a registration.
+// Backoff after an overloaded replica rejects a registration.
 const (
 	minBackoff = 100 * time.Millisecond
 	maxBackoff = 2 * time.Second
 )
 
-// retry handles a rejection by an overloaded node.
+// retry handles a rejection by an overloaded replica.
 func (lv *Live) retry(r *Registration) {
 	refused := r.link
 	lv.unbind(r)
 	lv.markBehind(r)
 	r.retryAt = time.Now().Add(min(minBackoff<<min(r.rejections, 10), maxBackoff))
 	r.rejections++
-	// Every other attempt goes to another node at once, and the rest wait for the backoff.
+	// Every other attempt goes to another replica at once, and the rest wait for the backoff.
 	if r.rejections%2 == 1 {
 		lv.assign(r, refused)
 	}

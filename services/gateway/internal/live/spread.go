@@ -15,7 +15,7 @@ const (
 	// sampleInterval is the time between samples of the communities' load.
 	sampleInterval = time.Second
 	// shrinkSamples is the number of consecutive low samples before a community shrinks to fewer
-	// nodes. The hysteresis avoids needless moves.
+	// replicas. The hysteresis avoids needless moves.
 	shrinkSamples = 30
 	// maxMoves limits the planned moves per tick, because deliveries wait for them.
 	maxMoves = 8192
@@ -23,8 +23,8 @@ const (
 	rankSettleTime = 5 * time.Minute
 )
 
-// Spread is the load of one community on one gateway for which the community gets one fan-out node. A
-// community above either limit is spread over more nodes. Zero means no limit.
+// Spread is the load of one community on one gateway for which the community gets one fanout replica. A
+// community above either limit is spread over more replicas. Zero means no limit.
 type Spread struct {
 	// Subscriptions is the maximum number of registrations.
 	Subscriptions int
@@ -32,41 +32,41 @@ type Spread struct {
 	Deliveries int
 }
 
-// community tracks this gateway's load on one community. Any node can serve it, so gateways
+// community tracks this gateway's load on one community. Any replica can serve it, so gateways
 // that disagree on its width only divide it less evenly. Live.mu guards it, and is required
 // by the methods of Live in this file.
 type community struct {
 	registrations map[*Registration]struct{}
 	ranked        []*link // the candidates in order of preference; nil until needed
-	unbalanced    bool    // some registrations may not be on their preferred node
+	unbalanced    bool    // some registrations may not be on their preferred replica
 	delivered     int     // since the last sample
-	hot           bool    // the deliveries alone have needed several nodes since it last shrank
-	width         int     // number of nodes, at least 1
-	lowSamples    int     // consecutive samples in which twice the load would fit on fewer nodes
+	hot           bool    // the deliveries alone have needed several replicas since it last shrank
+	width         int     // number of replicas, at least 1
+	lowSamples    int     // consecutive samples in which twice the load would fit on fewer replicas
 }
 
-// nodesNeeded returns the number of nodes for a load. rate is in deliveries per second.
-func (s Spread) nodesNeeded(registrations, rate int) int {
-	nodes := 1
+// replicasNeeded returns the number of replicas for a load. rate is in deliveries per second.
+func (s Spread) replicasNeeded(registrations, rate int) int {
+	count := 1
 	if s.Subscriptions > 0 {
-		nodes = max(nodes, (registrations+s.Subscriptions-1)/s.Subscriptions)
+		count = max(count, (registrations+s.Subscriptions-1)/s.Subscriptions)
 	}
 	if s.Deliveries > 0 {
-		nodes = max(nodes, (rate+s.Deliveries-1)/s.Deliveries)
+		count = max(count, (rate+s.Deliveries-1)/s.Deliveries)
 	}
-	return nodes
+	return count
 }
 
 // resize applies a sample and reports whether the placement changed.
-func (c *community) resize(s Spread, registrations, rate, nodes int) bool {
-	hot := min(s.nodesNeeded(0, rate), nodes) > 1
-	if needs := min(s.nodesNeeded(registrations, rate), nodes); needs > c.width || hot && !c.hot {
+func (c *community) resize(s Spread, registrations, rate, count int) bool {
+	hot := min(s.replicasNeeded(0, rate), count) > 1
+	if needs := min(s.replicasNeeded(registrations, rate), count); needs > c.width || hot && !c.hot {
 		c.width = max(c.width, needs)
 		c.hot = c.hot || hot
 		c.lowSamples = 0
 		return true
 	}
-	enough := s.nodesNeeded(2*registrations, 2*rate)
+	enough := s.replicasNeeded(2*registrations, 2*rate)
 	if enough >= c.width {
 		c.lowSamples = 0
 		return false
@@ -76,7 +76,7 @@ func (c *community) resize(s Spread, registrations, rate, nodes int) bool {
 		return false
 	}
 	c.width = enough
-	c.hot = s.nodesNeeded(0, 2*rate) > 1
+	c.hot = s.replicasNeeded(0, 2*rate) > 1
 	c.lowSamples = 0
 	return true
 }
@@ -112,8 +112,8 @@ func (lv *Live) sampleLoad(ctx context.Context, now time.Time) {
 		c.delivered = 0
 		if c.resize(lv.cfg.Spread, len(c.registrations), rate, len(lv.links)) {
 			c.unbalanced = true
-			lv.log.LogAttrs(ctx, slog.LevelInfo, "changed the number of fan-out nodes for a community",
-				slog.Int("nodes", c.width), slog.Int("subscriptions", len(c.registrations)),
+			lv.log.LogAttrs(ctx, slog.LevelInfo, "changed the number of fanout replicas for a community",
+				slog.Int("replicas", c.width), slog.Int("subscriptions", len(c.registrations)),
 				slog.Int("deliveries_per_second", rate))
 		}
 	}
@@ -129,12 +129,12 @@ func (lv *Live) sampleRank(now time.Time) {
 		lv.rankSettlesAt = now.Add(rankSettleTime)
 	case !lv.rankSettlesAt.IsZero() && !now.Before(lv.rankSettlesAt):
 		lv.rankSettlesAt = time.Time{}
-		lv.nodesChanged(0)
+		lv.replicasChanged(0)
 	}
 }
 
 // preferredLink returns the preferred link for r other than avoid, or nil. A community's
-// connections are divided among the first nodes of its ranking.
+// connections are divided among the first replicas of its ranking.
 func (lv *Live) preferredLink(r *Registration, avoid *link) *link {
 	c := r.community
 	if c.ranked == nil {
@@ -142,9 +142,9 @@ func (lv *Live) preferredLink(r *Registration, avoid *link) *link {
 		slices.SortFunc(c.ranked, func(a, b *link) int { return replicas.Compare(r.spec.Community, a.name, b.name) })
 	}
 	width := min(c.width, len(c.ranked))
-	first := nodeIndex(r.spec.Connection, width, lv.rank, lv.gateways)
-	if c.hot { // this gateway may have most of the load, so it uses all the nodes
-		first = nodeIndex(r.spec.Connection, width, 0, 1)
+	first := replicaIndex(r.spec.Connection, width, lv.rank, lv.gateways)
+	if c.hot { // this gateway may have most of the load, so it uses all the replicas
+		first = replicaIndex(r.spec.Connection, width, 0, 1)
 	}
 	for i := range c.ranked {
 		if l := c.ranked[(first+i)%len(c.ranked)]; l != avoid {
@@ -154,17 +154,17 @@ func (lv *Live) preferredLink(r *Registration, avoid *link) *link {
 	return nil
 }
 
-// nodeIndex divides the connections of all gateways evenly among width nodes. Each gateway uses as few nodes as
-// possible, because an event costs a message for each pair. For example, with two gateways and four nodes, the
-// gateway of rank 0 uses nodes 0 and 1.
-func nodeIndex(connection uint64, width, rank, gateways int) int {
+// replicaIndex divides the connections of all gateways evenly among width replicas. Each gateway
+// uses as few replicas as possible, because an event costs a message for each pair. For example,
+// with two gateways and four replicas, the gateway of rank 0 uses replicas 0 and 1.
+func replicaIndex(connection uint64, width, rank, gateways int) int {
 	if width == 0 {
 		return 0
 	}
 	return (rank*width + int(connection%uint64(width))) / gateways
 }
 
-// candidates returns the links whose nodes can reach NATS, or all links if none can.
+// candidates returns the links whose replicas can reach NATS, or all links if none can.
 func (lv *Live) candidates() []*link {
 	links := slices.Collect(maps.Keys(lv.links))
 	isDown := func(l *link) bool { return l.busDown }
@@ -174,9 +174,9 @@ func (lv *Live) candidates() []*link {
 	return links
 }
 
-// nodesChanged applies a change of the candidates to new registrations at once, and to the others
+// replicasChanged applies a change of the candidates to new registrations at once, and to the others
 // within delay.
-func (lv *Live) nodesChanged(delay time.Duration) {
+func (lv *Live) replicasChanged(delay time.Duration) {
 	for _, c := range lv.communities {
 		c.ranked = nil
 	}
@@ -185,7 +185,7 @@ func (lv *Live) nodesChanged(delay time.Duration) {
 	}
 }
 
-// rebalance moves the registrations that are not on their preferred node.
+// rebalance moves the registrations that are not on their preferred replica.
 func (lv *Live) rebalance(ctx context.Context, now time.Time) {
 	all := !lv.rebalanceAt.IsZero() && !now.Before(lv.rebalanceAt)
 	if all {

@@ -9,18 +9,18 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestSpread_NodesNeeded(t *testing.T) {
+func TestSpread_ReplicasNeeded(t *testing.T) {
 	t.Parallel()
 	s := Spread{Subscriptions: 100, Deliveries: 1000}
 	for _, c := range []struct{ registrations, rate, want int }{
 		{0, 0, 1}, {100, 1000, 1}, {101, 0, 2}, {1, 1001, 2}, {250, 5000, 5}, {900, 5000, 9},
 	} {
-		require.Equal(t, c.want, s.nodesNeeded(c.registrations, c.rate), "%+v", c)
+		require.Equal(t, c.want, s.replicasNeeded(c.registrations, c.rate), "%+v", c)
 	}
-	require.Equal(t, 1, Spread{}.nodesNeeded(1_000_000, 1_000_000), "no limits")
+	require.Equal(t, 1, Spread{}.replicasNeeded(1_000_000, 1_000_000), "no limits")
 }
 
-func TestNodeIndex_DividesEvenlyWithFewLinks(t *testing.T) {
+func TestReplicaIndex_DividesEvenlyWithFewLinks(t *testing.T) {
 	t.Parallel()
 	for gateways := 1; gateways <= 6; gateways++ {
 		for width := 1; width <= 6; width++ {
@@ -28,13 +28,13 @@ func TestNodeIndex_DividesEvenlyWithFewLinks(t *testing.T) {
 			links := map[[2]int]bool{}
 			for rank := range gateways {
 				for connection := range uint64(60) {
-					node := nodeIndex(connection, width, rank, gateways)
-					load[node]++
-					links[[2]int{rank, node}] = true
+					replica := replicaIndex(connection, width, rank, gateways)
+					load[replica]++
+					links[[2]int{rank, replica}] = true
 				}
 			}
-			require.Equal(t, slices.Min(load), slices.Max(load), "%d gateways, %d nodes", gateways, width)
-			require.Less(t, len(links), gateways+width, "%d gateways, %d nodes", gateways, width)
+			require.Equal(t, slices.Min(load), slices.Max(load), "%d gateways, %d replicas", gateways, width)
+			require.Less(t, len(links), gateways+width, "%d gateways, %d replicas", gateways, width)
 		}
 	}
 }
@@ -58,9 +58,9 @@ func TestCommunity_GrowsImmediatelyAndShrinksSlowly(t *testing.T) {
 	require.True(t, x.resize(s, 10, 3500, 8))
 	require.Equal(t, 4, x.width)
 	require.True(t, x.resize(s, 10, 20_000, 8))
-	require.Equal(t, 8, x.width, "width is capped at the node count")
+	require.Equal(t, 8, x.width, "width is capped at the replica count")
 	for range 10 * shrinkSamples {
-		require.False(t, x.resize(s, 10, 4000, 8), "twice this load needs all nodes")
+		require.False(t, x.resize(s, 10, 4000, 8), "twice this load needs all replicas")
 	}
 	for range shrinkSamples - 1 {
 		require.False(t, x.resize(s, 10, 1000, 8))

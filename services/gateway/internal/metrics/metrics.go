@@ -72,7 +72,7 @@ const (
 	OutcomeTooBig       = "message_too_big"
 	OutcomeRestart      = "restart"
 	OutcomeQueueFull    = "queue_full"
-	OutcomeNodeLost     = "node_lost"
+	OutcomeReplicaLost  = "replica_lost"
 	OutcomeOverloaded   = "overloaded"
 	OutcomeRebalanced   = "rebalanced"
 	OutcomePositionLost = "position_lost"
@@ -84,7 +84,7 @@ const (
 var outcomes = []string{
 	OutcomeAccepted, OutcomeFull, OutcomeDraining, OutcomeUnknownHost, OutcomeUnavailable, OutcomeHandshake,
 	OutcomePeer, OutcomeSlow, OutcomeStuck, OutcomeNoPong, OutcomeAuth, OutcomePolicy, OutcomeTooBig,
-	OutcomeRestart, OutcomeQueueFull, OutcomeNodeLost, OutcomeOverloaded,
+	OutcomeRestart, OutcomeQueueFull, OutcomeReplicaLost, OutcomeOverloaded,
 	OutcomeRebalanced, OutcomePositionLost, OutcomeBlocked, OutcomeInvalid, OutcomePanic, OutcomeIPLimit,
 }
 
@@ -108,14 +108,14 @@ func New(m metric.Meter) (*Metrics, error) {
 		countTime:    b.seconds("apiary_gateway_count_duration_seconds", "Time from a COUNT to its reply."),
 		subs:         b.gauge("apiary_gateway_subscriptions", "Open subscriptions."),
 		lagged:       b.counter("apiary_gateway_lagged_subscriptions_total", "Subscriptions closed as lagged, by cause."),
-		fanoutEvents: b.atomicCounter("apiary_gateway_fanout_events_total", "Events received from fan-out nodes."),
+		fanoutEvents: b.atomicCounter("apiary_gateway_fanout_events_total", "Events received from fanout replicas."),
 		liveDeliveries: b.atomicCounter("apiary_gateway_live_deliveries_total",
 			"Live events delivered, once per subscription."),
-		resumes:      b.counter("apiary_gateway_fanout_resumes_total", "Subscriptions resumed on fan-out, by cause."),
+		resumes:      b.counter("apiary_gateway_fanout_resumes_total", "Subscriptions resumed on fanout, by cause."),
 		cursors:      b.counter("apiary_gateway_cursors_total", "Cursors presented by clients, by outcome."),
 		tokens:       b.counter("apiary_gateway_api_token_checks_total", "API token checks, by reason."),
 		retries:      b.counter("apiary_gateway_submit_retries_total", "Events resubmitted to ingest."),
-		links:        b.gauge("apiary_gateway_fanout_streams", "Open streams to fan-out nodes."),
+		links:        b.gauge("apiary_gateway_fanout_streams", "Open streams to fanout replicas."),
 		ipRejections: b.counter("apiary_gateway_ip_rejections_total", "Requests and connections over a per-IP limit."),
 		httpRequests: b.counter("apiary_gateway_http_requests_total", "HTTP API requests, by outcome."),
 		toolCalls:    b.counter("apiary_gateway_tool_calls_total", "MCP tool calls, by tool and whether they failed."),
@@ -216,7 +216,7 @@ func (x *Metrics) Lagged(ctx context.Context, outcome string) {
 	x.lagged.Add(ctx, 1, labelsFor(x.outcomes, outcome))
 }
 
-// Delivery counts events received from fan-out and the resulting deliveries to subscriptions.
+// Delivery counts events received from fanout and the resulting deliveries to subscriptions.
 func (x *Metrics) Delivery(events, deliveries int64) {
 	x.fanoutEvents.Add(events)
 	x.liveDeliveries.Add(deliveries)
@@ -241,7 +241,7 @@ func (x *Metrics) ToolCalled(ctx context.Context, tool string, err error) {
 	x.toolCalls.Add(ctx, 1, set(attribute.String("tool", tool), attribute.Bool("failed", err != nil)))
 }
 
-// Resumed counts n subscriptions that were registered with a fan-out node again.
+// Resumed counts n subscriptions that were registered with a fanout replica again.
 func (x *Metrics) Resumed(ctx context.Context, outcome string, n int64) {
 	x.resumes.Add(ctx, n, labelsFor(x.outcomes, outcome))
 }
@@ -249,7 +249,7 @@ func (x *Metrics) Resumed(ctx context.Context, outcome string, n int64) {
 // Retried counts n events that were resubmitted to ingest.
 func (x *Metrics) Retried(ctx context.Context, n int64) { x.retries.Add(ctx, n) }
 
-// Linked adjusts the number of open fan-out streams by n.
+// Linked adjusts the number of open fanout streams by n.
 func (x *Metrics) Linked(ctx context.Context, n int64) { x.links.Add(ctx, n) }
 
 // HTTPRequest counts an HTTP API request that ended with err, which is nil on success.

@@ -73,7 +73,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		httpapi.Fail(w, fault.New(fault.Invalid, "a WebSocket handshake must not have a body"))
 		return
 	}
-	connection, err := s.acquire(caller.Payer())
+	connection, err := s.acquire(caller.QuotaOwner())
 	if err != nil {
 		httpapi.Fail(w, err)
 		return
@@ -81,7 +81,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer s.open.Done()
 	defer connection.Release()
 	preempted := make(chan struct{})
-	releaseSlot, ok := s.slots.Acquire(caller.Payer(), func() { close(preempted) })
+	releaseSlot, ok := s.slots.Acquire(caller.QuotaOwner(), func() { close(preempted) })
 	if !ok {
 		httpapi.Fail(w, fault.New(fault.Overloaded, ""))
 		return
@@ -119,13 +119,13 @@ func (s *Server) Close() {
 }
 
 // acquire accepts a connection and adds it to s.open.
-func (s *Server) acquire(payer limit.Payer) (*limit.Permit, error) {
+func (s *Server) acquire(quotaOwner limit.QuotaOwner) (*limit.Permit, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
 		return nil, fault.New(fault.Overloaded, "")
 	}
-	connection, refusal := s.perIP.TryAcquire(payer, 1)
+	connection, refusal := s.perIP.TryAcquire(quotaOwner, 1)
 	if refusal != nil {
 		return nil, fault.New(fault.RateLimited,
 			fmt.Sprintf("too many pairing connections from this IP address (maximum %d)", maxConnsPerIP))

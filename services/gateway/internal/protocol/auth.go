@@ -210,8 +210,8 @@ func (s *Socket) handleAuth(f *wire.Frame) {
 
 // authenticate verifies the signature or the session of an AUTH.
 func (s *Socket) authenticate(ctx context.Context, ev *nostr.Event) (*authz.Credential, error) {
-	payer := limit.Payer{Community: s.community.ID, Network: s.client.Network()}
-	return s.srv.Authz.Authenticate(context.WithoutCancel(ctx), payer, ev,
+	quotaOwner := limit.QuotaOwner{Community: s.community.ID, Network: s.client.Network()}
+	return s.srv.Authz.Authenticate(context.WithoutCancel(ctx), quotaOwner, ev,
 		authz.Challenge{Text: s.auth.challenge, Hosts: *s.hosts.Load(), Window: s.srv.cfg.AuthWindow})
 }
 

@@ -175,7 +175,7 @@ func (s *Socket) attach(
 	ctx, cancel := context.WithTimeoutCause(ctx, s.srv.cfg.AttachTimeout, fault.New(fault.Overloaded, ""))
 	defer cancel()
 	if n := sub.cost / costPerAttachSlot; n > 0 {
-		slots, err := s.srv.attaching.Acquire(ctx, s.caller(p).Payer(), n)
+		slots, err := s.srv.attaching.Acquire(ctx, s.caller(p).QuotaOwner(), n)
 		if err != nil {
 			return err
 		}
@@ -183,7 +183,7 @@ func (s *Socket) attach(
 	}
 	s.srv.Live.Register(registration)
 	// Logins must not outrun fanout, or their subscriptions would time out. Its outage must not stop them.
-	if s.srv.Live.HasNodes() {
+	if s.srv.Live.HasReplicas() {
 		done := s.busy()
 		defer done()
 	}

@@ -116,7 +116,7 @@ func (s *Socket) acquireDecodeSlot(size int) (release func(), err error) {
 	if size <= largeFrameBytes {
 		return func() {}, nil
 	}
-	slot, err := s.srv.decoding.Acquire(s.ctx, s.caller(s.Principal()).Payer(), 1)
+	slot, err := s.srv.decoding.Acquire(s.ctx, s.caller(s.Principal()).QuotaOwner(), 1)
 	if err != nil {
 		return nil, err
 	}

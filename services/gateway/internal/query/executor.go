@@ -3,7 +3,7 @@
 // channels and threads.
 //
 // All reads share one pool of query slots, of which one person may hold a part. When the pool is
-// exhausted, reads wait in a fair queue, by [Caller.Payer].
+// exhausted, reads wait in a fair queue, by [Caller.QuotaOwner].
 package query
 
 import (
@@ -69,9 +69,9 @@ type Caller struct {
 	Person nostr.PubKey
 }
 
-// Payer returns who the caller's work is charged to.
-func (c Caller) Payer() limit.Payer {
-	return limit.Payer{Community: c.Community, Person: c.Person, Network: c.Network, FreeKeys: !c.Closed}
+// QuotaOwner returns who the caller's work is charged to.
+func (c Caller) QuotaOwner() limit.QuotaOwner {
+	return limit.QuotaOwner{Community: c.Community, Person: c.Person, Network: c.Network, FreeKeys: !c.Closed}
 }
 
 // minPersonSlots is the least that a person's quarter of the slots amounts to.
@@ -79,7 +79,7 @@ const minPersonSlots = 4
 
 // perReader is a person in one community. The anonymous clients of an IP address count as one person, so
 // that a flood of theirs waits for its own share, which is not a sign of overload.
-var perReader = limit.Scope{Name: limit.PerPerson.Name, Key: func(p limit.Payer) (limit.Payer, bool) {
+var perReader = limit.Scope{Name: limit.PerPerson.Name, Key: func(p limit.QuotaOwner) (limit.QuotaOwner, bool) {
 	if p.Person.IsZero() {
 		return limit.PerAddress.Key(p)
 	}
@@ -109,7 +109,7 @@ func New(cfg Config, deps Deps) *Executor {
 	))
 	e := &Executor{
 		cfg: cfg, Deps: deps, slots: slots,
-		polls: pollQueue{next: map[tenant.ID]*pollBatch{}, polling: map[limit.Payer]bool{}},
+		polls: pollQueue{next: map[tenant.ID]*pollBatch{}, polling: map[limit.QuotaOwner]bool{}},
 	}
 	slots.ObserveWait = e.observeSlotWait
 	return e
@@ -166,7 +166,7 @@ var hints = map[searchv1.Completeness]wire.Hint{
 //
 // If after is not nil, Run instead emits the next page, which may be empty, of the stored events that
 // a subscription at that position would have received live. It then ignores limits and emits no
-// presence. It fails with fault.NotFound if the log does not know the position's history.
+// presence. It fails with fault.NotFound if the log does not know the position's epoch.
 func (e *Executor) Run(
 	ctx context.Context, c Caller, plan *Plan, after *commonv1.Position, emit EmitFunc,
 ) (Result, error) {
@@ -220,7 +220,7 @@ func (e *Executor) stream(
 ) (first *searchv1.QueryResponse, err error) {
 	ctx, cancel := context.WithTimeout(ctx, e.cfg.QueryTimeout)
 	defer cancel()
-	slot, err := e.slots.Acquire(ctx, c.Payer(), 1)
+	slot, err := e.slots.Acquire(ctx, c.QuotaOwner(), 1)
 	if err != nil {
 		return nil, err
 	}
@@ -278,7 +278,7 @@ func (e *Executor) RunCount(ctx context.Context, c Caller, plan *Plan) (n uint64
 	}
 	ctx, cancel := context.WithTimeout(ctx, e.cfg.QueryTimeout)
 	defer cancel()
-	slot, err := e.slots.Acquire(ctx, c.Payer(), 1)
+	slot, err := e.slots.Acquire(ctx, c.QuotaOwner(), 1)
 	if err != nil {
 		return 0, nil, err
 	}

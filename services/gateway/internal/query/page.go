@@ -13,7 +13,7 @@ import (
 
 // withSlot runs a unary search RPC while holding a query slot.
 func (e *Executor) withSlot(ctx context.Context, c Caller, call func(context.Context) error) error {
-	slot, err := e.slots.Acquire(ctx, c.Payer(), 1)
+	slot, err := e.slots.Acquire(ctx, c.QuotaOwner(), 1)
 	if err != nil {
 		return err
 	}

@@ -70,13 +70,13 @@ type pollQueue struct {
 	mu   sync.Mutex
 	next map[tenant.ID]*pollBatch
 	// polling has the people in the batches that have not ended.
-	polling map[limit.Payer]bool
+	polling map[limit.QuotaOwner]bool
 }
 
 // pollBatch is guarded by pollQueue.mu until it starts, and is read-only once done is closed.
 type pollBatch struct {
 	readers [][]byte
-	people  []limit.Payer
+	people  []limit.QuotaOwner
 	// statuses has an entry for each requested key. It stays nil for a user who is offline.
 	statuses map[nostr.PubKey]*ingestv1.PresenceStatus
 	checked  *searchv1.CheckAccessResponse
@@ -92,7 +92,7 @@ func newPollBatch() *pollBatch {
 // interval starts at once. b is nil if the person is in a batch already.
 func (e *Executor) joinBatch(c Caller, reader []byte, keys [][]byte) (b *pollBatch, index int) {
 	community := c.Community
-	person := limit.Payer{Community: community, Person: c.Person}
+	person := limit.QuotaOwner{Community: community, Person: c.Person}
 	q := &e.polls
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -153,7 +153,7 @@ func (e *Executor) runBatch(community tenant.ID, b *pollBatch) {
 }
 
 func (e *Executor) fetchBatch(ctx context.Context, community tenant.ID, b *pollBatch) error {
-	slot, err := e.slots.Acquire(ctx, limit.Payer{Community: community}, 1)
+	slot, err := e.slots.Acquire(ctx, limit.QuotaOwner{Community: community}, 1)
 	if err != nil {
 		return err
 	}

@@ -92,7 +92,7 @@ func (p *Plan) emitStatuses(statuses []*ingestv1.PresenceStatus, emit EmitFunc) 
 
 // fetchPresence returns the status of keys. It omits those that the caller cannot see.
 func (e *Executor) fetchPresence(ctx context.Context, c Caller, keys [][]byte) ([]*ingestv1.PresenceStatus, error) {
-	slot, err := e.slots.Acquire(ctx, c.Payer(), 1)
+	slot, err := e.slots.Acquire(ctx, c.QuotaOwner(), 1)
 	if err != nil {
 		return nil, err
 	}

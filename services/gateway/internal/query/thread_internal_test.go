@@ -56,7 +56,7 @@ func TestThreadWindow_BindingCoversAllParameters(t *testing.T) {
 func TestReadPage_WaitsForSlot(t *testing.T) {
 	// There is no search client, so an RPC made without a slot panics.
 	e := &Executor{slots: limit.NewShares(nil, "", limit.FairQueue(1))}
-	_, refusal := e.slots.TryAcquire(limit.Payer{}, 1)
+	_, refusal := e.slots.TryAcquire(limit.QuotaOwner{}, 1)
 	require.Nil(t, refusal)
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer cancel()

@@ -26,8 +26,8 @@ type Sender struct {
 // Person returns the key that the sender's work is charged to.
 func (s Sender) Person() nostr.PubKey { return cmp.Or(s.Owner, s.Key) }
 
-func (s Sender) payer() limit.Payer {
-	p := limit.Payer{Community: s.Community, Person: s.Person()}
+func (s Sender) quotaOwner() limit.QuotaOwner {
+	p := limit.QuotaOwner{Community: s.Community, Person: s.Person()}
 	if !s.Owner.IsZero() {
 		p.Via = string(s.Key[:])
 	}
@@ -35,12 +35,12 @@ func (s Sender) payer() limit.Payer {
 }
 
 var (
-	perAgent = limit.Scope{Name: "agent", Key: func(p limit.Payer) (limit.Payer, bool) {
-		return limit.Payer{Community: p.Community, Via: p.Via}, true
+	perAgent = limit.Scope{Name: "agent", Key: func(p limit.QuotaOwner) (limit.QuotaOwner, bool) {
+		return limit.QuotaOwner{Community: p.Community, Via: p.Via}, true
 	}}
 	// perOwner is all agents of one person.
-	perOwner = limit.Scope{Name: "owner", Key: func(p limit.Payer) (limit.Payer, bool) {
-		return limit.Payer{Community: p.Community, Person: p.Person}, p.Via != ""
+	perOwner = limit.Scope{Name: "owner", Key: func(p limit.QuotaOwner) (limit.QuotaOwner, bool) {
+		return limit.QuotaOwner{Community: p.Community, Person: p.Person}, p.Via != ""
 	}}
 )
 
@@ -53,7 +53,7 @@ func personPolicy(r Rate) limit.Policy {
 }
 
 func (c *Client) chargePerson(rates *limit.Shares, noun string, s Sender, tokens int, now time.Time) error {
-	refusal := rates.Charge(s.payer(), tokens, now)
+	refusal := rates.Charge(s.quotaOwner(), tokens, now)
 	if refusal == nil {
 		return nil
 	}
@@ -79,5 +79,5 @@ func (c *Client) CheckPersonRequest(s Sender, now time.Time) error {
 // A person's pages have the rate of one connection's queries. A community's anonymous clients count as
 // one person.
 func (c *Client) ChargeResumePage(s Sender, now time.Time) time.Duration {
-	return c.limiter.resumePages.Spend(s.payer(), 1, now)
+	return c.limiter.resumePages.Spend(s.quotaOwner(), 1, now)
 }

@@ -186,7 +186,7 @@ func (l *Limiter) BeginRequest(network netip.Prefix, now time.Time) (*limit.Perm
 	if wait, ok := l.ipRequests.Allow(network, 1, now); !ok {
 		return nil, quotaExceeded(wait, l.cfg.IPRequests.PerSecond, "HTTP requests per second per IP address")
 	}
-	slot, refusal := l.inFlight.TryAcquire(limit.Payer{Network: network}, 1)
+	slot, refusal := l.inFlight.TryAcquire(limit.QuotaOwner{Network: network}, 1)
 	if refusal != nil {
 		return nil, tooMany("concurrent requests", l.cfg.Connections)
 	}
@@ -273,12 +273,12 @@ func (l *Limiter) Client(addr netip.Addr, now time.Time) *Client {
 // call Disconnect.
 func (c *Client) Connect() error {
 	l := c.limiter
-	payer := limit.Payer{Network: c.network}
+	quotaOwner := limit.QuotaOwner{Network: c.network}
 	var refusal *limit.Refusal
-	if c.connection, refusal = l.connections.TryAcquire(payer, 1); refusal != nil {
+	if c.connection, refusal = l.connections.TryAcquire(quotaOwner, 1); refusal != nil {
 		return tooMany("connections", l.cfg.Connections)
 	}
-	if c.unauthenticated, refusal = l.unauthenticated.TryAcquire(payer, 1); refusal != nil {
+	if c.unauthenticated, refusal = l.unauthenticated.TryAcquire(quotaOwner, 1); refusal != nil {
 		c.connection.Release()
 		return tooMany("unauthenticated connections", l.cfg.Unauthenticated)
 	}
@@ -292,7 +292,7 @@ func (c *Client) AwaitLogin(community tenant.ID, preempt func()) {
 	if c.limiter.cfg.PendingLogins == 0 {
 		return
 	}
-	release, ok := c.limiter.pendingLogins.Acquire(limit.Payer{Community: community, Network: c.network}, preempt)
+	release, ok := c.limiter.pendingLogins.Acquire(limit.QuotaOwner{Community: community, Network: c.network}, preempt)
 	if !ok {
 		preempt()
 		return
@@ -373,11 +373,11 @@ func (c *Client) CheckAgentEvent(a Agent, k nostr.Kind, now time.Time) error {
 		return nil
 	}
 	l := c.limiter
-	payer := Sender(a).payer()
+	quotaOwner := Sender(a).quotaOwner()
 	if !c.Asker.IsZero() {
-		payer.Via += string(c.Asker[:])
+		quotaOwner.Via += string(c.Asker[:])
 	}
-	switch refusal := l.agentEvents.Charge(payer, 1, now); {
+	switch refusal := l.agentEvents.Charge(quotaOwner, 1, now); {
 	case refusal == nil:
 		return nil
 	case refusal.Scope == perAgent.Name:

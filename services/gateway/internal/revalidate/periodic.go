@@ -16,7 +16,7 @@ import (
 
 // permission is a key's access to its community, as of an ACL version.
 type permission struct {
-	history int64
+	epoch   int64
 	version uint64
 	// validUntil is when it expires, in Unix microseconds, or 0.
 	validUntil int64
@@ -75,8 +75,8 @@ func (r *Revalidator) checkChanged(
 	kept := make(map[string]permission, len(earlier))
 	holds := func(key []byte) bool {
 		a, ok := earlier[string(key)]
-		scope := aclchange.Scope{History: a.history}
-		if !ok || current.communityNotFound || a.history != current.history || a.validUntil != 0 && a.validUntil < horizon ||
+		scope := aclchange.Scope{Epoch: a.epoch}
+		if !ok || current.communityNotFound || a.epoch != current.epoch || a.validUntil != 0 && a.validUntil < horizon ||
 			!r.changes[community].Unchanged(scope, nostr.PubKey(key), a.version, current.version) {
 			return false
 		}

@@ -260,7 +260,7 @@ type accessResult struct {
 	banned            map[string]error // the reason for each key
 	communityNotFound bool
 	admitted          map[string]permission
-	history           int64
+	epoch             int64
 	version           uint64
 }
 
@@ -293,13 +293,13 @@ func (r *Revalidator) fetchAccess(
 		allowed:           make(map[string]bool, len(keys)),
 		banned:            make(map[string]error, len(resp.GetBanned())),
 		admitted:          make(map[string]permission, len(keys)),
-		history:           resp.GetHistoryId(),
+		epoch:             resp.GetEpoch(),
 		version:           resp.GetCommunityAclVersion(),
 	}
 	for i, k := range keys {
 		result.allowed[string(k)] = resp.GetAllowed()[i]
 		if resp.GetAllowed()[i] && i < len(resp.GetValidUntil()) {
-			result.admitted[string(k)] = permission{result.history, result.version, resp.GetValidUntil()[i]}
+			result.admitted[string(k)] = permission{result.epoch, result.version, resp.GetValidUntil()[i]}
 		}
 	}
 	for _, k := range resp.GetBanned() {

@@ -66,8 +66,8 @@ func NewPublisher(s *Submitter, maxBytes int64, tracer trace.Tracer, m *metrics.
 // the same affinity stay in order.
 func (p *Publisher) PublishAsync(ctx context.Context, affinity uint64, ev Event, done func(Verdict)) error {
 	start := time.Now()
-	payer := limit.Payer{Community: ev.Community, Person: ev.Person}
-	share, err := p.inFlight.Acquire(ctx, payer, int64(len(ev.Raw)))
+	quotaOwner := limit.QuotaOwner{Community: ev.Community, Person: ev.Person}
+	share, err := p.inFlight.Acquire(ctx, quotaOwner, int64(len(ev.Raw)))
 	if err != nil {
 		return err
 	}

@@ -107,7 +107,7 @@ type Submitter struct {
 	cfg     Config
 	log     *slog.Logger
 	metrics *metrics.Metrics
-	nodes   *rpc.Peers
+	peers   *rpc.Peers
 
 	mu      sync.Mutex
 	stopped bool
@@ -118,8 +118,8 @@ type Submitter struct {
 }
 
 // New returns a Submitter. Submissions are queued until Run is called.
-func New(cfg Config, nodes *rpc.Peers, log *slog.Logger, m *metrics.Metrics) *Submitter {
-	return &Submitter{cfg: cfg, nodes: nodes, log: log, metrics: m, held: map[uint64]*job{}}
+func New(cfg Config, peers *rpc.Peers, log *slog.Logger, m *metrics.Metrics) *Submitter {
+	return &Submitter{cfg: cfg, peers: peers, log: log, metrics: m, held: map[uint64]*job{}}
 }
 
 // Submit queues sub without blocking. The caller must limit the number of unfinished submissions.
@@ -247,7 +247,7 @@ func (s *Submitter) requeue(ctx context.Context, st *stream) {
 func (s *Submitter) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	wg.Go(func() { s.sweepLoop(ctx) })
-	s.nodes.Each(ctx, s.serve)
+	s.peers.Each(ctx, s.serve)
 	wg.Wait()
 	s.mu.Lock()
 	s.releaseHeldLocked()

@@ -23,7 +23,7 @@ func TestArchiveCommunity_RejectsWritesUntilUnarchived(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	other := f.NewCommunity("other.example", api.AccessOpen)
 	owner := nostrtest.PubKey("owner")
-	f.MustAccept(f.Candidate("alice", nostrtest.Content("before")))
+	f.MustAccept(f.ValidatedEvent("alice", nostrtest.Content("before")))
 	before := f.Count(`SELECT acl_version FROM ingest.communities WHERE name = 'one.example'`)
 	c, version, err := f.Communities.ArchiveCommunity(t.Context(), f.Community, &owner)
 	require.NoError(t, err)
@@ -33,9 +33,9 @@ func TestArchiveCommunity_RejectsWritesUntilUnarchived(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, c.Archived, again.Archived)
 
-	missing := f.CandidateIn(1<<40, "alice", nostrtest.Content("after"))
+	missing := f.ValidatedEventIn(1<<40, "alice", nostrtest.Content("after"))
 	want := f.Submit(missing)
-	require.Equal(t, want, f.Submit(f.Candidate("alice", nostrtest.Content("after"))))
+	require.Equal(t, want, f.Submit(f.ValidatedEvent("alice", nostrtest.Content("after"))))
 	require.Equal(t, want, f.Submit(f.Command(f.Community, "owner", nostr.KindRelayAddMember,
 		nostrtest.Tag("p", nostrtest.PubKey("bob").String()))))
 	_, err = f.Moderation.Moderate(t.Context(), moderation.Request{Community: f.Community, Actor: owner},
@@ -43,7 +43,7 @@ func TestArchiveCommunity_RejectsWritesUntilUnarchived(t *testing.T) {
 	require.ErrorIs(t, err, txn.ErrNoCommunity)
 	_, err = f.Members.MintInvite(t.Context(), f.Community, owner, policy.RoleMember, time.Hour, 0)
 	require.ErrorIs(t, err, txn.ErrNoCommunity)
-	f.MustAccept(f.CandidateIn(other, "alice", nostrtest.Content("elsewhere")))
+	f.MustAccept(f.ValidatedEventIn(other, "alice", nostrtest.Content("elsewhere")))
 
 	_, _, err = f.Communities.ArchiveCommunity(t.Context(), f.Community, new(nostrtest.PubKey("mallory")))
 	require.ErrorIs(t, err, txn.ErrNoCommunity)
@@ -54,7 +54,7 @@ func TestArchiveCommunity_RejectsWritesUntilUnarchived(t *testing.T) {
 		require.NoError(t, err)
 		require.Nil(t, c.Archived)
 	}
-	f.MustAccept(f.Candidate("alice", nostrtest.Content("back")))
+	f.MustAccept(f.ValidatedEvent("alice", nostrtest.Content("back")))
 }
 
 func TestArchiveCommunity_WaitsForBatchesInFlight(t *testing.T) {
@@ -65,7 +65,7 @@ func TestArchiveCommunity_WaitsForBatchesInFlight(t *testing.T) {
 		group.Go(func() error {
 			for n := range 200 {
 				result, err := f.Events.Commit(t.Context(),
-					[]*policy.Candidate{f.Candidate(fmt.Sprint(w, " ", n), nostrtest.Content("hello"))})
+					[]*policy.ValidatedEvent{f.ValidatedEvent(fmt.Sprint(w, " ", n), nostrtest.Content("hello"))})
 				if err != nil {
 					return err
 				}

@@ -212,7 +212,7 @@ func TestPurgeCommunity_EmptiesEveryTable(t *testing.T) {
 func TestPurgeCommunity_LeaseFailsOver(t *testing.T) {
 	f := storetest.New(t)
 	for n := range 10 {
-		f.MustAccept(f.Candidate(fmt.Sprint("author ", n), nostrtest.Content("hello")))
+		f.MustAccept(f.ValidatedEvent(fmt.Sprint("author ", n), nostrtest.Content("hello")))
 	}
 	archiveAndDelete(f, f.Community, "one.example", "request-1")
 	step, err := f.Communities.PurgeCommunity(t.Context(), "first", time.Minute, 5)

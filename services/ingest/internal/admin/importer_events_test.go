@@ -116,7 +116,7 @@ func TestImportEvents_LeavesLocalChannelsAlone(t *testing.T) {
 	t.Parallel()
 	f := newImportFixture(t)
 	f.mustApply(f.hall()...)
-	f.MustSend("ben", nostr.KindCreateGroup, "ours", nostrtest.Tag("name", "Ours"))
+	f.MustSend("ben", nostr.KindCreateChannel, "ours", nostrtest.Tag("name", "Ours"))
 	local := f.MustSend("ben", nostr.KindChat, "ours")
 	imported := f.message("hall", "history")
 	require.Equal(t, []string{"STORED", "REJECTED"}, f.importEvents(imported, f.message("ours", "planted")))
@@ -134,7 +134,7 @@ func TestExport_SurvivesImport(t *testing.T) {
 	target := newImportFixture(t)
 	source := serveImports(t, target.Replica(), "source")
 	source.PutMember(source.Community, "ben", access.RoleMember)
-	source.MustSend("owner", nostr.KindCreateGroup, "hall", nostrtest.Tag("name", "Hall"), nostrtest.Tag("private"))
+	source.MustSend("owner", nostr.KindCreateChannel, "hall", nostrtest.Tag("name", "Hall"), nostrtest.Tag("private"))
 	source.MustSend("owner", nostr.KindPutUser, "hall", storetest.P("ben"), nostrtest.Tag("role", "admin"))
 	source.MustSend("owner", nostr.KindBan, "", storetest.P("eve"))
 	root := source.MustSend("ben", nostr.KindChat, "hall", nostrtest.Content("question"))
@@ -144,7 +144,7 @@ func TestExport_SurvivesImport(t *testing.T) {
 	require.Subset(t, history, []*nostr.Event{root, reply})
 
 	hall := target.channelRecord("hall", "Hall")
-	hall.Events = [][]byte{nostrtest.Raw(state[nostr.KindGroupMetadata]), nostrtest.Raw(state[nostr.KindGroupMembers])}
+	hall.Events = [][]byte{nostrtest.Raw(state[nostr.KindChannelMetadata]), nostrtest.Raw(state[nostr.KindChannelMembers])}
 	target.mustApply(memberRecord("ben", "member"), banRecord("eve"), hall)
 	require.Equal(t, slices.Repeat([]string{"STORED"}, len(history)), target.importEvents(history...))
 

@@ -77,7 +77,7 @@ func banRecord(name string) *importerv1.Record {
 
 // channelRecord describes a private channel.
 func (f importFixture) channelRecord(h, name string) *importerv1.Record {
-	metadata := nostrtest.Event(f.T, "source", nostrtest.Kind(nostr.KindGroupMetadata),
+	metadata := nostrtest.Event(f.T, "source", nostrtest.Kind(nostr.KindChannelMetadata),
 		nostrtest.Tag("d", h), nostrtest.Tag("name", name), nostrtest.Tag("private"))
 	return &importerv1.Record{
 		Type: importerv1.RecordType_RECORD_TYPE_CHANNEL, Channel: h, Digest: []byte(name),
@@ -163,7 +163,7 @@ func TestApplyRecords_FollowsTheSource(t *testing.T) {
 		removal(seatRecord("hall", "ben", "")), removal(memberRecord("ben", "")))
 	require.Equal(t, map[string]string{hexKey("owner"): "owner", hexKey("ann"): "member"}, f.roles())
 	require.Equal(t, map[string]string{hexKey("ann"): "owner"}, f.ChannelMembers("hall"))
-	require.Contains(t, f.ChannelEvents("hall", nostr.KindGroupMetadata)[0].Tags, nostr.Tag{"name", "Lobby"})
+	require.Contains(t, f.ChannelEvents("hall", nostr.KindChannelMetadata)[0].Tags, nostr.Tag{"name", "Lobby"})
 	require.ElementsMatch(t, []string{"member", "Lobby", "owner"}, f.digests())
 
 	// What the source has removed, the source can bring back.
@@ -188,9 +188,9 @@ func TestApplyRecords_NeverRestoresWhatWasRemovedHere(t *testing.T) {
 		f.roles())
 	require.Equal(t, map[string]string{hexKey("ann"): "owner"}, f.ChannelMembers("hall"))
 
-	f.MustSend("ann", nostr.KindDeleteGroup, "hall")
+	f.MustSend("ann", nostr.KindDeleteChannel, "hall")
 	f.mustReject(removedHere, f.channelRecord("hall", "Lobby"))
-	require.Empty(t, f.ChannelEvents("hall", nostr.KindGroupMetadata))
+	require.Empty(t, f.ChannelEvents("hall", nostr.KindChannelMetadata))
 }
 
 func TestApplyRecords_NeverTakesOverWhatWasCreatedHere(t *testing.T) {
@@ -198,7 +198,7 @@ func TestApplyRecords_NeverTakesOverWhatWasCreatedHere(t *testing.T) {
 	const foreign = "did not come from the source"
 	f := newImportFixture(t)
 	f.PutMember(f.Community, "ann", access.RoleMember)
-	f.MustSend("ann", nostr.KindCreateGroup, "hall", nostrtest.Tag("name", "Ours"), nostrtest.Tag("private"))
+	f.MustSend("ann", nostr.KindCreateChannel, "hall", nostrtest.Tag("name", "Ours"), nostrtest.Tag("private"))
 
 	f.mustReject("another role here", memberRecord("ann", "admin"))
 	f.mustReject("cannot be banned", banRecord("owner"))
@@ -212,7 +212,7 @@ func TestApplyRecords_NeverTakesOverWhatWasCreatedHere(t *testing.T) {
 
 	require.Equal(t, map[string]string{hexKey("owner"): "owner", hexKey("ann"): "member"}, f.roles())
 	require.Equal(t, map[string]string{hexKey("ann"): "owner"}, f.ChannelMembers("hall"))
-	require.Contains(t, f.ChannelEvents("hall", nostr.KindGroupMetadata)[0].Tags, nostr.Tag{"name", "Ours"})
+	require.Contains(t, f.ChannelEvents("hall", nostr.KindChannelMetadata)[0].Tags, nostr.Tag{"name", "Ours"})
 	require.Empty(t, f.digests(), "the next import must try a rejected record again")
 }
 

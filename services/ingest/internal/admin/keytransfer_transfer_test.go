@@ -104,7 +104,7 @@ func TestTransfer_MovesAccessToTheNewKey(t *testing.T) {
 	f := newTeam(t)
 	revoked := f.RecordRevocations()
 	secret := nostrtest.Channel("secret")
-	f.must("bob", nostr.KindCreateGroup, secret, nostrtest.Tag("name", "secret"), nostrtest.Tag("visibility", "private"))
+	f.must("bob", nostr.KindCreateChannel, secret, nostrtest.Tag("name", "secret"), nostrtest.Tag("visibility", "private"))
 	require.NoError(t, f.Attest(f.Community, "bot", "bob", time.Time{}))
 	f.must("bob", nostr.KindPutUser, secret, storetest.P("bot"))
 	dm := f.conversation("bob", "carol")
@@ -152,8 +152,8 @@ func TestTransfer_MovesAccessToTheNewKey(t *testing.T) {
 		}
 	}
 	require.Equal(t, dm, f.conversation("carol", "new"))
-	require.Contains(t, f.stored(nostr.KindGroupMetadata, dm, "p")[0].Tags, nostr.Tag{"p", hexKey("new")})
-	require.Contains(t, f.stored(nostr.KindGroupAdmins, "secret", "p")[0].Tags, nostr.Tag{"p", hexKey("new"), "owner"})
+	require.Contains(t, f.stored(nostr.KindChannelMetadata, dm, "p")[0].Tags, nostr.Tag{"p", hexKey("new")})
+	require.Contains(t, f.stored(nostr.KindChannelAdmins, "secret", "p")[0].Tags, nostr.Tag{"p", hexKey("new"), "owner"})
 	require.Equal(t, 1, f.Count(`SELECT count(*) FROM media.repositories WHERE owner = $1 AND $2 = ANY (former_owners)`,
 		storetest.Key("new"), storetest.Key("bob")))
 	require.Contains(t, f.must("new", nostr.KindWorkflow, flow...).Message, "webhook_secret", "a new secret")
@@ -202,11 +202,11 @@ func TestTransfer_ClaimsImportedAuthors(t *testing.T) {
 		return resp.GetClaimed()
 	}
 	importChannel := func(h, channelType string, members ...string) {
-		list := []nostrtest.Option{nostrtest.Kind(nostr.KindGroupMembers), nostrtest.Tag("d", h)}
+		list := []nostrtest.Option{nostrtest.Kind(nostr.KindChannelMembers), nostrtest.Tag("d", h)}
 		for _, name := range members {
 			list = append(list, storetest.P(name))
 		}
-		metadata := nostrtest.Event(t, "source", nostrtest.Kind(nostr.KindGroupMetadata),
+		metadata := nostrtest.Event(t, "source", nostrtest.Kind(nostr.KindChannelMetadata),
 			nostrtest.Tag("d", h), nostrtest.Tag("private"), nostrtest.Tag("t", channelType))
 		resp, err := (&importer.StateServer{DB: f.Events}).ApplyRecords(t.Context(), &importerv1.ApplyRecordsRequest{
 			Source: &importerv1.Source{Community: int64(f.Community), Name: "source", Keys: [][]byte{metadata.PubKey[:]}},
@@ -234,7 +234,7 @@ func TestTransfer_ClaimsImportedAuthors(t *testing.T) {
 	importChannel("chat", "dm", "old bob", "old carol")
 	importChannel("other", "dm", "old admin", "old kim")
 	require.Equal(t, nostr.Tags{{"d", "plans"}, {"p", hexKey("carol"), "", "member"}},
-		f.stored(nostr.KindGroupMembers, "plans", "d")[0].Tags, "unclaimed authors are not listed")
+		f.stored(nostr.KindChannelMembers, "plans", "d")[0].Tags, "unclaimed authors are not listed")
 	require.Equal(t, policy.Banned, f.post("old bob", "plans"))
 	message := f.Chat("old bob", "plans", "from the archive")
 	message.Import = &policy.Import{AnyChannel: true}

@@ -84,8 +84,10 @@ func TestModerate_RequiresModerator(t *testing.T) {
 func TestBanPubKey_BlocksWritesAndIsIdempotent(t *testing.T) {
 	f := storetest.New(t)
 	bob := nostrtest.PubKey("bob")
-	note := func(content string) *policy.Candidate { return f.Candidate("bob", nostrtest.Content(content)) }
-	wrap := f.Candidate("one-time", nostrtest.Kind(1059), storetest.P("alice"))
+	note := func(content string) *policy.ValidatedEvent {
+		return f.ValidatedEvent("bob", nostrtest.Content(content))
+	}
+	wrap := f.ValidatedEvent("one-time", nostrtest.Kind(1059), storetest.P("alice"))
 	wrap.Principal = []nostr.PubKey{nostrtest.PubKey("alice"), bob}
 	require.EqualValues(t, 2, f.Moderate(moderation.AllowPubKey(bob)))
 	require.EqualValues(t, 2, f.Moderate(moderation.AllowPubKey(bob)), "already a member")
@@ -98,7 +100,7 @@ func TestBanPubKey_BlocksWritesAndIsIdempotent(t *testing.T) {
 	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.community_members`))
 	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.banned_pubkeys WHERE reason = 'because' AND decided_by = $1`,
 		storetest.Key("owner")))
-	st, err := f.Events.ReadState(t.Context(), []*policy.Candidate{note("2")})
+	st, err := f.Events.ReadState(t.Context(), []*policy.ValidatedEvent{note("2")})
 	require.NoError(t, err)
 	require.Equal(t, policy.Banned, policy.Authorize(note("2"), st), "also applies to ephemeral events")
 
@@ -173,16 +175,16 @@ func TestBanPubKey_WaitsForBatchesInFlight(t *testing.T) {
 	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.banned_pubkeys`))
 	release()
 	require.NoError(t, <-done)
-	require.Equal(t, policy.Banned, f.Submit(f.Candidate("bob")))
+	require.Equal(t, policy.Banned, f.Submit(f.ValidatedEvent("bob")))
 }
 
 func TestBanEvent_ErasesAndBlocksEvent(t *testing.T) {
 	f := storetest.New(t)
 	second := f.NewCommunity("two.example", api.AccessOpen)
-	bad := f.Candidate("bob", nostrtest.Kind(30023), nostrtest.Tag("d", "x"), nostrtest.Tag("t", "x"))
-	kept, elsewhere := f.Candidate("bob"),
-		f.CandidateIn(second, "bob", nostrtest.Kind(30023), nostrtest.Tag("d", "x"), nostrtest.Tag("t", "x"))
-	never := f.Candidate("alice", nostrtest.Content("never seen"))
+	bad := f.ValidatedEvent("bob", nostrtest.Kind(30023), nostrtest.Tag("d", "x"), nostrtest.Tag("t", "x"))
+	kept, elsewhere := f.ValidatedEvent("bob"),
+		f.ValidatedEventIn(second, "bob", nostrtest.Kind(30023), nostrtest.Tag("d", "x"), nostrtest.Tag("t", "x"))
+	never := f.ValidatedEvent("alice", nostrtest.Content("never seen"))
 	f.MustAccept(bad, kept, elsewhere)
 	require.EqualValues(t, 1, f.Moderate(moderation.BanEvent(bad.Event.ID)))
 	require.EqualValues(t, 1, f.Moderate(moderation.BanEvent(bad.Event.ID)))
@@ -211,18 +213,18 @@ SELECT count(*) FROM ingest.decided_reports WHERE decided_at > now() - interval 
 func TestBanEvent_AnnouncesRemovalInChannel(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	f.CreateChannel("hive")
-	message, note := f.Chat("bob", "hive", "spam"), f.Candidate("bob")
+	message, note := f.Chat("bob", "hive", "spam"), f.ValidatedEvent("bob")
 	f.MustAccept(message, note)
-	reaction := f.Candidate("bob", nostrtest.Kind(7), storetest.E(message)) // inherits the channel
+	reaction := f.ValidatedEvent("bob", nostrtest.Kind(7), storetest.E(message)) // inherits the channel
 	f.MustAccept(reaction)
 	published := 0
 	f.OnPublish(func(row events.Published) { published += f.CountPublished(row, nostr.KindSystemMessage) })
 
-	for _, c := range []*policy.Candidate{note, reaction, message, message} {
+	for _, c := range []*policy.ValidatedEvent{note, reaction, message, message} {
 		f.Moderate(moderation.BanEvent(c.Event.ID))
 	}
 	require.Equal(t, 2, published)
-	for _, c := range []*policy.Candidate{reaction, message} {
+	for _, c := range []*policy.ValidatedEvent{reaction, message} {
 		require.Equal(t, 1, f.Count(`
 SELECT count(*) FROM ingest.events e JOIN ingest.channels c ON c.id = e.channel_id
 WHERE c.h = 'hive' AND ingest.unpack(e.body)::jsonb ->> 'content' = $1`,
@@ -233,19 +235,19 @@ WHERE c.h = 'hive' AND ingest.unpack(e.body)::jsonb ->> 'content' = $1`,
 func TestAllowKind_ExcludesOtherKinds(t *testing.T) {
 	f := storetest.New(t)
 	second := f.NewCommunity("two.example", api.AccessOpen)
-	reaction := func(community tenant.ID, content string) *policy.Candidate {
-		return f.CandidateIn(community, "bob", nostrtest.Kind(7), nostrtest.Content(content))
+	reaction := func(community tenant.ID, content string) *policy.ValidatedEvent {
+		return f.ValidatedEventIn(community, "bob", nostrtest.Kind(7), nostrtest.Content(content))
 	}
 	f.Moderate(moderation.AllowKind(1))
 	f.Moderate(moderation.AllowKind(1))
-	f.MustAccept(f.Candidate("bob"), reaction(second, "+"))
+	f.MustAccept(f.ValidatedEvent("bob"), reaction(second, "+"))
 	require.Equal(t, policy.Restricted("kind 7 is not accepted here").WithCode(errcode.KindNotAccepted),
 		f.Submit(reaction(f.Community, "+")))
 	f.Moderate(moderation.AllowKind(7))
 	f.MustAccept(reaction(f.Community, "+"))
 	f.Moderate(moderation.DisallowKind(1))
 	f.Moderate(moderation.DisallowKind(7))
-	f.MustAccept(reaction(f.Community, "-"), f.Candidate("bob", nostrtest.Content("again")))
+	f.MustAccept(reaction(f.Community, "-"), f.ValidatedEvent("bob", nostrtest.Content("again")))
 }
 
 func TestBlockNetwork_EnforcesLimit(t *testing.T) {
@@ -286,10 +288,11 @@ WHERE name = 'One' AND description = 'About' AND icon = 'https://one.example/i.p
 func TestUpdateSettings_EnforcesMinPow(t *testing.T) {
 	f := storetest.New(t)
 	f.Moderate(moderation.UpdateSettings(api.Settings{MinPow: new(4)}))
-	mine := func(target string, enough func(bits int) bool) *policy.Candidate {
+	mine := func(target string, enough func(bits int) bool) *policy.ValidatedEvent {
 		for n := 0; ; n++ {
-			if c := f.Candidate("bob", nostrtest.Tag("nonce", strconv.Itoa(n), target)); enough(c.Event.ID.LeadingZeroBits()) {
-				return c
+			if ve := f.ValidatedEvent("bob",
+				nostrtest.Tag("nonce", strconv.Itoa(n), target)); enough(ve.Event.ID.LeadingZeroBits()) {
+				return ve
 			}
 		}
 	}

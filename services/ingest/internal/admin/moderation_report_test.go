@@ -16,25 +16,25 @@ import (
 func TestResolveReport_AppliesAction(t *testing.T) {
 	f := storetest.New(t)
 	revocations, closed := f.RecordRevocations(), f.NewClosedCommunity()
-	bad := f.CandidateIn(closed, "bob", nostrtest.Content("bad"))
+	bad := f.ValidatedEventIn(closed, "bob", nostrtest.Content("bad"))
 	e := nostrtest.Tag("e", bad.Event.ID.String(), "spam")
 	// The report's p tag blames the wrong user for bob's event.
-	report := f.CandidateIn(closed, "carol", nostrtest.Kind(nostr.KindReport), e, storetest.P("owner"))
-	userReport := f.CandidateIn(closed, "carol", nostrtest.Kind(nostr.KindReport), storetest.P("bob"),
+	report := f.ValidatedEventIn(closed, "carol", nostrtest.Kind(nostr.KindReport), e, storetest.P("owner"))
+	userReport := f.ValidatedEventIn(closed, "carol", nostrtest.Kind(nostr.KindReport), storetest.P("bob"),
 		nostrtest.Content("rude"))
-	emptyReport := f.CandidateIn(closed, "carol", nostrtest.Kind(nostr.KindReport))
+	emptyReport := f.ValidatedEventIn(closed, "carol", nostrtest.Kind(nostr.KindReport))
 	f.MustAccept(bad, report, userReport, emptyReport)
-	resolve := func(by string, c *policy.Candidate, status, action string, more ...nostrtest.Option) policy.Verdict {
+	resolve := func(by string, ve *policy.ValidatedEvent, status, action string, more ...nostrtest.Option) policy.Verdict {
 		return f.Submit(f.Command(closed, by, nostr.KindResolveReport,
-			append(more, nostrtest.Tag("report", c.Event.ID.String()), nostrtest.Tag("status", status),
+			append(more, nostrtest.Tag("report", ve.Event.ID.String()), nostrtest.Tag("status", status),
 				nostrtest.Tag("action", action))...))
 	}
-	status := func(c *policy.Candidate) string {
+	status := func(ve *policy.ValidatedEvent) string {
 		var s string
 		require.NoError(t, f.Admin.QueryRow(t.Context(), `
 SELECT coalesce((SELECT status || ' ' || action FROM ingest.report_decisions
     WHERE community_id = $1 AND report_id = $2), '')`,
-			closed, c.Event.ID[:]).Scan(&s))
+			closed, ve.Event.ID[:]).Scan(&s))
 		return s
 	}
 	require.Equal(t, moderation.ModeratorsOnly, resolve("bob", report, "dismissed", "dismiss"))
@@ -73,7 +73,7 @@ func TestReport_IgnoresChannelTag(t *testing.T) {
 	f.CreateChannel("secret", nostrtest.Tag("private"))
 	for _, author := range []string{"owner", "mallory"} {
 		for _, h := range []string{"secret", "nowhere", "no channel id!"} {
-			report := f.Candidate(author, nostrtest.Kind(nostr.KindReport), storetest.P("carol"), nostrtest.Tag("h", h))
+			report := f.ValidatedEvent(author, nostrtest.Kind(nostr.KindReport), storetest.P("carol"), nostrtest.Tag("h", h))
 			f.MustAccept(report)
 			require.Empty(t, f.StoredIn(report))
 		}

@@ -58,7 +58,7 @@ func TestSanction_SparesRelay(t *testing.T) {
 	for _, kind := range []nostr.Kind{nostr.KindBan, nostr.KindTimeout} {
 		require.Equal(t, moderation.RelayProtected, f.Submit(f.Command(closed, "owner", kind, relay, soon)), kind)
 	}
-	report := f.CandidateIn(closed, "carol", nostrtest.Kind(nostr.KindReport), relay)
+	report := f.ValidatedEventIn(closed, "carol", nostrtest.Kind(nostr.KindReport), relay)
 	f.MustAccept(report)
 	for _, action := range []string{"ban", "timeout"} {
 		v := f.Submit(f.Command(closed, "owner", nostr.KindResolveReport, nostrtest.Tag("report", storetest.HexID(report)),
@@ -85,7 +85,7 @@ func TestSanction_CannotReachModeratorThroughOwner(t *testing.T) {
 			v := f.Submit(f.Command(closed, "admin", kind, storetest.P("bob"), until))
 			require.Equal(t, want, v, "%s %d", role, kind)
 		}
-		require.NotEqual(t, policy.Banned, f.Submit(f.CandidateIn(closed, "enrolled")))
+		require.NotEqual(t, policy.Banned, f.Submit(f.ValidatedEventIn(closed, "enrolled")))
 	}
 }
 
@@ -102,7 +102,7 @@ func TestBan_SerializesWithPromotion(t *testing.T) {
 		f.PutMember(closed, "bob", policy.RoleMember)
 		f.PutMember(closed, "bot", policy.RoleMember)
 		again := nostrtest.Tag("request", strconv.Itoa(round))
-		commands := []*policy.Candidate{
+		commands := []*policy.ValidatedEvent{
 			f.Command(closed, "admin", nostr.KindBan, storetest.P("bob"), again),
 			f.Command(closed, "owner", nostr.KindRelayChangeRole, storetest.P("bot"), nostrtest.Tag("role", "admin"), again),
 		}
@@ -135,7 +135,7 @@ func TestBan_RemovesRevokesAndLogs(t *testing.T) {
 	require.Equal(t, policy.Verdict{}, v)
 	bob := nostrtest.PubKey("bob")
 	require.Equal(t, []txn.Revocation{{Community: closed, PubKey: &bob, ACLVersion: version + 1}}, *revocations)
-	require.Equal(t, policy.Banned, f.Submit(f.CandidateIn(closed, "bob")))
+	require.Equal(t, policy.Banned, f.Submit(f.ValidatedEventIn(closed, "bob")))
 	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.community_members WHERE pubkey = $1`, bob[:]))
 	require.Equal(t, 1, f.Count(`
 SELECT count(*) FROM ingest.moderation_actions
@@ -153,11 +153,11 @@ WHERE community_id = $1 AND action = 'ban' AND actor = $2 AND command_id = $3 AN
 	_, err := f.Communities.PutMember(t.Context(), closed, bob, policy.RoleMember)
 	require.ErrorIs(t, err, membership.ErrBanned)
 	f.ModerateIn(closed, moderation.AllowPubKey(bob))
-	f.MustAccept(f.CandidateIn(closed, "bob"))
+	f.MustAccept(f.ValidatedEventIn(closed, "bob"))
 
 	f.MustAccept(f.Command(closed, "admin", nostr.KindBan, storetest.P("bob")))
 	f.MustAccept(f.Command(closed, "admin", nostr.KindUnban, storetest.P("bob")))
-	f.MustAccept(f.CandidateIn(closed, "bob", nostrtest.Content("again")))
+	f.MustAccept(f.ValidatedEventIn(closed, "bob", nostrtest.Content("again")))
 }
 
 func TestBan_EndRestoresMemberships(t *testing.T) {
@@ -175,14 +175,14 @@ SELECT concat_ws(' ', (SELECT role FROM ingest.community_members WHERE pubkey = 
 	}
 	f.PutMember(f.Community, "bob", policy.RoleAdmin)
 	for h, visibility := range map[string]string{"kept": "private", "deleted": "private", "hidden": "open"} {
-		send("alice", nostr.KindCreateGroup, h, nostrtest.Tag("name", h), nostrtest.Tag("visibility", visibility))
+		send("alice", nostr.KindCreateChannel, h, nostrtest.Tag("name", h), nostrtest.Tag("visibility", visibility))
 		send("alice", nostr.KindPutUser, h, storetest.P("bob"), nostrtest.Tag("role", "owner"))
 	}
 	f.Moderate(moderation.BanPubKey(bob))
 	f.Moderate(moderation.BanPubKey(bob))
 	require.Empty(t, access())
 	send("alice", nostr.KindEditMetadata, "hidden", nostrtest.Tag("visibility", "private"))
-	send("alice", nostr.KindDeleteGroup, "deleted")
+	send("alice", nostr.KindDeleteChannel, "deleted")
 	f.MustAccept(f.Command(f.Community, "owner", nostr.KindUnban, storetest.P("bob")))
 	require.Equal(t, "member kept:admin", access())
 
@@ -205,14 +205,14 @@ func TestBan_Expires(t *testing.T) {
 	v := f.Submit(f.Command(f.Community, "owner", nostr.KindBan, storetest.P("bob"),
 		storetest.Expiration(time.Now().Add(time.Hour))))
 	require.Equal(t, policy.Verdict{}, v)
-	require.Equal(t, policy.Banned, f.Submit(f.Candidate("bob")))
+	require.Equal(t, policy.Banned, f.Submit(f.ValidatedEvent("bob")))
 	n, err := f.Moderation.ExpireBans(t.Context(), 10)
 	require.NoError(t, err)
 	require.Zero(t, n)
 
 	_, err = f.Admin.Exec(t.Context(), `UPDATE ingest.banned_pubkeys SET expires_at = now()`)
 	require.NoError(t, err)
-	f.MustAccept(f.Candidate("bob"))
+	f.MustAccept(f.ValidatedEvent("bob"))
 	version := f.ACLVersion(f.Community)
 	for _, want := range []int{1, 0} {
 		n, err = f.Moderation.ExpireBans(t.Context(), 10)
@@ -234,7 +234,7 @@ func TestExpireBans_ContinuesAfterMovingCommunity(t *testing.T) {
 	f.Seal(f.Community)
 	_, err := f.Moderation.ExpireBans(t.Context(), 10)
 	require.ErrorContains(t, err, "moving")
-	f.MustAccept(f.CandidateIn(closed, "bob"))
+	f.MustAccept(f.ValidatedEventIn(closed, "bob"))
 }
 
 func TestTimeout_BlocksWritesUntilLifted(t *testing.T) {
@@ -244,22 +244,22 @@ func TestTimeout_BlocksWritesUntilLifted(t *testing.T) {
 	require.Equal(t, policy.Verdict{}, v)
 	timedOut := policy.TimedOut(end.Unix())
 	require.Equal(t, fmt.Sprintf("you are timed out until %d", end.Unix()), timedOut.Message)
-	require.Equal(t, timedOut, f.Submit(f.CandidateIn(closed, "bob")))
+	require.Equal(t, timedOut, f.Submit(f.ValidatedEventIn(closed, "bob")))
 	leave := f.Command(closed, "bob", nostr.KindRelayLeaveRequest, nostrtest.Tag("-"))
 	require.Equal(t, timedOut, f.Submit(leave))
-	typing := f.CandidateIn(closed, "bob", nostrtest.Kind(20002))
-	st, err := f.Events.ReadState(t.Context(), []*policy.Candidate{typing})
+	typing := f.ValidatedEventIn(closed, "bob", nostrtest.Kind(20002))
+	st, err := f.Events.ReadState(t.Context(), []*policy.ValidatedEvent{typing})
 	require.NoError(t, err)
 	require.Equal(t, timedOut, policy.Authorize(typing, st), "also applies to ephemeral events")
-	f.MustAccept(f.CandidateIn(closed, "bob", nostrtest.Kind(nostr.KindReport), storetest.P("carol")),
-		f.CandidateIn(closed, "carol"))
+	f.MustAccept(f.ValidatedEventIn(closed, "bob", nostrtest.Kind(nostr.KindReport), storetest.P("carol")),
+		f.ValidatedEventIn(closed, "carol"))
 
 	// A timed-out moderator can still moderate.
 	f.MustAccept(f.Command(closed, "owner", nostr.KindTimeout, storetest.P("admin"), storetest.Expiration(end)))
-	require.Equal(t, timedOut, f.Submit(f.CandidateIn(closed, "admin")))
+	require.Equal(t, timedOut, f.Submit(f.ValidatedEventIn(closed, "admin")))
 	for _, name := range []string{"bob", "admin"} {
 		f.MustAccept(f.Command(closed, "admin", nostr.KindUntimeout, storetest.P(name)))
-		f.MustAccept(f.CandidateIn(closed, name, nostrtest.Content("back")))
+		f.MustAccept(f.ValidatedEventIn(closed, name, nostrtest.Content("back")))
 	}
 	v = f.Submit(f.Command(closed, "bob", nostr.KindUntimeout, storetest.P("bob")))
 	require.Equal(t, moderation.ModeratorsOnly, v)
@@ -268,7 +268,7 @@ func TestTimeout_BlocksWritesUntilLifted(t *testing.T) {
 		nostrtest.Tag("reason", "again")))
 	_, err = f.Admin.Exec(t.Context(), `UPDATE ingest.timeouts SET expires_at = now()`)
 	require.NoError(t, err)
-	f.MustAccept(f.CandidateIn(closed, "bob", nostrtest.Content("it is over")))
+	f.MustAccept(f.ValidatedEventIn(closed, "bob", nostrtest.Content("it is over")))
 	n, err := f.Moderation.PruneTimeouts(t.Context(), time.Now().Add(time.Minute), 10)
 	require.NoError(t, err)
 	require.Equal(t, 1, n)

@@ -76,8 +76,8 @@ func TestResign_ReplacesState(t *testing.T) {
 	want := state(t, f, "old")
 	require.Len(t, want, 9)
 	f.CreateChannel("deleted")
-	f.MustAccept(f.Candidate("owner", nostrtest.Kind(nostr.KindDeleteGroup), nostrtest.Channel("deleted")))
-	f.MustAccept(f.Candidate("old", nostrtest.Kind(10002))) // published by the holder of the leaked key
+	f.MustAccept(f.ValidatedEvent("owner", nostrtest.Kind(nostr.KindDeleteChannel), nostrtest.Channel("deleted")))
+	f.MustAccept(f.ValidatedEvent("old", nostrtest.Kind(10002))) // published by the holder of the leaked key
 
 	current := restart(t, f, "new", "old")
 	found, _ := resign(t, old)

@@ -27,9 +27,9 @@ func newHoldFixture(t *testing.T) *storetest.Fixture {
 
 func held(f *storetest.Fixture) int { return f.Count(`SELECT count(*) FROM ingest.held_events`) }
 
-func postAndDelete(f *storetest.Fixture, text string) *policy.Candidate {
+func postAndDelete(f *storetest.Fixture, text string) *policy.ValidatedEvent {
 	message := f.Chat("bob", "hall", text)
-	f.MustAccept(message, f.Candidate("bob", storetest.Deletion(storetest.E(message))...))
+	f.MustAccept(message, f.ValidatedEvent("bob", storetest.Deletion(storetest.E(message))...))
 	return message
 }
 
@@ -86,8 +86,8 @@ func TestHold_KeepsDeletedAndEditedTextForAnAuditedExport(t *testing.T) {
 	postAndDelete(f, "by its author")
 	banned := f.Chat("bob", "hall", "by a moderator")
 	edited := f.Chat("bob", "hall", "original")
-	article := func(text string, at int64) *policy.Candidate {
-		return f.Candidate("bob", nostrtest.Kind(30023), nostrtest.Tag("d", "a"), nostrtest.Content(text),
+	article := func(text string, at int64) *policy.ValidatedEvent {
+		return f.ValidatedEvent("bob", nostrtest.Kind(30023), nostrtest.Tag("d", "a"), nostrtest.Content(text),
 			nostrtest.CreatedAt(nostrtest.Epoch+at))
 	}
 	f.MustAccept(banned, edited, f.Chat("bob", "hall", "edit", nostrtest.Kind(nostr.KindMessageEdit), storetest.E(edited)),
@@ -107,7 +107,7 @@ func TestHold_KeepsTheMessagesOfADeletedChannel(t *testing.T) {
 	f := newHoldFixture(t)
 	f.MustAccept(f.Chat("bob", "hall", "evidence"))
 	f.Set(`{"legal_hold":true}`)
-	f.MustAccept(f.Command(f.Community, "owner", nostr.KindDeleteGroup, nostrtest.Channel("hall")))
+	f.MustAccept(f.Command(f.Community, "owner", nostr.KindDeleteChannel, nostrtest.Channel("hall")))
 	_, err := f.Channels.SweepDeleted(t.Context(), time.Now().Add(time.Hour), 100)
 	require.NoError(t, err)
 	require.Equal(t, []string{"-evidence"}, export(f, true))

@@ -12,8 +12,9 @@ import (
 func TestSweep_KeepsHostedRepositories(t *testing.T) {
 	f := newRetentionFixture(t)
 	site := nostrtest.Tag("d", "site")
-	f.MustAccept(f.Candidate("owner", nostrtest.Kind(nostr.KindGitRepository), site, nostrtest.Tag("buzz-channel", "a")))
-	f.MustAccept(f.Candidate("owner", nostrtest.Kind(nostr.KindGitState), site, nostrtest.Channel("a")))
+	f.MustAccept(f.ValidatedEvent("owner", nostrtest.Kind(nostr.KindGitRepository), site,
+		nostrtest.Tag("buzz-channel", "a")))
+	f.MustAccept(f.ValidatedEvent("owner", nostrtest.Kind(nostr.KindGitState), site, nostrtest.Channel("a")))
 	f.upload("unused")
 	f.exec(`INSERT INTO media.packs VALUES ($1, 'site', 'pack', 7, '', 1)`, f.Community)
 	f.set("", 30, false)

@@ -88,23 +88,23 @@ func (f retentionFixture) deletedFiles() (names []string) {
 func TestSweep_DeletesHistoryAndKeepsState(t *testing.T) {
 	f := newRetentionFixture(t)
 	daysAgo := func(n int) nostrtest.Option { return nostrtest.CreatedAt(time.Now().AddDate(0, 0, -n).Unix()) }
-	target := f.Candidate("alice")
+	target := f.ValidatedEvent("alice")
 	f.MustAccept(target)
-	kept := []*policy.Candidate{
-		f.Candidate("alice", nostrtest.Kind(nostr.KindMetadata), nostrtest.Content("{}")),
-		f.Candidate("alice", nostrtest.Kind(nostr.KindGitRepository), nostrtest.Tag("d", "repo")),
-		f.Candidate("alice", nostrtest.Kind(nostr.KindGitIssue)),
-		f.Candidate("owner", nostrtest.Kind(nostr.KindCanvas), nostrtest.Channel("a")),
-		f.Candidate("alice", storetest.Deletion(storetest.E(target))...),
-		f.CandidateIn(f.NewCommunity("two.example", "open"), "alice", nostrtest.Content("another community")),
+	kept := []*policy.ValidatedEvent{
+		f.ValidatedEvent("alice", nostrtest.Kind(nostr.KindMetadata), nostrtest.Content("{}")),
+		f.ValidatedEvent("alice", nostrtest.Kind(nostr.KindGitRepository), nostrtest.Tag("d", "repo")),
+		f.ValidatedEvent("alice", nostrtest.Kind(nostr.KindGitIssue)),
+		f.ValidatedEvent("owner", nostrtest.Kind(nostr.KindCanvas), nostrtest.Channel("a")),
+		f.ValidatedEvent("alice", storetest.Deletion(storetest.E(target))...),
+		f.ValidatedEventIn(f.NewCommunity("two.example", "open"), "alice", nostrtest.Content("another community")),
 		f.Chat("owner", "a", "young", daysAgo(29)),
 		f.Chat("owner", "b", "exempt"),
 	}
 	f.MustAccept(kept...)
 	before := f.Count(`SELECT count(*) FROM ingest.events`)
-	old := []*policy.Candidate{f.Chat("owner", "a", "old", daysAgo(31))}
+	old := []*policy.ValidatedEvent{f.Chat("owner", "a", "old", daysAgo(31))}
 	for i := range retention.ReadPage + 1 { // all in the same second
-		old = append(old, f.Candidate("bob", nostrtest.Tag("t", fmt.Sprint("topic", i))))
+		old = append(old, f.ValidatedEvent("bob", nostrtest.Tag("t", fmt.Sprint("topic", i))))
 	}
 	f.Commit(old...)
 	require.Zero(t, f.sweep(), "off by default")
@@ -139,7 +139,8 @@ func TestSweep_DeletesOnlyUnreferencedFiles(t *testing.T) {
 	f.exec(`UPDATE ingest.channels SET picture = $1`, f.upload("picture"))
 	f.MustAccept(
 		f.Chat("owner", "a", f.upload("attached")+" "+shared), f.Chat("owner", "b", shared, recent()),
-		f.Candidate("alice", nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(`{"picture":"`+f.upload("avatar")+`"}`)))
+		f.ValidatedEvent("alice", nostrtest.Kind(nostr.KindMetadata),
+			nostrtest.Content(`{"picture":"`+f.upload("avatar")+`"}`)))
 
 	require.EqualValues(t, 10, f.set("a", 30, true).Expired.FileBytes)
 	f.set("a", 30, false)

@@ -58,8 +58,8 @@ SELECT count(*) FROM ingest.communities WHERE id = %d AND (name = 'renamed' OR a
 
 func TestUpdateAsOperator_RestrictsUnknownKinds(t *testing.T) {
 	f := storetest.New(t)
-	unknown := func(content string) *policy.Candidate {
-		return f.Candidate("bob", nostrtest.Kind(1234), nostrtest.Content(content))
+	unknown := func(content string) *policy.ValidatedEvent {
+		return f.ValidatedEvent("bob", nostrtest.Kind(1234), nostrtest.Content(content))
 	}
 	set := func(to string) {
 		version, err := f.UpdateSettings(f.Community, api.Settings{UnknownKinds: &to})
@@ -69,7 +69,7 @@ func TestUpdateAsOperator_RestrictsUnknownKinds(t *testing.T) {
 	f.MustAccept(unknown("at first"))
 	set("registry-only")
 	require.Equal(t, policy.UnknownKind, f.Submit(unknown("then")))
-	f.MustAccept(f.Candidate("bob"))
+	f.MustAccept(f.ValidatedEvent("bob"))
 	_, err := f.UpdateSettings(f.Community, api.Settings{Name: new("renamed")})
 	require.NoError(t, err)
 	require.Equal(t, policy.UnknownKind, f.Submit(unknown("still")))

@@ -36,7 +36,7 @@ func newAgentsFixture(t *testing.T) agentsFixture {
 
 func (f agentsFixture) channel(owner, h, visibility string, members ...string) {
 	f.T.Helper()
-	f.MustSend(owner, nostr.KindCreateGroup, h, nostrtest.Tag("name", h), nostrtest.Tag(visibility))
+	f.MustSend(owner, nostr.KindCreateChannel, h, nostrtest.Tag("name", h), nostrtest.Tag(visibility))
 	for _, name := range members {
 		f.MustSend(owner, nostr.KindPutUser, h, storetest.P(name))
 	}
@@ -152,7 +152,7 @@ func TestAgents_FingerprintNeverPassesToAnotherChannel(t *testing.T) {
 	f.MustSend("alice", nostr.KindEditMetadata, "shop", nostrtest.Tag("name", "store"))
 	require.Equal(t, agent.Fingerprints[0], f.ask("bob", agent, "shop").Fingerprint)
 
-	f.MustSend("alice", nostr.KindDeleteGroup, "shop")
+	f.MustSend("alice", nostr.KindDeleteChannel, "shop")
 	f.channel("bob", "shop", "open")
 	f.MustSend("bob", nostr.KindPutUser, "shop", mention(agent))
 	require.NotEqual(t, agent.Fingerprints[0], f.ask("bob", agent, "shop").Fingerprint)

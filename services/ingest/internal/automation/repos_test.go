@@ -23,14 +23,14 @@ func newReposFixture(t *testing.T) *reposFixture {
 	t.Helper()
 	f := &reposFixture{Fixture: storetest.New(t).WithKey()}
 	for _, name := range []string{"alice", "bob"} {
-		f.MustAccept(f.Command(f.Community, name, nostr.KindCreateGroup, nostrtest.Channel(name),
+		f.MustAccept(f.Command(f.Community, name, nostr.KindCreateChannel, nostrtest.Channel(name),
 			nostrtest.Tag("name", name)))
 	}
 	return f
 }
 
 // announcement is dated in the past, like the updates that Buzz's CLI sends.
-func (f *reposFixture) announcement(author, name, channel string, opts ...nostrtest.Option) *policy.Candidate {
+func (f *reposFixture) announcement(author, name, channel string, opts ...nostrtest.Option) *policy.ValidatedEvent {
 	f.version++
 	opts = append(opts, nostrtest.Tag("d", name), nostrtest.CreatedAt(1e9+f.version))
 	if channel != "" {
@@ -63,7 +63,7 @@ func newTeam(t *testing.T) *reposFixture {
 	t.Helper()
 	f := newReposFixture(t)
 	f.PutMember(f.Community, "admin", policy.RoleAdmin)
-	f.MustAccept(f.Command(f.Community, "admin", nostr.KindCreateGroup, nostrtest.Channel("admin"),
+	f.MustAccept(f.Command(f.Community, "admin", nostr.KindCreateChannel, nostrtest.Channel("admin"),
 		nostrtest.Tag("name", "admin")))
 	f.manage(nostr.KindPutUser, storetest.P("bob"))
 	f.manage(nostr.KindPutUser, storetest.P("carol"))
@@ -82,7 +82,7 @@ func (f *reposFixture) adopt(author, channel string) string {
 
 func (f *reposFixture) delete(author, name string) string {
 	f.version++
-	return f.Submit(f.Candidate(author, nostrtest.Kind(nostr.KindDeletion), nostrtest.CreatedAt(1e9+f.version),
+	return f.Submit(f.ValidatedEvent(author, nostrtest.Kind(nostr.KindDeletion), nostrtest.CreatedAt(1e9+f.version),
 		nostrtest.Tag("a", "30617:"+nostrtest.PubKey(author).String()+":"+name))).Message
 }
 
@@ -114,8 +114,8 @@ func TestStore_RemovedOwnerCannotDelete(t *testing.T) {
 
 	unbound := f.announcement("bob", "site", "", storetest.Expiration(time.Now().Add(time.Hour)))
 	f.MustAccept(unbound)
-	require.False(t, f.Submit(f.Candidate("bob", storetest.Deletion(storetest.E(unbound))...)).Accepted())
-	f.MustAccept(f.Candidate("bob", nostrtest.Kind(nostr.KindVanish), nostrtest.Tag("relay", "ALL_RELAYS")))
+	require.False(t, f.Submit(f.ValidatedEvent("bob", storetest.Deletion(storetest.E(unbound))...)).Accepted())
+	f.MustAccept(f.ValidatedEvent("bob", nostrtest.Kind(nostr.KindVanish), nostrtest.Tag("relay", "ALL_RELAYS")))
 	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.events WHERE kind = 30617`))
 	require.Equal(t, 1, f.readable("carol"))
 	require.Empty(t, f.adopt("alice", "alice"))
@@ -158,7 +158,7 @@ func TestSave_CommunityAdminAdoptsWithoutAccess(t *testing.T) {
 func TestSave_OnlyCommunityAdminRecoversFromDeletedChannel(t *testing.T) {
 	f := newTeam(t)
 	f.manage(nostr.KindRemoveUser, storetest.P("bob"))
-	f.manage(nostr.KindDeleteGroup)
+	f.manage(nostr.KindDeleteChannel)
 	require.Contains(t, f.adopt("bob", "bob"), "no longer a member")
 	require.Contains(t, f.delete("bob", "site"), "no longer a member")
 	require.Empty(t, f.adopt("admin", "admin"))

@@ -16,14 +16,14 @@ import (
 type workflowsFixture struct {
 	*storetest.Fixture
 	id    string
-	saved *policy.Candidate
+	saved *policy.ValidatedEvent
 }
 
 func newWorkflowsFixture(t *testing.T) *workflowsFixture {
 	t.Helper()
 	f := &workflowsFixture{Fixture: storetest.New(t).WithKey(), id: uuid.NewString()}
 	f.MustAccept(
-		f.command("alice", nostr.KindCreateGroup, "ops", nostrtest.Tag("private")),
+		f.command("alice", nostr.KindCreateChannel, "ops", nostrtest.Tag("private")),
 		f.command("alice", nostr.KindPutUser, "ops", storetest.P("bob")),
 		f.command("alice", nostr.KindPutUser, "ops", storetest.P("carol")),
 	)
@@ -34,11 +34,11 @@ func newWorkflowsFixture(t *testing.T) *workflowsFixture {
 
 func (f *workflowsFixture) command(
 	author string, kind nostr.Kind, h string, opts ...nostrtest.Option,
-) *policy.Candidate {
+) *policy.ValidatedEvent {
 	return f.Command(f.Community, author, kind, append(opts, nostrtest.Channel(h))...)
 }
 
-func (f *workflowsFixture) save(author, h string) *policy.Candidate {
+func (f *workflowsFixture) save(author, h string) *policy.ValidatedEvent {
 	return f.command(author, nostr.KindWorkflow, h, nostrtest.Tag("d", f.id),
 		nostrtest.Content("{name: x, trigger: {on: manual}, steps: [{id: a, action: delay, duration: 1}]}"))
 }
@@ -77,14 +77,14 @@ func TestSave_RejectsStepThatCanNeverSucceed(t *testing.T) {
 
 func TestSave_TreatsHiddenIDAsUnused(t *testing.T) {
 	f := newWorkflowsFixture(t)
-	f.MustAccept(f.command("mallory", nostr.KindCreateGroup, "den"))
+	f.MustAccept(f.command("mallory", nostr.KindCreateChannel, "den"))
 	require.Equal(t, policy.Response(map[string]any{"workflow_id": f.id}), f.Submit(f.save("mallory", "den")))
 	require.Equal(t, 2, f.live())
 }
 
 func TestTrigger_PrefersOwnWorkflowWithSharedID(t *testing.T) {
 	f := newWorkflowsFixture(t)
-	f.MustAccept(f.command("mallory", nostr.KindCreateGroup, "den"))
+	f.MustAccept(f.command("mallory", nostr.KindCreateChannel, "den"))
 	require.True(t, f.Submit(f.save("mallory", "den")).Accepted())
 	f.MustAccept(f.command("alice", nostr.KindPutUser, "ops", storetest.P("mallory")))
 	for _, name := range []string{"bob", "mallory"} {

@@ -15,7 +15,7 @@ import (
 func TestTrigger_AuthorizesWithoutParsingDefinition(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	id, channel := nostrtest.Tag("d", uuid.NewString()), nostrtest.Channel("ops")
-	f.MustAccept(f.Command(f.Community, "alice", nostr.KindCreateGroup, channel, nostrtest.Tag("name", "Ops")))
+	f.MustAccept(f.Command(f.Community, "alice", nostr.KindCreateChannel, channel, nostrtest.Tag("name", "Ops")))
 	exec := func(query string, args ...any) {
 		_, err := f.Admin.Exec(t.Context(), query, args...)
 		require.NoError(t, err)

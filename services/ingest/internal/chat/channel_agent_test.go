@@ -18,13 +18,13 @@ func TestPutUser_OwnerOnlyAddPolicy(t *testing.T) {
 	closed := f.NewClosedCommunity()
 	require.NoError(t, f.Attest(closed, "bot", "bob", time.Time{}))
 	for _, name := range []string{"bob", "carol"} {
-		v := f.Submit(f.Command(closed, name, nostr.KindCreateGroup, nostrtest.Tag("h", name), nostrtest.Tag("name", name)))
+		v := f.Submit(f.Command(closed, name, nostr.KindCreateChannel, nostrtest.Tag("h", name), nostrtest.Tag("name", name)))
 		require.Equal(t, policy.Verdict{}, v)
 	}
 	add := func(by, agent string) policy.Verdict {
 		return f.Submit(f.Command(closed, by, nostr.KindPutUser, nostrtest.Tag("h", by), storetest.P(agent)))
 	}
-	f.MustAccept(f.CandidateIn(closed, "bot", nostrtest.Kind(nostr.KindAgentProfile),
+	f.MustAccept(f.ValidatedEventIn(closed, "bot", nostrtest.Kind(nostr.KindAgentProfile),
 		nostrtest.Content(`{"channel_add_policy":"owner_only"}`)))
 	v := add("carol", "bot")
 	require.False(t, v.Accepted())
@@ -35,7 +35,7 @@ func TestPutUser_OwnerOnlyAddPolicy(t *testing.T) {
 func TestPutUser_HonorsAddPolicy(t *testing.T) {
 	h := newChannelFixture(t)
 	for name, policy := range map[string]string{"anyone": "anyone", "nobody": "nobody", "owned": "owner_only"} {
-		h.MustAccept(h.Candidate(name, nostrtest.Kind(nostr.KindAgentProfile),
+		h.MustAccept(h.ValidatedEvent(name, nostrtest.Kind(nostr.KindAgentProfile),
 			nostrtest.Content(`{"channel_add_policy":"`+policy+`"}`)))
 	}
 	h.mustSend("alice", nostr.KindPutUser, storetest.P("anyone"))
@@ -53,8 +53,8 @@ func TestAgentOwner_EditsAndDeletesAgentMessages(t *testing.T) {
 	require.NoError(t, f.Attest(f.Community, "bot", "bob", time.Time{}))
 	message := f.Chat("bot", "hall", "from bot")
 	f.MustAccept(message)
-	edit := func(author, text string) *policy.Candidate {
-		return f.Candidate(author, nostrtest.Kind(nostr.KindMessageEdit), nostrtest.Channel("hall"),
+	edit := func(author, text string) *policy.ValidatedEvent {
+		return f.ValidatedEvent(author, nostrtest.Kind(nostr.KindMessageEdit), nostrtest.Channel("hall"),
 			nostrtest.Tag("e", message.Event.ID.String()), nostrtest.Content(text))
 	}
 	// Edits in one batch are authorized independently.
@@ -63,7 +63,7 @@ func TestAgentOwner_EditsAndDeletesAgentMessages(t *testing.T) {
 	require.Equal(t, []policy.Verdict{rejected, {}, rejected, {}}, verdicts)
 	own := f.Chat("bob", "hall", "from bob")
 	f.MustAccept(own)
-	require.Equal(t, rejected, f.Submit(f.Candidate("bot", nostrtest.Kind(nostr.KindMessageEdit),
+	require.Equal(t, rejected, f.Submit(f.ValidatedEvent("bot", nostrtest.Kind(nostr.KindMessageEdit),
 		nostrtest.Channel("hall"), nostrtest.Tag("e", own.Event.ID.String()))), "an agent cannot edit its owner's messages")
 
 	remove := func(author string) policy.Verdict {
@@ -79,7 +79,7 @@ func TestAgentOwner_ManagesAgentChannels(t *testing.T) {
 	f := storetest.New(t)
 	require.NoError(t, f.Attest(f.Community, "bot", "bob", time.Time{}))
 	createAsBot := func(h string, opts ...nostrtest.Option) {
-		v := f.Submit(f.Command(f.Community, "bot", nostr.KindCreateGroup,
+		v := f.Submit(f.Command(f.Community, "bot", nostr.KindCreateChannel,
 			append(opts, nostrtest.Channel(h), nostrtest.Tag("name", h))...))
 		require.Equal(t, policy.Verdict{}, v)
 	}
@@ -92,8 +92,8 @@ func TestAgentOwner_ManagesAgentChannels(t *testing.T) {
 	require.Equal(t, policy.Verdict{}, do("bob", nostr.KindEditMetadata, "lab", nostrtest.Tag("name", "ours")))
 	require.Equal(t, policy.NotChannelMember, do("bob", nostr.KindEditMetadata, "den", nostrtest.Tag("name", "ours")),
 		"the agent's private channel is hidden from its owner")
-	require.False(t, do("carol", nostr.KindDeleteGroup, "lab").Accepted())
-	require.Equal(t, policy.Verdict{}, do("bob", nostr.KindDeleteGroup, "lab"))
+	require.False(t, do("carol", nostr.KindDeleteChannel, "lab").Accepted())
+	require.Equal(t, policy.Verdict{}, do("bob", nostr.KindDeleteChannel, "lab"))
 
 	f.CreateChannel("hall")
 	for _, name := range []string{"bob", "bot", "carol"} {

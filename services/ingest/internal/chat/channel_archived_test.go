@@ -20,7 +20,7 @@ func TestArchive_AllowsOnlyCleanupAndRevocation(t *testing.T) {
 	h.MustAccept(own, abusive)
 	h.mustSend("alice", nostr.KindEditMetadata, tag("archived", "true"))
 
-	h.MustAccept(h.Candidate("bob", storetest.Deletion(storetest.E(own))...))
+	h.MustAccept(h.ValidatedEvent("bob", storetest.Deletion(storetest.E(own))...))
 	h.mustSend("alice", nostr.KindDeleteEvent, storetest.E(abusive))
 	require.Zero(t, h.Count(`SELECT count(*) FROM ingest.events WHERE kind = 9`))
 	h.mustSend("alice", nostr.KindPutUser, storetest.P("bob"), tag("role", "guest"))
@@ -38,9 +38,9 @@ func TestArchive_AllowsOnlyCleanupAndRevocation(t *testing.T) {
 	h.mustReject(archived, "alice", nostr.KindEditMetadata, tag("visibility", "open"))
 	h.mustReject(archived, "alice", nostr.KindEditMetadata, tag("visibility", "private"), tag("name", "x"))
 	h.mustReject(archived, "alice", nostr.KindCreateInvite, tag("code", "long enough"))
-	h.mustReject("only owner can delete group", "bob", nostr.KindDeleteGroup)
-	h.mustReject(policy.NotChannelMember.Message, "carol", nostr.KindDeleteGroup)
+	h.mustReject("only owner can delete group", "bob", nostr.KindDeleteChannel)
+	h.mustReject(policy.NotChannelMember.Message, "carol", nostr.KindDeleteChannel)
 
-	h.mustSend("alice", nostr.KindDeleteGroup)
+	h.mustSend("alice", nostr.KindDeleteChannel)
 	require.Zero(t, h.Count(`SELECT count(*) FROM ingest.channels`))
 }

@@ -47,9 +47,9 @@ func TestRemoveFromAll_ReassignsOrDeletesOwnerlessChannels(t *testing.T) {
 				return
 			}
 			require.Equal(t, 1, h.Count(`SELECT count(*) FROM ingest.deleted_channels`))
-			h.mustSend("bob", nostr.KindCreateGroup, nostrtest.Tag("name", "Second"))
+			h.mustSend("bob", nostr.KindCreateChannel, nostrtest.Tag("name", "Second"))
 			requireSnapshots(h.Fixture, "hall")
-			require.NotNil(t, stateEvent(h.Fixture, "hall", nostr.KindGroupRoles))
+			require.NotNil(t, stateEvent(h.Fixture, "hall", nostr.KindChannelRoles))
 		})
 	}
 }
@@ -74,7 +74,7 @@ func TestRemoveFromAll_UpdatesMemberLists(t *testing.T) {
 	requireSnapshots(h.Fixture, "hall")
 
 	for i := range channel.MaxInlineChannels + 2 {
-		v := h.Submit(h.Command(h.Community, "erin", nostr.KindCreateGroup, nostrtest.Channel("room-"+string(rune('a'+i)))))
+		v := h.Submit(h.Command(h.Community, "erin", nostr.KindCreateChannel, nostrtest.Channel("room-"+string(rune('a'+i)))))
 		require.Equal(t, policy.Verdict{}, v)
 	}
 	_, err = h.Communities.RemoveMember(t.Context(), h.Community, nostrtest.PubKey("erin"))
@@ -91,10 +91,11 @@ func TestRemoveFromAll_UpdatesMemberLists(t *testing.T) {
 
 func TestRemoveFromAll_RevokesPrivateChannelAccess(t *testing.T) {
 	f := storetest.New(t)
-	chat := func(author, content string) *policy.Candidate {
-		return f.Candidate(author, nostrtest.Kind(9), nostrtest.Channel("private"), nostrtest.Content(content))
+	chat := func(author, content string) *policy.ValidatedEvent {
+		return f.ValidatedEvent(author, nostrtest.Kind(9), nostrtest.Channel("private"), nostrtest.Content(content))
 	}
-	f.MustAccept(f.Candidate("alice", storetest.CreateGroup(nostrtest.Channel("private"), nostrtest.Tag("private"))...),
+	f.MustAccept(f.ValidatedEvent("alice",
+		storetest.CreateChannel(nostrtest.Channel("private"), nostrtest.Tag("private"))...),
 		chat("alice", "1"))
 	_, err := f.Admin.Exec(t.Context(), `INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role)
 SELECT community_id, id, sha256('bob'), 'member' FROM ingest.channels`)

@@ -101,7 +101,7 @@ func (f *commandFixture) step(rt *rapid.T, m *conversationModel, names []string,
 	slices.Sort(ids[1:])
 	h := rapid.SampledFrom(ids).Draw(rt, "conversation")
 	do := func(kind nostr.Kind, allowed bool, opts ...nostrtest.Option) policy.Verdict {
-		result, err := s.Events.Commit(f.T.Context(), []*policy.Candidate{f.newCommand(actor, kind, opts...)})
+		result, err := s.Events.Commit(f.T.Context(), []*policy.ValidatedEvent{f.newCommand(actor, kind, opts...)})
 		require.NoError(rt, err)
 		v := result.Verdicts[0]
 		require.Equal(rt, allowed, v.Accepted(), "kind %d by %s: %s", kind, actor, v.Message)

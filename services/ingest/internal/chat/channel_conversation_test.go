@@ -30,7 +30,7 @@ func TestOpenConversation_EmitsStateEvents(t *testing.T) {
 	require.Regexp(t, `^[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$`, o.Channel)
 	require.Equal(t, rolesByKey("alice", "member", "bob", "member", "carol", "member"), membersOf(f.Fixture, o.Channel))
 	requireSnapshots(f.Fixture, o.Channel)
-	meta := stateEvent(f.Fixture, o.Channel, nostr.KindGroupMetadata).Tags
+	meta := stateEvent(f.Fixture, o.Channel, nostr.KindChannelMetadata).Tags
 	for _, flag := range []string{"private", "hidden", "closed"} {
 		require.Equal(t, 1, meta.Count(flag), flag)
 	}
@@ -115,9 +115,9 @@ func TestAddToConversation_OpensNewConversation(t *testing.T) {
 	require.Equal(t, channel.TooManyParticipants, add("alice", o.Channel, "1", "2", "3", "4", "5", "6", "7"))
 	require.True(t, add("alice", o.Channel, "1", "2", "3", "4", "5", "6").Accepted())
 
-	v = f.Submit(f.Command(f.Community, "alice", nostr.KindCreateGroup, nostrtest.Channel("hall")))
+	v = f.Submit(f.Command(f.Community, "alice", nostr.KindCreateChannel, nostrtest.Channel("hall")))
 	require.True(t, v.Accepted())
-	v = f.Submit(f.Command(f.Community, "alice", nostr.KindCreateGroup, nostrtest.Channel("cellar"),
+	v = f.Submit(f.Command(f.Community, "alice", nostr.KindCreateChannel, nostrtest.Channel("cellar"),
 		nostrtest.Tag("private")))
 	require.True(t, v.Accepted())
 	require.Equal(t, "channel is not a DM", add("bob", "hall", "dave").Message)
@@ -146,13 +146,13 @@ func TestConversation_HasFixedParticipants(t *testing.T) {
 		{"alice", nostr.KindRemoveUser, []nostrtest.Option{storetest.P("alice")}, "DM participants cannot be changed"},
 		{"alice", nostr.KindLeaveRequest, nil, "DM participants cannot be changed"},
 		{"alice", nostr.KindCreateInvite, []nostrtest.Option{code}, "actor not authorized"},
-		{"alice", nostr.KindDeleteGroup, nil, "only owner can delete group"},
+		{"alice", nostr.KindDeleteChannel, nil, "only owner can delete group"},
 		{"alice", nostr.KindEditMetadata, []nostrtest.Option{nostrtest.Tag("visibility", "open")}, "actor not authorized"},
 		{"alice", nostr.KindEditMetadata, []nostrtest.Option{nostrtest.Tag("archived", "true")}, "actor not authorized"},
 		{"carol", nostr.KindPutUser, []nostrtest.Option{storetest.P("carol")}, policy.NotChannelMember.Message},
 		{"carol", nostr.KindJoinRequest, nil, channel.JoinDenied.Message},
 		{"carol", nostr.KindHideConversation, nil, channel.NotParticipant.Message},
-		{"owner", nostr.KindDeleteGroup, nil, policy.NotChannelMember.Message},
+		{"owner", nostr.KindDeleteChannel, nil, policy.NotChannelMember.Message},
 	} {
 		v, row := f.Execute(f.newCommand(c.by, c.kind, append(c.opts, nostrtest.Channel(h))...))
 		require.Equal(t, c.want, v.Message, "%s %d", c.by, c.kind)
@@ -186,14 +186,14 @@ func TestOpenConversation_ChecksParticipants(t *testing.T) {
 	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.channels`))
 	require.True(t, parseOpenResponse(t, try("alice", "bob")).Created)
 
-	f.MustAccept(f.CandidateIn(f.Community, "bob", nostrtest.Kind(nostr.KindAgentProfile),
+	f.MustAccept(f.ValidatedEventIn(f.Community, "bob", nostrtest.Kind(nostr.KindAgentProfile),
 		nostrtest.Content(`{"channel_add_policy":"nobody"}`)))
 	f.PutMember(f.Community, "carol", policy.RoleMember)
 	require.Contains(t, try("carol", "bob").Message, "policy:nobody", "the add policy applies to conversations")
 	require.True(t, parseOpenResponse(t, try("bob", "carol")).Created)
 
 	require.NoError(t, f.Attest(f.Community, "bot", "alice", time.Time{}))
-	f.MustAccept(f.CandidateIn(f.Community, "bot", nostrtest.Kind(nostr.KindAgentProfile),
+	f.MustAccept(f.ValidatedEventIn(f.Community, "bot", nostrtest.Kind(nostr.KindAgentProfile),
 		nostrtest.Content(`{"channel_add_policy":"owner_only"}`)))
 	require.Contains(t, try("carol", "bot").Message, "policy:owner_only")
 	require.Contains(t, try("carol", "alice", "bot").Message, "policy:owner_only")
@@ -235,7 +235,7 @@ func TestHideConversation_AffectsOnlyAuthor(t *testing.T) {
 		require.Equal(t, channel.NotParticipant, v)
 		require.Nil(t, row)
 	}
-	v = f.Submit(f.Command(f.Community, "alice", nostr.KindCreateGroup, nostrtest.Channel("hall")))
+	v = f.Submit(f.Command(f.Community, "alice", nostr.KindCreateChannel, nostrtest.Channel("hall")))
 	require.True(t, v.Accepted())
 	v, _ = f.hide("alice", "hall")
 	require.Equal(t, "channel is not a DM", v.Message)
@@ -303,7 +303,7 @@ func TestConversation_ConsistentUnderConcurrency(t *testing.T) {
 		by := names[i%3]
 		c := f.newCommand(by, nostr.KindOpenConversation, pTags(others[by]...)...)
 		group.Go(func() error {
-			result, err := stores[i%2].Events.Commit(t.Context(), []*policy.Candidate{c})
+			result, err := stores[i%2].Events.Commit(t.Context(), []*policy.ValidatedEvent{c})
 			if err == nil {
 				verdicts[i] = result.Verdicts[0]
 			}
@@ -323,7 +323,7 @@ func TestConversation_ConsistentUnderConcurrency(t *testing.T) {
 	require.Equal(t, 1, created)
 	require.Equal(t, 3, f.Count(`SELECT count(*) FROM ingest.events WHERE kind = 44100`))
 
-	var hide []*policy.Candidate
+	var hide []*policy.ValidatedEvent
 	want := map[string]bool{}
 	for i := range 12 {
 		h := f.open("alice", fmt.Sprint("friend ", i))
@@ -332,7 +332,7 @@ func TestConversation_ConsistentUnderConcurrency(t *testing.T) {
 	}
 	for i, c := range hide {
 		group.Go(func() error {
-			_, err := stores[i%2].Events.Commit(t.Context(), []*policy.Candidate{c})
+			_, err := stores[i%2].Events.Commit(t.Context(), []*policy.ValidatedEvent{c})
 			return err
 		})
 	}

@@ -23,7 +23,7 @@ func TestCreate_EmitsStateEvents(t *testing.T) {
 		nostrtest.Tag("channel_type", "forum"), nostrtest.Tag("private"))
 	requireSnapshots(h.Fixture, "hall")
 	require.Equal(t, rolesByKey("alice", "owner"), h.members())
-	meta := stateEvent(h.Fixture, "hall", nostr.KindGroupMetadata)
+	meta := stateEvent(h.Fixture, "hall", nostr.KindChannelMetadata)
 	for name, want := range map[string]string{
 		"d": "hall", "name": "Hall", "about": "a < b", "picture": "p", "t": "forum", "ttl": "3600",
 	} {
@@ -34,15 +34,15 @@ func TestCreate_EmitsStateEvents(t *testing.T) {
 	at, err := time.Parse(time.RFC3339, deadline)
 	require.NoError(t, err)
 	require.WithinDuration(t, time.Now().Add(time.Hour), at, time.Minute)
-	require.Equal(t, 5, stateEvent(h.Fixture, "hall", nostr.KindGroupRoles).Tags.Count("role"))
+	require.Equal(t, 5, stateEvent(h.Fixture, "hall", nostr.KindChannelRoles).Tags.Count("role"))
 	require.Equal(t, 1, h.Count(`SELECT count(*) FROM ingest.events WHERE kind = 44100 AND channel_id IS NULL`))
-	h.mustReject("channel already exists", "bob", nostr.KindCreateGroup)
+	h.mustReject("channel already exists", "bob", nostr.KindCreateChannel)
 	require.Zero(t, h.Count(`SELECT count(*) FROM ingest.channels WHERE snapshot_due`))
 }
 
 func TestCreate_GeneratesID(t *testing.T) {
 	f := storetest.New(t).WithKey()
-	c := f.Command(f.Community, "alice", nostr.KindCreateGroup, nostrtest.Tag("name", "Hall"))
+	c := f.Command(f.Community, "alice", nostr.KindCreateChannel, nostrtest.Tag("name", "Hall"))
 	v := f.Submit(c)
 	require.True(t, v.Accepted())
 	var response struct {
@@ -60,9 +60,9 @@ func TestCreate_GeneratesID(t *testing.T) {
 
 func TestCreate_StoresChannelAndOwner(t *testing.T) {
 	f := storetest.New(t)
-	c := f.Candidate("alice", storetest.CreateGroup(nostrtest.Channel("c"), nostrtest.Tag("name", "C"),
+	ve := f.ValidatedEvent("alice", storetest.CreateChannel(nostrtest.Channel("c"), nostrtest.Tag("name", "C"),
 		nostrtest.Tag("about", "a"), nostrtest.Tag("picture", "p"), nostrtest.Tag("private"))...)
-	verdicts, row := f.Commit(c)
+	verdicts, row := f.Commit(ve)
 	require.Equal(t, []policy.Verdict{{}}, verdicts)
 	list := storetest.Envelopes(row)
 	require.Equal(t, "c", list[0].GetHeader().GetChannel())
@@ -74,12 +74,12 @@ SELECT count(*) FROM ingest.channels c JOIN ingest.channel_members m ON m.commun
 JOIN ingest.events e ON e.community_id = c.community_id AND e.channel_id = c.id
 WHERE c.h = 'c' AND c.name = 'C' AND c.about = 'a' AND c.picture = 'p' AND c.visibility = 'private'
     AND m.role = 'owner' AND m.pubkey = c.created_by`))
-	require.Equal(t, policy.Processed, f.Submit(c), "a replay must not execute again")
+	require.Equal(t, policy.Processed, f.Submit(ve), "a replay must not execute again")
 	require.Equal(t, "channel already exists",
-		f.Submit(f.Candidate("bob", storetest.CreateGroup(nostrtest.Channel("c"))...)).Message)
+		f.Submit(f.ValidatedEvent("bob", storetest.CreateChannel(nostrtest.Channel("c"))...)).Message)
 	// Channel IDs are unique per community.
-	f.MustAccept(f.CandidateIn(f.NewCommunity("two.example", api.AccessOpen), "alice",
-		storetest.CreateGroup(nostrtest.Channel("c"))...))
+	f.MustAccept(f.ValidatedEventIn(f.NewCommunity("two.example", api.AccessOpen), "alice",
+		storetest.CreateChannel(nostrtest.Channel("c"))...))
 }
 
 func TestCreate_ConcurrentRequestsCreateOnce(t *testing.T) {
@@ -88,9 +88,9 @@ func TestCreate_ConcurrentRequestsCreateOnce(t *testing.T) {
 	var mu sync.Mutex
 	accepted := 0
 	for i := range 8 {
-		c := f.Candidate(fmt.Sprint("author ", i), storetest.CreateGroup(nostrtest.Channel("c"))...)
+		ve := f.ValidatedEvent(fmt.Sprint("author ", i), storetest.CreateChannel(nostrtest.Channel("c"))...)
 		group.Go(func() error {
-			result, err := f.Events.Commit(t.Context(), []*policy.Candidate{c})
+			result, err := f.Events.Commit(t.Context(), []*policy.ValidatedEvent{ve})
 			mu.Lock()
 			defer mu.Unlock()
 			if err == nil && result.Verdicts[0].Accepted() {
@@ -113,26 +113,28 @@ func TestCreate_ReusedIDGetsHigherACLVersion(t *testing.T) {
 		h.mustSend("alice", nostr.KindRemoveUser, storetest.P("bob"))
 	}
 	before := h.channelVersion()
-	h.mustSend("alice", nostr.KindDeleteGroup)
-	h.mustSend("bob", nostr.KindCreateGroup, nostrtest.Tag("name", "Second"))
+	h.mustSend("alice", nostr.KindDeleteChannel)
+	h.mustSend("bob", nostr.KindCreateChannel, nostrtest.Tag("name", "Second"))
 	require.Greater(t, h.channelVersion(), before+1, "the deletion also bumps the version")
 }
 
 // The state events need new IDs, or subscribers would drop them as duplicates.
 func TestCreate_ReusedIDGetsNewStateEvents(t *testing.T) {
 	h := newChannelFixture(t)
-	kinds := []nostr.Kind{nostr.KindGroupMetadata, nostr.KindGroupAdmins, nostr.KindGroupMembers, nostr.KindGroupRoles}
+	kinds := []nostr.Kind{
+		nostr.KindChannelMetadata, nostr.KindChannelAdmins, nostr.KindChannelMembers, nostr.KindChannelRoles,
+	}
 	seen := map[nostr.ID]bool{}
 	for _, kind := range kinds {
 		seen[stateEvent(h.Fixture, "hall", kind).ID] = true
 	}
-	h.mustSend("alice", nostr.KindDeleteGroup)
-	h.mustSend("bob", nostr.KindCreateGroup, nostrtest.Tag("name", "Second"))
+	h.mustSend("alice", nostr.KindDeleteChannel)
+	h.mustSend("bob", nostr.KindCreateChannel, nostrtest.Tag("name", "Second"))
 	for _, kind := range kinds {
 		require.False(t, seen[stateEvent(h.Fixture, "hall", kind).ID], "kind %d reuses an event ID", kind)
 	}
 	for range 2 {
-		require.NotNil(t, stateEvent(h.Fixture, "hall", nostr.KindGroupRoles))
+		require.NotNil(t, stateEvent(h.Fixture, "hall", nostr.KindChannelRoles))
 		requireSnapshots(h.Fixture, "hall")
 		for {
 			n, err := h.Channels.SweepDeleted(t.Context(), time.Now().Add(time.Minute), 100)

@@ -15,18 +15,19 @@ import (
 func TestDeleteEvent_ErasesAndBlocksTarget(t *testing.T) {
 	h := newChannelFixture(t)
 	h.mustSend("alice", nostr.KindPutUser, storetest.P("bob"))
-	e := func(c *policy.Candidate) nostrtest.Option { return nostrtest.Tag("e", c.Event.ID.String()) }
-	chat := func(author, text string) *policy.Candidate {
-		c := h.Candidate(author, nostrtest.Kind(9), nostrtest.Channel("hall"), nostrtest.Content(text))
-		h.MustAccept(c)
-		return c
+	e := func(ve *policy.ValidatedEvent) nostrtest.Option { return nostrtest.Tag("e", ve.Event.ID.String()) }
+	chat := func(author, text string) *policy.ValidatedEvent {
+		ve := h.ValidatedEvent(author, nostrtest.Kind(9), nostrtest.Channel("hall"), nostrtest.Content(text))
+		h.MustAccept(ve)
+		return ve
 	}
-	own, others, outside := chat("bob", "own"), chat("carol", "others"), h.Candidate("carol", nostrtest.Content("outside"))
+	own, others, outside := chat("bob", "own"), chat("carol", "others"), h.ValidatedEvent("carol",
+		nostrtest.Content("outside"))
 	h.MustAccept(outside)
 	h.mustReject("target event not found or not yours to delete", "bob", nostr.KindDeleteEvent, e(others))
 	h.mustReject("target event not found or not yours to delete", "alice", nostr.KindDeleteEvent, e(outside))
 	h.mustReject("target event not found or not yours to delete", "alice", nostr.KindDeleteEvent,
-		nostrtest.Tag("e", stateEvent(h.Fixture, "hall", nostr.KindGroupMetadata).ID.String()))
+		nostrtest.Tag("e", stateEvent(h.Fixture, "hall", nostr.KindChannelMetadata).ID.String()))
 	h.mustSend("bob", nostr.KindDeleteEvent, e(own))
 	h.mustSend("alice", nostr.KindDeleteEvent, e(others))
 	require.Zero(t, h.Count(`SELECT count(*) FROM ingest.events WHERE kind = 9`))
@@ -39,15 +40,15 @@ func TestDeleteEvent_ErasesAndBlocksTarget(t *testing.T) {
 func TestDeleteEvent_HidesRestrictedTargets(t *testing.T) {
 	h := newChannelFixture(t)
 	h.mustSend("alice", nostr.KindEditMetadata, nostrtest.Tag("previous_required", "true"))
-	first := nostrtest.Tag("previous", stateEvent(h.Fixture, "hall", nostr.KindGroupMetadata).ID.String()[:8])
-	hidden := h.Candidate("carol", nostrtest.Kind(nostr.KindDirectMessage), nostrtest.Channel("hall"),
+	first := nostrtest.Tag("previous", stateEvent(h.Fixture, "hall", nostr.KindChannelMetadata).ID.String()[:8])
+	hidden := h.ValidatedEvent("carol", nostrtest.Kind(nostr.KindDirectMessage), nostrtest.Channel("hall"),
 		storetest.P("dave"), first)
 	h.MustAccept(hidden)
 	e := nostrtest.Tag("e", hidden.Event.ID.String())
 	for _, author := range []string{"bob", "alice"} {
 		h.mustReject("target event not found or not yours to delete", author, nostr.KindDeleteEvent, e)
 	}
-	verdict := h.Submit(h.Candidate("bob", nostrtest.Kind(9), nostrtest.Channel("hall"),
+	verdict := h.Submit(h.ValidatedEvent("bob", nostrtest.Kind(9), nostrtest.Channel("hall"),
 		nostrtest.Tag("previous", hidden.Event.ID.String()[:8])))
 	require.Equal(t, "previous tag is required and must reference only events in this channel",
 		verdict.Message)
@@ -65,7 +66,7 @@ func TestDeleteEvent_IgnoresExpiredAndVanishedTargets(t *testing.T) {
 		h.Community, vanished.Event.PubKey[:], vanished.Event.CreatedAt)
 	require.NoError(t, err)
 	// Alice owns the channel, so she could delete both messages if they were visible.
-	for _, c := range []*policy.Candidate{expired, vanished} {
+	for _, c := range []*policy.ValidatedEvent{expired, vanished} {
 		h.mustReject("target event not found or not yours to delete", "alice", nostr.KindDeleteEvent,
 			nostrtest.Tag("e", c.Event.ID.String()))
 	}
@@ -77,8 +78,8 @@ func TestDeletion_KeepsChannelCommands(t *testing.T) {
 	h.Execute(add)
 	message := h.Chat("alice", "hall", "hello")
 	h.MustAccept(message)
-	require.Equal(t, policy.NotDeletable, h.Submit(h.Candidate("alice", storetest.Deletion(storetest.E(add))...)))
-	h.MustAccept(h.Candidate("alice", storetest.Deletion(storetest.E(message))...))
+	require.Equal(t, policy.NotDeletable, h.Submit(h.ValidatedEvent("alice", storetest.Deletion(storetest.E(add))...)))
+	h.MustAccept(h.ValidatedEvent("alice", storetest.Deletion(storetest.E(message))...))
 	require.Equal(t, 1, h.Count(`SELECT count(*) FROM ingest.events WHERE id = $1`, add.Event.ID[:]))
 	require.Zero(t, h.Count(`SELECT count(*) FROM ingest.events WHERE id = $1`, message.Event.ID[:]))
 	v := h.Submit(add)
@@ -95,7 +96,7 @@ func TestDeleteEvent_ForbiddenLooksLikeMissing(t *testing.T) {
 		channel.RoleMember: {record(alice), record(bob), {Author: bob, Kind: 9}, {Author: bob, Kind: 4}},
 		channel.RoleAdmin:  {record(alice), record(bob), {Author: bob, Kind: 4}},
 		channel.RoleOwner: {
-			record(alice), {Author: bob, Kind: nostr.KindGroupMetadata}, {Author: bob, Kind: 4, Owned: true},
+			record(alice), {Author: bob, Kind: nostr.KindChannelMetadata}, {Author: bob, Kind: 4, Owned: true},
 		},
 	} {
 		g := &channel.Channel{Exists: true, Owners: 1, Members: 2, ActorRole: role}

@@ -18,10 +18,10 @@ func TestAgentsChannel_IsNotManagedByAnOwnerWhoBecameAGuest(t *testing.T) {
 	f.PutMember(f.Community, "agent", access.RoleMember)
 	require.NoError(t, f.Attest(f.Community, "agent", "bob", time.Time{}))
 	den := nostrtest.Channel("den")
-	f.MustAccept(f.Command(f.Community, "agent", nostr.KindCreateGroup, den))
+	f.MustAccept(f.Command(f.Community, "agent", nostr.KindCreateChannel, den))
 	f.MustAccept(f.Command(f.Community, "bob", nostr.KindJoinRequest, den))
 	f.MustAccept(f.Command(f.Community, "bob", nostr.KindEditMetadata, den, nostrtest.Tag("name", "lair")))
 
 	f.PutMember(f.Community, "bob", access.RoleGuest)
-	require.False(t, f.Submit(f.Command(f.Community, "bob", nostr.KindDeleteGroup, den)).Accepted())
+	require.False(t, f.Submit(f.Command(f.Community, "bob", nostr.KindDeleteChannel, den)).Accepted())
 }

@@ -28,7 +28,7 @@ type channelFixture struct {
 func newChannelFixture(t *testing.T, opts ...nostrtest.Option) *channelFixture {
 	t.Helper()
 	h := &channelFixture{Fixture: storetest.New(t).WithKey()}
-	h.mustSend("alice", nostr.KindCreateGroup, append(opts, nostrtest.Tag("name", "Hall"))...)
+	h.mustSend("alice", nostr.KindCreateChannel, append(opts, nostrtest.Tag("name", "Hall"))...)
 	return h
 }
 
@@ -116,11 +116,11 @@ func requireSnapshots(f *storetest.Fixture, h string) {
 		}
 	}
 	got := map[string]string{}
-	for tag := range stateEvent(f, h, nostr.KindGroupAdmins).Tags.All("p") {
+	for tag := range stateEvent(f, h, nostr.KindChannelAdmins).Tags.All("p") {
 		got[tag[1]] = tag[2]
 	}
 	require.Equal(f.T, admins, got)
-	for tag := range stateEvent(f, h, nostr.KindGroupMembers).Tags.All("p") {
+	for tag := range stateEvent(f, h, nostr.KindChannelMembers).Tags.All("p") {
 		listed[tag[1]] = tag[3]
 	}
 	require.Equal(f.T, membersOf(f, h), listed)
@@ -128,7 +128,7 @@ func requireSnapshots(f *storetest.Fixture, h string) {
 	require.NoError(f.T, f.Admin.QueryRow(f.T.Context(), `
 SELECT visibility = 'private', archived_at IS NOT NULL FROM ingest.channels WHERE h = $1 AND community_id = $2`,
 		h, f.Community).Scan(&private, &archived))
-	meta := stateEvent(f, h, nostr.KindGroupMetadata).Tags
+	meta := stateEvent(f, h, nostr.KindChannelMetadata).Tags
 	require.Equal(f.T, private, meta.Count("private") == 1)
 	require.Equal(f.T, private, meta.Count("closed") == 1)
 	require.Equal(f.T, !private, meta.Count("public") == 1)
@@ -184,7 +184,7 @@ func newCommandFixture(t *testing.T) *commandFixture {
 }
 
 // newCommand returns a command with a unique serial tag.
-func (f *commandFixture) newCommand(by string, kind nostr.Kind, opts ...nostrtest.Option) *policy.Candidate {
+func (f *commandFixture) newCommand(by string, kind nostr.Kind, opts ...nostrtest.Option) *policy.ValidatedEvent {
 	f.T.Helper()
 	f.serial++
 	return f.Command(f.Community, by, kind, append(opts, nostrtest.Tag("request", strconv.Itoa(f.serial)))...)

@@ -83,7 +83,7 @@ func TestNewGuest_AgentsLeaveManyChannels(t *testing.T) {
 		storetest.P("alice"), nostrtest.Tag("role", "guest")))
 	require.Equal(t, policy.Verdict{}, v)
 	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.channel_members WHERE pubkey = $1`, storetest.Key("bot")))
-	require.Zero(t, f.CountPublished(row, nostr.KindGroupMembers))
+	require.Zero(t, f.CountPublished(row, nostr.KindChannelMembers))
 	f.MakeListsDue()
 	require.Positive(t, f.SignLists())
 }

@@ -17,8 +17,8 @@ func TestImport_OwnerlessChannelPassesToAMember(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	carol := nostrtest.PubKey("carol")
 	source, v := channel.ParseState([]*nostr.Event{
-		{Kind: nostr.KindGroupMetadata, Tags: nostr.Tags{{"d", "hall"}, {"private"}}},
-		{Kind: nostr.KindGroupMembers, Tags: nostr.Tags{{"p", nostrtest.PubKey("bob").String()}, {"p", carol.String()}}},
+		{Kind: nostr.KindChannelMetadata, Tags: nostr.Tags{{"d", "hall"}, {"private"}}},
+		{Kind: nostr.KindChannelMembers, Tags: nostr.Tags{{"p", nostrtest.PubKey("bob").String()}, {"p", carol.String()}}},
 	})
 	require.True(t, v.Accepted())
 	_, err := f.Events.Modify(t.Context(), f.Community, nostr.PubKey{}, func(tx *txn.Tx) error {

@@ -80,7 +80,7 @@ func TestPutUser_RequiresCommunityMembership(t *testing.T) {
 		return h.Submit(h.Command(closed, author, kind,
 			append(opts, nostrtest.Channel("hall"), nostrtest.Tag("request", strconv.Itoa(h.serial)))...))
 	}
-	require.Equal(t, policy.Verdict{}, do("owner", nostr.KindCreateGroup))
+	require.Equal(t, policy.Verdict{}, do("owner", nostr.KindCreateChannel))
 	require.Equal(t, "target is not a relay member", do("owner", nostr.KindPutUser, storetest.P("bob")).Message)
 	require.Equal(t, policy.NotMember, do("bob", nostr.KindJoinRequest))
 	h.PutMember(closed, "bob", policy.RoleMember)

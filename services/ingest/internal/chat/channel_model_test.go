@@ -71,7 +71,7 @@ func TestCommands_MatchModel(t *testing.T) {
 			}
 			c := f.Command(f.Community, actor, s.Kind, opts...)
 			before := readAccess(f, h)
-			result, err := channelmodel.Pick(rt, "replica", stores...).Events.Commit(t.Context(), []*policy.Candidate{c})
+			result, err := channelmodel.Pick(rt, "replica", stores...).Events.Commit(t.Context(), []*policy.ValidatedEvent{c})
 			require.NoError(rt, err)
 			require.Equal(rt, s.Allowed, result.Verdicts[0].Accepted(), "kind %d by %s: %s", s.Kind, actor,
 				result.Verdicts[0].Message)
@@ -102,7 +102,7 @@ func TestCommands_KeepLastOwnerUnderConcurrency(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	stores := []*storetest.Fixture{f.Replica(), f.Replica()}
 	name := func(i int) string { return "owner " + strconv.Itoa(i%owners) }
-	v := f.Submit(f.Command(f.Community, name(0), nostr.KindCreateGroup, nostrtest.Channel("hall")))
+	v := f.Submit(f.Command(f.Community, name(0), nostr.KindCreateChannel, nostrtest.Channel("hall")))
 	require.True(t, v.Accepted())
 	for i := 1; i < owners; i++ {
 		v := f.Submit(f.Command(f.Community, name(0), nostr.KindPutUser, nostrtest.Channel("hall"), storetest.P(name(i)),
@@ -122,7 +122,7 @@ func TestCommands_KeepLastOwnerUnderConcurrency(t *testing.T) {
 		}
 		c := f.Command(f.Community, name(i), kind, opts...)
 		all.Go(func() {
-			result, err := stores[i%2].Events.Commit(t.Context(), []*policy.Candidate{c})
+			result, err := stores[i%2].Events.Commit(t.Context(), []*policy.ValidatedEvent{c})
 			if err == nil && result.Verdicts[0].Accepted() {
 				accepted.Add(1)
 			}

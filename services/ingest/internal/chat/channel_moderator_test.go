@@ -27,18 +27,18 @@ func TestModerator_ActsAsOwnerOfVisibleChannels(t *testing.T) {
 	hidden := policy.NotChannelMember.Message
 	h.mustReject(hidden, "mod", nostr.KindPutUser, storetest.P("mod"))
 	h.mustReject(hidden, "mod", nostr.KindEditMetadata, nostrtest.Tag("public"))
-	h.mustReject(hidden, "mod", nostr.KindDeleteGroup)
+	h.mustReject(hidden, "mod", nostr.KindDeleteChannel)
 
 	h.mustSend("bob", nostr.KindPutUser, storetest.P("mod"))
 	h.PutMember(h.Community, "mod", policy.RoleMember)
-	h.mustReject("only owner can delete group", "mod", nostr.KindDeleteGroup)
+	h.mustReject("only owner can delete group", "mod", nostr.KindDeleteChannel)
 	h.PutMember(h.Community, "mod", policy.RoleAdmin)
-	h.mustSend("mod", nostr.KindDeleteGroup)
+	h.mustSend("mod", nostr.KindDeleteChannel)
 
 	require.True(t, h.Submit(h.Command(h.Community, "bob", nostr.KindOpenConversation, storetest.P("mod"))).Accepted())
 	var conversation string
 	require.NoError(t, h.Admin.QueryRow(t.Context(), `SELECT h FROM ingest.channels`).Scan(&conversation))
-	v := h.Submit(h.Command(h.Community, "mod", nostr.KindDeleteGroup, nostrtest.Channel(conversation)))
+	v := h.Submit(h.Command(h.Community, "mod", nostr.KindDeleteChannel, nostrtest.Channel(conversation)))
 	require.Equal(t, "only owner can delete group", v.Message)
 }
 
@@ -49,12 +49,12 @@ func TestUniqueName_CoversOnlyVisibleChannels(t *testing.T) {
 			nostrtest.Channel(id), nostrtest.Tag("name", name), nostrtest.Tag("unique_name"))).Message
 	}
 	const taken = "another channel already has this name"
-	require.Equal(t, taken, send("bob", nostr.KindCreateGroup, "second", "#HALL "))
-	require.Empty(t, send("bob", nostr.KindCreateGroup, "second", "Den"))
+	require.Equal(t, taken, send("bob", nostr.KindCreateChannel, "second", "#HALL "))
+	require.Empty(t, send("bob", nostr.KindCreateChannel, "second", "Den"))
 	require.Equal(t, taken, send("bob", nostr.KindEditMetadata, "second", "hall"))
 	require.Empty(t, send("bob", nostr.KindEditMetadata, "second", "den"), "a channel does not conflict with itself")
 
 	h.mustSend("alice", nostr.KindEditMetadata, nostrtest.Tag("private"), nostrtest.Tag("archived", "true"))
-	require.Contains(t, send("alice", nostr.KindCreateGroup, "third", "Hall"), "an archived channel")
-	require.Empty(t, send("bob", nostr.KindCreateGroup, "third", "Hall"), "a hidden name must not be revealed")
+	require.Contains(t, send("alice", nostr.KindCreateChannel, "third", "Hall"), "an archived channel")
+	require.Empty(t, send("bob", nostr.KindCreateChannel, "third", "Hall"), "a hidden name must not be revealed")
 }

@@ -24,19 +24,19 @@ func TestPins_MirrorsTheLatestList(t *testing.T) {
 			opts = append(opts, nostrtest.Tag(tag...))
 		}
 		h.mustSend("alice", nostr.KindUpdatePinList, opts...)
-		list := stateEvent(h.Fixture, "hall", nostr.KindGroupPins)
+		list := stateEvent(h.Fixture, "hall", nostr.KindChannelPins)
 		require.Empty(t, list.Content)
 		return list.Tags
 	}
-	require.Nil(t, stateEvent(h.Fixture, "hall", nostr.KindGroupPins))
+	require.Nil(t, stateEvent(h.Fixture, "hall", nostr.KindChannelPins))
 	require.Equal(t, nostr.Tags{d, two, article, one}, pin(two, article, one))
 	require.Equal(t, nostr.Tags{d, one, two}, pin(one, append(two, "wss://hint.example"), one))
 	require.Equal(t, nostr.Tags{d}, pin())
 
 	pin(one)
-	h.mustSend("alice", nostr.KindDeleteGroup)
-	h.mustSend("bob", nostr.KindCreateGroup, nostrtest.Tag("name", "Other"))
-	require.Nil(t, stateEvent(h.Fixture, "hall", nostr.KindGroupPins), "a new channel must not inherit pins")
+	h.mustSend("alice", nostr.KindDeleteChannel)
+	h.mustSend("bob", nostr.KindCreateChannel, nostrtest.Tag("name", "Other"))
+	require.Nil(t, stateEvent(h.Fixture, "hall", nostr.KindChannelPins), "a new channel must not inherit pins")
 }
 
 func TestPins_RequireAManagerOrParticipant(t *testing.T) {

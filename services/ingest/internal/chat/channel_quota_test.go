@@ -41,7 +41,7 @@ func TestQuota_LimitsChannels(t *testing.T) {
 	create := func(by string) (string, policy.Verdict) {
 		created++
 		h := fmt.Sprint("hall-", created)
-		return h, f.Submit(f.newCommand(by, nostr.KindCreateGroup, nostrtest.Channel(h), nostrtest.Tag("name", h)))
+		return h, f.Submit(f.newCommand(by, nostr.KindCreateChannel, nostrtest.Channel(h), nostrtest.Tag("name", h)))
 	}
 	require.NoError(t, f.Attest(f.Community, "bot", "alice", time.Time{}))
 	require.NoError(t, f.Attest(f.Community, "robot", "alice", time.Time{}))
@@ -59,9 +59,9 @@ func TestQuota_LimitsChannels(t *testing.T) {
 SELECT count(*) FROM ingest.channel_members WHERE channel_id NOT IN (SELECT id FROM ingest.channels)`))
 	}
 	require.Equal(t, channel.AlreadyExists,
-		f.Submit(f.newCommand("alice", nostr.KindCreateGroup, nostrtest.Channel(first), nostrtest.Tag("name", "x"))),
+		f.Submit(f.newCommand("alice", nostr.KindCreateChannel, nostrtest.Channel(first), nostrtest.Tag("name", "x"))),
 		"the duplicate check precedes the quota check")
-	require.True(t, f.Submit(f.newCommand("alice", nostr.KindDeleteGroup, nostrtest.Channel(first))).Accepted())
+	require.True(t, f.Submit(f.newCommand("alice", nostr.KindDeleteChannel, nostrtest.Channel(first))).Accepted())
 	_, v = create("robot")
 	require.True(t, v.Accepted(), "the deletion must free quota: %s", v.Message)
 
@@ -77,7 +77,7 @@ SELECT count(*) FROM ingest.channel_members WHERE channel_id NOT IN (SELECT id F
 	}
 	f.open("alice", "bob") // conversations have their own quota
 	other := f.NewCommunity("two.example", api.AccessOpen)
-	require.True(t, f.Submit(f.Command(other, "alice", nostr.KindCreateGroup, nostrtest.Channel("hall"),
+	require.True(t, f.Submit(f.Command(other, "alice", nostr.KindCreateChannel, nostrtest.Channel("hall"),
 		nostrtest.Tag("name", "x"))).Accepted())
 }
 
@@ -119,14 +119,16 @@ func TestQuota_ExactUnderConcurrency(t *testing.T) {
 	var group errgroup.Group
 	for i := range 30 {
 		by := []string{"alice", "bot", "carol"}[i%3]
-		batch := []*policy.Candidate{
-			f.newCommand(by, nostr.KindCreateGroup, nostrtest.Channel(fmt.Sprint("a-", i)), nostrtest.Tag("name", "x")),
-			f.newCommand(by, nostr.KindCreateGroup, nostrtest.Channel(fmt.Sprint("b-", i)), nostrtest.Tag("name", "x")),
+		batch := []*policy.ValidatedEvent{
+			f.newCommand(by, nostr.KindCreateChannel, nostrtest.Channel(fmt.Sprint("a-", i)), nostrtest.Tag("name", "x")),
+			f.newCommand(by, nostr.KindCreateChannel, nostrtest.Channel(fmt.Sprint("b-", i)), nostrtest.Tag("name", "x")),
 		}
-		conversations := []*policy.Candidate{f.newCommand(by, nostr.KindOpenConversation, pTags(fmt.Sprint("friend ", i))...)}
-		for _, candidates := range [][]*policy.Candidate{batch, conversations} {
+		conversations := []*policy.ValidatedEvent{
+			f.newCommand(by, nostr.KindOpenConversation, pTags(fmt.Sprint("friend ", i))...),
+		}
+		for _, validated := range [][]*policy.ValidatedEvent{batch, conversations} {
 			group.Go(func() error {
-				_, err := stores[i%len(stores)].Events.Commit(t.Context(), candidates)
+				_, err := stores[i%len(stores)].Events.Commit(t.Context(), validated)
 				return err
 			})
 		}

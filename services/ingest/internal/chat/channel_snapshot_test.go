@@ -16,7 +16,7 @@ import (
 
 func TestSignSnapshots_CatchesUpAfterKeyIsConfigured(t *testing.T) {
 	h := &channelFixture{Fixture: storetest.New(t)}
-	h.mustSend("alice", nostr.KindCreateGroup)
+	h.mustSend("alice", nostr.KindCreateChannel)
 	h.mustSend("bob", nostr.KindJoinRequest)
 	require.Zero(t, h.Count(`SELECT count(*) FROM ingest.events WHERE kind NOT IN (9007, 9021)`))
 	n, err := h.Channels.SignSnapshots(t.Context(), 10)
@@ -41,8 +41,8 @@ FROM ingest.channels c, generate_series(1, $1) AS n`, 10_000)
 	h.MakeListsDue()
 	_, err = h.Channels.SignMemberLists(t.Context(), 10)
 	require.NoError(t, err)
-	require.Equal(t, channel.MaxMembersListed, stateEvent(h.Fixture, "hall", nostr.KindGroupMembers).Tags.Count("p"))
-	require.Equal(t, channel.MaxAdminsListed, stateEvent(h.Fixture, "hall", nostr.KindGroupAdmins).Tags.Count("p"))
+	require.Equal(t, channel.MaxMembersListed, stateEvent(h.Fixture, "hall", nostr.KindChannelMembers).Tags.Count("p"))
+	require.Equal(t, channel.MaxAdminsListed, stateEvent(h.Fixture, "hall", nostr.KindChannelAdmins).Tags.Count("p"))
 	h.mustSend("alice", nostr.KindEditMetadata, nostrtest.Tag("archived", "true"),
 		nostrtest.Tag("about", strings.Repeat("x", 4096)))
 	row := h.mustSend("alice", nostr.KindEditMetadata, nostrtest.Tag("archived", "false"))
@@ -55,13 +55,13 @@ name = $1, about = $2, topic = $2, purpose = $2, picture = $3, banner = $3`, esc
 	n, err := h.Channels.SignSnapshots(t.Context(), 10)
 	require.NoError(t, err)
 	require.Equal(t, 1, n)
-	require.Equal(t, channel.MaxMembersListed, stateEvent(h.Fixture, "hall", nostr.KindGroupMembers).Tags.Count("p"))
+	require.Equal(t, channel.MaxMembersListed, stateEvent(h.Fixture, "hall", nostr.KindChannelMembers).Tags.Count("p"))
 }
 
 func TestSignMemberLists_CoalescesChanges(t *testing.T) {
 	h := newChannelFixture(t)
 	h.AddMembers(policy.MaxInlineMembers, "member")
-	first := stateEvent(h.Fixture, "hall", nostr.KindGroupMembers)
+	first := stateEvent(h.Fixture, "hall", nostr.KindChannelMembers)
 
 	var due int64
 	for _, name := range []string{"bob", "carol", "dave"} {
@@ -69,7 +69,7 @@ func TestSignMemberLists_CoalescesChanges(t *testing.T) {
 		require.LessOrEqual(t, c.Size(), len(c.Raw)+policy.EnvelopeOverhead+policy.MemberEmitBytes)
 		v, row := h.Execute(c)
 		require.Equal(t, policy.Verdict{}, v)
-		require.Zero(t, h.CountPublished(row, nostr.KindGroupMembers, nostr.KindGroupAdmins))
+		require.Zero(t, h.CountPublished(row, nostr.KindChannelMembers, nostr.KindChannelAdmins))
 		require.Equal(t, 3, h.CountPublished(row, nostr.KindSystemMessage, nostr.KindMemberAdded, nostr.KindPutUser))
 		var at int64
 		require.NoError(t, h.Admin.QueryRow(t.Context(), `
@@ -79,14 +79,14 @@ WHERE members_due_at <= now() + interval '3 s'`).Scan(&at))
 		due = at
 	}
 	h.mustSend("carol", nostr.KindLeaveRequest)
-	require.Equal(t, first.ID, stateEvent(h.Fixture, "hall", nostr.KindGroupMembers).ID)
+	require.Equal(t, first.ID, stateEvent(h.Fixture, "hall", nostr.KindChannelMembers).ID)
 	h.DelayLists(3600)
 	require.Zero(t, h.SignLists(), "not due yet")
 
 	h.MakeListsDue()
 	require.Equal(t, 1, h.SignLists())
 	requireSnapshots(h.Fixture, "hall")
-	second := stateEvent(h.Fixture, "hall", nostr.KindGroupMembers)
+	second := stateEvent(h.Fixture, "hall", nostr.KindChannelMembers)
 	require.Greater(t, second.CreatedAt, first.CreatedAt)
 	require.Zero(t, h.SignLists(), "already signed")
 
@@ -94,7 +94,7 @@ WHERE members_due_at <= now() + interval '3 s'`).Scan(&at))
 	h.MakeListsDue()
 	require.Equal(t, 1, h.SignLists())
 	requireSnapshots(h.Fixture, "hall")
-	require.Greater(t, stateEvent(h.Fixture, "hall", nostr.KindGroupMembers).CreatedAt, second.CreatedAt)
+	require.Greater(t, stateEvent(h.Fixture, "hall", nostr.KindChannelMembers).CreatedAt, second.CreatedAt)
 }
 
 func TestSnapshot_SignsShortenedListInline(t *testing.T) {
@@ -143,7 +143,7 @@ func TestSignMemberLists_SkipsDeletedCommunities(t *testing.T) {
 
 func TestSnapshot_StaysDueAfterPartialUpdate(t *testing.T) {
 	h := &channelFixture{Fixture: storetest.New(t)}
-	h.mustSend("alice", nostr.KindCreateGroup)
+	h.mustSend("alice", nostr.KindCreateChannel)
 	h.WithKey()
 	h.mustSend("alice", nostr.KindEditMetadata, nostrtest.Tag("name", "Hall"))
 	n, err := h.Channels.SignSnapshots(t.Context(), 10)
@@ -155,7 +155,7 @@ func TestSnapshot_StaysDueAfterPartialUpdate(t *testing.T) {
 func TestEmitBudget_FitsLargestMemberChange(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	long := strings.Repeat("x", nostr.MaxChannelID)
-	v := f.Submit(f.Command(f.Community, "alice", nostr.KindCreateGroup, nostrtest.Channel(long)))
+	v := f.Submit(f.Command(f.Community, "alice", nostr.KindCreateChannel, nostrtest.Channel(long)))
 	require.Equal(t, policy.Verdict{}, v)
 	f.AddMembers(policy.MaxInlineMembers-2, "owner")
 	// Force the role descriptions to be signed again.
@@ -163,7 +163,7 @@ func TestEmitBudget_FitsLargestMemberChange(t *testing.T) {
 		_, err := f.Admin.Exec(t.Context(), `DELETE FROM ingest.`+table+` WHERE kind IN (33534, 39003)`)
 		require.NoError(t, err)
 	}
-	for _, c := range []*policy.Candidate{
+	for _, c := range []*policy.ValidatedEvent{
 		f.Command(f.Community, "bob", nostr.KindJoinRequest, nostrtest.Channel(long)),
 		f.Command(f.Community, "owner", nostr.KindRelayAddMember, storetest.P("bob")),
 		f.Command(f.Community, "bob", nostr.KindLeaveRequest, nostrtest.Channel(long)),
@@ -177,7 +177,7 @@ func TestEmitBudget_FitsLargestMemberChange(t *testing.T) {
 		require.Equal(t, want, c.Command.EmitBytes)
 		v, row := f.Execute(c)
 		require.Equal(t, policy.Verdict{}, v)
-		require.NotZero(t, f.CountPublished(row, nostr.KindGroupMembers, nostr.KindRelayMembers),
+		require.NotZero(t, f.CountPublished(row, nostr.KindChannelMembers, nostr.KindRelayMembers),
 			"must take effect immediately")
 		require.LessOrEqual(t, proto.Size(row[c.Community]), c.Size())
 	}
@@ -186,7 +186,7 @@ SELECT community_id, id, $1, 'owner' FROM ingest.channels`, storetest.Key("carol
 	require.NoError(t, err)
 	c := f.Command(f.Community, "dave", nostr.KindJoinRequest, nostrtest.Channel(long))
 	_, row := f.Execute(c)
-	require.Equal(t, policy.MaxInlineMembers+1, stateEvent(f, long, nostr.KindGroupMembers).Tags.Count("p"),
+	require.Equal(t, policy.MaxInlineMembers+1, stateEvent(f, long, nostr.KindChannelMembers).Tags.Count("p"),
 		"the longest list that is signed inline")
 	require.LessOrEqual(t, proto.Size(row[c.Community]), c.Size())
 }

@@ -34,7 +34,7 @@ func TestEdit_UpdatesSettingsAndPostsNotices(t *testing.T) {
 		{nostr.KindSystemMessage, map[string]any{"type": "ttl_changed", "actor": alice, "ttl_seconds": 60.0}, ""},
 	}, emitted(t, row, nostr.KindSystemMessage))
 	require.Equal(t, before+1, h.channelVersion())
-	meta := stateEvent(h.Fixture, "hall", nostr.KindGroupMetadata).Tags
+	meta := stateEvent(h.Fixture, "hall", nostr.KindChannelMetadata).Tags
 	for name, want := range map[string]string{
 		"name": "Hall", "about": "new description", "topic": "bees", "purpose": "honey", "ttl": "60",
 	} {
@@ -48,28 +48,28 @@ func TestEdit_UpdatesSettingsAndPostsNotices(t *testing.T) {
 	requireSnapshots(h.Fixture, "hall")
 	h.mustReject("channel is archived", "alice", nostr.KindEditMetadata, tag("name", "x"))
 	require.Equal(t, "channel is archived",
-		h.Submit(h.Candidate("bob", nostrtest.Kind(9), nostrtest.Channel("hall"))).Message)
+		h.Submit(h.ValidatedEvent("bob", nostrtest.Kind(9), nostrtest.Channel("hall"))).Message)
 	row = h.mustSend("alice", nostr.KindEditMetadata, tag("archived", "false"))
 	require.Equal(t, []emittedEvent{
 		{nostr.KindSystemMessage, map[string]any{"type": "channel_unarchived", "actor": alice}, ""},
 	}, emitted(t, row, nostr.KindSystemMessage))
 	added := emitted(t, row, nostr.KindMemberAdded)
 	require.Len(t, added, 2, "every member must be notified")
-	h.MustAccept(h.Candidate("bob", nostrtest.Kind(9), nostrtest.Channel("hall")))
+	h.MustAccept(h.ValidatedEvent("bob", nostrtest.Kind(9), nostrtest.Channel("hall")))
 }
 
 func TestDelete_RemovesChannelAndSweepsEvents(t *testing.T) {
 	h := newChannelFixture(t)
 	h.mustSend("alice", nostr.KindPutUser, storetest.P("bob"), nostrtest.Tag("role", "admin"))
-	chat := h.Candidate("bob", nostrtest.Kind(9), nostrtest.Channel("hall"))
+	chat := h.ValidatedEvent("bob", nostrtest.Kind(9), nostrtest.Channel("hall"))
 	h.MustAccept(chat)
 	_, err := h.Admin.Exec(t.Context(), `
 INSERT INTO ingest.read_positions (community_id, channel_id, pubkey, root_id, arrived_at, seq)
 SELECT community_id, id + other, sha256(int4send(reader)), '', 0, 0
 FROM ingest.channels, generate_series(0, 1) AS other, generate_series(1, 4) AS reader`)
 	require.NoError(t, err)
-	h.mustReject("only owner can delete group", "bob", nostr.KindDeleteGroup)
-	row := h.mustSend("alice", nostr.KindDeleteGroup)
+	h.mustReject("only owner can delete group", "bob", nostr.KindDeleteChannel)
+	row := h.mustSend("alice", nostr.KindDeleteChannel)
 	require.Len(t, emitted(t, row, nostr.KindMemberRemoved), 2)
 	require.Zero(t, h.Count(`SELECT count(*) FROM ingest.channels`))
 	require.Zero(t, h.Count(`
@@ -78,7 +78,7 @@ WHERE e.channel_id IS NULL AND kind NOT IN (44100, 44101)`), "channel events mus
 	h.mustReject("not a channel member", "alice", nostr.KindEditMetadata, nostrtest.Tag("name", "x"))
 
 	// A new channel with the same ID inherits nothing.
-	h.mustSend("bob", nostr.KindCreateGroup, nostrtest.Tag("name", "Second"))
+	h.mustSend("bob", nostr.KindCreateChannel, nostrtest.Tag("name", "Second"))
 	require.Equal(t, rolesByKey("bob", "owner"), h.members())
 	requireSnapshots(h.Fixture, "hall")
 
@@ -109,17 +109,17 @@ func TestPreviousRequired_RejectsUnknownReferences(t *testing.T) {
 		if refs != nil {
 			opts = append(opts, nostrtest.Tag(append([]string{"previous"}, refs...)...))
 		}
-		return h.Submit(h.Candidate(author, opts...))
+		return h.Submit(h.ValidatedEvent(author, opts...))
 	}
 	require.True(t, message("bob").Accepted())
 	require.True(t, message("bob", "00000000").Accepted(), "references are not checked yet")
 	h.mustSend("alice", nostr.KindEditMetadata, nostrtest.Tag("previous_required", "true"))
-	meta := stateEvent(h.Fixture, "hall", nostr.KindGroupMetadata)
+	meta := stateEvent(h.Fixture, "hall", nostr.KindChannelMetadata)
 	require.Equal(t, 1, meta.Tags.Count("previous_required"))
-	outside := h.Candidate("bob", nostrtest.Content("outside"))
+	outside := h.ValidatedEvent("bob", nostrtest.Content("outside"))
 	h.MustAccept(outside)
 	const want = "previous tag is required and must reference only events in this channel"
-	first, members := meta.ID.String()[:8], stateEvent(h.Fixture, "hall", nostr.KindGroupMembers).ID.String()[:8]
+	first, members := meta.ID.String()[:8], stateEvent(h.Fixture, "hall", nostr.KindChannelMembers).ID.String()[:8]
 	require.True(t, message("bob", first).Accepted())
 	require.True(t, message("bob", first, members).Accepted())
 	for _, refs := range [][]string{
@@ -139,7 +139,7 @@ func TestArchiveIdle_ArchivesAfterTTL(t *testing.T) {
 	archived := func() int { return h.Count(`SELECT count(*) FROM ingest.channels WHERE archived_at IS NOT NULL`) }
 	sweep(5 * time.Minute)
 	require.Zero(t, archived())
-	h.MustAccept(h.Candidate("bob", nostrtest.Kind(9), nostrtest.Channel("hall"),
+	h.MustAccept(h.ValidatedEvent("bob", nostrtest.Kind(9), nostrtest.Channel("hall"),
 		nostrtest.CreatedAt(time.Now().Add(8*time.Minute).Unix())))
 	sweep(11 * time.Minute)
 	require.Zero(t, archived(), "activity extends the deadline")
@@ -189,6 +189,6 @@ func TestEdit_RejectsJoinRoleThatNobodyCouldGet(t *testing.T) {
 	h.mustSend("alice", nostr.KindEditMetadata, asMember, tag("open"))
 	h.mustReject(message, "alice", nostr.KindEditMetadata, asMember, tag("closed"))
 	h.mustSend("alice", nostr.KindEditMetadata, asMember, tag("private"), tag("closed"))
-	_, v := storetest.Check(nostrtest.Event(t, "alice", nostrtest.Kind(nostr.KindCreateGroup), asMember, tag("closed")))
+	_, v := storetest.Check(nostrtest.Event(t, "alice", nostrtest.Kind(nostr.KindCreateChannel), asMember, tag("closed")))
 	require.Equal(t, message, v.Message)
 }

@@ -52,7 +52,7 @@ func (f *huddles) isMember(name, h string) bool {
 
 func (f *huddles) backing(author, visibility, ttl string) string {
 	id := uuid.NewString()
-	require.Zero(f.T, f.Send(author, nostr.KindCreateGroup, id, nostrtest.Tag(visibility), nostrtest.Tag("ttl", ttl)))
+	require.Zero(f.T, f.Send(author, nostr.KindCreateChannel, id, nostrtest.Tag(visibility), nostrtest.Tag("ttl", ttl)))
 	return id
 }
 

@@ -35,11 +35,11 @@ func revoke(f *storetest.Fixture, agent, owner string) string {
 func TestRevokeAgent_LocksOutOwnedKey(t *testing.T) {
 	f := storetest.New(t).WithKey() // in an open community, the key needs no attestation
 	require.NoError(t, f.Attest(f.Community, "bot", "bob", time.Time{}))
-	leaked := f.Candidate("bot")
+	leaked := f.ValidatedEvent("bot")
 	f.MustAccept(leaked)
 	require.Equal(t, `response:{"banned":true}`, revoke(f, "bot", "bob"))
-	require.Equal(t, policy.Banned, f.Submit(f.Candidate("bot", nostrtest.Content("again"))))
-	f.MustAccept(f.Candidate("bob", storetest.Deletion(storetest.E(leaked))...))
+	require.Equal(t, policy.Banned, f.Submit(f.ValidatedEvent("bot", nostrtest.Content("again"))))
+	f.MustAccept(f.ValidatedEvent("bob", storetest.Deletion(storetest.E(leaked))...))
 }
 
 func TestRevokeAgent_OutlastsBan(t *testing.T) {
@@ -48,7 +48,7 @@ func TestRevokeAgent_OutlastsBan(t *testing.T) {
 	revoke(f, "bot", "bob")
 	f.MustAccept(f.Command(f.Community, "admin", nostr.KindUnban, storetest.P("bot")))
 	require.ErrorIs(t, f.Attest(f.Community, "bot", "bob", time.Time{}), membership.ErrRevokedAgent)
-	require.Equal(t, policy.NotMember, f.Submit(f.Candidate("bot")))
+	require.Equal(t, policy.NotMember, f.Submit(f.ValidatedEvent("bot")))
 }
 
 func TestRevokeAgent_VoidsUnusedAttestation(t *testing.T) {
@@ -62,7 +62,7 @@ func TestRevokeAgent_DoesNotAffectOtherUsersKeys(t *testing.T) {
 	require.NoError(t, f.Attest(f.Community, "bot", "bob", time.Time{}))
 	revoke(f, "bot", "carol")
 	revoke(f, "bob", "carol")
-	f.MustAccept(f.Candidate("bot"), f.Candidate("bob"))
+	f.MustAccept(f.ValidatedEvent("bot"), f.ValidatedEvent("bob"))
 }
 
 func TestRevokeAgent_FreesQuota(t *testing.T) {
@@ -77,7 +77,7 @@ func TestRevokeAgent_DoesNotBanProvisionalAgent(t *testing.T) {
 	f := newClosedFixture(t)
 	require.NoError(t, attestProvisionally(f, "victim", "bob"))
 	revoke(f, "victim", "bob")
-	require.Equal(t, policy.NotMember, f.Submit(f.Candidate("victim")))
+	require.Equal(t, policy.NotMember, f.Submit(f.ValidatedEvent("victim")))
 }
 
 func TestAttest_ProvisionalOwnerHasNoPower(t *testing.T) {
@@ -85,18 +85,18 @@ func TestAttest_ProvisionalOwnerHasNoPower(t *testing.T) {
 	require.NoError(t, attestProvisionally(f, "victim", "bob"))
 	hall := nostrtest.Channel("hall")
 	message := f.Chat("victim", "hall", "mine")
-	f.MustAccept(f.Command(f.Community, "victim", nostr.KindCreateGroup, hall), message)
+	f.MustAccept(f.Command(f.Community, "victim", nostr.KindCreateChannel, hall), message)
 	for _, kind := range []nostr.Kind{nostr.KindMessageEdit, nostr.KindDeletion, nostr.KindDeleteEvent} {
 		require.False(t, f.Submit(f.Command(f.Community, "bob", kind, hall, storetest.E(message))).Accepted(), kind)
 	}
-	require.False(t, f.Submit(f.Command(f.Community, "bob", nostr.KindDeleteGroup, hall)).Accepted())
+	require.False(t, f.Submit(f.Command(f.Community, "bob", nostr.KindDeleteChannel, hall)).Accepted())
 }
 
 func TestAttest_ProvisionalOwnerDoesNotOutlastJoining(t *testing.T) {
 	f := newClosedFixture(t)
 	require.NoError(t, attestProvisionally(f, "victim", "bob"))
 	f.PutMember(f.Community, "victim", policy.RoleAdmin)
-	f.MustAccept(f.Command(f.Community, "admin", nostr.KindBan, storetest.P("bob")), f.Candidate("victim"))
+	f.MustAccept(f.Command(f.Community, "admin", nostr.KindBan, storetest.P("bob")), f.ValidatedEvent("victim"))
 }
 
 func TestAttest_ProvisionalOwnerDoesNotPassOnBan(t *testing.T) {

@@ -22,10 +22,10 @@ func TestAttest_EnforcesOwnershipRules(t *testing.T) {
 	f := storetest.New(t)
 	closed := f.NewClosedCommunity()
 	version := f.ACLVersion(closed)
-	require.Equal(t, policy.NotMember, f.Submit(f.CandidateIn(closed, "bot")))
+	require.Equal(t, policy.NotMember, f.Submit(f.ValidatedEventIn(closed, "bot")))
 	require.NoError(t, f.Attest(closed, "bot", "bob", time.Time{}))
 	require.Equal(t, version+1, f.ACLVersion(closed), "granting access bumps the ACL version")
-	f.MustAccept(f.CandidateIn(closed, "bot"))
+	f.MustAccept(f.ValidatedEventIn(closed, "bot"))
 	require.NoError(t, f.Attest(closed, "bot", "bob", time.Time{}))
 	require.NoError(t, f.Attest(closed, "bot", "bob", time.Now().Add(time.Hour)), "covered by the longer attestation")
 	require.Equal(t, version+1, f.ACLVersion(closed), "repeats must not bump the ACL version")
@@ -69,7 +69,7 @@ func TestAgent_LosesAccessWithOwner(t *testing.T) {
 			require.NoError(t, f.Attest(closed, "carol's bot", "carol", time.Time{}))
 			require.NoError(t, f.Attest(closed, "enrolled", "bob", time.Time{}))
 			f.PutMember(closed, "enrolled", policy.RoleMember)
-			v := f.Submit(f.Command(closed, "carol", nostr.KindCreateGroup, nostrtest.Tag("h", "den"),
+			v := f.Submit(f.Command(closed, "carol", nostr.KindCreateChannel, nostrtest.Tag("h", "den"),
 				nostrtest.Tag("name", "den"), nostrtest.Tag("visibility", "private")))
 			require.Equal(t, policy.Verdict{}, v)
 			for _, agent := range []string{"bot", "carol's bot"} {
@@ -88,14 +88,14 @@ func TestAgent_LosesAccessWithOwner(t *testing.T) {
 			}
 			require.Contains(t, keys, bot, "the agent's connections must be revalidated")
 			require.Contains(t, keys, nostrtest.PubKey("enrolled"), "agents that are members must be revalidated too")
-			require.False(t, f.Submit(f.CandidateIn(closed, "bot")).Accepted())
-			require.Equal(t, name != "banned", f.Submit(f.CandidateIn(closed, "enrolled")).Accepted())
-			f.MustAccept(f.CandidateIn(closed, "carol's bot"))
+			require.False(t, f.Submit(f.ValidatedEventIn(closed, "bot")).Accepted())
+			require.Equal(t, name != "banned", f.Submit(f.ValidatedEventIn(closed, "enrolled")).Accepted())
+			f.MustAccept(f.ValidatedEventIn(closed, "carol's bot"))
 
 			f.ModerateIn(closed, moderation.AllowPubKey(nostrtest.PubKey("bob")))
-			f.MustAccept(f.CandidateIn(closed, "bot"))
+			f.MustAccept(f.ValidatedEventIn(closed, "bot"))
 			require.Equal(t, policy.NotChannelMember,
-				f.Submit(f.CandidateIn(closed, "bot", nostrtest.Kind(9), nostrtest.Channel("den"))),
+				f.Submit(f.ValidatedEventIn(closed, "bot", nostrtest.Kind(9), nostrtest.Channel("den"))),
 				"channel membership must not be restored")
 		})
 	}
@@ -107,13 +107,14 @@ func TestAgent_InheritsOwnerTimeout(t *testing.T) {
 	require.NoError(t, f.Attest(closed, "bot", "bob", time.Time{}))
 	v := f.Submit(f.Command(closed, "admin", nostr.KindTimeout, storetest.P("bob"), storetest.Expiration(end)))
 	require.Equal(t, policy.Verdict{}, v)
-	require.Equal(t, policy.TimedOut(end.Unix()), f.Submit(f.CandidateIn(closed, "bot")))
+	require.Equal(t, policy.TimedOut(end.Unix()), f.Submit(f.ValidatedEventIn(closed, "bot")))
 	f.MustAccept(f.Command(closed, "admin", nostr.KindTimeout, storetest.P("bot"),
 		storetest.Expiration(end.Add(-time.Minute))))
-	require.Equal(t, policy.TimedOut(end.Unix()), f.Submit(f.CandidateIn(closed, "bot")), "the later expiration applies")
+	require.Equal(t, policy.TimedOut(end.Unix()), f.Submit(f.ValidatedEventIn(closed, "bot")),
+		"the later expiration applies")
 	f.MustAccept(f.Command(closed, "admin", nostr.KindUntimeout, storetest.P("bob")))
-	require.Equal(t, policy.TimedOut(end.Add(-time.Minute).Unix()), f.Submit(f.CandidateIn(closed, "bot")))
-	f.MustAccept(f.CandidateIn(closed, "bob"))
+	require.Equal(t, policy.TimedOut(end.Add(-time.Minute).Unix()), f.Submit(f.ValidatedEventIn(closed, "bot")))
+	f.MustAccept(f.ValidatedEventIn(closed, "bob"))
 }
 
 func TestExpireAttestations_RevokesAccess(t *testing.T) {
@@ -121,15 +122,15 @@ func TestExpireAttestations_RevokesAccess(t *testing.T) {
 	closed := f.NewClosedCommunity()
 	require.NoError(t, f.Attest(closed, "bot", "bob", time.Now().Add(time.Hour)))
 	require.NoError(t, f.Attest(f.Community, "bot", "bob", time.Now().Add(time.Hour)))
-	f.MustAccept(f.CandidateIn(closed, "bot"))
+	f.MustAccept(f.ValidatedEventIn(closed, "bot"))
 	n, err := f.Members.ExpireAttestations(t.Context(), 10)
 	require.NoError(t, err)
 	require.Zero(t, n)
 
 	_, err = f.Admin.Exec(t.Context(), `UPDATE ingest.agents SET until = now()`)
 	require.NoError(t, err)
-	require.Equal(t, policy.NotMember, f.Submit(f.CandidateIn(closed, "bot")), "must take effect immediately")
-	f.MustAccept(f.Candidate("bot"))
+	require.Equal(t, policy.NotMember, f.Submit(f.ValidatedEventIn(closed, "bot")), "must take effect immediately")
+	f.MustAccept(f.ValidatedEvent("bot"))
 	revocations, version, open := f.RecordRevocations(), f.ACLVersion(closed), f.ACLVersion(f.Community)
 	for _, want := range []int{2, 0} {
 		n, err = f.Members.ExpireAttestations(t.Context(), 10)
@@ -143,10 +144,10 @@ func TestExpireAttestations_RevokesAccess(t *testing.T) {
 	require.ErrorIs(t, f.Attest(closed, "bot", "carol", time.Time{}), membership.ErrOtherOwner,
 		"ownership outlives the attestation")
 	f.ModerateIn(closed, moderation.BanPubKey(nostrtest.PubKey("bob")))
-	require.Equal(t, policy.Banned, f.Submit(f.CandidateIn(closed, "bot")), "bans are still inherited")
+	require.Equal(t, policy.Banned, f.Submit(f.ValidatedEventIn(closed, "bot")), "bans are still inherited")
 	f.ModerateIn(closed, moderation.AllowPubKey(nostrtest.PubKey("bob")))
 	require.NoError(t, f.Attest(closed, "bot", "bob", time.Now().Add(time.Hour)))
-	f.MustAccept(f.CandidateIn(closed, "bot", nostrtest.Content("again")))
+	f.MustAccept(f.ValidatedEventIn(closed, "bot", nostrtest.Content("again")))
 }
 
 func TestAgent_RejectedWhenCommunityRefusesAgents(t *testing.T) {
@@ -160,11 +161,11 @@ func TestAgent_RejectedWhenCommunityRefusesAgents(t *testing.T) {
 	}
 	change("refuse")
 	require.Equal(t, version+1, f.ACLVersion(closed))
-	require.Equal(t, policy.NotMember, f.Submit(f.CandidateIn(closed, "bot")))
+	require.Equal(t, policy.NotMember, f.Submit(f.ValidatedEventIn(closed, "bot")))
 	change("refuse")
 	require.Equal(t, version+1, f.ACLVersion(closed))
 	f.PutMember(closed, "bot", policy.RoleMember)
-	f.MustAccept(f.CandidateIn(closed, "bot"))
+	f.MustAccept(f.ValidatedEventIn(closed, "bot"))
 	change("admit")
 }
 
@@ -202,7 +203,7 @@ func TestAgent_CannotBeAddedWhileOwnerIsBanned(t *testing.T) {
 		closed, bot[:]))
 	f.ModerateIn(closed, moderation.UnbanPubKey(nostrtest.PubKey("bob")))
 	f.ModerateIn(closed, moderation.AllowPubKey(bot))
-	f.MustAccept(f.CandidateIn(closed, "bot"))
+	f.MustAccept(f.ValidatedEventIn(closed, "bot"))
 	f.PutMember(closed, "bot", policy.RoleMember)
 	f.ModerateIn(closed, moderation.BanPubKey(nostrtest.PubKey("bob")))
 	v = f.Submit(f.Command(closed, "owner", nostr.KindRelayChangeRole, storetest.P("bot"), nostrtest.Tag("role", "admin")))
@@ -225,7 +226,7 @@ func TestKick_ReportsAdmittingOwner(t *testing.T) {
 		return done.AdmittedBy
 	}
 	require.Equal(t, &bob, moderate(moderation.UnallowPubKey(bot)))
-	report := f.CandidateIn(closed, "carol", nostrtest.Kind(nostr.KindReport), storetest.P("bot"),
+	report := f.ValidatedEventIn(closed, "carol", nostrtest.Kind(nostr.KindReport), storetest.P("bot"),
 		nostrtest.Content("noisy"))
 	f.MustAccept(report)
 	resolve := func(action string) policy.Verdict {
@@ -273,7 +274,7 @@ func TestRemoveMember_ReportsAdmittingOwner(t *testing.T) {
 	v := remove(closed)
 	require.True(t, v.Accepted())
 	require.Equal(t, `response:{"admitted_by":"`+bob.String()+`"}`, v.Message)
-	f.MustAccept(f.CandidateIn(closed, "bot"))
+	f.MustAccept(f.ValidatedEventIn(closed, "bot"))
 	v = f.Submit(f.Command(closed, "owner", nostr.KindRelayRemoveMember, storetest.P("carol")))
 	require.Equal(t, policy.Verdict{}, v, "carol is not an agent")
 	require.Equal(t, policy.Verdict{}, remove(f.Community), "an open community reports no owner")
@@ -285,7 +286,7 @@ func TestRemoveMember_ReportsAdmittingOwner(t *testing.T) {
 	require.NoError(t, err)
 	f.MustAccept(f.Command(closed, "owner", nostr.KindRelayRemoveMember, storetest.P("bob")))
 	require.Equal(t, policy.Verdict{}, remove(closed), "the owner is no longer a member")
-	require.Equal(t, policy.NotMember, f.Submit(f.CandidateIn(closed, "bot")))
+	require.Equal(t, policy.NotMember, f.Submit(f.ValidatedEventIn(closed, "bot")))
 }
 
 func TestExpireAttestations_ContinuesAfterMovingCommunity(t *testing.T) {

@@ -47,7 +47,7 @@ WHERE m.pubkey = $1 ORDER BY 1`, key[:])
 		return ids
 	}
 	for _, h := range []string{"general", "news", "other"} {
-		submit("owner", nostr.KindCreateGroup, nostrtest.Channel(h), nostrtest.Tag("name", h))
+		submit("owner", nostr.KindCreateChannel, nostrtest.Channel(h), nostrtest.Tag("name", h))
 	}
 	require.ErrorContains(t, setDefaults("general", "missing"), "missing is not one")
 	require.NoError(t, setDefaults("general", "news"))

@@ -85,7 +85,7 @@ func TestInvite_UseLimitExactUnderConcurrency(t *testing.T) {
 		all.Go(func() {
 			var v policy.Verdict
 			if i%2 == 0 {
-				result, err := f.Events.Commit(t.Context(), []*policy.Candidate{c})
+				result, err := f.Events.Commit(t.Context(), []*policy.ValidatedEvent{c})
 				if err != nil {
 					return
 				}
@@ -126,7 +126,7 @@ func TestClaimInvite_InvalidCodeTakesNoLock(t *testing.T) {
 	require.ErrorIs(t, err, membership.ErrAlreadyMember)
 	release()
 
-	result, err := f.Events.Commit(ctx, []*policy.Candidate{
+	result, err := f.Events.Commit(ctx, []*policy.ValidatedEvent{
 		f.Command(f.Community, "mallory", nostr.KindRelayJoinRequest, nostrtest.Tag("claim", "v2.nothing")),
 	})
 	require.NoError(t, err)
@@ -217,7 +217,7 @@ func TestJoin_SeesRemovalDuringLockWait(t *testing.T) {
 		var result events.Result
 		var group errgroup.Group
 		group.Go(func() (err error) {
-			result, err = f.Events.Commit(t.Context(), []*policy.Candidate{join})
+			result, err = f.Events.Commit(t.Context(), []*policy.ValidatedEvent{join})
 			return err
 		})
 		f.AwaitWaiters(1)

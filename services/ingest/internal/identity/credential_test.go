@@ -54,7 +54,7 @@ func TestToken_DoesNotCoverRecreatedChannel(t *testing.T) {
 	f.CreateChannel("dev")
 	single := issue(t, f, "owner", "ops")
 	both := issue(t, f, "owner", "ops", "dev")
-	f.MustAccept(f.Command(f.Community, "owner", nostr.KindDeleteGroup, nostrtest.Channel("ops")))
+	f.MustAccept(f.Command(f.Community, "owner", nostr.KindDeleteChannel, nostrtest.Channel("ops")))
 	f.CreateChannel("ops", nostrtest.Tag("name", "Impostor"))
 	_, err := single()
 	require.Equal(t, fault.AuthRequired, fault.ReasonOf(err), "an empty list would cover all channels")
@@ -81,7 +81,7 @@ func TestListTokens_OmitsTokenWhoseChannelsAreDeleted(t *testing.T) {
 	f := storetest.New(t)
 	f.CreateChannel("ops")
 	issue(t, f, "owner", "ops")
-	f.MustAccept(f.Command(f.Community, "owner", nostr.KindDeleteGroup, nostrtest.Channel("ops")))
+	f.MustAccept(f.Command(f.Community, "owner", nostr.KindDeleteChannel, nostrtest.Channel("ops")))
 	owner := f.Caller("owner")
 	list, err := (&credential.Server{DB: f.Events}).ListTokens(t.Context(), owner, api.TokenQuery{Issuer: owner.PubKey})
 	require.NoError(t, err)
@@ -94,7 +94,7 @@ func TestCreateToken_ReplacesTokensWhoseChannelsAreDeleted(t *testing.T) {
 	for range credential.MaxPerIssuer {
 		issue(t, f, "owner", "ops")
 	}
-	f.MustAccept(f.Command(f.Community, "owner", nostr.KindDeleteGroup, nostrtest.Channel("ops")))
+	f.MustAccept(f.Command(f.Community, "owner", nostr.KindDeleteChannel, nostrtest.Channel("ops")))
 	issue(t, f, "owner")
 	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.credentials`))
 }

@@ -19,18 +19,18 @@ import (
 func P(name string) nostrtest.Option { return nostrtest.Tag("p", nostrtest.PubKey(name).String()) }
 
 // E returns an e tag for an event.
-func E(c *policy.Candidate) nostrtest.Option { return nostrtest.Tag("e", HexID(c)) }
+func E(ve *policy.ValidatedEvent) nostrtest.Option { return nostrtest.Tag("e", HexID(ve)) }
 
 // HexID returns an event's ID in hex.
-func HexID(c *policy.Candidate) string { return hex.EncodeToString(c.Event.ID[:]) }
+func HexID(ve *policy.ValidatedEvent) string { return hex.EncodeToString(ve.Event.ID[:]) }
 
 // Expiration returns an expiration tag.
 func Expiration(at time.Time) nostrtest.Option {
 	return nostrtest.Tag("expiration", strconv.FormatInt(at.Unix(), 10))
 }
 
-// CreateGroup returns the options for a kind 9007 event.
-func CreateGroup(opts ...nostrtest.Option) []nostrtest.Option {
+// CreateChannel returns the options for a kind 9007 event.
+func CreateChannel(opts ...nostrtest.Option) []nostrtest.Option {
 	return append([]nostrtest.Option{nostrtest.Kind(9007)}, opts...)
 }
 
@@ -39,37 +39,39 @@ func Deletion(targets ...nostrtest.Option) []nostrtest.Option {
 	return append([]nostrtest.Option{nostrtest.Kind(5), nostrtest.CreatedAt(nostrtest.Epoch)}, targets...)
 }
 
-// Candidate calls CandidateIn for the default community.
-func (f *Fixture) Candidate(author string, opts ...nostrtest.Option) *policy.Candidate {
+// ValidatedEvent calls ValidatedEventIn for the default community.
+func (f *Fixture) ValidatedEvent(author string, opts ...nostrtest.Option) *policy.ValidatedEvent {
 	f.T.Helper()
-	return f.CandidateIn(f.Community, author, opts...)
+	return f.ValidatedEventIn(f.Community, author, opts...)
 }
 
-// CandidateIn signs an event and checks it as of nostrtest.Epoch, without size or clock skew
+// ValidatedEventIn signs an event and checks it as of nostrtest.Epoch, without size or clock skew
 // limits.
-func (f *Fixture) CandidateIn(community tenant.ID, author string, opts ...nostrtest.Option) *policy.Candidate {
+func (f *Fixture) ValidatedEventIn(
+	community tenant.ID, author string, opts ...nostrtest.Option,
+) *policy.ValidatedEvent {
 	f.T.Helper()
 	ev := nostrtest.Event(f.T, author, opts...)
-	c, v := policy.Check(policy.Submission{
+	ve, v := policy.Check(policy.Submission{
 		Community: community, Raw: nostrtest.Raw(ev), Principal: []nostr.PubKey{nostrtest.PubKey(author)},
 	}, ev, policy.Limits{Commands: f.Commands}, time.Unix(nostrtest.Epoch, 0))
 	require.True(f.T, v.Accepted(), v.Message)
-	return c
+	return ve
 }
 
 // Command signs and checks an event created now, as unstored commands require.
 func (f *Fixture) Command(
 	community tenant.ID, author string, kind nostr.Kind, opts ...nostrtest.Option,
-) *policy.Candidate {
+) *policy.ValidatedEvent {
 	f.T.Helper()
 	now := time.Now()
 	ev := nostrtest.Event(f.T, author,
 		append([]nostrtest.Option{nostrtest.Kind(kind), nostrtest.CreatedAt(now.Unix())}, opts...)...)
-	c, v := policy.Check(policy.Submission{
+	ve, v := policy.Check(policy.Submission{
 		Community: community, Raw: nostrtest.Raw(ev), Principal: []nostr.PubKey{ev.PubKey},
 	}, ev, policy.Limits{Commands: f.Commands}, now)
 	require.True(f.T, v.Accepted(), v.Message)
-	return c
+	return ve
 }
 
 // Send commits a unique event that is created now, and returns its verdict. The event is in
@@ -88,7 +90,7 @@ func (f *Fixture) MustSend(author string, kind nostr.Kind, h string, opts ...nos
 	return c.Event
 }
 
-func (f *Fixture) unique(author string, kind nostr.Kind, h string, opts []nostrtest.Option) *policy.Candidate {
+func (f *Fixture) unique(author string, kind nostr.Kind, h string, opts []nostrtest.Option) *policy.ValidatedEvent {
 	f.T.Helper()
 	opts = append(opts, nostrtest.Tag("request", rand.Text()))
 	if h != "" {
@@ -98,15 +100,15 @@ func (f *Fixture) unique(author string, kind nostr.Kind, h string, opts []nostrt
 }
 
 // Chat returns a kind 9 message in channel h.
-func (f *Fixture) Chat(author, h, content string, opts ...nostrtest.Option) *policy.Candidate {
+func (f *Fixture) Chat(author, h, content string, opts ...nostrtest.Option) *policy.ValidatedEvent {
 	f.T.Helper()
-	return f.Candidate(author, append([]nostrtest.Option{
+	return f.ValidatedEvent(author, append([]nostrtest.Option{
 		nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h), nostrtest.Content(content),
 	}, opts...)...)
 }
 
 // Commit commits a batch and returns its verdicts and what it published.
-func (f *Fixture) Commit(batch ...*policy.Candidate) ([]policy.Verdict, events.Published) {
+func (f *Fixture) Commit(batch ...*policy.ValidatedEvent) ([]policy.Verdict, events.Published) {
 	f.T.Helper()
 	result, err := f.Events.Commit(f.T.Context(), batch)
 	require.NoError(f.T, err)
@@ -114,22 +116,22 @@ func (f *Fixture) Commit(batch ...*policy.Candidate) ([]policy.Verdict, events.P
 	return result.Verdicts, result.Published
 }
 
-// Execute commits one candidate and returns its verdict and what it published.
-func (f *Fixture) Execute(c *policy.Candidate) (policy.Verdict, events.Published) {
+// Execute commits one event and returns its verdict and what it published.
+func (f *Fixture) Execute(ve *policy.ValidatedEvent) (policy.Verdict, events.Published) {
 	f.T.Helper()
-	verdicts, published := f.Commit(c)
+	verdicts, published := f.Commit(ve)
 	return verdicts[0], published
 }
 
-// Submit commits one candidate and returns its verdict.
-func (f *Fixture) Submit(c *policy.Candidate) policy.Verdict {
+// Submit commits one event and returns its verdict.
+func (f *Fixture) Submit(ve *policy.ValidatedEvent) policy.Verdict {
 	f.T.Helper()
-	verdicts, _ := f.Commit(c)
+	verdicts, _ := f.Commit(ve)
 	return verdicts[0]
 }
 
-// MustAccept commits each candidate separately and requires the zero Verdict.
-func (f *Fixture) MustAccept(batch ...*policy.Candidate) {
+// MustAccept commits each event separately and requires the zero Verdict.
+func (f *Fixture) MustAccept(batch ...*policy.ValidatedEvent) {
 	f.T.Helper()
 	for _, c := range batch {
 		require.Equal(f.T, policy.Verdict{}, f.Submit(c))

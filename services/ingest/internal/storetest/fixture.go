@@ -117,12 +117,12 @@ func (f *Fixture) buildAgents() {
 }
 
 // authorize returns the verdict on an ephemeral event. A Fixture has no subscribers to deliver it to.
-func (f *Fixture) authorize(ctx context.Context, c *policy.Candidate) policy.Verdict {
-	state, err := f.Events.ReadState(ctx, []*policy.Candidate{c})
+func (f *Fixture) authorize(ctx context.Context, ve *policy.ValidatedEvent) policy.Verdict {
+	state, err := f.Events.ReadState(ctx, []*policy.ValidatedEvent{ve})
 	if err != nil {
 		return policy.Overloaded
 	}
-	return policy.Authorize(c, state)
+	return policy.Authorize(ve, state)
 }
 
 func register(r *command.Registry, channels *channel.Store, members *membership.Store, repositories *repos.Store) {
@@ -145,7 +145,7 @@ func Parser() policy.CommandParser {
 }
 
 // Check runs policy.Check on an event submitted by its author to community 1 at nostrtest.Epoch.
-func Check(ev *nostr.Event) (*policy.Candidate, policy.Verdict) {
+func Check(ev *nostr.Event) (*policy.ValidatedEvent, policy.Verdict) {
 	s := policy.Submission{Community: 1, Raw: nostrtest.Raw(ev), Principal: []nostr.PubKey{ev.PubKey}}
 	return policy.Check(s, ev, policy.Limits{Commands: Parser()}, time.Unix(nostrtest.Epoch, 0))
 }

@@ -56,13 +56,13 @@ func (f *Fixture) MemberList(community tenant.ID) map[string]string {
 }
 
 // StoredIn returns the h value of the channel that an event is stored in, or "".
-func (f *Fixture) StoredIn(c *policy.Candidate) string {
+func (f *Fixture) StoredIn(ve *policy.ValidatedEvent) string {
 	f.T.Helper()
 	var h string
 	require.NoError(f.T, f.Admin.QueryRow(f.T.Context(), `
 SELECT coalesce(c.h, '')
 FROM ingest.events e LEFT JOIN ingest.channels c ON c.community_id = e.community_id AND c.id = e.channel_id
-WHERE e.community_id = $1 AND e.id = $2`, c.Community, c.Event.ID[:]).Scan(&h))
+WHERE e.community_id = $1 AND e.id = $2`, ve.Community, ve.Event.ID[:]).Scan(&h))
 	return h
 }
 
@@ -91,7 +91,7 @@ func (f *Fixture) ChannelMembers(h string) map[string]string {
 	f.T.Helper()
 	f.MakeListsDue()
 	f.drain(f.Channels.SignMemberLists)
-	lists := f.ChannelEvents(h, nostr.KindGroupMembers)
+	lists := f.ChannelEvents(h, nostr.KindChannelMembers)
 	require.Len(f.T, lists, 1)
 	roles := map[string]string{}
 	for tag := range lists[0].Tags.All("p") {
@@ -103,7 +103,7 @@ func (f *Fixture) ChannelMembers(h string) map[string]string {
 
 // RequireStored checks that exactly these events are stored, with no missing or orphaned tag or
 // address rows.
-func (f *Fixture) RequireStored(want ...*policy.Candidate) {
+func (f *Fixture) RequireStored(want ...*policy.ValidatedEvent) {
 	f.T.Helper()
 	rows, err := f.Admin.Query(f.T.Context(), `SELECT encode(id, 'hex') FROM ingest.events`)
 	require.NoError(f.T, err)

@@ -48,7 +48,7 @@ func (f *Fixture) NewClosedCommunity() tenant.ID {
 // CreateChannel creates a channel owned by "owner".
 func (f *Fixture) CreateChannel(h string, opts ...nostrtest.Option) {
 	f.T.Helper()
-	f.MustAccept(f.Candidate("owner", CreateGroup(append(opts, nostrtest.Channel(h))...)...))
+	f.MustAccept(f.ValidatedEvent("owner", CreateChannel(append(opts, nostrtest.Channel(h))...)...))
 }
 
 // PutMember adds a member or changes a member's role.

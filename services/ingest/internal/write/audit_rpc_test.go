@@ -125,7 +125,7 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 	agents := &membership.AgentServer{Store: f.Members, MaxAgents: 1}
 	state := &importer.StateServer{DB: f.Events}
 	hist := &importer.ImportServer{Store: f.Events, KeyTransfers: f.KeyTransfers}
-	metadataEvent := nostrtest.Event(t, "source", nostrtest.Kind(nostr.KindGroupMetadata), nostrtest.Tag("d", "c"))
+	metadataEvent := nostrtest.Event(t, "source", nostrtest.Kind(nostr.KindChannelMetadata), nostrtest.Tag("d", "c"))
 	const host = "one.example"
 	ref := api.CommunityRef{Host: host}
 	bobHex := nostrtest.PubKey("bob").String()

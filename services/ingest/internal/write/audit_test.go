@@ -77,8 +77,8 @@ func TestAudit_CoversEveryCommand(t *testing.T) {
 
 	f.CreateChannel("general")
 	first, second := f.Chat("bob", "general", secret), f.Chat("bob", "general", secret+"2")
-	article := f.Candidate("bob", nostrtest.Kind(30023), tag("d", secret))
-	report := f.Candidate("carol", nostrtest.Kind(nostr.KindReport), bob)
+	article := f.ValidatedEvent("bob", nostrtest.Kind(30023), tag("d", secret))
+	report := f.ValidatedEvent("carol", nostrtest.Kind(nostr.KindReport), bob)
 	f.MustAccept(first, second, article, report)
 	invite, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("owner"),
 		policy.RoleMember, time.Hour, 0)
@@ -106,7 +106,7 @@ func TestAudit_CoversEveryCommand(t *testing.T) {
 		},
 
 		{
-			nostr.KindCreateGroup, "owner",
+			nostr.KindCreateChannel, "owner",
 			tags{hall, tag("name", secret)},
 			`channel.created channel:hall #hall type=stream visibility=open`,
 		},
@@ -145,13 +145,13 @@ func TestAudit_CoversEveryCommand(t *testing.T) {
 			`repository.saved repository:site #hall`,
 		},
 		{
-			nostr.KindCreateGroup, "owner",
+			nostr.KindCreateChannel, "owner",
 			tags{tag("h", workflowID), tag("private"), tag("ttl", "3600")},
 			`channel.created .*`,
 		},
 		{nostr.KindHuddleStarted, "owner", tags{hall, huddle}, `huddle.started channel:` + workflowID + ` #hall`},
 		{nostr.KindHuddleEnded, "owner", tags{hall, huddle}, `huddle.ended channel:` + workflowID + ` #hall`},
-		{nostr.KindDeleteGroup, "owner", tags{hall}, `channel.deleted channel:hall #hall`},
+		{nostr.KindDeleteChannel, "owner", tags{hall}, `channel.deleted channel:hall #hall`},
 
 		{nostr.KindOpenConversation, "bob", tags{storetest.P("owner")}, `conversation.opened channel:` + dm + ` #` + dm},
 		{
@@ -206,7 +206,7 @@ func TestAudit_CoversEveryCommand(t *testing.T) {
 			require.Equal(t, c.Event.ID[:], r.GetEventId())
 		}
 		// The note makes the transaction commit.
-		f.Commit(c, f.Candidate("carol", nostrtest.Content(storetest.HexID(c))))
+		f.Commit(c, f.ValidatedEvent("carol", nostrtest.Content(storetest.HexID(c))))
 		require.Empty(t, f.next(), "kind %d: a replay must not be audited", tt.kind)
 	}
 	for n := range 1 << 16 {
@@ -219,14 +219,14 @@ func TestAudit_CoversEveryCommand(t *testing.T) {
 func TestAudit_CommitsWithChange(t *testing.T) {
 	f := &recorder{Fixture: storetest.New(t)}
 	f.next()
-	verdicts, _ := f.Commit(f.Command(f.Community, "owner", nostr.KindBan, storetest.P("owner")), f.Candidate("bob"))
+	verdicts, _ := f.Commit(f.Command(f.Community, "owner", nostr.KindBan, storetest.P("owner")), f.ValidatedEvent("bob"))
 	require.Equal(t, []policy.Verdict{moderation.OwnerProtected, {}}, verdicts)
 	require.Empty(t, f.next(), "a rejected command must not be audited")
 
 	_, err := f.Admin.Exec(t.Context(), `ALTER TABLE commitlog.audit_records ADD CHECK (false) NOT VALID`)
 	require.NoError(t, err)
 	ban := f.Command(f.Community, "owner", nostr.KindBan, storetest.P("bob"))
-	_, err = f.Events.Commit(t.Context(), []*policy.Candidate{ban})
+	_, err = f.Events.Commit(t.Context(), []*policy.ValidatedEvent{ban})
 	require.Error(t, err)
 	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.banned_pubkeys`), "a change must not commit without its record")
 }
@@ -234,10 +234,10 @@ func TestAudit_CommitsWithChange(t *testing.T) {
 func TestAudit_RecordsIndirectChannelChanges(t *testing.T) {
 	f := &recorder{Fixture: storetest.New(t)}
 	f.MustAccept(
-		f.Command(f.Community, "alice", nostr.KindCreateGroup, nostrtest.Channel("shared")),
+		f.Command(f.Community, "alice", nostr.KindCreateChannel, nostrtest.Channel("shared")),
 		f.Command(f.Community, "bob", nostr.KindJoinRequest, nostrtest.Channel("shared")),
-		f.Command(f.Community, "alice", nostr.KindCreateGroup, nostrtest.Channel("open"), nostrtest.Tag("ttl", "60")),
-		f.Command(f.Community, "alice", nostr.KindCreateGroup, nostrtest.Channel("solo"), nostrtest.Tag("private")),
+		f.Command(f.Community, "alice", nostr.KindCreateChannel, nostrtest.Channel("open"), nostrtest.Tag("ttl", "60")),
+		f.Command(f.Community, "alice", nostr.KindCreateChannel, nostrtest.Channel("solo"), nostrtest.Tag("private")),
 	)
 	f.next()
 	f.Moderate(moderation.BanPubKey(nostrtest.PubKey("alice")))

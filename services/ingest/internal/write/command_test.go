@@ -26,7 +26,7 @@ const addressableKind nostr.Kind = 30620
 func echoHandler() command.Handler[string] {
 	return command.Handler[string]{
 		Kind:    addressableKind,
-		Parse:   func(c *policy.Candidate) (string, policy.Verdict) { return c.Event.Content, policy.Verdict{} },
+		Parse:   func(ve *policy.ValidatedEvent) (string, policy.Verdict) { return ve.Event.Content, policy.Verdict{} },
 		Execute: func(_ context.Context, _ *txn.Tx, content string) (policy.Verdict, error) { return echo(content), nil },
 		Action:  "test.executed",
 		Object:  func(_ *txn.Tx, content string) audit.Object { return audit.Object{Type: "test", ID: content} },
@@ -46,8 +46,8 @@ func newCommandFixture(t *testing.T, h command.Handler[string]) *storetest.Fixtu
 	return f
 }
 
-func version(f *storetest.Fixture, h string, createdAt int64, content string) *policy.Candidate {
-	return f.Candidate("alice", nostrtest.Kind(addressableKind), nostrtest.Tag("d", "x"),
+func version(f *storetest.Fixture, h string, createdAt int64, content string) *policy.ValidatedEvent {
+	return f.ValidatedEvent("alice", nostrtest.Kind(addressableKind), nostrtest.Tag("d", "x"),
 		nostrtest.Channel(h), nostrtest.CreatedAt(createdAt), nostrtest.Content(content))
 }
 
@@ -92,7 +92,7 @@ func TestAddressable_StaleVersionDoesNotFailBatch(t *testing.T) {
 	current := version(f, "one", 2, "current")
 	require.Equal(t, `response:{"content":"current"}`, f.Submit(current).Message)
 
-	verdicts, _ := f.Commit(version(f, "one", 1, "stale"), f.Candidate("bob"))
+	verdicts, _ := f.Commit(version(f, "one", 1, "stale"), f.ValidatedEvent("bob"))
 	require.Equal(t, []policy.Verdict{policy.StaleCommand, {}}, verdicts)
 	require.Equal(t, policy.Processed, f.Submit(current))
 
@@ -120,7 +120,7 @@ func TestAddressable_RejectedVersionKeepsStoredOne(t *testing.T) {
 	f := newCommandFixture(t, h)
 	good := version(f, "one", 1, "good")
 	f.MustAccept(good)
-	verdicts, _ := f.Commit(version(f, "one", 3, "bad"), f.Candidate("bob"))
+	verdicts, _ := f.Commit(version(f, "one", 3, "bad"), f.ValidatedEvent("bob"))
 	require.Equal(t, []policy.Verdict{policy.Invalid("bad"), {}}, verdicts)
 	require.Equal(t, "one", f.StoredIn(good))
 	f.MustAccept(version(f, "one", 2, "better"))
@@ -138,9 +138,9 @@ func TestAddressable_ConcurrentStaleVersionWaits(t *testing.T) {
 	}
 	f := newCommandFixture(t, h)
 	var group errgroup.Group
-	commit := func(c *policy.Candidate, result *events.Result) {
+	commit := func(ve *policy.ValidatedEvent, result *events.Result) {
 		group.Go(func() (err error) {
-			*result, err = f.Events.Commit(t.Context(), []*policy.Candidate{c})
+			*result, err = f.Events.Commit(t.Context(), []*policy.ValidatedEvent{ve})
 			return err
 		})
 	}

@@ -46,24 +46,24 @@ func TestCounter_FullCommunityAcceptsOnlyRemovalAndModeration(t *testing.T) {
 	settle(t, counter)
 
 	rejected := f.Chat("bob", "hall", "one more")
-	cached, err := f.Events.CommitCached(t.Context(), []*policy.Candidate{rejected})
+	cached, err := f.Events.CommitCached(t.Context(), []*policy.ValidatedEvent{rejected})
 	require.NoError(t, err)
 	require.True(t, cached.Skipped[f.Community], "another replica's mark must invalidate the cached permission")
 	require.Equal(t, policy.StorageFull, f.Submit(rejected))
 	require.Equal(t, policy.Duplicate, f.Submit(large))
-	f.MustAccept(f.CandidateIn(other, "bob"))
+	f.MustAccept(f.ValidatedEventIn(other, "bob"))
 
 	hall := nostrtest.Channel("hall")
-	report := func(content string) *policy.Candidate {
+	report := func(content string) *policy.ValidatedEvent {
 		return f.Command(f.Community, "bob", nostr.KindReport, nostrtest.Content(content),
 			nostrtest.Tag("p", nostrtest.PubKey("carol").String(), "spam"))
 	}
 	require.Equal(t, policy.StorageFull, f.Submit(report(strings.Repeat("x", 4096))))
-	require.Equal(t, policy.StorageFull, f.Submit(f.Candidate("bob", storetest.Deletion(storetest.E(rejected))...)),
+	require.Equal(t, policy.StorageFull, f.Submit(f.ValidatedEvent("bob", storetest.Deletion(storetest.E(rejected))...)),
 		"a deletion that removes nothing only adds to the log")
 	padded := storetest.Deletion(storetest.E(spam), nostrtest.Content(strings.Repeat("x", 4096)))
-	require.Equal(t, policy.StorageFull, f.Submit(f.Candidate("carol", padded...)))
-	for _, c := range []*policy.Candidate{
+	require.Equal(t, policy.StorageFull, f.Submit(f.ValidatedEvent("carol", padded...)))
+	for _, c := range []*policy.ValidatedEvent{
 		report("spam"),
 		f.Command(f.Community, "owner", nostr.KindDeleteEvent, hall, storetest.E(spam)),
 		f.Command(f.Community, "owner", nostr.KindBan, storetest.P("carol")),
@@ -73,11 +73,11 @@ func TestCounter_FullCommunityAcceptsOnlyRemovalAndModeration(t *testing.T) {
 		require.True(t, v.Accepted(), "kind %d: %s", c.Event.Kind, v.Message)
 	}
 	typing := f.Command(f.Community, "bob", nostr.KindTyping, hall)
-	state, err := f.Events.ReadState(t.Context(), []*policy.Candidate{typing})
+	state, err := f.Events.ReadState(t.Context(), []*policy.ValidatedEvent{typing})
 	require.NoError(t, err)
 	require.Equal(t, policy.Verdict{}, policy.Authorize(typing, state))
 
-	f.MustAccept(f.Candidate("bob", storetest.Deletion(storetest.E(large))...))
+	f.MustAccept(f.ValidatedEvent("bob", storetest.Deletion(storetest.E(large))...))
 	settle(t, counter)
 	f.MustAccept(rejected)
 
@@ -130,12 +130,14 @@ SELECT sum(size + 512) FROM (SELECT size FROM ingest.events UNION ALL SELECT siz
 			"apiary_ingest_quota_used_bytes": int64(stored), "apiary_ingest_quota_limit_bytes": 1 << 30,
 		}, gauges, step)
 	}
-	post := func(text string) *policy.Candidate {
+	post := func(text string) *policy.ValidatedEvent {
 		message := f.Chat("bob", "hall", text)
 		f.MustAccept(message)
 		return message
 	}
-	remove := func(c *policy.Candidate) { f.MustAccept(f.Candidate("bob", storetest.Deletion(storetest.E(c))...)) }
+	remove := func(ve *policy.ValidatedEvent) {
+		f.MustAccept(f.ValidatedEvent("bob", storetest.Deletion(storetest.E(ve))...))
+	}
 
 	f.CreateChannel("hall")
 	first := post("first")

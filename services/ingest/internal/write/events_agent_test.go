@@ -24,8 +24,8 @@ var encryptedContent = nostrtest.Content(base64.StdEncoding.EncodeToString(appen
 
 func TestTurnMetric_RequiresAttestedOwner(t *testing.T) {
 	f := storetest.New(t)
-	metric := func(owner, content string) *policy.Candidate {
-		return f.Candidate("bot", nostrtest.Kind(nostr.KindTurnMetric), keyTag("p", owner), keyTag("agent", "bot"),
+	metric := func(owner, content string) *policy.ValidatedEvent {
+		return f.ValidatedEvent("bot", nostrtest.Kind(nostr.KindTurnMetric), keyTag("p", owner), keyTag("agent", "bot"),
 			encryptedContent, nostrtest.Tag("n", content))
 	}
 	rejected := policy.Verdict{Reason: fault.Restricted, Message: "agent-turn-metric is not for the owner of this agent"}
@@ -48,10 +48,10 @@ func TestJob_AuthorizesUpdates(t *testing.T) {
 			}
 			return append(opts, nostrtest.Channel(h))
 		}
-		request := f.Candidate("alice", in(channel, nostrtest.Kind(nostr.KindJobRequest), keyTag("p", "bot"))...)
+		request := f.ValidatedEvent("alice", in(channel, nostrtest.Kind(nostr.KindJobRequest), keyTag("p", "bot"))...)
 		f.MustAccept(request)
-		about := func(author string, kind nostr.Kind, h string) *policy.Candidate {
-			return f.Candidate(author, in(h, nostrtest.Kind(kind), nostrtest.Tag("e", request.Event.ID.String()))...)
+		about := func(author string, kind nostr.Kind, h string) *policy.ValidatedEvent {
+			return f.ValidatedEvent(author, in(h, nostrtest.Kind(kind), nostrtest.Tag("e", request.Event.ID.String()))...)
 		}
 		rejected := policy.Verdict{Reason: fault.Invalid, Message: "job request not found or not accessible"}
 		for _, kind := range []nostr.Kind{
@@ -67,11 +67,11 @@ func TestJob_AuthorizesUpdates(t *testing.T) {
 		elsewhere := map[string]string{"": "hall", "hall": ""}[channel]
 		require.Equal(t, rejected, f.Submit(about("bot", nostr.KindJobProgress, elsewhere)),
 			"different channel than the request")
-		other := f.Candidate("alice", in(channel, nostrtest.Content("not a job"), keyTag("p", "bot"))...)
+		other := f.ValidatedEvent("alice", in(channel, nostrtest.Content("not a job"), keyTag("p", "bot"))...)
 		f.MustAccept(other)
-		require.Equal(t, rejected, f.Submit(f.Candidate("bot",
+		require.Equal(t, rejected, f.Submit(f.ValidatedEvent("bot",
 			in(channel, nostrtest.Kind(nostr.KindJobResult), nostrtest.Tag("e", other.Event.ID.String()))...)))
-		require.Equal(t, rejected, f.Submit(f.Candidate("bot",
+		require.Equal(t, rejected, f.Submit(f.ValidatedEvent("bot",
 			in(channel, nostrtest.Kind(nostr.KindJobResult), nostrtest.Tag("e", nostr.ID{7}.String()))...)))
 	}
 }

@@ -34,9 +34,9 @@ func importAttachment(t *testing.T, f *storetest.Fixture, author, channel string
 		Community: f.Community, Raw: nostrtest.Raw(ev), Principal: []nostr.PubKey{ev.PubKey},
 		Import: &policy.Import{AnyChannel: true},
 	}
-	c, v := policy.Check(submission, ev, policy.Limits{}, time.Unix(nostrtest.Epoch, 0))
+	ve, v := policy.Check(submission, ev, policy.Limits{}, time.Unix(nostrtest.Epoch, 0))
 	require.True(t, v.Accepted(), v.Message)
-	f.MustAccept(c)
+	f.MustAccept(ve)
 }
 
 func readsTestFile(f *storetest.Fixture, name string) bool {
@@ -72,9 +72,9 @@ func TestCommit_ReplacedProfileStopsSharingItsPicture(t *testing.T) {
 	uploadTestFile(t, f, "owner")
 	link := "/media/" + testFile.String()
 	f.MustAccept(f.Chat("owner", "secret", link),
-		f.Candidate("owner", nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(`{"picture":"`+link+`"}`)))
+		f.ValidatedEvent("owner", nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(`{"picture":"`+link+`"}`)))
 	require.True(t, readsTestFile(f, "mallory"))
-	f.MustAccept(f.Candidate("owner", nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(`{}`),
+	f.MustAccept(f.ValidatedEvent("owner", nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(`{}`),
 		nostrtest.CreatedAt(nostrtest.Epoch+1)))
 	require.False(t, readsTestFile(f, "mallory"))
 }

@@ -32,12 +32,14 @@ func databaseTime(f *storetest.Fixture) (now int64) {
 
 func TestCommit_StoresRowsAndFillsHeaders(t *testing.T) {
 	f := storetest.New(t)
-	f.MustAccept(f.Candidate("owner", storetest.CreateGroup(nostrtest.Channel("general"))...))
-	note := f.Candidate("alice", nostrtest.Content("hello"), nostrtest.Tag("t", "a"), nostrtest.Tag("t", "a", "again"),
+	f.MustAccept(f.ValidatedEvent("owner", storetest.CreateChannel(nostrtest.Channel("general"))...))
+	note := f.ValidatedEvent("alice", nostrtest.Content("hello"), nostrtest.Tag("t", "a"),
+		nostrtest.Tag("t", "a", "again"),
 		nostrtest.Tag("t", "b"), nostrtest.Tag("T", "a"), nostrtest.Tag("e"), nostrtest.Tag("title", "not indexed"),
 		nostrtest.Tag("r", padded("http://")), nostrtest.Tag("x", ""), nostrtest.Tag("n", "a\x00b"))
 	note.Traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
-	chat := f.Candidate("bob", nostrtest.Kind(9), nostrtest.Channel("general"), nostrtest.Tag("expiration", "1800000000"))
+	chat := f.ValidatedEvent("bob", nostrtest.Kind(9), nostrtest.Channel("general"),
+		nostrtest.Tag("expiration", "1800000000"))
 	verdicts, row := f.Commit(note, chat)
 	require.Equal(t, []policy.Verdict{{}, {}}, verdicts)
 
@@ -62,9 +64,9 @@ WHERE e.id = $1`, note.Event.ID[:]).Scan(&salt, &keys))
 	}
 	require.ElementsMatch(t, want, keys)
 
-	history := int64(f.Count(`SELECT ` + postgres.HistoryID))
-	require.Equal(t, commitlog.Position{History: history, Seq: 1}, commitlog.PositionOf(row[f.Community].GetAfter()))
-	require.Equal(t, commitlog.Position{History: history, Seq: 3}, commitlog.PositionOf(row[f.Community].GetUpto()))
+	epoch := int64(f.Count(`SELECT ` + postgres.Epoch))
+	require.Equal(t, commitlog.Position{Epoch: epoch, Seq: 1}, commitlog.PositionOf(row[f.Community].GetAfter()))
+	require.Equal(t, commitlog.Position{Epoch: epoch, Seq: 3}, commitlog.PositionOf(row[f.Community].GetUpto()))
 	sent := storetest.Envelopes(row)
 	require.Len(t, sent, 2)
 	h := sent[0].GetHeader()
@@ -78,7 +80,7 @@ WHERE e.id = $1`, note.Event.ID[:]).Scan(&salt, &keys))
 	require.Zero(t, h.GetChannelId())
 	require.Equal(t, uint64(1), h.GetCommunityAclVersion())
 	require.Zero(t, h.GetChannelAclVersion())
-	require.EqualValues(t, f.Count(`SELECT `+postgres.HistoryID), h.GetHistoryId())
+	require.EqualValues(t, f.Count(`SELECT `+postgres.Epoch), h.GetEpoch())
 	require.EqualValues(t, 2, h.GetSeq())
 	require.Equal(t, h.GetAuthorizedAt(), sent[1].GetHeader().GetAuthorizedAt())
 	require.Equal(t, note.Traceparent, h.GetTraceparent())
@@ -92,9 +94,9 @@ WHERE e.id = $1`, note.Event.ID[:]).Scan(&salt, &keys))
 
 func TestCommit_KeepsOrder(t *testing.T) {
 	f := storetest.New(t)
-	var batch []*policy.Candidate
+	var batch []*policy.ValidatedEvent
 	for i := range 20 {
-		batch = append(batch, f.Candidate("alice", nostrtest.Content(strconv.Itoa(i))))
+		batch = append(batch, f.ValidatedEvent("alice", nostrtest.Content(strconv.Itoa(i))))
 	}
 	_, row := f.Commit(batch...)
 	list := storetest.Envelopes(row)
@@ -106,7 +108,7 @@ func TestCommit_KeepsOrder(t *testing.T) {
 
 func TestCommit_DetectsDuplicates(t *testing.T) {
 	f := storetest.New(t)
-	first, second := f.Candidate("alice", nostrtest.Content("1")), f.Candidate("alice", nostrtest.Content("2"))
+	first, second := f.ValidatedEvent("alice", nostrtest.Content("1")), f.ValidatedEvent("alice", nostrtest.Content("2"))
 	f.MustAccept(first)
 	verdicts, row := f.Commit(first, second)
 	require.Equal(t, []policy.Verdict{policy.Duplicate, {}}, verdicts)
@@ -118,13 +120,13 @@ func TestCommit_DetectsDuplicates(t *testing.T) {
 
 	// Duplicates are detected per community.
 	other := f.NewCommunity("two.example", api.AccessOpen)
-	f.MustAccept(f.CandidateIn(other, "alice", nostrtest.Content("1")))
+	f.MustAccept(f.ValidatedEventIn(other, "alice", nostrtest.Content("1")))
 }
 
 func TestCommit_KeepsNewestReplaceable(t *testing.T) {
 	f := storetest.New(t)
-	at := func(created int64, content string) *policy.Candidate {
-		return f.Candidate("alice", nostrtest.Kind(10002), nostrtest.CreatedAt(created), nostrtest.Content(content),
+	at := func(created int64, content string) *policy.ValidatedEvent {
+		return f.ValidatedEvent("alice", nostrtest.Kind(10002), nostrtest.CreatedAt(created), nostrtest.Content(content),
 			nostrtest.Tag("r", content))
 	}
 	old, middle, recent := at(1, "old"), at(2, "middle"), at(3, "recent")
@@ -147,9 +149,9 @@ func TestCommit_KeepsNewestReplaceable(t *testing.T) {
 	f.RequireStored(low)
 
 	// Kind, author and community are all part of the address.
-	others := []*policy.Candidate{
-		f.Candidate("alice", nostrtest.Kind(10003)), f.Candidate("bob", nostrtest.Kind(10002)),
-		f.CandidateIn(f.NewCommunity("two.example", api.AccessOpen), "alice", nostrtest.Kind(10002)),
+	others := []*policy.ValidatedEvent{
+		f.ValidatedEvent("alice", nostrtest.Kind(10003)), f.ValidatedEvent("bob", nostrtest.Kind(10002)),
+		f.ValidatedEventIn(f.NewCommunity("two.example", api.AccessOpen), "alice", nostrtest.Kind(10002)),
 	}
 	verdicts, _ := f.Commit(others...)
 	require.Equal(t, []policy.Verdict{{}, {}, {}}, verdicts)
@@ -158,10 +160,10 @@ func TestCommit_KeepsNewestReplaceable(t *testing.T) {
 
 func TestCommit_KeepsNewestPerAddress(t *testing.T) {
 	f := storetest.New(t)
-	at := func(created int64, d string) *policy.Candidate {
-		return f.Candidate("alice", nostrtest.Kind(30023), nostrtest.CreatedAt(created), nostrtest.Tag("d", d))
+	at := func(created int64, d string) *policy.ValidatedEvent {
+		return f.ValidatedEvent("alice", nostrtest.Kind(30023), nostrtest.CreatedAt(created), nostrtest.Tag("d", d))
 	}
-	x1, x2, y, none := at(1, "x"), at(2, "x"), at(1, "y"), f.Candidate("alice", nostrtest.Kind(30023))
+	x1, x2, y, none := at(1, "x"), at(2, "x"), at(1, "y"), f.ValidatedEvent("alice", nostrtest.Kind(30023))
 	long1, long2 := at(1, padded("d")[:1000]), at(2, padded("d")[:1000])
 	verdicts, _ := f.Commit(x1, y, none, long1)
 	require.Equal(t, []policy.Verdict{{}, {}, {}, {}}, verdicts)
@@ -170,20 +172,20 @@ func TestCommit_KeepsNewestPerAddress(t *testing.T) {
 	f.RequireStored(x2, y, none, long2)
 }
 
-func TestCommit_ReturnsVerdictPerCandidate(t *testing.T) {
+func TestCommit_ReturnsVerdictPerEvent(t *testing.T) {
 	f := storetest.New(t)
 	closed := f.NewCommunity("closed.example", api.AccessClosed)
 	f.MustAccept(
-		f.Candidate("owner", storetest.CreateGroup(nostrtest.Channel("private"), nostrtest.Tag("private"))...),
-		f.Candidate("owner", storetest.CreateGroup(nostrtest.Channel("open"))...),
+		f.ValidatedEvent("owner", storetest.CreateChannel(nostrtest.Channel("private"), nostrtest.Tag("private"))...),
+		f.ValidatedEvent("owner", storetest.CreateChannel(nostrtest.Channel("open"))...),
 	)
-	chat := func(author, h string) *policy.Candidate {
-		return f.Candidate(author, nostrtest.Kind(9), nostrtest.Channel(h))
+	chat := func(author, h string) *policy.ValidatedEvent {
+		return f.ValidatedEvent(author, nostrtest.Kind(9), nostrtest.Channel(h))
 	}
-	batch := []*policy.Candidate{
+	batch := []*policy.ValidatedEvent{
 		chat("alice", "open"), chat("alice", "private"), chat("alice", "none"), chat("owner", "private"),
-		f.CandidateIn(closed, "alice"), f.CandidateIn(closed, "owner"), f.CandidateIn(424242, "alice"),
-		f.Candidate("alice", storetest.CreateGroup(nostrtest.Channel("open"))...),
+		f.ValidatedEventIn(closed, "alice"), f.ValidatedEventIn(closed, "owner"), f.ValidatedEventIn(424242, "alice"),
+		f.ValidatedEvent("alice", storetest.CreateChannel(nostrtest.Channel("open"))...),
 	}
 	verdicts, row := f.Commit(batch...)
 	require.Equal(t, []policy.Verdict{
@@ -200,7 +202,7 @@ func TestCommit_ReturnsVerdictPerCandidate(t *testing.T) {
 	_, err := f.Admin.Exec(t.Context(), `UPDATE ingest.channels SET archived_at = now() WHERE h = 'open'`)
 	require.NoError(t, err)
 	require.Equal(t, policy.Invalid("channel is archived").WithCode(errcode.ChannelArchived),
-		f.Submit(f.Candidate("alice", nostrtest.Kind(9), nostrtest.Channel("open"), nostrtest.Content("2"))))
+		f.Submit(f.ValidatedEvent("alice", nostrtest.Kind(9), nostrtest.Channel("open"), nostrtest.Content("2"))))
 }
 
 func TestCommit_ConstraintViolationIsPermanent(t *testing.T) {
@@ -208,8 +210,9 @@ func TestCommit_ConstraintViolationIsPermanent(t *testing.T) {
 	_, err := f.Admin.Exec(t.Context(),
 		`ALTER TABLE ingest.events ADD CONSTRAINT no_poison CHECK (body NOT LIKE '%poison%'::bytea)`)
 	require.NoError(t, err)
-	good, bad := f.Candidate("alice", nostrtest.Content("good")), f.Candidate("alice", nostrtest.Content("poison"))
-	_, err = f.Events.Commit(t.Context(), []*policy.Candidate{good, bad})
+	good, bad := f.ValidatedEvent("alice", nostrtest.Content("good")), f.ValidatedEvent("alice",
+		nostrtest.Content("poison"))
+	_, err = f.Events.Commit(t.Context(), []*policy.ValidatedEvent{good, bad})
 	require.Error(t, err)
 	require.False(t, txn.IsTransient(err))
 	f.RequireStored()
@@ -219,12 +222,12 @@ func TestCommit_ConstraintViolationIsPermanent(t *testing.T) {
 // Access that expires while an event waits for the lock must not apply to that event.
 func TestCommit_AuthorizedAtFollowsLockWait(t *testing.T) {
 	f := storetest.New(t)
-	c := f.Candidate("alice", nostrtest.Content("late"))
+	ve := f.ValidatedEvent("alice", nostrtest.Content("late"))
 	release := f.HoldLock(f.Community)
 	var result events.Result
 	var group errgroup.Group
 	group.Go(func() (err error) {
-		result, err = f.Events.Commit(t.Context(), []*policy.Candidate{c})
+		result, err = f.Events.Commit(t.Context(), []*policy.ValidatedEvent{ve})
 		return err
 	})
 	f.AwaitWaiters(1)
@@ -239,7 +242,7 @@ func TestCommit_AuthorizedAtFollowsLockWait(t *testing.T) {
 func TestReadState_SetsReadAt(t *testing.T) {
 	f := storetest.New(t)
 	before := databaseTime(f)
-	state, err := f.Events.ReadState(t.Context(), []*policy.Candidate{f.Candidate("alice")})
+	state, err := f.Events.ReadState(t.Context(), []*policy.ValidatedEvent{f.ValidatedEvent("alice")})
 	require.NoError(t, err)
 	require.GreaterOrEqual(t, state.ReadAt, before)
 	require.LessOrEqual(t, state.ReadAt, databaseTime(f))
@@ -269,7 +272,7 @@ func (*roundTripCounter) TraceBatchEnd(context.Context, *pgx.Conn, pgx.TraceBatc
 func TestCommit_TakesThreeRoundTrips(t *testing.T) {
 	f := storetest.New(t)
 	f.CreateChannel("general")
-	message, note := f.Chat("alice", "general", "hello"), f.Candidate("erin")
+	message, note := f.Chat("alice", "general", "hello"), f.ValidatedEvent("erin")
 	f.MustAccept(message, note)
 
 	counter, cfg := &roundTripCounter{}, f.Events.Pool.Config()
@@ -283,11 +286,11 @@ func TestCommit_TakesThreeRoundTrips(t *testing.T) {
 	store := events.New(pool, events.Config{
 		Commands: f.Commands, Key: nostrtest.Key("relay"),
 	})
-	result, err := store.Commit(t.Context(), []*policy.Candidate{
+	result, err := store.Commit(t.Context(), []*policy.ValidatedEvent{
 		f.Chat("bob", "general", "reply", reply(message)),
 		newReaction(f, "carol", "+", storetest.E(message)),
-		f.Candidate("dave", nostrtest.Kind(10002)),
-		f.Candidate("erin", storetest.Deletion(storetest.E(note))...),
+		f.ValidatedEvent("dave", nostrtest.Kind(10002)),
+		f.ValidatedEvent("erin", storetest.Deletion(storetest.E(note))...),
 	})
 	require.NoError(t, err)
 	require.Equal(t, make([]policy.Verdict, 4), result.Verdicts)

@@ -19,18 +19,18 @@ func BenchmarkCommit(b *testing.B) {
 		b.Run(strconv.Itoa(size), func(b *testing.B) {
 			f := storetest.New(b)
 			for i := range 10 {
-				f.MustAccept(f.Candidate("owner", storetest.CreateGroup(nostrtest.Channel("c"+strconv.Itoa(i)))...))
+				f.MustAccept(f.ValidatedEvent("owner", storetest.CreateChannel(nostrtest.Channel("c"+strconv.Itoa(i)))...))
 			}
 			// Sign once and vary the IDs in each round. Commit does not verify them.
-			template := make([]*policy.Candidate, size)
+			template := make([]*policy.ValidatedEvent, size)
 			for i := range template {
-				template[i] = f.Candidate("author "+strconv.Itoa(i%50), nostrtest.Kind(9),
+				template[i] = f.ValidatedEvent("author "+strconv.Itoa(i%50), nostrtest.Kind(9),
 					nostrtest.Channel("c"+strconv.Itoa(i%10)), nostrtest.Tag("p", strings.Repeat("a", 64)),
 					nostrtest.Content(strings.Repeat("x", 120)+strconv.Itoa(i)))
 			}
 			round := 0
 			for b.Loop() {
-				batch := make([]*policy.Candidate, size)
+				batch := make([]*policy.ValidatedEvent, size)
 				for i, c := range template {
 					again, ev := *c, *c.Event
 					for k := range 8 {
@@ -55,29 +55,29 @@ func BenchmarkCommit(b *testing.B) {
 func BenchmarkCommit_WithTargets(b *testing.B) {
 	const size, channels = 256, 10
 	f := storetest.New(b).WithKey()
-	messages := make([]*policy.Candidate, channels)
+	messages := make([]*policy.ValidatedEvent, channels)
 	for i := range messages {
 		f.CreateChannel("c" + strconv.Itoa(i))
 		messages[i] = f.Chat("owner", "c"+strconv.Itoa(i), "first")
 	}
 	f.MustAccept(messages...)
-	for name, template := range map[string]func(i int, target *policy.Candidate) *policy.Candidate{
-		"replies": func(i int, target *policy.Candidate) *policy.Candidate {
+	for name, template := range map[string]func(i int, target *policy.ValidatedEvent) *policy.ValidatedEvent{
+		"replies": func(i int, target *policy.ValidatedEvent) *policy.ValidatedEvent {
 			return f.Chat("author "+strconv.Itoa(i%50), target.Channel, strings.Repeat("x", 120)+strconv.Itoa(i), reply(target))
 		},
-		"reactions": func(i int, target *policy.Candidate) *policy.Candidate {
+		"reactions": func(i int, target *policy.ValidatedEvent) *policy.ValidatedEvent {
 			return newReaction(f, "author "+strconv.Itoa(i), "+", storetest.E(target))
 		},
 	} {
 		round := 0 // shared across runs to keep IDs unique
 		b.Run(name, func(b *testing.B) {
-			list := make([]*policy.Candidate, size)
+			list := make([]*policy.ValidatedEvent, size)
 			for i := range list {
 				list[i] = template(i, messages[i%channels])
 			}
 			before := round
 			for b.Loop() {
-				batch := make([]*policy.Candidate, size)
+				batch := make([]*policy.ValidatedEvent, size)
 				for i, c := range list {
 					again, ev := *c, *c.Event
 					for k := range 8 {

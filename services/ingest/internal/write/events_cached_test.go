@@ -19,12 +19,12 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 )
 
-// commitCached reports whether the replica stored c from its cache.
-func commitCached(f *storetest.Fixture, c *policy.Candidate) bool {
+// commitCached reports whether the replica stored ve from its cache.
+func commitCached(f *storetest.Fixture, ve *policy.ValidatedEvent) bool {
 	f.T.Helper()
-	result, err := f.Events.CommitCached(f.T.Context(), []*policy.Candidate{c})
+	result, err := f.Events.CommitCached(f.T.Context(), []*policy.ValidatedEvent{ve})
 	require.NoError(f.T, err)
-	stored := !result.Skipped[c.Community]
+	stored := !result.Skipped[ve.Community]
 	require.Equal(f.T, stored, len(result.Published) == 1)
 	return stored
 }
@@ -32,10 +32,10 @@ func commitCached(f *storetest.Fixture, c *policy.Candidate) bool {
 // mayType reports whether the replica authorizes a typing indicator in channel "c".
 func mayType(f *storetest.Fixture, author string) bool {
 	f.T.Helper()
-	c := f.Candidate(author, nostrtest.Kind(20002), nostrtest.Channel("c"))
-	st, err := f.Events.ReadState(f.T.Context(), []*policy.Candidate{c})
+	ve := f.ValidatedEvent(author, nostrtest.Kind(20002), nostrtest.Channel("c"))
+	st, err := f.Events.ReadState(f.T.Context(), []*policy.ValidatedEvent{ve})
 	require.NoError(f.T, err)
-	return policy.Authorize(c, st).Accepted()
+	return policy.Authorize(ve, st).Accepted()
 }
 
 func TestCache_SeesChangesByAnotherReplica(t *testing.T) {
@@ -56,10 +56,10 @@ func TestCache_SeesChangesByAnotherReplica(t *testing.T) {
 		"timed-out":            command(nostr.KindTimeout, storetest.P("bob"), forAnHour),
 		"removed-from-channel": command(nostr.KindRemoveUser, inChannel, storetest.P("bob")),
 		"channel-archived":     command(nostr.KindEditMetadata, inChannel, nostrtest.Tag("archived", "true")),
-		"channel-deleted":      command(nostr.KindDeleteGroup, inChannel),
+		"channel-deleted":      command(nostr.KindDeleteChannel, inChannel),
 		"other-kind-allowed":   func() { f.Moderate(moderation.AllowKind(1)) },
 		"vanished": func() {
-			f.MustAccept(f.Candidate("bob", nostrtest.Kind(62), nostrtest.Tag("relay", "ALL_RELAYS")))
+			f.MustAccept(f.ValidatedEvent("bob", nostrtest.Kind(62), nostrtest.Tag("relay", "ALL_RELAYS")))
 		},
 	} {
 		f.Community = f.NewCommunity(name+".example", api.AccessClosed)
@@ -107,7 +107,7 @@ func TestCommitCached_LeavesOtherEventsToCommit(t *testing.T) {
 	f := storetest.New(t)
 	f.CreateChannel("c")
 	deleted := f.Chat("bob", "c", "deleted in advance")
-	f.MustAccept(f.Candidate("bob", storetest.Deletion(storetest.E(deleted))...))
+	f.MustAccept(f.ValidatedEvent("bob", storetest.Deletion(storetest.E(deleted))...))
 	first := f.Chat("bob", "c", "first")
 	f.MustAccept(first)
 	require.False(t, commitCached(f, first), "duplicate")
@@ -158,8 +158,10 @@ func TestStore_CountsOfStatements(t *testing.T) {
 		fn()
 		return counter.n
 	}
-	batch := func(content string) []*policy.Candidate {
-		return []*policy.Candidate{f.Chat("bob", "c", content), f.CandidateIn(other, "carol", nostrtest.Content(content))}
+	batch := func(content string) []*policy.ValidatedEvent {
+		return []*policy.ValidatedEvent{
+			f.Chat("bob", "c", content), f.ValidatedEventIn(other, "carol", nostrtest.Content(content)),
+		}
 	}
 	countCached := func(content string) int {
 		return count(func() {

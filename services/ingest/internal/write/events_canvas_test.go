@@ -17,8 +17,8 @@ func TestCanvas_AcceptsOneEditOfEachRevision(t *testing.T) {
 	f := storetest.New(t)
 	f.CreateChannel("general")
 	start := time.Now().Unix() - 60
-	edit := func(author, base string, second int64) *policy.Candidate {
-		return f.Candidate(author, nostrtest.Kind(nostr.KindCanvas), nostrtest.Channel("general"),
+	edit := func(author, base string, second int64) *policy.ValidatedEvent {
+		return f.ValidatedEvent(author, nostrtest.Kind(nostr.KindCanvas), nostrtest.Channel("general"),
 			nostrtest.Tag(nostr.RevisionTag, base), func(ev *nostr.Event) { ev.CreatedAt = start + second })
 	}
 	first := edit("alice", nostr.NoRevision, 1)
@@ -34,8 +34,8 @@ func TestCanvas_AcceptsOneEditOfEachRevision(t *testing.T) {
 func TestEmojiSet_AcceptsOneChangeOfEachRevision(t *testing.T) {
 	f := storetest.New(t)
 	start := time.Now().Unix() - 60
-	change := func(base string, second int64) *policy.Candidate {
-		return f.Candidate("alice", nostrtest.Kind(nostr.KindEmojiSet), nostrtest.Tag("d", "set"),
+	change := func(base string, second int64) *policy.ValidatedEvent {
+		return f.ValidatedEvent("alice", nostrtest.Kind(nostr.KindEmojiSet), nostrtest.Tag("d", "set"),
 			nostrtest.Tag(nostr.RevisionTag, base), func(ev *nostr.Event) { ev.CreatedAt = start + second })
 	}
 	first := change(nostr.NoRevision, 1)

@@ -52,17 +52,17 @@ func TestModeration_UnauthorizedCallsTakeNoLockAndCommandsAreRejected(t *testing
 		},
 	} {
 		result, err := f.Events.Commit(ctx,
-			[]*policy.Candidate{f.Command(f.Community, "mallory", kind, append(tags, soon)...)})
+			[]*policy.ValidatedEvent{f.Command(f.Community, "mallory", kind, append(tags, soon)...)})
 		require.NoError(t, err, kind)
 		require.False(t, result.Verdicts[0].Accepted(), kind)
 		require.Nil(t, result.Published, kind)
 	}
-	for _, c := range []*policy.Candidate{
+	for _, c := range []*policy.ValidatedEvent{
 		f.Command(f.Community, "mallory", nostr.KindRelaySetProfile, nostrtest.Tag("icon", "")),
 		f.Command(f.Community, "mallory", nostr.KindRelayLeaveRequest, nostrtest.Tag("-")),
 		f.Command(f.Community, "owner", nostr.KindRelayLeaveRequest, nostrtest.Tag("-")),
 	} {
-		result, err := f.Events.Commit(ctx, []*policy.Candidate{c})
+		result, err := f.Events.Commit(ctx, []*policy.ValidatedEvent{c})
 		require.NoError(t, err, c.Event.Kind)
 		require.False(t, result.Verdicts[0].Accepted(), c.Event.Kind)
 	}

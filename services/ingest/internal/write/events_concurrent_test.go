@@ -22,10 +22,10 @@ func TestCommit_NewestConcurrentVersionWins(t *testing.T) {
 	const versions, addresses = 64, 20
 	f := storetest.New(t)
 	stores := []*storetest.Fixture{f.Replica(), f.Replica()}
-	batches, best := make([][]*policy.Candidate, versions), make([]*policy.Candidate, addresses)
+	batches, best := make([][]*policy.ValidatedEvent, versions), make([]*policy.ValidatedEvent, addresses)
 	for i := range versions {
 		for d := range addresses {
-			v := f.Candidate("alice", nostrtest.Kind(30023), nostrtest.Tag("d", strconv.Itoa(d)),
+			v := f.ValidatedEvent("alice", nostrtest.Kind(30023), nostrtest.Tag("d", strconv.Itoa(d)),
 				nostrtest.Tag("t", strconv.Itoa(i)), nostrtest.CreatedAt(int64(i/2)), nostrtest.Content(strconv.Itoa(i)))
 			batches[i] = append(batches[i], v)
 			if best[d] == nil || events.Newer(v.Event.CreatedAt, v.Event.ID, best[d].Event.CreatedAt, best[d].Event.ID) {
@@ -58,19 +58,19 @@ func TestCommit_AcceptsConcurrentDuplicatesOnce(t *testing.T) {
 	stores := []*storetest.Fixture{f.Replica(), f.Replica()}
 	// The replicas get the events in opposite orders, which would deadlock if rows were locked in
 	// batch order.
-	var batch, reversed []*policy.Candidate
+	var batch, reversed []*policy.ValidatedEvent
 	for i := range 100 {
 		kind := nostrtest.Kind(1)
 		if i%3 == 0 {
 			kind = nostrtest.Kind(30023)
 		}
-		batch = append(batch, f.Candidate("alice", kind, nostrtest.Tag("d", strconv.Itoa(i)),
+		batch = append(batch, f.ValidatedEvent("alice", kind, nostrtest.Tag("d", strconv.Itoa(i)),
 			nostrtest.Content(strconv.Itoa(i))))
-		reversed = append([]*policy.Candidate{batch[i]}, reversed...)
+		reversed = append([]*policy.ValidatedEvent{batch[i]}, reversed...)
 	}
 	var group errgroup.Group
 	accepted := make([]int, 2)
-	for i, list := range [][]*policy.Candidate{batch, reversed} {
+	for i, list := range [][]*policy.ValidatedEvent{batch, reversed} {
 		group.Go(func() error {
 			result, err := stores[i].Events.Commit(t.Context(), list)
 			for _, v := range result.Verdicts {
@@ -90,25 +90,25 @@ func TestDeletion_WinsRaceWithTarget(t *testing.T) {
 	f := storetest.New(t)
 	stores := []*storetest.Fixture{f.Replica(), f.Replica()}
 	for i := range 40 {
-		var target, request *policy.Candidate
+		var target, request *policy.ValidatedEvent
 		if i%2 == 0 {
-			target = f.Candidate("alice", nostrtest.Content(fmt.Sprint("target ", i)), nostrtest.Tag("t", "x"))
-			request = f.Candidate("alice", storetest.Deletion(storetest.E(target), nostrtest.Content(strconv.Itoa(i)))...)
+			target = f.ValidatedEvent("alice", nostrtest.Content(fmt.Sprint("target ", i)), nostrtest.Tag("t", "x"))
+			request = f.ValidatedEvent("alice", storetest.Deletion(storetest.E(target), nostrtest.Content(strconv.Itoa(i)))...)
 		} else {
-			target = f.Candidate("alice", nostrtest.Kind(30023), nostrtest.Tag("d", strconv.Itoa(i)))
-			request = f.Candidate("alice", storetest.Deletion(aTag("alice", "30023", strconv.Itoa(i)))...)
+			target = f.ValidatedEvent("alice", nostrtest.Kind(30023), nostrtest.Tag("d", strconv.Itoa(i)))
+			request = f.ValidatedEvent("alice", storetest.Deletion(aTag("alice", "30023", strconv.Itoa(i)))...)
 		}
 		var group errgroup.Group
 		var verdict policy.Verdict
 		group.Go(func() error {
-			result, err := stores[0].Events.Commit(t.Context(), []*policy.Candidate{target})
+			result, err := stores[0].Events.Commit(t.Context(), []*policy.ValidatedEvent{target})
 			if err == nil {
 				verdict = result.Verdicts[0]
 			}
 			return err
 		})
 		group.Go(func() error {
-			_, err := stores[1].Events.Commit(t.Context(), []*policy.Candidate{request})
+			_, err := stores[1].Events.Commit(t.Context(), []*policy.ValidatedEvent{request})
 			return err
 		})
 		require.NoError(t, group.Wait())
@@ -125,13 +125,13 @@ func TestDeletion_WinsRaceWithTarget(t *testing.T) {
 
 func TestDeletion_WaitsForBatchesInFlight(t *testing.T) {
 	f := storetest.New(t)
-	target := f.Candidate("alice", nostrtest.Content("target"))
-	request := f.Candidate("alice", storetest.Deletion(storetest.E(target))...)
+	target := f.ValidatedEvent("alice", nostrtest.Content("target"))
+	request := f.ValidatedEvent("alice", storetest.Deletion(storetest.E(target))...)
 
 	release := f.HoldLock(f.Community)
 	done := make(chan error, 1)
 	go func() {
-		_, err := f.Events.Commit(t.Context(), []*policy.Candidate{request})
+		_, err := f.Events.Commit(t.Context(), []*policy.ValidatedEvent{request})
 		done <- err
 	}()
 	f.AwaitWaiters(1)
@@ -140,15 +140,15 @@ func TestDeletion_WaitsForBatchesInFlight(t *testing.T) {
 
 	release = f.HoldLock(f.Community)
 	go func() {
-		_, err := f.Events.Commit(t.Context(), []*policy.Candidate{target})
+		_, err := f.Events.Commit(t.Context(), []*policy.ValidatedEvent{target})
 		done <- err
 	}()
 	f.AwaitWaiters(1)
 	// Other communities are not blocked.
-	f.MustAccept(f.CandidateIn(f.NewCommunity("two.example", api.AccessOpen), "alice"))
+	f.MustAccept(f.ValidatedEventIn(f.NewCommunity("two.example", api.AccessOpen), "alice"))
 	release()
 	require.NoError(t, <-done)
-	f.RequireStored(f.CandidateIn(2, "alice"))
+	f.RequireStored(f.ValidatedEventIn(2, "alice"))
 }
 
 // Two replicas commit while a member is repeatedly removed and re-added. Every event with ACL
@@ -172,7 +172,7 @@ func TestCommit_NeverUsesStaleACLVersion(t *testing.T) {
 	for i, s := range []*storetest.Fixture{f.Replica(), f.Replica()} {
 		writers.Go(func() error {
 			for n := 0; ctx.Err() == nil; n++ {
-				batch := []*policy.Candidate{f.CandidateIn(closed, "alice", nostrtest.Content(fmt.Sprint(i, " ", n)))}
+				batch := []*policy.ValidatedEvent{f.ValidatedEventIn(closed, "alice", nostrtest.Content(fmt.Sprint(i, " ", n)))}
 				result, err := s.Events.CommitCached(t.Context(), batch)
 				if result.Skipped[closed] {
 					result, err = s.Events.Commit(t.Context(), batch)

@@ -14,21 +14,22 @@ import (
 
 func TestDeletion_ByID(t *testing.T) {
 	f := storetest.New(t)
-	mine := f.Candidate("alice", nostrtest.Content("mine"), nostrtest.Tag("t", "x"), nostrtest.Tag("r", padded("http://")))
-	kept := f.Candidate("alice", nostrtest.Content("kept"), nostrtest.Tag("t", "x"))
-	other := f.Candidate("bob", nostrtest.Content("bob's"), nostrtest.Tag("t", "x"))
-	early := f.Candidate("alice", nostrtest.Content("comes after its deletion"))
+	mine := f.ValidatedEvent("alice", nostrtest.Content("mine"), nostrtest.Tag("t", "x"),
+		nostrtest.Tag("r", padded("http://")))
+	kept := f.ValidatedEvent("alice", nostrtest.Content("kept"), nostrtest.Tag("t", "x"))
+	other := f.ValidatedEvent("bob", nostrtest.Content("bob's"), nostrtest.Tag("t", "x"))
+	early := f.ValidatedEvent("alice", nostrtest.Content("comes after its deletion"))
 	f.MustAccept(mine, kept, other)
 	require.Equal(t, policy.NotDeletable,
-		f.Submit(f.Candidate("alice", storetest.Deletion(storetest.E(kept), storetest.E(other))...)))
-	v, row := f.Execute(f.Candidate("alice", storetest.Deletion(storetest.E(early))...))
+		f.Submit(f.ValidatedEvent("alice", storetest.Deletion(storetest.E(kept), storetest.E(other))...)))
+	v, row := f.Execute(f.ValidatedEvent("alice", storetest.Deletion(storetest.E(early))...))
 	require.Zero(t, v)
 	require.Empty(t, storetest.Envelopes(row), "a request with a missing target is not published")
-	request := f.Candidate("alice", storetest.Deletion(storetest.E(mine))...)
+	request := f.ValidatedEvent("alice", storetest.Deletion(storetest.E(mine))...)
 	f.MustAccept(request)
 	f.RequireStored(kept, other, request)
 
-	for _, erased := range []*policy.Candidate{mine, early} {
+	for _, erased := range []*policy.ValidatedEvent{mine, early} {
 		require.Equal(t, policy.Deleted, f.Submit(erased))
 	}
 	require.Equal(t, policy.Duplicate, f.Submit(other), "a deletion applies only to its author's events")
@@ -37,44 +38,45 @@ func TestDeletion_ByID(t *testing.T) {
 
 	// The tombstone does not apply to other communities.
 	second := f.NewCommunity("two.example", api.AccessOpen)
-	f.MustAccept(f.CandidateIn(second, "alice", nostrtest.Content("mine"), nostrtest.Tag("t", "x"),
+	f.MustAccept(f.ValidatedEventIn(second, "alice", nostrtest.Content("mine"), nostrtest.Tag("t", "x"),
 		nostrtest.Tag("r", padded("http://"))))
 }
 
 func TestDeletion_IgnoresOtherUsersTombstone(t *testing.T) {
 	f := storetest.New(t)
-	ev := f.Candidate("alice", nostrtest.Content("hello"))
-	request := f.Candidate("mallory", storetest.Deletion(storetest.E(ev))...)
+	ev := f.ValidatedEvent("alice", nostrtest.Content("hello"))
+	request := f.ValidatedEvent("mallory", storetest.Deletion(storetest.E(ev))...)
 	f.MustAccept(request, ev)
 	f.RequireStored(ev)
 }
 
 func TestDeletion_CannotBeDeleted(t *testing.T) {
 	f := storetest.New(t)
-	note := f.Candidate("alice", nostrtest.Content("hello"))
-	first := f.Candidate("alice", storetest.Deletion(storetest.E(note))...)
-	second := f.Candidate("alice", storetest.Deletion(storetest.E(first))...)
+	note := f.ValidatedEvent("alice", nostrtest.Content("hello"))
+	first := f.ValidatedEvent("alice", storetest.Deletion(storetest.E(note))...)
+	second := f.ValidatedEvent("alice", storetest.Deletion(storetest.E(first))...)
 	f.MustAccept(note, first)
 	require.Equal(t, policy.NotDeletable, f.Submit(second))
 	f.RequireStored(first)
 	// A tombstone does not block a deletion that arrives later, either.
-	third := f.Candidate("alice", storetest.Deletion(storetest.E(note), nostrtest.Content("third"))...)
-	f.MustAccept(f.Candidate("alice", storetest.Deletion(storetest.E(third))...), third)
+	third := f.ValidatedEvent("alice", storetest.Deletion(storetest.E(note), nostrtest.Content("third"))...)
+	f.MustAccept(f.ValidatedEvent("alice", storetest.Deletion(storetest.E(third))...), third)
 }
 
 func TestDeletion_ByAddress(t *testing.T) {
 	f := storetest.New(t)
-	article := func(author, d string, created int64) *policy.Candidate {
-		return f.Candidate(author, nostrtest.Kind(30023), nostrtest.Tag("d", d), nostrtest.CreatedAt(created))
+	article := func(author, d string, created int64) *policy.ValidatedEvent {
+		return f.ValidatedEvent(author, nostrtest.Kind(30023), nostrtest.Tag("d", d), nostrtest.CreatedAt(created))
 	}
 	mine, later, otherD := article("alice", "x", nostrtest.Epoch), article("alice", "later", nostrtest.Epoch+1),
 		article("alice", "y", 1)
 	bobs := article("bob", "x", 1)
-	relays := f.Candidate("alice", nostrtest.Kind(10002), nostrtest.CreatedAt(1))
+	relays := f.ValidatedEvent("alice", nostrtest.Kind(10002), nostrtest.CreatedAt(1))
 	longD := article("alice", padded("d")[:1000], 1)
 	f.MustAccept(mine, later, otherD, bobs, relays, longD)
-	require.Equal(t, policy.NotDeletable, f.Submit(f.Candidate("alice", storetest.Deletion(aTag("bob", "30023", "x"))...)))
-	request := f.Candidate("alice",
+	require.Equal(t, policy.NotDeletable,
+		f.Submit(f.ValidatedEvent("alice", storetest.Deletion(aTag("bob", "30023", "x"))...)))
+	request := f.ValidatedEvent("alice",
 		storetest.Deletion(aTag("alice", "30023", "x"), aTag("alice", "30023", "later"),
 			aTag("alice", "10002", ""), aTag("alice", "30023", padded("d")[:1000]))...)
 	f.MustAccept(request)
@@ -88,16 +90,16 @@ func TestDeletion_ByAddress(t *testing.T) {
 	f.MustAccept(revived)
 
 	// An older request does not shorten the tombstone.
-	f.MustAccept(f.Candidate("alice", nostrtest.Kind(5), nostrtest.CreatedAt(3), aTag("alice", "30023", "x")))
+	f.MustAccept(f.ValidatedEvent("alice", nostrtest.Kind(5), nostrtest.CreatedAt(3), aTag("alice", "30023", "x")))
 	require.Equal(t, policy.Deleted, f.Submit(article("alice", "x", 6)))
 }
 
 func TestDeletion_ByIDFreesAddress(t *testing.T) {
 	f := storetest.New(t)
-	v1 := f.Candidate("alice", nostrtest.Kind(0), nostrtest.Content("{}"), nostrtest.CreatedAt(1))
-	v2 := f.Candidate("alice", nostrtest.Kind(0), nostrtest.Content("[]"), nostrtest.CreatedAt(2))
+	v1 := f.ValidatedEvent("alice", nostrtest.Kind(0), nostrtest.Content("{}"), nostrtest.CreatedAt(1))
+	v2 := f.ValidatedEvent("alice", nostrtest.Kind(0), nostrtest.Content("[]"), nostrtest.CreatedAt(2))
 	f.MustAccept(v1, v2)
-	request := f.Candidate("alice", storetest.Deletion(storetest.E(v2))...)
+	request := f.ValidatedEvent("alice", storetest.Deletion(storetest.E(v2))...)
 	f.MustAccept(request)
 	f.RequireStored(request)
 	require.Equal(t, policy.Deleted, f.Submit(v2))
@@ -107,10 +109,10 @@ func TestDeletion_ByIDFreesAddress(t *testing.T) {
 
 func TestDeletion_SharesBatchWithOtherAuthors(t *testing.T) {
 	f := storetest.New(t)
-	old := f.Candidate("alice", nostrtest.Content("old"))
+	old := f.ValidatedEvent("alice", nostrtest.Content("old"))
 	f.MustAccept(old)
-	request, bobs := f.Candidate("alice", storetest.Deletion(storetest.E(old))...),
-		f.Candidate("bob", nostrtest.Content("new"))
+	request, bobs := f.ValidatedEvent("alice", storetest.Deletion(storetest.E(old))...),
+		f.ValidatedEvent("bob", nostrtest.Content("new"))
 	verdicts, row := f.Commit(request, bobs)
 	require.Equal(t, []policy.Verdict{{}, {}}, verdicts)
 	list := storetest.Envelopes(row)
@@ -122,59 +124,60 @@ func TestDeletion_SharesBatchWithOtherAuthors(t *testing.T) {
 // advance.
 func TestDeletion_ByGiftWrapRecipient(t *testing.T) {
 	f := storetest.New(t)
-	wrap := func(content string, opts ...nostrtest.Option) *policy.Candidate {
-		return f.Candidate("one-time",
+	wrap := func(content string, opts ...nostrtest.Option) *policy.ValidatedEvent {
+		return f.ValidatedEvent("one-time",
 			append(opts, nostrtest.Kind(1059), nostrtest.Content(content),
 				nostrtest.Tag("p", nostrtest.PubKey("alice").String()))...)
 	}
 	mine, early, kept := wrap("mine"), wrap("early"), wrap("kept")
-	note := f.Candidate("bob", nostrtest.Content("names alice"), nostrtest.Tag("p", nostrtest.PubKey("alice").String()))
+	note := f.ValidatedEvent("bob", nostrtest.Content("names alice"),
+		nostrtest.Tag("p", nostrtest.PubKey("alice").String()))
 	f.MustAccept(mine, kept, note)
-	outsider := f.Candidate("bob", storetest.Deletion(storetest.E(mine), storetest.E(kept), storetest.E(early))...)
+	outsider := f.ValidatedEvent("bob", storetest.Deletion(storetest.E(mine), storetest.E(kept), storetest.E(early))...)
 	f.MustAccept(outsider)
-	require.Equal(t, policy.NotDeletable, f.Submit(f.Candidate("alice", storetest.Deletion(storetest.E(note))...)))
-	request := f.Candidate("alice", storetest.Deletion(storetest.E(mine))...)
-	f.MustAccept(request, f.Candidate("alice", storetest.Deletion(storetest.E(early))...))
+	require.Equal(t, policy.NotDeletable, f.Submit(f.ValidatedEvent("alice", storetest.Deletion(storetest.E(note))...)))
+	request := f.ValidatedEvent("alice", storetest.Deletion(storetest.E(mine))...)
+	f.MustAccept(request, f.ValidatedEvent("alice", storetest.Deletion(storetest.E(early))...))
 	f.RequireStored(kept, note, request)
-	for _, erased := range []*policy.Candidate{mine, early} {
+	for _, erased := range []*policy.ValidatedEvent{mine, early} {
 		require.Equal(t, policy.Deleted, f.Submit(erased))
 	}
 	require.Equal(t, policy.Duplicate, f.Submit(kept))
 	require.Equal(t, policy.Duplicate, f.Submit(note))
 
 	second := f.NewCommunity("two.example", api.AccessOpen)
-	f.MustAccept(f.CandidateIn(second, "one-time", nostrtest.Kind(1059), nostrtest.Content("mine"),
+	f.MustAccept(f.ValidatedEventIn(second, "one-time", nostrtest.Kind(1059), nostrtest.Content("mine"),
 		nostrtest.Tag("p", nostrtest.PubKey("alice").String())))
 }
 
 func TestDeletion_RejectsOversizedTargets(t *testing.T) {
 	f := storetest.New(t)
-	large := func(name string, opts ...nostrtest.Option) *policy.Candidate {
-		return f.Candidate("alice", append(opts, nostrtest.Content(name+strings.Repeat("x", 10_000)))...)
+	large := func(name string, opts ...nostrtest.Option) *policy.ValidatedEvent {
+		return f.ValidatedEvent("alice", append(opts, nostrtest.Content(name+strings.Repeat("x", 10_000)))...)
 	}
 	one, two, three := large("one"), large("two"), large("three")
 	article := large("article", nostrtest.Kind(30023), nostrtest.Tag("d", "x"))
-	neighbor := f.Candidate("bob")
+	neighbor := f.ValidatedEvent("bob")
 	f.MustAccept(one, two, three, article)
 	f.Configure(func(c *storetest.Config) { c.Events.MaxEraseBytes = 25_000 })
 
-	request := f.Candidate("alice", storetest.Deletion(storetest.E(one), storetest.E(two), storetest.E(three))...)
+	request := f.ValidatedEvent("alice", storetest.Deletion(storetest.E(one), storetest.E(two), storetest.E(three))...)
 	require.Equal(t, policy.DeletionTooLarge(25_000), f.Submit(request))
 	verdicts, _ := f.Commit(request, neighbor)
 	require.Equal(t, []policy.Verdict{policy.DeletionTooLarge(25_000), {}}, verdicts)
 	f.RequireStored(one, two, three, article, neighbor)
 
 	// The rejected request left no ID behind, so it succeeds once fewer targets remain.
-	part := f.Candidate("alice", storetest.Deletion(storetest.E(one), storetest.E(two))...)
+	part := f.ValidatedEvent("alice", storetest.Deletion(storetest.E(one), storetest.E(two))...)
 	f.MustAccept(part)
 	f.MustAccept(request)
 	f.RequireStored(article, neighbor, part)
 
 	f.Configure(func(c *storetest.Config) { c.Events.MaxEraseBytes = 5_000 })
-	byAddress := f.Candidate("alice", storetest.Deletion(aTag("alice", "30023", "x"))...)
+	byAddress := f.ValidatedEvent("alice", storetest.Deletion(aTag("alice", "30023", "x"))...)
 	require.Equal(t, policy.DeletionTooLarge(5000), f.Submit(byAddress))
 	f.RequireStored(article, neighbor, part)
-	before := f.Candidate("alice",
+	before := f.ValidatedEvent("alice",
 		storetest.Deletion(aTag("alice", "30023", "x"), nostrtest.CreatedAt(nostrtest.Epoch-1))...)
 	f.MustAccept(before)
 	f.RequireStored(article, neighbor, part, before)
@@ -184,9 +187,9 @@ func TestDeletion_InheritsTargetChannel(t *testing.T) {
 	f := storetest.New(t)
 	f.CreateChannel("general")
 	f.CreateChannel("secret", nostrtest.Tag("private"))
-	note, message, hidden := f.Candidate("alice", nostrtest.Content("note")), f.Chat("alice", "general", "hello"),
+	note, message, hidden := f.ValidatedEvent("alice", nostrtest.Content("note")), f.Chat("alice", "general", "hello"),
 		f.Chat("owner", "secret", "psst")
-	article := f.Candidate("alice", nostrtest.Kind(30023), nostrtest.Tag("d", "x"), nostrtest.Channel("general"))
+	article := f.ValidatedEvent("alice", nostrtest.Kind(30023), nostrtest.Tag("d", "x"), nostrtest.Channel("general"))
 	bobs := f.Chat("bob", "general", "mine")
 	f.MustAccept(note, message, hidden, article, bobs)
 	untagged := newReaction(f, "alice", "+", storetest.E(bobs))
@@ -197,21 +200,21 @@ func TestDeletion_InheritsTargetChannel(t *testing.T) {
 	require.NoError(t, err)
 	for _, c := range []struct {
 		name    string
-		request *policy.Candidate
+		request *policy.ValidatedEvent
 		h       string
 		version uint64
 	}{
 		{
-			"reaction with an inherited channel", f.Candidate("alice", storetest.Deletion(storetest.E(untagged))...),
+			"reaction with an inherited channel", f.ValidatedEvent("alice", storetest.Deletion(storetest.E(untagged))...),
 			"general", 1,
 		},
 		{
 			"global note and channel message",
-			f.Candidate("alice", storetest.Deletion(storetest.E(note), storetest.E(message))...), "general",
+			f.ValidatedEvent("alice", storetest.Deletion(storetest.E(note), storetest.E(message))...), "general",
 			1,
 		},
-		{"by address", f.Candidate("alice", storetest.Deletion(aTag("alice", "30023", "x"))...), "general", 1},
-		{"author is a former member", f.Candidate("owner", storetest.Deletion(storetest.E(hidden))...), "secret", 7},
+		{"by address", f.ValidatedEvent("alice", storetest.Deletion(aTag("alice", "30023", "x"))...), "general", 1},
+		{"author is a former member", f.ValidatedEvent("owner", storetest.Deletion(storetest.E(hidden))...), "secret", 7},
 	} {
 		verdicts, row := f.Commit(c.request)
 		require.Equal(t, []policy.Verdict{{}}, verdicts, c.name)

@@ -20,7 +20,7 @@ func TestSweepExpired_ErasesEditsOfRemovedMessages(t *testing.T) {
 	edit := nostrtest.Kind(nostr.KindMessageEdit)
 	f.MustAccept(deleted, expiring,
 		f.Chat("alice", "c", "new", edit, storetest.E(deleted)), f.Chat("alice", "c", "new", edit, storetest.E(expiring)),
-		f.Candidate("alice", storetest.Deletion(storetest.E(deleted))...))
+		f.ValidatedEvent("alice", storetest.Deletion(storetest.E(deleted))...))
 	editsAfterSweep := func(now time.Time) int {
 		_, err := f.Events.SweepExpired(t.Context(), now, 10)
 		require.NoError(t, err)

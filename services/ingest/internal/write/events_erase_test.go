@@ -20,7 +20,7 @@ func TestDeletion_ExpiresDependentsInPages(t *testing.T) {
 	f.CreateChannel("c")
 	message := f.Chat("alice", "c", "pinned")
 	f.MustAccept(message)
-	pins := make([]*policy.Candidate, 2*page+1)
+	pins := make([]*policy.ValidatedEvent, 2*page+1)
 	for i := range pins {
 		pins[i] = f.Chat("mallory", "c", strconv.Itoa(i), nostrtest.Kind(nostr.KindMessagePin), storetest.E(message))
 	}
@@ -29,10 +29,10 @@ func TestDeletion_ExpiresDependentsInPages(t *testing.T) {
 	visible := func(kind nostr.Kind) int {
 		return f.Count(`SELECT count(*) FROM ingest.events WHERE kind = $1 AND expires_at IS NULL`, kind)
 	}
-	f.MustAccept(f.Candidate("mallory", storetest.Deletion(storetest.E(pins[0]))...))
+	f.MustAccept(f.ValidatedEvent("mallory", storetest.Deletion(storetest.E(pins[0]))...))
 	require.Equal(t, 2*page, visible(nostr.KindMessagePin), "the message still exists")
 
-	f.MustAccept(f.Candidate("alice", storetest.Deletion(storetest.E(message))...))
+	f.MustAccept(f.ValidatedEvent("alice", storetest.Deletion(storetest.E(message))...))
 	require.Zero(t, visible(nostr.KindMessageEdit))
 	require.Equal(t, page, visible(nostr.KindMessagePin))
 	_, err := f.Events.SweepExpired(t.Context(), time.Unix(nostrtest.Epoch, 0), 1000)

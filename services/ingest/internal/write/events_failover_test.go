@@ -20,16 +20,16 @@ func TestStore_RetriesWaitForSynchronousStandby(t *testing.T) {
 	pgtest.Isolate(t)
 	f := storetest.New(t).WithKey()
 	run := pgtest.LoseStandby(t)
-	commit := func(c *policy.Candidate) func() error {
+	commit := func(ve *policy.ValidatedEvent) func() error {
 		return func() error {
-			_, err := f.Events.Commit(t.Context(), []*policy.Candidate{c})
+			_, err := f.Events.Commit(t.Context(), []*policy.ValidatedEvent{ve})
 			return err
 		}
 	}
 	for name, op := range map[string]func() error{
-		"event": commit(f.Candidate("alice")),
-		"command": commit(f.Candidate("alice",
-			storetest.CreateGroup(nostrtest.Tag("h", "c"), nostrtest.Tag("name", "c"))...)),
+		"event": commit(f.ValidatedEvent("alice")),
+		"command": commit(f.ValidatedEvent("alice",
+			storetest.CreateChannel(nostrtest.Tag("h", "c"), nostrtest.Tag("name", "c"))...)),
 		"attest": func() error {
 			_, err := f.Members.Attest(t.Context(), membership.Attestation{
 				Community: f.Community, Agent: nostrtest.PubKey("bot"), Owner: nostrtest.PubKey("alice"),

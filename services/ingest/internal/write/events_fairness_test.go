@@ -31,7 +31,8 @@ func TestSweepExpired_FailureStopsNoOtherCommunity(t *testing.T) {
 	at := func(seconds int64) nostrtest.Option {
 		return storetest.Expiration(time.Unix(nostrtest.Epoch+seconds, 0))
 	}
-	f.MustAccept(f.Candidate("alice", at(1)), f.Candidate("bob", at(2)), f.CandidateIn(other, "alice", at(3)))
+	f.MustAccept(f.ValidatedEvent("alice", at(1)), f.ValidatedEvent("bob", at(2)),
+		f.ValidatedEventIn(other, "alice", at(3)))
 	_, err := f.Admin.Exec(t.Context(), `UPDATE ingest.events SET body = 'damaged' WHERE community_id = $1`, f.Community)
 	require.NoError(t, err)
 	_, err = f.Events.SweepExpired(t.Context(), time.Unix(nostrtest.Epoch+3, 0), 2)
@@ -42,7 +43,7 @@ func TestSweepExpired_FailureStopsNoOtherCommunity(t *testing.T) {
 func TestSweepVanished_FailureStopsNoOtherCommunity(t *testing.T) {
 	f := storetest.New(t)
 	other := f.NewCommunity("two.example", api.AccessOpen)
-	f.MustAccept(f.Candidate("alice"), f.CandidateIn(other, "alice"))
+	f.MustAccept(f.ValidatedEvent("alice"), f.ValidatedEventIn(other, "alice"))
 	_, err := f.Admin.Exec(t.Context(), `
 INSERT INTO ingest.vanished (community_id, pubkey, until, request_id)
 SELECT community_id, pubkey, created_at, id FROM ingest.events ORDER BY community_id`)

@@ -15,13 +15,13 @@ func aTag(author, kind, d string) nostrtest.Option {
 
 func padded(s string) string { return s + strings.Repeat("x", 3000) }
 
-func newReaction(f *storetest.Fixture, author, emoji string, opts ...nostrtest.Option) *policy.Candidate {
+func newReaction(f *storetest.Fixture, author, emoji string, opts ...nostrtest.Option) *policy.ValidatedEvent {
 	f.T.Helper()
-	return f.Candidate(author, append([]nostrtest.Option{
+	return f.ValidatedEvent(author, append([]nostrtest.Option{
 		nostrtest.Kind(nostr.KindReaction), nostrtest.Content(emoji),
 	}, opts...)...)
 }
 
-func reply(c *policy.Candidate) nostrtest.Option {
-	return nostrtest.Tag("e", storetest.HexID(c), "", "reply")
+func reply(ve *policy.ValidatedEvent) nostrtest.Option {
+	return nostrtest.Tag("e", storetest.HexID(ve), "", "reply")
 }

@@ -14,14 +14,14 @@ import (
 func TestCommit_ImportSkipsLiveDeliveryAndWorkflows(t *testing.T) {
 	t.Parallel()
 	f := storetest.New(t)
-	c := f.Candidate("alice")
-	c.Import = &policy.Import{}
-	verdicts, row := f.Commit(c)
+	ve := f.ValidatedEvent("alice")
+	ve.Import = &policy.Import{}
+	verdicts, row := f.Commit(ve)
 	require.True(t, verdicts[0].Accepted())
 	require.Empty(t, storetest.Envelopes(row))
 	require.EqualValues(t, 1, row[f.Community].GetUpto().GetSeq(), "fanout must be able to pass the entry")
 	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.events WHERE imported`))
 	records := f.AuditRecords()
-	require.Equal(t, map[string]string{"events": "1", "digest": fmt.Sprintf("%x", sha256.Sum256(c.Event.ID[:]))},
+	require.Equal(t, map[string]string{"events": "1", "digest": fmt.Sprintf("%x", sha256.Sum256(ve.Event.ID[:]))},
 		records[len(records)-1].GetDetails())
 }

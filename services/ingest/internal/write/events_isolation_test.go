@@ -14,7 +14,9 @@ import (
 func TestTryCommit_SkipsLockedCommunity(t *testing.T) {
 	f := storetest.New(t)
 	other := f.NewCommunity("two.example", api.AccessOpen)
-	batch := []*policy.Candidate{f.Candidate("alice"), f.Candidate("bob"), f.CandidateIn(other, "alice")}
+	batch := []*policy.ValidatedEvent{
+		f.ValidatedEvent("alice"), f.ValidatedEvent("bob"), f.ValidatedEventIn(other, "alice"),
+	}
 	release := f.HoldLock(f.Community)
 	result, err := f.Events.TryCommit(t.Context(), batch)
 	require.NoError(t, err)

@@ -16,8 +16,8 @@ func TestCommit_ReplacesVersionsOfAnyAge(t *testing.T) {
 	at := func(created int64) []nostrtest.Option {
 		return []nostrtest.Option{nostrtest.Kind(10002), nostrtest.CreatedAt(created), nostrtest.Tag("r", "x")}
 	}
-	last := f.Candidate("alice", at(nostrtest.Epoch+40*24*3600)...)
-	f.MustAccept(f.Candidate("alice", at(5)...), f.Candidate("alice", at(nostrtest.Epoch)...), last)
+	last := f.ValidatedEvent("alice", at(nostrtest.Epoch+40*24*3600)...)
+	f.MustAccept(f.ValidatedEvent("alice", at(5)...), f.ValidatedEvent("alice", at(nostrtest.Epoch)...), last)
 	f.RequireStored(last)
 }
 
@@ -25,14 +25,14 @@ func TestSweepExpired_ErasesInPages(t *testing.T) {
 	f := storetest.New(t)
 	second := f.NewCommunity("two.example", api.AccessOpen)
 	at := func(second string) nostrtest.Option { return nostrtest.Tag("expiration", second) }
-	kept := f.Candidate("alice", nostrtest.Content("kept"))
-	later := f.Candidate("alice", at("1700000100"))
+	kept := f.ValidatedEvent("alice", nostrtest.Content("kept"))
+	later := f.ValidatedEvent("alice", at("1700000100"))
 	f.MustAccept(
 		kept, later,
-		f.Candidate("alice", at("1700000010"), nostrtest.Tag("t", "x")),
-		f.Candidate("alice", at("1700000020"), nostrtest.Kind(30023), nostrtest.Tag("d", "x")),
-		f.Candidate("bob", at("1700000005")),
-		f.CandidateIn(second, "alice", at("1700000010")),
+		f.ValidatedEvent("alice", at("1700000010"), nostrtest.Tag("t", "x")),
+		f.ValidatedEvent("alice", at("1700000020"), nostrtest.Kind(30023), nostrtest.Tag("d", "x")),
+		f.ValidatedEvent("bob", at("1700000005")),
+		f.ValidatedEventIn(second, "alice", at("1700000010")),
 	)
 	removed, err := f.Events.SweepExpired(t.Context(), time.Unix(nostrtest.Epoch+4, 0), 100)
 	require.NoError(t, err)

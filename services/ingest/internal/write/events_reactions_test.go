@@ -25,13 +25,13 @@ func TestReaction_InheritsTargetChannel(t *testing.T) {
 	f.CreateChannel("secret", nostrtest.Tag("private"))
 	_, err := f.Admin.Exec(t.Context(), `UPDATE ingest.channels SET acl_version = CASE h WHEN 'secret' THEN 7 ELSE 1 END`)
 	require.NoError(t, err)
-	note, message, hidden := f.Candidate("alice", nostrtest.Content("note")), f.Chat("alice", "general", "hello"),
+	note, message, hidden := f.ValidatedEvent("alice", nostrtest.Content("note")), f.Chat("alice", "general", "hello"),
 		f.Chat("owner", "secret", "psst")
 	f.MustAccept(note, message, hidden)
 
 	for _, c := range []struct {
 		name     string
-		reaction *policy.Candidate
+		reaction *policy.ValidatedEvent
 		h        string
 		version  uint64
 	}{
@@ -68,11 +68,11 @@ func TestReaction_RequiresTargetInChannel(t *testing.T) {
 		f.Chat("owner", "secret", "hidden")
 	deleted, expired, vanished := f.Chat("alice", "general", "deleted"), f.Chat("alice", "general", "expired"),
 		f.Chat("carol", "general", "vanished")
-	wrap, note := f.Candidate("alice", nostrtest.Kind(nostr.KindGiftWrap), nostrtest.Channel("general")),
-		f.Candidate("alice")
-	foreign := f.CandidateIn(second, "alice", nostrtest.Content("foreign"))
+	wrap, note := f.ValidatedEvent("alice", nostrtest.Kind(nostr.KindGiftWrap), nostrtest.Channel("general")),
+		f.ValidatedEvent("alice")
+	foreign := f.ValidatedEventIn(second, "alice", nostrtest.Content("foreign"))
 	f.MustAccept(present, elsewhere, hidden, deleted, expired, vanished, wrap, note, foreign)
-	f.MustAccept(f.Candidate("alice", storetest.Deletion(storetest.E(deleted))...))
+	f.MustAccept(f.ValidatedEvent("alice", storetest.Deletion(storetest.E(deleted))...))
 	_, err := f.Admin.Exec(t.Context(), `UPDATE ingest.events SET expires_at = 1 WHERE id = $1`, expired.Event.ID[:])
 	require.NoError(t, err)
 	_, err = f.Admin.Exec(t.Context(), `INSERT INTO ingest.vanished VALUES ($1, $2, $3, '\x00')`, f.Community,
@@ -98,12 +98,12 @@ func TestReaction_RequiresTargetInChannel(t *testing.T) {
 func TestReaction_UniquePerAuthorAndEmoji(t *testing.T) {
 	f := storetest.New(t)
 	f.CreateChannel("general")
-	message, note := f.Chat("alice", "general", "hello"), f.Candidate("alice")
+	message, note := f.Chat("alice", "general", "hello"), f.ValidatedEvent("alice")
 	f.MustAccept(message, note)
 	at := nostrtest.CreatedAt
 	first := newReaction(f, "bob", "+", storetest.E(message))
 	f.MustAccept(first)
-	for name, again := range map[string]*policy.Candidate{
+	for name, again := range map[string]*policy.ValidatedEvent{
 		"same emoji":            newReaction(f, "bob", "+", storetest.E(message), at(1)),
 		"empty content means +": newReaction(f, "bob", "", storetest.E(message), at(2)),
 		"with h tag":            newReaction(f, "bob", "+", storetest.E(message), nostrtest.Channel("general")),
@@ -111,7 +111,7 @@ func TestReaction_UniquePerAuthorAndEmoji(t *testing.T) {
 	} {
 		require.Equal(t, policy.ReactionExists, f.Submit(again), name)
 	}
-	others := []*policy.Candidate{
+	others := []*policy.ValidatedEvent{
 		newReaction(f, "bob", "-", storetest.E(message)), newReaction(f, "carol", "+", storetest.E(message)),
 		newReaction(f, "bob", "+", storetest.E(note)),
 		newReaction(f, "bob", "a\x00b", storetest.E(message)), // not valid as Postgres text
@@ -122,15 +122,15 @@ func TestReaction_UniquePerAuthorAndEmoji(t *testing.T) {
 	require.Equal(t, policy.Duplicate, f.Submit(first))
 
 	// Of two equal reactions in one batch, exactly one is accepted. Other events are unaffected.
-	batch := []*policy.Candidate{
+	batch := []*policy.ValidatedEvent{
 		newReaction(f, "dave", "+", storetest.E(message)), newReaction(f, "dave", "+", storetest.E(message), at(1)),
-		f.Candidate("dave"),
+		f.ValidatedEvent("dave"),
 	}
 	verdicts, _ := f.Commit(batch...)
 	require.ElementsMatch(t, []policy.Verdict{{}, policy.ReactionExists}, verdicts[:2])
 	require.Equal(t, policy.Verdict{}, verdicts[2])
 	// After a deletion the user can react again, but only with a new event.
-	request := f.Candidate("bob", storetest.Deletion(storetest.E(first))...)
+	request := f.ValidatedEvent("bob", storetest.Deletion(storetest.E(first))...)
 	f.MustAccept(request)
 	require.Equal(t, policy.Deleted, f.Submit(first))
 	again := newReaction(f, "bob", "", storetest.E(message), at(3))
@@ -144,7 +144,7 @@ func TestReaction_DuplicateAfterTargetDeleted(t *testing.T) {
 	message := f.Chat("alice", "general", "hello")
 	untagged, tagged := newReaction(f, "bob", "+", storetest.E(message)),
 		newReaction(f, "carol", "+", storetest.E(message), nostrtest.Channel("general"))
-	f.MustAccept(message, untagged, tagged, f.Candidate("alice", storetest.Deletion(storetest.E(message))...))
+	f.MustAccept(message, untagged, tagged, f.ValidatedEvent("alice", storetest.Deletion(storetest.E(message))...))
 	require.Equal(t, policy.Duplicate, f.Submit(untagged))
 	require.Equal(t, policy.Duplicate, f.Submit(tagged))
 }
@@ -162,7 +162,7 @@ func TestReaction_UniqueUnderConcurrency(t *testing.T) {
 		accepted[i] = make([]int, keys)
 		group.Go(func() error {
 			for round := range rounds {
-				batch := make([]*policy.Candidate, keys)
+				batch := make([]*policy.ValidatedEvent, keys)
 				for k := range batch {
 					author := (k*(i*2-1) + keys) % keys // the replicas use opposite orders
 					batch[k] = newReaction(f, strconv.Itoa(author), "+", storetest.E(message), nostrtest.CreatedAt(int64(round*2+i)))
@@ -198,7 +198,7 @@ func TestReaction_ReadsInheritedChannelUnderLock(t *testing.T) {
 	go func() {
 		defer close(verdict)
 		if result, err := f.Events.Commit(t.Context(),
-			[]*policy.Candidate{newReaction(f, "bob", "+", storetest.E(message))}); err == nil {
+			[]*policy.ValidatedEvent{newReaction(f, "bob", "+", storetest.E(message))}); err == nil {
 			verdict <- result.Verdicts[0]
 		}
 	}()

@@ -25,7 +25,7 @@ import (
 var due = time.Unix(time.Now().Add(time.Hour).Unix(), 0)
 
 // newReminder returns a reminder by alice.
-func newReminder(f *storetest.Fixture, d string, at time.Time, opts ...nostrtest.Option) *policy.Candidate {
+func newReminder(f *storetest.Fixture, d string, at time.Time, opts ...nostrtest.Option) *policy.ValidatedEvent {
 	f.T.Helper()
 	return f.Command(f.Community, "alice", nostr.KindReminder, append([]nostrtest.Option{
 		nostrtest.Tag("d", d), nostrtest.Tag("not_before", strconv.FormatInt(at.Unix(), 10)),
@@ -100,38 +100,38 @@ func TestRemind_SurvivesReplicaCrash(t *testing.T) {
 
 func TestRemind_SkipsCanceledReminders(t *testing.T) {
 	alice := nostrtest.PubKey("alice").String()
-	after := func(r *policy.Candidate) nostrtest.Option { return nostrtest.CreatedAt(r.Event.CreatedAt + 1) }
+	after := func(r *policy.ValidatedEvent) nostrtest.Option { return nostrtest.CreatedAt(r.Event.CreatedAt + 1) }
 	for name, c := range map[string]struct {
-		then func(f *storetest.Fixture, r *policy.Candidate)
+		then func(f *storetest.Fixture, r *policy.ValidatedEvent)
 		left int // reminders still scheduled
 		opts []nostrtest.Option
 	}{
-		"done": {then: func(f *storetest.Fixture, r *policy.Candidate) {
+		"done": {then: func(f *storetest.Fixture, r *policy.ValidatedEvent) {
 			f.MustAccept(f.Command(f.Community, "alice", nostr.KindReminder, nostrtest.Tag("d", "tea"), after(r)))
 		}},
-		"snoozed": {left: 1, then: func(f *storetest.Fixture, r *policy.Candidate) {
+		"snoozed": {left: 1, then: func(f *storetest.Fixture, r *policy.ValidatedEvent) {
 			f.MustAccept(newReminder(f, "tea", due.Add(2*time.Hour), after(r)))
 		}},
-		"deleted by address": {then: func(f *storetest.Fixture, r *policy.Candidate) {
+		"deleted by address": {then: func(f *storetest.Fixture, r *policy.ValidatedEvent) {
 			f.MustAccept(f.Command(f.Community, "alice", nostr.KindDeletion,
 				nostrtest.Tag("a", "30300:"+alice+":tea"), after(r)))
 		}},
-		"deleted by ID": {then: func(f *storetest.Fixture, r *policy.Candidate) {
+		"deleted by ID": {then: func(f *storetest.Fixture, r *policy.ValidatedEvent) {
 			f.MustAccept(f.Command(f.Community, "alice", nostr.KindDeletion, nostrtest.Tag("e", r.Event.ID.String()), after(r)))
 		}},
-		"removed by a moderator": {then: func(f *storetest.Fixture, r *policy.Candidate) {
+		"removed by a moderator": {then: func(f *storetest.Fixture, r *policy.ValidatedEvent) {
 			f.Moderate(moderation.BanEvent(r.Event.ID))
 		}},
-		"author vanished": {then: func(f *storetest.Fixture, r *policy.Candidate) {
+		"author vanished": {then: func(f *storetest.Fixture, r *policy.ValidatedEvent) {
 			f.MustAccept(f.Command(f.Community, "alice", nostr.KindVanish, nostrtest.Tag("relay", "ALL_RELAYS"), after(r)))
 		}},
-		"vanish sweep pending": {then: func(f *storetest.Fixture, _ *policy.Candidate) {
+		"vanish sweep pending": {then: func(f *storetest.Fixture, _ *policy.ValidatedEvent) {
 			_, err := f.Admin.Exec(f.T.Context(), `INSERT INTO ingest.vanished (community_id, pubkey, until, request_id)
 SELECT community_id, pubkey, created_at, id FROM ingest.events`)
 			require.NoError(f.T, err)
 		}},
 		"expired": {opts: []nostrtest.Option{nostrtest.Tag("expiration", strconv.FormatInt(due.Unix()+1, 10))}},
-		"event row missing": {then: func(f *storetest.Fixture, _ *policy.Candidate) {
+		"event row missing": {then: func(f *storetest.Fixture, _ *policy.ValidatedEvent) {
 			_, err := f.Admin.Exec(f.T.Context(), `DELETE FROM ingest.events`)
 			require.NoError(f.T, err)
 		}},

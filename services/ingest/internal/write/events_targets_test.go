@@ -19,8 +19,8 @@ func TestReference_RequiresTargetInChannel(t *testing.T) {
 	f.CreateChannel("general")
 	f.CreateChannel("other")
 	f.CreateChannel("secret", nostrtest.Tag("private"))
-	in := func(kind nostr.Kind, author, h, content string) *policy.Candidate {
-		return f.Candidate(author, nostrtest.Kind(kind), nostrtest.Channel(h), nostrtest.Content(content))
+	in := func(kind nostr.Kind, author, h, content string) *policy.ValidatedEvent {
+		return f.ValidatedEvent(author, nostrtest.Kind(kind), nostrtest.Channel(h), nostrtest.Content(content))
 	}
 	mine, bobs := in(nostr.KindChat, "alice", "general", "mine"), in(nostr.KindStreamMessageV2, "bob", "general", "hers")
 	post, comment := in(nostr.KindForumPost, "bob", "general", "post"),
@@ -29,7 +29,7 @@ func TestReference_RequiresTargetInChannel(t *testing.T) {
 	elsewhere, hidden, deleted := in(nostr.KindChat, "alice", "other", "x"), in(nostr.KindChat, "owner", "secret", "x"),
 		in(nostr.KindChat, "alice", "general", "deleted")
 	f.MustAccept(mine, bobs, post, comment, canvas, elsewhere, hidden, deleted,
-		f.Candidate("alice", storetest.Deletion(storetest.E(deleted))...))
+		f.ValidatedEvent("alice", storetest.Deletion(storetest.E(deleted))...))
 	missing := nostrtest.Tag("e", strings.Repeat("ab", 32))
 	rejected := func(msg string) policy.Verdict { return policy.Verdict{Reason: fault.Invalid, Message: msg} }
 	notEditable := rejected("edit target not found or not editable by you")
@@ -66,7 +66,8 @@ func TestReference_RequiresTargetInChannel(t *testing.T) {
 		{"reminder", nostr.KindMessageReminder, "general", storetest.E(bobs), policy.Verdict{}},
 		{"reminder for an event in another channel", nostr.KindMessageReminder, "general", storetest.E(elsewhere), noTarget},
 	} {
-		require.Equal(t, c.want, f.Submit(f.Candidate("alice", nostrtest.Kind(c.kind), nostrtest.Channel(c.h), c.target)),
+		require.Equal(t, c.want,
+			f.Submit(f.ValidatedEvent("alice", nostrtest.Kind(c.kind), nostrtest.Channel(c.h), c.target)),
 			c.name)
 	}
 }

@@ -27,27 +27,27 @@ var (
 	wrongRoot = policy.Verdict{Reason: fault.Invalid, Message: "root tag does not match thread ancestry"}
 )
 
-func root(c *policy.Candidate) nostrtest.Option {
-	return nostrtest.Tag("e", storetest.HexID(c), "", "root")
+func root(ve *policy.ValidatedEvent) nostrtest.Option {
+	return nostrtest.Tag("e", storetest.HexID(ve), "", "root")
 }
 
-func threadPosition(f *storetest.Fixture, c *policy.Candidate) (root, parent string, depth int, broadcast bool) {
+func threadPosition(f *storetest.Fixture, ve *policy.ValidatedEvent) (root, parent string, depth int, broadcast bool) {
 	f.T.Helper()
 	require.NoError(f.T, f.Admin.QueryRow(f.T.Context(), `
 SELECT encode(root_id, 'hex'), encode(parent_id, 'hex'), depth, broadcast FROM ingest.replies
 WHERE community_id = $1 AND id = $2`,
-		c.Community, c.Event.ID[:]).Scan(&root, &parent, &depth, &broadcast))
+		ve.Community, ve.Event.ID[:]).Scan(&root, &parent, &depth, &broadcast))
 	return root, parent, depth, broadcast
 }
 
 // replyCounts returns an event's direct reply count and descendant count.
-func replyCounts(f *storetest.Fixture, c *policy.Candidate) [2]int {
+func replyCounts(f *storetest.Fixture, ve *policy.ValidatedEvent) [2]int {
 	f.T.Helper()
 	return [2]int{
-		f.Count(`SELECT coalesce(sum(replies), 0) FROM ingest.reply_counts WHERE community_id = $1 AND id = $2`, c.Community,
-			c.Event.ID[:]),
+		f.Count(`SELECT coalesce(sum(replies), 0) FROM ingest.reply_counts WHERE community_id = $1 AND id = $2`, ve.Community,
+			ve.Event.ID[:]),
 		f.Count(`SELECT coalesce(sum(descendants), 0) FROM ingest.reply_counts WHERE community_id = $1 AND id = $2`,
-			c.Community, c.Event.ID[:]),
+			ve.Community, ve.Event.ID[:]),
 	}
 }
 
@@ -80,7 +80,7 @@ func TestReply_StoresThreadPosition(t *testing.T) {
 	both := f.Chat("bob", "general", "both", root(first), reply(first), nostrtest.Tag("broadcast", "1"))
 	f.MustAccept(direct, both)
 	nested := f.Chat("carol", "general", "nested", root(first), reply(direct))
-	short := f.Candidate("carol", nostrtest.Kind(40002), nostrtest.Channel("general"),
+	short := f.ValidatedEvent("carol", nostrtest.Kind(40002), nostrtest.Channel("general"),
 		nostrtest.Content("short"), reply(direct))
 	reference := f.Chat("carol", "general", "root tag only", root(first))
 	f.MustAccept(nested, short, reference)
@@ -88,7 +88,7 @@ func TestReply_StoresThreadPosition(t *testing.T) {
 	f.MustAccept(late)
 
 	for _, c := range []struct {
-		reply, parent *policy.Candidate
+		reply, parent *policy.ValidatedEvent
 		depth         int
 		broadcast     bool
 	}{
@@ -122,10 +122,11 @@ func TestReply_RejectsInvalidAncestry(t *testing.T) {
 	second := f.NewCommunity("two.example", api.AccessOpen)
 	first, another, elsewhere, hidden := f.Chat("alice", "general", "1"), f.Chat("alice", "general", "2"),
 		f.Chat("alice", "other", "3"), f.Chat("owner", "secret", "4")
-	deleted, note, foreign := f.Chat("alice", "general", "5"), f.Candidate("alice"), f.CandidateIn(second, "alice")
+	deleted, note, foreign := f.Chat("alice", "general", "5"), f.ValidatedEvent("alice"),
+		f.ValidatedEventIn(second, "alice")
 	f.MustAccept(first, another, elsewhere, hidden, deleted, note, foreign)
 	direct := f.Chat("bob", "general", "direct", reply(first))
-	f.MustAccept(f.Candidate("alice", storetest.Deletion(storetest.E(deleted))...), direct)
+	f.MustAccept(f.ValidatedEvent("alice", storetest.Deletion(storetest.E(deleted))...), direct)
 	missing := nostrtest.Tag("e", strings.Repeat("ab", 32), "", "reply")
 	for name, parent := range map[string]nostrtest.Option{
 		"missing": missing, "in another channel": reply(elsewhere), "hidden": reply(hidden), "deleted": reply(deleted),
@@ -165,11 +166,12 @@ func TestReply_ContinuesThreadWithoutRoot(t *testing.T) {
 	f.MustAccept(first, hidden)
 	direct := f.Chat("bob", "general", "direct", reply(first))
 	f.MustAccept(direct, f.Chat("owner", "secret", "hidden reply", reply(hidden)))
-	f.MustAccept(f.Candidate("alice", storetest.Deletion(storetest.E(first))...))
-	f.MustAccept(f.Candidate("owner", storetest.Deletion(storetest.E(hidden))...))
+	f.MustAccept(f.ValidatedEvent("alice", storetest.Deletion(storetest.E(first))...))
+	f.MustAccept(f.ValidatedEvent("owner", storetest.Deletion(storetest.E(hidden))...))
 
 	later := f.Chat("carol", "general", "later", root(first), reply(first))
-	reaction := f.Candidate("dave", nostrtest.Kind(nostr.KindReaction), nostrtest.Channel("general"), storetest.E(first))
+	reaction := f.ValidatedEvent("dave", nostrtest.Kind(nostr.KindReaction), nostrtest.Channel("general"),
+		storetest.E(first))
 	verdicts, _ := f.Commit(later, reaction)
 	require.Equal(t, []policy.Verdict{{}, policy.Invalid("reaction target event not found")}, verdicts)
 	r, p, depth, _ := threadPosition(f, later)
@@ -180,7 +182,7 @@ func TestReply_ContinuesThreadWithoutRoot(t *testing.T) {
 	require.Equal(t, noParent, f.Submit(f.Chat("carol", "general", "x", reply(hidden))), "a hidden thread")
 	require.Equal(t, noParent, f.Submit(f.Chat("owner", "secret", "x", reply(first))), "another channel")
 
-	f.MustAccept(f.Candidate("bob", storetest.Deletion(storetest.E(direct))...))
+	f.MustAccept(f.ValidatedEvent("bob", storetest.Deletion(storetest.E(direct))...))
 	_, err := f.Admin.Exec(t.Context(), `UPDATE ingest.events SET expires_at = 1 WHERE id = $1`, later.Event.ID[:])
 	require.NoError(t, err)
 	require.Equal(t, noParent, f.Submit(f.Chat("carol", "general", "x", reply(first))), "no readable reply remains")
@@ -195,11 +197,11 @@ func TestReply_DeletionDecrementsCounts(t *testing.T) {
 	f.MustAccept(direct, other)
 	nested := f.Chat("carol", "general", "nested", reply(direct))
 	f.MustAccept(nested)
-	f.MustAccept(f.Candidate("bob", storetest.Deletion(storetest.E(direct))...))
+	f.MustAccept(f.ValidatedEvent("bob", storetest.Deletion(storetest.E(direct))...))
 	require.Equal(t, [2]int{1, 2}, replyCounts(f, first), "carol's direct and nested replies remain")
-	f.MustAccept(f.Candidate("alice", storetest.Deletion(storetest.E(first))...))
+	f.MustAccept(f.ValidatedEvent("alice", storetest.Deletion(storetest.E(first))...))
 	require.Equal(t, [2]int{1, 2}, replyCounts(f, first))
-	f.MustAccept(f.Candidate("carol", storetest.Deletion(storetest.E(other), storetest.E(nested))...))
+	f.MustAccept(f.ValidatedEvent("carol", storetest.Deletion(storetest.E(other), storetest.E(nested))...))
 	require.Equal(t, [2]int{0, 0}, replyCounts(f, first))
 	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.replies`))
 }
@@ -208,7 +210,7 @@ func TestReply_CountsExactUnderConcurrency(t *testing.T) {
 	const rounds, roots = 30, 5
 	f := storetest.New(t)
 	f.CreateChannel("general")
-	first := make([]*policy.Candidate, roots)
+	first := make([]*policy.ValidatedEvent, roots)
 	for i := range first {
 		first[i] = f.Chat("alice", "general", strconv.Itoa(i))
 	}
@@ -217,7 +219,7 @@ func TestReply_CountsExactUnderConcurrency(t *testing.T) {
 	for replica, s := range []*storetest.Fixture{f.Replica(), f.Replica()} {
 		group.Go(func() error {
 			for round := range rounds {
-				batch := make([]*policy.Candidate, 0, roots)
+				batch := make([]*policy.ValidatedEvent, 0, roots)
 				for i := range first {
 					target := first[(i*(replica*2-1)+roots)%roots] // the replicas use opposite orders
 					batch = append(batch, f.Chat("author "+strconv.Itoa(replica), "general", strconv.Itoa(round), reply(target)))
@@ -226,8 +228,9 @@ func TestReply_CountsExactUnderConcurrency(t *testing.T) {
 					return err
 				}
 				if round%3 == 0 {
-					if _, err := s.Events.Commit(t.Context(), []*policy.Candidate{
-						f.Candidate("author "+strconv.Itoa(replica), storetest.Deletion(storetest.E(batch[0]), storetest.E(batch[1]))...),
+					if _, err := s.Events.Commit(t.Context(), []*policy.ValidatedEvent{
+						f.ValidatedEvent("author "+strconv.Itoa(replica),
+							storetest.Deletion(storetest.E(batch[0]), storetest.E(batch[1]))...),
 					}); err != nil {
 						return err
 					}
@@ -253,7 +256,7 @@ func TestSummary_TracksThreadChanges(t *testing.T) {
 	require.NoError(t, err)
 	first := f.Chat("alice", "general", "first")
 	f.MustAccept(first)
-	commitSummary := func(batch ...*policy.Candidate) (*nostr.Event, map[string]any) {
+	commitSummary := func(batch ...*policy.ValidatedEvent) (*nostr.Event, map[string]any) {
 		t.Helper()
 		verdicts, row := f.Commit(batch...)
 		for _, v := range verdicts {
@@ -282,13 +285,13 @@ func TestSummary_TracksThreadChanges(t *testing.T) {
 		"participants": []any{carol, bob},
 	}, content)
 
-	last, content := commitSummary(f.Candidate("carol", storetest.Deletion(storetest.E(nested))...))
+	last, content := commitSummary(f.ValidatedEvent("carol", storetest.Deletion(storetest.E(nested))...))
 	require.Greater(t, last.CreatedAt, next.CreatedAt)
 	require.Equal(t, map[string]any{
 		"reply_count": 2.0, "descendant_count": 2.0, "last_reply_at": float64(nostrtest.Epoch + 7),
 		"participants": []any{bob},
 	}, content)
-	_, content = commitSummary(f.Candidate("bob", storetest.Deletion(storetest.E(direct), storetest.E(older))...))
+	_, content = commitSummary(f.ValidatedEvent("bob", storetest.Deletion(storetest.E(direct), storetest.E(older))...))
 	require.Equal(t, map[string]any{
 		"reply_count": 0.0, "descendant_count": 0.0, "last_reply_at": nil, "participants": []any{},
 	}, content)
@@ -310,8 +313,8 @@ func TestSummary_TracksThreadChanges(t *testing.T) {
 		"participants": []any{bob},
 	}, content)
 	expire(4_000_000_000)
-	f.MustAccept(f.Candidate("carol", storetest.Deletion(storetest.E(expiring))...))
-	_, content = commitSummary(f.Candidate("bob", storetest.Deletion(storetest.E(permanent))...))
+	f.MustAccept(f.ValidatedEvent("carol", storetest.Deletion(storetest.E(expiring))...))
+	_, content = commitSummary(f.ValidatedEvent("bob", storetest.Deletion(storetest.E(permanent))...))
 	require.Equal(t, map[string]any{
 		"reply_count": 0.0, "descendant_count": 0.0, "last_reply_at": nil, "participants": []any{},
 	}, content)
@@ -347,7 +350,7 @@ func TestSummary_TracksThreadChanges(t *testing.T) {
 
 	// A thread whose root is deleted gets no summary.
 	another := f.Chat("bob", "general", "another", reply(first))
-	f.MustAccept(another, f.Candidate("alice", storetest.Deletion(storetest.E(first))...))
+	f.MustAccept(another, f.ValidatedEvent("alice", storetest.Deletion(storetest.E(first))...))
 	ev, _ = commitSummary(f.Chat("carol", "general", "still", reply(another)))
 	require.Nil(t, ev)
 }
@@ -365,7 +368,7 @@ func TestErase_RemovesCountsWithThread(t *testing.T) {
 		f.MustAccept(f.Chat("alice", "general", "nested", reply(direct), at(30)))
 	}
 	require.Equal(t, 4, f.Count(`SELECT count(*) FROM ingest.reply_counts`))
-	v := f.Submit(f.Command(f.Community, "owner", nostr.KindDeleteGroup, nostrtest.Channel("general")))
+	v := f.Submit(f.Command(f.Community, "owner", nostr.KindDeleteChannel, nostrtest.Channel("general")))
 	require.Equal(t, policy.Verdict{}, v)
 	for {
 		n, err := f.Channels.SweepDeleted(t.Context(), time.Now().Add(time.Minute), 1)

@@ -72,7 +72,8 @@ func TestTransact_LeavesConnectionsForBatches(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
 	for i := range 10 {
-		_, err := f.Events.Commit(ctx, []*policy.Candidate{f.CandidateIn(other, "alice", nostrtest.Content(strconv.Itoa(i)))})
+		_, err := f.Events.Commit(ctx,
+			[]*policy.ValidatedEvent{f.ValidatedEventIn(other, "alice", nostrtest.Content(strconv.Itoa(i)))})
 		require.NoError(t, err)
 	}
 	release()

@@ -25,26 +25,26 @@ func TestVanish_ErasesAndBlocksEvents(t *testing.T) {
 	f := storetest.New(t)
 	second := f.NewCommunity("two.example", api.AccessOpen)
 	const at = nostrtest.Epoch + 10
-	note := f.Candidate("alice", nostrtest.Tag("t", "x"), nostrtest.CreatedAt(at))
-	profile := f.Candidate("alice", nostrtest.Kind(0), nostrtest.Content("{}"))
-	wrap := f.Candidate("one-time", nostrtest.Kind(1059), storetest.P("bob"), storetest.P("alice"))
-	erased := []*policy.Candidate{
-		note, profile, wrap, f.Candidate("alice", storetest.Deletion(storetest.E(note), nostrtest.Content("x"))...),
+	note := f.ValidatedEvent("alice", nostrtest.Tag("t", "x"), nostrtest.CreatedAt(at))
+	profile := f.ValidatedEvent("alice", nostrtest.Kind(0), nostrtest.Content("{}"))
+	wrap := f.ValidatedEvent("one-time", nostrtest.Kind(1059), storetest.P("bob"), storetest.P("alice"))
+	erased := []*policy.ValidatedEvent{
+		note, profile, wrap, f.ValidatedEvent("alice", storetest.Deletion(storetest.E(note), nostrtest.Content("x"))...),
 	}
 	f.MustAccept(note, profile, wrap)
-	deleted := f.Candidate("alice", nostrtest.Content("other"))
-	f.MustAccept(deleted, f.Candidate("alice", storetest.Deletion(storetest.E(deleted))...))
-	elsewhere := f.CandidateIn(second, "alice", nostrtest.Tag("t", "x"))
-	kept := []*policy.Candidate{
-		f.Candidate("alice", nostrtest.Content("later"), nostrtest.CreatedAt(at+1)),
-		f.Candidate("bob", storetest.P("alice"), nostrtest.Content("about alice")),
-		f.Candidate("one-time", nostrtest.Kind(1059), storetest.P("bob")),
-		f.Candidate("one-time", nostrtest.Kind(1059), storetest.P("alice"), nostrtest.CreatedAt(at+1)),
+	deleted := f.ValidatedEvent("alice", nostrtest.Content("other"))
+	f.MustAccept(deleted, f.ValidatedEvent("alice", storetest.Deletion(storetest.E(deleted))...))
+	elsewhere := f.ValidatedEventIn(second, "alice", nostrtest.Tag("t", "x"))
+	kept := []*policy.ValidatedEvent{
+		f.ValidatedEvent("alice", nostrtest.Content("later"), nostrtest.CreatedAt(at+1)),
+		f.ValidatedEvent("bob", storetest.P("alice"), nostrtest.Content("about alice")),
+		f.ValidatedEvent("one-time", nostrtest.Kind(1059), storetest.P("bob")),
+		f.ValidatedEvent("one-time", nostrtest.Kind(1059), storetest.P("alice"), nostrtest.CreatedAt(at+1)),
 		elsewhere,
 	}
 	f.MustAccept(kept...)
 
-	request := f.Candidate("alice", vanish(at)...)
+	request := f.ValidatedEvent("alice", vanish(at)...)
 	verdicts, row := f.Commit(request)
 	require.Equal(t, []policy.Verdict{{}}, verdicts)
 	require.NotNil(t, row, "the request must be published")
@@ -60,8 +60,8 @@ func TestVanish_ErasesAndBlocksEvents(t *testing.T) {
 	f.RequireStored(kept...)
 
 	// Neither a deletion nor an older request undoes the request.
-	undo := f.Candidate("alice", nostrtest.Kind(5), nostrtest.CreatedAt(at+2), storetest.E(request))
-	older := f.Candidate("alice", vanish(at-5)...)
+	undo := f.ValidatedEvent("alice", nostrtest.Kind(5), nostrtest.CreatedAt(at+2), storetest.E(request))
+	older := f.ValidatedEvent("alice", vanish(at-5)...)
 	f.MustAccept(undo, older)
 	f.RequireStored(append(kept, older)...)
 	require.Equal(t, policy.Vanished, f.Submit(note))
@@ -70,12 +70,12 @@ func TestVanish_ErasesAndBlocksEvents(t *testing.T) {
 func TestVanish_RequiresMatchingRelay(t *testing.T) {
 	f := storetest.New(t)
 	second := f.NewCommunity("one.example:3000", api.AccessOpen)
-	request := func(community tenant.ID, relays ...string) *policy.Candidate {
+	request := func(community tenant.ID, relays ...string) *policy.ValidatedEvent {
 		opts := []nostrtest.Option{nostrtest.Kind(62)}
 		for _, r := range relays {
 			opts = append(opts, nostrtest.Tag("relay", r))
 		}
-		return f.CandidateIn(community, "alice", opts...)
+		return f.ValidatedEventIn(community, "alice", opts...)
 	}
 	for _, c := range []struct {
 		name      string
@@ -103,14 +103,14 @@ func TestVanish_RequiresMatchingRelay(t *testing.T) {
 // NIP-62 requires honoring a request from any user.
 func TestVanish_IgnoresWriteRestrictions(t *testing.T) {
 	f := storetest.New(t)
-	note := f.Candidate("alice")
+	note := f.ValidatedEvent("alice")
 	f.MustAccept(note)
 	f.Moderate(moderation.BanPubKey(nostrtest.PubKey("alice")))
 	f.Moderate(moderation.AllowKind(9))
 	f.Moderate(moderation.UpdateSettings(api.Settings{MinPow: new(60)}))
 	_, err := f.UpdateSettings(f.Community, api.Settings{Access: new(api.AccessClosed)})
 	require.NoError(t, err)
-	request := f.Candidate("alice", vanish(nostrtest.Epoch)...)
+	request := f.ValidatedEvent("alice", vanish(nostrtest.Epoch)...)
 	f.MustAccept(request)
 	f.RequireStored(request)
 }
@@ -118,16 +118,16 @@ func TestVanish_IgnoresWriteRestrictions(t *testing.T) {
 func TestSweepVanished_ErasesRemainder(t *testing.T) {
 	f := storetest.New(t)
 	const n = events.VanishPage + 20
-	batch := make([]*policy.Candidate, 0, 2*n)
+	batch := make([]*policy.ValidatedEvent, 0, 2*n)
 	for _, ev := range nostrtest.Filler(t, "alice", n, nostrtest.CreatedAt(nostrtest.Epoch)) {
-		batch = append(batch, f.Candidate("alice", nostrtest.Content(ev.Content)),
-			f.Candidate("one-time", nostrtest.Kind(1059), storetest.P("alice"), nostrtest.Content(ev.Content)))
+		batch = append(batch, f.ValidatedEvent("alice", nostrtest.Content(ev.Content)),
+			f.ValidatedEvent("one-time", nostrtest.Kind(1059), storetest.P("alice"), nostrtest.Content(ev.Content)))
 	}
 	verdicts, _ := f.Commit(batch...)
 	require.Len(t, verdicts, 2*n)
-	bobs, request := f.Candidate("bob"), f.Candidate("alice", vanish(nostrtest.Epoch)...)
+	bobs, request := f.ValidatedEvent("bob"), f.ValidatedEvent("alice", vanish(nostrtest.Epoch)...)
 	f.MustAccept(bobs)
-	result, err := f.Events.Commit(t.Context(), []*policy.Candidate{request})
+	result, err := f.Events.Commit(t.Context(), []*policy.ValidatedEvent{request})
 	require.NoError(t, err)
 	require.True(t, result.CleanupPending)
 	require.Equal(t, 2+40, f.Count(`SELECT count(*) FROM ingest.events`))
@@ -143,7 +143,8 @@ func TestSweepVanished_ErasesRemainder(t *testing.T) {
 	require.Equal(t, 40, total)
 	f.RequireStored(bobs, request)
 
-	result, err = f.Events.Commit(t.Context(), []*policy.Candidate{f.Candidate("alice", vanish(nostrtest.Epoch+1)...)})
+	result, err = f.Events.Commit(t.Context(),
+		[]*policy.ValidatedEvent{f.ValidatedEvent("alice", vanish(nostrtest.Epoch+1)...)})
 	require.NoError(t, err)
 	require.False(t, result.CleanupPending)
 }

@@ -20,9 +20,9 @@ type fixture struct {
 	version int64
 }
 
-func (f *fixture) profile(user, content string) *policy.Candidate {
+func (f *fixture) profile(user, content string) *policy.ValidatedEvent {
 	f.version++
-	return f.Candidate(user, nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(content),
+	return f.ValidatedEvent(user, nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(content),
 		nostrtest.CreatedAt(nostrtest.Epoch-1000+f.version))
 }
 

@@ -18,10 +18,10 @@ func encrypted(n int) nostrtest.Option {
 
 // keyTag returns a tag that holds a user's public key.
 // checkAsBot runs Check on an event by "bot". The message is empty if the event is accepted.
-func checkAsBot(t *testing.T, k nostr.Kind, opts ...nostrtest.Option) (*policy.Candidate, string) {
+func checkAsBot(t *testing.T, k nostr.Kind, opts ...nostrtest.Option) (*policy.ValidatedEvent, string) {
 	t.Helper()
-	c, v := policy.Check(submission("bot"), nostrtest.Event(t, "bot", append(opts, nostrtest.Kind(k))...), limits, now)
-	return c, v.Message
+	ve, v := policy.Check(submission("bot"), nostrtest.Event(t, "bot", append(opts, nostrtest.Kind(k))...), limits, now)
+	return ve, v.Message
 }
 
 func TestCheck_ParsesFramesAndMetrics(t *testing.T) {

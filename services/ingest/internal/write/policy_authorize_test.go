@@ -43,24 +43,24 @@ func TestAuthorize_Verdicts(t *testing.T) {
 		name   string
 		by     policy.Submission
 		opts   []nostrtest.Option
-		change func(*policy.Candidate, *policy.State)
+		change func(*policy.ValidatedEvent, *policy.State)
 		want   policy.Verdict
 	}{
 		{name: "global in an open community", by: in(open)},
 		{name: "no such community", by: in(missing), want: policy.NotMember},
 		{name: "non-member of a closed community", by: in(closed), want: policy.NotMember},
-		{name: "member of a closed community", by: in(closed), change: func(_ *policy.Candidate, s *policy.State) {
+		{name: "member of a closed community", by: in(closed), change: func(_ *policy.ValidatedEvent, s *policy.State) {
 			s.Members = map[policy.MemberKey]bool{{Community: closed, PubKey: alice}: true}
 		}},
 		{
 			name: "another key of the principal is the member", by: in(closed), want: policy.NotMember,
-			change: func(_ *policy.Candidate, s *policy.State) {
+			change: func(_ *policy.ValidatedEvent, s *policy.State) {
 				s.Members = map[policy.MemberKey]bool{{Community: closed, PubKey: nostrtest.PubKey("bob")}: true}
 			},
 		},
 		{
 			name: "gift wrap may use any key of the principal", by: in(closed),
-			opts: []nostrtest.Option{nostrtest.Kind(1059)}, change: func(_ *policy.Candidate, s *policy.State) {
+			opts: []nostrtest.Option{nostrtest.Kind(1059)}, change: func(_ *policy.ValidatedEvent, s *policy.State) {
 				s.Members = map[policy.MemberKey]bool{{Community: closed, PubKey: nostrtest.PubKey("bob")}: true}
 			},
 		},
@@ -82,77 +82,79 @@ func TestAuthorize_Verdicts(t *testing.T) {
 			name: "archived and hidden channel", by: in(open), opts: []nostrtest.Option{chat, nostrtest.Channel("gone")},
 			want: policy.NotChannelMember,
 		},
-		{name: "deleted", by: in(open), want: policy.Deleted, change: func(c *policy.Candidate, s *policy.State) {
-			s.Deleted = map[policy.EventKey]bool{c.Key(): true}
+		{name: "deleted", by: in(open), want: policy.Deleted, change: func(ve *policy.ValidatedEvent, s *policy.State) {
+			s.Deleted = map[policy.EventKey]bool{ve.Key(): true}
 		}},
-		{name: "banned", by: in(open), want: policy.Banned, change: func(_ *policy.Candidate, s *policy.State) {
+		{name: "banned", by: in(open), want: policy.Banned, change: func(_ *policy.ValidatedEvent, s *policy.State) {
 			s.Banned = map[policy.MemberKey]bool{{Community: open, PubKey: alice}: true}
 		}},
-		{name: "another key of the principal is banned", by: in(open), change: func(_ *policy.Candidate, s *policy.State) {
-			s.Banned = map[policy.MemberKey]bool{{Community: open, PubKey: nostrtest.PubKey("bob")}: true}
-		}},
-		{name: "banned elsewhere", by: in(open), change: func(_ *policy.Candidate, s *policy.State) {
+		{name: "another key of the principal is banned", by: in(open),
+			change: func(_ *policy.ValidatedEvent, s *policy.State) {
+				s.Banned = map[policy.MemberKey]bool{{Community: open, PubKey: nostrtest.PubKey("bob")}: true}
+			}},
+		{name: "banned elsewhere", by: in(open), change: func(_ *policy.ValidatedEvent, s *policy.State) {
 			s.Banned = map[policy.MemberKey]bool{{Community: closed, PubKey: alice}: true}
 		}},
-		{name: "disallowed kind", by: in(open), want: notAccepted, change: func(_ *policy.Candidate, s *policy.State) {
+		{name: "disallowed kind", by: in(open), want: notAccepted, change: func(_ *policy.ValidatedEvent, s *policy.State) {
 			s.DisallowedKinds = map[policy.KindKey]bool{{Community: open, Kind: 1}: true}
 		}},
 		{
 			name: "membership is checked before kind", by: in(closed), want: policy.NotMember,
-			change: func(_ *policy.Candidate, s *policy.State) {
+			change: func(_ *policy.ValidatedEvent, s *policy.State) {
 				s.DisallowedKinds = map[policy.KindKey]bool{{Community: closed, Kind: 1}: true}
 			},
 		},
 		{
 			name: "unlisted kind in a registry-only community", by: in(open), opts: []nostrtest.Option{nostrtest.Kind(1234)},
-			want: policy.UnknownKind, change: func(_ *policy.Candidate, s *policy.State) {
+			want: policy.UnknownKind, change: func(_ *policy.ValidatedEvent, s *policy.State) {
 				s.Communities[open] = policy.Community{RegistryOnly: true}
 			},
 		},
-		{name: "listed kind in a registry-only community", by: in(open), change: func(_ *policy.Candidate, s *policy.State) {
-			s.Communities[open] = policy.Community{RegistryOnly: true}
-		}},
+		{name: "listed kind in a registry-only community", by: in(open),
+			change: func(_ *policy.ValidatedEvent, s *policy.State) {
+				s.Communities[open] = policy.Community{RegistryOnly: true}
+			}},
 		{name: "unlisted kind by default", by: in(open), opts: []nostrtest.Option{nostrtest.Kind(1234)}},
 		{name: "insufficient proof of work", by: in(open), want: policy.Verdict{
 			Reason: fault.Pow, Message: "difficulty 3 is less than 5",
-		}, change: func(c *policy.Candidate, s *policy.State) {
-			c.Event.ID = nostr.ID{0x10}
+		}, change: func(ve *policy.ValidatedEvent, s *policy.State) {
+			ve.Event.ID = nostr.ID{0x10}
 			s.Communities[open] = policy.Community{MinPow: 5}
 		}},
-		{name: "sufficient proof of work", by: in(open), change: func(c *policy.Candidate, s *policy.State) {
-			c.Event.ID = nostr.ID{0x07}
+		{name: "sufficient proof of work", by: in(open), change: func(ve *policy.ValidatedEvent, s *policy.State) {
+			ve.Event.ID = nostr.ID{0x07}
 			s.Communities[open] = policy.Community{MinPow: 5}
 		}},
 		{
 			name: "committed difficulty too low", by: in(open), opts: []nostrtest.Option{nostrtest.Tag("nonce", "1", "4")},
 			want: policy.Verdict{Reason: fault.Pow, Message: "committed difficulty 4 is less than 5"},
-			change: func(c *policy.Candidate, s *policy.State) {
-				c.Event.ID = nostr.ID{0x07}
+			change: func(ve *policy.ValidatedEvent, s *policy.State) {
+				ve.Event.ID = nostr.ID{0x07}
 				s.Communities[open] = policy.Community{MinPow: 5}
 			},
 		},
 		{
 			name: "removed by a moderator", by: in(open), want: policy.BannedEvent,
-			change: func(c *policy.Candidate, s *policy.State) {
-				s.BannedEvents = map[policy.EventKey]bool{c.Key(): true}
+			change: func(ve *policy.ValidatedEvent, s *policy.State) {
+				s.BannedEvents = map[policy.EventKey]bool{ve.Key(): true}
 			},
 		},
-		{name: "vanished", by: in(open), want: policy.Vanished, change: func(c *policy.Candidate, s *policy.State) {
-			s.Vanished = map[policy.EventKey]bool{c.Key(): true}
+		{name: "vanished", by: in(open), want: policy.Vanished, change: func(ve *policy.ValidatedEvent, s *policy.State) {
+			s.Vanished = map[policy.EventKey]bool{ve.Key(): true}
 		}},
 		{name: "new channel", by: in(open), opts: []nostrtest.Option{nostrtest.Kind(9007), nostrtest.Channel("new")}},
 		{name: "replayed create", by: in(open), opts: []nostrtest.Option{
 			nostrtest.Kind(9007), nostrtest.Channel("open"),
-		}, want: policy.Processed, change: func(c *policy.Candidate, s *policy.State) {
-			s.Stored = map[policy.EventKey]bool{c.Key(): true}
+		}, want: policy.Processed, change: func(ve *policy.ValidatedEvent, s *policy.State) {
+			s.Stored = map[policy.EventKey]bool{ve.Key(): true}
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			candidate, st := check(t, c.by, c.opts...), state()
+			event, st := check(t, c.by, c.opts...), state()
 			if c.change != nil {
-				c.change(candidate, st)
+				c.change(event, st)
 			}
-			require.Equal(t, c.want, policy.Authorize(candidate, st))
+			require.Equal(t, c.want, policy.Authorize(event, st))
 		})
 	}
 }

@@ -420,11 +420,11 @@ func TestCheck_ZeroLimitsAreDisabled(t *testing.T) {
 	require.True(t, v.Accepted())
 }
 
-func check(t *testing.T, by policy.Submission, opts ...nostrtest.Option) *policy.Candidate {
+func check(t *testing.T, by policy.Submission, opts ...nostrtest.Option) *policy.ValidatedEvent {
 	t.Helper()
-	c, v := policy.Check(by, nostrtest.Event(t, "alice", opts...), limits, now)
+	ve, v := policy.Check(by, nostrtest.Event(t, "alice", opts...), limits, now)
 	require.True(t, v.Accepted(), v.Message)
-	return c
+	return ve
 }
 
 func TestCheck_ParsesDeletionTargets(t *testing.T) {

@@ -15,8 +15,8 @@ func TestCheck_StoredCommandsCannotExpire(t *testing.T) {
 	bob := nostrtest.PubKey("bob").String()
 	later := nostrtest.Tag("expiration", "1700003600")
 	for kind, stored := range map[nostr.Kind]bool{
-		nostr.KindPutUser: true, nostr.KindRemoveUser: true, nostr.KindLeaveRequest: true, nostr.KindDeleteGroup: true,
-		nostr.KindCreateGroup: true, nostr.KindCreateInvite: false, nostr.KindTimeout: false,
+		nostr.KindPutUser: true, nostr.KindRemoveUser: true, nostr.KindLeaveRequest: true, nostr.KindDeleteChannel: true,
+		nostr.KindCreateChannel: true, nostr.KindCreateInvite: false, nostr.KindTimeout: false,
 	} {
 		opts := []nostrtest.Option{nostrtest.Channel("hall"), nostrtest.Tag("code", "12345678")}
 		if kind == nostr.KindTimeout {
@@ -54,8 +54,8 @@ func TestCheck_RejectsTagsThatCommandsWouldIgnore(t *testing.T) {
 		{nostr.KindBan, tags{bob}, hall, `support the tag "h"`}, // it would apply to the whole community
 		{nostr.KindPutUser, tags{bob, hall}, tag("until", "1"), `support the tag "until"`},
 		{nostr.KindCreateInvite, tags{hall, tag("code", "12345678")}, tag("max_uses", "1"), `support the tag "max_uses"`},
-		{nostr.KindCreateGroup, tags{hall, tag("join_role", "member")}, tag("t", "label"), "labels are not supported"},
-		{nostr.KindCreateGroup, tags{hall, tag("client", "x")}, tag("join_role", "guest"), "join_role must be member"},
+		{nostr.KindCreateChannel, tags{hall, tag("join_role", "member")}, tag("t", "label"), "labels are not supported"},
+		{nostr.KindCreateChannel, tags{hall, tag("client", "x")}, tag("join_role", "guest"), "join_role must be member"},
 		{nostr.KindTriggerWorkflow, tags{id}, tag("d", "other"), "only one d tag"},
 		{nostr.KindDenyApproval, tags{tag("d", nostr.ID{1}.String())}, tag("d", "other"), "only one d tag"},
 	} {

@@ -78,7 +78,7 @@ func (s *Server) withRepository(
 	if !s.installed {
 		return errNotInstalled
 	}
-	slot, err := acquireSlot(ctx, s.slots, caller.Payer())
+	slot, err := acquireSlot(ctx, s.slots, caller.QuotaOwner())
 	if err != nil {
 		return err
 	}

@@ -155,7 +155,7 @@ func (s *Server) handle(w *response, r *http.Request, h handler) error {
 	ctx := httpapi.WithCaller(r.Context(), caller)
 	r = r.WithContext(ctx)
 	// A snapshot can take megabytes, so waiting requests must not hold one.
-	slot, err := acquireSlot(ctx, s.slots, caller.Payer())
+	slot, err := acquireSlot(ctx, s.slots, caller.QuotaOwner())
 	if err != nil {
 		return err
 	}

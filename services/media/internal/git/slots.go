@@ -15,8 +15,8 @@ const slotTimeout = 30 * time.Second
 
 // perLocalAddress is an address within one community, so that requests that wait for their community's
 // slots do not block that address's requests to another.
-var perLocalAddress = limit.Scope{Name: limit.PerAddress.Name, Key: func(p limit.Payer) (limit.Payer, bool) {
-	return limit.Payer{Community: p.Community, Network: p.Network}, true
+var perLocalAddress = limit.Scope{Name: limit.PerAddress.Name, Key: func(p limit.QuotaOwner) (limit.QuotaOwner, bool) {
+	return limit.QuotaOwner{Community: p.Community, Network: p.Network}, true
 }}
 
 // newSlots returns a pool of size concurrent requests, which must be at least 8.
@@ -29,10 +29,10 @@ func newSlots(meter metric.Meter, size int64) *limit.Shares {
 	))
 }
 
-func acquireSlot(ctx context.Context, slots *limit.Shares, payer limit.Payer) (*limit.Permit, error) {
+func acquireSlot(ctx context.Context, slots *limit.Shares, quotaOwner limit.QuotaOwner) (*limit.Permit, error) {
 	ctx, cancel := context.WithTimeout(ctx, slotTimeout)
 	defer cancel()
-	slot, err := slots.Acquire(ctx, payer, 1)
+	slot, err := slots.Acquire(ctx, quotaOwner, 1)
 	if err != nil {
 		return nil, fault.New(fault.RateLimited, "too many concurrent git operations, try again").After(5 * time.Second)
 	}

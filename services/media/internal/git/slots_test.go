@@ -23,8 +23,8 @@ func TestSlots_LimitPeopleAndCommunities(t *testing.T) {
 		var held []*limit.Permit
 		acquire := func(community tenant.ID, key byte) error {
 			network := netip.PrefixFrom(netip.AddrFrom4([4]byte{key}), 32)
-			payer := limit.Payer{Community: community, Person: nostr.PubKey{key}, Network: network}
-			slot, err := acquireSlot(t.Context(), s, payer)
+			quotaOwner := limit.QuotaOwner{Community: community, Person: nostr.PubKey{key}, Network: network}
+			slot, err := acquireSlot(t.Context(), s, quotaOwner)
 			held = append(held, slot)
 			return err
 		}
@@ -45,8 +45,8 @@ func TestSlots_LeaveRoomForOtherAddresses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSlots(nil, 8)
 		acquire := func(key byte, network string) error {
-			payer := limit.Payer{Person: nostr.PubKey{key}, Network: netip.MustParsePrefix(network)}
-			_, err := acquireSlot(t.Context(), s, payer)
+			quotaOwner := limit.QuotaOwner{Person: nostr.PubKey{key}, Network: netip.MustParsePrefix(network)}
+			_, err := acquireSlot(t.Context(), s, quotaOwner)
 			return err
 		}
 		for key := range byte(3) {

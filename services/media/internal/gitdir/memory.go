@@ -65,7 +65,7 @@ func (t *tier) withSlot(ctx context.Context, community tenant.ID, fn func() erro
 	if t.slots == nil {
 		return fn()
 	}
-	slot, err := t.slots.Acquire(ctx, limit.Payer{Community: community, Person: httpapi.CallerFrom(ctx).Person()}, 1)
+	slot, err := t.slots.Acquire(ctx, limit.QuotaOwner{Community: community, Person: httpapi.CallerFrom(ctx).Person()}, 1)
 	if err != nil {
 		return err
 	}

@@ -59,14 +59,14 @@ func newUploadSlots(meter metric.Meter, maxUploads, maxBytes, minBytes int64) *u
 // slot is the usage of one upload.
 type slot struct {
 	slots         *uploadSlots
-	payer         limit.Payer
+	quotaOwner    limit.QuotaOwner
 	upload, bytes *limit.Permit
 }
 
-func (s *uploadSlots) acquire(payer limit.Payer) (*slot, error) {
-	upload, refusal := s.uploads.TryAcquire(payer, 1)
+func (s *uploadSlots) acquire(quotaOwner limit.QuotaOwner) (*slot, error) {
+	upload, refusal := s.uploads.TryAcquire(quotaOwner, 1)
 	if refusal == nil {
-		return &slot{slots: s, payer: payer, upload: upload, bytes: s.spool.Open(payer)}, nil
+		return &slot{slots: s, quotaOwner: quotaOwner, upload: upload, bytes: s.spool.Open(quotaOwner)}, nil
 	}
 	maximum := fmt.Sprintf("%d per %s", refusal.Max, scopeNouns[refusal.Scope])
 	if refusal.Reserved {
@@ -97,7 +97,7 @@ func (sl *slot) Write(p []byte) (int, error) {
 // decode runs fn once no other upload of the same person, IP address or community is decoding. Each
 // therefore has at most one image in the next queue, and its backlog cannot starve the others.
 func (sl *slot) decode(ctx context.Context, fn func() error) error {
-	held, err := sl.slots.decoding.Acquire(ctx, sl.payer, 1)
+	held, err := sl.slots.decoding.Acquire(ctx, sl.quotaOwner, 1)
 	if err != nil {
 		return err
 	}

@@ -15,7 +15,7 @@ import (
 func acquireSlot(t *testing.T, s *uploadSlots, community tenant.ID, ip, key byte) *slot {
 	t.Helper()
 	network := netip.PrefixFrom(netip.AddrFrom4([4]byte{192, 0, 2, ip}), 32)
-	sl, err := s.acquire(limit.Payer{Community: community, Person: nostr.PubKey{key}, Network: network})
+	sl, err := s.acquire(limit.QuotaOwner{Community: community, Person: nostr.PubKey{key}, Network: network})
 	require.NoError(t, err)
 	return sl
 }
@@ -75,8 +75,8 @@ func TestSlot_DecodeBacklogDoesNotStarveOthers(t *testing.T) {
 func hoard(s *uploadSlots, community tenant.ID, addresses []byte, size int) {
 	for key := range 256 {
 		network := netip.PrefixFrom(netip.AddrFrom4([4]byte{192, 0, 2, addresses[key%len(addresses)]}), 32)
-		payer := limit.Payer{Community: community, Person: nostr.PubKey{0, byte(key)}, Network: network}
-		if sl, err := s.acquire(payer); err == nil {
+		quotaOwner := limit.QuotaOwner{Community: community, Person: nostr.PubKey{0, byte(key)}, Network: network}
+		if sl, err := s.acquire(quotaOwner); err == nil {
 			sl.Write(make([]byte, size))
 		}
 	}

@@ -110,13 +110,13 @@ func (s *server) upload(rt route) httpapi.RawHandler {
 		if err != nil {
 			return err
 		}
-		payer := httpapi.CallerFrom(ctx).Payer()
-		payer.Person = u.access.Person.PubKey
-		if refusal := s.uploadRate.Charge(payer, 1, time.Now()); refusal != nil {
+		quotaOwner := httpapi.CallerFrom(ctx).QuotaOwner()
+		quotaOwner.Person = u.access.Person.PubKey
+		if refusal := s.uploadRate.Charge(quotaOwner, 1, time.Now()); refusal != nil {
 			message := fmt.Sprintf("too many uploads (maximum %d per minute)", s.cfg.UploadRate)
 			return fault.New(fault.RateLimited, message).After(refusal.Wait + time.Second)
 		}
-		if u.slot, err = s.slots.acquire(payer); err != nil {
+		if u.slot, err = s.slots.acquire(quotaOwner); err != nil {
 			return err
 		}
 		defer u.slot.release()

@@ -1,7 +1,7 @@
 // Package directory resolves hosts to communities and reads the access state of topics. If the
 // database is behind the version that the caller requires, it waits for it to catch up.
 //
-// Nothing is cached here. Gateways and fan-out nodes cache the results because they receive the
+// Nothing is cached here. Gateways and fanout replicas cache the results because they receive the
 // change notifications.
 package directory
 

@@ -41,7 +41,7 @@ const maxAddresses = 4096
 // Rows plans a query for up to limit events. The result ends with the event that brings the total
 // JSON size to maxBytes or more. It returns false if nothing can match.
 //
-// Each row has whether the server is a standby, the history and seq of the community's head, an
+// Each row has whether the server is a standby, the epoch and seq of the community's head, an
 // event's created_at, ID and body, and, only in the first row, the result of CheckChannels. If no
 // event matches, there is one row whose event columns are NULL.
 func Rows(f *nostr.Filter, r access.Reader, limit int, maxBytes int64) (Plan, bool) {

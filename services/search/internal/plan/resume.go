@@ -31,7 +31,7 @@ func Resume(f *nostr.Filter, r access.Reader, w Window) (Plan, bool) {
 	}
 	s.Driver = DriverLog
 	s.Tags = a.addTags(tagsOf(f))
-	a["history"] = w.After.History
+	a["epoch"] = w.After.Epoch
 	a["seq"] = w.After.Seq
 	a["entries"] = w.Entries
 	return a.bind(s), true
@@ -56,7 +56,7 @@ func renderResume(s Shape) string {
 		return candidates(s, src, seq+", e.size, e.body", "\n        ORDER BY "+seq+" LIMIT @limit")
 	}
 	sql := `,
-start AS MATERIALIZED (SELECT commitlog.resolve(@community, @history, @seq) AS seq)`
+start AS MATERIALIZED (SELECT commitlog.resolve(@community, @epoch, @seq) AS seq)`
 	if s.Channel {
 		sql += channelScope
 	}

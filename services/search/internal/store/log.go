@@ -27,18 +27,18 @@ var errUnknownPosition = fault.New(fault.NotFound, "the log does not know this p
 type readHeadsRow struct {
 	Standby     bool
 	CommunityID tenant.ID
-	History     int64
+	Epoch       int64
 	Seq         int64
 }
 
 var sqlReadHeads = stmt.Query1[[]int64, readHeadsRow](`
-SELECT pg_catalog.pg_is_in_recovery() AS standby, h.community_id, h.history, h.seq
+SELECT pg_catalog.pg_is_in_recovery() AS standby, h.community_id, h.history AS epoch, h.seq
 FROM unnest($1::bigint[]) AS q (id)
 CROSS JOIN LATERAL (SELECT * FROM commitlog.heads h WHERE h.community_id = q.id OFFSET 0) AS h`)
 
 type readLogArgs struct {
 	Community  tenant.ID
-	History    int64
+	Epoch      int64
 	Seq        int64
 	LogEntries int
 	LogBytes   int
@@ -46,32 +46,33 @@ type readLogArgs struct {
 
 type logRow struct {
 	commonv1.Header
-	Standby       bool
-	History, Head int64
-	Start         *int64
-	Body          commitlog.JSON
+	Standby         bool
+	HeadEpoch, Head int64
+	Start           *int64
+	Body            commitlog.JSON
 }
 
 // sqlReadLog selects what can still be delivered of the @log_entries entries after the position
-// (@history, @seq). body is NULL once the total size exceeds @log_bytes, except in the first row. If
+// (@epoch, @seq). body is NULL once the total size exceeds @log_bytes, except in the first row. If
 // there are no entries, it returns one row whose seq is 0.
 //
 // A summary's root is its e tag, which commitlog.Pack stores as a marker and 32 bytes. Packing at most
 // halves the size of the JSON.
 var sqlReadLog = stmt.Query[readLogArgs, *logRow](`
-WITH span AS MATERIALIZED (
-    SELECT h.history, h.seq AS head, commitlog.resolve(@community, @history, @seq) AS start,
+WITH head AS MATERIALIZED (
+    SELECT h.history AS head_epoch, h.seq AS head, commitlog.resolve(@community, @epoch, @seq) AS start,
         (SELECT c.acl_version FROM ingest.communities c WHERE c.id = @community) AS acl_version,
-        `+postgres.HistoryID+` AS current_history, (extract(epoch FROM now()) * 1000000)::bigint AS read_at
+        `+postgres.Epoch+` AS epoch, (extract(epoch FROM now()) * 1000000)::bigint AS read_at
     FROM commitlog.heads h WHERE h.community_id = @community
 )
-SELECT pg_catalog.pg_is_in_recovery() AS standby, s.history, s.head, s.start, s.acl_version AS community_acl_version,
-    s.current_history AS history_id, s.read_at AS authorized_at, coalesce(x.seq, 0) AS seq, x.id, x.pubkey,
+SELECT pg_catalog.pg_is_in_recovery() AS standby, s.head_epoch, s.head, s.start,
+    s.acl_version AS community_acl_version,
+    s.epoch, s.read_at AS authorized_at, coalesce(x.seq, 0) AS seq, x.id, x.pubkey,
     coalesce(x.created_at, 0) AS created_at, coalesce(x.kind, 0) AS kind, coalesce(x.h, '') AS channel,
     coalesce(x.channel_id, 0) AS channel_id, coalesce(x.acl_version, 0) AS channel_acl_version, coalesce(x.traceparent,
         '') AS traceparent,
     coalesce(x.due_at, 0) AS due_at, CASE WHEN x.total <= @log_bytes OR x.total = x.size THEN x.body END AS body
-FROM span s LEFT JOIN LATERAL (
+FROM head s LEFT JOIN LATERAL (
     SELECT e.*, ch.h, ch.acl_version, sum(e.size) OVER (ORDER BY e.seq ROWS UNBOUNDED PRECEDING) AS total
     FROM (
         SELECT e.seq, e.id, e.pubkey, e.created_at, e.kind, e.channel_id, e.traceparent, NULL::bigint AS due_at,
@@ -101,7 +102,7 @@ func (s *Store) Heads(ctx context.Context, communities []int64) (heads map[int64
 		var h head
 		err = sqlReadHeads(communities).Each(ctx, conn, func(row readHeadsRow) error {
 			h.standby = row.Standby
-			h.History = row.History
+			h.Epoch = row.Epoch
 			h.Seq = row.Seq
 			heads[int64(row.CommunityID)] = h.Proto()
 			return h.requirePrimary()
@@ -118,7 +119,7 @@ func (s *Store) Log(
 ) (batch *busv1.LogBatch, more bool, err error) {
 	err = s.read(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		args := readLogArgs{
-			Community: community, History: after.History, Seq: after.Seq, LogEntries: logEntries,
+			Community: community, Epoch: after.Epoch, Seq: after.Seq, LogEntries: logEntries,
 			LogBytes: logBytes,
 		}
 		rows, err := sqlReadLog(args).All(ctx, conn)
@@ -138,7 +139,7 @@ func (s *Store) Log(
 		}
 		batch = &busv1.LogBatch{
 			After:     after.Proto(),
-			Upto:      &commonv1.Position{History: h.History, Seq: upto},
+			Upto:      &commonv1.Position{Epoch: h.Epoch, Seq: upto},
 			Envelopes: envelopes,
 		}
 		more = upto < h.Seq
@@ -151,7 +152,7 @@ func (s *Store) Log(
 func scanLog(rows []*logRow, community tenant.ID) (h head, envelopes []*commonv1.Envelope, unread int64) {
 	for _, row := range rows {
 		h.standby = row.Standby
-		h.History = row.History
+		h.Epoch = row.HeadEpoch
 		h.Seq = row.Head
 		h.start = row.Start
 		row.Community = int64(community)

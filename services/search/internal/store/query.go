@@ -62,21 +62,21 @@ var sqlDisableBitmapScan = stmt.Exec0(`SET LOCAL enable_bitmapscan = off`)
 type headArgs struct {
 	access.Reader
 	Channels []string
-	// History and Seq are a position to resolve, or nil.
-	History, Seq *int64
+	// Epoch and Seq are a position to resolve, or nil.
+	Epoch, Seq *int64
 }
 
 type headRow struct {
 	Standby, Admitted bool
-	History, Seq      int64
+	Epoch, Seq        int64
 	Start             *int64
 	Readable          []string
 }
 
 // sqlReadHead selects what the statements of plan.Rows return beside their events.
 var sqlReadHead = stmt.Query[headArgs, headRow](access.ReaderCTE + `
-SELECT pg_catalog.pg_is_in_recovery() AS standby, coalesce(h.history, 0) AS history, coalesce(h.seq, 0) AS seq,
-    commitlog.resolve(@community, @history, @seq) AS start,
+SELECT pg_catalog.pg_is_in_recovery() AS standby, coalesce(h.history, 0) AS epoch, coalesce(h.seq, 0) AS seq,
+    commitlog.resolve(@community, @epoch, @seq) AS start,
     ` + access.ReaderAdmitted + ` IS TRUE AS admitted, ` + plan.Readable("@channels") + ` AS readable
 FROM (SELECT) AS one LEFT JOIN commitlog.heads h ON h.community_id = @community`)
 
@@ -130,7 +130,7 @@ func query(ctx context.Context, run func(context.Context, reading) (head, error)
 		var id pgtype.DriverBytes // aliases the read buffer until the next row
 		var raw commitlog.JSON
 		var readable []string
-		columns := []any{&h.standby, &h.History, &h.Seq, &createdAt, &id, &raw, &readable, &h.Admitted}
+		columns := []any{&h.standby, &h.Epoch, &h.Seq, &createdAt, &id, &raw, &readable, &h.Admitted}
 		_, err := pgx.ForEachRow(rows, columns, func() error {
 			h.Readable = append(h.Readable, readable...)
 			switch {
@@ -303,15 +303,15 @@ func (r *reading) refine(ctx context.Context, conn *pgx.Conn) error {
 // queue adds the statements of r to b.
 func (r *reading) queue(b *pgx.Batch, h *head) {
 	if !r.hasHead {
-		var history, seq *int64
+		var epoch, seq *int64
 		if r.after != nil {
-			history = &r.after.History
+			epoch = &r.after.Epoch
 			seq = &r.after.Seq
 		}
-		args := headArgs{Reader: r.reader, Channels: r.channels, History: history, Seq: seq}
+		args := headArgs{Reader: r.reader, Channels: r.channels, Epoch: epoch, Seq: seq}
 		sqlReadHead(args).QueueEach(b, func(row headRow) error {
 			h.standby = row.Standby
-			h.History = row.History
+			h.Epoch = row.Epoch
 			h.Seq = row.Seq
 			h.start = row.Start
 			h.Admitted = row.Admitted

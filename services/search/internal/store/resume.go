@@ -23,7 +23,7 @@ type Resumed struct {
 }
 
 // Resume runs plans from plan.Resume, all for the window w, in one snapshot. It fails with NotFound
-// if the community or the position's history is unknown.
+// if the community or the position's epoch is unknown.
 func (s *Store) Resume(
 	ctx context.Context, r access.Reader, channels []string, w plan.Window, plans []plan.Plan, observe Observer,
 ) (Resumed, error) {

@@ -80,7 +80,7 @@ func (s *Store) readBulk(ctx context.Context, fn func(context.Context, *pgx.Conn
 	acquireCtx, cancel := context.WithTimeoutCause(ctx, s.acquireTimeout, errAcquireTimeout)
 	defer cancel()
 	community, _ := tenant.From(ctx)
-	slot, err := s.bulk.Acquire(acquireCtx, limit.Payer{Community: community}, 1)
+	slot, err := s.bulk.Acquire(acquireCtx, limit.QuotaOwner{Community: community}, 1)
 	if err != nil {
 		return toFault(ctx, fmt.Errorf("acquire query slot: %w", err))
 	}

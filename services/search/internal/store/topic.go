@@ -20,8 +20,8 @@ type Topic struct {
 	Community access.Community
 	// CommunityVersion is the community's ACL version.
 	CommunityVersion uint64
-	// History is the postgres.HistoryID under which the versions were read.
-	History int64
+	// Epoch is the postgres.Epoch under which the versions were read.
+	Epoch int64
 	// Users holds the facts about each key.
 	Users map[nostr.PubKey]access.User
 	// Lapsed holds the keys that are banned only because a lease has ended.
@@ -168,7 +168,7 @@ type topicAccessRow struct {
 	ChannelMembers   []bool
 	Checked          [][]byte
 	Expiries         [][]byte
-	History          int64
+	Epoch            int64
 }
 
 // sqlTopicAccess reads the access state of a community and a channel for some keys. It is one statement
@@ -210,7 +210,7 @@ SELECT pg_catalog.pg_is_in_recovery() AS standby, (extract(epoch FROM now()) * 1
             SELECT q.key, ` + access.LeasedUntil("c.id", "q.key") + ` FROM unnest(@keys::bytea[]) AS q (key)
         ) AS e (pubkey, at)
         WHERE e.at > now() GROUP BY e.pubkey) AS expiries,
-    ` + postgres.HistoryID + ` AS history
+    ` + postgres.Epoch + ` AS epoch
 FROM (SELECT) AS one
 LEFT JOIN ingest.communities c ON c.id = @community
 LEFT JOIN ingest.channels ch ON ch.community_id = c.id AND ch.h = @h`)
@@ -240,7 +240,7 @@ func (s *Store) TopicAccess(
 		ch.ID = row.ChannelID
 		ch.Private = row.Private
 		ch.Version = row.Version
-		t.History = row.History
+		t.Epoch = row.Epoch
 		if err != nil {
 			return fmt.Errorf("read topic access: %w", err)
 		}

@@ -28,16 +28,16 @@ const (
 	bytesPerEvent = 4 << 10
 )
 
-// Payer returns the payer for a person's key as the database holds it, which is empty if it is unknown.
-func Payer(community tenant.ID, person []byte) limit.Payer {
-	p := limit.Payer{Community: community}
+// QuotaOwner returns the quota owner for a person's key as the database holds it, which is empty if it is unknown.
+func QuotaOwner(community tenant.ID, person []byte) limit.QuotaOwner {
+	p := limit.QuotaOwner{Community: community}
 	copy(p.Person[:], person)
 	return p
 }
 
 // Account is what an event is charged to.
 type Account struct {
-	limit.Payer
+	limit.QuotaOwner
 	// Quotas holds the community's overrides, by name.
 	Quotas map[string]int64
 }
@@ -65,7 +65,7 @@ func (b *Budget) Run(ctx context.Context, gateways bus.Broadcaster, log *slog.Lo
 
 // Charge charges one event, or returns a fault.RateLimited error that says when to retry.
 func (b *Budget) Charge(a Account, now time.Time) error {
-	if refusal := b.people.Charge(a.Payer, 1, now); refusal != nil {
+	if refusal := b.people.Charge(a.QuotaOwner, 1, now); refusal != nil {
 		message := fmt.Sprintf("too many events from the workflows and webhooks of one person (maximum %d per second)",
 			personRate)
 		return fault.New(fault.RateLimited, message).After(max(refusal.Wait, time.Second))
@@ -77,6 +77,6 @@ func (b *Budget) Charge(a Account, now time.Time) error {
 // Spend charges what was published beyond the one event of Charge: a number of further events, and the
 // content of all of them in bytes. Later calls to Charge fail until the debt is repaid.
 func (b *Budget) Spend(a Account, events, size int, now time.Time) {
-	b.people.Spend(a.Payer, events+size/bytesPerEvent, now)
+	b.people.Spend(a.QuotaOwner, events+size/bytesPerEvent, now)
 	b.communities.Spend(a.Community, quota.EventRate, events, now)
 }

@@ -282,11 +282,11 @@ func (s *starter) handle(ctx context.Context, m *commitlog.Message, listeners []
 	if at, ok := ev.Expiration(); ok && at <= start.Unix() { // hidden, but not yet deleted
 		return nil
 	}
-	payer := limit.Payer{Community: src.community}
-	if s.triggerTime.Charge(payer, 1, start) != nil {
+	quotaOwner := limit.QuotaOwner{Community: src.community}
+	if s.triggerTime.Charge(quotaOwner, 1, start) != nil {
 		return errOverShare
 	}
-	defer func() { s.triggerTime.Spend(payer, int(time.Since(start).Microseconds()), start) }()
+	defer func() { s.triggerTime.Spend(quotaOwner, int(time.Since(start).Microseconds()), start) }()
 	t, err := s.eventTrigger(ctx, src, ev)
 	if err != nil {
 		return err

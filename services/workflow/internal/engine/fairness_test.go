@@ -117,7 +117,7 @@ func TestAdvance_WaitsForRateOfPerson(t *testing.T) {
 	f.addAgent(busy.Community, "bot")
 	delegated := f.trigger(f.copyFor(busy, "bot", 1))
 	other := f.trigger(f.copyFor(busy, "bob", 1))
-	account := budget.Account{Payer: budget.Payer(busy.Community, owner[:])}
+	account := budget.Account{QuotaOwner: budget.QuotaOwner(busy.Community, owner[:])}
 	f.budget.Spend(account, 0, 1<<30, time.Now().Add(time.Hour))
 	wait, err := f.step(delegated)
 	require.NoError(t, err)

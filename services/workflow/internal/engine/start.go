@@ -121,7 +121,7 @@ type liveWorkflow struct {
 	Person     []byte
 }
 
-func (w *liveWorkflow) payer() limit.Payer { return budget.Payer(w.Community, w.Person) }
+func (w *liveWorkflow) quotaOwner() limit.QuotaOwner { return budget.QuotaOwner(w.Community, w.Person) }
 
 func (w *liveWorkflow) runID(dedupKey string) uuid.UUID { return uuid.NewSHA1(w.Key, []byte(dedupKey)) }
 
@@ -153,7 +153,7 @@ type starter struct {
 	eventTime   time.Time          // the community's event clock, if the triggers are events
 	communities map[tenant.ID]bool // have new pending runs
 	skips       map[skipKey]api.Skip
-	backlogs    map[limit.Payer]int // the weight of pending runs, once it has been read
+	backlogs    map[limit.QuotaOwner]int // the weight of pending runs, once it has been read
 }
 
 type skipKey struct {
@@ -163,7 +163,7 @@ type skipKey struct {
 
 func (e *Engine) newStarter() *starter {
 	return &starter{
-		Engine: e, communities: map[tenant.ID]bool{}, skips: map[skipKey]api.Skip{}, backlogs: map[limit.Payer]int{},
+		Engine: e, communities: map[tenant.ID]bool{}, skips: map[skipKey]api.Skip{}, backlogs: map[limit.QuotaOwner]int{},
 	}
 }
 
@@ -207,7 +207,7 @@ func (s *starter) start(
 		return s.skip(w, t, errBacklogFull), nil
 	}
 	if inserted {
-		s.backlogs[w.payer()] += weight(t)
+		s.backlogs[w.quotaOwner()] += weight(t)
 	}
 	storedHash := payloadHash
 	if err == nil && !inserted {
@@ -227,14 +227,14 @@ func (s *starter) start(
 
 // backlog returns the weight of the pending runs of w's person.
 func (s *starter) backlog(ctx context.Context, w *liveWorkflow) (int, error) {
-	backlog, known := s.backlogs[w.payer()]
+	backlog, known := s.backlogs[w.quotaOwner()]
 	if known {
 		return backlog, nil
 	}
 	if err := sqlBacklog(w.Community, w.Person).Scan(ctx, s.conn(), &backlog); err != nil {
 		return 0, fmt.Errorf("count pending runs: %w", err)
 	}
-	s.backlogs[w.payer()] = backlog
+	s.backlogs[w.quotaOwner()] = backlog
 	return backlog, nil
 }
 
@@ -282,11 +282,11 @@ func (s *starter) skipReason(w *liveWorkflow, d *workflow.Definition, t *workflo
 		return errOwnerAccess
 	}
 	if !s.eventTime.IsZero() {
-		if s.filterTime.Charge(w.payer(), 1, s.eventTime) != nil {
+		if s.filterTime.Charge(w.quotaOwner(), 1, s.eventTime) != nil {
 			return errSlowFilters
 		}
 		defer func(start time.Time) {
-			s.filterTime.Spend(w.payer(), int(min(time.Since(start), maxFilterCharge).Microseconds()), s.eventTime)
+			s.filterTime.Spend(w.quotaOwner(), int(min(time.Since(start), maxFilterCharge).Microseconds()), s.eventTime)
 		}(time.Now())
 	}
 	switch matches, err := d.Matches(t); {

@@ -113,7 +113,7 @@ RETURNING id AS run, revision`, stmt.Uses("runs_pending", "runs_running"))
 var errStale = errors.New("run changed concurrently")
 
 func (e *Engine) load(ctx context.Context, id uuid.UUID) (*run, error) {
-	slot, err := e.connections.Acquire(ctx, limit.Payer{}, 1) // the run's community is not known yet
+	slot, err := e.connections.Acquire(ctx, limit.QuotaOwner{}, 1) // the run's community is not known yet
 	if err != nil {
 		return nil, err
 	}
@@ -142,7 +142,7 @@ func (e *Engine) load(ctx context.Context, id uuid.UUID) (*run, error) {
 	} else if err != nil {
 		return nil, fmt.Errorf("read run: %w", err)
 	}
-	r.account.Payer = budget.Payer(r.community, row.Person)
+	r.account.QuotaOwner = budget.QuotaOwner(r.community, row.Person)
 	r.deleted = row.OwnerRole == nil
 	if !r.deleted {
 		r.ownerRole = *row.OwnerRole
@@ -155,7 +155,7 @@ func (e *Engine) load(ctx context.Context, id uuid.UUID) (*run, error) {
 // save commits a transition and inserts the jobs that follow from it. It returns errStale if the
 // run has changed since it was loaded.
 func (e *Engine) save(ctx context.Context, r *run) error {
-	slot, err := e.connections.Acquire(ctx, r.account.Payer, 1)
+	slot, err := e.connections.Acquire(ctx, r.account.QuotaOwner, 1)
 	if err != nil {
 		return err
 	}

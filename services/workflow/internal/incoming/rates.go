@@ -10,8 +10,8 @@ import (
 // bytesPerRequest is the body size that counts as one more request. Conversion time grows with size.
 const bytesPerRequest = 32 << 10
 
-var perWebhook = limit.Scope{Name: "webhook", Key: func(p limit.Payer) (limit.Payer, bool) {
-	return limit.Payer{Via: p.Via}, true
+var perWebhook = limit.Scope{Name: "webhook", Key: func(p limit.QuotaOwner) (limit.QuotaOwner, bool) {
+	return limit.QuotaOwner{Via: p.Via}, true
 }}
 
 // requestRates limits the authenticated requests on one replica.
@@ -30,9 +30,9 @@ var scopeNouns = map[string]string{
 
 // charge counts a request with a body of size bytes, or returns a fault.RateLimited error.
 func (s *Service) charge(h *hook, size int, now time.Time) error {
-	payer := h.account().Payer
-	payer.Via = h.ID.String()
-	refusal := s.rates.Charge(payer, 1+size/bytesPerRequest, now)
+	quotaOwner := h.account().QuotaOwner
+	quotaOwner.Via = h.ID.String()
+	refusal := s.rates.Charge(quotaOwner, 1+size/bytesPerRequest, now)
 	if refusal == nil {
 		return nil
 	}

@@ -82,7 +82,7 @@ type hook struct {
 }
 
 func (h *hook) account() budget.Account {
-	return budget.Account{Payer: budget.Payer(h.Community, h.Person), Quotas: h.Quotas}
+	return budget.Account{QuotaOwner: budget.QuotaOwner(h.Community, h.Person), Quotas: h.Quotas}
 }
 
 // Receive posts a request's message, unless the request is a retry of one that was posted. It returns

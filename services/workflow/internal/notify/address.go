@@ -312,7 +312,7 @@ func (s *Service) sendCode(ctx context.Context, job codeArgs) (time.Duration, er
 	if s.mailer == nil { // another replica may have the setting
 		return mailLease, nil
 	}
-	slot, refusal := s.sends.TryAcquire(limit.Payer{Via: viaSMTP}, 1)
+	slot, refusal := s.sends.TryAcquire(limit.QuotaOwner{Via: viaSMTP}, 1)
 	if refusal != nil {
 		return 0, errBusy
 	}

@@ -20,7 +20,7 @@ type subject struct {
 // deliver queues a push for each of a recipient's devices, and an item of their digest.
 func (r *router) deliver(ctx context.Context, about subject, to *recipient, key budget) {
 	user := nostr.PubKey(to.PubKey)
-	pair := limit.Payer{Community: r.community, Person: key.payer, Via: string(user[:])}
+	pair := limit.QuotaOwner{Community: r.community, Person: key.quotaOwner, Via: string(user[:])}
 	if r.pairs.Charge(pair, max(len(to.Devices), 1), time.Now()) != nil {
 		r.count(ctx, "any", outcomeLimited)
 		return

@@ -143,7 +143,7 @@ func (s *Service) digest(ctx context.Context, job digestArgs) (time.Duration, er
 	case box.Wait > 0:
 		return box.Wait, nil
 	}
-	slot, refusal := s.sends.TryAcquire(limit.Payer{Via: viaSMTP}, 1)
+	slot, refusal := s.sends.TryAcquire(limit.QuotaOwner{Via: viaSMTP}, 1)
 	if refusal != nil {
 		return 0, errBusy
 	}

@@ -24,22 +24,22 @@ const (
 // announcementWait is how long a push of an announcement waits for a slot.
 const announcementWait = 500 * time.Millisecond
 
-// viaSMTP is the Payer.Via of an email. A push uses its provider's host, which cannot have a space.
+// viaSMTP is the QuotaOwner.Via of an email. A push uses its provider's host, which cannot have a space.
 const viaSMTP = "smtp server"
 
-// The scopes of a call to a provider, whose Payer.Person is the recipient.
+// The scopes of a call to a provider, whose QuotaOwner.Person is the recipient.
 var (
-	perRecipient = limit.Scope{Name: "recipient", Key: func(p limit.Payer) (limit.Payer, bool) {
-		return limit.Payer{Person: p.Person}, p.Via != viaSMTP
+	perRecipient = limit.Scope{Name: "recipient", Key: func(p limit.QuotaOwner) (limit.QuotaOwner, bool) {
+		return limit.QuotaOwner{Person: p.Person}, p.Via != viaSMTP
 	}}
-	perNonMembers = limit.Scope{Name: "non-members", Key: func(p limit.Payer) (limit.Payer, bool) {
-		return limit.Payer{Community: p.Community}, p.NonMember
+	perNonMembers = limit.Scope{Name: "non-members", Key: func(p limit.QuotaOwner) (limit.QuotaOwner, bool) {
+		return limit.QuotaOwner{Community: p.Community}, p.NonMember
 	}}
-	perPushHost = limit.Scope{Name: "host", Key: func(p limit.Payer) (limit.Payer, bool) {
-		return limit.Payer{Via: p.Via}, p.Via != viaSMTP
+	perPushHost = limit.Scope{Name: "host", Key: func(p limit.QuotaOwner) (limit.QuotaOwner, bool) {
+		return limit.QuotaOwner{Via: p.Via}, p.Via != viaSMTP
 	}}
-	allEmail = limit.Scope{Name: "email", Key: func(p limit.Payer) (limit.Payer, bool) {
-		return limit.Payer{}, p.Via == viaSMTP
+	allEmail = limit.Scope{Name: "email", Key: func(p limit.QuotaOwner) (limit.QuotaOwner, bool) {
+		return limit.QuotaOwner{}, p.Via == viaSMTP
 	}}
 )
 
@@ -54,16 +54,16 @@ var sendPolicy = limit.Capped(
 	limit.Cap{Per: limit.Total, Max: maxSends},
 )
 
-func pushPayer(job pushArgs, host string) limit.Payer {
-	return limit.Payer{Community: job.Community, Person: job.User, Via: host, NonMember: job.NonMember}
+func pushQuotaOwner(job pushArgs, host string) limit.QuotaOwner {
+	return limit.QuotaOwner{Community: job.Community, Person: job.User, Via: host, NonMember: job.NonMember}
 }
 
 // pushSlot returns a slot for a push, or errBusy. An announcement queues thousands of pushes at once.
 // If those without a slot were all snoozed, their backoff would leave the slots idle, so they wait
 // briefly instead.
 func (s *Service) pushSlot(ctx context.Context, job pushArgs, host string) (*limit.Permit, error) {
-	payer := pushPayer(job, host)
-	slot, refusal := s.sends.TryAcquire(payer, 1)
+	quotaOwner := pushQuotaOwner(job, host)
+	slot, refusal := s.sends.TryAcquire(quotaOwner, 1)
 	if refusal == nil {
 		return slot, nil
 	}
@@ -72,7 +72,7 @@ func (s *Service) pushSlot(ctx context.Context, job pushArgs, host string) (*lim
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, announcementWait, errBusy)
 	defer cancel()
-	return s.sends.Acquire(ctx, payer, 1)
+	return s.sends.Acquire(ctx, quotaOwner, 1)
 }
 
 // Budgets, in recipients per second and replica.
@@ -95,8 +95,8 @@ const (
 	pairBurst = 2000
 )
 
-// perPair is an author and a recipient, whose key is Payer.Via.
-var perPair = limit.Scope{Name: "pair", Key: func(p limit.Payer) (limit.Payer, bool) { return p, true }}
+// perPair is an author and a recipient, whose key is QuotaOwner.Via.
+var perPair = limit.Scope{Name: "pair", Key: func(p limit.QuotaOwner) (limit.QuotaOwner, bool) { return p, true }}
 
 // budgets paces each author's notifications, and bounds those of a community. An author's debt is the
 // schedule of their jobs.
@@ -104,8 +104,8 @@ type budgets struct{ direct, bulk *limit.Shares }
 
 // budget selects the buckets that pay for a notification.
 type budget struct {
-	community tenant.ID
-	payer     nostr.PubKey
+	community  tenant.ID
+	quotaOwner nostr.PubKey
 	// bulk notifications have their own budgets, so that @channel never delays a direct message.
 	bulk bool
 	// nonMember is set if the author or the recipient is not a member. Anyone can make keys in an open
@@ -126,9 +126,11 @@ func (b budget) priority() int {
 
 func newBudgets(meter metric.Meter) *budgets {
 	// Both scopes keep the buckets of non-members apart.
-	author := limit.Scope{Name: limit.PerPerson.Name, Key: func(p limit.Payer) (limit.Payer, bool) { return p, true }}
-	community := limit.Scope{Name: limit.PerCommunity.Name, Key: func(p limit.Payer) (limit.Payer, bool) {
-		return limit.Payer{Community: p.Community, NonMember: p.NonMember}, true
+	author := limit.Scope{Name: limit.PerPerson.Name, Key: func(p limit.QuotaOwner) (limit.QuotaOwner, bool) {
+		return p, true
+	}}
+	community := limit.Scope{Name: limit.PerCommunity.Name, Key: func(p limit.QuotaOwner) (limit.QuotaOwner, bool) {
+		return limit.QuotaOwner{Community: p.Community, NonMember: p.NonMember}, true
 	}}
 	policy := func(factor int) limit.Policy {
 		return limit.Rated(
@@ -142,29 +144,29 @@ func newBudgets(meter metric.Meter) *budgets {
 	}
 }
 
-func (b *budgets) of(key budget) (*limit.Shares, limit.Payer) {
-	payer := limit.Payer{Community: key.community, Person: key.payer, NonMember: key.nonMember}
+func (b *budgets) of(key budget) (*limit.Shares, limit.QuotaOwner) {
+	quotaOwner := limit.QuotaOwner{Community: key.community, Person: key.quotaOwner, NonMember: key.nonMember}
 	if key.bulk {
-		return b.bulk, payer
+		return b.bulk, quotaOwner
 	}
-	return b.direct, payer
+	return b.direct, quotaOwner
 }
 
 // charge pays for finding a message's recipients, unless a budget is exhausted. A message thus
 // reaches either all of them or none.
 func (b *budgets) charge(key budget, now time.Time) bool {
-	shares, payer := b.of(key)
-	return shares.Charge(payer, 1, now) == nil
+	shares, quotaOwner := b.of(key)
+	return shares.Charge(quotaOwner, 1, now) == nil
 }
 
 func (b *budgets) exhausted(key budget, now time.Time) bool {
-	shares, payer := b.of(key)
-	return shares.Charge(payer, 0, now) != nil
+	shares, quotaOwner := b.of(key)
+	return shares.Charge(quotaOwner, 0, now) != nil
 }
 
 // spend charges for one recipient, and returns how long to delay their notification. The community's
 // debt causes no delay, or one author's announcement would hold up those of others.
 func (b *budgets) spend(key budget, now time.Time) time.Duration {
-	shares, payer := b.of(key)
-	return shares.Spend(payer, 1, now)
+	shares, quotaOwner := b.of(key)
+	return shares.Spend(quotaOwner, 1, now)
 }

@@ -182,7 +182,7 @@ func busyDelay(metadata []byte) time.Duration {
 
 // withDB calls fn in one of the jobs' database slots, which rotate among communities.
 func (s *Service) withDB(ctx context.Context, community tenant.ID, fn func() error) error {
-	slot, err := s.queries.Acquire(ctx, limit.Payer{Community: community}, 1)
+	slot, err := s.queries.Acquire(ctx, limit.QuotaOwner{Community: community}, 1)
 	if err != nil {
 		return err
 	}

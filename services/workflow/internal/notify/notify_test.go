@@ -24,7 +24,7 @@ import (
 func TestBudgets_ChargeOnlyTheAuthorOfAFlood(t *testing.T) {
 	b := newBudgets(nil)
 	now := time.Now()
-	flood := budget{community: 1, payer: nostr.PubKey{1}, bulk: true}
+	flood := budget{community: 1, quotaOwner: nostr.PubKey{1}, bulk: true}
 	announcements := 0
 	for ; b.charge(flood, now); announcements++ {
 		var delay time.Duration
@@ -35,7 +35,7 @@ func TestBudgets_ChargeOnlyTheAuthorOfAFlood(t *testing.T) {
 	}
 	require.Equal(t, 3, announcements)
 	for _, key := range []budget{
-		{1, flood.payer, false, false}, {1, nostr.PubKey{2}, true, false}, {2, flood.payer, true, false},
+		{1, flood.quotaOwner, false, false}, {1, nostr.PubKey{2}, true, false}, {2, flood.quotaOwner, true, false},
 	} {
 		require.True(t, b.charge(key, now), key)
 		require.Zero(t, b.spend(key, now), key)
@@ -46,11 +46,11 @@ func TestBudgets_ChargeOnlyTheAuthorOfAFlood(t *testing.T) {
 func TestRouter_BoundsTheJobsBetweenTwoUsers(t *testing.T) {
 	s, err := New(Config{}, Deps{Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}})
 	require.NoError(t, err)
-	deliver := func(payer, user nostr.PubKey, messages int) (jobs int) {
+	deliver := func(quotaOwner, user nostr.PubKey, messages int) (jobs int) {
 		r := &router{Service: s, community: 1}
 		to := &recipient{subscriber: subscriber{PubKey: user[:], Devices: make([]string, api.MaxDevices)}, Reasons: mentioned}
 		for range messages {
-			r.deliver(t.Context(), subject{}, to, budget{community: 1, payer: payer})
+			r.deliver(t.Context(), subject{}, to, budget{community: 1, quotaOwner: quotaOwner})
 		}
 		return len(r.inserts)
 	}
@@ -64,7 +64,7 @@ func TestRouter_BoundsTheJobsBetweenTwoUsers(t *testing.T) {
 func fillSlots(s *limit.Shares, community tenant.ID, host string, isMember bool) (releases []func()) {
 	for {
 		job := pushArgs{Community: community, User: nostr.PubKey{byte(len(releases))}, NonMember: !isMember}
-		slot, refusal := s.TryAcquire(pushPayer(job, host), 1)
+		slot, refusal := s.TryAcquire(pushQuotaOwner(job, host), 1)
 		if refusal != nil {
 			return releases
 		}

@@ -66,7 +66,7 @@ func (r *router) routeReminders(ctx context.Context, reminders []reminder) error
 		if !ok {
 			continue
 		}
-		key := budget{community: r.community, payer: due.User, nonMember: !to.IsMember}
+		key := budget{community: r.community, quotaOwner: due.User, nonMember: !to.IsMember}
 		if !r.budgets.charge(key, time.Now()) {
 			r.count(ctx, "any", outcomeLimited)
 			continue

@@ -50,7 +50,8 @@ const maxAge = 24 * time.Hour
 var messageKinds = append(api.MessageKinds(), nostr.KindMessageEdit)
 
 var sqlMessages = stmt.Query3[tenant.ID, []int64, time.Duration, *message](`
-SELECT m.seq, m.channel_id AS channel_key, m.h AS channel, m.in_conversation, m.in_thread, m.root_id AS root, m.payer,
+SELECT m.seq, m.channel_id AS channel_key, m.h AS channel, m.in_conversation, m.in_thread, m.root_id AS root,
+    m.payer AS quota_owner,
     m.body
 FROM unnest($2::bigint[]) AS q (seq)
 CROSS JOIN workflow.recent_messages_by_seq($1, q.seq) AS m
@@ -182,7 +183,7 @@ type message struct {
 	Seq, ChannelKey          int64
 	Channel                  string
 	InConversation, InThread bool
-	Root, Payer              []byte
+	Root, QuotaOwner         []byte
 	Body                     commitlog.JSON
 }
 
@@ -225,7 +226,7 @@ type router struct {
 // in order, so the backlog would otherwise hold up every other community.
 func (s *Service) route(ctx context.Context, job routeArgs) (time.Duration, error) {
 	if !job.Demoted {
-		slot, refusal := s.routes.TryAcquire(limit.Payer{Community: job.Community}, 1)
+		slot, refusal := s.routes.TryAcquire(limit.QuotaOwner{Community: job.Community}, 1)
 		if refusal != nil {
 			job.Demoted = true
 			_, err := s.jobs.Insert(ctx, job, &river.InsertOpts{Queue: Queue, Priority: job.priority()})
@@ -371,9 +372,9 @@ func (r *router) withinBudget(ctx context.Context, a audience, key budget) audie
 	return audience{}
 }
 
-// payerOf returns the person who is charged for a message's notifications.
-func (r *router) payerOf(ctx context.Context, m *message, ev *nostr.Event) (nostr.PubKey, error) {
-	person := m.Payer
+// quotaOwnerOf returns the person who is charged for a message's notifications.
+func (r *router) quotaOwnerOf(ctx context.Context, m *message, ev *nostr.Event) (nostr.PubKey, error) {
+	person := m.QuotaOwner
 	var err error
 	if user := kind.BylineOf(ev).Person; user != ev.PubKey {
 		err = sqlPerson(r.community, user).Scan(ctx, r.db, &person)
@@ -384,10 +385,10 @@ func (r *router) payerOf(ctx context.Context, m *message, ev *nostr.Event) (nost
 	} else if ev.Kind == nostr.KindApprovalRequested {
 		text, _ := ev.Tags.First("run")
 		run, _ := uuid.Parse(text) // a malformed ID matches no run
-		err = sqlRunPerson(r.community, run, m.Payer).Scan(ctx, r.db, &person)
+		err = sqlRunPerson(r.community, run, m.QuotaOwner).Scan(ctx, r.db, &person)
 	}
 	if err != nil {
-		return nostr.PubKey{}, fmt.Errorf("find payer: %w", err)
+		return nostr.PubKey{}, fmt.Errorf("find quota owner: %w", err)
 	}
 	return nostr.PubKey(person), nil
 }
@@ -404,12 +405,12 @@ func (r *router) isMember(ctx context.Context, user nostr.PubKey) (bool, error) 
 	return role != "", nil
 }
 
-// nonMemberReasons returns the reasons for which payer's budgets can notify non-members.
-func (r *router) nonMemberReasons(payer nostr.PubKey) (affordable reasons) {
-	if !r.budgets.exhausted(budget{r.community, payer, false, true}, time.Now()) {
+// nonMemberReasons returns the reasons for which quota owner's budgets can notify non-members.
+func (r *router) nonMemberReasons(quotaOwner nostr.PubKey) (affordable reasons) {
+	if !r.budgets.exhausted(budget{r.community, quotaOwner, false, true}, time.Now()) {
 		affordable |= direct
 	}
-	if !r.budgets.exhausted(budget{r.community, payer, true, true}, time.Now()) {
+	if !r.budgets.exhausted(budget{r.community, quotaOwner, true, true}, time.Now()) {
 		affordable |= ^direct
 	}
 	return affordable
@@ -420,7 +421,7 @@ func (r *router) routeMessage(ctx context.Context, m *message) error {
 	if err != nil {
 		return nil //nolint:nilerr // retrying cannot help, and would hold up the other messages
 	}
-	payer, err := r.payerOf(ctx, m, ev)
+	quotaOwner, err := r.quotaOwnerOf(ctx, m, ev)
 	if err != nil {
 		return err
 	}
@@ -429,13 +430,13 @@ func (r *router) routeMessage(ctx context.Context, m *message) error {
 	if a.isEmpty() && b.isEmpty() {
 		return nil
 	}
-	byMember, err := r.isMember(ctx, payer)
+	byMember, err := r.isMember(ctx, quotaOwner)
 	if err != nil {
 		return err
 	}
-	affordable := r.nonMemberReasons(payer)
-	a = r.withinBudget(ctx, a, budget{r.community, payer, false, !byMember})
-	b = r.withinBudget(ctx, b, budget{r.community, payer, true, !byMember})
+	affordable := r.nonMemberReasons(quotaOwner)
+	a = r.withinBudget(ctx, a, budget{r.community, quotaOwner, false, !byMember})
+	b = r.withinBudget(ctx, b, budget{r.community, quotaOwner, true, !byMember})
 	if a.isEmpty() && b.isEmpty() {
 		return nil
 	}
@@ -464,7 +465,7 @@ func (r *router) routeMessage(ctx context.Context, m *message) error {
 			r.count(ctx, "any", outcomeLimited)
 			continue
 		}
-		key := budget{r.community, payer, to.Reasons&direct == 0, !byMember || !to.IsMember}
+		key := budget{r.community, quotaOwner, to.Reasons&direct == 0, !byMember || !to.IsMember}
 		r.deliver(ctx, subject{Message: ev.ID}, to, key)
 	}
 	return nil

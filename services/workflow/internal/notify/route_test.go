@@ -113,7 +113,7 @@ func TestRoute_KeepsNonMembersOutOfTheMembersBudget(t *testing.T) {
 	require.Equal(t, []string{"member2"}, f.notified(f.post("stranger", "", "member2")))
 
 	// New keys have sent an hour's worth.
-	f.budgets.direct.Spend(limit.Payer{Community: f.community, NonMember: true}, 3600*communityRate, time.Now())
+	f.budgets.direct.Spend(limit.QuotaOwner{Community: f.community, NonMember: true}, 3600*communityRate, time.Now())
 	require.Empty(t, f.notified(f.post("another stranger", "", "member2")))
 	require.Equal(t, []string{"member2"}, f.notified(f.post("member1", "", "member2", "a visitor")))
 }
@@ -122,7 +122,7 @@ func TestRoute_DemotesTheBacklogOfACommunity(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.subscribe(nil, "member")
-	_, refusal := f.routes.TryAcquire(limit.Payer{Community: f.community}, maxCommunityRoutes)
+	_, refusal := f.routes.TryAcquire(limit.QuotaOwner{Community: f.community}, maxCommunityRoutes)
 	require.Nil(t, refusal)
 	require.Empty(t, f.notified(f.post("author", "", "member")))
 	demoted := column[routeArgs](f, `SELECT args FROM workflow.river_job WHERE priority = $1`, lowPriority)

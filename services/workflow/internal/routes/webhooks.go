@@ -41,7 +41,7 @@ func (s *server) withBody(
 	return func(w http.ResponseWriter, r *http.Request) error {
 		if r.ContentLength < 0 || r.ContentLength > workflow.MaxSize {
 			abort := func() { _ = http.NewResponseController(w).SetReadDeadline(time.Now()) }
-			release, ok := s.bodies.Acquire(httpapi.CallerFrom(r.Context()).Payer(), abort)
+			release, ok := s.bodies.Acquire(httpapi.CallerFrom(r.Context()).QuotaOwner(), abort)
 			if !ok {
 				return fault.New(fault.Overloaded, "")
 			}

@@ -265,8 +265,8 @@ func (r *run) memberships(ctx context.Context) {
 		}})
 	r.provision(ctx, admin)
 	command(opBan, admin, nostr.KindBan, naming(firstOrdinary+2)) // recruit skips this user
-	command("Create a channel", admin, nostr.KindCreateGroup, nostr.Tag{"h", "new"}, nostr.Tag{"name", "new"})
-	command("Delete a channel", admin, nostr.KindDeleteGroup, inChannel(29))
+	command("Create a channel", admin, nostr.KindCreateChannel, nostr.Tag{"h", "new"}, nostr.Tag{"name", "new"})
+	command("Delete a channel", admin, nostr.KindDeleteChannel, inChannel(29))
 }
 
 func (r *run) provision(ctx context.Context, admin *client) {

@@ -118,7 +118,7 @@ func (r *run) catchHolder(ctx context.Context, db *pgx.Conn, w writer, commands 
 				return err
 			}
 			commands.Go(func() error {
-				return w.publish(ctx, nostr.KindCreateGroup, nostr.Tag{"h", channel}, nostr.Tag{"name", channel})
+				return w.publish(ctx, nostr.KindCreateChannel, nostr.Tag{"h", channel}, nostr.Tag{"name", channel})
 			})
 			if err := awaitTrue(ctx, db, sqlChannelsAwaited); err != nil {
 				return err

@@ -142,7 +142,7 @@ func (g *generator) write(ctx context.Context, path string, total int) error {
 		}
 	}
 	for i := range channels {
-		ev := sim.NewEvent(g.relay, nostr.KindGroupMetadata, "", nostr.Tag{"d", fmt.Sprint("channel-", i)})
+		ev := sim.NewEvent(g.relay, nostr.KindChannelMetadata, "", nostr.Tag{"d", fmt.Sprint("channel-", i)})
 		fmt.Fprintf(w, "%s\n", ev.AppendJSON(nil))
 	}
 	return errors.Join(w.Flush(), ctx.Err())

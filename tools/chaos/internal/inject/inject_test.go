@@ -26,7 +26,7 @@ type fakeCluster struct {
 
 	mu      sync.Mutex // guards the fields below
 	calls   []string
-	running []string // fan-out nodes
+	running []string // fanout replicas
 	err     error
 	unready int // remaining calls for which Ready returns false
 }
@@ -70,7 +70,7 @@ func (fake *fakeCluster) Ready() bool {
 	return fake.unready < 0
 }
 
-// runSteps runs a ten-second scenario on a cluster with two fan-out nodes.
+// runSteps runs a ten-second scenario on a cluster with two fanout replicas.
 func runSteps(t *testing.T, steps string) (*fakeCluster, error) {
 	t.Helper()
 	s, err := scenario.Parse("x.yaml", []byte("steps:\n"+steps))

@@ -117,7 +117,7 @@ func (l *Load) Prepare(ctx context.Context) error {
 		if t.private {
 			visibility = "private"
 		}
-		event := l.sign(nostr.KindCreateGroup, t, "", nostr.Tag{"name", t.name}, nostr.Tag{visibility})
+		event := l.sign(nostr.KindCreateChannel, t, "", nostr.Tag{"name", t.name}, nostr.Tag{visibility})
 		if err := l.owner.publish(ctx, event); err != nil {
 			return fmt.Errorf("create channel: %w", err)
 		}

@@ -67,7 +67,7 @@ func Run(ctx context.Context, stop <-chan struct{}, host, address string) (Resul
 	s := &session{key: key, channel: uuid.NewString(), start: time.Now().Unix()}
 	s.HTTPClient = client.NewHTTP(client.Config{URL: "http://" + host, Addr: address, Key: key})
 	defer s.Close()
-	if err := s.send(ctx, nostr.KindCreateGroup, "", nostr.Tag{"name", s.channel}); err != nil {
+	if err := s.send(ctx, nostr.KindCreateChannel, "", nostr.Tag{"name", s.channel}); err != nil {
 		return Result{}, fmt.Errorf("create channel: %w", err)
 	}
 	if err := s.send(ctx, nostr.KindWorkflow, definition, nostr.Tag{"d", s.channel}); err != nil {

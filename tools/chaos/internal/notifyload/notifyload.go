@@ -128,7 +128,7 @@ func (s *session) publish(ctx context.Context, ev *nostr.Event) error {
 }
 
 func (s *session) prepare(ctx context.Context, serviceURL string) error {
-	create := &nostr.Event{Kind: nostr.KindCreateGroup, Tags: nostr.Tags{{"h", channel}, {"name", channel}, {"private"}}}
+	create := &nostr.Event{Kind: nostr.KindCreateChannel, Tags: nostr.Tags{{"h", channel}, {"name", channel}, {"private"}}}
 	if err := s.publish(ctx, create); err != nil {
 		return err
 	}

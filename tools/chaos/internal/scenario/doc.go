@@ -1,6 +1,6 @@
 // Package scenario parses the YAML files that describe a chaos run.
 //
-//	about: Fan-out nodes are killed one at a time.
+//	about: Fanout replicas are killed one at a time.
 //	load: {subscribers: 500, rate: 36}      # see Load for the defaults
 //	keeps-delivering: true                  # optional
 //	steps:
@@ -14,7 +14,7 @@
 //	kill      send SIGKILL; the process restarts immediately
 //	pause     send SIGSTOP, then SIGCONT after the "for" duration
 //	roll      restart each process gracefully and wait until it is ready
-//	add       start a spare fan-out node or a removed process
+//	add       start a spare fanout replica or a removed process
 //	remove    send SIGTERM and leave the process stopped
 //	cut       reset a link's existing and new connections for the "for" duration
 //	hold      silently block a link's traffic for the "for" duration

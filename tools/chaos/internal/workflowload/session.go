@@ -64,7 +64,7 @@ func (s *session) open(ctx context.Context, cluster *local.Cluster, definition s
 	if _, err := api.UpdateSettings.Call(ctx, admin, api.Settings{OutgoingWebhooks: new(true)}); err != nil {
 		return err
 	}
-	if err := s.send(ctx, nostr.KindCreateGroup, "", nostr.Tag{"name", channel}); err != nil {
+	if err := s.send(ctx, nostr.KindCreateChannel, "", nostr.Tag{"name", channel}); err != nil {
 		return err
 	}
 	if err := s.send(ctx, nostr.KindWorkflow, definition, nostr.Tag{"d", uuid.NewString()}); err != nil {

@@ -135,7 +135,7 @@ func (r *reader) read(op string, due time.Time) error {
 	case readRoster:
 		return r.roster(due)
 	case readMetadata:
-		return r.inChunks(op, due, "#d", filter{"kinds": kinds(nostr.KindGroupMetadata)})
+		return r.inChunks(op, due, "#d", filter{"kinds": kinds(nostr.KindChannelMetadata)})
 	case readUnread:
 		since := due.Add(-resumeOverlap).Unix()
 		if u.Preloaded { // it has read the seeded messages
@@ -212,7 +212,7 @@ func (r *reader) paginate(
 }
 
 func (r *reader) roster(due time.Time) error {
-	f := filter{"kinds": kinds(nostr.KindGroupMembers), "#p": r.user.self, "limit": pageSize}
+	f := filter{"kinds": kinds(nostr.KindChannelMembers), "#p": r.user.self, "limit": pageSize}
 	pages := 1 + len(r.user.channels)/pageSize
 	return r.paginate(readRoster, due, f, pages, func(events []json.RawMessage) (c *cursor, err error) {
 		if len(events) >= pageSize {

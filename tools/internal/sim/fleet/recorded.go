@@ -52,9 +52,9 @@ func newRecordedApp(ctx context.Context, u *user) *recordedApp {
 	a := &recordedApp{
 		user: u,
 		channelList: [][]filter{
-			{{"kinds": kinds(nostr.KindGroupMembers), "#p": u.self, "limit": pageSize}},
-			{{"kinds": kinds(nostr.KindGroupMetadata), "#d": u.channels, "limit": len(u.channels)}},
-			{{"kinds": kinds(nostr.KindGroupMembers), "#d": u.channels, "limit": len(u.channels)}},
+			{{"kinds": kinds(nostr.KindChannelMembers), "#p": u.self, "limit": pageSize}},
+			{{"kinds": kinds(nostr.KindChannelMetadata), "#d": u.channels, "limit": len(u.channels)}},
+			{{"kinds": kinds(nostr.KindChannelMembers), "#d": u.channels, "limit": len(u.channels)}},
 			latest,
 			{{"kinds": kinds(30622), "#p": u.self, "limit": 1}},
 		},

@@ -4,7 +4,7 @@
 // 	protoc        (unknown)
 // source: apiary/fanout/v1/fanout.proto
 
-// Package apiary.fanout.v1 defines the API between gateways and fan-out nodes.
+// Package apiary.fanout.v1 defines the API between gateways and fanout replicas.
 
 package fanoutv1
 

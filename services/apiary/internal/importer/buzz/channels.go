@@ -73,7 +73,7 @@ func (im *copier) addChannel(ch channelRow, all []membership) {
 	if !direct {
 		all = im.narrow(&ch, all)
 	}
-	list := &nostr.Event{Kind: nostr.KindGroupMembers}
+	list := &nostr.Event{Kind: nostr.KindChannelMembers}
 	for _, m := range all {
 		id := ch.id + "/" + m.key.String()
 		switch {
@@ -92,7 +92,7 @@ func (im *copier) addChannel(ch channelRow, all []membership) {
 		return
 	}
 	s.channels[ch.id] = ""
-	metadata := &nostr.Event{Kind: nostr.KindGroupMetadata, PubKey: im.keys[0], Tags: ch.tags()}
+	metadata := &nostr.Event{Kind: nostr.KindChannelMetadata, PubKey: im.keys[0], Tags: ch.tags()}
 	r := &record{Type: channelRecord, Channel: ch.id, Events: [][]byte{metadata.AppendJSON(nil)}}
 	if direct {
 		r.Events = append(r.Events, list.AppendJSON(nil))

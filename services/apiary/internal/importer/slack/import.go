@@ -140,18 +140,19 @@ func (o *output) writeProfile(a *Author) error {
 
 // writeState writes the channel's metadata, members and pins (NIP-29).
 func (t *timeline) writeState() error {
-	state := map[nostr.Kind]nostr.Tags{nostr.KindGroupMetadata: append(t.metadata(), t.origin(t.id))}
+	state := map[nostr.Kind]nostr.Tags{nostr.KindChannelMetadata: append(t.metadata(), t.origin(t.id))}
 	owner := t.owner()
 	for _, id := range t.members {
 		role := "member"
 		if id == owner {
 			role = "owner"
 		}
-		state[nostr.KindGroupMembers] = append(state[nostr.KindGroupMembers], nostr.Tag{"p", t.Key(id).String(), "", role})
+		state[nostr.KindChannelMembers] = append(state[nostr.KindChannelMembers],
+			nostr.Tag{"p", t.Key(id).String(), "", role})
 	}
 	for _, ts := range t.pins {
 		if id, ok := t.ids[ts]; ok {
-			state[nostr.KindGroupPins] = append(state[nostr.KindGroupPins], nostr.Tag{"e", id.String()})
+			state[nostr.KindChannelPins] = append(state[nostr.KindChannelPins], nostr.Tag{"e", id.String()})
 		}
 	}
 	source := t.Seed.signer("source", "")

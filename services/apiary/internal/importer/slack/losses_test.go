@@ -148,7 +148,7 @@ func TestImport_NeverGuessesWhoCouldReadAFolder(t *testing.T) {
 func TestImport_KeepsAChannelPrivateIfOneListSaysSo(t *testing.T) {
 	r := convertAll(t, zipOf(t, dayFile, dayA, "groups.json", `[{"id":"C1","name":"general","members":["U1"]}]`))
 	require.Len(t, r.messages, 1)
-	channels := events(t, r.Import, nostr.KindGroupMetadata)
+	channels := events(t, r.Import, nostr.KindChannelMetadata)
 	require.Len(t, channels, 1)
 	require.Contains(t, channels[0].Tags, nostr.Tag{"private"})
 }
@@ -166,5 +166,6 @@ func TestCheckComplete_FailsIfTheRelayRejectsAChannelsMessages(t *testing.T) {
 
 func TestWrite_ConvertsTopicsToPlainText(t *testing.T) {
 	r := convertAll(t, zipOf(t, "channels.json", `[{"id":"C1","topic":{"value":"*On call:* <@U1> 2*3"}}]`))
-	require.Contains(t, events(t, r.Import, nostr.KindGroupMetadata)[0].Tags, nostr.Tag{"topic", "On call: @Ann Lee 2*3"})
+	require.Contains(t, events(t, r.Import, nostr.KindChannelMetadata)[0].Tags,
+		nostr.Tag{"topic", "On call: @Ann Lee 2*3"})
 }

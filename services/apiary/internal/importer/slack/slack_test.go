@@ -322,7 +322,7 @@ func TestWrite_IgnoresMentionsPastTheTextLimit(t *testing.T) {
 func TestOpen_KeepsMislabeledChannelPrivate(t *testing.T) {
 	x, err := open(t, zipOf(t, "channels.json", `[{"id":"C1","name":"general","is_private":true}]`))
 	require.NoError(t, err)
-	for _, ev := range events(t, &Import{Export: x}, nostr.KindGroupMetadata) {
+	for _, ev := range events(t, &Import{Export: x}, nostr.KindChannelMetadata) {
 		require.Contains(t, ev.Tags, nostr.Tag{"private"})
 	}
 }

@@ -149,7 +149,7 @@ func (s *Store) reconcile(ctx context.Context, id tenant.ID, c Spec) (CreateResu
 	if c.Existing == RejectExisting {
 		return CreateResult{}, ErrCommunityExists
 	}
-	history, err := s.db.History(ctx)
+	epoch, err := s.db.Epoch(ctx)
 	if err != nil {
 		return CreateResult{}, err
 	}
@@ -187,5 +187,5 @@ func (s *Store) reconcile(ctx context.Context, id tenant.ID, c Spec) (CreateResu
 			result.Owner = c.Owner
 		}
 	}
-	return result, postgres.AwaitReplication(ctx, s.db.Pool, history)
+	return result, postgres.AwaitReplication(ctx, s.db.Pool, epoch)
 }

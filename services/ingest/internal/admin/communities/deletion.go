@@ -102,7 +102,7 @@ func (d *Deletion) matches(ref Ref, id tenant.ID) bool {
 func (s *Store) DeleteCommunity(
 	ctx context.Context, ref Ref, owner nostr.PubKey, requestID string,
 ) (Deletion, error) {
-	history, err := s.db.History(ctx)
+	epoch, err := s.db.Epoch(ctx)
 	if err != nil {
 		return Deletion{}, err
 	}
@@ -117,7 +117,7 @@ func (s *Store) DeleteCommunity(
 		case ok && d.matches(ref, id) && d.Owner != owner:
 			return Deletion{}, txn.ErrNoCommunity
 		case ok && d.matches(ref, id) && d.RequestID == requestID:
-			return d, postgres.AwaitReplication(ctx, s.db.Pool, history)
+			return d, postgres.AwaitReplication(ctx, s.db.Pool, epoch)
 		case ok:
 			return Deletion{}, ErrDeletionConflict
 		case id == 0:

@@ -181,15 +181,15 @@ func (s *ImportServer) eachState(
 			continue
 		}
 		// A conversation keeps its banned participants, because they are part of its identity.
-		if err := errors.Join(emit(nostr.KindGroupMetadata, ch.MetadataTags()), emitList(
-			nostr.KindGroupMembers, nostr.Tag{"d", h}, sqlChannelMemberTags(community, ch.ID, ch.Type == channel.Direct),
+		if err := errors.Join(emit(nostr.KindChannelMetadata, ch.MetadataTags()), emitList(
+			nostr.KindChannelMembers, nostr.Tag{"d", h}, sqlChannelMemberTags(community, ch.ID, ch.Type == channel.Direct),
 		)); err != nil {
 			return err
 		}
 		if pins == nil {
 			continue
 		}
-		if err := emit(nostr.KindGroupPins, pins); err != nil {
+		if err := emit(nostr.KindChannelPins, pins); err != nil {
 			return err
 		}
 	}

@@ -203,7 +203,7 @@ func (s *ImportServer) missingTargets(
 ) (map[nostr.ID]bool, error) {
 	var ids [][]byte
 	for _, j := range jobs {
-		for _, id := range targets(j.Candidate) {
+		for _, id := range targets(j.ValidatedEvent) {
 			ids = append(ids, id[:])
 		}
 	}
@@ -229,10 +229,10 @@ func (s *ImportServer) commitRemovals(ctx context.Context, community tenant.ID, 
 		return err
 	}
 	for _, j := range batch {
-		c := j.Candidate
-		for _, id := range targets(c) {
-			if missing[id] && c.Deletion != nil && (c.Channel != "" || c.Import.PublicSource) {
-				c.Deletion.Absent++
+		ve := j.ValidatedEvent
+		for _, id := range targets(ve) {
+			if missing[id] && ve.Deletion != nil && (ve.Channel != "" || ve.Import.PublicSource) {
+				ve.Deletion.Absent++
 			}
 		}
 	}
@@ -240,14 +240,14 @@ func (s *ImportServer) commitRemovals(ctx context.Context, community tenant.ID, 
 		return err
 	}
 	for _, j := range batch {
-		c := j.Candidate
+		ve := j.ValidatedEvent
 		// A duplicate may come from an attempt that failed before this point.
-		if c.Event.Kind != nostr.KindDeleteEvent || !j.Verdict.Accepted() && j.Verdict != policy.Duplicate {
+		if ve.Event.Kind != nostr.KindDeleteEvent || !j.Verdict.Accepted() && j.Verdict != policy.Duplicate {
 			continue
 		}
-		for _, id := range slices.DeleteFunc(targets(c), func(id nostr.ID) bool { return missing[id] }) {
-			if _, err := s.Store.Modify(ctx, community, c.Event.PubKey, func(tx *txn.Tx) error {
-				return channel.ImportRemoval(ctx, tx, c.Channel, id)
+		for _, id := range slices.DeleteFunc(targets(ve), func(id nostr.ID) bool { return missing[id] }) {
+			if _, err := s.Store.Modify(ctx, community, ve.Event.PubKey, func(tx *txn.Tx) error {
+				return channel.ImportRemoval(ctx, tx, ve.Channel, id)
 			}); err != nil {
 				return err
 			}
@@ -259,11 +259,11 @@ func (s *ImportServer) commitRemovals(ctx context.Context, community tenant.ID, 
 // commit stores a batch and sets its verdicts. It bisects the batch if one event makes the
 // transaction fail.
 func (s *ImportServer) commit(ctx context.Context, batch []*verify.Job) error {
-	candidates := make([]*policy.Candidate, len(batch))
+	validated := make([]*policy.ValidatedEvent, len(batch))
 	for i, j := range batch {
-		candidates[i] = j.Candidate
+		validated[i] = j.ValidatedEvent
 	}
-	res, err := s.Store.Commit(ctx, candidates)
+	res, err := s.Store.Commit(ctx, validated)
 	v, caused := causedByEvent(err)
 	switch {
 	case err == nil:

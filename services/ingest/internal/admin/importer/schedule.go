@@ -14,15 +14,15 @@ const (
 	maxBatchRemovals = 32
 )
 
-// targets returns the events that must be imported before c.
-func targets(c *policy.Candidate) (ids []nostr.ID) {
+// targets returns the events that must be imported before ve.
+func targets(ve *policy.ValidatedEvent) (ids []nostr.ID) {
 	switch {
-	case c.Deletion != nil:
-		return c.Deletion.IDs
-	case c.Event.Kind != nostr.KindDeleteEvent:
-		return c.Targets()
+	case ve.Deletion != nil:
+		return ve.Deletion.IDs
+	case ve.Event.Kind != nostr.KindDeleteEvent:
+		return ve.Targets()
 	}
-	for t := range c.Event.Tags.All("e") {
+	for t := range ve.Event.Tags.All("e") {
 		if id, err := nostr.ParseID(t.Value()); err == nil {
 			ids = append(ids, id)
 		}
@@ -30,8 +30,8 @@ func targets(c *policy.Candidate) (ids []nostr.ID) {
 	return ids
 }
 
-func isRemoval(c *policy.Candidate) bool {
-	return c.Deletion != nil || c.Vanish != nil || c.Event.Kind == nostr.KindDeleteEvent
+func isRemoval(ve *policy.ValidatedEvent) bool {
+	return ve.Deletion != nil || ve.Vanish != nil || ve.Event.Kind == nostr.KindDeleteEvent
 }
 
 // schedule sorts jobs topologically into waves of independent events, followed by the removals. It
@@ -40,7 +40,7 @@ func isRemoval(c *policy.Candidate) bool {
 func schedule(jobs []*verify.Job, missing map[nostr.ID]bool) (waves [][]*verify.Job, removals []*verify.Job) {
 	byID := make(map[nostr.ID]*verify.Job, len(jobs))
 	for _, j := range jobs {
-		if id := j.Candidate.Event.ID; byID[id] == nil {
+		if id := j.ValidatedEvent.Event.ID; byID[id] == nil {
 			byID[id] = j
 		} else {
 			j.Verdict = policy.Duplicate
@@ -54,9 +54,9 @@ func schedule(jobs []*verify.Job, missing map[nostr.ID]bool) (waves [][]*verify.
 		if n, visited := next[j]; visited {
 			return n
 		}
-		c := j.Candidate
+		ve := j.ValidatedEvent
 		wave := 0
-		for _, id := range targets(c) {
+		for _, id := range targets(ve) {
 			target := byID[id]
 			if target != nil {
 				wave = max(wave, visit(target))
@@ -68,11 +68,11 @@ func schedule(jobs []*verify.Job, missing map[nostr.ID]bool) (waves [][]*verify.
 		next[j] = 0
 		switch {
 		case j.Verdict == deferred:
-		case isRemoval(c):
+		case isRemoval(ve):
 			removals = append(removals, j)
 		default:
-			if at, ok := c.Addressed(); ok {
-				address := policy.Address{Author: c.Event.PubKey, Coordinate: at}
+			if at, ok := ve.Addressed(); ok {
+				address := policy.Address{Author: ve.Event.PubKey, Coordinate: at}
 				wave = max(wave, nextAt[address])
 				nextAt[address] = wave + 1
 			}
@@ -105,14 +105,14 @@ func batchLen(jobs []*verify.Job) int {
 	size := 0
 	removers := map[nostr.PubKey]bool{}
 	for i, j := range jobs {
-		c := j.Candidate
-		size += len(c.Raw)
+		ve := j.ValidatedEvent
+		size += len(ve.Raw)
 		if i == maxBatchEvents || size > maxBatchBytes ||
-			len(removers) == maxBatchRemovals || removers[c.Event.PubKey] || c.Vanish != nil {
+			len(removers) == maxBatchRemovals || removers[ve.Event.PubKey] || ve.Vanish != nil {
 			return i
 		}
-		if isRemoval(c) {
-			removers[c.Event.PubKey] = true
+		if isRemoval(ve) {
+			removers[ve.Event.PubKey] = true
 		}
 	}
 	return len(jobs)

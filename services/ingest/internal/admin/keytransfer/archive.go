@@ -82,23 +82,23 @@ func (s *Store) archiveHandler(k nostr.Kind, action audit.Action) command.Handle
 	}
 }
 
-func parseArchive(c *policy.Candidate) (*request, policy.Verdict) {
-	target, v := command.ParseTarget(c)
-	tags := c.Event.Tags
+func parseArchive(ve *policy.ValidatedEvent) (*request, policy.Verdict) {
+	target, v := command.ParseTarget(ve)
+	tags := ve.Event.Tags
 	text, replaced := tags.First("replaced-by")
 	successor, err := nostr.ParsePubKey(text)
 	r := &request{target: target, transfer: tags.Count("transfer") > 0, successor: successor}
 	switch {
 	case !hasFlag(tags, "-"):
 		v = policy.Invalid(`the request must have a ["-"] tag (NIP-70)`)
-	case len(c.Event.Content) > maxArchiveTextBytes:
+	case len(ve.Event.Content) > maxArchiveTextBytes:
 		v = policy.Invalid(fmt.Sprintf("content exceeds maximum size of %d bytes", maxArchiveTextBytes))
-	case replaced && c.Event.Kind != nostr.KindIdentityArchiveRequest:
+	case replaced && ve.Event.Kind != nostr.KindIdentityArchiveRequest:
 		v = policy.Invalid("replaced-by applies only to archive requests")
 	case replaced && (err != nil || successor == target || successor.IsZero() || tags.Count("replaced-by") > 1):
 		v = policy.Invalid("replaced-by must be one public key other than the target")
 	case r.transfer && v.Accepted():
-		v = r.parseTransfer(c.Event)
+		v = r.parseTransfer(ve.Event)
 	}
 	return r, cmp.Or(v, policy.CheckOptionalTag(tags, "reason", maxArchiveTextBytes))
 }

@@ -75,56 +75,56 @@ func (s *Sanction) log(ctx context.Context, tx *txn.Tx, action string) error {
 	return modlog.Append(ctx, tx, modlog.Entry{Action: action, PubKey: s.Target[:], Reason: s.Reason, Until: s.Until})
 }
 
-func parseSanction(c *policy.Candidate) (*Sanction, policy.Verdict) {
-	target, v := command.ParseTarget(c)
+func parseSanction(ve *policy.ValidatedEvent) (*Sanction, policy.Verdict) {
+	target, v := command.ParseTarget(ve)
 	if !v.Accepted() {
 		return nil, v
 	}
-	reason, v := parseReason(c)
+	reason, v := parseReason(ve)
 	return &Sanction{Target: target, Reason: reason}, v
 }
 
 // parseUnban rejects NIP-75 zap goals, which use the same kind. One with a p tag would otherwise
 // lift a ban.
-func parseUnban(c *policy.Candidate) (*Sanction, policy.Verdict) {
-	if c.Event.Tags.Count("amount") > 0 {
+func parseUnban(ve *policy.ValidatedEvent) (*Sanction, policy.Verdict) {
+	if ve.Event.Tags.Count("amount") > 0 {
 		return nil, policy.Invalid("kind 9041 lifts a ban on this relay; NIP-75 zap goals are not supported")
 	}
-	return parseSanction(c)
+	return parseSanction(ve)
 }
 
-func parseBan(c *policy.Candidate) (*Sanction, policy.Verdict) {
-	s, v := parseSanction(c)
+func parseBan(ve *policy.ValidatedEvent) (*Sanction, policy.Verdict) {
+	s, v := parseSanction(ve)
 	if v.Accepted() {
-		s.Until, v = command.ParseExpiration(c)
+		s.Until, v = command.ParseExpiration(ve)
 	}
 	return s, v
 }
 
-func parseTimeout(c *policy.Candidate) (*Sanction, policy.Verdict) {
-	s, v := parseSanction(c)
+func parseTimeout(ve *policy.ValidatedEvent) (*Sanction, policy.Verdict) {
+	s, v := parseSanction(ve)
 	if v.Accepted() {
-		s.Until, v = parseTimeoutEnd(c)
+		s.Until, v = parseTimeoutEnd(ve)
 	}
 	return s, v
 }
 
-func parseReason(c *policy.Candidate) (string, policy.Verdict) {
-	reason, _ := c.Event.Tags.First("reason")
+func parseReason(ve *policy.ValidatedEvent) (string, policy.Verdict) {
+	reason, _ := ve.Event.Tags.First("reason")
 	if len(reason) > maxReasonBytes || strings.ContainsRune(reason, 0) {
 		return "", policy.Invalid(fmt.Sprintf("reason must be text of at most %d bytes", maxReasonBytes))
 	}
 	return reason, policy.Verdict{}
 }
 
-func parseTimeoutEnd(c *policy.Candidate) (int64, policy.Verdict) {
+func parseTimeoutEnd(ve *policy.ValidatedEvent) (int64, policy.Verdict) {
 	switch {
-	case c.ExpiresAt == 0:
+	case ve.ExpiresAt == 0:
 		return 0, policy.Invalid("missing expiration tag")
-	case c.ExpiresAt > c.Event.CreatedAt+int64(maxTimeout/time.Second):
+	case ve.ExpiresAt > ve.Event.CreatedAt+int64(maxTimeout/time.Second):
 		return 0, policy.Invalid("a timeout lasts at most 365 days")
 	}
-	return c.ExpiresAt, policy.Verdict{}
+	return ve.ExpiresAt, policy.Verdict{}
 }
 
 func executeBan(ctx context.Context, tx *txn.Tx, s *Sanction) (policy.Verdict, error) {

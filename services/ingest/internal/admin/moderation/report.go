@@ -117,22 +117,22 @@ var resolveReportHandler = command.Handler[*ResolveReport]{
 	},
 }
 
-func parseResolveReport(c *policy.Candidate) (*ResolveReport, policy.Verdict) {
-	text, _ := c.Event.Tags.First("report")
+func parseResolveReport(ve *policy.ValidatedEvent) (*ResolveReport, policy.Verdict) {
+	text, _ := ve.Event.Tags.First("report")
 	report, err := nostr.ParseID(text)
 	if err != nil {
 		return nil, policy.Invalid("missing or invalid report tag")
 	}
-	reason, v := parseReason(c)
+	reason, v := parseReason(ve)
 	if !v.Accepted() {
 		return nil, v
 	}
 	r := &ResolveReport{Report: report, Reason: reason}
-	status, _ := c.Event.Tags.First("status")
+	status, _ := ve.Event.Tags.First("status")
 	if r.Status = ReportStatus(status); r.Status != ReportResolved && r.Status != ReportDismissed {
 		return nil, policy.Invalid("status must be resolved or dismissed")
 	}
-	action, _ := c.Event.Tags.First("action")
+	action, _ := ve.Event.Tags.First("action")
 	r.Action = ReportAction(action)
 	switch {
 	case !slices.Contains([]ReportAction{
@@ -141,10 +141,10 @@ func parseResolveReport(c *policy.Candidate) (*ResolveReport, policy.Verdict) {
 		return nil, policy.Invalid("action must be delete, kick, ban, timeout, dismiss or escalate")
 	case r.Status == ReportDismissed && r.Action != ReportDismiss:
 		return nil, policy.Invalid("status dismissed requires action dismiss")
-	case r.Action == ReportTimeout && c.ExpiresAt != 0:
-		r.Until, v = parseTimeoutEnd(c)
+	case r.Action == ReportTimeout && ve.ExpiresAt != 0:
+		r.Until, v = parseTimeoutEnd(ve)
 	case r.Action == ReportBan:
-		r.Until, v = command.ParseExpiration(c)
+		r.Until, v = command.ParseExpiration(ve)
 	case r.Action == ReportEscalate:
 		r.Status = ReportEscalated
 	}

@@ -124,7 +124,7 @@ func (s *Overlays) SignMemberList(
 			ev.Tags, err = membership.OwnList(ctx, r, keys)
 			return err
 		}
-		ev.Kind = nostr.KindGroupMembers
+		ev.Kind = nostr.KindChannelMembers
 		ev.Tags, err = channel.OwnList(ctx, r, req.GetChannel(), keys, req.GetBrief())
 		return err
 	})

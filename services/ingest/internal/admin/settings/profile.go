@@ -54,12 +54,12 @@ func profileObject(_ *txn.Tx, p *SetProfile) audit.Object {
 
 // parseSetProfile parses the command. A command without tags clears the icon, as older clients
 // expect.
-func parseSetProfile(c *policy.Candidate) (*SetProfile, policy.Verdict) {
-	icon, hasIcon := c.Event.Tags.First("icon")
-	replies, display := c.Event.Tags.First("thread_replies_in_channel")
-	webhooks, hasWebhooks := c.Event.Tags.First("outgoing_webhooks")
+func parseSetProfile(ve *policy.ValidatedEvent) (*SetProfile, policy.Verdict) {
+	icon, hasIcon := ve.Event.Tags.First("icon")
+	replies, display := ve.Event.Tags.First("thread_replies_in_channel")
+	webhooks, hasWebhooks := ve.Event.Tags.First("outgoing_webhooks")
 	switch {
-	case !hasIcon && !display && !hasWebhooks && len(c.Event.Tags) > 0:
+	case !hasIcon && !display && !hasWebhooks && len(ve.Event.Tags) > 0:
 		return nil, policy.Invalid("missing icon, outgoing_webhooks or thread_replies_in_channel tag")
 	case hasWebhooks && webhooks != "true" && webhooks != "false":
 		return nil, policy.Invalid("outgoing_webhooks must be true or false")
@@ -77,7 +77,7 @@ func parseSetProfile(c *policy.Candidate) (*SetProfile, policy.Verdict) {
 	if hasWebhooks {
 		p.Change.OutgoingWebhooks = new(webhooks == "true")
 	}
-	if hasIcon || len(c.Event.Tags) == 0 {
+	if hasIcon || len(ve.Event.Tags) == 0 {
 		p.Change.Icon = &icon
 	}
 	if err := p.Change.Validate(); err != nil {

@@ -157,7 +157,7 @@ type Config struct {
 	// MaxAgents is the maximum number of agents per owner.
 	MaxAgents int
 	// Broadcast delivers an ephemeral event, if it can.
-	Broadcast func(context.Context, *policy.Candidate) policy.Verdict
+	Broadcast func(context.Context, *policy.ValidatedEvent) policy.Verdict
 	// Draining is closed to end the requests that wait.
 	Draining <-chan struct{}
 	// Turns counts ended turns, Approvals settled approvals, and ModelTokens the reported tokens.

@@ -146,9 +146,9 @@ func (s *Server) hold(ctx context.Context, t *turn, ev *nostr.Event) (result str
 	}
 	// The channel's rules apply only after a grant. They would tell the turn about channels that it cannot read.
 	sub := policy.Submission{Community: t.Community, Principal: []nostr.PubKey{t.Agent}}
-	c, v := policy.Check(sub, ev, s.Limits, time.Now())
+	ve, v := policy.Check(sub, ev, s.Limits, time.Now())
 	if v.Accepted() {
-		v = c.CheckStrict(false)
+		v = ve.CheckStrict(false)
 	}
 	if !v.Accepted() {
 		return "", v.Fault(nil)
@@ -165,7 +165,7 @@ func (s *Server) hold(ctx context.Context, t *turn, ev *nostr.Event) (result str
 			result = known.Result
 			return err
 		}
-		if result, err = q.describe(ctx, tx, t, c, channels); err != nil || result != "" {
+		if result, err = q.describe(ctx, tx, t, ve, channels); err != nil || result != "" {
 			status = granted
 			return err
 		}
@@ -186,11 +186,11 @@ func (s *Server) hold(ctx context.Context, t *turn, ev *nostr.Event) (result str
 // describe fills in what the card says about c. If c opens a conversation that the owner has already let t
 // open, it returns the response to that instead.
 func (q *request) describe(
-	ctx context.Context, tx *txn.Tx, t *turn, c *policy.Candidate, channels []string,
+	ctx context.Context, tx *txn.Tx, t *turn, ve *policy.ValidatedEvent, channels []string,
 ) (string, error) {
-	w := heldWrite{Channel: c.Channel, Text: c.Event.Content, Kind: c.Event.Kind, Tags: c.Event.Tags}
-	if c.Event.Kind == nostr.KindOpenConversation {
-		for _, key := range taggedKeys(c.Event, "p") {
+	w := heldWrite{Channel: ve.Channel, Text: ve.Event.Content, Kind: ve.Event.Kind, Tags: ve.Event.Tags}
+	if ve.Event.Kind == nostr.KindOpenConversation {
+		for _, key := range taggedKeys(ve.Event, "p") {
 			w.To = append(w.To, key.String())
 		}
 		q.recipients = w.To
@@ -200,7 +200,7 @@ func (q *request) describe(
 		if slices.Equal(dm.Recipients, q.recipients) {
 			opened = dm.Result
 		}
-		if c.Channel != "" && strings.Contains(dm.Result, `"channel_id":"`+c.Channel+`"`) {
+		if ve.Channel != "" && strings.Contains(dm.Result, `"channel_id":"`+ve.Channel+`"`) {
 			w.To = slices.Clone(dm.Recipients)
 		}
 		return nil
@@ -211,7 +211,7 @@ func (q *request) describe(
 	if err := q.bind(ctx, tx, &w, channels); err != nil {
 		return "", err
 	}
-	destination := "channel " + c.Channel
+	destination := "channel " + ve.Channel
 	switch {
 	case w.To != nil:
 		destination = "a conversation with " + strings.Join(w.To, ", ")

@@ -180,7 +180,7 @@ func (s *Server) key(ctx context.Context, community tenant.ID, agent nostr.PubKe
 
 func (s *Server) sign(
 	ctx context.Context, community tenant.ID, agent nostr.PubKey, ev *nostr.Event, limits policy.Limits,
-) (*policy.Candidate, error) {
+) (*policy.ValidatedEvent, error) {
 	key, err := s.key(ctx, community, agent)
 	if err != nil {
 		return nil, err
@@ -193,11 +193,11 @@ func (s *Server) sign(
 	if _, err := wire.DecodeEvent(sub.Raw, wire.DefaultLimits()); err != nil { // clients must be able to read it
 		return nil, fault.New(fault.Invalid, err.Error())
 	}
-	c, v := policy.Check(sub, ev, limits, time.Now())
+	ve, v := policy.Check(sub, ev, limits, time.Now())
 	if !v.Accepted() {
 		return nil, v.Fault(nil)
 	}
-	return c, nil
+	return ve, nil
 }
 
 // isRejection reports whether err is the relay's final answer to an event.

@@ -82,8 +82,8 @@ func (s *Store) Register(r *command.Registry) {
 	})
 }
 
-func parse(c *policy.Candidate) (gitrepo.Announcement, policy.Verdict) {
-	a, err := gitrepo.ParseAnnouncement(c.Event)
+func parse(ve *policy.ValidatedEvent) (gitrepo.Announcement, policy.Verdict) {
+	a, err := gitrepo.ParseAnnouncement(ve.Event)
 	if err != nil {
 		return a, policy.Invalid(err.Error())
 	}

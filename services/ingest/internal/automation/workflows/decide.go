@@ -78,7 +78,7 @@ func decideHandler(
 	return command.Handler[*decision]{
 		Kind:  kind,
 		Rules: rules,
-		Parse: func(c *policy.Candidate) (*decision, policy.Verdict) { return parseDecision(c.Event, outcome) },
+		Parse: func(ve *policy.ValidatedEvent) (*decision, policy.Verdict) { return parseDecision(ve.Event, outcome) },
 		Execute: func(ctx context.Context, tx *txn.Tx, d *decision) (v policy.Verdict, err error) {
 			if v, err = decide(ctx, tx, d); v == noApproval && r.DecideTurn != nil {
 				d.object, v, err = r.DecideTurn(ctx, tx, d.ref, d.outcome)

@@ -17,7 +17,7 @@ import (
 // Import saves the workflow of a kind 30620 that another relay authorized. secretHash is the SHA-256 of
 // its webhook secret, if it has one. Import returns a *txn.RejectedError for an invalid definition.
 func Import(ctx context.Context, tx *txn.Tx, ev *nostr.Event, channel int64, secretHash []byte, disabled bool) error {
-	s, v := parseSave(&policy.Candidate{Event: ev})
+	s, v := parseSave(&policy.ValidatedEvent{Event: ev})
 	if !v.Accepted() {
 		return &txn.RejectedError{Verdict: v}
 	}

@@ -121,19 +121,19 @@ var saveHandler = command.Handler[save]{
 	},
 }
 
-func parseSave(c *policy.Candidate) (save, policy.Verdict) {
-	id, v := parseID(c.Event.DTag())
+func parseSave(ve *policy.ValidatedEvent) (save, policy.Verdict) {
+	id, v := parseID(ve.Event.DTag())
 	if !v.Accepted() {
 		return save{}, v
 	}
-	if value, _ := c.Event.Tags.First("rotate-secrets"); value != "" && value != "true" {
+	if value, _ := ve.Event.Tags.First("rotate-secrets"); value != "" && value != "true" {
 		return save{}, policy.Invalid(`rotate-secrets must be "true" or empty; omit the tag to keep the secrets`)
 	}
-	definition, err := workflow.Parse(c.Event.Content)
+	definition, err := workflow.Parse(ve.Event.Content)
 	if err != nil {
 		return save{}, policy.Invalid("workflow YAML parse error: " + err.Error())
 	}
-	h, _ := c.Event.Channel()
+	h, _ := ve.Event.Channel()
 	if err := definition.CheckChannel(h); err != nil {
 		return save{}, policy.Invalid(err.Error())
 	}

@@ -65,16 +65,16 @@ func (t trigger) response() policy.Verdict {
 	return policy.Response(map[string]any{"run_id": t.run.String()})
 }
 
-func parseTrigger(c *policy.Candidate) (trigger, policy.Verdict) {
-	id, v := parseID(c.Event.DTag())
+func parseTrigger(ve *policy.ValidatedEvent) (trigger, policy.Verdict) {
+	id, v := parseID(ve.Event.DTag())
 	if !v.Accepted() {
 		return trigger{}, v
 	}
-	inputs, err := workflow.ParseInputs([]byte(c.Event.Content))
+	inputs, err := workflow.ParseInputs([]byte(ve.Event.Content))
 	if err != nil {
 		return trigger{}, policy.Invalid(err.Error())
 	}
-	run := uuid.NewSHA1(id, fmt.Appendf(nil, "%d:%s", c.Community, c.Event.ID))
+	run := uuid.NewSHA1(id, fmt.Appendf(nil, "%d:%s", ve.Community, ve.Event.ID))
 	return trigger{workflow: id, run: run, inputs: inputs}, policy.Verdict{}
 }
 

@@ -55,7 +55,7 @@ func RegisterConversations(r *command.Registry, quota Quota) {
 }
 
 func openHandler(
-	kind nostr.Kind, parse func(*policy.Candidate) (*Open, policy.Verdict), quota Quota,
+	kind nostr.Kind, parse func(*policy.ValidatedEvent) (*Open, policy.Verdict), quota Quota,
 ) command.Handler[*Open] {
 	return command.Handler[*Open]{
 		Kind:  kind,
@@ -70,41 +70,41 @@ func openHandler(
 	}
 }
 
-func parseOpen(c *policy.Candidate) (*Open, policy.Verdict) {
-	if _, ok := c.Event.Channel(); ok {
+func parseOpen(ve *policy.ValidatedEvent) (*Open, policy.Verdict) {
+	if _, ok := ve.Event.Channel(); ok {
 		return nil, policy.Invalid("the relay assigns a DM's ID; omit the h tag, or use kind 41011 to add participants")
 	}
-	others, v := parseParticipants(c)
+	others, v := parseParticipants(ve)
 	return &Open{Others: others}, v
 }
 
-func parseAdd(c *policy.Candidate) (*Open, policy.Verdict) {
-	h, v := parseConversation(c)
+func parseAdd(ve *policy.ValidatedEvent) (*Open, policy.Verdict) {
+	h, v := parseConversation(ve)
 	if !v.Accepted() {
 		return nil, v
 	}
-	others, v := parseParticipants(c)
+	others, v := parseParticipants(ve)
 	return &Open{Others: others, Base: h}, v
 }
 
 // parseConversation returns the h tag. The command itself is stored outside the conversation,
 // because only its author may read it.
-func parseConversation(c *policy.Candidate) (string, policy.Verdict) {
-	h, _ := c.Event.Channel()
+func parseConversation(ve *policy.ValidatedEvent) (string, policy.Verdict) {
+	h, _ := ve.Event.Channel()
 	if !nostr.ValidChannelID(h) {
 		return "", policy.Invalid("missing or invalid h tag")
 	}
 	return h, policy.Verdict{}
 }
 
-func parseParticipants(c *policy.Candidate) ([]nostr.PubKey, policy.Verdict) {
+func parseParticipants(ve *policy.ValidatedEvent) ([]nostr.PubKey, policy.Verdict) {
 	var others []nostr.PubKey
-	for t := range c.Event.Tags.All("p") {
+	for t := range ve.Event.Tags.All("p") {
 		key, err := nostr.ParsePubKey(t.Value())
 		switch {
 		case err != nil:
 			return nil, policy.Invalid("missing or invalid p tag")
-		case key == c.Event.PubKey, slices.Contains(others, key):
+		case key == ve.Event.PubKey, slices.Contains(others, key):
 			continue
 		case len(others) == MaxParticipants-1:
 			return nil, TooManyParticipants

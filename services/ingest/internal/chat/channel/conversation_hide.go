@@ -67,8 +67,8 @@ var hideHandler = command.Handler[*Hide]{
 	Object: func(tx *txn.Tx, _ *Hide) audit.Object { return audit.User(tx.Actor) },
 }
 
-func parseHide(c *policy.Candidate) (*Hide, policy.Verdict) {
-	h, v := parseConversation(c)
+func parseHide(ve *policy.ValidatedEvent) (*Hide, policy.Verdict) {
+	h, v := parseConversation(ve)
 	return &Hide{h}, v
 }
 

@@ -63,7 +63,7 @@ type Create struct {
 
 func (s *Store) createHandler() command.Handler[*Create] {
 	return command.Handler[*Create]{
-		Kind:    nostr.KindCreateGroup,
+		Kind:    nostr.KindCreateChannel,
 		Rules:   policy.CommandRules{DenyGuests: true, EmitBytes: policy.MaxEmitBytes},
 		Parse:   parseCreate,
 		Execute: s.create,
@@ -75,13 +75,13 @@ func (s *Store) createHandler() command.Handler[*Create] {
 	}
 }
 
-func parseCreate(c *policy.Candidate) (*Create, policy.Verdict) {
-	fields, v := parseCommandFields(c.Event.Tags)
+func parseCreate(ve *policy.ValidatedEvent) (*Create, policy.Verdict) {
+	fields, v := parseCommandFields(ve.Event.Tags)
 	if !v.Accepted() {
 		return nil, v
 	}
 	spec := Spec{Type: Stream}
-	if text, ok := c.Event.Tags.First("channel_type"); ok {
+	if text, ok := ve.Event.Tags.First("channel_type"); ok {
 		switch spec.Type = Type(text); spec.Type {
 		case Stream, Forum, Workflow:
 		case Direct:
@@ -97,7 +97,7 @@ func parseCreate(c *policy.Candidate) (*Create, policy.Verdict) {
 		return nil, v
 	}
 	fields.apply(&spec)
-	_, hasID := c.Event.Channel()
+	_, hasID := ve.Event.Channel()
 	return &Create{Spec: spec, GeneratedID: !hasID}, policy.Verdict{}
 }
 

@@ -24,9 +24,9 @@ INSERT INTO ingest.deleted_channels (community_id, channel_id) VALUES ($1, $2)`)
 type Delete struct{}
 
 var deleteHandler = command.Handler[*Delete]{
-	Kind:    nostr.KindDeleteGroup,
+	Kind:    nostr.KindDeleteChannel,
 	Rules:   policy.CommandRules{EmitBytes: policy.MaxEmitBytes},
-	Parse:   func(*policy.Candidate) (*Delete, policy.Verdict) { return &Delete{}, policy.Verdict{} },
+	Parse:   func(*policy.ValidatedEvent) (*Delete, policy.Verdict) { return &Delete{}, policy.Verdict{} },
 	Execute: deleteChannel,
 	Action:  audit.ChannelDeleted,
 	Object:  func(tx *txn.Tx, _ *Delete) audit.Object { return audit.Channel(tx.Channel) },

@@ -79,16 +79,16 @@ var deleteEventHandler = command.Handler[*DeleteEvent]{
 	Object:  func(tx *txn.Tx, d *DeleteEvent) audit.Object { return audit.Event(d.Target).In(tx.Channel) },
 }
 
-func parseDeleteEvent(c *policy.Candidate) (*DeleteEvent, policy.Verdict) {
-	if c.Event.Tags.Count("e")+c.Event.Tags.Count("a") != 1 {
+func parseDeleteEvent(ve *policy.ValidatedEvent) (*DeleteEvent, policy.Verdict) {
+	if ve.Event.Tags.Count("e")+ve.Event.Tags.Count("a") != 1 {
 		return nil, policy.Invalid("deletion events must reference exactly one target via e tag")
 	}
-	e, _ := c.Event.Tags.First("e")
+	e, _ := ve.Event.Tags.First("e")
 	id, err := nostr.ParseID(e)
 	if err != nil {
 		return nil, policy.Invalid("missing or invalid e tag")
 	}
-	reason, v := parseRemovalReason(c.Event.Tags)
+	reason, v := parseRemovalReason(ve.Event.Tags)
 	return &DeleteEvent{id, reason}, v
 }
 

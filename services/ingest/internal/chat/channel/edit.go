@@ -103,12 +103,12 @@ var editHandler = command.Handler[*Edit]{
 	},
 }
 
-func parseEdit(c *policy.Candidate) (*Edit, policy.Verdict) {
-	edit, v := parseCommandFields(c.Event.Tags)
+func parseEdit(ve *policy.ValidatedEvent) (*Edit, policy.Verdict) {
+	edit, v := parseCommandFields(ve.Event.Tags)
 	if !v.Accepted() {
 		return nil, v
 	}
-	if c.Event.Tags.Count("channel_type") > 0 {
+	if ve.Event.Tags.Count("channel_type") > 0 {
 		return nil, policy.Invalid("channel_type cannot be changed")
 	}
 	if !edit.needsManager() && edit.Topic == nil && edit.Purpose == nil {

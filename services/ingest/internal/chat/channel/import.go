@@ -45,7 +45,7 @@ type Source struct {
 // ParseState parses a kind 39000 event followed by the channel's admin, member and pin lists. It
 // skips the pin list; see ImportPins.
 func ParseState(state []*nostr.Event) (*Source, policy.Verdict) {
-	if len(state) == 0 || state[0].Kind != nostr.KindGroupMetadata || !nostr.ValidChannelID(state[0].DTag()) {
+	if len(state) == 0 || state[0].Kind != nostr.KindChannelMetadata || !nostr.ValidChannelID(state[0].DTag()) {
 		return nil, policy.Invalid("missing metadata or invalid channel ID")
 	}
 	tags := state[0].Tags
@@ -68,7 +68,7 @@ func ParseState(state []*nostr.Event) (*Source, policy.Verdict) {
 		s.spec.Closed = false
 	}
 	for _, list := range state[1:] {
-		if list.Kind == nostr.KindGroupPins {
+		if list.Kind == nostr.KindChannelPins {
 			continue
 		}
 		for t := range list.Tags.All("p") {
@@ -93,7 +93,7 @@ func (s *Source) role(list nostr.Kind, labels []string) Role {
 			return r.role
 		}
 	}
-	if list == nostr.KindGroupAdmins {
+	if list == nostr.KindChannelAdmins {
 		return RoleAdmin
 	}
 	return RoleMember

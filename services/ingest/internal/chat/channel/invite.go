@@ -80,16 +80,16 @@ var createInviteHandler = command.Handler[*CreateInvite]{
 	Object:  func(tx *txn.Tx, c *CreateInvite) audit.Object { return audit.Channel(tx.Channel).Until(c.ExpiresAt) },
 }
 
-func parseCreateInvite(c *policy.Candidate) (*CreateInvite, policy.Verdict) {
-	code, _ := c.Event.Tags.First("code")
+func parseCreateInvite(ve *policy.ValidatedEvent) (*CreateInvite, policy.Verdict) {
+	code, _ := ve.Event.Tags.First("code")
 	if len(code) < minCodeBytes || len(code) > maxCodeBytes {
 		return nil, policy.Invalid(fmt.Sprintf("an invite needs a code tag of %d to %d bytes", minCodeBytes, maxCodeBytes))
 	}
-	until, v := command.ParseExpiration(c)
+	until, v := command.ParseExpiration(ve)
 	if !v.Accepted() {
 		return nil, v
 	}
-	invite := &CreateInvite{Code: code, ExpiresAt: c.Event.CreatedAt + int64(MaxInviteTTL/time.Second)}
+	invite := &CreateInvite{Code: code, ExpiresAt: ve.Event.CreatedAt + int64(MaxInviteTTL/time.Second)}
 	if until > invite.ExpiresAt {
 		return nil, policy.Invalid("an invite lasts at most 30 days")
 	}

@@ -102,13 +102,13 @@ func (p *PutUser) object(tx *txn.Tx) audit.Object {
 	return audit.User(p.Target).In(tx.Channel).With("role", string(p.Role))
 }
 
-func parsePutUsers(c *policy.Candidate) ([]PutUser, policy.Verdict) {
-	if c.Event.Tags.Count("p") > maxPutUsers {
+func parsePutUsers(ve *policy.ValidatedEvent) ([]PutUser, policy.Verdict) {
+	if ve.Event.Tags.Count("p") > maxPutUsers {
 		return nil, policy.Invalid(fmt.Sprintf("too many p tags (maximum %d)", maxPutUsers))
 	}
-	commonRole, _ := c.Event.Tags.First("role")
+	commonRole, _ := ve.Event.Tags.First("role")
 	var list []PutUser
-	for tag := range c.Event.Tags.All("p") {
+	for tag := range ve.Event.Tags.All("p") {
 		put, v := parsePutUser(tag, commonRole)
 		if !v.Accepted() {
 			return nil, v
@@ -337,8 +337,8 @@ var joinHandler = command.Handler[*Join]{
 	Object:  func(tx *txn.Tx, _ *Join) audit.Object { return audit.User(tx.Actor).In(tx.Channel) },
 }
 
-func parseJoin(c *policy.Candidate) (*Join, policy.Verdict) {
-	code, _ := c.Event.Tags.First("code")
+func parseJoin(ve *policy.ValidatedEvent) (*Join, policy.Verdict) {
+	code, _ := ve.Event.Tags.First("code")
 	return &Join{code}, policy.Verdict{}
 }
 

@@ -24,8 +24,8 @@ var removeUserHandler = command.Handler[*RemoveUser]{
 	Object:  func(tx *txn.Tx, r *RemoveUser) audit.Object { return audit.User(r.Target).In(tx.Channel) },
 }
 
-func parseRemoveUser(c *policy.Candidate) (*RemoveUser, policy.Verdict) {
-	target, v := command.ParseTarget(c)
+func parseRemoveUser(ve *policy.ValidatedEvent) (*RemoveUser, policy.Verdict) {
+	target, v := command.ParseTarget(ve)
 	return &RemoveUser{target}, v
 }
 
@@ -72,7 +72,7 @@ type Leave struct{}
 var leaveHandler = command.Handler[*Leave]{
 	Kind:    nostr.KindLeaveRequest,
 	Rules:   policy.CommandRules{EmitBytes: policy.MaxEmitBytes},
-	Parse:   func(*policy.Candidate) (*Leave, policy.Verdict) { return &Leave{}, policy.Verdict{} },
+	Parse:   func(*policy.ValidatedEvent) (*Leave, policy.Verdict) { return &Leave{}, policy.Verdict{} },
 	Execute: leave,
 	Action:  audit.ChannelLeft,
 	Object:  func(tx *txn.Tx, _ *Leave) audit.Object { return audit.User(tx.Actor).In(tx.Channel) },

@@ -43,7 +43,7 @@ type Pins nostr.Tags
 var pinsHandler = command.Handler[Pins]{
 	Kind:    nostr.KindUpdatePinList,
 	Rules:   policy.CommandRules{NeedsKey: true, EmitBytes: policy.MaxEmitBytes},
-	Parse:   func(c *policy.Candidate) (Pins, policy.Verdict) { return parsePins(c.Event.Tags) },
+	Parse:   func(ve *policy.ValidatedEvent) (Pins, policy.Verdict) { return parsePins(ve.Event.Tags) },
 	Execute: updatePins,
 	Action:  audit.ChannelPinsUpdated,
 	Object: func(tx *txn.Tx, p Pins) audit.Object {
@@ -118,14 +118,14 @@ func (p Pins) addsTo(current nostr.Tags) bool {
 }
 
 func (p Pins) emit(tx *txn.Tx, h string) {
-	tx.Emit(txn.Draft{Kind: nostr.KindGroupPins, Channel: h, Tags: append(nostr.Tags{{"d", h}}, p...)})
+	tx.Emit(txn.Draft{Kind: nostr.KindChannelPins, Channel: h, Tags: append(nostr.Tags{{"d", h}}, p...)})
 }
 
 // ImportPins gives a new channel the pin list among another relay's state events, which start with its
 // metadata. It ignores a list that a command could not have set.
 func ImportPins(tx *txn.Tx, state []*nostr.Event) {
 	for _, list := range state {
-		if pins, _ := parsePins(list.Tags); list.Kind == nostr.KindGroupPins && len(pins) > 0 {
+		if pins, _ := parsePins(list.Tags); list.Kind == nostr.KindChannelPins && len(pins) > 0 {
 			pins.emit(tx, state[0].DTag())
 		}
 	}

@@ -176,7 +176,7 @@ func (ch *Channel) MetadataTags() nostr.Tags { return ch.metadata(nil).Tags }
 
 // metadata returns kind 39000. participants is used only for conversations, which have no name.
 func (ch *Channel) metadata(participants []member) txn.Draft {
-	d := txn.Draft{Kind: nostr.KindGroupMetadata, Channel: ch.H, Tags: nostr.Tags{{"d", ch.H}, {"name", ch.Name}}}
+	d := txn.Draft{Kind: nostr.KindChannelMetadata, Channel: ch.H, Tags: nostr.Tags{{"d", ch.H}, {"name", ch.Name}}}
 	optional := func(name, value string) {
 		if value != "" {
 			d.Tags = append(d.Tags, nostr.Tag{name, value})
@@ -222,8 +222,8 @@ func (ch *Channel) metadata(participants []member) txn.Draft {
 
 // emitMembers emits the admin list, the member list and, once per channel, the role descriptions.
 func emitMembers(tx *txn.Tx, ch *Channel, list []member) {
-	admins := txn.Draft{Kind: nostr.KindGroupAdmins, Channel: ch.H, Tags: nostr.Tags{{"d", ch.H}}}
-	all := txn.Draft{Kind: nostr.KindGroupMembers, Channel: ch.H, Tags: nostr.Tags{{"d", ch.H}}}
+	admins := txn.Draft{Kind: nostr.KindChannelAdmins, Channel: ch.H, Tags: nostr.Tags{{"d", ch.H}}}
+	all := txn.Draft{Kind: nostr.KindChannelMembers, Channel: ch.H, Tags: nostr.Tags{{"d", ch.H}}}
 	for i, m := range list {
 		if m.role.Manages() && i < MaxAdminsListed {
 			admins.Tags = append(admins.Tags, nostr.Tag{"p", m.key.String(), string(m.role)})
@@ -232,7 +232,7 @@ func emitMembers(tx *txn.Tx, ch *Channel, list []member) {
 	}
 	tx.Emit(admins)
 	tx.Emit(all)
-	roles := txn.Draft{Kind: nostr.KindGroupRoles, Channel: ch.H, Once: true, Tags: nostr.Tags{{"d", ch.H}}}
+	roles := txn.Draft{Kind: nostr.KindChannelRoles, Channel: ch.H, Once: true, Tags: nostr.Tags{{"d", ch.H}}}
 	for _, r := range roleDescriptions {
 		roles.Tags = append(roles.Tags, nostr.Tag{"role", string(r.role), r.description})
 	}

@@ -146,13 +146,13 @@ type content struct {
 }
 
 // parseBacking returns the ID of the backing channel that a command names.
-func parseBacking(c *policy.Candidate) (string, policy.Verdict) {
-	if len(c.Event.Content) > maxContentBytes {
+func parseBacking(ve *policy.ValidatedEvent) (string, policy.Verdict) {
+	if len(ve.Event.Content) > maxContentBytes {
 		return "", policy.Invalid(fmt.Sprintf("huddle content exceeds %d bytes", maxContentBytes))
 	}
 	var parsed content
 	var fields map[string]any
-	text := []byte(c.Event.Content)
+	text := []byte(ve.Event.Content)
 	err := errors.Join(json.Unmarshal(text, &parsed), json.Unmarshal(text, &fields))
 	// Go ignores the case of a field's name and most clients do not. They must all read the same huddle.
 	unambiguous := fields["ephemeral_channel_id"] == parsed.Channel

@@ -224,7 +224,7 @@ func (st *attestationState) check(a Attestation, maxAgents int) error {
 // Agents attest on every connection, so repeated and rejected attestations are handled without the
 // community lock.
 func (s *Store) Attest(ctx context.Context, a Attestation, maxAgents int) (uint64, error) {
-	history, err := s.db.History(ctx)
+	epoch, err := s.db.Epoch(ctx)
 	if err != nil {
 		return 0, err
 	}
@@ -240,7 +240,7 @@ func (s *Store) Attest(ctx context.Context, a Attestation, maxAgents int) (uint6
 		return st.version, err
 	}
 	if st.covered {
-		return st.version, postgres.AwaitReplication(ctx, s.db.Pool, history)
+		return st.version, postgres.AwaitReplication(ctx, s.db.Pool, epoch)
 	}
 	return s.db.ModifyActive(ctx, a.Community, a.Agent, func(tx *txn.Tx) error { return attest(ctx, tx, a, maxAgents) })
 }

@@ -23,8 +23,8 @@ var (
 )
 
 // parseRole parses the role tag, which is required if fallback is empty.
-func parseRole(c *policy.Candidate, fallback policy.Role) (policy.Role, policy.Verdict) {
-	role, ok := c.Event.Tags.First("role")
+func parseRole(ve *policy.ValidatedEvent, fallback policy.Role) (policy.Role, policy.Verdict) {
+	role, ok := ve.Event.Tags.First("role")
 	if !ok && fallback != "" {
 		return fallback, policy.Verdict{}
 	}
@@ -86,12 +86,12 @@ var addMemberHandler = command.Handler[*AddMember]{
 	},
 }
 
-func parseAddMember(c *policy.Candidate) (*AddMember, policy.Verdict) {
-	target, v := command.ParseTarget(c)
+func parseAddMember(ve *policy.ValidatedEvent) (*AddMember, policy.Verdict) {
+	target, v := command.ParseTarget(ve)
 	if !v.Accepted() {
 		return nil, v
 	}
-	role, v := parseRole(c, policy.RoleMember)
+	role, v := parseRole(ve, policy.RoleMember)
 	return &AddMember{target, role}, v
 }
 
@@ -146,8 +146,8 @@ var removeMemberHandler = command.Handler[*RemoveMember]{
 	Object:  func(_ *txn.Tx, r *RemoveMember) audit.Object { return audit.User(r.Target) },
 }
 
-func parseRemoveMember(c *policy.Candidate) (*RemoveMember, policy.Verdict) {
-	target, v := command.ParseTarget(c)
+func parseRemoveMember(ve *policy.ValidatedEvent) (*RemoveMember, policy.Verdict) {
+	target, v := command.ParseTarget(ve)
 	return &RemoveMember{target}, v
 }
 
@@ -198,12 +198,12 @@ var changeRoleHandler = command.Handler[*ChangeRole]{
 	Object:  func(_ *txn.Tx, r *ChangeRole) audit.Object { return audit.User(r.Target).With("role", string(r.Role)) },
 }
 
-func parseChangeRole(c *policy.Candidate) (*ChangeRole, policy.Verdict) {
-	target, v := command.ParseTarget(c)
+func parseChangeRole(ve *policy.ValidatedEvent) (*ChangeRole, policy.Verdict) {
+	target, v := command.ParseTarget(ve)
 	if !v.Accepted() {
 		return nil, v
 	}
-	role, v := parseRole(c, "")
+	role, v := parseRole(ve, "")
 	return &ChangeRole{target, role}, v
 }
 
@@ -255,8 +255,8 @@ var leaveHandler = command.Handler[*Leave]{
 	Object:  func(tx *txn.Tx, _ *Leave) audit.Object { return audit.User(tx.Actor) },
 }
 
-func parseLeave(c *policy.Candidate) (*Leave, policy.Verdict) {
-	if c.Event.Tags.Count("-") == 0 {
+func parseLeave(ve *policy.ValidatedEvent) (*Leave, policy.Verdict) {
+	if ve.Event.Tags.Count("-") == 0 {
 		return nil, policy.Invalid(`a leave request must have a "-" tag`)
 	}
 	return &Leave{}, policy.Verdict{}

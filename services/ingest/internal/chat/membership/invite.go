@@ -192,7 +192,7 @@ type Claim struct {
 //
 // Anyone can call it, so it validates the claim before it takes the community lock.
 func (s *Store) ClaimInvite(ctx context.Context, c Claim) (policy.Role, error) {
-	history, err := s.db.History(ctx)
+	epoch, err := s.db.Epoch(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -209,7 +209,7 @@ func (s *Store) ClaimInvite(ctx context.Context, c Claim) (policy.Role, error) {
 		})
 	}
 	if errors.Is(err, ErrAlreadyMember) { // clients treat this as success
-		err = cmp.Or(postgres.AwaitReplication(ctx, s.db.Pool, history), err)
+		err = cmp.Or(postgres.AwaitReplication(ctx, s.db.Pool, epoch), err)
 	}
 	if err != nil {
 		return role, fmt.Errorf("claim invite: %w", err)

@@ -45,9 +45,9 @@ func (s *Store) joinHandler() command.Handler[*Join] {
 	}
 }
 
-func parseJoin(c *policy.Candidate) (*Join, policy.Verdict) {
-	claim, _ := c.Event.Tags.First("claim")
-	receipt, _ := c.Event.Tags.First("policy_receipt")
+func parseJoin(ve *policy.ValidatedEvent) (*Join, policy.Verdict) {
+	claim, _ := ve.Event.Tags.First("claim")
+	receipt, _ := ve.Event.Tags.First("policy_receipt")
 	return &Join{claim, receipt}, policy.Verdict{}
 }
 

@@ -101,7 +101,7 @@ func (s *Service) publish(ctx context.Context, page []departure) error {
 	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
 	defer cancel()
 	s.prune()
-	candidates := make([]*policy.Candidate, 0, len(page))
+	validated := make([]*policy.ValidatedEvent, 0, len(page))
 	departed := make([]departure, 0, len(page))
 	for _, d := range page {
 		s.mu.Lock()
@@ -114,20 +114,20 @@ func (s *Service) publish(ctx context.Context, page []departure) error {
 		if err != nil {
 			return err
 		}
-		c := &policy.Candidate{Event: ev}
-		c.Community = d.community
-		c.Raw = ev.AppendJSON(nil)
-		candidates = append(candidates, c)
+		ve := &policy.ValidatedEvent{Event: ev}
+		ve.Community = d.community
+		ve.Raw = ev.AppendJSON(nil)
+		validated = append(validated, ve)
 		departed = append(departed, d)
 	}
 	if len(departed) == 0 {
 		return nil
 	}
-	state, err := s.Store.ReadState(ctx, candidates)
+	state, err := s.Store.ReadState(ctx, validated)
 	if err != nil {
 		return err
 	}
-	for i, c := range candidates {
+	for i, c := range validated {
 		community, ok := state.Communities[c.Community]
 		if !ok || community.Archived {
 			continue // there are no subscribers

@@ -49,7 +49,7 @@ type Bus interface {
 
 // StateReader reads the ACL versions for the headers of offline events.
 type StateReader interface {
-	ReadState(ctx context.Context, candidates []*policy.Candidate) (*policy.State, error)
+	ReadState(ctx context.Context, validated []*policy.ValidatedEvent) (*policy.State, error)
 }
 
 // Config configures a Service.
@@ -211,7 +211,7 @@ func (s *Service) sweep(ctx context.Context) error {
 
 // Announce records the statuses of accepted presence events. It only logs failures, because the
 // events have already been published.
-func (s *Service) Announce(ctx context.Context, announcements []*policy.Candidate) {
+func (s *Service) Announce(ctx context.Context, announcements []*policy.ValidatedEvent) {
 	ctx, cancel := context.WithTimeout(ctx, announceTimeout)
 	defer cancel()
 	writes := make([]write, 0, len(announcements))

@@ -32,9 +32,9 @@ type fakeStore struct{}
 // noCommunity is a community that does not exist.
 const noCommunity = 404
 
-func (fakeStore) ReadState(_ context.Context, candidates []*policy.Candidate) (*policy.State, error) {
+func (fakeStore) ReadState(_ context.Context, validated []*policy.ValidatedEvent) (*policy.State, error) {
 	state := &policy.State{Communities: map[tenant.ID]policy.Community{}}
-	for _, c := range candidates {
+	for _, c := range validated {
 		if c.Community != noCommunity {
 			state.Communities[c.Community] = policy.Community{}
 		}
@@ -76,10 +76,12 @@ func startReplicaWithBus(
 	return s
 }
 
-func announcement(name, gateway, status string) *policy.Candidate {
-	c := &policy.Candidate{Event: &nostr.Event{PubKey: nostrtest.PubKey(name), Kind: nostr.KindPresence, Content: status}}
-	c.Community, c.Gateway = 1, gateway
-	return c
+func announcement(name, gateway, status string) *policy.ValidatedEvent {
+	ve := &policy.ValidatedEvent{
+		Event: &nostr.Event{PubKey: nostrtest.PubKey(name), Kind: nostr.KindPresence, Content: status},
+	}
+	ve.Community, ve.Gateway = 1, gateway
+	return ve
 }
 
 func report(tb testing.TB, s *Service, gateway string, disconnected bool, names ...string) {
@@ -123,7 +125,7 @@ func TestGetPresence_SeesWritesFromOtherReplicas(t *testing.T) {
 	for range 20 {
 		report(t, one, "G1", false, "alice")
 		require.Empty(t, getStatuses(t, other, "alice", "bob"))
-		other.Announce(t.Context(), []*policy.Candidate{
+		other.Announce(t.Context(), []*policy.ValidatedEvent{
 			announcement("alice", "G1", "online"), announcement("bob", "G2", "away"), announcement("carol", "", "nowhere"),
 		})
 		require.Equal(t, map[string]string{"alice": "online", "bob": "away"},
@@ -163,7 +165,7 @@ func TestReportSessions_KeepsConcurrentAnnouncement(t *testing.T) {
 	one, other := startReplicaWithBus(t, conn, b, nostrtest.Key("relay"), time.Now),
 		startReplica(t, server, nostrtest.Key("relay"))
 	for _, status := range []string{"online", "away", "online"} {
-		b.beforeUpdate = func() { other.Announce(t.Context(), []*policy.Candidate{announcement("alice", "G1", status)}) }
+		b.beforeUpdate = func() { other.Announce(t.Context(), []*policy.ValidatedEvent{announcement("alice", "G1", status)}) }
 		report(t, one, "G1", false, "alice", "bob")
 		require.Nil(t, b.beforeUpdate)
 		require.Equal(t, map[string]string{"alice": status},
@@ -186,7 +188,7 @@ func TestReportSessions_RecreatesRecordsExpiredInBucket(t *testing.T) {
 		names = append(names, fmt.Sprint("user ", i))
 	}
 	report(t, one, "G1", false, names...)
-	one.Announce(t.Context(), []*policy.Candidate{announcement("alice", "G1", "away")})
+	one.Announce(t.Context(), []*policy.ValidatedEvent{announcement("alice", "G1", "away")})
 	report(t, one, "G1", true, "bob") // leaves a tombstone, which is also purged
 	require.Equal(t, map[string]string{"alice": "away"}, getStatuses(t, one, names...))
 	conn, err := nats.Connect("", nats.InProcessServer(server))
@@ -197,7 +199,7 @@ func TestReportSessions_RecreatesRecordsExpiredInBucket(t *testing.T) {
 	bucket, err := js.Stream(t.Context(), "KV_"+subject.BucketPresence)
 	require.NoError(t, err)
 	require.NoError(t, bucket.Purge(t.Context()))
-	one.Announce(t.Context(), []*policy.Candidate{announcement("carol", "G1", "online")}) // the bucket is not empty
+	one.Announce(t.Context(), []*policy.ValidatedEvent{announcement("carol", "G1", "online")}) // the bucket is not empty
 	report(t, one, "G1", false, append(names, "carol")...)
 	require.Equal(t, map[string]string{"alice": "away", "carol": "online"},
 		getStatuses(t, startReplica(t, server, nostrtest.Key("relay")), append(names, "carol")...))
@@ -210,7 +212,7 @@ func TestReportSessions_CopiesStatusToOtherGateways(t *testing.T) {
 	t.Parallel()
 	server := bustest.New(t)
 	one := startReplica(t, server, nostrtest.Key("relay"))
-	one.Announce(t.Context(), []*policy.Candidate{announcement("alice", "G1", "online")})
+	one.Announce(t.Context(), []*policy.ValidatedEvent{announcement("alice", "G1", "online")})
 	report(t, one, "G2", false, "alice")
 	report(t, one, "G1", true, "alice")
 	require.Equal(t, map[string]string{"alice": "online"},
@@ -255,7 +257,7 @@ func TestDeparture_PublishedOnceAcrossReplicas(t *testing.T) {
 	one := startReplica(t, server, nostrtest.Key("relay"))
 	other := startReplica(t, server, nostrtest.Key("relay"))
 	departures := watchDepartures(t, server, one, other)
-	one.Announce(t.Context(), []*policy.Candidate{
+	one.Announce(t.Context(), []*policy.ValidatedEvent{
 		announcement("alice", "G1", "online"), announcement("bob", "G1", "online"),
 	})
 	require.Empty(t, departures())
@@ -273,7 +275,7 @@ func TestPurge_DeletesRecordsWithoutDepartures(t *testing.T) {
 	purgedAlice.Community = noCommunity
 	purgedBob := announcement("bob", "G2", "online")
 	purgedBob.Community = noCommunity
-	one.Announce(t.Context(), []*policy.Candidate{kept, purgedAlice, purgedBob})
+	one.Announce(t.Context(), []*policy.ValidatedEvent{kept, purgedAlice, purgedBob})
 	require.NoError(t, other.Purge(t.Context(), noCommunity))
 	for _, s := range []*Service{one, other} {
 		require.NoError(t, s.sync(t.Context()))
@@ -295,7 +297,7 @@ func TestDeparture_EventsInSameSecondAreDistinct(t *testing.T) {
 	departures := watchDepartures(t, server, one)
 	var created []int64
 	for i := range times {
-		one.Announce(t.Context(), []*policy.Candidate{announcement("alice", "G1", "online")})
+		one.Announce(t.Context(), []*policy.ValidatedEvent{announcement("alice", "G1", "online")})
 		report(t, one, "G1", true, "alice")
 		created = append(created, departures()[i].GetHeader().GetCreatedAt())
 	}
@@ -363,7 +365,7 @@ func BenchmarkGetPresence(b *testing.B) {
 	for _, u := range users() {
 		c := announcement("", "G", "online")
 		c.Event.PubKey = nostr.PubKey(u.GetPubkey())
-		s.Announce(b.Context(), []*policy.Candidate{c})
+		s.Announce(b.Context(), []*policy.ValidatedEvent{c})
 		req.Pubkeys = append(req.Pubkeys, u.GetPubkey())
 	}
 	for b.Loop() {

@@ -9,12 +9,12 @@ import (
 // Repeats returns the announcements that change nothing, such as the heartbeat that Buzz's apps send
 // each minute. The caller need not publish or record them. announcements must be in the order of their
 // arrival. If the bucket is unavailable, no announcement counts as a repeat.
-func (s *Service) Repeats(ctx context.Context, announcements []*policy.Candidate) map[*policy.Candidate]bool {
+func (s *Service) Repeats(ctx context.Context, announcements []*policy.ValidatedEvent) map[*policy.ValidatedEvent]bool {
 	// Another of the user's devices may have just changed the status through another replica.
 	if s.sync(ctx) != nil {
 		return nil
 	}
-	repeats := make(map[*policy.Candidate]bool)
+	repeats := make(map[*policy.ValidatedEvent]bool)
 	changed := make(map[userKey]bool)
 	s.mu.Lock()
 	defer s.mu.Unlock()

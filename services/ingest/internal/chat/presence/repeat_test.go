@@ -21,7 +21,7 @@ import (
 )
 
 // fromAlice returns one batch of Alice's announcements.
-func fromAlice(gateway string, statuses ...string) (batch []*policy.Candidate) {
+func fromAlice(gateway string, statuses ...string) (batch []*policy.ValidatedEvent) {
 	for _, status := range statuses {
 		batch = append(batch, announcement("alice", gateway, status))
 	}
@@ -33,7 +33,7 @@ func TestRepeats_EndAtTheFirstChangeInABatch(t *testing.T) {
 	s := startReplica(t, bustest.New(t), nostrtest.Key("relay"))
 	s.Announce(t.Context(), fromAlice("G1", "online"))
 	batch := fromAlice("G1", "online", "away", "online")
-	require.Equal(t, map[*policy.Candidate]bool{batch[0]: true}, s.Repeats(t.Context(), batch))
+	require.Equal(t, map[*policy.ValidatedEvent]bool{batch[0]: true}, s.Repeats(t.Context(), batch))
 }
 
 func TestRepeats_SeeAnotherDevicesChange(t *testing.T) {

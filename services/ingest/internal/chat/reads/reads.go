@@ -189,13 +189,13 @@ func (s *Server) notify(ctx context.Context, community tenant.ID, reader nostr.P
 	if err := ev.Sign(s.Key); err != nil {
 		return err
 	}
-	c := &policy.Candidate{Event: ev}
-	c.Community = community
-	state, err := s.DB.ReadState(ctx, []*policy.Candidate{c})
+	ve := &policy.ValidatedEvent{Event: ev}
+	ve.Community = community
+	state, err := s.DB.ReadState(ctx, []*policy.ValidatedEvent{ve})
 	if err != nil {
 		return err
 	}
-	envelope := &commonv1.Envelope{Header: events.NewHeader(c, state, policy.Channel{}), Raw: ev.AppendJSON(nil)}
+	envelope := &commonv1.Envelope{Header: events.NewHeader(ve, state, policy.Channel{}), Raw: ev.AppendJSON(nil)}
 	payload, err := proto.Marshal(&busv1.EnvelopeBatch{Envelopes: []*commonv1.Envelope{envelope}})
 	if err != nil {
 		return err

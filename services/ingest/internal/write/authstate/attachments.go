@@ -50,8 +50,8 @@ FROM unnest(@communities::bigint[], @hashes::bytea[], @readers::bytea[], @attach
 LATERAL (SELECT * FROM media.live_blobs b WHERE b.community_id = q.community_id AND b.sha256 = q.sha256 OFFSET 0) b`,
 	stmt.Uses("uploads_pkey"))
 
-func (q *query) addAttachments(c *policy.Candidate) {
-	for _, a := range c.Attachments {
+func (q *query) addAttachments(ve *policy.ValidatedEvent) {
+	for _, a := range ve.Attachments {
 		q.hasAttachments = true
 		for _, link := range a.Links {
 			for _, host := range tenant.Candidates(link.Host) {
@@ -72,7 +72,7 @@ func (q *query) queueAttachments(b *pgx.Batch, st *policy.State) {
 	q.queueEditedAttachments(b, st)
 }
 
-// queueBlobs loads the stored files that the candidates mention, and the authors' access to them.
+// queueBlobs loads the stored files that the events mention, and the authors' access to them.
 func (q *query) queueBlobs(b *pgx.Batch, st *policy.State) {
 	var keys []policy.BlobKey
 	var communities []tenant.ID
@@ -105,7 +105,7 @@ func (q *query) queueBlobs(b *pgx.Batch, st *policy.State) {
 
 // queueEditedAttachments loads the imeta tags of the messages that edits with attachments refer to.
 func (q *query) queueEditedAttachments(b *pgx.Batch, st *policy.State) {
-	var edits []*policy.Candidate
+	var edits []*policy.ValidatedEvent
 	var communities []tenant.ID
 	var ids [][]byte
 	for _, c := range q.all {

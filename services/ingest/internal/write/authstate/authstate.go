@@ -17,14 +17,14 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 )
 
-// Queue adds the queries that fill st for candidates that will be committed, and has cache keep the
+// Queue adds the queries that fill st for events that will be committed, and has cache keep the
 // permissions.
-func Queue(b *pgx.Batch, st *policy.State, candidates []*policy.Candidate, cache *Cache) {
-	QueuePermissions(b, st, candidates, cache)
-	q := newQuery(candidates)
+func Queue(b *pgx.Batch, st *policy.State, validated []*policy.ValidatedEvent, cache *Cache) {
+	QueuePermissions(b, st, validated, cache)
+	q := newQuery(validated)
 	q.queueEvents(b, st)
 	q.queueReferences(b, st)
-	if !slices.ContainsFunc(candidates, func(c *policy.Candidate) bool { return !Plain(c) }) {
+	if !slices.ContainsFunc(validated, func(ve *policy.ValidatedEvent) bool { return !Plain(ve) }) {
 		return
 	}
 	q.queueHosts(b, st)
@@ -35,9 +35,9 @@ func Queue(b *pgx.Batch, st *policy.State, candidates []*policy.Candidate, cache
 }
 
 // QueuePermissions is like Queue but loads only the permissions.
-func QueuePermissions(b *pgx.Batch, st *policy.State, candidates []*policy.Candidate, cache *Cache) {
+func QueuePermissions(b *pgx.Batch, st *policy.State, validated []*policy.ValidatedEvent, cache *Cache) {
 	*st = newState()
-	queuePermissions(b, st, candidates, cache)
+	queuePermissions(b, st, validated, cache)
 }
 
 // QueueCommunity resets st and adds a query for the settings of one community.
@@ -49,15 +49,15 @@ func QueueCommunity(b *pgx.Batch, st *policy.State, community tenant.ID) {
 	})
 }
 
-// Plain reports whether storing c changes nothing but the log, and authorizing it needs nothing but
+// Plain reports whether storing ve changes nothing but the log, and authorizing it needs nothing but
 // its permission and the absence of a duplicate, tombstone or ban for its ID. The exception is an event
 // whose previous tags must be checked, which a state without them rejects.
-func Plain(c *policy.Candidate) bool {
-	_, addressed := c.Addressed()
-	return !addressed && c.Command == nil && c.Deletion == nil && c.Vanish == nil && c.Import == nil &&
-		c.Reaction == nil && c.Reply == nil && c.Reference == nil && c.AgentLink == nil && c.DueAt == 0 &&
-		len(c.Attachments) == 0 && len(c.Files) == 0 && !c.Event.Kind.IsGiftWrap() &&
-		c.Event.Tags.Count(nostr.RevisionTag) == 0
+func Plain(ve *policy.ValidatedEvent) bool {
+	_, addressed := ve.Addressed()
+	return !addressed && ve.Command == nil && ve.Deletion == nil && ve.Vanish == nil && ve.Import == nil &&
+		ve.Reaction == nil && ve.Reply == nil && ve.Reference == nil && ve.AgentLink == nil && ve.DueAt == 0 &&
+		len(ve.Attachments) == 0 && len(ve.Files) == 0 && !ve.Event.Kind.IsGiftWrap() &&
+		ve.Event.Tags.Count(nostr.RevisionTag) == 0
 }
 
 func newState() policy.State {
@@ -83,15 +83,15 @@ func newState() policy.State {
 
 // query holds the distinct keys to look up for a batch.
 type query struct {
-	all            []*policy.Candidate
+	all            []*policy.ValidatedEvent
 	communities    orderedSet[tenant.ID]
 	hosts          orderedSet[string]
 	hasAttachments bool
 }
 
-func newQuery(candidates []*policy.Candidate) *query {
-	q := &query{all: candidates}
-	for _, c := range candidates {
+func newQuery(validated []*policy.ValidatedEvent) *query {
+	q := &query{all: validated}
+	for _, c := range validated {
 		q.communities.add(c.Community)
 		if c.Vanish != nil {
 			for _, h := range c.Vanish.Hosts {
@@ -105,7 +105,7 @@ func newQuery(candidates []*policy.Candidate) *query {
 	return q
 }
 
-// queueEvents finds the candidates that are stored, banned or covered by a deletion of their ID.
+// queueEvents finds the events that are stored, banned or covered by a deletion of their ID.
 func (q *query) queueEvents(b *pgx.Batch, st *policy.State) {
 	var keys []policy.EventKey
 	var communities []tenant.ID
@@ -167,10 +167,10 @@ func (q *query) queueVanishedRecipients(b *pgx.Batch, st *policy.State) {
 	}
 }
 
-// queueAddresses finds the candidates that are covered by a deletion of their address, and the
+// queueAddresses finds the events that are covered by a deletion of their address, and the
 // superseded versions of addressable commands.
 func (q *query) queueAddresses(b *pgx.Batch, st *policy.State) {
-	var addressed, commands []*policy.Candidate
+	var addressed, commands []*policy.ValidatedEvent
 	var ids [][]byte
 	for _, c := range q.all {
 		if _, ok := c.Addressed(); !ok {
@@ -193,15 +193,15 @@ func (q *query) queueAddresses(b *pgx.Batch, st *policy.State) {
 	}
 }
 
-// versionColumns returns the candidates' addresses and creation times as array parameters.
-func versionColumns(candidates []*policy.Candidate) versionArgs {
-	n := len(candidates)
+// versionColumns returns the events' addresses and creation times as array parameters.
+func versionColumns(validated []*policy.ValidatedEvent) versionArgs {
+	n := len(validated)
 	communities := make([]tenant.ID, n)
 	kinds := make([]int32, n)
 	created := make([]int64, n)
 	pubkeys := make([][]byte, n)
 	ds := make([][]byte, n)
-	for i, c := range candidates {
+	for i, c := range validated {
 		at, _ := c.Addressed()
 		communities[i] = c.Community
 		kinds[i] = int32(at.Kind)

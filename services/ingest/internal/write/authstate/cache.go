@@ -23,15 +23,15 @@ const (
 )
 
 type stampsRow struct {
-	History  int64
+	Epoch    int64
 	ReadAt   int64
 	Versions []int64
 }
 
-// sqlStamps returns the history, the time in Unix microseconds, and the version of each community's
+// sqlStamps returns the epoch, the time in Unix microseconds, and the version of each community's
 // head. The subquery hides the array's length, so that the planner does not plan every execution anew.
 var sqlStamps = stmt.Query1[[]tenant.ID, stampsRow](`
-SELECT ` + postgres.HistoryID + ` AS history, (extract(epoch FROM clock_timestamp()) * 1000000)::bigint AS read_at,
+SELECT ` + postgres.Epoch + ` AS epoch, (extract(epoch FROM clock_timestamp()) * 1000000)::bigint AS read_at,
     ARRAY(SELECT coalesce((SELECT h.version FROM commitlog.heads h WHERE h.community_id = q.id), -1)
         FROM unnest((SELECT $1::bigint[])) WITH ORDINALITY AS q (id, n) ORDER BY q.n) AS versions`)
 
@@ -65,7 +65,7 @@ func (c *Cache) add(key permissionKey, row *permissionRow) {
 func (c *Cache) Forget(community tenant.ID) { c.stamps.Remove(community) }
 
 // Cached is a state that was built from cached permissions. It holds only if the database still has its
-// History, and the Version of each of its Communities.
+// Epoch, and the Version of each of its Communities.
 type Cached struct {
 	policy.State
 	// ValidUntil is when the first attestation or lease ends, in Unix microseconds, or 0 if none does.
@@ -74,17 +74,17 @@ type Cached struct {
 	Missing map[tenant.ID]bool
 }
 
-// Load returns the cached state for candidates that are [Plain] or ephemeral.
-func (c *Cache) Load(candidates []*policy.Candidate) *Cached {
+// Load returns the cached state for events that are [Plain] or ephemeral.
+func (c *Cache) Load(validated []*policy.ValidatedEvent) *Cached {
 	cached := &Cached{State: newState(), Missing: map[tenant.ID]bool{}}
-	for _, candidate := range candidates {
-		for _, key := range permissionKeys(candidate) {
+	for _, event := range validated {
+		for _, key := range permissionKeys(event) {
 			row, ok := c.permissions.Get(key)
 			if !ok || !c.matches(key.Community, row.stamp, &cached.State) {
 				cached.Missing[key.Community] = true
 				continue
 			}
-			row.apply(key, candidate, &cached.State)
+			row.apply(key, event, &cached.State)
 			if row.ValidUntil != 0 {
 				cached.ValidUntil = min(cmp.Or(cached.ValidUntil, row.ValidUntil), row.ValidUntil)
 			}
@@ -96,10 +96,10 @@ func (c *Cache) Load(candidates []*policy.Candidate) *Cached {
 // matches reports whether a permission with stamp s can be added to st.
 func (c *Cache) matches(community tenant.ID, s stamp, st *policy.State) bool {
 	if loaded, ok := st.Communities[community]; ok {
-		return s == stamp{History: st.History, Version: loaded.Version}
+		return s == stamp{Epoch: st.Epoch, Version: loaded.Version}
 	}
 	latest, ok := c.stamps.Get(community)
-	return ok && s == latest && (len(st.Communities) == 0 || s.History == st.History)
+	return ok && s == latest && (len(st.Communities) == 0 || s.Epoch == st.Epoch)
 }
 
 // Validate reports whether the state still holds, with one statement. It sets ReadAt.
@@ -113,5 +113,5 @@ func (c *Cached) Validate(ctx context.Context, db stmt.DB) (bool, error) {
 	current := slices.EqualFunc(communities, row.Versions, func(community tenant.ID, version int64) bool {
 		return c.Communities[community].Version == version
 	})
-	return current && row.History == c.History && (c.ValidUntil == 0 || c.ReadAt < c.ValidUntil), nil
+	return current && row.Epoch == c.Epoch && (c.ValidUntil == 0 || c.ReadAt < c.ValidUntil), nil
 }

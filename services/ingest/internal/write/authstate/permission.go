@@ -15,7 +15,7 @@ import (
 )
 
 // communityColumns are the fields of communityRow, for a row c of ingest.communities.
-const communityColumns = `(SELECT ` + postgres.HistoryID + `) AS history,
+const communityColumns = `(SELECT ` + postgres.Epoch + `) AS epoch,
     (SELECT h.version FROM commitlog.heads h WHERE h.community_id = c.id) AS version, c.acl_version, c.index_salt,
     c.access = 'closed' AS closed, c.access = 'public' AS public, c.min_pow,
     c.unknown_kinds = 'registry-only' AS registry_only, c.archived_at IS NOT NULL AS archived,
@@ -68,21 +68,21 @@ type permissionKey struct {
 	kind nostr.Kind
 }
 
-// permissionKeys returns the permissions that c's authorization depends on.
-func permissionKeys(c *policy.Candidate) []permissionKey {
-	users := c.Parties()
-	if c.AgentLink != nil {
-		users = append(slices.Clip(users), c.AgentLink.Agent)
+// permissionKeys returns the permissions that ve's authorization depends on.
+func permissionKeys(ve *policy.ValidatedEvent) []permissionKey {
+	users := ve.Parties()
+	if ve.AgentLink != nil {
+		users = append(slices.Clip(users), ve.AgentLink.Agent)
 	}
 	keys := make([]permissionKey, len(users))
 	for i, user := range users {
-		keys[i] = permissionKey{policy.ChannelMemberKey{ChannelKey: c.ChannelKey(), PubKey: user}, c.Event.Kind}
+		keys[i] = permissionKey{policy.ChannelMemberKey{ChannelKey: ve.ChannelKey(), PubKey: user}, ve.Event.Kind}
 	}
 	return keys
 }
 
 // stamp identifies the state of a community. Permissions with the current stamp are up to date.
-type stamp struct{ History, Version int64 }
+type stamp struct{ Epoch, Version int64 }
 
 type communityRow struct {
 	stamp
@@ -94,7 +94,7 @@ type communityRow struct {
 }
 
 func (r *communityRow) apply(community tenant.ID, st *policy.State) {
-	st.History = r.History
+	st.Epoch = r.Epoch
 	st.Communities[community] = policy.Community{
 		Closed: r.Closed, Public: r.Public, MinPow: r.MinPow, RegistryOnly: r.RegistryOnly, Archived: r.Archived,
 		Deleting: r.Deleting, ACLVersion: r.ACLVersion, Version: r.Version, Salt: commitlog.Salt(r.IndexSalt),
@@ -121,8 +121,8 @@ type permissionRow struct {
 	Private, Restricted, ChannelArchived, PreviousRequired, InChannel bool
 }
 
-// apply adds the permission of key, which is one of c's permissionKeys, to st.
-func (r *permissionRow) apply(key permissionKey, c *policy.Candidate, st *policy.State) {
+// apply adds the permission of key, which is one of ve's permissionKeys, to st.
+func (r *permissionRow) apply(key permissionKey, ve *policy.ValidatedEvent, st *policy.State) {
 	r.communityRow.apply(key.Community, st)
 	user := policy.MemberKey{Community: key.Community, PubKey: key.PubKey}
 	st.Members[user] = r.Member
@@ -147,8 +147,8 @@ func (r *permissionRow) apply(key permissionKey, c *policy.Candidate, st *policy
 	if r.Owner != nil {
 		st.Owners[user] = nostr.PubKey(r.Owner)
 	}
-	if c.Vanish == nil && key.PubKey == c.Event.PubKey && c.Event.CreatedAt <= r.VanishedUntil {
-		st.Vanished[c.Key()] = true
+	if ve.Vanish == nil && key.PubKey == ve.Event.PubKey && ve.Event.CreatedAt <= r.VanishedUntil {
+		st.Vanished[ve.Key()] = true
 	}
 	if r.ChannelID == 0 {
 		return
@@ -162,16 +162,16 @@ func (r *permissionRow) apply(key permissionKey, c *policy.Candidate, st *policy
 	}
 }
 
-// queuePermissions loads the candidates' permissions with one statement, so that they match the stamp
+// queuePermissions loads the events' permissions with one statement, so that they match the stamp
 // that is read with them.
-func queuePermissions(b *pgx.Batch, st *policy.State, candidates []*policy.Candidate, cache *Cache) {
+func queuePermissions(b *pgx.Batch, st *policy.State, validated []*policy.ValidatedEvent, cache *Cache) {
 	var keys []permissionKey
 	var communities []tenant.ID
 	var channels []string
 	var pubkeys [][]byte
 	var kinds []int32
-	dependents := map[permissionKey][]*policy.Candidate{}
-	for _, c := range candidates {
+	dependents := map[permissionKey][]*policy.ValidatedEvent{}
+	for _, c := range validated {
 		for _, key := range permissionKeys(c) {
 			if dependents[key] == nil {
 				keys = append(keys, key)

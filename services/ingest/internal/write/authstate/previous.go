@@ -36,7 +36,7 @@ WHERE EXISTS (
 // restrictedKinds are the kinds that not every reader of a channel can see.
 var restrictedKinds = kind.List(func(r kind.Rules) bool { return r.Readers != kind.Public })
 
-// queueReferences resolves the candidates' previous tags (NIP-29).
+// queueReferences resolves the events' previous tags (NIP-29).
 func (q *query) queueReferences(b *pgx.Batch, st *policy.State) {
 	var refs orderedSet[policy.ReferenceKey]
 	for _, c := range q.all {

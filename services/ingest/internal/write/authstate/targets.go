@@ -20,14 +20,14 @@ type readTargetsArgs struct {
 	Parents     []bool
 }
 
-// sqlReadTargets returns one targetRow for each (candidate, target) pair whose target exists. If a
+// sqlReadTargets returns one targetRow for each (event, target) pair whose target exists. If a
 // reply's parent is gone but has a thread, the row describes one of the thread's 32 newest replies
 // instead, and has orphaned set. Its inputs are:
 //
-// - id: the target's ID. - writer: the candidate's author if it inherits the target's channel, else
+// - id: the target's ID. - writer: the event's author if it inherits the target's channel, else
 // NULL. - root: the root that a reply names if the target is its parent, else NULL. - by: the
-// candidate's author if its relation to the target matters, else NULL. - parent: whether the target is
-// the candidate's parent.
+// event's author if its relation to the target matters, else NULL. - parent: whether the target is
+// the event's parent.
 var sqlReadTargets = stmt.Query[readTargetsArgs, targetRow](`
 SELECT q.n, e.orphaned, e.kind, e.pubkey, coalesce(e.expires_at, 0) AS expires_at,
     coalesce(c.h, '') AS h, coalesce(c.id, 0) AS channel_id, coalesce(c.acl_version, 0) AS acl_version,
@@ -59,19 +59,19 @@ LEFT JOIN ingest.channels_by_id(q.community_id, e.channel_id) AS c ON true
 LEFT JOIN ingest.replies_by_id(q.community_id, q.id) AS r ON true
 WHERE e.channel_id IS NULL OR c.id IS NOT NULL`, stmt.Uses("agents_owner", "replies_newest"))
 
-// queueTargets loads the events that the candidates react, reply or refer to.
+// queueTargets loads the events that the events react, reply or refer to.
 func (q *query) queueTargets(b *pgx.Batch, st *policy.State) {
 	st.Targets = map[policy.EventKey]policy.Target{}
 	st.Orphaned = map[policy.EventKey]string{}
 	st.RootNamed = map[policy.EventKey]bool{}
 	st.Relations = map[policy.EventKey]policy.Relation{}
-	var candidates []*policy.Candidate
+	var validated []*policy.ValidatedEvent
 	var communities []tenant.ID
 	var ids, writers, roots, authors [][]byte
 	var parents []bool
 	for _, c := range q.all {
 		for _, id := range c.Targets() {
-			candidates = append(candidates, c)
+			validated = append(validated, c)
 			communities = append(communities, c.Community)
 			ids = append(ids, bytesOf(id))
 			var writer, root, author []byte
@@ -91,13 +91,13 @@ func (q *query) queueTargets(b *pgx.Batch, st *policy.State) {
 			parents = append(parents, parent)
 		}
 	}
-	if len(candidates) == 0 {
+	if len(validated) == 0 {
 		return
 	}
 	sqlReadTargets(readTargetsArgs{
 		Communities: communities, IDs: ids, Writers: writers, Roots: roots, Authors: authors, Parents: parents,
 	}).QueueEach(b, func(r targetRow) error {
-		r.apply(candidates[r.N-1], nostr.ID(ids[r.N-1]), st)
+		r.apply(validated[r.N-1], nostr.ID(ids[r.N-1]), st)
 		return nil
 	})
 }
@@ -121,9 +121,9 @@ type targetRow struct {
 	RootNamed bool
 }
 
-func (r *targetRow) apply(c *policy.Candidate, id nostr.ID, st *policy.State) {
+func (r *targetRow) apply(ve *policy.ValidatedEvent, id nostr.ID, st *policy.State) {
 	if r.Orphaned {
-		st.Orphaned[policy.EventKey{Community: c.Community, ID: id}] = r.H
+		st.Orphaned[policy.EventKey{Community: ve.Community, ID: id}] = r.H
 		return
 	}
 	target := policy.Target{
@@ -132,22 +132,22 @@ func (r *targetRow) apply(c *policy.Candidate, id nostr.ID, st *policy.State) {
 	if r.RootID != nil {
 		target.Root = nostr.ID(r.RootID)
 	}
-	st.Targets[policy.EventKey{Community: c.Community, ID: id}] = target
-	if c.NeedsRelation() {
-		st.Relations[c.Key()] = r.Relation
+	st.Targets[policy.EventKey{Community: ve.Community, ID: id}] = target
+	if ve.NeedsRelation() {
+		st.Relations[ve.Key()] = r.Relation
 	}
 	if r.RootNamed {
-		st.RootNamed[c.Key()] = true
+		st.RootNamed[ve.Key()] = true
 	}
-	if r.H == "" || !c.InheritsChannel() {
+	if r.H == "" || !ve.InheritsChannel() {
 		return
 	}
-	key := policy.ChannelKey{Community: c.Community, H: r.H}
+	key := policy.ChannelKey{Community: ve.Community, H: r.H}
 	st.Channels[key] = policy.Channel{
 		ID: r.ChannelID, Private: r.Private, Restricted: r.Restricted, Archived: r.Archived,
 		PreviousRequired: r.PreviousRequired, ACLVersion: r.ACLVersion,
 	}
 	if r.Member {
-		st.ChannelMembers[policy.ChannelMemberKey{ChannelKey: key, PubKey: c.Event.PubKey}] = true
+		st.ChannelMembers[policy.ChannelMemberKey{ChannelKey: key, PubKey: ve.Event.PubKey}] = true
 	}
 }

@@ -31,8 +31,8 @@ type Handler[P any] struct {
 	// ExtraEmitBytes, if set, returns the part of the size budget that depends on the payload.
 	ExtraEmitBytes func(p P) int
 
-	// Parse validates the event without database access. It must not modify c. Required.
-	Parse func(c *policy.Candidate) (P, policy.Verdict)
+	// Parse validates the event without database access. It must not modify ve. Required.
+	Parse func(ve *policy.ValidatedEvent) (P, policy.Verdict)
 	// Execute authorizes and applies the command. It must finish all checks before it writes, because
 	// a rejection does not roll back the shared transaction. An accepting verdict can carry an OK
 	// message; see policy.Response. Required.
@@ -67,7 +67,7 @@ type Registry struct {
 
 // handler is a Handler of any payload type.
 type handler interface {
-	parse(c *policy.Candidate) (*policy.Command, policy.Verdict)
+	parse(ve *policy.ValidatedEvent) (*policy.Command, policy.Verdict)
 	execute(ctx context.Context, tx *txn.Tx, payload any) (policy.Verdict, error)
 	replay(ctx context.Context, tx *txn.Tx, payload any) (policy.Verdict, error)
 }
@@ -100,8 +100,8 @@ func (h Handler[P]) validate(r *Registry) error {
 	return nil
 }
 
-func (h Handler[P]) parse(c *policy.Candidate) (*policy.Command, policy.Verdict) {
-	payload, v := h.Parse(c)
+func (h Handler[P]) parse(ve *policy.ValidatedEvent) (*policy.Command, policy.Verdict) {
+	payload, v := h.Parse(ve)
 	rules := h.Rules
 	if h.ExtraEmitBytes != nil && v.Accepted() {
 		rules.EmitBytes += h.ExtraEmitBytes(payload)
@@ -127,19 +127,19 @@ func (h Handler[P]) replay(ctx context.Context, tx *txn.Tx, payload any) (policy
 // Supports reports whether k has a handler.
 func (r *Registry) Supports(k nostr.Kind) bool { return r.handlers[k] != nil }
 
-// Parse parses c, whose kind must be supported.
-func (r *Registry) Parse(c *policy.Candidate) (*policy.Command, policy.Verdict) {
-	return r.handlers[c.Event.Kind].parse(c)
+// Parse parses ve, whose kind must be supported.
+func (r *Registry) Parse(ve *policy.ValidatedEvent) (*policy.Command, policy.Verdict) {
+	return r.handlers[ve.Event.Kind].parse(ve)
 }
 
 // Execute executes a parsed command and audits it if it is accepted.
-func (r *Registry) Execute(ctx context.Context, tx *txn.Tx, c *policy.Candidate) (policy.Verdict, error) {
-	return r.handlers[c.Event.Kind].execute(ctx, tx, c.Command.Payload)
+func (r *Registry) Execute(ctx context.Context, tx *txn.Tx, ve *policy.ValidatedEvent) (policy.Verdict, error) {
+	return r.handlers[ve.Event.Kind].execute(ctx, tx, ve.Command.Payload)
 }
 
 // Replay returns the response to a command that was already executed.
-func (r *Registry) Replay(ctx context.Context, tx *txn.Tx, c *policy.Candidate) (policy.Verdict, error) {
-	return r.handlers[c.Event.Kind].replay(ctx, tx, c.Command.Payload)
+func (r *Registry) Replay(ctx context.Context, tx *txn.Tx, ve *policy.ValidatedEvent) (policy.Verdict, error) {
+	return r.handlers[ve.Event.Kind].replay(ctx, tx, ve.Command.Payload)
 }
 
 // OnVanish registers fn to remove a feature's per-user state when tx.Actor requests to vanish

@@ -13,11 +13,11 @@ var InvalidTarget = policy.Invalid("missing or invalid p tag")
 
 // ParseTarget returns the public key in the only p tag. It rejects multiple p tags, because OK
 // would imply that all of them were applied.
-func ParseTarget(c *policy.Candidate) (nostr.PubKey, policy.Verdict) {
-	if c.Event.Tags.Count("p") > 1 {
+func ParseTarget(ve *policy.ValidatedEvent) (nostr.PubKey, policy.Verdict) {
+	if ve.Event.Tags.Count("p") > 1 {
 		return nostr.PubKey{}, policy.Invalid("only one p tag is allowed")
 	}
-	p, _ := c.Event.Tags.First("p")
+	p, _ := ve.Event.Tags.First("p")
 	key, err := nostr.ParsePubKey(p)
 	if err != nil {
 		return key, InvalidTarget
@@ -27,9 +27,9 @@ func ParseTarget(c *policy.Candidate) (nostr.PubKey, policy.Verdict) {
 
 // ParseExpiration returns the expiration tag in Unix seconds, or 0 if there is none. policy.Check
 // has already rejected times in the past.
-func ParseExpiration(c *policy.Candidate) (int64, policy.Verdict) {
-	if c.ExpiresAt > maxTimestamp {
+func ParseExpiration(ve *policy.ValidatedEvent) (int64, policy.Verdict) {
+	if ve.ExpiresAt > maxTimestamp {
 		return 0, policy.Invalid("expiration is too far in the future")
 	}
-	return c.ExpiresAt, policy.Verdict{}
+	return ve.ExpiresAt, policy.Verdict{}
 }

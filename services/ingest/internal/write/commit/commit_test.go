@@ -27,13 +27,13 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // item is an Item that records its verdicts.
 type item struct {
-	n         int
-	candidate *policy.Candidate
-	verdicts  []policy.Verdict
+	n        int
+	event    *policy.ValidatedEvent
+	verdicts []policy.Verdict
 }
 
-func (i *item) Candidate() *policy.Candidate { return i.candidate }
-func (i *item) Complete(v policy.Verdict)    { i.verdicts = append(i.verdicts, v) }
+func (i *item) ValidatedEvent() *policy.ValidatedEvent { return i.event }
+func (i *item) Complete(v policy.Verdict)              { i.verdicts = append(i.verdicts, v) }
 
 // makeItem returns item number n. Its event is unsigned because batching ignores signatures.
 func makeItem(n int, client, author byte, ev nostr.Event) *item {
@@ -41,34 +41,34 @@ func makeItem(n int, client, author byte, ev nostr.Event) *item {
 	if ev.ID.IsZero() {
 		ev.ID = nostr.ID{byte(n >> 8), byte(n), 1}
 	}
-	c := &policy.Candidate{
+	ve := &policy.ValidatedEvent{
 		Submission: policy.Submission{Community: 1, Raw: make([]byte, 100), Principal: []nostr.PubKey{{client}}},
 		Event:      &ev,
 	}
 	if h, ok := ev.Channel(); ok {
-		c.Channel = h
+		ve.Channel = h
 	}
 	switch ev.Kind {
 	case nostr.KindDeletion:
-		c.Deletion = &policy.Deletion{}
+		ve.Deletion = &policy.Deletion{}
 	case nostr.KindVanish:
-		c.Vanish = &policy.Vanish{}
-	case nostr.KindPutUser, nostr.KindCreateGroup, nostr.KindRelayAddMember:
-		c.Command = &policy.Command{CommandRules: policy.CommandRules{EmitBytes: policy.MaxEmitBytes}}
+		ve.Vanish = &policy.Vanish{}
+	case nostr.KindPutUser, nostr.KindCreateChannel, nostr.KindRelayAddMember:
+		ve.Command = &policy.Command{CommandRules: policy.CommandRules{EmitBytes: policy.MaxEmitBytes}}
 	case nostr.KindOpenConversation:
-		c.Command = &policy.Command{CommandRules: policy.CommandRules{Scope: ":dm"}}
+		ve.Command = &policy.Command{CommandRules: policy.CommandRules{Scope: ":dm"}}
 	case nostr.KindReaction:
 		if r, ok := policy.ReactionOf(&ev); ok {
-			c.Reaction = &r
+			ve.Reaction = &r
 		}
 	default:
 	}
-	return &item{n: n, candidate: c}
+	return &item{n: n, event: ve}
 }
 
 // inOtherCommunity moves an item to another community.
 func inOtherCommunity(i *item) *item {
-	i.candidate.Community = 2
+	i.event.Community = 2
 	return i
 }
 
@@ -160,10 +160,10 @@ type failingStore struct {
 	err       func(n int) error
 	batches   [][]int
 	committed int
-	items     map[*policy.Candidate]*item
+	items     map[*policy.ValidatedEvent]*item
 }
 
-func (r *failingStore) Commit(_ context.Context, batch []*policy.Candidate) (events.Result, error) {
+func (r *failingStore) Commit(_ context.Context, batch []*policy.ValidatedEvent) (events.Result, error) {
 	var list []int
 	for _, c := range batch {
 		list = append(list, r.items[c].n)
@@ -179,13 +179,13 @@ func (r *failingStore) Commit(_ context.Context, batch []*policy.Candidate) (eve
 }
 
 // CommitCached fails, which leaves everything to the other methods.
-func (r *failingStore) CommitCached(context.Context, []*policy.Candidate) (events.Result, error) {
+func (r *failingStore) CommitCached(context.Context, []*policy.ValidatedEvent) (events.Result, error) {
 	return events.Result{}, errors.New("no cache")
 }
 
 func flushWith(t *testing.T, n int, err func(n int) error) (items []*item, s *failingStore, published int) {
 	t.Helper()
-	s = &failingStore{err: err, items: map[*policy.Candidate]*item{}}
+	s = &failingStore{err: err, items: map[*policy.ValidatedEvent]*item{}}
 	c := &Committer{
 		Store: s, Timeout: time.Minute,
 		Tracer: tracenoop.NewTracerProvider().Tracer(""), Log: slog.New(slog.DiscardHandler),
@@ -193,7 +193,7 @@ func flushWith(t *testing.T, n int, err func(n int) error) (items []*item, s *fa
 	var batch []Item
 	for i := range n {
 		it := makeItem(i, 1, 1, nostr.Event{Kind: 1})
-		s.items[it.candidate] = it
+		s.items[it.event] = it
 		items, batch = append(items, it), append(batch, it)
 	}
 	c.Flush(t.Context(), batch)
@@ -284,20 +284,20 @@ func TestFlush_IsolatesPersistentConflict(t *testing.T) {
 }
 
 // TryCommit skips community 2 in batches that start with item 0.
-func (r *failingStore) TryCommit(ctx context.Context, batch []*policy.Candidate) (events.Result, error) {
+func (r *failingStore) TryCommit(ctx context.Context, batch []*policy.ValidatedEvent) (events.Result, error) {
 	result, err := r.Commit(ctx, batch)
 	result.Skipped = map[tenant.ID]bool{2: r.items[batch[0]].n == 0}
 	return result, err
 }
 
 func TestTryFlush_KeepsOrderWhenBisecting(t *testing.T) {
-	s := &failingStore{items: map[*policy.Candidate]*item{}, err: func(n int) error {
+	s := &failingStore{items: map[*policy.ValidatedEvent]*item{}, err: func(n int) error {
 		return map[int]error{3: errors.New("bad event")}[n]
 	}}
 	var batch []Item
 	for n := range 4 {
 		it := inOtherCommunity(makeItem(n, 1, 1, nostr.Event{Kind: 1}))
-		s.items[it.candidate], batch = it, append(batch, it)
+		s.items[it.event], batch = it, append(batch, it)
 	}
 	c := &Committer{Store: s, Timeout: time.Minute}
 	require.Equal(t, []int{0, 1, 2, 3}, numbers(c.TryFlush(t.Context(), batch)))
@@ -324,7 +324,7 @@ func TestQueue_IsolatesSlowCommunities(t *testing.T) {
 			<-unblock
 		})
 		q.Isolate(1, func(_ context.Context, batch []Item) []Item {
-			if batch[0].Candidate().Community == 3 {
+			if batch[0].ValidatedEvent().Community == 3 {
 				return batch
 			}
 			shared = append(shared, numbers(batch))
@@ -335,7 +335,7 @@ func TestQueue_IsolatesSlowCommunities(t *testing.T) {
 		go func() { done <- q.Run(ctx, func() {}) }()
 		submit := func(n int, community tenant.ID, k nostr.Kind) *item {
 			it := makeItem(n, 1, 1, nostr.Event{Kind: k})
-			it.candidate.Community = community
+			it.event.Community = community
 			require.NoError(t, q.Submit(ctx, it))
 			synctest.Wait()
 			return it

@@ -21,13 +21,13 @@ import (
 
 // Store commits a batch in one transaction. *events.Store implements it.
 type Store interface {
-	CommitCached(ctx context.Context, batch []*policy.Candidate) (events.Result, error)
-	Commit(ctx context.Context, batch []*policy.Candidate) (events.Result, error)
-	TryCommit(ctx context.Context, batch []*policy.Candidate) (events.Result, error)
+	CommitCached(ctx context.Context, batch []*policy.ValidatedEvent) (events.Result, error)
+	Commit(ctx context.Context, batch []*policy.ValidatedEvent) (events.Result, error)
+	TryCommit(ctx context.Context, batch []*policy.ValidatedEvent) (events.Result, error)
 }
 
 // commitFunc is a method of Store.
-type commitFunc func(context.Context, []*policy.Candidate) (events.Result, error)
+type commitFunc func(context.Context, []*policy.ValidatedEvent) (events.Result, error)
 
 // Committer flushes batches of events that are stored in Postgres. It is safe for concurrent use.
 type Committer struct {
@@ -70,7 +70,7 @@ func (c *Committer) flushTraced(ctx context.Context, batch []Item, commit commit
 	defer cancel()
 	var links []trace.Link
 	for _, it := range batch {
-		if link, ok := telemetry.Link(ctx, it.Candidate().Traceparent); ok && len(links) < maxLinks {
+		if link, ok := telemetry.Link(ctx, it.ValidatedEvent().Traceparent); ok && len(links) < maxLinks {
 			links = append(links, link)
 		}
 	}
@@ -108,12 +108,12 @@ func (c *Committer) call(ctx context.Context, batch []Item, commit commitFunc) (
 			return events.Result{}, err
 		}
 	}
-	candidates := make([]*policy.Candidate, len(batch))
+	validated := make([]*policy.ValidatedEvent, len(batch))
 	for i, it := range batch {
-		candidates[i] = it.Candidate()
+		validated[i] = it.ValidatedEvent()
 	}
 	err = lifecycle.CatchPanic(ctx, c.Log, func() (err error) {
-		result, err = commit(ctx, candidates)
+		result, err = commit(ctx, validated)
 		return err
 	})
 	return result, err
@@ -122,7 +122,7 @@ func (c *Committer) call(ctx context.Context, batch []Item, commit commitFunc) (
 // complete gives the items their verdicts, and returns those that were skipped.
 func complete(batch []Item, result events.Result) (skipped []Item) {
 	for i, it := range batch {
-		if result.Skipped[it.Candidate().Community] {
+		if result.Skipped[it.ValidatedEvent().Community] {
 			skipped = append(skipped, it)
 		} else {
 			it.Complete(result.Verdicts[i])
@@ -168,8 +168,8 @@ func (c *Committer) flush(ctx context.Context, batch []Item, commit commitFunc) 
 // conflict that outlasted the retries, or by a community that is moving.
 func mayPassInPart(batch []Item, err error) bool {
 	if postgres.IsFenced(err) {
-		first := batch[0].Candidate().Community
-		return slices.ContainsFunc(batch, func(it Item) bool { return it.Candidate().Community != first })
+		first := batch[0].ValidatedEvent().Community
+		return slices.ContainsFunc(batch, func(it Item) bool { return it.ValidatedEvent().Community != first })
 	}
 	return len(batch) > 1 && errors.Is(err, txn.ErrConflict)
 }

@@ -19,7 +19,7 @@ import (
 
 // StateReader reads the state needed to authorize ephemeral events.
 type StateReader interface {
-	ReadState(ctx context.Context, candidates []*policy.Candidate) (*policy.State, error)
+	ReadState(ctx context.Context, validated []*policy.ValidatedEvent) (*policy.State, error)
 }
 
 // Bus is the subset of *bus.Bus that this package uses.
@@ -30,10 +30,10 @@ type Bus interface {
 // Presence tracks online users. *presence.Service implements it.
 type Presence interface {
 	// Repeats returns the presence events that leave their author's status as it is.
-	Repeats(ctx context.Context, announcements []*policy.Candidate) map[*policy.Candidate]bool
+	Repeats(ctx context.Context, announcements []*policy.ValidatedEvent) map[*policy.ValidatedEvent]bool
 	// Announce records accepted presence events. It is called before the client gets its OK, so later
 	// queries see the new status.
-	Announce(ctx context.Context, announcements []*policy.Candidate)
+	Announce(ctx context.Context, announcements []*policy.ValidatedEvent)
 }
 
 // Ephemeral flushes batches of events that are never stored. It authorizes them with one read and
@@ -65,17 +65,17 @@ func (e *Ephemeral) NewQueue(size int, limits func() Limits) *Queue {
 func (e *Ephemeral) flush(ctx context.Context, batch []Item) {
 	ctx, cancel := context.WithTimeout(ctx, e.Timeout)
 	defer cancel()
-	candidates := make([]*policy.Candidate, len(batch))
+	validated := make([]*policy.ValidatedEvent, len(batch))
 	for i, it := range batch {
-		candidates[i] = it.Candidate()
+		validated[i] = it.ValidatedEvent()
 	}
 	var state *policy.State
 	verdicts := make([]policy.Verdict, len(batch))
 	err := lifecycle.CatchPanic(ctx, e.Log, func() (err error) {
-		if state, err = e.Store.ReadState(ctx, candidates); err != nil {
+		if state, err = e.Store.ReadState(ctx, validated); err != nil {
 			return err
 		}
-		for i, c := range candidates {
+		for i, c := range validated {
 			verdicts[i] = policy.Authorize(c, state)
 		}
 		return nil
@@ -86,18 +86,18 @@ func (e *Ephemeral) flush(ctx context.Context, batch []Item) {
 		completeAll(batch, policy.Overloaded)
 		return
 	}
-	repeats := e.repeats(ctx, candidates, verdicts)
+	repeats := e.repeats(ctx, validated, verdicts)
 	authorized := make(map[tenant.ID][]Item)
 	for i, it := range batch {
 		v := verdicts[i]
 		if v.Accepted() {
-			v = e.Frames.allow(it.Candidate())
+			v = e.Frames.allow(it.ValidatedEvent())
 		}
-		if !v.Accepted() || it.Candidate().IsDropped() || repeats[it.Candidate()] {
+		if !v.Accepted() || it.ValidatedEvent().IsDropped() || repeats[it.ValidatedEvent()] {
 			it.Complete(v)
 			continue
 		}
-		authorized[candidates[i].Community] = append(authorized[candidates[i].Community], it)
+		authorized[validated[i].Community] = append(authorized[validated[i].Community], it)
 	}
 	for community, items := range authorized {
 		if err := e.publish(ctx, community, items, state); err != nil {
@@ -112,10 +112,10 @@ func (e *Ephemeral) flush(ctx context.Context, batch []Item) {
 
 // repeats returns the accepted presence events that no subscriber needs.
 func (e *Ephemeral) repeats(
-	ctx context.Context, candidates []*policy.Candidate, verdicts []policy.Verdict,
-) map[*policy.Candidate]bool {
-	var announcements []*policy.Candidate
-	for i, c := range candidates {
+	ctx context.Context, validated []*policy.ValidatedEvent, verdicts []policy.Verdict,
+) map[*policy.ValidatedEvent]bool {
+	var announcements []*policy.ValidatedEvent
+	for i, c := range validated {
 		if verdicts[i].Accepted() && c.IsPresenceUpdate() {
 			announcements = append(announcements, c)
 		}
@@ -130,9 +130,9 @@ func (e *Ephemeral) repeats(
 func (e *Ephemeral) publish(ctx context.Context, community tenant.ID, items []Item, state *policy.State) error {
 	batch := &busv1.EnvelopeBatch{}
 	for _, it := range items {
-		c := it.Candidate()
-		header := events.NewHeader(c, state, state.Channels[c.ChannelKey()])
-		batch.Envelopes = append(batch.Envelopes, &commonv1.Envelope{Header: header, Raw: c.Raw})
+		ve := it.ValidatedEvent()
+		header := events.NewHeader(ve, state, state.Channels[ve.ChannelKey()])
+		batch.Envelopes = append(batch.Envelopes, &commonv1.Envelope{Header: header, Raw: ve.Raw})
 	}
 	payload, err := proto.Marshal(batch)
 	if err != nil {
@@ -143,11 +143,11 @@ func (e *Ephemeral) publish(ctx context.Context, community tenant.ID, items []It
 
 // accept completes items whose events were published.
 func (e *Ephemeral) accept(ctx context.Context, items []Item) {
-	var announcements []*policy.Candidate
+	var announcements []*policy.ValidatedEvent
 	var announcing []Item
 	for _, it := range items {
-		if c := it.Candidate(); c.IsPresenceUpdate() {
-			announcements = append(announcements, c)
+		if ve := it.ValidatedEvent(); ve.IsPresenceUpdate() {
+			announcements = append(announcements, ve)
 			announcing = append(announcing, it)
 		} else {
 			it.Complete(policy.Verdict{})

@@ -17,7 +17,7 @@ import (
 // batchSizes is a StateReader that reports the size of each batch and fails it.
 type batchSizes chan int
 
-func (b batchSizes) ReadState(_ context.Context, batch []*policy.Candidate) (*policy.State, error) {
+func (b batchSizes) ReadState(_ context.Context, batch []*policy.ValidatedEvent) (*policy.State, error) {
 	b <- len(batch)
 	return nil, errors.New("unavailable")
 }
@@ -61,7 +61,7 @@ func TestEphemeral_TypingWaitsForOtherGateways(t *testing.T) {
 		t.Cleanup(func() { require.NoError(t, <-done) })
 		submit := func(n int) {
 			it := makeItem(n, 1, 1, nostr.Event{Kind: nostr.KindTyping})
-			it.Candidate().Batched = true
+			it.ValidatedEvent().Batched = true
 			require.NoError(t, q.Submit(t.Context(), it))
 			synctest.Wait()
 		}

@@ -25,11 +25,11 @@ func NewFrameLimiter(perSecond int, now func() time.Time) *FrameLimiter {
 	}
 }
 
-func (f *FrameLimiter) allow(c *policy.Candidate) policy.Verdict {
-	if c.AgentLink == nil || c.Event.PubKey != c.AgentLink.Agent {
+func (f *FrameLimiter) allow(ve *policy.ValidatedEvent) policy.Verdict {
+	if ve.AgentLink == nil || ve.Event.PubKey != ve.AgentLink.Agent {
 		return policy.Verdict{}
 	}
-	if _, ok := f.agents.Allow(policy.MemberKey{Community: c.Community, PubKey: c.AgentLink.Agent}, 1, f.now()); !ok {
+	if _, ok := f.agents.Allow(policy.MemberKey{Community: ve.Community, PubKey: ve.AgentLink.Agent}, 1, f.now()); !ok {
 		return policy.TooManyFrames(f.perSecond)
 	}
 	return policy.Verdict{}

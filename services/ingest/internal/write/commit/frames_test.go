@@ -16,7 +16,7 @@ func TestFrameLimiter_LimitsEachAgent(t *testing.T) {
 	now := time.Unix(nostrtest.Epoch, 0)
 	frames := NewFrameLimiter(2, func() time.Time { return now })
 	send := func(community tenant.ID, author, agent string) policy.Verdict {
-		return frames.allow(&policy.Candidate{
+		return frames.allow(&policy.ValidatedEvent{
 			Submission: policy.Submission{Community: community}, Event: &nostr.Event{PubKey: nostrtest.PubKey(author)},
 			AgentLink: &policy.AgentLink{Agent: nostrtest.PubKey(agent), Frame: true},
 		})
@@ -29,13 +29,13 @@ func TestFrameLimiter_LimitsEachAgent(t *testing.T) {
 	require.Equal(t, policy.Verdict{}, send(2, "bot", "bot"), "in another community")
 	require.Equal(t, policy.Verdict{}, send(1, "other", "other"))
 	require.Equal(t, policy.Verdict{}, send(1, "bob", "bot"), "the owner is exempt")
-	require.Equal(t, policy.Verdict{}, frames.allow(&policy.Candidate{Event: &nostr.Event{}}), "not a frame")
+	require.Equal(t, policy.Verdict{}, frames.allow(&policy.ValidatedEvent{Event: &nostr.Event{}}), "not a frame")
 	now = now.Add(time.Second)
 	require.Equal(t, policy.Verdict{}, send(1, "bot", "bot"))
 
 	unbounded := NewFrameLimiter(0, time.Now)
 	for range 1000 {
 		require.Equal(t, policy.Verdict{},
-			unbounded.allow(&policy.Candidate{Event: &nostr.Event{}, AgentLink: &policy.AgentLink{Frame: true}}))
+			unbounded.allow(&policy.ValidatedEvent{Event: &nostr.Event{}, AgentLink: &policy.AgentLink{Frame: true}}))
 	}
 }

@@ -70,25 +70,25 @@ func pick(waiting []Item, limits Limits) (batch, rest []Item) {
 		channelCommands: map[tenant.ID]bool{}, reservedCommunities: map[tenant.ID]bool{}, blocked: map[policy.Client]bool{},
 	}
 	for i, it := range waiting {
-		c := it.Candidate()
+		ve := it.ValidatedEvent()
 		if len(batch) >= limits.Events || p.full(len(batch)) {
 			return batch, append(rest, waiting[i:]...)
 		}
-		from := c.Client()
-		if p.blocked[from] || p.conflicts(c) {
+		from := ve.Client()
+		if p.blocked[from] || p.conflicts(ve) {
 			p.blocked[from] = true
 			rest = append(rest, it)
 			continue
 		}
-		if !p.fits(c, len(batch)) {
+		if !p.fits(ve, len(batch)) {
 			p.blocked[from] = true
-			p.reserve(c)
+			p.reserve(ve)
 			rest = append(rest, it)
 			continue
 		}
-		p.add(c)
+		p.add(ve)
 		batch = append(batch, it)
-		if c.Deletion != nil || c.Command != nil {
+		if ve.Deletion != nil || ve.Command != nil {
 			p.blocked[from] = true
 		}
 	}
@@ -98,126 +98,126 @@ func pick(waiting []Item, limits Limits) (batch, rest []Item) {
 // full reports whether even the smallest event would exceed the byte limit.
 func (p *picker) full(n int) bool { return n > 0 && p.bytes+policy.EnvelopeOverhead > p.limits.Bytes }
 
-// fits reports whether c fits in a batch that has n events.
-func (p *picker) fits(c *policy.Candidate, n int) bool {
+// fits reports whether ve fits in a batch that has n events.
+func (p *picker) fits(ve *policy.ValidatedEvent, n int) bool {
 	if n == 0 {
 		return true
 	}
-	return p.bytes+c.Size() <= p.limits.Bytes &&
-		(p.limits.Erasures == 0 || p.erasures+erasures(c) <= p.limits.Erasures)
+	return p.bytes+ve.Size() <= p.limits.Bytes &&
+		(p.limits.Erasures == 0 || p.erasures+erasures(ve) <= p.limits.Erasures)
 }
 
-// erasures is how many stored events the candidate may replace or delete.
-func erasures(c *policy.Candidate) int {
-	if c.Deletion != nil {
-		return len(c.Deletion.IDs) + len(c.Deletion.Addresses)
+// erasures is how many stored events the event may replace or delete.
+func erasures(ve *policy.ValidatedEvent) int {
+	if ve.Deletion != nil {
+		return len(ve.Deletion.IDs) + len(ve.Deletion.Addresses)
 	}
-	if _, ok := c.Addressed(); ok {
+	if _, ok := ve.Addressed(); ok {
 		return 1
 	}
 	return 0
 }
 
-// topics returns the community and the scopes that the candidate reads or changes.
-func topics(c *policy.Candidate) []policy.ChannelKey {
+// topics returns the community and the scopes that the event reads or changes.
+func topics(ve *policy.ValidatedEvent) []policy.ChannelKey {
 	list := make([]policy.ChannelKey, 1, 4)
-	list[0].Community = c.Community
-	if c.Channel != "" {
-		list = append(list, c.ChannelKey())
+	list[0].Community = ve.Community
+	if ve.Channel != "" {
+		list = append(list, ve.ChannelKey())
 	}
-	if key, ok := c.Scope(); ok && !slices.Contains(list, key) {
+	if key, ok := ve.Scope(); ok && !slices.Contains(list, key) {
 		list = append(list, key)
 	}
 	return list
 }
 
-// targets returns the events that must be stored before the candidate can be authorized.
-func targets(c *policy.Candidate) []policy.EventKey {
-	ids := c.Targets()
+// targets returns the events that must be stored before the event can be authorized.
+func targets(ve *policy.ValidatedEvent) []policy.EventKey {
+	ids := ve.Targets()
 	keys := make([]policy.EventKey, len(ids))
 	for i, id := range ids {
-		keys[i] = policy.EventKey{Community: c.Community, ID: id}
+		keys[i] = policy.EventKey{Community: ve.Community, ID: id}
 	}
 	return keys
 }
 
-func addressOf(c *policy.Candidate) (address, bool) {
-	at, ok := c.Addressed()
-	return address{author(c), at}, ok
+func addressOf(ve *policy.ValidatedEvent) (address, bool) {
+	at, ok := ve.Addressed()
+	return address{author(ve), at}, ok
 }
 
-func author(c *policy.Candidate) policy.Client {
-	return policy.Client{Community: c.Community, Key: c.Event.PubKey}
+func author(ve *policy.ValidatedEvent) policy.Client {
+	return policy.Client{Community: ve.Community, Key: ve.Event.PubKey}
 }
 
-func (p *picker) conflicts(c *policy.Candidate) bool {
-	if slices.ContainsFunc(targets(c), func(k policy.EventKey) bool { return p.ids[k] }) {
+func (p *picker) conflicts(ve *policy.ValidatedEvent) bool {
+	if slices.ContainsFunc(targets(ve), func(k policy.EventKey) bool { return p.ids[k] }) {
 		return true
 	}
-	if p.ids[c.Key()] || p.deleters[author(c)] || (c.Deletion != nil && p.authors[author(c)]) {
+	if p.ids[ve.Key()] || p.deleters[author(ve)] || (ve.Deletion != nil && p.authors[author(ve)]) {
 		return true
 	}
-	if p.reservedCommunities[c.Community] ||
-		(c.AffectsCommunity() && p.topics[policy.ChannelKey{Community: c.Community}]) {
+	if p.reservedCommunities[ve.Community] ||
+		(ve.AffectsCommunity() && p.topics[policy.ChannelKey{Community: ve.Community}]) {
 		return true
 	}
-	if (c.InheritsChannel() && p.channelCommands[c.Community]) || (changesChannel(c) && p.inheritors[c.Community]) {
+	if (ve.InheritsChannel() && p.channelCommands[ve.Community]) || (changesChannel(ve) && p.inheritors[ve.Community]) {
 		return true
 	}
-	if c.Channel != "" && p.reservedScopes[c.ChannelKey()] {
+	if ve.Channel != "" && p.reservedScopes[ve.ChannelKey()] {
 		return true
 	}
-	if key, ok := c.Scope(); ok && (p.reservedScopes[key] || p.topics[key]) {
+	if key, ok := ve.Scope(); ok && (p.reservedScopes[key] || p.topics[key]) {
 		return true
 	}
-	if (c.Deletion != nil && p.dependents[c.Community]) || (p.deletions[c.Community] && dependsOnDeletions(c)) {
+	if (ve.Deletion != nil && p.dependents[ve.Community]) || (p.deletions[ve.Community] && dependsOnDeletions(ve)) {
 		return true
 	}
-	at, ok := addressOf(c)
+	at, ok := addressOf(ve)
 	return ok && p.addresses[at]
 }
 
-// dependsOnDeletions reports whether another user's deletion can affect c. A recipient can delete a
+// dependsOnDeletions reports whether another user's deletion can affect ve. A recipient can delete a
 // gift wrap, an owner can delete an agent's address, and an edit or pin goes with its target.
-func dependsOnDeletions(c *policy.Candidate) bool {
-	_, addressed := c.Addressed()
-	return addressed || c.Event.Kind == nostr.KindGiftWrap || slices.Contains(policy.DependentKinds, c.Event.Kind)
+func dependsOnDeletions(ve *policy.ValidatedEvent) bool {
+	_, addressed := ve.Addressed()
+	return addressed || ve.Event.Kind == nostr.KindGiftWrap || slices.Contains(policy.DependentKinds, ve.Event.Kind)
 }
 
-// changesChannel reports whether the candidate is a command in a channel.
-func changesChannel(c *policy.Candidate) bool { return c.Command != nil && c.Channel != "" }
+// changesChannel reports whether the event is a command in a channel.
+func changesChannel(ve *policy.ValidatedEvent) bool { return ve.Command != nil && ve.Channel != "" }
 
-func (p *picker) add(c *policy.Candidate) {
-	p.bytes += c.Size()
-	p.erasures += erasures(c)
-	p.dependents[c.Community] = p.dependents[c.Community] || dependsOnDeletions(c)
-	p.ids[c.Key()] = true
-	p.authors[author(c)] = true
-	for _, t := range topics(c) {
+func (p *picker) add(ve *policy.ValidatedEvent) {
+	p.bytes += ve.Size()
+	p.erasures += erasures(ve)
+	p.dependents[ve.Community] = p.dependents[ve.Community] || dependsOnDeletions(ve)
+	p.ids[ve.Key()] = true
+	p.authors[author(ve)] = true
+	for _, t := range topics(ve) {
 		p.topics[t] = true
 	}
-	if at, ok := addressOf(c); ok {
+	if at, ok := addressOf(ve); ok {
 		p.addresses[at] = true
 	}
-	if c.Deletion != nil {
-		p.deleters[author(c)] = true
-		p.deletions[c.Community] = true
+	if ve.Deletion != nil {
+		p.deleters[author(ve)] = true
+		p.deletions[ve.Community] = true
 	}
-	if c.InheritsChannel() {
-		p.inheritors[c.Community] = true
+	if ve.InheritsChannel() {
+		p.inheritors[ve.Community] = true
 	}
-	p.reserve(c)
-	if changesChannel(c) {
-		p.channelCommands[c.Community] = true
+	p.reserve(ve)
+	if changesChannel(ve) {
+		p.channelCommands[ve.Community] = true
 	}
 }
 
-// reserve keeps later events out of the community or scope that c changes.
-func (p *picker) reserve(c *policy.Candidate) {
-	if c.AffectsCommunity() {
-		p.reservedCommunities[c.Community] = true
+// reserve keeps later events out of the community or scope that ve changes.
+func (p *picker) reserve(ve *policy.ValidatedEvent) {
+	if ve.AffectsCommunity() {
+		p.reservedCommunities[ve.Community] = true
 	}
-	if key, ok := c.Scope(); ok {
+	if key, ok := ve.Scope(); ok {
 		p.reservedScopes[key] = true
 	}
 }

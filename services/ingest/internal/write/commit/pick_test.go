@@ -183,14 +183,14 @@ func TestPick_KeepsInvariantsForRandomQueues(t *testing.T) {
 				ev.Tags = nostr.Tags{{"h", rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "h")}}
 			case 7:
 				if n > 0 {
-					ev.Tags = nostr.Tags{{"e", waiting[rapid.IntRange(0, n-1).Draw(t, "target")].Candidate().Event.ID.String()}}
+					ev.Tags = nostr.Tags{{"e", waiting[rapid.IntRange(0, n-1).Draw(t, "target")].ValidatedEvent().Event.ID.String()}}
 				}
 			case 30023:
 				ev.Tags = nostr.Tags{{"d", rapid.SampledFrom([]string{"", "x"}).Draw(t, "d")}}
 			default:
 			}
 			if rapid.IntRange(0, 9).Draw(t, "repeat") == 0 && n > 0 {
-				ev.ID = waiting[0].Candidate().Event.ID
+				ev.ID = waiting[0].ValidatedEvent().Event.ID
 			}
 			waiting = append(waiting, makeItem(n, byte(rapid.IntRange(1, 4).Draw(t, "client")),
 				byte(rapid.IntRange(1, 4).Draw(t, "author")), ev))
@@ -203,23 +203,23 @@ func TestPick_KeepsInvariantsForRandomQueues(t *testing.T) {
 			require.Equal(t, len(waiting), len(batch)+len(rest))
 			require.True(t, slices.IsSorted(numbers(rest)))
 			for i, it := range batch {
-				c := it.Candidate()
+				ve := it.ValidatedEvent()
 				n := it.(*item).n
-				if before, ok := last[c.Client()]; ok {
+				if before, ok := last[ve.Client()]; ok {
 					require.Less(t, before, n, "a client's events must stay in order")
 				}
-				last[c.Client()] = n
+				last[ve.Client()] = n
 				for _, other := range batch[:i] {
-					o := other.Candidate()
-					require.NotEqual(t, o.Event.ID, c.Event.ID)
-					require.NotContains(t, c.Targets(), o.Event.ID)
-					require.False(t, (changesChannel(o) && c.InheritsChannel()) || (changesChannel(c) && o.InheritsChannel()))
-					require.False(t, o.Event.PubKey == c.Event.PubKey && (o.Deletion != nil || c.Deletion != nil))
-					require.False(t, o.AffectsCommunity() || c.AffectsCommunity())
-					requireNoScopeConflict(t, o, c)
-					requireNoScopeConflict(t, c, o)
-					require.False(t, o.Client() == c.Client() && (o.Deletion != nil || o.Command != nil))
-					if at, ok := addressOf(c); ok {
+					o := other.ValidatedEvent()
+					require.NotEqual(t, o.Event.ID, ve.Event.ID)
+					require.NotContains(t, ve.Targets(), o.Event.ID)
+					require.False(t, (changesChannel(o) && ve.InheritsChannel()) || (changesChannel(ve) && o.InheritsChannel()))
+					require.False(t, o.Event.PubKey == ve.Event.PubKey && (o.Deletion != nil || ve.Deletion != nil))
+					require.False(t, o.AffectsCommunity() || ve.AffectsCommunity())
+					requireNoScopeConflict(t, o, ve)
+					requireNoScopeConflict(t, ve, o)
+					require.False(t, o.Client() == ve.Client() && (o.Deletion != nil || o.Command != nil))
+					if at, ok := addressOf(ve); ok {
 						oat, ook := addressOf(o)
 						require.False(t, ook && at == oat)
 					}
@@ -233,7 +233,7 @@ func TestPick_KeepsInvariantsForRandomQueues(t *testing.T) {
 }
 
 // requireNoScopeConflict checks that b does not use the scope that a changes.
-func requireNoScopeConflict(t *rapid.T, a, b *policy.Candidate) {
+func requireNoScopeConflict(t *rapid.T, a, b *policy.ValidatedEvent) {
 	if key, ok := a.Scope(); ok {
 		require.NotContains(t, topics(b), key)
 	}
@@ -281,10 +281,10 @@ func TestPick_OrdersAnonymousClientsByConnection(t *testing.T) {
 	var waiting []Item
 	for n, connection := range []uint64{1, 1, 2} {
 		it := makeItem(n, 0, byte(n), nostr.Event{Kind: 1})
-		it.candidate.Connection = connection
+		it.event.Connection = connection
 		waiting = append(waiting, it)
 	}
-	waiting[0].Candidate().Deletion = &policy.Deletion{}
+	waiting[0].ValidatedEvent().Deletion = &policy.Deletion{}
 	batch, _ := pick(waiting, defaultLimits)
 	require.Equal(t, []int{0, 2}, numbers(batch))
 }

@@ -18,8 +18,8 @@ import (
 
 // Item is an event waiting to be committed.
 type Item interface {
-	// Candidate returns the event. It always returns the same value.
-	Candidate() *policy.Candidate
+	// ValidatedEvent returns the event. It always returns the same value.
+	ValidatedEvent() *policy.ValidatedEvent
 	// Complete delivers the verdict. It must not block.
 	Complete(v policy.Verdict)
 }
@@ -113,7 +113,7 @@ func (q *Queue) Run(ctx context.Context, ready func()) error {
 // linger collects items for an interval if all waiting ones are batched. The typing from all gateways then forms
 // one batch, which wakes every fanout and gateway only once.
 func (q *Queue) linger(ctx context.Context) {
-	if !slices.ContainsFunc(q.waiting, func(it Item) bool { return !it.Candidate().Batched }) {
+	if !slices.ContainsFunc(q.waiting, func(it Item) bool { return !it.ValidatedEvent().Batched }) {
 		lifecycle.Sleep(ctx, q.interval)
 		q.gather(ctx)
 	}
@@ -124,7 +124,7 @@ func (q *Queue) flushWaiting(ctx context.Context) {
 	deferred := q.flushShared(ctx, batch)
 	q.waiting = slices.Insert(rest, 0, deferred...)
 	for _, it := range deferred {
-		q.isolate(it.Candidate().Community)
+		q.isolate(it.ValidatedEvent().Community)
 	}
 }
 
@@ -146,13 +146,13 @@ func (q *Queue) startLanes(ctx context.Context) {
 func yield(batch, waiting []Item) []Item {
 	served := map[policy.Client]bool{}
 	for _, it := range batch {
-		if c := it.Candidate(); c.Command != nil || c.Deletion != nil {
-			served[c.Client()] = true
+		if ve := it.ValidatedEvent(); ve.Command != nil || ve.Deletion != nil {
+			served[ve.Client()] = true
 		}
 	}
 	var later []Item
 	waiting = slices.DeleteFunc(waiting, func(it Item) bool {
-		if !served[it.Candidate().Client()] {
+		if !served[it.ValidatedEvent().Client()] {
 			return false
 		}
 		later = append(later, it)
@@ -196,12 +196,12 @@ func (q *Queue) gather(ctx context.Context) bool {
 }
 
 func (q *Queue) add(it Item) {
-	c := it.Candidate()
-	if q.lanes > 0 && (c.Deletion != nil || c.Command != nil || c.Vanish != nil) {
-		q.isolate(c.Community)
+	ve := it.ValidatedEvent()
+	if q.lanes > 0 && (ve.Deletion != nil || ve.Command != nil || ve.Vanish != nil) {
+		q.isolate(ve.Community)
 	}
-	if items, ok := q.isolated[c.Community]; ok {
-		q.isolated[c.Community] = append(items, it)
+	if items, ok := q.isolated[ve.Community]; ok {
+		q.isolated[ve.Community] = append(items, it)
 	} else {
 		q.waiting = append(q.waiting, it)
 	}
@@ -214,7 +214,7 @@ func (q *Queue) isolate(community tenant.ID) {
 	}
 	var items []Item
 	q.waiting = slices.DeleteFunc(q.waiting, func(it Item) bool {
-		if it.Candidate().Community != community {
+		if it.ValidatedEvent().Community != community {
 			return false
 		}
 		items = append(items, it)

@@ -40,19 +40,19 @@ var (
 
 // Result is the outcome of a committed batch.
 type Result struct {
-	// Verdicts has one element per candidate, in the same order.
+	// Verdicts has one element per event, in the same order.
 	Verdicts []policy.Verdict
 	// Published is what the batch passed to Config.Publish.
 	Published Published
 	// CleanupPending is true if a vanish request left events for SweepVanished.
 	CleanupPending bool
-	// Skipped holds the communities whose candidates were not processed, and have no verdicts.
+	// Skipped holds the communities whose events were not processed, and have no verdicts.
 	Skipped map[tenant.ID]bool
 }
 
 // entry tracks one event through a transaction.
 type entry struct {
-	*policy.Candidate
+	*policy.ValidatedEvent
 	verdict policy.Verdict
 	channel policy.Channel
 
@@ -90,7 +90,7 @@ type transaction struct {
 // Commit stores a batch in one transaction. Ordinary events take two round trips in total: lock and
 // read, then write. Commands, replies and replacements add their own.
 //
-// The candidates must be independent of each other:
+// The events must be independent of each other:
 //
 //   - No two share an ID or an address, and none targets another.
 //   - A deletion is its author's only event in the batch.
@@ -98,17 +98,17 @@ type transaction struct {
 //   - Either all are imported or none is.
 //
 // After an error, either nothing or everything was stored, and the batch can safely be retried. A
-// *txn.RejectedError is caused by one of the candidates.
-func (s *Store) Commit(ctx context.Context, batch []*policy.Candidate) (Result, error) {
+// *txn.RejectedError is caused by one of the events.
+func (s *Store) Commit(ctx context.Context, batch []*policy.ValidatedEvent) (Result, error) {
 	return s.commit(ctx, batch, false)
 }
 
 // TryCommit is like Commit but skips a community whose lock another transaction holds.
-func (s *Store) TryCommit(ctx context.Context, batch []*policy.Candidate) (Result, error) {
+func (s *Store) TryCommit(ctx context.Context, batch []*policy.ValidatedEvent) (Result, error) {
 	return s.commit(ctx, batch, true)
 }
 
-func (s *Store) commit(ctx context.Context, batch []*policy.Candidate, noWait bool) (Result, error) {
+func (s *Store) commit(ctx context.Context, batch []*policy.ValidatedEvent, noWait bool) (Result, error) {
 	var t *transaction
 	err := s.Retry(ctx, func(conn *pgx.Conn) error {
 		t = s.newTransaction(batch)
@@ -123,10 +123,10 @@ func (s *Store) commit(ctx context.Context, batch []*policy.Candidate, noWait bo
 }
 
 // CommitCached is like TryCommit, but holds no lock while it waits for the network. It takes one
-// statement, and one more if a permission is not cached yet. It stores a community's candidates only if
+// statement, and one more if a permission is not cached yet. It stores a community's events only if
 // all are authstate.Plain, new, and accepted on cached permissions that are still current. It skips every
 // other community, so it never rejects.
-func (s *Store) CommitCached(ctx context.Context, batch []*policy.Candidate) (Result, error) {
+func (s *Store) CommitCached(ctx context.Context, batch []*policy.ValidatedEvent) (Result, error) {
 	cached, err := s.loadCached(ctx, batch)
 	if err != nil {
 		return Result{}, err
@@ -135,7 +135,8 @@ func (s *Store) CommitCached(ctx context.Context, batch []*policy.Candidate) (Re
 	t.state = cached.State
 	t.skipped = cached.Missing
 	for _, e := range t.entries {
-		if !t.skipped[e.Community] && (!authstate.Plain(e.Candidate) || !policy.Authorize(e.Candidate, &t.state).Accepted()) {
+		if !t.skipped[e.Community] &&
+			(!authstate.Plain(e.ValidatedEvent) || !policy.Authorize(e.ValidatedEvent, &t.state).Accepted()) {
 			t.skipped[e.Community] = true
 		}
 		e.channel = t.state.Channels[e.ChannelKey()]
@@ -145,7 +146,7 @@ func (s *Store) CommitCached(ctx context.Context, batch []*policy.Candidate) (Re
 		return t.result(len(batch)), nil
 	}
 	b := &pgx.Batch{}
-	a := t.queueAppend(b, accepted, nil, &commitlog.Cached{History: cached.History, ValidUntil: cached.ValidUntil})
+	a := t.queueAppend(b, accepted, nil, &commitlog.Cached{Epoch: cached.Epoch, ValidUntil: cached.ValidUntil})
 	if err := s.Pool.SendBatch(ctx, b).Close(); err != nil {
 		return Result{}, fmt.Errorf("append batch of %d: %w", len(batch), err)
 	}
@@ -160,8 +161,8 @@ func (s *Store) CommitCached(ctx context.Context, batch []*policy.Candidate) (Re
 }
 
 // loadCached returns the cached state of a batch. It first reads the permissions of the communities that
-// lack one and have only plain candidates. For example, a person's first message in a channel lacks one.
-func (s *Store) loadCached(ctx context.Context, batch []*policy.Candidate) (*authstate.Cached, error) {
+// lack one and have only plain events. For example, a person's first message in a channel lacks one.
+func (s *Store) loadCached(ctx context.Context, batch []*policy.ValidatedEvent) (*authstate.Cached, error) {
 	cached := s.cache.Load(batch)
 	wanted := maps.Clone(cached.Missing)
 	for _, c := range batch {
@@ -172,17 +173,18 @@ func (s *Store) loadCached(ctx context.Context, batch []*policy.Candidate) (*aut
 	if len(wanted) == 0 {
 		return cached, nil
 	}
-	uncached := slices.DeleteFunc(slices.Clone(batch), func(c *policy.Candidate) bool { return !wanted[c.Community] })
+	uncached := slices.DeleteFunc(slices.Clone(batch),
+		func(ve *policy.ValidatedEvent) bool { return !wanted[ve.Community] })
 	if _, err := s.readPermissions(ctx, uncached); err != nil {
 		return nil, err
 	}
 	return s.cache.Load(batch), nil
 }
 
-func (s *Store) newTransaction(batch []*policy.Candidate) *transaction {
+func (s *Store) newTransaction(batch []*policy.ValidatedEvent) *transaction {
 	t := &transaction{cfg: &s.cfg, cache: s.cache, skipped: map[tenant.ID]bool{}, entries: make([]*entry, len(batch))}
 	for i, c := range batch {
-		t.entries[i] = &entry{Candidate: c}
+		t.entries[i] = &entry{ValidatedEvent: c}
 		t.imported = c.Import != nil
 	}
 	return t
@@ -246,10 +248,10 @@ func (t *transaction) accepted() []*entry {
 // authorize begins the transaction, takes its locks, loads the state and sets each entry's verdict.
 // Under READ COMMITTED, each query takes its snapshot after the locks are granted.
 func (t *transaction) authorize(ctx context.Context, conn *pgx.Conn) error {
-	candidates := make([]*policy.Candidate, len(t.entries))
+	validated := make([]*policy.ValidatedEvent, len(t.entries))
 	communities := make([]tenant.ID, len(t.entries))
 	for i, e := range t.entries {
-		candidates[i] = e.Candidate
+		validated[i] = e.ValidatedEvent
 		communities[i] = e.Community
 	}
 	slices.Sort(communities)
@@ -265,7 +267,7 @@ func (t *transaction) authorize(ctx context.Context, conn *pgx.Conn) error {
 		locked = row.Locked
 		return nil
 	})
-	authstate.Queue(b, &t.state, candidates, t.cache)
+	authstate.Queue(b, &t.state, validated, t.cache)
 	if err := conn.SendBatch(ctx, b).Close(); err != nil {
 		return fmt.Errorf("read state: %w", err)
 	}
@@ -280,9 +282,9 @@ func (t *transaction) authorize(ctx context.Context, conn *pgx.Conn) error {
 			continue
 		}
 		if len(e.Targets()) > 0 {
-			e.Candidate = policy.ResolveTargets(e.Candidate, &t.state)
+			e.ValidatedEvent = policy.ResolveTargets(e.ValidatedEvent, &t.state)
 		}
-		e.verdict = policy.Authorize(e.Candidate, &t.state)
+		e.verdict = policy.Authorize(e.ValidatedEvent, &t.state)
 		e.channel = t.state.Channels[e.ChannelKey()]
 	}
 	return nil

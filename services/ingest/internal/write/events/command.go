@@ -47,7 +47,7 @@ func (t *transaction) execute(ctx context.Context, conn *pgx.Conn) error {
 func (t *transaction) executeEntry(ctx context.Context, tx *txn.Tx, e *entry) (err error) {
 	switch {
 	case e.verdict == policy.Processed:
-		e.replay, err = t.cfg.Commands.Replay(ctx, tx, e.Candidate)
+		e.replay, err = t.cfg.Commands.Replay(ctx, tx, e.ValidatedEvent)
 		return err
 	case !e.verdict.Accepted():
 		return nil
@@ -60,7 +60,7 @@ func (t *transaction) executeEntry(ctx context.Context, tx *txn.Tx, e *entry) (e
 		e.verdict = policy.NoKey
 		return nil
 	}
-	if e.verdict, err = t.cfg.Commands.Execute(ctx, tx, e.Candidate); err != nil || !e.verdict.Accepted() {
+	if e.verdict, err = t.cfg.Commands.Execute(ctx, tx, e.ValidatedEvent); err != nil || !e.verdict.Accepted() {
 		return err
 	}
 	e.mustCommit = true

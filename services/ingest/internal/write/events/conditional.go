@@ -16,11 +16,11 @@ import (
 // replies. Nothing is stored unless the verdict is accepted and the error is nil. The event must not be a deletion
 // or a vanish request.
 func (s *Store) CommitWith(
-	ctx context.Context, c *policy.Candidate, fn func(*txn.Tx, policy.Verdict) error,
+	ctx context.Context, ve *policy.ValidatedEvent, fn func(*txn.Tx, policy.Verdict) error,
 ) (policy.Verdict, error) {
 	var t *transaction
 	err := s.withSlot(ctx, func(conn *pgx.Conn) error {
-		t = s.newTransaction([]*policy.Candidate{c})
+		t = s.newTransaction([]*policy.ValidatedEvent{ve})
 		e := t.entries[0]
 		if err := t.authorize(ctx, conn); err != nil {
 			return err
@@ -32,9 +32,9 @@ func (s *Store) CommitWith(
 			return err
 		}
 		tx := t.newTx(conn)
-		tx.Community = c.Community
-		tx.Actor = c.Actor()
-		tx.Origin = c.Origin
+		tx.Community = ve.Community
+		tx.Actor = ve.Actor()
+		tx.Origin = ve.Origin
 		if err := fn(tx, e.verdict); err != nil {
 			return err
 		}

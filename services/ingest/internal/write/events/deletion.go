@@ -205,7 +205,7 @@ func (e *entry) authorizeIDs(targets []visibleTarget) error {
 // restricted channel. Former members may only announce deletions of their events in that channel.
 func (e *entry) bypassesRestriction(st *policy.State) bool {
 	_, tagged := e.Event.Channel()
-	return tagged && st.IsReadOnly(e.Candidate) &&
+	return tagged && st.IsReadOnly(e.ValidatedEvent) &&
 		!slices.ContainsFunc(e.erase, func(target storedEvent) bool { return target.channel == e.Channel })
 }
 
@@ -243,9 +243,9 @@ func queueDeletionChannel(b *pgx.Batch, e *entry) {
 		channel.Private = row.Private
 		channel.Archived = row.Archived
 		channel.ACLVersion = uint64(row.ACLVersion)
-		moved := *e.Candidate
+		moved := *e.ValidatedEvent
 		moved.Channel = row.H
-		e.Candidate = &moved
+		e.ValidatedEvent = &moved
 		e.channel = channel
 		return nil
 	})

@@ -178,7 +178,7 @@ func (t *transaction) addDue(community tenant.ID, raw []byte, dueAt int64) error
 	if err != nil {
 		return fmt.Errorf("decode reminder: %w", err)
 	}
-	e := &entry{Candidate: &policy.Candidate{Event: ev}, dueAt: dueAt}
+	e := &entry{ValidatedEvent: &policy.ValidatedEvent{Event: ev}, dueAt: dueAt}
 	e.Community = community
 	e.Raw = raw
 	e.Principal = []nostr.PubKey{ev.PubKey}

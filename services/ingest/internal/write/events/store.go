@@ -33,7 +33,7 @@ const (
 
 // Config configures a Store. Commands is required.
 type Config struct {
-	// Commands must be the registry that parsed the candidates.
+	// Commands must be the registry that parsed the events.
 	Commands *command.Registry
 	// Key is the relay's signing key. Without one, nothing is emitted and commands that need it are
 	// rejected.
@@ -80,20 +80,20 @@ func (s *Store) CanSign() bool { return s.cfg.Key != nil }
 
 // ReadState returns the state needed to authorize ephemeral events. If their permissions are cached and
 // current, it takes one statement. It takes no locks, so it can miss a concurrent change.
-func (s *Store) ReadState(ctx context.Context, candidates []*policy.Candidate) (*policy.State, error) {
-	if cached := s.cache.Load(candidates); len(cached.Missing) == 0 {
+func (s *Store) ReadState(ctx context.Context, validated []*policy.ValidatedEvent) (*policy.State, error) {
+	if cached := s.cache.Load(validated); len(cached.Missing) == 0 {
 		if current, err := cached.Validate(ctx, s.Pool); err != nil || current {
 			return &cached.State, err
 		}
 	}
-	return s.readPermissions(ctx, candidates)
+	return s.readPermissions(ctx, validated)
 }
 
-// readPermissions reads the candidates' permissions with one statement and no lock, and caches them.
-func (s *Store) readPermissions(ctx context.Context, candidates []*policy.Candidate) (*policy.State, error) {
+// readPermissions reads the events' permissions with one statement and no lock, and caches them.
+func (s *Store) readPermissions(ctx context.Context, validated []*policy.ValidatedEvent) (*policy.State, error) {
 	st := &policy.State{}
 	b := &pgx.Batch{}
-	authstate.QueuePermissions(b, st, candidates, s.cache)
+	authstate.QueuePermissions(b, st, validated, s.cache)
 	if err := s.Pool.SendBatch(ctx, b).Close(); err != nil {
 		return nil, fmt.Errorf("read access state: %w", err)
 	}

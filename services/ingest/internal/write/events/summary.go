@@ -175,7 +175,7 @@ func (t *transaction) summaries() ([]*entry, error) {
 		if err := ev.Sign(t.cfg.Key); err != nil {
 			return nil, fmt.Errorf("sign thread summary: %w", err)
 		}
-		e := &entry{Candidate: &policy.Candidate{Channel: th.h, Event: ev}, channel: th.channel}
+		e := &entry{ValidatedEvent: &policy.ValidatedEvent{Channel: th.h, Event: ev}, channel: th.channel}
 		e.Community = th.root.Community
 		e.Raw = ev.AppendJSON(nil)
 		list[i] = e

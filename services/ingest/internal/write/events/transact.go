@@ -63,7 +63,7 @@ func (s *Store) transact(ctx context.Context, fn func(*transaction, *txn.Tx) err
 func (s *Store) Modify(
 	ctx context.Context, community tenant.ID, actor nostr.PubKey, fn func(*txn.Tx) error,
 ) (uint64, error) {
-	slot, err := s.modifying.Acquire(ctx, limit.Payer{Community: community}, 1)
+	slot, err := s.modifying.Acquire(ctx, limit.QuotaOwner{Community: community}, 1)
 	if err != nil {
 		return 0, fmt.Errorf("modify community: %w", err)
 	}
@@ -132,7 +132,7 @@ func (s *Store) Precheck(
 // queue. The background jobs, which have no community in ctx, count as one more community.
 func (s *Store) withSlot(ctx context.Context, fn func(*pgx.Conn) error) error {
 	community, _ := tenant.From(ctx)
-	slot, err := s.slots.Acquire(ctx, limit.Payer{Community: community}, 1)
+	slot, err := s.slots.Acquire(ctx, limit.QuotaOwner{Community: community}, 1)
 	if err != nil {
 		return fmt.Errorf("wait for a connection slot: %w", err)
 	}

@@ -192,7 +192,7 @@ func (t *transaction) collect(a *commitlog.Append, entries []*entry) {
 		if batch == nil || t.imported {
 			continue
 		}
-		header := NewHeader(e.Candidate, &t.state, e.channel)
+		header := NewHeader(e.ValidatedEvent, &t.state, e.channel)
 		header.Seq = batch.GetAfter().GetSeq() + e.seq
 		header.AuthorizedAt = a.Time
 		header.DueAt = e.dueAt
@@ -200,7 +200,7 @@ func (t *transaction) collect(a *commitlog.Append, entries []*entry) {
 	}
 	for community, changes := range t.changes {
 		for _, c := range changes {
-			c.HistoryId = t.state.History
+			c.Epoch = t.state.Epoch
 		}
 		if t.published[community] == nil {
 			t.published[community] = &busv1.LogBatch{}
@@ -209,21 +209,21 @@ func (t *transaction) collect(a *commitlog.Append, entries []*entry) {
 	}
 }
 
-// NewHeader returns the envelope header for c, which st authorized in the given channel. It has no
+// NewHeader returns the envelope header for ve, which st authorized in the given channel. It has no
 // position in the log.
-func NewHeader(c *policy.Candidate, st *policy.State, channel policy.Channel) *commonv1.Header {
+func NewHeader(ve *policy.ValidatedEvent, st *policy.State, channel policy.Channel) *commonv1.Header {
 	return &commonv1.Header{
-		Id:                  c.Event.ID[:],
-		Pubkey:              c.Event.PubKey[:],
-		CreatedAt:           c.Event.CreatedAt,
-		Kind:                uint32(c.Event.Kind),
-		Community:           int64(c.Community),
-		Channel:             c.Channel,
+		Id:                  ve.Event.ID[:],
+		Pubkey:              ve.Event.PubKey[:],
+		CreatedAt:           ve.Event.CreatedAt,
+		Kind:                uint32(ve.Event.Kind),
+		Community:           int64(ve.Community),
+		Channel:             ve.Channel,
 		ChannelId:           channel.ID,
-		CommunityAclVersion: st.Communities[c.Community].ACLVersion,
+		CommunityAclVersion: st.Communities[ve.Community].ACLVersion,
 		ChannelAclVersion:   channel.ACLVersion,
-		HistoryId:           st.History,
+		Epoch:               st.Epoch,
 		AuthorizedAt:        st.ReadAt,
-		Traceparent:         c.Traceparent,
+		Traceparent:         ve.Traceparent,
 	}
 }

@@ -35,12 +35,12 @@ func TooManyFrames(perSecond int) Verdict {
 }
 
 // IsDropped reports whether the event is accepted without being delivered.
-func (c *Candidate) IsDropped() bool { return c.AgentLink != nil && c.AgentLink.Drop }
+func (ve *ValidatedEvent) IsDropped() bool { return ve.AgentLink != nil && ve.AgentLink.Drop }
 
 // parseFrame parses an observer frame. Telemetry goes from agent to owner, and control from owner
 // to agent.
-func (c *Candidate) parseFrame(now time.Time) Verdict {
-	ev := c.Event
+func (ve *ValidatedEvent) parseFrame(now time.Time) Verdict {
+	ev := ve.Event
 	if !checkTime(ev.CreatedAt, FrameWindow, now).Accepted() {
 		return Invalid("observer frame timestamp outside ±5 minute freshness window")
 	}
@@ -52,18 +52,18 @@ func (c *Candidate) parseFrame(now time.Time) Verdict {
 		return Invalid("observer frame must have exactly one frame tag")
 	}
 	recipient, _ := oneKey(ev, "p") // validated by checkShape
-	c.AgentLink = &AgentLink{Agent: agent, Frame: true}
+	ve.AgentLink = &AgentLink{Agent: agent, Frame: true}
 	switch frameType, _ := ev.Tags.First("frame"); {
 	case frameType != "telemetry" && frameType != "control":
-		c.AgentLink.Owner = recipient
-		c.AgentLink.Drop = true
+		ve.AgentLink.Owner = recipient
+		ve.AgentLink.Drop = true
 		if recipient == agent {
-			c.AgentLink.Owner = ev.PubKey
+			ve.AgentLink.Owner = ev.PubKey
 		}
 	case frameType == "telemetry" && ev.PubKey == agent && recipient != agent:
-		c.AgentLink.Owner = recipient
+		ve.AgentLink.Owner = recipient
 	case frameType == "control" && recipient == agent && ev.PubKey != agent:
-		c.AgentLink.Owner = ev.PubKey
+		ve.AgentLink.Owner = ev.PubKey
 	default:
 		return frameNotAuthorized
 	}
@@ -72,26 +72,26 @@ func (c *Candidate) parseFrame(now time.Time) Verdict {
 
 // parseMetric parses a turn metric. An h tag is forbidden because only the owner may learn the
 // channel.
-func (c *Candidate) parseMetric() Verdict {
-	agent, ok := oneKey(c.Event, "agent")
+func (ve *ValidatedEvent) parseMetric() Verdict {
+	agent, ok := oneKey(ve.Event, "agent")
 	switch {
-	case !ok || agent != c.Event.PubKey:
+	case !ok || agent != ve.Event.PubKey:
 		return Invalid("agent-turn-metric must have exactly one agent tag, with its author's key")
-	case c.Event.Tags.Count("h") > 0:
+	case ve.Event.Tags.Count("h") > 0:
 		return Invalid("agent-turn-metric must not have an h tag")
 	}
-	owner, _ := oneKey(c.Event, "p") // validated by checkShape
-	c.AgentLink = &AgentLink{Agent: agent, Owner: owner}
+	owner, _ := oneKey(ve.Event, "p") // validated by checkShape
+	ve.AgentLink = &AgentLink{Agent: agent, Owner: owner}
 	return Verdict{}
 }
 
 // authorizeAgentLink requires a recorded attestation, because anyone can write the tags.
-func (c *Candidate) authorizeAgentLink(st *State) Verdict {
-	owner, ok := st.Owners[MemberKey{c.Community, c.AgentLink.Agent}]
+func (ve *ValidatedEvent) authorizeAgentLink(st *State) Verdict {
+	owner, ok := st.Owners[MemberKey{ve.Community, ve.AgentLink.Agent}]
 	switch {
-	case ok && owner == c.AgentLink.Owner:
+	case ok && owner == ve.AgentLink.Owner:
 		return Verdict{}
-	case c.AgentLink.Frame:
+	case ve.AgentLink.Frame:
 		return frameNotAuthorized
 	}
 	return metricNotAuthorized

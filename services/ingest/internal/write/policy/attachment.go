@@ -46,36 +46,36 @@ type BlobLink struct {
 	ext  string
 }
 
-// BlobKey identifies a blob that a candidate mentions.
+// BlobKey identifies a blob that an event mentions.
 type BlobKey struct {
 	Event EventKey
 	Hash  blossom.Hash
 }
 
-// Blob is the metadata that the media service recorded for a blob, and a candidate's access to it.
+// Blob is the metadata that the media service recorded for a blob, and an event's access to it.
 type Blob struct {
 	Type         string
 	Size         int64
 	Duration     float64 // seconds, or 0 if unknown
 	HasThumbnail bool
-	// Uploaded is true if the candidate's FileReader has uploaded the blob, and Readable if that key
+	// Uploaded is true if the event's FileReader has uploaded the blob, and Readable if that key
 	// may download it. Readable is set only for attached blobs.
 	Uploaded, Readable bool
 }
 
-// parseAttachments sets c.Attachments and c.Files.
-func (c *Candidate) parseAttachments() Verdict {
-	defer c.parseFiles()
-	if c.Channel == "" || !kind.IsMessage(c.Event.Kind) && c.Event.Kind != nostr.KindMessageEdit {
+// parseAttachments sets ve.Attachments and ve.Files.
+func (ve *ValidatedEvent) parseAttachments() Verdict {
+	defer ve.parseFiles()
+	if ve.Channel == "" || !kind.IsMessage(ve.Event.Kind) && ve.Event.Kind != nostr.KindMessageEdit {
 		return Verdict{}
 	}
-	for tag := range c.Event.Tags.All("imeta") {
-		if len(c.Attachments) == maxAttachments {
+	for tag := range ve.Event.Tags.All("imeta") {
+		if len(ve.Attachments) == maxAttachments {
 			return Invalid(fmt.Sprintf("too many imeta tags (max %d)", maxAttachments))
 		}
 		a := Attachment{Links: map[string]BlobLink{}, tag: tag, fields: map[string]string{}}
 		a.err = a.parse(tag)
-		c.Attachments = append(c.Attachments, a)
+		ve.Attachments = append(ve.Attachments, a)
 	}
 	return Verdict{}
 }
@@ -135,16 +135,16 @@ func notLocal(field string) error {
 //
 // An edit may repeat the tags of its message, although the community's hosts, its policy or its
 // files may have changed since they were accepted.
-func authorizeAttachments(c *Candidate, st *State) Verdict {
-	if st.AnyAttachments[c.Community] {
+func authorizeAttachments(ve *ValidatedEvent, st *State) Verdict {
+	if st.AnyAttachments[ve.Community] {
 		return Verdict{}
 	}
-	for _, a := range c.Attachments {
+	for _, a := range ve.Attachments {
 		isRepeated := func(tag nostr.Tag) bool { return slices.Equal(tag, a.tag) }
-		if slices.ContainsFunc(st.EditedAttachments[c.Key()], isRepeated) {
+		if slices.ContainsFunc(st.EditedAttachments[ve.Key()], isRepeated) {
 			continue
 		}
-		if err := a.check(c.Key(), st); err != nil {
+		if err := a.check(ve.Key(), st); err != nil {
 			return Invalid("imeta " + err.Error())
 		}
 	}

@@ -48,14 +48,14 @@ func TestAuthorizeAttachments(t *testing.T) {
 		{"alt text", "image /media/VIDEO.mp4", "image must be"},
 	} {
 		tag := strings.Split("imeta,"+hashes.Replace(strings.ReplaceAll(valid, tc.old, tc.replacement)), ",")
-		c := &Candidate{
+		ve := &ValidatedEvent{
 			Submission: Submission{Community: 1}, Channel: "general",
 			Event: &nostr.Event{Kind: nostr.KindChat, Tags: nostr.Tags{tag}},
 		}
-		require.True(t, c.parseAttachments().Accepted())
-		v := authorizeAttachments(c, st)
+		require.True(t, ve.parseAttachments().Accepted())
+		v := authorizeAttachments(ve, st)
 		require.Equal(t, tc.wantErr == "", v.Accepted(), "%s: %s", tag, v.Message)
 		require.Contains(t, v.Message, tc.wantErr)
-		require.True(t, authorizeAttachments(c, &State{AnyAttachments: map[tenant.ID]bool{1: true}}).Accepted())
+		require.True(t, authorizeAttachments(ve, &State{AnyAttachments: map[tenant.ID]bool{1: true}}).Accepted())
 	}
 }

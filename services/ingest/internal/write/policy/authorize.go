@@ -14,10 +14,10 @@ import (
 )
 
 // State is the database state needed to authorize one batch. It holds only the keys that the
-// batch's candidates refer to.
+// batch's events refer to.
 type State struct {
-	// History is the postgres.HistoryID under which the ACL versions were read.
-	History int64
+	// Epoch is the postgres.Epoch under which the ACL versions were read.
+	Epoch int64
 	// ReadAt is the database time just after the state was read, in Unix microseconds. It is set only
 	// for ephemeral events.
 	ReadAt int64
@@ -45,13 +45,13 @@ type State struct {
 	Owners map[MemberKey]nostr.PubKey
 	// ChannelMembers holds the writers who are members of their event's channel.
 	ChannelMembers map[ChannelMemberKey]bool
-	// Deleted holds the candidates that a tombstone covers.
+	// Deleted holds the events that a tombstone covers.
 	Deleted map[EventKey]bool
-	// BannedEvents holds the candidates that a moderator has banned.
+	// BannedEvents holds the events that a moderator has banned.
 	BannedEvents map[EventKey]bool
-	// Vanished holds the candidates that a vanish request covers.
+	// Vanished holds the events that a vanish request covers.
 	Vanished map[EventKey]bool
-	// Stored holds the candidates that are already stored, and the commands that were already executed.
+	// Stored holds the events that are already stored, and the commands that were already executed.
 	Stored map[EventKey]bool
 	// Superseded holds the addressable commands that lose to a stored version.
 	Superseded map[EventKey]bool
@@ -60,13 +60,13 @@ type State struct {
 	// Orphaned maps a reply's parent that is gone, but whose thread still has replies, to the
 	// thread's channel. It is separate from Targets because only a reply may refer to such an event.
 	Orphaned map[EventKey]string
-	// Relations maps a candidate to its author's relation to its target.
+	// Relations maps an event to its author's relation to its target.
 	Relations map[EventKey]Relation
 	// Referenced holds the previous-tag references that match an event in their channel.
 	Referenced map[ReferenceKey]bool
 	// RootNamed holds the replies whose root also appears in an e tag of their parent.
 	RootNamed map[EventKey]bool
-	// Blobs holds the stored blobs that the candidates mention.
+	// Blobs holds the stored blobs that the events mention.
 	Blobs map[BlobKey]Blob
 	// EditedAttachments maps an edit with attachments to the imeta tags of its message.
 	EditedAttachments map[EventKey][]nostr.Tag
@@ -78,7 +78,7 @@ type State struct {
 type Community struct {
 	// Closed restricts writing to members.
 	Closed bool
-	// Public accepts events regardless of their sender and age; see Candidate.CheckStrict.
+	// Public accepts events regardless of their sender and age; see ValidatedEvent.CheckStrict.
 	Public bool
 	// MinPow is the minimum proof-of-work difficulty in bits (NIP-13).
 	MinPow int
@@ -144,69 +144,69 @@ type EventKey struct {
 	ID        nostr.ID
 }
 
-// Key identifies the candidate's event.
-func (c *Candidate) Key() EventKey { return EventKey{c.Community, c.Event.ID} }
+// Key identifies the event.
+func (ve *ValidatedEvent) Key() EventKey { return EventKey{ve.Community, ve.Event.ID} }
 
-// ChannelKey identifies the candidate's channel.
-func (c *Candidate) ChannelKey() ChannelKey { return ChannelKey{c.Community, c.Channel} }
+// ChannelKey identifies the event's channel.
+func (ve *ValidatedEvent) ChannelKey() ChannelKey { return ChannelKey{ve.Community, ve.Channel} }
 
 // Authorize makes the decisions that depend on st. Hidden objects get the same verdict as missing
 // ones, and visibility is checked before anything that could reveal more.
-func Authorize(c *Candidate, st *State) Verdict {
-	v := authorizeAccess(c, st)
-	if v.Accepted() && st.Communities[c.Community].Full && !allowedWhenFull(c, st) {
+func Authorize(ve *ValidatedEvent, st *State) Verdict {
+	v := authorizeAccess(ve, st)
+	if v.Accepted() && st.Communities[ve.Community].Full && !allowedWhenFull(ve, st) {
 		return StorageFull
 	}
 	return v
 }
 
-func authorizeAccess(c *Candidate, st *State) Verdict {
-	community, ok := st.Communities[c.Community]
-	if ok && !community.Deleting && c.Import != nil {
-		return authorizeImport(c, st, community)
+func authorizeAccess(ve *ValidatedEvent, st *State) Verdict {
+	community, ok := st.Communities[ve.Community]
+	if ok && !community.Deleting && ve.Import != nil {
+		return authorizeImport(ve, st, community)
 	}
 	if !ok || community.Archived {
 		return NotMember
 	}
-	if v := authorizeStrict(c, st, community); !v.Accepted() {
+	if v := authorizeStrict(ve, st, community); !v.Accepted() {
 		return v
 	}
 	switch {
-	case c.RelaySigned && c.OnBehalfOf.IsZero():
-		return authorizeRelay(c, st)
-	case st.Retired[MemberKey{c.Community, c.Event.PubKey}]: // a thief must not erase the person's history
+	case ve.RelaySigned && ve.OnBehalfOf.IsZero():
+		return authorizeRelay(ve, st)
+	case st.Retired[MemberKey{ve.Community, ve.Event.PubKey}]: // a thief must not erase the person's history
 		return Banned
-	case c.Vanish != nil:
-		return authorizeVanish(c, st)
-	case c.Command != nil:
-		return authorizeCommand(c, st, community)
-	case slices.ContainsFunc(c.Parties(), func(p nostr.PubKey) bool { return st.Banned[MemberKey{c.Community, p}] }):
+	case ve.Vanish != nil:
+		return authorizeVanish(ve, st)
+	case ve.Command != nil:
+		return authorizeCommand(ve, st, community)
+	case slices.ContainsFunc(ve.Parties(), func(p nostr.PubKey) bool { return st.Banned[MemberKey{ve.Community, p}] }):
 		return Banned
-	case c.Event.Kind != nostr.KindReport && st.timedOutUntil(c) > 0: // timed-out users can still file reports
-		return TimedOut(st.timedOutUntil(c))
-	case !st.admits(c, community):
+	case ve.Event.Kind != nostr.KindReport && st.timedOutUntil(ve) > 0: // timed-out users can still file reports
+		return TimedOut(st.timedOutUntil(ve))
+	case !st.admits(ve, community):
 		return NotMember
-	case c.Channel == "" && st.byGuest(c) && !access.GuestWrites(c.Event.Kind):
+	case ve.Channel == "" && st.byGuest(ve) && !access.GuestWrites(ve.Event.Kind):
 		return NotForGuests
 	}
-	if v := authorizeKind(c, st, community); !v.Accepted() {
+	if v := authorizeKind(ve, st, community); !v.Accepted() {
 		return v
 	}
-	if v := authorizeChannel(c, st); !v.Accepted() {
-		return hideChannel(c, v)
+	if v := authorizeChannel(ve, st); !v.Accepted() {
+		return hideChannel(ve, v)
 	}
-	if v := authorizeTargets(c, st); !v.Accepted() {
+	if v := authorizeTargets(ve, st); !v.Accepted() {
 		return v
 	}
-	if v := authorizeAttachments(c, st); !v.Accepted() {
+	if v := authorizeAttachments(ve, st); !v.Accepted() {
 		return v
 	}
-	if c.AgentLink != nil {
-		if v := c.authorizeAgentLink(st); !v.Accepted() {
+	if ve.AgentLink != nil {
+		if v := ve.authorizeAgentLink(st); !v.Accepted() {
 			return v
 		}
 	}
-	return checkNotRemoved(c, st)
+	return checkNotRemoved(ve, st)
 }
 
 // user returns the facts about a writer.
@@ -219,49 +219,51 @@ func (st *State) user(community tenant.ID, key nostr.PubKey) access.User {
 	return user
 }
 
-// admits reports whether one of c's writers has access to the community.
-func (st *State) admits(c *Candidate, community Community) bool {
+// admits reports whether one of ve's writers has access to the community.
+func (st *State) admits(ve *ValidatedEvent, community Community) bool {
 	settings := access.Community{Active: !community.Archived, Closed: community.Closed}
-	writers := c.Writers()
+	writers := ve.Writers()
 	if len(writers) == 0 { // a gift wrap from an unauthenticated connection
 		return access.User{}.Admitted(settings)
 	}
-	return slices.ContainsFunc(writers, func(p nostr.PubKey) bool { return st.user(c.Community, p).Admitted(settings) })
+	return slices.ContainsFunc(writers, func(p nostr.PubKey) bool { return st.user(ve.Community, p).Admitted(settings) })
 }
 
-// byGuest reports whether c's actor is a guest.
-func (st *State) byGuest(c *Candidate) bool { return st.Guests[MemberKey{c.Community, c.Actor()}] }
+// byGuest reports whether ve's actor is a guest.
+func (st *State) byGuest(ve *ValidatedEvent) bool {
+	return st.Guests[MemberKey{ve.Community, ve.Actor()}]
+}
 
-// timedOutUntil returns the latest timeout expiration among c's parties, or 0.
-func (st *State) timedOutUntil(c *Candidate) int64 {
+// timedOutUntil returns the latest timeout expiration among ve's parties, or 0.
+func (st *State) timedOutUntil(ve *ValidatedEvent) int64 {
 	var until int64
-	for _, p := range c.Parties() {
-		until = max(until, st.TimedOut[MemberKey{c.Community, p}])
+	for _, p := range ve.Parties() {
+		until = max(until, st.TimedOut[MemberKey{ve.Community, p}])
 	}
 	return until
 }
 
 // authorizeKind applies the community's kind and proof-of-work settings.
-func authorizeKind(c *Candidate, st *State, community Community) Verdict {
+func authorizeKind(ve *ValidatedEvent, st *State, community Community) Verdict {
 	switch {
-	case community.RegistryOnly && !kind.Of(c.Event.Kind).Known:
+	case community.RegistryOnly && !kind.Of(ve.Event.Kind).Known:
 		return UnknownKind
-	case st.DisallowedKinds[KindKey{c.Community, c.Event.Kind}]:
-		return Restricted(fmt.Sprintf("kind %d is not accepted here", c.Event.Kind)).WithCode(errcode.KindNotAccepted)
-	case c.RelaySigned:
+	case st.DisallowedKinds[KindKey{ve.Community, ve.Event.Kind}]:
+		return Restricted(fmt.Sprintf("kind %d is not accepted here", ve.Event.Kind)).WithCode(errcode.KindNotAccepted)
+	case ve.RelaySigned:
 		return Verdict{}
 	}
-	return checkProofOfWork(c.Event, community.MinPow)
+	return checkProofOfWork(ve.Event, community.MinPow)
 }
 
 // checkNotRemoved rejects events covered by a deletion, an event ban or a vanish request.
-func checkNotRemoved(c *Candidate, st *State) Verdict {
+func checkNotRemoved(ve *ValidatedEvent, st *State) Verdict {
 	switch {
-	case st.Deleted[c.Key()]:
+	case st.Deleted[ve.Key()]:
 		return Deleted
-	case st.BannedEvents[c.Key()]:
+	case st.BannedEvents[ve.Key()]:
 		return BannedEvent
-	case st.Vanished[c.Key()]:
+	case st.Vanished[ve.Key()]:
 		return Vanished
 	}
 	return Verdict{}
@@ -269,15 +271,15 @@ func checkNotRemoved(c *Candidate, st *State) Verdict {
 
 // authorizeVanish ignores user bans, membership and proof of work, because NIP-62 requires honoring
 // a request from any user. Only the community's policy overrides that.
-func authorizeVanish(c *Candidate, st *State) Verdict {
+func authorizeVanish(ve *ValidatedEvent, st *State) Verdict {
 	switch {
-	case !c.Vanish.All && !slices.ContainsFunc(c.Vanish.Hosts, func(h string) bool {
-		return st.resolvesTo(h, c.Community)
+	case !ve.Vanish.All && !slices.ContainsFunc(ve.Vanish.Hosts, func(h string) bool {
+		return st.resolvesTo(h, ve.Community)
 	}):
 		return WrongRelay
-	case st.Communities[c.Community].ForbidsVanishing && !st.Stored[c.Key()]:
+	case st.Communities[ve.Community].ForbidsVanishing && !st.Stored[ve.Key()]:
 		return Restricted("this community keeps its records, and does not allow requests to vanish")
-	case st.BannedEvents[c.Key()]:
+	case st.BannedEvents[ve.Key()]:
 		return BannedEvent
 	}
 	return Verdict{}
@@ -308,37 +310,37 @@ func checkProofOfWork(ev *nostr.Event, required int) Verdict {
 	return Verdict{}
 }
 
-func authorizeChannel(c *Candidate, st *State) Verdict {
-	if c.Channel == "" {
+func authorizeChannel(ve *ValidatedEvent, st *State) Verdict {
+	if ve.Channel == "" {
 		return Verdict{}
 	}
-	if !channelVisible(c, st) {
+	if !channelVisible(ve, st) {
 		return NotChannelMember
 	}
 	switch {
-	case c.Deletion != nil: // also in archived channels, and by former members
-	case st.Channels[c.ChannelKey()].Archived:
+	case ve.Deletion != nil: // also in archived channels, and by former members
+	case st.Channels[ve.ChannelKey()].Archived:
 		return ChannelArchived
-	case st.IsReadOnly(c):
+	case st.IsReadOnly(ve):
 		return NotChannelMember
 	}
-	return checkPreviousTags(c, st)
+	return checkPreviousTags(ve, st)
 }
 
-// IsReadOnly reports whether c's channel is restricted and none of c's writers is a member.
-func (st *State) IsReadOnly(c *Candidate) bool {
-	return st.Channels[c.ChannelKey()].Restricted && !isChannelMember(c, st)
+// IsReadOnly reports whether ve's channel is restricted and none of ve's writers is a member.
+func (st *State) IsReadOnly(ve *ValidatedEvent) bool {
+	return st.Channels[ve.ChannelKey()].Restricted && !isChannelMember(ve, st)
 }
 
-// channelVisible reports whether c's channel exists and is visible to its writers.
-func channelVisible(c *Candidate, st *State) bool {
-	ch, exists := st.Channels[c.ChannelKey()]
-	member := !c.Forwarded && isChannelMember(c, st)
-	return exists && st.user(c.Community, c.Actor()).Sees(access.Channel{Private: ch.Private, Member: member})
+// channelVisible reports whether ve's channel exists and is visible to its writers.
+func channelVisible(ve *ValidatedEvent, st *State) bool {
+	ch, exists := st.Channels[ve.ChannelKey()]
+	member := !ve.Forwarded && isChannelMember(ve, st)
+	return exists && st.user(ve.Community, ve.Actor()).Sees(access.Channel{Private: ch.Private, Member: member})
 }
 
-func isChannelMember(c *Candidate, st *State) bool {
-	return slices.ContainsFunc(c.Writers(), func(p nostr.PubKey) bool {
-		return st.ChannelMembers[ChannelMemberKey{c.ChannelKey(), p}]
+func isChannelMember(ve *ValidatedEvent, st *State) bool {
+	return slices.ContainsFunc(ve.Writers(), func(p nostr.PubKey) bool {
+		return st.ChannelMembers[ChannelMemberKey{ve.ChannelKey(), p}]
 	})
 }

@@ -28,57 +28,59 @@ type Limits struct {
 }
 
 // checks run in order, and the client sees the first rejection.
-var checks = []func(*Candidate, Limits, time.Time) Verdict{
-	func(c *Candidate, l Limits, now time.Time) Verdict { return c.checkAge(l.Skew, now) },
-	func(c *Candidate, l Limits, _ time.Time) Verdict { return checkContent(c.Event.Content, l.Content) },
-	func(c *Candidate, _ Limits, _ time.Time) Verdict { return c.checkAuthor() },
-	func(c *Candidate, _ Limits, _ time.Time) Verdict { return c.checkWorkflowTag() },
-	func(c *Candidate, l Limits, _ time.Time) Verdict { return checkSupported(c.Event, l.Commands) },
-	func(c *Candidate, _ Limits, now time.Time) Verdict { return c.checkExpiry(now) },
-	func(c *Candidate, _ Limits, _ time.Time) Verdict { return c.checkChannel() },
-	func(c *Candidate, _ Limits, _ time.Time) Verdict { return checkAddress(c.Event) },
-	func(c *Candidate, _ Limits, _ time.Time) Verdict { return checkShape(c.Event) },
-	func(c *Candidate, _ Limits, now time.Time) Verdict { return c.checkKindRules(now) },
-	func(c *Candidate, _ Limits, _ time.Time) Verdict { return c.parseAttachments() },
-	func(c *Candidate, l Limits, now time.Time) Verdict { return c.parseCommand(l.Commands, now) },
+var checks = []func(*ValidatedEvent, Limits, time.Time) Verdict{
+	func(ve *ValidatedEvent, l Limits, now time.Time) Verdict { return ve.checkAge(l.Skew, now) },
+	func(ve *ValidatedEvent, l Limits, _ time.Time) Verdict {
+		return checkContent(ve.Event.Content, l.Content)
+	},
+	func(ve *ValidatedEvent, _ Limits, _ time.Time) Verdict { return ve.checkAuthor() },
+	func(ve *ValidatedEvent, _ Limits, _ time.Time) Verdict { return ve.checkWorkflowTag() },
+	func(ve *ValidatedEvent, l Limits, _ time.Time) Verdict { return checkSupported(ve.Event, l.Commands) },
+	func(ve *ValidatedEvent, _ Limits, now time.Time) Verdict { return ve.checkExpiry(now) },
+	func(ve *ValidatedEvent, _ Limits, _ time.Time) Verdict { return ve.checkChannel() },
+	func(ve *ValidatedEvent, _ Limits, _ time.Time) Verdict { return checkAddress(ve.Event) },
+	func(ve *ValidatedEvent, _ Limits, _ time.Time) Verdict { return checkShape(ve.Event) },
+	func(ve *ValidatedEvent, _ Limits, now time.Time) Verdict { return ve.checkKindRules(now) },
+	func(ve *ValidatedEvent, _ Limits, _ time.Time) Verdict { return ve.parseAttachments() },
+	func(ve *ValidatedEvent, l Limits, now time.Time) Verdict { return ve.parseCommand(l.Commands, now) },
 }
 
 // Check validates and parses an event without the database. Call it after CheckKind and signature
-// verification. The candidate is nil if the event is rejected.
-func Check(s Submission, ev *nostr.Event, lim Limits, now time.Time) (*Candidate, Verdict) {
-	c := &Candidate{Submission: s, Event: ev}
+// verification. The event is nil if the event is rejected.
+func Check(s Submission, ev *nostr.Event, lim Limits, now time.Time) (*ValidatedEvent, Verdict) {
+	ve := &ValidatedEvent{Submission: s, Event: ev}
 	// A session is not the cause of another key's event, and must not reveal the sender of a gift wrap (NIP-59).
 	if last := s.Origin.Last(); last.Means == origin.Session && last.Person != ev.PubKey {
-		c.Origin = ""
+		ve.Origin = ""
 	}
 	list := checks
 	if s.Import != nil {
 		list = importChecks
 	}
 	for _, check := range list {
-		if v := check(c, lim, now); !v.Accepted() {
+		if v := check(ve, lim, now); !v.Accepted() {
 			return nil, v
 		}
 	}
-	return c, Verdict{}
+	return ve, Verdict{}
 }
 
 // checkAge rejects events from the future or before 1970. It only marks old events, because
 // Authorize accepts them as retries and in public communities.
-func (c *Candidate) checkAge(skew time.Duration, now time.Time) Verdict {
+func (ve *ValidatedEvent) checkAge(skew time.Duration, now time.Time) Verdict {
 	switch {
-	case c.Event.CreatedAt < 0:
+	case ve.Event.CreatedAt < 0:
 		return Invalid(timestampTooFar + " (before 1970)").WithCode(errcode.TimestampOutOfRange)
-	case skew > 0 && c.Event.CreatedAt > now.Add(skew).Unix():
+	case skew > 0 && ve.Event.CreatedAt > now.Add(skew).Unix():
 		return badTimestamp(skew, "ahead")
-	case c.Event.CreatedAt > commitlog.MaxCreatedAt:
+	case ve.Event.CreatedAt > commitlog.MaxCreatedAt:
 		return Invalid(timestampTooFar + " (after 2242)").WithCode(errcode.TimestampOutOfRange)
 	case skew <= 0:
 		return Verdict{}
 	}
-	if maxAge := kind.Of(c.Event.Kind).MaxAge; maxAge != kind.AnyAge {
-		c.maxAge = maxAge + skew
-		c.Stale = c.Event.CreatedAt < now.Add(-c.maxAge).Unix()
+	if maxAge := kind.Of(ve.Event.Kind).MaxAge; maxAge != kind.AnyAge {
+		ve.maxAge = maxAge + skew
+		ve.Stale = ve.Event.CreatedAt < now.Add(-ve.maxAge).Unix()
 	}
 	return Verdict{}
 }
@@ -107,55 +109,55 @@ func checkContent(content string, limit int) Verdict {
 	return Verdict{}
 }
 
-func (c *Candidate) checkAuthor() Verdict {
+func (ve *ValidatedEvent) checkAuthor() Verdict {
 	switch {
-	case len(c.Principal) == 0:
+	case len(ve.Principal) == 0:
 		return notAuthenticated
-	case slices.Contains(c.Principal, c.Event.PubKey):
+	case slices.Contains(ve.Principal, ve.Event.PubKey):
 		return Verdict{}
-	case isProtected(c.Event.Tags):
+	case isProtected(ve.Event.Tags):
 		return Protected
-	case kind.IsCommand(c.Event), c.Event.Kind == nostr.KindPresence:
-		return c.wrongSender()
+	case kind.IsCommand(ve.Event), ve.Event.Kind == nostr.KindPresence:
+		return ve.wrongSender()
 	}
-	c.Forwarded = c.isAnonymous() || !c.Event.Kind.IsGiftWrap()
+	ve.Forwarded = ve.isAnonymous() || !ve.Event.Kind.IsGiftWrap()
 	return Verdict{}
 }
 
-func (c *Candidate) checkExpiry(now time.Time) Verdict {
-	at, ok := c.Event.Expiration()
+func (ve *ValidatedEvent) checkExpiry(now time.Time) Verdict {
+	at, ok := ve.Event.Expiration()
 	switch {
-	case !ok && c.Event.Tags.Count("expiration") > 0:
+	case !ok && ve.Event.Tags.Count("expiration") > 0:
 		// Ignoring the tag would keep an event that its author wanted to expire.
 		return Invalid("expiration is not a Unix timestamp")
 	case !ok:
 		return Verdict{}
-	case expiresBeforeDue(c.Event, at):
+	case expiresBeforeDue(ve.Event, at):
 		return Invalid("expiration before not_before")
 	case at <= now.Unix():
 		return Invalid("event has expired")
 	}
-	c.ExpiresAt = at
+	ve.ExpiresAt = at
 	return Verdict{}
 }
 
-func (c *Candidate) checkChannel() Verdict {
-	h, ok := c.Event.Channel()
-	scope := kind.Of(c.Event.Kind).Scope
+func (ve *ValidatedEvent) checkChannel() Verdict {
+	h, ok := ve.Event.Channel()
+	scope := kind.Of(ve.Event.Kind).Scope
 	switch {
 	case scope == kind.Global:
 		return Verdict{} // global kinds ignore the h tag
-	case !ok && c.Event.Kind == nostr.KindCreateGroup:
-		c.Channel = newChannelID(c.Event.ID)
+	case !ok && ve.Event.Kind == nostr.KindCreateChannel:
+		ve.Channel = newChannelID(ve.Event.ID)
 		return Verdict{}
-	case c.Event.Kind == nostr.KindCreateGroup && !nostr.ValidChannelID(h):
+	case ve.Event.Kind == nostr.KindCreateChannel && !nostr.ValidChannelID(h):
 		return Invalid("missing or invalid h tag")
 	case !ok && scope == kind.Channel:
 		return Invalid("channel-scoped events must include an h tag")
 	case ok && !nostr.ValidChannelID(h):
 		return Invalid("h tag is not a channel id")
 	}
-	c.Channel = h
+	ve.Channel = h
 	return Verdict{}
 }
 
@@ -176,53 +178,53 @@ func checkAddress(ev *nostr.Event) Verdict {
 	return Verdict{}
 }
 
-func (c *Candidate) checkKindRules(now time.Time) Verdict {
-	switch c.Event.Kind {
+func (ve *ValidatedEvent) checkKindRules(now time.Time) Verdict {
+	switch ve.Event.Kind {
 	case nostr.KindDeletion:
-		return c.parseDeletion()
+		return ve.parseDeletion()
 	case nostr.KindReaction:
-		return c.parseReaction()
+		return ve.parseReaction()
 	case nostr.KindRepost, nostr.KindGenericRepost:
-		if embedsProtected(c.Event.Content) {
+		if embedsProtected(ve.Event.Content) {
 			return Invalid("reposts must not embed a protected event")
 		}
 	case nostr.KindVanish:
-		return c.parseVanish()
+		return ve.parseVanish()
 	case nostr.KindAgentProfile:
-		return checkAgentProfile(c.Event.Content)
+		return checkAgentProfile(ve.Event.Content)
 	case nostr.KindAgentFrame:
-		return c.parseFrame(now)
+		return ve.parseFrame(now)
 	case nostr.KindTurnMetric:
-		return c.parseMetric()
+		return ve.parseMetric()
 	case nostr.KindProject:
-		return checkProject(c.Event.Tags)
+		return checkProject(ve.Event.Tags)
 	case nostr.KindFeedback:
-		return checkFeedback(c.Event)
+		return checkFeedback(ve.Event)
 	case nostr.KindJobRequest:
-		return checkJob(c.Event)
+		return checkJob(ve.Event)
 	case nostr.KindReminder:
-		return c.parseReminder(now)
+		return ve.parseReminder(now)
 	case nostr.KindMessageDiff:
-		if v := checkDiff(c.Event); !v.Accepted() {
+		if v := checkDiff(ve.Event); !v.Accepted() {
 			return v
 		}
-		return c.parseReply()
+		return ve.parseReply()
 	default:
-		if CanReply(c.Event.Kind) {
-			return c.parseReply()
+		if CanReply(ve.Event.Kind) {
+			return ve.parseReply()
 		}
-		return c.parseReference()
+		return ve.parseReference()
 	}
 	return Verdict{}
 }
 
 // parseDeletion parses a deletion's targets. A malformed tag rejects the request, because OK would
 // imply that it was applied and a lenient client might act on it.
-func (c *Candidate) parseDeletion() Verdict {
+func (ve *ValidatedEvent) parseDeletion() Verdict {
 	d := &Deletion{}
 	malformed := false
 	ids := map[nostr.ID]bool{}
-	for t := range c.Event.Tags.All("e") {
+	for t := range ve.Event.Tags.All("e") {
 		if id, err := nostr.ParseID(t.Value()); err != nil {
 			malformed = true
 		} else if !ids[id] {
@@ -231,7 +233,7 @@ func (c *Candidate) parseDeletion() Verdict {
 		}
 	}
 	addresses := map[Address]bool{}
-	for t := range c.Event.Tags.All("a") {
+	for t := range ve.Event.Tags.All("a") {
 		at, author, ok := ParseAddress(t.Value())
 		a := (Address{author, at})
 		if !ok {
@@ -247,7 +249,7 @@ func (c *Candidate) parseDeletion() Verdict {
 	if malformed {
 		return Invalid("deletion has a malformed e or a tag")
 	}
-	c.Deletion = d
+	ve.Deletion = d
 	return Verdict{}
 }
 

@@ -40,7 +40,7 @@ type CommandRules struct {
 // CommandParser parses commands. *command.Registry implements it.
 type CommandParser interface {
 	Supports(k nostr.Kind) bool
-	Parse(c *Candidate) (*Command, Verdict)
+	Parse(ve *ValidatedEvent) (*Command, Verdict)
 }
 
 const (
@@ -78,56 +78,56 @@ var singleTags = []string{
 	"d", "expected-revision", "rotate-secrets", "outgoing_webhooks",
 }
 
-// parseCommand sets c.Command if the event is a command.
-func (c *Candidate) parseCommand(commands CommandParser, now time.Time) (v Verdict) {
+// parseCommand sets ve.Command if the event is a command.
+func (ve *ValidatedEvent) parseCommand(commands CommandParser, now time.Time) (v Verdict) {
 	switch {
-	case !kind.IsCommand(c.Event):
+	case !kind.IsCommand(ve.Event):
 		return Verdict{}
-	case !c.IsStored():
-		v = checkTime(c.Event.CreatedAt, commandWindow, now)
-	case c.ExpiresAt != 0:
+	case !ve.IsStored():
+		v = checkTime(ve.Event.CreatedAt, commandWindow, now)
+	case ve.ExpiresAt != 0:
 		v = Invalid("this command must not have an expiration tag")
 	}
 	for _, name := range singleTags {
-		if c.Event.Tags.Count(name) > 1 {
+		if ve.Event.Tags.Count(name) > 1 {
 			return Invalid("only one " + name + " tag is allowed")
 		}
 	}
 	if v.Accepted() {
-		c.Command, v = commands.Parse(c)
+		ve.Command, v = commands.Parse(ve)
 	}
 	// A handler explains a missing tag, and a tag that is wrong for its command, more precisely.
 	if v.Accepted() {
-		v = checkCommandTags(c.Event)
+		v = checkCommandTags(ve.Event)
 	}
 	return v
 }
 
 // authorizeCommand applies the checks common to all commands. It detects duplicates first, because
 // the original may have changed its author's permissions.
-func authorizeCommand(c *Candidate, st *State, community Community) Verdict {
+func authorizeCommand(ve *ValidatedEvent, st *State, community Community) Verdict {
 	switch {
-	case st.Stored[c.Key()]:
+	case st.Stored[ve.Key()]:
 		return Processed
-	case slices.ContainsFunc(c.Parties(), func(p nostr.PubKey) bool { return st.Banned[MemberKey{c.Community, p}] }):
+	case slices.ContainsFunc(ve.Parties(), func(p nostr.PubKey) bool { return st.Banned[MemberKey{ve.Community, p}] }):
 		return Banned
-	case !c.Command.AllowTimedOut && st.timedOutUntil(c) > 0:
-		return TimedOut(st.timedOutUntil(c))
-	case !c.Command.AllowNonMembers && !st.admits(c, community):
+	case !ve.Command.AllowTimedOut && st.timedOutUntil(ve) > 0:
+		return TimedOut(st.timedOutUntil(ve))
+	case !ve.Command.AllowNonMembers && !st.admits(ve, community):
 		return NotMember
-	case c.Command.DenyGuests && st.byGuest(c):
+	case ve.Command.DenyGuests && st.byGuest(ve):
 		return NotForGuests
 	}
-	if !c.IsStored() {
+	if !ve.IsStored() {
 		return Verdict{}
 	}
-	if v := authorizeKind(c, st, community); !v.Accepted() {
+	if v := authorizeKind(ve, st, community); !v.Accepted() {
 		return v
 	}
-	if v := checkNotRemoved(c, st); !v.Accepted() {
+	if v := checkNotRemoved(ve, st); !v.Accepted() {
 		return v
 	}
-	if st.Superseded[c.Key()] {
+	if st.Superseded[ve.Key()] {
 		return StaleCommand
 	}
 	return Verdict{}

@@ -58,42 +58,42 @@ func addLinks(files map[blossom.Hash]Mention, text string) map[blossom.Hash]Ment
 	}
 }
 
-// parseFiles sets c.Files. It must run after parseAttachments.
-func (c *Candidate) parseFiles() {
-	c.Files = MentionedFiles(c.Event)
-	for _, a := range c.Attachments {
+// parseFiles sets ve.Files. It must run after parseAttachments.
+func (ve *ValidatedEvent) parseFiles() {
+	ve.Files = MentionedFiles(ve.Event)
+	for _, a := range ve.Attachments {
 		for _, link := range a.Links {
-			if c.Files[link.Hash] == Linked {
-				c.Files[link.Hash] = Attached
+			if ve.Files[link.Hash] == Linked {
+				ve.Files[link.Hash] = Attached
 			}
 		}
 	}
 }
 
-// FileReader returns the key whose access to files applies to c, or false if c has only the access
+// FileReader returns the key whose access to files applies to ve, or false if ve has only the access
 // of an anonymous reader.
 //
 // It is never the user behind a workflow, whose messages can contain text that others chose. Nor is
 // it the author of a forwarded channel event: the sender could have captured the event in a private
 // channel, and then created an open channel with the same ID.
-func (c *Candidate) FileReader() (nostr.PubKey, bool) {
-	if c.Import == nil && c.Forwarded && c.Channel != "" {
+func (ve *ValidatedEvent) FileReader() (nostr.PubKey, bool) {
+	if ve.Import == nil && ve.Forwarded && ve.Channel != "" {
 		return nostr.PubKey{}, false
 	}
-	if by := kind.BylineOf(c.Event); by.Mark == kind.AssistantTag { // it attaches only what its person can
+	if by := kind.BylineOf(ve.Event); by.Mark == kind.AssistantTag { // it attaches only what its person can
 		return by.Person, true
 	}
-	return c.Event.PubKey, true
+	return ve.Event.PubKey, true
 }
 
 // SharedFiles returns the files that the readers of an accepted event may download.
-func (c *Candidate) SharedFiles(st *State) []blossom.Hash {
+func (ve *ValidatedEvent) SharedFiles(st *State) []blossom.Hash {
 	var shared []blossom.Hash
-	for hash, mention := range c.Files {
-		blob, stored := st.Blobs[BlobKey{c.Key(), hash}]
+	for hash, mention := range ve.Files {
+		blob, stored := st.Blobs[BlobKey{ve.Key(), hash}]
 		// Only an import may attach a file before it is uploaded. A client could otherwise claim a
 		// hash, and wait for someone to upload the file for a private channel.
-		awaited := !stored && c.Import != nil
+		awaited := !stored && ve.Import != nil
 		if blob.Uploaded || mention == Attached && (blob.Readable || awaited) {
 			shared = append(shared, hash)
 		}
@@ -101,7 +101,7 @@ func (c *Candidate) SharedFiles(st *State) []blossom.Hash {
 	return shared
 }
 
-// ConfinesFiles reports whether the files that c shares become channel files, which the hash alone
+// ConfinesFiles reports whether the files that ve shares become channel files, which the hash alone
 // no longer opens. A command does not confine a channel's picture, because the picture stays in use
 // after the command has expired.
-func (c *Candidate) ConfinesFiles() bool { return c.Channel != "" && !kind.IsCommand(c.Event) }
+func (ve *ValidatedEvent) ConfinesFiles() bool { return ve.Channel != "" && !kind.IsCommand(ve.Event) }

@@ -38,39 +38,39 @@ var (
 )
 
 // importChecks replaces checks for an imported event.
-var importChecks = []func(*Candidate, Limits, time.Time) Verdict{(*Candidate).checkImport}
+var importChecks = []func(*ValidatedEvent, Limits, time.Time) Verdict{(*ValidatedEvent).checkImport}
 
-func (c *Candidate) checkImport(lim Limits, now time.Time) Verdict {
+func (ve *ValidatedEvent) checkImport(lim Limits, now time.Time) Verdict {
 	v := cmp.Or(
-		c.checkImportKind(), c.checkAge(lim.Skew, now), checkContent(c.Event.Content, lim.Content), c.checkExpiry(now),
-		c.checkChannel(), checkAddress(c.Event), checkShape(c.Event),
+		ve.checkImportKind(), ve.checkAge(lim.Skew, now), checkContent(ve.Event.Content, lim.Content), ve.checkExpiry(now),
+		ve.checkChannel(), checkAddress(ve.Event), checkShape(ve.Event),
 	)
-	c.Stale = false
+	ve.Stale = false
 	if !v.Accepted() {
 		return v
 	}
-	c.parseAttachments() // history may exceed the limit, which then bounds the files that it shares
-	return c.checkKindRules(now)
+	ve.parseAttachments() // history may exceed the limit, which then bounds the files that it shares
+	return ve.checkKindRules(now)
 }
 
-func (c *Candidate) checkImportKind() Verdict {
-	rules := kind.Of(c.Event.Kind)
-	_, addressed := c.Addressed()
-	bySource := slices.Contains(c.Import.SourceKeys, c.Event.PubKey)
+func (ve *ValidatedEvent) checkImportKind() Verdict {
+	rules := kind.Of(ve.Event.Kind)
+	_, addressed := ve.Addressed()
+	bySource := slices.Contains(ve.Import.SourceKeys, ve.Event.PubKey)
 	switch {
 	case rules.Class == kind.Ephemeral, rules.Class == kind.Unstored, rules.Sender == kind.Reserved:
-		return Invalid(fmt.Sprintf("kind %d is never stored", c.Event.Kind))
+		return Invalid(fmt.Sprintf("kind %d is never stored", ve.Event.Kind))
 	case rules.Sender == kind.Relay && !bySource:
 		return Restricted("relay-only kind is not signed by a source key")
-	case c.Event.Kind == nostr.KindWorkflow && c.Import.Complete:
+	case ve.Event.Kind == nostr.KindWorkflow && ve.Import.Complete:
 	case addressed && (rules.Sender == kind.Relay || rules.Sender == kind.Command):
-		return Restricted(fmt.Sprintf("kind %d describes state that an import cannot restore", c.Event.Kind))
-	case rules.Sender == kind.Command && len(c.Import.SourceKeys) == 0:
+		return Restricted(fmt.Sprintf("kind %d describes state that an import cannot restore", ve.Event.Kind))
+	case rules.Sender == kind.Command && len(ve.Import.SourceKeys) == 0:
 		return Restricted("importing a command requires a source key")
 	case bySource:
 		return Verdict{}
 	}
-	return c.checkWorkflowTag()
+	return ve.checkWorkflowTag()
 }
 
 // Allows reports whether the channel with the given database key may receive events.
@@ -80,39 +80,39 @@ func (im *Import) Allows(channel int64) bool {
 }
 
 // authorizeImport is Authorize for an imported event. The community's moderation decisions apply.
-func authorizeImport(c *Candidate, st *State, community Community) Verdict {
-	_, reacts := ReactionOf(c.Event)
-	author := MemberKey{c.Community, c.Event.PubKey}
-	allowed := c.Channel == "" || c.Import.Allows(st.Channels[c.ChannelKey()].ID)
+func authorizeImport(ve *ValidatedEvent, st *State, community Community) Verdict {
+	_, reacts := ReactionOf(ve.Event)
+	author := MemberKey{ve.Community, ve.Event.PubKey}
+	allowed := ve.Channel == "" || ve.Import.Allows(st.Channels[ve.ChannelKey()].ID)
 	switch {
-	case c.Vanish != nil:
-		return authorizeVanish(c, st)
-	case st.Stored[c.Key()] && (allowed || c.Event.Kind != nostr.KindDeleteEvent): // duplicate removals are reapplied
+	case ve.Vanish != nil:
+		return authorizeVanish(ve, st)
+	case st.Stored[ve.Key()] && (allowed || ve.Event.Kind != nostr.KindDeleteEvent): // duplicate removals are reapplied
 		return Duplicate
-	case st.Banned[author] && !st.Lapsed[author] && !st.Retired[author] && !c.Import.Complete:
+	case st.Banned[author] && !st.Lapsed[author] && !st.Retired[author] && !ve.Import.Complete:
 		return reject(fault.Blocked, "the author is banned from this community")
-	case !allowed && c.Import.Complete:
+	case !allowed && ve.Import.Complete:
 		return Restricted("the channel was deleted here, or did not come from the source")
 	case !allowed:
 		return channelNotImported
-	case reacts && c.Reaction == nil && c.Channel == "" && !c.Import.PublicSource:
+	case reacts && ve.Reaction == nil && ve.Channel == "" && !ve.Import.PublicSource:
 		return orphanedReaction
 	}
 	community.MinPow = 0
-	return cmp.Or(checkNotRemoved(c, st), authorizeKind(c, st, community), authorizeTargets(c, st))
+	return cmp.Or(checkNotRemoved(ve, st), authorizeKind(ve, st, community), authorizeTargets(ve, st))
 }
 
 // importedPosition places an imported reply by its own tags, because the source may have deleted
 // its ancestors. It fails if a stored ancestor contradicts the tags.
-func (c *Candidate) importedPosition(st *State) (Reply, bool) {
-	r := *c.Reply
+func (ve *ValidatedEvent) importedPosition(st *State) (Reply, bool) {
+	r := *ve.Reply
 	r.Root = cmp.Or(r.Root, r.Parent)
-	parent, hasParent := st.Targets[EventKey{c.Community, r.Parent}]
-	root, hasRoot := st.Targets[EventKey{c.Community, r.Root}]
+	parent, hasParent := st.Targets[EventKey{ve.Community, r.Parent}]
+	root, hasRoot := st.Targets[EventKey{ve.Community, r.Root}]
 	r.Depth = 1
 	if r.Root != r.Parent {
 		r.Depth = max(parent.Depth+1, 2)
 	}
-	return r, r.Depth <= MaxDepth && (!hasParent || parent.Channel == c.Channel) &&
-		(!hasRoot || root.Channel == c.Channel && root.Depth == 0)
+	return r, r.Depth <= MaxDepth && (!hasParent || parent.Channel == ve.Channel) &&
+		(!hasRoot || root.Channel == ve.Channel && root.Depth == 0)
 }

@@ -27,7 +27,7 @@ var jobUpdate = referenceRule{
 	untagged:      Invalid("a job update must reference its request via e tag"),
 	missing:       noJob,
 	needsRelation: true,
-	authorize: func(_ *Candidate, t Target, s Relation) Verdict {
+	authorize: func(_ *ValidatedEvent, t Target, s Relation) Verdict {
 		if t.Kind != nostr.KindJobRequest || !s.Named {
 			return noJob
 		}
@@ -40,8 +40,8 @@ var jobCancel = referenceRule{
 	untagged:      jobUpdate.untagged,
 	missing:       noJob,
 	needsRelation: true,
-	authorize: func(c *Candidate, t Target, s Relation) Verdict {
-		if t.Kind != nostr.KindJobRequest || (t.PubKey != c.Event.PubKey && !s.OwnsNamed) {
+	authorize: func(ve *ValidatedEvent, t Target, s Relation) Verdict {
+		if t.Kind != nostr.KindJobRequest || (t.PubKey != ve.Event.PubKey && !s.OwnsNamed) {
 			return noJob
 		}
 		return Verdict{}

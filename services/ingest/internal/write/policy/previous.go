@@ -23,8 +23,8 @@ var invalidPrevious = Invalid("previous tag is required and must reference only 
 
 // References returns the distinct references in the previous tags. ok is false if one is malformed
 // or there are too many.
-func (c *Candidate) References() (refs []Reference, ok bool) {
-	for t := range c.Event.Tags.All("previous") {
+func (ve *ValidatedEvent) References() (refs []Reference, ok bool) {
+	for t := range ve.Event.Tags.All("previous") {
 		for _, text := range t[1:] {
 			var r Reference
 			if len(text) != hex.EncodedLen(len(r)) || len(refs) == maxReferences {
@@ -43,24 +43,24 @@ func (c *Candidate) References() (refs []Reference, ok bool) {
 
 // IsChannelContent reports whether the event is stored channel content, to which the previous tag
 // requirement applies.
-func (c *Candidate) IsChannelContent() bool {
-	rules := kind.Of(c.Event.Kind)
-	return c.Channel != "" && c.Command == nil && !c.IsEphemeral() &&
+func (ve *ValidatedEvent) IsChannelContent() bool {
+	rules := kind.Of(ve.Event.Kind)
+	return ve.Channel != "" && ve.Command == nil && !ve.IsEphemeral() &&
 		(rules.Scope == kind.Channel || rules.Scope == kind.Optional)
 }
 
 // checkPreviousTags enforces Channel.PreviousRequired, which prevents replaying a message written
 // for another channel with the same ID.
-func checkPreviousTags(c *Candidate, st *State) Verdict {
-	if !st.Channels[c.ChannelKey()].PreviousRequired || !c.IsChannelContent() || c.RelaySigned {
+func checkPreviousTags(ve *ValidatedEvent, st *State) Verdict {
+	if !st.Channels[ve.ChannelKey()].PreviousRequired || !ve.IsChannelContent() || ve.RelaySigned {
 		return Verdict{}
 	}
-	refs, ok := c.References()
+	refs, ok := ve.References()
 	if !ok || len(refs) == 0 {
 		return invalidPrevious
 	}
 	for _, r := range refs {
-		if !st.Referenced[ReferenceKey{c.ChannelKey(), r}] {
+		if !st.Referenced[ReferenceKey{ve.ChannelKey(), r}] {
 			return invalidPrevious
 		}
 	}

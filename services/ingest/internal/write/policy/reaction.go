@@ -40,17 +40,17 @@ func ReactionOf(ev *nostr.Event) (Reaction, bool) {
 	return r, named
 }
 
-// parseReaction sets c.Reaction. A reaction without an h tag may have no target, or one on another
+// parseReaction sets ve.Reaction. A reaction without an h tag may have no target, or one on another
 // relay; see ResolveTargets.
-func (c *Candidate) parseReaction() Verdict {
-	if n := reactionLength(c.Event); n > maxReaction {
+func (ve *ValidatedEvent) parseReaction() Verdict {
+	if n := reactionLength(ve.Event); n > maxReaction {
 		return Invalid(fmt.Sprintf("reaction exceeds %d characters (got %d)", maxReaction, n))
 	}
-	r, named := ReactionOf(c.Event)
+	r, named := ReactionOf(ve.Event)
 	switch {
 	case named:
-		c.Reaction = &r
-	case c.Channel != "":
+		ve.Reaction = &r
+	case ve.Channel != "":
 		return Invalid("reaction must reference a target event via e tag")
 	}
 	return Verdict{}
@@ -65,8 +65,8 @@ func reactionLength(ev *nostr.Event) int {
 	return utf8.RuneCountInString(ev.Content)
 }
 
-func (c *Candidate) authorizeReaction(st *State) Verdict {
-	if t, ok := st.target(c.Community, c.Reaction.Target); !ok && c.Import == nil || ok && t.Channel != c.Channel {
+func (ve *ValidatedEvent) authorizeReaction(st *State) Verdict {
+	if t, ok := st.target(ve.Community, ve.Reaction.Target); !ok && ve.Import == nil || ok && t.Channel != ve.Channel {
 		return noReactionTarget
 	}
 	return Verdict{}

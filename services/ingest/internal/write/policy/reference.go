@@ -17,7 +17,7 @@ type referenceRule struct {
 	// needsRelation is true if authorize uses its Relation argument.
 	needsRelation bool
 	// authorize checks the target. If nil, any target is accepted.
-	authorize func(*Candidate, Target, Relation) Verdict
+	authorize func(*ValidatedEvent, Target, Relation) Verdict
 }
 
 var (
@@ -31,8 +31,8 @@ var references = map[nostr.Kind]referenceRule{
 		untagged:      Invalid("edit must reference a target event via e tag"),
 		missing:       notEditable,
 		needsRelation: true,
-		authorize: func(c *Candidate, t Target, s Relation) Verdict {
-			if !kind.IsMessage(t.Kind) || (t.PubKey != c.Event.PubKey && !s.OwnsAuthor) {
+		authorize: func(ve *ValidatedEvent, t Target, s Relation) Verdict {
+			if !kind.IsMessage(t.Kind) || (t.PubKey != ve.Event.PubKey && !s.OwnsAuthor) {
 				return notEditable
 			}
 			return Verdict{}
@@ -41,7 +41,7 @@ var references = map[nostr.Kind]referenceRule{
 	nostr.KindForumVote: {
 		untagged: Invalid("vote must reference a target event via e tag"),
 		missing:  Invalid("vote target event not found"),
-		authorize: func(_ *Candidate, t Target, _ Relation) Verdict {
+		authorize: func(_ *ValidatedEvent, t Target, _ Relation) Verdict {
 			if t.Kind != nostr.KindForumPost && t.Kind != nostr.KindForumComment {
 				return Invalid("vote target must be a forum post or comment")
 			}
@@ -61,17 +61,17 @@ var references = map[nostr.Kind]referenceRule{
 // DependentKinds are the kinds that are removed together with the event that they refer to.
 var DependentKinds = []nostr.Kind{nostr.KindMessageEdit, nostr.KindMessagePin, nostr.KindTurnRecord}
 
-// parseReference sets c.Reference from the first e tag with a valid ID.
-func (c *Candidate) parseReference() Verdict {
-	rule, ok := references[c.Event.Kind]
+// parseReference sets ve.Reference from the first e tag with a valid ID.
+func (ve *ValidatedEvent) parseReference() Verdict {
+	rule, ok := references[ve.Event.Kind]
 	if !ok {
 		return Verdict{}
 	}
 	// Only one target is authorized, and clients disagree about which e tag counts.
-	if slices.Contains(DependentKinds, c.Event.Kind) && c.Event.Tags.Count("e") > 1 {
+	if slices.Contains(DependentKinds, ve.Event.Kind) && ve.Event.Tags.Count("e") > 1 {
 		return Invalid("only one e tag is allowed")
 	}
-	if c.Reference = FirstReference(c.Event); c.Reference != nil {
+	if ve.Reference = FirstReference(ve.Event); ve.Reference != nil {
 		return Verdict{}
 	}
 	return rule.untagged
@@ -88,25 +88,25 @@ func FirstReference(ev *nostr.Event) *nostr.ID {
 }
 
 // NeedsRelation reports whether Authorize needs the author's Relation to the target.
-func (c *Candidate) NeedsRelation() bool {
-	return c.Reference != nil && references[c.Event.Kind].needsRelation
+func (ve *ValidatedEvent) NeedsRelation() bool {
+	return ve.Reference != nil && references[ve.Event.Kind].needsRelation
 }
 
-func (c *Candidate) authorizeReference(st *State) Verdict {
-	rule := references[c.Event.Kind]
-	t, ok := st.target(c.Community, *c.Reference)
+func (ve *ValidatedEvent) authorizeReference(st *State) Verdict {
+	rule := references[ve.Event.Kind]
+	t, ok := st.target(ve.Community, *ve.Reference)
 	switch {
-	case !ok || t.Channel != c.Channel:
+	case !ok || t.Channel != ve.Channel:
 		return rule.missing
 	case rule.authorize != nil:
-		return rule.authorize(c, t, st.Relations[c.Key()])
+		return rule.authorize(ve, t, st.Relations[ve.Key()])
 	}
 	return Verdict{}
 }
 
 // hideChannel gives an edit in a hidden channel the same verdict as an edit of a missing message.
-func hideChannel(c *Candidate, v Verdict) Verdict {
-	if v == NotChannelMember && c.Event.Kind == nostr.KindMessageEdit {
+func hideChannel(ve *ValidatedEvent, v Verdict) Verdict {
+	if v == NotChannelMember && ve.Event.Kind == nostr.KindMessageEdit {
 		return notEditable
 	}
 	return v

@@ -24,34 +24,34 @@ func RelayMaySign(ev *nostr.Event, onBehalfOf nostr.PubKey) bool {
 }
 
 // Actor returns the user on whose behalf the relay signed the event, or else its author.
-func (c *Candidate) Actor() nostr.PubKey { return cmp.Or(c.OnBehalfOf, c.Event.PubKey) }
+func (ve *ValidatedEvent) Actor() nostr.PubKey { return cmp.Or(ve.OnBehalfOf, ve.Event.PubKey) }
 
 // checkWorkflowTag stops clients from posing as a workflow, which would let them evade triggers, or
 // as an incoming webhook, a notice or another person's assistant.
-func (c *Candidate) checkWorkflowTag() Verdict {
+func (ve *ValidatedEvent) checkWorkflowTag() Verdict {
 	for _, name := range []string{kind.WebhookTag, kind.NoticeTag} {
-		if !c.RelaySigned && c.Event.Tags.Count(name) > 0 {
+		if !ve.RelaySigned && ve.Event.Tags.Count(name) > 0 {
 			return Restricted("only the relay may set the " + name + " tag")
 		}
 	}
-	for tag := range c.Event.Tags.All(kind.AssistantTag) {
-		if !c.RelaySigned && (len(tag) != 3 || tag[2] != c.Event.PubKey.String()) {
+	for tag := range ve.Event.Tags.All(kind.AssistantTag) {
+		if !ve.RelaySigned && (len(tag) != 3 || tag[2] != ve.Event.PubKey.String()) {
 			return Restricted("the " + kind.AssistantTag + " tag must name the event's author")
 		}
 	}
-	if kind.Of(c.Event.Kind).Triggers && !c.RelaySigned && c.Event.Tags.Count(kind.WorkflowTag) > 0 {
+	if kind.Of(ve.Event.Kind).Triggers && !ve.RelaySigned && ve.Event.Tags.Count(kind.WorkflowTag) > 0 {
 		return Restricted("only the relay may set the " + kind.WorkflowTag + " tag")
 	}
 	return Verdict{}
 }
 
 // authorizeRelay authorizes one of the relay's own events, which needs no membership.
-func authorizeRelay(c *Candidate, st *State) Verdict {
-	switch channel, exists := st.Channels[c.ChannelKey()]; {
+func authorizeRelay(ve *ValidatedEvent, st *State) Verdict {
+	switch channel, exists := st.Channels[ve.ChannelKey()]; {
 	case !exists:
 		return NotChannelMember
 	case channel.Archived:
 		return ChannelArchived
 	}
-	return checkNotRemoved(c, st)
+	return checkNotRemoved(ve, st)
 }

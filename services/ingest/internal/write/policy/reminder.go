@@ -6,9 +6,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// parseReminder sets c.DueAt (NIP-ER). A completed or canceled reminder has no not_before tag.
-func (c *Candidate) parseReminder(now time.Time) Verdict {
-	at, ok, err := c.Event.NotBefore()
+// parseReminder sets ve.DueAt (NIP-ER). A completed or canceled reminder has no not_before tag.
+func (ve *ValidatedEvent) parseReminder(now time.Time) Verdict {
+	at, ok, err := ve.Event.NotBefore()
 	switch {
 	case err != nil:
 		return Invalid("malformed not_before")
@@ -17,7 +17,7 @@ func (c *Candidate) parseReminder(now time.Time) Verdict {
 	case at > now.Add(nostr.MaxReminderDelay).Unix():
 		return Invalid("not_before too far in future")
 	}
-	c.DueAt = at
+	ve.DueAt = at
 	return Verdict{}
 }
 

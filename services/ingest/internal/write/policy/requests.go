@@ -14,10 +14,10 @@ const allRelays = "ALL_RELAYS"
 // maxVanishHosts is the maximum number of relay tags considered in a vanish request.
 const maxVanishHosts = 512
 
-// parseVanish sets c.Vanish. Authorize checks whether one of the hosts belongs to the community.
-func (c *Candidate) parseVanish() Verdict {
+// parseVanish sets ve.Vanish. Authorize checks whether one of the hosts belongs to the community.
+func (ve *ValidatedEvent) parseVanish() Verdict {
 	v := &Vanish{}
-	for t := range c.Event.Tags.All("relay") {
+	for t := range ve.Event.Tags.All("relay") {
 		if t.Value() == allRelays {
 			v.All = true
 			continue
@@ -30,7 +30,7 @@ func (c *Candidate) parseVanish() Verdict {
 	if !v.All && len(v.Hosts) == 0 {
 		return WrongRelay
 	}
-	c.Vanish = v
+	ve.Vanish = v
 	return Verdict{}
 }
 

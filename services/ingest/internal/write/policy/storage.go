@@ -25,19 +25,19 @@ func AuthorizeEmitted(community Community, o origin.Origin, size int) Verdict {
 	return Verdict{}
 }
 
-// allowedWhenFull reports whether a full community accepts c. People must still be able to delete, report,
+// allowedWhenFull reports whether a full community accepts ve. People must still be able to delete, report,
 // moderate and manage access. Package events rejects a deletion that turns out to remove nothing.
-func allowedWhenFull(c *Candidate, st *State) bool {
+func allowedWhenFull(ve *ValidatedEvent, st *State) bool {
 	switch {
-	case !c.IsStored(), c.IsEphemeral(), c.Import != nil:
+	case !ve.IsStored(), ve.IsEphemeral(), ve.Import != nil:
 		return true
-	case st.Stored[c.Key()]: // a retry must learn that its event was stored
+	case st.Stored[ve.Key()]: // a retry must learn that its event was stored
 		return true
-	case c.Event.Kind == nostr.KindTriggerWorkflow: // a run only adds events
+	case ve.Event.Kind == nostr.KindTriggerWorkflow: // a run only adds events
 		return false
-	case c.RelaySigned && c.OnBehalfOf.IsZero(): // the status of a workflow run, which can quote its inputs
-		return len(c.Raw) <= maxExemptBytes
+	case ve.RelaySigned && ve.OnBehalfOf.IsZero(): // the status of a workflow run, which can quote its inputs
+		return len(ve.Raw) <= maxExemptBytes
 	}
-	exempt := c.Command != nil || c.Deletion != nil || c.Vanish != nil || c.Event.Kind == nostr.KindReport
-	return exempt && len(c.Raw) <= maxExemptBytes
+	exempt := ve.Command != nil || ve.Deletion != nil || ve.Vanish != nil || ve.Event.Kind == nostr.KindReport
+	return exempt && len(ve.Raw) <= maxExemptBytes
 }

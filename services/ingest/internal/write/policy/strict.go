@@ -11,13 +11,13 @@ var notAuthenticated = reject(fault.AuthRequired, "not authenticated")
 
 // CheckStrict applies the rules that a public community waives: the sender is the author, the event
 // is recent unless it is already stored, and a profile is JSON.
-func (c *Candidate) CheckStrict(stored bool) Verdict {
+func (ve *ValidatedEvent) CheckStrict(stored bool) Verdict {
 	switch {
-	case c.Forwarded:
-		return c.wrongSender()
-	case c.Stale && !stored:
-		return badTimestamp(c.maxAge, "behind")
-	case c.Event.Kind == nostr.KindMetadata && !json.Valid([]byte(c.Event.Content)):
+	case ve.Forwarded:
+		return ve.wrongSender()
+	case ve.Stale && !stored:
+		return badTimestamp(ve.maxAge, "behind")
+	case ve.Event.Kind == nostr.KindMetadata && !json.Valid([]byte(ve.Event.Content)):
 		return Invalid("kind:0 content must be valid JSON")
 	}
 	return Verdict{}
@@ -28,13 +28,13 @@ func (c *Candidate) CheckStrict(stored bool) Verdict {
 //
 // A signature does not name a community, so anyone could replay an event from another one. That
 // must not let them speak in a channel, where agents and workflows act on the author's word.
-func authorizeStrict(c *Candidate, st *State, community Community) Verdict {
-	ch, exists := st.Channels[c.ChannelKey()]
-	unrestricted := c.Channel == "" || exists && !ch.Private && !ch.Restricted && !c.Forwarded
-	if community.Public && unrestricted && c.Command == nil && c.AgentLink == nil {
+func authorizeStrict(ve *ValidatedEvent, st *State, community Community) Verdict {
+	ch, exists := st.Channels[ve.ChannelKey()]
+	unrestricted := ve.Channel == "" || exists && !ch.Private && !ch.Restricted && !ve.Forwarded
+	if community.Public && unrestricted && ve.Command == nil && ve.AgentLink == nil {
 		return Verdict{}
 	}
-	return c.CheckStrict(st.Stored[c.Key()])
+	return ve.CheckStrict(st.Stored[ve.Key()])
 }
 
 func (s *Submission) isAnonymous() bool { return s.Principal[0].IsZero() }

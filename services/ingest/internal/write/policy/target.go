@@ -9,7 +9,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
 
-// Target is a stored event that a candidate reacts, replies or refers to.
+// Target is a stored event that an event reacts, replies or refers to.
 type Target struct {
 	Kind   nostr.Kind
 	PubKey nostr.PubKey
@@ -22,7 +22,7 @@ type Target struct {
 	Depth int
 }
 
-// Relation describes how a candidate's author relates to its target.
+// Relation describes how an event's author relates to its target.
 type Relation struct {
 	// OwnsAuthor is true if one of the author's agents wrote the target (NIP-OA).
 	OwnsAuthor bool
@@ -33,44 +33,44 @@ type Relation struct {
 
 // Targets returns the events that Authorize needs in State.Targets. It excludes a deletion's
 // targets, which need not exist.
-func (c *Candidate) Targets() []nostr.ID {
+func (ve *ValidatedEvent) Targets() []nostr.ID {
 	switch {
-	case c.Reaction != nil:
-		return []nostr.ID{c.Reaction.Target}
-	case c.Reply != nil && !c.Reply.Root.IsZero() && c.Reply.Root != c.Reply.Parent:
-		return []nostr.ID{c.Reply.Parent, c.Reply.Root}
-	case c.Reply != nil:
-		return []nostr.ID{c.Reply.Parent}
-	case c.Reference != nil:
-		return []nostr.ID{*c.Reference}
+	case ve.Reaction != nil:
+		return []nostr.ID{ve.Reaction.Target}
+	case ve.Reply != nil && !ve.Reply.Root.IsZero() && ve.Reply.Root != ve.Reply.Parent:
+		return []nostr.ID{ve.Reply.Parent, ve.Reply.Root}
+	case ve.Reply != nil:
+		return []nostr.ID{ve.Reply.Parent}
+	case ve.Reference != nil:
+		return []nostr.ID{*ve.Reference}
 	}
 	return nil
 }
 
-// InheritsChannel reports whether the candidate is stored in its target's channel.
-func (c *Candidate) InheritsChannel() bool { return c.Reaction != nil && c.Channel == "" }
+// InheritsChannel reports whether the event is stored in its target's channel.
+func (ve *ValidatedEvent) InheritsChannel() bool { return ve.Reaction != nil && ve.Channel == "" }
 
-// ResolveTargets returns a copy of c with its thread position, inherited channel or expiration
+// ResolveTargets returns a copy of ve with its thread position, inherited channel or expiration
 // filled in. A reaction without an h tag whose target is missing or hidden becomes a plain global
 // event, so the two cases are indistinguishable.
-func ResolveTargets(c *Candidate, st *State) *Candidate {
-	resolved := *c
-	if c.Reply != nil {
-		reply, _ := c.threadPosition(st)
+func ResolveTargets(ve *ValidatedEvent, st *State) *ValidatedEvent {
+	resolved := *ve
+	if ve.Reply != nil {
+		reply, _ := ve.threadPosition(st)
 		resolved.Reply = &reply
 	}
-	if c.Reference != nil && slices.Contains(DependentKinds, c.Event.Kind) {
-		if t, _ := st.target(c.Community, *c.Reference); t.ExpiresAt != 0 {
-			resolved.ExpiresAt = min(cmp.Or(c.ExpiresAt, t.ExpiresAt), t.ExpiresAt)
+	if ve.Reference != nil && slices.Contains(DependentKinds, ve.Event.Kind) {
+		if t, _ := st.target(ve.Community, *ve.Reference); t.ExpiresAt != 0 {
+			resolved.ExpiresAt = min(cmp.Or(ve.ExpiresAt, t.ExpiresAt), t.ExpiresAt)
 		}
 	}
-	if !c.InheritsChannel() {
+	if !ve.InheritsChannel() {
 		return &resolved
 	}
-	t, ok := st.target(c.Community, c.Reaction.Target)
+	t, ok := st.target(ve.Community, ve.Reaction.Target)
 	if ok {
 		resolved.Channel = t.Channel
-		ok = t.Channel == "" || c.Import != nil || channelVisible(&resolved, st)
+		ok = t.Channel == "" || ve.Import != nil || channelVisible(&resolved, st)
 	}
 	if !ok {
 		resolved.Channel = ""
@@ -86,19 +86,19 @@ func (st *State) target(community tenant.ID, id nostr.ID) (Target, bool) {
 	return t, ok && kind.Of(t.Kind).Readers == kind.Public
 }
 
-// authorizeTargets checks c against its targets. A stored event passes, so it is reported as a
+// authorizeTargets checks ve against its targets. A stored event passes, so it is reported as a
 // duplicate even if its target has since been deleted.
-func authorizeTargets(c *Candidate, st *State) Verdict {
+func authorizeTargets(ve *ValidatedEvent, st *State) Verdict {
 	switch {
-	case st.Stored[c.Key()]:
+	case st.Stored[ve.Key()]:
 		return Verdict{}
-	case c.Reaction != nil:
-		return c.authorizeReaction(st)
-	case c.Reply != nil:
-		_, v := c.threadPosition(st)
+	case ve.Reaction != nil:
+		return ve.authorizeReaction(st)
+	case ve.Reply != nil:
+		_, v := ve.threadPosition(st)
 		return v
-	case c.Reference != nil:
-		return c.authorizeReference(st)
+	case ve.Reference != nil:
+		return ve.authorizeReference(st)
 	}
 	return Verdict{}
 }

@@ -60,9 +60,9 @@ func markedTag(tags nostr.Tags, marker string) (string, bool) {
 	return "", false
 }
 
-// parseReply sets c.Reply. A root marker without a reply marker does not make a reply.
-func (c *Candidate) parseReply() Verdict {
-	parent, ok := markedTag(c.Event.Tags, "reply")
+// parseReply sets ve.Reply. A root marker without a reply marker does not make a reply.
+func (ve *ValidatedEvent) parseReply() Verdict {
+	parent, ok := markedTag(ve.Event.Tags, "reply")
 	if !ok {
 		return Verdict{}
 	}
@@ -71,29 +71,29 @@ func (c *Candidate) parseReply() Verdict {
 	if r.Parent, err = nostr.ParseID(parent); err != nil {
 		return noParent
 	}
-	if root, ok := markedTag(c.Event.Tags, "root"); ok {
+	if root, ok := markedTag(ve.Event.Tags, "root"); ok {
 		if r.Root, err = nostr.ParseID(root); err != nil {
 			return wrongRoot
 		}
 	}
-	broadcast, _ := c.Event.Tags.First("broadcast")
+	broadcast, _ := ve.Event.Tags.First("broadcast")
 	r.Broadcast = broadcast == "1"
-	c.Reply = r
+	ve.Reply = r
 	return Verdict{}
 }
 
 // ReplyOf returns the unverified position that a message's tags name, or nil if they name none.
 func ReplyOf(ev *nostr.Event) *Reply {
-	c := Candidate{Event: ev}
-	c.parseReply()
-	return c.Reply
+	ve := ValidatedEvent{Event: ev}
+	ve.parseReply()
+	return ve.Reply
 }
 
 // threadPosition computes a reply's root and depth.
-func (c *Candidate) threadPosition(st *State) (Reply, Verdict) {
-	r, v := c.positionUnderParent(st)
-	if !v.Accepted() && c.Import != nil {
-		if r, ok := c.importedPosition(st); ok {
+func (ve *ValidatedEvent) threadPosition(st *State) (Reply, Verdict) {
+	r, v := ve.positionUnderParent(st)
+	if !v.Accepted() && ve.Import != nil {
+		if r, ok := ve.importedPosition(st); ok {
 			return r, Verdict{}
 		}
 	}
@@ -106,21 +106,21 @@ func (c *Candidate) threadPosition(st *State) (Reply, Verdict) {
 //
 // A thread outlives its root. Its remaining replies name the root to everyone who can read the
 // channel, so accepting another reply there reveals nothing.
-func (c *Candidate) positionUnderParent(st *State) (Reply, Verdict) {
-	r := *c.Reply
-	parent, ok := st.target(c.Community, r.Parent)
+func (ve *ValidatedEvent) positionUnderParent(st *State) (Reply, Verdict) {
+	r := *ve.Reply
+	parent, ok := st.target(ve.Community, r.Parent)
 	if !ok {
-		parent.Channel, ok = st.Orphaned[EventKey{c.Community, r.Parent}]
+		parent.Channel, ok = st.Orphaned[EventKey{ve.Community, r.Parent}]
 	}
-	if !ok || parent.Channel != c.Channel {
+	if !ok || parent.Channel != ve.Channel {
 		return r, noParent
 	}
 	root := parent.Root
 	depth := parent.Depth + 1
 	if parent.Depth == 0 {
 		root = r.Parent
-		if named, ok := st.target(c.Community, r.Root); ok && named.Channel == c.Channel && named.Depth == 0 &&
-			st.RootNamed[c.Key()] {
+		if named, ok := st.target(ve.Community, r.Root); ok && named.Channel == ve.Channel && named.Depth == 0 &&
+			st.RootNamed[ve.Key()] {
 			root = r.Root
 			depth = 2
 		}

@@ -99,7 +99,7 @@ func (tx *Tx) NamedVersion(channel int64) uint64 {
 }
 
 // NamedChanges returns the ACL versions of the Tx that concern only some keys. Package events calls it
-// after the last write, and sets their history.
+// after the last write, and sets their epoch.
 func (tx *Tx) NamedChanges(ctx context.Context) ([]*busv1.AccessChange, error) {
 	change := &tx.Effects.Access
 	if change.bumped == 0 || change.everybody || len(change.keys) > maxNamedKeys {

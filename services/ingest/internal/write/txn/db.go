@@ -100,13 +100,13 @@ func (db DB) InTx(ctx context.Context, fn func(*pgx.Conn) error) error {
 	})
 }
 
-// History returns the current postgres.HistoryID, with the retries of Retry.
-func (db DB) History(ctx context.Context) (history int64, err error) {
+// Epoch returns the current postgres.Epoch, with the retries of Retry.
+func (db DB) Epoch(ctx context.Context) (epoch int64, err error) {
 	err = db.Retry(ctx, func(conn *pgx.Conn) (err error) {
-		history, err = postgres.ReadHistory(ctx, conn)
+		epoch, err = postgres.ReadEpoch(ctx, conn)
 		return err
 	})
-	return history, err
+	return epoch, err
 }
 
 // Prune runs a DELETE statement and returns the number of deleted rows. op describes the operation

@@ -41,8 +41,8 @@ type Config struct {
 // Job is a submission and its result. The pool owns it from Submit until Done is called.
 type Job struct {
 	Submission policy.Submission
-	// Candidate is set if the event is valid.
-	Candidate *policy.Candidate
+	// ValidatedEvent is set if the event is valid.
+	ValidatedEvent *policy.ValidatedEvent
 	// Verdict is final if it is a rejection.
 	Verdict policy.Verdict
 	// Done, if set, is called on the worker when the result is ready. It must not block.
@@ -174,7 +174,7 @@ func (p *Pool) isolatePanics(ctx context.Context, batch []*Job) {
 	switch {
 	case err == nil:
 	case len(batch) == 1:
-		batch[0].Candidate = nil
+		batch[0].ValidatedEvent = nil
 		batch[0].Verdict = policy.Verdict{Reason: fault.InternalFault}
 	default:
 		for i := range batch {
@@ -203,7 +203,7 @@ func (p *Pool) check(batch []*Job) {
 			j.Verdict = reject(errs[i])
 			continue
 		}
-		j.Candidate, j.Verdict = policy.Check(j.Submission, events[i], p.cfg.Policy, p.cfg.Now())
+		j.ValidatedEvent, j.Verdict = policy.Check(j.Submission, events[i], p.cfg.Policy, p.cfg.Now())
 	}
 }
 

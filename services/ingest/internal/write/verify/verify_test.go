@@ -86,14 +86,14 @@ func TestPool_RejectsOnlyInvalidEventsInBatch(t *testing.T) {
 	for i, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			require.True(t, jobs[2*i].Verdict.Accepted(), "the adjacent valid event must be accepted")
-			candidate, v := jobs[2*i+1].Candidate, jobs[2*i+1].Verdict
+			event, v := jobs[2*i+1].ValidatedEvent, jobs[2*i+1].Verdict
 			if c.want == "" {
 				require.Equal(t, policy.Verdict{}, v)
-				require.NotNil(t, candidate)
-				require.Equal(t, string(c.raw), string(candidate.Raw))
+				require.NotNil(t, event)
+				require.Equal(t, string(c.raw), string(event.Raw))
 				return
 			}
-			require.Nil(t, candidate)
+			require.Nil(t, event)
 			require.Equal(t, fault.Invalid, v.Reason)
 			require.NotEmpty(t, v.Message)
 			if c.want != "*" {
@@ -120,7 +120,7 @@ func TestPool_DropsUnsignedKeys(t *testing.T) {
 	require.NoError(t, p.Run(ctx, func() {}))
 	for _, j := range jobs {
 		require.True(t, j.Verdict.Accepted(), j.Verdict.Message)
-		require.Equal(t, string(ev.AppendJSON(nil)), string(j.Candidate.Raw))
+		require.Equal(t, string(ev.AppendJSON(nil)), string(j.ValidatedEvent.Raw))
 	}
 }
 

@@ -1,0 +1,19 @@
+package command_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/services/apiary/internal/cli/command"
+)
+
+func TestReadText_ConvertsOtherEncodings(t *testing.T) {
+	t.Parallel()
+	var notes strings.Builder
+	text, err := command.Env{In: strings.NewReader("Gr\xf6\xdfe\n"), Err: &notes}.ReadText("-")
+	require.NoError(t, err)
+	require.Equal(t, "Größe", text)
+	require.Contains(t, notes.String(), "windows-1252")
+}

@@ -1,0 +1,224 @@
+// Package member implements the commands that act with a member's key or API token. They add flags
+// and terminal output to package sdk.
+package member
+
+import (
+	"context"
+	"math"
+	"strings"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
+	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/pkg/sdk/lookup"
+	"github.com/apiary-relay/apiary/services/apiary/internal/cli/command"
+)
+
+// Client are the subcommands of "apiary client".
+type Client struct {
+	Listen    listenCmd        `cmd:"" help:"Print events as they arrive."`
+	Publish   publishCmd       `cmd:"" help:"Publish an event and print its ID."`
+	Send      sendCmd          `cmd:"" help:"Send a message to a channel and print its ID."`
+	Query     queryCmd         `cmd:"" help:"Print stored messages or other events, oldest first."`
+	History   historyCmd       `cmd:"" help:"Print a channel's latest messages, with edits and reactions applied."`
+	Thread    threadCmd        `cmd:"" help:"Print the thread that contains a message."`
+	Unread    unreadCmd        `cmd:"" help:"Count your unread messages and mentions."`
+	Read      readCmd          `cmd:"" help:"Print the unread messages of a channel or thread, and mark them read."`
+	Mark      markCommands     `cmd:"" help:"Mark messages read or unread."`
+	Notify    notifyCommands   `cmd:"" name:"notifications" help:"Manage your notification preferences, devices and email address."`
+	Search    searchCmd        `cmd:"" help:"Search messages, best match first."`
+	Feed      feedCmd          `cmd:"" help:"Print your mentions and the items that need your action."`
+	Graph     graphCmd         `cmd:"" help:"Traverse follows, mentions or event references."`
+	Profile   profileCommands  `cmd:"" help:"Read, search and edit user profiles."`
+	Presence  presenceCommands `cmd:"" help:"Read and set online status."`
+	Status    statusCommands   `cmd:"" help:"Read and set a status, such as \"On vacation\"."`
+	Saved     savedCommands    `cmd:"" help:"Save messages for later, with or without a reminder."`
+	Emoji     emojiCommands    `cmd:"" help:"Manage the community's custom emoji."`
+	Canvas    canvasCommands   `cmd:"" help:"Read and write a channel's shared document."`
+	Pin       pinCommands      `cmd:"" help:"Read and change a channel's pinned events."`
+	Whoami    whoamiCmd        `cmd:"" help:"Print your public key, in hex and as npub."`
+	Ping      pingCmd          `cmd:"" help:"Publish an event and measure its delivery to a second connection."`
+	Reply     replyCmd         `cmd:"" help:"Reply to a message in its thread."`
+	React     reactCmd         `cmd:"" help:"React to an event."`
+	Edit      editCmd          `cmd:"" help:"Edit one of your channel messages."`
+	Delete    deleteCmd        `cmd:"" help:"Delete one of your events, or any event in a channel you administer."`
+	Upload    uploadCmd        `cmd:"" help:"Upload a file and print its URL."`
+	Download  downloadCmd      `cmd:"" help:"Download a file and verify its hash."`
+	Media     mediaCommands    `cmd:"" help:"Manage uploaded files."`
+	Channel   channelCommands  `cmd:"" help:"Manage channels and their members."`
+	DM        dmCommands       `cmd:"" name:"dm" help:"Manage direct message conversations."`
+	Huddle    huddleCommands   `cmd:"" help:"List, start and end huddles (voice rooms)."`
+	Token     tokenCmd         `cmd:"" help:"Manage API tokens and sessions."`
+	Invite    inviteCmd        `cmd:"" help:"Create an invite link for the community."`
+	Join      joinCmd          `cmd:"" help:"Join the community with an invite link or code."`
+	Invites   invitesCommands  `cmd:"" help:"List and revoke the community's invites."`
+	Leave     leaveCmd         `cmd:"" help:"Leave the community."`
+	Role      roleCmd          `cmd:"" help:"Change a member's role in the community."`
+	Identity  identityCommands `cmd:"" help:"Replace lost keys, and assign imported authors to members."`
+	Ban       banCmd           `cmd:"" help:"Ban a user from the community."`
+	Unban     unbanCmd         `cmd:"" help:"Lift a ban."`
+	Timeout   timeoutCmd       `cmd:"" help:"Temporarily prevent a user from posting."`
+	Untimeout untimeoutCmd     `cmd:"" help:"Lift a timeout."`
+	Report    reportCmd        `cmd:"" help:"Report an event to the moderators."`
+	Resolve   resolveCmd       `cmd:"" help:"Resolve a report."`
+	Sign      signCmd          `cmd:"" help:"Print a signed event without publishing it."`
+	Attest    attestCmd        `cmd:"" help:"Print an attestation that another key is your agent (NIP-OA)."`
+	Revoke    revokeCmd        `cmd:"" help:"Permanently revoke the key of one of your agents in this community."`
+	Authorize authorizeCmd     `cmd:"" help:"Print a signed Authorization header for use with curl (NIP-98)."`
+}
+
+type whoamiCmd struct {
+	command.ClientFlags `embed:""`
+}
+
+// Run prints the public key in hex and as npub (NIP-19).
+func (c *whoamiCmd) Run(_ context.Context, env command.Env) error {
+	cfg, err := c.Config(env)
+	if err != nil {
+		return err
+	}
+	npub, err := nip19.Ref{Type: nip19.PubKey, PubKey: cfg.PubKey()}.Encode()
+	if err != nil {
+		return err
+	}
+	return env.Print(command.Fields{"pubkey": cfg.PubKey(), "npub": npub}, "%s\n%s", cfg.PubKey(), npub)
+}
+
+// filterFlags select and format events. An event must satisfy every filter flag that is set.
+type filterFlags struct {
+	Channel command.Channel   `help:"Match events in this channel." env:"-" placeholder:"CHANNEL"`
+	Kind    []int             `help:"Match any of these event kinds." env:"-" placeholder:"N"`
+	Author  []command.User    `help:"Match any of these authors, by name or public key." env:"-" placeholder:"USER"`
+	ID      []command.EventID `name:"id" help:"Match any of these event IDs: 8 or more hex digits, note or nevent." env:"-" placeholder:"ID"`
+	Tag     []string          `help:"Match a single-letter tag or buzz-channel. Repeat a name to match any of several values. A value may be an npub, note, nevent or naddr." env:"-" placeholder:"NAME=VALUE" sep:"none"`
+	idsFlag `embed:""`
+}
+
+func (f *filterFlags) filter() (nostr.Filter, error) {
+	var filter nostr.Filter
+	for _, kind := range f.Kind {
+		if kind < 0 || kind > math.MaxUint16 {
+			return filter, command.Usagef("--kind %d is out of range (0 to 65535)", kind)
+		}
+		filter.Kinds = append(filter.Kinds, nostr.Kind(kind))
+	}
+	filter.Authors = command.UserKeys(f.Author)
+	for _, event := range f.ID {
+		filter.IDs = append(filter.IDs, event.ID)
+	}
+	if f.Channel.ID != "" {
+		filter.Tags = []nostr.TagCondition{{Name: 'h', Values: []string{f.Channel.ID}}}
+	}
+	for _, text := range f.Tag {
+		if err := addCondition(&filter, text); err != nil {
+			return filter, err
+		}
+	}
+	return filter, nil
+}
+
+// addCondition adds a --tag value to the filter. Values with the same tag name are alternatives.
+func addCondition(filter *nostr.Filter, text string) error {
+	tag, err := parseTag(text)
+	if err != nil {
+		return err
+	}
+	code, ok := nostr.TagCode(tag.Key())
+	if len(tag) != 2 || !ok {
+		return command.Usagef("--tag %q: expected NAME=VALUE, where NAME is one letter or %s", text, nostr.BuzzChannelTag)
+	}
+	for i := range filter.Tags {
+		if c := &filter.Tags[i]; c.Name == code {
+			c.Values = append(c.Values, tag[1])
+			return nil
+		}
+	}
+	filter.Tags = append(filter.Tags, nostr.TagCondition{Name: code, Values: []string{tag[1]}})
+	return nil
+}
+
+type listenCmd struct {
+	command.ClientFlags `embed:""`
+	filterFlags         `embed:""`
+	History             int `help:"Number of stored events to print first." default:"0" env:"-"`
+}
+
+func (c *listenCmd) Run(ctx context.Context, env command.Env) error {
+	filter, err := c.filter()
+	if err != nil {
+		return err
+	}
+	_, _, isLink := lookup.InviteLink(c.Relay)
+	switch {
+	case c.History < 0:
+		return command.Usagef("--history must not be negative")
+	case strings.HasPrefix(c.Relay, "http") && !isLink:
+		return command.Usagef("listen requires a ws:// or wss:// URL in --relay")
+	}
+	status := "listening on " + c.Location()
+	opts := sdk.SubscribeOptions{History: c.History, OnReady: func(bool) {
+		env.Notef("%s", status)
+		status = "listening again"
+	}}
+	return c.With(ctx, env, "listen", func(ctx context.Context, relay *sdk.Client) error {
+		out := newEventPrinter(env, relay, c.ShowIDs)
+		for event, err := range relay.Subscribe(ctx, filter, opts) {
+			if err == nil {
+				err = out.print(ctx, event)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+type queryCmd struct {
+	command.RequestFlags `embed:""`
+	filterFlags          `embed:""`
+	Search               string `help:"Full-text search terms (NIP-50)." env:"-" placeholder:"TEXT"`
+	All                  bool   `help:"Include every event kind. By default only messages are shown, unless --kind, --id or --search is set." env:"-"`
+	Limit                int    `help:"Maximum number of events to print." default:"20" env:"-"`
+}
+
+// messageKinds are the kinds that query shows by default.
+var messageKinds = append(kind.Messages(), nostr.KindText, nostr.KindArticle, nostr.KindMessageEdit)
+
+func (c *queryCmd) queryFilter() (nostr.Filter, error) {
+	filter, err := c.filter()
+	if err != nil {
+		return filter, err
+	}
+	if c.Limit < 1 {
+		return filter, command.Usagef("--limit must be at least 1")
+	}
+	filter.Limit = &c.Limit
+	filter.Search = c.Search
+	if !c.All && len(c.Kind) == 0 && len(c.ID) == 0 && c.Search == "" {
+		filter.Kinds = messageKinds
+	}
+	return filter, nil
+}
+
+func (c *queryCmd) Run(ctx context.Context, env command.Env) error {
+	filter, err := c.queryFilter()
+	if err != nil {
+		return err
+	}
+	return c.Do(ctx, env, "query", func(ctx context.Context, relay *sdk.Client) error {
+		events, err := sdk.Collect(relay.Events(ctx, filter))
+		if err != nil {
+			return err
+		}
+		if len(events) == 0 {
+			env.Notef("no matching events are visible to this key")
+		}
+		env.NoteLimit(len(events), c.Limit)
+		if !env.JSON { // JSON keeps the relay's order, which is newest first
+			sdk.SortChronologically(events)
+		}
+		return newEventPrinter(env, relay, c.ShowIDs).print(ctx, events...)
+	})
+}

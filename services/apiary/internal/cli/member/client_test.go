@@ -1,0 +1,102 @@
+package member
+
+import (
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/pkg/testkit/relaytest"
+	"github.com/apiary-relay/apiary/pkg/testkit/syncbuf"
+	"github.com/apiary-relay/apiary/services/apiary/internal/cli/command"
+)
+
+// startRelay starts a scripted relay and returns Alice's flags for it.
+func startRelay(t *testing.T, script func(relaytest.Conn)) (flags command.RequestFlags) {
+	t.Helper()
+	flags.Relay = relaytest.Start(t, func(r relaytest.Conn) {
+		script(r)
+		r.Wait()
+	})
+	flags.Key, flags.Timeout = filepath.Join(t.TempDir(), "key"), time.Minute
+	require.NoError(t, os.WriteFile(flags.Key, []byte(nostrtest.Key("alice").Hex()), 0o600))
+	return flags
+}
+
+func listen(t *testing.T, env command.Env, script func(relaytest.Conn)) error {
+	t.Helper()
+	return (&listenCmd{ClientFlags: startRelay(t, script).ClientFlags}).Run(t.Context(), env)
+}
+
+func TestListen_StopsWhenAuthenticationFails(t *testing.T) {
+	err := listen(t, command.Env{}, func(r relaytest.Conn) {
+		r.Send(wire.AppendAuth(nil, "challenge"))
+		r.ReplyOK(false, "restricted: not a member")
+	})
+	require.ErrorIs(t, err, client.ErrAuth)
+	require.EqualError(t, err,
+		"listen: authentication failed: restricted: not a member (your key: "+nostrtest.PubKey("alice").String()+")")
+}
+
+func TestListen_ReportsRevocationOnce(t *testing.T) {
+	var stderr syncbuf.Buffer
+	err := listen(t, command.Env{Err: &stderr}, func(r relaytest.Conn) {
+		r.Authenticate()
+		req := r.Read()
+		r.Send(wire.AppendNotice(nil, "maintenance soon"))
+		r.Send(wire.AppendNotice(nil, "blocked: banned"))
+		r.Send(wire.AppendClosed(nil, req.SubID, "blocked: banned"))
+	})
+	require.ErrorContains(t, err, "blocked: banned")
+	require.Equal(t, "notice: maintenance soon\n", stderr.String())
+}
+
+func TestListen_StopsWhenOutputFails(t *testing.T) {
+	reader, writer := io.Pipe()
+	reader.Close()
+	event := nostrtest.Event(t, "alice")
+	err := listen(t, command.Env{Out: writer, Err: io.Discard, JSON: true}, func(r relaytest.Conn) {
+		r.Authenticate()
+		r.SendEvents(r.ReplyStored().SubID, event)
+	})
+	require.ErrorIs(t, err, io.ErrClosedPipe)
+}
+
+func TestPublish_ReportsSanitizedRejection(t *testing.T) {
+	var cmd publishCmd
+	cmd.RequestFlags = startRelay(t, func(r relaytest.Conn) {
+		r.Authenticate()
+		r.ReplyOK(false, "restricted: \x1b[31mno")
+	})
+	err := cmd.Run(t.Context(), command.Env{})
+	require.ErrorAs(t, err, new(*client.RejectedError))
+	require.EqualError(t, err, "publish: restricted: \uFFFD[31mno (your key: "+nostrtest.PubKey("alice").String()+")")
+}
+
+func TestQuery_OrderDependsOnFormat(t *testing.T) {
+	newer := nostrtest.Event(t, "alice", nostrtest.Content("newer"), nostrtest.CreatedAt(2))
+	older := nostrtest.Event(t, "alice", nostrtest.Content("older\nsecond line"), nostrtest.CreatedAt(1))
+	profile := nostrtest.Event(t, "alice", nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(`{"name":"Al\u001b"}`))
+	query := func(asJSON bool) string {
+		cmd := queryCmd{Limit: 2, RequestFlags: startRelay(t, func(r relaytest.Conn) {
+			r.Authenticate()
+			r.ReplyStored(newer, older)
+			r.Read() // CLOSE
+			r.ReplyStored(profile)
+		})}
+		var out, notes strings.Builder
+		require.NoError(t, cmd.Run(t.Context(), command.Env{Out: &out, Err: &notes, JSON: asJSON}))
+		require.Contains(t, notes.String(), "stopped at --limit 2")
+		return out.String()
+	}
+	require.Regexp(t, "(?s) Al\uFFFD  older\n +second line\n.*newer\n$", query(false))
+	require.Equal(t, string(newer.AppendJSON(nil))+"\n"+string(older.AppendJSON(nil))+"\n", query(true))
+}

@@ -1,0 +1,44 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+
+	"github.com/modelcontextprotocol/go-sdk/mcp"
+
+	"github.com/apiary-relay/apiary/pkg/platform/config"
+	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/services/apiary/internal/cli/command"
+	"github.com/apiary-relay/apiary/services/gateway/mcpserver"
+)
+
+// MCP is the "apiary mcp" command.
+type MCP struct {
+	command.RequestFlags `embed:""`
+	Token                config.Secret `help:"API token to use instead of the key. Prefer the environment variable to the flag."`
+	ReadOnly             bool          `help:"Offer only the tools that change nothing." env:"-"`
+}
+
+// Run serves one client until it disconnects or ctx is done.
+func (c *MCP) Run(ctx context.Context, env command.Env) error {
+	if err := c.serve(ctx, env); !errors.Is(err, context.Canceled) {
+		return err
+	}
+	return nil
+}
+
+func (c *MCP) serve(ctx context.Context, env command.Env) error {
+	if c.Token.IsSet() {
+		cfg, err := c.Target()
+		if err != nil {
+			return err
+		}
+		cfg.Token = c.Token.Reveal()
+		return mcpserver.Bridge(ctx, cfg, &mcp.StdioTransport{}, c.ReadOnly)
+	}
+	return c.With(ctx, env, "serve MCP", func(ctx context.Context, relay *sdk.Client) error {
+		opts := mcpserver.Options{ReadOnly: c.ReadOnly, Timeout: c.Timeout, Log: slog.New(slog.NewTextHandler(env.Err, nil))}
+		return mcpserver.New(opts).Run(mcpserver.WithClient(ctx, relay), &mcp.StdioTransport{})
+	})
+}

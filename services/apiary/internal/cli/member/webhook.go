@@ -1,0 +1,80 @@
+package member
+
+import (
+	"context"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/services/apiary/internal/cli/command"
+)
+
+// Webhook are the subcommands of "apiary webhook".
+type Webhook struct {
+	Create webhookCreateCmd `cmd:"" help:"Create a URL for Slack clients, Alertmanager, Grafana or GitHub, and print it."`
+	List   webhookListCmd   `cmd:"" help:"List a channel's webhooks."`
+	Revoke webhookRevokeCmd `cmd:"" help:"Revoke a webhook immediately. Its messages remain."`
+}
+
+// webhookFlags are shared by the commands that name a channel.
+type webhookFlags struct {
+	command.RequestFlags `embed:""`
+	Channel              command.Channel `help:"Channel that you own or administer." required:"" env:"-" placeholder:"CHANNEL"`
+}
+
+type webhookCreateCmd struct {
+	webhookFlags `embed:""`
+	Name         string `arg:"" help:"Name that is shown as the author of the messages."`
+}
+
+func (c *webhookCreateCmd) Run(ctx context.Context, env command.Env) error {
+	return c.Do(ctx, env, "create webhook", func(ctx context.Context, relay *sdk.Client) error {
+		created, err := api.CreateWebhook.Call(ctx, relay, api.WebhookRequest{Channel: c.Channel.ID, Name: c.Name})
+		if err != nil {
+			return err
+		}
+		env.Notef("Created webhook %s. Its URL ends with its secret, and will not be shown again.", created.ID)
+		return env.Print(created, "%s", created.URL)
+	})
+}
+
+type webhookListCmd struct {
+	webhookFlags `embed:""`
+}
+
+func (c *webhookListCmd) Run(ctx context.Context, env command.Env) error {
+	return c.Do(ctx, env, "list webhooks", func(ctx context.Context, relay *sdk.Client) error {
+		list, err := api.ListWebhooks.Call(ctx, relay, api.WebhookQuery{Channel: c.Channel.ID})
+		if err != nil {
+			return err
+		}
+		header := []any{"ID", "NAME", "CREATOR", "STATE", "LAST MESSAGE"}
+		return command.List(env, list.Webhooks, header, func(w api.Webhook) []any {
+			state := "active"
+			if w.Paused {
+				state = "paused"
+			}
+			last := "never"
+			if w.LastPostedAt != 0 {
+				last = time.Unix(w.LastPostedAt, 0).Format(time.DateTime)
+			}
+			return []any{w.ID, w.Name, w.Creator.String()[:8], state, last}
+		})
+	})
+}
+
+type webhookRevokeCmd struct {
+	command.RequestFlags `embed:""`
+	ID                   uuid.UUID `arg:"" help:"Webhook ID, as shown by webhook list."`
+}
+
+func (c *webhookRevokeCmd) Run(ctx context.Context, env command.Env) error {
+	return c.Do(ctx, env, "revoke webhook", func(ctx context.Context, relay *sdk.Client) error {
+		if _, err := api.RevokeWebhook.Call(ctx, relay, api.WebhookRef{ID: c.ID}); err != nil {
+			return err
+		}
+		return env.Print(command.Fields{"id": c.ID}, "Revoked webhook %s.", c.ID)
+	})
+}

@@ -1,0 +1,59 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/apiary-relay/apiary/pkg/platform/postgres"
+	"github.com/apiary-relay/apiary/services/apiary/internal/cli/command"
+)
+
+// CheckConnections fails unless the database allows the given number of connections.
+func CheckConnections(ctx context.Context, url string, needed int) error {
+	limit, err := postgres.ConnectionLimit(ctx, url)
+	if err != nil || needed <= limit {
+		return err
+	}
+	return fmt.Errorf("the services can open %d connections, but the database allows %d; raise max_connections, "+
+		"lower --postgres.max-conns or the maximum number of replicas, or use a transaction pooler", needed, limit)
+}
+
+// MigrateUp applies pending migrations and prints their names.
+func MigrateUp(ctx context.Context, url string, env command.Env) error {
+	before, err := postgres.Migrations(ctx, url)
+	if err != nil {
+		return err
+	}
+	if err := postgres.Migrate(ctx, url); err != nil {
+		return err
+	}
+	applied := []string{}
+	for _, m := range before {
+		if !m.Applied {
+			applied = append(applied, m.Name)
+		}
+	}
+	if len(applied) == 0 {
+		return env.Print(command.Fields{"applied": applied}, "the schema is up to date")
+	}
+	return env.Print(command.Fields{"applied": applied}, "applied %s", strings.Join(applied, "\napplied "))
+}
+
+// MigrateStatus prints the version, state and name of each migration.
+func MigrateStatus(ctx context.Context, url string, env command.Env) error {
+	migrations, err := postgres.Migrations(ctx, url)
+	if err != nil {
+		return err
+	}
+	items := make([]command.Fields, len(migrations))
+	for i, m := range migrations {
+		items[i] = command.Fields{"version": m.Version, "state": "pending", "name": m.Name}
+		if m.Applied {
+			items[i]["state"] = "applied"
+		}
+	}
+	return command.List(env, items, nil, func(m command.Fields) []any {
+		return []any{m["version"], m["state"], m["name"]}
+	})
+}
